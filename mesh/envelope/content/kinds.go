@@ -45,6 +45,9 @@ const (
 	// KindBorder has no body. It says that epochs with another network are understood.
 	KindBorder format.Type = 60
 
+	// KindFetched has no body. It is the Tick of messages that a client has fetched: see ClientReport.
+	KindFetched format.Type = 28
+
 	// KindCalls has no body. It says that calls are taken from other nodes, and conferences.
 	KindCalls format.Type = 40
 
@@ -62,7 +65,7 @@ var Understood = identity.KindsOf(
 	uint64(TypeEdit), uint64(TypeReaction), uint64(TypeAck), uint64(TypeMark), uint64(TypeItem), uint64(TypeSaved),
 	uint64(KindBorder),
 	uint64(TypeStart), uint64(TypeTally), uint64(KindNotes), uint64(TypeShortFix),
-	uint64(TypeWhole),
+	uint64(TypeWhole), uint64(KindFetched),
 )
 
 // maxSeconds is the longest span that a body can name, in seconds.

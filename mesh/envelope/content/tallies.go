@@ -13,7 +13,7 @@ import (
 // The devices of one node confirm nearly the same messages. So their tallies go in one joint
 // message, which names each message once, with who has opened it, read it, and has its file.
 
-var tickKinds = [...]format.Type{TypeReceipt, TypeRead, TypeComplete}
+var tickKinds = [...]format.Type{TypeReceipt, TypeRead, TypeComplete, KindFetched}
 
 // A who has for each of tickKinds a bit for each signer.
 type who [len(tickKinds)]uint32
@@ -21,6 +21,8 @@ type who [len(tickKinds)]uint32
 type wireTallies struct {
 	Parts    []wirePart    `cbor:"1,keyasint,omitempty"`
 	Removals []wireRemoval `cbor:"2,keyasint,omitempty"`
+	// Fetched is the fourth mask of each part, or absent. Parts are arrays, which cannot grow.
+	Fetched []uint32 `cbor:"3,keyasint,omitempty"`
 }
 
 type wirePart struct {
@@ -78,7 +80,7 @@ func JoinTallies(tallies []Tally) ([]byte, error) {
 		own := map[format.Ref]who{}
 		t.mark(i, all)
 		t.mark(i, own)
-		apart.Parts = append(apart.Parts, partsOf(own)...)
+		apart.addParts(own)
 		if t.Removal == [8]byte{} {
 			continue
 		}
@@ -88,7 +90,11 @@ func JoinTallies(tallies []Tally) ([]byte, error) {
 		}
 		shared.Removals[at].Who |= 1 << i
 	}
-	shared.Parts, apart.Removals = partsOf(all), shared.Removals
+	shared.addParts(all)
+	apart.Removals = shared.Removals
+	if !slices.ContainsFunc(shared.Fetched, func(mask uint32) bool { return mask != 0 }) {
+		shared.Fetched, apart.Fetched = nil, nil
+	}
 	body, err := identity.Marshal(shared)
 	if other, failed := identity.Marshal(apart); failed == nil && len(other) < len(body) { // they have little in common
 		return other, nil
@@ -110,7 +116,7 @@ func (t Tally) mark(signer int, marks map[format.Ref]who) {
 	}
 }
 
-func partsOf(marks map[format.Ref]who) (parts []wirePart) {
+func (ts *wireTallies) addParts(marks map[format.Ref]who) {
 	by := map[who][]Tick{}
 	for at, w := range marks {
 		by[w] = append(by[w], Tick{TypeReceipt, format.ChainRanges{Epoch: at.Epoch, Slot: at.Slot, Ranges: []format.Range{{From: at.Index, To: at.Index}}}})
@@ -118,25 +124,29 @@ func partsOf(marks map[format.Ref]who) (parts []wirePart) {
 	for _, w := range slices.SortedFunc(maps.Keys(by), func(a, b who) int { return slices.Compare(a[:], b[:]) }) {
 		lists, _ := listsOf(joined(by[w])) // they are in order
 		for _, l := range lists {
-			parts = append(parts, wirePart{Opened: w[0], Read: w[1], Complete: w[2], Epoch: l.Epoch, Ranges: l.Ranges})
+			ts.Fetched = append(ts.Fetched, w[3])
+			ts.Parts = append(ts.Parts, wirePart{Opened: w[0], Read: w[1], Complete: w[2], Epoch: l.Epoch, Ranges: l.Ranges})
 		}
 	}
-	return parts
 }
 
 // SplitTallies reads the body of a joint message of TypeTally, and returns what each signer must have signed.
 func SplitTallies(body []byte, signers int) ([][]byte, error) {
 	var w wireTallies
-	if identity.UnmarshalOpen(body, &w) != nil || signers > format.MaxSigners {
+	if identity.UnmarshalOpen(body, &w) != nil || signers > format.MaxSigners || len(w.Fetched) > 0 && len(w.Fetched) != len(w.Parts) {
 		return nil, malformed("tallies")
 	}
 	tallies, left := make([]Tally, signers), MaxTallied
-	for _, p := range w.Parts {
+	for i, p := range w.Parts {
+		var fetched uint32
+		if len(w.Fetched) > 0 {
+			fetched = w.Fetched[i]
+		}
 		ticks, ok := wireTicks{Epoch: p.Epoch, Ranges: p.Ranges}.ticks(&left)
-		if !ok || bits.Len32(p.Opened|p.Read|p.Complete) > signers {
+		if !ok || bits.Len32(p.Opened|p.Read|p.Complete|fetched) > signers {
 			return nil, malformed("tallies: ranges")
 		}
-		for kind, mask := range (who{p.Opened, p.Read, p.Complete}) {
+		for kind, mask := range (who{p.Opened, p.Read, p.Complete, fetched}) {
 			for ; mask != 0; mask &= mask - 1 {
 				t := &tallies[bits.TrailingZeros32(mask)]
 				for _, m := range ticks {

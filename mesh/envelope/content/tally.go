@@ -24,7 +24,7 @@ type Tally struct {
 
 // A Tick says of some messages what a receipt of its kind would.
 type Tick struct {
-	Kind format.Type // TypeReceipt, TypeRead or TypeComplete
+	Kind format.Type // TypeReceipt, TypeRead, TypeComplete or KindFetched
 	format.ChainRanges
 }
 
@@ -103,7 +103,7 @@ func ParseTally(body []byte) (t Tally, err error) {
 	copy(t.Removal[:], w.Removal)
 	left := MaxTallied
 	for _, list := range w.Lists {
-		if list.Kind != TypeReceipt && list.Kind != TypeRead && list.Kind != TypeComplete {
+		if !slices.Contains(tickKinds[:], list.Kind) {
 			continue
 		}
 		ticks, ok := list.ticks(&left)

@@ -110,6 +110,11 @@ func (cf *confirmations) takeReceipt(o *Opening, m *envelope.Opened) error {
 	}
 	rooms.NoteWitness(cf.rooms, o.T, m, rec.Chains)
 	o.deferred = append(o.deferred, func() error { return cf.takeChains(o, m, rec) })
+	if report, _ := content.ParseClientReport(m.Inner.Body); len(report.Fetched) > 0 { // a bad report does not void its receipt
+		fetched := *m
+		fetched.Inner.Type = content.KindFetched
+		o.deferred = append(o.deferred, func() error { return cf.takeChains(o, &fetched, content.Receipt{Chains: report.Fetched}) })
+	}
 	return nil
 }
 
@@ -176,7 +181,10 @@ func (cf *confirmations) takeReceived(o *Opening, m *envelope.Opened, key string
 	// Any member can repeat a tally from before the device lost the message.
 	d.Got = d.Got || !d.Lost || o.tallied == nil || r.Sealed != nil && key == cf.hist.PlaceKey(r.Sealed.Epoch, r.Sealed.Slot, r.Sealed.Index)
 	switch m.Inner.Type {
+	case content.KindFetched:
+		d.Fetched = true
 	case content.TypeRead:
+		d.Fetched = true
 		d.Read = d.Read || r.Burn > 0 || cf.Cfg.Policies.Policy(cf.User).NoReadReceipts == ""
 	case content.TypeComplete:
 		d.File = true

@@ -32,11 +32,12 @@ type Opening struct {
 	purges   []release
 	done     []chat.Arrived
 	later    []chat.Arrived
-	visible  []*history.Record       // what users see, to be put in order of sending
-	deferred []func() error          // what speaks of other messages, done when those are put
-	tallies  []func() error          // done after those
-	tallied  map[chat.MessageID]bool // rows that tallies have changed
-	shares   map[string]*shareRecord // of live positions that are archived, as this batch leaves them
+	visible  []*history.Record         // what users see, to be put in order of sending
+	deferred []func() error            // what speaks of other messages, done when those are put
+	tallies  []func() error            // done after those
+	tallied  map[chat.MessageID]bool   // rows that tallies have changed
+	shares   map[string]*shareRecord   // of live positions that are archived, as this batch leaves them
+	seen     map[identity.UserID]int64 // the recLastSeen records that this batch writes
 
 	lateOf      identity.UserID   // whose ended key the current bundle has, if a user would miss it
 	keyless     identity.DeviceID // for want of whose key it waits
@@ -82,6 +83,7 @@ type inbox struct {
 	recalls       *recalls
 	confirmations *confirmations
 	incoming      *incoming
+	presence      *Presence
 
 	pending     map[bundle.ID]chat.Arrived // arrived, cannot be opened yet
 	policyWaits bool                       // one of them waits for a policy to change

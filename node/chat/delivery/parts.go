@@ -48,6 +48,7 @@ type Parts struct {
 	Recalls       *recalls
 	Confirmations *confirmations
 	Incoming      *incoming
+	Presence      *Presence
 	Inbox         *inbox
 
 	visibility *visibility
@@ -121,7 +122,7 @@ func (u *Parts) buildLower(own history.Owner, d Deps) {
 	})
 	u.holds = &heldReceipts{Owner: own, recs: u.Recs, rules: u.Rules}
 	u.Receipts = receipts.New(own, u.Parts)
-	u.Receipts.WithoutHeld, u.Receipts.OwnEpoch = u.holds.withoutHeld, u.Marks.OwnEpoch
+	u.Receipts.WithoutHeld, u.Receipts.OwnEpoch, u.Receipts.Hidden = u.holds.withoutHeld, u.Marks.OwnEpoch, u.Marks.Hides
 }
 
 // buildRows makes the parts that show and erase rows and their files.
@@ -197,12 +198,13 @@ func (u *Parts) buildReceiving(own history.Owner) {
 		marks: u.Marks, items: u.Items, changes: u.Changes, rules: u.Rules, screens: u.Screens, files: u.Files,
 		lifetimes: u.Lifetimes, queue: u.Queue, oldKeys: u.OldKeys, recalls: u.Recalls, confirmations: u.Confirmations,
 	}
+	u.Presence = &Presence{Owner: own, recs: u.Recs}
 	u.Inbox = &inbox{
 		Owner: own, watched: u.Epochs.Watched, hist: u.Hist, recs: u.Recs, stamps: u.Stamps, board: u.Board, arch: u.Arch,
 		epochs: u.Epochs, replyKeys: u.ReplyKeys, oneSecret: u.OneSecret, rooms: u.Rooms, marks: u.Marks,
 		changes: u.Changes, receipts: u.Receipts, rules: u.Rules, screens: u.Screens, holds: u.holds, files: u.Files,
 		lifetimes: u.Lifetimes, outbox: u.Outbox, progress: u.Progress, shares: u.Shares, queue: u.Queue, copies: u.Copies,
-		oldKeys: u.OldKeys, recalls: u.Recalls, confirmations: u.Confirmations, incoming: u.Incoming,
+		oldKeys: u.OldKeys, recalls: u.Recalls, confirmations: u.Confirmations, incoming: u.Incoming, presence: u.Presence,
 		pending: map[bundle.ID]chat.Arrived{},
 	}
 }

@@ -61,6 +61,9 @@ func (ib *inbox) take(ctx context.Context, o *Opening, ev chat.Arrived, b bundle
 	}
 	o.msgs = append(o.msgs, m)
 	ib.epochs.NoteHome(o.T, m.Device, ev.From)
+	if !ib.oldKeys.oldKey(m) {
+		ib.presence.note(o, m, b.Hop.AgeDuration())
+	}
 	if visible && !o.unverified {
 		ib.replyKeys.Offer(o.T, m.Epoch, m.Device, epochs.OffersForMessage)
 	}

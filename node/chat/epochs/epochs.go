@@ -283,7 +283,7 @@ func (ep *Epochs) ForgetEpochs() error {
 		if _, ok := ep.Ring.Info(id); ok || ep.Ring.Later(id) {
 			continue
 		}
-		for _, prefix := range []string{history.RecWeak, history.RecHomes, history.RecShown, history.RecSeen, history.RecFiles, history.RecNewest, history.RecAcked, history.RecTags} { // what finds them last
+		for _, prefix := range []string{history.RecWeak, history.RecHomes, history.RecShown, history.RecSeen, history.RecFetched, history.RecFiles, history.RecNewest, history.RecAcked, history.RecTags} { // what finds them last
 			if err := ep.recs.Forget(prefix + id.String()); err != nil {
 				return err
 			}

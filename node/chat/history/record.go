@@ -72,6 +72,8 @@ type Record struct {
 	OldKey     bool `cbor:"83,keyasint,omitempty"` // its sender's key had ended when it was opened
 	Unverified bool `cbor:"90,keyasint,omitempty"` // it was held back for that, and the user asked for it
 
+	Fetched bool `cbor:"110,keyasint,omitempty"` // a client of this user has confirmed that it holds it
+
 	Arrival uint64 `cbor:"105,keyasint,omitempty"` // see NoteArrival
 
 	Alone bool `cbor:"78,keyasint,omitempty"` // a note to oneself of which nobody gets a copy
@@ -130,6 +132,8 @@ type DeviceRecord struct {
 	File bool              `cbor:"4,keyasint,omitempty"`
 	User identity.UserID   `cbor:"6,keyasint,omitzero"`  // in groups; without ID: nobody could seal it for the user yet
 	Lost bool              `cbor:"7,keyasint,omitempty"` // in rooms: it has asked for the message again
+
+	Fetched bool `cbor:"8,keyasint,omitempty"` // a client behind the device has it
 }
 
 // rowPad is the step to which rows are padded, so that their length tells

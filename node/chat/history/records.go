@@ -86,19 +86,20 @@ func (r *Records) Records(prefix string) iter.Seq2[string, []byte] {
 }
 
 const (
-	recSent   = "sent"     // hlc of the newest message sent
-	RecWrap   = "wrap/"    // + bundle id: wrapRecord
-	RecTags   = "tags/"    // + epoch: its tags
-	RecAsked  = "asked/"   // + device: when it was last asked to rekey, or asked us
-	RecAcked  = "acked/"   // + epoch, kind, slot, device: ranges that were acted on
-	RecShown  = "shown/"   // + epoch: what was read here
-	RecSeen   = "seen/"    // + epoch: the same, while read receipts were off
-	RecFiles  = "files/"   // + epoch: files that are complete here
-	RecWeak   = "weak/"    // + epoch: without forward secrecy
-	RecNewest = "receipt/" // + epoch, kind: purge record of our newest receipt
-	RecHomes  = "homes/"   // + epoch: nodes that serve its recipient
-	RecHome   = "home/"    // + device: the node it is on
-	recClock  = "clock"    // when the clock was set: clockLog
+	recSent    = "sent"     // hlc of the newest message sent
+	RecWrap    = "wrap/"    // + bundle id: wrapRecord
+	RecTags    = "tags/"    // + epoch: its tags
+	RecAsked   = "asked/"   // + device: when it was last asked to rekey, or asked us
+	RecAcked   = "acked/"   // + epoch, kind, slot, device: ranges that were acted on
+	RecShown   = "shown/"   // + epoch: what was read here
+	RecSeen    = "seen/"    // + epoch: the same, while read receipts were off
+	RecFetched = "fetched/" // + epoch: what a client has fetched and no read receipt names
+	RecFiles   = "files/"   // + epoch: files that are complete here
+	RecWeak    = "weak/"    // + epoch: without forward secrecy
+	RecNewest  = "receipt/" // + epoch, kind: purge record of our newest receipt
+	RecHomes   = "homes/"   // + epoch: nodes that serve its recipient
+	RecHome    = "home/"    // + device: the node it is on
+	recClock   = "clock"    // when the clock was set: clockLog
 )
 
 // Records keeps small named values: the keyring's, and chat's own. All are in

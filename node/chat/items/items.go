@@ -119,12 +119,16 @@ func (sh *Shelf) View(r *history.Record) chat.Item {
 	}
 	if !r.Out || r.Synced {
 		v.Came = sh.stamps.Got(r)
+		if r.AwaitsFetch() {
+			v.FetchID = r.Msg
+		}
 		return v
 	}
-	states := r.States()
+	states, fetched := r.States(), r.FetchedBy()
 	v.Readers, v.Failed = len(states), r.State == chat.StateFailed
 	if r.Kind == identity.Direct {
 		v.Readers, states = 1, map[identity.UserID]chat.State{r.In: states[identity.UserID{}]}
+		fetched[r.In] = fetched[identity.UserID{}]
 	}
 	for u, st := range states {
 		if st != "" {
@@ -132,6 +136,7 @@ func (sh *Shelf) View(r *history.Record) chat.Item {
 		}
 	}
 	slices.SortFunc(v.Reached, func(a, b chat.Person) int { return cmp.Or(cmp.Compare(a.Name, b.Name), a.ID.Compare(b.ID)) })
+	v.Fetched = slices.DeleteFunc(slices.Clone(v.Reached), func(p chat.Person) bool { return !fetched[p.ID] })
 	return v
 }
 

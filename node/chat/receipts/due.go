@@ -4,6 +4,7 @@ package receipts
 // are due, 0 if none are. urgent is true if they confirm an IMMEDIATE or FLASH message.
 func (rc *Receipts) Due() (devices int, urgent bool) {
 	now := rc.Cfg.Clock.Elapsed()
+	rc.endRides(now)
 	if now >= rc.owedAt {
 		for e := range rc.owed {
 			info, _ := rc.epochs.Ring.Info(e)

@@ -27,6 +27,7 @@ const (
 	oweRead                      // shown
 	oweFiles                     // files are complete, where there are several readers
 	oweSeen                      // shown, which only the user's other devices may hear
+	oweFetched                   // on a client; it rides in a delivery or read receipt
 )
 
 const ownOnly = "s/"
@@ -74,6 +75,9 @@ func (rc *Receipts) Confirm(t *history.Tx, n Note) {
 // ConfirmRow is Confirm for what happens later: the message was read, or its file is complete.
 // That a message burns is told whatever the policy: its author must not give it again.
 func (rc *Receipts) ConfirmRow(t *history.Tx, kind envelope.Type, r *history.Record) {
+	if kind == content.TypeRead {
+		rc.activity.note()
+	}
 	if envelope.IsLive(r.Sealed.Index) || r.Unverified || rc.predates(r) {
 		return
 	}
@@ -87,6 +91,9 @@ func (rc *Receipts) ConfirmRow(t *history.Tx, kind envelope.Type, r *history.Rec
 	}
 	if kind == content.TypeRead && r.Burn == 0 && rc.Cfg.Policies.Policy(rc.User).NoReadReceipts != "" {
 		name, what = history.RecSeen, oweSeen
+	}
+	if what == oweRead && r.Fetched { // a read receipt says that too
+		rc.forgetFetched(t, r)
 	}
 	if what == oweSeen || !rc.tallies.note(t, n) {
 		rc.NoteIndex(t, name, r)
@@ -122,16 +129,21 @@ func (rc *Receipts) stage(t *history.Tx) {
 // owe adds to a tx that receipts are owed in an epoch. They are gathered for a
 // moment, then sent.
 func (rc *Receipts) owe(t *history.Tx, e envelope.EpochID, what owing) {
-	rc.stage(t)
-	rc.owing[e] |= what
-	all := rc.owed[e] | rc.owing[e]
-	t.Add(chat.PutKV{Bucket: history.BucketChat, Key: rc.hist.Key(history.KindReceipt, e[:]), Value: []byte{byte(all)}})
+	rc.storeOwed(t, e, what)
 	t.Then(func() {
 		if len(rc.owed) == 0 {
 			rc.owedAt = rc.Cfg.Clock.Elapsed() + rc.Cfg.ReceiptDelay
 		}
 		rc.owed[e] |= what
 	})
+}
+
+// storeOwed adds to a tx what Load is to find after a crash.
+func (rc *Receipts) storeOwed(t *history.Tx, e envelope.EpochID, what owing) {
+	rc.stage(t)
+	rc.owing[e] |= what
+	all := rc.owed[e] | rc.owing[e] | rc.riding(e)
+	t.Add(chat.PutKV{Bucket: history.BucketChat, Key: rc.hist.Key(history.KindReceipt, e[:]), Value: []byte{byte(all)}})
 }
 
 // sendReceipts sends what is owed in every epoch.
@@ -153,6 +165,9 @@ func (rc *Receipts) sendReceipts(ctx context.Context) {
 }
 
 func (rc *Receipts) sendReceiptsIn(ctx context.Context, e envelope.EpochID, what owing) error {
+	if what |= rc.riding(e); what&oweFetched != 0 && what&oweRead == 0 {
+		what |= oweReceipt
+	}
 	info, ok := rc.epochs.Ring.Info(e)
 	if ok {
 		for _, k := range receiptKinds {
@@ -168,6 +183,7 @@ func (rc *Receipts) sendReceiptsIn(ctx context.Context, e envelope.EpochID, what
 		return err
 	}
 	delete(rc.owed, e)
+	delete(rc.rides, e)
 	return nil
 }
 
@@ -184,14 +200,25 @@ func (rc *Receipts) sendReceipt(ctx context.Context, info envelope.EpochInfo, ki
 	default:
 		chains = rc.Noted(history.RecFiles, info.ID)
 	}
+	var fetched []envelope.ChainRanges
+	if name != ownOnly && kind != content.TypeComplete {
+		fetched = rc.Noted(history.RecFetched, info.ID)
+	}
 	part := ""
-	for some := range slices.Chunk(chains, content.MaxChains) { // a room has more writers than one receipt names
-		if err := rc.sendChains(ctx, info, kind, name+part, epochs.Trim(some)); err != nil {
+	for len(chains)+len(fetched) > 0 { // a room has more writers than one receipt names
+		if err := rc.sendChains(ctx, info, kind, name+part, takeSome(&chains), takeSome(&fetched)); err != nil {
 			return err
 		}
 		part += "+"
 	}
 	return nil
+}
+
+// takeSome removes and returns the chains for one receipt.
+func takeSome(chains *[]envelope.ChainRanges) []envelope.ChainRanges {
+	some := (*chains)[:min(len(*chains), content.MaxChains)]
+	*chains = (*chains)[len(some):]
+	return epochs.Trim(some)
 }
 
 // withoutLive leaves out live positions, of which each that was missed would add a range.
@@ -202,8 +229,11 @@ func withoutLive(chains []envelope.ChainRanges) []envelope.ChainRanges {
 	return slices.DeleteFunc(chains, func(c envelope.ChainRanges) bool { return len(c.Ranges) == 0 })
 }
 
-func (rc *Receipts) sendChains(ctx context.Context, info envelope.EpochInfo, kind envelope.Type, name string, chains []envelope.ChainRanges) error {
+func (rc *Receipts) sendChains(ctx context.Context, info envelope.EpochInfo, kind envelope.Type, name string, chains, fetched []envelope.ChainRanges) error {
 	body, err := content.Receipt{Chains: chains}.Encode()
+	if err == nil && (rc.Hidden == nil || !rc.Hidden(rc.epochs.OfEpoch(info.ID))) {
+		body, err = content.ClientReport{Fetched: fetched, Idle: rc.activity.idle()}.AddTo(body)
+	}
 	if err != nil {
 		return fmt.Errorf("chat: receipt: %w", err)
 	}
@@ -256,6 +286,10 @@ func withdraw(ctx context.Context, ep *epochs.Epochs, old history.SealedRecord) 
 // NoteIndex adds a received message to the ranges kept under a name, to be
 // told to its author.
 func (rc *Receipts) NoteIndex(t *history.Tx, name string, r *history.Record) {
+	rc.changeIndex(t, name, r, epochs.AddIndex)
+}
+
+func (rc *Receipts) changeIndex(t *history.Tx, name string, r *history.Record, change func([]envelope.Range, uint32) []envelope.Range) {
 	e := r.Sealed.Epoch
 	name = bandName(name, e, int(r.Sealed.Slot))
 	rc.stage(t)
@@ -268,7 +302,9 @@ func (rc *Receipts) NoteIndex(t *history.Tx, name string, r *history.Record) {
 		chains = append(chains, envelope.ChainRanges{Epoch: e, Slot: r.Sealed.Slot})
 		i = len(chains) - 1
 	}
-	chains[i].Ranges = epochs.AddIndex(chains[i].Ranges, r.Sealed.Index)
+	if chains[i].Ranges = change(chains[i].Ranges, r.Sealed.Index); len(chains[i].Ranges) == 0 {
+		chains = slices.Delete(chains, i, i+1)
+	}
 	rc.noted[name] = chains
 	body, err := content.Receipt{Chains: epochs.Trim(chains)}.Encode()
 	if err != nil {
@@ -313,6 +349,8 @@ type Receipts struct {
 	history.Owner
 	// WithoutHeld takes from what was received what a policy keeps from the user.
 	WithoutHeld func(envelope.EpochID, []envelope.ChainRanges) []envelope.ChainRanges
+	// Hidden tells whether the user has blocked or declined a conversation. It may be nil.
+	Hidden func(identity.Conversation) bool
 	// OwnEpoch returns an epoch that only the user's devices write in, or epochs.ErrNoKeys.
 	OwnEpoch func(context.Context) (envelope.EpochID, error)
 
@@ -328,6 +366,9 @@ type Receipts struct {
 	urgent bool          // the delivery of an urgent message is among what is owed
 	cost   cost          // since Spent
 
+	rides    map[envelope.EpochID]time.Duration // until when, by Elapsed, news of fetched messages waits for another receipt
+	activity *activity
+
 	// What the transaction tx has noted and owes so far.
 	tx    *history.Tx
 	noted map[string][]envelope.ChainRanges
@@ -340,7 +381,8 @@ func New(own history.Owner, below epochs.Parts) *Receipts {
 		Owner: own, hist: below.Hist, recs: below.Recs, board: below.Board, epochs: below.Epochs, owed: map[envelope.EpochID]owing{},
 		taken: map[bundle.ID][]int{}, tallies: &tallies{Owner: own, below: below, due: map[identity.Conversation]time.Duration{}},
 	}
-	rc.tallies.cost = &rc.cost
+	rc.rides, rc.activity = map[envelope.EpochID]time.Duration{}, &activity{Owner: own}
+	rc.tallies.cost, rc.tallies.activity = &rc.cost, rc.activity
 	return rc
 }
 

@@ -63,11 +63,15 @@ func (ts *tallies) sendAlone(ctx context.Context, e envelope.EpochID, body []byt
 	if both != nil {
 		body = both
 	}
-	b, err := ep.SendControl(ctx, e, content.TypeTally, body, bundle.Routine, ts.Cfg.MaxTTL)
+	reported, err := content.ClientReport{Idle: ts.activity.idle()}.AddTo(body)
 	if err != nil {
 		return err
 	}
-	if ts.cost.add(len(body)); b.Sole || len(body) > rollingBytes {
+	b, err := ep.SendControl(ctx, e, content.TypeTally, reported, bundle.Routine, ts.Cfg.MaxTTL)
+	if err != nil {
+		return err
+	}
+	if ts.cost.add(len(reported)); b.Sole || len(body) > rollingBytes {
 		return nil
 	}
 	if both != nil {

@@ -45,8 +45,9 @@ type owed struct {
 // tallies are those that one device owes. The session's lock guards them.
 type tallies struct {
 	history.Owner
-	below epochs.Parts
-	cost  *cost
+	below    epochs.Parts
+	cost     *cost
+	activity *activity
 
 	due map[identity.Conversation]time.Duration
 	// staged are the records as the transaction tx leaves them.
@@ -90,6 +91,9 @@ func (ts *tallies) note(t *history.Tx, n Note) bool {
 	if n.Prec >= bundle.Immediate || epochs.Few(len(info.Members)) {
 		wait = 0
 	}
+	if n.Kind == content.KindFetched {
+		wait = max(wait, rideTime(ts.Cfg, n.Prec))
+	}
 	ts.change(t, info.Group, len(info.Members), wait, n.Size, func(tally *content.Tally) { add(tally, n.Kind, n.At) })
 	return true
 }
@@ -97,6 +101,7 @@ func (ts *tallies) note(t *history.Tx, n Note) bool {
 func add(tally *content.Tally, kind envelope.Type, at envelope.Ref) {
 	if kind == content.TypeRead { // which says that too
 		tick(tally, content.TypeReceipt, at, epochs.WithoutIndex)
+		tick(tally, content.KindFetched, at, epochs.WithoutIndex)
 	}
 	tick(tally, kind, at, epochs.AddIndex)
 }

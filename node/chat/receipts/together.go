@@ -94,24 +94,32 @@ func (ts *tallies) sign(ctx context.Context, c identity.Conversation, r *round, 
 // signIn starts no epoch if it can be helped: all members would.
 func (ts *tallies) signIn(ctx context.Context, c identity.Conversation, e envelope.EpochID, p part, parts map[envelope.EpochID][]part) error {
 	ep := ts.below.Epochs
-	body, err := p.tally.Signed()
-	if err == nil && ep.Ring.Spent(e) {
-		e, err = ep.EpochFor(ctx, c, bundle.Priority)
-	}
-	if err != nil {
-		return err
+	if ep.Ring.Spent(e) {
+		var err error
+		if e, err = ep.EpochFor(ctx, c, bundle.Priority); err != nil {
+			return err
+		}
 	}
 	signer, err := ep.Ring.Signer(e, content.TypeTally)
 	info, _ := ep.Ring.Info(e)
-	if errors.Is(err, envelope.ErrUnsupported) || err == nil && epochs.Few(len(info.Members)) || p.tally.Ranges() > content.MaxTallied/4 { // a small room, or more than may fit a joint message
+	alone := errors.Is(err, envelope.ErrUnsupported) || err == nil && epochs.Few(len(info.Members)) || p.tally.Ranges() > content.MaxTallied/4 // a small room, or more than may fit a joint message
+	if err != nil && !alone {
+		return err
+	}
+	if !ts.adapt(&p.tally, info, alone) {
+		return nil
+	}
+	body, err := p.tally.Signed()
+	if err != nil {
+		return err
+	}
+	if alone {
 		return ts.sendAlone(ctx, e, body)
 	}
-	if err == nil {
-		p.signature = signer.Sign(body)
-		p.of.left++
-		parts[e] = append(parts[e], p)
-	}
-	return err
+	p.signature = signer.Sign(body)
+	p.of.left++
+	parts[e] = append(parts[e], p)
+	return nil
 }
 
 // sendJoint sends parts in as few bundles as it can.

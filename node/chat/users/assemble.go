@@ -27,7 +27,8 @@ func (s *Service) assemble(user identity.UserID, key identity.PublicKey, vault c
 	})
 	u.views = &views{
 		Owner: own, stamps: u.parts.Stamps, people: u.parts.People, board: u.parts.Board, arch: u.parts.Arch, epochs: u.parts.Epochs, rules: u.parts.Rules,
-		files: u.parts.Files, lifetimes: u.parts.Lifetimes, hist: u.parts.Hist, remarks: u.parts.Remarks, marks: u.parts.Marks, rooms: u.parts.Rooms, index: u.index,
+		files: u.parts.Files, lifetimes: u.parts.Lifetimes, hist: u.parts.Hist, remarks: u.parts.Remarks, marks: u.parts.Marks, rooms: u.parts.Rooms,
+		presence: u.parts.Presence, index: u.index,
 	}
 	s.assembleRequests(u, key)
 	u.talk = s.assembleTalk(u)
@@ -55,6 +56,7 @@ func (s *Service) assembleRequests(u *Session, key identity.PublicKey) {
 		base: u.base, stamps: p.Stamps, marks: p.Marks, receipts: p.Receipts, rules: p.Rules, screens: p.Screens,
 		lifetimes: p.Lifetimes, outbox: p.Outbox, views: u.views, index: u.index, messages: u.messages, sender: u.sender,
 	}
+	u.fetches = &fetches{base: u.base, marks: p.Marks, receipts: p.Receipts, finder: u.finder}
 	u.timeline = &timeline{
 		base: u.base, recs: p.Recs, marks: p.Marks, rules: p.Rules, undelivered: p.Undelivered, lifetimes: p.Lifetimes,
 		pins: s.pins, views: u.views, finder: u.finder,

@@ -120,6 +120,7 @@ func (vw *views) describe(id identity.UserID, hosted []identity.UserID) chat.Per
 	p := vw.people.Person(id)
 	p.Here, p.Devices = slices.Contains(hosted, id), len(vw.Cfg.Roster.Devices(id))
 	p.HasKeys, p.Archive = p.Self || vw.epochs.Reachable(identity.With(id)), vw.arch.Reader(id) != nil
+	p.LastSeen = vw.presence.LastSeen(id)
 	return vw.people.WithKey(p)
 }
 

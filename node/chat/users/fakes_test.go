@@ -14,6 +14,7 @@ import (
 
 	"outrider/mesh/blob"
 	"outrider/mesh/bundle"
+	"outrider/mesh/envelope/content"
 	"outrider/mesh/envelope/prekey"
 	"outrider/mesh/envelope/secret"
 	"outrider/mesh/identity"
@@ -604,6 +605,9 @@ func (r roster) Understands(id identity.UserID, kind uint64) bool {
 	known := len(r.Devices(id)) > 0
 	r.n.w.mu.Lock()
 	defer r.n.w.mu.Unlock()
+	if r.n.w.users[id] != nil && r.n.w.users[id].noFetched && kind == uint64(content.KindFetched) {
+		return false
+	}
 	return known && (!r.n.w.users[id].old || identity.FirstKinds.Has(kind))
 }
 

@@ -52,6 +52,7 @@ func (vw *views) bare(r *history.Record) chat.Message {
 		m.Text = ""
 	}
 	m.Delivered, m.Devices = r.Count()
+	m.Fetched, m.AwaitsFetch = r.Out && r.AllFetched(), m.Unread && m.Withheld == "" && r.AwaitsFetch()
 	m.Readers = vw.readersOf(r)
 	m.Reason = vw.reason(r, m)
 	m.Dismissed = r.Aside == m.State
@@ -191,6 +192,9 @@ func (vw *views) unlisted(c *history.ConvRecord) bool {
 func (vw *views) row(id chat.ConversationID, atHand *chat.Message) (chat.Conversation, error) {
 	c := vw.hist.Convs[id]
 	conv := chat.Conversation{ID: id, To: c.To(), With: vw.people.Partner(c.To()), Unread: c.Unread, Loud: min(c.Loud, c.Unread), Marks: vw.marks.Of(c.To())}
+	if c.Kind == identity.Direct {
+		conv.With.LastSeen = vw.presence.LastSeen(c.In)
+	}
 	if atHand != nil && atHand.ID == c.Last {
 		conv.Last = atHand
 		return conv, nil
@@ -270,6 +274,7 @@ type views struct {
 	hist      *history.History
 	remarks   *talk.Remarks
 	marks     *talk.Marks
+	presence  *delivery.Presence
 	index     *index
 }
 
@@ -278,14 +283,14 @@ func (vw *views) readersOf(r *history.Record) (out []chat.Reader) {
 	if r.Kind == identity.Direct || !r.Out {
 		return nil
 	}
-	states := r.States()
+	states, fetched := r.States(), r.FetchedBy()
 	for _, d := range r.Devices {
 		if d == (history.DeviceRecord{User: d.User}) {
 			states[d.User] = chat.StateWaiting
 		}
 	}
 	for u, st := range states {
-		out = append(out, chat.Reader{Person: vw.people.Person(u), State: cmp.Or(st, r.State)})
+		out = append(out, chat.Reader{Person: vw.people.Person(u), State: cmp.Or(st, r.State), Fetched: fetched[u]})
 	}
 	slices.SortFunc(out, func(a, b chat.Reader) int { return a.ID.Compare(b.ID) })
 	return out

@@ -85,6 +85,9 @@ func (vw *views) whySent(ctx context.Context, w *chat.Why, r *history.Record) {
 	if slices.Contains(goesOn, m.State) {
 		w.Next = told(stateCode("next_", m.State))
 	}
+	if m.State == chat.StateDelivered && !m.Fetched {
+		w.Summary = told("state_unfetched")
+	}
 	if m.Reason.Code == "catching_up" { // it waits, but not for keys
 		w.Summary, w.Next = told("catching_up"), told("catching_up_next")
 	}

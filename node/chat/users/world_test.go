@@ -40,16 +40,17 @@ type world struct {
 }
 
 type user struct {
-	id      identity.UserID
-	name    string
-	key     identity.PrivateKey
-	chain   identity.Chain
-	devices []*device
-	frozen  bool
-	guest   bool
-	ended   bool // the certificate's time is over: no devices
-	revoked bool
-	old     bool // says that its devices are of the first release
+	id        identity.UserID
+	name      string
+	key       identity.PrivateKey
+	chain     identity.Chain
+	devices   []*device
+	frozen    bool
+	guest     bool
+	ended     bool // the certificate's time is over: no devices
+	revoked   bool
+	old       bool // says that its devices are of the first release
+	noFetched bool // runs release 2
 
 	revokedAt time.Time
 }

@@ -118,6 +118,8 @@ type Person struct {
 	Archive     bool   // a reader of the archive: gets a copy of everything, and is written to by nobody
 	Guest, Bot  bool
 	Tag         string // of the security group: see policy.ReadTag
+
+	LastSeen time.Time // when a client of theirs was last known to be active; zero: unknown or forbidden
 }
 
 // A File describes an attachment.
@@ -185,6 +187,10 @@ type Message struct {
 	// Withheld is the group whose policy keeps the content from this user;
 	// File and Location are then nil.
 	Withheld string
+	// Fetched: every recipient has it on a phone or another client, not only on a node.
+	Fetched bool
+	// AwaitsFetch: the client that gets this received message should confirm that.
+	AwaitsFetch bool
 	Said
 }
 
@@ -192,7 +198,7 @@ type Message struct {
 type Conversation struct {
 	ID     ConversationID
 	To     identity.Conversation // what a draft to it names
-	With   Person                // of a group only the name
+	With   Person                // of a group only the name; of a person also LastSeen
 	Last   *Message
 	Unread int
 	Loud   int // of the unread ones: FLASH, IMMEDIATE, and mentions of the user, which are never muted

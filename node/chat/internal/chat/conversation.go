@@ -24,5 +24,6 @@ var ErrKind = fmt.Errorf("chat: unknown kind of conversation: %w", ErrInvalid)
 // A Reader is one of the people whom a message in a group is for.
 type Reader struct {
 	Person
-	State State // how far the message has come with this person
+	State   State // how far the message has come with this person
+	Fetched bool  // a client of theirs has it
 }

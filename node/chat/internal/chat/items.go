@@ -65,6 +65,10 @@ type Item struct {
 	Readers int
 	Reached []Person
 	Failed  bool
+	Fetched []Person // those of Reached who have a personal item on a client
+
+	// FetchID is what a client confirms a received personal item with; zero once one has.
+	FetchID MessageID
 }
 
 // An ItemChange tells of an item that is new, replaced, deleted or over, or with

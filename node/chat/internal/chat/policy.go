@@ -40,6 +40,8 @@ type Policy struct {
 	NoGuests, NoMap string
 	// NoTyping: nobody is told that the user types, and the user of nobody.
 	NoTyping string
+	// NoLastSeen: nobody is shown when the user was last active, and the user is shown nobody's time.
+	NoLastSeen string
 	// Bot is the group by which the user is a program: of a room it gets what mentions it,
 	// and what people with BotsRead say.
 	Bot      string
