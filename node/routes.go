@@ -20,6 +20,7 @@ import (
 	"outrider/node/internal/access"
 	"outrider/node/internal/activity"
 	"outrider/node/internal/configlink"
+	"outrider/node/internal/fetched"
 	"outrider/node/internal/httpd"
 	"outrider/node/internal/invitation"
 	"outrider/node/internal/joining"
@@ -102,6 +103,7 @@ func (n *member) routes() httpd.Table {
 		tak.Routes(n.bridge),
 		timekeeper.Routes(n.time.Confirm),
 		typing.Routes(n.typing.Type),
+		fetched.Routes(n.chat.Session),
 		uplink.Routes(n.coreAccess()),
 	)
 }

@@ -134,7 +134,7 @@ func (p *Page) WaitMessage(text string) error {
 }
 
 // WaitState waits until the last message with that text is in a state, one of the
-// API's words ("delivered"), or shows exactly those words ("delivered 1/1").
+// API's words ("delivered"), or shows exactly those words ("at their node 1/2").
 func (p *Page) WaitState(text, state string) error {
 	m := bubble(text, false)
 	return p.Wait("the state "+state+" of "+quote(text), `(() => { const s = `+m+`?.querySelector('.state'); return s && (s.dataset.state === `+quote(state)+` || `+plainText(`s.querySelector('.word')`)+` === `+quote(state)+`); })()`)

@@ -57,9 +57,9 @@ func TestSendAndFollowStates(t *testing.T) {
 		}
 	}
 	st.s.Update(m.ID, func(m *fakeapi.Message) { m.State, m.Delivered = "delivered", &fakeapi.Delivered{N: 1, M: 2} })
-	st.must(st.WaitState(text, "delivered 1/2"))
+	st.must(st.WaitState(text, "at their node 1/2"))
 	st.s.Update(m.ID, func(m *fakeapi.Message) { m.Delivered.N = 2 })
-	st.must(st.WaitState(text, "delivered 2/2"))
+	st.must(st.WaitState(text, "at their node 2/2"))
 	for _, state := range []string{"read", "expired", "recalled", "failed"} {
 		st.s.Update(m.ID, func(m *fakeapi.Message) { m.State = state })
 		st.must(st.WaitState(text, state))
@@ -145,7 +145,7 @@ func TestDetailsExplainAndRecall(t *testing.T) {
 		st.must(st.WaitText(words))
 	}
 	st.s.Update(m.ID, func(m *fakeapi.Message) { m.State, m.Delivered = "delivered", &fakeapi.Delivered{N: 1, M: 2} })
-	st.must(st.Wait("the live state in the details", plainText(`document.querySelector('dialog .big-state')`)+`.includes('delivered 1/2')`))
+	st.must(st.Wait("the live state in the details", plainText(`document.querySelector('dialog .big-state')`)+`.includes('at their node 1/2')`))
 	st.must(st.ClickText("Recall"))
 	st.must(st.WaitText("Recall this message?"))
 	if last(st).State == "recalled" {

@@ -46,6 +46,7 @@ var proofs = map[string]struct {
 	"bots":           {list: []proof{{"own", "api", "field-tests/config TestA12A28BotAnswersByTheAPI"}, {"far", "chat", users + "TestM15BotGetsWhatMentionsIt"}}},
 	"bots-read":      {list: both("chat", users+"TestM15BotGetsWhatMentionsIt")},
 	"typing":         {list: both("chat", users+"TestM13SignsOfTypingAreForTheConversationAlone")},
+	"last-seen":      {list: append(both("chat", users+"TestM19LastSeen"), proof{"own", "page command", onPage})},
 	"read-receipts":  {list: both("chat", users+"TestM14ReadReceiptsFollowThePolicy")},
 	"atak":           {list: both("atak", "node/tak TestTheSwitchHoldsOnBothEnds")},
 	"tag":            {list: both("page", onPage)},

@@ -98,6 +98,9 @@ func (m *member) start(ctx context.Context) error {
 			if json.Unmarshal(e.Data, &msg) == nil {
 				m.saw(msg)
 			}
+			if msg.FetchID != "" && e.Name == "message" { // as the web app does
+				_ = m.do(ctx, "POST", "fetched", object{"ids": []string{msg.FetchID}}, nil) // the node may be off
+			}
 			return true, nil
 		})
 	})

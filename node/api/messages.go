@@ -216,7 +216,7 @@ func messageView(m chat.Message) wire.Message {
 		Outgoing: m.Out, Type: string(m.Type), Precedence: m.Precedence.String(), Sent: wire.At(m.Sent),
 		Received: wire.At(m.Received), Expires: wire.At(m.Expires), BurnS: int64(m.BurnAfter / time.Second),
 		State: string(m.State), ReasonCode: m.Reason.Code, Reason: m.Reason.Text, Hint: m.Reason.Hint, Unread: m.Unread, Place: fmt.Sprintf("%016x", m.Place), Dismissed: m.Dismissed,
-		Withheld: m.Withheld, Said: talk.Said(m.Said),
+		Withheld: m.Withheld, Fetched: m.Fetched, Said: talk.Said(m.Said),
 	}
 	if m.Type == chat.TypeText && m.State != chat.StateRecalled {
 		v.Text = &m.Text
@@ -229,13 +229,16 @@ func messageView(m chat.Message) wire.Message {
 	if l := m.Location; l != nil {
 		v.Location = live.LocationView(l, m.Sent)
 	}
+	if m.AwaitsFetch {
+		v.FetchID = v.ID
+	}
 	v.Call = callLogView(m.Call)
 	if m.Out {
 		if m.Devices > 0 {
 			v.Delivered = &wire.Delivered{N: m.Delivered, M: m.Devices}
 		}
 		for _, r := range m.Readers {
-			v.Readers = append(v.Readers, wire.Reader{Person: personView(r.Person), State: string(r.State)})
+			v.Readers = append(v.Readers, wire.Reader{Person: personView(r.Person), State: string(r.State), Fetched: r.Fetched})
 		}
 	} else {
 		v.Hops = &m.Hops
@@ -253,6 +256,7 @@ func messageViews(ms []chat.Message) []wire.Message {
 
 func conversationView(c chat.Conversation) wire.Conversation {
 	v := wire.Conversation{ID: c.ID.String(), Kind: c.To.Kind.String(), In: c.To.String(), With: personView(c.With), Unread: c.Unread, Loud: c.Loud, Marks: wire.Marks(c.Marks)}
+	v.LastSeen = wire.At(c.With.LastSeen)
 	if c.Last != nil {
 		m := messageView(*c.Last)
 		v.Last = &m

@@ -56,7 +56,7 @@ func personView(p chat.Person) wire.Person { return talk.Person(p) }
 
 func userView(p chat.Person) wire.User {
 	return wire.User{
-		Person: personView(p), Self: p.Self, Here: p.Here, HasKeys: p.HasKeys, Devices: p.Devices,
+		Person: personView(p), Self: p.Self, Here: p.Here, HasKeys: p.HasKeys, Devices: p.Devices, LastSeen: wire.At(p.LastSeen),
 		Fingerprint: p.Fingerprint, Verified: p.Verified, KeyChanged: p.KeyChanged, Frozen: p.Frozen,
 		Guest: p.Guest, Bot: p.Bot, Tag: p.Tag,
 	}

@@ -43,7 +43,7 @@ func ruling(st policy.State, user identity.UserID) chat.Policy {
 	return chat.Policy{
 		NoFiles: p.NoFiles, NoLocation: p.NoLocation, NoReadReceipts: p.NoReceipts, NoATAK: p.NoTAK, KeepDays: int(p.KeepDays), KeepTracks: p.KeepTracks,
 		NoAudio: by("audio"), NoVideo: by("video"), TCPOnly: by("tcp-only"), NoOtherNetworks: by("other-networks"),
-		NoGuests: by("guests"), NoMap: by("map"), NoTyping: by("typing"), Bot: by("bots"), BotsRead: p.BotsRead,
+		NoGuests: by("guests"), NoMap: by("map"), NoTyping: by("typing"), NoLastSeen: by("last-seen"), Bot: by("bots"), BotsRead: p.BotsRead,
 		MaxFile: p.MaxFile, MaxFileBy: by("max-file"), MaxLifetime: p.MaxLifetime, PreviewTypes: p.PreviewTypes, Tag: p.Tag,
 	}
 }

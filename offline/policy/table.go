@@ -26,6 +26,7 @@ type Switches struct {
 	NoGuests        bool // no message to or from a guest; a guest has none with anybody
 	NoMap           bool // no map objects, and no map in the page; positions and alerts remain
 	NoTyping        bool // nobody is told that the user types, and the user of nobody
+	NoLastSeen      bool // nobody is shown when the user was last active, and the user is shown nobody's time
 	NoLinks         bool // addresses in messages stay plain text
 	Bot             bool // the user is a program, which gets of a room only what mentions it
 	BotsRead        bool // bots read what the user says in a room, also when it does not mention them
@@ -121,6 +122,8 @@ var Table = []Switch{
 		Help: "on or off: telling who has read a message", Says: "read receipts are off", may: "send or see read receipts"},
 	{Name: "typing", key: 24, lost: Off, field: forbids(func(c *Config) *bool { return &c.Switches.NoTyping }),
 		Help: "on or off: showing who is typing", Says: "nobody sees who is typing", may: "show or see who is typing"},
+	{Name: "last-seen", key: 36, lost: Off, field: forbids(func(c *Config) *bool { return &c.Switches.NoLastSeen }),
+		Help: "on or off: showing when people were last active", Says: "last seen is off", may: "show or see when people were last active"},
 	{Name: "previews", key: 4, lost: Off, field: forbids(func(c *Config) *bool { return &c.Switches.NoPreviews }),
 		Help: "on or off: the text of a message in a notification", Says: "notifications show no text", may: "see texts in notifications"},
 	{Name: "links", key: 16, lost: Off, field: forbids(func(c *Config) *bool { return &c.Switches.NoLinks }),

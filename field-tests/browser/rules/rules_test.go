@@ -28,7 +28,7 @@ func TestPoliciesOnThePage(t *testing.T) {
 		run  func(alice, bob rig.Person, s rig.Screen)
 	}{
 		{"A22Tags", tags}, {"M11QuickAnswers", quickAnswers}, {"M12Previews", previews}, {"M12Links", links}, {"M17Marks", marks},
-		{"M13Typing", typing}, {"F01M07Limits", limits}, {"M17Inline", inline}, {"D05Copies", copies}, {"L02Map", noMap},
+		{"M19Presence", presence}, {"M13Typing", typing}, {"F01M07Limits", limits}, {"M17Inline", inline}, {"D05Copies", copies}, {"L02Map", noMap},
 	} {
 		t.Run(step.name, func(t *testing.T) {
 			a, b, s := alice, bob, page
@@ -140,6 +140,21 @@ func marks(alice, _ rig.Person, s rig.Screen) {
 		}
 	}
 	s.Judge("rules-marks")
+}
+
+// Alice is logged in at her node, and opens her phone only later.
+func presence(alice, bob rig.Person, s rig.Screen) {
+	s.Shows(".chat-who .last-seen", "last seen")
+	bob.Until(" ago", "user", "list")
+	s.Must(s.Send("are you there"))
+	s.Shows("#messages .state.delivered", "at their node")
+	bob.Until("are you there  [delivered 1/1, at their node", "inbox", "list", "alice")
+	alice.Phone().Shows("a.row", "are you there")
+	s.Shows("#messages .state.fetched", "on their phone")
+	bob.Until("are you there  [delivered 1/1, on their phone", "inbox", "list", "alice")
+	s.Judge("rules-presence")
+	alice.Admin("config", "push", "staff", "--last-seen", "off")
+	s.Lacks(".last-seen", "")
 }
 
 func typing(alice, _ rig.Person, s rig.Screen) {

@@ -47,13 +47,16 @@ func standing(items []chat.Item) (out []held) {
 func about(i chat.Item) wire.Object {
 	return wire.Object{
 		ID: i.Key, In: i.In.String(), Everybody: i.Everybody, Author: i.Author.ID.String(), AuthorName: i.Author.Name, Mine: i.Author.Self,
-		Points: [][]float64{}, Changed: wire.Time{Time: i.Changed}, Deleted: i.Deleted, Readers: i.Readers, Reached: len(i.Reached),
+		Points: [][]float64{}, Changed: wire.Time{Time: i.Changed}, Deleted: i.Deleted, Readers: i.Readers, Reached: len(i.Reached), Fetched: len(i.Fetched),
 	}
 }
 
 func (h held) view() wire.Object {
 	v, o := about(h.Item), object.Of(&h.event)
 	v.Kind, v.Type, v.Label, v.Remarks, v.Colour, v.Fill, v.RadiusM = string(o.Kind), o.Type, o.Label, o.Remarks, o.Colour, o.Fill, o.Radius
+	if !h.FetchID.IsZero() {
+		v.FetchID = h.FetchID.String()
+	}
 	for _, p := range o.Points {
 		v.Points = append(v.Points, []float64{p[0], p[1]})
 	}

@@ -49,7 +49,9 @@ type Message struct {
 	BurnS        int64      `json:"burn_s,omitempty"`
 	State        string     `json:"state"`
 	Delivered    *Delivered `json:"delivered,omitempty"`
-	Readers      []Reader   `json:"readers,omitempty"` // of an own message in a group
+	Fetched      bool       `json:"fetched,omitempty"`  // every recipient has it on a client
+	FetchID      string     `json:"fetch_id,omitempty"` // for POST /v1/fetched
+	Readers      []Reader   `json:"readers,omitempty"`  // of an own message in a group
 	ReasonCode   string     `json:"reason_code,omitempty"`
 	Reason       string     `json:"reason,omitempty"`
 	Hint         string     `json:"hint,omitempty"`
@@ -117,7 +119,13 @@ type Delivered struct {
 // has come with them.
 type Reader struct {
 	Person
-	State string `json:"state"`
+	State   string `json:"state"`
+	Fetched bool   `json:"fetched,omitempty"`
+}
+
+// Fetched is the body of POST /v1/fetched: the fetch_id of each message or emergency that a client holds.
+type Fetched struct {
+	IDs []string `json:"ids"`
 }
 
 // Messages answers every call that lists messages without pages.
@@ -141,6 +149,8 @@ type Conversation struct {
 	Unread int      `json:"unread"`
 	Loud   int      `json:"loud,omitempty"` // of the unread ones, those that are never muted
 	Marks
+
+	LastSeen Time `json:"last_seen,omitzero"` // of the other person
 }
 
 // Conversations answers GET /v1/conversations.

@@ -22,6 +22,8 @@ type Object struct {
 	Deleted    bool        `json:"deleted"`
 	Readers    int         `json:"readers,omitempty"`
 	Reached    int         `json:"reached,omitempty"`
+	Fetched    int         `json:"fetched,omitempty"` // of an emergency: how many of those have it on a client
+	FetchID    string      `json:"fetch_id,omitempty"`
 }
 
 // Objects is the answer to GET /v1/objects.

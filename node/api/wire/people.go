@@ -22,6 +22,8 @@ type User struct {
 	HasKeys bool `json:"has_keys"`
 	Devices int  `json:"devices"`
 
+	LastSeen Time `json:"last_seen,omitzero"`
+
 	Fingerprint string `json:"fingerprint,omitempty"` // six groups of five digits
 	Verified    bool   `json:"verified"`
 	KeyChanged  bool   `json:"key_changed"`

@@ -188,7 +188,7 @@ var sayEN = map[string]say{
 	"state_carried":          all("Another node has taken a copy and carries it on."),
 	"state_at_core":          all("The core has a copy."),
 	"state_at_node":          all("A node that serves the recipient has it; the recipient has not opened it yet."),
-	"state_unfetched":        all("The recipient's node has it; their phone has not confirmed it."),
+	"state_unfetched":        all("The node of the recipient has it; their phone has not confirmed it."),
 	"state_delivered":        all("The recipient has it."),
 	"state_read":             all("The recipient has read it."),
 	"state_expired":          all("The message expired before it was delivered; its content was erased."),

@@ -348,7 +348,7 @@ func TestWhyAndBanner(t *testing.T) {
 		want(m.ID, "Another node has taken a copy", "taken by charlie")
 		p.settle()
 		p.settle()
-		want(m.ID, "The recipient's node has it", "acknowledged")
+		want(m.ID, "The node of the recipient has it", "acknowledged")
 		id := p.db.with(p.alice)[0].ID
 		w, err := p.db.session().Why(t.Context(), id)
 		if err != nil || !strings.Contains(w.Summary.String(), "here") || !strings.Contains(fmt.Sprint(w.Facts), "link") {

@@ -34,7 +34,7 @@ func TestWhyOnAFullChannel(t *testing.T) {
 		want("unreachable", "taken by charlie", "overloaded")
 		p.settle()
 		p.settle()
-		want("channel", "The recipient's node has it")
+		want("channel", "The node of the recipient has it")
 	})
 }
 

@@ -335,7 +335,8 @@ var operations = map[string]operation{
 
 	"GET /v1/tracks": {summary: "List tracks", out: picture.Tracks{}, query: "since until"},
 
-	"POST /v1/typing": {summary: "Send a typing indicator", in: wire.Types{}},
+	"POST /v1/fetched": {summary: "Confirm that this client holds messages", in: wire.Fetched{}},
+	"POST /v1/typing":  {summary: "Send a typing indicator", in: wire.Types{}},
 
 	"POST /v1/updates":            {summary: "Offer an update", in: wire.NodesCall{}, out: wire.Nodes{}},
 	"POST /v1/updates/programs":   {summary: "Upload a binary", out: wire.Program{}, in: binary},

@@ -259,12 +259,32 @@ func ShowSent(a *cli.App, m wire.Message) {
 func stateText(m wire.Message) string {
 	s := m.State
 	if got, read := readersWith(m); got > 0 && inRoom(m.In) && s != "recalled" {
-		return fmt.Sprintf("delivered to %d of %d, read by %d", got, len(m.Readers), read)
+		return fmt.Sprintf("delivered to %d of %d, read by %d", got, len(m.Readers), read) + unfetchedText(m)
 	}
 	if m.Delivered != nil && (s == "delivered" || m.Delivered.N > 0) {
 		s = fmt.Sprintf("%s %d/%d", s, m.Delivered.N, m.Delivered.M)
 	}
-	return s
+	switch {
+	case !m.Outgoing || m.State != "delivered":
+		return s
+	case m.Fetched:
+		return s + ", on their phone"
+	}
+	return s + ", at their node"
+}
+
+// unfetchedText counts the people whose node has a message that their phone has not confirmed.
+func unfetchedText(m wire.Message) string {
+	n := 0
+	for _, r := range m.Readers {
+		if r.State == "delivered" && !r.Fetched {
+			n++
+		}
+	}
+	if n == 0 {
+		return ""
+	}
+	return fmt.Sprintf(", %d only at their node", n)
 }
 
 // inRoom tells whether a conversation is a group or a room.

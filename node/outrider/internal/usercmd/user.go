@@ -5,6 +5,7 @@ package usercmd
 import (
 	"net/http"
 	"strconv"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -29,8 +30,8 @@ func userListCmd(a *cli.App) *cobra.Command {
 		Use:   "list",
 		Short: "List known users",
 		Long: `List shows the users whose certificates have reached this node: name, id, number
-of devices, and whether their encryption keys are here. Users whose key has
-changed are listed below, with the command to verify it.`,
+of devices, whether their keys are here, and when they were last seen.
+Users whose key has changed are listed below, with the command to verify it.`,
 		Example:     "  outrider user list",
 		Args:        cobra.NoArgs,
 		Annotations: cli.Exits(cli.ExitNotRunning, cli.ExitLogin),
@@ -39,9 +40,9 @@ changed are listed below, with the command to verify it.`,
 			return a.Do(cmd.Context(), http.MethodGet, "/v1/users", nil, &out, func() {
 				rows := [][]string{}
 				for _, p := range out.Users {
-					rows = append(rows, []string{p.Name, p.ID, whereText(p), keysText(p), strconv.Itoa(p.Devices)})
+					rows = append(rows, []string{p.Name, p.ID, whereText(p), keysText(p), strconv.Itoa(p.Devices), seenText(p)})
 				}
-				a.TableOr("nobody known yet", []string{"NAME", "ID", "WHERE", "KEYS", "DEVICES"}, rows)
+				a.TableOr("nobody known yet", []string{"NAME", "ID", "WHERE", "KEYS", "DEVICES", "LAST SEEN"}, rows)
 				for _, p := range out.Users {
 					a.KeyNote(p)
 				}
@@ -58,6 +59,13 @@ func whereText(p wire.User) string {
 		return "this node"
 	}
 	return "elsewhere"
+}
+
+func seenText(p wire.User) string {
+	if p.LastSeen.IsZero() {
+		return "-"
+	}
+	return cli.Age(time.Since(p.LastSeen.Time)) + " ago"
 }
 
 func keysText(p wire.User) string {

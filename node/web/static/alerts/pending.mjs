@@ -4,6 +4,7 @@ import { call } from '../lib/api.mjs';
 import { until } from '../lib/i18n.mjs';
 import { listen, on, state } from '../model.mjs';
 import { answered, changed, happen } from '../model/state.mjs';
+import { confirmFetched } from './fetched.mjs';
 
 /** @typedef {import('../model/state.mjs').Message} Message */
 /** @typedef {{id: string, in: string, kind: string, author: string, author_name: string, mine: boolean, label: string, points: number[][], changed: string, stale?: string, deleted?: boolean}} Thing */
@@ -88,7 +89,7 @@ export function follow() {
   const messages = snapshot('message', async () => (await call('GET', '/alerts')).messages, takeMessage);
   const things = snapshot('thing', async () => (await call('GET', '/objects?kind=emergency')).objects, takeThing);
   const both = () => { messages.soon(); things.soon(); };
-  const stops = [messages.stop, things.stop,
+  const stops = [messages.stop, things.stop, confirmFetched(pending),
     on('conversations', () => { if (state.connection === 'polling') both(); }), // no events come then
     listen((type, data) => {
       if (type === 'reset' || type === 'policy' || type === 'marks') both();

@@ -40,6 +40,7 @@ const PATHS = {
   'at-core': 'M4 5h16v6H4zM4 13h16v6H4zM7.5 8h.01M7.5 16h.01',
   'at-node': 'M6 11h12v9H6zM8.5 11V8a3.5 3.5 0 0 1 7 0v3M12 14.5v2.5',
   delivered: 'M4 12.5l5.5 5.5L20 6.5',
+  fetched: 'M6 2.5h12v19H6zM9 12l2.5 2.5L15 9.5',
   read: 'M1.5 12.5L6.5 17.5 14 8M10 15.5l2 2L22.5 6.5',
   expired: 'M12 21a9 9 0 1 0 0-18 9 9 0 0 0 0 18zM12 7v5l-3 3M4 4l16 16',
   recalled: 'M9 7L4 12l5 5M4 12h10a6 6 0 0 1 6 6v1',

@@ -65,7 +65,7 @@ function objectLines(m, chosen, acts) {
     h('p', { class: 'quiet' }, dotted(h('span', { class: 'mgrs' }, toMGRS(m.lat, m.lon)), sizeText(m.kind, pointsOf(o), Number(o.radius_m) || 0))),
     o.remarks ? h('p', { class: 'note', dir: 'auto' }, text.plain(String(o.remarks).slice(0, 2000))) : null,
     h('p', { class: 'quiet' }, dotted(t('map.by', { name: o.mine ? t('map.me') : nameText({ name: o.author_name, id: o.author }) }),
-      o.everybody ? t('map.everybody') : chat && h('bdi', nameText(chat.with)), o.mine && o.readers > 0 && t('map.reached', { have: Number(o.reached) || 0, all: Number(o.readers) }))),
+      o.everybody ? t('map.everybody') : chat && h('bdi', nameText(chat.with)), o.mine && o.readers > 0 && reach(o))),
     !alarm ? h('div', { class: 'place-keys' }, act('edit', t('map.edit')), act('move', t('map.move')), act('remove', t('map.delete'))) : null,
     alarm && o.mine ? h('div', { class: 'place-keys' }, act('move', t('map.move')), act('remove', t('map.end_alarm'))) : null,
   ];
@@ -80,4 +80,12 @@ export function card(m, own, chosen, acts) {
     h('button', { type: 'button', class: 'place-row', 'data-focus': 'show', 'aria-pressed': String(chosen), onclick: () => acts.show(m) }, sign,
       h('span', { class: 'place-words' }, h('bdi', { class: 'strong' }, m.name), ' ', h('span', { class: 'quiet' }, dotted(m.object && kindText(m), status, aged(m.time, ago)))), ' ', own ? wayOf(own, m) : null),
     m.object ? objectLines(m, chosen, acts) : personLines(m, chosen));
+}
+
+/** An emergency has reached a person only when it is on their phone. Of other objects only nodes tell. */
+function reach(/** @type {any} */ o) {
+  const [nodes, phones, all] = [o.reached, o.fetched, o.readers].map((n) => Number(n) || 0);
+  if (o.kind !== 'emergency') return t('state.delivered_n', { have: nodes, all });
+  const words = t('map.reached', { have: phones, all });
+  return nodes > phones ? `${words}, ${t('state.at_nodes', { count: nodes - phones })}` : words;
 }

@@ -23,7 +23,8 @@ export function watch(/** @type {HTMLElement} */ shell) {
     banners(shell);
   };
   const everybody = () => document.querySelectorAll('.standing').forEach(paintStanding);
-  const stops = [on(['policy', 'dialogs'], paint), on('users', everybody)];
+  const seen = () => document.querySelectorAll(':is(.chat-who, .person) .standing').forEach(paintStanding);
+  const stops = [on(['policy', 'dialogs'], paint), on('users', everybody), on('conversations', seen)];
   paint();
   everybody();
   return () => stops.forEach((stop) => stop());

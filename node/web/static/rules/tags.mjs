@@ -1,9 +1,11 @@
 // @ts-check
 // Security tags: the user's own above every screen, and everybody's under their name.
 import { h, replace } from '../lib/dom.mjs';
-import { t } from '../lib/i18n.mjs';
+import { ago, t } from '../lib/i18n.mjs';
 import * as text from '../lib/text.mjs';
-import { state } from '../model.mjs';
+import { withPerson } from '../lib/conversation.mjs';
+import { conversationIn, state } from '../model.mjs';
+import { aged } from '../ui/parts.mjs';
 import { setting } from './setting.mjs';
 
 const COLOURS = ['grey', 'green', 'purple', 'blue', 'red', 'orange', 'yellow'];
@@ -30,5 +32,12 @@ export function banners(/** @type {HTMLElement} */ shell) {
 export function paintStanding(/** @type {any} */ el) {
   const u = /** @type {any[]} */ (state.users ?? []).find((x) => x.id === el.of) ?? {};
   replace(el, u.tag ? tag(String(u.tag), 'tag') : null, ['guest', 'bot'].filter((what) => u[what]).map((what) => h('span', { class: 'tag kind' }, t(`rules.${what}`))));
+  if (el.withLastSeen && u.id) el.append(...lastSeen(u));
   el.hidden = !el.firstChild;
+}
+
+/** Events keep a chat's row current, so it may know more than the list of people. */
+function lastSeen(/** @type {{id: string, last_seen?: string}} */ u) {
+  const time = [u.last_seen, /** @type {any} */ (conversationIn(withPerson(u.id)))?.last_seen].filter(Boolean).sort().at(-1);
+  return time ? [h('span', { class: 'last-seen' }, aged(time, () => t('rules.last_seen', { ago: ago(time) })))] : [];
 }

@@ -108,7 +108,7 @@ function paintHead(view) {
   const noKeys = known(view)?.has_keys === false;
   replace(view.head,
     h('div', { class: 'chat-title' },
-      view.back, face({ in: view.to, with: p }), h('div', { class: 'chat-who' }, h('h1', h('bdi', { class: 'name' }, title({ in: view.to, with: p }))), p.id && !isSelf(view) ? h('code', shortID(p.id)) : null, standing(p),
+      view.back, face({ in: view.to, with: p }), h('div', { class: 'chat-who' }, h('h1', h('bdi', { class: 'name' }, title({ in: view.to, with: p }))), p.id && !isSelf(view) ? h('code', shortID(p.id)) : null, standing(p, true),
         iconButton('down_small', t('chat.marks'), () => talkModules().then((talk) => talk.menuDialog(view.to, p), () => announce(t('error.unreachable'))), { id: 'chat-marks' })),
       view.room ? iconButton('people', t('chat.members'), () => { view.members = view.rooms.membersDialog(view.room); }, { id: 'room-open', class: 'icon-button end' }) : null,
       state.calls && (view.room || (known(view) && !isSelf(view))) ? iconButton(view.room ? 'call' : 'camera', t('call.many'), () => conferenceRows().then((c) => c.choose(view.to)), { id: 'conference-start', class: view.room ? 'icon-button end' : 'icon-button end roomy' }) : null,

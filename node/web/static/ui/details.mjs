@@ -5,7 +5,7 @@ import * as text from '../lib/text.mjs';
 import { ago, bytes, fullTime, has, number, span, t, until } from '../lib/i18n.mjs';
 import * as api from '../lib/api.mjs';
 import { act, held, listen, on } from '../model.mjs';
-import { aged, announce, button, canRecall, canRetry, dialog, errorText, facts, isOwn, hintText, name, precedenceOf, reasonText, shortID, stateMark, stateMeaning, stateWord, talk } from './parts.mjs';
+import { aged, announce, button, canRecall, canRetry, dialog, errorText, facts, isOwn, hintText, name, precedenceOf, reasonText, shortID, stateMark, stateMeaning, stateWord, stepOf, talk } from './parts.mjs';
 import { preview } from './line.mjs';
 
 /** Opens the details of a message and keeps them true while they are open. */
@@ -60,17 +60,18 @@ function summary(whole) {
     isOwn(m) && (m.file || m.burn_s) ? h('p', { class: 'quiet', id: 'details-copies' }, t('files.copies')) : null);
 }
 
-const STEPS = ['waiting-for-keys', 'queued', 'carried', 'at-core', 'at-node', 'delivered', 'read'];
+const STEPS = ['waiting-for-keys', 'queued', 'carried', 'at-core', 'at-node', 'delivered', 'fetched', 'read'];
 
 /**
  * The steps of an own message as a line: where it began, where it is, and what
  * may follow. Steps it may have skipped are not claimed.
  */
 function way(m) {
-  const now = isOwn(m) ? STEPS.indexOf(m.state) : -1;
+  const now = isOwn(m) ? STEPS.indexOf(stepOf(m)) : -1;
   if (now < 0) return null;
-  const steps = STEPS.filter((s, i) => (s === 'queued' && now > 1) || i === now || (i > now && s !== 'at-core'));
-  const at = steps.indexOf(m.state);
+  const skipped = ['at-core', m.state === 'at-node' ? 'delivered' : 'at-node']; // those two read alike
+  const steps = STEPS.filter((s, i) => (s === 'queued' && now > 1) || i === now || (i > now && !skipped.includes(s)));
+  const at = steps.indexOf(stepOf(m));
   return h('ol', { class: 'way', 'aria-label': t('details.path') }, steps.map((s, i) => {
     const phase = i < at ? 'done' : i === at ? 'now' : 'open';
     return h('li', { class: phase, 'aria-current': phase === 'now' ? 'step' : null }, icon(s), h('span', t(`state.${s}`)), h('span', { class: 'vh' }, t(`details.path_${phase}`)));

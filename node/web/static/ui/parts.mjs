@@ -12,8 +12,8 @@ export function name(person, cls = 'name') {
 }
 
 /** The place for somebody's tag, which rules/ fills. */
-export function standing(person) {
-  const el = Object.assign(h('span', { class: 'standing', hidden: true }), { of: person?.id });
+export function standing(person, withLastSeen = false) {
+  const el = Object.assign(h('span', { class: 'standing', hidden: true }), { of: person?.id, withLastSeen });
   talk?.rules.paintStanding(el);
   return el;
 }
@@ -80,7 +80,10 @@ export function expiryChip(m) {
 
 export const STATES = ['waiting-for-keys', 'queued', 'carried', 'at-core', 'at-node', 'delivered', 'read', 'expired', 'recalled', 'failed'];
 
-const counted = (m) => Number.isFinite(m.delivered?.n) && Number.isFinite(m.delivered?.m) && m.delivered.m > 0;
+const counted = (m) => Number.isFinite(m.delivered?.n) && Number.isFinite(m.delivered?.m) && m.delivered.m > 1;
+
+/** The API's "delivered" speaks of the recipient's node; their phone is a step further. */
+export const stepOf = (m) => (m.state === 'delivered' && m.fetched ? 'fetched' : m.state);
 
 export { isOwn };
 
@@ -89,22 +92,26 @@ export function stateWord(m) {
   if (!STATES.includes(m.state)) return text.label(m.state || '?', 40);
   if (!isOwn(m) && m.state === 'delivered') return t('state.received');
   const got = isRoom(m.in) && m.state !== 'recalled' ? (m.readers ?? []).filter((r) => r.state === 'delivered' || r.state === 'read') : [];
-  if (got.length) return t('state.reached', { have: got.length, all: m.readers.length, read: got.filter((r) => r.state === 'read').length });
-  if (m.state === 'delivered' && counted(m)) return t('state.delivered_n', { have: m.delivered.n, all: m.delivered.m });
-  return t(`state.${m.state}`);
+  if (got.length) {
+    const n = got.filter((r) => stepOf(r) === 'delivered').length;
+    const words = t('state.reached', { have: got.length - n, all: m.readers.length, read: got.filter((r) => r.state === 'read').length });
+    return n ? `${words}, ${t('state.at_nodes', { count: n })}` : words;
+  }
+  if (stepOf(m) === 'delivered' && counted(m)) return t('state.delivered_n', { have: m.delivered.n, all: m.delivered.m });
+  return t(`state.${stepOf(m)}`);
 }
 
 /** One sentence that says what the state means. */
 export function stateMeaning(m) {
   if (!isOwn(m) && m.state === 'delivered') return t('state.received.what');
-  if (m.state === 'delivered' && counted(m)) return t('state.delivered_n.what', { have: m.delivered.n, n: m.delivered.m });
-  return has(`state.${m.state}.what`) ? t(`state.${m.state}.what`) : '';
+  return has(`state.${m.state}.what`) ? t(`state.${stepOf(m)}.what`) : '';
 }
 
 /** A state as icon and word. */
 export function stateMark(m) {
   const known = STATES.includes(m.state) ? m.state : 'failed';
-  return h('span', { class: `state ${known}`, 'data-state': known }, icon(known), h('span', { class: 'word' }, stateWord(m)));
+  const step = known === 'delivered' ? stepOf(m) : known;
+  return h('span', { class: `state ${step}`, 'data-state': known }, icon(step), h('span', { class: 'word' }, stateWord(m)));
 }
 
 /** What an error says to a person: our words for known codes, else the node's without the name of its package, with its hint. */

@@ -50,7 +50,7 @@ function row(u) {
   const inside = [
     avatar(u),
     h('span', { class: 'row-main' },
-      h('span', { class: 'row-top' }, name(u, 'row-name'), h('code', { class: 'row-id' }, shortID(u.id))), standing(u),
+      h('span', { class: 'row-top' }, name(u, 'row-name'), h('code', { class: 'row-id' }, shortID(u.id))), standing(u, true),
       h('span', { class: 'row-bottom wrap' }, standingMark(u),
         u.self || u.has_keys ? null : h('span', { class: 'mark wait' }, icon('expiry'), t('people.no_keys')),
         h('span', { class: 'row-text' }, facts.map((fact) => fact.replace(/(\d) /, '$1\u00a0')).join(' · '))),

@@ -460,5 +460,6 @@ export default {
   'admin.looks.theme.red': 'Red light',
   'admin.looks.language': 'Language',
   'admin.switch.typing': 'Showing who is typing',
+  'admin.switch.last-seen': 'Showing when people were last seen',
   'admin.switch.bots': 'The members are bots',
 };

@@ -5,6 +5,7 @@ export default {
   'rules.quick': 'Quick answers',
   'rules.too_large': 'The policy of group {group} allows files of up to {size}.',
   'rules.typing': '{name} is typing',
+  'rules.last_seen': 'last seen {ago}',
   'rules.typing_many': 'Several people are typing',
   'rules.preview': 'Add a preview of the page',
   'rules.link': 'Web address',
