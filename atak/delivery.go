@@ -161,10 +161,26 @@ func (d *delivery) run(ctx context.Context) {
 		case <-d.inbox.ready:
 		case <-tick.C:
 			d.cursor.Poll()
+			d.reportFetched(ctx)
 			for _, m := range d.waiting {
 				d.add(m)
 			}
 		case <-ctx.Done():
+		}
+	}
+}
+
+// A User may tell authors that their messages and alerts are on a device.
+type fetchReporter interface {
+	// Fetched takes values of Message.ID and Item.FetchID.
+	Fetched(ctx context.Context, ids []string) error
+}
+
+func (d *delivery) reportFetched(ctx context.Context) {
+	ids := d.cursor.Arrived()
+	if u, ok := d.user.(fetchReporter); ok && len(ids) > 0 {
+		if err := u.Fetched(ctx, ids); err != nil {
+			d.registry.log.Debug("atak: confirm what a device has", "err", err)
 		}
 	}
 }
@@ -202,7 +218,7 @@ func (d *delivery) step(ctx context.Context) bool {
 	case m.Withheld != "":
 		d.send(ctx, m.cursorKey(), d.to.notice("about-"+string(m.ID), m.Peer.Name+": "+m.Withheld+". It opens when a newer policy allows it."))
 	case m.Kind == Text:
-		d.send(ctx, m.cursorKey(), d.to.chatEvent(ctx, m))
+		d.send(ctx, m.cursorKey(), d.to.chatEvent(ctx, m), d.cursor.Expect(string(m.ID)))
 	default:
 		d.offers.add(m)
 	}
@@ -268,7 +284,8 @@ func (d *delivery) scan(ctx context.Context, device string) {
 	}
 }
 
-func (d *delivery) send(ctx context.Context, key string, e cot.Event) {
+// send queues an event once. then runs when the connection has taken it.
+func (d *delivery) send(ctx context.Context, key string, e cot.Event, then ...func()) {
 	if d.has(key) {
 		return
 	}
@@ -276,7 +293,13 @@ func (d *delivery) send(ctx context.Context, key string, e cot.Event) {
 	select {
 	case d.window <- struct{}{}:
 		written := d.cursor.Queue(key, received)
-		d.to.sendThen(e, func() { written(); <-d.window })
+		d.to.sendThen(e, func() {
+			written()
+			for _, do := range then {
+				do()
+			}
+			<-d.window
+		})
 	case <-ctx.Done():
 	}
 }

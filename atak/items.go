@@ -48,4 +48,7 @@ type Item struct {
 	Readers int
 	Reached []Person
 	Failed  bool
+	AtNode  []PersonID // of an alert: those of Reached whose phone has not confirmed it
+
+	FetchID string // of a received alert that no client has confirmed
 }

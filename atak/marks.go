@@ -42,7 +42,11 @@ func (mt *markTracker) show(m Message, to ...*client) {
 		e = markEvent(mt.voice, m)
 	}
 	for _, c := range to {
-		c.show(e)
+		if m.Unread && !m.Gone {
+			screen{c}.ShowConfirmed(string(m.ID), e)
+		} else {
+			c.show(e)
+		}
 	}
 }
 

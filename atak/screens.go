@@ -2,6 +2,7 @@ package atak
 
 import (
 	"context"
+	"slices"
 	"sync/atomic"
 
 	"outrider/atak/board"
@@ -28,6 +29,12 @@ func (s screen) Show(e cot.Event)         { s.c.show(e) }
 func (s screen) Tell(id, text string)     { s.c.tellAs(id, text) }
 func (s screen) Repeat(text string)       { s.c.repeat(text) }
 func (s screen) Pace(ctx context.Context) { s.c.pace(ctx) }
+
+func (s screen) ShowConfirmed(id string, e cot.Event) {
+	if !s.c.postpones() {
+		s.c.sendThen(e, s.c.cursor.Expect(id))
+	}
+}
 
 func (s screen) ShowStored(uid, version string, e *cot.Event) {
 	c, key, version := s.c, "map/"+uid, s.c.installation()+version
@@ -106,10 +113,14 @@ func (p Person) onMap() board.Person { return board.Person{ID: p.ID, Name: p.Nam
 func (it Item) onMap() board.Item {
 	out := board.Item{
 		In: it.In, Everybody: it.Everybody, Key: it.Key, Body: it.Body, Deleted: it.Deleted, Personal: it.Personal, Mine: it.Mine, Version: it.Version,
-		Author: it.Author.onMap(), Changed: it.Changed, Expires: it.Expires, Readers: it.Readers, Failed: it.Failed,
+		Author: it.Author.onMap(), Changed: it.Changed, Expires: it.Expires, Readers: it.Readers, Failed: it.Failed, FetchID: it.FetchID,
 	}
 	for _, p := range it.Reached {
-		out.Reached = append(out.Reached, p.Name)
+		if slices.Contains(it.AtNode, p.ID) {
+			out.AtNode = append(out.AtNode, p.Name)
+		} else {
+			out.Reached = append(out.Reached, p.Name)
+		}
 	}
 	return out
 }

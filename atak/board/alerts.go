@@ -26,8 +26,11 @@ const (
 // An alert is one that stands.
 type alert struct {
 	Item
-	told int // of how many people the user was told that they have it, plus one
+	told int // the progress of which the user was told, plus one
 }
+
+// progress rises with each node and each phone that gets an alert.
+func (it Item) progress() int { return 2*len(it.Reached) + len(it.AtNode) }
 
 // alertChanged tells whether an alert that a client repeats is worth carrying again.
 func alertChanged(was, e *cot.Event, age time.Duration) bool {
@@ -74,7 +77,7 @@ func (o *Objects) noteAlert(it Item) (known bool) {
 		a = new(alert)
 		o.alerts[it.Key] = a
 	}
-	if !known || len(it.Reached) >= len(a.Reached) {
+	if !known || it.progress() >= a.progress() {
 		a.Item = it
 	}
 	if a.told <= 1 { // many more are summed up with the repetitions
@@ -85,8 +88,8 @@ func (o *Objects) noteAlert(it Item) (known bool) {
 
 // confirm tells the user how far their alert has come, if that is news.
 func (o *Objects) confirm(a *alert) {
-	if a.told <= len(a.Reached) {
-		a.told = len(a.Reached) + 1
+	if a.told <= a.progress() {
+		a.told = a.progress() + 1
 		a.tell(o.Desk.Screens()...)
 	}
 }
@@ -98,15 +101,20 @@ func (a *alert) tell(to ...Screen) {
 	switch {
 	case !a.Mine || a.Readers == 0 && !a.Failed: // another node of the user has sent it
 		return
-	case a.Failed && n == 0:
+	case a.Failed && a.progress() == 0:
 		text = "NOBODY WAS ALERTED YET: your alert cannot leave this node. It goes as soon as it can. Use your voice."
 	case n == 0:
 		text = "Your alert is on its way. NOBODY HAS IT YET: you will be told who has."
 	case n > named:
 		text = fmt.Sprintf("Your alert has reached %d of %d.", n, a.Readers)
 	}
+	if len(a.AtNode) > named {
+		text += fmt.Sprintf(" Only at their node: %d people.", len(a.AtNode))
+	} else if len(a.AtNode) > 0 {
+		text += " Only at their node: " + strings.Join(a.AtNode, ", ") + "."
+	}
 	for _, c := range to {
-		c.Tell(fmt.Sprintf("alert-%d-%d", a.Version, n), text)
+		c.Tell(fmt.Sprintf("alert-%d-%d", a.Version, a.progress()), text)
 	}
 }
 

@@ -30,6 +30,9 @@ type Item struct {
 	Readers int
 	Reached []string
 	Failed  bool
+	AtNode  []string // beside Reached: who has an alert only on their node
+
+	FetchID string // of a received alert that no client has confirmed
 }
 
 // A Draft is a new version of an object; without a body its deletion.
@@ -169,9 +172,16 @@ type storingScreen interface {
 	ShowStored(uid, version string, e *cot.Event)
 }
 
+// A Screen may find out that its client has got an event.
+type confirmingScreen interface {
+	// ShowConfirmed is Show, and confirms an Item.FetchID once the event is there.
+	ShowConfirmed(id string, e cot.Event)
+}
+
 // showItem is showObject, but sends only once what clients keep across their restarts.
 func showItem(c Screen, it Item, e cot.Event, isOrigin bool) {
 	s, stores := c.(storingScreen)
+	confirming, confirms := c.(confirmingScreen)
 	switch {
 	case c.Device() == it.Key:
 	case stores && (it.Deleted || !it.Personal && e.Find("archive") != nil):
@@ -181,6 +191,8 @@ func showItem(c Screen, it Item, e cot.Event, isOrigin bool) {
 		} else {
 			s.ShowStored(it.Key, version, &e)
 		}
+	case confirms && it.FetchID != "":
+		confirming.ShowConfirmed(it.FetchID, e)
 	case !isOrigin:
 		c.Show(e)
 	}

@@ -17,6 +17,12 @@ func itemOf(i chat.Item) atak.Item {
 	}
 	for _, p := range i.Reached {
 		out.Reached = append(out.Reached, personOf(p))
+		if i.Personal && !slices.Contains(i.Fetched, p) {
+			out.AtNode = append(out.AtNode, personOf(p).ID)
+		}
+	}
+	if !i.FetchID.IsZero() {
+		out.FetchID = i.FetchID.String()
 	}
 	return out
 }

@@ -134,6 +134,22 @@ func (u *account) OpenFile(ctx context.Context, id atak.MessageID) (io.ReadClose
 	return r, u.failed(err)
 }
 
+// Fetched tells the authors of messages and alerts that a TAK client has them.
+func (u *account) Fetched(ctx context.Context, ids []string) error {
+	rows := make([]chat.MessageID, len(ids))
+	for i, id := range ids {
+		if rows[i].UnmarshalText([]byte(id)) != nil {
+			return atak.ErrNotFound
+		}
+	}
+	for some := range slices.Chunk(rows, chat.MaxPage) {
+		if err := u.session.Fetched(ctx, some); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
 func (u *account) Read(ctx context.Context, id atak.MessageID) error {
 	m, err := chat.ParseMessageID(string(id))
 	if err != nil {

@@ -28,6 +28,8 @@ type Tracker struct {
 	queued  map[string]string // not yet confirmed
 	written []write           // of those, in order
 	acked   uint64            // bytes, at the last poll
+
+	expected []arrival
 }
 
 type write struct {
