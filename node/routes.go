@@ -89,6 +89,7 @@ func (n *member) routes() httpd.Table {
 		calls.Routes(n.calls),
 		configlink.CardRoutes(n.home.ID(), n.fleet.Card),
 		configlink.Routes(n.configLinks()),
+		fetched.Routes(n.chat.Session),
 		invitation.Routes(n.accounts.AcceptInvitation),
 		linking.Routes(n.linking), n.pocket.Routes(),
 		linkpreview.Routes(n.rules.PreviewHosts),
@@ -103,7 +104,6 @@ func (n *member) routes() httpd.Table {
 		tak.Routes(n.bridge),
 		timekeeper.Routes(n.time.Confirm),
 		typing.Routes(n.typing.Type),
-		fetched.Routes(n.chat.Session),
 		uplink.Routes(n.coreAccess()),
 	)
 }
