@@ -51,8 +51,8 @@ type Parts struct {
 	Presence      *Presence
 	Inbox         *inbox
 
-	visibility *visibility
-	holds      *heldReceipts
+	Visibility *visibility
+	Holds      *heldReceipts
 }
 
 // The parts that package users holds.
@@ -120,9 +120,9 @@ func (u *Parts) buildLower(own history.Owner, d Deps) {
 		Checked: func(ctx context.Context, id chat.MessageID, fault error) { u.Files.NoteChecked(ctx, id, fault) },
 		Reseal:  func(ctx context.Context, r *history.Record) error { return u.Outbox.reseal(ctx, r) },
 	})
-	u.holds = &heldReceipts{Owner: own, recs: u.Recs, rules: u.Rules}
+	u.Holds = &heldReceipts{Owner: own, recs: u.Recs, rules: u.Rules}
 	u.Receipts = receipts.New(own, u.Parts)
-	u.Receipts.WithoutHeld, u.Receipts.OwnEpoch, u.Receipts.Hidden = u.holds.withoutHeld, u.Marks.OwnEpoch, u.Marks.Hides
+	u.Receipts.WithoutHeld, u.Receipts.OwnEpoch, u.Receipts.Hidden = u.Holds.withoutHeld, u.Marks.OwnEpoch, u.Marks.Hides
 }
 
 // buildRows makes the parts that show and erase rows and their files.
@@ -133,17 +133,17 @@ func (u *Parts) buildRows(own history.Owner, d Deps) {
 			u.Drawers.FileArrived()
 		})
 	}
-	u.visibility = &visibility{Owner: own, hist: u.Hist, marks: u.Marks, rules: u.Rules}
+	u.Visibility = &visibility{Owner: own, hist: u.Hist, marks: u.Marks, rules: u.Rules}
 	u.Screens = &screens{Owner: own, hist: u.Hist, remarks: u.Remarks, items: u.Items, View: d.View, Row: d.Row}
 	u.Undelivered = &undelivered{Owner: own, hist: u.Hist, Ids: map[chat.MessageID]bool{}}
 	u.Files = &Files{
 		Owner: own, jobs: d.Jobs, pins: d.Pins, watched: u.Epochs.Watched, hist: u.Hist, epochs: u.Epochs,
-		changes: u.Changes, receipts: u.Receipts, rules: u.Rules, visibility: u.visibility, screens: u.Screens,
+		changes: u.Changes, receipts: u.Receipts, rules: u.Rules, visibility: u.Visibility, screens: u.Screens,
 		blobs: map[[32]byte]bundle.ID{}, checking: map[chat.MessageID]bool{}, Checked: checked,
 	}
 	u.Lifetimes = &Lifetimes{
 		Owner: own, hist: u.Hist, stamps: u.Stamps, epochs: u.Epochs, remarks: u.Remarks, items: u.Items,
-		screens: u.Screens, undelivered: u.Undelivered, files: u.Files, visibility: u.visibility,
+		screens: u.Screens, undelivered: u.Undelivered, files: u.Files, visibility: u.Visibility,
 	}
 }
 
@@ -167,7 +167,7 @@ func (u *Parts) buildSending(own history.Owner) {
 	}
 	u.Copies = &copies{
 		Owner: own, hist: u.Hist, recs: u.Recs, people: u.People, board: u.Board, arch: u.Arch, epochs: u.Epochs,
-		receipts: u.Receipts, visibility: u.visibility, screens: u.Screens, undelivered: u.Undelivered, outbox: u.Outbox,
+		receipts: u.Receipts, visibility: u.Visibility, screens: u.Screens, undelivered: u.Undelivered, outbox: u.Outbox,
 		progress: u.Progress, lostRows: u.LostRows, told: map[envelope.EpochID]time.Duration{},
 	}
 	u.Drawers = newDrawers(own, u)
@@ -181,7 +181,7 @@ func (u *Parts) buildReceiving(own history.Owner) {
 	}
 	u.OldKeys = &oldKeys{
 		Owner: own, hist: u.Hist, recs: u.Recs, people: u.People, arch: u.Arch, epochs: u.Epochs, rooms: u.Rooms,
-		rules: u.Rules, screens: u.Screens, holds: u.holds, heldBack: map[bundle.ID]heldBack{},
+		rules: u.Rules, screens: u.Screens, holds: u.Holds, heldBack: map[bundle.ID]heldBack{},
 		strangers: map[bundle.ID]int64{},
 	}
 	u.Recalls = &recalls{
@@ -202,7 +202,7 @@ func (u *Parts) buildReceiving(own history.Owner) {
 	u.Inbox = &inbox{
 		Owner: own, watched: u.Epochs.Watched, hist: u.Hist, recs: u.Recs, stamps: u.Stamps, board: u.Board, arch: u.Arch,
 		epochs: u.Epochs, replyKeys: u.ReplyKeys, oneSecret: u.OneSecret, rooms: u.Rooms, marks: u.Marks,
-		changes: u.Changes, receipts: u.Receipts, rules: u.Rules, screens: u.Screens, holds: u.holds, files: u.Files,
+		changes: u.Changes, receipts: u.Receipts, rules: u.Rules, screens: u.Screens, holds: u.Holds, files: u.Files,
 		lifetimes: u.Lifetimes, outbox: u.Outbox, progress: u.Progress, shares: u.Shares, queue: u.Queue, copies: u.Copies,
 		oldKeys: u.OldKeys, recalls: u.Recalls, confirmations: u.Confirmations, incoming: u.Incoming, presence: u.Presence,
 		pending: map[bundle.ID]chat.Arrived{},
