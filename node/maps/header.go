@@ -31,7 +31,7 @@ var tileKinds = map[byte]string{1: "vector", 2: "raster", 3: "raster", 4: "raste
 
 // Facts are what a map file says of itself.
 type Facts struct {
-	Kind             string // "vector" or "raster"
+	Kind             string // "vector", "raster" or "layer"
 	Format           string // of a raster map's tiles: png, jpg, webp or avif
 	MinZoom, MaxZoom int
 	Bounds           [4]float64 // west, south, east, north
@@ -45,7 +45,7 @@ func notMap(why string) error { return fmt.Errorf("%w: %s", ErrNotMap, why) }
 func checkStart(head []byte) error {
 	switch {
 	case strings.HasPrefix(string(head), "SQLite format 3"):
-		return notMap("it is an MBTiles file, which `pmtiles convert` turns into one")
+		return notMap("it is MBTiles or a GeoPackage: import it as a .mbtiles or .gpkg file with `outrider map add`")
 	case len(head) < headerSize || string(head[:len(magic)]) != magic:
 		return notMap("it does not begin as one")
 	case head[7] != 3:

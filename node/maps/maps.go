@@ -1,6 +1,7 @@
-// Package maps keeps the map files of a node: PMTiles, version 3, in one folder.
-// The folder is all the state there is, so a file that is copied into it is a map
-// at once. Maps are for all users of the node and are not encrypted.
+// Package maps keeps the map files of a node in one folder: tiles as PMTiles, version 3,
+// and layers as GeoJSON. Other formats are converted when they are added. The folder is
+// all the state there is, so a PMTiles file that is copied into it is a map at once. Maps
+// are for all users of the node and are not encrypted.
 package maps
 
 import (
@@ -19,6 +20,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"outrider/node/internal/space"
+	"outrider/node/maps/internal/layer"
 	"outrider/store/keep"
 )
 
@@ -34,7 +36,7 @@ const (
 // Why a map is refused.
 var (
 	ErrNotMap   = errors.New("maps: this is not a PMTiles map")
-	ErrName     = errors.New("maps: the name of a map ends in .pmtiles, has at most 100 bytes and no slash, and does not begin with a dot")
+	ErrName     = errors.New("maps: the name of a map ends in .pmtiles, .mbtiles, .gpkg, .kml, .kmz, .gpx or .geojson, has at most 100 bytes and no slash, and does not begin with a dot")
 	ErrExists   = errors.New("maps: a map of this name is here already")
 	ErrNotFound = errors.New("maps: there is no map of this name")
 	ErrTooLarge = errors.New("maps: a map has at most 16 GiB")
@@ -66,6 +68,8 @@ type Folder struct {
 // and what a power cut has left is overwritten by the next.
 const incoming = ".incoming"
 
+const piece = 8 << 20 // bytes that are written between two syncs
+
 // In returns the folder at dir, which is made with the first map.
 func In(dir string) *Folder { return Within(dir, KeptFree-space.Reserve) }
 
@@ -75,7 +79,7 @@ func Within(dir string, floor int64) *Folder { return &Folder{dir: dir, disk: sp
 // Named reports whether a map may have this name.
 func Named(name string) bool {
 	odd := func(r rune) bool { return r == '/' || r == '\\' || !unicode.IsPrint(r) }
-	return strings.EqualFold(filepath.Ext(name), Ext) && name[0] != '.' && len(name) <= MaxName && utf8.ValidString(name) && !strings.ContainsFunc(name, odd)
+	return (IsTiles(name) || isLayer(name)) && name[0] != '.' && len(name) <= MaxName && utf8.ValidString(name) && !strings.ContainsFunc(name, odd)
 }
 
 func (f *Folder) path(name string) string { return filepath.Join(f.dir, name) }
@@ -126,7 +130,11 @@ func (f *Folder) describe(name string) Map {
 	}
 	defer file.Close()
 	m.By = f.by(name)
-	m.Facts, m.Problem = Read(file, m.Size)
+	if isLayer(name) {
+		m.Facts, m.Problem = readLayer(file, m.Size)
+	} else {
+		m.Facts, m.Problem = Read(file, m.Size)
+	}
 	return m
 }
 
@@ -158,14 +166,18 @@ func (f *Folder) Open(name string) (*os.File, Map, error) {
 	}
 	head := make([]byte, headerSize)
 	n, _ := file.ReadAt(head, 0) // too few bytes are no map
-	if err := checkStart(head[:n]); err != nil {
+	if err = checkStart(head[:n]); isLayer(name) {
+		_, err = readLayer(file, m.Size)
+	}
+	if err != nil {
 		file.Close()
 		return nil, m, err
 	}
 	return file, m, nil
 }
 
-// Add stores a map under a name that no other has. size is -1 when it is not known.
+// Add stores a map under a name that no other has; an imported one gets the extension of
+// its stored format. size is -1 when it is not known.
 // What can be refused is refused before the bytes are read.
 func (f *Folder) Add(name, by string, r io.Reader, size int64) (Map, error) {
 	if !f.adding.TryLock() {
@@ -175,7 +187,7 @@ func (f *Folder) Add(name, by string, r io.Reader, size int64) (Map, error) {
 	if err := f.prepare(name, size, 0); err != nil {
 		return Map{}, err
 	}
-	r, err := beginning(r)
+	r, err := beginning(name, r)
 	if err != nil {
 		return Map{}, err
 	}
@@ -192,13 +204,16 @@ func (f *Folder) Add(name, by string, r io.Reader, size int64) (Map, error) {
 }
 
 // beginning refuses what does not begin as a map, and returns all of r.
-func beginning(r io.Reader) (io.Reader, error) {
+func beginning(name string, r io.Reader) (io.Reader, error) {
+	if isLayer(name) {
+		return io.LimitReader(r, layer.MaxSize+1), nil
+	}
 	head := make([]byte, headerSize)
 	n, err := io.ReadFull(r, head)
 	if err != nil && !errors.Is(err, io.EOF) && !errors.Is(err, io.ErrUnexpectedEOF) {
 		return nil, failed("add", err)
 	}
-	return io.MultiReader(bytes.NewReader(head[:n]), r), checkStart(head[:n])
+	return io.MultiReader(bytes.NewReader(head[:n]), r), checkArrival(name, head[:n])
 }
 
 // Takes tells why Add would refuse a map of this name and size now; nil if it would not.
@@ -212,8 +227,11 @@ func (f *Folder) Takes(name string, size int64) error {
 
 // prepare makes way for a map of which some bytes may be here.
 func (f *Folder) prepare(name string, size, have int64) error {
-	if !Named(name) {
+	if !Named(name) || !Named(storedName(name)) {
 		return ErrName
+	}
+	if isLayer(name) && size > layer.MaxSize {
+		return importError(layer.ErrTooLarge)
 	}
 	if size > MaxSize {
 		return ErrTooLarge
@@ -221,7 +239,7 @@ func (f *Folder) prepare(name string, size, have int64) error {
 	if err := os.MkdirAll(f.dir, 0o700); err != nil {
 		return failed("add", err)
 	}
-	if _, err := os.Lstat(f.path(name)); err == nil {
+	if _, err := os.Lstat(f.path(storedName(name))); err == nil {
 		return ErrExists
 	}
 	names, err := f.names()
@@ -232,7 +250,11 @@ func (f *Folder) prepare(name string, size, have int64) error {
 		return ErrTooMany
 	}
 	_ = os.Remove(f.path(incoming)) // there only after a power cut
-	f.uploads()                     // those that were given up free their room
+	_ = os.Remove(f.path(converted))
+	f.uploads() // those that were given up free their room
+	if importedAs(name) != "" {
+		size *= 2 // the original stays until it is converted
+	}
 	return f.roomFor(max(size-have, 0))
 }
 
@@ -248,7 +270,6 @@ func (f *Folder) roomFor(n int64) error {
 // receive writes behind the bytes that a file has, piece by piece: messages fill the disk meanwhile
 // too, and their own writes must not wait behind gigabytes. durable hears how many are on the disk.
 func (f *Folder) receive(file *os.File, r io.Reader, size int64, durable func(int64) error) (int64, error) {
-	const piece = 8 << 20
 	for {
 		n, ended := io.CopyN(io.NewOffsetWriter(file, size), r, piece)
 		if size += n; size > MaxSize {
@@ -272,7 +293,13 @@ func (f *Folder) receive(file *os.File, r io.Reader, size int64, durable func(in
 
 // finish gives a file that has arrived its name, if it is a whole map.
 func (f *Folder) finish(file *os.File, size int64, from, name, by string) (Map, error) {
-	if _, err := Read(file, size); err != nil {
+	if importedAs(name) != "" {
+		defer os.Remove(f.path(converted))
+		if err := f.convert(file, size, name); err != nil {
+			return Map{}, importError(err)
+		}
+		from, name = converted, storedName(name)
+	} else if _, err := Read(file, size); err != nil {
 		return Map{}, err
 	}
 	if err := f.publish(from, name, by); err != nil {

@@ -114,7 +114,7 @@ func (f *Folder) GoOn(u Upload, r io.Reader) (Map, error) {
 		err = ErrOffset
 	}
 	if r = io.LimitReader(r, p.size-p.have); err == nil && p.have == 0 {
-		r, err = beginning(r)
+		r, err = beginning(u.Name, r)
 	}
 	if err != nil {
 		return Map{}, err

@@ -4,6 +4,7 @@ package mapfiles
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"io"
 	"net/http"
@@ -113,6 +114,9 @@ func (l library) list(http.ResponseWriter, *httpd.Request) (int, any, error) {
 // get answers ranges of the file as it lies there: readers count its bytes, so it is
 // never gzipped. It stays no-store: the tiles in a cache would tell where one looked.
 func (l library) get(w http.ResponseWriter, r *httpd.Request) (int, any, error) {
+	if message := r.URL.Query().Get("message"); message != "" {
+		return l.preview(r, message)
+	}
 	file, m, err := l.folder.Open(r.PathValue("name"))
 	if err != nil {
 		return 0, nil, refused(err)
@@ -125,6 +129,17 @@ func (l library) get(w http.ResponseWriter, r *httpd.Request) (int, any, error) 
 		io.Seeker
 	}{paced(w, r, file), file})
 	return 0, nil, nil
+}
+
+// preview returns the file of a message as a layer. Nothing is stored, so it stays private.
+func (l library) preview(r *httpd.Request, message string) (int, any, error) {
+	_, body, err := l.fileOf(r, message)
+	if err != nil {
+		return 0, nil, err
+	}
+	defer body.Close()
+	layer, err := maps.Layer(body)
+	return http.StatusOK, json.RawMessage(layer), refused(err)
 }
 
 func (l library) add(w http.ResponseWriter, r *httpd.Request) (int, any, error) {
@@ -226,16 +241,21 @@ type pacer struct {
 	from  io.Reader
 	rc    *http.ResponseController
 	pause time.Duration
-	err   error // why reading ended early
+	work  time.Duration // allowed between the last byte and the response
+	err   error         // why reading ended early
 }
 
 func paced(w http.ResponseWriter, r *httpd.Request, from io.Reader) *pacer {
-	return &pacer{from: from, rc: http.NewResponseController(w), pause: r.Pause}
+	p := &pacer{from: from, rc: http.NewResponseController(w), pause: r.Pause}
+	if r.Method == http.MethodPost {
+		p.work = time.Hour // converting gigabytes on an SD card
+	}
+	return p
 }
 
 func (p *pacer) Read(b []byte) (int, error) {
 	_ = p.rc.SetReadDeadline(time.Now().Add(p.pause)) // not supported: no network under it
-	_ = p.rc.SetWriteDeadline(time.Now().Add(2 * p.pause))
+	_ = p.rc.SetWriteDeadline(time.Now().Add(2*p.pause + p.work))
 	n, err := p.from.Read(b)
 	if err != nil && err != io.EOF {
 		p.err = err

@@ -211,7 +211,7 @@ var operations = map[string]operation{
 
 	"GET /v1/maps":           {summary: "List map files", out: wire.Maps{}},
 	"DELETE /v1/maps/{name}": {summary: "Remove a map file", query: "upload"},
-	"GET /v1/maps/{name}":    {summary: "Download a map file", out: binary, also: 206},
+	"GET /v1/maps/{name}":    {summary: "Download a map file", query: "message", out: binary, also: 206},
 	"POST /v1/maps/{name}":   {summary: "Add a map file", query: "fits upload message size at", in: binary, out: wire.Map{}, status: 201, also: 204, partial: wire.MapUpload{}},
 
 	"GET /v1/marks":  {summary: "List conversation flags", out: wire.AllMarked{}},

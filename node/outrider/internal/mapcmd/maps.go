@@ -33,8 +33,9 @@ directory. They are unencrypted and shared by all users of the node. See
 	cmd.AddCommand(&cobra.Command{
 		Use:   "add FILE|FOLDER",
 		Short: "Copy map files to the node",
-		Long: `Add validates a .pmtiles file and copies it to the node. Given a directory, it
-copies every such file from it and from its "maps" subdirectory, skipping names
+		Long: `Add validates a map (PMTiles, MBTiles, GeoPackage) or a layer (KML, KMZ, GPX,
+GeoJSON) and copies it to the node, which converts it. Given a directory, it
+copies every map from it and from its "maps" subdirectory, skipping names
 that the node already has.`,
 		Example:     "  outrider map add valley.pmtiles\n  outrider map add /media/usb",
 		Args:        cobra.ExactArgs(1),
@@ -95,13 +96,13 @@ func mapFiles(from string) (files []string, folder bool, err error) {
 	for _, dir := range []string{from, filepath.Join(from, "maps")} {
 		entries, _ := os.ReadDir(dir) // what cannot be listed has no maps, which is said below
 		for _, e := range entries {
-			if strings.EqualFold(filepath.Ext(e.Name()), maps.Ext) && e.Name()[0] != '.' && !e.IsDir() {
+			if maps.IsTiles(e.Name()) && e.Name()[0] != '.' && !e.IsDir() {
 				files = append(files, filepath.Join(dir, e.Name()))
 			}
 		}
 	}
 	if len(files) == 0 {
-		err = &cli.Failure{Exit: cli.ExitMissing, Code: "not_found", Message: "no .pmtiles file can be read in " + from, Next: "outrider help maps"}
+		err = &cli.Failure{Exit: cli.ExitMissing, Code: "not_found", Message: "no .pmtiles file, MBTiles or GeoPackage can be read in " + from, Next: "outrider help maps"}
 	}
 	return files, true, err
 }
@@ -149,7 +150,7 @@ func addMap(ctx context.Context, c *cli.Client, path string) (m wire.Map, err er
 	if err != nil {
 		return m, err
 	}
-	if _, err := maps.Read(file, info.Size()); errors.Is(err, maps.ErrNotMap) {
+	if err := maps.Check(path, file, info.Size()); errors.Is(err, maps.ErrNotMap) {
 		return m, &cli.Failure{Exit: cli.ExitUsage, Code: "bad_request", Message: strings.TrimPrefix(err.Error(), "maps: "), Next: "outrider help maps"}
 	}
 	call := mapPath(filepath.Base(path))

@@ -1,0 +1,147 @@
+package maps
+
+import (
+	"bytes"
+	"errors"
+	"io"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"outrider/node/maps/internal/layer"
+	"outrider/node/maps/internal/sqlite"
+)
+
+const (
+	layerExt  = ".geojson"
+	converted = ".converted" // like incoming, for the result of an import
+)
+
+// imports maps the formats that are converted on arrival to those that are stored.
+var imports = map[string]string{".mbtiles": Ext, ".gpkg": Ext, ".kml": layerExt, ".kmz": layerExt, ".gpx": layerExt, ".geojson": layerExt}
+
+func importedAs(name string) string { return imports[strings.ToLower(filepath.Ext(name))] }
+
+func isLayer(name string) bool { return importedAs(name) == layerExt }
+
+func storedName(name string) string {
+	if ext := importedAs(name); ext != "" {
+		return strings.TrimSuffix(name, filepath.Ext(name)) + ext
+	}
+	return name
+}
+
+// IsTiles reports whether a file has the extension of PMTiles, MBTiles or GeoPackage.
+func IsTiles(name string) bool { return strings.EqualFold(filepath.Ext(storedName(name)), Ext) }
+
+// unusable is ErrNotMap for the formats that are imported.
+type unusable string
+
+func (u unusable) Error() string      { return "maps: this file cannot be shown: " + string(u) }
+func (unusable) Is(target error) bool { return target == ErrNotMap }
+
+// Check finds the faults of a file that show without converting it, so that a client need not send it.
+func Check(name string, file io.ReaderAt, size int64) (err error) {
+	switch importedAs(name) {
+	case Ext:
+		if _, err = beginning(name, io.NewSectionReader(file, 0, size)); err == nil {
+			_, err = sqlite.Open(file, size)
+		}
+		return importError(err)
+	case "":
+		if IsTiles(name) {
+			_, err = Read(file, size)
+		}
+	}
+	return err
+}
+
+// checkArrival is checkStart for a file of any supported format.
+func checkArrival(name string, head []byte) error {
+	switch ext := importedAs(name); {
+	case ext == "":
+		return checkStart(head)
+	case ext == Ext && !bytes.HasPrefix(head, []byte(sqlite.Magic)):
+		return unusable("it does not begin as MBTiles or a GeoPackage")
+	}
+	return nil
+}
+
+// Layer converts a KML, KMZ, GPX or GeoJSON file to the GeoJSON that Add would store.
+func Layer(r io.Reader) ([]byte, error) {
+	data, err := layer.Convert(r)
+	return data, importError(err)
+}
+
+func readLayer(file io.ReaderAt, size int64) (Facts, error) {
+	bounds, ok := layer.Bounds(io.NewSectionReader(file, 0, size))
+	if !ok {
+		return Facts{}, unusable("it was copied here: add it with `outrider map add` instead")
+	}
+	return Facts{Kind: "layer", MaxZoom: maxZoom, Bounds: bounds}, nil
+}
+
+func importError(err error) error {
+	switch err.(type) {
+	case layer.Error, sqlite.Error:
+		return unusable(err.Error())
+	}
+	if err == nil || errors.Is(err, ErrNotMap) || errors.Is(err, ErrNoRoom) {
+		return err
+	}
+	return failed("import", err)
+}
+
+func importTiles(out io.WriterAt, file io.ReaderAt, size int64) error {
+	db, err := sqlite.Open(file, size)
+	if err != nil {
+		return err
+	}
+	w, read := newTileWriter(out), importMBTiles
+	if db.Table("gpkg_contents") != nil {
+		read = importGeoPackage
+	}
+	if err := read(db, w); err != nil {
+		return err
+	}
+	return w.finish()
+}
+
+// convert writes a file that has arrived in its stored format, as converted.
+func (f *Folder) convert(file *os.File, size int64, name string) error {
+	out, err := os.OpenFile(f.path(converted), os.O_RDWR|os.O_CREATE|os.O_EXCL, 0o600)
+	if err != nil {
+		return err
+	}
+	defer out.Close()
+	w := &budgeted{file: out, room: f.roomFor}
+	if isLayer(name) {
+		var data []byte
+		if data, err = layer.Convert(io.NewSectionReader(file, 0, size)); err == nil {
+			_, err = w.WriteAt(data, 0)
+		}
+	} else if err = importTiles(w, file, size); err == nil {
+		_, err = Read(out, w.size)
+	}
+	if err != nil {
+		return err
+	}
+	return out.Sync()
+}
+
+// A budgeted file is synced and checked against the disk budget piece by piece, as in receive.
+type budgeted struct {
+	file         *os.File
+	room         func(int64) error
+	size, synced int64
+}
+
+func (b *budgeted) WriteAt(p []byte, at int64) (int, error) {
+	if b.size = max(b.size, at+int64(len(p))); b.size-b.synced > piece {
+		b.synced = b.size
+		if err := errors.Join(b.file.Sync(), b.room(int64(len(p)))); err != nil {
+			return 0, err
+		}
+	}
+	return b.file.WriteAt(p, at)
+}

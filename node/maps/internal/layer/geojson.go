@@ -1,0 +1,132 @@
+package layer
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/json"
+	"fmt"
+	"slices"
+	"strings"
+)
+
+// A jsonReader reads token by token, so that the limits apply before memory is spent.
+type jsonReader struct {
+	*drawing
+	in *json.Decoder
+}
+
+// readGeoJSON also takes one feature after the other.
+func readGeoJSON(d *drawing, data []byte) {
+	for r := (jsonReader{d, json.NewDecoder(bytes.NewReader(data))}); r.more(); {
+		r.value(0)
+	}
+}
+
+func (r jsonReader) check(err error) {
+	if err != nil {
+		r.fail(Error(fmt.Sprintf("its JSON is damaged or cut short at byte %d", r.in.InputOffset())))
+	}
+}
+
+func (r jsonReader) more() bool { return r.err == nil && r.in.More() }
+
+func (r jsonReader) token(depth int) json.Token {
+	if depth > maxDepth {
+		r.fail(errDeep)
+	}
+	t, err := r.in.Token()
+	r.check(err)
+	return t
+}
+
+// value reads a collection, feature or geometry, or a list of them.
+func (r jsonReader) value(depth int) {
+	switch r.token(depth) {
+	case json.Delim('['):
+		for r.more() {
+			r.value(depth + 1)
+		}
+	case json.Delim('{'):
+		r.members(depth)
+	default:
+		return
+	}
+	r.token(depth)
+}
+
+// A label is a string or a number. Other values are ignored.
+type label string
+
+func (l *label) UnmarshalJSON(b []byte) error {
+	if json.Unmarshal(b, (*string)(l)) != nil && b[0] <= '9' {
+		*l = label(b)
+	}
+	return nil
+}
+
+func (r jsonReader) members(depth int) {
+	var kind label
+	var p struct {
+		Name, Title, Label, Callsign, Description, Remarks, Stroke label
+		Marker                                                     label `json:"marker-color"`
+	}
+	first := len(r.shapes)
+	for r.more() {
+		var raw json.RawMessage
+		switch key := r.token(depth); key {
+		case "type":
+			r.check(r.in.Decode(&kind))
+		case "features", "geometry", "geometries":
+			r.value(depth + 1)
+		case "coordinates":
+			if r.token(depth) == json.Delim('[') {
+				r.coordinates(depth+1, polygon)
+				r.end(line)
+			}
+		default:
+			if r.check(r.in.Decode(&raw)); key == "properties" {
+				_ = json.Unmarshal(raw, &p) // some writers put an empty list here
+			}
+		}
+	}
+	switch {
+	case kind == "Feature":
+		r.describe(first, properties{string(cmp.Or(p.Name, p.Title, p.Label, p.Callsign)), string(cmp.Or(p.Description, p.Remarks)), string(cmp.Or(p.Stroke, p.Marker))})
+	case kind == "MultiPoint" && len(r.shapes) == first+1:
+		points := r.shapes[first].points
+		r.shapes = r.shapes[:first]
+		for r.path = range slices.Chunk(points, 1) {
+			r.end(point)
+		}
+	case strings.HasSuffix(string(kind), line):
+		for i := first; i < len(r.shapes); i++ {
+			r.shapes[i].kind = line
+		}
+	}
+}
+
+// coordinates reads the rest of a list. The type may come later, so the first path of each
+// list is taken for an outer ring until then.
+func (r jsonReader) coordinates(depth int, kind string) {
+	numbers, inner := make([]float64, 0, 2), polygon
+	for r.more() {
+		t := r.token(depth)
+		if v, ok := t.(float64); ok && len(numbers) < 2 {
+			numbers = append(numbers, v)
+		} else if t == json.Delim('[') {
+			r.coordinates(depth+1, inner)
+			inner = line
+		} else if len(numbers) < 2 {
+			r.fail(errPlace)
+		}
+	}
+	r.token(depth)
+	switch len(numbers) {
+	case 0:
+		r.end(kind)
+	case 1:
+		r.fail(errPlace)
+	default:
+		r.lineTo(numbers[0], numbers[1])
+	}
+}

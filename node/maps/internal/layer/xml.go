@@ -1,0 +1,152 @@
+package layer
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/xml"
+	"fmt"
+	"html"
+	"io"
+	"math"
+	"regexp"
+	"strconv"
+	"strings"
+)
+
+const maxAttributes = 10_000 // of one element; the decoder holds them all
+
+var markup = regexp.MustCompile(`</?[a-zA-Z!][^>]*>`)
+
+// An element is open, and collects what its children say about it.
+type element struct {
+	properties
+	tag, id, style string
+	first          int // of the shapes in it
+}
+
+// An xmlReader reads KML and GPX, whose element names do not clash.
+type xmlReader struct {
+	*drawing
+	open   []element
+	text   []byte
+	styles map[string]element
+}
+
+func readXML(d *drawing, data []byte) {
+	for tag := range bytes.SplitSeq(data, []byte("<")) {
+		if bytes.Count(tag, []byte("=")) > maxAttributes {
+			d.fail(errDeep)
+		}
+	}
+	r, first := xmlReader{drawing: d, open: []element{{}}, styles: map[string]element{}}, len(d.shapes)
+	decoder := xml.NewDecoder(bytes.NewReader(data))
+	decoder.Entity = xml.HTMLEntity
+	decoder.CharsetReader = func(_ string, utf8 io.Reader) (io.Reader, error) { return utf8, nil }
+	for d.err == nil {
+		token, err := decoder.Token()
+		if err == io.EOF {
+			break
+		} else if err != nil {
+			n, _ := decoder.InputPos()
+			d.fail(Error(fmt.Sprintf("its XML is damaged or cut short in line %d", n)))
+		}
+		switch t := token.(type) {
+		case xml.StartElement:
+			r.enter(t)
+		case xml.CharData:
+			r.text = append(r.text, t...)
+		case xml.EndElement:
+			r.leave()
+		}
+	}
+	for i := first; i < len(d.shapes); i++ {
+		s := &d.shapes[i]
+		shared := r.styles[s.style]
+		s.Stroke = cmp.Or(s.Stroke, shared.Stroke, r.styles[shared.style].Stroke)
+	}
+}
+
+func number(s string) float64 {
+	v, err := strconv.ParseFloat(strings.TrimSpace(s), 64)
+	if err != nil {
+		return math.NaN()
+	}
+	return v
+}
+
+func (r *xmlReader) enter(t xml.StartElement) {
+	attribute := func(name string) string {
+		for _, a := range t.Attr {
+			if a.Name.Local == name {
+				return a.Value
+			}
+		}
+		return ""
+	}
+	r.open, r.text = append(r.open, element{tag: t.Name.Local, id: attribute("id"), first: len(r.shapes)}), r.text[:0]
+	if len(r.open) > maxDepth {
+		r.fail(errDeep)
+	}
+	switch t.Name.Local {
+	case "wpt", "trkpt", "rtept":
+		if lon, lat := attribute("lon"), attribute("lat"); lon != "" || lat != "" { // loggers leave them out without a fix
+			r.lineTo(number(lon), number(lat))
+		}
+	case "GroundOverlay", "PhotoOverlay", "NetworkLink", "Model":
+		r.skipped++
+	}
+}
+
+func (r *xmlReader) leave() {
+	e, text := r.open[len(r.open)-1], string(bytes.TrimSpace(r.text))
+	r.open, r.text = r.open[:len(r.open)-1], r.text[:0]
+	parent := &r.open[len(r.open)-1]
+	switch e.tag {
+	case "name":
+		parent.Name = text
+	case "description", "desc":
+		parent.Description = strings.Join(strings.Fields(html.UnescapeString(markup.ReplaceAllString(clip(text, 8000), " "))), " ")
+	case "color":
+		if c := strings.TrimPrefix(text, "#"); len(c) == 8 { // alpha, blue, green, red
+			parent.Stroke = "#" + c[6:] + c[4:6] + c[2:4]
+		}
+	case "styleUrl":
+		parent.style = text
+	case "LineStyle":
+		parent.Stroke = cmp.Or(e.Stroke, parent.Stroke)
+	case "IconStyle", "PolyStyle", "Pair", "Style", "StyleMap":
+		parent.Stroke, parent.style = cmp.Or(parent.Stroke, e.Stroke), cmp.Or(parent.style, e.style)
+		if e.id != "" && len(r.styles) < 3*maxShapes {
+			r.styles["#"+e.id] = e
+		}
+	case "coordinates":
+		if parent.tag != "LatLonQuad" { // the corners of an image
+			r.tuples(text)
+		}
+	case "coord":
+		r.tuples(strings.Join(strings.Fields(clip(text, 200)), ","))
+	case "Point", "LineString", "Track", "trkseg":
+		r.end(line)
+	case "LinearRing":
+		if parent.tag == "outerBoundaryIs" {
+			r.end(polygon)
+		} else {
+			r.end(line)
+		}
+	case "Placemark", "wpt", "rte", "trk":
+		r.end(line)
+		r.describe(e.first, e.properties)
+		for i := e.first; i < len(r.shapes); i++ {
+			r.shapes[i].style = e.style
+		}
+	}
+}
+
+// tuples reads "lon,lat,height lon,lat", also with a space beside the commas.
+func (r *xmlReader) tuples(text string) {
+	for tuple := range strings.FieldsSeq(strings.ReplaceAll(strings.ReplaceAll(text, ", ", ","), " ,", ",")) {
+		lon, rest, _ := strings.Cut(tuple, ",")
+		lat, _, _ := strings.Cut(rest, ",")
+		r.lineTo(number(lon), number(lat))
+	}
+}

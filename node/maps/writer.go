@@ -1,0 +1,205 @@
+package maps
+
+import (
+	"bytes"
+	"cmp"
+	"compress/gzip"
+	"encoding/binary"
+	"encoding/json"
+	"image"
+	"io"
+	"math"
+	"slices"
+)
+
+const (
+	maxImported = 1_000_000 // tiles; the index of an import takes up to 32 bytes of memory for each
+	leafEntries = 4096
+
+	typeMVT, typePNG, typeJPEG, typeWebP, typeAVIF = 1, 2, 3, 4, 5
+)
+
+var errManyTiles = unusable("it has more than 1,000,000 tiles: export a smaller area or fewer zoom levels")
+
+// An extent is the offset of a stored tile, and in the low 24 bits its length.
+type extent uint64
+
+func (e extent) offset() uint64 { return uint64(e >> 24) }
+func (e extent) length() uint64 { return uint64(e & (1<<24 - 1)) }
+
+type indexed struct {
+	id uint64
+	at extent
+}
+
+func byID(a, b indexed) int { return cmp.Compare(a.id, b.id) }
+
+// A tileWriter writes a PMTiles file from tiles in any order. It keeps only their index in memory.
+type tileWriter struct {
+	out              io.WriterAt
+	size             uint64 // written behind the root directory
+	index            []indexed
+	kind             byte
+	minZoom, maxZoom int
+	areas            [maxZoom + 1]image.Rectangle // of each level, in tiles
+	zip              *gzip.Writer
+	metadata         struct {
+		Attribution string          `json:"attribution,omitempty"`
+		Layers      json.RawMessage `json:"vector_layers,omitempty"`
+	}
+}
+
+func newTileWriter(out io.WriterAt) *tileWriter {
+	return &tileWriter{out: out, minZoom: maxZoom, zip: gzip.NewWriter(nil)}
+}
+
+// expect makes room for n more tiles, or refuses them before any is copied.
+func (w *tileWriter) expect(n int64) error {
+	if n+int64(len(w.index)) > maxImported {
+		return errManyTiles
+	}
+	w.index = slices.Grow(w.index, int(n))
+	return nil
+}
+
+func (w *tileWriter) write(data []byte) (extent, error) {
+	at := extent(w.size<<24 | uint64(len(data)))
+	_, err := w.out.WriteAt(data, rootWithin+int64(w.size))
+	w.size += uint64(len(data))
+	return at, err
+}
+
+func (w *tileWriter) pack(data []byte) []byte {
+	var b bytes.Buffer
+	w.zip.Reset(&b)
+	w.zip.Write(data)
+	w.zip.Close()
+	return b.Bytes()
+}
+
+// store writes the content of a tile. Image formats may be mixed: clients tell them by their bytes.
+func (w *tileWriter) store(tile []byte) (extent, error) {
+	has := func(at int, s string) bool { return len(tile) > at && bytes.HasPrefix(tile[at:], []byte(s)) }
+	var kind byte
+	switch {
+	case len(tile) == 0:
+		return 0, nil
+	case has(0, "\x89PNG"):
+		kind = typePNG
+	case has(0, "\xff\xd8"):
+		kind = typeJPEG
+	case has(8, "WEBP"):
+		kind = typeWebP
+	case has(4, "ftypavif"):
+		kind = typeAVIF
+	case has(0, "\x1f\x8b"):
+		kind = typeMVT
+	case has(0, "\x1a"):
+		kind, tile = typeMVT, w.pack(tile)
+	default:
+		return 0, unusable("its tiles are none of MVT, PNG, JPEG, WebP and AVIF")
+	}
+	if w.kind = cmp.Or(w.kind, kind); tileKinds[w.kind] != tileKinds[kind] {
+		return 0, unusable("it mixes vector and raster tiles")
+	}
+	return w.write(tile)
+}
+
+// place puts stored content on the map. Rows count from the north. Exporters write tiles
+// beyond the edge of the world, which are left out.
+func (w *tileWriter) place(z, x, y int, at extent) {
+	if at.length() == 0 || z < 0 || z > maxZoom || min(x, y) < 0 || max(x, y) >= 1<<z {
+		return
+	}
+	w.index = append(w.index, indexed{tileID(z, x, y), at})
+	w.minZoom, w.maxZoom, w.areas[z] = min(w.minZoom, z), max(w.maxZoom, z), w.areas[z].Union(image.Rect(x, y, x+1, y+1))
+}
+
+func (w *tileWriter) add(z, x, y int, tile []byte) error {
+	at, err := w.store(tile)
+	w.place(z, x, y, at)
+	return err
+}
+
+// directory encodes what lookUp reads.
+func (w *tileWriter) directory(entries []indexed, run byte) []byte {
+	ids := binary.AppendUvarint(nil, uint64(len(entries)))
+	var lengths, offsets []byte
+	var last uint64
+	for _, e := range entries {
+		ids, last = binary.AppendUvarint(ids, e.id-last), e.id
+		lengths, offsets = binary.AppendUvarint(lengths, e.at.length()), binary.AppendUvarint(offsets, e.at.offset()+1)
+	}
+	return w.pack(slices.Concat(ids, bytes.Repeat([]byte{run}, len(entries)), lengths, offsets))
+}
+
+// latitude is that of a fraction of the Web Mercator square, from the north, in radians.
+func latitude(down float64) float64 { return math.Atan(math.Sinh(math.Pi * (1 - 2*down))) }
+
+// finish writes directories, metadata and header. Of tiles in one place the first stays.
+func (w *tileWriter) finish() error {
+	if len(w.index) == 0 {
+		return unusable("it has no tiles")
+	}
+	slices.SortFunc(w.index, func(a, b indexed) int { return cmp.Or(byID(a, b), cmp.Compare(a.at, b.at)) })
+	w.index = slices.CompactFunc(w.index, func(a, b indexed) bool { return a.id == b.id })
+	tiles := w.size
+	var leaves []indexed
+	for chunk := range slices.Chunk(w.index, leafEntries) {
+		at, err := w.write(w.directory(chunk, 1))
+		if err != nil {
+			return err
+		}
+		leaves = append(leaves, indexed{chunk[0].id, at - extent(tiles<<24)})
+	}
+	text, err := json.Marshal(w.metadata)
+	if err != nil {
+		return err
+	}
+	meta, err := w.write(w.pack(text))
+	if err != nil {
+		return err
+	}
+	root, count, le := w.directory(leaves, 0), uint64(len(w.index)), binary.LittleEndian
+	head := []byte(magic + "\x03")
+	for _, v := range []uint64{
+		headerSize, uint64(len(root)), rootWithin + meta.offset(), meta.length(), rootWithin + tiles, meta.offset() - tiles, rootWithin, tiles, count, count, 0,
+	} {
+		head = le.AppendUint64(head, v)
+	}
+	packed := byte(packedNone)
+	if w.kind == typeMVT {
+		packed = packedGzip
+	}
+	head = append(head, 0, packedGzip, packed, w.kind, byte(w.minZoom), byte(w.maxZoom))
+	corner := func(b []byte, x, y float64) []byte {
+		return le.AppendUint32(le.AppendUint32(b, uint32(int32((x*360-180)*1e7))), uint32(int32(latitude(y)*180/math.Pi*1e7)))
+	}
+	west, north, east, south := w.bounds()
+	head = append(corner(corner(head, west, south), east, north), byte(w.minZoom))
+	_, err = w.out.WriteAt(append(corner(head, (west+east)/2, (north+south)/2), root...), 0)
+	return err
+}
+
+// bounds returns the mapped area in fractions of the world: that of the deepest level, widened
+// where a coarser level has tiles beyond it. Declared bounds are often missing or wrong.
+func (w *tileWriter) bounds() (west, north, east, south float64) {
+	west, north = 1, 1
+	for z := w.maxZoom; z >= w.minZoom; z-- {
+		a, tile := w.areas[z], math.Ldexp(1, -z)
+		if a.Empty() {
+			continue
+		}
+		widen := func(low, high *float64, from, to int) {
+			if float64(from+1)*tile <= *low {
+				*low = float64(from) * tile
+			}
+			if float64(to-1)*tile >= *high {
+				*high = float64(to) * tile
+			}
+		}
+		widen(&west, &east, a.Min.X, a.Max.X)
+		widen(&north, &south, a.Min.Y, a.Max.Y)
+	}
+	return west, north, east, south
+}
