@@ -46,6 +46,8 @@ type Shares struct {
 	receiver *position.Source
 	wake     chan struct{} // 1 deep: a share was made
 
+	emergencies sync.Map // by user: the id of the one that follows them
+
 	mu     sync.Mutex
 	sent   map[chat.MessageID]time.Time     // when the last position of a share went, monotonic
 	device map[identity.UserID]position.Fix // what users' own devices told last
@@ -100,6 +102,7 @@ func (w *Shares) share(ctx context.Context) (next time.Duration) {
 		if !ok {
 			continue
 		}
+		w.moveEmergency(ctx, s, h.User)
 		list, err := s.LiveShares(ctx)
 		if err != nil {
 			continue // locked meanwhile
@@ -245,9 +248,13 @@ func (w *Shares) Moved(user identity.UserID, f position.Fix) error {
 	if _, err := w.session(user); err != nil {
 		return err
 	}
-	f.At = time.Now()
+	if f.At.IsZero() {
+		f.At = time.Now()
+	}
 	w.mu.Lock()
-	w.device[user] = f
+	if !f.At.Before(w.device[user].At) {
+		w.device[user] = f
+	}
 	w.mu.Unlock()
 	w.look()
 	return nil

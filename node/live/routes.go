@@ -136,7 +136,11 @@ func (p placeRoutes) placeOf(in wire.NewLocation) (l chat.Location, err error) {
 		if err := checkPlace(given); err != nil {
 			return l, err
 		}
-		return chat.Location{Lat: *in.Lat, Lon: *in.Lon, AccuracyM: uint32(math.Ceil(in.AccuracyM))}, nil
+		l = chat.Location{Lat: *in.Lat, Lon: *in.Lon, AccuracyM: uint32(math.Ceil(in.AccuracyM))}
+		if !in.Time.IsZero() {
+			l.Fix = &chat.Fix{At: in.Time.Time, AltitudeM: math.NaN(), CourseDeg: math.NaN(), SpeedMS: math.NaN(), Source: chat.SourceGPS}
+		}
+		return l, nil
 	}
 	if in.Lat != nil || in.Lon != nil || in.AccuracyM != 0 {
 		return l, httpd.BadRequest("here is the node's own position: leave out lat, lon and accuracy_m")
@@ -220,6 +224,15 @@ func (p placeRoutes) moved(w http.ResponseWriter, r *httpd.Request) error {
 	if in.AccuracyM > 0 {
 		f.AccuracyM = in.AccuracyM
 	}
+	if in.AgeS < 0 || in.AgeS > chat.MaxLive.Seconds() || len(in.Emergency) > maxObjectID {
+		return httpd.BadRequest("age_s must be 0 to 86400, and emergency an object's id")
+	}
+	if in.AgeS > 0 {
+		f.At = time.Now().Add(-time.Duration(in.AgeS * float64(time.Second)))
+	}
+	if own, ok := p.own.(follower); ok && in.Emergency != "" {
+		own.Follow(r.User, in.Emergency)
+	}
 	if err := p.own.Moved(r.User, f); err != nil {
 		return err
 	}
@@ -247,7 +260,12 @@ func (p placeRoutes) share(w http.ResponseWriter, r *httpd.Request) error {
 	if err := r.Require(httpd.Insiders); d.Source == chat.LiveReceiver && err != nil {
 		return err
 	}
-	if d.To, _, _, err = httpd.Addressed(r, wire.Draft{To: in.To, In: in.In}); err != nil {
+	if in.In == wire.Everybody && in.To == "" {
+		d.To, err = r.Session.Talk().Items().Everybody(r.Context())
+	} else {
+		d.To, _, _, err = httpd.Addressed(r, wire.Draft{To: in.To, In: in.In})
+	}
+	if err != nil {
 		return err
 	}
 	l, err := p.own.ShareLive(r.Context(), r.User, d)

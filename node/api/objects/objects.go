@@ -16,6 +16,7 @@ import (
 	"outrider/mesh/identity"
 	"outrider/node/api/wire"
 	"outrider/node/chat"
+	"outrider/node/internal/emergency"
 	"outrider/node/internal/httpd"
 )
 
@@ -62,6 +63,7 @@ func (h held) view() wire.Object {
 	}
 	if v.Stale.Time = o.Stale; h.Personal {
 		v.Stale.Time = h.Expires // an alert holds until it is cancelled, whatever its event says
+		v.Remarks, v.FixTime.Time = emergency.Unstamp(o.Remarks)
 	}
 	return v
 }
@@ -136,6 +138,9 @@ func objectOf(in wire.Object) (object.Object, error) {
 		}
 		o.Points = append(o.Points, [2]float64(p))
 	}
+	if o.Kind == object.Emergency {
+		o.Remarks = emergency.Stamp(o, in.FixTime.Time)
+	}
 	return o, nil
 }
 
@@ -164,6 +169,9 @@ func put(r *httpd.Request) (any, error) {
 		if d.To, err = r.Conversation(in.To, in.In); err != nil {
 			return nil, err
 		}
+	}
+	if in.FixTime.After(r.Received) {
+		in.FixTime.Time = r.Received
 	}
 	o, err := objectOf(in)
 	if err != nil {

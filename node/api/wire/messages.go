@@ -27,6 +27,7 @@ type NewLocation struct {
 	Note      string   `json:"note,omitempty"`
 	Live      bool     `json:"live,omitempty"`
 	Here      bool     `json:"here,omitempty"`
+	Time      Time     `json:"time,omitzero"` // of the fix
 }
 
 // A Message is one entry of a conversation.

@@ -24,6 +24,7 @@ type Object struct {
 	Reached    int         `json:"reached,omitempty"`
 	Fetched    int         `json:"fetched,omitempty"` // of an emergency: how many of those have it on a client
 	FetchID    string      `json:"fetch_id,omitempty"`
+	FixTime    Time        `json:"fix_time,omitzero"` // of an emergency: when its sender was there
 }
 
 // Objects is the answer to GET /v1/objects.

@@ -33,6 +33,8 @@ type Moved struct {
 	AltitudeM *float64 `json:"altitude_m,omitempty"`
 	CourseDeg *float64 `json:"course_deg,omitempty"`
 	SpeedMS   *float64 `json:"speed_ms,omitempty"`
+	AgeS      float64  `json:"age_s,omitempty"`     // of the fix
+	Emergency string   `json:"emergency,omitempty"` // the id of one that follows the device
 }
 
 // A NewShare is the body of POST /v1/locations/live. A place goes with the source

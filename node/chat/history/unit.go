@@ -23,3 +23,9 @@ func (r *Record) Location() *chat.Location {
 	}
 	return l
 }
+
+// Updates tells whether a live position continues the share of an earlier one, and so is not a new message.
+func (r *Record) Updates(old *Record) bool {
+	was, err := content.ParseLocation(old.Loc)
+	return err == nil && r.Prec <= old.Prec && (was.Valid == 0 || r.SentMS-r.Ahead < int64(was.Time)+int64(was.Valid)*1000)
+}

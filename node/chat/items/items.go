@@ -236,6 +236,9 @@ func (sh *Shelf) Plan(d chat.ItemDraft) (p Plan, err error) {
 			more = more.plus(r, -1)
 		}
 	}
+	if err == nil && d.IfVersion != 0 && d.IfVersion != p.after {
+		err = &chat.Plain{Text: "the item has changed meanwhile", Is: chat.ErrState}
+	}
 	if err == nil && !sh.fits(account{sh.User, content.IsSavedSpace(d.Space)}, more, 1, 0) {
 		err = errFull
 	}

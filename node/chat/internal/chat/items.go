@@ -42,7 +42,8 @@ type ItemDraft struct {
 	Precedence bundle.Precedence
 	// TTL is how long it lives, 0 for as long as the network allows. No version ends
 	// before the one that it replaces.
-	TTL time.Duration
+	TTL       time.Duration
+	IfVersion uint64 // if not 0, it replaces only this version
 }
 
 // An Item is the version that counts.

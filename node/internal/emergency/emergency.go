@@ -1,0 +1,96 @@
+// Package emergency dates the position of an emergency, and moves it with its sender.
+//
+// The time of the fix travels as the last line of the remarks, so TAK clients and nodes
+// of earlier releases show it too.
+package emergency
+
+import (
+	"context"
+	"strings"
+	"time"
+
+	"outrider/atak/object"
+	"outrider/node/chat"
+	"outrider/node/position"
+)
+
+const (
+	fixLine     = "Position as of "
+	unknownLine = "Position unknown"
+)
+
+// Each update goes to everybody at FLASH, so small movements wait.
+const (
+	stepMetres, stepEvery = 25, 30 * time.Second
+	jumpMetres            = 500
+	restEvery             = 5 * time.Minute
+)
+
+// unplaced reports whether an emergency is at 0, 0, where CoT puts what has no position.
+func unplaced(o object.Object) bool { return len(o.Points) == 1 && o.Points[0] == [2]float64{} }
+
+// Stamp returns the remarks with the time of the fix, which is zero for a place chosen by hand.
+func Stamp(o object.Object, fix time.Time) string {
+	line := fixLine + fix.UTC().Format(time.RFC3339)
+	if unplaced(o) {
+		line = unknownLine
+	} else if fix.IsZero() {
+		return o.Remarks
+	}
+	if o.Remarks == "" {
+		return line
+	}
+	return o.Remarks + "\n" + line
+}
+
+// Unstamp undoes Stamp.
+func Unstamp(remarks string) (rest string, fix time.Time) {
+	i := strings.LastIndexByte(remarks, '\n')
+	fix, err := time.Parse(fixLine+time.RFC3339, remarks[i+1:])
+	if err != nil && remarks[i+1:] != unknownLine {
+		return remarks, time.Time{}
+	}
+	return remarks[:max(i, 0)], fix
+}
+
+// Follow moves the user's emergency to a fix, if an update is due. It returns
+// chat.ErrNotFound once the emergency has ended or was placed by hand.
+func Follow(ctx context.Context, items chat.Items, id string, to chat.Location, now time.Time) error {
+	list, err := items.List(ctx, object.Space, id)
+	if err != nil {
+		return err
+	}
+	for _, item := range list {
+		old, err := object.Unpack(id, item.Body)
+		if err != nil || !item.Personal || !item.Author.Self {
+			continue
+		}
+		o := object.Of(&old)
+		var was time.Time
+		if o.Remarks, was = Unstamp(o.Remarks); was.IsZero() && !unplaced(o) {
+			continue
+		}
+		if !due(o.Points[0], was, to) {
+			return nil
+		}
+		o.Points = [][2]float64{{to.Lat, to.Lon}}
+		o.Remarks = Stamp(o, to.Fix.At)
+		e, err := o.Event(id, &old, now)
+		if err != nil {
+			return err
+		}
+		d := chat.ItemDraft{To: item.In, Space: item.Space, Key: id, Personal: true, Precedence: item.Precedence, TTL: object.Life(&e), IfVersion: item.Version}
+		if d.Body, err = object.Pack(e); err == nil {
+			_, err = items.Put(ctx, d)
+		}
+		return err
+	}
+	return chat.ErrNotFound
+}
+
+func due(from [2]float64, was time.Time, to chat.Location) bool {
+	metres, _ := position.Between(from[0], from[1], to.Lat, to.Lon)
+	metres -= float64(to.AccuracyM)
+	newer := to.Fix.At.Sub(was)
+	return newer >= restEvery || newer >= stepEvery && metres >= stepMetres || newer > 0 && metres >= jumpMetres
+}
