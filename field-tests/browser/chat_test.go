@@ -269,7 +269,7 @@ func TestSharePositionOfDevice(t *testing.T) {
 	st.must(st.Click("#compose-plus"))
 	st.must(st.Click("#compose-position"))
 	st.must(st.ClickText("Use this device’s position"))
-	st.must(st.WaitText("32T LT 81852 00565"))
+	st.must(st.Wait("the fix", `document.querySelector('#position-parsed .mgrs')?.textContent === '32T LT 81852 00565'`))
 	st.must(st.Fill("#position-note", "Quarry gate"))
 	st.must(st.ClickText("Share"))
 	st.must(st.WaitMessage("32T LT 81852 00565"))

@@ -184,7 +184,7 @@ func TestL01ShareLiveFromPage(t *testing.T) {
 	st.must(st.Click("#share-live"))
 	st.must(st.Click(`dialog button[type="submit"]`))
 	st.must(st.Wait("nobody chosen", `document.querySelector('dialog [role="alert"]').innerText.includes('Choose who')`))
-	st.must(st.Click(`dialog input[name="share-to"]`))
+	st.must(st.Click(`dialog input[name="share-to"][value^="dm:"]`))
 	st.must(st.Click(`dialog input[name="share-span"][value="until"]`))
 	st.must(st.Fill("#share-until", "25:00"))
 	st.must(st.Click(`dialog button[type="submit"]`))
@@ -198,7 +198,7 @@ func TestL01ShareLiveFromPage(t *testing.T) {
 		t.Errorf("%+v", got)
 	}
 	st.must(st.Click("#share-live"))
-	st.must(st.Click(`dialog .choice-key:nth-child(2) input[name="share-to"]`))
+	st.must(st.Click(`dialog .choice-key:nth-child(3) input[name="share-to"]`))
 	st.must(st.Click(`dialog input[name="share-span"][value="900"]`))
 	st.must(st.Click(`dialog button[type="submit"]`))
 	st.must(st.Wait("two shares", `document.querySelectorAll('.share-row').length === 2`))
@@ -226,7 +226,7 @@ func TestL01ShareThisDevice(t *testing.T) {
 	st := onMap(t, phone, func(s *fakeapi.Server) { s.AddUser("Charlie", true, 1) })
 	st.must(st.SetPosition(&[3]float64{48.25, 11.5, 9}))
 	st.must(st.Click("#share-live"))
-	st.must(st.Click(`dialog input[name="share-to"]`))
+	st.must(st.Click(`dialog input[name="share-to"][value^="dm:"]`))
 	st.must(st.Click(`dialog button[type="submit"]`))
 	st.must(st.Wait("the share", `document.querySelector('.share-row')?.innerText.includes('this device')`))
 	if told := st.s.Told(); len(told) == 0 || told[0] != (fakeapi.Place{Lat: 48.25, Lon: 11.5, AccuracyM: 9}) {
@@ -237,7 +237,7 @@ func TestL01ShareThisDevice(t *testing.T) {
 	}
 	st.must(st.Click("#share-live"))
 	st.must(st.SetPosition(nil))
-	st.must(st.Click(`dialog input[name="share-to"]`))
+	st.must(st.Click(`dialog input[name="share-to"][value^="dm:"]`))
 	st.must(st.Click(`dialog button[type="submit"]`))
 	st.must(st.Wait("the refusal", `document.querySelector('dialog [role="alert"]').innerText.includes('not allowed')`))
 	st.must(st.Wait("one's own place", `document.querySelector('.own-card').innerText.includes('48.25000° N, 11.50000° E')`))
@@ -285,11 +285,11 @@ func TestL01ShareDialogWaitsForPeople(t *testing.T) {
 	st.must(st.Wait("that people are awaited", plainText(`document.querySelector('dialog .notice')`)+` === 'Loading…'`))
 	st.must(st.Click(`dialog input[name="share-span"][value="900"]`))
 	release()
-	st.must(st.Click(`dialog input[name="share-to"]`))
+	st.must(st.Click(`dialog input[name="share-to"][value^="dm:"]`))
 	st.must(st.Wait("what was chosen before", `document.querySelector('dialog input[name="share-span"][value="900"]').checked`))
 	chosen := `document.querySelector('dialog input[name="share-to"]:checked')?.parentElement.textContent`
 	st.s.AddUser("Delta", true, 1)
-	st.must(st.Wait("another one", `document.querySelectorAll('dialog input[name="share-to"]').length === 2 && document.activeElement.name === 'share-to'`))
+	st.must(st.Wait("another one", `document.querySelectorAll('dialog input[name="share-to"][value^="dm:"]').length === 2 && document.activeElement.name === 'share-to'`))
 	if got := eval[string](st, chosen); got != "Charlie" {
 		t.Errorf("with somebody new the choice is %q", got)
 	}

@@ -25,7 +25,7 @@ func TestVendoredLibrariesAreListed(t *testing.T) {
 		return data
 	}
 	asks := sourceOf(t, "static", vendorDir)
-	says := map[string]string{"MIT": "Permission is hereby granted", "Unlicense": "released into the public domain", "BSD-3-Clause": "Redistribution and use in source and binary forms"}
+	says := map[string]string{"MIT": "Permission is hereby granted", "ISC": "Permission to use, copy, modify", "Unlicense": "released into the public domain", "BSD-3-Clause": "Redistribution and use in source and binary forms"}
 	listed := []string{vendorDir + "/LIST"}
 	for line := range strings.Lines(string(file(listed[0]))) {
 		if strings.HasPrefix(line, "#") {
@@ -45,12 +45,16 @@ func TestVendoredLibrariesAreListed(t *testing.T) {
 		if !strings.Contains(top, "-"+version) || !strings.Contains(asks, vendorPath+top) {
 			t.Errorf("%s has not its version in its name, or the page does not ask for it", name)
 		}
+		mediaType := "text/javascript"
+		if path.Ext(name) == ".json" {
+			mediaType = "application/json"
+		}
 		for _, coding := range []string{"gzip", "identity"} {
 			res := get(t, Handler(), http.MethodGet, vendorPath+name, map[string]string{"Accept-Encoding": coding})
 			if got := fmt.Sprintf("%x", sha256.Sum256(body(t, res))); got != sum || (res.Header.Get("Content-Encoding") == "gzip") != (coding == "gzip") {
 				t.Errorf("%s as %s has the hash %s", name, coding, got)
 			}
-			if h := res.Header; h.Get("Cache-Control") != cacheImmutable || h.Get("Content-Security-Policy") != WorkerCSP || !strings.HasPrefix(h.Get("Content-Type"), "text/javascript") {
+			if h := res.Header; h.Get("Cache-Control") != cacheImmutable || h.Get("Content-Security-Policy") != WorkerCSP || !strings.HasPrefix(h.Get("Content-Type"), mediaType) {
 				t.Errorf("%s: %v", name, h)
 			}
 		}

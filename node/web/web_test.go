@@ -316,6 +316,9 @@ func TestSourceHasNoMarkupSinks(t *testing.T) {
 		if name == "static/watch/load.mjs" {
 			code = strings.ReplaceAll(code, "sessionStorage.", "") // that this tab is on watch
 		}
+		if name == "static/place/own.mjs" {
+			code = strings.ReplaceAll(code, "localStorage.", "") // that this device is the one to follow
+		}
 		if name == "static/alerts/notify.mjs" {
 			code = strings.ReplaceAll(code, "serviceWorker?.getRegistration(", "") // phones notify through it alone
 		}

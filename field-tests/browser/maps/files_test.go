@@ -70,7 +70,7 @@ func TestMapFiles(t *testing.T) {
 	s.Must(s.Click("#map-layers"))
 	s.Shows("#map-files", "no map file")
 	s.Must(s.Pick("#map-upload", written(t, stick, "half.pmtiles", valley[:len(valley)/2])))
-	s.Shows("dialog .error", "not a complete PMTiles map")
+	s.Shows("dialog .error", "it is cut short")
 	s.Must(s.Pick("#map-upload", written(t, stick, "sheet 7.pmtiles", mapstest.Raster(color.RGBA{200, 180, 120, 255}))))
 	s.Shows(".map-credit", "Survey sheet 7")
 	drawn(s)

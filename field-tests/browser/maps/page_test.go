@@ -119,15 +119,9 @@ func TestThePicture(t *testing.T) {
 	s.Shows("#map-alarms .chosen", "Hurt")
 
 	// A walk to the east leaves a track, and tells the course.
-	walker := bob.Phone()
-	call := func(method, path, body string) {
-		t.Helper()
-		if status := rig.Eval[int](walker, `fetch('/v1`+path+`', {method: '`+method+`', headers: {'X-Outrider': '1', 'Content-Type': 'application/json'}, body: JSON.stringify(`+body+`)}).then((r) => r.status)`); status > 299 {
-			t.Fatalf("%s: %d", path, status)
-		}
-	}
+	other := bob.Phone()
 	for _, lon := range []string{"10.99", "10.995", "11.003"} {
-		call("POST", "/locations", `{to: 'alice', live: true, lat: 48.003, lon: `+lon+`}`)
+		request(other, "POST", "/locations", `{to: 'alice', live: true, lat: 48.003, lon: `+lon+`}`)
 		s.Must(s.Wait("the step", `fetch('/v1/locations').then((r) => r.json()).then((l) => l.messages.some((m) => m.location.lon === `+lon+`))`))
 		s.Must(s.Wait("the next second", `Date.now() >= `+rig.Eval[string](s, `String(Date.now() + 1000)`))) // a track has one point in each
 	}
@@ -178,7 +172,7 @@ func TestDrawing(t *testing.T) {
 	s.Tap(".card.chosen button", "Move")
 	s.Must(s.Wait("room to move", `document.querySelector('.sketching .map-svg')?.clientHeight === document.querySelector('#map').clientHeight`))
 	from := middleOf(s, "#map .handle .mark-target")
-	s.Must(s.Touch([]browser.Point{from, beside(from, 0, -20), beside(from, 0, -60)}))
+	s.Must(s.Touch([]browser.Point{from, beside(from, 0, -20), beside(from, 0, -100)}))
 	s.Must(s.Click("#sketch-done"))
 	object(bob, "Patrol", func(o wire.Object) bool {
 		return o.Points[0][0] > 48.01 && math.Abs(o.Points[0][1]-11) < 1e-3 && o.Type == "a-h-G-U-C-I"

@@ -141,8 +141,6 @@ export const places = async () => listed(await call('GET', '/locations'), 'messa
 export const liveShares = async () => listed(await call('GET', '/locations/live'), 'shares');
 export const shareLive = (draft) => call('POST', '/locations/live', { body: draft });
 export const stopLive = (to) => call('DELETE', `/locations/live${query({ in: to })}`);
-/** Tells the node where this device is, for live shares that take from it. */
-export const moved = (place) => call('PUT', '/locations/live/position', { body: place });
 export const sendLocation = (draft, once) => call('POST', '/locations', { body: draft, once });
 /** The calls that run or ring: each {id, with, outgoing, state, ...}. */
 export const calls = async () => listed(await call('GET', '/calls'), 'calls');

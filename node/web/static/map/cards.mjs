@@ -44,7 +44,7 @@ function personLines(m, chosen) {
   const until = Date.parse(l.live_until);
   const moving = m.course === undefined ? null : dotted(t('map.course', { course: bearingText(m.course) }), l.speed_ms > 0 && `${number(l.speed_ms * 3.6, { maximumFractionDigits: 0 })}\u00a0km/h`);
   return [
-    h('p', { class: 'quiet' }, dotted(h('span', { class: 'mgrs' }, toMGRS(m.lat, m.lon)), moving, Number.isFinite(until) && !m.ended && t('map.until', { time: clock(until) }))),
+    h('p', { class: 'quiet' }, dotted(h('span', { class: 'mgrs' }, toMGRS(m.lat, m.lon)), moving, Number.isFinite(until) && m.status !== 'ended' && t('map.until', { time: clock(until) }))),
     l.note ? h('p', { class: 'note', dir: 'auto' }, text.label(l.note, 200)) : null,
     chosen ? [
       h('p', { class: 'quiet' }, dotted(formatLatLon(m.lat, m.lon), m.accuracy && t('position.accuracy', { m: number(Math.round(m.accuracy)) }),
@@ -61,9 +61,12 @@ function objectLines(m, chosen, acts) {
   if (!chosen && !alarm) return [];
   const act = (/** @type {'edit' | 'move' | 'remove'} */ name, /** @type {string} */ words) => key(name, words, () => acts[name](m), { 'data-focus': name });
   const chat = conversationIn(o.in);
-  return [
-    h('p', { class: 'quiet' }, dotted(h('span', { class: 'mgrs' }, toMGRS(m.lat, m.lon)), sizeText(m.kind, pointsOf(o), Number(o.radius_m) || 0))),
+  const facts = [
+    h('p', { class: 'quiet' }, dotted(h('span', { class: 'mgrs' }, m.unplaced ? t('sos.unplaced') : toMGRS(m.lat, m.lon)), sizeText(m.kind, pointsOf(o), Number(o.radius_m) || 0))),
     o.remarks ? h('p', { class: 'note', dir: 'auto' }, text.plain(String(o.remarks).slice(0, 2000))) : null,
+  ];
+  return o.layer ? facts : [
+    facts,
     h('p', { class: 'quiet' }, dotted(t('map.by', { name: o.mine ? t('map.me') : nameText({ name: o.author_name, id: o.author }) }),
       o.everybody ? t('map.everybody') : chat && h('bdi', nameText(chat.with)), o.mine && o.readers > 0 && reach(o))),
     !alarm ? h('div', { class: 'place-keys' }, act('edit', t('map.edit')), act('move', t('map.move')), act('remove', t('map.delete'))) : null,
@@ -75,10 +78,12 @@ function objectLines(m, chosen, acts) {
 export function card(m, own, chosen, acts) {
   const sign = m.outline ? mapIcon(m.kind) : svg('svg', { class: `sign is-${m.kind}`, viewBox: '-22 -22 44 44', 'aria-hidden': 'true' }, signOf(m));
   if (m.outline) sign.firstChild.setAttribute('stroke', colourOf(m.object.colour)?.slice(0, 7) ?? 'currentColor');
-  const status = m.old ? h('span', { class: 'is-old' }, t(m.ended ? 'map.ended' : 'position.stale')) : m.kind === 'live' && h('span', { class: 'is-fresh' }, t('map.live'));
+  const is = m.status ?? (m.old ? 'old' : 'recent');
+  const status = is !== 'recent' && h('span', { class: is === 'live' ? 'is-fresh' : 'is-old' }, t(`position.is.${is}`));
+  const age = m.time && aged(m.time, (time) => (m.object?.fix_time ? t('position.fixed', { ago: ago(time) }) : ago(time)));
   return h('li', { class: `card ${m.object ? 'object-card' : 'place-card'} is-${m.kind}${m.old ? ' old' : ''}${chosen ? ' chosen' : ''}` },
     h('button', { type: 'button', class: 'place-row', 'data-focus': 'show', 'aria-pressed': String(chosen), onclick: () => acts.show(m) }, sign,
-      h('span', { class: 'place-words' }, h('bdi', { class: 'strong' }, m.name), ' ', h('span', { class: 'quiet' }, dotted(m.object && kindText(m), status, aged(m.time, ago)))), ' ', own ? wayOf(own, m) : null),
+      h('span', { class: 'place-words' }, h('bdi', { class: 'strong' }, m.name), ' ', h('span', { class: 'quiet' }, dotted(m.object && (m.object.layer ?? kindText(m)), status, age))), ' ', own && !m.unplaced ? wayOf(own, m) : null),
     m.object ? objectLines(m, chosen, acts) : personLines(m, chosen));
 }
 

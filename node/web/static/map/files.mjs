@@ -9,16 +9,17 @@ import { changed, on } from '../model.mjs';
 import { announce, choice, dialog, errorText, progress } from '../ui/parts.mjs';
 import { hasWebGL2 } from './base.mjs';
 import { confirm, errorLine, key, mapIcon, say } from './keys.mjs';
+import { chatLayers, closeLayer, keyOf, layerOf, titleOf } from './layers.mjs';
 import { look } from './things.mjs';
 import { addFile, addMessage, giveUp, pathOf, upload } from './upload.mjs';
 
 /**
  * @typedef {{name: string, size: number, tag: string, kind: string, min_zoom: number, max_zoom: number, bounds: number[],
- *   attribution?: string, layers?: string[], removable: boolean, problem?: string}} MapFile
+ *   attribution?: string, layers?: string[], removable: boolean, problem?: string, message?: string, expires?: string}} MapFile message: of a layer from a chat
  */
 
 /** @param {any} e */
-const why = (e) => (has(`map.refused.${e?.code}`) ? t(`map.refused.${e.code}`) : errorText(e));
+export const why = (e) => (has(`map.refused.${e?.code}`) ? t(`map.refused.${e.code}`, { cause: text.label(String(e.message).replace(/^this [^:]+: /, ''), 300) }) : errorText(e));
 
 /** Asks whether the file of a message shall become a map of the node. @type {(m: any, added: (file: MapFile) => void) => void} */
 export function askToUse(m, added) {
@@ -27,11 +28,12 @@ export function askToUse(m, added) {
 
 /** @type {(m: MapFile, acts: {show: () => void, toggle: () => void, remove: () => void}) => HTMLElement} */
 function row(m, acts) {
-  const name = text.label(m.name.replace(/\.pmtiles$/i, ''), 100);
+  const [name, skipped] = [titleOf(m), layerOf(m)?.skipped];
+  const facts = [t(`map.file.${m.message ? 'private' : m.kind}`), bytes(m.size), skipped && t('map.skipped', { n: skipped })].filter(Boolean).join(' · ');
   const small = (/** @type {string} */ sign, /** @type {string} */ words, /** @type {() => void} */ onclick) => h('button', { type: 'button', class: 'icon-button', 'data-act': sign, 'aria-label': words, title: words, onclick }, mapIcon(sign));
   return h('li', { class: 'map-file' },
-    h('label', m.problem ? mapIcon('warn') : h('input', { type: 'checkbox', checked: !look.hidden.has(m.name), onchange: acts.toggle }),
-      h('span', h('bdi', { class: 'strong' }, name), h('span', { class: 'quiet' }, m.problem ? t('map.file_bad') : `${t(`map.file.${m.kind}`)} · ${bytes(m.size)}`))),
+    h('label', m.problem ? mapIcon('warn') : h('input', { type: 'checkbox', checked: !look.hidden.has(keyOf(m)), onchange: acts.toggle }),
+      h('span', h('bdi', { class: 'strong' }, name), h('span', { class: 'quiet' }, m.problem ? t('map.file_bad') : facts))),
     m.problem ? null : small('fit', t('map.file_show', { name }), acts.show), m.removable ? small('remove', t('map.file_remove', { name }), acts.remove) : null);
 }
 
@@ -43,13 +45,16 @@ export function layersDialog(things, map) {
   let open = true;
   const d = dialog(t('map.layers'), { cls: 'map-dialog', onclose: () => { open = false; upload.error = null; off(); } });
   const [list, error, going] = [h('ul', { class: 'map-files', id: 'map-files' }), errorLine(), h('div', { class: 'map-going' })];
-  const paint = () => replace(list, things.files.length ? things.files.map((m) => row(m, {
+  const files = () => [...chatLayers(), ...things.files];
+  const close = (/** @type {string} */ message) => { closeLayer(message); paint(); map.paint(); };
+  /** @type {() => void} */
+  const paint = () => replace(list, files().length ? files().map((m) => row(m, {
     show: () => { d.close(); map.show(m); },
-    toggle: () => { if (!look.hidden.delete(m.name)) look.hidden.add(m.name); map.paint(); },
-    remove: () => confirm({
+    toggle: () => { if (!look.hidden.delete(keyOf(m))) look.hidden.add(keyOf(m)); map.paint(); },
+    remove: () => (m.message ? close(m.message) : confirm({
       title: t('map.delete'), words: t('map.file_remove_sure', { name: text.label(m.name, 100) }), yes: t('map.delete'), kind: 'danger', why,
       act: () => api.call('DELETE', pathOf(m.name)).then(() => things.askFiles()).then(paint),
-    }),
+    })),
   })) : h('li', { class: 'quiet' }, t('map.no_files')));
   const bar = progress(0, 1, t('map.file_add'));
   const said = h('p', { class: 'quiet', role: 'status' });
@@ -65,7 +70,7 @@ export function layersDialog(things, map) {
     else replace(error);
     if (!u) return;
     Object.assign(bar, { max: u.size || 1, value: u.have });
-    const words = t(!upload.going ? 'map.file_stopped' : upload.going.waits ? 'map.file_waits' : 'map.file_going', { name: text.label(u.name, 100), size: bytes(u.size) });
+    const words = t(!upload.going ? 'map.file_stopped' : upload.going.waits ? 'map.file_waits' : u.have === u.size ? 'map.file_converting' : 'map.file_going', { name: text.label(u.name, 100), size: bytes(u.size) });
     if (said.textContent !== words) replace(said, words);
   };
   const send = async (/** @type {File} */ file) => {

@@ -7,6 +7,7 @@ import { currentLanguage, now, t } from '../lib/i18n.mjs';
 import { readPosition, toMGRS } from '../lib/position.mjs';
 import * as text from '../lib/text.mjs';
 import { state } from '../model.mjs';
+import { follow, here } from '../place/emergency.mjs';
 import { choice, dialog, errorText, nameText } from '../ui/parts.mjs';
 import { confirm, errorLine, key, say } from './keys.mjs';
 import { signOf } from './marks.mjs';
@@ -35,10 +36,10 @@ const touch = (/** @type {any} */ e) => { e.target.dataset.touched = '1'; };
 const pathOf = (/** @type {string} */ id) => `/objects/${encodeURIComponent(id)}`;
 const uuid = () => api.newKey().replace(/^(.{8})(.{4}).(.{3}).(.{3})/, '$1-$2-4$3-8$4-');
 
-/** Sends an object, and returns it as the node has it. One that exists stays with its readers. @param {any} o */
-export function save(o) {
+/** Sends an object, and returns it as the node has it. One that exists stays with its readers. @param {any} o @param {object} [more] */
+export function save(o, more) {
   const { kind, type, label, remarks, colour, fill, points, to } = o;
-  const body = { kind, type, label, remarks, colour, fill, points, radius_m: o.radius_m || undefined, stale: Date.parse(o.stale) > now() ? o.stale : undefined, in: to };
+  const body = { kind, type, label, remarks, colour, fill, points, radius_m: o.radius_m || undefined, stale: Date.parse(o.stale) > now() ? o.stale : undefined, in: to, ...more };
   return api.call('PUT', pathOf(o.id), /** @type {any} */ ({ body }));
 }
 
@@ -164,7 +165,9 @@ export function objectForm(from, saved, kept = {}) {
     if (o.kind === 'circle' && !(metres >= 1 && metres <= MOST_RADIUS)) return refuse(t('map.bad_radius', { most: MOST_RADIUS }), radius);
     submit.disabled = true;
     try {
-      const answer = await save({ ...o, label: typed(label, o.label), remarks: typed(remarks, o.remarks), radius_m: o.kind === 'circle' ? metres : 0 });
+      const atMe = from.fix_time && !from.id && String(o.points) === String(from.points); // the user may have moved since the form opened
+      const answer = await save({ ...o, label: typed(label, o.label), remarks: typed(remarks, o.remarks), radius_m: o.kind === 'circle' ? metres : 0 }, atMe ? here() : {});
+      if (atMe) follow(answer);
       if (o.to && !alarm) look.to = o.to;
       d.close();
       return saved(answer);

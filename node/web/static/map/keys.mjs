@@ -8,6 +8,7 @@ import { dialog, errorText } from '../ui/parts.mjs';
 /** @type {Record<string, string>} */
 const PATHS = {
   marker: 'M12 21s7-6.200 7-11a7 7 0 0 0-14 0c0 4.800 7 11 7 11zM12 12a2 2 0 1 0 0-4 2 2 0 0 0 0 4z',
+  pin: 'M12 22s8-6.500 8-12a8 8 0 0 0-16 0c0 5.500 8 12 8 12zM12 7v6M9 10h6',
   line: 'M3 18l6-10 6 8 6-11',
   area: 'M4 9l9-5 7 6-3 10-11-2z',
   circle: 'M12 21a9 9 0 1 0 0-18 9 9 0 0 0 0 18zM12 12h9',
@@ -20,6 +21,7 @@ const PATHS = {
   move: 'M12 3v18M3 12h18M9 6l3-3 3 3M9 18l3 3 3-3M6 9l-3 3 3 3M18 9l3 3-3 3',
   edit: 'M4 20l1-5L16 4l4 4L9 19z',
   remove: 'M4 7h16M9 7V4h6v3M6 7l1 13h10l1-13',
+  talk: 'M9 6a3 3 0 0 1 6 0v5a3 3 0 0 1-6 0zM5 11a7 7 0 0 0 14 0M12 18v3',
   done: 'M4 13l5 5L20 6',
 };
 
@@ -34,6 +36,9 @@ export const errorLine = () => h('p', { class: 'error', role: 'alert' });
 
 /** @type {(el: HTMLElement, words: string) => void} */
 export const say = (el, words) => { replace(el, icon('warn'), h('span', words)); };
+
+/** Shows why something did not work. @type {(title: string, words: string) => void} */
+export const refuse = (title, words) => say(dialog(title, { cls: 'map-dialog' }).body.appendChild(errorLine()), words);
 
 /**
  * Asks before something is done, and stays open with the reason if it fails.

@@ -7,6 +7,7 @@ const WORKER = '/v/maplibre-gl-worker-6.22.0.mjs';
 const PMTILES = '/v/pmtiles-4.5.0.js';
 const BASEMAPS = '/v/basemaps-5.7.2.js';
 const MILSYMBOL = '/v/milsymbol-3.0.4.js';
+const WORLD = '/v/world-atlas-2.0.2.json';
 
 /**
  * Runs a classic script, and returns what it has named.
@@ -43,3 +44,5 @@ export const renderer = once(async (again) => {
 });
 
 export const milsymbol = once(() => script(MILSYMBOL, 'ms'));
+
+export const worldAtlas = once(async () => (await fetch(WORLD)).json());

@@ -2,20 +2,27 @@
 // The map's screen: the picture, the keys below it, and the list. It fills any box
 // that it is put into.
 import { h, reconcile, replace } from '../lib/dom.mjs';
-import { addWords, currentLanguage, t } from '../lib/i18n.mjs';
+import { addWords, currentLanguage, now, t } from '../lib/i18n.mjs';
 import { icon } from '../lib/icons.mjs';
 import * as text from '../lib/text.mjs';
 import * as model from '../model.mjs';
-import { announce, emptyState, errorText, styles } from '../ui/parts.mjs';
+import { here } from '../place/emergency.mjs';
+import { complete } from '../place/grids.mjs';
+import { keepCurrent, locate, own as mine, rescuePlace } from '../place/own.mjs';
+import { announce, emptyState, errorText, placeModules, styles } from '../ui/parts.mjs';
 import { card } from './cards.mjs';
-import { askToUse, layersDialog } from './files.mjs';
+import { askToUse, layersDialog, why } from './files.mjs';
 import { chooseKind, objectForm, remove, save } from './form.mjs';
+import { WIDEST } from './grid.mjs';
 import { cornersOf, Ground } from './ground.mjs';
-import { errorLine, key, say } from './keys.mjs';
-import { forget, ownCard, sharesCard, whenOwn } from './share.mjs';
+import { errorLine, key, refuse, say } from './keys.mjs';
+import { keyOf, openMessage, retryLayers, shownLayers } from './layers.mjs';
+import { ownCard, shareDialog, sharesCard } from './share.mjs';
+import { Sheet } from './sheet.mjs';
 import { Sketch } from './sketch.mjs';
 import { symbolsLook, waiting } from './symbols.mjs';
-import { forgetLook, look, ownThing, Things } from './things.mjs';
+import { addTalkButton } from './talk.mjs';
+import { forgetLook, look, objectThing, ownThing, personKey, Things } from './things.mjs';
 
 /**
  * @typedef {import('./things.mjs').Thing} Thing
@@ -25,17 +32,15 @@ import { forgetLook, look, ownThing, Things } from './things.mjs';
 const LISTED = 50; // cards of a list at first, and more with each press
 const SEARCHED = 8; // from so many on there is a search
 
-/** @type {Record<string, () => Promise<{default: object}>>} */
-
 /** Loads what the map says in the user's language, and how it looks. */
-export const prepare = () => Promise.all([addWords(async (/** @type {string} */ code) => (await import(`./lang/${code}.mjs`)).default), styles('map-styles', new URL('./map.css', import.meta.url).pathname)]);
+export const prepare = () => Promise.all([placeModules(), addWords(async (/** @type {string} */ code) => (await import(`./lang/${code}.mjs`)).default), styles('map-styles', new URL('./map.css', import.meta.url).pathname)]);
 
 /** @type {Screen | null} */
 let mounted = null;
 /** What the next screen does first. @type {((screen: Screen) => void) | null} */
 let errand = null;
 
-model.on('forgotten', () => { forgetLook(); forget(); errand = null; });
+model.on('forgotten', () => { forgetLook(); errand = null; });
 
 /** Does something on the map that is in sight, else opens the map for it. @param {(screen: Screen) => void} act */
 function onMap(act) {
@@ -51,6 +56,12 @@ export const showObject = (o) => onMap((screen) => screen.showObject(o));
 
 /** Makes the file of a message a map of the node, and shows it. @param {any} m */
 export const useAsMap = (m) => askToUse(m, (file) => onMap((screen) => screen.showFile(file)));
+
+/** Shows the file of a message as a layer, to this user only. @param {any} m */
+export const showLayer = (m) => openMessage(m).then((file) => onMap((screen) => screen.showFile(file)), (e) => refuse(text.label(m.file.name, 60), why(e)));
+
+/** Shows a grid of a text. @param {import('../place/grids.mjs').Grid} grid */
+export const showGrid = (grid) => onMap((screen) => screen.showGrid(grid));
 
 /** The screen. Beside another one, its heading is one level lower. */
 export function mapView({ beside = false } = {}) {
@@ -72,6 +83,9 @@ class Screen {
   #find = h('input', { type: 'search', id: 'map-find', 'aria-label': t('map.find'), placeholder: t('map.find'), autocomplete: 'off', maxlength: 100, hidden: true, oninput: () => this.paint() });
   #more = key('down_small', t('map.more'), () => { this.#listed += LISTED; this.paint(); }, { hidden: true });
   #lists;
+  #sheet;
+  /** The grid that was tapped in a text. @type {Thing | null} */
+  #grid = null;
   #leaves;
 
   /** @param {boolean} beside */
@@ -79,30 +93,37 @@ class Screen {
     const soon = () => { this.#due ||= setTimeout(() => this.paint(), 0); };
     this.things = new Things(soon);
     this.ground = new Ground({
-      changed: soon, nowhere: () => this.el.querySelector('#own-locate')?.focus(),
+      changed: soon, nowhere: () => this.#locate(),
       tap: (at, mark) => (look.sketch ? this.#change((s) => s.put(at)) : this.#choose(mark === look.chosen ? '' : mark)),
       pull: (handle, at) => this.#change((s) => s.pull(handle, at)),
     });
     const list = (/** @type {string} */ id, /** @type {string} */ words) => h('div', { class: 'map-group', hidden: true }, h(beside ? 'h3' : 'h2', words), h('ul', { class: 'map-cards', id }));
-    this.#lists = [list('map-alarms', t('map.alarms')), list('map-list', t('map.people')), list('map-objects', t('map.objects'))];
+    this.#lists = [list('map-alarms', t('map.alarms')), list('map-list', t('map.people')), list('map-objects', t('map.objects')), list('map-shapes', t('map.shapes'))];
     this.el = h('section', { class: 'page map', 'aria-label': t('map.title'), onkeydown: (/** @type {KeyboardEvent} */ e) => {
       if (e.key !== 'Escape' || !look.sketch) return;
       e.stopPropagation();
       this.#begin(null);
     } }, h(beside ? 'h2' : 'h1', { class: 'vh' }, t('map.title')),
     h('div', { class: 'map-split' }, this.ground.el, this.#bar,
-      h('div', { class: 'map-side' }, this.#lists[0], this.#trouble, this.#own, this.#find, this.#note, this.#lists.slice(1), this.#more)));
+      h('div', { class: 'map-side' }, this.#lists[0], this.#trouble, this.#find, this.#lists[1], this.#own, this.#note, this.#lists.slice(2), this.#more)));
+    this.#sheet = new Sheet(this.el, this.#bar);
     const themes = new MutationObserver(() => this.paint());
     themes.observe(document.documentElement, { attributeFilter: ['data-theme'] });
     waiting.add(soon);
-    const back = model.listen((/** @type {string} */ type) => { if (type === 'reset' && this.#broken) this.ground.base.start(); });
-    this.#leaves = [back, whenOwn(soon), () => themes.disconnect(), () => waiting.delete(soon), () => clearTimeout(this.#due), () => this.things.leave(), () => this.ground.leave()];
+    const back = model.listen((/** @type {string} */ type) => { if (type === 'reset') this.#retry(); });
+    this.#leaves = [back, model.on('own', soon), keepCurrent(), addTalkButton(this.ground.el), () => themes.disconnect(), () => waiting.delete(soon), () => clearTimeout(this.#due), () => this.things.leave(), () => this.ground.leave()];
     this.#paintBar();
     soon();
   }
 
   get #broken() {
     return this.ground.base.state === 'failed' || this.ground.base.gaps;
+  }
+
+  #retry() {
+    if (this.#broken) this.ground.base.start();
+    retryLayers();
+    this.paint();
   }
 
   leave() {
@@ -112,7 +133,7 @@ class Screen {
   /** @param {any} m */
   showMessage(m) {
     this.things.pinned = m;
-    this.#show(/** @type {Thing} */ (this.things.people().find((x) => x.id === m.id)));
+    this.#show(/** @type {Thing} */ (this.things.people().find((x) => x.id === personKey(m))));
   }
 
   /** @param {any} o */
@@ -124,13 +145,29 @@ class Screen {
 
   /** @param {MapFile} file */
   showFile(file) {
-    look.hidden.delete(file.name);
+    look.hidden.delete(keyOf(file));
+    this.paint();
     this.ground.show(cornersOf(file));
     this.things.askFiles();
   }
 
+  /** A short grid is taken to be near the user, else near the others or the map file. @param {import('../place/grids.mjs').Grid} grid */
+  async showGrid({ text: words, place }) {
+    if (!place) await this.things.loading;
+    const near = ownThing() ?? this.things.people()[0] ?? this.things.objects().find((m) => !m.unplaced) ?? this.things.files.filter((m) => !m.problem).flatMap(cornersOf)[0];
+    const at = place ?? (near && complete(words, near));
+    this.#grid = at ? objectThing({ id: 'grid', layer: t('map.from_text'), label: words, remarks: place ? '' : t('map.grid_assumed'), points: [[at.lat, at.lon]] }) : null;
+    if (this.#grid) this.#show(this.#grid);
+    else refuse(words, t('map.grid_unknown'));
+  }
+
+  #locate() {
+    locate().catch((e) => refuse(t('map.own'), e.message));
+  }
+
   /** @param {string} id */
   #choose(id) {
+    if (id) this.#sheet.open(true);
     [look.chosen, this.#scroll] = [id, true];
     this.paint();
   }
@@ -139,7 +176,7 @@ class Screen {
   #show(m) {
     const own = ownThing();
     this.#choose(m.id);
-    this.ground.show(m.outline ?? (own ? [own, m] : [m]));
+    if (!m.unplaced) this.ground.show(m.outline ?? (own ? [own, m] : [m]));
   }
 
   // ---- drawing -----------------------------------------------------------------
@@ -172,8 +209,8 @@ class Screen {
 
   /** An emergency is where one is, if that is known. With no ground to point at, the place is typed. @param {string} kind */
   #add(kind) {
-    const own = kind === 'emergency' ? ownThing() : null;
-    if (own || !this.ground.frame) objectForm({ kind, points: own ? [[own.lat, own.lon]] : [] }, this.#saved);
+    if (kind === 'emergency' && rescuePlace()) objectForm({ kind, ...here() }, this.#saved);
+    else if (!this.ground.frame || this.ground.frame.scale > WIDEST) objectForm({ kind, points: [] }, this.#saved);
     else this.#begin(new Sketch(kind));
   }
 
@@ -181,21 +218,23 @@ class Screen {
     const s = look.sketch;
     this.el.classList.toggle('sketching', s !== null);
     if (!s) {
-      replace(this.#bar, h('div', { class: 'map-keys' }, key('marker', t('map.add'), () => chooseKind((kind) => this.#add(kind)), { id: 'map-add' }),
+      replace(this.#bar, h('div', { class: 'map-keys' }, this.#sheet.handle, key('pin', t('map.add'), () => chooseKind((kind) => this.#add(kind)), { id: 'map-add' }),
         key('measure', t('map.measure'), () => this.#begin(new Sketch('measure')), { id: 'map-measure' }),
-        key('layers', t('map.layers'), () => layersDialog(this.things, { paint: () => this.paint(), show: (file) => this.showFile(file) }), { id: 'map-layers' })));
+        key('layers', t('map.layers'), () => layersDialog(this.things, { paint: () => this.paint(), show: (file) => this.showFile(file) }), { id: 'map-layers' }),
+        key('live', t('map.share'), shareDialog, { id: 'share-live', class: 'button primary' })));
+      for (const button of this.#bar.querySelectorAll('.button')) button.title = button.textContent;
       return;
     }
     const error = errorLine();
-    const here = () => this.#change(() => { if (this.ground.frame) s.put(this.ground.frame.center); });
+    const cross = () => this.#change(() => { if (this.ground.frame) s.put(this.ground.frame.center); });
     const done = () => {
-      if (!s.whole) here();
+      if (!s.whole) cross();
       if (!s.whole) return;
       if (s.object) save({ ...this.things.objects().find((m) => m.object.id === s.object.id)?.object ?? s.object, ...s.shape }).then(this.#saved, (e) => say(error, errorText(e)));
       else objectForm(s.shape, this.#saved, s.typed);
     };
     replace(this.#hint, s.object ? t('map.hint_move') : s.words);
-    replace(this.#bar, this.#hint, error, s.keys({ cancel: () => this.#begin(null), undo: () => this.#change(() => s.undo()), here, done }));
+    replace(this.#bar, this.#hint, error, s.keys({ cancel: () => this.#begin(null), undo: () => this.#change(() => s.undo()), here: cross, done }));
   }
 
   // ---- the list ----------------------------------------------------------------
@@ -212,11 +251,16 @@ class Screen {
     clearTimeout(this.#due);
     this.#due = 0;
     const [own, people, objects] = [ownThing(), this.things.people(), this.things.objects()];
-    const groups = [objects.filter((m) => m.kind === 'emergency'), people, objects.filter((m) => m.kind !== 'emergency')];
-    this.ground.draw({ own, things: groups.flat(), tracks: this.things.tracks, files: this.things.files.filter((m) => !m.problem && !look.hidden.has(m.name)), sketch: look.sketch });
-    this.#paintNotes(people.length + objects.length);
+    const layers = shownLayers(this.things.files, now(), () => mounted?.paint());
+    const shapes = [this.#grid ?? [], ...layers.map((l) => l.things)].flat();
+    const [count, failed] = [people.length + objects.length + shapes.length, this.#broken || layers.some((l) => l.failed)];
+    const groups = [objects.filter((m) => m.kind === 'emergency'), people, objects.filter((m) => m.kind !== 'emergency'), shapes];
+    this.ground.draw({ own, things: groups.flat().filter((m) => !m.unplaced), tracks: this.things.tracks, files: this.things.files.filter((m) => !m.problem && m.kind !== 'layer' && !look.hidden.has(m.name)), sketch: look.sketch, loaded: this.things.loaded });
+    this.#paintNotes(count, failed);
+    this.#sheet.summarise(count, groups[0].length > 0 || failed || this.things.unreachable);
+    this.el.classList.toggle('sharing', mine.shares.length > 0);
     const wanted = text.sameness(this.#find.value);
-    this.#find.hidden = people.length + objects.length < SEARCHED && !this.#find.value;
+    this.#find.hidden = count < SEARCHED && !this.#find.value;
     this.#more.hidden = true;
     groups.forEach((all, i) => {
       const found = all.filter((m) => m.id === look.chosen || i === 0 || !wanted || text.sameness(m.name).includes(wanted));
@@ -224,7 +268,7 @@ class Screen {
       this.#more.hidden &&= shown.length === found.length;
       this.#lists[i].hidden = shown.length === 0;
       reconcile(this.#lists[i].lastChild, shown, (/** @type {Thing} */ m) => m.id,
-        (/** @type {Thing} */ m) => JSON.stringify([m.message ?? m.object, m.old, m.ended, m.course, m.id === look.chosen, own?.lat, own?.lon, currentLanguage(), m.type && symbolsLook()]),
+        (/** @type {Thing} */ m) => JSON.stringify([m.object?.layer ? [m.name, m.lat, m.lon] : m.message ?? m.object, m.old, m.status, m.course, m.id === look.chosen, own?.lat.toFixed(4), own?.lon.toFixed(4), currentLanguage(), m.type && symbolsLook()]),
         (/** @type {Thing} */ m) => card(m, own, m.id === look.chosen, this.#acts));
     });
     if (this.#scroll && this.el.isConnected && this.things.places) {
@@ -233,12 +277,10 @@ class Screen {
     }
   }
 
-  /** One's own card, and what is missing. @param {number} count */
-  #paintNotes(count) {
-    const { base } = this.ground;
-    const again = () => this.paint();
-    steady(this.#own, [ownCard(again), sharesCard(again)]);
-    steady(this.#trouble, this.#broken ? [h('p', { class: 'notice' }, t('map.base_failed')), key('undo', t('map.again'), () => base.start(), { id: 'map-again' })] : []);
+  /** One's own card, and what is missing. @param {number} count @param {boolean} failed */
+  #paintNotes(count, failed) {
+    steady(this.#own, [ownCard(() => this.paint()), sharesCard()]);
+    steady(this.#trouble, failed ? [h('p', { class: 'notice' }, t('map.base_failed')), key('undo', t('map.again'), () => this.#retry(), { id: 'map-again' })] : []);
     if (this.things.unreachable) steady(this.#note, [h('p', { class: 'error', role: 'alert' }, icon('warn'), h('span', t('map.unreachable')))]);
     else if (this.things.places === null) steady(this.#note, [h('p', { class: 'empty' }, t('chats.loading'))]);
     else steady(this.#note, count ? [] : [emptyState('map', t('map.empty_title'), t('map.empty'))]);
@@ -251,7 +293,7 @@ const said = new WeakMap();
 /** Replaces children only when their words differ: a key that is made anew loses a press and the focus. @type {(el: HTMLElement, children: HTMLElement[]) => void} */
 function steady(el, children) {
   const words = children.map((c) => c.textContent).join();
-  if (said.get(el) === words) return;
+  if (said.get(el) === words || el.matches(':active')) return;
   said.set(el, words);
   const focused = el.contains(document.activeElement) ? document.activeElement?.id : '';
   replace(el, children);

@@ -46,11 +46,12 @@ export function signOf(m) {
 /** A name, and a person's age from a minute on. @param {Thing} m */
 function labelOf(m) {
   const seconds = (now() - Date.parse(m.time)) / 1000;
-  return text.label(m.name, 20) + (m.message && seconds >= 60 ? `\u200e · ${span(seconds).replace(/[\u2068\u2069]/g, '')}` : '');
+  return text.label(m.name, 20) + ((m.message || m.kind === 'own' || m.kind === 'emergency') && seconds >= 60 ? `\u200e · ${span(seconds).replace(/[\u2068\u2069]/g, '')}` : '');
 }
 
 /** The name beside a mark, where there is room. @type {(f: Frame, m: Thing, x: number, y: number, gap: number, taken: Room[], must: boolean) => any} */
 function named(f, m, x, y, gap, taken, must) {
+  if (m.object?.layer && !m.object.label) return null;
   const words = labelOf(m);
   const w = wide(words);
   const sides = [

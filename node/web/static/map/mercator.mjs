@@ -19,7 +19,7 @@ import { digits, spacing, steps } from './grid.mjs';
  * @typedef {{west: number, east: number, south: number, north: number}} Box
  */
 
-const EQUATOR = 40075016.686; // metres
+export const EQUATOR = 40075016.686; // metres
 const SQUARE = 100000;
 export const POLAR = 80; // degrees; beyond, the plain grid is shown
 

@@ -5,9 +5,10 @@ import * as api from '../lib/api.mjs';
 import { now, t } from '../lib/i18n.mjs';
 import * as text from '../lib/text.mjs';
 import * as model from '../model.mjs';
+import { freshness, hasOldFix, isUnplaced } from '../place/age.mjs';
+import { own, ownPlace, refreshReceiver, refreshShares } from '../place/own.mjs';
 import { nameText } from '../ui/parts.mjs';
 import { isPlace, middle, ring, way } from './geometry.mjs';
-import { ownMoves, ownPlace, refreshShares } from './share.mjs';
 
 /**
  * @typedef {import('./geometry.mjs').Place} Place
@@ -22,14 +23,14 @@ import { ownMoves, ownPlace, refreshShares } from './share.mjs';
  * @property {string} [type] of CoT
  * @property {number} [accuracy]
  * @property {number} [course] degrees from true north
- * @property {boolean} [ended] a live position that is sent no more
+ * @property {string} [status] see freshness
+ * @property {boolean} [unplaced] an emergency without a position: listed, not drawn
  * @property {Place[]} [outline] of a drawing
  * @property {number} [reach] metres from lat, lon to the farthest point of the outline
  * @property {any} [message] of a person
  * @property {any} [object] as the node has it
  */
 
-const STALE_MS = 15 * 60000; // a position whose sender did not say when it is out of date
 const TICK_MS = 15000;
 const SLOW = 8; // ticks, for what no event tells and seldom changes
 const GATHER_MS = 250; // events of so long cost one question
@@ -37,7 +38,7 @@ const MOVED_M = 10; // less is a receiver's noise, and no course
 export const KINDS = ['marker', 'line', 'area', 'circle', 'route', 'emergency'];
 
 /** What the user has chosen stays while the page is open. */
-const unchosen = () => ({ view: /** @type {{center: Place, scale: number} | null} */ (null), chosen: '', grid: true, trackHours: 1, hidden: new Set(), to: '',
+const unchosen = () => ({ view: /** @type {{center: Place, scale: number} | null} */ (null), chosen: '', grid: true, trackHours: 1, hidden: new Set(), to: '', listed: false,
   sketch: /** @type {import('./sketch.mjs').Sketch | null} */ (null) });
 export const look = unchosen();
 export const forgetLook = () => Object.assign(look, unchosen());
@@ -49,14 +50,14 @@ export const pointsOf = (o) => /** @type {Place[]} */ ((Array.isArray(o.points) 
 export const isSpot = (kind) => kind === 'marker' || kind === 'emergency';
 
 /** @type {(o: any) => Thing | null} */
-function objectThing(o) {
+export function objectThing(o) {
   const points = pointsOf(o);
   if (!points.length || o.deleted) return null;
   const kind = KINDS.includes(o.kind) ? o.kind : 'marker';
   const outline = kind === 'circle' ? ring(points[0], Number(o.radius_m) || 0) : points;
   const at = isSpot(kind) || kind === 'circle' ? points[0] : kind === 'area' ? middle(points) : points[Math.floor((points.length - 1) / 2)];
   const reach = outline.reduce((most, p) => Math.max(most, way(at, p).metres), 0);
-  return { id: `object ${o.id}`, object: o, kind, ...at, reach, outline: isSpot(kind) ? undefined : outline, type: String(o.type ?? ''), name: text.label(o.label, 80) || t(`map.kind.${kind}`), time: o.changed, old: false };
+  return { id: `object ${o.id}`, object: o, kind, ...at, reach, outline: isSpot(kind) ? undefined : outline, type: String(o.type ?? ''), name: text.label(o.label, 80) || t(`map.kind.${kind}`), time: o.fix_time ?? o.changed, old: false, unplaced: isUnplaced(o) };
 }
 
 /** The course of the last step, for who does not tell theirs. @type {(m: any, tracks: any[]) => number | undefined} */
@@ -68,22 +69,23 @@ function courseOf(m, tracks) {
   return step?.metres >= MOVED_M ? step.bearing : undefined;
 }
 
+/** A device is one mark, through all its updates and in however many chats it shares. @param {any} m */
+export const personKey = (m) => (m.location?.device ? `${m.from?.id} ${m.location.device}` : String(m.id));
+
 /** @type {(m: any, tracks: any[]) => Thing} */
 function personThing(m, tracks) {
   const l = m.location;
   const time = l.time ?? m.sent;
-  const ended = l.live === true && Date.parse(l.live_until) <= now();
-  const old = ended || (Date.parse(l.stale_at) || Date.parse(time) + STALE_MS) <= now();
+  const status = freshness(m, now());
+  const old = status !== 'live' && status !== 'recent';
   const course = old || !l.live || l.speed_ms === 0 ? undefined : l.course_deg ?? courseOf(m, tracks);
-  return { id: m.id, message: m, kind: l.live === true ? 'live' : 'once', name: nameText(m.from) + (l.callsign && l.callsign !== m.from?.name ? ` (${text.label(l.callsign, 30)})` : ''), lat: l.lat, lon: l.lon, accuracy: Number(l.accuracy_m) || 0, type: String(l.type ?? ''), time, ended, old, course };
+  return { id: personKey(m), message: m, kind: l.live === true ? 'live' : 'once', name: nameText(m.from) + (l.callsign && l.callsign !== m.from?.name ? ` (${text.label(l.callsign, 30)})` : ''), lat: l.lat, lon: l.lon, accuracy: Number(l.accuracy_m) || 0, type: String(l.type ?? ''), time, status, old, course };
 }
 
 /** One's own place, null when nobody knows. @returns {Thing | null} */
 export function ownThing() {
-  const own = /** @type {any} */ (ownPlace());
-  if (!isPlace(own)) return null;
-  const course = own.course ?? own.coords?.heading;
-  return { id: 'own', kind: 'own', name: t('map.me'), lat: own.lat, lon: own.lon, accuracy: own.accuracy ?? 0, time: own.time, old: false, course: Number.isFinite(course) ? course : undefined };
+  const p = ownPlace();
+  return p && isPlace(p) ? { id: 'own', kind: 'own', name: t('map.me'), lat: p.lat, lon: p.lon, accuracy: p.accuracy ?? 0, time: p.time, old: p.old, course: p.old ? undefined : p.course } : null;
 }
 
 export class Things {
@@ -98,6 +100,7 @@ export class Things {
   /** @type {{name: string, size: number, have: number} | null} the user's upload that has stopped */
   begun = null;
   unreachable = false;
+  loaded = false;
   /** @type {Map<string, Thing>} */
   #objects = new Map();
   /** Events that came while the list of objects was on its way. @type {any[] | null} */
@@ -118,7 +121,7 @@ export class Things {
     const timer = setInterval(() => { if (!document.hidden) this.#tick(++ticks % SLOW === 0); }, TICK_MS);
     const deaf = model.listen((/** @type {string} */ type, /** @type {any} */ data) => this.#heard(type, data));
     this.#stop = () => { clearInterval(timer); deaf(); };
-    this.ask();
+    this.loading = this.ask().then(() => { this.loaded = true; this.#changed(); });
   }
 
   leave() {
@@ -132,6 +135,7 @@ export class Things {
   #heard(type, data) {
     const m = data?.message ?? data;
     if (this.pinned && (m?.id === this.pinned.id || data?.deleted === this.pinned.id)) this.pinned = m.location ? m : null;
+    if (this.pinned && m?.location && personKey(m) === personKey(this.pinned) && m.sent > this.pinned.sent) this.pinned = m;
     if (type === 'object') this.take(data);
     else if (type === 'reset' || type === 'policy') {
       this.#objectsKnown = false;
@@ -140,14 +144,13 @@ export class Things {
       this.#gather ||= setTimeout(() => { this.#gather = 0; this.#askPlaces(); }, GATHER_MS);
       const points = this.tracks.reduce((n, x) => n + x.points.length, 0); // the more there are, the less often they are fetched
       this.#tracksDue ||= setTimeout(() => { this.#tracksDue = 0; this.askTracks(); }, Math.min(60000, 1000 + 20 * points));
-      if (m?.outgoing) this.#askShares();
     }
   }
 
   /** Ages move on. While events come, a map where nothing happens asks next to nothing. @param {boolean} slow */
   #tick(slow) {
     if (this.unreachable || model.state.connection !== 'live') this.ask();
-    else if (slow || ownMoves()) this.#askShares();
+    else if (slow || own.receiver?.state !== 'off' || own.shares.length > 0) this.#askShares();
     if (slow) this.askFiles();
     if (slow && !this.#objectsKnown) this.#askObjects();
     if (slow && this.places?.length) this.#askPlaces(); // a day ends without an event
@@ -156,7 +159,7 @@ export class Things {
   }
 
   #askShares() {
-    refreshShares().then(() => this.#changed());
+    return Promise.all([refreshReceiver(), refreshShares()]);
   }
 
   /** Asks, and drops an answer that a later question has overtaken. @type {(what: string, question: Promise<any>, use: (answer: any) => void) => Promise<void>} */
@@ -199,11 +202,8 @@ export class Things {
   }
 
   ask() {
-    this.#askPlaces();
-    this.askFiles();
-    this.askTracks();
-    this.#askShares();
-    if (!this.#objectsKnown || model.state.connection !== 'live') this.#askObjects();
+    const objects = !this.#objectsKnown || model.state.connection !== 'live';
+    return Promise.all([this.#askPlaces(), this.askFiles(), this.askTracks(), this.#askShares(), objects && this.#askObjects()]);
   }
 
   /** @param {any} o */
@@ -222,12 +222,13 @@ export class Things {
 
   /** The fresh ones first, then the newest. */
   people() {
-    const pinned = this.pinned && !this.places?.some((m) => m.id === this.pinned.id) ? [this.pinned] : [];
-    return [...pinned, ...this.places ?? []].filter((m) => isPlace(m.location)).map((m) => personThing(m, this.tracks)).sort(byNews);
+    const pinned = this.pinned && !this.places?.some((m) => personKey(m) === personKey(this.pinned)) ? [this.pinned] : [];
+    const seen = new Set();
+    return [...pinned, ...this.places ?? []].filter((m) => isPlace(m.location)).map((m) => personThing(m, this.tracks)).sort(byNews).filter((m) => !seen.has(m.id) && seen.add(m.id));
   }
 
   objects() {
-    return [...this.#objects.values()].map((x) => ({ ...x, old: Date.parse(x.object.stale) <= now() })).sort(byNews);
+    return [...this.#objects.values()].map((x) => ({ ...x, old: Date.parse(x.object.stale) <= now(), status: hasOldFix(x.object, now()) ? 'lost' : undefined })).sort(byNews);
   }
 }
 

@@ -6,6 +6,7 @@ import { changed, state } from '../model.mjs';
 
 const AGAIN_MS = 2000;
 const SILENCE_MS = 45000; // without progress: the connection is taken for dead
+const CONVERTED_PER_MS = 1000; // bytes, on a slow node
 const PASSING = ['unreachable', 'no_session', 'locked', 'wrong_offset', 'busy'];
 
 /** @typedef {import('./files.mjs').MapFile} MapFile */
@@ -35,7 +36,7 @@ function post(path, rest) {
     xhr.responseType = 'json';
     xhr.upload.onprogress = (e) => {
       clearTimeout(timer);
-      timer = setTimeout(stop, SILENCE_MS);
+      timer = setTimeout(stop, SILENCE_MS + (e.loaded === e.total ? e.total / CONVERTED_PER_MS : 0));
       rest?.progress(e.loaded);
     };
     xhr.onloadend = () => {
@@ -66,6 +67,17 @@ async function keyOf(file) {
   return (sum >>> 0).toString(16);
 }
 
+/** Refuses what need not be sent to be judged: a browser hears no refusal while it uploads. @param {File} file */
+async function checkStart(file) {
+  const start = await file.slice(0, 15).text();
+  if (/\.pmtiles$/i.test(file.name) && !start.startsWith('PMTiles')) throw new api.ApiError(0, 'format');
+  if (!/\.(mbtiles|gpkg)$/i.test(file.name)) return;
+  if (start !== 'SQLite format 3' || file.size < 100) throw new api.ApiError(0, 'format');
+  const head = new DataView(await file.slice(0, 100).arrayBuffer());
+  const [pageSize, pages, counted] = [head.getUint16(16, true) * 256, head.getUint32(28), head.getUint32(24) === head.getUint32(92)];
+  if (counted && pages * pageSize > file.size) throw new api.ApiError(0, 'short');
+}
+
 /**
  * Sends a file until the node has it, refuses it, or the user stops it.
  * @param {File} file
@@ -78,7 +90,7 @@ export async function addFile(file) {
   Object.assign(upload, { going, error: null });
   tell({});
   try {
-    if (await file.slice(0, 7).text() !== 'PMTiles') throw new api.ApiError(0, 'bad_request');
+    await checkStart(file);
     while (!signal.aborted && state.me?.id === user) {
       try {
         const path = `${pathOf(file.name)}?upload=${await keyOf(file)}`; // fails once the file is gone
@@ -105,7 +117,8 @@ export async function addFile(file) {
 /** @type {(file: File, refusal: unknown) => Promise<MapFile>} */
 async function arrived(file, refusal) {
   const { maps } = await api.call('GET', '/maps');
-  return maps.find((/** @type {MapFile} */ m) => m.name === file.name && m.size === file.size) ?? Promise.reject(refusal);
+  const stored = file.name.replace(/\.(mbtiles|gpkg)$/i, '.pmtiles').replace(/\.(km[lz]|gpx|geojson)$/i, '.geojson');
+  return maps.find((/** @type {MapFile} */ m) => m.name === stored && (m.size === file.size || !/\.pmtiles$/i.test(file.name))) ?? Promise.reject(refusal);
 }
 
 /** Stops the upload, and frees the node's disk. @param {string} name */

@@ -114,6 +114,9 @@ function cut(thread) {
  */
 const later = (a, b) => (a.place === b.place ? Boolean(a.place) && a.id > b.id : String(a.place) > String(b.place));
 
+/** What the updates of a live position have in common; '' for other messages. @param {Message} m */
+const liveKey = (m) => (m.location?.live ? `${m.in} ${m.from?.id} ${m.location.device}` : '');
+
 /**
  * Puts a message where the node's order has it, if that is within the window.
  * @param {Message} m
@@ -122,6 +125,9 @@ export function put(m) {
   const thread = state.threads.get(m.conversation);
   if (!thread) return;
   const { messages } = thread;
+  const replaced = liveKey(m) ? messages.findIndex((x) => x.id !== m.id && liveKey(x) === liveKey(m)) : -1;
+  if (replaced >= 0 && later(messages[replaced], m)) return;
+  if (replaced >= 0) messages.splice(replaced, 1);
   const i = messages.findIndex((x) => x.id === m.id);
   if (i >= 0 && messages[i].place === m.place) messages[i] = m;
   else {

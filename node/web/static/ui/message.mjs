@@ -4,17 +4,16 @@ import { icon } from '../lib/icons.mjs';
 import { personIn } from '../lib/conversation.mjs';
 import { rich } from '../lib/rich.mjs';
 import * as text from '../lib/text.mjs';
-import { ago, clock, day, fullTime, now, number, t, until } from '../lib/i18n.mjs';
+import { clock, day, fullTime, t, until } from '../lib/i18n.mjs';
 import * as api from '../lib/api.mjs';
-import { formatLatLon, toMGRS } from '../lib/position.mjs';
-import { aged, announce, button, bytes, conferenceRows, details, expiryChip, isOwn, name, nameText, percent, percentText, precedenceChip, precedenceOf, progress, reasonText, ruled, standing, stateMark, stateWord, talk } from './parts.mjs';
+import { linkGrids, positionCard } from '../place/card.mjs';
+import { button, bytes, conferenceRows, details, expiryChip, isOwn, name, nameText, percent, percentText, precedenceChip, precedenceOf, progress, reasonText, ruled, standing, stateMark, stateWord, talk } from './parts.mjs';
 import { callText } from './line.mjs';
 import { compareKey } from './person.mjs';
 import { slots } from './slots.mjs';
-import { mapKey, useAsMap, wayTo } from './readplace.mjs';
+import { useAsMap } from './readplace.mjs';
 
 const LONG_TEXT = 1500; // characters shown at first
-const STALE_MS = 3600000; // a position older than this is marked
 
 const DAY_S = 86400;
 const LATE_MS = 300000; // what took longer says when it came
@@ -72,7 +71,7 @@ function content(m) {
   if (m.verify) return h('div', h('p', { class: 'text' }, t(`key.step.${m.verify}`)), isOwn(m) ? null : button(t('key.compare'), () => compareKey(m.from.id), { iconName: 'key', 'data-focus': 'verify' }));
   if (m.type === 'text' && (m.text || m.state !== 'recalled')) return textContent(m);
   if (m.type === 'file' && m.file) return slots.file && !m.file.no_inline ? slots.file(m, () => fileContent(m)) : fileContent(m);
-  if (m.type === 'location' && m.location) return positionContent(m);
+  if (m.type === 'location' && m.location) return positionCard(m);
   if (m.type === 'call' && m.call) return callContent(m);
   if (m.withheld && m.state !== 'recalled') return h('p', { class: 'notice withheld' }, icon('lock'), h('span', ruled(m.type === 'location' ? 'policy.withheld_location' : 'policy.withheld_file', m.withheld)));
   if (m.state === 'recalled') return h('p', { class: 'quiet' }, t('message.recalled_text'));
@@ -82,12 +81,12 @@ function content(m) {
 function textContent(m) {
   const whole = text.plain(m.text);
   const el = h('p', { class: 'text', dir: 'auto' });
-  if (whole.length <= LONG_TEXT * 1.2 || unfolded.has(m.id)) return replace(el, rich(whole));
+  if (whole.length <= LONG_TEXT * 1.2 || unfolded.has(m.id)) return linkGrids(replace(el, rich(whole)));
   const cut = whole.slice(0, LONG_TEXT).replace(/[\ud800-\udbff]$/, '');
-  replace(el, rich(cut), '…');
+  linkGrids(replace(el, rich(cut), '…'));
   const more = button(t('message.show_all', { n: whole.length - cut.length }), () => {
     unfolded.add(m.id);
-    replace(el, rich(whole));
+    linkGrids(replace(el, rich(whole)));
     more.remove();
   }, { kind: 'quiet' });
   return [el, more];
@@ -131,33 +130,4 @@ function callContent(m) {
   const el = h('p', { class: 'call-log' }, icon('call'), h('span', callText(m)));
   if (m.call.conference) conferenceRows().then((c) => c.row(el, m), () => {});
   return el;
-}
-
-// ---- positions -------------------------------------------------------------
-
-function positionContent(m) {
-  const { lat, lon, accuracy_m: accuracy, note } = m.location;
-  const mgrs = typeof lat === 'number' && typeof lon === 'number' ? toMGRS(lat, lon) : '';
-  if (!mgrs) return h('p', { class: 'quiet' }, t('position.invalid'));
-  const at = m.location.time ?? m.sent;
-  const ends = Date.parse(m.location.stale_at);
-  const old = Number.isFinite(ends) ? now() > ends : now() - Date.parse(at) > STALE_MS;
-  return h('div', { class: old ? 'position stale' : 'position' },
-    h('div', { class: 'position-head' }, icon('position', 'position-icon'), h('div', { class: 'position-text' },
-      h('span', { class: 'mgrs' }, mgrs), h('span', { class: 'latlon' }, formatLatLon(lat, lon)))),
-    h('p', { class: 'position-age' }, old ? h('span', { class: 'chip stale-chip' }, icon('expiry'), t('position.stale')) : null,
-      aged(at, (time) => t('position.age', { ago: ago(time) })),
-      accuracy > 0 ? h('span', { class: 'accuracy' }, ` · ${t('position.accuracy', { m: number(Math.round(accuracy)) })}`) : null),
-    isOwn(m) ? null : wayTo(lat, lon),
-    note ? h('p', { class: 'note', dir: 'auto' }, text.label(note, 200)) : null,
-    mapKey(m), copyButton(mgrs));
-}
-
-function copyButton(value) {
-  const face = h('span', t('position.copy'));
-  return h('button', { type: 'button', class: 'button', onclick: async () => {
-    const words = await navigator.clipboard?.writeText(value).then(() => t('position.copied'), () => null) ?? t('position.copy_failed');
-    replace(face, words);
-    announce(words);
-  } }, icon('copy'), face);
 }

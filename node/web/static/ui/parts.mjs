@@ -156,6 +156,7 @@ export function iconButton(iconName, label, onclick, attributes = {}) {
   return h('button', { type: 'button', class: 'icon-button', 'aria-label': label, title: label, onclick, ...attributes }, icon(iconName));
 }
 
+/** @param {any} label @param {any} onclick @param {Record<string, any>} [attributes] */
 export function button(label, onclick, { kind = '', iconName, ...attributes } = {}) {
   return h('button', { type: 'button', class: `button ${kind}`.trim(), onclick, ...attributes }, iconName ? icon(iconName) : null, h('span', label));
 }
@@ -253,7 +254,7 @@ export const details = (id) => (talk ? talk.details(id) : talkModules().then((mo
 export let talk = null;
 
 export async function talkModules() {
-  [talk] = await Promise.all([talkAlone(), screenModules()]); // those bring the words of the details
+  [talk] = await Promise.all([talkAlone(), screenModules(), placeModules()]); // those bring the words of the details
   return talk;
 }
 
@@ -278,6 +279,7 @@ export function onDemand(path) {
 }
 
 const talkAlone = onDemand('../talk/talk.mjs');
+export const placeModules = onDemand('../place/place.mjs');
 export const mapModules = onDemand('../map/map.mjs');
 export const callModules = onDemand('../call/call.mjs');
 export const conferenceRows = onDemand('../call/rows.mjs');

@@ -4,21 +4,16 @@ import { h, replace } from '../lib/dom.mjs';
 import { ago, currentLanguage, number, t } from '../lib/i18n.mjs';
 import * as api from '../lib/api.mjs';
 import { between, formatLatLon, readPosition, toMGRS } from '../lib/position.mjs';
+import { ownPlace } from '../place/own.mjs';
 import { aged, announce, button, mapModules } from './parts.mjs';
 
 const OWN_MS = 15000; // for so long the node's own position is not asked for again
 let own = { at: 0, fix: null };
 
-let chosen = () => null;
-
-/** Takes from the map where the user has said that they are. */
-export function measureFrom(place) {
-  chosen = place;
-}
-
 /** Where the user has said that they are, else the node's own position; null when nobody knows. */
 function ownFix() {
-  if (chosen() && chosen().source !== 'receiver') return Promise.resolve({ ...chosen(), said: true });
+  const chosen = ownPlace();
+  if (chosen && chosen.source !== 'receiver') return Promise.resolve({ ...chosen, said: true });
   if (Date.now() - own.at > OWN_MS) own = { at: Date.now(), fix: api.position().then((p) => p?.fix ?? null, () => null) };
   return own.fix;
 }
@@ -31,7 +26,7 @@ export function wayTo(lat, lon) {
     if (typeof fix?.lat !== 'number' || typeof fix?.lon !== 'number') return;
     const { metres, bearing } = between(fix.lat, fix.lon, lat, lon);
     const distance = metres < 1000 ? `${number(Math.round(metres))}\u00a0m` : `${number(metres / 1000, { maximumFractionDigits: 1 })}\u00a0km`;
-    replace(el, aged(fix.time, (time) => t(fix.said ? 'map.way' : 'position.way', { distance, bearing: String(Math.round(bearing) % 360).padStart(3, '0'), ago: ago(time) })));
+    replace(el, aged(fix.time, (time) => t(fix.said ? 'position.way_own' : 'position.way', { distance, bearing: String(Math.round(bearing) % 360).padStart(3, '0'), ago: ago(time) })));
     el.hidden = false;
   });
   return el;
@@ -43,9 +38,12 @@ export const withMap = (act) => mapModules().then(act, () => announce(t('map_loa
 /** The key that shows a message's position on the map. */
 export const mapKey = (m) => button(t('position.show'), () => withMap((map) => map.showMessage(m)), { iconName: 'map', 'data-focus': 'map' });
 
-/** The key that makes a message's file a map; null when it is none, or burns. */
-export const useAsMap = (m) => (m.file?.complete && /\.pmtiles$/i.test(m.file.name) && !m.burn_s
-  ? button(t('file.use_as_map'), () => withMap((map) => map.useAsMap(m)), { iconName: 'map', 'data-focus': 'map' }) : null);
+/** The key that puts a message's file on the map; null when it is no map or layer, or burns. */
+export function useAsMap(m) {
+  const [known, tiles] = /\.(?:(pmtiles|mbtiles|gpkg)|km[lz]|gpx|geojson)$/i.exec(m.file?.name) ?? [];
+  if (!known || !m.file.complete || m.burn_s) return null;
+  return button(t(tiles ? 'file.use_as_map' : 'position.show'), () => withMap((map) => (tiles ? map.useAsMap(m) : map.showLayer(m))), { iconName: 'map', 'data-focus': 'map' });
+}
 
 /** Reads a typed position and shows in el what it is read as, or why it is none; returns it or null. */
 export function readPlace(text, el) {

@@ -7,7 +7,7 @@ import { withPerson } from '../lib/conversation.mjs';
 import * as model from '../model.mjs';
 import { state } from '../model.mjs';
 import { shortcuts } from '../lib/keys.mjs';
-import { badgeText, button, callModules, conferenceRows, details, mapModules, onDemand, retellAges, screenModules, talkModules, warned } from './parts.mjs';
+import { badgeText, button, callModules, conferenceRows, details, mapModules, onDemand, placeModules, retellAges, screenModules, talkModules, warned } from './parts.mjs';
 import { banner } from './banner.mjs';
 import { chatList } from './chats.mjs';
 import { failuresBar, stepThrough } from './failures.mjs';
@@ -60,8 +60,11 @@ async function fetchTheRest(s) {
   const watch = (alerts) => {
     if (!s.left && !s.watching) s.parts.push(s.watching = { leave: alerts.watch(s.alerts, s.soundHint) });
   };
+  const sos = (place) => {
+    if (!s.left && !s.sos) s.parts.push(s.sos = { leave: place.mount(s.el.querySelector('.top')) });
+  };
   try {
-    await Promise.all([alertModules().then(watch), chatModules()]);
+    await Promise.all([alertModules().then(watch), placeModules().then(sos), chatModules()]);
     const { rules } = await talkModules(); // with the other screens
     if (!s.left) s.parts.push({ leave: rules.watch(s.el) });
     s.fetched = true;

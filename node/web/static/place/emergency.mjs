@@ -1,0 +1,96 @@
+// @ts-check
+// The user's own emergency. It goes out at once with the best position there is, and is
+// repeated until the node has it. The node then moves it with what own.mjs reports.
+import * as api from '../lib/api.mjs';
+import { changed, listen, on, state } from '../model.mjs';
+import { answered, happen } from '../model/state.mjs';
+import { isUnplaced } from './age.mjs';
+import { followed, refreshReceiver, rescuePlace, setJob } from './own.mjs';
+
+const AGAIN_MS = 1000;
+const PATIENCE_MS = 5000;
+
+export const emergency = {
+  /** The user's, as the node has them. @type {Map<string, any>} */ standing: new Map(),
+  /** The id of one that the node has not confirmed. */ sending: '',
+  /** Why the node refused it. @type {unknown} */ refusal: null,
+};
+
+on('forgotten', () => { emergency.standing.clear(); emergency.refusal = null; });
+
+const pathOf = (/** @type {string} */ id) => `/objects/${encodeURIComponent(id)}`;
+
+/** Whether an emergency is at its sender, and not at a place chosen by hand. @param {any} o */
+export const atSender = (o) => Boolean(o.fix_time) || isUnplaced(o);
+
+/** The fields that put an emergency where the user is now. */
+export function here() {
+  const p = rescuePlace();
+  return { points: [[p?.lat ?? 0, p?.lon ?? 0]], fix_time: p?.time };
+}
+
+/** @param {any} o */
+function take(o) {
+  if (o.kind === 'emergency' && o.mine && !o.deleted) emergency.standing.set(o.id, o);
+  else if (!emergency.standing.delete(o.id)) return;
+  if (followed() === o.id && (o.deleted || !atSender(o))) setJob({ emergency: '' });
+  changed('own');
+}
+
+/** Makes an emergency follow this device. @param {any} o */
+export function follow(o) {
+  happen(() => { if (!emergency.standing.has(o.id)) take(o); });
+  setJob({ emergency: o.id });
+  refreshReceiver();
+}
+
+export async function raise() {
+  if (emergency.sending || !state.me) return;
+  const [id, { id: user, name }] = [api.newKey(), state.me];
+  Object.assign(emergency, { sending: id, refusal: null });
+  setJob({ emergency: id });
+  while (emergency.sending === id && state.me?.id === user) {
+    try {
+      const body = { kind: 'emergency', label: `SOS ${name}`, in: 'everybody', ...here() };
+      const o = await api.call('PUT', pathOf(id), { body, user, signal: AbortSignal.timeout(PATIENCE_MS) });
+      if (emergency.sending === id) follow(o);
+      break;
+    } catch (/** @type {any} */ e) {
+      if (e.status >= 400 && e.status < 500 && ![401, 429].includes(e.status)) {
+        emergency.refusal = e;
+        setJob({ emergency: '' });
+        break;
+      }
+      await new Promise((resolve) => { setTimeout(resolve, AGAIN_MS); });
+    }
+  }
+  if (emergency.sending === id) emergency.sending = '';
+  changed('own');
+}
+
+/** One that was unconfirmed and did arrive is shown again when the node is back. @param {string} id */
+export async function end(id) {
+  const unconfirmed = emergency.sending === id;
+  if (unconfirmed) {
+    emergency.sending = '';
+    setJob({ emergency: '' });
+  }
+  await api.call('DELETE', pathOf(id)).catch((e) => { if (e.status !== 404 && !unconfirmed) throw e; });
+  happen(() => take({ id, deleted: true }));
+}
+
+/** Keeps standing true until the function that it returns is called. */
+export function track() {
+  const load = () => answered(() => api.call('GET', '/objects?kind=emergency'), ({ objects }) => {
+    emergency.standing.clear();
+    objects.forEach(take);
+  }).then(() => {
+    if (followed() && !emergency.sending && !emergency.standing.has(followed())) setJob({ emergency: '' });
+    changed('own');
+  }, () => {}); // again after the gap
+  load();
+  return listen((type, data) => {
+    if (type === 'object') happen(() => take(data));
+    else if (type === 'reset') load();
+  });
+}
