@@ -239,7 +239,7 @@ func TestL01ShareThisDevice(t *testing.T) {
 	st.must(st.SetPosition(nil))
 	st.must(st.Click(`dialog input[name="share-to"][value^="dm:"]`))
 	st.must(st.Click(`dialog button[type="submit"]`))
-	st.must(st.Wait("the refusal", `document.querySelector('dialog [role="alert"]').innerText.includes('not allowed')`))
+	st.must(st.Wait("the refusal", `document.querySelector('dialog .error').innerText.includes('not allowed')`))
 	st.must(st.Wait("one's own place", `document.querySelector('.own-card').innerText.includes('48.25000° N, 11.50000° E')`))
 }
 

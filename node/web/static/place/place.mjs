@@ -1,6 +1,6 @@
 // @ts-check
 // What every screen shows of the user's position: the SOS button, and a bar while an
-// emergency stands or a live share gets no positions.
+// emergency stands.
 import { h, replace } from '../lib/dom.mjs';
 import { addWords, ago, t } from '../lib/i18n.mjs';
 import { icon } from '../lib/icons.mjs';
@@ -8,7 +8,7 @@ import { changed, forbidden, listen, on } from '../model.mjs';
 import { aged, button, dialog, errorText, styles } from '../ui/parts.mjs';
 import { isUnplaced } from './age.mjs';
 import { atSender, emergency, end, follow, raise, track } from './emergency.mjs';
-import { followed, gps, interrupted, keepCurrent, refreshReceiver, refreshShares, stopShare } from './own.mjs';
+import { followed, gps, interrupted, keepCurrent, refreshReceiver, refreshShares } from './own.mjs';
 
 const HOLD_MS = 1000; // as in place.css
 
@@ -56,12 +56,11 @@ function status() {
     const where = isUnplaced(o) ? t('sos.unplaced') : o.fix_time && aged(o.fix_time, (time) => t('position.fixed', { ago: ago(time) }));
     return {
       state: `standing ${o.id} ${elsewhere}`, head: [t('sos.active'), interrupted() && gpsTrouble()].filter(Boolean).join(' · '),
-      words: [o.readers > 0 && t('sos.reached', { have: o.reached ?? 0, all: o.readers }), o.readers > 0 && where && ' · ', where],
+      words: [o.readers > 0 && t('sos.reached', { phones: o.fetched ?? 0, have: o.reached ?? 0, all: o.readers }), o.readers > 0 && where && ' · ', where],
       actions: [elsewhere && button(t('sos.follow'), () => follow(o), { id: 'sos-follow' }), ending(o.id)],
     };
   }
-  if (!interrupted()) return null;
-  return { state: 'lost', head: gpsTrouble(), words: t('gps.paused'), actions: button(t('position.stop'), () => stopShare().catch(() => {})) }; // the bar stays if that fails
+  return null;
 }
 
 /** @type {(words: string, yes: string, act: () => unknown, onclose?: () => void) => void} */
