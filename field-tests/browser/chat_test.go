@@ -60,10 +60,12 @@ func TestSendAndFollowStates(t *testing.T) {
 	st.must(st.WaitState(text, "at their node 1/2"))
 	st.s.Update(m.ID, func(m *fakeapi.Message) { m.Delivered.N = 2 })
 	st.must(st.WaitState(text, "at their node 2/2"))
-	for _, state := range []string{"read", "expired", "recalled", "failed"} {
+	for _, state := range []string{"read", "expired", "failed"} {
 		st.s.Update(m.ID, func(m *fakeapi.Message) { m.State = state })
 		st.must(st.WaitState(text, state))
 	}
+	st.s.Update(m.ID, func(m *fakeapi.Message) { m.State = "recalled" }) // the API leaves out its text
+	st.must(st.Wait("the state recalled", `document.querySelector('.message.own .state')?.dataset.state === 'recalled'`))
 }
 
 // Each state has an icon of its own shape, so that colour is never needed.

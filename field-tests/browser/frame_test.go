@@ -158,8 +158,8 @@ func TestNeighboursLinkedAndInReach(t *testing.T) {
 	t.Parallel()
 	far, near, linked := fakeapi.Link{Node: "far", Name: "Far"}, fakeapi.Link{Node: "near", Name: "Near"}, fakeapi.Link{Node: "linked", Name: "Linked", Up: true}
 	st := in(t, phone, func(s *fakeapi.Server) {
-		s.SetInReach("near", "linked")
 		s.SetLinks(far, near, linked)
+		s.SetInReach("near", "linked")
 	})
 	listed := func(want string) {
 		t.Helper()

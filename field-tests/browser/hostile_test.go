@@ -233,9 +233,10 @@ func TestHostileNodeExecutesNothing(t *testing.T) {
 		st.s.SetVersion(evil)
 		c := st.s.AddUser("Charlie", true, 1)
 		st.s.Receive(c, "odd", func(m *fakeapi.Message) {
-			m.State, m.Precedence, m.Type, m.ID, m.ReasonCode = evil, evil, evil, evil, evil
+			m.State, m.Type, m.ID, m.ReasonCode = evil, evil, evil, evil
 		})
-		st.s.Receive(c, "ends", func(m *fakeapi.Message) { m.State, m.Precedence = evil, evil })
+		st.s.Receive(c, "ends", func(m *fakeapi.Message) { m.State = evil })
+		st.s.Replace("routine", evil)
 		st.must(st.Open(st.s.URL()))
 		sound(st, "login")
 		st.s.Fail("POST /v1/session", 500, evil, evil, evil)
@@ -244,7 +245,7 @@ func TestHostileNodeExecutesNothing(t *testing.T) {
 		}
 		sound(st, "refused login")
 		st.s.Fail("POST /v1/session", 0, "", "", "")
-		st.must(st.Login(evil, password))
+		st.must(st.Login(st.s.Me().ID, password)) // the API refuses so long a name
 		st.must(st.OpenChat("Charlie"))
 		st.must(st.WaitMessage("ends"))
 		sound(st, "chat")

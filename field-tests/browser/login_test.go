@@ -121,6 +121,7 @@ func TestLockedPageSaysWhyAndKeepsDraft(t *testing.T) {
 	t.Parallel()
 	st := in(t, PageOptions{}, func(s *fakeapi.Server) {
 		s.Receive(s.AddUser("Charlie", true, 1), "for alice alone", nil)
+		s.LockPages(time.Hour)
 	})
 	back := func(why string) {
 		t.Helper()
@@ -140,12 +141,11 @@ func TestLockedPageSaysWhyAndKeepsDraft(t *testing.T) {
 	st.must(st.Fill("#compose", "On the ridge, and"))
 	st.s.Lock()
 	back("outrider lock")
-	st.s.LockPages(time.Minute)
 	eval[bool](st, `(window.before = true, location.reload(), true)`)
 	st.must(st.Wait("the page anew", `!window.before`))
 	st.must(st.WaitMessage("for alice alone"))
 	st.must(st.Fill("#compose", "On the ridge, and"))
-	eval[bool](st, `(now => { Date.now = () => now() + 60000; return true; })(Date.now)`)
+	eval[bool](st, `(now => { Date.now = () => now() + 3600000; return true; })(Date.now)`)
 	back("Locked after a period of inactivity")
 }
 

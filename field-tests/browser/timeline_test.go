@@ -51,12 +51,12 @@ func TestNewMessageDoesNotMoveReader(t *testing.T) {
 }
 
 // afterFirst is a place behind the stand-in's first message.
-const afterFirst = "0000000000000000+"
+const afterFirst = "0000000000000011"
 
 func TestOlderMessagesComeWhenTheNodeIsBack(t *testing.T) {
 	t.Parallel()
-	st, c := longChat(t, 95)
-	call := "GET /v1/conversations/c" + c.ID + "/messages"
+	st, _ := longChat(t, 95)
+	call := "GET /v1/conversations/" + last(st).Conversation + "/messages"
 	st.s.Fail(call, 503, "something_new", "The mast has fallen", "")
 	eval[bool](st, `document.querySelector('.scroller').scrollTop = 0, true`)
 	st.must(st.WaitText("The mast has fallen"))
