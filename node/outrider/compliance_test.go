@@ -10,27 +10,11 @@ import (
 	"time"
 
 	"outrider/node/api"
+	"outrider/node/api/apitest"
 	"outrider/node/api/listen"
 	"outrider/node/chat"
 	"outrider/node/outrider/internal/cli"
 )
-
-// An archivingNode has one user, who reads the archive.
-type archivingNode struct {
-	*fakeNode
-	state chat.ArchiveState
-}
-
-type archivist struct {
-	*fakeUser
-	state chat.ArchiveState
-}
-
-func (n archivingNode) Login(context.Context, string, []byte) (api.User, error) {
-	return archivist{(*fakeUser)(n.fakeNode), n.state}, nil
-}
-
-func (u archivist) ArchiveState(context.Context) (chat.ArchiveState, error) { return u.state, nil }
 
 // What compliance status --json prints has the form it had in the first version: an
 // empty hash is there, and times have no zeros at their end.
@@ -48,7 +32,8 @@ func TestComplianceStatusKeepsItsForm(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		n := archivingNode{&fakeNode{}, state}
+		n := newFakeNode()
+		n.alice.Edit(func(u *apitest.UserState) { u.Archive = state })
 		ctx, cancel := context.WithCancel(t.Context())
 		ended := make(chan error, 1)
 		s := api.New(api.Config{Socket: ln, Chat: n, Node: n, Features: []api.Feature{api.ServeArchive(nil, nil)}})

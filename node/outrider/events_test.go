@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"outrider/mesh/bundle"
+	"outrider/mesh/identity"
 	"outrider/node/api"
 	"outrider/node/api/listen"
 	"outrider/node/chat"
@@ -57,7 +58,7 @@ func TestWatchFollows(t *testing.T) {
 	dir := t.TempDir()
 	t.Setenv("OUTRIDER_DIR", dir)
 	t.Setenv("XDG_RUNTIME_DIR", filepath.Join(dir, "run"))
-	n := &fakeNode{messages: map[chat.MessageID]*chat.Message{}, hub: api.NewHub()}
+	n := newFakeNode()
 	stop := serveFake(t, n)
 	defer stop()
 	if code, out := runWith(t, "login", "alice", "--password-file", "-"); code != 0 {
@@ -76,7 +77,7 @@ func TestWatchFollows(t *testing.T) {
 	seen := map[string]string{}
 	deadline := time.After(time.Minute)
 	for i := 0; len(seen) < 2; i++ {
-		if _, err := (*fakeUser)(n).keep(chat.Message{Type: chat.TypeText, Text: fmt.Sprintf("word %d", i), Precedence: bundle.Flash}); err != nil {
+		if _, err := n.alice.Send(ctx, chat.Draft{To: identity.With(bravo), Text: fmt.Sprintf("word %d", i), Precedence: bundle.Flash}); err != nil {
 			t.Fatal(err)
 		}
 		for next := time.After(20 * time.Millisecond); next != nil; {
