@@ -98,17 +98,7 @@ func (f *fakeAccounts) OpenCA(_ context.Context, d time.Duration) error {
 
 func accountBench(t *testing.T) (*bench, *fakeAccounts) {
 	f := &fakeAccounts{}
-	return newBench(t, serving(ServeAccounts(f), ServePage(f)), func(c *Config) { c.OldDevice, c.Chat = f.OldDevice, justSet{c.Chat} }), f
-}
-
-// justSet knows Bob by his id too, under whatever password was set.
-type justSet struct{ Chat }
-
-func (c justSet) Login(ctx context.Context, name string, password []byte) (User, error) {
-	if name == bob.String() {
-		name, password = "Bob", []byte("open sesame")
-	}
-	return c.Chat.Login(ctx, name, password)
+	return newBench(t, serving(ServeAccounts(f), ServePage(f)), func(c *Config) { c.OldDevice = f.OldDevice }), f
 }
 
 const (
@@ -127,9 +117,9 @@ func TestP04NoSecretOverPlainHTTP(t *testing.T) {
 	} {
 		b, f := accountBench(t)
 		token := b.login("Alice")
-		logins := b.chat.logins
+		logins := b.node.State().Logins
 		b.page("POST", path, body).at("node.local").with("Origin", "http://node.local").from("192.0.2.7:1").bearer(token).want(403, "tls_required")
-		if f.guesses+f.redeemed != 0 || b.chat.logins != logins {
+		if f.guesses+f.redeemed != 0 || b.node.State().Logins != logins {
 			t.Errorf("%s: the secret was looked at", path)
 		}
 		over := b.page("POST", path, body).at("node.local").with("Origin", "https://node.local").from("192.0.2.7:1").bearer(token)

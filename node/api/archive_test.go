@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"outrider/mesh/identity"
+	"outrider/node/api/apitest"
 	"outrider/node/chat"
 	"outrider/offline/compliance"
 )
@@ -30,14 +31,16 @@ func withArchive(c *Config) {
 // TestK01WhoArchivesIsTold to every user.
 func TestK01WhoArchivesIsTold(t *testing.T) {
 	b := newBench(t)
-	token, u := b.login("Alice"), b.chat.users["Alice"]
+	token, u := b.login("Alice"), b.alice
 	w := b.socket("GET", "/v1/archive", "").bearer(token).want(200, "")
 	if got := w.Body.String(); !strings.Contains(got, `"readers":[]`) || !strings.Contains(got, `"refused":[]`) {
 		t.Errorf("nobody: %s", got)
 	}
-	u.archived = []chat.Archived{{By: chat.Person{ID: bob, Name: "Bob"}, Since: aTime, Keys: true}}
-	u.refusedBy = []chat.Refused{{Code: chat.RefusedUnarchived, Count: 2, From: []chat.Person{{ID: bob, Name: "Bob"}}}, {Code: chat.RefusedReader, Count: 1},
-		{Code: chat.RefusedSecret, Count: 1, Proofs: [][]byte{{1, 2, 3}}}}
+	u.Edit(func(s *apitest.UserState) {
+		s.Archived = []chat.Archived{{By: chat.Person{ID: bob, Name: "Bob"}, Since: aTime, Keys: true}}
+		s.Refused = []chat.Refused{{Code: chat.RefusedUnarchived, Count: 2, From: []chat.Person{{ID: bob, Name: "Bob"}}}, {Code: chat.RefusedReader, Count: 1},
+			{Code: chat.RefusedSecret, Count: 1, Proofs: [][]byte{{1, 2, 3}}}}
+	})
 	got := b.socket("GET", "/v1/archive", "").bearer(token).want(200, "").Body.String()
 	for _, want := range []string{`"name":"Bob"`, `"has_keys":true`, `"code":"unarchived"`, `"code":"unknown_reader"`, `"text":"rejected: `, `"hint":"it opens`, `"text":"begun `, `"proofs":["AQID"]`} {
 		if !strings.Contains(got, want) {
@@ -49,10 +52,12 @@ func TestK01WhoArchivesIsTold(t *testing.T) {
 // TestK05QueueAndDone: entries come as records, and go when they are done.
 func TestK05QueueAndDone(t *testing.T) {
 	b := newBench(t, withArchive)
-	token, u := b.login("Alice"), b.chat.users["Alice"]
-	u.queue = chat.ArchiveState{Reader: true, Waiting: 1, Oldest: aTime}
+	token, u := b.login("Alice"), b.alice
 	id := chat.MessageID{7}
-	u.entries = []chat.ArchiveEntry{{ID: id, Text: "fuel", Sent: time.Unix(1767348181, 0), File: &chat.File{Name: "a", Size: 3, Complete: true}}}
+	u.Edit(func(s *apitest.UserState) {
+		s.Archive = chat.ArchiveState{Reader: true, Waiting: 1, Oldest: aTime}
+		s.Queue = []chat.ArchiveEntry{{ID: id, Text: "fuel", Sent: time.Unix(1767348181, 0), File: &chat.File{Name: "a", Size: 3, Complete: true}}}
+	})
 	if got := b.socket("GET", "/v1/archive/queue", "").bearer(token).want(200, "").Body.String(); !strings.Contains(got, `"entries":[]`) {
 		t.Errorf("without a limit: %s", got)
 	}
@@ -70,8 +75,8 @@ func TestK05QueueAndDone(t *testing.T) {
 		b.socket("POST", "/v1/archive/done", bad).bearer(token).want(400, "bad_request")
 	}
 	b.socket("POST", "/v1/archive/done", `{"ids":["`+id.String()+`"],"head":{"n":1,"hash":"`+hash+`"}}`).bearer(token).want(204, "")
-	if len(u.entries) != 0 || u.queue.Head.N != 1 {
-		t.Errorf("%d entries left, head %d", len(u.entries), u.queue.Head.N)
+	if s := u.State(); len(s.Queue) != 0 || s.Archive.Head.N != 1 {
+		t.Errorf("%d entries left, head %d", len(s.Queue), s.Archive.Head.N)
 	}
 	// The reader's key signs the end that the node is told of, and no other.
 	end := `{"ids":[],"head":{"n":2,"hash":"` + hash + `"},"sign":{"n":2,"hash":"` + hash + `","from":2,"marks":"AAECAwQFBgc="}}`

@@ -2,7 +2,6 @@ package api
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"crypto/rand"
 	"errors"
@@ -19,7 +18,9 @@ import (
 	"go.uber.org/goleak"
 
 	"outrider/mesh/bundle"
+	"outrider/mesh/envelope/room"
 	"outrider/mesh/identity"
+	"outrider/node/api/apitest"
 	"outrider/node/api/listen"
 	"outrider/node/chat"
 )
@@ -35,62 +36,58 @@ var (
 	aTime = time.Date(2026, 3, 4, 5, 6, 7, 8e6, time.UTC)
 )
 
-// fakeChat has two users, Alice and Bob, with the password "open sesame".
-type fakeChat struct {
-	mu     sync.Mutex
-	locked map[identity.UserID]int
-	users  map[string]*fakeUser
-	logins int
-	err    error
-}
-
-func newFakeChat() *fakeChat {
-	return &fakeChat{
-		locked: make(map[identity.UserID]int),
-		users: map[string]*fakeUser{
-			"Alice": {self: chat.Person{ID: alice, Name: "Alice", Self: true, Here: true}},
-			"Bob":   {self: chat.Person{ID: bob, Name: "Bob", Self: true, Here: true}},
+// newFakeNode has two users, Alice and Bob, with the password "open sesame".
+func newFakeNode(first User) *fakeNode {
+	return &fakeNode{Node: apitest.NewNode(apitest.NodeState{
+		Users: []User{first, newFakeUser(bob, "Bob")}, Password: "open sesame",
+		Hosted: []chat.Hosted{{User: alice, Name: "Alice", Unlocked: true}, {User: bob, Name: "Bob", Waiting: 3}},
+		Banner: chat.Banner{State: chat.BannerContact, Contacts: 2, CoreLast: aTime},
+		Status: Status{
+			Node: nodeA, Network: identity.NetworkID{5}, NetworkName: "eagle", Version: "v0", Uptime: 90 * time.Second,
+			Bundles: 3, Bytes: 400, LimitBytes: 1000, Contacts: 2, Warnings: []string{"node_ends"},
 		},
+		Peers:    []Peer{{ID: nodeB, Name: "bravo", Up: true, LastHeard: aTime}},
+		Links:    []Link{{Peer: nodeB, Name: "bravo", Addr: "192.0.2.1:7411", Class: "lan", Up: true, Since: aTime, TxBytes: 5, RxBytes: 6}},
+		Contacts: []Contact{{Peer: nodeB, Name: "bravo", Class: "lan", Start: aTime, TxBytes: 5, RxBytes: 6, Times: 2}},
+	})}
+}
+
+func (n *fakeNode) lockedTimes(id identity.UserID) (times int) {
+	for _, locked := range n.State().Locks {
+		if locked == id {
+			times++
+		}
 	}
+	return times
 }
 
-func (c *fakeChat) Login(_ context.Context, name string, password []byte) (User, error) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.logins++
-	if c.err != nil {
-		return nil, c.err
+// newFakeUser has sent one message, and knows a convoy, one of that title which
+// they have left, and two twins.
+func newFakeUser(id identity.UserID, name string) *fakeUser {
+	s := apitest.UserState{
+		Self: chat.Person{ID: id, Name: name}, People: []chat.Person{{ID: bob, Name: "Bob", Fingerprint: "12345"}},
+		Why: chat.Why{Summary: chat.Sentence{Code: "state_queued"}, Facts: []chat.Sentence{{Code: "contact", Args: map[string]any{"n": 2}}}, Next: chat.Sentence{Code: "next_queued"}},
 	}
-	u := c.users[name]
-	if u == nil || string(password) != "open sesame" {
-		return nil, chat.ErrPassword
+	for i, title := range []string{"Convoy", "Convoy", "Twin", "twin", "a/b c"} {
+		s.Rooms = append(s.Rooms, chat.Room{In: roomNumber(byte(i)), Settings: room.Settings{Title: title}, Role: min(room.Role(i), room.Member)})
 	}
-	return u, nil
+	u := &fakeUser{User: apitest.NewUser(s)}
+	u.talkIn(identity.With(bob))
+	return u
 }
 
-func (c *fakeChat) Lock(id identity.UserID) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.locked[id]++
+// talkIn moves the user's message to a conversation.
+func (u *fakeUser) talkIn(in identity.Conversation) {
+	u.in = in
+	m := u.sample(chat.MessageID{7})
+	u.Edit(func(s *apitest.UserState) { s.Messages = []chat.Message{m} })
 }
 
-func (c *fakeChat) lockedTimes(id identity.UserID) int {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	return c.locked[id]
-}
-
-func (c *fakeChat) Banner() chat.Banner {
-	return chat.Banner{State: chat.BannerContact, Contacts: 2, CoreLast: aTime}
-}
-
-func (c *fakeChat) Hosted() []chat.Hosted {
-	return []chat.Hosted{{User: alice, Name: "Alice", Unlocked: true}, {User: bob, Name: "Bob", Waiting: 3}}
-}
-
-// fakeUser remembers what it was asked for.
+// fakeUser stands in front of the shared fake. It records arguments, injects errors,
+// and gives the fixed answers that testdata/forms.txt holds.
 type fakeUser struct {
-	self chat.Person
+	*apitest.User
+	in identity.Conversation
 
 	mu    sync.Mutex
 	err   error
@@ -100,8 +97,9 @@ type fakeUser struct {
 	loc   chat.LocationDraft
 	asked chat.MessageID
 	limit int
-	fakeArchive
-	fakeRooms
+
+	changed identity.Conversation
+	change  room.Change
 }
 
 func (u *fakeUser) fail(err error) {
@@ -118,57 +116,22 @@ func (u *fakeUser) problem() error {
 
 func (u *fakeUser) sample(id chat.MessageID) chat.Message {
 	return chat.Message{
-		ID: id, Conversation: chat.ConversationID{9}, In: cmp.Or(u.saidIn, identity.With(bob)), From: u.self, To: chat.Person{ID: bob, Name: "Bob"}, Out: true,
+		ID: id, Conversation: chat.ConversationID{9}, In: u.in, From: u.Self(), To: chat.Person{ID: bob, Name: "Bob"}, Out: true,
 		Type: chat.TypeText, Text: "hello", Precedence: bundle.Priority, Sent: aTime, Expires: aTime.Add(time.Hour),
 		State: chat.StateQueued, Devices: 1, Reason: chat.Reason{Code: "no_contact", Text: "no neighbour", Hint: "wait"},
 	}
 }
 
-func (u *fakeUser) Self() chat.Person { return u.self }
-
-func (u *fakeUser) People(context.Context) ([]chat.Person, error) {
-	return []chat.Person{u.self, {ID: bob, Name: "Bob", HasKeys: true, Devices: 1}}, u.problem()
+func (u *fakeUser) People(ctx context.Context) ([]chat.Person, error) {
+	all, _ := u.User.People(ctx)
+	return all, u.problem()
 }
 
-func (u *fakeUser) Resolve(_ context.Context, s string) (identity.UserID, error) {
-	if s == "Bob" || s == bob.String() {
-		return bob, nil
-	}
-	return identity.UserID{}, fmt.Errorf("chat: nobody has that name: %w", chat.ErrNotFound)
-}
-
-func (u *fakeUser) Conversations(context.Context) ([]chat.Conversation, error) {
-	m := u.sample(chat.MessageID{7})
-	return []chat.Conversation{{ID: chat.ConversationID{9}, To: u.saidIn, With: chat.Person{ID: bob, Name: "Bob"}, Last: &m, Unread: 4}}, u.problem()
-}
-
-func (u *fakeUser) Messages(_ context.Context, c chat.ConversationID, before chat.MessageID, limit int) ([]chat.Message, error) {
+func (u *fakeUser) Messages(ctx context.Context, c chat.ConversationID, before chat.MessageID, limit int) ([]chat.Message, error) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	u.asked, u.limit = before, limit
-	if c != (chat.ConversationID{9}) {
-		return nil, chat.ErrNotFound
-	}
-	return []chat.Message{u.sample(chat.MessageID{7})}, u.err
-}
-
-func (u *fakeUser) one(id chat.MessageID) (chat.Message, error) {
-	if err := u.problem(); err != nil {
-		return chat.Message{}, err
-	}
-	if id != (chat.MessageID{7}) {
-		return chat.Message{}, chat.ErrNotFound
-	}
-	return u.sample(id), nil
-}
-
-func (u *fakeUser) Message(_ context.Context, id chat.MessageID) (chat.Message, error) {
-	return u.one(id)
-}
-
-func (u *fakeUser) Why(_ context.Context, id chat.MessageID) (chat.Why, error) {
-	m, err := u.one(id)
-	return chat.Why{Message: m, Summary: chat.Sentence{Code: "state_queued"}, Facts: []chat.Sentence{{Code: "contact", Args: map[string]any{"n": 2}}}, Next: chat.Sentence{Code: "next_queued"}}, err
+	return u.User.Messages(ctx, c, before, limit)
 }
 
 func (u *fakeUser) Send(_ context.Context, d chat.Draft) (chat.Message, error) {
@@ -247,24 +210,6 @@ type failingReader struct{}
 
 func (failingReader) Read([]byte) (int, error) { return 0, errors.New("leaf is damaged") }
 
-func (u *fakeUser) Retry(_ context.Context, id chat.MessageID) (chat.Message, error) {
-	return u.one(id)
-}
-func (u *fakeUser) Recall(_ context.Context, id chat.MessageID) (chat.Message, error) {
-	return u.one(id)
-}
-func (u *fakeUser) Read(_ context.Context, id chat.MessageID) (chat.Message, error) { return u.one(id) }
-func (u *fakeUser) Dismiss(_ context.Context, id chat.MessageID) (chat.Message, error) {
-	m, err := u.one(id)
-	m.Dismissed = true
-	return m, err
-}
-func (u *fakeUser) Trust(_ context.Context, id identity.UserID, fingerprint string, verified bool) (chat.Person, error) {
-	if fingerprint != "12345" {
-		return chat.Person{}, chat.ErrOtherKey
-	}
-	return chat.Person{ID: id, Name: "Bob", Fingerprint: fingerprint, Verified: verified}, u.problem()
-}
 func (u *fakeUser) Files(_ context.Context, before chat.MessageID, limit int) ([]chat.Message, error) {
 	m := u.sample(chat.MessageID{7})
 	m.Type, m.File = chat.TypeFile, &chat.File{Name: "a.txt", Size: 3, Have: 3, Total: 3, Complete: true}
@@ -282,39 +227,14 @@ func (u *fakeUser) Failures(context.Context) ([]chat.Message, error) {
 	return []chat.Message{u.sample(chat.MessageID{7})}, u.problem()
 }
 
-// fakeNode is the node, its bundles and its provisioning.
+// fakeNode adds raw bundles and provisioning to the shared fake.
 type fakeNode struct {
-	mu      sync.Mutex
-	blocked map[identity.NodeID]bool
-	raw     RawBundle
-	added   NewUser
-	err     error
-}
+	*apitest.Node
 
-func (n *fakeNode) Status(context.Context) Status {
-	return Status{
-		Node: nodeA, Network: identity.NetworkID{5}, NetworkName: "eagle", Version: "v0", Uptime: 90 * time.Second,
-		Bundles: 3, Bytes: 400, LimitBytes: 1000, Contacts: 2, Warnings: []string{"node_ends"},
-	}
-}
-
-func (n *fakeNode) Peers(context.Context) []Peer {
-	return []Peer{{ID: nodeB, Name: "bravo", Up: true, LastHeard: aTime}}
-}
-
-func (n *fakeNode) Links(context.Context) []Link {
-	return []Link{{Peer: nodeB, Name: "bravo", Addr: "192.0.2.1:7411", Class: "lan", Up: true, Since: aTime, TxBytes: 5, RxBytes: 6}}
-}
-
-func (n *fakeNode) Contacts(context.Context) ([]Contact, error) {
-	return []Contact{{Peer: nodeB, Name: "bravo", Class: "lan", Start: aTime, TxBytes: 5, RxBytes: 6, Times: 2}}, n.err
-}
-
-func (n *fakeNode) SetLink(_ context.Context, id identity.NodeID, up bool) error {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	n.blocked[id] = !up
-	return n.err
+	mu    sync.Mutex
+	raw   RawBundle
+	added NewUser
+	err   error
 }
 
 func (n *fakeNode) SubmitRaw(_ context.Context, b RawBundle) (bundle.ID, error) {
@@ -369,21 +289,22 @@ func (h hinted) Unwrap() error { return h.error }
 
 // A bench is a server with fakes behind it and a clock to turn.
 type bench struct {
-	t    *testing.T
-	chat *fakeChat
-	node *fakeNode
-	hub  *Hub
-	srv  *Server
-	h    http.Handler
+	t     *testing.T
+	alice *fakeUser
+	node  *fakeNode
+	hub   *Hub
+	srv   *Server
+	h     http.Handler
 
 	mu  sync.Mutex
 	now time.Time
 }
 
 func newBench(t *testing.T, change ...func(*Config)) *bench {
-	b := &bench{t: t, chat: newFakeChat(), node: &fakeNode{blocked: make(map[identity.NodeID]bool)}, hub: NewHub(), now: aTime}
+	b := &bench{t: t, alice: newFakeUser(alice, "Alice"), hub: NewHub(), now: aTime}
+	b.node = newFakeNode(b.alice)
 	cfg := Config{
-		Chat: b.chat, Node: b.node, Features: []Feature{ServeBundles(b.node), ServeProvision(b.node)}, Hub: b.hub, Hosts: []string{"Node.local"},
+		Chat: b.node, Node: b.node, Features: []Feature{ServeBundles(b.node), ServeProvision(b.node)}, Hub: b.hub, Hosts: []string{"Node.local"},
 		Web: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { io.WriteString(w, "page "+r.URL.Path) }),
 		Now: b.clock,
 	}

@@ -18,7 +18,7 @@ func TestFolderByCall(t *testing.T) {
 		t.Fatal(err)
 	}
 	b := newBench(t)
-	token, u := b.login("Alice"), b.chat.users["Alice"]
+	token, u := b.login("Alice"), b.alice
 	w := b.socket("POST", "/v1/files?to=Bob&name=maps&whole=1", archive.String()).with("Content-Type", folder.MediaType).bearer(token).want(201, "")
 	if want := `"folder":{"files":2,"bytes":6000,"left_out":[{"path":"keys","why":"leads_out"}]}`; !strings.Contains(w.Body.String(), want) {
 		t.Errorf("answer %s", w.Body)

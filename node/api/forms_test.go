@@ -15,6 +15,7 @@ import (
 	"outrider/mesh/bundle"
 	"outrider/mesh/crowd"
 	"outrider/mesh/identity"
+	"outrider/node/api/apitest"
 	"outrider/node/api/wire"
 	"outrider/node/chat"
 	"outrider/node/position"
@@ -37,7 +38,7 @@ func (u formUser) all() []chat.Message {
 
 // Self is somebody who was revoked.
 func (u formUser) Self() chat.Person {
-	p := u.self
+	p := u.User.Self()
 	p.Revoked = aTime
 	return p
 }
@@ -47,12 +48,7 @@ func (u formUser) Messages(context.Context, chat.ConversationID, chat.MessageID,
 }
 
 func (u formUser) People(context.Context) ([]chat.Person, error) {
-	return []chat.Person{u.self, {ID: bob, Name: "Bob", HasKeys: true, Devices: 2, Fingerprint: "12345", Verified: true, KeyChanged: true, Frozen: true}}, nil
-}
-
-func (u formUser) Why(_ context.Context, id chat.MessageID) (chat.Why, error) {
-	said := chat.Sentence{Code: "contact", Args: map[string]any{"n": 2}}
-	return chat.Why{Message: u.sample(id), Summary: chat.Sentence{Code: "state_queued"}, Facts: []chat.Sentence{said}, Next: chat.Sentence{Code: "next_queued"}}, nil
+	return []chat.Person{u.User.Self(), {ID: bob, Name: "Bob", HasKeys: true, Devices: 2, Fingerprint: "12345", Verified: true, KeyChanged: true, Frozen: true}}, nil
 }
 
 func (u formUser) Conversations(context.Context) ([]chat.Conversation, error) {
@@ -74,33 +70,8 @@ func (u formUser) Read(context.Context, chat.MessageID) (chat.Message, error) {
 	return chat.Message{}, chat.ErrBusy
 }
 
-// formChat logs such users in.
-type formChat struct{ justSet }
-
-func (c formChat) Login(ctx context.Context, name string, password []byte) (User, error) {
-	u, err := c.justSet.Login(ctx, name, password)
-	if err != nil {
-		return nil, err
-	}
-	return formUser{u.(*fakeUser)}, nil
-}
-
-// formNode has been asked by too many, and has no name for one of its links.
+// formNode can also add a user who lives here.
 type formNode struct{ *fakeNode }
-
-func (n formNode) Status(ctx context.Context) Status {
-	st := n.fakeNode.Status(ctx)
-	st.Refused = []crowd.Report{{Listener: "page", Refused: 3, Offenders: []crowd.Offender{{Who: "192.0.2.9", Refused: 3, Last: aTime}, {Who: "uid 7"}}}}
-	return st
-}
-
-func (n formNode) Links(ctx context.Context) []Link {
-	return append(n.fakeNode.Links(ctx), Link{Peer: nodeA})
-}
-
-func (n formNode) Peers(ctx context.Context) []Peer {
-	return append(n.fakeNode.Peers(ctx), Peer{ID: nodeA, Addrs: []string{"192.0.2.1:7411"}})
-}
 
 func (n formNode) AddUser(ctx context.Context, u NewUser) (AddedUser, error) {
 	if u.Here {
@@ -172,18 +143,24 @@ func formBench(t *testing.T) *bench {
 	core := &fakeCore{status: CoreStatus{Configured: true, Node: "unit7", Reached: aTime, ErrorSince: aTime, Code: "pin", Error: "another key", SkewS: 3, Waiting: 3, Resent: 2}}
 	b := newBench(t, func(c *Config) {
 		n := formNode{c.Node.(*fakeNode)}
-		c.Chat, c.Node, c.OldDevice, c.PageLock = formChat{justSet{c.Chat}}, n, accounts.OldDevice, time.Hour
-		c.Position = &fakePosition{state: position.Fixed, live: &chat.LiveShare{To: chat.Person{ID: bob, Name: "Bob"}, Until: aTime, Every: time.Minute}}
+		n.Edit(func(s *apitest.NodeState) {
+			s.Users = []User{formUser{s.Users[0].(*fakeUser)}, formUser{s.Users[1].(*fakeUser)}}
+			s.Status.Refused = []crowd.Report{{Listener: "page", Refused: 3, Offenders: []crowd.Offender{{Who: "192.0.2.9", Refused: 3, Last: aTime}, {Who: "uid 7"}}}}
+			s.Links, s.Peers = append(s.Links, Link{Peer: nodeA}), append(s.Peers, Peer{ID: nodeA, Addrs: []string{"192.0.2.1:7411"}})
+		})
+		c.OldDevice, c.PageLock = accounts.OldDevice, time.Hour
+		c.Position = inMunich(position.Fixed, apitest.Share{LiveShare: chat.LiveShare{To: chat.Person{ID: bob, Name: "Bob"}, Until: aTime, Every: time.Minute}})
 		c.Features = []Feature{
 			ServeBundles(n), ServeProvision(n), ServeAccounts(accounts), ServePage(accounts), ServeATAK(&fakeATAK{}), ServeConfigs(&fakeConfigs{}),
 			ServeCalls(&fakeCalls{}), ServeCarrier(fakeCarrier{}), ServeCore(core), ServeHealth(func(context.Context) wire.Health { return formHealth() }),
 		}
 	}, withArchive)
-	u := b.chat.users["Alice"]
-	u.archived = []chat.Archived{{By: chat.Person{ID: bob, Name: "Bob"}, Since: aTime, Keys: true}, {Self: true}}
-	u.refusedBy = []chat.Refused{{Code: chat.RefusedSecret, Count: 1, From: []chat.Person{{ID: bob}}, Proofs: [][]byte{{1, 2, 3}}}, {Code: chat.RefusedReader}}
-	u.queue = chat.ArchiveState{Reader: true, Waiting: 1, Oldest: aTime, Head: chat.ArchiveHead{N: 2}}
-	u.entries = []chat.ArchiveEntry{{ID: chat.MessageID{7}, Text: "fuel", Sent: aTime, File: &chat.File{Name: "a", Size: 3, Complete: true}}}
+	b.alice.Edit(func(s *apitest.UserState) {
+		s.Archived = []chat.Archived{{By: chat.Person{ID: bob, Name: "Bob"}, Since: aTime, Keys: true}, {Self: true}}
+		s.Refused = []chat.Refused{{Code: chat.RefusedSecret, Count: 1, From: []chat.Person{{ID: bob}}, Proofs: [][]byte{{1, 2, 3}}}, {Code: chat.RefusedReader}}
+		s.Archive = chat.ArchiveState{Reader: true, Waiting: 1, Oldest: aTime, Head: chat.ArchiveHead{N: 2}}
+		s.Queue = []chat.ArchiveEntry{{ID: chat.MessageID{7}, Text: "fuel", Sent: aTime, File: &chat.File{Name: "a", Size: 3, Complete: true}}}
+	})
 	return b
 }
 
@@ -200,12 +177,12 @@ func formHealth() wire.Health {
 func TestFormsOfEvents(t *testing.T) {
 	b := formBench(t)
 	b.login("Alice")
-	u := formUser{b.chat.users["Alice"]}
+	u := formUser{b.alice}
 	m := u.sample(chat.MessageID{7})
 	b.hub.Update(alice, chat.Update{Kind: chat.UpdateMessage, Message: &m})
 	b.hub.Update(alice, chat.Update{Kind: chat.UpdateBanner, Banner: &chat.Banner{State: chat.BannerContact}})
 	b.hub.Link(b.srv.cfg.Node.Links(t.Context())[1])
-	events, _, _, _, _ := b.hub.ringOf(&u.self.ID).after(0)
+	events, _, _, _, _ := b.hub.ringOf(&alice).after(0)
 	message := b.socket(http.MethodGet, "/v1/messages/"+msg7, "").bearer(b.login("Alice")).want(200, "").Body.String()
 	for i, want := range []string{strings.TrimSpace(message), `{"state":"contact","contacts":0,"core_last":null}`,
 		`{"node":"` + nodeA.String() + `","name":"","addr":"","class":"","up":false,"since":null,"tx_bytes":0,"rx_bytes":0,"last_heard":null,"blocked":false}`} {

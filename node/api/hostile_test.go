@@ -95,7 +95,7 @@ func TestCutBodies(t *testing.T) {
 	if err != nil || !strings.Contains(string(b), "400") {
 		t.Errorf("a cut file is answered %q, %v", b, err)
 	}
-	if l.chat.users["Alice"].body != nil {
+	if l.alice.body != nil {
 		t.Error("half a file was sent")
 	}
 }

@@ -46,7 +46,7 @@ func TestPageLocksItself(t *testing.T) {
 	b.srv.logins.sessions.sweep()
 	b.page("GET", "/v1/session", "").cookie(left).want(401, "page_locked")
 	b.page("GET", "/v1/events", "").cookie(left).want(401, "page_locked")
-	if b.chat.lockedTimes(alice) != 0 {
+	if b.node.lockedTimes(alice) != 0 {
 		t.Error("other sessions of the user have ended too")
 	}
 	w := b.page("GET", "/v1/session", "").cookie(used).with(idleHeader, "600").want(200, "")
@@ -82,7 +82,7 @@ func TestStreamKeepsNoPageOpen(t *testing.T) {
 // A locked page does not end what its user shares for hours. Nobody gets in
 // meanwhile, and a logout closes the keys at once.
 func TestLiveShareOutlastsThePage(t *testing.T) {
-	b := newBench(t, anHour, func(c *Config) { c.Position = &fakePosition{state: position.Fixed} })
+	b := newBench(t, anHour, func(c *Config) { c.Position = inMunich(position.Fixed) })
 	share := func(page string) {
 		b.page("POST", "/v1/locations/live", `{"to":"Bob","for_s":28800}`).cookie(page).want(201, "")
 	}
@@ -90,7 +90,7 @@ func TestLiveShareOutlastsThePage(t *testing.T) {
 		t.Helper()
 		b.pass(d)
 		b.srv.logins.sessions.sweep()
-		if got := b.chat.lockedTimes(alice); got != locked {
+		if got := b.node.lockedTimes(alice); got != locked {
 			t.Errorf("the keys were closed %d times, want %d", got, locked)
 		}
 	}
@@ -130,12 +130,12 @@ func TestFileOnItsWayKeepsThePageOpen(t *testing.T) {
 	r := b.page("POST", "/v1/files?to=Bob&name=map.pdf", "").cookie(b.atPage())
 	r.ContentLength, r.Body = -1, io.NopCloser(&slowly{func() {
 		b.pass(3 * time.Hour)
-		if b.srv.logins.sessions.sweep(); b.chat.lockedTimes(alice) != 0 {
+		if b.srv.logins.sessions.sweep(); b.node.lockedTimes(alice) != 0 {
 			t.Error("the keys were closed under the file")
 		}
 	}})
 	r.want(201, "")
-	if b.srv.logins.sessions.sweep(); b.chat.lockedTimes(alice) != 1 {
+	if b.srv.logins.sessions.sweep(); b.node.lockedTimes(alice) != 1 {
 		t.Error("the page stays open after it")
 	}
 }
@@ -164,8 +164,8 @@ func TestLock(t *testing.T) {
 	b.page("POST", "/v1/lock/all", "").cookie(b.atPage()).want(403, "operator_only")
 	b.socket("POST", "/v1/lock/all", "").want(200, "")
 	b.socket("GET", "/v1/session", "").bearer(other).want(401, "locked")
-	if !slices.Equal(shut, []identity.UserID{alice, alice}) || b.chat.lockedTimes(bob) != 1 { // Bob's keys are closed in hosted
-		t.Errorf("shut %v, Bob locked %d times", shut, b.chat.lockedTimes(bob))
+	if !slices.Equal(shut, []identity.UserID{alice, alice}) || b.node.lockedTimes(bob) != 1 { // Bob's keys are closed in hosted
+		t.Errorf("shut %v, Bob locked %d times", shut, b.node.lockedTimes(bob))
 	}
 	b.socket("POST", "/v1/lock", "").want(401, "no_session")
 	b.socket("GET", "/v1/session", "").bearer(b.login("Alice")).want(200, "")

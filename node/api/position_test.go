@@ -1,70 +1,28 @@
 package api
 
 import (
-	"context"
 	"math"
 	"strings"
 	"testing"
 	"time"
 
-	"outrider/mesh/identity"
+	"outrider/node/api/apitest"
 	"outrider/node/chat"
 	"outrider/node/live"
 	"outrider/node/position"
 )
 
-// fakePosition is a node in Munich.
-type fakePosition struct {
-	state position.State
-	none  bool
-	live  *chat.LiveShare
-	moved *position.Fix
-}
-
-func (p *fakePosition) Own() OwnPosition {
-	if p.none {
-		return OwnPosition{State: p.state}
-	}
-	return OwnPosition{State: p.state, Age: 3 * time.Second, At: aTime, Fix: &position.Fix{
-		Lat: 48.137154, Lon: 11.576124, AccuracyM: 6.54, AltitudeM: math.NaN(), CourseDeg: math.NaN(), SpeedMS: 1.5,
-	}}
-}
-
-func (p *fakePosition) Here() (chat.Location, bool) {
-	return chat.Location{Lat: 48.137154, Lon: 11.576124, AccuracyM: 7, Fix: &chat.Fix{At: aTime}}, !p.none
-}
-
-func (p *fakePosition) ShareLive(_ context.Context, _ identity.UserID, d chat.LiveDraft) (chat.LiveShare, error) {
-	if p.state == position.Off && d.Source == chat.LiveReceiver {
-		return chat.LiveShare{}, ErrNoReceiver
-	}
-	p.live = &chat.LiveShare{In: d.To, To: chat.Person{ID: d.To.User(), Name: "Bob"}, Until: aTime.Add(d.Span), Every: d.Every, Source: d.Source, Place: d.Place}
-	return *p.live, nil
-}
-
-func (p *fakePosition) Moved(_ identity.UserID, f position.Fix) error {
-	p.moved = &f
-	return nil
-}
-
-func (p *fakePosition) LiveShares(context.Context, identity.UserID) ([]chat.LiveShare, error) {
-	if p.live == nil {
-		return nil, nil
-	}
-	return []chat.LiveShare{*p.live}, nil
-}
-
-func (p *fakePosition) StopLive(_ context.Context, _ identity.UserID, to identity.Conversation) (int, error) {
-	if p.live == nil && !to.IsZero() {
-		return 0, chat.ErrNotFound
-	}
-	p.live = nil
-	return 1, nil
+func inMunich(state position.State, shares ...apitest.Share) *apitest.Position {
+	own := apitest.Fixed(48.137154, 11.576124, 6.54, aTime)
+	own.State, own.Fix.SpeedMS = state, 1.5
+	p := apitest.NewPosition(own, func() time.Time { return aTime }, newFakeUser(alice, "Alice").Partner)
+	p.Edit(func(s *apitest.PositionState) { s.Shares = shares })
+	return p
 }
 
 // L01: where the node is, sent once or for a time.
 func TestPosition(t *testing.T) {
-	p := &fakePosition{state: position.Fixed}
+	p := inMunich(position.Fixed)
 	b := newBench(t, func(c *Config) { c.Position = p })
 	b.page("GET", "/v1/position", "").want(401, "no_session")
 	got := b.socket("GET", "/v1/position", "").want(200, "").Body.String()
@@ -79,7 +37,7 @@ func TestPosition(t *testing.T) {
 	token := b.login("Alice")
 	user := func(method, path, body string) req { return b.socket(method, path, body).bearer(token) }
 	user("POST", "/v1/locations", `{"to":"Bob","here":true,"note":"rally"}`).want(201, "")
-	if d := b.chat.users["Alice"].loc; !d.Here || d.Location.Lat != 48.137154 || d.Location.Note != "rally" || d.Location.Live {
+	if d := b.alice.loc; !d.Here || d.Location.Lat != 48.137154 || d.Location.Note != "rally" || d.Location.Live {
 		t.Errorf("%+v", d)
 	}
 	user("POST", "/v1/locations", `{"to":"Bob","here":true,"lat":1,"lon":2}`).want(400, "bad_request")
@@ -102,9 +60,9 @@ func TestPosition(t *testing.T) {
 		t.Error(w.Body)
 	}
 	b.page("GET", "/v1/locations", "").want(401, "no_session")
-	p.none, p.state = true, position.Searching
+	p.Edit(func(s *apitest.PositionState) { s.Own = OwnPosition{State: position.Searching} })
 	user("POST", "/v1/locations", `{"to":"Bob","here":true}`).want(409, "no_fix")
-	p.state = position.Off
+	p.Edit(func(s *apitest.PositionState) { s.Own.State = position.Off })
 	user("POST", "/v1/locations", `{"to":"Bob","here":true}`).want(409, "no_receiver")
 	user("POST", "/v1/locations/live", `{"to":"Bob","for_s":60}`).want(409, "no_receiver")
 	if got := b.socket("GET", "/v1/position", "").want(200, "").Body.String(); !strings.Contains(got, `"fix":null`) {
@@ -114,13 +72,13 @@ func TestPosition(t *testing.T) {
 
 // L01: a share of a typed position, and one of a device that tells where it is.
 func TestL01LiveSources(t *testing.T) {
-	p := &fakePosition{state: position.Off}
+	p := inMunich(position.Off)
 	b := newBench(t, func(c *Config) { c.Position = p })
 	token := b.login("Alice")
 	user := func(method, path, body string) req { return b.socket(method, path, body).bearer(token) }
 	w := user("POST", "/v1/locations/live", `{"to":"Bob","for_s":600,"source":"entered","lat":48.5,"lon":11.25,"accuracy_m":20}`).want(201, "")
-	if field(t, w, "source") != "entered" || field(t, w, "location", "lat") != "48.5" || p.live.Place.AccuracyM != 20 || p.live.Place.Fix.Source != chat.SourceEntered {
-		t.Errorf("%s, %+v", w.Body, p.live)
+	if share := p.State().Shares[0]; field(t, w, "source") != "entered" || field(t, w, "location", "lat") != "48.5" || share.Place.AccuracyM != 20 || share.Place.Fix.Source != chat.SourceEntered {
+		t.Errorf("%s, %+v", w.Body, share)
 	}
 	if w = user("POST", "/v1/locations/live", `{"to":"Bob","for_s":600,"source":"device"}`).want(201, ""); field(t, w, "source") != "device" {
 		t.Error(w.Body)
@@ -130,8 +88,8 @@ func TestL01LiveSources(t *testing.T) {
 		user("PUT", path, bad).want(400, "bad_request")
 	}
 	user("PUT", path, `{"lat":48.25,"lon":11.5,"accuracy_m":8,"speed_ms":1.5}`).want(204, "")
-	if p.moved.Lat != 48.25 || p.moved.AccuracyM != 8 || p.moved.SpeedMS != 1.5 || !math.IsNaN(p.moved.CourseDeg) {
-		t.Errorf("%+v", p.moved)
+	if moved := p.State().Moves[0]; moved.Lat != 48.25 || moved.AccuracyM != 8 || moved.SpeedMS != 1.5 || !math.IsNaN(moved.CourseDeg) {
+		t.Errorf("%+v", moved)
 	}
 	b.page("PUT", path, `{"lat":1,"lon":2}`).want(401, "no_session")
 }

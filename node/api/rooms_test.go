@@ -5,7 +5,6 @@ import (
 	"reflect"
 	"slices"
 	"strings"
-	"sync"
 	"testing"
 	"time"
 
@@ -20,37 +19,14 @@ func roomNumber(n byte) identity.Conversation {
 	return identity.Conversation{Kind: chat.KindRoom, ID: [16]byte{n}}
 }
 
-// fakeRooms has a convoy, one of that title which the user has left, and two twins.
-type fakeRooms struct {
-	roomMu  sync.Mutex
-	changed identity.Conversation
-	change  room.Change
-	saidIn  identity.Conversation // of the fake user's messages, if not with Bob
-}
-
-func (*fakeRooms) Rooms(context.Context) (all []chat.Room, err error) {
-	for i, title := range []string{"Convoy", "Convoy", "Twin", "twin", "a/b c"} {
-		all = append(all, chat.Room{In: roomNumber(byte(i)), Settings: room.Settings{Title: title}, Role: min(room.Role(i), room.Member)})
-	}
-	return all, nil
-}
-
-func (*fakeRooms) Room(_ context.Context, c identity.Conversation) (chat.Room, error) {
+func (u *fakeUser) ChangeRoom(_ context.Context, c identity.Conversation, change room.Change) (chat.Room, error) {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	u.changed, u.change = c, change
 	return chat.Room{In: c}, nil
 }
 
-func (*fakeRooms) CreateRoom(context.Context, chat.RoomDraft) (chat.Room, error) {
-	return chat.Room{In: roomNumber(9)}, nil
-}
-
-func (f *fakeRooms) ChangeRoom(_ context.Context, c identity.Conversation, change room.Change) (chat.Room, error) {
-	f.roomMu.Lock()
-	defer f.roomMu.Unlock()
-	f.changed, f.change = c, change
-	return chat.Room{In: c}, nil
-}
-
-func (f *fakeRooms) RoomDesk() chat.RoomAccess { return fakeDesk{} }
+func (u *fakeUser) RoomDesk() chat.RoomAccess { return fakeDesk{} }
 
 type fakeDesk struct{}
 
@@ -79,7 +55,7 @@ func (fakeDesk) Accept(context.Context, string) (chat.Room, error) { return chat
 
 func TestSecurityGroupIsAdded(t *testing.T) {
 	b := newBench(t)
-	token, u := b.login("Alice"), b.chat.users["Alice"]
+	token, u := b.login("Alice"), b.alice
 	b.socket("POST", "/v1/rooms/room:Convoy/add", `{"security_groups":["nobody"]}`).bearer(token).want(404, "not_found")
 	b.socket("POST", "/v1/rooms/room:Convoy/add", `{"security_groups":["empty"]}`).bearer(token).want(400, "bad_request")
 	b.socket("POST", "/v1/rooms/room:Convoy/remove", `{"security_groups":["convoy"]}`).bearer(token).want(400, "bad_request")
@@ -91,7 +67,7 @@ func TestSecurityGroupIsAdded(t *testing.T) {
 
 func TestRoomsByTitle(t *testing.T) {
 	b := newBench(t)
-	token, u := b.login("Alice"), b.chat.users["Alice"]
+	token, u := b.login("Alice"), b.alice
 	for name, want := range map[string]byte{"room:Convoy": 1, "GROUP:convoy": 1, "room:a%2Fb%20c": 4, roomNumber(3).String(): 3} {
 		b.socket("POST", "/v1/rooms/"+name+"/add", `{"members":["Bob"]}`).bearer(token).want(200, "")
 		if add := (room.Change{Kind: envelope.OpAdd, Users: []identity.UserID{bob}, Role: room.Member}); u.changed != roomNumber(want) || !reflect.DeepEqual(u.change, add) {
@@ -109,7 +85,7 @@ func TestRoomsByTitle(t *testing.T) {
 
 func TestBadChangesOfRooms(t *testing.T) {
 	b := newBench(t)
-	token, u := b.login("Alice"), b.chat.users["Alice"]
+	token, u := b.login("Alice"), b.alice
 	for _, c := range [][2]string{
 		{"settings", `{}`}, {"settings", `{"ttl_s":-1}`}, {"settings", `{"burn_s":4000000000}`},
 		{"add", `{"members":[]}`}, {"add", `{"members":[""]}`}, {"add", `{"members":["Bob"],"role":"owner"}`},
@@ -128,7 +104,7 @@ func TestBadChangesOfRooms(t *testing.T) {
 func TestRoomsAreShownToWhoAsks(t *testing.T) {
 	b := newBench(t)
 	token := b.login("Alice")
-	b.chat.users["Alice"].saidIn = roomNumber(1)
+	b.alice.talkIn(roomNumber(1))
 	for _, path := range []string{"/v1/conversations", "/v1/files?limit=1", "/v1/locations", "/v1/failures"} {
 		if got := b.socket("GET", path, "").bearer(token).want(200, "").Body.String(); !strings.Contains(got, `":[]`) {
 			t.Errorf("%s without the header: %s", path, got)

@@ -196,7 +196,7 @@ func TestEveryRouteIsInTheTable(t *testing.T) {
 
 func TestWhatCallsPassOn(t *testing.T) {
 	b := newBench(t)
-	token, u := b.login("Alice"), b.chat.users["Alice"]
+	token, u := b.login("Alice"), b.alice
 	b.socket("POST", "/v1/messages", `{"to":"Bob","text":"h\u00e9","precedence":"flash","ttl_s":3600,"burn_s":30}`).bearer(token).want(201, "")
 	if want := (chat.Draft{To: identity.With(bob), Text: "hé", Precedence: bundle.Flash, TTL: time.Hour, Burn: 30 * time.Second}); u.draft != want {
 		t.Errorf("draft %+v, want %+v", u.draft, want)
@@ -222,7 +222,7 @@ func TestWhatCallsPassOn(t *testing.T) {
 		t.Errorf("new user %+v", a)
 	}
 	b.socket("POST", "/v1/links/"+nodeB.String()+"/down", "").want(200, "")
-	if !b.node.blocked[nodeB] {
+	if !b.node.State().Links[0].Blocked {
 		t.Error("the link was not shut")
 	}
 }
@@ -375,7 +375,7 @@ func TestContentTypeMustBeJSON(t *testing.T) {
 
 func TestErrorsOfTheParts(t *testing.T) {
 	b := newBench(t)
-	token, u := b.login("Alice"), b.chat.users["Alice"]
+	token, u := b.login("Alice"), b.alice
 	for err, want := range map[error]struct {
 		status int
 		code   string
@@ -435,7 +435,7 @@ func TestHandlerPanicIsSurvived(t *testing.T) {
 func TestIdempotencyKey(t *testing.T) {
 	b := newBench(t)
 	token := b.login("Alice")
-	u := b.chat.users["Alice"]
+	u := b.alice
 	posts := map[string]struct {
 		path, body string
 		once       func() string

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"outrider/mesh/identity"
+	"outrider/node/api/apitest"
 	"outrider/node/chat"
 	"outrider/node/internal/httpd"
 )
@@ -49,7 +50,7 @@ func TestBrowserLogin(t *testing.T) {
 		t.Errorf("the cookie is not removed: %v", gone)
 	}
 	b.page("GET", "/v1/session", "").cookie(c.Value).want(401, "no_session")
-	if b.chat.lockedTimes(alice) != 1 {
+	if b.node.lockedTimes(alice) != 1 {
 		t.Error("the last logout does not lock the user's keys")
 	}
 }
@@ -66,7 +67,7 @@ func TestCookieIsSecureOnTLS(t *testing.T) {
 func TestNoPasswordOverPlainHTTP(t *testing.T) {
 	b := newBench(t)
 	b.page("POST", "/v1/session", goodLogin).at("node.local").with("Origin", "http://node.local").from("192.0.2.7:1").want(403, "tls_required")
-	if b.chat.logins != 0 {
+	if b.node.State().Logins != 0 {
 		t.Error("the password was looked at")
 	}
 }
@@ -80,7 +81,7 @@ func TestBadLogins(t *testing.T) {
 	} {
 		b := newBench(t)
 		b.page("POST", "/v1/session", body).want(400, "bad_request")
-		if b.chat.logins != 0 {
+		if b.node.State().Logins != 0 {
 			t.Errorf("%s reached the password check", body)
 		}
 	}
@@ -112,13 +113,13 @@ func TestSessionsExpire(t *testing.T) {
 	}
 	b.socket("GET", "/v1/users", "").bearer(idle).want(401, "no_session")
 	b.srv.logins.sessions.sweep()
-	if b.chat.lockedTimes(alice) != 0 {
+	if b.node.lockedTimes(alice) != 0 {
 		t.Error("locked while a session is open")
 	}
 	b.pass(61 * time.Minute) // 3 h 1 min: over, whatever its use
 	b.socket("GET", "/v1/users", "").bearer(busy).want(401, "no_session")
 	b.srv.logins.sessions.sweep()
-	if b.chat.lockedTimes(alice) != 1 {
+	if b.node.lockedTimes(alice) != 1 {
 		t.Error("the end of the last session does not lock the user's keys")
 	}
 }
@@ -151,15 +152,15 @@ func TestSessionLimits(t *testing.T) {
 		t.Errorf("%d sessions, want %d", n, MaxUserSession)
 	}
 	for i := range MaxSessions {
-		u := &fakeUser{self: chat.Person{ID: identity.UserID{3, byte(i), byte(i >> 8)}}}
+		u := newFakeUser(identity.UserID{3, byte(i), byte(i >> 8)}, "")
 		b.pass(time.Second)
 		b.srv.logins.sessions.create(u)
 	}
 	if n := len(b.srv.logins.sessions.byID); n != MaxSessions {
 		t.Errorf("%d sessions in all, want %d", n, MaxSessions)
 	}
-	if b.chat.lockedTimes(alice) != 1 {
-		t.Errorf("Alice was pushed out and locked %d times", b.chat.lockedTimes(alice))
+	if b.node.lockedTimes(alice) != 1 {
+		t.Errorf("Alice was pushed out and locked %d times", b.node.lockedTimes(alice))
 	}
 }
 
@@ -175,10 +176,10 @@ func TestGuessingIsSlow(t *testing.T) {
 	if s, err := strconv.Atoi(w.Header().Get("Retry-After")); err != nil || s < 1 || s > 2 {
 		t.Errorf("Retry-After is %q", w.Header().Get("Retry-After"))
 	}
-	before := b.chat.logins
+	before := b.node.State().Logins
 	guess("ALICE", "127.0.0.9:1").want(429, "too_many_attempts") // the name counts from everywhere, however written
 	guess("Bob", "127.0.0.1:1").want(429, "too_many_attempts")   // the source counts for every name
-	if b.chat.logins != before {
+	if b.node.State().Logins != before {
 		t.Error("a refused attempt was checked all the same")
 	}
 	guess("Bob", "127.0.0.9:1").want(401, "bad_password") // others go on
@@ -188,12 +189,12 @@ func TestGuessingIsSlow(t *testing.T) {
 
 func TestBusyIsNotAFailedAttempt(t *testing.T) {
 	b := newBench(t)
-	b.chat.err = chat.ErrBusy
+	b.node.Edit(func(s *apitest.NodeState) { s.LoginErr = chat.ErrBusy })
 	for range 3 * 5 {
 		if w := b.page("POST", "/v1/session", goodLogin).want(503, "busy"); w.Header().Get("Retry-After") == "" {
 			t.Error("no Retry-After")
 		}
 	}
-	b.chat.err = nil
+	b.node.Edit(func(s *apitest.NodeState) { s.LoginErr = nil })
 	b.page("POST", "/v1/session", goodLogin).want(201, "")
 }
