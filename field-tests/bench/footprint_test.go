@@ -37,10 +37,7 @@ func footprint(b *testing.B, bin string) (rssMiB, startMS float64) {
 	b.Helper()
 	ctx, cancel := context.WithTimeout(b.Context(), 2*time.Minute)
 	defer cancel()
-	box, err := member(ctx, Dir(b), bin)
-	if err != nil {
-		b.Fatal(err)
-	}
+	box := member(b, bin)
 	defer box.Kill()
 	if err := box.Up(ctx); err != nil {
 		b.Fatal(err)
@@ -58,7 +55,8 @@ func footprint(b *testing.B, bin string) (rssMiB, startMS float64) {
 		b.Fatal("the socket never answered")
 	}
 	<-time.After(idleAfter)
-	if rssMiB, err = RSS(box.Pid()); err != nil {
+	rssMiB, err := RSS(box.Pid())
+	if err != nil {
 		b.Fatal(err)
 	}
 	if err := box.Stop(); err != nil {
@@ -68,21 +66,12 @@ func footprint(b *testing.B, bin string) (rssMiB, startMS float64) {
 }
 
 // member makes a node with a network of its own and a user.
-func member(ctx context.Context, dir, bin string) (*scenario.Box, error) {
-	box, err := scenario.NewBox(dir, "n", bin, "127.0.0.1")
-	if err != nil {
-		return nil, err
-	}
-	if _, err := box.Init(ctx); err != nil {
-		return nil, err
-	}
-	if err := box.Configure("lan", ""); err != nil {
-		return nil, err
-	}
-	if err := box.CreateNetwork(ctx, "bench"); err != nil {
-		return nil, err
-	}
-	return box, box.HostUser(ctx, "alice")
+func member(b *testing.B, bin string) *scenario.Box {
+	rig := scenario.NewRigIn(b, Dir(b))
+	box := rig.Blank("n", bin, "127.0.0.1")
+	rig.Prepare(box, "")
+	rig.Found(box, "bench", "alice")
+	return box
 }
 
 // firstAnswer asks until the socket answers, a hundred times as often as

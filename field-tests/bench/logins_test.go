@@ -38,10 +38,7 @@ func logins(b *testing.B, bin string) (rssMiB float64, took time.Duration) {
 	b.Helper()
 	ctx, cancel := context.WithTimeout(b.Context(), 5*time.Minute)
 	defer cancel()
-	box, err := member(ctx, Dir(b), bin)
-	if err != nil {
-		b.Fatal(err)
-	}
+	box := member(b, bin)
 	users := []string{"alice"}
 	for i := 1; i < loginUsers; i++ {
 		users = append(users, fmt.Sprintf("user%d", i))
@@ -66,7 +63,8 @@ func logins(b *testing.B, bin string) (rssMiB float64, took time.Duration) {
 			b.Fatalf("%s: %v", users[i], err)
 		}
 	}
-	if rssMiB, err = PeakRSS(box.Pid()); err != nil {
+	rssMiB, err := PeakRSS(box.Pid())
+	if err != nil {
 		b.Fatal(err)
 	}
 	if err := box.Stop(); err != nil {

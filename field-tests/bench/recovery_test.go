@@ -26,10 +26,7 @@ func BenchmarkRecovery(b *testing.B) {
 func benchRecovery(b *testing.B, bundles int) {
 	ctx, cancel := context.WithTimeout(b.Context(), recoveryLimit)
 	defer cancel()
-	box, err := member(ctx, Dir(b), Binary(b))
-	if err != nil {
-		b.Fatal(err)
-	}
+	box := member(b, Binary(b))
 	if err := box.HostUser(ctx, "bob"); err != nil {
 		b.Fatal(err)
 	}

@@ -7,7 +7,6 @@ import (
 	"errors"
 	"net"
 	"os"
-	"os/exec"
 	"testing"
 	"time"
 
@@ -56,9 +55,7 @@ func newProcesses(t *testing.T, p exercise.Plan) *processes {
 	}
 	f, rig := &processes{world: netns.New(t, s)}, scenario.NewRig(t)
 	for i, name := range s.Nodes {
-		b := scenario.NewBoxAlone(rig.Dir, name, scenario.Binary(t), exercise.Addr(i).String())
-		b.Launch = func(cmd *exec.Cmd) error { return f.world.Node(name).Do(cmd.Start) }
-		t.Cleanup(b.Kill)
+		b := rig.Alone(name, scenario.Binary(t), exercise.Addr(i).String(), f.world.Node(name).Do)
 		_, err := b.Init(t.Context())
 		var settings []byte
 		if p.TAK {

@@ -22,13 +22,9 @@ var ownLoops = []string{
 	"node/fleet/boot/guard_test.go", // plays a running node
 }
 
-// ownBoxes are files whose nodes outlive a test, lie on a disk that it prepares,
-// or are made for a measurement.
+// ownBoxes are files whose nodes outlive a test, which those of a rig do not.
 var ownBoxes = []string{
-	"field-tests/bench/footprint_test.go",
-	"field-tests/bench/wire/wire_test.go",
 	"field-tests/calls/stage_test.go",
-	"field-tests/exercise/process_test.go",
 	"field-tests/faults/duo_test.go",
 	"field-tests/operate/main_test.go",
 }

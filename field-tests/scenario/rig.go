@@ -31,11 +31,14 @@ const stepLimit = 2 * wait.Limit
 func NewRig(tb testing.TB) *Rig {
 	tb.Helper()
 	dir, err := os.MkdirTemp("", "rig-") // shorter than tb.TempDir: the path of a socket is limited
-	r := &Rig{Dir: dir, limit: stepLimit, tb: tb}
+	r := NewRigIn(tb, dir)
 	r.Must(err)
 	tb.Cleanup(func() { _ = os.RemoveAll(dir) })
 	return r
 }
+
+// NewRigIn is NewRig in a folder that the caller removes, such as one on a particular disk.
+func NewRigIn(tb testing.TB, dir string) *Rig { return &Rig{Dir: dir, limit: stepLimit, tb: tb} }
 
 // Patient sets a longer limit for each step and returns r.
 func (r *Rig) Patient(limit time.Duration) *Rig {

@@ -90,7 +90,7 @@ func fileRadio(b *testing.B, l line) {
 	if l.rate < 200e3 {
 		profile = "radio"
 	}
-	p, err := bench.NewPair(ctx, profile, unicast(boxes(world, bench.Dir(b), bench.Binary(b))))
+	p, err := bench.NewPair(ctx, profile, unicast(boxes(b, world, bench.Dir(b), bench.Binary(b))))
 	if err != nil {
 		b.Fatal(err)
 	}

@@ -115,7 +115,7 @@ func flash(b *testing.B, profile string, rate float64) {
 		Nodes: []string{"a", "b"},
 		Nets:  []linkemu.Net{{Name: "air", Subnet: "10.79.0.0/24", Duplex: "half", DelayMS: 5, Rate: 10e6}},
 	})
-	pair, err := bench.NewPair(ctx, profile, unicast(boxes(world, bench.Dir(b), bench.Binary(b))))
+	pair, err := bench.NewPair(ctx, profile, unicast(boxes(b, world, bench.Dir(b), bench.Binary(b))))
 	if err != nil {
 		b.Fatal(err)
 	}

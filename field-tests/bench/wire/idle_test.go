@@ -42,7 +42,7 @@ func idle(b *testing.B, profile string) {
 		Nodes: []string{"a", "b"},
 		Nets:  []linkemu.Net{{Name: "air", Subnet: "10.80.0.0/24", DelayMS: 1}},
 	})
-	pair, err := bench.NewPair(ctx, profile, boxes(world, dir, bench.Binary(b)))
+	pair, err := bench.NewPair(ctx, profile, boxes(b, world, dir, bench.Binary(b)))
 	if err != nil {
 		b.Fatal(err)
 	}

@@ -49,7 +49,7 @@ func sendPackage(b *testing.B, size int, cut time.Duration) {
 		Nodes: []string{"a", "b"},
 		Nets:  []linkemu.Net{{Name: "air", Subnet: "10.78.0.0/24", Duplex: "half", Rate: packageRate, DelayMS: 20}},
 	})
-	p, err := bench.NewPair(ctx, "radio", boxes(world, bench.Dir(b), bench.Binary(b)))
+	p, err := bench.NewPair(ctx, "radio", boxes(b, world, bench.Dir(b), bench.Binary(b)))
 	if err != nil {
 		b.Fatal(err)
 	}

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"testing"
@@ -115,7 +114,7 @@ func newAir(b *testing.B, ctx context.Context, profile string) (*air, error) {
 	})
 	a := &air{path: filepath.Join(dir, "air.pcap")}
 	var err error
-	if a.Pair, err = bench.NewPair(ctx, profile, boxes(world, dir, bin)); err != nil {
+	if a.Pair, err = bench.NewPair(ctx, profile, boxes(b, world, dir, bin)); err != nil {
 		return nil, err
 	}
 	if a.capture, err = world.Node("a").Capture("air", a.path); err != nil {
@@ -129,11 +128,9 @@ func newAir(b *testing.B, ctx context.Context, profile string) (*air, error) {
 }
 
 // boxes makes nodes for bench.NewPair that live in the namespaces of a world.
-func boxes(world *netns.World, dir, bin string) func(name string) (*scenario.Box, error) {
+func boxes(b *testing.B, world *netns.World, dir, bin string) func(name string) (*scenario.Box, error) {
 	return func(name string) (*scenario.Box, error) {
-		box := scenario.NewBoxAlone(dir, name, bin, world.Addr(name, "air").String())
-		box.Launch = func(cmd *exec.Cmd) error { return world.Node(name).Do(cmd.Start) }
-		return box, nil
+		return scenario.NewRigIn(b, dir).Alone(name, bin, world.Addr(name, "air").String(), world.Node(name).Do), nil
 	}
 }
 
