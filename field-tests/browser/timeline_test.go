@@ -53,6 +53,16 @@ func TestNewMessageDoesNotMoveReader(t *testing.T) {
 // afterFirst is a place behind the stand-in's first message.
 const afterFirst = "0000000000000011"
 
+// The button would otherwise cover the last message, with nowhere left to scroll.
+func TestAViewThatGrowsToTheEndHidesTheButton(t *testing.T) {
+	t.Parallel()
+	st, _ := longChat(t, 40)
+	const scroller, hidden = `document.querySelector('.scroller')`, `document.querySelector('#to-end').hidden`
+	st.must(st.Wait("the button", `((s) => { s.scrollTop = s.scrollHeight - s.clientHeight - 60; return !`+hidden+`; })(`+scroller+`)`))
+	eval[bool](st, scroller+`.style.marginBottom = '-50px', true`)
+	st.must(st.Wait("no button", hidden))
+}
+
 func TestOlderMessagesComeWhenTheNodeIsBack(t *testing.T) {
 	t.Parallel()
 	st, _ := longChat(t, 95)

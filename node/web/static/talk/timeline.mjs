@@ -71,6 +71,7 @@ export class Timeline {
     this.#reading = reading(this.#scroller, chat.to);
     const sizes = new ResizeObserver(() => { // a banner, the keyboard or a picture takes room, not the newest message
       if (this.#atEnd) this.#scrollTo(Infinity);
+      else if (this.#scroller.clientHeight) this.#track(); // a view that grows can reach the end without a scroll event
       this.#look();
     });
     for (const el of [this.#scroller, this.#list, chat.waiting]) if (el) sizes.observe(el);
