@@ -141,6 +141,7 @@ func TestWatchSoundsForEveryLoss(t *testing.T) {
 		t.Error("the locked page holds a text or a name")
 	}
 	judge(s, "watch-locked")
+	s.Must(s.Focus("#login-password"))
 	login(s, alice)
 	s.Shows("#alert", "QZ cover")
 	listens()
