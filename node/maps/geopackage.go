@@ -30,8 +30,8 @@ type level struct {
 }
 
 // importGeoPackage merges all tile tables into one map.
-func importGeoPackage(db *sqlite.DB, w *tileWriter) error {
-	found, warper := 0, newWarper(w)
+func importGeoPackage(db *sqlite.DB, w *tileWriter, warper *warper) error {
+	found := 0
 	err := db.Table("gpkg_contents").Scan(func(r sqlite.Row) error {
 		if r.Text("data_type") != "tiles" {
 			return nil

@@ -92,16 +92,18 @@ func importError(err error) error {
 	return failed("import", err)
 }
 
-func importTiles(out io.WriterAt, file io.ReaderAt, size int64) error {
+func importTiles(out io.WriterAt, file io.ReaderAt, size int64, mayWarp int) error {
 	db, err := sqlite.Open(file, size)
 	if err != nil {
 		return err
 	}
-	w, read := newTileWriter(out), importMBTiles
+	w := newTileWriter(out)
 	if db.Table("gpkg_contents") != nil {
-		read = importGeoPackage
+		err = importGeoPackage(db, w, newWarper(w, mayWarp))
+	} else {
+		err = importMBTiles(db, w)
 	}
-	if err := read(db, w); err != nil {
+	if err != nil {
 		return err
 	}
 	return w.finish()
@@ -120,7 +122,7 @@ func (f *Folder) convert(file *os.File, size int64, name string) error {
 		if data, err = layer.Convert(io.NewSectionReader(file, 0, size)); err == nil {
 			_, err = w.WriteAt(data, 0)
 		}
-	} else if err = importTiles(w, file, size); err == nil {
+	} else if err = importTiles(w, file, size, maxWarped); err == nil {
 		_, err = Read(out, w.size)
 	}
 	if err != nil {

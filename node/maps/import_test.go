@@ -98,6 +98,8 @@ func TestRefusedImportsSayWhyAndLeaveNothing(t *testing.T) {
 		}
 	}
 	is(t, "before sending", Check("x.mbtiles", bytes.NewReader(flat), int64(len(flat)/2)), ErrNotMap)
+	degrees := sample(t, "degrees.gpkg")
+	is(t, "too much to reproject", importTiles(discardAt{}, bytes.NewReader(degrees), int64(len(degrees)), 1), errManyWarped)
 	is(t, "a large layer", f.Takes("x.kml", 9<<20), ErrNotMap)
 	if left, _ := os.ReadDir(f.dir); len(left) != 0 {
 		t.Errorf("left: %v", left)
@@ -120,11 +122,11 @@ type discardAt struct{}
 func (discardAt) WriteAt(p []byte, _ int64) (int, error) { return len(p), nil }
 
 func FuzzImportTiles(f *testing.F) {
-	for _, name := range []string{"flat.mbtiles", "joined.mbtiles", "shallow.mbtiles", "web.gpkg", "utm.gpkg"} {
+	for _, name := range []string{"flat.mbtiles", "joined.mbtiles", "shallow.mbtiles", "web.gpkg", "degrees.gpkg"} {
 		f.Add(sample(f, name))
 	}
 	f.Fuzz(func(t *testing.T, data []byte) {
-		if err := importError(importTiles(discardAt{}, bytes.NewReader(data), int64(len(data)))); err != nil && !errors.Is(err, ErrNotMap) {
+		if err := importError(importTiles(discardAt{}, bytes.NewReader(data), int64(len(data)), 2)); err != nil && !errors.Is(err, ErrNotMap) {
 			t.Fatal(err)
 		}
 	})

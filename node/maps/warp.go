@@ -50,8 +50,8 @@ type warper struct {
 	cached int // bytes
 }
 
-func newWarper(out *tileWriter) *warper {
-	return &warper{out: out, left: maxWarped, cache: map[sqlite.Ref]*image.RGBA{}}
+func newWarper(out *tileWriter, most int) *warper {
+	return &warper{out: out, left: most, cache: map[sqlite.Ref]*image.RGBA{}}
 }
 
 // A source is a level of a pyramid with the tiles that it has.
