@@ -76,7 +76,8 @@ func (n *net) here(o *node, w word) {
 			o.pages[id] = remote{Listener{id, user, v.Key}, v.Proof}
 		}
 	}
-	if o.unsure = len(o.pages) < len(w.Pages); !o.unsure {
+	// A node without pages leaves the topic. If it stays, the bus has replayed an old list.
+	if o.unsure = len(w.Pages) == 0 || len(o.pages) < len(w.Pages); !o.unsure {
 		o.pause = 0
 	}
 	n.tellPeople()
