@@ -17,6 +17,11 @@ func TestWhatMatches(t *testing.T) {
 	}{
 		{"north BRIDGE", "The bridge, northern side", true},
 		{"north south", "The bridge, northern side", false},
+		{"8457048840", "8 at 84570 48840", true},
+		{"84570 48840", "at 8457048840", true},
+		{"32UPU845488", "32U PU 845 488", true},
+		{"8457048840", "84570 or 48840, 84570 4884", false},
+		{"12", "1 2", false},
 		{"brucke", "BRÜCKE", true},
 		{"Brücke", "Bru\u0308cke", true},
 		{"strasse", "Straße", true},

@@ -31,11 +31,44 @@ func (q Query) Matches(text string) bool { return q.matches(Fold(text)) }
 
 func (q Query) matches(folded []byte) bool {
 	for _, word := range q {
-		if !bytes.Contains(folded, word) {
+		if !bytes.Contains(folded, word) && !(isGrid(word) && containsSpaced(folded, word)) {
 			return false
 		}
 	}
 	return true
+}
+
+// isGrid reports whether a word has enough digits for a grid reference or a phone
+// number, which people write with or without spaces.
+func isGrid(word []byte) bool {
+	digits := 0
+	for _, c := range word {
+		if '0' <= c && c <= '9' {
+			digits++
+		}
+	}
+	return digits >= 6
+}
+
+// containsSpaced is bytes.Contains, ignoring spaces in text.
+func containsSpaced(text, word []byte) bool {
+	for {
+		_, after, found := bytes.Cut(text, word[:1])
+		if !found {
+			return false
+		}
+		text = after
+		rest := word[1:]
+		for _, c := range text {
+			if c == rest[0] {
+				if rest = rest[1:]; len(rest) == 0 {
+					return true
+				}
+			} else if c != ' ' {
+				break
+			}
+		}
+	}
 }
 
 // Fold makes texts equal that differ in case, accents or width.
