@@ -62,7 +62,9 @@ func (lg *ledger) list(own heard, linked map[identity.NodeID]time.Time) wire.Nod
 	pack, _ := lg.order(note.Package, nil)
 	word, _ := lg.order(note.Word, nil)
 	undo, undone := word.Undoes() && word.Number > pack.Number, true
-	for id, ends := range lg.env.members() {
+	members := lg.env.members()
+	ids := slices.Collect(maps.Keys(members))
+	for id, ends := range members {
 		n := wire.ListedNode{ID: id.String(), Self: id == lg.env.self, LastSeen: wire.At(linked[id]), Ends: wire.At(ends), Ended: lg.env.Clock.Now().After(ends)}
 		n.Name, n.Named = lg.nameOf(id)
 		h, reported := lg.reports[id]
@@ -73,6 +75,7 @@ func (lg *ledger) list(own heard, linked map[identity.NodeID]time.Time) wire.Nod
 			if n.Report = reportView(h); h.at.After(linked[id]) {
 				n.LastSeen = wire.At(h.at)
 			}
+			n.Report.Neighbours = unpackNeighbours(h.Neighbours, ids)
 		}
 		if o, ok := lg.orders[slotOf(note.Settings, id[:])]; ok && h.Settings.Order != o.Number {
 			n.Settings = &wire.Progress{State: sent}

@@ -165,6 +165,7 @@ func (rp *reporter) build(ctx context.Context, now news, s boot.State, age time.
 		StorePercent: uint8(min(100, 100*h.Store.Bytes/max(1, h.Store.LimitBytes))), Pushed: map[string]string{},
 	}
 	r.Power, r.Battery = power("/sys")
+	r.Neighbours = packNeighbours(rp.env.Heard(ctx), rp.env.Clock.Now())
 	for _, p := range s.Setup().Settings {
 		if rp.env.Settings.Value(p.Key) == p.Value && (p.Key == "core.servers" || slices.Contains(config.Pushable(), p.Key)) {
 			r.Pushed[p.Key] = p.Value

@@ -37,7 +37,8 @@ type NodeReport struct {
 	Power          string            `json:"power"`         // mains, battery, undervoltage, unknown
 	BatteryPercent *int              `json:"battery_percent,omitempty"`
 	Findings       []NodeFinding     `json:"findings"`
-	Pushed         map[string]string `json:"pushed"` // settings in force that an admin pushed
+	Pushed         map[string]string `json:"pushed"`               // settings in force that an admin pushed
+	Neighbours     []string          `json:"neighbours,omitempty"` // ids of some nodes that it heard directly
 }
 
 // A NodeFinding is one of doctor's. Only a node that was asked alone sends its words.

@@ -23,6 +23,7 @@ type Report struct {
 	Update       Outcome           `cbor:"15,keyasint,omitzero"`
 	Receipts     string            `cbor:"16,keyasint,omitempty"` // 5 characters of the ID of each order that it confirms
 	Card         []byte            `cbor:"17,keyasint,omitempty"` // encrypted to the node that asked
+	Neighbours   []byte            `cbor:"18,keyasint,omitempty"` // the first 3 bytes of each one's ID
 
 	Node identity.NodeID `cbor:"-"`
 	Raw  []byte          `cbor:"-"` // as signed
