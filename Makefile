@@ -188,6 +188,7 @@ field: go
 	-$(STAGE) field-sticks $(TEST) -tags field -timeout 0 -v -run EveryFileSystem ./field-tests/carry
 	-$(STAGE) field-folders $(TEST) -tags field -v -run RealFilesystems ./node/folder
 	-$(STAGE) field-install $(TEST) -tags field -timeout 0 -v ./field-tests/install/...
+	-$(STAGE) field-browsers sh -c 'sh .ci/setup browsers && $(TEST) -tags field -timeout 20m -v ./field-tests/browser/engines'
 	-$(STAGE) field-calls $(TEST) -tags field -timeout 0 -v -run 'Firefox|PhoneComesBack|Browser|Team' ./field-tests/calls
 	-$(STAGE) field-cameras $(TEST) -tags field -v -run 'FFmpeg|GStreamer' ./field-tests/browser/cameras
 	-$(STAGE) field-rtsp $(TEST) -tags field -v -run RTSP ./field-tests/live

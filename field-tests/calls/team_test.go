@@ -15,6 +15,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"outrider/field-tests/browser"
+	"outrider/field-tests/browser/engines"
 	"outrider/field-tests/linkemu"
 	"outrider/field-tests/netns"
 	"outrider/field-tests/scenario"
@@ -147,15 +148,15 @@ func TestC01TeamCallOfTwo(t *testing.T) {
 func TestC01TeamConference(t *testing.T) {
 	m := newTeam(t)
 	alice, bob, carol := sitDown(t, 0, m.url(0), "alice", desk), sitDown(t, 1, m.url(1), "bob", pocket), sitDown(t, 1, m.url(2), "carol", desk)
-	dave := startFirefox(t)
-	dave.login(m.url(0), "dave")
+	dave := engines.Firefox(t)
+	dave.Login(m.url(0), "dave")
 	daveHas := func(what, condition string) {
 		t.Helper()
-		dave.until(what, `((r) => r?.stage && `+condition+`)(`+call("conference.mjs")+`.report())`)
+		dave.Until(what, `((r) => r?.stage && `+condition+`)(`+call("conference.mjs")+`.report())`)
 	}
 	davePresses := func(key string) {
 		t.Helper()
-		dave.until(key, `((e) => e && (e.click(), true))(document.querySelector('`+key+`'))`)
+		dave.Until(key, `((e) => e && (e.click(), true))(document.querySelector('`+key+`'))`)
 	}
 	alice.makeRoom("Ridge", "bob", "carol", "dave")
 	for _, p := range []*phone{alice, bob, carol} {
