@@ -33,6 +33,7 @@ var mimeTypes = map[string]string{
 	".mjs":         "text/javascript; charset=utf-8",
 	".png":         "image/png",
 	".svg":         "image/svg+xml",
+	".wasm":        "application/wasm",
 	".webmanifest": "application/manifest+json",
 }
 

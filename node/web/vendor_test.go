@@ -46,8 +46,8 @@ func TestVendoredLibrariesAreListed(t *testing.T) {
 			t.Errorf("%s has not its version in its name, or the page does not ask for it", name)
 		}
 		mediaType := "text/javascript"
-		if path.Ext(name) == ".json" {
-			mediaType = "application/json"
+		if ext := path.Ext(name); ext == ".json" || ext == ".wasm" {
+			mediaType = "application/" + ext[1:]
 		}
 		for _, coding := range []string{"gzip", "identity"} {
 			res := get(t, Handler(), http.MethodGet, vendorPath+name, map[string]string{"Accept-Encoding": coding})
@@ -59,7 +59,7 @@ func TestVendoredLibrariesAreListed(t *testing.T) {
 			}
 		}
 	}
-	for _, m := range regexp.MustCompile(`'`+vendorPath+`([^']+js)'`).FindAllStringSubmatch(asks, -1) {
+	for _, m := range regexp.MustCompile(`'`+vendorPath+`([^']+(?:js|wasm))'`).FindAllStringSubmatch(asks, -1) {
 		if !slices.Contains(listed, vendorDir+"/"+m[1]+".gz") {
 			t.Errorf("the page asks for %s, which is not listed", m[1])
 		}

@@ -39,8 +39,9 @@ import (
 var static embed.FS
 
 // CSP is the content security policy of the page. Nothing inline, nothing from
-// elsewhere; blob: is allowed for the photos and voice notes of messages.
-const CSP = "default-src 'none'; script-src 'self'; worker-src 'self'; style-src 'self'; img-src 'self' blob:; " +
+// elsewhere; blob: is allowed for the photos and voice notes of messages, and
+// WebAssembly for the Opus codec of push-to-talk.
+const CSP = "default-src 'none'; script-src 'self' 'wasm-unsafe-eval'; worker-src 'self'; style-src 'self'; img-src 'self' blob:; " +
 	"media-src blob:; connect-src 'self'; manifest-src 'self'; base-uri 'none'; form-action 'none'; frame-ancestors 'none'"
 
 // WorkerCSP is the policy of the worker that seals calls: a worker has its own,

@@ -22,10 +22,23 @@
     }
     real(data);
   });
-  wrap(AudioEncoder.prototype, 'encode', (real, data) => { ear.captured.push(wall() - 60); real(data); });
-  wrap(AudioEncoder.prototype, 'flush', (real) => real().then(() => { ear.flushed = true; }));
-  wrap(EncodedAudioChunk.prototype, 'copyTo', (real, into) => { real(into); ear.frames.push(hex(into)); });
-  wrap(AudioDecoder.prototype, 'decode', (real, chunk) => { ear.decoded++; real(chunk); });
+  for (const name of ['AudioEncoder', 'AudioDecoder', 'AudioData']) delete window[name]; // many phones have no WebCodecs
+  wrap(WebAssembly, 'instantiate', async (instantiate, ...module) => {
+    const opus = { ...(await instantiate(...module)).instance.exports };
+    let encoder = 0;
+    wrap(opus, 'opus_encode', (real, state, pcm, samples, packet, room) => {
+      ear.captured.push(wall() - 60);
+      const size = real(encoder = state, pcm, samples, packet, room);
+      ear.frames.push(hex(new Uint8Array(opus.memory.buffer, packet, size)));
+      return size;
+    });
+    wrap(opus, 'opus_decode', (real, ...args) => { ear.decoded++; return real(...args); });
+    wrap(opus, 'free', (real, state) => {
+      if (state === encoder) [encoder, ear.flushed] = [0, true];
+      real(state);
+    });
+    return { instance: { exports: opus } };
+  });
   wrap(crypto.subtle, 'decrypt', async (real, how, key, data) => {
     const plain = await real(how, key, data);
     if (ear.wrongKeys && plain.byteLength === 32) new Uint8Array(plain)[0] ^= 1;

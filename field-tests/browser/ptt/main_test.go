@@ -69,7 +69,7 @@ func group(title string, all ...rig.Person) {
 
 func phone(p rig.Person) radio {
 	p.TB.Helper()
-	return radio{p.Page(browser.PageOptions{Width: 360, Height: 740, Mobile: true, Script: ear}), p}
+	return radio{p.Page(browser.PageOptions{Width: 360, Height: 740, Mobile: true, Script: ear + browser.Devices}), p}
 }
 
 func (r radio) open(title string) {

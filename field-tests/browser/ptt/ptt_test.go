@@ -18,7 +18,7 @@ type day struct {
 }
 
 func TestEveryWordIsHeardOnce(t *testing.T) {
-	live(t, (*day).allHear, (*day).aLinkIsCut, (*day).anAlertTakesTheFloor, (*day).pagesLoseTheirNodes)
+	live(t, (*day).allHear, (*day).aLinkIsCut, (*day).anAlertTakesTheFloor, (*day).aHeadsetIsUnplugged, (*day).pagesLoseTheirNodes)
 }
 
 func TestWhoHearsANet(t *testing.T) {
@@ -150,6 +150,30 @@ func (d *day) pagesLoseTheirNodes() {
 	carol.hears(alice)
 }
 
+func (d *day) aHeadsetIsUnplugged() {
+	alice, bob := d.alice, d.bob
+	lift, err := alice.HoldFinger("#net-talk")
+	alice.Must(err)
+	alice.spoke(10)
+	rig.Eval[bool](alice.Screen, `devices.unplug(false)`)
+	alice.until(`devices.jobs.ptt === 'lost'`)
+	alice.Must(lift())
+	rig.Eval[bool](alice.Screen, `devices.spare = true`)
+	alice.until(`devices.jobs.ptt === 'running'`)
+	alice.says("Say the end again")
+	played := fmt.Sprint(`ear.spans.length === `, rig.Eval[int](alice.Screen, `ear.frames.length`))
+	bob.until(played)
+	d.carol.until(played)
+
+	forget(bob)
+	bob.Tap("#net-sheet", "")
+	bob.Shows("#net-history", "carol")
+	bob.Tap("#net-history button", "alice")
+	bob.until(played)
+	bob.Judge("net-history")
+	bob.Tap("dialog .close", "")
+}
+
 // Carol's page has new keys after a reload, and here takes wrong ones from their boxes.
 func (d *day) wrongKeys() {
 	alice, carol := d.alice, d.carol
@@ -172,6 +196,7 @@ func (d *day) wrongKeys() {
 func (d *day) aPageComesLate() {
 	alice, bob, carol := d.alice, d.bob, d.carol
 	carol.Must(carol.Click("#net-off"))
+	carol.until(`devices.jobs.ptt === 'ended'`)
 	rig.Eval[bool](carol.Screen, `ear.wrongKeys = false`)
 	bob.Tap("#net-sheet", "")
 	bob.Shows("#net-people", "gets voice notes")

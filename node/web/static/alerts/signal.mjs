@@ -1,5 +1,6 @@
 // @ts-check
 // Tones and vibration. Each kind has a rhythm of its own, to be told apart in a pocket.
+import { claimAudio } from '../lib/audiosession.mjs';
 import { changed } from '../model.mjs';
 import { chosen } from './choices.mjs';
 
@@ -52,6 +53,7 @@ export function signal(kind) {
   const how = chosen('signal');
   if (how !== 'none' && navigator.userActivation?.hasBeenActive !== false) navigator.vibrate?.(rhythm);
   if (how !== 'tone' || !audio || !allowed) return;
+  claimAudio();
   audio.resume().catch(() => {});
   const [tone, level] = [new OscillatorNode(audio, { type: 'triangle' }), new GainNode(audio, { gain: 0 })];
   let at = audio.currentTime + EDGE_S;

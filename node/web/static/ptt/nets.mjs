@@ -1,6 +1,7 @@
 // @ts-check
 // The nets that are on, and the one press that there is at a time.
 import { changed, listen, on, state } from '../model.mjs';
+import { jobReporter } from '../voice/job.mjs';
 import { kept, save } from '../voice/nets.mjs';
 import { Net } from './net.mjs';
 import * as sound from './sound.mjs';
@@ -99,6 +100,9 @@ on('nets', () => {
   press(pending);
   pending = '';
 });
+
+const report = jobReporter('ptt');
+on('nets', () => report(nets.size === 0 ? 'ended' : sound.microphoneLost() ? 'lost' : 'running'));
 
 listen((type, data) => {
   if (type === 'message' || type === 'file') nets.get(data.in)?.takeNote(data);

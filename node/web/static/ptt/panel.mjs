@@ -2,17 +2,19 @@
 // What is seen of the nets: the panel in a group's chat, its sheet, and a bar for the other nets.
 import { h, reconcile, replace, svg } from '../lib/dom.mjs';
 import { icon } from '../lib/icons.mjs';
-import { t } from '../lib/i18n.mjs';
+import { clock, t } from '../lib/i18n.mjs';
 import { changed, conversationIn, on, state } from '../model.mjs';
 import { dialog, iconButton, name, nameText, percentText } from '../ui/parts.mjs';
 import { glyph } from '../keep/looks.mjs';
-import { kept, save } from '../voice/nets.mjs';
+import { FRAME_S, kept, save } from '../voice/nets.mjs';
+import { minutes } from '../voice/note.mjs';
 import { holdable } from './keys.mjs';
 import { choose, maySpeak, nets, now } from './nets.mjs';
 import { ALERT } from './player.mjs';
 import * as sound from './sound.mjs';
 
 /** @typedef {import('./net.mjs').Net} Net */
+/** @typedef {Net['player']['history'][number]} Played */
 
 const ENDS = ['heard', 'noted', 'failed'];
 const RESULT_MS = 6000;
@@ -32,6 +34,8 @@ function stateOf(net) {
     const who = { name: nameText({ id: user, name: net.member(user)?.name }) };
     return precedence >= ALERT ? ['alert', t('net.alerts', who)] : ['other', t('net.speaks', who)];
   }
+  if (sound.microphoneLost()) return ['bad', t('voice.no_microphone')];
+  if (turn?.interrupted && net.connected) return ['bad', t('net.interrupted')];
   if (turn && ENDS.includes(turn.state)) {
     if (!shown.has(turn)) {
       shown.set(turn, performance.now());
@@ -73,15 +77,21 @@ export function panel(place, net) {
     talk.classList.toggle('primary', !now.alert);
     talk.setAttribute('aria-pressed', String(now.turn?.held === true));
     alert.setAttribute('aria-pressed', String(now.alert));
-    again.disabled = !net.player.last;
+    again.disabled = net.player.history.length === 0;
   };
 }
 
-/** Who listens, a volume for each, and the headset. @param {Net} net */
+/** Who listens, a volume for each, the headset, and replays. @param {Net} net */
 function sheet(net) {
   const list = h('ul', { class: 'net-people', id: 'net-people' });
-  const paint = () => reconcile(list, net.members.filter((m) => m.user !== net.user), (/** @type {any} */ m) => m.user,
-    (/** @type {any} */ m) => `${net.listens(m.user)} ${m.name}`, (/** @type {any} */ m) => person(m, net.listens(m.user)));
+  const replays = h('ul', { class: 'menu', id: 'net-history' });
+  const recent = h('section', h('h3', t('net.history')), replays);
+  const paint = () => {
+    reconcile(list, net.members.filter((m) => m.user !== net.user), (/** @type {any} */ m) => m.user,
+      (/** @type {any} */ m) => `${net.listens(m.user)} ${m.name}`, (/** @type {any} */ m) => person(m, net.listens(m.user)));
+    reconcile(replays, net.player.history, (/** @type {Played} */ x) => x.spurt.user + x.spurt.id, (/** @type {Played} */ x) => x.spurt.frames.length, (/** @type {Played} */ x) => replay(net, x));
+    recent.hidden = net.player.history.length === 0;
+  };
   const { body } = dialog(t('voice.net'), { onclose: on('nets', paint) });
   const headset = h('button', { type: 'button', class: 'button wide', id: 'net-headset', 'aria-pressed': String(kept.headset), onclick: () => {
     kept.headset = !kept.headset;
@@ -89,8 +99,15 @@ function sheet(net) {
     save();
     changed('nets');
   } }, icon('delivered'), h('span', t('net.headset')));
-  body.append(h('div', { class: 'net-sheet' }, h('p', { class: 'quiet' }, t('net.how')), list, headset, h('p', { class: 'quiet' }, t('net.keys'))));
+  body.append(h('div', { class: 'net-sheet' }, h('p', { class: 'quiet' }, t('net.how')), list, headset, h('p', { class: 'quiet' }, t('net.keys')), recent));
   paint();
+}
+
+/** @param {Net} net @param {Played} played */
+function replay(net, { spurt, at }) {
+  return h('li', h('button', { type: 'button', class: 'menu-item', 'data-focus': 'replay', onclick: () => net.player.again(spurt) },
+    glyph('play'), name({ id: spurt.user, name: net.member(spurt.user)?.name }, 'row-name'),
+    h('span', { class: 'quiet' }, minutes(spurt.frames.length * FRAME_S)), h('span', { class: 'row-time' }, clock(new Date(at).toISOString()))));
 }
 
 /** @param {import('./net.mjs').Member} m @param {boolean} listens */

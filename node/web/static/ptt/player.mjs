@@ -5,6 +5,7 @@
 import { changed } from '../model.mjs';
 import { ALL, FRAME_S, heardOf, noteHeard } from '../voice/nets.mjs';
 import { RATE } from './ogg.mjs';
+import { Decoder } from './opus.mjs';
 import * as sound from './sound.mjs';
 
 export const ALERT = 2; // the least precedence of one
@@ -16,6 +17,8 @@ const MOST_EXTRA_S = 0.6;
 const STALL_MS = 1500; // then another spurt may go first
 const KEPT_MS = 10 * 60e3;
 const MOST_KEPT = 100;
+const REPLAY_MS = 3600e3; // played is not heard: the phone may have been turned down
+const MOST_REPLAYS = 500;
 
 /**
  * @typedef {object} Spurt
@@ -31,7 +34,7 @@ const MOST_KEPT = 100;
  * @property {boolean} [noted] its frames are those of its voice note
  * @property {boolean} [again] it is played at the user's wish
  */
-/** @typedef {{spurt: Spurt, decoder: AudioDecoder, fed: number, at: number, begun: boolean, sources: Map<AudioBufferSourceNode, number>}} Run sources: with the time of their end */
+/** @typedef {{spurt: Spurt, decoder: Decoder, fed: number, at: number, begun: boolean, sources: Map<AudioBufferSourceNode, number>}} Run sources: with the time of their end */
 
 /** @type {Set<Player>} */
 const players = new Set();
@@ -48,8 +51,8 @@ export class Player {
   #spurts = [];
   /** @type {Run | null} */
   #run = null;
-  /** @type {Spurt | null} */
-  last = null;
+  /** @type {{spurt: Spurt, at: number}[]} what can be replayed, the newest first */
+  history = [];
   /** The least precedence that is played now. */
   least = 0;
   #extra = 0; // seconds of lead that late frames have shown to be needed
@@ -76,11 +79,11 @@ export class Player {
     return s;
   }
 
-  /** Plays the last words once more, from their start. */
-  again() {
-    if (!this.last) return;
+  /** Plays a spurt of the history from its start. @param {Spurt} [spurt] */
+  again(spurt = this.history[0]?.spurt) {
+    if (!spurt) return;
     this.#stop();
-    this.#spurts = [{ ...this.last, played: 0, live: false, whenHeard: [], again: true }, ...this.#spurts.filter((s) => !s.again)];
+    this.#spurts = [{ ...spurt, played: 0, live: false, whenHeard: [], again: true }, ...this.#spurts.filter((s) => !s.again)];
     go();
   }
 
@@ -104,7 +107,10 @@ export class Player {
       }
     }
     this.#spurts = this.#spurts.filter((s) => now - s.news < KEPT_MS || (s.again && this.#isDue(s)));
-    if (this.last && now - this.last.news >= KEPT_MS) this.last = null;
+    while (Date.now() - (this.history.at(-1)?.at ?? Infinity) >= REPLAY_MS) {
+      this.history.pop();
+      changed('nets');
+    }
     const rank = (/** @type {Spurt} */ s) => (s.precedence >= ALERT && !s.again ? 2 * s.precedence : 2 * Number(s.again === true)) + Number(s === this.playing);
     const [next] = this.#spurts.filter((s) => s.precedence >= Math.max(least, this.least) && this.#isDue(s)).sort((a, b) => rank(b) - rank(a));
     if (next !== this.#run?.spurt) {
@@ -113,7 +119,7 @@ export class Player {
     }
     this.#feed();
     clearTimeout(this.#timer);
-    if (this.#run || this.last) this.#timer = setTimeout(go, this.#run ? STALL_MS / 3 : KEPT_MS);
+    if (this.#run || this.history.length > 0) this.#timer = setTimeout(go, this.#run ? STALL_MS / 3 : REPLAY_MS / 60);
   }
 
   /** @param {Spurt} s */
@@ -123,37 +129,32 @@ export class Player {
 
   /** @param {Spurt} spurt */
   #begin(spurt) {
-    const decoder = new AudioDecoder({
-      output: (data) => {
-        if (this.#run?.decoder === decoder) this.#schedule(this.#run, data);
-        data.close();
-      },
-      error: () => { // it is no speech: its speaker's voice note stays in the chat
-        this.#spurts = this.#spurts.filter((s) => s !== spurt);
-        go();
-      },
-    });
-    decoder.configure({ codec: 'opus', sampleRate: RATE, numberOfChannels: 1 });
     const at = spurt.precedence >= ALERT && spurt.played === 0 && !spurt.again ? sound.context().currentTime + sound.tone('alert') : 0;
-    this.#run = { spurt, decoder, fed: spurt.played, at, begun: false, sources: new Map() };
+    this.#run = { spurt, decoder: new Decoder(), fed: spurt.played, at, begun: false, sources: new Map() };
     this.#extra /= 2;
-    if (!spurt.again) this.last = spurt;
+    if (!spurt.again) this.history = [{ spurt, at: Date.now() }, ...this.history.filter((x) => x.spurt !== spurt)].slice(0, MOST_REPLAYS);
     changed('nets');
   }
 
   #feed() {
     const run = this.#run;
-    for (; run && run.decoder.state === 'configured' && run.fed < Math.min(run.spurt.frames.length, run.spurt.played + AHEAD); run.fed++) {
-      run.decoder.decode(new EncodedAudioChunk({ type: 'key', timestamp: run.fed * FRAME_S * 1e6, data: run.spurt.frames[run.fed] }));
+    for (; run && run.fed < Math.min(run.spurt.frames.length, run.spurt.played + AHEAD); run.fed++) {
+      const samples = run.decoder.decode(run.spurt.frames[run.fed]);
+      if (!samples) { // it is not confirmed as heard, so its voice note stays in the chat
+        this.#spurts = this.#spurts.filter((s) => s !== run.spurt);
+        queueMicrotask(go);
+        return;
+      }
+      this.#schedule(run, samples);
     }
   }
 
-  /** @param {Run} run @param {AudioData} data */
-  #schedule(run, data) {
+  /** @param {Run} run @param {Float32Array<ArrayBuffer>} samples */
+  #schedule(run, samples) {
     const { spurt } = run;
     const context = sound.context();
-    const buffer = new AudioBuffer({ length: data.numberOfFrames, sampleRate: data.sampleRate });
-    data.copyTo(buffer.getChannelData(0), { planeIndex: 0, format: 'f32-planar' });
+    const buffer = new AudioBuffer({ length: samples.length, sampleRate: RATE });
+    buffer.copyToChannel(samples, 0);
     if (!run.begun || run.at < context.currentTime) {
       if (run.begun) this.#extra = Math.min(this.#extra + FRAME_S, MOST_EXTRA_S);
       const inHand = Math.max(0, spurt.frames.length - spurt.played - BUNDLE) * FRAME_S; // beyond one packet
@@ -180,7 +181,7 @@ export class Player {
       source.onended = null;
       source.stop();
     }
-    if (this.#run.decoder.state !== 'closed') this.#run.decoder.close();
+    this.#run.decoder.close();
     this.#run = null;
     changed('nets', 'heard');
   }

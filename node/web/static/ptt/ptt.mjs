@@ -7,12 +7,14 @@ import { styles } from '../ui/parts.mjs';
 import { kept, pttModules } from '../voice/nets.mjs';
 import { followHeadset } from './keys.mjs';
 import { choose, closeAll, MOST_NETS, nets, now, open } from './nets.mjs';
+import { loadCodec } from './opus.mjs';
 import { paintBar, panel } from './panel.mjs';
 import { canSound } from './sound.mjs';
 
 export const prepare = () => Promise.all([
   addWords(async (/** @type {string} */ code) => (await import(`./lang/${code}.mjs`)).default),
   styles('ptt-styles', new URL('./ptt.css', import.meta.url).pathname),
+  loadCodec(),
 ]);
 
 /** @param {string} to @param {(words: string) => void} say why not */

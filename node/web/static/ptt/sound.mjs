@@ -1,8 +1,11 @@
 // @ts-check
 // Loudspeaker, tones and microphone, which all nets share.
+import { claimAudio } from '../lib/audiosession.mjs';
 import { changed } from '../model.mjs';
+import { Microphone } from '../voice/microphone.mjs';
 import { kept } from '../voice/nets.mjs';
 import { RATE } from './ogg.mjs';
+import { codecLoaded } from './opus.mjs';
 
 const MICROPHONE_MS = 60000; // stays open after a spurt, so that the answer loses no syllable
 const TONE_S = 0.06;
@@ -12,10 +15,11 @@ const TONES = { go: { pitches: [1100], buzz: [30] }, busy: { pitches: [420, 330,
 /** @type {{context: AudioContext, out: AudioNode, volumes: Map<string, GainNode>, worklet?: Promise<void>} | null} */
 let audio = null;
 
-export const canSound = () => isSecureContext && 'AudioDecoder' in globalThis && 'AudioEncoder' in globalThis;
+export const canSound = () => isSecureContext && 'AudioWorkletNode' in globalThis && codecLoaded();
 
 function opened() {
   if (audio) return audio;
+  claimAudio();
   const context = new AudioContext({ sampleRate: RATE, latencyHint: 'interactive' });
   const out = new DynamicsCompressorNode(context, { threshold: -6, knee: 3, ratio: 12 }); // for loud speakers, and several at once
   out.connect(context.destination);
@@ -75,14 +79,23 @@ export function tone(name) {
   return length;
 }
 
-/** @type {Promise<MediaStream> | null} */
+/** @type {Microphone | null} */
 let microphone = null;
 let closing = 0;
+let checkCapture = () => {};
+
+export const microphoneLost = () => microphone?.lost === true;
 
 function closeMicrophone() {
   clearTimeout(closing);
-  microphone?.then((stream) => stream.getTracks().forEach((track) => track.stop()), () => {});
+  microphone?.close();
   microphone = null;
+  claimAudio();
+}
+
+function closeMicrophoneLater() {
+  clearTimeout(closing);
+  closing = setTimeout(() => (microphoneLost() ? closeMicrophoneLater() : closeMicrophone()), MICROPHONE_MS); // a lost one keeps trying
 }
 
 /**
@@ -93,24 +106,24 @@ function closeMicrophone() {
 export async function capture(take, gone) {
   const a = opened();
   clearTimeout(closing);
-  if (!(await microphone?.catch(() => null))?.active) {
-    microphone = navigator.mediaDevices.getUserMedia({ audio: { channelCount: 1, noiseSuppression: true, autoGainControl: true } });
-  }
-  const [stream] = await Promise.all([microphone, worklet(a)]).catch((e) => {
-    closeMicrophone();
-    throw e;
-  });
-  if (!stream || a !== audio) throw new DOMException('the nets are off', 'AbortError');
-  const source = a.context.createMediaStreamSource(stream);
+  if (microphone?.track?.muted) closeMicrophone(); // asking again takes it back from another app
+  microphone ??= new Microphone(() => { checkCapture(); changed('nets'); });
+  const [track] = await Promise.all([microphone.open(), worklet(a)]).finally(closeMicrophoneLater);
+  if (a !== audio) throw new DOMException('the nets are off', 'AbortError');
+  if (track.muted) throw new DOMException('the system has muted the microphone', 'NotReadableError');
+  track.enabled = true;
+  const source = a.context.createMediaStreamSource(new MediaStream([track]));
   const frames = new AudioWorkletNode(a.context, 'capture', { numberOfOutputs: 0, channelCount: 1, channelCountMode: 'explicit' });
-  const [track] = stream.getTracks();
-  frames.port.onmessage = (e) => take(e.data);
-  track.onended = gone;
+  const check = () => { if (microphone?.track !== track || track.muted) gone(); };
+  frames.port.onmessage = (e) => {
+    closeMicrophoneLater();
+    take(e.data);
+  };
+  checkCapture = check;
   source.connect(frames);
   return () => {
-    frames.port.onmessage = track.onended = null;
+    frames.port.onmessage = null;
+    if (checkCapture === check) checkCapture = () => {};
     source.disconnect();
-    clearTimeout(closing);
-    closing = setTimeout(closeMicrophone, MICROPHONE_MS);
   };
 }

@@ -4,7 +4,6 @@
 // the group as a voice note.
 import { touched } from '../lib/idle.mjs';
 import { changed, state } from '../model.mjs';
-import { fit } from '../call/steady.mjs';
 import * as outbox from '../keep/outbox.mjs';
 import { FRAME_S } from '../voice/nets.mjs';
 import { noteOf } from '../voice/note.mjs';
@@ -12,14 +11,10 @@ import { stopPlaying } from '../voice/play.mjs';
 import { PRECEDENCES } from '../ui/parts.mjs';
 import { hex, placeOf } from './net.mjs';
 import * as ogg from './ogg.mjs';
+import { Encoder } from './opus.mjs';
 import { hush } from './player.mjs';
 import * as sound from './sound.mjs';
 
-const CODEC = {
-  codec: 'opus', sampleRate: ogg.RATE, numberOfChannels: 1, bitrate: 6000, bitrateMode: 'constant',
-  opus: { frameDuration: FRAME_S * 1e6, application: 'voip', signal: 'voice', complexity: 10, usedtx: false },
-};
-const SILENCE = /** @type {Uint8Array} */ (fit(Uint8Array.of(0x18), ogg.FRAME_BYTES)); // an empty frame of 60 ms
 const TAIL_MS = 180; // a finger is quicker than the last syllable, and a glove bounces
 const ANSWER_MS = 1500;
 const HEARD_MS = 10000; // a listener may have other words to hear first
@@ -44,9 +39,10 @@ export class Turn {
   /** Why it is no longer live: busy, lost or away; after failed, the name of the error. */
   why = '';
   held = true;
+  /** Recording ended while the user spoke: the microphone or encoder failed, or the time was up. */
+  interrupted = false;
   /** @type {Uint8Array[]} */
   frames = [];
-  #captured = 0;
   #sent = 0; // frames
   #packets = 0;
   #bundle = 1;
@@ -60,7 +56,6 @@ export class Turn {
   #timer = 0;
   /** @type {(() => void) | null} */
   #stopCapture = null;
-  #encoder = new AudioEncoder({ output: (chunk) => this.#frame(chunk), error: () => this.cutOff() });
 
   /** @param {import('./net.mjs').Net} net @param {number} precedence */
   constructor(net, precedence) {
@@ -69,6 +64,7 @@ export class Turn {
     undecided.add(this);
     this.#open().catch((e) => {
       this.why = e.name;
+      if (undecided.has(this)) sound.tone('busy');
       this.#done('failed');
     });
   }
@@ -80,13 +76,16 @@ export class Turn {
   get busy() { return this.speaking || this.state === 'asking' || this.state === 'live'; }
 
   async #open() {
-    this.#encoder.configure(/** @type {AudioEncoderConfig} */ (CODEC));
-    const stop = await sound.capture((samples) => this.#samples(samples), () => this.#finish());
+    const stop = await sound.capture((samples) => this.#frame(encoder.encode(samples)), () => this.#interrupt());
     if (this.state !== 'opening') {
       stop();
       return;
     }
-    this.#stopCapture = stop;
+    const encoder = new Encoder();
+    this.#stopCapture = () => {
+      stop();
+      encoder.close();
+    };
     this.#set('asking');
     stopPlaying();
     hush(this.net.player);
@@ -123,24 +122,24 @@ export class Turn {
     changed('nets');
   }
 
-  /** @param {Float32Array<ArrayBuffer>} data */
-  #samples(data) {
-    const samples = new AudioData({ format: 'f32', sampleRate: ogg.RATE, numberOfChannels: 1, numberOfFrames: data.length, timestamp: this.#captured++ * FRAME_S * 1e6, data });
-    this.#encoder.encode(samples);
-    samples.close();
-    if (this.#captured < ogg.MOST_FRAMES - 1) return; // the encoder adds one
+  /** Sends what was recorded, and tells the speaker that the rest was not. */
+  #interrupt() {
+    this.interrupted = true;
     sound.tone('busy');
     this.#finish();
   }
 
-  /** @param {EncodedAudioChunk} chunk */
-  #frame(chunk) {
-    const frame = new Uint8Array(chunk.byteLength);
-    chunk.copyTo(frame);
-    this.frames.push(fit(frame, ogg.FRAME_BYTES) ?? SILENCE); // another size would tell what is said
+  /** @param {Uint8Array | null} frame */
+  #frame(frame) {
+    if (!frame) {
+      this.#interrupt();
+      return;
+    }
+    this.frames.push(frame);
     touched();
     this.#send(this.#bundle);
-    if (this.frames.length % KEEP_EVERY === 0) this.#keep();
+    if (this.frames.length === ogg.MOST_FRAMES) this.#interrupt();
+    else if (this.frames.length % KEEP_EVERY === 0) this.#keep();
   }
 
   /** Sends packets while so many frames wait. @param {number} least */
@@ -195,7 +194,6 @@ export class Turn {
 
   async #finish() {
     if (!this.#freeMicrophone()) return;
-    await this.#encoder.flush().catch(() => {});
     this.#send(1);
     await this.#sending;
     if (!undecided.has(this)) return;
@@ -237,7 +235,6 @@ export class Turn {
   #done(end) {
     if (!undecided.delete(this)) return;
     this.#freeMicrophone();
-    if (this.#encoder.state !== 'closed') this.#encoder.close();
     if (end !== 'noted') outbox.remove(this.#entry);
     this.net.spoken.delete(this.id);
     this.frames = [];

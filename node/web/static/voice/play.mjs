@@ -47,6 +47,7 @@ export function player(m) {
     URL.revokeObjectURL(audio.src);
     audio.removeAttribute('src');
   };
+  const unplayable = () => h('a', { href: fileURL(m.id), download: text.fileName(m.file.name) }, t('voice.failed'));
   const play = async () => {
     replace(error);
     if (silence !== end) silence();
@@ -63,13 +64,18 @@ export function player(m) {
     } catch (/** @type {any} */ e) {
       if (e.name === 'AbortError') return; // paused before it began
       end();
-      replace(error, e instanceof DOMException ? h('a', { href: fileURL(m.id), download: text.fileName(m.file.name) }, t('voice.failed')) : errorText(e));
+      replace(error, e instanceof DOMException ? unplayable() : errorText(e));
     }
   };
   key.addEventListener('click', () => (audio.paused ? play() : audio.pause()));
   bar.addEventListener('input', () => {
     if (audio.src) audio.currentTime = Number(bar.value);
     paintTime();
+  });
+  audio.addEventListener('error', () => { // it may break off after it began
+    if (!audio.src) return;
+    end();
+    replace(error, unplayable());
   });
   audio.addEventListener('play', paintKey);
   audio.addEventListener('pause', paintKey);

@@ -1,6 +1,7 @@
 // @ts-check
 // Recording a voice note: one press begins, one sends. What is spoken is kept every few
 // seconds, so a recording that something ends stands in the chat as not sent.
+import { recordAudio } from '../lib/audiosession.mjs';
 import { h, replace } from '../lib/dom.mjs';
 import { icon } from '../lib/icons.mjs';
 import { bytes, t } from '../lib/i18n.mjs';
@@ -28,6 +29,12 @@ export function endRecording() {
   finish?.('hold');
   stopPlaying();
 }
+
+// A call must not end up in a voice note.
+addEventListener('outrider:job', (e) => {
+  const { job, state } = /** @type {CustomEvent} */ (e).detail;
+  if (job === 'call' && state === 'running') endRecording();
+});
 
 /**
  * Gives a composer its key for voice notes. Returns what ends that.
@@ -60,7 +67,7 @@ async function begin(c, key) {
     return;
   }
   stopPlaying();
-  const stream = await navigator.mediaDevices.getUserMedia({ audio: { channelCount: 1, noiseSuppression: true, autoGainControl: true } });
+  const stream = await recordAudio({ channelCount: 1, noiseSuppression: true, autoGainControl: true });
   const free = () => stream.getTracks().forEach((track) => track.stop());
   try {
     if (c.el.checkVisibility?.() ?? c.el.isConnected) record(c, key, new MediaRecorder(stream, { mimeType: format, audioBitsPerSecond: BITS_PER_SECOND }), format, free);

@@ -21,6 +21,8 @@ export default {
   'net.note.away': 'The node is unreachable. Keep talking: it is sent as a voice note.',
   'net.end.heard': 'All have heard you',
   'net.end.noted': 'A voice note follows for those who missed it',
+  'net.interrupted': 'Recording stopped while you spoke. Say the end again.',
+  'net.history': 'Replay the last hour',
   'net.touch': 'Tap the page to hear the channel',
   'net.refused.outside': 'Only members hear this channel.',
   'net.refused.policy': 'A policy allows you no live voice.',
