@@ -1,5 +1,5 @@
-// Calls: what rings, what is said to the node about it, and the bar that shows
-// it. Loaded when the first call comes or goes out.
+// Calls: what rings, what is said to the node about it, and the bar that stands
+// in for screen.mjs. Loaded when the first call comes or goes out.
 import { h, replace } from '../lib/dom.mjs';
 import { icon } from '../lib/icons.mjs';
 import { withPerson } from '../lib/conversation.mjs';
@@ -7,12 +7,18 @@ import { t } from '../lib/i18n.mjs';
 import * as api from '../lib/api.mjs';
 import { touched } from '../lib/idle.mjs';
 import { changed, on, state } from '../model.mjs';
-import { announce, button, errorText, nameText, screenModules } from '../ui/parts.mjs';
+import { announce, button, errorText, nameText, screenModules, styles } from '../ui/parts.mjs';
+import { jobReporter } from '../voice/job.mjs';
+import { Microphone } from '../voice/microphone.mjs';
 import * as keys from './keys.mjs';
-import { CallMedia, microphone, missing } from './media.mjs';
+import { CallMedia, missing } from './media.mjs';
 import { memoKey } from './memo.mjs';
+import { CallScreen } from './screen.mjs';
+import { key } from './signs.mjs';
 
 await screenModules(); // they bring the words
+
+export const prepare = () => styles('call-styles', new URL('./call.css', import.meta.url).pathname);
 
 const NOTE_MS = 8000; // how long the outcome of a call is shown
 const TICK_MS = 1000;
@@ -20,7 +26,7 @@ const RING_MS = 50000; // a little longer than the node lets it ring
 
 /**
  * The call this window takes part in, null when there is none:
- * {id, call, outgoing, peer, pair, raw, random, track, media, code, since, note},
+ * {id, call, outgoing, peer, pair, raw, random, microphone, track, media, screen, code, since, note},
  * and of one that came in commit and peerRandom as they were when it rang. Later
  * ones are not taken: a node that stands between the two could choose them so
  * that both read the same digits.
@@ -30,6 +36,7 @@ let note = null; // {text} of a call that is over
 let noteTimer = 0;
 let bar = null; // the element of the frame that is shown
 let painted = '';
+const reportJob = jobReporter('call');
 
 const OVER = ['ended', 'declined', 'missed', 'cancelled', 'failed'];
 const isOver = (c) => OVER.includes(c?.state);
@@ -60,9 +67,9 @@ export async function start(peer) {
   if (cannot()) return;
   note = null;
   own = { peer, outgoing: true, began: Date.now() };
-  paint();
+  expand();
   await guarded(async (mine) => {
-    await prepare(mine);
+    await setUp(mine);
     const id = keys.newCall();
     Object.assign(mine, { bytes: id, id: keys.callText(id), random: keys.newRandom() });
     const commit = await keys.commit(id, mine.raw);
@@ -76,17 +83,21 @@ export async function start(peer) {
 async function accept(c) {
   if (own || cannot()) return;
   own = { peer: c.with, outgoing: false, began: Date.now(), id: c.id, bytes: keys.callBytes(c.id), call: c, commit: keys.fromText(c.commit), peerRandom: keys.fromText(c.peer_random ?? '') };
-  paint();
+  expand();
   await guarded(async (mine) => {
-    await prepare(mine);
+    await setUp(mine);
     mine.random = mine.peerRandom.length > 0 ? keys.newRandom() : new Uint8Array(0); // a page of an earlier version mixes none in
     heard(await api.callStep(`/${mine.id}/answer`, { key: keys.toText(mine.raw), random: keys.toText(mine.random) }));
   });
 }
 
-async function prepare(mine) {
-  mine.track = await microphone();
-  if (own !== mine) throw new Error('call: given up meanwhile'); // guarded closes the microphone
+async function setUp(mine) {
+  mine.microphone = new Microphone(() => {
+    mine.track = mine.microphone.track ?? mine.track;
+    mine.media?.replace(mine.track);
+    paint();
+  });
+  await mine.microphone.open(); // rejects if the call is given up meanwhile
   Object.assign(mine, await keys.makeKey());
 }
 
@@ -96,10 +107,7 @@ async function guarded(step) {
   try {
     await step(mine);
   } catch (e) {
-    if (own !== mine) {
-      mine.track?.stop();
-      return;
-    }
+    if (own !== mine) return;
     const words = e?.name === 'NotAllowedError' || e?.name === 'NotFoundError' ? t('call.no_microphone') : e?.code === 'wrong_state' ? t('call.gone') : errorText(e);
     if (mine.id && mine.call && !isOver(mine.call)) end(mine.id, 'lost');
     finish(words, e?.code === 'no_link' || e?.code === 'elsewhere');
@@ -175,7 +183,8 @@ function happened(mine, event) {
 function finish(words, memo) {
   const peer = memo && own?.peer.id;
   own?.media?.close();
-  own?.track?.stop();
+  own?.microphone?.close();
+  own?.screen?.close();
   own = null;
   if (words) say(words, peer);
   paint();
@@ -203,27 +212,17 @@ const lostWords = () => t(why() ?? 'call.failed');
 const why = () => (own?.stage === 'blocked' || own?.stage === 'alone' ? `call.${own.stage}` : null);
 
 function hangUp() {
-  const { id, call, media, track } = own ?? {};
+  const { id, call, media } = own ?? {};
   if (own) own.media = null;
   media?.silence();
-  track?.stop();
   finish(null);
   if (id && !isOver(call)) end(id).finally(() => media?.close()); // who is gone before it is said looks lost
   else media?.close();
 }
 
-let awake = null; // the promise of a lock on the screen
-
-/** A phone whose screen goes dark puts the page to sleep, and the call with it. */
-function keepAwake() {
-  if (own && !awake && document.visibilityState === 'visible') {
-    const mine = navigator.wakeLock?.request('screen').catch(() => null);
-    awake = mine;
-    mine?.then((lock) => lock?.addEventListener('release', () => { if (awake === mine) awake = null; }));
-  } else if (!own && awake) {
-    awake.then((lock) => lock?.release());
-    awake = null;
-  }
+function expand() {
+  own.screen = new CallScreen(own.peer, paint);
+  paint();
 }
 
 // ---- the bar -----------------------------------------------------------------
@@ -238,23 +237,23 @@ function clock(since) {
 
 /** What is shown: the own call, else one that rings, else how the last one went. */
 function paint() {
-  keepAwake();
+  reportJob(!own ? 'ended' : own.microphone?.lost ? 'lost' : 'running');
   if (!bar) return;
   const rings = own ? null : ringing()[0];
   const kind = own ? 'own' : rings ? 'ringing' : note ? 'note' : '';
   bar.hidden = kind === '';
   bar.dataset.state = own ? own.call?.state ?? 'calling' : kind;
   bar.className = `call-bar ${kind}`;
-  const signature = JSON.stringify([kind, own && [own.id, own.call?.state, away(), own.stage, own.code, own.media?.muted], rings?.id, note?.words]);
+  const signature = JSON.stringify([kind, own && [own.id, own.call?.state, away(), own.stage, own.code, own.media?.muted, own.microphone?.lost, own.screen?.open], rings?.id, note?.words]);
   if (signature !== painted) {
     painted = signature;
     const focus = bar.contains(document.activeElement) ? document.activeElement.dataset.focus : null;
     replace(bar, own ? ownBar() : rings ? ringBar(rings) : note ? noteBar() : null);
     if (focus) bar.querySelector(`[data-focus="${CSS.escape(focus)}"]`)?.focus();
+    if (own?.screen?.open) own.screen.paint({ status: stageWords(), trouble: troubled(), code: own.code, keys: ownKeys() });
     if (rings) announce(t('call.incoming', { name: nameText(rings.with) }));
   }
-  const time = bar.querySelector('.call-time');
-  if (time) time.textContent = own?.since ? clock(own.since) : '';
+  for (const time of document.querySelectorAll('.call-time')) time.textContent = own?.since ? clock(own.since) : '';
 }
 
 function ringBar(c) {
@@ -267,8 +266,11 @@ function ringBar(c) {
 
 const away = () => own.call?.away === true || own.media?.cut === true;
 
+const troubled = () => Boolean(own.microphone?.lost || why() || own.stage === 'rebuilt' || (own.since && away()));
+
 function stageWords() {
   const name = nameText(own.peer);
+  if (own.microphone?.lost) return t('call.microphone_lost');
   if (own.call?.state !== 'accepted') return t(own.outgoing ? `call.${own.call?.state ?? 'calling'}` : 'call.connecting', { name });
   if (why()) return t(why());
   if (own.stage === 'rebuilt') return t('call.again');
@@ -276,14 +278,18 @@ function stageWords() {
   return own.since ? t('call.with', { name }) : t('call.connecting', { name });
 }
 
-function ownBar() {
+function ownKeys() {
   const muted = own.media?.muted === true;
   return [
-    h('p', { class: 'call-words' }, icon('call'), h('span', stageWords()), h('span', { class: 'call-time' })),
-    own.code ? h('p', { class: 'call-code' }, icon('shield'), h('span', t('call.code')), h('code', { id: 'call-code' }, `${own.code.slice(0, 3)} ${own.code.slice(3)}`)) : null,
-    h('div', { class: 'call-actions' },
-      own.media ? button(t(muted ? 'call.unmute' : 'call.mute'), () => { own?.media?.mute(!muted); paint(); }, { id: 'call-mute', 'aria-pressed': String(muted), 'data-focus': 'mute' }) : null,
-      button(t(own.call?.state === 'accepted' ? 'call.hang_up' : 'call.cancel'), hangUp, { kind: 'danger', iconName: 'close', id: 'call-end', 'data-focus': 'end' }))];
+    own.microphone?.lost ? key(t('error.try_again'), () => own?.microphone.reopen(), { sign: 'microphone_off', id: 'call-microphone', 'data-focus': 'mute' })
+      : key(t(muted ? 'call.unmute' : 'call.mute'), () => { own?.media?.mute(!muted); paint(); }, { sign: muted ? 'microphone_off' : 'microphone', id: 'call-mute', disabled: !own.media, 'aria-pressed': String(muted), 'data-focus': 'mute' }),
+    key(t(own.call?.state === 'accepted' ? 'call.hang_up' : 'call.cancel'), hangUp, { kind: 'danger', sign: 'leave', id: 'call-end', 'data-focus': 'end' })];
+}
+
+function ownBar() {
+  return [
+    h('button', { type: 'button', class: 'call-words', id: 'call-show', 'data-focus': 'show', onclick: expand }, icon('call'), h('span', stageWords()), h('span', { class: 'call-time' }), icon('fit')),
+    own.screen?.open ? null : h('div', { class: 'call-actions' }, ownKeys())];
 }
 
 function noteBar() {

@@ -9,6 +9,7 @@ import { call } from '../lib/api.mjs';
 import { touched } from '../lib/idle.mjs';
 import { listen, on, state } from '../model.mjs';
 import { announce, dialog, errorText } from '../ui/parts.mjs';
+import { jobReporter } from '../voice/job.mjs';
 import { glyph, key } from './signs.mjs';
 import { missing } from './media.mjs';
 import { memoKey } from './memo.mjs';
@@ -19,12 +20,13 @@ import { Stage, microphoneKey, statusOf, titleOf } from './stage.mjs';
 
 const NOTE_MS = 8000;
 
-/** @type {{seat: Seat, stage: Stage | null, timer: number, awake?: Promise<WakeLockSentinel | null> | null} | null} */
+/** @type {{seat: Seat, stage: Stage | null, timer: number} | null} */
 let own = null;
 let starting = false;
 let ended = ''; // why the last seat is no more
 let painted = '';
 let noteTimer = 0;
+const reportJob = jobReporter('call');
 const bar = h('div', { class: 'call-bar', id: 'conference', role: 'region' });
 
 on('session', () => {
@@ -112,16 +114,12 @@ function open() {
   look();
 }
 
-/** Keeps the page from locking and the screen from going dark, and tells whether pictures are looked at. */
+/** Keeps the page from locking, and tells whether pictures are looked at. */
 function look() {
   const mine = own;
   if (!mine) return;
   const visible = document.visibilityState === 'visible';
   touched();
-  if (visible && !mine.awake) {
-    mine.awake = navigator.wakeLock?.request('screen').catch(() => null);
-    mine.awake?.then((lock) => lock?.addEventListener('release', () => { mine.awake = null; }));
-  }
   mine.seat.hide(!visible || !mine.stage?.open);
 }
 
@@ -148,11 +146,11 @@ function show(kind, words, ...keys) {
 function paint(seat) {
   const mine = own;
   if (mine?.seat !== seat) return;
+  reportJob(seat.over ? 'ended' : seat.microphone.lost ? 'lost' : 'running');
   if (seat.over) {
     own = null;
     ended = seat.over;
     clearInterval(mine.timer);
-    mine.awake?.then((lock) => lock?.release());
     mine.stage?.close();
     if (seat.over === 'left') bar.remove();
     else say(t(['unsealed', 'old'].includes(seat.over) ? `call.${seat.over}` : `conf.over.${seat.over}`));

@@ -39,14 +39,6 @@ export function stand(worker, end, options) {
   worker.postMessage({ ...options, readable, writable }, [readable, writable]);
 }
 
-/** Asks for the microphone. Its track stays silent until start() has sealed a frame. */
-export async function microphone() {
-  const stream = await navigator.mediaDevices.getUserMedia({ audio: { echoCancellation: true, noiseSuppression: true, autoGainControl: true }, video: false });
-  const [track] = stream.getAudioTracks();
-  track.enabled = false;
-  return track;
-}
-
 function shut(pc) {
   pc.onconnectionstatechange = null;
   pc.close();
@@ -116,7 +108,7 @@ export class CallMedia {
       up.setCodecPreferences(opus); // nothing that packs frames anew below the transform
       down.setCodecPreferences(opus);
     }
-    this.down = down;
+    Object.assign(this, { up, down });
     this.audio.srcObject = new MediaStream([down.receiver.track]);
     this.play();
     pc.onconnectionstatechange = () => {
@@ -250,6 +242,14 @@ export class CallMedia {
   /** Whether the other's frames, which come in silence too, have stopped. A node takes longer to give a link up. */
   get cut() {
     return performance.now() - this.heard > CUT_MS;
+  }
+
+  /** Sends another microphone's track from now on. */
+  replace(track) {
+    if (track === this.track) return;
+    this.track = track;
+    this.speak();
+    this.up?.sender.replaceTrack(track).catch(() => {}); // the next connection takes it
   }
 
   mute(muted) {

@@ -2,9 +2,10 @@
 // This page's seat in a conference: what the node tells of the others, what it is
 // told, and the worker and the connection that follow from it. It shows nothing.
 import { call } from '../lib/api.mjs';
+import { Microphone } from '../voice/microphone.mjs';
+import { cameras, captureVideo, nextCamera } from './camera.mjs';
 import { Connection } from './connection.mjs';
 import { fromText, toText } from './keys.mjs';
-import { microphone } from './media.mjs';
 
 const AGAIN_MS = 500;
 const LOST_MS = 60000; // of questions that fail
@@ -34,6 +35,14 @@ export class Seat {
   over = '';
   /** @type {Connection | null} */
   connection = null;
+  /** @type {MediaDeviceInfo[]} known once one has been opened */
+  cameras = [];
+  /** @type {Microphone} */
+  microphone = new Microphone(() => {
+    const { track } = this.microphone;
+    if (this.connection?.tracks.microphone !== track) this.connection?.send('microphone', track);
+    this.#tell();
+  });
   #worker = new Worker(new URL('./groupworker.mjs', import.meta.url), { type: 'module' });
   #code = { of: 0, asked: 0, digits: '' };
   #speakers = 1; // counts their changes
@@ -191,21 +200,36 @@ export class Seat {
     return this.#code.of === this.#speakers ? this.#code.digits : '';
   }
 
-  /** Turns a source on or off. Rejects when the browser or its user refuses it. @param {import('./connection.mjs').Source} source @param {boolean} on */
-  async use(source, on) {
-    if (source === 'microphone') this.muted = !on;
-    if (on && !this.connection?.tracks[source]) {
-      const track = await capture(source);
+  /**
+   * Turns a source on or off. Rejects when the browser or its user refuses it.
+   * @param {import('./connection.mjs').Source} source
+   * @param {boolean} on
+   * @param {MediaTrackConstraints} [camera]
+   */
+  async use(source, on, camera) {
+    if (source === 'microphone') {
+      this.muted = !on;
+      if (on && this.connection && !this.connection.tracks.microphone) await this.microphone.open();
+    } else if (!on) {
+      this.connection?.send(source, null);
+    } else if (!this.connection?.tracks[source]) {
+      const track = await captureVideo(source, camera);
       track.addEventListener('ended', () => {
         if (this.connection?.tracks[source] === track) this.connection.send(source, null);
         this.#tell();
       });
-      if (this.connection && !(this.noVideo && source !== 'microphone')) this.connection.send(source, track);
+      if (this.connection && !this.noVideo) this.connection.send(source, track);
       else track.stop();
-    } else if (!on && source !== 'microphone') {
-      this.connection?.send(source, null);
+      cameras().then((all) => { this.cameras = all; this.#changed(); });
     }
     this.#tell();
+  }
+
+  async switchCamera() {
+    const current = this.connection?.tracks.camera?.getSettings();
+    if (!current) return;
+    await this.use('camera', false); // phones open one camera at a time
+    await this.use('camera', true, nextCamera(current, this.cameras));
   }
 
   /** @param {boolean} up */
@@ -237,19 +261,8 @@ export class Seat {
     this.over = why;
     this.#round++;
     this.connection?.close();
+    this.microphone.close();
     this.#worker.terminate();
     this.#changed();
   }
-}
-
-/** @param {import('./connection.mjs').Source} source @returns {Promise<MediaStreamTrack>} */
-async function capture(source) {
-  if (source === 'microphone') return microphone();
-  const stream = await (source === 'screen'
-    ? navigator.mediaDevices.getDisplayMedia({ video: { frameRate: 10, width: { max: 1920 } }, audio: false })
-    : navigator.mediaDevices.getUserMedia({ video: { width: 640, height: 480, frameRate: 24, facingMode: 'user' } }));
-  const [track] = stream.getVideoTracks();
-  track.enabled = false;
-  if (source === 'screen') track.contentHint = 'detail';
-  return track;
 }

@@ -11,6 +11,7 @@ const PATHS = {
   microphone_off: `${MICROPHONE}M4 3l16 18`,
   camera: CAMERA,
   camera_off: `${CAMERA}M3 3l16 18`,
+  flip: 'M4 10a8.2 8.2 0 0 1 15-2M19 3v5h-5M20 14a8.2 8.2 0 0 1-15 2M5 21v-5h5M12 12h.01',
   screen: 'M3 4h18v12H3zM8 20h8M12 16v4M12 13V8M9.5 10L12 7.5l2.5 2.5',
   hand: 'M8 13V5.5a1.5 1.5 0 0 1 3 0V11V4a1.5 1.5 0 0 1 3 0v7V5.5a1.5 1.5 0 0 1 3 0V12V9a1.5 1.5 0 0 1 3 0v5a7 7 0 0 1-12.5 4.3L4 13.5a1.5 1.5 0 0 1 2.4-1.8L8 13.5',
   leave: 'M2.5 13.5c5-5.3 14-5.3 19 0l-2.5 3-3.5-1.5v-2.7a11 11 0 0 0-7 0V15L5 16.5z',

@@ -27,6 +27,7 @@ export function titleOf(seat) {
 
 /** What stands in the way, or else how many are in. @param {Seat} seat */
 export function statusOf(seat) {
+  if (seat.microphone.lost) return t('call.microphone_lost');
   const stage = seat.connection?.stage ?? 'connecting';
   if (stage !== 'connected') return t(stage === 'connecting' ? 'conf.connecting' : `call.${stage}`);
   const n = speakers(seat).length;
@@ -63,7 +64,7 @@ export class Stage {
     this.#dialog = dialog(titleOf(seat), { cls: 'conf-stage', onclose: () => { this.open = false; closed(); } });
     const close = this.#dialog.el.querySelector('.close');
     close.replaceWith(iconButton('shield', t('conf.code'), () => this.#code(), { id: 'conference-code' }),
-      iconButton('down_small', t('conf.fold'), () => this.close(), { id: 'conference-fold' }));
+      iconButton('down_small', t('conf.fold'), () => this.close(), { id: 'conference-fold', class: 'icon-button close' }));
     this.#dialog.el.querySelector('h2').after(this.#status);
     replace(this.#dialog.body, this.#notice, this.#tiles, this.#keys);
     this.#tiles.focus({ focusVisible: false });
@@ -86,11 +87,17 @@ export class Stage {
     this.paint();
   }
 
+  async #switchCamera() {
+    this.#trouble = await this.#seat.switchCamera().then(() => '', () => t('conf.no_camera'));
+    this.paint();
+  }
+
   paint() {
     const seat = this.#seat;
     if (!this.open || seat.over) return;
     put(this.#dialog.el.querySelector('h2'), titleOf(seat));
     put(this.#status, statusOf(seat));
+    this.#status.classList.toggle('lost', seat.microphone.lost);
     const notice = this.#trouble || noticeOf(seat);
     put(this.#notice, notice);
     this.#notice.hidden = notice === '';
@@ -114,7 +121,7 @@ export class Stage {
     const closed = seat.connection?.report.closed ?? [];
     const slot = (/** @type {Tile} */ x) => x.video && seat.connection?.pictures.findIndex((p) => p.el === x.video);
     reconcile(this.#tiles, tiles, (/** @type {Tile} */ x) => `${x.person.seat} ${x.source}`,
-      (/** @type {Tile} */ x) => JSON.stringify([x.person, slot(x), closed.includes(x.person.seat), seat.self?.moderator]), (/** @type {Tile} */ x) => this.#tile(x, closed.includes(x.person.seat)));
+      (/** @type {Tile} */ x) => JSON.stringify([x.person, slot(x), closed.includes(x.person.seat), seat.self?.moderator, seat.cameras.length > 1]), (/** @type {Tile} */ x) => this.#tile(x, closed.includes(x.person.seat)));
     this.#tiles.className = `conf-tiles ${tiles[0]?.source === 'screen' ? 'shared' : `of-${[1, 2, 4, 9].find((n) => tiles.length <= n) ?? 'many'}`}`;
     const speaking = [...seat.connection?.speaking() ?? [], seat.connection?.audible ? seat.number : -1];
     for (const [i, x] of tiles.entries()) {
@@ -126,10 +133,11 @@ export class Stage {
     this.#hands = new Set(hands.map((p) => p.seat));
   }
 
-  /** The own camera, as in a mirror. */
+  /** The own camera. One that faces the user is mirrored. */
   #own() {
     const track = this.#seat.connection?.tracks.camera;
     if (track !== this.#mirror.srcObject?.getTracks()[0]) this.#mirror.srcObject = track ? new MediaStream([track]) : null;
+    this.#mirror.classList.toggle('mirror', track?.getSettings().facingMode !== 'environment');
     return track ? this.#mirror : undefined;
   }
 
@@ -146,6 +154,7 @@ export class Stage {
       h('p', { class: 'conf-name' },
         source === 'screen' ? glyph('screen', t('conf.screen')) : p.muted || p.hushed ? glyph('microphone_off', t('conf.muted')) : glyph('voice'),
         h('bdi', name), trouble && source === 'camera' ? h('span', { class: 'conf-trouble' }, t(trouble)) : null),
+      own && video && seat.cameras.length > 1 ? h('button', { type: 'button', class: 'icon-button', id: 'conference-flip', 'data-focus': 'flip', title: t('conf.switch_camera'), onclick: () => this.#switchCamera() }, glyph('flip', t('conf.switch_camera'))) : null,
       source === 'screen' && document.fullscreenEnabled ? iconButton('fit', t('conf.large'), () => video?.requestFullscreen().catch(() => {}), { 'data-focus': 'large' }) : null,
       source === 'camera' && seat.self?.moderator && (!own || p.hushed) ? iconButton('more', t('conf.moderate', { name }), () => this.#moderate(p), { 'data-focus': 'moderate' }) : null);
   }

@@ -27,6 +27,7 @@ export default {
   'conf.you': 'You',
   'conf.unmute': 'Unmute',
   'conf.camera': 'Camera',
+  'conf.switch_camera': 'Switch camera',
   'conf.screen': 'Screen',
   'conf.hand': 'Hand',
   'conf.invite': 'Invite',
