@@ -39,6 +39,8 @@ func enter(at rig.Person, o browser.PageOptions) desk {
 	at.TB.Helper()
 	d := visit(at, o)
 	d.Must(d.Press(scenario.AdminPassword + "\r"))
+	d.Shows("#mesh-picture", "")
+	d.open("people", "#people-search")
 	d.Shows("#people-count", "")
 	return d
 }

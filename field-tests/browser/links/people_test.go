@@ -49,6 +49,8 @@ func TestPasswordResetByPhone(t *testing.T) {
 	const password = "seven herons cross the weir"
 	alice, bob := rig.Two(t)
 	admin, p := newPhone(t).admin(alice), newPhone(t)
+	admin.Must(admin.Go("#people"))
+	admin.Shows("#people-search", "")
 	reset := func(name string) string {
 		admin.Tap(".row", name)
 		admin.press("#reset-password")

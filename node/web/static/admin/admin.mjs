@@ -10,6 +10,7 @@ import { groupsScreen } from './groups.mjs';
 import { linksScreen } from './links.mjs';
 import { networksScreen } from './networks.mjs';
 import { nodesScreen } from './nodes.mjs';
+import { overviewScreen } from './overview.mjs';
 import { clearPaper } from './paper.mjs';
 import { button, closeSheets, named, notice, proofForm, row, rows, screen } from './parts.mjs';
 import { peopleScreen } from './people.mjs';
@@ -22,9 +23,10 @@ const TOAST_MS = 6000;
 
 /** A phone has keys for the first four, and the rest below More. @type {{ id: string, sign: string, make: (below: string) => HTMLElement }[]} */
 const SCREENS = [
+  { id: 'overview', sign: 'mesh', make: overviewScreen },
   { id: 'people', sign: 'people', make: peopleScreen },
   { id: 'groups', sign: 'options', make: groupsScreen },
-  { id: 'nodes', sign: 'mesh', make: nodesScreen },
+  { id: 'nodes', sign: 'core', make: nodesScreen },
   { id: 'record', sign: 'status', make: recordScreen },
   { id: 'links', sign: 'qr', make: linksScreen },
   { id: 'updates', sign: 'download', make: updatesScreen },

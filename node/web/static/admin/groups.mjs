@@ -5,7 +5,7 @@ import { currentLanguage, fullTime, has, t } from '../lib/i18n.mjs';
 import { fold, label } from '../lib/text.mjs';
 import { get, may, rehearse } from './calls.mjs';
 import { delivery } from './links.mjs';
-import { act, actions, button, card, check, chip, chooser, confirm, english, field, form, line, live, mend, named, notice, points, quiet, row, rows, screen, sheet, word } from './parts.mjs';
+import { act, actions, button, card, check, chip, choice, chooser, confirm, english, field, form, line, live, mend, named, notice, points, quiet, row, rows, screen, sheet, word } from './parts.mjs';
 
 /** @typedef {import('./people.mjs').Person} Person */
 /** @typedef {{ name: string, kind: string, help: string, default: string }} Switch */
@@ -15,10 +15,12 @@ const EVERYBODY = 'default';
 const NAME = /^[a-z0-9][a-z0-9-]*$/;
 const MAX_LOGO = 8192; // policy.MaxLogo
 const PNG = /^iVBORw0KGgo.*/; // in base64
+const COLOURS = ['grey', 'green', 'purple', 'blue', 'red', 'orange', 'yellow']; // policy.Colours
 const NETWORK_WIDE = ['sso-provider', 'login-text', 'login-logo'];
 
 const title = (/** @type {string} */ group) => (group === EVERYBODY ? t('admin.group.default') : named(group));
 const switchName = (/** @type {string} */ name) => word(`admin.switch.${name}`, name);
+const hint = (/** @type {Switch} */ s) => (has(`admin.hint.${s.name}`) ? t(`admin.hint.${s.name}`) : english(s.help.replace('on or off: ', '')));
 const valueWord = (/** @type {string} */ value) => (value === 'on' || value === 'off' ? t(`admin.value.${value}`) : label(value.replace(PNG, 'PNG'), 60));
 const setting = (/** @type {[string, string]} */ [name, value]) => `${switchName(name)}: ${valueWord(value)}`;
 
@@ -62,17 +64,29 @@ function imageControl(id, s, value) {
   return { el: h('div', keep.el, choose, state), value: () => (keep.input.checked ? image : s.default) };
 }
 
+/** @type {(id: string, s: Switch, value: string) => { el: HTMLElement, value: () => string }} */
+function tagControl(id, s, value) {
+  const [, was = 'red', words = ''] = /^(\w+):(.*)/.exec(value) ?? [];
+  const name = line(id, { value: words });
+  const colour = choice('tag-colour', t('admin.tag.colour'), COLOURS.map((c) => [c, t(`admin.colour.${c}`)]), was);
+  const paint = () => { colour.el.hidden = name.value.trim() === ''; };
+  name.addEventListener('input', paint);
+  paint();
+  return { el: h('div', field(switchName(s.name), name, hint(s)), colour.el), value: () => (colour.el.hidden ? s.default : `${colour.value()}:${name.value.trim()}`) };
+}
+
 /** @type {(s: Switch, value: string) => { el: HTMLElement, value: () => string }} */
 function control(s, value) {
   const id = `switch-${s.name}`;
   if (s.kind === 'on_off') {
-    const box = check(id, switchName(s.name), value === 'on');
+    const box = check(id, [switchName(s.name), h('span', { class: 'quiet' }, hint(s))], value === 'on');
     return { el: box.el, value: () => (box.input.checked ? 'on' : 'off') };
   }
   if (s.kind === 'image') return imageControl(id, s, value);
+  if (s.name === 'tag') return tagControl(id, s, value);
   const shown = value === s.default ? '' : value;
   const input = s.kind === 'lines' ? h('textarea', { id, rows: 3, value: shown }) : line(id, { value: shown });
-  return { el: field(switchName(s.name), input, has(`admin.hint.${s.name}`) ? t(`admin.hint.${s.name}`) : english(s.help)), value: () => input.value.trim() || s.default };
+  return { el: field(switchName(s.name), input, hint(s)), value: () => input.value.trim() || s.default };
 }
 
 /** @type {(now: Config, people: Person[]) => { el: unknown, change: () => { add: string[], remove: string[] } }} */

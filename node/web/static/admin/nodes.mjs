@@ -1,7 +1,7 @@
 // @ts-check
 // All nodes of the network, by what they have reported.
 import { h } from '../lib/dom.mjs';
-import { ago, bytes, fullTime, number, span, t } from '../lib/i18n.mjs';
+import { ago, bytes, fullTime, now, number, span, t } from '../lib/i18n.mjs';
 import { label } from '../lib/text.mjs';
 import { get, may, mayAll } from './calls.mjs';
 import { showCard } from './card.mjs';
@@ -13,22 +13,38 @@ import { act, actions, button, chip, confirm, done, english, facts, field, form,
 /** @typedef {{ id: string, severity: string, sentence?: string, cure?: string }} Finding */
 /**
  * @typedef {{ at: string, version: string, arch: string, free_bytes: number, store_percent: number, clock: string, clock_ahead_s: number,
- *   power: string, battery_percent?: number, findings: Finding[], pushed: Record<string, string> }} Report
+ *   power: string, battery_percent?: number, findings: Finding[], neighbours?: string[], pushed: Record<string, string> }} Report
  */
 /** @typedef {{ id: string, name: string, self: boolean, last_seen?: string, ends?: string, ended: boolean, report?: Report, settings?: Progress, update?: Progress }} ListedNode */
 
 const CLOCK_OFF_S = 120;
+const LOW_BATTERY = 20; // percent
+const SILENT_MS = 2 * 86400e3;
 
 const percent = (/** @type {number} */ n) => number(n / 100, { style: 'percent' });
 const clockOff = (/** @type {Report} */ r) => (Math.abs(r.clock_ahead_s) > CLOCK_OFF_S ? t('admin.node.clock_off', { span: span(Math.abs(r.clock_ahead_s)) }) : '');
 const power = (/** @type {Report} */ r) => [word(`admin.power.${r.power}`, r.power), r.battery_percent === undefined ? null : ` ${percent(r.battery_percent)}`];
 
+/** What is wrong with a node. @param {ListedNode} n @returns {{ words: unknown, detail?: unknown, tone: string }[]} */
+export function problems(n) {
+  const r = n.report;
+  const when = (/** @type {unknown} */ words, tone = 'bad') => (words ? [{ words, tone }] : []);
+  const failed = (/** @type {string} */ what, /** @type {Progress | undefined} */ p) => when(p && ['back', 'refused'].includes(p.state) && !['undone', 'not_newer', 'installed'].includes(p.why ?? '') && `${what}: ${t(`admin.progress.${p.state}`)}`);
+  return [
+    when(n.ended && t('admin.state.ended')),
+    when(r && clockOff(r)),
+    when(r && (r.power === 'undervoltage' || (r.power === 'battery' && (r.battery_percent ?? 100) <= LOW_BATTERY)) && power(r)),
+    failed(t('admin.node.settings'), n.settings), failed(t('admin.nav.updates'), n.update),
+    (r?.findings ?? []).map((f) => ({ words: english(f.id.replaceAll('-', ' ')), detail: f.sentence && english(f.sentence), tone: f.severity === 'fault' ? 'bad' : 'wait' })),
+    when(n.last_seen && now() - Date.parse(n.last_seen) > SILENT_MS && `${t('admin.node.seen')}: ${fullTime(n.last_seen)}`, 'wait'),
+  ].flat();
+}
+
 /** @param {ListedNode} n */
 function marks(n) {
   const r = n.report;
-  return [n.self ? chip(t('admin.here'), 'good') : h('span', n.last_seen ? ago(n.last_seen) : t('admin.node.never')), n.ended ? chip(t('admin.state.ended'), 'bad') : null,
-    r ? [chip(label(r.version, 40)), r.findings.length ? chip(t('admin.node.findings', { n: r.findings.length }), 'bad') : null,
-      clockOff(r) ? chip(clockOff(r), 'bad') : null, ['battery', 'undervoltage'].includes(r.power) ? chip(power(r), 'wait') : null] : chip(t('admin.node.no_report'))];
+  return [n.self ? chip(t('admin.here'), 'good') : h('span', n.last_seen ? ago(n.last_seen) : t('admin.node.never')), chip(r ? label(r.version, 40) : t('admin.node.no_report')),
+    r?.power === 'battery' && (r.battery_percent ?? 100) > LOW_BATTERY ? chip(power(r)) : null, problems(n).map((p) => chip(p.words, p.tone))];
 }
 
 /** @param {ListedNode} n */
@@ -72,7 +88,7 @@ function settings(n, keys) {
 }
 
 /** @type {(first: ListedNode, keys: string[]) => void} */
-function showNode(first, keys) {
+export function showNode(first, keys) {
   let n = first;
   const name = label(n.name);
   const how = delivery(true);
@@ -89,7 +105,8 @@ function showNode(first, keys) {
   may('revoke') && !n.self ? lossForm('node-lost', t('admin.node.lost'), { node: n.id }) : null);
 }
 
-export const nodesScreen = () => screen(t('admin.nav.nodes'),
-  form('ask', t('admin.node.ask'), [quiet(t('admin.node.ask.about'))], () => act('/nodes/ask').then(() => done(t('admin.sent')))),
+export const askAll = (kind = 'primary') => form('ask', t('admin.node.ask'), [quiet(t('admin.node.ask.about'))], () => act('/nodes/ask').then(() => done(t('admin.sent'))), kind);
+
+export const nodesScreen = () => screen(t('admin.nav.nodes'), askAll(),
   live(async () => ({ ...await get('/nodes'), minute: new Date().getMinutes() }), // ages go on
     (/** @type {{ nodes: ListedNode[], pushable: string[] }} */ all) => rows(all.nodes.map((n) => row(`node-${n.id}`, named(n.name), marks(n), () => showNode(n, all.pushable), 'node')))).el);

@@ -78,7 +78,7 @@ function waiting(enrolments, endings) {
   // Thirty who have just joined must not bury the one whose link was used twice, nor the list below.
   const plain = open.filter((e) => e.state !== 'conflict');
   const unfolded = document.querySelector('#waiting details[open]') !== null;
-  return card(t('admin.waiting'), h('div', { id: 'waiting' }, decide(open.filter((e) => e.state === 'conflict')),
+  return card(t('admin.waiting'), h('div', { id: 'waiting' }, plain.length > 0 ? quiet(t('admin.waiting.about')) : null, decide(open.filter((e) => e.state === 'conflict')),
     plain.length > FEW ? h('details', { open: unfolded }, h('summary', t('admin.waiting.many', { n: plain.length })), decide(plain)) : decide(plain),
     points(endings.map((e) => [h('span', { class: 'strong' }, named(e.name || e.id)), ' ', t('admin.ending', { when: fullTime(e.ends) })]))),
   may('issue') ? actions(button(t('admin.renew'), renew, { id: 'renew' })) : null);
