@@ -115,6 +115,7 @@ func TestPrecedenceAndExpiry(t *testing.T) {
 	st.must(st.Click(`[aria-controls="compose-options"]`))
 	st.must(st.ClickText("FLASH"))
 	st.must(st.WaitText("Only for contact with the enemy"))
+	st.must(st.Click("#compose-timers"))
 	st.must(st.ClickText("1 h"))
 	st.must(st.Send("Contact north"))
 	m := last(st)

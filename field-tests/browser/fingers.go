@@ -3,12 +3,19 @@ package browser
 import (
 	"fmt"
 
+	"github.com/chromedp/cdproto/emulation"
 	"github.com/chromedp/cdproto/input"
 	"github.com/chromedp/chromedp"
 )
 
 // A Point is a place in the window, in CSS pixels.
 type Point struct{ X, Y float64 }
+
+// Touchscreen makes a finger the window's primary pointer, as on a phone.
+func (p *Page) Touchscreen() error {
+	p.plain = false
+	return chromedp.Do(p.ctx, do(emulation.SetTouchEmulationEnabled, emulation.SetTouchEmulationEnabledParams{Enabled: true}))
+}
 
 // Touch puts fingers on the screen, moves them along their ways together, and
 // lifts them. A way of one point is a tap.

@@ -52,7 +52,7 @@ func TestRoomOnThePage(t *testing.T) {
 	u := newUnit(t)
 	p := u.phone()
 	shows, fits, choose := p.shows, p.fits, p.choose
-	must(t, p.ClickText("New group or room"))
+	p.click("New chat", "New group or room")
 	must(t, p.ClickText("Create"))
 	shows("dialog .error", "Give it a title.")
 	const title = "<b>Orders</b>"
@@ -105,7 +105,7 @@ func TestRoomOnThePage(t *testing.T) {
 func (p phone) joinsByLink(u unit, title string) {
 	ask := func(link string) {
 		must(p.t, p.Go("#/chats"))
-		p.click("New group or room", "Join by link")
+		p.click("New chat", "New group or room", "Join by link")
 		must(p.t, p.Fill("#room-link", link))
 		p.click("Ask to join")
 	}
@@ -164,7 +164,7 @@ func (p phone) followsPolicy(u unit) {
 	u.admin("config", "push", "convoy", "--member", "alice,carol", "--room", "Convoy")
 	must(p.t, p.Go("#/chats"))
 	p.shows("#chat-list", "Convoy")
-	p.click("New group or room")
+	p.click("New chat", "New group or room")
 	p.choose("convoy: 2 people")
 	must(p.t, p.Fill("#room-title", "Of the convoy"))
 	p.fits("security-group")

@@ -60,6 +60,7 @@ func TestDrawerByCommandAndPage(t *testing.T) {
 
 	s.Tap(".drawer .close", "")
 	s.Tap("#messages .text", "the ford is open")
+	s.Tap("#message-details", "")
 	s.Tap(".select-key", "To saved files")
 	s.Tap("#drawer-ok", "")
 	alice.Until("the ford is open.txt", "drawer", "list", "bob")

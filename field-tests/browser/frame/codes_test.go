@@ -75,6 +75,7 @@ func TestCodesGoFromScreenToCamera(t *testing.T) {
 	b.Shows("#room-qr", "")
 	link := rig.Eval[string](b, `document.querySelector('#room-link-out').value`)
 	a.Must(a.Go("#/chats"))
+	a.Must(a.Click("#new-chat"))
 	a.Must(a.Click("#new-group"))
 	a.Must(a.ClickText("Join by link"))
 	a.Must(a.ClickText("Scan a code"))

@@ -126,16 +126,16 @@ func previews(alice, _ rig.Person, s rig.Screen) {
 }
 
 func marks(alice, _ rig.Person, s rig.Screen) {
-	for typed, want := range map[string]string{ // what is seen; the elements
-		"**Hold** at *the _old_ ford*, ~~north~~ `a *b*`.": "Hold at the old ford, north a *b*.; STRONG EM EM S CODE",
-		"3*4*5 a_b_c * x * ** __init__ <b>no</b> 2**8":     "3*4*5 a_b_c * x * ** __init__ <b>no</b> 2**8; ",
-		"> 5 trucks\n```\n *a*\n```":                       "> 5 trucks\n *a*; SPAN CODE",
+	for typed, want := range map[string]string{ // the elements
+		"**Hold** at *the _old_ ford*, ~~north~~ `a *b*`.": "STRONG EM EM S CODE",
+		"3*4*5 a_b_c * x * ** __init__ <b>no</b> 2**8":     "",
+		"> 5 trucks\n```\n *a*\n```":                       "SPAN CODE",
 	} {
 		alice.Run("send", "bob", typed)
 		last := `[...document.querySelectorAll('.text')].at(-1)`
 		s.Must(s.Wait("the text", last+`.textContent === `+strconv.Quote(typed)))
-		got := rig.Eval[string](s, last+`.innerText.replace(/\n+/g, '\n') + '; ' + [...`+last+`.querySelectorAll(':not([hidden])')].map((e) => e.tagName).join(' ')`)
-		if got != want {
+		got := rig.Eval[string](s, last+`.innerText.replace(/\n+/g, '\n') + '; ' + [...`+last+`.querySelectorAll(':not(.markup)')].map((e) => e.tagName).join(' ')`)
+		if want = typed + "; " + want; got != want {
 			s.TB.Errorf("%q shows as %q, want %q", typed, got, want)
 		}
 	}
@@ -183,6 +183,7 @@ func file(s rig.Screen, name, content string) string {
 func limits(alice, _ rig.Person, s rig.Screen) {
 	alice.Admin("config", "push", "default", "--max-file", "2kB", "--max-lifetime", "6h")
 	s.Tap("#compose-plus", "")
+	s.Tap("#compose-timers", "")
 	s.Shows(".compose-choices label", "6")
 	s.Must(s.Wait("no longer lifetimes", `[...document.querySelectorAll('label:not([hidden]) > [name=ttl]')].map((r) => r.value).join() === '0,3600,21600'`))
 	s.Must(s.Attach(file(s, "large.bin", strings.Repeat("x", 2001))))
@@ -201,6 +202,7 @@ func inline(alice, _ rig.Person, s rig.Screen) {
 
 func copies(_, _ rig.Person, s rig.Screen) {
 	s.Tap(".message.own .file-name", "fits.bin")
+	s.Tap("#message-details", "")
 	s.Shows("#details-copies", "cannot be destroyed")
 	s.Tap("dialog .close", "")
 	s.Must(s.Go("#/files"))

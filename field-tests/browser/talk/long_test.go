@@ -184,7 +184,7 @@ func TestLongChat(t *testing.T) {
 	p.Tap("#found-here a", report(n-45))
 	p.sees(report(n - 45))
 	p.catchCopies()
-	p.open(report(n - 45))
+	p.details(report(n - 45))
 	p.tap("Copy link")
 	link := p.copied()
 	if !strings.HasPrefix(link, alice.PageURL()) {

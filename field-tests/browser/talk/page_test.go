@@ -10,11 +10,19 @@ import (
 // A phone shows a person's page.
 type phone struct{ rig.Screen }
 
-// open opens the details of a message, and waits until they are whole.
+// open opens the menu of a message.
 func (p phone) open(text string) {
 	p.TB.Helper()
 	p.Lacks("dialog", "")
 	p.Tap("#messages .text", text)
+	p.Shows(".message-menu", "")
+}
+
+// details opens the details of a message, and waits until they are whole.
+func (p phone) details(text string) {
+	p.TB.Helper()
+	p.open(text)
+	p.tap("Message details")
 	p.Shows("dialog #why", "")
 }
 
@@ -48,8 +56,10 @@ func TestOnThePage(t *testing.T) {
 
 	p.open("4711")
 	p.tap("+1")
+	p.details("4711")
 	p.Shows("dialog .facts", "+1alice")
 	p.Judge("details")
+	p.tap("More actions")
 	p.tap("Reply")
 	p.Shows("#compose-reply", "<b>code</b> 4711")
 	rig.Must(t, p.Press("over to @c"))
@@ -78,7 +88,7 @@ func TestOnThePage(t *testing.T) {
 	p.Judge("chat")
 	rig.Must(t, p.ClickText("Acknowledge"))
 	carol.Until("answered    alice", "message", "show", carol.Has(convoy, "@alice report"))
-	p.open("move")
+	p.details("move")
 	p.Shows("#acks", "carolno answer")
 	p.tap("Resend")
 	p.Shows("#acks", "Direct messages sent: 1")
@@ -139,6 +149,8 @@ func TestOnThePage(t *testing.T) {
 	g.Shows("#messages .acks", "Bestätigt von 2 von 2")
 	g.Judge("de-chat")
 	g.open("move")
+	g.Tap("#message-details", "")
+	g.Shows("dialog #why", "")
 	g.Judge("de-details")
 	g.shut()
 	rig.Must(t, g.Click("#chat-marks"))

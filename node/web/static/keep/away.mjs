@@ -5,6 +5,7 @@ import { newKey } from '../lib/api.mjs';
 import { h } from '../lib/dom.mjs';
 import { icon } from '../lib/icons.mjs';
 import { t } from '../lib/i18n.mjs';
+import { sendOnEnter } from '../lib/typing.mjs';
 import * as text from '../lib/text.mjs';
 import { passwordForm } from '../watch/forms.mjs';
 import { prepare } from './looks.mjs';
@@ -31,7 +32,7 @@ export async function away(card, show) {
   const began = Date.now();
   let at = began;
   const list = h('ol', { class: 'waiting', 'aria-live': 'polite' });
-  const input = h('textarea', { id: 'away-text', rows: 3, dir: 'auto', maxlength: 8000, enterkeyhint: 'send' });
+  const input = h('textarea', { id: 'away-text', rows: 3, dir: 'auto', maxlength: 8000 });
   const send = (/** @type {Event} */ e) => {
     e.preventDefault();
     if (!input.value.trim()) return;
@@ -42,7 +43,7 @@ export async function away(card, show) {
     input.value = '';
   };
   input.addEventListener('input', () => last.change([[draft, input.value ? { kind: 'draft', to, at: began, text: input.value } : null]]));
-  input.addEventListener('keydown', (/** @type {KeyboardEvent} */ e) => { if (e.key === 'Enter' && !e.shiftKey && !e.isComposing) send(e); });
+  sendOnEnter(input, () => input.form.requestSubmit());
   card.append(list, h('form', { class: 'away-form', novalidate: true, onsubmit: send },
     h('div', { class: 'field' }, h('label', { for: 'away-text' }, t('keep.away.write')), input),
     h('button', { type: 'submit', class: 'button primary wide' }, icon('send'), h('span', t('compose.send')))));

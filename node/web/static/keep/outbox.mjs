@@ -82,12 +82,12 @@ export function addText(to, text, options, back) {
  * ends once this one is safe.
  * @param {string} to
  * @param {File} file
- * @param {{options: object, held?: string, hidden?: boolean, replaces?: string}} how
+ * @param {{options: object, held?: string, hidden?: boolean, replaces?: string, caption?: Entry['caption']}} how
  */
-export function addFile(to, file, { options, held, hidden, replaces }) {
+export function addFile(to, file, { options, held, hidden, replaces, caption }) {
   const id = api.newKey();
   local(id).hidden = hidden;
-  shelf.change([[id, { kind: 'file', to, at: stamp(), name: file.name, size: file.size, type: file.type, modified: file.lastModified, options, held }]]);
+  shelf.change([[id, { kind: 'file', to, at: stamp(), name: file.name, size: file.size, type: file.type, modified: file.lastModified, options, held, caption }]]);
   const copied = files.take(id, file);
   if (replaces) {
     local(replaces).hidden = true;
@@ -155,6 +155,16 @@ async function lane(/** @type {boolean} */ large) {
 }
 
 /**
+ * The text that takes a sent file's place in the queue.
+ * @param {Entry} e
+ * @param {string} file the id of its message
+ * @returns {[string, Entry][]}
+ */
+function captionOf({ caption, to, at, options }, file) {
+  return caption ? [[caption.id, { kind: 'text', to, at, released: Date.now(), text: caption.text, options: { ...options, reply_to: file, ...caption.options } }]] : [];
+}
+
+/**
  * Tells whether the lane goes on.
  * @param {string} id
  * @param {Entry} e
@@ -171,7 +181,7 @@ async function attempt(id, e) {
   try {
     const m = await (e.kind === 'text' ? api.call('POST', '/messages', { body: { in: e.to, text: e.text, ...e.options }, once: id, user }) : upload(id, e, { user, signal: stop.signal, progress }));
     if (mayRun() && user === shelf.holder.user) sent(m);
-    if (shelf.entries.has(id)) change([[id, null]]).then(() => discard(id, e, user)); // until then it can be repeated
+    if (shelf.entries.has(id)) change([[id, null], ...captionOf(e, m.id)]).then(() => discard(id, e, user)); // until then it can be repeated
     return true;
   } catch (error) {
     return stop.signal.aborted || failed(id, e, error);

@@ -4,6 +4,7 @@
 import { h, reconcile, replace } from '../lib/dom.mjs';
 import { icon } from '../lib/icons.mjs';
 import { ago, bytes, t } from '../lib/i18n.mjs';
+import { rich } from '../lib/rich.mjs';
 import * as text from '../lib/text.mjs';
 import { on, putBack, state } from '../model.mjs';
 import { announce, button, errorText, iconButton, precedenceChip, precedenceOf } from '../ui/parts.mjs';
@@ -51,10 +52,11 @@ function row(c, id, e) {
   const risk = h('p', { class: 'waits-words', hidden: true }, icon('warn'), h('span', t('keep.not_kept')));
   let latest = e;
   const end = e.kind === 'text' ? iconButton('recalled', t('keep.take_back'), () => takeBack(c, id, latest))
-    : iconButton('close', t(stands ? 'keep.dismiss' : 'keep.stop', { name }), () => outbox.remove(id));
+    : iconButton('close', t(stands ? 'keep.dismiss' : 'keep.stop', { name }), () => dropFile(id, e));
   const el = h('li', { class: `waits ${e.kind === 'file' ? 'upload' : ''} ${e.error ? 'bad' : ''}` }, end, h('div', { class: 'waits-bubble' },
     precedenceChip(precedenceOf(e.options)),
-    e.kind === 'text' ? h('p', { class: 'text', dir: 'auto' }, text.plain(e.text)) : h('p', { class: 'waits-file' }, h('bdi', { class: 'file-name' }, name), h('span', { class: 'quiet' }, bytes(e.size))),
+    e.kind === 'text' ? h('p', { class: 'text', dir: 'auto' }, rich(text.plain(e.text))) : h('p', { class: 'waits-file' }, h('bdi', { class: 'file-name' }, name), h('span', { class: 'quiet' }, bytes(e.size))),
+    e.caption ? h('p', { class: 'text', dir: 'auto' }, rich(text.plain(e.caption.text))) : null,
     bar, h('p', { class: 'waits-words' }, icon(stands ? 'warn' : 'queued'), words), risk, stands ? action(c, id, e) : null));
   const update = (/** @type {Entry} */ now) => {
     latest = now;
@@ -99,7 +101,7 @@ function action(c, id, e) {
     pick.addEventListener('change', () => {
       const [file] = pick.files;
       if (file.name !== e.name || file.size !== e.size || file.lastModified !== e.modified) { // another file: none of the old bytes may go with it
-        outbox.remove(id);
+        dropFile(id, e);
         c.attach([file]);
         return;
       }
@@ -125,4 +127,10 @@ function takeBack(c, id, e) {
   outbox.remove(id);
   c.say(e.tried && !e.error ? t('keep.maybe_sent') : '');
   c.focus();
+}
+
+/** Removes a file from the queue. Its caption returns to the draft. @param {string} id @param {Entry} e */
+function dropFile(id, e) {
+  if (e.caption) putBack(e.to, e.caption.text, { ...e.options, ...e.caption.options });
+  outbox.remove(id);
 }

@@ -119,6 +119,7 @@ export default {
   'banner.outdated': 'The node was updated.',
   'banner.reload': 'Reload the page',
 
+  'chats.new': 'New chat',
   'chats.new_group': 'New group or room',
   'chats.muted': 'muted',
   'chats.pinned': 'pinned',
@@ -159,6 +160,10 @@ export default {
   'compose.position': 'Position',
   'compose.options': 'Files, position, precedence and expiry',
   'compose.precedence': 'Precedence',
+  'compose.timers': 'Disappearing message',
+  'compose.burn': 'Burn after reading',
+  'compose.burn_off': 'Off',
+  'compose.burn_position': 'Turn off “Burn after reading” to send a position.',
   'compose.expiry': 'Expires after',
   'compose.expiry_default': 'Network’s limit',
   'compose.too_long': { one: '{n} byte too long', other: '{n} bytes too long' },

@@ -45,6 +45,18 @@ export function label(text, max = 200) {
   return chars.length > max ? `${chars.slice(0, max - 1).join('')}\u2026` : s;
 }
 
+const RIGHT_TO_LEFT = /[\u0590-\u08ff\ufb1d-\ufdff\ufe70-\ufefc]/;
+const LATIN_RUN = /((?:(?<!\S)[+-])?[\p{sc=Latin}\d](?:[ -~\t\u00a0°\p{sc=Latin}]*[\p{sc=Latin}\d])?)/u;
+
+/** Splits a text, and passes to isolate each run of numbers that Arabic or Hebrew around it would reverse, such as a grid. */
+export function numberRuns(text, isolate, context = text) {
+  if (!RIGHT_TO_LEFT.test(context)) return [text];
+  return text.split(LATIN_RUN).map((part, i) => (i % 2 && /\d\D+\d/.test(part) ? isolate(part) : part));
+}
+
+/** A label for the beginning of a message, with its numbers in the order typed. */
+export const snippet = (text, max) => numberRuns(label(text, max), (run) => `\u2066${run}\u2069`).join('');
+
 /** A file name to save under: no path, no control, no direction trick, never empty. */
 export function fileName(text) {
   const s = String(text ?? '').replace(LONE, '').replace(CONTROL, '').replace(INVISIBLE, '').replace(JOINER, '')

@@ -12,13 +12,14 @@ export function draftFor(/** @type {string} */ to) {
   return state.drafts.get(to);
 }
 
-/** Precedence and expiry of a draft as fields of a request. */
-export const optionsOf = (/** @type {any} */ d) => ({ precedence: d.precedence === 'ROUTINE' ? undefined : d.precedence.toLowerCase(), ttl_s: d.ttl || undefined });
+/** Precedence and timers of a draft as fields of a request. */
+export const optionsOf = (/** @type {any} */ d) => ({ precedence: d.precedence === 'ROUTINE' ? undefined : d.precedence.toLowerCase(), ttl_s: d.ttl || undefined, burn_s: d.more?.burn_s });
 
-/** The same, once: what is sent next is ordinary again. */
+/** The same, once: what is sent next is ordinary again, unless it is already typed. */
 export function takeOptions(/** @type {string} */ to) {
-  const options = optionsOf(draftFor(to));
-  Object.assign(draftFor(to), { precedence: 'ROUTINE', ttl: 0 });
+  const d = draftFor(to);
+  const options = optionsOf(d);
+  if (!d.text) Object.assign(d, { precedence: 'ROUTINE', ttl: 0, more: d.more && { ...d.more, burn_s: undefined } });
   changed('drafts');
   return options;
 }

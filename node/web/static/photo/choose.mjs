@@ -9,6 +9,7 @@ import { button, dialog } from '../ui/parts.mjs';
 import { whole } from '../keep/files.mjs';
 import * as outbox from '../keep/outbox.mjs';
 import { entries } from '../keep/shelf.mjs';
+import { captionField, takeCaption } from './caption.mjs';
 import { formsOf } from './shrink.mjs';
 
 const MOST_BYTES = 64 << 20; // of a photo that is opened here
@@ -63,9 +64,10 @@ export async function choose(ids) {
     urls.push(URL.createObjectURL(f.small));
     return h('img', { src: urls.at(-1), alt: name });
   }));
-  replace(d.body, strip, question(all, link, () => end((id) => outbox.remove(id)), (size) => end((id, forms) => {
+  const last = [...photos.keys()].at(-1) ?? '';
+  replace(d.body, strip, captionField(entries.get(last)?.to ?? ''), question(all, link, () => end((id) => outbox.remove(id)), (size) => end((id, forms) => {
     const e = entries.get(id);
-    if (e) outbox.addFile(e.to, /** @type {File} */ (forms[size]), { options: e.options, replaces: id });
+    if (e) outbox.addFile(e.to, /** @type {File} */ (forms[size]), { options: e.options, replaces: id, caption: id === last ? takeCaption(e.to) : undefined });
   })));
   d.body.querySelector('#photo-send:enabled')?.focus();
 }

@@ -3,8 +3,14 @@
 import { h } from '../lib/dom.mjs';
 import { hasPlace, stripped } from './bytes.mjs';
 
-/** The longer side in pixels. */
-const SIDES = { small: 640, medium: 1280 };
+/** In pixels. A limit on the longer side would make a long screenshot unreadable. */
+const AREAS = { small: 640 * 480, medium: 1280 * 960 };
+
+/** @param {{width: number, height: number}} image @param {number} area */
+export function scaled({ width, height }, area) {
+  const scale = Math.min(1, Math.sqrt(area / (width * height)));
+  return [width, height].map((n) => Math.max(1, Math.round(n * scale)));
+}
 
 /**
  * Only original has the photo's metadata. The others are null where the browser can
@@ -20,10 +26,10 @@ export async function formsOf(original) {
   const bytes = new Uint8Array(await original.arrayBuffer());
   const clean = stripped(bytes);
   const bitmap = await createImageBitmap(original).catch(() => null);
-  const drawn = async (/** @type {number} */ side, /** @type {number} */ quality) => bitmap && jpeg(bitmap, side, quality, original.name);
+  const drawn = async (/** @type {number} */ area, /** @type {number} */ quality) => bitmap && jpeg(bitmap, area, quality, original.name);
   const full = clean ? new File(clean, original.name, { type: original.type }) : await drawn(Infinity, 0.9);
   const least = (/** @type {File | null} */ file) => (file && (!full || file.size < full.size) ? file : full);
-  const [small, medium] = [least(await drawn(SIDES.small, 0.6)), least(await drawn(SIDES.medium, 0.72))];
+  const [small, medium] = [least(await drawn(AREAS.small, 0.6)), least(await drawn(AREAS.medium, 0.72))];
   bitmap?.close();
   return { original, small, medium, full, place: hasPlace(bytes), shown: Boolean(bitmap) };
 }
@@ -31,13 +37,12 @@ export async function formsOf(original) {
 /**
  * A canvas has pixels only, so nothing else of the photo gets into the new file.
  * @param {ImageBitmap} bitmap
- * @param {number} side
+ * @param {number} area
  * @param {number} quality
  * @param {string} name
  */
-async function jpeg(bitmap, side, quality, name) {
-  const scale = Math.min(1, side / Math.max(bitmap.width, bitmap.height));
-  const [width, height] = [bitmap.width, bitmap.height].map((n) => Math.max(1, Math.round(n * scale)));
+async function jpeg(bitmap, area, quality, name) {
+  const [width, height] = scaled(bitmap, area);
   const canvas = h('canvas', { width, height });
   const pen = canvas.getContext('2d');
   if (!pen) return null;

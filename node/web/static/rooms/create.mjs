@@ -9,7 +9,7 @@ import { form, peopleField, settingsFields } from './fields.mjs';
 import { linkField } from './links.mjs';
 
 export function createDialog() {
-  const { body, close } = dialog(t('chats.new_group'), { cls: 'sheet' });
+  const { body, close } = dialog(t('chats.new_group'));
   const settings = settingsFields({});
   const people = peopleField([/** @type {{id?: string}} */ (state.me ?? {}).id ?? '']);
   const what = h('p', { class: 'quiet' });

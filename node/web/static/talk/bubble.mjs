@@ -4,7 +4,7 @@ import { h } from '../lib/dom.mjs';
 import { icon } from '../lib/icons.mjs';
 import { messageLink } from '../lib/conversation.mjs';
 import * as text from '../lib/text.mjs';
-import { number, t, until } from '../lib/i18n.mjs';
+import { number, span, t, until } from '../lib/i18n.mjs';
 import { state } from '../model.mjs';
 import { aged, button, name, nameText } from '../ui/parts.mjs';
 import { unopened } from '../alerts/unopened.mjs';
@@ -23,7 +23,7 @@ export const isMe = (p) => p.id === /** @type {{id?: string}} */ (state.me ?? {}
 export function quote(q) {
   const words = () => {
     if (q.gone || until(q.expires) <= 0) return t('talk.quote.text');
-    return text.label(q.text, 200) || t(`talk.quote.${['file', 'location', 'call'].includes(q.type ?? '') ? q.type : 'text'}`);
+    return text.snippet(q.text, 200) || t(`talk.quote.${['file', 'location', 'call'].includes(q.type ?? '') ? q.type : 'text'}`);
   };
   const said = aged(q.expires, words);
   said.removeAttribute('title');
@@ -57,6 +57,7 @@ export function below(m) {
     ...(m.reactions ?? []).map((r) => h('span', { class: r.by.some(isMe) ? 'chip reaction mine' : 'chip reaction', title: r.by.map(nameText).join(', ') },
       h('bdi', sign(r.reaction)), r.by.length > 1 ? ` ×${number(r.by.length)}` : null)),
     m.edited ? h('span', { class: 'chip' }, t(m.edit_pending ? 'talk.edit_pending' : 'talk.edited')) : null,
+    m.burn_s ? h('span', { class: 'chip burns' }, icon('eye'), `${t('compose.burn')}: ${span(m.burn_s)}`) : null,
     m.starred ? h('span', { class: 'chip' }, icon('star'), t('talk.starred')) : null,
   ].filter(Boolean);
   return [links(m), chips.length ? h('p', { class: 'said' }, chips) : null, acknowledgement(m), unopened(m)];

@@ -3,13 +3,26 @@
 import { h, replace } from '../lib/dom.mjs';
 import { t } from '../lib/i18n.mjs';
 import { personIn } from '../lib/conversation.mjs';
-import { changed, draftFor, on } from '../model.mjs';
+import { changed, draftFor, on, state } from '../model.mjs';
 import { preview } from '../ui/line.mjs';
 import { button, iconButton, nameText } from '../ui/parts.mjs';
 import { answered } from './answered.mjs';
 import { isMe, quote } from './bubble.mjs';
 
 const MOST_NAMES = 4;
+
+/** Whether a message still has content to answer, forward or save. */
+export const hasContent = (/** @type {import('./calls.mjs').Message} */ m) => Boolean(m.text || m.file || (m.location && !m.location.live));
+
+export const canReply = (/** @type {import('./calls.mjs').Message} */ m) => hasContent(m) && state.open === m.conversation && document.querySelector('.composer:not([hidden])') !== null;
+
+/** Quotes a message in the composer. @param {import('./calls.mjs').Message} m */
+export function reply(m) {
+  const d = draftFor(m.in);
+  d.more = { ...d.more, reply_to: m.id };
+  changed('drafts');
+  document.getElementById('compose')?.focus();
+}
 
 /**
  * Adds these to a composer. Returns what ends that.
@@ -32,7 +45,7 @@ export function compose(c, members) {
   const paint = () => {
     const { reply_to: id, ask_ack: asks } = draftFor(c.to).more ?? {};
     const m = original.get(id);
-    const q = id && (m ? { from: m.from, text: preview(m), expires: m.expires } : { gone: true });
+    const q = id && (m ? { from: m.from, text: m.text ?? preview(m).replace(/[\u2066-\u2069]/g, ''), expires: m.expires } : { gone: true });
     box.checked = Boolean(asks);
     bar.hidden = !id;
     names.hidden ||= c.input.value === '';

@@ -13,6 +13,7 @@ import { messageItem, remarkable, signature } from '../ui/message.mjs';
  * @property {() => HTMLElement} make
  * @property {Message} [m]
  * @property {boolean} [follows] it belongs to the message before it, and needs no name
+ * @property {boolean} [caption] it is its author's reply to the file just above
  * @property {boolean} [leads] the next one belongs to it, and tells time and state for both
  */
 
@@ -53,9 +54,10 @@ export function entries({ messages, more, newer }, changes, firstNew) {
     dated(m.id, m.sent);
     if (m.id === firstNew) note('new', 'day first-new', t('talk.new'));
     const last = out.at(-1);
-    const follows = Boolean(last?.m && together(last.m, m));
+    const caption = Boolean(last?.m?.file && m.text && m.reply_to?.id === last.m.id && m.from?.id === last.m.from?.id && m.precedence === last.m.precedence);
+    const follows = caption || Boolean(last?.m && together(last.m, m));
     if (last?.m) last.leads = follows && !remarkable(last.m, m);
-    out.push({ key: `m${m.id}`, signature: signature(m), make: () => messageItem(m), m, follows });
+    out.push({ key: `m${m.id}`, signature: signature(m), make: () => messageItem(m), m, follows, caption });
   });
   changesUntil(Infinity, !newer);
   return out;

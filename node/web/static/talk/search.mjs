@@ -4,7 +4,7 @@ import { h, reconcile, replace } from '../lib/dom.mjs';
 import { icon } from '../lib/icons.mjs';
 import { isRoom, messageLink } from '../lib/conversation.mjs';
 import { shortTime, t } from '../lib/i18n.mjs';
-import { fold, label } from '../lib/text.mjs';
+import { fold, snippet } from '../lib/text.mjs';
 import { conversationIn, isOwn, listen } from '../model.mjs';
 import { title } from '../ui/chats.mjs';
 import { button, dialog, errorText, nameText } from '../ui/parts.mjs';
@@ -18,6 +18,7 @@ const MOST = 600; // hits in the document
 const MOST_BYTES = 200; // of the words, as the node takes them
 const BEFORE = 24; // characters shown before the first hit
 const LENGTH = 140;
+const GRID_DIGITS = 6; // the node ignores spaces inside a word with so many
 
 /**
  * The part of a text around the first of the words, with each of them marked.
@@ -31,10 +32,11 @@ export function excerpt(text, words) {
   const whole = folded.join('');
   const hit = new Set();
   let first = chars.length;
-  for (const word of words) {
-    for (let at = whole.indexOf(word); word && at >= 0; at = whole.indexOf(word, at + word.length)) {
+  for (const word of words.filter(Boolean)) {
+    const gap = word.replace(/\D/g, '').length >= GRID_DIGITS ? ' *' : '';
+    for (const { 0: found, index: at } of whole.matchAll(new RegExp([...word].map((c) => c.replace(/[$()*+.?[\\\]^{|}]/, '\\$&')).join(gap), 'g'))) {
       first = Math.min(first, origin[at]);
-      for (let i = origin[at]; i <= origin[at + word.length - 1] || folded[i] === ''; i++) hit.add(i);
+      for (let i = origin[at]; i <= origin[at + found.length - 1] || folded[i] === ''; i++) hit.add(i);
     }
   }
   const from = first === chars.length || first <= 2 * BEFORE ? 0 : first - BEFORE;
@@ -43,7 +45,7 @@ export function excerpt(text, words) {
   const parts = from ? ['…'] : [];
   for (let i = from, j = from; i < end; i = j) {
     while (j < end && hit.has(j) === hit.has(i)) j++;
-    const piece = label(chars.slice(i, j).join(''), 8 * LENGTH);
+    const piece = snippet(chars.slice(i, j).join(''), 8 * LENGTH);
     parts.push(hit.has(i) ? h('mark', piece) : piece);
   }
   return end < chars.length ? [...parts, '…'] : parts;

@@ -12,6 +12,7 @@ export { actions } from './actions.mjs';
 export { compose } from './compose.mjs';
 export { markedDialog } from './marks.mjs';
 export { menuDialog } from './menu.mjs';
+export { newChatDialog } from './newchat.mjs';
 export { hits } from './search.mjs';
 export { Timeline } from './timeline.mjs';
 

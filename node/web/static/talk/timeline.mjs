@@ -10,6 +10,7 @@ import { foldAll } from '../ui/message.mjs';
 import { announce, button, errorText, nameText } from '../ui/parts.mjs';
 import { mark, readAll } from './calls.mjs';
 import { entries } from './entries.mjs';
+import { gestures } from './gestures.mjs';
 import { enough, reading } from './seen.mjs';
 import { selection } from './select.mjs';
 
@@ -68,6 +69,7 @@ export class Timeline {
       this.#mark('');
     });
     this.selection = selection(this.#list, () => this.paint());
+    gestures(this.#list);
     this.#reading = reading(this.#scroller, chat.to);
     const sizes = new ResizeObserver(() => { // a banner, the keyboard or a picture takes room, not the newest message
       if (this.#atEnd) this.#scrollTo(Infinity);
@@ -180,9 +182,11 @@ export class Timeline {
     this.#items = [];
     this.#unread = [];
     [.../** @type {HTMLCollectionOf<HTMLElement>} */ (this.#list.children)].forEach((el, i) => {
-      const { m, follows, leads } = lines[i];
+      const { m, follows, leads, caption } = lines[i];
       if (!m) return;
       el.classList.toggle('follows', follows === true);
+      el.classList.toggle('caption', caption === true);
+      el.classList.toggle('captioned', lines[i + 1]?.caption === true);
       el.classList.toggle('leads', leads === true);
       el.classList.toggle('sought', m.id === this.#sought);
       this.selection.dress(el, m);

@@ -5,7 +5,7 @@ import { currentLanguage, t } from '../lib/i18n.mjs';
 import { isRoom, personIn } from '../lib/conversation.mjs';
 import * as model from '../model.mjs';
 import { state } from '../model.mjs';
-import { announce, button, callModules, conferenceRows, iconButton, nameText, nameWarning, roomModules, shortID, standing, talkModules } from './parts.mjs';
+import { announce, button, callModules, conferenceRows, iconButton, nameText, nameWarning, roomModules, standing, talkModules } from './parts.mjs';
 import { compareKey, keyNotice } from './person.mjs';
 import { count, face, title } from './chats.mjs';
 import { composer } from './composer.mjs';
@@ -108,7 +108,7 @@ function paintHead(view) {
   const noKeys = known(view)?.has_keys === false;
   replace(view.head,
     h('div', { class: 'chat-title' },
-      view.back, face({ in: view.to, with: p }), h('div', { class: 'chat-who' }, h('h1', h('bdi', { class: 'name' }, title({ in: view.to, with: p }))), p.id && !isSelf(view) ? h('code', shortID(p.id)) : null, standing(p, true),
+      view.back, face({ in: view.to, with: p }), h('div', { class: 'chat-who' }, h('h1', h('bdi', { class: 'name' }, title({ in: view.to, with: p }))), standing(p, true),
         iconButton('down_small', t('chat.marks'), () => talkModules().then((talk) => talk.menuDialog(view.to, p), () => announce(t('error.unreachable'))), { id: 'chat-marks' })),
       view.room ? iconButton('people', t('chat.members'), () => { view.members = view.rooms.membersDialog(view.room); }, { id: 'room-open', class: 'icon-button end' }) : null,
       state.calls && (view.room || (known(view) && !isSelf(view))) ? iconButton(view.room ? 'call' : 'camera', t('call.many'), () => conferenceRows().then((c) => c.choose(view.to)), { id: 'conference-start', class: view.room ? 'icon-button end' : 'icon-button end roomy' }) : null,

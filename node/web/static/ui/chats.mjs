@@ -6,7 +6,7 @@ import * as text from '../lib/text.mjs';
 import { now, shortTime, t } from '../lib/i18n.mjs';
 import { loud, on, state } from '../model.mjs';
 import { preview } from './line.mjs';
-import { announce, badgeText, emptyState, iconButton, isOwn, linkButton, nameText, precedenceOf, roomModules, shortID, stateMark, talkModules, tone } from './parts.mjs';
+import { announce, badgeText, emptyState, iconButton, isOwn, linkButton, nameText, precedenceOf, shortID, stateMark, talkModules, tone } from './parts.mjs';
 
 const STEP = 50; // rows that are drawn at once; scrolling brings the next
 const AHEAD = 800; // px
@@ -17,7 +17,7 @@ export function chatList() {
   const view = { search, list: h('ul', { class: 'rows', id: 'chat-list' }), note: h('div', { hidden: true }), losses: h('p', { class: 'notice', id: 'losses', hidden: true }), shown: STEP, hits: null };
   const scroller = h('div', { class: 'rows list-body' }, view.losses, view.list, view.note);
   const el = h('section', { class: 'list-pane', 'aria-label': t('chats.title') },
-    h('header', { class: 'pane-head' }, h('h1', t('chats.title')), iconButton('star', t('chats.marked'), marked, { id: 'marked' }), iconButton('plus', t('chats.new_group'), newGroup, { id: 'new-group' }),
+    h('header', { class: 'pane-head' }, h('h1', t('chats.title')), iconButton('star', t('chats.marked'), marked, { id: 'marked' }), iconButton('plus', t('chats.new'), newChat, { id: 'new-chat' }),
       h('div', { class: 'search' }, icon('search'), search)), scroller);
   const update = () => {
     view.shown = STEP;
@@ -48,7 +48,7 @@ async function findMessages(view, scroller) {
   view.hits.find(view.search.value);
 }
 
-const newGroup = () => roomModules().then((rooms) => rooms.createDialog(), () => announce(t('error.unreachable')));
+const newChat = () => talkModules().then((talk) => talk.newChatDialog(), () => announce(t('error.unreachable')));
 
 const marked = () => talkModules().then((talk) => talk.markedDialog(), () => announce(t('error.unreachable')));
 

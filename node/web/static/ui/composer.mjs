@@ -7,6 +7,7 @@ import { icon } from '../lib/icons.mjs';
 import { span, t } from '../lib/i18n.mjs';
 import { personIn } from '../lib/conversation.mjs';
 import * as text from '../lib/text.mjs';
+import { sendOnEnter, textBeside } from '../lib/typing.mjs';
 import * as model from '../model.mjs';
 import { keep, keepModules } from './keeping.mjs';
 import { choice, errorText, iconButton, nameText, PRECEDENCES, ruled } from './parts.mjs';
@@ -14,6 +15,7 @@ import { sharePosition } from './place.mjs';
 
 export const MAX_TEXT = 32 << 10; // bytes of UTF-8; the network's limit
 const TTLS = [0, 3600, 6 * 3600, 86400, 3 * 86400, 7 * 86400]; // seconds; 0 is the network's own
+const BURNS = [0, 30, 300, 3600]; // seconds after reading
 const MAX_ROWS = 8;
 const TELL_MS = 300; // the list of chats follows the typing so late
 
@@ -90,7 +92,7 @@ function paintPolicy(/** @type {Composer} */ c) {
 }
 
 function build(/** @type {Composer} */ c) {
-  c.input = h('textarea', { id: 'compose', rows: 1, class: 'compose-input', placeholder: t('compose.placeholder'), 'aria-label': t('compose.label', { name: nameText(c.person()) }), enterkeyhint: 'send', dir: 'auto', 'aria-describedby': 'compose-error' });
+  c.input = h('textarea', { id: 'compose', rows: 1, class: 'compose-input', placeholder: t('compose.placeholder'), 'aria-label': t('compose.label', { name: nameText(c.person()) }), dir: 'auto', 'aria-describedby': 'compose-error' });
   let telling = 0;
   c.input.addEventListener('input', () => {
     model.draftFor(c.to).text = c.input.value;
@@ -98,21 +100,20 @@ function build(/** @type {Composer} */ c) {
     telling ||= setTimeout(() => { telling = 0; model.changed('drafts'); }, TELL_MS);
     paintField(c);
   });
-  c.input.addEventListener('keydown', (e) => {
-    if (e.key === 'Enter' && !e.shiftKey && !e.altKey && !e.ctrlKey && !e.metaKey && !e.isComposing) {
-      e.preventDefault();
-      send(c);
-    }
-  });
+  sendOnEnter(c.input, () => send(c));
   c.input.addEventListener('paste', (e) => {
     if (!e.clipboardData?.files.length) return;
     e.preventDefault();
-    attach(c, [...e.clipboardData.files]);
+    const files = [...e.clipboardData.files];
+    const words = textBeside(e.clipboardData.getData('text/plain'), files);
+    if (words) c.input.setRangeText(words, c.input.selectionStart, c.input.selectionEnd, 'end');
+    c.input.dispatchEvent(new Event('input'));
+    attach(c, files);
   });
   const pick = h('input', { type: 'file', multiple: true, class: 'vh', tabindex: '-1', 'aria-hidden': 'true', id: 'compose-files', onchange: () => { attach(c, [...pick.files]); pick.value = ''; } });
   const tool = (/** @type {string} */ name, /** @type {string} */ needs, /** @type {() => void} */ onclick) => h('button', { type: 'button', class: 'button', id: `compose-${name}`, 'data-needs': needs, onclick }, icon(name), h('span', t(`compose.${name}`)));
   c.tools = h('div', { class: 'compose-tools' }, tool('attach', 'files', () => pick.click()),
-    tool('position', 'location', () => sharePosition(c.to, nameText(c.person()), () => { unfold(c, false); c.focus(); c.onsent(); })));
+    tool('position', 'location', () => (model.draftFor(c.to).more?.burn_s ? c.say(t('compose.burn_position')) : sharePosition(c.to, nameText(c.person()), () => { unfold(c, false); c.focus(); c.onsent(); }))));
   c.choices = h('div', { class: 'compose-choices' });
   c.options = h('div', { class: 'compose-options', id: 'compose-options', hidden: true }, c.tools, c.choices);
   c.plus = iconButton('plus', t('compose.options'), () => unfold(c, Boolean(c.options.hidden)), { id: 'compose-plus', 'aria-expanded': 'false', 'aria-controls': 'compose-options' });
@@ -246,11 +247,16 @@ function paintOptions(/** @type {Composer} */ c) {
     replace(c.choices,
       choice(t('compose.precedence'), 'precedence', PRECEDENCES.map((p) => ({ value: p, label: t(`precedence.${p}`), icon: p })), '', (/** @type {string} */ v) => pick({ precedence: v })),
       h('p', { class: 'quiet precedence-what' }),
-      choice(t('compose.expiry'), 'ttl', TTLS.map((s) => ({ value: String(s), label: s ? span(s) : t('compose.expiry_default') })), '', (/** @type {string} */ v) => pick({ ttl: Number(v) })));
+      h('details', { class: 'compose-timers', ontoggle: () => { c.options.scrollTop = c.options.scrollHeight; } }, h('summary', { id: 'compose-timers' }, icon('expiry'), h('span', t('compose.timers')), icon('down_small')),
+        choice(t('compose.expiry'), 'ttl', TTLS.map((s) => ({ value: String(s), label: s ? span(s) : t('compose.expiry_default') })), '', (/** @type {string} */ v) => pick({ ttl: Number(v) })),
+        choice(t('compose.burn'), 'burn', BURNS.map((s) => ({ value: String(s), label: s ? span(s) : t('compose.burn_off') })), '',
+          (/** @type {string} */ v) => pick({ more: { ...model.draftFor(c.to).more, burn_s: Number(v) || undefined } }))));
   }
-  for (const radio of c.choices.querySelectorAll('input')) radio.checked = radio.value === String(d[radio.name]);
+  const burn = d.more?.burn_s ?? 0;
+  for (const radio of c.choices.querySelectorAll('input')) radio.checked = radio.value === String({ ...d, burn }[radio.name]);
   replace(c.choices.querySelector('.precedence-what'), t(`precedence.${d.precedence}.what`));
-  c.chips.hidden = d.precedence === 'ROUTINE' && d.ttl === 0;
+  c.chips.hidden = d.precedence === 'ROUTINE' && d.ttl === 0 && burn === 0;
   replace(c.chips, d.precedence !== 'ROUTINE' ? h('span', { class: `chip precedence ${d.precedence.toLowerCase()}` }, icon(d.precedence), t(`precedence.${d.precedence}`)) : null,
-    d.ttl ? h('span', { class: 'chip expiry' }, icon('expiry'), t('message.expires', { span: span(d.ttl) })) : null);
+    d.ttl ? h('span', { class: 'chip expiry' }, icon('expiry'), t('message.expires', { span: span(d.ttl) })) : null,
+    burn ? h('span', { class: 'chip expiry' }, icon('eye'), `${t('compose.burn')}: ${span(burn)}`) : null);
 }

@@ -61,6 +61,6 @@ function row(m) {
       f.complete ? null : h('div', { class: 'file-bar' }, progress(Number(f.have), Number(f.total), t('file.progress', { n, name: shown })), h('span', percentText(n))),
       f.complete ? null : h('p', { class: 'quiet' }, Number(f.have) ? t('file.partial', { done: bytes(Number(f.have)), total: bytes(Number(f.total)) }) : t('file.waiting'))),
     h('div', { class: 'actions' },
-      f.complete ? h('a', { class: 'button', ...saving(m), 'aria-label': t('file.download_name', { name: shown }) }, icon('download'), h('span', t('file.download'))) : null,
-      h('a', { class: 'button', href: `#/chats/c/${encodeURIComponent(m.conversation)}` }, icon('chats'), h('span', t('files.open')))));
+      f.complete ? h('a', { class: 'button quiet', ...saving(m), 'aria-label': t('file.download_name', { name: shown }) }, icon('download'), h('span', t('file.download'))) : null,
+      h('a', { class: 'button quiet', href: `#/chats/c/${encodeURIComponent(m.conversation)}` }, icon('chats'), h('span', t('files.open')))));
 }

@@ -28,9 +28,9 @@ export function preview(m) {
   const seconds = lengthOf(m.file?.name ?? '', m.file?.media_type ?? '');
   if (seconds !== null) return t('voice.note_of', { length: minutes(seconds) });
   if (m.type === 'file') return m.file ? shownName(m.file) : t('files.title');
-  if (m.type === 'location') return t('position.title') + (m.location?.note ? `: ${text.label(m.location.note, 100)}` : '');
+  if (m.type === 'location') return t('position.title') + (m.location?.note ? `: ${text.snippet(m.location.note, 100)}` : '');
   if (m.type === 'call' && m.call) return callText(m);
-  return text.label(m.text, 160);
+  return text.snippet(m.text, 160);
 }
 
 const OUTCOMES = ['starting', 'completed', 'missed', 'cancelled', 'declined'];

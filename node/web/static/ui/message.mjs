@@ -40,10 +40,6 @@ export function messageItem(m) {
     talk.above(m), h('div', { class: 'bubble-body' }, kept(m), talk.below(m),
       (m.state === 'failed' || ['late_author', 'old_key', 'unverified', 'catching_up'].includes(m.reason_code)) && reasonText(m) ? h('p', { class: 'reason' }, icon('warn'), h('bdi', reasonText(m))) : null,
       lastLine(m)));
-  bubble.addEventListener('click', (e) => {
-    if (e.target.closest('a, button, input, label') || String(getSelection()) !== '') return;
-    details(m.id); // the whole bubble is the target for a thumb; the state button is it for keys
-  });
   return h('li', { class: own ? 'message own' : 'message', 'data-id': m.id }, bubble);
 }
 
@@ -114,7 +110,7 @@ function fileProgress(f, shown) {
 
 function fileActions(m, shown) {
   return h('div', { class: 'file-actions' }, useAsMap(m),
-    h('a', { class: 'button', href: api.fileURL(m.id), download: text.fileName(m.file.name), 'data-focus': 'download', 'aria-label': t('file.download_name', { name: shown }) }, icon('download'), h('span', t('file.download'))));
+    h('a', { class: 'button quiet', href: api.fileURL(m.id), download: text.fileName(m.file.name), 'data-focus': 'download', 'aria-label': t('file.download_name', { name: shown }) }, icon('download'), h('span', t('file.download'))));
 }
 
 // What the user has unfolded stays so when a message is drawn again for a new

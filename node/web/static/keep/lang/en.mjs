@@ -35,6 +35,7 @@ export default {
   'photo.title': { one: 'Send photo', other: 'Send {n} photos' },
   'photo.preparing': 'Making it smaller…',
   'photo.choose': 'Choose a size',
+  'photo.caption': 'Add a caption',
   'photo.size': 'Size',
   'photo.size.small': 'Small',
   'photo.size.medium': 'Medium',

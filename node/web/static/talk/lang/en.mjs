@@ -21,6 +21,8 @@ export default {
   'talk.mention': 'Mention somebody',
   'talk.edited': 'edited',
   'talk.edit_pending': 'edited, on its way',
+  'talk.actions': 'More actions',
+  'talk.find_person': 'Find a person',
   'talk.reply': 'Reply',
   'talk.reply.cancel': 'Cancel reply',
   'talk.edit': 'Edit',
