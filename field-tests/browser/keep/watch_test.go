@@ -84,7 +84,6 @@ func TestWatchSoundsForEveryLoss(t *testing.T) {
 	login(s, alice)
 	s.Tap("#chat-list a", "Convoy")
 	s.Must(s.Wait("the channel's button", `((e) => e && (e.click(), true))(document.querySelector('#net-on'))`))
-	rig.Eval[bool](s, `dispatchEvent(new CustomEvent('outrider:job', {detail: {job: 'ptt', state: 'running'}}))`)
 	s.Must(s.Wait("the wake lock of a job", `!felt.awake.released`))
 	listens := func() {
 		t.Helper()
