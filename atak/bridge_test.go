@@ -559,7 +559,7 @@ func TestL03UserIsGivenBack(t *testing.T) {
 	if open != 0 {
 		t.Errorf("the user is held %d times", open)
 	}
-	d := newSession(nodes[0].srv, nodes[0].user, nil, nil, nil, newSessionCache())
+	d := newSession(&nodes[0].srv.environment, nodes[0].user, nil, nil, nil, newSessionCache())
 	d.clients.release()
 	if d.clients.endIfIdle() {
 		t.Error("forgotten at once")

@@ -13,6 +13,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"outrider/atak/board"
 	"outrider/atak/cot"
 	"outrider/atak/internal/cursor"
 	"outrider/atak/object"
@@ -23,11 +24,18 @@ import (
 // A client is one event stream. One goroutine reads, one writes; the session
 // puts events into the queue.
 type client struct {
-	session *userSession
-	conn    net.Conn
-	queue   *stream.Queue
-	serial  string // of its certificate
-	since   time.Time
+	env      *environment
+	self     Person
+	roll     *roll
+	registry *registry
+	clients  *clientSet // of the same user
+	people   *board.People
+	files    *fileHost
+
+	conn   net.Conn
+	queue  *stream.Queue
+	serial string // of its certificate
+	since  time.Time
 
 	refrain  stream.Refrain
 	greeting greeting
@@ -51,9 +59,20 @@ type client struct {
 	regroup  chan struct{} // groups may be other than the device was told
 }
 
+// A clientHandler acts on what happens on a stream.
+type clientHandler interface {
+	welcome(context.Context, *client) // it is ready for contacts and map
+	refresh(context.Context, *client) // it needs the whole map again
+	named(context.Context, *client)   // it has said which device it is
+	handle(context.Context, *client, cot.Event)
+}
+
 func newClient(us *userSession, conn net.Conn) *client {
-	c := &client{session: us, conn: conn, since: time.Now(), heard: time.Now(), refrain: stream.NewRefrain(), greeting: newGreeting(), regroup: make(chan struct{}, 1)}
-	c.queue = stream.NewQueue(&us.srv.losses, func(text string) { c.tellAs(c.refrain.ID(text), text) })
+	c := &client{
+		env: us.env, self: us.self, roll: us.roll, registry: us.registry, clients: us.clients, people: us.people, files: us.files,
+		conn: conn, since: time.Now(), heard: time.Now(), refrain: stream.NewRefrain(), greeting: newGreeting(), regroup: make(chan struct{}, 1),
+	}
+	c.queue = stream.NewQueue(&us.env.losses, func(text string) { c.tellAs(c.refrain.ID(text), text) })
 	return c
 }
 
@@ -72,7 +91,7 @@ func (c *client) heardAt() time.Time {
 }
 
 // run serves the stream until it ends.
-func (c *client) run(ctx context.Context) {
+func (c *client) run(ctx context.Context, h clientHandler) {
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
 	var writer sync.WaitGroup
@@ -81,34 +100,33 @@ func (c *client) run(ctx context.Context) {
 			c.conn.Close()
 		}
 	})
-	writer.Go(func() { c.session.roll.announce(ctx, c) })
+	writer.Go(func() { c.roll.announce(ctx, c) })
 	go func() { // closing the connection ends the reader
 		<-ctx.Done()
 		c.conn.Close()
 	}()
-	c.send(c.session.srv.offerVersion())
-	writer.Go(func() { c.serve(ctx) })
+	c.send(c.env.offerVersion())
+	writer.Go(func() { c.serve(ctx, h) })
 	if c.presumed == "" {
 		c.greeting.await()
 	} else {
-		writer.Go(func() { c.refreshAnonymous(ctx) })
+		writer.Go(func() { c.refreshAnonymous(ctx, h) })
 	}
-	c.read(ctx)
-	stopping := ctx.Err() != nil || c.session.clients.hasEnded()
+	c.read(ctx, h)
+	stopping := ctx.Err() != nil || c.clients.hasEnded()
 	stop()
 	c.conn.Close()
 	writer.Wait()
 	if stopping {
-		c.session.registry.check(c.cursor.Stopped())
+		c.registry.check(c.cursor.Stopped())
 	}
 }
 
 // read handles one event after the other. Events that are malformed are told
 // about and passed over; what breaks the stream ends it.
-func (c *client) read(ctx context.Context) {
+func (c *client) read(ctx context.Context, h clientHandler) {
 	r := stream.Patient(c.conn, idleTime)
-	srv := c.session.srv
-	defer func() { srv.note(func(st *Stats) { st.Junk += r.Junk() }) }()
+	defer func() { c.env.note(func(st *Stats) { st.Junk += r.Junk() }) }()
 	for known := ""; ctx.Err() == nil; {
 		if uid, _, _ := c.identity(); uid != known {
 			known = uid
@@ -116,38 +134,38 @@ func (c *client) read(ctx context.Context) {
 		}
 		m, err := r.Next()
 		if errors.Is(err, tak.ErrSkipped) {
-			srv.note(func(st *Stats) { st.Broken++ })
-			srv.lose(stream.Other, stream.TooLarge)
+			c.env.note(func(st *Stats) { st.Broken++ })
+			c.env.lose(stream.Other, stream.TooLarge)
 			c.tell("An event of your device has more than 1 MiB and was not sent. Send pictures in a data package.")
 			continue
 		}
 		if err != nil {
 			if errors.Is(err, tak.ErrTooLarge) || errors.Is(err, tak.ErrJunk) {
-				srv.note(func(st *Stats) { st.Broken++ })
-				srv.lose(stream.Connection, stream.Malformed)
-				srv.log.Warn("atak: a client's stream was ended", "err", err)
+				c.env.note(func(st *Stats) { st.Broken++ })
+				c.env.lose(stream.Connection, stream.Malformed)
+				c.env.log.Warn("atak: a client's stream was ended", "err", err)
 				c.lastWord("The connection was ended: your device sent an invalid event, or one of more than 16 MiB.")
 			} else if errors.Is(err, io.EOF) {
-				c.session.registry.check(c.cursor.Closed())
+				c.registry.check(c.cursor.Closed())
 			} else if ctx.Err() == nil {
-				srv.log.Debug("atak: a client's stream ended", "err", err)
+				c.env.log.Debug("atak: a client's stream ended", "err", err)
 			}
 			return
 		}
 		c.mu.Lock()
 		c.heard = time.Now()
 		c.mu.Unlock()
-		c.session.registry.check(c.cursor.Heard())
+		c.registry.check(c.cursor.Heard())
 		e, auth, err := stream.Parse(m)
 		switch {
 		case auth: // the certificate has said whose it is
 			if c.identify(e.UID, "", byPing) {
-				c.session.named(ctx, c)
+				h.named(ctx, c)
 			}
 		case err != nil:
-			srv.note(func(st *Stats) { st.Broken++ })
-			srv.lose(kindIn(m.Data), stream.Malformed)
-			srv.log.Warn("atak: an event was refused", "err", err)
+			c.env.note(func(st *Stats) { st.Broken++ })
+			c.env.lose(kindIn(m.Data), stream.Malformed)
+			c.env.log.Warn("atak: an event was refused", "err", err)
 			text := "An event of your device was refused and not sent: " + err.Error()
 			if mayBeAct(m.Data) {
 				c.tell(text)
@@ -155,7 +173,7 @@ func (c *client) read(ctx context.Context) {
 				c.repeat(text)
 			}
 		default:
-			c.session.handle(ctx, c, e)
+			h.handle(ctx, c, e)
 		}
 	}
 }
@@ -163,9 +181,9 @@ func (c *client) read(ctx context.Context) {
 // negotiate answers a request for a version.
 func (c *client) negotiate(e *cot.Event) {
 	if e.Find("TakControl").Child("TakRequest").Attr("version") == "1" {
-		c.put(stream.Switch(c.session.srv.answerVersion(true)))
+		c.put(stream.Switch(c.env.answerVersion(true)))
 	} else {
-		c.send(c.session.srv.answerVersion(false))
+		c.send(c.env.answerVersion(false))
 	}
 }
 
@@ -179,7 +197,7 @@ func kindIn(data []byte) stream.Kind {
 // another way, and would not notice them. The last one from the same address stays, for
 // a program may open the next before it has read that one to its end.
 func (c *client) replaceOlder(uid string) {
-	older := slices.DeleteFunc(c.session.clients.all(), func(o *client) bool {
+	older := slices.DeleteFunc(c.clients.all(), func(o *client) bool {
 		other, _, _ := o.identity()
 		return other != uid || uid == everyone || o.serial != c.serial || !o.since.Before(c.since)
 	})
@@ -188,8 +206,8 @@ func (c *client) replaceOlder(uid string) {
 		older = older[1:]
 	}
 	for _, o := range older {
-		c.session.srv.lose(stream.Connection, stream.Replaced)
-		c.session.clients.remove(o)
+		c.env.lose(stream.Connection, stream.Replaced)
+		c.clients.remove(o)
 		o.hangUp()
 	}
 }
@@ -235,7 +253,7 @@ func (c *client) send(e cot.Event) { c.sendThen(e, nil) }
 
 // sendThen queues an event, unless the client has it from a feed. written may be nil.
 func (c *client) sendThen(e cot.Event, written func()) {
-	track, wanted := e.UID, !c.session.srv.gates.Load().has(c, &e)
+	track, wanted := e.UID, !c.env.gates.Load().has(c, &e)
 	if wanted {
 		e, wanted = c.outbound(e)
 	}
@@ -262,8 +280,8 @@ func (c *client) put(p *stream.Packet) {
 	c.closed = true
 	c.mu.Unlock()
 	c.hangUp() // not under mu: who counts the clients may wait for it, and has the server's lock
-	c.session.srv.note(func(st *Stats) { st.Overflow++ })
-	c.session.srv.log.Warn("atak: disconnected a client that stopped reading")
+	c.env.note(func(st *Stats) { st.Overflow++ })
+	c.env.log.Warn("atak: disconnected a client that stopped reading")
 }
 
 // pace waits until the queue is half empty. Who has much to say at once calls it
@@ -277,7 +295,7 @@ func (c *client) repeat(text string) {
 
 // refuse counts an event that is not carried, and says so.
 func (c *client) refuse(e *cot.Event, reason stream.Reason, text string) {
-	c.session.srv.lose(stream.KindOf(e.Type), reason)
+	c.env.lose(stream.KindOf(e.Type), reason)
 	c.tellAct(e, text)
 }
 
@@ -313,5 +331,5 @@ func (c *client) notice(id, text string) cot.Event {
 	if !ok {
 		uid, callsign = everyone, everyone
 	}
-	return c.session.srv.notice(uid, callsign, id, text)
+	return c.env.notice(uid, callsign, id, text)
 }

@@ -22,13 +22,13 @@ const maxQueue, deafTime = stream.MaxQueue, stream.DeafTime
 
 var listen, parseMessage = stream.Listen, stream.Parse
 
-// Who closes a client that takes nothing waits for the server's lock, and whoever
-// has that may wait for the client's.
+// Who closes a client that takes nothing may have to wait to count it, and must not hold
+// the client's lock meanwhile.
 func TestClientThatTakesNothingLocksNobodyOut(t *testing.T) {
 	near, far := net.Pipe()
-	srv := &Server{log: slog.New(slog.DiscardHandler)}
-	c := newClient(&userSession{srv: srv, clients: new(clientSet)}, near)
-	srv.mu.Lock()
+	srv := &Server{environment: environment{log: slog.New(slog.DiscardHandler)}}
+	c := newClient(&userSession{env: &srv.environment, clients: new(clientSet)}, near)
+	srv.statusMu.Lock()
 	filled := make(chan struct{})
 	go func() {
 		defer close(filled)
@@ -49,7 +49,7 @@ func TestClientThatTakesNothingLocksNobodyOut(t *testing.T) {
 	case <-time.After(patience):
 		t.Error("a client that is being closed does not answer")
 	}
-	srv.mu.Unlock()
+	srv.statusMu.Unlock()
 	<-filled
 	<-asked
 	if n := srv.Stats().Overflow; n != 1 {

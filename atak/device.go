@@ -88,7 +88,7 @@ func (c *client) identity() (uid, callsign string, ok bool) {
 	defer c.mu.Unlock()
 	callsign = c.callsign
 	if callsign == "" {
-		callsign = c.session.self.Name
+		callsign = c.self.Name
 	}
 	return c.uid, callsign, c.uid != ""
 }

@@ -59,51 +59,55 @@ func newUID() string {
 }
 
 // event makes an event of now that is nowhere.
-func (s *Server) event(uid, kind, how string, holds time.Duration, detail ...cot.Element) cot.Event {
-	return s.voice().Event(uid, kind, how, holds, detail...)
+func (env *environment) event(uid, kind, how string, holds time.Duration, detail ...cot.Element) cot.Event {
+	return env.voice().Event(uid, kind, how, holds, detail...)
 }
 
-func (s *Server) voice() board.Voice {
-	return board.Voice{Tag: s.tag, Version: s.cfg.Version, Now: s.cfg.Now}
+func (env *environment) voice() board.Voice {
+	return board.Voice{Tag: env.tag, Version: env.cfg.Version, Now: env.cfg.Now}
 }
 
 // negotiationTime is how long a client may take to agree on version 1.
 const negotiationTime = time.Minute
 
-func (s *Server) control(kind string, child ...cot.Element) cot.Event {
-	e := s.event("protouid", kind, "m-g", negotiationTime)
+func (env *environment) control(kind string, child ...cot.Element) cot.Event {
+	e := env.event("protouid", kind, "m-g", negotiationTime)
 	e.Point = cot.Point{CE: 999999, LE: 999999}
 	e.Detail = []cot.Element{cot.E("TakControl").With(child...)}
 	return e
 }
 
-func (s *Server) offerVersion() cot.Event {
-	return s.control("t-x-takp-v", cot.E("TakProtocolSupport", "version", "1"),
-		cot.E("TakServerVersionInfo", "serverVersion", "Outrider-"+s.cfg.Version, "apiVersion", "3"))
+func (env *environment) offerVersion() cot.Event {
+	return env.control("t-x-takp-v", cot.E("TakProtocolSupport", "version", "1"),
+		cot.E("TakServerVersionInfo", "serverVersion", "Outrider-"+env.cfg.Version, "apiVersion", "3"))
 }
 
-func (s *Server) answerVersion(yes bool) cot.Event {
-	return s.control("t-x-takp-r", cot.E("TakResponse", "status", strconv.FormatBool(yes)))
+func (env *environment) answerVersion(yes bool) cot.Event {
+	return env.control("t-x-takp-r", cot.E("TakResponse", "status", strconv.FormatBool(yes)))
 }
 
-func (s *Server) pong() cot.Event { return s.event("takPong", "t-x-c-t-r", "m-g", 20*time.Second) }
+func (env *environment) pong() cot.Event {
+	return env.event("takPong", "t-x-c-t-r", "m-g", 20*time.Second)
+}
 
 // eventOf is what a client gets of a position or a mark.
-func (s *Server) eventOf(m Message) (cot.Event, bool) {
+func (env *environment) eventOf(m Message) (cot.Event, bool) {
 	switch {
 	case m.Withheld != "":
 	case m.Kind == Place:
-		return s.voice().Track(m.Peer.onMap(), 0, defaultTeam, m.Position), true
+		return env.voice().Track(m.Peer.onMap(), 0, defaultTeam, m.Position), true
 	case m.Kind == Mark && m.Gone:
-		return unmarkEvent(s.voice(), m.ID), true
+		return unmarkEvent(env.voice(), m.ID), true
 	case m.Kind == Mark:
-		return markEvent(s.voice(), m), true
+		return markEvent(env.voice(), m), true
 	}
 	return cot.Event{}, false
 }
 
 // regrouped makes a client ask for its channels.
-func (s *Server) regrouped() cot.Event { return s.event(newUID(), "t-x-g-c", "m-g", offerTime) }
+func (env *environment) regrouped() cot.Event {
+	return env.event(newUID(), "t-x-g-c", "m-g", offerTime)
+}
 
 // positionOf reads an own event of a device.
 func positionOf(e cot.Event) Position {
@@ -159,7 +163,7 @@ func (m Message) editedLately(now time.Time) bool {
 }
 
 // chat is a text for the person at a device, in one of its chats.
-func (s *Server) chat(m Message, v venue) cot.Event {
+func (env *environment) chat(m Message, v venue) cot.Event {
 	who, id, sent := nodeUID, string(m.wording()), m.Sent
 	if !m.Edited.IsZero() {
 		m.Text, sent = "[edited] "+m.Text, m.Edited
@@ -178,7 +182,7 @@ func (s *Server) chat(m Message, v venue) cot.Event {
 	if v.tree != nil {
 		chat = chat.With(*v.tree)
 	}
-	e := s.event("GeoChat."+who+"."+v.id+"."+id, "b-t-f", "h-g-i-g-o", chatTime, chat, cot.E("link", "uid", who, "type", "a-f-G-U-C", "relation", "p-p"))
+	e := env.event("GeoChat."+who+"."+v.id+"."+id, "b-t-f", "h-g-i-g-o", chatTime, chat, cot.E("link", "uid", who, "type", "a-f-G-U-C", "relation", "p-p"))
 	at := sent.UTC().Truncate(time.Millisecond)
 	if !sent.IsZero() && at.Before(e.Time) {
 		e.Time, e.Start = at, at // the original time; stale stays a day from now, or a late message would be dropped
@@ -192,30 +196,30 @@ func (s *Server) chat(m Message, v venue) cot.Event {
 }
 
 // notice is a text of the node itself.
-func (s *Server) notice(uid, callsign, id, text string) cot.Event {
-	return s.chat(Message{ID: MessageID(id), Peer: theNode, Text: text}, direct(uid, callsign))
+func (env *environment) notice(uid, callsign, id, text string) cot.Event {
+	return env.chat(Message{ID: MessageID(id), Peer: theNode, Text: text}, direct(uid, callsign))
 }
 
 // receipt tells a device how far its message has come: b-t-f-d or b-t-f-r.
-func (s *Server) receipt(kind string, from Person, uid, id string, at conversation) cot.Event {
-	return s.event(id, kind, "m-g", chatTime,
+func (env *environment) receipt(kind string, from Person, uid, id string, at conversation) cot.Event {
+	return env.event(id, kind, "m-g", chatTime,
 		cot.E("__chatreceipt", "parent", at.parent, "groupOwner", at.owner, "messageId", id, "chatroom", at.chatroom, "id", at.id, "senderCallsign", from.Name).
 			With(cot.E("chatgrp", "uid0", from.uid(), "uid1", uid, "id", at.id)),
 		cot.E("link", "uid", from.uid(), "type", "a-f-G-U-C", "relation", "p-p"))
 }
 
 // offer tells a device of a file it can fetch here.
-func (s *Server) offer(m Message, f entry, url string) cot.Event {
+func (env *environment) offer(m Message, f entry, url string) cot.Event {
 	name := strings.TrimSuffix(f.Name, ".zip")
-	return s.event(newUID(), "b-f-t-r", "h-e", offerTime,
+	return env.event(newUID(), "b-f-t-r", "h-e", offerTime,
 		cot.E("fileshare", "filename", f.Name, "senderUrl", url, "sizeInBytes", strconv.FormatInt(f.Size, 10), "sha256", f.Hash,
 			"senderUid", uidOf(m.Peer.ID), "senderCallsign", m.Peer.Name, "name", name),
 		cot.E("ackrequest", "uid", string(m.ID), "ackrequested", "true", "tag", name, "endpoint", viaServer))
 }
 
 // acknowledge answers a device's offer of a file.
-func (s *Server) acknowledge(to Person, request, tag, hash string, size int64, failure string) cot.Event {
+func (env *environment) acknowledge(to Person, request, tag, hash string, size int64, failure string) cot.Event {
 	a := cot.E("ackresponse", "uid", request, "senderUid", to.uid(), "success", strconv.FormatBool(failure == ""), "tag", tag,
 		"reason", failure, "sha256", hash, "sizeInBytes", strconv.FormatInt(size, 10))
-	return s.event(newUID(), "b-f-t-a", "m-g", offerTime, a)
+	return env.event(newUID(), "b-f-t-a", "m-g", offerTime, a)
 }

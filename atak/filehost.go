@@ -3,6 +3,7 @@ package atak
 import (
 	"cmp"
 	"context"
+	"net"
 	"strings"
 	"time"
 
@@ -27,6 +28,8 @@ type fileHost struct {
 	board     *board.Objects
 	spool     *spool
 	filed     *memory[bool]
+	hosts     *memory[string]
+	addrs     func() (events, https net.Addr)
 }
 
 func (h *fileHost) depot() depot.Depot {

@@ -35,8 +35,8 @@ func (us *userSession) offered(ctx context.Context, c *client, e cot.Event) {
 	}
 	if err != nil {
 		size, _ := strconv.ParseInt(share.Attr("sizeInBytes"), 10, 64)
-		c.send(us.srv.acknowledge(Person{}, ask.Attr("uid"), ask.Attr("tag"), share.Attr("sha256"), size, err.Error()))
-		us.srv.lose(stream.File, whyRefused(err))
+		c.send(us.env.acknowledge(Person{}, ask.Attr("uid"), ask.Attr("tag"), share.Attr("sha256"), size, err.Error()))
+		us.env.lose(stream.File, whyRefused(err))
 		c.tell("Your file was not sent: " + err.Error())
 	}
 }
@@ -46,7 +46,7 @@ func (us *userSession) sendFile(ctx context.Context, c *client, to Person, e cot
 	if err != nil {
 		return err
 	}
-	s := sent{To: to, File: true, At: us.srv.cfg.Now(), Size: f.Size, hash: f.Hash, tag: cmp.Or(ask.Attr("tag"), f.Name)}
+	s := sent{To: to, File: true, At: us.env.cfg.Now(), Size: f.Size, hash: f.Hash, tag: cmp.Or(ask.Attr("tag"), f.Name)}
 	if ask.Attr("ackrequested") == "true" {
 		s.ID = ask.Attr("uid")
 	}
@@ -57,12 +57,12 @@ func (us *userSession) sendFile(ctx context.Context, c *client, to Person, e cot
 // offerFile checks that unpacking a file can do no harm, and offers it. Until the device
 // acknowledges the file, its cursor counts the offers.
 func (c *client) offerFile(ctx context.Context, m Message) (offered bool) {
-	us, key := c.session, m.cursorKey()
-	us.registry.preparing.Lock()
-	defer us.registry.preparing.Unlock()
+	key := m.cursorKey()
+	c.registry.preparing.Lock()
+	defer c.registry.preparing.Unlock()
 	state := c.cursor.Get(key)
-	if state == received || us.files.isFiled(ctx, m) {
-		us.registry.check(c.cursor.Confirm(key, received))
+	if state == received || c.files.isFiled(ctx, m) {
+		c.registry.check(c.cursor.Confirm(key, received))
 		return false
 	}
 	tell := func(key, text string) { c.sendOnce(key, received, c.notice("about-"+string(m.ID), text)) }
@@ -71,22 +71,22 @@ func (c *client) offerFile(ctx context.Context, m Message) (offered bool) {
 		tell(key, m.Peer.Name+" sent "+m.File.Name+", which your device has not confirmed: open it in the web app.")
 		return false
 	}
-	f, err := us.files.depot().Receive(ctx, heldOf(m), uidOf(m.Peer.ID))
+	f, err := c.files.depot().Receive(ctx, heldOf(m), uidOf(m.Peer.ID))
 	switch {
 	case errors.Is(err, datapkg.ErrUnsafe):
-		us.srv.lose(stream.File, stream.Malformed)
+		c.env.lose(stream.File, stream.Malformed)
 		tell(key, m.Peer.Name+" sent "+m.File.Name+", which was not given to your device: "+err.Error())
 	case errors.Is(err, ErrFull), errors.Is(err, ErrTooLarge):
-		us.srv.lose(stream.File, stream.Full)
+		c.env.lose(stream.File, stream.Full)
 		tell("postponed/"+key, m.Peer.Name+" sent "+m.File.Name+". There is no space to give it to your device: open it in the web app.")
 	case err != nil:
 		if ctx.Err() == nil {
-			us.srv.log.Warn("atak: a file could not be given to the clients", "err", err)
-			us.srv.lose(stream.File, stream.Failed)
+			c.env.log.Warn("atak: a file could not be given to the clients", "err", err)
+			c.env.lose(stream.File, stream.Failed)
 			tell("postponed/"+key, m.Peer.Name+" sent "+m.File.Name+", which could not be given to your device: open it in the web app.")
 		}
 	default:
-		c.sendOnce(key, strconv.Itoa(offers+1), us.srv.offer(m, f, us.contentURL(c.conn, f.Hash)))
+		c.sendOnce(key, strconv.Itoa(offers+1), c.env.offer(m, f, c.files.contentURL(c.conn, f.Hash)))
 	}
 	return err == nil
 }
@@ -98,15 +98,15 @@ func sourceOf(addr string) MessageID {
 
 // reachedAt notes under which name and port a device has asked. Behind a forwarded port
 // they are not those of our end.
-func (us *userSession) reachedAt(r *http.Request) {
-	us.hosts.change(sourceOf(r.RemoteAddr), func(string, bool) (string, bool) { return r.Host, true })
+func (h *fileHost) reachedAt(r *http.Request) {
+	h.hosts.change(sourceOf(r.RemoteAddr), func(string, bool) (string, bool) { return r.Host, true })
 }
 
 // contentURL is where the client of a stream fetches a file.
-func (us *userSession) contentURL(conn net.Conn, hash string) string {
-	at, _ := us.hosts.get(sourceOf(conn.RemoteAddr().String()))
+func (h *fileHost) contentURL(conn net.Conn, hash string) string {
+	at, _ := h.hosts.get(sourceOf(conn.RemoteAddr().String()))
 	if at == "" {
-		_, files := us.srv.Addrs()
+		_, files := h.addrs()
 		_, port, _ := net.SplitHostPort(files.String())
 		at = net.JoinHostPort(string(sourceOf(conn.LocalAddr().String())), port)
 	}

@@ -115,7 +115,7 @@ func (r *roll) venueOf(groups []Group, g Group, c *client) venue {
 	var contacts []cot.Element
 	for _, p := range g.Members {
 		id, name := p.uid(), p.Name
-		if p.ID == c.session.self.ID {
+		if p.ID == c.self.ID {
 			id, name = uid, callsign // a device locks a group that it does not find itself in
 		}
 		v.members, contacts = append(v.members, id), append(contacts, cot.E("contact", "uid", id, "name", name))
@@ -150,7 +150,7 @@ func (r *roll) venueFor(ctx context.Context, m Message, c *client) venue {
 	groups, _ := r.all(ctx) // without them the message still stands in its group's chat
 	g, ok := findGroup(groups, m.Group.In)
 	if !ok {
-		g = Group{In: m.Group.In, Title: m.Group.Name, Members: []Person{m.Peer, c.session.self}}
+		g = Group{In: m.Group.In, Title: m.Group.Name, Members: []Person{m.Peer, c.self}}
 	}
 	return r.venueOf(groups, g, c)
 }
@@ -189,22 +189,22 @@ func (r *roll) announce(ctx context.Context, c *client) {
 		case <-ctx.Done():
 			return
 		}
-		c.session.people.Meet(ctx)
+		c.people.Meet(ctx)
 		if now, err := r.channels(ctx); err == nil && !slices.Equal(now, channels) {
 			channels = now
-			c.show(c.session.srv.regrouped())
+			c.show(c.env.regrouped())
 		}
 		if c.key() == "" {
 			continue
 		}
 		groups, err := r.all(ctx)
 		if err != nil {
-			c.session.srv.log.Debug("atak: read groups", "err", err)
+			c.env.log.Debug("atak: read groups", "err", err)
 			continue
 		}
 		if now := teamGroup(groups, c.team()).Members; !slices.Equal(now, mates) {
 			mates = now
-			c.session.people.Introduce(ctx, screen{c}) // in the team's colour
+			c.people.Introduce(ctx, screen{c}) // in the team's colour
 		}
 		for _, g := range groups[:min(len(groups), maxGroups)] {
 			v, text := r.venueOf(groups, g, c), describe(g)
@@ -214,7 +214,7 @@ func (r *roll) announce(ctx context.Context, c *client) {
 			}
 			v.owner = strconv.FormatBool(v.tree != nil) // only so the list replaces the one that the device has
 			c.pace(ctx)
-			c.sendOnce("group/"+string(g.In), c.groupVersion(id, v.members), c.session.srv.chat(Message{ID: id, Peer: theNode, Text: text}, v))
+			c.sendOnce("group/"+string(g.In), c.groupVersion(id, v.members), c.env.chat(Message{ID: id, Peer: theNode, Text: text}, v))
 		}
 	}
 }

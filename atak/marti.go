@@ -36,7 +36,7 @@ func (s *Server) served(h sessionHandler) http.HandlerFunc {
 		us, err := s.session(r.Context(), *r.TLS)
 		if err == nil {
 			defer us.clients.release()
-			us.reachedAt(r)
+			us.files.reachedAt(r)
 			err = h(w, r, us)
 		} else {
 			s.refused()

@@ -12,11 +12,13 @@ import (
 )
 
 // dress marks an object as having been here.
-func (s *Server) dress(it Item, e cot.Event) cot.Event { return s.voice().Dress(it.onMap(), e) }
+func (env *environment) dress(it Item, e cot.Event) cot.Event {
+	return env.voice().Dress(it.onMap(), e)
+}
 
 // objectEvent is what a client gets of an item, if it is one of the map.
-func (s *Server) objectEvent(it Item) (cot.Event, bool) {
-	e, ok := s.voice().Object(it.onMap())
+func (env *environment) objectEvent(it Item) (cot.Event, bool) {
+	e, ok := env.voice().Object(it.onMap())
 	return e, ok && it.Space == object.Space
 }
 

@@ -96,10 +96,10 @@ func (us *userSession) showOwn(ctx context.Context, only string, to ...*client) 
 			continue
 		}
 		at := own.at
-		if at.Callsign = ""; !own.isLocated(us.srv.cfg.Now()) {
-			at = Position{HAE: cot.Unknown, CE: cot.Unknown, Speed: -1, How: "h-g-i-g-o", Time: us.srv.cfg.Now().Add(-maxSpan), Span: 2 * maxSpan}
+		if at.Callsign = ""; !own.isLocated(us.env.cfg.Now()) {
+			at = Position{HAE: cot.Unknown, CE: cot.Unknown, Speed: -1, How: "h-g-i-g-o", Time: us.env.cfg.Now().Add(-maxSpan), Span: 2 * maxSpan}
 		}
-		e := us.srv.voice().Track(board.Person{Name: name}, 0, defaultTeam, at)
+		e := us.env.voice().Track(board.Person{Name: name}, 0, defaultTeam, at)
 		e.UID = own.UID
 		for _, c := range to {
 			if uid, _, ok := c.identity(); ok && uid != own.UID {
@@ -142,7 +142,7 @@ func (us *userSession) passLocal(device string, e cot.Event) error {
 	if stream.IsPosition(&e) { // the queue may drop a position, but not a marker
 		e.Detail = append(e.Detail, cot.E("archive"))
 	}
-	err := us.registry.putLocal(device, e, us.srv.cfg.Now())
+	err := us.registry.putLocal(device, e, us.env.cfg.Now())
 	for _, c := range us.clients.all() {
 		if c.key() == device {
 			c.mail.local.Store(true)
@@ -154,16 +154,15 @@ func (us *userSession) passLocal(device string, e cot.Event) error {
 
 // localEvent renews an event that has waited for this device.
 func (c *client) localEvent(e cot.Event) cot.Event {
-	us := c.session
 	if share := e.Find("fileshare"); share != nil {
-		f, err := us.spool.Find(share.Attr("sha256"))
+		f, err := c.files.spool.Find(share.Attr("sha256"))
 		if err != nil {
 			return c.notice("about-"+e.UID, "The node does not have "+share.Attr("filename")+" from your other device: it keeps uploads for a day. Send it again.")
 		}
-		share.Set("senderUrl", us.contentURL(c.conn, f.Hash))
+		share.Set("senderUrl", c.files.contentURL(c.conn, f.Hash))
 	}
 	if !object.Is(e.Type) {
-		e.Stale = us.srv.cfg.Now().Add(max(e.Span(), offerTime))
+		e.Stale = c.env.cfg.Now().Add(max(e.Span(), offerTime))
 	}
-	return us.srv.dress(Item{}, e)
+	return c.env.dress(Item{}, e)
 }

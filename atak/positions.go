@@ -46,14 +46,14 @@ const uidEvery = 8
 // what another says of where it is goes by that one's own settings, or not at all.
 func (us *userSession) located(ctx context.Context, c *client, e cot.Event) {
 	if uid, _, _ := c.identity(); uid != e.UID {
-		us.srv.note(func(st *Stats) { st.Ignored++ })
-		us.srv.lose(stream.Position, stream.NotCarried)
+		us.env.note(func(st *Stats) { st.Ignored++ })
+		us.env.lose(stream.Position, stream.NotCarried)
 		c.repeat("Your device speaks for several; only its own position is carried.")
 		return
 	}
 	to, err := us.directory.dests(ctx, e)
 	if err != nil {
-		us.srv.lose(stream.Position, reasonOf(err))
+		us.env.lose(stream.Position, reasonOf(err))
 		c.repeat("Your position was not sent: " + err.Error())
 		return
 	}

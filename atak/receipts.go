@@ -129,7 +129,6 @@ func (rt *receiptTracker) countFailure(m Message, clients []*client) {
 
 // receiptEvents returns what the device has not been told yet about a message that it sent.
 func (c *client) receiptEvents(m Message, s sent, has func(key string) bool) (out []keyedEvent) {
-	srv := c.session.srv
 	uid, _, _ := c.identity()
 	key := func(what string) string { return what + "-" + string(m.ID) }
 	add := func(what string, e cot.Event) {
@@ -145,22 +144,22 @@ func (c *client) receiptEvents(m Message, s sent, has func(key string) bool) (ou
 	switch delivered := m.Delivered || m.Read; {
 	case s.File && delivered:
 		if s.ID != "" {
-			add("delivered", srv.acknowledge(s.To, s.ID, s.tag, s.hash, s.Size, ""))
+			add("delivered", c.env.acknowledge(s.To, s.ID, s.tag, s.hash, s.Size, ""))
 		}
 		if has(key("waits")) {
 			say("arrived", file+" has reached "+to+".")
 		}
 	case s.File && m.Failed != "":
 		if s.ID != "" {
-			add("refused", srv.acknowledge(s.To, s.ID, s.tag, s.hash, s.Size, m.Failed))
+			add("refused", c.env.acknowledge(s.To, s.ID, s.tag, s.hash, s.Size, m.Failed))
 		}
 		say("failed", file+" does not reach "+to+": "+m.Failed)
-	case s.File && !s.isRecent(srv.cfg.Now()):
+	case s.File && !s.isRecent(c.env.cfg.Now()):
 		say("waits", file+" is stored on the node and waits for a link to "+to+", or for them to connect. You will be told when it has arrived.")
 	case delivered:
 		at := conversation{s.Chat[0], s.Chat[1], s.Chat[2], s.Chat[3]}
-		if add("delivered", srv.receipt("b-t-f-d", s.To, uid, s.ID, at)); m.Read {
-			add("read", srv.receipt("b-t-f-r", s.To, uid, s.ID, at))
+		if add("delivered", c.env.receipt("b-t-f-d", s.To, uid, s.ID, at)); m.Read {
+			add("read", c.env.receipt("b-t-f-r", s.To, uid, s.ID, at))
 		}
 	case m.Failed != "":
 		say("failed", "Your message to "+to+" does not arrive: "+m.Failed)

@@ -18,7 +18,7 @@ const greetTime = time.Second
 const anonymousTime = 5 * time.Second
 
 // refreshAnonymous gives such a program the whole map.
-func (c *client) refreshAnonymous(ctx context.Context) {
+func (c *client) refreshAnonymous(ctx context.Context, h clientHandler) {
 	select {
 	case <-time.After(anonymousTime):
 		if c.greeting.await(); c.key() != "" {
@@ -29,21 +29,21 @@ func (c *client) refreshAnonymous(ctx context.Context) {
 		c.lacksMap = c.lacksMap || hushed
 		c.mu.Unlock()
 		if !hushed {
-			c.session.refresh(ctx, c)
+			h.refresh(ctx, c)
 		}
 	case <-ctx.Done():
 	}
 }
 
 // resume attaches a client to the cursor of the device that has last used its certificate.
-func (c *client) resume() {
-	us, table := c.session, ""
-	if c.presumed = us.registry.lastWith(c.serial); c.presumed != "" {
+func (c *client) resume(user User) {
+	table := ""
+	if c.presumed = c.registry.lastWith(c.serial); c.presumed != "" {
 		table = cursorTable + c.presumed
 	}
-	c.cursor = us.registry.store.Track(c.conn, table)
+	c.cursor = c.registry.store.Track(c.conn, table)
 	c.mail = &delivery{
-		to: c, user: us.user, registry: us.registry, cursor: c.cursor, now: us.srv.cfg.Now, offers: newOffers(c.offerFile),
+		to: c, user: user, registry: c.registry, cursor: c.cursor, now: c.env.cfg.Now, offers: newOffers(c.offerFile),
 		inbox: newMailbox(), window: make(chan struct{}, sendWindow), waiting: map[MessageID]Message{},
 	}
 }
@@ -66,14 +66,14 @@ func (g greeting) await() {
 }
 
 // serve greets the client and delivers its mail until ctx ends.
-func (c *client) serve(ctx context.Context) {
+func (c *client) serve(ctx context.Context, h clientHandler) {
 	select {
 	case <-c.greeting.due:
 	case <-time.After(greetTime):
 	case <-ctx.Done():
 	}
 	if ctx.Err() == nil {
-		c.session.welcome(ctx, c)
+		h.welcome(ctx, c)
 	}
 	close(c.greeting.done)
 	c.mail.run(ctx)
@@ -89,9 +89,9 @@ func (c *client) key() string {
 // whether another device was presumed.
 func (c *client) bind() (wasWrong bool) {
 	uid, _, _ := c.identity()
-	r, key := c.session.registry, deviceKey(uid, c.serial)
+	r, key := c.registry, deviceKey(uid, c.serial)
 	r.connected(key, c.serial)
-	r.check(r.uids.Claim(uidOf(c.session.self.ID), "", uid))
+	r.check(r.uids.Claim(uidOf(c.self.ID), "", uid))
 	wasWrong = c.cursor.Bind(cursorTable + key)
 	c.mu.Lock()
 	c.bound = key
@@ -114,17 +114,17 @@ func (c *client) installation() string { return c.serial[max(0, len(c.serial)-8)
 // chatEvent is a text as this device gets it.
 func (c *client) chatEvent(ctx context.Context, m Message) cot.Event {
 	if m.Edited.IsZero() {
-		id, err := c.session.registry.ids.Claim(string(m.ID), m.ClientID)
-		c.session.registry.check(err)
+		id, err := c.registry.ids.Claim(string(m.ID), m.ClientID)
+		c.registry.check(err)
 		m.ID = MessageID(id)
 	}
-	return c.session.srv.chat(m, c.session.roll.venueFor(ctx, m, c))
+	return c.env.chat(m, c.roll.venueFor(ctx, m, c))
 }
 
 // acknowledged advances the cursor over a text or file that the device has answered.
 func (c *client) acknowledged(id string) {
 	if c.cursor.Get(id) != "" {
-		c.session.registry.check(c.cursor.Confirm(id, received))
+		c.registry.check(c.cursor.Confirm(id, received))
 	}
 }
 

@@ -62,7 +62,7 @@ func (s screen) Device() string {
 }
 
 func (s screen) TeamOf(ctx context.Context, p PersonID) string {
-	return s.c.session.roll.teamOf(ctx, p, s.c)
+	return s.c.roll.teamOf(ctx, p, s.c)
 }
 
 func (m *mapHost) Screens() (out []board.Screen) {

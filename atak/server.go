@@ -13,7 +13,6 @@ import (
 	"path/filepath"
 	"slices"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -24,27 +23,22 @@ import (
 
 // A Server is the bridge. It opens its listeners in Run.
 type Server struct {
+	environment
+
 	refrain stream.Refrain // of those who are refused: they come again every 15 s
 
 	profiles servedProfiles
 
-	cfg     Config
-	log     *slog.Logger
 	listens func() // closes ready
-	tag     string // of _flow-tags_: an event that carries it has been here
 	ready   chan struct{}
-	gates   atomic.Pointer[gates] // nil without feeds
-	losses  stream.Losses
 
 	mu       sync.Mutex
-	addrs    [2]net.Addr // stream, https
 	sessions map[PersonID]*userSession
 	known    map[PersonID]*sessionCache // of the users' last sessions
 	running  context.Context            // nil while Run does not run
-	stats    Stats
-	drops    uint64               // how often Drop was called
-	fetching map[*tls.Conn]string // connections for files, and their certificates
-	wg       sync.WaitGroup       // sessions and connections
+	drops    uint64                     // how often Drop was called
+	fetching map[*tls.Conn]string       // connections for files, and their certificates
+	wg       sync.WaitGroup             // sessions and connections
 }
 
 // Stats counts what an operator asks for. The counts are since the start.
@@ -73,7 +67,10 @@ func New(cfg Config) *Server {
 	if cfg.Interval <= 0 {
 		cfg.Interval = 30 * time.Second
 	}
-	s := &Server{cfg: cfg, log: cfg.Log, refrain: stream.NewRefrain(), tag: "Outrider-" + cfg.CA.ID(), ready: make(chan struct{}), sessions: make(map[PersonID]*userSession), known: make(map[PersonID]*sessionCache)}
+	s := &Server{
+		environment: environment{cfg: cfg, log: cfg.Log, tag: "Outrider-" + cfg.CA.ID()},
+		refrain:     stream.NewRefrain(), ready: make(chan struct{}), sessions: make(map[PersonID]*userSession), known: make(map[PersonID]*sessionCache),
+	}
 	s.fetching = make(map[*tls.Conn]string)
 	s.listens = sync.OnceFunc(func() { close(s.ready) })
 	return s
@@ -83,28 +80,18 @@ func New(cfg Config) *Server {
 func (s *Server) Ready() <-chan struct{} { return s.ready }
 
 // Addrs returns where the server listens, once it is ready.
-func (s *Server) Addrs() (stream, https net.Addr) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.addrs[0], s.addrs[1]
-}
+func (s *Server) Addrs() (stream, https net.Addr) { return s.listenAddrs() }
 
 // Stats returns the counts.
 func (s *Server) Stats() Stats {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	st := s.stats
+	st := s.counts()
 	st.Users = len(s.sessions)
 	for _, us := range s.sessions {
 		st.Clients += us.clients.count()
 	}
 	return st
-}
-
-func (s *Server) note(count func(*Stats)) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	count(&s.stats)
 }
 
 // Run serves until ctx ends or a listener fails. When it returns, every
@@ -127,8 +114,9 @@ func (s *Server) Run(ctx context.Context) (err error) {
 		return err
 	}
 	defer files.Close()
+	s.listeningAt(events.Addr(), files.Addr())
 	s.mu.Lock()
-	s.addrs, s.running = [2]net.Addr{events.Addr(), files.Addr()}, ctx
+	s.running = ctx
 	s.mu.Unlock()
 	defer func() {
 		s.mu.Lock()
@@ -150,8 +138,6 @@ func (s *Server) Run(ctx context.Context) (err error) {
 
 // Losses counts what was refused or shed since the start, by kind and reason.
 func (s *Server) Losses() *stream.Losses { return &s.losses }
-
-func (s *Server) lose(kind stream.Kind, reason stream.Reason) { s.losses.Add(kind, reason, 1) }
 
 // guard bounds a listener's connections.
 func (s *Server) guard(l net.Listener) net.Listener {
@@ -208,7 +194,7 @@ func (s *Server) serveStream(ctx context.Context, raw net.Conn, conf *tls.Config
 	defer us.clients.release()
 	c := newClient(us, conn)
 	c.serial = serialOf(conn)
-	c.resume()
+	c.resume(us.user)
 	if !us.clients.add(c) {
 		s.tooMany()
 		s.log.Warn("atak: a user has too many clients at once")
@@ -216,7 +202,7 @@ func (s *Server) serveStream(ctx context.Context, raw net.Conn, conf *tls.Config
 		return
 	}
 	defer us.clients.remove(c)
-	c.run(ctx)
+	c.run(ctx, us)
 }
 
 // session returns the session of the user a certificate was issued for, and counts
@@ -282,7 +268,7 @@ func (s *Server) openSession(user User) (*userSession, error) {
 	if s.known[self] == nil {
 		s.known[self] = newSessionCache()
 	}
-	us, ctx := newSession(s, user, sp, made, openRegistry(s.cfg, self, sp), s.known[self]), s.running
+	us, ctx := newSession(&s.environment, user, sp, made, openRegistry(s.cfg, self, sp), s.known[self]), s.running
 	s.wg.Add(1)
 	go func() {
 		defer s.wg.Done()
@@ -353,6 +339,12 @@ func (s *Server) Open() []PersonID {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return slices.Collect(maps.Keys(s.sessions))
+}
+
+func (s *Server) openSessions() []*userSession {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return slices.Collect(maps.Values(s.sessions))
 }
 
 // serialOf names the certificate of a connection whose handshake is done.

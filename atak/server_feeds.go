@@ -36,11 +36,18 @@ var (
 	errNoTracks = &Forbidden{"a policy forbids its user to share positions"}
 )
 
+// A sessionSource lists and opens users' sessions.
+type sessionSource interface {
+	openSessions() []*userSession
+	sessionOf(context.Context, Credential) (*userSession, error)
+}
+
 // gates is the bridge as feeds see it.
 type gates struct {
 	Gates
-	srv *Server
-	ids *memory[MessageID] // of chats that clients were given under another, by user and that
+	env      *environment
+	sessions sessionSource
+	ids      *memory[MessageID] // of chats that clients were given under another, by user and that
 
 	mu     sync.Mutex
 	ears   map[*guest]bool
@@ -70,7 +77,7 @@ func (s *Server) RunFeeds(ctx context.Context, with Gates, feeds []*feed.Feed) e
 	if err != nil || len(feeds) == 0 {
 		return err
 	}
-	g := &gates{Gates: with, srv: s, ids: newMemory[MessageID](), ears: map[*guest]bool{}, spares: map[*feed.Asker]bool{}, live: map[string]shown{}}
+	g := &gates{Gates: with, env: &s.environment, sessions: s, ids: newMemory[MessageID](), ears: map[*guest]bool{}, spares: map[*feed.Asker]bool{}, live: map[string]shown{}}
 	s.gates.Store(g)
 	defer s.gates.Store(nil)
 	var all sync.WaitGroup
@@ -96,15 +103,9 @@ func (g *gates) Holder(state tls.ConnectionState, title string) feed.Group {
 	return &guest{gates: g, title: title, credential: func() (Credential, error) { return pki.CredentialOf(state.PeerCertificates[0]) }}
 }
 
-func (g *gates) sessions() []*userSession {
-	g.srv.mu.Lock()
-	defer g.srv.mu.Unlock()
-	return slices.Collect(maps.Values(g.srv.sessions))
-}
-
 func (g *gates) Devices() map[string]string {
 	users := map[string]string{}
-	for _, us := range g.sessions() {
+	for _, us := range g.sessions.openSessions() {
 		for _, c := range us.clients.all() {
 			if uid, _, ok := c.identity(); ok {
 				users[uid] = uidOf(us.self.ID)
@@ -134,7 +135,7 @@ func (g *gates) has(c *client, e *cot.Event) bool {
 	g.mu.Lock()
 	newest := g.live[e.UID]
 	g.mu.Unlock()
-	overtaken := !e.Time.After(newest.time) && newest.at.After(c.since) && time.Since(newest.at) < liveTime && newest.to.has(c.session.self.ID)
+	overtaken := !e.Time.After(newest.time) && newest.at.After(c.since) && time.Since(newest.at) < liveTime && newest.to.has(c.self.ID)
 	return overtaken || g.heardItself(c, e)
 }
 
@@ -169,7 +170,7 @@ func (g *gates) rename(c *client, e *cot.Event, id string) {
 	e.Detail = slices.Clone(e.Detail)
 	chat := e.Find("__chat")
 	own := chat.Attr("messageId")
-	g.ids.change(MessageID(string(c.session.self.ID)+" "+id), func(MessageID, bool) (MessageID, bool) { return MessageID(own), true })
+	g.ids.change(MessageID(string(c.self.ID)+" "+id), func(MessageID, bool) (MessageID, bool) { return MessageID(own), true })
 	chat.Attrs = slices.Clone(chat.Attrs)
 	chat.Set("messageId", id)
 	e.UID = strings.TrimSuffix(e.UID, own) + id
@@ -180,7 +181,7 @@ func (g *gates) ownID(c *client, id string) string {
 	if g == nil {
 		return id
 	}
-	own, _ := g.ids.get(MessageID(string(c.session.self.ID) + " " + id))
+	own, _ := g.ids.get(MessageID(string(c.self.ID) + " " + id))
 	return cmp.Or(string(own), id)
 }
 
@@ -284,7 +285,7 @@ func (gu *guest) open(ctx context.Context) (*userSession, error) {
 	}
 	cred, err := gu.credential()
 	if err == nil {
-		gu.session, err = gu.srv.sessionOf(ctx, cred)
+		gu.session, err = gu.sessions.sessionOf(ctx, cred)
 	}
 	gu.tried, gu.failed = time.Now(), err
 	return gu.session, err
@@ -336,9 +337,9 @@ func (gu *guest) Show(ctx context.Context, e cot.Event) error {
 	if stream.IsPosition(&e) {
 		gu.noteShown(&e, g)
 	}
-	p := stream.Pack(gu.srv.dress(Item{}, e))
+	p := stream.Pack(gu.env.dress(Item{}, e))
 	isObject := !stream.IsPosition(&e) && !object.IsAlert(e.Type)
-	for _, us := range gu.sessions() {
+	for _, us := range gu.sessions.openSessions() {
 		if !g.has(us.self.ID) || !us.roll.hears(ctx, g.In) || !gu.Tracks(us.self.ID) || us.registry.uids.Claimed(e.UID) {
 			continue
 		}

@@ -27,7 +27,7 @@ func TestAFeedShowsItsTracksToMembersOnly(t *testing.T) {
 	}
 	n.srv.Regroup("id-tower")
 	var barred PersonID
-	g := &gates{srv: n.srv, live: map[string]shown{}, Gates: Gates{
+	g := &gates{env: &n.srv.environment, sessions: n.srv, live: map[string]shown{}, Gates: Gates{
 		Gateway: func() (Credential, error) { return Credential{User: "id-tower"}, nil }, Tracks: func(p PersonID) bool { return p != barred },
 	}}
 	air, other := g.Gateway("Air", nil), g.Gateway("Sea", nil)

@@ -19,13 +19,12 @@ import (
 // dispatches the events of the clients and of the node to its components, each of which
 // guards its own state.
 type userSession struct {
-	srv      *Server
+	env      *environment
 	user     User
 	self     Person
 	spool    *spool
 	roll     *roll
 	registry *registry
-	hosts    *memory[string]
 
 	inbox   *mailbox      // messages from the node
 	changes *changes      // items from the node
@@ -54,23 +53,23 @@ func newSessionCache() *sessionCache {
 	return &sessionCache{newMemory[Message](), newMemory[bool](), newMemory[string]()}
 }
 
-func newSession(s *Server, u User, sp *spool, made *madeGroups, reg *registry, cache *sessionCache) *userSession {
+func newSession(env *environment, u User, sp *spool, made *madeGroups, reg *registry, cache *sessionCache) *userSession {
 	self, roll, over := u.Self(), newRoll(u, made), make(chan struct{})
 	clients := &clientSet{holders: 1, members: make(map[*client]bool)}
-	host := &mapHost{user: u, self: self, roll: roll, registry: reg, clients: clients, gates: &s.gates, losses: &s.losses}
-	maps := board.Config{Voice: s.voice(), Desk: host, Interval: s.cfg.Interval, Losses: &s.losses, Log: s.log}
+	host := &mapHost{user: u, self: self, roll: roll, registry: reg, clients: clients, gates: &env.gates, losses: &env.losses}
+	maps := board.Config{Voice: env.voice(), Desk: host, Interval: env.cfg.Interval, Losses: &env.losses, Log: env.log}
 	people, objects := board.NewPeople(maps), board.NewObjects(maps)
-	dir := &directory{cfg: &s.cfg, user: u, self: self, roll: roll, registry: reg, people: people, tracks: make(map[PersonID]Position)}
+	dir := &directory{cfg: &env.cfg, user: u, self: self, roll: roll, registry: reg, people: people, tracks: make(map[PersonID]Position)}
 	return &userSession{
-		srv: s, user: u, self: self, spool: sp, roll: roll, registry: reg, hosts: cache.hosts,
+		env: env, user: u, self: self, spool: sp, roll: roll, registry: reg,
 		inbox: newMailbox(), changes: newChanges(), over: over, shut: sync.OnceFunc(func() { close(over) }),
 		clients: clients, directory: dir, maps: host, people: people, board: objects,
-		positions: &positionSender{cfg: &s.cfg, losses: &s.losses, user: u, self: self, roll: roll, clients: clients, ready: make(chan struct{}, 1)},
-		receipts:  &receiptTracker{losses: &s.losses, user: u, registry: reg, clients: clients, states: cache.states},
-		marks:     &markTracker{voice: s.voice(), clients: clients, shown: newMemory[mark]()},
+		positions: &positionSender{cfg: &env.cfg, losses: &env.losses, user: u, self: self, roll: roll, clients: clients, ready: make(chan struct{}, 1)},
+		receipts:  &receiptTracker{losses: &env.losses, user: u, registry: reg, clients: clients, states: cache.states},
+		marks:     &markTracker{voice: env.voice(), clients: clients, shown: newMemory[mark]()},
 		files: &fileHost{
-			cfg: &s.cfg, voice: s.voice(), losses: &s.losses, user: u, self: self, roll: roll, registry: reg,
-			clients: clients, directory: dir, board: objects, spool: sp, filed: cache.filed,
+			cfg: &env.cfg, voice: env.voice(), losses: &env.losses, user: u, self: self, roll: roll, registry: reg,
+			clients: clients, directory: dir, board: objects, spool: sp, filed: cache.filed, hosts: cache.hosts, addrs: env.listenAddrs,
 		},
 	}
 }
@@ -147,7 +146,7 @@ func (us *userSession) update(ctx context.Context, m Message) {
 func (us *userSession) welcome(ctx context.Context, c *client) {
 	list, err := us.user.Positions(ctx, maxMarks)
 	if err != nil {
-		us.srv.log.Warn("atak: read positions", "err", err)
+		us.env.log.Warn("atak: read positions", "err", err)
 	}
 	later := func(m Message) int { // the device that was a person's contact takes their first track again
 		if m.Position.UID == us.registry.uids.Shown(uidOf(m.Peer.ID)) {
@@ -177,7 +176,7 @@ func (us *userSession) refresh(ctx context.Context, c *client) {
 
 // handle acts on an event of a client.
 func (us *userSession) handle(ctx context.Context, c *client, e cot.Event) {
-	if e.Find("_flow-tags_").Attr(us.srv.tag) != "" {
+	if e.Find("_flow-tags_").Attr(us.env.tag) != "" {
 		return // it has been here
 	}
 	news := c.identify(speaker(&e))
@@ -197,7 +196,7 @@ func (us *userSession) handle(ctx context.Context, c *client, e cot.Event) {
 	switch kind := e.Type; {
 	case us.files.takes(ctx, c, e):
 	case kind == "t-x-c-t":
-		c.send(us.srv.pong())
+		c.send(us.env.pong())
 	case kind == "t-x-takp-q":
 		c.negotiate(&e)
 		c.greeting.start()
@@ -232,12 +231,12 @@ func (us *userSession) handle(ctx context.Context, c *client, e cot.Event) {
 // declined says that something is not carried.
 func (us *userSession) declined(c *client, e *cot.Event) {
 	text := "Events of the type " + e.Type + " are not carried: they stay on your device."
-	us.srv.note(func(st *Stats) { st.Ignored++ })
+	us.env.note(func(st *Stats) { st.Ignored++ })
 	if callsigns, uids, group := e.Dests(); group || len(callsigns)+len(uids) > 0 || strings.HasPrefix(e.How, "h-") {
 		c.refuse(e, stream.NotCarried, "It was not sent. "+text)
 		return
 	}
-	us.srv.lose(stream.KindOf(e.Type), stream.NotCarried)
+	us.env.lose(stream.KindOf(e.Type), stream.NotCarried)
 	c.repeat(text)
 }
 

@@ -23,7 +23,7 @@ const (
 
 // outbound translates an event for the client; ok is false if it is not to be sent.
 func (c *client) outbound(e cot.Event) (_ cot.Event, ok bool) {
-	uids := c.session.registry.uids
+	uids := c.registry.uids
 	switch {
 	case strings.HasPrefix(e.Type, "t-x-m"): // missions have their own lists of people
 		return e, true
@@ -52,7 +52,7 @@ func (c *client) outbound(e cot.Event) (_ cot.Event, ok bool) {
 			return a.Value
 		}
 		shown := uids.Shown(uid)
-		if id, _ := personOf(uid); id == c.session.self.ID {
+		if id, _ := personOf(uid); id == c.self.ID {
 			shown = cmp.Or(c.ownUID(), uid)
 		}
 		return strings.TrimSuffix(a.Value, uid) + shown
@@ -83,8 +83,8 @@ func (c *client) replaceContact(track, uid string) (written func()) {
 	if old == "" && c.presumed != "" { // it may have been sent and never confirmed
 		old = track
 	}
-	if own, _, _ := c.identity(); old != "" && old != uid && old != own && !c.session.registry.uids.InUse(old) {
-		c.put(stream.Pack(c.session.srv.voice().TakeOff(old, usualType)))
+	if own, _, _ := c.identity(); old != "" && old != uid && old != own && !c.registry.uids.InUse(old) {
+		c.put(stream.Pack(c.env.voice().TakeOff(old, usualType)))
 	}
 	if old != "" && old != uid {
 		signal(c.regroup) // its groups list the old uid
@@ -96,7 +96,7 @@ func (c *client) replaceContact(track, uid string) (written func()) {
 func (c *client) groupVersion(announcement MessageID, members []string) string {
 	text := []byte(announcement)
 	for _, uid := range members {
-		text = fmt.Appendln(text, c.session.registry.uids.Shown(uid))
+		text = fmt.Appendln(text, c.registry.uids.Shown(uid))
 	}
 	return fmt.Sprintf("%s%.8x", c.installation(), sha256.Sum256(text))
 }
@@ -104,9 +104,9 @@ func (c *client) groupVersion(announcement MessageID, members []string) string {
 // inbound translates an event of the client. References in map objects keep the uids of devices.
 func (c *client) inbound(e cot.Event) cot.Event {
 	e.UID = strings.TrimPrefix(e.UID, displacedPrefix)
-	switch r := c.session.registry; e.Type {
+	switch r := c.registry; e.Type {
 	case "b-t-f-r", "b-t-f-d":
-		e.UID = r.ids.Message(c.session.srv.gates.Load().ownID(c, e.UID))
+		e.UID = r.ids.Message(c.env.gates.Load().ownID(c, e.UID))
 	case deletion:
 		e.Detail, _ = alias.Rewrite(e.Detail, func(a cot.Attr) string { return strings.TrimPrefix(a.Value, displacedPrefix) })
 	case "b-t-f":
