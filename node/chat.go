@@ -53,7 +53,7 @@ func (n *member) newTyping() *typing.Signs {
 	if n.root.Preset() == identity.PresetOpsec {
 		bus = nil // a sign would tell every node where somebody sits and types
 	}
-	return typing.New(bus, users.Typists{Service: n.chat}, n.hub.Typing)
+	return typing.New(bus, n.chat, n.hub.Typing)
 }
 
 func (n *member) newLiveShares() *live.Shares {

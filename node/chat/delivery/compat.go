@@ -13,7 +13,9 @@ import (
 //
 // Deprecated: use [Build].
 func New(own history.Owner, below epochs.Parts, pins *Pins, jobs *Jobs) Parts {
-	return Build(own, below, Deps{Pins: pins, Jobs: jobs})
+	u := Build(own, below, Deps{Pins: pins, Jobs: jobs})
+	below.People.Rooms = u.Rooms
+	return u
 }
 
 // Deprecated: use Parts.Confirmations.

@@ -275,7 +275,7 @@ func (c *copies) callDevice(ctx context.Context, in identity.Conversation, d cha
 // calls tells whether it is for this user to call a restored device. In a large room two do
 // it for all: each call has a wrap for everybody.
 func (c *copies) calls(in identity.Conversation) bool {
-	few := c.people.Rooms.Removers(in)
+	few := c.people.Removers(in)
 	return !c.epochs.InLarge(in) || slices.Contains(few[:min(2, len(few))], c.User)
 }
 

@@ -94,8 +94,7 @@ func Build(own history.Owner, below epochs.Parts, d Deps) Parts {
 func (u *Parts) buildLower(own history.Owner, d Deps) {
 	tell := func(up chat.Update) { u.Screens.Tell(up) }
 	u.Rules = &Rules{Owner: own, people: u.People}
-	u.Rooms = rooms.New(own, u.Parts)
-	u.Rooms.Tell = tell
+	u.Rooms = rooms.Build(own, u.Parts, tell)
 	u.Remarks, u.Marks = talk.New(own, u.Parts, u.Rooms, &talk.Rows{
 		Tell:   tell,
 		Show:   func(r *history.Record) { u.Screens.Changed(r) },

@@ -304,21 +304,28 @@ type Parts struct {
 	OneSecret *OneSecret
 }
 
-func New(own history.Owner, below history.Parts, watched *Watched) Parts {
+// Deps is what the parts need from their session and from the node.
+type Deps struct {
+	Watched *Watched
+	// Rooms returns the user's rooms, which are built on these parts. Build does not call it.
+	Rooms func() Rooms
+}
+
+// Build makes the parts in dependency order.
+func Build(own history.Owner, below history.Parts, d Deps) Parts {
 	var u Parts
 	u.Parts = below
-	u.People = &People{Owner: own, hist: u.Hist, recs: u.Recs}
 	u.Board = &Board{Owner: own, recs: u.Recs}
 	u.Arch = &Archive{Owner: own, TurnedAway: make(map[bundle.ID]refusal), recs: u.Recs}
-	u.People.arch = u.Arch
+	u.People = &People{Owner: own, hist: u.Hist, recs: u.Recs, arch: u.Arch, deps: &d}
 	u.Epochs = &Epochs{
 		Owner: own, Offered: make(map[identity.DeviceID][]identity.PrekeyBundle), Wraps: make(map[bundle.ID]wrapRecord),
-		hist: u.Hist, recs: u.Recs, stamps: u.Stamps, people: u.People, board: u.Board, arch: u.Arch, Watched: watched,
+		hist: u.Hist, recs: u.Recs, stamps: u.Stamps, people: u.People, board: u.Board, arch: u.Arch, Watched: d.Watched,
 		verified: make(map[identity.DeviceID][32]byte), sent: make(map[bundle.ID]*sentWrap),
 	}
 	u.ReplyKeys = &ReplyKeys{Owner: own, offered: make(map[identity.DeviceID]*offers), arch: u.Arch, epochs: u.Epochs}
 	u.OneSecret = &OneSecret{Owner: own, hist: u.Hist, recs: u.Recs, people: u.People, epochs: u.Epochs}
-	u.Hist.Drop = func() { u.Epochs.Ring, u.Recs.Vals = nil, nil }
+	u.Hist.OnShut(func() { u.Epochs.Ring, u.Recs.Vals = nil, nil })
 	return u
 }
 

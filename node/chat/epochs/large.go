@@ -68,7 +68,7 @@ func (ep *Epochs) startLarge(ctx context.Context, to []envelope.Recipient, opts 
 		return envelope.EpochID{}, err
 	}
 	direct := ep.warm(to)
-	s, err := ep.Ring.StartLarge(to, envelope.LargeOptions{EpochOptions: opts, Holders: ep.people.Rooms.Removers(opts.Group), Warm: direct})
+	s, err := ep.Ring.StartLarge(to, envelope.LargeOptions{EpochOptions: opts, Holders: ep.people.Removers(opts.Group), Warm: direct})
 	if err != nil {
 		return s.ID, fmt.Errorf("chat: start epoch: %w", err)
 	}

@@ -21,8 +21,9 @@ type People struct {
 	hist *history.History
 	recs *history.Records
 	arch *Archive
+	deps *Deps
 
-	Rooms     Rooms
+	Rooms     Rooms        // Deprecated: use Deps.Rooms.
 	RevokedMS atomic.Int64 // since when this user is revoked, 0: not; see Revoked
 }
 
@@ -35,10 +36,13 @@ type Rooms interface {
 	Removers(c identity.Conversation) []identity.UserID
 }
 
+// Removers returns the members of a room who are likely to remove others.
+func (pp *People) Removers(c identity.Conversation) []identity.UserID { return pp.rooms().Removers(c) }
+
 // Group returns who knows the conversations of a kind, nil if nobody does.
 func (pp *People) Group(k identity.ConversationKind) chat.Group {
 	if k == chat.KindRoom {
-		return pp.Rooms
+		return pp.rooms()
 	}
 	return pp.Cfg.Groups[k]
 }
@@ -225,7 +229,7 @@ func (pp *People) RevokedThere(c identity.Conversation) bool {
 // JudgeGroup is the keyring's question about an epoch of a group.
 func (pp *People) JudgeGroup(c identity.Conversation, issuer identity.UserID, members []identity.UserID) error {
 	if c.Kind == chat.KindRoom {
-		return pp.Rooms.JudgeEpoch(c, issuer)
+		return pp.rooms().JudgeEpoch(c, issuer)
 	}
 	g := pp.Group(c.Kind)
 	if g == nil {

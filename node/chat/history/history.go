@@ -22,9 +22,17 @@ type Parts struct {
 	Stamps *Stamps
 }
 
+// Build is New with a watcher, which may need the stamps to date the rows.
+func Build(own Owner, vault chat.Vault, naps *Naps, watcher func(*Stamps) Watcher) Parts {
+	u := New(own, vault, naps)
+	u.Hist.Watch = watcher(u.Stamps)
+	return u
+}
+
+// New leaves Hist.Watch for the caller to set.
 func New(own Owner, vault chat.Vault, naps *Naps) Parts {
 	var u Parts
-	u.Hist = &History{Owner: own, Fresh: make(map[chat.MessageID][32]byte), Vault: vault, Naps: naps}
+	u.Hist = &History{Owner: own, Fresh: make(map[chat.MessageID][32]byte), Vault: vault, Naps: naps, Drop: func() {}}
 	u.Recs = &Records{Owner: own, hist: u.Hist}
 	u.Stamps = &Stamps{Owner: own, hist: u.Hist, recs: u.Recs, naps: naps}
 	return u
@@ -55,7 +63,7 @@ type History struct {
 	Fresh    map[chat.MessageID][32]byte // keys of rows that are not in the vault yet
 	shredded bool                        // the vault has something to commit
 	dead     atomic.Bool                 // closed
-	Drop     func()                      // of the keys that others hold
+	Drop     func()                      // runs the subscribers of OnShut
 	Watch    Watcher
 	ways     waySweep
 
@@ -129,6 +137,18 @@ func (h *History) loadConvsOf(kind byte) error {
 
 // Closed tells whether the keys are gone.
 func (h *History) Closed() bool { return h.dead.Load() }
+
+// OnShut subscribes a part that holds keys or plaintext, which drop must forget. Subscribers run
+// in order, within Shut.
+func (h *History) OnShut(drop func()) {
+	earlier := h.Drop
+	h.Drop = func() {
+		if earlier != nil {
+			earlier()
+		}
+		drop()
+	}
+}
 
 func (h *History) Shut() {
 	if h.Closed() {

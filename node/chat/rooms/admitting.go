@@ -85,7 +85,7 @@ func (rs *Rooms) Admit(m *envelope.Opened, visible bool) (late bool, err error) 
 		return false, nil
 	}
 	if d := rs.defaults.of(c); d != nil {
-		return rs.defaults.admit(d, m, visible)
+		return rs.admitInDefault(d, m, visible)
 	}
 	r := rs.of(c)
 	if r == nil {

@@ -12,6 +12,7 @@ import (
 	"outrider/mesh/envelope/content"
 	"outrider/mesh/envelope/room"
 	"outrider/mesh/identity"
+	"outrider/node/chat/epochs"
 	"outrider/node/chat/history"
 	"outrider/node/chat/internal/chat"
 )
@@ -20,7 +21,11 @@ import (
 // follow from what every node is told anyway. What is kept here is only what a policy
 // says no more.
 type defaults struct {
-	rs     *Rooms
+	history.Owner
+	hist *history.History
+	recs *history.Records
+	arch *epochs.Archive
+
 	rooms  map[envelope.ConversationID]*defaultRoom // nil until they are read
 	policy <-chan struct{}                          // closed when rooms are behind the policies
 }
@@ -62,10 +67,10 @@ func (d *defaultRoom) open(u identity.UserID) bool { return !d.Frozen && has(d.M
 // all never lags behind the policies: a user who logs in and writes at once seals for
 // nobody who has left meanwhile.
 func (ds *defaults) all() map[envelope.ConversationID]*defaultRoom {
-	if ds.rooms == nil && !ds.rs.hist.Closed() {
+	if ds.rooms == nil && !ds.hist.Closed() {
 		ds.rooms = map[envelope.ConversationID]*defaultRoom{}
-		for name := range ds.rs.recs.Records(recDefault) {
-			if d := new(defaultRoom); ds.rs.recs.Read(name, d) {
+		for name := range ds.recs.Records(recDefault) {
+			if d := new(defaultRoom); ds.recs.Read(name, d) {
 				ds.rooms[d.ID] = d
 			}
 		}
@@ -100,20 +105,19 @@ func (ds *defaults) follow() {
 	if ds.rooms == nil {
 		return
 	}
-	rs := ds.rs
-	ds.policy = rs.Cfg.Policies.Changed()
+	ds.policy = ds.Cfg.Policies.Changed()
 	groups, named := map[string]chat.SecurityGroup{"": {Rest: true}}, map[envelope.ConversationID]*defaultRoom{}
-	for _, g := range rs.Cfg.Policies.Groups() {
+	for _, g := range ds.Cfg.Policies.Groups() {
 		groups[g.Name] = g
 		for group, titles := range map[string][]string{g.Name: g.Rooms, "": g.NetworkRooms} {
 			for _, title := range titles {
-				id := room.Default(rs.Cfg.Network, group, title)
+				id := room.Default(ds.Cfg.Network, group, title)
 				named[id] = &defaultRoom{ID: id, Title: title, Group: group}
 			}
 		}
 	}
-	named[everybodyID(rs)] = everybody(rs)
-	for _, p := range rs.Cfg.Partners.All() {
+	named[everybodyID(ds.Cfg)] = everybody(ds.Cfg)
+	for _, p := range ds.Cfg.Partners.All() {
 		if group := "@" + p.Label; len(p.Theirs) > 0 { // no policy can name such a group
 			groups[group] = chat.SecurityGroup{Members: slices.SortedFunc(slices.Values(slices.Concat(p.Ours, p.Theirs)), identity.UserID.Compare), Issued: p.Changed}
 			named[p.Room] = &defaultRoom{ID: p.Room, Title: p.Title, Group: group}
@@ -122,13 +126,13 @@ func (ds *defaults) follow() {
 	people := map[string][]identity.UserID{}
 	peopleIn := func(group string) []identity.UserID {
 		if _, known := people[group]; !known {
-			people[group] = peopleOf(rs, groups[group])
+			people[group] = peopleOf(ds.Cfg, ds.arch, groups[group])
 		}
 		return people[group]
 	}
 	for id, d := range named {
-		if ds.rooms[id] == nil && (rs.arch.Archives() || has(peopleIn(d.Group), rs.User)) {
-			d.Members, d.dirty, ds.rooms[id] = []identity.UserID{rs.User}, true, d
+		if ds.rooms[id] == nil && (ds.arch.Archives() || has(peopleIn(d.Group), ds.User)) {
+			d.Members, d.dirty, ds.rooms[id] = []identity.UserID{ds.User}, true, d
 		}
 	}
 	for id, d := range ds.rooms {
@@ -142,12 +146,12 @@ func (ds *defaults) follow() {
 
 // update gives a room its people. While this user cannot write there, nobody comes in.
 func (ds *defaults) update(d *defaultRoom, people []identity.UserID, named bool, until int64) {
-	rs, crowd := ds.rs, 0
+	crowd := 0
 	if named && len(people) > chat.MaxInRoom {
 		crowd = len(people)
 	}
 	frozen := !named || crowd > 0
-	live := !frozen && (rs.arch.Archives() || has(people, rs.User))
+	live := !frozen && (ds.arch.Archives() || has(people, ds.User))
 	if !live {
 		people = slices.DeleteFunc(slices.Clone(d.Members), func(u identity.UserID) bool { return !has(people, u) })
 	}
@@ -157,7 +161,7 @@ func (ds *defaults) update(d *defaultRoom, people []identity.UserID, named bool,
 	gone := map[identity.UserID]departure{}
 	for _, u := range d.Members {
 		if !has(people, u) {
-			gone[u] = departure{until, rs.Elapsed()}
+			gone[u] = departure{until, ds.Elapsed()}
 		}
 	}
 	for _, u := range slices.SortedFunc(maps.Keys(d.Gone), func(a, b identity.UserID) int { return cmp.Compare(d.Gone[b].Learnt, d.Gone[a].Learnt) }) {
@@ -169,18 +173,17 @@ func (ds *defaults) update(d *defaultRoom, people []identity.UserID, named bool,
 	if live {
 		d.Out, d.Until = 0, until
 	} else if d.Out == 0 {
-		d.Out = max(1, rs.Elapsed())
+		d.Out = max(1, ds.Elapsed())
 	}
 }
 
-// look follows the network, makes that durable, and forgets rooms whose messages have ended.
-func (ds *defaults) look(ctx context.Context) {
-	rs := ds.rs
-	ds.all()
-	ds.follow()
-	for _, d := range ds.rooms {
+// tendDefaults follows the network, makes that durable, and forgets rooms whose messages have ended.
+func (rs *Rooms) tendDefaults(ctx context.Context) {
+	rs.defaults.all()
+	rs.defaults.follow()
+	for _, d := range rs.defaults.rooms {
 		over := d.Out > 0 && d.Crowd == 0 && rs.Elapsed()-d.Out > remembered(rs.Cfg.MaxTTL)
-		if rs.hist.Closed() || !d.dirty && !over || ds.silent(d) {
+		if rs.hist.Closed() || !d.dirty && !over || rs.defaults.silent(d) {
 			continue
 		}
 		t := rs.hist.Begin()
@@ -198,15 +201,14 @@ func (ds *defaults) look(ctx context.Context) {
 			return
 		}
 		if d.dirty = false; over {
-			delete(ds.rooms, d.ID)
+			delete(rs.defaults.rooms, d.ID)
 		}
 		tell(rs, d.in())
 	}
 }
 
-// admit is Rooms.Admit in a default room.
-func (ds *defaults) admit(d *defaultRoom, m *envelope.Opened, visible bool) (late bool, err error) {
-	rs := ds.rs
+// admitInDefault is Rooms.Admit in a default room.
+func (rs *Rooms) admitInDefault(d *defaultRoom, m *envelope.Opened, visible bool) (late bool, err error) {
 	if has(d.Members, m.User) || rs.Cfg.Roster.Revoked(m.User) && inGroup(rs.Cfg.Policies, d.Group, m.User) {
 		if d.Frozen && visible && rs.Elapsed()-d.Out >= rs.longest() { // until then from those who had not heard
 			return false, ErrBehind
@@ -228,10 +230,10 @@ func (ds *defaults) admit(d *defaultRoom, m *envelope.Opened, visible bool) (lat
 	return false, ErrBehind
 }
 
-// precede sends empty news ahead of the first message of an epoch that is archived. The
+// precedeInDefault sends empty news ahead of the first message of an epoch that is archived. The
 // reader notes the room as it is then.
-func (ds *defaults) precede(ctx context.Context, c identity.Conversation, e envelope.EpochID) error {
-	rs, d := ds.rs, ds.of(c)
+func (rs *Rooms) precedeInDefault(ctx context.Context, c identity.Conversation, e envelope.EpochID) error {
+	d := rs.defaults.of(c)
 	if d == nil || d.noted == e {
 		return nil
 	}
@@ -247,7 +249,7 @@ func (ds *defaults) precede(ctx context.Context, c identity.Conversation, e enve
 
 func (ds *defaults) mayWrite(d *defaultRoom) error {
 	switch {
-	case !has(d.Members, ds.rs.User):
+	case !has(d.Members, ds.User):
 		return &chat.Plain{Text: "you are not in its security group any more", Is: chat.ErrRole}
 	case d.Crowd > 0:
 		return &chat.Plain{Text: fmt.Sprintf("its policy names %d people; a room has at most %d", d.Crowd, chat.MaxInRoom), Is: chat.ErrRoomState}
@@ -261,8 +263,7 @@ func (ds *defaults) mayWrite(d *defaultRoom) error {
 
 var errDefault = &chat.Plain{Text: "a policy says who is in this room and what it is called; ask an admin", Is: chat.ErrRole}
 
-func (ds *defaults) view(d *defaultRoom) chat.Room {
-	rs := ds.rs
+func (rs *Rooms) defaultView(d *defaultRoom) chat.Room {
 	v := chat.Room{
 		In: d.in(), Conversation: rs.hist.ConvOf(d.in()), Settings: room.Settings{Title: d.Title}, MayWrite: d.open(rs.User),
 		Default: &chat.DefaultRoom{Group: d.Group, Frozen: d.Frozen, Crowd: d.Crowd},

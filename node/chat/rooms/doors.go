@@ -22,15 +22,9 @@ import (
 	"outrider/offline/deeplink"
 )
 
-// Doors are the links that this device has made, and who asks to join. An outsider asks the
-// maker of a link, whose device tells the room. Neither changes who is in it: only an add does.
-type Doors struct{ rs *Rooms }
-
-// DoorsOf returns those of a user's rooms.
-func DoorsOf(rs *Rooms) Doors { return Doors{rs} }
-
-// A door is what is kept of that for one room.
-type door struct {
+// invites are the links to one room that this device has made, and who asks to join. An outsider asks
+// the maker of a link, whose device tells the room. Neither changes who is in it: only an add does.
+type invites struct {
 	Links    []link    `cbor:"1,keyasint,omitempty"`
 	Requests []request `cbor:"2,keyasint,omitempty"` // one for each user and link
 }
@@ -53,20 +47,20 @@ type request struct {
 	Tell   bool            `cbor:"13,keyasint,omitempty"` // the asker is
 }
 
-// recDoor + id is the record of a door. maxLinks and maxRequests let it fit.
+// recInvites + id is the record of a room's invites. maxLinks and maxRequests let it fit.
 const (
-	recDoor     = "room/door/"
+	recInvites  = "room/door/"
 	maxLinks    = 4 * chat.MaxRoomLinks
 	maxRequests = 512
 )
 
-func (ds Doors) read(id envelope.ConversationID) (d door) {
-	ds.rs.recs.Read(recDoor+id.String(), &d)
+func (rs *Rooms) readInvites(id envelope.ConversationID) (d invites) {
+	rs.recs.Read(recInvites+id.String(), &d)
 	return d
 }
 
-// write is durable at once, so that the next message of a batch builds on it.
-func (ds Doors) write(r *replica, d door) error {
+// writeInvites is durable at once, so that the next message of a batch builds on it.
+func (rs *Rooms) writeInvites(r *replica, d invites) error {
 	var b []byte
 	if len(d.Links)+len(d.Requests) > 0 {
 		var err error
@@ -74,15 +68,15 @@ func (ds Doors) write(r *replica, d door) error {
 			return err
 		}
 	}
-	if err := ds.rs.recs.PutRecord(recDoor+r.id.String(), b); err != nil {
+	if err := rs.recs.PutRecord(recInvites+r.id.String(), b); err != nil {
 		return err
 	}
-	ds.rs.tell(r)
+	rs.tell(r)
 	return nil
 }
 
-func (ds Doors) holds(r *replica, l link) bool {
-	return ds.rs.NowMS()/1000 < l.Ends && ds.rs.Inside(r.in())
+func (rs *Rooms) linkValid(r *replica, l link) bool {
+	return rs.NowMS()/1000 < l.Ends && rs.Inside(r.in())
 }
 
 func decides(r *replica, u identity.UserID) bool {
@@ -90,54 +84,54 @@ func decides(r *replica, u identity.UserID) bool {
 }
 
 // MakeLink makes a link that holds for a time.
-func (ds Doors) MakeLink(c identity.Conversation, life time.Duration) (chat.RoomLink, error) {
-	r, err := changeable(ds.rs, c)
+func (rs *Rooms) MakeLink(c identity.Conversation, life time.Duration) (chat.RoomLink, error) {
+	r, err := changeable(rs, c)
 	if err != nil {
 		return chat.RoomLink{}, err
 	}
 	if life < time.Minute || life > chat.MaxLinkLife {
 		return chat.RoomLink{}, &chat.Plain{Text: "an invite link is valid for a minute at least, and for 30 days at most", Is: chat.ErrInvalid}
 	}
-	d := ds.read(r.id)
-	if len(ds.links(r, d)) >= chat.MaxRoomLinks {
+	d := rs.readInvites(r.id)
+	if len(rs.activeLinks(r, d)) >= chat.MaxRoomLinks {
 		return chat.RoomLink{}, &chat.Plain{Text: fmt.Sprintf("you have %d active invite links to it, which is the limit; revoke one", chat.MaxRoomLinks), Is: chat.ErrRoomState}
 	}
 	if len(d.Links) >= maxLinks {
-		i := slices.IndexFunc(d.Links, func(l link) bool { return !ds.holds(r, l) })
+		i := slices.IndexFunc(d.Links, func(l link) bool { return !rs.linkValid(r, l) })
 		d.Links = slices.Delete(d.Links, i, i+1)
 	}
-	l := link{Ends: ds.rs.NowMS()/1000 + int64(life/time.Second)}
+	l := link{Ends: rs.NowMS()/1000 + int64(life/time.Second)}
 	rand.Read(l.Token[:])
 	d.Links = append(d.Links, l)
-	if err := ds.write(r, d); err != nil {
+	if err := rs.writeInvites(r, d); err != nil {
 		return chat.RoomLink{}, err
 	}
-	return ds.link(r, l), nil
+	return rs.linkView(r, l), nil
 }
 
-func (ds Doors) link(r *replica, l link) chat.RoomLink {
+func (rs *Rooms) linkView(r *replica, l link) chat.RoomLink {
 	text, _ := deeplink.RoomLink(deeplink.Invitation{ // a title is far too short to fail
-		Network: [8]byte(ds.rs.Cfg.Network[:]), Room: r.id, Maker: ds.rs.User, Token: l.Token, Ends: l.Ends, Title: r.now.Title, Group: r.now.Group,
+		Network: [8]byte(rs.Cfg.Network[:]), Room: r.id, Maker: rs.User, Token: l.Token, Ends: l.Ends, Title: r.now.Title, Group: r.now.Group,
 	})
 	return chat.RoomLink{ID: l.name(), Link: text, Ends: time.Unix(l.Ends, 0)}
 }
 
-func (ds Doors) links(r *replica, d door) (out []chat.RoomLink) {
+func (rs *Rooms) activeLinks(r *replica, d invites) (out []chat.RoomLink) {
 	for _, l := range d.Links {
-		if ds.holds(r, l) {
-			out = append(out, ds.link(r, l))
+		if rs.linkValid(r, l) {
+			out = append(out, rs.linkView(r, l))
 		}
 	}
 	return out
 }
 
 // RevokeLink ends a link by its id, or all for "". Who has asked by it still waits for an answer.
-func (ds Doors) RevokeLink(c identity.Conversation, id string) error {
-	r := ds.rs.of(c)
+func (rs *Rooms) RevokeLink(c identity.Conversation, id string) error {
+	r := rs.of(c)
 	if r == nil {
-		return notChangeable(ds.rs, c)
+		return notChangeable(rs, c)
 	}
-	d, found := ds.read(r.id), id == ""
+	d, found := rs.readInvites(r.id), id == ""
 	for i, l := range d.Links {
 		if id == "" || strings.EqualFold(id, l.name()) {
 			d.Links[i].Ends, found = 0, true
@@ -146,19 +140,19 @@ func (ds Doors) RevokeLink(c identity.Conversation, id string) error {
 	if !found {
 		return &chat.Plain{Text: "you have made no link of that id on this node", Is: chat.ErrNotFound}
 	}
-	return ds.write(r, d)
+	return rs.writeInvites(r, d)
 }
 
 // Refuse answers people who ask to join.
-func (ds Doors) Refuse(c identity.Conversation, users []identity.UserID) error {
-	r, err := changeable(ds.rs, c)
+func (rs *Rooms) Refuse(c identity.Conversation, users []identity.UserID) error {
+	r, err := changeable(rs, c)
 	if err != nil {
 		return err
 	}
-	if !decides(r, ds.rs.User) {
+	if !decides(r, rs.User) {
 		return &chat.Plain{Text: "only moderators answer requests to join", Is: chat.ErrRole}
 	}
-	d := ds.read(r.id)
+	d := rs.readInvites(r.id)
 	d.served(r)
 	for _, u := range distinct(users) {
 		found := false
@@ -173,12 +167,12 @@ func (ds Doors) Refuse(c identity.Conversation, users []identity.UserID) error {
 			return &chat.Plain{Text: "somebody whom you name does not ask to join", Is: chat.ErrNotFound}
 		}
 	}
-	return ds.write(r, d)
+	return rs.writeInvites(r, d)
 }
 
 // served closes the requests of those who were let in, so that none opens again when
 // they are removed. It reports whether there was any.
-func (d *door) served(r *replica) (some bool) {
+func (d *invites) served(r *replica) (some bool) {
 	if !slices.ContainsFunc(d.Requests, func(q request) bool { return q.Answer == content.RoomWaits }) {
 		return false
 	}
@@ -198,10 +192,10 @@ func (d *door) served(r *replica) (some bool) {
 	return some
 }
 
-// show adds to a room what its user sees of the door.
-func (ds Doors) show(r *replica, v *chat.Room) {
-	rs, d := ds.rs, ds.read(r.id)
-	v.Links = ds.links(r, d)
+// showInvites adds to a room what its user sees of its invites.
+func (rs *Rooms) showInvites(r *replica, v *chat.Room) {
+	d := rs.readInvites(r.id)
+	v.Links = rs.activeLinks(r, d)
 	if !decides(r, rs.User) {
 		return
 	}
@@ -215,28 +209,28 @@ func (ds Doors) show(r *replica, v *chat.Room) {
 	}
 }
 
-// take takes news about joining. It is durable when that returns nil.
-func (ds Doors) take(ctx context.Context, m *envelope.Opened, news content.RoomNews, inRoom bool) error {
-	r := ds.rs.kept[news.Room]
+// takeJoinNews takes news about joining. It is durable when that returns nil.
+func (rs *Rooms) takeJoinNews(ctx context.Context, m *envelope.Opened, news content.RoomNews, inRoom bool) error {
+	r := rs.kept[news.Room]
 	switch {
-	case ds.rs.arch.Archives():
+	case rs.arch.Archives():
 		return nil
 	case inRoom && r == nil:
 		return ErrBehind
 	case inRoom:
-		return ds.heard(r, m.User, news.Requests)
+		return rs.takeForwardedRequests(r, m.User, news.Requests)
 	case len(news.Requests) > 0:
-		return ds.rs.requests.answered(ctx, news.Room, news.Requests[0])
+		return rs.ownRequestAnswered(ctx, news.Room, news.Requests[0])
 	case r != nil:
-		return ds.knocked(r, m.User, news.Knock)
+		return rs.takeJoinRequest(r, m.User, news.Knock)
 	}
 	return nil
 }
 
-// knocked takes the request of an outsider. A token that is not known here may be that of
+// takeJoinRequest takes the request of an outsider. A token that is not known here may be that of
 // another device of this user.
-func (ds Doors) knocked(r *replica, u identity.UserID, token [24]byte) error {
-	d := ds.read(r.id)
+func (rs *Rooms) takeJoinRequest(r *replica, u identity.UserID, token [24]byte) error {
+	d := rs.readInvites(r.id)
 	i := slices.IndexFunc(d.Links, func(l link) bool { return subtle.ConstantTimeCompare(l.Token[:], token[:]) == 1 })
 	if i < 0 || r.now.Role(u) != room.Outside && !r.now.Deleted {
 		return nil
@@ -247,20 +241,20 @@ func (ds Doors) knocked(r *replica, u identity.UserID, token [24]byte) error {
 	case q == nil:
 		return ErrBehind
 	case fresh:
-		q.Via, q.At, q.Learnt = ds.rs.User, uint64(ds.rs.stamps.Next()), ds.rs.Elapsed()
-		if q.Pass = ds.holds(r, d.Links[i]); !q.Pass {
+		q.Via, q.At, q.Learnt = rs.User, uint64(rs.stamps.Next()), rs.Elapsed()
+		if q.Pass = rs.linkValid(r, d.Links[i]); !q.Pass {
 			q.Answer = content.RoomLinkEnded
 		}
 	case q.Answer == content.RoomWaits:
 		return nil
 	}
 	q.Tell = q.Answer != content.RoomWaits
-	return ds.write(r, d)
+	return rs.writeInvites(r, d)
 }
 
-// heard takes what a member tells the room: who asks, or who was refused.
-func (ds Doors) heard(r *replica, from identity.UserID, requests []content.RoomRequest) error {
-	d := ds.read(r.id)
+// takeForwardedRequests takes what a member tells the room: who asks, or who was refused.
+func (rs *Rooms) takeForwardedRequests(r *replica, from identity.UserID, requests []content.RoomRequest) error {
+	d := rs.readInvites(r.id)
 	for _, told := range requests {
 		if told.Answer > content.RoomRefused {
 			continue
@@ -273,15 +267,15 @@ func (ds Doors) heard(r *replica, from identity.UserID, requests []content.RoomR
 			return ErrBehind
 		}
 		if fresh {
-			q.At, q.Via, q.Learnt = told.At, from, ds.rs.Elapsed()
+			q.At, q.Via, q.Learnt = told.At, from, rs.Elapsed()
 		}
 		q.Answer = max(q.Answer, told.Answer)
 	}
-	return ds.write(r, d)
+	return rs.writeInvites(r, d)
 }
 
 // entry finds or makes a request. The oldest that was answered makes room; q is nil if all wait.
-func (d *door) entry(u identity.UserID, link [8]byte) (q *request, fresh bool) {
+func (d *invites) entry(u identity.UserID, link [8]byte) (q *request, fresh bool) {
 	if i := slices.IndexFunc(d.Requests, func(q request) bool { return q.User == u && q.Link == link }); i >= 0 {
 		return &d.Requests[i], false
 	}
@@ -296,18 +290,18 @@ func (d *door) entry(u identity.UserID, link [8]byte) (q *request, fresh bool) {
 	return &d.Requests[len(d.Requests)-1], true
 }
 
-// look sends what the room and askers are owed, and drops old requests.
-func (ds Doors) look(ctx context.Context, r *replica) {
-	rs, d := ds.rs, ds.read(r.id)
+// tendInvites sends what the room and askers are owed, and drops old requests.
+func (rs *Rooms) tendInvites(ctx context.Context, r *replica) {
+	d := rs.readInvites(r.id)
 	if len(d.Requests) == 0 || rs.hist.Closed() || rs.mayAct() != nil {
 		return
 	}
 	before := slices.Clone(d.Requests)
 	d.served(r)
 	d.Requests = slices.DeleteFunc(d.Requests, func(q request) bool { return rs.Elapsed()-q.Learnt > requestLife(rs) })
-	err := errors.Join(ds.pass(ctx, r, d.Requests), ds.answer(ctx, r, d.Requests))
+	err := errors.Join(rs.forwardRequests(ctx, r, d.Requests), rs.answerRequests(ctx, r, d.Requests))
 	if !slices.Equal(before, d.Requests) && !rs.hist.Closed() {
-		err = errors.Join(err, ds.write(r, d))
+		err = errors.Join(err, rs.writeInvites(r, d))
 	}
 	if err != nil && !history.Quiet(err) {
 		rs.Cfg.Log.Warn("chat: notice of a join request is delayed", "err", err)
@@ -318,10 +312,10 @@ func (ds Doors) look(ctx context.Context, r *replica) {
 // its answer can travel.
 func requestLife(rs *Rooms) int64 { return int64(chat.MaxLinkLife/time.Second) + rs.longest() }
 
-func (ds Doors) pass(ctx context.Context, r *replica, requests []request) error {
+func (rs *Rooms) forwardRequests(ctx context.Context, r *replica, requests []request) error {
 	var owed []*request
 	for i := range requests {
-		if requests[i].Pass && ds.rs.inside(r) {
+		if requests[i].Pass && rs.inside(r) {
 			owed = append(owed, &requests[i])
 		}
 	}
@@ -330,12 +324,12 @@ func (ds Doors) pass(ctx context.Context, r *replica, requests []request) error 
 		for _, q := range some {
 			news.Requests = append(news.Requests, q.RoomRequest)
 		}
-		e, err := ds.rs.epochs.EpochFor(ctx, r.in(), bundle.Priority)
+		e, err := rs.epochs.EpochFor(ctx, r.in(), bundle.Priority)
 		if err == nil {
-			err = ds.rs.Precede(ctx, r.in(), e)
+			err = rs.Precede(ctx, r.in(), e)
 		}
 		if err == nil {
-			err = ds.rs.seal(ctx, e, news)
+			err = rs.seal(ctx, e, news)
 		}
 		if err != nil {
 			return unlessNoKeys(err)
@@ -347,12 +341,12 @@ func (ds Doors) pass(ctx context.Context, r *replica, requests []request) error 
 	return nil
 }
 
-func (ds Doors) answer(ctx context.Context, r *replica, requests []request) error {
+func (rs *Rooms) answerRequests(ctx context.Context, r *replica, requests []request) error {
 	for i, q := range requests {
-		if !q.Tell || ds.rs.hist.Closed() {
+		if !q.Tell || rs.hist.Closed() {
 			continue
 		}
-		err := sendTo(ctx, ds.rs, q.User, content.RoomNews{Room: r.id, Requests: []content.RoomRequest{q.RoomRequest}})
+		err := sendTo(ctx, rs, q.User, content.RoomNews{Room: r.id, Requests: []content.RoomRequest{q.RoomRequest}})
 		if requests[i].Tell = err != nil; unlessNoKeys(err) != nil {
 			return err
 		}

@@ -12,13 +12,15 @@ import (
 // anyway. It is neither listed nor stored until somebody has said something in it.
 
 // everybodyID has an empty title, which no policy can name.
-func everybodyID(rs *Rooms) envelope.ConversationID { return room.Default(rs.Cfg.Network, "", "") }
+func everybodyID(cfg *chat.Config) envelope.ConversationID { return room.Default(cfg.Network, "", "") }
 
-func everybody(rs *Rooms) *defaultRoom { return &defaultRoom{ID: everybodyID(rs), Title: "Everybody"} }
+func everybody(cfg *chat.Config) *defaultRoom {
+	return &defaultRoom{ID: everybodyID(cfg), Title: "Everybody"}
+}
 
 // silent tells whether a room is that one, and has no chat.
 func (ds *defaults) silent(d *defaultRoom) bool {
-	return d.ID == everybodyID(ds.rs) && ds.rs.hist.Convs[ds.rs.hist.ConvOf(d.in())] == nil
+	return d.ID == everybodyID(ds.Cfg) && ds.hist.Convs[ds.hist.ConvOf(d.in())] == nil
 }
 
 // Everybody returns the room for what goes to all: the first by title that a policy names
@@ -26,12 +28,12 @@ func (ds *defaults) silent(d *defaultRoom) bool {
 func Everybody(rs *Rooms) identity.Conversation {
 	var first *defaultRoom
 	for _, d := range rs.defaults.all() {
-		if d.Group == "" && !d.Frozen && d.ID != everybodyID(rs) && (first == nil || d.Title < first.Title) {
+		if d.Group == "" && !d.Frozen && d.ID != everybodyID(rs.Cfg) && (first == nil || d.Title < first.Title) {
 			first = d
 		}
 	}
 	if first == nil {
-		return identity.Conversation{Kind: chat.KindRoom, ID: everybodyID(rs)}
+		return identity.Conversation{Kind: chat.KindRoom, ID: everybodyID(rs.Cfg)}
 	}
 	return first.in()
 }

@@ -104,7 +104,7 @@ func (rs *Rooms) PrecedeAt(ctx context.Context, c identity.Conversation, e envel
 	if r := rs.of(c); r != nil {
 		return rs.giveIn(ctx, r, e, p)
 	}
-	return rs.defaults.precede(ctx, c, e)
+	return rs.precedeInDefault(ctx, c, e)
 }
 
 // giveIn sends the operations that some device of an epoch was not sent. In a new epoch

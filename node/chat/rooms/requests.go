@@ -17,7 +17,8 @@ import (
 // requests are this user's own wishes to join. Each is listed as a conversation, which
 // becomes the room or says why not.
 type requests struct {
-	rs   *Rooms
+	hist *history.History
+	recs *history.Records
 	kept map[envelope.ConversationID]ownRequest // nil until they are read
 }
 
@@ -43,10 +44,10 @@ func (q ownRequest) in() identity.Conversation {
 }
 
 func (qs *requests) all() map[envelope.ConversationID]ownRequest {
-	if qs.kept == nil && !qs.rs.hist.Closed() {
+	if qs.kept == nil && !qs.hist.Closed() {
 		qs.kept = map[envelope.ConversationID]ownRequest{}
-		for name := range qs.rs.recs.Records(recRequest) {
-			if q := new(ownRequest); qs.rs.recs.Read(name, q) {
+		for name := range qs.recs.Records(recRequest) {
+			if q := new(ownRequest); qs.recs.Read(name, q) {
 				qs.kept[q.Room] = *q
 			}
 		}
@@ -61,8 +62,8 @@ func (qs *requests) of(c identity.Conversation) (q ownRequest, ok bool) {
 
 // Join asks to be let in by the link in a text. That is durable on return, and goes with
 // the next Look. A member asks nothing.
-func (ds Doors) Join(ctx context.Context, text string) (c identity.Conversation, err error) {
-	rs, qs := ds.rs, &ds.rs.requests
+func (rs *Rooms) Join(ctx context.Context, text string) (c identity.Conversation, err error) {
+	qs := &rs.requests
 	if err := rs.mayAct(); err != nil {
 		return c, err
 	}
@@ -92,47 +93,45 @@ func (ds Doors) Join(ctx context.Context, text string) (c identity.Conversation,
 	case !again && len(qs.all()) >= maxOwnRequests:
 		return c, &chat.Plain{Text: fmt.Sprintf("you have asked to join %d groups and rooms, which is the limit; a request is forgotten a week after its answer", maxOwnRequests), Is: chat.ErrRoomState}
 	}
-	return q.in(), qs.put(ctx, q)
+	return q.in(), rs.putOwnRequest(ctx, q)
 }
 
-func (qs *requests) put(ctx context.Context, q ownRequest) error {
-	rs := qs.rs
+func (rs *Rooms) putOwnRequest(ctx context.Context, q ownRequest) error {
 	t := rs.hist.Begin()
 	rs.recs.Set(t, recRequest+envelope.ConversationID(q.Room).String(), q)
 	enlist(rs, t, q.in())
 	if err := rs.hist.CommitRows(ctx, t); err != nil {
 		return err
 	}
-	qs.all()[q.Room] = q
+	rs.requests.all()[q.Room] = q
 	tell(rs, q.in())
 	return nil
 }
 
-// answered takes a refusal. The asker cannot tell who moderates, so it counts from
+// ownRequestAnswered takes a refusal. The asker cannot tell who moderates, so it counts from
 // whoever knows the link; it keeps no add from coming.
-func (qs *requests) answered(ctx context.Context, id envelope.ConversationID, told content.RoomRequest) error {
-	q, ok := qs.all()[id]
-	if !ok || told.User != qs.rs.User || told.Link != [8]byte(q.Token[:]) || told.Answer == content.RoomWaits || requestStates[told.Answer] == "" {
+func (rs *Rooms) ownRequestAnswered(ctx context.Context, id envelope.ConversationID, told content.RoomRequest) error {
+	q, ok := rs.requests.all()[id]
+	if !ok || told.User != rs.User || told.Link != [8]byte(q.Token[:]) || told.Answer == content.RoomWaits || requestStates[told.Answer] == "" {
 		return nil
 	}
-	q.Answer, q.Since, q.Owed = told.Answer, qs.rs.Elapsed(), false
-	return qs.put(ctx, q)
+	q.Answer, q.Since, q.Owed = told.Answer, rs.Elapsed(), false
+	return rs.putOwnRequest(ctx, q)
 }
 
-// look sends requests, and forgets those that are over.
-func (qs *requests) look(ctx context.Context) {
-	rs := qs.rs
-	for _, q := range qs.all() {
+// tendOwnRequests sends requests, and forgets those that are over.
+func (rs *Rooms) tendOwnRequests(ctx context.Context) {
+	for _, q := range rs.requests.all() {
 		var err error
 		switch age := rs.Elapsed() - q.Since; {
 		case rs.hist.Closed():
 			return
 		case rs.Inside(q.in()), age > requestLife(rs), q.Answer != content.RoomWaits && age > int64(history.ExpiredNote/time.Second):
-			err = qs.forget(ctx, q)
+			err = rs.forgetOwnRequest(ctx, q)
 		case q.Owed && rs.mayAct() == nil:
 			if err = sendTo(ctx, rs, q.Maker, content.RoomNews{Room: q.Room, Knock: q.Token}); err == nil {
 				q.Owed = false
-				err = qs.put(ctx, q)
+				err = rs.putOwnRequest(ctx, q)
 			}
 		}
 		if unlessNoKeys(err) != nil && !history.Quiet(err) {
@@ -141,8 +140,7 @@ func (qs *requests) look(ctx context.Context) {
 	}
 }
 
-func (qs *requests) forget(ctx context.Context, q ownRequest) error {
-	rs := qs.rs
+func (rs *Rooms) forgetOwnRequest(ctx context.Context, q ownRequest) error {
 	t := rs.hist.Begin()
 	rs.recs.Set(t, recRequest+envelope.ConversationID(q.Room).String(), nil)
 	if rs.kept[q.Room] == nil && !IsDefault(rs, q.Room) {
@@ -151,11 +149,11 @@ func (qs *requests) forget(ctx context.Context, q ownRequest) error {
 	if err := rs.hist.CommitRows(ctx, t); err != nil {
 		return err
 	}
-	delete(qs.kept, q.Room)
+	delete(rs.requests.kept, q.Room)
 	tell(rs, q.in())
 	return nil
 }
 
 func (qs *requests) view(q ownRequest) chat.Room {
-	return chat.Room{In: q.in(), Conversation: qs.rs.hist.ConvOf(q.in()), Group: q.Group, Settings: room.Settings{Title: q.Title}, Request: requestStates[q.Answer]}
+	return chat.Room{In: q.in(), Conversation: qs.hist.ConvOf(q.in()), Group: q.Group, Settings: room.Settings{Title: q.Title}, Request: requestStates[q.Answer]}
 }

@@ -46,23 +46,21 @@ type Rooms struct {
 	Tell func(chat.Update) // the user's screens
 }
 
-// New returns the rooms of a user, to be loaded.
-func New(own history.Owner, below epochs.Parts) *Rooms {
+// Build returns the rooms of a user, to be loaded. It reports their changes to notify.
+func Build(own history.Owner, below epochs.Parts, notify func(chat.Update)) *Rooms {
 	rs := &Rooms{
 		Owner: own, hist: below.Hist, recs: below.Recs, stamps: below.Stamps, people: below.People, board: below.Board, arch: below.Arch,
 		epochs: below.Epochs, kept: map[envelope.ConversationID]*replica{}, wants: map[want]wanted{}, pauses: map[pause]paused{},
-		tried: map[identity.UserID]int{},
+		tried: map[identity.UserID]int{}, Tell: notify,
+		defaults:  defaults{Owner: own, hist: below.Hist, recs: below.Recs, arch: below.Arch},
+		requests:  requests{hist: below.Hist, recs: below.Recs},
+		witnesses: witnesses{Owner: own, recs: below.Recs, epochs: below.Epochs},
 	}
-	rs.defaults.rs, rs.requests.rs = rs, rs
-	rs.witnesses = witnesses{Owner: own, recs: below.Recs, epochs: below.Epochs}
-	below.People.Rooms = rs
-	drop := below.Hist.Drop
-	below.Hist.Drop = func() {
-		drop()
+	below.Hist.OnShut(func() {
 		clear(rs.kept)
 		clear(rs.witnesses.kept)
 		rs.arriving, rs.defaults.rooms, rs.requests.kept = nil, nil, nil
-	}
+	})
 	return rs
 }
 

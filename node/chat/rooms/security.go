@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"outrider/mesh/identity"
+	"outrider/node/chat/epochs"
 	"outrider/node/chat/internal/chat"
 )
 
@@ -11,23 +12,23 @@ import (
 func SecurityGroups(rs *Rooms) []chat.SecurityGroup {
 	groups := rs.Cfg.Policies.Groups()
 	for i, g := range groups {
-		groups[i].Members = peopleOf(rs, g)
+		groups[i].Members = peopleOf(rs.Cfg, rs.arch, g)
 	}
 	return groups
 }
 
 // peopleOf returns who of a security group can be in a room, by id.
-func peopleOf(rs *Rooms, g chat.SecurityGroup) []identity.UserID {
+func peopleOf(cfg *chat.Config, arch *epochs.Archive, g chat.SecurityGroup) []identity.UserID {
 	users := slices.Clone(g.Members)
 	if g.Rest {
-		for _, u := range rs.Cfg.Roster.Users() {
+		for _, u := range cfg.Roster.Users() {
 			if !has(g.Except, u.ID) {
 				users = append(users, u.ID)
 			}
 		}
 		slices.SortFunc(users, identity.UserID.Compare)
 	}
-	return slices.DeleteFunc(users, func(u identity.UserID) bool { return rs.arch.Reader(u) != nil || rs.Cfg.Roster.Revoked(u) })
+	return slices.DeleteFunc(users, func(u identity.UserID) bool { return arch.Reader(u) != nil || cfg.Roster.Revoked(u) })
 }
 
 // inGroup tells whether the policies put a user in a security group, revoked or not. The

@@ -49,7 +49,7 @@ func (rs *Rooms) Take(ctx context.Context, t *history.Tx, m *envelope.Opened) (c
 		return news, fmt.Errorf("chat: news of a room from another network: %w", envelope.ErrMalformed)
 	}
 	if news.Knock != [24]byte{} || len(news.Requests) > 0 {
-		return content.RoomNews{Room: news.Room}, DoorsOf(rs).take(ctx, m, news, inRoom)
+		return content.RoomNews{Room: news.Room}, rs.takeJoinNews(ctx, m, news, inRoom)
 	}
 	if news.Ask && rs.kept[news.Room] == nil && len(news.Tips) > 0 {
 		rs.want(news.Room, m) // this device is new, or restored too

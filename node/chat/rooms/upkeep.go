@@ -19,8 +19,8 @@ import (
 
 // Look takes in what the network says of people, and sends what others wait for.
 func (rs *Rooms) Look(ctx context.Context) {
-	rs.defaults.look(ctx)
-	rs.requests.look(ctx)
+	rs.tendDefaults(ctx)
+	rs.tendOwnRequests(ctx)
 	for _, r := range rs.sorted() {
 		if rs.hist.Closed() || ctx.Err() != nil {
 			return
@@ -32,7 +32,7 @@ func (rs *Rooms) Look(ctx context.Context) {
 		rs.askMembers(ctx, r)
 		rs.deliver(ctx, r)
 		lastWord(ctx, rs, r)
-		DoorsOf(rs).look(ctx, r)
+		rs.tendInvites(ctx, r)
 	}
 }
 
@@ -107,7 +107,7 @@ func (rs *Rooms) tend(ctx context.Context, r *replica) error {
 }
 
 func forget(ctx context.Context, rs *Rooms, r *replica) error {
-	if err := DoorsOf(rs).write(r, door{}); err != nil {
+	if err := rs.writeInvites(r, invites{}); err != nil {
 		return err
 	}
 	return rs.forget(ctx, r)

@@ -23,7 +23,7 @@ func (rs *Rooms) List() (out []chat.Room) {
 	}
 	for _, d := range rs.defaults.all() {
 		if !rs.defaults.silent(d) {
-			out = append(out, rs.defaults.view(d))
+			out = append(out, rs.defaultView(d))
 		}
 	}
 	for id, q := range rs.requests.all() {
@@ -40,7 +40,7 @@ func (rs *Rooms) List() (out []chat.Room) {
 // Room returns one, with its steps.
 func (rs *Rooms) Room(c identity.Conversation) (chat.Room, error) {
 	if d := rs.defaults.of(c); d != nil && !rs.arch.Archives() {
-		return rs.defaults.view(d), nil
+		return rs.defaultView(d), nil
 	}
 	r := rs.of(c)
 	if q, ok := rs.requests.of(c); ok && r == nil {
@@ -92,7 +92,7 @@ func (rs *Rooms) view(r *replica) chat.Room {
 	if q, ok := rs.requests.of(v.In); ok && v.Role == room.Outside {
 		v.Request = requestStates[q.Answer]
 	}
-	DoorsOf(rs).show(r, &v)
+	rs.showInvites(r, &v)
 	by := makers(r)
 	for _, s := range r.now.Members {
 		v.Members = append(v.Members, member(rs, s.User, s.Role, by[s.Since]))

@@ -14,11 +14,13 @@ import (
 // assemble puts the parts of a session together.
 func (s *Service) assemble(user identity.UserID, key identity.PublicKey, vault chat.Vault) *Session {
 	own := history.Owner{Cfg: &s.cfg, User: user, Device: key.DeviceID()}
-	stored := history.New(own, vault, s.naps)
-	u := &Session{Owner: own, base: base{own, new(sync.Mutex), stored.Hist}, pins: s.pins, banner: s.banner}
-	u.index = &index{Index: search.New(&s.words), stamps: stored.Stamps}
-	stored.Hist.Watch = u.index
-	keys := epochs.New(own, stored, s.watched)
+	var ix *index
+	stored := history.Build(own, vault, s.naps, func(stamps *history.Stamps) history.Watcher {
+		ix = &index{Index: search.New(&s.words), stamps: stamps}
+		return ix
+	})
+	u := &Session{Owner: own, base: base{own, new(sync.Mutex), stored.Hist}, pins: s.pins, banner: s.banner, index: ix}
+	keys := epochs.Build(own, stored, epochs.Deps{Watched: s.watched, Rooms: func() epochs.Rooms { return u.parts.Rooms }})
 	keys.Epochs.Standing.Table = s.formers
 	u.parts = delivery.Build(own, keys, delivery.Deps{
 		Pins: s.pins, Jobs: s.jobs, Locked: u.ifUnlocked,

@@ -32,24 +32,24 @@ func (ra *roomAccess) MakeLink(_ context.Context, c identity.Conversation, life 
 		return chat.RoomLink{}, err
 	}
 	defer ra.mu.Unlock()
-	return rooms.DoorsOf(ra.rooms).MakeLink(c, life)
+	return ra.rooms.MakeLink(c, life)
 }
 
 func (ra *roomAccess) RevokeLink(ctx context.Context, c identity.Conversation, id string) (chat.Room, error) {
 	return ra.change(ctx, func(_ context.Context, rs *rooms.Rooms) (identity.Conversation, error) {
-		return c, rooms.DoorsOf(rs).RevokeLink(c, id)
+		return c, rs.RevokeLink(c, id)
 	})
 }
 
 func (ra *roomAccess) Join(ctx context.Context, text string) (chat.Room, error) {
 	return ra.change(ctx, func(ctx context.Context, rs *rooms.Rooms) (identity.Conversation, error) {
-		return rooms.DoorsOf(rs).Join(ctx, text)
+		return rs.Join(ctx, text)
 	})
 }
 
 func (ra *roomAccess) Refuse(ctx context.Context, c identity.Conversation, users []identity.UserID) (chat.Room, error) {
 	return ra.change(ctx, func(_ context.Context, rs *rooms.Rooms) (identity.Conversation, error) {
-		return c, rooms.DoorsOf(rs).Refuse(c, users)
+		return c, rs.Refuse(c, users)
 	})
 }
 

@@ -261,12 +261,12 @@ func TestM17FileOutsideTheListIsOnlyDownloaded(t *testing.T) {
 func TestM13SignsOfTypingAreForTheConversationAlone(t *testing.T) {
 	inSquad(t, 3, func(t *testing.T, q *squad) {
 		a, b := q.one("A"), q.one("B")
-		sign := func(in identity.Conversation) []byte { return must(Typists{a.node.svc}.Sign(a.user.id, in)) }
+		sign := func(in identity.Conversation) []byte { return must(a.node.svc.Sign(a.user.id, in)) }
 		want := func(when string, sign []byte, in identity.Conversation, who string) {
 			t.Helper()
 			got := ""
 			for _, d := range q.all {
-				Typists{d.node.svc}.Hear(sign, func(_ identity.UserID, where identity.Conversation, by identity.UserID) {
+				d.node.svc.Hear(sign, func(_ identity.UserID, where identity.Conversation, by identity.UserID) {
 					if got += d.user.name; where != in || by != a.user.id {
 						t.Errorf("%s: %v types in %v", when, by, where)
 					}
@@ -303,7 +303,7 @@ func TestM13SignsOfTypingAreForTheConversationAlone(t *testing.T) {
 		q.settle()
 		want("after a removal", sign(q.in), q.in, map[bool]string{false: "B"}[sign(q.in) == nil])
 		q.a.rule(a.user, chat.Policy{NoTyping: "convoy"})
-		_, err := Typists{a.node.svc}.Sign(a.user.id, toB)
+		_, err := a.node.svc.Sign(a.user.id, toB)
 		wantRefusal(t, "a sign", err, "typing")
 	})
 }

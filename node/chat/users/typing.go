@@ -10,17 +10,14 @@ import (
 	"outrider/node/chat/talk"
 )
 
-// Typists tells and hears who is typing. Nothing of it is stored.
-type Typists struct{ *Service }
-
-// Sign returns the sign that a user types in a conversation. It is nil where nobody is to be told,
+// Sign returns a user's typing indicator, which is never stored. It is nil where nobody is to be told,
 // and before the first message: no keys are exchanged for it.
-func (ty Typists) Sign(user identity.UserID, in identity.Conversation) ([]byte, error) {
-	s, ok := ty.Session(user)
+func (s *Service) Sign(user identity.UserID, in identity.Conversation) ([]byte, error) {
+	u, ok := s.Session(user)
 	if !ok {
 		return nil, chat.ErrLocked
 	}
-	return s.typing.sign(in)
+	return u.typing.sign(in)
 }
 
 // typing makes and checks one user's typing indicators.
@@ -52,11 +49,11 @@ func (tp *typing) sign(in identity.Conversation) ([]byte, error) {
 	return sign, nil
 }
 
-// Hear tells each unlocked user whom a sign is for who types, and where.
-func (ty Typists) Hear(sign []byte, tell func(user identity.UserID, in identity.Conversation, who identity.UserID)) {
-	for _, s := range ty.unlocked() {
-		if in, who, ok := s.typing.whoTypes(sign); ok {
-			tell(s.User, in, who)
+// Hear tells each unlocked user whom a typing indicator is for who types, and where.
+func (s *Service) Hear(sign []byte, tell func(user identity.UserID, in identity.Conversation, who identity.UserID)) {
+	for _, u := range s.unlocked() {
+		if in, who, ok := u.typing.whoTypes(sign); ok {
+			tell(u.User, in, who)
 		}
 	}
 }
