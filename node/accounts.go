@@ -16,9 +16,8 @@ import (
 	"outrider/node/internal/pocket"
 )
 
-// installGuard makes the guard of users' keys, and has the data directory apply its password rules.
-func (n *member) installGuard() *access.Guard {
-	g := access.New(access.Deps{
+func (n *member) newGuard() *access.Guard {
+	return access.New(access.Deps{
 		Home: n.home, Roster: n.roster, Policies: n.rules, Now: n.clock.Now, Log: n.log, Published: n.control.PublishSoon,
 		Close: func(user identity.UserID) { n.chat.Lock(user); n.bridge.Drop(user) },
 		SignOut: func(user identity.UserID) error {
@@ -26,8 +25,6 @@ func (n *member) installGuard() *access.Guard {
 			return err
 		},
 	})
-	n.home.Accounts.SetPasswordRule(g.CheckPassword)
-	return g
 }
 
 // credentialSources are the parts that issue credentials, apart from the API's logins.

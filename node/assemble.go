@@ -16,6 +16,7 @@ import (
 	"outrider/node/control"
 	"outrider/node/disk"
 	"outrider/node/home"
+	"outrider/node/internal/access"
 	"outrider/node/internal/activity"
 	"outrider/node/internal/apitoken"
 	"outrider/node/internal/credentials"
@@ -116,7 +117,8 @@ func (n *member) assembleChat() (err error) {
 	n.activity = activity.NewObserver(activity.Deps{
 		Dir: n.home.Place("activity"), Budget: space.On(n.home.Place(), n.cfg.FreeFloor()), Now: n.clock.Now, Log: n.log,
 	}, n.cfg.Log, n.roster, n.rules.State)
-	n.guard = n.installGuard()
+	n.home.Accounts.SetPasswordRule(access.PasswordRule{Roster: n.roster, Policies: n.rules}.Check)
+	n.guard = n.newGuard()
 	n.chat = users.NewGuarded(n.chatConfig(), n.guard)
 	n.hosted = directory.Guarded{Local: directory.Local{Roster: n.roster, Rules: n.rules, Chat: n.chat}, Guard: n.guard}
 	n.typing = n.newTyping()

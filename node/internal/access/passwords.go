@@ -8,16 +8,23 @@ import (
 
 	"outrider/mesh/identity"
 	"outrider/node/api/wire"
+	"outrider/offline/roster"
 )
 
-// CheckPassword applies the user's policy to a new password. A suspended user sets none, so
+// A PasswordRule judges new passwords. It does not depend on the data directory, which calls it.
+type PasswordRule struct {
+	Roster   *roster.Roster
+	Policies Policies
+}
+
+// Check applies the user's policy to a new password. A suspended user sets none, so
 // setup codes, invitations, recovery and linking stop before they change anything.
-func (g *Guard) CheckPassword(user identity.UserID, password []byte) error {
-	if suspended, _ := g.node.Roster.Suspended(user); suspended {
+func (p PasswordRule) Check(user identity.UserID, password []byte) error {
+	if suspended, _ := p.Roster.Suspended(user); suspended {
 		return errSuspended
 	}
 	var lacks string
-	switch rules := g.Rules(user); {
+	switch rules := p.Policies.State().Policy(user).Switches; {
 	case utf8.RuneCount(password) < int(rules.PasswordLength):
 		lacks = fmt.Sprintf("at least %d characters", rules.PasswordLength)
 	case classes(password) < int(rules.PasswordClasses):
