@@ -8,7 +8,6 @@ import (
 	"outrider/node/admin"
 	"outrider/node/api/wire"
 	"outrider/node/archive"
-	"outrider/node/border"
 	"outrider/node/chat"
 	"outrider/node/chat/users"
 	"outrider/node/clocks"
@@ -43,7 +42,7 @@ func (n *member) policies() rules.Service {
 }
 
 func (n *member) losses() admin.Losses {
-	return admin.Losses{Office: n.admin, Policies: n.rules.State, Agreements: border.Office{Border: n.border}.Agreements}
+	return admin.Losses{Office: n.admin, Policies: n.rules.State, Agreements: n.border.Agreements}
 }
 
 func (n *member) configLinks() configlink.Service {

@@ -85,7 +85,7 @@ func (n *member) routes() httpd.Table {
 		admin.NetworkRoutes(joining.Provision{Office: n.admin, Home: n.home, Secrets: n.secrets, Reach: n.reach, Published: n.control.PublishSoon, Linked: n.linked}),
 		archive.LogbookRoutes(n.logbook()),
 		archive.QueueRoutes(n.recorder().Records, n.seals.Sign),
-		border.Routes(border.Office{Border: n.border}),
+		border.Routes(n.border),
 		calls.Routes(n.calls),
 		configlink.CardRoutes(n.home.ID(), n.fleet.Card),
 		configlink.Routes(n.configLinks()),

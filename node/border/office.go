@@ -18,39 +18,36 @@ import (
 	"outrider/offline/policy"
 )
 
-// An Office is where an admin makes and ends agreements.
-type Office struct{ *Border }
-
-var _ Federation = Office{}
+var _ Federation = (*Border)(nil)
 
 func refuse(is error, format string, args ...any) error {
 	return &chat.Plain{Text: fmt.Sprintf(format, args...), Is: is}
 }
 
 // Agreements implements Federation.
-func (o Office) Agreements(context.Context) wire.Agreements {
+func (b *Border) Agreements(context.Context) wire.Agreements {
 	out := wire.Agreements{Agreements: []wire.Agreement{}}
-	for _, l := range o.view().links {
-		out.Agreements = append(out.Agreements, o.describe(l))
+	for _, l := range b.view().links {
+		out.Agreements = append(out.Agreements, b.describe(l))
 	}
-	slices.SortFunc(out.Agreements, func(a, b wire.Agreement) int { return strings.Compare(a.Name, b.Name) })
+	slices.SortFunc(out.Agreements, func(x, y wire.Agreement) int { return strings.Compare(x.Name, y.Name) })
 	return out
 }
 
-func (o Office) describe(l *link) wire.Agreement {
+func (b *Border) describe(l *link) wire.Agreement {
 	a := wire.Agreement{
 		Name: l.Partner.Label, State: l.state, Code: l.Sum().Code(), Until: wire.At(l.Until()),
-		Ours: side(l.Pact.Ours), Theirs: side(l.Pact.Theirs), BorderHere: l.Pact.Ours.Border == o.self(),
+		Ours: side(l.Pact.Ours), Theirs: side(l.Pact.Theirs), BorderHere: l.Pact.Ours.Border == b.self(),
 	}
 	a.Ours.People, a.Theirs.People = len(l.Partner.Ours), len(l.Partner.Theirs)
-	if g := o.post.gate(l.network()); g != nil && a.BorderHere {
+	if g := b.post.gate(l.network()); g != nil && a.BorderHere {
 		a.SentBytes, a.ReceivedBytes, a.Untold = g.sent.Load(), g.received.Load(), l.state == parted && g.open(l)
 		g.state.Lock()
 		a.Contact, a.LastContact = g.now != nil, wire.At(g.last)
 		g.state.Unlock()
-		o.post.mu.Lock()
-		a.PortBusy = o.post.deaf != nil && g.open(l)
-		o.post.mu.Unlock()
+		b.post.mu.Lock()
+		a.PortBusy = b.post.deaf != nil && g.open(l)
+		b.post.mu.Unlock()
 	}
 	return a
 }
@@ -67,42 +64,42 @@ func side(h federation.Half) wire.AgreementSide {
 }
 
 // Offer implements Federation.
-func (o Office) Offer(ctx context.Context, q wire.AgreementTerms) (out wire.AgreementPaper, err error) {
+func (b *Border) Offer(ctx context.Context, q wire.AgreementTerms) (out wire.AgreementPaper, err error) {
 	if q.ForS <= 0 {
 		return out, refuse(chat.ErrInvalid, "specify how long the agreement is valid")
 	}
-	h, err := o.half(q, time.Time{})
+	h, err := b.half(q, time.Time{})
 	if err != nil {
 		return out, err
 	}
-	admin, err := o.Admin(ctx, []byte(q.AdminPassword))
+	admin, err := b.Admin(ctx, []byte(q.AdminPassword))
 	if err == nil {
 		h, err = h.Sign(admin.Key, admin.Cert)
 	}
 	if err != nil {
 		return out, err
 	}
-	return wire.AgreementPaper{Paper: federation.Paper(h), PaperCode: h.Sum().Code(), Ours: o.ourSide(h)}, nil
+	return wire.AgreementPaper{Paper: federation.Paper(h), PaperCode: h.Sum().Code(), Ours: b.ourSide(h)}, nil
 }
 
-func (o Office) ourSide(h federation.Half) wire.AgreementSide {
+func (b *Border) ourSide(h federation.Half) wire.AgreementSide {
 	s := side(h)
-	people, _ := o.chosen(h.Groups)
+	people, _ := b.chosen(h.Groups)
 	s.People = len(people)
 	return s
 }
 
 // half checks an admin's terms. It ends with the offer at the latest, if it answers one.
-func (o Office) half(q wire.AgreementTerms, offered time.Time) (h federation.Half, err error) {
-	h = federation.Half{Root: o.Roster.Root(), Readers: o.readers(), Border: o.self(), Until: offered}
+func (b *Border) half(q wire.AgreementTerms, offered time.Time) (h federation.Half, err error) {
+	h = federation.Half{Root: b.Roster.Root(), Readers: b.readers(), Border: b.self(), Until: offered}
 	if q.ForS < 0 || q.ForS > 0 && q.ForS < 60 || q.ForS > int64(federation.MaxSpan/time.Second) {
 		return h, refuse(chat.ErrInvalid, "an agreement is valid for at least a minute and at most %d days", federation.MaxSpan/(24*time.Hour))
 	}
-	if until := o.Now().Add(time.Duration(q.ForS)*time.Second + time.Minute - 1).Truncate(time.Minute); q.ForS > 0 && (offered.IsZero() || until.Before(offered)) {
+	if until := b.Now().Add(time.Duration(q.ForS)*time.Second + time.Minute - 1).Truncate(time.Minute); q.ForS > 0 && (offered.IsZero() || until.Before(offered)) {
 		h.Until = until
 	}
 	known := []string{policy.Default}
-	for _, g := range o.Rules.Groups() {
+	for _, g := range b.Rules.Groups() {
 		known = append(known, g.Name)
 	}
 	known = slices.Compact(slices.Sorted(slices.Values(known)))
@@ -112,7 +109,7 @@ func (o Office) half(q wire.AgreementTerms, offered time.Time) (h federation.Hal
 		}
 		h.Groups = append(h.Groups, g)
 	}
-	if people, _ := o.chosen(h.Groups); len(h.Groups) == 0 {
+	if people, _ := b.chosen(h.Groups); len(h.Groups) == 0 {
 		return h, refuse(chat.ErrInvalid, "name the groups that take part; this network has %s", strings.Join(known, ", "))
 	} else if len(people) > federation.MaxPeople {
 		return h, refuse(chat.ErrInvalid, "these groups have %d people; an agreement has at most %d of each side", len(people), federation.MaxPeople)
@@ -120,13 +117,13 @@ func (o Office) half(q wire.AgreementTerms, offered time.Time) (h federation.Hal
 	if len(h.Readers) > federation.MaxReaders {
 		return h, refuse(chat.ErrState, "this network has %d archives; an agreement names at most %d", len(h.Readers), federation.MaxReaders)
 	}
-	h.Addrs, err = o.addresses(q.Addresses)
+	h.Addrs, err = b.addresses(q.Addresses)
 	return h, err
 }
 
 // addresses are those that were typed, else this node's own.
-func (o Office) addresses(typed []string) (list []netip.AddrPort, err error) {
-	listen, on := o.Settings.FederationAddr()
+func (b *Border) addresses(typed []string) (list []netip.AddrPort, err error) {
+	listen, on := b.Settings.FederationAddr()
 	if len(typed) > federation.MaxAddrs {
 		return nil, refuse(chat.ErrInvalid, "a federation gateway has at most %d addresses", federation.MaxAddrs)
 	}
@@ -146,7 +143,7 @@ func (o Office) addresses(typed []string) (list []netip.AddrPort, err error) {
 	if federation.CheckAddr(listen) == nil {
 		return []netip.AddrPort{listen}, nil
 	}
-	for _, text := range o.Settings.Reachable() {
+	for _, text := range b.Settings.Reachable() {
 		own, _ := netip.ParseAddrPort(text)
 		if a := netip.AddrPortFrom(own.Addr(), listen.Port()); a.IsValid() && federation.CheckAddr(a) == nil {
 			list = append(list, a)
@@ -156,32 +153,32 @@ func (o Office) addresses(typed []string) (list []netip.AddrPort, err error) {
 }
 
 // Accept implements Federation.
-func (o Office) Accept(ctx context.Context, q wire.AgreementTerms) (out wire.AgreementPaper, err error) {
-	a, theirs, err := o.read(q)
+func (b *Border) Accept(ctx context.Context, q wire.AgreementTerms) (out wire.AgreementPaper, err error) {
+	a, theirs, err := b.read(q)
 	if err != nil {
 		return out, err
 	}
 	out = wire.AgreementPaper{Code: theirs.Sum().Code(), Answers: a.Answer.Root == nil, Theirs: new(side(theirs))}
 	ours := a.Offer
 	if out.Answers {
-		if ours, err = o.half(q, theirs.Until); err != nil {
+		if ours, err = b.half(q, theirs.Until); err != nil {
 			return out, err
 		}
 		ours.Answers = theirs.Sum()
 	}
-	if out.Name, err = o.label(q.Name, theirs.Root); err != nil {
+	if out.Name, err = b.label(q.Name, theirs.Root); err != nil {
 		return out, err
 	}
 	if len(ours.Addrs)+len(theirs.Addrs) == 0 {
 		return out, refuse(chat.ErrInvalid, "neither gateway has an address; give this node's")
 	}
-	if out.Ours = o.ourSide(ours); q.DryRun {
+	if out.Ours = b.ourSide(ours); q.DryRun {
 		return out, nil
 	}
 	if digits(q.Code) != digits(out.Code) {
 		return out, refuse(chat.ErrInvalid, "that is not the code of this offer or answer: it is not the one that the other admin made, or a digit is wrong. Nothing was signed")
 	}
-	admin, err := o.Admin(ctx, []byte(q.AdminPassword))
+	admin, err := b.Admin(ctx, []byte(q.AdminPassword))
 	if err != nil {
 		return out, err
 	}
@@ -191,15 +188,15 @@ func (o Office) Accept(ctx context.Context, q wire.AgreementTerms) (out wire.Agr
 		}
 		out.Paper, out.PaperCode = federation.Paper(a.Offer, a.Answer), a.Sum().Code()
 	}
-	at := o.Now()
-	if l := o.view().with(theirs.Root.ID()); l != nil && !l.Void && !at.After(l.Pact.Signed) {
+	at := b.Now()
+	if l := b.view().with(theirs.Root.ID()); l != nil && !l.Void && !at.After(l.Pact.Signed) {
 		at = l.Pact.Signed.Add(time.Millisecond) // whatever the clock of who signed before
 	}
-	w, err := federation.Standing(o.Roster.Root().ID(), a, out.Name, at, admin.Key, admin.Cert)
+	w, err := federation.Standing(b.Roster.Root().ID(), a, out.Name, at, admin.Key, admin.Cert)
 	if err != nil {
 		return out, err
 	}
-	return out, o.publish(ctx, w)
+	return out, b.publish(ctx, w)
 }
 
 func digits(code string) string {
@@ -212,8 +209,8 @@ func digits(code string) string {
 }
 
 // read returns a paper that this network can sign, and the other one's half.
-func (o Office) read(q wire.AgreementTerms) (a federation.Agreement, theirs federation.Half, err error) {
-	own := o.Roster.Root()
+func (b *Border) read(q wire.AgreementTerms) (a federation.Agreement, theirs federation.Half, err error) {
+	own := b.Roster.Root()
 	if a, err = federation.ReadPaper([]byte(q.Paper)); err != nil {
 		return a, theirs, refuse(chat.ErrInvalid, "the offer or answer cannot be used: %v", err)
 	}
@@ -221,7 +218,7 @@ func (o Office) read(q wire.AgreementTerms) (a federation.Agreement, theirs fede
 	if theirs = a.Offer; offered {
 		theirs = a.Answer
 	}
-	pacts := o.Book.Pacts()
+	pacts := b.Book.Pacts()
 	switch {
 	case offered && a.Answer.Root == nil:
 		err = refuse(chat.ErrInvalid, "this is your own network's offer: the admin of the other network accepts it")
@@ -229,11 +226,11 @@ func (o Office) read(q wire.AgreementTerms) (a federation.Agreement, theirs fede
 		err = refuse(chat.ErrInvalid, "this is an answer, for the admin of the network that made the offer")
 	case offered && (len(q.Groups) > 0 || q.ForS != 0 || len(q.Addresses) > 0):
 		err = refuse(chat.ErrInvalid, "your offer fixes your groups, duration and addresses; to change them, make a new offer")
-	case offered && o.Roster.KeyRevoked(a.Offer.Admin.Key):
+	case offered && b.Roster.KeyRevoked(a.Offer.Admin.Key):
 		err = refuse(chat.ErrState, "the admin who made the offer was removed; make a new one")
 	case theirs.Root.Preset() != own.Preset():
 		err = refuse(chat.ErrState, "the other network has the preset %v and this one %v: %v, and cannot be joined", theirs.Root.Preset(), own.Preset(), federation.ErrPresets)
-	case !o.Now().Before(theirs.Until):
+	case !b.Now().Before(theirs.Until):
 		err = refuse(chat.ErrState, "its time ended on %s; a new offer is needed", theirs.Until.UTC().Format("2006-01-02 15:04 UTC"))
 	case offered && slices.ContainsFunc(pacts, func(p federation.Pact) bool { return p.Sum() == a.Sum() && (p.Parting != nil || p.TheyParted) }):
 		err = refuse(chat.ErrState, "this agreement was ended permanently; a new offer is needed")
@@ -244,8 +241,8 @@ func (o Office) read(q wire.AgreementTerms) (a federation.Agreement, theirs fede
 }
 
 // label is what stands behind the names of a network's people. It never changes, and names one network.
-func (o Office) label(typed string, other *identity.RootRecord) (string, error) {
-	v := o.view()
+func (b *Border) label(typed string, other *identity.RootRecord) (string, error) {
+	v := b.view()
 	label := federation.LabelOf(cmp.Or(typed, other.Name()))
 	if l := v.with(other.ID()); l != nil && (typed == "" || label == l.Partner.Label) {
 		return l.Partner.Label, nil
@@ -255,41 +252,41 @@ func (o Office) label(typed string, other *identity.RootRecord) (string, error) 
 	switch {
 	case !federation.ValidLabel(label):
 		return "", refuse(chat.ErrInvalid, "%q cannot follow the @ in a user name: give the network a name of up to 24 letters, digits and hyphens", label)
-	case label == federation.LabelOf(o.Roster.Root().Name()), slices.ContainsFunc(v.links, func(l *link) bool { return l.Partner.Label == label }):
+	case label == federation.LabelOf(b.Roster.Root().Name()), slices.ContainsFunc(v.links, func(l *link) bool { return l.Partner.Label == label }):
 		return "", refuse(chat.ErrState, "another network is called %s here; give this one a name of its own", label)
 	}
 	return label, nil
 }
 
 // Part implements Federation.
-func (o Office) Part(ctx context.Context, q wire.AgreementTerms) (out wire.Agreement, err error) {
-	v, name := o.view(), federation.LabelOf(strings.TrimPrefix(strings.TrimSpace(q.Name), "@"))
+func (b *Border) Part(ctx context.Context, q wire.AgreementTerms) (out wire.Agreement, err error) {
+	v, name := b.view(), federation.LabelOf(strings.TrimPrefix(strings.TrimSpace(q.Name), "@"))
 	i := slices.IndexFunc(v.links, func(l *link) bool { return l.Partner.Label == name || l.network().String() == name })
 	if i < 0 {
 		return out, refuse(chat.ErrNotFound, "there is no agreement with a network of that name")
 	}
-	admin, err := o.Admin(ctx, []byte(q.AdminPassword))
+	admin, err := b.Admin(ctx, []byte(q.AdminPassword))
 	if err != nil {
 		return out, err
 	}
 	var words []federation.Word
-	for _, p := range o.Book.Pacts() { // earlier ones too, or one could come back
+	for _, p := range b.Book.Pacts() { // earlier ones too, or one could come back
 		if p.Theirs.Root.ID() == v.links[i].network() && p.Parting == nil {
-			w, err := federation.Parting(o.Roster.Root().ID(), p.Sum(), admin.Key, admin.Cert)
+			w, err := federation.Parting(b.Roster.Root().ID(), p.Sum(), admin.Key, admin.Cert)
 			if err != nil {
 				return out, err
 			}
 			words = append(words, w)
 		}
 	}
-	err = o.publish(ctx, words...)
-	return o.describe(o.view().with(v.links[i].network())), err
+	err = b.publish(ctx, words...)
+	return b.describe(b.view().with(v.links[i].network())), err
 }
 
-func (o Office) publish(ctx context.Context, words ...federation.Word) (err error) {
+func (b *Border) publish(ctx context.Context, words ...federation.Word) (err error) {
 	for _, w := range words {
-		err = errors.Join(err, o.Publish(w.Object()))
+		err = errors.Join(err, b.Publish(w.Object()))
 	}
-	o.Published(ctx)
+	b.Published(ctx)
 	return apierr.FolderError(err)
 }
