@@ -43,10 +43,10 @@ type Deps struct {
 // Calls are the calls of this node's users. A nil one is that of a node that takes
 // none.
 type Calls struct {
-	node  Deps
-	rtc   *rtc.Server
-	desk  *conference.Manager
-	heard chan heardSignal
+	node        Deps
+	rtc         *rtc.Server
+	conferences *conference.Manager
+	heard       chan heardSignal
 
 	mu      sync.Mutex // one step at a time, with all that comes of it
 	machine *media.Calls
@@ -73,8 +73,8 @@ func New(d Deps) *Calls {
 	c.rtc = rtc.New(rtc.Config{
 		Listen: d.Settings.CallsAddr(), ForceTCP: d.Settings.Calls.ForceTCP, Log: d.Log, Connected: c.connected, Gone: c.gone, Tap: tap, Bus: d.Bus,
 	})
-	c.desk = conference.New(conference.Config{Bus: d.Bus, Forwarder: forwarder{c.rtc}, Policy: c.policy, Seated: d.Seated, Now: d.Now, Log: d.Log})
-	c.machine.Engaged = c.desk.In
+	c.conferences = conference.New(conference.Config{Bus: d.Bus, Forwarder: forwarder{c.rtc}, Policy: c.policy, Seated: d.Seated, Now: d.Now, Log: d.Log})
+	c.machine.Engaged = c.conferences.In
 	return c
 }
 
@@ -93,7 +93,7 @@ func (c *Calls) Run(ctx context.Context) error {
 	}
 	g, ctx := errgroup.WithContext(ctx)
 	g.Go(func() error { return c.rtc.Run(ctx) })
-	g.Go(func() error { return c.desk.Run(ctx) })
+	g.Go(func() error { return c.conferences.Run(ctx) })
 	g.Go(func() error { return c.listen(ctx) })
 	return g.Wait()
 }
@@ -216,7 +216,7 @@ func (c *Calls) gone(id media.CallID, user identity.UserID, left bool) {
 func (c *Calls) leave(user identity.UserID) {
 	if c != nil {
 		c.step(context.Background(), func(now time.Time) []media.Effect { return c.machine.EndAll(now, user) })
-		c.desk.Quit(user)
+		c.conferences.Quit(user)
 	}
 }
 
@@ -326,7 +326,7 @@ func (c *Calls) Health() wire.HealthCalls {
 		return wire.HealthCalls{}
 	}
 	c.mu.Lock()
-	running := c.machine.Running() + c.desk.Running()
+	running := c.machine.Running() + c.conferences.Running()
 	c.mu.Unlock()
 	f := c.rtc.Figures()
 	return wire.HealthCalls{Running: running, Participants: f.Participants, Forwarded: f.Forwarded, Dropped: f.Dropped}

@@ -27,7 +27,7 @@ func (m many) Seats() (*conference.Manager, error) {
 	if m.calls == nil {
 		return nil, ErrCallsOff
 	}
-	return m.calls.desk, nil
+	return m.calls.conferences, nil
 }
 
 // free returns a user who may enter a conference now.
@@ -62,7 +62,7 @@ func (m many) Start(ctx context.Context, id identity.UserID, in identity.Convers
 	if err != nil {
 		return chat.Message{}, err
 	}
-	message, err := m.calls.desk.Start(context.WithoutCancel(ctx), u, in, broadcast, video)
+	message, err := m.calls.conferences.Start(context.WithoutCancel(ctx), u, in, broadcast, video)
 	if err != nil {
 		return chat.Message{}, err
 	}
@@ -81,7 +81,7 @@ func (m many) Invite(ctx context.Context, at conference.Seat, guest identity.Use
 	if err := m.calls.mayCall(ctx, at.User, guest); err != nil {
 		return err
 	}
-	return m.calls.desk.Invite(context.WithoutCancel(ctx), at, guest)
+	return m.calls.conferences.Invite(context.WithoutCancel(ctx), at, guest)
 }
 
 func (m many) Join(ctx context.Context, id identity.UserID, call media.CallID, message chat.MessageID, key []byte, flags conference.Flags) (conference.Joined, error) {
@@ -105,7 +105,7 @@ func (m many) Join(ctx context.Context, id identity.UserID, call media.CallID, m
 	if said.In.Kind != identity.Direct {
 		r.Meeting.Room = said.In
 	}
-	return m.calls.desk.Join(u, r, key, flags)
+	return m.calls.conferences.Join(u, r, key, flags)
 }
 
 // A user is a session as a conference asks for it.
