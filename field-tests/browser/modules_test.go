@@ -192,11 +192,11 @@ func TestDOMBuilderRefusesMarkupAndForeignAddresses(t *testing.T) {
 func TestReconcileAgainstReplacing(t *testing.T) {
 	t.Parallel()
 	failures(open(t), `const { h, reconcile } = `+module("lib/dom.mjs")+`; const wrong = [];
-		let seed = 12345; const random = (n) => { seed = (seed * 1103515245 + 12345) % 2147483648; return seed % n; };
+		let seed = 12345; const random = (n) => { seed = seed * 48271 % 2147483647; return seed % n; };
 		const list = h('ul'); document.body.append(list);
 		const made = new Map();
 		for (let round = 0; round < 300; round++) {
-			const keys = [...Array(12).keys()].filter(() => random(3)).sort(() => random(3) - 1);
+			const keys = [...Array(12).keys()].filter(() => random(3)).map((k) => [k, random(1000)]).sort((a, b) => a[1] - b[1]).map(([k]) => k);
 			const items = keys.map((k) => ({ k, v: random(2) }));
 			const before = new Map([...list.children].map((e) => [e.dataset.key + '/' + e.signature, e]));
 			const focused = list.children[random(Math.max(1, list.children.length))]?.querySelector('button');

@@ -75,7 +75,7 @@ export function replace(el, ...children) {
  * element with the same data-focus.
  */
 export function reconcile(parent, items, keyOf, signatureOf, make) {
-  const active = parent.contains(document.activeElement) ? document.activeElement : null;
+  let active = parent.contains(document.activeElement) ? document.activeElement : null;
   const old = new Map();
   const keys = items.map((item) => String(keyOf(item)));
   const wanted = new Set(keys);
@@ -90,6 +90,7 @@ export function reconcile(parent, items, keyOf, signatureOf, make) {
     let el = old.get(key);
     old.delete(key);
     if (!el || el.signature !== signature) el = remake(el, () => make(item), key, signature, (gone) => { if (gone === next) next = next.nextElementSibling; });
+    if (active && el.contains(document.activeElement)) active = document.activeElement; // a remade element has inherited the focus
     if (el === next) next = next.nextElementSibling;
     else parent.insertBefore(el, next);
   }
