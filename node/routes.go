@@ -54,6 +54,7 @@ func (n *member) server() *api.Server {
 	c := n.apiConfig()
 	c.Chat, c.Node, c.Position = n.calls.Chat(n.unlocks.Chat(api.ChatService(n.chat))), n.monitor, n.where
 	c.PageLock, c.Shut, c.CatchUp, c.Standing = n.cfg.Page.Lock(), n.unlocks.Shut, n.control.Await, n.hosted.Standing
+	c.Guard, c.Tokens = n.guard, &api.Tokens{Store: n.tokens, Unlock: n.unlockByToken}
 	c.Features = append(c.Features,
 		api.Mount(n.routes()),
 		api.Observe(n.activity.Request),
@@ -63,10 +64,8 @@ func (n *member) server() *api.Server {
 		api.ServeConferences(n.calls.Conferences()),
 		api.ServeConsole(console.Deps{Home: n.home, Office: n.admin, Roster: n.roster, People: n.policies().People, Audit: n.audit.Page, Log: n.log}),
 		api.ServeCredentials(n.credentialSources(), n.accounts.FindUser),
-		api.ServeGuard(n.guard),
 		api.ServeKeep(n.chat.KeepKey, n.home.Place("uploads"), int64(n.cfg.FreeFloor())),
 		api.ServeOpenAPI(),
-		api.ServeTokens(n.tokens, n.unlockByToken),
 		serveVerification(n.chat),
 	)
 	return api.New(c)

@@ -4,19 +4,9 @@ import (
 	"net/http"
 
 	"outrider/mesh/identity"
-	"outrider/node/internal/access"
 	"outrider/node/internal/apierr"
 	"outrider/node/internal/httpd"
 )
-
-// ServeGuard applies a guard to every user's request, and lets a page lock itself.
-func ServeGuard(g *access.Guard) Feature {
-	return func(m *router) {
-		m.logins.guard = g
-		g.OnRefusal(m.sessions.refuse)
-		m.Handle("POST /v1/session/lock", httpd.Users, m.sessions.lockPage)
-	}
-}
 
 // lockPage locks a browser's session as inactivity does: unlike a logout, it lets a live position go on.
 func (t *sessions) lockPage(w http.ResponseWriter, r *httpd.Request) error {

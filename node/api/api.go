@@ -37,6 +37,7 @@ import (
 	"outrider/node/archive"
 	"outrider/node/chat"
 	"outrider/node/chat/users"
+	"outrider/node/internal/access"
 	"outrider/node/internal/httpd"
 	"outrider/node/internal/status"
 	"outrider/node/live"
@@ -70,6 +71,10 @@ type Config struct {
 	// Standing is asked for each request of a user. If nil, the router takes every user
 	// for a member without a policy.
 	Standing func(identity.UserID) Standing
+	// Guard is applied to every user's request, and lets a page lock itself. It may be nil.
+	Guard *access.Guard
+	// Tokens adds users' API tokens and remembered browsers. It may be nil.
+	Tokens *Tokens
 	// Position is where the node is; nil while it is enrolling.
 	Position Position
 	// Features add the routes that not every node has: see [Mount] and the Serve functions.

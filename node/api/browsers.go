@@ -12,6 +12,7 @@ import (
 	"outrider/mesh/identity"
 	"outrider/node/api/listen"
 	"outrider/node/api/wire"
+	"outrider/node/internal/access"
 	"outrider/node/internal/apierr"
 	"outrider/node/internal/apitoken"
 	"outrider/node/internal/httpd"
@@ -22,14 +23,20 @@ import (
 type browsers struct {
 	tokens  *apiTokens
 	table   *sessions
+	guard   *access.Guard // may be nil
 	started time.Time
 	log     *slog.Logger
 
 	saving sync.Mutex // keeps writes in order; guards session.saved
 }
 
-func (b *browsers) add(m *router) {
+func newBrowsers(t *apiTokens, guard *access.Guard, log *slog.Logger) *browsers {
+	b := &browsers{tokens: t, table: t.sessions, guard: guard, started: t.sessions.now(), log: log}
 	b.table.erase, b.table.save = b.erase, b.save
+	return b
+}
+
+func (b *browsers) add(m *router) {
 	m.Handle("POST /v1/session/remember", httpd.Active, httpd.JSON(b.remember), httpd.PerItem("remember-browsers"))
 	m.Handle("DELETE /v1/session/remember", httpd.Users, httpd.JSON(func(r *httpd.Request) (any, error) {
 		b.forget(sessionOf(r))
@@ -39,7 +46,7 @@ func (b *browsers) add(m *router) {
 
 // forbiddenBy returns a security group, or "".
 func (b *browsers) forbiddenBy(user identity.UserID) string {
-	g := b.tokens.logins.guard
+	g := b.guard
 	if g == nil {
 		return ""
 	}
@@ -99,7 +106,7 @@ func (b *browsers) restore(r *http.Request) error {
 		return err
 	}
 	s.name, s.from = s.user.Self().Name, listen.Source(r)
-	b.tokens.logins.hub.open(s.id)
+	b.tokens.hub.open(s.id)
 	b.table.insert(s)
 	return nil
 }

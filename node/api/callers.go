@@ -28,7 +28,7 @@ type Standing struct {
 type callers struct {
 	sessions *sessions
 	standing func(identity.UserID) Standing // Config.Standing
-	tokens   *apiTokens                     // nil without ServeTokens
+	tokens   *apiTokens                     // nil without Config.Tokens
 	browsers *browsers                      // likewise
 }
 

@@ -19,19 +19,20 @@ import (
 
 // logins let people in and out. Every guess at a secret goes through Attempt.
 type logins struct {
+	attempts
 	chat     Chat
 	hub      *Hub
 	sessions *sessions
-	guesses  *listen.Guesses
+	callers  callers
 	shut     func(identity.UserID) // Config.Shut
 
-	tokens   *apiTokens    // nil without ServeTokens
+	tokens   *apiTokens    // nil without Config.Tokens
 	browsers *browsers     // likewise
-	guard    *access.Guard // nil without ServeGuard
+	guard    *access.Guard // nil without Config.Guard
 }
 
 func newLogins(cfg Config) *logins {
-	l := &logins{chat: cfg.Chat, hub: cfg.Hub, guesses: listen.NewGuesses(cfg.Now), shut: cfg.Shut}
+	l := &logins{chat: cfg.Chat, hub: cfg.Hub, attempts: attempts{listen.NewGuesses(cfg.Now)}, shut: cfg.Shut, guard: cfg.Guard}
 	idle, limit := cfg.SessionIdle, cfg.SessionLimit
 	if idle <= 0 {
 		idle = defaultIdle
@@ -41,6 +42,14 @@ func newLogins(cfg Config) *logins {
 	}
 	l.sessions = newSessions(cfg.Now, idle, limit, l.lockUser)
 	l.sessions.lock, l.sessions.old = cfg.PageLock, cfg.OldDevice
+	if l.guard != nil {
+		l.guard.OnRefusal(l.sessions.refuse)
+	}
+	if cfg.Tokens != nil {
+		l.tokens = newAPITokens(*cfg.Tokens, l.sessions, l.hub, l.attempts)
+		l.browsers = newBrowsers(l.tokens, l.guard, cfg.Log)
+	}
+	l.callers = callers{sessions: l.sessions, standing: cfg.Standing, tokens: l.tokens, browsers: l.browsers}
 	return l
 }
 
@@ -50,6 +59,13 @@ func (l *logins) add(m *router) {
 	m.Handle("DELETE /v1/session", httpd.Users, l.logout)
 	m.Handle("POST /v1/lock", httpd.Users, l.lockOwn)
 	m.Handle("POST /v1/lock/all", httpd.Operator, l.lockAll)
+	if l.guard != nil {
+		m.Handle("POST /v1/session/lock", httpd.Users, l.sessions.lockPage)
+	}
+	if l.tokens != nil {
+		m.Handle("POST /v1/tokens", httpd.Member, l.tokens.create)
+		l.browsers.add(m)
+	}
 }
 
 // login is POST /v1/session.
@@ -78,9 +94,12 @@ func (l *logins) login(w http.ResponseWriter, r *httpd.Request) error {
 	return nil
 }
 
+// attempts applies the rate limit for wrong passwords and codes.
+type attempts struct{ guesses *listen.Guesses }
+
 // Attempt runs one guess at the secret called what.
-func (l *logins) Attempt(r *httpd.Request, what, tooMany string, guess func() error) (err error) {
-	wait := l.guesses.Try(r.Request, what, func() listen.Outcome {
+func (a attempts) Attempt(r *httpd.Request, what, tooMany string, guess func() error) (err error) {
+	wait := a.guesses.Try(r.Request, what, func() listen.Outcome {
 		err = guess()
 		switch {
 		case err == nil:

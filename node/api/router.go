@@ -40,10 +40,9 @@ type router struct {
 }
 
 func newRouter(in *logins, cfg Config) *router {
-	who := callers{sessions: in.sessions, standing: cfg.Standing}
 	return &router{
-		timeouts: cfg.Timeouts, log: cfg.Log, node: cfg.Node, logins: in, sessions: in.sessions, callers: who,
-		streams: newStreams(cfg.Hub, who, cfg.Timeouts),
+		timeouts: cfg.Timeouts, log: cfg.Log, node: cfg.Node, logins: in, sessions: in.sessions, callers: in.callers,
+		streams: newStreams(cfg.Hub, in.callers, cfg.Timeouts),
 	}
 }
 

@@ -15,28 +15,29 @@ import (
 	"outrider/node/internal/httpd"
 )
 
-// ServeTokens adds users' API tokens and remembered browsers. unlock is Chat.Login with keys in place of a password.
-func ServeTokens(store *apitoken.Store, unlock func(context.Context, identity.UserID, chat.Keys) (User, error)) Feature {
-	return func(m *router) {
-		t := &apiTokens{store: store, unlock: unlock, logins: m.logins, callers: m.callers, open: map[string]*session{}}
-		store.OnRevoke(t.endSession)
-		b := &browsers{tokens: t, table: m.sessions, started: m.sessions.now(), log: m.log}
-		m.callers.tokens, m.callers.browsers = t, b
-		m.logins.tokens, m.logins.browsers = t, b
-		b.add(m)
-		m.Handle("POST /v1/tokens", httpd.Member, t.create)
-	}
+// Tokens is what the API needs to admit a user without a password.
+type Tokens struct {
+	Store *apitoken.Store
+	// Unlock is Chat.Login with keys in place of a password.
+	Unlock func(context.Context, identity.UserID, chat.Keys) (User, error)
 }
 
 // apiTokens starts a session when a token is used, and again whenever that one has ended.
 type apiTokens struct {
-	store   *apitoken.Store
-	unlock  func(context.Context, identity.UserID, chat.Keys) (User, error)
-	logins  *logins
-	callers callers
+	store    *apitoken.Store
+	unlock   func(context.Context, identity.UserID, chat.Keys) (User, error)
+	sessions *sessions
+	hub      *Hub
+	attempts attempts
 
 	mu   sync.Mutex          // held from checking a token to starting its session, so that a revocation finds it
 	open map[string]*session // by token id
+}
+
+func newAPITokens(c Tokens, table *sessions, hub *Hub, a attempts) *apiTokens {
+	t := &apiTokens{store: c.Store, unlock: c.Unlock, sessions: table, hub: hub, attempts: a, open: map[string]*session{}}
+	c.Store.OnRevoke(t.endSession)
+	return t
 }
 
 var errBadAPIToken = httpd.Fail(http.StatusUnauthorized, "bad_token", "the API token is unknown or was revoked", "create another with: outrider user token LABEL; for a phone app, under More, Phone apps")
@@ -66,7 +67,7 @@ func (t *apiTokens) confirmed(r *httpd.Request, password string, issue func() (i
 		return httpd.BadRequest("password must have 1 to %d bytes", httpd.MaxPassword)
 	}
 	var id string
-	err := t.logins.Attempt(r, r.User.String(), "too many wrong passwords", func() (err error) {
+	err := t.attempts.Attempt(r, r.User.String(), "too many wrong passwords", func() (err error) {
 		id, err = issue()
 		return err
 	})
@@ -86,7 +87,7 @@ func (l *logins) IssueAppToken(r *httpd.Request, in wire.NewAPIToken) (out wire.
 
 func (l *logins) AdmitApp(r *httpd.Request, token string, allow func(who httpd.Caller, id, scope string) error) (httpd.Caller, error) {
 	ses, err := l.tokens.admit(r.Request, token, wire.CredentialPhoneApp, func(g apitoken.Grant) error {
-		if err := allow(l.tokens.callers.standingOf(g.User), g.ID, g.Scope); err != nil || l.guard == nil {
+		if err := allow(l.callers.standingOf(g.User), g.ID, g.Scope); err != nil || l.guard == nil {
 			return err
 		}
 		return l.guard.Admit(g.User)
@@ -94,7 +95,7 @@ func (l *logins) AdmitApp(r *httpd.Request, token string, allow func(who httpd.C
 	if err != nil {
 		return httpd.Caller{}, err
 	}
-	return l.tokens.callers.user(ses), nil
+	return l.callers.user(ses), nil
 }
 
 // session returns nil, without an error, for a request that has no API token.
@@ -119,7 +120,7 @@ func (t *apiTokens) admit(r *http.Request, token, kind string, allow func(apitok
 		return nil, err
 	}
 	listen.From(r).Vouch()
-	t.logins.hub.open(ses.id)
+	t.hub.open(ses.id)
 	return ses, nil
 }
 
@@ -134,7 +135,7 @@ func (t *apiTokens) resume(ctx context.Context, token, kind string, allow func(a
 	if err := allow(grant); err != nil {
 		return nil, err
 	}
-	table := t.logins.sessions
+	table := t.sessions
 	if ses := t.open[grant.ID]; ses != nil && table.alive(ses) {
 		if _, err := ses.user.Talk().Items().Everybody(ctx); !errors.Is(err, chat.ErrLocked) {
 			return ses, nil
@@ -157,9 +158,9 @@ func (t *apiTokens) endSession(id string) {
 	defer t.mu.Unlock()
 	if ses := t.open[id]; ses != nil {
 		delete(t.open, id)
-		t.logins.sessions.end(ses)
+		t.sessions.end(ses)
 	}
-	for _, ses := range t.logins.sessions.all(func(s *session) bool { return s.remembered == id }) {
-		t.logins.sessions.end(ses)
+	for _, ses := range t.sessions.all(func(s *session) bool { return s.remembered == id }) {
+		t.sessions.end(ses)
 	}
 }
