@@ -14,7 +14,11 @@ import (
 const (
 	maxIndex = 32 << 20 // bytes of the box moov, which is held in memory
 	maxBoxes = 1 << 18  // at the top of a file
+
+	pieceCost = 512 // bytes of memory for a box or chunk, in all the growing lists that it passes through
 )
+
+const errLargeIndex = Refusal("the index of that video needs too much memory: cut the video, " + moreMemory)
 
 // A piece of a cleaned movie is data, or without any the same bytes of the file.
 type piece struct {
@@ -73,12 +77,23 @@ type index struct {
 	video      bool
 	others     bool // tracks
 	fragmented bool
+	photos     bool // the frames of a track are JPEG, PNG or TIFF files
+	left       *budget
 }
 
-// cleanMovie returns a file without all but its picture and sound.
-func cleanMovie(file io.ReaderAt, length int64) (*io.SectionReader, error) {
+// cleanMovie returns a file without all but its picture and sound, and whether its frames
+// are photos, whose own metadata remains.
+func cleanMovie(file io.ReaderAt, length int64, left *budget) (clean *io.SectionReader, photos bool, err error) {
+	ix := index{left: left}
+	if clean, err = ix.read(file, length); *left < 0 {
+		return nil, false, errLargeIndex
+	}
+	return clean, ix.photos, err
+}
+
+func (ix *index) read(file io.ReaderAt, length int64) (*io.SectionReader, error) {
 	var pieces, media []piece
-	var ix *index
+	indexed := false
 	at, buf := int64(0), make([]byte, 16)
 	for boxes := 0; ; boxes++ {
 		n, err := file.ReadAt(buf, at)
@@ -91,10 +106,10 @@ func cleanMovie(file io.ReaderAt, length int64) (*io.SectionReader, error) {
 		}
 		begins := piece{at, at + head, slices.Clone(buf[:head])}
 		switch {
-		case !ok || boxes == maxBoxes || name == "moov" && (ix != nil || size > maxIndex):
+		case !ok || boxes == maxBoxes || !ix.left.take(pieceCost) || name == "moov" && (indexed || size > maxIndex || !ix.left.take(size)):
 			return nil, errUnknown
 		case name == "moov":
-			begins.end, begins.data, ix = at+size, make([]byte, size), new(index)
+			begins.end, begins.data, indexed = at+size, make([]byte, size), true
 			if n, err := file.ReadAt(begins.data, at); int64(n) < size {
 				return nil, err
 			}
@@ -110,7 +125,7 @@ func cleanMovie(file io.ReaderAt, length int64) (*io.SectionReader, error) {
 		}
 		pieces, at = append(pieces, begins), at+size
 	}
-	if ix == nil || !ix.video || ix.fragmented && ix.others {
+	if !ix.video || ix.fragmented && ix.others {
 		return nil, errUnknown
 	}
 	if !ix.fragmented {
@@ -196,8 +211,7 @@ func (ix *index) clean(parent string, b []byte) bool {
 		}
 		switch {
 		case !keep:
-			copy(box[4:], "free")
-			clear(body)
+			erase(box, body)
 		case stays[name] != nil:
 			return ix.clean(name, body)
 		case name == "mvex":
@@ -220,6 +234,9 @@ func table(b []byte, at, width int) ([]byte, bool) {
 // track notes where a track's chunks lie, and tells whether it is picture or sound.
 func (ix *index) track(trak []byte) (keep, ok bool) {
 	handler, tables := find(trak, "mdia", "hdlr"), find(trak, "mdia", "minf", "stbl")
+	if chunks := len(find(tables, "co64"))/8 + len(find(tables, "stco"))/4; !ix.left.take(int64(chunks) * pieceCost) {
+		return false, false
+	}
 	first := len(ix.starts)
 	if rows, is := table(find(tables, "co64"), 4, 8); is {
 		for r := range slices.Chunk(rows, 8) {
@@ -235,7 +252,35 @@ func (ix *index) track(trak []byte) (keep, ok bool) {
 		return false, true
 	}
 	ix.video = ix.video || string(handler[8:12]) == "vide"
+	ix.photos = ix.photos || hasPhotoFrames(find(tables, "stsd"))
 	return true, ix.measure(ix.starts[first:], find(tables, "stsc"), find(tables, "stsz"))
+}
+
+// hasPhotoFrames reads the sample descriptions of a track.
+func hasPhotoFrames(stsd []byte) (found bool) {
+	const visualEntry, jpegObject, pngObject = 78, 0x6c, 0x6d
+	each(stsd[min(len(stsd), 8):], func(name string, _, body []byte) bool {
+		found = slices.Contains([]string{"jpeg", "mjpa", "mjpb", "mjpg", "MJPG", "AVDJ", "dmb1", "png ", "tiff"}, name)
+		if name == "mp4v" && len(body) > visualEntry {
+			kind := objectType(find(body[visualEntry:], "esds"))
+			found = kind == jpegObject || kind == pngObject
+		}
+		return !found
+	})
+	return found
+}
+
+// objectType reads the codec from an elementary stream descriptor (ISO/IEC 14496-1).
+func objectType(esds []byte) int64 {
+	f := fields{rest: esds}
+	for _, before := range []int64{4, 3} { // the box's version; the stream's number and flags
+		f.next(before)
+		f.next(1) // a descriptor's tag, followed by its length
+		for more := true; more; {
+			more = f.next(1) >= 0x80
+		}
+	}
+	return f.next(1)
 }
 
 // measure adds the chunks of a track, each as long as its samples together.

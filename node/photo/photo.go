@@ -1,8 +1,8 @@
 // Package photo prepares a photo or video for sending: it removes location, time and
 // camera metadata, optionally scales it down, and makes a thumbnail.
 //
-// JPEG and PNG are decoded here. MP4 and MOV are cleaned here and not decoded: their frame
-// and their smaller sizes take an ffmpeg of the machine. Nothing is written to a disk.
+// All formats are cleaned here, but only JPEG and PNG are decoded. The previews and smaller sizes
+// of the others take the machine's ffmpeg. Memory is budgeted, and nothing is written to a disk.
 package photo
 
 import (
@@ -10,6 +10,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"image"
 	"io"
 	"os"
 	"path"
@@ -46,7 +47,11 @@ type Refusal string
 
 func (r Refusal) Error() string { return string(r) }
 
-const errUnknown = Refusal("that is not a complete JPEG, PNG, MP4 or MOV, so its location metadata cannot be removed: convert it, or send it as the original")
+const errUnknown = Refusal("that is not a complete JPEG, PNG, WebP, still HEIC or AVIF, MP4 or MOV, so its location metadata cannot be removed: convert it, or send it as the original, which keeps its location")
+
+func notSmaller(why error) error {
+	return Refusal("it cannot be made smaller: " + why.Error() + "; send it in full")
+}
 
 // ParseSize reads a size; none is Full.
 func ParseSize(word string) (Size, error) {
@@ -68,6 +73,7 @@ type Made struct {
 	Notes     []string // what the sender should know
 
 	memory *os.File
+	left   budget
 }
 
 // Close frees what a smaller video lies in.
@@ -94,13 +100,13 @@ func Make(ctx context.Context, f *os.File, name string, size Size) (*Made, error
 	if err != nil {
 		return nil, fmt.Errorf("photo: %w", err)
 	}
-	m := &Made{SectionReader: io.NewSectionReader(f, 0, st.Size()), Name: name}
+	m := &Made{SectionReader: io.NewSectionReader(f, 0, st.Size()), Name: name, left: budgetFor(f, st.Size())}
 	head := make([]byte, 12)
 	if _, err := f.ReadAt(head, 0); err != nil && !errors.Is(err, io.EOF) {
 		return nil, fmt.Errorf("photo: %w", err)
 	}
-	if bytes.HasPrefix(head, jpegBegins) || bytes.HasPrefix(head, pngBegins) {
-		err = m.still(size)
+	if cleanerFor(head) != nil {
+		err = m.still(ctx, f, size)
 	} else {
 		err = m.video(ctx, f, size, head)
 	}
@@ -116,25 +122,25 @@ func Make(ctx context.Context, f *os.File, name string, size Size) (*Made, error
 	return m, nil
 }
 
-func (m *Made) still(size Size) error {
+func (m *Made) still(ctx context.Context, f *os.File, size Size) error {
 	if m.Size() > MaxStill {
-		return Refusal(fmt.Sprintf("a photo has at most %d MiB: send it as the original", MaxStill>>20))
+		return Refusal(fmt.Sprintf("a photo has at most %d MiB: scale it down, or send it as the original, which keeps its location", MaxStill>>20))
 	}
-	data := make([]byte, m.Size())
-	if _, err := m.ReadAt(data, 0); err != nil {
-		return fmt.Errorf("photo: %w", err)
-	}
-	s, ok := readStill(data)
-	if !ok {
-		return errUnknown
+	m.left -= budget(m.Size())
+	s, err := loadStill(m.SectionReader)
+	if err != nil {
+		return err
 	}
 	if m.MediaType = s.mediaType; size != Original {
 		m.set(s.clean)
 	}
 	form, smaller := forms[size]
-	img, err := s.decode()
+	img, err := m.pixels(ctx, f, s, max(form.side, 2*previewSide))
+	if ctx.Err() != nil {
+		return ctx.Err()
+	}
 	if err != nil && smaller {
-		return Refusal("it cannot be made smaller: " + err.Error() + "; send it in full")
+		return notSmaller(err)
 	} else if err != nil {
 		m.Notes = append(m.Notes, "it has no preview: "+err.Error())
 		return nil
@@ -149,6 +155,21 @@ func (m *Made) still(size Size) error {
 	}
 	m.Preview = preview(img, s.up)
 	return nil
+}
+
+// pixels decodes a still. The result may already be scaled down to a longer side of so many pixels.
+func (m *Made) pixels(ctx context.Context, f *os.File, s still, side int) (image.Image, error) {
+	switch {
+	case s.mediaType == "image/jpeg" || s.mediaType == "image/png":
+		return s.decode(m.left)
+	case s.demuxer == "":
+		return nil, errors.New("HEIC and AVIF are not decoded if they are rotated or have several parts")
+	}
+	program, err := m.findFFmpeg(f, s.demuxer)
+	if err != nil {
+		return nil, err
+	}
+	return program.frame(ctx, side)
 }
 
 // IsPreview tells whether bytes can go as a preview.

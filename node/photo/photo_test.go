@@ -219,6 +219,8 @@ func TestVideosOfFfmpegPlayAsBefore(t *testing.T) {
 func FuzzStill(f *testing.F) {
 	f.Add(photographed(8, 8, 6))
 	f.Add(drawn(4, 4))
+	f.Add(tiled())
+	f.Add(animated())
 	f.Fuzz(func(t *testing.T, data []byte) {
 		if s, ok := readStill(data); ok {
 			if again, ok := readStill(s.clean); !ok || !bytes.Equal(again.clean, s.clean) {
@@ -231,7 +233,7 @@ func FuzzStill(f *testing.F) {
 func FuzzMovie(f *testing.F) {
 	f.Add(filmed())
 	f.Fuzz(func(t *testing.T, data []byte) {
-		if clean, err := cleanMovie(bytes.NewReader(data), int64(len(data))); err == nil {
+		if clean, _, err := cleanMovie(bytes.NewReader(data), int64(len(data)), new(budget(minBudget))); err == nil {
 			if out, err := io.ReadAll(clean); err != nil || len(out) > len(data) {
 				t.Fatalf("%d bytes of %d: %v", len(out), len(data), err)
 			}

@@ -16,12 +16,15 @@ import (
 const maxScans = 100
 
 // decode looks at what the pixels would cost first: a small file can unfold to gigabytes.
-func (s still) decode() (img image.Image, err error) {
+func (s still) decode(left budget) (img image.Image, err error) {
 	c, _, err := image.DecodeConfig(bytes.NewReader(s.clean))
 	if err == nil && (int64(c.Width)*int64(c.Height) > MaxPixels || s.scans > maxScans) {
 		return nil, fmt.Errorf("it has over %d million pixels or %d scans", MaxPixels/1_000_000, maxScans)
 	}
 	if err == nil {
+		if cost := s.decodingCost(int64(c.Width), int64(c.Height)); cost > int64(left) {
+			return nil, fmt.Errorf("decoding it needs %d MiB of memory, and %d are allowed (%s)", cost>>20, left>>20, moreMemory)
+		}
 		img, _, err = image.Decode(bytes.NewReader(s.clean))
 	}
 	if err != nil || img.Bounds().Empty() {

@@ -3,7 +3,9 @@ package photo
 import (
 	"bytes"
 	"encoding/binary"
+	"fmt"
 	"hash/crc32"
+	"io"
 	"slices"
 )
 
@@ -13,7 +15,7 @@ var (
 	be         = binary.BigEndian
 )
 
-// A still is a JPEG or a PNG.
+// A still is a JPEG, PNG, WebP, HEIC or AVIF.
 type still struct {
 	mediaType string
 	// clean has the same pixels, what their colours mean and which side is up. It has no
@@ -21,23 +23,55 @@ type still struct {
 	clean []byte
 	up    int // Exif's orientation; 0 and 1 are upright
 	scans int // each is a pass over the whole picture
+
+	demuxer string // with which ffmpeg decodes it, if Go does not and ffmpeg may
+
+	// Of a JPEG, for the cost of decoding it.
+	components       string
+	progressive, rgb bool
+}
+
+// cleanerFor returns the function that cleans, in place, a file that begins so; nil if it is no still.
+func cleanerFor(head []byte) func([]byte) (still, bool) {
+	switch {
+	case bytes.HasPrefix(head, jpegBegins):
+		return cleanJPEG
+	case bytes.HasPrefix(head, pngBegins):
+		return cleanPNG
+	case isWebP(head):
+		return cleanWebP
+	case isHEIF(head):
+		return cleanHEIF
+	}
+	return nil
+}
+
+// loadStill holds one copy of the file in memory.
+func loadStill(r *io.SectionReader) (still, error) {
+	const spare = 64 // for the orientation
+	data := make([]byte, r.Size(), r.Size()+spare)
+	if n, err := r.ReadAt(data, 0); n < len(data) {
+		return still{}, fmt.Errorf("photo: %w", err)
+	}
+	if clean := cleanerFor(data); clean != nil {
+		if s, ok := clean(data); ok {
+			return s, nil
+		}
+	}
+	return still{}, errUnknown
 }
 
 func readStill(b []byte) (still, bool) {
-	if bytes.HasPrefix(b, pngBegins) {
-		return readPNG(b)
-	}
-	return readJPEG(b)
+	s, err := loadStill(io.NewSectionReader(bytes.NewReader(b), 0, int64(len(b))))
+	return s, err == nil
 }
 
 // Markers of JPEG (ITU-T T.81, annex B).
 const app0, app1, app2, app14, app15, scan, endOfImage, comment = 0xe0, 0xe1, 0xe2, 0xee, 0xef, 0xda, 0xd9, 0xfe
+const baselineFrame, progressiveFrame, restart0, startOfImage = 0xc0, 0xc2, 0xd0, 0xd8
 
-func readJPEG(b []byte) (s still, ok bool) {
-	if !bytes.HasPrefix(b, jpegBegins) {
-		return s, false
-	}
-	s.mediaType, s.clean = "image/jpeg", append(make([]byte, 0, len(b)), 0xff, 0xd8)
+func cleanJPEG(b []byte) (s still, ok bool) {
+	s.mediaType, s.clean = "image/jpeg", b[:2]
 	for b = b[2:]; len(b) >= 2 && b[0] == 0xff; {
 		switch {
 		case b[1] == endOfImage:
@@ -48,6 +82,8 @@ func readJPEG(b []byte) (s still, ok bool) {
 		case b[1] == 0xff: // fill
 			b = b[1:]
 			continue
+		case b[1] < baselineFrame || b[1] >= restart0 && b[1] <= startOfImage:
+			return s, false // these have no length, so a decoder would find other segments than we do
 		case len(b) < 4 || be.Uint16(b[2:]) < 2 || 2+int(be.Uint16(b[2:])) > len(b):
 			return s, false
 		}
@@ -56,6 +92,10 @@ func readJPEG(b []byte) (s still, ok bool) {
 		if marker == scan {
 			s.scans, end = s.scans+1, endOfScan(b, end)
 		}
+		if marker <= progressiveFrame && s.components == "" && len(body) > 6 {
+			s.components, s.progressive = string(body[6:]), marker == progressiveFrame
+		}
+		s.rgb = s.rgb || marker == app14 && len(body) == 12 && body[11] == 0
 		if exif, is := bytes.CutPrefix(body, []byte("Exif\x00\x00")); is && marker == app1 && s.up == 0 {
 			s.up = orientation(exif)
 		}
@@ -84,12 +124,12 @@ func endOfScan(b []byte, at int) int {
 
 var pngPicture = []string{"IHDR", "PLTE", "tRNS", "gAMA", "cHRM", "sRGB", "iCCP", "cICP", "sBIT", "IDAT", "IEND"}
 
-func readPNG(b []byte) (s still, ok bool) {
+func cleanPNG(b []byte) (s still, ok bool) {
 	const afterHeader = 8 + 12 + 13
 	if len(b) < afterHeader || string(b[8:16]) != "\x00\x00\x00\x0dIHDR" {
 		return s, false
 	}
-	s.mediaType, s.clean = "image/png", append(make([]byte, 0, len(b)), pngBegins...)
+	s.mediaType, s.clean = "image/png", b[:8]
 	for b = b[8:]; len(b) >= 12 && int64(be.Uint32(b)) <= int64(len(b)-12); {
 		end, name := 12+int(be.Uint32(b)), string(b[4:8])
 		if slices.Contains(pngPicture, name) {

@@ -9,6 +9,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"runtime/debug"
 	"time"
 
 	"outrider/node/api/wire"
@@ -69,6 +70,7 @@ func (d Converter) Send(ctx context.Context, c Call) (m chat.Message, notes []st
 		case d <- struct{}{}:
 			defer func() { <-d }()
 			m, notes, err = c.makeAndSend(ctx, size)
+			debug.FreeOSMemory() // the next file and ffmpeg need it outside the heap
 		case <-ctx.Done():
 			err = ctx.Err()
 		}

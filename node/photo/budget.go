@@ -1,0 +1,79 @@
+package photo
+
+import (
+	"os"
+	"runtime/debug"
+
+	"golang.org/x/sys/unix"
+)
+
+// A budget is the bytes of memory that the work on one file may still take.
+type budget int64
+
+const (
+	minBudget = 160 << 20 // with the rest of a node, this fits in 256 MB
+	maxBudget = 1536 << 20
+
+	moreMemory = "use outrider photo on a larger machine, or raise the node's memory_limit_mb"
+)
+
+// budgetFor follows the memory limit of the process, up to half of the machine.
+// A file that is itself in memory counts against it.
+func budgetFor(f *os.File, size int64) budget {
+	var machine unix.Sysinfo_t
+	_ = unix.Sysinfo(&machine) // then the minimum applies
+	b := max(minBudget, min(maxBudget, debug.SetMemoryLimit(-1), int64(machine.Totalram)*int64(machine.Unit)/2))
+	var fs unix.Statfs_t
+	var st unix.Stat_t
+	if fd := int(f.Fd()); unix.Fstatfs(fd, &fs) == nil && fs.Type == unix.TMPFS_MAGIC && unix.Fstat(fd, &st) == nil && st.Nlink == 0 {
+		b -= size
+	}
+	return budget(b)
+}
+
+// take reports whether n bytes were left. After one failure, all calls fail.
+func (b *budget) take(n int64) bool {
+	*b -= budget(n)
+	return *b >= 0
+}
+
+// decodingCost is an upper bound on what decoding and scaling a JPEG or PNG allocate.
+func (s still) decodingCost(w, h int64) int64 {
+	const scaled = 20 << 20 // the medium size, rotated and encoded
+	rows := 64 * w
+	if s.mediaType == "image/png" {
+		return scaled + rows + w*h*s.pngPixelBytes()
+	}
+	return scaled + rows + s.jpegBytes((w+31)*(h+31)) // padded to whole blocks
+}
+
+func (s still) pngPixelBytes() int64 {
+	n := int64(4)
+	if depth := s.clean[24]; depth == 16 {
+		n = 8
+	}
+	if interlaced := s.clean[28] != 0; interlaced {
+		n *= 2
+	}
+	return n
+}
+
+func (s still) jpegBytes(pixels int64) int64 {
+	c := s.components // three bytes each: name, sampling factors, table
+	n := pixels * int64(len(c)/3)
+	if len(c) == 9 && c[4] == 0x11 && c[7] == 0x11 {
+		switch c[1] {
+		case 0x22:
+			n = pixels * 3 / 2
+		case 0x21, 0x12:
+			n = pixels * 2
+		}
+	}
+	if s.progressive {
+		n *= 5 // every coefficient is kept as an int32
+	}
+	if s.rgb || len(c) > 9 || len(c) == 9 && c[0] == 'R' {
+		n += 4 * pixels // converted to RGB or CMYK
+	}
+	return n
+}
