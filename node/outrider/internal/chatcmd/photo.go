@@ -25,15 +25,15 @@ func PhotoCmd(a *cli.App) *cobra.Command {
 	var f photoFlags
 	c := &cobra.Command{
 		Use: "photo TO FILE", Short: "Send a photo or video without location metadata",
-		Long: `Photo sends a JPEG, PNG, MP4 or MOV without its location, time and camera
-metadata. A small preview arrives before the file.
+		Long: `Photo sends a JPEG, PNG, HEIC, AVIF, WebP, MP4 or MOV without its location,
+time and camera metadata. A small preview arrives before the file.
 
   --size small     at most 640 pixels on the longer side
   --size medium    at most 1,280
   --size full      full resolution
   --size original  the unchanged file, including location metadata
 
-Video previews and smaller video sizes need ffmpeg on this machine.`,
+Previews and smaller sizes need ffmpeg, except for JPEG and PNG.`,
 		Example: "  outrider photo bravo bridge.jpg --size small\n  outrider photo group:Convoy ford.mov",
 		Args:    cobra.ExactArgs(2), Annotations: cli.Exits(cli.ExitNotRunning, cli.ExitLogin, cli.ExitRefused, cli.ExitMissing, cli.ExitConflict, cli.ExitBusy),
 		RunE: func(cmd *cobra.Command, args []string) error { return f.send(cmd.Context(), a, args[0], args[1]) },

@@ -2,6 +2,7 @@
 // The forms in which a photo can be sent.
 import { h } from '../lib/dom.mjs';
 import { hasPlace, stripped } from './bytes.mjs';
+import { strippedHEIF } from './heif.mjs';
 
 /** In pixels. A limit on the longer side would make a long screenshot unreadable. */
 const AREAS = { small: 640 * 480, medium: 1280 * 960 };
@@ -24,8 +25,8 @@ export function scaled({ width, height }, area) {
  */
 export async function formsOf(original) {
   const bytes = new Uint8Array(await original.arrayBuffer());
-  const clean = stripped(bytes);
   const bitmap = await createImageBitmap(original).catch(() => null);
+  const clean = stripped(bytes) ?? (bitmap ? null : strippedHEIF(bytes)); // every recipient can view a JPEG
   const drawn = async (/** @type {number} */ area, /** @type {number} */ quality) => bitmap && jpeg(bitmap, area, quality, original.name);
   const full = clean ? new File(clean, original.name, { type: original.type }) : await drawn(Infinity, 0.9);
   const least = (/** @type {File | null} */ file) => (file && (!full || file.size < full.size) ? file : full);
