@@ -35,6 +35,9 @@ export async function loadCodec() {
   opus = /** @type {any} */ (loaded.instance.exports);
   opus._initialize();
   [pcmAt, packetAt] = [opus.malloc(2 * FRAME_SAMPLES), opus.malloc(FRAME_BYTES)];
+  const warmUp = new Encoder(); // browsers compile on first use, which would delay the first word
+  warmUp.encode(new Float32Array(FRAME_SAMPLES).map((_, i) => Math.sin(i / 40) / 2));
+  warmUp.close();
 }
 
 export class Encoder {
