@@ -46,8 +46,10 @@ const (
 	})`
 )
 
-func TestFirefox(t *testing.T) { stories(t, Firefox) }
-func TestWebKit(t *testing.T)  { stories(t, WebKit) }
+func TestFirefox(t *testing.T) { stories(t, Firefox, true) }
+
+// WebKitGTK 2.50 cannot play what its own MediaRecorder writes, so it records no voice note here.
+func TestWebKit(t *testing.T) { stories(t, WebKit, false) }
 
 // loudspeaker starts a sound server that discards its output. Without one, Web Audio does not run.
 func loudspeaker(t *testing.T) {
@@ -63,13 +65,14 @@ type story struct {
 	Window
 	alice, bob rig.Person
 	chromium   rig.Screen
+	records    bool
 }
 
-func stories(t *testing.T, open func(*testing.T) Window) {
+func stories(t *testing.T, open func(*testing.T) Window, records bool) {
 	alice, bob := rig.Two(t)
 	alice.Ctx, bob.Ctx = t.Context(), t.Context()
 	loudspeaker(t)
-	s := story{open(t), alice, bob, bob.Page(browser.PageOptions{Script: observe})}
+	s := story{open(t), alice, bob, bob.Page(browser.PageOptions{Script: observe}), records}
 	s.Login(alice.PageURL(), "alice")
 	t.Log(s.Text("navigator.userAgent"))
 	s.Until("the observer", observe)
@@ -142,6 +145,9 @@ func (s story) voiceNotes() {
 	bob.Tap("#voice-send", "")
 	s.Click(received)
 	s.Until("bob's voice note", `window.played`)
+	if !s.records {
+		return
+	}
 
 	s.Tap("#compose-voice", "")
 	s.Until("the recording", recorded)
