@@ -115,12 +115,14 @@ func (n *Node) newMember(m *home.Membership) (*member, error) {
 // run serves until ctx ends or a part fails.
 func (n *member) run(ctx context.Context, m *home.Membership, ready func(Ready)) error {
 	events, notes := n.agent.Events(), n.agent.Events() // before anything can happen
+	outer := ctx
+	var agentErr error
 	g, ctx := errgroup.WithContext(ctx)
 	g.Go(func() error { return n.time.KeepFloor(ctx) })
 	g.Go(func() error { return n.disk.Run(ctx) })
 	g.Go(func() error { return n.activity.Run(ctx) })
 	g.Go(func() error { return settleDown(ctx) })
-	g.Go(func() error { return n.agent.Run(ctx) })
+	g.Go(func() error { agentErr = n.agent.Run(ctx); return agentErr })
 	g.Go(func() error { return n.post.Run(ctx, events) })
 	g.Go(func() error { return n.chat.Run(ctx) })
 	g.Go(func() error { return n.control.Run(ctx) })
@@ -154,7 +156,17 @@ func (n *member) run(ctx context.Context, m *home.Membership, ready func(Ready))
 		}
 		return n.listeners.Serve(ctx, server, func() { ready(n.ready(m)) }, n.reach.Ready()...)
 	})
-	return g.Wait()
+	first := g.Wait()
+	return stopCause(outer, first, agentErr)
+}
+
+// stopCause returns why the parts stopped. Cancellation reaches nested contexts one after
+// the other, so the first error may be of a part that found the agent already stopped.
+func stopCause(ctx context.Context, first, agent error) error {
+	if errors.Is(first, mesh.ErrClosed) && (agent != nil || ctx.Err() != nil) {
+		return agent
+	}
+	return first
 }
 
 // settleDown gives back the memory that only starting took. It would stay with a
