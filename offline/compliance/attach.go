@@ -41,13 +41,22 @@ func (j *Journal) attach(at time.Time, name string, content io.Reader) (a Attach
 	if err != nil {
 		return a, err
 	}
-	defer part.Discard()
+	defer func() { err = errors.Join(err, discard(part)) }()
 	sum := sha256.New()
 	if a.Size, err = io.Copy(io.MultiWriter(part, sum), content); err != nil {
 		return a, err
 	}
 	a.SHA256 = [32]byte(sum.Sum(nil))
 	return j.place(a, part, at.UTC(), name)
+}
+
+// discard reports a temporary file that could not be removed, because it holds plaintext.
+func discard(part *keep.Pending) error {
+	part.Discard()
+	if err := os.Remove(part.Name()); !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	return nil
 }
 
 // maxStamps is how many files of one name may begin in one second.
