@@ -61,21 +61,34 @@ func TestEmergencyGoesAtOnceAndFollows(t *testing.T) {
 	s.Shows("#own-bar", "GPS lost")
 	s.Must(s.Wait("the alarm", `window.job === 'lost'`))
 	s.Judge("sos-active")
-	s.Must(s.Click("#sos-end"))
-	s.Must(s.Click("#sos-yes"))
-	other.Lacks("#map-alarms", "")
-	s.Must(s.Wait("the end", `window.job === 'ended' && !document.querySelector('dialog')`))
+	end := func() {
+		s.Shows(`#own-bar[data-state^="standing"]`, "")
+		s.Must(s.Click("#sos-end"))
+		s.Must(s.Click("#sos-yes"))
+		other.Lacks("#map-alarms", "")
+		s.Must(s.Wait("the end", `window.job === 'ended' && !document.querySelector('dialog')`))
+	}
+	end()
 
 	t.Log("a tap asks first, and the last fix goes with its own time once the node answers")
 	asked := time.Now()
-	s.Must(s.Click("#sos"))
-	rig.Eval[bool](s, `window.online = fetch, window.fetch = () => Promise.reject(new TypeError('offline')), true`)
-	s.Must(s.Click("#sos-yes"))
-	s.Shows("#own-bar", "not sent yet")
+	raiseOffline := func() {
+		s.Must(s.Click("#sos"))
+		rig.Eval[bool](s, `window.online = fetch, window.fetch = () => Promise.reject(new TypeError('offline')), true`)
+		s.Must(s.Click("#sos-yes"))
+		s.Shows("#own-bar", "not sent yet")
+	}
+	raiseOffline()
 	rig.Eval[bool](s, `window.fetch = window.online, true`)
 	if o := object(bob, "SOS alice", nil); o.Points[0][0] != 48.03 || o.FixTime.IsZero() || asked.Sub(o.FixTime.Time) < 5*time.Second {
 		t.Errorf("%+v", o)
 	}
+	end()
+
+	t.Log("a reload does not lose one that is unsent")
+	raiseOffline()
+	s.Reload()
+	reaches(48.06)
 }
 
 func TestLivePositionIsOneCardInAGroup(t *testing.T) {
@@ -95,7 +108,8 @@ func TestLivePositionIsOneCardInAGroup(t *testing.T) {
 	s.Shows(".position", "live until")
 	s.Judge("live-card")
 	const position = `fetch('/v1/locations', {headers: {'Outrider-Rooms': '1'}}).then((r) => r.json()).then(({messages: [m]}) => `
-	request(other, "POST", "/messages/"+rig.Eval[string](other, position+`m.id)`)+"/read", "undefined")
+	// An update may replace the message between the two requests.
+	other.Must(other.Wait("the position read", position+`fetch('/v1/messages/' + m.id + '/read', {method: 'POST', headers: {'X-Outrider': '1'}})).then((r) => r.ok)`))
 	other.Must(other.Go("#/people"))
 	s.Tap(".position button", "Stop")
 	s.Shows(".position", "ended")

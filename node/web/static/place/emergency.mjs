@@ -5,10 +5,11 @@ import * as api from '../lib/api.mjs';
 import { changed, listen, on, state } from '../model.mjs';
 import { answered, happen } from '../model/state.mjs';
 import { isUnplaced } from './age.mjs';
-import { followed, refreshReceiver, rescuePlace, setJob } from './own.mjs';
+import { followed, refreshReceiver, rescuePlace, setJob, unsentSince } from './own.mjs';
 
 const AGAIN_MS = 1000;
 const PATIENCE_MS = 5000;
+const RESUME_MS = 3600e3; // a page that is opened later would raise a false alarm
 
 export const emergency = {
   /** The user's, as the node has them. @type {Map<string, any>} */ standing: new Map(),
@@ -44,11 +45,11 @@ export function follow(o) {
   refreshReceiver();
 }
 
-export async function raise() {
+export async function raise(id = api.newKey()) {
   if (emergency.sending || !state.me) return;
-  const [id, { id: user, name }] = [api.newKey(), state.me];
+  const { id: user, name } = state.me;
   Object.assign(emergency, { sending: id, refusal: null });
-  setJob({ emergency: id });
+  setJob({ emergency: id, unsent: Date.now() });
   while (emergency.sending === id && state.me?.id === user) {
     try {
       const body = { kind: 'emergency', label: `SOS ${name}`, in: 'everybody', ...here() };
@@ -79,13 +80,20 @@ export async function end(id) {
   happen(() => take({ id, deleted: true }));
 }
 
+/** Goes on with the stored emergency. A reload may have cut off its sending. @param {string} id */
+function resume(id) {
+  if (emergency.standing.has(id)) setJob({ emergency: id });
+  else if (Date.now() - unsentSince() < RESUME_MS) raise(id);
+  else setJob({ emergency: '' });
+}
+
 /** Keeps standing true until the function that it returns is called. */
 export function track() {
   const load = () => answered(() => api.call('GET', '/objects?kind=emergency'), ({ objects }) => {
     emergency.standing.clear();
     objects.forEach(take);
   }).then(() => {
-    if (followed() && !emergency.sending && !emergency.standing.has(followed())) setJob({ emergency: '' });
+    if (followed() && !emergency.sending) resume(followed());
     changed('own');
   }, () => {}); // again after the gap
   load();

@@ -25,7 +25,7 @@ export const own = blank();
 export const gps = new GPS(navigator.geolocation, () => update());
 
 /** What this device reports for. It is stored so that the job resumes here, and not at the user's desk. */
-const job = { user: '', until: 0, emergency: '' };
+const job = { user: '', until: 0, emergency: '', unsent: 0 };
 try {
   Object.assign(job, JSON.parse(localStorage.getItem(KEY) ?? '{}'));
 } catch { /* nothing resumes */ }
@@ -60,9 +60,13 @@ const working = () => job.user === state.me?.id && (job.emergency !== '' || job.
 /** The emergency that follows this device. */
 export const followed = () => (working() ? job.emergency : '');
 
-/** @param {{until?: number, emergency?: string}} change */
+/** When that emergency was raised, by this device's clock, or 0 once the node has it. */
+export const unsentSince = () => job.unsent;
+
+/** @param {{until?: number, emergency?: string, unsent?: number}} change */
 export function setJob(change) {
   if (job.user !== state.me?.id) Object.assign(job, { user: state.me?.id, until: 0, emergency: '' });
+  if ('emergency' in change) job.unsent = 0;
   Object.assign(job, change);
   try {
     if (working()) localStorage.setItem(KEY, JSON.stringify(job));
