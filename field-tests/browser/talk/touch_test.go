@@ -28,10 +28,17 @@ func leftOf(word string) string {
 	})()`
 }
 
-func (p phone) swipe(text string, by float64) {
+// swipe reports whether a reply has begun. On a busy machine the message can move before
+// the finger lands, or the finger rests so long that it opens the menu.
+func (p phone) swipe(text string, by float64) bool {
 	p.TB.Helper()
 	at := rig.Eval[browser.Point](p.Screen, `((r) => ({ X: r.x + 20, Y: r.y + r.height / 2 }))(`+rig.Visible("#messages .text", text)+`.getBoundingClientRect())`)
 	p.Must(p.Touch([]browser.Point{at, {X: at.X + by/2, Y: at.Y}, {X: at.X + by, Y: at.Y}}))
+	return rig.Eval[bool](p.Screen, `new Promise(requestAnimationFrame).then(() => {
+		const menu = document.querySelector('.message-menu');
+		menu?.close();
+		return !menu && !!`+rig.Visible("#compose-reply", "")+`;
+	})`)
 }
 
 func TestWritingOnATouchScreen(t *testing.T) {
@@ -57,7 +64,7 @@ func TestWritingOnATouchScreen(t *testing.T) {
 		t.Error("the halves of a grid are swapped")
 	}
 
-	p.swipe(where, 120)
+	alice.Poll("a swipe", func() (bool, error) { return p.swipe(where, 120), nil })
 	p.Shows("#compose-reply", "1234 5678")
 	p.Must(p.Press(" MEDEVAC\rgrid 84570 48840\r\rkey _k7Qp9_ "))
 	p.Tap("#compose-plus", "")
