@@ -198,6 +198,16 @@ func TestRecentChatsAreReadableOffline(t *testing.T) {
 	hasCopy("true")
 	alice.Admin("config", "push", "default", "--offline-chats", "off")
 	hasCopy("false")
+
+	t.Log("a logout that the node has missed still ends the session")
+	s.Must(s.Go("#/more"))
+	s.Shows("#lock", "")
+	net.leave()
+	s.Tap("#lock", "")
+	s.Shows("#away", "The node does not answer")
+	net.back()
+	s.Shows("#login-submit", "")
+	holds(alice, s, "no session", `return (await fetch('/v1/session')).status === 401`)
 }
 
 func TestPhoneAppIsConnectedAndEndedOnThePage(t *testing.T) {

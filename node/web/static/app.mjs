@@ -38,7 +38,10 @@ async function start() {
 async function currentSession() {
   for (let pause = FIRST_PAUSE_MS; ; pause = Math.min(pause * 2, LAST_PAUSE_MS)) {
     try {
-      return await api.session();
+      const session = await api.session();
+      if (!session.remembered || !await keepModules().then((k) => k.recent.loggedOut(), () => false)) return session;
+      await api.logout(); // the node has missed it
+      return null;
     } catch (e) {
       if (e.status === 401) {
         if (navigator.serviceWorker?.controller) dropCopy(e.code); // a first visit has none

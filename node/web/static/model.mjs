@@ -61,7 +61,7 @@ export function halt() {
 export const logout = async () => {
   halt();
   api.whenSessionGone(() => {}); // what is still on its way finds no session, and that is meant
-  await api.logout().catch(() => {}); // a node that does not answer has no session to keep
+  await api.logout().catch(() => {}); // the next load repeats it for a remembered session
 };
 
 // ---- following the node ----------------------------------------------------

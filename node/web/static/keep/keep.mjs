@@ -83,7 +83,7 @@ export function lock() {
 /** What is kept stays sealed for the user's next login. */
 export function logout() {
   pause();
-  return Promise.all([shelf.leave(), recent.forget()]);
+  return Promise.all([shelf.leave(), recent.logout()]);
 }
 
 /** Has the browser keep the page's own files. It does so on https and on the node itself. */

@@ -9,6 +9,7 @@ import { ownerKeys, sealerFor } from './seal.mjs';
 import * as store from './store.mjs';
 
 const [USER, KEY, COPY] = ['remembered', 'offline-key', 'offline-copy'];
+const LOGGED_OUT = 'logged-out'; // in the place of the user, until the next login
 const ITERATIONS = 600000;
 const SAVE_MS = 500;
 
@@ -65,6 +66,11 @@ export function erase() {
 }
 
 export const forget = () => Promise.all([erase(), store.tryWrite([{ key: USER, value: null }])]);
+
+/** Leaves a note for the next load, since the node may be out of reach and would restore the session. */
+export const logout = () => Promise.all([erase(), store.tryWrite([{ key: USER, value: LOGGED_OUT, needs: USER }])]);
+
+export const loggedOut = async () => await store.read(USER) === LOGGED_OUT;
 
 async function refresh() {
   const mine = ++turn;
