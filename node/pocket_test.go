@@ -103,11 +103,83 @@ func TestLockedWatchReachesNoContent(t *testing.T) {
 			open = append(open, route.Pattern)
 		}
 	}
-	if slices.Sort(open); !slices.Equal(open, []string{"GET /v1/rooms/{in}/net", "PUT /v1/locations/live/position", "PUT /v1/watch"}) {
+	if slices.Sort(open); !slices.Equal(open, []string{"GET /v1/rooms/{in}/net", "PUT /v1/locations/live/position", "PUT /v1/watch", "PUT /v1/watch/emergency/{id}"}) {
 		t.Errorf("a locked page reaches %q", open)
 	}
 	b.setOptions(map[string]string{"watch": "off"})
 	wait.Until(t, "the watch to end", func() bool { return errorCode(c.call("PUT /v1/watch", nil)) == "page_locked" })
+}
+
+// objects returns the map of a client by id.
+func (c *apiClient) objects(t *testing.T) map[string]wire.Object {
+	t.Helper()
+	var list wire.Objects
+	c.must(t, "GET /v1/objects", nil, &list)
+	byID := map[string]wire.Object{}
+	for _, o := range list.Objects {
+		byID[o.ID] = o
+	}
+	return byID
+}
+
+func TestLockedWatchOnlyRaisesAnEmergency(t *testing.T) {
+	t.Parallel()
+	const raise = "PUT /v1/watch/emergency/"
+	b := newBotNode(t)
+	owner, c, offWatch := b.owner(), b.phone(b.rememberedCookie()), b.phone(b.rememberedCookie())
+	id, marker, unused := strings.Repeat("a", 32), strings.Repeat("b", 32), strings.Repeat("c", 32)
+	owner.must(t, "PUT /v1/objects/"+marker, wire.Object{Kind: "marker", Points: [][]float64{{1, 2}}}, nil)
+	c.must(t, "PUT /v1/watch", nil, nil)
+	c.must(t, "POST /v1/session/lock", nil, nil)
+	offWatch.must(t, "POST /v1/session/lock", nil, nil)
+
+	fix := wire.At(time.Now().Add(-time.Hour).Truncate(time.Second))
+	for i, id := range []string{id, id, marker} {
+		if w := c.call(raise+id, wire.NewEmergency{Lat: float64(46 + i), Lon: 7, FixTime: fix}); w.Code != http.StatusNoContent || w.Body.Len() > 0 {
+			t.Fatalf("%d %s", w.Code, w.Body)
+		}
+	}
+	offWatch.wants(t, "page_locked", raise+unused, wire.NewEmergency{})
+	c.wants(t, "bad_request", raise+"retreat", wire.NewEmergency{})
+	c.wants(t, "bad_request", raise+unused, map[string]string{"label": "retreat"})
+	if w := c.call(raise+unused, wire.NewEmergency{Lat: 91}); w.Code != http.StatusBadRequest {
+		t.Errorf("latitude 91: %d", w.Code)
+	}
+	all := owner.objects(t)
+	if o := all[id]; len(all) != 2 || all[marker].Kind != "marker" || o.Label != "SOS Echo" || !o.Everybody || o.Points[0][0] != 46 || !o.FixTime.Equal(fix.Time) {
+		t.Errorf("%+v", all)
+	}
+
+	owner.must(t, "DELETE /v1/objects/"+id, nil, nil)
+	if c.must(t, raise+id, wire.NewEmergency{}, nil); owner.objects(t)[id].Kind != "emergency" {
+		t.Error("one that was ended elsewhere cannot be raised again")
+	}
+	b.setOptions(map[string]string{"location": "off"})
+	c.wants(t, "policy", raise+unused, wire.NewEmergency{})
+}
+
+func TestTrackerAppsMoveAnEmergency(t *testing.T) {
+	t.Parallel()
+	b := newBotNode(t)
+	own, traccar := b.connect(wire.NewApp{App: "owntracks"}), b.connect(wire.NewApp{App: "traccar"})
+	c, at := b.owner(), time.Now().Add(-time.Hour)
+	for id, fix := range map[string]time.Time{"older": at.Add(-time.Minute), "newer": at.Add(time.Minute), "by-hand": {}} {
+		c.must(t, "PUT /v1/objects/"+id, wire.Object{Kind: "emergency", Points: [][]float64{{45, 7}}, FixTime: wire.Time{Time: fix}}, nil)
+	}
+	check := func(want map[string]float64) {
+		t.Helper()
+		all := c.objects(t)
+		for id, lat := range want {
+			if o := all[id]; o.Points[0][0] != lat || lat != 45 && o.FixTime.Unix() != at.Unix() {
+				t.Errorf("want latitude %v: %+v", lat, o)
+			}
+		}
+	}
+	b.phone("").must(t, "POST /v1/owntracks/"+own.Token, map[string]any{"_type": "location", "lat": 46, "lon": 7, "tst": at.Unix()}, nil)
+	check(map[string]float64{"older": 46, "newer": 45, "by-hand": 45})
+	at = at.Add(2 * time.Minute)
+	b.phone("").must(t, fmt.Sprintf("POST /v1/traccar/%s?lat=47&lon=7&timestamp=%d", traccar.Token, at.Unix()), nil, nil)
+	check(map[string]float64{"older": 47, "newer": 47, "by-hand": 45})
 }
 
 func TestNtfyAlertsHaveNoContent(t *testing.T) {

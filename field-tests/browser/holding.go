@@ -1,6 +1,7 @@
 package browser
 
 import (
+	"errors"
 	"fmt"
 	"strconv"
 
@@ -17,6 +18,30 @@ func (p *Page) HoldFinger(selector string) (lift func() error, err error) {
 	return p.hold(
 		do(input.DispatchTouchEvent, input.DispatchTouchEventParams{Type: "touchStart", TouchPoints: []*input.TouchPoint{{X: at.X, Y: at.Y}}}),
 		do(input.DispatchTouchEvent, input.DispatchTouchEventParams{Type: "touchEnd", TouchPoints: []*input.TouchPoint{}}))
+}
+
+// HoldUntil keeps a finger on an element until a condition holds. A touch that misses, because
+// the element has just moved, is cancelled and repeated.
+func (p *Page) HoldUntil(selector, condition string) error {
+	cancel := do(input.DispatchTouchEvent, input.DispatchTouchEventParams{Type: "touchCancel", TouchPoints: []*input.TouchPoint{}})
+	aim := `((e) => e && (e.scrollIntoView({ block: 'nearest' }), window.__hit = null,
+		addEventListener('pointerdown', (down) => { __hit = e.contains(down.target); }, { capture: true, once: true }), true))(document.querySelector(` + strconv.Quote(selector) + `))`
+	for range 10 {
+		if err := p.Wait(selector, aim); err != nil {
+			return err
+		}
+		if _, err := p.HoldFinger(selector); err != nil {
+			return err
+		}
+		if err := p.Wait("the effect of holding "+selector, `__hit === false || (`+condition+`)`); err != nil {
+			return err
+		}
+		hit, err := Eval[bool](p, `__hit === true`)
+		if err = errors.Join(err, chromedp.Do(p.ctx, cancel)); hit || err != nil {
+			return err
+		}
+	}
+	return fmt.Errorf("browser: something covers %s", selector)
 }
 
 // HoldKey puts down the key with a code such as "Space", until lift is called.

@@ -13,10 +13,19 @@ func (p *phone) replug() {
 	p.do(`devices.unplug(false)`)
 	p.must(p.WaitText("Nobody hears you"))
 	p.must(p.Wait("the alarm", `devices.jobs.call === 'lost'`))
-	p.must(p.Wait("SOS on the call screen", `document.querySelector('dialog .sos')`))
 	p.look("no-microphone")
 	p.do(`devices.spare = true`)
 	p.must(p.Wait("the next microphone", `devices.jobs.call === 'running'`))
+}
+
+// callForHelp holds SOS on the screen of a call. The request is answered in the page, since an
+// emergency would alert the later tests on the shared node.
+func (p *phone) callForHelp(screen string) {
+	p.t.Helper()
+	p.do(`((online) => (window.fetch = (url, how) => how?.method === 'PUT' && url.includes('/objects/')
+		? Promise.resolve(Response.json(window.raised = JSON.parse(how.body), {status: 400})) : online(url, how), true))(fetch)`)
+	p.must(p.HoldUntil(screen+" .sos", `window.raised?.kind === 'emergency' && !document.querySelector('dialog')`))
+	p.must(p.Wait("the bar, and the call going on", `document.querySelector('#own-bar[data-state="refused"]') && devices.jobs.call === 'running'`))
 }
 
 func TestC01CallFollowsTheMicrophone(t *testing.T) {
@@ -38,6 +47,7 @@ func TestC01CallFollowsTheMicrophone(t *testing.T) {
 		r, _ := alice.report()
 		return r.Opened > before.Opened+20 && r.Energy != before.Energy
 	})
+	bob.callForHelp(".call-screen")
 	hangUp(alice, bob)
 	bob.must(bob.Wait("a free microphone", `devices.jobs.call === 'ended' && devices.microphone.readyState === 'ended'`))
 }
@@ -60,7 +70,8 @@ func TestC01ConferenceFollowsTheDevices(t *testing.T) {
 	before := bob.seat().Decoded
 	bob.until("its picture", func(r seatReport) bool { return r.Decoded > before+3 })
 	alice.look("cameras")
-	alice.press("#conference-leave")
+	alice.callForHelp(".conf-stage")
+	alice.press("#conference-bar-leave")
 	bob.press("#conference-leave")
 	shared.idle(t)
 }

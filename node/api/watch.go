@@ -13,7 +13,7 @@ import (
 const watchLease = time.Hour
 
 // watchRoutes stay open to a locked page on watch. None returns a stored message or position.
-var watchRoutes = []string{"PUT /v1/watch", "DELETE /v1/watch", "GET /v1/rooms/{in}/net", "PUT /v1/locations/live/position"}
+var watchRoutes = []string{"PUT /v1/watch", "DELETE /v1/watch", "PUT /v1/watch/emergency/{id}", "GET /v1/rooms/{in}/net", "PUT /v1/locations/live/position"}
 
 func (l *logins) Watch(r *httpd.Request, on bool) (locked bool) {
 	t, s := l.sessions, sessionOf(r)

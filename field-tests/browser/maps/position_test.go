@@ -9,6 +9,7 @@ import (
 
 	"outrider/field-tests/browser"
 	"outrider/field-tests/browser/rig"
+	"outrider/field-tests/scenario"
 	"outrider/node/api/wire"
 )
 
@@ -89,6 +90,67 @@ func TestEmergencyGoesAtOnceAndFollows(t *testing.T) {
 	raiseOffline()
 	s.Reload()
 	reaches(48.06)
+}
+
+func TestEmergencyFromADialogAndBehindTheLock(t *testing.T) {
+	t.Parallel()
+	alice, bob := rig.Two(t)
+	// While sessionStorage.cut is set no emergency gets through, also after a reload.
+	s := alice.Page(browser.PageOptions{Width: 360, Height: 740, Mobile: true, Script: satellites + `{
+		const online = fetch;
+		window.fetch = (url, how) => /v1.(objects|watch.emergency)[/]/.test(url) && sessionStorage.cut ? Promise.reject(new TypeError('offline')) : online(url, how);
+	}`})
+	hold := func(key, bar, text string) {
+		t.Helper()
+		s.Must(s.HoldUntil(key, "!!"+rig.Visible(bar, text)))
+	}
+	watchDialog := func() {
+		s.Must(s.Go("#/more"))
+		s.Tap("#more-watch", "")
+		s.Shows("dialog .sos", "")
+	}
+	lock := func() {
+		request(s, "POST", "/session/lock", "undefined")
+		s.Shows("#lock-sos", "")
+	}
+	watchDialog()
+	s.Tap("#watch-toggle", "")
+	s.Lacks("dialog", "")
+	request(s, "PUT", "/watch", "undefined") // the page's own may still be on its way
+
+	t.Log("one that is raised in a dialog and unsent outlasts the lock and a reload")
+	rig.Eval[string](s, `sessionStorage.cut = 'yes'`)
+	watchDialog()
+	s.Judge("sos-dialog")
+	if !rig.Eval[bool](s, `document.querySelector('dialog button').matches('.close') && document.querySelector('dialog').lastElementChild.matches('.sos')`) {
+		t.Error("SOS has changed the dialog's focus order")
+	}
+	hold("dialog .sos", "#own-bar", "not sent yet")
+	lock()
+	s.Shows("#lock-own-bar", "not sent yet")
+	s.Reload()
+	s.Shows("#lock-own-bar", "not sent yet")
+	rig.Eval[bool](s, `delete sessionStorage.cut`)
+	s.Shows("#lock-own-bar", "has taken your SOS")
+	s.Judge("sos-locked")
+	walkTo(s, 48)
+	object(bob, "SOS alice", func(o wire.Object) bool { return o.Points[0][0] == 48 })
+	s.Must(s.Focus("#login-password"))
+	s.Must(s.Login(alice.User, scenario.UserPassword))
+	s.Tap(`#own-bar[data-state^="standing"] #sos-end`, "")
+	s.Tap("#sos-yes", "")
+	s.Lacks("#own-bar, dialog", "")
+
+	t.Log("the lock screen raises one, and says when it needs a login")
+	request(s, "PUT", "/watch", "undefined")
+	lock()
+	hold("#lock-sos", "#lock-own-bar", "has taken your SOS")
+	walkTo(s, 49)
+	object(bob, "SOS alice", func(o wire.Object) bool { return o.Points[0][0] == 49 })
+	alice.Run("lock", "--all")
+	s.Shows("#watch-alarm", "Logged out")
+	hold("#lock-sos", "#lock-own-bar", "Log in to send it")
+	s.Fits("sos-logged-out")
 }
 
 func TestLivePositionIsOneCardInAGroup(t *testing.T) {

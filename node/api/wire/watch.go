@@ -6,6 +6,13 @@ type Watch struct {
 	Alerts []Alert `json:"alerts"`
 }
 
+// NewEmergency is the body of PUT /v1/watch/emergency/{id}. It is empty if the position is unknown.
+type NewEmergency struct {
+	Lat     float64 `json:"lat,omitempty"`
+	Lon     float64 `json:"lon,omitempty"`
+	FixTime Time    `json:"fix_time,omitzero"`
+}
+
 // An Alert says that something waits for the user, without its sender or content.
 type Alert struct {
 	ID   string `json:"id"`

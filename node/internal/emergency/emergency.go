@@ -1,4 +1,4 @@
-// Package emergency dates the position of an emergency, and moves it with its sender.
+// Package emergency raises an emergency, dates its position, and moves it with its sender.
 //
 // The time of the fix travels as the last line of the remarks, so TAK clients and nodes
 // of earlier releases show it too.
@@ -6,10 +6,14 @@ package emergency
 
 import (
 	"context"
+	"errors"
+	"slices"
 	"strings"
 	"time"
 
+	"outrider/atak/cot"
 	"outrider/atak/object"
+	"outrider/mesh/bundle"
 	"outrider/node/chat"
 	"outrider/node/position"
 )
@@ -53,39 +57,71 @@ func Unstamp(remarks string) (rest string, fix time.Time) {
 	return remarks[:max(i, 0)], fix
 }
 
-// Follow moves the user's emergency to a fix, if an update is due. It returns
-// chat.ErrNotFound once the emergency has ended or was placed by hand.
+// Raise sends a new emergency to everybody. It changes nothing if the id is in use.
+func Raise(ctx context.Context, items chat.Items, id, name string, at [2]float64, fix, now time.Time) error {
+	o := object.Object{Kind: object.Emergency, Label: "SOS " + name, Points: [][2]float64{at}}
+	o.Remarks = Stamp(o, fix)
+	e, err := o.Event(id, nil, now)
+	if err != nil {
+		return &chat.Plain{Text: err.Error(), Is: chat.ErrInvalid}
+	}
+	list, err := items.List(ctx, object.Space, id)
+	if err != nil || slices.ContainsFunc(list, func(i chat.Item) bool { return !i.Deleted }) {
+		return err
+	}
+	return put(ctx, items, chat.ItemDraft{Key: id, Precedence: bundle.Flash}, e)
+}
+
+// Follow moves the user's emergency, or with an empty id all of them, to a fix, if an update
+// is due. It returns chat.ErrNotFound once the emergency has ended or was placed by hand.
 func Follow(ctx context.Context, items chat.Items, id string, to chat.Location, now time.Time) error {
 	list, err := items.List(ctx, object.Space, id)
 	if err != nil {
 		return err
 	}
+	var results []error
 	for _, item := range list {
-		old, err := object.Unpack(id, item.Body)
-		if err != nil || !item.Personal || !item.Author.Self {
-			continue
+		if err := move(ctx, items, item, to, now); !errors.Is(err, chat.ErrNotFound) {
+			results = append(results, err)
 		}
-		o := object.Of(&old)
-		var was time.Time
-		if o.Remarks, was = Unstamp(o.Remarks); was.IsZero() && !unplaced(o) {
-			continue
-		}
-		if !due(o.Points[0], was, to) {
-			return nil
-		}
-		o.Points = [][2]float64{{to.Lat, to.Lon}}
-		o.Remarks = Stamp(o, to.Fix.At)
-		e, err := o.Event(id, &old, now)
-		if err != nil {
-			return err
-		}
-		d := chat.ItemDraft{To: item.In, Space: item.Space, Key: id, Personal: true, Precedence: item.Precedence, TTL: object.Life(&e), IfVersion: item.Version}
-		if d.Body, err = object.Pack(e); err == nil {
-			_, err = items.Put(ctx, d)
-		}
+	}
+	if len(results) == 0 {
+		return chat.ErrNotFound
+	}
+	return errors.Join(results...)
+}
+
+func move(ctx context.Context, items chat.Items, item chat.Item, to chat.Location, now time.Time) error {
+	if !item.Personal || !item.Author.Self || item.Space != object.Space {
+		return chat.ErrNotFound
+	}
+	old, err := object.Unpack(item.Key, item.Body)
+	if err != nil {
+		return chat.ErrNotFound
+	}
+	o := object.Of(&old)
+	var was time.Time
+	if o.Remarks, was = Unstamp(o.Remarks); was.IsZero() && !unplaced(o) {
+		return chat.ErrNotFound
+	}
+	if !due(o.Points[0], was, to) {
+		return nil
+	}
+	o.Points = [][2]float64{{to.Lat, to.Lon}}
+	o.Remarks = Stamp(o, to.Fix.At)
+	e, err := o.Event(item.Key, &old, now)
+	if err != nil {
 		return err
 	}
-	return chat.ErrNotFound
+	return put(ctx, items, chat.ItemDraft{To: item.In, Key: item.Key, Precedence: item.Precedence, IfVersion: item.Version}, e)
+}
+
+func put(ctx context.Context, items chat.Items, d chat.ItemDraft, e cot.Event) (err error) {
+	d.Space, d.Personal, d.TTL = object.Space, true, object.Life(&e)
+	if d.Body, err = object.Pack(e); err == nil {
+		_, err = items.Put(ctx, d)
+	}
+	return err
 }
 
 func due(from [2]float64, was time.Time, to chat.Location) bool {

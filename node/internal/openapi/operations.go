@@ -357,4 +357,6 @@ var operations = map[string]operation{
 
 	"DELETE /v1/watch": {summary: "End the watch"},
 	"PUT /v1/watch":    {summary: "Stay on watch, and list alerts without content", out: wire.Watch{}},
+
+	"PUT /v1/watch/emergency/{id}": {summary: "Raise an emergency, also from a locked page on watch", in: wire.NewEmergency{}},
 }

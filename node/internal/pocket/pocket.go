@@ -7,6 +7,7 @@ package pocket
 
 import (
 	"cmp"
+	"encoding/hex"
 	"net/http"
 	"strings"
 	"time"
@@ -14,6 +15,7 @@ import (
 	"outrider/mesh/identity"
 	"outrider/node/api/wire"
 	"outrider/node/chat"
+	"outrider/node/internal/emergency"
 	"outrider/node/internal/httpd"
 	"outrider/node/lang"
 )
@@ -50,6 +52,7 @@ func (s *Service) Routes() (t httpd.Table) {
 	apps, location := httpd.PerItem("phone-apps"), httpd.PerItem("location")
 	t.Handle("PUT /v1/watch", httpd.Active, httpd.JSON(s.watch), httpd.PerItem("watch"))
 	t.Handle("DELETE /v1/watch", httpd.Users, httpd.JSON(endWatch))
+	t.Handle("PUT /v1/watch/emergency/{id}", httpd.Active, httpd.JSON(raise), httpd.Objects, httpd.PerItem("map"))
 	t.Handle("POST /v1/apps", httpd.Member, s.connect, apps, location)
 	t.Handle("GET /v1/ntfy/{topics}/auth", httpd.Public, httpd.JSON(s.ntfyAuth), apps)
 	t.Handle("GET /v1/ntfy/{topics}/json", httpd.Public, s.ntfyJSON, apps)
@@ -71,6 +74,22 @@ func (s *Service) watch(r *httpd.Request) (any, error) {
 func endWatch(r *httpd.Request) (any, error) {
 	r.Logins.Watch(r, false)
 	return nil, nil
+}
+
+// raise is open to a locked page, so it takes no text, changes no object and returns nothing.
+func raise(r *httpd.Request) (any, error) {
+	var in wire.NewEmergency
+	if err := r.Decode(&in); err != nil {
+		return nil, err
+	}
+	id := r.PathValue("id")
+	if b, err := hex.DecodeString(id); err != nil || len(b) != 16 {
+		return nil, httpd.BadRequest("the id must be 32 random hexadecimal digits")
+	}
+	if in.FixTime.After(r.Received) {
+		in.FixTime.Time = r.Received
+	}
+	return nil, emergency.Raise(r.Context(), r.Session.Talk().Items(), id, r.Session.Self().Name, [2]float64{in.Lat, in.Lon}, in.FixTime.Time, r.Received)
 }
 
 // connect issues a token. Its scope is the app and one argument: a language or a conversation.

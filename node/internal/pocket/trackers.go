@@ -10,6 +10,7 @@ import (
 	"outrider/mesh/identity"
 	"outrider/node/api/wire"
 	"outrider/node/chat"
+	"outrider/node/internal/emergency"
 	"outrider/node/internal/httpd"
 )
 
@@ -35,16 +36,17 @@ func (s *Service) track(app string, parse parser) httpd.Handler {
 				if !c.Session.Alive() || s.allowed(c.Caller, app) != nil { // the fix may have waited
 					return chat.ErrLocked
 				}
-				return c.sendPosition(l)
+				return c.sendPosition(l, s.trackers.now())
 			})
 		}
 		return []string{}, err // OwnTracks expects a list of commands
 	})
 }
 
-func (c client) sendPosition(l chat.Location) error {
+func (c client) sendPosition(l chat.Location, now time.Time) error {
 	ctx, cancel := context.WithTimeout(context.Background(), sendWithin)
 	defer cancel()
+	_ = emergency.Follow(ctx, c.Session.Talk().Items(), "", l, now) // there is none, or the next report tries again
 	to, err := identity.ParseConversation(c.argument)
 	if c.argument == wire.Everybody {
 		to, err = c.Session.Talk().Items().Everybody(ctx)

@@ -4,8 +4,9 @@
 import * as api from '../lib/api.mjs';
 import { changed, listen, on, state } from '../model.mjs';
 import { answered, happen } from '../model/state.mjs';
+import { duty } from '../watch/load.mjs';
 import { isUnplaced } from './age.mjs';
-import { followed, refreshReceiver, rescuePlace, setJob, unsentSince } from './own.mjs';
+import { followed, refreshReceiver, rescuePlace, setJob, unsentSince, userID } from './own.mjs';
 
 const AGAIN_MS = 1000;
 const PATIENCE_MS = 5000;
@@ -14,6 +15,7 @@ const RESUME_MS = 3600e3; // a page that is opened later would raise a false ala
 export const emergency = {
   /** The user's, as the node has them. @type {Map<string, any>} */ standing: new Map(),
   /** The id of one that the node has not confirmed. */ sending: '',
+  /** That one waits for a login, not for the node. */ needsLogin: false,
   /** Why the node refused it. @type {unknown} */ refusal: null,
 };
 
@@ -25,8 +27,7 @@ const pathOf = (/** @type {string} */ id) => `/objects/${encodeURIComponent(id)}
 export const atSender = (o) => Boolean(o.fix_time) || isUnplaced(o);
 
 /** The fields that put an emergency where the user is now. */
-export function here() {
-  const p = rescuePlace();
+export function here(p = rescuePlace()) {
   return { points: [[p?.lat ?? 0, p?.lon ?? 0]], fix_time: p?.time };
 }
 
@@ -45,18 +46,32 @@ export function follow(o) {
   refreshReceiver();
 }
 
+export const lockedOnWatch = () => Boolean(duty.user) && duty.login !== 'open';
+
+/** Resolves with the object, or with null behind the lock. @type {(id: string, user: string, p: ReturnType<typeof rescuePlace>) => Promise<any>} */
+function send(id, user, p) {
+  const how = { user, signal: AbortSignal.timeout(PATIENCE_MS) };
+  if (lockedOnWatch()) return api.call('PUT', `/watch/emergency/${id}`, { ...how, quiet: true, body: { lat: p?.lat, lon: p?.lon, fix_time: p?.time } });
+  return api.call('PUT', pathOf(id), { ...how, body: { kind: 'emergency', label: `SOS ${state.me?.name}`, in: 'everybody', ...here(p) } });
+}
+
 export async function raise(id = api.newKey()) {
-  if (emergency.sending || !state.me) return;
-  const { id: user, name } = state.me;
-  Object.assign(emergency, { sending: id, refusal: null });
+  const user = userID();
+  if (emergency.sending || !user) return;
+  Object.assign(emergency, { sending: id, refusal: null, needsLogin: false });
   setJob({ emergency: id, unsent: Date.now() });
-  while (emergency.sending === id && state.me?.id === user) {
+  let place = rescuePlace();
+  while (emergency.sending === id && userID() === user) {
     try {
-      const body = { kind: 'emergency', label: `SOS ${name}`, in: 'everybody', ...here() };
-      const o = await api.call('PUT', pathOf(id), { body, user, signal: AbortSignal.timeout(PATIENCE_MS) });
-      if (emergency.sending === id) follow(o);
+      place = rescuePlace() ?? place; // the lock drops a typed one
+      const o = await send(id, user, place);
+      if (emergency.sending !== id || userID() !== user) break;
+      if (o) follow(o);
+      else setJob({ emergency: id });
       break;
     } catch (/** @type {any} */ e) {
+      emergency.needsLogin = e.status === 401 && lockedOnWatch();
+      changed('own');
       if (e.status >= 400 && e.status < 500 && ![401, 429].includes(e.status)) {
         emergency.refusal = e;
         setJob({ emergency: '' });
@@ -86,6 +101,14 @@ function resume(id) {
   else if (Date.now() - unsentSince() < RESUME_MS) raise(id);
   else setJob({ emergency: '' });
 }
+
+/** Behind the lock the node does not say what stands, so only what is unsent is resumed. */
+export function resumeUnsent() {
+  if (followed() && unsentSince() && !emergency.sending) resume(followed());
+}
+
+/** A locked page cannot end its last emergency, so it repeats that one if the node takes its id. */
+export const raiseBehindLock = () => raise(/^[0-9a-f]{32}$/.test(followed()) ? followed() : undefined);
 
 /** Keeps standing true until the function that it returns is called. */
 export function track() {

@@ -4,6 +4,7 @@
 import * as api from '../lib/api.mjs';
 import { now, t } from '../lib/i18n.mjs';
 import { changed, on, state } from '../model.mjs';
+import { duty } from '../watch/load.mjs';
 import { GPS } from './gps.mjs';
 
 /** @typedef {import('./gps.mjs').Fix} Fix */
@@ -55,7 +56,10 @@ on('forgotten', () => {
   if (gps.state === 'off') gps.fix = null;
 });
 
-const working = () => job.user === state.me?.id && (job.emergency !== '' || job.until > now());
+/** A locked page that was reloaded knows only who is on watch. */
+export const userID = () => state.me?.id ?? duty.user;
+
+const working = () => job.user === userID() && (job.emergency !== '' || job.until > now());
 
 /** The emergency that follows this device. */
 export const followed = () => (working() ? job.emergency : '');
@@ -65,7 +69,7 @@ export const unsentSince = () => job.unsent;
 
 /** @param {{until?: number, emergency?: string, unsent?: number}} change */
 export function setJob(change) {
-  if (job.user !== state.me?.id) Object.assign(job, { user: state.me?.id, until: 0, emergency: '' });
+  if (job.user !== userID()) Object.assign(job, { user: userID(), until: 0, emergency: '' });
   if ('emergency' in change) job.unsent = 0;
   Object.assign(job, change);
   try {

@@ -4,10 +4,10 @@
 import { h, replace } from '../lib/dom.mjs';
 import { addWords, ago, t } from '../lib/i18n.mjs';
 import { icon } from '../lib/icons.mjs';
-import { changed, forbidden, listen, on } from '../model.mjs';
+import { changed, forbidden, listen, on, state } from '../model.mjs';
 import { aged, button, dialog, errorText, styles } from '../ui/parts.mjs';
 import { isUnplaced } from './age.mjs';
-import { atSender, emergency, end, follow, raise, track } from './emergency.mjs';
+import { atSender, emergency, end, follow, lockedOnWatch, raise, raiseBehindLock, resumeUnsent, track } from './emergency.mjs';
 import { followed, gps, interrupted, keepCurrent, refreshReceiver, refreshShares } from './own.mjs';
 
 const HOLD_MS = 1000; // as in place.css
@@ -17,35 +17,82 @@ export const prepare = () => Promise.all([
   styles('place-styles', new URL('./place.css', import.meta.url).pathname),
 ]);
 
-/** Adds button and bar to the page's header. Returns a function that ends it. @param {HTMLElement} top */
-export function mount(top) {
-  const [key, bar] = [Object.assign(sosButton(), { id: 'sos' }), h('div', { class: 'own-bar', id: 'own-bar' })];
+let barred = false; // by the last policy seen; the lock drops the policy itself
+
+/** The button and the bar. @param {string} prefix of their ids @param {typeof status} describe */
+function controls(prefix, describe) {
+  const [key, bar] = [Object.assign(sosButton(), { id: `${prefix}sos` }), h('div', { class: 'own-bar', id: `${prefix}own-bar` })];
   const [words, actions] = [h('p'), h('div', { class: 'own-actions' })];
   const head = h('span', { class: 'strong', role: 'alert' });
   const paint = () => {
-    const s = status();
-    key.hidden = Boolean(forbidden('map') || forbidden('location'));
+    const s = describe();
+    if (state.policy) barred = Boolean(forbidden('map') || forbidden('location'));
+    key.hidden = barred;
     bar.hidden = !s;
     if (head.textContent !== (s?.head ?? '')) replace(head, s?.head);
     replace(words, s?.words);
     if (bar.dataset.state !== s?.state) replace(actions, s?.actions); // a button made anew loses a press
     bar.dataset.state = s?.state ?? '';
   };
+  replace(bar, icon('warn'), h('div', { class: 'own-words' }, head, words), actions);
+  paint();
+  return { key, bar, stop: on(['own', 'policy'], paint) };
+}
+
+/** A dialog makes the header inert, so it gets a button of its own. Outside calls that is the last tab stop. */
+function equipDialogs() {
+  for (const close of barred ? [] : document.querySelectorAll('dialog:not(.sos-dialog, :has(.sos)) > .dialog-head .close')) {
+    if (close.closest('.call-screen, .conf-stage')) close.before(sosButton());
+    else close.closest('dialog')?.append(sosButton());
+  }
+}
+
+/** Returns a function that ends it. An observer runs before the dialog is painted, so nothing jumps. */
+function followDialogs() {
+  const observer = new MutationObserver(equipDialogs);
+  observer.observe(document.body, { childList: true });
+  equipDialogs();
+  return () => observer.disconnect();
+}
+
+/** @type {{brand: Element, leave: () => void} | null} */
+let gate = null;
+
+/** Keeps button and bar on the login screen while the page is on watch. */
+export function equipLock() {
+  const brand = lockedOnWatch() ? document.querySelector('#gate .brand') : null;
+  if (gate?.brand === brand) return;
+  gate?.leave();
+  gate = null;
+  if (!brand) return;
+  resumeUnsent();
+  const { key, bar, stop } = controls('lock-', lockedStatus);
+  const stops = [stop, followDialogs(), () => key.remove(), () => bar.remove()];
+  brand.before(bar, key);
+  gate = { brand, leave: () => stops.forEach((fn) => fn()) };
+}
+
+/** Adds button and bar to the page's header. Returns a function that ends it. @param {HTMLElement} top */
+export function mount(top) {
+  const { key, bar, stop } = controls('', status);
   top.querySelector('.bars')?.before(key);
-  top.append(replace(bar, icon('warn'), h('div', { class: 'own-words' }, head, words), actions));
-  const equipCalls = () => { // their screens cover the header
-    for (const close of key.hidden ? [] : document.querySelectorAll(':is(.call-screen, .conf-stage):not(:has(.sos)) > .dialog-head .close')) close.before(sosButton());
-  };
-  const stops = [track(), on('dialogs', equipCalls), on(['own', 'policy'], paint), listen((type, m) => {
+  top.append(bar);
+  const stops = [track(), followDialogs(), stop, listen((type, m) => {
     if (type === 'reset' || (type === 'message' && m.outgoing && m.location?.live_until)) refreshShares();
   })];
   refreshShares();
-  paint();
-  return () => stops.forEach((stop) => stop());
+  return () => stops.forEach((fn) => fn());
 }
 
 const gpsTrouble = () => (gps.state === 'denied' ? t('gps.denied') : gps.state === 'live' ? t('gps.unsent') : gps.fix ? t('gps.lost') : t('gps.none'));
 
+function lockedStatus() {
+  if (emergency.sending) return { state: 'sending', head: t('sos.sending'), words: emergency.needsLogin ? t('sos.needs_login') : t('sos.retrying') };
+  if (emergency.refusal) return status();
+  return followed() ? { state: 'sent', head: t('sos.sent'), words: t('sos.sent_help') } : null;
+}
+
+/** @returns {{state: string, head: string, words: unknown, actions?: unknown} | null} */
 function status() {
   const o = emergency.standing.get(followed()) ?? [...emergency.standing.values()].at(-1);
   const ending = (/** @type {string} */ id) => button(t('sos.end'), () => ask(t('sos.end_help'), t('sos.end_yes'), () => end(id)), { id: 'sos-end' });
@@ -74,7 +121,8 @@ function call() {
   const earlier = followed();
   if (navigator.userActivation?.hasBeenActive) navigator.vibrate?.(300);
   document.querySelectorAll('dialog').forEach((d) => d.close()); // so that the bar is seen; a call goes on
-  if (!emergency.sending) raise().then(() => (earlier && followed() ? end(earlier) : null)).catch(() => {}); // then both stand
+  if (lockedOnWatch()) raiseBehindLock();
+  else if (!emergency.sending) raise().then(() => (earlier && followed() ? end(earlier) : null)).catch(() => {}); // then both stand
 }
 
 /** Gets a position ready while the user decides. */
@@ -95,14 +143,18 @@ function sosButton() {
     key.setPointerCapture(e.pointerId);
     key.classList.add('held');
     const [rest, timer] = [warmUp(), setTimeout(() => { sent = true; call(); release(); }, HOLD_MS)];
+    const held = new AbortController();
+    for (const type of ['pointerup', 'pointercancel']) { // on the window: the button's dialog may close under the finger
+      addEventListener(type, (up) => { if (/** @type {PointerEvent} */ (up).pointerId === e.pointerId) release(); }, { capture: true, signal: held.signal });
+    }
     release = () => {
       release = () => {};
+      held.abort();
       clearTimeout(timer);
       key.classList.remove('held');
       rest();
     };
   });
-  for (const type of ['pointerup', 'pointercancel']) key.addEventListener(type, () => release());
   key.addEventListener('contextmenu', (/** @type {Event} */ e) => e.preventDefault());
   key.addEventListener('click', (/** @type {MouseEvent} */ e) => { if (!sent || e.detail === 0) ask(t('sos.help'), t('sos.send'), call, warmUp()); });
   return key;

@@ -6,7 +6,7 @@ import { on, reconnect, state, unreachable } from '../model.mjs';
 import { notify, withdraw, WATCH_TAG } from '../alerts/notify.mjs';
 import { askForSound, signal } from '../alerts/signal.mjs';
 import { keep } from '../ui/keeping.mjs';
-import { styles } from '../ui/parts.mjs';
+import { placeModules, styles } from '../ui/parts.mjs';
 import { Alarms, Contact, PROBE_LIMIT_MS, TICK_MS } from './alarms.mjs';
 import { keepAwake } from './awake.mjs';
 import { showBar, titleOf } from './bar.mjs';
@@ -110,6 +110,7 @@ export function update() {
   if (due) sound(due.kind, titleOf(due));
   if (alarms.standing.length === 0 && !document.hidden) withdraw((tag) => tag !== WATCH_TAG);
   showBar(alarms, { silence, endWatch });
+  if (duty.user || placeModules.here()) placeModules().then((/** @type {any} */ place) => place.equipLock(), () => {}); // again at the next tick
 }
 
 // A phone is about to suspend the page, which then cannot warn of anything.
