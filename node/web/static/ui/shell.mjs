@@ -209,7 +209,8 @@ function fetched(screen, modules, make) {
       return;
     }
     el.replaceWith(Object.assign(view, make(module)).el);
-    if (view.from && [view.from, document.body].includes(document.activeElement)) view.focus?.(); // unless the user has gone on
+    const at = document.activeElement; // the chat's row has been made anew meanwhile
+    if (view.from && (at === view.from || at === document.body || at.hash === location.hash)) view.focus?.(); // unless the user has gone on
   };
   load();
   return view;
