@@ -2,9 +2,9 @@ package talk
 
 import (
 	"slices"
+	"strings"
 	"testing"
 
-	"outrider/field-tests/browser"
 	"outrider/field-tests/browser/rig"
 	"outrider/node/api/wire"
 )
@@ -28,17 +28,20 @@ func leftOf(word string) string {
 	})()`
 }
 
-// swipe reports whether a reply has begun. On a busy machine the message can move before
-// the finger lands, or the finger rests so long that it opens the menu.
-func (p phone) swipe(text string, by float64) bool {
+// swipe sends a finger's events in one task: between separate ones, a busy machine
+// could move the message or take the touch for a long press.
+func (p phone) swipe(text string) {
 	p.TB.Helper()
-	at := rig.Eval[browser.Point](p.Screen, `((r) => ({ X: r.x + 20, Y: r.y + r.height / 2 }))(`+rig.Visible("#messages .text", text)+`.getBoundingClientRect())`)
-	p.Must(p.Touch([]browser.Point{at, {X: at.X + by/2, Y: at.Y}, {X: at.X + by, Y: at.Y}}))
-	return rig.Eval[bool](p.Screen, `new Promise(requestAnimationFrame).then(() => {
-		const menu = document.querySelector('.message-menu');
-		menu?.close();
-		return !menu && !!`+rig.Visible("#compose-reply", "")+`;
-	})`)
+	action := rig.Eval[string](p.Screen, `((el) => {
+		const action = getComputedStyle(el.closest('.message')).touchAction;
+		for (const [type, clientX] of [['pointerdown', 20], ['pointermove', 80], ['pointerup', 140]]) {
+			el.dispatchEvent(new PointerEvent(type, { clientX, pointerType: 'touch', isPrimary: true, bubbles: true }));
+		}
+		return action;
+	})(`+rig.Visible("#messages .text", text)+`)`)
+	if !strings.HasPrefix(action, "pan-y") {
+		p.TB.Errorf("with touch-action %q the browser keeps a swipe for itself", action)
+	}
 }
 
 func TestWritingOnATouchScreen(t *testing.T) {
@@ -64,7 +67,7 @@ func TestWritingOnATouchScreen(t *testing.T) {
 		t.Error("the halves of a grid are swapped")
 	}
 
-	alice.Poll("a swipe", func() (bool, error) { return p.swipe(where, 120), nil })
+	p.swipe(where)
 	p.Shows("#compose-reply", "1234 5678")
 	p.Must(p.Press(" MEDEVAC\rgrid 84570 48840\r\rkey _k7Qp9_ "))
 	p.Tap("#compose-plus", "")
