@@ -94,6 +94,7 @@ export function stateWord(m) {
   const got = isRoom(m.in) && m.state !== 'recalled' ? (m.readers ?? []).filter((r) => r.state === 'delivered' || r.state === 'read') : [];
   if (got.length) {
     const n = got.filter((r) => stepOf(r) === 'delivered').length;
+    if (n === got.length) return t('state.delivered_n', { have: n, all: m.readers.length });
     const words = t('state.reached', { have: got.length - n, all: m.readers.length, read: got.filter((r) => r.state === 'read').length });
     return n ? `${words}, ${t('state.at_nodes', { count: n })}` : words;
   }
