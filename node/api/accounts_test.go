@@ -74,12 +74,12 @@ func (f *fakeAccounts) Restore(_ context.Context, words string, _ []byte) (Resto
 }
 
 func (f *fakeAccounts) Page(context.Context) (PageInfo, error) {
-	return PageInfo{URLs: []string{"https://192.0.2.1:7443/"}, CA: Authority{"n", "AB", "cd"}, CAURLs: []string{"http://192.0.2.1:7481/"}, CAUntil: aTime, NetworkCA: f.shared}, nil
+	return PageInfo{URLs: []string{"https://192.0.2.1:7443/"}, CA: Authority{Name: "n", Fingerprint: "AB", Thumbprint: "cd"}, CAURLs: []string{"http://192.0.2.1:7481/"}, CAUntil: aTime, NetworkCA: f.shared}, nil
 }
 
 func (f *fakeAccounts) UseNetworkCA(_ context.Context, on bool) error {
 	if f.shared = nil; on {
-		f.shared = &NetworkCA{Authority: Authority{"all", "EF", "01"}, URLs: []string{"https://192.0.2.1:7444/"}}
+		f.shared = &NetworkCA{Authority: Authority{Name: "all", Fingerprint: "EF", Thumbprint: "01"}, URLs: []string{"https://192.0.2.1:7444/"}}
 	}
 	return nil
 }

@@ -37,7 +37,7 @@ func (c *fakeCalls) note(did string, user identity.UserID, id media.CallID, b []
 		ID: id, User: user, In: identity.With(bob), State: media.StateEnded, Reason: media.ReasonHangup, Began: aTime, Accepted: aTime.Add(time.Second), Over: aTime.Add(9 * time.Second),
 		Commit: []byte{1}, PeerKey: []byte{2}, PeerRandom: []byte{3},
 	}
-	return Call{call, chat.Person{ID: bob, Name: "Bob"}}, c.err
+	return Call{Call: call, With: chat.Person{ID: bob, Name: "Bob"}}, c.err
 }
 
 func (c *fakeCalls) Start(_ context.Context, user identity.UserID, _ identity.Conversation, id media.CallID, commit, random []byte) (Call, error) {

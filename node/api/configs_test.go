@@ -21,11 +21,11 @@ type fakeConfigs struct {
 	wanted string // which call
 }
 
-var someConfig = ConfigState{Group: "convoy", Sequence: 3, Source: "link", Issued: time.Unix(0, 0), Expires: time.Unix(60, 0), PastDays: 2, Location: true, Members: []Reader{{identity.UserID{1}, "Alice"}}, Seen: 4}
+var someConfig = ConfigState{Group: "convoy", Sequence: 3, Source: "link", Issued: time.Unix(0, 0), Expires: time.Unix(60, 0), PastDays: 2, Location: true, Members: []Reader{{User: identity.UserID{1}, Name: "Alice"}}, Seen: 4}
 
 func (f *fakeConfigs) Policy(_ context.Context, user identity.UserID) (Policy, error) {
 	f.user = user
-	return Policy{Files: Switch{Group: "convoy"}, Location: Switch{Allowed: true}, Groups: []string{"convoy"}, Configs: []ConfigState{someConfig}, Readers: []Reader{{identity.UserID{9}, "Archive"}}}, nil
+	return Policy{Files: Switch{Group: "convoy"}, Location: Switch{Allowed: true}, Groups: []string{"convoy"}, Configs: []ConfigState{someConfig}, Readers: []Reader{{User: identity.UserID{9}, Name: "Archive"}}}, nil
 }
 
 func (f *fakeConfigs) Issued(context.Context) ([]IssuedConfig, error) {

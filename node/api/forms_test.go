@@ -139,7 +139,7 @@ func TestFormsStay(t *testing.T) {
 }
 
 func formBench(t *testing.T) *bench {
-	accounts := &fakeAccounts{shared: &NetworkCA{Authority: Authority{"all", "EF", "01"}, URLs: []string{"https://192.0.2.1:7444/"}}}
+	accounts := &fakeAccounts{shared: &NetworkCA{Authority: Authority{Name: "all", Fingerprint: "EF", Thumbprint: "01"}, URLs: []string{"https://192.0.2.1:7444/"}}}
 	core := &fakeCore{status: CoreStatus{Configured: true, Node: "unit7", Reached: aTime, ErrorSince: aTime, Code: "pin", Error: "another key", SkewS: 3, Waiting: 3, Resent: 2}}
 	b := newBench(t, func(c *Config) {
 		n := formNode{c.Node.(*fakeNode)}
