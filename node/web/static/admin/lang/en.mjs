@@ -82,7 +82,7 @@ export default {
   'admin.suspend.list': 'Suspend or resume from a list',
   'admin.resume': 'Resume access',
   'admin.resume.about': 'This ends a suspension, or a lockout after wrong passwords.',
-  'admin.state.suspended': 'suspended',
+  'admin.state.suspended': 'Suspended',
   'admin.act.admin_suspend': 'Access suspended',
   'admin.act.admin_resume': 'Access resumed',
   'admin.devices': 'Devices',
