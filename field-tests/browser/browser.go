@@ -55,6 +55,9 @@ type Options struct {
 	// Whole starts the browser that people have, which alone shows notifications.
 	// Its windows share one profile: a private one shows none either.
 	Whole bool
+	// NoServiceWorker keeps pages from installing theirs. It copies all files of the
+	// page for each window, and takes over at a moment that depends on the machine's load.
+	NoServiceWorker bool
 }
 
 // A Browser is a running Chromium with a fresh profile.
@@ -64,6 +67,7 @@ type Browser struct {
 	dir    string
 	reuse  bool
 	whole  bool
+	script string // runs first in every document
 
 	mu   sync.Mutex
 	free []*window
@@ -85,7 +89,10 @@ func Start(ctx context.Context, o Options) (*Browser, error) {
 	if err != nil {
 		return nil, fmt.Errorf("browser: start: %w", err)
 	}
-	b := &Browser{dir: dir, reuse: o.Reuse, whole: o.Whole}
+	b := &Browser{dir: dir, reuse: o.Reuse, whole: o.Whole, script: watcher}
+	if o.NoServiceWorker {
+		b.script += `if (navigator.serviceWorker) navigator.serviceWorker.register = () => Promise.reject(new Error('turned off'));`
+	}
 	alloc, stop := chromedp.NewExecAllocator(ctx, flags(path, dir, o)...)
 	b.cancel = append(b.cancel, stop)
 	b.ctx, stop = chromedp.NewContext(alloc, chromedp.WithErrorf(func(string, ...any) {}))

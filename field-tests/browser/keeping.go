@@ -26,7 +26,7 @@ func (p *Page) Tab() (*Page, error) {
 	tab.ctx = w.ctx
 	err := chromedp.Do(w.ctx,
 		do(network.Enable, network.EnableParams{}), do(log.Enable, cdp.Empty{}), do(page.Enable, page.EnableParams{}),
-		do(page.AddScriptToEvaluateOnNewDocument, page.AddScriptToEvaluateOnNewDocumentParams{Source: watcher}),
+		do(page.AddScriptToEvaluateOnNewDocument, page.AddScriptToEvaluateOnNewDocumentParams{Source: w.browser.script}),
 		do(emulation.SetFocusEmulationEnabled, emulation.SetFocusEmulationEnabledParams{Enabled: true}))
 	if err != nil {
 		w.cancel()

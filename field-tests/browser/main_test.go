@@ -25,7 +25,7 @@ var (
 func TestMain(m *testing.M) { os.Exit(run(m)) }
 
 func run(m *testing.M) int {
-	chromium, errChromium = Start(context.Background(), Options{Reuse: true})
+	chromium, errChromium = Start(context.Background(), Options{Reuse: true, NoServiceWorker: true})
 	code := m.Run()
 	if chromium == nil {
 		return code

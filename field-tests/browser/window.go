@@ -46,7 +46,7 @@ func (b *Browser) window(p *Page) (*window, error) {
 	w.ctx, w.cancel = chromedp.NewContext(b.ctx, how...)
 	err := chromedp.Do(w.ctx,
 		do(network.Enable, network.EnableParams{}), do(log.Enable, cdp.Empty{}), do(page.Enable, page.EnableParams{}),
-		do(page.AddScriptToEvaluateOnNewDocument, page.AddScriptToEvaluateOnNewDocumentParams{Source: watcher}),
+		do(page.AddScriptToEvaluateOnNewDocument, page.AddScriptToEvaluateOnNewDocumentParams{Source: b.script}),
 		do(emulation.SetFocusEmulationEnabled, emulation.SetFocusEmulationEnabledParams{Enabled: true}))
 	if err != nil {
 		w.cancel()
