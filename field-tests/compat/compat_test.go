@@ -301,6 +301,9 @@ func (s side) everything(t *testing.T, ctx context.Context) map[string]string {
 		m.Hint = ""             // words may get better
 		m.In, m.Place = "", ""  // release 1 has neither
 		m.Expires = wire.Time{} // a lifetime stands still while the node is off
+		if m.State == "read" {
+			m.Fetched = true // the releases lack this field; what was read has reached a client
+		}
 		raw, err := json.Marshal(m)
 		must(t, err)
 		all[m.ID] = fmt.Sprintf("%s %x", raw, body[:min(len(body), 16)])
