@@ -25,7 +25,8 @@ DEB   = GO='$(GO)' VERSION='$(VERSION)' bash .ci/deb
 STAGE = @sh .ci/stage
 TEST  = sh .ci/test
 # The tests of the stage that is being made, and a short run of their fuzz targets.
-SUITE = env OUTRIDER_FUZZ=$(FUZZ) $(TEST) -timeout 40m $$(sh .ci/packages $@)
+# The timeout only ends a hang: a background stage may have to wait for the whole foreground.
+SUITE = env OUTRIDER_FUZZ=$(FUZZ) $(TEST) -timeout 70m $$(sh .ci/packages $@)
 
 .PHONY: build install uninstall run test check setup help field field-short bench figures screenshots soak shake \
 	release packages source-bundle clean go programs fmt vet arm staticcheck page repo unit race fuzz fips sim weeks \
