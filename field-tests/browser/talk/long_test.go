@@ -195,6 +195,8 @@ func TestLongChat(t *testing.T) {
 	other.Must(other.Login("alice", scenario.UserPassword))
 	other.sees(report(n - 45))
 	other.Judge("link")
+	p.shut()
+	p.open(report(n - 45))
 	p.tap("Delete for me")
 	p.tap("Yes, delete it")
 	other.Lacks("#messages .text", report(n-45))
