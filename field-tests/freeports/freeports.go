@@ -19,9 +19,9 @@ import (
 // before it gives one twice. Ports from 30,000 on are the stranger's, which imports
 // nothing of ours.
 const (
-	firstPort  = 10_000
+	firstPort  = 10_100 // 10,080 is the highest port that browsers refuse
 	rangePorts = 500
-	ranges     = 40
+	ranges     = 39
 )
 
 var own struct {
