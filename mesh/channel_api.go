@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"outrider/mesh/blob"
 	"outrider/mesh/identity"
 )
 
@@ -41,6 +42,37 @@ type ChannelConfig struct {
 	// Contact is called when two-way contact with an admitted node begins and ends. It
 	// must not block, and may be nil.
 	Contact func(peer identity.NodeID, up bool)
+
+	// Gate returns how long a frame of so many bytes must wait, 0 if it may be sent now.
+	// Meanwhile the channel keeps its queue and goes on receiving. It asks again after that
+	// time, and after Shell.WakeChannels. Gate must not block or count the frame as sent. It
+	// may be nil.
+	Gate func(size int, urgent bool) time.Duration
+	// Packet selects the small frames of a packet radio. It is nil for an IP channel.
+	Packet *PacketRadio
+}
+
+// A PacketRadio describes a modem with frames of a few hundred bytes. Its functions are
+// called on the channel's goroutine, and each may be nil.
+type PacketRadio struct {
+	// Airtime is the channel time of a frame, with all that the modem adds. Without it, the
+	// time follows from RateBps and Overhead.
+	Airtime func(size int) time.Duration
+	// DutyPercent is the share of time in which this node may send, 0 for no limit. The gate
+	// enforces it. The channel uses it to keep most of that time for messages.
+	DutyPercent func() float64
+	// Kinds lists what this node sends, by the names of ChannelStatus.Airtime. Nil allows all.
+	Kinds []string
+	// Files lists the files that their senders have confirmed for this radio. Call
+	// Shell.WakeChannels after a change.
+	Files func() []blob.Root
+	// Known returns the certificate chains of nodes that were admitted on other links. They
+	// are judged again, and need not be sent over the air.
+	Known func() map[identity.NodeID][]byte
+	// State is what Save was last given. It spares the neighbours' introductions after a
+	// restart, and holds no secret. A missing, old or damaged state only costs airtime.
+	State []byte
+	Save  func(state []byte)
 }
 
 // ChannelStatus is what a node has measured on a broadcast channel.
@@ -62,4 +94,8 @@ type ChannelStatus struct {
 
 	LoadByKind map[string]int // LoadPercent divided among the kinds of Airtime
 	MessageAge time.Duration  // of the oldest short message in the backlog
+
+	Packet  bool           // it is a packet radio
+	Held    bool           // the gate has been closed for longer than a few frames take
+	Waiting map[string]int // bundles and file blocks that wait to be sent, by the kinds of Airtime
 }

@@ -54,6 +54,9 @@ func (s *Shell) onChannels(task func(*channelDriver)) {
 // RecheckChannels judges the nodes on all channels again, as after a revocation.
 func (s *Shell) RecheckChannels() { s.onChannels((*channelDriver).recheck) }
 
+// WakeChannels has all channels ask their gates and read their confirmed files again.
+func (s *Shell) WakeChannels() { s.onChannels(func(d *channelDriver) { d.refetch = 0 }) }
+
 // Channels returns the measurements of the channels that are being served.
 func (s *Shell) Channels() (list []ChannelStatus) {
 	s.mu.Lock()
