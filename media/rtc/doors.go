@@ -13,7 +13,6 @@ import (
 	"golang.org/x/sys/unix"
 
 	"outrider/media"
-	"outrider/media/rtc/burst"
 )
 
 // A site is an address where media can be taken.
@@ -105,9 +104,12 @@ func (so *sockets) open(p site) (*door, error) {
 	udp := conn.(*net.UDPConn)
 	_ = udp.SetReadBuffer(socketBuffer) // the kernel gives what it may
 	_ = udp.SetWriteBuffer(socketBuffer)
-	raw, _ := udp.SyscallConn() // it fails for no socket that is open
+	socket, err := newBatched(udp, so.batch)
+	if err != nil {
+		return nil, errors.Join(err, l.Close(), udp.Close())
+	}
 	d := &door{site: p, streams: &streams{TCPListener: l.(*net.TCPListener), open: map[netip.AddrPort]*stream{}}}
-	d.udp = ice.NewUDPMuxDefault(ice.UDPMuxParams{UDPConn: batched{udp, raw, burst.NewReader(raw), so.batch}, Logger: library{so.log, "udp"}})
+	d.udp = ice.NewUDPMuxDefault(ice.UDPMuxParams{UDPConn: socket, Logger: library{so.log, "udp"}})
 	d.tcp = ice.NewTCPMuxDefault(ice.TCPMuxParams{
 		Listener: d.streams, Logger: library{so.log, "tcp"}, ReadBufferSize: readPackets, FirstStunBindTimeout: strangerTime, AliveDurationForConnFromStun: strangerTime,
 	})

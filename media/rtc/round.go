@@ -10,6 +10,9 @@ const (
 	crowd      = 8                     // receivers of a track, from which on its packets wait for others
 	roundTime  = 15 * time.Millisecond // the packets of three voices lie within 14 ms
 	roundBytes = 8 << 10               // of payloads
+
+	largeCrowd = 50 // receivers of a voice, from which on a round holds two of its frames
+	frameTime  = 20 * time.Millisecond
 )
 
 // A round is the packets that leave a room together, receiver by receiver. Most of what a
@@ -56,26 +59,29 @@ func (ro *round) post(pa parcel) {
 	p.parcels = append(p.parcels, pa)
 }
 
-// whole tells that nothing more is to be waited for, with so many voices seated.
-func (ro *round) whole(seated int) bool {
-	return len(ro.payloads) >= roundBytes || len(ro.open) == 0 && (len(ro.voices) == 0 || len(ro.voices) >= seated)
+// whole tells that nothing more is to be waited for, if so many audio packets are expected.
+func (ro *round) whole(expected int) bool {
+	return len(ro.payloads) >= roundBytes || len(ro.open) == 0 && (len(ro.voices) == 0 || len(ro.voices) >= expected)
 }
 
 // dispatch sends the round after a packet of t, or lets it wait for the rest.
 func (r *room) dispatch(t *track) {
-	ro := &r.round
+	ro, expected, limit := &r.round, len(r.seated), roundTime
+	if t.kind == voice && len(t.takers) >= largeCrowd {
+		expected, limit = 2*expected, limit+frameTime
+	}
 	switch {
-	case !ro.waits && len(t.takers) < crowd || ro.whole(len(r.seated)):
+	case !ro.waits && len(t.takers) < crowd || ro.whole(expected):
 		r.sendRound()
 	case ro.timer == nil:
-		ro.waits, ro.timer = true, time.AfterFunc(roundTime, func() {
+		ro.waits, ro.timer = true, time.AfterFunc(limit, func() {
 			r.mu.Lock()
 			defer r.unlock()
 			r.sendRound()
 		})
 	case !ro.waits:
 		ro.waits = true
-		ro.timer.Reset(roundTime)
+		ro.timer.Reset(limit)
 	}
 }
 

@@ -99,6 +99,17 @@ func TestC01RoundsWaitOnlyInACrowdAndBriefly(t *testing.T) {
 		h.seated = h.seated[:1]
 		h.send(h.voices[0], 80, false)
 		holds("with one voice seated")
+
+		h = newHall(largeCrowd)
+		h.seated = h.seated[:1]
+		h.send(h.voices[0], 80, false)
+		time.Sleep(frameTime)
+		holds("after one frame in a large call", 1)
+		h.send(h.voices[0], 80, false)
+		holds("after the second")
+		h.send(h.voices[0], 80, false)
+		time.Sleep(roundTime + frameTime)
+		holds("when the second has not come")
 	})
 }
 

@@ -1,11 +1,12 @@
 package rtc
 
 import (
+	"errors"
 	"net"
 	"net/netip"
 	"sync"
 	"sync/atomic"
-	"syscall"
+	"time"
 
 	"github.com/pion/ice/v4"
 
@@ -44,22 +45,36 @@ func (b *batch) flush() {
 
 // A batched socket writes through a batch.
 type batched struct {
-	*net.UDPConn
-	raw  syscall.RawConn
+	*coalescingSocket
 	from *burst.Reader // the library reads a socket in one goroutine
 	to   *batch
 }
 
 var _ ice.AddrPortReaderWriter = batched{}
 
+func newBatched(conn *net.UDPConn, to *batch) (batched, error) {
+	s, err := newCoalescingSocket(conn)
+	if err != nil {
+		return batched{}, err
+	}
+	return batched{s, burst.NewReader(s), to}, nil
+}
+
 func (c batched) ReadFromAddrPort(b []byte) (int, netip.AddrPort, error) {
-	return c.from.Read(b)
+	n, from, err := c.from.Read(b)
+	c.load.count(n)
+	return n, from, err
+}
+
+func (c batched) ReadFrom(b []byte) (int, net.Addr, error) {
+	n, from, err := c.ReadFromAddrPort(b)
+	return n, net.UDPAddrFromAddrPort(from), err
 }
 
 func (c batched) WriteToAddrPort(b []byte, to netip.AddrPort) (int, error) {
 	c.to.mu.Lock()
 	defer c.to.mu.Unlock()
-	c.to.w.Add(append(c.to.w.Room(c.raw), b...), netip.AddrPortFrom(to.Addr().Unmap(), to.Port()))
+	c.to.w.Add(append(c.to.w.Room(c.RawConn), b...), netip.AddrPortFrom(to.Addr().Unmap(), to.Port()))
 	if c.to.holds == 0 {
 		c.to.flush()
 	}
@@ -70,5 +85,10 @@ func (c batched) WriteTo(b []byte, to net.Addr) (int, error) {
 	if udp, ok := to.(*net.UDPAddr); ok {
 		return c.WriteToAddrPort(b, udp.AddrPort())
 	}
-	return c.UDPConn.WriteTo(b, to)
+	return 0, net.InvalidAddrError("not a UDP address")
 }
+
+// SetWriteDeadline has nothing to do: a write drops its packet if the socket stays full.
+func (batched) SetWriteDeadline(time.Time) error { return nil }
+func (batched) SetReadDeadline(time.Time) error  { return errors.ErrUnsupported }
+func (batched) SetDeadline(time.Time) error      { return errors.ErrUnsupported }
