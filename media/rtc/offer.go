@@ -75,7 +75,7 @@ func errOffer(why string) error {
 // Names and parameters of an offer are held to these.
 var (
 	token      = regexp.MustCompile(`^[\w-]{1,32}$`)
-	parameters = regexp.MustCompile(`^[ -~]{0,512}$`)
+	parameters = regexp.MustCompile(`^[ -~]*$`)
 )
 
 // parseOffer reads an offer. The library's errors end here: they repeat parts of it.
@@ -155,7 +155,7 @@ func parseFormats(m *sdp.MediaDescription, video bool) (out []format) {
 		switch typ := number(first, 7); {
 		case a.Key == "rtpmap":
 			names[typ] = rest
-		case a.Key == "fmtp" && parameters.MatchString(rest):
+		case a.Key == "fmtp" && len(rest) <= 512 && parameters.MatchString(rest):
 			fmtp[typ] = rest
 		case a.Key == "rtcp-fb" && slices.Contains([]string{"nack", "nack pli", "ccm fir", "transport-cc"}, rest) && !slices.Contains(feedback[typ], rest):
 			feedback[typ] = append(feedback[typ], rest)

@@ -53,7 +53,7 @@ const (
 	cacheImmutable = "public, max-age=31536000, immutable"
 )
 
-// site is loaded on first use, so that commands which serve no page pay nothing.
+// site is loaded by the first request, so that commands and relays do not pay for it.
 var site = sync.OnceValue(func() *tree {
 	t, err := load(static, "static")
 	if err == nil {
@@ -67,7 +67,9 @@ var site = sync.OnceValue(func() *tree {
 
 // Handler returns the page's http.Handler. It answers GET and HEAD for the
 // paths of this package and 404 for all others; mount it below the API's routes.
-func Handler() http.Handler { return site() }
+func Handler() http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { site().ServeHTTP(w, r) })
+}
 
 // Headers sets the security headers of the page on h. The node's other
 // handlers on the same listener may use it for their own answers.

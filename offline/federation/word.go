@@ -5,6 +5,7 @@ import (
 	"regexp"
 	"strings"
 	"time"
+	"unicode/utf8"
 
 	"outrider/mesh/identity"
 	"outrider/offline/roster"
@@ -98,10 +99,12 @@ func (w Word) From(network identity.NetworkID, agreement Sum) bool {
 	return false
 }
 
-var labelForm = regexp.MustCompile(`^[\p{Ll}\p{Lo}\p{Nd}][\p{Ll}\p{Lo}\p{Nd}\p{M}-]{0,23}$`)
+var labelForm = regexp.MustCompile(`^[\p{Ll}\p{Lo}\p{Nd}][\p{Ll}\p{Lo}\p{Nd}\p{M}-]*$`)
 
 // ValidLabel tells whether a text can stand behind the @ of a name.
-func ValidLabel(label string) bool { return labelForm.MatchString(label) }
+func ValidLabel(label string) bool {
+	return utf8.RuneCountInString(label) <= 24 && labelForm.MatchString(label) // counted in the pattern, it compiles to megabytes
+}
 
 // LabelOf makes a label of a network's name, as far as that goes.
 func LabelOf(name string) string { return strings.Join(strings.Fields(strings.ToLower(name)), "-") }

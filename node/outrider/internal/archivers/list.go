@@ -10,6 +10,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"sync"
 
 	"outrider/store/keep"
 )
@@ -37,14 +38,15 @@ type Conflict string
 func (c Conflict) Error() string { return string(c) }
 
 // A name is never a number, which stands for a position in the list.
-var validName = regexp.MustCompile(`^\pL[\pL\pN._-]{0,63}$`)
+// Compiled on first use: it takes megabytes, which every command would pay.
+var validName = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^\pL[\pL\pN._-]{0,63}$`) })
 
 func check(list []Archiver) error {
 	if len(list) > maxArchivers {
 		return Conflict(fmt.Sprintf("a node has at most %d archivers", maxArchivers))
 	}
 	for i, a := range list {
-		if !validName.MatchString(a.Name) {
+		if !validName().MatchString(a.Name) {
 			return Conflict("an archiver's name begins with a letter and has up to 64 letters, digits, dots or dashes")
 		}
 		for _, b := range list[:i] {
