@@ -1,0 +1,344 @@
+package modem
+
+import (
+	"bytes"
+	"cmp"
+	"fmt"
+	"math/rand/v2"
+	"strconv"
+	"strings"
+	"time"
+
+	"outrider/mesh/sim/air"
+)
+
+const (
+	// configWithoutNodes asks for the settings alone. A list of hundreds of nodes may never end.
+	configWithoutNodes = 69420
+	configTypeLoRa     = 5
+
+	// From 2.8 on, the firmware signs every broadcast that leaves room for it.
+	signatureSize = 66
+	minUnsigned   = 166
+
+	errorDutyCycle, errorRateLimit = 9, 38
+
+	meshtasticPoll   = time.Minute
+	meshtasticAnswer = 5 * time.Second // also enough for a boot
+	meshtasticTries  = 5
+	queueAnswer      = 2 * time.Second // the device keeps only two answers, so ours may never come
+	maxDeviceQueue   = 3               // an urgent frame cannot overtake these
+	textPause        = 2500 * time.Millisecond
+)
+
+// A meshtastic drives a device through its client API. The device listens before it talks,
+// and it transmits by itself too: telemetry, and the packets of others.
+type meshtastic struct {
+	*device
+	wantChannel string
+	hops        int
+	configured  air.Region
+
+	lora    air.LoRa
+	signs   bool
+	channel int
+	names   nodeNames
+	meshtasticSession
+}
+
+// A meshtasticSession lasts until the connection ends or the device restarts.
+type meshtasticSession struct {
+	in       []byte
+	lastByte time.Time
+
+	settings   meshtasticSettings
+	complete   bool // all settings have arrived
+	poll       time.Time
+	unanswered int
+	request    uint32 // id of the last request for the LoRa settings
+	passkey    []byte
+	switched   time.Time // when the transmitter was last told to change
+	switchedOn bool
+	switching  bool // and the result has not been read back
+
+	last     packet
+	lastID   uint32 // 0 once it was refused
+	pause    time.Time
+	askQueue time.Time // zero unless the device's queue is too long
+}
+
+func newMeshtastic(c Config, d *device) *meshtastic {
+	d.frameSize, d.overhead = 231, 24 // the firmware names 233, but refuses more than 231
+	d.share = 0.5                     // the rest is for the device's own traffic
+	d.autonomous, d.defers = true, true
+	return &meshtastic{device: d, wantChannel: c.Channel, hops: c.Hops, configured: d.region, lora: air.LongFast, names: nodeNames{}}
+}
+
+// start wakes the device, and ends a half message that it may be reading.
+func (m *meshtastic) start(now time.Time) {
+	m.meshtasticSession = meshtasticSession{poll: now.Add(100 * time.Millisecond)}
+	m.up, m.autonomous = false, true
+	m.out = append(m.out, bytes.Repeat([]byte{streamMagic[1]}, 32)...)
+}
+
+func (m *meshtastic) write(msg message) { m.out = appendStream(m.out, msg) }
+
+// heartbeat makes the device report its queue. It has no nonce: one value of that makes
+// the device transmit.
+func (m *meshtastic) heartbeat() { m.write(message{}.withBytes(toHeartbeat, nil)) }
+
+// newPacketID is never 0. The device ignores an id that it has seen, so repeats get a new one.
+func newPacketID() uint32 { return 1 + rand.Uint32N(everybody) }
+
+func (m *meshtastic) tick(now time.Time) (time.Time, error) {
+	if len(m.in) > 0 && now.Sub(m.lastByte) >= meshtasticAnswer {
+		m.scan(now, true)
+	}
+	if m.complete {
+		m.switchTransmitter(now)
+	}
+	if !now.Before(m.poll) {
+		if m.unanswered >= meshtasticTries {
+			return now, noAnswer("a Meshtastic device")
+		}
+		m.askSettings(now)
+	}
+	next := m.poll
+	if !m.askQueue.IsZero() && !now.Before(m.askQueue) {
+		m.heartbeat()
+		m.askQueue = time.Time{}
+	}
+	if !m.askQueue.IsZero() {
+		next = earlier(next, m.askQueue)
+	}
+	if len(m.in) > 0 {
+		next = earlier(next, m.lastByte.Add(meshtasticAnswer))
+	}
+	return next, nil
+}
+
+// askSettings keeps the session alive, and notices what was changed from a phone. A device
+// that ignores the short question is managed remotely, or has restarted and forgotten us.
+func (m *meshtastic) askSettings(now time.Time) {
+	if m.up && m.unanswered == 0 {
+		m.heartbeat()
+		m.request = m.admin(message{}.withUint(adminGetConfig, configTypeLoRa))
+	} else {
+		m.write(message{}.withUint(toWantConfig, configWithoutNodes))
+	}
+	m.unanswered++
+	m.poll = now.Add(meshtasticAnswer)
+}
+
+// admin addresses the device itself, so nothing is transmitted.
+func (m *meshtastic) admin(request message) (id uint32) {
+	id = newPacketID()
+	m.write(meshPacket(m.settings.node, id, 0, 0, appData(portAdmin, request).withUint(dataWantResponse, 1)))
+	return id
+}
+
+// switchTransmitter turns the transmitter off for silence, and on again only if it was
+// this node that turned it off.
+func (m *meshtastic) switchTransmitter(now time.Time) {
+	s, on := &m.settings, !m.silent
+	switch {
+	case m.switching:
+		return
+	case on && m.muted != s.node:
+		if m.up && !s.transmits() {
+			m.review()
+		}
+		return
+	case on == s.transmits():
+		if on {
+			m.muted = 0
+		}
+		return
+	case on == m.switchedOn && now.Sub(m.switched) < meshtasticPoll: // it has refused
+		return
+	}
+	lora := s.lora.without(loraTransmit)
+	if on {
+		lora = lora.withUint(loraTransmit, 1)
+	}
+	m.admin(message{}.withBytes(adminSetConfig, message{}.withBytes(configLoRa, lora)).withBytes(adminPasskey, m.passkey))
+	m.muted, m.switched, m.switchedOn, m.switching = s.node, now, on, true
+	m.askSettings(now)
+	m.autonomous, m.up = true, m.up && !on
+}
+
+func (m *meshtastic) input(now time.Time, b []byte) error {
+	m.in, m.lastByte = append(m.in, b...), now
+	m.scan(now, false)
+	return nil
+}
+
+func (m *meshtastic) scan(now time.Time, flush bool) {
+	found, rest, damaged := scanStream(m.in, flush)
+	for _, msg := range found {
+		m.noise = 0
+		m.handle(now, msg)
+	}
+	m.in, m.lastByte = rest, now
+	m.damaged += damaged
+}
+
+func (m *meshtastic) handle(now time.Time, msg message) {
+	for field := range msg.fields() {
+		switch body := msg.bytes(field); field {
+		case fromPacket:
+			m.receive(now, body)
+		case fromMyInfo:
+			m.settings.node = body.uint(nodeNumber)
+		case fromNodeInfo:
+			if m.names.learn(body.uint(nodeNumber), body.bytes(nodeUser)); body.uint(nodeNumber) == m.settings.node {
+				m.settings.amateur = body.bytes(nodeUser).uint(userLicensed) != 0
+			}
+		case fromMetadata:
+			m.setFirmware(printable(body.bytes(metadataFirmware), maxName))
+		case fromChannel:
+			m.settings.setChannel(body)
+		case fromConfig:
+			m.settings.setConfig(body)
+		case fromComplete:
+			if msg.uint(field) == configWithoutNodes && m.settings.node != 0 && m.settings.lora != nil {
+				m.answered(now)
+			}
+		case fromRebooted: // opening the port again could restart it once more
+			m.start(now)
+		case fromQueue:
+			m.queueStatus(now, body)
+		case fromNotice:
+			m.notice(now, body)
+		}
+	}
+}
+
+func (m *meshtastic) setFirmware(version string) {
+	var major, minor int
+	_, err := fmt.Sscanf(version, "%d.%d", &major, &minor)
+	m.firmware, m.signs = version, err != nil || major > 2 || major == 2 && minor >= 8
+}
+
+func (m *meshtastic) answered(now time.Time) {
+	m.complete, m.switching, m.unanswered, m.poll = true, false, 0, now.Add(meshtasticPoll)
+	m.review()
+}
+
+// review judges the device by its settings. The connection stays open even if they are
+// unusable, because silence must reach the device all the same.
+func (m *meshtastic) review() {
+	s := &m.settings
+	m.preset, m.lora = s.modulation()
+	m.region, m.channels, m.access = s.region(m.configured), s.channelNames(m.preset), 8*m.lora.Slot()
+	wanted := cmp.Or(m.wantChannel, s.defaultChannel())
+	m.channel = findChannel(m.channels, wanted)
+	if m.problem = s.problem(m.silent); m.problem == nil && m.channel < 0 {
+		m.problem = noChannel(wanted)
+	}
+	m.warnings = append(s.warnings(m.channel, m.hops), dwellWarning(m.region, m.lora)...)
+	m.up, m.autonomous = m.problem == nil, s.transmits()
+}
+
+func (m *meshtastic) receive(now time.Time, p message) {
+	data, from, channel := p.bytes(packetData), p.uint(packetFrom), p.uint(packetChannel)
+	payload := data.bytes(dataPayload)
+	switch port := data.uint(dataPort); {
+	case !m.complete || len(payload) == 0:
+	case from == m.settings.node || from == 0:
+		m.fromDevice(now, port, data.uint(dataRequest), payload)
+	case port == portNodeInfo:
+		m.names.learn(from, payload)
+	case p.uint(packetTo) != everybody || channel >= uint32(len(m.channels)):
+	case port == portText:
+		if body := printable(payload, maxMessage); body != "" {
+			m.texts = append(m.texts, Text{m.channels[channel], int(channel), from, p.uint(packetID), m.names.of(from), body})
+		}
+	case int(channel) == m.channel && (port == portFrame || port == portPadded):
+		size := len(payload)
+		if port == portPadded {
+			size -= int(payload[size-1])
+		}
+		if size > 0 {
+			m.frames = append(m.frames, payload[:size])
+			m.rssi, m.snr = int(int32(p.uint(packetRSSI))), p.float(packetSNR)
+		}
+	}
+}
+
+// fromDevice takes the device's own packets, and so ignores echoes of our broadcasts.
+func (m *meshtastic) fromDevice(now time.Time, port, request uint32, payload message) {
+	switch {
+	case port == portAdmin && request == m.request && request != 0:
+		m.settings.setConfig(payload.bytes(adminConfig))
+		m.passkey = payload.bytes(adminPasskey)
+		m.answered(now)
+	case port == portRouting && request == m.lastID:
+		m.refusal(now, payload.uint(routingError))
+	case port == portTelemetry && payload.bytes(telemetryDevice) != nil:
+		if m.lowUntil = now; payload.bytes(telemetryDevice).float(metricsAirtime) > 0.9*m.region.DutyPercent {
+			m.lowUntil = now.Add(2 * time.Minute) // it reports every minute
+		}
+	}
+}
+
+// refusal takes the last packet back: the device drops what it cannot send now.
+func (m *meshtastic) refusal(now time.Time, reason uint32) {
+	if reason == 0 || m.lastID == 0 {
+		return
+	}
+	if reason == errorDutyCycle && !m.spentUntil.After(now) {
+		m.spentUntil = now.Add(5 * time.Minute)
+	}
+	m.refused, m.lastID = append(m.refused, m.last), 0
+	m.pause = now.Add(textPause)
+	m.busyUntil = later(m.busyUntil, m.pause)
+}
+
+// notice reads the minutes to wait from a complaint about the duty cycle.
+func (m *meshtastic) notice(now time.Time, n message) {
+	text := strings.ToLower(string(n.bytes(noticeText)))
+	for word := range strings.FieldsSeq(text) {
+		if minutes, err := strconv.Atoi(word); err == nil && strings.Contains(text, "duty cycle") {
+			m.spentUntil = now.Add(time.Duration(min(max(minutes, 1), 60)) * time.Minute)
+		}
+	}
+}
+
+func (m *meshtastic) queueStatus(now time.Time, q message) {
+	free := q.uint(queueFree)
+	if result := q.uint(queueResult); q.uint(queuePacket) == m.lastID && (free == 0 || result == errorDutyCycle || result == errorRateLimit) {
+		m.refusal(now, result)
+	}
+	if m.busyUntil = m.pause; free+maxDeviceQueue <= q.uint(queueSize) {
+		m.askQueue = now.Add(max(m.airtime(m.frameSize)/2, 200*time.Millisecond))
+		m.busyUntil = later(m.pause, m.askQueue.Add(queueAnswer))
+	}
+}
+
+func (m *meshtastic) transmit(now time.Time, p packet) {
+	data, channel, hops := appData(portFrame, p.data), m.channel, m.hops
+	if p.text { // no node relays it, so it travels as far as a phone's would
+		data, channel, hops = appData(portText, p.data), p.channel, int(min(m.settings.lora.uint(loraHops), 7))
+		m.pause = now.Add(textPause)
+	} else if n := m.padding(len(p.data)); n > 0 {
+		data = appData(portPadded, append(bytes.Clone(p.data), bytes.Repeat([]byte{byte(n)}, n)...))
+	}
+	m.last, m.lastID, m.busyUntil = p, newPacketID(), later(m.pause, now.Add(queueAnswer))
+	m.write(meshPacket(everybody, m.lastID, channel, hops, data))
+}
+
+// padding returns the bytes that leave no room for a signature, if they cost less than it.
+func (m *meshtastic) padding(size int) int {
+	if n := minUnsigned - size; m.signs && n > 0 && n < signatureSize {
+		return n
+	}
+	return 0
+}
+
+func (m *meshtastic) airtime(size int) time.Duration {
+	if size += m.padding(size); m.signs && size < minUnsigned {
+		size += signatureSize
+	}
+	return m.lora.Airtime(size + m.overhead)
+}

@@ -1,0 +1,225 @@
+package modem
+
+import (
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"strings"
+	"time"
+
+	"outrider/mesh/sim/air"
+)
+
+// The commands of an RNode.
+const (
+	rnodeData       = 0x00
+	rnodeFrequency  = 0x01
+	rnodeBandwidth  = 0x02
+	rnodePower      = 0x03
+	rnodeSF         = 0x04
+	rnodeCodingRate = 0x05
+	rnodeState      = 0x06
+	rnodeDetect     = 0x08
+	rnodeHourLimit  = 0x0C
+	rnodeReady      = 0x0F
+	rnodeRSSI       = 0x23
+	rnodeSNR        = 0x24
+	rnodeVersion    = 0x50
+	rnodeReset      = 0x55
+	rnodeError      = 0x90
+)
+
+const (
+	rnodeMinVersion = 1<<8 | 52
+	rnodeRetry      = 3 * time.Second
+	rnodeTimeout    = 70 * time.Second // two polls
+)
+
+func checkRNode(c Config) error {
+	l, err := air.Preset(c.Preset)
+	r, half := c.region(), int64(l.BandwidthHz/2)
+	switch {
+	case c.Region == "":
+		return fmt.Errorf("an RNode needs a region: use one of %s", strings.Join(air.Regions(), ", "))
+	case err != nil:
+		return err
+	case c.FrequencyHz < 137e6 || c.FrequencyHz > 3e9:
+		return errors.New("an RNode needs a frequency from 137 to 3000 MHz")
+	case r.HighHz > 0 && (c.FrequencyHz-half < r.LowHz || c.FrequencyHz+half > r.HighHz):
+		return fmt.Errorf("%d kHz around %g MHz do not fit into region %s, %g to %g MHz: change the frequency or the preset",
+			l.BandwidthHz/1000, float64(c.FrequencyHz)/1e6, r.Name, float64(r.LowHz)/1e6, float64(r.HighHz)/1e6)
+	case c.PowerDBm < 0 || c.PowerDBm > r.PowerDBm:
+		return fmt.Errorf("the power must be from 1 to %d dBm in region %s", r.PowerDBm, r.Name)
+	}
+	return nil
+}
+
+// An rnodeSetting is echoed by the device with the value that it took.
+type rnodeSetting struct {
+	name         string
+	command      byte
+	size         int
+	value        int64
+	below, above int64 // by how much the answer may differ
+}
+
+// An rnode drives an RNode, which listens before it talks but knows no regions.
+type rnode struct {
+	*device
+	lora     air.LoRa
+	settings []rnodeSetting
+	period   time.Duration // of polls
+
+	in       splitter
+	detected bool
+	echoed   map[byte]int64 // nil until the settings are sent
+	poll     time.Time
+	deadline time.Time
+	askReady time.Time // zero unless the queue may be full
+}
+
+func newRNode(c Config, d *device) *rnode {
+	l, _ := air.Preset(c.Preset)                                // Check has accepted it
+	l.Preamble = max(18, int(24*time.Millisecond/l.Symbol())+1) // as the firmware chooses it
+	d.frameSize, d.overhead = 254, 1                            // more would take two frames, which must both arrive
+	d.preset, d.access, d.defers = c.Preset, 8*l.Slot(), true
+	r := &rnode{device: d, lora: l, period: 30 * time.Second, settings: []rnodeSetting{
+		{"frequency", rnodeFrequency, 4, c.FrequencyHz, 200, 200},
+		{"bandwidth", rnodeBandwidth, 4, int64(l.BandwidthHz), 0, 0},
+		{"power", rnodePower, 1, int64(c.PowerDBm), int64(c.PowerDBm), 0},
+		{"spreading factor", rnodeSF, 1, int64(l.SF), 0, 0},
+		{"coding rate", rnodeCodingRate, 1, int64(l.CodingRate), 0, 0},
+	}}
+	if c.Open == nil && !isPath(c.Device) {
+		r.period = rnodeRetry // over Wi-Fi the device drops an idle client within seconds
+	}
+	return r
+}
+
+func (r *rnode) start(now time.Time) {
+	r.in, r.up, r.detected, r.echoed = splitter{}, false, false, nil
+	r.poll, r.deadline, r.askReady = now.Add(bootTime), now.Add(bootTime+5*rnodeRetry), time.Time{}
+}
+
+func (r *rnode) tick(now time.Time) (time.Time, error) {
+	switch {
+	case now.Before(r.poll):
+	case !now.Before(r.deadline):
+		return now, noAnswer("an RNode")
+	case r.up: // a device that has reset itself says that its radio is off
+		r.out, r.poll = appendKISS(r.out, rnodeState, 0xFF), now.Add(r.period)
+	default:
+		r.out, r.poll = appendKISS(appendKISS(r.out, rnodeDetect, 0x73), rnodeVersion, 0), now.Add(rnodeRetry)
+	}
+	if r.askReady.After(now) {
+		return earlier(r.poll, r.askReady), nil
+	}
+	if !r.askReady.IsZero() { // it says so only when asked
+		r.out, r.askReady = appendKISS(r.out, rnodeReady, 1), time.Time{}
+	}
+	return r.poll, nil
+}
+
+func (r *rnode) input(now time.Time, b []byte) error {
+	for _, raw := range r.in.split(b, fend) {
+		switch f := unescapeKISS(raw); {
+		case len(f) < 2 || len(f) > 1+2*r.frameSize:
+			r.damaged++
+		case f[0] == rnodeData:
+			r.frames, r.noise = append(r.frames, f[1:]), 0
+		case len(f) <= 5:
+			var value int64
+			for _, c := range f[1:] {
+				value = value<<8 | int64(c)
+			}
+			if err := r.report(now, f[0], value); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+func (r *rnode) report(now time.Time, command byte, value int64) error {
+	switch command {
+	case rnodeDetect:
+		r.detected = value == 0x46
+	case rnodeVersion:
+		if r.detected && !r.up {
+			return r.configure(value)
+		}
+	case rnodeState:
+		return r.radioState(now, value == 1)
+	case rnodeReady:
+		if r.busyUntil = now; value == 0 {
+			r.awaitReady(now.Add(time.Second))
+		}
+	case rnodeRSSI:
+		r.rssi = int(byte(value)) - 157
+	case rnodeSNR:
+		r.snr = float64(int8(value)) / 4
+	case rnodeReset:
+		r.start(now)
+	case rnodeError:
+		if value != 4 {
+			return &Problem{"hardware", fmt.Sprintf("the RNode reports hardware error %d", value), "Check its antenna and power supply, and switch it off and on."}
+		}
+		r.awaitReady(now.Add(time.Second)) // its queue is full
+	default:
+		if r.echoed != nil {
+			r.echoed[command] = value
+		}
+	}
+	return nil
+}
+
+func (r *rnode) configure(version int64) error {
+	if r.firmware = fmt.Sprintf("%d.%d", version>>8, version&0xFF); version < rnodeMinVersion {
+		return &Problem{"firmware", "RNode firmware " + r.firmware + " is too old", "Update it to 1.52 or later with rnodeconf."}
+	}
+	r.echoed = map[byte]int64{}
+	for _, s := range r.settings {
+		r.out = appendKISS(r.out, s.command, binary.BigEndian.AppendUint32(nil, uint32(s.value))[4-s.size:]...)
+	}
+	// The node keeps the duty cycle. A limit in the device would hold frames back, and
+	// could release them during radio silence.
+	r.out = appendKISS(appendKISS(r.out, rnodeHourLimit, 0, 0), rnodeState, 1)
+	return nil
+}
+
+func (r *rnode) radioState(now time.Time, on bool) error {
+	switch {
+	case r.echoed == nil:
+		return nil
+	case !on && r.up:
+		r.start(now)
+		return nil
+	case !on:
+		return &Problem{"hardware", "the RNode cannot switch its radio on", "Check with rnodeconf that its firmware is valid and that it covers this frequency."}
+	}
+	r.warnings = dwellWarning(r.region, r.lora)
+	for _, s := range r.settings {
+		got, answered := r.echoed[s.command]
+		what := fmt.Sprintf("the RNode set its %s to %d instead of %d", s.name, got, s.value)
+		switch {
+		case !answered: // the next poll repeats the settings
+			return nil
+		case got < s.value-s.below || got > s.value+s.above:
+			return &Problem{"setting", what, "Choose a region and a preset that this device supports."}
+		case s.command == rnodePower && got < s.value:
+			r.warnings = append(r.warnings, Problem{"power", what, "Expect less range, or use a stronger device."})
+		}
+	}
+	r.up, r.problem, r.noise, r.deadline = true, nil, 0, now.Add(rnodeTimeout)
+	return nil
+}
+
+// awaitReady holds frames until the device, asked at that time, has room or fails to answer.
+func (r *rnode) awaitReady(at time.Time) { r.askReady, r.busyUntil = at, at.Add(rnodeRetry) }
+
+func (r *rnode) transmit(now time.Time, p packet) {
+	r.out = appendKISS(r.out, rnodeData, p.data...)
+	r.awaitReady(now)
+}
+
+func (r *rnode) airtime(size int) time.Duration { return r.lora.Airtime(size + r.overhead) }
