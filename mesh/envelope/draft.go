@@ -20,7 +20,7 @@ type block struct {
 // A Draft is one index of this device's chain, to be sealed once.
 type Draft struct {
 	keyring *Keyring
-	epoch   EpochID
+	epoch   *epoch // only what never changes is read of it
 	bound   binding
 	at      position
 	tag     identity.Tag
@@ -61,7 +61,7 @@ func (k *Keyring) draft(id EpochID, live bool) (*Draft, error) {
 		return nil, err
 	}
 	d := &Draft{
-		keyring: k, epoch: id, bound: e.binding(), at: at, message: message,
+		keyring: k, epoch: e, bound: e.binding(), at: at, message: message,
 		tag: dayTag(e.tag, k.epochs.day(e)), sole: e.roster.readers(e.slot) == 1,
 	}
 	if d.sole {
@@ -148,7 +148,7 @@ func (d *Draft) Index() uint32 { return d.at.index }
 func (d *Draft) Slot() uint16 { return d.at.slot }
 
 // Epoch is the epoch drafted in.
-func (d *Draft) Epoch() EpochID { return d.epoch }
+func (d *Draft) Epoch() EpochID { return d.epoch.id }
 
 // PurgeKey is what the bundle's header commits to.
 func (d *Draft) PurgeKey() PurgeKey { return d.purge }
@@ -185,4 +185,21 @@ func (d *Draft) Seal(header []byte, in Inner) (payload []byte, err error) {
 	}
 	d.used, d.hash, d.message = true, hash, key{}
 	return payload, nil
+}
+
+// SealAs is Seal in the smallest form up to want that the message and its epoch allow. The caller
+// must know that all members read that form.
+func (d *Draft) SealAs(want Form, header []byte, in Inner) (payload []byte, form Form, err error) {
+	if form = d.epoch.formFor(want, d.at, header, in); form == FormStandard {
+		payload, err = d.Seal(header, in)
+		return payload, form, err
+	}
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if d.used {
+		return nil, form, fmt.Errorf("envelope: seal: %w", ErrUsed)
+	}
+	payload, d.hash = d.epoch.sealCompact(d.message, d.at, d.keyring.self.Key, header, d.epoch.encodeCompact(in, form))
+	d.used, d.message = true, key{}
+	return payload, form, nil
 }

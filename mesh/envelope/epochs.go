@@ -157,8 +157,14 @@ func (t *epochTable) newest(c ConversationID) *epoch {
 
 // due reports whether an epoch should be replaced.
 func (t *epochTable) due(e *epoch) bool {
-	return e.refresh || t.aged(e) >= RefreshAge || t.messages(e) >= RefreshMessages
+	if e.refresh || t.aged(e) >= RefreshAge {
+		return true
+	}
+	n := t.messages(e)
+	return n >= radioMessages || n >= RefreshMessages && !t.byRadio(e)
 }
+
+func (t *epochTable) byRadio(e *epoch) bool { return t.self.ByRadio != nil && t.self.ByRadio(e.roster) }
 
 // maxTurns bounds by how many turns the replacement of an epoch is put off.
 const maxTurns = 32
@@ -173,6 +179,9 @@ func (k *Keyring) OthersFirst(id EpochID) bool {
 		return false
 	}
 	turn, messages := e.slot%maxTurns, 2
+	if k.epochs.byRadio(e) {
+		return k.epochs.aged(e) < RefreshAge+time.Duration(turn)*radioTurn && k.epochs.messages(e) < radioMessages+turn*radioTurnMessages
+	}
 	if e.op.Kind != OpLarge {
 		messages *= len(e.roster)
 	}

@@ -52,9 +52,7 @@ func encodeInner(in Inner, p Padding) ([]byte, error) {
 	case in.TTL < 0 || in.Burn < 0 || w.TTL > maxSeconds || w.Burn > maxSeconds:
 		return nil, fmt.Errorf("envelope: seal: time to live out of range: %w", ErrTooLarge)
 	}
-	if in.Moment != 0 {
-		w.After = 1 + in.Moment - min(in.Written(), in.Moment)
-	}
+	w.After = afterOf(in)
 	for _, h := range in.Parents {
 		w.Parents = append(w.Parents, h[:]...)
 	}
@@ -67,6 +65,21 @@ func encodeInner(in Inner, p Padding) ([]byte, error) {
 		}
 	}
 	return identity.Marshal(w)
+}
+
+// afterOf is how the moment of a message travels, and momentOf undoes it.
+func afterOf(in Inner) uint64 {
+	if in.Moment == 0 {
+		return 0
+	}
+	return 1 + in.Moment - min(in.Written(), in.Moment)
+}
+
+func momentOf(in Inner, after uint64) uint64 {
+	if after == 0 {
+		return 0
+	}
+	return in.Written() + min(after-1, math.MaxUint64-in.Written())
 }
 
 // innerExtra is about what stands around a body in a plaintext.
@@ -85,9 +98,7 @@ func parseInner(fields []byte) (Inner, error) {
 		Type: Type(w.Type), Sent: w.Sent, Ahead: w.Ahead, Unsure: w.Unsure, Body: w.Body, Beside: w.Beside,
 		TTL: time.Duration(w.TTL) * time.Second, Burn: time.Duration(w.Burn) * time.Second, FirstHops: uint8(min(w.Hops, math.MaxUint8)),
 	}
-	if w.After != 0 {
-		in.Moment = in.Written() + min(w.After-1, math.MaxUint64-in.Written())
-	}
+	in.Moment = momentOf(in, w.After)
 	for p := w.Parents; len(p) > 0; p = p[8:] {
 		in.Parents = append(in.Parents, MessageHash(p[:8]))
 	}

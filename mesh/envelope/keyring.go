@@ -40,6 +40,9 @@ type Self struct {
 	Group GroupFunc
 	// Border judges which networks are in an epoch; without it there is this one only.
 	Border BorderFunc
+	// ByRadio tells whether messages among some members may cross a packet radio: their epochs
+	// are replaced less often. It must not call back or keep members; nil: never.
+	ByRadio func(members []Member) bool
 }
 
 // A Device is what the network's certificates say of a device.
@@ -151,6 +154,13 @@ func (k *Keyring) SetTagKeys(keys [][32]byte) {
 		k.self.TagKeys = slices.Clone(keys)
 		k.prekeys.SetTagKeys(k.self.TagKeys)
 	}
+}
+
+// SetKinds replaces Self.Kinds, and reports whether Publications has to tell a change.
+func (k *Keyring) SetKinds(kinds identity.Kinds) (changed bool) {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	return k.prekeys.SetKinds(kinds)
 }
 
 // Tags returns all tags to watch for this device, in ascending order: inbox

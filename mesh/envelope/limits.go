@@ -73,6 +73,10 @@ const (
 	// RefreshAge and RefreshMessages are when an epoch should be replaced.
 	RefreshAge      = 7 * 24 * time.Hour
 	RefreshMessages = 1000
+	// radioMessages replaces RefreshMessages over packet radios, where the wraps of a squad can take
+	// an hour. With the turns of OthersFirst it stays below MaxJump.
+	radioMessages                = 4000
+	radioTurn, radioTurnMessages = time.Hour, 30
 	// DefaultMaxDelay is the maximum delay of the network preset "standard".
 	DefaultMaxDelay = 30 * 24 * time.Hour
 )

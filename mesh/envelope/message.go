@@ -78,19 +78,28 @@ func (c binding) seal(k key, at position, header, plain []byte) []byte {
 }
 
 // locate reads the position of a payload. It is authentic only if the seal holds.
+// The slot of a compact message keeps its mark.
 func (c binding) locate(payload []byte) (position, error) {
-	if len(payload) < prefixSize+aeadExtra+2+sigSize || len(payload) > MaxPayload {
-		return position{}, malformed(fmt.Sprintf("open: payload of %d bytes", len(payload)))
+	if len(payload) >= minCompact && len(payload) <= MaxPayload {
+		m := mask(c.header, payload)
+		for i := range m {
+			m[i] ^= payload[i]
+		}
+		at := position{binary.BigEndian.Uint16(m[:]), binary.BigEndian.Uint32(m[2:])}
+		if at.compact() {
+			at.index = at.index&liveBit | at.counter()>>16
+			return at, nil
+		}
+		if len(payload) >= prefixSize+aeadExtra+2+sigSize {
+			return at, nil
+		}
 	}
-	m := mask(c.header, payload)
-	for i := range m {
-		m[i] ^= payload[i]
-	}
-	return position{binary.BigEndian.Uint16(m[:]), binary.BigEndian.Uint32(m[2:])}, nil
+	return position{}, malformed(fmt.Sprintf("open: payload of %d bytes", len(payload)))
 }
 
 // A sealed message, opened and not yet believed.
 type unsealed struct {
+	form        Form
 	fields, sig []byte
 }
 
@@ -107,7 +116,11 @@ func (c binding) openSeal(message key, at position, header, payload []byte) (u u
 // verify checks that the device with that key signed the message for here.
 func (c binding) verify(u unsealed, at position, header []byte, from identity.PublicKey) (MessageHash, error) {
 	signed := messageSigned(c.op, from.DeviceID(), at.index, header, u.fields)
-	if !from.Verify(identity.DomainMessage, signed, u.sig) {
+	domain := identity.DomainMessage
+	if u.form == FormCompact {
+		domain = identity.DomainCompact
+	}
+	if u.form != FormUnsigned && !from.Verify(domain, signed, u.sig) {
 		return MessageHash{}, forged("open: signature")
 	}
 	return hashMessage(signed), nil

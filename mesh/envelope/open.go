@@ -21,6 +21,7 @@ type Opened struct {
 	Live         bool // of the chain for live positions
 	Hash         MessageHash
 	Inner        Inner
+	Form         Form
 	// ReaderPurges: this device is the only reader, and releasing PurgeKey
 	// once the message is durable is the receipt. Otherwise PurgeKey is zero.
 	ReaderPurges bool
@@ -50,7 +51,11 @@ func (k *Keyring) Open(tag identity.Tag, header, payload []byte) (*Opened, error
 	if err != nil {
 		return nil, err
 	}
-	a := &attempt{keyring: k, epoch: e, at: at, header: header, payload: payload}
+	compact := at.compact()
+	if compact {
+		at.slot &^= compactSlot
+	}
+	a := &attempt{keyring: k, epoch: e, at: at, compact: compact, header: header, payload: payload}
 	switch {
 	case at == jointAt && e.op.Kind == OpLarge:
 		return nil, openJoint(k, e, header, payload)
@@ -69,6 +74,7 @@ type attempt struct {
 	keyring         *Keyring
 	epoch           *epoch
 	at              position
+	compact         bool
 	header, payload []byte
 
 	chains  *chains
@@ -206,11 +212,25 @@ func (a *attempt) see(o *Opened, seen *[]digest) (*Opened, error) {
 	return o, nil
 }
 
+func (a *attempt) decrypt(message key) (unsealed, error) {
+	if a.compact {
+		return a.epoch.openCompact(message, a.at, a.header, a.payload)
+	}
+	return a.epoch.binding().openSeal(message, a.at, a.header, a.payload)
+}
+
+func (a *attempt) parse(u unsealed) (Inner, error) {
+	if a.compact {
+		return a.epoch.parseCompact(u.fields)
+	}
+	return parseInner(u.fields)
+}
+
 // openWith checks seal, sender and signature with a message key, in this
 // order, and changes nothing.
 func (a *attempt) openWith(message key) (*Opened, error) {
 	e, bound := a.epoch, a.epoch.binding()
-	u, err := bound.openSeal(message, a.at, a.header, a.payload)
+	u, err := a.decrypt(message)
 	if err != nil {
 		return nil, err
 	}
@@ -226,13 +246,13 @@ func (a *attempt) openWith(message key) (*Opened, error) {
 	if err != nil {
 		return nil, err
 	}
-	in, err := parseInner(u.fields)
+	in, err := a.parse(u)
 	if err != nil {
 		return nil, err
 	}
 	o := &Opened{
 		Epoch: e.id, Conversation: e.op.Conversation, Device: m.Device, User: m.User, Slot: a.at.slot, Index: a.at.index,
-		Live: a.at.live(), Hash: hash, Inner: in, digest: digestOf(a.header, a.payload),
+		Live: a.at.live(), Hash: hash, Inner: in, Form: u.form, digest: digestOf(a.header, a.payload),
 	}
 	if e.roster.readers(int(a.at.slot)) == 1 && e.roster[e.slot].Flags&MemberCompliance == 0 {
 		o.ReaderPurges, o.PurgeKey = true, message.messagePurge()
@@ -253,19 +273,22 @@ func (a *attempt) own() error {
 	}
 	_, message, _ := a.ratchet.seek(c)
 	bound := a.epoch.binding()
-	u, err := bound.openSeal(message, a.at, a.header, a.payload)
+	u, err := a.decrypt(message)
 	if err != nil {
 		return err
 	}
 	if _, err := bound.verify(u, a.at, a.header, a.keyring.self.Key.Public()); err != nil {
 		return err
 	}
-	in, err := parseInner(u.fields)
+	in, err := a.parse(u)
 	if err != nil {
 		return err
 	}
 	if err := a.keyring.epochs.markRefresh(a.epoch); err != nil {
 		return err
+	}
+	if u.form == FormUnsigned { // the other device could have made it, so it proves no copy
+		return fmt.Errorf("envelope: open: %w", ErrOwn)
 	}
 	return &Elsewhere{in.Sent}
 }

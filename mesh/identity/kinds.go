@@ -12,7 +12,10 @@ type Kinds [SubjectSize]byte
 var FirstKinds = KindsOf(1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11)
 
 // KindsOf makes a set; numbers that cannot be named are left out.
-func KindsOf(kinds ...uint64) (k Kinds) {
+func KindsOf(kinds ...uint64) Kinds { return Kinds{}.With(kinds...) }
+
+// With returns the set with further kinds.
+func (k Kinds) With(kinds ...uint64) Kinds {
 	for _, n := range kinds {
 		if n > 0 && n <= MaxKind {
 			k[n/8] |= 1 << (n % 8)

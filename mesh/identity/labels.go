@@ -17,29 +17,30 @@ type Domain string
 
 // The things that are signed.
 const (
-	DomainRoot          Domain = "root-record"    // root record body, by the root keys
-	DomainCertificate   Domain = "certificate"    // certificate body, by its issuer
-	DomainPossession    Domain = "possession"     // device certificate body, by the device itself
-	DomainPrekey        Domain = "prekey"         // prekey bundle, by a device
-	DomainProfile       Domain = "profile"        // display name, by a device or an admin
-	DomainRevocation    Domain = "revocation"     // revocation set, by an admin
-	DomainSignOut       Domain = "sign-out"       // order to end a user's sessions, by an admin
-	DomainRemoval       Domain = "admin-removal"  // removal of an admin, by the root key
-	DomainLink          Domain = "link"           // content of a config link, by an admin
-	DomainConfig        Domain = "config"         // signed config, by an admin
-	DomainMessage       Domain = "message"        // inner message, by a device
-	DomainEpoch         Domain = "epoch"          // start of an epoch, by a device
-	DomainJoint         Domain = "joint"          // what one device says in a joint message
-	DomainMember        Domain = "gossip-member"  // gossip metadata, by a node
-	DomainBroadcast     Domain = "broadcast"      // frame on a broadcast channel, by a node
-	DomainNetWord       Domain = "net-word"       // what a node says on a push-to-talk net, by the node
-	DomainKinds         Domain = "understands"    // what kinds of content a device understands, by the device
-	DomainLive          Domain = "live"           // what a device says in a call: its page's key, a pass, an order
-	DomainSpared        Domain = "spared"         // a key that a revocation does not mean, by its signer
-	DomainArchiveSigner Domain = "archive-signer" // key that signs for an archive, by its reader
-	DomainArchiveSeal   Domain = "archive-seal"   // where an archive ends, by such a key
-	DomainFederation    Domain = "federation"     // what is said between two networks, by an admin or a border
-	DomainSecret        Domain = "network-secret" // voucher for a generation of the network secret, by an admin
+	DomainRoot          Domain = "root-record"     // root record body, by the root keys
+	DomainCertificate   Domain = "certificate"     // certificate body, by its issuer
+	DomainPossession    Domain = "possession"      // device certificate body, by the device itself
+	DomainPrekey        Domain = "prekey"          // prekey bundle, by a device
+	DomainProfile       Domain = "profile"         // display name, by a device or an admin
+	DomainRevocation    Domain = "revocation"      // revocation set, by an admin
+	DomainSignOut       Domain = "sign-out"        // order to end a user's sessions, by an admin
+	DomainRemoval       Domain = "admin-removal"   // removal of an admin, by the root key
+	DomainLink          Domain = "link"            // content of a config link, by an admin
+	DomainConfig        Domain = "config"          // signed config, by an admin
+	DomainMessage       Domain = "message"         // inner message, by a device
+	DomainCompact       Domain = "compact-message" // inner message in the compact form, by a device
+	DomainEpoch         Domain = "epoch"           // start of an epoch, by a device
+	DomainJoint         Domain = "joint"           // what one device says in a joint message
+	DomainMember        Domain = "gossip-member"   // gossip metadata, by a node
+	DomainBroadcast     Domain = "broadcast"       // frame on a broadcast channel, by a node
+	DomainNetWord       Domain = "net-word"        // what a node says on a push-to-talk net, by the node
+	DomainKinds         Domain = "understands"     // what kinds of content a device understands, by the device
+	DomainLive          Domain = "live"            // what a device says in a call: its page's key, a pass, an order
+	DomainSpared        Domain = "spared"          // a key that a revocation does not mean, by its signer
+	DomainArchiveSigner Domain = "archive-signer"  // key that signs for an archive, by its reader
+	DomainArchiveSeal   Domain = "archive-seal"    // where an archive ends, by such a key
+	DomainFederation    Domain = "federation"      // what is said between two networks, by an admin or a border
+	DomainSecret        Domain = "network-secret"  // voucher for a generation of the network secret, by an admin
 )
 
 // A Label names what a derived key, tag or hash is for.
@@ -106,6 +107,8 @@ const (
 	LabelChainNext     Label = "chain-next"       // HMAC prefix
 	LabelMessageSeal   Label = "message-seal"     // AAD prefix, from a message key
 	LabelMessagePurge  Label = "message-purge"    // from a message key
+	LabelCompactMAC    Label = "compact-mac"      // HMAC prefix, from a message key
+	LabelCompactCipher Label = "compact-cipher"   // from a message key
 	LabelWrapPurge     Label = "wrap-purge"       // from a wrap secret
 	LabelFileKey       Label = "file-key"         // from a file's random key
 	LabelFileLeaf      Label = "file-leaf"        // AAD prefix of a leaf

@@ -51,6 +51,11 @@ const (
 	// KindCalls has no body. It says that calls are taken from other nodes, and conferences.
 	KindCalls format.Type = 40
 
+	// KindCompact has no body. It says that messages are read in the compact form.
+	KindCompact format.Type = 29
+	// KindPacketRadio has no body, and is not among Understood. It says that the device's node has a packet radio.
+	KindPacketRadio format.Type = 30
+
 	TypeShortFix format.Type = 23 // a live Location in fewer bytes: see Shorten
 	TypeSaved    format.Type = 27 // Saved: a version of something in a drawer
 )
@@ -65,7 +70,7 @@ var Understood = identity.KindsOf(
 	uint64(TypeEdit), uint64(TypeReaction), uint64(TypeAck), uint64(TypeMark), uint64(TypeItem), uint64(TypeSaved),
 	uint64(KindBorder),
 	uint64(TypeStart), uint64(TypeTally), uint64(KindNotes), uint64(TypeShortFix),
-	uint64(TypeWhole), uint64(KindFetched),
+	uint64(TypeWhole), uint64(KindFetched), uint64(KindCompact),
 )
 
 // maxSeconds is the longest span that a body can name, in seconds.

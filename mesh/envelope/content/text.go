@@ -28,6 +28,7 @@ type Text struct {
 	Again    int64             `json:",omitempty"` // Sent of the message of this device that it repeats
 	ClientID string            `json:",omitempty"` // opaque bytes: the id that the author's TAK client gave it
 	Verify   Verification      `json:",omitzero"`
+	Public   bool              `json:",omitempty"` // its author's node knew that the room is forwarded unencrypted
 }
 
 type wireText struct {
@@ -38,6 +39,7 @@ type wireText struct {
 	Again    uint64 `cbor:"5,keyasint,omitempty"`
 	ClientID []byte `cbor:"6,keyasint,omitempty"`
 	Verify   []byte `cbor:"7,keyasint,omitempty"`
+	Public   bool   `cbor:"8,keyasint,omitempty"`
 }
 
 // Encode makes the body.
@@ -48,7 +50,7 @@ func (t Text) Encode() ([]byte, error) {
 	if len(t.Mentions) > MaxMentions {
 		return nil, fmt.Errorf("envelope: encode text with %d mentions, at most %d: %w", len(t.Mentions), MaxMentions, format.ErrTooLarge)
 	}
-	w := wireText{Text: t.Text, Reply: t.Reply.Bytes(), Ask: t.Ask, Again: uint64(t.Again), ClientID: []byte(t.ClientID), Verify: t.Verify.bytes()}
+	w := wireText{Text: t.Text, Reply: t.Reply.Bytes(), Ask: t.Ask, Again: uint64(t.Again), ClientID: []byte(t.ClientID), Verify: t.Verify.bytes(), Public: t.Public}
 	for _, u := range t.Mentions {
 		w.Mentions = append(w.Mentions, u[:]...)
 	}
@@ -66,7 +68,7 @@ func ParseText(body []byte) (Text, error) {
 	if !ok || len(w.Mentions)%size != 0 || len(w.Mentions) > MaxMentions*size || w.Again > math.MaxInt64 {
 		return Text{}, malformed("text")
 	}
-	t := Text{Text: w.Text, Reply: reply, Ask: w.Ask, Again: int64(w.Again), Verify: parseVerification(w.Verify)}
+	t := Text{Text: w.Text, Reply: reply, Ask: w.Ask, Again: int64(w.Again), Verify: parseVerification(w.Verify), Public: w.Public}
 	if len(w.ClientID) <= maxClientID {
 		t.ClientID = string(w.ClientID)
 	}

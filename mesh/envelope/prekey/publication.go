@@ -45,6 +45,12 @@ func (ps *Own) Publication(bundle []byte) (p Publication, err error) {
 	return p, nil
 }
 
+// SetKinds replaces the list, and reports whether it was another.
+func (ps *Own) SetKinds(kinds identity.Kinds) (changed bool) {
+	changed, ps.device.Kinds = kinds != ps.device.Kinds, kinds
+	return changed
+}
+
 // kindsRecord holds the list that this device told last.
 const kindsRecord = "kinds"
 
