@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"outrider/media"
+	"outrider/mesh/envelope"
 	"outrider/mesh/identity"
 	"outrider/node/api/drawers"
 	"outrider/node/api/find"
@@ -229,6 +230,7 @@ func messageView(m chat.Message) wire.Message {
 	if l := m.Location; l != nil {
 		v.Location = live.LocationView(l, m.Sent)
 	}
+	v.Compact, v.Unsigned = m.Form != envelope.FormStandard, m.Form == envelope.FormUnsigned
 	if m.AwaitsFetch {
 		v.FetchID = v.ID
 	}

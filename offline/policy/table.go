@@ -60,6 +60,9 @@ type Switches struct {
 	NoOfflineChats     bool // browsers store no received messages
 	NoPhoneApps        bool // no ntfy, OwnTracks or Traccar Client
 
+	// Packet radios.
+	Compact string // On, Off, or empty: where a packet radio may be on the path
+
 	// Of the whole network, see State.Network.
 	SSOProvider string // issuer and client id, with a space between them
 	LoginText   string // one paragraph a line
@@ -178,6 +181,8 @@ var Table = []Switch{
 		Help: "on or off: a remembered browser keeps an encrypted copy of recent chats", Says: "browsers keep no chats", may: "read chats without their node"},
 	{Name: "phone-apps", key: 59, lost: Off, field: forbids(func(c *Config) *bool { return &c.Switches.NoPhoneApps }),
 		Help: "on or off: members can connect ntfy, OwnTracks and Traccar Client", Says: "phone apps are off", may: "use phone apps"},
+	{Name: "compact", key: 60, field: onOffAuto(func(c *Config) *string { return &c.Switches.Compact }),
+		Help: "on, off or auto: the compact message form; auto uses it if a sender or recipient has a packet radio", Says: "compact messages are %s"},
 	{Name: "sso-provider", key: 52, NetworkWide: true, Privileged: true, field: provider(func(c *Config) *string { return &c.Switches.SSOProvider }),
 		Help: "the OpenID Connect issuer and client id, with a space between them; none (group default only)", Says: "the identity provider is %s"},
 	{Name: "sso-grace", key: 53, field: grace(func(c *Config) *time.Duration { return &c.Switches.SSOGrace }),

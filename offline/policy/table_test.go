@@ -39,6 +39,7 @@ var examples = map[string][3]string{
 	"keep-tracks":   {"7d", "36h", "36h"},
 	"max-lifetime":  {"90m", "3d", "90m"},
 	"keep-days":     {"90", "30", "30"},
+	"compact":       {"on", "off", "off"},
 	"tag":           {"green:UNCLASSIFIED", "red:SECRET", "red:SECRET"},
 	"quick-answer":  {"Wilco\nNegative", "Say again\nWilco", "Wilco\nNegative\nSay again"},
 

@@ -111,6 +111,18 @@ func onOff(at func(*Config) *bool, on, strict bool) field {
 	return f
 }
 
+// onOffAuto is a switch that leaves the choice to the node unless it is set. Off is stricter than on.
+func onOffAuto(at func(*Config) *string) field {
+	const auto = "auto"
+	parse := func(text string) (string, error) {
+		if text != On && text != Off && text != auto {
+			return "", errors.New("use on, off or auto")
+		}
+		return strings.TrimPrefix(text, auto), nil
+	}
+	return fieldOf(Text, at, func(v string) string { return cmp.Or(v, auto) }, parse, lower)
+}
+
 // lower is the stricter of two limits, of which 0 is none.
 func lower[T cmp.Ordered](a, b T) T { return min(cmp.Or(a, b), cmp.Or(b, a)) }
 

@@ -52,7 +52,9 @@ type Message struct {
 	Delivered    *Delivered `json:"delivered,omitempty"`
 	Fetched      bool       `json:"fetched,omitempty"`  // every recipient has it on a client
 	FetchID      string     `json:"fetch_id,omitempty"` // for POST /v1/fetched
-	Readers      []Reader   `json:"readers,omitempty"`  // of an own message in a group
+	Compact      bool       `json:"compact,omitempty"`  // in the form for packet radios
+	Unsigned     bool       `json:"unsigned,omitempty"`
+	Readers      []Reader   `json:"readers,omitempty"` // of an own message in a group
 	ReasonCode   string     `json:"reason_code,omitempty"`
 	Reason       string     `json:"reason,omitempty"`
 	Hint         string     `json:"hint,omitempty"`

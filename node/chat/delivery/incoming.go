@@ -183,7 +183,7 @@ func (ic *incoming) newIncoming(ev chat.Arrived, b bundle.Bundle, m *envelope.Op
 	r := &history.Record{
 		Msg: history.NewID(), From: m.Device, Prec: b.Header.Precedence, SentMS: int64(min(m.Inner.Sent, math.MaxInt64)), GotMS: ic.NowMS(),
 		TTL: int64(m.Inner.TTL / time.Second), Ends: ic.Elapsed() + int64(left/time.Second), Burn: int64(m.Inner.Burn / time.Second),
-		Hops: history.HopsOf(b, m.Inner), Sole: m.ReaderPurges, Clone: m.Clone, State: chat.StateDelivered,
+		Hops: history.HopsOf(b, m.Inner), Sole: m.ReaderPurges, Clone: m.Clone, Form: m.Form, State: chat.StateDelivered,
 		Sealed: &history.SealedRecord{ID: ev.ID, Epoch: m.Epoch, Slot: m.Slot, Index: m.Index}, Barred: ic.rules.barred(m),
 	}
 	if ic.stamps.Passed(m.Inner) == 0 && ic.Cfg.Agent.Unaged(ev.ID) {

@@ -81,6 +81,9 @@ func (pr *progress) stranded(r *history.Record) bool {
 		r.State == chat.StateRecalled || r.SealedInVain() {
 		return false
 	}
+	if pr.tooCompact(r) {
+		return pr.epochs.Reachable(r.To())
+	}
 	if r.Kind == identity.Direct {
 		return !pr.hasDevice(r, identity.UserID{}, r.In) && pr.epochs.Reachable(r.To())
 	}

@@ -260,7 +260,7 @@ func (ob *outbox) sealMessage(ctx context.Context, r *history.Record) (ok bool, 
 	if err := ob.changes.Fit(ctx, r, epoch); err != nil {
 		return false, err
 	}
-	inner, err := r.Inner()
+	inner, err := ob.innerOf(r, epoch)
 	if err != nil {
 		return false, err
 	}
@@ -278,7 +278,7 @@ func (ob *outbox) sealMessage(ctx context.Context, r *history.Record) (ok bool, 
 // keepSealed makes the sealed form of a message durable before it goes out,
 // so that whatever is sent again is the same bundle.
 func (ob *outbox) keepSealed(ctx context.Context, r *history.Record, b epochs.SealedBundle) error {
-	r.Sealed, r.Sole, r.Weak, r.Carriers = &b.Rec, b.Sole, ob.epochs.IsWeak(b.Rec.Epoch), nil
+	r.Sealed, r.Sole, r.Weak, r.Carriers, r.Form = &b.Rec, b.Sole, ob.epochs.IsWeak(b.Rec.Epoch), nil, b.Form
 	r.Devices = ob.withWriter(r, ob.readers(b.Rec.Epoch, r))
 	t := ob.hist.Begin()
 	t.AddErr(ob.undelivered.outboxOp(r.Msg, partMessage, b.Bundle))

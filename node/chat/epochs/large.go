@@ -26,7 +26,8 @@ const (
 
 // large tells whether an epoch for some recipients is to be one of a large group.
 func (ep *Epochs) large(c identity.Conversation, to []envelope.Recipient) bool {
-	if c.Kind != chat.KindRoom || len(to) < thinRoom || len(to) < smallRoom && !ep.Cfg.OnThinChannel() {
+	byRadio := func(r envelope.Recipient) bool { return ep.behindRadio(r.User, r.Device) }
+	if c.Kind != chat.KindRoom || len(to) < thinRoom || len(to) < smallRoom && !ep.Cfg.OnThinChannel() && !slices.ContainsFunc(to, byRadio) {
 		return false
 	}
 	return len(to) >= plainRoom || !slices.ContainsFunc(to, func(r envelope.Recipient) bool { return !ep.starts(r.User) })

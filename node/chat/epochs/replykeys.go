@@ -39,7 +39,7 @@ type offers struct {
 // Offer has a reply key sent to a device that speaks in an epoch, once what
 // is being opened is durable.
 func (rk *ReplyKeys) Offer(t *history.Tx, e envelope.EpochID, to identity.DeviceID, most int) {
-	if !rk.epochs.usesReplyKeys() || rk.arch.Archives() || !rk.epochs.Ring.Wanting(e) {
+	if !rk.epochs.usesReplyKeys() || rk.arch.Archives() || !rk.epochs.Ring.Wanting(e) || rk.epochs.EpochByRadio(e) {
 		return
 	}
 	if rk.epochs.OfEpoch(e).Kind == chat.KindRoom {

@@ -14,7 +14,7 @@ import (
 // that it knows, the others would answer each with one more.
 
 // settling is for how long another member's epoch may be ahead of what is known here.
-const settling = 10 * time.Minute
+const settling, settlingByRadio = 10 * time.Minute, time.Hour
 
 // fits tells whether an epoch has all the members, and beyond them only valid devices of
 // the others: those whose prekeys have not arrived here.
@@ -42,17 +42,21 @@ func (ep *Epochs) reuse(c identity.Conversation, members []envelope.Member, othe
 	}
 	// A device that has asked for an epoch may have lost the earlier ones.
 	earlier = earlier && !slices.ContainsFunc(members, func(m envelope.Member) bool { _, asked := ep.Offered[m.Device]; return asked })
+	thin, settled := ep.Cfg.OnThinChannel(), settling
+	if ep.ByRadio(members) {
+		thin, settled = true, settlingByRadio
+	}
 	ids := ep.Ring.Epochs(ep.SealedAs(c))
 	for _, id := range slices.Backward(ids[:slices.Index(ids, newest)+1]) {
 		info, _ := ep.Ring.Info(id)
-		due := info.Due && !(ep.Cfg.OnThinChannel() && ep.Ring.OthersFirst(id))
+		due := info.Due && !(thin && ep.Ring.OthersFirst(id))
 		if due || info.Unused || !info.Border.IsZero() || ep.Ring.Spent(id) || ep.unconfirmed(id) {
 			break
 		}
 		if ep.fits(info, members, others) {
 			return id, true
 		}
-		if !earlier || info.Issuer == ep.Device || info.Age >= settling {
+		if !earlier || info.Issuer == ep.Device || info.Age >= settled {
 			break
 		}
 	}

@@ -19,6 +19,7 @@ type SealedBundle struct {
 	Bundle bundle.Bundle
 	Rec    history.SealedRecord
 	Sole   bool
+	Form   envelope.Form
 }
 
 // Seal drafts and seals one message in an epoch.
@@ -50,12 +51,12 @@ func (ep *Epochs) SealAfter(before bundle.ID, e envelope.EpochID, p bundle.Prece
 		return SealedBundle{}, err
 	}
 	in.FirstHops = ep.hist.FirstHops(h.Tag)
-	payload, err := d.Seal(h.Raw(), in)
+	payload, form, err := d.SealAs(ep.Form(e, in.Type, p), h.Raw(), in)
 	if err != nil {
 		return SealedBundle{}, fmt.Errorf("chat: seal: %w", err)
 	}
 	b, err := ep.Made(h, payload, key)
-	b.Rec.Epoch, b.Rec.Slot, b.Rec.Index, b.Sole = e, d.Slot(), d.Index(), d.ReaderPurges()
+	b.Rec.Epoch, b.Rec.Slot, b.Rec.Index, b.Sole, b.Form = e, d.Slot(), d.Index(), d.ReaderPurges(), form
 	if err == nil && s.number > 0 {
 		ep.keepSeries(b.Rec.ID, s)
 	}

@@ -35,7 +35,7 @@ func (r *Record) Copy(shiftMS int64) (*Record, error) {
 		Type: r.Type, Text: r.Text, Loc: r.Loc, Call: r.Call, Unit: r.Unit, Talk: r.Talk, Prec: r.Prec,
 		SentMS: r.SentMS, Ahead: r.Ahead, GotMS: cmp.Or(r.GotMS, r.SentMS-r.Ahead), TTL: r.TTL, Ends: r.Ends + shiftMS/1000, At: r.At + shiftMS,
 		Read: r.Read, Hops: r.Hops, State: chat.StateDelivered, Devices: slices.Clone(r.Devices), Sealed: &SealedRecord{},
-		Weak: r.Weak, Clone: r.Clone, Barred: r.Barred, Late: r.Late, OldKey: r.OldKey, Unverified: r.Unverified,
+		Weak: r.Weak, Clone: r.Clone, Barred: r.Barred, Late: r.Late, OldKey: r.OldKey, Unverified: r.Unverified, Form: r.Form,
 	}
 	c.Talk.EditRow = chat.MessageID{}
 	if r.Out {

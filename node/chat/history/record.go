@@ -76,6 +76,8 @@ type Record struct {
 
 	Arrival uint64 `cbor:"105,keyasint,omitempty"` // see NoteArrival
 
+	Form envelope.Form `cbor:"120,keyasint,omitempty"` // of Sealed
+
 	Alone bool `cbor:"78,keyasint,omitempty"` // a note to oneself of which nobody gets a copy
 
 	Copied bool `cbor:"95,keyasint,omitempty"` // from the history of another device of this user

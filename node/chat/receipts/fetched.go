@@ -39,13 +39,25 @@ func (rc *Receipts) ConfirmFetched(t *history.Tx, r *history.Record) {
 	rc.changeIndex(t, history.RecFetched, r, func(ranges []envelope.Range, n uint32) []envelope.Range {
 		return epochs.AddIndex(ranges[max(0, len(ranges)+1-fetchedRanges):], n)
 	})
-	wait := rideTime(rc.Cfg, r.Prec)
+	rc.oweWithin(t, e, oweFetched, max(rideTime(rc.Cfg, r.Prec), radioWait(rc.epochs, e, r.Prec)))
+}
+
+// A ride is what waits to travel with the next receipt of an epoch.
+type ride struct {
+	what  owing
+	until time.Duration // by Elapsed
+}
+
+// oweWithin is owe for what may wait for another receipt.
+func (rc *Receipts) oweWithin(t *history.Tx, e envelope.EpochID, what owing, wait time.Duration) {
 	if wait == 0 {
-		rc.owe(t, e, oweFetched)
+		rc.owe(t, e, what)
 		return
 	}
-	rc.storeOwed(t, e, oweFetched)
-	t.Then(func() { rc.rides[e] = cmp.Or(rc.rides[e], rc.Cfg.Clock.Elapsed()+wait) })
+	rc.storeOwed(t, e, what)
+	t.Then(func() {
+		rc.rides[e] = ride{rc.rides[e].what | what, cmp.Or(rc.rides[e].until, rc.Cfg.Clock.Elapsed()+wait)}
+	})
 }
 
 func (rc *Receipts) forgetFetched(t *history.Tx, r *history.Record) {
@@ -54,19 +66,11 @@ func (rc *Receipts) forgetFetched(t *history.Tx, r *history.Record) {
 	}
 }
 
-// riding is what waits to travel with the next receipt of an epoch.
-func (rc *Receipts) riding(e envelope.EpochID) owing {
-	if _, waits := rc.rides[e]; waits {
-		return oweFetched
-	}
-	return 0
-}
-
 // endRides makes a receipt due where none has come by in time.
 func (rc *Receipts) endRides(now time.Duration) {
-	for e, until := range rc.rides {
-		if now >= until {
-			rc.owed[e] |= oweFetched
+	for e, r := range rc.rides {
+		if now >= r.until {
+			rc.owed[e] |= r.what
 			delete(rc.rides, e)
 		}
 	}

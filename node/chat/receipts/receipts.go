@@ -97,7 +97,11 @@ func (rc *Receipts) ConfirmRow(t *history.Tx, kind envelope.Type, r *history.Rec
 	}
 	if what == oweSeen || !rc.tallies.note(t, n) {
 		rc.NoteIndex(t, name, r)
-		rc.owe(t, r.Sealed.Epoch, what)
+		var wait time.Duration
+		if kind == content.TypeRead && r.Burn == 0 {
+			wait = radioWait(rc.epochs, r.Sealed.Epoch, r.Prec)
+		}
+		rc.oweWithin(t, r.Sealed.Epoch, what, wait)
 	}
 }
 
@@ -142,7 +146,7 @@ func (rc *Receipts) owe(t *history.Tx, e envelope.EpochID, what owing) {
 func (rc *Receipts) storeOwed(t *history.Tx, e envelope.EpochID, what owing) {
 	rc.stage(t)
 	rc.owing[e] |= what
-	all := rc.owed[e] | rc.owing[e] | rc.riding(e)
+	all := rc.owed[e] | rc.owing[e] | rc.rides[e].what
 	t.Add(chat.PutKV{Bucket: history.BucketChat, Key: rc.hist.Key(history.KindReceipt, e[:]), Value: []byte{byte(all)}})
 }
 
@@ -165,7 +169,7 @@ func (rc *Receipts) sendReceipts(ctx context.Context) {
 }
 
 func (rc *Receipts) sendReceiptsIn(ctx context.Context, e envelope.EpochID, what owing) error {
-	if what |= rc.riding(e); what&oweFetched != 0 && what&oweRead == 0 {
+	if what |= rc.rides[e].what; what&oweFetched != 0 && what&oweRead == 0 {
 		what |= oweReceipt
 	}
 	info, ok := rc.epochs.Ring.Info(e)
@@ -366,7 +370,7 @@ type Receipts struct {
 	urgent bool          // the delivery of an urgent message is among what is owed
 	cost   cost          // since Spent
 
-	rides    map[envelope.EpochID]time.Duration // until when, by Elapsed, news of fetched messages waits for another receipt
+	rides    map[envelope.EpochID]ride
 	activity *activity
 
 	// What the transaction tx has noted and owes so far.
@@ -381,7 +385,7 @@ func New(own history.Owner, below epochs.Parts) *Receipts {
 		Owner: own, hist: below.Hist, recs: below.Recs, board: below.Board, epochs: below.Epochs, owed: map[envelope.EpochID]owing{},
 		taken: map[bundle.ID][]int{}, tallies: &tallies{Owner: own, below: below, due: map[identity.Conversation]time.Duration{}},
 	}
-	rc.rides, rc.activity = map[envelope.EpochID]time.Duration{}, &activity{Owner: own}
+	rc.rides, rc.activity = map[envelope.EpochID]ride{}, &activity{Owner: own}
 	rc.tallies.cost, rc.tallies.activity = &rc.cost, rc.activity
 	return rc
 }

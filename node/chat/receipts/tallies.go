@@ -78,7 +78,8 @@ type Note struct {
 // of small rooms are too: one tally does for all kinds of receipt and all epochs, and stays short.
 func (ts *tallies) serve(info envelope.EpochInfo) bool {
 	old := func(m envelope.Member) bool { return !ts.Cfg.Roster.Understands(m.User, uint64(content.TypeTally)) }
-	return info.Large || info.Group.Kind == chat.KindRoom && info.Border.IsZero() && ts.Cfg.OnThinChannel() && !slices.ContainsFunc(info.Members, old)
+	return info.Large || info.Group.Kind == chat.KindRoom && info.Border.IsZero() &&
+		(ts.Cfg.OnThinChannel() || ts.below.Epochs.ByRadio(info.Members)) && !slices.ContainsFunc(info.Members, old)
 }
 
 // note adds to a tx that something is to be confirmed. It is false if the message's epoch has receipts.
@@ -90,6 +91,9 @@ func (ts *tallies) note(t *history.Tx, n Note) bool {
 	wait := Patience(len(info.Members))
 	if n.Prec >= bundle.Immediate || epochs.Few(len(info.Members)) {
 		wait = 0
+	}
+	if wait < RadioPatience {
+		wait = max(wait, radioWait(ts.below.Epochs, n.At.Epoch, n.Prec))
 	}
 	if n.Kind == content.KindFetched {
 		wait = max(wait, rideTime(ts.Cfg, n.Prec))

@@ -117,7 +117,7 @@ func forget(ctx context.Context, rs *Rooms, r *replica) error {
 // see room.View. Members take turns of a minute, so that the first who is there does it for all.
 func (rs *Rooms) confirm(ctx context.Context, r *replica) error {
 	unconfirmed := len(r.now.Fragile) > 0 || slices.ContainsFunc(r.now.Unconfirmed, func(u identity.UserID) bool { return u != rs.User })
-	if !unconfirmed && len(r.now.Unsettled) == 0 || rs.mayAct() != nil || rs.Elapsed()-r.quiet < 60*int64(1+rs.turn(r)) {
+	if !unconfirmed && len(r.now.Unsettled) == 0 || rs.mayAct() != nil || rs.Elapsed()-r.quiet < rs.turnSeconds()*int64(1+rs.turn(r)) {
 		return nil
 	}
 	if len(r.now.Fragile) > 0 {
@@ -167,6 +167,14 @@ func (rs *Rooms) vouch(ctx context.Context, r *replica) error {
 		}
 	}
 	return rs.change(ctx, r, merge)
+}
+
+// turnSeconds is how long one member's confirmation may take to reach the others.
+func (rs *Rooms) turnSeconds() int64 {
+	if rs.Cfg.HasPacketRadio() {
+		return 5 * 60
+	}
+	return 60
 }
 
 // turn is this user's place among the members, drawn anew for each state of the room.

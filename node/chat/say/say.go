@@ -151,6 +151,9 @@ var sayEN = map[string]say{
 	"straight":       all("It goes straight to its recipients; nobody else carries it."),
 	"spread":         all("Others carry it too: a recipient is unreachable, or did not open it at once."),
 	"came_straight":  all("It came straight from its sender's node."),
+	"compact":        all("It has the compact form for packet radios: encrypted end to end, but its length is less hidden."),
+	"unsigned":       all("It is not signed. Only the two devices of this conversation could have written it; nobody else can check which."),
+	"radio_receipts": all("Receipts are batched for packet radios, so each can come {left_s} late."),
 
 	"catching_up":      all("This node was restored from a backup, and asks the members whether anybody has been removed since."),
 	"catching_up_next": all("It is sent when they answer, or after a day (FLASH: two minutes). Retry sends it now, to the members known here."),

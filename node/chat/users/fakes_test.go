@@ -590,7 +590,7 @@ func (r roster) view(d *device) chat.Device {
 	if d.user == r.n.keyless {
 		return chat.Device{ID: d.id, User: d.user.id, Key: d.keys.Device.Public(), Chain: d.keys.Chain}
 	}
-	return chat.Device{ID: d.id, User: d.user.id, Key: d.keys.Device.Public(), Prekeys: slices.Clone(r.n.w.prekeys[d.id]), Chain: d.keys.Chain}
+	return chat.Device{ID: d.id, User: d.user.id, Key: d.keys.Device.Public(), Prekeys: slices.Clone(r.n.w.prekeys[d.id]), Chain: d.keys.Chain, PacketRadio: d.kinds.Has(uint64(content.KindPacketRadio))}
 }
 
 func (r roster) Authentic(c identity.Chain) bool { return c.Authenticate(r.n.w.root) == nil }
@@ -650,6 +650,9 @@ func (r roster) PublishPrekeys(_ context.Context, d identity.DeviceID, published
 		all := slices.Clone(r.n.w.prekeys[d])
 		for _, p := range published {
 			all = append(all, p.Prekey)
+			if of := r.n.w.devices[d]; of != nil {
+				of.kinds = identity.Kinds(p.Kinds.Subject)
+			}
 		}
 		for _, p := range all {
 			switch {

@@ -54,7 +54,9 @@ const lastReceiptsWithin = time.Second
 
 // lastReceipts sends what waits only for airtime. It would otherwise wait for the next login.
 func (s *Service) lastReceipts(u *Session) {
-	if s.cfg.OnThinChannel() {
+	gathered := false
+	u.withReceipts(func(rc *receipts.Receipts) { gathered = rc.EndRadioWaits() })
+	if gathered || s.cfg.OnThinChannel() {
 		ctx, done := context.WithTimeout(context.Background(), lastReceiptsWithin)
 		defer done()
 		sendReceipts(ctx, []*Session{u})

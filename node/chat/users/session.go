@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"outrider/mesh/envelope"
-	"outrider/mesh/envelope/content"
 	"outrider/mesh/identity"
 	"outrider/node/chat/delivery"
 	"outrider/node/chat/epochs"
@@ -89,7 +88,7 @@ func (s *Session) load(ctx context.Context, keys chat.Keys, tagKeys func() [][32
 		return err
 	}
 	ring, err := envelope.NewKeyring(s.parts.Hist.Vault, s.parts.Recs, envelope.Self{
-		Kinds:   content.Understood,
+		Kinds: epochs.Kinds(s.Cfg), ByRadio: s.parts.Epochs.ByRadio,
 		Network: s.Cfg.Network, TagKeys: tagKeys(), User: s.User, Device: s.Device, Key: keys.Device,
 		NotAfter: keys.Chain.Leaf().NotAfter, MaxDelay: s.Cfg.MaxDelay, Lookup: envelope.LookupFunc(s.parts.Epochs.LookupSigner), Permit: s.parts.Arch.Permit, Group: s.parts.People.JudgeGroup, Elapsed: s.Cfg.Clock.Elapsed,
 		NoLastResort: s.Cfg.NoLastResort, Border: s.parts.People.JudgeBorder,
@@ -171,7 +170,7 @@ func (s *Session) tick(ctx context.Context) {
 	}
 	defer s.mu.Unlock()
 	s.parts.Stamps.Look()
-	s.followUp(ctx)
+	s.each(ctx, s.parts.Epochs.FollowRadio, s.followUp)
 	now := s.Cfg.Clock.Elapsed()
 	if !s.parts.Hist.Closed() && now-s.tickets.minute >= time.Minute {
 		s.tickets.minute = now

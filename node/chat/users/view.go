@@ -21,7 +21,7 @@ func (vw *views) bare(r *history.Record) chat.Message {
 	m := chat.Message{
 		ID: r.Msg, Conversation: r.Conv, In: r.To(), Out: r.Out, Type: r.Type, Text: r.Words(), Precedence: r.Prec,
 		Sent: sentOf(vw.stamps, r), Expires: now.Add(time.Duration(r.Ends-elapsed) * time.Second).Truncate(time.Second),
-		BurnAfter: time.Duration(r.Burn) * time.Second, State: vw.lifetimes.StateOf(r), Hops: r.Hops, Place: r.Order,
+		BurnAfter: time.Duration(r.Burn) * time.Second, State: vw.lifetimes.StateOf(r), Hops: r.Hops, Place: r.Order, Form: r.Form,
 	}
 	m.From, m.To = vw.people.Person(vw.User), vw.people.Partner(r.To())
 	if !r.Out {

@@ -33,6 +33,12 @@ func (tl *timeline) Why(ctx context.Context, id chat.MessageID) (chat.Why, error
 		tl.views.whySent(ctx, &w, r)
 	}
 	tl.views.fileFacts(ctx, &w, r)
+	if r.Form != envelope.FormStandard {
+		fact(&w, "compact", nil)
+	}
+	if r.Form == envelope.FormUnsigned {
+		fact(&w, "unsigned", nil)
+	}
 	if underWay(w, r) {
 		channelFacts(&w, tl.Cfg.Channel())
 		tl.views.gatewayFacts(&w)
@@ -112,7 +118,9 @@ func (vw *views) tallyFact(w *chat.Why, r *history.Record) {
 	if r.Sealed == nil || r.Live() || r.Prec >= bundle.Immediate || w.Message.State != chat.StateDelivered && !slices.Contains(goesOn, w.Message.State) {
 		return
 	}
-	if info, _ := vw.epochs.Ring.Info(r.Sealed.Epoch); info.Large {
+	if info, _ := vw.epochs.Ring.Info(r.Sealed.Epoch); vw.epochs.ByRadio(info.Members) {
+		fact(w, "radio_receipts", args{"left_s": int64(max(receipts.RadioPatience, receipts.Patience(len(info.Members))) / time.Second)})
+	} else if info.Large {
 		fact(w, "tallied", args{"left_s": int64(receipts.Patience(len(info.Members)) / time.Second)})
 	}
 }

@@ -64,6 +64,8 @@ type device struct {
 	user *user
 	node *node
 	dead bool
+
+	kinds identity.Kinds // as published last
 }
 
 func must[T any](v T, err error) T {
@@ -175,13 +177,15 @@ type node struct {
 	watched    map[identity.Tag]bool
 	neighbours int
 	channel    chat.Channel
-	waits      chat.Explanation // what Explain starts from
-	unmarked   bool
-	submitted  *[]bundle.Bundle // nil: not recorded
-	full       bool
-	untrusted  bool
-	skew       time.Duration // by which its clock is wrong
-	uncounted  time.Duration // for which it was off and does not know of
+
+	packetRadio atomic.Bool
+	waits       chat.Explanation // what Explain starts from
+	unmarked    bool
+	submitted   *[]bundle.Bundle // nil: not recorded
+	full        bool
+	untrusted   bool
+	skew        time.Duration // by which its clock is wrong
+	uncounted   time.Duration // for which it was off and does not know of
 
 	uncertified bool // its devices' certificates are on their way to its own roster
 
@@ -254,7 +258,7 @@ func (n *node) up() *node {
 		Self: n.id, Network: n.w.network, TagKeys: [][32]byte{{1}}, MaxTTL: 30 * 24 * time.Hour, MaxDelay: 30 * 24 * time.Hour, ReplyKeys: true,
 		Agent: agent{n}, Store: storeOf{n}, Accounts: accounts{n}, Blobs: blobsOf{n}, Roster: roster{n}, Clock: clock{n},
 		Policies: rulesOf{n}, Archive: &n.archive, Groups: n.groups,
-		Unmarked: n.unmarked,
+		Unmarked: n.unmarked, PacketRadio: n.packetRadio.Load, OverIP: func() bool { return false },
 		Channel: func() (c chat.Channel) {
 			n.change(func() { c = n.channel })
 			return c

@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"outrider/mesh"
+	"outrider/mesh/envelope/content"
 	"outrider/mesh/envelope/prekey"
 	"outrider/mesh/identity"
 	"outrider/node/chat"
@@ -76,7 +77,7 @@ func (p People) Device(id identity.DeviceID) (chat.Device, bool) {
 }
 
 func chatDevice(d roster.Device) chat.Device {
-	out := chat.Device{ID: d.ID, User: d.User, Key: d.Key, Chain: d.Chain}
+	out := chat.Device{ID: d.ID, User: d.User, Key: d.Key, Chain: d.Chain, PacketRadio: d.Kinds.Has(uint64(content.KindPacketRadio))}
 	if len(d.Chain) > 0 {
 		out.Ends = d.Chain.Leaf().NotAfter
 	}

@@ -63,3 +63,9 @@ func Thinnest(channels []mesh.ChannelStatus) (out chat.Channel) {
 	}
 	return out
 }
+
+// OverIP tells whether another node is in contact by other means than a packet radio.
+func OverIP(neighbours []mesh.Neighbour, channels []mesh.ChannelStatus) bool {
+	return slices.ContainsFunc(neighbours, func(n mesh.Neighbour) bool { return n.Rx > 0 }) || // only links count bytes
+		slices.ContainsFunc(channels, func(c mesh.ChannelStatus) bool { return !c.Packet && len(c.Neighbours) > 0 })
+}

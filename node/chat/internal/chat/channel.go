@@ -26,5 +26,10 @@ func (c Channel) Thin() bool {
 	return c.Nodes > 1 && c.RateBps > 0 && c.RateBps/uint64(c.Nodes) < thinBps
 }
 
-// OnThinChannel tells whether the node shares a thin channel now.
-func (c *Config) OnThinChannel() bool { return c.Channel != nil && c.Channel().Thin() }
+// OnThinChannel tells whether the node shares a thin channel now, or has a packet radio.
+func (c *Config) OnThinChannel() bool {
+	return c.HasPacketRadio() || c.Channel != nil && c.Channel().Thin()
+}
+
+// HasPacketRadio tells whether the node has a radio without IP, working or not.
+func (c *Config) HasPacketRadio() bool { return c.PacketRadio != nil && c.PacketRadio() }

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"outrider/mesh/bundle"
+	"outrider/mesh/envelope"
 	"outrider/mesh/envelope/content"
 	"outrider/mesh/identity"
 	"outrider/mesh/steer"
@@ -191,6 +192,8 @@ type Message struct {
 	Fetched bool
 	// AwaitsFetch: the client that gets this received message should confirm that.
 	AwaitsFetch bool
+	// Form is the one in which it was encrypted last.
+	Form envelope.Form
 	Said
 }
 

@@ -284,6 +284,8 @@ type Device struct {
 	Prekeys []identity.PrekeyBundle // that are known, in any order, last resort included
 	Ends    time.Time               // of its certificate; zero: not known
 	Chain   identity.Chain
+
+	PacketRadio bool // it says that its node has one
 }
 
 // LastResort is the known prekey with number 0, nil if there is none.
@@ -367,6 +369,9 @@ type Config struct {
 	ReceiptDelay time.Duration
 	// Channel returns the node's radio channel as it is now. It must not block; nil: there is none.
 	Channel func() Channel
+	// PacketRadio tells whether the node has a radio without IP, such as LoRa; nil: it has none.
+	// OverIP tells whether another node is in contact by other means; nil: unknown.
+	PacketRadio, OverIP func() bool
 	// Unmarked keeps from relays which bundles are live positions and which are receipts.
 	Unmarked bool
 }

@@ -46,6 +46,8 @@ type Policy struct {
 	// and what people with BotsRead say.
 	Bot      string
 	BotsRead bool
+	// Compact treats the user as behind a packet radio. NoCompact keeps the user's conversations in the standard form.
+	Compact, NoCompact bool
 
 	MaxFile      uint64 // bytes; 0: no limit
 	MaxFileBy    string

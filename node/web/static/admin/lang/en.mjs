@@ -496,5 +496,6 @@ export default {
   'admin.looks.language': 'Language',
   'admin.switch.typing': 'Showing who is typing',
   'admin.switch.last-seen': 'Showing when people were last seen',
+  'admin.switch.compact': 'Compact messages: on, off or auto',
   'admin.switch.bots': 'The members are bots',
 };

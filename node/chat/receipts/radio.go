@@ -1,0 +1,39 @@
+package receipts
+
+import (
+	"math/rand/v2"
+	"time"
+
+	"outrider/mesh/bundle"
+	"outrider/mesh/envelope"
+	"outrider/node/chat/epochs"
+)
+
+// RadioPatience is how long receipts are gathered at most where they may cross a packet radio.
+// There each takes a second or two of a channel that all share.
+const RadioPatience = 15 * time.Minute
+
+// radioWait is how long the receipt for a message waits for others; 0 without a packet radio.
+// It is random, or all readers of a message would answer at once.
+func radioWait(ep *epochs.Epochs, e envelope.EpochID, p bundle.Precedence) time.Duration {
+	if p >= bundle.Immediate || !ep.EpochByRadio(e) {
+		return 0
+	}
+	return RadioPatience - rand.N(RadioPatience/3)
+}
+
+// EndRadioWaits makes due what is being gathered for a packet radio, and reports whether there is any.
+func (rc *Receipts) EndRadioWaits() (some bool) {
+	for e, r := range rc.rides {
+		if rc.epochs.EpochByRadio(e) {
+			rc.owed[e] |= r.what
+			rc.owedAt, some = 0, true
+		}
+	}
+	for c := range rc.tallies.due {
+		if e, _ := rc.epochs.Ring.Newest(rc.epochs.SealedAs(c)); rc.epochs.EpochByRadio(e) {
+			rc.tallies.due[c], some = 0, true
+		}
+	}
+	return some
+}
