@@ -3,15 +3,11 @@ package mesh
 import (
 	"context"
 	"fmt"
-	"math/rand/v2"
 	"slices"
 	"sync"
 	"time"
 
-	"outrider/mesh/identity"
 	"outrider/mesh/internal/broadcast"
-	"outrider/mesh/internal/frameauth"
-	"outrider/mesh/internal/step"
 )
 
 const (
@@ -72,6 +68,12 @@ func (s *Shell) Channels() (list []ChannelStatus) {
 		for class, d := range st.Airtime {
 			c.Airtime[airtimeKinds[class]] += d
 			c.LoadByKind[airtimeKinds[class]] += st.LoadByClass[class]
+		}
+		c.Waiting = map[string]int{}
+		for class, n := range st.Waiting {
+			if n > 0 {
+				c.Waiting[airtimeKinds[class]] += n
+			}
 		}
 		list = append(list, c)
 	}
@@ -140,178 +142,4 @@ func readMedium(ctx context.Context, m Medium, frames chan<- heardFrame) {
 			return
 		}
 	}
-}
-
-// A channelDriver joins medium, authentication and engine in one goroutine.
-type channelDriver struct {
-	medium Medium
-	auth   *frameauth.Endpoint
-	engine *broadcast.Engine
-	host   *channelHost
-	port   *channelPort
-
-	start             time.Time
-	started           bool // the engine has its items
-	refetch           time.Duration
-	tx, rx, malformed uint64
-	err               error
-}
-
-func newChannelDriver(ctx context.Context, s *Shell, c ChannelConfig) *channelDriver {
-	if c.RateBps == 0 {
-		c.RateBps = assumedRate
-	}
-	d := &channelDriver{medium: c.Medium, start: time.Now(), port: &channelPort{wake: make(chan struct{}, 1), status: ChannelStatus{Name: c.Name}}}
-	chance := rand.NewPCG(rand.Uint64(), rand.Uint64())
-	d.auth = frameauth.New(frameauth.Config{
-		Key: c.Key, Trust: c.Trust, FrameSize: c.FrameSize, Rand: chance,
-		Window:  func() time.Duration { return d.engine.Window() },
-		Quiet:   func() time.Duration { return d.engine.QuietWindow() },
-		Dropped: func(name uint32) { d.engine.Forget(broadcast.Name(name)) },
-	})
-	d.host = &channelHost{ctx: ctx, shell: s, nodeOf: d.auth.Node, notify: c.Contact, contacts: map[identity.NodeID]broadcast.Name{}}
-	d.engine = broadcast.New(0, broadcast.Config{
-		Self: broadcast.Name(d.auth.Name()), FrameSize: c.FrameSize - frameauth.Overhead, Overhead: c.Overhead + frameauth.Overhead,
-		Rate: int64(c.RateBps / 8), Rand: chance, Host: d.host,
-	})
-	d.publish()
-	return d
-}
-
-func (d *channelDriver) now() time.Duration { return time.Since(d.start) }
-
-func (d *channelDriver) run(ctx context.Context, done <-chan struct{}, frames <-chan heardFrame) {
-	alarm := time.NewTimer(time.Hour)
-	defer alarm.Stop()
-	var heard <-chan heardFrame // nil until started
-	for d.err == nil {
-		select {
-		case <-ctx.Done():
-			return
-		case <-done:
-			return
-		case <-alarm.C:
-		case <-d.port.wake:
-		case f := <-heard:
-			d.runTasks() // a revocation holds from the next frame on
-			d.receive(f)
-		}
-		if d.runTasks(); d.started && d.err == nil {
-			for range len(frames) { // they may make our requests needless
-				d.receive(<-frames)
-			}
-			heard = frames
-			alarm.Reset(d.transmit() - d.now())
-			d.publish()
-		}
-	}
-}
-
-func (d *channelDriver) runTasks() {
-	d.port.mu.Lock()
-	tasks := d.port.tasks
-	d.port.tasks = nil
-	d.port.mu.Unlock()
-	for _, task := range tasks {
-		task(d)
-	}
-}
-
-func (d *channelDriver) fail(err error) {
-	if d.err == nil {
-		d.err = err
-	}
-}
-
-func (d *channelDriver) recheck() { d.fail(d.auth.Recheck(d.now())) }
-
-// apply brings the engine up to date with the machine.
-func (d *channelDriver) apply(n step.ChannelUpdate) {
-	now := d.now()
-	if n.Reset {
-		d.started = true
-		d.recheck()
-		d.engine.Reset(now, n.All)
-	}
-	for _, c := range n.Changes {
-		if c.Purged {
-			d.engine.Purged(now, c.Key)
-		}
-		if c.Offered {
-			d.engine.Add(now, c.Item)
-		} else {
-			d.engine.Remove(now, c.Key)
-		}
-	}
-	if n.Reset || n.Pieces {
-		d.refetch = min(d.refetch, now+20*time.Millisecond)
-	}
-}
-
-func (d *channelDriver) receive(f heardFrame) {
-	if d.fail(f.err); d.err != nil {
-		return
-	}
-	now := d.now()
-	at := now - min(max(time.Since(f.at), 0), 10*time.Second) // a kernel timestamp follows the wall clock
-	payloads, member := d.auth.Open(now, at, f.raw)
-	if member {
-		if d.rx += uint64(len(f.raw)); len(payloads) == 0 {
-			d.engine.Foreign(at, len(f.raw)-frameauth.Overhead, false)
-		}
-	}
-	for _, p := range payloads {
-		if d.engine.Receive(now, p.At, broadcast.Name(p.From), p.Data) != nil {
-			d.malformed++
-		}
-	}
-	for _, name := range d.host.replaced {
-		d.engine.Forget(name)
-	}
-	d.host.replaced = nil
-}
-
-// transmit sends what is due, and returns when more may be.
-func (d *channelDriver) transmit() time.Duration {
-	if d.now() >= d.refetch {
-		d.refetch = d.now() + refetchPeriod
-		pieces, kept, archive := d.host.missing()
-		d.engine.SetArchive(archive)
-		d.engine.Fetch(d.now(), broadcast.File, pieces)
-		d.engine.Fetch(d.now(), broadcast.Kept, kept)
-	}
-	frames, next, err := d.auth.Poll(d.now())
-	d.fail(err)
-	for _, f := range frames {
-		d.engine.Foreign(d.now(), len(f)-frameauth.Overhead, true)
-	}
-	for {
-		if opening := d.auth.Opening(); d.now() < opening {
-			next = min(next, opening)
-			break
-		}
-		payload, again := d.engine.Poll(d.now())
-		if next = min(next, again); payload == nil {
-			break
-		}
-		if frames = append(frames, d.auth.Seal(payload)); !d.engine.Paired() {
-			break
-		}
-	}
-	for _, f := range frames { // together, or the gap in a pair would measure this processor
-		if d.medium.Send(f) == nil { // otherwise it is lost, as on the air
-			d.tx += uint64(len(f))
-		}
-	}
-	return min(next, d.refetch)
-}
-
-func (d *channelDriver) publish() {
-	stats := d.engine.Stats(d.now())
-	d.host.rate = stats.Rate
-	d.port.mu.Lock()
-	defer d.port.mu.Unlock()
-	d.port.stats = stats
-	c := &d.port.status
-	c.Tx, c.Rx, c.Rejected, c.Neighbours = d.tx, d.rx, d.malformed+d.auth.Rejected(), d.host.neighbours
 }

@@ -87,14 +87,14 @@ func (h *channelHost) Wants(key broadcast.Key, class broadcast.Class) (wanted bo
 }
 
 // missing stores the leaves whose proof has arrived, and lists what is still to fetch.
-func (h *channelHost) missing() (pieces, kept []broadcast.Key, archive bool) {
+func (h *channelHost) missing(only map[broadcast.Key]bool) (pieces, kept []broadcast.Key, archive bool) {
 	early := h.unproven
 	h.unproven = nil
 	for _, l := range early {
 		h.deliverPiece(l)
 	}
 	h.shell.look(func(m *Machine, now Time) {
-		pieces, kept, archive = m.files.MissingPieces(now), m.missingKept(), m.tags.HasArchive()
+		pieces, kept, archive = m.files.MissingPieces(now, only), m.missingKept(), m.tags.HasArchive()
 	})
 	return slices.DeleteFunc(pieces, h.isEarly), kept, archive
 }
@@ -162,9 +162,10 @@ func (h *channelHost) Deliver(from broadcast.Name, sole bool, key broadcast.Key,
 		return h.deliverPiece(earlyLeaf{channelPiece{from: h.node(from), sole: sole}, key, bytes.Clone(c.Body)})
 	}
 	b, err := bundle.Parse(slices.Concat([]byte{byte(len(c.Note))}, c.Note, c.Body))
-	if err != nil {
-		return false
-	}
+	return err == nil && h.deliverBundle(from, key, b)
+}
+
+func (h *channelHost) deliverBundle(from broadcast.Name, key broadcast.Key, b bundle.Bundle) bool {
 	head := frame.Head{Hop: b.Hop, Header: b.Header, PayloadHash: sha256.Sum256(b.Payload), Size: len(b.Payload), Blob: frame.Descriptor(b.Header, b.Payload)}
 	head.ID = bundle.HashOf(b.Header.Raw(), head.PayloadHash).ID()
 	var matches bool
@@ -172,6 +173,7 @@ func (h *channelHost) Deliver(from broadcast.Name, sole bool, key broadcast.Key,
 		return false
 	}
 	in := channelBundle{from: h.node(from), head: head, cheap: head.Blob != nil && head.Blob.Length <= uint64(h.rate)*cheapFile}
+	var err error
 	if in.token, err = h.intake(b.Payload); err == nil {
 		h.shell.post(in)
 	}

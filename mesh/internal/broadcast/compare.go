@@ -2,7 +2,6 @@ package broadcast
 
 import (
 	"slices"
-	"time"
 
 	"outrider/mesh/reconcile"
 )
@@ -22,6 +21,7 @@ type step struct {
 	sums       int
 	ready, due Time
 	opening    bool // caused by a digest, and dropped when that is explained
+	firm       bool // not left to another node
 	repeats    int
 }
 
@@ -64,7 +64,7 @@ func (c *comparer) open(now Time, diff uint32, flux basis, t timing) bool {
 		s = &standing{diff: diff}
 		c.standings = append(c.standings[max(0, len(c.standings)-31):], s)
 	}
-	s.next, s.tries = now+min(t.rtt<<s.tries, 10*time.Minute), min(s.tries+1, 14)
+	s.next, s.tries = now+min(t.rtt<<s.tries, t.rarely), min(s.tries+1, 14)
 	c.opened, c.last, c.quiet = now, now, now+t.rtt
 	return s.tries <= 3
 }

@@ -14,10 +14,15 @@ type echo struct {
 // Foreign counts a frame that is not the engine's, such as a certificate. Its size is
 // without Config.Overhead.
 func (e *Engine) Foreign(now Time, size int, sent bool) {
-	if sent {
-		e.pacer.sent(now, e.meter.air(size), len(e.near.all))
-	} else {
-		e.pacer.heard(now, e.meter.air(size), e.timing().hold)
+	switch air := e.meter.air(size); {
+	case e.cfg.Packet != nil && sent:
+		e.budget.sent(now, air, e.pause(now, air))
+	case e.cfg.Packet != nil:
+		e.budget.heard(now, air)
+	case sent:
+		e.pacer.sent(now, air, len(e.near.all))
+	default:
+		e.pacer.heard(now, air, e.timing().hold)
 		e.meter.arrived = now
 	}
 	e.meter.used(now, size, usage{})

@@ -30,6 +30,18 @@ func (c *custody) open(class Class, n Name) (keys []Key) {
 	return keys
 }
 
+// unconfirmed reports whether there is a message that no neighbour is known to hold.
+func (c *custody) unconfirmed() bool {
+	for _, class := range c.holders[:Live] {
+		for _, holders := range class {
+			if len(holders) == 0 {
+				return true
+			}
+		}
+	}
+	return false
+}
+
 // confirm reports whether a neighbour's statement is news.
 func (c *custody) confirm(class Class, key Key, n Name) bool {
 	holders, ok := c.holders[class][key]

@@ -16,7 +16,9 @@
 //  3. Frames carry a digest of the sender's sets. A difference that recent traffic does
 //     not explain starts a set reconciliation.
 //
-// mesh/PROTOCOL.md has the wire format.
+// On a packet radio (see Packet) a budget takes the place of congestion control.
+//
+// mesh/BROADCAST.md has the wire format.
 package broadcast
 
 import "time"

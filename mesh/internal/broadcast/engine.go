@@ -14,6 +14,9 @@ type Config struct {
 	Rate      int64 // first estimate, in bytes per second
 	Rand      rand.Source
 	Host      Host
+	// Gate returns how long a frame has to wait. It may be nil.
+	Gate   func(size int, urgent bool) time.Duration
+	Packet *Packet // nil for an IP channel
 }
 
 // An Engine is one node on one channel. It is not safe for concurrent use.
@@ -26,6 +29,9 @@ type Engine struct {
 	pacer pacer
 	near  neighbours
 	inventory
+
+	gate, urgentGate gate
+	budget           budget // of a packet radio
 
 	archive  bool // this node serves one
 	seq      uint16
@@ -47,6 +53,8 @@ type inventory struct {
 	notices   notices
 	custody   custody
 	kept      archiveFeed
+	offers    offers
+	requested recent[struct{}] // by any neighbour on a packet radio
 }
 
 // New returns an engine without items.
@@ -54,6 +62,10 @@ func New(now Time, c Config) *Engine {
 	e := &Engine{
 		cfg: c, host: c.Host, rand: rand.New(c.Rand), active: now,
 		meter: newMeter(c.Rate, c.Overhead), pacer: pacer{share: maxShare}, near: neighbours{due: never},
+	}
+	if c.Packet != nil {
+		e.meter.known, e.meter.loss, e.meter.window = c.Packet.Airtime, 0, packetLoadWindow
+		e.retune()
 	}
 	e.Reset(now, nil)
 	e.probe = now + e.within(e.probePeriod())
@@ -70,7 +82,9 @@ func (e *Engine) Reset(now Time, items []Item) {
 	for _, it := range items {
 		e.hold(now, it)
 	}
-	e.beacon = now + e.within(e.timing().window)
+	if e.beacon = now + e.within(e.timing().window); e.cfg.Packet != nil {
+		e.active, e.beacon = now, now+3*e.Window()+e.within(4*e.Window())
+	}
 }
 
 // hold reports whether the item is new in a set.
@@ -103,8 +117,15 @@ func (e *Engine) Add(now Time, it Item) {
 		return
 	}
 	e.sets[it.Class].changed(now, it.Key)
-	e.in.remove(it.Key)
-	if e.active = now; len(e.near.all) == 0 {
+	if e.in.remove(it.Key); e.cfg.Packet != nil {
+		e.spread(now, it)
+		return
+	}
+	if e.active = now; e.gate.held && it.Own && it.Class <= Mail { // whoever is there afterwards
+		e.push(now, it, []Name{anybody}, 0)
+		return
+	}
+	if len(e.near.all) == 0 {
 		return
 	}
 	everybody, t := e.near.names(func(*neighbour) bool { return true }), e.timing()
@@ -208,6 +229,10 @@ func (e *Engine) Purged(now Time, key Key) {
 	if !ok {
 		return
 	}
+	if e.cfg.Packet != nil {
+		e.spreadPurge(now, it, secret)
+		return
+	}
 	n := notice{kind: kindPurge, class: max(it.Class, Mail), key: key, secret: secret, left: 2, due: never}
 	from := e.senderOf(^key)
 	if from != nil {
@@ -229,7 +254,7 @@ func (e *Engine) Purged(now Time, key Key) {
 // Fetch asks for items of class File or Kept, for as long as the host wants them.
 func (e *Engine) Fetch(now Time, class Class, keys []Key) {
 	for _, key := range keys {
-		if e.in.find(key) != nil || e.in.resting(now, key) {
+		if e.in.find(key) != nil || e.in.resting(now, key) || e.barred(class) {
 			continue
 		}
 		w := e.in.add(now, key, class, 0)
@@ -263,15 +288,28 @@ func (e *Engine) confirm(n *neighbour, on bool) {
 }
 
 // frameSize keeps a frame to about 0.6 s, which is how long FLASH may wait for it.
-func (e *Engine) frameSize() int { return min(e.cfg.FrameSize, max(int(e.meter.rate*6/10), 640)) }
+func (e *Engine) frameSize() int {
+	if e.cfg.Packet != nil {
+		return e.cfg.FrameSize
+	}
+	return min(e.cfg.FrameSize, max(int(e.meter.rate*6/10), 640))
+}
 
-func (e *Engine) timing() timing { return timingOf(&e.meter, e.frameSize(), len(e.near.all)) }
+func (e *Engine) timing() timing {
+	if e.cfg.Packet != nil {
+		return e.budget.timing()
+	}
+	return timingOf(&e.meter, e.frameSize(), len(e.near.all))
+}
 
 // Window is the time over which nodes spread answers that compete.
 func (e *Engine) Window() time.Duration { return max(e.timing().window, 6*e.timing().slot) }
 
 // QuietWindow is what Window would be if no frame waited in a radio.
 func (e *Engine) QuietWindow() time.Duration {
+	if e.cfg.Packet != nil {
+		return e.Window()
+	}
 	m := e.meter
 	m.queue = 0
 	t := timingOf(&m, e.frameSize(), len(e.near.all))
@@ -296,6 +334,7 @@ type Stats struct {
 	BacklogAge   time.Duration
 	MessageAge   time.Duration // BacklogAge of Urgent and Mail alone
 	LoadByClass  [Classes + 1]int
+	Waiting      [Classes]int // to be sent
 }
 
 // Stats returns the measurements.
@@ -309,10 +348,14 @@ func (e *Engine) Stats(now Time) Stats {
 		s.Backlog, s.BacklogBytes, s.BacklogAge = s.Backlog+1, s.BacklogBytes+int64(size), max(s.BacklogAge, now-since)
 	}
 	for _, j := range e.out.jobs {
-		count(j.Class, j.since, int(j.Size))
+		if j.sent == 0 || e.cfg.Packet == nil {
+			s.Waiting[j.Class]++
+			count(j.Class, j.since, int(j.Size))
+		}
 	}
 	for _, w := range e.in.wants {
 		switch {
+		case w.passive:
 		case !slices.ContainsFunc(w.holders, func(h Name) bool { return e.near.get(h) != nil }): // it waits for a contact
 		case w.part != nil:
 			count(w.class, w.since, w.part.lacks()*symbolSize)

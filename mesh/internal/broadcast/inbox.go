@@ -22,6 +22,8 @@ type want struct {
 	ready   Time // earliest time of the next request
 	latest  Time // until when that may wait for a busy holder
 	tries   int
+	passive bool // collected from what is heard, and never asked for
+	named   bool // all of it was asked for
 
 	part   *decoder
 	source Name // of all its symbols; 0 if there were several
@@ -35,6 +37,7 @@ type arrival struct {
 	from  Name
 	retry Time
 	count uint8
+	asked bool // it was not pushed
 }
 
 // An inbox tracks what is missing, and collects its symbols.
@@ -124,12 +127,13 @@ func (w *want) coveredBy(q request) bool {
 
 // asked waits for the answer to a request, ours or an overheard one.
 func (w *want) asked(now Time, t timing) {
+	w.named = w.named || w.part == nil
 	wait := t.rtt << max(w.tries-1, 0)
 	if w.class > Mail {
 		wait *= 2
 	}
 	if len(w.holders) == 0 {
-		wait = min((t.rtt+t.window)<<min(w.tries, 6), 5*time.Minute)
+		wait = min((t.rtt+t.window)<<min(w.tries, 6), t.seek)
 	}
 	w.ready, w.latest, w.tries = now+wait, now+t.hold, min(w.tries+1, 12)
 }
@@ -144,11 +148,14 @@ func (w *want) readyAt(near *neighbours) Time {
 
 // foremost lists the wants that may be requested. The rest would only wait at the holder.
 func (in *inbox) foremost() (list []*want) {
-	if len(in.wants) <= maxAsked {
+	if len(in.wants) <= maxAsked && !slices.ContainsFunc(in.wants, func(w *want) bool { return w.passive }) {
 		return in.wants
 	}
 	counts := map[uint64]int{}
 	for _, w := range in.wants {
+		if w.passive {
+			continue
+		}
 		queue := uint64(w.holder())<<8 | uint64(w.class)
 		if counts[queue]++; counts[queue] <= maxAsked || w.holder() == 0 || w.part != nil {
 			list = append(list, w)
@@ -217,7 +224,7 @@ func (in *inbox) stalled(now Time, w *want, t timing) bool {
 	if w.begun == 0 {
 		w.begun = now
 	}
-	turn := max(5*time.Minute, 1000*t.frame)
+	turn := t.attempt
 	if a := in.arrivals.get(w.key); a != nil {
 		turn <<= a.count // the channel may just be full
 	}
@@ -239,7 +246,7 @@ func (in *inbox) makeRoom(size int) {
 func (in *inbox) arrived(now Time, w *want, from Name, good bool) {
 	a := in.arrivals.use(w.key)
 	if good {
-		a.from, a.retry = from, now+5*time.Second<<a.count
+		a.from, a.retry, a.asked = from, now+5*time.Second<<a.count, w.named
 		in.remove(w.key)
 	} else if w.part, w.begun = nil, 0; len(w.holders) > 1 {
 		w.holders = append(w.holders[1:], w.holders[0])
@@ -265,8 +272,7 @@ func (in *inbox) review(now Time, near *neighbours, wanted func(Key, Class) bool
 }
 
 // fill adds the requests that are ready.
-func (in *inbox) fill(now Time, b *builder, last Class, near *neighbours, t timing) {
-	wants := in.foremost()
+func (in *inbox) fill(now Time, b *builder, wants []*want, last Class, near *neighbours, t timing) {
 	for i, first := range wants {
 		if first.class > last || first.readyAt(near) > now {
 			continue
@@ -305,7 +311,7 @@ func (in *inbox) seekAgain(at Time) {
 // fetching has a bit for each class of which a holder is being asked for something.
 func (in *inbox) fetching() (mask uint8) {
 	for _, w := range in.wants {
-		if len(w.holders) > 0 {
+		if len(w.holders) > 0 && !w.passive {
 			mask |= 1 << w.class
 		}
 	}
@@ -315,7 +321,7 @@ func (in *inbox) fetching() (mask uint8) {
 // keysOf lists the first few of them.
 func (in *inbox) keysOf(class Class) (keys []Key) {
 	for _, w := range in.wants {
-		if w.class == class && len(w.holders) > 0 && len(keys) < maxChanges {
+		if w.class == class && !w.passive && len(w.holders) > 0 && len(keys) < maxChanges {
 			keys = append(keys, w.key)
 		}
 	}

@@ -15,7 +15,9 @@ const (
 // a radio behind an Ethernet port, but receivers can: when a frame had to wait for the one
 // before, the gap between their arrivals is its airtime.
 type meter struct {
-	overhead int // bytes on the air besides a frame's own
+	overhead int                          // bytes on the air besides a frame's own
+	known    func(size int) time.Duration // the airtime, if the modem tells it
+	window   time.Duration                // over which the load is taken
 	rate     int64
 	samples  [7]int64 // the latest first
 	fresh    int      // samples since the last long pause
@@ -26,7 +28,7 @@ type meter struct {
 	loss  int           // moving average, in parts of lossUnit
 
 	airtime  [Classes + 1]time.Duration // the last is overhead
-	recent   time.Duration              // airtime, decaying over loadWindow
+	recent   time.Duration              // airtime, decaying over the window
 	recentBy [Classes + 1]time.Duration // the same, divided as airtime is
 	recentAt Time
 }
@@ -34,16 +36,21 @@ type meter struct {
 const (
 	lossUnit   = 100_000
 	loadWindow = 30 * time.Second
+
+	packetLoadWindow = 5 * time.Minute
 )
 
 func newMeter(rate int64, overhead int) meter {
-	m := meter{overhead: overhead, loss: lossUnit / 10}
+	m := meter{overhead: overhead, window: loadWindow, loss: lossUnit / 10}
 	m.adopt(rate)
 	return m
 }
 
 // air is the channel time of a frame.
 func (m *meter) air(size int) time.Duration {
+	if m.known != nil {
+		return m.known(size)
+	}
 	return time.Duration(size+m.overhead) * time.Second / time.Duration(m.rate)
 }
 
@@ -98,7 +105,7 @@ func (m *meter) used(now Time, size int, payload usage) {
 	}
 	m.recent, m.recentAt = m.decayed(now, m.recent)+rest, now
 	for class, n := range payload {
-		d := m.air(n - m.overhead)
+		d := min(time.Duration(n)*time.Second/time.Duration(m.rate), rest)
 		m.airtime[class] += d
 		m.recentBy[class] += d
 		rest -= d
@@ -108,17 +115,17 @@ func (m *meter) used(now Time, size int, payload usage) {
 }
 
 func (m *meter) decayed(now Time, d time.Duration) time.Duration {
-	left := max(loadWindow-(now-m.recentAt), 0)
-	return d / (loadWindow / time.Millisecond) * (left / time.Millisecond)
+	left := max(m.window-(now-m.recentAt), 0)
+	return d / (m.window / time.Millisecond) * (left / time.Millisecond)
 }
 
 func (m *meter) loadPercent(now Time) int {
-	return int(min(100, m.decayed(now, m.recent)*100/loadWindow))
+	return int(min(100, m.decayed(now, m.recent)*100/m.window))
 }
 
 // loadByClass divides the load, in percentage points.
 func (m *meter) loadByClass(now Time) (load [Classes + 1]int) {
-	whole := max(loadWindow, m.decayed(now, m.recent))
+	whole := max(m.window, m.decayed(now, m.recent))
 	for class, d := range m.recentBy {
 		load[class] = int((m.decayed(now, d)*100 + whole/2) / whole)
 	}

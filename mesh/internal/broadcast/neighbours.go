@@ -26,6 +26,11 @@ type neighbour struct {
 	hears     map[Name]Time // when it last listed them
 	archive   bool
 
+	// On a packet radio:
+	unproven bool            // its last frame was not signed
+	covered  bool            // a faster way leads to it
+	yields   [setCount]uint8 // differences in a row that could be left to others
+
 	seq      uint16
 	lastAt   Time
 	lastSize int
@@ -138,6 +143,18 @@ func (t *neighbours) within(sender *neighbour) func(Name) bool {
 // beyond lists the neighbours that are out of a sender's range.
 func (t *neighbours) beyond(sender *neighbour) []Name {
 	return t.names(func(n *neighbour) bool { return n.confirmed && !sender.reaches(n) })
+}
+
+// hidden reports whether a neighbour hears a node that self does not.
+func (t *neighbours) hidden(self Name) bool {
+	for _, n := range t.all {
+		for name := range n.hears {
+			if name != self && t.get(name) == nil {
+				return true
+			}
+		}
+	}
+	return false
 }
 
 // relays reports whether self has the lowest name of those that reach both nodes.

@@ -75,7 +75,7 @@ func (q *notices) fill(b *builder, last Class) {
 			}
 			continue
 		}
-		if done[first.kind][first.class] || b.room() < 8 {
+		if done[first.kind][first.class] || b.room() < 8 || first.kind == kindKnown && b.packet && !b.signed {
 			continue
 		}
 		done[first.kind][first.class] = true

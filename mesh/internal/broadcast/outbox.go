@@ -23,7 +23,14 @@ type job struct {
 	due     Time // from then on it causes one
 	copies  int  // to follow, if it fits one frame
 	need    [maxBlocks]int
+
+	requested bool
+	begun     bool // some of its symbols have gone
+	sent      int  // copies that have gone since it was pushed or requested
 }
+
+// alert reports whether the job is urgent and no neighbour has caused it.
+func (j *job) alert() bool { return j.Queue == Urgent && j.Own && j.asker == 0 }
 
 // express reports whether the job is a short message that somebody is waiting for.
 func (j *job) express() bool { return j.Queue <= Mail && j.Size <= expressSize }
@@ -125,6 +132,7 @@ func (o *outbox) request(now Time, it Item, by Name, missing []byte, heard uint1
 	for b := range need {
 		j.need[b] = max(j.need[b], need[b])
 	}
+	j.requested, j.sent = true, 0
 	if j.ready, j.due = now, now; !slices.Contains(j.targets, by) && len(j.targets) < maxNeighbours {
 		j.targets = append(j.targets, by)
 	}
@@ -138,6 +146,13 @@ func (o *outbox) served(which func(*job) bool, who func(Name) bool) {
 		}
 		return len(j.targets) == 0
 	})
+}
+
+// acknowledged ends the repetitions of an item once one of its targets has it.
+func (o *outbox) acknowledged(key Key, by Name) {
+	if j := o.find(key); j != nil && j.sent > 0 && (j.Own || slices.Contains(j.targets, by)) {
+		o.remove(key)
+	}
 }
 
 // overheard counts what another holder sent to the nodes in its range.
@@ -192,20 +207,25 @@ func (o *outbox) contentOf(now Time, j *job) *Content {
 func (o *outbox) fill(now Time, b *builder, j *job, seq uint16, gap time.Duration) bool {
 	c := o.contentOf(now, j)
 	const symbolsHead = 8 + 1 + 3 + 2
-	largest := b.limit - headerSize - recordOverhead
+	largest := b.limit - b.head() - recordOverhead
 	if c == nil || symbolsHead+len(c.Note)+symbolSize > largest {
 		o.remove(j.Key)
 		return true
 	}
 	h := o.history.use(j.Key)
 	note := func(block, n int) { h.bursts = append(h.bursts[max(0, len(h.bursts)-7):], burst{now, seq, block, n}) }
-	if 9+len(c.Note)+len(c.Body) <= largest {
-		if !b.add(record{kind: kindWhole, class: j.Class, key: j.Key, note: c.Note, data: c.Body}) {
+	whole, head := kindWhole, 9
+	if b.packet && j.Class != File {
+		whole, head = kindBundle, 1
+	}
+	if head+len(c.Note)+len(c.Body) <= largest {
+		if !b.add(record{kind: whole, class: j.Class, key: j.Key, note: c.Note, data: c.Body}) {
 			return false
 		}
 		note(0, allSymbols)
 		j.ready, j.due = now+gap, now+gap+j.Queue.patience()
-		if j.copies--; j.copies < 0 {
+		j.sent++
+		if j.copies--; j.copies < 0 || b.packet && j.requested {
 			o.remove(j.Key)
 		}
 		return true
@@ -220,7 +240,7 @@ func (o *outbox) fill(now Time, b *builder, j *job, seq uint16, gap time.Duratio
 			note(block, n)
 			h.next[block] += uint8(n)
 			j.need[block] -= n
-			j.due = min(j.due, now)
+			j.due, j.begun = min(j.due, now), true
 		}
 		if j.need[block] > 0 {
 			return false

@@ -116,6 +116,10 @@ type timing struct {
 	rtt    time.Duration // until an answer is overdue
 	busy   time.Duration // for which a sender is believed that it has more to send
 	hold   time.Duration // longest that a request waits for a busy holder
+
+	attempt time.Duration // after which an incomplete item is fetched from another holder
+	seek    time.Duration // longest pause in the search for a holder
+	rarely  time.Duration // between comparisons of a lasting difference
 }
 
 func timingOf(m *meter, frame, neighbours int) (t timing) {
@@ -125,5 +129,7 @@ func timingOf(m *meter, frame, neighbours int) (t timing) {
 	t.rtt = 2*(t.frame+m.queue) + 150*time.Millisecond
 	t.busy = t.rtt + 8*t.frame
 	t.hold = max(50*t.frame, m.air(48<<10)) + t.rtt
+	t.attempt, t.rarely = max(5*time.Minute, 1000*t.frame), 10*time.Minute
+	t.seek = 5 * time.Minute
 	return t
 }

@@ -12,6 +12,9 @@ const repairBurst = time.Minute
 // Receive takes an authenticated frame that arrived at a time no later than now. It fails
 // for a malformed one, which changes nothing.
 func (e *Engine) Receive(now, at Time, from Name, frame []byte) error {
+	if e.cfg.Packet != nil {
+		return e.receivePacket(now, from, frame)
+	}
 	h, records, err := parse(frame)
 	if err != nil {
 		return err
@@ -130,6 +133,10 @@ func (e *Engine) want(now Time, n *neighbour, key Key, class Class) *want {
 		if w = e.in.add(now, key, class, n.name); w == nil {
 			return nil
 		}
+		w.passive = e.cfg.Packet != nil
+	}
+	if class != Live && class != Large && !n.covered && !e.barred(class) {
+		w.passive = false
 	}
 	w.heldBy(now, n.name)
 	return w
@@ -150,7 +157,7 @@ func (e *Engine) onContent(now Time, n *neighbour, r *record) {
 			return
 		}
 	}
-	good := e.host.Deliver(n.name, r.kind == kindWhole || w.source != 0, w.key, r.class, Content{r.note, body})
+	good := e.host.Deliver(n.name, e.cfg.Packet == nil && (r.kind == kindWhole || w.source != 0), w.key, r.class, Content{r.note, body})
 	e.in.arrived(now, w, n.name, good)
 	switch {
 	case good && r.class < setCount:
@@ -162,7 +169,7 @@ func (e *Engine) onContent(now Time, n *neighbour, r *record) {
 
 func (e *Engine) onHave(now Time, n *neighbour, key Key, class Class) {
 	if it, held := e.item(key); held && class != Kept {
-		e.out.served(func(j *job) bool { return j.Key == key }, func(t Name) bool { return t == n.name })
+		e.out.served(func(j *job) bool { return j.Key == key && !(n.unproven && j.requested) }, func(t Name) bool { return t == n.name })
 		e.carried(n, it.Class, key)
 		return
 	}
@@ -176,7 +183,7 @@ func (e *Engine) onHave(now Time, n *neighbour, key Key, class Class) {
 }
 
 func (e *Engine) carried(n *neighbour, class Class, key Key) {
-	if n.confirmed && e.custody.confirm(class, key, n.name) {
+	if n.confirmed && !n.unproven && e.custody.confirm(class, key, n.name) {
 		e.host.Carried(key, n.name)
 	}
 }
@@ -219,7 +226,9 @@ func (e *Engine) offered(key Key, class Class, by Name) (Item, bool) {
 }
 
 func (e *Engine) onRequest(now Time, n *neighbour, r *record, q request) {
-	if !n.confirmed {
+	if e.cfg.Packet != nil {
+		e.requested.use(q.key)
+	} else if !n.confirmed {
 		return
 	}
 	t := e.timing()
@@ -233,6 +242,10 @@ func (e *Engine) onRequest(now Time, n *neighbour, r *record, q request) {
 	switch {
 	case ok && r.to == 0:
 		e.notices.add(notice{kind: kindHave, class: it.Class, key: it.Key, target: n.name, left: 1, due: now + e.backoff(t)})
+	case ok && e.cfg.Packet != nil: // only our last frame can have crossed the request
+		if !e.barred(it.Class) {
+			e.out.request(now, it, n.name, q.missing, e.seq-1, t.frame+t.slot)
+		}
 	case ok:
 		if now < n.repair.Ready(3*repairBurst) {
 			it.Queue = max(it.Queue, File)

@@ -80,7 +80,7 @@ func (e *Engine) fillComparisons(now Time, b *builder, class Class) {
 		}
 		diff := n.digest[class] ^ s.digest
 		flux := s.inFlux(now, e.in.keysOf(class))
-		if st.opening && (e.premature(now, class) || flux.reduce(diff) == 0) {
+		if st.opening && (e.cfg.Packet == nil && e.premature(now, class) || flux.reduce(diff) == 0) {
 			continue
 		}
 		r := s.describe(st.span, st.sums, e.mostKeys())

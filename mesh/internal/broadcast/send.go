@@ -13,7 +13,14 @@ const (
 // Poll returns a frame to send now, or nil and the time at which to poll again. The
 // driver polls after every other call too.
 func (e *Engine) Poll(now Time) (frame []byte, next Time) {
-	next = e.tidy(now)
+	if e.cfg.Packet != nil {
+		return e.pollPacket(now)
+	}
+	next = e.Tidy(now)
+	if open := e.Open(now); open > now {
+		e.paired = false
+		return nil, min(next, open)
+	}
 	if e.paired {
 		if frame = e.secondOfPair(now); frame != nil {
 			return frame, now
@@ -53,8 +60,15 @@ func (e *Engine) Poll(now Time) (frame []byte, next Time) {
 	return e.finish(now, b, 0), now
 }
 
-// tidy does what is due besides sending, and returns when there is more.
-func (e *Engine) tidy(now Time) Time {
+// Tidy does what is due besides sending, and returns when there is more. Poll includes it.
+func (e *Engine) Tidy(now Time) Time {
+	if e.cfg.Packet != nil {
+		hold := e.timing().hold
+		e.in.wants = slices.DeleteFunc(e.in.wants, func(w *want) bool { return w.passive && now > w.ready+hold })
+		if e.gate.held {
+			return never
+		}
+	}
 	for _, name := range e.near.names(func(n *neighbour) bool { return now >= n.expires() }) {
 		e.Forget(name)
 	}
@@ -141,18 +155,20 @@ func (e *Engine) feedbackFactor(now Time) time.Duration {
 	return askers * 100 / feedbackShare
 }
 
+// feedbackUpTo is when feedback about the classes up to last needs a frame.
+func (e *Engine) feedbackUpTo(last Class) Time {
+	at := min(e.notices.due(last), e.in.due(last, &e.near, e.timing()))
+	for i := range min(last+1, setCount) {
+		at = min(at, e.comparers[i].due())
+	}
+	return at
+}
+
 func (e *Engine) feedbackDue() Time {
 	if len(e.near.all) == 0 {
 		return never
 	}
-	due := func(last Class) Time {
-		at := min(e.notices.due(last), e.in.due(last, &e.near, e.timing()))
-		for i := range min(last+1, setCount) {
-			at = min(at, e.comparers[i].due())
-		}
-		return at
-	}
-	at := min(e.near.due, due(Mail), max(due(Kept), e.restrained()+e.backoff(e.timing())))
+	at := min(e.near.due, e.feedbackUpTo(Mail), max(e.feedbackUpTo(Kept), e.restrained()+e.backoff(e.timing())))
 	for _, x := range e.echoes {
 		at = min(at, x.due)
 	}
@@ -198,7 +214,7 @@ func (e *Engine) fillFeedback(now Time, b *builder) {
 	e.fillComparisons(now, b, Mail)
 	if len(e.near.all) > 0 {
 		e.in.review(now, &e.near, e.host.Wants)
-		e.in.fill(now, b, last, &e.near, e.timing())
+		e.in.fill(now, b, e.in.foremost(), last, &e.near, e.timing())
 	}
 	if b.empty() && e.feedbackDue() > now {
 		return // the rest does not deserve a frame

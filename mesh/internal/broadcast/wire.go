@@ -62,6 +62,9 @@ const (
 	kindNeighbours
 	kindEcho
 	kindKnown
+	kindBundle // this and the following exist on packet radios only
+	kindState
+	kindOffer
 	kinds
 )
 
@@ -85,6 +88,10 @@ type record struct {
 	words   []uint32 // digest; neighbours: their names
 	unsure  uint8    // neighbours: so many at the start have not confirmed the sender
 	partial bool     // neighbours: there are more
+
+	packet  bool  // it has the form of a packet radio
+	classes uint8 // state: a bit for each digest in words; size is the interval in minutes
+	archive bool  // state
 }
 
 // A request names an item and how many symbols of each block are missing; no counts
@@ -102,15 +109,23 @@ func (r *record) appendBody(b []byte) []byte {
 	case kindSymbols:
 		b = appendShort(be.AppendUint64(b, uint64(r.key)), r.note)
 		b = append(binary.AppendUvarint(b, uint64(r.size)), r.block, r.index)
-	case kindPurge:
+	case kindBundle:
+		b = appendShort(b, r.note)
+	case kindState:
+		if b = append(binary.AppendUvarint(b, uint64(r.size)), r.classes); r.archive {
+			b[len(b)-1] |= 0x80
+		}
+	case kindPurge, kindOffer:
 		b = be.AppendUint64(b, uint64(r.key))
 	case kindWant:
-		b = be.AppendUint16(be.AppendUint32(b, uint32(r.to)), r.seq)
+		if b = r.appendName(b, uint32(r.to)); !r.packet {
+			b = be.AppendUint16(b, r.seq)
+		}
 		for _, q := range r.requests {
 			b = appendShort(be.AppendUint64(b, uint64(q.key)), q.missing)
 		}
 	case kindSums, kindList:
-		b = binary.AppendUvarint(be.AppendUint32(b, uint32(r.to)), uint64(r.span))
+		b = binary.AppendUvarint(r.appendName(b, uint32(r.to)), uint64(r.span))
 		if r.kind == kindSums {
 			b = binary.AppendUvarint(b, uint64(r.size))
 		}
@@ -118,6 +133,10 @@ func (r *record) appendBody(b []byte) []byte {
 		if b = append(b, r.unsure); r.partial {
 			b[len(b)-1] |= 0x80
 		}
+		for _, name := range r.words {
+			b = r.appendName(b, name)
+		}
+		return b
 	case kindEcho:
 		b = append(be.AppendUint16(be.AppendUint16(be.AppendUint32(b, uint32(r.to)), r.seq), uint16(r.size)), r.rate)
 	}
@@ -130,6 +149,20 @@ func (r *record) appendBody(b []byte) []byte {
 	return append(b, r.data...)
 }
 
+func (r *record) nameSize() int {
+	if r.packet {
+		return packetNameSize
+	}
+	return 4
+}
+
+func (r *record) appendName(b []byte, name uint32) []byte {
+	for i := r.nameSize() - 1; i >= 0; i-- {
+		b = append(b, byte(name>>(8*i)))
+	}
+	return b
+}
+
 func appendShort(b, part []byte) []byte { return append(append(b, byte(len(part))), part...) }
 
 // A builder fills one frame.
@@ -137,13 +170,16 @@ type builder struct {
 	buf     []byte
 	limit   int
 	payload usage
+
+	packet, signed bool
+	acknowledges   bool // it says that a message is held
 }
 
 // usage is how many bytes of a frame are content, by class.
 type usage [Classes]int
 
 func (u *usage) count(r *record) {
-	if r.kind == kindWhole || r.kind == kindSymbols {
+	if r.kind == kindWhole || r.kind == kindSymbols || r.kind == kindBundle {
 		u[r.class] += len(r.data)
 	}
 }
@@ -158,10 +194,18 @@ const recordOverhead = 3
 // room is how large the body of one more record may be.
 func (b *builder) room() int { return b.limit - len(b.buf) - recordOverhead }
 
-func (b *builder) empty() bool { return len(b.buf) == headerSize }
+func (b *builder) head() int {
+	if b.packet {
+		return packetHeaderSize
+	}
+	return headerSize
+}
+
+func (b *builder) empty() bool { return len(b.buf) == b.head() }
 
 // add appends a record if it fits.
 func (b *builder) add(r record) bool {
+	r.packet = b.packet
 	body := r.appendBody(nil)
 	if len(body) > b.room() {
 		return false
@@ -169,6 +213,7 @@ func (b *builder) add(r record) bool {
 	b.buf = append(b.buf, byte(r.kind)<<3|byte(r.class))
 	b.buf = append(binary.AppendUvarint(b.buf, uint64(len(body))), body...)
 	b.payload.count(&r)
+	b.acknowledges = b.acknowledges || r.kind == kindHave && r.class <= Mail
 	return true
 }
 
@@ -220,19 +265,28 @@ func readAll[T Key | uint32](r *reader, width int) (list []T) {
 func parse(frame []byte) (h header, records []record, err error) {
 	r := reader{data: frame}
 	h = header{uint8(r.fixed(1)), uint16(r.fixed(2)), uint32(r.fixed(3)), uint8(r.fixed(1)), uint8(r.fixed(1)), uint8(r.fixed(1)), uint8(r.fixed(1))}
+	records, err = r.records(false)
+	return h, records, err
+}
+
+func (r *reader) records(packet bool) (records []record, err error) {
+	known := kindBundle
+	if packet {
+		known = kinds
+	}
 	for len(r.data) > 0 {
 		t := r.fixed(1)
-		body := reader{data: r.take(r.number(len(frame)))}
-		if rec := (record{kind: kind(t >> 3), class: Class(t & 7)}); rec.kind != kindPadding && rec.kind < kinds {
+		body := reader{data: r.take(r.number(len(r.data)))}
+		if rec := (record{kind: kind(t >> 3), class: Class(t & 7), packet: packet}); rec.kind != kindPadding && rec.kind < known {
 			rec.read(&body)
 			r.require(!body.bad && len(body.data) == 0)
 			records = append(records, rec)
 		}
 	}
 	if r.bad {
-		return header{}, nil, errMalformed
+		return nil, errMalformed
 	}
-	return h, records, nil
+	return records, nil
 }
 
 func (r *record) read(in *reader) {
@@ -245,15 +299,27 @@ func (r *record) read(in *reader) {
 		in.require(int(r.block) < blocksOf(r.size) && len(r.data) > 0 && len(r.data)%symbolSize == 0)
 	case kindPurge:
 		r.key, r.data = Key(in.fixed(8)), in.take(len(Secret{}))
+	case kindBundle:
+		r.note, r.data = in.take(in.number(maxNote)), in.rest()
+		in.require(r.class != File)
+	case kindState:
+		r.size, r.classes, r.words = in.number(maxInterval), uint8(in.fixed(1)), readAll[uint32](in, 4)
+		r.archive, r.classes = r.classes&0x80 != 0, r.classes&0x7f
+		in.require(len(r.words) == bits.OnesCount8(r.classes))
+	case kindOffer:
+		r.key, r.words = Key(in.fixed(8)), []uint32{uint32(in.fixed(4))}
+		in.require(r.class == Large || r.class == File)
 	case kindHave, kindKnown:
 		r.keys = readAll[Key](in, 8)
 	case kindWant:
-		r.to, r.seq = Name(in.fixed(4)), uint16(in.fixed(2))
+		if r.to = Name(in.fixed(r.nameSize())); !r.packet {
+			r.seq = uint16(in.fixed(2))
+		}
 		for len(in.data) > 0 {
 			r.requests = append(r.requests, request{Key(in.fixed(8)), in.take(in.number(maxBlocks))})
 		}
 	case kindSums, kindList:
-		r.to, r.span = Name(in.fixed(4)), span(in.number(int(maxSpan)))
+		r.to, r.span = Name(in.fixed(r.nameSize())), span(in.number(int(maxSpan)))
 		if r.kind == kindSums {
 			r.size = in.number(1 << 24)
 		}
@@ -264,7 +330,7 @@ func (r *record) read(in *reader) {
 		in.require(len(r.words) == int(setCount))
 	case kindNeighbours:
 		first := uint8(in.fixed(1))
-		r.unsure, r.partial, r.words = first&0x7f, first&0x80 != 0, readAll[uint32](in, 4)
+		r.unsure, r.partial, r.words = first&0x7f, first&0x80 != 0, readAll[uint32](in, r.nameSize())
 		in.require(len(r.words) <= maxNeighbours)
 	case kindEcho:
 		r.to, r.seq, r.size, r.rate = Name(in.fixed(4)), uint16(in.fixed(2)), int(in.fixed(2)), uint8(in.fixed(1))

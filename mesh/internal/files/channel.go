@@ -95,13 +95,13 @@ func (fs *Table) fetchesByChannel(st *file, now step.Time) bool {
 }
 
 // MissingPieces lists what to request on a channel. For a file that makes no progress, one
-// piece is enough to find a source.
-func (fs *Table) MissingPieces(now step.Time) (keys []broadcast.Key) {
+// piece is enough to find a source. Unless only is nil, it has the files that count, as Confirmed does.
+func (fs *Table) MissingPieces(now step.Time, only map[broadcast.Key]bool) (keys []broadcast.Key) {
 	for _, st := range fs.order {
 		if len(keys) >= 12*PieceWindow {
 			break
 		}
-		if !fs.fetchesByChannel(st, now) {
+		if !fs.fetchesByChannel(st, now) || only != nil && !only[Piece{Root: st.desc.Root}.key(fs.env.Config.Salt)] {
 			continue
 		}
 		most := len(keys) + 1
@@ -115,6 +115,24 @@ func (fs *Table) MissingPieces(now step.Time) (keys []broadcast.Key) {
 					keys = append(keys, key)
 				}
 			}
+		}
+	}
+	return keys
+}
+
+// ChannelKey returns the key of the first leaf of the file in a slot.
+func (fs *Table) ChannelKey(slot uint32) broadcast.Key {
+	return Piece{Root: fs.bySlot[slot]}.key(fs.env.Config.Salt)
+}
+
+// Confirmed returns the files that a packet radio may carry, by the keys of their first leaves:
+// those confirmed on this node, and other nodes' files that a neighbour has offered.
+func (fs *Table) Confirmed(here []blob.Root, offered []broadcast.Key) map[broadcast.Key]bool {
+	keys := map[broadcast.Key]bool{}
+	for _, st := range fs.order {
+		key := Piece{Root: st.desc.Root}.key(fs.env.Config.Salt)
+		if fs.onRadio(st) && (slices.Contains(here, st.desc.Root) || !st.own && slices.Contains(offered, key)) {
+			keys[key] = true
 		}
 	}
 	return keys

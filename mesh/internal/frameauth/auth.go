@@ -5,7 +5,10 @@
 // Each node broadcasts its certificate chain at the start, and again when asked. New
 // network secrets are handed over on the channel, encrypted to one admitted node each.
 //
-// An Endpoint has no goroutine, clock or socket. mesh/PROTOCOL.md has the wire format.
+// On a packet radio a signature would take a third of a frame, so only the frames that have
+// to be believed carry one.
+//
+// An Endpoint has no goroutine, clock or socket. mesh/BROADCAST.md has the wire format.
 package frameauth
 
 import (
@@ -50,6 +53,7 @@ type Config struct {
 	Window    func() time.Duration // over which competing answers are spread
 	Quiet     func() time.Duration // the same on a channel without a queue
 	Dropped   func(name uint32)    // a sender is no longer admitted
+	Packet    *Packet              // nil for an IP channel
 }
 
 // A Payload is the content of an authentic, new frame of an admitted node.
@@ -57,6 +61,8 @@ type Payload struct {
 	From uint32
 	At   time.Duration
 	Data []byte
+	// Unsigned says that any holder of the network secret may have made it.
+	Unsigned bool
 }
 
 // An Endpoint is one run of a node on a channel. It is not safe for concurrent use.
@@ -75,6 +81,8 @@ type Endpoint struct {
 	plans    []plan
 	handover handover
 	rejected uint64
+	recent   recentFrames
+	asked    uint8 // fragments of our chain, as lacking has them
 
 	strangers, forgeries, hellos, whos limit.Bucket
 	helloAt, whoAt                     time.Duration // earliest time of the next
@@ -94,6 +102,7 @@ type plan struct {
 	due     time.Duration
 	body    []byte
 	repeats int // if it is not answered
+	waits   int // times that it was postponed
 }
 
 // New starts a session. Recheck must be called before frames are sealed or opened.
@@ -101,7 +110,18 @@ func New(c Config) *Endpoint {
 	node, nonce := c.Key.Public().NodeID(), make([]byte, 8)
 	crand.Read(nonce)
 	claim := append(node[:], nonce...)
-	return &Endpoint{cfg: c, rand: rand.New(c.Rand), claim: claim, id: sessionOf(claim), sessions: sessions{}}
+	e := &Endpoint{cfg: c, rand: rand.New(c.Rand), claim: claim, sessions: sessions{}}
+	if e.id = e.sessionOf(claim); c.Packet != nil {
+		e.sessions.restore(c.Packet.State)
+	}
+	return e
+}
+
+func (e *Endpoint) sessionOf(claim []byte) sessionID {
+	if e.cfg.Packet != nil {
+		return sessionOf(claim).short()
+	}
+	return sessionOf(claim)
 }
 
 // Name is what other nodes call this session. It is unpredictable, so a frame that states
@@ -129,8 +149,12 @@ func (e *Endpoint) Recheck(now time.Duration) error {
 
 func (e *Endpoint) reload(now time.Duration) error {
 	var keys []*groupKey
+	label, spread := "", time.Duration(1)
+	if e.cfg.Packet != nil {
+		label, spread = "packet", 8
+	}
 	for _, secret := range e.cfg.Trust.Keys() {
-		k, err := newGroupKey(secret)
+		k, err := newGroupKey(secret, label)
 		if err != nil {
 			return fmt.Errorf("derive the channel key: %w", err)
 		}
@@ -146,9 +170,9 @@ func (e *Endpoint) reload(now time.Duration) error {
 	}
 	if hello := e.cfg.Trust.Hello(); !bytes.Equal(hello, e.hello) {
 		e.hello = hello
-		e.plan(plan{kind: kindHello, key: keys[0], due: now + e.jitter()/4})
+		e.plan(plan{kind: kindHello, key: keys[0], due: now + spread*e.jitter()/4})
 	}
-	if len(former) == 0 {
+	if len(former) == 0 && e.cfg.Packet == nil {
 		e.opening = now + e.cfg.Quiet()*3/2
 	}
 	return nil
@@ -164,6 +188,7 @@ func (e *Endpoint) judge(now time.Duration, s *session) {
 	}
 	_, err := e.cfg.Trust.Admit(s.node, s.hello)
 	if s.admitted && err != nil {
+		e.plans = slices.DeleteFunc(e.plans, func(p plan) bool { return p.kind == kindGrant && p.name == s.id.name() })
 		e.cfg.Dropped(s.id.name())
 	}
 	s.admitted, s.judged = err == nil, now
@@ -171,6 +196,22 @@ func (e *Endpoint) judge(now time.Duration, s *session) {
 
 func (e *Endpoint) jitter() time.Duration {
 	return time.Duration(e.rand.Int64N(int64(e.cfg.Window()) + 1))
+}
+
+// spread stretches the timers of a hand-over, which takes several frames on a packet radio.
+func (e *Endpoint) spread() time.Duration {
+	if e.cfg.Packet != nil {
+		return 3
+	}
+	return 1
+}
+
+// renewalPeriod is how often a node that is not admitted is asked for a new certificate.
+func (e *Endpoint) renewalPeriod() time.Duration {
+	if e.cfg.Packet != nil {
+		return 2 * time.Hour
+	}
+	return 10 * judgePeriod
 }
 
 func (p plan) same(o plan) bool {
@@ -192,12 +233,16 @@ func (e *Endpoint) Seal(payload []byte) []byte { return e.seal(e.keys[0], kindDa
 
 func (e *Endpoint) seal(key *groupKey, k kind, body []byte) []byte {
 	e.counter++
-	return frame{key: key, session: e.id, counter: e.counter, kind: k, body: body}.seal(e.cfg.Key)
+	f := frame{key: key, session: e.id, counter: e.counter, kind: k, body: body}
+	if e.cfg.Packet != nil {
+		return f.sealPacket(e.cfg.Key)
+	}
+	return f.seal(e.cfg.Key)
 }
 
 // Poll returns the endpoint's own frames that are due, and when to poll again.
 func (e *Endpoint) Poll(now time.Duration) (frames [][]byte, next time.Duration, err error) {
-	if e.counter > math.MaxUint32-1<<20 {
+	if e.counter > math.MaxUint32-1<<20 || e.cfg.Packet != nil && e.counter > 1<<counterBits-1<<16 {
 		return nil, 0, errors.New("the frame counter is used up, so the channel needs a new session")
 	}
 	if now-e.checked >= judgePeriod {
@@ -207,7 +252,7 @@ func (e *Endpoint) Poll(now time.Duration) (frames [][]byte, next time.Duration,
 	}
 	for {
 		i := slices.IndexFunc(e.plans, func(p plan) bool { return p.due <= now })
-		if i < 0 {
+		if i < 0 || e.cfg.Packet != nil && len(frames) > 0 {
 			break
 		}
 		frames = append(frames, e.carryOut(now, e.plans[i])...)
@@ -221,6 +266,12 @@ func (e *Endpoint) Poll(now time.Duration) (frames [][]byte, next time.Duration,
 
 func (e *Endpoint) carryOut(now time.Duration, p plan) (frames [][]byte) {
 	room := e.cfg.FrameSize - Overhead
+	if e.cfg.Packet != nil {
+		if p.kind == kindWho || p.kind == kindHello || p.kind == kindChain {
+			return e.introduce(now, p)
+		}
+		room = e.cfg.FrameSize - PacketOverhead - identity.SignatureSize
+	}
 	var prefix []byte
 	switch p.kind {
 	case kindWho:
@@ -235,7 +286,7 @@ func (e *Endpoint) carryOut(now time.Duration, p plan) (frames [][]byte) {
 		e.awaitAnswers(now)
 		return [][]byte{e.seal(p.key, kindWho, p.body)}
 	case kindNewer: // who needs it may never have been able to read our hello
-		if now >= e.hellos.Ready(32*e.period()) {
+		if now >= e.hellos.Ready(32*e.period()) && e.cfg.Packet == nil {
 			frames = e.carryOut(now, plan{kind: kindHello, key: p.key})
 		}
 	case kindHello:
@@ -243,7 +294,7 @@ func (e *Endpoint) carryOut(now time.Duration, p plan) (frames [][]byte) {
 		e.hellos.Charge(now, 4*e.period())
 	}
 	if e.cancel(p); p.repeats > 0 {
-		p.repeats, p.due = p.repeats-1, now+4*e.cfg.Window()+e.jitter()
+		p.repeats, p.due = p.repeats-1, now+e.spread()*(4*e.cfg.Window()+e.jitter())
 		e.plan(p)
 	}
 	for _, f := range fragments(p.body, room-len(prefix)) {
@@ -254,18 +305,33 @@ func (e *Endpoint) carryOut(now time.Duration, p plan) (frames [][]byte) {
 
 // period is the unit of the limits on what strangers and recordings can make a node send.
 // It leaves the queue out: what was charged during congestion would be owed long after.
-func (e *Endpoint) period() time.Duration { return max(10*e.cfg.Quiet(), 2*time.Second) }
+func (e *Endpoint) period() time.Duration {
+	if e.cfg.Packet != nil {
+		return max(5*e.cfg.Quiet(), e.cfg.Packet.Period())
+	}
+	return max(10*e.cfg.Quiet(), 2*time.Second)
+}
 
 // Open takes a frame from the medium, and returns the payloads that it makes available.
 // Member is false for a frame that does not count as the traffic of an admitted node.
 func (e *Endpoint) Open(now, at time.Duration, raw []byte) (payloads []Payload, member bool) {
-	f, ok := decrypt(e.keys, raw)
+	open, packet := decrypt, e.cfg.Packet != nil
+	if packet {
+		open = decryptPacket
+	}
+	f, ok := open(e.keys, raw)
 	switch {
 	case !ok:
-		if e.rejected++; looksLikeFrame(raw) {
+		if e.rejected++; packet || looksLikeFrame(raw) {
 			e.unreadable(now)
 		}
 	case f.session == e.id: // our own, looped back
+	case packet && !f.kind.signed() && !e.recent.add(f.mac):
+		e.rejected++
+	case packet && f.kind == kindWho:
+		e.onPacketWho(now, f)
+	case packet && f.kind == kindChain:
+		return e.onChain(now, f)
 	case f.kind == kindWho:
 		e.onWho(now, f)
 	case f.kind == kindHello:
@@ -294,11 +360,18 @@ func (e *Endpoint) awaitAnswers(now time.Duration) {
 }
 
 func (e *Endpoint) askWho(now time.Duration, f frame) {
-	e.plan(plan{kind: kindWho, key: f.key, name: f.session.name(), due: max(now, e.opening, e.whoAt, e.whos.Ready(12*e.period())) + e.jitter()})
+	p := plan{kind: kindWho, key: f.key, name: f.session.name(), due: max(now, e.opening, e.whoAt, e.whos.Ready(12*e.period())) + e.jitter()}
+	if e.cfg.Packet != nil { // its next frame may be many minutes away
+		p.repeats = 2
+	}
+	e.plan(p)
 }
 
 // verify checks counter and signature, and bounds the work that false ones can cause.
 func (e *Endpoint) verify(now time.Duration, s *session, f frame) bool {
+	if f.signature == nil {
+		return s.replays.fresh(f.counter)
+	}
 	if !s.replays.fresh(f.counter) || now < e.forgeries.Ready(time.Second) || now < s.frames.Ready(time.Second) {
 		return false
 	}
@@ -314,13 +387,16 @@ func (e *Endpoint) verify(now time.Duration, s *session, f frame) bool {
 
 // claimant returns the session that has signed a fragment of a hello, nil if none has.
 func (e *Endpoint) claimant(now time.Duration, f frame) *session {
-	if len(f.body) < claimSize || sessionOf(f.body[:claimSize]) != f.session || !e.strangers.Allow(now, 4*strangerCost, 256) {
+	if len(f.body) < claimSize || e.sessionOf(f.body[:claimSize]) != f.session || !e.strangers.Allow(now, 4*strangerCost, 256) {
 		return nil
 	}
 	name := f.session.name()
 	s, known := e.sessions[name]
+	if known && e.cfg.Packet != nil && !s.admitted && s.node != identity.NodeID(f.body) {
+		known = false // a short name is easy to take first
+	}
 	if !known {
-		s = &session{id: f.session, node: identity.NodeID(f.body), since: now}
+		s = &session{id: f.session, node: identity.NodeID(f.body), claim: [claimSize]byte(f.body), since: now}
 	}
 	if s.id != f.session || name == e.Name() || s.node == identity.NodeID(e.claim) || !e.verify(now, s, f) {
 		return nil
@@ -341,6 +417,9 @@ func (e *Endpoint) onHello(now time.Duration, f frame) (payloads []Payload, memb
 		e.rejected++
 		return nil, false
 	}
+	if e.cfg.Packet != nil {
+		return e.onPacketHello(now, s, f)
+	}
 	if now < e.opening && now < maxOpening*e.cfg.Quiet() {
 		e.opening = now + e.cfg.Quiet()*5/4 + e.jitter()/4
 	}
@@ -350,6 +429,16 @@ func (e *Endpoint) onHello(now time.Duration, f frame) (payloads []Payload, memb
 	}
 	s.hello = hello
 	e.judge(now, s)
+	return e.introduced(now, s, f)
+}
+
+// introduced takes the frames that have waited for a session's chain.
+func (e *Endpoint) introduced(now time.Duration, s *session, f frame) (payloads []Payload, member bool) {
+	if p := e.cfg.Packet; p != nil && s.admitted {
+		if p.Met(s.id.name()); p.Save != nil {
+			p.Save(e.sessions.marshal())
+		}
+	}
 	e.cancel(plan{kind: kindWho, key: f.key, name: s.id.name()})
 	if s.admitted && f.key.mark != e.keys[0].mark {
 		e.offerNewer(now, f.key)
@@ -375,7 +464,7 @@ func (e *Endpoint) accept(now time.Duration, a arrival) (payloads []Payload, mem
 		return nil, false
 	}
 	if now-s.judged >= judgePeriod {
-		if e.judge(now, s); !s.admitted && s.asks.Allow(now, 10*judgePeriod, 1) {
+		if e.judge(now, s); !s.admitted && s.asks.Allow(now, e.renewalPeriod(), 1) {
 			e.askWho(now, a.frame) // it may have a new certificate
 		}
 	}
@@ -384,14 +473,14 @@ func (e *Endpoint) accept(now time.Duration, a arrival) (payloads []Payload, mem
 		return nil, false
 	}
 	switch {
-	case a.kind != kindData:
+	case a.kind != kindData && a.signature != nil:
 		if message := s.message.add(a.body); message != nil {
 			e.onHandover(now, s, a.frame, message)
 		}
 	case a.key.mark != e.keys[0].mark:
 		e.offerNewer(now, a.key)
 	default:
-		payloads = []Payload{{s.id.name(), a.at, a.body}}
+		payloads = []Payload{{s.id.name(), a.at, a.body, a.signature == nil}}
 	}
 	return payloads, true
 }

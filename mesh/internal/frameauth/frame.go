@@ -24,12 +24,14 @@ const (
 type kind uint8
 
 const (
-	kindData    kind = iota
-	kindWho          // asks sessions for their hello; the only kind without a signature
-	kindHello        // a certificate chain
-	kindNewer        // the sender has another network secret
-	kindRequest      // asks for it
-	kindGrant        // hands it over
+	kindData     kind = iota
+	kindWho           // asks sessions for their hello; not signed
+	kindHello         // a certificate chain
+	kindNewer         // the sender has another network secret
+	kindRequest       // asks for it
+	kindGrant         // hands it over
+	kindUnsigned      // on a packet radio: data without a signature
+	kindChain         // on a packet radio: the certificate chain, which its hello leaves out
 )
 
 // A sessionID names one run of a node. It commits to the node's key, so that no other node
@@ -57,8 +59,8 @@ type groupKey struct {
 	mark  mark
 }
 
-func newGroupKey(gossipKey []byte) (*groupKey, error) {
-	b, err := hkdf.Expand(sha256.New, gossipKey, string(identity.DomainBroadcast.Prefix()), 32+32+len(mark{}))
+func newGroupKey(gossipKey []byte, label string) (*groupKey, error) {
+	b, err := hkdf.Expand(sha256.New, gossipKey, string(identity.DomainBroadcast.Prefix())+label, 32+32+len(mark{}))
 	if err != nil {
 		return nil, err
 	}
@@ -66,10 +68,12 @@ func newGroupKey(gossipKey []byte) (*groupKey, error) {
 	return &groupKey{block, b[32:64], mark(b[64:])}, err
 }
 
-func (k *groupKey) tag(b []byte) []byte {
+func (k *groupKey) tag(b []byte) []byte { return k.sum(b)[:macSize] }
+
+func (k *groupKey) sum(b []byte) []byte {
 	h := hmac.New(sha256.New, k.mac)
 	h.Write(b)
-	return h.Sum(nil)[:macSize]
+	return h.Sum(nil)
 }
 
 // crypt encrypts or decrypts all after the head. Session and counter are the nonce.
@@ -86,6 +90,7 @@ type frame struct {
 	counter         uint32
 	kind            kind
 	body, signature []byte
+	mac             [packetMAC]byte // on a packet radio
 }
 
 func (f frame) plain() []byte {
@@ -121,6 +126,10 @@ func decrypt(keys []*groupKey, raw []byte) (f frame, ok bool) {
 	if f.kind == kindWho {
 		return f, true
 	}
+	return f.cutSignature()
+}
+
+func (f frame) cutSignature() (frame, bool) {
 	end := len(f.body) - identity.SignatureSize
 	if end < 0 {
 		return f, false

@@ -40,7 +40,11 @@ func (e *Endpoint) offerNewer(now time.Duration, under *groupKey) {
 // unreadable tries the older keys in turn. If two admins each made a secret during a
 // partition, neither side can read the other's frames, but they share an older one.
 func (e *Endpoint) unreadable(now time.Duration) {
-	if older := e.keys[1:]; len(older) > 0 && e.handover.guesses.Allow(now, 10*e.period(), 1) {
+	every := 10 * e.period()
+	if e.cfg.Packet != nil { // frames of other networks look the same
+		every *= 6
+	}
+	if older := e.keys[1:]; len(older) > 0 && e.handover.guesses.Allow(now, every, 1) {
 		e.offerNewer(now, older[e.handover.guess%len(older)])
 		e.handover.guess++
 	}
@@ -76,7 +80,7 @@ func (e *Endpoint) onNewer(now time.Duration, s *session, under *groupKey, their
 		}
 	}
 	body := slices.Concat(binary.BigEndian.AppendUint32(nil, s.id.name()), h.key.PublicKey().Bytes(), e.cfg.Trust.Held())
-	e.plan(plan{kind: kindRequest, key: under, due: now + 3*e.jitter(), body: body, repeats: 3})
+	e.plan(plan{kind: kindRequest, key: under, due: now + 3*e.spread()*e.jitter(), body: body, repeats: 3})
 	return nil
 }
 

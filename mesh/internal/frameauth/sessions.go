@@ -24,6 +24,8 @@ type session struct {
 	heard    time.Duration
 	replays  window
 	message  assembly
+	claim    [claimSize]byte
+	chain    assembly // on a packet radio
 
 	frames, grants, asks limit.Bucket
 }

@@ -1,0 +1,67 @@
+package broadcast
+
+import (
+	"slices"
+	"time"
+)
+
+// A gate follows the answers of Config.Gate for one kind of frame.
+type gate struct {
+	closed bool
+	since  Time // when it closed
+	held   bool // it is closed for longer than a busy modem explains
+	resume Time // when sending goes on after a hold
+}
+
+// Open returns when the next frame may be sent, the engine's or a foreign one.
+func (e *Engine) Open(now Time) Time {
+	at, urgent := e.opens(now, false), e.opens(now, true)
+	if slices.ContainsFunc(e.out.jobs, (*job).alert) {
+		at = min(at, urgent)
+	}
+	return max(at, e.budget.free)
+}
+
+// opens returns when a frame may be sent, or when to ask again. After a hold that is a random
+// time, earlier for urgent frames: a silence ends for a whole unit at once.
+func (e *Engine) opens(now Time, urgent bool) Time {
+	if e.cfg.Gate == nil {
+		return now
+	}
+	g := &e.gate
+	if urgent {
+		g = &e.urgentGate
+	}
+	if wait := min(e.cfg.Gate(e.frameSize(), urgent), time.Hour); wait > 0 {
+		if !g.closed {
+			g.closed, g.since = true, now
+		}
+		g.held = g.held || now+wait-g.since > 10*time.Second+8*e.timing().frame
+		return now + wait
+	}
+	if g.held {
+		window := max(e.QuietWindow(), time.Second)
+		if g.resume = now + e.within(window); !urgent {
+			g.resume = now + window + e.within(3*window)
+			e.skip(now, now-g.since)
+		}
+	}
+	g.closed, g.held = false, false
+	return max(now, g.resume)
+}
+
+// Held reports whether the gate is closed for a long time.
+func (e *Engine) Held() bool { return e.gate.held }
+
+// skip takes a hold out of the timeouts: nothing could be asked for, and the neighbours
+// may have been held as well.
+func (e *Engine) skip(now Time, hold time.Duration) {
+	for _, w := range e.in.wants {
+		if w.begun != 0 {
+			w.begun = min(w.begun+hold, now)
+		}
+	}
+	for _, n := range e.near.all {
+		n.heard = min(n.heard+hold, now)
+	}
+}

@@ -1,0 +1,167 @@
+package broadcast
+
+import (
+	"slices"
+	"time"
+)
+
+// Packet configures an engine for a packet radio. Sets, repair and reconciliation are those
+// of any channel. But the airtime is known and rationed, and most frames are not signed, so
+// that they prove nothing about their sender. Names have 24 bits.
+type Packet struct {
+	Airtime func(size int) time.Duration // nil: it follows from Rate and Overhead
+	Duty    func() int                   // per mille of the time; nil or 0 for no limit
+	// KeyOf computes the key of a bundle, which is left out if the bundle fits one frame.
+	KeyOf func(body []byte) (Key, bool)
+	// Barred has a bit for each class that this node neither sends nor asks for.
+	Barred uint8
+	// Offered takes a neighbour's offer, and reports whether the item is needed here. It may be nil.
+	Offered func(Offer) bool
+}
+
+// reconciled has a bit for each class that packet radios keep equal. A lost position is
+// replaced by the next, and large bundles are offered instead.
+const reconciled uint8 = 1<<Urgent | 1<<Mail | 1<<Control | 1<<Receipt
+
+// anybody is the target of a push for nodes that listen in silence.
+const anybody Name = 0
+
+func (e *Engine) barred(class Class) bool {
+	return e.cfg.Packet != nil && e.cfg.Packet.Barred&(1<<class) != 0
+}
+
+// Met takes a node that has introduced itself on a packet radio.
+func (e *Engine) Met(now Time, name Name) {
+	if e.near.get(name) == nil {
+		e.greetPacket(now, name, header{})
+	}
+}
+
+// Cover says which neighbours on a packet radio are also reached by a faster way. No airtime
+// is spent on them.
+func (e *Engine) Cover(now Time, covered func(Name) bool) {
+	for _, n := range e.near.all {
+		was := n.covered
+		if n.covered = covered(n.name); was && !n.covered { // that way may have lost its last bundles
+			e.active = now
+			e.hasten(now)
+		}
+	}
+	nobody := len(e.near.all) > 0 && len(e.near.names(uncovered)) == 0
+	e.out.served(func(j *job) bool { return !j.requested }, func(name Name) bool {
+		n := e.near.get(name)
+		return nobody || n != nil && n.covered
+	})
+}
+
+func uncovered(n *neighbour) bool { return !n.covered }
+
+// spread passes on an item that is new here.
+func (e *Engine) spread(now Time, it Item) {
+	targets, t := e.near.names(uncovered), e.timing()
+	if len(e.near.all) == 0 && it.Own && it.Class <= Live {
+		targets = []Name{anybody}
+	}
+	if len(targets) == 0 || it.Class == Large || e.barred(it.Class) {
+		return
+	}
+	if it.Class <= Mail {
+		e.active, e.beacon = now, min(e.beacon, now+e.beaconPeriod()/2+e.within(e.beaconPeriod()/2))
+	}
+	j := &job{Item: it, targets: targets, since: now, due: now + e.within(t.window)}
+	// Of the nodes that share a faster way, one brings its traffic to the radio.
+	gateway := !slices.ContainsFunc(e.near.all, func(n *neighbour) bool { return n.covered && n.name < e.cfg.Self })
+	switch from := e.senderOf(it.Key); {
+	case from != nil:
+		e.relayPacket(now, it, from)
+		return
+	case it.Own && it.Class <= Mail:
+		j.due, j.copies = now+e.within(t.slot/4), min(3-int(it.Class), 1+2*len(e.near.all))
+	case it.Own: // one text makes all its readers write a receipt
+		j.due += e.within(2 * t.window)
+	case it.Queue == Urgent, gateway && (it.Class == Live || it.Class == Receipt):
+	case it.Class <= Mail:
+		e.notices.add(notice{kind: kindHave, class: it.Class, key: it.Key, left: 2, due: j.due + t.slot})
+		return
+	default:
+		return
+	}
+	e.out.push(j)
+}
+
+// elected lists the neighbours to which this node relays what a sender says.
+func (e *Engine) elected(from *neighbour) []Name {
+	if len(from.hears) == 0 {
+		return nil
+	}
+	return slices.DeleteFunc(e.near.beyond(from), func(name Name) bool {
+		to := e.near.get(name)
+		return to.covered || !e.near.relays(e.cfg.Self, from, to)
+	})
+}
+
+// relayPacket repeats an item for nodes out of its sender's range, at that sender's expense.
+// Otherwise it acknowledges a message.
+func (e *Engine) relayPacket(now Time, it Item, from *neighbour) {
+	t, targets := e.timing(), e.elected(from)
+	switch asked := e.in.arrivals.get(it.Key).asked; {
+	case len(targets) > 0 && !asked:
+		j := &job{Item: it, targets: targets, asker: from.name, since: now, due: now + e.within(t.slot)}
+		if it.Class == Mail { // its reader may be in range, and purge it
+			j.due += 2 * t.slot
+		}
+		if it.Class <= Mail {
+			j.copies = 1
+		}
+		e.out.push(j)
+	case len(targets) > 0: // they may have had it long before
+		e.notices.add(notice{kind: kindHave, class: it.Class, key: it.Key, target: targets[0], left: 1, due: now + t.slot + e.within(t.window)})
+	case !asked && it.Size <= expressSize:
+		e.acknowledge(now, it, from)
+	}
+}
+
+// acknowledge ends a sender's repetitions, and tells those who missed a message of it.
+func (e *Engine) acknowledge(now Time, it Item, from *neighbour) {
+	if it.Class <= Mail && !from.covered && !e.barred(it.Class) {
+		e.notices.add(notice{kind: kindHave, class: it.Class, key: it.Key, target: from.name, left: 2, due: e.turnAfter(now, from, it.Class)})
+	}
+}
+
+// turnAfter is when this node answers a sender unless another has. The hearers take turns in
+// an order that all can compute: random delays would have to be far longer to keep them apart.
+func (e *Engine) turnAfter(now Time, from *neighbour, class Class) Time {
+	t := e.timing()
+	ahead := e.near.names(func(n *neighbour) bool {
+		return n != from && from.reaches(n) && n.name-from.name < e.cfg.Self-from.name
+	})
+	turn := 2 * len(ahead)
+	if class != Urgent {
+		turn += 4 // the reader's purge and the relay go first
+	}
+	return max(now, from.busyUntil(min(class, Mail)+1)) + t.slot*time.Duration(turn) + e.within(t.slot/2)
+}
+
+// spreadPurge passes on the purge key of an item that was on the air. Only a reader's is in a
+// hurry, as the author's delivery receipt. The others wait for company.
+func (e *Engine) spreadPurge(now Time, it Item, secret Secret) {
+	if e.out.history.get(it.Key) == nil && e.in.arrivals.get(it.Key) == nil || len(e.near.names(uncovered)) == 0 || e.barred(it.Class) {
+		return
+	}
+	n, t := notice{kind: kindPurge, class: max(it.Class, Mail), key: it.Key, secret: secret, left: 2, due: never}, e.timing()
+	from, source := e.senderOf(^it.Key), e.senderOf(it.Key)
+	if from != nil {
+		if targets := e.elected(from); len(targets) > 0 {
+			n.target = targets[0]
+		}
+	}
+	switch {
+	case from != nil && n.target == 0:
+		n.left = 1
+	case it.Class <= Mail && source != nil && source != from:
+		n.due = max(now, source.busyUntil(Live)) + e.within(t.slot)
+	default:
+		n.due = now + e.beaconPeriod()/2
+	}
+	e.notices.add(n)
+}

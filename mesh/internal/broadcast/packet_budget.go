@@ -1,0 +1,129 @@
+package broadcast
+
+import (
+	"time"
+
+	"outrider/mesh/internal/limit"
+)
+
+// A use is a kind of traffic with a limited share of a packet radio. Messages have no limit
+// but the gate, so they get all that these leave.
+type use int
+
+const (
+	usePositions use = iota
+	useControl
+	useReceipts
+	useUrgentFeedback
+	useMailFeedback
+	useOtherFeedback
+	useReserve // urgent frames that others cause, while the gate admits nothing else
+	uses
+)
+
+var shares = [uses]struct {
+	channel time.Duration // per cent, for all nodes together
+	duty    time.Duration // per cent of this node's duty cycle
+	burst   time.Duration // full frames
+}{
+	usePositions:      {8, 20, 0},
+	useControl:        {8, 10, 10},
+	useReceipts:       {8, 15, 2},
+	useUrgentFeedback: {20, 15, 3},
+	useMailFeedback:   {30, 30, 4},
+	useOtherFeedback:  {4, 8, 1},
+	useReserve:        {100, 3, 0},
+}
+
+var useOf = map[Class]use{Live: usePositions, Control: useControl, Receipt: useReceipts}
+
+// Everything below messages waits while more than these percentages are in use.
+const (
+	backgroundDuty    = 60
+	backgroundChannel = 50
+)
+
+// A budget rations the airtime of a packet radio.
+type budget struct {
+	duty, nodes time.Duration // per mille; in range, with this one
+	frame       time.Duration
+
+	buckets      [uses]limit.Bucket
+	own, channel Time // when all frames sent, and all sent or heard, are paid for
+	background   Time // our last frame below messages
+	leaves, free Time // when our last frame ends, and the pause after it
+	hastened     limit.Bucket
+}
+
+// paced is the time in which the duty cycle earns some airtime.
+func (b *budget) paced(air time.Duration) time.Duration { return air * 1000 / b.duty }
+
+func (b *budget) cost(u use, air time.Duration) time.Duration {
+	return max(air*b.nodes*100/shares[u].channel, b.paced(air)*100/shares[u].duty)
+}
+
+func (b *budget) charge(now Time, u use, air time.Duration) { b.buckets[u].Charge(now, b.cost(u, air)) }
+
+func (b *budget) ready(u use) Time {
+	return b.buckets[u].Ready(min(b.cost(u, shares[u].burst*b.frame), time.Hour))
+}
+
+func (b *budget) heard(now Time, air time.Duration) {
+	b.channel = min(max(b.channel, now)+air*100/backgroundChannel, now+40*b.frame)
+}
+
+func (b *budget) sent(now Time, air, pause time.Duration) {
+	b.heard(now, air)
+	b.own = min(max(b.own, now)+b.paced(air)*100/backgroundDuty, now+time.Hour)
+	b.leaves = max(b.leaves, now) + air
+	b.free = b.leaves + pause
+}
+
+// spare is when airtime is left over.
+func (b *budget) spare() Time { return max(b.own-10*time.Minute, b.channel-10*b.frame) }
+
+// backgroundReady leaves the lower classes a rare turn, however busy the channel is.
+func (b *budget) backgroundReady(pressed Time) Time {
+	return min(max(b.spare(), pressed), b.background+max(20*b.paced(b.frame), 20*b.nodes*b.frame))
+}
+
+func (b *budget) timing() timing {
+	t := timing{frame: b.frame, slot: b.frame*3/4 + 100*time.Millisecond, rarely: 2 * time.Hour}
+	t.window = t.slot * min(max(b.nodes-1, 2), 32)
+	t.rtt, t.busy = 8*t.slot, 16*t.slot
+	t.hold = max(20*b.nodes*t.slot, 12*b.paced(b.frame))
+	t.attempt, t.seek = 50*t.hold, time.Hour
+	return t
+}
+
+// retune follows the modem, whose settings may be known late or change.
+func (e *Engine) retune() {
+	b, p := &e.budget, e.cfg.Packet
+	b.duty, b.nodes, b.frame = 1000, time.Duration(max(len(e.near.all)+1, 2)), max(e.meter.air(e.cfg.FrameSize), time.Millisecond)
+	if p.Duty != nil {
+		if duty := p.Duty(); duty > 0 {
+			b.duty = time.Duration(min(duty, 1000))
+		}
+	}
+	if p.Airtime != nil {
+		e.meter.rate = max(int64(time.Duration(e.cfg.FrameSize+e.cfg.Overhead)*time.Second/b.frame), 1)
+	}
+}
+
+// FramePeriod is the time in which the duty cycle of a packet radio earns a full frame.
+func (e *Engine) FramePeriod() time.Duration { return e.budget.paced(e.budget.frame) }
+
+// pause follows each of our frames, so that others get a turn. Listening before talking does
+// not keep hidden stations apart; only long random pauses do.
+func (e *Engine) pause(now Time, air time.Duration) time.Duration {
+	most := air / 2
+	for _, n := range e.near.all {
+		if now < n.busyUntil(Live) {
+			most += 2 * air
+		}
+	}
+	if e.near.hidden(e.cfg.Self) {
+		most += 5 * air
+	}
+	return air/8 + e.within(min(most, 8*air))
+}

@@ -1,0 +1,183 @@
+package broadcast
+
+import (
+	"cmp"
+	"slices"
+	"time"
+)
+
+// openings are the earliest times of the next frame on a packet radio.
+type openings struct {
+	alert      Time // with an urgent item of our own
+	urgent     Time // with other urgent traffic
+	mail       Time
+	background Time
+}
+
+func (o openings) of(class Class) Time {
+	return [...]Time{o.urgent, o.mail, o.background}[min(class, Live)]
+}
+
+// feedbackTiers have separate shares. Each covers the classes up to its last.
+var feedbackTiers = [...]struct {
+	last Class
+	use  use
+}{{Urgent, useUrgentFeedback}, {Mail, useMailFeedback}, {Kept, useOtherFeedback}}
+
+// pollPacket sends alerts, then short messages, then feedback and beacons, then the rest.
+func (e *Engine) pollPacket(now Time) (frame []byte, next Time) {
+	e.retune()
+	open, reserve, bu := e.opens(now, false), e.opens(now, true), &e.budget
+	o := openings{alert: max(min(open, reserve), bu.leaves), mail: max(open, bu.free)}
+	o.urgent = max(min(open, max(reserve, bu.ready(useReserve))), bu.free)
+	o.background = max(o.mail, bu.backgroundReady(e.pressed())+e.backoff(e.timing())/2)
+	next = e.Tidy(now)
+	due := func(at Time) bool {
+		if at > now {
+			next = min(next, at)
+		}
+		return at <= now
+	}
+	due(open) // the end of a hold is noted even if nothing waits
+	due(reserve)
+	j, queue := e.nextJob(now, o, due)
+	tier := -1
+	for i, f := range feedbackTiers {
+		if tier < 0 && len(e.near.all) > 0 && due(max(e.feedbackUpTo(f.last), o.of(f.last), bu.ready(f.use))) {
+			tier = i
+		}
+	}
+	beacon := due(max(e.beacon, o.mail))
+	first := j != nil && (j.alert() || e.seq%fairTurn != 0 && (queue == Urgent || queue == Mail && j.express() && tier != 0))
+	b := newPacketBuilder(e.cfg.FrameSize)
+	switch {
+	case !first && beacon:
+		e.fillBeacon(now, b)
+	case !first && tier >= 0:
+		e.fillPacketFeedback(now, b, feedbackTiers[tier].last, feedbackTiers[tier].use)
+	case j != nil:
+		e.fillJob(now, b, j, queue)
+	default:
+		return nil, next
+	}
+	if b.empty() { // what was due has turned out to be needless
+		return nil, now + 20*time.Millisecond
+	}
+	if frame = e.finishPacket(now, b); e.gate.closed && (j == nil || !j.alert()) {
+		bu.charge(now, useReserve, e.meter.air(len(frame)))
+	}
+	return frame, now
+}
+
+// nextJob returns the job to send now, if any, and the class that it counts as. What a
+// neighbour causes beyond its share goes with the files.
+func (e *Engine) nextJob(now Time, o openings, due func(Time) bool) (best *job, queue Class) {
+	for _, j := range e.out.jobs {
+		q := j.Queue
+		if n := e.near.get(j.asker); n != nil && now < n.repair.Ready(e.repairCredit()) {
+			due(n.repair.Ready(e.repairCredit()))
+			q = max(q, File)
+		}
+		at := o.of(q)
+		switch u, rationed := useOf[j.Class]; {
+		case j.alert():
+			at = o.alert
+		case j.begun && j.Size <= expressSize: // half a position is of no use
+			at = min(at, o.mail)
+		case rationed:
+			at = max(at, e.budget.ready(u))
+		}
+		if due(max(at, j.due)) && (best == nil || q < queue || j.alert() && !best.alert()) {
+			best, queue = j, q
+		}
+	}
+	return best, queue
+}
+
+// repairCredit is how far a neighbour may run ahead of its third of our airtime.
+func (e *Engine) repairCredit() time.Duration { return min(3*e.budget.paced(repairBurst), time.Hour) }
+
+func (e *Engine) fillJob(now Time, b *builder, j *job, queue Class) {
+	t := e.timing()
+	retry := t.rtt + e.within(t.window)
+	if j.Queue != Urgent {
+		retry += t.busy
+	}
+	if e.out.fill(now, b, j, e.seq+1, retry<<min(j.sent, 4)); b.empty() {
+		return
+	}
+	if !j.express() || e.notices.due(Mail) <= now+t.busy {
+		e.notices.fill(b, Kept)
+	}
+	air := e.meter.air(len(b.buf))
+	if n := e.near.get(j.asker); n != nil && queue < Large {
+		n.repair.Charge(now, 3*e.budget.paced(air))
+	}
+	if u, rationed := useOf[j.Class]; rationed {
+		e.budget.charge(now, u, air*7/8+e.within(air/4)) // two senders must not stay in step
+	}
+	if queue > Mail {
+		e.budget.background = now
+	}
+}
+
+// fillPacketFeedback varies the order of its parts and of the holders that it asks, so that no
+// neighbour can fill every frame.
+func (e *Engine) fillPacketFeedback(now Time, b *builder, last Class, u use) {
+	e.in.review(now, &e.near, e.host.Wants)
+	wants, mix := slices.Clone(e.in.foremost()), Name(e.rand.Uint32())
+	slices.SortStableFunc(wants, func(a, b *want) int { return cmp.Compare(a.holder()^mix, b.holder()^mix) })
+	if slices.ContainsFunc(e.notices.list, func(n *notice) bool { return n.kind == kindKnown }) {
+		b.sign()
+	}
+	for i := range Name(3) {
+		switch (i + mix>>8) % 3 {
+		case 0:
+			e.in.fill(now, b, wants, last, &e.near, e.timing())
+		case 1:
+			for class := range min(last+1, setCount) {
+				e.fillComparisons(now, b, class)
+			}
+		case 2:
+			if !b.empty() || e.notices.due(last) <= now {
+				e.notices.fill(b, last)
+			}
+		}
+	}
+	if b.empty() {
+		return
+	}
+	// A signature makes an acknowledgement custody. Without it, that waits for a beacon.
+	if b.acknowledges && now >= e.budget.own && e.meter.loadPercent(now) < 15 {
+		b.sign()
+	}
+	if e.budget.charge(now, u, e.meter.air(b.size())); last > Mail {
+		e.budget.background = now
+	}
+}
+
+func (e *Engine) finishPacket(now Time, b *builder) []byte {
+	busy := e.out.busy(now+e.timing().slot) &^ (1 << Live)
+	if b.signed {
+		busy |= e.unsent()
+	}
+	e.pad(b)
+	e.seq++
+	frame := b.finishPacket(header{seq: e.seq, busy: busy, fetching: e.in.fetching()})
+	air := e.meter.air(len(frame))
+	e.budget.sent(now, air, e.pause(now, air))
+	e.meter.used(now, len(frame), b.payload)
+	e.in.jitter = e.rand.Int64N(1024)
+	return frame
+}
+
+// pad lengthens a frame if that saves airtime: some modems add a signature to short ones.
+func (e *Engine) pad(b *builder) {
+	air := e.meter.air(b.size())
+	for n := range min(b.room(), SignatureSize) {
+		if e.meter.air(b.size()+2+n) < air {
+			b.add(record{kind: kindPadding, data: make([]byte, n)})
+			return
+		}
+	}
+}

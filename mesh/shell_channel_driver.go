@@ -1,0 +1,268 @@
+package mesh
+
+import (
+	"context"
+	"math/rand/v2"
+	"slices"
+	"time"
+
+	"outrider/mesh/identity"
+	"outrider/mesh/internal/broadcast"
+	"outrider/mesh/internal/frameauth"
+	"outrider/mesh/internal/step"
+)
+
+// A channelDriver joins medium, authentication and engine in one goroutine.
+type channelDriver struct {
+	medium Medium
+	auth   *frameauth.Endpoint
+	engine *broadcast.Engine
+	host   *channelHost
+	packet *packetHost // nil on an IP channel
+	port   *channelPort
+
+	overhead int      // of authentication
+	pending  [][]byte // frames of auth that wait for a packet radio
+
+	start             time.Time
+	started           bool // the engine has its items
+	refetch           time.Duration
+	tx, rx, malformed uint64
+	err               error
+}
+
+func newChannelDriver(ctx context.Context, s *Shell, c ChannelConfig) *channelDriver {
+	if c.RateBps == 0 {
+		c.RateBps = assumedRate
+	}
+	d := &channelDriver{medium: c.Medium, start: time.Now(), port: &channelPort{wake: make(chan struct{}, 1), status: ChannelStatus{Name: c.Name, Packet: c.Packet != nil}}}
+	chance := rand.NewPCG(rand.Uint64(), rand.Uint64())
+	auth := frameauth.Config{
+		Key: c.Key, Trust: c.Trust, FrameSize: c.FrameSize, Rand: chance,
+		Window: func() time.Duration { return d.engine.Window() },
+		Quiet:  func() time.Duration { return d.engine.QuietWindow() },
+		Dropped: func(name uint32) {
+			d.pending = nil // it may be a secret for that node
+			d.engine.Forget(broadcast.Name(name))
+		},
+	}
+	d.host = &channelHost{ctx: ctx, shell: s, notify: c.Contact, contacts: map[identity.NodeID]broadcast.Name{}}
+	engine := broadcast.Config{Rate: int64(c.RateBps / 8), Rand: chance, Host: d.host}
+	if d.overhead = frameauth.Overhead; c.Packet != nil {
+		d.overhead, d.packet = frameauth.PacketOverhead, &packetHost{channelHost: d.host, radio: c.Packet}
+		engine.Host, engine.Packet = d.packet, d.packet.engineConfig()
+		auth.Packet = &frameauth.Packet{
+			Known: c.Packet.Known, State: c.Packet.State, Save: c.Packet.Save,
+			Period: func() time.Duration { return d.engine.FramePeriod() },
+			Met:    func(name uint32) { d.engine.Met(d.now(), broadcast.Name(name)) },
+		}
+	}
+	if c.Gate != nil {
+		engine.Gate = func(size int, urgent bool) time.Duration { return c.Gate(size+d.overhead, urgent) }
+	}
+	d.auth = frameauth.New(auth)
+	engine.Self, engine.FrameSize, engine.Overhead = broadcast.Name(d.auth.Name()), c.FrameSize-d.overhead, c.Overhead+d.overhead
+	d.host.nodeOf, d.engine = d.auth.Node, broadcast.New(0, engine)
+	d.publish()
+	return d
+}
+
+func (d *channelDriver) now() time.Duration { return time.Since(d.start) }
+
+func (d *channelDriver) run(ctx context.Context, done <-chan struct{}, frames <-chan heardFrame) {
+	alarm := time.NewTimer(time.Hour)
+	defer alarm.Stop()
+	var heard <-chan heardFrame // nil until started
+	for d.err == nil {
+		select {
+		case <-ctx.Done():
+			return
+		case <-done:
+			return
+		case <-alarm.C:
+		case <-d.port.wake:
+		case f := <-heard:
+			d.runTasks() // a revocation holds from the next frame on
+			d.receive(f)
+		}
+		if d.runTasks(); d.started && d.err == nil {
+			for range len(frames) { // they may make our requests needless
+				d.receive(<-frames)
+			}
+			heard = frames
+			alarm.Reset(d.transmit() - d.now())
+			d.publish()
+		}
+	}
+}
+
+func (d *channelDriver) runTasks() {
+	d.port.mu.Lock()
+	tasks := d.port.tasks
+	d.port.tasks = nil
+	d.port.mu.Unlock()
+	for _, task := range tasks {
+		task(d)
+	}
+}
+
+func (d *channelDriver) fail(err error) {
+	if d.err == nil {
+		d.err = err
+	}
+}
+
+func (d *channelDriver) recheck() { d.fail(d.auth.Recheck(d.now())) }
+
+// apply brings the engine up to date with the machine.
+func (d *channelDriver) apply(n step.ChannelUpdate) {
+	now := d.now()
+	if n.Reset {
+		d.started = true
+		d.recheck()
+		all := slices.Clone(n.All) // all channels get the same
+		for i, it := range all {
+			all[i] = d.ranked(it)
+		}
+		d.engine.Reset(now, all)
+	}
+	for _, c := range n.Changes {
+		if c.Purged {
+			d.engine.Purged(now, c.Key)
+		}
+		if c.Offered {
+			d.engine.Add(now, d.ranked(c.Item))
+		} else {
+			d.engine.Remove(now, c.Key)
+		}
+	}
+	if n.Reset || n.Pieces {
+		d.refetch = min(d.refetch, now+20*time.Millisecond)
+	}
+}
+
+func (d *channelDriver) ranked(it broadcast.Item) broadcast.Item {
+	if d.packet != nil {
+		return shortFirst(it)
+	}
+	return it
+}
+
+func (d *channelDriver) receive(f heardFrame) {
+	if d.fail(f.err); d.err != nil {
+		return
+	}
+	now := d.now()
+	at := now - min(max(time.Since(f.at), 0), 10*time.Second) // a kernel timestamp follows the wall clock
+	payloads, member := d.auth.Open(now, at, f.raw)
+	if member {
+		if d.rx += uint64(len(f.raw)); len(payloads) == 0 {
+			d.engine.Foreign(at, len(f.raw)-d.overhead, false)
+		}
+	}
+	for _, p := range payloads {
+		if d.packet != nil {
+			p.Data = openedPacket(p)
+		}
+		if d.engine.Receive(now, p.At, broadcast.Name(p.From), p.Data) != nil {
+			d.malformed++
+		}
+	}
+	for _, name := range d.host.replaced {
+		d.engine.Forget(name)
+	}
+	d.host.replaced = nil
+}
+
+// refresh tells the engine what to fetch, and on a packet radio what to offer and to whom.
+func (d *channelDriver) refresh() {
+	var only map[broadcast.Key]bool
+	if d.refetch = d.now() + refetchPeriod; d.packet != nil {
+		d.engine.Cover(d.now(), d.packet.covered())
+		d.engine.SetOffers(d.now(), d.packet.offers(d.engine.Large()))
+		only = d.packet.confirmed
+	}
+	pieces, kept, archive := d.host.missing(only)
+	d.engine.SetArchive(archive)
+	d.engine.Fetch(d.now(), broadcast.File, pieces)
+	d.engine.Fetch(d.now(), broadcast.Kept, kept)
+}
+
+// transmit sends what is due, and returns when more may be.
+func (d *channelDriver) transmit() time.Duration {
+	if d.now() >= d.refetch {
+		d.refresh()
+	}
+	poll := d.pollIP
+	if d.packet != nil {
+		poll = d.pollPacket
+	}
+	frames, next := poll()
+	for _, f := range frames { // together, or the gap in a pair would measure this processor
+		if d.err == nil && d.medium.Send(f) == nil { // otherwise it is lost, as on the air
+			d.tx += uint64(len(f))
+		}
+	}
+	return min(next, d.refetch)
+}
+
+// pollPacket returns one frame at most, since the gate has to be asked for each.
+func (d *channelDriver) pollPacket() (frames [][]byte, next time.Duration) {
+	now := d.now()
+	if next = d.engine.Open(now); next <= now && len(d.pending) == 0 {
+		var err error
+		d.pending, next, err = d.auth.Poll(now)
+		if d.fail(err); len(d.pending) > 0 {
+			next = now
+		}
+	}
+	if next <= now && len(d.pending) > 0 {
+		frames, d.pending = d.pending[:1], d.pending[1:]
+		d.engine.Foreign(now, len(frames[0])-d.overhead, true)
+		return frames, now
+	}
+	if d.err != nil || !d.auth.Introduced() {
+		return nil, next
+	}
+	payload, again := d.engine.Poll(now)
+	if payload != nil {
+		frames = [][]byte{sealPacket(d.auth, payload)}
+	}
+	return frames, min(next, again)
+}
+
+func (d *channelDriver) pollIP() ([][]byte, time.Duration) {
+	if now := d.now(); d.engine.Open(now) > now {
+		return nil, min(d.engine.Open(now), d.engine.Tidy(now))
+	}
+	frames, next, err := d.auth.Poll(d.now())
+	d.fail(err)
+	for _, f := range frames {
+		d.engine.Foreign(d.now(), len(f)-frameauth.Overhead, true)
+	}
+	for {
+		if opening := d.auth.Opening(); d.now() < opening {
+			next = min(next, opening)
+			break
+		}
+		payload, again := d.engine.Poll(d.now())
+		if next = min(next, again); payload == nil {
+			break
+		}
+		if frames = append(frames, d.auth.Seal(payload)); !d.engine.Paired() {
+			break
+		}
+	}
+	return frames, next
+}
+
+func (d *channelDriver) publish() {
+	stats := d.engine.Stats(d.now())
+	d.host.rate = stats.Rate
+	d.port.mu.Lock()
+	defer d.port.mu.Unlock()
+	d.port.stats = stats
+	c := &d.port.status
+	c.Held = d.engine.Held()
+	c.Tx, c.Rx, c.Rejected, c.Neighbours = d.tx, d.rx, d.malformed+d.auth.Rejected(), d.host.neighbours
+}
