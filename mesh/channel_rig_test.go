@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"outrider/mesh"
+	"outrider/mesh/blob"
 	"outrider/mesh/identity"
 	"outrider/mesh/meshtest"
 	"outrider/mesh/reconcile"
@@ -18,9 +19,11 @@ import (
 
 // An ether is a channel of 64 kb/s that loses a tenth of the frames, for virtual time.
 type ether struct {
-	t     *testing.T
-	frame int
-	chain bool
+	t        *testing.T
+	frame    int
+	chain    bool
+	packet   bool
+	patience time.Duration
 
 	mu       sync.Mutex
 	rand     *rand.Rand
@@ -33,18 +36,19 @@ type ether struct {
 // A radioNode is a shell with its medium and its trust.
 type radioNode struct {
 	*testNode
-	ether   *ether
-	place   int
-	events  *mesh.Subscription
-	heard   chan []byte
-	secrets [][]byte
-	away    bool
+	ether     *ether
+	place     int
+	events    *mesh.Subscription
+	heard     chan []byte
+	secrets   [][]byte
+	away      bool
+	confirmed []blob.Root
 }
 
 func secretOf(generation byte) []byte { return bytes.Repeat([]byte{0xa0 + generation}, 32) }
 
 func newEther(t *testing.T) *ether {
-	return &ether{t: t, frame: 1400, rand: rand.New(rand.NewPCG(1, 2)), revoked: map[identity.NodeID]bool{}}
+	return &ether{t: t, frame: 1400, patience: 30 * time.Minute, rand: rand.New(rand.NewPCG(1, 2)), revoked: map[identity.NodeID]bool{}}
 }
 
 func (e *ether) locked(do func()) {
@@ -62,7 +66,7 @@ func (e *ether) start(n byte) *radioNode {
 	var running sync.WaitGroup
 	e.t.Cleanup(running.Wait)
 	running.Go(func() {
-		if err := r.ServeChannel(e.t.Context(), mesh.ChannelConfig{Medium: r, Trust: r, Key: key, FrameSize: e.frame, Overhead: 42, RateBps: 64000}); err != nil {
+		if err := r.ServeChannel(e.t.Context(), mesh.ChannelConfig{Medium: r, Trust: r, Key: key, FrameSize: e.frame, Overhead: 42, RateBps: 64000, Packet: r.packetRadio()}); err != nil {
 			e.t.Error(err)
 		}
 	})
@@ -135,12 +139,12 @@ func (e *ether) onAir(b []byte) (found bool) {
 	return found
 }
 
-// soon lets up to half an hour of virtual time pass.
+// soon lets virtual time pass until something holds.
 func (e *ether) soon(what string, ok func() bool) {
 	e.t.Helper()
 	start := time.Now()
 	for ; !ok(); time.Sleep(250 * time.Millisecond) {
-		if time.Since(start) > 30*time.Minute {
+		if time.Since(start) > e.patience {
 			e.t.Fatalf("never: %s", what)
 		}
 	}

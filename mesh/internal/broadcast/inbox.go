@@ -135,6 +135,9 @@ func (w *want) asked(now Time, t timing) {
 	if len(w.holders) == 0 {
 		wait = min((t.rtt+t.window)<<min(w.tries, 6), t.seek)
 	}
+	if w.part != nil && (w.tries > 1 || len(w.holders) == 0) {
+		wait = max(wait, t.refill)
+	}
 	w.ready, w.latest, w.tries = now+wait, now+t.hold, min(w.tries+1, 12)
 }
 

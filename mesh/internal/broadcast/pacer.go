@@ -118,6 +118,7 @@ type timing struct {
 	hold   time.Duration // longest that a request waits for a busy holder
 
 	attempt time.Duration // after which an incomplete item is fetched from another holder
+	refill  time.Duration // for which a holder that stops in mid-transfer may be out of airtime
 	seek    time.Duration // longest pause in the search for a holder
 	rarely  time.Duration // between comparisons of a lasting difference
 }

@@ -92,7 +92,7 @@ func (b *budget) timing() timing {
 	t.window = t.slot * min(max(b.nodes-1, 2), 32)
 	t.rtt, t.busy = 8*t.slot, 16*t.slot
 	t.hold = max(20*b.nodes*t.slot, 12*b.paced(b.frame))
-	t.attempt, t.seek = 50*t.hold, time.Hour
+	t.attempt, t.seek, t.refill = 50*t.hold, time.Hour, 4*b.paced(b.frame)
 	return t
 }
 

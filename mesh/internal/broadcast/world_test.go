@@ -9,6 +9,8 @@ import (
 	"slices"
 	"testing"
 	"time"
+
+	"outrider/mesh/sim/air"
 )
 
 // A radio describes an emulated half-duplex channel, on which senders take turns.
@@ -34,6 +36,8 @@ type world struct {
 	sending bool
 	turn    int
 	bodies  map[Key][]byte
+	keys    map[string]Key // by the start of the body
+	channel *air.Channel   // of packet radios
 
 	air, longestWait time.Duration
 	bytes            [kinds]int
@@ -73,6 +77,8 @@ type station struct {
 	carried map[Key][]Name
 	refuses func(Key) bool
 	lies    bool
+	modem   *air.Station
+	silent  Time // until when
 }
 
 type queued struct {
@@ -84,7 +90,7 @@ func newWorld(t testing.TB, r radio, seed uint64) *world {
 	if r.frame == 0 {
 		r.frame = 1318
 	}
-	w := &world{radio: r, t: t, rand: rand.New(rand.NewPCG(seed, 0)), bodies: map[Key][]byte{}, log: sha256.New()}
+	w := &world{radio: r, t: t, rand: rand.New(rand.NewPCG(seed, 0)), bodies: map[Key][]byte{}, keys: map[string]Key{}, log: sha256.New()}
 	for i := range r.nodes {
 		s := &station{w: w, index: i, alarm: never, got: map[Key]Time{}, purged: map[Key]bool{}, carried: map[Key][]Name{}}
 		s.Engine = New(0, Config{Self: Name(w.rand.Uint32() | 1), FrameSize: r.frame, Overhead: testOverhead, Rate: int64(r.bps / 8), Rand: rand.NewPCG(seed, uint64(i+1)), Host: s})
@@ -95,12 +101,20 @@ func newWorld(t testing.TB, r radio, seed uint64) *world {
 }
 
 func (w *world) after(d time.Duration, do func()) {
+	if w.channel != nil {
+		w.channel.After(d, func() { w.now = w.channel.Now(); do() })
+		return
+	}
 	w.order++
 	heap.Push(&w.events, event{w.now + d, w.order, do})
 }
 
 func (w *world) run(d time.Duration) {
 	end := w.now + d
+	if w.channel != nil {
+		w.events = nil
+		w.channel.Run(end)
+	}
 	for len(w.events) > 0 && w.events[0].at <= end {
 		e := heap.Pop(&w.events).(event)
 		w.now = e.at
@@ -156,7 +170,7 @@ func (w *world) transmit() {
 func (s *station) poll() {
 	w := s.w
 	for {
-		if s.polls++; s.polls > 5000+int(w.now/(5*time.Millisecond)) {
+		if s.polls++; s.polls > 5000+int(w.now/(5*time.Millisecond)) || s.modem != nil && s.polls > 2000+2*int(w.now/time.Second) {
 			w.t.Fatalf("station %d polls in a busy loop at %v", s.index, w.now)
 		}
 		frame, next := s.Poll(w.now)
@@ -174,6 +188,10 @@ func (s *station) poll() {
 		}
 		if len(frame) > w.frame {
 			w.t.Fatalf("frame of %d bytes", len(frame))
+		}
+		if s.modem != nil {
+			s.sendPacket(frame)
+			continue
 		}
 		_, records, _ := parse(frame)
 		for _, r := range records {
@@ -196,7 +214,7 @@ func (w *world) invent(key Key, class Class, size int) Item {
 	for i := 0; i < size; i += 8 {
 		binary.BigEndian.PutUint64(body[i:], w.rand.Uint64())
 	}
-	w.bodies[key] = body[:size]
+	w.bodies[key], w.keys[string(body[:8])] = body[:size], key
 	return Item{Key: key, Size: uint32(size), Class: class, Queue: class}
 }
 
