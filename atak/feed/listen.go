@@ -13,6 +13,7 @@ import (
 
 	"outrider/atak/stream"
 	"outrider/atak/tak"
+	"outrider/mesh/egress"
 )
 
 // Limits of a feed that is listened for.
@@ -82,7 +83,11 @@ func (in *intake) datagrams(conn net.PacketConn) error {
 		}
 		var tell func(string)
 		if udp, ok := from.(*net.UDPAddr); ok && udp.IP.IsLoopback() {
-			tell = func(text string) { _, _ = conn.WriteTo(refrain.Notice(text+".").Event.XML(), from) } // it may have gone
+			tell = func(text string) {
+				if egress.AllowedAddr(from) {
+					_, _ = conn.WriteTo(refrain.Notice(text+".").Event.XML(), from) // it may have gone
+				}
+			}
 		}
 		if j, ok := in.datagram(buf[:n], from, tell); ok {
 			in.take(j)

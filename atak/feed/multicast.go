@@ -9,6 +9,8 @@ import (
 
 	"golang.org/x/net/ipv4"
 	"golang.org/x/sync/errgroup"
+
+	"outrider/mesh/egress"
 )
 
 // multicast serves the three groups of one interface. What is sent is not routed further.
@@ -37,6 +39,9 @@ func (f *Feed) multicast(ctx context.Context) error {
 		}
 	}
 	l := f.newLAN(func(to netip.AddrPort, b []byte) error {
+		if !egress.Open(wire.Index) {
+			return nil
+		}
 		_, err := conns[to].WriteTo(b, nil, net.UDPAddrFromAddrPort(to))
 		return err
 	})

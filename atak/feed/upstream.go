@@ -19,6 +19,7 @@ import (
 	"outrider/atak/cot"
 	"outrider/atak/stream"
 	"outrider/atak/tak"
+	"outrider/mesh/egress"
 )
 
 const (
@@ -101,7 +102,7 @@ func (o *outlet) connect(ctx context.Context) error {
 }
 
 func (f *Feed) dial(ctx context.Context) (net.Conn, error) {
-	plain := &net.Dialer{Timeout: dialTime}
+	plain := egress.Dialer(net.Dialer{Timeout: dialTime})
 	if f.Way == PlainServer {
 		return plain.DialContext(ctx, "tcp", f.Remote)
 	}

@@ -25,6 +25,7 @@ import (
 
 	"outrider/atak/cot"
 	"outrider/atak/tak"
+	"outrider/mesh/egress"
 )
 
 // A Packet is an event on its way to any number of readers. Each of its forms is
@@ -135,7 +136,7 @@ func Listen(addr string) (net.Listener, error) {
 			return errors.Join(err, set)
 		},
 	}
-	l, err := conf.Listen(context.Background(), "tcp", addr)
+	l, err := egress.Listen(context.Background(), conf, addr)
 	if err != nil {
 		return nil, fmt.Errorf("atak: listen: %w", err)
 	}

@@ -50,6 +50,20 @@ var mechanisms = []mechanism{{
 		"node/chat/users/internal/airtime/": "schedules receipts at random times",
 	},
 }, {
+	use:      "mesh/egress, which keeps radio silence",
+	patterns: compileAll(`net\.(Listen|ListenTCP|Dial|DialTCP|DialTimeout)\("tcp`, `= &?net\.Dialer\{`, `\(&net\.Dialer\{`, ` net\.Dialer\n`, `net\.(DefaultResolver|Lookup)`, `http\.(DefaultClient|DefaultTransport|Get\()`),
+	examples: []string{`net.Listen("tcp", a)`, `d := net.Dialer{}`, `(&net.Dialer{}).Dial`, `net.LookupHost(`},
+	allowed: map[string]string{
+		"mesh/egress/":            "the implementation",
+		"field-tests/":            "no part of a node",
+		"node/outrider/":          "commands, in processes of their own",
+		"node/doctor/":            "a command",
+		"node/config/check.go":    "only tests whether a port is free",
+		"node/api/wire/client.go": "a Unix socket",
+		"node/linkpreview/":       "passes its dialer to egress",
+		"offline/coresync/dev":    "a core for development",
+	},
+}, {
 	use:      "offline/table, which reads what spreadsheets save",
 	patterns: compileAll(`csv\.NewReader\(`, `"sep="`, `"xl/`),
 	examples: []string{`csv.NewReader(f)`, `zip.Open("xl/workbook.xml")`},

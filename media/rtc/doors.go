@@ -13,6 +13,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"outrider/media"
+	"outrider/mesh/egress"
 )
 
 // A site is an address where media can be taken.
@@ -88,12 +89,11 @@ type door struct {
 
 func (so *sockets) open(p site) (*door, error) {
 	var c net.ListenConfig
-	c.SetMultipathTCP(false) // its sockets take no filter
 	if p.inner {
 		c.Control = fromHere
 	}
 	at := netip.AddrPortFrom(p.addr, so.listen.Port()).String()
-	l, err := c.Listen(context.Background(), "tcp", at)
+	l, err := egress.Listen(context.Background(), c, at)
 	if err != nil {
 		return nil, err
 	}
@@ -153,6 +153,7 @@ func fromHere(_, _ string, c syscall.RawConn) error {
 	var set error
 	err = c.Control(func(fd uintptr) {
 		set = unix.SetsockoptSockFprog(int(fd), unix.SOL_SOCKET, unix.SO_ATTACH_FILTER, &unix.SockFprog{Len: uint16(len(code)), Filter: &code[0]})
+		set = errors.Join(set, unix.SetsockoptInt(int(fd), unix.SOL_SOCKET, unix.SO_LOCK_FILTER, 1)) // radio silence must not replace it
 	})
 	return errors.Join(err, set)
 }

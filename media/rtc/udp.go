@@ -11,6 +11,7 @@ import (
 	"github.com/pion/ice/v4"
 
 	"outrider/media/rtc/burst"
+	"outrider/mesh/egress"
 )
 
 // A batch gathers what the library writes while a room forwards a packet, so that the
@@ -72,6 +73,9 @@ func (c batched) ReadFrom(b []byte) (int, net.Addr, error) {
 }
 
 func (c batched) WriteToAddrPort(b []byte, to netip.AddrPort) (int, error) {
+	if !egress.Allowed(to.Addr()) {
+		return len(b), nil
+	}
 	c.to.mu.Lock()
 	defer c.to.mu.Unlock()
 	c.to.w.Add(append(c.to.w.Room(c.RawConn), b...), netip.AddrPortFrom(to.Addr().Unmap(), to.Port()))

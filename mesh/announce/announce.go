@@ -52,6 +52,7 @@ import (
 	"time"
 
 	"outrider/mesh/crowd"
+	"outrider/mesh/egress"
 	"outrider/mesh/here"
 	"outrider/mesh/identity"
 )
@@ -207,7 +208,7 @@ func (a *Announcer) followQuiet(now time.Time) {
 	a.quiet = map[string]bool{}
 	for _, w := range a.wires {
 		for _, on := range w.on {
-			a.quiet[on.Iface] = a.c.Quiet != nil && a.c.Quiet(on.Iface)
+			a.quiet[on.Iface] = !egress.Open(on.Index) || a.c.Quiet != nil && a.c.Quiet(on.Iface)
 			if was[on.Iface] && !a.quiet[on.Iface] {
 				a.talk.begin(now)
 			}

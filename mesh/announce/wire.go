@@ -13,6 +13,7 @@ import (
 	"golang.org/x/net/ipv6"
 	"golang.org/x/sys/unix"
 
+	"outrider/mesh/egress"
 	"outrider/mesh/here"
 )
 
@@ -119,5 +120,8 @@ func (w *wire) follow(all []here.Addr, on func(here.Addr) bool) (fresh bool) {
 }
 
 func (w *wire) send(b []byte, index int) error {
+	if !egress.Open(index) {
+		return egress.ErrSilent
+	}
 	return w.write(b, index, &net.UDPAddr{IP: w.group.AsSlice(), Port: Port})
 }

@@ -14,6 +14,7 @@ import (
 
 	"github.com/hashicorp/memberlist"
 
+	"outrider/mesh/egress"
 	"outrider/mesh/identity"
 )
 
@@ -392,7 +393,7 @@ func resolve(ctx context.Context, addr string) (string, error) {
 	}
 	ctx, cancel := context.WithTimeout(ctx, resolveTime)
 	defer cancel()
-	ips, err := net.DefaultResolver.LookupNetIP(ctx, "ip", host)
+	ips, err := egress.Resolver().LookupNetIP(ctx, "ip", host)
 	if err != nil {
 		return "", err
 	}

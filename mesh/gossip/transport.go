@@ -15,6 +15,7 @@ import (
 	"github.com/hashicorp/memberlist"
 
 	"outrider/mesh/crowd"
+	"outrider/mesh/egress"
 	"outrider/mesh/identity"
 )
 
@@ -91,10 +92,12 @@ func (t *transport) listen(bind netip.AddrPort) error {
 	const tries = 10 // for port 0, which may be free on TCP and taken on UDP
 	var err error
 	for range tries {
-		t.tcp, err = net.ListenTCP("tcp", net.TCPAddrFromAddrPort(bind))
+		var l net.Listener
+		l, err = egress.Listen(context.Background(), net.ListenConfig{}, bind.String())
 		if err != nil {
 			return fmt.Errorf("listen on %s: %w", bind, err)
 		}
+		t.tcp = l.(*net.TCPListener)
 		at := t.tcp.Addr().(*net.TCPAddr)
 		t.udp, err = listenUDP(at)
 		if err == nil {
@@ -282,7 +285,7 @@ func (t *transport) WriteToAddress(b []byte, a memberlist.Address) (time.Time, e
 	if err != nil {
 		return time.Time{}, err
 	}
-	if !t.passes(a.Name, at) || !t.permit.to(at.Addr()) {
+	if !t.passes(a.Name, at) || !t.permit.to(at.Addr()) || !egress.Allowed(at.Addr()) {
 		return time.Now(), nil
 	}
 	_, err = t.udp.WriteToUDPAddrPort(b, at)
@@ -317,7 +320,7 @@ func (t *transport) DialAddressTimeout(a memberlist.Address, timeout time.Durati
 	if !t.passes(a.Name, at) || !t.permit.to(at.Addr()) {
 		return nil, errBlocked
 	}
-	d := net.Dialer{Timeout: timeout, KeepAlive: -1}
+	d := egress.Dialer(net.Dialer{Timeout: timeout, KeepAlive: -1})
 	raw, err := d.DialContext(t.ctx, "tcp", at.String())
 	if err != nil {
 		return nil, err

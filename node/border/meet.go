@@ -15,6 +15,7 @@ import (
 	"sync"
 	"time"
 
+	"outrider/mesh/egress"
 	"outrider/mesh/identity"
 )
 
@@ -132,7 +133,7 @@ func (g *gate) dial(ctx context.Context) {
 }
 
 func (g *gate) call(ctx context.Context, addr netip.AddrPort) (met bool) {
-	raw, err := (&net.Dialer{Timeout: dialWithin}).DialContext(ctx, "tcp", addr.String())
+	raw, err := egress.Dialer(net.Dialer{Timeout: dialWithin}).DialContext(ctx, "tcp", addr.String())
 	if err != nil {
 		return false
 	}
@@ -151,7 +152,7 @@ func (p *post) listen(ctx context.Context, on bool) {
 	addr, set := p.b.Settings.FederationAddr()
 	switch {
 	case on && set && p.listener == nil:
-		ln, err := net.Listen("tcp", addr.String())
+		ln, err := egress.Listen(context.Background(), net.ListenConfig{}, addr.String())
 		if err != nil && p.deaf == nil {
 			p.b.Log.Warn("the other network's gateway cannot connect to this node: see federation.listen")
 		}

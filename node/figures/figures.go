@@ -21,6 +21,7 @@ import (
 	"outrider/mesh"
 	"outrider/mesh/bundle"
 	"outrider/mesh/cla"
+	"outrider/mesh/egress"
 	"outrider/node/api/listen"
 	"outrider/node/api/wire"
 	"outrider/node/chat"
@@ -259,7 +260,7 @@ func Listen(c config.Config) (net.Listener, error) {
 	if !on {
 		return nil, nil
 	}
-	l, err := net.Listen("tcp", a.String())
+	l, err := egress.Listen(context.Background(), net.ListenConfig{}, a.String())
 	if err != nil {
 		return nil, fmt.Errorf("node: up: metrics: %w", err)
 	}

@@ -20,6 +20,7 @@ import (
 
 	"golang.org/x/net/html/charset"
 
+	"outrider/mesh/egress"
 	"outrider/offline/policy"
 )
 
@@ -124,7 +125,7 @@ func client(hosts []string) *http.Client {
 			}
 			return nil
 		}}
-		return d.DialContext(ctx, network, to)
+		return egress.Dialer(d).DialContext(ctx, network, to)
 	}
 	return &http.Client{
 		Transport: &http.Transport{DialContext: dial, DisableKeepAlives: true, MaxResponseHeaderBytes: 32 << 10},

@@ -13,6 +13,8 @@ import (
 	"golang.org/x/net/ipv6"
 	"golang.org/x/sys/unix"
 	"golang.org/x/time/rate"
+
+	"outrider/mesh/egress"
 )
 
 // A wire is multicast over one version of IP.
@@ -71,6 +73,9 @@ func wire4(ctx context.Context) (*wire, error) {
 		return n, cm.IfIndex, from, err
 	}
 	w.write = func(b []byte, index int, to net.Addr) error {
+		if !egress.Open(index) {
+			return nil
+		}
 		_, err := p.WriteTo(b, &ipv4.ControlMessage{IfIndex: index}, to)
 		return err
 	}
@@ -99,6 +104,9 @@ func wire6(ctx context.Context) (*wire, error) {
 		return n, cm.IfIndex, from, err
 	}
 	w.write = func(b []byte, index int, to net.Addr) error {
+		if !egress.Open(index) {
+			return nil
+		}
 		_, err := p.WriteTo(b, &ipv6.ControlMessage{IfIndex: index}, to)
 		return err
 	}

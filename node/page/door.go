@@ -12,6 +12,7 @@ import (
 	"sync"
 	"time"
 
+	"outrider/mesh/egress"
 	"outrider/node/api/listen"
 )
 
@@ -44,7 +45,7 @@ func (d *door) openAt(at []netip.AddrPort, until time.Time) error {
 	}
 	var all []net.Listener
 	for _, a := range at {
-		l, err := net.Listen("tcp", a.String())
+		l, err := egress.Listen(context.Background(), net.ListenConfig{}, a.String())
 		if err != nil {
 			for _, l := range all {
 				l.Close()

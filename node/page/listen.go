@@ -1,9 +1,11 @@
 package page
 
 import (
+	"context"
 	"fmt"
 	"net"
 
+	"outrider/mesh/egress"
 	"outrider/node/api/listen"
 )
 
@@ -12,7 +14,7 @@ import (
 // returns what is open so far.
 func (p *Page) Listen() (open []listen.Page, hosts []string, err error) {
 	for _, at := range p.cfg.Page.Listeners() {
-		l, err := net.Listen("tcp", at.Addr.String())
+		l, err := egress.Listen(context.Background(), net.ListenConfig{}, at.Addr.String())
 		if err != nil {
 			return open, hosts, fmt.Errorf("node: up: page: %w", err)
 		}

@@ -17,6 +17,8 @@ import (
 	"net"
 	"sync"
 	"time"
+
+	"outrider/mesh/egress"
 )
 
 // FreshFor is how long a fix is where the node is. Receivers report each
@@ -151,7 +153,7 @@ func (s *Source) once(ctx context.Context) error {
 		defer s.connected(ctx, f)()
 		return s.listen(f)
 	}
-	d := net.Dialer{Timeout: dialTimeout}
+	d := egress.Dialer(net.Dialer{Timeout: dialTimeout})
 	c, err := d.DialContext(ctx, "tcp", s.o.GPSD)
 	if err != nil {
 		return fmt.Errorf("position: connect to gpsd: %w", err)

@@ -16,6 +16,7 @@ import (
 	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nkeys"
 
+	"outrider/mesh/egress"
 	"outrider/offline/coresync/way"
 )
 
@@ -178,7 +179,7 @@ func dial(c Config, by way.Way, seed Seed, t *trust, m *meter, ping time.Duratio
 		nats.IgnoreDiscoveredServers(),                                        // only those that the operator has named
 		nats.SetCustomDialer(p), nats.PingInterval(0), nats.FlusherTimeout(0), // see keepAlive
 		nats.Timeout(dialTimeout),
-		func(o *nats.Options) error { o.SkipHostLookup = by.Proxied(); return nil },
+		func(o *nats.Options) error { o.SkipHostLookup = by.Proxied() || egress.Restricted(); return nil },
 		nats.ErrorHandler(func(_ *nats.Conn, _ *nats.Subscription, err error) { onError(err) }),
 		nats.ClosedHandler(func(*nats.Conn) { onClosed() }),
 	)

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"outrider/mesh/cla"
+	"outrider/mesh/egress"
 )
 
 // A Link is what a lane lies beside.
@@ -166,6 +167,9 @@ func (l *udpLane) Send(sealed []byte) {
 	to := l.to
 	l.buf = append(binary.BigEndian.AppendUint16(l.buf[:0], l.there), sealed...)
 	l.udp.mu.Unlock()
+	if !egress.Allowed(to.Addr()) {
+		return
+	}
 	// A full socket loses it. On a busy processor the time may be over before the first try.
 	for range 2 {
 		_ = l.socket.conn.SetWriteDeadline(time.Now().Add(20 * time.Millisecond))
@@ -178,8 +182,21 @@ func (l *udpLane) Send(sealed []byte) {
 func (l *udpLane) Close() {
 	l.udp.mu.Lock()
 	defer l.udp.mu.Unlock()
-	if delete(l.socket.lanes, l.index); len(l.socket.lanes) == 0 {
-		delete(l.udp.sockets, l.socket.at)
-		_ = l.socket.conn.Close()
+	if delete(l.socket.lanes, l.index); !egress.Restricted() {
+		l.udp.closeUnused(l.socket)
+		return
+	}
+	// Under radio silence the peer is not told, and a closed port would answer it with ICMP.
+	time.AfterFunc(10*time.Minute, func() {
+		l.udp.mu.Lock()
+		defer l.udp.mu.Unlock()
+		l.udp.closeUnused(l.socket)
+	})
+}
+
+func (u *udp) closeUnused(s *socket) {
+	if len(s.lanes) == 0 && u.sockets[s.at] == s {
+		delete(u.sockets, s.at)
+		_ = s.conn.Close()
 	}
 }

@@ -12,6 +12,7 @@ import (
 	"sync"
 	"time"
 
+	"outrider/mesh/egress"
 	"outrider/mesh/identity"
 )
 
@@ -158,7 +159,7 @@ func (k *link) dialLane(ctx context.Context, s laneSecrets, number uint64) (*lan
 	p := k.conn.profile
 	ctx, cancel := context.WithTimeout(ctx, p.DialTimeout)
 	defer cancel()
-	d := net.Dialer{KeepAlive: -1, Control: p.tuneLane}
+	d := egress.Dialer(net.Dialer{KeepAlive: -1, Control: p.tuneLane})
 	c, err := d.DialContext(ctx, "tcp", k.conn.Addr())
 	if err != nil {
 		return nil, err

@@ -21,6 +21,7 @@ import (
 	"github.com/quic-go/quic-go"
 
 	"outrider/mesh/crowd"
+	"outrider/mesh/egress"
 	"outrider/mesh/identity"
 )
 
@@ -64,7 +65,7 @@ func (t *transport) openQUIC(addr string, knock admitQUIC) (*quicPort, error) {
 	}
 	q := &quicPort{identity: id, conf: t.quicConfig()}
 	q.tr = &quic.Transport{
-		Conn: conn, ConnContext: knock, VerifySourceAddress: prove, MaxTokenAge: tokenAge,
+		Conn: egress.UDPConn{UDPConn: conn}, ConnContext: knock, VerifySourceAddress: prove, MaxTokenAge: tokenAge,
 		StatelessResetKey: &t.resetKey,
 	}
 	q.ln, err = q.tr.Listen(&tls.Config{

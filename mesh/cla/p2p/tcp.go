@@ -21,6 +21,7 @@ import (
 	"github.com/quic-go/quic-go"
 
 	"outrider/mesh/crowd"
+	"outrider/mesh/egress"
 	"outrider/mesh/identity"
 )
 
@@ -77,7 +78,7 @@ type transport struct {
 // one, and the profile says how often.
 func (t *transport) listenTCP(ctx context.Context, addr string) (net.Listener, error) {
 	lc := net.ListenConfig{KeepAlive: -1, Control: t.profile.limitSegments}
-	return lc.Listen(ctx, "tcp", addr)
+	return egress.Listen(ctx, lc, addr)
 }
 
 // acceptTCP shows in what knocks at ln, until ln is closed.
@@ -154,7 +155,7 @@ func (l *Layer) knock(ctx context.Context, c net.Conn) {
 // dialTCP connects and secures; id is zero for whoever answers. errBusy means that the other side closed
 // before it had proved its key, as a full door does.
 func (t *transport) dialTCP(ctx context.Context, id identity.NodeID, addr string) (session, error) {
-	d := net.Dialer{KeepAlive: -1, Control: t.profileTo(addr).tuneSocket}
+	d := egress.Dialer(net.Dialer{KeepAlive: -1, Control: t.profileTo(addr).tuneSocket})
 	c, err := d.DialContext(ctx, "tcp", addr)
 	if errors.Is(err, syscall.ECONNRESET) { // accepted, and dropped before we looked
 		return nil, fmt.Errorf("%w: %v", errBusy, err)

@@ -12,6 +12,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"outrider/mesh/egress"
 	"outrider/node/config"
 )
 
@@ -26,7 +27,7 @@ func knock(addrs []string) []error {
 	var all sync.WaitGroup
 	for i, a := range addrs {
 		all.Go(func() {
-			c, err := net.DialTimeout("tcp", a, knockTime)
+			c, err := egress.Dialer(net.Dialer{Timeout: knockTime}).Dial("tcp", a)
 			if err == nil {
 				err = c.Close()
 			}

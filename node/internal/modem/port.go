@@ -16,6 +16,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"outrider/mesh/egress"
 	"outrider/store/keep"
 )
 
@@ -67,12 +68,12 @@ func (c Config) open(ctx context.Context) (io.ReadWriteCloser, error) {
 	if err != nil {
 		return nil, err
 	}
-	return (&net.Dialer{Timeout: 10 * time.Second}).DialContext(ctx, "tcp", address)
+	return egress.Dialer(net.Dialer{Timeout: 10 * time.Second}).DialContext(ctx, "tcp", address)
 }
 
 // diagnoseOpen explains why a device could not be opened.
 func diagnoseOpen(device string, err error) *Problem {
-	const dropIn = "Under systemd, the service needs the drop-in receiver.conf to use serial ports."
+	const dropIn = "Under systemd, the service needs the drop-in receiver.conf to use serial ports: see `outrider help lora`."
 	var network *net.OpError
 	switch {
 	case errors.As(err, &network):

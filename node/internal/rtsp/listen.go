@@ -10,6 +10,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"outrider/atak/stream"
+	"outrider/mesh/egress"
 )
 
 const (
@@ -23,7 +24,7 @@ const (
 	background = 8 << 2 // DSCP CS1, which Wi-Fi sends after other traffic
 )
 
-func listen(network, addr string) (net.Listener, error) {
+func listen(_, addr string) (net.Listener, error) {
 	conf := net.ListenConfig{Control: func(_, _ string, raw syscall.RawConn) error {
 		return raw.Control(func(fd uintptr) { // connections inherit these; one may not apply to the address family
 			_ = unix.SetsockoptInt(int(fd), unix.IPPROTO_IP, unix.IP_TOS, background)
@@ -31,8 +32,7 @@ func listen(network, addr string) (net.Listener, error) {
 			_ = unix.SetsockoptInt(int(fd), unix.IPPROTO_TCP, unix.TCP_NOTSENT_LOWAT, 32<<10) // writes block soon when the link is full
 		})
 	}}
-	conf.SetMultipathTCP(false)
-	l, err := conf.Listen(context.Background(), network, addr)
+	l, err := egress.Listen(context.Background(), conf, addr)
 	if err != nil {
 		return nil, err
 	}

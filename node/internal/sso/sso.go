@@ -22,6 +22,7 @@ import (
 	"golang.org/x/oauth2"
 	"golang.org/x/time/rate"
 
+	"outrider/mesh/egress"
 	"outrider/mesh/identity"
 	"outrider/node/api/wire"
 	"outrider/offline/policy"
@@ -109,7 +110,7 @@ func (transport) RoundTrip(r *http.Request) (*http.Response, error) {
 	if !policy.SecureURL(r.URL) {
 		return nil, errors.New("sso: the provider names an address without TLS")
 	}
-	resp, err := (&http.Transport{Proxy: http.ProxyFromEnvironment, DisableKeepAlives: true}).RoundTrip(r)
+	resp, err := (&http.Transport{Proxy: http.ProxyFromEnvironment, DialContext: egress.ProxyDialer().DialContext, DisableKeepAlives: true}).RoundTrip(r)
 	if err == nil {
 		resp.Body = http.MaxBytesReader(nil, resp.Body, maxResponse)
 	}

@@ -21,6 +21,8 @@ import (
 	"unicode"
 
 	"golang.org/x/net/proxy"
+
+	"outrider/mesh/egress"
 )
 
 // Direct names the way without a proxy.
@@ -120,18 +122,18 @@ func (w Way) auth() *proxy.Auth {
 
 // Dial connects to host:port. A proxy gets the name as it is, so nobody else is asked for it.
 func (w Way) Dial(ctx context.Context, to string) (net.Conn, error) {
-	var plain net.Dialer
+	toProxy := egress.ProxyDialer()
 	switch w.scheme {
 	case "":
-		return plain.DialContext(ctx, "tcp", to)
+		return egress.Dialer(net.Dialer{}).DialContext(ctx, "tcp", to)
 	case "socks5":
-		d, err := proxy.SOCKS5("tcp", w.addr, w.auth(), &plain)
+		d, err := proxy.SOCKS5("tcp", w.addr, w.auth(), toProxy)
 		if err != nil {
 			return nil, err
 		}
 		return d.(proxy.ContextDialer).DialContext(ctx, "tcp", to)
 	}
-	c, err := plain.DialContext(ctx, "tcp", w.addr)
+	c, err := toProxy.DialContext(ctx, "tcp", w.addr)
 	if err != nil {
 		return nil, err
 	}
