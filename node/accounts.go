@@ -57,7 +57,7 @@ func (n *member) newLinking() *linking.Service {
 
 func (n *member) newPocket() *pocket.Service {
 	return pocket.New(pocket.Deps{
-		Now: n.clock.Now, OffBy: n.guard.SetBy,
+		Now: n.clock.Now, OffBy: n.guard.SetBy, Silent: func() bool { return len(n.silence.List()) > 0 },
 		Ringing: func(user identity.UserID) (ids []string) {
 			calls, _ := n.calls.Of(user) // none if calls are off
 			for _, c := range calls {

@@ -1,6 +1,8 @@
 package node
 
 import (
+	"context"
+	"io"
 	"net"
 	"time"
 
@@ -32,6 +34,9 @@ type Around struct {
 	// Interfaces lists the network interfaces that are measured and may become broadcast
 	// channels. It is asked every few seconds. With Links set, nil means none.
 	Interfaces func() []Interface
+
+	// Radio opens the device of a packet radio.
+	Radio func(ctx context.Context, device string) (io.ReadWriteCloser, error)
 
 	// ListenTAK opens the stream and HTTPS listeners of the TAK bridge.
 	ListenTAK func(addr string) (net.Listener, error)

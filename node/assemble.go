@@ -86,7 +86,8 @@ func (n *member) assembleMesh(m *home.Membership) error {
 	}
 	n.people = directory.People{Roster: n.roster, Submit: n.control.Submit, Rules: n.rules}
 
-	links, err := n.transports(m, n.neighbours().Admission, n.secrets)
+	n.radios = n.openRadios()
+	links, err := n.transports(m, n.radios.Remembering(n.neighbours().Admission), n.secrets)
 	if err != nil {
 		return err
 	}
@@ -101,7 +102,7 @@ func (n *member) assembleMesh(m *home.Membership) error {
 	n.post = mail.New(mail.Deps{
 		Agent: n.agent, Chat: func(e chat.Event) { n.chat.Handle(e) }, Wake: n.reach.News, Control: n.control.Apply, Contact: n.contact,
 		CoreNode: uplink.CoreNode, Core: func() (bool, time.Time) { return n.core.Standing() }, Gateway: func() chat.Gateway { return n.coreAccess().Best() },
-		Contacts: n.reach.Contacts, FailingDials: n.reach.FailingDials, Now: n.clock.Now, Log: n.log,
+		Contacts: n.reach.Contacts, FailingDials: n.reach.FailingDials, Radios: n.radios, Silence: n.silence.Summary, Now: n.clock.Now, Log: n.log,
 	})
 	n.revocations = &trust.Revocations{Roster: n.roster, Agent: n.agent, Reach: n.reach}
 	n.drives = &stick.Host{Roster: n.roster, Clock: n.clock, Serve: n.reach.Serve}
@@ -151,6 +152,7 @@ func (n *member) assembleOperations() {
 		Reach: n.reach, Process: n.process, Settings: n.cfg, Clock: n.clock, Store: n.store, Disk: n.disk, Roster: n.roster, Rules: n.rules, Admin: n.admin,
 		Agent: n.agent, Core: n.core, Drives: n.drives, Chat: n.chat, Calls: n.calls, Bridge: n.bridge, NameOf: n.peerName,
 		Cloned: func() bool { return n.near.Cloned() || n.fleet.Cloned() },
+		Radios: n.radios.Overview, Silences: n.silence.List,
 	}
 	n.fleet = n.newFleet()
 	n.audit = n.newAudit()

@@ -31,6 +31,7 @@ import (
 	"outrider/node/internal/gateway"
 	"outrider/node/internal/linking"
 	"outrider/node/internal/monitor"
+	"outrider/node/internal/packetradio"
 	"outrider/node/internal/pocket"
 	"outrider/node/internal/timekeeper"
 	"outrider/node/internal/trust"
@@ -57,6 +58,7 @@ type member struct {
 	roster  *roster.Roster
 	agent   *mesh.Shell
 	reach   *reach.Reach
+	radios  *packetradio.Service
 	chat    *users.Service
 	post    *mail.Post
 	control *control.Replicator
@@ -115,6 +117,7 @@ func (n *Node) newMember(m *home.Membership) (*member, error) {
 // run serves until ctx ends or a part fails.
 func (n *member) run(ctx context.Context, m *home.Membership, ready func(Ready)) error {
 	events, notes := n.agent.Events(), n.agent.Events() // before anything can happen
+	n.silence.Attach(n.silenceHooks())
 	outer := ctx
 	var agentErr error
 	g, ctx := errgroup.WithContext(ctx)
@@ -149,6 +152,7 @@ func (n *member) run(ctx context.Context, m *home.Membership, ready func(Ready))
 	g.Go(func() error { return n.linking.Run(ctx) })
 	g.Go(func() error { return n.fleet.Run(ctx, notes) })
 	g.Go(func() error { return n.reach.Run(ctx) })
+	g.Go(func() error { return n.radios.Run(ctx) })
 	g.Go(func() error {
 		server := n.server()
 		if n.onServe != nil {

@@ -31,6 +31,7 @@ import (
 	"outrider/node/home"
 	"outrider/node/internal/listeners"
 	"outrider/node/internal/monitor"
+	"outrider/node/internal/silence"
 	"outrider/node/internal/trust"
 	"outrider/node/reach"
 	"outrider/store"
@@ -75,6 +76,7 @@ type Node struct {
 	adminInterval time.Duration // how often the admin service looks for work
 
 	// Run makes these.
+	silence   *silence.Service
 	listeners *listeners.Set
 	process   *monitor.Process
 	figures   *figures.Figures
@@ -107,6 +109,8 @@ func (n *Node) Run(ctx context.Context, ready func(Ready)) error {
 	}
 	disk.TellRepairs(n.home.Shelf(), n.log)
 	keepSettings(n.home)
+	n.silence = n.openSilence()
+	n.near.SetSilence(n.silence.On)
 	open, err := listeners.Open(n.home, n.cfg, n.clock.Now, n.around.Listen, n.log)
 	if err != nil {
 		return config.PortHint(err)
@@ -126,6 +130,7 @@ func (n *Node) Run(ctx context.Context, ready func(Ready)) error {
 	measure := reach.Measure(n.cfg, n.home.ID(), n.near, n.around.Interfaces, n.log)
 	announce := reach.Announce(n.cfg, n.home.ID(), n.near, n.log)
 	g, ctx := errgroup.WithContext(ctx)
+	g.Go(func() error { return n.silence.Run(ctx) })
 	g.Go(func() error { return measure(ctx) })
 	g.Go(func() error { return announce(ctx) })
 	g.Go(func() error { return open.Run(ctx) })

@@ -25,6 +25,8 @@ import (
 	"outrider/node/internal/invitation"
 	"outrider/node/internal/joining"
 	"outrider/node/internal/linking"
+	"outrider/node/internal/packetradio"
+	"outrider/node/internal/silence"
 	"outrider/node/internal/sso"
 	"outrider/node/internal/status"
 	"outrider/node/internal/timekeeper"
@@ -45,7 +47,7 @@ func (n *Node) apiConfig() api.Config {
 	site := n.listeners.Page
 	return api.Config{
 		Hosts: n.listeners.Hosts, HostAllowed: site.HostAllowed, OldDevice: site.OldDevice, Hub: n.hub, Web: site.WithInstall(n.page()), Log: n.log,
-		Features: []api.Feature{api.Mount(status.HealthRoutes(n.figures.Health), page.Routes(site))},
+		Features: []api.Feature{api.Mount(status.HealthRoutes(n.figures.Health), page.Routes(site), silence.Routes(n.silence))},
 	}
 }
 
@@ -96,6 +98,7 @@ func (n *member) routes() httpd.Table {
 		mapfiles.Routes(maps.Within(n.home.Path("maps"), n.cfg.FreeFloor())),
 		nets.Routes(n.nets),
 		nodes.Routes(n.fleet),
+		packetradio.Routes(n.radios),
 		reach.Routes(n.reach.Ping),
 		rules.PetitionRoutes(n.policies()),
 		rules.Routes(n.policies()),

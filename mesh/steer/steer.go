@@ -70,10 +70,12 @@ type Change struct {
 	State *State
 	Way   *Way
 	Hours *Hours
+	// Radio is the sender's confirmation for packet radios. Whoever runs them keeps it: it is no part of a Rule.
+	Radio *bool
 }
 
 // Change makes any rule this one.
-func (r Rule) Change() Change { return Change{&r.State, &r.Way, &r.Hours} }
+func (r Rule) Change() Change { return Change{State: &r.State, Way: &r.Way, Hours: &r.Hours} }
 
 // On returns the rule after the change.
 func (c Change) On(r Rule) Rule {

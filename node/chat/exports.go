@@ -28,6 +28,7 @@ type (
 	Banner          = chat.Banner
 	BannerState     = chat.BannerState
 	Gateway         = chat.Gateway
+	Silence         = chat.Silence
 	BlobComplete    = chat.BlobComplete
 	BlobProgress    = chat.BlobProgress
 	BlobWriter      = chat.BlobWriter

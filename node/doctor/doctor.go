@@ -162,7 +162,7 @@ func Examine(ctx context.Context, e Env) []Finding {
 	out := []Finding{}
 	for _, check := range []func(context.Context, Env) []Finding{
 		checkFolder, checkDamage, checkConfig, checkClock, checkDisk, checkStore, checkMemory, checkCPU, checkFiles,
-		checkNode, checkPorts, checkFirewall, checkPage, checkMesh, checkRadio, checkPolicy, checkATAK, checkCalls, checkPosition, checkCore, checkArchive, checkCarry, checkEndings,
+		checkNode, checkPorts, checkFirewall, checkPage, checkMesh, checkRadio, checkPacketRadios, checkPolicy, checkATAK, checkCalls, checkPosition, checkCore, checkArchive, checkCarry, checkEndings,
 	} {
 		out = append(out, check(ctx, e)...)
 	}

@@ -3,6 +3,7 @@ package doctor
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strconv"
 	"time"
 
@@ -16,6 +17,8 @@ type Radio struct {
 	FailingDials []string // names of nodes that are heard and cannot be dialled
 	Stalls       uint64   // links closed because nothing moved, since the start
 	InCall       bool     // a call holds bulk traffic back
+	Packet       []wire.Radio
+	Silence      wire.Silences
 }
 
 const (
@@ -33,8 +36,12 @@ func checkRadio(_ context.Context, e Env) (out []Finding) {
 	for _, c := range r.Channels {
 		linked -= c.Neighbours
 	}
+	for _, p := range r.Packet {
+		linked -= p.Neighbours
+	}
 	for _, c := range r.Channels {
 		switch {
+		case slices.ContainsFunc(r.Silence.Silences, func(s wire.Silence) bool { return s.Covers(c.Interface) }):
 		case c.Mode != "sparse":
 			out = append(out, checkChannel(c, r.InCall)...)
 		case linked > 0 || len(r.FailingDials) > 0: // otherwise the node is just alone

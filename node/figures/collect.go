@@ -25,6 +25,7 @@ func (f *Figures) collect(ctx context.Context) *metrics.Set {
 	}
 	collectMesh(s, h)
 	collectChannels(s, h.Channels)
+	collectRadios(s, h.Radios, h.Silences)
 	collectCounts(s, h.Counters)
 	collectStore(s, h.Store)
 	collectArchives(s, h.Archives, time.Now())
@@ -110,6 +111,35 @@ func collectChannels(s *metrics.Set, channels []wire.Channel) {
 			s.Add("outrider_channel_airtime_seconds_total", c.AirtimeS[kind], c.Interface, kind)
 		}
 	}
+}
+
+func collectRadios(s *metrics.Set, radios []wire.Radio, silences []wire.Silence) {
+	if len(radios) == 0 {
+		radios = []wire.Radio{{RadioSettings: wire.RadioSettings{Name: "none"}}}
+	}
+	for _, r := range radios {
+		var up, waiting float64
+		if r.Up {
+			up = 1
+		}
+		for _, n := range r.Waiting {
+			waiting += float64(n)
+		}
+		s.Add("outrider_radio_up", up, r.Name)
+		s.Add("outrider_radio_contacts", float64(r.Neighbours), r.Name)
+		s.Add("outrider_radio_airtime_seconds", r.UsedS, r.Name)
+		s.Add("outrider_radio_budget_seconds", r.BudgetS, r.Name)
+		s.Add("outrider_radio_waiting_bundles", waiting, r.Name)
+		s.Add("outrider_radio_frames_total", float64(r.Sent), r.Name, "sent")
+		s.Add("outrider_radio_frames_total", float64(r.Received), r.Name, "received")
+		s.Add("outrider_radio_frames_total", float64(r.Damaged), r.Name, "damaged")
+		s.Add("outrider_radio_frames_total", float64(r.Dropped), r.Name, "dropped")
+	}
+	var left int64
+	for _, one := range silences {
+		left = max(left, one.ForS)
+	}
+	s.Add("outrider_radio_silence_seconds", float64(left))
 }
 
 func collectCounts(s *metrics.Set, c wire.HealthCounts) {

@@ -89,7 +89,7 @@ func Destroy(ctx context.Context, o Order) (d Destruction, err error) {
 var (
 	names = []string{
 		"state", "lock", "page-ca", "setup", "wifi", "users", "admin", "atak", "tokens", "core", "db", "known", "cameras", "policy", "policy-groups", "damaged", "place", "restored", "backups", "crash", "log", "log.old", "maps", "uploads", "signouts", "lockouts", guardLock, "outrider.toml", "outrider.sock",
-		"activity", "archivers",
+		"activity", "archivers", "radios", "silence",
 	}
 	prefixes = []string{"replaced-", "restore.part-", "backup.part-"}
 )

@@ -46,6 +46,9 @@ type Deps struct {
 	Log      *slog.Logger
 	// FailingDials lists the nodes that are heard and cannot be dialled. It may be nil.
 	FailingDials func() []identity.NodeID
+	// Radios are the packet radios, and Silence tells when radio silence ends. Both may be nil.
+	Radios  Radios
+	Silence func() (ends time.Time, all bool)
 }
 
 // A Post gives chat the agent in chat's own words, and tells what happens there.
@@ -170,6 +173,9 @@ func (p *Post) Contacts() chat.Contacts {
 		}
 	}
 	c.Core, c.CoreLast = p.d.Core()
+	if p.d.Silence != nil {
+		c.Silence.Ends, c.Silence.All = p.d.Silence()
+	}
 	if p.d.Gateway != nil {
 		c.Gateway = p.d.Gateway()
 	}

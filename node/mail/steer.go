@@ -20,6 +20,11 @@ var _ chat.Helm = (*Post)(nil)
 
 // Steer implements chat.Helm.
 func (p *Post) Steer(ctx context.Context, root blob.Root, c steer.Change) error {
+	if c.Radio != nil && p.d.Radios != nil {
+		if err := p.d.Radios.Confirm(root, *c.Radio); err != nil {
+			return err
+		}
+	}
 	err := p.d.Agent.Steer(ctx, root, c)
 	if errors.Is(err, steer.ErrFull) {
 		return &chat.Plain{Text: err.Error(), Is: chat.ErrState}
@@ -42,6 +47,7 @@ func (p *Post) Going(ctx context.Context, d blob.Descriptor, to [][]identity.Nod
 	t := p.d.Agent.Transfer(d.Root)
 	c := chat.Course{Rule: t.Rule, Holding: t.Holding}
 	past, all := p.outlook(ctx, t), true
+	var unlinked uint64 // the most that a reader without a link lacks
 	for _, nodes := range to {
 		var flow mesh.Flow
 		for _, f := range t.Going {
@@ -53,6 +59,9 @@ func (p *Post) Going(ctx context.Context, d blob.Descriptor, to [][]identity.Nod
 		if c.Left = max(c.Left, left); left == 0 {
 			continue
 		}
+		if !past.linked(nodes) {
+			unlinked = max(unlinked, left)
+		}
 		if f := past.forecast(left, flow, nodes); f == nil {
 			all = false
 		} else if c.Forecast == nil || f.In > c.Forecast.In {
@@ -62,6 +71,7 @@ func (p *Post) Going(ctx context.Context, d blob.Descriptor, to [][]identity.Nod
 	if !all {
 		c.Forecast = nil
 	}
+	p.byRadio(&c, d.Root, unlinked)
 	return c
 }
 
@@ -85,7 +95,7 @@ func (p *Post) outlook(ctx context.Context, t mesh.Transfer) outlook {
 		if k.Class == cla.LAN.String() {
 			medium = steer.Cable
 		}
-		if t.Rule.Way.Takes(medium) && !slices.Contains(t.Holding, k.Peer) && !slices.Contains(t.Liars, k.Peer) {
+		if t.Rule.Way.Takes(medium) && !o.onPacketRadio(k) && !slices.Contains(t.Holding, k.Peer) && !slices.Contains(t.Liars, k.Peer) {
 			o.contacts[k.Peer] = append(o.contacts[k.Peer], k)
 		}
 	}
@@ -96,7 +106,7 @@ func (p *Post) outlook(ctx context.Context, t mesh.Transfer) outlook {
 // airtime which other traffic leaves, less losses and a quarter for frames and pauses.
 func (o outlook) rate(k status.Contact) uint64 {
 	for _, c := range o.channels {
-		if k.Class == cla.Radio.String() && slices.Contains(c.Neighbours, k.Peer) {
+		if !c.Packet && k.Class == cla.Radio.String() && slices.Contains(c.Neighbours, k.Peer) {
 			spare := min(100-c.LoadPercent+c.LoadByKind["files"]+c.LoadByKind["overhead"], 100)
 			return max(c.RateBps/8*uint64(max(spare, 10)*(100-c.LossPercent))*3/4/(100*100), 1)
 		}

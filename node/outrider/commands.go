@@ -15,6 +15,7 @@ import (
 	"outrider/node/outrider/internal/mapcmd"
 	"outrider/node/outrider/internal/nodecmd"
 	"outrider/node/outrider/internal/policycmd"
+	"outrider/node/outrider/internal/radiocmd"
 	"outrider/node/outrider/internal/simcmd"
 	"outrider/node/outrider/internal/takcmd"
 	"outrider/node/outrider/internal/usercmd"
@@ -37,7 +38,7 @@ func addCommands(a *cli.App, root *cobra.Command) {
 	root.AddCommand(
 		admincmd.AdminCmd(a), admincmd.AdmitCmd(a), archivecmd.ArchiveCmd(a), cameracmd.CameraCmd(a), carrycmd.CarryCmd(a), nodecmd.ClockCmd(a), completionCmd(a), corecmd.CoreCmd(a), nodecmd.DestroyCmd(a),
 		exitCodesCmd(a), admincmd.FederationCmd(a), usercmd.LockCmd(a), usercmd.LogoutCmd(a), manCmd(a), mapcmd.MapCmd(a), mapcmd.ObjectCmd(a), openCmd(a),
-		chatcmd.PhotoCmd(a), nodecmd.ReportCmd(a), backupcmd.RestoreCmd(a), admincmd.RevokeCmd(a), chatcmd.RoomCmd(a), chatcmd.SavedCmd(a), simcmd.SimCmd(a), nodecmd.TopCmd(a),
+		chatcmd.PhotoCmd(a), radiocmd.RadioCmd(a), nodecmd.ReportCmd(a), backupcmd.RestoreCmd(a), admincmd.RevokeCmd(a), chatcmd.RoomCmd(a), chatcmd.SavedCmd(a), radiocmd.SilentCmd(a), simcmd.SimCmd(a), nodecmd.TopCmd(a),
 		nodecmd.HotspotCmd(a), nodecmd.SetupCmd(a), versionCmd(a), usercmd.WhoamiCmd(a),
 	)
 	root.AddCommand(formerCommands(a)...)

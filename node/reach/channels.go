@@ -33,7 +33,7 @@ type channels struct {
 	agent   Broadcaster
 	key     identity.PrivateKey
 	trust   mesh.ChannelTrust
-	radios  *radio.Radios
+	near    *Near
 	log     *slog.Logger
 	changed chan struct{} // 1 deep: neighbours came or went
 
@@ -41,6 +41,7 @@ type channels struct {
 
 	mu         sync.Mutex
 	neighbours map[onChannel]bool
+	packet     map[onRadio]bool
 }
 
 type onChannel struct {
@@ -66,8 +67,8 @@ func (g gated) Admit(peer identity.NodeID, hello []byte) (time.Time, error) {
 
 func newChannels(d Deps, m Member) *channels {
 	return &channels{
-		agent: m.Broadcast, key: d.Key, trust: gated{m.Trust, d.Gate, d.Near}, radios: d.Near.radios, log: d.Log,
-		changed: make(chan struct{}, 1), running: map[*radio.Channel]func(){}, neighbours: map[onChannel]bool{},
+		agent: m.Broadcast, key: d.Key, trust: gated{m.Trust, d.Gate, d.Near}, near: d.Near, log: d.Log,
+		changed: make(chan struct{}, 1), running: map[*radio.Channel]func(){}, neighbours: map[onChannel]bool{}, packet: map[onRadio]bool{},
 	}
 }
 
@@ -105,6 +106,7 @@ func (c *channels) follow(ctx context.Context, wanted []*radio.Channel) {
 func (c *channels) serve(ctx context.Context, ch *radio.Channel) {
 	err := c.agent.ServeChannel(ctx, mesh.ChannelConfig{
 		Name: ch.Name, Medium: ch, FrameSize: ch.FrameSize, Overhead: radio.Overhead, RateBps: ch.RateBps, Key: c.key, Trust: c.trust,
+		Gate:    c.near.channelGate(ch.Name),
 		Contact: func(peer identity.NodeID, up bool) { c.contact(onChannel{peer, ch}, up) },
 	})
 	if err != nil && ctx.Err() == nil {
@@ -122,6 +124,10 @@ func (c *channels) contact(n onChannel, up bool) {
 	if delete(c.neighbours, n); up {
 		c.neighbours[n] = true
 	}
+	c.signal()
+}
+
+func (c *channels) signal() {
 	select {
 	case c.changed <- struct{}{}:
 	default:

@@ -25,8 +25,9 @@ func (r *Reach) followModes(ctx context.Context) error {
 	modes := modeWatch{}
 	for {
 		r.channels.follow(ctx, radios.Channels())
-		peers := r.channels.peers()
-		for _, peer := range r.contacts.onChannels(peers) {
+		peers, heard := r.channels.peers(), r.channels.radioPeers()
+		maps.Copy(heard, peers)
+		for _, peer := range r.contacts.onChannels(heard) {
 			r.TellLink(peer)
 		}
 		if modes.opened(radios) {
@@ -64,6 +65,9 @@ func (w modeWatch) opened(radios *radio.Radios) (opened bool) {
 // fits reports whether a link for mail still suits its interface. One that was made
 // for another rate is made anew.
 func (r *Reach) fits(s *standing) bool {
+	if r.d.Near.pathTo(s.link.Info().Addr).Silent {
+		return false
+	}
 	radios, ip := r.d.Near.radios, crowd.Of(s.link.Info().Addr)
 	if tx, rx := s.link.Counters(); tx+rx > s.measured {
 		radios.Carried(ip, uint64(tx+rx-s.measured))

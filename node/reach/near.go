@@ -39,6 +39,7 @@ type Near struct {
 	now    func() time.Time
 	news   chan struct{} // 1 deep
 	radios *radio.Radios // set by Measure
+	silent func(link string) bool
 	cloned atomic.Bool
 
 	// The keys are read under the locks of interfaces, which gossip takes while mu may be held.
@@ -58,7 +59,7 @@ type spot struct {
 
 // NewNear returns a Near that has found nobody.
 func NewNear() *Near {
-	return &Near{now: time.Now, radios: &radio.Radios{}, news: make(chan struct{}, 1), found: map[identity.NodeID]spot{}}
+	return &Near{now: time.Now, radios: &radio.Radios{}, silent: func(string) bool { return false }, news: make(chan struct{}, 1), found: map[identity.NodeID]spot{}}
 }
 
 // Follow names the gossip that is asked and told from now on.

@@ -9,6 +9,7 @@ import (
 
 	"outrider/mesh/cla/p2p"
 	"outrider/mesh/crowd"
+	"outrider/mesh/egress"
 	"outrider/mesh/gossip"
 	"outrider/mesh/identity"
 	"outrider/node/config"
@@ -30,7 +31,7 @@ func Measure(c config.Config, self identity.NodeID, near *Near, interfaces func(
 		return func(context.Context) error { return nil }
 	}
 	near.radios = radio.Open(radio.Config{
-		Self: radio.Short(self), MeshPort: port, Always: c.Mesh.Broadcast == config.BroadcastOn, Interfaces: interfaces, Keys: near.allKeys, Log: log,
+		Self: radio.Short(self), MeshPort: port, Always: c.Mesh.Broadcast == config.BroadcastOn, Interfaces: interfaces, Keys: near.allKeys, Silent: near.silent, Log: log,
 	})
 	return near.radios.Run
 }
@@ -38,10 +39,16 @@ func Measure(c config.Config, self identity.NodeID, near *Near, interfaces func(
 // Path tells the links what was measured about the way to a host.
 func (n *Near) Path(ip netip.Addr) p2p.Path {
 	p := n.radios.Path(ip)
-	return p2p.Path{Thin: p.Mode.Thin(), RateBps: p.RateBps, LiveOnly: p.Neighbour, Refuse: p.Taken || p.Congested}
+	return p2p.Path{Thin: p.Mode.Thin(), RateBps: p.RateBps, LiveOnly: p.Neighbour, Refuse: p.Taken || p.Congested || p.Silent}
 }
 
-func (n *Near) pathTo(addr string) radio.Path { return n.radios.Path(crowd.Of(addr)) }
+func (n *Near) pathTo(addr string) radio.Path {
+	p := n.radios.Path(crowd.Of(addr))
+	if at, err := netip.ParseAddrPort(addr); err == nil && !egress.Allowed(at.Addr()) { // also where nothing is measured
+		p.Silent = true
+	}
+	return p
+}
 
 // mayGossip keeps gossip off broadcast channels, except with unicast nodes that this node serves.
 func (n *Near) mayGossip(ip netip.Addr, inbound bool) bool {
@@ -79,7 +86,7 @@ func (n *Near) awaitMeasurement(ctx context.Context) {
 // diallable leaves out the addresses that must not be dialled for mail, and the
 // neighbours who have no other.
 func (n *Near) diallable(all []gossip.Neighbour) (out []gossip.Neighbour) {
-	if !n.anyInterface(func(s radio.Status) bool { return s.Held }) {
+	if !egress.Restricted() && !n.anyInterface(func(s radio.Status) bool { return s.Held }) {
 		return all
 	}
 	for _, nb := range all {

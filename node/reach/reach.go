@@ -166,7 +166,7 @@ func New(d Deps, m Member) (*Reach, error) {
 
 // Run finds neighbours and serves links until ctx ends or a part fails.
 func (r *Reach) Run(ctx context.Context) error {
-	alone := func() bool { return len(r.m.Linked()) == 0 && len(r.gossip.Members()) == 0 }
+	alone := func() bool { return !r.linkedOverIP() && len(r.gossip.Members()) == 0 }
 	g, ctx := errgroup.WithContext(ctx)
 	g.Go(func() error { return r.d.Layers.Run(ctx, r.Serve) })
 	g.Go(func() error { return r.gossip.Run(ctx) })
@@ -345,6 +345,9 @@ func (r *Reach) Peers(context.Context) (out []status.Peer) {
 			peer.Addrs = append([]string{at.String()}, peer.Addrs...)
 		}
 	}
+	for id, name := range r.channels.radioPeers() {
+		of(id).Radio = name
+	}
 	for _, id := range r.d.Gate.Blocked() {
 		of(id)
 	}
@@ -380,7 +383,9 @@ func (r *Reach) Links(context.Context) []status.Link {
 // Contacts lists who was near in the last day.
 func (r *Reach) Contacts(context.Context) ([]status.Contact, error) {
 	out := r.contacts.history()
-	for i := range out {
+	byRadio, byChannel := r.channels.radioPeers(), r.channels.peers()
+	for i, k := range out {
+		out[i].Packet = k.End.IsZero() && byRadio[k.Peer] != "" && byChannel[k.Peer] == "" && !r.d.Layers.Connected(k.Peer)
 		out[i].Name = r.m.NameOf(out[i].Peer)
 	}
 	return out, nil

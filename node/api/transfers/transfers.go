@@ -52,6 +52,7 @@ func parse(in wire.Steering) (c steer.Change, err error) {
 		}
 		c.Hours = &hours
 	}
+	c.Radio = in.Radio
 	return c, nil
 }
 
@@ -73,7 +74,7 @@ func change(r *httpd.Request) (any, error) {
 		return nil, err
 	}
 	if in == (wire.Steering{}) {
-		return nil, invalid("one of state, way and hours is needed")
+		return nil, invalid("one of state, way, hours and radio is needed")
 	}
 	c, err := parse(in)
 	if err != nil {
@@ -95,6 +96,9 @@ func view(t chat.Transfer, err error) (any, error) {
 	}
 	if t.Done {
 		out.State = "arrived"
+	}
+	if t.ByRadio > 0 {
+		out.Radio = &wire.ByRadio{InS: int64(t.ByRadio / time.Second), Confirmed: t.Confirmed}
 	}
 	if f := t.Forecast; f != nil {
 		out.Due = &wire.Due{InS: int64(f.In / time.Second), Rate: f.Rate, Contacts: f.Contacts}

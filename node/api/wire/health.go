@@ -18,6 +18,8 @@ type Health struct {
 	Queue         []HealthQueue   `json:"queue"`             // FLASH first
 	Links         []HealthLinks   `json:"links"`             // by class
 	Channels      []Channel       `json:"channels,omitempty"`
+	Radios        []Radio         `json:"radios,omitempty"`
+	Silences      []Silence       `json:"silences,omitempty"`
 	Store         HealthStore     `json:"store"`
 	Clock         HealthClock     `json:"clock"`
 	Memory        HealthMemory    `json:"memory"`

@@ -1,5 +1,7 @@
 package wire
 
+import "time"
+
 // Status answers GET /v1/status.
 type Status struct {
 	API      string            `json:"api"` // version of the interface
@@ -18,6 +20,8 @@ type Status struct {
 	Warnings []Warning         `json:"warnings,omitzero"` // not for strangers
 
 	Channels     []Channel   `json:"channels,omitempty"`
+	Radios       []Radio     `json:"radios,omitempty"`
+	Silences     []Silence   `json:"silences,omitempty"`
 	FailingDials []NamedNode `json:"failing_dials,omitempty"` // heard, but no link comes up
 }
 
@@ -57,6 +61,9 @@ type Banner struct {
 	State    string     `json:"state"`
 	Contacts int        `json:"contacts"`
 	CoreLast TimeOrNull `json:"core_last"`
+
+	SilentUntil time.Time `json:"silent_until,omitzero"`
+	SilentAll   bool      `json:"silent_all,omitempty"` // all links but for named exceptions
 }
 
 // A Link is one contact, open or the last one with that node.
@@ -110,7 +117,8 @@ type Peer struct {
 	Up        bool       `json:"up"` // linked
 	Blocked   bool       `json:"blocked"`
 	LastHeard TimeOrNull `json:"last_heard"`
-	InReach   bool       `json:"in_reach"` // linked, or could be at once
+	InReach   bool       `json:"in_reach"`        // linked, or could be at once
+	Radio     string     `json:"radio,omitempty"` // the packet radio on which it is heard
 }
 
 // An Offender is an address that was turned away at one of the node's ports.

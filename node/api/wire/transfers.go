@@ -5,6 +5,7 @@ type Steering struct {
 	State *string `json:"state,omitempty"` // going, paused, cancelled
 	Way   *string `json:"way,omitempty"`   // any, not-over-radio, only-by-stick
 	Hours *string `json:"hours,omitempty"` // 22:00-06:00+02:00, always
+	Radio *bool   `json:"radio,omitempty"` // the sender allows packet radios
 }
 
 // Transfer says how a file stands on its way.
@@ -17,6 +18,13 @@ type Transfer struct {
 	HeldBy     []NamedNode `json:"held_by,omitempty"`
 	FalseParts []NamedNode `json:"false_parts,omitempty"`
 	Said       []Sentence  `json:"said"`
+	Radio      *ByRadio    `json:"radio,omitempty"`
+}
+
+// ByRadio describes an own file for which a packet radio is the only link now.
+type ByRadio struct {
+	InS       int64 `json:"in_s"`
+	Confirmed bool  `json:"confirmed"`
 }
 
 // Due says when a file will be there.

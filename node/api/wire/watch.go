@@ -4,6 +4,7 @@ package wire
 type Watch struct {
 	Locked bool    `json:"locked"`
 	Alerts []Alert `json:"alerts"`
+	Silent bool    `json:"silent,omitempty"` // the node keeps radio silence
 }
 
 // NewEmergency is the body of PUT /v1/watch/emergency/{id}. It is empty if the position is unknown.

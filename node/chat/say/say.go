@@ -175,6 +175,8 @@ var sayEN = map[string]say{
 	"file_relayed":    all("The arrival time is unknown: a node at the other end is not in direct range. Nodes in between relay the file."),
 
 	"file_due":          all("The file should be there in {left_s}, if the link stays as it is."),
+	"file_unconfirmed":  all("The file waits for a faster link. If you confirm it, it goes by radio in about {left_s}."),
+	"radio_silence":     all("This node keeps radio silence for another {left_s}. Nothing goes out on its silent links."),
 	"file_due_contacts": {"The file should be there in {left_s}, with 1 more contact, if contacts come as in the last day.", "The file should be there in {left_s}, with {n} more contacts, if contacts come as in the last day."},
 	"file_too_late":     all("The file would be there in {left_s}, but expires before then. Carry it by USB drive."),
 	"file_due_unknown":  all("The arrival time is unknown: in the last day there was no usable contact with the other end."),

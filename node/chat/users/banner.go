@@ -17,7 +17,7 @@ type banner struct {
 
 func (bn *banner) now() chat.Banner {
 	c := bn.cfg.Agent.Contacts()
-	b := chat.Banner{State: chat.BannerAlone, Contacts: c.Neighbours, CoreLast: c.CoreLast, Gateway: c.Gateway}
+	b := chat.Banner{State: chat.BannerAlone, Contacts: c.Neighbours, CoreLast: c.CoreLast, Gateway: c.Gateway, Silence: c.Silence}
 	if b.Gateway != (chat.Gateway{}) {
 		b.Gateway.Name = bn.cfg.Roster.NodeName(b.Gateway.Node)
 	}
@@ -34,7 +34,7 @@ func (bn *banner) now() chat.Banner {
 func (bn *banner) refresh() {
 	b := bn.now()
 	bn.mu.Lock()
-	same := bn.shown.State == b.State && bn.shown.Contacts == b.Contacts && (b.State == chat.BannerCore || b.CoreLast.Sub(bn.shown.CoreLast) < time.Second)
+	same := bn.shown.State == b.State && bn.shown.Contacts == b.Contacts && bn.shown.Silence == b.Silence && (b.State == chat.BannerCore || b.CoreLast.Sub(bn.shown.CoreLast) < time.Second)
 	bn.shown = b
 	bn.mu.Unlock()
 	if !same {

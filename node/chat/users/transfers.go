@@ -43,6 +43,7 @@ func steerFirst(ctx context.Context, agent chat.Agent, f *history.FileRecord, r 
 func steerBoth(ctx context.Context, helm chat.Helm, f *history.FileRecord, c steer.Change) error {
 	err := helm.Steer(ctx, f.Root, c)
 	if err == nil && f.Done && !f.WholeRoot.IsZero() {
+		c.Radio = nil // the sender was told the time for the changes only
 		err = helm.Steer(ctx, f.WholeRoot, c)
 	}
 	return err
@@ -79,6 +80,9 @@ func (tr *transfers) Steer(ctx context.Context, id chat.MessageID, c steer.Chang
 		cancel := c.State != nil && *c.State == steer.Cancelled
 		if tr.views.transfer(ctx, helm, r).Done {
 			return notNow("the file has arrived; there is nothing left to schedule")
+		}
+		if c.Radio != nil && !sentHere(r) {
+			return notNow("only the sender of a file can allow it on a packet radio")
 		}
 		if cancel && sentHere(r) {
 			return tr.outbox.Recall(ctx, r)
@@ -161,6 +165,11 @@ func (vw *views) transfer(ctx context.Context, helm chat.Helm, r *history.Record
 		t.Due = told("file_paused")
 	case t.Rule.State == steer.Cancelled:
 		t.Due = told("file_cancelled")
+	case t.ByRadio > 0 && !t.Confirmed:
+		left := args{"left_s": int64(t.ByRadio / time.Second)}
+		if t.Due = toldWith("file_unconfirmed", left); t.ByRadio > r.Left(vw.Elapsed()) {
+			t.Facts = append(t.Facts, toldWith("file_too_late", left))
+		}
 	case f != nil && f.In > r.Left(vw.Elapsed()):
 		t.Due = toldWith("file_too_late", args{"left_s": int64(f.In / time.Second)})
 	case f != nil && f.Contacts > 0:

@@ -6,6 +6,7 @@ import (
 
 	"outrider/node/chat/history"
 	"outrider/node/chat/internal/chat"
+	"outrider/node/chat/say"
 )
 
 func (vw *views) onChannel() bool { return vw.Cfg.Channel().Nodes > 1 }
@@ -34,5 +35,15 @@ func channelFacts(w *chat.Why, c chat.Channel) {
 	}
 	if c.Overloaded && w.Todo.Code == "" {
 		w.Todo = told("channel_full")
+	}
+}
+
+func silenceFact(w *chat.Why, s chat.Silence) {
+	if s.Ends.IsZero() {
+		return
+	}
+	fact(w, "radio_silence", args{"left_s": max(int64(time.Until(s.Ends)/time.Second), 1)})
+	if w.Todo.Code == "move_closer" {
+		w.Todo = say.Sentence{}
 	}
 }

@@ -76,6 +76,8 @@ type Member struct {
 	Bridge   *tak.Service
 	NameOf   func(identity.NodeID) string
 	Cloned   func() bool // another machine uses this node's key
+	Radios   func() []wire.Radio
+	Silences func() []wire.Silence
 
 	agentStatus recent[mesh.Status]
 	turnedAway  recent[[]crowd.Report]
@@ -89,7 +91,7 @@ func (n *Member) Status(context.Context) status.Status {
 	st := n.status()
 	s.Bundles, s.Bytes, s.LimitBytes, s.Contacts = st.Held, st.Bytes, st.MaxByte, len(Linked(n.Agent))
 	s.Syncs = n.Store.Syncs()
-	s.Channels = n.radioChannels()
+	s.Channels, s.Radios, s.Silences = n.radioChannels(), n.Radios(), n.Silences()
 	for _, id := range n.FailingDials() {
 		s.FailingDials = append(s.FailingDials, wire.NamedNode{Node: id.String(), Name: n.NameOf(id)})
 	}
@@ -147,7 +149,7 @@ func (n *Member) Figures() figures.Member {
 			if signer, date := n.Clock.Disputed(); !date.IsZero() {
 				h.Clock.Disputed, h.Clock.DisputedBy = date, hex.EncodeToString(signer[:])
 			}
-			h.Channels = n.radioChannels()
+			h.Channels, h.Radios, h.Silences = n.radioChannels(), n.Radios(), n.Silences()
 			tak := n.Bridge.Current().Stats()
 			h.TAKRefused, h.TAKOldTLS, h.TAKLosses = tak.Refused, tak.OldTLS, n.Bridge.Current().Losses()
 			h.TAKFeeds = n.Bridge.Current().Feeds()

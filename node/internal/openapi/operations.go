@@ -116,6 +116,14 @@ var operations = map[string]operation{
 
 	"POST /v1/clock/confirm": {summary: "Confirm the node's clock", in: wire.ClockConfirmation{}, out: wire.ClockConfirmation{}},
 
+	"GET /v1/radios":           {summary: "List packet radios", out: wire.Radios{}},
+	"POST /v1/radios":          {summary: "Add a packet radio", in: wire.RadioSettings{}, out: wire.Radio{}},
+	"PUT /v1/radios/{name}":    {summary: "Change a packet radio", in: wire.RadioSettings{}, out: wire.Radio{}},
+	"DELETE /v1/radios/{name}": {summary: "Remove a packet radio"},
+	"GET /v1/silence":          {summary: "Show radio silence", out: wire.Silences{}},
+	"POST /v1/silence":         {summary: "Begin radio silence", in: wire.Silence{}, out: wire.Silences{}},
+	"POST /v1/silence/end":     {summary: "End radio silence", in: wire.SilenceEnd{}, out: wire.Silences{}},
+
 	"POST /v1/codes":        {summary: "Create a setup code", in: wire.NewCode{}, out: wire.Code{}, status: 201},
 	"POST /v1/codes/check":  {summary: "Check a setup code", in: wire.GivenCode{}, out: wire.CodeInfo{}},
 	"POST /v1/codes/redeem": {summary: "Set a password with a setup code", in: wire.RedeemedCode{}, out: wire.Session{}, status: 201},

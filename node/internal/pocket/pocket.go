@@ -29,11 +29,14 @@ type Deps struct {
 	Ringing func(identity.UserID) []string
 	// Interval is the least time that the radio allows between two positions.
 	Interval func(identity.UserID) time.Duration
+	// Silent reports whether the node keeps radio silence. It may be nil.
+	Silent func() bool
 }
 
 // A Service is safe for concurrent use.
 type Service struct {
 	offBy    func(identity.UserID, string) string
+	silent   func() bool
 	alerts   *alerts
 	trackers *trackers
 	streams  streams
@@ -41,7 +44,7 @@ type Service struct {
 
 // New returns the service. Pass every update of chat to Update.
 func New(d Deps) *Service {
-	return &Service{offBy: d.OffBy, alerts: newAlerts(d.Now, d.Ringing), trackers: newTrackers(d.Now, d.Interval)}
+	return &Service{offBy: d.OffBy, silent: d.Silent, alerts: newAlerts(d.Now, d.Ringing), trackers: newTrackers(d.Now, d.Interval)}
 }
 
 // Update notes what has changed for a user. It does not block.
@@ -63,7 +66,7 @@ func (s *Service) Routes() (t httpd.Table) {
 }
 
 func (s *Service) watch(r *httpd.Request) (any, error) {
-	out := wire.Watch{Locked: r.Logins.Watch(r, s.offBy(r.User, "watch") == ""), Alerts: []wire.Alert{}}
+	out := wire.Watch{Locked: r.Logins.Watch(r, s.offBy(r.User, "watch") == ""), Alerts: []wire.Alert{}, Silent: s.silent != nil && s.silent()}
 	list, err := s.alerts.of(r.Context(), r.Caller)
 	for _, a := range list {
 		out.Alerts = append(out.Alerts, a.Alert)

@@ -33,7 +33,7 @@ func (c *Channel) Send(frame []byte) error {
 	s.mu.Lock()
 	to := s.everybody()
 	s.mu.Unlock()
-	return s.socket.Send(frame, to)
+	return s.transmit(frame, to)
 }
 
 // Recv returns the next frame of another node, and when it arrived.

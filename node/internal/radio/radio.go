@@ -85,7 +85,8 @@ type Config struct {
 	MeshPort   uint16
 	Always     bool // broadcast whatever the rate
 	Interfaces func() []Interface
-	Keys       func() [][]byte // gossip keys of all network secrets, newest first; at least one
+	Keys       func() [][]byte        // gossip keys of all network secrets, newest first; at least one
+	Silent     func(name string) bool // under radio silence; may be nil
 	Log        *slog.Logger
 }
 
@@ -232,6 +233,12 @@ func (r *Radios) Recheck(ip netip.Addr) {
 	})
 }
 
+// Wake has all interfaces notice a change of Config.Silent.
+func (r *Radios) Wake() {
+	r.each(func(s *station) { signal(s.kick) })
+	signal(r.shared.changed)
+}
+
 // Carried counts the bytes of a link to ip. Traffic has a fast interface measured again,
 // because it would jam the channel if the rate has fallen.
 func (r *Radios) Carried(ip netip.Addr, bytes uint64) {
@@ -259,6 +266,7 @@ type Path struct {
 	Mode      Mode
 	RateBps   uint64
 	Pinged    bool // dials and gossip wait until a neighbour answers
+	Silent    bool
 	Congested bool // the rate seems to have fallen: unicast has to stop so that it can be measured
 	Shared    bool // the broadcast link has neighbours here
 	Unicast   int  // nodes here that do not take part in it
@@ -268,13 +276,13 @@ type Path struct {
 }
 
 // Open reports whether gossip and dials for mail may go there.
-func (p Path) Open() bool { return !p.Mode.Quiet() && !p.Pinged || p.Ours }
+func (p Path) Open() bool { return !p.Silent && (!p.Mode.Quiet() && !p.Pinged || p.Ours) }
 
 // Path returns the path to a host.
 func (r *Radios) Path(ip netip.Addr) (p Path) {
 	ip = ip.Unmap()
 	r.at(ip, func(s *station) {
-		p = Path{Mode: s.mode, RateBps: max(s.survey.rate, s.observed), Pinged: s.pings(ip), Congested: s.congested(time.Now()), Shared: len(s.neighbours) > 0}
+		p = Path{Mode: s.mode, Silent: s.silent(), RateBps: max(s.survey.rate, s.observed), Pinged: s.pings(ip), Congested: s.congested(time.Now()), Shared: len(s.neighbours) > 0}
 		_, p.Ours = s.claims.own[ip]
 		_, p.Taken = s.claims.others[ip]
 		if peer := s.peers.latest(func(p *peer) bool { return p.addr == ip }); peer != nil && s.neighbours[peer.Node] {
@@ -322,7 +330,7 @@ func (r *Radios) Status() (out []Status) {
 			unicast = append(unicast, netip.AddrFrom4(a))
 		}
 		slices.SortFunc(unicast, netip.Addr.Compare)
-		out = append(out, Status{s.Name, s.mode, s.mode.Quiet() || s.pinging, s.survey.rate, unicast})
+		out = append(out, Status{s.Name, s.mode, s.mode.Quiet() || s.pinging || s.silent(), s.survey.rate, unicast})
 	})
 	return out
 }

@@ -48,6 +48,7 @@ type station struct {
 	replies   *rate.Limiter // in microseconds of airtime
 	mode      Mode
 	pinging   bool     // in place of dialling
+	paused    bool     // by radio silence
 	overheard bool     // a frame of a broadcast link, before the verdict
 	observed  uint64   // rate, by the broadcast link
 	channel   *Channel // nil unless the broadcast link is to run
@@ -106,6 +107,9 @@ func (s *station) step() time.Time {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	now := time.Now()
+	if s.pause(now) {
+		return now.Add(scanInterval)
+	}
 	s.measure(now)
 	s.watchCongestion(now)
 	s.chooseMode(now)
@@ -163,6 +167,7 @@ func (s *station) receive(b []byte, from netip.AddrPort, at time.Time) {
 	defer s.mu.Unlock()
 	s.heard += len(b) + Overhead
 	if len(b) > 0 && b[0] == markFrame {
+		s.listenInSilence()
 		if s.channel != nil {
 			s.channel.deliver(b, at)
 			s.claims.heardFrame(from.Addr(), at)
@@ -172,7 +177,7 @@ func (s *station) receive(b []byte, from netip.AddrPort, at time.Time) {
 		}
 		return
 	}
-	if !s.crowd.Admit(from.Addr()) {
+	if s.silent() || !s.crowd.Admit(from.Addr()) {
 		return
 	}
 	keys, now := s.cfg.Keys(), time.Now()
@@ -221,7 +226,7 @@ func (s *station) send(k kind, flags uint8, key, body []byte, to netip.AddrPort)
 	s.seq++
 	b, err := seal(key, s.Addr.Addr(), header{k, flags, s.survey.verdict, s.cfg.Self, s.session, s.seq}, body)
 	if err == nil {
-		err = s.socket.Send(b, to)
+		err = s.transmit(b, to)
 	}
 	if err != nil {
 		s.cfg.Log.Debug("probe not sent", "interface", s.Name, "err", err)

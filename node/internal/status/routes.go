@@ -54,6 +54,9 @@ func (n nodeRoutes) status(w http.ResponseWriter, r *httpd.Request) error {
 		out.Warnings = wire.Warned(st.Warnings, st.Missing)
 		out.Channels, out.FailingDials, out.Gateway = st.Channels, st.FailingDials, gatewayView(banner.Gateway)
 	}
+	if operator || r.Kind.Has(httpd.Insiders) {
+		out.Radios, out.Silences = st.Radios, st.Silences
+	}
 	if user && !r.Kind.Has(httpd.Insiders) {
 		out.Links, out.Channels, out.FailingDials, out.Gateway = []wire.Link{}, nil, nil, nil
 	}
@@ -72,7 +75,11 @@ func hostedViews(hosted []chat.Hosted) []wire.Hosted {
 
 // BannerView returns a banner as the API shows it.
 func BannerView(b chat.Banner) wire.Banner {
-	return wire.Banner{State: string(b.State), Contacts: b.Contacts, CoreLast: wire.AtOrNull(b.CoreLast)}
+	v := wire.Banner{State: string(b.State), Contacts: b.Contacts, CoreLast: wire.AtOrNull(b.CoreLast)}
+	if !b.Silence.Ends.IsZero() {
+		v.SilentUntil, v.SilentAll = time.Now().Add(time.Until(b.Silence.Ends)).UTC().Truncate(time.Second), b.Silence.All // the clock may have been set
+	}
+	return v
 }
 
 func gatewayView(g chat.Gateway) *wire.Gateway {
@@ -86,7 +93,7 @@ func (n nodeRoutes) peers(w http.ResponseWriter, r *httpd.Request) error {
 	out := wire.Peers{Peers: []wire.Peer{}, Refused: offenders(n.node.Status(r.Context()).Refused)}
 	for _, p := range n.node.Peers(r.Context()) {
 		out.Peers = append(out.Peers, wire.Peer{
-			ID: p.ID.String(), Name: p.Name, Addrs: httpd.OrEmpty(p.Addrs), Up: p.Up, InReach: p.InReach, Blocked: p.Blocked, LastHeard: wire.AtOrNull(p.LastHeard),
+			ID: p.ID.String(), Name: p.Name, Addrs: httpd.OrEmpty(p.Addrs), Up: p.Up, InReach: p.InReach, Blocked: p.Blocked, Radio: p.Radio, LastHeard: wire.AtOrNull(p.LastHeard),
 		})
 	}
 	httpd.WriteJSON(w, http.StatusOK, out)

@@ -42,6 +42,8 @@ type Status struct {
 	Refused []crowd.Report
 
 	Channels     []wire.Channel
+	Radios       []wire.Radio
+	Silences     []wire.Silence
 	FailingDials []wire.NamedNode // heard, but no link comes up
 }
 
@@ -51,8 +53,9 @@ type Peer struct {
 	Name      string
 	Addrs     []string
 	Up        bool
-	InReach   bool // found lately, linked or not
-	Blocked   bool // by the operator's gate
+	InReach   bool   // found lately, linked or not
+	Radio     string // the packet radio on which it is heard
+	Blocked   bool   // by the operator's gate
 	LastHeard time.Time
 }
 
@@ -82,5 +85,6 @@ type Contact struct {
 	End     time.Time // zero while it lasts
 	TxBytes uint64
 	RxBytes uint64
-	Times   int // short interruptions are one contact: how often it began
+	Times   int  // short interruptions are one contact: how often it began
+	Packet  bool // it lasts, and is by packet radio only
 }

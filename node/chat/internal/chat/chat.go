@@ -275,6 +275,7 @@ type Banner struct {
 	Contacts int
 	CoreLast time.Time // when the core was last reachable, zero = never
 	Gateway  Gateway
+	Silence  Silence
 }
 
 // A Hosted user has their keys on this node.

@@ -63,6 +63,13 @@ type Contacts struct {
 	Core       bool
 	CoreLast   time.Time // zero = never
 	Gateway    Gateway
+	Silence    Silence
+}
+
+// A Silence is the radio silence of this node. It is zero if there is none.
+type Silence struct {
+	Ends time.Time // by the monotonic clock
+	All  bool      // all links but for named exceptions
 }
 
 // A Gateway is the node whose backhaul serves this one, as of its last report. It is zero if

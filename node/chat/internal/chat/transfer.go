@@ -2,6 +2,7 @@ package chat
 
 import (
 	"context"
+	"time"
 
 	"outrider/mesh/blob"
 	"outrider/mesh/identity"
@@ -31,6 +32,9 @@ type Course struct {
 	Forecast *steer.Forecast // for the last of the readers; nil if there is none
 	Holding  []identity.NodeID
 	Liars    []identity.NodeID
+
+	ByRadio   time.Duration // what an own file needs by packet radio, if that is the only link to a reader
+	Confirmed bool          // its sender has allowed that
 }
 
 // PassRule gives the blob that takes the place of another that one's rule.

@@ -148,6 +148,7 @@ func sendFile(ctx context.Context, a *cli.App, to, path, name string, f sendFlag
 			a.Printf("sending only the changes: %s of %s\n", cli.BytesText(int64(m.File.Changes)), cli.BytesText(int64(m.File.Size)))
 		}
 		cutText(a, m, f)
+		radioNotice(ctx, a, m.ID)
 		a.KeyNotes(ctx, c, func(p wire.User) bool { return p.ID == m.To.ID })
 	})
 }

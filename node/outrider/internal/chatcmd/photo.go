@@ -104,6 +104,7 @@ func (f photoFlags) send(ctx context.Context, a *cli.App, to, path string) error
 	}
 	ShowSent(a, sent.Message)
 	cutText(a, sent.Message, f.sendFlags)
+	radioNotice(ctx, a, sent.Message.ID)
 	a.Printf("%s, %s\n", cli.Clean(made.Name), cli.BytesText(made.Size()))
 	for _, note := range sent.Notes {
 		a.Printf("%s\n", note)

@@ -2,6 +2,7 @@ package chatcmd
 
 import (
 	"context"
+	"fmt"
 	"net/http"
 	"net/url"
 	"time"
@@ -85,6 +86,13 @@ hours. Without flags it shows the transfer's state and estimated arrival.`,
 	f.add(ways)
 	ways.Flags().BoolVar(&f.anyWay, "any-way", false, "allow all links again")
 	ways.Aliases = []string{"steer"}
+	var withdraw bool
+	confirm := verb("confirm", "Allow a file that you sent on packet radios",
+		`Confirm lets a file use LoRa and other packet radios, where it can take hours.
+Without that it waits for a faster link. "outrider file schedule" shows the time
+that it would take.`,
+		func() (wire.Steering, error) { return wire.Steering{Radio: new(!withdraw)}, nil })
+	confirm.Flags().BoolVar(&withdraw, "withdraw", false, "take the confirmation back")
 	return []*cobra.Command{
 		verb("pause", "Pause a transfer",
 			`Pause suspends sending or receiving a file at this node, even across restarts.
@@ -95,7 +103,7 @@ cancelled. Its schedule is unchanged.`, to("going")),
 		verb("cancel", "Cancel a transfer",
 			`Cancel recalls a file that you sent. For an incoming file it deletes the
 received chunks and stops the download; the message stays.`, to("cancelled")),
-		ways,
+		ways, confirm,
 	}
 }
 
@@ -115,4 +123,16 @@ func scheduleFile(ctx context.Context, a *cli.App, word string, s wire.Steering)
 			a.Printf("  - %s\n", cli.Clean(chat.Sentence(said).In(lang.Of(language(a)).Code)))
 		}
 	})
+}
+
+// radioNotice tells the sender of a new file that it would need their confirmation.
+func radioNotice(ctx context.Context, a *cli.App, id string) {
+	t, err := cli.LookUp[wire.Transfer](ctx, a, "/v1/files/"+id+"/transfer")
+	if err != nil || t.Radio == nil || t.Radio.Confirmed {
+		return
+	}
+	for _, said := range t.Said {
+		fmt.Fprintln(a.Err, cli.Clean(chat.Sentence(said).In(lang.Of(language(a)).Code)))
+	}
+	fmt.Fprintln(a.Err, a.InDir("To send it by radio: outrider file confirm "+cli.Clean(id)))
 }

@@ -138,6 +138,11 @@ func OnlyDigits(s string) string {
 	}, typed.Plain(s))
 }
 
+// SilenceText names the silent links and the time that is left.
+func SilenceText(s wire.Silence) string {
+	return Clean(s.LinksText()) + " for " + (time.Duration(s.ForS) * time.Second).String()
+}
+
 // BannerText is the banner in words.
 func BannerText(b wire.Banner) string {
 	core := ""

@@ -73,5 +73,10 @@ func radioOf(ctx context.Context, a *cli.App, h wire.Health) doctor.Radio {
 	if _, err := c.Call(ctx, http.MethodGet, "/v1/status", nil, &s); err == nil {
 		r.FailingDials = failingDials(s)
 	}
+	if len(h.Radios) > 0 {
+		list, _ := cli.LookUp[wire.Radios](ctx, a, "/v1/radios") // a node that does not answer has its own finding
+		r.Packet = list.Radios
+	}
+	r.Silence, _ = cli.LookUp[wire.Silences](ctx, a, "/v1/silence")
 	return r
 }

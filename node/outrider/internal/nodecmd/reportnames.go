@@ -22,6 +22,9 @@ func redactor(ctx context.Context, a *cli.App, e doctor.Env, addresses bool) *re
 	r := &report.Redactor{Addresses: addresses}
 	r.Hide("folder", e.Dir)
 	r.Hide("node", e.Running.Radio.FailingDials...)
+	for _, radio := range e.Running.Radio.Packet {
+		r.Hide("host", radio.Device)
+	}
 	for _, x := range e.Running.Archives {
 		r.Hide("user", x.Reader)
 		r.Hide("folder", x.Folder)

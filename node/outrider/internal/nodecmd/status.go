@@ -43,6 +43,12 @@ func showStatus(a *cli.App, s wire.Status) {
 	for _, c := range s.Channels {
 		a.Printf("channel  %s\n", strings.Join(radioLines(c), "\n         "))
 	}
+	for _, r := range s.Radios {
+		a.Printf("radio    %s: %s, %s, airtime %s an hour\n         waiting: %s\n", cli.Clean(r.Name), cli.Clean(r.State), cli.Plural(r.Neighbours, "node", "nodes"), r.AirtimeText(), cli.Clean(r.WaitingText()))
+	}
+	for _, one := range s.Silences {
+		a.Printf("silent   %s\n", cli.SilenceText(one))
+	}
 	a.Printf("store    %s, %s of %s\n", cli.Plural(s.Store.Bundles, "bundle", "bundles"), cli.BytesText(s.Store.Bytes), cli.BytesText(s.Store.LimitBytes))
 	a.Printf("running  %s, version %s\n", time.Duration(s.UptimeS)*time.Second, cli.Clean(s.Version))
 	if r := refusedText(s.Refused); r != "" {
@@ -91,7 +97,7 @@ func PeersCmd(a *cli.App) *cobra.Command {
 		Long: `Peers lists every node known to this one, with its state and when it was last
 heard:
 
-  up          connected
+  up          connected; a packet radio that hears it is named
   reachable   nearby; connects when there is something to send
   down        not reachable now
   blocked     blocked with "outrider node block"
@@ -109,6 +115,9 @@ rate limit or failing authentication.`,
 					state := cli.LinkState(p.Up, p.Blocked)
 					if state == "down" && p.InReach {
 						state = "reachable"
+					}
+					if p.Radio != "" {
+						state += " (" + p.Radio + ")"
 					}
 					row := []string{cli.ShortID(p.ID), p.Name, state, cli.When(p.LastHeard.Time)}
 					if addresses {

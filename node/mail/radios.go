@@ -1,0 +1,47 @@
+package mail
+
+import (
+	"slices"
+	"time"
+
+	"outrider/mesh"
+	"outrider/mesh/blob"
+	"outrider/mesh/cla"
+	"outrider/mesh/identity"
+	"outrider/mesh/steer"
+	"outrider/node/chat"
+	"outrider/node/internal/status"
+)
+
+// Radios are a node's packet radios. They carry only files that their senders have confirmed.
+type Radios interface {
+	Confirm(root blob.Root, on bool) error
+	Confirmed(blob.Root) bool
+	// Estimate returns how long so many bytes take, or 0 if no radio carries files.
+	Estimate(size uint64) time.Duration
+}
+
+// byRadio adds what the bytes for which there is no other link need on a packet radio.
+func (p *Post) byRadio(c *chat.Course, root blob.Root, left uint64) {
+	if p.d.Radios == nil || left == 0 || c.Rule.State != steer.Going || !c.Rule.Way.Takes(steer.Radio) {
+		return
+	}
+	need := p.d.Radios.Estimate(left)
+	if need == 0 {
+		return
+	}
+	if c.ByRadio, c.Confirmed = c.Rule.Hours.Span(p.d.Now(), need), p.d.Radios.Confirmed(root); c.Confirmed {
+		c.Forecast = &steer.Forecast{In: c.ByRadio, Rate: max(uint64(float64(left)/need.Seconds()), 1)}
+	}
+}
+
+// onPacketRadio includes past contacts that may have been: their records do not name the radio.
+func (o outlook) onPacketRadio(k status.Contact) bool {
+	return k.Packet || !k.End.IsZero() && k.Class == cla.Radio.String() && slices.ContainsFunc(o.channels, func(c mesh.ChannelStatus) bool { return c.Packet })
+}
+
+func (o outlook) linked(nodes []identity.NodeID) bool {
+	return slices.ContainsFunc(nodes, func(id identity.NodeID) bool {
+		return slices.ContainsFunc(o.contacts[id], func(k status.Contact) bool { return k.End.IsZero() })
+	})
+}

@@ -1,0 +1,47 @@
+package node
+
+import (
+	"context"
+
+	"outrider/mesh"
+	"outrider/mesh/egress"
+	"outrider/node/chat"
+	"outrider/node/internal/packetradio"
+	"outrider/node/internal/silence"
+)
+
+func (n *Node) openSilence() *silence.Service {
+	d := silence.For(n.home, n.log)
+	if d.Interfaces = n.interfaceNames; n.around.Interfaces == nil {
+		d.Block = egress.Block
+	}
+	return silence.Open(d)
+}
+
+func (n *Node) interfaceNames() (names []string) {
+	if n.around.Interfaces == nil {
+		return silence.Interfaces()
+	}
+	for _, i := range n.around.Interfaces() {
+		names = append(names, i.Name)
+	}
+	return names
+}
+
+func (n *member) openRadios() *packetradio.Service {
+	return packetradio.Open(packetradio.Deps{
+		Dir: n.home.Place(packetradio.Dir), Shelf: n.home.Shelf(), Agent: n.agent, Open: n.around.Radio,
+		Serve:      func(ctx context.Context, c mesh.ChannelConfig) error { return n.reach.ServeRadio(ctx, c) },
+		Interfaces: n.interfaceNames, Silent: n.silence.On, Now: n.clock.Now, Log: n.log,
+	})
+}
+
+func (n *member) silenceHooks() silence.Hooks {
+	return silence.Hooks{
+		Before: func() {
+			n.chat.Handle(chat.ContactsChanged{})
+			n.radios.SilenceChanged()
+		},
+		After: n.reach.SilenceChanged, Warnings: n.radios.SilenceWarnings,
+	}
+}
