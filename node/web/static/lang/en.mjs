@@ -109,6 +109,8 @@ export default {
   'error.try_again': 'Try again',
 
   'banner.alone': 'Offline: no other node in range. Messages will send when one is.',
+  'banner.silent': 'Radio silence until {time}. Messages and alerts wait.',
+  'banner.silent_some': 'Radio silence on some links until {time}. Alerts may wait too.',
   'banner.contact': { one: 'In contact with {n} node', other: 'In contact with {n} nodes' },
   'banner.core': { one: 'Core reachable, in contact with {n} node', other: 'Core reachable, in contact with {n} nodes' },
   'banner.core_last': 'core seen {ago}',

@@ -30,7 +30,7 @@
 
 /** @returns {State} */
 export const blank = () => ({
-  me: null, status: null, banner: null, version: null, outdated: false,
+  me: null, status: null, banner: null, silentWatch: false, version: null, outdated: false,
   connection: 'connecting', // live, polling, down
   conversations: null, users: null, calls: null, nodes: null, contacts: null, files: null, failures: [], policy: null, archive: null,
   threads: new Map(), // by the conversation's id

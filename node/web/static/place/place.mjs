@@ -36,7 +36,7 @@ function controls(prefix, describe) {
   };
   replace(bar, icon('warn'), h('div', { class: 'own-words' }, head, words), actions);
   paint();
-  return { key, bar, stop: on(['own', 'policy'], paint) };
+  return { key, bar, stop: on(['own', 'policy', 'status'], paint) };
 }
 
 /** A dialog makes the header inert, so it gets a button of its own. Outside calls that is the last tab stop. */
@@ -86,10 +86,12 @@ export function mount(top) {
 
 const gpsTrouble = () => (gps.state === 'denied' ? t('gps.denied') : gps.state === 'live' ? t('gps.unsent') : gps.fix ? t('gps.lost') : t('gps.none'));
 
+const silence = () => /** @type {{silent_until?: string}} */ (state.banner ?? {}).silent_until && t('sos.silent');
+
 function lockedStatus() {
   if (emergency.sending) return { state: 'sending', head: t('sos.sending'), words: emergency.needsLogin ? t('sos.needs_login') : t('sos.retrying') };
   if (emergency.refusal) return status();
-  return followed() ? { state: 'sent', head: t('sos.sent'), words: t('sos.sent_help') } : null;
+  return followed() ? { state: 'sent', head: t('sos.sent'), words: state.silentWatch ? t('sos.silent') : t('sos.sent_help') } : null;
 }
 
 /** @returns {{state: string, head: string, words: unknown, actions?: unknown} | null} */
@@ -102,7 +104,7 @@ function status() {
     const elsewhere = atSender(o) && followed() !== o.id;
     const where = isUnplaced(o) ? t('sos.unplaced') : o.fix_time && aged(o.fix_time, (time) => t('position.fixed', { ago: ago(time) }));
     return {
-      state: `standing ${o.id} ${elsewhere}`, head: [t('sos.active'), interrupted() && gpsTrouble()].filter(Boolean).join(' · '),
+      state: `standing ${o.id} ${elsewhere}`, head: [t('sos.active'), silence(), interrupted() && gpsTrouble()].filter(Boolean).join(' · '),
       words: [o.readers > 0 && t('sos.reached', { phones: o.fetched ?? 0, have: o.reached ?? 0, all: o.readers }), o.readers > 0 && where && ' · ', where],
       actions: [elsewhere && button(t('sos.follow'), () => follow(o), { id: 'sos-follow' }), ending(o.id)],
     };

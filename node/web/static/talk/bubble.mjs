@@ -10,6 +10,7 @@ import { aged, button, name, nameText } from '../ui/parts.mjs';
 import { unopened } from '../alerts/unopened.mjs';
 import { links } from '../rules/links.mjs';
 import { change, pressed } from './calls.mjs';
+import { radioQuestion } from './radio.mjs';
 
 /** @typedef {import('./calls.mjs').Message} Message */
 
@@ -60,7 +61,7 @@ export function below(m) {
     m.burn_s ? h('span', { class: 'chip burns' }, icon('eye'), `${t('compose.burn')}: ${span(m.burn_s)}`) : null,
     m.starred ? h('span', { class: 'chip' }, icon('star'), t('talk.starred')) : null,
   ].filter(Boolean);
-  return [links(m), chips.length ? h('p', { class: 'said' }, chips) : null, acknowledgement(m), unopened(m)];
+  return [links(m), chips.length ? h('p', { class: 'said' }, chips) : null, acknowledgement(m), unopened(m), radioQuestion(m)];
 }
 
 /** @param {string} reaction */

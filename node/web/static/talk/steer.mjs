@@ -4,8 +4,9 @@ import { h, replace } from '../lib/dom.mjs';
 import { t } from '../lib/i18n.mjs';
 import { button, choice, errorText } from '../ui/parts.mjs';
 import { ask, pressed } from './calls.mjs';
+import { radioChoice } from './radio.mjs';
 
-/** @typedef {{state: string, way: string, hours: string}} Transfer */
+/** @typedef {{state: string, way: string, hours: string, radio?: import('./radio.mjs').ByRadio}} Transfer */
 
 /** @type {(label: string, press: (e: Event) => unknown, more: object) => HTMLElement} */
 const key = button;
@@ -35,7 +36,7 @@ export function steering(m) {
   const el = h('div', { id: 'steer' });
   const error = h('p', { class: 'error', role: 'alert' });
   const failed = (/** @type {unknown} */ why) => replace(error, errorText(why));
-  const send = async (/** @type {Partial<Transfer> | undefined} */ body) => paint(await ask(body ? 'POST' : 'GET', `/files/${encodeURIComponent(m.id)}/transfer`, { body }));
+  const send = async (/** @type {object | undefined} */ body) => paint(await ask(body ? 'POST' : 'GET', `/files/${encodeURIComponent(m.id)}/transfer`, { body }));
   const does = (/** @type {string} */ word, /** @type {() => Partial<Transfer>} */ body, focus = word) => key(t(`talk.steer.${word}`), pressed(error, () => send(body())), { 'data-focus': focus });
 
   /** @param {Transfer} now */
@@ -47,7 +48,7 @@ export function steering(m) {
     const ways = choice(t('talk.steer.way'), 'steer-way', ['any', 'not-over-radio', 'only-by-stick'].map((value) => ({ value, label: t(`talk.steer.${value.replaceAll('-', '_')}`) })),
       now.way, (/** @type {string} */ way) => send({ way }).catch((why) => { paint(now); failed(why); }));
     for (const input of ways.querySelectorAll('input')) input.dataset.focus = input.value;
-    replace(el, h('h3', t('talk.steer.title')),
+    replace(el, h('h3', t('talk.steer.title')), radioChoice(now.radio, send),
       h('div', { class: 'actions' },
         now.state === 'going' ? does('pause', () => ({ state: 'paused' }), 'steer') : does('resume', () => ({ state: 'going' }), 'steer'),
         // The sender's key for that is the one that recalls the message, and asks first.

@@ -2,18 +2,23 @@
 // that the node itself does not answer.
 import { h, replace } from '../lib/dom.mjs';
 import { icon } from '../lib/icons.mjs';
-import { ago, t } from '../lib/i18n.mjs';
+import { ago, clock, fullTime, t, until } from '../lib/i18n.mjs';
 import { on, poke, state } from '../model.mjs';
 import { aged, button } from './parts.mjs';
+
+const when = (time) => (until(time) < 20 * 3600 ? clock(time) : fullTime(time));
 
 export function banner() {
   const words = h('p', { class: 'banner-words', role: 'status', id: 'banner-words' });
   const el = h('div', { class: 'banner', id: 'banner' }, words);
+  const silence = h('p', { class: 'sound-hint silence', role: 'status', id: 'silence' }); // no other bar displaces it
   const paint = () => {
     const [kind, content] = say();
     el.className = `banner ${kind}${state.outdated ? ' outdated' : ''}`;
     el.dataset.state = kind;
     replace(words, content);
+    const b = state.banner;
+    replace(silence, b?.silent_until ? [icon('muted'), h('span', t(b.silent_all ? 'banner.silent' : 'banner.silent_some', { time: when(b.silent_until) }))] : null);
     el.querySelector('.banner-action')?.remove();
     const action = state.connection === 'down' ? button(t('error.try_again'), poke, { kind: 'banner-action' })
       : state.outdated ? button(t('banner.reload'), () => location.reload(), { kind: 'banner-action' }) : null;
@@ -21,7 +26,7 @@ export function banner() {
   };
   const leave = on(['status', 'connection', 'session'], paint);
   paint();
-  return { el, leave };
+  return { el, silence, leave };
 }
 
 function say() {

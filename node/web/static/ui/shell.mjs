@@ -91,7 +91,7 @@ function build(s) {
     (s.main.getClientRects().length ? s.main : s.list.search).focus();
   };
   s.el = h('div', { class: 'shell', id: 'shell' },
-    h('header', { class: 'top' }, h('a', { class: 'skip', href: '#main', onclick: skip }, t('app.skip')), h('div', { class: 'bars' }, s.alerts, s.calls, top.el, bar.el, s.soundHint)),
+    h('header', { class: 'top' }, h('a', { class: 'skip', href: '#main', onclick: skip }, t('app.skip')), h('div', { class: 'bars' }, s.alerts, s.calls, top.silence, top.el, bar.el, s.soundHint)),
     s.nav, h('main', { class: 'panes' }, s.list.el, s.main, s.side));
 }
 

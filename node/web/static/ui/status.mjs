@@ -26,6 +26,7 @@ const card = (title, ...rest) => h('section', { class: 'card' }, h('h2', title),
 function content(s) {
   return [
     warnings(s.warnings),
+    ...(s.radios ?? []).map(radio),
     card(t('status.node'), facts([
       [t('status.name'), s.name ? h('bdi', text.label(s.name, 60)) : null],
       [t('status.node_id'), h('code', { class: 'long-id' }, text.label(s.node, 80))],
@@ -106,4 +107,21 @@ function channel(c) {
     [t('status.backlog'), c.backlog_bytes ? `${number(c.backlog)} (${bytes(c.backlog_bytes)})` : number(c.backlog)],
     [t('status.backlog_age'), c.backlog ? span(c.backlog_age_s) : null],
   ]));
+}
+
+function radio(r) {
+  const seconds = (n) => number(n, { style: 'unit', unit: 'second', maximumFractionDigits: 0 });
+  const kind = (name) => t(`status.kind.${name}`);
+  const waiting = Object.entries(r.waiting).map(([name, n]) => [kind(name), number(n)].join(' '));
+  return card(t('status.radio', { name: text.label(r.name, 20) }),
+    r.state === 'ready' ? null : h('p', { class: 'reason' }, icon('warn'), h('span', t(`status.radio.${r.state.replace('-', '_')}`))),
+    h('div', { class: 'file-bar' }, progress(r.used_s, r.budget_s, t('status.radio_airtime')), h('span', percentText(percent(r.used_s, r.budget_s)))),
+    facts([
+      [t('status.radio_airtime'), t('status.space_of', { used: seconds(r.used_s), limit: seconds(r.budget_s) })],
+      [t('status.contacts'), number(r.neighbours)],
+      [t('status.backlog'), waiting.join(', ') || number(0)],
+      [t('status.backlog_age'), waiting.length && r.oldest_s ? span(r.oldest_s) : null],
+      [t('status.radio_hours'), r.hours],
+      [t('status.radio_classes'), r.classes?.map(kind).join(', ')],
+    ]));
 }

@@ -2,7 +2,7 @@
 // Supervises a watch and the running jobs: keeps the screen on, probes the node, and sounds when something is lost.
 import * as api from '../lib/api.mjs';
 import { addWords, t } from '../lib/i18n.mjs';
-import { on, reconnect, state, unreachable } from '../model.mjs';
+import { changed, on, reconnect, state, unreachable } from '../model.mjs';
 import { notify, withdraw, WATCH_TAG } from '../alerts/notify.mjs';
 import { askForSound, signal } from '../alerts/signal.mjs';
 import { keep } from '../ui/keeping.mjs';
@@ -60,6 +60,10 @@ async function probe() {
     interrupted &&= !duty.user; // another tab has logged in
     if (answer.locked && duty.login === 'open') api.sessionGone();
     takeAlerts(answer.alerts ?? []);
+    if (state.silentWatch !== Boolean(answer.silent)) {
+      state.silentWatch = Boolean(answer.silent);
+      changed('status');
+    }
   } catch (e) {
     mine.settle([401, 403].includes(/** @type {{status: number}} */ (e).status) ? 'refused' : 'failed');
   }

@@ -17,6 +17,7 @@ export default {
   'sos.help': 'This alerts everybody and shows them where you are until you end it. To send without this question, hold SOS for one second.',
   'sos.send': 'Send SOS now',
   'sos.sending': 'SOS not sent yet',
+  'sos.silent': 'Radio silence: it may not leave this node',
   'sos.retrying': 'Waiting for the node. Keep this page open.',
   'sos.needs_login': 'Log in to send it.',
   'sos.sent': 'The node has taken your SOS',
