@@ -183,6 +183,7 @@ field: go
 	-$(STAGE) field-exercise env EXERCISE=all $(TEST) -timeout 0 -v -run TestExercise ./field-tests/week
 	-$(STAGE) field-exercise-processes $(TEST) -tags field -timeout 0 -v ./field-tests/exercise
 	-$(STAGE) field-lan env OUTRIDER_LAN=100 $(TEST) -timeout 0 -v ./field-tests/lan
+	-$(STAGE) field-radios $(TEST) -tags field -timeout 0 -v -run Minutes ./field-tests/radios
 	-$(STAGE) field-boards $(TEST) -tags field -timeout 0 -v ./field-tests/scenario/...
 	-$(STAGE) field-sim-boards $(TEST) -tags field -timeout 0 -run SameLogOnAllBoards ./field-tests/sim
 	-$(STAGE) field-sim-large $(TEST) -tags field -timeout 0 -v -run LargeForces ./mesh/sim
