@@ -111,7 +111,7 @@ func (m *meshtastic) toHost(packet pb) {
 
 func (m *meshtastic) connected() {
 	m.in, m.serving = nil, false
-	m.write([]byte("INFO  | ??:??:?? 3 [Router] \x94 started\r\n"))
+	m.write([]byte("INFO  | ??:??:?? 3 [Router] started\r\n"))
 }
 
 func (m *meshtastic) reboot() {
@@ -224,12 +224,13 @@ func (m *meshtastic) fromHost(p pb) {
 func (m *meshtastic) admin(id uint32, request pb) {
 	if request.int(5) == 5 {
 		m.answer(id, 6, pb{6: pb{6: m.lora}, 101: "passkey!"})
+		return
 	}
+	m.answer(id, 5, pb{3: 0})
 	if config := request.sub(34); config[6] != nil {
 		if m.lora = config.sub(6); m.lora.int(9) == 0 {
 			m.dropQueue()
 		}
-		m.answer(id, 5, pb{3: 0})
 		if strings.HasPrefix(m.config.Firmware, "2.3") {
 			m.air.channel.After(5*time.Second, m.reboot)
 		}

@@ -32,7 +32,8 @@ func (c Config) address() (string, error) {
 		host, port = strings.Trim(device, "[]"), defaultPorts[c.Kind]
 	}
 	_, notIP := netip.ParseAddr(host)
-	if n, err := strconv.ParseUint(port, 10, 16); err != nil || n == 0 || host == "" || notIP != nil && strings.ContainsAny(host, "/: ") {
+	mistyped := host == "" || notIP != nil && strings.ContainsAny(host, "/: ") || strings.HasPrefix(host, "tty") && host == c.Device
+	if n, err := strconv.ParseUint(port, 10, 16); err != nil || n == 0 || mistyped {
 		return "", fmt.Errorf("%q is not a device: give a path such as /dev/ttyUSB0, or host:port", c.Device)
 	}
 	return net.JoinHostPort(host, port), nil
