@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"outrider/mesh/sim"
+	"outrider/mesh/sim/squad"
 	"outrider/node/outrider/internal/cli"
 )
 
@@ -94,6 +95,25 @@ func TestSimRefuses(t *testing.T) {
 	} {
 		if code, out, errOut := simulate(t, c.args...); code != int(c.code) || out != "" || !strings.Contains(errOut, c.want) {
 			t.Errorf("%v: exit code %d, %s%s", c.args, code, out, errOut)
+		}
+	}
+}
+
+func TestSimRadio(t *testing.T) {
+	code, out, errOut := simulate(t, strings.Fields("radio --nodes 4 --hops 2 --preset ShortFast --region us --loss 5 --texts 10 --hours 1 --json")...)
+	var r squad.Report
+	if err := json.Unmarshal([]byte(out), &r); code != 0 || err != nil || r.Outrider.Delivered != 30 || r.Flooding.Expected != 30 {
+		t.Errorf("exit code %d, %v: %s%s", code, err, out, errOut)
+	}
+	if code, out, errOut = simulate(t, "radio", "--hours", "1", "--texts", "5"); code != 0 || !strings.Contains(out, "Meshtastic flooding") {
+		t.Errorf("exit code %d: %s%s", code, out, errOut)
+	}
+	for flag, want := range map[string]string{
+		"--nodes=1": "2 to 40", "--hops=8": "1 to 7", "--loss=NaN": "0 to 90", "--texts=9999": "10,000",
+		"--size=201": "1 to 200", "--hours=0": "1 to 48", "--preset=fast": "long-fast", "--region=eu": "eu868",
+	} {
+		if code, _, errOut = simulate(t, "radio", flag); code != cli.ExitUsage || !strings.Contains(errOut, want) {
+			t.Errorf("%s: exit code %d: %s", flag, code, errOut)
 		}
 	}
 }

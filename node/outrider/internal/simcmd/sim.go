@@ -92,6 +92,7 @@ func SimCmd(a *cli.App) *cobra.Command {
 	c.Flags().StringVar(&f.until, "until", "", "end time")
 	c.Flags().IntVar(&f.every, "every", 1, "send only every Nth message")
 	c.Flags().IntVar(&f.rooms, "rooms", 0, "send each message to a room of this many nodes, 2 to 500")
+	c.AddCommand(radioCmd(a))
 	return c
 }
 
