@@ -18,7 +18,7 @@
 //	start-ms     from exec to the first answer of the socket
 //	binary-MB    size of the binary in 10^6 bytes
 //	idle-B/h     Ethernet bytes of two idle nodes in contact, see BenchmarkIdle
-//	p99-ms       of FLASH over a radio, see BenchmarkFlash
+//	p99-s        of FLASH over a radio, see BenchmarkFlashBehindBulk
 //	contact-ms   from the contact (both nodes have said so) to the first bundle
 //	goodput-%    bytes of a photo of all that crossed the line to the core, see
 //	             BenchmarkCoreLine; flash-s and photo-s are from sender to reader

@@ -20,7 +20,6 @@ import (
 	"outrider/field-tests/scenario"
 )
 
-// What decisions 21 fixes, and how much bulk lies beside.
 const (
 	flashBytes  = 300
 	flashEvery  = 10 * time.Second
@@ -32,26 +31,25 @@ const (
 	flashMargin = 20 * time.Minute // beyond the samples, for set-up and what is late
 )
 
-// BenchmarkFlash measures how long a FLASH bundle of 300 bytes takes over an
-// emulated half-duplex radio without loss, from the call that submits it to
+// BenchmarkFlashBehindBulk measures how long a FLASH bundle of 300 bytes takes over
+// an emulated half-duplex radio without loss, from the call that submits it to
 // its durable arrival at the far node, one every 10 s, while bulk of 2 KiB
-// bundles (ROUTINE) fills the link (decisions 21; aims: p99 of 250, 500, 1,000
-// ms).
+// bundles (ROUTINE) fills the link. The aims for p99 are 1, 0.5 and 0.25 s.
 //
-//	p50-ms, p99-ms, max-ms  of the samples
+//	p50-s, p99-s, max-s     of the samples
 //	samples                 that arrived; less than were sent fails
 //	bulk-%                  bulk payload in per cent of the link's bits, before
 //	                        any FLASH
-//	beside-%                the same beside FLASH, whose own payload is not in it
+//	goodput-%               the same beside FLASH, whose own payload is not in it
 //
 // The nodes meet before the link is made slow, and the emulated radio adds
 // 5 ms of delay and no keying time to a frame.
-func BenchmarkFlash(b *testing.B) {
+func BenchmarkFlashBehindBulk(b *testing.B) {
 	for _, r := range []struct {
-		name, profile string
-		rate          float64
-	}{{"256k", "wifi", 256e3}, {"64k", "radio", 64e3}, {"9k6", "radio", 9600}} {
-		b.Run(r.name, func(b *testing.B) {
+		profile string
+		rate    float64
+	}{{"radio", 9600}, {"radio", 64e3}, {"wifi", 256e3}} {
+		b.Run(fmt.Sprintf("rate=%.0f", r.rate), func(b *testing.B) {
 			for b.Loop() {
 				flash(b, r.profile, r.rate)
 			}
@@ -152,13 +150,13 @@ func flash(b *testing.B, profile string, rate float64) {
 		return 100 * float64(bulk.between(from, to)*bulkBytes*8) / (rate * to.Sub(from).Seconds())
 	}
 	if len(took) > 0 {
-		for name, q := range map[string]float64{"p50-ms": 0.5, "p99-ms": 0.99, "max-ms": 1} {
-			b.ReportMetric(float64(took[int(q*float64(len(took)-1)+0.5)].Microseconds())/1000, name)
+		for name, q := range map[string]float64{"p50-s": 0.5, "p99-s": 0.99, "max-s": 1} {
+			b.ReportMetric(took[int(q*float64(len(took)-1)+0.5)].Seconds(), name)
 		}
 	}
 	b.ReportMetric(float64(len(took)), "samples")
 	b.ReportMetric(share(begin, middle), "bulk-%")
-	b.ReportMetric(share(middle, end), "beside-%")
+	b.ReportMetric(share(middle, end), "goodput-%")
 }
 
 // submit gives a node a bundle of its own.
