@@ -112,7 +112,7 @@ func TestSimRadio(t *testing.T) {
 		"--nodes=1": "2 to 40", "--hops=8": "1 to 7", "--loss=NaN": "0 to 90", "--texts=9999": "10,000",
 		"--size=201": "1 to 200", "--hours=0": "1 to 48", "--preset=fast": "long-fast", "--region=eu": "eu868",
 	} {
-		if code, _, errOut = simulate(t, "radio", flag); code != cli.ExitUsage || !strings.Contains(errOut, want) {
+		if code, _, errOut = simulate(t, "radio", flag); code != int(cli.ExitUsage) || !strings.Contains(errOut, want) {
 			t.Errorf("%s: exit code %d: %s", flag, code, errOut)
 		}
 	}

@@ -66,7 +66,7 @@ func BenchmarkSquad(b *testing.B) {
 		preset      string
 		hops, texts int
 	}{
-		{"long-fast", 1, 60}, {"long-fast", 1, 240}, {"long-fast", 3, 60},
+		{"long-fast", 1, 60}, {"long-fast", 1, 240}, {"long-fast", 1, 480}, {"long-fast", 3, 60},
 		{"short-fast", 1, 60}, {"short-fast", 1, 1200}, {"short-fast", 3, 240},
 	} {
 		b.Run(fmt.Sprintf("preset=%s/hops=%d/texts=%d", row.preset, row.hops, row.texts), func(b *testing.B) {

@@ -29,8 +29,12 @@ func TestPseudoTerminalToTCP(t *testing.T) {
 			carry := func(from, to *station) {
 				wait.Until(t, "both radios", func() bool { return a.Status().Up && b.Status().Up })
 				frame := []byte("\x00\x03\n\r\x11\x13\x1a\x7f\x94\xc3\xc0\xdb\xff")
-				from.send(frame)
-				wait.Until(t, "the frame", func() bool { return to.heard(frame) })
+				wait.Until(t, "the frame", func() bool {
+					if d, _ := from.Wait(len(frame), false); d == 0 && !to.heard(frame) {
+						_ = from.Send(frame) // again, if a device had not yet accepted its connection
+					}
+					return to.heard(frame)
+				})
 			}
 			carry(a, b)
 			if _, err := a.config.open(t.Context()); diagnoseOpen(c.Device, err).Code != "in-use" {
