@@ -31,16 +31,17 @@ Meshtastic's next-hop routing of direct texts.`
 func radioCmd(a *cli.App) *cobra.Command {
 	s := squad.Default()
 	c := &cobra.Command{
-		Use:     "radio",
-		Short:   "Simulate a squad on one LoRa channel",
-		Long:    radioLong,
-		Example: "  outrider sim radio\n  outrider sim radio --nodes 12 --hops 3 --preset short-fast --texts 200 --json",
-		Args:    cobra.NoArgs,
+		Use:         "radio",
+		Short:       "Simulate a squad on one LoRa channel",
+		Long:        radioLong,
+		Example:     "  outrider sim radio\n  outrider sim radio --nodes 12 --hops 3 --preset short-fast --texts 200 --json",
+		Args:        cobra.NoArgs,
+		Annotations: cli.Exits(),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			r, err := squad.Play(cmd.Context(), s)
 			switch {
 			case cmd.Context().Err() != nil:
-				return err
+				return &cli.Failure{Exit: cli.ExitFailed, Code: "interrupted", Message: "interrupted"}
 			case err != nil:
 				return cli.UsageError("%v", err)
 			case a.JSON:
