@@ -114,7 +114,7 @@ var borders = []struct {
 	{"github.com/klauspost/compress", []string{"mesh/envelope", "mesh/envelope/fileseal", "offline/backup", "offline/carry", "field-tests/plainsearch"},
 		"compression happens before sealing and nowhere else; the search unpacks what it finds"},
 	{"software.sslmate.com/", []string{"atak", "atak/pki", "atak/enrol", "atak/feed", "field-tests/browser/tak", "node", "field-tests/atak", "field-tests/takclient"}, "key stores for TAK clients; node has it for tests only"},
-	{"google.golang.org/protobuf", []string{"atak/cot"}, "the wire form of TAK events; cot.Event crosses instead"},
+	{"google.golang.org/protobuf", []string{"atak/cot", "node/internal/modem", "field-tests/modems"}, "the wire forms of TAK and Meshtastic; cot.Event and plain frames cross instead"},
 	{"golang.org/x/crypto/", []string{"mesh/identity", "mesh/identity/kdf", "mesh/envelope", stranger}, "cryptography in reviewed places only"},
 	{"filippo.io/", []string{"mesh/identity"}, "the post-quantum signature of the root record"},
 	{"github.com/pelletier/", []string{"node/config", "node/outrider/internal/setup"}, "settings and setup files are a struct everywhere else"},
