@@ -1,44 +1,53 @@
 package reconcile
 
-// GF(2^64): polynomials over bits modulo x^64 + x^4 + x^3 + x + 1.
+import "math/bits"
 
-// carry holds what the four bits shifted out at the top come back as.
-var carry = func() (t [16]uint64) {
-	for i := range uint64(16) {
-		t[i] = i ^ i<<1 ^ i<<3 ^ i<<4
-	}
-	return t
-}()
+// GF(2^64): polynomials over bits modulo x^64 + x^4 + x^3 + x + 1.
 
 // A table multiplies by one element, four bits at a time.
 type table [16]uint64
 
-func newTable(a uint64) (t table) {
-	t[1] = a
-	for i := 2; i < 16; i += 2 {
-		half := t[i/2]
-		t[i] = half<<1 ^ carry[half>>63]
-		t[i+1] = t[i] ^ a
-	}
-	return t
+func newTable(a uint64) table {
+	b := double(a)
+	c := double(b)
+	d := double(c)
+	return table{0, a, b, b ^ a, c, c ^ a, c ^ b, c ^ b ^ a, d, d ^ a, d ^ b, d ^ b ^ a, d ^ c, d ^ c ^ a, d ^ c ^ b, d ^ c ^ b ^ a}
 }
 
-// times works on the four quarters of b side by side: none waits for another.
+// double returns a times x.
+func double(a uint64) uint64 { return a<<1 ^ -(a>>63)&0x1b }
+
+// times shifts the partial products into 128 bits, and reduces once.
 func (t *table) times(b uint64) uint64 {
-	var p, q, r, s uint64
-	for shift := 12; shift >= 0; shift -= 4 {
-		p = p<<4 ^ carry[p>>60] ^ t[b>>(48+shift)&15]
-		q = q<<4 ^ carry[q>>60] ^ t[b>>(32+shift)&15]
-		r = r<<4 ^ carry[r>>60] ^ t[b>>(16+shift)&15]
-		s = s<<4 ^ carry[s>>60] ^ t[b>>shift&15]
+	var high, low uint64
+	for range 4 {
+		high, low = shiftIn(high, low, t[b>>60], t[b>>56&15], t[b>>52&15], t[b>>48&15])
+		b <<= 16
 	}
-	return up16(up16(up16(p)^q)^r) ^ s
+	return reduce(high, low)
 }
 
-// up16 returns a times x^16.
-func up16(a uint64) uint64 {
-	top := a >> 48
-	return a<<16 ^ top ^ top<<1 ^ top<<3 ^ top<<4
+// shiftIn appends the partial products of the next 16 bits of a factor.
+func shiftIn(high, low, p, q, r, s uint64) (uint64, uint64) {
+	return high<<16 ^ low>>48 ^ p>>52 ^ q>>56 ^ r>>60, low<<16 ^ p<<12 ^ q<<8 ^ r<<4 ^ s
+}
+
+// reduce folds the upper 64 bits into the lower. What the top four carry over is left to the caller.
+func reduce(high, low uint64) uint64 { return low ^ high ^ high<<1 ^ high<<3 ^ high<<4 }
+
+// dot returns the sum of all products by[i] * v[i]. They share the shifts.
+func dot(by []table, v []uint64) uint64 {
+	var high, low uint64
+	by = by[:len(v)]
+	for turn := 16; turn <= 64; turn += 16 {
+		var p, q, r, s uint64
+		for i, b := range v {
+			t, b := &by[i], bits.RotateLeft64(b, turn)
+			p, q, r, s = p^t[b>>12&15], q^t[b>>8&15], r^t[b>>4&15], s^t[b&15]
+		}
+		high, low = shiftIn(high, low, p, q, r, s)
+	}
+	return reduce(high, low)
 }
 
 func mul(a, b uint64) uint64 {
@@ -48,31 +57,37 @@ func mul(a, b uint64) uint64 {
 
 // square puts a zero between any two bits of a and reduces.
 func square(a uint64) uint64 {
-	low, high := spread(a&(1<<32-1)), spread(a>>32)
-	top := high>>63 ^ high>>61 ^ high>>60
-	return low ^ high ^ high<<1 ^ high<<3 ^ high<<4 ^ top ^ top<<1 ^ top<<3 ^ top<<4
+	low, high := spread(uint32(a)), spread(uint32(a>>32))
+	return reduce(high^high>>61^high>>60, low)
 }
 
-func spread(a uint64) uint64 {
-	a = (a | a<<16) & 0x0000ffff0000ffff
-	a = (a | a<<8) & 0x00ff00ff00ff00ff
-	a = (a | a<<4) & 0x0f0f0f0f0f0f0f0f
-	a = (a | a<<2) & 0x3333333333333333
-	return (a | a<<1) & 0x5555555555555555
+func spread(a uint32) uint64 {
+	return uint64(spreadByte[byte(a)]) | uint64(spreadByte[byte(a>>8)])<<16 | uint64(spreadByte[byte(a>>16)])<<32 | uint64(spreadByte[a>>24])<<48
 }
 
-// inverse returns 1/a, which is a to the power of 2^64 - 2. An exponent of n ones
-// becomes one of 2n+1 by two multiplications (Itoh and Tsujii).
-func inverse(a uint64) uint64 {
-	r := a
-	for ones := 1; ones < 63; ones = 2*ones + 1 {
-		shifted := r
-		for range ones {
-			shifted = square(shifted)
-		}
-		r = mul(square(mul(shifted, r)), a)
+var spreadByte = func() (t [256]uint16) {
+	for i := range t {
+		t[i] = t[i/2]<<2 | uint16(i&1)
 	}
-	return square(r)
+	return t
+}()
+
+// inverse returns 1/a by the extended Euclidean algorithm, and 0 for 0.
+func inverse(a uint64) uint64 {
+	if a <= 1 {
+		return a
+	}
+	// Throughout, u = f*a and v = g*a. The first step cancels the modulus' 65th bit.
+	first := bits.LeadingZeros64(a) + 1
+	u, f, v, g := a<<first^0x1b, uint64(1)<<first, a, uint64(1)
+	for u != 1 {
+		if u < v {
+			u, f, v, g = v, g, u, f
+		}
+		shift := (bits.Len64(u) - bits.Len64(v)) & 63
+		u, f = u^v<<shift, f^g<<shift
+	}
+	return f
 }
 
 // A poly is a polynomial over GF(2^64), the constant first. The last
@@ -116,19 +131,6 @@ func (p poly) divide(m poly) (quotient, rest poly) {
 	return p[n:], p[:n].trim()
 }
 
-// squared returns p*p modulo a monic m.
-func (p poly) squared(m poly) poly {
-	if len(p) == 0 {
-		return nil
-	}
-	q := make(poly, 2*len(p)-1)
-	for i, c := range p {
-		q[2*i] = square(c)
-	}
-	_, rest := q.divide(m)
-	return rest
-}
-
 // common returns the greatest common divisor, monic.
 func common(a, b poly) poly {
 	a, b = append(poly(nil), a...), append(poly(nil), b...)
@@ -146,38 +148,65 @@ func (p poly) roots() (list []uint64, ok bool) {
 	if p.degree() <= 0 {
 		return nil, true
 	}
-	var t traces
-	if p.degree() > 1 {
-		// z^(2^64) - z is the product of all z - x there are.
-		z := poly{0, 1}
-		for i := range t.powers {
-			t.powers[i], z = z, z.squared(p)
-		}
-		if len(z) != 2 || z[0] != 0 || z[1] != 1 {
-			return nil, false
-		}
-		t.degree = p.degree()
+	if p.degree() == 1 {
+		return []uint64{p[0]}, true
 	}
-	return p.split(&t, 0, nil), true
+	t, ok := newTraces(p)
+	if !ok {
+		return nil, false
+	}
+	return p.split(t, 0, nil), true
 }
 
 // traces are those of z times 2^bit, modulo one polynomial. They serve all its factors,
 // and come of the squarings that its test took.
 type traces struct {
-	degree int
-	powers [64]poly // z^(2^i)
+	powers [][64]uint64 // [j][i] is coefficient j of z^(2^i)
 	byBit  []poly
+}
+
+// newTraces squares z 64 times modulo m. That gives z again only if m is a product of
+// different factors z - x, because z^(2^64) - z is the product of all there are.
+func newTraces(m poly) (t *traces, ok bool) {
+	n := m.degree()
+	low, high := (n+1)/2, n/2         // how many terms have a square below z^n, and how many not
+	reduced := make([]uint64, n*high) // [j*high+i] is coefficient j of the square of z^(low+i)
+	power := make(poly, 2*low+1)
+	power[2*low] = 1
+	for i := range high {
+		_, rest := power.divide(m)
+		for j, c := range rest {
+			reduced[j*high+i] = c
+		}
+		power = append(poly{0, 0}, rest...)
+	}
+	t = &traces{powers: make([][64]uint64, n)}
+	z, by := make(poly, n), make([]table, high)
+	z[1] = 1
+	for round := range 64 {
+		for i := range by {
+			by[i] = newTable(square(z[low+i]))
+		}
+		for j := range z {
+			t.powers[j][round], z[j] = z[j], dot(by, reduced[j*high:][:high])
+			if j%2 == 0 {
+				z[j] ^= square(t.powers[j/2][round])
+			}
+		}
+	}
+	z[1] ^= 1
+	return t, len(z.trim()) == 0
 }
 
 func (t *traces) of(bit int) poly {
 	for len(t.byBit) <= bit {
-		sum, factor := make(poly, t.degree), uint64(1)<<len(t.byBit)
-		for _, power := range t.powers {
-			by := newTable(factor)
-			for i, c := range power {
-				sum[i] ^= by.times(c)
-			}
-			factor = square(factor)
+		sum, factor := make(poly, len(t.powers)), uint64(1)<<len(t.byBit)
+		var by [64]table
+		for i := range by {
+			by[i], factor = newTable(factor), square(factor)
+		}
+		for j := range sum {
+			sum[j] = dot(by[:], t.powers[j][:])
 		}
 		t.byBit = append(t.byBit, sum.trim())
 	}

@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"iter"
 	"math/bits"
+	"slices"
 )
 
 // A Fingerprint tells equal sets from different ones. It does not depend on
@@ -90,14 +91,18 @@ func (w *walk) next() {
 type Sketch struct {
 	print Fingerprint
 	sums  Sums
-	cells []Symbol
+	cells []Symbol // nil while the set is small
+	items []uint64 // a small set, whose symbols are computed on demand
 	base  int
 }
+
+// smallSet is the size up to which a list of the items takes less memory and time than their symbols.
+const smallSet = 256
 
 // NewSketch returns an empty set that keeps m symbols up to date.
 func NewSketch(m int) *Sketch {
 	m = min(max(m, 1), MaxSymbols)
-	return &Sketch{cells: make([]Symbol, m), base: m}
+	return &Sketch{base: m}
 }
 
 // Add puts a short id into the set. It must not be in it.
@@ -110,8 +115,40 @@ func (s *Sketch) apply(short uint64, n int64) {
 	s.print.Count += uint64(n)
 	s.print.Sum += short * uint64(n)
 	s.sums.Toggle(short)
-	for w := startWalk(short); w.index < uint64(len(s.cells)); w.next() {
-		s.cells[w.index].add(short, n)
+	if s.cells == nil && s.list(short, n) {
+		return
+	}
+	s.expand()
+	addTo(s.cells, 0, short, n)
+}
+
+// list applies a change to a small set, and reports whether it could.
+func (s *Sketch) list(short uint64, n int64) bool {
+	if n > 0 && len(s.items) < smallSet {
+		s.items = append(s.items, short)
+		return true
+	}
+	if i := slices.Index(s.items, short); n < 0 && i >= 0 {
+		s.items = slices.Delete(s.items, i, i+1)
+		return true
+	}
+	return false
+}
+
+// expand replaces the items of a small set by their symbols.
+func (s *Sketch) expand() {
+	if s.cells == nil {
+		s.cells = s.Range(0, s.base, nil)
+		s.items = nil
+	}
+}
+
+// addTo adds an item n times to a run of symbols that starts at index from.
+func addTo(symbols []Symbol, from int, short uint64, n int64) {
+	for w := startWalk(short); w.index < uint64(from+len(symbols)); w.next() {
+		if w.index >= uint64(from) {
+			symbols[w.index-uint64(from)].add(short, n)
+		}
 	}
 }
 
@@ -122,23 +159,20 @@ func (s *Sketch) Fingerprint() Fingerprint { return s.print }
 func (s *Sketch) Sums() Sums { return s.sums }
 
 // Len returns how many symbols are kept.
-func (s *Sketch) Len() int { return len(s.cells) }
+func (s *Sketch) Len() int { return max(len(s.cells), s.base) }
 
 // Grow extends the prefix to m symbols, at most MaxSymbols. Items must yield
 // the whole set; the cost is one walk for each item.
 func (s *Sketch) Grow(m int, items iter.Seq[uint64]) {
 	m = min(m, MaxSymbols)
-	from := uint64(len(s.cells))
-	if uint64(m) <= from {
+	from := s.Len()
+	if m <= from {
 		return
 	}
-	s.cells = append(s.cells, make([]Symbol, m-len(s.cells))...)
+	s.expand()
+	s.cells = append(s.cells, make([]Symbol, m-from)...)
 	for short := range items {
-		for w := startWalk(short); w.index < uint64(m); w.next() {
-			if w.index >= from {
-				s.cells[w.index].add(short, 1)
-			}
-		}
+		addTo(s.cells[from:], from, short, 1)
 	}
 }
 
@@ -159,13 +193,15 @@ type Change struct {
 // changes, so that a stream of symbols stays consistent while the set moves
 // on. To must not exceed Len.
 func (s *Sketch) Range(from, to int, since []Change) []Symbol {
-	out := append([]Symbol(nil), s.cells[from:to]...)
+	out := make([]Symbol, to-from)
+	if s.cells != nil {
+		copy(out, s.cells[from:to])
+	}
+	for _, short := range s.items {
+		addTo(out, from, short, 1)
+	}
 	for _, c := range since {
-		for w := startWalk(c.Short); w.index < uint64(to); w.next() {
-			if w.index >= uint64(from) {
-				out[w.index-uint64(from)].add(c.Short, -int64(c.Delta))
-			}
-		}
+		addTo(out, from, c.Short, -int64(c.Delta))
 	}
 	return out
 }

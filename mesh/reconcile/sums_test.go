@@ -114,3 +114,19 @@ func BenchmarkSolve(b *testing.B) {
 		})
 	}
 }
+
+// The symbols of a set do not depend on whether it has ever been large.
+func TestSmallSetHasTheSameSymbols(t *testing.T) {
+	small, large := NewSketch(64), NewSketch(64)
+	large.expand()
+	for i := range uint64(2 * smallSet) {
+		for _, s := range []*Sketch{small, large} {
+			if s.Add(i + 1); i%3 == 2 {
+				s.Remove(i)
+			}
+		}
+		if since := []Change{{i + 1, 1}}; !slices.Equal(small.Range(3, 64, since), large.Range(3, 64, since)) {
+			t.Fatalf("the symbols differ after %d items", i+1)
+		}
+	}
+}

@@ -8,7 +8,7 @@ import (
 )
 
 const (
-	keptSymbols = 4096 // symbols kept up to date for each scope: 96 KiB
+	keptSymbols = 4096 // symbols kept up to date for each large scope: 96 KiB
 	maxChanges  = 4096 // changes that a snapshot tolerates
 )
 
