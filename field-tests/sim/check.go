@@ -113,13 +113,13 @@ func (w *World) checkPurged(n *node, ev mesh.Purged) {
 
 // checkBlob: a complete file is the file.
 func (w *World) checkBlob(n *node, root blob.Root) {
-	for _, m := range w.messages() {
-		if m.blob == nil || m.blob.Root != root {
+	for _, m := range w.files {
+		if m.blob.Root != root {
 			continue
 		}
-		got, ok := n.Store.Blob(*m.blob)
-		want, _ := w.nodes[m.from].Store.Blob(*m.blob)
-		if !ok || want != nil && !bytes.Equal(got, want) {
+		got, ok := n.Store.Leaves(*m.blob)
+		want, _ := w.nodes[m.from].Store.Leaves(*m.blob)
+		if !ok || want != nil && !slices.EqualFunc(got, want, bytes.Equal) {
 			w.fail("node %d completed blob %v wrongly", n.Index, root)
 		}
 		if n.Index == m.to && !m.arrived {
@@ -152,9 +152,9 @@ func (w *World) checkNow() {
 		if st.Bytes > st.MaxByte || st.BlobBytes > st.MaxBlobBytes {
 			w.fail("node %d: %d of %d bytes, %d of %d blob bytes", n.Index, st.Bytes, st.MaxByte, st.BlobBytes, st.MaxBlobBytes)
 		}
-		for r := range n.Store.Records() {
-			if m := w.sent[r.ID]; m != nil && m.to != n.Index {
-				budgets[r.ID] += int(r.Meta.Budget)
+		for id, budget := range n.Store.Budgets {
+			if m := w.sent[id]; m != nil && m.to != n.Index {
+				budgets[id] += int(budget)
 			}
 		}
 	}
@@ -171,10 +171,8 @@ func (w *World) readersReplica(m *message) int {
 	if !m.passedOn {
 		return 0
 	}
-	for r := range w.nodes[m.to].Store.Records() {
-		if r.ID == m.id && r.Meta.Budget > 0 {
-			return 0
-		}
+	if r, _, err := w.nodes[m.to].Store.Load(background, m.id); err == nil && r.Meta.Budget > 0 {
+		return 0
 	}
 	return 1
 }

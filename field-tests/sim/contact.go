@@ -103,15 +103,12 @@ func (w *World) heard(e *sim.End, frame []byte, take func([]byte)) {
 	if c == nil {
 		return
 	}
-	r, give := c.rand, func(frame []byte) {
-		c.note(e, frame)
-		take(frame)
-	}
+	r := c.rand
 	if w.faults.Replay && !w.healed && r.IntN(200) == 0 {
-		give(frame)
+		take(frame)
 		if past := c.past[e]; len(past) > 0 {
 			w.strike(frameReplayed, true)
-			give(w.replay(past[r.IntN(len(past))]))
+			take(w.replay(past[r.IntN(len(past))]))
 		}
 	}
 	if w.faults.Replay && len(c.past[e]) < 16 {
@@ -126,7 +123,7 @@ func (w *World) heard(e *sim.End, frame []byte, take func([]byte)) {
 			frame = frame[:r.IntN(len(frame))+1]
 		}
 	}
-	give(frame)
+	take(frame)
 }
 
 // A pastFrame is one that was heard, and when.
@@ -146,13 +143,13 @@ func (w *World) replay(p pastFrame) []byte {
 	return p.frame
 }
 
-// note remembers which transfer brought which bundle.
-func (c *contact) note(e *sim.End, frame []byte) {
-	f, err := mesh.ParseFrame(frame)
-	if err != nil {
+// parsed remembers which transfer brought which bundle.
+func (w *World) parsed(e *sim.End, f mesh.Frame) {
+	d := mesh.Describe(f)
+	if d.ID == (bundle.ID{}) || d.Kind == bundle.KindControl {
 		return
 	}
-	if d := mesh.Describe(f); d.ID != (bundle.ID{}) && d.Kind != bundle.KindControl {
+	if c := w.contacts[e.Link]; c != nil {
 		c.came[e][d.Num] = d.ID
 	}
 }

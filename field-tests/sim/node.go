@@ -113,5 +113,7 @@ func (n *node) kill(off time.Duration) {
 
 // committed puts the outcome of a transaction into the event log.
 func (w *World) committed(n *sim.Node, c mesh.Commit, err error) {
-	w.note(n.Index, 'c', []byte(fmt.Sprint(c.Commit, err)))
+	if !w.cfg.NoHash {
+		w.note(n.Index, 'c', fmt.Append(nil, c.Commit, err))
+	}
 }

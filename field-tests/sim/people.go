@@ -84,9 +84,9 @@ func (w *World) planControl(r *rand.Rand) {
 
 func (w *World) newPayload(seed uint64, i, size int, key bundle.PurgeKey) []byte {
 	p := make([]byte, size)
-	r := rand.New(rand.NewPCG(seed, uint64(i)))
+	r := rand.NewPCG(seed, uint64(i))
 	for j := range p {
-		p[j] = byte(r.Uint32())
+		p[j] = byte(r.Uint64() >> 32)
 	}
 	copy(p, key[:])
 	sum := hashOf(p[:size-8])
@@ -142,6 +142,9 @@ func (w *World) submit(m *message, h bundle.Header, payload []byte, budget uint8
 	m.id, m.header, m.payload, m.at = b.ID(), b.Header, payload, w.Now()
 	if w.sent[m.id] == nil {
 		w.sent[m.id] = m
+		if m.blob != nil {
+			w.files = append(w.files, m)
+		}
 	}
 	var o mesh.SubmitOptions
 	if !m.control {

@@ -58,7 +58,9 @@ func TestSeeds(t *testing.T) {
 	for range runtime.GOMAXPROCS(0) {
 		wg.Go(func() {
 			for seed := range seeds {
-				_, s, broken := Run(standard(seed))
+				c := standard(seed)
+				c.NoHash = true
+				_, s, broken := Run(c)
 				mu.Lock()
 				total.add(s)
 				if len(broken) > 0 {

@@ -22,6 +22,7 @@ type Config struct {
 	Heal     time.Duration // how long the healed network has
 	Messages int
 	Small    bool                 // small stores, whatever the seed draws
+	NoHash   bool                 // nobody compares the event log, so it is not hashed
 	Verbose  func(string, ...any) // nil for silence
 }
 
@@ -34,6 +35,7 @@ type World struct {
 	contacts map[*sim.Link]*contact
 	faults   faults
 	sent     map[bundle.ID]*message
+	files    []*message         // those of sent that name a blob
 	purged   map[bundle.ID]bool // purge keys that were released
 	log      hash.Hash
 	count    Stats
@@ -93,6 +95,9 @@ func (w *World) say(format string, args ...any) {
 
 // note puts something that happened into the event log's hash.
 func (w *World) note(node int, what byte, data []byte) {
+	if w.cfg.NoHash {
+		return
+	}
 	var b [17]byte
 	binary.BigEndian.PutUint64(b[:], uint64(w.Now()))
 	binary.BigEndian.PutUint32(b[8:], uint32(node))
@@ -111,7 +116,7 @@ func Run(c Config) (logHash string, stats Stats, violations []string) {
 	w.Hooks = sim.Hooks{
 		Event:     func(n *sim.Node, ev mesh.Event) { w.nodes[n.Index].happened(ev) },
 		Judge:     func(n *sim.Node, payload []byte) mesh.Judgement { return w.nodes[n.Index].judge(payload) },
-		Committed: w.committed, Deciding: w.checkAck, Sent: w.aired, Heard: w.heard, Hangup: w.hangup, Wrong: w.fail,
+		Committed: w.committed, Deciding: w.checkAck, Sent: w.aired, Heard: w.heard, Parsed: w.parsed, Hangup: w.hangup, Wrong: w.fail,
 	}
 	w.drawFaults()
 	for i := range c.Nodes {

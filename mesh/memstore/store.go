@@ -31,7 +31,8 @@ type Store struct {
 	mu      sync.Mutex
 	epoch   [8]byte
 	bytes   int64
-	bundles map[bundle.ID]stored
+	bundles map[bundle.ID]*stored
+	budgets map[bundle.ID]uint8 // those above 0, which simulations add up often
 	tombs   map[bundle.ID]mesh.Tombstone
 	values  map[string][]byte
 	blobs   map[blob.Root]*leaves
@@ -55,7 +56,8 @@ var _ mesh.Store = (*Store)(nil)
 // New returns an empty store of the given epoch.
 func New(epoch uint64) *Store {
 	s := &Store{
-		bundles: map[bundle.ID]stored{}, tombs: map[bundle.ID]mesh.Tombstone{}, values: map[string][]byte{}, blobs: map[blob.Root]*leaves{},
+		bundles: map[bundle.ID]*stored{}, tombs: map[bundle.ID]mesh.Tombstone{}, values: map[string][]byte{}, blobs: map[blob.Root]*leaves{},
+		budgets: map[bundle.ID]uint8{},
 	}
 	binary.BigEndian.PutUint64(s.epoch[:], epoch)
 	return s
@@ -102,7 +104,9 @@ func (s *Store) growth(ops []mesh.Op) (n int64) {
 		case mesh.PutBundle:
 			n += int64(len(op.Payload))
 		case mesh.DeleteBundle:
-			n -= int64(len(s.bundles[op.ID].payload))
+			if b := s.bundles[op.ID]; b != nil {
+				n -= int64(len(b.payload))
+			}
 		}
 	}
 	return n
@@ -112,14 +116,16 @@ func (s *Store) apply(op mesh.Op) {
 	s.bytes += s.growth([]mesh.Op{op})
 	switch op := op.(type) {
 	case mesh.PutBundle:
-		s.bundles[op.Record.ID] = stored{op.Record, s.keep(op.Payload)}
+		s.bundles[op.Record.ID] = &stored{op.Record, s.keep(op.Payload)}
+		s.setBudget(op.Record.ID, op.Record.Meta.Budget)
 	case mesh.SetMeta:
 		if b, ok := s.bundles[op.ID]; ok {
 			b.record.Meta = op.Meta
-			s.bundles[op.ID] = b
+			s.setBudget(op.ID, op.Meta.Budget)
 		}
 	case mesh.DeleteBundle:
 		delete(s.bundles, op.ID)
+		delete(s.budgets, op.ID)
 	case mesh.PutTombstone:
 		s.tombs[op.Tombstone.ID] = op.Tombstone
 	case mesh.DropTomb:
@@ -135,6 +141,14 @@ func (s *Store) apply(op mesh.Op) {
 	}
 }
 
+func (s *Store) setBudget(id bundle.ID, n uint8) {
+	if n == 0 {
+		delete(s.budgets, id)
+		return
+	}
+	s.budgets[id] = n
+}
+
 // Records implements mesh.Store, in order of arrival.
 func (s *Store) Records() iter.Seq2[mesh.Record, error] {
 	s.mu.Lock()
@@ -145,6 +159,17 @@ func (s *Store) Records() iter.Seq2[mesh.Record, error] {
 	}
 	slices.SortFunc(list, func(a, b mesh.Record) int { return compare(a.Meta.Seq, b.Meta.Seq, a.ID, b.ID) })
 	return each(list)
+}
+
+// Budgets yields the bundles that have a replica budget, in no order. The store is locked meanwhile.
+func (s *Store) Budgets(yield func(bundle.ID, uint8) bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for id, n := range s.budgets {
+		if !yield(id, n) {
+			return
+		}
+	}
 }
 
 // Tombstones implements mesh.Store, in order of arrival.
@@ -350,15 +375,21 @@ func (s *Store) PutBlob(data []byte) blob.Descriptor {
 
 // Blob returns the bytes of a blob that is complete.
 func (s *Store) Blob(d blob.Descriptor) ([]byte, bool) {
+	list, ok := s.Leaves(d)
+	return slices.Concat(list...), ok
+}
+
+// Leaves returns the leaves of a blob that is complete. The caller must not change them.
+func (s *Store) Leaves(d blob.Descriptor) ([][]byte, bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	b := s.blobs[d.Root]
 	if b == nil || len(b.synced) < d.Geometry().Leaves() {
 		return nil, false
 	}
-	var out []byte
+	var out [][]byte
 	for i := range d.Geometry().Leaves() {
-		out = append(out, b.leaves[i]...)
+		out = append(out, b.leaves[i])
 	}
 	return out, true
 }

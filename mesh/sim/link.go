@@ -43,7 +43,8 @@ type End struct {
 	radio  *radio
 	queue  fifo[mesh.Send]
 	flying fifo[[]byte] // frames on their way to this end, in order
-	land   func()
+	land   func()       // hear and take, bound once
+	taker  func([]byte)
 	opened bool
 	down   bool // the node knows that the link has ended
 }
@@ -57,7 +58,7 @@ func (w *World) Connect(a, b *Node, m Medium) *Link {
 		if e.radio == nil {
 			e.radio = newRadio(w)
 		}
-		e.land = e.hear
+		e.land, e.taker = e.hear, e.take
 		l.Ends[i], n.ends = e, append(n.ends, e)
 	}
 	l.Ends[0].Peer, l.Ends[1].Peer = l.Ends[1], l.Ends[0]
@@ -164,7 +165,7 @@ func (e *End) hear() {
 		return
 	}
 	if hook := e.Node.World.Hooks.Heard; hook != nil {
-		hook(e, frame, e.take)
+		hook(e, frame, e.taker)
 		return
 	}
 	e.take(frame)
@@ -178,6 +179,9 @@ func (e *End) take(frame []byte) {
 	if err != nil {
 		e.Node.Step(mesh.Malformed{Link: e.ID, Type: frame[0]})
 		return
+	}
+	if hook := e.Node.World.Hooks.Parsed; hook != nil {
+		hook(e, f)
 	}
 	e.Node.Step(mesh.Received{Link: e.ID, Frame: f, Token: e.Node.Keep(mesh.Body(f))})
 }

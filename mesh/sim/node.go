@@ -231,12 +231,12 @@ func (n *Node) carryOut(outs []mesh.Output) {
 		case mesh.JudgeControl:
 			n.Later(time.Millisecond, func() { n.Step(mesh.Judged{Token: o.Token, Verdict: n.judge(n.payloads[o.Token])}) })
 		case mesh.OpenBlob, mesh.WriteProof, mesh.WriteLeaf, mesh.DropBlob:
-			n.blobOps = append(n.blobOps, o)
+			n.blobOps = append(n.blobOps, out)
 			n.writeBlobs()
 		case mesh.Free:
 			n.release(o.Token)
 		case mesh.Join:
-			n.payloads[o.Into] = append(n.payloads[o.Into], n.payloads[o.From]...)
+			n.payloads[o.Into] = n.World.shared.join(n.payloads[o.Into], n.payloads[o.From])
 			n.release(o.From)
 		case mesh.Alarm:
 			n.setAlarm(o.At)

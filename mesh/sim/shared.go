@@ -11,8 +11,9 @@ import (
 // shared holds the payloads and leaves that the nodes of a world have made:
 // hundreds of stores keep each of them once, and hash it once.
 type shared struct {
-	byHash map[[32]byte][]byte
-	byHead map[sharedHead][]byte
+	byHash  map[[32]byte][]byte
+	byHead  map[sharedHead][]byte
+	byStart map[[24]byte][]byte // for pieces, which do not tell the size
 }
 
 // A sharedHead finds bytes that were made without hashing them.
@@ -28,21 +29,36 @@ func headOf(data []byte) sharedHead {
 }
 
 func newShared() shared {
-	return shared{byHash: map[[32]byte][]byte{}, byHead: map[sharedHead][]byte{}}
+	return shared{byHash: map[[32]byte][]byte{}, byHead: map[sharedHead][]byte{}, byStart: map[[24]byte][]byte{}}
 }
 
 // payload makes a payload known and returns its hash.
 func (s *shared) payload(data []byte) [32]byte {
 	hash := sha256.Sum256(data)
-	s.byHash[hash], s.byHead[headOf(data)] = data, data
+	s.byHash[hash] = data
+	s.add(data)
 	return hash
 }
 
 // leaves makes the leaves of a file known.
 func (s *shared) leaves(data []byte) {
 	for leaf := range slices.Chunk(data, blob.LeafSize) {
-		s.byHead[headOf(leaf)] = leaf
+		s.add(leaf)
 	}
+}
+
+func (s *shared) add(data []byte) {
+	h := headOf(data)
+	s.byHead[h], s.byStart[h.head] = data, data
+}
+
+// join appends a piece, without copying while the result is the start of known bytes.
+func (s *shared) join(start, piece []byte) []byte {
+	known, n := s.byStart[headOf(start).head], len(start)+len(piece)
+	if bytes.HasPrefix(known, start) && bytes.HasPrefix(known[len(start):], piece) {
+		return known[:n:n]
+	}
+	return append(start, piece...)
 }
 
 // is tells whether data has this hash.

@@ -44,6 +44,8 @@ type Hooks struct {
 	// Heard stands for the medium: it hands what arrives to take, altered or
 	// more than once if it likes. Without it a frame arrives as it was sent.
 	Heard func(e *End, frame []byte, take func([]byte))
+	// Parsed sees each well-formed frame before the agent does.
+	Parsed func(e *End, f mesh.Frame)
 	// Want asks for a link to a node that something is for. It is true if there is
 	// one, or will be in a moment.
 	Want func(n *Node, peer identity.NodeID) bool

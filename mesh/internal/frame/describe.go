@@ -17,7 +17,8 @@ const maxDescribed = 4096
 
 // Describe sums up a frame.
 func Describe(f Frame) Description {
-	d := Description{Type: Name(TypeOf(f)), Counted: TypeOf(f) >= FirstCounted}
+	kind := TypeOf(f)
+	d := Description{Type: Name(kind), Counted: kind >= FirstCounted}
 	switch f := f.(type) {
 	case Bundle:
 		d.Num, d.ID, d.Kind = f.Num, f.ID, f.Header.Kind

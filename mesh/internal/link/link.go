@@ -136,7 +136,7 @@ func (l *Link) IsDecoder() bool { return l.Peer.ID.Compare(l.env.Config.Self) < 
 
 // Send sends a frame immediately, outside the send window.
 func (l *Link) Send(f frame.Frame) {
-	l.env.Emit(step.Send{Link: l.ID, Head: frame.Append(nil, f)})
+	l.env.Emit(step.Send{Link: l.ID, Head: frame.Append(make([]byte, 0, 24), f)}) // most frames fit
 }
 
 // Penalize counts a protocol violation by the neighbour, and hangs up after too many.
