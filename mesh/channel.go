@@ -129,6 +129,7 @@ func (m *Machine) fromChannel(in Input) {
 		m.idx.TrackChanges(m.channels > 0)
 	case channelContact:
 		m.links.ChannelContact(in.peer, in.up)
+		m.custody.DropSpare() // or they would be broadcast
 	case channelBundle:
 		m.heardBundle(in)
 	case channelDemand:

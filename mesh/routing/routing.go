@@ -140,6 +140,7 @@ type Standing struct {
 	With   Lead // how much this node and the peer belong together
 	Own    Lead // how near this node is to who reads the bundle
 	Peer   Lead // and the peer, as far as it told
+	Spare  bool // there is capacity for a copy beyond the budget
 }
 
 // Split decides what a peer gets of a replica budget, and what stays. A reader
@@ -148,7 +149,8 @@ type Standing struct {
 // al., 2005): who is on a path to a reader, or else who is nearer to one or goes other
 // ways than this node. The last replica moves only
 // along a path or to who is nearer (spray and focus, 2007). Keep is 0 for a copy
-// that has moved on: it is kept while there is room, and spreads no further.
+// that has moved on: it is kept while there is room, and spreads no further. Who gets no
+// replica may get a spare copy, for which give is 0.
 func Split(budget uint8, p Standing) (give, keep uint8, ok bool) {
 	nearer := p.Peer.Better(p.Own)
 	switch {
@@ -161,7 +163,7 @@ func Split(budget uint8, p Standing) (give, keep uint8, ok bool) {
 	case budget == 1 && (p.OnPath || nearer):
 		return 1, 0, true
 	}
-	return 0, budget, false
+	return 0, budget, p.Spare && (p.OnPath || !p.Wait)
 }
 
 // Push decides how a bundle that has just arrived goes to one of n neighbours:

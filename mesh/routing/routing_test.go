@@ -45,6 +45,10 @@ func TestSplitNeverMakesReplicas(t *testing.T) {
 		case ok && !p.Reads && give+keep != budget:
 			t.Fatalf("%d + %d replicas from %d", give, keep, budget)
 		}
+		p.Spare = true
+		if g, k, spare := Split(budget, p); g != give || k != keep || ok && !spare {
+			t.Fatalf("spare capacity changes the split from %d + %d to %d + %d", give, keep, g, k)
+		}
 		if !p.Reads && !p.OnPath && !p.Peer.Better(p.Own) && budget == 1 && ok {
 			t.Fatal("the last replica went to nobody in particular")
 		}

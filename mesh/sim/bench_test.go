@@ -23,6 +23,46 @@ func BenchmarkTrace(b *testing.B) {
 	}
 }
 
+// BenchmarkSparse plays traces of people, whose contacts are rare and short, beside MaxProp.
+// The second week of invs15 and the drawn trace are kept out of tuning.
+func BenchmarkSparse(b *testing.B) {
+	const h = time.Hour
+	for _, c := range []struct {
+		trace, name string
+		Options
+	}{
+		{"sfhh", "sfhh", Options{TTL: 6 * h}},
+		{"invs15", "invs15-week1", Options{TTL: 24 * h, Until: 60 * h, Every: 4}},
+		{"invs15", "invs15-week2", Options{TTL: 6 * h, From: 168 * h}},
+		{"invs15", "invs15-week2", Options{TTL: 24 * h, From: 168 * h, Every: 4}},
+		{"", "drawn", Options{TTL: h}},
+	} {
+		if c.trace != "" && os.Getenv("OUTRIDER_TRACES") == "" {
+			continue
+		}
+		b.Run(fmt.Sprintf("trace=%s/hours=%d", c.name, c.TTL/h), func(b *testing.B) {
+			tr := crowd(b, 150, 12*h, 2)
+			load := tr.Draw(1)
+			if c.trace != "" {
+				tr, load = day(b, c.trace)
+			}
+			c.Rate, c.Seed = 250_000, 1
+			for b.Loop() {
+				reportSizes(b, "", Play(context.Background(), tr, load, c.Options))
+				reportSizes(b, "maxprop-", playMaxProp(tr, load, c.Options))
+			}
+		})
+	}
+}
+
+func reportSizes(b *testing.B, prefix string, r *Report) {
+	b.ReportMetric(r.OfOracle*100, prefix+"share-%")
+	b.ReportMetric(r.OfFlood*100, prefix+"bytes-%")
+	for i, class := range []string{"texts", "long", "files"} {
+		b.ReportMetric(r.Sizes[i].OfOracle*100, prefix+class+"-%")
+	}
+}
+
 // BenchmarkSmallStores plays a day at 8 kB/s with so many megabytes at each node: half
 // for bundles, half for the files of others.
 func BenchmarkSmallStores(b *testing.B) {
@@ -50,6 +90,9 @@ func day(b *testing.B, name string) (*trace.Trace, []trace.Message) {
 	}
 	dir := os.Getenv("OUTRIDER_TRACES")
 	tr := open(b, filepath.Join(dir, name+".csv.gz"), trace.Read)
+	if name == "invs15" { // it comes without a workload
+		return tr, tr.Draw(1)
+	}
 	return tr, open(b, filepath.Join(dir, name+".load.csv"), func(in io.Reader) ([]trace.Message, error) { return trace.ReadLoad(in, tr) })
 }
 

@@ -24,6 +24,11 @@ type Options struct {
 	Progress func(now time.Duration) // called now and then, may be nil
 }
 
+// sends reports whether the i-th message of a workload is played.
+func (o Options) sends(i int, m trace.Message) bool {
+	return m.At >= o.From && m.At < o.Until && i%max(o.Every, 1) == 0
+}
+
 const (
 	// diskTime is what a node takes to write.
 	diskTime = 5 * time.Millisecond
@@ -159,7 +164,7 @@ func (p *player) hangup(e *End, _ string) {
 func (p *player) planLetters(load []trace.Message) {
 	rooms := p.drawRooms()
 	for i, m := range load {
-		if m.At < p.o.From || m.At >= p.o.Until || p.o.Every > 1 && i%p.o.Every != 0 {
+		if !p.o.sends(i, m) {
 			continue
 		}
 		if m.TTL == 0 {

@@ -103,6 +103,20 @@ func TestPlay(t *testing.T) {
 	}
 }
 
+// Where contacts are rare, long messages arrive nearly as with MaxProp, for far fewer bytes.
+func TestSparseCrowd(t *testing.T) {
+	tr := crowd(t, 120, 3*time.Hour, 3)
+	o := Options{Rate: 250_000, TTL: time.Hour, Seed: 1}
+	r, peer := Play(context.Background(), tr, tr.Draw(1), o), playMaxProp(tr, tr.Draw(1), o)
+	t.Logf("%.3f of the oracle for %.3f of flooding's bytes; MaxProp %.3f for %.3f", r.OfOracle, r.OfFlood, peer.OfOracle, peer.OfFlood)
+	if peer.Oracle != r.Oracle || peer.OfOracle < 0.99 || peer.OfOracle > 1 {
+		t.Errorf("MaxProp delivers %d of %d, where %d can arrive", peer.Delivered, peer.Oracle, r.Oracle)
+	}
+	if r.Sizes[0].OfOracle < 0.99 || r.Sizes[1].OfOracle < 0.9 || r.Bytes.Total > peer.Bytes.Total*2/3 {
+		t.Errorf("%+v for %d B, MaxProp takes %d", r.Sizes, r.Bytes.Total, peer.Bytes.Total)
+	}
+}
+
 // A message to a room reaches its readers for much less than one to each.
 func TestPlayRooms(t *testing.T) {
 	tr := crowd(t, 24, 2*time.Hour, 1)

@@ -28,6 +28,7 @@ type Arrival struct {
 	Options SubmitOptions
 	Dialled bool // the nodes of Options.Near without a link are being dialled
 
+	spare bool      // a copy beyond the budget, which is kept only while there is room
 	stale bool      // its dependencies changed while it awaited a verdict
 	begun step.Time // when it was first deferred
 }
@@ -107,6 +108,10 @@ func (cu *Custodian) admit(a *Arrival, v Judgement) {
 		cu.refuse(a, code, step.ErrExists)
 		return
 	}
+	if a.spare && cu.idx.SpareRoom() < int64(e.Size)+index.RecordCost {
+		cu.refuse(a, frame.CodeNoSpace, step.ErrFull) // and not requested again
+		return
+	}
 	g := cu.grantFor(a, &e)
 	if g.refusal != "" {
 		cu.refuseForSpace(a, e, g.refusal)
@@ -120,6 +125,9 @@ func (cu *Custodian) admit(a *Arrival, v Judgement) {
 	ops := cu.deletions(g.victims)
 	cu.evicted(g.victims)
 	slot := cu.addEntry(e)
+	if a.spare {
+		cu.spare[slot] = true
+	}
 	cu.idx.SetFlags(slot, a.Head.Header.Flags)
 	ops = append(ops, cu.supersede(slot, v)...)
 	rec := step.Record{
@@ -174,6 +182,9 @@ func (cu *Custodian) entryFor(a *Arrival, v Judgement) (index.Entry, frame.Code)
 			e.Budget = max(e.Budget, cu.router.FileBudget(h.Blob)) // nobody else was invited
 		}
 	}
+	if cu.isSpare(a, &e) {
+		e.Budget, a.spare = 0, !cu.tags.Watched(e.Tag)
+	}
 	if cu.idx.Originates(&e) {
 		e.Budget = cu.router.CoreBudget(h)
 	}
@@ -182,10 +193,12 @@ func (cu *Custodian) entryFor(a *Arrival, v Judgement) (index.Entry, frame.Code)
 
 func (cu *Custodian) grantFor(a *Arrival, e *index.Entry) grant {
 	need := int64(e.Size) + index.RecordCost
+	cu.shedSpare(need)
 	if a.own() {
 		return cu.admitOwn(need, e.Served())
 	}
-	e.Set(index.FlagDemoted, cu.demote(a.Peer, e.Precedence, int(e.Size)))
+	// A spare copy must not use up the rate that urgent texts need.
+	e.Set(index.FlagDemoted, a.spare || cu.links.Demote(a.Peer, e.Precedence, int(e.Size)))
 	return cu.admitFrom(a.Peer, need, e.Served(), cu.tags.Watched(e.Tag))
 }
 

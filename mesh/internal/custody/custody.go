@@ -27,9 +27,10 @@ type Custodian struct {
 	files  Files
 	router Router
 
-	victims []index.Ref // candidates for eviction, the next one last
-	expiry  step.Time   // no lifetime ends earlier
-	retryAt step.Time   // when to request refused bundles again
+	spare   map[uint32]bool // slots of the bundles that came as spare copies
+	victims []index.Ref     // candidates for eviction, the next one last
+	expiry  step.Time       // no lifetime ends earlier
+	retryAt step.Time       // when to request refused bundles again
 	series  seriesTable
 
 	control  map[[16]byte]controlHead
@@ -74,7 +75,7 @@ func New(e *step.Env, links *link.Table, idx *index.Index, tags *watch.List, out
 		env: e, links: links, idx: idx, tags: tags, outbox: out, files: files, router: router,
 		expiry: step.Never, retryAt: step.Never, judgeAt: step.Never,
 		series:  seriesTable{byID: map[seriesID]*series{}, bySlot: map[uint32]*position{}},
-		control: map[[16]byte]controlHead{}, byEntry: map[uint32][16]byte{}, judging: map[step.Token]*Arrival{},
+		control: map[[16]byte]controlHead{}, spare: map[uint32]bool{}, byEntry: map[uint32][16]byte{}, judging: map[step.Token]*Arrival{},
 	}
 }
 
@@ -108,6 +109,7 @@ func (cu *Custodian) meta(slot uint32) step.Meta {
 
 // removeEntry forgets a bundle altogether.
 func (cu *Custodian) removeEntry(slot uint32) {
+	delete(cu.spare, slot)
 	cu.router.Forget(slot)
 	cu.series.remove(slot)
 	if key, ok := cu.byEntry[slot]; ok {

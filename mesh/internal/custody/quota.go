@@ -245,27 +245,6 @@ func (cu *Custodian) trimIndex() bool {
 	return len(gone) > 0
 }
 
-// demote charges a neighbour's rate limit, and reports whether the bundle exceeds it and must
-// be served as ROUTINE.
-func (cu *Custodian) demote(p *link.Peer, prec bundle.Precedence, size int) bool {
-	var r step.Rate
-	switch prec {
-	case bundle.Flash:
-		r = cu.env.Limits.Flash
-	case bundle.Immediate:
-		r = cu.env.Limits.Immediate
-	case bundle.Priority:
-		r = cu.env.Limits.Priority
-	default:
-		return false
-	}
-	if p.Buckets[prec].Take(cu.env.Now, r, int64(size)) {
-		return false
-	}
-	cu.env.Count.Demoted++
-	return true
-}
-
 // RetrySoon schedules a request for refused bundles, because there is new space or a new neighbour.
 func (cu *Custodian) RetrySoon() { cu.retryAt = min(cu.retryAt, cu.env.Now.Add(retryDelay)) }
 

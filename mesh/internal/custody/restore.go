@@ -4,6 +4,7 @@ import (
 	"outrider/mesh/bundle"
 	"outrider/mesh/internal/index"
 	"outrider/mesh/internal/step"
+	"outrider/mesh/routing"
 )
 
 // RestoreBundle indexes a stored bundle at start. Node time continues across restarts, so its
@@ -30,6 +31,9 @@ func (cu *Custodian) RestoreBundle(r step.Record) {
 	}
 	e.State = index.Held
 	slot := cu.addEntry(e)
+	if r.Hop.Budget == routing.SpareMark && cu.idx.Scope(&e) == routing.Spray {
+		cu.spare[slot] = true
+	}
 	cu.idx.SetFlags(slot, r.Header.Flags)
 	if r.Header.Kind == bundle.KindControl && meta.Key != ([16]byte{}) {
 		cu.control[meta.Key] = controlHead{slot: slot, number: meta.Number, day: cu.env.Now, at: cu.idx.Ref(slot)}

@@ -32,11 +32,15 @@ func (fs *Table) subscribe(l *link.Link, st *file) {
 func (fs *Table) receivedBlobAsk(l *link.Link, f frame.BlobAsk) {
 	ls := fs.on(l)
 	for _, root := range f.Roots {
-		if len(ls.subs) >= maxSubs { // what is not carried here makes room
-			maps.DeleteFunc(ls.subs, func(r blob.Root, _ bool) bool { return fs.byRoot[r] == nil })
+		if len(ls.subs) >= maxSubs { // spare copies and what is not carried here make room
+			maps.DeleteFunc(ls.needs, func(r blob.Root, _ bool) bool { return fs.byRoot[r] == nil })
+			maps.DeleteFunc(ls.subs, func(r blob.Root, _ bool) bool { return !ls.needs[r] })
 		}
 		if len(ls.subs) < maxSubs {
 			ls.subs[root] = true
+			if !f.Spare {
+				ls.needs[root] = true
+			}
 		}
 		if st := fs.byRoot[root]; st != nil && st.have != nil && st.have.Count() > 0 {
 			delete(ls.ourSchedule, root) // a neighbour that asks again has lost its state
@@ -149,6 +153,7 @@ func (fs *Table) announce(l *link.Link, st *file) {
 	ls.knows[st.desc.Root] = true
 	if st.have.Full() {
 		delete(ls.subs, st.desc.Root)
+		delete(ls.needs, st.desc.Root)
 	}
 	if fs.sendSchedule(l, st); ls.ourSchedule[st.desc.Root].Held {
 		return // announced once the schedule allows it

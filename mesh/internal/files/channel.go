@@ -89,7 +89,7 @@ func (fs *Table) fetchesByChannel(st *file, now step.Time) bool {
 	if st == nil || !fs.onRadio(st) || st.have.Full() || st.paused > now || len(st.busy) > 0 {
 		return false
 	}
-	asked := func(l *link.Link) bool { return fs.on(l).subs[st.desc.Root] }
+	asked := func(l *link.Link) bool { return fs.on(l).needs[st.desc.Root] }
 	wanted := fs.wanted(st) || fs.links.Any(asked)
 	return wanted && (st.own || fs.used+fs.pendingBytes()+blob.LeafSize <= fs.env.Limits.BlobBytes)
 }

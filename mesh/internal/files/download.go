@@ -23,10 +23,13 @@ type pull struct {
 	stopped bool
 }
 
+func (p *pull) bytes() int64 { return int64(p.end-p.next) * blob.LeafSize }
+
 // Request asks a neighbour for leaves until the link's limit is reached.
 func (fs *Table) Request(l *link.Link) {
 	for fs.pullNext(l) {
 	}
+	fs.pullSpare(l)
 }
 
 // pullNext requests one run: the first leaves of the most urgent file that are missing here,
@@ -52,29 +55,42 @@ func (fs *Table) pullNext(l *link.Link) bool {
 		if runs, leaves := fs.pullsBefore(l, st); l.Info.Class == cla.LAN && runs >= most/2 || l.Info.Class != cla.LAN && leaves > l.Prefetch() {
 			return false
 		}
-		if st.paused > fs.env.Now || !fs.wanted(st) || !fs.mayDownload(l, st) || fs.betterSource(l, st) {
+		if !fs.wanted(st) {
 			continue
 		}
-		first, end := swarm.Run(st.have, there, func(group int) bool {
-			_, busy := st.busy[group]
-			return busy || there.Full() && fs.redirectedFrom(l, st, group)
-		}, func(leaf int) bool {
-			_, coming := st.writing[leaf]
-			return coming
-		})
-		if first == end {
+		p := fs.nextRun(l, st)
+		if p == nil {
 			continue
 		}
-		if !st.own && fs.used+fs.pendingBytes()+int64(end-first)*blob.LeafSize > fs.env.Limits.BlobBytes {
+		if !st.own && !fs.makeRoom(st, fs.pendingBytes()+p.bytes()) {
 			fs.env.Drop(step.DropBlobSpace)
 			st.paused = fs.env.Now.Add(blobPause)
 			fs.next = min(fs.next, st.paused)
 			continue
 		}
-		fs.beginPull(l, st, &pull{root: st.desc.Root, group: first / blob.GroupLeaves, next: first, end: end})
+		fs.beginPull(l, st, p)
 		return true
 	}
 	return false
+}
+
+// nextRun returns the leaves of a file to request from a neighbour that has announced some, or nil.
+func (fs *Table) nextRun(l *link.Link, st *file) *pull {
+	if st.paused > fs.env.Now || !fs.mayDownload(l, st) || fs.betterSource(l, st) {
+		return nil
+	}
+	there := fs.on(l).have[st.desc.Root]
+	first, end := swarm.Run(st.have, there, func(group int) bool {
+		_, busy := st.busy[group]
+		return busy || there.Full() && fs.redirectedFrom(l, st, group)
+	}, func(leaf int) bool {
+		_, coming := st.writing[leaf]
+		return coming
+	})
+	if first == end {
+		return nil
+	}
+	return &pull{root: st.desc.Root, group: first / blob.GroupLeaves, next: first, end: end}
 }
 
 // pullsBefore counts the outstanding requests that the neighbour serves no later than st.

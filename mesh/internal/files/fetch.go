@@ -44,10 +44,11 @@ func (fs *Table) Carry(l *link.Link, slot uint32) bool {
 	if st == nil || st.have == nil {
 		return false
 	}
-	if fs.used-st.bytes+int64(min(st.claimed(slot), 1<<40)) > fs.env.Limits.BlobBytes {
+	if !fs.makeRoom(st, int64(min(st.claimed(slot), 1<<40))-st.bytes) {
 		fs.env.Drop(step.DropBlobSpace)
 		return false
 	}
+	st.spare = false
 	fetched := fs.wanted(st)
 	if h := (inviter{l.ID, slot}); !slices.Contains(st.inviters, h) {
 		st.inviters = append(st.inviters, h)

@@ -101,6 +101,7 @@ type file struct {
 	meter       swarm.Meter
 	channel     onChannel
 	dropped     bool // cancelled: nothing of it is kept
+	spare       bool // fetched without an invitation, so it gives way to other files
 }
 
 func (st *file) rank() swarm.Rank {

@@ -14,6 +14,7 @@ import (
 type linkState struct {
 	have          map[blob.Root]*blob.Bitmap   // leaves that the neighbour has announced
 	subs          map[blob.Root]bool           // roots that it has subscribed to
+	needs         map[blob.Root]bool           // of these, the ones that are not for spare copies
 	stale         map[blob.Root]bool           // of these, the ones with unannounced leaves
 	knows         map[blob.Root]bool           // roots that were announced to it
 	ourSchedule   map[blob.Root]frame.Schedule // as last sent
@@ -26,6 +27,7 @@ type linkState struct {
 	stalls        int       // timeouts since then
 	uploads       []*upload
 	nextID        uint64
+	spare         []blob.Root // asked for as spare copies
 }
 
 func (b *linkState) forget(root blob.Root) {
@@ -34,6 +36,7 @@ func (b *linkState) forget(root blob.Root) {
 	delete(b.knows, root)
 	delete(b.ourSchedule, root)
 	delete(b.theirSchedule, root)
+	b.spare = slices.DeleteFunc(b.spare, func(r blob.Root) bool { return r == root })
 	b.pulls = slices.DeleteFunc(b.pulls, func(p *pull) bool { return p.root == root })
 	b.uploads = slices.DeleteFunc(b.uploads, func(s *upload) bool { return s.root == root })
 }
@@ -52,7 +55,7 @@ func (fs *Table) on(l *link.Link) *linkState { return fs.perLink[l.Slot] }
 // LinkUp creates the state of a new link.
 func (fs *Table) LinkUp(l *link.Link) {
 	fs.perLink[l.Slot] = &linkState{
-		have: map[blob.Root]*blob.Bitmap{}, subs: map[blob.Root]bool{}, stale: map[blob.Root]bool{},
+		have: map[blob.Root]*blob.Bitmap{}, subs: map[blob.Root]bool{}, needs: map[blob.Root]bool{}, stale: map[blob.Root]bool{},
 		knows: map[blob.Root]bool{}, ourSchedule: map[blob.Root]frame.Schedule{}, theirSchedule: map[blob.Root]frame.Schedule{},
 	}
 }
@@ -72,6 +75,7 @@ func (fs *Table) LinkReady(l *link.Link) {
 	if len(f.Roots) > 0 {
 		l.Send(f)
 	}
+	fs.askSpare(l, fs.order...)
 }
 
 // LinkDown ends a link's downloads. Partly received leaves are kept, up to maxLeafParts.

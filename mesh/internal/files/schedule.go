@@ -112,11 +112,8 @@ func (fs *Table) applySchedule(st *file, obs Observer) {
 	}
 	switch {
 	case fs.cancelled(st) && !st.dropped:
-		fs.abort(st)
-		next := newFile(st.desc)
-		next.refs, next.rivals, next.prec, next.badSources, next.dropped = st.refs, st.rivals, st.prec, st.badSources, true
-		*st = *next
-		fs.env.Emit(step.DropBlob{Root: root})
+		fs.dropLeaves(st)
+		st.dropped = true
 	case !fs.cancelled(st) && st.dropped:
 		st.dropped = false
 		fs.env.Emit(step.OpenBlob{Blob: st.desc})

@@ -47,6 +47,7 @@ func (fs *Table) Opened(d blob.Descriptor, have *blob.Bitmap, err error, obs Obs
 		if fs.on(l).subs[st.desc.Root] {
 			fs.announce(l, st)
 		}
+		fs.askSpare(l, st)
 	}
 }
 

@@ -73,6 +73,9 @@ func appendBlobFrame(dst []byte, f Frame) []byte {
 		for _, r := range f.Roots {
 			dst = append(dst, r[:]...)
 		}
+		if f.Spare {
+			dst = append(dst, 1)
+		}
 	case BlobHave:
 		dst = append(dst, f.Root[:]...)
 		dst = append(AppendNum(dst, f.Length), f.Stretch...)

@@ -37,6 +37,8 @@ const (
 	FeatureSwarm      = 1 << 5 // redirects downloads, cancels runs, sends transfer schedules
 	FeatureLive       = 1 << 6 // takes LIVE
 	FeatureSeries     = 1 << 7 // lets a live position replace the earlier ones of its series
+	FeatureSpare      = 1 << 8 // knows spare copies
+	FeatureSpareRoom  = 1 << 9 // has room for them as the link begins
 )
 
 // The frame types.
@@ -168,7 +170,10 @@ type (
 		Tag   identity.Tag
 		Hops  uint8
 	}
-	BlobAsk  struct{ Roots []blob.Root }
+	BlobAsk struct {
+		Roots []blob.Root
+		Spare bool // for spare copies, which nobody is to fetch on the sender's behalf
+	}
 	BlobHave struct {
 		Root    blob.Root
 		Length  uint64

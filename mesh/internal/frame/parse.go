@@ -94,8 +94,11 @@ func parseBlobControl(kind byte, r *reader) Frame {
 	switch kind {
 	case TypeBlobAsk:
 		var f BlobAsk
-		for len(r.data) > 0 && !r.bad && len(f.Roots) < MaxRoots {
+		for len(r.data) > 1 && !r.bad && len(f.Roots) < MaxRoots {
 			f.Roots = append(f.Roots, r.root())
+		}
+		if f.Spare = len(r.data) == 1; f.Spare && r.u8() != 1 {
+			r.bad = true
 		}
 		return f
 	case TypeBlobHave:

@@ -88,6 +88,10 @@ func (e *Entry) Age(now step.Time) uint32 {
 // Left returns the remaining lifetime in seconds, negative after expiry.
 func (e *Entry) Left(now step.Time) int64 { return int64(e.Deadline) - int64(now.Secs()) }
 
+// WorthSpare reports whether a new spare copy has time to meet a recipient. The number of holders
+// grows exponentially, so the last copies would be the most numerous and the least useful.
+func (e *Entry) WorthSpare(now step.Time) bool { return e.Left(now) > int64(e.Life/16) }
+
 // LowerAge adopts a smaller age stated by a neighbour, and reports whether the deadline moved.
 // It never extends a bundle beyond one lifetime from its arrival, and never this node's own.
 func (e *Entry) LowerAge(now step.Time, age uint32) bool {

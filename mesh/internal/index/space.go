@@ -43,3 +43,13 @@ func (x *Index) RelayLimit() int64 { return x.env.Limits.Bytes - x.OwnReserve() 
 func (x *Index) FreeKiB() uint64 {
 	return uint64(max(0, min(x.env.Limits.Bytes-x.Bytes(), x.RelayLimit()-(x.Bytes()-x.OwnBytes()))) >> 10)
 }
+
+// SpareRoom returns the bytes left for spare copies, which only a nearly empty store takes.
+// A node on a shared channel takes none, because it broadcasts all that it holds.
+func (x *Index) SpareRoom() int64 {
+	const share = 8
+	if x.Len() >= x.env.Limits.Known/share || x.links.AnyOnChannel() {
+		return 0
+	}
+	return x.RelayLimit()/share - x.Bytes()
+}

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"outrider/mesh/bundle"
 	"outrider/mesh/identity"
 	"outrider/mesh/internal/step"
 	"outrider/mesh/routing"
@@ -82,6 +83,27 @@ func (t *Table) PeerOf(id identity.NodeID) *Peer {
 	}
 	t.byPeer[id] = p
 	return p
+}
+
+// Demote charges a neighbour's rate limit, and reports whether the bundle exceeds it and must
+// be served as ROUTINE.
+func (t *Table) Demote(p *Peer, prec bundle.Precedence, size int) bool {
+	var r step.Rate
+	switch prec {
+	case bundle.Flash:
+		r = t.env.Limits.Flash
+	case bundle.Immediate:
+		r = t.env.Limits.Immediate
+	case bundle.Priority:
+		r = t.env.Limits.Priority
+	default:
+		return false
+	}
+	if p.Buckets[prec].Take(t.env.Now, r, int64(size)) {
+		return false
+	}
+	t.env.Count.Demoted++
+	return true
 }
 
 // Avoid stops requests for an id to a neighbour for a while, because it could not deliver a

@@ -20,6 +20,8 @@ type Table struct {
 	core    uint16                  // on a gateway, the peer that stands for the core; otherwise 0
 	heard   map[identity.NodeID]int // on how many shared channels a node is in contact
 	overdue step.Time               // when to check for requests that timed out
+
+	density density
 }
 
 // NewTable returns a table without links.
@@ -43,6 +45,7 @@ func (t *Table) Add(id step.LinkID, node identity.NodeID, info cla.Info) *Link {
 	}
 	l := newLink(t.env, id, slot, p, info)
 	t.byID[id], t.slots[slot] = l, l
+	t.density = density{}
 	if p.Links++; p.Links == 1 {
 		p.Together.Turn(t.env.Now.Secs(), true)
 	}
@@ -54,6 +57,7 @@ func (t *Table) Remove(l *Link) {
 	l.Closed, l.Ready = true, false
 	delete(t.byID, l.ID)
 	t.slots[l.Slot] = nil
+	t.density = density{}
 	if l.Peer.Links--; l.Peer.Links == 0 {
 		l.Peer.Together.Turn(t.env.Now.Secs(), false)
 	}

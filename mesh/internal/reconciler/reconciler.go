@@ -87,6 +87,9 @@ func New(
 
 func (rc *Reconciler) on(l *link.Link) *linkState { return rc.perLink[l.Slot] }
 
+// leastSpareRoom is the space, in bytes, from which a node asks for spare copies.
+const leastSpareRoom = 1 << 20
+
 // LinkUp sends STATE on a new link. stored is the neighbour's cursor from the store, and heads
 // are this node's revocation heads.
 func (rc *Reconciler) LinkUp(l *link.Link, stored, heads []byte) {
@@ -101,8 +104,12 @@ func (rc *Reconciler) LinkUp(l *link.Link, stored, heads []byte) {
 		gather: sumsState{toldFull: rc.idx.FreeKiB() == 0}, rotation: rotation{announced: rc.env.Generation, deadline: step.Never},
 	}
 	rc.perLink[l.Slot] = ls
+	features := rc.env.Features()
+	if features&frame.FeatureSpare != 0 && rc.idx.SpareRoom() >= leastSpareRoom {
+		features |= frame.FeatureSpareRoom
+	}
 	l.Send(frame.State{
-		Min: frame.ProtocolMin, Max: frame.ProtocolMax, Heads: heads, Features: rc.env.Features(),
+		Min: frame.ProtocolMin, Max: frame.ProtocolMax, Heads: heads, Features: features,
 		Generation: rc.env.Config.Generation, Mark: rc.env.Generation.Mark,
 		Epoch: rc.env.Config.Epoch, Seq: ls.sentSeq, Root: ls.sentRoot, FreeKiB: rc.idx.FreeKiB(), AckEvery: l.Timing.AckEvery,
 		KnownEpoch: p.Cursor.Epoch, KnownSeq: p.Cursor.Seq, KnownSpray: p.Cursor.Spray,

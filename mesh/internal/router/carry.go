@@ -17,7 +17,7 @@ import (
 
 // The bundle that names a blob floods, its leaves do not: they are most of what a
 // network moves. Only its author, its recipients and invited carriers hold
-// a replica. The budget of the blob bundle counts the replicas.
+// a replica. The budget of the blob bundle counts the replicas. Spare copies have none.
 //
 //	holder                       carrier
 //	CARRY (invitation)       ->
@@ -278,6 +278,9 @@ func (rt *Router) takeReplicas(l *link.Link, slot uint32, n uint8) {
 		return
 	}
 	delete(rt.on(l).accepted, at)
+	if e.Is(index.FlagDemoted) && rt.idx.Scope(e) == routing.Spray { // a spare copy has not been charged yet
+		e.Set(index.FlagDemoted, rt.links.Demote(l.Peer, e.Precedence, int(e.Size)))
+	}
 	e.Budget = max(e.Budget, min(min(e.Budget, bundle.MaxBudget)+n, bundle.MaxBudget))
 	rt.idx.Commit(func(error) {}, step.SetMeta{ID: e.ID, Meta: rt.idx.Meta(slot)})
 	rt.querySoon()

@@ -87,7 +87,12 @@ func (rt *Router) sprayAll() {
 func (rt *Router) Standing(l *link.Link, e *index.Entry) routing.Standing {
 	hash := rt.tags.Hash(e.Tag)
 	s := routing.Standing{Reads: l.Peer.Serves(hash), OnPath: rt.queries.nextHop(rt.env.Now, e) == l.ID, Stuck: rt.freeCopy(l, e)}
-	if s.Reads || s.OnPath || e.Budget == 0 {
+	s.Spare = rt.takesSpare(l, e)
+	if s.Reads || s.OnPath {
+		return s
+	}
+	if e.Budget == 0 {
+		s.Wait = s.Spare && rt.inReach(e)
 		return s
 	}
 	if !l.Supports(frame.FeatureRoute) {
@@ -105,6 +110,13 @@ func (rt *Router) Standing(l *link.Link, e *index.Entry) routing.Standing {
 	return s
 }
 
+// takesSpare reports whether a neighbour may be sent a spare copy. Those of files are fetched
+// by the node that wants one.
+func (rt *Router) takesSpare(l *link.Link, e *index.Entry) bool {
+	return l.PeerSupports(frame.FeatureSpareRoom) && e.Has&l.Bit == 0 && rt.idx.Scope(e) == routing.Spray &&
+		e.WorthSpare(rt.env.Now) && rt.links.CarriesSpare(l)
+}
+
 // isOnlyCopy reports whether no other node has a copy of this node's bundle. For a file only
 // the leaves count.
 func (rt *Router) isOnlyCopy(e *index.Entry) bool {
@@ -119,16 +131,20 @@ func (rt *Router) isOnlyCopy(e *index.Entry) bool {
 // that claims to be its recipient or on the path. A false claim delays it by pathTrust at most.
 func (rt *Router) shouldWait(e *index.Entry) bool {
 	q := &rt.queries
-	known := q.nextHop(rt.env.Now, e) != 0
 	switch {
 	case q.askedLately(rt.env.Now, flowOf(e)):
 		if rt.env.Now < q.asked[flowOf(e)].at.Add(rt.queryWait()) {
 			return true
 		}
-	case !known && q.next <= rt.env.Now.Add(queryDelay):
+	case q.nextHop(rt.env.Now, e) == 0 && q.next <= rt.env.Now.Add(queryDelay):
 		return true
 	}
-	return rt.env.Now.Secs()-e.Stored < uint32(pathTrust/time.Second) && (known || rt.neighbourIsRecipient(e))
+	return rt.inReach(e)
+}
+
+// inReach reports whether a neighbour's claim to be the recipient, or on the path, is still trusted.
+func (rt *Router) inReach(e *index.Entry) bool {
+	return rt.env.Now.Secs()-e.Stored < uint32(pathTrust/time.Second) && (rt.queries.nextHop(rt.env.Now, e) != 0 || rt.neighbourIsRecipient(e))
 }
 
 // stuck reports whether a bundle fails to reach a reachable recipient.

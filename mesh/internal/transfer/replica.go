@@ -15,6 +15,12 @@ func (tr *Manager) reserve(l *link.Link, o *outgoing, e *index.Entry) {
 	if !ok {
 		return
 	}
+	switch {
+	case give == 0:
+		give = routing.SpareMark
+	case give == routing.SpareMark: // would be taken for a spare copy
+		give, keep = give-1, keep+1
+	}
 	o.give = give
 	e.Has |= l.Bit // it may be picked once more before it goes
 	if keep == e.Budget {

@@ -215,6 +215,8 @@ func (tr *Manager) finish(l *link.Link, o *outgoing, code frame.Code) (retry boo
 		tr.refund(o)
 		tr.outbox.PushMissing(l, o.at.Slot)
 		return false
+	case frame.CodeNoSpace:
+		l.Remote.Features &^= frame.FeatureSpareRoom
 	case frame.CodeSuperseded, frame.CodeBad:
 		tr.custody.RejectedByPeer(o.at.Slot)
 	case frame.CodeLater, frame.CodeBusy, frame.CodeFailed:

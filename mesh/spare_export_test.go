@@ -1,0 +1,9 @@
+package mesh
+
+import "outrider/mesh/identity"
+
+// HeardOnChannel is the input of a new neighbour on a shared channel.
+func HeardOnChannel(id identity.NodeID) Input { return channelContact{peer: id, up: true} }
+
+// FetchesByChannel reports whether the node would ask a shared channel for pieces of a file.
+func (m *Machine) FetchesByChannel(now Time) bool { return len(m.files.MissingPieces(now, nil)) > 0 }
