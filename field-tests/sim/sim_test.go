@@ -3,6 +3,7 @@ package sim
 import (
 	"os"
 	"runtime"
+	"runtime/debug"
 	"strconv"
 	"sync"
 	"testing"
@@ -50,6 +51,7 @@ func TestSeeds(t *testing.T) {
 		return
 	}
 	count, first := env(t, "SIM_SEEDS", 20), env(t, "SIM_FIRST", 1)
+	defer debug.SetGCPercent(debug.SetGCPercent(600)) // a seed holds little memory and makes much garbage
 	begin := time.Now()
 	seeds := make(chan uint64)
 	var mu sync.Mutex
