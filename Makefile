@@ -180,6 +180,7 @@ field: go
 	-$(STAGE) field-sim env SIM_SEEDS=2000 $(TEST) -timeout 0 ./field-tests/sim/...
 	-$(STAGE) field-weeks env WEEK_HOURS=$(WEEK_HOURS) $(TEST) -timeout 0 -v -run TestWeeks ./field-tests/week
 	-$(STAGE) field-model env MODEL_SEEDS=2000 $(TEST) -timeout 0 -run TestModel ./field-tests/week
+	-$(STAGE) field-lora env LORA_HOURS=24 $(TEST) -timeout 0 -v -run TestSquadOnLoRa ./field-tests/week
 	-$(STAGE) field-exercise env EXERCISE=all $(TEST) -timeout 0 -v -run TestExercise ./field-tests/week
 	-$(STAGE) field-exercise-processes $(TEST) -tags field -timeout 0 -v ./field-tests/exercise
 	-$(STAGE) field-lan env OUTRIDER_LAN=100 $(TEST) -timeout 0 -v ./field-tests/lan
