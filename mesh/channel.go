@@ -32,8 +32,9 @@ type (
 		cheap bool // it names a file that takes little airtime
 	}
 	channelCustody struct {
-		by  identity.NodeID
-		key broadcast.Key
+		by    identity.NodeID
+		key   broadcast.Key
+		store bool // so that a restart does not cost the airtime again
 	}
 )
 
@@ -143,6 +144,9 @@ func (m *Machine) fromChannel(in Input) {
 			if e.Replicas = min(e.Replicas, 254) + 1; e.Replicas == 1 {
 				m.env.Count.Sent++
 				m.env.Count.Payload[cla.Radio].SentBytes += uint64(e.Size)
+			}
+			if in.store && e.Replicas == 1 && e.Kind == uint8(bundle.KindMessage) {
+				m.idx.Commit(func(error) {}, step.SetMeta{ID: e.ID, Meta: m.idx.Meta(m.idx.Find(e.ID))})
 			}
 			m.env.Event(Carried{ID: e.ID, Peer: in.by, Replicas: int(e.Replicas)})
 		}

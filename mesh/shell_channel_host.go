@@ -68,7 +68,7 @@ func (h *channelHost) Contact(name broadcast.Name, up bool) {
 }
 
 func (h *channelHost) Carried(key broadcast.Key, by broadcast.Name) {
-	h.shell.post(channelCustody{h.node(by), key})
+	h.shell.post(channelCustody{by: h.node(by), key: key})
 }
 
 func (h *channelHost) isEarly(key broadcast.Key) bool {

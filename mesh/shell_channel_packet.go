@@ -93,6 +93,10 @@ func (h *packetHost) Deliver(from broadcast.Name, sole bool, key broadcast.Key, 
 	return err == nil && h.deliverBundle(from, key, b)
 }
 
+func (h *packetHost) Carried(key broadcast.Key, by broadcast.Name) {
+	h.shell.post(channelCustody{by: h.node(by), key: key, store: true})
+}
+
 func (h *packetHost) Wants(key broadcast.Key, class broadcast.Class) bool {
 	return (class != broadcast.File || h.confirmed[fileOf(key)]) && h.channelHost.Wants(key, class)
 }

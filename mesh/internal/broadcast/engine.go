@@ -72,7 +72,8 @@ func New(now Time, c Config) *Engine {
 	return e
 }
 
-// Reset replaces all items, at the start and when their keys change. Nothing is pushed.
+// Reset replaces all items, at the start and when their keys change. Nothing is pushed,
+// except during a hold.
 func (e *Engine) Reset(now Time, items []Item) {
 	e.inventory = inventory{out: outbox{load: e.host.Load}, kept: archiveFeed{known: map[Key][]Name{}, due: never}}
 	for i := range e.comparers {
@@ -82,6 +83,7 @@ func (e *Engine) Reset(now Time, items []Item) {
 	for _, it := range items {
 		e.hold(now, it)
 	}
+	e.requeue(now, items)
 	if e.beacon = now + e.within(e.timing().window); e.cfg.Packet != nil {
 		e.active, e.beacon = now, now+3*e.Window()+e.within(4*e.Window())
 	}
@@ -188,7 +190,7 @@ func (e *Engine) relay(now Time, it Item, from *neighbour) {
 	for _, name := range e.near.beyond(from) {
 		have.target = name
 		switch to := e.near.get(name); {
-		case !e.near.relays(e.cfg.Self, from, to):
+		case !e.near.relays(e.cfg.Self, 0, from, to):
 		case it.Class < Large && e.settled(now, from) && e.settled(now, to):
 			targets = append(targets, name)
 		default:

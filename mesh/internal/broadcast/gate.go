@@ -53,9 +53,29 @@ func (e *Engine) opens(now Time, urgent bool) Time {
 // Held reports whether the gate is closed for a long time.
 func (e *Engine) Held() bool { return e.gate.held }
 
+const (
+	maxRequeued = 32
+	// After a briefer hold, such as a modem's start, reconciliation is cheaper than sending again.
+	briefHold = 30 * time.Second
+)
+
+// requeue restores the queue of a held channel from our own messages that nobody has confirmed.
+func (e *Engine) requeue(now Time, items []Item) {
+	if len(items) == 0 || e.Open(now) <= now || !e.gate.held {
+		return
+	}
+	for _, it := range items {
+		if j := (&job{Item: it, targets: []Name{anybody}, since: now, requeued: true}); it.Own && j.express() && !e.barred(it.Class) {
+			e.out.push(j)
+			e.out.jobs = e.out.jobs[:min(len(e.out.jobs), maxRequeued)]
+		}
+	}
+}
+
 // skip takes a hold out of the timeouts: nothing could be asked for, and the neighbours
 // may have been held as well.
 func (e *Engine) skip(now Time, hold time.Duration) {
+	e.out.jobs = slices.DeleteFunc(e.out.jobs, func(j *job) bool { return j.requeued && !j.requested && hold < briefHold })
 	for _, w := range e.in.wants {
 		if w.begun != 0 {
 			w.begun = min(w.begun+hold, now)

@@ -157,9 +157,10 @@ func (t *neighbours) hidden(self Name) bool {
 	return false
 }
 
-// relays reports whether self has the lowest name of those that reach both nodes.
-func (t *neighbours) relays(self Name, from, to *neighbour) bool {
-	return !slices.ContainsFunc(t.all, func(n *neighbour) bool { return n.name < self && n.reaches(from) && n.reaches(to) })
+// relays reports whether self has the lowest name of those that reach both nodes. Names are
+// compared after an XOR with mix.
+func (t *neighbours) relays(self, mix Name, from, to *neighbour) bool {
+	return !slices.ContainsFunc(t.all, func(n *neighbour) bool { return n.name^mix < self^mix && n.reaches(from) && n.reaches(to) })
 }
 
 // fill adds the list after a change, and after each period.

@@ -24,6 +24,7 @@ type job struct {
 	copies  int  // to follow, if it fits one frame
 	need    [maxBlocks]int
 
+	requeued  bool // after a reset, so it may have been sent before
 	requested bool
 	begun     bool // some of its symbols have gone
 	sent      int  // copies that have gone since it was pushed or requested

@@ -89,21 +89,22 @@ func (e *Engine) spread(now Time, it Item) {
 	e.out.push(j)
 }
 
-// elected lists the neighbours to which this node relays what a sender says.
-func (e *Engine) elected(from *neighbour) []Name {
+// elected lists the neighbours to which this node relays an item. The choice depends on
+// its key, so that relays share the cost to their duty cycles.
+func (e *Engine) elected(from *neighbour, key Key) []Name {
 	if len(from.hears) == 0 {
 		return nil
 	}
 	return slices.DeleteFunc(e.near.beyond(from), func(name Name) bool {
 		to := e.near.get(name)
-		return to.covered || !e.near.relays(e.cfg.Self, from, to)
+		return to.covered || !e.near.relays(e.cfg.Self, Name(key>>32), from, to)
 	})
 }
 
 // relayPacket repeats an item for nodes out of its sender's range, at that sender's expense.
 // Otherwise it acknowledges a message.
 func (e *Engine) relayPacket(now Time, it Item, from *neighbour) {
-	t, targets := e.timing(), e.elected(from)
+	t, targets := e.timing(), e.elected(from, it.Key)
 	switch asked := e.in.arrivals.get(it.Key).asked; {
 	case len(targets) > 0 && !asked:
 		j := &job{Item: it, targets: targets, asker: from.name, since: now, due: now + e.within(t.slot)}
@@ -151,7 +152,7 @@ func (e *Engine) spreadPurge(now Time, it Item, secret Secret) {
 	n, t := notice{kind: kindPurge, class: max(it.Class, Mail), key: it.Key, secret: secret, left: 2, due: never}, e.timing()
 	from, source := e.senderOf(^it.Key), e.senderOf(it.Key)
 	if from != nil {
-		if targets := e.elected(from); len(targets) > 0 {
+		if targets := e.elected(from, it.Key); len(targets) > 0 {
 			n.target = targets[0]
 		}
 	}

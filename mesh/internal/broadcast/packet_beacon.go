@@ -50,7 +50,7 @@ func (e *Engine) onOffer(now Time, n *neighbour, o Offer) {
 	if n.covered || e.barred(o.Class) || e.cfg.Packet.Offered == nil {
 		return
 	}
-	relay := len(e.elected(n)) > 0
+	relay := len(e.elected(n, o.Key)) > 0
 	*e.offers.heard.use(o.Key) = !relay
 	if needed := e.cfg.Packet.Offered(o); o.Class == File {
 		if source := e.in.sources.use(o.Key >> PieceBits); e.near.get(*source) == nil {

@@ -49,9 +49,9 @@ type budget struct {
 	frame       time.Duration
 
 	buckets      [uses]limit.Bucket
-	own, channel Time // when all frames sent, and all sent or heard, are paid for
-	background   Time // our last frame below messages
-	leaves, free Time // when our last frame ends, and the pause after it
+	own, channel Time              // when all frames sent, and all sent or heard, are paid for
+	turns        [Classes + 1]Time // our last frame of each class, then of feedback
+	leaves, free Time              // when our last frame ends, and the pause after it
 	hastened     limit.Bucket
 }
 
@@ -82,9 +82,13 @@ func (b *budget) sent(now Time, air, pause time.Duration) {
 // spare is when airtime is left over.
 func (b *budget) spare() Time { return max(b.own-10*time.Minute, b.channel-10*b.frame) }
 
-// backgroundReady leaves the lower classes a rare turn, however busy the channel is.
-func (b *budget) backgroundReady(pressed Time) Time {
-	return min(max(b.spare(), pressed), b.background+max(20*b.paced(b.frame), 20*b.nodes*b.frame))
+// backgroundReady leaves each lower class a rare turn, however busy the channel is.
+func (b *budget) backgroundReady(class Class, pressed Time) Time {
+	turn := max(b.paced(b.frame), b.nodes*b.frame) * 40
+	if class == Live {
+		turn /= 3
+	}
+	return min(max(b.spare(), pressed), b.turns[class]+turn)
 }
 
 func (b *budget) timing() timing {

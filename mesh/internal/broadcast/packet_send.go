@@ -8,21 +8,21 @@ import (
 
 // openings are the earliest times of the next frame on a packet radio.
 type openings struct {
-	alert      Time // with an urgent item of our own
-	urgent     Time // with other urgent traffic
-	mail       Time
-	background Time
+	alert  Time // with an urgent item of our own
+	urgent Time // with other urgent traffic
+	mail   Time
+	lower  [Classes + 1]Time // by class, then for feedback about those
 }
 
 func (o openings) of(class Class) Time {
-	return [...]Time{o.urgent, o.mail, o.background}[min(class, Live)]
+	return [...]Time{o.urgent, o.mail, o.lower[class]}[min(class, Live)]
 }
 
 // feedbackTiers have separate shares. Each covers the classes up to its last.
 var feedbackTiers = [...]struct {
 	last Class
 	use  use
-}{{Urgent, useUrgentFeedback}, {Mail, useMailFeedback}, {Kept, useOtherFeedback}}
+}{{Urgent, useUrgentFeedback}, {Mail, useMailFeedback}, {Classes, useOtherFeedback}}
 
 // pollPacket sends alerts, then short messages, then feedback and beacons, then the rest.
 func (e *Engine) pollPacket(now Time) (frame []byte, next Time) {
@@ -30,7 +30,10 @@ func (e *Engine) pollPacket(now Time) (frame []byte, next Time) {
 	open, reserve, bu := e.opens(now, false), e.opens(now, true), &e.budget
 	o := openings{alert: max(min(open, reserve), bu.leaves), mail: max(open, bu.free)}
 	o.urgent = max(min(open, max(reserve, bu.ready(useReserve))), bu.free)
-	o.background = max(o.mail, bu.backgroundReady(e.pressed())+e.backoff(e.timing())/2)
+	pressed, offset := e.pressed(), e.backoff(e.timing())/2
+	for class := Live; class <= Classes; class++ {
+		o.lower[class] = max(o.mail, bu.backgroundReady(class, pressed)+offset)
+	}
 	next = e.Tidy(now)
 	due := func(at Time) bool {
 		if at > now {
@@ -116,9 +119,7 @@ func (e *Engine) fillJob(now Time, b *builder, j *job, queue Class) {
 	if u, rationed := useOf[j.Class]; rationed {
 		e.budget.charge(now, u, air*7/8+e.within(air/4)) // two senders must not stay in step
 	}
-	if queue > Mail {
-		e.budget.background = now
-	}
+	e.budget.turns[queue] = now
 }
 
 // fillPacketFeedback varies the order of its parts and of the holders that it asks, so that no
@@ -152,7 +153,7 @@ func (e *Engine) fillPacketFeedback(now Time, b *builder, last Class, u use) {
 		b.sign()
 	}
 	if e.budget.charge(now, u, e.meter.air(b.size())); last > Mail {
-		e.budget.background = now
+		e.budget.turns[Classes] = now
 	}
 }
 

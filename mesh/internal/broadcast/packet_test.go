@@ -164,6 +164,19 @@ func TestAHeldStationHearsAndThenSendsByPrecedence(t *testing.T) {
 	}
 }
 
+func TestAQueueOutlastsARestartInSilence(t *testing.T) {
+	for hold, want := range map[time.Duration]bool{20 * sec: false, time.Hour: true} {
+		w := newBand(t, band{nodes: 1, lora: air.ShortFast, duty: 100}, 1)
+		s, it := w.all[0], w.invent(7, Urgent, textSize)
+		it.Own, s.got[it.Key], s.silent = true, 0, hold
+		s.Reset(0, []Item{it, w.invent(8, Urgent, textSize)})
+		waiting := s.Stats(0).Waiting[Urgent]
+		if w.run(2 * time.Hour); waiting != 1 || w.bytes[kindBundle] > 0 != want {
+			t.Errorf("%d items waited for %v, %d bytes were sent", waiting, hold, w.bytes[kindBundle])
+		}
+	}
+}
+
 func TestOnlyASignedStatementIsCustody(t *testing.T) {
 	w := newBand(t, band{nodes: 2, lora: air.LongFast, duty: 100}, 1)
 	w.run(10 * minute)

@@ -266,11 +266,8 @@ func (e *Endpoint) Poll(now time.Duration) (frames [][]byte, next time.Duration,
 
 func (e *Endpoint) carryOut(now time.Duration, p plan) (frames [][]byte) {
 	room := e.cfg.FrameSize - Overhead
-	if e.cfg.Packet != nil {
-		if p.kind == kindWho || p.kind == kindHello || p.kind == kindChain {
-			return e.introduce(now, p)
-		}
-		room = e.cfg.FrameSize - PacketOverhead - identity.SignatureSize
+	if e.cfg.Packet != nil && (p.kind == kindWho || p.kind == kindHello || p.kind == kindChain) {
+		return e.introduce(now, p)
 	}
 	var prefix []byte
 	switch p.kind {
@@ -294,8 +291,11 @@ func (e *Endpoint) carryOut(now time.Duration, p plan) (frames [][]byte) {
 		e.hellos.Charge(now, 4*e.period())
 	}
 	if e.cancel(p); p.repeats > 0 {
-		p.repeats, p.due = p.repeats-1, now+e.spread()*(4*e.cfg.Window()+e.jitter())
+		p.repeats, p.due = p.repeats-1, now+4*e.cfg.Window()+e.spread()*e.jitter()
 		e.plan(p)
+	}
+	if e.cfg.Packet != nil && p.kind != kindNewer {
+		return e.handOver(p)
 	}
 	for _, f := range fragments(p.body, room-len(prefix)) {
 		frames = append(frames, e.seal(p.key, p.kind, slices.Concat(prefix, f)))
@@ -473,6 +473,8 @@ func (e *Endpoint) accept(now time.Duration, a arrival) (payloads []Payload, mem
 		return nil, false
 	}
 	switch {
+	case e.cfg.Packet != nil && (a.kind == kindRequest || a.kind == kindGrant):
+		e.onPacketHandover(now, s, a.frame)
 	case a.kind != kindData && a.signature != nil:
 		if message := s.message.add(a.body); message != nil {
 			e.onHandover(now, s, a.frame, message)

@@ -21,7 +21,10 @@ type handover struct {
 	guess            int
 }
 
-const publicKeySize = 65
+const (
+	publicKeySize  = 65
+	requestRepeats = 3
+)
 
 func kem() hpke.KEM { return hpke.DHKEM(ecdh.P256()) }
 
@@ -79,8 +82,11 @@ func (e *Endpoint) onNewer(now time.Duration, s *session, under *groupKey, their
 			return err
 		}
 	}
+	if e.cfg.Packet != nil {
+		e.leaveSilentGiver()
+	}
 	body := slices.Concat(binary.BigEndian.AppendUint32(nil, s.id.name()), h.key.PublicKey().Bytes(), e.cfg.Trust.Held())
-	e.plan(plan{kind: kindRequest, key: under, due: now + 3*e.spread()*e.jitter(), body: body, repeats: 3})
+	e.plan(plan{kind: kindRequest, key: under, due: now + 3*e.spread()*e.jitter(), body: body, repeats: requestRepeats})
 	return nil
 }
 
@@ -98,6 +104,9 @@ func (e *Endpoint) onRequest(now time.Duration, s *session, under *groupKey, req
 		return err
 	}
 	sealed, err := hpke.Seal(public, hpke.HKDFSHA256(), hpke.AES256GCM(), grantInfo(e.id, s.id), given)
+	if err == nil && e.cfg.Packet != nil {
+		sealed = s.grant.keep(request, given, sealed)
+	}
 	if err == nil {
 		e.plan(plan{kind: kindGrant, key: under, name: s.id.name(), due: now, body: append(binary.BigEndian.AppendUint32(nil, s.id.name()), sealed...)})
 	}

@@ -28,17 +28,21 @@ func (e *Endpoint) SealUnsigned(payload []byte) []byte {
 // Introduced reports whether the first hello has been sent. Nobody would accept a frame before it.
 func (e *Endpoint) Introduced() bool { return e.helloAt > 0 }
 
-// lacking has bit i mod 8 set if fragment i of a session's chain is missing. It is 0 if the
-// session itself is unknown.
-func (e *Endpoint) lacking(name uint32) (mask uint8) {
+// lacking returns what is missing of a session's chain, 0 if the session itself is unknown.
+func (e *Endpoint) lacking(name uint32) uint8 {
 	s := e.sessions[name]
 	if s == nil {
 		return 0
 	}
-	if len(s.chain.parts) == 0 {
+	return s.chain.lacking()
+}
+
+// lacking has bit i mod 8 set if fragment i is missing.
+func (a *assembly) lacking() (mask uint8) {
+	if len(a.parts) == 0 {
 		return 0xff
 	}
-	for i, part := range s.chain.parts {
+	for i, part := range a.parts {
 		if part == nil {
 			mask |= 1 << (i % 8)
 		}

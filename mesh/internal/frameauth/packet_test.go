@@ -98,6 +98,32 @@ func TestARecurringNameAndCounterBringAnotherKeystream(t *testing.T) {
 	}
 }
 
+func TestOnlyTheLostFragmentOfAGrantIsRepeated(t *testing.T) {
+	a, giver := startPacket(t, 1, &Packet{})
+	b, taker := startPacket(t, 2, &Packet{})
+	talk(t, a, b)
+	giver.keys = append([][]byte{bytes.Repeat([]byte{1}, 250)}, giver.keys...)
+	fragments := 0
+	for now := time.Minute; now < 2*time.Minute; now += 100 * time.Millisecond {
+		frames, _, err := a.Poll(now)
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, raw := range frames {
+			if f, _ := decryptPacket(a.keys, raw); f.kind == kindGrant {
+				if fragments++; fragments == 2 {
+					continue
+				}
+			}
+			b.Open(now, now, raw)
+		}
+		flush(t, now, b, a)
+	}
+	if len(taker.keys) != 2 || fragments != 4 {
+		t.Errorf("%d secrets after %d fragments, want 2 after 3 and a repetition", len(taker.keys), fragments)
+	}
+}
+
 func FuzzOpenPacket(f *testing.F) {
 	for k := range kindChain + 1 {
 		f.Add(uint8(k), append([]byte{1, 2, 0, 1}, make([]byte, 80)...))

@@ -26,6 +26,7 @@ type session struct {
 	message  assembly
 	claim    [claimSize]byte
 	chain    assembly // on a packet radio
+	grant    grant    // the same
 
 	frames, grants, asks limit.Bucket
 }

@@ -1,0 +1,68 @@
+package frameauth
+
+import (
+	"bytes"
+	"crypto/sha256"
+	"slices"
+	"time"
+
+	"outrider/mesh/identity"
+)
+
+// A grant takes several frames of a packet radio, and often one is lost. So the giver keeps it,
+// and a repeated request says which fragments are missing.
+type grant struct {
+	answers []byte // the request and what was given for it, hashed
+	body    []byte
+	asked   uint8 // as assembly.lacking
+}
+
+// handOver makes the frames of a request or a grant. Each fragment follows its addressee's name.
+func (e *Endpoint) handOver(p plan) (frames [][]byte) {
+	s := e.sessions[uint24(p.body[1:])]
+	if s == nil {
+		return nil
+	}
+	head, asked := slices.Clone(p.body[:4]), s.grant.asked
+	if p.kind == kindRequest {
+		head[0], asked = s.message.lacking(), 0xff
+	}
+	for i, f := range fragments(p.body[4:], e.cfg.FrameSize-PacketOverhead-identity.SignatureSize-len(head)) {
+		if asked&(1<<(i%8)) != 0 {
+			frames = append(frames, e.seal(p.key, p.kind, slices.Concat(head, f)))
+		}
+	}
+	return frames
+}
+
+// onPacketHandover reverses handOver.
+func (e *Endpoint) onPacketHandover(now time.Duration, s *session, f frame) {
+	if len(f.body) < 4 || uint24(f.body[1:]) != e.Name() {
+		return
+	}
+	if f.kind == kindRequest {
+		s.grant.asked = f.body[0]
+	}
+	if message := s.message.add(f.body[4:]); message != nil {
+		e.onHandover(now, s, f, slices.Concat(e.id[:4], message))
+	}
+}
+
+// keep returns the earlier grant if it answers the same, and otherwise the new one.
+func (g *grant) keep(request, given, body []byte) []byte {
+	if sum := sha256.Sum256(slices.Concat(request, given)); !bytes.Equal(sum[:], g.answers) {
+		*g = grant{answers: sum[:], body: body, asked: 0xff}
+	}
+	return g.body
+}
+
+// leaveSilentGiver ends a request that has brought nothing: the giver may be out of airtime.
+func (e *Endpoint) leaveSilentGiver() {
+	e.plans = slices.DeleteFunc(e.plans, func(p plan) bool {
+		if p.kind != kindRequest || p.repeats == requestRepeats {
+			return false
+		}
+		s := e.sessions[uint24(p.body[1:])]
+		return s == nil || len(s.message.parts) == 0
+	})
+}
