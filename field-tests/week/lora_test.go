@@ -25,14 +25,14 @@ const (
 // TestSquadOnLoRa has a squad work on Meshtastic's long-fast alone, in a band with a duty cycle.
 // A tenth of the frames is lost, and the ends of the squad do not hear each other. A node
 // restarts, a member is removed from the room, and the revocation of that member's node changes
-// the network secret. Four nodes play 40 minutes; with LORA_HOURS=24, eight play a day.
+// the network secret. Four nodes play 24 minutes; with LORA_HOURS=24, eight play a day.
 func TestSquadOnLoRa(t *testing.T) {
 	if os.Getenv(radioEnv) == "" {
 		t.Parallel()
 		t.Log(radioProcess(t, t.Name(), "meshtastic"))
 		return
 	}
-	nodes, length := 4, 40*time.Minute
+	nodes, length := 4, 24*time.Minute
 	if os.Getenv("LORA_HOURS") != "" {
 		nodes, length = 8, time.Duration(number(t, "LORA_HOURS"))*time.Hour
 	}

@@ -58,10 +58,11 @@ func onRadios(t *testing.T, nodes int, c simair.Config, play func(*radioUnit)) {
 			r.plug(b, kind)
 			defer r.halt(b)
 			r.must(b.up())
-			r.must(b.alive().door.ask(t.Context(), call{method: "POST", path: "/v1/radios", body: object{"kind": kind, "device": "/dev/simulated"}}, nil))
 		}
 		r.group(make([]int, nodes))
+		time.Sleep(time.Minute)
 		for _, p := range r.people {
+			r.must(p.board.alive().door.ask(t.Context(), call{method: "POST", path: "/v1/radios", body: object{"kind": kind, "device": "/dev/simulated"}}, nil))
 			r.must(p.login(p.board.alive()))
 		}
 		time.Sleep(time.Minute)
@@ -117,7 +118,7 @@ func (r *radioUnit) inbox(p *person, read bool) map[string][]wire.Message {
 	r.must(p.readAll(func(m wire.Message) error {
 		if m.Text != nil && !m.Outgoing {
 			if texts[*m.Text] = append(texts[*m.Text], m); read && m.Unread {
-				r.post(p, "messages/"+m.ID+"/read", nil, nil)
+				r.post(p, "messages/"+m.ID+"/read", object{}, nil)
 			}
 		}
 		return nil
