@@ -154,6 +154,9 @@ func (d *loraDay) send(from, to *person, flash bool) string {
 func (d *loraDay) arrivals() (delays map[bool]exercise.Delays, faults []string) {
 	delays = map[bool]exercise.Delays{}
 	for _, p := range d.stayers {
+		if !d.hasNewSecret(p) {
+			faults = append(faults, p.name+" lacks the new network secret")
+		}
 		got := d.inbox(p, true)
 		for i, text := range d.texts {
 			switch copies := got[text.words]; {
@@ -176,6 +179,10 @@ func (d *loraDay) arrivals() (delays map[bool]exercise.Delays, faults []string) 
 	return delays, faults
 }
 
+func (d *loraDay) hasNewSecret(p *person) bool {
+	return p.board.alive().home.Network().Newest().Generation == d.boards[0].alive().home.Network().Newest().Generation
+}
+
 func (d *loraDay) verify() {
 	var delays map[bool]exercise.Delays
 	var faults []string
@@ -186,15 +193,12 @@ func (d *loraDay) verify() {
 	}) {
 		d.t.Error(faults)
 	}
-	if len(d.inbox(d.leaver, false)[d.secret]) > 0 {
-		d.t.Error("the removed member reads on")
+	if len(d.inbox(d.leaver, false)[d.secret]) > 0 || d.hasNewSecret(d.leaver) {
+		d.t.Error("the removed member reads on, or has the new network secret")
 	}
 	var peak float64
 	for i, b := range d.boards {
 		peak = max(peak, d.channel.PeakDuty(d.devices[i].Station))
-		if generation := b.alive().home.Network().Newest().Generation; (generation == d.boards[0].alive().home.Network().Newest().Generation) == (b.owner == d.leaver) {
-			d.t.Errorf("%s has network secret %d", b.name, generation)
-		}
 		for _, plain := range slices.Concat(planted, [][]byte{[]byte(roomTitle), b.id[:8], b.owner.id[:8]}) {
 			if len(plain) >= 6 && d.channel.Contains(plain) { // fewer bytes turn up by chance
 				d.t.Errorf("%q is on the air", plain)
