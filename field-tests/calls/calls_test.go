@@ -129,9 +129,7 @@ func decode(t *testing.T, p *phone, payloads [][]byte, skip int) (d decoded) {
 // browser, as a node could that wants to listen.
 func altered(t *testing.T, script string, changes ...string) string {
 	t.Helper()
-	if errWorld != nil {
-		t.Fatal(errWorld)
-	}
+	needWorld(t)
 	target, err := url.Parse(shared.box.PageURL())
 	if err != nil {
 		t.Fatal(err)

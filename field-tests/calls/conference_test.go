@@ -65,9 +65,7 @@ const tone = `{ const get = navigator.mediaDevices?.getUserMedia.bind(navigator.
 // home is the page of the node that the tests share.
 func home(t *testing.T) string {
 	t.Helper()
-	if errWorld != nil {
-		t.Fatal(errWorld)
-	}
+	needWorld(t)
 	return shared.box.PageURL()
 }
 

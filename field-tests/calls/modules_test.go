@@ -43,9 +43,7 @@ func setBody(r *http.Response, body string) {
 // window is the login page in alice's browser: enough to import modules.
 func window(t *testing.T) *phone {
 	t.Helper()
-	if errWorld != nil {
-		t.Fatal(errWorld)
-	}
+	needWorld(t)
 	p, err := shared.browsers[0].Page(browser.PageOptions{})
 	if err != nil {
 		t.Fatal(err)

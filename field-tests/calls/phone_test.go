@@ -18,9 +18,7 @@ import (
 // in a call, as when somebody walks from one access point to another, with a
 // gap in which they have none.
 func TestC01PhoneComesBackFromAnotherNetwork(t *testing.T) {
-	if errWorld != nil {
-		t.Fatal(errWorld)
-	}
+	needWorld(t)
 	backHome(t)
 	dir, ctx := t.TempDir(), t.Context()
 	there := filepath.Join(dir, "outrider")

@@ -8,9 +8,7 @@ import (
 	"net"
 	"os"
 	"path/filepath"
-	"sync"
 	"testing"
-	"time"
 
 	"outrider/field-tests/browser"
 	"outrider/field-tests/netns"
@@ -27,25 +25,17 @@ type world struct {
 	port     int // of calls
 }
 
-var (
-	shared   *world
-	errWorld error
-)
+// shared is ready once a test has called needWorld.
+var shared world
 
 func TestMain(m *testing.M) { os.Exit(netns.Main(func() int { return run(m) })) }
 
 func run(m *testing.M) int {
-	dir, err := os.MkdirTemp("", "outrider-calls-")
-	if err != nil {
-		fmt.Fprintln(os.Stderr, err)
-		return 1
-	}
-	defer os.RemoveAll(dir)
+	defer scenario.Clean()
 	if err := network(); err != nil {
 		fmt.Fprintln(os.Stderr, err)
 		return 1
 	}
-	shared, errWorld = newWorld(dir)
 	code := m.Run()
 	if err := shared.close(); err != nil {
 		fmt.Fprintln(os.Stderr, err)
@@ -57,60 +47,29 @@ func run(m *testing.M) int {
 // names are the users of the node.
 var names = []string{"alice", "bob", "carol"}
 
-func newWorld(dir string) (*world, error) {
-	w := &world{dir: dir}
-	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Minute)
-	defer cancel()
-	var wg sync.WaitGroup
-	errs := make([]error, 3)
+// needWorld starts the browsers, and a node that is built with the tap.
+var needWorld = scenario.Shared(func(_ testing.TB, r *scenario.Rig) *world {
+	w := &shared
+	w.dir, w.port = r.Dir, r.Ports(1)[0]
 	for i := range w.browsers {
-		wg.Go(func() {
-			w.browsers[i], errs[i] = browser.Start(context.Background(), browser.Options{IgnoreCertificates: true, Flags: map[string]any{
-				"use-fake-device-for-media-stream": true, "use-fake-ui-for-media-stream": true,
-			}})
-		})
+		b, err := browser.Start(context.Background(), browser.Options{IgnoreCertificates: true, NoServiceWorker: true, Flags: map[string]any{
+			"use-fake-device-for-media-stream": true, "use-fake-ui-for-media-stream": true,
+		}})
+		r.Must(err)
+		w.browsers[i] = b
 	}
-	wg.Go(func() { errs[2] = w.start(ctx) })
-	wg.Wait()
-	for _, err := range errs {
-		if err != nil {
-			return w, err
-		}
+	bin := filepath.Join(r.Dir, "outrider")
+	r.Must(scenario.Program{Flags: []string{"-tags", "calltap"}}.Build(bin))
+	r.Must(os.Setenv("OUTRIDER_CALL_TAP", w.tap()))
+	w.box = r.Blank("alpha", bin, "127.0.0.1")
+	r.Prepare(w.box, fmt.Sprintf("\n[calls]\nlisten = \"127.0.0.1:%d\"\n", w.port))
+	r.Found(w.box, "eagle", names[0])
+	for _, name := range names[1:] {
+		r.Must(w.box.HostUser(r.Step(), name))
 	}
-	return w, nil
-}
-
-// start builds the node with the tap in it and brings it up.
-func (w *world) start(ctx context.Context) error {
-	bin := filepath.Join(w.dir, "outrider")
-	if err := (scenario.Program{Flags: []string{"-tags", "calltap"}}).Build(bin); err != nil {
-		return err
-	}
-	if err := os.Setenv("OUTRIDER_CALL_TAP", w.tap()); err != nil {
-		return err
-	}
-	ports, err := scenario.FreePorts("127.0.0.1", 4) // at once, so that they differ
-	if err != nil {
-		return err
-	}
-	w.box = scenario.NewBoxAlone(w.dir, "alpha", bin, "127.0.0.1")
-	w.box.Gossip, w.box.Mesh, w.box.Page, w.port = ports[0], ports[1], ports[2], ports[3]
-	if _, err := w.box.Init(ctx); err != nil {
-		return err
-	}
-	if err := w.box.Configure("lan", fmt.Sprintf("\n[calls]\nlisten = \"127.0.0.1:%d\"\n", w.port)); err != nil {
-		return err
-	}
-	if err := w.box.CreateNetwork(ctx, "eagle"); err != nil {
-		return err
-	}
-	for _, name := range names {
-		if err := w.box.HostUser(ctx, name); err != nil {
-			return err
-		}
-	}
-	return w.box.Up(ctx)
-}
+	r.Must(w.box.Up(r.Step()))
+	return w
+})
 
 func (w *world) tap() string { return filepath.Join(w.dir, "tap") }
 
@@ -190,9 +149,7 @@ type options struct {
 // pair is alice and bob at their windows, each with the other's chat open.
 func pair(t *testing.T, o options) (alice, bob *phone) {
 	t.Helper()
-	if errWorld != nil {
-		t.Fatal(errWorld)
-	}
+	needWorld(t)
 	if o.url == "" {
 		o.url = shared.box.PageURL()
 	}

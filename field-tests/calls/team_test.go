@@ -41,7 +41,7 @@ func must(t *testing.T, errs ...error) {
 }
 
 func newTeam(t *testing.T) *team {
-	must(t, errWorld)
+	needWorld(t)
 	ctx, r := t.Context(), scenario.NewRig(t)
 	m := &team{t: t, world: netns.New(t, linkemu.Scenario{Seed: 1, Nodes: nodeNames, Nets: []linkemu.Net{{Name: "air", Subnet: "10.77.0.0/24", Duplex: "full", Rate: 50e6, DelayMS: 1}}})}
 	must(t, m.world.Cut("air", "alpha", "charlie"))

@@ -8,7 +8,6 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
-	"sync"
 	"testing"
 	"time"
 
@@ -25,78 +24,20 @@ type duo struct {
 	ids      map[string]string
 }
 
-// met is the folders of two nodes that have met, made once: each password
-// costs a derivation, and meeting costs a round of gossip.
-var met struct {
-	once sync.Once
-	dir  string
-	duo  duo
-	err  error
-}
-
-func makeMet(bin string) (err error) {
-	ctx, cancel := context.WithTimeout(context.Background(), limit)
-	defer cancel()
-	if met.dir, err = os.MkdirTemp("", "outrider-faults-"); err != nil {
-		return err
-	}
-	d := &met.duo
-	if err := d.found(ctx, met.dir, bin); err != nil {
-		return err
-	}
-	defer d.a.Kill()
-	defer d.b.Kill()
-	d.ids = map[string]string{}
-	for _, x := range []struct {
-		box  *scenario.Box
-		name string
-	}{{d.a, "alice"}, {d.b, "bob"}} {
-		if err := x.box.Up(ctx); err != nil {
-			return err
-		}
-		p, err := login(ctx, x.box, x.name)
-		if err != nil {
-			return err
-		}
-		d.ids[x.name] = p.ID
-	}
-	for _, b := range []*scenario.Box{d.a, d.b} {
-		if err := keysOfAll(ctx, b); err != nil {
-			return err
-		}
-	}
-	return errors.Join(d.a.Stop(), d.b.Stop())
-}
-
-// found makes two nodes of one network below dir that have not met.
-func (d *duo) found(ctx context.Context, dir, bin string) (err error) {
-	for _, x := range []struct {
-		box  **scenario.Box
-		id   *string
-		name string
-	}{{&d.a, &d.aID, "a"}, {&d.b, &d.bID, "b"}} {
-		if *x.box, err = scenario.NewBox(dir, x.name, bin, "127.0.0.1"); err != nil {
-			return err
-		}
-		if *x.id, err = (*x.box).Init(ctx); err != nil {
-			return err
-		}
-		if err := configure(*x.box, ""); err != nil {
-			return err
-		}
-	}
-	if err := d.a.CreateNetwork(ctx, "faults"); err != nil {
-		return err
-	}
-	if err := d.a.HostUser(ctx, "alice"); err != nil {
-		return err
-	}
-	inv, err := d.a.Invite(ctx, "bob", d.a.GossipAddr())
-	if err != nil {
-		return err
-	}
-	return d.b.Join(ctx, inv)
-}
+// met is two stopped nodes that have met. Tests copy them, which saves a round of gossip.
+var met = scenario.Shared(func(_ testing.TB, r *scenario.Rig) (d duo) {
+	r.Patient(limit)
+	d.a, d.aID = r.Node("a", "127.0.0.1")
+	d.b, d.bID = r.Node("b", "127.0.0.1")
+	r.Must(errors.Join(configure(d.a, ""), configure(d.b, "")))
+	r.Found(d.a, "faults", "alice")
+	r.Join(d.a, d.b, "bob")
+	d.ids = map[string]string{"alice": r.Start(d.a, "alice"), "bob": r.Start(d.b, "bob")}
+	r.Must(keysOfAll(r.Step(), d.a))
+	r.Must(keysOfAll(r.Step(), d.b))
+	r.Must(errors.Join(d.a.Stop(), d.b.Stop()))
+	return d
+})
 
 // limit is how long one of these tests may take on a machine that is busy; a
 // quiet one needs a small part of it.
@@ -105,16 +46,12 @@ const limit = 5 * time.Minute
 // newDuo returns two nodes that have met, in folders and on ports of their own.
 func newDuo(t *testing.T) *duo {
 	t.Helper()
-	bin := scenario.Binary(t)
-	met.once.Do(func() { met.err = makeMet(bin) })
-	if met.err != nil {
-		t.Fatal(met.err)
-	}
+	from := met(t)
 	ctx, cancel := context.WithTimeout(t.Context(), limit)
 	t.Cleanup(cancel)
-	d := &duo{t: t, ctx: ctx, aID: met.duo.aID, bID: met.duo.bID, ids: met.duo.ids}
+	d := &duo{t: t, ctx: ctx, aID: from.aID, bID: from.bID, ids: from.ids}
 	dir := t.TempDir()
-	d.a, d.b = copyBox(t, dir, met.duo.a), copyBox(t, dir, met.duo.b)
+	d.a, d.b = copyBox(t, dir, from.a), copyBox(t, dir, from.b)
 	d.must(configure(d.a, "", d.b.GossipAddr()))
 	d.must(configure(d.b, "", d.a.GossipAddr()))
 	return d
@@ -131,15 +68,7 @@ func (d *duo) third(name string) *scenario.Box {
 
 func copyBox(t *testing.T, parent string, from *scenario.Box) *scenario.Box {
 	t.Helper()
-	b, err := scenario.NewBox(parent, from.Name, from.Bin, "127.0.0.1")
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := os.CopyFS(b.Dir, os.DirFS(from.Dir)); err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(b.Kill)
-	return b
+	return scenario.NewRigIn(t, parent).Copy(from.Name, from)
 }
 
 // configure writes a box's settings, with the gossip sockets it tries first.
@@ -170,18 +99,9 @@ func (d *duo) up(boxes ...*scenario.Box) {
 
 // login unlocks one of the people on a node, once the node knows enough for
 // that.
-func login(ctx context.Context, b *scenario.Box, name string) (p scenario.Person, err error) {
-	return p, scenario.Poll(ctx, name+"'s login at "+b.Name, func() (bool, error) {
-		var err error
-		p, err = b.API.Login(ctx, name, scenario.UserPassword)
-		return err == nil, err
-	})
-}
-
 func (d *duo) login(b *scenario.Box, name string) {
 	d.t.Helper()
-	_, err := login(d.ctx, b, name)
-	d.must(err)
+	scenario.NewRig(d.t).Patient(limit).Login(b, name)
 }
 
 // keysOfAll waits until whoever is logged in at b could write to everybody.

@@ -22,14 +22,7 @@ import (
 	"outrider/field-tests/scenario"
 )
 
-func TestMain(m *testing.M) {
-	code := m.Run()
-	scenario.Clean()
-	if met.dir != "" {
-		_ = os.RemoveAll(met.dir)
-	}
-	os.Exit(code)
-}
+func TestMain(m *testing.M) { scenario.Main(m) }
 
 // pair is two nodes of one network: what is submitted at the first must
 // arrive at the second.

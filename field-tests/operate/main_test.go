@@ -13,7 +13,6 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
-	"sync"
 	"testing"
 	"time"
 
@@ -27,7 +26,6 @@ const outside = "10.9.0.1"
 func TestMain(m *testing.M) {
 	os.Exit(netns.Main(func() int {
 		defer scenario.Clean()
-		defer cleanTemplates()
 		if out, err := exec.Command("ip", "address", "add", outside+"/32", "dev", "lo").CombinedOutput(); err != nil {
 			fmt.Fprintf(os.Stderr, "ip address add: %v: %s\n", err, out)
 			return 1
@@ -36,56 +34,18 @@ func TestMain(m *testing.M) {
 	}))
 }
 
-// A template is a folder that is made once, because every password costs a
-// derivation, and copied for each test.
-type template struct {
-	once sync.Once
-	dir  string
-	err  error
-}
-
-var founder, joined template
-
-func cleanTemplates() {
-	for _, t := range []*template{&founder, &joined} {
-		if t.dir != "" {
-			os.RemoveAll(t.dir)
-		}
-	}
-}
+var founder = scenario.Shared(func(tb testing.TB, r *scenario.Rig) *scenario.Box {
+	b := r.Alone("node", scenario.Binary(tb), outside, nil)
+	_, err := b.Init(r.Step())
+	r.Must(err)
+	r.Found(b, "eaglesnest-17", aliceName)
+	return b
+})
 
 // founded is a box whose node founded a network and hosts alice.
 func founded(t *testing.T, name string) *scenario.Box {
 	t.Helper()
-	founder.once.Do(func() {
-		founder.err = func() error {
-			var err error
-			if founder.dir, err = os.MkdirTemp("", "outrider-operate-"); err != nil {
-				return err
-			}
-			b := scenario.NewBoxAlone(founder.dir, "node", scenario.Binary(t), outside)
-			if _, err := b.Init(t.Context()); err != nil {
-				return err
-			}
-			if err := b.CreateNetwork(t.Context(), "eaglesnest-17"); err != nil {
-				return err
-			}
-			return b.HostUser(t.Context(), aliceName)
-		}()
-	})
-	if founder.err != nil {
-		t.Fatal(founder.err)
-	}
-	return copied(t, &founder, name)
-}
-
-// copied is a box on a copy of a template, with ports of its own.
-func copied(t *testing.T, from *template, name string) *scenario.Box {
-	t.Helper()
-	b := box(t, name)
-	if err := os.CopyFS(b.Dir, os.DirFS(filepath.Join(from.dir, "node"))); err != nil {
-		t.Fatal(err)
-	}
+	b := scenario.NewRig(t).Copy(name, founder(t))
 	for path, mode := range map[string]os.FileMode{"": 0o750, "state": 0o600, "lock": 0o640} {
 		if err := os.Chmod(filepath.Join(b.Dir, path), mode); err != nil {
 			t.Fatal(err)

@@ -22,13 +22,6 @@ var ownLoops = []string{
 	"node/fleet/boot/guard_test.go", // plays a running node
 }
 
-// ownBoxes are files whose nodes outlive a test, which those of a rig do not.
-var ownBoxes = []string{
-	"field-tests/calls/stage_test.go",
-	"field-tests/faults/duo_test.go",
-	"field-tests/operate/main_test.go",
-}
-
 func TestTestsShareTheRigAndTheWaitHelper(t *testing.T) {
 	for _, loop := range []string{"for ; !ok(); time.Sleep(d) {", "for time.Now().Before(end) {", "for !ok() {\n\t\ttime.Sleep(d)\n\t}"} {
 		if !pollingLoop.MatchString("\t" + loop) {
@@ -46,7 +39,7 @@ func TestTestsShareTheRigAndTheWaitHelper(t *testing.T) {
 		if loop := pollingLoop.Find(data); loop != nil && !slices.Contains(ownLoops, path) {
 			polls[path] = loop
 		}
-		if privateRig.Match(data) && !slices.Contains(ownBoxes, path) {
+		if privateRig.Match(data) {
 			t.Errorf("%s makes its own nodes: use scenario.Rig", path)
 		}
 	})

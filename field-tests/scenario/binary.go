@@ -75,17 +75,9 @@ func (b *binary) build() error {
 	if err != nil {
 		return err
 	}
+	onClean(func() { _ = os.RemoveAll(dir) })
 	b.path = filepath.Join(dir, "outrider")
 	return os.Link(shared, b.path)
-}
-
-// Clean removes what Binary and Shipped built. Call it at the end of TestMain.
-func Clean() {
-	for _, b := range []*binary{usual, shipped} {
-		if b.path != "" {
-			_ = os.RemoveAll(filepath.Dir(b.path))
-		}
-	}
 }
 
 // Root returns the top of the source tree.

@@ -22,6 +22,7 @@ type Rig struct {
 	Dir   string // holds the nodes' folders
 	tb    testing.TB
 	limit time.Duration // for one step
+	atEnd func(func())  // schedules the removal of a node or folder
 }
 
 // stepLimit is for one step on a busy machine; a quiet one needs seconds.
@@ -30,15 +31,23 @@ const stepLimit = 2 * wait.Limit
 // NewRig returns a rig without nodes.
 func NewRig(tb testing.TB) *Rig {
 	tb.Helper()
+	return newRig(tb, tb.Cleanup)
+}
+
+func newRig(tb testing.TB, atEnd func(func())) *Rig {
+	tb.Helper()
 	dir, err := os.MkdirTemp("", "rig-") // shorter than tb.TempDir: the path of a socket is limited
 	r := NewRigIn(tb, dir)
 	r.Must(err)
-	tb.Cleanup(func() { _ = os.RemoveAll(dir) })
+	r.atEnd = atEnd
+	atEnd(func() { _ = os.RemoveAll(dir) })
 	return r
 }
 
 // NewRigIn is NewRig in a folder that the caller removes, such as one on a particular disk.
-func NewRigIn(tb testing.TB, dir string) *Rig { return &Rig{Dir: dir, limit: stepLimit, tb: tb} }
+func NewRigIn(tb testing.TB, dir string) *Rig {
+	return &Rig{Dir: dir, limit: stepLimit, tb: tb, atEnd: tb.Cleanup}
+}
 
 // Patient sets a longer limit for each step and returns r.
 func (r *Rig) Patient(limit time.Duration) *Rig {
@@ -85,13 +94,14 @@ func (r *Rig) Alone(name, bin, ip string, enter func(func() error) error) *Box {
 	return r.own(b)
 }
 
-// own kills b when the test ends, and shows its log if the test failed.
+// own kills b when the rig ends, and shows its log if the test failed.
 func (r *Rig) own(b *Box) *Box {
 	r.tb.Cleanup(func() {
-		if b.Kill(); r.tb.Failed() {
+		if r.tb.Failed() {
 			r.tb.Logf("log of %s:\n%s", b.Name, b.Tail())
 		}
 	})
+	r.atEnd(b.Kill)
 	return b
 }
 
