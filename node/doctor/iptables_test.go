@@ -14,7 +14,8 @@ import (
 func saved(t *testing.T, family, script string) *ruleset {
 	t.Helper()
 	tool := map[string]string{"ip": "iptables-legacy-save", "ip6": "ip6tables-legacy-save"}[family]
-	cmd := exec.Command("unshare", "-rn", "sh", "-ec", script+"\n"+tool)
+	// In two steps: the files in /proc/net belong to whoever is root when the network is made.
+	cmd := exec.Command("unshare", "-r", "unshare", "-n", "sh", "-ec", script+"\n"+tool)
 	cmd.Env = append(cmd.Environ(), "PATH=/usr/sbin:/sbin:/usr/bin:/bin", "XTABLES_LOCKFILE=/dev/null")
 	out, err := cmd.Output()
 	if err != nil {
