@@ -83,7 +83,7 @@ programs: go
 
 test: go
 	@rm -rf bin/logs && sh .ci/setup unit && $(MAKE) -s programs
-	@FUZZ= bash .ci/stages 'unit+demonstration video' 'fmt vet page repo'
+	@FUZZ= GOGC=400 bash .ci/stages 'unit+demonstration video' 'fmt vet page repo'
 
 check: go
 	@rm -rf bin/logs && $(MAKE) -s setup programs

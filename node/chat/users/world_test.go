@@ -363,7 +363,9 @@ func give(from, to *node) {
 	from.mu.Unlock()
 	for _, id := range sortedIDs(purges) {
 		to.mu.Lock()
-		to.applyPurge(purges[id])
+		if _, known := to.purges[id]; !known {
+			to.applyPurge(purges[id])
+		}
 		to.mu.Unlock()
 	}
 	for _, id := range bySeq(held) {
@@ -377,7 +379,7 @@ func give(from, to *node) {
 			to.mu.Unlock()
 			continue
 		}
-		fresh := to.accept(h.b, age, true)
+		fresh := to.held[id] == nil && to.accept(h.b, age, true) // accept would hash it again
 		reader := to.watched[h.b.Header.Tag]
 		to.mu.Unlock()
 		if fresh {
