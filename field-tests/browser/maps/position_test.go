@@ -170,8 +170,7 @@ func TestLivePositionIsOneCardInAGroup(t *testing.T) {
 	s.Shows(".position", "live until")
 	s.Judge("live-card")
 	const position = `fetch('/v1/locations', {headers: {'Outrider-Rooms': '1'}}).then((r) => r.json()).then(({messages: [m]}) => `
-	// An update may replace the message between the two requests.
-	other.Must(other.Wait("the position read", position+`fetch('/v1/messages/' + m.id + '/read', {method: 'POST', headers: {'X-Outrider': '1'}})).then((r) => r.ok)`))
+	other.Must(other.Wait("the page to mark the card as read", position+`!m.unread)`))
 	other.Must(other.Go("#/people"))
 	s.Tap(".position button", "Stop")
 	s.Shows(".position", "ended")

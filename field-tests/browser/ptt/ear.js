@@ -1,7 +1,7 @@
 // Runs before the page: notes what it encodes, sends and plays.
 (() => {
   if (!navigator.mediaDevices) return; // the empty window
-  const ear = { frames: [], packets: [], decoded: 0, played: new Map(), spans: [], times: [], buttons: {}, captured: [], wrongKeys: false };
+  const ear = { frames: [], packets: [], decoded: 0, played: new Map(), spans: [], times: [], buttons: {}, captured: [], states: new Set(), wrongKeys: false };
   window.ear = ear;
   const wrap = (owner, name, by) => {
     const real = owner[name];
@@ -10,6 +10,8 @@
   const hex = (b) => Array.from(b, (v) => v.toString(16).padStart(2, '0')).join('');
   const wall = () => performance.timeOrigin + performance.now();
 
+  new MutationObserver(() => ear.states.add(document.querySelector('#net-state')?.textContent))
+    .observe(document, { subtree: true, childList: true, characterData: true });
   wrap(navigator.mediaDevices, 'getUserMedia', async (real, wish) => (ear.microphone = await real(wish)));
   wrap(navigator.mediaSession, 'setActionHandler', (real, action, handler) => real(action, ear.buttons[action] = handler));
   wrap(WebSocket.prototype, 'send', function send(real, data) {
@@ -86,6 +88,6 @@
   });
   ear.forget = () => {
     ear.microphone?.getTracks().forEach((track) => track.stop()); // the next begins its sentence anew
-    return !!Object.assign(ear, { frames: [], packets: [], decoded: 0, played: new Map(), spans: [], times: [], captured: [], flushed: false });
+    return !!Object.assign(ear, { frames: [], packets: [], decoded: 0, played: new Map(), spans: [], times: [], captured: [], states: new Set(), flushed: false });
   };
 })();

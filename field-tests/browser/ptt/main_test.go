@@ -93,6 +93,14 @@ func (r radio) says(words string) {
 	r.Shows("#net-state", words)
 }
 
+// said is says for the result of a press, which is shown for a few seconds only.
+// It finds all that was shown since forget.
+func (r radio) said(words string) {
+	r.TB.Helper()
+	r.says("")
+	r.until(fmt.Sprintf(`[...ear.states].join().includes(%q)`, words))
+}
+
 func (r radio) until(what string) {
 	r.TB.Helper()
 	r.Must(r.Wait(r.who.User+"'s "+what, what))

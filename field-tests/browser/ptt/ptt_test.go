@@ -64,7 +64,7 @@ func (d *day) allHear() {
 	finish := alice.press()
 	carol.says("alice is speaking")
 	finish()
-	alice.says("All have heard you")
+	alice.said("All have heard you")
 	if near, far := bob.hears(alice), carol.hears(alice); near[0].Gain != 1 || fmt.Sprintf("%.1f", far[0].Gain) != "1.6" {
 		d.Errorf("the volumes are %v and %v", near[0].Gain, far[0].Gain)
 	}
@@ -91,7 +91,7 @@ func (d *day) aLinkIsCut() {
 	carol.until(`ear.decoded >= 20`)
 	bob.who.Run("link", "down", d.charlie)
 	finish()
-	alice.says("A voice note follows")
+	alice.said("A voice note follows")
 	bob.hears(alice)
 	carol.Lacks("#net-state", "alice")
 	live, all := rig.Eval[int](carol.Screen, `ear.spans.length`), rig.Eval[int](alice.Screen, `ear.frames.length`)
@@ -155,6 +155,7 @@ func (d *day) aHeadsetIsUnplugged() {
 	lift, err := alice.HoldFinger("#net-talk")
 	alice.Must(err)
 	alice.spoke(10)
+	bob.until(`ear.decoded > 0`) // before she has the floor, her words would become a voice note
 	rig.Eval[bool](alice.Screen, `devices.unplug(false)`)
 	alice.until(`devices.jobs.ptt === 'lost'`)
 	alice.Must(lift())
@@ -210,7 +211,7 @@ func (d *day) aPageComesLate() {
 	carol.until(`ear.decoded > 0`)
 	finish()
 	carol.hears(bob)
-	bob.says("All have heard you")
+	bob.said("All have heard you")
 	d.noted(0)
 }
 
