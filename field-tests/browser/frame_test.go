@@ -9,22 +9,6 @@ import (
 	"outrider/field-tests/browser/fakeapi"
 )
 
-// Contrasts do not depend on this: TestContrasts computes them in each theme.
-func TestAxeOnEveryScreen(t *testing.T) {
-	for name, o := range map[string]PageOptions{"phone": phone, "wide": {Width: 1440, Height: 900, Light: true}} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			eachScreen(t, "en", o, func(st *stage, where string) {
-				broken, err := st.Axe()
-				st.must(err)
-				for _, line := range broken {
-					st.t.Errorf("%s: %s", where, line)
-				}
-			})
-		})
-	}
-}
-
 func TestAxeFindsABrokenRule(t *testing.T) {
 	t.Parallel()
 	st := in(t, phone, nil)

@@ -4,7 +4,6 @@ import (
 	"maps"
 	"slices"
 	"strings"
-	"testing"
 
 	"outrider/node/lang"
 )
@@ -19,29 +18,20 @@ const unsaid = `(() => {
 	return (text.match(/\{\w+\}|\b[a-z_]+(\.[\w-]+)+/g) ?? []).filter((word) => word[0] === '{' || families.includes(word.split('.')[0]) && !/\.(pdf|png|jpe?g|txt|bin|zip)$/.test(word));
 })()`
 
-// On a small phone every screen is whole in each language. English is in TestNoSidewaysScrolling.
-func TestScreensInEachLanguage(t *testing.T) {
-	for _, code := range lang.Codes()[1:] {
-		t.Run(code, func(t *testing.T) {
-			t.Parallel()
-			families := map[string]bool{}
-			for key := range lang.Of(code).Page {
-				family, _, _ := strings.Cut(key, ".")
-				families[quote(family)] = true
-			}
-			find := "((families) => " + unsaid + ")([" + strings.Join(slices.Collect(maps.Keys(families)), ",") + "])"
-			eachScreen(t, code, phone, func(st *stage, where string) {
-				sound(st, where)
-				if got := eval[string](st, `document.documentElement.lang`); got != code {
-					st.t.Fatalf("%s: the page is in %q", where, got)
-				}
-				if raw := eval[[]string](st, find); len(raw) > 0 {
-					st.t.Errorf("%s: not put into words: %q", where, raw)
-				}
-				if cut := eval[[]string](st, cutOff); len(cut) > 0 {
-					st.t.Errorf("%s: cut off: %q", where, cut)
-				}
-			})
-		})
+// translated checks that a screen is in a language, with all its words.
+func translated(code string) screenCheck {
+	families := map[string]bool{}
+	for key := range lang.Of(code).Page {
+		family, _, _ := strings.Cut(key, ".")
+		families[quote(family)] = true
+	}
+	find := "((families) => " + unsaid + ")([" + strings.Join(slices.Collect(maps.Keys(families)), ",") + "])"
+	return func(st *stage, where string) {
+		if got := eval[string](st, `document.documentElement.lang`); got != code {
+			st.t.Fatalf("%s: the page is in %q", where, got)
+		}
+		if raw := eval[[]string](st, find); len(raw) > 0 {
+			st.t.Errorf("%s: not put into words: %q", where, raw)
+		}
 	}
 }

@@ -3,6 +3,7 @@ package browser
 import (
 	"bytes"
 	"fmt"
+	"image"
 	"image/png"
 	"os"
 	"path/filepath"
@@ -131,7 +132,7 @@ func keep(st *stage, where string) {
 
 // eachScreen calls look on the login and on every screen, on a phone and on a
 // desk.
-func eachScreen(t *testing.T, lang string, o PageOptions, look func(st *stage, where string)) {
+func eachScreen(t *testing.T, lang string, o PageOptions, look screenCheck) {
 	t.Helper()
 	st := newStage(t, o)
 	fillWorld(st.s)
@@ -163,41 +164,67 @@ var (
 	desk  = PageOptions{Width: 1280, Height: 800}
 )
 
-func TestNoSidewaysScrolling(t *testing.T) {
-	for name, o := range map[string]PageOptions{"phone": phone, "desk": desk, "tablet": {Width: 800, Height: 600}} {
-		for _, lang := range []string{"en", "de"} {
-			if name == "phone" && lang != "en" {
-				continue // see TestScreensInEachLanguage
-			}
-			t.Run(name+"-"+lang, func(t *testing.T) {
-				t.Parallel()
-				eachScreen(t, lang, o, func(st *stage, where string) {
-					sound(st, where)
-					for _, cut := range eval[[]string](st, cutOff) {
-						st.t.Errorf("%s: cut off: %s", where, cut)
-					}
-				})
+// A screenCheck judges the screen that is shown.
+type screenCheck func(st *stage, where string)
+
+// Walking through the screens costs more than most checks, so each size and language
+// is walked once, with all its checks.
+func TestEveryScreen(t *testing.T) {
+	walk := func(name, lang string, o PageOptions, checks ...screenCheck) {
+		t.Run(name+"-"+lang, func(t *testing.T) {
+			t.Parallel()
+			eachScreen(t, lang, o, func(st *stage, where string) {
+				for _, check := range checks {
+					check(st, where)
+				}
 			})
+		})
+	}
+	tablet := PageOptions{Width: 800, Height: 600}
+	walk("phone", "en", phone, fits, accessible, readableInEachTheme)
+	walk("wide", "en", PageOptions{Width: 1440, Height: 900, Light: true}, accessible)
+	walk("desk", "en", desk, fits, readableInEachTheme)
+	walk("desk", "de", desk, fits)
+	walk("tablet", "en", tablet, fits)
+	walk("tablet", "de", tablet, fits)
+	for _, code := range languages.Codes()[1:] {
+		checks := []screenCheck{fits, translated(code)}
+		if code == "de" {
+			checks = append(checks, touchable)
 		}
+		walk("phone", code, phone, checks...)
 	}
 }
 
-// Targets are at least 56 x 56 px. The state button of a message is reached
-// through its whole bubble, a hidden radio button through its face.
-func TestTouchTargets(t *testing.T) {
-	t.Parallel()
-	eachScreen(t, "de", phone, func(st *stage, where string) {
-		for _, small := range eval[[]string](st, `(() => {
-			const root = document.querySelector('dialog[open]') ?? document;
-			return [...root.querySelectorAll('a, button, input, textarea, [role=button]')].filter((e) => e.getClientRects().length && !e.closest('.vh, .skip') && !e.matches('.vh')).map((e) => {
-				const target = e.matches('.state-button') ? e.closest('.bubble') : e.matches('input[type=radio]') ? e.nextElementSibling : e.matches('input[type=checkbox]') ? e.closest('label') : e;
-				const r = target.getBoundingClientRect();
-				return r.width < 55.5 || r.height < 55.5 ? Math.round(r.width) + 'x' + Math.round(r.height) + ' ' + e.outerHTML.slice(0, 120) : '';
-			}).filter(Boolean);
-		})()`) {
-			st.t.Errorf("%s: too small for a thumb: %s", where, small)
-		}
-	})
+// fits checks that nothing scrolls sideways or is cut off.
+func fits(st *stage, where string) {
+	sound(st, where)
+	for _, cut := range eval[[]string](st, cutOff) {
+		st.t.Errorf("%s: cut off: %s", where, cut)
+	}
+}
+
+func accessible(st *stage, where string) {
+	broken, err := st.Axe()
+	st.must(err)
+	for _, line := range broken {
+		st.t.Errorf("%s: %s", where, line)
+	}
+}
+
+// touchable checks that targets are at least 56 x 56 px. The state button of a message is
+// reached through its whole bubble, a hidden radio button through its face.
+func touchable(st *stage, where string) {
+	for _, small := range eval[[]string](st, `(() => {
+		const root = document.querySelector('dialog[open]') ?? document;
+		return [...root.querySelectorAll('a, button, input, textarea, [role=button]')].filter((e) => e.getClientRects().length && !e.closest('.vh, .skip') && !e.matches('.vh')).map((e) => {
+			const target = e.matches('.state-button') ? e.closest('.bubble') : e.matches('input[type=radio]') ? e.nextElementSibling : e.matches('input[type=checkbox]') ? e.closest('label') : e;
+			const r = target.getBoundingClientRect();
+			return r.width < 55.5 || r.height < 55.5 ? Math.round(r.width) + 'x' + Math.round(r.height) + ' ' + e.outerHTML.slice(0, 120) : '';
+		}).filter(Boolean);
+	})()`) {
+		st.t.Errorf("%s: too small for a thumb: %s", where, small)
+	}
 }
 
 // Every text on the screen against what is painted behind it: WCAG 2.2 AA,
@@ -243,20 +270,24 @@ const contrasts = `(() => {
 	return wrong;
 })()`
 
-func TestContrasts(t *testing.T) {
-	for _, theme := range []string{"day", "night", "red"} {
-		for name, o := range map[string]PageOptions{"phone": phone, "desk": desk} {
-			t.Run(theme+"-"+name, func(t *testing.T) {
-				t.Parallel()
-				eachScreen(t, "en", o, func(st *stage, where string) {
-					st.must(st.SetTheme(theme))
-					for _, low := range eval[[]string](st, contrasts) {
-						st.t.Errorf("%s: %s", where, low)
-					}
-				})
-			})
+// readableInEachTheme checks the contrasts, and that red light shows only red.
+func readableInEachTheme(st *stage, where string) {
+	for _, theme := range []string{"night", "day", "red"} {
+		st.must(st.SetTheme(theme))
+		for _, low := range eval[[]string](st, contrasts) {
+			st.t.Errorf("%s, %s: %s", where, theme, low)
 		}
 	}
+	data, err := st.Screenshot()
+	st.must(err)
+	foreign, red := redOnly(st.t, data)
+	if foreign > 0 {
+		st.t.Errorf("%s: %d pixels are not red", where, foreign)
+	}
+	if red < 500 {
+		st.t.Errorf("%s: only %d pixels are red: nothing can be read", where, red)
+	}
+	st.must(st.SetTheme("auto"))
 }
 
 // redOnly counts the pixels of a PNG that hold more than a trace of green or
@@ -267,10 +298,10 @@ func redOnly(t *testing.T, data []byte) (foreign, red int) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	b := img.Bounds()
+	b, pixels := img.Bounds(), img.(image.RGBA64Image) // At would allocate for each pixel
 	for y := b.Min.Y; y < b.Max.Y; y++ {
 		for x := b.Min.X; x < b.Max.X; x++ {
-			r, g, bl, _ := img.At(x, y).RGBA()
+			r, g, bl, _ := pixels.RGBA64At(x, y).RGBA()
 			if g>>8 > 24 || bl>>8 > 24 {
 				foreign++
 			}
@@ -280,26 +311,6 @@ func redOnly(t *testing.T, data []byte) (foreign, red int) {
 		}
 	}
 	return foreign, red
-}
-
-func TestRedLightShowsRedOnly(t *testing.T) {
-	for name, o := range map[string]PageOptions{"phone": phone, "desk": desk} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			eachScreen(t, "en", o, func(st *stage, where string) {
-				st.must(st.SetTheme("red"))
-				data, err := st.Screenshot()
-				st.must(err)
-				foreign, red := redOnly(t, data)
-				if foreign > 0 {
-					t.Errorf("%s: %d pixels are not red", where, foreign)
-				}
-				if red < 500 {
-					t.Errorf("%s: only %d pixels are red: nothing can be read", where, red)
-				}
-			})
-		})
-	}
 }
 
 // A picture and an emoji bring colours of their own; red light takes them out.

@@ -123,7 +123,7 @@ func newCode(t *testing.T, box *scenario.Box, name string) oneTimeCode {
 // installed in it as a person would.
 func phone(t *testing.T, ca []byte, flags map[string]any) *browser.Page {
 	t.Helper()
-	return phoneWith(t, ca, browser.Options{Flags: flags})
+	return phoneWith(t, ca, browser.Options{Flags: flags, NoServiceWorker: true})
 }
 
 func phoneWith(t *testing.T, ca []byte, o browser.Options) *browser.Page {

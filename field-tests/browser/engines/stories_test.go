@@ -14,6 +14,7 @@ import (
 )
 
 func TestMain(m *testing.M) {
+	rig.Options.NoServiceWorker = false
 	rig.Options.Flags = map[string]any{"use-fake-device-for-media-stream": true, "use-fake-ui-for-media-stream": true}
 	rig.Main(m)
 }

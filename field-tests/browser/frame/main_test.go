@@ -19,6 +19,7 @@ func TestMain(m *testing.M) {
 		panic(err)
 	}
 	cameraFile = filepath.Join(dir, "sight.y4m")
+	rig.Options.NoServiceWorker = false
 	rig.Options.Flags = map[string]any{
 		"use-fake-device-for-media-stream": true, "use-fake-ui-for-media-stream": true, "use-file-for-fake-video-capture": cameraFile,
 		"autoplay-policy": "document-user-activation-required", // as a phone has it

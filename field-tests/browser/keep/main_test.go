@@ -30,6 +30,7 @@ import (
 const plainHost = "node.test"
 
 func TestMain(m *testing.M) {
+	rig.Options.NoServiceWorker = false
 	rig.Options.Flags = map[string]any{
 		"use-fake-device-for-media-stream": true, "use-fake-ui-for-media-stream": true,
 		"host-resolver-rules": "MAP " + plainHost + " 127.0.0.1",

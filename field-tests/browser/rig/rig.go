@@ -27,7 +27,9 @@ import (
 )
 
 // Options are those of the Chromium that the tests of a package share. Set them before Main.
-var Options browser.Options
+// Installing the service worker costs more than loading the page, so only packages
+// that test offline use or notifications, or the page as a whole, turn it on.
+var Options = browser.Options{NoServiceWorker: true}
 
 var chromium struct {
 	once sync.Once
