@@ -21,7 +21,12 @@ type Screen struct {
 // Window opens an empty window.
 func Window(tb testing.TB, o browser.PageOptions) Screen {
 	tb.Helper()
-	chromium.once.Do(func() { chromium.Browser, chromium.err = browser.Start(context.Background(), Options) })
+	chromium.once.Do(func() {
+		if _, measures := tb.(*testing.B); measures {
+			Options.NoServiceWorker = false // figures are of the page as users have it
+		}
+		chromium.Browser, chromium.err = browser.Start(context.Background(), Options)
+	})
 	Must(tb, chromium.err)
 	return Screen{chromium.Window(tb, o), tb}
 }
