@@ -4,6 +4,7 @@ package radios
 import (
 	"bytes"
 	"encoding/json"
+	"flag"
 	"fmt"
 	"os"
 	"strings"
@@ -18,6 +19,7 @@ import (
 )
 
 func TestMain(m *testing.M) {
+	_ = flag.Set("test.parallel", "10") // they mostly wait for the air
 	os.Exit(netns.Main(func() int {
 		defer scenario.Clean()
 		return m.Run()
@@ -78,7 +80,7 @@ func talk(a, b station, text string) {
 func (s station) start() {
 	s.t.Helper()
 	s.rig.Start(s.Box, s.user)
-	_, err := s.CLI(s.rig.Step(), scenario.UserPassword+"\n", "login", s.user)
+	_, err := s.CLI(s.rig.Step(), scenario.UserPassword+"\n", "login", s.user, "--password-file", "-")
 	s.rig.Must(err)
 }
 

@@ -6,6 +6,7 @@ import (
 	"io"
 	"net"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"strconv"
 	"testing"
@@ -39,13 +40,14 @@ func TestSilenceOnPacketRadio(t *testing.T) {
 	var routine wire.Message
 	a.decode(&routine, "send", b.user, "routine report")
 	a.run("send", b.user, "contact north", "--precedence", "flash")
-	a.says("keeps radio silence", "message", "why", routine.ID)
-	b.run("send", a.user, "heard in silence")
-	a.reads("heard in silence")
-
-	a.Kill()
-	a.start()
 	a.awaitRadio("the queue", func(r wire.Radio) bool {
+		a.says("keeps radio silence", "message", "why", routine.ID)
+		b.run("send", a.user, "heard in silence")
+		a.reads("heard in silence")
+
+		a.Kill()
+		a.start()
+		a.awaitRadio("the device", func(r wire.Radio) bool { return r.State == "silent" })
 		return r.State == "silent" && r.Waiting["urgent"] > 0 && r.Waiting["messages"] > 0
 	})
 	b.run("send", a.user, "heard after the crash")
@@ -68,7 +70,7 @@ func TestSilenceOnIP(t *testing.T) {
 // silenceOnIP has the other host try each port of a silent node for some time.
 func silenceOnIP(t *testing.T, trying time.Duration) {
 	for name, prepare := range map[string]func(*scenario.Box){
-		"links without privilege": func(b *scenario.Box) { b.Wrap = []string{"setpriv", "--bounding-set=-all", "--inh-caps=-all"} },
+		"links without privilege": withoutPrivilege,
 		"broadcast": func(b *scenario.Box) {
 			if _, err := b.CLI(t.Context(), "", "config", "set", "mesh.broadcast", "on"); err != nil {
 				t.Error(err)
@@ -87,6 +89,10 @@ func silenceOnIP(t *testing.T, trying time.Duration) {
 						t.Errorf("port %d answers: %v", port, err)
 					}
 				}
+			}
+			if name == "broadcast" {
+				a.until("broadcast to 1 node", "status")
+				b.until("broadcast to 1 node", "status")
 			}
 			var s wire.Silences
 			if a.decode(&s, "silent", "--for", "6h"); len(s.Warnings) > 0 {
@@ -118,6 +124,41 @@ func silenceOnIP(t *testing.T, trying time.Duration) {
 			}
 		})
 	}
+}
+
+// A radio behind TCP stands for all that a node dials, such as its core.
+func TestSilenceOnOneOfTwoInterfaces(t *testing.T) {
+	t.Parallel()
+	r, w := scenario.NewRig(t).Patient(patience), netns.NewWire(t, 2)
+	s := station{r.Alone("alone", scenario.Binary(t), w.Addr(0).String(), w.Node(0).Do), t, r, "alice"}
+	withoutPrivilege(s.Box)
+	r.Prepare(s.Box, "")
+	r.Found(s.Box, "eagle", s.user)
+	r.Must(w.Node(0).Do(exec.Command("sh", "-ec", "ip link add other type veth peer name far; ip addr add 192.168.77.1/24 dev other; ip link set other up; ip link set far up").Run))
+	r.Must(s.Up(r.Step()))
+	server, err := w.Node(1).Listen("tcp", w.Addr(1).String()+":0")
+	r.Must(err)
+	defer server.Close()
+
+	s.run("silent", "other", "--for", "1h")
+	s.run("radio", "add", "serial", server.Addr().String())
+	s.awaitRadio("a dial over the open interface", func(r wire.Radio) bool { return r.Up })
+	r.Must(connect(w, s.Mesh, patience))
+
+	s.run("silent", netns.WireNet, "--for", "1h")
+	sent := capture(s, w)
+	s.until("under radio silence", "radio", "list")
+	if frames := sent(); len(frames) > 0 {
+		t.Errorf("sent in silence: %x", frames)
+	}
+	s.says("silent on other", "silent", "--end", netns.WireNet)
+	r.Must(connect(w, s.Mesh, patience))
+	s.awaitRadio("a new connection", func(r wire.Radio) bool { return r.Up })
+}
+
+// withoutPrivilege runs a node without capabilities, as its service does.
+func withoutPrivilege(b *scenario.Box) {
+	b.Wrap = []string{"setpriv", "--bounding-set=-all", "--inh-caps=-all"}
 }
 
 func connect(w *netns.Wire, port int, limit time.Duration) error {

@@ -3,7 +3,6 @@ package radios
 
 import (
 	"crypto/rand"
-	"io"
 	"testing"
 
 	"outrider/field-tests/browser/rig"
@@ -26,7 +25,9 @@ func TestRadioOnThePage(t *testing.T) {
 
 	alice.Run("silent", "--for", "6h")
 	s.Shows("#silence", "Messages and alerts wait")
-	_, err := alice.API.SendFile(alice.Ctx, "bob", "overlay.bin", io.LimitReader(rand.Reader, 40_000))
+	content := make([]byte, 40_000)
+	rand.Read(content)
+	_, err := alice.CLI(alice.Ctx, string(content), "file", "send", "bob", "-", "--name", "overlay.bin")
 	s.Must(err)
 	s.Shows(".by-radio", "By radio this file takes about")
 	s.Judge("radio-file")

@@ -62,9 +62,10 @@ func (s *Service) Estimate(size uint64) (best time.Duration) {
 }
 
 const (
-	frameHeaders = 30   // bytes of the link in each frame of a file
-	channelShare = 0.25 // of the air, for one sender without a budget
-	budgetShare  = 0.5  // of a budget; the rest is kept for messages
+	repair       = 1.3 // frames sent for each that is needed
+	frameHeaders = 39  // bytes of the link in each frame of a file
+	channelShare = 0.4 // of the air, for one sender without a budget
+	budgetShare  = 0.5 // of a budget; the rest is kept for messages
 	longest      = 365 * 24 * time.Hour
 )
 
@@ -74,6 +75,6 @@ func (r *radio) estimate(size uint64) time.Duration {
 		share = min(share, duty/100*budgetShare)
 	}
 	frames := size/uint64(frame-frameHeaders) + 1
-	need := min(float64(frames)*float64(r.modem.Airtime(frame))/share, float64(longest))
+	need := min(repair*float64(frames)*float64(r.modem.Airtime(frame))/share, float64(longest))
 	return max(r.hours.Span(r.now(), time.Duration(need)), time.Second)
 }

@@ -12,10 +12,10 @@ const quietWithin = 5 * time.Second
 // SilenceChanged tells the drivers and all broadcast links, and waits briefly for the devices.
 func (s *Service) SilenceChanged() {
 	s.mu.Lock()
-	defer s.mu.Unlock()
 	for _, r := range s.all() {
 		r.modem.SetSilent(s.d.Silent(r.Name))
 	}
+	s.mu.Unlock()
 	s.d.Agent.WakeChannels()
 	for start := time.Now(); time.Since(start) < quietWithin && slices.ContainsFunc(s.all(), (*radio).mayTransmit); {
 		time.Sleep(50 * time.Millisecond)
