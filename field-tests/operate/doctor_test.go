@@ -269,6 +269,7 @@ func turnedAway(id string, version uint16) func(t *testing.T) {
 var inside = []string{"clock-hidden", "clock-disputed", "clock-unset", "clock-unsynchronised", "memory-low", "page-certificate-expired", "page-certificate-address", "page-silent",
 	"atak-silent", "position-silent", "peers-silent", "swap-open",
 	"channel-full", "channel-loss", "channel-unicast-nodes", "broadcast-blocked", "dials-failing", "mtu-black-hole",
+	"radio-down", "radio-setup", "radio-budget", "radio-garbled", "radio-alone", "radio-silence", "radio-silence-unsure", // node/doctor/packetradio_test.go, field-tests/radios
 	"core-pin", "core-gateway", "core-refused", "core-full", "core-clock", "policy-past-date", "policy-conflict", "policy-merged", "policy-behind",
 	"carry-full", "carry-damaged", // made by field-tests/carry as well
 	"archive-unpinned", "archive-ignored", "audience-ignored", "archive-keys", "archive-behind", "archive-folder", "archive-full", "archive-broken"}

@@ -30,11 +30,12 @@ func checkPacketRadios(_ context.Context, e Env) (out []Finding) {
 
 func checkPacketRadio(r wire.Radio) (out []Finding) {
 	for _, p := range r.Problems {
-		code := "radio-setup"
+		words := []string{"radio", r.Name, "problem", clause(p.Message), "fix", clause(p.Hint)}
 		if p.Fatal {
-			code = "radio-down"
+			out = append(out, found("radio-down", words...))
+		} else {
+			out = append(out, found("radio-setup", words...))
 		}
-		out = append(out, found(code, "radio", r.Name, "problem", clause(p.Message), "fix", clause(p.Hint)))
 	}
 	switch {
 	case !r.Up && len(out) == 0:

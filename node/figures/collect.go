@@ -125,7 +125,7 @@ func collectRadios(s *metrics.Set, radios []wire.Radio, silences []wire.Silence)
 		for _, n := range r.Waiting {
 			waiting += float64(n)
 		}
-		s.Add("outrider_radio_up", up, r.Name)
+		s.Add("outrider_radio_running", up, r.Name)
 		s.Add("outrider_radio_contacts", float64(r.Neighbours), r.Name)
 		s.Add("outrider_radio_airtime_seconds", r.UsedS, r.Name)
 		s.Add("outrider_radio_budget_seconds", r.BudgetS, r.Name)

@@ -34,6 +34,7 @@ func TestRadioOnThePage(t *testing.T) {
 	s.Tap(".by-radio button", "Send by radio")
 	s.Shows(".by-radio", "Going by radio")
 
+	alice.Run("send", "bob", "contact north", "--precedence", "flash")
 	s.Tap(".sos", "")
 	s.Tap("#sos-yes", "")
 	s.Shows(".top", "it may not leave this node")
