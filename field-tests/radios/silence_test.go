@@ -40,16 +40,17 @@ func TestSilenceOnPacketRadio(t *testing.T) {
 	var routine wire.Message
 	a.decode(&routine, "send", b.user, "routine report")
 	a.run("send", b.user, "contact north", "--precedence", "flash")
-	a.awaitRadio("the queue", func(r wire.Radio) bool {
-		a.says("keeps radio silence", "message", "why", routine.ID)
-		b.run("send", a.user, "heard in silence")
-		a.reads("heard in silence")
-
-		a.Kill()
-		a.start()
-		a.awaitRadio("the device", func(r wire.Radio) bool { return r.State == "silent" })
+	holding := func(r wire.Radio) bool {
 		return r.State == "silent" && r.Waiting["urgent"] > 0 && r.Waiting["messages"] > 0
-	})
+	}
+	a.awaitRadio("the queue", holding)
+	a.says("keeps radio silence", "message", "why", routine.ID)
+	b.run("send", a.user, "heard in silence")
+	a.reads("heard in silence")
+
+	a.Kill()
+	a.start()
+	a.awaitRadio("the queue after the crash", holding)
 	b.run("send", a.user, "heard after the crash")
 	a.reads("heard after the crash")
 	for _, f := range channel.Frames() {

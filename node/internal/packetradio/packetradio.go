@@ -76,8 +76,8 @@ func (s *Service) newRadio(in wire.RadioSettings) (r *radio, err error) {
 		return nil, err
 	}
 	c := r.driver()
-	c.State, c.Silent, c.Changed = load[modem.State](s.storage, r.Name+dutyExt), s.d.Silent(r.Name), s.d.Agent.WakeChannels
-	c.Save = func(state modem.State) error { return s.storage.save(r.Name+dutyExt, state) }
+	c.State, c.Silent, c.Changed = load[modem.State](s.storage, dutyFile(r.Device)), s.d.Silent(r.Name), s.d.Agent.WakeChannels
+	c.Save = func(state modem.State) error { return s.storage.save(dutyFile(r.Device), state) }
 	c.OnText = func(t modem.Text) { s.onText(r.Name, t) }
 	if s.d.Open != nil {
 		c.Open = func(ctx context.Context) (io.ReadWriteCloser, error) { return s.d.Open(ctx, r.Device) }

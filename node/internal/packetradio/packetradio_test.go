@@ -64,11 +64,11 @@ func add(t *testing.T, s *Service, in wire.RadioSettings) {
 func TestBudgetOutlastsRestartsAndRemoval(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		d, channel := flooding(t)
-		for range 3 {
-			add(t, Open(d), wire.RadioSettings{Kind: "kiss", Device: "/dev/radio", BudgetPercent: 1})
+		for _, name := range []string{"one", "one", "two"} {
+			add(t, Open(d), wire.RadioSettings{Name: name, Kind: "kiss", Device: "/dev/radio", BudgetPercent: 1})
 			s := Open(d)
 			runFor(s, 5*time.Minute)
-			if err := s.Remove("kiss"); err != nil {
+			if err := s.Remove(name); err != nil {
 				t.Fatal(err)
 			}
 		}

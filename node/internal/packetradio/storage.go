@@ -1,6 +1,8 @@
 package packetradio
 
 import (
+	"crypto/sha256"
+	"encoding/hex"
 	"encoding/json"
 	"errors"
 	"io/fs"
@@ -19,9 +21,14 @@ const (
 	listFile      = "list"
 	confirmedFile = "files"
 	metFile       = "met"
-	dutyExt       = ".duty"
 	linkExt       = ".link"
 )
+
+// dutyFile is named after the device, so that another name for the radio gives no fresh budget.
+func dutyFile(device string) string {
+	sum := sha256.Sum256([]byte(device))
+	return hex.EncodeToString(sum[:8]) + ".duty"
+}
 
 // storage keeps JSON files, each with a copy.
 type storage struct {
