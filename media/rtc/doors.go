@@ -83,7 +83,7 @@ func (p site) wanted(listen netip.Addr) bool {
 type door struct {
 	site
 	udp     *ice.UDPMuxDefault
-	tcp     *ice.TCPMuxDefault
+	tcp     *ice.TCPMuxDefault // nil, as is streams, if the site has UDP only
 	streams *streams
 }
 
@@ -93,23 +93,25 @@ func (so *sockets) open(p site) (*door, error) {
 		c.Control = fromHere
 	}
 	at := netip.AddrPortFrom(p.addr, so.listen.Port()).String()
-	l, err := egress.Listen(context.Background(), c, at)
-	if err != nil {
-		return nil, err
-	}
 	conn, err := c.ListenPacket(context.Background(), "udp", at)
 	if err != nil {
-		return nil, errors.Join(err, l.Close())
+		return nil, err
 	}
 	udp := conn.(*net.UDPConn)
 	_ = udp.SetReadBuffer(socketBuffer) // the kernel gives what it may
 	_ = udp.SetWriteBuffer(socketBuffer)
 	socket, err := newBatched(udp, so.batch)
 	if err != nil {
-		return nil, errors.Join(err, l.Close(), udp.Close())
+		return nil, errors.Join(err, udp.Close())
 	}
-	d := &door{site: p, streams: &streams{TCPListener: l.(*net.TCPListener), open: map[netip.AddrPort]*stream{}}}
-	d.udp = ice.NewUDPMuxDefault(ice.UDPMuxParams{UDPConn: socket, Logger: library{so.log, "udp"}})
+	d := &door{site: p, udp: ice.NewUDPMuxDefault(ice.UDPMuxParams{UDPConn: socket, Logger: library{so.log, "udp"}})}
+	l, err := egress.Listen(context.Background(), c, at)
+	if p.inner && errors.Is(err, unix.EPERM) {
+		return d, nil // recent kernels reserve TCP filters for CAP_NET_ADMIN; clients on this machine can use UDP
+	} else if err != nil {
+		return nil, errors.Join(err, d.udp.Close())
+	}
+	d.streams = &streams{TCPListener: l.(*net.TCPListener), open: map[netip.AddrPort]*stream{}}
 	d.tcp = ice.NewTCPMuxDefault(ice.TCPMuxParams{
 		Listener: d.streams, Logger: library{so.log, "tcp"}, ReadBufferSize: readPackets, FirstStunBindTimeout: strangerTime, AliveDurationForConnFromStun: strangerTime,
 	})
@@ -118,7 +120,9 @@ func (so *sockets) open(p site) (*door, error) {
 
 func (d *door) close() {
 	_ = d.udp.Close()
-	_ = d.tcp.Close()
+	if d.tcp != nil {
+		_ = d.tcp.Close()
+	}
 }
 
 // serves tells whether a client is told of the door.

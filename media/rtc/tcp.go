@@ -148,7 +148,7 @@ type tcpDoors map[netip.Addr]*door
 func (t tcpDoors) GetConnByUfrag(ufrag string, isIPv6 bool, local net.IP) (net.PacketConn, error) {
 	a, _ := netip.AddrFromSlice(local)
 	d := t[a.Unmap()]
-	if d == nil {
+	if d == nil || d.tcp == nil {
 		return nil, errors.New("no TCP port at that address")
 	}
 	return d.tcp.GetConnByUfrag(ufrag, isIPv6, local)
@@ -156,7 +156,9 @@ func (t tcpDoors) GetConnByUfrag(ufrag string, isIPv6 bool, local net.IP) (net.P
 
 func (t tcpDoors) RemoveConnByUfrag(ufrag string) {
 	for _, d := range t {
-		d.tcp.RemoveConnByUfrag(ufrag)
+		if d.tcp != nil {
+			d.tcp.RemoveConnByUfrag(ufrag)
+		}
 	}
 }
 
