@@ -193,7 +193,7 @@ field: go
 	-$(STAGE) field-install $(TEST) -tags field -timeout 0 -v ./field-tests/install/...
 	-$(STAGE) field-browsers sh -c 'sh .ci/setup browsers && $(TEST) -tags field -timeout 20m -v ./field-tests/browser/engines'
 	-$(STAGE) field-calls $(TEST) -tags field -timeout 0 -v -run 'Firefox|PhoneComesBack|Browser|Team' ./field-tests/calls
-	-$(STAGE) field-radios sh -c 'sh .ci/setup radios && $(TEST) -tags field -timeout 30m -parallel 5 -v -run "Direwolf|RealTime" ./node/internal/modem ./field-tests/modems/nodes'
+	-$(STAGE) field-modems sh -c 'sh .ci/setup radios && $(TEST) -tags field -timeout 30m -parallel 5 -v -run "Direwolf|RealTime" ./node/internal/modem ./field-tests/modems/nodes'
 	-$(STAGE) field-cameras $(TEST) -tags field -v -run 'FFmpeg|GStreamer' ./field-tests/browser/cameras
 	-$(STAGE) field-rtsp $(TEST) -tags field -v -run RTSP ./field-tests/live
 	-$(STAGE) field-live $(TEST) -tags field -timeout 0 -v -run Voice ./field-tests/live
