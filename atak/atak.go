@@ -139,6 +139,8 @@ type Group struct {
 	// Everybody marks the one room that takes what goes to all; Unlisted, that nobody
 	// has said anything in it yet.
 	Everybody, Unlisted bool
+	// Public: its texts go to a plain Meshtastic channel.
+	Public bool
 }
 
 // A GroupChange is what is to be different in a group.

@@ -385,3 +385,11 @@ func TestPositionsReachMoreThanCanBeNamed(t *testing.T) {
 		return true
 	})
 }
+
+func TestAPublicRoomIsAnnouncedAsSuch(t *testing.T) {
+	for _, public := range []bool{true, false} {
+		if text := describe(Group{Inside: true, Public: public}); strings.Contains(text, "READABLE BY OTHERS") != public {
+			t.Errorf("public %v: %s", public, text)
+		}
+	}
+}

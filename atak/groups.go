@@ -231,6 +231,9 @@ func describe(g Group) string {
 		return "You are not in “" + g.Title + "” any more."
 	}
 	text := "In “" + g.Title + "”: " + namesOf(g.Members) + "."
+	if g.Public {
+		text += " READABLE BY OTHERS: texts here go to a Meshtastic channel with your name, without end-to-end encryption."
+	}
 	if !g.MayWrite {
 		text += " Only moderators write here."
 	}

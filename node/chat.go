@@ -37,6 +37,7 @@ func (n *member) notify(user identity.UserID, u chat.Update) {
 	n.nets.Update(user, u)
 	n.pocket.Update(user, u)
 	n.activity.Update(user, u)
+	n.texts.Update(u)
 	n.bridge.Notify(user, u)
 }
 

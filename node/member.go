@@ -33,6 +33,7 @@ import (
 	"outrider/node/internal/monitor"
 	"outrider/node/internal/packetradio"
 	"outrider/node/internal/pocket"
+	"outrider/node/internal/textbridge"
 	"outrider/node/internal/timekeeper"
 	"outrider/node/internal/trust"
 	"outrider/node/live"
@@ -59,6 +60,7 @@ type member struct {
 	agent   *mesh.Shell
 	reach   *reach.Reach
 	radios  *packetradio.Service
+	texts   *textbridge.Service
 	chat    *users.Service
 	post    *mail.Post
 	control *control.Replicator
@@ -153,6 +155,7 @@ func (n *member) run(ctx context.Context, m *home.Membership, ready func(Ready))
 	g.Go(func() error { return n.fleet.Run(ctx, notes) })
 	g.Go(func() error { return n.reach.Run(ctx) })
 	g.Go(func() error { return n.radios.Run(ctx) })
+	g.Go(func() error { return n.texts.Run(ctx) })
 	g.Go(func() error {
 		server := n.server()
 		if n.onServe != nil {

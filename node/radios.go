@@ -5,9 +5,11 @@ import (
 
 	"outrider/mesh"
 	"outrider/mesh/egress"
+	"outrider/mesh/identity"
 	"outrider/node/chat"
 	"outrider/node/internal/packetradio"
 	"outrider/node/internal/silence"
+	"outrider/node/internal/textbridge"
 )
 
 func (n *Node) openSilence() *silence.Service {
@@ -44,4 +46,16 @@ func (n *member) silenceHooks() silence.Hooks {
 		},
 		After: n.reach.SilenceChanged, Warnings: n.radios.SilenceWarnings,
 	}
+}
+
+func (n *member) newTextBridge() *textbridge.Service {
+	s := textbridge.New(textbridge.Deps{
+		Node: n.home.ID(), Radios: n.radios, File: n.home.Place(packetradio.Dir, "bridges"), Shelf: n.home.Shelf(), Log: n.log,
+		Allowed: func(channel string) []identity.Conversation {
+			return n.rules.BridgedRooms(n.root.ID(), n.home.ID(), channel)
+		},
+		Session: func(user identity.UserID) (textbridge.Session, bool) { return n.session(user) },
+	})
+	n.radios.OnText(s.Hear)
+	return s
 }

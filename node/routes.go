@@ -29,6 +29,7 @@ import (
 	"outrider/node/internal/silence"
 	"outrider/node/internal/sso"
 	"outrider/node/internal/status"
+	"outrider/node/internal/textbridge"
 	"outrider/node/internal/timekeeper"
 	"outrider/node/linkpreview"
 	"outrider/node/mail"
@@ -104,6 +105,7 @@ func (n *member) routes() httpd.Table {
 		rules.Routes(n.policies()),
 		sso.Routes(sso.New(n.root.ID(), provider, n.clock.Now), n.admin, n.guard.Confirm),
 		tak.Routes(n.bridge),
+		textbridge.Routes(n.texts),
 		timekeeper.Routes(n.time.Confirm),
 		typing.Routes(n.typing.Type),
 		uplink.Routes(n.coreAccess()),

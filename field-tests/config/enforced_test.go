@@ -88,6 +88,9 @@ var proofs = map[string]struct {
 	"remember-browsers": {list: []proof{{"own", "api", "node TestWhatEndsARememberedBrowser"}}, oneEnd: ownLogin},
 	"offline-chats":     {list: []proof{{"own", "page", "field-tests/browser/keep TestRecentChatsAreReadableOffline"}}, oneEnd: "it rules what the user keeps"},
 	"phone-apps":        {list: []proof{{"own", "api", "node TestPhoneAppTokensAreNarrowAndRevocable"}}, oneEnd: ownLogin},
+
+	"meshtastic-bridge": {list: append(both("chat", users+"TestOnlyWhoKnowsOfTheBridgeWritesPublicTexts"), proof{"own", "page", onPage},
+		proof{"far", "command", "field-tests/radios TestBridgeToAPlainChannel"})},
 }
 
 var inProfile = []proof{{"own", "command atak", "field-tests/atak TestAPolicyLinkConfiguresTheDevice"}}

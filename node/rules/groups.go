@@ -24,6 +24,9 @@ func (r *Rules) Groups() (out []chat.SecurityGroup) {
 			_, disputed := slices.BinarySearchFunc(g.Disputed, u, identity.UserID.Compare)
 			return disputed
 		})
+		for _, b := range bridgesOf(g) {
+			s.PublicRooms = append(s.PublicRooms, b.Title())
+		}
 		if s.Rest {
 			s.Except = slices.Clone(st.Released)
 			for _, other := range st.Groups {
@@ -56,6 +59,7 @@ func fillRooms(c *policy.Config, q NewConfig) (err error) {
 	if c.NetworkRooms, err = titles(c.NetworkRooms, q.NetworkRooms); err != nil {
 		return err
 	}
+	addBridgeRooms(c)
 	if len(c.Rooms) > 0 && len(c.Members) > chat.MaxInRoom {
 		return &chat.Plain{Text: fmt.Sprintf("a group with default rooms has at most %d members; this one has %d", chat.MaxInRoom, len(c.Members)), Is: chat.ErrInvalid}
 	}

@@ -238,7 +238,8 @@ func (d Service) nextConfig(q NewConfig) (c policy.Config, from []policy.Version
 	} else if rest := policy.Base(d.versions(issued, policy.Default)); rest.Sequence > 0 {
 		// Its members leave default, and must not lose its restrictions by that.
 		c.Switches, c.KeepTracks = rest.Switches, rest.KeepTracks
-		c.Switches.Tag = "" // that of default holds for a group without one
+		c.Switches.Tag = ""               // that of default holds for a group without one
+		c.Switches.MeshtasticBridges = "" // they belong to rooms of default
 	}
 	if q.Back != nil {
 		old, err := earlier(append(d.ofOthers(issued), issued.versions()...), q.Group, *q.Back, highest)
@@ -275,6 +276,7 @@ func (d Service) nextConfig(q NewConfig) (c policy.Config, from []policy.Version
 
 // fill enters what is asked for.
 func (d Service) fill(c *policy.Config, q NewConfig) error {
+	c.Rooms = withoutBridgeRooms(*c) // fillRooms adds those of the bridges that stay
 	if err := setSwitches(c, q); err != nil {
 		return err
 	}

@@ -40,6 +40,7 @@ func (u *account) Groups(ctx context.Context) ([]atak.Group, error) {
 		g := atak.Group{In: atak.ConversationID(r.In.String()), Title: r.Title, Inside: r.Role != room.Outside, MayWrite: r.MayWrite, Changes: len(r.Steps)}
 		g.Default, g.Equals = r.Default != nil && !r.Default.Frozen, r.Group && r.Default == nil && r.In != all
 		g.Everybody, g.Unlisted = r.In == all, r.In == all && unlisted
+		g.Public = r.Default != nil && r.Default.Public
 		if !g.Inside {
 			outside = append(outside, g)
 			continue

@@ -61,7 +61,8 @@ type Switches struct {
 	NoPhoneApps        bool // no ntfy, OwnTracks or Traccar Client
 
 	// Packet radios.
-	Compact string // On, Off, or empty: where a packet radio may be on the path
+	Compact           string // On, Off, or empty: where a packet radio may be on the path
+	MeshtasticBridges string // see Bridges
 
 	// Of the whole network, see State.Network.
 	SSOProvider string // issuer and client id, with a space between them
@@ -183,6 +184,8 @@ var Table = []Switch{
 		Help: "on or off: members can connect ntfy, OwnTracks and Traccar Client", Says: "phone apps are off", may: "use phone apps"},
 	{Name: "compact", key: 60, field: onOffAuto(func(c *Config) *string { return &c.Switches.Compact }),
 		Help: "on, off or auto: the compact message form; auto uses it if a sender or recipient has a packet radio", Says: "compact messages are %s"},
+	{Name: "meshtastic-bridge", key: 37, Privileged: true, field: keyedLines(readBridge, func(c *Config) *string { return &c.Switches.MeshtasticBridges }),
+		Help: "CHANNEL@NODE: a public room that the node may join to a plain Meshtastic channel; repeatable; none", Says: "public rooms are READABLE BY OTHERS on the Meshtastic channels %s"},
 	{Name: "sso-provider", key: 52, NetworkWide: true, Privileged: true, field: provider(func(c *Config) *string { return &c.Switches.SSOProvider }),
 		Help: "the OpenID Connect issuer and client id, with a space between them; none (group default only)", Says: "the identity provider is %s"},
 	{Name: "sso-grace", key: 53, field: grace(func(c *Config) *time.Duration { return &c.Switches.SSOGrace }),

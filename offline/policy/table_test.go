@@ -51,6 +51,8 @@ var examples = map[string][3]string{
 	"sso-grace":        {"7d", "12h", "12h"},
 	"login-text":       {"One\nTwo", "none", "One\nTwo"},
 	"login-logo":       {pixel, "none", pixel},
+
+	"meshtastic-bridge": {"Aid@aaaaaaaa\nTown@bbbbbbbb", "Town@aaaaaaaa", "Aid@aaaaaaaa\nTown@aaaaaaaa"},
 }
 
 func TestEverySwitchIsSignedReadAndJudged(t *testing.T) {
@@ -115,6 +117,7 @@ func TestValuesAsPeopleTypeThem(t *testing.T) {
 		"tag":           {"red: A:B ": "red:A:B", "SECRET": "", "pink:A": "", "red:": "", "red:a\u202eb": "", "red:" + strings.Repeat("ü", 41): ""},
 		"quick-answer": {" a \n\na\nb": "a\nb", "a\x1b[0m": "", "1\n2\n3\n4\n5\n6\n7\n8\n9\n10\n11": "", strings.Repeat("a", 8001): "",
 			strings.Repeat("a", 8000): strings.Repeat("a", 8000)},
+		"meshtastic-bridge": {"Town": "", "Town@abc": "", "0@aaaaaaaa": "", "Town@aaaaaaaa\ntown@bbbbbbbb": ""},
 	} {
 		s, _ := Find(name)
 		for typed, want := range cases {

@@ -29,6 +29,7 @@ func TestPoliciesOnThePage(t *testing.T) {
 	}{
 		{"A22Tags", tags}, {"M11QuickAnswers", quickAnswers}, {"M12Previews", previews}, {"M12Links", links}, {"M17Marks", marks},
 		{"M19Presence", presence}, {"M13Typing", typing}, {"F01M07Limits", limits}, {"M17Inline", inline}, {"D05Copies", copies}, {"L02Map", noMap},
+		{"PublicRoom", publicRoom},
 	} {
 		t.Run(step.name, func(t *testing.T) {
 			a, b, s := alice, bob, page
@@ -219,4 +220,13 @@ func noMap(alice, _ rig.Person, s rig.Screen) {
 	s.Tap("a.row", "alice")
 	s.Shows(".position .mgrs", "32U")
 	s.Lacks(`[data-focus="map"]`, "")
+}
+
+func publicRoom(alice, _ rig.Person, s rig.Screen) {
+	alice.Admin("config", "push", "staff", "--add", "bob", "--meshtastic-bridge", "Town@aaaaaaaa")
+	s.Must(s.Go("#/chats"))
+	s.Tap("a.row", "PUBLIC Meshtastic Town")
+	s.Shows("#compose-public", "Readable by others")
+	s.Lacks("p.empty", "are end-to-end encrypted")
+	s.Judge("rules-public")
 }

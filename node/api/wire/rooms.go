@@ -122,7 +122,8 @@ type Petition struct {
 type DefaultRoom struct {
 	Group  string `json:"security_group,omitempty"` // empty: everybody
 	Frozen bool   `json:"frozen,omitempty"`
-	Crowd  int    `json:"crowd,omitempty"` // the number of its people, if that is too many
+	Crowd  int    `json:"crowd,omitempty"`  // the number of its people, if that is too many
+	Public bool   `json:"public,omitempty"` // its texts are readable on a Meshtastic channel
 }
 
 // A RoomMember is a person in a room.

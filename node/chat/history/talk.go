@@ -22,6 +22,7 @@ type Talk struct {
 	Ask      bool                 `cbor:"3,keyasint,omitempty"`
 	ClientID []byte               `cbor:"13,keyasint,omitempty"`
 	Verify   content.Verification `cbor:"14,keyasint,omitzero"`
+	Public   bool                 `cbor:"15,keyasint,omitempty"`
 
 	Edit      *Said          `cbor:"4,keyasint,omitempty"` // Record.Text stays: by that a second sealing is known
 	EditRow   chat.MessageID `cbor:"5,keyasint,omitzero"`  // of Edit, if this device has made it
@@ -95,14 +96,14 @@ func (r *Record) Narrow() {
 }
 
 func (r *Record) fillText(t content.Text) {
-	r.Type, r.Text, r.Talk = chat.TypeText, t.Text, Talk{Reply: t.Reply, Mentions: t.Mentions, Ask: t.Ask, ClientID: append([]byte(nil), t.ClientID...), Verify: t.Verify}
+	r.Type, r.Text, r.Talk = chat.TypeText, t.Text, Talk{Reply: t.Reply, Mentions: t.Mentions, Ask: t.Ask, ClientID: append([]byte(nil), t.ClientID...), Verify: t.Verify, Public: t.Public}
 	if t.Ask && t.Again > 0 {
 		r.Talk.About = &content.MessageName{Device: r.From, Sent: t.Again}
 	}
 }
 
 func (r *Record) textBody() ([]byte, error) {
-	t := content.Text{Text: r.Text, Reply: r.Talk.Reply, Mentions: r.Talk.Mentions, Ask: r.Talk.Ask, ClientID: string(r.Talk.ClientID), Verify: r.Talk.Verify}
+	t := content.Text{Text: r.Text, Reply: r.Talk.Reply, Mentions: r.Talk.Mentions, Ask: r.Talk.Ask, ClientID: string(r.Talk.ClientID), Verify: r.Talk.Verify, Public: r.Talk.Public}
 	if r.Again() {
 		t.Again = r.Talk.About.Sent
 	}

@@ -42,8 +42,9 @@ type defaultRoom struct {
 	Out     int64                         `cbor:"8,keyasint,omitempty"` // since when this user cannot write, s of Clock.Elapsed
 	Until   int64                         `cbor:"9,keyasint,omitempty"` // who is no member now could write until then at most, ms since 1970
 
-	noted envelope.EpochID // in which the archive was told of it
-	dirty bool
+	noted  envelope.EpochID // in which the archive was told of it
+	dirty  bool
+	public bool // by the policies of now
 }
 
 // A departure is how somebody has left the security group.
@@ -100,6 +101,12 @@ func (ds *defaults) isMember(id envelope.ConversationID, u identity.UserID) bool
 // IsDefault tells whether a policy names or named a room.
 func IsDefault(rs *Rooms, id envelope.ConversationID) bool { return rs.defaults.all()[id] != nil }
 
+// IsPublic tells whether a policy lets outsiders read the texts of a conversation.
+func IsPublic(rs *Rooms, c identity.Conversation) bool {
+	d := rs.defaults.of(c)
+	return d != nil && d.public
+}
+
 // follow makes the rooms what the policies and the roster say.
 func (ds *defaults) follow() {
 	if ds.rooms == nil {
@@ -112,7 +119,7 @@ func (ds *defaults) follow() {
 		for group, titles := range map[string][]string{g.Name: g.Rooms, "": g.NetworkRooms} {
 			for _, title := range titles {
 				id := room.Default(ds.Cfg.Network, group, title)
-				named[id] = &defaultRoom{ID: id, Title: title, Group: group}
+				named[id] = &defaultRoom{ID: id, Title: title, Group: group, public: group != "" && slices.Contains(g.PublicRooms, title)}
 			}
 		}
 	}
@@ -136,6 +143,9 @@ func (ds *defaults) follow() {
 		}
 	}
 	for id, d := range ds.rooms {
+		if public := named[id] != nil && named[id].public; public != d.public {
+			d.public, d.dirty = public, true
+		}
 		if g, known := groups[d.Group]; known {
 			ds.update(d, peopleIn(d.Group), named[id] != nil, max(0, g.Issued.Add(time.Minute).UnixMilli()))
 		} else { // withdrawn or lost: nothing says that anybody has left
@@ -266,7 +276,7 @@ var errDefault = &chat.Plain{Text: "a policy says who is in this room and what i
 func (rs *Rooms) defaultView(d *defaultRoom) chat.Room {
 	v := chat.Room{
 		In: d.in(), Conversation: rs.hist.ConvOf(d.in()), Settings: room.Settings{Title: d.Title}, MayWrite: d.open(rs.User),
-		Default: &chat.DefaultRoom{Group: d.Group, Frozen: d.Frozen, Crowd: d.Crowd},
+		Default: &chat.DefaultRoom{Group: d.Group, Frozen: d.Frozen, Crowd: d.Crowd, Public: d.public},
 	}
 	if has(d.Members, rs.User) {
 		v.Role = room.Member

@@ -147,3 +147,27 @@ func TestARoomOfEightByRadio(t *testing.T) {
 		q.wantMade("a removal", map[string]int{"immediate message": 3, "priority wrap": 1}, func() { q.do("A", q.remove("H")) })
 	})
 }
+
+func TestOnlyWhoKnowsOfTheBridgeWritesPublicTexts(t *testing.T) {
+	inSquad(t, 3, func(t *testing.T, q *squad) {
+		q.plugIn("C")
+		g := q.convoy("ABC", "Convoy")
+		q.hear("ABC", g)
+		a, earlier := q.one("A"), q.says("A", "earlier")
+		g.PublicRooms = g.Rooms
+		q.hear("AC", g)
+		if !q.room("A").Default.Public || q.room("B").Default.Public {
+			t.Error("the mark does not follow the policy")
+		}
+		q.says("A", "public")
+		q.says("B", "unaware")
+		a.send(chat.Draft{To: q.in, Text: "burns", Burn: time.Minute})
+		a.send(chat.Draft{To: q.in, Text: "@C from outside", Relayed: true})
+		must(a.talk().Find().Forward(t.Context(), earlier.ID, q.in, bundle.Routine, ""))
+		q.settle()
+		got := q.messages(q.one("C"))
+		if len(got) != 6 || slices.ContainsFunc(got, func(m chat.Message) bool { return m.Public != (m.Text == "public") || m.Mentions != nil }) {
+			t.Errorf("%+v", got)
+		}
+	})
+}

@@ -22,7 +22,7 @@ func (vw *views) view(r *history.Record) chat.Message {
 	if !vw.readable(r) {
 		return m
 	}
-	m.ClientID = string(r.Talk.ClientID)
+	m.ClientID, m.Public = string(r.Talk.ClientID), r.Talk.Public
 	if r.Kind == identity.Direct && r.Talk.Edit == nil {
 		m.Verify = r.Talk.Verify.Step
 	}

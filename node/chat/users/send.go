@@ -17,6 +17,7 @@ import (
 	"outrider/node/chat/epochs"
 	"outrider/node/chat/history"
 	"outrider/node/chat/internal/chat"
+	"outrider/node/chat/rooms"
 	"outrider/node/chat/talk"
 	"outrider/node/chat/users/internal/airtime"
 )
@@ -251,7 +252,10 @@ func (sn *sender) PositionInterval() time.Duration {
 // fillText makes a new row the text of a draft.
 func (sn *sender) fillText(r *history.Record, d chat.Draft) error {
 	r.Type, r.Text, r.Burn = chat.TypeText, d.Text, int64(d.Burn/time.Second)
-	r.Talk = history.Talk{Mentions: sn.remarks.Mentions(d.To, d.Text), Ask: d.Ask, ClientID: append([]byte(nil), d.ClientID...)}
+	r.Talk = history.Talk{Ask: d.Ask, ClientID: append([]byte(nil), d.ClientID...)}
+	if !d.Relayed {
+		r.Talk.Mentions, r.Talk.Public = sn.remarks.Mentions(d.To, d.Text), r.Burn == 0 && rooms.IsPublic(sn.views.rooms, d.To)
+	}
 	if d.ReplyTo.IsZero() {
 		return nil
 	}

@@ -124,6 +124,10 @@ var operations = map[string]operation{
 	"POST /v1/silence":         {summary: "Begin radio silence", in: wire.Silence{}, out: wire.Silences{}},
 	"POST /v1/silence/end":     {summary: "End radio silence", in: wire.SilenceEnd{}, out: wire.Silences{}},
 
+	"GET /v1/radio-bridges":           {summary: "List Meshtastic bridges", out: wire.RadioBridges{}},
+	"PUT /v1/radio-bridges/{name}":    {summary: "Start a Meshtastic bridge", out: wire.RadioBridge{}},
+	"DELETE /v1/radio-bridges/{name}": {summary: "Stop a Meshtastic bridge"},
+
 	"POST /v1/codes":        {summary: "Create a setup code", in: wire.NewCode{}, out: wire.Code{}, status: 201},
 	"POST /v1/codes/check":  {summary: "Check a setup code", in: wire.GivenCode{}, out: wire.CodeInfo{}},
 	"POST /v1/codes/redeem": {summary: "Set a password with a setup code", in: wire.RedeemedCode{}, out: wire.Session{}, status: 201},

@@ -220,6 +220,7 @@ type Draft struct {
 	ReplyTo    MessageID     // of the same conversation; zero: none
 	Ask        bool          // readers are asked to acknowledge it
 	ClientID   string        // at most 32 opaque bytes: the id that a TAK client gave the text
+	Relayed    bool          // an outsider wrote it: it mentions nobody, and is not Public
 }
 
 // A FileDraft is a file to be sent; its bytes come from a reader.

@@ -70,6 +70,8 @@ type SecurityGroup struct {
 
 	// Rooms and NetworkRooms are the titles of default rooms: for its people, and for everybody.
 	Rooms, NetworkRooms []string
+	// PublicRooms are those of Rooms that may be joined to a plain Meshtastic channel.
+	PublicRooms []string
 }
 
 // Policies is what chat needs to know of the network's policies.

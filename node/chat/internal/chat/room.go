@@ -89,6 +89,7 @@ type DefaultRoom struct {
 	Group  string // the security group; empty: everybody of the network
 	Frozen bool   // nobody writes: no policy names it any more, or it has a Crowd
 	Crowd  int    // the number of its people, if that is above MaxInRoom
+	Public bool   // outsiders can read its texts: see SecurityGroup.PublicRooms
 }
 
 // A RoomMember is a person in a room.

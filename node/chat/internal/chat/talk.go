@@ -68,6 +68,7 @@ type Said struct {
 	Starred     bool
 	Muted       bool   // it should not call for the user's attention
 	ClientID    string // see Draft
+	Public      bool   // its author's node knew that outsiders can read the room
 	Verify      content.VerifyStep
 }
 

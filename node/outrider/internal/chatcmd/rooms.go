@@ -431,6 +431,8 @@ func defaultText(d wire.DefaultRoom) string {
 		text += fmt.Sprintf("; frozen: that is %d people, and a room has at most %d", d.Crowd, chat.MaxInRoom)
 	case d.Frozen:
 		text += "; frozen: no policy names it any more"
+	case d.Public:
+		text += "; READABLE BY OTHERS: texts go to a Meshtastic channel with your name"
 	}
 	return text
 }

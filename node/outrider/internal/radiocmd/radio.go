@@ -37,7 +37,7 @@ whenever it is plugged in. Messages are encrypted, which amateur bands forbid.`,
 	for _, k := range kinds {
 		add.AddCommand(addCmd(a, k))
 	}
-	c.AddCommand(add, listCmd(a), setCmd(a), removeCmd(a))
+	c.AddCommand(add, listCmd(a), setCmd(a), removeCmd(a), bridgeCmd(a))
 	return c
 }
 

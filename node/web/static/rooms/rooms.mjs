@@ -2,6 +2,8 @@
 // Groups and rooms: what an open conversation needs of one. Fetched with the first.
 import * as api from '../lib/api.mjs';
 import * as text from '../lib/text.mjs';
+import { h } from '../lib/dom.mjs';
+import { icon } from '../lib/icons.mjs';
 import { addWords, t } from '../lib/i18n.mjs';
 import { on } from '../model.mjs';
 import { nameText } from '../ui/parts.mjs';
@@ -13,7 +15,7 @@ export { membersDialog } from './members.mjs';
 /** @typedef {Person & {role: string, added_by: Person, has_keys: boolean, key_changed?: boolean, outdated?: boolean}} Member */
 /** @typedef {{title?: string, description?: string, ttl_s?: number, burn_s?: number, moderators_only?: boolean}} Settings */
 /** @typedef {Settings & {kind: string, by: Person, people?: Person[], role?: string, time: string, void?: boolean, admin?: boolean}} Step */
-/** @typedef {{security_group?: string, frozen?: boolean, crowd?: number}} Default */
+/** @typedef {{security_group?: string, frozen?: boolean, crowd?: number, public?: boolean}} Default */
 /** @typedef {{of: Person[], known: number, unaware: Person[]}} Removal */
 /** @typedef {{id: string, link: string, ends: string, qr?: string[]}} Link */
 /** @typedef {Person & {via: Person, time: string}} Asker */
@@ -54,6 +56,17 @@ export function silence(room) {
   if (room.default?.frozen) return room.default.crowd ? t('room.crowd', { n: room.default.crowd }) : t('room.frozen');
   if (!room.may_write) return t('room.read_only');
   return room.members.length < 2 ? t('room.alone') : '';
+}
+
+/**
+ * Keeps a warning above the composer while outsiders can read a room.
+ * @param {Room} room
+ * @param {HTMLElement} composer
+ */
+export function warn(room, composer) {
+  const shown = composer.querySelector('#compose-public');
+  if (!room.default?.public) shown?.remove();
+  else if (!shown) composer.prepend(h('p', { class: 'notice archived', id: 'compose-public', role: 'status' }, icon('warn'), h('span', t('room.public'))));
 }
 
 /**

@@ -41,7 +41,7 @@ async function showMessages(view, stop, pressed = false) {
   const name = () => nameText(person(view));
   view.timeline = new talk.Timeline({
     to: view.to, name, watched: view.watched, waiting: view.composer.waiting,
-    empty: () => (isSelf(view) ? t('chats.notes_what') : t('chat.empty', { name: name() })),
+    empty: () => (isSelf(view) ? t('chats.notes_what') : view.room?.default?.public ? t('room.public') : t('chat.empty', { name: name() })),
     changes: () => (view.room ? view.rooms.lines(view.room) : []),
   });
   view.body.replaceWith(view.timeline.el);
@@ -57,6 +57,7 @@ async function followRoom(view, stop) {
   stop.push(view.rooms.follow(view.to, (room) => {
     const silence = view.rooms.silence(room);
     view.room = room;
+    view.rooms.warn(room, view.composer.el);
     view.members?.(room);
     view.composer.el.hidden = silence !== '';
     view.silence.hidden = silence === '';

@@ -497,5 +497,6 @@ export default {
   'admin.switch.typing': 'Showing who is typing',
   'admin.switch.last-seen': 'Showing when people were last seen',
   'admin.switch.compact': 'Compact messages: on, off or auto',
+  'admin.switch.meshtastic-bridge': 'Public Meshtastic rooms (CHANNEL@NODE)',
   'admin.switch.bots': 'The members are bots',
 };

@@ -1,0 +1,36 @@
+package policy
+
+import (
+	"errors"
+	"regexp"
+	"strings"
+)
+
+// A Bridge lets one node join a Meshtastic channel to a room of a security group.
+type Bridge struct {
+	Channel string
+	Node    string // the start of its id. There is only one, or each text would cross twice
+}
+
+// Title is that of the bridge's default room. The room's id follows from its title, so the
+// room has this mark from its first message on, in every client and release.
+func (b Bridge) Title() string { return "PUBLIC Meshtastic " + b.Channel }
+
+func readBridge(line string) (key, canonical string, err error) {
+	channel, _, _ := strings.Cut(line, "@")
+	// Digits alone would be an index, which differs between devices.
+	if ok, _ := regexp.MatchString(`^[\w.-]{1,16}@[a-z0-9]{8,64}$`, line); !ok || strings.Trim(channel, "0123456789") == "" {
+		return "", "", errors.New("give CHANNEL@NODE, or none: a channel's name of up to 16 letters, digits and . _ -, and at least 8 characters of a node's id")
+	}
+	return strings.ToLower(channel), line, nil
+}
+
+// Bridges returns the entries of MeshtasticBridges.
+func (s Switches) Bridges() (out []Bridge) {
+	for _, line := range SplitLines(s.MeshtasticBridges) {
+		if channel, node, ok := strings.Cut(line, "@"); ok {
+			out = append(out, Bridge{channel, node})
+		}
+	}
+	return out
+}
