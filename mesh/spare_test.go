@@ -61,6 +61,9 @@ func TestSpareCopyTravelsBeyondTheBudget(t *testing.T) {
 	if x := b.Explain(r.now, id); x.Budget != 0 || x.Served != bundle.Routine || a.Explain(r.now, id).Budget != 1 {
 		t.Fatalf("the spare copy: %+v", x)
 	}
+	if n := a.Explain(r.now, id).Replicas; n != 0 {
+		t.Fatalf("%d spare copies count as custody", n)
+	}
 	// On a path it takes over the replica, and with that its precedence.
 	r.advance(2 * time.Minute) // until the next query
 	second := r.node(5, nil)

@@ -17,7 +17,7 @@ func (tr *Manager) reserve(l *link.Link, o *outgoing, e *index.Entry) {
 	}
 	switch {
 	case give == 0:
-		give = routing.SpareMark
+		give, o.spare = routing.SpareMark, true
 	case give == routing.SpareMark: // would be taken for a spare copy
 		give, keep = give-1, keep+1
 	}

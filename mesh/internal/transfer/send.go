@@ -20,6 +20,7 @@ type outgoing struct {
 	size   int
 	next   int // first payload byte not yet sent
 	give   uint8
+	spare  bool // a copy beyond the budget
 	spray  bool
 	purged bool
 }
@@ -205,7 +206,7 @@ func (tr *Manager) finish(l *link.Link, o *outgoing, code frame.Code) (retry boo
 	switch code {
 	case frame.CodeDurable:
 		if !o.purged {
-			tr.carried(l, e)
+			tr.carried(l, e, o.spare)
 		}
 		if o.spray {
 			tr.router.ReplicasShared(l, o.at)
@@ -231,9 +232,12 @@ func (tr *Manager) finish(l *link.Link, o *outgoing, code frame.Code) (retry boo
 }
 
 // carried counts a neighbour that accepted custody.
-func (tr *Manager) carried(l *link.Link, e *index.Entry) {
+func (tr *Manager) carried(l *link.Link, e *index.Entry, spare bool) {
 	l.ResetBackoff()
 	l.Traffic().SentBytes += uint64(e.Size)
+	if spare && !l.Peer.Serves(tr.tags.Hash(e.Tag)) {
+		return // a relay may delete it without notice
+	}
 	if e.Replicas < 255 {
 		e.Replicas++
 	}
