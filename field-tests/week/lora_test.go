@@ -193,6 +193,7 @@ func (d *loraDay) verify() {
 	}) {
 		d.t.Error(faults)
 	}
+	d.must(d.leaver.login(d.leaver.board.alive())) // an unused session ends within a day
 	if len(d.inbox(d.leaver, false)[d.secret]) > 0 || d.hasNewSecret(d.leaver) {
 		d.t.Error("the removed member reads on, or has the new network secret")
 	}
