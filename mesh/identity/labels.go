@@ -111,6 +111,7 @@ const (
 	LabelCompactCipher Label = "compact-cipher"   // from a message key
 	LabelWrapPurge     Label = "wrap-purge"       // from a wrap secret
 	LabelFileKey       Label = "file-key"         // from a file's random key
+	labelChaCha        Label = "chacha20"         // from a key for bulk data
 	LabelFileLeaf      Label = "file-leaf"        // AAD prefix of a leaf
 	LabelVaultRow      Label = "vault-row"        // AAD prefix of a timeline row
 	LabelKeystore      Label = "keystore"         // from a user's unlocked key

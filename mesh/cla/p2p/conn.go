@@ -225,7 +225,7 @@ func (l *Layer) ownFeatures() uint64 {
 		f |= featureSealed
 	}
 	if l.profile.QUIC {
-		f |= featureLane
+		f |= featureLane | suiteFeatures(l.suites)
 	}
 	return f
 }

@@ -26,6 +26,28 @@ import (
 // featureLane in a hello says that a node takes lanes.
 const featureLane = 1 << 18
 
+// These bits of a hello are its sender's identity.Suites, from which both ends choose the
+// cipher of their lanes.
+const (
+	featureChaCha  = 1 << 22
+	featureFastAES = 1 << 23
+)
+
+func suiteFeatures(s identity.Suites) (f uint64) {
+	if s.ChaCha {
+		f |= featureChaCha
+	}
+	if s.FastAES {
+		f |= featureFastAES
+	}
+	return f
+}
+
+func (k *link) laneSuite() identity.Suite {
+	both := k.conn.layer.ownFeatures() & k.conn.theirs.Features
+	return identity.Suites{ChaCha: both&featureChaCha != 0, FastAES: both&featureFastAES != 0}.Best()
+}
+
 // What the protocol fixes.
 const (
 	protoLane  = "/outrider/lane/1"
@@ -92,7 +114,7 @@ func (k *link) newLane(c net.Conn, s laneSecrets) (*lane, error) {
 		l.lanes.Add(-1)
 	})
 	stop := context.AfterFunc(k.conn.session.(*quicSession).Context(), free)
-	return &lane{conn: c, cipher: identity.NewCipher(s.key), close: func() { stop(); free() }}, nil
+	return &lane{conn: c, cipher: k.laneSuite().Cipher(s.key), close: func() { stop(); free() }}, nil
 }
 
 // place makes each record fit one place only.

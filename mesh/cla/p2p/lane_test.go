@@ -19,7 +19,14 @@ func overQUIC(c *Config) { c.Profile = calm(cla.LAN, true) }
 // laned links two nodes over QUIC, with TCP kept out of the race for the link.
 func laned(t *testing.T) (r *relay, a, b *node, from, to *link) {
 	t.Helper()
-	a, b = start(t, newLayer(t, 1, overQUIC)), start(t, newLayer(t, 2, overQUIC))
+	return lanedTo(t, identity.LocalSuites())
+}
+
+func lanedTo(t *testing.T, suites identity.Suites) (r *relay, a, b *node, from, to *link) {
+	t.Helper()
+	peer := newLayer(t, 2, overQUIC)
+	peer.suites = suites
+	a, b = start(t, newLayer(t, 1, overQUIC)), start(t, peer)
 	r = newRelay(t, b.Addrs()[0])
 	r.refuseTCP(true)
 	if err := a.Dial(soon(t), b.self, []string{r.addr}); err != nil {
@@ -122,6 +129,19 @@ func TestLaneKeepsOrderInAndOut(t *testing.T) {
 	tx, _ := from.Counters()
 	if _, rx := to.Counters(); tx != rx {
 		t.Errorf("%d bytes sent, %d received", tx, rx)
+	}
+}
+
+func TestLaneToAPeerWithSlowAES(t *testing.T) {
+	t.Parallel()
+	for peer, want := range map[identity.Suites]identity.Suite{{ChaCha: true}: identity.ChaCha20Poly1305, {}: identity.AESGCM} {
+		_, _, _, from, to := lanedTo(t, peer)
+		c := counted{t: t, from: from, to: to}
+		c.enter()
+		c.move(10)
+		if got := from.laneSuite(); got != want {
+			t.Errorf("to %+v: suite %d, want %d", peer, got, want)
+		}
 	}
 }
 

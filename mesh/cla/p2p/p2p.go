@@ -88,6 +88,7 @@ type Layer struct {
 	handover  *handover // nil: there are no secrets
 	listen    []string
 	features  uint64
+	suites    identity.Suites
 	versions  [2]uint16
 	now       func() time.Time
 	log       *slog.Logger
@@ -157,7 +158,7 @@ func New(c Config) (*Layer, error) {
 	l := &Layer{
 		transport: &transport{profile: c.Profile, path: c.Path, key: key, noise: nt, resetKey: reset, memory: newBudget(maxMemory)},
 		admission: c.Admission, gate: c.Gate, listen: c.Listen,
-		features: c.Features, versions: [2]uint16{c.protocolMin, c.protocolMax},
+		features: c.Features, suites: identity.LocalSuites(), versions: [2]uint16{c.protocolMin, c.protocolMax},
 		now: c.Now, log: c.Log,
 		self: c.Key.Public().NodeID(), instance: instance,
 		door:    newDoor(c.Profile.HelloTimeout / graceShare),

@@ -1,16 +1,14 @@
 // Package uploads stores resumable uploads until they are complete and sent. Package
 // api routes its endpoints, and API.md describes them.
 //
-// An upload is one file of pieces, each encrypted by itself (AES-256-GCM, a random
-// nonce before it, its number as additional data). The length of that file says how
+// An upload is one file of pieces, each encrypted by itself (in this machine's best
+// identity.Suite, its number as additional data). The length of that file says how
 // much is here, so nothing else is stored and nothing is synced: what a power cut
 // has damaged does not open, is cut off, and comes again. Name and key of the file
 // are derived from the user's key, the upload's name and its size.
 package uploads
 
 import (
-	"crypto/aes"
-	"crypto/cipher"
 	"encoding/binary"
 	"encoding/hex"
 	"errors"
@@ -41,7 +39,7 @@ const (
 )
 
 const (
-	overhead = 12 + 16 // a random nonce and the tag of AES-GCM
+	overhead = identity.SealOverhead
 	sealed   = Piece + overhead
 )
 
@@ -75,7 +73,8 @@ type Upload struct {
 	folder *Folder
 	owner  string // how the files of this user begin
 	path   string
-	aead   cipher.AEAD
+	key    [32]byte
+	suite  identity.Suite // of new pieces
 }
 
 func badRequest(text string) error {
@@ -107,20 +106,12 @@ func (f *Folder) Upload(key [32]byte, name, size string) (*Upload, error) {
 		return k[:]
 	}
 	which := append(binary.BigEndian.AppendUint64(nil, n), name...)
-	block, err := aes.NewCipher(derive("upload seal", which))
-	if err != nil {
-		return nil, err
-	}
-	aead, err := cipher.NewGCMWithRandomNonce(block)
-	if err != nil {
-		return nil, err
-	}
 	owner := hex.EncodeToString(derive("upload user")[:8])
 	path := filepath.Join(f.dir, owner+hex.EncodeToString(derive("upload name", which)[:16]))
 	if info, err := os.Stat(path); err == nil && info.ModTime().Equal(sentTime) {
 		f.expire(path, time.Now())
 	}
-	return &Upload{Size: int64(n), folder: f, owner: owner, aead: aead, path: path}, nil
+	return &Upload{Size: int64(n), folder: f, owner: owner, key: [32]byte(derive("upload seal", which)), suite: identity.LocalSuites().Best(), path: path}, nil
 }
 
 // Have returns how many bytes are here.
@@ -167,7 +158,7 @@ func (u *Upload) Append(at string, r io.Reader) error {
 }
 
 func (u *Upload) write(at int64, piece []byte) error {
-	out := u.aead.Seal(nil, nil, piece, number(at))
+	out := u.suite.Cipher(u.key).AppendSeal(nil, piece, number(at))
 
 	u.folder.mu.Lock()
 	defer u.folder.mu.Unlock()
@@ -235,15 +226,16 @@ func (u *Upload) Open() (io.ReadCloser, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &reader{u: u, file: file, buf: make([]byte, sealed)}, nil
+	return &reader{u: u, file: file, buf: make([]byte, sealed), plain: make([]byte, 0, Piece)}, nil
 }
 
 type reader struct {
-	u    *Upload
-	file *os.File
-	at   int64 // of the next piece
-	buf  []byte
-	rest []byte // of the last one
+	u     *Upload
+	file  *os.File
+	at    int64 // of the next piece
+	buf   []byte
+	plain []byte
+	rest  []byte // of the last one
 }
 
 func (r *reader) Read(p []byte) (int, error) {
@@ -264,7 +256,7 @@ func (r *reader) next() error {
 	in, place := r.buf[:min(Piece, r.u.Size-r.at)+overhead], r.at/Piece*sealed
 	_, err := r.file.ReadAt(in, place)
 	if err == nil {
-		r.rest, err = r.u.aead.Open(in[:0], nil, in, number(r.at))
+		r.rest, err = r.open(in)
 	}
 	if err != nil {
 		r.u.folder.mu.Lock()
@@ -278,6 +270,16 @@ func (r *reader) next() error {
 	}
 	r.at += int64(len(r.rest))
 	return nil
+}
+
+// open tries every suite, because an upload may outlast an update or a change of machine.
+func (r *reader) open(piece []byte) (plain []byte, err error) {
+	for _, s := range []identity.Suite{r.u.suite, identity.AESGCM, identity.ChaCha20Poly1305} {
+		if plain, err = s.Cipher(r.u.key).AppendOpen(r.plain, piece, number(r.at)); err == nil {
+			break
+		}
+	}
+	return plain, err
 }
 
 func (r *reader) Close() error { return r.file.Close() }

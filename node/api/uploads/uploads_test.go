@@ -188,3 +188,13 @@ func FuzzUpload(f *testing.F) {
 		whole(t, u)
 	})
 }
+
+func TestGoesOnInAnotherSuite(t *testing.T) {
+	u := upload(t, folder(t), alice, "map")
+	if err := u.Append("0", bytes.NewReader(file[:Piece])); err != nil {
+		t.Fatal(err)
+	}
+	u.suite ^= 1
+	goOn(t, u)
+	whole(t, u)
+}
