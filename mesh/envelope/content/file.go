@@ -20,15 +20,38 @@ type File struct {
 	Changes *Changes `json:",omitempty"` // nil: the leaves are the file
 	Preview string   `json:",omitempty"` // a JPEG of at most MaxPreview bytes, as the sender says
 
+	// Original is the root of the same file in ChaCha20-Poly1305, if it was converted to AES.
+	Original blob.Root `json:",omitzero"`
+
 	Screenshot bool `json:",omitempty"` // as the sender says
 }
 
 const (
 	maxMediaType = 127 // bytes
 
-	packZstd    = 1 // packing of a file: one zstd frame
-	packChanges = 8 // added to that: changes. So who does not know them takes them for no file
+	packZstd    = 1  // packing of a file: one zstd frame
+	packChanges = 8  // added to that: changes. So who does not know them takes them for no file
+	packChaCha  = 16 // added likewise: the leaves are in ChaCha20-Poly1305
 )
+
+// These kinds have no body. They tell a sender which files a device takes.
+const (
+	KindChaCha    format.Type = 50 // identity.Suites.ChaCha
+	KindFastAES   format.Type = 51 // identity.Suites.FastAES
+	KindManySaved format.Type = 52 // more saved items of one author than release 2 takes
+)
+
+// withFileKinds makes a set of some kinds and those above that hold on this machine.
+func withFileKinds(kinds ...uint64) identity.Kinds {
+	local := identity.LocalSuites()
+	if local.ChaCha {
+		kinds = append(kinds, uint64(KindChaCha))
+	}
+	if local.FastAES {
+		kinds = append(kinds, uint64(KindFastAES))
+	}
+	return identity.KindsOf(append(kinds, uint64(KindManySaved))...)
+}
 
 // SafeName is the name under which the file may be stored here.
 func (f File) SafeName() string { return SafeName(f.Name) }
@@ -51,8 +74,9 @@ type wireFile struct {
 	Stream uint64 `cbor:"7,keyasint,omitempty"` // absent: Size
 	Packed uint64 `cbor:"8,keyasint,omitempty"` // 1: zstd
 
-	Changes *wireChanges `cbor:"9,keyasint,omitempty"`
-	Preview []byte       `cbor:"20,keyasint,omitempty"`
+	Changes  *wireChanges `cbor:"9,keyasint,omitempty"`
+	Original []byte       `cbor:"10,keyasint,omitempty"`
+	Preview  []byte       `cbor:"20,keyasint,omitempty"`
 
 	Screenshot bool `cbor:"21,keyasint,omitempty"`
 }
@@ -75,6 +99,12 @@ func (f File) Encode() ([]byte, error) {
 	if c := f.Changes; c != nil {
 		w.Packed, w.Changes = w.Packed|packChanges, &wireChanges{Base: c.Base, Size: c.Size, Whole: c.Whole[:]}
 	}
+	if f.Seal.Suite == identity.ChaCha20Poly1305 {
+		w.Packed |= packChaCha
+	}
+	if !f.Original.IsZero() {
+		w.Original = f.Original[:]
+	}
 	return identity.Marshal(w)
 }
 
@@ -82,16 +112,20 @@ func (f File) Encode() ([]byte, error) {
 func ParseFile(body []byte) (File, error) {
 	var w wireFile
 	if identity.UnmarshalOpen(body, &w) != nil || len(w.Name) > maxFileName || len(w.Type) > maxMediaType ||
-		len(w.Root) != blob.HashSize || len(w.Key) != 32 {
+		len(w.Root) != blob.HashSize || len(w.Key) != 32 || len(w.Original) != 0 && len(w.Original) != blob.HashSize {
 		return File{}, malformed("file")
 	}
-	if w.Packed&^(packZstd|packChanges) != 0 {
+	if w.Packed&^(packZstd|packChanges|packChaCha) != 0 {
 		return File{}, fmt.Errorf("envelope: file packed by method %d: %w", w.Packed, format.ErrUnsupported)
 	}
 	f := File{Name: w.Name, Type: w.Type, Preview: previewOf(w.Preview), Screenshot: w.Screenshot, Seal: fileseal.Seal{
 		Blob: blob.Descriptor{Root: blob.Root(w.Root), Length: w.Length},
 		Key:  fileseal.Key(w.Key), Size: w.Size, Stream: w.Stream, Packed: w.Packed&packZstd != 0,
 	}}
+	copy(f.Original[:], w.Original)
+	if w.Packed&packChaCha != 0 {
+		f.Seal.Suite = identity.ChaCha20Poly1305
+	}
 	if w.Packed&packChanges != 0 {
 		var err error
 		if f.Changes, err = w.Changes.parse(); err != nil {

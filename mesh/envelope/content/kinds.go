@@ -12,7 +12,6 @@ import (
 	"fmt"
 
 	"outrider/mesh/envelope/internal/format"
-	"outrider/mesh/identity"
 )
 
 // The kinds of content, each with the type that reads and writes its body.
@@ -63,7 +62,7 @@ const (
 // Understood are the kinds that this version understands. A device tells
 // everybody with its prekeys, so that nothing is begun with a person whose
 // devices could not follow.
-var Understood = identity.KindsOf(
+var Understood = withFileKinds(
 	uint64(TypeText), uint64(TypeFile), uint64(TypeLocation), uint64(TypeReceipt), uint64(TypeRecall), uint64(TypeRead),
 	uint64(TypeNeedRekey), uint64(TypeProfile), uint64(TypeComplete), uint64(TypeCall), uint64(TypeCallRecord), uint64(TypeRoom),
 	uint64(KindCalls),

@@ -55,7 +55,7 @@ func (s Seal) Check() error {
 // leaf i begins at i times the plaintext of a full leaf and may end in zeros
 // beyond the file.
 func (s Seal) OpenLeaf(i int, leaf []byte) ([]byte, error) {
-	plain, err := s.appendLeaf(nil, s.Key.cipher(), i, leaf)
+	plain, err := s.appendLeaf(nil, s.cipher(), i, leaf)
 	if err != nil {
 		return nil, err
 	}

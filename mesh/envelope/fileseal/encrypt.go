@@ -35,9 +35,10 @@ func (Key) LogValue() slog.Value { return slog.StringValue("redacted") }
 type Seal struct {
 	Blob   blob.Descriptor // of the ciphertext
 	Key    Key
-	Size   uint64 // of the file, bytes
-	Stream uint64 // of the stream without its zeros, bytes
-	Packed bool   // the stream is one zstd frame
+	Size   uint64         // of the file, bytes
+	Stream uint64         // of the stream without its zeros, bytes
+	Packed bool           // the stream is one zstd frame
+	Suite  identity.Suite `json:",omitempty"`
 }
 
 // leafPlain is the plaintext of a full leaf, bytes.
@@ -78,25 +79,32 @@ func (t *treeWriter) WriteLeaf(i int, data []byte) error {
 // EncryptRootless is Encrypt for a writer that hashes the leaves itself, as a store
 // does. The caller puts the root it finds into the seal.
 func EncryptRootless(r io.Reader, w LeafWriter, p format.Padding) (Seal, error) {
-	var s Seal
+	return EncryptWith(identity.AESGCM, r, w, p)
+}
+
+// EncryptWith is EncryptRootless with a preferred suite. A file below 1 MiB gets AES all
+// the same: that costs little, and every reader accepts it.
+func EncryptWith(suite identity.Suite, r io.Reader, w LeafWriter, p format.Padding) (Seal, error) {
+	s := Seal{Suite: suite}
 	rand.Read(s.Key[:])
-	probe := make([]byte, packProbe)
-	n, err := io.ReadFull(r, probe)
+	probe, err := io.ReadAll(io.LimitReader(r, packProbe))
 	switch {
-	case errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF):
-		r = nil // all of it is in the probe
 	case err != nil:
 		return s, fmt.Errorf("envelope: encrypt file: read: %w", err)
+	case len(probe) < packProbe:
+		r, s.Suite = nil, identity.AESGCM // all of it is in the probe
 	}
-	probe = probe[:n]
 	s.Packed = packs(probe)
-	lw := &leafCutter{out: w, cipher: s.Key.cipher()}
+	lw := &leafCutter{out: w, cipher: s.cipher()}
 	if s.Size, err = s.copy(lw, probe, r); err != nil {
 		return s, err
 	}
 	s.Stream = lw.length
 	zeros := paddedLength(p, s.Stream, s.Size) - s.Stream
-	if err := errors.Join(lw.zeros(zeros), lw.close()); err != nil {
+	if err := lw.zeros(zeros); err != nil {
+		return s, err
+	}
+	if err := lw.close(); err != nil {
 		return s, err
 	}
 	s.Blob.Length = lw.length + uint64(lw.next)*identity.SealOverhead
@@ -183,7 +191,7 @@ func paddedLength(p format.Padding, stream, size uint64) uint64 {
 
 func (k Key) leaves() [32]byte { return identity.Derive(k, identity.LabelFileKey) }
 
-func (k Key) cipher() identity.Cipher { return identity.NewCipher(k.leaves()) }
+func (s Seal) cipher() identity.Cipher { return s.Suite.Cipher(s.Key.leaves()) }
 
 // leafAAD makes each leaf fit one place only, and the last one nowhere but at
 // the end.
@@ -193,67 +201,4 @@ func leafAAD(i int, last bool) []byte {
 		return append(b, 1)
 	}
 	return append(b, 0)
-}
-
-// A leafCutter cuts a stream into leaves. A full piece waits until it is known
-// whether more follows, for the last leaf is marked.
-type leafCutter struct {
-	out    LeafWriter
-	cipher identity.Cipher
-	piece  []byte
-	sealed []byte
-	length uint64
-	next   int
-}
-
-func (c *leafCutter) Write(b []byte) (int, error) {
-	written := len(b)
-	for len(b) > 0 {
-		if len(c.piece) == leafPlain {
-			if err := c.flush(false); err != nil {
-				return 0, err
-			}
-		}
-		if len(c.piece) == 0 && len(b) > leafPlain { // sealed from where it lies
-			if err := c.seal(b[:leafPlain], false); err != nil {
-				return 0, err
-			}
-			b, c.length = b[leafPlain:], c.length+leafPlain
-			continue
-		}
-		n := min(len(b), leafPlain-len(c.piece))
-		c.piece, b = append(c.piece, b[:n]...), b[n:]
-		c.length += uint64(n)
-	}
-	return written, nil
-}
-
-var zeroPage [4096]byte
-
-func (c *leafCutter) zeros(n uint64) error {
-	for n > 0 {
-		m := min(n, uint64(len(zeroPage)))
-		if _, err := c.Write(zeroPage[:m]); err != nil {
-			return err
-		}
-		n -= m
-	}
-	return nil
-}
-
-func (c *leafCutter) close() error { return c.flush(true) }
-
-func (c *leafCutter) flush(last bool) error {
-	piece := c.piece
-	c.piece = c.piece[:0]
-	return c.seal(piece, last)
-}
-
-func (c *leafCutter) seal(piece []byte, last bool) error {
-	c.sealed = c.cipher.AppendSeal(c.sealed[:0], piece, leafAAD(c.next, last))
-	if err := c.out.WriteLeaf(c.next, c.sealed); err != nil {
-		return fmt.Errorf("envelope: encrypt file: write leaf %d: %w", c.next, err)
-	}
-	c.next++
-	return nil
 }

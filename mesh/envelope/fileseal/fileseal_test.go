@@ -198,7 +198,7 @@ func sealStream(t *testing.T, stream []byte) (Seal, *leafStore) {
 	var l leafStore
 	s := Seal{Key: Key{5}, Stream: uint64(len(stream)), Packed: true}
 	w := &treeWriter{out: &l}
-	c := &leafCutter{out: w, cipher: s.Key.cipher()}
+	c := &leafCutter{out: w, cipher: s.cipher()}
 	if _, err := c.Write(stream); err != nil {
 		t.Fatal(err)
 	}
@@ -313,7 +313,7 @@ func FuzzDecryptFile(f *testing.F) {
 		var l leafStore
 		s := Seal{Stream: uint64(len(stream)), Size: uint64(size), Packed: packed}
 		w := &treeWriter{out: &l}
-		c := &leafCutter{out: w, cipher: s.Key.cipher()}
+		c := &leafCutter{out: w, cipher: s.cipher()}
 		c.Write(stream)
 		if err := c.close(); err != nil {
 			t.Fatal(err)
@@ -332,4 +332,34 @@ func FuzzDecryptFile(f *testing.F) {
 			t.Fatalf("%d bytes of %d", out, size)
 		}
 	})
+}
+
+func TestOnlyALargeFileTakesThePreferredSuite(t *testing.T) {
+	for size, want := range map[int]identity.Suite{packProbe - 1: identity.AESGCM, 5 * runPlain: identity.ChaCha20Poly1305, 5*runPlain + 1: identity.ChaCha20Poly1305} {
+		var l leafStore
+		raw, tree := noise(size), &treeWriter{out: &l}
+		s, err := EncryptWith(identity.ChaCha20Poly1305, bytes.NewReader(raw), tree, format.PadOff)
+		if err != nil || s.Suite != want {
+			t.Fatalf("%d bytes: suite %d, %v", size, s.Suite, err)
+		}
+		s.Blob.Root, _ = tree.tree.Finish()
+		var out bytes.Buffer
+		if err := Decrypt(s, &l, &out); err != nil || !bytes.Equal(out.Bytes(), raw) {
+			t.Errorf("%d bytes: got %d back: %v", size, out.Len(), err)
+		}
+		s.Suite ^= 1
+		if err := Decrypt(s, &l, io.Discard); !errors.Is(err, format.ErrForged) {
+			t.Errorf("%d bytes in the other suite: %v", size, err)
+		}
+	}
+}
+
+// An HTTP body reports a broken connection as io.ErrUnexpectedEOF.
+func TestASourceThatBreaksOffIsNoFile(t *testing.T) {
+	for _, size := range []int{0, 100, packProbe + 100} {
+		r := io.MultiReader(bytes.NewReader(noise(size)), iotest.ErrReader(io.ErrUnexpectedEOF))
+		if _, err := EncryptRootless(r, new(leafStore), format.PadOff); !errors.Is(err, io.ErrUnexpectedEOF) {
+			t.Errorf("after %d bytes: %v", size, err)
+		}
+	}
 }

@@ -70,7 +70,7 @@ type opened struct {
 }
 
 func newLeafStream(s Seal, leaves LeafReader) *leafStream {
-	in := &leafStream{opener: opener{seal: s, cipher: s.Key.cipher(), leaves: leaves}}
+	in := &leafStream{opener: opener{seal: s, cipher: s.cipher(), leaves: leaves}}
 	in.begin(nil)
 	return in
 }
@@ -162,8 +162,8 @@ func checkPadding(b []byte) error {
 	return nil
 }
 
-// maxVerifiers bounds the processors that one file takes.
-const maxVerifiers = 4
+// maxWorkers bounds the processors that one file takes.
+const maxWorkers = 4
 
 // Verify reports what Decrypt would, and writes nothing. A file that is not packed is
 // opened by several processors, from behind the bytes that a Decrypt has opened already.
@@ -178,10 +178,10 @@ func Verify(s Seal, leaves LeafReader, opened uint64) error {
 	var next atomic.Int64
 	next.Store(int64(min(opened, s.Stream) / leafPlain))
 	var g errgroup.Group
-	for range min(runtime.GOMAXPROCS(0), maxVerifiers) {
+	for range min(runtime.GOMAXPROCS(0), maxWorkers) {
 		g.Go(func() (err error) {
 			defer next.Add(total) // a fault ends the others too
-			o := opener{seal: s, cipher: s.Key.cipher(), leaves: leaves}
+			o := opener{seal: s, cipher: s.cipher(), leaves: leaves}
 			var plain []byte
 			for err == nil {
 				first := next.Add(runLeaves) - runLeaves
