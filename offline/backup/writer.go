@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"sync"
 
 	"github.com/klauspost/compress/zstd"
 
@@ -40,7 +41,7 @@ func Create(ctx context.Context, w io.Writer, password []byte, cost kdf.Params, 
 	if _, err := w.Write(append(start, locked...)); err != nil {
 		return nil, fmt.Errorf("backup: write: %w", err)
 	}
-	out := &Writer{chunks: &sealer{w: w, aead: aead, buf: make([]byte, 0, chunkSize)}}
+	out := &Writer{chunks: &sealer{w: w, aead: aead}}
 	// One goroutine and a small window: a board with 512 MB makes backups too.
 	out.zip, err = zstd.NewWriter(out.chunks, zstd.WithEncoderLevel(zstd.SpeedFastest), zstd.WithEncoderConcurrency(1), zstd.WithWindowSize(window), zstd.WithLowerEncoderMem(true))
 	if err != nil {
@@ -93,35 +94,55 @@ func (w *Writer) Close() error {
 	return errors.Join(w.head(head{Kind: kindEnd, Files: w.files, Size: w.bytes}), w.zip.Close(), w.chunks.close())
 }
 
+// parallelChunks are encrypted at once. A backup uses AES even where that is slow, because
+// nobody knows which release, or a machine in FIPS mode, will restore it.
+const parallelChunks = 4
+
 // A sealer cuts a stream into chunks and seals each.
 type sealer struct {
 	w     io.Writer
 	aead  cipher.AEAD
 	chunk uint64
 	buf   []byte
-	out   []byte
+	out   [parallelChunks][]byte
 }
 
 func (s *sealer) Write(p []byte) (int, error) {
 	total := len(p)
 	for len(p) > 0 {
-		if len(s.buf) == chunkSize { // there is more, so it is not the last
+		if len(s.buf) == parallelChunks*chunkSize { // there is more, so it is not the last
 			if err := s.flush(0); err != nil {
 				return 0, err
 			}
 		}
-		n := min(len(p), chunkSize-len(s.buf))
+		n := min(len(p), parallelChunks*chunkSize-len(s.buf))
 		s.buf, p = append(s.buf, p[:n]...), p[n:]
 	}
 	return total, nil
 }
 
 func (s *sealer) flush(last uint32) error {
-	s.out = binary.BigEndian.AppendUint32(s.out[:0], uint32(len(s.buf))|last)
-	s.out = s.aead.Seal(s.out, nonce(s.chunk), s.buf, s.out[:4])
-	s.chunk, s.buf = s.chunk+1, s.buf[:0]
-	_, err := s.w.Write(s.out)
-	return err
+	chunks := max(1, (len(s.buf)+chunkSize-1)/chunkSize)
+	var workers sync.WaitGroup
+	for i := range chunks {
+		workers.Go(func() {
+			plain := s.buf[i*chunkSize : min((i+1)*chunkSize, len(s.buf))]
+			length := uint32(len(plain))
+			if i == chunks-1 {
+				length |= last
+			}
+			head := binary.BigEndian.AppendUint32(s.out[i][:0], length)
+			s.out[i] = s.aead.Seal(head, nonce(s.chunk+uint64(i)), plain, head)
+		})
+	}
+	workers.Wait()
+	s.chunk, s.buf = s.chunk+uint64(chunks), s.buf[:0]
+	for _, out := range s.out[:chunks] {
+		if _, err := s.w.Write(out); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 func (s *sealer) close() error { return s.flush(lastChunk) }
