@@ -170,7 +170,10 @@ func (s *Store) commitSome(calls []*call) int {
 // gather applies calls one after the other, leaving out those that fail, until
 // the batch is full.
 func (s *Store) gather(calls []*call) (t *tx, n int) {
+	view := s.kv.View()
+	defer view.Close()
 	t = s.newTx()
+	t.read = view.Get
 	room := s.room()
 	for n < len(calls) {
 		c := calls[n]
@@ -194,7 +197,7 @@ const stateRoom = 16 << 10
 
 func fits(t, child *tx) bool {
 	return t.batch.Size()+child.batch.Size() <= kv.MaxBatch-stateRoom && t.batch.Len()+child.batch.Len() <= kv.MaxBatchOps-64 &&
-		t.planned()+child.planned() <= 2*maxPlan
+		t.planned+child.planned <= 2*maxPlan
 }
 
 // try applies a call on top of t.

@@ -15,27 +15,30 @@ import (
 // A tx gathers changes in memory: those of one Commit, or of a whole batch of
 // them. It reads through to its parent and, at the bottom, to the index.
 type tx struct {
-	s      *Store
-	parent *tx
-	batch  kv.Batch
-	state  state
-	items  []segment.Item // payloads to append, and where
-	places []segment.Place
+	s       *Store
+	parent  *tx
+	read    func(key []byte) ([]byte, error) // from the index
+	batch   kv.Batch
+	state   state
+	items   []segment.Item // payloads to append, and where
+	places  []segment.Place
+	planned int // bytes of these payloads
 }
 
 func (s *Store) newTx() *tx {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return &tx{s: s, state: s.state.clone()}
+	return &tx{s: s, read: s.kv.Get, state: s.state.clone()}
 }
 
 // child returns a tx that can be dropped or merged. Its state is a copy: a
 // payload segment or two, and some counters.
-func (t *tx) child() *tx { return &tx{s: t.s, parent: t, state: t.state.clone()} }
+func (t *tx) child() *tx { return &tx{s: t.s, parent: t, read: t.read, state: t.state.clone()} }
 
 func (t *tx) merge(c *tx) {
 	t.batch.Merge(&c.batch)
 	t.state = c.state
+	t.planned += c.planned
 	t.items = append(t.items, c.items...)
 	t.places = append(t.places, c.places...)
 }
@@ -49,7 +52,7 @@ func (t *tx) get(key []byte) ([]byte, error) {
 			return v, nil
 		}
 	}
-	return t.s.kv.Get(key)
+	return t.read(key)
 }
 
 func (t *tx) bundle(id bundle.ID) (Record, error) {
@@ -104,17 +107,10 @@ func (t *tx) changeBundle(old, r Record) {
 func (t *tx) addPayload(id bundle.ID, payload []byte) segment.Place {
 	it := segment.Item{ID: id, Payload: payload}
 	p := t.state.allot(it.Size(), t.s.o.SegmentBytes)
+	t.planned += len(payload)
 	t.items = append(t.items, it)
 	t.places = append(t.places, p)
 	return p
-}
-
-// planned is the number of payload bytes waiting to be appended.
-func (t *tx) planned() (sum int) {
-	for _, it := range t.items {
-		sum += len(it.Payload)
-	}
-	return sum
 }
 
 // newest returns the order of the newest row of a conversation, nil if it has

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"fmt"
 	"iter"
+	"slices"
 
 	"github.com/dgraph-io/badger/v4"
 )
@@ -11,7 +12,7 @@ import (
 // A Batch is a set of changes that happen together. The zero value is empty.
 // A later change of a key takes the place of an earlier one.
 type Batch struct {
-	index   map[string]int
+	index   map[string]int // nil up to smallBatch entries
 	entries []entry
 	size    int
 }
@@ -29,16 +30,36 @@ func (b *Batch) Set(key, value []byte) { b.add(entry{key: key, value: value}) }
 // Delete removes key, if it is there.
 func (b *Batch) Delete(key []byte) { b.add(entry{key: key, delete: true}) }
 
+// smallBatch entries are searched faster than they are indexed. Most commits have no more.
+const smallBatch = 8
+
+func (b *Batch) find(key []byte) (int, bool) {
+	if b.index != nil {
+		i, ok := b.index[string(key)]
+		return i, ok
+	}
+	i := slices.IndexFunc(b.entries, func(e entry) bool { return bytes.Equal(e.key, key) })
+	return i, i >= 0
+}
+
 func (b *Batch) add(e entry) {
-	if i, ok := b.index[string(e.key)]; ok {
+	if i, ok := b.find(e.key); ok {
 		b.size += e.cost() - b.entries[i].cost()
 		b.entries[i] = e
 		return
 	}
-	if b.index == nil {
-		b.index = make(map[string]int)
+	switch len(b.entries) {
+	case 0:
+		b.entries = make([]entry, 0, smallBatch/2)
+	case smallBatch:
+		b.index = make(map[string]int, 8*smallBatch)
+		for i, e := range b.entries {
+			b.index[string(e.key)] = i
+		}
 	}
-	b.index[string(e.key)] = len(b.entries)
+	if b.index != nil {
+		b.index[string(e.key)] = len(b.entries)
+	}
 	b.entries = append(b.entries, e)
 	b.size += e.cost()
 }
@@ -46,7 +67,7 @@ func (b *Batch) add(e entry) {
 // Get returns what the batch does to key: the value it sets, or that it
 // deletes it; touched is false if the batch leaves it alone.
 func (b *Batch) Get(key []byte) (value []byte, deleted, touched bool) {
-	i, ok := b.index[string(key)]
+	i, ok := b.find(key)
 	if !ok {
 		return nil, false, false
 	}

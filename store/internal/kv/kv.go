@@ -242,26 +242,52 @@ func translate(err error) error {
 }
 
 // Get returns a copy of the value at key, or ErrNotFound.
-func (d *DB) Get(key []byte) (_ []byte, err error) {
-	if !d.users.enter() {
-		return nil, ErrClosed
+func (d *DB) Get(key []byte) ([]byte, error) {
+	v := d.View()
+	defer v.Close()
+	return v.Get(key)
+}
+
+// A View reads several keys from one snapshot, which costs more than a read. It is for one
+// goroutine, and holds the snapshot from its first Get until Close.
+type View struct {
+	d   *DB
+	txn *badger.Txn
+}
+
+// View returns a view, which must be closed.
+func (d *DB) View() *View { return &View{d: d} }
+
+// Close releases the snapshot.
+func (v *View) Close() {
+	if v.txn != nil {
+		v.txn.Discard()
+		v.txn = nil
+		v.d.users.leave()
 	}
-	defer d.users.leave()
-	defer d.guard(&err)()
-	txn := d.snapshot()
-	defer txn.Discard()
-	item, err := txn.Get(key)
+}
+
+// Get is DB.Get.
+func (v *View) Get(key []byte) (_ []byte, err error) {
+	if v.txn == nil {
+		if !v.d.users.enter() {
+			return nil, ErrClosed
+		}
+		v.txn = v.d.snapshot()
+	}
+	defer v.d.guard(&err)()
+	item, err := v.txn.Get(key)
 	if errors.Is(err, badger.ErrKeyNotFound) {
 		return nil, ErrNotFound
 	}
 	if err != nil {
 		return nil, fmt.Errorf("kv: get: %w", translate(err))
 	}
-	v, err := item.ValueCopy(nil)
+	value, err := item.ValueCopy(nil)
 	if err != nil {
 		return nil, fmt.Errorf("kv: get: %w", translate(err))
 	}
-	return v, nil
+	return value, nil
 }
 
 // snapshot returns a transaction that reads what is there now.
