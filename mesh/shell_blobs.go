@@ -36,51 +36,34 @@ func (s *Shell) blobLoop() {
 	y.queue.init()
 	defer y.queue.close()
 	beside.Go(y.run)
-	var round []written // of a far store, which is written and synced by turns
-	settle := func() {
-		y.put(round...)
-		round = nil
-		y.unsynced.Wait()
-	}
-	note := func(w written) {
-		if far {
-			round = append(round, w)
-		} else {
-			y.put(w)
-		}
-	}
+	w := blobWriter{s: s, syncer: y, far: far}
 	for {
 		list := s.blobs.take()
 		if list == nil {
 			return
 		}
 		for _, out := range list {
-			faults := y.faults.Load()
 			switch o := out.(type) {
 			case OpenBlob:
 				if far {
 					beside.Go(func() { s.openBlob(o) })
 					continue
 				}
-				settle() // operations keep their order
+				w.settle() // operations keep their order
 				s.openBlob(o)
 			case DropBlob:
-				settle()
+				w.settle()
 				if err := s.cfg.Store.DropBlob(ctx, o.Root); err != nil {
 					s.log.Error("cannot delete a blob", "err", err)
 				}
 			case WriteProof:
-				err := s.cfg.Store.WriteProof(ctx, o.Root, o.Group, s.payloads.get(o.Token))
-				s.payloads.free(o.Token)
-				note(written{BlobResult{Root: o.Root, Group: o.Group, Leaf: -1, Err: err}, faults})
+				w.proof(o)
 			case WriteLeaf:
-				err := s.cfg.Store.WriteLeaf(ctx, o.Root, o.Leaf, s.payloads.get(o.Token))
-				s.payloads.free(o.Token)
-				note(written{BlobResult{Root: o.Root, Group: o.Leaf / blob.GroupLeaves, Leaf: o.Leaf, Err: err}, faults})
+				w.leaf(o)
 			}
 		}
-		if far {
-			settle()
+		if w.flush(); far {
+			w.settle()
 		}
 	}
 }

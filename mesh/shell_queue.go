@@ -93,12 +93,12 @@ type payloads struct {
 	bytes  int
 	next   Token
 	byID   map[Token][]byte
-	room   chan struct{} // closed and replaced when bytes go
+	room   chan struct{} // closed when bytes go; nil while nobody waits
 	closed bool
 }
 
 func (p *payloads) init(limit int) {
-	p.limit, p.byID, p.room = limit, map[Token][]byte{}, make(chan struct{})
+	p.limit, p.byID = limit, map[Token][]byte{}
 }
 
 // add keeps data, which the table owns from then on. No bytes need no token.
@@ -116,6 +116,9 @@ func (p *payloads) add(ctx context.Context, data []byte) (Token, error) {
 			t := p.next
 			p.mu.Unlock()
 			return t, nil
+		}
+		if p.room == nil {
+			p.room = make(chan struct{})
 		}
 		room := p.room
 		p.mu.Unlock()
@@ -145,16 +148,21 @@ func (p *payloads) free(t Token) {
 	defer p.mu.Unlock()
 	p.bytes -= len(p.byID[t])
 	delete(p.byID, t)
-	close(p.room)
-	p.room = make(chan struct{})
+	p.wake()
 }
 
 func (p *payloads) close() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.closed = true
-	close(p.room)
-	p.room = make(chan struct{})
+	p.wake()
+}
+
+func (p *payloads) wake() {
+	if p.room != nil {
+		close(p.room)
+		p.room = nil
+	}
 }
 
 // cache keeps what was stored last, so that passing it on costs no read.

@@ -47,6 +47,8 @@ type blobFile struct {
 	// claiming is held while have is changed on disk. Leaves are written and read
 	// meanwhile.
 	claiming sync.Mutex
+	// writing is held from the write of leaves until they are pending. Readers go on meanwhile.
+	writing sync.Mutex
 
 	mu      sync.Mutex   // guards the rest
 	have    *blob.Bitmap // durable, as the proof file says; changed under claiming too
@@ -227,20 +229,40 @@ func (f *blobFile) has(i int) bool {
 	return f.have.Has(i) || f.waiting[i]
 }
 
-// putLeaf writes a verified leaf and reports whether it is new.
-func (f *blobFile) putLeaf(i int, leaf []byte) (fresh bool, err error) {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	if f.have.Has(i) || f.waiting[i] {
-		return false, nil
+// putLeaves writes those of some consecutive, verified leaves that are new, and returns
+// their bytes. One that is there is not written again, because a crash could tear it.
+func (f *blobFile) putLeaves(first int, leaves []byte, marks []mark) (fresh uint64, err error) {
+	f.writing.Lock()
+	defer f.writing.Unlock()
+	for from, to := 0, 0; from < len(marks); from = to + 1 {
+		for to = from; to < len(marks) && !f.has(first+to); {
+			to++
+		}
+		if to == from {
+			continue
+		}
+		run := leaves[from*blob.LeafSize : min(to*blob.LeafSize, len(leaves))]
+		if _, err := f.data.WriteAt(run, f.desc.Geometry().Offset(first+from)); err != nil {
+			return fresh, err
+		}
+		fresh += uint64(len(run))
+		f.mu.Lock()
+		for i := first + from; i < first+to; i++ {
+			f.pending, f.waiting[i] = append(f.pending, i), true
+			f.marks.set(i, marks[i-first])
+		}
+		f.mu.Unlock()
 	}
-	if _, err := f.data.WriteAt(leaf, f.desc.Geometry().Offset(i)); err != nil {
-		return false, err
+	return fresh, nil
+}
+
+// checkLeaf verifies a leaf by the proof of its group.
+func (f *blobFile) checkLeaf(i int, leaf []byte) error {
+	p, err := f.groupProof(f.desc.Geometry().GroupOf(i))
+	if err != nil {
+		return err
 	}
-	f.pending = append(f.pending, i)
-	f.waiting[i] = true
-	f.marks.set(i, markOf(leaf))
-	return true, nil
+	return p.CheckLeaf(i%blob.GroupLeaves, leaf)
 }
 
 // readLeaf reads a leaf and checks it: by its mark, or else by its proof.
@@ -256,10 +278,7 @@ func (f *blobFile) readLeaf(i int, leaf []byte) error {
 	if same {
 		return nil
 	}
-	p, err := f.groupProof(g.GroupOf(i))
-	if err == nil {
-		err = p.CheckLeaf(i%blob.GroupLeaves, leaf)
-	}
+	err := f.checkLeaf(i, leaf)
 	if err == nil {
 		f.mu.Lock()
 		f.marks.set(i, m)
@@ -286,6 +305,10 @@ func (f *blobFile) flush() (lost uint64, err error) {
 	f.mu.Unlock()
 
 	next, err := f.claim(leaves, proofs)
+	if err != nil {
+		f.writing.Lock() // a write that is under way is given up too
+		defer f.writing.Unlock()
+	}
 
 	f.mu.Lock()
 	defer f.mu.Unlock()

@@ -43,8 +43,9 @@ type Blobs struct {
 
 	mu     sync.Mutex // guards the rest
 	known  map[blob.Root]*blobInfo
-	used   uint64 // bytes of verified leaves, in known and in writers
-	leeway uint64 // bytes that may be written before the disk is asked again what is free
+	open   []*blobInfo // those that may have a file, in order of opening
+	used   uint64      // bytes of verified leaves, in known and in writers
+	leeway uint64      // bytes that may be written before the disk is asked again what is free
 	closed bool
 }
 
@@ -259,6 +260,7 @@ func (b *Blobs) use(root blob.Root) (f *blobFile, done func(), err error) {
 			info.file = nil
 			return nil, nil, fmt.Errorf("store: open blob: %w", err)
 		}
+		b.open = append(b.open, info)
 		if info.marks != nil {
 			info.file.marks, info.marks = info.marks, nil
 		}
@@ -270,17 +272,13 @@ func (b *Blobs) use(root blob.Root) (f *blobFile, done func(), err error) {
 
 // makeWay closes files of blobs nobody uses while too many are open.
 func (b *Blobs) makeWay() error {
-	open := 0
-	for _, info := range b.known {
-		if info.file != nil {
-			open++
-		}
-	}
-	for _, info := range b.known {
+	b.open = slices.DeleteFunc(b.open, func(info *blobInfo) bool { return info.file == nil })
+	open := len(b.open)
+	for _, info := range b.open {
 		if open < maxOpenBlobs {
 			return nil
 		}
-		if info.file == nil || info.file.uses > 0 {
+		if info.file.uses > 0 {
 			continue
 		}
 		f := info.file
@@ -358,26 +356,37 @@ func (b *Blobs) GroupProof(root blob.Root, group int) (blob.GroupProof, error) {
 // must have been put (else ErrNotFound). A leaf that does not fit its proof
 // wraps blob.ErrMismatch and changes nothing.
 func (b *Blobs) PutLeaf(root blob.Root, i int, leaf []byte) error {
+	return b.PutLeaves(root, i, [][]byte{leaf})
+}
+
+// PutLeaves is PutLeaf for consecutive leaves, which share one write. If one of them is
+// refused, none is written. Several calls may run at once.
+func (b *Blobs) PutLeaves(root blob.Root, first int, leaves [][]byte) error {
 	f, done, err := b.use(root)
 	if err != nil {
 		return err
 	}
 	defer done()
-	g := f.desc.Geometry()
-	if n := g.LeafLen(i); n == 0 || n != len(leaf) {
-		return fmt.Errorf("store: put leaf %d of %d bytes, want %d: %w", i, len(leaf), n, ErrInvalid)
+	buf := runBuffers.Get().(*[]byte)
+	defer runBuffers.Put(buf)
+	*buf = (*buf)[:0]
+	var marks []mark
+	for n, leaf := range leaves {
+		if want := f.desc.Geometry().LeafLen(first + n); want == 0 || want != len(leaf) {
+			return fmt.Errorf("store: put leaf %d of %d bytes, want %d: %w", first+n, len(leaf), want, ErrInvalid)
+		}
+		if len(marks) == 0 && f.has(first+n) {
+			continue
+		}
+		if err := f.checkLeaf(first+n, leaf); err != nil {
+			return fmt.Errorf("store: put leaf %d: %w", first+n, err)
+		}
+		*buf, marks = append(*buf, leaf...), append(marks, markOf(leaf))
 	}
-	if f.has(i) {
+	if len(marks) == 0 {
 		return nil
 	}
-	p, err := f.groupProof(g.GroupOf(i))
-	if err != nil {
-		return fmt.Errorf("store: put leaf %d: %w", i, err)
-	}
-	if err := p.CheckLeaf(i%blob.GroupLeaves, leaf); err != nil {
-		return fmt.Errorf("store: put leaf: %w", err)
-	}
-	if err := b.writeLeaf(f, i, leaf); err != nil {
+	if err := b.writeLeaves(f, first+len(leaves)-len(marks), *buf, marks); err != nil {
 		return fmt.Errorf("store: put leaf: %w", translate(err))
 	}
 	if f.full() {
@@ -386,10 +395,12 @@ func (b *Blobs) PutLeaf(root blob.Root, i int, leaf []byte) error {
 	return nil
 }
 
-// writeLeaf reserves the space of a verified leaf, and gives it back if the
-// leaf was not written.
-func (b *Blobs) writeLeaf(f *blobFile, i int, leaf []byte) error {
-	n := uint64(len(leaf))
+var runBuffers = sync.Pool{New: func() any { return new([]byte) }}
+
+// writeLeaves reserves the space of verified leaves, and gives back that of those which
+// were not written.
+func (b *Blobs) writeLeaves(f *blobFile, first int, leaves []byte, marks []mark) error {
+	n := uint64(len(leaves))
 	b.mu.Lock()
 	info := b.known[f.desc.Root]
 	if info == nil || info.file != f {
@@ -404,9 +415,9 @@ func (b *Blobs) writeLeaf(f *blobFile, i int, leaf []byte) error {
 	b.used += n
 	b.mu.Unlock()
 
-	fresh, err := f.putLeaf(i, leaf)
-	if err != nil || !fresh {
-		b.account(f, n)
+	fresh, err := f.putLeaves(first, leaves, marks)
+	if fresh < n {
+		b.account(f, n-fresh)
 	}
 	return err
 }
@@ -537,6 +548,7 @@ func (b *Blobs) remove(info *blobInfo) error {
 	}
 	b.used -= info.held
 	delete(b.known, root)
+	b.open = slices.DeleteFunc(b.open, func(o *blobInfo) bool { return o == info })
 	if f := info.file; f != nil && f.uses == 0 {
 		return f.close()
 	}

@@ -468,3 +468,26 @@ func TestBlobStreamNeedsLittleMemory(t *testing.T) {
 	must(t, w.Abort())
 	must(t, store.CloseBlobs(b))
 }
+
+func TestRunOfLeaves(t *testing.T) {
+	b, s := openBlobs(t, storetest.NewDisk(), store.Options{}), newSample(t, 1, 9*blob.LeafSize+5)
+	must(t, b.Create(s.Descriptor))
+	must(t, errors.Join(s.putLeaf(b, 0), s.putLeaf(b, 4)))
+	forged := slices.Clone(s.leaves)
+	forged[7] = forged[6]
+	if err := b.PutLeaves(s.Root, 0, forged); !errors.Is(err, blob.ErrMismatch) || b.Bytes() != 2*blob.LeafSize {
+		t.Fatalf("with a false leaf: %v, %d bytes stored", err, b.Bytes())
+	}
+	done := make(chan error)
+	go func() { done <- b.PutLeaves(s.Root, 2, s.leaves[2:]) }()
+	must(t, errors.Join(b.PutLeaves(s.Root, 0, s.leaves[:7]), <-done))
+	if have, err := b.Have(s.Root); err != nil || have.Count() != 0 || b.Bytes() != s.Length {
+		t.Fatalf("before the sync: %v, %v, %d bytes counted", have, err, b.Bytes())
+	}
+	must(t, b.Sync(t.Context(), s.Root))
+	for i, want := range s.leaves {
+		if got, err := b.ReadLeaf(s.Root, i); err != nil || !bytes.Equal(got, want) {
+			t.Errorf("leaf %d: %v", i, err)
+		}
+	}
+}

@@ -42,6 +42,12 @@ func (s blobStore) WriteLeaf(_ context.Context, root blob.Root, leaf int, data [
 	return blobError(s.blobs().PutLeaf(root, leaf, data))
 }
 
+var _ mesh.RunWriter = blobStore{}
+
+func (s blobStore) WriteLeaves(_ context.Context, root blob.Root, first int, leaves [][]byte) error {
+	return blobError(s.blobs().PutLeaves(root, first, leaves))
+}
+
 func (s blobStore) SyncBlobs(ctx context.Context, roots []blob.Root) error {
 	for _, r := range roots {
 		if err := s.blobs().Sync(ctx, r); err != nil && !isNotFound(err) {

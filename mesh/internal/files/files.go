@@ -163,7 +163,7 @@ func (fs *Table) Retain(slot uint32, d blob.Descriptor) {
 	fs.bySlot[slot] = d.Root
 	st.refs = append(st.refs, slot)
 	fs.updateRank(st)
-	fs.sort()
+	fs.place(st)
 }
 
 // claimed returns the length that the bundle in a slot states.
@@ -208,7 +208,7 @@ func (fs *Table) adoptLength(st *file, length uint64) {
 	*st = *next
 	fs.updateRank(st)
 	fs.env.Emit(step.OpenBlob{Blob: st.desc})
-	fs.sort()
+	fs.place(st)
 }
 
 // contradicted handles a neighbour that has leaves and states another length.
@@ -237,14 +237,19 @@ func (fs *Table) disproved(st *file) {
 	fs.adoptLength(st, st.rivals[0].length)
 }
 
-func (fs *Table) sort() {
-	fs.order = fs.order[:0]
-	for _, st := range fs.byRoot { // sorted below
-		fs.order = append(fs.order, st)
-	}
-	slices.SortFunc(fs.order, func(a, b *file) int {
+// place moves a file to its position in the order.
+func (fs *Table) place(st *file) {
+	fs.unlist(st)
+	at, _ := slices.BinarySearchFunc(fs.order, st, func(a, b *file) int {
 		return cmp.Or(a.rank().Compare(b.rank()), cmp.Compare(a.refs[0], b.refs[0]))
 	})
+	fs.order = slices.Insert(fs.order, at, st)
+}
+
+func (fs *Table) unlist(st *file) {
+	if i := slices.Index(fs.order, st); i >= 0 {
+		fs.order = append(fs.order[:i], fs.order[i+1:]...) // leaves no nil for a loop that is under way
+	}
 }
 
 // Release ends a bundle's reference to its file. The leaves are deleted with the last reference.
@@ -259,6 +264,7 @@ func (fs *Table) Release(slot uint32) {
 	st.rivals = slices.DeleteFunc(st.rivals, func(r rival) bool { return r.slot == slot })
 	switch {
 	case len(st.refs) > 0:
+		fs.place(st)
 	case len(st.rivals) > 0:
 		fs.adoptLength(st, st.rivals[0].length)
 	default:
@@ -270,7 +276,7 @@ func (fs *Table) remove(st *file) {
 	fs.abort(st)
 	delete(fs.byRoot, st.desc.Root)
 	fs.env.Emit(step.DropBlob{Root: st.desc.Root})
-	fs.sort()
+	fs.unlist(st)
 }
 
 // abort ends all transfers of a file and releases its quota.
