@@ -81,6 +81,15 @@ func Dir(tb testing.TB) string {
 	return dir
 }
 
+// WithoutCrypto hides the instructions for AES and SHA, and AVX2, from the Go programs that
+// a benchmark starts, as a Raspberry Pi 4 has none of them.
+func WithoutCrypto(tb testing.TB) {
+	tb.Setenv("GODEBUG", map[string]string{
+		"amd64": "cpu.aes=off,cpu.pclmulqdq=off,cpu.sha=off,cpu.avx2=off",
+		"arm64": "cpu.aes=off,cpu.pmull=off,cpu.sha2=off",
+	}[runtime.GOARCH])
+}
+
 // shipped is the binary as make release builds it, made once.
 var shipped struct {
 	once sync.Once

@@ -24,6 +24,11 @@ const (
 func BenchmarkForward1KB(b *testing.B) {
 	b.Run("live", func(b *testing.B) { benchForward(b, live) })
 	b.Run("backlog", func(b *testing.B) { benchForward(b, backlog) })
+	b.Run("crypto=off", func(b *testing.B) { // live
+		Binary(b)
+		WithoutCrypto(b)
+		benchForward(b, live)
+	})
 }
 
 // figures are what one run costs.

@@ -20,6 +20,6 @@
 //	link      sealed and opened once more: else a listener could follow a leaf
 //	stick     hashed when it is read: a rotten leaf is then given to it again
 //	receiver  hashed and written: the neighbour may lie
-//	          opened for nobody: the sender is told only of a file that opens
+//	          opened as it arrives: the sender is told only of a file that opens
 //	          opened for the reader: no plain byte lies in the store
 package files

@@ -59,6 +59,12 @@ func race(b *testing.B, c cargo, p peer, ours func(*nodes, *figures)) {
 func BenchmarkFileLAN(b *testing.B) {
 	size, name := bigSize(b)
 	b.Run(name, func(b *testing.B) { overLAN(b, bigFile(b, size)) })
+	b.Run("crypto=off", func(b *testing.B) {
+		bench.Binary(b)
+		bench.WithoutCrypto(b)
+		b.Setenv("STHASHING", "standard") // Syncthing's other SHA-256 ignores GODEBUG
+		b.Run(name, func(b *testing.B) { overLAN(b, bigFile(b, size)) })
+	})
 	const files = 10_000
 	b.Run(fmt.Sprintf("files=%d", files), func(b *testing.B) { overLAN(b, smallFiles(b, files)) })
 }
