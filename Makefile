@@ -171,6 +171,7 @@ field: go
 	-$(STAGE) field-kills env KILLS=1000 $(TEST) -timeout 0 ./field-tests/faults/...
 	-$(STAGE) field-rooms env ROOM_SEEDS=10000 MUTANTS=all $(TEST) -timeout 0 ./mesh/envelope/room ./field-tests/mutants
 	-$(STAGE) field-room-splits env ROOM_SEEDS=1000 $(TEST) -timeout 0 -run RoomsUnderSplits ./node/chat/users
+	-$(STAGE) field-saved env SAVED_FILES=5000 $(TEST) -timeout 0 -v -run CostsTheSameAmongMany ./node/chat/users
 	-$(STAGE) field-battalion env ROOM_DAY=full $(TEST) -timeout 0 -v -run DayOfABattalion ./node/chat/users
 	-$(STAGE) field-day $(TEST) -tags field -timeout 0 -v -run DayOfA ./field-tests/rooms
 	-$(STAGE) field-undo $(TEST) -tags field -timeout 0 -v -run UndoOnThirty ./field-tests/fleet

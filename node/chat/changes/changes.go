@@ -29,28 +29,38 @@ type Around struct {
 	Withheld func(r *history.Record) string
 	// Reseal sends a message anew.
 	Reseal func(ctx context.Context, r *history.Record) error
+	// Advance goes on with a message that has waited.
+	Advance func(ctx context.Context, r *history.Record) error
 	// Run does work beside the session; false if it cannot now.
 	Run func(do func(ctx context.Context)) bool
 	// Locked is how such work returns: see Changes.Locked.
 	Locked func(do func())
 }
 
-// Changes are one user's. All methods but Prepare need the session's lock.
+// Changes are one user's. All methods but Prepare and SuiteFor need the session's lock.
 type Changes struct {
 	history.Owner
 	hist   *history.History
 	recs   *history.Records
 	epochs *epochs.Epochs
+	people *epochs.People
+	arch   *epochs.Archive
 	around Around
 
-	building map[chat.MessageID]bool
+	building   map[chat.MessageID]bool
+	converting map[chat.MessageID]bool // see FitSuite
+	converter  chan struct{}           // held by the conversion that runs
 	// Locked does something under the session's lock, unless the user is locked.
 	Locked func(do func())
 }
 
 // New makes the changes of a session.
 func New(own history.Owner, below epochs.Parts, around Around) *Changes {
-	return &Changes{Owner: own, hist: below.Hist, recs: below.Recs, epochs: below.Epochs, around: around, Locked: around.Locked, building: map[chat.MessageID]bool{}}
+	return &Changes{
+		Owner: own, hist: below.Hist, recs: below.Recs, epochs: below.Epochs, people: below.People, arch: below.Arch,
+		around: around, Locked: around.Locked, building: map[chat.MessageID]bool{},
+		converting: map[chat.MessageID]bool{}, converter: make(chan struct{}, 1),
+	}
 }
 
 // earlier returns the version that changes of r refer to, if they may: a file that the same

@@ -47,8 +47,8 @@ func (s stored) anywhere(use func(*io.SectionReader) error) error {
 		if err != nil {
 			return err
 		}
-		key := history.NewKey()
-		out := &scratch{w: w, key: key}
+		cipher := identity.LocalSuites().Best().Cipher(history.NewKey())
+		out := &scratch{w: w, cipher: cipher}
 		if err := errors.Join(s.write(out), out.flush()); err != nil {
 			return errors.Join(err, w.Abort())
 		}
@@ -57,7 +57,7 @@ func (s stored) anywhere(use func(*io.SectionReader) error) error {
 		}
 		defer s.blobs.Drop(context.WithoutCancel(s.ctx), s.seal.Blob.Root) // else it goes at the next start, as nothing pins it
 		open = func(i int, leaf []byte) ([]byte, error) {
-			return identity.Open(key, leaf, history.Uint64Bytes(uint64(i)))
+			return cipher.AppendOpen(nil, leaf, history.Uint64Bytes(uint64(i)))
 		}
 	}
 	return use(io.NewSectionReader(&places{leaves: s, open: open, last: -1}, 0, int64(s.seal.Size)))
@@ -65,10 +65,10 @@ func (s stored) anywhere(use func(*io.SectionReader) error) error {
 
 // A scratch seals what is written to it, leaf by leaf.
 type scratch struct {
-	w     chat.BlobWriter
-	key   [32]byte
-	piece []byte
-	next  uint64
+	w      chat.BlobWriter
+	cipher identity.Cipher
+	piece  []byte
+	next   uint64
 }
 
 func (s *scratch) Write(b []byte) (n int, err error) {
@@ -85,7 +85,7 @@ func (s *scratch) flush() error {
 	if len(s.piece) == 0 {
 		return nil
 	}
-	leaf := identity.Seal(s.key, s.piece, history.Uint64Bytes(s.next))
+	leaf := s.cipher.AppendSeal(nil, s.piece, history.Uint64Bytes(s.next))
 	s.piece, s.next = s.piece[:0], s.next+1
 	return s.w.WriteLeaf(leaf)
 }
@@ -134,9 +134,9 @@ func piped(write func(io.Writer) error, use func(io.Reader) error) error {
 }
 
 // seal stores what write writes as a file like another.
-func (c *Changes) seal(ctx context.Context, like content.File, write func(io.Writer) error) (content.File, error) {
+func (c *Changes) seal(ctx context.Context, like content.File, suite identity.Suite, write func(io.Writer) error) (content.File, error) {
 	err := piped(write, func(r io.Reader) error {
-		body, _, err := c.around.Write(ctx, chat.FileDraft{Name: like.Name, MediaType: like.Type}, r)
+		body, _, err := c.around.Write(ctx, chat.FileDraft{Name: like.Name, MediaType: like.Type, Suite: suite}, r)
 		if err != nil {
 			return err
 		}

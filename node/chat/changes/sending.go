@@ -45,7 +45,7 @@ func (c *Changes) Prepare(ctx context.Context, d chat.FileDraft, body []byte, ro
 	if base == nil || before.Seal.Size < whole.Seal.Size/4 {
 		return plain
 	}
-	f, err := c.seal(ctx, whole, func(w io.Writer) error {
+	f, err := c.seal(ctx, whole, identity.AESGCM, func(w io.Writer) error {
 		return diff(w, c.stored(ctx, before).version(), c.stored(ctx, whole).version())
 	})
 	if err != nil {
@@ -92,9 +92,6 @@ func (c *Changes) Keep(t *history.Tx, r *history.Record) {
 		r.File.Before = newest.Msg
 	}
 	t.Add(c.hist.NameOp(r.Msg, history.NameVersion, name...))
-	if r.File.Whole != nil {
-		c.around.Pin(t, holding(r, r.File.WholeRoot))
-	}
 }
 
 // Fit puts the whole in the place of changes, unless every reader of the epoch has said

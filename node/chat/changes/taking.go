@@ -10,14 +10,18 @@ import (
 
 	"outrider/mesh/envelope"
 	"outrider/mesh/envelope/content"
+	"outrider/mesh/identity"
 	"outrider/node/chat/history"
 	"outrider/node/chat/internal/chat"
 )
 
-// Admit refuses changes beside an archive, which could not tell what its readers saw.
+// Admit refuses changes and ChaCha20 beside an archive, which could not tell what its readers saw.
 func (c *Changes) Admit(r *history.Record, epoch envelope.EpochID) error {
 	if r.File.IsChanges() && (r.Type != chat.TypeFile || c.epochs.ArchiveFlags(epoch) != 0) {
 		return fmt.Errorf("chat: changes where only a whole file may be: %w", envelope.ErrMalformed)
+	}
+	if inChaCha(r.File) && c.epochs.ArchiveFlags(epoch) != 0 {
+		return fmt.Errorf("chat: an archived file that is not in AES: %w", envelope.ErrMalformed)
 	}
 	return nil
 }
@@ -48,7 +52,7 @@ func (c *Changes) Build(r *history.Record) {
 }
 
 func (c *Changes) build(ctx context.Context, f, before content.File) (content.File, error) {
-	return c.seal(ctx, f, func(w io.Writer) error {
+	return c.seal(ctx, f, identity.LocalSuites().Best(), func(w io.Writer) error {
 		return c.stored(ctx, before).anywhere(func(base *io.SectionReader) error {
 			return piped(c.stored(ctx, f).write, func(delta io.Reader) error { return patch(w, delta, base, f.Changes.Size) })
 		})
@@ -85,15 +89,19 @@ func (c *Changes) built(ctx context.Context, id chat.MessageID, whole content.Fi
 }
 
 // Again takes a message that repeats one that is here, or else one of its batch. If the
-// first had changes and this has the whole, the row goes over to that.
+// first had changes and this has the whole, or this was converted to AES, the row
+// goes over to that.
 func (c *Changes) Again(t *history.Tx, first, r *history.Record, stored bool) {
 	if row := t.Rows[first.Msg]; row != nil { // as this batch has left it
 		first = row
 	}
-	if !first.File.IsChanges() || r.File == nil || r.File.IsChanges() {
+	if r.File == nil || r.File.IsChanges() || !first.File.IsChanges() && (!inChaCha(first.File) || inChaCha(r.File)) {
 		return
 	}
-	was := first.File
+	was := *first.File
+	if was.Done && was.Whole == nil {
+		was.Whole, was.WholeRoot = was.Body, was.Root
+	}
 	if was.Whole != nil && !first.Sole && !r.Sole {
 		return // it is built, and a receipt has told that; a sole reader tells by the blob
 	}
@@ -102,7 +110,9 @@ func (c *Changes) Again(t *history.Tx, first, r *history.Record, stored bool) {
 		return
 	}
 	first.File.Whole, first.File.WholeRoot, first.File.Done = was.Whole, was.WholeRoot, was.Whole != nil
-	c.around.Unpin(t, holding(first, was.Root))
+	if was.Root != was.WholeRoot {
+		c.around.Unpin(t, holding(first, was.Root))
+	}
 	c.around.Pin(t, first)
 	c.recs.Set(t, askName(first.Msg), nil)
 	t.Add(c.hist.NameOps(first)...)

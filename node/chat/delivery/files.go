@@ -29,7 +29,7 @@ func (fs *Files) WriteFile(ctx context.Context, d chat.FileDraft, r io.Reader) (
 	fail := func(err error) ([]byte, blob.Root, error) {
 		return nil, root, fmt.Errorf("chat: write file: %w", errors.Join(err, w.Abort()))
 	}
-	seal, err := fileseal.EncryptRootless(&limited{CtxReader: CtxReader{ctx, r}, rule: fs.Cfg.Policies.Policy(fs.User)}, leafWriter{w}, envelope.PadBucket)
+	seal, err := fileseal.EncryptWith(d.Suite, &limited{CtxReader: CtxReader{ctx, r}, rule: fs.Cfg.Policies.Policy(fs.User)}, leafWriter{w}, envelope.PadBucket)
 	if why, ok := errors.AsType[*chat.PolicyError](err); ok {
 		return nil, root, errors.Join(why, w.Abort())
 	}
@@ -50,6 +50,9 @@ func (fs *Files) WriteFile(ctx context.Context, d chat.FileDraft, r io.Reader) (
 	}
 	return body, desc.Root, nil
 }
+
+// SuiteFor chooses the cipher of a new file. It takes the session's lock.
+func (fs *Files) SuiteFor(to identity.Conversation) identity.Suite { return fs.changes.SuiteFor(to) }
 
 // leafWriter adapts a BlobWriter.
 type leafWriter struct{ w chat.BlobWriter }
@@ -78,7 +81,13 @@ func blobPurgeKey(k fileseal.Key) bundle.PurgeKey {
 
 // PinOp keeps the leaves of a message's file here, whatever the mesh does.
 func (fs *Files) PinOp(t *history.Tx, r *history.Record) {
-	root, msg := r.File.Root, r.Msg
+	fs.pin(t, r.File.Root, r.Msg)
+	if r.File.Whole != nil {
+		fs.pin(t, r.File.WholeRoot, r.Msg)
+	}
+}
+
+func (fs *Files) pin(t *history.Tx, root blob.Root, msg chat.MessageID) {
 	t.Add(chat.PutKV{Bucket: chat.BucketPin, Key: PinKey(root, msg), Value: []byte{1}})
 	t.Then(func() { fs.pins.pin(root, msg) })
 }
@@ -89,6 +98,7 @@ func (fs *Files) dropFile(t *history.Tx, r *history.Record) {
 		return
 	}
 	fs.changes.Drop(t, r)
+	delete(fs.early, r.Msg)
 	root, msg := r.File.Root, r.Msg
 	if len(fs.rowsOf(root)) < 2 {
 		delete(fs.blobs, root)
@@ -133,6 +143,8 @@ func (fs *Files) BlobEvent(root blob.Root, complete bool) {
 	for _, r := range fs.rowsOf(root) {
 		if complete {
 			fs.CheckFile(r.Msg)
+		} else {
+			fs.checkEarly(r)
 		}
 		if r.Arch == nil {
 			fs.screens.show(chat.UpdateFile, r)
@@ -160,6 +172,10 @@ func (fs *Files) CheckFile(id chat.MessageID) {
 	}
 	known := r.File.Done || r.File.Bad // then only the telling is left, from before a crash
 	opened := fs.followers.opened(id, f.Seal)
+	if e := fs.early[id]; e.seal == f.Seal {
+		known, opened = known || e.whole, max(opened, e.opened)
+	}
+	delete(fs.early, id)
 	fs.checking[id] = fs.jobs.run(func(ctx context.Context) {
 		var err error
 		if !known {
@@ -330,5 +346,6 @@ type Files struct {
 
 	blobs    map[[32]byte]bundle.ID                                    // blob bundles that arrived, by root
 	checking map[chat.MessageID]bool                                   // files that are being checked
+	early    map[chat.MessageID]earlyCheck                             // what checkEarly has found
 	Checked  func(ctx context.Context, id chat.MessageID, fault error) // ends a check, outside of the session's lock
 }

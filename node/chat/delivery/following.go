@@ -19,8 +19,31 @@ const lookAgain = time.Second
 
 // followers are those who read a file while it comes.
 type followers struct {
-	mu  sync.Mutex
-	all map[*follower]bool
+	mu   sync.Mutex
+	all  map[*follower]bool
+	news chan struct{} // see next
+}
+
+// next returns a channel that the next wake closes.
+func (s *followers) next() <-chan struct{} {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.news == nil {
+		s.news = make(chan struct{})
+	}
+	return s.news
+}
+
+// reading tells whether a file has a follower.
+func (s *followers) reading(id chat.MessageID) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for f := range s.all {
+		if f.id == id {
+			return true
+		}
+	}
+	return false
 }
 
 func (s *followers) add(f *follower) (remove func()) {
@@ -40,6 +63,10 @@ func (s *followers) add(f *follower) (remove func()) {
 func (s *followers) wake() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	if s.news != nil {
+		close(s.news)
+		s.news = nil
+	}
 	for f := range s.all {
 		select {
 		case f.news <- struct{}{}:

@@ -99,7 +99,7 @@ func (lt *Lifetimes) erase(t *history.Tx, r *history.Record) {
 	t.Then(func() {
 		lt.undelivered.forget(r.Msg)
 		lt.forgetKeys(r)
-		lt.hist.Watch.Erased(r)
+		lt.hist.Erased(r)
 	})
 	lt.hist.Shred(t, r.Msg)
 }

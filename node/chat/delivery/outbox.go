@@ -260,6 +260,9 @@ func (ob *outbox) sealMessage(ctx context.Context, r *history.Record) (ok bool, 
 	if err := ob.changes.Fit(ctx, r, epoch); err != nil {
 		return false, err
 	}
+	if !ob.changes.FitSuite(r, epoch) {
+		return false, nil
+	}
 	inner, err := ob.innerOf(r, epoch)
 	if err != nil {
 		return false, err

@@ -117,6 +117,7 @@ func (u *Parts) buildLower(own history.Owner, d Deps) {
 		Unpin:   func(t *history.Tx, r *history.Record) { u.Files.dropFile(t, r) },
 		Check:   func(id chat.MessageID) { u.Files.CheckFile(id) },
 		Checked: func(ctx context.Context, id chat.MessageID, fault error) { u.Files.NoteChecked(ctx, id, fault) },
+		Advance: func(ctx context.Context, r *history.Record) error { return u.Outbox.advance(ctx, r) },
 		Reseal:  func(ctx context.Context, r *history.Record) error { return u.Outbox.reseal(ctx, r) },
 	})
 	u.Holds = &heldReceipts{Owner: own, recs: u.Recs, rules: u.Rules}
@@ -138,8 +139,9 @@ func (u *Parts) buildRows(own history.Owner, d Deps) {
 	u.Files = &Files{
 		Owner: own, jobs: d.Jobs, pins: d.Pins, watched: u.Epochs.Watched, hist: u.Hist, epochs: u.Epochs,
 		changes: u.Changes, receipts: u.Receipts, rules: u.Rules, visibility: u.Visibility, screens: u.Screens,
-		blobs: map[[32]byte]bundle.ID{}, checking: map[chat.MessageID]bool{}, Checked: checked,
+		blobs: map[[32]byte]bundle.ID{}, checking: map[chat.MessageID]bool{}, early: map[chat.MessageID]earlyCheck{}, Checked: checked,
 	}
+	u.Hist.OnShut(func() { clear(u.Files.early) })
 	u.Lifetimes = &Lifetimes{
 		Owner: own, hist: u.Hist, stamps: u.Stamps, epochs: u.Epochs, remarks: u.Remarks, items: u.Items,
 		screens: u.Screens, undelivered: u.Undelivered, files: u.Files, visibility: u.Visibility,

@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"slices"
 
@@ -53,35 +54,32 @@ func (d *Drawers) write(ctx context.Context, in identity.Conversation, space, ke
 	return d.rows.Send(ctx, in, p, file)
 }
 
-func (s state) hasRoom() error {
-	if len(s.Entries)+len(s.Folders) >= chat.MaxInDrawer {
-		return &chat.Plain{Text: fmt.Sprintf("saved files are limited to %d entries and folders: remove some", chat.MaxInDrawer), Is: chat.ErrState}
+func (d *Drawers) entryToChange(in identity.Conversation, id string) (chat.Entry, held, error) {
+	if err := d.May(in); err != nil {
+		return chat.Entry{}, nil, err
 	}
-	return nil
+	return d.entry(in, id)
 }
 
 // MayAdd refuses a new entry before its bytes are read.
 func (d *Drawers) MayAdd(in identity.Conversation, folder string) error {
-	s, err := d.toChange(in)
-	if err != nil {
+	if err := d.May(in); err != nil {
 		return err
 	}
-	_, err = checkFolder(folder)
-	return cmp.Or(err, s.hasRoom())
+	_, err := checkFolder(folder)
+	return cmp.Or(err, d.hasRoom(in))
 }
 
-func (d *Drawers) add(ctx context.Context, in identity.Conversation, id string, b body, file *history.FileRecord) (e chat.Entry, err error) {
-	s, err := d.toChange(in)
-	if err != nil {
+func (d *Drawers) add(ctx context.Context, in identity.Conversation, id string, b body, file *history.FileRecord) (chat.Entry, error) {
+	e, h, err := d.entryToChange(in, id)
+	if !errors.Is(err, errNoEntry) {
 		return e, err
 	}
-	if e, err := s.entry(id); err == nil {
-		return e, nil
+	b.Folder, err = checkFolder(b.Folder)
+	if err = cmp.Or(err, d.hasRoom(in)); err != nil {
+		return e, err
 	}
-	if b.Folder, err = checkFolder(b.Folder); cmp.Or(err, s.hasRoom()) != nil {
-		return e, cmp.Or(err, s.hasRoom())
-	}
-	if _, moved := s.body(places, id); moved { // it was in the drawer before
+	if _, moved := h.body(places, id); moved { // it was in the drawer before
 		err = d.write(ctx, in, places, id, nil, nil)
 	}
 	if b.By, b.Name = d.User, content.SafeName(b.Name); err == nil {
@@ -123,10 +121,7 @@ func (d *Drawers) Put(ctx context.Context, f chat.FileDraft, folder string, file
 
 // Move is chat.Drawers.Move.
 func (d *Drawers) Move(ctx context.Context, in identity.Conversation, id, folder, name string) (e chat.Entry, err error) {
-	s, err := d.toChange(in)
-	if err == nil {
-		e, err = s.entry(id)
-	}
+	e, _, err = d.entryToChange(in, id)
 	if err == nil {
 		folder, err = checkFolder(folder)
 	}
@@ -141,14 +136,11 @@ func (d *Drawers) Move(ctx context.Context, in identity.Conversation, id, folder
 
 // Remove is chat.Drawers.Remove.
 func (d *Drawers) Remove(ctx context.Context, in identity.Conversation, id string) error {
-	s, err := d.toChange(in)
-	if err == nil {
-		_, err = s.entry(id)
-	}
+	_, h, err := d.entryToChange(in, id)
 	if err == nil {
 		err = d.write(ctx, in, entries, id, nil, nil)
 	}
-	if _, moved := s.body(places, id); moved && err == nil {
+	if _, moved := h.body(places, id); moved && err == nil {
 		err = d.write(ctx, in, places, id, nil, nil)
 	}
 	return err
@@ -171,7 +163,7 @@ func (d *Drawers) MoveFolder(ctx context.Context, in identity.Conversation, from
 	case from == "" && to == "":
 		return &chat.Plain{Text: "a folder needs a name", Is: chat.ErrInvalid}
 	case from == "":
-		if err := s.hasRoom(); err != nil {
+		if err := d.hasRoom(in); err != nil {
 			return err
 		}
 		return d.write(ctx, in, folders, to, &body{}, nil)

@@ -78,13 +78,19 @@ type Drawers struct {
 	shelf  *items.Shelf
 	rows   Rows
 
+	indexes map[identity.Conversation]*index
+
 	due       int64 // when Tend looks again, s of Clock.Elapsed
 	lacksFile bool  // see FileArrived
 }
 
 // New returns the drawers of a user.
 func New(own history.Owner, below epochs.Parts, rs *rooms.Rooms, shelf *items.Shelf, rows Rows) *Drawers {
-	return &Drawers{Owner: own, hist: below.Hist, people: below.People, epochs: below.Epochs, rooms: rs, shelf: shelf, rows: rows}
+	d := &Drawers{Owner: own, hist: below.Hist, people: below.People, epochs: below.Epochs, rooms: rs, shelf: shelf, rows: rows}
+	d.indexes = map[identity.Conversation]*index{}
+	d.hist.OnSaved = d.changed
+	d.hist.OnShut(func() { clear(d.indexes) })
+	return d
 }
 
 // A held drawer is its rows by space and key.
@@ -98,13 +104,54 @@ func (d *Drawers) load(in identity.Conversation) (map[identity.Conversation]held
 		if all[r.To()] == nil {
 			all[r.To()] = held{}
 		}
-		h := all[r.To()]
-		if h[r.Item.Space] == nil {
-			h[r.Item.Space] = map[string]*history.Record{}
-		}
-		h[r.Item.Space][r.Item.Key] = r
+		all[r.To()].add(r)
 	}
 	return all, err
+}
+
+// loadItem adds to h what decides how one item is shown: its row, the other row of an entry,
+// and the drawer's rule.
+func (d *Drawers) loadItem(h held, at items.Ref) error {
+	want := map[string]string{rules: ruleKeep, at.Space: at.Key}
+	if at.Space == entries || at.Space == places {
+		want[entries], want[places] = at.Key, at.Key
+	}
+	for space, key := range want {
+		rows, err := d.shelf.SavedAt(items.Ref{In: at.In, Space: space, Key: key})
+		if err != nil {
+			return err
+		}
+		for _, r := range rows {
+			h.add(r)
+		}
+	}
+	return nil
+}
+
+func (h held) add(r *history.Record) {
+	if h[r.Item.Space] == nil {
+		h[r.Item.Space] = map[string]*history.Record{}
+	}
+	h[r.Item.Space][r.Item.Key] = r
+}
+
+// shown returns an entry's body with its present path; false if it is not listed.
+func (d *Drawers) shown(h held, id string, own, policy int) (body, bool) {
+	b, ok := h.body(entries, id)
+	if !ok || !isID(id) {
+		return b, false
+	}
+	if moved, ok := h.body(places, id); ok {
+		b.Folder, b.Name = moved.Folder, moved.Name
+	}
+	left, ends := d.left(h[entries][id], own, policy)
+	return b, !ends || left > 0
+}
+
+// made tells whether a folder was made by itself, and so stays without entries.
+func (h held) made(folder string) bool {
+	_, ok := h.body(folders, folder)
+	return ok && folder == safeFolder(folder)
 }
 
 func (h held) body(space, key string) (body, bool) {
@@ -157,7 +204,7 @@ func (d *Drawers) view(in identity.Conversation, h held) chat.Drawer {
 		}
 	}
 	for p := range h[folders] {
-		if _, ok := h.body(folders, p); ok && p == safeFolder(p) {
+		if h.made(p) {
 			add(p)
 		}
 	}
@@ -165,13 +212,9 @@ func (d *Drawers) view(in identity.Conversation, h held) chat.Drawer {
 	for _, r := range slices.SortedFunc(maps.Values(h[entries]), func(a, b *history.Record) int {
 		return cmp.Or(cmp.Compare(a.Version(), b.Version()), cmp.Compare(a.Item.Key, b.Item.Key))
 	}) {
-		b, ok := read(r.Item.Body)
-		left, ends := d.left(r, v.KeepDays, v.PolicyDays)
-		if !ok || !isID(r.Item.Key) || ends && left <= 0 {
+		b, ok := d.shown(h, r.Item.Key, v.KeepDays, v.PolicyDays)
+		if !ok {
 			continue
-		}
-		if moved, ok := h.body(places, r.Item.Key); ok {
-			b.Folder, b.Name = moved.Folder, moved.Name
 		}
 		if r.Item.Lasting.Repeats == 0 || r.Item.Copy {
 			b.By = d.author(r)
@@ -180,7 +223,7 @@ func (d *Drawers) view(in identity.Conversation, h held) chat.Drawer {
 			ID: r.Item.Key, In: in, With: with, Folder: b.Folder, Name: b.Name, Text: b.Text, By: d.people.Person(b.By),
 			Saved: now.Add(-time.Duration(r.Age(d.Elapsed())) * time.Second),
 		}
-		if ends {
+		if left, ends := d.left(r, v.KeepDays, v.PolicyDays); ends {
 			e.Ends = now.Add(time.Duration(left) * time.Second)
 		}
 		if r.File != nil {
@@ -218,14 +261,18 @@ func tellApart(list []chat.Entry, taken map[string]bool) {
 	}
 	last := map[string]int{}
 	for _, e := range later {
-		was, ext := path.Join(e.Folder, e.Name), path.Ext(e.Name)
-		stem := strings.TrimSuffix(e.Name, ext)
+		was, name := path.Join(e.Folder, e.Name), e.Name
 		for taken[path.Join(e.Folder, e.Name)] {
 			last[was]++
-			e.Name = fmt.Sprintf("%s (%d)%s", stem, last[was]+1, ext)
+			e.Name = numbered(name, last[was]+1)
 		}
 		taken[path.Join(e.Folder, e.Name)] = true
 	}
+}
+
+func numbered(name string, n int) string {
+	ext := path.Ext(name)
+	return fmt.Sprintf("%s (%d)%s", strings.TrimSuffix(name, ext), n, ext)
 }
 
 // Search is chat.Drawers.Search.
@@ -246,21 +293,30 @@ func (d *Drawers) Search(words string) (found []chat.Entry, err error) {
 
 var errNoEntry = &chat.Plain{Text: "no such entry in the saved files", Is: chat.ErrNotFound}
 
-func (s state) entry(id string) (chat.Entry, error) {
-	if i := slices.IndexFunc(s.Entries, func(e chat.Entry) bool { return e.ID == id }); i >= 0 {
-		return s.Entries[i], nil
+// entry reads one entry, without the others. With errNoEntry its rows are returned too.
+func (d *Drawers) entry(in identity.Conversation, id string) (e chat.Entry, h held, err error) {
+	ix, err := d.index(in)
+	if err != nil || !isID(id) {
+		return e, nil, cmp.Or[error](err, errNoEntry)
 	}
-	return chat.Entry{}, errNoEntry
+	h = held{}
+	if err := d.loadItem(h, items.Ref{In: in, Space: entries, Key: id}); err != nil {
+		return e, nil, err
+	}
+	found := d.view(in, h).Entries
+	if len(found) == 0 {
+		return e, h, errNoEntry
+	}
+	e = found[0]
+	e.Name = ix.nameOf(e)
+	return e, h, nil
 }
 
 // Entry returns an entry with the id of its row.
 func (d *Drawers) Entry(in identity.Conversation, id string) (e chat.Entry, row chat.MessageID, err error) {
-	s, err := d.state(in)
-	if err == nil {
-		e, err = s.entry(id)
-	}
+	e, h, err := d.entry(in, id)
 	if err != nil {
 		return e, row, err
 	}
-	return e, s.held[entries][id].Msg, nil
+	return e, h[entries][id].Msg, nil
 }

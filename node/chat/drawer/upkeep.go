@@ -22,11 +22,7 @@ const (
 // Tend shreds what has had its time, and sends again what somebody lacks. It returns at once
 // if there is nothing to do.
 func (d *Drawers) Tend(ctx context.Context) {
-	if !d.shelf.Stirred() && d.Elapsed() < d.due {
-		return
-	}
-	d.due, d.lacksFile = d.Elapsed()+lookEvery, false
-	all, err := d.load(identity.Conversation{})
+	all, err := d.toTend()
 	budget := maxRepeated
 	for in, h := range all {
 		if err == nil {
@@ -37,11 +33,41 @@ func (d *Drawers) Tend(ctx context.Context) {
 		d.Cfg.Log.Warn("chat: maintenance of saved files is delayed", "err", err)
 	}
 	if err != nil {
-		d.shelf.Stirred() // by the attempt itself
+		d.shelf.Written() // by the attempt itself
 		d.due = d.Elapsed() + retryAfter
 	} else if budget == 0 {
 		d.due = 0
 	}
+}
+
+// toTend reads the items that were written, or all when their time has come or something has
+// changed for all of them.
+func (d *Drawers) toTend() (map[identity.Conversation]held, error) {
+	written := d.shelf.Written()
+	if d.shelf.Stirred() || d.Elapsed() >= d.due || slices.ContainsFunc(written, func(at items.Ref) bool { return at.Space == rules }) {
+		d.due, d.lacksFile = d.Elapsed()+lookEvery, false
+		all, err := d.load(identity.Conversation{})
+		for in := range d.indexes {
+			d.reindex(in, all[in])
+		}
+		return all, err
+	}
+	some := map[identity.Conversation]held{}
+	for _, at := range written {
+		if some[at.In] == nil {
+			some[at.In] = held{}
+		}
+		if err := d.loadItem(some[at.In], at); err != nil {
+			return nil, err
+		}
+	}
+	return some, nil
+}
+
+// canSend tells whether a row's file is here as it travels, which may differ from the readable copy.
+func (d *Drawers) canSend(r *history.Record) bool {
+	have, total, err := d.Cfg.Blobs.Progress(r.File.Root)
+	return err == nil && have >= total && d.rows.File(r).Complete
 }
 
 // FileArrived has Tend look again if it could not send something for want of its content.
@@ -84,7 +110,7 @@ func (d *Drawers) tend(ctx context.Context, in identity.Conversation, h held, bu
 		if *budget == 0 || !owed || r.Item.Copy {
 			continue
 		}
-		if r.File != nil && !d.rows.File(r).Complete {
+		if r.File != nil && !d.canSend(r) {
 			d.lacksFile = true
 			continue
 		}

@@ -4,6 +4,7 @@ import (
 	"cmp"
 
 	"outrider/mesh/blob"
+	"outrider/mesh/envelope/content"
 )
 
 // NameVersion is the name of a conversation with the name of a file: the newest own
@@ -24,5 +25,11 @@ func (f *FileRecord) Readable() []byte {
 	return f.Body
 }
 
-// stands is the root that a message stands for, whether it has changes or the whole.
-func (f *FileRecord) stands() blob.Root { return cmp.Or(f.Of, f.Root) }
+// stands is the root that a message stands for, whether it has changes, the whole or a conversion.
+func (f *FileRecord) stands() blob.Root {
+	file, _ := content.ParseFile(f.Body) // it was parsed when it came
+	return cmp.Or(f.Of, file.Original, f.Root)
+}
+
+// SameAs tells whether two records are of one file, as far as their senders say.
+func (f *FileRecord) SameAs(o *FileRecord) bool { return f.stands() == o.stands() }

@@ -87,7 +87,7 @@ func (r *Record) Inner() (envelope.Inner, error) {
 // Same tells whether two records of one sender and time have one content.
 func (r *Record) Same(o *Record) bool {
 	return r.Type == o.Type && r.Text == o.Text && bytes.Equal(r.Loc, o.Loc) && bytes.Equal(r.Call, o.Call) && (r.File == nil) == (o.File == nil) &&
-		(r.File == nil || r.File.stands() == o.File.stands()) && r.Item.same(o.Item)
+		(r.File == nil || r.File.SameAs(o.File)) && r.Item.same(o.Item)
 }
 
 // Repeats tells whether a record says again what another one of its sender and time

@@ -65,7 +65,9 @@ type History struct {
 	dead     atomic.Bool                 // closed
 	Drop     func()                      // runs the subscribers of OnShut
 	Watch    Watcher
-	ways     waySweep
+	// OnSaved, if set, hears of each durable change or erasure of a saved item's row.
+	OnSaved func(*Record)
+	ways    waySweep
 
 	// Positions are the rows that may be on a map; nil until somebody has looked for
 	// them. They are in memory alone: the store must not tell which rows are positions.

@@ -105,7 +105,7 @@ type FileRecord struct {
 	Blob    *SealedRecord `cbor:"5,keyasint,omitempty"` // outgoing: the blob bundle
 	Arrived bool          `cbor:"6,keyasint,omitempty"` // outgoing: the recipient has all of it
 
-	// Of a file that travels as changes: see package changes.
+	// Of a file that travels as changes, or was converted to AES: see package changes.
 	Of        blob.Root      `cbor:"20,keyasint,omitzero"`  // the sender's root of the whole
 	Whole     []byte         `cbor:"21,keyasint,omitempty"` // content.File of the whole as it lies here
 	WholeRoot blob.Root      `cbor:"22,keyasint,omitzero"`  // of that

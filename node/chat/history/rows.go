@@ -72,7 +72,22 @@ func (h *History) Change(t *Tx, r *Record) {
 	}
 	t.Rows[r.Msg] = r
 	t.AddErr(h.rowOp(key, r))
-	t.Then(func() { h.Watch.Stored(r) })
+	t.Then(func() {
+		h.Watch.Stored(r)
+		h.tellSaved(r)
+	})
+}
+
+// Erased tells the watchers that a row is gone.
+func (h *History) Erased(r *Record) {
+	h.Watch.Erased(r)
+	h.tellSaved(r)
+}
+
+func (h *History) tellSaved(r *Record) {
+	if r.Type == chat.TypeSaved && h.OnSaved != nil {
+		h.OnSaved(r)
+	}
 }
 
 // Save changes one row, durably.

@@ -46,6 +46,7 @@ type Shelf struct {
 	counted int64                                       // when usage was, s of Clock.Elapsed
 	given   map[identity.Conversation][]identity.UserID // see Give
 	calm    bool                                        // see Stirred
+	written []Ref                                       // see Written
 }
 
 // New returns the shelf of a user.
@@ -239,8 +240,8 @@ func (sh *Shelf) Plan(d chat.ItemDraft) (p Plan, err error) {
 	if err == nil && d.IfVersion != 0 && d.IfVersion != p.after {
 		err = &chat.Plain{Text: "the item has changed meanwhile", Is: chat.ErrState}
 	}
-	if err == nil && !sh.fits(account{sh.User, content.IsSavedSpace(d.Space)}, more, 1, 0) {
-		err = errFull
+	if err == nil {
+		err = sh.mayAdd(d, more)
 	}
 	return p, err
 }

@@ -64,6 +64,7 @@ func (sf *savedFiles) Put(ctx context.Context, f chat.FileDraft, folder string, 
 	if err := sf.locked(func() error { return sf.drawers.MayAdd(f.To, folder) }); err != nil {
 		return e, err
 	}
+	f.Suite = sf.files.SuiteFor(f.To)
 	body, root, err := sf.files.WriteFile(ctx, f, r)
 	if err != nil {
 		return e, err

@@ -164,6 +164,7 @@ type fakeStore struct {
 	// shelves has kv once more by shelfOf, if a test sets it that changes kv only by commits.
 	shelves map[string]map[string][]byte
 
+	reads   int  // rows and values that were read
 	damages byte // how often it was damaged
 	rows    map[string]chat.Row
 	kv      map[string][]byte // bucket \x00 key
@@ -250,6 +251,7 @@ func (s storeOf) Commit(_ context.Context, ops ...chat.Op) error {
 func (s storeOf) Row(u identity.UserID, m chat.MessageID) (chat.Row, error) {
 	s.n.mu.Lock()
 	defer s.n.mu.Unlock()
+	s.n.store.reads++
 	r, ok := s.n.store.rows[rowKeyOf(u, m)]
 	if !ok {
 		return chat.Row{}, fmt.Errorf("test: %w", chat.ErrNotFound)
@@ -266,12 +268,14 @@ func (s storeOf) Rows(u identity.UserID, c chat.ConversationID, before uint64, n
 		}
 	}
 	slices.SortFunc(out, func(a, b chat.Row) int { return cmp.Compare(b.Order, a.Order) })
+	s.n.store.reads += min(n, len(out))
 	return out[:min(n, len(out))], nil
 }
 
 func (s storeOf) Get(bucket, key string) ([]byte, error) {
 	s.n.mu.Lock()
 	defer s.n.mu.Unlock()
+	s.n.store.reads++
 	v, ok := s.n.store.kv[bucket+"\x00"+key]
 	if !ok {
 		return nil, fmt.Errorf("test: %w", chat.ErrNotFound)
@@ -293,6 +297,7 @@ func (s storeOf) List(bucket, prefix string) iter.Seq2[chat.Pair, error] {
 				found = append(found, chat.Pair{Key: k[len(bucket)+1:], Value: v})
 			}
 		}
+		s.n.store.reads += len(found)
 		s.n.mu.Unlock()
 		slices.SortFunc(found, func(a, b chat.Pair) int { return strings.Compare(a.Key, b.Key) })
 		for _, p := range found {
@@ -417,7 +422,9 @@ func (a accounts) OpenVault(u identity.UserID, kek [32]byte) (chat.Vault, error)
 type fakeBlob struct {
 	total  int
 	leaves map[int][]byte
-	limit  int // how many leaves are given away, 0 = all
+	limit  int  // how many leaves are given away, 0 = all
+	proven bool // the store vouches for them
+	reads  int
 }
 
 type blobsOf struct{ n *node }
@@ -457,9 +464,21 @@ func (b blobsOf) ReadLeaf(_ context.Context, root blob.Root, i int) ([]byte, err
 	b.n.mu.Lock()
 	defer b.n.mu.Unlock()
 	if f := b.n.blobs[root]; f != nil && f.leaves[i] != nil {
+		f.reads++
 		return f.leaves[i], nil
 	}
 	return nil, fmt.Errorf("test: leaf %d: %w", i, chat.ErrNotFound)
+}
+
+func (b blobsOf) AppendLeaf(ctx context.Context, dst []byte, root blob.Root, i int) ([]byte, error) {
+	leaf, err := b.ReadLeaf(ctx, root, i)
+	return append(dst, leaf...), err
+}
+
+func (b blobsOf) Holds(d blob.Descriptor) bool {
+	b.n.mu.Lock()
+	defer b.n.mu.Unlock()
+	return b.n.blobs[d.Root] != nil && b.n.blobs[d.Root].proven
 }
 
 func (b blobsOf) Progress(root blob.Root) (have, total int, err error) {
@@ -608,7 +627,7 @@ func (r roster) Understands(id identity.UserID, kind uint64) bool {
 	if r.n.w.users[id] != nil && r.n.w.users[id].noFetched && kind == uint64(content.KindFetched) {
 		return false
 	}
-	return known && (!r.n.w.users[id].old || identity.FirstKinds.Has(kind))
+	return known && !r.n.w.users[id].lacks.Has(kind) && (!r.n.w.users[id].old || identity.FirstKinds.Has(kind))
 }
 
 func (r roster) Device(id identity.DeviceID) (chat.Device, bool) {

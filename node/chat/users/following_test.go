@@ -160,3 +160,40 @@ func TestTheLastByteOfABadFileIsKeptBack(t *testing.T) {
 		}
 	})
 }
+
+func TestAFileIsVerifiedAsItComes(t *testing.T) {
+	for name, c := range map[string]struct {
+		pause  time.Duration
+		forged bool
+	}{"at once": {}, "after a pause": {pause: time.Minute}, "with a false leaf": {forged: true}} {
+		t.Run(name, func(t *testing.T) {
+			scene(t, func(t *testing.T, p *pair) {
+				root := p.root(t, p.da, sendFile(t, p.da, p.bob, "map", noise(4<<20)).ID)
+				from := p.a.blobs[root]
+				to := &fakeBlob{total: from.total, leaves: map[int][]byte{}, proven: true}
+				p.b.change(func() { p.b.blobs[root] = to })
+				if c.forged {
+					p.a.change(func() { from.leaves[220] = from.leaves[0] })
+				}
+				readUpTo := func(leaves int) (reads int) {
+					p.a.change(func() { from.limit = leaves })
+					give(p.a, p.b)
+					p.rest(time.Second)
+					p.b.change(func() { reads = to.reads })
+					return reads
+				}
+				readUpTo(1)
+				if reads := readUpTo(200); reads != 200 {
+					t.Errorf("%d of 200 leaves are verified", reads)
+				}
+				p.rest(c.pause)
+				if reads := readUpTo(from.total); !c.forged && reads != from.total {
+					t.Errorf("%d reads for %d leaves", reads, from.total)
+				}
+				if f := p.db.files()[0].File; f.Complete == c.forged {
+					t.Errorf("%+v", f)
+				}
+			})
+		})
+	}
+}

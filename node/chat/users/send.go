@@ -133,6 +133,7 @@ func (sn *sender) SendFile(ctx context.Context, d chat.FileDraft, r io.Reader) (
 
 // postFile seals a file and sends it. Its act is named when all was read.
 func (sn *sender) postFile(ctx context.Context, d chat.FileDraft, a delivery.Address, r io.Reader, act func() (delivery.Act, error)) (chat.Message, error) {
+	d.Suite = sn.files.SuiteFor(d.To)
 	body, root, err := sn.files.WriteFile(ctx, d, r)
 	if err != nil {
 		return chat.Message{}, err

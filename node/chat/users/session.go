@@ -309,6 +309,7 @@ func (s *Session) policyChanged(ctx context.Context) {
 		return
 	}
 	defer s.mu.Unlock()
+	s.parts.Drawers.PolicyChanged()
 	s.each(ctx, s.parts.Rooms.Look, s.parts.Inbox.FollowRooms, s.parts.Inbox.Free)
 	if s.parts.Hist.Closed() {
 		return

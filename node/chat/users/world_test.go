@@ -53,6 +53,7 @@ type user struct {
 	noFetched bool // runs release 2
 
 	revokedAt time.Time
+	lacks     identity.Kinds // that its devices do not announce
 }
 
 // with is the direct conversation with a user.

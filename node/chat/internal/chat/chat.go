@@ -236,6 +236,7 @@ type FileDraft struct {
 	Whole      bool          // never only its changes
 	Screenshot bool
 	Rule       steer.Rule
+	Suite      identity.Suite // chosen by the session, whatever the caller sets
 }
 
 // A LocationDraft is a position to be sent.

@@ -13,7 +13,7 @@ const TypeSaved Type = "saved"
 
 // Limits of a drawer.
 const (
-	MaxInDrawer   = 1000 // entries and folders
+	MaxInDrawer   = 6000 // entries and folders
 	MaxDrawerPath = 500  // bytes of a folder's path
 	MaxKeepDays   = 3650
 )
