@@ -100,6 +100,10 @@ func (c *Changes) converted(ctx context.Context, id chat.MessageID, aes content.
 	if err != nil || r.File == nil || r.File.Root != aes.Original || r.Sealed != nil {
 		return false, nil
 	}
+	// A confirmation for packet radios does not pass: it was given for one transmission.
+	if err := chat.PassRule(ctx, c.Cfg.Agent, aes.Original, aes.Seal.Blob.Root); err != nil {
+		return false, err
+	}
 	t := c.hist.Begin()
 	r.File = &history.FileRecord{Root: aes.Seal.Blob.Root, Done: true, Whole: r.File.Body, WholeRoot: r.File.Root, Before: r.File.Before}
 	r.File.Body, t.Err = aes.Encode()
