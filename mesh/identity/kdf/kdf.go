@@ -24,6 +24,8 @@ import (
 	"runtime/debug"
 
 	"golang.org/x/crypto/argon2"
+
+	"outrider/mesh/memory"
 )
 
 // The algorithms.
@@ -148,6 +150,11 @@ func Derive(ctx context.Context, password []byte, salt [16]byte, p Params) (key 
 	if err := ctx.Err(); err != nil {
 		return key, fmt.Errorf("kdf: wait for a turn: %w", err)
 	}
+	release, err := memory.Use(ctx, int64(p.MemoryKiB)<<10)
+	if err != nil {
+		return key, fmt.Errorf("kdf: wait for memory: %w", err)
+	}
+	defer release()
 	if p.ID == Argon2id && !p.isTestCost() {
 		defer debug.FreeOSMemory() // 64 MiB idle until the next collection would be an eighth of a small board
 	}

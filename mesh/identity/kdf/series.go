@@ -6,6 +6,8 @@ import (
 	"runtime/debug"
 
 	"golang.org/x/sync/errgroup"
+
+	"outrider/mesh/memory"
 )
 
 // ForGenerated is the lowest cost that every release accepts. It is for random
@@ -35,12 +37,14 @@ func Series(ctx context.Context, n int, do func(ctx context.Context, i int) erro
 		case <-ctx.Done():
 			return ctx.Err()
 		}
+		release := memory.Job(maxMiB << 20)
 		var g errgroup.Group
 		g.SetLimit(seriesWorkers)
 		for i := from; i < min(n, from+seriesRound); i++ {
 			g.Go(func() error { return do(inTurn, i) })
 		}
 		err := g.Wait()
+		release()
 		if <-running; err != nil {
 			return err
 		}
