@@ -126,6 +126,7 @@ func (c *client) run(ctx context.Context, h clientHandler) {
 // about and passed over; what breaks the stream ends it.
 func (c *client) read(ctx context.Context, h clientHandler) {
 	r := stream.Patient(c.conn, idleTime)
+	defer r.Release()
 	defer func() { c.env.note(func(st *Stats) { st.Junk += r.Junk() }) }()
 	for known := ""; ctx.Err() == nil; {
 		if uid, _, _ := c.identity(); uid != known {

@@ -20,6 +20,8 @@ import (
 	"unicode/utf8"
 
 	"golang.org/x/text/encoding/charmap"
+
+	"outrider/mesh/memory"
 )
 
 // Limits of a package.
@@ -84,12 +86,10 @@ type entryXML struct {
 // bounded by size and MaxInflated. The error wraps ErrUnsafe and says what is
 // wrong, unless reading r itself failed. With ErrNoManifest, the manifest lists all files.
 func Check(r io.ReaderAt, size int64) (Manifest, error) {
-	z, err := zip.NewReader(r, size)
-	switch {
-	case err != nil && !errors.Is(err, zip.ErrInsecurePath):
-		return Manifest{}, ErrNoZip
-	case len(z.File) > MaxEntries:
-		return Manifest{}, refused(fmt.Sprintf("it has %d entries, the limit is %d", len(z.File), MaxEntries))
+	defer memory.Job(min(size, memory.MaxJob) * 4096)() // a manifest inflates, and grows again when parsed
+	z, err := openZip(r, size)
+	if err != nil {
+		return Manifest{}, err
 	}
 	budget := min(MaxInflated, max(freeRatio, size*MaxRatio))
 	var found, plain Manifest

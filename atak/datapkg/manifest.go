@@ -11,7 +11,7 @@ import (
 )
 
 var (
-	errLargeManifest  = refused(fmt.Sprintf("its manifest has more than %d MiB or %d entries, or an element of more than %d MiB", maxManifest>>20, MaxEntries, maxElement>>20))
+	errLargeManifest  = refused(fmt.Sprintf("its manifest has more than %d MiB, %d MiB of names or %d entries, or an element of more than %d MiB", maxManifest>>20, maxNames>>20, MaxEntries, maxElement>>20))
 	errManifestClimbs = refused("its manifest names a file outside of the package's folder")
 )
 
@@ -34,7 +34,7 @@ func readManifest(f *zip.File, folder string) (Manifest, error) {
 		element.N = maxElement
 		token, err := d.RawToken()
 		switch {
-		case element.N == 0 || len(p.Entries) > MaxEntries || p.pathBytes > maxManifest:
+		case element.N == 0 || len(p.Entries) > MaxEntries || p.pathBytes > maxNames:
 			return Manifest{}, errLargeManifest
 		case err != nil:
 			return Manifest{}, nil
@@ -90,6 +90,7 @@ func (p *manifestParser) start(e xml.StartElement) error {
 			p.Name = value
 		case "Content uid":
 			p.Entries[len(p.Entries)-1].UID = value
+			p.pathBytes += len(value)
 		}
 	}
 	return nil

@@ -10,6 +10,8 @@ import (
 	"path"
 	"strconv"
 	"strings"
+
+	"outrider/mesh/memory"
 )
 
 // A Writer makes a package of files of any size and name. The same files give the same
@@ -78,25 +80,32 @@ func FileName(name string) string {
 // Each calls do for every file that a package's manifest lists and does not ignore. The
 // package has passed Check, which gave m.
 func Each(r io.ReaderAt, size int64, m Manifest, do func(e Entry, r io.Reader) error) error {
-	z, err := zip.NewReader(r, size)
-	if err != nil && !errors.Is(err, zip.ErrInsecurePath) {
-		return ErrNoZip
+	release := memory.Job(8 * size)
+	defer release()
+	z, err := openZip(r, size)
+	if err != nil {
+		return err
 	}
 	listed := map[string]Entry{}
 	for _, e := range m.Entries {
 		listed[e.Path] = e
 	}
+	var entries []Entry
+	var files []*zip.File
 	for _, f := range z.File {
-		e, ok := listed[entryName(f.Name)]
-		if !ok || e.Ignored || f.FileInfo().IsDir() {
-			continue
+		if e, ok := listed[entryName(f.Name)]; ok && !e.Ignored && !f.FileInfo().IsDir() {
+			delete(listed, e.Path) // of two entries with one name, the first counts
+			entries, files = append(entries, e), append(files, f)
 		}
-		delete(listed, e.Path) // of two entries with one name, the first counts
+	}
+	z.File = nil
+	release() // do may wait for memory itself
+	for i, f := range files {
 		body, err := f.Open()
 		if err != nil {
 			return refused("an entry is damaged")
 		}
-		if err := errors.Join(do(e, body), body.Close()); err != nil {
+		if err := errors.Join(do(entries[i], body), body.Close()); err != nil {
 			return err
 		}
 	}

@@ -142,6 +142,7 @@ func (in *intake) serve(ctx context.Context, conn net.Conn) {
 
 // events reads a stream to its end.
 func (in *intake) events(r *tak.Reader, tell func(string), each func(job)) error {
+	defer r.Release()
 	for {
 		m, err := r.Next()
 		switch {

@@ -26,6 +26,7 @@ import (
 	"outrider/atak/cot"
 	"outrider/atak/tak"
 	"outrider/mesh/egress"
+	"outrider/mesh/memory"
 )
 
 // A Packet is an event on its way to any number of readers. Each of its forms is
@@ -87,6 +88,9 @@ func (p *Packet) frame() []byte {
 
 // Parse reads a message. Of a client's <auth> it returns the device's uid alone.
 func Parse(m tak.Message) (e cot.Event, auth bool, err error) {
+	if len(m.Data) > 8<<10 {
+		defer memory.Job(32 * int64(len(m.Data)))() // a tag's attributes are decoded before they can be counted
+	}
 	if m.Proto {
 		e, err = cot.ParseProto(m.Data)
 		return e, false, err

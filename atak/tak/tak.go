@@ -15,10 +15,13 @@ package tak
 import (
 	"bufio"
 	"bytes"
+	"context"
 	"encoding/binary"
 	"errors"
 	"fmt"
 	"io"
+
+	"outrider/mesh/memory"
 )
 
 // TAK's own port numbers, which clients expect; used only while the bridge is on.
@@ -34,6 +37,8 @@ const (
 	MaxMessage = 1 << 20  // bytes of one message
 	MaxSkipped = 16 << 20 // bytes of one that is passed over for its size
 	maxJunk    = 64 << 10 // bytes between two messages
+
+	smallMessage = 32 << 10 // bytes that every connection may buffer
 )
 
 const magic = 0xBF
@@ -58,8 +63,9 @@ type Message struct {
 
 // A Reader reads messages. Its memory is bounded by MaxMessage.
 type Reader struct {
-	r    *bufio.Reader
-	junk uint64
+	r       *bufio.Reader
+	junk    uint64
+	release func() // of the memory of a large message
 }
 
 // NewReader returns a Reader of r.
@@ -69,9 +75,27 @@ func NewReader(r io.Reader) *Reader { return &Reader{r: bufio.NewReaderSize(r, 1
 // counted.
 func (r *Reader) Junk() uint64 { return r.junk }
 
+// reserve is called for a message of more than smallMessage bytes.
+func (r *Reader) reserve() (err error) {
+	if r.release == nil {
+		r.release, err = memory.Hold(context.Background(), 2*MaxMessage) // as bytes, and parsed
+	}
+	return err
+}
+
+// Release returns the last message's share of the memory budget, as Next does too.
+// A process that has set a cap must call it when it stops reading.
+func (r *Reader) Release() {
+	if r.release != nil {
+		r.release()
+		r.release = nil
+	}
+}
+
 // Next returns the next message. It fails with io.EOF at the end, and with
 // io.ErrUnexpectedEOF when the stream ends inside a message.
 func (r *Reader) Next() (Message, error) {
+	r.Release()
 	for skipped := 0; skipped <= maxJunk; skipped++ {
 		c, err := r.r.ReadByte()
 		if err != nil {
@@ -114,6 +138,10 @@ func (r *Reader) frame() (Message, error) {
 			return Message{}, err
 		}
 		return Message{}, ErrSkipped
+	case n > smallMessage:
+		if err := r.reserve(); err != nil {
+			return Message{}, err
+		}
 	}
 	var b bytes.Buffer
 	if _, err := io.CopyN(&b, r.r, int64(n)); err != nil {
@@ -136,6 +164,11 @@ func (r *Reader) document() (Message, error) {
 		}
 		if err != nil {
 			return Message{}, err
+		}
+		if len(b) == smallMessage {
+			if err := r.reserve(); err != nil {
+				return Message{}, err
+			}
 		}
 		if len(b) >= MaxMessage {
 			if skipped += len(b); skipped >= MaxSkipped {

@@ -14,6 +14,7 @@ import (
 
 	"golang.org/x/text/encoding/charmap"
 
+	"outrider/mesh/memory"
 	"outrider/offline/typed"
 )
 
@@ -67,6 +68,7 @@ func Read(raw []byte, headings func([]string) int) (*Table, error) {
 	if len(raw) > MaxBytes {
 		return nil, fmt.Errorf("it is larger than %d MiB", MaxBytes>>20)
 	}
+	defer memory.Job(memory.MaxJob)()
 	if IsWorkbook(raw) {
 		return readWorkbook(raw)
 	}

@@ -72,7 +72,9 @@ func (w *workbook) walk(name string, on map[string]handler) error {
 	if w.left -= info.Size(); w.left < 0 { // package zip holds a part to its stated size
 		return errUnpacked
 	}
-	for d := xml.NewDecoder(f); ; {
+	source, seen := newTokens(f), 0
+	for d := xml.NewTokenDecoder(source); ; {
+		source.in.N = maxElement
 		token, err := d.Token()
 		if errors.Is(err, io.EOF) {
 			return nil
@@ -80,6 +82,9 @@ func (w *workbook) walk(name string, on map[string]handler) error {
 			return errWorkbook
 		}
 		if e, ok := token.(xml.StartElement); ok && on[e.Name.Local] != nil {
+			if seen++; seen > maxCells+maxRows {
+				return errUnpacked
+			}
 			if err := on[e.Name.Local](d, &e); err != nil {
 				return err
 			}

@@ -1,0 +1,53 @@
+package datapkg
+
+import (
+	"archive/zip"
+	"bytes"
+	"errors"
+	"fmt"
+	"io"
+)
+
+// maxNames bounds the bytes of a zip file's directory, and of the paths and uids in a manifest.
+const maxNames = 20 << 20
+
+var errLargeDirectory = refused(fmt.Sprintf("it has more than %d entries, or their list has more than %d MiB", MaxEntries, maxNames>>20))
+
+// openZip stops early at a directory that is too large. Package zip would load all of it,
+// whatever size the file states, into five times as much memory.
+func openZip(r io.ReaderAt, size int64) (*zip.Reader, error) {
+	d := &directoryReader{file: r}
+	z, err := zip.NewReader(d, size)
+	switch {
+	case errors.Is(err, errLargeDirectory):
+		return nil, errLargeDirectory
+	case err != nil && !errors.Is(err, zip.ErrInsecurePath):
+		return nil, ErrNoZip
+	case len(z.File) > MaxEntries:
+		return nil, refused(fmt.Sprintf("it has %d entries, the limit is %d", len(z.File), MaxEntries))
+	}
+	d.done = true
+	for _, f := range z.File {
+		f.Extra, f.Comment = nil, "" // Extra pins a second copy of the name
+	}
+	return z, nil
+}
+
+// A directoryReader counts what is read until the directory is done.
+type directoryReader struct {
+	file           io.ReaderAt
+	bytes, entries int
+	done           bool
+}
+
+func (d *directoryReader) ReadAt(p []byte, at int64) (int, error) {
+	const readTwice = 2000 // entries, in the search for the directory's end
+	n, err := d.file.ReadAt(p, at)
+	if !d.done {
+		d.bytes, d.entries = d.bytes+n, d.entries+bytes.Count(p[:n], []byte("PK\x01\x02"))
+		if d.bytes > maxNames || d.entries > MaxEntries+readTwice {
+			return 0, errLargeDirectory
+		}
+	}
+	return n, err
+}
