@@ -5,30 +5,34 @@ import (
 	"runtime/debug"
 
 	"golang.org/x/sys/unix"
+
+	"outrider/node/internal/machine"
 )
 
 // A budget is the bytes of memory that the work on one file may still take.
 type budget int64
 
 const (
-	minBudget = 160 << 20 // with the rest of a node, this fits in 256 MB
+	minBudget = 160 << 20 // unless the memory cap leaves less
 	maxBudget = 1536 << 20
 
-	moreMemory = "use outrider photo on a larger machine, or raise the node's memory_limit_mb"
+	moreMemory = "use outrider photo on a larger machine, or give the node more memory and a higher memory_limit_mb"
 )
 
-// budgetFor follows the memory limit of the process, up to half of the machine.
-// A file that is itself in memory counts against it.
+// processBudget follows the soft memory limit of the process, up to two thirds of its cap.
+func processBudget() int64 {
+	return min(max(minBudget, debug.SetMemoryLimit(-1)), maxBudget, machine.MemoryCap()/3*2)
+}
+
+// budgetFor is what to ask for. A file that is itself in memory counts against it.
 func budgetFor(f *os.File, size int64) budget {
-	var machine unix.Sysinfo_t
-	_ = unix.Sysinfo(&machine) // then the minimum applies
-	b := max(minBudget, min(maxBudget, debug.SetMemoryLimit(-1), int64(machine.Totalram)*int64(machine.Unit)/2))
+	b := processBudget()
 	var fs unix.Statfs_t
 	var st unix.Stat_t
 	if fd := int(f.Fd()); unix.Fstatfs(fd, &fs) == nil && fs.Type == unix.TMPFS_MAGIC && unix.Fstat(fd, &st) == nil && st.Nlink == 0 {
 		b -= size
 	}
-	return budget(b)
+	return budget(max(b, 0))
 }
 
 // take reports whether n bytes were left. After one failure, all calls fail.

@@ -40,7 +40,7 @@ func TestTheDecoderTakesNoMoreThanEstimated(t *testing.T) {
 	for _, frame := range []byte{baselineFrame, progressiveFrame} {
 		for _, components := range []string{subsampled, fullColour, rgb, "1\x22\x00"} {
 			s, _ := readStill(blank(frame, 800, components))
-			if got, want := allocated(func() { must(s.decode(minBudget)) }), s.jpegBytes(800*800); got > want+256<<10 || got < want/2 {
+			if got, want := allocated(func() { must(s.decode(minBudget, "")) }), s.jpegBytes(800*800); got > want+256<<10 || got < want/2 {
 				t.Errorf("%x, %q: %d bytes, estimated %d", frame, components, got, want)
 			}
 		}

@@ -13,6 +13,7 @@ import (
 	"strconv"
 	"time"
 
+	"outrider/mesh/memory"
 	"outrider/node/internal/sandbox"
 )
 
@@ -46,6 +47,7 @@ func (f ffmpeg) run(ctx context.Context, side int, room int64, args ...string) (
 	if err != nil {
 		return nil, 0, err
 	}
+	defer memory.OffHeap(int64(*f.left))()
 	limits := sandbox.Limits{Memory: int64(*f.left) - room, Output: room}
 	threads := strconv.Itoa(max(1, min(runtime.NumCPU(), int(limits.Memory/threadMemory))))
 	scale := fmt.Sprintf("scale=w='min(%d,iw)':h='min(%[1]d,ih)':force_original_aspect_ratio=decrease:force_divisible_by=2", side)
@@ -86,5 +88,5 @@ func (f ffmpeg) frame(ctx context.Context, side int) (image.Image, error) {
 	if err != nil {
 		return nil, f.failure(err)
 	}
-	return s.decode(*f.left - budget(2*n))
+	return s.decode(*f.left-budget(2*n), moreMemory)
 }

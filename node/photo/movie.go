@@ -15,6 +15,8 @@ const (
 	maxIndex = 32 << 20 // bytes of the box moov, which is held in memory
 	maxBoxes = 1 << 18  // at the top of a file
 
+	visualEntry = 78 // bytes of a video's sample description before its boxes
+
 	pieceCost = 512 // bytes of memory for a box or chunk, in all the growing lists that it passes through
 )
 
@@ -79,16 +81,23 @@ type index struct {
 	fragmented bool
 	photos     bool // the frames of a track are JPEG, PNG or TIFF files
 	left       *budget
+
+	// For cleanFrames.
+	runs        []frameRun
+	fragments   []piece
+	formats     map[int64]nalFormat // by track
+	sampleSizes map[int64]int64     // by track
+	opaque      bool                // a video track is neither H.264 nor H.265
+	mixed       bool                // a track changes its codec
 }
 
-// cleanMovie returns a file without all but its picture and sound, and whether its frames
-// are photos, whose own metadata remains.
-func cleanMovie(file io.ReaderAt, length int64, left *budget) (clean *io.SectionReader, photos bool, err error) {
-	ix := index{left: left}
+// cleanMovie returns a file without all but its picture and sound. Metadata inside frames remains.
+func cleanMovie(file io.ReaderAt, length int64, left *budget) (clean *io.SectionReader, ix *index, err error) {
+	ix = &index{left: left, formats: map[int64]nalFormat{}, sampleSizes: map[int64]int64{}}
 	if clean, err = ix.read(file, length); *left < 0 {
-		return nil, false, errLargeIndex
+		return nil, nil, errLargeIndex
 	}
-	return clean, ix.photos, err
+	return clean, ix, err
 }
 
 func (ix *index) read(file io.ReaderAt, length int64) (*io.SectionReader, error) {
@@ -119,7 +128,9 @@ func (ix *index) read(file io.ReaderAt, length int64) (*io.SectionReader, error)
 		case name == "mdat":
 			media = append(media, piece{at: at + head, end: at + size})
 		case slices.Contains([]string{"ftyp", "styp", "sidx", "moof", "mfra"}, name):
-			begins = piece{at: at, end: at + size}
+			if begins = (piece{at: at, end: at + size}); name == "moof" {
+				ix.fragments = append(ix.fragments, begins)
+			}
 		default:
 			copy(begins.data[4:], "free")
 		}
@@ -216,6 +227,7 @@ func (ix *index) clean(parent string, b []byte) bool {
 			return ix.clean(name, body)
 		case name == "mvex":
 			ix.fragmented = true
+			return ix.noteDefaults(body)
 		case (name == "mvhd" || name == "tkhd" || name == "mdhd") && len(body) >= 20:
 			clear(body[4 : 12+8*min(body[0], 1)]) // when it was made and changed
 		}
@@ -251,14 +263,19 @@ func (ix *index) track(trak []byte) (keep, ok bool) {
 		ix.others = true
 		return false, true
 	}
-	ix.video = ix.video || string(handler[8:12]) == "vide"
 	ix.photos = ix.photos || hasPhotoFrames(find(tables, "stsd"))
-	return true, ix.measure(ix.starts[first:], find(tables, "stsc"), find(tables, "stsz"))
+	firstChunk := len(ix.chunks)
+	ok = ix.measure(ix.starts[first:], find(tables, "stsc"), find(tables, "stsz"))
+	if string(handler[8:12]) == "vide" {
+		ix.video = true
+		ix.noteFormat(find(trak, "tkhd"), find(tables, "stsd"), firstChunk)
+	}
+	return true, ok
 }
 
 // hasPhotoFrames reads the sample descriptions of a track.
 func hasPhotoFrames(stsd []byte) (found bool) {
-	const visualEntry, jpegObject, pngObject = 78, 0x6c, 0x6d
+	const jpegObject, pngObject = 0x6c, 0x6d
 	each(stsd[min(len(stsd), 8):], func(name string, _, body []byte) bool {
 		found = slices.Contains([]string{"jpeg", "mjpa", "mjpb", "mjpg", "MJPG", "AVDJ", "dmb1", "png ", "tiff"}, name)
 		if name == "mp4v" && len(body) > visualEntry {

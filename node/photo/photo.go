@@ -7,6 +7,7 @@ package photo
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -17,6 +18,7 @@ import (
 	"strings"
 
 	"outrider/mesh/envelope/content"
+	"outrider/mesh/memory"
 )
 
 // A Size is a form in which a photo or a video is sent.
@@ -72,12 +74,17 @@ type Made struct {
 	Preview   []byte   // a JPEG; nil for none
 	Notes     []string // what the sender should know
 
-	memory *os.File
-	left   budget
+	memory  *os.File
+	left    budget
+	release func()
 }
 
-// Close frees what a smaller video lies in.
+// Close frees its memory.
 func (m *Made) Close() error {
+	if m.release != nil {
+		m.set(nil)
+		defer m.release()
+	}
 	if m.memory == nil {
 		return nil
 	}
@@ -100,11 +107,17 @@ func Make(ctx context.Context, f *os.File, name string, size Size) (*Made, error
 	if err != nil {
 		return nil, fmt.Errorf("photo: %w", err)
 	}
-	m := &Made{SectionReader: io.NewSectionReader(f, 0, st.Size()), Name: name, left: budgetFor(f, st.Size())}
 	head := make([]byte, 12)
 	if _, err := f.ReadAt(head, 0); err != nil && !errors.Is(err, io.EOF) {
 		return nil, fmt.Errorf("photo: %w", err)
 	}
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	granted, release, err := memory.Borrow(ctx, int64(budgetFor(f, st.Size())), func() { cancel(memory.ErrBusy) })
+	if err != nil {
+		return nil, err
+	}
+	m := &Made{SectionReader: io.NewSectionReader(f, 0, st.Size()), Name: name, left: budget(granted), release: release}
 	if cleanerFor(head) != nil {
 		err = m.still(ctx, f, size)
 	} else {
@@ -114,7 +127,7 @@ func Make(ctx context.Context, f *os.File, name string, size Size) (*Made, error
 		m.Notes, err = append(m.Notes, "it has no preview: its kind is not known here, or it is too large"), nil
 	}
 	if err != nil {
-		return nil, errors.Join(err, m.Close())
+		return nil, errors.Join(cmp.Or(context.Cause(ctx), err), m.Close())
 	}
 	if size == Original {
 		m.Notes = append(m.Notes, "it goes as it is, with the place where it was taken if it has one")
@@ -126,7 +139,9 @@ func (m *Made) still(ctx context.Context, f *os.File, size Size) error {
 	if m.Size() > MaxStill {
 		return Refusal(fmt.Sprintf("a photo has at most %d MiB: scale it down, or send it as the original, which keeps its location", MaxStill>>20))
 	}
-	m.left -= budget(m.Size())
+	if !m.left.take(m.Size()) {
+		return Refusal("that photo does not fit into the free memory: try again later, " + moreMemory)
+	}
 	s, err := loadStill(m.SectionReader)
 	if err != nil {
 		return err
@@ -161,7 +176,7 @@ func (m *Made) still(ctx context.Context, f *os.File, size Size) error {
 func (m *Made) pixels(ctx context.Context, f *os.File, s still, side int) (image.Image, error) {
 	switch {
 	case s.mediaType == "image/jpeg" || s.mediaType == "image/png":
-		return s.decode(m.left)
+		return s.decode(m.left, moreMemory)
 	case s.demuxer == "":
 		return nil, errors.New("HEIC and AVIF are not decoded if they are rotated or have several parts")
 	}

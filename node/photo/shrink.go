@@ -15,15 +15,24 @@ import (
 
 const maxScans = 100
 
+// Decode decodes a JPEG or PNG, if that fits into memory beside so many other bytes.
+func Decode(data []byte, beside int64) (image.Image, error) {
+	s, ok := readStill(data)
+	if !ok || s.mediaType != "image/jpeg" && s.mediaType != "image/png" {
+		return nil, errors.New("it is not a complete JPEG or PNG")
+	}
+	return s.decode(budget(max(0, processBudget()-beside-2*int64(len(data)))), "crop it or scale it down")
+}
+
 // decode looks at what the pixels would cost first: a small file can unfold to gigabytes.
-func (s still) decode(left budget) (img image.Image, err error) {
+func (s still) decode(left budget, advice string) (img image.Image, err error) {
 	c, _, err := image.DecodeConfig(bytes.NewReader(s.clean))
 	if err == nil && (int64(c.Width)*int64(c.Height) > MaxPixels || s.scans > maxScans) {
 		return nil, fmt.Errorf("it has over %d million pixels or %d scans", MaxPixels/1_000_000, maxScans)
 	}
 	if err == nil {
 		if cost := s.decodingCost(int64(c.Width), int64(c.Height)); cost > int64(left) {
-			return nil, fmt.Errorf("decoding it needs %d MiB of memory, and %d are allowed (%s)", cost>>20, left>>20, moreMemory)
+			return nil, fmt.Errorf("decoding it needs %d MiB of memory, and %d are allowed (%s)", cost>>20, left>>20, advice)
 		}
 		img, _, err = image.Decode(bytes.NewReader(s.clean))
 	}

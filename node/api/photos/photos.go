@@ -9,9 +9,11 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"os"
 	"runtime/debug"
 	"time"
 
+	"outrider/mesh/memory"
 	"outrider/node/api/wire"
 	"outrider/node/chat"
 	"outrider/node/photo"
@@ -43,7 +45,12 @@ type Call struct {
 
 func invalid(text string) error { return &chat.Plain{Text: text, Is: chat.ErrInvalid} }
 
-var errTooLarge = invalid(fmt.Sprintf("the node removes location metadata from files of %d MiB at most: send a larger video with outrider photo", MaxBytes>>20))
+// maxUpload is less than MaxBytes on a node with little memory.
+func maxUpload() int64 { return min(MaxBytes, memory.MaxHold()>>20<<20) }
+
+func tooLarge() error {
+	return invalid(fmt.Sprintf("the node removes location metadata from files of %d MiB at most: send a larger video with outrider photo", maxUpload()>>20))
+}
 
 // Send sends it, and returns what the sender should know.
 func (d Converter) Send(ctx context.Context, c Call) (m chat.Message, notes []string, err error) {
@@ -62,8 +69,8 @@ func (d Converter) Send(ctx context.Context, c Call) (m chat.Message, notes []st
 		return m, nil, invalid(err.Error())
 	case c.Preview != "":
 		return m, nil, invalid("preview goes with size=" + wire.PhotoReady)
-	case c.Length > MaxBytes:
-		return m, nil, errTooLarge
+	case c.Length > maxUpload():
+		return m, nil, tooLarge()
 	}
 	c.Patiently(func() {
 		select {
@@ -88,9 +95,10 @@ func (c Call) makeAndSend(ctx context.Context, size photo.Size) (m chat.Message,
 	if err != nil {
 		return m, nil, err
 	}
-	defer f.Close()
-	if n, err := io.Copy(f, io.LimitReader(c.Body, MaxBytes+1)); err != nil || n > MaxBytes {
-		return m, nil, cmp.Or(err, errTooLarge)
+	in := upload{file: f}
+	defer in.close()
+	if err := in.receive(ctx, c.Body); err != nil {
+		return m, nil, err
 	}
 	made, err := photo.Make(ctx, f, c.Draft.Name, size)
 	if errors.Is(err, context.DeadlineExceeded) {
@@ -103,4 +111,35 @@ func (c Call) makeAndSend(ctx context.Context, size photo.Size) (m chat.Message,
 	c.Draft.Name, c.Draft.MediaType, c.Draft.Preview = made.Name, cmp.Or(made.MediaType, c.Draft.MediaType), string(made.Preview)
 	m, err = c.Send(ctx, c.Draft, made)
 	return m, made.Notes, err
+}
+
+// An upload is an in-memory file that reserves memory as it grows.
+type upload struct {
+	file     *os.File
+	releases []func()
+}
+
+func (u *upload) receive(ctx context.Context, body io.Reader) error {
+	const step = 1 << 20
+	for size := int64(0); ; {
+		release, err := memory.Hold(ctx, step)
+		if err != nil {
+			return err
+		}
+		u.releases = append(u.releases, memory.OffHeap(step), release)
+		n, err := io.Copy(u.file, io.LimitReader(body, step))
+		if size += n; size > maxUpload() {
+			return tooLarge()
+		}
+		if err != nil || n < step {
+			return err
+		}
+	}
+}
+
+func (u *upload) close() {
+	u.file.Close()
+	for _, release := range u.releases {
+		release()
+	}
 }

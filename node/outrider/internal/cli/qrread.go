@@ -13,6 +13,8 @@ import (
 
 	"github.com/makiuchi-d/gozxing"
 	"github.com/makiuchi-d/gozxing/qrcode"
+
+	"outrider/node/photo"
 )
 
 // Bounds of a picture that is looked at for a QR code.
@@ -38,10 +40,10 @@ func readQR(r io.Reader) (text string, err error) {
 	switch {
 	case err != nil:
 		return "", fmt.Errorf("%w: %v", errNoQR, err)
-	case len(raw) > pictureMax || conf.Width*conf.Height > pixelsMax:
+	case len(raw) > pictureMax || int64(conf.Width)*int64(conf.Height) > pixelsMax:
 		return "", fmt.Errorf("%w: it is larger than %d MiB or %d million pixels", errNoQR, pictureMax>>20, pixelsMax>>20)
 	}
-	img, _, err := image.Decode(bytes.NewReader(raw))
+	img, err := photo.Decode(raw, 2*int64(conf.Width)*int64(conf.Height)) // the search makes a grey and a binary copy
 	if err != nil {
 		return "", fmt.Errorf("%w: %v", errNoQR, err)
 	}
