@@ -161,7 +161,7 @@ func Examine(ctx context.Context, e Env) []Finding {
 	e = e.withDefaults()
 	out := []Finding{}
 	for _, check := range []func(context.Context, Env) []Finding{
-		checkFolder, checkDamage, checkConfig, checkClock, checkDisk, checkStore, checkMemory, checkCPU, checkFiles,
+		checkFolder, checkDamage, checkConfig, checkClock, checkDisk, checkStore, checkMemory, checkCPU, checkFiles, checkSandbox, checkFlash,
 		checkNode, checkPorts, checkFirewall, checkPage, checkMesh, checkRadio, checkPacketRadios, checkPolicy, checkATAK, checkCalls, checkPosition, checkCore, checkArchive, checkCarry, checkEndings,
 	} {
 		out = append(out, check(ctx, e)...)

@@ -11,6 +11,8 @@ import (
 
 	"golang.org/x/sys/cpu"
 	"golang.org/x/sys/unix"
+
+	"outrider/node/internal/machine"
 )
 
 // What a login needs: the derivation of a key (decisions 25), and room for
@@ -33,12 +35,12 @@ func checkMemory(ctx context.Context, e Env) (out []Finding) {
 	if e.Running.PID > 0 {
 		pid = strconv.Itoa(e.Running.PID)
 	}
-	for _, g := range groups(e.Proc, e.Sys, pid) {
-		if free := g.limit - min(g.used, g.limit); free < need {
-			out = append(out, found("memory-cgroup", "group", g.name, "free", size(free), "need", size(need)))
+	for _, g := range machine.Groups(e.Proc, e.Sys, pid) {
+		if free := g.Limit - min(g.Used, g.Limit); free < need {
+			out = append(out, found("memory-cgroup", "group", g.Name, "free", size(free), "need", size(need)))
 		}
-		if l := uint64(e.Config.MemoryLimit()); l > g.limit {
-			out = append(out, found("memory-setting", "setting", size(l), "limit", size(g.limit), "group", g.name))
+		if l := uint64(e.Config.MemoryLimit()); l > g.Limit {
+			out = append(out, found("memory-setting", "setting", size(l), "limit", size(g.Limit), "group", g.Name))
 		}
 	}
 	return append(out, checkSwap(ctx, e)...)
@@ -61,76 +63,6 @@ func available(path string) (bytes uint64, ok bool) {
 		}
 	}
 	return bytes, ok
-}
-
-// A group is a control group with a limit.
-type group struct {
-	name        string
-	limit, used uint64 // bytes
-}
-
-// groups lists the control groups with a memory limit that a process is in,
-// of either version (cgroups(7)).
-func groups(proc, sys, pid string) (out []group) {
-	raw, err := os.ReadFile(filepath.Join(proc, pid, "cgroup"))
-	if err != nil {
-		return nil
-	}
-	for line := range strings.Lines(string(raw)) {
-		f := strings.SplitN(strings.TrimSpace(line), ":", 3)
-		if len(f) != 3 {
-			continue
-		}
-		switch {
-		case f[0] == "0":
-			for _, root := range []string{"fs/cgroup", "fs/cgroup/unified"} {
-				out = append(out, limits(filepath.Join(sys, root), f[2], "memory.max", "memory.current")...)
-			}
-		case strings.Contains(","+f[1]+",", ",memory,"):
-			out = append(out, limits(filepath.Join(sys, "fs/cgroup/memory"), f[2], "memory.limit_in_bytes", "memory.usage_in_bytes")...)
-		}
-	}
-	return out
-}
-
-// limits walks up from a group to the root. Inactive pages of files can be
-// had back, so they do not count as used.
-func limits(root, name, limitFile, usedFile string) (out []group) {
-	const none = 1 << 60 // version 1 writes a huge number for "no limit"
-	for at := filepath.Clean("/" + name); ; at = filepath.Dir(at) {
-		limit, ok := figure(filepath.Join(root, at, limitFile))
-		used, ok2 := figure(filepath.Join(root, at, usedFile))
-		if ok && ok2 && limit < none {
-			used -= min(used, statFigure(filepath.Join(root, at, "memory.stat"), "inactive_file"))
-			out = append(out, group{at, limit, used})
-		}
-		if at == "/" {
-			return out
-		}
-	}
-}
-
-func figure(path string) (uint64, bool) {
-	raw, err := os.ReadFile(path)
-	if err != nil {
-		return 0, false
-	}
-	n, err := strconv.ParseUint(strings.TrimSpace(string(raw)), 10, 64)
-	return n, err == nil // "max" is no number
-}
-
-func statFigure(path, key string) uint64 {
-	raw, err := os.ReadFile(path)
-	if err != nil {
-		return 0
-	}
-	for line := range strings.Lines(string(raw)) {
-		if v, ok := strings.CutPrefix(line, key+" "); ok {
-			n, _ := strconv.ParseUint(strings.TrimSpace(v), 10, 64)
-			return n
-		}
-	}
-	return 0
 }
 
 // checkCPU asks what crypto/aes would ask.

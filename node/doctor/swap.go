@@ -7,9 +7,10 @@ import (
 	"path/filepath"
 	"strconv"
 	"strings"
-	"syscall"
 
 	"golang.org/x/sys/unix"
+
+	"outrider/node/internal/machine"
 )
 
 // checkSwap names swap that can take the open keys of a node.
@@ -81,12 +82,15 @@ func sealedSwap(sys, name string) bool {
 	if strings.HasPrefix(name, "/dev/") {
 		return sealedDevice(filepath.Join(sys, "class/block", filepath.Base(name)), 0)
 	}
-	info, err := os.Stat(name) // a file: the device below its file system decides
-	if err != nil {
-		return false
-	}
-	st, ok := info.Sys().(*syscall.Stat_t)
-	return ok && sealedDevice(filepath.Join(sys, "dev/block", fmt.Sprintf("%d:%d", unix.Major(uint64(st.Dev)), unix.Minor(uint64(st.Dev)))), 0)
+	device, ok := deviceOf(sys, name)
+	return ok && sealedDevice(device, 0)
+}
+
+// deviceOf returns the sysfs directory of the block device that holds a file.
+func deviceOf(sys, name string) (string, bool) {
+	var st unix.Stat_t
+	err := unix.Stat(name, &st)
+	return filepath.Join(sys, "dev/block", fmt.Sprintf("%d:%d", unix.Major(uint64(st.Dev)), unix.Minor(uint64(st.Dev)))), err == nil
 }
 
 // sealedDevice looks for dm-crypt in a block device, or below each part of it.
@@ -116,7 +120,7 @@ func swapless(proc, sys, pid string) bool {
 		name, ok := strings.CutPrefix(strings.TrimSpace(line), "0::")
 		for at := filepath.Clean("/" + name); ok && at != "/"; at = filepath.Dir(at) {
 			for _, root := range []string{"fs/cgroup", "fs/cgroup/unified"} {
-				if most, ok := figure(filepath.Join(sys, root, at, "memory.swap.max")); ok && most == 0 {
+				if most, ok := machine.Number(filepath.Join(sys, root, at, "memory.swap.max")); ok && most == 0 {
 					return true
 				}
 			}
