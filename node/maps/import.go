@@ -2,12 +2,14 @@ package maps
 
 import (
 	"bytes"
+	"context"
 	"errors"
 	"io"
 	"os"
 	"path/filepath"
 	"strings"
 
+	"outrider/mesh/memory"
 	"outrider/node/maps/internal/layer"
 	"outrider/node/maps/internal/sqlite"
 )
@@ -15,6 +17,8 @@ import (
 const (
 	layerExt  = ".geojson"
 	converted = ".converted" // like incoming, for the result of an import
+
+	importMemory = 56 << 20 // the index of the tiles, and those being reprojected
 )
 
 // imports maps the formats that are converted on arrival to those that are stored.
@@ -93,6 +97,11 @@ func importError(err error) error {
 }
 
 func importTiles(out io.WriterAt, file io.ReaderAt, size int64, mayWarp int) error {
+	release, err := memory.Hold(context.Background(), min(importMemory, memory.MaxHold())) // too long for a job
+	if err != nil {
+		return err
+	}
+	defer release()
 	db, err := sqlite.Open(file, size)
 	if err != nil {
 		return err

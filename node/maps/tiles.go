@@ -6,6 +6,8 @@ import (
 	"errors"
 	"io"
 	"math"
+
+	"outrider/mesh/memory"
 )
 
 // ErrNoTile means that a map has no raster tile at a position.
@@ -60,6 +62,7 @@ func readTile(file *io.SectionReader, z, x, y int) (io.Reader, string, error) {
 }
 
 func findTile(file *io.SectionReader, head []byte, id uint64) (io.Reader, error) {
+	defer memory.Job(3 * maxUnpacked)()
 	field := func(at int) uint64 { return binary.LittleEndian.Uint64(head[at:]) }
 	leaves, tiles, size := field(40), field(56), uint64(file.Size())
 	e := entry{offset: field(8), length: field(16)}

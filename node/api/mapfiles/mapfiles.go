@@ -12,6 +12,7 @@ import (
 	"strings"
 	"time"
 
+	"outrider/mesh/memory"
 	"outrider/node/api/wire"
 	"outrider/node/chat"
 	"outrider/node/internal/httpd"
@@ -139,7 +140,14 @@ func (l library) preview(r *httpd.Request, message string) (int, any, error) {
 	}
 	defer body.Close()
 	layer, err := maps.Layer(body)
-	return http.StatusOK, json.RawMessage(layer), refused(err)
+	if err != nil {
+		return 0, nil, refused(err)
+	}
+	release, err := memory.TryHold(3 * int64(len(layer))) // with the copies that encoding makes
+	if err == nil {
+		context.AfterFunc(r.Context(), release)
+	}
+	return http.StatusOK, json.RawMessage(layer), err
 }
 
 func (l library) add(w http.ResponseWriter, r *httpd.Request) (int, any, error) {

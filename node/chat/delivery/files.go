@@ -12,6 +12,7 @@ import (
 	"outrider/mesh/envelope/content"
 	"outrider/mesh/envelope/fileseal"
 	"outrider/mesh/identity"
+	"outrider/mesh/memory"
 	"outrider/node/chat/changes"
 	"outrider/node/chat/epochs"
 	"outrider/node/chat/history"
@@ -22,6 +23,11 @@ import (
 
 // WriteFile seals a file into the blob store and returns its manifest.
 func (fs *Files) WriteFile(ctx context.Context, d chat.FileDraft, r io.Reader) (body []byte, root blob.Root, err error) {
+	release, err := memory.Hold(ctx, encryptMemory)
+	if err != nil {
+		return nil, root, err
+	}
+	defer release()
 	w, err := fs.Cfg.Blobs.NewWriter(ctx)
 	if err != nil {
 		return nil, root, fmt.Errorf("chat: write file: %w", err)
@@ -268,7 +274,7 @@ func (fs *Files) OpenFile(ctx context.Context, id chat.MessageID) (chat.File, io
 	if err != nil {
 		return view, nil, err
 	}
-	return view, newPlainFile(ctx, func(ctx context.Context, w io.Writer) error {
+	return view, newPlainFile(ctx, seal.Packed, func(ctx context.Context, w io.Writer) error {
 		return fileseal.Decrypt(seal, fs.proven(ctx, seal.Blob), w)
 	}), nil
 }

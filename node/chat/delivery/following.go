@@ -115,7 +115,7 @@ func (fs *Files) FollowFile(ctx context.Context, id chat.MessageID, locked func(
 	if err != nil {
 		return view, nil, err
 	}
-	return view, newPlainFile(ctx, f.copy), nil
+	return view, newPlainFile(ctx, f.seal.Packed, f.copy), nil
 }
 
 func (f *follower) look() (view chat.File, err error) {

@@ -6,6 +6,7 @@ import (
 
 	"outrider/mesh/blob"
 	"outrider/mesh/envelope/fileseal"
+	"outrider/mesh/memory"
 )
 
 // A provingStore is a chat.Blobs that has checked every leaf against its root.
@@ -38,6 +39,13 @@ func (l provenLeaves) AppendProven(dst []byte, i int) ([]byte, error) {
 	return l.store.AppendLeaf(l.ctx, dst, l.root, i)
 }
 
+// Bytes of buffers for one file.
+const (
+	encryptMemory = 8 << 20
+	decryptMemory = 2 << 20
+	unpackMemory  = 10 << 20 // the sender chooses the zstd window
+)
+
 // A plainFile opens a file as it is read. Who copies it whole gets the bytes from where
 // they were opened.
 type plainFile struct {
@@ -48,9 +56,20 @@ type plainFile struct {
 }
 
 // newPlainFile ends the context of write when nobody reads any longer.
-func newPlainFile(ctx context.Context, write func(context.Context, io.Writer) error) *plainFile {
+func newPlainFile(ctx context.Context, packed bool, write func(context.Context, io.Writer) error) *plainFile {
 	ctx, stop := context.WithCancel(ctx)
-	f := &plainFile{stop: stop, write: func(w io.Writer) error { return write(ctx, ctxWriter{ctx, stop, w}) }}
+	cost := int64(decryptMemory)
+	if packed {
+		cost += unpackMemory
+	}
+	f := &plainFile{stop: stop, write: func(w io.Writer) error {
+		release, err := memory.Hold(ctx, cost) // not before: the file is opened under the user's lock
+		if err != nil {
+			return err
+		}
+		defer release()
+		return write(ctx, ctxWriter{ctx, stop, w})
+	}}
 	f.r, f.w = io.Pipe()
 	return f
 }

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"outrider/mesh/identity/kdf"
+	"outrider/mesh/memory"
 	"outrider/node/api/wire"
 	"outrider/node/chat"
 	"outrider/node/internal/httpd"
@@ -46,6 +47,7 @@ var classes = []struct {
 	{ErrNotAdmin, http.StatusForbidden, "not_admin", ""},
 	{chat.ErrPassword, http.StatusUnauthorized, "bad_password", "check the name and the password; the password is case-sensitive"},
 	{chat.ErrBusy, http.StatusServiceUnavailable, "busy", "try again in a few seconds"},
+	{memory.ErrBusy, http.StatusServiceUnavailable, "busy", "try again when they have ended"},
 	{kdf.ErrDamaged, http.StatusConflict, "keys_damaged", "a recovery sheet brings a user's keys back: outrider user restore; a backup of the node has them too: outrider restore"},
 	{chat.ErrLocked, http.StatusUnauthorized, "locked", "log in again"},
 	{chat.ErrAmbiguous, http.StatusConflict, "ambiguous", "`outrider user list` shows the ids of people, `outrider status` on the node those of its users"},

@@ -1,6 +1,8 @@
 package httpd
 
 import (
+	"bytes"
+	"context"
 	"errors"
 	"io"
 	"mime"
@@ -11,12 +13,16 @@ import (
 	"unicode/utf8"
 
 	"outrider/mesh/identity"
+	"outrider/mesh/memory"
 	"outrider/node/api/wire"
 	"outrider/node/chat"
 )
 
 // MaxJSON is the size limit of a JSON body, in bytes.
 const MaxJSON = 256 << 10
+
+// smallJSON is what every connection may buffer outside the memory budget.
+const smallJSON = 16 << 10
 
 // Input reads the parameters of a request, strictly and within limits.
 type Input interface {
@@ -101,9 +107,21 @@ func DecodeJSON(r *http.Request, v any) error {
 	if mt, _, err := mime.ParseMediaType(r.Header.Get("Content-Type")); err != nil || mt != "application/json" {
 		return Fail(http.StatusUnsupportedMediaType, "bad_content_type", "the body must be JSON", "send Content-Type: application/json")
 	}
-	b, err := io.ReadAll(http.MaxBytesReader(nil, r.Body, MaxJSON))
+	body := http.MaxBytesReader(nil, r.Body, MaxJSON)
+	b, err := io.ReadAll(io.LimitReader(body, smallJSON))
 	if err != nil {
 		return BodyError(err)
+	}
+	if len(b) == smallJSON {
+		release, err := memory.Hold(r.Context(), 3*MaxJSON)
+		if err != nil {
+			return err
+		}
+		context.AfterFunc(r.Context(), release) // v lives as long as the request
+		if b, err = io.ReadAll(io.MultiReader(bytes.NewReader(b), body)); err != nil {
+			return BodyError(err)
+		}
+		defer memory.Job(64 * int64(len(b)))() // "{}," becomes a whole struct
 	}
 	return wire.Parse(b, v)
 }

@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"strconv"
 
+	"outrider/mesh/memory"
 	"outrider/node/api/listen"
 	"outrider/node/api/squeeze"
 	"outrider/node/api/wire"
@@ -54,7 +55,7 @@ func WriteJSON(w http.ResponseWriter, status int, v any) {
 		values.WriteValue(v)
 	} else if v == nil {
 		w.WriteHeader(status)
-	} else {
+	} else if status != http.StatusOK || !streamed(w, v) {
 		writeBody(w, status, append(Encode(v), '\n'))
 	}
 }
@@ -66,10 +67,15 @@ func WriteCompressed(w http.ResponseWriter, r *Request, v any) {
 		values.WriteValue(v)
 		return
 	}
+	if streamed(w, v) {
+		return
+	}
 	b := append(Encode(v), '\n')
 	w.Header().Add("Vary", "Accept-Encoding")
-	if len(b) > 1024 && !listen.From(r.Request).Operator && squeeze.Accepted(r.Header.Get("Accept-Encoding")) {
-		if short := squeeze.JSON(b); len(short) < len(b) {
+	if len(b) > 1024 && len(b) < 1<<20 && !listen.From(r.Request).Operator && squeeze.Accepted(r.Header.Get("Accept-Encoding")) {
+		release := memory.Job(8 * int64(len(b)))
+		short := squeeze.JSON(b)
+		if release(); len(short) < len(b) {
 			w.Header().Set("Content-Encoding", "gzip")
 			b = short
 		}

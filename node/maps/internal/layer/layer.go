@@ -18,6 +18,8 @@ import (
 	"golang.org/x/text/encoding/charmap"
 	"golang.org/x/text/encoding/unicode"
 	"golang.org/x/text/transform"
+
+	"outrider/mesh/memory"
 )
 
 // MaxSize is the most bytes of a file, and of the KML in a KMZ.
@@ -122,6 +124,7 @@ func Convert(r io.Reader) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
+	defer memory.Job(memory.MaxJob)()
 	var d drawing
 	if bytes.HasPrefix(data, []byte("PK")) {
 		d.readZip(data)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"io"
+	"log/slog"
 	"net/http"
 	"path/filepath"
 	"slices"
@@ -191,6 +192,7 @@ func listArchivers(ctx context.Context, a *cli.App) error {
 }
 
 func serveArchivers(ctx context.Context, a *cli.App) error {
+	defer datadir.KeepFromSwap(slog.New(slog.NewTextHandler(a.Err, nil)))()
 	dir, err := a.Dir()
 	if err != nil {
 		return err

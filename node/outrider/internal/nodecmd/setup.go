@@ -3,6 +3,7 @@ package nodecmd
 import (
 	"context"
 	"errors"
+	"log/slog"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -44,6 +45,7 @@ func setupDevice(a *cli.App) (setup.Device, error) {
 }
 
 func serveSetup(ctx context.Context, a *cli.App, loopback bool) error {
+	defer datadir.KeepFromSwap(slog.New(slog.NewTextHandler(a.Err, nil)))()
 	d, err := setupDevice(a)
 	if err != nil {
 		return err

@@ -15,9 +15,11 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"outrider/mesh/memory"
 	"outrider/node/config"
 	"outrider/node/fleet/boot"
 	"outrider/node/home"
+	"outrider/node/internal/machine"
 	"outrider/node/outrider/internal/cli"
 	"outrider/node/outrider/internal/datadir"
 	"outrider/node/outrider/internal/provision"
@@ -121,13 +123,12 @@ func serve(ctx context.Context, a *cli.App, dir, file string, ready func(status 
 	if os.Getenv("GOMEMLIMIT") == "" && c.MemoryLimit() > 0 {
 		debug.SetMemoryLimit(c.MemoryLimit())
 	}
-	var watch sync.WaitGroup
-	defer watch.Wait()
+	memory.SetCap(machine.MemoryCap())
 	ctx, done := context.WithCancel(ctx)
-	defer done() // before the wait
+	defer done()
 	o := provision.UpOptions{Dir: dir, Config: c, Version: a.Version, Log: logger(a.Err, c.Log), Box: newBox(a, dir, file, c, done)}
-	log := o.Log
-	watch.Go(func() { keepFromSwap(ctx, log) })
+	defer datadir.KeepFromSwap(o.Log)()
+	go machine.Trim(ctx)
 	return provision.Node.Up(ctx, o, func(info provision.UpInfo) {
 		ready("up, network " + cli.Clean(info.Network))
 		if a.JSON {

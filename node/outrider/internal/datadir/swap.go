@@ -1,26 +1,36 @@
-package nodecmd
+package datadir
 
 import (
 	"context"
 	"log/slog"
 	"os"
 	"strings"
+	"sync"
 	"time"
 
 	"golang.org/x/sys/unix"
 
 	"outrider/node/doctor"
+	"outrider/node/internal/machine"
 )
 
 // swapLook is the time between two looks whether there is swap: it can be turned on
 // at any time.
 const swapLook = time.Minute
 
-// keepFromSwap keeps open keys out of swap that would write them to a disk as they
-// are, until ctx ends. Where there is such swap the process locks its memory, or says
-// that it may not. What it has read of its files then stays in memory, too, so it is not
-// done without need.
-func keepFromSwap(ctx context.Context, log *slog.Logger) {
+// KeepFromSwap keeps unlocked keys out of unencrypted swap until stop is called. Where there is
+// such swap, the process locks its memory, or logs that it may not.
+func KeepFromSwap(log *slog.Logger) (stop func()) {
+	ctx, cancel := context.WithCancel(context.Background())
+	var watch sync.WaitGroup
+	watch.Go(func() { watchSwap(ctx, log) })
+	return func() {
+		cancel()
+		watch.Wait()
+	}
+}
+
+func watchSwap(ctx context.Context, log *slog.Logger) {
 	told := ""
 	for {
 		swap := strings.Join(doctor.OpenSwap("/proc", "/sys", os.Getpid()), ", ")
@@ -28,6 +38,9 @@ func keepFromSwap(ctx context.Context, log *slog.Logger) {
 			log.Warn("unlocked keys may be swapped to disk: memory cannot be locked, and swap is neither zram nor encrypted; see outrider doctor", "swap", swap)
 		}
 		told = swap
+		if doctor.Locked("/proc", "self") {
+			machine.UnlockFiles() // also those that the store has mapped since
+		}
 		select {
 		case <-ctx.Done():
 			return
