@@ -189,6 +189,7 @@ field: go
 	-$(STAGE) field-boards $(TEST) -tags field -timeout 0 -v ./field-tests/scenario/...
 	-$(STAGE) field-sim-boards $(TEST) -tags field -timeout 0 -run SameLogOnAllBoards ./field-tests/sim
 	-$(STAGE) field-sim-large $(TEST) -tags field -timeout 0 -v -run LargeForces ./mesh/sim
+	-$(STAGE) field-memory $(TEST) -tags field -timeout 0 -v ./field-tests/smallboard
 	-$(STAGE) field-sticks $(TEST) -tags field -timeout 0 -v -run EveryFileSystem ./field-tests/carry
 	-$(STAGE) field-folders $(TEST) -tags field -v -run RealFilesystems ./node/folder
 	-$(STAGE) field-install $(TEST) -tags field -timeout 0 -v ./field-tests/install/...

@@ -14,26 +14,36 @@ const idleAfter = 10 * time.Second
 
 // BenchmarkFootprint measures a node that does nothing: a member of a network
 // with a user, its page, mesh and gossip listening, alone.
-func BenchmarkFootprint(b *testing.B) {
+func BenchmarkFootprint(b *testing.B) { footprints(b) }
+
+// BenchmarkFootprintNoAES is the same without crypto instructions, as on a Raspberry Pi 4.
+func BenchmarkFootprintNoAES(b *testing.B) {
+	Binary(b) // compiled at full speed
+	b.Setenv("GODEBUG", "cpu.all=off")
+	footprints(b)
+}
+
+func footprints(b *testing.B) {
 	bin := Binary(b)
 	st, err := os.Stat(bin)
 	if err != nil {
 		b.Fatal(err)
 	}
-	var rss, start float64
+	var rss, anon, start float64
 	runs := 0
 	for b.Loop() {
-		m, s := footprint(b, bin)
-		rss, start, runs = rss+m, start+s, runs+1
+		m, a, s := footprint(b, bin)
+		rss, anon, start, runs = rss+m, anon+a, start+s, runs+1
 	}
 	b.ReportMetric(rss/float64(runs), "rss-MB")
+	b.ReportMetric(anon/float64(runs), "anon-MB")
 	b.ReportMetric(start/float64(runs), "start-ms")
 	b.ReportMetric(float64(st.Size())/1e6, "binary-MB")
 }
 
 // footprint starts a node for the second time, since the first makes the
 // database, and returns its memory when idle and the time to its first answer.
-func footprint(b *testing.B, bin string) (rssMiB, startMS float64) {
+func footprint(b *testing.B, bin string) (rssMiB, anonMiB, startMS float64) {
 	b.Helper()
 	ctx, cancel := context.WithTimeout(b.Context(), 2*time.Minute)
 	defer cancel()
@@ -55,6 +65,7 @@ func footprint(b *testing.B, bin string) (rssMiB, startMS float64) {
 		b.Fatal("the socket never answered")
 	}
 	<-time.After(idleAfter)
+	anonMiB = procNumber(b, box.Pid(), "status", "RssAnon:") / 1024
 	rssMiB, err := RSS(box.Pid())
 	if err != nil {
 		b.Fatal(err)
@@ -62,7 +73,7 @@ func footprint(b *testing.B, bin string) (rssMiB, startMS float64) {
 	if err := box.Stop(); err != nil {
 		b.Fatal(err)
 	}
-	return rssMiB, float64(at.Sub(begin).Microseconds()) / 1000
+	return rssMiB, anonMiB, float64(at.Sub(begin).Microseconds()) / 1000
 }
 
 // member makes a node with a network of its own and a user.
