@@ -45,7 +45,7 @@ func (b *budget) hold(ctx context.Context, n int64, wait time.Duration) (func(),
 	return b.releaser(&b.held, n), nil
 }
 
-func (b *budget) borrow(ctx context.Context, most int64, evict func()) (int64, func(), error) {
+func (b *budget) borrow(ctx context.Context, most int64, evict func()) (int64, func(int64), error) {
 	var n, offHeap int64
 	err := b.take(ctx, &b.used, func() (int64, bool) {
 		n, offHeap = min(most, b.free()-spareBytes), b.offHeap
@@ -58,14 +58,16 @@ func (b *budget) borrow(ctx context.Context, most int64, evict func()) (int64, f
 	if err != nil {
 		return 0, nil, err
 	}
-	release := b.releaser(&b.used, n)
+	reserved := n
 	// Caches and indexes may have outgrown baseBytes.
 	n = max(0, min(n, b.size+baseBytes-spareBytes-offHeap-b.collectFor(n)))
-	return n, func() {
+	return n, func(keep int64) {
 		b.mu.Lock()
 		delete(b.borrowers, &evict)
+		surplus := max(0, reserved-keep)
+		reserved -= surplus
 		b.mu.Unlock()
-		release()
+		b.releaser(&b.used, surplus)()
 	}, nil
 }
 

@@ -51,15 +51,19 @@ func TestABorrowerWaitsForJobsAndYieldsToThem(t *testing.T) {
 		b := small(30 * mib)
 		time.AfterFunc(time.Second, must(b.use(t.Context(), MaxJob)))
 		ctx, evict := context.WithCancel(t.Context())
-		n, release, err := b.borrow(ctx, 1<<30, evict)
+		n, keep, err := b.borrow(ctx, 1<<30, evict)
 		if n != 144*mib || err != nil {
 			t.Fatal(n, err)
 		}
-		context.AfterFunc(ctx, release)
+		context.AfterFunc(ctx, func() { keep(mib) })
 		must(b.hold(ctx, spareBytes, 0))
 		start := time.Now()
 		if must(b.use(t.Context(), MaxJob)); time.Since(start) != evictAfter {
 			t.Errorf("the job waited for %v", time.Since(start))
+		}
+		before := b.free()
+		if keep(0); before != 79*mib || b.free() != 80*mib {
+			t.Errorf("%d bytes were free, then %d", before, b.free())
 		}
 	})
 }

@@ -87,12 +87,12 @@ func MaxHold() int64 {
 }
 
 // Borrow reserves up to most bytes, and returns how many. It calls evict when other work has
-// waited for 10 seconds. The caller must then stop and release them.
-func Borrow(ctx context.Context, most int64, evict func()) (n int64, release func(), err error) {
+// waited for 10 seconds. The caller must then stop. keep releases all but so many bytes.
+func Borrow(ctx context.Context, most int64, evict func()) (n int64, keep func(int64), err error) {
 	if b := process.Load(); b != nil {
 		return b.borrow(ctx, most, evict)
 	}
-	return most, nothing, nil
+	return most, func(int64) {}, nil
 }
 
 // OffHeap tells the garbage collector that n reserved bytes are in a child process or an

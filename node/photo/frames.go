@@ -10,7 +10,7 @@ import (
 )
 
 const (
-	errFrames = Refusal("the frames of that video cannot be checked for location metadata: send it small or medium, which removes that")
+	errFrames = Refusal("the frames of that video are not intact H.264 or H.265, so location metadata in them cannot be removed: send it small or medium, or as the original, which keeps its location")
 
 	maxSideData = 1 << 20 // bytes of a NAL unit that is no picture, and of the index of a fragment
 )
@@ -23,7 +23,7 @@ type frameRun struct {
 
 // cleanFrames returns the movie that ix describes without the metadata inside its frames.
 func (ix *index) cleanFrames(ctx context.Context, file *io.SectionReader) (*io.SectionReader, error) {
-	ok := !ix.mixed
+	ok := !ix.opaque
 	for _, f := range ix.fragments {
 		ok = ok && (len(ix.formats) == 0 || ix.readFragment(file, f))
 	}
@@ -88,7 +88,7 @@ func readSideData(file io.ReaderAt, at, size int64) ([]byte, bool) {
 // noteFormat records the frames of a video track, whose chunks begin at first.
 func (ix *index) noteFormat(tkhd, stsd []byte, first int) {
 	format, ok := cleanDescriptions(stsd)
-	if ix.mixed = ix.mixed || !ok; format == (nalFormat{}) {
+	if ix.opaque = ix.opaque || !ok; format == (nalFormat{}) {
 		ix.opaque = ix.opaque || len(stsd) > 0
 		return
 	}

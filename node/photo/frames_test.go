@@ -26,7 +26,7 @@ func TestALocationInSEIIsRemovedAndThePicturesStay(t *testing.T) {
 	const h264 = " -c:v libx264 -g 2 -bsf:v h264_metadata=sei_user_data=086f3693b7b34f2c965321492feee5b8+" + place
 	const h265 = " -c:v libx265 -x265-params log-level=none:pools=none" // it writes its address as user data
 	tool(t, "ffmpeg -v error -f lavfi -i testsrc2=s=64x64:d=0.5:r=10 -f lavfi -i sine=d=0.5"+h264+" a.mp4"+h264+" -movflags frag_keyframe+empty_moov b.mp4"+
-		h264+" -map 1 -map 0 -movflags frag_keyframe+empty_moov+omit_tfhd_offset c.mp4"+h265+" d.mp4"+h265+":repeat-headers=1 -movflags dash e.mp4")
+		h264+" -map 1 -map 0 -movflags frag_keyframe+empty_moov+omit_tfhd_offset c.mp4"+h265+" d.mp4"+h265+":repeat-headers=1 -movflags dash e.mp4 -c:v mpeg4 other.mp4")
 	tells := func(b []byte) bool { return bytes.Contains(b, []byte(place)) || bytes.Contains(b, []byte("x265.org")) }
 	var inputs string
 	for _, name := range []string{"a.mp4", "b.mp4", "c.mp4", "d.mp4", "e.mp4"} {
@@ -47,6 +47,9 @@ func TestALocationInSEIIsRemovedAndThePicturesStay(t *testing.T) {
 	t.Setenv("PATH", "")
 	data := must(os.ReadFile("a.mp4"))
 	made(t, data, Full)
+	if _, _, err := try(t, must(os.ReadFile("other.mp4")), Full); !errors.Is(err, errFrames) {
+		t.Errorf("with another codec: %v", err)
+	}
 	data[bytes.Index(data, []byte("\x06\x05"))-4] = 0x7f // the length of the first SEI
 	if _, _, err := try(t, data, Full); !errors.Is(err, errFrames) {
 		t.Errorf("with a damaged frame: %v", err)

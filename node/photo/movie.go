@@ -87,8 +87,7 @@ type index struct {
 	fragments   []piece
 	formats     map[int64]nalFormat // by track
 	sampleSizes map[int64]int64     // by track
-	opaque      bool                // a video track is neither H.264 nor H.265
-	mixed       bool                // a track changes its codec
+	opaque      bool                // a video track is neither H.264 nor H.265, or changes its codec
 }
 
 // cleanMovie returns a file without all but its picture and sound. Metadata inside frames remains.

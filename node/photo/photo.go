@@ -74,16 +74,16 @@ type Made struct {
 	Preview   []byte   // a JPEG; nil for none
 	Notes     []string // what the sender should know
 
-	memory  *os.File
-	left    budget
-	release func()
+	memory *os.File
+	left   budget
+	keep   func(int64) // of the borrowed memory
 }
 
 // Close frees its memory.
 func (m *Made) Close() error {
-	if m.release != nil {
+	if m.keep != nil {
 		m.set(nil)
-		defer m.release()
+		defer m.keep(0)
 	}
 	if m.memory == nil {
 		return nil
@@ -113,11 +113,11 @@ func Make(ctx context.Context, f *os.File, name string, size Size) (*Made, error
 	}
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	granted, release, err := memory.Borrow(ctx, int64(budgetFor(f, st.Size())), func() { cancel(memory.ErrBusy) })
+	granted, keep, err := memory.Borrow(ctx, int64(budgetFor(f, st.Size())), func() { cancel(memory.ErrBusy) })
 	if err != nil {
 		return nil, err
 	}
-	m := &Made{SectionReader: io.NewSectionReader(f, 0, st.Size()), Name: name, left: budget(granted), release: release}
+	m := &Made{SectionReader: io.NewSectionReader(f, 0, st.Size()), Name: name, left: budget(granted), keep: keep}
 	if cleanerFor(head) != nil {
 		err = m.still(ctx, f, size)
 	} else {
@@ -129,6 +129,7 @@ func Make(ctx context.Context, f *os.File, name string, size Size) (*Made, error
 	if err != nil {
 		return nil, errors.Join(cmp.Or(context.Cause(ctx), err), m.Close())
 	}
+	keep(granted - int64(m.left)) // decoding is over, and sending needs memory too
 	if size == Original {
 		m.Notes = append(m.Notes, "it goes as it is, with the place where it was taken if it has one")
 	}

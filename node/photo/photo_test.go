@@ -195,7 +195,7 @@ func TestVideosOfFfmpegPlayAsBefore(t *testing.T) {
 		"drone.mp4": "-i track.srt -c:s mov_text -c:a aac", "phone.mov": "-c:a pcm_s16le -movflags +faststart+use_metadata_tags",
 		"stream.mp4": "-c:a aac -movflags frag_keyframe+empty_moov",
 	} {
-		run("-f lavfi -i testsrc2=s=800x400:d=1:r=10 -f lavfi -i sine=d=1 " + how + " -c:v mpeg4 -q:v 1 -metadata location=" + place + " -metadata comment=" + place + " " + name)
+		run("-f lavfi -i testsrc2=s=800x400:d=1:r=10 -f lavfi -i sine=d=1 " + how + " -c:v libx264 -preset ultrafast -crf 1 -bsf:v filter_units=remove_types=6 -metadata location=" + place + " -metadata comment=" + place + " " + name)
 		data := must(os.ReadFile(filepath.Join(dir, name)))
 		made(t, data, Original)
 		m, out := made(t, data, Full)

@@ -35,9 +35,6 @@ func (m *Made) video(ctx context.Context, f *os.File, size Size, head []byte) er
 		if clean, err = ix.cleanFrames(ctx, clean); err != nil {
 			return err
 		}
-		if ix.opaque {
-			m.Notes = append(m.Notes, "its frames are neither H.264 nor H.265, so data inside them was not removed: small and medium remove it")
-		}
 	}
 	if m.MediaType = "video/mp4"; string(head[4:8]) != "ftyp" || string(head[8:12]) == "qt  " {
 		m.MediaType = "video/quicktime"

@@ -41,7 +41,7 @@ func (l provenLeaves) AppendProven(dst []byte, i int) ([]byte, error) {
 
 // Bytes of buffers for one file.
 const (
-	encryptMemory = 8 << 20
+	encryptMemory = 10 << 20
 	decryptMemory = 2 << 20
 	unpackMemory  = 10 << 20 // the sender chooses the zstd window
 )
