@@ -86,7 +86,7 @@ type entryXML struct {
 // bounded by size and MaxInflated. The error wraps ErrUnsafe and says what is
 // wrong, unless reading r itself failed. With ErrNoManifest, the manifest lists all files.
 func Check(r io.ReaderAt, size int64) (Manifest, error) {
-	defer memory.Job(min(size, memory.MaxJob) * 4096)() // a manifest inflates, and grows again when parsed
+	defer memory.Job(checkMemory(r, size))()
 	z, err := openZip(r, size)
 	if err != nil {
 		return Manifest{}, err

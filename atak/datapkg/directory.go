@@ -6,6 +6,9 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"strings"
+
+	"outrider/mesh/memory"
 )
 
 // maxNames bounds the bytes of a zip file's directory, and of the paths and uids in a manifest.
@@ -31,6 +34,23 @@ func openZip(r io.ReaderAt, size int64) (*zip.Reader, error) {
 		f.Extra, f.Comment = nil, "" // Extra pins a second copy of the name
 	}
 	return z, nil
+}
+
+// checkMemory estimates what Check needs for the directory and the manifests.
+func checkMemory(r io.ReaderAt, size int64) int64 {
+	defer memory.Job(8 * size)()
+	z, err := openZip(r, size)
+	if err != nil {
+		return 8 * size
+	}
+	n := int64(1 << 20)
+	for _, f := range z.File {
+		n += 512 + 2*int64(len(f.Name))
+		if strings.HasSuffix(strings.ToLower(f.Name), "manifest.xml") {
+			n += 32 * int64(min(f.UncompressedSize64, maxManifest))
+		}
+	}
+	return n + min(2*size, maxNames) // comments and extra fields
 }
 
 // A directoryReader counts what is read until the directory is done.
