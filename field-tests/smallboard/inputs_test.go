@@ -129,7 +129,7 @@ func (u *unit) parserBursts() []burst {
 	kmz := u.zipOf("doc.kml", "<kml>"+strings.Repeat(mark, 5000)+"</kml>", 1)
 	return []burst{
 		{"JSON", 100, "unknown field", func(ctx context.Context, _ int) error { return u.alice.Do(ctx, "POST", "/v1/messages", fields, nil) }},
-		{"CSV", 10, "", list([]byte("name\nerin" + strings.Repeat(",", 180_000)))},
+		{"CSV", 10, "", list([]byte("name,groups\nerin" + strings.Repeat(",", 180_000)))},
 		{"nested workbook", 4, "xlsx", list(u.zipOf("xl/workbook.xml", strings.Repeat("<a>", 5<<20), 1))},
 		{"map layer", 4, "", func(ctx context.Context, _ int) error {
 			return u.alice.Do(ctx, "POST", fmt.Sprintf("/v1/maps/m%x.kmz", random(4)), bytes.NewReader(kmz), nil)
@@ -139,6 +139,16 @@ func (u *unit) parserBursts() []burst {
 
 func (u *unit) takBursts(t *testing.T) []burst {
 	devices := u.devices(t, 5)
+	var reporting sync.WaitGroup // silent devices are disconnected
+	t.Cleanup(reporting.Wait)
+	reporting.Go(func() {
+		activity{"TAK positions", 10 * time.Second, func(context.Context) error {
+			for _, d := range devices {
+				_ = d.Position(48, 16) // a burst reports a lost connection
+			}
+			return nil
+		}}.repeat(t, t.Context().Done())
+	})
 	share := func(data []byte) func(context.Context, int) error {
 		return func(ctx context.Context, i int) error {
 			_, err := devices[i].Share(ctx, "many.zip", data, "bob")
