@@ -6,9 +6,23 @@ import (
 	"math/rand/v2"
 	"os"
 	"strconv"
+	"strings"
 	"testing"
 	"time"
 )
+
+// indexValues spares the fake store a scan of all values for each list.
+func (s *fakeStore) indexValues() {
+	s.shelves = map[string]map[string][]byte{}
+	for k, v := range s.kv {
+		bucket, key, _ := strings.Cut(k, "\x00")
+		shelf := shelfOf(bucket, key)
+		if s.shelves[shelf] == nil {
+			s.shelves[shelf] = map[string][]byte{}
+		}
+		s.shelves[shelf][k] = v
+	}
+}
 
 // The work is counted in rows and values read from the store, at the writer and at a reader,
 // upkeep included. SAVED_FILES sets the larger number; make field runs 5,000.
@@ -17,6 +31,9 @@ func TestAddingASavedFileCostsTheSameAmongMany(t *testing.T) {
 	inNetwork(t, 2, func(t *testing.T, q *squad) {
 		q.create(true, "B")
 		q.settle()
+		for _, n := range q.nodes {
+			n.change(n.store.indexValues)
+		}
 		present := 0
 		add := func() {
 			present++
