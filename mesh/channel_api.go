@@ -58,9 +58,9 @@ type PacketRadio struct {
 	// Airtime is the channel time of a frame, with all that the modem adds. Without it, the
 	// time follows from RateBps and Overhead.
 	Airtime func(size int) time.Duration
-	// DutyPercent is the share of time in which this node may send, 0 for no limit. The gate
+	// DutyPerMille is the share of time in which this node may send, 0 for no limit. The gate
 	// enforces it. The channel uses it to keep most of that time for messages.
-	DutyPercent func() float64
+	DutyPerMille func() int
 	// Kinds lists what this node sends, by the names of ChannelStatus.Airtime. Nil allows all.
 	Kinds []string
 	// Files lists the files that their senders have confirmed for this radio. Call

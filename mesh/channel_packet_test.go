@@ -53,6 +53,17 @@ func TestATextLeavesByRadioAndArrivesByCable(t *testing.T) {
 	})
 }
 
+func TestALongTextReachesAReaderFarBehindTheGateway(t *testing.T) {
+	onPacketRadios(t, func(t *testing.T, e *ether) {
+		a, gateway := e.start(1), e.start(2)
+		relay, reader := startNode(t, 3, meshtest.NewStore(3), nil), startNode(t, 4, meshtest.NewStore(4), nil)
+		reader.Watch([]identity.Tag{tagOf(9)}, nil)
+		join(t, gateway.testNode, relay, 1, lan)
+		join(t, relay, reader, 2, lan)
+		e.crosses(a, &radioNode{testNode: reader}, 1, 5000)
+	})
+}
+
 func TestAPacketRadioCarriesOnlyWhatIsNeededOrConfirmed(t *testing.T) {
 	onPacketRadios(t, func(t *testing.T, e *ether) {
 		e.chain = true

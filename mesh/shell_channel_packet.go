@@ -2,7 +2,6 @@ package mesh
 
 import (
 	"maps"
-	"math"
 	"slices"
 	"time"
 
@@ -35,12 +34,9 @@ func fileOf(piece broadcast.Key) broadcast.Key {
 }
 
 func (h *packetHost) engineConfig() *broadcast.Packet {
-	p, r := &broadcast.Packet{KeyOf: h.keyOf, Offered: h.onOffer}, h.radio
+	p, r := &broadcast.Packet{KeyOf: h.keyOf, Offered: h.onOffer, Duty: h.radio.DutyPerMille}, h.radio
 	if r.Airtime != nil {
 		p.Airtime = func(size int) time.Duration { return r.Airtime(size + frameauth.PacketOverhead) }
-	}
-	if r.DutyPercent != nil {
-		p.Duty = func() int { return int(math.Ceil(10 * r.DutyPercent())) }
 	}
 	for class := range broadcast.Classes {
 		if r.Kinds != nil && !slices.Contains(r.Kinds, airtimeKinds[class]) {
@@ -114,7 +110,7 @@ func (h *packetHost) Relay(key broadcast.Key, beyond bool) {
 	}
 }
 
-// onOffer notes a file, or reports whether a large bundle has a reader here or one link away.
+// onOffer notes a file, or reports whether a large bundle may have a reader here or behind this node.
 func (h *packetHost) onOffer(o broadcast.Offer) (needed bool) {
 	if o.Class == broadcast.File {
 		if !slices.Contains(h.offered, o.Key) {
@@ -122,9 +118,11 @@ func (h *packetHost) onOffer(o broadcast.Offer) (needed bool) {
 		}
 		return false
 	}
+	offRadio := func(id identity.NodeID) bool { return h.contacts[id] == 0 }
 	h.shell.look(func(m *Machine, _ Time) {
 		needed = slices.ContainsFunc(m.tags.Tags(), func(t identity.Tag) bool { return m.tags.Hash(t) == o.Hint }) ||
-			m.links.Any(func(l *link.Link) bool { return l.Peer.Serves(o.Hint) })
+			m.links.Any(func(l *link.Link) bool { return l.Peer.Serves(o.Hint) || offRadio(l.Peer.ID) }) ||
+			m.links.IsGateway() || slices.ContainsFunc(m.links.ChannelNeighbours(), offRadio)
 	})
 	return needed
 }

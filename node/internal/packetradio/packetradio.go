@@ -97,7 +97,7 @@ func (s *Service) start(r *radio) {
 		err := s.d.Serve(ctx, mesh.ChannelConfig{
 			Name: r.Name, Medium: r.modem, FrameSize: link.FrameSize, Overhead: link.Overhead, RateBps: link.RateBps, Gate: r.wait,
 			Packet: &mesh.PacketRadio{
-				Airtime: r.modem.Airtime, DutyPercent: r.dutyPercent, Kinds: r.kinds(), Files: s.files.list, Known: s.met.chains,
+				Airtime: r.modem.Airtime, DutyPerMille: r.dutyPerMille, Kinds: r.kinds(), Files: s.files.list, Known: s.met.chains,
 				State: load[[]byte](s.storage, r.Name+linkExt), Save: func(state []byte) { s.storage.cache(r.Name+linkExt, state) },
 			},
 		})

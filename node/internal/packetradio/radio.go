@@ -3,6 +3,7 @@ package packetradio
 import (
 	"context"
 	"maps"
+	"math"
 	"sync"
 	"time"
 
@@ -56,6 +57,8 @@ func (r *radio) dutyPercent() float64 {
 	}
 	return 0
 }
+
+func (r *radio) dutyPerMille() int { return int(math.Ceil(10 * r.dutyPercent())) }
 
 func (r *radio) state(up bool) string {
 	switch _, hold := r.modem.Wait(r.modem.Link().FrameSize, false); {
