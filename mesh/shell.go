@@ -19,6 +19,7 @@ import (
 	"outrider/mesh/identity"
 	"outrider/mesh/internal/frame"
 	"outrider/mesh/internal/step"
+	"outrider/mesh/memory"
 	"outrider/mesh/reconcile"
 )
 
@@ -83,6 +84,7 @@ type Shell struct {
 	judges   queue[JudgeControl]
 	blobs    queue[Output]
 	events   events
+	small    bool // the memory cap is small
 
 	base      Time
 	start     time.Time
@@ -120,6 +122,9 @@ func NewShell(c ShellConfig) *Shell {
 	}
 	s.payloads.init(payloadBytes)
 	s.cache.init(cacheBytes)
+	if s.small = memory.Small(); s.small {
+		s.payloads.limit, s.cache.limit = smallPayloadBytes, smallCacheBytes
+	}
 	s.commits.init()
 	s.judges.init()
 	s.blobs.init()

@@ -24,6 +24,8 @@ type shellLink struct {
 	wake  chan struct{}
 	why   string
 
+	writing int // the backlog that the writer has taken; under mu
+
 	gathers atomic.Bool // the peer takes SEVERAL
 	scratch []byte      // the writer's, for frames of leaves
 	hauled  bool        // the writer's: what the machine was told
@@ -180,8 +182,10 @@ func (s *Shell) sendOn(o Send) {
 		return
 	}
 	l.mu.Lock()
+	before := l.backlog()
 	l.queue = append(l.queue, o)
 	l.bytes += len(o.Head)
+	grown := l.backlog()/trimEvery > before/trimEvery
 	full := len(l.queue) > linkFrames || l.bytes > linkQueue
 	if full {
 		l.why = "neighbour does not read"
@@ -189,6 +193,8 @@ func (s *Shell) sendOn(o Send) {
 	l.mu.Unlock()
 	if full {
 		l.cancel()
+	} else if s.small && grown {
+		s.trimLinks()
 	}
 	select {
 	case l.wake <- struct{}{}:
@@ -215,6 +221,7 @@ func (s *Shell) writeLoop(ctx context.Context, l *shellLink) {
 	for {
 		l.mu.Lock()
 		list := l.queue
+		l.writing = l.backlog()
 		l.queue, l.bytes = nil, 0
 		l.mu.Unlock()
 		if len(list) > 0 {

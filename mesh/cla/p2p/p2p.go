@@ -35,6 +35,7 @@ import (
 	"outrider/mesh/cla"
 	"outrider/mesh/crowd"
 	"outrider/mesh/identity"
+	"outrider/mesh/memory"
 )
 
 // An Admission decides who is one of us. Its methods may be called at any
@@ -137,6 +138,9 @@ func New(c Config) (*Layer, error) {
 	}
 	if c.protocolMax == 0 {
 		c.protocolMin, c.protocolMax = ProtocolMin, ProtocolMax
+	}
+	if memory.Small() {
+		c.Profile.Window = yamuxWindow // every neighbour fills its window while intake waits for the disk
 	}
 	key, err := hostKey(c.Key)
 	if err != nil {
