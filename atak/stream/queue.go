@@ -7,6 +7,8 @@ import (
 	"slices"
 	"sync"
 	"time"
+
+	"outrider/mesh/memory"
 )
 
 // Limits of a Queue.
@@ -29,10 +31,13 @@ type Queue struct {
 	losses *Losses
 	tell   func(text string)
 	wake   chan struct{}
+	pool   *pool
 
 	mu      sync.Mutex
 	list    []waiting
 	bytes   int
+	writing []*Packet // taken from list, and still counted by the pool
+	conn    net.Conn  // nil before Write
 	ended   bool
 	thinned time.Time
 	untold  int           // positions shed since the reader was told
@@ -49,12 +54,17 @@ type waiting struct {
 
 // NewQueue makes a Queue. It calls tell, from Write, with words for its reader.
 func NewQueue(losses *Losses, tell func(text string)) *Queue {
-	return &Queue{losses: losses, tell: tell, wake: make(chan struct{}, 1)}
+	q := &Queue{losses: losses, tell: tell, wake: make(chan struct{}, 1)}
+	if memory.Small() {
+		q.pool = smallPool
+	}
+	return q
 }
 
 // Put adds a packet. It reports, once, that the queue has overflowed: the caller
 // then closes the connection.
 func (q *Queue) Put(p *Packet) (overflow bool) {
+	defer q.pool.trim()
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	return q.put(p, false)
@@ -64,6 +74,7 @@ func (q *Queue) Put(p *Packet) (overflow bool) {
 // does not read them is neither closed for that nor kept from a chat: further ones are
 // counted, and the reader gets that number.
 func (q *Queue) Answer(p *Packet) {
+	defer q.pool.trim()
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	if q.answers >= maxAnswers || q.over(3) {
@@ -79,6 +90,7 @@ func (q *Queue) put(p *Packet, answer bool) (overflow bool) {
 		return false
 	}
 	q.list, q.bytes = append(q.list, waiting{p, time.Now(), answer}), q.bytes+p.size
+	q.pool.add(q, p)
 	if q.over(4) {
 		q.thin()
 		q.shed(func(w waiting) bool { return q.over(3) })
@@ -121,6 +133,7 @@ func (q *Queue) shed(drop func(waiting) bool) {
 	for _, w := range all {
 		if w.position && drop(w) {
 			q.list, q.bytes = q.list[:len(q.list)-1], q.bytes-w.size
+			q.pool.remove(q, w.Packet)
 		} else {
 			kept = append(kept, w)
 		}
@@ -132,13 +145,62 @@ func (q *Queue) shed(drop func(waiting) bool) {
 	}
 }
 
+// shrink frees memory for the pool: it drops old positions, or else closes the connection.
+func (q *Queue) shrink() {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	before := len(q.list)
+	if before+len(q.writing) == 0 {
+		return // it has caught up or ended meanwhile
+	}
+	q.thin()
+	q.shed(func(waiting) bool { return len(q.list) > before/2 })
+	if len(q.list) < before {
+		q.list = slices.Clone(q.list)
+		q.release()
+		return
+	}
+	q.losses.Add(Connection, Slow, 1)
+	q.end()
+	if q.conn != nil {
+		go q.conn.Close() // closing TLS can block
+	}
+}
+
+// attach notes the connection that shrink closes.
+func (q *Queue) attach(conn net.Conn) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if q.conn = conn; q.ended {
+		go conn.Close()
+	}
+}
+
+// written releases the batch that was taken last.
+func (q *Queue) written() {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	q.pool.remove(q, q.writing...)
+	q.writing = nil
+	q.release()
+}
+
+// busy tells whether Pace has to wait.
+func (q *Queue) busy() bool {
+	return q.over(2) || q.pool.crowded(q)
+}
+
 func (q *Queue) end() {
-	q.ended, q.list, q.bytes = true, nil, 0
+	for _, w := range q.list {
+		q.pool.remove(q, w.Packet)
+	}
+	q.pool.remove(q, q.writing...)
+	q.ended, q.list, q.writing, q.bytes = true, nil, nil, 0
 	q.release()
 }
 
 func (q *Queue) release() {
-	if q.room != nil && !q.over(2) {
+	if q.room != nil && !q.busy() {
 		close(q.room)
 		q.room = nil
 	}
@@ -148,7 +210,7 @@ func (q *Queue) release() {
 // between events, or a reader that takes all in good time would seem to lag.
 func (q *Queue) Pace(ctx context.Context) {
 	q.mu.Lock()
-	if q.room == nil && q.over(2) {
+	if q.room == nil && q.busy() {
 		q.room = make(chan struct{})
 	}
 	room := q.room
@@ -178,6 +240,7 @@ func (q *Queue) take(batch []*Packet) (_ []*Packet, more bool) {
 	if q.list = slices.Delete(q.list, 0, n); len(q.list) == 0 && cap(q.list) > MaxQueue/8 {
 		q.list = nil
 	}
+	q.writing = batch
 	q.release()
 	return batch, len(q.list) > 0
 }
@@ -201,6 +264,7 @@ var buffers = sync.Pool{New: func() any { b := make([]byte, 0, 2*batchBytes); re
 // Write writes what is put, in order, until ctx ends or a write fails. The queue
 // takes nothing afterwards.
 func (q *Queue) Write(ctx context.Context, conn net.Conn) error {
+	q.attach(conn)
 	defer func() {
 		q.mu.Lock()
 		defer q.mu.Unlock()
@@ -228,6 +292,7 @@ func (q *Queue) Write(ctx context.Context, conn net.Conn) error {
 				p.Written()
 			}
 		}
+		q.written()
 		clear(batch)
 		if rested := time.Now().Add(-burst * gatherTime); next.Before(rested) {
 			next = rested
@@ -245,12 +310,32 @@ func write(conn net.Conn, batch []*Packet, frames *bool) error {
 	defer buffers.Put(buffer)
 	b := *buffer
 	for _, p := range batch {
+		var form []byte
 		if *frames {
-			b = append(b, p.frame()...)
+			form = p.frame()
 		} else {
-			b = append(b, p.document()...)
+			form = p.document()
 		}
 		*frames = *frames || p.switches
+		if len(b)+len(form) <= cap(b) {
+			b = append(b, form...)
+			continue
+		}
+		// A large event is not copied, or every stalled reader would keep its own copy.
+		if err := send(conn, b); err != nil {
+			return err
+		}
+		if err := send(conn, form); err != nil {
+			return err
+		}
+		b = b[:0]
+	}
+	return send(conn, b)
+}
+
+func send(conn net.Conn, b []byte) error {
+	if len(b) == 0 {
+		return nil
 	}
 	if err := conn.SetWriteDeadline(time.Now().Add(writeTime + time.Duration(len(b)/slowest)*time.Second)); err != nil {
 		return err

@@ -8,7 +8,8 @@
 //   - A reader that lags loses positions only: first those that a newer one has
 //     overtaken, then the oldest. Each is counted, and the reader is told.
 //   - Enqueuing never blocks. A queue that fills with events that cannot be dropped is
-//     closed.
+//     closed. Under a small memory cap all queues also share one limit, at which the
+//     longest counts as full.
 package stream
 
 import (
@@ -43,6 +44,8 @@ type Packet struct {
 		once  sync.Once
 		bytes []byte
 	}
+
+	queued, cost int // places in queues, and bytes; under the lock of their pool
 }
 
 // Pack makes a Packet.
