@@ -9,6 +9,7 @@ import (
 	"outrider/mesh/envelope/content"
 	"outrider/mesh/envelope/fileseal"
 	"outrider/mesh/identity"
+	"outrider/mesh/memory"
 	"outrider/node/chat/history"
 	"outrider/node/chat/internal/chat"
 )
@@ -133,9 +134,29 @@ func piped(write func(io.Writer) error, use func(io.Reader) error) error {
 	return err
 }
 
+// rewriteMemory is for unpacking a stored file, and for the index of its chunks.
+const rewriteMemory = 20 << 20
+
+var rewrites = make(memory.Slots, 1)
+
+// rewrite is piped within a small memory cap. Without the slot, many deltas at once would
+// take the memory that each needs for encrypting its result.
+func rewrite(ctx context.Context, write func(io.Writer) error, use func(io.Reader) error) error {
+	return rewrites.Do(ctx, func() error {
+		if memory.Small() {
+			release, err := memory.Hold(ctx, rewriteMemory)
+			if err != nil {
+				return err
+			}
+			defer release()
+		}
+		return piped(write, use)
+	})
+}
+
 // seal stores what write writes as a file like another.
 func (c *Changes) seal(ctx context.Context, like content.File, suite identity.Suite, write func(io.Writer) error) (content.File, error) {
-	err := piped(write, func(r io.Reader) error {
+	err := rewrite(ctx, write, func(r io.Reader) error {
 		body, _, err := c.around.Write(ctx, chat.FileDraft{Name: like.Name, MediaType: like.Type, Suite: suite}, r)
 		if err != nil {
 			return err

@@ -7,6 +7,7 @@ import (
 
 	"outrider/mesh/envelope/content"
 	"outrider/mesh/envelope/fileseal"
+	"outrider/mesh/memory"
 	"outrider/node/chat/history"
 )
 
@@ -36,6 +37,10 @@ func (fs *Files) checkEarly(r *history.Record) {
 	if err != nil || f.Seal.Blob.Length < earlyFrom {
 		return
 	}
+	release, err := memory.TryHold(readMemory(f.Seal.Packed))
+	if err != nil {
+		return
+	}
 	started := fs.jobs.run(func(ctx context.Context) {
 		found := earlyCheck{seal: f.Seal}
 		if leaves, ok := fs.proven(ctx, f.Seal.Blob).(fileseal.Proven); ok {
@@ -45,6 +50,7 @@ func (fs *Files) checkEarly(r *history.Record) {
 			found.whole = fileseal.Decrypt(f.Seal, arriving{leaves, ctx, &fs.followers, needless}, out) == nil
 			found.opened = uint64(out.n)
 		}
+		release()
 		fs.changes.Locked(func() {
 			delete(fs.checking, id)
 			if _, wanted := fs.early[id]; wanted {
@@ -55,6 +61,8 @@ func (fs *Files) checkEarly(r *history.Record) {
 	})
 	if started {
 		fs.checking[id], fs.early[id] = true, earlyCheck{}
+	} else {
+		release()
 	}
 }
 

@@ -185,7 +185,7 @@ func (fs *Files) CheckFile(id chat.MessageID) {
 	fs.checking[id] = fs.jobs.run(func(ctx context.Context) {
 		var err error
 		if !known {
-			err = fileseal.Verify(f.Seal, fs.proven(ctx, f.Seal.Blob), opened)
+			err = checkSlots(f.Seal).Do(ctx, func() error { return fileseal.Verify(f.Seal, fs.proven(ctx, f.Seal.Blob), opened) })
 		}
 		fs.Checked(ctx, id, err)
 	})

@@ -46,6 +46,24 @@ const (
 	unpackMemory  = 10 << 20 // the sender chooses the zstd window
 )
 
+func readMemory(packed bool) int64 {
+	if packed {
+		return decryptMemory + unpackMemory
+	}
+	return decryptMemory
+}
+
+// Checks of complete files must not wait for the memory budget: followers hold it until
+// their file is checked.
+var plainChecks, packedChecks = make(memory.Slots, 2), make(memory.Slots, 1)
+
+func checkSlots(s fileseal.Seal) memory.Slots {
+	if s.Packed {
+		return packedChecks
+	}
+	return plainChecks
+}
+
 // A plainFile opens a file as it is read. Who copies it whole gets the bytes from where
 // they were opened.
 type plainFile struct {
@@ -58,12 +76,8 @@ type plainFile struct {
 // newPlainFile ends the context of write when nobody reads any longer.
 func newPlainFile(ctx context.Context, packed bool, write func(context.Context, io.Writer) error) *plainFile {
 	ctx, stop := context.WithCancel(ctx)
-	cost := int64(decryptMemory)
-	if packed {
-		cost += unpackMemory
-	}
 	f := &plainFile{stop: stop, write: func(w io.Writer) error {
-		release, err := memory.Hold(ctx, cost) // not before: the file is opened under the user's lock
+		release, err := memory.Hold(ctx, readMemory(packed)) // not before: the file is opened under the user's lock
 		if err != nil {
 			return err
 		}

@@ -11,17 +11,19 @@ import (
 	"strings"
 	"sync/atomic"
 
+	"outrider/mesh/memory"
 	"outrider/node/chat/internal/chat"
 )
 
-// MaxWords is how many bytes of words the indexes of a node keep together.
+// MaxWords is how many bytes of words the indexes of a node keep together. A small
+// memory cap lowers it, to 4 MiB at 256 MB.
 const MaxWords = 32 << 20
 
 // A Budget counts those bytes. The zero one is ready.
 type Budget struct{ used atomic.Int64 }
 
 func (b *Budget) take(n int) bool {
-	if b.used.Add(int64(n)) > MaxWords {
+	if b.used.Add(int64(n)) > min(MaxWords, memory.MaxHold()/20) {
 		b.used.Add(-int64(n))
 		return false
 	}
