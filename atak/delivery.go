@@ -11,6 +11,7 @@ import (
 
 	"outrider/atak/cot"
 	"outrider/atak/internal/cursor"
+	budget "outrider/mesh/memory"
 )
 
 const (
@@ -66,9 +67,10 @@ type delivery struct {
 	offers   *offers
 	now      func() time.Time
 
-	inbox  *mailbox
-	local  atomic.Bool // another device of the user has sent something
-	window chan struct{}
+	inbox   *mailbox
+	local   atomic.Bool // another device of the user has sent something
+	window  chan struct{}
+	maxText int // bytes in backlog
 
 	// Only run uses these.
 	device   string    // for which the history was read
@@ -240,9 +242,21 @@ func (d *delivery) add(m Message) {
 	}
 }
 
+// maxBacklogText is how many bytes of text are kept in memory for one client.
+func maxBacklogText() int {
+	if budget.Small() {
+		return 1 << 20
+	}
+	return math.MaxInt
+}
+
 func (d *delivery) trim() {
-	if len(d.backlog) > maxBacklog {
-		d.backlog, d.more = d.backlog[:maxBacklog], true
+	n := 0
+	for text := 0; n < min(len(d.backlog), maxBacklog) && text < d.maxText; n++ {
+		text += len(d.backlog[n].Text)
+	}
+	if n < len(d.backlog) {
+		d.backlog, d.more = slices.Delete(d.backlog, n, len(d.backlog)), true
 	}
 }
 
@@ -253,7 +267,9 @@ func (d *delivery) scan(ctx context.Context, device string) {
 	d.backlog, d.more, d.nextScan = nil, false, time.Now().Add(rescanTime)
 	d.local.Store(true)
 	var older []Message
+	text := 0 // bytes in older
 	merge := func() {
+		text = 0
 		slices.Reverse(older)
 		d.backlog, older = append(older, d.backlog...), nil
 		slices.SortStableFunc(d.backlog, func(a, b Message) int { return cmp.Or(a.rank()-b.rank(), a.Sent.Compare(b.Sent)) })
@@ -263,7 +279,8 @@ func (d *delivery) scan(ctx context.Context, device string) {
 	if err == nil {
 		err = visitHistory(ctx, d.user, func(m Message) {
 			if d.owes(m) {
-				if older = append(older, m); len(older) == maxBacklog {
+				text += len(m.Text)
+				if older = append(older, m); len(older) == maxBacklog || text > d.maxText/4 {
 					merge()
 				}
 			}

@@ -213,3 +213,11 @@ func TestATeamsChatNeedsNoParent(t *testing.T) {
 	s.a.send(s.a.in("", defaultTeam, defaultTeam, "1", "to the team", ""))
 	s.b.waitText("to the team")
 }
+
+func TestABacklogIsBoundedInBytes(t *testing.T) {
+	all := []Message{{Text: "first"}, {Text: "second"}, {Text: "third"}}
+	d := delivery{maxText: 10, backlog: all}
+	if d.trim(); len(d.backlog) != 2 || !d.more || all[2].Text != "" {
+		t.Errorf("%d messages are kept, more: %v, still referenced: %q", len(d.backlog), d.more, all[2].Text)
+	}
+}

@@ -43,7 +43,8 @@ func (c *client) resume(user User) {
 	}
 	c.cursor = c.registry.store.Track(c.conn, table)
 	c.mail = &delivery{
-		to: c, user: user, registry: c.registry, cursor: c.cursor, now: c.env.cfg.Now, offers: newOffers(c.offerFile),
+		maxText: maxBacklogText(),
+		to:      c, user: user, registry: c.registry, cursor: c.cursor, now: c.env.cfg.Now, offers: newOffers(c.offerFile),
 		inbox: newMailbox(), window: make(chan struct{}, sendWindow), waiting: map[MessageID]Message{},
 	}
 }

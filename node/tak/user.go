@@ -11,6 +11,7 @@ import (
 
 	"outrider/atak"
 	"outrider/mesh/identity"
+	"outrider/mesh/memory"
 	"outrider/node/chat"
 	"outrider/node/chat/users"
 	"outrider/node/folder"
@@ -262,8 +263,12 @@ func (u *account) each(ctx context.Context, limit int, want func(chat.Conversati
 
 func (u *account) scan(ctx context.Context, conv chat.ConversationID, limit int, more func(chat.Message) bool) error {
 	var before chat.MessageID
-	for range limit / chat.MaxPage {
-		page, err := u.session.Messages(ctx, conv, before, chat.MaxPage)
+	size := chat.MaxPage
+	if memory.Small() {
+		size = 20 // every device that connects holds a page, and a text may have 32 KiB
+	}
+	for range limit / size {
+		page, err := u.session.Messages(ctx, conv, before, size)
 		if err != nil {
 			return u.failed(err)
 		}
@@ -272,7 +277,7 @@ func (u *account) scan(ctx context.Context, conv chat.ConversationID, limit int,
 				return nil
 			}
 		}
-		if len(page) < chat.MaxPage {
+		if len(page) < size {
 			return nil
 		}
 		before = page[0].ID
