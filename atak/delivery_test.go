@@ -221,3 +221,15 @@ func TestABacklogIsBoundedInBytes(t *testing.T) {
 		t.Errorf("%d messages are kept, more: %v, still referenced: %q", len(d.backlog), d.more, all[2].Text)
 	}
 }
+
+func TestAMailboxIsBoundedInBytes(t *testing.T) {
+	m := newMailbox(10)
+	for range 2 {
+		for _, text := range []string{"first", "first", "second", "third"} {
+			m.put(Message{ID: MessageID(text), Text: text})
+		}
+		if kept := m.take(); len(kept) != 2 || !m.incomplete.Swap(false) {
+			t.Errorf("%d messages are kept, or no scan of the history is due", len(kept))
+		}
+	}
+}

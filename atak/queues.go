@@ -7,33 +7,36 @@ import (
 )
 
 // A mailbox holds messages between the node and a session. It is bounded by
-// number: of one message only the newest state is kept, and behind the limit
+// number and text: of one message only the newest state is kept, and behind the limit
 // new ones have to be read from the history.
 type mailbox struct {
 	ready      chan struct{}
 	incomplete atomic.Bool // a message was left out
+	maxText    int         // bytes
 
 	mu    sync.Mutex
 	order []MessageID
 	by    map[MessageID]Message
+	text  int // bytes
 }
 
 const maxMailbox = 4096
 
-func newMailbox() *mailbox {
-	return &mailbox{ready: make(chan struct{}, 1), by: make(map[MessageID]Message)}
+func newMailbox(maxText int) *mailbox {
+	return &mailbox{maxText: maxText, ready: make(chan struct{}, 1), by: make(map[MessageID]Message)}
 }
 
 func (m *mailbox) put(msg Message) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if _, ok := m.by[msg.ID]; !ok {
-		if len(m.order) >= maxMailbox {
+		if len(m.order) >= maxMailbox || m.text >= m.maxText {
 			m.incomplete.Store(true)
 			return
 		}
 		m.order = append(m.order, msg.ID)
 	}
+	m.text += len(msg.Text) - len(m.by[msg.ID].Text)
 	m.by[msg.ID] = msg
 	signal(m.ready)
 }
@@ -45,7 +48,7 @@ func (m *mailbox) take() []Message {
 	for _, id := range m.order {
 		out = append(out, m.by[id])
 	}
-	m.order = nil
+	m.order, m.text = nil, 0
 	clear(m.by)
 	return out
 }

@@ -45,7 +45,7 @@ func (c *client) resume(user User) {
 	c.mail = &delivery{
 		maxText: maxBacklogText(),
 		to:      c, user: user, registry: c.registry, cursor: c.cursor, now: c.env.cfg.Now, offers: newOffers(c.offerFile),
-		inbox: newMailbox(), window: make(chan struct{}, sendWindow), waiting: map[MessageID]Message{},
+		inbox: newMailbox(maxBacklogText()), window: make(chan struct{}, sendWindow), waiting: map[MessageID]Message{},
 	}
 }
 

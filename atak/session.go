@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/sha256"
 	"encoding/hex"
+	"math"
 	"slices"
 	"strings"
 	"sync"
@@ -62,7 +63,7 @@ func newSession(env *environment, u User, sp *spool, made *madeGroups, reg *regi
 	dir := &directory{cfg: &env.cfg, user: u, self: self, roll: roll, registry: reg, people: people, tracks: make(map[PersonID]Position)}
 	return &userSession{
 		env: env, user: u, self: self, spool: sp, roll: roll, registry: reg,
-		inbox: newMailbox(), changes: newChanges(), over: over, shut: sync.OnceFunc(func() { close(over) }),
+		inbox: newMailbox(math.MaxInt), changes: newChanges(), over: over, shut: sync.OnceFunc(func() { close(over) }),
 		clients: clients, directory: dir, maps: host, people: people, board: objects,
 		positions: &positionSender{cfg: &env.cfg, losses: &env.losses, user: u, self: self, roll: roll, clients: clients, ready: make(chan struct{}, 1)},
 		receipts:  &receiptTracker{losses: &env.losses, user: u, registry: reg, clients: clients, states: cache.states},
