@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"path/filepath"
 	"slices"
+	"sync"
 
 	"outrider/mesh/blob"
 	"outrider/store/internal/fault"
@@ -28,7 +29,10 @@ type BlobWriter struct {
 	syncing chan error // nil unless a sync is at work or has not been asked how it ended
 	data    vfs.File
 	name    string // of the data file, without its extension
-	ended   bool
+
+	ending sync.RWMutex // held to change these, and by AppendLeaf
+	ended  bool
+	root   blob.Root // zero unless it ended well
 }
 
 const (
@@ -176,7 +180,9 @@ func (w *BlobWriter) Abort() error {
 	if w.ended {
 		return nil
 	}
+	w.ending.Lock()
 	w.ended = true
+	w.ending.Unlock()
 	for _, r := range w.busy {
 		<-r.done
 	}
@@ -206,44 +212,54 @@ func (w *BlobWriter) finish(ctx context.Context) (blob.Descriptor, error) {
 		return blob.Descriptor{}, ErrClosed
 	}
 	w.begin()
-	for len(w.busy) > 0 {
-		if _, err := w.collect(); err != nil {
-			return blob.Descriptor{}, err
-		}
+	if err := w.collectAll(); err != nil {
+		return blob.Descriptor{}, err
 	}
 	root, hashes := w.builder.Finish()
 	d := blob.Descriptor{Root: root, Length: w.builder.Length()}
-	if err := errors.Join(w.synced(), ctx.Err(), d.Check()); err != nil {
-		return d, err
-	}
-	if err := w.data.Sync(); err != nil {
-		return d, err
-	}
-	if err := w.writeProofs(d, hashes); err != nil {
-		return d, err
-	}
-	return d, w.moveIn(d)
+	return d, w.commit(ctx, d, func(group int) blob.GroupProof { return blob.Proof(hashes, group) })
 }
 
-func (w *BlobWriter) writeProofs(d blob.Descriptor, hashes blob.Hashes) error {
+func (w *BlobWriter) collectAll() (err error) {
+	for len(w.busy) > 0 && err == nil {
+		_, err = w.collect()
+	}
+	return err
+}
+
+// commit makes what was written durable as the first leaves of a blob, or all of them.
+func (w *BlobWriter) commit(ctx context.Context, d blob.Descriptor, proof func(group int) blob.GroupProof) error {
+	if err := errors.Join(w.synced(), ctx.Err(), d.Check()); err != nil {
+		return err
+	}
+	if err := w.data.Sync(); err != nil {
+		return err
+	}
+	if err := w.writeProofs(d, proof); err != nil {
+		return err
+	}
+	return w.moveIn(d)
+}
+
+func (w *BlobWriter) writeProofs(d blob.Descriptor, proof func(group int) blob.GroupProof) error {
 	f, err := w.b.fs.Create(w.name + proofsExt)
 	if err != nil {
 		return err
 	}
-	g := d.Geometry()
+	g, held := d.Geometry(), blob.Descriptor{Length: w.length}.Geometry()
 	_, err = f.WriteAt(encodeDescriptor(d), 0)
-	for group := 0; group < g.Groups() && err == nil; group++ {
+	for group := 0; group < held.Groups() && err == nil; group++ {
 		var sector int64
 		var raw []byte
-		if sector, raw, err = encodeProof(g, group, blob.Proof(hashes, group)); err == nil {
+		if sector, raw, err = encodeProof(g, group, proof(group)); err == nil {
 			_, err = f.WriteAt(raw, sector*sectorSize)
 		}
 	}
 	all := blob.NewBitmap(g.Leaves())
-	for i := range g.Leaves() {
+	for i := range held.Leaves() {
 		all.Set(i)
 	}
-	for i := 0; i < g.Leaves() && err == nil; i += sectorBits {
+	for i := 0; i < held.Leaves() && err == nil; i += sectorBits {
 		sector, raw := bitmapSector(all, i)
 		_, err = f.WriteAt(raw, sector*sectorSize)
 	}
@@ -255,6 +271,8 @@ func (w *BlobWriter) writeProofs(d blob.Descriptor, hashes blob.Hashes) error {
 
 // moveIn gives the files their final names, the claiming one last.
 func (w *BlobWriter) moveIn(d blob.Descriptor) error {
+	w.ending.Lock()
+	defer w.ending.Unlock()
 	b := w.b
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -280,7 +298,7 @@ func (w *BlobWriter) moveIn(d blob.Descriptor) error {
 	if err := errors.Join(b.fs.SyncDir(dir), w.data.Close()); err != nil {
 		return errors.Join(err, b.removeFiles(d.Root))
 	}
-	w.ended = true
-	b.known[d.Root] = &blobInfo{desc: d, held: d.Length, marks: w.marks}
+	w.ended, w.root = true, d.Root
+	b.known[d.Root] = &blobInfo{desc: d, held: w.length, marks: w.marks}
 	return nil
 }
