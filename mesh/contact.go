@@ -116,6 +116,10 @@ func (m *Machine) notSent(in Unsent) {
 	if l == nil || len(in.Head) == 0 {
 		return
 	}
+	if in.Head[0] == frame.TypeEarly { // the receiver drops the transfer at the gap
+		l.Uncount(link.Stream{Leaves: true})
+		return
+	}
 	num := frame.LeadingNum(in.Head)
 	leaves := in.Head[0] == frame.TypeLeaf || in.Head[0] == frame.TypeProof
 	l.Uncount(link.Stream{Leaves: leaves, Num: num})
@@ -154,5 +158,5 @@ func (m *Machine) sendNext(l *link.Link) bool {
 			return true
 		}
 	}
-	return m.files.SendLeaf(l)
+	return m.files.SendLeaf(l) || m.files.SendEarly(l)
 }

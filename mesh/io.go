@@ -183,3 +183,11 @@ type Yield struct {
 }
 
 func (Yield) input() {}
+
+// earlyWritten says how many leaves the source of a link's early transfer has.
+type earlyWritten struct {
+	link   LinkID
+	leaves int
+}
+
+func (earlyWritten) input() {}

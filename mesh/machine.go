@@ -157,6 +157,8 @@ func (m *Machine) fromNode(in Input) {
 		m.reconciler.ChangeGeneration(in.Generation, in.Salt)
 	case Steered:
 		m.files.Reschedule(in.Req, in.Root, in.Change, m.router)
+	case earlyWritten:
+		m.files.ExtendEarly(in.link, in.leaves)
 	case Daytime:
 		m.files.SetDaytime(in.Minute, m.router)
 	case upstreamSet:

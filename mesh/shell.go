@@ -17,6 +17,7 @@ import (
 	"outrider/mesh/bundle"
 	"outrider/mesh/cla"
 	"outrider/mesh/identity"
+	"outrider/mesh/internal/early"
 	"outrider/mesh/internal/frame"
 	"outrider/mesh/internal/step"
 	"outrider/mesh/memory"
@@ -85,6 +86,7 @@ type Shell struct {
 	blobs    queue[Output]
 	events   events
 	small    bool // the memory cap is small
+	early    early.Receiver
 
 	base      Time
 	start     time.Time
@@ -128,6 +130,7 @@ func NewShell(c ShellConfig) *Shell {
 	s.commits.init()
 	s.judges.init()
 	s.blobs.init()
+	s.initEarly()
 	return s
 }
 
@@ -161,6 +164,7 @@ func (s *Shell) Run(ctx context.Context) error {
 	s.payloads.close()
 	s.users.Wait()
 	workers.Wait()
+	s.early.Close()
 	s.events.close()
 	return err
 }
@@ -245,6 +249,7 @@ func (s *Shell) restore() (*Machine, error) {
 	m := NewMachine(Config{
 		Self: s.cfg.Self, Salt: s.cfg.Salt, Generation: s.cfg.Generation, Epoch: s.cfg.Store.Epoch(),
 		Opsec: s.cfg.Opsec, Blind: s.cfg.Blind, ReadsAll: s.cfg.ReadsAll, Live: s.cfg.Live != nil, Limits: s.cfg.Limits, Rand: s.cfg.Rand,
+		Early: s.early.Create != nil,
 	})
 	saved, err := s.cfg.Store.Value(elapsedKey)
 	if err != nil {

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"outrider/mesh/blob"
+	"outrider/mesh/internal/step"
 )
 
 // A sync costs the same for one leaf as for hundreds. While leaves keep coming it waits
@@ -50,6 +51,7 @@ func (s *Shell) blobLoop() {
 					continue
 				}
 				w.settle() // operations keep their order
+				s.early.Claim(o.Blob)
 				s.openBlob(o)
 			case DropBlob:
 				w.settle()
@@ -126,6 +128,14 @@ func (y *blobSyncer) sync(list []written) {
 		}
 	}
 	y.s.post(BlobsWritten{done})
+}
+
+func loadsLeaf(o Send) bool {
+	switch o.Load.(type) {
+	case LoadLeaf, step.LoadEarly:
+		return true
+	}
+	return false
 }
 
 // leafFrame completes the frame of a leaf in the link's buffer, where it is good until

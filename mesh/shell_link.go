@@ -80,6 +80,7 @@ func (s *Shell) ServeLink(ctx context.Context, link cla.Link) (unfinished bool, 
 	}
 	writer.Wait()
 	s.unregister(l)
+	s.early.LinkDown(l.id)
 	s.look(func(m *Machine, _ Time) {
 		k := m.links.Get(l.id)
 		unfinished = k != nil && (k.BytesInFlight() > 0 || m.files.Downloading(k))
@@ -157,6 +158,10 @@ func (s *Shell) receive(ctx context.Context, l *shellLink, raw []byte) error {
 			}
 		}
 		return nil
+	case frame.Early:
+		s.receiveEarly(l.id, f)
+	case frame.EarlyEnd:
+		s.early.End(l.id, f)
 	case frame.State:
 		l.gathers.Store(f.Features&frame.FeatureGather != 0 && !s.cfg.Blind)
 		defer s.lend(l, f)
@@ -278,7 +283,7 @@ func (s *Shell) sendAll(ctx context.Context, l *shellLink, list []Send) bool {
 			}
 			continue
 		}
-		if _, leaf := o.Load.(LoadLeaf); leaf && batcher != nil && len(raw) > severalMax {
+		if leaf := loadsLeaf(o); leaf && batcher != nil && len(raw) > severalMax {
 			if held = true; !flush() || batcher.Hold(ctx, raw) != nil {
 				return false
 			}

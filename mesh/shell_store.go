@@ -9,6 +9,7 @@ import (
 
 	"outrider/mesh/blob"
 	"outrider/mesh/bundle"
+	"outrider/mesh/internal/step"
 )
 
 // commitLoop writes what the machine decided, in its order. Everything that
@@ -157,6 +158,11 @@ func (s *Shell) load(ctx context.Context, id bundle.ID) (Record, []byte, error) 
 
 // frame completes what the machine wants to be sent.
 func (s *Shell) frame(ctx context.Context, l *shellLink, o Send) ([]byte, error) {
+	if leaf, ok := o.Load.(step.LoadEarly); ok {
+		var err error
+		l.scratch, err = leaf.Source.AppendLeaf(append(l.scratch[:0], o.Head...), leaf.Leaf)
+		return l.scratch, err
+	}
 	if leaf, ok := o.Load.(LoadLeaf); ok {
 		if store, ok := s.cfg.Store.(LeafAppender); ok {
 			return l.leafFrame(ctx, store, o.Head, leaf)

@@ -261,6 +261,11 @@ func (k *Keyring) outgoing(to []Recipient) (out []*outgoing, err error) {
 	return out, nil
 }
 
+// InboxTag returns a tag that the node of a device of this network serves.
+func (k *Keyring) InboxTag(d identity.DeviceID) identity.Tag {
+	return identity.InboxTag(k.tagKey(), d, 0)
+}
+
 // choose takes the reply key of a recipient if there is one, else the prekey.
 func (k *Keyring) choose(o *outgoing, now time.Time) error {
 	if reply, ok := k.replies.take(o.to, now); ok {

@@ -26,6 +26,7 @@ type linkState struct {
 	moved         step.Time // when the pulls began or last made progress
 	stalls        int       // timeouts since then
 	uploads       []*upload
+	early         earlyUpload
 	nextID        uint64
 	spare         []blob.Root // asked for as spare copies
 }
@@ -126,6 +127,9 @@ func (fs *Table) Handle(l *link.Link, f frame.Frame, t step.Token, obs Observer)
 		fs.receivedStop(l, f)
 	case frame.BlobRule:
 		fs.receivedRule(l, f, obs)
+	case frame.EarlyWant:
+		fs.receivedEarlyWant(l, f)
+	case frame.Early, frame.EarlyEnd: // the shell has taken them
 	case frame.Proof:
 		fs.receivedProof(l, f, t)
 	case frame.Leaf:

@@ -29,16 +29,17 @@ const (
 
 // The features that STATE tells. Bits that are not known here are ignored.
 const (
-	FeatureDirect     = 1 << 0 // withholds directly delivered bundles from other neighbours
-	FeatureGather     = 1 << 1 // compares by sums, spreads along useful links, takes several frames in one
-	FeatureGeneration = 1 << 2 // switches to another generation of the network secret without reconnecting
-	FeatureRoute      = 1 << 3 // carries the leaves of a blob only when it reads them or was invited
-	FeatureRecall     = 1 << 4 // remembers a neighbour's tags from one link to the next
-	FeatureSwarm      = 1 << 5 // redirects downloads, cancels runs, sends transfer schedules
-	FeatureLive       = 1 << 6 // takes LIVE
-	FeatureSeries     = 1 << 7 // lets a live position replace the earlier ones of its series
-	FeatureSpare      = 1 << 8 // knows spare copies
-	FeatureSpareRoom  = 1 << 9 // has room for them as the link begins
+	FeatureDirect     = 1 << 0  // withholds directly delivered bundles from other neighbours
+	FeatureGather     = 1 << 1  // compares by sums, spreads along useful links, takes several frames in one
+	FeatureGeneration = 1 << 2  // switches to another generation of the network secret without reconnecting
+	FeatureRoute      = 1 << 3  // carries the leaves of a blob only when it reads them or was invited
+	FeatureRecall     = 1 << 4  // remembers a neighbour's tags from one link to the next
+	FeatureSwarm      = 1 << 5  // redirects downloads, cancels runs, sends transfer schedules
+	FeatureLive       = 1 << 6  // takes LIVE
+	FeatureSeries     = 1 << 7  // lets a live position replace the earlier ones of its series
+	FeatureSpare      = 1 << 8  // knows spare copies
+	FeatureSpareRoom  = 1 << 9  // has room for them as the link begins
+	FeatureEarly      = 1 << 10 // takes the leaves of a blob before its root is known
 )
 
 // The frame types.
@@ -312,6 +313,7 @@ var names = map[byte]string{
 	TypeBlobEnd: "BLOBEND", TypeLeads: "LEADS", TypeCarry: "CARRY", TypeLevel: "LEVEL", TypeSums: "SUMS", TypeSeveral: "SEVERAL", TypeSymbols: "SYMBOLS", TypeOffer: "OFFER", TypeBundle: "BUNDLE", TypeBegin: "BEGIN",
 	TypeData: "DATA", TypePurge: "PURGE", TypeProof: "PROOF", TypeLeaf: "LEAF",
 	TypeGeneration: "GENERATION", TypeBlobElse: "BLOBELSE", TypeBlobStop: "BLOBSTOP", TypeBlobRule: "BLOBRULE",
+	TypeEarly: "EARLY", TypeEarlyWant: "EARLYWANT", TypeEarlyEnd: "EARLYEND",
 }
 
 // Generation announces that the sender has switched to another generation of the network secret.

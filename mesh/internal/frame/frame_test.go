@@ -110,6 +110,9 @@ func samples() []sample {
 		sample{"blobelse", BlobElse{Pull: 2, Takers: []swarm.Name{{1}, {2}}}, nil},
 		sample{"blobstop", BlobStop{Pull: 2}, nil},
 		sample{"blobrule", BlobRule{root, Schedule{Way: steer.NotOverRadio, Held: true}}, nil},
+		sample{"early", Early{1, 300, []byte("leaf")}, nil},
+		sample{"earlywant", EarlyWant{1, 512}, nil},
+		sample{"earlyend", EarlyEnd{1, blob.Descriptor{Root: root, Length: 1 << 30}, []byte("proof")}, nil},
 	)
 	return list
 }
@@ -162,7 +165,7 @@ func TestFramesRoundTrip(t *testing.T) {
 // whole as well; the link delivers frames whole or not at all.
 func cuttable(kind byte) bool {
 	switch kind {
-	case TypeGeneration, TypeWant, TypeGone, TypePick, TypeOffer, TypeAck, TypePartial, TypeLeads, TypeBlobAsk, TypeBlobHave, TypeData, TypeLeaf, TypeProof, TypeBegin, TypeSymbols, TypeSums, TypeSeveral:
+	case TypeGeneration, TypeWant, TypeGone, TypePick, TypeOffer, TypeAck, TypePartial, TypeLeads, TypeBlobAsk, TypeBlobHave, TypeData, TypeLeaf, TypeProof, TypeBegin, TypeSymbols, TypeSums, TypeSeveral, TypeEarly:
 		return true
 	}
 	return false
@@ -171,7 +174,7 @@ func cuttable(kind byte) bool {
 // openEnded frames may be longer than this version writes them.
 func openEnded(kind byte) bool {
 	switch kind {
-	case TypeState, TypePick, TypeBlobHave, TypeData, TypeLeaf, TypeProof, TypeBegin:
+	case TypeState, TypePick, TypeBlobHave, TypeData, TypeLeaf, TypeProof, TypeBegin, TypeEarly:
 		return true
 	}
 	return false

@@ -48,7 +48,7 @@ func appendSwarmFrame(dst []byte, f Frame) []byte {
 	case BlobRule:
 		dst = append(append(dst, f.Root[:]...), byte(f.Way), BitIf(f.Held, 1))
 	default:
-		return appendRouteFrame(dst, f)
+		return appendEarlyFrame(dst, f)
 	}
 	return dst
 }
@@ -68,5 +68,5 @@ func parseSwarmFrame(kind byte, r *reader) Frame {
 	case TypeBlobRule:
 		return BlobRule{r.root(), Schedule{steer.Way(r.num(uint64(steer.OnlyByStick))), flags(r, 1) == 1}}
 	}
-	return parseRouteFrame(kind, r)
+	return parseEarlyFrame(kind, r)
 }

@@ -20,6 +20,7 @@ type Config struct {
 	Blind      bool           // has no keys to verify control objects with, as on a USB drive or core
 	ReadsAll   bool           // asks neighbours for everything; sprayed bundles then cost no replica
 	Live       bool           // tells neighbours that the shell takes live packets
+	Early      bool           // and that it takes early transfers of files
 	Limits     Limits
 	Rand       rand.Source // the only source of randomness
 }

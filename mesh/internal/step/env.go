@@ -70,8 +70,11 @@ func (env *Env) Features() uint64 {
 	case env.Config.Blind:
 		return frame.FeatureSwarm // a USB drive takes what fits and is soon gone, so it is not invited
 	}
-	const all = frame.FeatureDirect | frame.FeatureGather | frame.FeatureGeneration | frame.FeatureRoute | frame.FeatureRecall | frame.FeatureSwarm |
+	var all uint64 = frame.FeatureDirect | frame.FeatureGather | frame.FeatureGeneration | frame.FeatureRoute | frame.FeatureRecall | frame.FeatureSwarm |
 		frame.FeatureSeries | frame.FeatureSpare
+	if env.Config.Early && !env.Config.Opsec {
+		all |= frame.FeatureEarly
+	}
 	if env.Config.Live {
 		return all | frame.FeatureLive
 	}

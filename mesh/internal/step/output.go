@@ -128,6 +128,11 @@ type (
 		Root  blob.Root
 		Group int
 	}
+	// LoadEarly is a whole leaf of a blob that has no root yet.
+	LoadEarly struct {
+		Source LeafSource
+		Leaf   int
+	}
 	// LoadLeaf is bytes [Offset, End) of a leaf.
 	LoadLeaf struct {
 		Root        blob.Root
@@ -141,3 +146,9 @@ func (LoadPayload) load()   {}
 func (LoadTombstone) load() {}
 func (LoadProof) load()     {}
 func (LoadLeaf) load()      {}
+func (LoadEarly) load()     {}
+
+// A LeafSource reads the leaves of one blob. Only the driver calls it.
+type LeafSource interface {
+	AppendLeaf(dst []byte, leaf int) ([]byte, error)
+}
