@@ -63,6 +63,7 @@ type (
 	Finder          = chat.Finder
 	Fix             = chat.Fix
 	Group           = chat.Group
+	EarlySender     = chat.EarlySender
 	Helm            = chat.Helm
 	Hosted          = chat.Hosted
 	Item            = chat.Item

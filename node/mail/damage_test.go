@@ -30,22 +30,27 @@ func (acceptAll) Judge([]byte) mesh.Verdict { return mesh.Verdict{Code: mesh.Ver
 // An agent on a real store, in a folder that outlives it.
 type testAgent struct {
 	*mesh.Shell
-	id  identity.NodeID
-	log *bytes.Buffer
-	end func()
+	id    identity.NodeID
+	log   *bytes.Buffer
+	end   func()
+	blobs *store.Blobs
 }
 
-func startAgent(t *testing.T, n byte, dir string) *testAgent {
+func startAgent(t *testing.T, n byte, dir string, changes ...func(*mesh.ShellConfig)) *testAgent {
 	t.Helper()
 	st, err := store.Open(dir, store.Options{})
 	if err != nil {
 		t.Fatal(err)
 	}
-	a := &testAgent{id: identity.NodeID{n}, log: &bytes.Buffer{}}
-	a.Shell = mesh.NewShell(mesh.ShellConfig{
+	a := &testAgent{id: identity.NodeID{n}, log: &bytes.Buffer{}, blobs: st.Blobs()}
+	c := mesh.ShellConfig{
 		Self: a.id, Store: agentStore{blobStore: blobStore{st}}, Judge: acceptAll{}, Rand: mathrand.NewPCG(uint64(n), 1),
 		Log: slog.New(slog.NewTextHandler(a.log, nil)),
-	})
+	}
+	for _, change := range changes {
+		change(&c)
+	}
+	a.Shell = mesh.NewShell(c)
 	ctx, cancel := context.WithCancel(t.Context())
 	done := make(chan error, 1)
 	go func() { done <- a.Run(ctx) }()

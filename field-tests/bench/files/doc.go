@@ -15,8 +15,8 @@
 //
 // What is done to each byte of a large file, and why:
 //
-//	sender    sealed, hashed and written: the root must be known before a leaf may go
-//	          read, its CRC compared: the disk may have changed it
+//	sender    sealed, hashed and written: it keeps custody
+//	          read meanwhile, from the page cache: the link has its own pace
 //	link      sealed and opened once more: else a listener could follow a leaf
 //	stick     hashed when it is read: a rotten leaf is then given to it again
 //	receiver  hashed and written: the neighbour may lie

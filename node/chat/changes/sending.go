@@ -12,6 +12,7 @@ import (
 	"outrider/mesh/envelope"
 	"outrider/mesh/envelope/content"
 	"outrider/mesh/identity"
+	"outrider/mesh/steer"
 	"outrider/node/chat/history"
 	"outrider/node/chat/internal/chat"
 )
@@ -26,8 +27,31 @@ const (
 // versionName names the files of one name in a conversation.
 func (c *Changes) versionName(to identity.Conversation, body []byte) [][]byte {
 	f, _ := content.ParseFile(body) // it is our own
+	return c.versionsOf(to, f.Name)
+}
+
+func (c *Changes) versionsOf(to identity.Conversation, name string) [][]byte {
 	conv := c.hist.ConvOf(to)
-	return [][]byte{conv[:], []byte(f.Name)}
+	return [][]byte{conv[:], []byte(name)}
+}
+
+// EarlyReaders returns the inbox tags of those to whom a file may go while it is written: none
+// if its transfer is restricted, or a delta may replace it. It takes the lock itself.
+func (c *Changes) EarlyReaders(d chat.FileDraft) (tags []identity.Tag) {
+	if d.Rule != (steer.Rule{}) {
+		return nil
+	}
+	c.Locked(func() {
+		if base, _ := c.choose(d); base != nil && !d.Whole && d.Burn == 0 {
+			return
+		}
+		for _, u := range c.people.Others(d.To) {
+			for _, device := range c.Cfg.Roster.Devices(u) {
+				tags = append(tags, c.epochs.Ring.InboxTag(device.ID))
+			}
+		}
+	})
+	return tags
 }
 
 // Prepare makes the record of a file that was just sealed, with its changes in the place
@@ -41,7 +65,7 @@ func (c *Changes) Prepare(ctx context.Context, d chat.FileDraft, body []byte, ro
 	}
 	var base *history.Record
 	var before content.File
-	c.Locked(func() { base, before = c.choose(d, body) })
+	c.Locked(func() { base, before = c.choose(d) })
 	if base == nil || before.Seal.Size < whole.Seal.Size/4 {
 		return plain
 	}
@@ -65,9 +89,9 @@ func (c *Changes) Prepare(ctx context.Context, d chat.FileDraft, body []byte, ro
 
 // choose finds the newest version that all its readers have, and will keep for half the
 // time that the new one may be under way.
-func (c *Changes) choose(d chat.FileDraft, body []byte) (*history.Record, content.File) {
+func (c *Changes) choose(d chat.FileDraft) (*history.Record, content.File) {
 	life := int64(min(cmp.Or(d.TTL, c.Cfg.MaxTTL), c.Cfg.MaxTTL) / time.Second)
-	b, _ := c.hist.FindOrNil(history.NameVersion, c.versionName(d.To, body)...)
+	b, _ := c.hist.FindOrNil(history.NameVersion, c.versionsOf(d.To, d.Name)...)
 	for range maxBack {
 		if b == nil || b.File == nil {
 			break

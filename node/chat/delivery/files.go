@@ -21,7 +21,8 @@ import (
 	"outrider/offline/policy"
 )
 
-// WriteFile seals a file into the blob store and returns its manifest.
+// WriteFile seals a file into the blob store and returns its manifest. A large file that has
+// an address starts to travel meanwhile. The caller does not hold the session's lock.
 func (fs *Files) WriteFile(ctx context.Context, d chat.FileDraft, r io.Reader) (body []byte, root blob.Root, err error) {
 	release, err := memory.Hold(ctx, encryptMemory)
 	if err != nil {
@@ -31,6 +32,9 @@ func (fs *Files) WriteFile(ctx context.Context, d chat.FileDraft, r io.Reader) (
 	w, err := fs.Cfg.Blobs.NewWriter(ctx)
 	if err != nil {
 		return nil, root, fmt.Errorf("chat: write file: %w", err)
+	}
+	if agent, ok := fs.Cfg.Agent.(chat.EarlySender); ok && d.To != (identity.Conversation{}) {
+		w = agent.SendEarly(w, func() []identity.Tag { return fs.changes.EarlyReaders(d) })
 	}
 	fail := func(err error) ([]byte, blob.Root, error) {
 		return nil, root, fmt.Errorf("chat: write file: %w", errors.Join(err, w.Abort()))
@@ -185,7 +189,7 @@ func (fs *Files) CheckFile(id chat.MessageID) {
 	fs.checking[id] = fs.jobs.run(func(ctx context.Context) {
 		var err error
 		if !known {
-			err = checkSlots(f.Seal).Do(ctx, func() error { return fileseal.Verify(f.Seal, fs.proven(ctx, f.Seal.Blob), opened) })
+			err = checkSlots(f.Seal).Do(ctx, func() error { return fs.followers.verify(ctx, id, f.Seal, fs.proven(ctx, f.Seal.Blob), opened) })
 		}
 		fs.Checked(ctx, id, err)
 	})

@@ -112,7 +112,7 @@ func (sn *sender) SendLocation(ctx context.Context, d chat.LocationDraft) (chat.
 }
 
 // SendFile sends what r yields as a file. Its leaves are sealed and written as
-// they come; nothing of it is sent before r has ended without error, and no
+// they come; its key is not sent before r has ended without error, and no
 // plaintext reaches the disk. When it returns, the message is durable.
 func (sn *sender) SendFile(ctx context.Context, d chat.FileDraft, r io.Reader) (chat.Message, error) {
 	if d.Name == "" || len(d.Name) > chat.MaxFileName || !utf8.ValidString(d.Name) || len(d.MediaType) > chat.MaxMediaType || !utf8.ValidString(d.MediaType) {

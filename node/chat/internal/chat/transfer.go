@@ -47,6 +47,13 @@ func PassRule(ctx context.Context, a Agent, from, to blob.Root) error {
 	return nil
 }
 
+// An EarlySender is an Agent that can send a large file while it is being written.
+type EarlySender interface {
+	// SendEarly wraps the file's writer. Once the file is large, it asks readers for tags that
+	// the readers' nodes serve.
+	SendEarly(w BlobWriter, readers func() []identity.Tag) BlobWriter
+}
+
 // A Helm is an Agent that steers files.
 type Helm interface {
 	// Steer is durable when it returns nil. The file need not be announced yet.
