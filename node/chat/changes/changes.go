@@ -37,7 +37,7 @@ type Around struct {
 	Locked func(do func())
 }
 
-// Changes are one user's. All methods but Prepare, SuiteFor and EarlyReaders need the session's lock.
+// Changes are one user's. Methods need the session's lock unless they say otherwise.
 type Changes struct {
 	history.Owner
 	hist   *history.History

@@ -93,6 +93,22 @@ func (c *Changes) convert(ctx context.Context, id chat.MessageID, f content.File
 	return err
 }
 
+// CopyInAES stores a copy in AES of a file that has another cipher, and returns nil for any
+// other. It needs no lock. The caller drops the copy's blob.
+func (c *Changes) CopyInAES(ctx context.Context, file *history.FileRecord) (*history.FileRecord, error) {
+	if !inChaCha(file) {
+		return nil, nil
+	}
+	f, _ := content.ParseFile(file.Body)
+	aes, err := c.seal(ctx, f, identity.AESGCM, c.stored(ctx, f).write)
+	if err != nil {
+		return nil, err
+	}
+	aes.Original = f.Seal.Blob.Root
+	body, err := aes.Encode()
+	return &history.FileRecord{Body: body, Root: aes.Seal.Blob.Root}, err
+}
+
 // converted sends a message with its file in AES, unless it has gone or ended meanwhile.
 // The original stays, because earlier readers may still be fetching it.
 func (c *Changes) converted(ctx context.Context, id chat.MessageID, aes content.File) (kept bool, err error) {

@@ -8,6 +8,7 @@ import (
 
 	"outrider/mesh/blob"
 	"outrider/mesh/identity"
+	"outrider/node/chat/changes"
 	"outrider/node/chat/delivery"
 	"outrider/node/chat/epochs"
 	"outrider/node/chat/history"
@@ -44,53 +45,85 @@ type Export struct {
 	marks     *talk.Marks
 	rules     *delivery.Rules
 	lifetimes *delivery.Lifetimes
+	changes   *changes.Changes
 
 	flags  [][]byte
 	lone   [][]byte // rooms without other members
 	todo   []chat.MessageID
 	listed map[chat.MessageID]bool
 	file   blob.Root // of the last batch
+
+	dropCopy context.CancelFunc // see NextInAES
 }
 
 // NewExport begins an export. It is not safe for concurrent use.
 func NewExport(s *Session) *Export {
 	p := &s.parts
-	return &Export{base: s.base, people: p.People, rooms: p.Rooms, marks: p.Marks, rules: p.Rules, lifetimes: p.Lifetimes}
+	return &Export{base: s.base, people: p.People, rooms: p.Rooms, marks: p.Marks, rules: p.Rules, lifetimes: p.Lifetimes, changes: p.Changes}
 }
 
 // Next returns a batch for [Import.Take]. It has one file at most, and none unless files is set.
-func (e *Export) Next(files bool) (_ []byte, err error) {
-	if err := e.enter(); err != nil {
+func (e *Export) Next(files bool) ([]byte, error) {
+	b, err := e.next(files)
+	if err != nil {
 		return nil, err
 	}
+	return identity.Marshal(b)
+}
+
+// NextInAES is Next(true) for a device in FIPS mode. A file in another cipher is converted, or stays
+// behind if that fails. The converted copy lasts until the next batch or the end of ctx.
+func (e *Export) NextInAES(ctx context.Context) ([]byte, error) {
+	if e.dropCopy != nil {
+		e.dropCopy()
+	}
+	b, err := e.next(true)
+	if err != nil {
+		return nil, err
+	}
+	if last := len(b.Rows) - 1; last >= 0 { // a file ends its batch
+		if aes, err := e.changes.CopyInAES(ctx, b.Rows[last].File); err != nil {
+			b.Rows, b.Skipped = b.Rows[:last], b.Skipped+1
+		} else if aes != nil {
+			b.Rows[last].File, e.file = aes, aes.Root
+			ctx, e.dropCopy = context.WithCancel(ctx)
+			context.AfterFunc(ctx, func() { _ = e.Cfg.Blobs.Drop(context.Background(), aes.Root) }) // or the next start does
+		}
+	}
+	return identity.Marshal(b)
+}
+
+func (e *Export) next(files bool) (b historyBatch, err error) {
+	if err := e.enter(); err != nil {
+		return b, err
+	}
 	defer e.mu.Unlock()
-	var b historyBatch
 	if e.listed == nil {
 		e.listed, e.flags, b.Trust = map[chat.MessageID]bool{}, talk.ExportMarks(e.marks), epochs.ExportTrust(e.people)
 		if e.lone, err = rooms.ExportLone(e.rooms); err != nil {
-			return nil, err
+			return b, err
 		}
 	}
 	if len(e.lone) > 0 {
 		b.Room, e.lone = e.lone[0], e.lone[1:]
-		return identity.Marshal(b)
+		return b, nil
 	}
 	if n := min(len(e.flags), marksPerBatch); n > 0 {
 		b.Marks, e.flags = e.flags[:n], e.flags[n:]
-		return identity.Marshal(b)
+		return b, nil
 	}
 	if len(e.todo) == 0 { // again at the end, for what has arrived meanwhile
 		if err := e.list(); err != nil {
-			return nil, err
+			return b, err
 		}
 		b.Last = len(e.todo) == 0
 	}
 	for e.file = (blob.Root{}); len(e.todo) > 0 && len(b.Rows) < delivery.MaxBatch && b.size < batchBytes && e.file == (blob.Root{}); e.todo = e.todo[1:] {
 		if err := e.add(&b, e.todo[0], files); err != nil {
-			return nil, err
+			return b, err
 		}
 	}
-	return identity.Marshal(b)
+	return b, nil
 }
 
 func (e *Export) list() error {

@@ -152,3 +152,27 @@ func TestSavedFileIsConvertedForWhoJoins(t *testing.T) {
 		q.wantBlobs("ABC", 0)
 	})
 }
+
+func TestHistoryIsCopiedInAESOnRequest(t *testing.T) {
+	inSquad(t, 2, func(t *testing.T, q *squad) {
+		a, b, ctx, file := q.one("A"), q.one("B"), t.Context(), noise(1<<20)
+		a.lack(content.KindFastAES)
+		a.sendMap(chat.FileDraft{To: with(b.user.id)}, file)
+		q.settle()
+		q.settle()
+		second, e := q.another(b.user), NewExport(b.session())
+		im := Import{
+			Session: second.session(),
+			Next:    func() ([]byte, error) { return e.NextInAES(ctx) },
+			Chunk:   func(n int) ([]byte, error) { return e.Chunk(ctx, n) },
+		}
+		for !must(im.Take(ctx)) {
+		}
+		q.settle()
+		b.wantSuite(t, b.files()[0].ID, identity.ChaCha20Poly1305, file)
+		second.wantSuite(t, second.files()[0].ID, identity.AESGCM, file)
+		if n := len(b.node.blobs); n != 1 {
+			t.Errorf("the old device keeps %d blobs", n)
+		}
+	})
+}

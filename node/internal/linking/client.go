@@ -110,6 +110,7 @@ func (c *client) rate() int {
 // call fetches the result of an operation, with a quarter of the route's bandwidth.
 func (c *client) call(ctx context.Context, m message) (result []byte, err error) {
 	c.seq++
+	m.OnlyAES = !identity.LocalSuites().ChaCha
 	for m.Seq = c.seq; ; m.Offset = uint32(len(result)) {
 		rate, began := c.rate(), time.Now()
 		m.Size = uint32(min(max(rate/16, minPiece), maxPiece))

@@ -49,6 +49,7 @@ type message struct {
 	Key     []byte `cbor:"7,keyasint,omitempty"`
 	Refused uint8  `cbor:"8,keyasint,omitempty"`
 	Grant   *grant `cbor:"9,keyasint,omitempty"`
+	OnlyAES bool   `cbor:"10,keyasint,omitempty"` // in a call: the new device is in FIPS mode
 }
 
 func seal(key [32]byte, kind byte, m message) []byte {

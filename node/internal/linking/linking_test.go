@@ -167,3 +167,5 @@ func FuzzRequests(f *testing.F) {
 		}
 	})
 }
+
+func (s *testSource) NextInAES(context.Context) ([]byte, error) { return s.Next(true) }

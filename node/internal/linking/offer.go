@@ -19,6 +19,7 @@ type source interface {
 	grant(ctx context.Context, password []byte) (*grant, error)
 	register(device identity.DeviceID, revocation []byte) error
 	Next(files bool) ([]byte, error)
+	NextInAES(ctx context.Context) ([]byte, error)
 	Chunk(ctx context.Context, n int) ([]byte, error)
 }
 
@@ -178,6 +179,9 @@ func (o *offer) perform(ctx context.Context, m message) ([]byte, error) {
 	switch {
 	case m.Op == opRegister && m.Seq == 1 && len(m.Key) == len(identity.DeviceID{}) && len(m.Data) <= maxRevocation:
 		return nil, o.source.register(identity.DeviceID(m.Key), m.Data)
+	case m.Op == opTextsAndFiles && m.OnlyAES:
+		batch, err := o.source.NextInAES(ctx)
+		return compress(batch), err
 	case m.Op == opTexts, m.Op == opTextsAndFiles:
 		batch, err := o.source.Next(m.Op == opTextsAndFiles)
 		return compress(batch), err
