@@ -12,11 +12,13 @@ import (
 	"outrider/mesh/blob"
 	"outrider/mesh/internal/frame"
 	"outrider/mesh/internal/step"
+	"outrider/mesh/memory"
 )
 
 const (
-	window   = 8 * blob.GroupLeaves // leaves that may wait for the disk: 4 MiB
-	patience = 2 * time.Minute      // for the next group of leaves, or for the bundle
+	window     = 8 * blob.GroupLeaves // leaves that may wait for the disk: 4 MiB
+	memoryCost = 8 << 20              // the window and the writer's buffers
+	patience   = 2 * time.Minute      // for the next group of leaves, or for the bundle
 )
 
 var (
@@ -140,6 +142,11 @@ func (r *Receiver) finish(claim *blob.Descriptor) {
 }
 
 func (r *Receiver) write(t *transfer) (err error) {
+	release, err := memory.TryHold(memoryCost)
+	if err != nil {
+		return err
+	}
+	defer release()
 	w, err := r.Create()
 	if err != nil {
 		return err
