@@ -54,24 +54,30 @@ func TestLargestInputsDoNotKillTheNode(t *testing.T) {
 	if !u.capped {
 		t.Skip("it needs a control group: run it as root")
 	}
-	bursts := slices.Concat(u.mediaBursts(), u.messageBursts(), u.parserBursts(), u.takBursts(t))
-	together := burst{"all together", len(bursts), "", func(ctx context.Context, i int) error {
-		b := bursts[i]
+	var played []burst
+	play := func(bursts ...burst) {
+		for _, b := range bursts {
+			t.Run(b.name, func(t *testing.T) {
+				measured := u.sample(50 * time.Millisecond)
+				served := b.run(t, u.Step())
+				if t.Logf("%d of %d answered as expected, peak %.0f MB", served, b.clients, slices.Max(measured())); served == 0 {
+					t.Fail()
+				}
+			})
+			m, err := u.alice.Send(u.Step(), "bob", "still here")
+			u.Must(delivered(u.Step(), u.alice, m, err))
+		}
+		played = append(played, bursts...)
+	}
+	// Photos come first: while ten TAK clients catch up on the long texts, the largest are refused.
+	play(u.mediaBursts()...)
+	play(slices.Concat(u.messageBursts(), u.parserBursts(), u.takBursts(t))...)
+	play(burst{"all together", len(played), "", func(ctx context.Context, i int) error {
+		b := played[i]
 		b.clients = (b.clients + 3) / 4
 		b.run(t, ctx) // any may be refused now
 		return nil
-	}}
-	for _, b := range append(bursts, together) {
-		t.Run(b.name, func(t *testing.T) {
-			measured := u.sample(50 * time.Millisecond)
-			served := b.run(t, u.Step())
-			if t.Logf("%d of %d answered as expected, peak %.0f MB", served, b.clients, slices.Max(measured())); served == 0 {
-				t.Fail()
-			}
-		})
-		m, err := u.alice.Send(u.Step(), "bob", "still here")
-		u.Must(delivered(u.Step(), u.alice, m, err))
-	}
+	}})
 }
 
 func (u *unit) mediaBursts() []burst {

@@ -16,7 +16,7 @@ const (
 	minBudget = 160 << 20 // unless the memory cap leaves less
 	maxBudget = 1536 << 20
 
-	moreMemory = "use outrider photo on a larger machine, or give the node more memory and a higher memory_limit_mb"
+	moreMemory = "try again if the node is busy, use outrider photo on a larger machine, or give the node more memory and a higher memory_limit_mb"
 )
 
 // processBudget follows the soft memory limit of the process, up to two thirds of its cap.
