@@ -22,7 +22,7 @@ func TestTermDuringUpload(t *testing.T) {
 	d.up(d.a, d.b)
 	d.login(d.a, "alice")
 	d.login(d.b, "bob")
-	content := make([]byte, 3<<20)
+	content := make([]byte, 12<<20) // half of it exceeds the buffers on the way to the disk
 	rand.Read(content)
 	empty := blobUse(t, d.a.Dir)
 
@@ -32,7 +32,7 @@ func TestTermDuringUpload(t *testing.T) {
 		_, err := d.a.API.SendFile(d.ctx, "bob", "map.bin", body)
 		sent <- err
 	}()
-	_, err := feed.Write(content[:2<<20])
+	_, err := feed.Write(content[:len(content)/2])
 	d.must(err)
 	d.must(scenario.Poll(d.ctx, "the first half to be on disk", func() (bool, error) {
 		n := blobUse(t, d.a.Dir) - empty
