@@ -65,7 +65,7 @@ type Message struct {
 type Reader struct {
 	r       *bufio.Reader
 	junk    uint64
-	release func() // of the memory of a large message
+	release *func() // of the memory of a large message; a pointer keeps Reader comparable
 }
 
 // NewReader returns a Reader of r.
@@ -76,9 +76,13 @@ func NewReader(r io.Reader) *Reader { return &Reader{r: bufio.NewReaderSize(r, 1
 func (r *Reader) Junk() uint64 { return r.junk }
 
 // reserve is called for a message of more than smallMessage bytes.
-func (r *Reader) reserve() (err error) {
-	if r.release == nil {
-		r.release, err = memory.Hold(context.Background(), 2*MaxMessage) // as bytes, and parsed
+func (r *Reader) reserve() error {
+	if r.release != nil {
+		return nil
+	}
+	release, err := memory.Hold(context.Background(), 2*MaxMessage) // as bytes, and parsed
+	if err == nil {
+		r.release = &release
 	}
 	return err
 }
@@ -87,7 +91,7 @@ func (r *Reader) reserve() (err error) {
 // A process that has set a cap must call it when it stops reading.
 func (r *Reader) Release() {
 	if r.release != nil {
-		r.release()
+		(*r.release)()
 		r.release = nil
 	}
 }

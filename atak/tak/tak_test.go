@@ -126,3 +126,5 @@ func FuzzReader(f *testing.F) {
 		}
 	})
 }
+
+var _ = Reader{} == *NewReader(nil) // released as a comparable type
