@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"outrider/field-tests/modems"
 	"outrider/field-tests/scenario"
@@ -40,10 +41,12 @@ func TestBridgeToAPlainChannel(t *testing.T) {
 	a.run("send", b.user, "for your eyes only")
 	a.run("send", "room:"+room, "the road is open")
 	b.until("the road is open", "inbox", "list", "room:"+room)
+	var sent time.Time // a queue in the phone could outlast the silence
 	r.Await("the outside text", func() (bool, error) {
 		var list wire.RadioBridges
-		if b.decode(&list, "radio", "bridge", "list"); list.Bridges[0].Received == 0 { // its last frame may have been on the air
+		if b.decode(&list, "radio", "bridge", "list"); list.Bridges[0].Received == 0 && time.Since(sent) > 2*time.Second { // its last frame may have been on the air
 			phone.SendText(0, "is it safe")
+			sent = time.Now()
 		}
 		return list.Bridges[0].Received > 0, nil
 	})

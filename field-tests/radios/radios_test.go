@@ -58,7 +58,7 @@ func TestCommands(t *testing.T) {
 	if s.decode(&changed, "radio", "set", "kiss", "--hours", "22:00-06:00Z"); changed.BudgetPercent != 2 || changed.Hours != "22:00-06:00Z" {
 		t.Errorf("after the change: %+v", changed)
 	}
-	s.says("Radio kiss cannot be used: "+absent+" is not plugged in", "doctor")
+	s.until("Radio kiss cannot be used: "+absent+" is not plugged in", "doctor")
 	s.says("no link is silent", "silent", "--end")
 	s.run("radio", "add", "meshtastic", channel.Meshtastic(modems.MeshtasticConfig{NoRegion: true}).TCP())
 	s.until("region", "radio", "list")

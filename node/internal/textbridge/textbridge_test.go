@@ -120,6 +120,7 @@ func bridged(t *testing.T, do func(*testing.T, *site)) {
 		if _, err := s.Start(t.Context(), identity.UserID{1}, "town"); err != nil {
 			t.Fatal(err)
 		}
+		synctest.Wait()
 		do(t, s)
 	})
 }
