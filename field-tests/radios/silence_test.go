@@ -3,6 +3,7 @@ package radios
 import (
 	"context"
 	"encoding/binary"
+	"errors"
 	"io"
 	"net"
 	"os"
@@ -162,11 +163,15 @@ func withoutPrivilege(b *scenario.Box) {
 	b.Wrap = []string{"setpriv", "--bounding-set=-all", "--inh-caps=-all"}
 }
 
+// connect succeeds if a listener completes the TCP handshake. The node may then reset the
+// connection before the dial returns, as it does while it measures the interface.
 func connect(w *netns.Wire, port int, limit time.Duration) error {
 	ctx, cancel := context.WithTimeout(context.Background(), limit)
 	defer cancel()
 	c, err := w.Node(1).Dial(ctx, "tcp", net.JoinHostPort(w.Addr(0).String(), strconv.Itoa(port)))
-	if err != nil {
+	if errors.Is(err, unix.ECONNRESET) { // a closed port gives ECONNREFUSED
+		return nil
+	} else if err != nil {
 		return err
 	}
 	return c.Close()
