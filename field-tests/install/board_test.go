@@ -44,7 +44,7 @@ func TestTheServiceAvoidsSwapAndRunsFFmpeg(t *testing.T) {
 		t.Fatalf("%v: %s", err, out)
 	}
 	if _, err := m.Run(b.ctx, "", "ffmpeg", "-version"); err != nil {
-		t.Skipf("this machine's ffmpeg does not run on the image: %v", err)
+		t.Fatalf("this machine's ffmpeg does not run on the image; install that of the same Debian release: %v", err)
 	}
 	b.run(m, "", "sh", "-ec", likeRaspberryPi)
 	b.found(m, "alice")

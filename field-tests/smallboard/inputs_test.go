@@ -52,7 +52,7 @@ func (b burst) run(t *testing.T, ctx context.Context) int32 {
 func TestLargestInputsDoNotKillTheNode(t *testing.T) {
 	u := newUnit(t)
 	if !u.capped {
-		t.Skip("it needs a control group: run it as root")
+		t.Fatal("it needs a control group: run it as root")
 	}
 	var played []burst
 	play := func(bursts ...burst) {
