@@ -212,3 +212,24 @@ func TestN04OnARealLAN(t *testing.T) {
 		t.Error(err)
 	}
 }
+
+// An interface that goes down and up while the responder is busy looks unchanged afterwards.
+func TestShortOutageRestartsProbing(t *testing.T) {
+	p := newPhone(t)
+	running := func() bool {
+		ifi, err := net.InterfaceByName("v0")
+		return err == nil && ifi.Flags&net.FlagRunning != 0
+	}
+	wait.Until(t, "carrier", running)
+	busy, resume := context.WithCancel(t.Context())
+	defer resume()
+	done := make(chan error, 1)
+	go func() { done <- (&Responder{Name: name, Has: func(string) { <-busy.Done() }}).Run(t.Context()) }()
+	t.Cleanup(func() { <-done })
+	p.next(t, "an announcement", answers(nodeAddr))
+
+	run(t, "ip link set v0 down; ip link set v0 up")
+	wait.Until(t, "carrier after the outage", running)
+	resume()
+	p.next(t, "a probe after the outage", probing)
+}

@@ -81,6 +81,7 @@ type Responder struct {
 	claim   *claim
 	told    string
 	wires   []*wire
+	links   watcher
 	places  map[int]place            // by index of the interface
 	own     addresses                // since the last look
 	left    map[netip.Addr]time.Time // addresses that were ours, until when
@@ -113,21 +114,18 @@ func (r *Responder) Run(ctx context.Context) error {
 			return nil
 		})
 	}
-	moved := make(chan struct{}, 1)
+	err := r.links.subscribe() // before the first look, so that no change falls between them
 	g.Go(func() error {
-		err := watch(ctx, func() {
-			select {
-			case moved <- struct{}{}:
-			default:
-			}
-		})
+		if err == nil {
+			err = r.links.run(ctx)
+		}
 		if err != nil {
 			r.Log.Debug("new addresses are noticed late", "err", err)
 		}
 		return nil
 	})
 	g.Go(func() error {
-		r.serve(ctx, in, moved)
+		r.serve(ctx, in)
 		for _, w := range r.wires { // after the goodbye; ends the reading
 			w.conn.Close()
 		}
@@ -137,7 +135,7 @@ func (r *Responder) Run(ctx context.Context) error {
 }
 
 // serve holds the name until ctx ends.
-func (r *Responder) serve(ctx context.Context, in <-chan heard, moved <-chan struct{}) {
+func (r *Responder) serve(ctx context.Context, in <-chan heard) {
 	r.claim = newClaim(r.Name, time.Now())
 	look := time.NewTicker(rejoin)
 	defer look.Stop()
@@ -155,7 +153,7 @@ func (r *Responder) serve(ctx context.Context, in <-chan heard, moved <-chan str
 		case <-next.C:
 		case <-look.C:
 			r.look(time.Now())
-		case <-moved:
+		case <-r.links.changed:
 			r.look(time.Now())
 		case <-ctx.Done():
 			next.Stop()
@@ -178,6 +176,7 @@ type place struct {
 // somebody else may have the name; new addresses on a known one are announced,
 // and those that are gone taken back.
 func (r *Responder) look(now time.Time) {
+	down := r.links.takeDown()
 	ifis := speaking()
 	r.own = addresses{}
 	fresh, changed := false, false
@@ -193,7 +192,7 @@ func (r *Responder) look(now time.Time) {
 	for _, ifi := range ifis {
 		was, is := r.places[ifi.Index], place{addrs(r.own.networks(ifi.Index)), ifi.Flags&net.FlagRunning != 0}
 		places[ifi.Index] = is
-		fresh = fresh || is.carrier && !was.carrier || len(is.addrs) > 0 && len(was.addrs) == 0
+		fresh = fresh || is.carrier && (!was.carrier || down[ifi.Index]) || len(is.addrs) > 0 && len(was.addrs) == 0
 		if !slices.Equal(is.addrs, was.addrs) {
 			changed = true
 			gone := slices.DeleteFunc(was.addrs, func(a netip.Addr) bool { return slices.Contains(is.addrs, a) })
