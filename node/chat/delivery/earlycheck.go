@@ -29,7 +29,7 @@ type earlyCheck struct {
 // of failure to CheckFile.
 func (fs *Files) checkEarly(r *history.Record) {
 	id := r.Msg
-	if _, tried := fs.early[id]; tried || fs.checking[id] || len(fs.checking) >= earlyAtOnce ||
+	if _, tried := fs.early[id]; tried || !fs.checking[id].IsZero() || len(fs.checking) >= earlyAtOnce ||
 		r.File.Done || r.File.Bad || r.File.IsChanges() || fs.rules.Withheld(r) != "" {
 		return
 	}
@@ -60,7 +60,7 @@ func (fs *Files) checkEarly(r *history.Record) {
 		})
 	})
 	if started {
-		fs.checking[id], fs.early[id] = true, earlyCheck{}
+		fs.checking[id], fs.early[id] = r.File.Root, earlyCheck{}
 	} else {
 		release()
 	}

@@ -166,7 +166,7 @@ func (fs *Files) BlobEvent(root blob.Root, complete bool) {
 // before anybody is told that it has arrived.
 func (fs *Files) CheckFile(id chat.MessageID) {
 	r, err := fs.hist.Get(id)
-	if err != nil || r.File == nil || fs.checking[id] || r.Out && !r.Synced || fs.rules.Withheld(r) != "" {
+	if err != nil || r.File == nil || !fs.checking[id].IsZero() || r.Out && !r.Synced || fs.rules.Withheld(r) != "" {
 		return // what is withheld is not opened, and its author not told that it is here
 	}
 	if r.File.Unbuilt() && r.Arch == nil {
@@ -186,21 +186,29 @@ func (fs *Files) CheckFile(id chat.MessageID) {
 		known, opened = known || e.whole, max(opened, e.opened)
 	}
 	delete(fs.early, id)
-	fs.checking[id] = fs.jobs.run(func(ctx context.Context) {
+	started := fs.jobs.run(func(ctx context.Context) {
 		var err error
 		if !known {
 			err = checkSlots(f.Seal).Do(ctx, func() error { return fs.followers.verify(ctx, id, f.Seal, fs.proven(ctx, f.Seal.Blob), opened) })
 		}
 		fs.Checked(ctx, id, err)
 	})
+	if started {
+		fs.checking[id] = r.File.Root
+	}
 }
 
 // NoteChecked makes the outcome durable and acknowledges the file.
 func (fs *Files) NoteChecked(ctx context.Context, id chat.MessageID, fault error) {
+	root, ran := fs.checking[id]
 	delete(fs.checking, id)
 	fs.followers.wake()
 	r, err := fs.hist.Get(id)
 	if err != nil || r.File == nil || ctx.Err() != nil {
+		return
+	}
+	if ran && root != r.File.Root { // the file was sent again as another blob during the check
+		fs.CheckFile(id)
 		return
 	}
 	bad := errors.Is(fault, envelope.ErrForged) || errors.Is(fault, envelope.ErrMalformed)
@@ -355,7 +363,7 @@ type Files struct {
 	followers  followers
 
 	blobs    map[[32]byte]bundle.ID                                    // blob bundles that arrived, by root
-	checking map[chat.MessageID]bool                                   // files that are being checked
+	checking map[chat.MessageID]blob.Root                              // files that are being checked
 	early    map[chat.MessageID]earlyCheck                             // what checkEarly has found
 	Checked  func(ctx context.Context, id chat.MessageID, fault error) // ends a check, outside of the session's lock
 }

@@ -2,6 +2,7 @@ package users
 
 import (
 	"bytes"
+	"context"
 	"io"
 	"testing"
 	"time"
@@ -110,6 +111,55 @@ func TestFileIsConvertedForALaterDevice(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestCheckOfTheOriginalDoesNotConfirmItsConversion(t *testing.T) {
+	group(t, 3, "BC", func(t *testing.T, q *squad) {
+		file, a, b, c := noise(1<<20), q.one("A"), q.one("B"), q.one("C")
+		q.rest(time.Second)
+		parts, resume := &b.session().parts, make(chan struct{})
+		checked := parts.Files.Checked
+		parts.Changes.Locked(func() {
+			parts.Files.Checked = func(ctx context.Context, id chat.MessageID, fault error) {
+				select {
+				case <-resume:
+				case <-ctx.Done():
+				}
+				checked(ctx, id, fault)
+			}
+		})
+		a.lack(content.KindFastAES)
+		m := a.sendMap(chat.FileDraft{To: q.in}, file)
+		q.among("AB")
+
+		c.node.down()
+		c.lack(content.KindChaCha)
+		q.change(func() { c.dead = true })
+		later := q.device(c.user, q.world.node("spare"))
+		later.node.up()
+		later.unlock()
+		q.nodes = []*node{a.node, later.node}
+		q.rest(time.Second)
+		a.node.rosterChanged()
+		q.rest(10 * time.Second)
+		q.settle()
+		q.settle()
+		a.wantSuite(t, m.ID, identity.AESGCM, file)
+
+		q.nodes = append(q.nodes, b.node)
+		root := must(a.session().parts.Hist.Get(m.ID)).File.Root
+		a.node.change(func() { a.node.blobs[root].limit = 10 })
+		q.among("AB")
+		close(resume)
+		q.rest(time.Second)
+		id := b.files()[0].ID
+		if f := must(parts.Hist.Get(id)).File; f.Root != root || f.Done {
+			t.Fatalf("after ten leaves: converted %v, confirmed %v", f.Root == root, f.Done)
+		}
+		a.node.change(func() { a.node.blobs[root].limit = 0 })
+		q.among("AB")
+		b.wantSuite(t, id, identity.AESGCM, file)
+	})
 }
 
 func TestSavedFileIsConvertedForWhoJoins(t *testing.T) {
