@@ -47,6 +47,7 @@ type blobFile struct {
 	// claiming is held while have is changed on disk. Leaves are written and read
 	// meanwhile.
 	claiming sync.Mutex
+	fault    error // of a flush, until Blobs.Sync has reported it; guarded by claiming
 	// writing is held from the write of leaves until they are pending. Readers go on meanwhile.
 	writing sync.Mutex
 
@@ -306,6 +307,7 @@ func (f *blobFile) flush() (lost uint64, err error) {
 
 	next, err := f.claim(leaves, proofs)
 	if err != nil {
+		f.fault = err
 		f.writing.Lock() // a write that is under way is given up too
 		defer f.writing.Unlock()
 	}
@@ -325,6 +327,14 @@ func (f *blobFile) flush() (lost uint64, err error) {
 		}
 	}
 	return lost, err
+}
+
+// takeFault returns the error of the last failed flush, once.
+func (f *blobFile) takeFault() (err error) {
+	f.claiming.Lock()
+	defer f.claiming.Unlock()
+	err, f.fault = f.fault, nil
+	return err
 }
 
 // claim returns what is durable afterwards. The caller holds claiming.

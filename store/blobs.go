@@ -54,6 +54,7 @@ type blobInfo struct {
 	held  uint64    // bytes of verified leaves
 	file  *blobFile // nil while closed
 	marks marks     // of a blob made here, until its files are opened
+	fault error     // blobFile.fault, while the files are closed
 }
 
 func openBlobs(fsys vfs.FS, dir string, o Options) (*Blobs, error) {
@@ -261,6 +262,7 @@ func (b *Blobs) use(root blob.Root) (f *blobFile, done func(), err error) {
 			return nil, nil, fmt.Errorf("store: open blob: %w", err)
 		}
 		b.open = append(b.open, info)
+		info.file.fault, info.fault = info.fault, nil
 		if info.marks != nil {
 			info.file.marks, info.marks = info.marks, nil
 		}
@@ -286,6 +288,7 @@ func (b *Blobs) makeWay() error {
 		open--
 		lost, err := f.flush()
 		b.giveBack(info, lost)
+		info.fault = f.takeFault()
 		if err := errors.Join(err, f.close()); err != nil {
 			return fmt.Errorf("store: close blob: %w", translate(err))
 		}
@@ -442,7 +445,8 @@ func (b *Blobs) flush(f *blobFile) error {
 	return nil
 }
 
-// Sync makes all leaves and proofs of a blob durable that have been put.
+// Sync makes all leaves and proofs of a blob durable that have been put. It also fails
+// if an automatic sync has failed since the last call, because that gave leaves up.
 func (b *Blobs) Sync(ctx context.Context, root blob.Root) error {
 	if err := ctx.Err(); err != nil {
 		return err
@@ -452,7 +456,11 @@ func (b *Blobs) Sync(ctx context.Context, root blob.Root) error {
 		return err
 	}
 	defer done()
-	return b.flush(f)
+	err = b.flush(f)
+	if earlier := f.takeFault(); err == nil && earlier != nil {
+		return fmt.Errorf("store: sync blob: %w", translate(earlier))
+	}
+	return err
 }
 
 // Have returns which leaves of a blob are stored and durable.

@@ -2,6 +2,7 @@ package store_test
 
 import (
 	"bytes"
+	"errors"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -86,6 +87,30 @@ func TestBlobLeafWrittenDuringASync(t *testing.T) {
 		if fault != nil && b.Bytes() != 0 {
 			t.Errorf("%d bytes count that were given up", b.Bytes())
 		}
+		must(t, store.CloseBlobs(b))
+	}
+}
+
+// The store syncs by itself when many leaves wait, and when it closes a blob to open others.
+func TestSyncReportsAFailedAutomaticSync(t *testing.T) {
+	for _, c := range []struct{ blobs, leaves int }{{1, store.FlushLeaves}, {store.MaxOpenBlobs + 1, 1}} {
+		d := &hookedDisk{FS: vfs.OS{}}
+		b, err := store.OpenBlobs(t.TempDir(), store.Options{FS: d})
+		must(t, err)
+		var samples []sample
+		for i := range c.blobs {
+			samples = append(samples, newSample(t, 1, c.leaves*blob.LeafSize-i))
+			must(t, b.Create(samples[i].Descriptor))
+		}
+		d.sync = func() error { d.sync = nil; return syscall.EIO }
+		for _, s := range samples {
+			for i := range s.leaves {
+				err = errors.Join(err, s.putLeaf(b, i))
+			}
+		}
+		wantErr(t, err, syscall.EIO)
+		wantErr(t, b.Sync(t.Context(), samples[0].Root), syscall.EIO)
+		must(t, b.Sync(t.Context(), samples[0].Root))
 		must(t, store.CloseBlobs(b))
 	}
 }

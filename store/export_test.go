@@ -166,3 +166,6 @@ func allowed(err error) error {
 
 // SyncSpan is after how many bytes a BlobWriter begins a sync.
 const SyncSpan = syncSpan
+
+// At these numbers of unsynced leaves and of open blobs the store syncs by itself.
+const FlushLeaves, MaxOpenBlobs = flushLeaves, maxOpenBlobs
