@@ -57,5 +57,6 @@ func (n *member) newTextBridge() *textbridge.Service {
 		Session: func(user identity.UserID) (textbridge.Session, bool) { return n.session(user) },
 	})
 	n.radios.OnText(s.Hear)
+	n.radios.OnChange(s.RadioChanged)
 	return s
 }

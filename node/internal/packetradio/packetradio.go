@@ -39,12 +39,13 @@ type Deps struct {
 
 // A Service has the radios of a node.
 type Service struct {
-	d       Deps
-	storage storage
-	files   *confirmations
-	met     *met
-	onText  func(radio string, t modem.Text)
-	radios  atomic.Pointer[[]*radio] // never changed in place
+	d        Deps
+	storage  storage
+	files    *confirmations
+	met      *met
+	onText   func(radio string, t modem.Text)
+	onChange func()
+	radios   atomic.Pointer[[]*radio] // never changed in place
 
 	mu      sync.Mutex      // held during a change
 	running context.Context // nil outside Run
@@ -54,7 +55,7 @@ type Service struct {
 func Open(d Deps) *Service {
 	st := storage{d.Dir, d.Shelf, d.Log}
 	s := &Service{
-		d: d, storage: st, onText: func(string, modem.Text) {},
+		d: d, storage: st, onText: func(string, modem.Text) {}, onChange: func() {},
 		files: &confirmations{storage: st, roots: load[[]blob.Root](st, confirmedFile)},
 		met:   &met{changed: make(chan struct{}, 1), list: load[[]introduction](st, metFile)},
 	}
@@ -76,7 +77,7 @@ func (s *Service) newRadio(in wire.RadioSettings) (r *radio, err error) {
 		return nil, err
 	}
 	c := r.driver()
-	c.State, c.Silent, c.Changed = load[modem.State](s.storage, dutyFile(r.Device)), s.d.Silent(r.Name), s.d.Agent.WakeChannels
+	c.State, c.Silent, c.Changed = load[modem.State](s.storage, dutyFile(r.Device)), s.d.Silent(r.Name), s.changed
 	c.Save = func(state modem.State) error { return s.storage.save(dutyFile(r.Device), state) }
 	c.OnText = func(t modem.Text) { s.onText(r.Name, t) }
 	if s.d.Open != nil {
@@ -189,6 +190,14 @@ func (s *Service) view(r *radio) wire.Radio {
 
 // OnText names who gets the plain texts of Meshtastic channels. It comes before Run, and f must not block.
 func (s *Service) OnText(f func(radio string, t modem.Text)) { s.onText = f }
+
+// OnChange names who is told when SendText may answer differently. It comes before Run, and f must not block.
+func (s *Service) OnChange(f func()) { s.onChange = f }
+
+func (s *Service) changed() {
+	s.d.Agent.WakeChannels()
+	s.onChange()
+}
 
 // SendText sends a plain text on a Meshtastic channel, or returns how long to wait before trying again.
 func (s *Service) SendText(radio, channel, text string) (wait time.Duration, err error) {

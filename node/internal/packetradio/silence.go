@@ -16,7 +16,7 @@ func (s *Service) SilenceChanged() {
 		r.modem.SetSilent(s.d.Silent(r.Name))
 	}
 	s.mu.Unlock()
-	s.d.Agent.WakeChannels()
+	s.changed()
 	for start := time.Now(); time.Since(start) < quietWithin && slices.ContainsFunc(s.all(), (*radio).mayTransmit); {
 		time.Sleep(50 * time.Millisecond)
 	}

@@ -7,6 +7,7 @@
 package textbridge
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"log/slog"
@@ -52,6 +53,7 @@ type Service struct {
 	d     Deps
 	heard chan modem.Text
 	wake  chan struct{}
+	radio chan struct{}
 
 	mu      sync.Mutex // held while calling chat, so Hear and Update do not take it
 	bridges []*bridge
@@ -59,7 +61,7 @@ type Service struct {
 
 // New loads the bridges that were started before.
 func New(d Deps) *Service {
-	return &Service{d: d, heard: make(chan modem.Text, maxHeld), wake: make(chan struct{}, 1), bridges: load(d)}
+	return &Service{d: d, heard: make(chan modem.Text, maxHeld), wake: make(chan struct{}, 1), radio: make(chan struct{}, 1), bridges: load(d)}
 }
 
 // Hear takes a text from a radio. It does not block.
@@ -80,20 +82,29 @@ func (s *Service) Update(u chat.Update) {
 	}
 }
 
-// retryAfter is how often a bridge looks whether what has held it up is over.
+// RadioChanged makes the bridges try the texts that a radio has held back. It does not block.
+func (s *Service) RadioChanged() {
+	select {
+	case s.radio <- struct{}{}:
+	default:
+	}
+}
+
+// retryAfter is the longest time until a bridge that is held up tries again.
 const retryAfter = 10 * time.Second
 
 // Run moves texts until ctx ends.
 func (s *Service) Run(ctx context.Context) error {
 	for {
 		var retry <-chan time.Time
-		if s.work(ctx) {
-			retry = time.After(retryAfter)
+		if left, wait := s.work(ctx); left {
+			retry = time.After(wait)
 		}
 		select {
 		case <-ctx.Done():
 			return nil
 		case <-retry:
+		case <-s.radio:
 		case <-s.wake:
 			s.each(func(b *bridge) { b.behind = true })
 		case t := <-s.heard:
@@ -154,37 +165,44 @@ func (s *Service) open(ctx context.Context, b *bridge) (Session, chat.Room, stri
 	return user, room, running
 }
 
-// work moves what can be moved now, and reports whether anything is left.
-func (s *Service) work(ctx context.Context) (left bool) {
+// work moves what can be moved now, and reports whether anything is left and when to try it.
+func (s *Service) work(ctx context.Context) (left bool, wait time.Duration) {
+	wait = retryAfter
 	s.each(func(b *bridge) {
 		if !b.busy() {
 			return
 		}
 		if user, room, state := s.open(ctx, b); state == running {
 			b.post(ctx, user)
-			b.behind = b.behind && !s.transmit(ctx, b, user, room)
+			if b.behind {
+				held := s.transmit(ctx, b, user, room)
+				b.behind, wait = held > 0, min(wait, cmp.Or(held, wait))
+			}
 		}
 		left = left || b.busy()
 	})
-	return left
+	return left, wait
 }
 
-// transmit sends the room's new texts in their order, and reports whether all are out.
-func (s *Service) transmit(ctx context.Context, b *bridge, user Session, room chat.Room) bool {
+// transmit sends the room's new texts in their order. It returns how long the rest must wait, 0 if all are out.
+func (s *Service) transmit(ctx context.Context, b *bridge, user Session, room chat.Room) time.Duration {
 	texts, err := b.unsent(ctx, user, room)
 	for _, m := range texts {
 		if b.outRate.Tokens() < 1 {
-			return false
+			return retryAfter
 		}
 		if wait, err := s.d.Radios.SendText(s.radioFor(b.Channel), b.Channel, plainText(m)); wait > 0 || err != nil {
-			return false
+			return cmp.Or(wait, retryAfter)
 		}
 		b.noteSent(m)
 		if err := save(s.d, s.bridges); err != nil {
 			s.d.Log.Warn("a Meshtastic bridge may repeat a text after a restart", "err", err)
 		}
 	}
-	return err == nil
+	if err != nil {
+		return retryAfter
+	}
+	return 0
 }
 
 func (s *Service) find(channel string) int {

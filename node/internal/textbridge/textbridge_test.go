@@ -31,6 +31,7 @@ type site struct {
 	aired                   []string
 	posted                  []chat.Draft
 	silent, locked, revoked bool
+	busyUntil               time.Time
 }
 
 func (s *site) with(do func()) {
@@ -64,7 +65,7 @@ func (s *site) SendText(_, _, text string) (wait time.Duration, _ error) {
 	s.with(func() {
 		if s.silent {
 			wait = time.Hour
-		} else {
+		} else if wait = max(0, time.Until(s.busyUntil)); wait == 0 {
 			s.aired = append(s.aired, text)
 		}
 	})
@@ -144,6 +145,21 @@ func TestOnlyPublicTextsLeaveAndEachOnce(t *testing.T) {
 		s.want(0)
 		s.with(func() { s.silent, s.room = false, s.room[:len(s.room)-1] })
 		s.want(0, "ann: overtaken")
+	})
+}
+
+func TestHeldTextLeavesAsSoonAsTheRadioIsFree(t *testing.T) {
+	bridged(t, func(t *testing.T, s *site) {
+		s.with(func() { s.silent = true })
+		s.say(public(2, "held"))
+		s.want(0)
+		s.with(func() { s.silent, s.busyUntil = false, time.Now().Add(time.Second) })
+		s.RadioChanged()
+		time.Sleep(time.Second)
+		synctest.Wait()
+		if !slices.Equal(s.aired, []string{"ann: held"}) {
+			t.Errorf("%q sent", s.aired)
+		}
 	})
 }
 
