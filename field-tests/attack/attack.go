@@ -10,7 +10,7 @@
 //
 // It all runs in one network namespace where every address of 10.66.0.0/16 is
 // this machine's own, so that attackers come from as many as they like. They
-// are a process of their own that gets what processor time nobody else wants:
+// are a process of their own, which gets only idle time where throughput is judged:
 // what they cost the node counts, not what they cost the machine. Those on the
 // node's own machine are another, under another account.
 package attack

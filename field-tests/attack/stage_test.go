@@ -139,8 +139,8 @@ func newStage(t *testing.T, f form) *stage {
 	}
 	must(t, openTo(r.Dir, s.a.Dir))
 	file := filepath.Join(r.Dir, "targets.json")
-	must(t, s.outside.start(t, s.at, file))
-	must(t, s.next.start(t, s.at, file, neighbourEnv+"=1"))
+	must(t, s.outside.start(t, f, s.at, file))
+	must(t, s.next.start(t, f, s.at, file, neighbourEnv+"=1"))
 	return s
 }
 
@@ -189,9 +189,9 @@ func openTo(dirs ...string) error {
 	return nil
 }
 
-// start starts a process that attacks, on what processor time nobody else
-// wants (sched(7), SCHED_IDLE).
-func (c *crew) start(t *testing.T, at targets, file string, env ...string) error {
+// start starts a process that attacks. Where throughput is judged, it gets only idle
+// processor time (sched(7), SCHED_IDLE). On a busy machine that is too little to reach a rate limit.
+func (c *crew) start(t *testing.T, f form, at targets, file string, env ...string) error {
 	raw, err := json.Marshal(at)
 	if err != nil {
 		return err
@@ -203,7 +203,10 @@ func (c *crew) start(t *testing.T, at targets, file string, env ...string) error
 	if err != nil {
 		return err
 	}
-	cmd := exec.Command("chrt", "--idle", "0", self) // util-linux, on every Debian
+	cmd := exec.Command(self)
+	if !f.pace {
+		cmd = exec.Command("chrt", "--idle", "0", self) // util-linux, on every Debian
+	}
 	cmd.Env = append(os.Environ(), villainEnv+"="+file)
 	cmd.Env = append(cmd.Env, env...)
 	cmd.Stderr = os.Stderr
