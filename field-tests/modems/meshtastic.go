@@ -247,3 +247,9 @@ func (d *Device) Settings() (b []byte) {
 func (d *Device) SetTransmit(on bool) {
 	d.air.do(func() { d.firmware.(*meshtastic).lora[9] = int64(bit(on)) })
 }
+
+// Silent reports whether a Meshtastic device has its transmitter off and its last frame has ended.
+func (d *Device) Silent() (silent bool) {
+	d.air.do(func() { silent = d.firmware.(*meshtastic).lora.int(9) == 0 && d.radio.Idle() })
+	return silent
+}

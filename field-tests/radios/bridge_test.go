@@ -5,7 +5,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"outrider/field-tests/modems"
 	"outrider/field-tests/scenario"
@@ -18,8 +17,8 @@ func TestBridgeToAPlainChannel(t *testing.T) {
 	const room = "PUBLIC Meshtastic ShortTurbo"
 	r, channel := scenario.NewRig(t).Patient(patience), modems.NewAir(t, air.Config{Seed: 1})
 	a, b, _ := pair(t, r)
-	phone := kinds[0].device(channel)
-	b.run("radio", "add", "meshtastic", kinds[0].device(channel).PTY())
+	phone, radio := kinds[0].device(channel), kinds[0].device(channel)
+	b.run("radio", "add", "meshtastic", radio.PTY())
 	b.awaitRadio("the radio to be up", func(r wire.Radio) bool { return r.Up })
 	admin := func(args ...string) {
 		_, err := a.CLI(r.Step(), scenario.AdminPassword+"\n", append(args, "--admin-password-file", "-")...)
@@ -41,14 +40,12 @@ func TestBridgeToAPlainChannel(t *testing.T) {
 	a.run("send", b.user, "for your eyes only")
 	a.run("send", "room:"+room, "the road is open")
 	b.until("the road is open", "inbox", "list", "room:"+room)
-	var sent time.Time // a queue in the phone could outlast the silence
+	r.Await("the radio's last frame", func() (bool, error) { return radio.Silent(), nil })
+	phone.SendText(0, "is it safe")
 	r.Await("the outside text", func() (bool, error) {
 		var list wire.RadioBridges
-		if b.decode(&list, "radio", "bridge", "list"); list.Bridges[0].Received == 0 && time.Since(sent) > 2*time.Second { // its last frame may have been on the air
-			phone.SendText(0, "is it safe")
-			sent = time.Now()
-		}
-		return list.Bridges[0].Received > 0, nil
+		b.decode(&list, "radio", "bridge", "list")
+		return list.Bridges[0].Received == 1, nil
 	})
 	a.until("[unverified Meshtastic sender] ", "inbox", "list", "room:"+room)
 	if channel.Contains([]byte("the road is open")) {

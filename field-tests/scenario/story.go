@@ -217,11 +217,11 @@ func (s *Story) keysAtBravo(ctx context.Context) error {
 // killOnTheWay lets Bravo hear Alpha, kills it when the file is under way, and
 // brings it back.
 func (s *Story) killOnTheWay(ctx context.Context) error {
-	if err := s.Hears(ctx, s.AlphaID); err != nil {
+	before, err := s.received(ctx) // first, or the file may have passed already
+	if err != nil {
 		return err
 	}
-	before, err := s.received(ctx)
-	if err != nil {
+	if err := s.Hears(ctx, s.AlphaID); err != nil {
 		return err
 	}
 	now := before

@@ -95,8 +95,8 @@ func TestC01NoClaimIsLouderThanLoudSpeech(t *testing.T) {
 	}
 }
 
+// It is not parallel: its load would delay the packets by which other tests measure their links.
 func TestC01HundredParticipants(t *testing.T) {
-	t.Parallel()
 	p := newPlace(t, untapped)
 	var all []*guest
 	var wg sync.WaitGroup

@@ -432,7 +432,7 @@ func writeOpen(t *testing.T) (v openVectors) {
 	add("message, nonce flipped", "message", "forged", m0.tag, m0.header, flip(m0.payload, prefixSize))
 	add("message, ciphertext flipped", "message", "forged", m0.tag, m0.header, flip(m0.payload, 50))
 	add("message under another header", "message", "forged", m0.tag, flip(m0.header, 3), m0.payload)
-	add("message cut short", "message", "malformed", m0.tag, m0.header, m0.payload[:90])
+	add("message cut short", "message", "malformed", m0.tag, m0.header, m0.payload[:minCompact-1])
 	add("first message", "message", "ok", m0.tag, m0.header, m0.payload)
 	add("first message again", "message", "duplicate", m0.tag, m0.header, m0.payload)
 	m1, m2 := alice.send(e1, "overtaken"), alice.send(e1, "packed, packed, packed, packed, packed, packed, packed, packed, packed, packed, packed, packed, packed, packed, packed, packed, packed")

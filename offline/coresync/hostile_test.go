@@ -144,13 +144,9 @@ func TestP06WrongPinFailsClosed(t *testing.T) {
 		wantErr(t, err, context.DeadlineExceeded)
 	}
 	c.Pins = []string{wrong, "sha256/" + right}
-	until(t, "the core is reached with the backup pin", func() bool { return running(t, c).Status().Up || upSoon(t, c) })
-}
-
-// upSoon starts an edge and waits until it is up.
-func upSoon(t *testing.T, c Config) bool {
-	_, _, err := running(t, c).Up(patiently(t))
-	return err == nil
+	if _, _, err := running(t, c).Up(patiently(t)); err != nil {
+		t.Fatalf("with the backup pin: %v", err)
+	}
 }
 
 // What is wrong with credentials is said before anything is dialled.
