@@ -287,6 +287,11 @@ func (fs *Table) abort(st *file) {
 	}
 	fs.used -= st.bytes
 	for l := range fs.links.All() {
+		for _, x := range slices.Clone(fs.on(l).uploads) {
+			if x.root == st.desc.Root {
+				fs.AbortUpload(l, x.id) // or the neighbour would wait for its timeout before it asks another
+			}
+		}
 		fs.on(l).forget(st.desc.Root)
 	}
 }

@@ -39,7 +39,6 @@ func (b *linkState) forget(root blob.Root) {
 	delete(b.theirSchedule, root)
 	b.spare = slices.DeleteFunc(b.spare, func(r blob.Root) bool { return r == root })
 	b.pulls = slices.DeleteFunc(b.pulls, func(p *pull) bool { return p.root == root })
-	b.uploads = slices.DeleteFunc(b.uploads, func(s *upload) bool { return s.root == root })
 }
 
 func (b *linkState) pull(id uint64) *pull {

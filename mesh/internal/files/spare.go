@@ -83,13 +83,6 @@ func (fs *Table) makeRoom(needed *file, need int64) bool {
 
 // dropSpare deletes a file's leaves. It is opened again, empty, after a pause.
 func (fs *Table) dropSpare(st *file) {
-	for l := range fs.links.Ready() {
-		for _, x := range slices.Clone(fs.on(l).uploads) {
-			if x.root == st.desc.Root {
-				fs.AbortUpload(l, x.id)
-			}
-		}
-	}
 	fs.dropLeaves(st)
 	st.paused = fs.env.Now.Add(blobPause)
 	fs.next = min(fs.next, st.paused)
