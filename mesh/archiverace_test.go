@@ -30,9 +30,9 @@ func (r *rig) stir(dice *rand.Rand, slow []int) {
 }
 
 // The archive learns its tag at any moment between the bundle's start and the end of its
-// purge, and disks are slow. While its origin is in contact, the archive gets it.
+// purge, and disks are slow. While its origin is in contact, the archive gets it, and its file.
 func TestK05ArchiveGetsItInEveryOrder(t *testing.T) {
-	for seed := range uint64(1200) {
+	for seed := range uint64(2000) {
 		r, dice := newRig(t), rand.New(rand.NewPCG(seed, 5))
 		a, b, c := r.node(1, nil), r.node(2, nil), r.node(3, nil)
 		b.watch(tagOf(9), tagOf(7))
@@ -47,6 +47,17 @@ func TestK05ArchiveGetsItInEveryOrder(t *testing.T) {
 		}
 		key := bundle.PurgeKey{1}
 		x := kept(t, key)
+		complete := func() bool { return true }
+		if seed%5 < 2 {
+			data := make([]byte, 100+seed%5*20_000) // flooded, or only for recipients
+			d := a.store.PutBlob(data)
+			x.Header.Kind = bundle.KindBlob
+			var err error
+			if x, err = bundle.New(x.Header, blobBundle(t, d).Payload, 0); err != nil {
+				t.Fatal(err)
+			}
+			complete = func() bool { return c.hasBlob(d, data) }
+		}
 		x.Hop.Budget = uint8(dice.IntN(2) * 8)
 		a.submitOnly(x, mesh.SubmitOptions{})
 		slow := []int{1 + dice.IntN(30), 1 + dice.IntN(30), 1 + dice.IntN(30)}
@@ -69,6 +80,12 @@ func TestK05ArchiveGetsItInEveryOrder(t *testing.T) {
 		r.advance(time.Minute)
 		if c.arrivals(x.ID()) == 0 || !c.store.Holds(x.ID()) {
 			t.Errorf("seed %d: %d arrivals, %s, on disk %v\n%v\n%v", seed, c.arrivals(x.ID()), c.state(x.ID()), c.store.Holds(x.ID()), a.frames, c.frames)
+		}
+		if class == cla.Radio {
+			r.advance(2 * time.Minute) // a redirect to the reader, who has deleted the file, must time out
+		}
+		if !complete() {
+			t.Errorf("seed %d: the file is incomplete\n%v\n%v", seed, a.frames, c.frames)
 		}
 	}
 }

@@ -256,6 +256,9 @@ func (cu *Custodian) stored(a *Arrival, at index.Ref, victims []uint32, err erro
 	}
 	if e.State != index.Pending {
 		cu.idx.SetKept(at.Slot, e.State == index.Purging) // a purge record came in between and is being written
+		if e.State == index.Purging && a.Head.Blob != nil {
+			cu.files.Retain(at.Slot, *a.Head.Blob) // the bundle may be kept for the archive, or the purge may fail
+		}
 		return
 	}
 	cu.confirmSupersede(at.Slot)
