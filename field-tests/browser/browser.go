@@ -117,8 +117,9 @@ func flags(path, dir string, o Options) []chromedp.ExecAllocatorOption {
 		"disable-gpu": true, "disable-quic": true, "disable-background-networking": true, "disable-component-update": true,
 		"disable-sync": true, "disable-extensions": true, "disable-default-apps": true, "disable-breakpad": true, "no-pings": true,
 		"disable-dev-shm-usage": true, "force-color-profile": "srgb", "disable-domain-reliability": true, "metrics-recording-only": true,
-		"disable-features": "Translate,OptimizationHints,MediaRouter,DialMediaRouteProvider,AutofillServerCommunication,CertificateTransparencyComponentUpdater",
-		"password-store":   "basic", "use-mock-keychain": true, "mute-audio": true, "hide-scrollbars": true, "lang": "en-GB",
+		"disable-features": "Translate,OptimizationHints,MediaRouter,DialMediaRouteProvider,AutofillServerCommunication,CertificateTransparencyComponentUpdater," +
+			"WebUIOmniboxPopup,WebUIOmniboxAimPopup,PreloadTopChromeWebUI", // unseen parts of the window, which take seconds to load
+		"password-store": "basic", "use-mock-keychain": true, "mute-audio": true, "hide-scrollbars": true, "lang": "en-GB",
 		"ignore-certificate-errors": o.IgnoreCertificates, "disable-background-timer-throttling": true, "disable-renderer-backgrounding": true,
 	}
 	for k, v := range o.Flags {
