@@ -128,9 +128,9 @@ func TestSameSeedSameLog(t *testing.T) {
 }
 
 // These come once in thousands of seeds: a replayed age, an overstated one, an eviction
-// while a bundle is read, and a reader's replica that is passed on.
+// while a bundle is read, a reader's replica that is passed on, and an offer that follows a GONE.
 func TestRareSeeds(t *testing.T) {
-	for _, seed := range []uint64{1250, 2753, 7366, 8429} {
+	for _, seed := range []uint64{1250, 2753, 7366, 8429, 1000} {
 		if _, _, broken := Run(standard(seed)); len(broken) > 0 {
 			t.Errorf("seed %d: %s", seed, broken[0])
 		}

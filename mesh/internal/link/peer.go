@@ -40,7 +40,7 @@ type Peer struct {
 	ToldTags uint64   // version of our tags that it remembers from its last link
 
 	sieve   sieve
-	avoided map[uint64]step.Time // short ids not to request from it, and until when
+	avoided map[uint64]avoidance // short ids not to request from it, and until when
 }
 
 // Peer returns the peer with an index. Index 0 is this node.
@@ -108,15 +108,32 @@ func (t *Table) Demote(p *Peer, prec bundle.Precedence, size int) bool {
 
 // Avoid stops requests for an id to a neighbour for a while, because it could not deliver a
 // valid copy.
-func (t *Table) Avoid(p *Peer, short uint64) {
-	if p.avoided == nil || len(p.avoided) >= maxAvoided {
-		p.avoided = map[uint64]step.Time{} // a wrong guess costs one request
+func (t *Table) Avoid(p *Peer, short uint64) { t.avoid(p, short, false) }
+
+// AvoidUntilOffered is Avoid for an id that the neighbour lacks now but may get later.
+func (t *Table) AvoidUntilOffered(p *Peer, short uint64) { t.avoid(p, short, true) }
+
+// Offered ends AvoidUntilOffered.
+func (p *Peer) Offered(short uint64) {
+	if p.avoided[short].endsOnOffer {
+		delete(p.avoided, short)
 	}
-	p.avoided[short] = t.env.Now.Add(avoidSecs * time.Second)
+}
+
+type avoidance struct {
+	until       step.Time
+	endsOnOffer bool
+}
+
+func (t *Table) avoid(p *Peer, short uint64, endsOnOffer bool) {
+	if p.avoided == nil || len(p.avoided) >= maxAvoided {
+		p.avoided = map[uint64]avoidance{} // a wrong guess costs one request
+	}
+	p.avoided[short] = avoidance{t.env.Now.Add(avoidSecs * time.Second), endsOnOffer}
 }
 
 // Avoided reports whether an id must not be requested from a neighbour now.
-func (t *Table) Avoided(p *Peer, short uint64) bool { return t.env.Now < p.avoided[short] }
+func (t *Table) Avoided(p *Peer, short uint64) bool { return t.env.Now < p.avoided[short].until }
 
 // ClearAvoided allows every id to be requested from the neighbour again.
 func (p *Peer) ClearAvoided() { p.avoided = nil }

@@ -136,6 +136,7 @@ func (rc *Reconciler) receivedOffer(l *link.Link, f frame.Offer) {
 	for i, short := range shorts {
 		// A neighbour that repeats a requested offer had no replica to give the first time.
 		again := !f.List && l.PeerSupports(frame.FeatureRoute) && rc.requests[short].link == l.ID
+		l.Peer.Offered(short)
 		rc.tags.NoteOffer(l, short)
 		if rc.picks(l, short) || again {
 			pick.Bits[i/8] |= 1 << (i % 8)

@@ -163,7 +163,7 @@ func (rc *Reconciler) Arrived(id [16]byte) {
 func (rc *Reconciler) receivedGone(l *link.Link, f frame.Gone) {
 	for _, short := range f.Shorts {
 		if a, ok := rc.requests[short]; ok && a.link == l.ID {
-			rc.links.Avoid(l.Peer, short)
+			rc.links.AvoidUntilOffered(l.Peer, short)
 			rc.reassign(short)
 		}
 	}
