@@ -249,6 +249,9 @@ func (w *World) checkEverywhere(m *message) {
 		if n.Store.Tombed(m.id) || n.Store.Holds(m.id) && !w.purged[m.id] {
 			continue
 		}
+		if m.purgeAged && w.purged[m.id] && !n.Store.Holds(m.id) {
+			continue // its tombstone has expired early
+		}
 		w.fail("node %d: flooded message %v (purged %v) is not there: %+v", n.Index, m.id, w.purged[m.id], n.Machine.Explain(n.Time(), m.id))
 		return
 	}

@@ -149,6 +149,9 @@ func (w *World) parsed(e *sim.End, f mesh.Frame) {
 	if d.ID == (bundle.ID{}) || d.Kind == bundle.KindControl {
 		return
 	}
+	if m := w.sent[d.ID]; m != nil && w.faults.Flip && time.Duration(d.Age)*time.Second > w.age(m)+slack {
+		m.purgeAged = true
+	}
 	if c := w.contacts[e.Link]; c != nil {
 		c.came[e][d.Num] = d.ID
 	}

@@ -31,6 +31,7 @@ type message struct {
 	stuck    bool // a node has said so: it goes to everybody
 
 	understated time.Duration // by how much neighbours have made it younger
+	purgeAged   bool          // a flipped bit has made its purge record older
 }
 
 var controlTag = identity.Tag{0xc0, 1}

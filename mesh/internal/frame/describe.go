@@ -10,6 +10,7 @@ type Description struct {
 	ID      bundle.ID // of BUNDLE, BEGIN and PURGE
 	Kind    bundle.Kind
 	Durable []uint64 // of an ACK: transfers whose custody it accepts
+	Age     uint32   // of a PURGE, in seconds
 }
 
 // maxDescribed bounds Description.Durable. No link has more unacknowledged transfers.
@@ -25,7 +26,7 @@ func Describe(f Frame) Description {
 	case Begin:
 		d.Num, d.ID, d.Kind = f.Num, f.ID, f.Header.Kind
 	case Purge:
-		d.Num, d.ID, d.Kind = f.Num, f.ID, f.Record.Header.Kind
+		d.Num, d.ID, d.Kind, d.Age = f.Num, f.ID, f.Record.Header.Kind, f.Record.Hop.Age
 	case Ack:
 		for _, r := range f.Runs {
 			for n := r.First; r.Code == CodeDurable && n < r.First+r.Count && len(d.Durable) < maxDescribed; n++ {
