@@ -314,3 +314,30 @@ func TestEvictionFreesWhatItCounts(t *testing.T) {
 		t.Errorf("2,000 B for the room of 1,000: %v, and %d of %d B are taken", err, st.Bytes, st.MaxByte)
 	}
 }
+
+func TestFileIsFetchedAgainWhenItsEvictionFails(t *testing.T) {
+	r := newRig(t)
+	a := r.node(1, nil)
+	b := r.node(2, func(c *mesh.Config) { c.Limits.Bytes, c.Limits.Reserve = 100+mesh.RecordCost, -1 })
+	b.watch(tagOf(9))
+	r.connect(a, b, cla.LAN)
+	data := make([]byte, 20_000)
+	d := a.store.PutBlob(data)
+	file := blobBundle(t, d)
+	if err := a.submit(file, mesh.SubmitOptions{}); err != nil {
+		t.Fatal(err)
+	}
+	r.advance(time.Second)
+
+	b.store.Fail = func([]mesh.Op) error { b.store.Fail = nil; return mesh.ErrStoreFull }
+	if err := b.submit(msg(t, 1, 20, bundle.Flash), mesh.SubmitOptions{}); !errors.Is(err, mesh.ErrFull) {
+		t.Fatalf("submitting to a full disk: %v", err)
+	}
+	r.advance(time.Second)
+	if n := b.drops(mesh.DropEvicted); n != 1 {
+		t.Fatalf("%d evictions, want 1", n)
+	}
+	if b.state(file.ID()) != "held" || !b.hasBlob(d, data) {
+		t.Errorf("the bundle is %s; its file is complete: %v", b.state(file.ID()), b.hasBlob(d, data))
+	}
+}

@@ -123,7 +123,7 @@ func (cu *Custodian) admit(a *Arrival, v Judgement) {
 	}
 	e.State, e.Seq = index.Pending, cu.idx.NextSeq()
 	ops := cu.deletions(g.victims)
-	cu.evicted(g.victims)
+	victims := cu.evicted(g.victims)
 	slot := cu.addEntry(e)
 	if a.spare {
 		cu.spare[slot] = true
@@ -142,7 +142,7 @@ func (cu *Custodian) admit(a *Arrival, v Judgement) {
 		cu.router.ReceiveDirect(slot, l, a.Head)
 	}
 	ops = append(ops, step.PutBundle{Record: rec, Token: a.Token, Check: a.Reassembled})
-	cu.idx.Commit(func(err error) { cu.stored(a, at, g.victims, err) }, ops...)
+	cu.idx.Commit(func(err error) { cu.stored(a, at, victims, err) }, ops...)
 }
 
 // entryFor makes the entry of an arrival. The bundle may have become known
@@ -226,7 +226,7 @@ func (cu *Custodian) refuse(a *Arrival, code frame.Code, err error) {
 }
 
 // stored handles the result of a bundle's commit. Only now is custody accepted and the bundle forwarded.
-func (cu *Custodian) stored(a *Arrival, at index.Ref, victims []uint32, err error) {
+func (cu *Custodian) stored(a *Arrival, at index.Ref, victims []eviction, err error) {
 	cu.idx.EndWrite(a.Head.Size)
 	e := cu.idx.At(at)
 	if e == nil {
@@ -274,7 +274,7 @@ func (cu *Custodian) stored(a *Arrival, at index.Ref, victims []uint32, err erro
 	cu.router.Forward(at.Slot)
 }
 
-func (cu *Custodian) notStored(a *Arrival, at index.Ref, victims []uint32, err error) {
+func (cu *Custodian) notStored(a *Arrival, at index.Ref, victims []eviction, err error) {
 	cu.unevict(victims)
 	cu.restoreSuperseded(at.Slot)
 	if cu.idx.Entry(at.Slot).State == index.Pending {

@@ -48,6 +48,7 @@ type Custodian struct {
 type Files interface {
 	Fetch(slot uint32)
 	Retain(slot uint32, d blob.Descriptor)
+	Retained(slot uint32) *blob.Descriptor
 	Release(slot uint32)
 }
 

@@ -3,6 +3,7 @@ package custody
 import (
 	"testing"
 
+	"outrider/mesh/blob"
 	"outrider/mesh/bundle"
 	"outrider/mesh/internal/componenttest"
 	"outrider/mesh/internal/frame"
@@ -25,7 +26,8 @@ func (*fakeRouter) Forget(uint32)                                {}
 
 type noFiles struct{ Files }
 
-func (noFiles) Release(uint32) {}
+func (noFiles) Retained(uint32) *blob.Descriptor { return nil }
+func (noFiles) Release(uint32)                   {}
 
 func setup(t *testing.T, limits step.Limits) (*componenttest.Base, *Custodian, *fakeRouter) {
 	b, rt := componenttest.New(t, limits), &fakeRouter{}

@@ -134,7 +134,7 @@ func (cu *Custodian) writeTomb(slot uint32, r bundle.PurgeRecord, from *link.Lin
 		t.Ingress = cu.links.Peer(e.Ingress).ID
 	}
 	ops := append(cu.deletions(g.victims), step.PutTombstone{Tombstone: t})
-	cu.evicted(g.victims)
+	victims := cu.evicted(g.victims)
 	if (before == index.Held || before == index.Pending) && !t.Kept {
 		ops = append(ops, step.DeleteBundle{ID: e.ID})
 	}
@@ -148,7 +148,7 @@ func (cu *Custodian) writeTomb(slot uint32, r bundle.PurgeRecord, from *link.Lin
 	cu.idx.Commit(func(err error) {
 		cu.idx.Settle(seq)
 		if err != nil {
-			cu.unevict(g.victims)
+			cu.unevict(victims)
 			cu.purgeFailed(at.Slot, before)
 		} else {
 			cu.tombWritten(at.Slot, seq, teller, t)

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"outrider/mesh/blob"
 	"outrider/mesh/bundle"
 	"outrider/mesh/internal/index"
 	"outrider/mesh/internal/link"
@@ -187,23 +188,35 @@ func (cu *Custodian) evictOrder(a, b *index.Entry) int {
 	return 0
 }
 
+// An eviction holds what is needed to restore an evicted bundle.
+type eviction struct {
+	at   index.Ref
+	file *blob.Descriptor
+}
+
 // evicted marks victims as refused. They stay in their set, so that neighbours do not offer
 // them, and are requested again when there is room.
-func (cu *Custodian) evicted(victims []uint32) {
+func (cu *Custodian) evicted(victims []uint32) (undo []eviction) {
 	for _, slot := range victims {
+		undo = append(undo, eviction{cu.idx.Ref(slot), cu.files.Retained(slot)})
 		cu.env.Drop(step.DropEvicted)
 		cu.files.Release(slot)
 		cu.router.CancelDirect(slot)
 		cu.idx.Entry(slot).Has = 0
 		cu.idx.SetState(slot, index.Refused)
 	}
+	return undo
 }
 
-// unevict undoes an eviction whose commit failed.
-func (cu *Custodian) unevict(victims []uint32) {
-	for _, slot := range victims {
-		if e := cu.idx.Entry(slot); e.State == index.Refused {
-			cu.idx.SetState(slot, index.Held)
+// unevict undoes evictions whose commit failed. Their files are already deleted and are fetched again.
+func (cu *Custodian) unevict(victims []eviction) {
+	for _, v := range victims {
+		if e := cu.idx.At(v.at); e == nil || e.State != index.Refused {
+			continue
+		}
+		cu.idx.SetState(v.at.Slot, index.Held)
+		if v.file != nil {
+			cu.files.Retain(v.at.Slot, *v.file)
 		}
 	}
 }

@@ -166,6 +166,15 @@ func (fs *Table) Retain(slot uint32, d blob.Descriptor) {
 	fs.place(st)
 }
 
+// Retained returns the file that the bundle in a slot names, or nil.
+func (fs *Table) Retained(slot uint32) *blob.Descriptor {
+	root, ok := fs.bySlot[slot]
+	if !ok {
+		return nil
+	}
+	return &blob.Descriptor{Root: root, Length: fs.byRoot[root].claimed(slot)}
+}
+
 // claimed returns the length that the bundle in a slot states.
 func (st *file) claimed(slot uint32) uint64 {
 	for _, r := range st.rivals {
