@@ -9,6 +9,7 @@ import (
 	"net"
 	"net/netip"
 	"os"
+	"regexp"
 	"strings"
 	"sync"
 	"testing"
@@ -142,8 +143,8 @@ func plain(t *testing.T, o rtctest.Options) *rtctest.Client {
 	return c
 }
 
-// connect takes a client into the call.
-func (p *place) connect(user identity.UserID, c *rtctest.Client, tcp bool) {
+// connect takes a client into the call, and returns the offer followed by the answer.
+func (p *place) connect(user identity.UserID, c *rtctest.Client, tcp bool) string {
 	p.t.Helper()
 	ctx, cancel := context.WithTimeout(p.t.Context(), patience)
 	defer cancel()
@@ -158,6 +159,7 @@ func (p *place) connect(user identity.UserID, c *rtctest.Client, tcp bool) {
 	if err := c.Accept(ctx, answer.SDP); err != nil {
 		p.t.Fatalf("%v\n%s", err, answer.SDP)
 	}
+	return offer + answer.SDP
 }
 
 // talk lets clients talk until the condition holds.
@@ -357,11 +359,20 @@ func TestC05BusyPort(t *testing.T) {
 func TestC01NothingOfAnOfferIsLogged(t *testing.T) {
 	p := newPlace(t, nil)
 	a, b := client(t, 0, 1, rtctest.Options{}), client(t, 1, 0, rtctest.Options{})
-	p.connect(alice, a, false)
-	p.connect(bob, b, false)
+	sdp := p.connect(alice, a, false) + p.connect(bob, b, false)
 	talk(t, "frames", func() bool { return b.Counts().Opened > 2 }, a)
 	p.stop()
-	for _, bad := range []string{"127.0.0.1", "ufrag", "candidate:", "m=audio"} {
+	private := []string{"127.0.0.1", "ice-ufrag", "candidate:", "m=audio"}
+	for _, prefix := range []string{"ice-ufrag:", "ice-pwd:", `fingerprint:\S+ `, `candidate:(?:\S+ ){4}`} {
+		values := regexp.MustCompile("a="+prefix+`(\S+)`).FindAllStringSubmatch(sdp, -1)
+		if len(values) == 0 {
+			t.Fatalf("no %s in\n%s", prefix, sdp)
+		}
+		for _, v := range values {
+			private = append(private, v[1])
+		}
+	}
+	for _, bad := range private {
 		if strings.Contains(p.log.String(), bad) {
 			t.Errorf("the log holds %q:\n%s", bad, p.log.String())
 		}
