@@ -118,7 +118,7 @@ func TestARoomOfEightByRadio(t *testing.T) {
 	inSquad(t, 8, func(t *testing.T, q *squad) {
 		q.plugIn("BCDEFGH") // its owner is on a cable
 		q.create(false, "BCDEFGH")
-		q.meetFor(6 * time.Minute)
+		q.meetFor(11 * time.Minute) // two turns to confirm the room: its owner may draw the first, and skips it
 		fits := func(what string, do func()) {
 			bs := q.submits(do)
 			if n := len(bs[len(bs)-1].Payload); n > 134 {
