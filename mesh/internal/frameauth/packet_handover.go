@@ -27,10 +27,8 @@ func (e *Endpoint) handOver(p plan) (frames [][]byte) {
 	if p.kind == kindRequest {
 		head[0], asked = s.message.lacking(), 0xff
 	}
-	for i, f := range fragments(p.body[4:], e.cfg.FrameSize-PacketOverhead-identity.SignatureSize-len(head)) {
-		if asked&(1<<(i%8)) != 0 {
-			frames = append(frames, e.seal(p.key, p.kind, slices.Concat(head, f)))
-		}
+	for _, f := range requested(asked, fragments(p.body[4:], e.cfg.FrameSize-PacketOverhead-identity.SignatureSize-len(head))) {
+		frames = append(frames, e.seal(p.key, p.kind, slices.Concat(head, f)))
 	}
 	return frames
 }

@@ -50,6 +50,20 @@ func (a *assembly) lacking() (mask uint8) {
 	return mask
 }
 
+// requested returns the fragments that a mask from assembly.lacking selects. A receiver that asks
+// for one beyond the last holds part of another message, outdated or forged, and needs all.
+func requested(mask uint8, all [][]byte) (selected [][]byte) {
+	if mask>>len(all) != 0 {
+		return all
+	}
+	for i, f := range all {
+		if mask&(1<<(i%8)) != 0 {
+			selected = append(selected, f)
+		}
+	}
+	return selected
+}
+
 // onPacketWho reads questions whose first byte says what is lacking.
 func (e *Endpoint) onPacketWho(now time.Duration, f frame) {
 	for b := f.body[:min(len(f.body), 128)]; len(b) >= 4; b = b[4:] {
@@ -100,10 +114,8 @@ func (e *Endpoint) introduce(now time.Duration, p plan) (frames [][]byte) {
 	case kindHello:
 		frames, e.helloAt = [][]byte{e.seal(p.key, kindHello, e.claim)}, now+e.cfg.Quiet()/2
 	case kindChain:
-		for i, f := range fragments(e.hello, e.cfg.FrameSize-PacketOverhead) {
-			if e.asked&(1<<(i%8)) != 0 {
-				frames = append(frames, e.seal(p.key, kindChain, f))
-			}
+		for _, f := range requested(e.asked, fragments(e.hello, e.cfg.FrameSize-PacketOverhead)) {
+			frames = append(frames, e.seal(p.key, kindChain, f))
 		}
 		e.asked = 0
 	}

@@ -128,6 +128,7 @@ func FuzzOpenPacket(f *testing.F) {
 	for k := range kindChain + 1 {
 		f.Add(uint8(k), append([]byte{1, 2, 0, 1}, make([]byte, 80)...))
 	}
+	f.Add(uint8(kindChain), []byte{1, 2, 0, 2, 'x'}) // part of a chain that is longer than the real one
 	f.Fuzz(func(t *testing.T, k uint8, body []byte) {
 		a, _ := startPacket(t, 1, &Packet{})
 		b, _ := startPacket(t, 2, &Packet{State: withCheck(body)})
