@@ -46,6 +46,14 @@ func TestFiveReadersCostOneCopy(t *testing.T) {
 	for _, p := range readers {
 		p.Until("the map follows", "inbox", "list", "group:Convoy")
 	}
+	// Readers without a link to each other rightly fetch from the sender, and the text
+	// can reach everyone before the last links are up.
+	for _, p := range readers {
+		p.Poll("links to all other nodes", func() (bool, error) {
+			_, up := sent(p)
+			return up == len(readers), nil
+		})
+	}
 	all := func() (n uint64) {
 		for _, p := range readers {
 			bytes, _ := sent(p)
