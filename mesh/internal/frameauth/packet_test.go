@@ -124,6 +124,35 @@ func TestOnlyTheLostFragmentOfAGrantIsRepeated(t *testing.T) {
 	}
 }
 
+func TestPartOfAnOutdatedGrantDoesNotBlockTheNewOne(t *testing.T) {
+	a, giver := startPacket(t, 1, &Packet{})
+	b, taker := startPacket(t, 2, &Packet{})
+	talk(t, a, b)
+	giver.keys = append([][]byte{bytes.Repeat([]byte{1}, 32)}, giver.keys...)
+	outdated := fragments(make([]byte, 400), 100)
+	for _, f := range outdated[:len(outdated)-1] {
+		b.sessions[a.Name()].message.add(f)
+	}
+	lost := false
+	for now := time.Minute; now < 2*time.Minute; now += 100 * time.Millisecond {
+		frames, _, err := a.Poll(now)
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, raw := range frames {
+			if f, _ := decryptPacket(a.keys, raw); f.kind == kindGrant && !lost {
+				lost = true // the first answer is whole, whatever was requested
+				break
+			}
+			b.Open(now, now, raw)
+		}
+		flush(t, now, b, a)
+	}
+	if !lost || len(taker.keys) != 2 {
+		t.Errorf("first grant lost: %v; %d secrets, want 2", lost, len(taker.keys))
+	}
+}
+
 func FuzzOpenPacket(f *testing.F) {
 	for k := range kindChain + 1 {
 		f.Add(uint8(k), append([]byte{1, 2, 0, 1}, make([]byte, 80)...))
