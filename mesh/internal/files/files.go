@@ -160,10 +160,14 @@ func (fs *Table) Retain(slot uint32, d blob.Descriptor) {
 		fs.byRoot[d.Root] = st
 		fs.env.Emit(step.OpenBlob{Blob: d})
 	}
+	wanted := fs.wanted(st)
 	fs.bySlot[slot] = d.Root
 	st.refs = append(st.refs, slot)
 	fs.updateRank(st)
 	fs.place(st)
+	if !wanted { // earlier bundles were for others, so no neighbour has been asked
+		fs.Fetch(slot)
+	}
 }
 
 // Retained returns the file that the bundle in a slot names, or nil.
