@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 
 	"outrider/mesh/blob"
 	"outrider/mesh/bundle"
@@ -138,8 +139,12 @@ func (fs *Files) openBlob(o *Opening, ev chat.Arrived, b bundle.Bundle) {
 	case fs.waitsBehind(context.Background(), ev, b, d.Root):
 		o.later = append(o.later, ev)
 	default: // the message may still be under way
-		if len(fs.blobs) < chat.MaxPending {
-			fs.blobs[d.Root] = ev.ID
+		switch noted := fs.blobs[d.Root]; {
+		case slices.Contains(noted, ev.ID):
+		case len(noted) > maxPast:
+			o.later = append(o.later, ev)
+		case len(fs.blobs) < chat.MaxPending:
+			fs.blobs[d.Root] = append(noted, ev.ID)
 		}
 		if r != nil {
 			o.T.Finally(func(ctx context.Context) { fs.CheckFile(r.Msg) })
@@ -238,34 +243,39 @@ func (fs *Files) NoteChecked(ctx context.Context, id chat.MessageID, fault error
 	}
 }
 
-// releaseBlob acknowledges a complete file: by its purge if this is the only
-// reader, else only here.
+// releaseBlob acknowledges all bundles that announced a complete file. A message that was
+// encrypted again has several, in any order, and its sender waits for the newest.
 func (fs *Files) releaseBlob(ctx context.Context, r *history.Record) {
-	id, ok := fs.blobs[r.File.Root]
-	if !ok {
-		return // its bundle has not come, or is gone
+	root := r.File.Root
+	noted := fs.blobs[root]
+	delete(fs.blobs, root)
+	for _, id := range noted {
+		if err := fs.acknowledge(ctx, r, id); err != nil {
+			fs.Cfg.Log.Warn("chat: acknowledge a file", "bundle", id, "err", err) // again when it is delivered again
+			fs.blobs[root] = append(fs.blobs[root], id)
+		}
 	}
+}
+
+// acknowledge purges a blob bundle if this is its only reader, and otherwise consumes it here.
+func (fs *Files) acknowledge(ctx context.Context, r *history.Record, id bundle.ID) error {
 	b, err := fs.Cfg.Agent.Load(ctx, id)
 	if errors.Is(err, chat.ErrNotFound) {
-		delete(fs.blobs, r.File.Root)
-		return
+		return nil
+	} else if err != nil {
+		return err
 	}
 	if own := fs.announcer(b, r.File.Root); own != nil {
 		r = own
 	}
-	f, ferr := content.ParseFile(r.File.Body)
-	if err = errors.Join(err, ferr); err == nil {
-		if rec := bundle.NewPurgeRecord(b, purgeKeyOf(r, f)); r.Sole && rec.Valid() {
-			err = fs.Cfg.Agent.Purge(ctx, rec)
-		} else {
-			err = fs.watched.Finished(ctx, fs.User, []chat.Arrived{{ID: id, Tag: b.Header.Tag, Kind: bundle.KindBlob}}, fs.epochs.HostedReaders)
-		}
-	}
+	f, err := content.ParseFile(r.File.Body)
 	if err != nil {
-		fs.Cfg.Log.Warn("chat: acknowledge a file", "bundle", id, "err", err) // again when it is delivered again
-		return
+		return err
 	}
-	delete(fs.blobs, r.File.Root)
+	if rec := bundle.NewPurgeRecord(b, purgeKeyOf(r, f)); r.Sole && rec.Valid() {
+		return fs.Cfg.Agent.Purge(ctx, rec)
+	}
+	return fs.watched.Finished(ctx, fs.User, []chat.Arrived{{ID: id, Tag: b.Header.Tag, Kind: bundle.KindBlob}}, fs.epochs.HostedReaders)
 }
 
 type leafReader struct {
@@ -362,7 +372,7 @@ type Files struct {
 	screens    *screens
 	followers  followers
 
-	blobs    map[[32]byte]bundle.ID                                    // blob bundles that arrived, by root
+	blobs    map[blob.Root][]bundle.ID                                 // blob bundles that arrived, by root
 	checking map[chat.MessageID]blob.Root                              // files that are being checked
 	early    map[chat.MessageID]earlyCheck                             // what checkEarly has found
 	Checked  func(ctx context.Context, id chat.MessageID, fault error) // ends a check, outside of the session's lock

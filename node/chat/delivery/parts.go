@@ -139,7 +139,7 @@ func (u *Parts) buildRows(own history.Owner, d Deps) {
 	u.Files = &Files{
 		Owner: own, jobs: d.Jobs, pins: d.Pins, watched: u.Epochs.Watched, hist: u.Hist, epochs: u.Epochs,
 		changes: u.Changes, receipts: u.Receipts, rules: u.Rules, visibility: u.Visibility, screens: u.Screens,
-		blobs: map[[32]byte]bundle.ID{}, checking: map[chat.MessageID]blob.Root{}, early: map[chat.MessageID]earlyCheck{}, Checked: checked,
+		blobs: map[blob.Root][]bundle.ID{}, checking: map[chat.MessageID]blob.Root{}, early: map[chat.MessageID]earlyCheck{}, Checked: checked,
 	}
 	u.Hist.OnShut(func() { clear(u.Files.early) })
 	u.Lifetimes = &Lifetimes{

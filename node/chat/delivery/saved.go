@@ -2,6 +2,7 @@ package delivery
 
 import (
 	"context"
+	"slices"
 
 	"outrider/mesh/blob"
 	"outrider/mesh/bundle"
@@ -84,11 +85,11 @@ func (fs *Files) announcer(b bundle.Bundle, root blob.Root) *history.Record {
 
 // waitsBehind tells whether the bundle of another row is noted for a blob that is not complete.
 func (fs *Files) waitsBehind(ctx context.Context, ev chat.Arrived, b bundle.Bundle, root blob.Root) bool {
-	id, noted := fs.blobs[root]
-	if !noted || id == ev.ID {
+	noted := fs.blobs[root]
+	if len(noted) == 0 || slices.Contains(noted, ev.ID) {
 		return false
 	}
-	first, err := fs.Cfg.Agent.Load(ctx, id)
+	first, err := fs.Cfg.Agent.Load(ctx, noted[len(noted)-1])
 	if err != nil {
 		return false
 	}
