@@ -49,6 +49,7 @@ func (d *DB) reopen() error {
 	d.db, d.readOnly = db, false
 	d.mu.Unlock()
 	d.log = newestLog(d.dir)
+	d.space.extend(d.dir, d.log, 0)
 	return d.syncDir()
 }
 

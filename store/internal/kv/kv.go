@@ -21,7 +21,7 @@
 //   - The name of a new log is not made durable. Write syncs the folder when a
 //     new log has appeared.
 //   - On a full disk, storing into a mapped file kills the process. The store
-//     keeps a floor of free space for that reason.
+//     keeps a floor of free space for that reason, and logSpace allocates ahead.
 package kv
 
 import (
@@ -107,6 +107,7 @@ type DB struct {
 	standIn *standIn   // likewise; nil unless db is in memory
 	watcher *watcher
 	log     int // number of the newest log seen
+	space   logSpace
 	syncs   atomic.Uint64
 
 	mu         sync.Mutex
@@ -140,6 +141,9 @@ func Open(dir string, o Options) (*DB, error) {
 		return nil, err
 	}
 	d.log = newestLog(dir)
+	if !o.ReadOnly {
+		d.space.extend(dir, d.log, 0)
+	}
 	if err := d.syncDir(); err != nil {
 		return nil, errors.Join(err, d.Close())
 	}
@@ -390,6 +394,7 @@ func (d *DB) Write(b *Batch) error {
 	if err == nil {
 		d.syncs.Add(1)
 		err = d.syncNewLogs()
+		d.space.extend(d.dir, d.log, b.size)
 	}
 	if err != nil {
 		err = translate(err)
