@@ -127,6 +127,13 @@ func TestFullDisk(t *testing.T) {
 	d.must(err)
 	taken = append(taken, m.ID)
 
+	// Badger merges the tables of earlier runs at a random moment of its first second, and
+	// does not survive a disk that has filled up by then: a limit that store/DESIGN.md states.
+	d.must(scenario.Poll(d.ctx, "the index to be compacted", func() (bool, error) {
+		tables, err := filepath.Glob(filepath.Join(d.a.Dir, "db", "index", "*.sst"))
+		return len(tables) == 1, err
+	}))
+
 	p := &pair{a: d.a, b: d.b, tag: rawTag}
 	l := &ledger{acked: map[[32]byte]bool{}, seen: map[[32]byte]bool{}}
 	work, enough := context.WithCancel(d.ctx)
