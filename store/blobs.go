@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 
 	"outrider/mesh/blob"
 	"outrider/store/internal/fault"
@@ -40,6 +41,9 @@ type Blobs struct {
 	fs  vfs.FS
 	dir string
 	o   Options
+
+	// unwritten is the bytes that room has granted and the file system does not count yet.
+	unwritten atomic.Int64
 
 	mu     sync.Mutex // guards the rest
 	known  map[blob.Root]*blobInfo
@@ -228,11 +232,13 @@ func (b *Blobs) room(n uint64) error {
 		return nil
 	}
 	b.leeway = 0
+	// Read first: a write that ends between the two reads must not be missed by both.
+	unwritten := uint64(b.unwritten.Load())
 	free, err := b.fs.Free(b.dir)
 	if err != nil {
 		return err
 	}
-	floor := b.o.FreeFloor + b.o.BlobReserve
+	floor := b.o.FreeFloor + b.o.BlobReserve + unwritten
 	if free < floor+n {
 		return fmt.Errorf("%d MB are to be freed on the disk: %w", (floor+n-free)/1e6+1, ErrFull)
 	}
@@ -416,9 +422,11 @@ func (b *Blobs) writeLeaves(f *blobFile, first int, leaves []byte, marks []mark)
 	}
 	info.held += n
 	b.used += n
+	b.unwritten.Add(int64(n))
 	b.mu.Unlock()
 
 	fresh, err := f.putLeaves(first, leaves, marks)
+	b.unwritten.Add(-int64(n))
 	if fresh < n {
 		b.account(f, n-fresh)
 	}

@@ -491,3 +491,43 @@ func TestRunOfLeaves(t *testing.T) {
 		}
 	}
 }
+
+// Leaves that a writer still holds in memory count against the free space, for every
+// writer, until they are written or dropped.
+func TestBufferedLeavesCountAgainstTheFloor(t *testing.T) {
+	const floor, fits = 1 << 20, blob.GroupLeaves + 4
+	d := storetest.NewDisk()
+	d.Capacity = floor + fits*blob.LeafSize + blob.LeafSize/2
+	b := openBlobs(t, d, store.Options{FreeFloor: floor})
+	leaf := make([]byte, blob.LeafSize)
+	fill := func(most int) (w *store.BlobWriter, taken int) {
+		w, err := b.NewWriter()
+		must(t, err)
+		for ; taken < most; taken++ {
+			if err := w.WriteLeaf(leaf); err != nil {
+				wantErr(t, err, store.ErrFull)
+				break
+			}
+		}
+		return w, taken
+	}
+	// Less than a group each, so nothing reaches the disk.
+	const part = blob.GroupLeaves - 1
+	for round := range 2 {
+		first, a := fill(part)
+		second, c := fill(part)
+		if a != part || a+c != fits {
+			t.Errorf("round %d: the writers took %d and %d leaves, want %d together", round, a, c, fits)
+		}
+		must(t, errors.Join(first.Abort(), second.Abort()))
+	}
+	// Written leaves count once.
+	w, _ := fill(part)
+	_, err := w.Finish(t.Context())
+	must(t, err)
+	w, taken := fill(part)
+	if taken < fits-part-1 || taken > fits-part { // the proofs take less than a leaf
+		t.Errorf("%d more leaves fit after a blob of %d, want %d", taken, part, fits-part)
+	}
+	must(t, w.Abort())
+}

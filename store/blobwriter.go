@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"slices"
 	"sync"
+	"sync/atomic"
 
 	"outrider/mesh/blob"
 	"outrider/store/internal/fault"
@@ -29,6 +30,8 @@ type BlobWriter struct {
 	syncing chan error // nil unless a sync is at work or has not been asked how it ended
 	data    vfs.File
 	name    string // of the data file, without its extension
+
+	unwritten atomic.Int64 // this writer's part of Blobs.unwritten
 
 	ending sync.RWMutex // held to change these, and by AppendLeaf
 	ended  bool
@@ -116,7 +119,11 @@ func (w *BlobWriter) begin() {
 	r, at := w.run, int64(w.length)-int64(len(w.run.leaves))
 	r.done = make(chan error, 1)
 	w.busy = append(w.busy, r)
-	go func() { r.done <- r.write(w.data, at) }()
+	go func() {
+		err := r.write(w.data, at)
+		w.addUnwritten(-int64(len(r.leaves)))
+		r.done <- err
+	}()
 }
 
 // syncBeside begins a sync unless one is at work: a disk with a cache of its own would
@@ -163,10 +170,19 @@ func (w *BlobWriter) reserve(n uint64) error {
 		return err
 	}
 	w.b.used += n
+	w.addUnwritten(int64(n))
 	return nil
 }
 
+func (w *BlobWriter) addUnwritten(n int64) {
+	w.unwritten.Add(n)
+	w.b.unwritten.Add(n)
+}
+
+// giveBack returns n bytes to the quota, among them all that are not written yet.
+// No run may be at work.
 func (w *BlobWriter) giveBack(n uint64) {
+	w.addUnwritten(-w.unwritten.Load())
 	w.b.mu.Lock()
 	defer w.b.mu.Unlock()
 	w.b.used -= n
