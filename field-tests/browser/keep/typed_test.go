@@ -309,6 +309,28 @@ func TestServiceWorker(t *testing.T) {
 	s.Must(s.Wait("the place", `location.hash === '#/people'`))
 }
 
+// One request of the installation fails while the event stream stays up.
+func TestServiceWorkerIsInstalledAfterALostRequest(t *testing.T) {
+	t.Parallel()
+	alice, _ := rig.Two(t)
+	net := newWiFi(alice)
+	var failed atomic.Bool
+	net.with(func(w http.ResponseWriter, r *http.Request) bool {
+		if strings.HasSuffix(r.URL.Path, "/keep/away.mjs") && !failed.Swap(true) { // only the worker loads it while the node answers
+			w.WriteHeader(http.StatusBadGateway)
+			return true
+		}
+		return false
+	})
+	s := rig.Window(t, small)
+	s.Must(s.Open(net.URL))
+	login(s, alice)
+	pageIsHeld(alice, s)
+	if !failed.Load() {
+		t.Error("no request failed: the test proves nothing")
+	}
+}
+
 // A browser that gives no storage still sends what waits, and asks before its tab is left.
 func TestWithoutStorage(t *testing.T) {
 	t.Parallel()

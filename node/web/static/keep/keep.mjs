@@ -27,6 +27,7 @@ export { addText } from './outbox.mjs';
 
 const AGAIN_MS = 3000;
 const WORKER_AFTER_MS = 2000; // the first screen has the link to itself
+const WORKER_LONGEST_PAUSE_MS = 600e3;
 
 let turn = 0; // counts logins and locks
 let listening = false; // push-to-talk went on behind the lock
@@ -47,7 +48,7 @@ export async function open(user, { password, keys } = {}) {
   shelf.begin(user);
   slots.file = (m, card) => folder(m, card) ?? player(m) ?? photo(m, card) ?? previewed(m, card());
   changed('thread');
-  setTimeout(install, WORKER_AFTER_MS);
+  installAfter(WORKER_AFTER_MS);
   recent.begin(password);
   if (keys) await shelf.open(keys);
   while (mine === turn) {
@@ -86,13 +87,30 @@ export function logout() {
   return Promise.all([shelf.leave(), recent.logout()]);
 }
 
-/** Has the browser keep the page's own files. It does so on https and on the node itself. */
-function install() {
-  navigator.serviceWorker?.register(`/sw.js?lang=${currentLanguage()}`).catch(() => {}); // the page works without
+let installTimer = 0;
+
+/**
+ * Has the browser keep the page's own files, which it does on https and on the node itself.
+ * One failed request ends an installation. The next keeps the files that it has, and waits
+ * twice as long in case the cause is lasting, such as full storage.
+ * @param {number} ms the pause before it begins
+ */
+function installAfter(ms) {
+  const again = () => installAfter(Math.min(2 * ms, WORKER_LONGEST_PAUSE_MS));
+  clearTimeout(installTimer);
+  installTimer = setTimeout(() => {
+    navigator.serviceWorker?.register(`/sw.js?lang=${currentLanguage()}`).then(({ installing, waiting, active }) => {
+      if (installing) {
+        installing.onstatechange = () => {
+          installing.onstatechange = null;
+          if (installing.state === 'redundant') again();
+        };
+      } else if (!waiting && !active) again(); // it joined an installation that had failed already
+    }, (error) => { if (error instanceof TypeError) again(); }); // other errors mean that the browser allows no worker
+  }, ms);
 }
 
-// A walk out of the Wi-Fi ends an installation. The next goes on with the files that it has.
-on('connection', () => { if (state.connection === 'live') setTimeout(install, WORKER_AFTER_MS); });
+on('connection', () => { if (state.connection === 'live') installAfter(WORKER_AFTER_MS); });
 
 navigator.serviceWorker?.addEventListener('message', (e) => { if (String(e.data?.hash).startsWith('#/')) location.hash = e.data.hash; });
 
