@@ -1,7 +1,7 @@
 # promtool test rules alerts_test.yml: each alert fires on its fault, and none
 # on a node that is well.
 rule_files: [alerts.yml]
-evaluation_interval: 1m
+evaluation_interval: 10m # each test covers up to 13 hours, and evaluates all rules at each step
 tests:
   - name: a node that is well
     interval: 1m
