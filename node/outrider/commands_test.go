@@ -43,13 +43,13 @@ func TestNamedCommandsAreAccepted(t *testing.T) {
 	if len(all) < 200 {
 		t.Fatalf("only %d commands found", len(all))
 	}
-	seen := map[string]bool{}
+	seen, tree := map[string]bool{}, commandTree()
 	for _, m := range all {
 		if seen[m.text] {
 			continue
 		}
 		seen[m.text] = true
-		if why := refused(t, m); why != "" {
+		if why := refused(t, tree, m); why != "" {
 			t.Errorf("%s: outrider %s\n\t%s", m.where, m.text, why)
 		}
 	}
@@ -144,10 +144,10 @@ var samples = strings.NewReplacer("MESSAGE", "k3v7x2ma5qhd6yw2nfzj4tbe4u", "SENT
 	"NAME", "bravo", "USER", "bravo", "TO", "bravo", "...", "", "…", "")
 
 // refused returns why the program does not take a command, empty if it does.
-func refused(t *testing.T, m mention) string {
+func refused(t *testing.T, tree *cobra.Command, m mention) string {
 	t.Helper()
 	text := samples.Replace(m.text)
-	end, c := cli.VerbsEnd(commandTree(), text)
+	end, c := cli.VerbsEnd(tree, text)
 	switch {
 	case end == 0 && !strings.HasPrefix(text+" ", "help "):
 		return "there is no such verb"
