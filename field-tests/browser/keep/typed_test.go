@@ -325,10 +325,8 @@ func TestServiceWorkerIsInstalledAfterALostRequest(t *testing.T) {
 	s := rig.Window(t, small)
 	s.Must(s.Open(net.URL))
 	login(s, alice)
+	alice.Poll("the request that fails", func() (bool, error) { return failed.Load(), nil })
 	pageIsHeld(alice, s)
-	if !failed.Load() {
-		t.Error("no request failed: the test proves nothing")
-	}
 }
 
 // A browser that gives no storage still sends what waits, and asks before its tab is left.
