@@ -41,6 +41,10 @@ type Around struct {
 	// ListenTAK opens the stream and HTTPS listeners of the TAK bridge.
 	ListenTAK func(addr string) (net.Listener, error)
 
+	// ListenGateway and DialGateway connect the gateways of federated networks.
+	ListenGateway func(addr string) (net.Listener, error)
+	DialGateway   func(ctx context.Context, addr string) (net.Conn, error)
+
 	// Groups are kinds of conversation with more than two members, beside groups and rooms.
 	Groups map[identity.ConversationKind]chat.Group
 }

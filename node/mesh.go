@@ -140,6 +140,7 @@ func (n *member) newBorder(book *federation.Book) *border.Border {
 	return border.New(border.Deps{
 		Key: n.home.Key(), Publish: n.home.Publish, Roster: n.roster, Book: book, Rules: directory.GatewayRules{Rules: n.rules, Roster: n.roster}, Agent: n.agent, Store: n.store, Settings: n.cfg, Now: n.clock.Now, Log: n.log,
 		Objects: n.control.Stored, Submit: n.control.Submit, Watch: n.post.WatchBeside, Wake: n.reach.News,
+		Listen: n.around.ListenGateway, Dial: n.around.DialGateway,
 		Retag:     func(ctx context.Context) { n.rotation.Retag(ctx) },
 		Published: func(ctx context.Context) { n.control.PublishSoon(); n.control.Await(ctx) },
 		Admin: func(ctx context.Context, password []byte) (home.Signer, error) {

@@ -10,6 +10,7 @@ package border
 import (
 	"context"
 	"log/slog"
+	"net"
 	"sync"
 	"time"
 
@@ -52,6 +53,10 @@ type Deps struct {
 	Watch     func(add, remove []identity.Tag) // beside chat, which may want the same
 	Wake      func()                           // somebody may now want a link
 	Retag     func(context.Context)            // TagKeys has changed
+
+	// Listen and Dial reach the other network's gateway. Where nil, they use TCP.
+	Listen func(addr string) (net.Listener, error)
+	Dial   func(ctx context.Context, addr string) (net.Conn, error)
 }
 
 // A Border is safe for concurrent use.
@@ -66,6 +71,12 @@ type Border struct {
 
 // New makes a Border. Nothing runs yet.
 func New(d Deps) *Border {
+	if d.Listen == nil {
+		d.Listen = listenTCP
+	}
+	if d.Dial == nil {
+		d.Dial = dialTCP
+	}
 	b := &Border{Deps: d, noted: map[note]time.Time{}}
 	b.post = newPost(b)
 	return b

@@ -132,8 +132,16 @@ func (g *gate) dial(ctx context.Context) {
 	}
 }
 
+func listenTCP(addr string) (net.Listener, error) {
+	return egress.Listen(context.Background(), net.ListenConfig{}, addr)
+}
+
+func dialTCP(ctx context.Context, addr string) (net.Conn, error) {
+	return egress.Dialer(net.Dialer{Timeout: dialWithin}).DialContext(ctx, "tcp", addr)
+}
+
 func (g *gate) call(ctx context.Context, addr netip.AddrPort) (met bool) {
-	raw, err := egress.Dialer(net.Dialer{Timeout: dialWithin}).DialContext(ctx, "tcp", addr.String())
+	raw, err := g.b.Dial(ctx, addr.String())
 	if err != nil {
 		return false
 	}
@@ -152,7 +160,7 @@ func (p *post) listen(ctx context.Context, on bool) {
 	addr, set := p.b.Settings.FederationAddr()
 	switch {
 	case on && set && p.listener == nil:
-		ln, err := egress.Listen(context.Background(), net.ListenConfig{}, addr.String())
+		ln, err := p.b.Listen(addr.String())
 		if err != nil && p.deaf == nil {
 			p.b.Log.Warn("the other network's gateway cannot connect to this node: see federation.listen")
 		}
