@@ -16,6 +16,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"outrider/node/outrider/internal/cli"
+	"outrider/node/outrider/internal/tree"
 )
 
 // A mention is a command that a document or a message names.
@@ -43,13 +44,13 @@ func TestNamedCommandsAreAccepted(t *testing.T) {
 	if len(all) < 200 {
 		t.Fatalf("only %d commands found", len(all))
 	}
-	seen, tree := map[string]bool{}, commandTree()
+	seen, commands := map[string]bool{}, tree.Commands()
 	for _, m := range all {
 		if seen[m.text] {
 			continue
 		}
 		seen[m.text] = true
-		if why := refused(t, tree, m); why != "" {
+		if why := refused(t, commands, m); why != "" {
 			t.Errorf("%s: outrider %s\n\t%s", m.where, m.text, why)
 		}
 	}
@@ -144,10 +145,10 @@ var samples = strings.NewReplacer("MESSAGE", "k3v7x2ma5qhd6yw2nfzj4tbe4u", "SENT
 	"NAME", "bravo", "USER", "bravo", "TO", "bravo", "...", "", "…", "")
 
 // refused returns why the program does not take a command, empty if it does.
-func refused(t *testing.T, tree *cobra.Command, m mention) string {
+func refused(t *testing.T, root *cobra.Command, m mention) string {
 	t.Helper()
 	text := samples.Replace(m.text)
-	end, c := cli.VerbsEnd(tree, text)
+	end, c := cli.VerbsEnd(root, text)
 	switch {
 	case end == 0 && !strings.HasPrefix(text+" ", "help "):
 		return "there is no such verb"

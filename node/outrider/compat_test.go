@@ -5,6 +5,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"outrider/node/outrider/internal/tree"
 )
 
 // Every released verb and flag is still accepted, whether or not the help shows it.
@@ -13,7 +15,7 @@ func TestReleasedCommands(t *testing.T) {
 	if err != nil || len(lists) < 2 {
 		t.Fatalf("lists %v: %v", lists, err)
 	}
-	root := commandTree()
+	root := tree.Commands()
 	for _, list := range lists {
 		text, err := os.ReadFile(list)
 		if err != nil {

@@ -2,9 +2,8 @@
 // networks and users, and talks to the running node through the Unix socket in
 // its data directory. There is no second path into a running node's store.
 //
-// This package builds the command tree and the help. The commands are in one package
-// per subject under internal, on top of internal/cli. The scripts in testdata test
-// all of them with one test program.
+// The commands are in one package per subject under internal, on top of internal/cli;
+// internal/tree joins them. The scripts in testdata test all of them with one test program.
 package main
 
 import (
@@ -14,8 +13,7 @@ import (
 	"os/signal"
 	"syscall"
 
-	"outrider/node/outrider/internal/chatcmd"
-	"outrider/node/outrider/internal/cli"
+	"outrider/node/outrider/internal/tree"
 )
 
 // version is stamped by the build: -X main.version=...
@@ -36,15 +34,5 @@ func realMain() int {
 // run carries out one command line. It is all of the program but the process:
 // tests call it with streams of their own.
 func run(ctx context.Context, args []string, in io.Reader, out, errw io.Writer) int {
-	a := &cli.App{In: in, Out: out, Err: errw, Env: os.Getenv, Version: version, Commands: commandTree}
-	root := newRoot(a)
-	root.SetArgs(chatcmd.PlainMinus(args))
-	root.SetIn(in)
-	root.SetOut(out)
-	root.SetErr(errw)
-	err := execute(ctx, a, root, chatcmd.PlainMinus(args))
-	if err == nil {
-		err = a.WriteErr
-	}
-	return a.Report(err)
+	return tree.Run(ctx, version, os.Getenv, args, in, out, errw)
 }

@@ -30,6 +30,7 @@ import (
 	"outrider/node/outrider/internal/chatcmd"
 	"outrider/node/outrider/internal/cli"
 	"outrider/node/outrider/internal/provision"
+	"outrider/node/outrider/internal/tree"
 	"outrider/offline/deeplink"
 )
 
@@ -92,7 +93,7 @@ func TestEveryVerbSpeaksJSON(t *testing.T) {
 	t.Setenv("HOME", t.TempDir())
 	t.Setenv("XDG_RUNTIME_DIR", t.TempDir())
 	t.Chdir(t.TempDir()) // report and others write where they are
-	for _, c := range everyCommand(commandTree()) {
+	for _, c := range everyCommand(tree.Commands()) {
 		words := strings.Fields(c.CommandPath())[1:]
 		for _, more := range [][]string{nil, {"bash"}, {"--help"}} {
 			var out, errOut strings.Builder
@@ -334,7 +335,7 @@ func everyCommand(c *cobra.Command) []*cobra.Command {
 }
 
 func TestHelpTexts(t *testing.T) {
-	root := commandTree()
+	root := tree.Commands()
 	want := map[string]bool{}
 	for _, c := range everyCommand(root) {
 		words := strings.Fields(c.CommandPath())[1:]
@@ -383,8 +384,9 @@ func TestManualIsTheShippedOne(t *testing.T) {
 			t.Errorf("line %d begins like a request: %q", i+1, line)
 		}
 	}
-	for _, c := range everyCommand(commandTree()) {
-		if c.Annotations[cli.AnnotationExit] != "" && !strings.Contains(out.String(), "\n.SS "+roff(c.UseLine())+"\n") {
+	plain := strings.ReplaceAll(out.String(), `\-`, "-")
+	for _, c := range everyCommand(tree.Commands()) {
+		if c.Annotations[cli.AnnotationExit] != "" && !strings.Contains(plain, "\n.SS "+c.UseLine()+"\n") {
 			t.Errorf("the manual leaves out %s", c.UseLine())
 		}
 	}
@@ -407,7 +409,7 @@ func golden(t *testing.T, path, got string) {
 }
 
 func TestExamplesParse(t *testing.T) {
-	root := commandTree()
+	root := tree.Commands()
 	for _, c := range everyCommand(root) {
 		for _, line := range strings.Split(c.Example, "\n") {
 			words := shellWords(line)
@@ -424,7 +426,7 @@ func TestExamplesParse(t *testing.T) {
 				t.Errorf("%s: example %q does not call outrider", c.CommandPath(), line)
 				continue
 			}
-			fresh := commandTree()
+			fresh := tree.Commands()
 			found, rest, err := fresh.Find(chatcmd.PlainMinus(words[1:]))
 			if err == nil {
 				err = found.ParseFlags(rest)

@@ -10,10 +10,11 @@ import (
 	"outrider/mesh/sim"
 	"outrider/mesh/sim/squad"
 	"outrider/node/outrider/internal/cli"
+	"outrider/node/outrider/internal/tree"
 )
 
 func simHelp() string {
-	c, _, _ := commandTree().Find([]string{"sim"})
+	c, _, _ := tree.Commands().Find([]string{"sim"})
 	return c.Long
 }
 

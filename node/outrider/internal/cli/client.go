@@ -58,7 +58,10 @@ func NewClient(dir string) *Client {
 	return &Client{Dir: dir, Client: c}
 }
 
-func DialSocket(ctx context.Context, dir string) (net.Conn, error) {
+// DialSocket connects to the node that runs on dir. Tests in virtual time replace it.
+var DialSocket = dialSocket
+
+func dialSocket(ctx context.Context, dir string) (net.Conn, error) {
 	path := filepath.Join(dir, SocketName)
 	if len(path) > socketPathMax {
 		d, err := os.Open(dir) // reach a long path through a short one
@@ -89,7 +92,11 @@ func NodeProcess(ctx context.Context, dir string) (pid int) {
 		return 0
 	}
 	defer c.Close()
-	raw, err := c.(*net.UnixConn).SyscallConn()
+	socket, ok := c.(syscall.Conn)
+	if !ok {
+		return 0
+	}
+	raw, err := socket.SyscallConn()
 	if err != nil {
 		return 0
 	}

@@ -147,7 +147,7 @@ func (local) SetLink(_ context.Context, dir, id string, up bool) error {
 func (local) Up(ctx context.Context, o UpOptions, ready func(UpInfo)) error {
 	return WithHome(o.Dir, func(h *home.Home) error {
 		defer keepTraces(&o)()
-		n := node.New(node.Options{Home: h, Config: o.Config, Version: o.Version, Web: web.Handler(), Log: o.Log, Box: o.Box})
+		n := node.New(node.Options{Home: h, Config: o.Config, Version: o.Version, Web: web.Handler(), Log: o.Log, Box: o.Box, Around: o.Around})
 		return n.Run(ctx, func(r node.Ready) {
 			ready(UpInfo{Node: r.Node.String(), Network: r.Network, Socket: r.Socket, Pages: r.Pages})
 		})

@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"time"
 
+	"outrider/node"
 	"outrider/node/api/wire"
 	"outrider/node/config"
 	"outrider/node/fleet"
@@ -76,6 +77,7 @@ type UpOptions struct {
 	Version string
 	Log     *slog.Logger
 	Box     fleet.Box
+	Around  node.Around // zero except in tests
 }
 
 // UpInfo is what a node says when it takes requests.

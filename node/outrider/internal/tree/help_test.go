@@ -1,4 +1,4 @@
-package main
+package tree
 
 import (
 	"strings"
@@ -6,7 +6,7 @@ import (
 )
 
 func TestOverviewFitsAScreen(t *testing.T) {
-	lines := strings.Split(strings.TrimSpace(overview(commandTree())), "\n")
+	lines := strings.Split(strings.TrimSpace(overview(Commands())), "\n")
 	if len(lines) > 40 {
 		t.Errorf("%d lines", len(lines))
 	}

@@ -1,4 +1,4 @@
-package main
+package tree
 
 import (
 	"bytes"
@@ -20,9 +20,9 @@ func versionCmd(a *cli.App) *cobra.Command {
 		Annotations: cli.Exits(),
 		RunE: func(*cobra.Command, []string) error {
 			if a.JSON {
-				return a.Emit(map[string]string{"version": version, "go": runtime.Version(), "os": runtime.GOOS, "arch": runtime.GOARCH})
+				return a.Emit(map[string]string{"version": a.Version, "go": runtime.Version(), "os": runtime.GOOS, "arch": runtime.GOARCH})
 			}
-			a.Printf("outrider %s (%s, %s/%s)\n", version, runtime.Version(), runtime.GOOS, runtime.GOARCH)
+			a.Printf("outrider %s (%s, %s/%s)\n", a.Version, runtime.Version(), runtime.GOOS, runtime.GOARCH)
 			return a.WriteErr
 		},
 	}

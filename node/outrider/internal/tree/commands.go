@@ -1,4 +1,4 @@
-package main
+package tree
 
 import (
 	"github.com/spf13/cobra"

@@ -1,17 +1,35 @@
-package main
+// Package tree builds the command tree and its help, and runs one command line on it.
+package tree
 
 import (
 	"context"
 	"crypto/rand"
+	"io"
 	"sync"
 
 	"github.com/spf13/cobra"
 
 	"outrider/node/home"
+	"outrider/node/outrider/internal/chatcmd"
 	"outrider/node/outrider/internal/cli"
 	"outrider/node/outrider/internal/provision"
 	"outrider/node/warden"
 )
+
+// Run carries out one command line with the given environment and streams, and returns its exit code.
+func Run(ctx context.Context, version string, env func(string) string, args []string, in io.Reader, out, errw io.Writer) int {
+	a := &cli.App{In: in, Out: out, Err: errw, Env: env, Version: version, Commands: Commands}
+	root := newRoot(a)
+	root.SetArgs(chatcmd.PlainMinus(args))
+	root.SetIn(in)
+	root.SetOut(out)
+	root.SetErr(errw)
+	err := execute(ctx, a, root, chatcmd.PlainMinus(args))
+	if err == nil {
+		err = a.WriteErr
+	}
+	return a.Report(err)
+}
 
 // execute runs a command line. Every verb that opens the admin's key asks for the second factor,
 // once and only if there is one. Where no node runs that would write the act down, that is done
@@ -83,8 +101,8 @@ func newRoot(a *cli.App) *cobra.Command {
 	return root
 }
 
-// commandTree builds the commands for looking them up, not for running them.
-func commandTree() *cobra.Command { return newRoot(&cli.App{Env: func(string) string { return "" }}) }
+// Commands builds the commands for looking them up, not for running them.
+func Commands() *cobra.Command { return newRoot(&cli.App{Env: func(string) string { return "" }}) }
 
 // prepare gives every command what all of them share.
 func prepare(cmd *cobra.Command) {
