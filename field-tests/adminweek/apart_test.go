@@ -6,12 +6,13 @@ import (
 	"testing"
 
 	"outrider/field-tests/scenario"
+	"outrider/field-tests/week/story"
 	"outrider/node/api/wire"
 )
 
 // pair founds a network on alice's board, with its sheet, and has bob join.
-func pair(t *testing.T) *week {
-	w := newWeek(t)
+func pair(t *testing.T, r *scenario.Rig) *week {
+	w := newWeek(t, r)
 	w.alice, w.bob, w.sheet = w.box("alice"), w.box("bob"), filepath.Join(w.Dir, "sheet.txt")
 	_, err := w.alice.CLI(w.Step(), scenario.AdminPassword+"\n", "network", "create", "eagle", "--sheet", w.sheet, "--password-file", "-")
 	w.Must(err)
@@ -32,8 +33,10 @@ func (w *week) joins(b *scenario.Box) {
 }
 
 // Each makes the second network secret, the first version of a policy and a user eve.
-func TestTwoAdminsApart(t *testing.T) {
-	w := pair(t)
+func TestTwoAdminsApart(t *testing.T) { story.Run(t, twoAdminsApart) }
+
+func twoAdminsApart(t *testing.T, r *scenario.Rig) {
+	w := pair(t, r)
 	w.Must(w.alice.Stop())
 	w.appoint(w.bob, "full")
 	decide := func(b *scenario.Box, forbidden string) {
@@ -75,8 +78,10 @@ func TestTwoAdminsApart(t *testing.T) {
 }
 
 // The thief has revoked the very board that the sheet then makes an admin's.
-func TestTheOnlyAdminIsCaptured(t *testing.T) {
-	w := pair(t)
+func TestTheOnlyAdminIsCaptured(t *testing.T) { story.Run(t, theOnlyAdminIsCaptured) }
+
+func theOnlyAdminIsCaptured(t *testing.T, r *scenario.Rig) {
+	w := pair(t, r)
 	w.carol = w.box("carol")
 	w.joins(w.carol)
 	w.talks(w.carol, w.bob, "before")

@@ -1,4 +1,5 @@
-// Package adminweek tells an admin's week with the real program, one function a day.
+// Package adminweek tells an admin's week with the real program, one function a day,
+// and two conflicts between admins in virtual time.
 package adminweek
 
 import (
@@ -19,7 +20,8 @@ func TestMain(m *testing.M) { scenario.Main(m) }
 
 // Each day begins as the one before has ended.
 func TestAdminsWeek(t *testing.T) {
-	w := newWeek(t)
+	t.Parallel()
+	w := newWeek(t, scenario.NewRig(t))
 	for _, day := range []struct {
 		name string
 		do   func(*week)
@@ -52,9 +54,8 @@ type week struct {
 	dave  *scenario.Box // a plain member
 }
 
-func newWeek(t *testing.T) *week {
-	t.Parallel()
-	return &week{T: t, Rig: scenario.NewRig(t), ids: map[*scenario.Box]string{}, clients: map[*scenario.Box]*scenario.Client{}}
+func newWeek(t *testing.T, r *scenario.Rig) *week {
+	return &week{T: t, Rig: r, ids: map[*scenario.Box]string{}, clients: map[*scenario.Box]*scenario.Client{}}
 }
 
 func (w *week) until(what string, is func() bool) {
@@ -99,7 +100,7 @@ func (w *week) appoint(b *scenario.Box, role string) {
 // operator asks a board without anybody's login.
 func (w *week) operator(b *scenario.Box) *scenario.Client {
 	if w.clients[b] == nil {
-		w.clients[b] = scenario.NewClient(b.Socket())
+		w.clients[b] = b.Client()
 	}
 	return w.clients[b]
 }

@@ -1,7 +1,6 @@
 package config
 
 import (
-	"context"
 	"encoding/json"
 	"fmt"
 	"html"
@@ -11,9 +10,9 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"outrider/field-tests/scenario"
+	"outrider/field-tests/week/story"
 	"outrider/node/api/wire"
 )
 
@@ -37,11 +36,10 @@ func (u *unit) bobMaySendFiles(want bool, sequence uint64) {
 	})
 }
 
-func TestPolicyIsChangedAndBroughtBack(t *testing.T) {
-	t.Parallel()
-	ctx, cancel := context.WithTimeout(t.Context(), 4*time.Minute)
-	defer cancel()
-	u := newUnit(t, ctx)
+func TestPolicyIsChangedAndBroughtBack(t *testing.T) { story.Run(t, policyIsChangedAndBroughtBack) }
+
+func policyIsChangedAndBroughtBack(t *testing.T, r *scenario.Rig) {
+	u := newUnit(t, r)
 	u.wantChanges(u.issue("push", "convoy", "--add", "alice", "--files", "off"),
 		"group convoy is new", "into group convoy: alice", "may no longer send or open files (group convoy): alice")
 	for _, args := range [][]string{{"--dry-run"}, nil} {
@@ -88,11 +86,11 @@ func (u *unit) roll() map[string]string {
 	return out
 }
 
-func TestA11PeopleFromAList(t *testing.T) {
-	t.Parallel()
-	ctx, cancel := context.WithTimeout(t.Context(), 4*time.Minute)
-	defer cancel()
-	u := newUnit(t, ctx)
+func TestA11PeopleFromAList(t *testing.T) { story.Run(t, peopleFromAList) }
+
+func peopleFromAList(t *testing.T, r *scenario.Rig) {
+	u := newUnit(t, r)
+	ctx := u.ctx
 	list, sheets := filepath.Join(u.Dir, "names.csv"), filepath.Join(u.Dir, "sheets.html")
 	invite := func(text string) error {
 		u.Must(os.WriteFile(list, []byte(text), 0o600))
@@ -111,7 +109,7 @@ func TestA11PeopleFromAList(t *testing.T) {
 		}
 	}
 	u.Must(invite(names))
-	u.alpha.Kill() // the second run needs no node, and leaves the first one's people alone
+	u.Must(u.alpha.Stop()) // the second run needs no node, and leaves the first one's people alone
 	u.Must(invite(names + "dora;medics;Gast\r\n"))
 	want := map[string]string{"alice": "joined false []", "bob": "joined false [convoy]", "Jörg O'Neil": "invited false [convoy medics]", "dora": "invited true [medics]"}
 	if got := u.roll(); fmt.Sprint(got) != fmt.Sprint(want) {

@@ -1,4 +1,4 @@
-// Package config tests signed configs with real nodes: an admin's whose network
+// Package config tests signed configs with whole nodes: an admin's whose network
 // is cut or whose node does not run, and another that applies what it issued
 // from each carrier, enforces it, and hears of newer versions by the mesh.
 package config
@@ -12,9 +12,9 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
-	"time"
 
 	"outrider/field-tests/scenario"
+	"outrider/field-tests/week/story"
 	"outrider/node/api/wire"
 )
 
@@ -30,10 +30,11 @@ type unit struct {
 	typing       string // who is logged in at Alpha's command line
 }
 
-// newUnit makes the two nodes, lets them meet once, and stops Alpha.
-func newUnit(t *testing.T, ctx context.Context) *unit {
+// newUnit starts the two nodes and waits until their users have each other's keys.
+func newUnit(t *testing.T, r *scenario.Rig) *unit {
 	t.Helper()
-	u := &unit{t: t, ctx: ctx, Rig: scenario.NewRig(t)}
+	ctx := patience(t)
+	u := &unit{t: t, ctx: ctx, Rig: r}
 	u.alpha, u.alphaID = u.Node("alpha", "127.0.0.1")
 	u.bravo, _ = u.Node("bravo", "127.0.0.2")
 	u.Found(u.alpha, "eagle", "alice")
@@ -133,9 +134,10 @@ func (u *unit) received(kind string, n int) (ids []string) {
 // issued; Bravo, which hears nobody, applies one from a link, one from standard
 // input, one from a QR code, one from a file. Then the sending node refuses.
 func TestP02EachCarrier(t *testing.T) {
-	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
-	defer cancel()
-	u := newUnit(t, ctx)
+	t.Parallel()
+	scenario.Binary(t)
+	u := newUnit(t, scenario.NewRig(t))
+	ctx := u.ctx
 	u.cut(true)
 	u.Must(u.alpha.Stop())
 
@@ -245,10 +247,11 @@ func (u *unit) refuseAll(old wire.IssuedConfig, file, password string) {
 // node does not know it, to send files and positions: her file reaches Bravo
 // and is withheld, and she is not told that it was delivered. A version pushed
 // by the mesh supersedes the link, and the file comes free.
-func TestP05PushSupersedesTheLink(t *testing.T) {
-	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
-	defer cancel()
-	u := newUnit(t, ctx)
+func TestP05PushSupersedesTheLink(t *testing.T) { story.Run(t, pushSupersedesTheLink) }
+
+func pushSupersedesTheLink(t *testing.T, r *scenario.Rig) {
+	u := newUnit(t, r)
+	ctx := u.ctx
 	link := u.issue("new", "convoy", "--member", "alice", "--files", "off", "--location", "off", "--no-password")
 	out, err := u.apply("", "", link.Link)
 	u.Must(err)

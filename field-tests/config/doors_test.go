@@ -12,6 +12,7 @@ import (
 
 	"outrider/field-tests/core"
 	"outrider/field-tests/scenario"
+	"outrider/field-tests/week/story"
 	"outrider/node/api/wire"
 )
 
@@ -66,9 +67,8 @@ func fileAct(name, value, file, content string) act {
 		}}
 }
 
-// patience begins when the program is built.
+// patience limits a whole test. With real processes, build the program first.
 func patience(t *testing.T) context.Context {
-	scenario.Binary(t)
 	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
 	t.Cleanup(cancel)
 	return ctx
@@ -133,9 +133,12 @@ func (u *unit) links() (links []string) {
 }
 
 func TestSendersNodeRefusesAtCommandAndAPI(t *testing.T) {
-	t.Parallel()
-	ctx := patience(t)
-	u := newUnit(t, ctx)
+	story.Run(t, sendersNodeRefusesAtCommandAndAPI)
+}
+
+func sendersNodeRefusesAtCommandAndAPI(t *testing.T, r *scenario.Rig) {
+	u := newUnit(t, r)
+	ctx := u.ctx
 	u.hostGuest("visitor")
 	links := u.links()
 	for i, round := range rounds {
@@ -184,7 +187,6 @@ func TestReadersNodeWithholdsByEveryWay(t *testing.T) {
 		return u, both
 	}
 	for name, begin := range map[string]func(*testing.T, context.Context) (u *unit, ferry func()){
-		"link": func(t *testing.T, ctx context.Context) (*unit, func()) { return newUnit(t, ctx), func() {} },
 		"core": func(t *testing.T, ctx context.Context) (*unit, func()) {
 			u, both := apart(t, ctx, core.NewUnits)
 			u.Must(both.Raise(ctx))
@@ -203,11 +205,14 @@ func TestReadersNodeWithholdsByEveryWay(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			ctx := patience(t)
-			u, ferry := begin(t, ctx)
+			scenario.Binary(t)
+			u, ferry := begin(t, patience(t))
 			u.withholds(ferry)
 		})
 	}
+	t.Run("link", func(t *testing.T) {
+		story.Run(t, func(t *testing.T, r *scenario.Rig) { newUnit(t, r).withholds(func() {}) })
+	})
 }
 
 func (u *unit) withholds(ferry func()) {
@@ -246,9 +251,12 @@ func (u *unit) withholds(ferry func()) {
 }
 
 func TestA13GuestIsListedBlockedAndUnblocked(t *testing.T) {
-	t.Parallel()
-	ctx := patience(t)
-	u := newUnit(t, ctx)
+	story.Run(t, guestIsListedBlockedAndUnblocked)
+}
+
+func guestIsListedBlockedAndUnblocked(t *testing.T, r *scenario.Rig) {
+	u := newUnit(t, r)
+	ctx := u.ctx
 	u.hostGuest("visitor")
 	u.Must(core.Enter(ctx, u.alpha, "visitor"))
 	if _, err := u.admin("config", "guests", "block", "bob"); err == nil || !strings.Contains(err.Error(), `0 guests are called "bob"`) {
@@ -278,10 +286,11 @@ func TestA13GuestIsListedBlockedAndUnblocked(t *testing.T) {
 	}
 }
 
-func TestA12A28BotAnswersByTheAPI(t *testing.T) {
-	t.Parallel()
-	ctx := patience(t)
-	u := newUnit(t, ctx)
+func TestA12A28BotAnswersByTheAPI(t *testing.T) { story.Run(t, botAnswersByTheAPI) }
+
+func botAnswersByTheAPI(t *testing.T, r *scenario.Rig) {
+	u := newUnit(t, r)
+	ctx := u.ctx
 	u.Must(u.alpha.HostUser(ctx, "weatherbot"))
 	for want, args := range map[string][]string{`"alice" does not`: {"bots", "--add", "alice"}, "a group of their own": {"default"}} {
 		if _, err := u.admin(append([]string{"config", "push", "--bots", "on"}, args...)...); err == nil || !strings.Contains(err.Error(), want) {

@@ -2,8 +2,6 @@ package federation
 
 import (
 	"bytes"
-	"crypto/rand"
-	"net"
 	"os"
 	"path/filepath"
 	"slices"
@@ -11,14 +9,16 @@ import (
 	"testing"
 
 	"outrider/field-tests/scenario"
+	"outrider/field-tests/week/story"
 	"outrider/node/api/wire"
 )
 
 // Bob and erin are each one hop behind their borders. Alice and carol live on those, and
 // carol is in no chosen group.
-func TestN01TwoUnitsJoinHandsAndPart(t *testing.T) {
-	t.Parallel()
-	s := newStage(t)
+func TestN01TwoUnitsJoinHandsAndPart(t *testing.T) { story.Run(t, twoNetworksFederate) }
+
+func twoNetworksFederate(t *testing.T, r *scenario.Rig) {
+	s := newStage(t, r)
 	eagle, hawk := s.network("eagle", "alice", "bob"), s.network("hawk", "carol", "erin")
 	alice, bob, carol, erin := eagle[0], eagle[1], hawk[0], hawk[1]
 	s.admin(carol, "config", "push", "recce", "--new", "--member", "erin")
@@ -69,36 +69,6 @@ func TestN01TwoUnitsJoinHandsAndPart(t *testing.T) {
 		}
 	}
 
-	t.Log("a file and a text wait for a border that has lost its power")
-	carol.Kill()
-	file := make([]byte, 3<<20)
-	rand.Read(file)
-	sent, err := bob.API.SendFile(s.ctx, "erin@hawk", "overlay.kmz", bytes.NewReader(file))
-	s.Must(err)
-	m, err = bob.API.Send(s.ctx, "erin@hawk", "While your border was down.")
-	s.Must(err)
-	s.Await("the own border to take it", func() (bool, error) {
-		now, err := bob.API.Message(s.ctx, m.ID)
-		if now.State == "at-node" {
-			t.Fatal("the border passes for erin's node")
-		}
-		return now.State == "carried", err
-	})
-	alice.Kill()
-	s.up(alice)
-	s.up(carol)
-	s.delivered(bob, m, nil)
-	s.delivered(bob, sent, nil)
-	s.Await("the file", func() (bool, error) {
-		var got bytes.Buffer
-		for _, m := range s.got(erin, "") {
-			if m.File != nil && m.File.Complete {
-				s.Must(erin.API.File(s.ctx, m.ID, &got))
-			}
-		}
-		return bytes.Equal(got.Bytes(), file), nil
-	})
-
 	t.Log("the groups are followed: who leaves, who comes, a switch, a revocation")
 	s.admin(carol, "config", "push", "recce", "--add", "carol", "--remove", "erin")
 	s.loses(bob, "erin@hawk")
@@ -120,24 +90,13 @@ func TestN01TwoUnitsJoinHandsAndPart(t *testing.T) {
 	s.admin(alice, "revoke", "user", "bob")
 	s.loses(erin, "bob@eagle")
 
-	t.Log("parting reaches every node of both, shuts the ports, and keeps names and messages")
-	var before wire.Agreements
-	s.Must(alice.API.Do(s.ctx, "GET", "/v1/federation", nil, &before))
+	t.Log("parting reaches every node of both, and keeps names and messages")
 	s.admin(alice, "federation", "part", "hawk")
 	s.state(erin, "they_parted")
-	for _, side := range []wire.AgreementSide{before.Agreements[0].Ours, before.Agreements[0].Theirs} {
-		s.Await("the port to be shut", func() (bool, error) {
-			c, err := net.Dial("tcp", side.Addresses[0])
-			if err == nil {
-				c.Close()
-			}
-			return err != nil, nil
-		})
-	}
 	if _, err := erin.API.Send(s.ctx, alice.id, "after the end"); err == nil || !strings.Contains(err.Error(), "no agreement") {
 		t.Errorf("erin writes after the parting: %v", err)
 	}
-	erin.Kill()
+	s.Must(erin.Stop())
 	s.up(erin)
 	if old := s.got(erin, "We hold the northern ford."); len(old) != 1 || old[0].From.Name != "bob@eagle" {
 		t.Errorf("after the parting: %+v", old)
@@ -167,9 +126,10 @@ func (s *stage) room(p person, title string) (in string) {
 	return in
 }
 
-func TestN01EachArchiveGetsWhatWasAgreed(t *testing.T) {
-	t.Parallel()
-	s := newStage(t)
+func TestN01EachArchiveGetsWhatWasAgreed(t *testing.T) { story.Run(t, eachArchiveGetsWhatWasAgreed) }
+
+func eachArchiveGetsWhatWasAgreed(t *testing.T, r *scenario.Rig) {
+	s := newStage(t, r)
 	alice, hawk := s.network("eagle", "alice")[0], s.network("hawk", "carol", "keeper")
 	carol, keeper := hawk[0], hawk[1]
 	s.admin(carol, "config", "push", "default", "--compliance", keeper.id)

@@ -1,4 +1,4 @@
-// Package federation has two networks of real nodes join hands and part.
+// Package federation tests how two networks make an agreement, exchange messages and end it.
 package federation
 
 import (
@@ -29,11 +29,10 @@ type person struct {
 	id string
 }
 
-func newStage(t *testing.T) *stage {
-	scenario.Binary(t)
+func newStage(t *testing.T, r *scenario.Rig) *stage {
 	ctx, done := context.WithTimeout(t.Context(), 12*time.Minute)
 	t.Cleanup(done)
-	return &stage{t, scenario.NewRig(t), ctx}
+	return &stage{t, r, ctx}
 }
 
 // network founds one on the box of the first name, which is its border too.

@@ -8,12 +8,15 @@ import (
 	"testing"
 
 	"outrider/field-tests/scenario"
+	"outrider/field-tests/week/story"
 	"outrider/node/maps/mapstest"
 )
 
-func TestDryRunsAndHonestReports(t *testing.T) {
-	u := found(t)
-	bravo := u.join("bravo", u.program(installed))
+func TestDryRunsRemoveNothing(t *testing.T) { story.Run(t, dryRunsRemoveNothing) }
+
+func dryRunsRemoveNothing(t *testing.T, r *scenario.Rig) {
+	u := foundOn(t, r, "")
+	bravo := u.join("bravo", "")
 	u.send(bravo, u.alpha, "first")
 	u.reads(u.alpha, "first")
 	m, err := u.alpha.API.Send(u.ctx, "bravo", "second")
@@ -41,6 +44,10 @@ func TestDryRunsAndHonestReports(t *testing.T) {
 	if _, err := u.alpha.CLI(u.ctx, "", "archive", "prune", t.TempDir(), "--before", "2962-01-01"); err == nil || !strings.Contains(err.Error(), "in the future") {
 		t.Error(err)
 	}
+}
+
+func TestCarryAndBackupReportAMissingDrive(t *testing.T) {
+	u := found(t)
 	for _, verb := range []string{"carry", "backup"} { // in a private mount namespace, whose /run is empty
 		const script = `mount -t tmpfs none /run && mkdir -p /run/media/usb && exec "$@" /run/media/usb`
 		out, err := exec.Command("unshare", "-m", "sh", "-c", script, "sh", u.alpha.Bin, "--dir", u.alpha.Dir, verb).CombinedOutput()

@@ -15,12 +15,15 @@ import (
 	"time"
 
 	"outrider/field-tests/scenario"
+	"outrider/field-tests/week/story"
 	"outrider/node/api/wire"
 )
 
-func TestListOfNodes(t *testing.T) {
-	u := found(t)
-	bravo, carol := u.join("bravo", u.program(installed)), u.join("carol", u.program(installed))
+func TestListOfNodes(t *testing.T) { story.Run(t, listOfNodes) }
+
+func listOfNodes(t *testing.T, r *scenario.Rig) {
+	u := foundOn(t, r, "")
+	bravo, carol := u.join("bravo", ""), u.join("carol", "")
 	u.part(u.alpha, carol)
 	for _, b := range u.boxes {
 		if _, err := os.Stat(filepath.Join(b.Dir, "fleet")); err == nil {
@@ -50,7 +53,7 @@ func TestListOfNodes(t *testing.T) {
 		return f
 	}
 	n := u.until(name, "with its fault", func(n wire.ListedNode) bool { return fault(n).Severity == "fault" })
-	if r := n.Report; r.Version != installed || r.FreeBytes == 0 || r.Power == "" || r.Clock == "" || max(r.ClockAheadS, -r.ClockAheadS) > 30 ||
+	if r := n.Report; r.Version != story.Version || r.FreeBytes == 0 || r.Power == "" || r.Clock == "" || max(r.ClockAheadS, -r.ClockAheadS) > 30 ||
 		time.Since(n.LastSeen.Time).Abs() > time.Minute || !n.Ends.After(time.Now()) || !n.Named {
 		t.Errorf("%+v\n%+v", n, r)
 	}

@@ -1,4 +1,5 @@
-// Package fleet tests the list of nodes, pushed settings and updates with real processes.
+// Package fleet tests the list of nodes, pushed settings and updates. The last two need real
+// processes, because a supervisor restarts the node.
 package fleet
 
 import (
@@ -75,10 +76,15 @@ func foundWith(t *testing.T, program string) *unit {
 	if err := built(); err != nil {
 		t.Fatal(err)
 	}
+	return foundOn(t, scenario.NewRig(t), filepath.Join(programs, program))
+}
+
+// foundOn starts the founder's node. In virtual time bin is not used.
+func foundOn(t *testing.T, r *scenario.Rig, bin string) *unit {
 	ctx, done := context.WithTimeout(context.Background(), 8*time.Minute)
 	t.Cleanup(done)
-	u := &unit{T: t, Rig: scenario.NewRig(t), ctx: ctx}
-	u.alpha = u.box("alice", u.program(program))
+	u := &unit{T: t, Rig: r, ctx: ctx}
+	u.alpha = u.box("alice", bin)
 	u.Found(u.alpha, "eagle", "alice")
 	u.Must(u.alpha.Up(ctx))
 	return u

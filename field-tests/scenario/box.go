@@ -9,6 +9,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -35,8 +36,11 @@ type Box struct {
 
 	API *Client
 
+	host Host // nil: the node and its commands are processes
+
 	mu     sync.Mutex
-	cmd    *exec.Cmd
+	pid    int
+	signal func(syscall.Signal) // nil while the node is down
 	exited chan struct{}
 	err    error
 }
@@ -57,8 +61,16 @@ func NewBox(parent, name, bin, ip string) (*Box, error) {
 // itself and so uses the default ports.
 func NewBoxAlone(parent, name, bin, ip string) *Box {
 	b := &Box{Name: name, Dir: filepath.Join(parent, name), Bin: bin, IP: ip, Gossip: 7410, Mesh: 7411, Page: 7480}
-	b.API = NewClient(b.Socket())
+	b.API = b.Client()
 	return b
+}
+
+// Client returns a new client for the node's socket, on which nobody is logged in.
+func (b *Box) Client() *Client {
+	if b.host != nil {
+		return newClient(b.Socket(), b.host.Dial)
+	}
+	return NewClient(b.Socket())
 }
 
 // Socket is the node's unix socket.
@@ -93,14 +105,20 @@ func (b *Box) Append(toml string) error {
 // CLI runs one outrider command on the node's folder and returns what it
 // printed. A failure carries the command's own message.
 func (b *Box) CLI(ctx context.Context, stdin string, args ...string) (string, error) {
-	cmd := b.command(ctx, args...)
-	cmd.Stdin = strings.NewReader(stdin)
 	var out, errOut bytes.Buffer
-	cmd.Stdout, cmd.Stderr = &out, &errOut
-	if err := cmd.Run(); err != nil {
+	if err := b.run(ctx, args, strings.NewReader(stdin), &out, &errOut); err != nil {
 		return out.String(), fmt.Errorf("scenario: %s: outrider %s: %w: %s", b.Name, strings.Join(args, " "), err, strings.TrimSpace(errOut.String()))
 	}
 	return out.String(), nil
+}
+
+func (b *Box) run(ctx context.Context, args []string, in io.Reader, out, errw io.Writer) error {
+	if b.host != nil {
+		return b.onHost(ctx, args, in, out, errw)
+	}
+	cmd := b.command(ctx, args...)
+	cmd.Stdin, cmd.Stdout, cmd.Stderr = in, out, errw
+	return cmd.Run()
 }
 
 func (b *Box) command(ctx context.Context, args ...string) *exec.Cmd {
@@ -115,7 +133,32 @@ func (b *Box) Up(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	cmd := b.command(context.WithoutCancel(ctx), "up")
+	pid, signal, wait, err := b.start(context.WithoutCancel(ctx), log)
+	if err != nil {
+		log.Close()
+		return fmt.Errorf("scenario: start %s: %w", b.Name, err)
+	}
+	exited := make(chan struct{})
+	b.mu.Lock()
+	b.pid, b.signal, b.exited = pid, signal, exited
+	b.mu.Unlock()
+	go func() {
+		err := wait()
+		log.Close()
+		b.mu.Lock()
+		b.err = err
+		b.mu.Unlock()
+		close(exited)
+	}()
+	return b.awaitUp(ctx, exited)
+}
+
+func (b *Box) start(ctx context.Context, log *os.File) (pid int, signal func(syscall.Signal), wait func() error, err error) {
+	if b.host != nil {
+		ctx, cancel := context.WithCancel(ctx)
+		return 0, func(syscall.Signal) { cancel() }, func() error { return b.onHost(ctx, []string{"up"}, strings.NewReader(""), log, log) }, nil
+	}
+	cmd := b.command(ctx, "up")
 	cmd.Stdout, cmd.Stderr = log, log
 	// A node must not outlive whoever started it, nor hear its Ctrl-C.
 	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL, Setpgid: true}
@@ -124,22 +167,11 @@ func (b *Box) Up(ctx context.Context) error {
 		launch = (*exec.Cmd).Start
 	}
 	if err := launch(cmd); err != nil {
-		log.Close()
-		return fmt.Errorf("scenario: start %s: %w", b.Name, err)
+		return 0, nil, nil, err
 	}
-	exited := make(chan struct{})
-	b.mu.Lock()
-	b.cmd, b.exited = cmd, exited
-	b.mu.Unlock()
-	go func() {
-		err := cmd.Wait()
-		log.Close()
-		b.mu.Lock()
-		b.err = err
-		b.mu.Unlock()
-		close(exited)
-	}()
-	return b.awaitUp(ctx, exited)
+	pid = cmd.Process.Pid
+	// The group, because a wrapper may stand between us and the node.
+	return pid, func(sig syscall.Signal) { _ = syscall.Kill(-pid, sig) }, cmd.Wait, nil
 }
 
 func (b *Box) awaitUp(ctx context.Context, exited <-chan struct{}) error {
@@ -170,10 +202,7 @@ func (b *Box) Tail() string {
 func (b *Box) Pid() int {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if b.cmd == nil {
-		return 0
-	}
-	return b.cmd.Process.Pid
+	return b.pid
 }
 
 // Exited returns a channel that is closed when the process that runs now has
@@ -193,18 +222,17 @@ func (b *Box) Stop() error { return b.end(syscall.SIGTERM, time.Minute) }
 
 func (b *Box) end(sig syscall.Signal, limit time.Duration) error {
 	b.mu.Lock()
-	cmd, exited := b.cmd, b.exited
-	b.cmd = nil
+	signal, exited := b.signal, b.exited
+	b.pid, b.signal = 0, nil
 	b.mu.Unlock()
-	if cmd == nil {
+	if signal == nil {
 		return nil
 	}
-	// The group, because a wrapper may stand between us and the node.
-	_ = syscall.Kill(-cmd.Process.Pid, sig)
+	signal(sig)
 	select {
 	case <-exited:
 	case <-time.After(limit):
-		_ = syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL)
+		signal(syscall.SIGKILL)
 		<-exited
 		return fmt.Errorf("scenario: %s did not end within %v of %v", b.Name, limit, sig)
 	}

@@ -19,11 +19,15 @@ type Client struct{ api *wire.Client }
 
 // NewClient returns a client for the socket at path.
 func NewClient(path string) *Client {
+	return newClient(path, func(ctx context.Context, path string) (net.Conn, error) {
+		var d net.Dialer
+		return d.DialContext(ctx, "unix", path)
+	})
+}
+
+func newClient(path string, dial func(context.Context, string) (net.Conn, error)) *Client {
 	return &Client{&wire.Client{HTTP: &http.Client{Transport: &http.Transport{
-		DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
-			var d net.Dialer
-			return d.DialContext(ctx, "unix", path)
-		},
+		DialContext:         func(ctx context.Context, _, _ string) (net.Conn, error) { return dial(ctx, path) },
 		MaxIdleConnsPerHost: 32,
 	}}}}
 }

@@ -23,6 +23,7 @@ type Rig struct {
 	tb    testing.TB
 	limit time.Duration // for one step
 	atEnd func(func())  // schedules the removal of a node or folder
+	host  Host          // nil: processes
 }
 
 // stepLimit is for one step on a busy machine; a quiet one needs seconds.
@@ -96,6 +97,10 @@ func (r *Rig) Alone(name, bin, ip string, enter func(func() error) error) *Box {
 
 // own kills b when the rig ends, and shows its log if the test failed.
 func (r *Rig) own(b *Box) *Box {
+	if r.host != nil {
+		b.host = r.host
+		b.API = b.Client()
+	}
 	r.tb.Cleanup(func() {
 		if r.tb.Failed() {
 			r.tb.Logf("log of %s:\n%s", b.Name, b.Tail())
@@ -108,7 +113,11 @@ func (r *Rig) own(b *Box) *Box {
 // Node returns a stopped node that is in no network yet, and its ID.
 func (r *Rig) Node(name, ip string) (*Box, string) {
 	r.tb.Helper()
-	b := r.Blank(name, Binary(r.tb), ip)
+	var bin string
+	if r.host == nil {
+		bin = Binary(r.tb)
+	}
+	b := r.Blank(name, bin, ip)
 	return b, r.Prepare(b, "\n[store]\nfree_floor_mb = 16\n")
 }
 
