@@ -16,8 +16,9 @@ const wanted = (/** @type {string} */ name) => [undefined, 'en', language].inclu
 /** Two at a time, since the page is in use meanwhile. The document comes last, and only its own. */
 async function install() {
   const cache = await caches.open(TREE);
+  const cached = new Set((await cache.keys()).map(({ url }) => new URL(url).pathname)); // by an interrupted installation
   const paths = [SEALS, ...FILES.filter(wanted).map((name) => TREE + name)].values();
-  const fetchAll = async () => { for (const path of paths) if (!await held(path)) await cache.add(path); };
+  const fetchAll = async () => { for (const path of paths) if (!cached.has(path)) await cache.add(path); };
   await Promise.all([fetchAll(), fetchAll()]);
   const page = await fetch('/', { cache: 'no-cache' });
   if (!page.ok || !(await page.clone().text()).includes(TREE)) throw new Error('the node has another page by now');
