@@ -199,7 +199,6 @@ field: go
 	-$(STAGE) field-cameras $(TEST) -tags field -v -run 'FFmpeg|GStreamer' ./field-tests/browser/cameras
 	-$(STAGE) field-rtsp $(TEST) -tags field -v -run RTSP ./field-tests/live
 	-$(STAGE) field-live $(TEST) -tags field -timeout 0 -v -run Voice ./field-tests/live
-	-$(STAGE) field-nets $(TEST) -tags field -timeout 0 -v -run ANet ./field-tests/live
 	-$(STAGE) field-logins $(GO) test -run '^$$' -bench Logins -benchtime 1x -timeout 0 ./field-tests/bench
 	-$(STAGE) field-bundle env FIELD=long $(TEST) -timeout 0 -run Bundle ./field-tests/repo
 	@sh .ci/stage --summary

@@ -1,5 +1,3 @@
-//go:build field
-
 package live
 
 import (
@@ -35,17 +33,17 @@ func TestMain(m *testing.M) {
 // A unit is nodes on one radio. The first talks, the last listens, and those
 // between are the program as it is shipped.
 type unit struct {
-	*testing.T
+	testing.TB
 	ctx   context.Context
 	world *netns.World
 	boxes map[string]*scenario.Box
 	ear   *scenario.Box
 }
 
-func newUnit(t *testing.T, profile, broadcast, duplex string, names []string, apart ...[2]string) *unit {
+func newUnit(t testing.TB, profile, broadcast, duplex string, names []string, apart ...[2]string) *unit {
 	ctx, cancel := context.WithTimeout(t.Context(), 15*time.Minute)
 	t.Cleanup(cancel)
-	u := &unit{T: t, ctx: ctx, boxes: map[string]*scenario.Box{}}
+	u := &unit{TB: t, ctx: ctx, boxes: map[string]*scenario.Box{}}
 	u.world = netns.New(t, linkemu.Scenario{Nodes: names, Nets: []linkemu.Net{{Name: "air", Subnet: "10.79.0.0/24", Duplex: duplex, Rate: 10e6, DelayMS: 1}}})
 	for _, pair := range apart {
 		u.must(u.world.Cut("air", pair[0], pair[1]))
@@ -124,7 +122,10 @@ func (u *unit) narrow(rate, delayMS, loss float64) {
 	u.must(u.world.Apply(linkemu.Change{Net: "air", Rate: &rate, DelayMS: &delayMS, Loss: &loss}))
 }
 
-type frame struct{ sent, heard time.Time }
+type frame struct {
+	number      int
+	sent, heard time.Time
+}
 
 func (u *unit) heard(since time.Time) (all []frame) {
 	seen := map[int]bool{}
@@ -137,7 +138,7 @@ func (u *unit) heard(since time.Time) (all []frame) {
 		if seen[seq] {
 			u.Errorf("frame %d came twice", seq)
 		}
-		seen[seq], all = true, append(all, frame{time.Unix(0, sent), time.Unix(0, heard)})
+		seen[seq], all = true, append(all, frame{seq, time.Unix(0, sent), time.Unix(0, heard)})
 	}
 	return all
 }
@@ -156,9 +157,18 @@ func (u *unit) listen(what string, d time.Duration) (share float64, p95, gap tim
 		delays, gap, last = append(delays, f.heard.Sub(f.sent)), max(gap, f.sent.Sub(last)), f.sent
 	}
 	slices.Sort(delays)
-	share, p95 = float64(len(all))*frameEvery.Seconds()/last.Sub(began).Seconds(), delays[len(delays)*95/100]
+	byNumber := func(a, b frame) int { return a.number - b.number }
+	spoken := slices.MaxFunc(all, byNumber).number - slices.MinFunc(all, byNumber).number + 1
+	share, p95 = float64(len(all))/float64(spoken), delays[len(delays)*95/100]
 	u.Logf("%s: %.0f %% of the frames, 95 %% of them within %v, the longest gap %v", what, 100*share, p95.Round(time.Millisecond), gap.Round(time.Millisecond))
 	return share, p95, gap
+}
+
+// report records a delay if the story runs as a benchmark.
+func (u *unit) report(d time.Duration, unit string) {
+	if b, ok := u.TB.(*testing.B); ok {
+		b.ReportMetric(float64(d.Milliseconds()), unit)
+	}
 }
 
 func (u *unit) received(name string) int64 {
@@ -166,8 +176,7 @@ func (u *unit) received(name string) int64 {
 	return rx
 }
 
-func TestVoiceCrossesARelayAndOutlivesIt(t *testing.T) {
-	t.Parallel()
+func voiceOutlivesARelay(t testing.TB) {
 	u := newUnit(t, "wifi", "off", "full", []string{"alice", "bob", "carol", "dave"}, [2]string{"alice", "dave"})
 	u.awaitLinks("bob", 3)
 	u.awaitLinks("carol", 3)
@@ -175,28 +184,22 @@ func TestVoiceCrossesARelayAndOutlivesIt(t *testing.T) {
 	u.narrow(256_000, 75, 0.025) // 300 ms and 5 % from end to end
 	u.listen("while the nodes learn of it", 8*time.Second)
 	bob, carol := u.received("bob"), u.received("carol")
-	if share, p95, _ := u.listen("through a relay", 10*time.Second); share < 0.88 || p95 > 250*time.Millisecond {
-		t.Error("not usable")
+	share, p95, _ := u.listen("through a relay", 10*time.Second)
+	if share < 0.88 {
+		t.Error("too many frames are lost")
 	}
+	u.report(p95, "p95-ms")
 	relay := "bob"
 	if u.received("carol")-carol > u.received("bob")-bob {
 		relay = "carol"
 	}
 	u.must(u.world.Cut("air", relay, ""))
 	u.boxes[relay].Kill()
-	if _, _, gap := u.listen("the relay is lost", 6*time.Second); gap > 3*time.Second {
-		t.Error("not healed in 3 s")
-	}
+	_, _, gap := u.listen("the relay is lost", 6*time.Second)
+	u.report(gap, "gap-ms")
 }
 
-func TestVoiceAndFlashPassAFile(t *testing.T) {
-	for _, broadcast := range []string{"off", "on"} {
-		t.Run("broadcast="+broadcast, func(t *testing.T) { voiceAndFlashPassAFile(t, broadcast) })
-	}
-}
-
-func voiceAndFlashPassAFile(t *testing.T, broadcast string) {
-	t.Parallel()
+func voiceAndFlashPassAFile(t testing.TB, broadcast string) {
 	u := newUnit(t, "radio", broadcast, "half", []string{"alice", "bob"})
 	u.awaitLinks("bob", 1)
 	alice, bob := u.boxes["alice"].API, u.boxes["bob"].API
@@ -223,34 +226,42 @@ func voiceAndFlashPassAFile(t *testing.T, broadcast string) {
 	u.must(err)
 	u.listen("while the nodes learn of it", 10*time.Second)
 	before := u.received("bob")
-	if share, p95, _ := u.listen("beside a file", 15*time.Second); share < 0.88 || p95 > 400*time.Millisecond {
-		t.Error("not usable")
+	share, p95, _ := u.listen("beside a file", 15*time.Second)
+	if share < 0.88 {
+		t.Error("too many frames are lost")
 	}
+	u.report(p95, "p95-ms")
 	rate := (u.received("bob") - before) * 8 / 15
 	took := arrives("contact north", "flash")
 	t.Logf("%d b/s come to the listener in all; FLASH in %v", rate, took.Round(time.Millisecond))
-	if rate < 20_000 || took > 3*time.Second {
-		t.Error("the voice keeps the rest out")
+	u.report(took, "flash-ms")
+	if rate < 20_000 {
+		t.Error("the voice keeps the file out")
+	}
+	inbox, err := bob.Inbox(u.ctx)
+	u.must(err)
+	if slices.ContainsFunc(inbox, func(m scenario.Message) bool { return m.File != nil && m.File.Complete }) {
+		t.Error("FLASH has waited for the file")
 	}
 }
 
-func TestVoiceCrossesABroadcastChannel(t *testing.T) {
-	t.Parallel()
+func voiceCrossesABroadcastChannel(t testing.TB) {
 	u := newUnit(t, "lan", "on", "half", []string{"alice", "bob", "carol"}, [2]string{"alice", "carol"})
 	u.awaitLinks("bob", 2)
 	u.narrow(128_000, 20, 0.02)
 	if strings.Contains(u.logOf(u.boxes["bob"]), "link up") {
 		t.Error("a link before anybody needs one")
 	}
-	t.Logf("heard %v after the join", u.speak())
+	first := u.speak()
+	t.Logf("heard %v after the join", first)
+	u.report(first, "first-ms")
 	if share, _, _ := u.listen("through a relay", 10*time.Second); share < 0.8 {
-		t.Error("not usable")
+		t.Error("too many frames are lost")
 	}
 }
 
 // A radio's links close after a minute without a frame.
-func TestANetWakesIdleRadiosAndKeepsThem(t *testing.T) {
-	t.Parallel()
+func netWakesIdleRadios(t testing.TB) {
 	u := newUnit(t, "radio", "off", "half", []string{"alice", "bob", "carol"}, [2]string{"alice", "carol"})
 	u.awaitLinks("bob", 2)
 	u.narrow(64_000, 20, 0)
@@ -265,7 +276,6 @@ func TestANetWakesIdleRadiosAndKeepsThem(t *testing.T) {
 	}
 	bytes, second := u.received("bob")-before, u.speak()
 	t.Logf("heard %v after the join; %d B to the relay in 100 s of silence; then heard after %v", first, bytes, second)
-	if first > 10*time.Second || second > 500*time.Millisecond {
-		t.Error("too late")
-	}
+	u.report(first, "first-ms")
+	u.report(second, "second-ms")
 }

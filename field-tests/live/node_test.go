@@ -1,5 +1,3 @@
-//go:build field
-
 package live
 
 import (
@@ -52,7 +50,7 @@ func talk(bus *cascade.Bus, role string, told <-chan os.Signal) {
 	}
 	m, err := bus.Join(cascade.TopicOf("test", nil), cascade.Handler{
 		Frame: func(f cascade.Frame) {
-			fmt.Println("heard", f.Seq, binary.BigEndian.Uint64(f.Data), time.Now().UnixNano())
+			fmt.Println("heard", binary.BigEndian.Uint32(f.Data[8:]), binary.BigEndian.Uint64(f.Data), time.Now().UnixNano())
 		},
 		Reach: func(ways []cascade.Way) {
 			for _, w := range ways {
@@ -65,14 +63,17 @@ func talk(bus *cascade.Bus, role string, told <-chan os.Signal) {
 	}
 	data := make([]byte, frameBytes)
 	talks := role == "mouth"
+	var number uint32
 	for range time.Tick(frameEvery) {
 		select {
 		case <-told:
 			talks = !talks
 		default:
 		}
+		number++ // also without a route: that frame is lost
 		if talks && len(m.Reach()) > 0 {
 			binary.BigEndian.PutUint64(data, uint64(time.Now().UnixNano()))
+			binary.BigEndian.PutUint32(data[8:], number)
 			_ = m.Send(cascade.Frame{Class: cascade.Voice, Data: data})
 		}
 	}
