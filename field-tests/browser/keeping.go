@@ -17,6 +17,23 @@ func (p *Page) WaitKept() error {
 	return p.Wait("what the browser keeps", `document.querySelector('#app:not([hidden]) .composer[data-kept]')`)
 }
 
+// cachedFiles counts the files in the newest cache. It pauses first, because counting slows an installation.
+const cachedFiles = `new Promise((r) => setTimeout(r, 200)).then(() => caches.keys())
+	.then(async (names) => names.length && (await (await caches.open(names.at(-1))).keys()).length)`
+
+// WaitInstalled is Wait for a condition that holds once the service worker has cached the page.
+// That takes hundreds of requests, so the deadline is for each 50 files.
+func (p *Page) WaitInstalled(what, condition string) error {
+	for files := 50; ; files += 50 {
+		if err := p.Wait(what, fmt.Sprintf(`await (%s) || await %s >= %d`, condition, cachedFiles, files)); err != nil {
+			return err
+		}
+		if done, _ := Eval[bool](p, `(async () => Boolean(await (`+condition+`)))()`); done { // fails while the page reloads
+			return nil
+		}
+	}
+}
+
 // Tab opens another tab with the cookies and the storage of p. Close it before p.
 func (p *Page) Tab() (*Page, error) {
 	tab := &Page{window: &window{browser: p.window.browser}}

@@ -21,7 +21,7 @@ func TestM18NotificationsOverHTTPS(t *testing.T) {
 	s := rig.Screen{Page: phoneWith(t, fetchCA(t, box), browser.Options{Whole: true}), TB: t}
 	s.Must(s.Open(secure))
 	s.Must(s.Login(alice.User, scenario.UserPassword))
-	s.Must(s.Wait("the service worker", `navigator.serviceWorker.controller?.scriptURL.startsWith(`+strconv.Quote(secure)+`)`))
+	s.Must(s.WaitInstalled("the service worker", `navigator.serviceWorker.controller?.scriptURL.startsWith(`+strconv.Quote(secure)+`)`))
 	notes := func(want ...string) {
 		t.Helper()
 		if err := s.Wait("the notifications", browser.Notifications+`.then((all) => all.join() === `+strconv.Quote(strings.Join(want, ","))+`)`); err != nil {

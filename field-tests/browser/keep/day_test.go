@@ -35,7 +35,7 @@ func TestADayOfOneUser(t *testing.T) {
 	bob.Has("carol", "Carol here, at the vehicle")
 	bob.Run("send", "carol", "Look at the ridge and report")
 	s.Must(s.WaitMessage("Look at the ridge and report"))
-	pageIsHeld(alice, s)
+	pageIsHeld(s)
 
 	// Noon: out of the Wi-Fi. A photo, a voice note and a text wait, and the phone drops the page.
 	net.leave()

@@ -15,7 +15,7 @@ func TestLanguageIsHeldWithTheNodeAway(t *testing.T) {
 	s := rig.Window(t, small)
 	s.Must(s.Open(net.URL + "/?lang=uk"))
 	login(s, alice)
-	pageIsHeld(alice, s)
+	pageIsHeld(s)
 	net.leave()
 	stored(s)
 	rig.Eval[bool](s, `setTimeout(() => location.reload()), true`)

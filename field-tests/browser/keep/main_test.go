@@ -168,9 +168,9 @@ func module(name string) string {
 	return `new URL('` + name + `', document.querySelector('script[type=module]').src).href`
 }
 
-func pageIsHeld(p rig.Person, s rig.Screen) {
+func pageIsHeld(s rig.Screen) {
 	s.TB.Helper()
-	holds(p, s, "the service worker", `return !!navigator.serviceWorker.controller && !!await caches.match('/')`)
+	s.Must(s.WaitInstalled("the service worker", `navigator.serviceWorker.controller && await caches.match('/')`))
 }
 
 // reloadAway loads the page anew while the node cannot be reached.

@@ -66,7 +66,7 @@ func TestNothingTypedIsLost(t *testing.T) {
 	closeTab(other)
 
 	// The page opens out of reach, shows no mail, and takes a message and a draft.
-	pageIsHeld(alice, s)
+	pageIsHeld(s)
 	net.leave()
 	write(s, "#compose", "four")
 	reloadAway(s)
@@ -210,7 +210,7 @@ func TestStorageHasNoPlainText(t *testing.T) {
 			t.Fatalf("%s is secure: %v", host, secure)
 		}
 		if secure {
-			pageIsHeld(alice, s)
+			pageIsHeld(s)
 		} else {
 			s.Tap("#compose-voice", "")
 			s.Shows("#compose-error", "only to pages on https")
@@ -259,7 +259,7 @@ func TestServiceWorker(t *testing.T) {
 	alice, _ := rig.Two(t)
 	net := newWiFi(alice)
 	s := phone(alice, net.URL, "bob")
-	pageIsHeld(alice, s)
+	pageIsHeld(s)
 	tree := rig.Eval[string](s, `new URL(`+module(".")+`).pathname`)
 	upgrade := func(next string) {
 		net.with(func(w http.ResponseWriter, r *http.Request) bool {
@@ -285,7 +285,7 @@ func TestServiceWorker(t *testing.T) {
 	runs := func(next string) {
 		s.Must(s.Wait("the page of "+next, `document.querySelector('script[type=module]')?.src.includes('`+next+`')`))
 		hasDraft(s, "over the upgrade")
-		holds(alice, s, "the new files alone", `return String(await caches.keys()) === '`+next+`' && !!await caches.match('/') && !!navigator.serviceWorker.controller`)
+		s.Must(s.WaitInstalled("the new files alone", `String(await caches.keys()) === '`+next+`' && await caches.match('/') && navigator.serviceWorker.controller`))
 	}
 	s.Must(s.Fill("#compose", "over the upgrade"))
 	stored(s)
@@ -326,7 +326,7 @@ func TestServiceWorkerIsInstalledAfterALostRequest(t *testing.T) {
 	s.Must(s.Open(net.URL))
 	login(s, alice)
 	alice.Poll("the request that fails", func() (bool, error) { return failed.Load(), nil })
-	pageIsHeld(alice, s)
+	pageIsHeld(s)
 }
 
 // A browser that gives no storage still sends what waits, and asks before its tab is left.

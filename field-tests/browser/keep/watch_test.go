@@ -90,7 +90,7 @@ func TestWatchSoundsForEveryLoss(t *testing.T) {
 		holds(alice, s, "push-to-talk", `return [...(await import(`+module("ptt/nets.mjs")+`)).nets.values()].some((n) => n.connected)`)
 	}
 	listens()
-	pageIsHeld(alice, s)
+	pageIsHeld(s)
 	remember(s)
 	judge(s, "watch-dialog")
 	s.Must(s.Click("#watch-toggle"))
@@ -157,7 +157,7 @@ func TestRecentChatsAreReadableOffline(t *testing.T) {
 	bob.Run("send", "alice", "QZ-order")
 	s := phone(alice, net.URL, "bob")
 	s.Must(s.WaitMessage("QZ-order"))
-	pageIsHeld(alice, s)
+	pageIsHeld(s)
 	remember(s)
 	closeDialog(s)
 	bob.Run("send", "alice", "--burn", "1h", "QZ-burns")
