@@ -31,10 +31,10 @@ func TestN01GatewaysSurviveKillsAndCloseTheirPorts(t *testing.T) {
 	s.Must(err)
 	m, err := bob.API.Send(s.ctx, "erin@hawk", "While your border was down.")
 	s.Must(err)
-	s.Await("the own gateway to take it", func() (bool, error) {
+	s.Await("bob's gateway to take it", func() (bool, error) {
 		now, err := bob.API.Message(s.ctx, m.ID)
 		if now.State == "at-node" {
-			t.Fatal("the gateway passes for erin's node")
+			t.Fatal("the gateway's receipt counts as one from erin's node")
 		}
 		return now.State == "carried", err
 	})

@@ -158,7 +158,9 @@ func (u *unit) listen(what string, d time.Duration) (share float64, p95, gap tim
 	}
 	slices.Sort(delays)
 	byNumber := func(a, b frame) int { return a.number - b.number }
-	spoken := slices.MaxFunc(all, byNumber).number - slices.MinFunc(all, byNumber).number + 1
+	// Count from the last frame before the period, so that an outage at its start is a loss too.
+	earlier := slices.DeleteFunc(u.heard(time.Time{}), func(f frame) bool { return !f.sent.Before(began) })
+	spoken := slices.MaxFunc(all, byNumber).number - slices.MaxFunc(earlier, byNumber).number
 	share, p95 = float64(len(all))/float64(spoken), delays[len(delays)*95/100]
 	u.Logf("%s: %.0f %% of the frames, 95 %% of them within %v, the longest gap %v", what, 100*share, p95.Round(time.Millisecond), gap.Round(time.Millisecond))
 	return share, p95, gap

@@ -16,7 +16,7 @@ type Host interface {
 	Dial(ctx context.Context, socket string) (net.Conn, error)
 }
 
-// NewRigOn returns a rig whose nodes run on host. Kill stops such a node in good order.
+// NewRigOn returns a rig whose nodes run on host. Kill shuts such a node down cleanly.
 func NewRigOn(tb testing.TB, host Host) *Rig {
 	tb.Helper()
 	r := NewRig(tb)

@@ -16,5 +16,5 @@
 // line that a node logged has a name, a text, a position or a password.
 //
 // TestModel uses the same nodes for short scripts of key changes, revocations and restores.
-// Site lends the links and sockets to the tests of other packages; see package story.
+// Site provides the in-memory links and sockets to tests in other packages; see package story.
 package week

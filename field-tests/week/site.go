@@ -35,7 +35,7 @@ func AtSite(t *testing.T, test func(*testing.T, *Site)) {
 	a := newApart()
 	defer a.end()
 	synctest.Test(t, func(t *testing.T) {
-		time.Sleep(time.Until(began))
+		time.Sleep(time.Until(began)) // sets the virtual clock, which starts in 2000
 		test(t, &Site{air: newAir(1), apart: a, listeners: map[string]*door{}})
 	})
 }
