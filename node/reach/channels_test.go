@@ -70,6 +70,8 @@ func TestUnicastNodesShareAQuarter(t *testing.T) {
 	})
 }
 
+// Between timeouts of 5 s the shortest waits that jitter allows are 0, 0.5, 1, 2, 4, 8, 16
+// and then 30 s, which makes 14 dials in five minutes.
 func TestNewsDoesNotRepeatDialsThatTimeOut(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(time.Second, node(1))
@@ -82,9 +84,24 @@ func TestNewsDoesNotRepeatDialsThatTimeOut(t *testing.T) {
 				w.dialer.news()
 				time.Sleep(time.Second)
 			}
-			if n := len(w.dialled(node(1))); n < 5 || n > 18 || !slices.Contains(w.dialer.failing(), node(1)) {
+			if n := len(w.dialled(node(1))); n < 5 || n > 14 || !slices.Contains(w.dialer.failing(), node(1)) {
 				t.Errorf("%d dials in five minutes, failing: %v", n, w.dialer.failing())
 			}
 		})
+	})
+}
+
+func TestNewsKeepsTheBackoffOfADialThatIsAlreadyDue(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		d := newWorld(time.Second, node(1)).dialer
+		a := d.attempt(node(1))
+		rest := time.Now().Add(30 * time.Second)
+		a.fails, a.pause, a.rest, a.next = 7, retryMost, rest, time.Now().Add(retryMost)
+		d.news()
+		time.Sleep(time.Until(rest))
+		d.news() // before the dialer's next tick
+		if !a.next.Equal(rest) || a.pause != retryMost {
+			t.Errorf("next dial in %v, then a pause of %v", time.Until(a.next), a.pause)
+		}
 	})
 }

@@ -95,6 +95,9 @@ type attempt struct {
 	kept    time.Time // until when it is looked for where it was, though others are linked
 }
 
+// dueByRest reports whether a dial has timed out and the next one is due by a.rest.
+func (a *attempt) dueByRest() bool { return !a.rest.IsZero() && !a.next.After(a.rest) }
+
 func newDialer(self identity.NodeID, l Layers, near *Near, g Finder, gate *Gate, vouched func(identity.NodeID) bool) *dialer {
 	d := &dialer{
 		self: self, class: l.thinnest(), dial: l.Dial, connected: l.Connected, probe: l.probe, allowed: gate.Allowed, vouched: vouched,
@@ -445,7 +448,9 @@ func (d *dialer) forgive(all bool) (apart bool) {
 		if a.busy || !all && !alone && (a.fails > 0 || !d.needs(id)) {
 			continue
 		}
-		if !all && a.fails > 0 && now.Before(a.rest) {
+		// After a timeout, news moves the dial forward to a.rest at most. Once it has,
+		// more news must not restart the backoff while the dial waits for the next tick.
+		if !all && a.fails > 0 && (now.Before(a.rest) || a.dueByRest()) {
 			if a.rest.Before(a.next) {
 				a.next = a.rest
 			}
