@@ -506,6 +506,19 @@ func TestLimitsOfSending(t *testing.T) {
 	})
 }
 
+// A request can reach the service while the node shuts down. Nothing would close its session.
+func TestStoppedServiceUnlocksNobody(t *testing.T) {
+	scene(t, func(t *testing.T, p *pair) {
+		svc := p.a.svc
+		p.a.down()
+		defer p.a.up()
+		_, err := svc.UnlockKeys(t.Context(), p.alice.id, p.da.keys)
+		if _, open := svc.Session(p.alice.id); open || !errors.Is(err, chat.ErrBusy) {
+			t.Errorf("open: %v, error: %v", open, err)
+		}
+	})
+}
+
 func TestLockedSessionDoesNothing(t *testing.T) {
 	scene(t, func(t *testing.T, p *pair) {
 		s := p.da.session()

@@ -43,6 +43,7 @@ type Service struct {
 	banner    *banner
 
 	unlocking sync.Mutex // one change of who is unlocked at a time
+	stopped   bool       // Run has ended; guarded by unlocking
 
 	mu       sync.Mutex
 	sessions map[identity.UserID]*Session
@@ -97,8 +98,10 @@ func (s *Service) flush(ctx context.Context) {
 
 // Run serves until ctx ends: it opens what arrives for unlocked users, sends
 // what waits, sends receipts, and shreds what has expired. When it returns,
-// all users are locked.
+// all users are locked, and logins fail with ErrBusy until it runs again.
 func (s *Service) Run(ctx context.Context) error {
+	s.setStopped(false)
+	defer s.stop()
 	if err := errors.Join(s.pins.Load(), s.formers.Load(ctx), s.watched.Load()); err != nil {
 		return err
 	}
@@ -107,7 +110,6 @@ func (s *Service) Run(ctx context.Context) error {
 	s.running = true
 	early := s.all() // unlocked before Run
 	s.mu.Unlock()
-	defer s.stop()
 	for _, u := range early {
 		u.resume(ctx)
 	}
@@ -167,7 +169,17 @@ func (s *Service) Run(ctx context.Context) error {
 // change of the roster: one part in so many. Certificates come in crowds.
 const rosterShare = 20
 
+var errStopped = &chat.Plain{Text: "the node is shutting down", Is: chat.ErrBusy}
+
+// setStopped waits for a login that is in progress, so that stop finds its session.
+func (s *Service) setStopped(stopped bool) {
+	s.unlocking.Lock()
+	defer s.unlocking.Unlock()
+	s.stopped = stopped
+}
+
 func (s *Service) stop() {
+	s.setStopped(true)
 	for _, u := range s.unlocked() {
 		s.lock(u.User) // the agent has stopped too, and takes no receipts
 	}
@@ -278,6 +290,9 @@ func (s *Service) Unlock(ctx context.Context, user identity.UserID, password []b
 func (s *Service) adopt(ctx context.Context, user identity.UserID, keys chat.Keys) (*Session, error) {
 	s.unlocking.Lock()
 	defer s.unlocking.Unlock()
+	if s.stopped {
+		return nil, errStopped
+	}
 	if err := s.guard.Admit(user); err != nil {
 		return nil, err
 	}
