@@ -174,11 +174,12 @@ func TestMemberLimit(t *testing.T) {
 }
 
 // What strangers and insiders may do to the sockets leaves members and
-// newcomers alone, and costs little.
+// newcomers at other addresses alone, and costs little.
 func TestFloods(t *testing.T) {
 	a := start(t, 1, nil)
 	b := start(t, 2, seeds(a))
 	wait.Until(t, "a and b meet", func() bool { return a.sees(2) && b.sees(1) })
+	a.atDoor[streamDoor].Vouch(floodSource) // the worse case: a member's address has the higher limits
 	preamble := func() []byte {
 		p, err := sealPreamble(oneKey[0], greeting{id(7), 1}, nil)
 		if err != nil {
@@ -235,17 +236,22 @@ func heapBytes() uint64 {
 	return m.HeapAlloc
 }
 
+// floodSource is not the nodes' address. Limits are per address, so a newcomer at the
+// flood's own would get in only by chance.
+var floodSource = netip.MustParseAddr("127.0.0.2")
+
 // flood keeps 100 connections open that attack and do no more.
 func flood(t *testing.T, addr string, attack func(net.Conn)) (stop func()) {
 	t.Helper()
 	ctx, cancel := context.WithCancel(context.Background())
 	var wg sync.WaitGroup
 	opened := make(chan struct{}, 100)
+	dialer := net.Dialer{LocalAddr: &net.TCPAddr{IP: floodSource.AsSlice()}}
 	for range 100 {
 		wg.Go(func() {
 			once := true
 			for ctx.Err() == nil {
-				c, err := net.Dial("tcp", addr)
+				c, err := dialer.Dial("tcp", addr)
 				if err != nil { // the backlog is full for a moment
 					pausing(ctx, 20*time.Millisecond)
 					continue
