@@ -69,7 +69,8 @@ func TestCoreNodeCannotTouchAnothers(t *testing.T) {
 // A node that occupies a bundle's name with something else delays nothing:
 // the bundle goes under another name, and its reader gets it once.
 func TestCoreSquattedSubject(t *testing.T) {
-	a, b, evil := edge(t, "squat-a"), edge(t, "squat-b"), edge(t, "squat-evil")
+	reader := "squat-" + strings.ToLower(rand.Text()[:8]) // with -count, the core still has the last run's mail
+	a, b, evil := edge(t, "squat-a"), edge(t, reader), edge(t, "squat-evil")
 	ctx := patiently(t)
 	tag := newTag()
 	watch(t, b, Mailboxes{Tags: []identity.Tag{tag}})
