@@ -179,7 +179,7 @@ func TestFloods(t *testing.T) {
 	a := start(t, 1, nil)
 	b := start(t, 2, seeds(a))
 	wait.Until(t, "a and b meet", func() bool { return a.sees(2) && b.sees(1) })
-	a.atDoor[streamDoor].Vouch(floodSource) // the worse case: a member's address has the higher limits
+	a.atDoor[streamDoor].Vouch(floodSource) // the worst case: a member's address has the higher limits
 	preamble := func() []byte {
 		p, err := sealPreamble(oneKey[0], greeting{id(7), 1}, nil)
 		if err != nil {

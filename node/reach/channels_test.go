@@ -98,8 +98,8 @@ func TestNewsKeepsTheBackoffOfADialThatIsAlreadyDue(t *testing.T) {
 		rest := time.Now().Add(30 * time.Second)
 		a.fails, a.pause, a.rest, a.next = 7, retryMost, rest, time.Now().Add(retryMost)
 		d.news()
-		time.Sleep(time.Until(rest))
-		d.news() // before the dialer's next tick
+		time.Sleep(time.Until(rest)) // advances the virtual clock
+		d.news()                     // before the dialer's next tick
 		if !a.next.Equal(rest) || a.pause != retryMost {
 			t.Errorf("next dial in %v, then a pause of %v", time.Until(a.next), a.pause)
 		}

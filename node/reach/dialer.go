@@ -95,8 +95,8 @@ type attempt struct {
 	kept    time.Time // until when it is looked for where it was, though others are linked
 }
 
-// dueByRest reports whether a dial has timed out and the next one is due by a.rest.
-func (a *attempt) dueByRest() bool { return !a.rest.IsZero() && !a.next.After(a.rest) }
+// atEarliestRetry reports whether, after a timeout, the next dial is already as early as news can make it.
+func (a *attempt) atEarliestRetry() bool { return !a.rest.IsZero() && !a.next.After(a.rest) }
 
 func newDialer(self identity.NodeID, l Layers, near *Near, g Finder, gate *Gate, vouched func(identity.NodeID) bool) *dialer {
 	d := &dialer{
@@ -450,7 +450,7 @@ func (d *dialer) forgive(all bool) (apart bool) {
 		}
 		// After a timeout, news moves the dial forward to a.rest at most. Once it has,
 		// more news must not restart the backoff while the dial waits for the next tick.
-		if !all && a.fails > 0 && (now.Before(a.rest) || a.dueByRest()) {
+		if !all && a.fails > 0 && (now.Before(a.rest) || a.atEarliestRetry()) {
 			if a.rest.Before(a.next) {
 				a.next = a.rest
 			}

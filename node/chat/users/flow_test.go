@@ -2,6 +2,7 @@ package users
 
 import (
 	"bytes"
+	"context"
 	"errors"
 	"fmt"
 	"reflect"
@@ -515,6 +516,16 @@ func TestStoppedServiceUnlocksNobody(t *testing.T) {
 		_, err := svc.UnlockKeys(t.Context(), p.alice.id, p.da.keys)
 		if _, open := svc.Session(p.alice.id); open || !errors.Is(err, chat.ErrBusy) {
 			t.Errorf("open: %v, error: %v", open, err)
+		}
+
+		ctx, stop := context.WithCancel(t.Context())
+		done := make(chan error)
+		go func() { done <- svc.Run(ctx) }()
+		synctest.Wait()
+		_, err = svc.UnlockKeys(ctx, p.alice.id, p.da.keys)
+		stop()
+		if err := errors.Join(err, <-done); err != nil {
+			t.Errorf("in a second Run: %v", err)
 		}
 	})
 }
