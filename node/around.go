@@ -8,6 +8,7 @@ import (
 
 	"outrider/media/cascade"
 	"outrider/mesh/cla/p2p"
+	"outrider/mesh/cla/pipe"
 	"outrider/mesh/gossip"
 	"outrider/mesh/identity"
 	"outrider/node/api/listen"
@@ -44,6 +45,11 @@ type Around struct {
 	// ListenGateway and DialGateway connect the gateways of federated networks.
 	ListenGateway func(addr string) (net.Listener, error)
 	DialGateway   func(ctx context.Context, addr string) (net.Conn, error)
+
+	// DialCore connects to a core server. StreamPair returns both ends of the stream between
+	// the node's agent and the agent that stands for the core.
+	DialCore   func(ctx context.Context, addr string) (net.Conn, error)
+	StreamPair func() (a, b pipe.Conn, err error)
 
 	// Groups are kinds of conversation with more than two members, beside groups and rooms.
 	Groups map[identity.ConversationKind]chat.Group

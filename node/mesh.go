@@ -120,6 +120,7 @@ func (n *member) newUplink() *uplink.Uplink {
 		AtCore:  func(id bundle.ID) { n.chat.Handle(chat.Carried{ID: id, AtCore: true}) },
 		Changed: func() { n.chat.Handle(chat.ContactsChanged{}) },
 		Log:     n.log, ProxyOnly: policies.ProxyOnly, Policy: policies.Core, Urgent: n.roster.Urgent,
+		Dial: n.around.DialCore, StreamPair: n.around.StreamPair,
 	})
 }
 

@@ -66,6 +66,10 @@ type Deps struct {
 	ProxyOnly func() bool                            // whether a policy forbids the direct way; may be nil
 	Policy    func() (pins []string, ways []way.Way) // what a policy adds to the settings; may be nil
 	Urgent    func(payload []byte) bool              // whether a control object goes before all mail; may be nil
+
+	// Dial and StreamPair replace the sockets to the core and to its agent, for tests in virtual time. They may be nil.
+	Dial       func(ctx context.Context, addr string) (net.Conn, error)
+	StreamPair func() (a, b pipe.Conn, err error)
 }
 
 // Uplink is a node's way to its core. A nil one is that of a node without.
@@ -94,10 +98,13 @@ func New(d Deps) *Uplink {
 	if len(d.Settings.Servers) == 0 {
 		return nil
 	}
+	if d.StreamPair == nil {
+		d.StreamPair = streamPair
+	}
 	u := &Uplink{node: d}
 	u.reached = u.readReached()
 	c := Edge(d.Settings, d.Folder)
-	c.ProxyOnly, c.Policy = d.ProxyOnly, d.Policy
+	c.ProxyOnly, c.Policy, c.Dial = d.ProxyOnly, d.Policy, d.Dial
 	c.Metering = coresync.Metering{DailyBytes: int64(d.Settings.DailyMB) * 1e6, File: d.file("usage")}
 	c.Metering.Minimum, _ = bundle.ParsePrecedence(d.Settings.MinPrecedence) // validated; empty is routine
 	if u.edge, u.broken = coresync.New(c, d.Log); u.broken == nil && d.Preset == identity.PresetOpsec {
@@ -366,7 +373,7 @@ func (c *session) link(ctx context.Context) {
 			c.generation = s.Generation
 			c.agent.SetGeneration(uint64(s.Generation), s.ReconcileSalt())
 		}
-		near, far, err := streamPair()
+		near, far, err := c.u.node.StreamPair()
 		if err != nil {
 			c.u.node.Log.Error("no link to the core's agent", "err", err)
 			return
@@ -384,7 +391,7 @@ func (c *session) link(ctx context.Context) {
 }
 
 // streamPair is a stream inside the process.
-func streamPair() (a, b *net.UnixConn, err error) {
+func streamPair() (a, b pipe.Conn, err error) {
 	fds, err := unix.Socketpair(unix.AF_UNIX, unix.SOCK_STREAM|unix.SOCK_CLOEXEC|unix.SOCK_NONBLOCK, 0)
 	if err != nil {
 		return nil, nil, fmt.Errorf("uplink: %w", err)

@@ -1,6 +1,7 @@
 package coresync
 
 import (
+	"context"
 	"crypto/sha256"
 	"crypto/tls"
 	"crypto/x509"
@@ -8,6 +9,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"net"
 	"os"
 	"slices"
 	"strings"
@@ -37,6 +39,9 @@ type Config struct {
 	Policy func() (pins []string, ways []way.Way)
 
 	Metering Metering
+
+	// Dial replaces the network, with its proxies and name resolution, for tests in virtual time. It may be nil.
+	Dial func(ctx context.Context, addr string) (net.Conn, error)
 }
 
 func (c Config) policy() (pins []string, ways []way.Way) {
@@ -170,7 +175,8 @@ func (t *trust) check(s tls.ConnectionState) error {
 // dial makes one connection. It ends for good with the first cut: the next
 // session begins with a connection of its own.
 func dial(c Config, by way.Way, seed Seed, t *trust, m *meter, ping time.Duration, onError func(error), onClosed func()) (*nats.Conn, *pulse, error) {
-	p := &pulse{way: by, meter: m, since: time.Now(), stall: min((pingsOut+1)*ping, stallMost)} // a write that is stuck counts as silence, too
+	p := &pulse{way: by, dial: c.Dial, meter: m, since: time.Now(), stall: min((pingsOut+1)*ping, stallMost)} // a write that is stuck counts as silence, too
+	skipLookup := by.Proxied() || egress.Restricted() || c.Dial != nil
 	nc, err := nats.Connect(strings.Join(serverURLs(c.Servers), ","),
 		nats.Nkey(seed.Node, seed.pair.Sign),
 		nats.Secure(t.tls),
@@ -179,7 +185,7 @@ func dial(c Config, by way.Way, seed Seed, t *trust, m *meter, ping time.Duratio
 		nats.IgnoreDiscoveredServers(),                                        // only those that the operator has named
 		nats.SetCustomDialer(p), nats.PingInterval(0), nats.FlusherTimeout(0), // see keepAlive
 		nats.Timeout(dialTimeout),
-		func(o *nats.Options) error { o.SkipHostLookup = by.Proxied() || egress.Restricted(); return nil },
+		func(o *nats.Options) error { o.SkipHostLookup = skipLookup; return nil },
 		nats.ErrorHandler(func(_ *nats.Conn, _ *nats.Subscription, err error) { onError(err) }),
 		nats.ClosedHandler(func(*nats.Conn) { onClosed() }),
 	)
@@ -190,6 +196,24 @@ func dial(c Config, by way.Way, seed Seed, t *trust, m *meter, ping time.Duratio
 		return nil, nil, translate(err)
 	}
 	return nc, p, nil
+}
+
+// dialFunc adapts Config.Dial to the library.
+type dialFunc func(ctx context.Context, addr string) (net.Conn, error)
+
+// Dial implements nats.CustomDialer.
+func (f dialFunc) Dial(_, addr string) (net.Conn, error) {
+	ctx, cancel := context.WithTimeout(context.Background(), dialTimeout)
+	defer cancel()
+	return f(ctx, addr)
+}
+
+// dialOption makes a connection use Config.Dial, if that is set.
+func (c Config) dialOption(o *nats.Options) error {
+	if c.Dial != nil {
+		o.CustomDialer, o.SkipHostLookup = dialFunc(c.Dial), true
+	}
+	return nil
 }
 
 // translate puts the library's errors into our words.

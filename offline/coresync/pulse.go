@@ -21,14 +21,17 @@ type pulse struct {
 
 	meter   *meter
 	way     way.Way
-	refused error // by a proxy, which the library would sum up as "no servers"
+	dial    dialFunc // replaces way; may be nil
+	refused error    // by a proxy, which the library would sum up as "no servers"
 }
 
 // Dial makes the library's connections.
-func (p *pulse) Dial(_, addr string) (net.Conn, error) {
-	ctx, cancel := context.WithTimeout(context.Background(), dialTimeout)
-	defer cancel()
-	c, err := p.way.Dial(ctx, addr)
+func (p *pulse) Dial(network, addr string) (net.Conn, error) {
+	dial := p.dial
+	if dial == nil {
+		dial = p.way.Dial
+	}
+	c, err := dial.Dial(network, addr)
 	if err != nil {
 		if p.way.Proxied() {
 			p.refused = err

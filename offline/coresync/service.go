@@ -166,7 +166,7 @@ func (d *MailboxService) connect() (*nats.Conn, error) {
 	d.ended = ended
 	nc, err := nats.Connect(strings.Join(serverURLs(d.cfg.Servers), ","), nats.Nkey(d.seed.Node, d.seed.pair.Sign), nats.Secure(d.trust.tls),
 		nats.CustomInboxPrefix(inboxPrefix(d.seed.Node)), nats.MaxReconnects(-1), nats.ReconnectWait(retryWait), nats.ReconnectJitter(retryJitter, retryJitter),
-		nats.PingInterval(pingEvery), nats.MaxPingsOutstanding(pingsOut), nats.IgnoreDiscoveredServers(),
+		nats.PingInterval(pingEvery), nats.MaxPingsOutstanding(pingsOut), nats.IgnoreDiscoveredServers(), d.cfg.dialOption,
 		nats.IgnoreAuthErrorAbort(), // its key may be missing for a moment while the operator edits the accounts
 		nats.ClosedHandler(func(nc *nats.Conn) { ended <- nc.LastError() }))
 	if errors.Is(err, nats.ErrNoServers) || errors.Is(err, syscall.ECONNREFUSED) {
