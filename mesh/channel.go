@@ -131,6 +131,9 @@ func (m *Machine) fromChannel(in Input) {
 	case channelContact:
 		m.links.ChannelContact(in.peer, in.up)
 		m.custody.DropSpare() // or they would be broadcast
+		if in.up {
+			m.reconnected(in.peer)
+		}
 	case channelBundle:
 		m.heardBundle(in)
 	case channelDemand:

@@ -35,6 +35,9 @@ func (m *Machine) receivedState(l *link.Link, f frame.State) {
 	m.files.LinkReady(l)
 	m.router.LinkReady(l)
 	m.custody.RetrySoon()
+	if m.links.IsCore(l.Peer.Index) {
+		m.reconnected(l.Peer.ID)
+	}
 }
 
 // peerDown ends a contact.

@@ -126,6 +126,7 @@ func (m *Machine) fromStore(in Input) {
 		m.files.RestoreSchedules(in.Book)
 	case Started:
 		m.custody.Started()
+		m.router.ScheduleChecks()
 	}
 }
 
@@ -166,6 +167,9 @@ func (m *Machine) fromNode(in Input) {
 	case coreSet:
 		m.links.SetCore(in.peer)
 		m.files.FetchAll()
+		m.router.ScheduleChecks()
+	case RecheckAsked:
+		m.forceRecheck(in.IDs)
 	}
 }
 
@@ -228,6 +232,7 @@ func (m *Machine) wake() {
 	m.router.Wake()
 	m.files.Wake()
 	m.router.ExpireDirect()
+	m.recheck(Recheck{Cause: RecheckDue, Bundles: m.router.DueChecks()})
 	for l := range m.links.All() {
 		if !l.Closed {
 			l.Wake()

@@ -63,6 +63,20 @@ type (
 	LinkUp       = step.LinkUp       // a contact began
 	LinkDown     = step.LinkDown     // a contact ended
 	PeerHeads    = step.PeerHeads    // a neighbour sent its revocation heads
+	Recheck      = step.Recheck      // acknowledgements of unconfirmed bundles must be verified
+)
+
+// The contents of a Recheck.
+type (
+	OpenBundle   = step.OpenBundle   // a message or file that its recipients have not confirmed
+	RecheckCause = step.RecheckCause // why it is checked
+)
+
+// The causes.
+const (
+	RecheckDue         = step.RecheckDue
+	RecheckReconnected = step.RecheckReconnected
+	RecheckForced      = step.RecheckForced
 )
 
 // An Output is an action for the driver. Outputs for one link, commits and blob writes must

@@ -58,7 +58,7 @@ func (b *Border) Cross(ctx context.Context, p *chat.Partner, tag identity.Tag) e
 		Version: bundle.Version, Tag: n.to, Precedence: bundle.Priority, Lifetime: b.maxDelay(), Commitment: key.Commit(n.to), Kind: bundle.KindMessage,
 	}, tag[:], 0)
 	if err == nil {
-		err = b.Agent.Submit(ctx, unit, mesh.SubmitOptions{})
+		err = b.Agent.Submit(ctx, unit, mesh.SubmitOptions{NoReceipt: true})
 	}
 	if errors.Is(err, mesh.ErrFull) || errors.Is(err, mesh.ErrStoreFull) {
 		return fmt.Errorf("%w: %v", chat.ErrFull, err)

@@ -34,7 +34,7 @@ func (e *env) send(ctx context.Context, raw []byte, life time.Duration) error {
 
 func (e *env) submit(ctx context.Context, b bundle.Bundle) error {
 	defer e.Wake()
-	return e.Agent.Submit(ctx, b, mesh.SubmitOptions{})
+	return e.Agent.Submit(ctx, b, mesh.SubmitOptions{NoReceipt: true})
 }
 
 func (e *env) bundleOf(raw []byte, life time.Duration) (bundle.Bundle, error) {

@@ -129,6 +129,9 @@ func (cu *Custodian) admit(a *Arrival, v Judgement) {
 		cu.spare[slot] = true
 	}
 	cu.idx.SetFlags(slot, a.Head.Header.Flags)
+	if a.Options.NoReceipt && a.Head.Header.Kind == bundle.KindMessage {
+		cu.idx.SetNoReceipt(slot)
+	}
 	ops = append(ops, cu.supersede(slot, v)...)
 	rec := step.Record{
 		ID: e.ID, Hop: a.Head.Hop, Header: a.Head.Header, PayloadHash: a.Head.PayloadHash,

@@ -16,6 +16,9 @@ type SubmitOptions struct {
 	// neighbours, the bundle goes to them only, and to others when that takes too
 	// long. Nil: not known.
 	Near []identity.NodeID
+	// NoReceipt marks a message that nobody confirms, such as an announcement. It is not
+	// rechecked (see step.Recheck), and only comparing sets repairs its loss.
+	NoReceipt bool
 }
 
 // Submit stores a bundle made on this node, and replies to its request.

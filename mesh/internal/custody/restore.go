@@ -35,6 +35,9 @@ func (cu *Custodian) RestoreBundle(r step.Record) {
 		cu.spare[slot] = true
 	}
 	cu.idx.SetFlags(slot, r.Header.Flags)
+	if r.Header.Kind == bundle.KindMessage && meta.Number == index.WithoutReceipt {
+		cu.idx.SetNoReceipt(slot)
+	}
 	if r.Header.Kind == bundle.KindControl && meta.Key != ([16]byte{}) {
 		cu.control[meta.Key] = controlHead{slot: slot, number: meta.Number, day: cu.env.Now, at: cu.idx.Ref(slot)}
 		cu.byEntry[slot] = meta.Key

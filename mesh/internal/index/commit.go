@@ -76,12 +76,18 @@ func (x *Index) Meta(slot uint32) step.Meta {
 	if e.Kind == uint8(bundle.KindBlob) && !x.env.Config.Opsec {
 		meta.Number = ReplicasCounted
 	}
+	if x.NoReceipt(slot) {
+		meta.Number = WithoutReceipt
+	}
 	return meta
 }
 
 // ReplicasCounted is the Meta.Number of a file's bundle whose budget counts replicas. Release
 // 1 wrote 0, because every node fetched every file.
 const ReplicasCounted = 1
+
+// WithoutReceipt is the Meta.Number of a message that nobody will confirm. Earlier releases ignore it.
+const WithoutReceipt = 2
 
 // NextSeq assigns an arrival number. Settle must follow when the entry can be offered or has failed.
 func (x *Index) NextSeq() uint64 {

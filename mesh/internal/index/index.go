@@ -26,7 +26,7 @@ type Index struct {
 	entries []Entry // by slot; slot 0 stays empty and means "unknown"
 	unused  []uint32
 	byShort map[uint64]uint32
-	flags   []uint8 // header flags by slot, for which an entry has no room
+	flags   []uint16 // by slot, as an entry has no room for them: the header flags, and noReceipt
 	// routed has a bit for each slot that may go to selected neighbours only. Such entries
 	// are few and are scanned often.
 	routed []uint64
@@ -227,13 +227,24 @@ func (x *Index) LinkUp(l *link.Link) {
 
 // SetFlags records the header flags of the bundle in a slot.
 func (x *Index) SetFlags(slot uint32, f bundle.Flags) {
-	x.flags = append(x.flags, make([]uint8, max(0, int(slot)+1-len(x.flags)))...)
-	x.flags[slot] = uint8(f)
+	x.flags = append(x.flags, make([]uint16, max(0, int(slot)+1-len(x.flags)))...)
+	x.flags[slot] = uint16(uint8(f))
+}
+
+// noReceipt is the bit of flags that SetNoReceipt sets.
+const noReceipt = 1 << 8
+
+// SetNoReceipt records that nobody will confirm the bundle in a slot. Call it after SetFlags.
+func (x *Index) SetNoReceipt(slot uint32) { x.flags[slot] |= noReceipt }
+
+// NoReceipt reports whether SetNoReceipt was called for the bundle in a slot.
+func (x *Index) NoReceipt(slot uint32) bool {
+	return int(slot) < len(x.flags) && x.flags[slot]&noReceipt != 0
 }
 
 // Flagged reports whether the bundle in a slot has a header flag.
 func (x *Index) Flagged(slot uint32, f bundle.Flags) bool {
-	return int(slot) < len(x.flags) && bundle.Flags(x.flags[slot])&f != 0
+	return int(slot) < len(x.flags) && bundle.Flags(uint8(x.flags[slot]))&f != 0
 }
 
 // TrackChanges turns the list of changed bundles on or off.

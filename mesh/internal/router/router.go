@@ -26,6 +26,7 @@ type Router struct {
 
 	queries  queryTable
 	direct   directTable
+	checks   schedule
 	near     map[uint32]routing.Lead // this node's leads by tag hash, cached for one step
 	upstream []identity.NodeID       // the next hops to gateways
 	perLink  [link.Max]*linkState
@@ -56,7 +57,7 @@ type Files interface {
 func New(e *step.Env, links *link.Table, idx *index.Index, tags *watch.List, out *outbox.Outbox, files Files) *Router {
 	return &Router{
 		env: e, links: links, idx: idx, tags: tags, outbox: out, files: files,
-		queries: newQueryTable(), direct: newDirectTable(), near: map[uint32]routing.Lead{},
+		queries: newQueryTable(), direct: newDirectTable(), checks: schedule{next: step.Never}, near: map[uint32]routing.Lead{},
 	}
 }
 
@@ -111,7 +112,7 @@ func (rt *Router) Handle(l *link.Link, f frame.Frame) bool {
 
 // NextAlarm returns when the router's earliest timer is due.
 func (rt *Router) NextAlarm() step.Time {
-	return min(rt.queries.next, rt.queries.spread, rt.direct.next)
+	return min(rt.queries.next, rt.queries.spread, rt.direct.next, rt.checks.next)
 }
 
 // Wake sends the path queries and replicas that are due.
@@ -135,6 +136,7 @@ func (rt *Router) Purged(slot uint32, from *link.Peer) {
 
 // Forward passes a newly stored bundle or tombstone on: directly, by spraying or by flooding.
 func (rt *Router) Forward(slot uint32) {
+	rt.scheduleCheck(slot)
 	e := rt.idx.Entry(slot)
 	if e.Is(index.FlagDirect) {
 		rt.pushDirect(slot)

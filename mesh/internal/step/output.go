@@ -86,6 +86,8 @@ type ChannelUpdate struct {
 	All     []broadcast.Item
 	Changes []ChannelChange
 	Pieces  bool // other pieces of files or kept bundles may be wanted
+
+	Rechecks []ChannelRecheck
 }
 
 func (ChannelUpdate) output() {}
@@ -94,6 +96,13 @@ func (ChannelUpdate) output() {}
 type ChannelChange struct {
 	broadcast.Item
 	Offered, Purged bool
+}
+
+// A ChannelRecheck is an open bundle of this node that a channel must not take for delivered.
+type ChannelRecheck struct {
+	Key   broadcast.Key
+	Cause RecheckCause
+	OpenBundle
 }
 
 // A Load is what a driver reads from the store to complete a frame.

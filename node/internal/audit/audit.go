@@ -204,7 +204,7 @@ func (s *Service) send(ctx context.Context, all []message) error {
 		tag := tagOf(secret)
 		b, err := bundle.New(bundle.Header{Version: bundle.Version, Tag: tag, Lifetime: s.life(), Commitment: key.Commit(tag), Kind: bundle.KindMessage}, payload, 0)
 		if err == nil {
-			err = s.d.Agent.Submit(ctx, b, mesh.SubmitOptions{})
+			err = s.d.Agent.Submit(ctx, b, mesh.SubmitOptions{NoReceipt: true})
 		}
 		if err != nil {
 			return err

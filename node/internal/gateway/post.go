@@ -211,7 +211,7 @@ func (p *post) submit(ctx context.Context, o outgoing) error {
 	if err != nil {
 		return err
 	}
-	if err := p.d.Agent.Submit(ctx, b, mesh.SubmitOptions{}); err != nil {
+	if err := p.d.Agent.Submit(ctx, b, mesh.SubmitOptions{NoReceipt: true}); err != nil {
 		return err
 	}
 	p.keep(&record{note: o.note, address: o.to, id: b.ID(), signer: identity.NodeID(p.d.Key.Public()), made: time.Now(), life: o.life, cost: len(payload) + recordCost})
