@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"net"
 	"net/netip"
 	"slices"
@@ -27,6 +28,7 @@ type air struct {
 	mu    sync.Mutex
 	ends  map[identity.NodeID]*end    // of nodes that run
 	reach map[[2]identity.NodeID]bool // who is in reach of whom, both orders
+	ended uint64                      // bytes sent on links that have ended
 }
 
 func newAir(seed uint64) *air {
@@ -66,6 +68,22 @@ func (a *air) around(id identity.NodeID) (out []*end) {
 	}
 	slices.SortFunc(out, func(x, y *end) int { return x.self.Compare(y.self) })
 	return out
+}
+
+// traffic returns the bytes that all links have carried.
+func (a *air) traffic() uint64 {
+	a.mu.Lock()
+	total, ends := a.ended, slices.Collect(maps.Values(a.ends))
+	a.mu.Unlock()
+	for _, e := range ends {
+		e.mu.Lock()
+		for _, l := range e.links {
+			sent, _ := l.Counters()
+			total += sent
+		}
+		e.mu.Unlock()
+	}
+	return total
 }
 
 // An end is a running node's part of the air. It is the node's links and its
@@ -109,6 +127,10 @@ func (e *end) Run(ctx context.Context, serve func(context.Context, cla.Link)) er
 			e.mu.Lock()
 			delete(e.links, l.Peer())
 			e.mu.Unlock()
+			sent, _ := l.Counters()
+			e.air.mu.Lock()
+			e.air.ended += sent
+			e.air.mu.Unlock()
 			e.c.Log.Debug("link broke", "peer", l.Peer().Short(), "err", broken) // as the layer says it that this stands for
 		}()
 		serve(ctx, l)

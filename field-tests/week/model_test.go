@@ -26,6 +26,11 @@ func TestModel(t *testing.T) {
 		modelChild(t, dir, os.Getenv("MODEL_SCRIPT"))
 		return
 	}
+	playScripts(t, pastFaults, 8, drawScript)
+}
+
+// playScripts plays the named scripts and so many seeds, unless the environment asks for others.
+func playScripts(t *testing.T, named map[string]string, count uint64, draw func(seed uint64) script) {
 	t.Parallel()
 	dir := scratch(t)
 	if out, err := playScript(dir, ""); err != nil {
@@ -41,19 +46,19 @@ func TestModel(t *testing.T) {
 		run("script", text)
 		return
 	}
-	first, count := uint64(1), uint64(8)
+	first := uint64(1)
 	if os.Getenv("MODEL_FIRST") != "" {
 		first = number(t, "MODEL_FIRST")
 	}
 	if os.Getenv("MODEL_SEEDS") != "" {
 		count = number(t, "MODEL_SEEDS")
 	} else {
-		for name, text := range pastFaults {
+		for name, text := range named {
 			run(name, text)
 		}
 	}
 	for seed := first; seed < first+count; seed++ {
-		run(fmt.Sprint("seed=", seed), drawScript(seed).String())
+		run(fmt.Sprint("seed=", seed), draw(seed).String())
 	}
 }
 
@@ -124,6 +129,10 @@ func modelChild(t *testing.T, network, text string) {
 			for _, b := range w.boards {
 				w.halt(b)
 			}
+			if m.geo != nil && m.geo.core != nil {
+				m.must(m.geo.core.stop())
+				time.Sleep(time.Minute) // for the server's last goroutines, which Shutdown does not await
+			}
 			if len(w.violations) > 0 {
 				t.FailNow()
 			}
@@ -138,6 +147,7 @@ func modelChild(t *testing.T, network, text string) {
 				must(os.Truncate(filepath.Join(b.dir(), "db", "reserve"), 0)) // 32 MiB of zeros
 				must(copyFolder(b.dir(), filepath.Join(network, b.name)))
 			}
+			must(provisionCore(network))
 			raw, err := json.Marshal(founded{u.users, u.nodes, time.Now()})
 			must(err)
 			must(os.WriteFile(index, raw, 0o600))
@@ -150,7 +160,12 @@ func modelChild(t *testing.T, network, text string) {
 		sc, err := readScript(text)
 		must(err)
 		time.Sleep(time.Until(f.At) + time.Hour + time.Minute)
-		with(&unit{network, f.Users, f.Nodes}, func(m *model) { m.run(sc) })
+		with(&unit{network, f.Users, f.Nodes}, func(m *model) {
+			if slices.ContainsFunc(sc, step.needsGeography) {
+				m.survey(t, sc, network, dir)
+			}
+			m.run(sc)
+		})
 	})
 }
 
@@ -183,9 +198,15 @@ func (m *model) found() {
 func (m *model) run(sc script) {
 	m.now, m.ntp = 1, slices.ContainsFunc(sc, func(s step) bool { return s.op == "ntp" })
 	m.switchOn(m.users[:writers])
+	if m.geo != nil {
+		m.switchOn(m.users[archiver:])
+	}
 	time.Sleep(5 * time.Second)
 	for _, s := range sc {
 		_ = m.step(s) // a refusal is an answer
+	}
+	if m.geo != nil && !m.settleApart() {
+		return
 	}
 	m.recover()
 	if !m.converge() {
@@ -222,6 +243,9 @@ func (m *model) step(s step) error {
 		m.say("%d: %v is refused: %v", m.now, s, err)
 	}
 	m.pass(s.pause)
+	if m.geo != nil && s.pause > 0 {
+		m.watch()
+	}
 	return err
 }
 

@@ -57,6 +57,7 @@ func (m *model) checkDelivery(f *findings, l *mail, unsent map[int]int) {
 			have = append(have, u.name)
 		case l.shown[u] > 0 && u.newKeySince(l.shown[u]-1): // history stays under the old password
 		case m.destroyed(l, u):
+		case l.damaged[l.by] && m.explains(l.by, l, damage...) && m.explains(u, l, damage...):
 		case l.by.revocation != nil && slices.Contains(u.view.heldBack, l.by.uid()) && (l.waited || !l.inTime(u)):
 		case u.view.unknownKey && newKey > l.by.nextKey(0) && !l.inTime(u): // the key came and went unseen by this node
 		case l.waited && left > 0:

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math/rand/v2"
 	"os"
 	"path/filepath"
 	"slices"
@@ -25,10 +26,11 @@ var operations = map[string]func(m *model, u *user, arg string) error{
 	"archive": (*model).nameArchive,
 	"room":    func(m *model, u *user, without string) error { return m.create(u, without, false) },
 	"group":   func(m *model, u *user, without string) error { return m.create(u, without, true) },
-	"send":    func(m *model, u *user, to string) error { return m.send(u, m.named(to), "routine", false) },
-	"say":     func(m *model, u *user, _ string) error { return m.send(u, nil, "routine", false) },
-	"flash":   func(m *model, u *user, to string) error { return m.send(u, m.named(to), "flash", false) },
-	"file":    func(m *model, u *user, to string) error { return m.send(u, m.named(to), "routine", true) },
+	"send":    func(m *model, u *user, to string) error { return m.send(u, m.named(to), "routine", 0) },
+	"say":     func(m *model, u *user, _ string) error { return m.send(u, nil, "routine", 0) },
+	"flash":   func(m *model, u *user, to string) error { return m.send(u, m.named(to), "flash", 0) },
+	"file":    func(m *model, u *user, to string) error { return m.send(u, m.named(to), "routine", 1) },
+	"photo":   func(m *model, u *user, to string) error { return m.send(u, m.named(to), "routine", photoBytes) },
 	"add":     (*model).add,
 	"remove":  (*model).remove,
 	"title":   (*model).retitle,
@@ -186,9 +188,16 @@ func (m *model) unsave(u *user, _ string) error {
 	return u.ask("POST /v1/drawer/remove", wire.DrawerChange{In: m.room, ID: d.Entries[0].ID}, nil)
 }
 
-// send writes to one user, or with nil to the room.
-func (m *model) send(u, to *user, precedence string, asFile bool) (err error) {
+// photoBytes is a file of three chunks.
+const photoBytes = 36_000
+
+// send writes to one user, or with nil to the room. It sends a file of at least fileBytes, or with 0 a text.
+func (m *model) send(u, to *user, precedence string, fileBytes int) (err error) {
 	l := &mail{mark: fmt.Sprintf("%c%d", u.name[0], m.now), inRoom: to == nil, barred: map[*user]string{}, shown: map[*user]int{}, informed: map[*removal]bool{}}
+	l.body, l.damaged, l.promised = []byte(l.mark), map[*user]bool{}, map[*user]time.Time{}
+	for len(l.body) < fileBytes {
+		l.body = append(l.body, byte(rand.Uint32())) // which does not compress
+	}
 	draft, query := wire.Draft{In: m.room, Precedence: precedence}, "in="+m.room
 	if l.inRoom {
 		err = m.enter(u)
@@ -197,8 +206,8 @@ func (m *model) send(u, to *user, precedence string, asFile bool) (err error) {
 	}
 	switch {
 	case err != nil:
-	case asFile:
-		err = u.ask("POST /v1/files?name="+l.mark+"&"+query, []byte(l.mark), &l.last)
+	case fileBytes > 0:
+		err = u.ask("POST /v1/files?name="+l.mark+"&"+query, l.body, &l.last)
 	default:
 		err = u.ask("POST /v1/messages", wire.NewText{Draft: draft, Text: l.mark}, &l.last)
 	}
@@ -334,19 +343,24 @@ func (m *model) split(u *user, with string) error {
 	if u.side = m.now; with != "-" {
 		m.named(with).side = m.now
 	}
-	var sides []int
-	for _, o := range m.users {
-		sides = append(sides, o.side)
-	}
-	m.group(sides)
+	m.connect()
 	return nil
+}
+
+// connect puts the nodes of each side into reach of each other, and those that a link joins.
+func (m *model) connect() {
+	for i, a := range m.users {
+		for _, b := range m.users[:i] {
+			m.air.set(a.id, b.id, a.side == b.side || m.geo != nil && m.geo.joins(byLink, a, b))
+		}
+	}
 }
 
 func (m *model) meet() {
 	for _, u := range m.users {
 		u.side = 0
 	}
-	m.group(make([]int, len(m.users)))
+	m.connect()
 }
 
 func (m *model) ban(admin *user, option string) error {

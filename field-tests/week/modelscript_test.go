@@ -9,7 +9,8 @@ import (
 )
 
 // The model has the users A to D, each on their own node. A and B are admins.
-// E is the archive user, whose node runs only after the step "archive".
+// E is the archive user, whose node runs after the step "archive". In a script with ways it runs
+// from the start, and may be a mere relay.
 const (
 	admins   = 2
 	writers  = 4

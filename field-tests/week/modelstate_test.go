@@ -1,6 +1,7 @@
 package week
 
 import (
+	"bytes"
 	"context"
 	"encoding/json"
 	"slices"
@@ -20,7 +21,8 @@ type model struct {
 	*world
 	now   int
 	users []*user
-	ntp   bool // right clocks are disciplined
+	ntp   bool       // right clocks are disciplined
+	geo   *geography // nil in a script without ways
 
 	room     string // as a draft names it
 	created  *fact
@@ -36,9 +38,10 @@ type model struct {
 
 type user struct {
 	*board
-	token string // empty while logged out
-	side  int    // of a partition
-	view  view   // at the last look
+	token  string                  // empty while logged out
+	side   int                     // of a partition
+	view   view                    // at the last look
+	copies map[string]wire.Message // by mark, also of files that are incomplete
 
 	loggedIn   int // first after the last restore
 	backup     int
@@ -83,7 +86,15 @@ type mail struct {
 	informed map[*removal]bool // a member could tell its sender of these at once
 	last     wire.Message      // as its sender saw it
 	shown    map[*user]int     // when first
+
+	body     []byte              // of a file
+	damaged  map[*user]bool      // on that node's disk, if it was there
+	arrived  uint64              // bytes at all recipients, at the last look
+	promised map[*user]time.Time // since when an arrival time is shown, without progress
 }
+
+// large tells whether the message has a file that travels in chunks.
+func (l *mail) large() bool { return len(l.body) >= photoBytes }
 
 type removal struct {
 	*fact
@@ -98,7 +109,7 @@ func newModel(w *world) *model {
 			o.Around.Disk = nil // it has no faults here
 			o.Around.Synced = func() bool { return m.ntp && b.clock.Load() == 0 }
 		}
-		m.users = append(m.users, &user{board: b, unsent: map[int]int{}})
+		m.users = append(m.users, &user{board: b, unsent: map[int]int{}, copies: map[string]wire.Message{}})
 	}
 	return m
 }
@@ -296,6 +307,7 @@ func (m *model) see(u *user, v wire.Message) {
 	if why := l.barred[u]; why != "" {
 		m.fail("disclosed: %s reads %s, but %s", u.name, l.mark, why)
 	}
+	u.copies[l.mark] = v
 	switch {
 	case l.by == u:
 		l.last = v
@@ -304,8 +316,8 @@ func (m *model) see(u *user, v wire.Message) {
 	case l.shown[u] == 0:
 		l.shown[u] = m.now
 		if body := []byte(nil); v.File != nil {
-			if u.get("/v1/files/"+v.ID, &body); string(body) != l.mark {
-				m.fail("corrupt: %s reads %q in %s", u.name, body, l.mark)
+			if u.get("/v1/files/"+v.ID, &body); !bytes.Equal(body, l.body) {
+				m.fail("corrupt: %s reads %.40q in %s", u.name, body, l.mark)
 			}
 		}
 	}
