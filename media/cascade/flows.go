@@ -23,13 +23,15 @@ const (
 	steadyFor = 2 * time.Second // that a voice has passed without loss, to go before a new one
 )
 
+const voiceWait = 300 * time.Millisecond
+
 // claims says how long a frame of each class may wait before a link. What may
 // wait less is dropped sooner, and leaves the link to the rest.
 var claims = [...]hop.Claim{
 	Alert:     {Wait: 800 * time.Millisecond},
-	Voice:     {Wait: 300 * time.Millisecond},
-	VideoLow:  {Wait: 220 * time.Millisecond, Video: true},
-	VideoHigh: {Wait: 120 * time.Millisecond, Video: true},
+	Voice:     {Wait: voiceWait},
+	VideoLow:  {Wait: 220 * time.Millisecond, Video: true, Protect: voiceWait},
+	VideoHigh: {Wait: 120 * time.Millisecond, Video: true, Protect: voiceWait},
 }
 
 // A kind is what the frames of a flow have in common.

@@ -60,9 +60,12 @@ func (b *budget) videoMost() int { return b.rate / 100 * 85 }
 
 func takes(bytes, rate int) Time { return Time(bytes) * 8 * time.Second / Time(rate) }
 
+// occupies is how much the bytes add to the queue, with a margin for an overestimated rate.
+func (b *budget) occupies(bytes int) Time { return takes(bytes, b.rate/100*95) }
+
 func (b *budget) charge(now Time, bytes int) {
 	b.sent += uint64(bytes)
-	b.busy = max(b.busy, now) + takes(bytes, b.rate/100*95)
+	b.busy = max(b.busy, now) + b.occupies(bytes)
 	b.busyVideo = min(max(b.busyVideo, now)+takes(bytes, b.video), now+time.Second)
 }
 
@@ -96,6 +99,17 @@ func (h *Hop) Rate() int { return h.budget.rate }
 type Claim struct {
 	Wait  Time // in the queue, at most
 	Video bool
+	// Protect is the Wait of a more important class, or 0. The frame is dropped if
+	// it would make the queue so long that a frame of that class is dropped.
+	Protect Time
+}
+
+// queueAfter is how long the queue would be with a frame of the given size, and
+// with a probe and an acknowledgement, which may follow whatever the queue holds.
+func (h *Hop) queueAfter(now Time, frameBytes int) Time {
+	const packets = 4 // a probe has two
+	bytes := frameBytes + h.probeSize() + packets*overhead[h.path]
+	return max(h.budget.busy-now, 0) + h.budget.occupies(bytes)
 }
 
 // Frame sends a frame if the link has room for it now, and says whether.
@@ -104,7 +118,7 @@ func (h *Hop) Frame(now Time, c Claim, label uint64, seq uint16, data []byte) bo
 	if c.Video && takes(len(data), b.rate) > c.Wait {
 		return false // it alone would hold up a voice
 	}
-	if b.busy > now+c.Wait || c.Video && b.busyVideo > now+c.Wait {
+	if b.busy > now+c.Wait || c.Video && b.busyVideo > now+c.Wait || c.Protect != 0 && h.queueAfter(now, len(data)) > c.Protect {
 		h.probe.again(now, 15*time.Second)
 		return false
 	}

@@ -71,15 +71,20 @@ func (h *Hop) sendProbe(now Time) Time {
 	return next
 }
 
+// probeSize is the padding of the next probe, in bytes.
+func (h *Hop) probeSize() int {
+	if h.probe.measured && takes(thinProbe, h.budget.rate) < 3*tooQuick {
+		return fatProbe
+	}
+	return thinProbe
+}
+
 func (h *Hop) tryProbe(now Time) {
 	p, by := &h.probe, h.path
 	if !p.measured && p.tries <= laneTries && h.laneReady() {
 		by = byLane
 	}
-	p.id, p.sent, p.size = p.id+1, now, thinProbe
-	if p.measured && takes(thinProbe, h.budget.rate) < 3*tooQuick {
-		p.size = fatProbe
-	}
+	p.id, p.sent, p.size = p.id+1, now, h.probeSize()
 	wait := h.watch.timeout() + 300*time.Millisecond
 	if by == byLane {
 		h.send(now, by, append(h.begin(now, by), itemHold), false)
