@@ -1,7 +1,7 @@
 // The picture of the mesh: this node in the middle, its neighbours around it.
 import { h, svg } from '../lib/dom.mjs';
-import * as text from '../lib/text.mjs';
 import { t } from '../lib/i18n.mjs';
+import { fit, lineBox, textWidth } from '../lib/measure.mjs';
 
 // Drawn at about the size it is shown, so that its words stay legible. A row
 // holds so many neighbours that the words of each have room.
@@ -10,13 +10,19 @@ const NARROW = { width: 320, row: 3, own: 100 };
 export const wide = matchMedia('(min-width: 560px)');
 
 const MARK = 16; // half a neighbour's mark
-const WORDS = 40; // its name and its link, one below the other
-const ABOVE = 66; // from the middle to the row above,
-const BELOW = 80; // and below: between them are the words of those beside
+const GAP = 3; // between a mark and its labels
+const ABOVE = 66; // from the middle to the row above
 const ARCH = 20; // so much farther are the middles of the rows
 const EDGE = 8;
 const SPAN = 0.36; // of the width: neighbours in a row are not farther apart
 const PILL = 22; // half the height of this node
+
+// As in screens.css.
+const NAME = { size: 15, weight: 600 };
+const SMALL = { size: 12, weight: 400 };
+
+/** The height of a neighbour's name and link, one below the other, with the gap to its mark. */
+const labelsHeight = () => GAP + lineBox(NAME).height + lineBox(SMALL).height;
 
 /**
  * The picture of neighbours, each {condition, name, link, line}; null without
@@ -25,10 +31,11 @@ const PILL = 22; // half the height of this node
 export function picture(self, neighbours) {
   if (!neighbours.length) return null;
   const form = wide.matches ? WIDE : NARROW;
-  const places = around(Math.min(neighbours.length, 2 + 2 * form.row), form);
+  const labels = labelsHeight();
+  const places = around(Math.min(neighbours.length, 2 + 2 * form.row), form, labels);
   const shown = neighbours.slice(0, places.length);
-  const top = Math.min(-PILL, ...places.map((p) => p.y - MARK - (p.above ? WORDS : 0))) - EDGE;
-  const bottom = Math.max(PILL, ...places.map((p) => p.y + MARK + (p.above ? 0 : WORDS))) + EDGE;
+  const top = Math.min(-PILL, ...places.map((p) => p.y - MARK - (p.above ? labels : 0))) - EDGE;
+  const bottom = Math.max(PILL, ...places.map((p) => p.y + MARK + (p.above ? 0 : labels))) + EDGE;
   const hub = places.length === 1 ? -places[0].x : 0; // two nodes share the middle
   return [
     svg('svg', { class: 'mesh-svg', width: form.width, viewBox: `${-form.width / 2} ${top} ${form.width} ${bottom - top}`, role: 'img', 'aria-label': t('mesh.picture', { n: shown.length }) },
@@ -39,7 +46,8 @@ export function picture(self, neighbours) {
 }
 
 /** Places for n neighbours, clockwise: one at each side, the others in an arch above and one below. */
-function around(n, { width, row }) {
+function around(n, { width, row }, labels) {
+  const below = 2 * MARK + labels + EDGE; // leaves room for the labels of those at the sides
   const side = width / 2 - width / row / 2;
   const rest = Math.max(0, n - 2);
   const arch = (k, y, sign) => Array.from({ length: k }, (_, i) => {
@@ -48,7 +56,7 @@ function around(n, { width, row }) {
   });
   const beside = (x) => ({ x, y: 0, above: false, room: width - 2 * Math.abs(x) - EDGE });
   if (n === 1) return [beside(side * 0.7)];
-  return [beside(-side), ...arch(Math.ceil(rest / 2), ABOVE, -1), beside(side), ...arch(Math.floor(rest / 2), BELOW, 1)];
+  return [beside(-side), ...arch(Math.ceil(rest / 2), ABOVE, -1), beside(side), ...arch(Math.floor(rest / 2), below, 1)];
 }
 
 /** A circle for a node that is linked, a broken one for a node in reach, a square for one that is down, a cross for a blocked one: the shape tells it too. */
@@ -56,36 +64,18 @@ function figure(n, { x, y, above, room }) {
   const mark = n.condition === 'up' || n.condition === 'reach' ? svg('circle', { cx: x, cy: y, r: MARK })
     : n.condition === 'down' ? svg('rect', { x: x - 13, y: y - 13, width: 26, height: 26, rx: 4 })
       : svg('path', { d: `M${x - 11} ${y - 11}l22 22M${x + 11} ${y - 11}l-22 22` });
-  const first = above ? y - MARK - WORDS + 14 : y + MARK + 18;
+  const top = above ? y - MARK - labelsHeight() : y + MARK + GAP;
+  const [name, link] = [lineBox(NAME), lineBox(SMALL)];
   return svg('g', { class: `neighbour ${n.condition}` }, mark,
-    svg('text', { x, y: first, 'text-anchor': 'middle' }, fit(n.name, room, NAME)),
-    svg('text', { class: 'small', x, y: first + 16, 'text-anchor': 'middle' }, fit(n.link, room, SMALL)));
+    svg('text', { x, y: top + name.baseline, 'text-anchor': 'middle' }, fit(n.name, room, NAME)),
+    svg('text', { class: 'small', x, y: top + name.height + link.baseline, 'text-anchor': 'middle' }, fit(n.link, room, SMALL)));
 }
 
 /** This node, with its name inside it. */
 function own(name, x, most) {
   const words = fit(name, most - 2 * EDGE, NAME);
-  const width = Math.max(2 * PILL, long(words, NAME) + 24);
+  const width = Math.max(2 * PILL, textWidth(words, NAME) + 24);
+  const line = lineBox(NAME);
   return svg('g', { class: 'self' }, svg('rect', { x: x - width / 2, y: -PILL, width, height: 2 * PILL, rx: PILL }),
-    svg('text', { x, y: 5, 'text-anchor': 'middle' }, words));
-}
-
-// ---- the width of words ----------------------------------------------------
-
-// As in style.css.
-const NAME = '600 15px ';
-const SMALL = '12px ';
-
-const ruler = h('canvas').getContext('2d');
-
-function long(words, font) {
-  ruler.font = font + getComputedStyle(document.body).fontFamily;
-  return ruler.measureText(words).width;
-}
-
-/** The words, cut so that they are at most room wide. */
-function fit(words, room, font) {
-  let [cut, most] = [words, [...words].length];
-  while (most > 1 && long(cut, font) > room) cut = text.label(words, --most);
-  return cut;
+    svg('text', { x, y: line.baseline - line.height / 2, 'text-anchor': 'middle' }, words));
 }
