@@ -16,6 +16,7 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
+	"path/filepath"
 	"sync"
 	"time"
 
@@ -58,6 +59,8 @@ type Options struct {
 	// NoServiceWorker keeps pages from installing theirs. It copies all files of the
 	// page for each window, and takes over at a moment that depends on the machine's load.
 	NoServiceWorker bool
+	// Font is the system font. The default is DejaVu.
+	Font Font
 }
 
 // A Browser is a running Chromium with a fresh profile.
@@ -93,7 +96,12 @@ func Start(ctx context.Context, o Options) (*Browser, error) {
 	if o.NoServiceWorker {
 		b.script += `if (navigator.serviceWorker) navigator.serviceWorker.register = () => Promise.reject(new Error('turned off'));`
 	}
-	alloc, stop := chromedp.NewExecAllocator(ctx, flags(path, dir, o)...)
+	fonts, err := writeFontConfig(filepath.Join(dir, "fonts"), o.Font)
+	if err != nil {
+		b.Close()
+		return nil, fmt.Errorf("browser: fonts: %w", err)
+	}
+	alloc, stop := chromedp.NewExecAllocator(ctx, append(flags(path, dir, o), chromedp.Env("FONTCONFIG_FILE="+fonts))...)
 	b.cancel = append(b.cancel, stop)
 	b.ctx, stop = chromedp.NewContext(alloc, chromedp.WithErrorf(func(string, ...any) {}))
 	b.cancel = append(b.cancel, stop)

@@ -47,21 +47,26 @@ func newStage(t *testing.T, o PageOptions) *stage {
 	if errChromium != nil {
 		t.Fatal(errChromium)
 	}
-	s := fakeapi.New(web.Handler(), account, password)
-	t.Cleanup(s.Close)
-	return &stage{t, s, newPage(t, o)}
+	return newStageOf(t, chromium, o)
 }
 
-func newPage(t *testing.T, o PageOptions) *Page {
+func newStageOf(t *testing.T, b *Browser, o PageOptions) *stage {
 	t.Helper()
-	return chromium.Window(t, o)
+	s := fakeapi.New(web.Handler(), account, password)
+	t.Cleanup(s.Close)
+	return &stage{t, s, b.Window(t, o)}
 }
 
 // in is newStage with the page open and the account logged in; the page knows
 // what the node told first, and follows it.
 func in(t *testing.T, o PageOptions, fill func(*fakeapi.Server)) *stage {
 	t.Helper()
-	st := newStage(t, o)
+	return newStage(t, o).loggedIn(fill)
+}
+
+// loggedIn lets fill prepare the node, opens the page and logs in.
+func (st *stage) loggedIn(fill func(*fakeapi.Server)) *stage {
+	st.t.Helper()
 	if fill != nil {
 		fill(st.s)
 	}

@@ -45,16 +45,25 @@ const drawings = `
 	}
 	return wrong;`
 
+// useTallFont gives the page a font whose lines are twice its size, as those of some scripts are.
+var useTallFont = called(`
+	const face = new FontFace('Tall', 'local("DejaVu Sans")', { ascentOverride: '130%', descentOverride: '70%' });
+	document.fonts.add(await face.load());
+	document.body.style.fontFamily = 'Tall';
+	return true;`)
+
 // However many neighbours there are, no word of the picture lies over another
 // or over a mark, from the two machines of the first try on.
-func TestMeshPictureHasRoomForItsWords(t *testing.T) {
+func TestMeshPictureHasRoomForItsWords(t *testing.T) { eachFont(t, meshPictureHasRoom) }
+
+func meshPictureHasRoom(t *testing.T, b *Browser) {
 	for name, c := range map[string]struct {
 		o    PageOptions
 		most int // that are drawn; the others are counted
 	}{"phone": {phone, 8}, "desk": {desk, 12}, "between": {PageOptions{Width: 560, Height: 800}, 12}} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			st := in(t, c.o, func(s *fakeapi.Server) {
+			st := newStageOf(t, b, c.o).loggedIn(func(s *fakeapi.Server) {
 				s.SetName("")
 				s.SetLinks(fakeapi.Link{Node: "bravo7x2qk5n", Name: "Bravo", Class: "lan", Up: true})
 			})
@@ -72,14 +81,19 @@ func TestMeshPictureHasRoomForItsWords(t *testing.T) {
 				t.Error(wrong)
 			}
 			keep(st, "many")
+			eval[bool](st, useTallFont)
+			for _, wrong := range eval[[]string](st, called(script)) {
+				t.Errorf("with very tall lines: %s", wrong)
+			}
 		})
 	}
 }
 
 // A phone that is turned gets the picture of its new width.
-func TestMeshPictureFollowsTheWidth(t *testing.T) {
-	t.Parallel()
-	st := in(t, phone, func(s *fakeapi.Server) {
+func TestMeshPictureFollowsTheWidth(t *testing.T) { eachFont(t, meshPictureFollowsTheWidth) }
+
+func meshPictureFollowsTheWidth(t *testing.T, b *Browser) {
+	st := newStageOf(t, b, phone).loggedIn(func(s *fakeapi.Server) {
 		var links []fakeapi.Link
 		for i := range 9 {
 			links = append(links, fakeapi.Link{Node: fmt.Sprintf("node%02dm9zt8", i), Class: "lan", Up: true})
@@ -100,4 +114,31 @@ func TestMeshPictureFollowsTheWidth(t *testing.T) {
 			t.Errorf("%d px wide: %s", c.width, wrong)
 		}
 	}
+}
+
+// adminDrawing draws the admin's picture of two full rows of nodes with wide names,
+// and returns the captions that overlap or lie outside of it.
+const adminDrawing = `
+	const { meshPicture } = ${picture};
+	const sheet = Object.assign(document.createElement('link'), { rel: 'stylesheet', href: new URL('admin/admin.css', document.querySelector('script[type="module"]').src) });
+	await new Promise((loaded, failed) => { [sheet.onload, sheet.onerror] = [loaded, failed]; document.head.append(sheet); });
+	const nodes = Array.from({ length: 9 }, (_, i) => ({ id: 'node' + i, name: (i < 5 ? 'W' : 'm').repeat(40), self: i === 0 }));
+	document.body.prepend(meshPicture(nodes, nodes.map((n) => n.id), () => {})[0]);
+	const picture = document.querySelector('#mesh-picture').getBoundingClientRect();
+	const boxes = [...document.querySelectorAll('#mesh-picture .caption')].map((e) => e.getBoundingClientRect());
+	const wrong = boxes.length === nodes.length ? [] : [boxes.length + ' captions, want ' + nodes.length];
+	boxes.forEach((a, i) => {
+		if (a.left < picture.left || a.right > picture.right || a.bottom > picture.bottom) wrong.push('caption ' + i + ' sticks out');
+		if (boxes.slice(0, i).some((b) => a.left < b.right && b.left < a.right && a.top < b.bottom && b.top < a.bottom)) wrong.push('caption ' + i + ' lies over another');
+	});
+	return wrong;`
+
+func TestMeshPictureOfTheAdminHasRoomForItsNames(t *testing.T) {
+	eachFont(t, func(t *testing.T, b *Browser) {
+		st := newStageOf(t, b, phone).loggedIn(nil)
+		for _, wrong := range eval[[]string](st, called(strings.Replace(adminDrawing, "${picture}", module("admin/picture.mjs"), 1))) {
+			t.Error(wrong)
+		}
+		keep(st, "admin")
+	})
 }
