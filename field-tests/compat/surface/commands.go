@@ -8,8 +8,12 @@ import (
 )
 
 var (
-	usageLine = regexp.MustCompile(`\nUsage:\n  (outrider(?: [a-z][a-z0-9-]*)*)`)
+	usageLine = regexp.MustCompile(`\nUsage:\n  (outrider(?: [a-z0-9][a-z0-9-]*)*)`)
 	flagLine  = regexp.MustCompile(`(?m)^  (?:-(\w), |    )--([\w-]+)( \w+ )?`)
+
+	// The program's own help has no list of flags. It names them in one line of usage.
+	rootUsage = regexp.MustCompile(`\nUsage: outrider .*`)
+	rootFlag  = regexp.MustCompile(`--([\w-]+)( [A-Z]+\])?`)
 )
 
 // commands reads the help texts that the command's tests keep current. A line is
@@ -23,6 +27,10 @@ func commands(checkout string) (lines []string, err error) {
 		help, err := os.ReadFile(file)
 		if err != nil {
 			return nil, err
+		}
+		if usage := rootUsage.Find(help); usage != nil {
+			lines = append(lines, rootCommand(string(usage)))
+			continue
 		}
 		usage := usageLine.FindSubmatch(help)
 		if usage == nil {
@@ -41,4 +49,15 @@ func commands(checkout string) (lines []string, err error) {
 		lines = append(lines, line)
 	}
 	return lines, nil
+}
+
+func rootCommand(usage string) string {
+	line := "outrider:"
+	for _, f := range rootFlag.FindAllStringSubmatch(usage, -1) {
+		line += " " + f[1]
+		if f[2] != "" {
+			line += "="
+		}
+	}
+	return line
 }

@@ -9,7 +9,7 @@ import (
 )
 
 var (
-	routePattern = regexp.MustCompile(`^(GET|HEAD|POST|PUT|PATCH|DELETE) /\S*$`)
+	routePattern = regexp.MustCompile(`^(GET|HEAD|POST|PUT|PATCH|DELETE|OPTIONS) /\S*$`)
 	wildcardName = regexp.MustCompile(`\{\w+`)
 )
 

@@ -65,6 +65,22 @@ func TestReleasedNamesAndRoutes(t *testing.T) {
 	}
 }
 
+// The next release can be recorded: each help text of this tree yields one command.
+func TestEveryCommandIsRead(t *testing.T) {
+	got, err := commands(checkout)
+	must(t, err)
+	files, err := filepath.Glob(filepath.Join(checkout, "node/outrider/testdata/help/outrider*.txt"))
+	must(t, err)
+	if len(got) != len(files) {
+		t.Errorf("read %d commands, want one for each of %d help texts", len(got), len(files))
+	}
+	for _, want := range []string{"outrider: dir= json version", "outrider admin 2fa:"} {
+		if !slices.ContainsFunc(got, func(line string) bool { return strings.HasPrefix(line, want) }) {
+			t.Errorf("no command begins with %q", want)
+		}
+	}
+}
+
 func moduleOf(t *testing.T, source string) *module {
 	t.Helper()
 	dir := t.TempDir()
