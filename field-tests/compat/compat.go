@@ -23,11 +23,15 @@ import (
 const Released = "e654c4318c98"
 
 // A release is a commit whose program, data and wire formats later versions must understand.
-type release struct{ name, commit string }
+type release struct{ name, commit, version string }
 
 var (
-	release1 = release{"release1", Released}
-	release2 = release{"release2", "d9e1c3ad8f4d"}
+	release1 = release{"release1", Released, "0.1.0-dev." + Released}
+	release2 = release{"release2", "d9e1c3ad8f4d", "0.1.0-dev.d9e1c3ad8f4d"}
+	release3 = release{"release3", "c2545af2e607", "0.2.0-dev.1446.gc2545af2e607"}
+
+	// releases lists them all, oldest first.
+	releases = []release{release1, release2, release3}
 )
 
 // Old returns the program of release 1.
@@ -91,7 +95,7 @@ func (r release) build(root, bin string) error {
 		return err
 	}
 	made := filepath.Join(work, "outrider")
-	cmd := exec.Command("go", "build", "-trimpath", "-buildvcs=false", "-ldflags", "-s -w -X main.version=0.1.0-dev."+r.commit, "-o", made, "./node/outrider")
+	cmd := exec.Command("go", "build", "-trimpath", "-buildvcs=false", "-ldflags", "-s -w -X main.version="+r.version, "-o", made, "./node/outrider")
 	cmd.Dir, cmd.Env = filepath.Join(work, "src"), append(os.Environ(), "CGO_ENABLED=0")
 	if out, err := cmd.CombinedOutput(); err != nil {
 		return fmt.Errorf("%w: %s", err, out)

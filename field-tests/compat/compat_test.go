@@ -31,10 +31,10 @@ func TestMain(m *testing.M) {
 // limit is for a machine that is busy; a quiet one needs a tenth of it.
 const limit = 5 * time.Minute
 
-// withLimit starts the limit once the programs are built, which takes minutes with a cold cache.
+// withLimit builds this tree's program and then starts the limit. Get the program of a
+// release before calling it: a build takes minutes with a cold cache.
 func withLimit(t *testing.T) (context.Context, context.CancelFunc) {
 	t.Helper()
-	Old(t)
 	scenario.Shipped(t)
 	return context.WithTimeout(t.Context(), limit)
 }
@@ -54,7 +54,10 @@ type side struct {
 }
 
 // A pair is a network of two: alice founded it, bob joined by her link.
-type pair struct{ alice, bob side }
+type pair struct {
+	alice, bob side
+	exchanged  int // messages that exchange has sent, in both directions
+}
 
 // newSide makes a node that belongs to no network yet.
 func newSide(t *testing.T, ctx context.Context, user, bin string) side {
@@ -195,6 +198,7 @@ func (s side) reaches(t *testing.T, ctx context.Context, p *parcel, state string
 func (p *pair) exchange(t *testing.T, ctx context.Context, mark string, between func()) {
 	t.Helper()
 	out, back := p.alice.send(t, ctx, "bob", mark+" out"), p.bob.send(t, ctx, "alice", mark+" back")
+	p.exchanged += len(out.ids) + len(back.ids)
 	between()
 	p.bob.receive(t, ctx, out)
 	p.alice.receive(t, ctx, back)
@@ -223,13 +227,35 @@ func (p *pair) gates(t *testing.T, ctx context.Context, open bool) {
 
 // withEachRelease runs a test with the program of each release and that of this tree.
 func withEachRelease(t *testing.T, test func(t *testing.T, was, is string)) {
+	withReleases(t, releases, test)
+}
+
+// withGroupReleases is withEachRelease without release 1, which has no groups.
+func withGroupReleases(t *testing.T, test func(t *testing.T, was, is string)) {
+	withReleases(t, releases[1:], test)
+}
+
+func withReleases(t *testing.T, list []release, test func(t *testing.T, was, is string)) {
 	t.Parallel()
-	for _, r := range []release{release1, release2} {
+	for _, r := range list {
 		t.Run(r.name, func(t *testing.T) {
 			t.Parallel()
 			test(t, r.program(t), scenario.Shipped(t))
 		})
 	}
+}
+
+// TestLastRelease is the short form of TestOldAndNew, and builds only the newest release.
+// A node of that release and one of this tree exchange mail, and the first is upgraded in place.
+func TestLastRelease(t *testing.T) {
+	t.Parallel()
+	was, is := releases[len(releases)-1].program(t), scenario.Shipped(t)
+	ctx, cancel := withLimit(t)
+	defer cancel()
+	p := newPair(t, ctx, was, is)
+	p.exchange(t, ctx, "link", func() {})
+	p.gates(t, ctx, false)
+	p.update(t, ctx, p.alice, p.bob, is)
 }
 
 // TestOldAndNew: a network of a node of a released version and one of this
@@ -278,8 +304,8 @@ func (p *pair) update(t *testing.T, ctx context.Context, s, other side, bin stri
 			t.Errorf("after the update a message is\n%s, it was\n%s", is, was)
 		}
 	}
-	if len(after) != len(before) || len(before) != 15 {
-		t.Errorf("%d messages after the update, %d before, 15 were sent", len(after), len(before))
+	if want := p.exchanged + len(waiting.ids); len(after) != want || len(before) != want {
+		t.Errorf("%d messages before the update and %d after it, want %d", len(before), len(after), want)
 	}
 	p.gates(t, ctx, true)
 	other.receive(t, ctx, waiting)
@@ -302,7 +328,7 @@ func (s side) everything(t *testing.T, ctx context.Context) map[string]string {
 		m.In, m.Place = "", ""  // release 1 has neither
 		m.Expires = wire.Time{} // a lifetime stands still while the node is off
 		if m.State == "read" {
-			m.Fetched = true // the releases lack this field; what was read has reached a client
+			m.Fetched = true // releases 1 and 2 lack this field; what was read has reached a client
 		}
 		raw, err := json.Marshal(m)
 		must(t, err)
@@ -340,6 +366,26 @@ func oldAndNewThroughTheCore(t *testing.T, was, is string) {
 		}
 		p.exchange(t, ctx, fmt.Sprintf("core %d", i+1), func() {})
 		must(t, c.Stop())
+	}
+}
+
+// Each release has its recorded names, routes and commands, and its row on the compatibility page.
+func TestReleasesAreRecorded(t *testing.T) {
+	page, err := os.ReadFile("../../node/COMPATIBILITY.md")
+	must(t, err)
+	var want []string
+	for i, r := range releases {
+		for _, list := range []string{"commands.txt", "names.txt", "routes.txt"} {
+			want = append(want, filepath.Join("surface", "testdata", r.name, list))
+		}
+		if row := fmt.Sprintf("| release %d | `%s", i+1, r.commit[:7]); !bytes.Contains(page, []byte(row)) {
+			t.Errorf("COMPATIBILITY.md has no row that begins with %q", row)
+		}
+	}
+	got, err := filepath.Glob("surface/testdata/*/*")
+	must(t, err)
+	if !slices.Equal(got, want) {
+		t.Errorf("recorded lists = %q, want %q", got, want)
 	}
 }
 

@@ -9,7 +9,7 @@ import (
 	"outrider/node/api/wire"
 )
 
-// Live positions and receipts have header flags that earlier releases do not know.
+// Live positions and receipts have header flags that releases 1 and 2 do not know.
 func TestOldNodeOpensFlaggedBundles(t *testing.T) { withEachRelease(t, opensFlaggedBundles) }
 
 func opensFlaggedBundles(t *testing.T, old, now string) {
@@ -39,9 +39,9 @@ func opensFlaggedBundles(t *testing.T, old, now string) {
 }
 
 // Positions to several readers have a serial in their header, which release 2 does not know.
-func TestRelease2ShowsASeriesOfPositions(t *testing.T) {
-	t.Parallel()
-	was, is := release2.program(t), scenario.Shipped(t)
+func TestReleasesShowASeriesOfPositions(t *testing.T) { withGroupReleases(t, showsASeriesOfPositions) }
+
+func showsASeriesOfPositions(t *testing.T, was, is string) {
 	ctx, cancel := withLimit(t)
 	defer cancel()
 	p, carol := newPair(t, ctx, is, was), newSide(t, ctx, "carol", is)

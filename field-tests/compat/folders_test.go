@@ -18,9 +18,10 @@ import (
 // An old node gets a folder as an archive that it can open, and every version of it whole.
 func TestOldNodeGetsFoldersWhole(t *testing.T) {
 	t.Parallel()
+	old := Old(t)
 	ctx, cancel := withLimit(t)
 	defer cancel()
-	p := newPair(t, ctx, scenario.Shipped(t), Old(t))
+	p := newPair(t, ctx, scenario.Shipped(t), old)
 	_, err := p.alice.CLI(ctx, scenario.UserPassword+"\n", "login", "alice", "--password-file", "-")
 	must(t, err)
 	dir, sheet := t.TempDir(), make([]byte, fileBytes)

@@ -18,10 +18,10 @@ import (
 // is shown nothing of an object for everybody. After the update it has the object.
 func TestOldNodeAndTheSharedMap(t *testing.T) {
 	t.Parallel()
+	old, now := Old(t), scenario.Shipped(t)
 	ctx, cancel := withLimit(t)
 	defer cancel()
-	now := scenario.Shipped(t)
-	p := newPair(t, ctx, now, Old(t))
+	p := newPair(t, ctx, now, old)
 	spare, err := scenario.FreePorts("127.0.0.1", 2)
 	must(t, err)
 	stream, https := fmt.Sprint("127.0.0.1:", spare[0]), fmt.Sprint("127.0.0.1:", spare[1])

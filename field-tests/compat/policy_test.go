@@ -11,9 +11,9 @@ import (
 // An old node takes a policy with a switch and rooms that it does not know, and enforces the rest.
 func TestOldNodeTakesANewPolicy(t *testing.T) {
 	t.Parallel()
+	old := Old(t)
 	ctx, cancel := withLimit(t)
 	defer cancel()
-	old := Old(t)
 	p := newPair(t, ctx, scenario.Shipped(t), old)
 	_, err := p.alice.CLI(ctx, scenario.AdminPassword+"\n", "config", "push", "default", "--files", "off", "--read-receipts", "off",
 		"--room", "Rest", "--network-room", "All", "--admin-password-file", "-")
@@ -28,10 +28,10 @@ func TestOldNodeTakesANewPolicy(t *testing.T) {
 	}
 }
 
-// Both releases take a version that pins the archive user's key and has a history and a TAK profile.
+// All releases take a version that pins the archive user's key and has a history and a TAK profile.
 func TestReleasesTakeAPolicyOfSeveralAdmins(t *testing.T) {
 	t.Parallel()
-	for _, r := range []release{release1, release2} {
+	for _, r := range releases {
 		t.Run(r.name, func(t *testing.T) {
 			t.Parallel()
 			old := r.program(t)

@@ -15,9 +15,9 @@ import (
 // folder that has a group.
 func TestOldNodeInAGroup(t *testing.T) {
 	t.Parallel()
+	old, now := Old(t), scenario.Shipped(t)
 	ctx, cancel := withLimit(t)
 	defer cancel()
-	old, now := Old(t), scenario.Shipped(t)
 	p := newPair(t, ctx, now, old)
 	var group wire.Room
 	must(t, p.alice.API.Do(ctx, "POST", "/v1/rooms", wire.NewRoom{RoomSettings: wire.RoomSettings{Title: new("Convoy")}, Group: true, Members: []string{"bob"}}, &group))
@@ -71,10 +71,10 @@ func TestOldNodeInAGroup(t *testing.T) {
 	inGroup()
 }
 
-// Release 2 and this tree each create a group. Both members write in both, and get receipts.
-func TestRelease2InAGroup(t *testing.T) {
-	t.Parallel()
-	was, is := release2.program(t), scenario.Shipped(t)
+// A release and this tree each create a group. Both members write in both, and get receipts.
+func TestReleasesInAGroup(t *testing.T) { withGroupReleases(t, writeInGroups) }
+
+func writeInGroups(t *testing.T, was, is string) {
 	ctx, cancel := withLimit(t)
 	defer cancel()
 	p := newPair(t, ctx, is, was)

@@ -14,9 +14,9 @@ import (
 // can be asked again. The old program still opens a folder that has all this.
 func TestOldNodeAndRemarks(t *testing.T) {
 	t.Parallel()
+	old, now := Old(t), scenario.Shipped(t)
 	ctx, cancel := withLimit(t)
 	defer cancel()
-	old, now := Old(t), scenario.Shipped(t)
 	p := newPair(t, ctx, now, old)
 	do := func(s side, path string, body any) (m wire.Message) {
 		t.Helper()

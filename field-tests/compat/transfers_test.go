@@ -13,9 +13,10 @@ import (
 // node holds them, although the old one knows nothing of that.
 func TestOldNodeAndSteering(t *testing.T) {
 	t.Parallel()
+	was := Old(t)
 	ctx, cancel := withLimit(t)
 	defer cancel()
-	p := newPair(t, ctx, scenario.Shipped(t), Old(t))
+	p := newPair(t, ctx, scenario.Shipped(t), was)
 	now, old := p.alice, p.bob
 	data := make([]byte, 12<<20)
 	rand.NewChaCha8([32]byte{15}).Read(data)
