@@ -30,6 +30,16 @@ func TestMain(m *testing.M) {
 	}))
 }
 
+// Limits on delay, in real time. They need a machine that is otherwise idle, as in make field.
+const (
+	maxRelayedDelay    = 250 * time.Millisecond // p95 over two hops of 75 ms
+	maxHealingGap      = 3 * time.Second        // silence after the relay is lost
+	maxDelayBesideFile = 400 * time.Millisecond // p95 at 64 kb/s, during a file transfer
+	maxFlashDelay      = 3 * time.Second        // a FLASH message beside that speech and file
+	maxFirstSpeech     = 10 * time.Second       // until speech is heard, if links must be opened first
+	maxNextSpeech      = 500 * time.Millisecond // the same after a silence, with the links still open
+)
+
 // A unit is nodes on one radio. The first talks, the last listens, and those
 // between are the program as it is shipped.
 type unit struct {
@@ -166,10 +176,13 @@ func (u *unit) listen(what string, d time.Duration) (share float64, p95, gap tim
 	return share, p95, gap
 }
 
-// report records a delay if the story runs as a benchmark.
-func (u *unit) report(d time.Duration, unit string) {
+// checkDelay fails a test if the delay is above its limit. A benchmark reports the delay instead.
+func (u *unit) checkDelay(metric string, got, limit time.Duration) {
+	u.Helper()
 	if b, ok := u.TB.(*testing.B); ok {
-		b.ReportMetric(float64(d.Milliseconds()), unit)
+		b.ReportMetric(float64(got.Milliseconds()), metric)
+	} else if got > limit {
+		u.Errorf("%s = %d, want at most %d", metric, got.Milliseconds(), limit.Milliseconds())
 	}
 }
 
@@ -190,7 +203,7 @@ func voiceOutlivesARelay(t testing.TB) {
 	if share < 0.88 {
 		t.Error("too many frames are lost")
 	}
-	u.report(p95, "p95-ms")
+	u.checkDelay("p95-ms", p95, maxRelayedDelay)
 	relay := "bob"
 	if u.received("carol")-carol > u.received("bob")-bob {
 		relay = "carol"
@@ -198,7 +211,7 @@ func voiceOutlivesARelay(t testing.TB) {
 	u.must(u.world.Cut("air", relay, ""))
 	u.boxes[relay].Kill()
 	_, _, gap := u.listen("the relay is lost", 6*time.Second)
-	u.report(gap, "gap-ms")
+	u.checkDelay("gap-ms", gap, maxHealingGap)
 }
 
 func voiceAndFlashPassAFile(t testing.TB, broadcast string) {
@@ -232,11 +245,11 @@ func voiceAndFlashPassAFile(t testing.TB, broadcast string) {
 	if share < 0.88 {
 		t.Error("too many frames are lost")
 	}
-	u.report(p95, "p95-ms")
+	u.checkDelay("p95-ms", p95, maxDelayBesideFile)
 	rate := (u.received("bob") - before) * 8 / 15
 	took := arrives("contact north", "flash")
 	t.Logf("%d b/s come to the listener in all; FLASH in %v", rate, took.Round(time.Millisecond))
-	u.report(took, "flash-ms")
+	u.checkDelay("flash-ms", took, maxFlashDelay)
 	if rate < 20_000 {
 		t.Error("the voice keeps the file out")
 	}
@@ -256,7 +269,7 @@ func voiceCrossesABroadcastChannel(t testing.TB) {
 	}
 	first := u.speak()
 	t.Logf("heard %v after the join", first)
-	u.report(first, "first-ms")
+	u.checkDelay("first-ms", first, maxFirstSpeech)
 	if share, _, _ := u.listen("through a relay", 10*time.Second); share < 0.8 {
 		t.Error("too many frames are lost")
 	}
@@ -278,6 +291,6 @@ func netWakesIdleRadios(t testing.TB) {
 	}
 	bytes, second := u.received("bob")-before, u.speak()
 	t.Logf("heard %v after the join; %d B to the relay in 100 s of silence; then heard after %v", first, bytes, second)
-	u.report(first, "first-ms")
-	u.report(second, "second-ms")
+	u.checkDelay("first-ms", first, maxFirstSpeech)
+	u.checkDelay("second-ms", second, maxNextSpeech)
 }
