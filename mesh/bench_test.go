@@ -14,11 +14,10 @@ import (
 
 // BenchmarkShellForward1KB moves bundles of 1 KB from one agent to another
 // over a link and stores in memory: what the agent itself costs, without disk
-// and transport. 16 clients submit, each bundle alone.
+// and transport. 16 clients submit, each bundle alone. It fails if a bundle is lost.
 func BenchmarkShellForward1KB(b *testing.B) {
 	const batch = 5000
 	var took time.Duration
-	lost := 0
 	n := uint64(0)
 	for b.Loop() {
 		x, y := startNode(b, 1, meshtest.NewStore(1), nil), startNode(b, 2, meshtest.NewStore(2), nil)
@@ -52,11 +51,9 @@ func BenchmarkShellForward1KB(b *testing.B) {
 			seen[wait(b, got, func(mesh.Arrived) bool { return true }).ID] = true
 		}
 		took += time.Since(begin)
-		lost += batch - len(seen)
 		cut()
 		x.stop()
 		y.stop()
 	}
 	b.ReportMetric(float64(batch*b.N)/took.Seconds(), "bundles/s")
-	b.ReportMetric(float64(lost), "lost")
 }

@@ -16,7 +16,7 @@ const (
 )
 
 // BenchmarkForward1KB moves 5,000 bundles of 1 KiB from one process to another
-// over loopback.
+// over loopback. It fails if a bundle is lost.
 //
 // Live: both are in contact while 16 clients submit; time runs from the first
 // submission to the last arrival. Backlog: everything is submitted while the
@@ -44,26 +44,23 @@ func benchForward(b *testing.B, way func(context.Context, *Pair, *Load) (figures
 	var sum figures
 	seed := uint64(0)
 	runs := 0
-	lost := 0
 	for b.Loop() {
 		seed++
-		f, gone := forwardOnce(b, way, seed)
+		f := forwardOnce(b, way, seed)
 		sum.took, sum.submit, sum.cpu, sum.fsyncs = sum.took+f.took, sum.submit+f.submit, sum.cpu+f.cpu, sum.fsyncs+f.fsyncs
 		sum.rss = max(sum.rss, f.rss)
-		lost += gone
 		runs++
 	}
 	bundles := float64(runs * forwardBundles)
 	b.ReportMetric(bundles/sum.took.Seconds(), "bundles/s")
 	b.ReportMetric(bundles/sum.submit.Seconds(), "submits/s")
-	b.ReportMetric(float64(lost), "lost")
 	b.ReportMetric(sum.rss, "rss-MB")
 	b.ReportMetric(float64(sum.fsyncs)/float64(runs), "fsyncs")
 	b.ReportMetric(float64(sum.cpu.Microseconds())/bundles, "cpu-us")
 }
 
 // forwardOnce makes a fresh pair and moves one load over it.
-func forwardOnce(b *testing.B, way func(context.Context, *Pair, *Load) (figures, error), seed uint64) (figures, int) {
+func forwardOnce(b *testing.B, way func(context.Context, *Pair, *Load) (figures, error), seed uint64) figures {
 	b.Helper()
 	ctx, cancel := context.WithTimeout(b.Context(), forwardLimit)
 	defer cancel()
@@ -89,7 +86,7 @@ func forwardOnce(b *testing.B, way func(context.Context, *Pair, *Load) (figures,
 	if err := p.Stop(); err != nil {
 		b.Fatal(err)
 	}
-	return f, l.Lost()
+	return f
 }
 
 // measured adds what both processes spent on a run.

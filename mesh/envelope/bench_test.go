@@ -29,7 +29,6 @@ func BenchmarkMessageWire(b *testing.B) {
 	if len(m.header) != sampleHeaderSize {
 		b.Fatalf("sample header has %d bytes", len(m.header))
 	}
-	b.ReportMetric(float64(len(m.header)+sampleHopSize), "header-B")
 	b.ReportMetric(float64(len(m.payload)), "sealed-B")
 	b.ReportMetric(float64(len(m.header)+sampleHopSize+len(m.payload)), "air-B")
 }

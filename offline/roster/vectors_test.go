@@ -232,5 +232,4 @@ func BenchmarkStart(b *testing.B) {
 			b.Fatal("users are missing")
 		}
 	}
-	b.ReportMetric(float64(len(payloads)), "objects/op")
 }

@@ -35,9 +35,9 @@ const (
 // an emulated half-duplex radio without loss, from the call that submits it to
 // its durable arrival at the far node, one every 10 s, while bulk of 2 KiB
 // bundles (ROUTINE) fills the link. The aims for p99 are 1, 0.5 and 0.25 s.
+// It fails if a FLASH bundle is lost.
 //
 //	p50-s, p99-s, max-s     of the samples
-//	samples                 that arrived; less than were sent fails
 //	bulk-%                  bulk payload in per cent of the link's bits, before
 //	                        any FLASH
 //	goodput-%               the same beside FLASH, whose own payload is not in it
@@ -154,7 +154,6 @@ func flash(b *testing.B, profile string, rate float64) {
 			b.ReportMetric(took[int(q*float64(len(took)-1)+0.5)].Seconds(), name)
 		}
 	}
-	b.ReportMetric(float64(len(took)), "samples")
 	b.ReportMetric(share(begin, middle), "bulk-%")
 	b.ReportMetric(share(middle, end), "goodput-%")
 }

@@ -26,7 +26,6 @@ const packageRate = 256_000 // bit/s of one channel for both directions
 //
 //	total-s   from the upload to the checked download
 //	linked-s  of these, with the link up
-//	ideal-s   that the package's bytes alone take at that rate
 //	air-x     Ethernet bytes of both directions for each byte of the package
 func BenchmarkTAKPackage(b *testing.B) {
 	for _, c := range []struct {
@@ -98,7 +97,6 @@ func sendPackage(b *testing.B, size int, cut time.Duration) {
 	sent, got := world.Bytes("a", "air")
 	b.ReportMetric(took.Seconds(), "total-s")
 	b.ReportMetric((took - 2*cut).Seconds(), "linked-s")
-	b.ReportMetric(float64(data.Len())*8/packageRate, "ideal-s")
 	b.ReportMetric(float64(sent-sent0+got-got0)/float64(data.Len()), "air-x")
 }
 
