@@ -28,9 +28,9 @@ TEST  = sh .ci/test
 # The timeout only ends a hang: a background stage may have to wait for the whole foreground.
 SUITE = env OUTRIDER_FUZZ=$(FUZZ) $(TEST) -timeout 70m $$(sh .ci/packages $@)
 
-.PHONY: build install uninstall run test check setup help field field-short bench figures screenshots soak shake \
-	release packages source-bundle clean go programs fmt vet arm staticcheck page repo unit race fuzz fips sim weeks \
-	demonstration scenario processes kills browser realtime video attack lan artifacts boards debian
+.PHONY: build install uninstall run test gate test-all check setup help field field-short bench figures screenshots soak shake \
+	release packages source-bundle clean go programs fmt vet arm staticcheck page repo released quick stories unit race fuzz fips sim weeks \
+	demonstration scenario processes kills browser realtime attack lan artifacts boards debian
 
 build: go
 	@mkdir -p bin
@@ -53,10 +53,11 @@ help:
 	@echo 'make                build bin/outrider'
 	@echo 'make install        install the program below PREFIX (/usr/local); make uninstall removes it'
 	@echo 'make run            build, then show three nodes at work and a squad on one radio channel; stays up until Ctrl-C'
-	@echo 'make test           set-up, format, vet, JavaScript, repository, the tests of all packages, the demonstration'
-	@echo 'make check          the checks that start no node process: make test with staticcheck, race, fuzz, FIPS and simulation'
+	@echo 'make test           the quick tests of all packages; after a change, only those that it affects'
+	@echo 'make gate           what CI runs (.ci/run): make test, linters, released names, and a few stories with whole nodes'
+	@echo 'make test-all       all stages, about an hour (also: make field-short); field-tests/README.md lists them, each a target of its own'
+	@echo 'make check          the stages of test-all that start no node process'
 	@echo 'make bench BENCH=x  Go benchmarks whose name matches x, such as Contact or Idle/lan; RUNS=5 | sh .ci/median for medians'
-	@echo 'make field-short    all that CI runs; field-tests/README.md lists its stages, each a target of its own'
 	@echo 'make field          all field tests, hours: also every race test, crowds on one wire, updates of the service, voice over radios'
 	@echo 'make figures FROM=f record the output of make bench in FIGURES.md'
 	@echo 'make screenshots    retake the pictures of README and handbook'
@@ -75,23 +76,44 @@ run: build bin/nats-server
 	@exec bin/demo -bin bin/outrider
 
 setup: go
-	$(STAGE) set-up sh .ci/setup
+	$(STAGE) set-up sh .ci/setup $(SCOPE)
 
 # Compiled before any test's deadline runs.
 programs: go
 	$(STAGE) programs sh -c '$(GO) list -export ./node/outrider >/dev/null && make -s bin/nats-server'
 
-test: go
-	@rm -rf bin/logs && sh .ci/setup unit && $(MAKE) -s programs
-	@FUZZ= GOGC=400 bash .ci/stages 'unit+demonstration video' 'fmt vet page repo'
+# The tiers. In each, the compiler, the analysers and the simulations trade memory for time.
+test gate check test-all: export GOGC := 400
 
+test: go
+	@rm -rf bin/logs && sh .ci/stage set-up sh .ci/setup test
+	@bash .ci/stages 'quick' ''
+
+# What .ci/run runs. It goes on after a failure of make test, and its summary lists both.
+gate: go
+	@$(MAKE) --no-print-directory test; tested=$$?; \
+	$(MAKE) -s -j setup programs SCOPE=gate && \
+	SHORT=-short FUZZ= bash .ci/stages 'stories' 'fmt vet page repo released staticcheck' && exit $$tested
+
+test-all: go
+	@rm -rf bin/logs && $(MAKE) -s -j setup programs
+	@bash .ci/stages 'unit processes+browser realtime weeks+debian race boards' 'fmt vet page repo released staticcheck artifacts fips sim' attack
+
+field-short: test-all
+
+# The part of test-all that starts no node process.
 check: go
 	@rm -rf bin/logs && $(MAKE) -s setup programs
-	@bash .ci/stages 'unit race' 'fmt vet staticcheck page repo arm fips sim'
+	@bash .ci/stages 'unit race' 'fmt vet staticcheck page repo released arm fips sim'
 
-field-short: go
-	@rm -rf bin/logs && $(MAKE) -s -j setup programs
-	@bash .ci/stages 'unit processes+browser realtime weeks+debian race boards' 'fmt vet page repo staticcheck artifacts fips sim' attack
+# The short form of unit. Go's test cache skips the packages that no change affects.
+quick: go
+	$(STAGE) $@ env OUTRIDER_TEST_CACHE=1 $(TEST) -short -timeout 30m -p 5 $$(sh .ci/packages unit)
+
+# The short form of the stages with whole nodes.
+stories: programs
+	$(STAGE) $@ env KILLS=10 MODEL_SEEDS=4 $(TEST) -timeout 30m -p 3 \
+		-run "^($$(awk '/^\./ { print $$2 }' .ci/stories | paste -sd '|'))\$$" $$(awk '/^\./ && !seen[$$1]++ { print $$1 }' .ci/stories)
 
 fmt:
 	$(STAGE) $@ sh .ci/format
@@ -109,8 +131,9 @@ staticcheck: go
 page:
 	$(STAGE) $@ sh .ci/page/check
 
-repo weeks: go
-	$(STAGE) $@ $(SUITE)
+# The stage released compares exported names, routes, commands and flags with each release.
+repo released weeks: go
+	$(STAGE) $@ $(SUITE) $(SHORT)
 
 sim: go
 	$(STAGE) $@ env SIM_SEEDS=120 $(SUITE)
@@ -128,10 +151,6 @@ browser: programs
 # Speech and video need the processor on time; floods and crowds take all of it.
 realtime attack lan: programs
 	$(STAGE) $@ $(SUITE) -p 1
-
-# The part of realtime that needs no browser.
-video: go
-	$(STAGE) $@ $(TEST) -shuffle=on ./media/rtc
 
 race: programs
 	$(STAGE) $@ sh .ci/race
@@ -165,7 +184,7 @@ scenario: processes
 
 # New long tests go here. The summary fails if a stage has.
 field: go
-	-@$(MAKE) --no-print-directory -k field-short lan
+	-@$(MAKE) --no-print-directory -k test-all lan
 	-$(STAGE) field-race sh .ci/race all
 	-$(STAGE) field-attack env ATTACK=long $(TEST) -timeout 0 ./field-tests/attack
 	-$(STAGE) field-kills env KILLS=1000 $(TEST) -timeout 0 ./field-tests/faults/...

@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"outrider/field-tests/tier"
 	"outrider/mesh"
 	"outrider/mesh/blob"
 	"outrider/mesh/cla"
@@ -131,6 +132,7 @@ func TestLiarIsNamedAndCostsOnePart(t *testing.T) {
 // Whatever ends a contact, and whichever way the rest takes, what was written stays and
 // less than one leaf goes again.
 func TestCutAnywhere(t *testing.T) {
+	tier.Sweep(t)
 	const size = 3*blob.LeafSize + 700
 	for _, how := range []string{"cut", "sender killed", "reader killed", "another neighbour", "nine days"} {
 		for frames, whole := 0, false; !whole; frames++ {

@@ -9,6 +9,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"outrider/field-tests/tier"
 	"outrider/mesh"
 	"outrider/mesh/blob"
 	"outrider/mesh/bundle"
@@ -72,6 +73,7 @@ func complete(n *testNode, d blob.Descriptor) func() bool {
 }
 
 func TestChannelRelaysALargeFileOnDemand(t *testing.T) {
+	tier.Sweep(t)
 	synctest.Test(t, func(t *testing.T) {
 		e := newEther(t)
 		e.chain = true

@@ -9,6 +9,7 @@ import (
 	"sync"
 	"testing"
 
+	"outrider/field-tests/tier"
 	"outrider/field-tests/wait"
 	"outrider/node/api/wire"
 )
@@ -60,6 +61,7 @@ func TestCursorSurvivesRestartsAndDeletion(t *testing.T) {
 }
 
 func TestEchoBotAnswersEveryMessageOnce(t *testing.T) {
+	tier.Slow(t)
 	t.Parallel()
 	dir := t.TempDir()
 	program, cursor := filepath.Join(dir, "echobot"), filepath.Join(dir, "cursor")

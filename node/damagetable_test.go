@@ -15,6 +15,7 @@ import (
 	"testing"
 	"time"
 
+	"outrider/field-tests/tier"
 	"outrider/mesh/identity"
 	"outrider/node/admin"
 	"outrider/node/config"
@@ -290,6 +291,7 @@ func (r *running) readsFile() bool {
 // TestDamageTable damages each kind of file in each way and uses the node. CI
 // tries one way for each kind; OUTRIDER_DAMAGE=all (make field) tries all.
 func TestDamageTable(t *testing.T) {
+	tier.Sweep(t)
 	t.Parallel()
 	type damaged struct{ row, how int }
 	var cases []damaged

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"outrider/field-tests/idp"
+	"outrider/field-tests/tier"
 	"outrider/field-tests/wait"
 	"outrider/mesh/identity"
 	"outrider/node/api/wire"
@@ -173,6 +174,7 @@ func (r *running) finishSignOn(s wire.SignOn, password string) (wire.Session, er
 }
 
 func TestA15SingleSignOnWithOfflineGrace(t *testing.T) {
+	tier.Needs(t, "oidc-provider")
 	t.Parallel()
 	provider, stop := idp.Start(t, "..")
 	s, link := newSquad(t)

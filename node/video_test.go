@@ -12,6 +12,7 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"outrider/field-tests/tier"
 	"outrider/field-tests/wait"
 	"outrider/node/api"
 	"outrider/node/api/wire"
@@ -114,6 +115,7 @@ func (d takDevice) videoURLs(t *testing.T) (urls []string) {
 }
 
 func TestRTSPVideoForTAKClients(t *testing.T) {
+	tier.Needs(t, "ffmpeg")
 	cfg := withBridge(t)
 	cfg.ATAK.ListenEnroll, cfg.Calls.Cameras, cfg.Calls.RTSP = freeAddr(t), true, freeAddr(t)
 	home, _, _ := founded(t)

@@ -12,6 +12,7 @@ import (
 	"strings"
 	"testing"
 
+	"outrider/field-tests/tier"
 	"outrider/mesh/blob"
 	"outrider/store"
 	"outrider/store/internal/vfs"
@@ -320,6 +321,7 @@ func TestBlobFilesAreClosed(t *testing.T) {
 // The power is cut at every change of the disk: whatever Have claims can be
 // read, and what was claimed before the cut still is.
 func TestBlobPowerCut(t *testing.T) {
+	tier.Sweep(t)
 	if lost, err := cutBlobsEverywhere(t, func(d *storetest.Disk) vfs.FS { return d }); err != nil || lost != 0 {
 		t.Fatalf("%d synced leaves lost, %v", lost, err)
 	}

@@ -10,6 +10,7 @@ import (
 	"slices"
 	"testing"
 
+	"outrider/field-tests/tier"
 	"outrider/mesh/bundle"
 	"outrider/mesh/identity"
 	"outrider/store"
@@ -260,6 +261,7 @@ func (d tightDisk) Free(dir string) (uint64, error) {
 // Damage costs no more on a full disk than on one with room, and what the store has
 // shown meanwhile is what it goes on with.
 func TestDamagedIndexOnFullDisk(t *testing.T) {
+	tier.Sweep(t)
 	made := newWorn(t)
 	change := func(f func(middle []byte)) func(string) error {
 		return func(path string) error {

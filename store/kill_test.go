@@ -12,6 +12,7 @@ import (
 	"strings"
 	"testing"
 
+	"outrider/field-tests/tier"
 	"outrider/store"
 )
 
@@ -72,6 +73,7 @@ func moment(r *rand.Rand) int {
 // A node is killed at any moment: the store opens again, and everything it
 // has acknowledged is there.
 func TestKill(t *testing.T) {
+	tier.Sweep(t)
 	program, err := os.Executable()
 	if err != nil {
 		t.Fatal(err)
@@ -117,6 +119,7 @@ func killMany(t *testing.T, program string, times int, env []string) (lost int, 
 // it, and written only by msync; other files are storetest.Volatile. Without
 // syncs, the same test must find losses of each kind.
 func TestPowerCut(t *testing.T) {
+	tier.Sweep(t)
 	program := buildPowerCut(t)
 	t.Run("synced", func(t *testing.T) {
 		lost, p := killMany(t, program, kills(t), []string{volatileEnv + "=1"})

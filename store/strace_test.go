@@ -10,6 +10,8 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+
+	"outrider/field-tests/tier"
 )
 
 // What must be seen before the child acknowledges a step, in this order:
@@ -32,6 +34,7 @@ var wantedBefore = [][]string{
 // The system calls of a process show that it syncs, and that it does so before
 // it acknowledges.
 func TestSyncBeforeAcknowledge(t *testing.T) {
+	tier.Needs(t, "strace")
 	missing := missingSyncs(t, traceSteps(t))
 	for _, m := range missing {
 		t.Error(m)
@@ -40,6 +43,7 @@ func TestSyncBeforeAcknowledge(t *testing.T) {
 
 // Without syncs the same check must complain of every step.
 func TestSyncBeforeAcknowledgeControl(t *testing.T) {
+	tier.Needs(t, "strace")
 	missing := missingSyncs(t, traceSteps(t, noSyncEnv+"=1"))
 	if len(missing) != len(wantedBefore) {
 		t.Fatalf("%d steps found wanting of %d that did not sync: the test proves nothing", len(missing), len(wantedBefore))

@@ -12,6 +12,8 @@ import (
 	"path/filepath"
 	"testing"
 	"time"
+
+	"outrider/field-tests/tier"
 )
 
 func must[T any](v T, err error) T {
@@ -94,6 +96,7 @@ func TestCertificatesOfEarlierReleasesAreRead(t *testing.T) {
 
 // pytak reads key stores with this library. Debian 12 has version 38, which limits an OID's arcs to 28 bits.
 func TestDebiansPythonReadsTheKeyStore(t *testing.T) {
+	tier.Needs(t, "python3")
 	for _, arc := range oidCredential {
 		if arc >= 1<<28 {
 			t.Errorf("arc %d is too large", arc)

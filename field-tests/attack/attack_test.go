@@ -30,7 +30,7 @@ var allowed = map[string]float64{
 	"socket": 500, "socket/requests": 500, "metrics": 100, "metrics/requests": 100,
 }
 
-// form is how long the rows last: the short one is part of make field-short, the
+// form is how long the rows last: the short one is part of make test-all, the
 // long one is asked for by ATTACK=long. Only the long one judges throughput, which
 // needs a quiet machine.
 type form struct {

@@ -9,6 +9,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"outrider/field-tests/tier"
 )
 
 func TestRoundTrip(t *testing.T) {
@@ -50,6 +52,7 @@ func TestRoundTrip(t *testing.T) {
 
 // What we write is a capture to others too.
 func TestTcpdumpReadsIt(t *testing.T) {
+	tier.Needs(t, "tcpdump")
 	frame := make([]byte, 60)
 	copy(frame, []byte{0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 2, 0, 0, 0, 0, 1, 0x88, 0xb5}) // IEEE local experimental
 	var b bytes.Buffer

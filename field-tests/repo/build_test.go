@@ -11,6 +11,8 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+
+	"outrider/field-tests/tier"
 )
 
 // command runs a program in dir with further environment, and fails the test
@@ -48,6 +50,7 @@ func unplugged(t *testing.T, dir string, env []string, name string, args ...stri
 // empty module cache. Only compiled parts may be shared with this machine,
 // and with FIELD=long not even those.
 func TestBundleBuildsUnplugged(t *testing.T) {
+	tier.Slow(t)
 	top, work := root(t), t.TempDir()
 	archive := filepath.Join(work, "source.tar.gz")
 	stamp := []string{"VERSION=9.8.7", "GO=go"}
@@ -194,7 +197,7 @@ func TestMissingOrOldGoIsNamedInOneLine(t *testing.T) {
 // Every stage begins with the check of Go, so that its line comes first.
 func TestEveryStageChecksGoFirst(t *testing.T) {
 	dir := fakeGo(t, "echo go version go1.19.8 linux/amd64")
-	for _, target := range []string{"build", "run", "test", "check", "release", "source-bundle", "field", "bench", "soak"} {
+	for _, target := range []string{"build", "run", "test", "gate", "test-all", "field-short", "check", "release", "source-bundle", "field", "bench", "soak"} {
 		cmd := exec.Command("make", "--no-print-directory", target)
 		cmd.Dir = root(t)
 		cmd.Env = append(os.Environ(), "PATH="+dir+":/usr/bin:/bin", "MAKEFLAGS=", "VERSION=1")
@@ -230,6 +233,7 @@ func TestStageFailsAndCounts(t *testing.T) {
 
 // The nftables lines of the port table are loaded where they can do no harm.
 func TestFirewallLinesAreNftables(t *testing.T) {
+	tier.Needs(t, "nft")
 	bin := filepath.Join(t.TempDir(), "outrider")
 	command(t, root(t), []string{"CGO_ENABLED=0"}, "go", "build", "-ldflags", "-s -w", "-o", bin, "./node/outrider")
 	script := `set -e

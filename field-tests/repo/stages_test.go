@@ -1,26 +1,16 @@
 package repo
 
 import (
+	"errors"
+	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
+	"time"
 )
-
-func TestEveryPackageHasOneStage(t *testing.T) {
-	stages := map[string][]string{}
-	for _, stage := range strings.Fields("unit processes browser realtime weeks repo sim attack install lan live") {
-		for _, dir := range strings.Fields(command(t, root(t), nil, "sh", ".ci/packages", stage)) {
-			stages[dir] = append(stages[dir], stage)
-		}
-	}
-	for _, p := range packages(t) {
-		if got := stages["./"+short(p.ImportPath)]; len(p.TestGoFiles)+len(p.XTestGoFiles) > 0 && len(got) != 1 {
-			t.Errorf("%s is in the stages %q", p.ImportPath, got)
-		}
-	}
-}
 
 func TestAFailureStopsNoOtherStage(t *testing.T) {
 	for _, c := range []struct {
@@ -40,46 +30,48 @@ func TestAFailureStopsNoOtherStage(t *testing.T) {
 	}
 }
 
-func TestATestProgramIsLinkedAgainOnlyAfterAChange(t *testing.T) {
-	work, cache := t.TempDir(), t.TempDir()
+// The result cache depends on how .ci/exec starts a test program, which go test does not document.
+func TestOnlyAffectedTestsRunAgain(t *testing.T) {
+	work := t.TempDir()
+	written := time.Now().Add(-time.Hour) // go test does not cache a result whose inputs are new
 	write := func(name, content string) {
 		t.Helper()
-		if err := os.MkdirAll(filepath.Dir(filepath.Join(work, name)), 0o755); err != nil {
-			t.Fatal(err)
-		}
-		if err := os.WriteFile(filepath.Join(work, name), []byte(content), 0o644); err != nil {
-			t.Fatal(err)
-		}
-	}
-	env := []string{"GOCACHE=" + strings.TrimSpace(command(t, work, nil, "go", "env", "GOCACHE")), "XDG_CACHE_HOME=" + cache}
-	run := func(want string, flags ...string) os.FileInfo {
-		t.Helper()
-		args := append([]string{filepath.Join(root(t), ".ci/test"), "-v", "."}, flags...)
-		if out := command(t, work, env, "sh", args...); !strings.Contains(out, want) {
-			t.Fatalf("want %q:\n%s", want, out)
-		}
-		kept, _ := filepath.Glob(filepath.Join(cache, "outrider/linked/*/sample.test/*"))
-		if len(kept) != 1 {
-			t.Fatalf("kept programs: %q", kept)
-		}
-		info, err := os.Stat(kept[0])
+		path := filepath.Join(work, name)
+		written = written.Add(time.Second)
+		err := errors.Join(os.MkdirAll(filepath.Dir(path), 0o755), os.WriteFile(path, []byte(content), 0o644), os.Chtimes(path, written, written))
 		if err != nil {
 			t.Fatal(err)
 		}
-		return info
 	}
-	// The change is two imports away, and leaves the code of the importers as it was.
-	inner := func(word string) {
-		write("inner/inner.go", "package inner\n\nvar Suffix string\n\n//go:noinline\nfunc Word() string { return \""+word+"\" + Suffix }\n")
+	wantRun := func(step, cache string, want ...string) {
+		t.Helper()
+		env := []string{"OUTRIDER_TEST_CACHE=" + cache, "OUTRIDER_FUZZ="}
+		out := command(t, work, env, "sh", filepath.Join(root(t), ".ci/test"), "./...")
+		var got []string
+		for line := range strings.Lines(out) {
+			if fields := strings.Fields(line); len(fields) >= 3 && fields[0] == "ok" && fields[2] != "(cached)" {
+				got = append(got, strings.TrimPrefix(fields[1], "sample/"))
+			}
+		}
+		if !slices.Equal(got, want) {
+			t.Fatalf("%s: ran %q, want %q\n%s", step, got, want, out)
+		}
+	}
+	// The folder's name makes the programs differ from those of earlier runs.
+	library := func(word string) string {
+		return fmt.Sprintf("package library\n\n//go:noinline\nfunc Word() string { return %q }\n", word+work)
 	}
 	write("go.mod", "module sample\n")
-	write("outer/outer.go", "package outer\n\nimport \"sample/inner\"\n\n//go:noinline\nfunc Word() string { return inner.Word() }\n")
-	write("sample_test.go", "package sample\n\nimport (\"testing\"; \"sample/outer\")\n\nfunc TestWord(t *testing.T) { t.Log(outer.Word()) }\n")
-	inner("first")
-	if before, after := run("first"), run("first"); !after.ModTime().Equal(before.ModTime()) {
-		t.Error("an unchanged program was linked again")
-	}
-	inner("other")
-	run("other")
-	run("other-flag", "-ldflags", "-X sample/inner.Suffix=-flag")
+	write("library/library.go", library("first"))
+	write("importer/a_test.go", "package importer\n\nimport (\"testing\"; \"sample/library\")\n\nfunc TestA(t *testing.T) { t.Log(library.Word()) }\n")
+	write("reader/a_test.go", fmt.Sprintf("package reader\n\nimport (\"os\"; \"testing\")\n\nfunc TestA(t *testing.T) { t.Log(%q); t.Log(os.ReadFile(\"input\")) }\n", work))
+	write("reader/input", "first")
+
+	wantRun("without the cache", "", "importer", "reader")
+	wantRun("first run", "1", "importer", "reader")
+	wantRun("no change", "1")
+	write("library/library.go", library("other"))
+	wantRun("changed library", "1", "importer")
+	write("reader/input", "other")
+	wantRun("changed input file", "1", "reader")
 }

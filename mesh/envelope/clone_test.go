@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"testing"
 	"time"
+
+	"outrider/field-tests/tier"
 )
 
 // A device restored from a snapshot sends two messages with one identity.
@@ -100,6 +102,7 @@ func TestForgetDropsTheKeyOfABurnedMessage(t *testing.T) {
 // everything the vault holds then. Who recorded the epoch's start and gets the prekey
 // it was made for makes the chains again: the prekey's end is the message's.
 func TestUsedKeysAreGone(t *testing.T) {
+	tier.Sweep(t)
 	w := newWorld(t)
 	alice, bob := w.node('a', 1), w.node('b', 1)
 	e := alice.start(bob)

@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"outrider/field-tests/tier"
 	"outrider/mesh/identity"
 )
 
@@ -348,6 +349,7 @@ func TestShareIsSigned(t *testing.T) {
 }
 
 func TestWhoFloodsAGroupLosesTheirOwnEpochs(t *testing.T) {
+	tier.Sweep(t)
 	c := newCompany(t, 3)
 	honest, flooder, reader := c.all[0], c.all[1], c.all[2]
 	first := c.change(honest, 0, 0)

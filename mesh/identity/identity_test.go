@@ -10,6 +10,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"outrider/field-tests/tier"
 )
 
 func TestChainsHold(t *testing.T) {
@@ -74,6 +76,7 @@ func TestSizes(t *testing.T) {
 // TestBitFlips changes every bit of every chain and of the root record's
 // first and last parts: none may still be accepted.
 func TestBitFlips(t *testing.T) {
+	tier.Sweep(t)
 	n := newNetwork(t, "eagle")
 	for name, c := range n.chains {
 		raw := c.Marshal()

@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"outrider/field-tests/tier"
 	"outrider/mesh/sim/trace"
 )
 
@@ -105,6 +106,7 @@ func TestPlay(t *testing.T) {
 
 // Where contacts are rare, long messages arrive nearly as with MaxProp, for far fewer bytes.
 func TestSparseCrowd(t *testing.T) {
+	tier.Sweep(t)
 	tr := crowd(t, 120, 3*time.Hour, 3)
 	o := Options{Rate: 250_000, TTL: time.Hour, Seed: 1}
 	r, peer := Play(context.Background(), tr, tr.Draw(1), o), playMaxProp(tr, tr.Draw(1), o)

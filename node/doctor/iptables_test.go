@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"outrider/field-tests/tier"
 	"outrider/node/config"
 )
 
@@ -13,6 +14,7 @@ import (
 // namespace of its own.
 func saved(t *testing.T, family, script string) *ruleset {
 	t.Helper()
+	tier.Needs(t, "iptables")
 	tool := map[string]string{"ip": "iptables-legacy-save", "ip6": "ip6tables-legacy-save"}[family]
 	// In two steps: the files in /proc/net belong to whoever is root when the network is made.
 	cmd := exec.Command("unshare", "-r", "unshare", "-n", "sh", "-ec", script+"\n"+tool)

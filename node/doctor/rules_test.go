@@ -7,6 +7,8 @@ import (
 	"os/exec"
 	"strings"
 	"testing"
+
+	"outrider/field-tests/tier"
 )
 
 func mustAddr(s string) netip.AddrPort { return netip.MustParseAddrPort(s) }
@@ -20,6 +22,7 @@ func compiled(t *testing.T, lines ...string) *ruleset {
 // compiledBy is compiled after a shell script.
 func compiledBy(t *testing.T, script string, lines ...string) *ruleset {
 	t.Helper()
+	tier.Needs(t, "nft")
 	nft, err := exec.LookPath("nft")
 	if err != nil {
 		if nft, err = exec.LookPath("/usr/sbin/nft"); err != nil {

@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"outrider/field-tests/tier"
 	"outrider/mesh/identity"
 	"outrider/mesh/identity/kdf"
 	"outrider/node/chat"
@@ -155,6 +156,7 @@ func check(t *testing.T, dir string) (isNew bool, err error) {
 // the disk. Then the earlier password opens everything or the new one does, the
 // sheet does, and the change can be made again.
 func TestKilledWhileThePasswordChanges(t *testing.T) {
+	tier.Needs(t, "strace")
 	strace, err := exec.LookPath("strace")
 	if err != nil {
 		t.Fatal("strace is not installed; run as root: apt-get install strace")

@@ -16,6 +16,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"outrider/field-tests/tier"
 	"outrider/mesh/identity"
 	"outrider/store/keep"
 )
@@ -366,6 +367,7 @@ func TestStateSurvivesKill(t *testing.T) {
 // synced before it takes the old one's place, and the folder after that, all
 // before the change is acknowledged.
 func TestStateIsSynced(t *testing.T) {
+	tier.Needs(t, "strace")
 	strace, err := exec.LookPath("strace")
 	if err != nil {
 		t.Fatal("strace is not installed; run as root: apt-get install strace")

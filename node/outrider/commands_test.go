@@ -15,6 +15,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"outrider/field-tests/tier"
 	"outrider/node/outrider/internal/cli"
 	"outrider/node/outrider/internal/tree"
 )
@@ -32,6 +33,7 @@ var sentence = regexp.MustCompile(`^(and|is|has|of|from|to|node|nodes|page|pages
 // TestNamedCommandsAreAccepted takes every command line that README, the other
 // documents, the page, help texts and messages name, and lets the program read it.
 func TestNamedCommandsAreAccepted(t *testing.T) {
+	tier.Sweep(t)
 	t.Setenv("HOME", t.TempDir())
 	t.Setenv("XDG_RUNTIME_DIR", t.TempDir())
 	t.Setenv("CREDENTIALS_DIRECTORY", t.TempDir())

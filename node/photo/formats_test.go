@@ -9,6 +9,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"outrider/field-tests/tier"
 )
 
 // tool runs a program that .ci/setup installs.
@@ -25,6 +27,7 @@ func tool(t *testing.T, line string) string {
 func save(name string, data []byte) { must(0, os.WriteFile(name, data, 0o600)) }
 
 func TestExiftoolFindsNoLocationInHEICAVIFAndWebP(t *testing.T) {
+	tier.Needs(t, "exiftool")
 	t.Chdir(t.TempDir())
 	save("in.jpg", encode(scene(192, 96), 90))
 	tool(t, "heif-enc -p preset=ultrafast -o a.heic in.jpg")
@@ -85,6 +88,7 @@ func TestOnlyThePictureStaysInAContainer(t *testing.T) {
 }
 
 func TestALocationInsideFramesIsNotSent(t *testing.T) {
+	tier.Needs(t, "ffmpeg")
 	t.Chdir(t.TempDir())
 	save("frame.jpg", photographed(16, 16, 1))
 	tool(t, "ffmpeg -v error -i frame.jpg -c copy a.mov -c copy a.mp4")
@@ -101,6 +105,7 @@ func TestTheWebAppCleansHEIFAsTheNodeDoes(t *testing.T) {
 	for n := range tiled() {
 		files = append(files, tiled()[:n])
 	}
+	must(os.ReadDir("../web/static/photo")) // so that the test cache notices a change of these modules
 	cmd := exec.CommandContext(t.Context(), "node", "--input-type=module", "-e", `
 		import { readFileSync } from 'node:fs';
 		import { strippedHEIF } from '../web/static/photo/heif.mjs';

@@ -8,6 +8,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"outrider/field-tests/tier"
 )
 
 func withCleanFrames(t *testing.T, data []byte) ([]byte, error) {
@@ -22,6 +24,7 @@ func withCleanFrames(t *testing.T, data []byte) ([]byte, error) {
 }
 
 func TestALocationInSEIIsRemovedAndThePicturesStay(t *testing.T) {
+	tier.Needs(t, "ffmpeg")
 	t.Chdir(t.TempDir())
 	const h264 = " -c:v libx264 -g 2 -bsf:v h264_metadata=sei_user_data=086f3693b7b34f2c965321492feee5b8+" + place
 	const h265 = " -c:v libx265 -x265-params log-level=none:pools=none" // it writes its address as user data

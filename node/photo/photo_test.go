@@ -16,6 +16,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"outrider/field-tests/tier"
 )
 
 const place = "+48.1370+011.5750/"
@@ -176,6 +178,7 @@ func TestWithoutFfmpegAVideoLosesItsPlaceAndTheSenderIsTold(t *testing.T) {
 }
 
 func TestVideosOfFfmpegPlayAsBefore(t *testing.T) {
+	tier.Needs(t, "ffmpeg")
 	if _, err := exec.LookPath("ffmpeg"); err != nil {
 		t.Fatal("this test needs ffmpeg: apt-get install ffmpeg")
 	}

@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"outrider/field-tests/tier"
 	"outrider/mesh/blob"
 	"outrider/mesh/bundle"
 	"outrider/mesh/identity"
@@ -135,6 +136,7 @@ func TestReopen(t *testing.T) {
 // The log is cut at every byte: what was committed before is there, whole
 // transactions only, nothing is reported as damage, and writing goes on.
 func TestCutAnywhere(t *testing.T) {
+	tier.Sweep(t)
 	dir := t.TempDir()
 	m := open(t, dir)
 	var ends []int64
@@ -179,6 +181,7 @@ func TestCutAnywhere(t *testing.T) {
 // A rotten byte anywhere costs the transaction it lies in and no other, is
 // reported once, and never makes something up.
 func TestRot(t *testing.T) {
+	tier.Sweep(t)
 	dir := t.TempDir()
 	m := open(t, dir)
 	var ends []int

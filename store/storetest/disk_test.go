@@ -8,6 +8,7 @@ import (
 	"syscall"
 	"testing"
 
+	"outrider/field-tests/tier"
 	"outrider/store/storetest"
 )
 
@@ -52,6 +53,7 @@ func write(t *testing.T, d *storetest.Disk, name, content string, sync bool) {
 
 // What is synced survives; what is not may be there, may not, and may be torn.
 func TestPowerCut(t *testing.T) {
+	tier.Sweep(t)
 	old, fresh := strings.Repeat("o", 1024), strings.Repeat("n", 1024)
 	all := outcomes(t, "/f", func(d *storetest.Disk) {
 		write(t, d, "/f", old, true)

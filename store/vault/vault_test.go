@@ -12,6 +12,7 @@ import (
 
 	"pgregory.net/rapid"
 
+	"outrider/field-tests/tier"
 	"outrider/store/internal/vfs"
 	"outrider/store/storetest"
 	"outrider/store/vault"
@@ -144,6 +145,7 @@ func clone(m map[int][]byte) map[int][]byte {
 // then holds the state before the commit or after it, and after it if Commit
 // had returned.
 func TestPowerCut(t *testing.T) {
+	tier.Sweep(t)
 	lost, err := cutVaultEverywhere(func(d *storetest.Disk) vfs.FS { return d })
 	if err != nil {
 		t.Fatal(err)
@@ -457,6 +459,7 @@ func salvageVault(t *testing.T, d *storetest.Disk, cause error) {
 // held and the anchor of now, also with the key encryption key; what was not
 // can, which shows that the attack works.
 func TestShreddedIsGone(t *testing.T) {
+	tier.Sweep(t)
 	if found := attackVault(t, func(*vault.Vault) {}); found != 0 {
 		t.Fatalf("%d values recovered that were shredded or overwritten", found)
 	}

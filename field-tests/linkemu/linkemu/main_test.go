@@ -13,6 +13,7 @@ import (
 
 	"outrider/field-tests/linkemu"
 	"outrider/field-tests/netns"
+	"outrider/field-tests/tier"
 )
 
 // ctlEnv makes the test binary the command itself, for drivers to call.
@@ -64,6 +65,7 @@ func captureStdout(t *testing.T, f func() error) (string, error) {
 // A whole run: namespaces come, a program starts, a driver looks and changes
 // links, everything goes again.
 func TestRun(t *testing.T) {
+	tier.Needs(t, "sysctl")
 	if err := unix.Mount("tmpfs", "/run", "tmpfs", 0, ""); err != nil { // ours alone, see netns.Main
 		t.Fatal(err)
 	}

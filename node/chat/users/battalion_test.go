@@ -13,6 +13,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"outrider/field-tests/tier"
 	"outrider/mesh/bundle"
 	"outrider/mesh/envelope"
 	"outrider/mesh/envelope/room"
@@ -95,6 +96,7 @@ type letter struct {
 // ROOM_DAY=full plays 500 people on 50 nodes with 1,000 messages, and prints the figures of
 // field-tests/bench/FIGURES.md. ROOM_DAY=100,10,200 plays so many.
 func TestADayOfABattalion(t *testing.T) {
+	tier.Sweep(t)
 	people, nodes, messages := 30, 6, 40
 	if os.Getenv("ROOM_DAY") == "full" {
 		people, nodes, messages = 500, 50, 1000

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"outrider/field-tests/tier"
 	"outrider/mesh/blob"
 	"outrider/mesh/envelope/content"
 	"outrider/mesh/identity"
@@ -247,6 +248,7 @@ func TestChangesReachIntoNoOtherConversation(t *testing.T) {
 
 // Whichever end stops before whichever durable step, the next version arrives whole and once.
 func TestChangesOutliveEveryCrash(t *testing.T) {
+	tier.Sweep(t)
 	first := noise(40_000)
 	second := append(slices.Clone(first), "more"...)
 	for _, lost := range []bool{false, true} {

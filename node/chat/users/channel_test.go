@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"outrider/field-tests/tier"
 	"outrider/mesh/bundle"
 	"outrider/mesh/envelope"
 	"outrider/node/chat/internal/chat"
@@ -166,6 +167,7 @@ func TestUnmarkedBundlesTellRelaysNoKind(t *testing.T) {
 }
 
 func TestReceiptsKeepToTheirShareOfAChannel(t *testing.T) {
+	tier.Sweep(t)
 	inSquad(t, 8, func(t *testing.T, q *squad) {
 		const all, rate = "ABCDEFGH", 9600
 		q.create(false, all[1:])

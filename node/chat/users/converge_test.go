@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"outrider/field-tests/tier"
 	"outrider/mesh/bundle"
 	"outrider/mesh/identity"
 	"outrider/node/chat/history"
@@ -21,6 +22,7 @@ import (
 // and clocks differ. In the end all see the same, and nothing that its own author had seen and
 // replaced. TALK_SEEDS sets how often.
 func TestRemarksConverge(t *testing.T) {
+	tier.Sweep(t)
 	seeds, _ := strconv.Atoi(os.Getenv("TALK_SEEDS"))
 	for seed := range max(seeds, 4) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {

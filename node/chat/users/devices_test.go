@@ -6,6 +6,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"outrider/field-tests/tier"
 	"outrider/mesh/bundle"
 	"outrider/mesh/envelope"
 	"outrider/mesh/envelope/content"
@@ -124,6 +125,7 @@ func TestNewDeviceStartsANewEpoch(t *testing.T) {
 }
 
 func TestUnconfirmedStartIsReplaced(t *testing.T) {
+	tier.Sweep(t)
 	scene(t, func(t *testing.T, p *pair) {
 		s := p.da.session()
 		epoch := func(m chat.Message) envelope.EpochID {

@@ -9,6 +9,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"outrider/field-tests/tier"
 )
 
 // indexValues spares the fake store a scan of all values for each list.
@@ -27,6 +29,7 @@ func (s *fakeStore) indexValues() {
 // The work is counted in rows and values read from the store, at the writer and at a reader,
 // upkeep included. SAVED_FILES sets the larger number; make field runs 5,000.
 func TestAddingASavedFileCostsTheSameAmongMany(t *testing.T) {
+	tier.Sweep(t)
 	many := must(strconv.Atoi(cmp.Or(os.Getenv("SAVED_FILES"), "150")))
 	inNetwork(t, 2, func(t *testing.T, q *squad) {
 		q.create(true, "B")

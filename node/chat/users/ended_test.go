@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"outrider/field-tests/tier"
 	"outrider/node/chat/history"
 	"outrider/node/chat/internal/chat"
 )
@@ -59,6 +60,7 @@ func TestUndeliveredAndEndedIsANoteAtOnce(t *testing.T) {
 // A message that was delivered and not read in its time leaves a line at both
 // ends, for a week.
 func TestUnreadAndEndedIsANote(t *testing.T) {
+	tier.Sweep(t)
 	scene(t, func(t *testing.T, p *pair) {
 		sent, err := p.da.session().Send(t.Context(), chat.Draft{To: with(p.bob.id), Text: "short life", TTL: time.Hour})
 		if err != nil {

@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"outrider/field-tests/tier"
 	"outrider/node/chat/internal/chat"
 )
 
@@ -13,6 +14,7 @@ import (
 // a user of the same node only when its start was opened, after later messages.
 // Both write at once.
 func TestABurstStandsInOrder(t *testing.T) {
+	tier.Sweep(t)
 	for _, same := range []bool{true, false} {
 		t.Run(fmt.Sprint("on one node ", same), func(t *testing.T) {
 			scene(t, func(t *testing.T, p *pair) {

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"outrider/field-tests/tier"
 	"outrider/mesh/bundle"
 	"outrider/mesh/envelope/room"
 	"outrider/node/chat/internal/chat"
@@ -254,6 +255,7 @@ func TestArchiveFollowsALargeRoom(t *testing.T) {
 
 // As TestChangeOfARoomSurvivesCrashes, for a step and for a start with an opening.
 func TestLargeEpochSurvivesCrashes(t *testing.T) {
+	tier.Sweep(t)
 	inSquad(t, 10, func(t *testing.T, q *squad) {
 		q.create(true, ten)
 		q.settle()

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"outrider/field-tests/tier"
 	"outrider/mesh/bundle"
 	"outrider/mesh/envelope"
 	"outrider/mesh/envelope/content"
@@ -63,6 +64,7 @@ func TestTallyRestoresNobody(t *testing.T) {
 
 // K came after the tree. A crashes while removing J; B writes before A is back.
 func TestStartReachesAllOrNone(t *testing.T) {
+	tier.Sweep(t)
 	for step, cut := 1, true; cut; step++ {
 		inSquad(t, 11, func(t *testing.T, q *squad) {
 			q.create(false, ten)

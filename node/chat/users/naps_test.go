@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	"outrider/field-tests/tier"
 	"outrider/mesh/identity"
 	"outrider/node/chat/history"
 	"outrider/node/chat/internal/chat"
@@ -13,6 +14,7 @@ import (
 // the start. What was there before ends in time, also for who logs in later;
 // what was written and received since lives as long as it was to.
 func TestTimeSwitchedOffEndsOnlyWhatIsOld(t *testing.T) {
+	tier.Sweep(t)
 	scene(t, func(t *testing.T, p *pair) {
 		const day, off = 24 * time.Hour, 3 * 24 * time.Hour
 		carol := p.user("Carol")

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"outrider/field-tests/tier"
 	"outrider/mesh/envelope/room"
 	"outrider/mesh/identity"
 	"outrider/node/chat/internal/chat"
@@ -177,6 +178,7 @@ func TestOldNodeInADefaultRoom(t *testing.T) {
 
 // A board is put back from a copy while its large default room goes on.
 func TestRestoredDeviceInALargeDefaultRoom(t *testing.T) {
+	tier.Sweep(t)
 	const all = "ABCDEFGHIJKL"
 	inSquad(t, len(all), func(t *testing.T, q *squad) {
 		convoy := q.convoy(all, "Convoy")

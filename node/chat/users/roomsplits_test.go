@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"outrider/field-tests/tier"
 	"outrider/mesh/envelope"
 	"outrider/mesh/envelope/room"
 	"outrider/mesh/identity"
@@ -21,6 +22,7 @@ import (
 // hear each other. Nobody has a message whose author did not count them in. ROOM_SEEDS sets how often.
 // With every third seed eight who say nothing make the room large.
 func TestRoomsUnderSplits(t *testing.T) {
+	tier.Sweep(t)
 	seeds, _ := strconv.Atoi(os.Getenv("ROOM_SEEDS"))
 	for seed := range max(seeds, 4) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {

@@ -9,6 +9,8 @@ import (
 	"testing"
 
 	"golang.org/x/sys/unix"
+
+	"outrider/field-tests/tier"
 )
 
 func file(t *testing.T, content string) *os.File {
@@ -41,6 +43,7 @@ for name, attempt in dict(
 `
 
 func TestAProgramReachesOnlyItsInputAndOutput(t *testing.T) {
+	tier.Needs(t, "python3")
 	t.Setenv("PRIVATE", "1")
 	out := file(t, "")
 	if err := Run(t.Context(), Limits{Memory: 64 << 20, Output: 4096}, file(t, "in"), out, "/usr/bin/python3", "-ISBc", probe, file(t, "key").Name()); err != nil {

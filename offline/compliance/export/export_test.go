@@ -16,6 +16,7 @@ import (
 
 	"golang.org/x/net/html"
 
+	"outrider/field-tests/tier"
 	"outrider/offline/compliance"
 	"outrider/offline/compliance/inquiry"
 )
@@ -118,6 +119,7 @@ func python(t *testing.T, script, path string, into any) {
 }
 
 func TestPythonReadsTheTable(t *testing.T) {
+	tier.Needs(t, "python3")
 	var rows []map[string]string
 	python(t, `import csv, json, sys
 print(json.dumps(list(csv.DictReader(open(sys.argv[1], newline="", encoding="utf-8"), strict=True))))`, tableOf(t), &rows)
@@ -139,6 +141,7 @@ print(json.dumps(list(csv.DictReader(open(sys.argv[1], newline="", encoding="utf
 }
 
 func TestPythonReadsTheMails(t *testing.T) {
+	tier.Needs(t, "python3")
 	o, cast := sample(t, 0)
 	dir := exported(t, o, func(dir *os.Root) (Writer, error) { return Mails(dir, o, cast), nil })
 	var mails []struct {

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"testing"
 
+	"outrider/field-tests/tier"
 	"outrider/store/internal/kv"
 	"outrider/store/keep"
 )
@@ -85,6 +86,7 @@ func reopen(t *testing.T, dir string) (*kv.DB, *keep.Shelf) {
 
 // One flipped bit, wherever it is in whichever file, costs nothing.
 func TestFlippedBitCostsNothing(t *testing.T) {
+	tier.Sweep(t)
 	made := damageable(t)
 	rng := rand.New(rand.NewPCG(1, 2))
 	for _, name := range files(t, made) {
@@ -112,6 +114,7 @@ func TestFlippedBitCostsNothing(t *testing.T) {
 // Whatever happens to a file, the map opens, says what it did, keeps what the
 // file held, and has all that lies elsewhere.
 func TestDamageCostsWhatItHit(t *testing.T) {
+	tier.Sweep(t)
 	made := damageable(t)
 	for _, name := range files(t, made) {
 		good, err := os.ReadFile(filepath.Join(made, name))

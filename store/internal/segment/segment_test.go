@@ -8,6 +8,7 @@ import (
 	"math/rand/v2"
 	"testing"
 
+	"outrider/field-tests/tier"
 	"outrider/store/internal/segment"
 	"outrider/store/internal/vfs"
 	"outrider/store/storetest"
@@ -143,6 +144,7 @@ func TestWalkOfDamage(t *testing.T) {
 // After Append returned, a power cut at any later moment loses nothing, and an
 // interrupted Append can be repeated in the same place.
 func TestPowerCut(t *testing.T) {
+	tier.Sweep(t)
 	if lost, err := cutEverywhere(func(d *storetest.Disk) vfs.FS { return d }); lost != 0 || err != nil {
 		t.Fatalf("%d appended payloads lost, %v", lost, err)
 	}

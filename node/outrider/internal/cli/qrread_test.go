@@ -15,6 +15,7 @@ import (
 	"strings"
 	"testing"
 
+	"outrider/field-tests/tier"
 	"outrider/offline/deeplink"
 )
 
@@ -32,6 +33,7 @@ func qrPicture(t testing.TB, text string) []byte {
 }
 
 func TestP02EveryPictureThatWeWriteIsRead(t *testing.T) {
+	tier.Sweep(t)
 	noise, link := rand.NewChaCha8([32]byte{}), make([]byte, 560)
 	for i := range 60 {
 		_, _ = noise.Read(link)
