@@ -25,6 +25,7 @@ const (
 	minPacket       = 1 + 12 + 16      // memberlist's version byte, nonce and tag
 	maxStreamBytes  = 256 << 10        // read from one stream: the state of 1024 members
 	maxStreams      = 16               // inbound streams at once, together
+	maxGreeters     = 2 * maxStreams   // goroutines in greet, with those whose stream was replaced
 	maxSourceStream = 8                // inbound streams at once from one address
 	maxStrange      = 8                // inbound streams at once from addresses without members
 	greetTime       = 10 * time.Second // for the preamble
@@ -77,6 +78,7 @@ type transport struct {
 	tcp      *net.TCPListener
 	packets  chan *memberlist.Packet
 	streams  chan net.Conn
+	greeters chan struct{} // a semaphore of maxGreeters
 	done     chan struct{}
 	once     sync.Once
 	wg       sync.WaitGroup
@@ -117,6 +119,7 @@ func (t *transport) start(ctx context.Context) {
 	t.ctx, t.cancel = context.WithCancel(ctx)
 	t.packets = make(chan *memberlist.Packet)
 	t.streams = make(chan net.Conn)
+	t.greeters = make(chan struct{}, maxGreeters)
 	t.done = make(chan struct{})
 	t.conns = make(map[*streamConn]struct{})
 	t.wg.Go(t.receive)
@@ -380,7 +383,18 @@ func (t *transport) receiveStream(raw *net.TCPConn) {
 		_ = raw.Close()
 		return
 	}
-	t.wg.Go(func() { t.greet(c) })
+	// The goroutine of a replaced stream ends only when it is scheduled. On a busy
+	// machine, accepting must wait for that. At most maxStreams others wait for a peer.
+	select {
+	case t.greeters <- struct{}{}:
+	case <-t.done:
+		c.Close()
+		return
+	}
+	t.wg.Go(func() {
+		t.greet(c)
+		<-t.greeters
+	})
 }
 
 // greet hears a newcomer's preamble and hands the stream to memberlist.

@@ -4,9 +4,13 @@ import (
 	"log/slog"
 	"net"
 	"net/netip"
+	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"outrider/field-tests/wait"
 )
 
 // An inboundConn is a connection that only has an address and can be closed.
@@ -55,4 +59,45 @@ func TestANewStreamReplacesTheOldestUnauthenticatedOneOfItsAddress(t *testing.T)
 			t.Error("authenticated streams must fill the share of their own address only")
 		}
 	})
+}
+
+// Blocking keys stands for a machine so busy that the goroutines of replaced streams do not run.
+func TestAcceptingWaitsForReplacedStreams(t *testing.T) {
+	const streams = 3 * maxGreeters
+	var stalled atomic.Int32
+	resume := make(chan struct{})
+	tr := &transport{
+		atDoor: newDoors(slog.New(slog.DiscardHandler)),
+		keys: func() [][]byte {
+			stalled.Add(1)
+			<-resume
+			return oneKey
+		},
+	}
+	loopback := netip.MustParseAddr("127.0.0.1")
+	tr.atDoor[streamDoor].Vouch(loopback)
+	if err := tr.listen(netip.AddrPortFrom(loopback, 0)); err != nil {
+		t.Fatal(err)
+	}
+	for range streams {
+		c, err := net.Dial("tcp", tr.tcp.Addr().String())
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer c.Close()
+	}
+	tr.start(t.Context())
+	defer tr.stop()
+	release := sync.OnceFunc(func() { close(resume) })
+	defer release()
+
+	wait.Until(t, "accepting to wait, or to end", func() bool {
+		n := stalled.Load()
+		return n == streams || n >= maxGreeters && count("[select]:\noutrider/mesh/gossip.(*transport).receiveStream(") > 0
+	})
+	if got := stalled.Load(); got != maxGreeters {
+		t.Errorf("%d goroutines serve streams, want %d", got, maxGreeters)
+	}
+	release()
+	wait.Until(t, "accepting to go on", func() bool { return stalled.Load() > maxGreeters })
 }
