@@ -131,7 +131,8 @@ staticcheck: go
 page:
 	$(STAGE) $@ sh .ci/page/check
 
-# The stage released compares exported names, routes, commands and flags with each release.
+# The stage released compares exported names and routes with each release. For commands
+# and flags, TestReleasedCommands in node/outrider does so in make test.
 repo released weeks: go
 	$(STAGE) $@ $(SUITE) $(SHORT)
 
