@@ -16,6 +16,7 @@ import (
 	"outrider/atak/cot"
 	"outrider/atak/stream"
 	"outrider/atak/tak"
+	"outrider/field-tests/tier"
 )
 
 const maxQueue, deafTime = stream.MaxQueue, stream.DeafTime
@@ -123,6 +124,7 @@ func (n *node) quickCertificate() tls.Certificate {
 }
 
 func TestAThousandConnectionsLeaveNothingBehind(t *testing.T) {
+	tier.Slow(t)
 	n := world(t, "alpha")[0]
 	cert := n.quickCertificate()
 	files := func() int { list, _ := os.ReadDir("/proc/self/fd"); return len(list) }

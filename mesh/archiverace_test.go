@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"outrider/field-tests/tier"
 	"outrider/mesh"
 	"outrider/mesh/bundle"
 	"outrider/mesh/cla"
@@ -32,6 +33,7 @@ func (r *rig) stir(dice *rand.Rand, slow []int) {
 // The archive learns its tag at any moment between the bundle's start and the end of its
 // purge, and disks are slow. While its origin is in contact, the archive gets it, and its file.
 func TestK05ArchiveGetsItInEveryOrder(t *testing.T) {
+	tier.Slow(t)
 	for seed := range uint64(2000) {
 		r, dice := newRig(t), rand.New(rand.NewPCG(seed, 5))
 		a, b, c := r.node(1, nil), r.node(2, nil), r.node(3, nil)

@@ -11,6 +11,7 @@ import (
 	"strings"
 	"testing"
 
+	"outrider/field-tests/tier"
 	"outrider/field-tests/wait"
 	"outrider/node/api"
 	"outrider/node/api/listen"
@@ -53,6 +54,7 @@ var otherPersonas = []persona{
 // A real node hosts every kind of user. They get their credentials first and their restrictions
 // afterwards, so a credential must not outlast what it was issued for.
 func TestEveryRouteAsEveryCaller(t *testing.T) {
+	tier.Slow(t)
 	cfg := withBridge(t)
 	cfg.ATAK.ListenEnroll = freeAddr(t)
 	node, server := upWithAPI(t, cfg)

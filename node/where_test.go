@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"outrider/field-tests/tier"
 	"outrider/field-tests/wait"
 	"outrider/mesh/identity"
 	"outrider/node/chat"
@@ -82,6 +83,7 @@ func (r *running) awaitPlace(lat float64) {
 // L01: a live share crosses to another node, a later position takes the place
 // of the earlier one, a restart does not end it, and stopping does.
 func TestL01LiveShare(t *testing.T) {
+	tier.Slow(t)
 	t.Parallel()
 	gpsd, lat := gpsdAt(t)
 	lat.Store(48)

@@ -16,6 +16,7 @@ import (
 
 	"go.uber.org/goleak"
 
+	"outrider/field-tests/tier"
 	"outrider/field-tests/wait"
 	"outrider/mesh/bundle"
 	"outrider/mesh/identity"
@@ -256,6 +257,7 @@ func TestFailedSyncEndsIt(t *testing.T) {
 // Deleting gives the disk's space back: segments do not keep much more than
 // what lives, and nothing that lives is lost on the way.
 func TestTidying(t *testing.T) {
+	tier.Slow(t)
 	dir := t.TempDir()
 	o := store.Options{SegmentBytes: 1 << 20}
 	s := open(t, dir, o)

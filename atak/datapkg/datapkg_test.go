@@ -9,6 +9,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"outrider/field-tests/tier"
 )
 
 const manifest = `<MissionPackageManifest version="2"><Configuration><Parameter name="uid" value="6b1e"/><Parameter name="name" value="ao"/></Configuration>` +
@@ -135,6 +137,7 @@ func TestZipWithoutAValidManifestListsItsFiles(t *testing.T) {
 }
 
 func TestTwentyThousandMarkersZippedWithTheirFolder(t *testing.T) {
+	tier.Slow(t)
 	const markers = 20_000
 	var parts []string
 	var contents strings.Builder

@@ -12,6 +12,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"outrider/field-tests/tier"
 	"outrider/mesh"
 	"outrider/mesh/bundle"
 	"outrider/mesh/cla"
@@ -343,6 +344,7 @@ func (w *world) check(when string, boards ...*board) {
 // the fifth year and meets only who is no admin, and one that was revoked in
 // the first week. The admin password is typed on the first day, and for links.
 func TestSixYears(t *testing.T) {
+	tier.Slow(t)
 	synctest.Test(t, func(t *testing.T) {
 		w := found(t)
 		defer w.end()

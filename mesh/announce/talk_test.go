@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"outrider/field-tests/tier"
 	"outrider/mesh/identity"
 )
 
@@ -195,6 +196,7 @@ func TestRecordingsGetNoReaction(t *testing.T) {
 // The wire carries about as much with ten neighbours as with two, and none says more
 // where there are a hundred. Who comes late is still found soon.
 func TestAnnouncementsAreModest(t *testing.T) {
+	tier.Slow(t)
 	for _, n := range []int{2, 10, 100} {
 		p := &party{now: start()}
 		for i := range n {

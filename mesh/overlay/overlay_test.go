@@ -6,6 +6,7 @@ import (
 	"slices"
 	"testing"
 
+	"outrider/field-tests/tier"
 	"outrider/mesh/identity"
 	"outrider/mesh/overlay"
 )
@@ -146,6 +147,7 @@ func TestWholeWhoeverGoes(t *testing.T) {
 
 // What is left is one piece at once, before anybody has chosen anew.
 func TestWholeBeforeAnythingHeals(t *testing.T) {
+	tier.Slow(t)
 	for _, c := range []struct{ nodes, days, most int }{{30, 200, 1}, {100, 60, 1}, {1000, 4, 1}} {
 		broken := 0
 		for seed := range c.days {

@@ -121,6 +121,7 @@ func TestSparseCrowd(t *testing.T) {
 
 // A message to a room reaches its readers for much less than one to each.
 func TestPlayRooms(t *testing.T) {
+	tier.Slow(t)
 	tr := crowd(t, 24, 2*time.Hour, 1)
 	o := Options{Rate: 250_000, TTL: time.Hour, Seed: 1}
 	one := Play(context.Background(), tr, tr.Draw(1), o)

@@ -7,6 +7,8 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+
+	"outrider/field-tests/tier"
 )
 
 func textOf(t *testing.T, pattern string) string {
@@ -31,6 +33,7 @@ func textOf(t *testing.T, pattern string) string {
 
 // API.md names every call, error code, reason, state and event there is.
 func TestDocumentIsComplete(t *testing.T) {
+	tier.Slow(t)
 	doc := textOf(t, "API.md")
 	b := newBench(t)
 	for _, p := range b.patterns() {

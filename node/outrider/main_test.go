@@ -23,6 +23,7 @@ import (
 	"github.com/spf13/cobra"
 	"go.uber.org/goleak"
 
+	"outrider/field-tests/tier"
 	"outrider/field-tests/wait"
 	"outrider/mesh/identity"
 	"outrider/mesh/identity/kdf"
@@ -90,6 +91,7 @@ func notJSON(text string) []string {
 // TestEveryVerbSpeaksJSON: what any verb prints with --json, its help and the
 // error of a folder without a node too, is JSON.
 func TestEveryVerbSpeaksJSON(t *testing.T) {
+	tier.Slow(t)
 	t.Setenv("HOME", t.TempDir())
 	t.Setenv("XDG_RUNTIME_DIR", t.TempDir())
 	t.Chdir(t.TempDir()) // report and others write where they are
@@ -409,6 +411,7 @@ func golden(t *testing.T, path, got string) {
 }
 
 func TestExamplesParse(t *testing.T) {
+	tier.Slow(t)
 	root := tree.Commands()
 	for _, c := range everyCommand(root) {
 		for _, line := range strings.Split(c.Example, "\n") {

@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"outrider/field-tests/tier"
 	"outrider/mesh/identity"
 	"outrider/mesh/identity/kdf"
 	"outrider/node/home"
@@ -104,6 +105,7 @@ func TestA04ACodeIsGoodOnce(t *testing.T) {
 }
 
 func TestA04AWrongClockLocksNobodyOut(t *testing.T) {
+	tier.Slow(t)
 	p := guarded(t)
 	for _, wrong := range []time.Time{time.Unix(0, 0), p.node.AddDate(30, 0, 0), p.node.Add(-7 * time.Minute)} {
 		p.app, p.node = p.app.AddDate(0, 0, 3), wrong

@@ -18,6 +18,7 @@ import (
 	"github.com/nats-io/nats.go/jetstream"
 
 	"outrider/field-tests/core"
+	"outrider/field-tests/tier"
 	"outrider/mesh/bundle"
 )
 
@@ -31,6 +32,7 @@ type ownCore struct {
 
 func newOwnCore(t testing.TB) *ownCore {
 	t.Helper()
+	tier.Needs(t, "nats-server")
 	bin, err := core.Server()
 	if err != nil {
 		t.Fatal(err)

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"outrider/field-tests/core"
+	"outrider/field-tests/tier"
 	"outrider/field-tests/wait"
 	"outrider/mesh/blob"
 	"outrider/mesh/bundle"
@@ -44,6 +45,7 @@ var theRig rig
 // cluster starts the servers when the first test needs them.
 func cluster(t testing.TB) *Dev {
 	t.Helper()
+	tier.Needs(t, "nats-server")
 	theRig.once.Do(theRig.start)
 	if theRig.err != nil {
 		t.Fatal(theRig.err)

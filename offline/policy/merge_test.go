@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"outrider/field-tests/tier"
 	"outrider/mesh/identity"
 )
 
@@ -143,6 +144,7 @@ func TestVersionsWithoutAHistory(t *testing.T) {
 // Three admins change one group and meet at random. A ban or a removal holds in the end
 // unless somebody who knew of it has undone it.
 func TestNoBanIsUndoneUnknowingly(t *testing.T) {
+	tier.Slow(t)
 	names := []string{"files", "video", "map"}
 	for seed := range uint64(60) {
 		rnd := rand.New(rand.NewPCG(seed, 0))

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"testing"
 
+	"outrider/field-tests/tier"
 	"outrider/mesh/identity"
 	"outrider/offline/policy"
 )
@@ -130,6 +131,7 @@ func (s *station) view(t *testing.T) string {
 // Three admins and two plain nodes meet by chance, briefly and by stick. In every other
 // run the founder is removed on the way, and goes on deciding until word of it arrives.
 func TestAdminsApartEndAlike(t *testing.T) {
+	tier.Slow(t)
 	var rivals, stale, ties, namesakes int
 	for seed := range uint64(*apartSeeds) {
 		n, rnd := newNetwork(t, "eagle"), rand.New(rand.NewPCG(seed, 1))

@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"outrider/field-tests/tier"
 )
 
 func TestFind(t *testing.T) {
@@ -54,6 +56,7 @@ func TestFind(t *testing.T) {
 // TestRepository: benchmarks that the documents name are found, where they
 // are.
 func TestRepository(t *testing.T) {
+	tier.Slow(t)
 	t.Chdir("../../..")
 	for pattern, want := range map[string]string{"Idle/lan": "./field-tests/bench/wire", "Contact": "./field-tests/bench"} {
 		if got, err := find(".", pattern); err != nil || !slices.Equal(got, []string{want}) {

@@ -8,11 +8,13 @@ import (
 	"testing"
 
 	"outrider/field-tests/repo"
+	"outrider/field-tests/tier"
 )
 
 // Every module that is linked has its licence in the file, the words of passwords
 // and Go itself too.
 func TestNoticesOfAllThatIsLinked(t *testing.T) {
+	tier.Slow(t)
 	root, err := repo.Root()
 	if err != nil {
 		t.Fatal(err)

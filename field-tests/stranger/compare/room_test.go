@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"outrider/field-tests/stranger"
+	"outrider/field-tests/tier"
 	"outrider/mesh/envelope"
 	"outrider/mesh/envelope/room"
 )
@@ -98,6 +99,7 @@ func (h history) withDeletion(t *testing.T, seed uint64) history {
 
 // TestRoomJudgesAgree: ROOMS.md says all that the product does. ROOM_SEEDS asks for more histories.
 func TestRoomJudgesAgree(t *testing.T) {
+	tier.Slow(t)
 	const least = 60
 	seeds := least
 	if s := os.Getenv("ROOM_SEEDS"); s != "" {

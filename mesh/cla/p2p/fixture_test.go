@@ -14,6 +14,7 @@ import (
 	"testing"
 	"time"
 
+	"outrider/field-tests/tier"
 	"outrider/field-tests/wait"
 	"outrider/mesh/cla"
 	"outrider/mesh/cla/clatest"
@@ -451,6 +452,7 @@ func TestLinkConformance(t *testing.T) {
 }
 
 func TestLayerConformance(t *testing.T) {
+	tier.Slow(t)
 	for name, profile := range conformanceProfiles() {
 		for order, who := range map[string][2]int{"LeaderDials": {0, 1}, "FollowerDials": {1, 0}} {
 			t.Run(name+"/"+order, func(t *testing.T) {

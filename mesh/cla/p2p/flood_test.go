@@ -13,12 +13,14 @@ import (
 	"testing"
 	"time"
 
+	"outrider/field-tests/tier"
 	"outrider/field-tests/wait"
 )
 
 // A flood of strangers leaves an admitted link, newcomers from elsewhere, and
 // memory alone.
 func TestFloods(t *testing.T) {
+	tier.Slow(t)
 	half := func(b []byte) []byte { return b[:len(b)/2] }
 	hello := encode(t, helloOf("theirs"))
 	floods := map[string]func(t *testing.T, n *node, c net.Conn){

@@ -16,6 +16,7 @@ import (
 	"testing"
 	"time"
 
+	"outrider/field-tests/tier"
 	"outrider/field-tests/wait"
 	"outrider/mesh/cla"
 	"outrider/mesh/identity"
@@ -170,6 +171,7 @@ func TestClassIsTheThinnerOne(t *testing.T) {
 
 // Nobody answers any more, and nobody says so.
 func TestSilentMediumEndsTheLink(t *testing.T) {
+	tier.Slow(t)
 	for name, quic := range map[string]bool{"TCP": false, "QUIC": true} {
 		t.Run(name, func(t *testing.T) {
 			set := func(c *Config) {

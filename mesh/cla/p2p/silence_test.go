@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	"outrider/field-tests/tier"
 	"outrider/field-tests/wait"
 	"outrider/mesh/cla"
 	"outrider/mesh/identity"
@@ -12,6 +13,7 @@ import (
 // What a peer without power does: nothing. Whoever sends to it, or is told that it
 // has gone, notices long before the keep-alive would.
 func TestSilenceEndsALink(t *testing.T) {
+	tier.Slow(t)
 	for name, say := range map[string]func(*node, cla.Link) error{
 		"Send":  func(_ *node, k cla.Link) error { return k.Send(t.Context(), []byte("anybody there?")) },
 		"Probe": func(n *node, k cla.Link) error { n.Probe(k.Peer()); return nil },

@@ -6,6 +6,8 @@ import (
 	"slices"
 	"testing"
 	"time"
+
+	"outrider/field-tests/tier"
 )
 
 const sec = time.Second
@@ -101,6 +103,7 @@ func (w *world) work(events bool, o *outcome) {
 }
 
 func TestAUnitAtWork(t *testing.T) {
+	tier.Slow(t)
 	for _, c := range []struct {
 		radio
 		text, flash, photo time.Duration
@@ -243,6 +246,7 @@ func TestCustodyNeedsAStatement(t *testing.T) {
 }
 
 func TestTheRateIsFollowed(t *testing.T) {
+	tier.Slow(t)
 	for _, c := range []struct {
 		from, to int
 		most     time.Duration

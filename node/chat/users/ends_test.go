@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"outrider/field-tests/tier"
 	"outrider/mesh/bundle"
 	"outrider/mesh/envelope"
 	"outrider/mesh/envelope/content"
@@ -12,6 +13,7 @@ import (
 )
 
 func TestExpiry(t *testing.T) {
+	tier.Slow(t)
 	scene(t, func(t *testing.T, p *pair) {
 		s := p.da.session()
 		m, err := s.Send(t.Context(), chat.Draft{To: with(p.bob.id), Text: "secret plan", TTL: time.Hour})

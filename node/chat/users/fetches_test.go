@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"outrider/field-tests/tier"
 	"outrider/mesh/bundle"
 	"outrider/node/chat/internal/chat"
 )
@@ -100,6 +101,7 @@ func TestFetchesWaitForAReceiptOnAThinChannel(t *testing.T) {
 }
 
 func TestFetchesRideInTheReceiptsOfARoom(t *testing.T) {
+	tier.Slow(t)
 	for name, c := range map[string]struct {
 		members, old, want string
 		bps                uint64

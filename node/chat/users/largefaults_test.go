@@ -224,6 +224,7 @@ func TestMadeUpDevicesHideNothingFromTheArchive(t *testing.T) {
 }
 
 func TestStartsWithoutOpeningsCostLittle(t *testing.T) {
+	tier.Slow(t)
 	inSquad(t, 10, func(t *testing.T, q *squad) {
 		q.create(false, ten)
 		q.settle()

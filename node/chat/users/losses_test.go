@@ -3,11 +3,13 @@ package users
 import (
 	"testing"
 
+	"outrider/field-tests/tier"
 	"outrider/mesh/identity"
 	"outrider/node/chat/internal/chat"
 )
 
 func TestOnlyWhatWasNeverSentCountsAsLost(t *testing.T) {
+	tier.Slow(t)
 	scene(t, func(t *testing.T, p *pair) {
 		p.b.svc.Lock(p.bob.id) // so there are no receipts
 		p.a.hide(p.bob)

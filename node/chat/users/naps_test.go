@@ -71,6 +71,7 @@ func TestTimeSwitchedOffEndsOnlyWhatIsOld(t *testing.T) {
 // A user who was not logged in when the time was counted has it counted at the
 // next login, however many starts later.
 func TestTimeSwitchedOffIsCountedAtLogin(t *testing.T) {
+	tier.Slow(t)
 	scene(t, func(t *testing.T, p *pair) {
 		const off = 3 * 24 * time.Hour
 		if _, err := p.da.session().Send(t.Context(), chat.Draft{To: with(p.bob.id), Text: "old", TTL: off}); err != nil {
@@ -95,6 +96,7 @@ func TestTimeSwitchedOffIsCountedAtLogin(t *testing.T) {
 // Mail that came before the node was off and is opened after it, by a clock
 // that does not tell how old it is, ends in time as well.
 func TestTimeSwitchedOffAgesMailThatWaited(t *testing.T) {
+	tier.Slow(t)
 	scene(t, func(t *testing.T, p *pair) {
 		const hour, off = time.Hour, 3 * 24 * time.Hour
 		p.settle()

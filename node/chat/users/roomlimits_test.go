@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"outrider/field-tests/tier"
 	"outrider/mesh/envelope"
 	"outrider/mesh/envelope/content"
 	"outrider/mesh/envelope/room"
@@ -117,6 +118,7 @@ func TestDiskLosesAnOperation(t *testing.T) {
 }
 
 func TestOnePersonBrings128Rooms(t *testing.T) {
+	tier.Slow(t)
 	inSquad(t, 3, func(t *testing.T, q *squad) {
 		for range chat.MaxRoomsOfOne + 1 {
 			q.create(true, "B")

@@ -5,11 +5,13 @@ import (
 	"path/filepath"
 	"testing"
 
+	"outrider/field-tests/tier"
 	"outrider/offline/compliance"
 )
 
 // Writing, searching and verifying hold far less in memory than the archive has on disk.
 func TestK06FitsASmallMachine(t *testing.T) {
+	tier.Slow(t)
 	const records, maxHeap, maxRecord = 20_000, 6e6, 1000
 	o := compliance.Options{Dir: t.TempDir()}
 	var before, heap heapWatch
