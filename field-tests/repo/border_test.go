@@ -110,7 +110,7 @@ var borders = []struct {
 	{"github.com/coreos/go-oidc", []string{"node/internal/sso"}, "single sign-on; only a user id and a name cross"},
 	{"golang.org/x/oauth2", []string{"node/internal/sso"}, "single sign-on; no token crosses"},
 	{"github.com/nats-io/", []string{"offline/coresync", "field-tests/week"}, "the way to the core; our own records cross instead; the model test runs the server"},
-	{"github.com/klauspost/reedsolomon", []string{"mesh/internal/broadcast"}, "erasure coding on a shared channel"},
+	{"github.com/klauspost/reedsolomon", []string{"mesh/internal/broadcast", "offline/backup"}, "erasure coding on a shared channel and in backups"},
 	{"github.com/klauspost/compress", []string{"mesh/envelope", "mesh/envelope/fileseal", "offline/backup", "offline/carry", "field-tests/plainsearch"},
 		"compression happens before sealing and nowhere else; the search unpacks what it finds"},
 	{"software.sslmate.com/", []string{"atak", "atak/pki", "atak/enrol", "atak/feed", "field-tests/browser/tak", "node", "field-tests/atak", "field-tests/takclient"}, "key stores for TAK clients; node has it for tests only"},

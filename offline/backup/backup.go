@@ -1,11 +1,13 @@
 // Package backup writes and reads an encrypted backup of a directory as one file,
-// whatever the directory holds. BACKUP.md has the format.
+// whatever the directory holds. Write makes a backup that survives damage, and a Scanner
+// reads all of one that can be authenticated. BACKUP.md has the formats.
 package backup
 
 import (
 	"context"
 	"crypto/aes"
 	"crypto/cipher"
+	"crypto/rand"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -33,14 +35,16 @@ var (
 )
 
 const (
-	magic   = "outrider-backup"
-	version = 1
+	magic          = "outrider-backup"
+	version        = 1 // of releases 2 and 3
+	stripedVersion = 2
 
 	chunkSize = 64 << 10 // plaintext of a sealed chunk
 	lastChunk = 1 << 31  // set in the length of the last one
 	maxLock   = 1 << 10
 	maxHead   = 16 << 10
 	maxName   = 4096
+	maxNames  = 64 << 20 // bytes of all names together
 	// MaxFiles is the most entries a backup can have.
 	MaxFiles = 4 << 20
 	// window is what zstd may ask a reader to remember.
@@ -70,10 +74,12 @@ type Entry struct {
 
 // The kinds of heads.
 const (
-	kindInfo = 1
-	kindDir  = 2
-	kindFile = 3
-	kindEnd  = 4
+	kindInfo   = 1
+	kindDir    = 2
+	kindFile   = 3
+	kindEnd    = 4
+	kindListed = 5 // names a file whose content is elsewhere in the backup
+	kindGone   = 6 // a listed file was deleted before it could be read
 )
 
 // head stands before everything in the stream. Unknown keys are skipped.
@@ -87,6 +93,24 @@ type head struct {
 	Node    string `cbor:"7,keyasint,omitempty"`
 	Taken   int64  `cbor:"8,keyasint,omitempty"` // ms since 1970
 	Program string `cbor:"9,keyasint,omitempty"`
+
+	// Only in format 2.
+	Offset     int64 `cbor:"10,keyasint,omitempty"` // of the piece within its file
+	Packed     int   `cbor:"11,keyasint,omitempty"` // bytes of the compressed piece that follows
+	Essential  bool  `cbor:"12,keyasint,omitempty"` // the entry is written twice
+	Essentials int   `cbor:"13,keyasint,omitempty"` // of an info: how many entries are
+}
+
+func (i Info) head() head {
+	return head{Kind: kindInfo, Network: i.Network, Node: i.Node, Taken: i.Taken.UnixMilli(), Program: i.Program, Files: i.Files, Size: i.Bytes}
+}
+
+func (h head) info() Info {
+	return Info{Network: h.Network, Node: h.Node, Taken: time.UnixMilli(h.Taken), Program: h.Program, Files: h.Files, Bytes: h.Size}
+}
+
+func (h head) entry() Entry {
+	return Entry{Name: h.Name, Dir: h.Kind == kindDir, Mode: fs.FileMode(h.Mode).Perm(), Size: h.Size}
 }
 
 func (h head) encode() ([]byte, error) {
@@ -120,6 +144,19 @@ func seal(key []byte) (cipher.AEAD, error) {
 
 func nonce(chunk uint64) []byte {
 	return binary.BigEndian.AppendUint64(make([]byte, 4, 12), chunk)
+}
+
+// newKey returns the cipher of a new backup, and its key under the password.
+func newKey(ctx context.Context, password []byte, cost kdf.Params) (aead cipher.AEAD, locked []byte, err error) {
+	key := make([]byte, 32)
+	rand.Read(key) // never fails: crypto/rand
+	defer clear(key)
+	locked, err = kdf.Lock(ctx, password, key, lockAAD, cost)
+	if err != nil {
+		return nil, nil, fmt.Errorf("backup: %w", err)
+	}
+	aead, err = seal(key)
+	return aead, locked, err
 }
 
 func openKey(ctx context.Context, password, locked []byte) ([]byte, error) {

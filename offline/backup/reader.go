@@ -8,8 +8,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"io/fs"
-	"time"
 
 	"github.com/klauspost/compress/zstd"
 
@@ -21,31 +19,30 @@ import (
 // Next has returned io.EOF.
 type Reader struct {
 	info  Info
-	zip   *zstd.Decoder
+	close func()
 	in    io.Reader
 	left  int64 // of the content of the entry
 	files int
 	bytes int64
 }
 
-// Is tells whether a file begins as a backup does.
-func Is(r io.Reader) bool {
-	start := make([]byte, len(magic))
-	_, err := io.ReadFull(r, start)
-	return err == nil && string(start) == magic
-}
-
-// Open begins to read a backup.
+// Open begins to read a backup of either format. Damage that parity repairs goes unnoticed,
+// and any other is an error. Use Scan to read what is left of a damaged backup.
 func Open(ctx context.Context, r io.Reader, password []byte) (*Reader, error) {
 	start := make([]byte, len(magic)+3)
-	if _, err := io.ReadFull(r, start); err != nil || !bytes.HasPrefix(start, []byte(magic)) {
-		if err != nil && !errors.Is(err, io.EOF) && !errors.Is(err, io.ErrUnexpectedEOF) {
-			return nil, fmt.Errorf("backup: read: %w", err)
-		}
+	n, err := io.ReadFull(r, start)
+	if err != nil && !errors.Is(err, io.EOF) && !errors.Is(err, io.ErrUnexpectedEOF) {
+		return nil, fmt.Errorf("backup: read: %w", err)
+	}
+	if n < len(start) {
 		return nil, ErrNoBackup
 	}
-	if start[len(magic)] != version {
-		return nil, ErrLater
+	if !bytes.HasPrefix(start, append([]byte(magic), version)) {
+		scan, err := Scan(ctx, io.MultiReader(bytes.NewReader(start), r), password)
+		if err != nil {
+			return nil, err
+		}
+		return openSequential(scan), nil
 	}
 	locked := make([]byte, binary.BigEndian.Uint16(start[len(magic)+1:]))
 	if len(locked) > maxLock {
@@ -72,22 +69,25 @@ func Open(ctx context.Context, r io.Reader, password []byte) (*Reader, error) {
 		zip.Close()
 		return nil, err
 	}
-	out.zip = zip
+	out.close = zip.Close
 	return out, nil
 }
 
 // read begins with the plain stream.
 func read(in io.Reader) (*Reader, error) {
-	r := &Reader{in: in}
-	h, err := r.head()
+	h, err := readInfo(in)
 	if err != nil {
 		return nil, err
 	}
-	if h.Kind != kindInfo || h.Files < 0 || h.Size < 0 {
-		return nil, fmt.Errorf("backup: it does not say what it is: %w", ErrDamaged)
+	return &Reader{in: in, info: h.info()}, nil
+}
+
+func readInfo(in io.Reader) (head, error) {
+	h, err := readHead(in)
+	if err == nil && (h.Kind != kindInfo || h.Files < 0 || h.Size < 0) {
+		err = fmt.Errorf("backup: it does not say what it is: %w", ErrDamaged)
 	}
-	r.info = Info{Network: h.Network, Node: h.Node, Taken: time.UnixMilli(h.Taken), Program: h.Program, Files: h.Files, Bytes: h.Size}
-	return r, nil
+	return h, err
 }
 
 // Info is what the backup says of itself.
@@ -95,8 +95,8 @@ func (r *Reader) Info() Info { return r.info }
 
 // Close frees what the reader needs.
 func (r *Reader) Close() {
-	if r.zip != nil {
-		r.zip.Close()
+	if r.close != nil {
+		r.close()
 	}
 }
 
@@ -113,9 +113,9 @@ func cut(err error) error {
 	return fmt.Errorf("backup: read: %w", err)
 }
 
-func (r *Reader) head() (h head, err error) {
+func readHead(in io.Reader) (h head, err error) {
 	var size [4]byte
-	if _, err := io.ReadFull(r.in, size[:]); err != nil {
+	if _, err := io.ReadFull(in, size[:]); err != nil {
 		return h, cut(err)
 	}
 	n := binary.BigEndian.Uint32(size[:])
@@ -123,7 +123,7 @@ func (r *Reader) head() (h head, err error) {
 		return h, fmt.Errorf("backup: head of %d bytes: %w", n, ErrDamaged)
 	}
 	raw := make([]byte, n)
-	if _, err := io.ReadFull(r.in, raw); err != nil {
+	if _, err := io.ReadFull(in, raw); err != nil {
 		return h, cut(err)
 	}
 	if err := identity.UnmarshalOpen(raw, &h); err != nil {
@@ -138,7 +138,7 @@ func (r *Reader) Next() (Entry, error) {
 	if _, err := io.Copy(io.Discard, r); err != nil {
 		return Entry{}, err
 	}
-	h, err := r.head()
+	h, err := readHead(r.in)
 	if err != nil {
 		return Entry{}, err
 	}
@@ -156,7 +156,7 @@ func (r *Reader) Next() (Entry, error) {
 		return Entry{}, fmt.Errorf("backup: entry %.80q: %w", h.Name, ErrDamaged)
 	}
 	r.left = h.Size
-	return Entry{Name: h.Name, Dir: h.Kind == kindDir, Mode: fs.FileMode(h.Mode).Perm(), Size: h.Size}, nil
+	return h.entry(), nil
 }
 
 func (r *Reader) end(h head) error {

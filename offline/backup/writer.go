@@ -3,7 +3,6 @@ package backup
 import (
 	"context"
 	"crypto/cipher"
-	"crypto/rand"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -15,7 +14,7 @@ import (
 	"outrider/mesh/identity/kdf"
 )
 
-// A Writer writes one backup. Nothing counts before Close has returned nil.
+// A Writer writes one backup in format 1. Nothing counts before Close has returned nil.
 type Writer struct {
 	chunks *sealer
 	zip    *zstd.Encoder
@@ -24,15 +23,9 @@ type Writer struct {
 }
 
 // Create begins a backup that a password opens. cost is that of the password.
+// It writes format 1, which releases 2 and 3 can read but which has no redundancy. Prefer Write.
 func Create(ctx context.Context, w io.Writer, password []byte, cost kdf.Params, info Info) (*Writer, error) {
-	key := make([]byte, 32)
-	rand.Read(key) // never fails: crypto/rand
-	defer clear(key)
-	locked, err := kdf.Lock(ctx, password, key, lockAAD, cost)
-	if err != nil {
-		return nil, fmt.Errorf("backup: %w", err)
-	}
-	aead, err := seal(key)
+	aead, locked, err := newKey(ctx, password, cost)
 	if err != nil {
 		return nil, err
 	}
@@ -47,9 +40,7 @@ func Create(ctx context.Context, w io.Writer, password []byte, cost kdf.Params, 
 	if err != nil {
 		return nil, fmt.Errorf("backup: %w", err)
 	}
-	return out, out.head(head{
-		Kind: kindInfo, Network: info.Network, Node: info.Node, Taken: info.Taken.UnixMilli(), Program: info.Program, Files: info.Files, Size: info.Bytes,
-	})
+	return out, out.head(info.head())
 }
 
 func (w *Writer) head(h head) error {
