@@ -59,9 +59,8 @@ func noteBackup(dir, file string) error {
 	return nil
 }
 
-// SpoilBackup makes a backup worthless: it overwrites the beginning, where the
-// key to the rest lies sealed, and removes the file. It touches nothing but
-// backups.
+// SpoilBackup makes a backup worthless: it overwrites each copy of its sealed key,
+// and removes the file. It touches nothing but backups.
 func SpoilBackup(file string) error {
 	f, err := os.OpenFile(file, os.O_RDWR|unix.O_NOFOLLOW|unix.O_NONBLOCK, 0)
 	if err != nil {
@@ -71,7 +70,7 @@ func SpoilBackup(file string) error {
 	if !backup.Is(f) {
 		return fmt.Errorf("board: %s is no longer a backup", file)
 	}
-	if _, err := f.WriteAt(make([]byte, 64<<10), 0); err != nil {
+	if err := backup.Spoil(f); err != nil {
 		return err
 	}
 	return errors.Join(f.Sync(), os.Remove(file))

@@ -1,7 +1,7 @@
 package board
 
 import (
-	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -28,49 +28,66 @@ const (
 // A Restoring is what a folder is made from again.
 type Restoring struct {
 	Dir      string
-	File     io.Reader
+	File     io.Reader // bad sectors can be skipped only if it is an io.Seeker
 	Password []byte
 	Replace  bool // what is there is moved into a folder beside
 	Now      time.Time
 	Progress Progress
+	// Salvage restores what verifies of a damaged backup, and has Result.Damage list the
+	// rest. Without it, any damage is an error and nothing changes.
+	Salvage bool
+	Room    func(bytes int64) error // may refuse each write; nil allows all
 }
 
 // A Result is what became of a folder.
 type Result struct {
 	backup.Info
-	Aside    string // where the folder's earlier content is, if there was any
-	Settings bool   // the settings of this board were kept
+	Aside    string  // where the folder's earlier content is, if there was any
+	Settings bool    // the settings of this board were kept
+	Damage   *Damage // nil if the backup was intact
 }
 
-// Check reads a backup to its end and changes nothing.
+// Check reads a backup to its end and changes nothing. Any damage is an error.
 func Check(ctx context.Context, r Restoring) (backup.Info, error) {
-	in, err := backup.Open(ctx, reader{ctx, r.File}, r.Password)
+	res, err := Verify(ctx, r)
+	return res.Info, cmp.Or(err, res.Damage.Err())
+}
+
+// Verify returns the Info and Damage that Restore would with Salvage, and changes nothing.
+func Verify(ctx context.Context, r Restoring) (Result, error) {
+	res, _, err := r.scan(ctx, func(backup.Piece) error { return nil })
+	return res, err
+}
+
+// scan passes all that verifies of the backup to put. The salvage is nil if that was everything.
+func (r Restoring) scan(ctx context.Context, put func(backup.Piece) error) (res Result, s *salvage, err error) {
+	in, err := backup.Scan(ctx, r.File, r.Password)
 	if err != nil {
-		return backup.Info{}, err
+		return res, nil, err
 	}
 	defer in.Close()
-	return in.Info(), r.each(in, func(backup.Entry) error { return nil })
-}
-
-// each goes through a backup to its end.
-func (r Restoring) each(in *backup.Reader, do func(backup.Entry) error) error {
-	done := int64(0)
-	for {
-		e, err := in.Next()
-		if errors.Is(err, io.EOF) {
-			return nil
-		}
-		if err == nil {
-			err = do(e)
+	res.Info = in.Info()
+	for done := int64(0); ; {
+		p, err := in.Next()
+		if err == io.EOF {
+			break
 		}
 		if err != nil {
-			return err
+			return res, nil, err
 		}
-		done += e.Size
+		if err := put(p); err != nil {
+			return res, nil, fmt.Errorf("board: %w", err)
+		}
+		done += int64(len(p.Data))
 		if r.Progress != nil {
-			r.Progress(done, in.Info().Bytes)
+			r.Progress(done, res.Bytes)
 		}
 	}
+	s, err = assess(in.Report())
+	if s != nil {
+		res.Damage = &s.damage
+	}
+	return res, s, err
 }
 
 // Restore makes a folder from a backup. Nothing that is there changes before
@@ -96,7 +113,7 @@ func Restore(ctx context.Context, r Restoring) (res Result, err error) {
 		return res, fmt.Errorf("board: %w", err)
 	}
 	defer func() { err = errors.Join(err, os.RemoveAll(stage)) }()
-	if res.Info, err = r.unpack(ctx, stage); err != nil {
+	if res, err = r.unpack(ctx, stage); err != nil {
 		return res, err
 	}
 	if res.Aside, err = r.aside(old); err != nil {
@@ -120,60 +137,22 @@ func (r Restoring) clear() ([]string, error) {
 	return slices.DeleteFunc(names, func(n string) bool { return n == settingsName }), err
 }
 
-func (r Restoring) unpack(ctx context.Context, stage string) (backup.Info, error) {
-	in, err := backup.Open(ctx, reader{ctx, r.File}, r.Password)
-	if err != nil {
-		return backup.Info{}, err
+func (r Restoring) unpack(ctx context.Context, stage string) (Result, error) {
+	out := &unpacker{dir: stage, room: r.Room}
+	res, s, err := r.scan(ctx, out.put)
+	if err := errors.Join(err, out.close()); err != nil {
+		return res, err
 	}
-	defer in.Close()
-	dirs := []string{stage}
-	whole := false
-	err = r.each(in, func(e backup.Entry) error {
-		whole = whole || e.Name == stateName
-		path := filepath.Join(stage, filepath.FromSlash(e.Name))
-		if e.Dir {
-			dirs = append(dirs, path)
-			return os.Mkdir(path, e.Mode|0o700)
+	if s != nil {
+		if !r.Salvage {
+			return res, res.Damage.Err()
 		}
-		return unpackFile(path, e, in)
-	})
-	if err == nil && !whole {
-		err = fmt.Errorf("board: there is no node in this backup: %w", backup.ErrDamaged)
-	}
-	for _, dir := range dirs {
-		if err == nil {
-			err = keep.SyncDir(dir)
+		if err := s.apply(stage); err != nil {
+			return res, err
 		}
 	}
-	return in.Info(), err
+	return res, syncFolders(stage)
 }
-
-// unpackFile writes a file and leaves holes where it has nothing but zeros: some
-// files of the store are mostly room.
-func unpackFile(path string, e backup.Entry, in io.Reader) error {
-	f, err := os.OpenFile(path, os.O_CREATE|os.O_EXCL|os.O_WRONLY, e.Mode|0o600)
-	if err != nil {
-		return fmt.Errorf("board: %w", err)
-	}
-	buf := make([]byte, 64<<10)
-	for at := int64(0); at < e.Size && err == nil; {
-		var n int
-		n, err = io.ReadFull(in, buf[:min(int64(len(buf)), e.Size-at)])
-		if b := buf[:n]; err == nil && !bytes.Equal(b, zeros[:n]) {
-			_, err = f.WriteAt(b, at)
-		}
-		at += int64(n)
-	}
-	if err == nil {
-		err = errors.Join(f.Truncate(e.Size), f.Sync())
-	}
-	if err = errors.Join(err, f.Close()); err != nil {
-		return fmt.Errorf("board: %w", err)
-	}
-	return nil
-}
-
-var zeros [64 << 10]byte
 
 // aside moves what was in the folder into one beside, from where it can be
 // moved back.

@@ -8,6 +8,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"time"
 
 	"outrider/mesh/identity/kdf"
@@ -65,7 +66,7 @@ func (s Saving) save(ctx context.Context) (info backup.Info, err error) {
 	defer l.close()
 	s.Info.Taken, s.Info.Files, s.Info.Bytes = time.Now().Truncate(time.Millisecond), len(l.parts), l.bytes
 	if s.Room != nil {
-		if err := s.Room(l.bytes); err != nil {
+		if err := s.Room(backup.MaxSize(s.sources(l))); err != nil {
 			return info, fmt.Errorf("board: %w", err)
 		}
 	}
@@ -107,47 +108,53 @@ func (s Saving) check() error {
 }
 
 func (s Saving) write(ctx context.Context, f io.Writer, l *look) error {
-	w, err := backup.Create(ctx, f, s.Password, s.Cost, s.Info)
-	if err != nil {
-		return err
-	}
-	done := int64(0)
+	return backup.Write(ctx, f, s.Password, s.Cost, s.Info, s.sources(l))
+}
+
+// bulkFolders hold large files that a node can do without. They have parity in a backup,
+// but no second copy.
+var bulkFolders = []string{blobsDir, payloadDir, "uploads", "atak/spool", "damaged"}
+
+// sources lists the parts for a backup. Payloads come before attachments, because a
+// backup that is cut off loses its end.
+func (s Saving) sources(l *look) []backup.Source {
+	var sources, attachments []backup.Source
+	count := &counter{progress: s.Progress}
 	for _, p := range l.parts {
-		if err := s.add(ctx, w, l, p); err != nil {
-			return err
+		source := backup.Source{Entry: p.Entry, Open: func() (io.ReadCloser, error) {
+			in, err := l.open(p)
+			return counted{in, count}, err
+		}}
+		source.Essential = !slices.ContainsFunc(bulkFolders, func(dir string) bool { return within(p.Name, dir) })
+		count.total += p.Size
+		if source.Essential {
+			count.total += p.Size
 		}
-		done += p.Size
-		if s.Progress != nil {
-			s.Progress(done, l.bytes)
+		if late(p.Name) {
+			attachments = append(attachments, source)
+		} else {
+			sources = append(sources, source)
 		}
 	}
-	return w.Close()
+	return append(sources, attachments...)
 }
 
-func (s Saving) add(ctx context.Context, w *backup.Writer, l *look, p part) error {
-	if p.Dir {
-		return w.Add(p.Entry, nil)
-	}
-	in, err := l.open(p)
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil
-	}
-	if err != nil {
-		return fmt.Errorf("board: %w", err)
-	}
-	defer in.Close()
-	return w.Add(p.Entry, reader{ctx, in})
+// A counter adds up the bytes that were read for a backup.
+type counter struct {
+	progress    Progress // may be nil
+	done, total int64
 }
 
-// A reader ends with its context.
-type reader struct {
-	ctx context.Context
-	in  io.Reader
+type counted struct {
+	io.ReadCloser
+	*counter
 }
 
-func (r reader) Read(p []byte) (int, error) {
-	if err := r.ctx.Err(); err != nil {
-		return 0, err
+func (c counted) Read(p []byte) (int, error) {
+	n, err := c.ReadCloser.Read(p)
+	c.done += int64(n)
+	if c.progress != nil {
+		c.progress(c.done, c.total)
 	}
-	return r.in.Read(p)
+	return n, err
 }

@@ -338,3 +338,30 @@ func TestPowerCutInTheMiddleOfSetup(t *testing.T) {
 	}
 	r.Login(spare.Box, "alice")
 }
+
+func TestSetupPageListsWhatABackupLacks(t *testing.T) {
+	const password, lost = "passphrase of this backup", "db/payload/00000001.seg"
+	r := scenario.NewRig(t)
+	old, _ := r.Node("old", "127.0.0.1")
+	r.Found(old, "eagle", "alice")
+	payload := make([]byte, 1<<20)
+	rand.Read(payload)
+	must(t, os.MkdirAll(filepath.Join(old.Dir, filepath.Dir(lost)), 0o700))
+	must(t, os.WriteFile(filepath.Join(old.Dir, lost), payload, 0o600))
+	file := filepath.Join(t.TempDir(), "old.backup")
+	cli[struct{}](t, old, password+"\n", "backup", file, "--password-file", "-")
+	must(t, os.Truncate(file, 700_000))
+
+	n := unbox(t, "new", "10.77.0.15")
+	h := newHandset(t, n.ca())
+	h.open("http://"+n.IP+":7443", "#setup-code")
+	h.submit("setup-check", "setup-code", n.code())
+	h.Tap("#setup-restore", "")
+	must(t, h.Choose("#setup-backup", file))
+	h.submit("setup", "setup-backup-password", password)
+	h.Shows("main", "The restore is incomplete")
+	h.Shows("#setup-lost", "Messages in transit are lost")
+	h.Shows("#setup-lost", lost)
+	h.Judge("setup-incomplete")
+	r.Login(n.Box, "alice")
+}

@@ -62,10 +62,11 @@ type saved struct {
 	File     string `json:"file,omitempty"`
 	Password string `json:"password,omitempty"` // of --words
 	backup.Info
-	Checked  bool   `json:"checked,omitempty"`
-	OwnDisk  bool   `json:"own_disk,omitempty"`
-	Dir      string `json:"dir,omitempty"`
-	Replaced string `json:"replaced,omitempty"` // where the folder's earlier content is
+	Checked  bool          `json:"checked,omitempty"`
+	OwnDisk  bool          `json:"own_disk,omitempty"`
+	Dir      string        `json:"dir,omitempty"`
+	Replaced string        `json:"replaced,omitempty"` // where the folder's earlier content is
+	Damage   *board.Damage `json:"damage,omitempty"`
 }
 
 func writeBackup(ctx context.Context, a *cli.App, to string, f backupFlags) error {
@@ -98,17 +99,23 @@ func writeBackup(ctx context.Context, a *cli.App, to string, f backupFlags) erro
 		Info: backup.Info{Network: network, Node: id, Program: a.Version}, Room: datadir.DiskBudget(a, filepath.Dir(to)).Ask,
 	})
 	if err == nil && f.check {
-		err, out.Checked = checkBackup(ctx, a, to, password), true
+		out.Checked = true
+		out.Damage, err = checkBackup(ctx, a, to, password)
 	}
 	if err != nil {
 		return backupFailure(to, err)
 	}
 	if a.JSON {
-		return a.Emit(out)
+		_ = a.Emit(out) // a lost line is kept in a.WriteErr
+		return failedCheck(a, to, out.Damage)
 	}
 	a.Printf("%s holds the node as it was at %s: %d files, %s\n", cli.Clean(to), cli.When(out.Taken), out.Files, cli.BytesText(out.Bytes))
 	if f.words {
 		a.Printf("its password: %s\nIt is shown this once. Keep it apart from the file.\n", out.Password)
+	}
+	if out.Damage != nil {
+		PrintDamage(a, out.Damage)
+		return failedCheck(a, to, out.Damage)
 	}
 	if out.OwnDisk {
 		a.Printf("The file is on this machine's own disk: copy it elsewhere, or it is lost with the machine.\n")
@@ -150,14 +157,14 @@ func fileWord(s string) string {
 	return string(out)
 }
 
-func checkBackup(ctx context.Context, a *cli.App, file string, password []byte) error {
+func checkBackup(ctx context.Context, a *cli.App, file string, password []byte) (*board.Damage, error) {
 	f, err := os.Open(file)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	defer f.Close()
-	_, err = board.Check(ctx, board.Restoring{File: f, Password: password, Progress: bytesProgress(a, "checked")})
-	return err
+	res, err := board.Verify(ctx, board.Restoring{File: f, Password: password, Progress: bytesProgress(a, "checked")})
+	return res.Damage, err
 }
 
 // bytesProgress shows on a terminal how far a copy is.
@@ -211,6 +218,9 @@ func backupFailure(what string, err error) error {
 
 // backupText is the cause alone where it is one of ours: those are sentences.
 func backupText(err, is error) string {
+	if errors.Is(err, board.ErrNodeKeyLost) {
+		return is.Error() + "; " + board.ErrNodeKeyLost.Error()
+	}
 	if _, system := is.(syscall.Errno); system || errors.Is(is, fs.ErrPermission) || errors.Is(is, fs.ErrNotExist) {
 		return err.Error()
 	}

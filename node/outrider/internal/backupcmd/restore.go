@@ -28,6 +28,10 @@ func RestoreCmd(a *cli.App) *cobra.Command {
 		Long: `Restore unpacks a backup into the data directory, after verifying the whole
 file. It refuses a directory that holds a node; --replace moves that node aside.
 
+Damage is repaired where possible. Otherwise everything that verifies is
+restored, the rest is listed, and the exit code is 10. --check prints the same
+list without restoring, and exits with 9 for any damage.
+
 When users log in, the restored node asks its peers for unexpired messages since
 the backup. Messages that were burned or recalled since then stay erased. If the
 original machine reappears, it retires automatically: its users are notified and
@@ -37,7 +41,7 @@ To keep the original instead, run this on it with --here and without FILE. The
 restored copy then retires.`,
 		Example:     "  outrider restore /media/usb/outrider-eagle-o5km3mdz-20261222-140000.backup\n  outrider restore node.backup --check\n  outrider restore --here",
 		Args:        cobra.MaximumNArgs(1),
-		Annotations: cli.Exits(cli.ExitRefused, cli.ExitMissing, cli.ExitConflict, cli.ExitBusy, cli.ExitSetup),
+		Annotations: cli.Exits(cli.ExitRefused, cli.ExitMissing, cli.ExitConflict, cli.ExitBusy, cli.ExitSetup, cli.ExitFault),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			switch {
 			case f.here && len(args) == 0 && !f.check && !f.replace:
@@ -69,18 +73,9 @@ func restoreNode(ctx context.Context, a *cli.App, file string, f restoreFlags) e
 	if err != nil {
 		return err
 	}
-	r := board.Restoring{Dir: dir, File: in, Password: deeplink.CanonicalPassword(password), Replace: f.replace, Now: time.Now(), Progress: bytesProgress(a, "checked")}
-	out := saved{File: file}
+	r := board.Restoring{Dir: dir, File: in, Password: deeplink.CanonicalPassword(password), Replace: f.replace, Salvage: true, Now: time.Now(), Progress: bytesProgress(a, "checked")}
 	if f.check {
-		if out.Info, err = board.Check(ctx, r); err != nil {
-			return backupFailure(file, err)
-		}
-		out.Checked = true
-		if a.JSON {
-			return a.Emit(out)
-		}
-		a.Printf("%s is intact: node %s of network %s as it was at %s, %d files, %s\n", cli.Clean(file), cli.Clean(cli.ShortID(out.Node)), cli.Clean(out.Network), cli.When(out.Taken), out.Files, cli.BytesText(out.Bytes))
-		return a.WriteErr
+		return checkRestore(ctx, a, file, r)
 	}
 	if err := datadir.AsOwner(dir); err != nil {
 		return provision.Explain(err)
@@ -89,9 +84,10 @@ func restoreNode(ctx context.Context, a *cli.App, file string, f restoreFlags) e
 	if err != nil {
 		return backupFailure(file, err)
 	}
-	out.Info, out.Dir, out.Replaced = res.Info, dir, res.Aside
+	out := saved{File: file, Info: res.Info, Dir: dir, Replaced: res.Aside, Damage: res.Damage}
 	if a.JSON {
-		return a.Emit(out)
+		_ = a.Emit(out) // a lost line is kept in a.WriteErr
+		return Incomplete(a, res.Damage)
 	}
 	a.Printf("%s holds node %s of network %s as it was at %s\n", cli.Clean(dir), cli.Clean(cli.ShortID(out.Node)), cli.Clean(out.Network), cli.When(out.Taken))
 	if res.Aside != "" {
@@ -101,8 +97,27 @@ func restoreNode(ctx context.Context, a *cli.App, file string, f restoreFlags) e
 		a.Printf("the settings of this machine were kept\n")
 	}
 	a.Printf("When users log in, the node asks its peers for newer messages. If the old machine reappears, it retires automatically.\n")
+	PrintDamage(a, res.Damage)
 	a.Next("%s, then outrider login NAME", cli.StartCommand(dir))
-	return a.WriteErr
+	return Incomplete(a, res.Damage)
+}
+
+func checkRestore(ctx context.Context, a *cli.App, file string, r board.Restoring) error {
+	res, err := board.Verify(ctx, r)
+	if err != nil {
+		return backupFailure(file, err)
+	}
+	if a.JSON {
+		_ = a.Emit(saved{File: file, Info: res.Info, Checked: true, Damage: res.Damage}) // a lost line is kept in a.WriteErr
+		return failedCheck(a, file, res.Damage)
+	}
+	state := "intact"
+	if res.Damage != nil {
+		state = "damaged"
+	}
+	a.Printf("%s is %s: node %s of network %s as it was at %s, %d files, %s\n", cli.Clean(file), state, cli.Clean(cli.ShortID(res.Node)), cli.Clean(res.Network), cli.When(res.Taken), res.Files, cli.BytesText(res.Bytes))
+	PrintDamage(a, res.Damage)
+	return failedCheck(a, file, res.Damage)
 }
 
 // goOn lets this folder go on as the node.

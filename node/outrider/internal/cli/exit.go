@@ -43,7 +43,7 @@ var ExitCodes = []struct {
 	{ExitConflict, "conflict: already exists, ambiguous, or not complete yet"},
 	{ExitBusy, "out of space or rate-limited: try again later"},
 	{ExitSetup, "the data directory or the settings are unusable"},
-	{ExitFault, "a check found a problem (doctor, archive)"},
+	{ExitFault, "a check found a problem (doctor, archive), or a restore is incomplete"},
 }
 
 // A Failure is an error with all an operator needs: what happened, what to do

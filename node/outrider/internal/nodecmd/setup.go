@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 	"rsc.io/qr"
 
+	"outrider/node/outrider/internal/backupcmd"
 	"outrider/node/outrider/internal/cli"
 	"outrider/node/outrider/internal/datadir"
 	"outrider/node/outrider/internal/provision"
@@ -147,7 +148,7 @@ The Debian package does this when a drive is plugged into a new node. See
 "outrider help unattended" for the file's format.`,
 		Example:     "  outrider setup drive /media/usb",
 		Args:        cobra.ExactArgs(1),
-		Annotations: cli.Exits(cli.ExitRefused, cli.ExitMissing, cli.ExitConflict, cli.ExitSetup),
+		Annotations: cli.Exits(cli.ExitRefused, cli.ExitMissing, cli.ExitConflict, cli.ExitSetup, cli.ExitFault),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			d, err := setupDevice(a)
 			if err != nil {
@@ -158,11 +159,13 @@ The Debian package does this when a drive is plugged into a new node. See
 				return provision.Explain(err)
 			}
 			if a.JSON {
-				return a.Emit(r)
+				_ = a.Emit(r) // a lost line is kept in a.WriteErr
+				return backupcmd.Incomplete(a, r.Damage)
 			}
 			a.Printf("node %s is set up\n", cli.ShortID(r.Node))
+			backupcmd.PrintDamage(a, r.Damage)
 			a.Next("%s", cli.StartCommand(d.Dir))
-			return a.WriteErr
+			return backupcmd.Incomplete(a, r.Damage)
 		},
 	}
 }

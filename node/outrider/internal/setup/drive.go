@@ -76,7 +76,19 @@ func (d Device) fromFolder(ctx context.Context, folder *os.Root) (r Result, err 
 		}
 		return r, errors.Join(err, report(folder, name, "Failed: "+api.Sentence(err)))
 	}
-	return r, errors.Join(erase(folder, name+claim), report(folder, name, fmt.Sprintf("Done: node %s is in the network %s.", r.Node, r.Network)))
+	return r, errors.Join(erase(folder, name+claim), report(folder, name, r.outcome()))
+}
+
+// outcome is the report of a setup that has made a node.
+func (r Result) outcome() string {
+	made := fmt.Sprintf("node %s is in the network %s", r.Node, r.Network)
+	switch {
+	case r.Damage == nil:
+		return "Done: " + made + "."
+	case !r.Damage.Incomplete:
+		return "Done: " + made + ".\r\nThe backup is damaged, but nothing in it was lost. Make a new one on another drive."
+	}
+	return "INCOMPLETE: " + made + ", but the backup is damaged, and these parts were not restored:\r\n" + strings.Join(r.Damage.Lines(), "\r\n")
 }
 
 // choose prefers a file that this device has claimed, then one with its code, then the first without a code.

@@ -7,6 +7,7 @@ import (
 	"io"
 	"net/http"
 	"os"
+	"syscall"
 	"time"
 
 	"outrider/mesh/identity"
@@ -15,7 +16,6 @@ import (
 	"outrider/node/api"
 	"outrider/node/api/wire"
 	"outrider/node/board"
-	"outrider/node/chat"
 	"outrider/node/clocks"
 	"outrider/node/config"
 	"outrider/node/home"
@@ -45,10 +45,11 @@ type plan struct {
 
 // A Result describes the node that a device has become.
 type Result struct {
-	Node    string `json:"node"`
-	Network string `json:"network"`
-	User    string `json:"user_id,omitempty"`
-	Words   string `json:"words,omitempty"` // the recovery phrase of a new network
+	Node    string        `json:"node"`
+	Network string        `json:"network"`
+	User    string        `json:"user_id,omitempty"`
+	Words   string        `json:"words,omitempty"`  // the recovery phrase of a new network
+	Damage  *board.Damage `json:"damage,omitempty"` // of a restored backup
 }
 
 const maxPassword = 1024 // bytes; the login takes no more
@@ -72,7 +73,7 @@ func (d Device) build(ctx context.Context, p plan, archive io.Reader) (r Result,
 	case p.Action == "join":
 		r, err = d.fromBlank(ctx, p.join)
 	case p.Action == "restore" && archive != nil:
-		err = d.restore(ctx, archive, p.BackupPassword)
+		r.Damage, err = d.restore(ctx, archive, p.BackupPassword)
 	default:
 		err = errors.New("setup: action must be create, join, or restore with a backup")
 	}
@@ -142,36 +143,24 @@ func (p plan) join(ctx context.Context, h *home.Home) (Result, error) {
 	return Result{User: user.String()}, err
 }
 
-func (d Device) restore(ctx context.Context, archive io.Reader, password string) error {
+func (d Device) restore(ctx context.Context, archive io.Reader, password string) (*board.Damage, error) {
 	_, c, err := settings(false, d.Dir)
 	if err != nil {
-		return err
+		return nil, err
 	}
-	in := &budgeted{Reader: archive, budget: space.On(d.Dir, c.FreeFloor())}
-	_, err = board.Restore(ctx, board.Restoring{Dir: d.path("work"), File: in, Password: deeplink.CanonicalPassword([]byte(password)), Now: time.Now()})
+	res, err := board.Restore(ctx, board.Restoring{
+		Dir: d.path("work"), File: archive, Password: deeplink.CanonicalPassword([]byte(password)), Now: time.Now(),
+		Salvage: true, Room: space.On(d.Dir, c.FreeFloor()).Ask,
+	})
 	switch {
-	case in.full != nil:
-		return refusal(http.StatusInsufficientStorage, "backup_space", "the backup does not fit on this node's disk")
+	case errors.Is(err, syscall.ENOSPC):
+		return nil, refusal(http.StatusInsufficientStorage, "backup_space", "the backup does not fit on this node's disk")
 	case errors.Is(err, backup.ErrPassword):
-		return refusal(http.StatusUnprocessableEntity, "backup_password", "the backup's password is wrong")
+		return nil, refusal(http.StatusUnprocessableEntity, "backup_password", "the backup's password is wrong")
 	case errors.Is(err, backup.ErrNoBackup), errors.Is(err, backup.ErrCut), errors.Is(err, backup.ErrDamaged):
-		return refusal(http.StatusUnprocessableEntity, "backup_damaged", "this file is not a complete backup: copy it again, or use an earlier one")
+		return nil, refusal(http.StatusUnprocessableEntity, "backup_damaged", "this file is not a complete backup: copy it again, or use an earlier one")
 	}
-	return err
-}
-
-// budgeted stops reading when the disk is down to the space that must stay free.
-type budgeted struct {
-	io.Reader
-	budget space.Budget
-	full   error
-}
-
-func (b *budgeted) Read(p []byte) (int, error) {
-	if b.full = b.budget.Ask(int64(len(p))); b.full != nil {
-		return 0, chat.ErrFull
-	}
-	return b.Reader.Read(p)
+	return res.Damage, err
 }
 
 func refusal(status int, code, message string) *wire.Error {

@@ -11,6 +11,8 @@ import { say } from './words.mjs';
 /** @typedef {(title: string, ...parts: unknown[]) => void} Show */
 /** @typedef {(plan: {password?: string} & Record<string, unknown>, backup?: File) => Promise<void>} Send */
 /** @typedef {{fields: unknown[], submit: (send: Send) => Promise<void>}} Action */
+/** @typedef {{file: string, kind: string, lost_bytes: number, size: number}} Loss */
+/** @typedef {{incomplete: boolean, lost: Loss[], unnamed_files: number}} Damage */
 
 const RETRY_MS = 1000;
 const CLOCK_SLACK_MS = 3600000;
@@ -84,12 +86,23 @@ function restore() {
   };
 }
 
-/** @type {(show: Show, made: {network: string, user_id?: string, words?: string}, password: string) => void} */
-function finish(show, { network, user_id: user, words }, password) {
-  const title = say('setup.done', { network });
+/** What a restored backup lacked: each effect, followed by its files. @type {(damage?: Damage) => unknown[]} */
+function restoreOutcome(damage) {
+  if (!damage) return [h('p', { class: 'quiet' }, say('setup.restored'))];
+  if (!damage.incomplete) return [warning(say('setup.repaired')), h('p', { class: 'quiet' }, say('setup.restored'))];
+  const kinds = [...new Set(damage.lost.map((loss) => loss.kind))];
+  return [warning(say('setup.incomplete.about')), h('div', { id: 'setup-lost' },
+    kinds.map((kind) => [h('p', say(`setup.lost.${kind}`)), h('ul', { class: 'door-lost' }, damage.lost.filter((loss) => loss.kind === kind)
+      .map((loss) => h('li', say('setup.lost.file', { file: loss.file, lost: loss.lost_bytes, size: loss.size }))))]).flat(),
+    damage.unnamed_files ? h('p', say('setup.lost.unnamed', { number: damage.unnamed_files })) : null)];
+}
+
+/** @type {(show: Show, made: {network: string, user_id?: string, words?: string, damage?: Damage}, password: string) => void} */
+function finish(show, { network, user_id: user, words, damage }, password) {
+  const title = damage?.incomplete ? say('setup.incomplete') : say('setup.done', { network });
   if (!user) { // it has the CA of the backup now; over plain HTTP the node finds out whether this browser has that
     const plain = Object.assign(new URL(location.origin), { protocol: 'http' });
-    show(title, form('setup-restored', say('login'), [h('p', { class: 'quiet' }, say('setup.restored'))], () => location.assign(plain)));
+    show(title, form('setup-restored', say('login'), restoreOutcome(damage), () => location.assign(plain)));
     return;
   }
   const enter = () => logIn(show, title, { user, password });
