@@ -34,6 +34,7 @@ var faults = map[string]func(t *testing.T){
 	"state-damaged":      damagedFile("state", "state-damaged"),
 	"files-damaged":      damagedFile("users/*/keystore", "files-damaged"),
 	"files-repaired":     repairedFile,
+	"restore-incomplete": incompleteRestore,
 	"disk-failing":       replacedFolder,
 	"certificates-end":   oldCertificate(350, "certificates-end"),
 	"certificates-ended": oldCertificate(370, "certificates-ended"),

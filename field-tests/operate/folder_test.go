@@ -1,6 +1,7 @@
 package operate
 
 import (
+	"crypto/rand"
 	"errors"
 	"os"
 	"path/filepath"
@@ -49,6 +50,29 @@ func repairedFile(t *testing.T) {
 		if f, ok := get(list, id); ok {
 			t.Errorf("still found: %s", f.Sentence)
 		}
+	}
+}
+
+// incompleteRestore restores a backup that is cut off in the middle of a payload segment.
+func incompleteRestore(t *testing.T) {
+	const lost, password = "db/payload/00000001.seg", "a backup password\n"
+	b := founded(t, "restored")
+	payload, path, file := make([]byte, 1<<20), filepath.Join(b.Dir, lost), filepath.Join(t.TempDir(), "backup")
+	rand.Read(payload)
+	err := errors.Join(os.MkdirAll(filepath.Dir(path), 0o700), os.WriteFile(path, payload, 0o600))
+	if err == nil {
+		_, err = b.CLI(t.Context(), password, "backup", file, "--password-file", "-")
+	}
+	if err := errors.Join(err, os.Truncate(file, 700_000)); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := b.CLI(t.Context(), password, "restore", file, "--replace", "--password-file", "-"); err == nil {
+		t.Fatal("the restore succeeds, want it to end as incomplete")
+	}
+	list := consult(t, b, nil)
+	expect(t, list, "restore-incomplete", lost)
+	if f, ok := get(list, "files-repaired"); ok {
+		t.Errorf("this machine's disk is blamed: %s", f.Sentence)
 	}
 }
 

@@ -224,13 +224,19 @@ func (s *salvage) apply(dir string) error {
 	shelf := keep.NewShelf(dir, at("damaged"))
 	notes := s.damage.Lost[max(0, len(s.damage.Lost)-maxNotes):] // attachments sort before keys
 	for _, l := range notes {
-		shelf.LoseNote(at(l.File), fmt.Sprintf("lost %d of %d bytes in the damaged backup that this node was restored from", l.Bytes, l.Size))
+		shelf.LoseNote(at(l.File), fmt.Sprintf("%s%d of %d bytes", notRestored, l.Bytes, l.Size))
 	}
 	if more := len(s.damage.Lost) - len(notes) + s.damage.Unnamed; more > 0 {
-		shelf.LoseNote(at("backup"), fmt.Sprintf("was damaged when this node was restored from it: %d more files were lost", more))
+		shelf.LoseNote(at("other files"), fmt.Sprintf("%s%d more files", notRestored, more))
 	}
 	return nil
 }
+
+// notRestored begins each note that apply leaves.
+const notRestored = "not restored from a damaged backup: "
+
+// LostInBackup tells a note about an incomplete restore from one about this machine's disk.
+func LostInBackup(n keep.Note) bool { return strings.HasPrefix(n.Done, notRestored) }
 
 // maxNotes is how many lost files are recorded by name. Each note rewrites the list.
 const maxNotes = 100

@@ -16,7 +16,10 @@ func checkDamage(_ context.Context, e Env) (out []Finding) {
 	if list := e.Folder.Damaged; len(list) > 0 {
 		out = append(out, found("files-damaged", "dir", e.Dir, "files", filesOf(list), "disk", lookAtDisk))
 	}
-	if list := e.Folder.Repaired; len(list) > 0 {
+	if list := slices.DeleteFunc(slices.Clone(e.Folder.Repaired), func(d Damage) bool { return !d.InBackup }); len(list) > 0 {
+		out = append(out, found("restore-incomplete", "files", filesOf(list)))
+	}
+	if list := slices.DeleteFunc(slices.Clone(e.Folder.Repaired), func(d Damage) bool { return d.InBackup }); len(list) > 0 {
 		copies, lost := 0, "nothing of them was lost"
 		for _, d := range list {
 			if d.Kept {

@@ -68,6 +68,8 @@ type Damage struct {
 	When time.Time // it was put right
 	Lost bool      // something could not be saved
 	Kept bool      // there is a copy of the damaged file
+
+	InBackup bool // it was lost in the backup that the node was restored from, not on this disk
 }
 
 // Running is what the node tells that has the folder, if one does.

@@ -5,6 +5,7 @@ import (
 	"log/slog"
 
 	"outrider/node"
+	"outrider/node/board"
 	"outrider/node/config"
 	"outrider/node/doctor"
 	"outrider/node/home"
@@ -92,7 +93,7 @@ func forgetRepairs(a *cli.App, dir string) error {
 // damageOf gives the doctor what the folder tells of damage.
 func damageOf(list []home.Repair) (out []doctor.Damage) {
 	for _, r := range list {
-		out = append(out, doctor.Damage{File: r.File, When: r.Time, Lost: r.Lost, Kept: r.Kept != ""})
+		out = append(out, doctor.Damage{File: r.File, When: r.Time, Lost: r.Lost, Kept: r.Kept != "", InBackup: board.LostInBackup(r)})
 	}
 	return out
 }
