@@ -382,20 +382,22 @@ func (f *blobFile) bitmap() *blob.Bitmap {
 	return f.have.Clone()
 }
 
-// disown takes back the claim of a leaf that turned out to be damaged and
-// reports whether there was one.
-func (f *blobFile) disown(i int) bool {
+// disown takes back the claims of the leaves from first up to end, and returns their bytes.
+func (f *blobFile) disown(first, end int) (lost uint64) {
 	f.claiming.Lock()
 	defer f.claiming.Unlock()
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if !f.have.Has(i) {
-		return false
+	var leaves []int
+	for i := f.have.Next(first); i < end; i = f.have.Next(i + 1) {
+		f.have.Clear(i)
+		leaves = append(leaves, i)
+		lost += uint64(f.desc.Geometry().LeafLen(i))
 	}
-	f.have.Clear(i)
-	// If this write fails, the next reader finds the damage once more.
-	_ = f.writeBitmap(f.have, []int{i})
-	return true
+	if lost > 0 {
+		_ = f.writeBitmap(f.have, leaves) // if it fails, a reader finds the damage again after a restart
+	}
+	return lost
 }
 
 func (f *blobFile) close() error { return errors.Join(f.data.Close(), f.proofs.Close()) }

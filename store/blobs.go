@@ -51,6 +51,8 @@ type Blobs struct {
 	used   uint64      // bytes of verified leaves, in known and in writers
 	leeway uint64      // bytes that may be written before the disk is asked again what is free
 	closed bool
+
+	onDamage func(root blob.Root, first, end int)
 }
 
 type blobInfo struct {
@@ -59,6 +61,8 @@ type blobInfo struct {
 	file  *blobFile // nil while closed
 	marks marks     // of a blob made here, until its files are opened
 	fault error     // blobFile.fault, while the files are closed
+
+	damaged bool // leaves were found damaged in this run
 }
 
 func openBlobs(fsys vfs.FS, dir string, o Options) (*Blobs, error) {
@@ -347,7 +351,7 @@ func (b *Blobs) checkRoom(n uint64) error {
 }
 
 // GroupProof returns the stored proof of a group, ErrNotFound if it has not
-// been put.
+// been put. One that has rotted is ErrCorrupt, and Have then claims no leaf of its group.
 func (b *Blobs) GroupProof(root blob.Root, group int) (blob.GroupProof, error) {
 	f, done, err := b.use(root)
 	if err != nil {
@@ -357,7 +361,15 @@ func (b *Blobs) GroupProof(root blob.Root, group int) (blob.GroupProof, error) {
 	if group < 0 || group >= f.desc.Geometry().Groups() {
 		return blob.GroupProof{}, fmt.Errorf("store: blob: no group %d: %w", group, ErrNotFound)
 	}
-	return f.groupProof(group)
+	p, err := f.groupProof(group)
+	if err == nil {
+		return p, nil
+	}
+	first, end := f.desc.Geometry().GroupRange(group)
+	if b.giveUp(f, first, end) {
+		err = fmt.Errorf("store: blob: proof of group %d: %w (%v)", group, ErrCorrupt, err)
+	}
+	return p, err
 }
 
 // PutLeaf verifies a leaf and writes it. It becomes durable, and Have claims
@@ -501,10 +513,12 @@ func (b *Blobs) AppendLeaf(dst []byte, root blob.Root, i int) ([]byte, error) {
 	if err = f.readLeaf(i, dst[len(dst)-n:]); err == nil {
 		return dst, nil
 	}
-	if f.disown(i) {
-		b.account(f, uint64(n))
+	first, end, group := i, i+1, f.desc.Geometry().GroupOf(i)
+	if _, err := f.groupProof(group); err != nil {
+		first, end = f.desc.Geometry().GroupRange(group)
 	}
-	return nil, fmt.Errorf("store: read leaf %d: %w (%v); it will be fetched again", i, ErrCorrupt, err)
+	b.giveUp(f, first, end)
+	return nil, fmt.Errorf("store: read leaf %d: %w (%v)", i, ErrCorrupt, err)
 }
 
 // BlobInfo describes a stored blob.
