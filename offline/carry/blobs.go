@@ -55,7 +55,12 @@ func (m *Medium) OpenBlob(ctx context.Context, d blob.Descriptor) (*blob.Bitmap,
 	have := blob.NewBitmap(d.Geometry().Leaves())
 	b = m.state.blobs[d.Root]
 	for i := b.have.Next(0); i < b.have.Len(); i = b.have.Next(i + 1) {
-		have.Set(i)
+		group := d.Geometry().GroupOf(i)
+		if _, stored := b.proofs[group]; stored || b.freshProofs[group] != nil {
+			have.Set(i)
+		} else { // its proof was damaged
+			b.have.Clear(i)
+		}
 	}
 	return have, nil
 }
@@ -295,6 +300,8 @@ func (m *Medium) AppendLeaf(dst []byte, root blob.Root, leaf int) ([]byte, error
 	}
 	if err != nil {
 		b.have.Clear(leaf)
+		// The next node that has the leaf then writes it again. If this fails, the next reader finds the damage.
+		_ = m.commit([][]Op{{{Kind: kindLostLeaf, Key: root[:], First: uint32(leaf)}}})
 		_ = m.parts.read.close() // the file may be another by now
 		return nil, errors.Join(ErrNotFound, err)
 	}

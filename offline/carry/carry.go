@@ -69,6 +69,7 @@ const (
 	kindDropBlob Kind = 10 // Key = root
 	kindBase     Kind = 11 // opens a log that replaces all before it
 	kindBaseEnd  Kind = 12 // the replacement is whole
+	kindLostLeaf Kind = 13 // Key = root, First: a leaf that was found damaged
 )
 
 // An Op is one change. Several in one transaction happen together or not at

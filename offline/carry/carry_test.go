@@ -462,6 +462,15 @@ func TestBlob(t *testing.T) {
 	if have, _ := m.OpenBlob(ctx, d); have.Has(1) || have.Count() != n-1 {
 		t.Error("a rotten leaf still counts")
 	}
+	closed(t, m)
+	m = open(t, dir)
+	if have, _ := m.OpenBlob(ctx, d); have.Has(1) || have.Count() != n-1 {
+		t.Errorf("at the next node the drive claims %d leaves, want %d, without the rotten one", have.Count(), n-1)
+	}
+	delete(m.state.blobs[root].proofs, 0) // as when its transaction has rotted
+	if have, _ := m.OpenBlob(ctx, d); have.Next(0) != blob.GroupLeaves {
+		t.Errorf("without the first proof the first leaf claimed is %d, want %d", have.Next(0), blob.GroupLeaves)
+	}
 	if err := m.replace(); err != nil {
 		t.Fatal(err)
 	}

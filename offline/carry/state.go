@@ -54,7 +54,7 @@ func (op Op) check() bool {
 	case kindBlob:
 		d, err := blob.ParseDescriptor(op.Data)
 		return err == nil && len(op.Key) == len(d.Root) && blob.Root(op.Key) == d.Root
-	case kindProof, kindLeaves, kindDropBlob:
+	case kindProof, kindLeaves, kindLostLeaf, kindDropBlob:
 		return len(op.Key) == blob.HashSize
 	case kindBase, kindBaseEnd:
 		return true
@@ -146,6 +146,10 @@ func (s *state) applyBlob(at place, op Op) {
 	case kindLeaves:
 		for i := uint64(op.First); i < uint64(op.First)+uint64(op.Count) && i < uint64(b.have.Len()); i++ {
 			b.have.Set(int(i))
+		}
+	case kindLostLeaf:
+		if int64(op.First) < int64(b.have.Len()) {
+			b.have.Clear(int(op.First))
 		}
 	case kindDropBlob:
 		delete(s.blobs, root)
