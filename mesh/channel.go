@@ -88,7 +88,7 @@ func channelUpdate(idx *index.Index, in Input, resalted bool) (n step.ChannelUpd
 	switch in := in.(type) {
 	case channelsChanged:
 		resalted = in.by > 0
-	case BlobOpened, BlobsWritten, Watched, Steered, Daytime, PeerDown, channelDemand:
+	case BlobOpened, BlobsWritten, leavesLost, spaceMeasured, Watched, Steered, Daytime, PeerDown, channelDemand:
 		n.Pieces = true
 	case Received:
 		n.Pieces = frame.TypeOf(in.Frame) == frame.TypeBlobAsk || frame.TypeOf(in.Frame) == frame.TypeCarry

@@ -25,6 +25,8 @@ type ether struct {
 	packet   bool
 	patience time.Duration
 
+	configure func(*mesh.ShellConfig) // of each node; may be nil
+
 	mu       sync.Mutex
 	rand     *rand.Rand
 	radios   []*radioNode
@@ -60,7 +62,12 @@ func (e *ether) locked(do func()) {
 func (e *ether) start(n byte) *radioNode {
 	key := identity.PrivateKeyFromSeed([32]byte{n})
 	r := &radioNode{ether: e, place: int(n), heard: make(chan []byte, 4096), secrets: [][]byte{secretOf(0)}}
-	r.testNode = startNode(e.t, n, meshtest.NewStore(uint64(n)), func(c *mesh.ShellConfig) { c.Self = key.Public().NodeID() })
+	r.testNode = startNode(e.t, n, meshtest.NewStore(uint64(n)), func(c *mesh.ShellConfig) {
+		c.Self = key.Public().NodeID()
+		if e.configure != nil {
+			e.configure(c)
+		}
+	})
 	r.id, r.events = key.Public().NodeID(), r.Events()
 	e.locked(func() { e.radios = append(e.radios, r) })
 	var running sync.WaitGroup

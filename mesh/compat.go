@@ -58,6 +58,8 @@ func (x Explanation) sentence() string {
 		return fmt.Sprintf("It is being sent to %s: %d of %d bytes.", x.Peer.Short(), x.Sent, x.Size)
 	case WaitPeer:
 		return fmt.Sprintf("It is on its way to %s.", x.Peer.Short())
+	case WaitSpace:
+		return fmt.Sprintf("%s has no space for it.", x.Peer.Short())
 	case WaitContact:
 		return "No neighbour is in contact."
 	case WaitReceipt:

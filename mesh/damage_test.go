@@ -59,6 +59,9 @@ func TestDamagedOwnCopyComesHome(t *testing.T) {
 	if n, _ := a.store.Len(); n != 1 {
 		t.Fatalf("%d bundles on the origin's disk while nobody is in reach, want 1", n)
 	}
+	if got := count(a, func(e mesh.OwnDamaged) bool { return e.ID == x.ID() }); got != 1 {
+		t.Errorf("the damage is reported %d times, want 1", got)
+	}
 	if got := a.state(x.ID()); got != "refused" {
 		t.Fatalf("alone: %s", got)
 	}

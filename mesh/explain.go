@@ -27,7 +27,7 @@ type Explanation struct {
 	Budget     int  // replicas this copy may still make
 	Back       bool // known to this node and its readers' only
 	Waits      Wait
-	Peer       identity.NodeID // the neighbour it waits for: WaitSending, WaitPeer
+	Peer       identity.NodeID // the neighbour it waits for: WaitSending, WaitPeer, WaitSpace
 	Sent       int             // of Size, with WaitSending
 
 	// Way is "flood", "spray" or "control"; Why is one English sentence.
@@ -69,10 +69,11 @@ const (
 	WaitReader              // its last replica waits for its reader or for a path to it
 	WaitTurn                // other bundles go first on the links
 	WaitOpened              // its readers' nodes have it
+	WaitSpace               // Peer has refused it for want of space
 )
 
 func (w Wait) String() string {
-	return [...]string{"nothing", "disk", "contact", "sending", "peer", "receipt", "reader", "turn", "opened"}[w]
+	return [...]string{"nothing", "disk", "contact", "sending", "peer", "receipt", "reader", "turn", "opened", "space"}[w]
 }
 
 // Explain tells how a bundle stands.
@@ -94,6 +95,7 @@ func (m *Machine) Explain(now Time, id bundle.ID) Explanation {
 		x.Waits = WaitDisk
 	case index.Held:
 		m.explainWait(&x, slot)
+		m.explainRefusal(&x, slot)
 	}
 	x.Way, x.Why = scopeWord(m.idx.Scope(e)), x.sentence()
 	return x
@@ -130,6 +132,17 @@ func (m *Machine) explainWait(x *Explanation, slot uint32) {
 		x.Waits = WaitReader
 	default:
 		x.Waits = WaitTurn
+	}
+}
+
+// explainRefusal names a neighbour that has no space for a bundle, unless the bundle is on its
+// way to another.
+func (m *Machine) explainRefusal(x *Explanation, slot uint32) {
+	for l := range m.links.Ready() {
+		if m.transfer.LacksSpace(l, m.idx.Ref(slot)) && (x.Peer.IsZero() || x.Peer == l.Peer.ID) {
+			x.Waits, x.Peer = WaitSpace, l.Peer.ID
+			return
+		}
 	}
 }
 
@@ -173,6 +186,7 @@ type Status struct {
 	MaxRelayed               int64 // of Bytes that are not OwnBytes; mail that is read here may exceed it
 	Blobs                    int
 	BlobBytes, MaxBlobBytes  int64
+	LacksDisk, LacksQuota    uint64 // bytes for want of which files wait here
 	Links                    int
 	Put                      int // control objects put off
 	Judging                  int // control objects with the judge
@@ -192,6 +206,7 @@ func (m *Machine) Status(now Time) Status {
 		Partials: m.transfer.NumPartials(), Root: m.idx.CurrentRoot(), Counters: m.env.Count,
 	}
 	s.Blobs, s.BlobBytes, s.LeafParts = m.files.Usage()
+	s.LacksDisk, s.LacksQuota = m.files.TotalShortage()
 	s.Put, s.Judging = m.custody.Unverified()
 	s.Counters.Dropped = make(map[Reason]uint64, len(m.env.Count.Dropped))
 	for r, n := range m.env.Count.Dropped {

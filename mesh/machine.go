@@ -96,7 +96,7 @@ func (m *Machine) dispatch(in Input) {
 		}
 	case channelsChanged, channelContact, channelBundle, channelPiece, channelDemand, channelCustody:
 		m.fromChannel(in)
-	case Committed, BlobOpened, BlobsWritten, Damaged, RestoredBundle, RestoredTombstone, RestoredRules, Started:
+	case Committed, BlobOpened, BlobsWritten, Damaged, leavesLost, spaceMeasured, RestoredBundle, RestoredTombstone, RestoredRules, Started:
 		m.fromStore(in)
 	default:
 		m.fromNode(in)
@@ -114,6 +114,10 @@ func (m *Machine) fromStore(in Input) {
 		m.files.Opened(in.Blob, in.Have, in.Err, m.router)
 	case BlobsWritten:
 		m.files.Written(in.Results, m.router)
+	case leavesLost:
+		m.files.Unreadable(in.root, in.first, in.end)
+	case spaceMeasured:
+		m.files.SetSpace(in.space)
 	case Damaged:
 		if m.custody.Damaged(in.ID) {
 			m.reconciler.RecheckAll()

@@ -79,6 +79,7 @@ type Shell struct {
 	ready    chan struct{} // closed when the store is restored
 	done     chan struct{} // closed when Run ends
 	retagged chan struct{} // 1 deep: see ServedChanged
+	refusals chan struct{} // 1 deep: the store had no space for a file
 	payloads payloads
 	cache    cache
 	commits  queue[Commit]
@@ -121,6 +122,7 @@ func NewShell(c ShellConfig) *Shell {
 	s := &Shell{
 		cfg: c, log: c.Log, in: make(chan Input, inputQueue), ready: make(chan struct{}), done: make(chan struct{}),
 		replies: map[uint64]chan error{}, links: map[LinkID]*shellLink{}, retagged: make(chan struct{}, 1),
+		refusals: make(chan struct{}, 1),
 	}
 	s.payloads.init(payloadBytes)
 	s.cache.init(cacheBytes)
@@ -150,6 +152,7 @@ func (s *Shell) Run(ctx context.Context) error {
 		workers.Go(s.commitLoop)
 		workers.Go(s.judgeLoop)
 		workers.Go(s.blobLoop)
+		workers.Go(s.spaceLoop)
 		close(s.ready)
 		s.serve(ctx, m)
 		s.saveTime()

@@ -127,6 +127,9 @@ func (y *blobSyncer) sync(list []written) {
 			done[i].Err = errors.Join(w.Err, errSyncFailed)
 		}
 	}
+	if i := slices.IndexFunc(done, func(r BlobResult) bool { return errors.Is(r.Err, ErrStoreFull) }); i >= 0 {
+		y.s.checkSpace(done[i].Err)
+	}
 	y.s.post(BlobsWritten{done})
 }
 

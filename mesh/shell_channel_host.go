@@ -149,11 +149,7 @@ func (h *channelHost) loadPiece(key broadcast.Key) (c broadcast.Content, ok bool
 	if !ok {
 		return c, false
 	}
-	read := h.shell.cfg.Store.ReadLeaf
-	if p.Proof {
-		read = h.shell.cfg.Store.ReadProof
-	}
-	body, err := read(h.ctx, p.Root, p.Index)
+	body, err := h.shell.readPiece(h.ctx, p)
 	return broadcast.Content{Body: body}, err == nil
 }
 

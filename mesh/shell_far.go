@@ -51,5 +51,6 @@ func (s *Shell) ended() bool {
 // openBlob asks the store which leaves it has.
 func (s *Shell) openBlob(o OpenBlob) {
 	have, err := s.cfg.Store.OpenBlob(context.Background(), o.Blob)
+	s.checkSpace(err)
 	s.post(BlobOpened{o.Blob, have, err})
 }

@@ -28,6 +28,7 @@ type shellLink struct {
 
 	gathers atomic.Bool // the peer takes SEVERAL
 	scratch []byte      // the writer's, for frames of leaves
+	broken  brokenRuns  // the writer's
 	hauled  bool        // the writer's: what the machine was told
 
 	hear   func([]byte) // the reader's, for live packets; nil if the link has none
@@ -267,9 +268,9 @@ func (s *Shell) sendAll(ctx context.Context, l *shellLink, list []Send) bool {
 		return l.cla.Send(ctx, frame.Append(nil, frame.Several{Frames: frames})) == nil
 	}
 	for _, o := range list {
-		raw, err := s.frame(ctx, l, o)
+		raw, err := s.nextFrame(ctx, l, o)
 		if err != nil {
-			if !errors.Is(err, ErrNotStored) {
+			if !errors.Is(err, ErrNotStored) && !errors.Is(err, ErrDamaged) { // damage is reported where it is found
 				s.log.Error("cannot read what is to be sent", "peer", l.cla.Peer().Short(), "err", err)
 			}
 			if !s.post(Unsent{Link: l.id, Head: UnsentHead(o), Gone: errors.Is(err, ErrNotStored)}) {

@@ -60,6 +60,7 @@ type (
 	BlobProgress = step.BlobProgress // more leaves of a file are on disk
 	BlobComplete = step.BlobComplete // all of them are
 	FalsePart    = step.FalsePart    // a neighbour sent a corrupt leaf or proof
+	OwnDamaged   = step.OwnDamaged   // the disk has damaged a bundle of this node
 	LinkUp       = step.LinkUp       // a contact began
 	LinkDown     = step.LinkDown     // a contact ended
 	PeerHeads    = step.PeerHeads    // a neighbour sent its revocation heads

@@ -41,6 +41,9 @@ func (m *Meter) Stop() { m.on = false }
 // Moving reports whether there was progress a short time ago.
 func (m *Meter) Moving(now time.Duration) bool { return m.on && now-m.last.at < meterPause }
 
+// Last is the time of the latest progress, 0 if there was none.
+func (m *Meter) Last() time.Duration { return m.last.at }
+
 // Bytes is how far the file has come.
 func (m *Meter) Bytes() uint64 { return m.last.bytes }
 

@@ -168,21 +168,30 @@ func (s mediumStore) SyncBlobs(_ context.Context, roots []blob.Root) error {
 
 func (s mediumStore) ReadLeaf(_ context.Context, root blob.Root, leaf int) ([]byte, error) {
 	b, err := s.m.Leaf(root, leaf)
-	return b, carryError(err)
+	return b, readError(err)
 }
 
 func (s mediumStore) AppendLeaf(_ context.Context, dst []byte, root blob.Root, leaf int) ([]byte, error) {
 	b, err := s.m.AppendLeaf(dst, root, leaf)
-	return b, carryError(err)
+	return b, readError(err)
 }
 
 func (s mediumStore) ReadProof(_ context.Context, root blob.Root, group int) ([]byte, error) {
 	b, err := s.m.Proof(root, group)
-	return b, carryError(err)
+	return b, readError(err)
 }
 
 func (s mediumStore) DropBlob(_ context.Context, root blob.Root) error {
 	return carryError(s.m.DropBlob(root))
+}
+
+// readError translates the failure to read a leaf or proof. The agent reads only those that
+// the drive has claimed, so one that is not found is damaged.
+func readError(err error) error {
+	if errors.Is(err, carry.ErrNotFound) {
+		return fmt.Errorf("%w: %w", mesh.ErrDamaged, carryError(err))
+	}
+	return carryError(err)
 }
 
 // carryError translates the stick's errors into those the agent knows.

@@ -23,6 +23,8 @@ func (cu *Custodian) Damaged(id bundle.ID) (wanted bool) {
 	cu.router.CancelDirect(slot)
 	if !e.Is(index.FlagOwn) {
 		cu.idx.Commit(func(error) {}, step.DeleteBundle{ID: id}) // one that fails is found damaged again
+	} else {
+		cu.env.Event(step.OwnDamaged{ID: id})
 	}
 	switch {
 	case e.Kind == uint8(bundle.KindControl):

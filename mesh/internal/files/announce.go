@@ -75,6 +75,9 @@ func (fs *Table) receivedBlobHave(l *link.Link, f frame.BlobHave) {
 	if !fs.allowsDownload(l, st) {
 		fs.sendSchedule(l, st)
 	}
+	if st.shortage.Bytes > 0 {
+		fs.sendShortage(l, st, st.shortage)
+	}
 	l.Dirty = true
 }
 
@@ -88,6 +91,7 @@ func (fs *Table) Wake() {
 	}
 	fs.next = step.Never
 	for _, st := range fs.order {
+		fs.reviewSpace(st)
 		if st.have == nil {
 			if st.paused > 0 && fs.env.Now >= st.paused {
 				st.paused = 0

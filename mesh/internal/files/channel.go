@@ -86,7 +86,7 @@ func (p Piece) proofOf() Piece { return Piece{p.Root, p.Index / blob.GroupLeaves
 // fetchesByChannel reports whether a file is wanted here or by a neighbour, there is room
 // for it, and no link brings it.
 func (fs *Table) fetchesByChannel(st *file, now step.Time) bool {
-	if st == nil || !fs.onRadio(st) || st.have.Full() || st.paused > now || len(st.busy) > 0 {
+	if st == nil || !fs.onRadio(st) || st.have.Full() || fs.halted(st, now) || len(st.busy) > 0 {
 		return false
 	}
 	asked := func(l *link.Link) bool { return fs.on(l).needs[st.desc.Root] }

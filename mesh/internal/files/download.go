@@ -66,6 +66,7 @@ func (fs *Table) pullNext(l *link.Link) bool {
 			fs.env.Drop(step.DropBlobSpace)
 			st.paused = fs.env.Now.Add(blobPause)
 			fs.next = min(fs.next, st.paused)
+			fs.reviewSpace(st)
 			continue
 		}
 		fs.beginPull(l, st, p)
@@ -76,7 +77,7 @@ func (fs *Table) pullNext(l *link.Link) bool {
 
 // nextRun returns the leaves of a file to request from a neighbour that has announced some, or nil.
 func (fs *Table) nextRun(l *link.Link, st *file) *pull {
-	if st.paused > fs.env.Now || !fs.mayDownload(l, st) || fs.betterSource(l, st) {
+	if fs.halted(st, fs.env.Now) || !fs.mayDownload(l, st) || fs.betterSource(l, st) {
 		return nil
 	}
 	there := fs.on(l).have[st.desc.Root]
@@ -91,6 +92,11 @@ func (fs *Table) nextRun(l *link.Link, st *file) *pull {
 		return nil
 	}
 	return &pull{root: st.desc.Root, group: first / blob.GroupLeaves, next: first, end: end}
+}
+
+// halted reports whether a file is not requested for now, because the store would not keep it.
+func (fs *Table) halted(st *file, now step.Time) bool {
+	return st.paused > now || st.damage.hopeless() || fs.storeShortage(st).Bytes > 0
 }
 
 // pullsBefore counts the outstanding requests that the neighbour serves no later than st.
@@ -180,6 +186,7 @@ func (fs *Table) receivedLeaf(l *link.Link, f frame.Leaf, t step.Token, obs Obse
 	if f.Leaf != p.next || f.Offset != have || f.Offset+len(f.Body) > size || !st.proven[p.group] {
 		fs.env.Free(t)
 		l.Penalize(step.DropUnexpected)
+		fs.skipUnsent(l, st, p, f.Leaf)
 		fs.endPull(l, p)
 		return
 	}
@@ -197,6 +204,19 @@ func (fs *Table) receivedLeaf(l *link.Link, f frame.Leaf, t step.Token, obs Obse
 	}
 	if part.have += len(f.Body); part.have == size {
 		fs.leafComplete(l, st, p, part, obs)
+	}
+}
+
+// skipUnsent forgets that a neighbour has the leaves that it left out of a run, or all of the
+// run if it left out the proof. Earlier releases go on after what they cannot read, and would
+// be asked for it without end.
+func (fs *Table) skipUnsent(l *link.Link, st *file, p *pull, received int) {
+	there, end := fs.on(l).have[p.root], min(received, p.end)
+	if !st.proven[p.group] {
+		end = p.end
+	}
+	for leaf := p.next; there != nil && leaf < end; leaf++ {
+		there.Clear(leaf)
 	}
 }
 

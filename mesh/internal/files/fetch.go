@@ -46,8 +46,10 @@ func (fs *Table) Carry(l *link.Link, slot uint32) bool {
 	}
 	if !fs.makeRoom(st, int64(min(st.claimed(slot), 1<<40))-st.bytes) {
 		fs.env.Drop(step.DropBlobSpace)
+		fs.sendShortage(l, st, fs.quotaShortage(st))
 		return false
 	}
+	fs.sendShortage(l, st, st.shortage)
 	st.spare = false
 	fetched := fs.wanted(st)
 	if h := (inviter{l.ID, slot}); !slices.Contains(st.inviters, h) {

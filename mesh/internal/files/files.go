@@ -47,7 +47,8 @@ type Table struct {
 	parts   int   // partly received leaves
 	next    step.Time
 	rules   steer.Book
-	minute  int // of the day, in UTC
+	minute  int    // of the day, in UTC
+	space   *Space // of the store; nil until it has refused a leaf, or if it does not measure
 	perLink [link.Max]*linkState
 }
 
@@ -100,8 +101,12 @@ type file struct {
 	downloaders []*downloader
 	meter       swarm.Meter
 	channel     onChannel
-	dropped     bool // cancelled: nothing of it is kept
-	spare       bool // fetched without an invitation, so it gives way to other files
+	damage      damage
+	since       step.Time // when it was opened, or its schedule last changed
+	shortage    Shortage  // as last reported
+	refused     bool      // the store had no space for it
+	dropped     bool      // cancelled: nothing of it is kept
+	spare       bool      // fetched without an invitation, so it gives way to other files
 }
 
 func (st *file) rank() swarm.Rank {
@@ -305,6 +310,7 @@ func (fs *Table) abort(st *file) {
 				fs.AbortUpload(l, x.id) // or the neighbour would wait for its timeout before it asks another
 			}
 		}
+		fs.sendShortage(l, st, Shortage{})
 		fs.on(l).forget(st.desc.Root)
 	}
 }

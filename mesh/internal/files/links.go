@@ -19,6 +19,8 @@ type linkState struct {
 	knows         map[blob.Root]bool           // roots that were announced to it
 	ourSchedule   map[blob.Root]frame.Schedule // as last sent
 	theirSchedule map[blob.Root]frame.Schedule // as last received
+	ourShortage   map[blob.Root]Shortage       // as last sent
+	theirShortage map[blob.Root]Shortage       // as last received
 	activeAt      step.Time                    // when it last gained or sent leaves
 	idle          bool                         // a redirect to it has timed out since
 	announcedAt   step.Time
@@ -37,6 +39,8 @@ func (b *linkState) forget(root blob.Root) {
 	delete(b.knows, root)
 	delete(b.ourSchedule, root)
 	delete(b.theirSchedule, root)
+	delete(b.ourShortage, root)
+	delete(b.theirShortage, root)
 	b.spare = slices.DeleteFunc(b.spare, func(r blob.Root) bool { return r == root })
 	b.pulls = slices.DeleteFunc(b.pulls, func(p *pull) bool { return p.root == root })
 }
@@ -57,6 +61,7 @@ func (fs *Table) LinkUp(l *link.Link) {
 	fs.perLink[l.Slot] = &linkState{
 		have: map[blob.Root]*blob.Bitmap{}, subs: map[blob.Root]bool{}, needs: map[blob.Root]bool{}, stale: map[blob.Root]bool{},
 		knows: map[blob.Root]bool{}, ourSchedule: map[blob.Root]frame.Schedule{}, theirSchedule: map[blob.Root]frame.Schedule{},
+		ourShortage: map[blob.Root]Shortage{}, theirShortage: map[blob.Root]Shortage{},
 	}
 }
 
@@ -126,6 +131,8 @@ func (fs *Table) Handle(l *link.Link, f frame.Frame, t step.Token, obs Observer)
 		fs.receivedStop(l, f)
 	case frame.BlobRule:
 		fs.receivedRule(l, f, obs)
+	case frame.BlobFull:
+		fs.receivedFull(l, f)
 	case frame.EarlyWant:
 		fs.receivedEarlyWant(l, f)
 	case frame.Early, frame.EarlyEnd: // the shell has taken them

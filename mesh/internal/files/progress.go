@@ -63,6 +63,7 @@ type Flow struct {
 	Ahead  uint64 // bytes of other blobs that go first
 	Rate   uint64 // bytes a second when it, or one that goes first, moved last; 0 if not known
 	Moving bool
+	Idle   time.Duration // since it, or one that goes first, last moved or was allowed to
 }
 
 // Progress describes the transfers of a file.
@@ -77,6 +78,7 @@ func (fs *Table) Progress(now step.Time, root blob.Root) Transfer {
 	t.Sources = fs.sources(st)
 	t.Coming = Flow{Peer: fs.env.Config.Self, Bytes: st.storedBytes(), Rate: st.meter.Rate(), Moving: len(t.Sources) > 0 &&
 		st.meter.Moving(at)}
+	t.Coming.Idle = st.idle(&st.meter, at)
 	for _, other := range before {
 		if len(fs.sources(other)) > 0 {
 			t.Coming.behind(other.desc.Length-other.storedBytes(), &other.meter, at)
@@ -84,6 +86,7 @@ func (fs *Table) Progress(now step.Time, root blob.Root) Transfer {
 	}
 	for _, k := range st.downloaders {
 		f := Flow{Peer: k.id, Bytes: k.meter.Bytes(), Rate: k.meter.Rate(), Moving: k.meter.Moving(at) && k.meter.Bytes() < st.desc.Length}
+		f.Idle = st.idle(&k.meter, at)
 		for _, other := range before {
 			if o := other.findDownloader(k.id); o != nil && o.meter.Moving(at) {
 				f.behind(other.desc.Length-o.meter.Bytes(), &o.meter, at)
@@ -104,8 +107,13 @@ func (fs *Table) Progress(now step.Time, root blob.Root) Transfer {
 
 func (f *Flow) behind(bytes uint64, m *swarm.Meter, at time.Duration) {
 	if f.Ahead += bytes; bytes > 0 && m.Moving(at) {
-		f.Rate = max(f.Rate, m.Rate())
+		f.Rate, f.Idle = max(f.Rate, m.Rate()), min(f.Idle, at-m.Last())
 	}
+}
+
+// idle returns for how long a transfer of the file has made no progress.
+func (st *file) idle(m *swarm.Meter, at time.Duration) time.Duration {
+	return at - max(m.Last(), time.Duration(st.since))
 }
 
 func (fs *Table) sources(st *file) (list []identity.NodeID) {

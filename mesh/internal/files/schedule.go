@@ -86,6 +86,7 @@ func (fs *Table) cancelled(st *file) bool {
 func (fs *Table) applySchedule(st *file, obs Observer) {
 	root := st.desc.Root
 	st.meter.Stop()
+	st.since = fs.env.Now
 	for _, slot := range st.refs {
 		obs.FileRescheduled(slot, fs.Scheduled(&st.desc))
 	}

@@ -31,12 +31,10 @@ func (fs *Table) Opened(d blob.Descriptor, have *blob.Bitmap, err error, obs Obs
 		return
 	}
 	if err != nil || have == nil || have.Len() != st.desc.Geometry().Leaves() {
-		fs.env.Drop(step.DropStore)
-		st.paused = fs.env.Now.Add(blobPause)
-		fs.next = min(fs.next, st.paused)
+		fs.pauseFor(st, err)
 		return
 	}
-	st.have = have
+	st.have, st.since = have, fs.env.Now
 	for i := st.have.Next(0); i < st.have.Len(); i = st.have.Next(i + 1) {
 		fs.charge(st, i)
 	}
@@ -49,6 +47,7 @@ func (fs *Table) Opened(d blob.Descriptor, have *blob.Bitmap, err error, obs Obs
 		}
 		fs.askSpare(l, st)
 	}
+	fs.reviewSpace(st)
 }
 
 // charge counts a stored leaf against the quota.
@@ -100,29 +99,41 @@ func (fs *Table) Written(results []BlobResult, obs Observer) {
 }
 
 func (fs *Table) proofFailed(st *file, r BlobResult) {
-	st.proven[r.Group] = false
 	first, end := st.desc.Geometry().GroupRange(r.Group)
 	for leaf := first; leaf < end; leaf++ {
 		delete(st.writing, leaf) // they fail for want of the proof, whoever gave them
 	}
-	if l := fs.links.Get(st.busy[r.Group]); l != nil {
-		for _, p := range slices.Clone(fs.on(l).pulls) {
-			if p.root == r.Root && p.group == r.Group {
-				fs.stop(l, p)
-				fs.endPull(l, p)
-			}
-		}
-	}
+	fs.restartGroup(st, r.Group)
 	fs.writeFailed(st, st.proving[r.Group], r.Err)
 }
 
+// pauseFor pauses a download after the store has failed.
 func (fs *Table) pauseFor(st *file, err error) {
 	if errors.Is(err, step.ErrVerify) {
 		return
 	}
+	if errors.Is(err, step.ErrDamaged) && st.paused <= fs.env.Now {
+		st.damage.relapses++
+	}
 	fs.env.Drop(step.DropStore)
 	st.paused = fs.env.Now.Add(blobPause)
 	fs.next = min(fs.next, st.paused)
+	if errors.Is(err, step.ErrStoreFull) {
+		st.refused = true
+		fs.reviewSpace(st)
+		fs.stopAll(st)
+	}
+}
+
+// stopAll cancels the runs of a file that are requested.
+func (fs *Table) stopAll(st *file) {
+	for l := range fs.links.Ready() {
+		for _, p := range fs.on(l).pulls {
+			if p.root == st.desc.Root {
+				fs.stop(l, p)
+			}
+		}
+	}
 }
 
 func (fs *Table) leafWritten(st *file, r BlobResult, obs Observer) {
@@ -133,10 +144,14 @@ func (fs *Table) leafWritten(st *file, r BlobResult, obs Observer) {
 			fs.charge(st, r.Leaf)
 			st.meter.Note(time.Duration(fs.env.Now), st.storedBytes())
 			st.news = true
+			st.refused = st.refused && st.paused > fs.env.Now
 			fs.next = min(fs.next, fs.env.Now.Add(announceFast))
 			fs.finish(st, obs)
 		}
 		return
+	}
+	if errors.Is(r.Err, step.ErrNotStored) || errors.Is(r.Err, step.ErrDamaged) { // the store has lost the proof
+		fs.restartGroup(st, st.desc.Geometry().GroupOf(r.Leaf))
 	}
 	if ok {
 		fs.writeFailed(st, from, r.Err)

@@ -56,7 +56,7 @@ func (fs *Table) SendLeaf(l *link.Link) bool {
 	for room && len(ls.uploads) > 0 {
 		s := ls.uploads[0]
 		st := fs.byRoot[s.root]
-		if st != nil && s.proof {
+		if st != nil && s.proof && st.have.Has(s.leaf) {
 			s.proof = false
 			geo := st.desc.Geometry()
 			group := geo.GroupOf(s.leaf)

@@ -40,6 +40,7 @@ const (
 	FeatureSpare      = 1 << 8  // knows spare copies
 	FeatureSpareRoom  = 1 << 9  // has room for them as the link begins
 	FeatureEarly      = 1 << 10 // takes the leaves of a blob before its root is known
+	FeatureFull       = 1 << 13 // takes BLOBFULL
 )
 
 // The frame types.
@@ -312,7 +313,7 @@ var names = map[byte]string{
 	TypeQuery: "QUERY", TypePath: "PATH", TypeDiffer: "DIFFER", TypeBlobAsk: "BLOBASK", TypeBlobHave: "BLOBHAVE", TypeBlobWant: "BLOBWANT",
 	TypeBlobEnd: "BLOBEND", TypeLeads: "LEADS", TypeCarry: "CARRY", TypeLevel: "LEVEL", TypeSums: "SUMS", TypeSeveral: "SEVERAL", TypeSymbols: "SYMBOLS", TypeOffer: "OFFER", TypeBundle: "BUNDLE", TypeBegin: "BEGIN",
 	TypeData: "DATA", TypePurge: "PURGE", TypeProof: "PROOF", TypeLeaf: "LEAF",
-	TypeGeneration: "GENERATION", TypeBlobElse: "BLOBELSE", TypeBlobStop: "BLOBSTOP", TypeBlobRule: "BLOBRULE",
+	TypeGeneration: "GENERATION", TypeBlobElse: "BLOBELSE", TypeBlobStop: "BLOBSTOP", TypeBlobRule: "BLOBRULE", TypeBlobFull: "BLOBFULL",
 	TypeEarly: "EARLY", TypeEarlyWant: "EARLYWANT", TypeEarlyEnd: "EARLYEND",
 }
 

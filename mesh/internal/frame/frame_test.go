@@ -109,6 +109,7 @@ func samples() []sample {
 		sample{"blobwant-else", BlobWant{Pull: 2, Root: root, First: 32, Count: 32, Else: true}, nil},
 		sample{"blobelse", BlobElse{Pull: 2, Takers: []swarm.Name{{1}, {2}}}, nil},
 		sample{"blobstop", BlobStop{Pull: 2}, nil},
+		sample{"blobfull", BlobFull{root, 40_000_000, true}, nil},
 		sample{"blobrule", BlobRule{root, Schedule{Way: steer.NotOverRadio, Held: true}}, nil},
 		sample{"early", Early{1, 300, []byte("leaf")}, nil},
 		sample{"earlywant", EarlyWant{1, 512}, nil},

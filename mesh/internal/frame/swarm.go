@@ -13,7 +13,16 @@ const (
 	TypeBlobRule = 0x1c
 )
 
+// TypeBlobFull is sent only to a peer with FeatureFull.
+const TypeBlobFull = 0x24
+
 type (
+	// BlobFull says how much space the sender lacks to complete a file. Zero withdraws that.
+	BlobFull struct {
+		Root  blob.Root
+		Bytes uint64
+		Quota bool // a configured limit is reached
+	}
 	// BlobElse answers a BLOBWANT with those who were given the group.
 	BlobElse struct {
 		Pull   uint64
@@ -32,6 +41,7 @@ type (
 	}
 )
 
+func (BlobFull) kind() byte { return TypeBlobFull }
 func (BlobElse) kind() byte { return TypeBlobElse }
 func (BlobStop) kind() byte { return TypeBlobStop }
 func (BlobRule) kind() byte { return TypeBlobRule }
@@ -47,6 +57,8 @@ func appendSwarmFrame(dst []byte, f Frame) []byte {
 		dst = AppendNum(dst, f.Pull)
 	case BlobRule:
 		dst = append(append(dst, f.Root[:]...), byte(f.Way), BitIf(f.Held, 1))
+	case BlobFull:
+		dst = append(AppendNum(append(dst, f.Root[:]...), f.Bytes), BitIf(f.Quota, 1))
 	default:
 		return appendEarlyFrame(dst, f)
 	}
@@ -65,6 +77,8 @@ func parseSwarmFrame(kind byte, r *reader) Frame {
 		return f
 	case TypeBlobStop:
 		return BlobStop{r.num(1 << 62)}
+	case TypeBlobFull:
+		return BlobFull{r.root(), r.num(1 << 62), flags(r, 1) == 1}
 	case TypeBlobRule:
 		return BlobRule{r.root(), Schedule{steer.Way(r.num(uint64(steer.OnlyByStick))), flags(r, 1) == 1}}
 	}

@@ -71,7 +71,7 @@ func (env *Env) Features() uint64 {
 		return frame.FeatureSwarm // a USB drive takes what fits and is soon gone, so it is not invited
 	}
 	var all uint64 = frame.FeatureDirect | frame.FeatureGather | frame.FeatureGeneration | frame.FeatureRoute | frame.FeatureRecall | frame.FeatureSwarm |
-		frame.FeatureSeries | frame.FeatureSpare
+		frame.FeatureSeries | frame.FeatureSpare | frame.FeatureFull
 	if env.Config.Early && !env.Config.Opsec {
 		all |= frame.FeatureEarly
 	}

@@ -83,3 +83,9 @@ type FalsePart struct {
 }
 
 func (FalsePart) event() {}
+
+// An OwnDamaged reports that the disk has damaged a bundle that was made here. Unless a
+// neighbour has a copy, it arrives only if its author makes it again.
+type OwnDamaged struct{ ID bundle.ID }
+
+func (OwnDamaged) event() {}

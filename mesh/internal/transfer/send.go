@@ -203,6 +203,9 @@ func (tr *Manager) finish(l *link.Link, o *outgoing, code frame.Code) (retry boo
 		l.NoteOutcome(code)
 	}
 	tr.router.Acknowledged(l, o.at, o.purged, code)
+	if e.Is(index.FlagOwn) && !o.purged {
+		tr.noteSpace(l, o.at, code == frame.CodeNoSpace)
+	}
 	switch code {
 	case frame.CodeDurable:
 		if !o.purged {
@@ -230,6 +233,22 @@ func (tr *Manager) finish(l *link.Link, o *outgoing, code frame.Code) (retry boo
 	tr.refund(o)
 	return retry
 }
+
+// noteSpace records whether a neighbour has refused an own bundle for want of space.
+func (tr *Manager) noteSpace(l *link.Link, at index.Ref, refused bool) {
+	ls := tr.on(l)
+	if !refused {
+		delete(ls.noSpace, at)
+		return
+	}
+	if ls.noSpace == nil || len(ls.noSpace) >= maxRefusals {
+		ls.noSpace = map[index.Ref]bool{}
+	}
+	ls.noSpace[at] = true
+}
+
+// LacksSpace reports whether a neighbour's last answer to an own bundle was that it has no space.
+func (tr *Manager) LacksSpace(l *link.Link, at index.Ref) bool { return tr.on(l).noSpace[at] }
 
 // carried counts a neighbour that accepted custody.
 func (tr *Manager) carried(l *link.Link, e *index.Entry, spare bool) {

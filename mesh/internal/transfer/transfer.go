@@ -21,6 +21,7 @@ const (
 	maxUnacked   = 4096 // unacknowledged transfers per link
 	maxReserving = 16   // replicas per link whose budget is being written
 	maxHints     = 64   // resume offsets per link
+	maxRefusals  = 1024 // own bundles per link of which a refusal is remembered
 )
 
 // A Manager moves bundles and purge records over links.
@@ -44,7 +45,8 @@ type linkState struct {
 	reserved  [routing.Levels][]*outgoing // replicas that are ready to send
 	reserving int                         // replicas whose budget is being written
 	unacked   map[uint64]*outgoing
-	hints     map[bundle.ID]int // offsets at which the neighbour can resume
+	hints     map[bundle.ID]int  // offsets at which the neighbour can resume
+	noSpace   map[index.Ref]bool // own bundles that it has refused for want of space
 }
 
 // Router is what this package needs of a router.Router.
