@@ -104,6 +104,7 @@ func (n *member) assembleMesh(m *home.Membership) error {
 		CoreNode: uplink.CoreNode, Core: func() (bool, time.Time) { return n.core.Standing() }, Gateway: func() chat.Gateway { return n.coreAccess().Best() },
 		Contacts: n.reach.Contacts, FailingDials: n.reach.FailingDials, Radios: n.radios, Silence: n.silence.Summary, Now: n.clock.Now, Log: n.log,
 	})
+	n.store.Blobs().OnDamage(n.post.LeavesLost)
 	n.revocations = &trust.Revocations{Roster: n.roster, Agent: n.agent, Reach: n.reach}
 	n.drives = &stick.Host{Roster: n.roster, Clock: n.clock, Serve: n.reach.Serve}
 	return nil

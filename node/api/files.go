@@ -310,6 +310,7 @@ func (f fileRoutes) get(w http.ResponseWriter, r *httpd.Request) error {
 	}
 	if err != nil {
 		f.log.Debug("api: file transfer ended early", "err", err)
+		_ = out.rc.Flush()          // a client that has the header asks why the rest is missing
 		panic(http.ErrAbortHandler) // the client must see that it is cut
 	}
 	return nil

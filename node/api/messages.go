@@ -217,7 +217,7 @@ func messageView(m chat.Message) wire.Message {
 		Outgoing: m.Out, Type: string(m.Type), Precedence: m.Precedence.String(), Sent: wire.At(m.Sent),
 		Received: wire.At(m.Received), Expires: wire.At(m.Expires), BurnS: int64(m.BurnAfter / time.Second),
 		State: string(m.State), ReasonCode: m.Reason.Code, Reason: m.Reason.Text, Hint: m.Reason.Hint, Unread: m.Unread, Place: fmt.Sprintf("%016x", m.Place), Dismissed: m.Dismissed,
-		Withheld: m.Withheld, Fetched: m.Fetched, Said: talk.Said(m.Said),
+		ReasonName: m.Reason.Name, ReasonBytes: m.Reason.Bytes, Withheld: m.Withheld, Fetched: m.Fetched, Said: talk.Said(m.Said),
 	}
 	if m.Type == chat.TypeText && m.State != chat.StateRecalled {
 		v.Text = &m.Text

@@ -46,6 +46,7 @@ type (
 	Conversation    = chat.Conversation
 	ConversationID  = chat.ConversationID
 	Course          = chat.Course
+	Damaged         = chat.Damaged
 	Day             = chat.Day
 	DefaultRoom     = chat.DefaultRoom
 	DeleteKV        = chat.DeleteKV
@@ -65,6 +66,9 @@ type (
 	Group           = chat.Group
 	EarlySender     = chat.EarlySender
 	Helm            = chat.Helm
+	Inspector       = chat.Inspector
+	Obstacle        = chat.Obstacle
+	RemoteShortage  = chat.RemoteShortage
 	Hosted          = chat.Hosted
 	Item            = chat.Item
 	ItemChange      = chat.ItemChange
@@ -251,6 +255,8 @@ var (
 	ErrBusy        = chat.ErrBusy
 	ErrFull        = chat.ErrFull
 	ErrGone        = chat.ErrGone
+	ErrFileDamaged = chat.ErrFileDamaged
+	ErrFileLost    = chat.ErrFileLost
 	ErrInvalid     = chat.ErrInvalid
 	ErrKind        = chat.ErrKind
 	ErrLocked      = chat.ErrLocked

@@ -90,7 +90,8 @@ type Running struct {
 	Core     Core
 	Position Position
 	Archives []Archive
-	Shares   []Share // of the store that are full
+	Shares   []Share        // of the store that are full
+	Warnings []wire.Warning // of its status
 	Carry    Carry
 	Endings  []Ending
 	Disk     string // why it takes nothing any more, or ""
@@ -163,7 +164,7 @@ func Examine(ctx context.Context, e Env) []Finding {
 	e = e.withDefaults()
 	out := []Finding{}
 	for _, check := range []func(context.Context, Env) []Finding{
-		checkFolder, checkDamage, checkConfig, checkClock, checkDisk, checkStore, checkMemory, checkCPU, checkFiles, checkSandbox, checkFlash,
+		checkFolder, checkDamage, checkConfig, checkClock, checkDisk, checkStore, checkFileSpace, checkMemory, checkCPU, checkFiles, checkSandbox, checkFlash,
 		checkNode, checkPorts, checkFirewall, checkPage, checkMesh, checkRadio, checkPacketRadios, checkPolicy, checkATAK, checkCalls, checkPosition, checkCore, checkArchive, checkCarry, checkEndings,
 	} {
 		out = append(out, check(ctx, e)...)

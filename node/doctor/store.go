@@ -1,6 +1,10 @@
 package doctor
 
-import "context"
+import (
+	"context"
+
+	"outrider/node/api/wire"
+)
 
 // checkStore names the shares of the running node's store that are full.
 func checkStore(_ context.Context, e Env) (out []Finding) {
@@ -13,6 +17,23 @@ func checkStore(_ context.Context, e Env) (out []Finding) {
 			what, key = "Files", "store.files_limit_mb"
 		}
 		out = append(out, found("store-full", "what", what, "used", size(s.Used), "limit", size(s.Limit), "key", key))
+	}
+	return out
+}
+
+// checkFileSpace tells of the files that wait for space. It names no user, because findings
+// go into support reports.
+func checkFileSpace(_ context.Context, e Env) (out []Finding) {
+	for _, w := range e.Running.Warnings {
+		missing := size(w.Bytes + 999_999)
+		switch w.Code {
+		case wire.FilesWaitDisk:
+			out = append(out, found("files-wait-disk", "missing", missing, "dir", e.Dir))
+		case wire.FilesWaitLimit:
+			out = append(out, found("files-wait-limit", "missing", missing))
+		case wire.FilesWaitElsewhere:
+			out = append(out, found("files-wait-elsewhere", "missing", missing))
+		}
 	}
 	return out
 }

@@ -2,7 +2,10 @@ package doctor
 
 import (
 	"slices"
+	"strings"
 	"testing"
+
+	"outrider/node/api/wire"
 )
 
 // TestA20StoreFull: each share of the store that is full is named with the
@@ -23,5 +26,20 @@ func TestA20StoreFull(t *testing.T) {
 	}
 	if slices.Contains(examine(t, quiet(t)), "store-full") {
 		t.Error("a store that is not full is found full")
+	}
+}
+
+func TestFilesThatWaitForSpace(t *testing.T) {
+	for code, want := range map[string]string{
+		wire.FilesWaitDisk:      "Files wait for 40 MB of space on the disk of ",
+		wire.FilesWaitLimit:     "Files wait for 40 MB of space on this node, whose limit for files is reached.",
+		wire.FilesWaitElsewhere: "A file from this node waits for 40 MB of space on its recipient's node.",
+	} {
+		e := quiet(t)
+		e.Running.Warnings = []wire.Warning{{Code: "clock_unconfirmed"}, wire.FilesWait(code, 39_200_000, "Bravo")}
+		got := checkFileSpace(t.Context(), e)
+		if len(got) != 1 || !strings.HasPrefix(got[0].Sentence, want) {
+			t.Errorf("%s: findings = %+v, want one that begins %q", code, got, want)
+		}
 	}
 }

@@ -77,6 +77,13 @@ func (s blobStore) ReadProof(_ context.Context, root blob.Root, group int) ([]by
 	return p.MarshalBinary()
 }
 
+var _ mesh.SpaceReporter = blobStore{}
+
+func (s blobStore) BlobSpace() (mesh.Space, error) {
+	disk, quota, err := s.blobs().Space()
+	return mesh.Space{Disk: disk, Quota: quota}, err
+}
+
 // DropBlob is the agent letting go.
 func (s blobStore) DropBlob(_ context.Context, root blob.Root) error {
 	if s.pinned(root) {

@@ -45,6 +45,8 @@ func (p *Post) tell(e mesh.Event) {
 		p.d.Chat(chat.Purged{ID: e.ID, Key: e.Key})
 	case mesh.Expired:
 		p.d.Chat(chat.Expired{ID: e.ID})
+	case mesh.OwnDamaged:
+		p.d.Chat(chat.Damaged{ID: e.ID})
 	case mesh.BlobProgress:
 		p.d.Chat(chat.BlobProgress{Root: e.Root, Have: e.Have, Total: e.Total})
 	case mesh.BlobComplete:

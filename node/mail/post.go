@@ -132,6 +132,7 @@ func (p *Post) Arrivals() (atStart, now uint64, ok bool) { return p.d.Agent.Arri
 func (p *Post) Explain(_ context.Context, id bundle.ID) chat.Explanation {
 	x := p.d.Agent.Explain(id)
 	out := chat.Explanation{Held: x.State == mesh.StateHeld || x.State == mesh.StateWriting, Purged: x.State == mesh.StatePurged, Straight: x.Back, Age: x.Age, Note: note(x), Peer: x.Peer}
+	out.Damaged = x.Own && x.State == mesh.StateRefused
 	out.DialsFail = x.Waits == mesh.WaitContact && p.d.FailingDials != nil && len(p.d.FailingDials()) > 0
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -152,6 +153,8 @@ func note(x mesh.Explanation) chat.Sentence {
 		return chat.Sentence{Code: "sending", Args: map[string]any{"node": x.Peer.Short(), "sent_bytes": x.Sent, "size_bytes": x.Size}}
 	case mesh.WaitPeer:
 		return chat.Sentence{Code: "on_its_way", Args: map[string]any{"node": x.Peer.Short()}}
+	case mesh.WaitSpace:
+		return chat.Sentence{Code: "no_space_at", Args: map[string]any{"node": x.Peer.Short()}}
 	case mesh.WaitReceipt:
 		return chat.Sentence{Code: "neighbours_had"}
 	case mesh.WaitReader:

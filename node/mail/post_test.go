@@ -56,3 +56,26 @@ func TestForecastUsesTheMeasuredRate(t *testing.T) {
 		t.Errorf("%+v", f)
 	}
 }
+
+func TestNoForecastWithoutProgress(t *testing.T) {
+	now, peer := time.Now(), identity.NodeID{1}
+	ago := func(s time.Duration) time.Time { return now.Add(-s * time.Second) }
+	for name, c := range map[string]struct {
+		contact status.Contact
+		idle    time.Duration
+		want    bool
+	}{
+		"moving":                    {status.Contact{Class: "lan", Start: ago(600)}, time.Second, true},
+		"stopped on a LAN":          {status.Contact{Class: "lan", Start: ago(600)}, 15 * time.Second, false},
+		"between two radio frames":  {status.Contact{Class: "radio", Start: ago(600)}, 15 * time.Second, true},
+		"stopped on a radio":        {status.Contact{Class: "radio", Start: ago(600)}, 2 * time.Minute, false},
+		"the contact has just come": {status.Contact{Class: "lan", Start: ago(2)}, time.Hour, true},
+		"moved in the last contact": {status.Contact{Class: "lan", Start: ago(900), End: ago(600)}, 601 * time.Second, true},
+		"unused last contact":       {status.Contact{Class: "lan", Start: ago(900), End: ago(600)}, time.Hour, false},
+	} {
+		o := outlook{now: now, contacts: map[identity.NodeID][]status.Contact{peer: {c.contact}}}
+		if got := o.forecast(1e6, mesh.Flow{Idle: c.idle}, []identity.NodeID{peer}) != nil; got != c.want {
+			t.Errorf("%s: has a forecast = %v, want %v", name, got, c.want)
+		}
+	}
+}

@@ -38,7 +38,11 @@ func (p *Post) Coming(ctx context.Context, d blob.Descriptor, from []identity.No
 	t := p.d.Agent.Transfer(d.Root)
 	c := chat.Course{Rule: t.Rule, Left: d.Length - min(t.Coming.Bytes, d.Length), Holding: t.Holding, Liars: t.Liars}
 	past := p.outlook(ctx, t)
-	c.Forecast = past.forecast(c.Left, t.Coming, slices.Concat(from, t.Sources))
+	ends := slices.Concat(from, t.Sources)
+	c.Forecast = past.forecast(c.Left, t.Coming, ends)
+	if past.stalled(t.Coming, ends) {
+		c.Stalled = t.Coming.Idle
+	}
 	return c
 }
 
@@ -49,7 +53,7 @@ func (p *Post) Going(ctx context.Context, d blob.Descriptor, to [][]identity.Nod
 	past, all := p.outlook(ctx, t), true
 	var unlinked uint64 // the most that a reader without a link lacks
 	for _, nodes := range to {
-		var flow mesh.Flow
+		flow := mesh.Flow{Idle: t.Coming.Idle}
 		for _, f := range t.Going {
 			if slices.Contains(nodes, f.Peer) && f.Bytes >= flow.Bytes {
 				flow = f
@@ -61,6 +65,9 @@ func (p *Post) Going(ctx context.Context, d blob.Descriptor, to [][]identity.Nod
 		}
 		if !past.linked(nodes) {
 			unlinked = max(unlinked, left)
+		}
+		if past.stalled(flow, nodes) {
+			c.Stalled = max(c.Stalled, flow.Idle)
 		}
 		if f := past.forecast(left, flow, nodes); f == nil {
 			all = false
@@ -79,6 +86,7 @@ func (p *Post) Going(ctx context.Context, d blob.Descriptor, to [][]identity.Nod
 type outlook struct {
 	now      time.Time
 	rule     steer.Rule
+	unknown  bool // the agent has no bundle that names the file
 	contacts map[identity.NodeID][]status.Contact
 	channels []mesh.ChannelStatus
 }
@@ -88,7 +96,7 @@ type outlook struct {
 var usualRates = map[string]uint64{cla.Radio.String(): 7_000, cla.WiFi.String(): 28_000, cla.LAN.String(): 10_000_000}
 
 func (p *Post) outlook(ctx context.Context, t mesh.Transfer) outlook {
-	o := outlook{now: p.d.Now(), rule: t.Rule, contacts: map[identity.NodeID][]status.Contact{}, channels: p.d.Agent.Channels()}
+	o := outlook{now: p.d.Now(), rule: t.Rule, unknown: t.Coming.Peer.IsZero(), contacts: map[identity.NodeID][]status.Contact{}, channels: p.d.Agent.Channels()}
 	list, _ := p.d.Contacts(ctx) // without them there is no forecast
 	for _, k := range list {
 		medium := steer.Radio
@@ -114,8 +122,37 @@ func (o outlook) rate(k status.Contact) uint64 {
 	return usualRates[k.Class]
 }
 
+// How long the other end may be in contact without progress before a file counts as stalled.
+const (
+	stallOnLAN   = 10 * time.Second
+	stallOnRadio = time.Minute
+)
+
+// stalled reports whether a file has not moved although it could have.
+func (o outlook) stalled(flow mesh.Flow, ends []identity.NodeID) bool {
+	if o.rule.State != steer.Going || !o.rule.Hours.Open(steer.Minute(o.now)) {
+		return false
+	}
+	since := o.now.Add(-flow.Idle)
+	for _, id := range ends {
+		var unused time.Duration
+		for _, k := range o.contacts[id] {
+			end, patience := cmp.Or(k.End, o.now), stallOnRadio
+			if k.Class == cla.LAN.String() {
+				patience = stallOnLAN
+			}
+			unused += max(0, min(end.Sub(k.Start), end.Sub(since)))
+			if unused > patience && end.After(since) {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+// forecast returns nil unless the file moves, or waits only for a contact or for its hours.
 func (o outlook) forecast(left uint64, flow mesh.Flow, ends []identity.NodeID) *steer.Forecast {
-	if o.rule.State != steer.Going {
+	if o.rule.State != steer.Going || o.unknown || o.stalled(flow, ends) {
 		return nil
 	}
 	c := steer.Case{Left: left + flow.Ahead, Rate: flow.Rate, Hours: o.rule.Hours}

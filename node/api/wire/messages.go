@@ -57,6 +57,8 @@ type Message struct {
 	Readers      []Reader   `json:"readers,omitempty"` // of an own message in a group
 	ReasonCode   string     `json:"reason_code,omitempty"`
 	Reason       string     `json:"reason,omitempty"`
+	ReasonName   string     `json:"reason_name,omitempty"`  // of the user on whose node a file is held
+	ReasonBytes  uint64     `json:"reason_bytes,omitempty"` // of space that is lacking there
 	Hint         string     `json:"hint,omitempty"`
 	Hops         *int       `json:"hops,omitempty"`
 	Unread       bool       `json:"unread"`

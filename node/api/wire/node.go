@@ -53,7 +53,8 @@ type Warning struct {
 	Code    string `json:"code"`
 	Message string `json:"message"`
 	Hint    string `json:"hint"`
-	Bytes   uint64 `json:"bytes,omitempty"` // disk_full: to be freed
+	Bytes   uint64 `json:"bytes,omitempty"` // of space that is lacking
+	Name    string `json:"name,omitempty"`  // of the user on whose node it is
 }
 
 // A Banner is the node's situation in a word.

@@ -1,6 +1,9 @@
 package wire
 
-import "fmt"
+import (
+	"fmt"
+	"strings"
+)
 
 // knownWarnings are all there are. A code never changes its meaning.
 var knownWarnings = []struct{ Code, Message, Hint string }{
@@ -16,6 +19,9 @@ var knownWarnings = []struct{ Code, Message, Hint string }{
 	{"disk_failing", "this node cannot write to its disk: no message can be sent, received or marked here", "check the disk (dmesg, df, mount), then restart the node; outrider doctor tells more"},
 	{"disk_full", "the disk of this node is nearly full: what is here can be read, but new messages and files are refused", "free space on the disk; the node resumes automatically"},
 	{"files_repaired", "files of this node were corrupt on disk, and were repaired as far as possible", "outrider doctor tells which; check the disk, and remove the note with outrider doctor --repair --forget"},
+	{FilesWaitDisk, "files wait for {size} of space on this node's disk", "free that much; the transfers resume automatically"},
+	{FilesWaitLimit, "files wait for {size} of space on this node, whose limit for files is reached", "raise store.files_limit_mb by twice as much, and restart the node"},
+	{FilesWaitElsewhere, "a file waits for {size} of space on the node of {name}", "have space freed there; the transfer resumes automatically"},
 	{"join_unverified", "this node joined while its clock was not confirmed; the link's validity is checked when it is", "connect GPS or NTP, or ask the admin for outrider admit accept"},
 	{"board_replaced", "this node was replaced by one restored from its backup; messages can be read here, but not sent", "use the other machine; if that one is gone, stop this node, outrider restore --here, outrider up"},
 	{"old_board", "the machine that this node was restored from has reappeared; it no longer sends messages", "keep using this node; messages that only the old machine holds can be read there until they expire"},
@@ -47,4 +53,20 @@ func Warned(codes []string, missing uint64) []Warning {
 		}
 	}
 	return out
+}
+
+// The codes of the warnings about files that wait for space.
+const (
+	FilesWaitDisk      = "files_wait_disk"
+	FilesWaitLimit     = "files_wait_limit"
+	FilesWaitElsewhere = "files_wait_elsewhere"
+)
+
+// FilesWait makes one of those warnings. name is that of the user on whose node the space is
+// lacking, with FilesWaitElsewhere.
+func FilesWait(code string, bytes uint64, name string) Warning {
+	w := Warned([]string{code}, 0)[0]
+	w.Bytes, w.Name = bytes, name
+	w.Message = strings.NewReplacer("{size}", fmt.Sprintf("%d MB", (bytes+999_999)/1_000_000), "{name}", name).Replace(w.Message)
+	return w
 }

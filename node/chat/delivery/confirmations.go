@@ -32,6 +32,7 @@ type confirmations struct {
 	lifetimes *Lifetimes
 	progress  *progress
 	copies    *copies
+	fileWaits *FileWaits
 }
 
 // takeTally acts on a tally as on the receipts that it stands for.
@@ -109,6 +110,7 @@ func (cf *confirmations) takeReceipt(o *Opening, m *envelope.Opened) error {
 		o.T.Finally(func(ctx context.Context) { cf.copies.wentBack(ctx, false) })
 	}
 	rooms.NoteWitness(cf.rooms, o.T, m, rec.Chains)
+	cf.fileWaits.take(o, m)
 	o.deferred = append(o.deferred, func() error { return cf.takeChains(o, m, rec) })
 	if report, _ := content.ParseClientReport(m.Inner.Body); len(report.Fetched) > 0 { // a bad report does not void its receipt
 		fetched := *m

@@ -156,6 +156,7 @@ func (fs *Files) openBlob(o *Opening, ev chat.Arrived, b bundle.Bundle) {
 func (fs *Files) BlobEvent(root blob.Root, complete bool) {
 	fs.followers.wake()
 	for _, r := range fs.rowsOf(root) {
+		fs.Changed(r.Msg)
 		if complete {
 			fs.CheckFile(r.Msg)
 		} else {
@@ -178,7 +179,8 @@ func (fs *Files) CheckFile(id chat.MessageID) {
 		fs.changes.Build(r)
 		return
 	}
-	if have, total, err := fs.Cfg.Blobs.Progress(r.File.Root); err != nil || have < total {
+	if !fs.whole(r.File.Root) {
+		fs.Changed(id)
 		return
 	}
 	f, err := content.ParseFile(r.File.Body)
@@ -323,6 +325,11 @@ func (fs *Files) readable(id chat.MessageID) (view chat.File, seal fileseal.Seal
 		return view, seal, fmt.Errorf("chat: the file is not what its sender announced: %w", chat.ErrGone)
 	case view.Complete:
 		return view, f.Seal, nil
+	case r.File.LostAtSender():
+		return view, seal, chat.ErrFileLost
+	case r.File.Done:
+		fs.Changed(id) // so that its sender is asked for the lost part
+		return view, f.Seal, chat.ErrFileDamaged
 	case r.File.IsChanges():
 		return view, seal, chat.ErrNotComplete
 	}
@@ -371,6 +378,7 @@ type Files struct {
 	visibility *visibility
 	screens    *screens
 	followers  followers
+	reviews    reviews
 
 	blobs    map[blob.Root][]bundle.ID                                 // blob bundles that arrived, by root
 	checking map[chat.MessageID]blob.Root                              // files that are being checked

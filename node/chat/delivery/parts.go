@@ -36,6 +36,7 @@ type Parts struct {
 	Undelivered   *undelivered
 	Receipts      *receipts.Receipts
 	Files         *Files
+	FileWaits     *FileWaits
 	Changes       *changes.Changes
 	Lifetimes     *Lifetimes
 	Outbox        *outbox
@@ -140,6 +141,7 @@ func (u *Parts) buildRows(own history.Owner, d Deps) {
 		Owner: own, jobs: d.Jobs, pins: d.Pins, watched: u.Epochs.Watched, hist: u.Hist, epochs: u.Epochs,
 		changes: u.Changes, receipts: u.Receipts, rules: u.Rules, visibility: u.Visibility, screens: u.Screens,
 		blobs: map[blob.Root][]bundle.ID{}, checking: map[chat.MessageID]blob.Root{}, early: map[chat.MessageID]earlyCheck{}, Checked: checked,
+		reviews: reviews{},
 	}
 	u.Hist.OnShut(func() { clear(u.Files.early) })
 	u.Lifetimes = &Lifetimes{
@@ -157,6 +159,10 @@ func (u *Parts) buildSending(own history.Owner) {
 	u.Progress = &progress{
 		Owner: own, hist: u.Hist, recs: u.Recs, people: u.People, arch: u.Arch, epochs: u.Epochs, rooms: u.Rooms,
 		remarks: u.Remarks, items: u.Items, screens: u.Screens, undelivered: u.Undelivered, outbox: u.Outbox,
+	}
+	u.FileWaits = &FileWaits{
+		Owner: own, hist: u.Hist, people: u.People, epochs: u.Epochs, marks: u.Marks, rules: u.Rules, screens: u.Screens,
+		undelivered: u.Undelivered, files: u.Files, outbox: u.Outbox, shortages: map[chat.MessageID]chat.RemoteShortage{},
 	}
 	u.Shares = &shares{
 		Owner: own, hist: u.Hist, recs: u.Recs, people: u.People, arch: u.Arch, rooms: u.Rooms, rules: u.Rules,
@@ -192,7 +198,7 @@ func (u *Parts) buildReceiving(own history.Owner) {
 	u.Confirmations = &confirmations{
 		Owner: own, hist: u.Hist, recs: u.Recs, board: u.Board, epochs: u.Epochs, replyKeys: u.ReplyKeys, rooms: u.Rooms,
 		remarks: u.Remarks, receipts: u.Receipts, rules: u.Rules, screens: u.Screens, lifetimes: u.Lifetimes,
-		progress: u.Progress, copies: u.Copies,
+		progress: u.Progress, copies: u.Copies, fileWaits: u.FileWaits,
 	}
 	u.Incoming = &incoming{
 		Owner: own, naps: u.Hist.Naps, hist: u.Hist, recs: u.Recs, stamps: u.Stamps, epochs: u.Epochs, remarks: u.Remarks,

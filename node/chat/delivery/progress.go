@@ -146,12 +146,33 @@ func (pr *progress) purgedRecord(ctx context.Context, r *history.Record, id bund
 	return nil
 }
 
+// Damaged encrypts a message again from its row when the disk has damaged its bundle.
+func (pr *progress) Damaged(ctx context.Context, ev chat.Damaged) error {
+	r, err := pr.hist.FindOrNil(history.NameBundle, ev.ID[:])
+	if err != nil || r == nil || !pr.replaceable(r) {
+		return err
+	}
+	if b := r.Blob(); r.Sealed.ID != ev.ID && (b == nil || b.ID != ev.ID) {
+		return nil
+	}
+	return pr.outbox.reseal(ctx, r)
+}
+
+// replaceable reports whether a message is still needed and may be encrypted once more. The
+// limit stops a disk that damages every copy.
+func (pr *progress) replaceable(r *history.Record) bool {
+	return pr.outbox.canGive(r) && !r.Settled() && !r.SealedInVain() && !r.Unreceipted() && len(r.Past) < maxPast
+}
+
 // catchUp learns what happened to a message while the user was locked.
 func (pr *progress) catchUp(ctx context.Context, r *history.Record) error {
 	if !r.Out || r.Synced || r.Gone || r.Sealed == nil || !r.Sealed.Taken {
 		return nil
 	}
 	ex := pr.Cfg.Agent.Explain(ctx, r.Sealed.ID)
+	if ex.Damaged && pr.replaceable(r) {
+		return pr.outbox.reseal(ctx, r)
+	}
 	st := r.State
 	switch {
 	case ex.AtReader && pr.theirsAlone(r) || pr.epochs.AtHome(r.Sealed.Epoch, ex.Carriers...):

@@ -91,6 +91,8 @@ func (vi *visibility) StateOf(r *history.Record) chat.State {
 		return chat.StateDelivered
 	case r.State == chat.StateExpired || vi.Elapsed() >= r.Ends:
 		return chat.StateExpired
+	case r.File != nil && r.File.Lost:
+		return chat.StateFailed
 	}
 	return r.State
 }

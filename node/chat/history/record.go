@@ -111,6 +111,12 @@ type FileRecord struct {
 	WholeRoot blob.Root      `cbor:"22,keyasint,omitzero"`  // of that
 	Lacks     bool           `cbor:"23,keyasint,omitempty"` // they were of no use, and the whole is asked for
 	Before    chat.MessageID `cbor:"24,keyasint,omitzero"`  // outgoing: the last file of its name in the conversation
+
+	// Of a file that does not move: see delivery.FileWaits.
+	Heard  []HeardWait `cbor:"30,keyasint,omitempty"` // from the other end
+	Told   ToldWait    `cbor:"31,keyasint,omitzero"`  // to the other end
+	Lost   bool        `cbor:"32,keyasint,omitempty"` // outgoing: part of it is damaged here, and no other copy was found
+	Offers int         `cbor:"33,keyasint,omitempty"` // outgoing: how often it was offered again for a repair
 }
 
 // SealedRecord names a bundle made from a message.

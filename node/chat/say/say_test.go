@@ -20,7 +20,7 @@ func TestSentencesAreWhole(t *testing.T) {
 			}
 		}
 		var out []string
-		for _, name := range []string{"have_bytes", "total_bytes", "sent_s", "came_s", "n", "age_s", "precedence", "left_s", "name", "id", "nodes", "have", "node", "sent_bytes", "size_bytes", "hours", "kbps", "load", "loss", "messages", "files", "positions", "rest"} {
+		for _, name := range []string{"have_bytes", "total_bytes", "sent_s", "came_s", "n", "age_s", "precedence", "left_s", "name", "id", "nodes", "have", "node", "sent_bytes", "size_bytes", "hours", "kbps", "load", "loss", "messages", "files", "positions", "rest", "need_mb"} {
 			if seen[name] {
 				out = append(out, name)
 				delete(seen, name)

@@ -72,7 +72,12 @@ func (ms *messages) Read(ctx context.Context, id chat.MessageID) (chat.Message, 
 
 // Retry hands the same sealed bundle to the mesh again.
 func (ms *messages) Retry(ctx context.Context, id chat.MessageID) (chat.Message, error) {
-	return ms.act(ctx, id, ms.outbox.Retry)
+	return ms.act(ctx, id, func(ctx context.Context, r *history.Record) error {
+		if r.File != nil && r.File.Lost {
+			return notNow("part of the file is damaged on this node's disk: send the file again")
+		}
+		return ms.outbox.Retry(ctx, r)
+	})
 }
 
 // Dismiss takes a message out of the list of failures for good. In another

@@ -140,6 +140,7 @@ func (s *Session) resume(ctx context.Context) {
 	defer s.mu.Unlock()
 	s.parts.Progress.Regrouped = true
 	s.each(ctx, s.meetPeople, s.parts.Epochs.PublishPrekeys, s.parts.Epochs.ResumeStart, s.parts.Inbox.SweepPurges, s.parts.Rooms.Look, s.parts.Marks.Resume, s.parts.Progress.JudgeOutgoing)
+	s.parts.FileWaits.Resume()
 	for id := range s.parts.Undelivered.Ids {
 		if s.parts.Hist.Closed() || ctx.Err() != nil {
 			return
@@ -170,7 +171,7 @@ func (s *Session) tick(ctx context.Context) {
 	}
 	defer s.mu.Unlock()
 	s.parts.Stamps.Look()
-	s.each(ctx, s.parts.Epochs.FollowRadio, s.followUp)
+	s.each(ctx, s.parts.Epochs.FollowRadio, s.parts.FileWaits.Review, s.followUp)
 	now := s.Cfg.Clock.Elapsed()
 	if !s.parts.Hist.Closed() && now-s.tickets.minute >= time.Minute {
 		s.tickets.minute = now
@@ -235,6 +236,8 @@ func (s *Session) handle(ctx context.Context, ev any) {
 		err = s.parts.Progress.Purged(ctx, ev)
 	case chat.Expired:
 		s.parts.Epochs.ConfirmWrap(ev.ID) // messages expire by our own records
+	case chat.Damaged:
+		err = s.parts.Progress.Damaged(ctx, ev)
 	case chat.BlobProgress:
 		s.parts.Files.BlobEvent(ev.Root, false)
 	case chat.BlobComplete:

@@ -14,6 +14,7 @@ import (
 	"outrider/node/chat/delivery"
 	"outrider/node/chat/history"
 	"outrider/node/chat/internal/chat"
+	"outrider/node/chat/say"
 )
 
 // transfers implements chat.Transfers.
@@ -92,6 +93,7 @@ func (tr *transfers) Steer(ctx context.Context, id chat.MessageID, c steer.Chang
 			return err
 		}
 		defer tr.screens.Changed(r)
+		tr.views.files.Changed(r.Msg)
 		switch {
 		case !cancel:
 			return nil
@@ -160,11 +162,22 @@ func (vw *views) transfer(ctx context.Context, helm chat.Helm, r *history.Record
 	if !t.Rule.Hours.Always() {
 		t.Facts = append(t.Facts, toldWith("file_hours", args{"hours": t.Rule.Hours.String()}))
 	}
+	if sentHere(r) {
+		t.Facts = append(t.Facts, vw.relayFacts(r)...)
+	}
+	obstacle, _, held := waitSentences(vw.bare(r).Reason)
+	if held {
+		t.Forecast = nil
+	}
 	switch f := t.Forecast; {
+	case held && obstacle.Code != waitCodes[content.WaitStopped]:
+		t.Due = obstacle
 	case t.Rule.State == steer.Paused:
 		t.Due = told("file_paused")
 	case t.Rule.State == steer.Cancelled:
 		t.Due = told("file_cancelled")
+	case held:
+		t.Due = obstacle
 	case t.ByRadio > 0 && !t.Confirmed:
 		left := args{"left_s": int64(t.ByRadio / time.Second)}
 		if t.Due = toldWith("file_unconfirmed", left); t.ByRadio > r.Left(vw.Elapsed()) {
@@ -176,6 +189,8 @@ func (vw *views) transfer(ctx context.Context, helm chat.Helm, r *history.Record
 		t.Due = toldWith("file_due_contacts", args{"left_s": int64(f.In / time.Second), "n": f.Contacts})
 	case f != nil:
 		t.Due = toldWith("file_due", args{"left_s": int64(f.In / time.Second)})
+	case t.Stalled > 0:
+		t.Facts = append(t.Facts, toldWith("file_stalled", args{"age_s": int64(t.Stalled / time.Second)}))
 	case t.Left > 0 && len(t.Holding) == 0 && t.Rule.Way != steer.OnlyByStick:
 		code := "file_due_unknown"
 		if vw.onChannel() && t.Rule.Way.Takes(steer.Radio) {
@@ -188,14 +203,27 @@ func (vw *views) transfer(ctx context.Context, helm chat.Helm, r *history.Record
 
 // fileFacts adds when a file will be there, and what holds it up.
 func (vw *views) fileFacts(ctx context.Context, w *chat.Why, r *history.Record) {
+	obstacle, todo, held := waitSentences(w.Message.Reason)
+	if held {
+		w.Next, w.Todo = obstacle, todo
+	}
+	if obstacle.Code == waitCodes[content.WaitLost] {
+		w.Summary, w.Next = obstacle, say.Sentence{}
+		return
+	}
+	if w.Message.State == chat.StateAtNode && (held || w.Message.Reason.Code == "file_underway") {
+		w.Summary = told("file_announced")
+	}
 	helm, ok := vw.Cfg.Agent.(chat.Helm)
 	if !ok || r.File == nil || w.Message.File == nil || r.State == chat.StateFailed {
 		return
 	}
 	t := vw.transfer(ctx, helm, r)
-	if w.Facts = append(w.Facts, t.Facts...); t.Due.Code != "" {
+	w.Facts = append(w.Facts, t.Facts...)
+	switch {
+	case t.Due.Code != "":
 		w.Next = t.Due
-	} else if t.Left > 0 && w.Message.State == chat.StateAtNode {
+	case !held && w.Message.State == chat.StateAtNode && (t.Left > 0 || w.Message.Reason.Code == "file_underway"):
 		w.Next = told("file_next") // it is not the reader who is waited for
 	}
 }

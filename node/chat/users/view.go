@@ -69,7 +69,7 @@ func (vw *views) reason(r *history.Record, m chat.Message) chat.Reason {
 			Hint: "it is shown as soon as its sender's node says that it was not, or after a day"}
 	}
 	if !r.Out {
-		return vw.incomingReason(r)
+		return vw.incomingReason(r, m)
 	}
 	name := m.To.Name
 	if m.State == chat.StateDelivered && vw.lifetimes.Lapsed(r) {
@@ -83,6 +83,9 @@ func (vw *views) reason(r *history.Record, m chat.Message) chat.Reason {
 	}
 	if u, ok := vw.Cfg.Roster.User(vw.User); ok && u.Frozen && slices.Contains(goesOn, m.State) {
 		return chat.Reason{Code: "frozen", Text: "your join link was used twice: until an admin resolves the conflict, your messages are rejected", Hint: "ask an admin; it is then sent automatically"}
+	}
+	if reason := vw.fileReason(r, m); reason.Code != "" {
+		return reason
 	}
 	switch m.State {
 	case chat.StateWaiting:
@@ -135,7 +138,7 @@ func (vw *views) burned(r *history.Record) bool {
 	return r.Gone || r.BurnEnds > 0 && vw.Elapsed() >= r.BurnEnds
 }
 
-func (vw *views) incomingReason(r *history.Record) chat.Reason {
+func (vw *views) incomingReason(r *history.Record, m chat.Message) chat.Reason {
 	switch {
 	case vw.lifetimes.Lapsed(r):
 		return chat.Reason{Code: history.ReasonUnread, Text: "expired unread: it expired before you read it", Hint: "ask its sender for it if it still matters"}
@@ -153,10 +156,12 @@ func (vw *views) incomingReason(r *history.Record) chat.Reason {
 		return chat.Reason{Code: "late_author", Text: "its sender may no longer write here", Hint: "ask a moderator before you act on it"}
 	case r.File != nil && r.File.Bad:
 		return chat.Reason{Code: "file_bad", Text: "the file is not what its sender announced", Hint: "ask for it again"}
-	case r.File != nil && !r.File.Done:
+	}
+	reason := vw.fileReason(r, m)
+	if reason.Code == "" && r.File != nil && !r.File.Done {
 		return chat.Reason{Code: "file_underway", Text: "parts of the file are still on the way", Hint: "nothing to do"}
 	}
-	return chat.Reason{}
+	return reason
 }
 
 func failReason(code, name string) chat.Reason {
@@ -276,6 +281,7 @@ type views struct {
 	marks     *talk.Marks
 	presence  *delivery.Presence
 	index     *index
+	fileWaits *delivery.FileWaits
 }
 
 // readersOf lists the people of a group and how far a message has come with them.

@@ -148,6 +148,8 @@ func (w *world) node(name string) *node {
 
 // A node is the disk of one node and what runs on it.
 type node struct {
+	obstacle chat.Obstacle // of every file
+
 	w      *world
 	name   string
 	id     identity.NodeID

@@ -54,6 +54,8 @@ var classes = []struct {
 	{chat.ErrNotFound, http.StatusNotFound, "not_found", ""},
 	{chat.ErrFull, http.StatusInsufficientStorage, "store_full", "free space on the node or raise its limit; nothing was sent"},
 	{chat.ErrTooMany, http.StatusInsufficientStorage, "too_many_waiting", "recall messages that are no longer needed; nothing was sent"},
+	{chat.ErrFileDamaged, http.StatusConflict, "file_damaged", "it is fetched again if another node has it: try again later, or ask for the file again; and check the disk"},
+	{chat.ErrFileLost, http.StatusConflict, "file_lost", "the file has to be sent again"},
 	{chat.ErrNotComplete, http.StatusConflict, "not_complete", "the rest arrives automatically; ask again later"},
 	{chat.ErrGone, http.StatusGone, "gone", "the content was erased on this node"},
 	{chat.ErrOtherKey, http.StatusConflict, "other_key", "compare the fingerprint that GET /v1/users gives now"},

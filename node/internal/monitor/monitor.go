@@ -96,6 +96,7 @@ func (n *Member) Status(context.Context) status.Status {
 		s.FailingDials = append(s.FailingDials, wire.NamedNode{Node: id.String(), Name: n.NameOf(id)})
 	}
 	s.Warnings, s.Missing = append(n.warnings(), n.Disk.Warnings()...), n.Disk.Missing()
+	s.LacksDisk, s.LacksQuota, s.RemoteShortages = st.LacksDisk, st.LacksQuota, n.Chat.RemoteShortages()
 	for _, h := range n.Chat.Hosted() {
 		s.Locked = s.Locked && !h.Unlocked
 	}

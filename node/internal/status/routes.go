@@ -51,7 +51,7 @@ func (n nodeRoutes) status(w http.ResponseWriter, r *httpd.Request) error {
 		if !operator && n.old != nil && n.old(r.Request) {
 			st.Warnings = append(st.Warnings, "page_shared")
 		}
-		out.Warnings = wire.Warned(st.Warnings, st.Missing)
+		out.Warnings = append(wire.Warned(st.Warnings, st.Missing), spaceWarnings(st, r)...)
 		out.Channels, out.FailingDials, out.Gateway = st.Channels, st.FailingDials, gatewayView(banner.Gateway)
 	}
 	if operator || r.Kind.Has(httpd.Insiders) {

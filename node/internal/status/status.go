@@ -8,6 +8,7 @@ import (
 	"outrider/mesh/crowd"
 	"outrider/mesh/identity"
 	"outrider/node/api/wire"
+	"outrider/node/chat"
 )
 
 // Node is what the API needs of the node itself.
@@ -38,6 +39,9 @@ type Status struct {
 	Locked      bool     // no user of this node is unlocked
 	Warnings    []string // codes of warnings.go: what the operator must know
 	Missing     uint64   // bytes that must be freed on the disk before new mail is taken
+	// LacksDisk and LacksQuota are the bytes for want of which files wait on this node.
+	LacksDisk, LacksQuota uint64
+	RemoteShortages       []chat.RemoteShortage
 	// Refused is who was turned away at the listeners, each kind apart.
 	Refused []crowd.Report
 

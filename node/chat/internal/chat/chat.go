@@ -156,6 +156,10 @@ type Reason struct {
 	Code string // stable, for programs
 	Text string // what is the matter
 	Hint string // what to do about it
+
+	// Of a file that does not move:
+	Name  string // of the user on whose node it is held
+	Bytes uint64 // of space that is lacking there
 }
 
 // A Message is one entry of a conversation, as it is at the moment of asking.
@@ -338,6 +342,10 @@ var (
 	ErrFull = errors.New("chat: the node is full")
 	// ErrNotComplete means that parts of the file have not arrived.
 	ErrNotComplete = errors.New("chat: file is not complete")
+	// ErrFileDamaged means that the disk has lost parts of the file. It wraps ErrNotComplete, as they may come again.
+	ErrFileDamaged error = &Plain{Text: "part of the file is damaged on this node's disk", Is: ErrNotComplete}
+	// ErrFileLost means that the sender's disk has lost parts of the file, and no other copy was found.
+	ErrFileLost = errors.New("chat: the file cannot be completed: part of it is damaged on its sender's node, which found no other copy")
 	// ErrState means that the message's state does not allow the action.
 	ErrState = errors.New("chat: not possible in this state")
 	// ErrGone means that the content was shredded.

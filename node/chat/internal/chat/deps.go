@@ -55,6 +55,8 @@ type Explanation struct {
 	Peer     identity.NodeID   // the node that Note speaks of, if any
 	// DialsFail: it waits for a contact, and nodes are heard that cannot be dialled.
 	DialsFail bool
+	// Damaged: it was made here, and the disk has damaged it since.
+	Damaged bool
 }
 
 // Contacts is who is in contact now.
@@ -113,6 +115,9 @@ type Purged struct {
 // Expired: the agent dropped a bundle for its age.
 type Expired struct{ ID bundle.ID }
 
+// Damaged: the disk has damaged a bundle that was made here.
+type Damaged struct{ ID bundle.ID }
+
 // BlobProgress: leaves of a blob have arrived. Have and Total count leaves.
 type BlobProgress struct {
 	Root        blob.Root
@@ -128,6 +133,7 @@ type ContactsChanged struct{}
 func (Arrived) event()         {}
 func (Carried) event()         {}
 func (Purged) event()          {}
+func (Damaged) event()         {}
 func (Expired) event()         {}
 func (BlobProgress) event()    {}
 func (BlobComplete) event()    {}

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"outrider/mesh/blob"
+	"outrider/mesh/envelope/content"
 	"outrider/mesh/identity"
 	"outrider/mesh/steer"
 )
@@ -32,6 +33,8 @@ type Course struct {
 	Forecast *steer.Forecast // for the last of the readers; nil if there is none
 	Holding  []identity.NodeID
 	Liars    []identity.NodeID
+
+	Stalled time.Duration // without progress, though the other end was in contact; else 0
 
 	ByRadio   time.Duration // what an own file needs by packet radio, if that is the only link to a reader
 	Confirmed bool          // its sender has allowed that
@@ -62,4 +65,29 @@ type Helm interface {
 	Coming(ctx context.Context, d blob.Descriptor, from []identity.NodeID) Course
 	// Going tells how an own file stands, given the nodes of each reader who lacks it.
 	Going(ctx context.Context, d blob.Descriptor, to [][]identity.NodeID) Course
+}
+
+// An Inspector is an Agent that knows what keeps a file from moving.
+type Inspector interface {
+	Obstacle(root blob.Root) Obstacle
+}
+
+// An Obstacle is what keeps a file from moving, as far as this node and its neighbours know.
+type Obstacle struct {
+	Here       content.Wait
+	Neighbours map[identity.NodeID]content.Wait // those in contact that lack space for it
+	Offered    bool                             // a neighbour in contact has parts that are missing here
+}
+
+// A FileWait is why a file does not move, and on whose node.
+type FileWait struct {
+	content.Wait
+	User identity.UserID
+}
+
+// A RemoteShortage is the space that a recipient's node lacks for a file of a local user.
+type RemoteShortage struct {
+	Sender    identity.UserID
+	Recipient string // a name
+	Bytes     uint64
 }

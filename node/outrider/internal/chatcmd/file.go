@@ -274,6 +274,7 @@ size, sender or recipient, and delivery state.`,
 
 func showFiles(a *cli.App, ms []wire.Message) {
 	rows := [][]string{}
+	var held []wire.Message
 	for _, m := range ms {
 		if m.File == nil {
 			continue
@@ -282,13 +283,26 @@ func showFiles(a *cli.App, ms []wire.Message) {
 		if f := m.File; !f.Complete {
 			here = strconv.FormatUint(f.Have*100/max(1, f.Total), 10) + " % received"
 		}
+		state := stateText(m)
+		if word, ok := heldStates[m.ReasonCode]; ok {
+			state, held = word, append(held, m)
+		}
 		who := "from " + m.From.Label()
 		if m.Outgoing {
 			who = "to " + m.To.Label()
 		}
-		rows = append(rows, []string{shownName(*m.File), cli.BytesText(int64(m.File.Size)), here, stateText(m), who, cli.When(m.Sent.Time), m.ID})
+		rows = append(rows, []string{shownName(*m.File), cli.BytesText(int64(m.File.Size)), here, state, who, cli.When(m.Sent.Time), m.ID})
 	}
 	a.TableOr("no files yet", []string{"NAME", "SIZE", "HERE", "STATE", "WITH", "SENT", "MESSAGE"}, rows)
+	for _, m := range held {
+		a.Printf("\n%s: %s\n  %s\n", cli.Clean(shownName(*m.File)), cli.Clean(m.Reason), cli.Clean(m.Hint))
+	}
+}
+
+// heldStates are shown in place of the state of a file that does not move, by reason code.
+var heldStates = map[string]string{
+	"file_no_space": "waits for space", "file_over_limit": "waits for space", "file_stopped": "stopped",
+	"file_damaged": "damaged", "file_lost": "failed", "file_bad": "failed",
 }
 
 func fileGetCmd(a *cli.App) *cobra.Command {

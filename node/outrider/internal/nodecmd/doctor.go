@@ -173,6 +173,8 @@ func runningNode(ctx context.Context, a *cli.App, dir string) doctor.Running {
 	if h.Carry != nil {
 		r.Carry = doctor.Carry{Ended: h.Carry.Ended, Full: h.Carry.Full, Damaged: h.Carry.Damaged}
 	}
+	status, _ := cli.LookUp[wire.Status](ctx, a, "/v1/status") // a node that does not answer has its own finding
+	r.Warnings = status.Warnings
 	for _, s := range h.Store.Shares() {
 		if s.Full() {
 			r.Shares = append(r.Shares, doctor.Share{Kind: s.Kind, Used: s.Bytes, Limit: s.Limit})

@@ -6,7 +6,7 @@ import { ago, currentLanguage, t } from '../lib/i18n.mjs';
 import { isFolder, saving, shownName } from '../lib/folder.mjs';
 import * as model from '../model.mjs';
 import { state } from '../model.mjs';
-import { aged, button, bytes, emptyState, errorText, isOwn, linkButton, nameText, percent, percentText, progress, stateMark } from './parts.mjs';
+import { aged, button, bytes, emptyState, errorText, fileHeld, isOwn, linkButton, nameText, percent, percentText, progress, reasonText, stateMark } from './parts.mjs';
 
 export function filesView() {
   const search = h('input', { type: 'search', class: 'search-input', placeholder: t('files.search'), 'aria-label': t('files.search'), autocomplete: 'off', spellcheck: 'false', maxlength: 100 });
@@ -59,7 +59,8 @@ function row(m) {
       h('span', { class: 'row-top' }, h('bdi', { class: 'file-name' }, shown), h('span', { class: 'row-time' }, bytes(Number(f.size)))),
       h('span', { class: 'row-bottom wrap' }, own ? stateMark(m) : null, h('span', { class: 'row-text' }, t(own ? 'files.to' : 'files.from', { name: nameText(own ? m.to : m.from) }), ' · ', aged(m.sent, ago))),
       f.complete ? null : h('div', { class: 'file-bar' }, progress(Number(f.have), Number(f.total), t('file.progress', { n, name: shown })), h('span', percentText(n))),
-      f.complete ? null : h('p', { class: 'quiet' }, Number(f.have) ? t('file.partial', { done: bytes(Number(f.have)), total: bytes(Number(f.total)) }) : t('file.waiting'))),
+      f.complete ? null : h('p', { class: 'quiet' }, Number(f.have) ? t('file.partial', { done: bytes(Number(f.have)), total: bytes(Number(f.total)) }) : t('file.waiting')),
+      fileHeld(m) ? h('p', { class: 'reason' }, icon('warn'), h('bdi', reasonText(m))) : null),
     h('div', { class: 'actions' },
       f.complete ? h('a', { class: 'button quiet', ...saving(m), 'aria-label': t('file.download_name', { name: shown }) }, icon('download'), h('span', t('file.download'))) : null,
       h('a', { class: 'button quiet', href: `#/chats/c/${encodeURIComponent(m.conversation)}` }, icon('chats'), h('span', t('files.open')))));

@@ -7,7 +7,7 @@ import * as text from '../lib/text.mjs';
 import { clock, day, fullTime, t, until } from '../lib/i18n.mjs';
 import * as api from '../lib/api.mjs';
 import { linkGrids, positionCard } from '../place/card.mjs';
-import { button, bytes, conferenceRows, details, expiryChip, isOwn, name, nameText, percent, percentText, precedenceChip, precedenceOf, progress, reasonText, ruled, standing, stateMark, stateWord, talk } from './parts.mjs';
+import { button, bytes, conferenceRows, details, expiryChip, fileHeld, isOwn, name, nameText, percent, percentText, precedenceChip, precedenceOf, progress, reasonText, ruled, standing, stateMark, stateWord, talk } from './parts.mjs';
 import { callText } from './line.mjs';
 import { compareKey } from './person.mjs';
 import { slots } from './slots.mjs';
@@ -38,7 +38,7 @@ export function messageItem(m) {
     p === 'ROUTINE' ? null : h('div', { class: 'bubble-head' }, precedenceChip(p)),
     own || personIn(m.in) ? null : h('div', { class: 'bubble-head by' }, name(m.from, 'author'), standing(m.from)),
     talk.above(m), h('div', { class: 'bubble-body' }, kept(m), talk.below(m),
-      (m.state === 'failed' || ['late_author', 'old_key', 'unverified', 'catching_up'].includes(m.reason_code)) && reasonText(m) ? h('p', { class: 'reason' }, icon('warn'), h('bdi', reasonText(m))) : null,
+      (m.state === 'failed' || fileHeld(m) || ['late_author', 'old_key', 'unverified', 'catching_up'].includes(m.reason_code)) && reasonText(m) ? h('p', { class: 'reason' }, icon('warn'), h('bdi', reasonText(m))) : null,
       lastLine(m)));
   return h('li', { class: own ? 'message own' : 'message', 'data-id': m.id }, bubble);
 }

@@ -130,8 +130,12 @@ const other = (m) => nameText(isOwn(m) ? m.to : m.from);
 /** Why a message does not go on: our words for codes we know, else the node's. */
 export function reasonText(m) {
   const key = `reason.${m.reason_code}`;
-  return m.reason_code && has(key) ? t(key, { name: other(m) }) : text.label(m.reason, 300);
+  const about = { name: text.label(m.reason_name, 64) || other(m), need_mb: Math.ceil(Number(m.reason_bytes) / 1e6) };
+  return m.reason_code && has(key) ? t(key, about) : text.label(m.reason, 300);
 }
+
+/** Whether the reason of a message says what holds its file. @type {(m: { reason_code?: string }) => boolean} */
+export const fileHeld = (m) => ['file_no_space', 'file_over_limit', 'file_stopped', 'file_damaged', 'file_lost'].includes(m.reason_code ?? '');
 
 /** What can be done about it. */
 export function hintText(m) {
@@ -245,7 +249,7 @@ export const roomModules = onDemand('../rooms/rooms.mjs');
 const ENDED = new Set(['expired', 'recalled']);
 
 /** What retry and recall apply to; the node has the last word. */
-export const canRetry = (m) => isOwn(m) && (m.state === 'queued' || m.state === 'failed' || m.reason_code === 'catching_up');
+export const canRetry = (m) => isOwn(m) && m.reason_code !== 'file_lost' && (m.state === 'queued' || m.state === 'failed' || m.reason_code === 'catching_up');
 export const canRecall = (m) => isOwn(m) && !ENDED.has(m.state);
 
 /** Opens the details of a message. Their module comes with those of talk, so it is here when the node is away. */

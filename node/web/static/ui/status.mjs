@@ -53,7 +53,7 @@ function content(s) {
 /** What the node warns of: our words for codes we know, else the node's. */
 function warnings(list) {
   if (!Array.isArray(list) || list.length === 0) return null;
-  const say = (key, said, w) => (has(key) ? t(key, { size: bytes(w.bytes) }) : text.label(said, 300));
+  const say = (key, said, w) => (has(key) ? t(key, { size: bytes(w.bytes), name: text.label(w.name, 64) }) : text.label(said, 300));
   return h('section', { class: 'card warnings', id: 'warnings' }, h('h2', t('warn.title')), h('ul', list.map((w) => h('li', { class: 'notice', 'data-code': text.label(w.code, 40) }, icon('warn'),
     h('div', h('p', say(`warn.${w.code}`, w.message, w)), h('p', { class: 'quiet' }, say(`warn.${w.code}.todo`, w.hint, w), w.code === 'page_shared' ? [' ', h('a', { href: '/install/' }, `${location.origin}/install/`)] : null))))));
 }
