@@ -232,6 +232,12 @@ func (b *backedUp) use(node *scenario.Box, d *board.Damage) {
 	if want := len(b.files) - len(damaged); complete != want {
 		b.t.Errorf("%d attachments are shown as complete, want %d", complete, want)
 	}
+	var files struct{ Messages []wire.Message }
+	b.Must(node.API.Do(b.Step(), "GET", "/v1/files", nil, &files))
+	sound := slices.DeleteFunc(files.Messages, func(m wire.Message) bool { return m.ReasonCode == "file_damaged" })
+	if len(sound) != complete {
+		b.t.Errorf("%d attachments are not shown as damaged, want only the %d complete ones", len(sound), complete)
+	}
 }
 
 // withoutSector destroys one sector of the first stripe with its parity, and cuts off the
