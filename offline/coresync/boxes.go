@@ -41,6 +41,8 @@ func (e *Edge) Watch(ctx context.Context, m Mailboxes) (since time.Time, err err
 			a, err = s.ask(ctx, change(*was, m))
 		}
 	}
+	// A core that has neither was restored, and has not delivered from mailboxes that were added since.
+	restored := told != nil && err == nil && a.Verdict == verdictAbsent
 	if errors.Is(err, errOldService) || err == nil && a.Verdict == verdictAbsent {
 		a, err = s.ask(ctx, question{Ask: askBoxes, Tags: packTags(slices.Clone(m.Tags)), Purges: packTags(slices.Clone(m.Purges)), Again: m.Again})
 	}
@@ -50,6 +52,9 @@ func (e *Edge) Watch(ctx context.Context, m Mailboxes) (since time.Time, err err
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	e.told = &Mailboxes{Tags: slices.Clone(m.Tags), Purges: m.Purges}
+	if restored {
+		return time.Now(), nil
+	}
 	return time.Unix(0, a.Since), nil
 }
 
@@ -127,6 +132,10 @@ func (d *MailboxService) boxes(ctx context.Context, node string, q question) (a 
 		}
 		if err != nil {
 			return a, err
+		}
+		// A busy server describes a consumer that it has yet to create, and that would skip mail until then.
+		if group := c.CachedInfo().Cluster; c.CachedInfo().Config.Replicas > 1 && (group == nil || group.Leader == "") {
+			return a, errors.New("the node's consumer has no leader yet")
 		}
 		now := c.CachedInfo().Config
 		if now.FilterSubject != "" {
