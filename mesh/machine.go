@@ -172,6 +172,10 @@ func (m *Machine) fromNode(in Input) {
 		m.links.SetCore(in.peer)
 		m.files.FetchAll()
 		m.router.ScheduleChecks()
+	case pingAsked:
+		if l := m.links.To(in.peer); l != nil {
+			m.reconciler.Ping(l)
+		}
 	case RecheckAsked:
 		m.forceRecheck(in.IDs)
 	}

@@ -12,6 +12,10 @@ type upstreamSet struct{ peers []identity.NodeID }
 // coreSet makes this node a gateway, and names the neighbour that stands for the core.
 type coreSet struct{ peer identity.NodeID }
 
+// pingAsked has a neighbour send something.
+type pingAsked struct{ peer identity.NodeID }
+
+func (pingAsked) input()   {}
 func (upstreamSet) input() {}
 func (coreSet) input()     {}
 
@@ -22,3 +26,7 @@ func (s *Shell) SetUpstream(peers []identity.NodeID) { s.post(upstreamSet{slices
 // SetCore makes this node a gateway: it fetches every file, and looks for the recipients of
 // what comes from peer.
 func (s *Shell) SetCore(peer identity.NodeID) { s.post(coreSet{peer}) }
+
+// Ping asks a linked neighbour for a sign of life, which shows in Neighbour.Rx. Without one the
+// link ends, as it does for any other frame that is not answered.
+func (s *Shell) Ping(peer identity.NodeID) { s.post(pingAsked{peer}) }

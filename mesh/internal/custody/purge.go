@@ -114,6 +114,7 @@ func (cu *Custodian) purgeUnknown(r bundle.PurgeRecord, id bundle.ID, from *link
 	}
 	e.Ingress, e.State = p.Index, index.Pending
 	slot := cu.addEntry(e)
+	cu.idx.SetFlags(slot, r.Header.Flags)
 	cu.writeTomb(slot, r, from, g, done)
 	return frame.CodeDurable
 }

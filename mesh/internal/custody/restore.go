@@ -101,6 +101,7 @@ func (cu *Custodian) RestoreTombstone(t step.Tombstone) {
 	e.Ingress = cu.restorePeer(t.Ingress)
 	e.Set(index.FlagDirect, t.Back)
 	slot = cu.addEntry(e)
+	cu.idx.SetFlags(slot, t.Record.Header.Flags)
 	cu.idx.Alias(slot)
 	cu.idx.AddToSet(slot)
 	cu.joinSeries(slot, t.Record)

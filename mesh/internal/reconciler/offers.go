@@ -123,6 +123,13 @@ func (rc *Reconciler) putOffer(l *link.Link, f frame.Offer, refs []index.Ref, li
 	l.SendCounted(frame.Append(nil, f), nil, 0, link.Stream{})
 }
 
+// Ping sends an empty OFFER, which a neighbour of any release answers, unless one is unanswered.
+func (rc *Reconciler) Ping(l *link.Link) {
+	if len(rc.on(l).offers) == 0 {
+		rc.putOffer(l, frame.Offer{}, nil, false)
+	}
+}
+
 // receivedOffer picks what is lacking.
 func (rc *Reconciler) receivedOffer(l *link.Link, f frame.Offer) {
 	if f.List && !rc.on(l).listing[f.Scope] {
