@@ -79,6 +79,8 @@ const (
 	flowMost      = windowParcels * 64 << 10 // and on the widest
 	flowQuick     = time.Second              // for an answer, after which no more goes at once...
 	flowSlow      = 3 * time.Second          // ...and less
+	askOverhead   = 400                      // bytes of subjects and TLS records around a request and its answer
+	serviceGrace  = 5 * time.Second          // of failing requests before the status says so; an election is shorter
 	askBefore     = 4 << 10                  // bytes from which on a question is cheaper than to send again
 	surePause     = 100 * time.Millisecond   // between two looks for what is said to be present, doubled each time...
 	sureLast      = 16 * surePause           // ...up to this; then it is sent again
@@ -94,6 +96,8 @@ var (
 	ErrCredentials = errors.New("coresync: credentials cannot be used")
 	// ErrRefused: the core knows us and does not permit it.
 	ErrRefused = errors.New("coresync: refused by the core")
+	// ErrService: a server of the core answers, but the mailbox service behind it does not work.
+	ErrService = errors.New("coresync: the core answers, but its mailbox service fails")
 	// ErrFull: the core has no room for it.
 	ErrFull = errors.New("coresync: the core is full")
 	// ErrAbsent: the core has no such chunk that verifies.

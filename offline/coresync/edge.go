@@ -20,7 +20,7 @@ type Status struct {
 	Core    [16]byte // zero before it was ever reached
 	Since   time.Time
 	Reached time.Time // when it was up last; now, while it is
-	Error   error     // why it is not
+	Error   error     // why it is not; while it is up, ErrService or nil
 	Tried   int       // attempts since it was up last
 
 	Stored, Present uint64    // messages: stored by us, and found there already
@@ -36,6 +36,10 @@ type Status struct {
 	Limited      bool              // the link is metered, and some mail is held back
 	Minimum      bundle.Precedence // the lowest that crosses now
 	Used, Budget int64             // bytes today; Budget is 0 without a limit
+
+	Bytes       int64  // of the link since the start, in both directions
+	LookupBytes int64  // of those, about, for Present, List and Have
+	LostFeeds   uint64 // how often the mailbox service had ended or started over
 }
 
 // An Edge is a node's way to its core.
@@ -242,12 +246,16 @@ func (e *Edge) Status() Status {
 	defer e.mu.Unlock()
 	st := e.status
 	st.Minimum, st.Used, st.Budget = e.meter.minimum(), e.meter.add(0).Bytes, e.meter.DailyBytes
+	st.Bytes, st.LookupBytes = e.meter.total.Load(), e.meter.lookups.Load()
 	st.Limited = st.Minimum > bundle.Routine
 	st.Full = e.queues[streamBox].isFull() || e.queues[streamFiles].isFull()
 	if st.Up {
 		st.Reached = time.Now()
 		if e.live != nil {
 			st.Clock, st.Route = e.live.coreTime(), e.live.pulse.way.String()
+			if f := e.live.failure.Load(); f != nil && f.last.Sub(f.first) >= serviceGrace {
+				st.Error, st.Since = f.err, f.first
+			}
 		}
 	}
 	return st

@@ -49,6 +49,7 @@ type Feed struct {
 	file   string
 
 	handle     []byte
+	lost       bool // an earlier handle has become invalid
 	told       map[identity.Tag]interest
 	turn, seen uint32 // of the last request, and of the last poll whose answer was taken
 	wanted     []byte // of that answer's offers
@@ -115,7 +116,7 @@ func (f *Feed) Run(ctx context.Context) error {
 		case ctx.Err() != nil || s.ctx.Err() != nil:
 			return nil
 		case errors.Is(err, errFeedGone):
-			f.handle = nil
+			f.handle, f.lost = nil, true
 		case !errors.Is(err, errLost):
 			return err
 		}
@@ -332,6 +333,9 @@ func (f *Feed) change(ctx context.Context, s *session, tags []identity.Tag, want
 		return errCut
 	case f.handle == nil:
 		f.handle = a.Data
+		if f.lost { // counted only now, when the new instance answers
+			f.edge.count(func(st *Status) { st.LostFeeds++ })
+		}
 	}
 	for _, tag := range tags {
 		if f.told[tag] = want[tag]; want[tag] == followNone {

@@ -48,6 +48,7 @@ type indexed struct {
 	itemKey
 	class     class
 	purgeable bool
+	renamed   bool // a bundle under a random name
 	hidden    bool // not delivered: dead, or the purge record of a replaced position
 	tag       identity.Tag
 	at        mark
@@ -104,7 +105,7 @@ func (x *index) add(m storedMessage) {
 	left := it.lifeLeft()
 	e := &indexed{
 		itemKey: itemKey{p.ID, p.Purge != nil}, class: it.class(), purgeable: purgeable(h), tag: h.Tag, at: m.at,
-		ends: time.Unix(0, m.at.stored).Add(left).Unix(), size: len(m.data),
+		ends: time.Unix(0, m.at.stored).Add(left).Unix(), size: len(m.data), renamed: p.Bundle != nil && m.subject != boxSubject(h.Tag, p.ID),
 	}
 	if p.Bundle != nil && h.Kind == bundle.KindBlob {
 		if d, err := blob.ParseDescriptor(p.Bundle.Payload); err == nil {
@@ -113,7 +114,9 @@ func (x *index) add(m storedMessage) {
 	}
 	// Of two copies the longer-lived stays: anybody can file one with a false age.
 	if twin := x.byKey[e.itemKey]; twin != nil {
-		if twin.ends >= e.ends {
+		// A subject takes one message, so a second on the same subject means that the first was lost.
+		replacesLost := !twin.renamed && !e.renamed && left > 0
+		if twin.ends >= e.ends && !replacesLost {
 			x.dead = append(x.dead, e)
 			return
 		}
@@ -274,12 +277,21 @@ func (x *index) find(k itemKey) *indexed {
 }
 
 // present reports whether uploading an item would add nothing.
-func (x *index) present(n Name) bool {
-	if e := x.find(itemKey{n.ID, n.Purge}); e != nil {
-		return e.tag == n.Tag
+func (x *index) present(n Name) bool { return x.covering(n) != nil }
+
+// covering returns the entry of an item, or that of a purge record which deletes it, or nil.
+func (x *index) covering(n Name) *indexed {
+	e := x.find(itemKey{n.ID, n.Purge})
+	if e == nil {
+		e = x.find(itemKey{n.ID, true})
+		if e != nil && !e.purgeable {
+			return nil
+		}
 	}
-	e := x.find(itemKey{n.ID, true})
-	return e != nil && e.tag == n.Tag && e.purgeable
+	if e == nil || e.tag != n.Tag {
+		return nil
+	}
+	return e
 }
 
 func (x *index) end() mark {

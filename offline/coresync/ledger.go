@@ -3,13 +3,16 @@ package coresync
 import (
 	"bufio"
 	"bytes"
+	"cmp"
 	"encoding/hex"
 	"errors"
 	"fmt"
 	"io"
 	"io/fs"
+	"maps"
 	"os"
 	"path/filepath"
+	"slices"
 	"sync"
 )
 
@@ -18,13 +21,15 @@ import (
 const ledgerRows = 150_000
 
 const (
+	uploadRank = 1 << 31 // added to the rank of an upload
 	ledgerRow  = 16
 	ledgerHead = "outrider core ledger 1\n"
 )
 
 // A Ledger remembers what is at the core, so that it is not sent there again.
 // It is a help and no more: what it has lost is sent once more and refused by
-// the core as present. So it is not synced, and damage costs nothing.
+// the core as present. So it is not synced, and damage costs nothing. Its user
+// verifies entries at the core, and removes those that the core has lost.
 //
 // It has two files of 16-byte entries; when the newer one is full it takes the
 // place of the older one.
@@ -33,9 +38,23 @@ type Ledger struct {
 	core string
 
 	mu       sync.Mutex
-	old, cur map[[16]byte]bool
+	old, cur entries
+	added    uint32 // entries since it was opened
 	file     *os.File
 	rows     int // of a file; smaller in tests
+}
+
+// entries are those of one file, with their ranks.
+type entries map[[16]byte]uint32
+
+// encode returns the file, which has the entries in the order of their ranks.
+func (set entries) encode() []byte {
+	keys := slices.SortedFunc(maps.Keys(set), func(a, b [16]byte) int { return cmp.Compare(set[a], set[b]) })
+	out := append(make([]byte, 0, len(ledgerHead)+len(keys)*ledgerRow), ledgerHead...)
+	for _, key := range keys {
+		out = append(out, key[:]...)
+	}
+	return out
 }
 
 // OpenLedger opens the ledger of one core in dir.
@@ -48,10 +67,10 @@ func openLedger(dir string, core [16]byte, rows int) (l *Ledger, err error) {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return nil, fmt.Errorf("coresync: ledger: %w", err)
 	}
-	if l.old, err = readLedger(l.path("old"), rows); err != nil {
+	if l.old, err = l.read("old"); err != nil {
 		return nil, err
 	}
-	if l.cur, err = readLedger(l.path("new"), rows); err != nil {
+	if l.cur, err = l.read("new"); err != nil {
 		return nil, err
 	}
 	return l, l.rewrite()
@@ -61,10 +80,10 @@ func (l *Ledger) path(which string) string {
 	return filepath.Join(l.dir, "ledger-"+l.core[:16]+"-"+which)
 }
 
-// readLedger reads what can be read of a file.
-func readLedger(path string, rows int) (set map[[16]byte]bool, err error) {
-	set = map[[16]byte]bool{}
-	f, err := os.Open(path)
+// read reads what can be read of a file.
+func (l *Ledger) read(which string) (set entries, err error) {
+	set = entries{}
+	f, err := os.Open(l.path(which))
 	if errors.Is(err, fs.ErrNotExist) {
 		return set, nil
 	}
@@ -72,7 +91,7 @@ func readLedger(path string, rows int) (set map[[16]byte]bool, err error) {
 		return nil, fmt.Errorf("coresync: ledger: %w", err)
 	}
 	defer f.Close()
-	r := bufio.NewReader(io.LimitReader(f, int64(len(ledgerHead)+rows*ledgerRow)))
+	r := bufio.NewReader(io.LimitReader(f, int64(len(ledgerHead)+l.rows*ledgerRow)))
 	head := make([]byte, len(ledgerHead))
 	if _, err := io.ReadFull(r, head); err != nil || !bytes.Equal(head, []byte(ledgerHead)) {
 		return set, nil
@@ -82,7 +101,8 @@ func readLedger(path string, rows int) (set map[[16]byte]bool, err error) {
 		if _, err := io.ReadFull(r, row[:]); err != nil {
 			return set, nil // the end, or half a row of a power cut
 		}
-		set[row] = true
+		l.added++
+		set[row] = uploadRank + l.added
 	}
 }
 
@@ -92,12 +112,7 @@ func (l *Ledger) rewrite() error {
 	if err != nil {
 		return fmt.Errorf("coresync: ledger: %w", err)
 	}
-	b := bufio.NewWriter(f)
-	_, _ = b.WriteString(ledgerHead)
-	for row := range l.cur {
-		_, _ = b.Write(row[:])
-	}
-	if err := b.Flush(); err != nil {
+	if _, err := f.Write(l.cur.encode()); err != nil {
 		f.Close()
 		return fmt.Errorf("coresync: ledger: %w", err)
 	}
@@ -106,10 +121,14 @@ func (l *Ledger) rewrite() error {
 }
 
 // Has reports whether an entry is known to be at the core.
-func (l *Ledger) Has(key [16]byte) bool {
+func (l *Ledger) Has(key [16]byte) bool { return l.Rank(key) != 0 }
+
+// Rank orders the entries: uploads above downloads, and later ones above earlier ones. It is 0
+// for an entry that is not there. After a restart, all entries count as uploads.
+func (l *Ledger) Rank(key [16]byte) uint32 {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.cur[key] || l.old[key]
+	return max(l.cur[key], l.old[key])
 }
 
 // Len is how many entries there are.
@@ -121,28 +140,50 @@ func (l *Ledger) Len() int {
 
 // Add remembers an entry. On a full disk it is remembered until the next
 // start.
-func (l *Ledger) Add(key [16]byte) {
+func (l *Ledger) Add(key [16]byte) { l.add(key, uploadRank) }
+
+// AddDownloaded is Add for an item that came from the core, where it may have been for long.
+func (l *Ledger) AddDownloaded(key [16]byte) { l.add(key, 0) }
+
+func (l *Ledger) add(key [16]byte, base uint32) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.cur[key] || l.old[key] {
+	if l.cur[key] != 0 || l.old[key] != 0 {
 		return
 	}
 	if len(l.cur) >= l.rows {
 		l.turn()
 	}
-	l.cur[key] = true
+	l.added++
+	l.cur[key] = base + l.added
 	if l.file != nil {
 		_, _ = l.file.Write(key[:])
 	}
 }
 
-func (l *Ledger) turn() {
-	if l.file != nil {
-		l.file.Close()
-		l.file = nil
+// Remove forgets entries. It rewrites the files, so call it with many at once. A file that
+// cannot be written is left shorter, which only costs uploads.
+func (l *Ledger) Remove(keys ...[16]byte) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	old, cur := len(l.old), len(l.cur)
+	for _, key := range keys {
+		delete(l.old, key)
+		delete(l.cur, key)
 	}
+	if len(l.old) != old {
+		_ = os.WriteFile(l.path("old"), l.old.encode(), 0o600)
+	}
+	if len(l.cur) != cur {
+		_ = l.closeFile()
+		_ = l.rewrite()
+	}
+}
+
+func (l *Ledger) turn() {
+	_ = l.closeFile()
 	_ = os.Rename(l.path("new"), l.path("old"))
-	l.old, l.cur = l.cur, map[[16]byte]bool{}
+	l.old, l.cur = l.cur, entries{}
 	_ = l.rewrite()
 }
 
@@ -150,6 +191,10 @@ func (l *Ledger) turn() {
 func (l *Ledger) Close() error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+	return l.closeFile()
+}
+
+func (l *Ledger) closeFile() error {
 	if l.file == nil {
 		return nil
 	}

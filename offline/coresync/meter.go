@@ -6,6 +6,7 @@ import (
 	"os"
 	"path/filepath"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"outrider/mesh/bundle"
@@ -34,6 +35,8 @@ type usage struct {
 type meter struct {
 	Metering
 
+	total, lookups atomic.Int64 // since the start: see Status
+
 	mu   sync.Mutex
 	used usage
 }
@@ -48,6 +51,7 @@ func newMeter(c Metering) *meter {
 
 // add counts bytes and returns the day's usage.
 func (m *meter) add(n int) usage {
+	m.total.Add(int64(n))
 	day := time.Now().UTC().Format(time.DateOnly)
 	m.mu.Lock()
 	defer m.mu.Unlock()

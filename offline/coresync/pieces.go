@@ -38,16 +38,35 @@ func readTable(data []byte) (length int, ok bool) {
 
 func pieces(length int) int { return (length + pieceSize - 1) / pieceSize }
 
-// putPieces puts a chunk piece by piece, those that are missing there.
+// putPieces puts a chunk piece by piece, and then the table that says that all are there. A
+// table without its pieces would block the chunk's subject for good, and the core may be restored
+// during any cut. So the table goes only over the connection on which the pieces were counted.
 func (e *Edge) putPieces(ctx context.Context, c Chunk, data []byte) (Fate, error) {
+	for {
+		counted, err := e.putMissingPieces(ctx, c, data)
+		if err != nil {
+			return 0, err
+		}
+		table := e.chunkMessage(ctx, c, appendTable(nil, len(data)))
+		table.only = counted
+		fate, err := e.putSure(ctx, table)
+		if !errors.Is(err, errReconnected) {
+			return fate, err
+		}
+	}
+}
+
+// putMissingPieces puts the pieces that the core lacks, and returns the connection on which it asked.
+func (e *Edge) putMissingPieces(ctx context.Context, c Chunk, data []byte) (counted *session, err error) {
 	var there []byte
 	look := func(s *session) error {
+		counted = s
 		a, err := s.ask(ctx, question{Ask: askPieces, Root: c.Blob.Root[:], Index: uint32(c.Index)})
 		there = a.Data
 		return err
 	}
 	if err := e.again(ctx, look); err != nil {
-		return 0, err
+		return nil, err
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -71,10 +90,7 @@ func (e *Edge) putPieces(ctx context.Context, c Chunk, data []byte) (Fate, error
 		})
 	}
 	all.Wait()
-	if err := errors.Join(errs...); err != nil {
-		return 0, err
-	}
-	return e.putSure(ctx, e.chunkMessage(ctx, c, appendTable(nil, len(data))))
+	return counted, errors.Join(errs...)
 }
 
 // getPieces gets a chunk as the line allows: whole, or in parts, of which few are

@@ -122,7 +122,10 @@ type message struct {
 	size            int                          // about
 	data            func() []byte                // its bytes now
 	there           func(*session) (bool, error) // asks the mailbox service whether it is stored
+	only            *session                     // if set, another connection makes putSure return errReconnected
 }
+
+var errReconnected = errors.New("coresync: the connection is a new one")
 
 // putSure puts a message until it is stored. The servers refuse as present what
 // is only proposed, too, and a proposal can die with their leader: so what they
@@ -131,6 +134,9 @@ type message struct {
 func (e *Edge) putSure(ctx context.Context, m message) (fate Fate, err error) {
 	sent, refused := false, false // refused as present: a question costs less than the message
 	err = e.again(ctx, func(s *session) error {
+		if m.only != nil && m.only != s {
+			return errReconnected
+		}
 		if !refused {
 			if sent && m.size >= askBefore { // the answer may have been lost, not the message
 				if ok, err := m.there(s); ok || err != nil {

@@ -66,6 +66,8 @@ type MailboxService struct {
 	ended chan error            // why the library has given the connection up
 	read  recentChunks
 
+	streamGone chan struct{} // 1 deep: the servers do not know one of the streams
+
 	instance  [4]byte // begins the handles of this instance's feeds
 	index     *index
 	current   atomic.Bool // the index has reached the end of BOX, and follows it
@@ -82,6 +84,7 @@ var errOldServer = fmt.Errorf("coresync: core service: the nats-server is too ol
 // NewMailboxService makes a mailbox service; Run starts it.
 func NewMailboxService(c MailboxConfig, log *slog.Logger) (*MailboxService, error) {
 	d := &MailboxService{cfg: c, log: log, index: newIndex(), polling: nodeCounts{n: map[string]int{}}, fileGrace: fileGrace}
+	d.streamGone = make(chan struct{}, 1)
 	_, _ = rand.Read(d.instance[:])
 	var err error
 	if d.seed, err = ReadSeed(c.SeedFile); err != nil {
@@ -92,7 +95,8 @@ func NewMailboxService(c MailboxConfig, log *slog.Logger) (*MailboxService, erro
 }
 
 // Run serves until ctx ends, the streams cannot be made, or the connection is
-// given up. It calls ready, unless nil, when questions are answered.
+// given up. It calls ready, unless nil, when questions are first answered. If the servers
+// lose their data or are restored from a backup, it starts over by itself.
 func (d *MailboxService) Run(ctx context.Context, ready func()) error {
 	nc, err := d.connect()
 	for end := time.Now().Add(servicePatience); errors.Is(err, errNotListening) && time.Now().Before(end) && pause(ctx, ctx, retryWait/4); {
@@ -111,7 +115,38 @@ func (d *MailboxService) Run(ctx context.Context, ready func()) error {
 	if err := d.makeStreams(ctx); err != nil || ctx.Err() != nil {
 		return err
 	}
-	return d.serve(ctx, nc, ready)
+	if ready != nil {
+		ready = sync.OnceFunc(ready)
+	}
+	for {
+		err := d.serve(ctx, nc, ready)
+		if !errors.Is(err, errStreamReplaced) {
+			return err
+		}
+		d.log.Warn("the core's data was removed or restored; reading it again, and nodes upload what is missing")
+		if !d.startOver(ctx) {
+			return nil
+		}
+	}
+}
+
+// startOver forgets all that was derived from the streams, and makes those that are missing.
+// The new instance id ends all feeds. It returns false if ctx has ended.
+func (d *MailboxService) startOver(ctx context.Context) bool {
+	d.core, d.index, d.read = [16]byte{}, newIndex(), recentChunks{}
+	_, _ = rand.Read(d.instance[:])
+	for pause(ctx, context.Background(), retryWait) {
+		err := d.makeStreams(ctx)
+		if err == nil {
+			select {
+			case <-d.streamGone: // reported before the streams were made
+			default:
+			}
+			return true
+		}
+		d.log.Warn("cannot create the core's streams; retrying", "err", err)
+	}
+	return false
 }
 
 // serve takes requests once the index is built. Until then other instances get them.
@@ -126,14 +161,14 @@ func (d *MailboxService) serve(ctx context.Context, nc *nats.Conn, ready func())
 		select {
 		case err := <-failed:
 			return err
+		case <-d.streamGone:
+			return errStreamReplaced
 		case err := <-d.ended:
 			return errors.Join(errServiceCut, err)
 		case <-built:
 		}
 		questions := make(chan *nats.Msg, 4096) // the library drops what is more; it is asked again
-		_, forwarded := nc.ChanSubscribe(d.instanceSubject(d.instance[:], "*"), questions)
-		_, direct := nc.ChanQueueSubscribe(serviceSubject("*"), serviceQueue, questions)
-		if err := errors.Join(forwarded, direct, nc.FlushTimeout(askTimeout)); err != nil {
+		if err := d.subscribe(ctx, nc, questions, &workers); err != nil {
 			return fmt.Errorf("coresync: core service: %v", err)
 		}
 		if ready != nil {
@@ -146,6 +181,23 @@ func (d *MailboxService) serve(ctx context.Context, nc *nats.Conn, ready func())
 		workers.Go(func() { d.sweep(ctx) })
 		workers.Go(func() { d.sweepFiles(ctx) })
 	}
+}
+
+// subscribe receives the requests of nodes and of other instances until ctx ends.
+func (d *MailboxService) subscribe(ctx context.Context, nc *nats.Conn, questions chan *nats.Msg, workers *sync.WaitGroup) error {
+	forwarded, err := nc.ChanSubscribe(d.instanceSubject(d.instance[:], "*"), questions)
+	if err != nil {
+		return err
+	}
+	direct, err := nc.ChanQueueSubscribe(serviceSubject("*"), serviceQueue, questions)
+	if err != nil {
+		return err
+	}
+	workers.Go(func() {
+		<-ctx.Done()
+		_, _ = forwarded.Unsubscribe(), direct.Unsubscribe() // they fail only on a closed connection
+	})
+	return nc.FlushTimeout(askTimeout)
 }
 
 // newEnough reads a server's version; development versions have more behind
@@ -259,7 +311,7 @@ func (d *MailboxService) answer(ctx context.Context, node string, q question) (a
 	case askStore:
 		return d.store(ctx, q)
 	case askPresent:
-		return d.present(q), nil
+		return d.present(ctx, q)
 	case askBoxes, askChange:
 		unlock := d.nodes.lock(node)
 		defer unlock()

@@ -168,19 +168,6 @@ func (d *MailboxService) publish(ctx context.Context, subject string, data []byt
 	return readPubAck(reply.Data)
 }
 
-func (d *MailboxService) present(q question) (a answer) {
-	names, err := readShortNames(q.Data)
-	if err != nil {
-		return answer{Verdict: verdictBad}
-	}
-	for i, n := range names {
-		if d.index.present(n) {
-			a.Data = setChunk(a.Data, i)
-		}
-	}
-	return a
-}
-
 // nodeCounts counts each node's feed requests that are being answered.
 type nodeCounts struct {
 	mu sync.Mutex

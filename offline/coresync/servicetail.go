@@ -14,16 +14,17 @@ import (
 // The mailbox service reads all of BOX into its index, through one consumer of its own.
 
 const (
-	tailBatch  = 256
-	tailExpiry = time.Second      // of a pull request, whose end shows that the consumer lives
-	tailLinger = 30 * time.Second // until the servers remove an abandoned consumer
+	tailBatch   = 256
+	tailOverlap = 256              // messages that a new consumer reads again
+	tailExpiry  = time.Second      // of a pull request, whose end shows that the consumer lives
+	tailLinger  = 30 * time.Second // until the servers remove an abandoned consumer
 
 	headerOrigin = "Or-Origin"
 	headerUrgent = "Or-Urgent"
 )
 
-// errStreamReplaced ends a mailbox service whose index no longer describes BOX.
-var errStreamReplaced = errors.New("coresync: core service: the stream BOX was replaced or restored; restart outrider core desk")
+// errStreamReplaced makes a mailbox service start over, because its index no longer describes BOX.
+var errStreamReplaced = errors.New("coresync: core service: a stream was removed, replaced or restored")
 
 // tail feeds the index until ctx ends or the stream is replaced. It calls current
 // whenever the index has reached the stream's end.
@@ -91,8 +92,12 @@ func (d *MailboxService) tailOnce(ctx context.Context, patience time.Duration, c
 		if delivered++; err != nil || meta.Sequence.Consumer != delivered {
 			return errLost
 		}
-		if asked, pending = asked-1, meta.NumPending; meta.Sequence.Stream <= d.index.end().seq {
-			continue // a lagging server starts earlier
+		asked, pending = asked-1, meta.NumPending
+		if end := d.index.end(); meta.Sequence.Stream <= end.seq {
+			if meta.Timestamp.UnixNano() > end.stored { // a restored stream has used the number again
+				return errStreamReplaced
+			}
+			continue
 		}
 		d.index.add(storedMessage{
 			subject: msg.Subject, data: msg.Data, at: mark{meta.Sequence.Stream, meta.Timestamp.UnixNano()},
@@ -101,7 +106,8 @@ func (d *MailboxService) tailOnce(ctx context.Context, patience time.Duration, c
 	}
 }
 
-// tailConsumer makes a consumer that starts after the last indexed message.
+// tailConsumer makes a consumer that starts shortly before the last indexed message. The overlap
+// reveals a stream that was restored and has since grown past its former end.
 func (d *MailboxService) tailConsumer(ctx context.Context, patience time.Duration) (*jetstream.ConsumerInfo, error) {
 	st, err := d.stream(ctx, streamBox)
 	if err != nil {
@@ -115,7 +121,7 @@ func (d *MailboxService) tailConsumer(ctx context.Context, patience time.Duratio
 		return nil, errStreamReplaced
 	}
 	if info.State.LastSeq < last.seq {
-		if info.TimeStamp.Sub(time.Unix(0, last.stored)) < streamWait {
+		if info.Config.Replicas > 1 && info.TimeStamp.Sub(time.Unix(0, last.stored)) < streamWait {
 			return nil, errLost // a new leader may not have applied it yet
 		}
 		return nil, errStreamReplaced
@@ -124,7 +130,7 @@ func (d *MailboxService) tailConsumer(ctx context.Context, patience time.Duratio
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
 	c, err := st.CreateConsumer(ctx, jetstream.ConsumerConfig{
-		DeliverPolicy: jetstream.DeliverByStartSequencePolicy, OptStartSeq: last.seq + 1,
+		DeliverPolicy: jetstream.DeliverByStartSequencePolicy, OptStartSeq: last.seq + 1 - min(last.seq, tailOverlap),
 		AckPolicy: jetstream.AckNonePolicy, Replicas: 1, MemoryStorage: true, InactiveThreshold: tailLinger,
 	})
 	if err != nil {

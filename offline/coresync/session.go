@@ -24,9 +24,16 @@ var (
 	errCut  = errors.New("coresync: the connection was cut")
 	// errUnsent: it was cut before a message went.
 	errUnsent = fmt.Errorf("%w before", errCut)
+	// errServiceStorage: the mailbox service has answered that it failed. The request is tried again.
+	errServiceStorage = retried{fmt.Errorf("%w: it cannot use the servers' storage; see its log", ErrService)}
 	// errOldService: a mailbox service of the first version does not know the question.
 	errOldService = fmt.Errorf("%w: the core service is older than this program", ErrRefused)
 )
+
+// retried is an error that also counts as errLost.
+type retried struct{ error }
+
+func (r retried) Unwrap() []error { return []error{r.error, errLost} }
 
 // A session is one connection, from its greeting to its cut.
 type session struct {
@@ -44,6 +51,7 @@ type session struct {
 	old    atomic.Bool   // the mailbox service does not know the questions beyond askBox
 	feeds  atomic.Bool   // it speaks protocol version 2
 
+	failure atomic.Pointer[serviceFailure] // nil while the mailbox service works
 	batches batcher
 
 	mu       sync.Mutex
@@ -256,7 +264,7 @@ func (s *session) ask(ctx context.Context, q question) (a answer, err error) {
 	reply, err := s.nc.RequestWithContext(ctx, serviceSubject(s.node), raw)
 	switch {
 	case errors.Is(err, nats.ErrNoResponders):
-		return a, errors.New("coresync: the core service is not running; start outrider core desk there")
+		return a, s.serviceFailed(fmt.Errorf("%w: it is not running; start outrider core desk there", ErrService))
 	case s.ctx.Err() != nil, err != nil && s.nc.IsClosed():
 		s.cancel(errCut) // as in sending
 		return a, errCut
@@ -264,6 +272,9 @@ func (s *session) ask(ctx context.Context, q question) (a answer, err error) {
 		return a, fmt.Errorf("coresync: the core service does not answer: %w", errLost)
 	}
 	s.answeredAfter(time.Since(began))
+	if q.Ask == askPresent || q.Ask == askList || q.Ask == askHave {
+		s.pulse.meter.lookups.Add(int64(len(raw) + len(reply.Data) + askOverhead))
+	}
 	if a, err = parseAnswer(reply.Data); err != nil {
 		return a, err
 	}
@@ -279,9 +290,26 @@ func (s *session) ask(ctx context.Context, q question) (a answer, err error) {
 		}
 		return a, fmt.Errorf("%w: the core service does not support request %d", ErrRefused, q.Ask)
 	case verdictFailed:
-		return a, fmt.Errorf("coresync: the core service cannot answer now: %w", errLost)
+		return a, s.serviceFailed(errServiceStorage)
 	}
+	s.failure.Store(nil)
 	return a, nil
+}
+
+// A serviceFailure is a series of requests that the mailbox service has failed.
+type serviceFailure struct {
+	err         error // of the last
+	first, last time.Time
+}
+
+// serviceFailed notes a failure for the status, and returns it.
+func (s *session) serviceFailed(err error) error {
+	f := serviceFailure{err, time.Now(), time.Now()}
+	if before := s.failure.Load(); before != nil {
+		f.first = before.first
+	}
+	s.failure.Store(&f)
+	return err
 }
 
 // carrying is for a question that has a message in it. It has as long as a message
@@ -299,6 +327,9 @@ func (s *session) carrying(ctx context.Context, size int) (context.Context, func
 // hello learns which core this is and what its clock says.
 func (s *session) hello() error {
 	a, err := s.ask(s.ctx, question{Ask: askHello})
+	if errors.Is(err, errLost) && !errors.Is(err, ErrService) && s.nc.FlushTimeout(dialTimeout) == nil {
+		return fmt.Errorf("%w: it does not answer", ErrService) // but the server does
+	}
 	if err != nil {
 		return err
 	}

@@ -45,9 +45,13 @@ func leaderless(err error) bool {
 	return errors.Is(err, nats.ErrNoResponders) || ok && api.ErrorCode == errClusterAway
 }
 
-// stream looks a stream up.
+// stream looks a stream up. If it does not exist, the service starts over.
 func (d *MailboxService) stream(ctx context.Context, name string) (jetstream.Stream, error) {
-	return answered(ctx, func(ctx context.Context) (jetstream.Stream, error) { return d.js.Stream(ctx, name) })
+	st, err := answered(ctx, func(ctx context.Context) (jetstream.Stream, error) { return d.js.Stream(ctx, name) })
+	if errors.Is(err, jetstream.ErrStreamNotFound) {
+		signal(d.streamGone)
+	}
+	return st, err
 }
 
 // makeStreams makes what is missing and learns which core this is.
