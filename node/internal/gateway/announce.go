@@ -34,12 +34,15 @@ type Link struct {
 	Limited bool // it does not carry everything
 	Core    [16]byte
 	Reached time.Time // by Deps.Now; zero for never
+
+	ServiceFails bool // it is not up, although the core's servers answer
 }
 
 func (l Link) status(now time.Time) (s status) {
 	if !l.Reached.IsZero() {
 		s.Synced = 1 + uint32(max(0, now.Sub(l.Reached)/time.Second))
 	}
+	s.ServiceFails = l.ServiceFails
 	if l.Up {
 		s.State, s.Core = stateUp, binary.BigEndian.Uint32(l.Core[:])
 	}
@@ -65,7 +68,7 @@ func newAnnouncer() announcer {
 }
 
 func (a *announcer) due(now time.Time, s status, heartbeats bool, waiting func() int) bool {
-	changed := s.State != a.last.State || s.Core != a.last.Core
+	changed := s.State != a.last.State || s.Core != a.last.Core || s.ServiceFails != a.last.ServiceFails
 	switch silent := now.Sub(a.sent); {
 	case silent >= statusEvery, heartbeats && silent >= heartbeat:
 		return true

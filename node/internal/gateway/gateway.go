@@ -65,6 +65,8 @@ type Service struct {
 	announcer announcer
 	handover  handover
 	lost      map[identity.NodeID]time.Time // when the contact with a gateway ended
+	heard     map[mesh.LinkID]lastHeard     // of the links towards gateways that share the work
+	rechecks  *rate.Limiter
 	serving   []*record
 	upstream  []identity.NodeID
 	subscribe time.Time // when to look for tags without a subscription
@@ -79,6 +81,7 @@ func New(d Deps) *Service {
 	s.post.sent = rate.NewLimiter(rate.Every(noteEvery), noteBurst)
 	s.handover = handover{self: s.self, trust: d.Trust, grants: map[identity.NodeID]*rate.Limiter{}}
 	s.announcer = newAnnouncer()
+	s.rechecks = rate.NewLimiter(rate.Every(recheckEvery), recheckBurst)
 	s.plan.Store(&Plan{})
 	return s
 }
@@ -165,6 +168,8 @@ func (s *Service) handle(ctx context.Context, e mesh.Event) {
 		s.post.forget(e.ID)
 	case mesh.Expired:
 		s.post.forget(e.ID)
+	case mesh.Recheck:
+		s.askForRecheck(ctx, e)
 	case mesh.LinkDown:
 		if slices.ContainsFunc(s.serving, func(r *record) bool { return r.signer == e.Peer }) {
 			s.lost[e.Peer] = time.Now()
@@ -180,6 +185,10 @@ func (s *Service) handle(ctx context.Context, e mesh.Event) {
 }
 
 func (s *Service) received(ctx context.Context, r *record) {
+	if len(r.Recheck) > 0 {
+		s.recheckFor(ctx, r)
+		return
+	}
 	if r.tag != nodeTag(r.secret, s.self) {
 		s.post.keep(r)
 		if r.Status != nil && r.signer != s.self && time.Since(r.made) < heartbeatFor && s.d.Member(r.signer) &&
@@ -222,7 +231,7 @@ func (s *Service) look(ctx context.Context) <-chan time.Time {
 	gateways := otherGateways(s.notes, s.self)
 	own, near := status{State: stateRetired}, []*record(nil)
 	if s.backhaul != nil {
-		own, near = s.backhaul.Link().status(s.d.Now()), s.inTouch(gateways, linked, now)
+		own, near = s.backhaul.Link().status(s.d.Now()), s.inTouch(gateways, s.withoutSilent(linked, gateways, now), now)
 		own.Hears = namesOf(near)
 	}
 	serving := chosen(gateways, now, own.Synced > 0 && time.Duration(own.Synced)*time.Second < recentFor)

@@ -28,6 +28,7 @@ type note struct {
 	Offer        *offer        `cbor:"3,keyasint,omitempty"`
 	Request      *request      `cbor:"4,keyasint,omitempty"`
 	Grant        []byte        `cbor:"5,keyasint,omitempty"`
+	Recheck      []byte        `cbor:"6,keyasint,omitempty"` // ids of bundles that gateways should verify at the core
 }
 
 // A status is a gateway's announcement.
@@ -38,6 +39,8 @@ type status struct {
 	Synced  uint32 `cbor:"4,keyasint,omitempty"` // 1 + the seconds since the core was reached; 0 for never
 	Waiting uint32 `cbor:"5,keyasint,omitempty"`
 	Hears   []name `cbor:"6,keyasint,omitempty"` // the gateways that it is in touch with
+
+	ServiceFails bool `cbor:"7,keyasint,omitempty"` // down, although the core's servers answer
 }
 
 type state uint8
@@ -126,6 +129,9 @@ func (a address) open(payload []byte) (signer identity.NodeID, n note, err error
 
 func parseNote(body []byte) (n note, err error) {
 	if identity.UnmarshalOpen(body, &n) != nil || n.Status != nil && len(n.Status.Hears) > maxGateways {
+		return note{}, errMalformed
+	}
+	if len(n.Recheck)%idSize != 0 || len(n.Recheck) > maxRecheckIDs*idSize {
 		return note{}, errMalformed
 	}
 	if s := n.Subscription; s != nil && (len(s.Gateways) > maxGateways || len(s.Tags)%tagSize != 0 || len(s.Tags) > maxNoteTags*tagSize) {

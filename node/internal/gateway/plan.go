@@ -18,6 +18,8 @@ type Gateway struct {
 	Heard   time.Time
 	Synced  time.Time // zero for never
 	Waiting int
+
+	ServiceFails bool // its backhaul works, but the core's mailbox service does not
 }
 
 // A Plan is what a node knows of its unit's gateways at one moment. It does not change.
@@ -99,6 +101,7 @@ func describe(gateways []*record, workers []name, now, wall time.Time) (list []G
 			Heard: wall.Add(r.made.Sub(now)), Waiting: int(min(s.Waiting, 1<<30)),
 		}
 		g.Up = !g.Silent && (s.State == stateUp || g.Limited)
+		g.ServiceFails = !g.Silent && !g.Up && s.ServiceFails
 		if s.Synced > 0 {
 			g.Synced = g.Heard.Add(-time.Duration(s.Synced-1) * time.Second)
 		}

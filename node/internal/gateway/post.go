@@ -82,6 +82,8 @@ func (p *post) queue(e mesh.Event) (matters bool) {
 		matters = p.table.records[e.ID] != nil
 	case mesh.Expired:
 		matters = p.table.records[e.ID] != nil
+	case mesh.Recheck:
+		matters = e.Cause == mesh.RecheckForced
 	case mesh.LinkUp, mesh.LinkDown:
 		matters = p.table.total > 0
 	}
@@ -139,7 +141,7 @@ func (p *post) read(ctx context.Context, id bundle.ID) *record {
 		return nil
 	}
 	if r.tag != unitTag(r.secret) { // it may have come through the core
-		r.Status, r.Subscription = nil, nil
+		r.Status, r.Subscription, r.Recheck = nil, nil, nil
 	}
 	age := time.Duration(b.Hop.Age) * time.Second
 	if r.Status != nil && p.d.Agent.Unaged(id) { // this node does not know how long it was off
