@@ -49,6 +49,8 @@ func checkCore(_ context.Context, e Env) (out []Finding) {
 		return append(out, found("core-credentials", "why", plain(r.Error)))
 	case "refused":
 		return append(out, found("core-refused", "why", plain(r.Error)))
+	case "service":
+		return append(out, found("core-service", "why", plain(r.Error)))
 	case "opsec":
 		return append(out, found("core-opsec"))
 	}
@@ -69,6 +71,8 @@ func checkGateway(g wire.Gateway) []Finding {
 	switch {
 	case g.Silent:
 		return []Finding{found("core-gateway", "node", node, "why", "has not been heard since "+g.Heard.UTC().Format(layout), "synced", synced, "waiting", strconv.Itoa(g.Waiting))}
+	case g.ServiceFails:
+		return []Finding{found("core-service", "why", "the gateway "+node+" reaches the core, but its mailbox service fails")}
 	case !g.Up:
 		return []Finding{found("core-gateway", "node", node, "why", "cannot reach the core", "synced", synced, "waiting", strconv.Itoa(g.Waiting))}
 	}

@@ -49,7 +49,7 @@ func TestCore(t *testing.T) {
 	want("a clock six minutes off", "core-clock")
 	e.Running.Core = Core{Told: true, Full: true, Up: true}
 	want("full", "core-full")
-	for code, id := range map[string]string{"pin": "core-pin", "credentials": "core-credentials", "refused": "core-refused", "opsec": "core-opsec", "unreachable": "core-unreachable"} {
+	for code, id := range map[string]string{"pin": "core-pin", "credentials": "core-credentials", "refused": "core-refused", "opsec": "core-opsec", "service": "core-service", "unreachable": "core-unreachable"} {
 		e.Running.Core = Core{Told: true, Code: code, Error: "coresync: so"}
 		want(code, id)
 	}

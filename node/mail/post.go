@@ -98,6 +98,12 @@ func (p *Post) Purge(ctx context.Context, r bundle.PurgeRecord) error {
 	return nil
 }
 
+// Recheck has relays, gateways and the core verify that they still have unconfirmed bundles.
+func (p *Post) Recheck(ids []bundle.ID) {
+	p.d.Agent.Recheck(ids...)
+	p.d.Wake()
+}
+
 // WatchArchive tells the agent which tags are a compliance reader's.
 func (p *Post) WatchArchive(tags []identity.Tag) { p.d.Agent.WatchArchive(tags) }
 

@@ -31,7 +31,7 @@ func (c Access) withGateways(st CoreStatus) CoreStatus {
 		st.Gateways = &gateways
 		gateways = append(gateways, wire.Gateway{
 			Node: g.Node.String(), Name: c.NameOf(g.Node), Up: g.Up, Silent: g.Silent, Limited: g.Limited, Sharing: g.Sharing && c.Own != nil,
-			Heard: wire.At(g.Heard), Synced: wire.AtOrNull(g.Synced), Waiting: g.Waiting,
+			Heard: wire.At(g.Heard), Synced: wire.AtOrNull(g.Synced), Waiting: g.Waiting, ServiceFails: g.ServiceFails,
 		})
 	}
 	return st

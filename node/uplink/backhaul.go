@@ -1,6 +1,7 @@
 package uplink
 
 import (
+	"errors"
 	"os"
 	"sync"
 	"time"
@@ -9,6 +10,7 @@ import (
 	"outrider/mesh/bundle"
 	"outrider/mesh/identity"
 	"outrider/node/internal/gateway"
+	"outrider/offline/coresync"
 )
 
 const (
@@ -28,8 +30,8 @@ type backhaul struct{ u *Uplink }
 
 func (b backhaul) Link() gateway.Link {
 	st := b.u.edge.Status()
-	_, reached := b.u.Standing()
-	return gateway.Link{Up: st.Up, Limited: st.Full || st.Limited, Core: st.Core, Reached: reached}
+	up, reached := b.u.Standing()
+	return gateway.Link{Up: up, ServiceFails: errors.Is(st.Error, coresync.ErrService), Limited: st.Full || st.Limited, Core: st.Core, Reached: reached}
 }
 
 // Waiting counts the items that have yet to cross the link, in either direction.

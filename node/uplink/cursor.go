@@ -175,6 +175,14 @@ func (c *cursor) Delivered(since time.Time) error {
 	return c.write()
 }
 
+// Relist has all mailboxes listed again, as the core may not have delivered from them.
+func (c *cursor) Relist() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	clear(c.set)
+	c.drop()
+}
+
 // Behind are those of the mailboxes that need a list; asOf is for Add.
 func (c *cursor) Behind(m coresync.Mailboxes) (out coresync.Mailboxes, asOf int) {
 	c.mu.Lock()

@@ -24,7 +24,7 @@ type CoreStatus struct {
 	Up         bool
 	Node       string    // this node's name at the core
 	Reached    time.Time // when it was up last, by the node's clock; zero = never
-	Code       string    // why it is not up: pin, credentials, refused, opsec, no_proxy, unreachable
+	Code       string    // why it is not up: pin, credentials, refused, opsec, no_proxy, service, unreachable
 	Error      string    // the same in words
 	ErrorSince time.Time // since when it is not up
 	SkewS      int64     // the core's clock less this node's, in seconds; while it is up
@@ -40,6 +40,8 @@ type CoreStatus struct {
 	UsedBytes, BudgetBytes int64  // of the link today; a budget of 0 is none
 
 	Stored, Present, Resent, Pulled, Squatted, Malformed uint64
+
+	Checked, Lost uint64 // acknowledged items that were verified at the core; items and chunks that were missing
 
 	UniqueBytes int64
 	Gateways    *wire.Gateways // other nodes that serve this one
@@ -64,7 +66,7 @@ func coreView(c CoreStatus) wire.Core {
 		SkewS: c.SkewS, Mailboxes: c.Mailboxes, Waiting: c.Waiting, Arriving: c.Arriving, InSync: c.InSync, Full: c.Full,
 		Route: c.Route, Pending: c.Pending, MinPrecedence: c.MinPrecedence, UsedBytes: c.UsedBytes, BudgetBytes: c.BudgetBytes,
 		Stored: c.Stored, Present: c.Present, Resent: c.Resent, Pulled: c.Pulled, Squatted: c.Squatted, Malformed: c.Malformed,
-		UniqueBytes: c.UniqueBytes, Gateways: c.Gateways,
+		UniqueBytes: c.UniqueBytes, Checked: c.Checked, Lost: c.Lost, Gateways: c.Gateways,
 	}
 }
 

@@ -32,13 +32,13 @@ func (u *Uplink) Core() (out CoreStatus) {
 	out.Up, out.Reached = u.Standing()
 	out.Node, out.Full = u.edge.Node(), st.Full
 	out.Stored, out.Present, out.Resent, out.Pulled, out.Squatted, out.Malformed = st.Stored, st.Present, st.Resent, st.Pulled, st.Squatted, st.Malformed
-	if !st.Up && st.Error != nil {
+	if st.Error != nil {
 		out.Code, out.Error, out.ErrorSince = coreCode(st.Error), apierr.Sentence(st.Error), u.node.Now().Add(-time.Since(st.Since))
 	}
 	if st.Up && !st.Clock.IsZero() {
 		out.SkewS = int64(st.Clock.Sub(u.node.Now()) / time.Second)
 	}
-	out.UniqueBytes = u.unique.Load()
+	out.UniqueBytes, out.Checked, out.Lost = u.unique.Load(), u.repairs.checked.Load(), u.repairs.lost.Load()
 	u.backlog(&out)
 	out.Route, out.Pending, out.UsedBytes, out.BudgetBytes = st.Route, st.Pending, st.Used, st.Budget
 	if st.Limited {
@@ -60,6 +60,8 @@ func coreCode(err error) string {
 		return "refused"
 	case errors.Is(err, coresync.ErrNoProxy):
 		return "no_proxy"
+	case errors.Is(err, coresync.ErrService):
+		return "service"
 	case errors.Is(err, errOpsec):
 		return "opsec"
 	}
@@ -69,7 +71,7 @@ func coreCode(err error) string {
 // backlog tells what is on its way.
 func (u *Uplink) backlog(out *CoreStatus) {
 	u.mu.Lock()
-	agent, store := u.agent, u.store
+	c, agent, store := u.session, u.agent, u.store
 	out.Mailboxes = u.boxes
 	u.mu.Unlock()
 	if !out.Up {
@@ -82,16 +84,24 @@ func (u *Uplink) backlog(out *CoreStatus) {
 	out.Arriving = len(ids)
 	for _, nb := range u.node.Agent.Neighbours() {
 		if nb.Peer == CoreNode && out.Up {
-			out.Waiting = nb.Queued + nb.Unanswered + store.share.waiting()
-			out.InSync = out.Waiting == 0 && nb.InFlight == 0 && out.Arriving == 0 && store.files.idle()
+			out.Waiting = nb.Queued + nb.Unanswered + store.share.waiting() + int(c.repairer.pending.Load())
+			out.InSync = out.Waiting == 0 && nb.InFlight == 0 && out.Arriving == 0 && store.files.idle() && !c.verifier.busy()
 		}
 	}
 }
 
-// Sync tries the core now and waits until everything is there.
+// Sync tries the core now, verifies all that it has acknowledged, and waits until everything is there.
 func (u *Uplink) Sync(ctx context.Context) (CoreStatus, error) {
 	if u == nil || u.broken != nil {
 		return u.Core(), nil
+	}
+	u.mu.Lock()
+	c := u.session
+	u.mu.Unlock()
+	if c != nil {
+		c.verifier.sweepNow()
+		c.cursor.Relist() // a feed needs no lists, and its cursor is empty
+		c.lookAgain()
 	}
 	u.edge.Poke()
 	if _, _, err := u.edge.Up(ctx); err != nil {
@@ -107,7 +117,7 @@ func (u *Uplink) Sync(ctx context.Context) (CoreStatus, error) {
 		case <-tick.C:
 		}
 		st := u.Core()
-		if st.Stored+st.Present+st.Pulled+st.Resent != last.Stored+last.Present+last.Pulled+last.Resent || st.Waiting != last.Waiting {
+		if st.Stored+st.Present+st.Pulled+st.Resent+st.Checked != last.Stored+last.Present+last.Pulled+last.Resent+last.Checked || st.Waiting != last.Waiting {
 			moved = time.Now()
 		}
 		if last = st; st.Up && time.Since(moved) >= coreQuiet {

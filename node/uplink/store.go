@@ -50,6 +50,7 @@ type coreStore struct {
 
 	unique    *atomic.Int64            // bytes of the distinct items that have crossed
 	withholds func(coresync.Item) bool // takes over what is not to be put now; may be nil
+	uploaded  func(bundle.Bundle)      // hears of each bundle that was put; may be nil
 
 	mu     sync.Mutex
 	spool  map[parcelKey]*spooled
@@ -148,9 +149,9 @@ func (s *coreStore) forget(p *spooled, known bool) {
 	s.unique.Add(itemSize(p.Bundle, p.Purge))
 	s.putOff.Done(keyOf(p.Parcel))
 	if p.Purge != nil {
-		s.ledger.Add(purgeKey(p.ID))
+		s.ledger.AddDownloaded(purgeKey(p.ID))
 	} else {
-		s.ledger.Add(p.ID)
+		s.ledger.AddDownloaded(p.ID)
 	}
 }
 
@@ -278,8 +279,8 @@ func (s *coreStore) putting(it coresync.Item, key [16]byte) (put func() error) {
 		s.ledger.Add(key)
 		if it.Bundle != nil {
 			s.put([]bundle.ID{id})
-			if s.files.deleted(*it.Bundle) {
-				s.left.Store(true)
+			if s.uploaded != nil {
+				s.uploaded(*it.Bundle)
 			}
 		}
 		return nil

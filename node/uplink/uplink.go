@@ -80,11 +80,13 @@ type Uplink struct {
 	broken  error // why it cannot run
 	waiting recentCount
 	unique  atomic.Int64 // see coreStore
+	repairs repairCounts
 
 	mu      sync.Mutex
 	reached time.Time // in a run before this one
 	agent   *mesh.Shell
 	store   *unitStore
+	session *session // of agent and store
 	boxes   int
 }
 
@@ -220,10 +222,11 @@ func (u *Uplink) Standing() (up bool, last time.Time) {
 		return false, u.reached
 	}
 	st := u.edge.Status()
+	up = st.Up && st.Error == nil
 	if st.Reached.IsZero() {
-		return st.Up, u.reached
+		return up, u.reached
 	}
-	return st.Up, u.node.Now().Add(-time.Since(st.Reached))
+	return up, u.node.Now().Add(-time.Since(st.Reached))
 }
 
 // runAgent runs the agent of one core, until ctx ends or another core is
@@ -257,9 +260,17 @@ func (u *Uplink) runAgent(ctx context.Context, core [16]byte) (err error) {
 		Limits: mesh.Limits{Bytes: coreBytes, BlobBytes: coreBytes, Ceiling: u.node.Preset.MaxDelay()}, Log: u.node.Log,
 		TimeOff: func(time.Time) (time.Duration, bool) { return 0, true },
 	})
-	u.set(c.agent, unit)
-	defer u.set(nil, nil)
+	c.repairer = newRepairer(unit, u.edge.Present, &u.repairs, u.node.Log)
+	c.store.uploaded = c.repairer.sentAgain
+	c.verifier = newVerifier(c.repairer, u.edge.Status, u.node.file(sweepFile))
+	events := u.node.Agent.Events()
+	defer events.Close()
+	u.set(c, c.agent, unit)
+	defer u.set(nil, nil, nil)
 	g, ctx := errgroup.WithContext(ctx)
+	g.Go(func() error { c.passRechecks(ctx, events); return nil })
+	g.Go(func() error { c.verifier.run(ctx); return nil })
+	g.Go(func() error { c.repairer.run(ctx); return nil })
 	g.Go(func() error { return c.agent.Run(ctx) })
 	c.agent.SetUpstream([]identity.NodeID{u.node.Self}) // the node takes everything, whoever it is for
 	g.Go(func() error { return c.settle(ctx) })
@@ -276,10 +287,10 @@ func (u *Uplink) runAgent(ctx context.Context, core [16]byte) (err error) {
 	return unlessEnded(ctx, g.Wait())
 }
 
-func (u *Uplink) set(a *mesh.Shell, s *unitStore) {
+func (u *Uplink) set(c *session, a *mesh.Shell, s *unitStore) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
-	u.agent, u.store = a, s
+	u.session, u.agent, u.store = c, a, s
 }
 
 // A session is the life of one core's agent.
@@ -291,6 +302,8 @@ type session struct {
 	ledger     *coresync.Ledger
 	agent      *mesh.Shell
 	store      *coreStore
+	verifier   *verifier
+	repairer   *repairer
 	generation uint32
 	overBudget bool // the link's daily budget has run out in this session
 	cursor     *cursor
@@ -326,9 +339,10 @@ func (c *session) contacts(ctx context.Context) error {
 		}
 		c.contact(ctx, up)
 		if c.roomAgain() {
-			c.u.node.Log.Info("uploading what the core lacks or had no space or budget for")
+			c.u.node.Log.Info("uploading what the core had no space or budget for")
 			return nil
 		}
+		c.verifier.probe(probeAfterCut)
 	}
 }
 

@@ -40,6 +40,8 @@ type coreFile struct {
 	groups map[int]*coreGroup
 	wanted bool // the node lacks it, or did
 	told   bool // the manifest was put
+
+	repairing bool // chunks that the core has lost are being uploaded again
 }
 
 // A coreGroup is a chunk that is not there.

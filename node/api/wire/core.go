@@ -29,6 +29,9 @@ type Core struct {
 	UsedBytes     int64  `json:"used_bytes,omitempty"`     // of the link today
 	BudgetBytes   int64  `json:"budget_bytes,omitempty"`
 
+	Checked uint64 `json:"checked,omitempty"` // acknowledged items that were verified at the core
+	Lost    uint64 `json:"lost,omitempty"`    // items and chunks that it had lost, and gets again
+
 	UniqueBytes int64     `json:"unique_bytes,omitempty"` // of the distinct items that have crossed, without files
 	Gateways    *Gateways `json:"gateways,omitempty"`     // other nodes that serve this one
 }
@@ -55,6 +58,8 @@ type Gateway struct {
 	Heard   Time       `json:"last_heard,omitzero"`
 	Synced  TimeOrNull `json:"last_sync"`
 	Waiting int        `json:"waiting"`
+
+	ServiceFails bool `json:"service_fails,omitempty"` // not up: its backhaul works, but the core's mailbox service does not
 }
 
 // A CoreSync is the body of POST /v1/core/sync.

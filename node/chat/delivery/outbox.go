@@ -296,6 +296,7 @@ func (ob *outbox) keepSealed(ctx context.Context, r *history.Record, b epochs.Se
 	if r.State != chat.StateQueued {
 		r.State, r.Fail = chat.StateQueued, ""
 	}
+	ob.recheck(r)
 	t.Add(ob.hist.NameOps(r)...)
 	ob.hist.Change(t, r)
 	return ob.hist.Commit(ctx, t)
@@ -397,8 +398,11 @@ func (ob *outbox) Retry(ctx context.Context, r *history.Record) error {
 		}
 	case r.Out && !r.Synced && st == chat.StateWaiting:
 		return fmt.Errorf("%w: it waits for keys, and is sent automatically as soon as they arrive", chat.ErrState)
+	case r.Out && !r.Synced && unconfirmed(r, st):
+		ob.recheck(r)
+		return nil
 	case !r.Out || r.Synced || st != chat.StateQueued && st != chat.StateFailed:
-		return fmt.Errorf("%w: only what is queued or has failed can be tried again", chat.ErrState)
+		return fmt.Errorf("%w: only what is on its way or has failed can be tried again", chat.ErrState)
 	}
 	if err := ob.mayWrite(); err != nil {
 		return err

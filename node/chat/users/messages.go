@@ -70,7 +70,8 @@ func (ms *messages) Read(ctx context.Context, id chat.MessageID) (chat.Message, 
 	return ms.act(ctx, id, ms.confirmations.NoteRead)
 }
 
-// Retry hands the same sealed bundle to the mesh again.
+// Retry hands the same sealed bundle to the mesh again, and has the mesh verify the
+// acknowledgements of relays and of the core.
 func (ms *messages) Retry(ctx context.Context, id chat.MessageID) (chat.Message, error) {
 	return ms.act(ctx, id, func(ctx context.Context, r *history.Record) error {
 		if r.File != nil && r.File.Lost {

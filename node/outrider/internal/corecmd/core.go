@@ -61,6 +61,8 @@ func showCore(a *cli.App, s wire.Core) {
 	switch {
 	case s.Up:
 		a.Printf("core     reachable\n")
+	case s.Code == "service":
+		a.Printf("core     answers, but its service fails; the backhaul works\n")
 	case s.Reached.IsZero():
 		a.Printf("core     unreachable; never reached\n")
 	default:
@@ -73,6 +75,9 @@ func showCore(a *cli.App, s wire.Core) {
 	a.Printf("reads    %s\n", cli.Plural(s.Mailboxes, "mailbox", "mailboxes"))
 	a.Printf("up       %d stored, %d there already, %d sent again, %d waiting\n", s.Stored, s.Present, s.Resent, s.Waiting)
 	a.Printf("down     %d received, %d arriving\n", s.Pulled, s.Arriving)
+	if s.Checked > 0 {
+		a.Printf("checked  %d at the core again; %d had been lost there\n", s.Checked, s.Lost)
+	}
 	showCoreLink(a, s)
 	if s.Full {
 		a.Printf("warning  the core is full; everything is kept here\n")
@@ -110,8 +115,10 @@ func coreSyncCmd(a *cli.App) *cobra.Command {
 		Use:   "sync",
 		Short: "Sync with the core now and wait for the result",
 		Long: `Sync connects to the core now and returns when everything is transferred or
-progress stops. The node also syncs automatically whenever the backhaul is up;
-this command is for scripts and short connection windows.`,
+progress stops. It also checks that the core still has all that it has
+acknowledged, at about 25 bytes an item, and uploads what is missing. The node
+does both automatically whenever the backhaul is up; this command is for scripts
+and short connection windows.`,
 		Example:     "  outrider core sync\n  outrider core sync --wait 5m --json",
 		Args:        cobra.NoArgs,
 		Annotations: cli.Exits(cli.ExitNotRunning, cli.ExitConflict, cli.ExitBusy),
@@ -130,6 +137,10 @@ func coreSync(ctx context.Context, a *cli.App, wait time.Duration) error {
 	var s wire.Core
 	if err := a.Do(ctx, http.MethodPost, "/v1/core/sync", wire.CoreSync{WaitS: int64(wait / time.Second)}, &s, func() { showCore(a, s) }); err != nil {
 		return err
+	}
+	if s.Code == "service" {
+		return &cli.Failure{Exit: cli.ExitBusy, Code: "unreachable", Message: s.Error,
+			Hint: "everything is kept, and uploaded when the core's operator has repaired the service", Next: "outrider core status"}
 	}
 	if !s.Up {
 		return &cli.Failure{Exit: cli.ExitBusy, Code: "unreachable", Message: fmt.Sprintf("the core was not reached in %s: %s", wait, s.Error),

@@ -15,6 +15,8 @@ func showGateways(a *cli.App, list []wire.Gateway) {
 		switch {
 		case g.Silent:
 			state = "out of contact"
+		case g.ServiceFails:
+			state = "backhaul up, but the core's service fails"
 		case g.Limited:
 			state = "backhaul up, but limited"
 		case g.Sharing:
