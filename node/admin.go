@@ -14,10 +14,13 @@ import (
 	"outrider/node/fleet"
 	"outrider/node/home"
 	"outrider/node/internal/activity"
+	"outrider/node/internal/archivefeed"
 	"outrider/node/internal/audit"
 	"outrider/node/internal/configlink"
+	"outrider/node/internal/monitor"
 	"outrider/node/internal/space"
 	"outrider/node/internal/timekeeper"
+	"outrider/node/mail"
 	"outrider/node/rules"
 	"outrider/node/uplink"
 )
@@ -77,6 +80,23 @@ func (n *member) usage(context.Context) wire.Usage {
 	return n.activity.Usage(n.clock.Now(), n.version, others)
 }
 
+func (n *member) newArchiveFeed() *archivefeed.Service {
+	rows, _ := mail.ForChat(n.store)
+	return archivefeed.New(archivefeed.Deps{
+		Key: n.home.Key(), Agent: n.agent, Store: rows, Restored: n.home.Restored(), Roster: n.roster, People: n.people, Named: archive.Named{Rules: n.rules},
+		Hosted: n.home.Accounts.Users, NameOf: n.peerName, MaxLife: n.root.Preset().MaxDelay(),
+		Now: n.clock.Now, Wake: n.reach.News, Log: n.log,
+		PacketRadio: n.radios.Any, Channel: func() chat.Channel { return monitor.Thinnest(n.agent.Channels()) },
+		Inbox: func(id identity.UserID) chat.ArchiveInbox {
+			s, ok := n.chat.Session(id)
+			if !ok {
+				return nil
+			}
+			return users.ArchiveInbox(s)
+		},
+	})
+}
+
 func (n *member) newNotaries() *archive.Notaries {
 	return archive.NewNotaries(
 		func() (time.Time, chat.ClockSource) {
@@ -91,7 +111,7 @@ func (n *member) recorder() archive.Recorder {
 }
 
 func (n *member) logbook() archive.Logbook {
-	return archive.Logbook{Recorder: n.recorder(), Rules: n.rules, Notaries: n.seals, Of: func(id identity.UserID) (chat.Logbook, error) {
+	return archive.Logbook{Recorder: n.recorder(), Rules: n.rules, Notaries: n.seals, Proofs: n.feed.Proofs, Of: func(id identity.UserID) (chat.Logbook, error) {
 		s, ok := n.chat.Session(id)
 		if !ok {
 			return nil, chat.ErrLocked

@@ -122,6 +122,7 @@ func (n *member) assembleChat() (err error) {
 	n.home.Accounts.SetPasswordRule(access.PasswordRule{Roster: n.roster, Policies: n.rules}.Check)
 	n.guard = n.newGuard()
 	n.texts = n.newTextBridge()
+	n.feed = n.newArchiveFeed()
 	n.chat = users.NewGuarded(n.chatConfig(), n.guard)
 	n.hosted = directory.Guarded{Local: directory.Local{Roster: n.roster, Rules: n.rules, Chat: n.chat}, Guard: n.guard}
 	n.typing = n.newTyping()

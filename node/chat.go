@@ -27,7 +27,8 @@ func (n *member) chatConfig() chat.Config {
 		Agent: n.post, Store: rows, Accounts: n.home.Accounts, Restored: n.home.Restored(), Renewer: n.seals.Attend(n.admin.Devices), Outgrown: n.home.Accounts.Outgrown, Aside: n.home.Accounts.Aside, Blobs: files,
 		Roster: directory.Federated{People: n.people, Border: n.border, NameOf: n.peerName}, Policies: directory.OwnPolicies{Rules: n.rules, Border: n.border}, Partners: n.border,
 		Archive: archive.Named{Rules: n.rules}, Clock: timekeeper.ChatClock{Clock: n.clock, Agent: n.agent}, Notify: n.notify, Calls: n.calls.Hear, Log: n.log, Groups: n.around.Groups,
-		CallAddress: calls.Address(n.cfg), PacketRadio: n.radios.Any, OverIP: func() bool { return monitor.OverIP(n.agent.Neighbours(), n.agent.Channels()) },
+		ArchiveKeeper: n.feed,
+		CallAddress:   calls.Address(n.cfg), PacketRadio: n.radios.Any, OverIP: func() bool { return monitor.OverIP(n.agent.Neighbours(), n.agent.Channels()) },
 	}
 }
 

@@ -25,6 +25,7 @@ import (
 	"outrider/node/internal/access"
 	"outrider/node/internal/activity"
 	"outrider/node/internal/apitoken"
+	"outrider/node/internal/archivefeed"
 	"outrider/node/internal/audit"
 	"outrider/node/internal/credentials"
 	"outrider/node/internal/directory"
@@ -71,6 +72,7 @@ type member struct {
 	pocket  *pocket.Service
 	rules   *rules.Rules
 	border  *border.Border
+	feed    *archivefeed.Service
 	seals   *archive.Notaries // sign archives
 	bridge  *tak.Service      // turns the TAK bridge on and off
 	core    *uplink.Uplink    // nil: the settings name none
@@ -148,6 +150,7 @@ func (n *member) run(ctx context.Context, m *home.Membership, ready func(Ready))
 	g.Go(func() error { return n.admin.Run(ctx) })
 	g.Go(func() error { return n.time.Watch(ctx) })
 	g.Go(func() error { return n.audit.Run(ctx) })
+	g.Go(func() error { return n.feed.Run(ctx) })
 	g.Go(func() error { return n.rules.Run(ctx) })
 	g.Go(func() error { return n.border.Run(ctx) })
 	g.Go(func() error { return n.typing.Run(ctx) })

@@ -210,6 +210,13 @@ const (
 	LabelGatewayShare Label = "gateway-share" // SHA-256 prefix of a gateway and a tag
 )
 
+// What a node and an archive user's device derive from their shared secret (node/internal/archivefeed).
+const (
+	LabelFeedSeal  Label = "archive-feed-seal"  // from the shared secret
+	LabelFeedTag   Label = "archive-feed-tag"   // HMAC prefix
+	LabelFeedPurge Label = "archive-feed-purge" // HMAC prefix
+)
+
 // What the archive of a network derives (offline/compliance).
 const (
 	LabelArchiveMessage Label = "archive-message" // SHA-256 prefix of a record's message id

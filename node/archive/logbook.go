@@ -21,6 +21,8 @@ type Logbook struct {
 	Rules    Rules
 	Notaries *Notaries
 	Of       func(reader identity.UserID) (chat.Logbook, error)
+	// Proofs tells for which periods the archive has all messages of each node. It may be nil.
+	Proofs func(ctx context.Context, reader identity.UserID) ([]compliance.NodeProof, error)
 }
 
 var errNoReader = &chat.Plain{Text: "only an archive user has an audit log", Is: chat.ErrState}
@@ -61,7 +63,11 @@ func (l Logbook) Next(ctx context.Context, reader identity.UserID, network bool)
 			return out, err
 		}
 		now, _ := l.Notaries.clock()
-		facts = slices.Concat(l.persons(now), l.policies(l.Rules.State(), now))
+		nodes, err := l.nodes(ctx, reader, now)
+		if err != nil {
+			return out, err
+		}
+		facts = slices.Concat(l.persons(now), l.policies(l.Rules.State(), now), nodes)
 		for _, g := range gaps {
 			facts = append(facts, l.gap(g, now))
 		}
@@ -71,6 +77,22 @@ func (l Logbook) Next(ctx context.Context, reader identity.UserID, network bool)
 	}
 	if out.Reads, err = encoded(reads); err == nil {
 		out.Network, err = encoded(facts)
+	}
+	return out, err
+}
+
+// nodes tells how far the messages of each node are proven complete.
+func (l Logbook) nodes(ctx context.Context, reader identity.UserID, now time.Time) (out []*compliance.Record, err error) {
+	if l.Proofs == nil {
+		return nil, nil
+	}
+	proofs, err := l.Proofs(ctx, reader)
+	for _, p := range proofs {
+		words := "the messages of node " + p.Name + " are not proven complete"
+		if until := p.Until(); !until.IsZero() {
+			words = "the last proven period of node " + p.Name + " ends at " + until.Format(time.RFC3339)
+		}
+		out = append(out, compliance.NewEvent(now, words, p.Event(), now.String()))
 	}
 	return out, err
 }

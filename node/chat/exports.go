@@ -20,6 +20,11 @@ type (
 	ArchiveGap      = chat.ArchiveGap
 	ArchiveHead     = chat.ArchiveHead
 	ArchiveHealth   = chat.ArchiveHealth
+	ArchiveInbox    = chat.ArchiveInbox
+	ArchiveKeeper   = chat.ArchiveKeeper
+	CopyID          = chat.CopyID
+	CopyState       = chat.CopyState
+	KeptFile        = chat.KeptFile
 	ArchiveReader   = chat.ArchiveReader
 	ArchiveState    = chat.ArchiveState
 	ArchiveTalk     = chat.ArchiveTalk
@@ -150,6 +155,11 @@ type (
 
 // Constants, documented in internal/chat.
 const (
+	CopyAbsent     = chat.CopyAbsent
+	CopyAwaitsFile = chat.CopyAwaitsFile
+	CopyTaken      = chat.CopyTaken
+	CopyUnreadable = chat.CopyUnreadable
+
 	BannerAlone       = chat.BannerAlone
 	BannerContact     = chat.BannerContact
 	BannerCore        = chat.BannerCore

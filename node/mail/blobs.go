@@ -7,6 +7,7 @@ import (
 
 	"outrider/mesh"
 	"outrider/mesh/blob"
+	"outrider/mesh/bundle"
 	"outrider/node/chat"
 	"outrider/store"
 )
@@ -147,7 +148,27 @@ func (s chatBlobs) Progress(root blob.Root) (have, total int, err error) {
 }
 
 func (s chatBlobs) Drop(_ context.Context, root blob.Root) error {
+	if s.owedToArchive(root) {
+		return nil // the agent drops it when its blob bundle expires
+	}
 	return chatError(s.blobs().Delete(root))
+}
+
+// BucketArchivePin lists the own files that the archive has not confirmed. A key begins with the
+// blob's root, and its value is the id of the blob bundle.
+const BucketArchivePin = "archive-pin"
+
+// owedToArchive reports whether the archive may still need a blob, and the agent still holds it.
+func (s blobStore) owedToArchive(root blob.Root) bool {
+	for kv, err := range s.store.List(BucketArchivePin, string(root[:])) {
+		if err != nil || len(kv.Value) != len(bundle.ID{}) {
+			continue
+		}
+		if _, err := s.store.Bundle(bundle.ID(kv.Value)); err == nil {
+			return true
+		}
+	}
+	return false
 }
 
 type blobWriter struct{ w *store.BlobWriter }

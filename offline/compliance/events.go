@@ -28,6 +28,7 @@ const (
 	EventPolicy   = "policy"   // a group's name; people: its members; facts: version, state, issuer, made, forbids, rooms, reader, body
 	EventAudience = "audience" // named by messages; people: whom they were sealed for
 	EventGap      = "gap"      // epoch/device: one device's messages in a conversation; facts: missing, and unopened if the epoch is zero
+	EventNode     = "node"     // a node's id; see NodeProof; facts: name, runs, lacking, heard, earlier_release, removed
 )
 
 // EventRead is that of the book Reads. Its subject is a message_id.

@@ -43,6 +43,8 @@ const (
 	KindNotes format.Type = 22
 	// KindBorder has no body. It says that epochs with another network are understood.
 	KindBorder format.Type = 60
+	// KindArchiveFeed has no body. It says that the device's node lists its messages for the archive, and takes such lists.
+	KindArchiveFeed format.Type = 61
 
 	// KindFetched has no body. It is the Tick of messages that a client has fetched: see ClientReport.
 	KindFetched format.Type = 28
@@ -67,7 +69,7 @@ var Understood = withFileKinds(
 	uint64(TypeNeedRekey), uint64(TypeProfile), uint64(TypeComplete), uint64(TypeCall), uint64(TypeCallRecord), uint64(TypeRoom),
 	uint64(KindCalls),
 	uint64(TypeEdit), uint64(TypeReaction), uint64(TypeAck), uint64(TypeMark), uint64(TypeItem), uint64(TypeSaved),
-	uint64(KindBorder),
+	uint64(KindBorder), uint64(KindArchiveFeed),
 	uint64(TypeStart), uint64(TypeTally), uint64(KindNotes), uint64(TypeShortFix),
 	uint64(TypeWhole), uint64(KindFetched), uint64(KindCompact),
 )

@@ -28,6 +28,7 @@ import (
 type Opening struct {
 	T        *history.Tx
 	msgs     []*envelope.Opened
+	joints   int  // joint messages that were taken; the keyring does not accept them
 	epochs   bool // the keyring has something to commit
 	purges   []release
 	done     []chat.Arrived
@@ -172,7 +173,7 @@ func (ib *inbox) retry(ctx context.Context) {
 }
 
 func (ib *inbox) openOne(ctx context.Context, o *Opening, ev chat.Arrived) {
-	b, err := ib.Cfg.Agent.Load(ctx, ev.ID)
+	b, arrivedAs, err := ib.load(ctx, ev.ID)
 	switch {
 	case errors.Is(err, chat.ErrNotFound):
 		delete(ib.arch.TurnedAway, ev.ID)
@@ -183,7 +184,7 @@ func (ib *inbox) openOne(ctx context.Context, o *Opening, ev chat.Arrived) {
 		return
 	}
 	judge := &ib.epochs.Standing
-	judge.Bundle, judge.Start = ev.ID, b.Header.Kind == bundle.KindEpoch
+	judge.Bundle, judge.Start = arrivedAs, b.Header.Kind == bundle.KindEpoch
 	waiting := len(o.later)
 	defer func() {
 		judge.Bundle, judge.Believed, o.unverified = bundle.ID{}, false, false
@@ -192,7 +193,7 @@ func (ib *inbox) openOne(ctx context.Context, o *Opening, ev chat.Arrived) {
 	}()
 	switch b.Header.Kind {
 	case bundle.KindMessage:
-		ib.openMessage(ctx, o, ev, b)
+		ib.openAndMark(ctx, o, ev, b)
 	case bundle.KindEpoch:
 		ib.openEpoch(ctx, o, ev, b)
 	case bundle.KindBlob:
@@ -251,7 +252,7 @@ func (ib *inbox) tookPlace(o *Opening, ev chat.Arrived, at envelope.Ref) {
 		ib.again(o, ev)
 		return
 	}
-	if ib.watched.Had(ib.User, ev.ID) {
+	if ib.watched.Had(ib.User, ev.ID) || ib.epochs.IsArchive(at.Epoch) { // an archive user tells nobody
 		o.done = append(o.done, ev)
 		return
 	}

@@ -33,7 +33,7 @@ func (ib *inbox) takeStart(ctx context.Context, o *Opening, ev chat.Arrived, b b
 
 // takeJoint takes the tallies of several devices.
 func (ib *inbox) takeJoint(ctx context.Context, o *Opening, ev chat.Arrived, b bundle.Bundle, j *envelope.Joint) {
-	if ib.watched.Had(ib.User, ev.ID) {
+	if ib.watched.Had(ib.User, ev.ID) || ib.epochs.IsArchive(j.Epoch) && ib.queue.marked(ev.ID) {
 		o.done = append(o.done, ev)
 		return
 	}
@@ -60,6 +60,7 @@ func (ib *inbox) takeJoint(ctx context.Context, o *Opening, ev chat.Arrived, b b
 	if waits {
 		o.later = append(o.later, ev)
 	} else {
+		o.joints++
 		o.done = append(o.done, ev)
 	}
 }

@@ -355,7 +355,7 @@ func (ob *outbox) submitPart(ctx context.Context, r *history.Record, b *history.
 		return fmt.Errorf("chat: read outbox: %w", err)
 	}
 	bun.Hop = bun.Hop.Older(time.Duration(max(0, ob.Elapsed()-b.At)) * time.Second)
-	if err := ob.epochs.Hand(ctx, r.Sealed.Epoch, bun, ob.epochs.Readers(r.Sealed.Epoch)); err != nil {
+	if err := ob.epochs.HandWithFile(ctx, r.Sealed.Epoch, bun, ob.epochs.Readers(r.Sealed.Epoch), keptFile(r)); err != nil {
 		return fmt.Errorf("chat: hand over: %w", err)
 	}
 	b.Taken = true

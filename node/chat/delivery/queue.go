@@ -39,6 +39,9 @@ type queue struct {
 
 	queued map[identity.Conversation]*chat.RoomState // as the newest entry of this session has it
 	batch  roomBatch
+
+	carried    map[bundle.ID]carriedCopy // while OpenCopies runs
+	marksSwept uint32                    // the day on which ForgetCopies ran
 }
 
 // recArchived names where the archive ended when the archiver last said so.
@@ -152,7 +155,7 @@ func (qu *queue) archiveRecall(o *Opening, m *envelope.Opened, r *history.Record
 		if r.Arch.About == nil || old != nil {
 			r.Arch.About = about
 		}
-		if old != nil && old.File != nil && !old.File.Done && !old.Gone {
+		if old != nil && old.File != nil && !old.File.Done && !old.Gone && !qu.feedsArchive(m.User) {
 			old.Arch.Due = qu.Elapsed() // its leaves will not come any more
 			qu.hist.Change(o.T, old)
 		}

@@ -125,6 +125,14 @@ func (ep *Epochs) Crosses(e envelope.EpochID) bool {
 
 // Hand gives a bundle of an epoch to the agent, as Agent.Submit.
 func (ep *Epochs) Hand(ctx context.Context, e envelope.EpochID, b bundle.Bundle, readers []identity.NodeID) error {
+	return ep.HandWithFile(ctx, e, b, readers, nil)
+}
+
+// HandWithFile is Hand for a message that may have a file.
+func (ep *Epochs) HandWithFile(ctx context.Context, e envelope.EpochID, b bundle.Bundle, readers []identity.NodeID, file *chat.KeptFile) error {
+	if err := ep.keepForArchive(ctx, e, b, file); err != nil {
+		return err
+	}
 	if ep.Crosses(e) {
 		info, _ := ep.Ring.Info(e)
 		if p := ep.people.partner(func(p *chat.Partner) bool { return p.Border == info.Border }); p != nil {

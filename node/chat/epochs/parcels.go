@@ -52,6 +52,10 @@ func (ep *Epochs) HandOver(ctx context.Context) error {
 			continue // the disk has lost it: as if the mesh had
 		}
 		b, err := bundle.Parse(p.Bundle)
+		if err == nil && b.Header.Flags&bundle.FlagArchive != 0 {
+			e, _ := ep.EpochOf(b.Header.Tag)
+			err = ep.keepForArchive(ctx, e, b, nil)
+		}
 		if err == nil {
 			err = ep.Cfg.Agent.Submit(ctx, b, p.To)
 		}

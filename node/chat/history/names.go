@@ -42,6 +42,15 @@ const (
 // KindArchive + order (8 B): message id; what waits to be archived.
 const KindArchive = 'a'
 
+// KindCopy + keyed name of a bundle: that an archive user has opened it, and on which day; in the clear.
+const KindCopy = 'v'
+
+// CopyKey returns the key of a message under KindCopy.
+func (h *History) CopyKey(id chat.CopyID) string {
+	name := h.Name(NameBundle, id[:])
+	return h.Key(KindCopy, name[:])
+}
+
 // What an entry of the index is a name of. Together with the names key they
 // make kindIndex keys.
 const (

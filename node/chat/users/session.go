@@ -33,14 +33,15 @@ type Session struct {
 	*linkedDevices
 	*fetches
 
-	talk       *talkParts
-	finder     *finder
-	fallback   *fallback
-	roomAccess *roomAccess
-	logbook    *logbook
-	importer   *importer
-	typing     *typing
-	caller     Caller
+	talk         *talkParts
+	finder       *finder
+	fallback     *fallback
+	roomAccess   *roomAccess
+	logbook      *logbook
+	archiveInbox *archiveInbox
+	importer     *importer
+	typing       *typing
+	caller       Caller
 
 	parts   delivery.Parts
 	views   *views
@@ -97,6 +98,7 @@ func (s *Session) load(ctx context.Context, keys chat.Keys, tagKeys func() [][32
 		return err
 	}
 	s.parts.Epochs.Ring = ring
+	s.archiveInbox.holdKey(keys.Device)
 	if ring.RolledBack() {
 		s.Cfg.Log.Error("chat: the disk lost the newest keys of a user; the others are asked for what came with them; check the disk")
 	}
@@ -204,7 +206,7 @@ func (s *Session) minute(ctx context.Context) {
 		s.parts.Hist.Broken(err)
 		return
 	}
-	if err := errors.Join(s.parts.Epochs.Watch(ctx), s.parts.Epochs.ForgetEpochs(), s.parts.Recalls.ForgetRecalls(), s.parts.Presence.Forget(), s.parts.Lifetimes.ForgetEnded(ctx)); err != nil && !history.Quiet(err) {
+	if err := errors.Join(s.parts.Epochs.Watch(ctx), s.parts.Epochs.ForgetEpochs(), s.parts.Recalls.ForgetRecalls(), s.parts.Presence.Forget(), s.parts.Lifetimes.ForgetEnded(ctx), s.parts.Queue.ForgetCopies(ctx)); err != nil && !history.Quiet(err) {
 		s.Cfg.Log.Warn("chat: tidy up", "err", err)
 	}
 	s.each(ctx, s.parts.Epochs.ResumeStart, s.parts.Rooms.Minute, s.parts.Inbox.RetryPending, s.parts.Rooms.Ask, s.parts.Progress.ResumeUnsent, s.parts.Shares.TellEnds, s.parts.Marks.TellOwed, s.parts.Changes.Ask)

@@ -25,6 +25,7 @@ const (
 	LackOriginal = "original" // of an edit or an answer
 	LackPolicy   = "policy"   // versions were replaced before the archiver saw them
 	LackUnopened = "unopened" // copies have come from a device without a valid key
+	LackListed   = "listed"   // a node has listed messages that have not come
 	NoteOldKey   = "old_key"  // a record came after its sender's key had ended
 	NoteGap      = "gap"      // a device has used numbers that have not come
 	NoteStart    = "start"    // nothing was copied before
@@ -49,6 +50,9 @@ func (c *Cast) Lacks(o compliance.Options) ([]Lack, error) {
 	first, err := l.ofMessages(o)
 	if err == nil {
 		err = l.ofNetwork(o.Book(compliance.Network))
+	}
+	if err == nil {
+		err = l.ofNodes(o.Book(compliance.Network))
 	}
 	if err == nil {
 		err = l.ofArchiver(o.Book(compliance.Acts), first)

@@ -366,6 +366,8 @@ type Config struct {
 	Archive  Archive  // nil: nobody archives
 	Partners Partners // nil: there are none
 	Clock    Clock
+	// ArchiveKeeper may be nil: the archive then gets only what reaches it before the purge.
+	ArchiveKeeper ArchiveKeeper
 	// Notify tells a user's screens what changed. It must not block and must
 	// not call back.
 	Notify func(user identity.UserID, u Update)

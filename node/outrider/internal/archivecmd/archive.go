@@ -301,7 +301,11 @@ func (r *archiver) run(ctx context.Context, once bool) error {
 			pause = archivePause
 			continue
 		case once:
-			return r.a.WriteErr
+			more, err := r.finish(ctx)
+			if err != nil || !more {
+				return cmp.Or(err, r.a.WriteErr)
+			}
+			continue
 		default:
 			pause = archivePause
 		}

@@ -251,7 +251,8 @@ func archiveLogCmd(a *cli.App) *cobra.Command {
 		Long: `Log lists one part of the archive's audit log; by default, network and acts:
 
   network   changes of users, keys, devices and policies; recipients of room
-            messages; missing sequence numbers
+            messages; missing sequence numbers; if you name this part, also each
+            step by which a node's messages were proven complete
   reads     who read which message
   acts      every start, stop, search, export, verification, hold and removal
 
@@ -282,7 +283,7 @@ func showAuditLog(ctx context.Context, a *cli.App, o compliance.Options, q quest
 	list, f := recordList{a: a, head: []string{"TIME (UTC)", "TYPE", "WHO", "WHAT"}}, cast.Filter(q.Query)
 	for _, b := range books {
 		err := o.Book(b).Each(func(line []byte, r *compliance.Record) error {
-			if !f.Wants(r) {
+			if !f.Wants(r) || len(books) > 1 && r.Event().Kind == compliance.EventNode { // they would bury the rest
 				return nil
 			}
 			e, who := r.Event(), r.Sender
@@ -307,6 +308,9 @@ func archiveLacksCmd(a *cli.App) *cobra.Command {
 replies without their original, and missing policy versions. It exits with 10 if
 there are any.
 
+For each node it says from when until when the archive is proven to have all
+messages that were sent there, or why there is no proof.
+
 It also notes when archiving began, when the archiver moved or stopped, and
 missing sequence numbers. To detect changed or deleted records, use "verify".`,
 		Example: "  outrider archive gaps /srv/archive",
@@ -316,6 +320,10 @@ missing sequence numbers. To detect changed or deleted records, use "verify".`,
 			return err
 		}
 		lacks, err := cast.Lacks(o)
+		if err != nil {
+			return archiveError(err)
+		}
+		nodes, err := cast.Coverage(o)
 		if err != nil {
 			return archiveError(err)
 		}
@@ -329,9 +337,14 @@ missing sequence numbers. To detect changed or deleted records, use "verify".`,
 			rows = append(rows, []string{utc(l.At), word, l.Text})
 		}
 		if a.JSON {
-			err = a.Emit(map[string]any{"missing": missing, "lacks": lacks})
-		} else if a.TableOr("no notes", []string{"TIME (UTC)", "KIND", "WHAT"}, rows); missing == 0 {
-			a.Printf("nothing is known to be missing\n")
+			err = a.Emit(map[string]any{"missing": missing, "lacks": lacks, "nodes": nodes})
+		} else {
+			a.TableOr("no notes", []string{"TIME (UTC)", "KIND", "WHAT"}, rows)
+			a.Printf("\n")
+			unproven := printCoverage(a, nodes)
+			if missing == 0 {
+				printVerdict(a, unproven)
+			}
 		}
 		if err = errors.Join(err, a.WriteErr); err == nil && missing > 0 {
 			return &cli.Failure{Exit: cli.ExitFault, Code: "lacks", Message: cli.Plural(missing, "thing is", "things are") + " known to be missing", Shown: a.JSON}

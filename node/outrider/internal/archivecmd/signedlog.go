@@ -114,6 +114,20 @@ func (l *archiveLog) batch(ctx context.Context, c *cli.Client) (int, error) {
 	return len(got.IDs), err
 }
 
+// finish records how the network stands after the last message was written. Only then does the
+// node report the proofs that depend on it. It reports whether the node has opened more messages meanwhile.
+func (r *archiver) finish(ctx context.Context) (more bool, err error) {
+	if r.log == nil {
+		return false, nil
+	}
+	r.log.compared = time.Time{}
+	if _, err := r.log.batch(ctx, r.c); err != nil {
+		return false, err
+	}
+	n, err := r.messages(ctx)
+	return n > 0, err
+}
+
 // compare writes what stands otherwise than the book says.
 func (l *archiveLog) compare(got wire.Logbook) error {
 	all, err := parseRecords(got.Network)

@@ -1,0 +1,318 @@
+package archivefeed
+
+import (
+	"cmp"
+	"context"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"outrider/mesh"
+	"outrider/mesh/bundle"
+	"outrider/mesh/identity"
+	"outrider/node/chat"
+	"outrider/offline/compliance"
+)
+
+const (
+	maxPeers = 8192 // nodes of one archive user
+	maxRuns  = 32   // of one node; the audit log keeps the earlier ones
+	// settle is how long an incomplete list waits for messages that travel beside it, before they are requested.
+	settle = 4 * time.Second
+	// maxPause is the longest time between two looks at a waiting note.
+	maxPause = 2 * time.Minute
+)
+
+// A receiver answers the lists for the archive users of this node.
+type receiver struct {
+	d       *Deps
+	mailbox *mailbox
+
+	mu       sync.Mutex
+	accounts map[identity.UserID]*account // nil until they are loaded
+}
+
+// An account is one archive user of this node, present or former.
+type account struct {
+	user  identity.UserID
+	peers map[identity.NodeID]*peer
+	byTag map[identity.Tag]*peer
+
+	inbox   chat.ArchiveInbox // nil while the user is locked; the rest is then empty
+	waiting map[bundle.ID]*waitingNote
+	skipped bool // notes did not fit into waiting
+	arrival uint64
+	swept   time.Duration
+}
+
+// A peer is a node that may send lists.
+type peer struct {
+	peerRecord
+	node identity.NodeID
+	keys *pair // nil while the user is locked
+
+	provenAt time.Time        // when Runs last grew, or the node started
+	written  []compliance.Run // Runs, as far as the archiver has written their messages
+}
+
+// A waitingNote is a list with absent messages, or copies that cannot be opened yet. The agent holds its bundle.
+type waitingNote struct {
+	id      bundle.ID
+	peer    *peer
+	arrival uint64 // orders them
+	since   time.Duration
+	due     time.Duration
+
+	list      bool
+	requested bool
+	absent    int // messages of the list, at the last look
+}
+
+func newReceiver(d *Deps, m *mailbox) *receiver { return &receiver{d: d, mailbox: m} }
+
+func (rc *receiver) tick(ctx context.Context, now time.Duration, changed bool, arrived []mesh.Arrived) error {
+	rc.mu.Lock()
+	defer rc.mu.Unlock()
+	if err := rc.load(); err != nil {
+		return err
+	}
+	for _, r := range rc.d.Named.Readers() {
+		if rc.d.Inbox(r.User) != nil {
+			rc.account(r.User)
+		}
+	}
+	var failure error
+	for user, a := range rc.accounts {
+		failure = cmp.Or(failure, rc.follow(ctx, now, a, changed))
+		if a.inbox != nil {
+			a.take(now, arrived)
+			failure = cmp.Or(failure, rc.answerDue(ctx, now, a))
+		}
+		if len(a.peers) == 0 {
+			delete(rc.accounts, user)
+		}
+	}
+	return failure
+}
+
+func (rc *receiver) account(user identity.UserID) *account {
+	if rc.accounts[user] == nil {
+		rc.accounts[user] = &account{user: user, peers: map[identity.NodeID]*peer{}, byTag: map[identity.Tag]*peer{}}
+	}
+	return rc.accounts[user]
+}
+
+// load reads the peers, once, and watches their tags.
+func (rc *receiver) load() error {
+	if rc.accounts != nil {
+		return nil
+	}
+	rc.accounts = map[identity.UserID]*account{}
+	var tags []identity.Tag
+	const userSize = len(identity.UserID{})
+	err := each(rc.d.Store, prefixPeer, func(key []byte, r peerRecord) {
+		if len(key) != userSize+len(identity.NodeID{}) {
+			return
+		}
+		a, p := rc.account(identity.UserID(key)), &peer{peerRecord: r, node: identity.NodeID(key[userSize:]), provenAt: rc.d.Now()}
+		a.peers[p.node], a.byTag[p.Tag] = p, p
+		tags = append(tags, p.Tag)
+	})
+	if err != nil {
+		rc.accounts = nil
+		return err
+	}
+	rc.mailbox.watch(tags, nil)
+	return nil
+}
+
+// follow takes in a login, a logout, and changes of the roster and the policies.
+func (rc *receiver) follow(ctx context.Context, now time.Duration, a *account, changed bool) error {
+	inbox := rc.d.Inbox(a.user)
+	loggedIn := inbox != nil && inbox != a.inbox
+	if inbox != a.inbox {
+		a.inbox, a.waiting = inbox, map[bundle.ID]*waitingNote{}
+		for _, p := range a.peers {
+			p.keys = nil
+		}
+	}
+	if inbox == nil {
+		return nil
+	}
+	again := loggedIn || a.skipped && len(a.waiting) < maxArrived/2
+	var err error
+	if loggedIn || changed || now-a.swept >= 24*time.Hour {
+		a.swept = now
+		err = rc.updatePeers(ctx, now, a)
+	}
+	if again {
+		a.skipped = false
+		a.take(now, rc.held(a))
+		rc.mailbox.watch(slices.Collect(maps.Keys(a.byTag)), nil) // delivers those that held leaves out
+	}
+	return err
+}
+
+// held lists the notes for an account that the agent holds, except those that have just come directly.
+func (rc *receiver) held(a *account) (notes []mesh.Arrived) {
+	rc.d.Agent.Each(mesh.StateHeld, func(id bundle.ID, tag identity.Tag) {
+		if a.byTag[tag] != nil {
+			notes = append(notes, mesh.Arrived{ID: id, Tag: tag})
+		}
+	})
+	return notes
+}
+
+// updatePeers has a peer with keys for each node of the roster. A node that has left it stays
+// for as long as its copies can be in transit.
+func (rc *receiver) updatePeers(ctx context.Context, now time.Duration, a *account) error {
+	valid := map[identity.NodeID]bool{}
+	if slices.ContainsFunc(rc.d.Named.Readers(), func(r chat.ArchiveReader) bool { return r.User == a.user }) {
+		for _, n := range rc.d.Roster.Nodes() {
+			valid[n.ID] = true
+			if a.peers[n.ID] == nil && len(a.peers) < maxPeers {
+				a.peers[n.ID] = &peer{node: n.ID}
+			}
+		}
+	}
+	var ops []chat.Op
+	var add, remove []identity.Tag
+	for id, p := range a.peers {
+		tag, gone := p.Tag, p.Gone
+		if p.keys == nil {
+			if shared, err := a.inbox.SharedSecret(id); err == nil { // else the user is locked, or the node's key is no point
+				p.keys = new(newPair(shared, id, a.inbox.Device()))
+				p.Tag = p.keys.toArchive.tag
+			}
+		}
+		if valid[id] {
+			p.Gone = 0
+		} else {
+			p.Gone = cmp.Or(p.Gone, now)
+		}
+		switch {
+		case p.Gone > 0 && now-p.Gone > 2*rc.d.MaxLife:
+			delete(a.peers, id)
+			delete(a.byTag, tag)
+			ops, remove = append(ops, del(peerKey(a.user, id))), append(remove, tag)
+		case p.Tag != tag:
+			delete(a.byTag, tag)
+			a.byTag[p.Tag] = p
+			add, remove = append(add, p.Tag), append(remove, tag)
+			fallthrough
+		case p.Gone != gone:
+			ops = append(ops, put(peerKey(a.user, id), p.peerRecord))
+		}
+	}
+	rc.mailbox.watch(add, remove)
+	return commitAll(ctx, rc.d.Store, ops)
+}
+
+// take adds the notes that have arrived for the account to those that wait.
+func (a *account) take(now time.Duration, arrived []mesh.Arrived) {
+	for _, ev := range arrived {
+		p := a.byTag[ev.Tag]
+		switch {
+		case p == nil || p.keys == nil || a.waiting[ev.ID] != nil:
+		case len(a.waiting) >= maxArrived:
+			a.skipped = true
+		default:
+			a.arrival++
+			a.waiting[ev.ID] = &waitingNote{id: ev.ID, peer: p, arrival: a.arrival, since: now, due: now}
+		}
+	}
+}
+
+// answerDue looks at the notes that are due, and then at the lists of the nodes whose copies were opened.
+func (rc *receiver) answerDue(ctx context.Context, now time.Duration, a *account) (failure error) {
+	opened := map[*peer]bool{}
+	for _, due := range []func(*waitingNote) bool{
+		func(w *waitingNote) bool { return w.due <= now },
+		func(w *waitingNote) bool { return w.list && opened[w.peer] },
+	} {
+		notes := slices.DeleteFunc(slices.Collect(maps.Values(a.waiting)), func(w *waitingNote) bool { return !due(w) })
+		slices.SortFunc(notes, func(v, w *waitingNote) int { return cmp.Compare(v.arrival, w.arrival) })
+		for _, w := range notes {
+			done, err := rc.answer(ctx, now, a, w)
+			failure = cmp.Or(failure, err)
+			w.due = now + min(max(settle, (now-w.since)/2), maxPause)
+			if done && err == nil {
+				delete(a.waiting, w.id)
+				opened[w.peer] = opened[w.peer] || !w.list
+			}
+		}
+	}
+	return failure
+}
+
+// answer handles one note, and reports whether nothing is left to do for it.
+func (rc *receiver) answer(ctx context.Context, now time.Duration, a *account, w *waitingNote) (done bool, err error) {
+	from := w.peer.keys.toArchive
+	b, n, ok, err := rc.mailbox.read(ctx, from, w.id)
+	switch {
+	case !ok:
+		return true, err
+	case n.List != nil:
+		w.list = true
+		done, err = rc.checkList(ctx, now, a, w, b, n.List)
+	case n.Copies != nil:
+		done, err = openCopies(ctx, a.inbox, b, n.Copies)
+	default:
+		return true, nil // of a later release, which will find it again
+	}
+	if !done || err != nil {
+		return false, err
+	}
+	return true, rc.d.Agent.Purge(ctx, from.receipt(b))
+}
+
+// openCopies reports whether the archive has dealt with all copies of a note.
+func openCopies(ctx context.Context, inbox chat.ArchiveInbox, carrier bundle.Bundle, copies [][]byte) (bool, error) {
+	var messages []bundle.Bundle
+	var ids []chat.CopyID
+	for _, encoded := range copies {
+		b, err := bundle.Parse(encoded)
+		if err != nil {
+			continue // its list stays incomplete
+		}
+		b.Hop = b.Hop.Older(carrier.Hop.AgeDuration())
+		id := b.ID()
+		messages, ids = append(messages, b), append(ids, chat.CopyID(id[:]))
+	}
+	if err := inbox.Open(ctx, carrier.ID(), messages); err != nil {
+		return false, err
+	}
+	states, err := inbox.States(ids)
+	return !slices.Contains(states, chat.CopyAbsent), err
+}
+
+// checkList requests the absent messages of a list, once, and reports whether there are none.
+func (rc *receiver) checkList(ctx context.Context, now time.Duration, a *account, w *waitingNote, b bundle.Bundle, l *list) (bool, error) {
+	states, err := a.inbox.States(l.ids())
+	if err != nil {
+		return false, err
+	}
+	var absent []int
+	for i, state := range states {
+		if state == chat.CopyAbsent || state == chat.CopyAwaitsFile {
+			absent = append(absent, i)
+		}
+	}
+	w.absent = len(absent)
+	switch {
+	case len(absent) == 0 && slices.Contains(states, chat.CopyUnreadable):
+		return true, nil // no copy would help, and the period stays unproven
+	case len(absent) == 0:
+		return true, rc.prove(ctx, a, w.peer, l, b.Hop.AgeDuration())
+	case w.requested || now-w.since < settle:
+		return false, nil
+	}
+	ask, err := w.peer.keys.toNode.seal(note{Request: &request{w.id, bitmapOf(absent)}}, rc.d.MaxLife)
+	if err != nil {
+		return false, err
+	}
+	err = rc.mailbox.submit(ctx, ask, []identity.NodeID{w.peer.node})
+	w.requested = err == nil
+	return false, err
+}
