@@ -40,3 +40,15 @@ func TestGistOfWhatIsNotShown(t *testing.T) {
 		t.Error(got)
 	}
 }
+
+func TestFileListSaysWhatHoldsAFile(t *testing.T) {
+	var out strings.Builder
+	showFiles(&cli.App{Out: &out}, []wire.Message{
+		{State: "delivered", File: &wire.File{Name: "map", Total: 10}, ReasonCode: "file_no_space", Reason: "the file waits for 40 MB", Hint: "free space"},
+		{State: "delivered", File: &wire.File{Name: "plan", Total: 10}, ReasonCode: "file_underway", Reason: "parts are on the way"},
+	})
+	got := out.String()
+	if want := "\nmap: the file waits for 40 MB\n  free space\n"; !strings.HasSuffix(got, want) || strings.Count(got, "waits for space") != 1 {
+		t.Errorf("list = %q, want one file that waits for space, and at the end %q", got, want)
+	}
+}
