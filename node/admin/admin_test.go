@@ -151,7 +151,7 @@ func TestWrongYear(t *testing.T) {
 	o.renew(Done{})
 	o.now = o.now.AddDate(9, 0, 0)
 	o.renew(Done{})
-	o.pass(settled - time.Minute)
+	o.pass(steadyClockPeriod - time.Minute)
 	o.renew(Done{})
 	o.pass(time.Minute)
 	o.renew(Done{Users: 1, Nodes: 1})
@@ -188,11 +188,11 @@ func TestOwnUsersVouchForNoClock(t *testing.T) {
 	must(t, 0, o.tell([]roster.Object{roster.Certificate(identity.Chain{device, o.user(), ticket, o.admin.Cert})}))
 	o.here = []identity.UserID{identity.UserID(user[:16])}
 	o.renew(Done{})
-	o.pass(considered)
+	o.pass(autoConfirmDelay)
 	o.renew(Done{})
 	o.here = nil
 	o.renew(Done{})
-	o.pass(considered)
+	o.pass(autoConfirmDelay)
 	o.renew(Done{Users: 1, Nodes: 1})
 }
 
@@ -217,7 +217,7 @@ func TestAheadForDecades(t *testing.T) {
 	must(t, 0, err2)
 	for years := range 50 {
 		at := o.now.AddDate(years, 0, 0)
-		a, r := again.AdminNow(at), current(again.Renewer, at)
+		a, r := again.AdminNow(at), currentCertificate(again.Renewer, at)
 		if a.Class != identity.ClassAdmin || !r.Renews() || r.Key != o.board.Public() {
 			t.Fatalf("after %d years: %+v, %+v", years, a, r)
 		}

@@ -14,9 +14,9 @@ import (
 	"outrider/offline/typed"
 )
 
-// finals makes the certificates that an admin confirms an enrolment with:
-// nodes before their user, so that a user is never without a node.
-func (o *Office) finals(a home.Signer, e roster.Enrolment, users, nodes []identity.Certificate) (out []roster.Object, err error) {
+// finalCertificates issues the certificates with which an admin confirms an enrolment. Nodes
+// come before their user, so that a confirmed user always has a confirmed node.
+func (o *Office) finalCertificates(a home.Signer, e roster.Enrolment, users, nodes []identity.Certificate) (out []roster.Object, err error) {
 	now := o.Clock.Now()
 	for _, c := range slices.Concat(nodes, users) {
 		if !o.Roster.MayCertify(a.Cert, c) {
@@ -31,9 +31,9 @@ func (o *Office) finals(a home.Signer, e roster.Enrolment, users, nodes []identi
 	return out, nil
 }
 
-// Enrolments lists the join links that are open or wait for a decision. Every
-// node can tell: the one where a link was used marks what is its own, for the
-// admin to compare by voice.
+// Enrolments lists the join links that are unused or await an admin's decision. It works on any
+// node. The node on which a link was used marks its own keys with Here, so that the user can
+// read them out to the admin.
 func (o *Office) Enrolments(context.Context) ([]Enrolment, error) {
 	keys := o.Home.HostedKeys()
 	var out []Enrolment
@@ -56,20 +56,20 @@ func (o *Office) Enrolments(context.Context) ([]Enrolment, error) {
 	return out, nil
 }
 
-// keyName is how a user's key is read out: 16 hexadecimal digits.
+// keyName formats a key's id for reading aloud, as 16 hexadecimal digits.
 func keyName(k identity.PublicKey) string {
 	id := k.ID()
 	return hex.EncodeToString(id[:])
 }
 
-// Accept confirms an enrolment with the final certificates. They close its
-// link: who uses it later is refused, and freezes nobody.
+// Accept confirms an enrolment by issuing its final certificates. They close the join link: a
+// later use is refused, and does not freeze the confirmed user.
 func (o *Office) Accept(ctx context.Context, q Acceptance) (Admitted, error) {
-	e, err := o.enrolment(q.Who)
+	e, err := o.findEnrolment(q.Who)
 	if err != nil {
 		return Admitted{}, err
 	}
-	users, nodes, err := choose(e, q)
+	users, nodes, err := chooseCertificates(e, q)
 	if err != nil {
 		return Admitted{}, err
 	}
@@ -80,15 +80,14 @@ func (o *Office) Accept(ctx context.Context, q Acceptance) (Admitted, error) {
 	return o.confirm(a, e, users, nodes)
 }
 
-// enrolment finds the one that a decision under a name or an id is about. Of
-// several links of one person it is the newest that was used: it outranks the
-// others.
-func (o *Office) enrolment(who string) (found roster.Enrolment, err error) {
+// findEnrolment returns the used enrolment that a user's name or id refers to. If the user has
+// used several links, it returns the newest, which outranks the others.
+func (o *Office) findEnrolment(who string) (found roster.Enrolment, err error) {
 	matches := func(e roster.Enrolment) bool {
 		return identity.UserID(e.Subject).String() == who || typed.SameName(e.Name, who)
 	}
 	var ids []string
-	for _, e := range slices.Concat(o.Roster.Enrolments(), o.undecided()) {
+	for _, e := range slices.Concat(o.Roster.Enrolments(), o.undecidedEnrolments()) {
 		id := identity.UserID(e.Subject).String()
 		if !matches(e) || len(e.Users)+len(e.Nodes) == 0 {
 			continue
@@ -109,34 +108,34 @@ func (o *Office) enrolment(who string) (found roster.Enrolment, err error) {
 	return found, nil
 }
 
-// undecided lists who stands on a join link and no admin's word: those whom this
-// node has confirmed by itself, and those whose time is over. A decision that
-// comes later still counts.
-func (o *Office) undecided() (out []roster.Enrolment) {
-	by := map[[identity.SubjectSize]byte]*roster.Enrolment{}
+// undecidedEnrolments lists the users and nodes that were admitted by a join link and that no
+// admin has confirmed: those that were confirmed automatically, and those whose provisional
+// certificates have expired. An admin can still accept or refuse them.
+func (o *Office) undecidedEnrolments() (out []roster.Enrolment) {
+	bySubject := map[[identity.SubjectSize]byte]*roster.Enrolment{}
 	for _, p := range o.Roster.Places() {
 		if len(p.Origin) < 2 || len(p.Cert.Subject) != identity.SubjectSize {
 			continue
 		}
 		id := [identity.SubjectSize]byte(p.Cert.Subject)
-		if by[id] == nil {
-			by[id] = &roster.Enrolment{Subject: id, Name: p.Name, Delegate: p.Origin[1]}
+		if bySubject[id] == nil {
+			bySubject[id] = &roster.Enrolment{Subject: id, Name: p.Name, Delegate: p.Origin[1]}
 		}
 		if p.Cert.Class == identity.ClassNode {
-			by[id].Nodes = append(by[id].Nodes, p.Cert)
+			bySubject[id].Nodes = append(bySubject[id].Nodes, p.Cert)
 		} else {
-			by[id].Users = append(by[id].Users, p.Cert)
+			bySubject[id].Users = append(bySubject[id].Users, p.Cert)
 		}
 	}
-	for _, e := range by {
+	for _, e := range bySubject {
 		out = append(out, *e)
 	}
 	return out
 }
 
-// choose picks whom a decision confirms. Where there is one of a kind it is
-// that one; where there are more the admin must say which.
-func choose(e roster.Enrolment, q Acceptance) (users, nodes []identity.Certificate, err error) {
+// chooseCertificates selects the user and node certificates that q confirms. If the link made
+// more than one user key or node, q must name the right one.
+func chooseCertificates(e roster.Enrolment, q Acceptance) (users, nodes []identity.Certificate, err error) {
 	for _, c := range e.Users {
 		if q.UserKey == "" || keyName(c.Key) == q.UserKey {
 			users = append(users, c)
@@ -156,12 +155,12 @@ func choose(e roster.Enrolment, q Acceptance) (users, nodes []identity.Certifica
 	return users, nodes, nil
 }
 
-// confirm publishes final certificates.
+// confirm issues and publishes the final certificates of users and nodes.
 func (o *Office) confirm(a home.Signer, e roster.Enrolment, users, nodes []identity.Certificate) (Admitted, error) {
 	if o.Clock.Suspect() {
 		return Admitted{}, Sorted(ErrClockWrong)
 	}
-	objects, err := o.finals(a, e, users, nodes)
+	objects, err := o.finalCertificates(a, e, users, nodes)
 	if err == nil {
 		err = o.publish(objects...)
 	}
@@ -173,7 +172,7 @@ func (o *Office) confirm(a home.Signer, e roster.Enrolment, users, nodes []ident
 
 // Refuse revokes a link and everything that was made with it.
 func (o *Office) Refuse(ctx context.Context, who string, password []byte) (Revoked, error) {
-	e, err := o.enrolment(who)
+	e, err := o.findEnrolment(who)
 	if err != nil {
 		return Revoked{}, err
 	}

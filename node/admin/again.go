@@ -8,11 +8,12 @@ import (
 	"outrider/node/chat"
 )
 
-// AddUser is part of Provision.
+// AddUser creates a user on this node, or issues a join link. With u.Again, the link gives an
+// existing user new keys. It is part of [Provision].
 func (o *Office) AddUser(ctx context.Context, u NewUser) (out AddedUser, err error) {
 	q := UserRequest{Roster: o.Roster}
 	if u.Again {
-		if q, err = o.again(&u); err != nil {
+		if q, err = o.rekeyRequest(&u); err != nil {
 			return out, err
 		}
 	}
@@ -23,9 +24,9 @@ func (o *Office) AddUser(ctx context.Context, u NewUser) (out AddedUser, err err
 	return out, err
 }
 
-// again prepares a link for a user there is. Only the roster knows whose name it is,
-// and of which generation the next keys must be.
-func (o *Office) again(u *NewUser) (UserRequest, error) {
+// rekeyRequest prepares a join link for an existing user. It looks up the user's id and next
+// key generation in the roster, and sets u.Name to the name recorded there.
+func (o *Office) rekeyRequest(u *NewUser) (UserRequest, error) {
 	found := o.holders(u.Name)
 	switch {
 	case len(found) == 0:
@@ -44,7 +45,7 @@ func (o *Office) again(u *NewUser) (UserRequest, error) {
 	return UserRequest{User: found[0], Generation: o.lastGeneration(found[0]) + 1}, nil
 }
 
-// holders returns whom a name stands for, or an id that is known here.
+// holders returns the user with the given id, or the users who have the given name.
 func (o *Office) holders(nameOrID string) []identity.UserID {
 	if id, err := identity.ParseUserID(nameOrID); err == nil {
 		if _, ok := o.Roster.User(id); ok {
@@ -52,7 +53,7 @@ func (o *Office) holders(nameOrID string) []identity.UserID {
 		}
 	}
 	found := o.Roster.Holders(nameOrID)
-	if len(found) == 0 { // who was revoked comes back under their own name
+	if len(found) == 0 { // a revoked user is invited again under the same name
 		for _, gone := range o.Roster.Gone(nameOrID) {
 			found = append(found, gone.ID)
 		}
@@ -60,9 +61,9 @@ func (o *Office) holders(nameOrID string) []identity.UserID {
 	return found
 }
 
-// lastGeneration is the highest generation of keys that a user has, or may
-// come to have by a link that is open: two links of one generation would stand
-// against each other.
+// lastGeneration returns the highest key generation that a user has, or can get from an open
+// join link. A new link needs a higher one, because two links of the same generation would
+// conflict.
 func (o *Office) lastGeneration(id identity.UserID) (g uint32) {
 	if u, ok := o.Roster.User(id); ok {
 		g = u.Generation

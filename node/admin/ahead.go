@@ -8,45 +8,50 @@ import (
 	"outrider/offline/roster"
 )
 
-// How long an admin's certificate lasts, and when the next one begins. Whatever
-// an admin issues lasts shorter than the two overlap, so that it always stands
-// on a certificate that lasts longer than itself.
+// The lifetime and schedule of an admin's certificates. Consecutive certificates overlap for
+// longer than anything that an admin issues is valid, so an issued certificate never outlasts
+// its issuer's.
 const (
+	// Lease is how long one certificate of an admin is valid.
 	Lease = 5 * 365 * 24 * time.Hour
-	step  = Lease / 2
-	// ahead is for how long the root key signs at once.
-	ahead = 50 * 365 * 24 * time.Hour
-	// Backdate is for clocks that run behind the issuer's.
+	// leaseStep is the time from the start of one certificate to the start of the next.
+	leaseStep = Lease / 2
+	// signAheadSpan is how far into the future the root key signs.
+	signAheadSpan = 50 * 365 * 24 * time.Hour
+	// Backdate is how long before its issue a certificate begins, to allow for clocks that run
+	// behind the issuer's.
 	Backdate = time.Hour
 )
 
-// Ahead is what the root key has signed before its time: the certificates of
-// the admin's key, and those of the key that renews, which is the node's own.
-// Nothing in it is secret. Each is published when its time comes.
+// Ahead holds certificates that the root key signed in advance, so that the root key can stay
+// on paper. None of them is secret. Each is published when its validity begins.
 type Ahead struct {
-	Admin   []identity.Certificate
-	Renewer []identity.Certificate
+	Admin   []identity.Certificate // for the admin key
+	Renewer []identity.Certificate // for the key of the admin's node, which renews certificates
 }
 
-// SignAhead makes certificates that follow each other from now on, each with
-// the usual lease.
+// SignAhead signs a series of overlapping certificates for the founder's admin key and node
+// key. The series starts now, and each certificate lasts for Lease.
 func SignAhead(network identity.NetworkID, root identity.RootKey, admin, renewer identity.PublicKey, now time.Time) (a Ahead, err error) {
-	return signRows(network, root,
+	return signSeries(network, root,
 		identity.Certificate{Key: admin, Roles: identity.RoleAdmin, Generation: roster.SignedAhead},
 		identity.Certificate{Key: renewer, Roles: identity.RoleIssue, Generation: roster.SignedAhead}, now, now)
 }
 
-// Appoint does the same for a further admin and their board, of which it takes key, roles
-// and generation. The first certificates begin with the network, so that the admin can
-// sign anew what another has decided before.
-func Appoint(network *identity.RootRecord, root identity.RootKey, admin, board identity.Certificate, now time.Time) (Ahead, error) {
-	return signRows(network.ID(), root, admin, board, network.Created(), now)
+// Appoint is SignAhead for an additional admin and that admin's node. The certificates admin
+// and node are templates that give the key, roles and generation. The first certificates begin
+// at the network's creation, so that the new admin can re-sign earlier decisions of another
+// admin.
+func Appoint(network *identity.RootRecord, root identity.RootKey, admin, node identity.Certificate, now time.Time) (Ahead, error) {
+	return signSeries(network.ID(), root, admin, node, network.Created(), now)
 }
 
-func signRows(network identity.NetworkID, root identity.RootKey, admin, board identity.Certificate, first, now time.Time) (a Ahead, err error) {
+// signSeries signs both series from their templates. The first certificates begin at first; all
+// other dates are counted from now.
+func signSeries(network identity.NetworkID, root identity.RootKey, admin, node identity.Certificate, first, now time.Time) (a Ahead, err error) {
 	from := first.Add(-Backdate)
-	for begin := now.Add(-Backdate); begin.Before(now.Add(ahead)); begin, from = begin.Add(step), begin.Add(step) {
-		for to, c := range map[*[]identity.Certificate]identity.Certificate{&a.Admin: admin, &a.Renewer: board} {
+	for begin := now.Add(-Backdate); begin.Before(now.Add(signAheadSpan)); begin, from = begin.Add(leaseStep), begin.Add(leaseStep) {
+		for to, c := range map[*[]identity.Certificate]identity.Certificate{&a.Admin: admin, &a.Renewer: node} {
 			c.NotBefore, c.NotAfter = from, begin.Add(Lease)
 			if c, err = root.IssueAdmin(network, c); err != nil {
 				return Ahead{}, fmt.Errorf("admin: sign ahead: %w", err)
@@ -57,16 +62,18 @@ func signRows(network identity.NetworkID, root identity.RootKey, admin, board id
 	return a, nil
 }
 
-// Lasts reports whether a is for these keys and goes on for half of its time.
+// Lasts reports whether a certifies these two keys, and does so for at least half of the span
+// for which the root key signs in advance.
 func (a Ahead) Lasts(admin, renewer identity.PublicKey, now time.Time) bool {
 	if len(a.Admin) == 0 || len(a.Renewer) == 0 || a.Admin[0].Key != admin || a.Renewer[0].Key != renewer {
 		return false
 	}
-	return a.Renewer[len(a.Renewer)-1].NotAfter.After(now.Add(ahead / 2))
+	return a.Renewer[len(a.Renewer)-1].NotAfter.After(now.Add(signAheadSpan / 2))
 }
 
-// current returns the certificate of a list that began last.
-func current(list []identity.Certificate, now time.Time) (best identity.Certificate) {
+// currentCertificate returns the last certificate in list that is valid at now, or the zero
+// certificate.
+func currentCertificate(list []identity.Certificate, now time.Time) (best identity.Certificate) {
 	for _, c := range list {
 		if !c.NotBefore.After(now) && now.Before(c.NotAfter) {
 			best = c
@@ -75,17 +82,16 @@ func current(list []identity.Certificate, now time.Time) (best identity.Certific
 	return best
 }
 
-// AdminNow returns the admin's certificate of a time; its class is 0 if there
-// is none.
-func (a Ahead) AdminNow(now time.Time) identity.Certificate { return current(a.Admin, now) }
+// AdminNow returns the admin's certificate that is valid at now. Its class is 0 if there is none.
+func (a Ahead) AdminNow(now time.Time) identity.Certificate { return currentCertificate(a.Admin, now) }
 
-// aheadWire is how Ahead is written to a file.
+// aheadWire is the stored form of Ahead.
 type aheadWire struct {
 	Admin   [][]byte `cbor:"1,keyasint"`
 	Renewer [][]byte `cbor:"2,keyasint"`
 }
 
-// Encode returns the form for a file.
+// Encode returns the stored form of a.
 func (a Ahead) Encode() ([]byte, error) {
 	w := aheadWire{Admin: [][]byte{}, Renewer: [][]byte{}}
 	for _, c := range a.Admin {
@@ -97,7 +103,7 @@ func (a Ahead) Encode() ([]byte, error) {
 	return identity.Marshal(w)
 }
 
-// ParseAhead reads what Encode wrote.
+// ParseAhead decodes the result of Encode.
 func ParseAhead(raw []byte) (a Ahead, err error) {
 	var w aheadWire
 	if err := identity.Unmarshal(raw, &w); err != nil {

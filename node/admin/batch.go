@@ -20,8 +20,8 @@ func (o *Office) InviteMany(ctx context.Context, q wire.NewUsers) (wire.AddedUse
 	return o.keys.InviteMany(ctx, o.Settings, q)
 }
 
-// InviteMany issues join links for all of some new users, or for none. It opens the
-// admin key once and writes to the disk once.
+// InviteMany issues join links for several new users, either all or none. It decrypts the admin
+// key once and writes to disk once.
 func (k Keys) InviteMany(ctx context.Context, c config.Config, in wire.NewUsers) (out wire.AddedUsers, err error) {
 	defer func() { err = Sorted(err) }()
 	defer k.Home.Act()()
@@ -30,7 +30,8 @@ func (k Keys) InviteMany(ctx context.Context, c config.Config, in wire.NewUsers)
 		return out, err
 	}
 	for _, p := range in.People {
-		q.Name, out.Names = p.Name, append(out.Names, p.Name)
+		q.Name = p.Name
+		out.Names = append(out.Names, p.Name)
 		if q.TTL, err = checkInvite(m, q); err != nil {
 			return out, err
 		}
@@ -45,9 +46,11 @@ func (k Keys) InviteMany(ctx context.Context, c config.Config, in wire.NewUsers)
 	invited := make([]home.Invitee, len(in.People))
 	out.Users = make([]wire.AddedUser, len(in.People))
 	err = kdf.Series(ctx, len(in.People), func(ctx context.Context, i int) error {
-		p, q, now := in.People[i], q, time.Now()
+		p := in.People[i]
+		q := q
+		now := time.Now()
 		q.User, q.Guest = newUserID(), p.Guest
-		join, err := newTicket(m, a, q, now, wholeMinute(now.Add(q.TTL)))
+		join, err := newTicket(m, a, q, now, roundUpToMinute(now.Add(q.TTL)))
 		if err != nil {
 			return err
 		}
@@ -68,7 +71,8 @@ func (k Keys) InviteMany(ctx context.Context, c config.Config, in wire.NewUsers)
 	return out, k.Home.InvitedMany(a.Key, invited)
 }
 
-// pageLink is a link as a phone's camera opens it, or empty if the address fits no URL.
+// pageLink returns a join link as a URL of the web app, which a phone's camera can open. It
+// returns "" if addr cannot be put in a URL.
 func pageLink(c config.Config, addr string, frame []byte) (link string) {
 	if host, _, err := net.SplitHostPort(addr); err == nil {
 		link, _ = deeplink.WebLink(net.JoinHostPort(host, fmt.Sprint(c.PagePort())), frame)

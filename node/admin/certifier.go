@@ -1,23 +1,34 @@
-// Package admin implements what an admin's node does automatically: it confirms users
-// who have used a join link, and renews certificates before or after they expire.
+// Package admin manages the membership of a network: it invites, confirms, renews, suspends and
+// revokes users and nodes, adds and removes admins, and serves the HTTP routes for these
+// actions.
 //
-// The password unlocks the admin key, which has full authority. While it is typed, the
-// root key certifies the node's own key to renew, and signs the certificates of the years
-// to come (SignAhead). From then on the node renews without a password.
-// mesh/identity/IDENTITY.md, section 10, says what an attacker gains by capturing that
+// Start with [Keys], the admin's keys in a data directory, which also work without a running
+// node. [Office] uses them on a running node, and has a [Certifier] confirm and renew
+// certificates in the background. [Council] adds and removes admins. [Accounts] handles users'
+// setup codes, passwords and recovery phrases, and [Devices] renews their device certificates.
+//
+// The admin password decrypts the admin key, which has full authority. While the root key is
+// available, it certifies the node's own key for renewals and signs the certificates of the
+// coming years ([SignAhead]). From then on the node renews without a password.
+// mesh/identity/IDENTITY.md, section 10, says what an attacker gains by capturing the node's
 // key.
+//
+// A join link contains a ticket: a delegate certificate and its key, with which the new user
+// and node issue provisional certificates to themselves. An admin confirms that enrolment by
+// issuing final certificates.
 //
 // Invariants:
 //
-//   - A revocation is one write of the state file, with the next network secret. The node
-//     acts on it before it answers. Anyone else who depends on the same join link gets a
-//     final certificate first.
-//   - An enrolment's request is its provisional certificates. In a conflict a person
-//     compares what `outrider admit list` marks on the real node.
-//   - Only the root key adds or removes an admin. It is on the recovery sheet, and is
-//     held for the time of one call (Council).
-//   - Names are unique, checked against the roster and what this node has issued. Two
-//     partitioned nodes can still issue the same name; the password then tells who logs in.
+//   - A revocation and the next network secret are one write of the state file. The node acts
+//     on the revocation before it answers. Any other user or node that depends on the same join
+//     link gets a final certificate first.
+//   - An enrolment has no request message other than its provisional certificates. In a
+//     conflict, the admin compares them with what `outrider admit list` marks on the real node.
+//   - Only the root key adds or removes an admin. It is on the recovery sheet, and Council
+//     holds it for one call only.
+//   - Names are unique, checked against the roster and the links that this node has issued. Two
+//     partitioned nodes can still issue the same name; the password then decides which user
+//     logs in.
 package admin
 
 import (
@@ -31,62 +42,62 @@ import (
 )
 
 const (
-	// RenewAhead is how long before its end a certificate is renewed. A node
-	// that is away for two months still has a good one when it comes back.
+	// RenewAhead is how long before its expiry a certificate is renewed. A node that is away
+	// for two months still has a valid one when it returns.
 	RenewAhead = 60 * 24 * time.Hour
-	// considered is how long who used a link waits for a person's decision
-	// before the node confirms them by itself.
-	considered = time.Hour
-	// batch is how many are certified at once: they wait in the state file until
-	// the mesh has them.
-	batch = 256
+	// autoConfirmDelay is how long an enrolment waits for an admin's decision before the node
+	// confirms it automatically.
+	autoConfirmDelay = time.Hour
+	// publishBatchSize limits the objects that are published at once, because they wait in the
+	// state file until the mesh has stored them.
+	publishBatchSize = 256
 )
 
-// A clock that nobody vouches for may stand in another year. What it would
-// issue could not be used, and would outrank what is right. So by itself the
-// node renews if somebody signed something lately, or if the date has been
-// going on without a jump for a while.
+// An untrusted clock may be wrong by years. Certificates issued by it would be unusable, yet
+// outrank the correct ones. With such a clock the node renews automatically only if another
+// key's newest certificate or prekey is younger than recentSignatureAge, or if the clock has
+// run for steadyClockPeriod without a jump of more than maxClockJump.
 const (
-	lately  = 60 * 24 * time.Hour
-	jump    = 24 * time.Hour
-	settled = 72 * time.Hour
+	recentSignatureAge = 60 * 24 * time.Hour
+	maxClockJump       = 24 * time.Hour
+	steadyClockPeriod  = 72 * time.Hour
 )
 
-// CertifierDeps is what a Certifier needs.
+// CertifierDeps holds the dependencies of a Certifier.
 type CertifierDeps struct {
 	Roster  *roster.Roster
 	Network identity.NetworkID
 	Now     func() time.Time
-	Elapsed func() time.Duration     // of this run, whatever the clock shows
-	Certain func() bool              // something vouches for the clock
-	Here    func() []identity.UserID // users of this node: they date by the same clock; nil: none
+	Elapsed func() time.Duration     // monotonic time since the node started
+	Certain func() bool              // reports whether the clock is trusted
+	Here    func() []identity.UserID // lists this node's users, who share its clock; may be nil
 	Publish func([]roster.Object) error
 }
 
-// Done counts who was certified.
+// Done counts the users and nodes that were certified.
 type Done struct{ Users, Nodes int }
 
 // A Certifier confirms and renews certificates. It is safe for concurrent use.
 type Certifier struct {
 	deps CertifierDeps
 
-	mu     sync.Mutex
-	issued map[string]bool          // replaced in this run; the roster hears of it a moment later
-	seen   map[string]time.Duration // since when somebody waits for a decision
+	mu        sync.Mutex
+	issued    map[string]bool          // certificates published or replaced in this run; the roster learns of them later
+	firstSeen map[string]time.Duration // Elapsed when each provisional certificate was first seen
 
-	lastDate    time.Time
-	lastElapsed time.Duration
-	steady      time.Duration // Elapsed when the date jumped last
+	lastDate    time.Time     // Now at the last clock check
+	lastElapsed time.Duration // Elapsed at the last clock check
+	lastJump    time.Duration // Elapsed at the clock's last jump
 }
 
 // NewCertifier returns a Certifier.
 func NewCertifier(d CertifierDeps) *Certifier {
-	return &Certifier{deps: d, issued: map[string]bool{}, seen: map[string]time.Duration{}}
+	return &Certifier{deps: d, issued: map[string]bool{}, firstSeen: map[string]time.Duration{}}
 }
 
-// Serve does with an admin's open key all that is due: it confirms every link
-// that was used once, and renews what ends soon or has ended. A full admin also
-// certifies inherited keys, so that every node accepts them.
+// Serve issues all certificates that are due, with the unlocked admin key s. It confirms every
+// join link that was used once, and renews certificates that expire soon or have expired. A
+// full admin also certifies inherited keys, so that every node accepts them.
 func (d *Certifier) Serve(s home.Signer) (Done, error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -96,26 +107,27 @@ func (d *Certifier) Serve(s home.Signer) (Done, error) {
 	})
 }
 
-// Renew does the same without a password, with the node's own key. It leaves
-// time for a decision by a person, and waits while the date may be wrong.
+// Renew is like Serve, but signs with the node's own key and so needs no password. It gives an
+// admin time to decide on an enrolment first, and does nothing while the date may be wrong.
 func (d *Certifier) Renew(node identity.PrivateKey, a Ahead) (Done, error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	now := d.deps.Now()
-	if !d.plausible(now, node.Public().ID()) {
+	if !d.clockPlausible(now, node.Public().ID()) {
 		return Done{}, nil
 	}
-	s := home.Signer{Key: node, Cert: current(a.Renewer, now)}
+	s := home.Signer{Key: node, Cert: currentCertificate(a.Renewer, now)}
 	if s.Cert.Key != node.Public() || d.deps.Roster.KeyRevoked(s.Cert.Key) || d.deps.Roster.Removed(s.Cert) {
 		return Done{}, nil
 	}
-	if err := d.publishAhead(s.Cert, current(a.Admin, now)); err != nil || !s.Cert.Renews() {
+	if err := d.publishAhead(s.Cert, currentCertificate(a.Admin, now)); err != nil || !s.Cert.Renews() {
 		return Done{}, err
 	}
-	return d.serve(s, d.dueByItself)
+	return d.serve(s, d.dueAutomatically)
 }
 
-// publishAhead tells the network of certificates whose time has come.
+// publishAhead publishes the given pre-signed certificates, unless the roster already has one
+// for the same key that lasts as long.
 func (d *Certifier) publishAhead(list ...identity.Certificate) error {
 	var objects []roster.Object
 	for _, c := range list {
@@ -132,46 +144,48 @@ func (d *Certifier) publishAhead(list ...identity.Certificate) error {
 	return d.deps.Publish(objects)
 }
 
-func (d *Certifier) dueByItself(p roster.Place, now time.Time) bool {
+// dueAutomatically reports whether Renew should certify p. A provisional certificate is due
+// after autoConfirmDelay, or once its join link has expired.
+func (d *Certifier) dueAutomatically(p roster.Place, now time.Time) bool {
 	if !p.Provisional {
 		return p.Ends.Before(now.Add(RenewAhead))
 	}
-	since, known := d.seen[string(p.Cert.Raw())]
+	since, known := d.firstSeen[string(p.Cert.Raw())]
 	if !known {
 		since = d.deps.Elapsed()
-		d.seen[string(p.Cert.Raw())] = since
+		d.firstSeen[string(p.Cert.Raw())] = since
 	}
 	linkEnded := !now.Before(p.Ticket.NotAfter.Add(-identity.ProvisionalGrace))
-	return linkEnded || d.deps.Elapsed()-since >= considered
+	return linkEnded || d.deps.Elapsed()-since >= autoConfirmDelay
 }
 
-// plausible reports whether the date can be issued by. What was dated by this very
-// clock says nothing for it.
-func (d *Certifier) plausible(now time.Time, self identity.KeyID) bool {
-	up := d.deps.Elapsed()
-	if gone := now.Sub(d.lastDate) - (up - d.lastElapsed); gone.Abs() > jump {
-		d.steady = up
+// clockPlausible reports whether now is credible enough to date certificates with. Certificates
+// dated by this node's own clock are no evidence for it.
+func (d *Certifier) clockPlausible(now time.Time, self identity.KeyID) bool {
+	uptime := d.deps.Elapsed()
+	if skew := now.Sub(d.lastDate) - (uptime - d.lastElapsed); skew.Abs() > maxClockJump {
+		d.lastJump = uptime
 	}
-	d.lastDate, d.lastElapsed = now, up
-	if d.deps.Certain() || up-d.steady >= settled {
+	d.lastDate, d.lastElapsed = now, uptime
+	if d.deps.Certain() || uptime-d.lastJump >= steadyClockPeriod {
 		return true
 	}
 	var here []identity.UserID
 	if d.deps.Here != nil {
 		here = d.deps.Here()
 	}
-	return now.Sub(d.deps.Roster.Latest(self, here)) < lately
+	return now.Sub(d.deps.Roster.Latest(self, here)) < recentSignatureAge
 }
 
-// serve certifies whose turn it is. Conflicts are for a person, and guests end
-// on the day that was set.
+// serve certifies the users and nodes for which due returns true. It skips conflicts, which an
+// admin must resolve, and guests, whose end date is fixed.
 func (d *Certifier) serve(s home.Signer, due func(roster.Place, time.Time) bool) (done Done, err error) {
 	now := d.deps.Now()
 	var objects []roster.Object
 	var replaced []string
 	for _, p := range d.deps.Roster.Places() {
 		if p.Cert.Class == identity.ClassCompliance && s.Cert.Roles == identity.RoleIssue && !s.Cert.Renews() {
-			continue // no matter for who only invites
+			continue // an admin who may only invite does not renew archive users
 		}
 		if p.Conflict || p.Guest || d.issued[string(p.Cert.Raw())] || !due(p, now) || !d.deps.Roster.MayCertify(s.Cert, p.Cert) {
 			continue
@@ -180,14 +194,15 @@ func (d *Certifier) serve(s home.Signer, due func(roster.Place, time.Time) bool)
 		if err != nil {
 			return Done{}, err
 		}
-		objects, replaced = append(objects, o), append(replaced, string(p.Cert.Raw()))
+		objects = append(objects, o)
+		replaced = append(replaced, string(p.Cert.Raw()))
 		if p.Cert.Class == identity.ClassNode {
 			done.Nodes++
 		} else {
 			done.Users++
 		}
-		if len(objects) == batch {
-			break // the rest follows when these are known
+		if len(objects) == publishBatchSize {
+			break // the rest follow once the roster has learnt these
 		}
 	}
 	if len(objects) == 0 {
@@ -198,22 +213,22 @@ func (d *Certifier) serve(s home.Signer, due func(roster.Place, time.Time) bool)
 	}
 	for _, raw := range replaced {
 		d.issued[raw] = true
-		delete(d.seen, raw)
+		delete(d.firstSeen, raw)
 	}
 	return done, nil
 }
 
-// Certify issues the next certificate of a place. It grants what the last one
-// did.
+// Certify issues the next certificate for p, with the same key, subject, roles and generation
+// as the last one.
 func (d *Certifier) Certify(s home.Signer, p roster.Place, now time.Time) (roster.Object, error) {
 	old := p.Cert
 	begin := now.Add(-Backdate)
 	if s.Cert.Renews() && !d.deps.Certain() {
-		// By a clock that is ahead it would begin days from now, and has replaced by
-		// then what was good: its holder would be turned away until it begins.
-		begin = begin.Add(-lately)
+		// If the clock is fast, the certificate would begin days from now and yet replace the
+		// valid one, locking its holder out until then. So backdate it further.
+		begin = begin.Add(-recentSignatureAge)
 	}
-	// Of two certificates the one that begins later counts, in whole minutes.
+	// Of two certificates, the one that begins later wins. Dates count in whole minutes.
 	if next := old.NotBefore.Add(time.Minute); begin.Before(next) {
 		begin = next
 	}

@@ -22,75 +22,76 @@ import (
 	"outrider/offline/typed"
 )
 
-// codeAlphabet is Crockford's base32: no letter that reads like a digit.
+// codeAlphabet is Crockford's base32, which has no letter that looks like a digit.
 const codeAlphabet = "0123456789ABCDEFGHJKMNPQRSTVWXYZ"
 
 const (
-	codeLength = 10 // characters: 50 bits, far beyond what a limited rate of guesses finds in a day
-	maxCodes   = 16 // at once
+	codeLength = 10 // characters; 50 bits cannot be guessed in a day at the limited rate
+	maxCodes   = 16 // unused codes at one time
 )
 
-// Accounts brings users to their keys on this node (AccountService). Codes are
-// kept in memory only: they end with the node, or with their time, or when
-// they are spent, and nothing of them is ever written.
+// Accounts implements [AccountService]: setup codes, password changes and recovery phrases for
+// the users of this node. Setup codes are never written to disk. A code ends when it is
+// redeemed, when it expires or when the node stops.
 type Accounts struct {
 	Doors
 	office *Office
 
 	mu    sync.Mutex
-	codes []*code
+	codes []*setupCode
 }
 
-// Doors is what Accounts needs beside the office.
+// Doors holds the dependencies of Accounts, apart from the Office.
 type Doors struct {
-	Links    identity.Clock             // by which links end
-	Page     Page                       // where codes are typed
-	Lock     func(user identity.UserID) // forgets a user's open keys
-	NewVault func(user identity.UserID) // what opens a user's keys without the password has to open them anew
+	Links    identity.Clock             // decides whether a join link has expired
+	Page     Page                       // the web app, where codes are entered
+	Lock     func(user identity.UserID) // locks a user's keys
+	NewVault func(user identity.UserID) // called after a password change, so that what unlocks keys without the password can reopen them
 
 	// DeviceHere returns a user's device on this node, or zero if that is not known. It may be nil.
 	DeviceHere func(user identity.UserID) identity.DeviceID
-	// Unlinker returns what ends a device without an admin, or nil. It may be nil.
+	// Unlinker returns a function that removes a device without an admin, or nil if the device
+	// cannot be removed that way. Unlinker itself may be nil.
 	Unlinker func(roster.Device) func() error
 }
 
-// Page is where the node's page is.
+// Page gives the URLs of the node's web app.
 type Page interface {
-	SecureURLs() []string // for every machine
-	LocalURLs() []string  // for browsers on this one
+	SecureURLs() []string // reachable from other machines
+	LocalURLs() []string  // for browsers on this machine
 }
 
 var _ AccountService = (*Accounts)(nil)
 
-// NewAccounts returns Accounts.
+// NewAccounts returns the account service of o's node.
 func NewAccounts(o *Office, d Doors) *Accounts { return &Accounts{Doors: d, office: o} }
 
-// A code is an enrolment that waits for its user's password.
-type code struct {
+// A setupCode is a prepared account that waits for its user to choose a password.
+type setupCode struct {
 	digest  [32]byte
 	user    identity.UserID
 	name    string
-	newKey  bool // the user has keys here; these replace them
+	newKey  bool // redeeming replaces the keys that the user has on this node
 	expires time.Time
 	redeem  func(ctx context.Context, password []byte) error
 }
 
-// NewCode certifies a user with the admin's keys, or opens a join link, and
-// keeps the rest for whoever brings the code.
+// NewCode prepares an account, certified by the admin key or by a join link, and returns the
+// setup code with which the user completes it.
 func (a *Accounts) NewCode(ctx context.Context, q NewCode) (Code, error) {
-	var c *code
+	var c *setupCode
 	var err error
 	if q.Link != "" {
-		c, err = a.byLink(ctx, q)
+		c, err = a.prepareByLink(ctx, q)
 	} else {
-		c, err = a.byAdmin(ctx, q)
+		c, err = a.prepareByAdmin(ctx, q)
 	}
 	if err != nil {
 		return Code{}, Sorted(err)
 	}
 	text := newCodeText()
-	c.digest, c.expires = digestOf(text), time.Now().Add(q.TTL)
-	if err := a.keep(c); err != nil {
+	c.digest, c.expires = hashCode(text), time.Now().Add(q.TTL)
+	if err := a.addCode(c); err != nil {
 		return Code{}, err
 	}
 	out := Code{Code: text, Name: c.name, NewKey: c.newKey, Expires: c.expires}
@@ -116,9 +117,9 @@ func newCodeText() string {
 	return string(text)
 }
 
-// digestOf is a code as people type it, hashed: small letters, spaces, O for 0
-// and I or L for 1 are all right.
-func digestOf(text string) [32]byte {
+// hashCode normalises a typed code and hashes it. It accepts lower case, spaces, O for 0, and I
+// or L for 1.
+func hashCode(text string) [32]byte {
 	text = strings.Map(func(r rune) rune {
 		switch r {
 		case 'O':
@@ -134,11 +135,11 @@ func digestOf(text string) [32]byte {
 	return sha256.Sum256([]byte(text))
 }
 
-// keep enters a code. A user has one at a time.
-func (a *Accounts) keep(c *code) error {
+// addCode stores c. It replaces any earlier code for the same user or name.
+func (a *Accounts) addCode(c *setupCode) error {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	a.codes = slices.DeleteFunc(a.codes, func(o *code) bool {
+	a.codes = slices.DeleteFunc(a.codes, func(o *setupCode) bool {
 		return !time.Now().Before(o.expires) || o.user == c.user || typed.SameName(o.name, c.name)
 	})
 	if len(a.codes) >= maxCodes {
@@ -148,9 +149,9 @@ func (a *Accounts) keep(c *code) error {
 	return nil
 }
 
-// find returns the code that is still good.
-func (a *Accounts) find(text string) (*code, error) {
-	digest := digestOf(text)
+// findCode returns the unexpired code that matches text.
+func (a *Accounts) findCode(text string) (*setupCode, error) {
+	digest := hashCode(text)
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	for _, c := range a.codes {
@@ -161,8 +162,8 @@ func (a *Accounts) find(text string) (*code, error) {
 	return nil, apierr.ErrCode
 }
 
-// take removes a code, so that nobody else spends it meanwhile.
-func (a *Accounts) take(c *code) bool {
+// removeCode removes c and reports whether it was still there, so that only one caller can redeem it.
+func (a *Accounts) removeCode(c *setupCode) bool {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	at := slices.Index(a.codes, c)
@@ -173,9 +174,9 @@ func (a *Accounts) take(c *code) bool {
 	return true
 }
 
-// CheckCode is part of AccountService.
+// CheckCode is part of [AccountService].
 func (a *Accounts) CheckCode(_ context.Context, text string) (CodeInfo, error) {
-	c, err := a.find(text)
+	c, err := a.findCode(text)
 	if err != nil {
 		return CodeInfo{}, err
 	}
@@ -186,17 +187,17 @@ func (a *Accounts) CheckCode(_ context.Context, text string) (CodeInfo, error) {
 	return CodeInfo{Name: c.name, NetworkName: a.office.Home.Network().Name, NewKey: c.newKey, Expires: c.expires, Words: words}, nil
 }
 
-// Redeem is part of AccountService. A code whose redeeming failed is good again:
-// nothing was changed.
+// Redeem is part of [AccountService]. If redeeming fails, nothing has changed and the code
+// stays valid.
 func (a *Accounts) Redeem(ctx context.Context, text string, password []byte, newKey bool) (identity.UserID, error) {
-	c, err := a.find(text)
+	c, err := a.findCode(text)
 	if err != nil {
 		return identity.UserID{}, err
 	}
 	if c.newKey && !newKey {
 		return identity.UserID{}, apierr.ErrNewKey
 	}
-	if !a.take(c) {
+	if !a.removeCode(c) {
 		return identity.UserID{}, apierr.ErrCode
 	}
 	if err := c.redeem(ctx, password); err != nil {
@@ -209,9 +210,8 @@ func (a *Accounts) Redeem(ctx context.Context, text string, password []byte, new
 	return c.user, nil
 }
 
-// byLink prepares what a join link is for: a user of this network whom the
-// admin certified elsewhere.
-func (a *Accounts) byLink(ctx context.Context, q NewCode) (*code, error) {
+// prepareByLink prepares the account of a user who has a join link to this network.
+func (a *Accounts) prepareByLink(ctx context.Context, q NewCode) (*setupCode, error) {
 	h := a.office.Home
 	j, _, err := deeplink.OpenJoin(ctx, q.Link, q.LinkPassword, a.Links)
 	if err != nil {
@@ -222,21 +222,21 @@ func (a *Accounts) byLink(ctx context.Context, q NewCode) (*code, error) {
 		return nil, errors.New("admin: new code: the link is for a node, not for a user")
 	}
 	if h.Hosts(user) {
-		return a.nextByLink(j, user)
+		return a.prepareRekeyByLink(j, user)
 	}
 	if err := h.CheckJoin(j); err != nil {
 		return nil, err
 	}
 	link, linkPassword := q.Link, slices.Clone(q.LinkPassword)
-	return &code{user: user, name: j.User, redeem: func(ctx context.Context, password []byte) error {
+	return &setupCode{user: user, name: j.User, redeem: func(ctx context.Context, password []byte) error {
 		_, _, err := h.Join(ctx, home.JoinRequest{Link: link, LinkPassword: linkPassword, Password: password}, a.Links)
 		return err
 	}}, nil
 }
 
-// nextByLink prepares the next keys of a user who lives here, by a link that
-// the admin made for that (UserRequest.Generation).
-func (a *Accounts) nextByLink(j deeplink.Join, user identity.UserID) (*code, error) {
+// prepareRekeyByLink prepares new keys for a user of this node, from a join link that the admin
+// issued for that purpose (see UserRequest.Generation).
+func (a *Accounts) prepareRekeyByLink(j deeplink.Join, user identity.UserID) (*setupCode, error) {
 	known, ok := a.office.Roster.User(user)
 	for _, gone := range a.office.Roster.Gone(user.String()) {
 		known, ok = roster.User{Name: gone.Name, Generation: gone.Generation}, true
@@ -257,33 +257,33 @@ func (a *Accounts) nextByLink(j deeplink.Join, user identity.UserID) (*code, err
 	if err != nil {
 		return nil, err
 	}
-	return a.replacing(home.NewUser{ID: user, Key: key, Chain: chain, Name: cmp.Or(j.User, known.Name)}), nil
+	return a.prepareRekey(home.NewUser{ID: user, Key: key, Chain: chain, Name: cmp.Or(j.User, known.Name)}), nil
 }
 
-// replacing prepares the next keys of a user who lives here.
-func (a *Accounts) replacing(u home.NewUser) *code {
-	return &code{user: u.ID, name: u.Name, newKey: true, redeem: func(ctx context.Context, password []byte) error {
+// prepareRekey returns a code that replaces the keys of a user of this node with u's.
+func (a *Accounts) prepareRekey(u home.NewUser) *setupCode {
+	return &setupCode{user: u.ID, name: u.Name, newKey: true, redeem: func(ctx context.Context, password []byte) error {
 		a.Lock(u.ID)
 		defer a.office.Home.Act()()
-		return a.office.Home.ReplaceKeys(ctx, under(u, password))
+		return a.office.Home.ReplaceKeys(ctx, withPassword(u, password))
 	}}
 }
 
-// under gives a user a password, and leaves it out of what a code keeps: one whose
-// redeeming failed waits on.
-func under(u home.NewUser, password []byte) home.NewUser {
+// withPassword returns a copy of u with the password set. The code's own copy must stay without
+// it, because a code whose redeeming failed remains in memory.
+func withPassword(u home.NewUser, password []byte) home.NewUser {
 	u.Password = password
 	return u
 }
 
-// byAdmin certifies a key made here: the first of a new user, or the next of
-// one who lives on this node.
-func (a *Accounts) byAdmin(ctx context.Context, q NewCode) (*code, error) {
+// prepareByAdmin generates a user key and certifies it with the admin key. It is the first key
+// of a new user, or the next key of a user of this node.
+func (a *Accounts) prepareByAdmin(ctx context.Context, q NewCode) (*setupCode, error) {
 	o := a.office
 	if !o.Home.IsAdmin() {
 		return nil, apierr.ErrNotAdmin
 	}
-	old, here, err := a.whoIs(q.Name)
+	old, here, err := a.findLocalUser(q.Name)
 	if err == nil && !here {
 		err = home.CheckName(q.Name)
 	}
@@ -310,18 +310,19 @@ func (a *Accounts) byAdmin(ctx context.Context, q NewCode) (*code, error) {
 	}
 	u.Name = name
 	if here {
-		return a.replacing(u), nil
+		return a.prepareRekey(u), nil
 	}
 	u.Roster = o.Roster
-	return &code{user: id, name: name, redeem: func(ctx context.Context, password []byte) error {
+	return &setupCode{user: id, name: name, redeem: func(ctx context.Context, password []byte) error {
 		defer o.Home.Act()()
-		return o.Home.Host(ctx, under(u, password))
+		return o.Home.Host(ctx, withPassword(u, password))
 	}}, nil
 }
 
-// whoIs finds the user a name stands for. One who lives elsewhere gets no
-// second identity of the same name here.
-func (a *Accounts) whoIs(name string) (u roster.User, here bool, err error) {
+// findLocalUser returns the user of this node with the given name or id. If the name is free,
+// here is false. A user of another node is an error, so that the name does not get a second
+// identity here.
+func (a *Accounts) findLocalUser(name string) (u roster.User, here bool, err error) {
 	o := a.office
 	found := o.Roster.ByName(name)
 	if id, err := identity.ParseUserID(name); err == nil {
@@ -329,7 +330,7 @@ func (a *Accounts) whoIs(name string) (u roster.User, here bool, err error) {
 			found = []roster.User{known}
 		}
 	}
-	if len(found) == 0 { // a revoked user comes back under their own name
+	if len(found) == 0 { // a revoked user is invited again under the same name
 		for _, gone := range o.Roster.Gone(name) {
 			if o.Home.Hosts(gone.ID) {
 				found = append(found, roster.User{ID: gone.ID, Name: gone.Name, Generation: gone.Generation})

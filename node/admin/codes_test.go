@@ -14,20 +14,20 @@ func TestCodesEndAndAreFew(t *testing.T) {
 	a := &Accounts{}
 	add := func(i int, ttl time.Duration) (string, error) {
 		text := newCodeText()
-		c := &code{digest: digestOf(text), user: newUserID(), name: fmt.Sprint("user", i), expires: time.Now().Add(ttl)}
-		return text, a.keep(c)
+		c := &setupCode{digest: hashCode(text), user: newUserID(), name: fmt.Sprint("user", i), expires: time.Now().Add(ttl)}
+		return text, a.addCode(c)
 	}
 	if text, err := add(0, -time.Second); err != nil {
 		t.Fatal(err)
-	} else if _, err := a.find(text); !errors.Is(err, apierr.ErrCode) {
+	} else if _, err := a.findCode(text); !errors.Is(err, apierr.ErrCode) {
 		t.Errorf("an expired code: %v", err)
 	}
 	for i := range maxCodes {
 		if text, err := add(i, time.Hour); err != nil {
 			t.Fatal(err)
-		} else if c, err := a.find(text); err != nil || !a.take(c) || a.take(c) {
+		} else if c, err := a.findCode(text); err != nil || !a.removeCode(c) || a.removeCode(c) {
 			t.Fatalf("%v", err)
-		} else if err := a.keep(c); err != nil {
+		} else if err := a.addCode(c); err != nil {
 			t.Fatal(err)
 		}
 	}

@@ -13,20 +13,21 @@ import (
 	"outrider/offline/roster"
 )
 
-// maxNamed is how many names one sentence lists.
+// maxNamed is the most names that one sentence lists.
 const maxNamed = 20
 
+// consequences collects the warnings that an admin sees about a revocation.
 type consequences []wire.Consequence
 
 func (c *consequences) add(code, next, format string, args ...any) {
 	*c = append(*c, wire.Consequence{Code: code, Text: fmt.Sprintf(format, args...), Next: next})
 }
 
-// consequences says what follows from a loss, as far as this node knows.
+// consequences lists the effects of revoking l, as far as this node knows them.
 func (s Losses) consequences(ctx context.Context, l *loss) consequences {
 	c, state := consequences{}, s.Policies()
 	for i, user := range l.users {
-		c.ofUser(s.Office, state, user, l.Names[i])
+		c.addForUser(s.Office, state, user, l.Names[i])
 	}
 	if len(l.users) > 0 {
 		c.add("held_back", "", "A revoked user's messages and room changes are held back on nodes that they have not reached yet. "+
@@ -36,13 +37,13 @@ func (s Losses) consequences(ctx context.Context, l *loss) consequences {
 		c.add("device", "", "Nothing more is encrypted for a revoked device. If its user was logged in there, or the password is known, revoke the user instead.")
 	}
 	if !l.node.IsZero() {
-		c.ofNode(s.Office.Roster, l, s.Agreements(ctx))
-		c.ofOthers(s.Office, state, l)
+		c.addForNode(s.Office.Roster, l, s.Agreements(ctx))
+		c.addForRemainingUsers(s.Office, state, l)
 	}
 	return c
 }
 
-func (c *consequences) ofUser(o *Office, state policy.State, user identity.UserID, name string) {
+func (c *consequences) addForUser(o *Office, state policy.State, user identity.UserID, name string) {
 	var rooms []string
 	in := state.Policy(user).Groups
 	for _, g := range state.Groups {
@@ -50,7 +51,8 @@ func (c *consequences) ofUser(o *Office, state policy.State, user identity.UserI
 			c.add("archive", "outrider policy set "+shellWord(g.Group)+" --compliance NAME",
 				"%s is the archive user. No archived message can be sent, not even FLASH, until you name another or none.", name)
 		}
-		if rooms = append(rooms, g.NetworkRooms...); slices.Contains(in, g.Group) {
+		rooms = append(rooms, g.NetworkRooms...)
+		if slices.Contains(in, g.Group) {
 			rooms = append(rooms, g.Rooms...)
 		}
 	}
@@ -63,12 +65,12 @@ func (c *consequences) ofUser(o *Office, state policy.State, user identity.UserI
 		c.add("other_devices", "", "%s has joined with %d nodes, and is revoked on all of them.", name, n)
 	}
 	if len(rooms) > 0 {
-		c.add("rooms", "", "%s leaves the default rooms %s.", name, listed(rooms))
+		c.add("rooms", "", "%s leaves the default rooms %s.", name, joinNames(rooms))
 	}
 	c.add("user", "outrider user add "+shellWord(name)+" --again", "%s cannot send or receive without a new join link.", name)
 }
 
-func (c *consequences) ofNode(r *roster.Roster, l *loss, with wire.Agreements) {
+func (c *consequences) addForNode(r *roster.Roster, l *loss, with wire.Agreements) {
 	if slices.ContainsFunc(r.Admins(), func(a roster.Admin) bool { return !a.Removed && slices.Contains(a.Boards, l.node) }) {
 		c.add("admin", "outrider admin remove WHO", "The node holds an admin key, which only the network's recovery phrase can remove.")
 	}
@@ -83,9 +85,10 @@ func (c *consequences) ofNode(r *roster.Roster, l *loss, with wire.Agreements) {
 	c.add("node", "", "Other nodes reject the node, and it does not get the new network secret. Messages that only it holds are lost.")
 }
 
-// ofOthers names users who stay although they may have keys on the node. Certificates tie a
-// node only to the user whose link made it, not to those who came by a setup code or a recovery phrase.
-func (c *consequences) ofOthers(o *Office, state policy.State, l *loss) {
+// addForRemainingUsers warns about users who are not revoked but may have keys on the lost
+// node. Certificates tie a node only to the user whose join link made it, not to users who came
+// by a setup code or a recovery phrase.
+func (c *consequences) addForRemainingUsers(o *Office, state policy.State, l *loss) {
 	var unplaced []string
 	for _, u := range o.Roster.Users() {
 		if slices.Contains(l.users, u.ID) {
@@ -108,13 +111,15 @@ func (c *consequences) ofOthers(o *Office, state policy.State, l *loss) {
 		}
 	}
 	if len(unplaced) > 0 {
-		c.add("unplaced", "outrider revoke user NAME", "These users have keys on an unknown node, and must be revoked too if it is this one: %s.", listed(unplaced))
+		c.add("unplaced", "outrider revoke user NAME", "These users have keys on an unknown node, and must be revoked too if it is this one: %s.", joinNames(unplaced))
 	}
 }
 
-func listed(names []string) string {
+// joinNames sorts names and lists at most maxNamed distinct ones.
+func joinNames(names []string) string {
 	slices.Sort(names)
-	if names = slices.Compact(names); len(names) > maxNamed {
+	names = slices.Compact(names)
+	if len(names) > maxNamed {
 		return fmt.Sprintf("%s and %d more", strings.Join(names[:maxNamed], ", "), len(names)-maxNamed)
 	}
 	return strings.Join(names, ", ")

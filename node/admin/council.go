@@ -16,16 +16,16 @@ import (
 	"outrider/offline/roster"
 )
 
-// A Council says who the admins are, and changes that with the root key, which it holds
-// for the time of one call.
+// A Council lists, adds and removes the network's admins. Changes need the root key, which it
+// derives from the recovery phrase and holds for one call only.
 type Council struct{ *Office }
 
 var _ Admins = Council{}
 
-// founder is what the first admin is called.
+// founder is the display name of the network's first admin.
 const founder = "founder"
 
-// List is part of Admins.
+// List returns all admins, including removed ones.
 func (c Council) List(context.Context) (wire.Admins, error) {
 	out := wire.Admins{Admins: []wire.Admin{}, RootHere: RootHere(c.Home.Place()), SecretStale: c.Roster.SecretStale()}
 	for _, a := range c.Roster.Admins() {
@@ -45,7 +45,8 @@ func (c Council) view(a roster.Admin) wire.Admin {
 	return v
 }
 
-// Describe returns an admin's name and id as List has them. The name is empty if the admin is not known here.
+// Describe returns an admin's name and id as List shows them. The name is empty if the admin is
+// unknown on this node.
 func (o *Office) Describe(key identity.KeyID) (name, id string) {
 	for _, a := range o.Roster.Admins() {
 		if a.Cert.Key.ID() == key {
@@ -56,18 +57,18 @@ func (o *Office) Describe(key identity.KeyID) (name, id string) {
 	return "", fmt.Sprintf("%x", key[:])
 }
 
-// Sheet is part of Admins.
+// Sheet returns the network's recovery phrase. See [Keys.Sheet].
 func (c Council) Sheet(ctx context.Context, q wire.NetworkSheet) (wire.NetworkSheet, error) {
 	words, err := c.keys.Sheet(ctx, []byte(q.AdminPassword))
 	return wire.NetworkSheet{Words: words}, Sorted(err)
 }
 
-// ConfirmSheet is part of Admins.
+// ConfirmSheet checks the recovery phrase and erases the root key. See [Keys.ConfirmSheet].
 func (c Council) ConfirmSheet(ctx context.Context, q wire.NetworkSheet) (wire.NetworkSheet, error) {
 	return wire.NetworkSheet{}, Sorted(c.keys.ConfirmSheet(ctx, []byte(q.AdminPassword), q.Words))
 }
 
-// Add makes this node an admin's. The key is made here and never leaves.
+// Add appoints a new admin on this node. The admin key is generated here and never leaves the node.
 func (c Council) Add(ctx context.Context, q wire.NewAdmin) (wire.Admin, error) {
 	a, err := c.add(ctx, q)
 	if err != nil {
@@ -79,16 +80,16 @@ func (c Council) Add(ctx context.Context, q wire.NewAdmin) (wire.Admin, error) {
 func (c Council) add(ctx context.Context, q wire.NewAdmin) (a home.Signer, err error) {
 	defer c.Home.Act()()
 	role, known := roles[cmp.Or(q.Role, "full")]
-	board, _ := c.Roster.Admin(c.Home.Key().Public())
+	nodeCert, _ := c.Roster.Admin(c.Home.Key().Public())
 	switch {
 	case !known:
 		return a, &chat.Plain{Text: "the role must be full, invite, policy or read", Is: chat.ErrInvalid}
-	case c.Home.IsAdmin() && !c.Roster.Removed(board) && !q.Replace:
+	case c.Home.IsAdmin() && !c.Roster.Removed(nodeCert) && !q.Replace:
 		return a, &chat.Plain{Text: "this node has an admin already; after a forgotten password, or for another role, give --replace and then remove the former one", Is: apierr.ErrConflict}
-	case board.Turn() == identity.MaxTurns:
+	case nodeCert.Turn() == identity.MaxTurns:
 		return a, &chat.Plain{Text: fmt.Sprintf("a node can get an admin key at most %d times; use another node", identity.MaxTurns), Is: chat.ErrState}
 	}
-	root, err := c.keys.root(q.Words)
+	root, err := c.keys.rootFromPhrase(q.Words)
 	if err == nil {
 		err = deeplink.CheckPassword([]byte(q.AdminPassword), c.Roster.Root().Name())
 	}
@@ -98,8 +99,8 @@ func (c Council) add(ctx context.Context, q wire.NewAdmin) (a home.Signer, err e
 	if err != nil {
 		return a, err
 	}
-	next := identity.Certificate{Key: c.Home.Key().Public(), Generation: identity.BoardGeneration(a.Key.Public(), board.Turn()+1)}
-	if role == identity.RoleAdmin || board.Renews() { // what it has renewed must stay genuine
+	next := identity.Certificate{Key: c.Home.Key().Public(), Generation: identity.BoardGeneration(a.Key.Public(), nodeCert.Turn()+1)}
+	if role == identity.RoleAdmin || nodeCert.Renews() { // certificates that the node has renewed must stay valid
 		next.Roles = identity.RoleIssue
 	}
 	ahead, err := Appoint(c.Roster.Root(), root, identity.Certificate{Key: a.Key.Public(), Roles: role, Generation: identity.Appointed}, next, c.Clock.Now())
@@ -107,7 +108,7 @@ func (c Council) add(ctx context.Context, q wire.NewAdmin) (a home.Signer, err e
 		return a, err
 	}
 	a.Cert = ahead.Admin[0]
-	objects, err := c.introduction(ahead)
+	objects, err := c.announceObjects(ahead)
 	if err == nil {
 		err = c.keys.install(ctx, []byte(q.AdminPassword), a, ahead)
 	}
@@ -117,9 +118,10 @@ func (c Council) add(ctx context.Context, q wire.NewAdmin) (a home.Signer, err e
 	return a, cmp.Or(c.LockAdmin(ctx), c.publish(objects...))
 }
 
-// introduction tells the network of a new admin. A board that renews certifies itself:
-// its hello then stands on the root's word, whatever a thief has revoked.
-func (c Council) introduction(ahead Ahead) ([]roster.Object, error) {
+// announceObjects returns the control objects that announce a new admin. If the admin's node
+// may renew, it also certifies itself. Its handshake certificate then depends on the root key
+// alone, whatever a stolen admin key has revoked.
+func (c Council) announceObjects(ahead Ahead) ([]roster.Object, error) {
 	objects := []roster.Object{roster.Certificate(ahead.Admin[:1]), roster.Certificate(ahead.Renewer[:1])}
 	hello, err := identity.ParseChain(c.Roster.Hello())
 	if err != nil || !ahead.Renewer[0].Renews() {
@@ -129,11 +131,12 @@ func (c Council) introduction(ahead Ahead) ([]roster.Object, error) {
 	return append(objects, own), err
 }
 
-// install puts an appointed admin's key into the folder.
+// install stores an appointed admin's key and pre-signed certificates in the data directory,
+// and clears the former admin's 2FA and tokens.
 func (k Keys) install(ctx context.Context, password []byte, a home.Signer, ahead Ahead) error {
 	raw, err := ahead.Encode()
 	if err == nil {
-		err = k.save(ctx, password, secrets{AdminSeed: a.Key.Seed(), Admin: a.Cert.Raw()})
+		err = k.save(ctx, password, keyFileContent{AdminSeed: a.Key.Seed(), Admin: a.Cert.Raw()})
 	}
 	if err == nil {
 		err = k.Home.Keep(aheadFile, raw)
@@ -144,5 +147,5 @@ func (k Keys) install(ctx context.Context, password []byte, a home.Signer, ahead
 	if err != nil {
 		return err
 	}
-	return k.noteRootless()
+	return k.markRootless()
 }

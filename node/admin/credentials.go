@@ -18,7 +18,7 @@ func (a *Accounts) Credentials(user identity.UserID) (out []credentials.Credenti
 	a.mu.Lock()
 	for _, c := range a.codes {
 		if c.user == user && time.Now().Before(c.expires) {
-			add(wire.Credential{ID: "code", Kind: wire.CredentialCode, Expires: wire.At(c.expires)}, func() error { a.take(c); return nil })
+			add(wire.Credential{ID: "code", Kind: wire.CredentialCode, Expires: wire.At(c.expires)}, func() error { a.removeCode(c); return nil })
 		}
 	}
 	a.mu.Unlock()
@@ -40,5 +40,5 @@ func (a *Accounts) Credentials(user identity.UserID) (out []credentials.Credenti
 	return out, nil
 }
 
-// FindUser returns the user whom a name or an id stands for.
+// FindUser returns the one user with the given name or id.
 func (a *Accounts) FindUser(who string) (identity.UserID, error) { return a.office.knownUser(who) }

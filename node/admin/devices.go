@@ -12,49 +12,52 @@ import (
 	"outrider/offline/roster"
 )
 
-// renewAhead is how long before its end a device is renewed.
-const renewAhead = 30 * 24 * time.Hour
+// deviceRenewAhead is how long before its expiry a device certificate is renewed.
+const deviceRenewAhead = 30 * 24 * time.Hour
 
-// Devices renews the devices of users with the user's own key, while a password has
-// it open.
+// Devices renews device certificates. They are signed with the user's own key, which is
+// available only while the user's password is being checked at login.
 //
-// Devices of users whose keys stay open are renewed too: for months, as those of an
-// archive's reader, or whose own certificate is renewed only after they logged in.
-// The user's key is there while the password is typed, so it signs ahead then. What
-// it has signed is in memory alone, and goes with the keys.
+// A device can also need renewal later in a session: the keys may stay unlocked for months, as
+// an archive user's do, or the user's own certificate may be renewed only after the login. So
+// Devices signs future certificates at login. It keeps them in memory only, and drops them when
+// the user's keys are locked.
 type Devices struct {
 	Deps
 	mu   sync.Mutex
 	next map[identity.UserID]signedAhead
 }
 
+// signedAhead holds the device certificates that were signed at a user's login.
 type signedAhead struct {
-	at    time.Time // when; the session opens a moment later
+	at    time.Time // time of signing; the session opens a moment later
 	certs []identity.Certificate
 }
 
 var _ chat.Renewer = (*Devices)(nil)
 
-// RenewDevice renews a device that ends within 30 days, and one that still
-// stands on a provisional certificate when the user has a final one. Where
-// that gains nothing, as for a user whose own certificate ends, it does not.
+// RenewDevice renews a device certificate that expires within 30 days, or that depends on a
+// provisional user certificate although the user now has a final one. It does nothing if the
+// new certificate would last no longer, as when the user's own certificate is about to expire.
 func (d *Devices) RenewDevice(ctx context.Context, user identity.UserID, password []byte, keys chat.Keys) (chat.Keys, error) {
 	if len(keys.Chain) == 0 || d.Clock.Suspect() {
 		return keys, nil
 	}
-	leaf, now, begin := keys.Chain.Leaf(), d.Clock.Now(), d.deviceBegin(keys.Chain.Leaf())
-	next := d.open(d.Roster.Root().ID(), user, keys, begin.Add(time.Minute), now) // after the one of now
+	leaf := keys.Chain.Leaf()
+	now := d.Clock.Now()
+	begin := d.deviceBegin(keys.Chain.Leaf())
+	next := d.signAhead(d.Roster.Root().ID(), user, keys, begin.Add(time.Minute), now) // they begin after the one issued below
 	parents := d.Roster.UserChain(user, keys.User.Public())
-	if parents == nil { // the device follows when the user is renewed: renewOpen
+	if parents == nil { // renewUnlocked renews the device once the user is renewed
 		if len(next) > 0 {
 			keys.Chain = append(identity.Chain{next[0]}, keys.Chain.Parents()...)
 		}
 		return keys, d.reportUser(user, keys.Chain.Parents())
 	}
 	end := home.DeviceEnd(now, parents.Leaf())
-	due := leaf.NotAfter.Before(now.Add(renewAhead)) || keys.Chain.Provisional() && !parents.Provisional()
+	due := leaf.NotAfter.Before(now.Add(deviceRenewAhead)) || keys.Chain.Provisional() && !parents.Provisional()
 	if !due || !end.After(leaf.NotAfter.Add(time.Hour)) {
-		if _, known := d.Roster.DeviceCertificate(leaf.DeviceID()); !known { // a clock that was ahead has expired it
+		if _, known := d.Roster.DeviceCertificate(leaf.DeviceID()); !known { // a fast clock has made the roster drop it as expired
 			return keys, d.publish(roster.Certificate(append(identity.Chain{leaf}, parents...)))
 		}
 		return keys, nil
@@ -66,7 +69,7 @@ func (d *Devices) RenewDevice(ctx context.Context, user identity.UserID, passwor
 		return keys, fmt.Errorf("admin: renew device: %w", err)
 	}
 	defer d.Home.Act()()
-	if now, err := d.Home.Accounts.OpenKeys(ctx, user, password); err != nil || now.KEK != keys.KEK {
+	if stored, err := d.Home.Accounts.OpenKeys(ctx, user, password); err != nil || stored.KEK != keys.KEK {
 		return keys, err // a new password was set meanwhile: the next login renews
 	}
 	fresh := keys
@@ -85,10 +88,10 @@ func (d *Devices) RenewDevice(ctx context.Context, user identity.UserID, passwor
 	return fresh, nil
 }
 
-// deviceBegin is when a device's next certificate begins. Of two the one that
-// begins later counts, in whole minutes; and one that begins in the future, since a
-// clock was ahead, would shut the device out until then. So each begins a minute
-// after the last one, whatever the clock shows.
+// deviceBegin returns the start of a device's next certificate: one minute after the start of
+// its last one, whatever the clock shows. Of two certificates the one that begins later wins,
+// in whole minutes, and one that a fast clock dated in the future would lock the device out
+// until then.
 func (d *Devices) deviceBegin(last identity.Certificate) time.Time {
 	if c, known := d.Roster.DeviceCertificate(last.DeviceID()); known && c.NotBefore.After(last.NotBefore) {
 		last = c
@@ -96,9 +99,9 @@ func (d *Devices) deviceBegin(last identity.Certificate) time.Time {
 	return last.NotBefore.Add(time.Minute)
 }
 
-// reportUser tells the network of a user whose certificate has ended and whom
-// nobody remembers, as after years without this program: the keystore still has
-// it. Whoever renews then hears of it.
+// reportUser publishes a user's expired certificate from the keystore if the roster no longer
+// knows the user, as after years without running. An admin's node then learns of the user and
+// can renew the certificate.
 func (d *Devices) reportUser(user identity.UserID, chain identity.Chain) error {
 	if _, known := d.Roster.User(user); known || d.Roster.Revoked(user) {
 		return nil
@@ -110,13 +113,14 @@ func (d *Devices) reportUser(user identity.UserID, chain identity.Chain) error {
 }
 
 const (
-	openingMost = 10 * time.Minute // what it takes a small board to open a session
-	// The certificates that are signed ahead reach for a year.
-	deviceStep  = home.DeviceLease - renewAhead
+	maxLoginTime = 10 * time.Minute // upper bound for opening a session on a slow machine
+	// The certificates that are signed in advance cover a year.
+	deviceStep  = home.DeviceLease - deviceRenewAhead
 	deviceSteps = 7
 )
 
-func (d *Devices) open(network identity.NetworkID, user identity.UserID, keys chat.Keys, begin, now time.Time) []identity.Certificate {
+// signAhead signs and remembers a user's future device certificates, and returns them.
+func (d *Devices) signAhead(network identity.NetworkID, user identity.UserID, keys chat.Keys, begin, now time.Time) []identity.Certificate {
 	next := signedAhead{at: now}
 	end := now.Add(home.DeviceLease)
 	for range deviceSteps {
@@ -137,14 +141,15 @@ func (d *Devices) open(network identity.NetworkID, user identity.UserID, keys ch
 	return next.certs
 }
 
-// now returns, for each user whose keys are open, the certificate whose time it
-// is, and forgets the others. Opening tells that somebody is just logging in.
-func (d *Devices) now(at time.Time) (out []identity.Certificate, opening bool) {
+// dueCertificates returns, for each unlocked user, the pre-signed certificate to use at the
+// given time. It forgets the certificates of locked users, unless their login may still be in
+// progress; opening reports that case.
+func (d *Devices) dueCertificates(at time.Time) (out []identity.Certificate, opening bool) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	for user, next := range d.next {
 		if !d.Unlocked(user) {
-			if at.Sub(next.at) > openingMost {
+			if at.Sub(next.at) > maxLoginTime {
 				delete(d.next, user)
 			} else {
 				opening = true
@@ -152,7 +157,7 @@ func (d *Devices) now(at time.Time) (out []identity.Certificate, opening bool) {
 			continue
 		}
 		for i, c := range next.certs {
-			if c.NotAfter.After(at.Add(renewAhead)) || i == len(next.certs)-1 {
+			if c.NotAfter.After(at.Add(deviceRenewAhead)) || i == len(next.certs)-1 {
 				out = append(out, c)
 				break
 			}
@@ -165,21 +170,21 @@ func (d *Devices) now(at time.Time) (out []identity.Certificate, opening bool) {
 // for keys that were opened without the password, so it leaves the keystore as it is.
 func (d *Devices) KeepRenewed(user identity.UserID, keys chat.Keys) {
 	if len(keys.Chain) > 0 && !d.Clock.Suspect() {
-		d.open(d.Roster.Root().ID(), user, keys, d.deviceBegin(keys.Chain.Leaf()), d.Clock.Now())
-		d.renewOpen()
+		d.signAhead(d.Roster.Root().ID(), user, keys, d.deviceBegin(keys.Chain.Leaf()), d.Clock.Now())
+		d.renewUnlocked()
 	}
 }
 
-// renewOpen renews the devices of users whose keys are open, if they end soon
-// or have ended. It tells whether to look again soon: somebody is logging in.
-func (d *Devices) renewOpen() (soon bool) {
+// renewUnlocked renews the devices of unlocked users if they expire soon or have expired. It
+// returns true if it should be called again soon, because a login is in progress.
+func (d *Devices) renewUnlocked() (soon bool) {
 	now := d.Clock.Now()
-	certs, soon := d.now(now)
+	certs, soon := d.dueCertificates(now)
 	for _, c := range certs {
 		known, ok := d.Roster.Device(c.DeviceID())
 		user, _ := d.Roster.User(c.UserID())
 		parents := d.Roster.UserChain(c.UserID(), user.Key)
-		lasts := ok && (known.Chain.Leaf().NotAfter.After(now.Add(renewAhead)) || !c.NotAfter.After(known.Chain.Leaf().NotAfter))
+		lasts := ok && (known.Chain.Leaf().NotAfter.After(now.Add(deviceRenewAhead)) || !c.NotAfter.After(known.Chain.Leaf().NotAfter))
 		if lasts || parents == nil || user.Key.ID() != c.Issuer {
 			continue
 		}

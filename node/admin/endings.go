@@ -9,23 +9,23 @@ import (
 	"outrider/offline/roster"
 )
 
-// Warned is how long before its end a certificate is shown that was not
-// renewed. By then it should have been renewed for a month.
+// Warned is how long before its expiry an unrenewed certificate is reported. By then its
+// renewal is a month overdue.
 const Warned = 30 * 24 * time.Hour
 
-// A Why says what keeps a certificate from renewing itself.
+// A Why is the reason that a certificate is not renewed automatically.
 type Why string
 
-// The reasons.
+// The values of Why.
 const (
-	WhyGuest     Why = "guest"      // ends on the day that was set
-	WhyConflict  Why = "conflict"   // its join link was used more than once: a person decides
-	WhyNoRenewer Why = "no_renewer" // no admin password was typed since boards can renew
-	WhyAway      Why = "away"       // the board that renews was not met lately, or waits for its clock
+	WhyGuest     Why = "guest"      // a guest's end date is fixed
+	WhyConflict  Why = "conflict"   // its join link was used more than once, so an admin must decide
+	WhyNoRenewer Why = "no_renewer" // no node may renew yet; entering the admin password enables one
+	WhyAway      Why = "away"       // the renewing node has not been met lately, or does not trust its clock
 	WhyLogin     Why = "login"      // the user has not logged in for two months
 )
 
-// An Ending is a certificate that ends soon or has ended.
+// An Ending describes a certificate that expires soon or has expired.
 type Ending struct {
 	Kind string // user, node, compliance, device
 	ID   string
@@ -34,14 +34,14 @@ type Ending struct {
 	Why  Why
 }
 
-// Troubles are the endings that should not be: all but guests, who end on the day
-// that was set, and devices, which their users renew.
+// Troubles returns the Endings that need an admin's attention. It leaves out guests, whose end
+// date is fixed, and devices, which their users renew.
 func Troubles(r *roster.Roster, now time.Time) []Ending {
 	return slices.DeleteFunc(Endings(r, now), func(e Ending) bool { return e.Why == WhyGuest || e.Why == WhyLogin })
 }
 
-// Endings lists what ends within Warned or has ended, and why it does not renew
-// itself, the first to end first.
+// Endings lists the certificates that expire within Warned or have expired, earliest first,
+// each with the reason that it was not renewed.
 func Endings(r *roster.Roster, now time.Time) (out []Ending) {
 	soon, renewers := now.Add(Warned), r.Renewers()
 	for _, p := range r.Places() {
@@ -59,7 +59,7 @@ func Endings(r *roster.Roster, now time.Time) (out []Ending) {
 		case len(renewers) == 0:
 			e.Why = WhyNoRenewer
 		}
-		if p.Ends.Before(soon) && !(p.Guest && p.Ends.Before(now)) { // a guest who has left is no news
+		if p.Ends.Before(soon) && !(p.Guest && p.Ends.Before(now)) { // an expired guest is not worth reporting
 			out = append(out, e)
 		}
 	}

@@ -30,8 +30,8 @@ func (a *Accounts) AcceptInvitation(ctx context.Context, q invitation.Request) (
 	case !q.NewKey:
 		return user, apierr.ErrNewKey
 	default:
-		var next *code
-		if next, err = a.nextByLink(j, user); err == nil {
+		var next *setupCode
+		if next, err = a.prepareRekeyByLink(j, user); err == nil {
 			err = next.redeem(ctx, []byte(q.Password))
 		}
 	}
@@ -43,7 +43,7 @@ func (a *Accounts) AcceptInvitation(ctx context.Context, q invitation.Request) (
 }
 
 // checkInvitation asks the roster whether it would accept a key certified by the invitation.
-// Anybody can make a link that names this network, so this comes before any change.
+// Anybody can make a link that names this network, so call it before changing anything.
 func (a *Accounts) checkInvitation(j deeplink.Join) error {
 	m, r := a.office.Home.Network(), a.office.Roster
 	if j.Network != m.ID {

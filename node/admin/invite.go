@@ -23,13 +23,14 @@ import (
 	"outrider/offline/typed"
 )
 
-// linkTTL is how long a join link is valid, if nobody says otherwise.
+// linkTTL is the default lifetime of a join link.
 const linkTTL = 7 * 24 * time.Hour
 
-// ErrLoopback means that a link would lead nowhere from another machine.
+// ErrLoopback means that this node has no address that another machine could reach, so a join
+// link would be useless.
 var ErrLoopback = errors.New("this node is reachable from this machine only, so a link to it would lead nowhere; name an address with --address, or set gossip.listen")
 
-// A UserRequest asks for a user.
+// A UserRequest describes a user to be added.
 type UserRequest struct {
 	Name          string
 	AdminPassword []byte
@@ -37,27 +38,27 @@ type UserRequest struct {
 	Addrs         []string      // for the link, best first; at most 3
 	Guest         bool
 
-	// User and Generation are set for a link that brings a user there is their
-	// next keys: after a forgotten password, or a lost node.
+	// User and Generation are set if the link gives an existing user new keys, after a
+	// forgotten password or a lost node.
 	User       identity.UserID
 	Generation uint32
 
-	// Roster tells which names are taken; without one every name is free.
+	// Roster is checked for names that are taken. If it is nil, every name is free.
 	Roster *roster.Roster
 }
 
-// A UserLink is what a new user's node is handed.
+// A UserLink is a join link with its password, to be given to the new user.
 type UserLink struct {
 	User     identity.UserID
 	Name     string
-	Frame    []byte // sealed join object; deeplink.Link makes the link
+	Frame    []byte // the encrypted join object; deeplink.Link formats it as a link
 	Password string // six words
 	Expires  time.Time
 	Addrs    []string
 }
 
-// CanInvite says why no user could be added on this folder, before anybody is
-// asked for a password.
+// CanInvite returns an error if no user can be added from this data directory. Call it before
+// prompting for a password.
 func (k Keys) CanInvite() error {
 	switch {
 	case k.Home.Network() == nil:
@@ -68,11 +69,14 @@ func (k Keys) CanInvite() error {
 	return nil
 }
 
-// AddUser does what the API asks for: it makes a user on this node, or a link for
-// another one. It completes q, whose User is set for one there is already.
+// AddUser creates a user on this node if u.Here is set, and otherwise issues a join link for
+// another node. It fills in q from u. The caller sets q.User for an existing user.
 func (k Keys) AddUser(ctx context.Context, c config.Config, u NewUser, q UserRequest) (AddedUser, error) {
 	k.Roster, u.Name = cmp.Or(k.Roster, q.Roster), typed.Name(u.Name)
-	q.Name, q.AdminPassword, q.TTL, q.Addrs = u.Name, u.AdminPassword, u.TTL, u.Addrs
+	q.Name = u.Name
+	q.AdminPassword = u.AdminPassword
+	q.TTL = u.TTL
+	q.Addrs = u.Addrs
 	for _, r := range u.Roles {
 		if r != "guest" {
 			return AddedUser{}, fmt.Errorf("admin: add user: role %q is not known; known is guest: %w", r, chat.ErrInvalid)
@@ -96,9 +100,9 @@ func (k Keys) AddUser(ctx context.Context, c config.Config, u NewUser, q UserReq
 	return out, nil
 }
 
-// linkAddrs completes the addresses for a link: the node's own where none is given,
-// and its port where one has none. It refuses those at which nobody can be reached.
-// Loopback is let through: a link for another node of this machine needs it.
+// linkAddrs returns the addresses to put in a join link. It defaults to the node's own
+// addresses and port, and refuses unspecified and multicast addresses. Loopback is allowed,
+// because a link for another node on this machine needs it.
 func linkAddrs(c config.Config, given []string) ([]string, error) {
 	if len(given) == 0 {
 		given = c.Reachable()
@@ -117,8 +121,7 @@ func linkAddrs(c config.Config, given []string) ([]string, error) {
 	return out, nil
 }
 
-// InviteUser issues a join link that lets another node enter the network with
-// the user on it.
+// InviteUser issues a join link with which a user and that user's node enter the network.
 func (k Keys) InviteUser(ctx context.Context, q UserRequest) (UserLink, error) {
 	defer k.Home.Act()()
 	m := k.Home.Network()
@@ -139,7 +142,7 @@ func (k Keys) InviteUser(ctx context.Context, q UserRequest) (UserLink, error) {
 		return UserLink{}, err
 	}
 	now := time.Now()
-	join, err := newTicket(m, a, q, now, wholeMinute(now.Add(ttl)))
+	join, err := newTicket(m, a, q, now, roundUpToMinute(now.Add(ttl)))
 	if err != nil {
 		return UserLink{}, err
 	}
@@ -153,8 +156,8 @@ func (k Keys) InviteUser(ctx context.Context, q UserRequest) (UserLink, error) {
 	return UserLink{User: q.User, Name: q.Name, Frame: frame, Password: words, Expires: join.Expiry, Addrs: q.Addrs}, nil
 }
 
-// sealTicket makes the frame of a link and its password. The user's name is in it if
-// there is room.
+// sealTicket encrypts join under a generated password, and returns the link's frame and the
+// password. The frame includes the user's name if there is room.
 func sealTicket(ctx context.Context, join *deeplink.Join, name string, by identity.PrivateKey, cost kdf.Params) (frame []byte, words string, err error) {
 	if len(name) <= deeplink.MaxUser {
 		join.User = name
@@ -174,6 +177,7 @@ func sealTicket(ctx context.Context, join *deeplink.Join, name string, by identi
 	return frame, words, err
 }
 
+// checkInvite validates a request for a join link, and returns the link's lifetime.
 func checkInvite(m *home.Membership, q UserRequest) (time.Duration, error) {
 	if m == nil {
 		return 0, fmt.Errorf("admin: add user: %w", home.ErrNoNetwork)
@@ -191,20 +195,20 @@ func checkInvite(m *home.Membership, q UserRequest) (time.Duration, error) {
 	return ttl, nil
 }
 
-// wholeMinute is the end of the minute that t is in: links count in minutes,
-// and none ends before its time.
-func wholeMinute(t time.Time) time.Time {
+// roundUpToMinute rounds t up, because links store whole minutes and must not expire early.
+func roundUpToMinute(t time.Time) time.Time {
 	return t.Add(time.Minute - 1).Truncate(time.Minute)
 }
 
-// newTicket makes a delegate that may certify one node and this user once.
+// newTicket returns the content of a join link. Its delegate key may certify one node and this
+// user, once.
 func newTicket(m *home.Membership, a home.Signer, q UserRequest, now, expiry time.Time) (deeplink.Join, error) {
 	key, err := identity.NewPrivateKey()
 	if err != nil {
 		return deeplink.Join{}, err
 	}
 	roles, end := identity.RoleUser|identity.RoleNode, expiry.Add(identity.ProvisionalGrace)
-	if q.Guest { // a guest ends with the link, whenever it is used
+	if q.Guest { // a guest's access ends with the link, whenever the link is used
 		roles |= identity.RoleGuest
 		expiry = guestEnd(now, expiry)
 		end = expiry
@@ -225,16 +229,16 @@ func newTicket(m *home.Membership, a home.Signer, q UserRequest, now, expiry tim
 	return j, errors.Join(err, err2)
 }
 
-// guestEnd is the day that was set for a guest, or the last that can be.
-func guestEnd(now, set time.Time) time.Time {
-	if last := now.Add(identity.GuestLease - Backdate).Truncate(time.Minute); last.Before(set) {
+// guestEnd returns the requested end of a guest's access, capped at the longest guest lease.
+func guestEnd(now, requested time.Time) time.Time {
+	if last := now.Add(identity.GuestLease - Backdate).Truncate(time.Minute); last.Before(requested) {
 		return last
 	}
-	return set
+	return requested
 }
 
-// HostUser issues a user whose keys lie on this node, certified by the admin
-// at once.
+// HostUser creates a user whose keys are stored on this node. The admin key certifies the user
+// at once, without a join link.
 func (k Keys) HostUser(ctx context.Context, q UserRequest, password []byte) (identity.UserID, error) {
 	defer k.Home.Act()()
 	m := k.Home.Network()
@@ -257,17 +261,22 @@ func (k Keys) HostUser(ctx context.Context, q UserRequest, password []byte) (ide
 	if err != nil {
 		return identity.UserID{}, err
 	}
-	u.Name, u.Password, u.Roster, u.NamedBy = q.Name, password, q.Roster, &a.Key
+	u.Name = q.Name
+	u.Password = password
+	u.Roster = q.Roster
+	u.NamedBy = &a.Key
 	return u.ID, k.Home.Host(ctx, u)
 }
 
-// certifyUser makes a key for a user and has the admin certify it.
+// certifyUser generates a user key and has the admin certify it, using c as the template.
 func certifyUser(network identity.NetworkID, by home.Signer, id identity.UserID, c identity.Certificate) (u home.NewUser, err error) {
 	key, err := identity.NewPrivateKey()
 	if err != nil {
 		return u, err
 	}
-	c.Class, c.Subject, c.Key = identity.ClassUser, id[:], key.Public()
+	c.Class = identity.ClassUser
+	c.Subject = id[:]
+	c.Key = key.Public()
 	cert, err := identity.Issue(network, by.Key, c)
 	return home.NewUser{ID: id, Key: key, Chain: identity.Chain{cert, by.Cert}}, err
 }

@@ -19,40 +19,42 @@ import (
 	"outrider/store/keep"
 )
 
-// Keys are what makes a node an admin's: the admin's key, and on the founder's node the
-// root key until its sheet is confirmed, sealed under the admin password in the folder.
+// Keys gives access to the admin key in a data directory, where it is encrypted under the admin
+// password. On the founder's node the same file holds the root key, until the recovery sheet is
+// confirmed.
 type Keys struct {
 	Home *home.Home
-	// Roster tells whether the admin was removed; nil: nobody does.
+	// Roster is used to refuse the key of a removed admin. It may be nil.
 	Roster *roster.Roster
-	// Opened is told of every opening; nil: nobody is.
+	// Opened is called each time the admin key is decrypted. It may be nil.
 	Opened func(home.Signer)
 }
 
-// Of returns the keys of a folder.
+// Of returns the admin keys of a data directory.
 func Of(h *home.Home) Keys { return Keys{Home: h} }
 
-// Names of their files in the folder.
+// The paths of the key files within the data directory.
 var (
 	keysFile  = filepath.Join("admin", "keys")
 	aheadFile = filepath.Join("admin", "ahead")
 )
 
-// Files are those that the folder keeps twice.
+// Files returns this package's files that the data directory stores in two copies.
 func Files() home.Files { return home.Files{aheadFile: checkAhead} }
 
-// secrets is what the password opens.
-type secrets struct {
-	RootSeed  [32]byte `cbor:"1,keyasint"` // zero when it is on the sheet alone
+// keyFileContent is the plaintext of the key file.
+type keyFileContent struct {
+	RootSeed  [32]byte `cbor:"1,keyasint"` // zero if the root key is only on the recovery sheet
 	AdminSeed [32]byte `cbor:"2,keyasint"`
 	Admin     []byte   `cbor:"3,keyasint"` // certificate
 }
 
-func (s secrets) hasRoot() bool { return s.RootSeed != [32]byte{} }
+func (s keyFileContent) hasRoot() bool { return s.RootSeed != [32]byte{} }
 
 var keysAAD = []byte("outrider/v1/admin-keys\x00")
 
-// CanCreate says why a network cannot be founded, whatever the password.
+// CanCreate returns an error if this node already belongs to a network. Call it before
+// prompting for a password.
 func (k Keys) CanCreate() error {
 	if m := k.Home.Network(); m != nil {
 		return fmt.Errorf("admin: create network: %w (%s)", home.ErrHasNetwork, m.Name)
@@ -60,8 +62,8 @@ func (k Keys) CanCreate() error {
 	return nil
 }
 
-// CreateNetwork founds a network with this node as its first. The root and
-// admin keys are sealed under password.
+// CreateNetwork creates a network with this node as its first member. The root key and the
+// admin key are encrypted under password.
 func (k Keys) CreateNetwork(ctx context.Context, name string, preset identity.Preset, password []byte) (*identity.RootRecord, error) {
 	defer k.Home.Act()()
 	if err := k.CanCreate(); err != nil {
@@ -89,7 +91,7 @@ func (k Keys) CreateNetwork(ctx context.Context, name string, preset identity.Pr
 	if err != nil {
 		return nil, err
 	}
-	s := secrets{RootSeed: rootKey.Seed(), AdminSeed: key.Seed(), Admin: cert.Raw()}
+	s := keyFileContent{RootSeed: rootKey.Seed(), AdminSeed: key.Seed(), Admin: cert.Raw()}
 	if err := k.save(ctx, password, s); err != nil {
 		return nil, err
 	}
@@ -103,7 +105,7 @@ func (k Keys) CreateNetwork(ctx context.Context, name string, preset identity.Pr
 	return root, err
 }
 
-// firstMember makes the founder's certificate and the first network secret.
+// firstMember issues the founding node's certificate and the first network secret.
 func firstMember(root *identity.RootRecord, by home.Signer, node identity.PublicKey, now time.Time) (m home.Membership, err error) {
 	self, err := identity.Issue(root.ID(), by.Key, identity.Certificate{
 		Class: identity.ClassNode, Key: node, NotBefore: now.Add(-Backdate), NotAfter: now.Add(roster.NodeLease),
@@ -125,7 +127,8 @@ func firstMember(root *identity.RootRecord, by home.Signer, node identity.Public
 	}, nil
 }
 
-func (k Keys) save(ctx context.Context, password []byte, s secrets) error {
+// save encrypts s under password and replaces the key file.
+func (k Keys) save(ctx context.Context, password []byte, s keyFileContent) error {
 	if err := warden.Typed(password); err != nil {
 		return err
 	}
@@ -145,7 +148,7 @@ func (k Keys) save(ctx context.Context, password []byte, s secrets) error {
 	return keep.Supersede(k.Home.Place(keysFile), sealed, k.Home.Shelf())
 }
 
-// Open opens the admin's key. The certificate is the one of today.
+// Open decrypts the admin key, and returns it with the certificate that is valid now.
 func (k Keys) Open(ctx context.Context, password []byte) (home.Signer, error) {
 	s, err := k.unseal(ctx, password)
 	if err != nil {
@@ -164,7 +167,7 @@ func (k Keys) Open(ctx context.Context, password []byte) (home.Signer, error) {
 		cert = c
 	}
 	a := home.Signer{Key: identity.PrivateKeyFromSeed(s.AdminSeed), Cert: cert}
-	if err := k.standing(a); err != nil {
+	if err := k.checkNotRemoved(a); err != nil {
 		return home.Signer{}, err
 	}
 	if k.Opened != nil {
@@ -173,7 +176,8 @@ func (k Keys) Open(ctx context.Context, password []byte) (home.Signer, error) {
 	return a, nil
 }
 
-func (k Keys) unseal(ctx context.Context, password []byte) (s secrets, err error) {
+// unseal reads and decrypts the key file. Package warden checks the password and 2FA.
+func (k Keys) unseal(ctx context.Context, password []byte) (s keyFileContent, err error) {
 	path := k.Home.Place(keysFile)
 	sealed, _, err := keep.Read(path, kdf.Check, k.Home.Shelf())
 	switch {
@@ -195,14 +199,14 @@ func (k Keys) unseal(ctx context.Context, password []byte) (s secrets, err error
 	return s, identity.Unmarshal(plain, &s)
 }
 
-// signAhead lets the root key sign the certificates of the years to come, and
-// the node's own key renew, unless that was done. Whoever typed the admin
-// password need not type it again for anybody to stay in the network.
-func (k Keys) signAhead(s secrets, now time.Time) (Ahead, error) {
+// signAhead has the root key sign the coming years' certificates for the admin key and the
+// node's renewal key, unless they exist. After that, keeping members in the network never needs
+// the admin password again.
+func (k Keys) signAhead(s keyFileContent, now time.Time) (Ahead, error) {
 	admin, node := identity.PrivateKeyFromSeed(s.AdminSeed).Public(), k.Home.Key().Public()
 	a, err := k.Ahead()
 	if !s.hasRoot() || err == nil && a.Lasts(admin, node, now) {
-		// What is damaged is done without: the first certificate lies with the key.
+		// A damaged file is not fatal: the admin's first certificate is in the key file.
 		return a, nil
 	}
 	root, err := identity.RootKeyFromSeed(s.RootSeed)
@@ -219,8 +223,8 @@ func (k Keys) signAhead(s secrets, now time.Time) (Ahead, error) {
 	return a, k.Home.Keep(aheadFile, raw)
 }
 
-// Ahead returns what was signed ahead; nothing on a node where no admin
-// password was typed.
+// Ahead returns the stored pre-signed certificates. It returns none on a node where the admin
+// password was never entered.
 func (k Keys) Ahead() (a Ahead, err error) {
 	raw, _, err := keep.Read(k.Home.Place(aheadFile), checkAhead, k.Home.Shelf())
 	if errors.Is(err, fs.ErrNotExist) {

@@ -20,25 +20,26 @@ type Losses struct {
 	Agreements func(context.Context) wire.Agreements
 }
 
-// A loss is what one revocation takes.
+// A loss is the plan of one revocation: the node, users and keys that it covers.
 type loss struct {
 	wire.LossReport
-	node  identity.NodeID // zero: none
+	node  identity.NodeID // zero if no node is revoked
 	users []identity.UserID
-	kept  identity.UserID // the node's user, if they stay
+	kept  identity.UserID // the node's user, if that user is not revoked
 	keys  roster.Keys
 }
 
-func (l *loss) take(k roster.Keys) {
+func (l *loss) addKeys(k roster.Keys) {
 	l.keys.Own = append(l.keys.Own, k.Own...)
-	for _, e := range k.Tickets { // a node and its user share one
+	for _, e := range k.Tickets { // a node and its user share a ticket
 		if !slices.ContainsFunc(l.keys.Tickets, func(o roster.Enrolment) bool { return o.Delegate.Key == e.Delegate.Key }) {
 			l.keys.Tickets = append(l.keys.Tickets, e)
 		}
 	}
 }
 
-// Revoke takes all that q names with one revocation and one new network secret, or nothing.
+// Revoke revokes everything that q names, with one revocation and one new network secret. If
+// any name is invalid, it revokes nothing.
 func (s Losses) Revoke(ctx context.Context, q wire.Loss) (wire.LossReport, error) {
 	l, err := s.Office.planLoss(q)
 	if err != nil {
@@ -58,7 +59,7 @@ func (s Losses) Revoke(ctx context.Context, q wire.Loss) (wire.LossReport, error
 func (o *Office) planLoss(q wire.Loss) (*loss, error) {
 	l := &loss{LossReport: wire.LossReport{Names: []string{}, Devices: []string{}}}
 	if q.Node != "" {
-		if err := o.loseNode(l, q.Node, q.KeepUser); err != nil {
+		if err := o.addLostNode(l, q.Node, q.KeepUser); err != nil {
 			return nil, err
 		}
 	}
@@ -67,10 +68,10 @@ func (o *Office) planLoss(q wire.Loss) (*loss, error) {
 		if err != nil {
 			return nil, fmt.Errorf("%.64q: %w", who, err)
 		}
-		o.loseUser(l, user)
+		o.addLostUser(l, user)
 	}
 	for _, id := range q.Devices {
-		if err := o.loseDevice(l, id); err != nil {
+		if err := o.addLostDevice(l, id); err != nil {
 			return nil, err
 		}
 	}
@@ -80,22 +81,22 @@ func (o *Office) planLoss(q wire.Loss) (*loss, error) {
 	return l, nil
 }
 
-func (o *Office) loseNode(l *loss, who string, keepUser bool) error {
-	found, keys, err := o.toRevoke(NewRevocation{Kind: RevokeNode, Who: who})
+func (o *Office) addLostNode(l *loss, who string, keepUser bool) error {
+	found, keys, err := o.findRevocationTarget(NewRevocation{Kind: RevokeNode, Who: who})
 	if err != nil {
 		return err
 	}
 	if l.node, err = identity.ParseNodeID(found.ID); err != nil {
 		return err
 	}
-	l.take(keys)
+	l.addKeys(keys)
 	node, _ := o.Roster.Node(l.node)
 	user, name := o.issuedFor(node)
 	l.Node, l.NodeID = cmp.Or(name, found.Name), found.ID
 	if keepUser {
 		l.kept = user
 	} else {
-		o.loseUser(l, user)
+		o.addLostUser(l, user)
 	}
 	return nil
 }
@@ -109,18 +110,19 @@ func (o *Office) issuedFor(n roster.Node) (user identity.UserID, name string) {
 	return identity.UserID(n.Subject), name
 }
 
-// loseUser skips a user who is revoked already.
-func (o *Office) loseUser(l *loss, user identity.UserID) {
+// addLostUser adds a user to l, unless the user is in l or already revoked.
+func (o *Office) addLostUser(l *loss, user identity.UserID) {
 	keys := o.Roster.UserKeys(user)
 	if len(keys.Own)+len(keys.Tickets) == 0 || slices.Contains(l.users, user) {
 		return
 	}
 	name, _ := o.Roster.Heard(user)
-	l.users, l.Names = append(l.users, user), append(l.Names, cmp.Or(name, user.String()))
-	l.take(keys)
+	l.users = append(l.users, user)
+	l.Names = append(l.Names, cmp.Or(name, user.String()))
+	l.addKeys(keys)
 }
 
-func (o *Office) loseDevice(l *loss, text string) error {
+func (o *Office) addLostDevice(l *loss, text string) error {
 	id, err := identity.ParseDeviceID(text)
 	d, ok := o.Roster.Device(id)
 	if err != nil || !ok {
@@ -129,7 +131,8 @@ func (o *Office) loseDevice(l *loss, text string) error {
 	if slices.Contains(l.users, d.User) || slices.Contains(l.keys.Own, d.Key) {
 		return nil
 	}
-	l.Devices, l.keys.Own = append(l.Devices, id.String()), append(l.keys.Own, d.Key)
+	l.Devices = append(l.Devices, id.String())
+	l.keys.Own = append(l.keys.Own, d.Key)
 	// Messages to a valid user without a device would wait for keys that never come.
 	if !slices.ContainsFunc(o.Roster.Devices(d.User), func(other roster.Device) bool { return !slices.Contains(l.keys.Own, other.Key) }) {
 		return &chat.Plain{Text: "that is the user's last device; revoke the user instead: outrider revoke user NAME", Is: chat.ErrState}

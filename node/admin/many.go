@@ -12,15 +12,15 @@ import (
 	"outrider/offline/roster"
 )
 
-// RevokeMany takes back all of a list by one revocation and one new network secret: nodes
-// keep few secrets, and one for each name would leave those behind that are away. A list with
-// a mistake changes nothing.
+// RevokeMany revokes a list of users or nodes with one revocation and one new network secret.
+// Nodes keep only a few secrets, so one secret for each name would cut off nodes that are away.
+// A list with a mistake changes nothing.
 func (o *Office) RevokeMany(ctx context.Context, q wire.AdminAct) (out wire.RevokedMany, err error) {
 	var all roster.Keys
 	out.Names = []string{}
 	seen := map[string]bool{}
 	for _, who := range q.Names {
-		one, keys, err := o.toRevoke(NewRevocation{Kind: q.Kind, Who: who})
+		one, keys, err := o.findRevocationTarget(NewRevocation{Kind: q.Kind, Who: who})
 		name := cmp.Or(one.Name, who)
 		if id, bad := identity.ParseUserID(one.ID); bad == nil && one.Name == "" { // invited, or revoked before
 			heard, _ := o.Roster.Heard(id)
@@ -32,8 +32,10 @@ func (o *Office) RevokeMany(ctx context.Context, q wire.AdminAct) (out wire.Revo
 		case err != nil:
 			return out, fmt.Errorf("%.64q: %w", who, err)
 		case !seen[one.ID]:
-			seen[one.ID], out.Names = true, append(out.Names, name)
-			all.Own, all.Tickets = append(all.Own, keys.Own...), append(all.Tickets, keys.Tickets...)
+			seen[one.ID] = true
+			out.Names = append(out.Names, name)
+			all.Own = append(all.Own, keys.Own...)
+			all.Tickets = append(all.Tickets, keys.Tickets...)
 		}
 	}
 	if q.DryRun || len(out.Names) == 0 {
@@ -56,7 +58,7 @@ func (o *Office) isRevoked(r Revoked) bool {
 	return err == nil && o.Roster.Met(id) && len(keys.Own)+len(keys.Tickets) == 0
 }
 
-// knownUser finds one user whom this node has heard of.
+// knownUser returns the one user with the given name or id that this node has heard of.
 func (o *Office) knownUser(who string) (out identity.UserID, err error) {
 	found, err := o.Roster.FindUser(who)
 	found = slices.DeleteFunc(found, func(id identity.UserID) bool { return !o.Roster.Met(id) })
@@ -69,7 +71,8 @@ func (o *Office) knownUser(who string) (out identity.UserID, err error) {
 	return found[0], nil
 }
 
-// SignOut has every node that hears of it end a user's credentials and close their keys.
+// SignOut publishes an order to sign a user out. Each node that receives it ends the user's
+// credentials and locks the user's keys.
 func (o *Office) SignOut(ctx context.Context, who string, password []byte) (out wire.SignedOut, err error) {
 	user, err := o.knownUser(who)
 	if err != nil {

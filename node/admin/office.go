@@ -16,58 +16,58 @@ import (
 	"outrider/offline/roster"
 )
 
-// ErrClockWrong means that the clock stands below what is certain: what it
-// would issue might be void.
+// ErrClockWrong means that the clock is behind a time that is known to have passed, so anything
+// issued now might be invalid.
 var ErrClockWrong = errors.New("this node's clock is behind a time that an admin has signed; set it, or if it is right run outrider clock confirm, then try again")
 
-// ErrLocked means that a decision needs the admin key, and neither its
-// password was given nor was it unlocked.
+// ErrLocked means that an action needs the admin key, but no password was given and the key is
+// not unlocked.
 var ErrLocked = errors.New("the admin password is needed")
 
-// A Clock tells the date, and whether it can be right.
+// A Clock gives the date, and reports whether it is known to be wrong.
 type Clock interface {
 	identity.Clock
-	Suspect() bool // below a time that is certain
+	Suspect() bool // reports whether the clock is behind a time that is known to have passed
 }
 
-// Deps is what the parts of this package need of a running node.
+// Deps holds what this package needs from a running node.
 type Deps struct {
 	Home     *home.Home
 	Roster   *roster.Roster
 	Clock    Clock
-	Elapsed  func() time.Duration // of this run, whatever the clock shows
+	Elapsed  func() time.Duration // monotonic time since the node started
 	Settings config.Config
 	Log      *slog.Logger
 
-	Published  func()                          // the folder has something for the mesh
-	NewSecret  func([]roster.Generation)       // a network secret was made
-	Admit      func()                          // who was turned away a moment ago may be admitted now
-	NameOfNode func(identity.NodeID) string    // as people know it
-	NameGiven  func(identity.NodeID) string    // by an admin, or empty; may be nil
-	Unlocked   func(user identity.UserID) bool // a user's keys are open
-	Pause      time.Duration                   // between two looks for work; 0: 5 seconds
+	Published  func()                          // called when the data directory has new objects for the mesh
+	NewSecret  func([]roster.Generation)       // called with each new network secret
+	Admit      func()                          // called after certifying, so that rejected peers are tried again
+	NameOfNode func(identity.NodeID) string    // returns a node's display name
+	NameGiven  func(identity.NodeID) string    // returns the name that an admin gave a node, or ""; may be nil
+	Unlocked   func(user identity.UserID) bool // reports whether a user's keys are unlocked
+	Pause      time.Duration                   // the short polling interval of Run; 0 means 5 seconds
 }
 
-// publish notes control objects in the folder and has them brought into the mesh.
+// publish stores control objects in the data directory, and signals that they are ready for the mesh.
 func (d Deps) publish(objects ...roster.Object) error {
 	err := d.Home.Publish(objects...)
 	d.Published()
 	return err
 }
 
-// An Office is where a running node with an admin's key decides: by command, or by
-// itself. It is safe for concurrent use.
+// An Office carries out admin actions on a running node, on command or automatically (see
+// [Office.Run]). It is safe for concurrent use.
 type Office struct {
 	Deps
 	Devices   *Devices
 	keys      Keys
 	certifier *Certifier
-	wake      chan struct{} // 1 deep: look for work now
+	wake      chan struct{} // capacity 1; wakes Run
 
-	secrets sync.Mutex // held while a network secret is made
+	rotating sync.Mutex // held while a network secret is generated
 
 	mu       sync.Mutex
-	unlocked *home.Signer // while the operator keeps the key open
+	unlocked *home.Signer // the admin key, from UnlockAdmin until LockAdmin
 }
 
 var _ Admin = (*Office)(nil)
@@ -93,8 +93,8 @@ func New(d Deps) *Office {
 	return o
 }
 
-// Key returns the admin key: unlocked with the password, or as it was left
-// unlocked.
+// Key returns the admin key. It decrypts the key with password, or, if password is empty,
+// returns the key that UnlockAdmin has kept in memory.
 func (o *Office) Key(ctx context.Context, password []byte) (home.Signer, error) {
 	if len(password) > 0 {
 		return o.keys.Open(ctx, password)
@@ -104,11 +104,11 @@ func (o *Office) Key(ctx context.Context, password []byte) (home.Signer, error) 
 	if o.unlocked == nil {
 		return home.Signer{}, fmt.Errorf("%w: %w", chat.ErrPassword, ErrLocked)
 	}
-	return *o.unlocked, o.keys.standing(*o.unlocked)
+	return *o.unlocked, o.keys.checkNotRemoved(*o.unlocked)
 }
 
-// UnlockAdmin keeps the admin key in memory, so that this node confirms and renews
-// by itself.
+// UnlockAdmin keeps the admin key in memory, so that this node confirms enrolments and renews
+// certificates with it automatically.
 func (o *Office) UnlockAdmin(ctx context.Context, password []byte) error {
 	a, err := o.keys.Open(ctx, password)
 	if err != nil {
@@ -132,8 +132,8 @@ func (o *Office) LockAdmin(context.Context) error {
 	return nil
 }
 
-// Renew does once what an unlocked node does by itself: it confirms every enrolment
-// without conflict and renews what ends soon or has ended.
+// Renew does once what an unlocked node does automatically: it confirms every enrolment that
+// has no conflict, and renews certificates that expire soon or have expired.
 func (o *Office) Renew(ctx context.Context, password []byte) (Admitted, error) {
 	a, err := o.KeyFor(ctx, password, identity.RoleIssue)
 	if err == nil && o.Clock.Suspect() {
@@ -146,23 +146,24 @@ func (o *Office) Renew(ctx context.Context, password []byte) (Admitted, error) {
 	return Admitted{Users: done.Users, Nodes: done.Nodes}, Sorted(err)
 }
 
-// Run confirms enrolments and renews certificates until ctx ends, when the roster
-// changes, and now and then: with the admin key while that is open, else with
-// the node's own.
+// Run confirms enrolments and renews certificates until ctx ends. It checks when the roster
+// changes, and periodically. It signs with the admin key while that is unlocked, and otherwise
+// with the node's own key.
 func (o *Office) Run(ctx context.Context) error {
 	for {
 		changed := o.Roster.Changed()
-		// Asked before the work: what becomes true meanwhile must not wait long.
+		// Check the clock before the work: if it becomes trusted meanwhile, the next round must
+		// follow soon.
 		soon := !o.Clock.Trusted()
-		soon = o.Devices.renewOpen() || soon
-		done, err := o.decide(ctx)
+		soon = o.Devices.renewUnlocked() || soon
+		done, err := o.certifyDue(ctx)
 		if err != nil {
 			o.Log.Warn("cannot confirm or renew certificates", "err", err)
 		} else if done != (Done{}) {
 			o.Log.Info("certificates issued", "users", done.Users, "nodes", done.Nodes)
 		}
 		if _, err := o.Key(ctx, nil); err != nil {
-			select { // nobody waits for it, and a thousand changes come at once
+			select { // no admin is waiting, so let a burst of roster changes accumulate
 			case <-ctx.Done():
 			case <-o.wake:
 				continue
@@ -172,21 +173,22 @@ func (o *Office) Run(ctx context.Context) error {
 		if done != (Done{}) {
 			o.Admit()
 		}
-		look := 10 * time.Minute
+		interval := 10 * time.Minute
 		if soon {
-			look = o.Pause
+			interval = o.Pause
 		}
 		select {
 		case <-ctx.Done():
 			return nil
 		case <-changed:
 		case <-o.wake:
-		case <-time.After(look):
+		case <-time.After(interval):
 		}
 	}
 }
 
-func (o *Office) decide(ctx context.Context) (Done, error) {
+// certifyDue does one round of Run's work.
+func (o *Office) certifyDue(ctx context.Context) (Done, error) {
 	if o.Clock.Suspect() || !o.Home.IsAdmin() {
 		return Done{}, nil
 	}
@@ -203,7 +205,8 @@ func (o *Office) decide(ctx context.Context) (Done, error) {
 	return o.certifier.Renew(o.Home.Key(), ahead)
 }
 
-// Endings tells whose certificates end and do not renew themselves.
+// Endings lists the certificates that expire soon or have expired, and are not being renewed
+// automatically.
 func (o *Office) Endings(context.Context) (out []Expiry, err error) {
 	for _, e := range Endings(o.Roster, o.Clock.Now()) {
 		out = append(out, Expiry{Kind: e.Kind, ID: e.ID, Name: e.Name, Ends: e.Ends, Why: string(e.Why)})
@@ -211,13 +214,13 @@ func (o *Office) Endings(context.Context) (out []Expiry, err error) {
 	return out, nil
 }
 
-// NetworkWarnings are what the operator must know of everybody's certificates, where
-// the admin's key lies. They take a look at every member, and at the disk.
+// NetworkWarnings returns warning codes about the certificates of all members, on an admin's
+// node only. It is costly: it examines every member and reads from disk.
 func (o *Office) NetworkWarnings() (codes []string) {
 	if !o.Home.IsAdmin() {
 		return nil
 	}
-	// Right after the start the roster has not heard of what the folder has.
+	// Right after the start, the roster has not yet learnt the certificates on disk.
 	if a, err := o.keys.Ahead(); err == nil && len(a.Renewer) == 0 && len(o.Roster.Renewers()) == 0 {
 		codes = append(codes, "renewal_off")
 	}
@@ -227,10 +230,10 @@ func (o *Office) NetworkWarnings() (codes []string) {
 	return codes
 }
 
-// Warnings tell of certificates of this node and its users that end within 30 days
-// and have not been renewed.
+// Warnings returns warning codes for certificates of this node and its users that expire within
+// 30 days and have not been renewed.
 func (o *Office) Warnings() (codes []string) {
-	soon := o.Clock.Now().Add(renewAhead)
+	soon := o.Clock.Now().Add(deviceRenewAhead)
 	if until, ok := o.Roster.OwnUntil(); ok && until.Before(soon) {
 		codes = append(codes, "node_ends")
 	}
@@ -251,24 +254,24 @@ func (o *Office) Warnings() (codes []string) {
 	return codes
 }
 
-// secretLife is how long a network secret is the newest. Gossip seals every packet
-// under a key of it, with a random nonce: NIST allows 2^32 of them (SP 800-38D, 8.3),
-// and 500 idle nodes on one LAN send so many in four months.
+// secretLife is the age at which the network secret is rotated. Gossip encrypts every packet
+// under a key derived from it, with a random nonce. NIST allows 2^32 such nonces (SP 800-38D,
+// 8.3), and 500 idle nodes on one LAN use that many in four months.
 const secretLife = 90 * 24 * time.Hour
 
-// refreshSecret starts the next generation of the network secret if the newest is
-// old or stale. It can only be done while somebody has opened the admin's key.
+// refreshSecret rotates the network secret if the newest one is old or stale. It needs the
+// admin key, so it runs only when that has been decrypted.
 func (o *Office) refreshSecret(a home.Signer) {
-	if !o.secrets.TryLock() {
-		return // the next one is being made
+	if !o.rotating.TryLock() {
+		return // another rotation is in progress
 	}
-	defer o.secrets.Unlock()
+	defer o.rotating.Unlock()
 	now := o.Clock.Now()
 	v, err := identity.ParseVoucher(o.Home.Network().Secrets[0].Voucher)
 	if err != nil || o.Clock.Suspect() || now.Sub(v.At) < secretLife && !o.Roster.SecretStale() || a.Cert.Roles&identity.RoleConfig == 0 {
-		return // one from a join link has no voucher until a neighbour brings it
+		return // a secret from a join link has no voucher until a neighbour supplies it
 	}
-	// Whoever has not heard what this admin has revoked must not pass it on.
+	// A node must not pass the secret on before it has this admin's revocations.
 	heard := roster.Object{Number: o.Roster.RevokedBy(a.Key.Public())}
 	next, err := o.Home.StartGeneration(a, heard, nil, o.Roster, now)
 	if err != nil {
@@ -278,7 +281,7 @@ func (o *Office) refreshSecret(a home.Signer) {
 	o.NewSecret([]roster.Generation{next})
 }
 
-// Sorted puts errors of this package into the classes that the API tells apart.
+// Sorted wraps an error of this package in the error class that selects its API response.
 func Sorted(err error) error {
 	switch {
 	case errors.Is(err, ErrLoopback):

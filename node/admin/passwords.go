@@ -12,19 +12,19 @@ import (
 	"outrider/offline/deeplink"
 )
 
-// ChangePassword is part of AccountService.
+// ChangePassword is part of [AccountService].
 func (a *Accounts) ChangePassword(ctx context.Context, user identity.UserID, old, password []byte) error {
 	defer a.office.Home.Act()()
 	keys, err := a.office.Home.Accounts.OpenKeys(ctx, user, old)
 	if err != nil {
 		return err
 	}
-	return a.lockKeys(ctx, user, keys, old, password)
+	return a.setPassword(ctx, user, keys, old, password)
 }
 
-// lockKeys puts a user's keys under a new password. old is nil where a sheet stands
-// for it. The caller holds Act.
-func (a *Accounts) lockKeys(ctx context.Context, user identity.UserID, keys chat.Keys, old, password []byte) error {
+// setPassword encrypts a user's keys under a new password. old is nil if the user gave a
+// recovery phrase instead. The caller holds the lock of Home.Act.
+func (a *Accounts) setPassword(ctx context.Context, user identity.UserID, keys chat.Keys, old, password []byte) error {
 	known, _ := a.office.Roster.User(user)
 	err := a.office.Home.Accounts.Lock(ctx, user, known.Name, keys, old, password)
 	if errors.Is(err, home.ErrLater) {
@@ -37,15 +37,15 @@ func (a *Accounts) lockKeys(ctx context.Context, user identity.UserID, keys chat
 	return err
 }
 
-// EndSheet is part of AccountService. The sheet still brings back the user's key,
-// on other nodes.
+// EndSheet is part of [AccountService]. The recovery phrase still restores the user's key on
+// other nodes.
 func (a *Accounts) EndSheet(_ context.Context, user identity.UserID) error {
 	defer a.office.Home.Act()()
 	return a.office.Home.Accounts.EndRecovery(user)
 }
 
-// RecoverySheet is part of AccountService. Beside the words, which hold the
-// user's key, it leaves a copy of the keystore here that the words open.
+// RecoverySheet is part of [AccountService]. The phrase encodes the user's key. The node also
+// stores a recovery copy of the keystore, which the phrase decrypts.
 func (a *Accounts) RecoverySheet(ctx context.Context, user identity.UserID, password []byte) (Sheet, error) {
 	h := a.office.Home
 	defer h.Act()()
@@ -64,9 +64,8 @@ func (a *Accounts) RecoverySheet(ctx context.Context, user identity.UserID, pass
 	return Sheet{User: user, Name: known.Name, NetworkName: h.Network().Name, Words: deeplink.SheetFrom(keys.User.Seed())}, nil
 }
 
-// Restore is part of AccountService: on the node the sheet was made on it brings
-// everything back; on another one the user's identity, without the messages
-// that are elsewhere.
+// Restore is part of [AccountService]. On the node where the recovery sheet was made, it
+// restores all keys and so the messages. On another node it restores only the user's identity.
 func (a *Accounts) Restore(ctx context.Context, words string, password []byte) (Restored, error) {
 	seed, err := deeplink.ReadSheet(words)
 	if err != nil {
@@ -75,7 +74,7 @@ func (a *Accounts) Restore(ctx context.Context, words string, password []byte) (
 	h, r := a.office.Home, a.office.Roster
 	if user, keys, ok := h.Accounts.Recover(seed); ok {
 		defer h.Act()()
-		return Restored{User: user, Content: true}, a.lockKeys(ctx, user, keys, nil, password)
+		return Restored{User: user, Content: true}, a.setPassword(ctx, user, keys, nil, password)
 	}
 	key := identity.PrivateKeyFromSeed(seed)
 	user, chain, ok := r.ByKey(key.Public())
@@ -83,7 +82,7 @@ func (a *Accounts) Restore(ctx context.Context, words string, password []byte) (
 		return Restored{}, apierr.ErrWords
 	}
 	if h.Hosts(user) {
-		return Restored{}, spentSheet{}
+		return Restored{}, spentSheetError{}
 	}
 	known, _ := r.User(user)
 	defer h.Act()()
@@ -94,17 +93,18 @@ func (a *Accounts) Restore(ctx context.Context, words string, password []byte) (
 	return Restored{User: user}, nil
 }
 
-// spentSheet is the error for a sheet whose copy of the keys was destroyed.
-type spentSheet struct{}
+// spentSheetError means that the recovery phrase is right, but its recovery copy on this node
+// was destroyed.
+type spentSheetError struct{}
 
-func (spentSheet) Error() string {
+func (spentSheetError) Error() string {
 	return "the recovery phrase is right, but it no longer decrypts anything on this node"
 }
 
-// Hint names the ways that are left.
-func (spentSheet) Hint() string {
+// Hint names the user's remaining options.
+func (spentSheetError) Hint() string {
 	return "use the password; if it is forgotten, outrider user code NAME on this node makes a new key"
 }
 
-// Is sorts it into its class.
-func (spentSheet) Is(err error) bool { return err == apierr.ErrConflict }
+// Is classifies the error as a conflict.
+func (spentSheetError) Is(err error) bool { return err == apierr.ErrConflict }

@@ -18,23 +18,23 @@ import (
 	"outrider/offline/typed"
 )
 
-// Remove takes an admin's say away for ever. What they decided stays in force as far as
-// this node has heard of it. After an interruption the same call finishes the work.
+// Remove permanently removes an admin. The admin's decisions stay in force, as far as this node
+// has received them. After an interruption, the same call finishes the work.
 func (c Council) Remove(ctx context.Context, q wire.AdminRemoval) (wire.RemovedAdmin, error) {
 	out, err := c.remove(ctx, q)
 	return out, Sorted(err)
 }
 
 func (c Council) remove(ctx context.Context, q wire.AdminRemoval) (out wire.RemovedAdmin, err error) {
-	gone, err := c.find(q.Who)
+	target, err := c.findAdmin(q.Who)
 	if err != nil {
 		return out, err
 	}
-	estate, out, err := c.sortOut(gone, q.Without)
+	estate, out, err := c.splitDecisions(target, q.Without)
 	if err != nil || q.DryRun {
 		return out, err
 	}
-	root, err := c.keys.root(q.Words)
+	root, err := c.keys.rootFromPhrase(q.Words)
 	if err != nil {
 		return out, err
 	}
@@ -42,40 +42,40 @@ func (c Council) remove(ctx context.Context, q wire.AdminRemoval) (out wire.Remo
 	switch {
 	case err != nil:
 		return out, err
-	case a.Cert.Key == gone.Cert.Key:
+	case a.Cert.Key == target.Cert.Key:
 		return out, &chat.Plain{Text: "that is the admin of this node; run the command on another full admin's node", Is: chat.ErrInvalid}
 	}
-	var boards []identity.PublicKey
+	var nodeKeys []identity.PublicKey
 	if !q.KeepNode {
-		for _, id := range gone.Boards {
-			boards = append(boards, id.PublicKey())
+		for _, id := range target.Boards {
+			nodeKeys = append(nodeKeys, id.PublicKey())
 		}
 	}
-	objects, err := c.Roster.Remove(root, estate, c.Clock.Now(), boards...)
+	objects, err := c.Roster.Remove(root, estate, c.Clock.Now(), nodeKeys...)
 	if err == nil {
 		err = c.publish(objects...)
 	}
 	if err == nil {
-		err = c.awaitRevoked(ctx, append(boards, gone.Cert.Key))
+		err = c.awaitRevoked(ctx, append(nodeKeys, target.Cert.Key))
 	}
 	if err != nil {
 		return out, err
 	}
 	out.Admin.Removed = true
-	out.Generation, err = c.takeOver(a, gone, estate)
+	out.Generation, err = c.takeOver(a, target, estate)
 	return out, err
 }
 
-// find returns the admin whom an id, a node's id or a name stands for: one who is not
-// removed, if there is such a one.
-func (c Council) find(who string) (roster.Admin, error) {
+// findAdmin returns the admin with the given id, node id or name. It prefers admins who are not
+// removed.
+func (c Council) findAdmin(who string) (roster.Admin, error) {
 	found := slices.DeleteFunc(c.Roster.Admins(), func(a roster.Admin) bool {
 		v := c.view(a)
 		named := func(id identity.NodeID) bool { return id.String() == who || id.Short() == who }
 		return who == "" || v.ID != who && !typed.SameName(v.Name, who) && !slices.ContainsFunc(a.Boards, named)
 	})
-	if standing := slices.DeleteFunc(slices.Clone(found), func(a roster.Admin) bool { return a.Removed }); len(standing) > 0 {
-		found = standing
+	if active := slices.DeleteFunc(slices.Clone(found), func(a roster.Admin) bool { return a.Removed }); len(active) > 0 {
+		found = active
 	}
 	switch len(found) {
 	case 0:
@@ -86,33 +86,35 @@ func (c Council) find(who string) (roster.Admin, error) {
 	return roster.Admin{}, &chat.Plain{Text: fmt.Sprintf("%d admins have that name, give the id (outrider admin list)", len(found)), Is: chat.ErrState}
 }
 
-// sortOut parts what an admin has decided into what is kept and what is not.
-func (c Council) sortOut(gone roster.Admin, without []string) (kept roster.Estate, out wire.RemovedAdmin, err error) {
-	const most = 256
-	if len(without) > most {
-		return kept, out, &chat.Plain{Text: fmt.Sprintf("at most %d things can be left out", most), Is: chat.ErrInvalid}
+// splitDecisions divides an admin's decisions into those that the removal keeps and those that
+// without names, which it drops.
+func (c Council) splitDecisions(target roster.Admin, without []string) (kept roster.Estate, out wire.RemovedAdmin, err error) {
+	const maxWithout = 256
+	if len(without) > maxWithout {
+		return kept, out, &chat.Plain{Text: fmt.Sprintf("at most %d things can be left out", maxWithout), Is: chat.ErrInvalid}
 	}
-	kept = c.Roster.Estate(gone.Cert)
-	out = wire.RemovedAdmin{Admin: c.view(gone), Kept: []wire.Decision{}, Dropped: []wire.Decision{}}
-	hit, listed := make([]bool, len(without)), map[wire.Decision]bool{}
+	kept = c.Roster.Estate(target.Cert)
+	out = wire.RemovedAdmin{Admin: c.view(target), Kept: []wire.Decision{}, Dropped: []wire.Decision{}}
+	matched, listed := make([]bool, len(without)), map[wire.Decision]bool{}
 	kept.Items = slices.DeleteFunc(kept.Items, func(it roster.Item) (drop bool) {
-		d := c.decision(it)
+		d := c.describeDecision(it)
 		for i, w := range without {
 			if w != "" && (w == d.ID || w == d.Kind || typed.SameName(w, d.Name)) {
-				hit[i], drop = true, true
+				matched[i], drop = true, true
 			}
 		}
 		if listed[d] || d.Kind == "" {
 			return drop
 		}
-		if listed[d] = true; drop {
+		listed[d] = true
+		if drop {
 			out.Dropped = append(out.Dropped, d)
 		} else {
 			out.Kept = append(out.Kept, d)
 		}
 		return drop
 	})
-	if at := slices.Index(hit, false); at >= 0 {
+	if at := slices.Index(matched, false); at >= 0 {
 		return kept, out, &chat.Plain{Text: fmt.Sprintf("that admin has decided nothing about number %d of what is to be left out; --dry-run lists what there is", at+1), Is: chat.ErrNotFound}
 	}
 	for _, list := range [][]wire.Decision{out.Kept, out.Dropped} {
@@ -123,8 +125,8 @@ func (c Council) sortOut(gone roster.Admin, without []string) (kept roster.Estat
 	return kept, out, nil
 }
 
-// decision tells an item in people's words. What is not worth a line has no kind.
-func (c Council) decision(it roster.Item) wire.Decision {
+// describeDecision converts an item for display. Kind is empty if the item is not worth listing.
+func (c Council) describeDecision(it roster.Item) wire.Decision {
 	d := wire.Decision{ID: it.User.String(), Name: it.Name}
 	if it.Node != (identity.NodeID{}) {
 		d.ID = it.Node.String()
@@ -147,16 +149,17 @@ func (c Council) decision(it roster.Item) wire.Decision {
 	return d
 }
 
-// takeOver signs anew what a removal keeps, revokes the admin as nodes of the first
-// version understand it, and starts a network secret that the admin is not handed.
-func (c Council) takeOver(a home.Signer, gone roster.Admin, e roster.Estate) (generation uint32, err error) {
-	c.secrets.Lock()
-	defer c.secrets.Unlock()
-	objects, err := c.signedAnew(a, gone, e)
+// takeOver re-signs with a the decisions that a removal keeps, revokes the removed admin in the
+// form that release 1 understands, and starts a network secret that the removed admin does not
+// receive.
+func (c Council) takeOver(a home.Signer, target roster.Admin, e roster.Estate) (generation uint32, err error) {
+	c.rotating.Lock()
+	defer c.rotating.Unlock()
+	objects, err := c.resignedObjects(a, target, e)
 	if err != nil {
 		return 0, err
 	}
-	for part := range slices.Chunk(objects, batch) {
+	for part := range slices.Chunk(objects, publishBatchSize) {
 		if err := c.publish(part...); err != nil {
 			return 0, err
 		}
@@ -175,11 +178,12 @@ func (c Council) takeOver(a home.Signer, gone roster.Admin, e roster.Estate) (ge
 	return next.Secret.Generation, nil
 }
 
-func (c Council) signedAnew(a home.Signer, gone roster.Admin, e roster.Estate) (objects []roster.Object, err error) {
+// resignedObjects returns the target's certificates, user names and policies, signed by a.
+func (c Council) resignedObjects(a home.Signer, target roster.Admin, e roster.Estate) (objects []roster.Object, err error) {
 	now, network := c.Clock.Now(), c.Roster.Root().ID()
 	for _, p := range c.Roster.Places() {
-		byBoard := slices.ContainsFunc(gone.Boards, func(id identity.NodeID) bool { return id.PublicKey().ID() == p.By })
-		if !byBoard && p.Origin[len(p.Origin)-1].Issuer != gone.Cert.Key.ID() || p.Conflict || p.Guest && !p.Cert.NotAfter.After(now) {
+		byTargetNode := slices.ContainsFunc(target.Boards, func(id identity.NodeID) bool { return id.PublicKey().ID() == p.By })
+		if !byTargetNode && p.Origin[len(p.Origin)-1].Issuer != target.Cert.Key.ID() || p.Conflict || p.Guest && !p.Cert.NotAfter.After(now) {
 			continue
 		}
 		o, err := c.certifier.Certify(a, p, now)
@@ -202,8 +206,8 @@ func (c Council) signedAnew(a home.Signer, gone roster.Admin, e roster.Estate) (
 		}
 	}
 	for _, o := range c.Roster.Configs() {
-		if o.Config.Issuer != gone.Cert.Key.ID() && o.Config.Sequence >= newest[o.Config.Scope].Sequence {
-			delete(newest, o.Config.Scope) // another admin has had the last word
+		if o.Config.Issuer != target.Cert.Key.ID() && o.Config.Sequence >= newest[o.Config.Scope].Sequence {
+			delete(newest, o.Config.Scope) // another admin has issued a version at least as new
 		}
 	}
 	for _, config := range newest {
@@ -211,7 +215,7 @@ func (c Council) signedAnew(a home.Signer, gone roster.Admin, e roster.Estate) (
 			config.NotBefore = now.Truncate(time.Minute)
 		}
 		if config, err = c.reissue(config, a, c.Home.Restored()); errors.Is(err, policy.ErrMalformed) {
-			continue // it is in force nowhere, or cannot be one version
+			continue // it is in force nowhere, or cannot be expressed as one version
 		} else if err != nil {
 			return nil, err
 		}
@@ -220,9 +224,9 @@ func (c Council) signedAnew(a home.Signer, gone roster.Admin, e roster.Estate) (
 	return objects, nil
 }
 
-// reissue signs, under the number of a removed admin's version, the policy that is in
-// force. A plain copy would replace a's own concurrent changes, and would give effect to an
-// archive user whom a limited admin has named.
+// reissue signs the policy that is in force, under the sequence number of the removed admin's
+// version. A plain copy of that version would replace a's own concurrent changes, and would
+// give effect to an archive user whom a limited admin has named.
 func (c Council) reissue(kept identity.SignedConfig, a home.Signer, restored time.Time) (identity.SignedConfig, error) {
 	var known []policy.Version
 	for _, o := range c.Roster.Configs() {

@@ -12,19 +12,18 @@ import (
 	"outrider/offline/roster"
 )
 
-// ErrRevokeSelf means that the node which holds the admin key was to be
-// revoked.
+// ErrRevokeSelf means that the admin tried to revoke the node that holds the admin key.
 var ErrRevokeSelf = errors.New("this is the node that holds the admin key; a revocation of it would leave the network without an admin")
 
-// ErrTicketTwice means that a ticket has been redeemed more than once, so that
-// nobody can say who else stands on it.
+// ErrTicketTwice means that a join link was used more than once, so it is unclear which of its
+// other users and nodes should survive the revocation.
 var ErrTicketTwice = errors.New("its join link was used more than once; decide with `outrider admit accept` or `outrider admit refuse` first")
 
-// Revoke takes back a user or a node for ever: the revocation goes to the
-// whole network before everything else, and a new network secret is made that
-// the revoked will never be handed. It returns once this node acts on it.
+// Revoke permanently revokes a user or a node. The revocation travels ahead of all other
+// traffic, and the network gets a new secret that the revoked party never receives. Revoke
+// returns once this node enforces the revocation.
 func (o *Office) Revoke(ctx context.Context, q NewRevocation) (Revoked, error) {
-	out, keys, err := o.toRevoke(q)
+	out, keys, err := o.findRevocationTarget(q)
 	if err != nil {
 		return out, err
 	}
@@ -36,9 +35,10 @@ func (o *Office) Revoke(ctx context.Context, q NewRevocation) (Revoked, error) {
 	return out, Sorted(err)
 }
 
-// RevokeForLink is Revoke with an open key. It also returns the control objects, the revocation last.
+// RevokeForLink is Revoke with a decrypted admin key, for making a config link. It also returns
+// the control objects, the revocation last.
 func (o *Office) RevokeForLink(ctx context.Context, q NewRevocation, a home.Signer) (out Revoked, objects []roster.Object, err error) {
-	out, keys, err := o.toRevoke(q)
+	out, keys, err := o.findRevocationTarget(q)
 	if err != nil {
 		return out, nil, err
 	}
@@ -46,8 +46,8 @@ func (o *Office) RevokeForLink(ctx context.Context, q NewRevocation, a home.Sign
 	return out, objects, Sorted(err)
 }
 
-// toRevoke finds who is meant, and what has to be revoked for it.
-func (o *Office) toRevoke(q NewRevocation) (out Revoked, k roster.Keys, err error) {
+// findRevocationTarget resolves the user or node that q names, and returns the keys to revoke.
+func (o *Office) findRevocationTarget(q NewRevocation) (out Revoked, k roster.Keys, err error) {
 	out.Kind = q.Kind
 	switch q.Kind {
 	case RevokeUser:
@@ -94,7 +94,7 @@ func (o *Office) findUser(who string) (id identity.UserID, err error) {
 	return list[0], nil
 }
 
-// findNode takes a node's id, or the name of the user it was issued for.
+// findNode resolves a node's id or name, or the name of the user it was issued for.
 func (o *Office) findNode(who string) (id identity.NodeID, err error) {
 	if id, err := identity.ParseNodeID(who); err == nil {
 		return id, nil
@@ -120,15 +120,15 @@ func (o *Office) findNode(who string) (id identity.NodeID, err error) {
 	return found[0], nil
 }
 
-// revokeKeys publishes the revocation with what has to go before it, and goes
-// over to a new network secret. All of that is in the state file at once, so
-// that a crash leaves it undone or to be finished at the next start.
+// revokeKeys publishes a revocation of k, preceded by the certificates that must survive it,
+// and rotates the network secret. All of this is one write of the state file, so after a crash
+// it is either not done at all or finished at the next start.
 func (o *Office) revokeKeys(ctx context.Context, a home.Signer, k roster.Keys) (generation uint32, err error) {
 	generation, _, err = o.publishRevocation(ctx, a, k)
 	return generation, err
 }
 
-// publishRevocation also returns what it has published, the revocation last.
+// publishRevocation is revokeKeys that also returns the published objects, the revocation last.
 func (o *Office) publishRevocation(ctx context.Context, a home.Signer, k roster.Keys) (generation uint32, objects []roster.Object, err error) {
 	if err := May(a, identity.RoleRevoke); err != nil {
 		return 0, nil, err
@@ -136,14 +136,14 @@ func (o *Office) publishRevocation(ctx context.Context, a home.Signer, k roster.
 	if slices.ContainsFunc(k.Own, func(key identity.PublicKey) bool { return o.Roster.Shielded(key, a.Cert) }) {
 		return 0, nil, &chat.Plain{Text: "that is an admin's node; removing it needs the network's recovery phrase: outrider admin remove", Is: chat.ErrRole}
 	}
-	o.secrets.Lock()
-	defer o.secrets.Unlock()
+	o.rotating.Lock()
+	defer o.rotating.Unlock()
 	now := o.Clock.Now()
-	before, gone, err := o.beforeRevocation(a, k)
+	before, revoked, err := o.prepareRevocation(a, k)
 	if err != nil {
 		return 0, nil, err
 	}
-	revocation, err := o.Roster.Revoke(a.Key, now, gone...)
+	revocation, err := o.Roster.Revoke(a.Key, now, revoked...)
 	if err != nil {
 		return 0, nil, err
 	}
@@ -153,56 +153,58 @@ func (o *Office) publishRevocation(ctx context.Context, a home.Signer, k roster.
 		return 0, nil, err
 	}
 	o.Published()
-	if err := o.awaitRevoked(ctx, gone); err != nil {
+	if err := o.awaitRevoked(ctx, revoked); err != nil {
 		return 0, nil, err
 	}
 	o.NewSecret([]roster.Generation{next})
 	return next.Secret.Generation, objects, nil
 }
 
-// beforeRevocation returns the final certificates of those who stand on the
-// same ticket as the revoked and are to stay, and the keys to revoke.
-func (o *Office) beforeRevocation(a home.Signer, k roster.Keys) (objects []roster.Object, gone []identity.PublicKey, err error) {
-	gone = k.Own
-	is := map[identity.PublicKey]bool{}
+// prepareRevocation returns the certificates to publish before the revocation, and the keys to
+// revoke. Users and nodes that depend on a revoked ticket or renewal key, but are not revoked
+// themselves, need new certificates.
+func (o *Office) prepareRevocation(a home.Signer, k roster.Keys) (objects []roster.Object, revoked []identity.PublicKey, err error) {
+	revoked = k.Own
+	isRevoked := map[identity.PublicKey]bool{}
 	for _, key := range k.Own {
-		is[key] = true
+		isRevoked[key] = true
 	}
-	if objects, err = o.reissued(a, is); err != nil {
+	if objects, err = o.reissueRenewals(a, isRevoked); err != nil {
 		return nil, nil, err
 	}
-	stay := func(list []identity.Certificate) (out []identity.Certificate) {
+	survivors := func(list []identity.Certificate) (out []identity.Certificate) {
 		for _, c := range list {
-			if !is[c.Key] {
+			if !isRevoked[c.Key] {
 				out = append(out, c)
 			}
 		}
 		return out
 	}
 	for _, e := range k.Tickets {
-		users, nodes := stay(e.Users), stay(e.Nodes)
+		users, nodes := survivors(e.Users), survivors(e.Nodes)
 		if len(users) > 1 || len(users) > 0 && len(nodes) > 0 {
 			return nil, nil, ErrTicketTwice
 		}
-		final, err := o.finals(a, e, users, nodes)
+		final, err := o.finalCertificates(a, e, users, nodes)
 		if err != nil {
 			return nil, nil, err
 		}
-		objects, gone = append(objects, final...), append(gone, e.Delegate.Key)
+		objects = append(objects, final...)
+		revoked = append(revoked, e.Delegate.Key)
 	}
-	return objects, gone, nil
+	return objects, revoked, nil
 }
 
-// reissued returns certificates by the admin for all that a key has renewed which
-// is to be revoked: to revoke it takes down what it has signed.
-func (o *Office) reissued(a home.Signer, gone map[identity.PublicKey]bool) (objects []roster.Object, err error) {
+// reissueRenewals has the admin reissue every certificate that one of the revoked keys has
+// renewed, because revoking a key invalidates all that it signed.
+func (o *Office) reissueRenewals(a home.Signer, revoked map[identity.PublicKey]bool) (objects []roster.Object, err error) {
 	now := o.Clock.Now()
-	for key := range gone {
+	for key := range revoked {
 		if by, ok := o.Roster.Admin(key); !ok || !by.Renews() {
 			continue
 		}
 		for _, p := range o.Roster.Places() {
-			if p.By != key.ID() || gone[p.Cert.Key] {
+			if p.By != key.ID() || revoked[p.Cert.Key] {
 				continue
 			}
 			x, err := o.certifier.Certify(a, p, now)
@@ -215,7 +217,7 @@ func (o *Office) reissued(a home.Signer, gone map[identity.PublicKey]bool) (obje
 	return objects, nil
 }
 
-// awaitRevoked waits until this node's own roster has taken the keys in.
+// awaitRevoked waits until this node's roster has all of keys as revoked.
 func (o *Office) awaitRevoked(ctx context.Context, keys []identity.PublicKey) error {
 	for {
 		changed := o.Roster.Changed()

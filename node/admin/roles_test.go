@@ -22,7 +22,7 @@ func TestInviterReplacesNoConfirmedKeys(t *testing.T) {
 	a.Cert.Key, a.Cert.Roles, a.Cert.Generation = key("inviter").Public(), identity.RoleIssue, identity.Appointed
 	cert, err := root.IssueAdmin(h.Network().ID, a.Cert)
 	must(t, 0, err)
-	must(t, 0, keys.save(t.Context(), []byte(adminPassword), secrets{AdminSeed: key("inviter").Seed(), Admin: cert.Raw()}))
+	must(t, 0, keys.save(t.Context(), []byte(adminPassword), keyFileContent{AdminSeed: key("inviter").Seed(), Admin: cert.Raw()}))
 
 	again := func(user identity.UserID) error {
 		_, err := keys.InviteUser(t.Context(), UserRequest{Name: carolName, User: user, Generation: 2, Addrs: bob.Addrs, AdminPassword: []byte(adminPassword)})
@@ -32,7 +32,7 @@ func TestInviterReplacesNoConfirmedKeys(t *testing.T) {
 	if err := again(bob.User); err != nil {
 		t.Errorf("another link for a user who has not joined: %v", err)
 	}
-	_, err = NewAccounts(at(t, h, rightClock{time.Now()}), Doors{}).byAdmin(t.Context(), NewCode{Name: aliceName, AdminPassword: []byte(adminPassword)})
+	_, err = NewAccounts(at(t, h, rightClock{time.Now()}), Doors{}).prepareByAdmin(t.Context(), NewCode{Name: aliceName, AdminPassword: []byte(adminPassword)})
 	wantError(t, err, chat.ErrRole)
 }
 

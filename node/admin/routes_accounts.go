@@ -11,31 +11,33 @@ import (
 	"outrider/node/internal/httpd"
 )
 
-// AccountService is what brings users to their keys on this node when they have no
-// password yet, or not any more. Errors wrap chat's, ErrCode or ErrNewKey.
+// AccountService gives users access to their keys on this node: it sets the first password with
+// a setup code, changes passwords, and recovers from a forgotten one. Its errors wrap those of
+// package chat, apierr.ErrCode or apierr.ErrNewKey.
 type AccountService interface {
-	// NewCode makes a one-time code for a user of this node.
+	// NewCode makes a one-time setup code for a user of this node.
 	NewCode(ctx context.Context, q NewCode) (Code, error)
-	// CheckCode tells whom a code is for. It spends nothing.
+	// CheckCode describes a setup code without using it up.
 	CheckCode(ctx context.Context, code string) (CodeInfo, error)
-	// Redeem spends a code: the user's keys are then under password. A code
-	// that makes a new key for a user who has one needs newKey; without it the
-	// error wraps ErrNewKey and the code is as good as before.
+	// Redeem uses up a setup code and encrypts the user's keys under password. If the code
+	// replaces an existing key, newKey must be true; otherwise the error wraps apierr.ErrNewKey
+	// and the code stays valid.
 	Redeem(ctx context.Context, code string, password []byte, newKey bool) (identity.UserID, error)
-	// ChangePassword puts a user's keys under another password, and what opens
-	// their messages under another key.
+	// ChangePassword encrypts a user's keys under a new password, and also replaces the key
+	// that protects the user's message keys.
 	ChangePassword(ctx context.Context, user identity.UserID, old, password []byte) error
-	// EndSheet destroys what lets a recovery sheet open the user's messages here.
+	// EndSheet destroys the recovery copy, so that the recovery phrase no longer decrypts the
+	// user's messages on this node.
 	EndSheet(ctx context.Context, user identity.UserID) error
-	// RecoverySheet returns the words that bring the user's keys back. It
-	// needs the password, since a session does not hold what is on the sheet.
+	// RecoverySheet returns the user's recovery phrase. It needs the password, because a
+	// session does not hold the key that the phrase encodes.
 	RecoverySheet(ctx context.Context, user identity.UserID, password []byte) (Sheet, error)
-	// Restore puts the keys that the words bring back under password.
+	// Restore recovers a user's keys from a recovery phrase, and encrypts them under password.
 	Restore(ctx context.Context, words string, password []byte) (Restored, error)
 }
 
-// NewCode asks for a code. The user is certified with the admin's keys of this
-// node, or by a join link.
+// NewCode is a request for a setup code. The user is certified by this node's admin key, or by
+// a join link if Link is set.
 type NewCode struct {
 	Name          string
 	AdminPassword []byte
@@ -44,27 +46,28 @@ type NewCode struct {
 	TTL           time.Duration
 }
 
-// A Code lets one person set a password, once.
+// A Code is a setup code, with which one user sets a password once.
 type Code struct {
 	Code    string
 	Name    string
 	NewKey  bool // the user has a key here, which the code replaces
 	Expires time.Time
-	// Of the page, with the code behind the #: for every machine, empty when no
-	// other one reaches it, and for a browser on this one, empty without plain HTTP.
+	// URL and LocalURL open the web app with the code in the fragment. URL is for other
+	// machines, and empty if none can reach this node. LocalURL is for a browser on this
+	// machine, and empty if plain HTTP is off.
 	URL, LocalURL string
 }
 
-// CodeInfo says what a code is good for.
+// CodeInfo describes the account that a setup code is for.
 type CodeInfo struct {
 	Name        string
 	NetworkName string
 	NewKey      bool
 	Expires     time.Time
-	Words       string // a password that could be taken
+	Words       string // a suggested password
 }
 
-// A Sheet is what a user prints and locks away.
+// A Sheet is a user's recovery sheet, to be printed and stored safely.
 type Sheet struct {
 	User        identity.UserID
 	Name        string
@@ -75,7 +78,7 @@ type Sheet struct {
 // Restored is the outcome of Restore.
 type Restored struct {
 	User    identity.UserID
-	Content bool // the messages that are here can be read again
+	Content bool // the user's messages on this node are readable again
 }
 
 // Limits of codes and passwords.
@@ -100,10 +103,10 @@ func AccountRoutes(a AccountService) (t httpd.Table) {
 
 type accountRoutes struct{ AccountService }
 
-// guess is an attempt at what has no name of its own: a stranger who guesses
-// delays nobody else.
-func (a accountRoutes) guess(r *httpd.Request, what string, guess func() error) error {
-	return r.Logins.Attempt(r, what+" from "+listen.Source(r.Request), "too many attempts", guess)
+// limitAttempts runs attempt under the login rate limit. The limit is kept for each kind of
+// secret and source address, so that an unauthenticated peer who guesses delays nobody else.
+func (a accountRoutes) limitAttempts(r *httpd.Request, what string, attempt func() error) error {
+	return r.Logins.Attempt(r, what+" from "+listen.Source(r.Request), "too many attempts", attempt)
 }
 
 // newCode is POST /v1/codes.
@@ -144,7 +147,7 @@ func (a accountRoutes) checkCode(w http.ResponseWriter, r *httpd.Request) error 
 		return httpd.BadRequest("code must have 1 to %d bytes", httpd.MaxCode)
 	}
 	var c CodeInfo
-	err := a.guess(r, "a code", func() (err error) { c, err = a.CheckCode(r.Context(), in.Code); return err })
+	err := a.limitAttempts(r, "a code", func() (err error) { c, err = a.CheckCode(r.Context(), in.Code); return err })
 	if err != nil {
 		return err
 	}
@@ -165,7 +168,7 @@ func (a accountRoutes) redeem(w http.ResponseWriter, r *httpd.Request) error {
 		return err
 	}
 	var user identity.UserID
-	err := a.guess(r, "a code", func() (err error) {
+	err := a.limitAttempts(r, "a code", func() (err error) {
 		user, err = a.Redeem(r.Context(), in.Code, []byte(in.Password), in.NewKey)
 		return err
 	})
@@ -190,7 +193,7 @@ func (a accountRoutes) changePassword(w http.ResponseWriter, r *httpd.Request) e
 	if err := httpd.CheckNewPassword(in.Password, r.Session.Name()); err != nil {
 		return err
 	}
-	err := a.guess(r, r.User.String(), func() error {
+	err := a.limitAttempts(r, r.User.String(), func() error {
 		return a.ChangePassword(r.Context(), r.User, []byte(in.Old), []byte(in.Password))
 	})
 	if err == nil && in.EndSheet {
@@ -214,7 +217,7 @@ func (a accountRoutes) sheet(w http.ResponseWriter, r *httpd.Request) error {
 		return httpd.BadRequest("password must have 1 to %d bytes", httpd.MaxPassword)
 	}
 	var sheet Sheet
-	err := a.guess(r, r.User.String(), func() (err error) {
+	err := a.limitAttempts(r, r.User.String(), func() (err error) {
 		sheet, err = a.RecoverySheet(r.Context(), r.User, []byte(in.Password))
 		return err
 	})
@@ -238,7 +241,7 @@ func (a accountRoutes) restore(w http.ResponseWriter, r *httpd.Request) error {
 		return err
 	}
 	var done Restored
-	err := a.guess(r, "a recovery sheet", func() (err error) {
+	err := a.limitAttempts(r, "a recovery sheet", func() (err error) {
 		done, err = a.Restore(r.Context(), in.Words, []byte(in.Password))
 		return err
 	})

@@ -8,7 +8,8 @@ import (
 	"outrider/node/internal/httpd"
 )
 
-// Admins is who may decide in the network, and the sheet that says so.
+// Admins is the service behind AdminRoutes: the list of admins, the network's recovery sheet,
+// and team links. [Council] implements it.
 type Admins interface {
 	List(ctx context.Context) (wire.Admins, error)
 	Add(ctx context.Context, q wire.NewAdmin) (wire.Admin, error)

@@ -10,30 +10,29 @@ import (
 	"outrider/node/internal/httpd"
 )
 
-// Admin is what the operator of a node with an admin key may decide. Calls
-// that need the key take its password, unless UnlockAdmin was called before.
+// Admin is the service that admits, renews and revokes members. [Office] implements it. Calls
+// that need the admin key take its password, unless UnlockAdmin was called before.
 type Admin interface {
-	// Revoke takes back a user or a node for ever.
+	// Revoke permanently revokes a user or a node.
 	Revoke(ctx context.Context, r NewRevocation) (Revoked, error)
-	// Enrolments lists the join links that are open or wait for a decision.
+	// Enrolments lists the join links that are unused or await a decision.
 	Enrolments(ctx context.Context) ([]Enrolment, error)
-	// Endings lists whose certificate ends soon or has ended and does not renew
-	// itself, the first to end first.
+	// Endings lists the certificates that expire soon or have expired, and are not being
+	// renewed automatically, earliest first.
 	Endings(ctx context.Context) ([]Expiry, error)
-	// Accept confirms an enrolment; its link is of no use afterwards.
+	// Accept confirms an enrolment. Its join link cannot be used afterwards.
 	Accept(ctx context.Context, a Acceptance) (Admitted, error)
 	// Refuse revokes a link and everything that was made with it.
 	Refuse(ctx context.Context, who string, adminPassword []byte) (Revoked, error)
-	// Renew issues anew what ends soon, and confirms what waits without
-	// conflict.
+	// Renew renews certificates that expire soon, and confirms enrolments that have no conflict.
 	Renew(ctx context.Context, adminPassword []byte) (Admitted, error)
-	// UnlockAdmin keeps the admin key in memory until LockAdmin or the node's end: what
-	// Renew does is then done by itself.
+	// UnlockAdmin keeps the admin key in memory until LockAdmin is called or the node stops.
+	// Meanwhile the node does Renew's work automatically.
 	UnlockAdmin(ctx context.Context, adminPassword []byte) error
 	LockAdmin(ctx context.Context) error
 }
 
-// What can be revoked.
+// The values of NewRevocation.Kind.
 const (
 	RevokeUser = "user"
 	RevokeNode = "node"
@@ -48,17 +47,20 @@ type NewRevocation struct {
 
 // Results that the API returns unchanged.
 type (
-	Revoked  = wire.Revoked
+	// Revoked describes a revoked user or node, and the new secret's generation.
+	Revoked = wire.Revoked
+	// Enrolled is a user key or a node that was made with a join link.
 	Enrolled = wire.Enrolled
+	// Admitted counts the users and nodes that were certified.
 	Admitted = wire.Admitted
 )
 
-// An Enrolment is a join link and who used it.
+// An Enrolment is a join link with the user keys and nodes that were made with it.
 type Enrolment struct {
 	Subject string // the user's id, or the ticket's
 	Name    string
 	State   string    // EnrolmentUnused, EnrolmentWaiting or EnrolmentConflict
-	Ends    time.Time // when what was made with it ends unless it is confirmed
+	Ends    time.Time // when the provisional certificates expire, unless they are confirmed
 	Users   []Enrolled
 	Nodes   []Enrolled
 }
@@ -70,8 +72,8 @@ const (
 	EnrolmentConflict = "conflict" // used more than once: the users neither send nor receive
 )
 
-// An Expiry is a certificate that ends soon, or has ended, and why it does not
-// renew itself.
+// An Expiry describes a certificate that expires soon or has expired, and why it is not renewed
+// automatically.
 type Expiry struct {
 	Kind string // user, node, compliance, device
 	ID   string // the user's, or the node's
@@ -80,7 +82,7 @@ type Expiry struct {
 	Why  string // guest, conflict, no_renewer, away, login
 }
 
-// endingHints are the reasons in words: what keeps it, and what to do.
+// endingHints explains each value of Why to the admin, with the remedy.
 var endingHints = map[string]string{
 	"guest":      "a guest ends on the day that was set; a new link brings them back (outrider user add NAME --again --guest)",
 	"conflict":   "the join link was used more than once: outrider admit accept, with the key and node of the right one",
@@ -89,7 +91,8 @@ var endingHints = map[string]string{
 	"login":      "the user has not logged in for two months; the next login renews it",
 }
 
-// Acceptance confirms an enrolment. UserKey and Node choose in a conflict.
+// An Acceptance is a request to confirm an enrolment. In a conflict, UserKey and Node select
+// the genuine ones.
 type Acceptance struct {
 	Who           string // name or id of the user
 	UserKey       string
@@ -109,11 +112,12 @@ func (a adminRoutes) add(t *httpd.Table) {
 	t.Handle("POST /v1/network/admin/lock", httpd.Operator, a.lock)
 }
 
-// maxWho bounds a name or an id.
+// maxWho is the longest name or id in a request, in bytes.
 const maxWho = 256
 
-// readAdmin reads a body. needWho says that it must name somebody.
-func readAdmin(r *httpd.Request, needWho bool) (in wire.AdminCall, err error) {
+// readAdminCall decodes and validates a request body. If needWho is true, the body must name a
+// user or node.
+func readAdminCall(r *httpd.Request, needWho bool) (in wire.AdminCall, err error) {
 	if err := r.Decode(&in); err != nil {
 		return in, err
 	}
@@ -127,7 +131,7 @@ func readAdmin(r *httpd.Request, needWho bool) (in wire.AdminCall, err error) {
 }
 
 func (a adminRoutes) revoke(w http.ResponseWriter, r *httpd.Request) error {
-	in, err := readAdmin(r, true)
+	in, err := readAdminCall(r, true)
 	if err != nil {
 		return err
 	}
@@ -165,7 +169,7 @@ func (a adminRoutes) enrolments(w http.ResponseWriter, r *httpd.Request) error {
 }
 
 func (a adminRoutes) accept(w http.ResponseWriter, r *httpd.Request) error {
-	in, err := readAdmin(r, true)
+	in, err := readAdminCall(r, true)
 	if err != nil {
 		return err
 	}
@@ -183,7 +187,7 @@ func (a adminRoutes) accept(w http.ResponseWriter, r *httpd.Request) error {
 }
 
 func (a adminRoutes) refuse(w http.ResponseWriter, r *httpd.Request) error {
-	in, err := readAdmin(r, true)
+	in, err := readAdminCall(r, true)
 	if err != nil {
 		return err
 	}
@@ -196,7 +200,7 @@ func (a adminRoutes) refuse(w http.ResponseWriter, r *httpd.Request) error {
 }
 
 func (a adminRoutes) renew(w http.ResponseWriter, r *httpd.Request) error {
-	in, err := readAdmin(r, false)
+	in, err := readAdminCall(r, false)
 	if err != nil {
 		return err
 	}
@@ -209,7 +213,7 @@ func (a adminRoutes) renew(w http.ResponseWriter, r *httpd.Request) error {
 }
 
 func (a adminRoutes) unlock(w http.ResponseWriter, r *httpd.Request) error {
-	in, err := readAdmin(r, false)
+	in, err := readAdminCall(r, false)
 	if err != nil {
 		return err
 	}
@@ -221,7 +225,7 @@ func (a adminRoutes) unlock(w http.ResponseWriter, r *httpd.Request) error {
 }
 
 func (a adminRoutes) lock(w http.ResponseWriter, r *httpd.Request) error {
-	if _, err := readAdmin(r, false); err != nil {
+	if _, err := readAdminCall(r, false); err != nil {
 		return err
 	}
 	if err := a.admin.LockAdmin(r.Context()); err != nil {
@@ -231,7 +235,7 @@ func (a adminRoutes) lock(w http.ResponseWriter, r *httpd.Request) error {
 	return nil
 }
 
-// maxLost is how many users and devices one request names.
+// maxLost is the most users and devices that one request may name.
 const maxLost = 256
 
 // LossRoutes returns the routes for revoking a lost node, users and devices.

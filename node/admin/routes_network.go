@@ -11,10 +11,11 @@ import (
 	"outrider/offline/typed"
 )
 
-// Provision is what the operator may do to the network and its users.
+// Provision is the service behind NetworkRoutes: it describes the network, adds users and
+// applies join links.
 type Provision interface {
-	// Network describes the network this node belongs to; ErrNoNetwork
-	// before there is one.
+	// Network describes the network that this node belongs to. It returns ErrNoNetwork if there
+	// is none yet.
 	Network(ctx context.Context) (Network, error)
 	AddUser(ctx context.Context, u NewUser) (AddedUser, error)
 	// Join applies a join link on this node.
@@ -31,14 +32,14 @@ type Network struct {
 	Admin       bool   // this node holds an admin key
 }
 
-// NewUser asks for a user. With Here the user's keys are made on this node,
-// under Password; otherwise a join link for another node is issued.
+// NewUser is a request to add a user. With Here, the user's keys are generated on this node and
+// encrypted under Password. Otherwise a join link for another node is issued.
 type NewUser struct {
 	Name          string
 	TTL           time.Duration // of the join link; 0: 7 days
 	Roles         []string
 	Here          bool
-	Again         bool // a link that brings a user there is their next keys
+	Again         bool // issue a link that gives an existing user new keys
 	Password      []byte
 	AdminPassword []byte
 	Addrs         []string // to put into the link, best first; none: the node's own
@@ -50,12 +51,12 @@ type AddedUser struct {
 	Name     string
 	Link     string // outrider://c/#…
 	PageLink string // https://<node>:7443/c/#…
-	Password string // of the link, to be told apart from it
+	Password string // of the link; send it by another channel than the link
 	Expires  time.Time
 	Addrs    []string // reachable addresses inside the link
 }
 
-// NewJoin asks to apply a join link: the link's user will live on this node,
+// NewJoin is a request to apply a join link. The link's user gets keys on this node, encrypted
 // under UserPassword.
 type NewJoin struct {
 	Link         string
@@ -70,7 +71,7 @@ type Joined struct {
 	User        identity.UserID
 	Name        string
 	Reached     bool   // a node of the network has answered already
-	Hint        string // what to look at when none has
+	Hint        string // what to check if none has
 }
 
 // NetworkRoutes returns the routes for the network and its users.
@@ -96,7 +97,7 @@ func (n networkRoutes) network(w http.ResponseWriter, r *httpd.Request) error {
 }
 
 const (
-	// MinLinkTTL and MaxLinkTTL bound how long a join link is good for.
+	// MinLinkTTL and MaxLinkTTL bound the lifetime of a join link.
 	MinLinkTTL = time.Minute
 	MaxLinkTTL = 30 * 24 * time.Hour
 	maxRoles   = 8
@@ -151,7 +152,11 @@ func addedView(a AddedUser) wire.AddedUser {
 		out.UserID = a.User.String()
 	}
 	if a.Link != "" {
-		out.Link, out.PageLink, out.Password, out.Expires, out.Addrs = a.Link, &a.PageLink, &a.Password, wire.At(a.Expires), httpd.OrEmpty(a.Addrs)
+		out.Link = a.Link
+		out.PageLink = &a.PageLink
+		out.Password = &a.Password
+		out.Expires = wire.At(a.Expires)
+		out.Addrs = httpd.OrEmpty(a.Addrs)
 	}
 	return out
 }
@@ -193,7 +198,7 @@ func BatchRoutes(invite func(context.Context, wire.NewUsers) (wire.AddedUsers, e
 		if err := checkBatch(in); err != nil {
 			return err
 		}
-		// The response is the only copy of the links, however long a slow board takes.
+		// The response is the only copy of the links, so it must not time out on a slow machine.
 		rc := http.NewResponseController(w)
 		_ = rc.SetWriteDeadline(time.Time{})
 		out, err := invite(r.Context(), in)
@@ -206,7 +211,7 @@ func BatchRoutes(invite func(context.Context, wire.NewUsers) (wire.AddedUsers, e
 	return t
 }
 
-// checkBatch also normalises the names.
+// checkBatch validates a request to invite several people, and normalises their names in place.
 func checkBatch(in wire.NewUsers) error {
 	switch {
 	case len(in.People) == 0 || len(in.People) > wire.MaxNewUsers:

@@ -16,27 +16,31 @@ import (
 	"outrider/store/keep"
 )
 
-// rootlessFile is there when the sealed keys hold no root key: doctor has no password.
+// rootlessFile exists if the key file holds no root key. The doctor needs this marker because
+// it has no password to decrypt the key file.
 var rootlessFile = filepath.Join("admin", "rootless")
 
-// ErrRootGone means that the sheet cannot be shown here.
+// ErrRootGone means that the recovery phrase cannot be shown, because the root key is not on
+// this node.
 var ErrRootGone = &chat.Plain{Text: "the root key is not on this node: it is only on the network's recovery sheet. Copy that sheet to have another", Is: chat.ErrState}
 
-// RootHere reports whether the root key lies in a node's folder.
+// RootHere reports whether the data directory dir holds the root key.
 func RootHere(dir string) bool {
 	return keep.Exists(filepath.Join(dir, keysFile)) && !keep.Exists(filepath.Join(dir, rootlessFile))
 }
 
-func (k Keys) noteRootless() error {
+// markRootless records that the key file no longer holds the root key.
+func (k Keys) markRootless() error {
 	if err := keep.Finish(k.Home.Place(keysFile)); err != nil { // a crash may have left the former file
 		return err
 	}
 	return k.Home.Keep(rootlessFile, []byte("the root key is on the network's sheet\n"))
 }
 
-// Sheet returns the root key as 24 words, while it lies here.
+// Sheet returns the root key as a 24-word recovery phrase, or ErrRootGone if the key is not on
+// this node.
 func (k Keys) Sheet(ctx context.Context, password []byte) (string, error) {
-	if err := warden.Typed(password); err != nil { // a page that was left open does not show it
+	if err := warden.Typed(password); err != nil { // an admin session that was left open must not reveal it
 		return "", err
 	}
 	defer k.Home.Act()()
@@ -45,16 +49,16 @@ func (k Keys) Sheet(ctx context.Context, password []byte) (string, error) {
 		return "", err
 	}
 	if !s.hasRoot() {
-		return "", errors.Join(ErrRootGone, k.noteRootless())
+		return "", errors.Join(ErrRootGone, k.markRootless())
 	}
 	return deeplink.SheetFrom(s.RootSeed), nil
 }
 
-// ConfirmSheet erases the root key from this node, if the words are the network's. Where
-// it is gone already this only checks them.
+// ConfirmSheet erases the root key from this node if words are the network's recovery phrase.
+// If the key is already erased, it only checks the phrase.
 func (k Keys) ConfirmSheet(ctx context.Context, password []byte, words string) error {
 	defer k.Home.Act()()
-	if _, err := k.root(words); err != nil {
+	if _, err := k.rootFromPhrase(words); err != nil {
 		return err
 	}
 	s, err := k.unseal(ctx, password)
@@ -62,7 +66,7 @@ func (k Keys) ConfirmSheet(ctx context.Context, password []byte, words string) e
 		return err
 	}
 	if s.hasRoot() {
-		if _, err := k.signAhead(s, time.Now()); err != nil { // the last time that it can be done
+		if _, err := k.signAhead(s, time.Now()); err != nil { // the last chance to use the root key
 			return err
 		}
 		s.RootSeed = [32]byte{}
@@ -70,11 +74,11 @@ func (k Keys) ConfirmSheet(ctx context.Context, password []byte, words string) e
 			return err
 		}
 	}
-	return k.noteRootless()
+	return k.markRootless()
 }
 
-// root returns the key that the words are, if it is this network's.
-func (k Keys) root(words string) (key identity.RootKey, err error) {
+// rootFromPhrase returns the root key that a recovery phrase encodes, if it is this network's.
+func (k Keys) rootFromPhrase(words string) (key identity.RootKey, err error) {
 	m := k.Home.Network()
 	if m == nil {
 		return key, fmt.Errorf("admin: %w", home.ErrNoNetwork)

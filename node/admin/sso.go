@@ -27,6 +27,7 @@ func (o *Office) NeedsAccount(ctx context.Context, p sso.Person) (bool, error) {
 	return true, err
 }
 
+// issuerFor returns the unlocked admin key, if an account may be created for p.
 func (o *Office) issuerFor(ctx context.Context, p sso.Person) (home.Signer, error) {
 	a, err := o.KeyFor(ctx, nil, identity.RoleIssue)
 	switch {
@@ -51,7 +52,10 @@ func (o *Office) Enrol(ctx context.Context, p sso.Person, password []byte) error
 	if err != nil {
 		return err
 	}
-	u.Name, u.Password, u.Roster, u.NamedBy = typed.Name(p.Name), password, o.Roster, &a.Key
+	u.Name = typed.Name(p.Name)
+	u.Password = password
+	u.Roster = o.Roster
+	u.NamedBy = &a.Key
 	done := o.Home.Act()
 	err = o.Home.Host(ctx, u)
 	done()

@@ -12,9 +12,9 @@ import (
 	"outrider/offline/roster"
 )
 
-// Suspend suspends or resumes users on every node. A list with a mistake changes nothing.
-// It signs even what seems to hold already: another admin's order may be on its way, and
-// resuming also ends a lockout, which only the user's node knows of.
+// Suspend suspends or resumes users on every node. A list with a mistake changes nothing. It
+// signs an order even for a user who seems to be in that state already: another admin's order
+// may be on its way, and resuming also ends a lockout, which only the user's node knows of.
 func (o *Office) Suspend(ctx context.Context, q wire.Suspension, suspended bool) (out wire.Suspended, err error) {
 	var users []identity.UserID
 	for _, who := range q.Names {
@@ -27,10 +27,12 @@ func (o *Office) Suspend(ctx context.Context, q wire.Suspension, suspended bool)
 		}
 		if !slices.Contains(users, user) {
 			name, _ := o.Roster.Heard(user)
-			users, out.Names = append(users, user), append(out.Names, cmp.Or(name, who))
+			users = append(users, user)
+			out.Names = append(out.Names, cmp.Or(name, who))
 		}
 	}
-	if out.DryRun = q.DryRun; q.DryRun {
+	out.DryRun = q.DryRun
+	if q.DryRun {
 		return out, nil
 	}
 	a, err := o.KeyFor(ctx, []byte(q.AdminPassword), identity.RoleRevoke)
@@ -43,7 +45,7 @@ func (o *Office) Suspend(ctx context.Context, q wire.Suspension, suspended bool)
 			return out, err
 		}
 	}
-	for part := range slices.Chunk(orders, batch) {
+	for part := range slices.Chunk(orders, publishBatchSize) {
 		if err := o.publish(part...); err != nil {
 			return out, Sorted(err)
 		}

@@ -14,8 +14,8 @@ import (
 	"outrider/offline/typed"
 )
 
-// InviteTeam issues one link with a ticket for each of several people. Nobody counts
-// uses, which would need somebody in reach: the link has no more tickets than that.
+// InviteTeam issues one join link that holds a ticket for each of several people. The number of
+// tickets limits the link's uses, so no reachable node has to count them.
 func (c Council) InviteTeam(ctx context.Context, q wire.NewTeam) (wire.TeamLink, error) {
 	out, err := c.inviteTeam(ctx, q)
 	return out, Sorted(err)
@@ -39,11 +39,11 @@ func (c Council) inviteTeam(ctx context.Context, q wire.NewTeam) (out wire.TeamL
 	if err != nil {
 		return out, err
 	}
-	m, now := c.Home.Network(), time.Now() // the key may have brought a new secret
+	m, now := c.Home.Network(), time.Now() // decrypting the admin key may have rotated the network secret
 	joins := make([]deeplink.Join, len(out.Names))
 	for i, name := range out.Names {
 		one.User = newUserID()
-		if joins[i], err = newTicket(m, a, one, now, wholeMinute(now.Add(ttl))); err != nil {
+		if joins[i], err = newTicket(m, a, one, now, roundUpToMinute(now.Add(ttl))); err != nil {
 			return out, err
 		}
 		joins[i].User = name
@@ -65,7 +65,7 @@ func (c Council) inviteTeam(ctx context.Context, q wire.NewTeam) (out wire.TeamL
 	return out, nil
 }
 
-// teamNames returns what the people of a team are called, if every name is free.
+// teamNames returns the names of a team's members, after checking that each is valid and free.
 func (c Council) teamNames(q wire.NewTeam) (names []string, err error) {
 	n := max(q.Uses, len(q.Names))
 	if n < 1 || n > deeplink.MaxTeam || q.Uses != 0 && len(q.Names) > 0 {
