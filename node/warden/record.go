@@ -18,39 +18,41 @@ import (
 	"outrider/mesh/identity"
 )
 
-// The record has a line for each entry: JSON, filled up to a multiple of 64 bytes, sealed,
-// in base64. A line begins with its line feed, so that one which a power cut has torn takes no
-// other with it.
-const recordFile = "admin/record"
+// auditLogFile has one line for each entry: JSON, padded to a multiple of 64 bytes, encrypted,
+// and encoded in base64. Each line begins with its line feed, so that a line torn by a power
+// cut does not damage the next one.
+const auditLogFile = "admin/record"
 
-// Limits of the record.
+// Limits of the audit log.
 const (
-	maxListed = 32  // texts of one entry; a longer list takes several entries
-	maxText   = 300 // bytes of one of them
-	// maxGuesses is how many wrong guesses in a row are written down. More would only
-	// let who knows no password fill the disk.
+	maxListed = 32  // strings in each list of an entry; a longer list is split over several entries
+	maxText   = 300 // bytes in one such string
+	// maxGuesses is how many consecutive wrong guesses are logged. Logging more would let an
+	// attacker without the password fill the disk.
 	maxGuesses = 30
-	window     = 256 << 10 // bytes read at once; more than any line has
+	readWindow = 256 << 10 // bytes read at once; more than the longest line
 )
 
-// An Entry is one act.
+// An Entry is one admin action in the audit log.
 type Entry struct {
 	At      time.Time `json:"at"` // by the node's clock
 	Via     string    `json:"via"`
-	From    string    `json:"from,omitempty"` // address of the page's browser
-	Act     string    `json:"act"`            // the call without /v1/, or the command where no node ran
+	From    string    `json:"from,omitempty"` // the browser's address, if the action came from the admin page
+	Act     string    `json:"act"`            // the API path without /v1/, or the command if no node was running
 	About   []string  `json:"about,omitempty"`
-	Changes []string  `json:"changes,omitempty"` // in plain words
-	Refused string    `json:"refused,omitempty"` // code of the error
+	Changes []string  `json:"changes,omitempty"` // descriptions for the reader
+	Refused string    `json:"refused,omitempty"` // the error code, if the action was refused
 }
 
-func (e Entry) guess() bool {
+// wrongGuess reports whether e records a wrong password or 2FA code.
+func (e Entry) wrongGuess() bool {
 	return e.Refused == "bad_password" || e.Refused == "bad_second" || e.Refused == "paper_only"
 }
 
-var recording sync.Mutex
+// auditLogMu is held while the audit log is appended to, and while Since reads it.
+var auditLogMu sync.Mutex
 
-func clipped(list []string) []string {
+func truncateEach(list []string) []string {
 	out := make([]string, len(list))
 	for i, text := range list {
 		out[i] = strings.ToValidUTF8(text[:min(len(text), maxText)], "")
@@ -58,28 +60,32 @@ func clipped(list []string) []string {
 	return out
 }
 
-// Note writes an act down. It is on the disk when Note returns.
+// Note appends an action to the audit log, and syncs it to disk. It does nothing on a node
+// without an admin key.
 func (w Warden) Note(e Entry) error {
 	if !w.home.IsAdmin() {
 		return nil
 	}
-	recording.Lock()
-	defer recording.Unlock()
-	if e.guess() {
+	auditLogMu.Lock()
+	defer auditLogMu.Unlock()
+	if e.wrongGuess() {
 		last, err := w.Record(0, maxGuesses)
-		if err == nil && len(last.Entries) == maxGuesses && !slices.ContainsFunc(last.Entries, func(e Entry) bool { return !e.guess() }) {
+		if err == nil && len(last.Entries) == maxGuesses && !slices.ContainsFunc(last.Entries, func(e Entry) bool { return !e.wrongGuess() }) {
 			return nil
 		}
 	}
 	e.At = w.now().UTC().Truncate(time.Second)
-	about, changes := clipped(e.About), clipped(e.Changes)
+	about, changes := truncateEach(e.About), truncateEach(e.Changes)
 	if e.Refused != "" {
 		about, changes = about[:min(len(about), 4)], nil
 	}
 	var lines []byte
 	for more := true; more; more = len(about)+len(changes) > 0 {
 		a, c := min(len(about), maxListed), min(len(changes), maxListed)
-		e.About, about, e.Changes, changes = about[:a], about[a:], changes[:c], changes[c:]
+		e.About = about[:a]
+		about = about[a:]
+		e.Changes = changes[:c]
+		changes = changes[c:]
 		plain, err := json.Marshal(e)
 		if err != nil {
 			return err
@@ -88,7 +94,7 @@ func (w Warden) Note(e Entry) error {
 		sealed := identity.Seal(w.key(identity.LabelAdminRecord), plain, identity.LabelAdminRecord.Prefix())
 		lines = base64.RawStdEncoding.AppendEncode(append(lines, '\n'), sealed)
 	}
-	f, err := os.OpenFile(w.home.Place(recordFile), os.O_WRONLY|os.O_APPEND|os.O_CREATE, 0o600)
+	f, err := os.OpenFile(w.home.Place(auditLogFile), os.O_WRONLY|os.O_APPEND|os.O_CREATE, 0o600)
 	if err != nil {
 		return fmt.Errorf("write the audit log: %w", err)
 	}
@@ -99,16 +105,17 @@ func (w Warden) Note(e Entry) error {
 	return nil
 }
 
-// A Page is a stretch of the record.
+// A Page is a run of consecutive entries of the audit log.
 type Page struct {
-	Entries []Entry // the newest first
-	Damaged int     // lines among them that cannot be read
-	Before  int64   // asks for the older ones; 0: there are none
+	Entries []Entry // newest first
+	Damaged int     // unreadable lines among them
+	Before  int64   // pass to Record for older entries; 0 if there are none
 }
 
-// Record reads at most limit entries before a place, 0 being the end. Its cost does not grow with the record.
+// Record reads at most limit entries that precede the file offset before, where 0 means the end
+// of the log. Its cost does not grow with the log's size.
 func (w Warden) Record(before int64, limit int) (p Page, err error) {
-	f, err := os.Open(w.home.Place(recordFile))
+	f, err := os.Open(w.home.Place(auditLogFile))
 	if errors.Is(err, fs.ErrNotExist) {
 		return p, nil
 	}
@@ -123,7 +130,7 @@ func (w Warden) Record(before int64, limit int) (p Page, err error) {
 	if before <= 0 || before > info.Size() {
 		before = info.Size()
 	}
-	start := max(0, before-window)
+	start := max(0, before-readWindow)
 	raw := make([]byte, before-start)
 	if _, err := f.ReadAt(raw, start); err != nil {
 		return p, fmt.Errorf("read the audit log: %w", err)
@@ -133,7 +140,8 @@ func (w Warden) Record(before int64, limit int) (p Page, err error) {
 	return p, nil
 }
 
-// readLines reads raw from its end. Unless it is whole, it may begin within a line.
+// readLines decodes up to limit entries from the end of raw. If whole is false, raw may begin
+// in the middle of a line.
 func readLines(key [32]byte, raw []byte, whole bool, limit int) (p Page) {
 	size := len(raw)
 	for len(raw) > 0 && len(p.Entries) < limit {
@@ -157,12 +165,13 @@ func readLines(key [32]byte, raw []byte, whole bool, limit int) (p Page) {
 	return p
 }
 
-// Since gives each readable entry behind an offset, oldest first, with the offset of its
-// end. It starts anew if the log has become shorter. each must not write to the log.
+// Since calls each for every readable entry after offset, oldest first, with the offset of the
+// entry's end. It starts from the beginning if the log has become shorter than offset. each
+// must not write to the log.
 func (w Warden) Since(offset int64, each func(e Entry, end int64)) (damaged int, err error) {
-	recording.Lock()
-	defer recording.Unlock()
-	f, err := os.Open(w.home.Place(recordFile))
+	auditLogMu.Lock()
+	defer auditLogMu.Unlock()
+	f, err := os.Open(w.home.Place(auditLogFile))
 	if errors.Is(err, fs.ErrNotExist) {
 		return 0, nil
 	}
@@ -179,7 +188,8 @@ func (w Warden) Since(offset int64, each func(e Entry, end int64)) (damaged int,
 		line, err = in.ReadBytes('\n')
 		text := bytes.TrimSuffix(line, []byte("\n"))
 		p := readLines(key, text, true, 1)
-		if damaged += p.Damaged; len(p.Entries) > 0 {
+		damaged += p.Damaged
+		if len(p.Entries) > 0 {
 			each(p.Entries[0], offset+int64(len(text)))
 		}
 		offset += int64(len(line))

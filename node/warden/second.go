@@ -11,7 +11,7 @@ import (
 	"time"
 )
 
-// What is said about the second factor.
+// Errors of two-factor authentication.
 var (
 	ErrSecondNeeded = errors.New("a 2FA code is required: use the authenticator app or a backup code")
 	ErrSecond       = errors.New("the code is wrong, or was used already; nothing was changed")
@@ -20,67 +20,70 @@ var (
 )
 
 const (
-	paperCodes = 10
-	maxWrong   = 10 // in a row, behind the right password
-	maxRuns    = 8
-	runLasts   = time.Hour
+	backupCodeCount = 10        // backup codes issued at setup
+	maxWrong        = 10        // consecutive wrong codes, with the right password, before only backup codes work
+	maxRuns         = 8         // command runs that are remembered
+	runLifetime     = time.Hour // how long one code authorises a command's run
 )
 
+// A factor is the stored state of an admin's second factor.
 type factor struct {
 	Secret []byte     `cbor:"1,keyasint"`
-	Last   int64      `cbor:"2,keyasint"` // step of the newest code that was taken, by the app's clock
-	Drift  int64      `cbor:"3,keyasint"` // steps that the app's clock was ahead of the node's then
-	Paper  [][32]byte `cbor:"4,keyasint"` // hashes of the codes that are left
-	Wrong  int        `cbor:"5,keyasint"`
+	Last   int64      `cbor:"2,keyasint"` // time step of the newest accepted code, by the app's clock
+	Drift  int64      `cbor:"3,keyasint"` // steps by which the app's clock was ahead of the node's at that time
+	Paper  [][32]byte `cbor:"4,keyasint"` // hashes of the unused backup codes
+	Wrong  int        `cbor:"5,keyasint"` // consecutive wrong codes
 	Runs   []run      `cbor:"6,keyasint,omitempty"`
 }
 
-// A run is a command that has shown a code.
+// A run is one execution of a command that has presented a valid code.
 type run struct {
-	Name [32]byte `cbor:"1,keyasint"` // hash
+	Name [32]byte `cbor:"1,keyasint"` // hash of Caller.Run
 	At   int64    `cbor:"2,keyasint"`
 }
 
 func hashOf(text string) [32]byte { return sha256.Sum256([]byte(text)) }
 
-func (f *factor) ran(name string, now time.Time) bool {
+// runAuthorised reports whether the named run has presented a code recently.
+func (f *factor) runAuthorised(name string, now time.Time) bool {
 	return name != "" && slices.ContainsFunc(f.Runs, func(r run) bool {
-		return r.Name == hashOf(name) && now.Sub(time.Unix(r.At, 0)).Abs() < runLasts
+		return r.Name == hashOf(name) && now.Sub(time.Unix(r.At, 0)).Abs() < runLifetime
 	})
 }
 
-// checkSecond judges the second factor of somebody who knows the password.
+// checkSecond verifies the second factor of a caller who gave the right password.
 func (w Warden) checkSecond(c Caller) error {
-	s, err := w.look()
-	if err != nil || s.Second == nil || s.Second.ran(c.Run, w.now()) {
+	s, err := w.snapshot()
+	if err != nil || s.Second == nil || s.Second.runAuthorised(c.Run, w.now()) {
 		return err
 	}
 	text := ""
 	if c.Code != nil {
-		text = c.Code() // may wait for a person, so nothing is held
+		text = c.Code() // may wait for user input, so no lock is held
 	}
 	if text == "" {
 		return ErrSecondNeeded
 	}
-	changing.Lock()
-	defer changing.Unlock()
+	stateMu.Lock()
+	defer stateMu.Unlock()
 	if s, err = w.read(); err != nil || s.Second == nil {
 		return err
 	}
 	f, now := s.Second, w.now()
-	verdict := f.take(parseGiven(text), now)
+	verdict := f.consume(parseTypedCode(text), now)
 	if verdict == nil && c.Run != "" {
 		f.Runs = append(f.Runs[max(0, len(f.Runs)+1-maxRuns):], run{hashOf(c.Run), now.Unix()})
 	}
-	// What is not counted could be guessed without end, and what is not spent used again.
+	// Store the outcome first. An uncounted failure would allow unlimited guesses, and an
+	// unrecorded success would allow a replay.
 	if err := w.write(s); err != nil {
 		return err
 	}
 	return verdict
 }
 
-// take spends a code, or counts it as wrong.
-func (f *factor) take(g given, now time.Time) error {
+// consume uses up a valid code, or counts a wrong one.
+func (f *factor) consume(g typedCode, now time.Time) error {
 	if at := slices.Index(f.Paper, hashOf(g.paper)); at >= 0 {
 		f.Paper, f.Wrong = slices.Delete(f.Paper, at, at+1), 0
 		return nil
@@ -89,16 +92,19 @@ func (f *factor) take(g given, now time.Time) error {
 		return ErrPaperOnly
 	}
 	if last, ok := f.match(g.codes, stepOf(now)); ok {
-		f.Last, f.Drift, f.Wrong = last, last-stepOf(now), 0
+		f.Last = last
+		f.Drift = last - stepOf(now)
+		f.Wrong = 0
 		return nil
 	}
 	f.Wrong++
 	return ErrSecond
 }
 
-// match finds codes that are newer than the last one taken. One code has to be near the
-// node's clock, as it stands or as it stood to the app's last time. Two are looked for from the
-// last one on, which asks nothing of that clock (RFC 6238, 6).
+// match looks for codes at time steps after the last accepted one. A single code must be near
+// the node's clock, with or without the recorded drift. Two consecutive codes are also searched
+// for from the last accepted step onwards, which does not depend on the node's clock (RFC 6238,
+// section 6).
 func (f *factor) match(codes []uint32, now int64) (last int64, ok bool) {
 	if len(codes) == 0 {
 		return 0, false
@@ -112,33 +118,34 @@ func (f *factor) match(codes []uint32, now int64) (last int64, ok bool) {
 	if len(codes) == 1 {
 		return 0, false
 	}
-	return find(f.Secret, codes, f.Last+1, f.Last+reach)
+	return find(f.Secret, codes, f.Last+1, f.Last+resyncSteps)
 }
 
-// Second tells of the second factor.
+// Second is the status of two-factor authentication.
 type Second struct {
 	On        bool
-	Paper     int // codes that are left
-	PaperOnly bool
+	Paper     int  // unused backup codes
+	PaperOnly bool // after too many wrong codes, only a backup code is accepted
 }
 
-// Second tells whether there is a second factor.
+// Second returns the status of two-factor authentication.
 func (w Warden) Second() (Second, error) {
-	s, err := w.look()
+	s, err := w.snapshot()
 	if err != nil || s.Second == nil {
 		return Second{}, err
 	}
 	return Second{On: true, Paper: len(s.Second.Paper), PaperOnly: s.Second.Wrong >= maxWrong}, nil
 }
 
-// OnPaper reports whether a text is a code from the paper, and spends nothing.
+// OnPaper reports whether text is an unused backup code. It does not use the code up.
 func (w Warden) OnPaper(text string) bool {
-	s, err := w.look()
-	return err == nil && s.Second != nil && slices.Contains(s.Second.Paper, hashOf(parseGiven(text).paper))
+	s, err := w.snapshot()
+	return err == nil && s.Second != nil && slices.Contains(s.Second.Paper, hashOf(parseTypedCode(text).paper))
 }
 
-// BeginSecond makes the secret for an app, as text and as the address that apps read from a
-// QR code. Nothing changes until ConfirmSecond. The caller has opened the key.
+// BeginSecond starts 2FA setup. It returns a new TOTP secret as text, and as the URI that
+// authenticator apps read from a QR code. The secret takes effect at ConfirmSecond. The caller
+// must have decrypted the admin key.
 func (w Warden) BeginSecond(network string) (secret, address string, err error) {
 	raw := make([]byte, 20) // RFC 4226, 4
 	rand.Read(raw)
@@ -147,30 +154,32 @@ func (w Warden) BeginSecond(network string) (secret, address string, err error) 
 	return secret, address, w.change(func(s *state) error { s.Pending = raw; return nil })
 }
 
-// ConfirmSecond puts the factor in force that a code of its app proves, in place of one
-// from before, and returns the codes for the paper. theirs is the time where the app is, if known.
+// ConfirmSecond completes 2FA setup if code matches the pending secret. The new factor replaces
+// any earlier one, and the backup codes are returned. theirs is the time on the app's device,
+// or zero if that is unknown.
 func (w Warden) ConfirmSecond(code string, theirs time.Time) (paper []string, err error) {
 	err = w.change(func(s *state) error {
 		if s.Pending == nil {
 			return ErrNotBegun
 		}
 		now := stepOf(w.now())
-		f := &factor{Secret: s.Pending, Last: now - reach}
-		codes := parseGiven(code).codes
+		f := &factor{Secret: s.Pending, Last: now - resyncSteps}
+		codes := parseTypedCode(code).codes
 		if !theirs.IsZero() {
 			f.Drift, f.Last = stepOf(theirs)-now, min(f.Last, stepOf(theirs)-3)
 		}
 		last, ok := f.match(codes, now)
 		if !ok && len(codes) == 2 {
-			last, ok = find(f.Secret, codes, now, now+reach)
+			last, ok = find(f.Secret, codes, now, now+resyncSteps)
 		}
 		if !ok {
 			return ErrSecond
 		}
 		f.Last, f.Drift = last, last-now
-		for range paperCodes {
-			p := rand.Text()[:paperSize]
-			f.Paper, paper = append(f.Paper, hashOf(p)), append(paper, p[:4]+"-"+p[4:8]+"-"+p[8:12]+"-"+p[12:])
+		for range backupCodeCount {
+			p := rand.Text()[:backupCodeSize]
+			f.Paper = append(f.Paper, hashOf(p))
+			paper = append(paper, p[:4]+"-"+p[4:8]+"-"+p[8:12]+"-"+p[12:])
 		}
 		s.Second, s.Pending = f, nil
 		return nil
@@ -178,7 +187,7 @@ func (w Warden) ConfirmSecond(code string, theirs time.Time) (paper []string, er
 	return paper, err
 }
 
-// EndSecond leaves the password alone in force. The caller has opened the key.
+// EndSecond turns 2FA off. The caller must have decrypted the admin key.
 func (w Warden) EndSecond() error {
 	return w.change(func(s *state) error { s.Second, s.Pending = nil, nil; return nil })
 }

@@ -11,10 +11,11 @@ import (
 	"outrider/mesh/identity/kdf"
 )
 
-// MaxTokens is how many tokens there may be.
+// MaxTokens is the most tokens that can exist at once.
 const MaxTokens = 32
 
-// TokenPrefix begins every read-only token, so that it is told from a user's and found where it has leaked.
+// TokenPrefix begins every read-only token. It distinguishes them from users' tokens, and makes
+// a leaked one easy to search for.
 const TokenPrefix = "outrider_read_"
 
 // ScopedTokenPrefix begins every token that can write.
@@ -23,33 +24,36 @@ const ScopedTokenPrefix = "outrider_admin_"
 // ViaToken marks the actions of a token in the audit log.
 const ViaToken = "token"
 
-// What is said about tokens.
+// Errors of token management.
 var (
 	ErrNoToken    = errors.New("there is no token of that label")
 	ErrTokenLabel = errors.New("a token of that label exists")
 	ErrTokens     = errors.New("there are 32 tokens; revoke one first")
 )
 
-// A Token lets a program read the state of the network. Only one with a scope opens the admin key.
+// A Token is the stored record of an API token, with which a program reads the state of the
+// network. Only a token with a Scope can also use the admin key.
 type Token struct {
 	Label string   `cbor:"1,keyasint"`
 	Hash  [32]byte `cbor:"2,keyasint"`
 	Made  int64    `cbor:"3,keyasint"`
-	By    []byte   `cbor:"4,keyasint"` // certificate of the admin with whom it falls
+	By    []byte   `cbor:"4,keyasint"` // certificate of the issuing admin, whose removal ends the token
 
 	Scope string `cbor:"5,keyasint,omitempty"`
-	// Password is the admin's, encrypted under the token. A copy of the keys would outlive
-	// a password change, and keep what is later removed from the key file.
+	// Password is the admin password, encrypted under the token. A copy of the keys would be
+	// worse: it would outlive a password change, and retain keys that are later removed from
+	// the key file.
 	Password []byte `cbor:"6,keyasint,omitempty"`
 }
 
-// NewToken makes a token, which is told this once.
+// NewToken creates a read-only token and returns its secret, which cannot be retrieved later.
 func (w Warden) NewToken(label string, by identity.Certificate) (string, error) {
 	secret := TokenPrefix + strings.ToLower(rand.Text())
 	return secret, w.addToken(secret, Token{Label: label, By: by.Raw()})
 }
 
-// NewScopedToken makes a token that stands in for the password, which the caller has checked, and for 2FA.
+// NewScopedToken creates a token that replaces the admin password and 2FA for actions in its
+// scope. The caller must have checked password.
 func (w Warden) NewScopedToken(label, scope string, password []byte, by identity.Certificate) (string, error) {
 	if err := Typed(password); err != nil {
 		return "", err
@@ -64,12 +68,14 @@ func tokenKey(secret string) [32]byte {
 
 type tokenContext struct{}
 
-// With returns a context in which the token opens the admin key. The caller has checked the scope.
+// With returns a context in which Unlock accepts the token. The caller must have checked the
+// token's scope.
 func (t Token) With(ctx context.Context, secret string) context.Context {
 	return context.WithValue(ctx, tokenContext{}, func() ([]byte, error) { return identity.Open(tokenKey(secret), t.Password, []byte(t.Scope)) })
 }
 
-// unlockByToken takes only the stand-in, so that a token is no means to guess the password.
+// unlockByToken decrypts the keys with the password stored in a token. The given password must
+// be StandIn, so that a token cannot be used to guess the real one.
 func unlockByToken(ctx context.Context, stored func() ([]byte, error), given, sealed, aad []byte) ([]byte, error) {
 	password, err := stored()
 	defer clear(password)
@@ -78,7 +84,7 @@ func unlockByToken(ctx context.Context, stored func() ([]byte, error), given, se
 	}
 	opened, err := kdf.Unlock(ctx, password, sealed, aad)
 	if err == nil {
-		CallerOf(ctx).tell()
+		CallerOf(ctx).notifyOpened()
 	}
 	return opened, err
 }
@@ -97,13 +103,13 @@ func (w Warden) addToken(secret string, token Token) error {
 	})
 }
 
-// Tokens lists them, the oldest first.
+// Tokens lists the tokens, oldest first.
 func (w Warden) Tokens() ([]Token, error) {
-	s, err := w.look()
+	s, err := w.snapshot()
 	return s.Tokens, err
 }
 
-// Token returns the token of a secret.
+// Token returns the token that has the given secret.
 func (w Warden) Token(secret string) (Token, bool) {
 	list, _ := w.Tokens() // none, if they cannot be read
 	if at := slices.IndexFunc(list, func(t Token) bool { return t.Hash == hashOf(secret) }); at >= 0 {
@@ -112,7 +118,7 @@ func (w Warden) Token(secret string) (Token, bool) {
 	return Token{}, false
 }
 
-// RevokeToken ends a token.
+// RevokeToken deletes the token with the given label.
 func (w Warden) RevokeToken(label string) error {
 	return w.change(func(s *state) error {
 		at := slices.IndexFunc(s.Tokens, func(t Token) bool { return t.Label == label })

@@ -10,19 +10,19 @@ import (
 	"time"
 )
 
-// Codes are those of RFC 6238 as every app makes them: HMAC-SHA-1, 6 digits, 30 s.
+// The TOTP parameters (RFC 6238) that every authenticator app uses: HMAC-SHA-1, 6 digits, 30 s.
 const (
 	digits  = 6
 	modulus = 1_000_000
 	period  = 30
-	// reach is how many steps are searched for two codes in a row, 400 days. A guess
-	// hits with about one in a million, a third of the chance of a single code.
-	reach = 400 * 24 * 3600 / period
+	// resyncSteps is how many time steps (400 days) are searched for two consecutive codes. A
+	// guess succeeds about once in a million, a third of the chance for a single code.
+	resyncSteps = 400 * 24 * 3600 / period
 )
 
 func stepOf(t time.Time) int64 { return t.Unix() / period }
 
-// codesOf returns the function that gives the code of a step (RFC 4226, 5.3).
+// codesOf returns a function that computes the code of a time step (RFC 4226, section 5.3).
 func codesOf(secret []byte) func(step int64) uint32 {
 	var code func(int64) uint32
 	fips140.WithoutEnforcement(func() { // NIST allows SHA-1 in an HMAC; Go's strict mode does not
@@ -39,8 +39,8 @@ func codesOf(secret []byte) func(step int64) uint32 {
 	return code
 }
 
-// find returns the step of the last of the codes, which stand in a row that begins
-// between two steps.
+// find searches for one code, or two consecutive ones, starting at a step between from and to.
+// It returns the step of the last code.
 func find(secret []byte, codes []uint32, from, to int64) (last int64, ok bool) {
 	code := codesOf(secret)
 	fips140.WithoutEnforcement(func() {
@@ -52,26 +52,27 @@ func find(secret []byte, codes []uint32, from, to int64) (last int64, ok bool) {
 	return last, ok
 }
 
-// paperSize is the length of a code on paper: 80 bits in base32.
-const paperSize = 16
+// backupCodeSize is the length of a backup code: 80 bits in base32.
+const backupCodeSize = 16
 
-// A given is what somebody typed: one or two codes of the app, or one from the paper.
-type given struct {
+// A typedCode is the admin's input: one or two TOTP codes, or one backup code.
+type typedCode struct {
 	codes []uint32
 	paper string
 }
 
-// parseGiven reads it whatever the spaces, hyphens and capitals. What is neither is empty.
-func parseGiven(text string) (g given) {
+// parseTypedCode parses text, ignoring spaces, hyphens, commas and case. The result is empty if
+// text is neither kind of code.
+func parseTypedCode(text string) (g typedCode) {
 	text = strings.ToUpper(strings.Join(strings.FieldsFunc(text, func(r rune) bool { return strings.ContainsRune(" \t\r\n-,", r) }), ""))
 	switch len(text) {
-	case paperSize:
+	case backupCodeSize:
 		g.paper = strings.NewReplacer("0", "O", "1", "I", "8", "B").Replace(text) // base32 has no such digits
 	case digits, 2 * digits:
 		for ; text != ""; text = text[digits:] {
 			n, err := strconv.ParseUint(text[:digits], 10, 32)
 			if err != nil {
-				return given{}
+				return typedCode{}
 			}
 			g.codes = append(g.codes, uint32(n))
 		}

@@ -1,19 +1,20 @@
-// Package warden implements admin authentication. Every use of the admin key goes
-// through Unlock, from the admin page or a command, with the node running or not.
-// Unlock checks two-factor authentication (2FA) and has the action written to the
-// audit log.
+// Package warden implements admin authentication: the password check, two-factor authentication
+// (2FA), API tokens and the audit log.
+//
+// Start with [Warden.Unlock]. Every use of the admin key goes through it, from the admin page
+// or a command, with the node running or not. It checks 2FA and has the action written to the
+// audit log. A [Caller] in the context supplies the code and describes the action.
 //
 // Invariants:
 //
-//   - 2FA protects access to the key, not its file. Anyone who can write the data directory
-//     and knows the password needs no code.
-//   - A code is valid once. A command that makes several requests names its run, and the
-//     code holds for that run.
-//   - No state of the node's clock keeps the owner out: two codes in a row set the
-//     clock offset, and a backup code needs no clock.
-//   - An audit log failure stops no action: a revocation must not wait for a
-//     full disk.
-//   - What is written here is encrypted under the node's key.
+//   - 2FA protects access to the key, not its file. Anyone who can write the data directory and
+//     knows the password needs no code.
+//   - A code is valid once. A command that makes several requests names its run, and the code
+//     holds for that run.
+//   - A wrong node clock never locks the admin out: two consecutive codes set the clock offset,
+//     and a backup code needs no clock.
+//   - An audit log failure stops no action: a revocation must not wait for a full disk.
+//   - Everything that this package stores is encrypted under the node's key.
 package warden
 
 import (
@@ -32,14 +33,15 @@ import (
 	"outrider/store/keep"
 )
 
-// StandIn is what the admin page sends where a call takes the admin password. It
-// opens nothing without a Pass.
+// StandIn is the placeholder that the admin page sends in place of the admin password. It
+// decrypts nothing without a Pass or a token.
 const StandIn = "session"
 
-// ErrTypePassword means that an act needs the password itself, not a session.
+// ErrTypePassword means that an action needs the password itself, not an admin session.
 var ErrTypePassword = errors.New("this needs the admin password to be typed again")
 
-// Typed refuses the stand-in, for whoever seals something under the password.
+// Typed returns ErrTypePassword if password is StandIn. Call it before encrypting anything
+// under the password.
 func Typed(password []byte) error {
 	if string(password) == StandIn {
 		return ErrTypePassword
@@ -47,40 +49,42 @@ func Typed(password []byte) error {
 	return nil
 }
 
-// A Warden guards the admin key of one folder.
+// A Warden controls access to the admin key of one data directory.
 type Warden struct {
 	home *home.Home
 	now  func() time.Time
 }
 
-// Of returns the warden of a folder.
+// Of returns the Warden of a data directory.
 func Of(h *home.Home) Warden { return Warden{h, time.Now} }
 
-// At returns the same warden with another clock.
+// At returns a copy of w that uses the clock now.
 func (w Warden) At(now func() time.Time) Warden { return Warden{w.home, now} }
 
-// The ways by which somebody comes.
+// The values of Entry.Via, which say where an action came from.
 const (
 	ViaPage    = "page"
 	ViaCommand = "command"
 )
 
-// A Caller is who asks for the key. It travels in the context.
+// A Caller describes who requests the admin key. It is passed in the context.
 type Caller struct {
-	// Code gives the second factor. It is asked only when one is needed; nil: there is none.
+	// Code returns the 2FA code. It is called only if one is needed, and is nil if the caller
+	// has none.
 	Code func() string
-	// Run is a random name of the command that asks; empty: the code is for this once.
+	// Run is a random id of the running command. If it is empty, the code authorises this
+	// request only.
 	Run string
-	// Pass is the session that asks. An empty one is filled by the password.
+	// Pass is the caller's admin session, if any. The right password fills an empty one.
 	Pass *Pass
-	// Act says what the key is opened for, to be written down when it is; nil: the
-	// caller writes the record, with the outcome.
+	// Act returns the audit log entry that Unlock writes. If it is nil, the caller writes the
+	// entry itself, with the action's outcome.
 	Act func() Entry
-	// Opened is told that the key was opened; nil: nobody is.
+	// Opened is called when the key has been decrypted. It may be nil.
 	Opened func()
 }
 
-func (c Caller) tell() {
+func (c Caller) notifyOpened() {
 	if c.Opened != nil {
 		c.Opened()
 	}
@@ -88,12 +92,13 @@ func (c Caller) tell() {
 
 type callerKey struct{}
 
-// With returns a context for a caller's acts.
+// With returns a context that carries c.
 func (c Caller) With(ctx context.Context) context.Context {
 	return context.WithValue(ctx, callerKey{}, c)
 }
 
-// CallerOf returns who asks. Somebody who did not say is written down as such.
+// CallerOf returns the Caller in ctx. Without one, it returns a Caller whose actions are logged
+// as an unspecified use of the key by a command.
 func CallerOf(ctx context.Context) Caller {
 	if c, ok := ctx.Value(callerKey{}).(Caller); ok {
 		return c
@@ -101,15 +106,15 @@ func CallerOf(ctx context.Context) Caller {
 	return Caller{Act: func() Entry { return Entry{Via: ViaCommand, Act: "key"} }}
 }
 
-// A Pass holds what the password has opened, for as long as a session lasts.
+// A Pass caches the decrypted admin keys for the duration of an admin session.
 type Pass struct {
-	mu     sync.Mutex
-	of     [32]byte // hash of the sealed keys
-	opened []byte
-	wiped  bool
+	mu         sync.Mutex
+	sealedHash [32]byte // hash of the encrypted keys that opened came from
+	opened     []byte
+	wiped      bool
 }
 
-// Wipe overwrites the keys. The pass opens nothing from then on.
+// Wipe overwrites the cached keys. The Pass cannot be used afterwards.
 func (p *Pass) Wipe() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -117,7 +122,8 @@ func (p *Pass) Wipe() {
 	p.opened, p.wiped = nil, true
 }
 
-func (p *Pass) begun() bool {
+// started reports whether the Pass has ever been filled or wiped.
+func (p *Pass) started() bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.opened != nil || p.wiped
@@ -128,31 +134,33 @@ func (p *Pass) fill(sealed, opened []byte) {
 	defer p.mu.Unlock()
 	if !p.wiped {
 		clear(p.opened)
-		p.of, p.opened = sha256.Sum256(sealed), bytes.Clone(opened)
+		p.sealedHash, p.opened = sha256.Sum256(sealed), bytes.Clone(opened)
 	}
 }
 
-// open returns a copy of the keys, unless others lie in the folder by now.
+// open returns a copy of the cached keys, unless the key file has changed since they were cached.
 func (p *Pass) open(sealed []byte) ([]byte, bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.opened == nil || p.of != sha256.Sum256(sealed) {
+	if p.opened == nil || p.sealedHash != sha256.Sum256(sealed) {
 		clear(p.opened)
-		p.of = [32]byte{}
+		p.sealedHash = [32]byte{}
 		return nil, false
 	}
 	return bytes.Clone(p.opened), true
 }
 
-// Unlock is kdf.Unlock for the admin's keys. The caller overwrites what it returns.
+// Unlock decrypts the admin's keys like kdf.Unlock, and also checks 2FA and writes the audit
+// log. With a token or a Pass in ctx, password may be StandIn. The caller must overwrite the
+// result after use.
 func (w Warden) Unlock(ctx context.Context, password, sealed, aad []byte) (opened []byte, err error) {
 	if stored, ok := ctx.Value(tokenContext{}).(func() ([]byte, error)); ok {
 		return unlockByToken(ctx, stored, password, sealed, aad)
 	}
 	c := CallerOf(ctx)
-	if c.Pass != nil && c.Pass.begun() && Typed(password) != nil {
+	if c.Pass != nil && c.Pass.started() && Typed(password) != nil {
 		if opened, ok := c.Pass.open(sealed); ok {
-			c.tell()
+			c.notifyOpened()
 			return opened, nil
 		}
 		return nil, ErrTypePassword
@@ -163,7 +171,7 @@ func (w Warden) Unlock(ctx context.Context, password, sealed, aad []byte) (opene
 	if outcome, judged := Refusal(err); c.Act != nil && judged {
 		e := c.Act()
 		e.Refused = outcome
-		_ = w.Note(e) // see the rules above
+		_ = w.Note(e) // a failure of the audit log stops no action
 	}
 	if err != nil {
 		clear(opened)
@@ -172,19 +180,20 @@ func (w Warden) Unlock(ctx context.Context, password, sealed, aad []byte) (opene
 	if c.Pass != nil {
 		c.Pass.fill(sealed, opened)
 	}
-	c.tell()
+	c.notifyOpened()
 	return opened, nil
 }
 
-// Resealed tells the caller's session of keys that the caller has just sealed anew. It goes on
-// with those, and holds nothing that was taken out of them.
+// Resealed updates the caller's session after the caller has re-encrypted the keys. The session
+// stays valid, and no longer holds any key that was removed from the file.
 func Resealed(ctx context.Context, sealed, opened []byte) {
 	if p := CallerOf(ctx).Pass; p != nil {
 		p.fill(sealed, opened)
 	}
 }
 
-// Refusal names what Unlock has said to a guess; judged is false where it was none.
+// Refusal returns the audit log's code for a result of Unlock, which is empty for success.
+// judged is false if err is no verdict on a password or code.
 func Refusal(err error) (code string, judged bool) {
 	switch {
 	case err == nil:
@@ -204,12 +213,13 @@ const stateFile = "admin/warden"
 
 type state struct {
 	Second  *factor `cbor:"1,keyasint,omitempty"`
-	Pending []byte  `cbor:"2,keyasint,omitempty"` // secret of a factor that no code has confirmed yet
+	Pending []byte  `cbor:"2,keyasint,omitempty"` // the TOTP secret of a 2FA setup that is not confirmed yet
 	Tokens  []Token `cbor:"3,keyasint,omitempty"`
 }
 
-// changing is held from reading the state to writing it. One process has a folder.
-var changing sync.Mutex
+// stateMu is held from reading the state until writing it. Only one process uses a data
+// directory at a time.
+var stateMu sync.Mutex
 
 func (w Warden) key(l identity.Label) [32]byte { return identity.Derive(w.home.Key().Seed(), l) }
 
@@ -242,10 +252,10 @@ func (w Warden) write(s state) error {
 	return w.home.Keep(stateFile, identity.Seal(w.key(identity.LabelAdminWarden), plain, identity.LabelAdminWarden.Prefix()))
 }
 
-// change writes what f makes of the state, unless f fails.
+// change applies f to the state and stores the result, unless f fails.
 func (w Warden) change(f func(*state) error) error {
-	changing.Lock()
-	defer changing.Unlock()
+	stateMu.Lock()
+	defer stateMu.Unlock()
 	s, err := w.read()
 	if err == nil {
 		err = f(&s)
@@ -256,17 +266,18 @@ func (w Warden) change(f func(*state) error) error {
 	return w.write(s)
 }
 
-// Forget ends the second factor and the tokens, of an admin whose key is replaced by the
-// network's sheet. The record stays.
+// Forget deletes the second factor and the tokens, when the admin key is replaced by means of
+// the network's recovery phrase. The audit log stays.
 func (w Warden) Forget() error {
-	changing.Lock()
-	defer changing.Unlock()
+	stateMu.Lock()
+	defer stateMu.Unlock()
 	return keep.Remove(w.home.Place(stateFile))
 }
 
-// look is read for whoever changes nothing; keep.Read may mend the file.
-func (w Warden) look() (state, error) {
-	changing.Lock()
-	defer changing.Unlock()
+// snapshot reads the state for a caller that changes nothing. It takes the lock because
+// keep.Read may repair the file.
+func (w Warden) snapshot() (state, error) {
+	stateMu.Lock()
+	defer stateMu.Unlock()
 	return w.read()
 }

@@ -93,7 +93,7 @@ func TestA04ACodeIsGoodOnce(t *testing.T) {
 	p.wants(ErrSecond, p.code(0), "second")
 	p.wants(ErrSecond, p.code(-1), "")
 	p.wants(nil, "", "first")
-	p.pass(runLasts)
+	p.pass(runLifetime)
 	p.wants(ErrSecondNeeded, "", "first")
 	p.wants(nil, strings.ToLower(p.paper[3]), "")
 	p.wants(ErrSecond, p.paper[3], "")
@@ -206,7 +206,7 @@ func TestTheRecordIsSealedAndOutlivesATornLine(t *testing.T) {
 		must(t, p.Note(Entry{Via: ViaPage, Act: "network/users", About: names}))
 	}
 	note(1)
-	f, err := os.OpenFile(p.home.Place(recordFile), os.O_WRONLY|os.O_APPEND, 0)
+	f, err := os.OpenFile(p.home.Place(auditLogFile), os.O_WRONLY|os.O_APPEND, 0)
 	must(t, err)
 	_, err = f.WriteString("\nAAAAtorn")
 	must(t, errors.Join(err, f.Close()))
@@ -225,7 +225,7 @@ func TestTheRecordIsSealedAndOutlivesATornLine(t *testing.T) {
 	if !slices.Equal(got, want) || damaged != 1 || pages < 2 {
 		t.Errorf("%d of %d names, %d damaged, %d pages", len(got), len(want), damaged, pages)
 	}
-	for _, name := range []string{recordFile, stateFile} {
+	for _, name := range []string{auditLogFile, stateFile} {
 		raw, err := os.ReadFile(p.home.Place(name))
 		must(t, err)
 		if bytes.Contains(raw, []byte("Haas ")) || bytes.Contains(raw, p.secret) {
@@ -250,7 +250,7 @@ func FuzzGiven(f *testing.F) {
 		f.Add(text)
 	}
 	f.Fuzz(func(t *testing.T, text string) {
-		g := parseGiven(text)
+		g := parseTypedCode(text)
 		if len(g.codes) > 2 || len(g.codes) > 0 && g.paper != "" || slices.ContainsFunc(g.codes, func(c uint32) bool { return c >= modulus }) {
 			t.Errorf("%q reads as %+v", text, g)
 		}

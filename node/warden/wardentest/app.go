@@ -11,7 +11,7 @@ import (
 	"time"
 )
 
-// Code is what an app that was given a secret shows at a time.
+// Code returns the code that an authenticator app with this secret shows at the given time.
 func Code(secret string, at time.Time) string {
 	key, err := base32.StdEncoding.DecodeString(secret)
 	if err != nil {
