@@ -10,12 +10,13 @@ import (
 	"outrider/offline/policy"
 )
 
-// bridgesOf returns those of a group that are in force.
+// bridgesOf returns a group's Meshtastic bridges that are in force.
 func bridgesOf(g policy.Group) []policy.Bridge {
 	return slices.DeleteFunc(g.Switches.Bridges(), func(b policy.Bridge) bool { return g.Unverified || !slices.Contains(g.Rooms, b.Title()) })
 }
 
-// BridgedRooms returns the rooms that a node may join to a Meshtastic channel: none while a policy is lost.
+// BridgedRooms returns the rooms that a node may bridge to a Meshtastic channel. It returns
+// none while a policy is lost.
 func (r *Rules) BridgedRooms(network identity.NetworkID, node identity.NodeID, channel string) (rooms []identity.Conversation) {
 	st := r.State()
 	for _, g := range st.Groups {
@@ -28,14 +29,15 @@ func (r *Rules) BridgedRooms(network identity.NetworkID, node identity.NodeID, c
 	return rooms
 }
 
-// withoutBridgeRooms returns a version's rooms but those that its bridges bring.
+// withoutBridgeRooms returns the default rooms of c, except those that belong to its bridges.
 func withoutBridgeRooms(c policy.Config) []string {
 	return slices.DeleteFunc(slices.Clone(c.Rooms), func(title string) bool {
 		return slices.ContainsFunc(c.Switches.Bridges(), func(b policy.Bridge) bool { return b.Title() == title })
 	})
 }
 
-// addBridgeRooms names the room of each bridge, so that earlier releases have it too.
+// addBridgeRooms adds each bridge's room to the default rooms, so that earlier releases have
+// the room too.
 func addBridgeRooms(c *policy.Config) {
 	for _, b := range c.Switches.Bridges() {
 		if !slices.Contains(c.Rooms, b.Title()) {

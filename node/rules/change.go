@@ -13,9 +13,9 @@ import (
 	"outrider/offline/typed"
 )
 
-// How an admin changes a policy, in place of typing it again.
+// This file derives a policy's next version from an earlier one, and previews the change.
 
-// groupName lets a group be typed in any script, as in a list of people.
+// groupName normalises a group name typed in any script, as in an imported list of people.
 func groupName(text string) string {
 	if strings.ContainsFunc(text, func(r rune) bool { return r > unicode.MaxASCII }) {
 		return invite.GroupName(text)
@@ -23,18 +23,21 @@ func groupName(text string) string {
 	return text
 }
 
-// inherit lets c say what another version says.
+// inherit copies the options, members, rooms and archive user of another version into c.
 func inherit(c *policy.Config, from policy.Config) {
 	if c.Compliance != from.Compliance { // going back to a version does not bring back a replaced key
 		c.Compliance, c.ReaderKey = from.Compliance, from.ReaderKey
 	}
 	c.Switches, c.Members = from.Switches, from.Members
-	c.Rooms, c.NetworkRooms, c.Clear, c.KeepTracks = from.Rooms, from.NetworkRooms, from.Clear, from.KeepTracks
+	c.Rooms = from.Rooms
+	c.NetworkRooms = from.NetworkRooms
+	c.Clear = from.Clear
+	c.KeepTracks = from.KeepTracks
 }
 
-// earlier finds the version to go back to. Number 0 is the
-// one before the newest, or after a withdrawal the one that was withdrawn.
-func earlier(versions []policy.Version, group string, number, newest uint64) (found policy.Config, err error) {
+// earlierVersion finds the version of a group to go back to. Number 0 means the one before the
+// newest, which after a withdrawal is the withdrawn version.
+func earlierVersion(versions []policy.Version, group string, number, newest uint64) (found policy.Config, err error) {
 	var known []string
 	for _, v := range versions {
 		if v.Group != group || v.Withdrawn {
@@ -59,14 +62,14 @@ func earlier(versions []policy.Version, group string, number, newest uint64) (fo
 	return found, &chat.Plain{Text: text, Is: chat.ErrNotFound}
 }
 
-// amend adds and removes members, and leaves the others.
-func (d Service) amend(c *policy.Config, add, remove []string) error {
+// amendMembers adds and removes members of c, and keeps the others.
+func (d Service) amendMembers(c *policy.Config, add, remove []string) error {
 	if len(add)+len(remove) > 0 && c.Group == policy.Default {
 		return &chat.Plain{Text: "group default has all who are in no other: add them to another group, or remove them from theirs", Is: chat.ErrInvalid}
 	}
 	var leave []identity.UserID
 	for _, who := range remove {
-		found, _ := d.Roster.FindUser(who) // what can be no name is no member
+		found, _ := d.Roster.FindUser(who) // an invalid name matches no member
 		found = slices.DeleteFunc(found, func(id identity.UserID) bool { return !slices.Contains(c.Members, id) })
 		switch len(found) {
 		case 0:
@@ -93,8 +96,8 @@ func (d Service) amend(c *policy.Config, add, remove []string) error {
 	return nil
 }
 
-// foresee says what c changes where it comes into force, for everybody of the network.
-func (d Service) foresee(c policy.Config) (out Foreseen, err error) {
+// previewChanges describes what c will change for each user once it is in force.
+func (d Service) previewChanges(c policy.Config) (out Foreseen, err error) {
 	issued, err := d.loadIssued()
 	if err != nil {
 		return out, err
@@ -102,45 +105,46 @@ func (d Service) foresee(c policy.Config) (out Foreseen, err error) {
 	before := d.Rules.State()
 	prev := policy.Base(d.versions(issued, c.Group))
 	known := prev.Sequence > 0 && !prev.Withdrawn
-	if known && prev.Pushed { // it may not have been round the mesh yet
-		before = replaced(before, prev.Config)
+	if known && prev.Pushed { // this node may not have received it back from the mesh yet
+		before = stateWith(before, prev.Config)
 	}
-	after := replaced(before, c)
-	if out.New = !known && c.Group != policy.Default; out.New {
-		out.Like = like(c.Group, d.groups(issued))
+	after := stateWith(before, c)
+	out.New = !known && c.Group != policy.Default
+	if out.New {
+		out.Like = similarGroup(c.Group, d.groups(issued))
 		out.Changes = append(out.Changes, fmt.Sprintf("group %s is new", c.Group))
 	}
-	var was []identity.UserID
+	var oldMembers []identity.UserID
 	if i := slices.IndexFunc(before.Groups, func(g policy.Group) bool { return g.Group == c.Group }); i >= 0 {
-		was = before.Groups[i].Members
+		oldMembers = before.Groups[i].Members
 	}
-	var said sentences
-	for _, id := range d.everybody(was, c.Members) {
+	var changes changesByText
+	for _, id := range d.everybody(oldMembers, c.Members) {
 		name := d.nameOf(id)
-		switch in, stays := slices.Contains(was, id), slices.Contains(c.Members, id); {
-		case stays && !in:
-			said.add("into group "+c.Group, name)
-		case in && !stays:
-			said.add("out of group "+c.Group, name)
+		switch wasMember, isMember := slices.Contains(oldMembers, id), slices.Contains(c.Members, id); {
+		case isMember && !wasMember:
+			changes.add("into group "+c.Group, name)
+		case wasMember && !isMember:
+			changes.add("out of group "+c.Group, name)
 		}
 		for _, what := range policy.Changes(before, after, id) {
-			said.add(what, name)
+			changes.add(what, name)
 		}
 	}
-	for _, what := range said.order {
-		out.Changes = append(out.Changes, what+": "+strings.Join(said.names[what], ", "))
+	for _, what := range changes.order {
+		out.Changes = append(out.Changes, what+": "+strings.Join(changes.names[what], ", "))
 	}
 	out.Changes = append(out.Changes, d.commonChanges(before, after)...)
 	return out, nil
 }
 
-// sentences gathers the people of whom the same is to be said.
-type sentences struct {
+// changesByText groups users' names by the description of the change that affects them.
+type changesByText struct {
 	order []string
 	names map[string][]string
 }
 
-func (s *sentences) add(what, name string) {
+func (s *changesByText) add(what, name string) {
 	if s.names == nil {
 		s.names = map[string][]string{}
 	}
@@ -150,8 +154,8 @@ func (s *sentences) add(what, name string) {
 	s.names[what] = append(s.names[what], name)
 }
 
-// replaced is a state in which c is in force.
-func replaced(st policy.State, c policy.Config) policy.State {
+// stateWith returns st with c in force for its group.
+func stateWith(st policy.State, c policy.Config) policy.State {
 	st.Groups = slices.DeleteFunc(slices.Clone(st.Groups), func(g policy.Group) bool { return g.Group == c.Group })
 	if !c.Withdrawn {
 		st.Groups = append(st.Groups, policy.Group{Version: policy.Version{Config: c}})
@@ -160,9 +164,9 @@ func replaced(st policy.State, c policy.Config) policy.State {
 	return st
 }
 
-// like is the group that a new name may be a slip for. Names that differ in a
-// number alone, as platoon-1 and platoon-2, are meant so.
-func like(name string, groups []string) (near string) {
+// similarGroup returns the existing group that name may be a typo for, or "". Names that differ
+// only in a trailing number, such as platoon-1 and platoon-2, are not typos.
+func similarGroup(name string, groups []string) (near string) {
 	letters := func(s string) string { return strings.TrimRight(s, "0123456789") }
 	least := 2 + len(name)/8
 	for _, g := range append(groups, policy.Default) {

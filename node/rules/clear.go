@@ -11,8 +11,8 @@ import (
 	"outrider/offline/policy"
 )
 
-// Clear tells whether a policy in force lets a room leave the network in the clear. None
-// does while one is lost, or could not be checked.
+// Clear reports whether a policy in force lets a room's messages be forwarded unencrypted. An
+// unverified policy does not count, and none does while a policy is lost.
 func (r *Rules) Clear(network identity.NetworkID, id envelope.ConversationID) bool {
 	st := r.State()
 	return !st.Lost && slices.ContainsFunc(st.Groups, func(g policy.Group) bool {
@@ -23,7 +23,8 @@ func (r *Rules) Clear(network identity.NetworkID, id envelope.ConversationID) bo
 	})
 }
 
-// fillClear enters the rooms that may leave in the clear. One that is frozen leaves the list.
+// fillClear sets the rooms that may be forwarded unencrypted. A room that the policy no longer
+// names is dropped from the list.
 func fillClear(c *policy.Config, q NewConfig) (err error) {
 	kept := slices.DeleteFunc(slices.Clone(c.Clear), func(title string) bool { return !c.Names(title) })
 	if c.Clear, err = titles(kept, q.Clear); err != nil {
@@ -35,7 +36,7 @@ func fillClear(c *policy.Config, q NewConfig) (err error) {
 	return nil
 }
 
-// clearChanges says in plain words which rooms begin and cease to leave in the clear.
+// clearChanges describes which rooms start or stop being forwarded unencrypted.
 func clearChanges(before, after policy.State) (lines []string) {
 	only := func(st, other policy.State, words string) {
 		for _, g := range st.Groups {

@@ -22,7 +22,7 @@ func TestOnlyTheNamedRoomLeavesInTheClear(t *testing.T) {
 	network, rules := m.root.ID(), m.service.Rules
 	s, err := c.Sign(network, m.admins[0].Key)
 	if err == nil {
-		err = rules.take(kept{Raw: s.Raw(), Source: policy.FromMesh})
+		err = rules.addDurably(storedVersion{Raw: s.Raw(), Source: policy.FromMesh})
 	}
 	if err != nil {
 		t.Fatal(err)

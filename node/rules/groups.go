@@ -10,9 +10,9 @@ import (
 	"outrider/offline/policy"
 )
 
-// Groups returns the security groups in chat's words. Being in one lets a user read, so
-// who is disputed is in none, and there are none while a lost policy may have taken
-// people out of the rest.
+// Groups returns the security groups in package chat's form. Membership lets a user read a
+// group's rooms, so disputed members are left out. While a policy is lost there are no groups,
+// because it may have moved users out of the group default.
 func (r *Rules) Groups() (out []chat.SecurityGroup) {
 	st := r.State()
 	if st.Lost {
@@ -46,12 +46,13 @@ var errAudienceRole = &chat.Plain{
 	Text: "only an admin with all roles may let more people read this group's default rooms; outrider admin list shows who may", Is: chat.ErrRole,
 }
 
-// widens tells whether nodes would ignore members or unencrypted rooms of a limited admin's version.
-func widens(c policy.Config, from []policy.Version) bool {
+// widensAudience reports whether nodes would ignore members or unencrypted rooms of c if a
+// limited admin signed it.
+func widensAudience(c policy.Config, from []policy.Version) bool {
 	return policy.Base(append(slices.Clone(from), policy.Version{Config: c, Limited: true})).AudienceIgnored
 }
 
-// fillRooms enters the default rooms that are asked for.
+// fillRooms sets the default rooms that q requests.
 func fillRooms(c *policy.Config, q NewConfig) (err error) {
 	if c.Rooms, err = titles(c.Rooms, q.Rooms); err != nil {
 		return err
@@ -66,6 +67,7 @@ func fillRooms(c *policy.Config, q NewConfig) (err error) {
 	return fillClear(c, q)
 }
 
+// titles returns the validated titles in asked, or before if asked is nil.
 func titles(before, asked []string) (out []string, err error) {
 	if asked == nil {
 		return before, nil
@@ -79,7 +81,7 @@ func titles(before, asked []string) (out []string, err error) {
 	return out, nil
 }
 
-// roomChanges says in plain words which default rooms begin and end.
+// roomChanges describes which default rooms open and which are frozen.
 func roomChanges(before, after policy.State) (lines []string) {
 	named := func(st policy.State) (rooms []string) {
 		for _, g := range st.Groups {

@@ -20,7 +20,7 @@ func TestGroupsForRooms(t *testing.T) {
 		c.Sequence, c.Pushed = 1, true
 		s, err := c.Sign(m.root.ID(), m.admins[admin].Key)
 		if err == nil {
-			err = m.service.Rules.take(kept{Raw: s.Raw(), Source: policy.FromMesh})
+			err = m.service.Rules.addDurably(storedVersion{Raw: s.Raw(), Source: policy.FromMesh})
 		}
 		if err != nil {
 			t.Fatal(err)

@@ -12,15 +12,17 @@ import (
 	"outrider/store/keep"
 )
 
-// The mesh keeps only current policies. Every node also keeps those that it saw replaced,
-// since any node may become an admin's. They serve undo alone, and are never in force.
+// The mesh keeps only current policies. Every node also keeps a history of those that it saw
+// replaced, since any node may become an admin's. The history serves only for undo, and is
+// never in force.
 const (
 	historyName     = "policy-history"
 	maxHistory      = 400
 	maxHistoryBytes = 1 << 20
 )
 
-// readHistory returns signed policies, oldest first; none of a missing or damaged file.
+// readHistory returns the history's signed policies, oldest first. It returns none if the file
+// is missing or damaged.
 func (r *Rules) readHistory() (all [][]byte) {
 	raw, err := os.ReadFile(r.home.Place(historyName))
 	if err != nil || identity.Unmarshal(raw, &all) != nil {
@@ -29,18 +31,19 @@ func (r *Rules) readHistory() (all [][]byte) {
 	return all
 }
 
-// keepReplaced adds to the history what next drops. The lock is held.
-func (r *Rules) keepReplaced(next file) {
+// addReplacedToHistory adds to the history the versions that next no longer has. The caller
+// holds r.mu.
+func (r *Rules) addReplacedToHistory(next policyFile) {
 	var gone [][]byte
 	for _, k := range r.known.Versions {
-		if !slices.ContainsFunc(next.Versions, func(o kept) bool { return bytes.Equal(o.Raw, k.Raw) }) {
+		if !slices.ContainsFunc(next.Versions, func(o storedVersion) bool { return bytes.Equal(o.Raw, k.Raw) }) {
 			gone = append(gone, k.Raw)
 		}
 	}
 	r.remember(gone)
 }
 
-// Remember adds signed policies that another admin's node passed on to the history.
+// Remember adds signed policies from another admin's node to the history.
 func (r *Rules) Remember(signed [][]byte) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -56,7 +59,8 @@ func (r *Rules) remember(signed [][]byte) {
 		all = append(slices.DeleteFunc(all, func(o []byte) bool { return bytes.Equal(o, s) }), s)
 	}
 	for i, s := range slices.Backward(all) {
-		if size += len(s); size > maxHistoryBytes || len(all)-i > maxHistory {
+		size += len(s)
+		if size > maxHistoryBytes || len(all)-i > maxHistory {
 			all = all[i+1:]
 			break
 		}
@@ -81,9 +85,10 @@ func (r *Rules) everKnown() [][]byte {
 	return all
 }
 
-// ofOthers returns the genuine versions that were not issued here. One of a removed admin
-// counts only if a version that stands descends from it: a thief's is nothing to go back to.
-func (d Service) ofOthers(issued issuedFile) (out []policy.Version) {
+// versionsOfOtherAdmins returns the authentic versions that were not issued on this node. A
+// removed admin's version is included only if a valid version descends from it, so that undo
+// cannot restore a version signed with a stolen key.
+func (d Service) versionsOfOtherAdmins(issued issuedFile) (out []policy.Version) {
 	if d.Roster == nil || !d.Home.IsAdmin() {
 		return nil
 	}
@@ -93,18 +98,20 @@ func (d Service) ofOthers(issued issuedFile) (out []policy.Version) {
 	}
 	var all []policy.Version
 	for _, raw := range d.Rules.everKnown() {
-		v, err := kept{Raw: raw}.version()
+		v, err := storedVersion{Raw: raw}.version()
 		if err != nil || seen[v.Signed.Hash()] {
 			continue
 		}
 		if chain, _ := d.Roster.AdminChain(v.Signed.Issuer); chain != nil && v.Signed.Verify(d.Roster.Root().ID(), chain.Leaf()) == nil {
-			seen[v.Signed.Hash()], all = true, append(all, v)
+			seen[v.Signed.Hash()] = true
+			all = append(all, v)
 		}
 	}
 	slices.SortStableFunc(all, func(a, b policy.Version) int { return cmp.Compare(b.Sequence, a.Sequence) })
 	for _, v := range all {
 		if ancestors[v.Signed.Hash()] || !d.Rules.revoked(v.Signed) {
-			ancestors[v.Supersedes], out = true, append(out, v)
+			ancestors[v.Supersedes] = true
+			out = append(out, v)
 		}
 	}
 	slices.Reverse(out)

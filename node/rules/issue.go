@@ -20,28 +20,29 @@ import (
 	"outrider/store/keep"
 )
 
-// How long what is handed out may be applied, if nobody says otherwise.
+// The default periods during which an exported policy can be applied.
 const (
 	configTTLDefault    = 7 * 24 * time.Hour
 	configTTLPrivileged = policy.MaxPrivilegedExpiry
 )
 
-// maxIssued is how many versions the admin's list keeps; the oldest go first,
-// and never the newest of a group.
+// maxIssued is how many versions the list of issued policies keeps. The oldest are dropped
+// first, but never a group's newest.
 const maxIssued = 400
 
-// issuedFile is the admin's list, in admin/issued: which number comes next,
-// and the links to hand out once more. Passwords are nowhere in it.
+// issuedFile is the list of policies issued on this node, stored in admin/issued. It determines
+// the next version number, and keeps links so that they can be shown again. It holds no
+// passwords.
 type issuedFile struct {
 	Configs []issuedConfig `cbor:"1,keyasint"`
 }
 
-// issuedName is where it lies in the folder.
+// issuedName is that list's path within the data directory.
 var issuedName = filepath.Join("admin", "issued")
 
 func checkIssued(raw []byte) error { return identity.Unmarshal(raw, new(issuedFile)) }
 
-// Files are those that the folder keeps twice.
+// Files returns this package's files that the data directory stores in two copies.
 func Files() home.Files { return home.Files{fileName: checkFile, issuedName: checkIssued} }
 
 type issuedConfig struct {
@@ -63,8 +64,8 @@ func (d Service) loadIssued() (f issuedFile, err error) {
 	return f, nil
 }
 
-// addIssued writes a version down before anybody gets to see it, so that its
-// number is never given again.
+// addIssued records a version. Call it before the version leaves this node, so that its number
+// is never reused.
 func (d Service) addIssued(c issuedConfig) error {
 	f, err := d.loadIssued()
 	if err != nil {
@@ -94,8 +95,7 @@ func (f issuedFile) newest(c issuedConfig) bool {
 	})
 }
 
-// IssueConfig makes the next version of a group's policy. It needs no network
-// and nobody in reach.
+// IssueConfig signs the next version of a group's policy. It needs no connection to any other node.
 func (d Service) IssueConfig(ctx context.Context, q NewConfig) (IssuedConfig, error) {
 	out, err := d.issue(ctx, q)
 	return out, configError(err)
@@ -116,13 +116,13 @@ func (d Service) issue(ctx context.Context, q NewConfig) (out IssuedConfig, err 
 		return out, fmt.Errorf("rules: issue policy: %w", err)
 	}
 	if q.Again {
-		return d.again(q.Group)
+		return d.newestLink(q.Group)
 	}
 	c, from, err := d.nextConfig(q)
 	if err != nil {
 		return out, err
 	}
-	seen, err := d.foresee(c)
+	seen, err := d.previewChanges(c)
 	if err != nil {
 		return out, err
 	}
@@ -157,17 +157,17 @@ func (d Service) issue(ctx context.Context, q NewConfig) (out IssuedConfig, err 
 	return out, nil
 }
 
-// sign completes c with what depends on its issuer. from are the versions that c was made
-// from; it must not claim to know one that has arrived since.
+// sign completes the parts of c that depend on its issuer, and signs it. from holds the
+// versions that c was derived from; c's history must not include one that has arrived since.
 func (d Service) sign(c policy.Config, from []policy.Version, q NewConfig, a home.Signer) (identity.SignedConfig, error) {
 	if limited(a.Cert) {
-		if err := d.keepReader(&c, q); err != nil {
+		if err := d.preserveReader(&c, q); err != nil {
 			return identity.SignedConfig{}, err
 		}
 		if err := checkPrivileged(c, from); err != nil {
 			return identity.SignedConfig{}, err
 		}
-		if widens(c, from) {
+		if widensAudience(c, from) {
 			return identity.SignedConfig{}, errAudienceRole
 		}
 	}
@@ -179,7 +179,7 @@ func (d Service) sign(c policy.Config, from []policy.Version, q NewConfig, a hom
 	return c.Sign(d.Roster.Root().ID(), a.Key)
 }
 
-// push writes a version down and has it brought into the mesh.
+// push records a version and queues it for the mesh.
 func (d Service) push(s identity.SignedConfig) error {
 	if err := d.addIssued(issuedConfig{Raw: s.Raw()}); err != nil {
 		return err
@@ -191,7 +191,8 @@ func (d Service) push(s identity.SignedConfig) error {
 	return nil
 }
 
-// seal makes the frame to hand out, and the password that was made for it.
+// seal encrypts a signed policy for export. It returns the frame and, if it generated one, the
+// password.
 func (d Service) seal(ctx context.Context, q NewConfig, a home.Signer, m *home.Membership, s identity.SignedConfig) (frame []byte, password string, err error) {
 	u := deeplink.Update{Config: s, Admin: a.Cert}
 	if q.Open {
@@ -209,14 +210,15 @@ func (d Service) seal(ctx context.Context, q NewConfig, a home.Signer, m *home.M
 	return frame, password, err
 }
 
-// nextConfig is what the next version of a group says, and the versions that it is made from.
+// nextConfig builds the next version of a group's policy. It also returns the versions that the
+// result is derived from.
 func (d Service) nextConfig(q NewConfig) (c policy.Config, from []policy.Version, err error) {
 	issued, err := d.loadIssued()
 	if err != nil {
 		return c, from, err
 	}
 	from = d.versions(issued, q.Group)
-	prev, highest := policy.Base(from), d.highest(issued, q.Group)
+	prev, highest := policy.Base(from), d.highestSequence(issued, q.Group)
 	known := prev.Sequence > 0 && !prev.Withdrawn
 	if q.Withdraw && !known {
 		return c, from, fmt.Errorf("rules: issue policy: group %s has no policy here: %w", q.Group, chat.ErrNotFound)
@@ -236,13 +238,13 @@ func (d Service) nextConfig(q NewConfig) (c policy.Config, from []policy.Version
 			c.Members = slices.DeleteFunc(slices.Clone(c.Members), func(id identity.UserID) bool { return slices.Contains(prev.Disputed, id) })
 		}
 	} else if rest := policy.Base(d.versions(issued, policy.Default)); rest.Sequence > 0 {
-		// Its members leave default, and must not lose its restrictions by that.
+		// The new group's members leave default, and must keep its restrictions.
 		c.Switches, c.KeepTracks = rest.Switches, rest.KeepTracks
-		c.Switches.Tag = ""               // that of default holds for a group without one
-		c.Switches.MeshtasticBridges = "" // they belong to rooms of default
+		c.Switches.Tag = ""               // a group without a tag uses default's
+		c.Switches.MeshtasticBridges = "" // bridges belong to default's rooms
 	}
 	if q.Back != nil {
-		old, err := earlier(append(d.ofOthers(issued), issued.versions()...), q.Group, *q.Back, highest)
+		old, err := earlierVersion(append(d.versionsOfOtherAdmins(issued), issued.versions()...), q.Group, *q.Back, highest)
 		if err != nil {
 			return c, from, err
 		}
@@ -252,7 +254,7 @@ func (d Service) nextConfig(q NewConfig) (c policy.Config, from []policy.Version
 		if err := d.fill(&c, q); err != nil {
 			return c, from, err
 		}
-		if err := d.amend(&c, q.Add, q.Remove); err != nil {
+		if err := d.amendMembers(&c, q.Add, q.Remove); err != nil {
 			return c, from, err
 		}
 		if err := d.checkBots(c); err != nil {
@@ -274,7 +276,7 @@ func (d Service) nextConfig(q NewConfig) (c policy.Config, from []policy.Version
 	return c, from, nil
 }
 
-// fill enters what is asked for.
+// fill sets the options, archive user and members that q requests.
 func (d Service) fill(c *policy.Config, q NewConfig) error {
 	c.Rooms = withoutBridgeRooms(*c) // fillRooms adds those of the bridges that stay
 	if err := setSwitches(c, q); err != nil {
@@ -299,7 +301,7 @@ func (d Service) fill(c *policy.Config, q NewConfig) error {
 
 func (d Service) findUser(who string) (id identity.UserID, err error) {
 	list, err := d.Roster.FindUser(who)
-	if len(list) > 1 { // a link that ended unused leaves its name behind
+	if len(list) > 1 { // an expired, unused join link leaves its name behind
 		if holders := d.Roster.Holders(who); len(holders) == 1 {
 			list = holders
 		}
@@ -315,8 +317,8 @@ func (d Service) findUser(who string) (id identity.UserID, err error) {
 	return list[0], nil
 }
 
-// highest is the highest sequence of a group that was ever seen or issued here.
-func (d Service) highest(issued issuedFile, group string) uint64 {
+// highestSequence returns a group's highest version number that was ever seen or issued here.
+func (d Service) highestSequence(issued issuedFile, group string) uint64 {
 	highest := d.Rules.seen(group)
 	for _, v := range issued.versions() {
 		if v.Group == group {
@@ -326,7 +328,7 @@ func (d Service) highest(issued issuedFile, group string) uint64 {
 	return highest
 }
 
-// versions are those of a group that count, issued here or not.
+// versions returns a group's valid versions, whether or not they were issued here.
 func (d Service) versions(issued issuedFile, group string) []policy.Version {
 	list := d.Rules.versions(group)
 	for _, v := range issued.versions() {
@@ -341,14 +343,14 @@ func (d Service) versions(issued issuedFile, group string) []policy.Version {
 
 func (f issuedFile) versions() (out []policy.Version) {
 	for _, c := range f.Configs {
-		if v, err := (kept{Raw: c.Raw}).version(); err == nil {
+		if v, err := (storedVersion{Raw: c.Raw}).version(); err == nil {
 			out = append(out, v)
 		}
 	}
 	return out
 }
 
-// groups names the groups that have a policy, in order.
+// groups returns the sorted names of the groups that have a policy.
 func (d Service) groups(issued issuedFile) (names []string) {
 	newest := map[string]policy.Version{}
 	for _, v := range issued.versions() {
@@ -370,8 +372,8 @@ func (d Service) groups(issued issuedFile) (names []string) {
 	return names
 }
 
-// again is the newest link of a group once more.
-func (d Service) again(group string) (out IssuedConfig, err error) {
+// newestLink returns the link that was last issued for a group, if it can still be applied.
+func (d Service) newestLink(group string) (out IssuedConfig, err error) {
 	list, err := d.Issued(context.Background())
 	if err != nil {
 		return out, err
@@ -387,20 +389,20 @@ func (d Service) again(group string) (out IssuedConfig, err error) {
 	return out, fmt.Errorf("rules: issue policy: no link of group %s was issued here: %w", group, chat.ErrNotFound)
 }
 
-// Issued lists the versions of all admins that an admin's node knows, by group, the newest first.
+// Issued lists the versions of all admins that this admin's node knows, by group and newest first.
 func (d Service) Issued(context.Context) (out []IssuedConfig, err error) {
 	f, err := d.loadIssued()
 	if err != nil {
 		return nil, configError(err)
 	}
 	for _, c := range f.Configs {
-		v, err := (kept{Raw: c.Raw}).version()
+		v, err := (storedVersion{Raw: c.Raw}).version()
 		if err != nil {
 			return nil, fmt.Errorf("rules: read the list of issued policies: %w", err)
 		}
 		out = append(out, d.issuedView(v.Config, v.Signed, c.Frame))
 	}
-	for _, v := range d.ofOthers(f) {
+	for _, v := range d.versionsOfOtherAdmins(f) {
 		out = append(out, d.issuedView(v.Config, v.Signed, nil))
 	}
 	slices.SortStableFunc(out, func(a, b IssuedConfig) int {
@@ -416,7 +418,9 @@ func (d Service) issuedView(c policy.Config, s identity.SignedConfig, frame []by
 	_, err := s.CheckTime(d.Links)
 	out.Live = err == nil && c.Sequence > d.Rules.State().Withdrawn[c.Group] && !c.Withdrawn
 	if frame != nil {
-		out.Link, out.PageLink, out.NeedsPassword = deeplink.Link(frame), d.pageLink(frame), deeplink.NeedsPassword(frame)
+		out.Link = deeplink.Link(frame)
+		out.PageLink = d.pageLink(frame)
+		out.NeedsPassword = deeplink.NeedsPassword(frame)
 	}
 	return out
 }

@@ -13,7 +13,8 @@ import (
 	"outrider/offline/policy"
 )
 
-// SignForLink signs the next version of a policy for the mesh, and does not send it.
+// SignForLink signs the next version of a policy as a pushed one, for a config link. It does
+// not publish it.
 func (d Service) SignForLink(q NewConfig, a home.Signer) (s identity.SignedConfig, err error) {
 	defer func() { err = configError(err) }()
 	q.Group = groupName(q.Group)
@@ -36,10 +37,11 @@ func (d Service) Preview(s identity.SignedConfig, admin identity.Certificate) ([
 	if err := d.authorise(deeplink.Update{Config: s, Admin: admin}); err != nil {
 		return nil, err
 	}
-	return d.preview(kept{Raw: s.Raw(), Admin: admin.Raw(), Source: policy.FromMesh})
+	return d.preview(storedVersion{Raw: s.Raw(), Admin: admin.Raw(), Source: policy.FromMesh})
 }
 
-// OpenExported previews an exported policy, and applies it if asked to. One that would not come into force is refused.
+// OpenExported previews an exported policy, and applies it if apply is true. It refuses a
+// policy that would not come into force.
 func (d Service) OpenExported(ctx context.Context, q GivenConfig, apply bool) (out wire.OpenedLink, signer identity.KeyID, err error) {
 	v, k, err := d.open(ctx, q)
 	if err != nil {
@@ -54,15 +56,15 @@ func (d Service) OpenExported(ctx context.Context, q GivenConfig, apply bool) (o
 	}
 	out = wire.OpenedLink{Kind: wire.LinkPolicy, Name: v.Group, Expires: wire.At(v.Expires), Known: !result.Changed, Local: true}
 	if out.Changes, err = d.preview(k); err == nil && apply {
-		err = d.Rules.take(k)
+		err = d.Rules.addDurably(k)
 	}
 	return out, v.Signed.Issuer, err
 }
 
-func (d Service) preview(k kept) ([]wire.LinkChange, error) {
+func (d Service) preview(k storedVersion) ([]wire.LinkChange, error) {
 	v, err := k.version()
 	if err == nil {
-		err = d.Rules.admits(v)
+		err = d.Rules.checkNotOutdated(v)
 	}
 	if err != nil {
 		return nil, err

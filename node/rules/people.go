@@ -10,7 +10,8 @@ import (
 	"outrider/offline/typed"
 )
 
-// People lists who is in the network and who has a link to it, with their groups.
+// People lists the users of the network and the people with an unused join link, with their
+// security groups.
 func (d Service) People(context.Context) (out wire.Roll, err error) {
 	if d.Roster == nil {
 		return out, configError(ErrNoRootYet)
@@ -34,7 +35,7 @@ func (d Service) People(context.Context) (out wire.Roll, err error) {
 	return out, nil
 }
 
-// invited are the tickets of people, by the person.
+// invited returns the delegate certificates of open join links, by invited user.
 func (d Service) invited() map[identity.UserID]identity.Certificate {
 	links := map[identity.UserID]identity.Certificate{}
 	for _, e := range d.Roster.Enrolments() {
@@ -45,7 +46,7 @@ func (d Service) invited() map[identity.UserID]identity.Certificate {
 	return links
 }
 
-// everybody is all users, all who have a link and those given, by name.
+// everybody returns all users, all invited people and the users in more, sorted by name.
 func (d Service) everybody(more ...[]identity.UserID) []identity.UserID {
 	all := slices.Concat(more...)
 	for _, u := range d.Roster.Users() {

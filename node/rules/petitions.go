@@ -17,13 +17,14 @@ import (
 
 var _ Petitions = Service{}
 
-// ReadPetition says whom a link asks to make the owner of which room.
+// ReadPetition decodes a petition: a member's link that asks an admin to name a room's owner.
 func (d Service) ReadPetition(_ context.Context, q wire.GivenPetition) (wire.Petition, error) {
 	out, _, err := d.petition(q.Link)
 	return out, configError(err)
 }
 
-// SignPetition answers it. The admin learns neither who is in the room nor what is said there.
+// SignPetition grants a petition, and returns the link with the appointment. The admin learns
+// neither the room's members nor its messages.
 func (d Service) SignPetition(ctx context.Context, q wire.GivenPetition) (wire.Petition, error) {
 	out, op, err := d.petition(q.Link)
 	if err != nil {

@@ -11,8 +11,8 @@ import (
 
 var errReaderRole = &chat.Plain{Text: "only an admin with all roles may name, change or remove the archive user; outrider admin list shows who may", Is: chat.ErrRole}
 
-// fillReader enters the archive user who is asked for, and pins the key that the user has
-// now. A pinned key changes only when the user is named again.
+// fillReader sets the requested archive user, and pins that user's current key. A pinned key
+// changes only when the user is named again.
 func (d Service) fillReader(c *policy.Config, who *string) (err error) {
 	if who != nil {
 		id := identity.UserID{}
@@ -31,22 +31,22 @@ func (d Service) fillReader(c *policy.Config, who *string) (err error) {
 	return nil
 }
 
-// keepReader refuses a limited admin's change of the archive user, which nodes would
-// ignore. Otherwise c repeats the one in force, for nodes of releases 1 and 2.
-func (d Service) keepReader(c *policy.Config, q NewConfig) error {
-	var now policy.Group
+// preserveReader refuses a limited admin's change of the archive user, which nodes would
+// ignore. Otherwise it copies the current archive user into c, for nodes of releases 1 and 2.
+func (d Service) preserveReader(c *policy.Config, q NewConfig) error {
+	var current policy.Group
 	groups := d.Rules.State().Groups
 	if i := slices.IndexFunc(groups, func(g policy.Group) bool { return g.Group == c.Group }); i >= 0 {
-		now = groups[i]
+		current = groups[i]
 	}
-	if (q.Compliance != nil || q.Withdraw || q.Back != nil) && c.Compliance != now.Compliance || q.Compliance != nil && c.ReaderKey != now.ReaderKey {
+	if (q.Compliance != nil || q.Withdraw || q.Back != nil) && c.Compliance != current.Compliance || q.Compliance != nil && c.ReaderKey != current.ReaderKey {
 		return errReaderRole
 	}
-	c.Compliance, c.ReaderKey = now.Compliance, now.ReaderKey
+	c.Compliance, c.ReaderKey = current.Compliance, current.ReaderKey
 	return nil
 }
 
-// keyChanges says which archive users' keys are pinned anew, or cannot be pinned.
+// keyChanges describes which archive users' keys are newly pinned, or cannot be pinned.
 func (d Service) keyChanges(before, after policy.State) (lines []string) {
 	for _, g := range after.Groups {
 		i := slices.IndexFunc(before.Groups, func(o policy.Group) bool { return o.Group == g.Group && o.Compliance == g.Compliance })

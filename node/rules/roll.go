@@ -9,33 +9,33 @@ import (
 	"outrider/store/keep"
 )
 
-// rollName is where the roll lies in the folder.
-const rollName = "policy-groups"
+// groupListName is the group list's path within the data directory.
+const groupListName = "policy-groups"
 
-// A roll names the groups that have a policy on this node, in order. It lies apart from
-// the policies: when those are lost, it tells which must come again before their rules
-// are known. The mesh brings back only what was pushed.
-type roll []string
+// A groupList holds the sorted names of the groups that have a policy on this node. It is
+// stored apart from the policies. If those are lost, it shows which ones must arrive again
+// before the rules are known; the mesh brings back only pushed policies.
+type groupList []string
 
-// readRoll returns none if it is lost itself: the next one is made from the policies.
-func readRoll(dir string) (r roll) {
-	raw, _, err := keep.Look(filepath.Join(dir, rollName), func(raw []byte) error { return identity.Unmarshal(raw, new(roll)) })
+// readGroupList returns nil if the list itself is lost. It is then rebuilt from the policies.
+func readGroupList(dir string) (r groupList) {
+	raw, _, err := keep.Look(filepath.Join(dir, groupListName), func(raw []byte) error { return identity.Unmarshal(raw, new(groupList)) })
 	if err != nil || identity.Unmarshal(raw, &r) != nil {
 		return nil
 	}
 	return r
 }
 
-// missing are the groups of which a file has never seen a version.
-func (r roll) missing(f file) roll {
+// missing returns the listed groups of which f has never seen a version.
+func (r groupList) missing(f policyFile) groupList {
 	return slices.DeleteFunc(slices.Clone(r), func(group string) bool {
 		_, seen := f.Seen[group]
 		return seen
 	})
 }
 
-// with returns a roll that also names the groups in force.
-func (r roll) with(groups []policy.Group) roll {
+// with returns a copy of the list that also names the given groups.
+func (r groupList) with(groups []policy.Group) groupList {
 	r = slices.Clone(r)
 	for _, g := range groups {
 		r = append(r, g.Group)
@@ -44,15 +44,15 @@ func (r roll) with(groups []policy.Group) roll {
 	return slices.Compact(r)
 }
 
-// keepRoll is called when the policies are on the disk: a roll that was ahead of them
-// would look like a loss after a power cut. The lock is held.
-func (r *Rules) keepRoll() {
-	next := r.roll.missing(r.known).with(r.state.Groups)
-	if r.unwritten || slices.Equal(next, r.roll) {
+// saveGroupList stores the list, but only once the policies are on disk: a list that was ahead
+// of them would look like a loss after a power cut. The caller holds r.mu.
+func (r *Rules) saveGroupList() {
+	next := r.groupList.missing(r.known).with(r.state.Groups)
+	if r.unwritten || slices.Equal(next, r.groupList) {
 		return
 	}
 	raw, err := identity.Marshal(next)
-	if err == nil && r.home.Keep(rollName, raw) == nil { // else at the next change or start
-		r.roll = next
+	if err == nil && r.home.Keep(groupListName, raw) == nil { // a failed write is retried at the next change or start
+		r.groupList = next
 	}
 }

@@ -11,21 +11,21 @@ import (
 	"outrider/offline/policy"
 )
 
-// Configs is what may be done with signed configs: the policies that admins
-// make for the users of a network.
+// Configs is the service behind Routes: it shows, issues and applies signed policies, which the
+// code also calls configs. [Service] implements it.
 type Configs interface {
-	// Policy tells what is in force. A user gets their own ruling and the
-	// groups it comes from; the zero user, the operator, gets all groups.
+	// Policy returns the policy in force. A user gets their own options and the groups that
+	// those come from. The zero user, which stands for the operator, gets all groups.
 	Policy(ctx context.Context, user identity.UserID) (Policy, error)
-	// Issued lists what was handed out and pushed from this node.
+	// Issued lists the versions that were exported or pushed.
 	Issued(ctx context.Context) ([]IssuedConfig, error)
 	IssueConfig(ctx context.Context, c NewConfig) (IssuedConfig, error)
-	// ReadConfig says what a link would do, and changes nothing.
+	// ReadConfig describes what applying a link would do, and changes nothing.
 	ReadConfig(ctx context.Context, c GivenConfig) (OpenedConfig, error)
 	ApplyConfig(ctx context.Context, c GivenConfig) (OpenedConfig, error)
 }
 
-// Peopled are Configs that also tell whom they rule.
+// Peopled is an optional interface of Configs, for listing users with their groups.
 type Peopled interface {
 	People(ctx context.Context) (wire.Roll, error)
 }
@@ -36,33 +36,33 @@ const (
 	MaxLink         = 128 << 10 // bytes of text; a frame of 64 KiB in base32 has 105 KB
 )
 
-// A Policy is what holds now.
+// A Policy describes the rules now in force, for one user or for the operator.
 type Policy struct {
-	Files, Location Switch // of the asking user
-	NoReadReceipts  string // the group that forbids them
-	NoATAK          string
-	NoPreviews      string   // the same
-	Groups          []string // the user is in
+	Files, Location Switch   // for the requesting user
+	NoReadReceipts  string   // the group that forbids them, or ""
+	NoATAK          string   // likewise
+	NoPreviews      string   // likewise
+	Groups          []string // the user's security groups
 	Configs         []ConfigState
-	Readers         []Reader // who archives; everybody sees that
+	Readers         []Reader // the archive users, whom every user can see
 
-	Settings map[string]policy.Setting // the asking user's, where not as with no policy
-	Typing   bool                      // may be told
+	Settings map[string]policy.Setting // the user's options that differ from their defaults
+	Typing   bool                      // typing indicators are allowed
 }
 
-// A Switch is one thing that may be forbidden.
+// A Switch says whether a feature is allowed.
 type Switch struct {
 	Allowed bool
-	Group   string // that forbids it
+	Group   string // the group that forbids it
 }
 
-// A Reader archives what the network says.
+// A Reader is a user's id and name: an archive user or, in ConfigState.Members, a group member.
 type Reader struct {
 	User identity.UserID
 	Name string
 }
 
-// ConfigState is a group's policy as it is in force.
+// ConfigState describes a group's policy in force, or one version of it.
 type ConfigState struct {
 	Group           string
 	Sequence        uint64
@@ -76,22 +76,22 @@ type ConfigState struct {
 	KeepDays        uint16
 	KeepTracks      time.Duration
 	Members         []Reader // empty for the group "default"
-	Seen            uint64   // the highest sequence that was seen; above Sequence another source holds it back
-	Conflict        bool     // one number, two contents
-	Merged          bool     // of versions that admins made concurrently
-	Unverified      bool     // let in by a clock that is not confirmed
-	Later           bool     // made by a later version: not all of it is enforced here
+	Seen            uint64   // the highest version seen; if above Sequence, a stronger source overrides it
+	Conflict        bool     // two different versions have this number
+	Merged          bool     // merged from versions that admins made concurrently
+	Unverified      bool     // accepted under a clock that is not confirmed
+	Later           bool     // made by a later release; not all of it is enforced here
 	Compliance      identity.UserID
-	ComplianceName  string // empty: it has not arrived at this node
+	ComplianceName  string // empty if the name has not reached this node
 
 	Rooms, NetworkRooms []string // titles of default rooms
-	Clear               []string // those that may leave unsealed
+	Clear               []string // the rooms that may be forwarded unencrypted
 
-	Settings map[string]string // by the names of policy.Table, where not as with no policy
+	Settings map[string]string // options that differ from their defaults, by their names in policy.Table
 }
 
-// NewConfig asks for the next version of a group's policy. What is nil is as
-// in the version before.
+// NewConfig is a request for the next version of a group's policy. A nil field keeps the value
+// of the previous version.
 type NewConfig struct {
 	Group           string
 	Members         []string // names or ids; nil: as before
@@ -101,60 +101,60 @@ type NewConfig struct {
 	Previews        *bool
 	KeepDays        *uint16
 	KeepTracksH     *int
-	Compliance      *string       // name or id of the reader, "" for none
-	TTL             time.Duration // for which it may be applied; 0: 7 days, a day with a reader; pushed: no end
+	Compliance      *string       // name or id of the archive user; "" for none
+	TTL             time.Duration // how long it can be applied; 0 means 7 days, 1 day with an archive user, or no limit if pushed
 	MaxAge          time.Duration // 0: none
-	Push            bool          // into the mesh; else a link is made
-	Withdraw        bool          // takes the group's policy back; implies Push
+	Push            bool          // send over the mesh; otherwise a link is made
+	Withdraw        bool          // withdraw the group's policy; implies Push
 	Open            bool          // a link without a password, for nodes of this network only
-	Password        []byte        // of the link; empty: six words are made
-	Again           bool          // the newest link once more; needs no admin password
+	Password        []byte        // for the link; if empty, six words are generated
+	Again           bool          // return the newest link again; needs no admin password
 	AdminPassword   []byte
 
 	Rooms, NetworkRooms []string // titles of default rooms
-	Clear               []string // those that may leave unsealed
+	Clear               []string // the rooms that may be forwarded unencrypted
 
 	Settings map[string]string // values by the names of policy.Table
 
 	Add, Remove []string // members, by name or id; the others stay
 	Back        *uint64  // the version to start from in place of the newest; 0: the one before it
-	DryRun      bool     // only say what it would change; needs no admin password
+	DryRun      bool     // only describe the changes; needs no admin password
 }
 
-// Foreseen is what a version changes.
+// Foreseen describes what a new version changes.
 type Foreseen struct {
-	Changes []string // in plain words, with whom they hit
+	Changes []string // descriptions, each with the affected users
 	New     bool     // the group had no policy
-	Like    string   // a group that the new one's name may be a slip for
+	Like    string   // an existing group that the new group's name may be a typo for
 }
 
-// IssuedConfig is one version that was issued here.
+// IssuedConfig describes a version that an admin has issued.
 type IssuedConfig struct {
 	ConfigState
 	Foreseen          // only from IssueConfig
 	Pushed, Withdrawn bool
 	Link, PageLink    string // empty if pushed
-	Password          string // only from IssueConfig; empty if the asker chose it or there is none
+	Password          string // only from IssueConfig, and only if it was generated
 	NeedsPassword     bool
 	Live              bool // can still be applied
 }
 
-// GivenConfig is a link somebody wants to know about or to apply.
+// GivenConfig is an exported policy to be read or applied.
 type GivenConfig struct {
 	Link     string // or a bare frame as text
 	Password []byte // empty if it needs none
 	File     bool   // it came as a file
 }
 
-// OpenedConfig is what a link says and does.
+// OpenedConfig describes an exported policy and the effect of applying it.
 type OpenedConfig struct {
 	ConfigState
 	Network     identity.NetworkID
 	NetworkName string
 	Issuer      string   // key id of the admin
-	InForce     bool     // after applying; false: something that outranks it stays in force
-	Changed     bool     // anything at all
-	Changes     []string // in plain words
+	InForce     bool     // after applying; false if a stronger version stays in force
+	Changed     bool     // applying changes the state in force
+	Changes     []string // descriptions for the reader
 }
 
 func configView(c ConfigState) wire.Config {
@@ -215,7 +215,7 @@ func Routes(c Configs) (t httpd.Table) {
 
 type configRoutes struct{ configs Configs }
 
-// policy is GET /v1/policy: for a user their own, for the operator all.
+// policy is GET /v1/policy. A user gets their own policy, and the operator gets all.
 func (c configRoutes) policy(w http.ResponseWriter, r *httpd.Request) error {
 	p, err := c.configs.Policy(r.Context(), r.User)
 	if err != nil {
@@ -315,7 +315,7 @@ func ParseNewConfig(in wire.NewConfig) (none NewConfig, _ error) {
 	}, nil
 }
 
-// given makes POST /v1/configs/read and /apply.
+// given returns the handler for POST /v1/configs/read or /apply.
 func (configRoutes) given(do func(context.Context, GivenConfig) (OpenedConfig, error)) httpd.Handler {
 	return func(w http.ResponseWriter, r *httpd.Request) error {
 		var in wire.GivenConfig
@@ -334,9 +334,9 @@ func (configRoutes) given(do func(context.Context, GivenConfig) (OpenedConfig, e
 	}
 }
 
-// Petitions is what an admin does with a member's request to name a room's owner.
+// Petitions is the service that handles a member's request for an admin to name a room's owner.
 type Petitions interface {
-	// ReadPetition says what a link asks for, and signs nothing.
+	// ReadPetition describes what a link requests, and signs nothing.
 	ReadPetition(ctx context.Context, q wire.GivenPetition) (wire.Petition, error)
 	SignPetition(ctx context.Context, q wire.GivenPetition) (wire.Petition, error)
 }

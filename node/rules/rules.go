@@ -1,5 +1,10 @@
-// Package rules stores, validates, issues and applies signed policies, which say what
-// a network's users may do.
+// Package rules stores, validates, issues and applies signed policies, which say what a
+// network's users may do. Package [policy] defines their format and resolves conflicts between
+// them.
+//
+// Start with [Rules], which holds the versions that this node knows and answers what is in
+// force for a user. [Service] adds the actions of admins and operators: issuing a version, and
+// reading or applying an exported one. [Routes] serves them over HTTP.
 package rules
 
 import (
@@ -24,52 +29,53 @@ import (
 	"outrider/store/keep"
 )
 
-// maxTies is how many versions that claim one number are kept: two are enough
-// for the alarm, and the stricter value of more is hardly stricter.
+// maxTies is how many different versions with one number are kept. Two are enough to raise the
+// alarm, and more would hardly make the result stricter.
 const maxTies = 4
 
-// file is what a node keeps of the policies it knows, in the file
-// "policy": whatever the date, and also if its store is lost.
-type file struct {
-	Versions []kept            `cbor:"1,keyasint"`
-	Seen     map[string]uint64 `cbor:"2,keyasint"` // group: highest sequence ever seen; never falls
+// policyFile is the content of the file "policy": the versions that this node knows. They are
+// kept there regardless of their dates, and survive a loss of the store.
+type policyFile struct {
+	Versions []storedVersion   `cbor:"1,keyasint"`
+	Seen     map[string]uint64 `cbor:"2,keyasint"` // the highest version number ever seen for each group; never decreases
 }
 
-type kept struct {
+// A storedVersion is one signed policy and how it arrived.
+type storedVersion struct {
 	Raw    []byte        `cbor:"1,keyasint"` // identity.SignedConfig
 	Admin  []byte        `cbor:"2,keyasint"` // its issuer's certificate
 	Source policy.Source `cbor:"3,keyasint"`
-	// Mark is set while the clock that let it in has not been confirmed.
+	// Mark is set if the version was accepted under a clock that is not yet confirmed.
 	Mark *home.Unverified `cbor:"4,keyasint,omitempty"`
 }
 
-// Rules are what this node knows of the network's policies, and what follows
-// from it. They are safe for concurrent use.
+// Rules holds the policy versions that this node knows, and the resulting state in force. It is
+// safe for concurrent use.
 type Rules struct {
 	home *home.Home
 	log  *slog.Logger
 
 	mu        sync.Mutex
 	roster    *roster.Roster // nil while the node is enrolling
-	known     file
+	known     policyFile
 	lost      bool // the file and its copy are damaged, and nothing was written since
-	unwritten bool // known is ahead of the disk
-	roll      roll
+	unwritten bool // known has changes that are not on disk
+	groupList groupList
 	state     policy.State
-	rulings   map[identity.UserID]chat.Policy // worked out from state so far
+	rulings   map[identity.UserID]chat.Policy // cache of each user's policy under state
 	changed   chan struct{}
 }
 
-// Load reads what the folder knows. With a roster, which may be nil, what was pushed
-// and who is revoked count.
+// Load reads the policies in a data directory. The roster known supplies pushed policies and
+// revocations; it may be nil.
 func Load(h *home.Home, known *roster.Roster, log *slog.Logger) (*Rules, error) {
-	r := &Rules{home: h, log: log, roster: known, roll: readRoll(h.Place()), changed: make(chan struct{})}
+	r := &Rules{home: h, log: log, roster: known, groupList: readGroupList(h.Place()), changed: make(chan struct{})}
 	raw, _, err := keep.Read(h.Place(fileName), checkFile, h.Shelf())
 	if err == nil {
 		err = identity.Unmarshal(raw, &r.known)
 	}
 	if errors.Is(err, keep.ErrDamaged) {
-		r.lost, r.known = true, file{}
+		r.lost, r.known = true, policyFile{}
 		log.Error("this node's policies were damaged on its disk: files and positions are refused until they come again, from a neighbour or by an admin's link", "err", err)
 	} else if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return nil, fmt.Errorf("rules: read policy: %w; if a later version of Outrider wrote %s, install that again", err, h.Path(fileName))
@@ -77,17 +83,18 @@ func Load(h *home.Home, known *roster.Roster, log *slog.Logger) (*Rules, error) 
 	if r.known.Seen == nil {
 		r.known.Seen = map[string]uint64{}
 	}
-	if err := r.refresh(); err != nil { // a full disk keeps no node from starting
+	if err := r.refresh(); err != nil { // a full disk must not keep the node from starting
 		log.Error("cannot save a policy received over the mesh", "err", err)
 	}
 	return r, nil
 }
 
-// Look tells what is in force on a folder that may be another's, but for what a
-// revocation has ended, and why the file cannot be used; its copy may serve.
+// Look returns the policies in force in a data directory that another process may be using. It
+// does not take revocations into account. damage says what is wrong with the policy file, even
+// if its copy could be used.
 func Look(dir string) (groups []policy.Group, damage string) {
 	path := filepath.Join(dir, fileName)
-	r := &Rules{log: slog.New(slog.DiscardHandler), roll: readRoll(dir)} // first: it is written last
+	r := &Rules{log: slog.New(slog.DiscardHandler), groupList: readGroupList(dir)} // read the list first, because it is written last
 	raw, _, err := keep.Look(path, checkFile)
 	if err == nil {
 		err = identity.Unmarshal(raw, &r.known)
@@ -95,91 +102,91 @@ func Look(dir string) (groups []policy.Group, damage string) {
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return nil, err.Error()
 	}
-	r.judge()
-	if missing := r.roll.missing(r.known); len(missing) > 0 {
+	r.recompute()
+	if missing := r.groupList.missing(r.known); len(missing) > 0 {
 		return r.state.Groups, "those of these groups are lost: " + strings.Join(missing, ", ")
 	}
 	return r.state.Groups, home.Spoilt(path, checkFile)
 }
 
-// fileName is where it lies in the folder.
+// fileName is the policy file's path within the data directory.
 const fileName = "policy"
 
-func checkFile(raw []byte) error { return identity.Unmarshal(raw, new(file)) }
+func checkFile(raw []byte) error { return identity.Unmarshal(raw, new(policyFile)) }
 
-// Changed returns a channel that is closed when what is in force changes. Ask
-// for it before reading.
+// Changed returns a channel that is closed when the state in force changes. Call it before
+// reading the state.
 func (r *Rules) Changed() <-chan struct{} {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.changed
 }
 
-// State returns all that is in force.
+// State returns the policies in force.
 func (r *Rules) State() policy.State {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.state
 }
 
-// Run takes in what the mesh brings, until ctx ends.
+// Run applies the policies that arrive over the mesh, until ctx ends.
 func (r *Rules) Run(ctx context.Context) error {
-	for told := false; ; {
-		news := r.roster.Changed()
+	for logged := false; ; {
+		changed := r.roster.Changed()
 		err := r.refresh()
-		if err != nil && !told {
+		if err != nil && !logged {
 			r.log.Error("cannot save a policy received over the mesh", "err", err)
 		}
-		told = err != nil
+		logged = err != nil
 		select {
 		case <-ctx.Done():
 			return nil
-		case <-news:
+		case <-changed:
 		}
 	}
 }
 
-// Refresh does now what Run does a moment after the roster has changed.
+// Refresh applies the roster's policies now, without waiting for Run to do it.
 func (r *Rules) Refresh() {
-	_ = r.refresh() // Run says what could not be written
+	_ = r.refresh() // Run logs write errors
 }
 
-// refresh takes in what was pushed and works out what is in force. What could
-// not be written counts all the same while this process runs.
+// refresh adds the roster's pushed policies and recomputes the state. If they cannot be
+// written, they still apply while this process runs.
 func (r *Rules) refresh() error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	next := r.known.clone()
 	if r.roster != nil {
 		for _, o := range r.roster.Configs() {
-			next.add(kept{Raw: o.Config.Raw(), Admin: o.Chain.Leaf().Raw(), Source: policy.FromMesh})
+			next.add(storedVersion{Raw: o.Config.Raw(), Admin: o.Chain.Leaf().Raw(), Source: policy.FromMesh})
 		}
 	}
-	return r.keep(next)
+	return r.writeAndUse(next)
 }
 
-// keep writes a file and uses it, written or not. The lock is held.
-func (r *Rules) keep(next file) error {
+// writeAndUse stores next, and puts it in force even if storing fails. The caller holds r.mu.
+func (r *Rules) writeAndUse(next policyFile) error {
 	err := r.write(next)
 	r.unwritten = err != nil
 	r.use(next)
 	return err
 }
 
-// use makes a file the one that counts. The lock is held.
-func (r *Rules) use(next file) {
+// use puts next in force. The caller holds r.mu.
+func (r *Rules) use(next policyFile) {
 	before := r.state
-	r.keepReplaced(next)
+	r.addReplacedToHistory(next)
 	r.known = next
-	r.judge()
-	r.keepRoll()
+	r.recompute()
+	r.saveGroupList()
 	if !sameState(before, r.state) {
 		close(r.changed)
 		r.changed = make(chan struct{})
 	}
 }
 
-func (r *Rules) write(next file) error {
+func (r *Rules) write(next policyFile) error {
 	raw, err := identity.Marshal(next)
 	if err != nil {
 		return fmt.Errorf("rules: keep policy: %w", err)
@@ -197,10 +204,10 @@ func (r *Rules) write(next file) error {
 	return nil
 }
 
-// judge works out what is in force. The lock is held.
-func (r *Rules) judge() {
+// recompute derives the state in force from r.known. The caller holds r.mu.
+func (r *Rules) recompute() {
 	var list []policy.Version
-	void := map[string]bool{}
+	hasRevoked := map[string]bool{}
 	for _, k := range r.known.Versions {
 		v, err := k.version()
 		if err != nil {
@@ -208,15 +215,15 @@ func (r *Rules) judge() {
 			continue
 		}
 		if r.revoked(v.Signed) {
-			void[v.Group] = true
+			hasRevoked[v.Group] = true
 			continue
 		}
 		list = append(list, v)
 	}
 	r.state, r.rulings = policy.Judge(list), map[identity.UserID]chat.Policy{}
-	r.state.Lost = r.lost || len(r.roll.missing(r.known)) > 0
+	r.state.Lost = r.lost || len(r.groupList.missing(r.known)) > 0
 	for i, g := range r.state.Groups {
-		if !void[g.Group] {
+		if !hasRevoked[g.Group] {
 			r.state.Groups[i].Seen = max(g.Seen, r.known.Seen[g.Group])
 		}
 		if len(g.Against) > 0 {
@@ -229,7 +236,7 @@ func (r *Rules) revoked(c identity.SignedConfig) bool {
 	return r.roster != nil && r.roster.ConfigFallen(c)
 }
 
-func (k kept) version() (policy.Version, error) {
+func (k storedVersion) version() (policy.Version, error) {
 	s, err := identity.ParseConfig(k.Raw)
 	if err != nil {
 		return policy.Version{}, err
@@ -238,8 +245,9 @@ func (k kept) version() (policy.Version, error) {
 	return policy.Version{Config: c, Signed: s, Source: k.Source, Unverified: k.Mark != nil, Limited: k.limited()}, err
 }
 
-// limited is false for the list of issued versions, which holds no certificates.
-func (k kept) limited() bool {
+// limited reports whether the issuer lacks some admin role. It is false for entries of the list
+// of issued versions, which have no certificate.
+func (k storedVersion) limited() bool {
 	admin, err := identity.ParseCertificate(k.Admin)
 	return err == nil && limited(admin)
 }
@@ -248,14 +256,14 @@ func limited(admin identity.Certificate) bool {
 	return admin.Roles&identity.RoleAdmin != identity.RoleAdmin
 }
 
-func (f file) clone() file {
-	return file{Versions: slices.Clone(f.Versions), Seen: maps.Clone(f.Seen)}
+func (f policyFile) clone() policyFile {
+	return policyFile{Versions: slices.Clone(f.Versions), Seen: maps.Clone(f.Seen)}
 }
 
-// add enters a version, unless it is there, and drops what it outdates: of one
-// group, source, issuer and branch the highest sequence stays, with those that claim
-// the same.
-func (f *file) add(k kept) {
+// add inserts a version unless it is known or outdated, and drops the versions that it
+// outdates. For each group, source, issuer and branch, only versions with the highest number
+// stay.
+func (f *policyFile) add(k storedVersion) {
 	s, err := identity.ParseConfig(k.Raw)
 	if err != nil {
 		return
@@ -283,7 +291,7 @@ func (f *file) add(k kept) {
 	if ties >= maxTies {
 		return
 	}
-	f.Versions = slices.DeleteFunc(f.Versions, func(o kept) bool {
+	f.Versions = slices.DeleteFunc(f.Versions, func(o storedVersion) bool {
 		t, err := identity.ParseConfig(o.Raw)
 		return err != nil || o.Source == k.Source && sameSeries(t) && t.Sequence < s.Sequence
 	})
@@ -291,12 +299,12 @@ func (f *file) add(k kept) {
 	f.Seen[s.Scope] = max(f.Seen[s.Scope], s.Sequence)
 }
 
-// sameState reports whether nothing that anybody sees has changed.
+// sameState reports whether a and b are the same in everything that users see.
 func sameState(a, b policy.State) bool {
 	return a.Lost == b.Lost && slices.Equal(a.Released, b.Released) && maps.Equal(a.Withdrawn, b.Withdrawn) && reflect.DeepEqual(a.Groups, b.Groups)
 }
 
-// versions returns those of a group that count.
+// versions returns a group's versions whose issuers are not revoked.
 func (r *Rules) versions(group string) (list []policy.Version) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -308,8 +316,9 @@ func (r *Rules) versions(group string) (list []policy.Version) {
 	return list
 }
 
-// Confirm judges again what an unconfirmed clock has let in, once the time is
-// known; ran is how long this node has been up.
+// Confirm rechecks the versions that were accepted under an unconfirmed clock, once the time is
+// known, and drops those that had expired. ran is the node's uptime, and stepped says whether
+// the clock was set since the start.
 func (r *Rules) Confirm(now time.Time, ran time.Duration, stepped bool) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -323,12 +332,12 @@ func (r *Rules) Confirm(now time.Time, ran time.Duration, stepped bool) error {
 		k.Mark = nil
 		next.Versions = append(next.Versions, k)
 	}
-	return r.keep(next)
+	return r.writeAndUse(next)
 }
 
-// admits says why a version would not be taken: one that is known outdates it,
-// whatever else there is.
-func (r *Rules) admits(v policy.Version) error {
+// checkNotOutdated returns an error if v is withdrawn, or if a known version outdates it
+// regardless of any others.
+func (r *Rules) checkNotOutdated(v policy.Version) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if !v.Withdrawn && v.Sequence <= r.state.Withdrawn[v.Group] {
@@ -343,20 +352,19 @@ func (r *Rules) admits(v policy.Version) error {
 	return nil
 }
 
-// with returns what is in force, and what would be with one version more.
-func (r *Rules) with(k kept) (before, after policy.State) {
+// with returns the state in force, and the state that adding k would give.
+func (r *Rules) with(k storedVersion) (before, after policy.State) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	next := r.known.clone()
 	next.add(k)
-	try := Rules{home: r.home, log: slog.New(slog.DiscardHandler), roster: r.roster, known: next, roll: r.roll}
-	try.judge()
+	try := Rules{home: r.home, log: slog.New(slog.DiscardHandler), roster: r.roster, known: next, groupList: r.groupList}
+	try.recompute()
 	return r.state, try.state
 }
 
-// take keeps one version more. It is durable when this returns nil; when it
-// could not be written nothing has changed.
-func (r *Rules) take(k kept) error {
+// addDurably stores k and puts it in force. If the write fails, nothing has changed.
+func (r *Rules) addDurably(k storedVersion) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	next := r.known.clone()
@@ -368,40 +376,39 @@ func (r *Rules) take(k kept) error {
 	return nil
 }
 
-// seen is the highest sequence of a group that was ever seen, but for that of an admin
-// who is out: a thief's may be the last number there is.
+// seen returns a group's highest version number ever seen, unless a revoked admin signed that
+// version: a stolen key may have used the largest possible number.
 func (r *Rules) seen(group string) uint64 {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	var standing uint64
-	seen, void := r.known.Seen[group], false
+	var highestValid uint64
+	seen, seenIsRevoked := r.known.Seen[group], false
 	for _, k := range r.known.Versions {
 		c, err := identity.ParseConfig(k.Raw)
 		switch {
 		case err != nil || c.Scope != group:
 		case r.revoked(c):
-			void = void || c.Sequence == seen
+			seenIsRevoked = seenIsRevoked || c.Sequence == seen
 		default:
-			standing = max(standing, c.Sequence)
+			highestValid = max(highestValid, c.Sequence)
 		}
 	}
-	if void {
-		return standing
+	if seenIsRevoked {
+		return highestValid
 	}
 	return seen
 }
 
-// marked reports whether something was let in by a clock that nobody has
-// confirmed since.
-func (r *Rules) marked() bool {
+// hasUnverified reports whether any version was accepted under a clock that is still unconfirmed.
+func (r *Rules) hasUnverified() bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	return slices.ContainsFunc(r.known.Versions, func(k kept) bool { return k.Mark != nil })
+	return slices.ContainsFunc(r.known.Versions, func(k storedVersion) bool { return k.Mark != nil })
 }
 
-// Warnings are what an operator must know of the policies.
+// Warnings returns the codes of the policy problems that an operator should know about.
 func (r *Rules) Warnings(now time.Time) (codes []string) {
-	if r.marked() {
+	if r.hasUnverified() {
 		codes = append(codes, "config_unverified")
 	}
 	st := r.State()

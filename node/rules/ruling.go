@@ -8,10 +8,11 @@ import (
 	"outrider/offline/policy"
 )
 
-// maxRulings bounds the users whose ruling is remembered.
+// maxRulings bounds the cache of users' policies.
 const maxRulings = 1024
 
-// Policy returns what holds for a user now, in chat's words. It is asked for every message.
+// Policy returns the options in force for a user, in package chat's form. It is called for
+// every message, so the result is cached.
 func (r *Rules) Policy(user identity.UserID) chat.Policy {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -21,7 +22,7 @@ func (r *Rules) Policy(user identity.UserID) chat.Policy {
 			clear(r.rulings)
 		}
 		p = ruling(r.state, user)
-		if p.NoGuests != "" && r.isGuest(user) { // a blocked guest is in no call of a group either
+		if p.NoGuests != "" && r.isGuest(user) { // a blocked guest cannot join group calls either
 			p.NoAudio = cmp.Or(p.NoAudio, p.NoGuests)
 		}
 		r.rulings[user] = p
@@ -49,7 +50,7 @@ func ruling(st policy.State, user identity.UserID) chat.Policy {
 	}
 }
 
-// PreviewHosts are those whose pages may be fetched for a user.
+// PreviewHosts returns the hosts from which link previews may be fetched for a user.
 func (r *Rules) PreviewHosts(user identity.UserID) string {
 	if p := r.State().Policy(user); !p.NoLinks {
 		return p.LinkPreviews

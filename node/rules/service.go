@@ -20,37 +20,38 @@ import (
 	"outrider/offline/roster"
 )
 
-// ErrConfigOlder means that a config is outdated by one this node knows.
+// ErrConfigOlder means that this node knows a version that outdates the given one.
 var ErrConfigOlder = errors.New("this node knows a newer version of this group's policy; nothing was changed")
 
-// ErrConfigWithdrawn means that an admin has taken a config back.
+// ErrConfigWithdrawn means that an admin has withdrawn the given version.
 var ErrConfigWithdrawn = errors.New("an admin has withdrawn this version; nothing was changed")
 
-// ErrNoRootYet means that the node cannot judge an admin's signature yet.
+// ErrNoRootYet means that the node lacks the network's root record, so it cannot verify an
+// admin's signature yet.
 var ErrNoRootYet = errors.New("this node has not met its network yet, so it cannot verify its admins; apply the policy after the first contact")
 
-// errIssuerRevoked means that an admin's certificate was taken back.
+// errIssuerRevoked means that the issuing admin's certificate was revoked.
 var errIssuerRevoked = errors.New("the admin who issued it has been revoked")
 
-// Deps is what a Service needs.
+// Deps holds the dependencies of a Service.
 type Deps struct {
 	Home      *home.Home
 	Rules     *Rules
 	Roster    *roster.Roster // nil while the node is enrolling
 	Clock     identity.Clock
-	Links     identity.Clock // by which what was handed out ends
+	Links     identity.Clock // decides whether an exported policy has expired
 	Settings  config.Config
 	Admin     func(ctx context.Context, password []byte) (home.Signer, error)
-	Published func() // the folder has something for the mesh
+	Published func() // called when the data directory has new objects for the mesh
 }
 
-// A Service issues, reads and applies signed configs on a node's folder. It
-// works alike whether the node runs or not.
+// A Service issues, reads and applies signed policies in a node's data directory. It works the
+// same whether or not the node is running.
 type Service struct{ Deps }
 
 var _ Configs = Service{}
 
-// ReadConfig says what a link would do.
+// ReadConfig describes what applying a link would do, and changes nothing.
 func (d Service) ReadConfig(ctx context.Context, q GivenConfig) (OpenedConfig, error) {
 	v, k, err := d.open(ctx, q)
 	if err != nil {
@@ -60,7 +61,7 @@ func (d Service) ReadConfig(ctx context.Context, q GivenConfig) (OpenedConfig, e
 	return out, configError(err)
 }
 
-// ApplyConfig makes a link's config one this node knows.
+// ApplyConfig verifies the policy in a link and stores it on this node.
 func (d Service) ApplyConfig(ctx context.Context, q GivenConfig) (OpenedConfig, error) {
 	v, k, err := d.open(ctx, q)
 	if err != nil {
@@ -68,14 +69,14 @@ func (d Service) ApplyConfig(ctx context.Context, q GivenConfig) (OpenedConfig, 
 	}
 	out, err := d.outcome(v, k)
 	if err == nil {
-		err = d.Rules.take(k)
+		err = d.Rules.addDurably(k)
 	}
 	return out, configError(err)
 }
 
-// open opens a link and checks everything about it but what is known here of
-// its group: parse, authenticate, authorise.
-func (d Service) open(ctx context.Context, q GivenConfig) (v policy.Version, k kept, err error) {
+// open parses, decrypts and verifies a link, and checks its issuer and dates. It does not
+// compare the policy with the versions known here.
+func (d Service) open(ctx context.Context, q GivenConfig) (v policy.Version, k storedVersion, err error) {
 	m := d.Home.Network()
 	if m == nil {
 		return v, k, fmt.Errorf("rules: read policy: %w", home.ErrNoNetwork)
@@ -94,22 +95,23 @@ func (d Service) open(ctx context.Context, q GivenConfig) (v policy.Version, k k
 	if v.Config, err = policy.Read(u.Config); err != nil {
 		return v, k, err
 	}
-	unsure, err := u.Config.CheckTime(d.Links)
+	clockUnsure, err := u.Config.CheckTime(d.Links)
 	if err != nil {
 		return v, k, fmt.Errorf("%w; this node's clock says %s: set it if that is wrong, else ask for a new one", err, d.Links.Now().Format(time.RFC3339))
 	}
-	v.Signed, v.Source = u.Config, wayOf(u.Config, q.File && deeplink.NeedsPassword(frame))
-	k = kept{Raw: u.Config.Raw(), Admin: u.Admin.Raw(), Source: v.Source}
+	v.Signed, v.Source = u.Config, sourceOf(u.Config, q.File && deeplink.NeedsPassword(frame))
+	k = storedVersion{Raw: u.Config.Raw(), Admin: u.Admin.Raw(), Source: v.Source}
 	if v.Source != policy.FromMesh {
 		k.Mark = home.Accepted(d.Links, u.Config.NotBefore, u.Config.Expires)
 	}
-	v.Unverified = k.Mark != nil || unsure
+	v.Unverified = k.Mark != nil || clockUnsure
 	return v, k, nil
 }
 
-// wayOf is the way a config came. A file has a password, else it is a link that
-// somebody has kept in one. One made to be pushed is that also when a courier brings it.
-func wayOf(c identity.SignedConfig, file bool) policy.Source {
+// sourceOf returns the source by which a policy is ranked. A policy signed as pushed counts as
+// from the mesh, even if a courier brought it. The caller sets file only for a file with a
+// password; one without is just a saved link.
+func sourceOf(c identity.SignedConfig, file bool) policy.Source {
 	switch {
 	case c.Handout == identity.Pushed:
 		return policy.FromMesh
@@ -119,8 +121,8 @@ func wayOf(c identity.SignedConfig, file bool) policy.Source {
 	return policy.FromLink
 }
 
-// authorise checks that an admin of this network, whom nobody has revoked, may
-// have said it.
+// authorise checks that u was signed by an admin of this network who has the role for it and is
+// not revoked.
 func (d Service) authorise(u deeplink.Update) error {
 	if d.Roster == nil {
 		return ErrNoRootYet
@@ -138,11 +140,11 @@ func (d Service) authorise(u deeplink.Update) error {
 	return u.Config.Verify(d.Roster.Root().ID(), u.Admin)
 }
 
-// outcome works out what follows from a version that is genuine.
-func (d Service) outcome(v policy.Version, k kept) (out OpenedConfig, err error) {
+// outcome describes the effect of applying an authentic version.
+func (d Service) outcome(v policy.Version, k storedVersion) (out OpenedConfig, err error) {
 	m := d.Home.Network()
 	out = OpenedConfig{ConfigState: d.stateView(policy.Group{Version: v, Seen: v.Sequence}), Network: m.ID, NetworkName: m.Name, Issuer: fmt.Sprintf("%x", v.Signed.Issuer[:])}
-	if err := d.Rules.admits(v); err != nil {
+	if err := d.Rules.checkNotOutdated(v); err != nil {
 		return out, fmt.Errorf("rules: apply policy: %w", err)
 	}
 	before, after := d.Rules.with(k)
@@ -158,10 +160,9 @@ func (d Service) outcome(v policy.Version, k kept) (out OpenedConfig, err error)
 	return out, nil
 }
 
-// changes says in plain words what a config changes for the users here, and
-// for the group.
+// changes describes what a version changes for this node's users, and for everybody.
 func (d Service) changes(v policy.Version, before, after policy.State) (lines []string) {
-	hosted, _ := d.Home.Accounts.Users() // never fails for a folder that is open
+	hosted, _ := d.Home.Accounts.Users() // never fails for an open data directory
 	for _, id := range hosted {
 		a, b := before.Policy(id), after.Policy(id)
 		name := d.nameOf(id)
@@ -179,7 +180,7 @@ func (d Service) changes(v policy.Version, before, after policy.State) (lines []
 	return lines
 }
 
-// commonChanges are those that hit everybody: who reads along, and default rooms.
+// commonChanges describes the changes that affect everybody: archive users and default rooms.
 func (d Service) commonChanges(before, after policy.State) (lines []string) {
 	was, is := before.ComplianceReaders(), after.ComplianceReaders()
 	for _, id := range is {
@@ -199,7 +200,8 @@ func (d Service) nameOf(id identity.UserID) string {
 	return cmp.Or(d.knownName(id), "user "+id.String()[:8])
 }
 
-// knownName is empty while a user's name has not arrived. Who has only a link has one.
+// knownName returns a user's name, or "" if it has not arrived. An invited person who has not
+// joined yet also has a name.
 func (d Service) knownName(id identity.UserID) string {
 	if d.Roster == nil {
 		return ""
@@ -215,7 +217,7 @@ func (d Service) reader(id identity.UserID) Reader {
 	return Reader{User: id, Name: d.nameOf(id)}
 }
 
-// stateView describes a version, or what is in force of a group.
+// stateView describes one version, or a group's policy in force.
 func (d Service) stateView(g policy.Group) ConfigState {
 	c := ConfigState{
 		Group: g.Group, Sequence: g.Sequence, Issued: g.NotBefore, Expires: g.Expires,
@@ -234,7 +236,8 @@ func (d Service) stateView(g policy.Group) ConfigState {
 	return c
 }
 
-// pastDays is how many whole days, from one on, a date lies in the past.
+// pastDays returns the days since end, counting a started day as one. It returns 0 if end is
+// zero or has not passed.
 func pastDays(end, now time.Time) int {
 	if !end.IsZero() && now.After(end) {
 		return 1 + int(now.Sub(end)/(24*time.Hour))
@@ -242,7 +245,7 @@ func pastDays(end, now time.Time) int {
 	return 0
 }
 
-// Policy tells what is in force.
+// Policy is part of [Configs].
 func (d Service) Policy(_ context.Context, user identity.UserID) (out Policy, err error) {
 	st := d.Rules.State()
 	for _, id := range st.ComplianceReaders() {
@@ -251,7 +254,10 @@ func (d Service) Policy(_ context.Context, user identity.UserID) (out Policy, er
 	r := st.Policy(user)
 	if !user.IsZero() {
 		out.Files, out.Location = Switch{Allowed: r.Files, Group: r.NoFiles}, Switch{Allowed: r.Location, Group: r.NoLocation}
-		out.NoReadReceipts, out.NoPreviews, out.NoATAK, out.Groups = r.NoReceipts, r.NoPreview, r.NoTAK, r.Groups
+		out.NoReadReceipts = r.NoReceipts
+		out.NoPreviews = r.NoPreview
+		out.NoATAK = r.NoTAK
+		out.Groups = r.Groups
 		out.Settings, out.Typing = st.Settings(user), !r.NoTyping
 	}
 	for _, g := range st.Groups {
@@ -260,14 +266,14 @@ func (d Service) Policy(_ context.Context, user identity.UserID) (out Policy, er
 		}
 		c := d.stateView(g)
 		if !user.IsZero() {
-			c.Members = nil // who else is in it is the admins' business
+			c.Members = nil // only admins may see a group's members
 		}
 		out.Configs = append(out.Configs, c)
 	}
 	return out, nil
 }
 
-// pageLink is the form of a link for a phone near this node.
+// pageLink returns a link as a URL of this node's web app, for a nearby phone.
 func (d Service) pageLink(frame []byte) string {
 	addrs := d.Settings.Reachable()
 	if len(addrs) == 0 {
@@ -281,7 +287,7 @@ func (d Service) pageLink(frame []byte) string {
 	return link
 }
 
-// configError sorts errors into the classes the API tells apart.
+// configError wraps err in the error class that selects its API response.
 func configError(err error) error {
 	switch {
 	case err == nil:

@@ -454,7 +454,7 @@ func TestUnsetClock(t *testing.T) {
 		m.open(false)
 		link := m.link(m.convoy(1), m.admins[0])
 		out := m.mustApply(link)
-		if !out.Unverified || !m.service.Rules.marked() {
+		if !out.Unverified || !m.service.Rules.hasUnverified() {
 			t.Fatalf("%s: not marked", name)
 		}
 		m.open(false)
@@ -472,7 +472,7 @@ func TestUnsetClock(t *testing.T) {
 		} else {
 			m.want(name, 1, false)
 		}
-		if m.service.Rules.marked() {
+		if m.service.Rules.hasUnverified() {
 			t.Errorf("%s: still marked", name)
 		}
 	}

@@ -11,7 +11,7 @@ import (
 	"outrider/offline/policy"
 )
 
-// setSwitches enters the values that are asked for.
+// setSwitches sets the policy options that q requests.
 func setSwitches(c *policy.Config, q NewConfig) error {
 	asked := ownFields(q)
 	for name, value := range q.Settings {
@@ -35,7 +35,7 @@ func setSwitches(c *policy.Config, q NewConfig) error {
 	return nil
 }
 
-// ownFields are the values of the switches that a request also has a field for.
+// ownFields returns, by name, the options that q sets through dedicated fields instead of Settings.
 func ownFields(q NewConfig) map[string]string {
 	out := map[string]string{}
 	for name, on := range map[string]*bool{"files": q.Files, "location": q.Location, "atak": q.ATAK, "read-receipts": q.ReadReceipts, "previews": q.Previews} {
@@ -52,7 +52,8 @@ func ownFields(q NewConfig) map[string]string {
 	return out
 }
 
-// checkBots holds bots to names that tell what they are. A name alone makes nobody one: Talbot is a person.
+// checkBots requires the members of a group of bots to have names that end in "bot". The name
+// alone does not make a user a bot: Talbot is a person.
 func (d Service) checkBots(c policy.Config) error {
 	if !c.Switches.Bot {
 		return nil
