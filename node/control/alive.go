@@ -10,7 +10,7 @@ import (
 	"outrider/store"
 )
 
-// lasting reads the control objects on disk that last.
+// lasting reads the stored control objects that must outlive their bundles (see Roster.Keeps).
 func (k *Replicator) lasting() (out []rewrap.Held, err error) {
 	for _, tag := range tags(k.d.Roster) {
 		for r, err := range k.d.Store.Bundles(store.Query{Index: store.ByTag, Tag: tag}) {
@@ -19,7 +19,7 @@ func (k *Replicator) lasting() (out []rewrap.Held, err error) {
 			}
 			h, err := bundle.ParseHeader(r.Header)
 			if err != nil {
-				continue // the agent will not start with it either
+				continue // the agent does not load it either
 			}
 			payload, err := k.d.Store.Payload(r.ID)
 			if err == nil && k.d.Roster.Keeps(payload) {
@@ -30,37 +30,38 @@ func (k *Replicator) lasting() (out []rewrap.Held, err error) {
 	return out, nil
 }
 
-// keepAlive sees to it that control objects outlive their bundles. The list is
-// read before each pause: once the time switched off becomes known, the agent
-// drops at a stroke whatever has died meanwhile.
+// keepAlive republishes control objects before their bundles expire. It reads the list before
+// each pause, not after it: once the node's downtime becomes known, the agent at once drops
+// every bundle that expired during it.
 func (k *Replicator) keepAlive(ctx context.Context, list []rewrap.Held) {
 	keeper := rewrap.New(rewrap.Deps{Self: k.d.Self, Roster: k.d.Roster, Agent: k.agent, Tag: k.tagOf})
-	for start := true; ctx.Err() == nil; start = false {
+	for firstRound := true; ctx.Err() == nil; firstRound = false {
 		wait := 10 * time.Minute
-		if k.d.Trusted() && !start {
+		if k.d.Trusted() && !firstRound {
 			wait = rewrap.Period
 		}
-		done, err := keeper.Round(ctx, list)
-		if err == nil && (done > 0 || !start) { // at the start it has just been read
+		renewed, err := keeper.Round(ctx, list)
+		if err == nil && (renewed > 0 || !firstRound) { // Open has just read the list for the first round
 			list, err = k.lasting()
 		}
 		if err != nil && ctx.Err() == nil {
 			k.d.Log.Warn("cannot renew the bundles of control objects", "err", err)
-		} else if done > 0 {
-			k.d.Log.Info("control objects got new bundles", "count", done)
+		} else if renewed > 0 {
+			k.d.Log.Info("control objects got new bundles", "count", renewed)
 		}
 		select {
 		case <-ctx.Done():
-		case <-k.aged:
+		case <-k.rewrapWake:
 		case <-time.After(wait):
 		}
 	}
 }
 
-// RewrapSoon is told that the agent has counted the time switched off.
+// RewrapSoon triggers a check for expiring bundles. Call it when the agent has accounted for
+// the node's downtime.
 func (k *Replicator) RewrapSoon() {
 	select {
-	case k.aged <- struct{}{}:
+	case k.rewrapWake <- struct{}{}:
 	default:
 	}
 }

@@ -9,7 +9,7 @@ import "outrider/mesh"
 // Deprecated: use [Replicator].
 type Desk = Replicator
 
-// Use names the agent that carries the objects.
+// Use sets the mesh agent that carries the objects.
 //
 // Deprecated: set [Deps.Agent].
 func (k *Replicator) Use(agent *mesh.Shell) { k.agent = agent }

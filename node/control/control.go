@@ -1,18 +1,20 @@
-// Package control manages a network's control objects: certificates, revocations and
-// policies. It publishes those created on this node, applies stored and incoming ones to
-// the roster, republishes each before its bundle expires, and keeps a backup copy outside
-// the store.
+// Package control manages a network's control objects: certificates, revocations and policies.
+// It publishes those created on this node, applies stored and incoming ones to the roster,
+// republishes each before its bundle expires, and keeps a backup copy outside the store.
+//
+// Start with [Open], which loads the roster, and [Replicator.Run].
 //
 // Invariants:
 //
 //   - The roster is rebuilt at each start, from the control objects in the store. These are
 //     never marked as consumed.
-//   - An object whose issuer is not known yet is deferred. The next change of the roster
-//     tries it again.
-//   - The roster says when somebody may have lost admission. Only then are neighbours
-//     checked again, not for each certificate that arrives.
-//   - An object of this node's own leaves the data directory once the roster has learnt it.
-//     A request waits for that (Await), so that it sees what the request before it did.
+//   - An object whose issuer is not known yet is deferred, and retried at the next change of
+//     the roster.
+//   - The roster reports when a node may have lost admission. Only then are neighbours checked
+//     again, not for each certificate that arrives.
+//   - An object created on this node stays queued in the data directory until the roster has
+//     applied it. An API request waits for that ([Replicator.Await]), so that it sees the
+//     effects of the previous request.
 package control
 
 import (
@@ -37,26 +39,26 @@ import (
 	"outrider/store/keep"
 )
 
-// Deps are what a Replicator needs of its node.
+// Deps holds what a Replicator needs from its node.
 type Deps struct {
 	Self   identity.NodeID
 	Roster *roster.Roster
 	Store  *store.Store
 	Agent  *mesh.Shell // not running yet
-	Copy   string      // file
-	Shelf  *keep.Shelf // where copies of damaged files go
+	Copy   string      // path of the backup copy
+	Shelf  *keep.Shelf // the quarantine for damaged files
 	Log    *slog.Logger
 	// Trusted reports whether the clock is right.
 	Trusted func() bool
-	// Waiting lists what the node's folder has for the mesh, and Published forgets
-	// the first n of it.
+	// Waiting lists the objects queued in the data directory for the mesh. Published removes
+	// the first n of them from the queue.
 	Waiting   func() []Object
 	Published func(n int) error
-	// Applied is told that the roster has learnt something.
+	// Applied is called after the roster has applied an object.
 	Applied func()
 }
 
-// An Object is a control object, sealed as it will travel.
+// An Object is a control object, encrypted as it travels in a bundle.
 type Object struct {
 	Payload []byte
 	Urgent  bool
@@ -64,42 +66,42 @@ type Object struct {
 
 // A Replicator exchanges control objects between the roster and the mesh.
 type Replicator struct {
-	d     Deps
-	agent *mesh.Shell
-	soon  chan struct{} // 1 deep: there is something to publish
-	aged  chan struct{} // 1 deep: bundles may have expired
+	d           Deps
+	agent       *mesh.Shell
+	publishWake chan struct{} // capacity 1; signals that there is something to publish
+	rewrapWake  chan struct{} // capacity 1; signals that bundles may have expired
 
-	again [][]byte           // that were in their copy only
-	first []rewrap.Held      // objects as the agent will find them at its start
-	told  map[bundle.ID]bool // of these, those that the roster knows before the agent tells; Apply's alone
-	begun bool               // the agent has begun to tell
+	restored     [][]byte           // objects that only the backup copy had; to be republished
+	atStart      []rewrap.Held      // the stored objects, as the agent finds them at its start
+	preloaded    map[bundle.ID]bool // those that Open applied and the agent has not yet reported; after Open, only Apply uses it
+	reportsBegun bool               // the agent has reported the first of those
 
 	inherited []byte // the record of Roster.Inherit; constant after Open
 
-	applying sync.Mutex // Applied is called by one at a time
+	applying sync.Mutex // serialises calls of Deps.Applied
 
-	mu      sync.Mutex
-	listens map[identity.Tag]bool // tags of the generations that are known
-	stuck   bool                  // what is in the folder waits for room, or for another object
-	moved   chan struct{}         // closed when the folder was worked off, or got stuck
+	mu       sync.Mutex
+	watched  map[identity.Tag]bool // the control tags that the agent already watches
+	stuck    bool                  // the queue is waiting for disk space, or for an object's issuer
+	progress chan struct{}         // closed when the queue has been processed or gets stuck
 }
 
-// Open has the roster learn what is on the disk. It comes before the agent runs, which
-// drops at its start what has died meanwhile.
+// Open loads the stored control objects into the roster. Call it before the agent runs, because
+// the agent drops expired bundles at its start.
 func Open(d Deps) (*Replicator, error) {
-	k := &Replicator{d: d, agent: d.Agent, soon: make(chan struct{}, 1), aged: make(chan struct{}, 1), told: map[bundle.ID]bool{}, listens: map[identity.Tag]bool{}, moved: make(chan struct{})}
+	k := &Replicator{d: d, agent: d.Agent, publishWake: make(chan struct{}, 1), rewrapWake: make(chan struct{}, 1), preloaded: map[bundle.ID]bool{}, watched: map[identity.Tag]bool{}, progress: make(chan struct{})}
 	copied, record, err := splitKnown(keep.Read(d.Copy, CheckCopy, d.Shelf))
 	if err != nil {
 		return nil, err
 	}
 	done := d.Roster.Inherit(record)
-	if k.first, err = recall(d.Roster, d.Store, d.Log, k.told); err != nil {
+	if k.atStart, err = recall(d.Roster, d.Store, d.Log, k.preloaded); err != nil {
 		return nil, err
 	}
-	k.remember(slices.Clone(copied))
+	k.restoreFromCopy(slices.Clone(copied))
 	k.inherited = done()
 	if record == nil {
-		// A node starts on a full disk too; keepCopy tries again.
+		// A full disk must not keep the node from starting; keepCopy tries again.
 		if err := keep.Write(d.Copy, joinKnown(copied, k.inherited)); err != nil {
 			d.Log.Warn("cannot write the roster's backup copy", "err", err)
 		}
@@ -107,39 +109,41 @@ func Open(d Deps) (*Replicator, error) {
 	return k, nil
 }
 
-// Run publishes and keeps until ctx ends or a part fails.
+// Run publishes this node's objects, maintains the backup copy and renews bundles, until ctx
+// ends or publishing fails.
 func (k *Replicator) Run(ctx context.Context) error {
 	g, ctx := errgroup.WithContext(ctx)
 	g.Go(func() error { return k.publish(ctx) })
 	g.Go(func() error { k.keepCopy(ctx); return nil })
-	g.Go(func() error { k.keepAlive(ctx, k.first); return nil })
+	g.Go(func() error { k.keepAlive(ctx, k.atStart); return nil })
 	return g.Wait()
 }
 
-// Listen takes the objects of all generations of the network secret. The agent tells
-// of all that it holds of a tag each time it is named, so each is named once.
+// Listen has the agent watch the control tags of all generations of the network secret. It
+// passes each tag only once, because the agent then reports every bundle that it holds for the
+// tag.
 func (k *Replicator) Listen() {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	news := slices.DeleteFunc(tags(k.d.Roster), func(t identity.Tag) bool { return k.listens[t] })
-	for _, t := range news {
-		k.listens[t] = true
+	unwatched := slices.DeleteFunc(tags(k.d.Roster), func(t identity.Tag) bool { return k.watched[t] })
+	for _, t := range unwatched {
+		k.watched[t] = true
 	}
-	if len(news) > 0 {
-		k.agent.WatchQuiet(news, nil)
+	if len(unwatched) > 0 {
+		k.agent.WatchQuiet(unwatched, nil)
 	}
 }
 
-// Submit gives a sealed control object to the agent. That the mesh
-// already has it, or something newer, is no error.
+// Submit gives an encrypted control object to the agent. It is no error if the mesh already has
+// the object, or a newer one.
 func (k *Replicator) Submit(ctx context.Context, payload []byte, urgent bool) error {
 	_, err := k.submit(ctx, payload, urgent)
 	return err
 }
 
-// submit also tells whether the agent has stored the object.
+// submit is Submit that also reports whether the agent stored the object.
 func (k *Replicator) submit(ctx context.Context, payload []byte, urgent bool) (stored bool, err error) {
-	// A control object is replaced, never purged: the key is thrown away.
+	// A control object is replaced, never purged, so the purge key is discarded.
 	var key bundle.PurgeKey
 	rand.Read(key[:])
 	b, err := bundle.New(rewrap.Header(k.tagOf(payload), rewrap.Lifetime, key), payload, bundle.MaxBudget)
@@ -153,8 +157,8 @@ func (k *Replicator) submit(ctx context.Context, payload []byte, urgent bool) (s
 	return err == nil, err
 }
 
-// tagOf is the tag of a sealed control object: that of the generation
-// it was sealed under, which stands in front.
+// tagOf returns the tag for an encrypted control object. It depends on the generation of the
+// network secret, which is in the payload's first four bytes.
 func (k *Replicator) tagOf(payload []byte) identity.Tag {
 	if len(payload) >= 4 {
 		g := binary.BigEndian.Uint32(payload)
@@ -167,7 +171,7 @@ func (k *Replicator) tagOf(payload []byte) identity.Tag {
 	return tags(k.d.Roster)[0]
 }
 
-// tags are where control objects of the known generations arrive.
+// tags returns the control tags of the known generations, newest first.
 func tags(r *roster.Roster) []identity.Tag {
 	var tags []identity.Tag
 	for _, s := range r.Secrets() {
@@ -176,9 +180,9 @@ func tags(r *roster.Roster) []identity.Tag {
 	return tags
 }
 
-// Recall tells the roster of all control objects that are stored: nobody may
-// log in or knock before it knows whom it knew. One that the disk has damaged
-// is dropped, or no neighbour would give it again.
+// Recall applies all stored control objects to the roster. It must finish before any user logs
+// in or any peer connects. It deletes corrupt objects from the store, because otherwise no
+// neighbour would send them again.
 func Recall(known *roster.Roster, s *store.Store, log *slog.Logger) error {
 	_, err := recall(known, s, log, map[bundle.ID]bool{})
 	return err
@@ -195,9 +199,10 @@ func RecallWithCopy(known *roster.Roster, s *store.Store, file string, log *slog
 	return Recall(known, s, log)
 }
 
-// recall also returns the objects, which are as many as the network has members and
-// more: they are read once. Those that the roster took are noted in told.
-func recall(known *roster.Roster, s *store.Store, log *slog.Logger, told map[bundle.ID]bool) (list []rewrap.Held, err error) {
+// recall is Recall that also returns the objects, so that they are read only once: there are
+// more of them than the network has members. It records in preloaded those that the roster
+// accepted.
+func recall(known *roster.Roster, s *store.Store, log *slog.Logger, preloaded map[bundle.ID]bool) (list []rewrap.Held, err error) {
 	var damaged []store.Op
 	for _, tag := range tags(known) {
 		for r, err := range s.Bundles(store.Query{Index: store.ByTag, Tag: tag}) {
@@ -211,7 +216,7 @@ func recall(known *roster.Roster, s *store.Store, log *slog.Logger, told map[bun
 				continue
 			}
 			if err == nil {
-				if h, bad := bundle.ParseHeader(r.Header); bad == nil { // else the agent will not start with it either
+				if h, bad := bundle.ParseHeader(r.Header); bad == nil { // otherwise the agent does not load it either
 					list = append(list, rewrap.Held{ID: r.ID, Lifetime: h.Lifetime, Payload: payload})
 				}
 				err = known.Apply(payload)
@@ -220,7 +225,7 @@ func recall(known *roster.Roster, s *store.Store, log *slog.Logger, told map[bun
 				log.Warn("stored control object not applied", "bundle", r.ID, "err", err)
 				continue
 			}
-			told[r.ID] = true
+			preloaded[r.ID] = true
 		}
 	}
 	for ops := range slices.Chunk(damaged, store.MaxOps) {
@@ -231,14 +236,14 @@ func recall(known *roster.Roster, s *store.Store, log *slog.Logger, told map[bun
 	return list, nil
 }
 
-// Apply tells the roster of a control object that is stored now. It is
-// never marked as consumed: after a restart the agent tells of all again, of which
-// the roster has learnt most in Open.
+// Apply applies a control object that the agent has stored to the roster. The bundle is never
+// marked as consumed, so after a restart the agent reports all objects again. Apply skips those
+// that Open has already applied.
 func (k *Replicator) Apply(ctx context.Context, id bundle.ID) {
-	if k.told[id] {
-		delete(k.told, id)
-		if !k.begun { // the roster has learnt all of them at once
-			k.begun = true
+	if k.preloaded[id] {
+		delete(k.preloaded, id)
+		if !k.reportsBegun { // notify once for all the objects that Open applied
+			k.reportsBegun = true
 			k.applied()
 		}
 		return
@@ -256,7 +261,7 @@ func (k *Replicator) Apply(ctx context.Context, id bundle.ID) {
 	}
 }
 
-// learn tells the roster of an object that is stored. To hear of one twice does no harm.
+// learn applies a stored object to the roster. Applying one twice is harmless.
 func (k *Replicator) learn(payload []byte) error {
 	if err := k.d.Roster.Apply(payload); err != nil {
 		return err
@@ -272,8 +277,8 @@ func (k *Replicator) applied() {
 	k.d.Applied()
 }
 
-// PassOn tells the mesh of a neighbour whose certificate has ended: whoever renews
-// may be elsewhere.
+// PassOn publishes a neighbour's expired certificate, because the node that can renew it may be
+// elsewhere.
 func (k *Replicator) PassOn(certificate []byte) {
 	ctx, done := context.WithTimeout(context.Background(), time.Second)
 	defer done()

@@ -16,18 +16,16 @@ import (
 	"outrider/store/keep"
 )
 
-// What the network has said of people and devices lies in the store, as control
-// objects, sealed. When the disk ruins these, a node that meets nobody would
-// know no names, and its users could not log in by theirs. So they lie once more
-// in a file of the node's folder, sealed in the same way.
-//
-//	"outrider known 1\n", then each object after its length in 4 bytes
+// The roster is built from the encrypted control objects in the store. If the disk corrupts
+// them, an isolated node would know no names, and its users could not log in by name. So a file
+// in the data directory holds a backup copy, encrypted in the same way. It consists of
+// knownMagic, and then each object preceded by its length in 4 bytes.
 const (
 	knownMagic = "outrider known 1\n"
-	knownMax   = 8 << 20 // bytes; what is beyond comes again from neighbours
+	knownMax   = 8 << 20 // bytes; neighbours resend the objects that do not fit
 
-	knownSettle = 5 * time.Second // after a change, so that many are written once
-	knownEvery  = time.Minute     // at most
+	copySettleDelay = 5 * time.Second // wait after a change, so that a burst needs one write
+	copyMinInterval = time.Minute     // between two writes
 )
 
 func encodeKnown(objects [][]byte) []byte {
@@ -51,7 +49,8 @@ func parseKnown(raw []byte) (objects [][]byte, err error) {
 			return nil, errors.New("a list of control objects that ends early")
 		}
 		n := binary.BigEndian.Uint32(rest)
-		objects, rest = append(objects, rest[4:4+n]), rest[4+n:]
+		objects = append(objects, rest[4:4+n])
+		rest = rest[4+n:]
 	}
 	return objects, nil
 }
@@ -64,7 +63,7 @@ func joinKnown(objects [][]byte, record []byte) []byte {
 	return encodeKnown(append([][]byte{append([]byte(inheritedPrefix), record...)}, objects...))
 }
 
-// splitKnown takes the result of reading the file. The record is nil if there is none.
+// splitKnown parses the result of reading the backup copy. record is nil if the file has none.
 func splitKnown(raw []byte, _ keep.Verdict, readErr error) (objects [][]byte, record []byte, err error) {
 	if errors.Is(readErr, fs.ErrNotExist) || errors.Is(readErr, keep.ErrDamaged) {
 		return nil, nil, nil
@@ -79,7 +78,7 @@ func splitKnown(raw []byte, _ keep.Verdict, readErr error) (objects [][]byte, re
 	return objects, nil, nil
 }
 
-// CheckCopy says why bytes are no copy of control objects.
+// CheckCopy returns an error if raw is not a valid backup copy.
 func CheckCopy(raw []byte) error { _, err := parseKnown(raw); return err }
 
 // Stored returns all control objects that can be read.
@@ -102,13 +101,13 @@ func (k *Replicator) Stored() (objects [][]byte, err error) {
 	return objects, nil
 }
 
-// keepCopy writes the file when something has changed.
+// keepCopy rewrites the backup copy whenever the roster has changed, until ctx ends.
 func (k *Replicator) keepCopy(ctx context.Context) {
-	k.publishKnown(ctx)
+	k.publishRestored(ctx)
 	var last [sha256.Size]byte
 	for ctx.Err() == nil {
 		changed := k.d.Roster.Changed()
-		pause(ctx, knownSettle)
+		pause(ctx, copySettleDelay)
 		objects, err := k.Stored()
 		if raw := joinKnown(objects, k.inherited); err == nil && sha256.Sum256(raw) != last {
 			if err = keep.Write(k.d.Copy, raw); err == nil {
@@ -119,7 +118,7 @@ func (k *Replicator) keepCopy(ctx context.Context) {
 			k.d.Log.Warn("cannot write the roster's backup copy", "err", err)
 		}
 		if ctx.Err() == nil {
-			pause(ctx, knownEvery)
+			pause(ctx, copyMinInterval)
 		}
 		select {
 		case <-changed:
@@ -128,7 +127,7 @@ func (k *Replicator) keepCopy(ctx context.Context) {
 	}
 }
 
-// pause waits, or until ctx ends.
+// pause waits for d, or until ctx ends.
 func pause(ctx context.Context, d time.Duration) {
 	t := time.NewTimer(d)
 	defer t.Stop()
@@ -138,40 +137,41 @@ func pause(ctx context.Context, d time.Duration) {
 	}
 }
 
-// remember tells the roster what the store has lost of the file, and has it
-// published again.
-func (k *Replicator) remember(objects [][]byte) {
-	there := map[[sha256.Size]byte]bool{}
-	for _, h := range k.first {
-		there[sha256.Sum256(h.Payload)] = true
+// restoreFromCopy applies the backup copy's objects that the store has lost, and queues them
+// for republishing.
+func (k *Replicator) restoreFromCopy(objects [][]byte) {
+	stored := map[[sha256.Size]byte]bool{}
+	for _, h := range k.atStart {
+		stored[sha256.Sum256(h.Payload)] = true
 	}
-	objects = slices.DeleteFunc(objects, func(o []byte) bool { return there[sha256.Sum256(o)] || k.d.Roster.Has(o) }) // the store may have another sealing
-	for found := true; found; {                                                                                       // an object may come before its issuer
+	// The store may have the same object in another encryption, so ask the roster too.
+	objects = slices.DeleteFunc(objects, func(o []byte) bool { return stored[sha256.Sum256(o)] || k.d.Roster.Has(o) })
+	for found := true; found; { // an object may come before its issuer
 		before := len(objects)
-		objects = slices.DeleteFunc(objects, k.takeKnown)
+		objects = slices.DeleteFunc(objects, k.applyRestored)
 		found = len(objects) < before
 	}
-	if len(k.again) > 0 {
-		k.d.Log.Info("restored the roster from its backup copy", "objects", len(k.again))
+	if len(k.restored) > 0 {
+		k.d.Log.Info("restored the roster from its backup copy", "objects", len(k.restored))
 	}
 }
 
-// takeKnown has the roster learn an object that is news to it.
-func (k *Replicator) takeKnown(o []byte) bool {
+// applyRestored applies o and queues it for republishing, if it is new to the roster.
+func (k *Replicator) applyRestored(o []byte) bool {
 	if k.d.Roster.Judge(o).Code != roster.Accept || k.d.Roster.Apply(o) != nil {
 		return false
 	}
-	k.again = append(k.again, o)
+	k.restored = append(k.restored, o)
 	return true
 }
 
-// publishKnown brings what remember found into the store. What has been
-// replaced meanwhile is refused there.
-func (k *Replicator) publishKnown(ctx context.Context) {
-	for _, o := range k.again {
+// publishRestored puts the objects that restoreFromCopy found into the store. The agent refuses
+// any that have been replaced meanwhile.
+func (k *Replicator) publishRestored(ctx context.Context) {
+	for _, o := range k.restored {
 		if err := k.Submit(ctx, o, false); err != nil && ctx.Err() == nil {
 			k.d.Log.Debug("a control object from the copy is not stored", "err", err)
 		}
 	}
-	k.again = nil
+	k.restored = nil
 }

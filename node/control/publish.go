@@ -13,31 +13,31 @@ import (
 )
 
 const (
-	// publishAgain is how long what found no room waits.
-	publishAgain = time.Minute
-	// awaitMost bounds Await: a node whose disk hangs must still say how it is.
-	awaitMost = 10 * time.Second
+	// publishRetryDelay is the wait before retrying when the disk is full.
+	publishRetryDelay = time.Minute
+	// awaitTimeout bounds Await: a node whose disk hangs must still answer status requests.
+	awaitTimeout = 10 * time.Second
 )
 
-// PublishSoon has the folder looked at.
+// PublishSoon triggers publishing of the objects queued in the data directory.
 func (k *Replicator) PublishSoon() {
 	select {
-	case k.soon <- struct{}{}:
+	case k.publishWake <- struct{}{}:
 	default:
 	}
 }
 
-// Await returns when this node itself goes by all that it has to tell the network.
-// It does not wait for what is stuck.
+// Await returns once this node's roster has applied all objects queued in the data directory.
+// It returns early if the queue is stuck, or after 10 seconds.
 func (k *Replicator) Await(ctx context.Context) {
 	if len(k.d.Waiting()) == 0 {
 		return
 	}
-	ctx, done := context.WithTimeout(ctx, awaitMost)
+	ctx, done := context.WithTimeout(ctx, awaitTimeout)
 	defer done()
 	for {
 		k.mu.Lock()
-		stuck, moved := k.stuck, k.moved
+		stuck, progress := k.stuck, k.progress
 		k.mu.Unlock()
 		if stuck || len(k.d.Waiting()) == 0 {
 			return
@@ -46,22 +46,22 @@ func (k *Replicator) Await(ctx context.Context) {
 		select {
 		case <-ctx.Done():
 			return
-		case <-moved:
+		case <-progress:
 		}
 	}
 }
 
-// tell wakes those who are in Await.
-func (k *Replicator) tell(stuck bool) {
+// wakeWaiters records whether the queue is stuck, and wakes the callers of Await.
+func (k *Replicator) wakeWaiters(stuck bool) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	k.stuck = stuck
-	close(k.moved)
-	k.moved = make(chan struct{})
+	close(k.progress)
+	k.progress = make(chan struct{})
 }
 
-// publish brings control objects of this node's folder into the mesh: those
-// that were waiting at the start, and new ones when PublishSoon says so.
+// publish submits the queued control objects to the mesh: those that were waiting at the start,
+// and new ones after each PublishSoon.
 func (k *Replicator) publish(ctx context.Context) error {
 	k.Listen()
 	for {
@@ -70,11 +70,11 @@ func (k *Replicator) publish(ctx context.Context) error {
 		if err == nil && len(waiting) > 0 {
 			err = k.d.Published(len(waiting))
 		}
-		k.tell(err != nil)
-		var again <-chan time.Time
-		if noRoom(err) { // they wait in the folder until there is
+		k.wakeWaiters(err != nil)
+		var retry <-chan time.Time
+		if noRoom(err) { // the objects stay queued until there is space
 			k.d.Log.Warn("this node's control objects are delayed until the disk has free space", "err", err)
-			again = time.After(publishAgain)
+			retry = time.After(publishRetryDelay)
 		} else if err != nil {
 			if ctx.Err() != nil {
 				return nil
@@ -84,14 +84,15 @@ func (k *Replicator) publish(ctx context.Context) error {
 		select {
 		case <-ctx.Done():
 			return nil
-		case <-k.soon:
-		case <-again:
+		case <-k.publishWake:
+		case <-retry:
 		}
 	}
 }
 
-// Import stores control objects that a person has brought, and has the roster learn them.
-// Unlike this node's own, one that cannot be verified yet does not wait: the error is mesh.ErrLater.
+// Import stores control objects that a person has brought, and applies them to the roster.
+// Unlike this node's own objects, one that cannot be verified yet does not wait: the error is
+// mesh.ErrLater.
 func (k *Replicator) Import(ctx context.Context, objects []roster.Object) error {
 	for _, o := range objects {
 		payload, err := k.d.Roster.Seal(o)
@@ -122,9 +123,9 @@ func (k *Replicator) publishAll(ctx context.Context, list []Object) error {
 	return nil
 }
 
-// publishOne stores an object and has the roster learn it at once: the agent tells of
-// it only after all events that came before. An object whose issuer is not known yet
-// waits for the next change of the roster.
+// publishOne stores an object and applies it to the roster at once, because the agent would
+// report it only after all earlier events. If the object's issuer is not known yet, it retries
+// at each change of the roster.
 func (k *Replicator) publishOne(ctx context.Context, p Object) error {
 	for {
 		changed := k.d.Roster.Changed()
@@ -137,12 +138,12 @@ func (k *Replicator) publishOne(ctx context.Context, p Object) error {
 		if !errors.Is(err, mesh.ErrLater) {
 			return err
 		}
-		k.tell(true)
+		k.wakeWaiters(true)
 		select {
 		case <-ctx.Done():
 			return ctx.Err()
 		case <-changed:
 		}
-		k.tell(false)
+		k.wakeWaiters(false)
 	}
 }
