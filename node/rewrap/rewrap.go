@@ -1,8 +1,8 @@
-// Package rewrap republishes control objects before their bundles expire. A bundle lives
-// for a year at most, but certificates and revocations must be known for longer. Each
-// node therefore puts objects that are still valid into a new bundle in time. All nodes
-// create the same bundle, and of two bundles with one object the mesh keeps the one with
-// the longer lifetime.
+// Package rewrap republishes control objects before their bundles expire. A bundle lives for a
+// year at most, but certificates and revocations must be known for longer. Each node therefore
+// puts objects that are still valid into a new bundle in time ([Keeper.Round]). All nodes
+// create the same bundle, and of two bundles with one object the mesh keeps the one with the
+// longer lifetime.
 package rewrap
 
 import (
@@ -21,56 +21,57 @@ import (
 )
 
 const (
-	// Lifetime is what the first bundle of a control object states.
+	// Lifetime is the lifetime of a control object's first bundle.
 	Lifetime = 365 * 24 * time.Hour
-	// due is how long a bundle may still live when the next one is made: the
-	// nodes that are away for so long find it on their return.
-	due = 120 * 24 * time.Hour
-	// resealAt is after how many further network secrets an object is sealed
-	// anew. Sixteen are kept.
+	// rewrapAhead is the remaining lifetime at which a bundle is replaced. A node that is away
+	// for that long finds the new bundle on its return.
+	rewrapAhead = 120 * 24 * time.Hour
+	// resealAt is the least number of newer network secrets at which an object is encrypted
+	// again under the newest. Nodes keep sixteen secrets.
 	resealAt = 8
-	// Period is how often to look.
+	// Period is how often to call Keeper.Round.
 	Period = 24 * time.Hour
 )
 
-// An Agent is what carries the bundles.
+// An Agent is the part of the mesh agent that a Keeper uses.
 type Agent interface {
 	Explain(bundle.ID) mesh.Explanation
 	Submit(context.Context, bundle.Bundle, mesh.SubmitOptions) error
 }
 
-// A Held is a bundle with a control object on this node's disk.
+// A Held is a control object's bundle in this node's store.
 type Held struct {
 	ID       bundle.ID
 	Lifetime time.Duration
 	Payload  []byte
 }
 
-// Deps is what a Keeper needs.
+// Deps holds the dependencies of a Keeper.
 type Deps struct {
 	Self   identity.NodeID
 	Roster *roster.Roster
 	Agent  Agent
-	Tag    func(payload []byte) identity.Tag // where the object's generation is heard
+	Tag    func(payload []byte) identity.Tag // returns the control tag for the payload's generation
 }
 
-// A Keeper makes new bundles in time.
+// A Keeper replaces the bundles of control objects before they expire.
 type Keeper struct{ deps Deps }
 
 // New returns a Keeper.
 func New(d Deps) *Keeper { return &Keeper{d} }
 
-// Round looks at what is held, or was held before the agent counted the time
-// that the node was off, and wraps what would die.
+// Round submits a new bundle for each object in list that is still needed and whose bundle
+// expires soon, or whose network secret is getting old. It returns how many. list may include
+// bundles that the agent dropped when it accounted for the node's downtime.
 func (k *Keeper) Round(ctx context.Context, list []Held) (wrapped int, err error) {
 	for _, h := range list {
 		x := k.deps.Agent.Explain(h.ID)
-		old := k.deps.Roster.Behind(h.Payload) >= k.patience()
-		if x.State == mesh.StateSuperseded || x.State == mesh.StateHeld && x.Left >= due && !old || !k.deps.Roster.Keeps(h.Payload) {
+		oldSecret := k.deps.Roster.Behind(h.Payload) >= k.resealThreshold()
+		if x.State == mesh.StateSuperseded || x.State == mesh.StateHeld && x.Left >= rewrapAhead && !oldSecret || !k.deps.Roster.Keeps(h.Payload) {
 			continue
 		}
 		payload := h.Payload
-		if old {
+		if oldSecret {
 			if payload, err = k.deps.Roster.Reseal(payload); err != nil {
 				return wrapped, err
 			}
@@ -88,20 +89,20 @@ func (k *Keeper) Round(ctx context.Context, list []Held) (wrapped int, err error
 	return wrapped, nil
 }
 
-// patience differs from node to node: what is sealed anew is another bundle at
-// each, so one should be first.
-func (k *Keeper) patience() int { return resealAt + int(k.deps.Self[0]%6) }
+// resealThreshold differs from node to node, so that one node goes first: encrypting an object
+// again gives a different bundle on each node.
+func (k *Keeper) resealThreshold() int { return resealAt + int(k.deps.Self[0]%6) }
 
-// Header is that of a control object's bundle. The key makes it differ from
-// another with the same object; it purges nothing.
+// Header returns the header of a control object's bundle. The key only distinguishes it from
+// other bundles with the same object; it purges nothing.
 func Header(tag identity.Tag, life time.Duration, key bundle.PurgeKey) bundle.Header {
 	return bundle.Header{
 		Version: bundle.Version, Tag: tag, Precedence: bundle.Priority, Lifetime: life, Commitment: key.Commit(tag), Kind: bundle.KindControl,
 	}
 }
 
-// Next makes the bundle that replaces one with the same object: it states a
-// minute more, and at the limit it has the smaller id.
+// Next returns the bundle that replaces h. Its lifetime is one minute longer, or, if h already
+// has the maximum lifetime, its id is smaller.
 func Next(h Held, payload []byte, tag identity.Tag) (b bundle.Bundle, err error) {
 	life := min(max(h.Lifetime, Lifetime)+time.Minute, bundle.MaxLifetime)
 	for try := range uint32(1 << 12) {
@@ -111,5 +112,5 @@ func Next(h Held, payload []byte, tag identity.Tag) (b bundle.Bundle, err error)
 			return b, err
 		}
 	}
-	return b, nil // refused, and tried with another object's next version
+	return b, nil // the mesh refuses it; a later version of the object gets another try
 }
