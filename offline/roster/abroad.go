@@ -9,21 +9,22 @@ import (
 	"outrider/mesh/identity"
 )
 
-// KindFederated is what is said between two networks. An Annex judges and keeps it.
+// KindFederated is the kind of the control objects of federation. An Annex validates and keeps them.
 const KindFederated Kind = 28
 
-// An Annex has the objects of KindFederated. It is called without the roster's lock.
+// An Annex handles the objects of KindFederated for the roster. Its methods correspond to the
+// roster's, and are called without the roster's lock.
 type Annex interface {
 	Judge(body []byte) Verdict
-	// Apply is as Roster.Apply, and tells whether anything has changed.
+	// Apply is like Roster.Apply, and also reports whether anything changed.
 	Apply(body []byte) (news bool, err error)
 	Keeps(body []byte) bool
 }
 
-// errAnnexed is what read says beside an object that is the annex's to judge.
+// errAnnexed is the error that read returns together with an object that the Annex must validate.
 var errAnnexed = fmt.Errorf("nobody here judges what networks say to each other: %w", ErrLater)
 
-// UseAnnex comes before the first object.
+// UseAnnex sets the Annex. Call it before the first object is judged or applied.
 func (r *Roster) UseAnnex(a Annex) { r.annex = a }
 
 func (r *Roster) annexed(err error) bool { return r.annex != nil && errors.Is(err, errAnnexed) }
@@ -36,41 +37,45 @@ func (r *Roster) applyAnnexed(body []byte) error {
 	return err
 }
 
-// Announce wakes those who wait for a change, for one that the roster cannot see.
+// Announce wakes the waiters on Changed, after a change that happened outside the roster.
 func (r *Roster) Announce() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.announce()
 }
 
-// Abroad returns an empty roster of another network. It has none of that network's
-// secrets, and its admins move no clock here. Objects come to it through Adopt.
+// Abroad returns an empty roster for a federated network. It has none of that network's
+// secrets, and dates signed by that network's admins do not move the local clock. Pass its
+// objects through Adopt.
 func Abroad(root *identity.RootRecord, clock identity.Clock, log *slog.Logger) *Roster {
 	return New(root, []identity.NetworkSecret{{Generation: 1}}, struct{ identity.Clock }{clock}, log)
 }
 
-// Adopt makes of an Export's plaintext the payload that Judge and Apply take.
+// Adopt converts an Export's plaintext into a payload for Judge and Apply.
 func (r *Roster) Adopt(plain []byte) []byte {
 	s := r.Secrets()[0]
 	head := binary.BigEndian.AppendUint32(nil, s.Generation)
 	return append(head, identity.Seal(s.ControlKey(), plain, aad(r.root.ID(), head))...)
 }
 
-// An Export is a control object that another network needs to write to somebody here.
+// An Export is a control object that a federated network needs in order to send messages to a
+// user of this one.
 type Export struct {
 	Plain  []byte
-	Holder identity.UserID // whom it is about; zero for an admin's revocations and removal
-	Step   int             // those of a lower step are needed to judge it
-	Admins [][]byte        // plaintexts of the certificates of the admins that it rests on
+	Holder identity.UserID // the user that it is about; zero for an admin's revocations and removal
+	Step   int             // dependency order: validating it needs the objects of lower steps
+	Admins [][]byte        // plaintexts of the admin certificates that it depends on
 }
 
-// steps has the kinds that may leave the network. Nodes, tickets and policies never do.
-var steps = map[Kind]int{KindRemoval: 1, KindUser: 1, KindDevice: 2, KindPrekey: 3, KindLastResort: 3, KindProfile: 3, KindRevocation: 3}
+// exportSteps gives the Step of each kind that may leave the network. Nodes, tickets and
+// policies never do.
+var exportSteps = map[Kind]int{KindRemoval: 1, KindUser: 1, KindDevice: 2, KindPrekey: 3, KindLastResort: 3, KindProfile: 3, KindRevocation: 3}
 
-// Crosses tells whether objects of a kind are taken from another network.
-func Crosses(k Kind) bool { return k == KindAdmin || steps[k] > 0 }
+// Crosses reports whether objects of kind k are accepted from a federated network.
+func Crosses(k Kind) bool { return k == KindAdmin || exportSteps[k] > 0 }
 
-// Place returns a Verdict's Key and Number without judging; ok is false while the issuer is not known.
+// Place returns the Key and Number that Judge's Verdict would have, without judging the object.
+// ok is false while its issuer is unknown.
 func (r *Roster) Place(payload []byte) (key [16]byte, number uint64, ok bool) {
 	o, err := r.read(payload)
 	if err != nil {
@@ -79,10 +84,11 @@ func (r *Roster) Place(payload []byte) (key [16]byte, number uint64, ok bool) {
 	return r.agentKey(o), o.number, true
 }
 
-// Export opens a stored object for another network; Plain is nil if none needs it.
+// Export decrypts a stored object for a federated network. Plain is nil if objects of its kind
+// are not exported.
 func (r *Roster) Export(payload []byte) (x Export, err error) {
 	o, err := r.read(payload)
-	if o != nil && steps[o.Kind] == 0 {
+	if o != nil && exportSteps[o.Kind] == 0 {
 		return x, nil
 	} else if err != nil {
 		return x, err
@@ -90,7 +96,7 @@ func (r *Roster) Export(payload []byte) (x Export, err error) {
 	if x.Plain, _, err = r.open(payload); err != nil {
 		return x, err
 	}
-	x.Step, x.Holder = steps[o.Kind], o.profile.user
+	x.Step, x.Holder = exportSteps[o.Kind], o.profile.user
 	if leaf := o.chain.Leaf(); leaf.Class != identity.ClassAdmin {
 		x.Holder = leaf.UserID()
 	}

@@ -14,7 +14,8 @@ const (
 	KindSignOn     Kind = 22 // by the user's device: when the identity provider last confirmed the user
 )
 
-// statementWire is signed in the domain of sign-outs, whose arrays have another length.
+// statementWire is signed in the same domain as signOutWire. The two cannot be confused,
+// because their arrays differ in length.
 type statementWire struct {
 	_      struct{} `cbor:",toarray"`
 	Kind   Kind
@@ -62,12 +63,16 @@ func (o *object) parseStatement() error {
 	if w.Kind != o.Kind || len(w.User) != len(o.holder) || len(w.Signer) != len(o.signer) {
 		return fmt.Errorf("account statement: wrong kind or length: %w", identity.ErrMalformed)
 	}
-	o.holder, o.signer, o.number, o.value = identity.UserID(w.User), identity.KeyID(w.Signer), w.Number, w.Value
+	o.holder = identity.UserID(w.User)
+	o.signer = identity.KeyID(w.Signer)
+	o.number = w.Number
+	o.value = w.Value
 	o.subject = slices.Concat(w.User, w.Signer)
 	return nil
 }
 
-// newestStatement breaks a tie by the higher value, so that a suspension wins.
+// newestStatement returns the valid statement with the highest number. The higher value breaks
+// a tie, so that a suspension wins.
 func (r *register) newestStatement(kind Kind, user identity.UserID) (value int64, number uint64) {
 	r.mu.RLock()
 	defer r.mu.RUnlock()

@@ -8,10 +8,10 @@ import (
 	"outrider/mesh/identity"
 )
 
-// An Admin is a key that the root key has certified to decide.
+// An Admin is an admin key that the root key has certified.
 type Admin struct {
 	Cert    identity.Certificate
-	Boards  []identity.NodeID // where the key lies, as far as is known
+	Boards  []identity.NodeID // the nodes known to hold the key
 	Removed bool
 }
 
@@ -19,18 +19,18 @@ type Admin struct {
 func (r *register) Admins() (out []Admin) {
 	r.mu.RLock()
 	defer r.mu.RUnlock()
-	var boards []identity.Certificate
+	var nodeCerts []identity.Certificate
 	for _, chain := range r.state.issuers {
 		switch c := chain.Leaf(); {
 		case c.Board():
-			boards = append(boards, c)
+			nodeCerts = append(nodeCerts, c)
 		case c.Class == identity.ClassAdmin:
 			out = append(out, Admin{Cert: c, Removed: r.state.chainRevoked(chain)})
 		}
 	}
-	sortCertificates(boards)
+	sortCertificates(nodeCerts)
 	for i, a := range out {
-		for _, b := range boards {
+		for _, b := range nodeCerts {
 			if b.BoardOf(a.Cert) {
 				out[i].Boards = append(out[i].Boards, b.Key.NodeID())
 			}
@@ -42,29 +42,28 @@ func (r *register) Admins() (out []Admin) {
 	return out
 }
 
-// Removed reports whether an admin's certificate, or a board's, has lost its say to a
-// removal.
+// Removed reports whether c is the certificate of a removed admin, or of a removed admin's node.
 func (r *register) Removed(c identity.Certificate) bool {
 	r.mu.RLock()
 	defer r.mu.RUnlock()
 	return r.state.removed(c)
 }
 
-// Shielded reports whether an admin's revocation of a key would not count.
+// Shielded reports whether key is protected from revocation by the admin whose certificate is by.
 func (r *register) Shielded(key identity.PublicKey, by identity.Certificate) bool {
 	r.mu.RLock()
 	defer r.mu.RUnlock()
 	return r.state.shielded(key, &revoker{appointed: by.Appointed()})
 }
 
-// shielded reports whether a key is an admin's or a board's that a revoker has no say
-// about. Else whoever captures one admin's key would put all others out.
+// shielded reports whether key belongs to an admin or an admin's node that by may not revoke.
+// Without this rule, one captured admin key could revoke all other admins.
 func (s *state) shielded(key identity.PublicKey, by *revoker) bool {
 	c := s.issuers[key.ID()].Leaf()
 	return c.Class == identity.ClassAdmin && c.Key == key && (c.Appointed() || by.appointed) && !s.removed(c)
 }
 
-// severalAdmins reports whether anybody was appointed beside the founder.
+// severalAdmins reports whether any admin was appointed besides the founder.
 func (s *state) severalAdmins() bool {
 	for _, chain := range s.issuers {
 		if chain.Leaf().Appointed() {
@@ -74,12 +73,13 @@ func (s *state) severalAdmins() bool {
 	return false
 }
 
-// revokedByAdmins returns the ids in the sets of admins who are not removed, and in
-// removals, with others besides, ascending. With all, users' and devices' own count too.
-func (s *state) revokedByAdmins(all bool, besides ...identity.KeyID) []identity.KeyID {
-	ids := slices.Clone(besides)
+// revokedByAdmins returns the sorted ids of the keys revoked by removals and by admins who are
+// not removed, plus extra. With includeSelf, it adds the keys that users and devices revoked
+// themselves.
+func (s *state) revokedByAdmins(includeSelf bool, extra ...identity.KeyID) []identity.KeyID {
+	ids := slices.Clone(extra)
 	for _, by := range s.revokers {
-		if (by.admin || all) && !s.silenced(by) {
+		if (by.admin || includeSelf) && !s.silenced(by) {
 			for id := range by.keys {
 				ids = append(ids, id)
 			}

@@ -13,20 +13,20 @@ import (
 )
 
 const (
-	// maxScopes is how many scopes one admin's pushed config may have: more
-	// than a network has security groups.
+	// maxScopes is how many scopes one admin's pushed policies may have. It exceeds the number
+	// of security groups in a network.
 	maxScopes = 128
-	// configSlots is how many versions of one scope and issuer may stand side
-	// by side: those of one slot replace each other. An issuer that says two
-	// things under one number is then caught by everybody, not only by who
-	// happened to hear both, three times in four.
+	// configSlots is how many versions with one scope and issuer can coexist. A version's hash
+	// selects its slot, and only versions in the same slot replace each other. If an issuer
+	// signs two versions under one number, then in three cases out of four both reach every
+	// node, and every node detects it.
 	configSlots = 4
 	// maxConfigs is how many versions of one issuer are kept. Each restore of
 	// the issuer's node adds slots.
 	maxConfigs = 2 * maxScopes * configSlots
 )
 
-// Config returns the object that pushes a signed config.
+// Config returns the control object that pushes a signed policy over the mesh.
 func Config(c identity.SignedConfig) Object {
 	o := object{config: c}
 	o.placeConfig()
@@ -44,7 +44,8 @@ func (o *object) parseConfig() (err error) {
 	return nil
 }
 
-// placeConfig fills in what a config replaces and is replaced by.
+// placeConfig sets a policy object's subject, number and signer. The subject and number decide
+// which objects replace each other.
 func (o *object) placeConfig() {
 	slot := sha256.Sum256(o.config.Raw())[0] % configSlots
 	o.subject = append(append([]byte(o.config.Scope), o.config.Issuer[:]...), slot)
@@ -54,7 +55,8 @@ func (o *object) placeConfig() {
 	o.number, o.signer = o.config.Sequence, o.config.Issuer
 }
 
-// roomForConfig bounds what one admin's key may make every node keep.
+// roomForConfig reports whether o is within the limits on how many policies one admin key can
+// make every node store.
 func (s *state) roomForConfig(o *object) bool {
 	scopes, others := map[string]bool{o.config.Scope: true}, 0
 	for _, old := range s.objects {
@@ -66,15 +68,15 @@ func (s *state) roomForConfig(o *object) bool {
 	return len(scopes) <= maxScopes && others < maxConfigs
 }
 
-// A ConfigObject is a pushed config that counts, with who vouches for it.
+// A ConfigObject is a valid pushed policy with its issuer's certificate chain.
 type ConfigObject struct {
 	Config identity.SignedConfig
 	Chain  identity.Chain
 }
 
-// Configs returns the pushed configs whose issuers are not revoked, ordered by
-// scope and number. That a certificate above one has ended is no reason to
-// leave it out: a node must not lose its rules to a date.
+// Configs returns the pushed policies whose issuers are not revoked, ordered by scope and
+// number. A policy is included even if its issuer's certificate has expired: a node must not
+// lose its rules because of a date.
 func (r *register) Configs() []ConfigObject {
 	r.mu.RLock()
 	defer r.mu.RUnlock()
@@ -104,8 +106,8 @@ func compareNumbers(a, b identity.SignedConfig) int {
 	return slices.Compare(x[:], y[:])
 }
 
-// AdminChain returns the chain of an admin by the id of its key, as far as one
-// has been heard of, and whether a key in it was revoked.
+// AdminChain returns the chain of the admin key with the given id, or nil if it is unknown, and
+// whether a key in the chain was revoked.
 func (r *register) AdminChain(id identity.KeyID) (chain identity.Chain, revoked bool) {
 	r.mu.RLock()
 	defer r.mu.RUnlock()

@@ -10,21 +10,20 @@ import (
 	"outrider/offline/typed"
 )
 
-// An Enrolment is what has been made of one ticket, for an admin to decide
-// about: the delegate, and who redeemed it.
+// An Enrolment is a join link's ticket and the provisional certificates made with it, which
+// await an admin's decision.
 type Enrolment struct {
-	Subject  [identity.SubjectSize]byte // the user's id, or the ticket's for nodes only
-	Name     string                     // what the user is called; empty if unknown
+	Subject  [identity.SubjectSize]byte // the user's id, or the ticket's if it is for nodes only
+	Name     string                     // the user's name; empty if unknown
 	Delegate identity.Certificate
-	// Users and Nodes stand on the delegate alone and are not revoked. More
-	// than one user is a conflict.
+	// Users and Nodes are certified only by the delegate, and are not revoked. More than one
+	// user is a conflict.
 	Users []identity.Certificate
 	Nodes []identity.Certificate
 }
 
-// Enrolments lists the tickets that are neither revoked nor ended, with what
-// still waits for an admin's final certificate, by subject. A ticket that
-// nobody has redeemed yet is among them.
+// Enrolments lists the tickets that are neither revoked nor expired, sorted by subject. Each
+// has the certificates that still await an admin's confirmation. Unused tickets are included.
 func (r *register) Enrolments() []Enrolment {
 	r.mu.RLock()
 	defer r.mu.RUnlock()
@@ -52,8 +51,8 @@ func (r *register) Enrolments() []Enrolment {
 	return out
 }
 
-// spent reports whether an admin has closed all that a delegate may certify.
-// The lock is held.
+// spent reports whether final certificates have closed the ticket d, so that it can certify
+// nothing more. The caller holds the lock.
 func (r *register) spent(d identity.Certificate) bool {
 	node := uint64(d.Generation) < r.state.closed[[identity.SubjectSize]byte(d.Subject)]
 	final, ok := r.state.finalGeneration(identity.UserID(d.Subject))
@@ -61,7 +60,7 @@ func (r *register) spent(d identity.Certificate) bool {
 	if d.Roles&identity.RoleUser == 0 {
 		return node
 	}
-	return user // whose node may have been in the network before
+	return user // the user's node may have been in the network already
 }
 
 func (r *register) redeemedUsers(d identity.Certificate) (out []identity.Certificate) {
@@ -90,8 +89,8 @@ func sortCertificates(list []identity.Certificate) {
 	slices.SortFunc(list, func(a, b identity.Certificate) int { return bytes.Compare(a.Key[:], b.Key[:]) })
 }
 
-// nameOf is what a user is called whatever stands for them now. The lock is
-// held.
+// nameOf returns a user's name, even if the user has no valid certificate now. The caller holds
+// the lock.
 func (r *register) nameOf(id identity.UserID) string {
 	if name := r.name(id, r.standing(id)); name != "" {
 		return name
@@ -108,16 +107,16 @@ func (r *register) nameOf(id identity.UserID) string {
 	return best.profile.name
 }
 
-// Keys is what to revoke of a user or a node, and what stands or falls with
-// it.
+// Keys lists what must be revoked to revoke a user or a node.
 type Keys struct {
-	Own []identity.PublicKey // every key that a live certificate gives it
-	// Tickets are the delegates that could make it anew. To revoke one takes
-	// down all that stands on it, so the others are confirmed first.
+	Own []identity.PublicKey // every key that an unrevoked certificate gives it
+	// Tickets are the open join links that could certify it again. Revoking a ticket
+	// invalidates all that was made with it, so its other users and nodes must be confirmed
+	// first.
 	Tickets []Enrolment
 }
 
-// UserKeys returns what to revoke of a user.
+// UserKeys returns the keys and tickets to revoke for a user.
 func (r *register) UserKeys(id identity.UserID) Keys {
 	var k Keys
 	r.mu.RLock()
@@ -135,7 +134,8 @@ func (r *register) UserKeys(id identity.UserID) Keys {
 	return k
 }
 
-// NodeKeys returns what to revoke of a node. Its key is its id, known or not.
+// NodeKeys returns the key and tickets to revoke for a node. A node's id is its key, so this
+// works even for an unknown node.
 func (r *register) NodeKeys(id identity.NodeID) Keys {
 	k := Keys{Own: []identity.PublicKey{identity.PublicKey(id)}}
 	for _, e := range r.Enrolments() {
@@ -146,8 +146,8 @@ func (r *register) NodeKeys(id identity.NodeID) Keys {
 	return k
 }
 
-// FindUser returns the users that a name or an id stands for, those included
-// whose link nobody has used yet.
+// FindUser returns the users with the given name or id, including invited users who have not
+// used their join link yet.
 func (r *register) FindUser(nameOrID string) ([]identity.UserID, error) {
 	if id, err := identity.ParseUserID(nameOrID); err == nil {
 		return []identity.UserID{id}, nil
@@ -162,8 +162,8 @@ func (r *register) FindUser(nameOrID string) ([]identity.UserID, error) {
 	return out, nil
 }
 
-// UserChain returns the best chain known for a user's key, the final one if an
-// admin has issued it; nil if there is none that counts now.
+// UserChain returns the best valid chain for a user's key, which is the final one if an admin
+// has issued it. It returns nil if there is none.
 func (r *register) UserChain(user identity.UserID, key identity.PublicKey) identity.Chain {
 	r.mu.RLock()
 	defer r.mu.RUnlock()

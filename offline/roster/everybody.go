@@ -7,7 +7,7 @@ import (
 	"outrider/mesh/identity"
 )
 
-// Everybody returns whom a certificate known here was made for, the revoked too, by id.
+// Everybody returns the sorted ids of all users with a known certificate, including revoked users.
 func (r *register) Everybody() []identity.UserID {
 	r.mu.RLock()
 	defer r.mu.RUnlock()

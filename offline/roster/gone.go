@@ -7,15 +7,15 @@ import (
 	"outrider/offline/typed"
 )
 
-// A Gone is a user who was revoked. The name stays theirs, so that old chats and the archive
-// never have two people under it.
+// A Gone is a revoked user. The name stays reserved, so that old chats and the archive never
+// show two people under it.
 type Gone struct {
 	ID         identity.UserID
 	Name       string
 	Generation uint32 // of their last keys
 }
 
-// Gone returns the revoked users of a name, or the one of an id.
+// Gone returns the revoked users with the given name or id.
 func (r *register) Gone(nameOrID string) (out []Gone) {
 	r.mu.RLock()
 	for id, certs := range r.state.users {

@@ -8,30 +8,28 @@ import (
 	"outrider/mesh/identity"
 )
 
-// The hand-over of network secrets happens inside an admitted connection between
-// two neighbours: each says which generations it has, and each gives the other
-// what that one lacks, the secret with the voucher of the admin who made it.
-// IDENTITY.md section 8 has the bytes.
+// Neighbours hand over network secrets inside an admitted connection. Each lists the
+// generations that it has, and sends those that the other lacks: the secret, and the voucher of
+// the admin who made it. IDENTITY.md, section 8, specifies the format.
 
-// maxHandover is the most that is given or read at once, in bytes.
+// maxHandover is the largest handover message, in bytes.
 const maxHandover = 8 << 10
 
 const (
-	// maxLeap is how far above the newest known a generation may be. Else one voucher
-	// could use up all numbers.
+	// maxLeap is how far a generation may exceed the newest known one. Without a limit, one
+	// voucher could use up all generation numbers.
 	maxLeap = 4096
-	// unheardSecrets is how many generations a removed admin may have made that the
-	// maker of the removal had not heard of.
+	// unheardSecrets is how many generations a removed admin may have made without the
+	// knowledge of the admin who removed them.
 	unheardSecrets = 4
 )
 
-// A Generation is a network secret and the admin's word for it. The voucher
-// and the certificate are empty for a secret that came with a join link,
-// until a neighbour hands them over.
+// A Generation is a network secret with the admin's signed voucher for it. Voucher and Admin
+// are empty for a secret that came in a join link, until a neighbour hands them over.
 type Generation struct {
 	Secret  identity.NetworkSecret
 	Voucher []byte
-	Admin   []byte // certificate of whoever signed the voucher
+	Admin   []byte // certificate of the admin who signed the voucher
 
 	From identity.NodeID // the neighbour that handed it over; not stored
 }
@@ -42,7 +40,7 @@ func (g Generation) cameFrom(peer identity.NodeID) bool {
 	return g.From == peer && peer != identity.NodeID{}
 }
 
-// heldWire and givenWire are what stands in the lists of the two messages.
+// heldWire and givenWire are the list entries of the handover's two messages.
 type heldWire struct {
 	_          struct{} `cbor:",toarray"`
 	Generation uint32
@@ -56,8 +54,8 @@ type givenWire struct {
 	Admin   []byte
 }
 
-// AddGeneration adds a generation that this node made or has kept. Objects
-// are sealed under the highest one known and opened under any.
+// AddGeneration adds a generation that this node made or has stored. Objects are encrypted
+// under the highest known generation, and decrypted under any.
 func (r *Roster) AddGeneration(g Generation) {
 	r.add(g)
 	r.mu.Lock()
@@ -65,16 +63,16 @@ func (r *Roster) AddGeneration(g Generation) {
 	r.announce()
 }
 
-// GiveSecrets answers held, what a neighbour has, with what it lacks of ours.
-// The caller has made sure that the neighbour is admitted now. A generation
-// that a revocation led to is kept back until that revocation has arrived
-// here: before, the neighbour might be the revoked one.
+// GiveSecrets answers a neighbour's HeldSecrets message with the generations that the neighbour
+// lacks. The caller must have checked that the neighbour is admitted now. A generation that
+// follows a revocation is withheld until this node has that revocation, because until then the
+// neighbour might be the revoked node.
 func (r *Roster) GiveSecrets(held []byte) ([]byte, error) {
 	return r.GiveSecretsTo(identity.NodeID{}, held)
 }
 
-// GiveSecretsTo is GiveSecrets that withholds nothing which came from this neighbour.
-// A restore may have taken from it both a secret and the only copy of its revocation.
+// GiveSecretsTo is like GiveSecrets, but never withholds a generation that came from peer. A
+// restore may have cost peer both the secret and the only copy of its revocation.
 func (r *Roster) GiveSecretsTo(peer identity.NodeID, held []byte) ([]byte, error) {
 	theirs, err := parseHeld(held)
 	if err != nil {
@@ -91,9 +89,9 @@ func (r *Roster) GiveSecretsTo(peer identity.NodeID, held []byte) ([]byte, error
 	return mustMarshal(list), nil
 }
 
-// passable returns those of all generations that may be handed over. What is kept back
-// holds up the later ones too: their makers may have counted on its revocation. The
-// lock is held.
+// passable returns the generations in all that may be handed over to the peer to. A withheld
+// generation also blocks later ones, because their makers may have relied on its revocation.
+// The caller holds the lock.
 func (r *Roster) passable(all []Generation, to identity.NodeID) (out []Generation) {
 	for _, g := range all {
 		if v, err := identity.ParseVoucher(g.Voucher); err == nil && r.mayPassOn(v) {
@@ -110,19 +108,19 @@ func (r *Roster) passable(all []Generation, to identity.NodeID) (out []Generatio
 	return out
 }
 
-// mayPassOn reports whether the revocations that led to a generation are
-// known here. The lock is held.
+// mayPassOn reports whether this node has the revocations that led to a generation. The caller
+// holds the lock.
 func (r *Roster) mayPassOn(v identity.Voucher) bool {
 	admin := r.state.issuers[v.Signer]
-	if v.After == 0 || r.state.chainRevoked(admin) { // such a one's sets are taken no more
+	if v.After == 0 || r.state.chainRevoked(admin) { // a revoked admin's revocations are no longer accepted
 		return true
 	}
 	by := r.state.revokers[admin.Leaf().Key]
 	return admin != nil && by != nil && by.number >= v.After
 }
 
-// ReadSecrets checks what a neighbour has given and returns what is new. The
-// caller makes it durable and then calls AddGeneration.
+// ReadSecrets verifies a neighbour's GiveSecrets message and returns the new generations. The
+// caller stores them durably, and then calls AddGeneration.
 func (r *Roster) ReadSecrets(given []byte) (news []Generation, err error) {
 	if len(given) > maxHandover {
 		return nil, fmt.Errorf("roster: read secrets: %d bytes: %w", len(given), identity.ErrMalformed)
@@ -142,15 +140,15 @@ func (r *Roster) ReadSecrets(given []byte) (news []Generation, err error) {
 		if err != nil {
 			return nil, fmt.Errorf("roster: read secrets: %w", err)
 		}
-		if r.fromRemoved(g, news) == nil {
+		if r.checkRemovedSigner(g, news) == nil {
 			news = append(news, g)
 		}
 	}
 	return news, nil
 }
 
-// checkGiven verifies one generation: the voucher is about this secret, an
-// admin of ours who is not revoked signed it, and we have nothing better.
+// checkGiven verifies one received generation: the voucher matches the secret, an unrevoked
+// admin of this network signed it, and it is not superseded here.
 func (r *Roster) checkGiven(w givenWire) (g Generation, err error) {
 	v, err := identity.ParseVoucher(w.Voucher)
 	if err != nil {
@@ -183,13 +181,14 @@ func (r *Roster) checkGiven(w givenWire) (g Generation, err error) {
 	if newest := r.newestSecret().Secret.Generation; v.Generation > newest && v.Generation-newest > maxLeap {
 		return g, ErrSuperseded
 	}
-	return g, r.news(g)
+	return g, r.checkNew(g)
 }
 
-// fromRemoved returns ErrSuperseded for a secret of a removed admin that goes beyond
-// what they may have made in good faith. Those must be taken: much is sealed under them.
-// taking are those that came with it.
-func (r *Roster) fromRemoved(g Generation, taking []Generation) error {
+// checkRemovedSigner returns ErrSuperseded for a removed admin's secret that goes beyond what
+// the admin may have made in good faith. Good-faith secrets must be accepted, because many
+// objects are encrypted under them. accepted holds the generations already taken from the same
+// message.
+func (r *Roster) checkRemovedSigner(g Generation, accepted []Generation) error {
 	admin, err := identity.ParseCertificate(g.Admin)
 	if err != nil {
 		return err
@@ -198,7 +197,7 @@ func (r *Roster) fromRemoved(g Generation, taking []Generation) error {
 	d, removed := r.state.dismissed[admin.Key]
 	r.mu.RUnlock()
 	number := g.Secret.Generation
-	second := func(h Generation) bool {
+	sameNumberAndSigner := func(h Generation) bool {
 		v, err := identity.ParseVoucher(h.Voucher)
 		return err == nil && v.Generation == number && v.Signer == admin.Key.ID()
 	}
@@ -207,13 +206,13 @@ func (r *Roster) fromRemoved(g Generation, taking []Generation) error {
 		return nil
 	case uint64(number) > uint64(d.generation)+unheardSecrets:
 		r.outrun.Store(max(r.outrun.Load(), number))
-	case !slices.ContainsFunc(r.all(), second) && !slices.ContainsFunc(taking, second):
+	case !slices.ContainsFunc(r.all(), sameNumberAndSigner) && !slices.ContainsFunc(accepted, sameNumberAndSigner):
 		return nil
 	}
 	return ErrSuperseded
 }
 
-// parseHeld returns the hashes of the secrets that a neighbour has a voucher for.
+// parseHeld returns the hashes of the secrets for which a neighbour has a voucher.
 func parseHeld(held []byte) (map[[32]byte]bool, error) {
 	if len(held) > maxHandover {
 		return nil, fmt.Errorf("roster: give secrets: %d bytes: %w", len(held), identity.ErrMalformed)
@@ -246,17 +245,17 @@ func mustMarshal(v any) []byte {
 	return b
 }
 
-// Barred counts what may have ended the admission of a node: revocations, and join
-// links that an admin has closed. While it stays, AdmitNode refuses nobody whom it
-// took before, but for time.
+// Barred counts the events that may have ended a node's admission: revocations, and join links
+// that an admin has closed. While the count is unchanged, AdmitNode refuses a node that it
+// accepted before only because of expiry.
 func (r *register) Barred() uint64 {
 	r.mu.RLock()
 	defer r.mu.RUnlock()
 	return r.state.barred
 }
 
-// Heads is a digest of all revocations known here, 16 bytes; empty if there
-// are none. Two nodes with equal heads have heard the same.
+// Heads returns a 16-byte digest of all revocations known here, or nil if there are none. Two
+// nodes with equal digests know the same revocations.
 func (r *register) Heads() []byte {
 	r.mu.RLock()
 	defer r.mu.RUnlock()

@@ -6,15 +6,15 @@ import (
 	"outrider/mesh/identity"
 )
 
-// NodesOf returns the nodes that were issued for a user, by id. Whoever has one device on
-// each of them is found there.
+// NodesOf returns the sorted ids of the nodes that were issued for a user. A user with one
+// device on each of them can be reached there.
 func (r *register) NodesOf(user identity.UserID) (out []identity.NodeID) {
 	r.mu.RLock()
 	defer r.mu.RUnlock()
 	issued := func(o *object) bool { return slices.Equal(o.cert.Subject, user[:]) }
 	for id, list := range r.state.nodes {
 		if !slices.ContainsFunc(list, issued) {
-			continue // judging certificates costs more
+			continue // skip the costlier check of the certificates
 		}
 		best := r.state.pick(list, func(o *object) bool { return r.counts(o) && !r.state.ticketClosed(o.chain) })
 		if best != nil && issued(best) {

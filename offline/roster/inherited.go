@@ -10,19 +10,22 @@ import (
 	"outrider/mesh/identity"
 )
 
-// Release 2 let an admin who may only invite replace a user's key. Such a key is inherited: it
-// keeps counting on a node that had it before its upgrade. The signer chooses a certificate's
-// dates, so only the node's own record tells it from one that arrived afterwards.
+// Release 2 let an admin who may only invite replace a user's key. Such a key is called
+// inherited: it stays valid on a node that had it before its upgrade. The signer chooses a
+// certificate's dates, so only the node's own record distinguishes it from one that arrived
+// later.
 
-// maxInherited bounds that record.
+// maxInherited bounds the record of inherited keys.
 const maxInherited = 16384
 
+// inheritance is the set of inherited keys, by grantOf.
 type inheritance struct {
 	keys map[[sha256.Size]byte]bool
-	open bool // what an older release has stored is being applied
+	open bool // objects stored by an older release are being applied
 }
 
-// grantOf is the same for a certificate, its confirmation and its renewals.
+// grantOf identifies what a certificate grants. It is the same for a provisional certificate,
+// its confirmation and its renewals.
 func grantOf(c identity.Certificate) [sha256.Size]byte {
 	return sha256.Sum256(binary.BigEndian.AppendUint32(slices.Concat(c.Subject, c.Key[:]), c.Generation))
 }
@@ -33,10 +36,10 @@ func (h *inheritance) has(c identity.Certificate) bool {
 
 func (s *state) inherits(o *object) bool { return s.invited(o) && s.inherited.has(o.cert) }
 
-// Inherit keeps the keys valid with which an admin who may only invite replaced others under
-// an older release. Call it before applying the stored objects, and done afterwards. Store the
-// record that done returns before any new object, and pass it at every later start.
-// A nil record means that an older release has stored all the objects.
+// Inherit keeps inherited keys valid: those with which an invite-only admin replaced a user's
+// key under an older release. Call it before applying the stored objects, and call done
+// afterwards. Store the record that done returns before any new object, and pass it at every
+// later start. A nil record means that an older release stored all the objects.
 func (r *register) Inherit(record []byte) (done func() []byte) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

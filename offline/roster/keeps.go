@@ -1,7 +1,7 @@
 package roster
 
-// Keeps reports whether a sealed object has no end of its own and is what the
-// roster says now: one that every node should go on holding.
+// Keeps reports whether every node should keep holding an encrypted object: it is part of the
+// roster's current state, and does not become useless with time.
 func (r *Roster) Keeps(payload []byte) bool {
 	o, err := r.read(payload)
 	if r.annexed(err) {
@@ -20,8 +20,8 @@ func (r *Roster) Keeps(payload []byte) bool {
 	return o.outlasts() && known != nil && known.sum == o.sum
 }
 
-// Has reports whether the roster has learnt the content of a sealed object, under the same
-// network secret or a newer one. Publishing it again would tell nobody anything.
+// Has reports whether the roster has the content of an encrypted object, under the same network
+// secret or a newer one. Publishing such an object again would add nothing.
 func (r *Roster) Has(payload []byte) bool {
 	o, err := r.read(payload)
 	if err != nil {

@@ -9,12 +9,12 @@ import (
 // maxParents is how many certificates, or notes, travel with an object.
 const maxParents = 3
 
-// readNotes reads what the signer of an object says beside it, in a place where
-// earlier versions do not look.
+// readNotes reads the signed notes that accompany an object. They travel in the list of parent
+// certificates, where earlier releases ignore them.
 func (r *Roster) readNotes(o *object, signer identity.PublicKey) {
 	switch o.Kind {
 	case KindPrekey, KindLastResort:
-		o.kinds = identity.FirstKinds // whoever has no lists knows these
+		o.kinds = identity.FirstKinds // the default for a device that sends no list
 		for _, c := range o.parents {
 			if kinds, ok := identity.ReadKinds(r.root.ID(), signer, o.prekey, c.Leaf()); ok {
 				o.kinds = kinds
@@ -30,7 +30,8 @@ func (r *Roster) readNotes(o *object, signer identity.PublicKey) {
 	}
 }
 
-// spare adds to a revocation which keys it does not mean, although it names their ids.
+// spare adds notes to a revocation, naming keys that are not revoked although they share an id
+// with a revoked key.
 func (o *Object) spare(network identity.NetworkID, admin identity.PrivateKey, keys []identity.PublicKey) error {
 	if len(keys) > maxParents {
 		return fmt.Errorf("roster: revoke: %d other keys have the same ids, a revocation can spare %d", len(keys), maxParents)

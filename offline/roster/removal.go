@@ -11,11 +11,11 @@ import (
 	"outrider/mesh/identity"
 )
 
-// Only the root key removes an admin. A date would not tell what the admin signed before
-// from what a thief signs afterwards, so a removal lists what stays good. It is one
-// object: no node has a moment at which the admin is out and the honest are too.
+// Only the root key removes an admin. A date cannot distinguish what the admin signed earlier
+// from what a thief signs later, so a removal lists what stays valid. Both are in one object,
+// so that no node ever has the admin removed and the honest members invalid.
 
-// A mark stands for something signed: the first 16 bytes of its SHA-256.
+// A mark identifies a signed item by the first 16 bytes of its SHA-256.
 type mark [16]byte
 
 func markOf(c identity.Certificate) mark {
@@ -23,16 +23,17 @@ func markOf(c identity.Certificate) mark {
 	return mark(sum[:])
 }
 
-// removalRoom is what the lists of one removal may take, in bytes.
+// removalRoom is the space for the lists of one removal, in bytes.
 const removalRoom = MaxPayload - 1024
 
+// A removal is the parsed body of a KindRemoval object.
 type removal struct {
 	admin      identity.Certificate
 	at         uint32 // minutes since 1970
-	generation uint32 // of the newest network secret that its maker had
-	kept       []mark
+	generation uint32 // of the newest network secret known when it was signed
+	kept       []mark // the admin's items that stay valid
 	revoked    []identity.KeyID
-	spared     []identity.PublicKey
+	spared     []identity.PublicKey // not revoked, although their ids are in revoked
 
 	signed, sig []byte
 }
@@ -72,18 +73,20 @@ func (o *object) parseRemoval() (err error) {
 	for b := range slices.Chunk(w.Spared, 32) {
 		v.spared = append(v.spared, identity.PublicKey(b))
 	}
-	o.removal, o.subject, o.number = v, o.sum[:], 1 // none replaces another
+	o.removal = v
+	o.subject = o.sum[:] // unique, so that no removal replaces another
+	o.number = 1
 	return nil
 }
 
-// A dismissal is what all removals of one admin say together.
+// A dismissal is the combined effect of all removals of one admin.
 type dismissal struct {
 	admin      identity.Certificate
 	generation uint32
 }
 
-// putRemoval enters a removal. What it revokes stands as a set of the root key's, which
-// has the zero key's place among the revokers.
+// putRemoval applies a removal. Its revocations count as the root key's, which is stored under
+// the zero key in s.revokers.
 func (s *state) putRemoval(v *removal) {
 	s.dismissed[v.admin.Key] = dismissal{v.admin, max(v.generation, s.dismissed[v.admin.Key].generation)}
 	for _, m := range v.kept {
@@ -104,23 +107,23 @@ func (s *state) putRemoval(v *removal) {
 	s.barred++
 }
 
-// goesWith reports whether a certificate is that of an admin, or of a board of theirs.
-func goesWith(c, admin identity.Certificate) bool {
+// ofAdmin reports whether c is the certificate of admin, or of one of that admin's nodes.
+func ofAdmin(c, admin identity.Certificate) bool {
 	return c.Class == identity.ClassAdmin && (c.Key == admin.Key || c.BoardOf(admin))
 }
 
-// removed reports whether a certificate is that of a removed admin, or of their board.
+// removed reports whether c is the certificate of a removed admin, or of such an admin's node.
 func (s *state) removed(c identity.Certificate) bool {
 	for _, d := range s.dismissed {
-		if goesWith(c, d.admin) {
+		if ofAdmin(c, d.admin) {
 			return true
 		}
 	}
 	return false
 }
 
-// silenced reports whether a revoker's sets count no more: a thief would revoke
-// everybody. The removal repeats what is to stay revoked.
+// silenced reports whether a revoker is a removed admin, whose revocations no longer count: a
+// thief could revoke everybody. The removal repeats the revocations that are to stay.
 func (s *state) silenced(by *revoker) bool {
 	_, gone := s.dismissed[by.signer]
 	return gone
@@ -131,31 +134,32 @@ func (s *state) disowned(c identity.Certificate) bool {
 	return len(s.dismissed) > 0 && s.removed(s.issuers[c.Issuer].Leaf()) && !s.kept[markOf(c)]
 }
 
-// void reports whether a chain stands on such a certificate.
+// void reports whether a chain depends on a disowned certificate.
 func (s *state) void(c identity.Chain) bool { return len(c) > 1 && s.disowned(c[len(c)-2]) }
 
-// lost reports whether a certificate counts no more because of who vouches for it.
+// lost reports whether o's chain, or the origin of its renewal, depends on a disowned certificate.
 func (s *state) lost(o *object) bool {
 	return s.void(o.chain) || len(o.proof) > 0 && s.disowned(o.proof[len(o.proof)-1])
 }
 
-// fallen reports whether an object has lost its ground to a revocation or a removal.
+// fallen reports whether a revocation or a removal has invalidated an object.
 func (s *state) fallen(o *object) bool {
 	switch {
 	case o.Kind == KindRemoval, o.Kind == KindAdmin:
-		return false // the root's word; what is kept is checked under a removed admin's certificate
+		return false // signed by the root key; kept items are still verified with a removed admin's certificate
 	case len(o.chain) == 1 && s.removed(o.chain[0]):
 		return !s.kept[mark(o.sum[:])]
 	}
 	return s.chainRevoked(o.chain) || s.proofRevoked(o)
 }
 
-// proofRevoked reports whether the origin of a renewal has fallen.
+// proofRevoked reports whether the origin of a renewal is revoked or disowned.
 func (s *state) proofRevoked(o *object) bool {
 	return len(o.proof) > 0 && (s.chainRevoked(o.proof) || s.lost(o))
 }
 
-// ConfigFallen reports whether a config counts no more since its issuer is out.
+// ConfigFallen reports whether a policy is invalid because its issuer was revoked or removed,
+// and no removal keeps it.
 func (r *register) ConfigFallen(c identity.SignedConfig) bool {
 	sum := sha256.Sum256(append([]byte{byte(KindConfig)}, c.Raw()...))
 	_, out := r.AdminChain(c.Issuer)
@@ -164,33 +168,34 @@ func (r *register) ConfigFallen(c identity.SignedConfig) bool {
 	return out && !r.state.kept[mark(sum[:])]
 }
 
-// An Estate is what an admin and their boards have signed, as far as is known here.
+// An Estate is everything that an admin and that admin's nodes have signed, as far as this node
+// knows.
 type Estate struct {
 	Admin identity.Certificate
 	Items []Item
 }
 
-// An Item is one thing of an estate.
+// An Item is one signed thing in an Estate.
 type Item struct {
 	// Kind is KindUser, KindNode, KindDelegate and so on for a certificate, KindProfile,
 	// KindConfig, or KindRevocation for one revoked key.
 	Kind    Kind
-	User    identity.UserID // whom it is about, if anybody
-	Node    identity.NodeID // of a node's certificate, or a revoked node
-	Name    string          // of that user
+	User    identity.UserID // the user that it is about, if any
+	Node    identity.NodeID // for a node's certificate, or a revoked node
+	Name    string          // the user's name
 	Config  identity.SignedConfig
 	Revoked identity.KeyID
 
 	mark mark
 }
 
-// Estate returns what stands on an admin's word.
+// Estate returns everything whose validity depends on an admin's signature.
 func (r *register) Estate(admin identity.Certificate) Estate {
 	r.mu.RLock()
 	defer r.mu.RUnlock()
 	s, items := &r.state, map[mark]Item{}
 	issued := func(c, by identity.Certificate) {
-		if m := markOf(c); goesWith(by, admin) && (s.kept[m] || !s.removed(by)) {
+		if m := markOf(c); ofAdmin(by, admin) && (s.kept[m] || !s.removed(by)) {
 			it := Item{Kind: certificateKinds[c.Class], Node: c.NodeID(), mark: m}
 			copy(it.User[:], c.Subject)
 			items[m] = it
@@ -201,7 +206,7 @@ func (r *register) Estate(admin identity.Certificate) Estate {
 		switch {
 		case last > 0:
 			issued(o.chain[last-1], o.chain[last])
-		case o.Kind != KindAdmin && o.Kind != KindRemoval && goesWith(o.chain[0], admin) && !s.fallen(o):
+		case o.Kind != KindAdmin && o.Kind != KindRemoval && ofAdmin(o.chain[0], admin) && !s.fallen(o):
 			items[mark(o.sum[:])] = Item{Kind: o.Kind, User: o.holder, Config: o.config, mark: mark(o.sum[:])}
 		}
 		if n := len(o.proof); n > 0 {
@@ -218,7 +223,7 @@ func (r *register) Estate(admin identity.Certificate) Estate {
 	return e
 }
 
-// revokedItems lists whom an admin has revoked, but for those who are out of their reach.
+// revokedItems lists the keys that an admin has revoked, except those shielded from that admin.
 func (s *state) revokedItems(admin identity.Certificate) (out []Item) {
 	by := s.revokers[admin.Key]
 	if by == nil || s.silenced(by) {
@@ -244,8 +249,8 @@ func (s *state) revokedItems(admin identity.Certificate) (out []Item) {
 	return out
 }
 
-// Remove returns the objects that remove the admin of an estate, keep its items good, and
-// revoke further keys. There is more than one only beyond some 4,000 items.
+// Remove returns the objects that remove the estate's admin, keep the estate's items valid, and
+// revoke the keys in revoke. More than one object is needed only beyond about 4,000 items.
 func (r *Roster) Remove(root identity.RootKey, e Estate, at time.Time, revoke ...identity.PublicKey) (out []Object, err error) {
 	var ids []identity.KeyID
 	var kept []byte
@@ -268,7 +273,8 @@ func (r *Roster) Remove(root identity.RootKey, e Estate, at time.Time, revoke ..
 	r.mu.RUnlock()
 	for first := true; first || len(kept) > 0; first = false {
 		n := min(len(kept), (removalRoom-len(w.Revoked)-len(w.Spared))/16*16)
-		w.Kept, kept = append([]byte{}, kept[:n]...), kept[n:]
+		w.Kept = append([]byte{}, kept[:n]...)
+		kept = kept[n:]
 		body, err := identity.Marshal(w)
 		if err != nil {
 			return nil, fmt.Errorf("roster: remove: %w", err)

@@ -10,16 +10,16 @@ import (
 	"outrider/mesh/identity"
 )
 
-// Leases: how long what an admin issues lasts. A lease that ends is the only
-// revocation that a partition cannot hold up, so nothing is issued for ever.
+// The lifetimes of the certificates that an admin issues. Expiry is the only revocation that a
+// partition cannot delay, so no certificate lasts for ever.
 const (
 	UserLease = 365 * 24 * time.Hour
 	NodeLease = 2 * 365 * 24 * time.Hour
 )
 
-// SignedAhead is the generation of an admin's certificates that the root key has
-// signed before their time, so that each follows the one before by itself. Any
-// of them outranks the first.
+// SignedAhead is the generation of the admin certificates that the root key signs in advance,
+// so that each succeeds the previous one automatically. Any of them outranks the admin's first
+// certificate.
 const SignedAhead = 16
 
 // Lease returns how long a certificate of a class may last when it is renewed.
@@ -30,17 +30,17 @@ func Lease(c identity.Class) time.Duration {
 	return UserLease
 }
 
-// ErrUnproven: a renewal does not show whom an admin had admitted before.
+// ErrUnproven means that a renewal lacks proof that an admin admitted its holder.
 var ErrUnproven = errors.New("a renewal without what it renews")
 
-// The key that renews (identity.Certificate.Renews) lies open on a board. What
-// it has signed counts only for a holder whom a full admin or a redeemed link
-// has admitted before, with the same key, subject, generation and roles. A
-// renewal carries the certificates that show this, where others carry their
-// issuers: who knows no renewals skips them.
+// The renewal key (identity.Certificate.Renews) is stored unencrypted on an admin's node. So
+// its certificates are valid only for a holder whom a full admin or a used join link admitted
+// before, with the same key, subject, generation and roles. A renewal carries the certificates
+// that prove this, its origin, in the place where other objects carry their issuers. Releases
+// without renewals skip them.
 
-// Renewal returns the object that publishes a certificate. With one that the
-// renewing key has signed it sends the origin of what is renewed.
+// Renewal returns the object that publishes certificate c. If the renewal key issued c, the
+// object also carries origin.
 func Renewal(c, issuer identity.Certificate, origin identity.Chain) Object {
 	o := Certificate(identity.Chain{c, issuer})
 	if issuer.Renews() && c.Key != issuer.Key {
@@ -49,8 +49,8 @@ func Renewal(c, issuer identity.Certificate, origin identity.Chain) Object {
 	return o
 }
 
-// origin returns the certificates that show who admitted the holder: an
-// admin's, or that of a redeemed ticket with the ticket's own.
+// origin returns the certificates that show who admitted o's holder: the one that an admin
+// issued, or a provisional one together with its ticket.
 func (o *object) origin() identity.Chain {
 	switch {
 	case len(o.proof) > 0:
@@ -61,8 +61,8 @@ func (o *object) origin() identity.Chain {
 	return o.chain[:1]
 }
 
-// prove checks the renewals in an authenticated chain. It returns what o has to
-// show for itself, if o is one.
+// prove checks the renewals in an authenticated chain. If o itself is a renewal, it returns o's
+// verified origin.
 func (r *Roster) prove(o *object, chain identity.Chain) (proof identity.Chain, err error) {
 	at := len(chain) - 2
 	if at < 0 || !chain[at+1].Renews() {
@@ -71,20 +71,20 @@ func (r *Roster) prove(o *object, chain identity.Chain) (proof identity.Chain, e
 	c := chain[at]
 	switch {
 	case c.Class == identity.ClassNode && c.Key == chain[at+1].Key:
-		return nil, nil // the board that renews, which the root has certified
+		return nil, nil // the renewing node itself, which the root key has certified
 	case at == 0:
 		return r.proofOf(c, o.parents)
 	}
 	r.mu.RLock()
 	defer r.mu.RUnlock()
 	if r.state.userWithKey(c.UserID(), c.Key.ID()) == nil {
-		return nil, &needError{onKey(c.Key.ID())} // its own object shows it
+		return nil, &needError{onKey(c.Key.ID())} // the user's own object carries the proof
 	}
 	return nil, nil
 }
 
-// proofOf verifies the origin that came with a renewal, whatever the date: it
-// shows who was admitted, not that it still counts.
+// proofOf verifies the origin that came with a renewal. It ignores dates: the origin shows who
+// was admitted, and need not be valid any more.
 func (r *Roster) proofOf(c identity.Certificate, carried []identity.Chain) (proof identity.Chain, err error) {
 	for _, p := range carried {
 		proof = append(proof, p.Leaf())
@@ -116,9 +116,9 @@ func (r *Roster) proofOf(c identity.Certificate, carried []identity.Chain) (proo
 	return proof, nil
 }
 
-// inTime judges the dates of a chain. What a node publishes by itself to extend an
-// admission counts as begun: by a fast clock it has replaced the certificate before it, and
-// it admits nobody new.
+// inTime checks the dates of a chain. A certificate that a node publishes automatically to
+// extend an admission counts as begun even if its start is in the future. A fast clock may have
+// made it replace its predecessor early, and it admits nobody new.
 func (r *register) inTime(chain identity.Chain) error {
 	for i, c := range chain {
 		extends := c.Class == identity.ClassAdmin && c.Generation >= SignedAhead || chain[i+1:].Leaf().Renews()
@@ -129,25 +129,24 @@ func (r *register) inTime(chain identity.Chain) error {
 	return nil
 }
 
-// A Place is what somebody has in the network: a user, a node or a reader of
-// the archive whom an admin has admitted and nobody has revoked. It is there
-// whether its certificate still counts or not.
+// A Place describes a member of the network: a user, node or archive user that an admin has
+// admitted and nobody has revoked. A member keeps its Place when its certificate expires.
 type Place struct {
-	Cert   identity.Certificate // the one that counts, or the last that did
+	Cert   identity.Certificate // the valid one, or the last that was valid
 	Name   string               // of a user, or of the user a node was issued for; may be empty
-	Ends   time.Time            // when the first certificate of its chain ends
+	Ends   time.Time            // the earliest expiry in its chain
 	Origin identity.Chain       // for Renewal
 
-	Provisional bool                 // it stands on a join link
-	Ticket      identity.Certificate // that link's, if so
-	Conflict    bool                 // the link was used more than once: a person has to decide
-	Guest       bool                 // ends on the day that was set
-	By          identity.KeyID       // who issued it
+	Provisional bool                 // it depends on a join link
+	Ticket      identity.Certificate // that link's delegate certificate, if Provisional
+	Conflict    bool                 // the link was used more than once, so an admin must decide
+	Guest       bool                 // its end date is fixed
+	By          identity.KeyID       // the key that issued Cert
 	Inherited   bool                 // see Inherit: other nodes may refuse it until a full admin certifies it
 }
 
-// Places lists all places, nodes before users, each by key. The order matters:
-// a user whose certificate closes a link needs a node that is confirmed.
+// Places lists all members, nodes before users, each sorted by certificate. The order matters:
+// a user's final certificate closes the join link, so the user's node must be confirmed first.
 func (r *register) Places() (out []Place) {
 	r.mu.RLock()
 	defer r.mu.RUnlock()
@@ -185,7 +184,7 @@ func (r *register) Places() (out []Place) {
 	return append(nodes, users...)
 }
 
-// place describes an object's holder. The lock is held.
+// place describes an object's holder. The caller holds the lock.
 func (r *register) place(o *object) Place {
 	p := Place{Cert: o.cert, Ends: o.chain.Until(), Origin: o.origin(), Provisional: o.chain.Provisional(), Guest: o.cert.Guest(), By: o.cert.Issuer}
 	if p.Provisional {
@@ -202,8 +201,8 @@ func (r *register) place(o *object) Place {
 	return p
 }
 
-// redeemedTwice reports whether a link was used for more than one node. The
-// lock is held.
+// redeemedTwice reports whether a join link was used for more than one node. The caller holds
+// the lock.
 func (r *register) redeemedTwice(ticket identity.Certificate) bool {
 	n := 0
 	for _, list := range r.state.nodes {
@@ -216,13 +215,12 @@ func (r *register) redeemedTwice(ticket identity.Certificate) bool {
 	return n > 1
 }
 
-// stands reports whether nobody has taken back what an object grants; its time
-// may be over.
+// stands reports whether an object is still authorised, ignoring its dates.
 func (s *state) stands(o *object) bool {
 	return !s.chainRevoked(o.chain) && !s.proofRevoked(o) && !s.ticketClosed(o.chain) && !s.usurps(o)
 }
 
-// pick returns the object that wins among those that pass.
+// pick returns the winning object among those that satisfy pass, or nil.
 func (s *state) pick(list []*object, pass func(*object) bool) (best *object) {
 	for _, o := range list {
 		if pass(o) && (best == nil || o.wins(best)) {
@@ -232,10 +230,10 @@ func (s *state) pick(list []*object, pass func(*object) bool) (best *object) {
 	return best
 }
 
-// Latest returns the latest time that anybody has put a certificate's or a
-// prekey's begin to: a clock that is far ahead of it may be wrong. Who renews
-// asks; it moves no clock. What the asking node has signed is left out, and what its
-// users have: they go by the clock in question.
+// Latest returns the latest start date of any certificate or prekey. A renewing node uses it to
+// check its clock, which may be wrong if it is far ahead of this date; Latest moves no clock.
+// It leaves out what the node self and its users here have signed, because they use the clock
+// in question.
 func (r *register) Latest(self identity.KeyID, here []identity.UserID) (t time.Time) {
 	r.mu.RLock()
 	defer r.mu.RUnlock()
@@ -251,7 +249,7 @@ func (r *register) Latest(self identity.KeyID, here []identity.UserID) (t time.T
 	return t
 }
 
-// Admin returns the newest certificate known of an admin's key.
+// Admin returns the newest known certificate of an admin key.
 func (r *register) Admin(key identity.PublicKey) (identity.Certificate, bool) {
 	r.mu.RLock()
 	defer r.mu.RUnlock()
@@ -259,8 +257,7 @@ func (r *register) Admin(key identity.PublicKey) (identity.Certificate, bool) {
 	return c, c.Class == identity.ClassAdmin && c.Key == key
 }
 
-// Renewers returns the certificates of the keys that renew and are not revoked,
-// by key.
+// Renewers returns the certificates of the unrevoked renewal keys, sorted by key.
 func (r *register) Renewers() (out []identity.Certificate) {
 	r.mu.RLock()
 	defer r.mu.RUnlock()

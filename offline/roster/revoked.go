@@ -7,22 +7,22 @@ import (
 	"outrider/mesh/identity"
 )
 
-// Revocations name keys by ids of 8 bytes. With machines and years somebody can make
-// a key that has the id of another's. So what a user or a device says about itself
-// takes back the very key that signed it; and an admin who revokes one of two keys
-// with one id says beside the revocation which is not meant.
+// Revocations name keys by 8-byte ids. With enough machines and years, an attacker can make a
+// key with the same id as another. So a user's or device's own revocation applies only to the
+// very key that signed it. An admin who revokes one of two keys with the same id adds a note
+// that spares the other.
 
-// A revoker is one signer of revocations and all that it ever revoked.
+// A revoker is one signer of revocations, with everything that it has ever revoked.
 type revoker struct {
 	signer    identity.PublicKey
-	admin     bool // else it revokes itself only
-	appointed bool // has no say about admins
+	admin     bool // if false, it can revoke only itself
+	appointed bool // it cannot revoke admins
 	number    uint64
 	at        uint32
 	keys      map[identity.KeyID]bool
-	spared    map[identity.PublicKey]bool // have an id of keys and are not meant
+	spared    map[identity.PublicKey]bool // keys that are not revoked, although their ids are in keys
 	conflicts int
-	sums      map[[32]byte]bool // of the objects that make it up; true for those in conflict
+	sums      map[[32]byte]bool // hashes of its revocation objects; true for those in conflict
 }
 
 func (by *revoker) has(sum [32]byte) bool {
@@ -30,14 +30,14 @@ func (by *revoker) has(sum [32]byte) bool {
 	return ok
 }
 
-// know remembers a key by its id.
+// know indexes a key by its id.
 func (s *state) know(key identity.PublicKey) {
 	if id := key.ID(); !slices.Contains(s.keys[id], key) {
 		s.keys[id] = append(s.keys[id], key)
 	}
 }
 
-// namesakes returns the known keys that have one of the ids and are not meant.
+// namesakes returns the known keys that have one of the ids, but for which meant is false.
 func (s *state) namesakes(ids []identity.KeyID, meant func(identity.PublicKey) bool) (out []identity.PublicKey) {
 	for _, id := range ids {
 		for _, key := range s.keys[id] {
@@ -49,7 +49,7 @@ func (s *state) namesakes(ids []identity.KeyID, meant func(identity.PublicKey) b
 	return out
 }
 
-// keyRevoked reports whether a revocation that is known means this key.
+// keyRevoked reports whether a valid revocation applies to key.
 func (s *state) keyRevoked(key identity.PublicKey) bool {
 	id := key.ID()
 	if !s.revoked[id] {
@@ -79,13 +79,13 @@ func (s *state) chainRevoked(c identity.Chain) bool {
 	return slices.ContainsFunc(c, func(cert identity.Certificate) bool { return s.keyRevoked(cert.Key) })
 }
 
-// standing is how a revocation set relates to what its signer said before.
+// standing classifies a revocation set against its signer's earlier sets.
 type standing int
 
 const (
 	repeats   standing = iota // nothing new
 	continues                 // the next set of a well-behaved signer
-	conflicts                 // new keys in an old number, or keys left out
+	conflicts                 // new keys under an old number, or keys left out
 )
 
 func (s *state) standingOf(o *object) standing {
@@ -109,8 +109,8 @@ func (s *state) inConflict(o *object) bool {
 	return s.standingOf(o) == conflicts
 }
 
-// putRevocation adds to what is revoked; nothing ever takes away from it, not
-// even an admin's own newer set that leaves a key out.
+// putRevocation applies a revocation set, and reports whether anything changed. Nothing is ever
+// unrevoked, not even by the admin's own newer set that leaves a key out.
 func (s *state) putRevocation(o *object) bool {
 	v, signer := o.revoked, o.chain.Leaf()
 	at, by := s.standingOf(o), s.revokers[signer.Key]
@@ -147,8 +147,8 @@ func (s *state) putRevocation(o *object) bool {
 	return news
 }
 
-// spareMore takes the notes of a set that was heard without them before: whoever
-// carries a set can seal it again and leave them out. It reports whether any is new.
+// spareMore adds the notes of a set that first arrived without them: any node that carries a
+// set can encrypt it again and leave them out. It reports whether any note is new.
 func (by *revoker) spareMore(keys map[identity.PublicKey]bool) (news bool) {
 	all := maps.Clone(keys)
 	for key := range keys {
@@ -161,8 +161,8 @@ func (by *revoker) spareMore(keys map[identity.PublicKey]bool) (news bool) {
 	return news
 }
 
-// spare takes over which keys a set does not mean. A signer's next set says it anew;
-// of sets that contradict each other each spares the keys that it names.
+// spare updates the spared keys from the set o. A signer's next set replaces them. Among
+// conflicting sets, a key stays spared only if every set that lists its id spares it.
 func (by *revoker) spare(o *object, at standing) {
 	if at == continues {
 		by.spared = o.spared

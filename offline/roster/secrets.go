@@ -11,17 +11,17 @@ import (
 	"outrider/mesh/identity"
 )
 
-// generations are the network secrets that are known. Admins who are apart may each
-// make one of the same number: all are kept, or what was sealed under them is lost.
+// generations holds the known network secrets. Partitioned admins may each make one with the
+// same number. All are kept, because otherwise the objects encrypted under them would be lost.
 type generations struct {
 	network identity.NetworkID
 
 	lock sync.RWMutex
-	held []Generation // by Generation.Compare; replaced, never changed
+	held []Generation // sorted by Generation.Compare; replaced, never modified
 }
 
-// Compare orders secrets, first the one that everything is sealed under: the highest
-// number, of those one with an admin's word, of those the smallest hash.
+// Compare orders generations so that the one to encrypt under comes first: by highest number,
+// then those with a voucher, then by smallest hash.
 func (g Generation) Compare(other Generation) int {
 	a, b := g.Secret.Hash(), other.Secret.Hash()
 	return cmp.Or(
@@ -31,11 +31,11 @@ func (g Generation) Compare(other Generation) int {
 	)
 }
 
-// AddSecret adds a generation of the network secret. Objects are sealed under
-// the highest one known and opened under any.
+// AddSecret adds a generation of the network secret without a voucher. Objects are encrypted
+// under the highest known generation, and decrypted under any.
 func (g *generations) AddSecret(s identity.NetworkSecret) { g.add(Generation{Secret: s}) }
 
-// add takes in a generation with an admin's word for it, if there is one.
+// add inserts a generation, or adds the voucher to a known one.
 func (g *generations) add(n Generation) {
 	g.lock.Lock()
 	defer g.lock.Unlock()
@@ -56,7 +56,7 @@ func (g *generations) all() []Generation {
 	return g.held
 }
 
-// newestSecret is the one that seals; zero if none is known.
+// newestSecret returns the generation to encrypt under, or zero if none is known.
 func (g *generations) newestSecret() (n Generation) {
 	if all := g.all(); len(all) > 0 {
 		return all[0]
@@ -72,7 +72,7 @@ func (g *generations) Secrets() (out []identity.NetworkSecret) {
 	return out
 }
 
-// Seal encodes o and seals it under the newest generation.
+// Seal encodes o and encrypts it under the newest generation.
 func (g *generations) Seal(o Object) (payload []byte, err error) {
 	all := g.all()
 	if len(all) == 0 {
@@ -81,7 +81,7 @@ func (g *generations) Seal(o Object) (payload []byte, err error) {
 	return Seal(g.network, all[0].Secret, o)
 }
 
-// Seal encodes o and seals it under one generation of a network's secret.
+// Seal encodes o and encrypts it under the network secret s.
 func Seal(network identity.NetworkID, s identity.NetworkSecret, o Object) (payload []byte, err error) {
 	plain, err := o.encode()
 	if err != nil {
@@ -94,7 +94,7 @@ func Seal(network identity.NetworkID, s identity.NetworkSecret, o Object) (paylo
 	return append(head, identity.Seal(s.ControlKey(), plain, aad(network, head))...), nil
 }
 
-// open unseals a payload. It returns ErrForged or ErrLater.
+// open decrypts a payload. Its error wraps ErrForged or ErrLater.
 func (g *generations) open(payload []byte) (plain []byte, generation uint32, err error) {
 	if len(payload) < 4+identity.SealOverhead || len(payload) > MaxPayload {
 		return nil, 0, fmt.Errorf("%d bytes: %w", len(payload), ErrForged)
@@ -108,7 +108,7 @@ func (g *generations) open(payload []byte) (plain []byte, generation uint32, err
 			return plain, generation, nil
 		}
 	}
-	if err != nil && generation == 1 { // of any other number an admin far away may have made one too
+	if err != nil && generation == 1 { // a partitioned admin may have made another secret of any later number
 		return nil, generation, fmt.Errorf("%v: %w", err, ErrForged)
 	}
 	return nil, generation, fmt.Errorf("its network secret of generation %d is not known: %w", generation, ErrLater)
@@ -118,8 +118,8 @@ func aad(network identity.NetworkID, generation []byte) []byte {
 	return append(append(identity.LabelControlObject.Prefix(), network[:]...), generation...)
 }
 
-// Behind returns how many generations of the network secret came after the one
-// that a payload is sealed under. After maxSecrets nobody can open it.
+// Behind returns how many generations of the network secret are newer than the one that
+// encrypts payload. At maxSecrets, no node can decrypt it any more.
 func (g *generations) Behind(payload []byte) int {
 	if len(payload) < 4 {
 		return 0
@@ -132,7 +132,7 @@ func (g *generations) Behind(payload []byte) int {
 	return byNumber
 }
 
-// Reseal seals what a payload says under the newest network secret.
+// Reseal encrypts a payload's content again, under the newest network secret.
 func (g *generations) Reseal(payload []byte) ([]byte, error) {
 	plain, _, err := g.open(payload)
 	if err != nil {
@@ -143,8 +143,7 @@ func (g *generations) Reseal(payload []byte) ([]byte, error) {
 	return append(head, identity.Seal(s.ControlKey(), plain, aad(g.network, head))...), nil
 }
 
-// HeldSecrets says which generations this node has: the first message of a
-// hand-over.
+// HeldSecrets returns the first message of a handover, which lists this node's generations.
 func (g *generations) HeldSecrets() []byte {
 	list := []heldWire{}
 	for _, n := range inWireOrder(g.all()) {
@@ -158,8 +157,8 @@ func (g *generations) HeldSecrets() []byte {
 	return mustMarshal(list)
 }
 
-// inWireOrder turns the secrets of each number around: the first version keeps one of
-// a number, the last that it reads.
+// inWireOrder reverses the order of secrets that share a number. Release 1 keeps only the last
+// one that it reads of each number, which must be the best.
 func inWireOrder(held []Generation) []Generation {
 	out := slices.Clone(held)
 	slices.Reverse(out)
@@ -167,8 +166,8 @@ func inWireOrder(held []Generation) []Generation {
 	return out
 }
 
-// news returns ErrSuperseded for what is known, or too old to be kept.
-func (g *generations) news(n Generation) error {
+// checkNew returns ErrSuperseded if n is already known with a voucher, or is too old to keep.
+func (g *generations) checkNew(n Generation) error {
 	all := g.all()
 	known := slices.ContainsFunc(all, func(h Generation) bool { return h.Secret == n.Secret && h.vouched() })
 	if known || len(all) >= maxSecrets && n.Compare(all[len(all)-1]) > 0 {
@@ -177,7 +176,7 @@ func (g *generations) news(n Generation) error {
 	return nil
 }
 
-// vouched returns the generations that have an admin's word, the newest first.
+// vouched returns the generations that have a voucher, newest first.
 func (g *generations) vouched() []Generation {
 	return slices.DeleteFunc(slices.Clone(g.all()), func(h Generation) bool { return !h.vouched() })
 }

@@ -7,7 +7,7 @@ import (
 	"outrider/mesh/identity"
 )
 
-// KindSignOut is an admin's order to end a user's sessions, on whichever node they are.
+// KindSignOut is an admin's order to end a user's sessions on all nodes.
 const KindSignOut Kind = 20
 
 type signOutWire struct {
@@ -17,8 +17,8 @@ type signOutWire struct {
 	Signer []byte
 }
 
-// SignOut returns the next order of an admin to end a user's sessions. Its number is the time,
-// so that a folder which was put back from a copy repeats none.
+// SignOut returns an admin's next order to end a user's sessions. Its number is the time, so
+// that a node restored from a backup does not repeat a number.
 func (r *Roster) SignOut(user identity.UserID, admin identity.PrivateKey, now time.Time) (Object, error) {
 	id := admin.Public().ID()
 	o := object{Kind: KindSignOut, subject: append(user[:], id[:]...), number: uint64(max(1, now.Unix()))}
@@ -46,7 +46,9 @@ func (o *object) parseSignOut() error {
 	if len(w.User) != len(o.holder) || len(w.Signer) != len(o.signer) {
 		return fmt.Errorf("sign out: field of wrong length: %w", identity.ErrMalformed)
 	}
-	o.holder, o.signer, o.number = identity.UserID(w.User), identity.KeyID(w.Signer), w.Number
+	o.holder = identity.UserID(w.User)
+	o.signer = identity.KeyID(w.Signer)
+	o.number = w.Number
 	o.subject = append(o.holder[:len(o.holder):len(o.holder)], o.signer[:]...)
 	return nil
 }
@@ -56,13 +58,13 @@ func (o *object) signOutBy(network identity.NetworkID, key identity.PublicKey) b
 	return err == nil && verifyBody(network, identity.DomainSignOut, signed, sig, key)
 }
 
-// maySignOut: who could revoke the user may do the lesser thing.
+// maySignOut reports whether signer may sign users out, which needs the role for revoking them.
 func maySignOut(signer identity.Certificate) bool {
 	return signer.Class == identity.ClassAdmin && signer.Roles&identity.RoleRevoke != 0
 }
 
-// SignOuts tells, for each user whose sessions an admin has ordered to end, a value that
-// changes with every order.
+// SignOuts returns, for each user whom an admin has signed out, a value that changes with every
+// order.
 func (r *register) SignOuts() map[identity.UserID]uint64 {
 	r.mu.RLock()
 	defer r.mu.RUnlock()
@@ -82,8 +84,8 @@ type SignOutOrder struct {
 	Number uint64 // rises with each order
 }
 
-// SignOutOrders lists the orders that are known. Unlike SignOuts, it tells a new order from
-// the end of an old one.
+// SignOutOrders lists the known orders. Unlike SignOuts, it lets the caller distinguish a new
+// order from the disappearance of an old one.
 func (r *register) SignOutOrders() (out []SignOutOrder) {
 	r.mu.RLock()
 	defer r.mu.RUnlock()

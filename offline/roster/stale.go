@@ -8,9 +8,10 @@ import (
 	"outrider/mesh/identity"
 )
 
-// Admins who revoke apart from each other make a secret each, and each secret goes to
-// whom the other has put out. A voucher has no room to say which revocations its signer
-// had heard. So the secret says it: its last bytes are a MAC of them under the others.
+// Partitioned admins who each revoke somebody each make a new secret, and each secret reaches
+// the node that the other admin revoked. A voucher has no room to list the revocations that its
+// signer knew. So the secret itself commits to them: its last bytes are a MAC of the revoked
+// ids, keyed with its first freshBytes.
 
 const freshBytes = 28
 
@@ -21,8 +22,8 @@ func stamp(s identity.NetworkSecret, revoked []identity.KeyID) []byte {
 	return sum[:len(key)-freshBytes]
 }
 
-// NextSecret makes a secret of a generation above after and above all that were heard
-// of, which follows all revocations known here and one more, if that has a body.
+// NextSecret makes a secret whose generation exceeds after and every generation seen. It
+// commits to all revocations known here, and to the revocation with if that has a body.
 func (r *Roster) NextSecret(after uint32, with Object) (identity.NetworkSecret, error) {
 	after = max(after, r.newestSecret().Secret.Generation, r.outrun.Load())
 	if after == math.MaxUint32 {
@@ -39,18 +40,18 @@ func (r *Roster) NextSecret(after uint32, with Object) (identity.NetworkSecret, 
 	return s, err
 }
 
-// SecretStale reports whether somebody who was put out may have the newest network
-// secret, since its maker had not heard of that or is removed.
+// SecretStale reports whether a revoked node may have the newest network secret, because the
+// admin who made it did not know of the revocation, or has been removed.
 func (r *Roster) SecretStale() bool {
 	all := r.vouched()
 	if len(all) == 0 || all[0].Secret != r.newestSecret().Secret {
-		return false // one from a join link is judged when its voucher has come
+		return false // a secret from a join link is checked once its voucher arrives
 	}
 	newest := all[0].Secret
 	r.mu.RLock()
 	defer r.mu.RUnlock()
 	if !r.state.severalAdmins() || len(r.passable(all, identity.NodeID{})) < len(all) {
-		return false // its maker may have heard more than this node
+		return false // its maker may know more revocations than this node
 	}
 	if admin, err := identity.ParseCertificate(all[0].Admin); err == nil && r.state.removed(admin) || r.outrun.Load() >= newest.Generation {
 		return true
