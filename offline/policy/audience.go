@@ -6,21 +6,25 @@ import (
 	"outrider/mesh/identity"
 )
 
-// Who is in a security group reads its default rooms. So the audience of a room that an
-// admin with all roles has signed grows only by such an admin's version.
+// The members of a security group read its default rooms. So once a full admin has signed a
+// room, only a full admin's version can widen its audience.
 
-// limitAudience takes from g what limited admins have added to the audience of full's rooms.
+// limitAudience cancels what limited admins have added to the audience of full's rooms. full is
+// the group according to full admins' versions alone.
 func (g *Group) limitAudience(full Group) {
 	g.approved, g.guarded = full.Members, len(full.Rooms) > 0
-	if widened := func(title string) bool { return full.Names(title) && !slices.Contains(full.Clear, title) }; slices.ContainsFunc(g.Clear, widened) {
-		g.Clear, g.AudienceIgnored = slices.DeleteFunc(slices.Clone(g.Clear), widened), true
+	widened := func(title string) bool { return full.Names(title) && !slices.Contains(full.Clear, title) }
+	if slices.ContainsFunc(g.Clear, widened) {
+		g.Clear = slices.DeleteFunc(slices.Clone(g.Clear), widened)
+		g.AudienceIgnored = true
 	}
 	if !g.guarded {
 		return
 	}
 	for _, u := range g.Members {
 		if !full.lists(u) {
-			g.Disputed, g.AudienceIgnored = append(g.Disputed, u), true
+			g.Disputed = append(g.Disputed, u)
+			g.AudienceIgnored = true
 		} else if slices.Contains(full.Disputed, u) {
 			g.Disputed = append(g.Disputed, u)
 		}

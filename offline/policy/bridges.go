@@ -6,14 +6,14 @@ import (
 	"strings"
 )
 
-// A Bridge lets one node join a Meshtastic channel to a room of a security group.
+// A Bridge lets one node connect a Meshtastic channel to a room of a security group.
 type Bridge struct {
 	Channel string
-	Node    string // the start of its id. There is only one, or each text would cross twice
+	Node    string // a prefix of the node's id; with a second node, each text would cross twice
 }
 
-// Title is that of the bridge's default room. The room's id follows from its title, so the
-// room has this mark from its first message on, in every client and release.
+// Title returns the title of the bridge's default room. The room's id is derived from its
+// title, so every client and release shows the room as public from its first message on.
 func (b Bridge) Title() string { return "PUBLIC Meshtastic " + b.Channel }
 
 func readBridge(line string) (key, canonical string, err error) {

@@ -5,8 +5,8 @@ import (
 	"slices"
 )
 
-// checkClear holds what may be forwarded unencrypted to the version's own default rooms: nobody
-// can give another room their titles.
+// checkClear allows unencrypted forwarding only for the version's own default rooms, because
+// nobody can give their titles to another room.
 func (c Config) checkClear() error {
 	if !slices.Equal(c.Clear, titles(c.Clear)) {
 		return fmt.Errorf("rooms in the clear out of order: %w", ErrMalformed)
@@ -17,12 +17,13 @@ func (c Config) checkClear() error {
 	return nil
 }
 
-// Names tells whether a title is that of one of the version's default rooms.
+// Names reports whether title is one of the version's default rooms.
 func (c Config) Names(title string) bool {
 	return slices.Contains(c.Rooms, title) || slices.Contains(c.NetworkRooms, title)
 }
 
-// clearOfBoth returns the titles that two versions let leave, and for the same rooms.
+// clearOfBoth returns the titles that both versions allow to be forwarded unencrypted, provided
+// that the title means the same rooms in both.
 func clearOfBoth(a, b Config) []string {
 	return slices.DeleteFunc(slices.Clone(a.Clear), func(title string) bool {
 		same := func(x, y []string) bool { return slices.Contains(x, title) == slices.Contains(y, title) }

@@ -17,16 +17,18 @@ const (
 	maxCoreRoute = 100 // bytes
 )
 
-// Core returns the certificate pins and the routes to the core for a node with these users.
-// The pins of the group "default" hold on every node, and its routes where no user has others.
+// Core returns the certificate pins and the routes to the core for a node with these users. The
+// pins of the group "default" apply on every node, and its routes apply if no user has others.
 func (s State) Core(users []identity.UserID) (pins []string, routes []way.Way) {
 	var via string
 	for _, user := range users {
 		p := s.Policy(user)
-		pins, via = append(pins, splitList(p.CorePins)...), lower(via, p.CoreVia)
+		pins = append(pins, splitList(p.CorePins)...)
+		via = lower(via, p.CoreVia)
 	}
-	if rest := s.rest(); rest != nil {
-		pins, via = append(pins, splitList(rest.Switches.CorePins)...), cmp.Or(via, rest.Switches.CoreVia)
+	if rest := s.defaultGroup(); rest != nil {
+		pins = append(pins, splitList(rest.Switches.CorePins)...)
+		via = cmp.Or(via, rest.Switches.CoreVia)
 	}
 	for _, entry := range splitList(via) {
 		if w, err := way.Parse(entry); err == nil {
@@ -40,7 +42,8 @@ func splitList(text string) []string {
 	return strings.FieldsFunc(text, func(r rune) bool { return r == ',' || r == ' ' })
 }
 
-// corePins holds a sorted list with commas. Pins only add, so those of two groups are joined.
+// corePins is the field for a sorted, comma-separated list of pins. Pins only add trust, so two
+// groups' lists are joined.
 func corePins(at func(*Config) *string) field {
 	join := func(list []string) string {
 		slices.Sort(list)
@@ -52,7 +55,8 @@ func corePins(at func(*Config) *string) field {
 		ok := len(list) > 0 && len(list) <= maxCorePins
 		for i, pin := range list {
 			raw, err := base64.StdEncoding.DecodeString(strings.TrimPrefix(pin, "sha256/"))
-			list[i], ok = base64.StdEncoding.EncodeToString(raw), ok && err == nil && len(raw) == sha256.Size
+			list[i] = base64.StdEncoding.EncodeToString(raw)
+			ok = ok && err == nil && len(raw) == sha256.Size
 		}
 		switch {
 		case text == None:
@@ -65,15 +69,17 @@ func corePins(at func(*Config) *string) field {
 	return fieldOf(Text, at, orNone, parse, func(a, b string) string { return join(splitList(a + "," + b)) })
 }
 
-// coreRoutes holds an ordered list with commas. Of two lists, the one that sorts first holds.
+// coreRoutes is the field for an ordered, comma-separated list of routes. Of two lists, the one
+// that sorts first wins.
 func coreRoutes(at func(*Config) *string) field {
 	parse := func(text string) (string, error) {
 		list := splitList(text)
 		ok := len(list) > 0 && len(list) <= way.Most
 		for i, entry := range list {
 			w, err := way.Parse(entry)
-			again, _ := way.Parse(w.String())
-			list[i], ok = w.String(), ok && err == nil && again == w && oneLine(w.String(), maxCoreRoute) && len(entry) <= maxCoreRoute
+			reparsed, _ := way.Parse(w.String())
+			list[i] = w.String()
+			ok = ok && err == nil && reparsed == w && oneLine(w.String(), maxCoreRoute) && len(entry) <= maxCoreRoute
 		}
 		switch {
 		case text == None:

@@ -13,19 +13,19 @@ import (
 )
 
 // Nodes keep only each admin's newest version, so the common ancestor of two versions is
-// usually gone. Each version therefore says which edits it includes.
+// usually gone. Each version therefore lists the edits that it includes.
 
-// An edit is what one version changed, less what later ones have changed again.
+// An edit records what one version changed, except for fields that later versions changed again.
 type edit struct {
 	Issuer   [8]byte `cbor:"1,keyasint"`
 	Sequence uint64  `cbor:"2,keyasint"`
-	Fields   uint64  `cbor:"3,keyasint,omitempty"` // bit n is the switch of key n, 0 is the time of tracks
+	Fields   uint64  `cbor:"3,keyasint,omitempty"` // bit n is the option with key n; bit 0 is KeepTracks
 	Removed  []mark  `cbor:"4,keyasint,omitempty"`
 	Branch   uint32  `cbor:"5,keyasint,omitempty"`
 }
 
-// An author numbers versions in one series. An admin whose node was restored may have
-// forgotten some, and so continues as a new author: on another branch.
+// An author is one series of version numbers. An admin whose node was restored may have lost
+// some versions, and so continues as a new author, on another branch.
 type author struct {
 	issuer [8]byte
 	branch uint32
@@ -46,23 +46,23 @@ func (c Config) branch(issuer [8]byte) uint32 {
 // Branch is 0 unless s was signed on a restored node. A higher number of the same issuer
 // makes a version obsolete only on the same branch.
 func Branch(s identity.SignedConfig) uint32 {
-	c, _ := Read(s) // what is no policy has no branch
+	c, _ := Read(s) // an unreadable policy has branch 0
 	return c.branch(s.Issuer)
 }
 
-// A mark stands for a member or a default room.
+// A mark identifies a member or a default room in a history.
 type mark [16]byte
 
-// The fields that are no switches.
+// The bits of edit.Fields that are not options.
 const (
 	fieldClear    uint64 = 1 << 61
 	fieldReader   uint64 = 1 << 62
-	fieldUnlisted uint64 = 1 << 63 // it may have removed more than it lists
+	fieldUnlisted uint64 = 1 << 63 // the edit may have removed more than Removed lists
 	allFields     uint64 = math.MaxUint64
 )
 
-// Limits of a history. Honest admins stay far below maxEdits: an edit goes when its fields
-// are changed again.
+// Limits of a history. Honest admins stay far below maxEdits, because an edit is dropped once
+// its fields are changed again.
 const (
 	maxEdits   = 128
 	maxRemoved = 32
@@ -81,7 +81,7 @@ func titleMark(kind, title string) mark {
 
 func (a mark) compare(b mark) int { return bytes.Compare(a[:], b[:]) }
 
-// marks are those of c's members and rooms, ascending.
+// marks returns the sorted marks of c's members and rooms.
 func (c Config) marks() (out []mark) {
 	for _, id := range c.Members {
 		out = append(out, memberMark(id))
@@ -104,7 +104,7 @@ func (e edit) compare(other edit) int {
 	return cmp.Or(cmp.Compare(e.Sequence, other.Sequence), bytes.Compare(e.Issuer[:], other.Issuer[:]), cmp.Compare(e.Branch, other.Branch))
 }
 
-// edits is v's history. Without one, v may have changed anything.
+// edits returns v's history. A version without one may have changed any field.
 func (v Version) edits() []edit {
 	if v.history == nil {
 		return []edit{{Issuer: v.Signed.Issuer, Sequence: v.Sequence, Fields: allFields}}
@@ -112,13 +112,13 @@ func (v Version) edits() []edit {
 	return v.history
 }
 
-// saw reports whether v includes an author's version of a number.
-func (v Version) saw(by author, sequence uint64) bool {
+// includes reports whether v includes the author's version with the given number.
+func (v Version) includes(by author, sequence uint64) bool {
 	return slices.ContainsFunc(v.edits(), func(e edit) bool { return e.author() == by && e.Sequence >= sequence })
 }
 
-// changed returns the fields in which two versions differ.
-func changed(a, b Config) (fields uint64) {
+// changedFields returns the bits of the fields in which two versions differ.
+func changedFields(a, b Config) (fields uint64) {
 	for _, row := range Table {
 		if row.Value(a) != row.Value(b) {
 			fields |= row.bit()
@@ -133,8 +133,8 @@ func changed(a, b Config) (fields uint64) {
 	return fields
 }
 
-// joined returns the edits of two histories, in order. It shares no memory with them.
-func joined(a, b []edit) (out []edit) {
+// joinEdits returns the sorted union of two histories. It shares no memory with them.
+func joinEdits(a, b []edit) (out []edit) {
 	for _, e := range slices.SortedFunc(slices.Values(slices.Concat(a, b)), edit.compare) {
 		if len(out) == 0 || out[len(out)-1].compare(e) != 0 {
 			out = append(out, edit{Issuer: e.Issuer, Branch: e.Branch, Sequence: e.Sequence})
@@ -146,8 +146,8 @@ func joined(a, b []edit) (out []edit) {
 	return out
 }
 
-// Base returns what the next version of a group starts from: the merge of its known
-// versions, however they came. Its Sequence is 0 if there are none.
+// Base returns the starting point for a group's next version: the merge of its known versions,
+// regardless of their sources. Its Sequence is 0 if there are none.
 func Base(known []Version) Group {
 	known = slices.Clone(known)
 	for i := range known {
@@ -157,8 +157,8 @@ func Base(known []Version) Group {
 	return g
 }
 
-// Follow records in c that issuer made it from the known versions of its group, and what
-// it changes. Nodes then merge c with the versions that the issuer did not know.
+// Follow sets c's history: that issuer derived c from the known versions of its group, and
+// which fields c changes. Nodes can then merge c with versions that the issuer did not know.
 // restored is when the issuer's node was last restored, or zero.
 func (c *Config) Follow(known []Version, issuer identity.KeyID, restored time.Time) {
 	var branch uint32
@@ -176,28 +176,28 @@ func (c *Config) Follow(known []Version, issuer identity.KeyID, restored time.Ti
 	for _, v := range known {
 		seen = append(seen, edit{Issuer: v.Signed.Issuer, Branch: v.author().branch, Sequence: v.Sequence})
 	}
-	history = joined(history, seen)
+	history = joinEdits(history, seen)
 	present := c.marks()
 	has := func(m mark) bool { _, in := slices.BinarySearchFunc(present, m, mark.compare); return in }
-	own := edit{Issuer: issuer, Branch: branch, Sequence: c.Sequence, Fields: changed(base.Config, *c), Removed: slices.DeleteFunc(base.marks(), has)}
+	own := edit{Issuer: issuer, Branch: branch, Sequence: c.Sequence, Fields: changedFields(base.Config, *c), Removed: slices.DeleteFunc(base.marks(), has)}
 	for i := range history {
 		e := &history[i]
 		e.Fields &^= own.Fields
 		e.Removed = slices.DeleteFunc(e.Removed, has)
 	}
-	c.history = pruned(joined(history, []edit{own}))
-	if len(c.history) > maxEdits && branch != 0 { // only a history names the branch
+	c.history = pruneEdits(joinEdits(history, []edit{own}))
+	if len(c.history) > maxEdits && branch != 0 { // only a history can name the branch
 		own.Fields, own.Removed = allFields, nil
-		c.history = pruned(joined(seen, []edit{own}))
+		c.history = pruneEdits(joinEdits(seen, []edit{own}))
 	}
 	if len(c.history) > maxEdits {
-		c.history = nil // a false history must not keep other admins from signing
+		c.history = nil // a forged history must not keep other admins from signing
 	}
 }
 
-// pruned lists only the newest removals, and drops the edits that tell nothing more.
-func pruned(history []edit) (out []edit) {
-	room, newer := maxRemoved, map[author]uint64{} // the fields of later edits
+// pruneEdits keeps only the newest removals, and drops edits that later ones make redundant.
+func pruneEdits(history []edit) (out []edit) {
+	room, newer := maxRemoved, map[author]uint64{} // newer holds the fields of each author's later edits
 	for _, e := range slices.Backward(history) {
 		if len(e.Removed) > room {
 			e.Fields, e.Removed = e.Fields|fieldUnlisted, nil
@@ -205,7 +205,8 @@ func pruned(history []edit) (out []edit) {
 		room -= len(e.Removed)
 		later, superseded := newer[e.author()]
 		newer[e.author()] = later | e.Fields
-		if e.Fields &^= later; e.Fields != 0 || len(e.Removed) > 0 || !superseded {
+		e.Fields &^= later
+		if e.Fields != 0 || len(e.Removed) > 0 || !superseded {
 			out = append(out, e)
 		}
 	}
@@ -216,7 +217,8 @@ func pruned(history []edit) (out []edit) {
 func (c Config) checkHistory() error {
 	removed := 0
 	for i, e := range c.history {
-		if removed += len(e.Removed); e.Sequence > c.Sequence || i > 0 && c.history[i-1].compare(e) >= 0 {
+		removed += len(e.Removed)
+		if e.Sequence > c.Sequence || i > 0 && c.history[i-1].compare(e) >= 0 {
 			return fmt.Errorf("history out of order: %w", ErrMalformed)
 		}
 	}

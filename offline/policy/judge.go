@@ -7,13 +7,13 @@ import (
 	"outrider/mesh/identity"
 )
 
-// A Source is the way a version came to this node. A higher one outranks a
-// lower one, whatever their sequences: who is nearer to the admin is right.
+// A Source is how a version reached this node. A higher source outranks a lower one regardless
+// of version numbers, because it is more directly from the admin.
 type Source uint8
 
 // The sources.
 const (
-	FromLink Source = 1 // a link, or a code that holds one
+	FromLink Source = 1 // a link, or a QR code that holds one
 	FromFile Source = 2
 	FromMesh Source = 3
 )
@@ -30,60 +30,59 @@ func (s Source) String() string {
 	return "unknown"
 }
 
-// A Version is a genuine version of a group's policy, and how it came here.
+// A Version is an authentic version of a group's policy, with its source.
 type Version struct {
 	Config
 	Signed identity.SignedConfig
 	Source Source
-	// Unverified: a clock that was not to be trusted has let it in.
+	// Unverified is set if it was accepted under an untrusted clock.
 	Unverified bool
-	// Limited: its issuer lacks a role, and has no say about the archive user.
+	// Limited is set if its issuer lacks some admin role, and so cannot set the archive user.
 	Limited bool
 }
 
-// A Group is the policy of one group as it is in force.
+// A Group is one security group's policy in force.
 type Group struct {
-	Version        // the one in force; of several, the signed form of one and the merged content of all
-	Seen    uint64 // the highest sequence that has been seen of this group
-	// Against are the hashes of the versions that claim the same sequence and
-	// differ, if one admin has signed two of them; the stricter value of each field is
-	// in force then.
+	Version        // if several are in force: the signed form of one, and the merged content of all
+	Seen    uint64 // the group's highest version number seen
+	// Against holds the hashes of the other versions in force, if one admin has signed two
+	// different ones under the same number. The stricter value of each field then applies.
 	Against [][32]byte
-	// Merged: admins changed it without knowing of each other's change, which is no fault.
+	// Merged is set if admins changed the policy concurrently. That is not a fault.
 	Merged bool
-	// Disputed are the members of whom the versions do not tell whether one admin has
-	// added them or another has removed them.
+	// Disputed lists the members for whom the versions do not show whether one admin added them
+	// or another removed them.
 	Disputed []identity.UserID
-	// ReaderIgnored: a limited version names another archive user than the one in force.
+	// ReaderIgnored is set if a limited version names another archive user than the one in force.
 	ReaderIgnored bool
-	// AudienceIgnored: a limited version lets more people read a default room than admins
-	// with all roles have. Such members are Disputed.
+	// AudienceIgnored is set if a limited version lets more people read a default room than
+	// full admins have allowed. Such members are in Disputed.
 	AudienceIgnored bool
 
-	approved []identity.UserID // the members by the versions of admins with all roles
+	approved []identity.UserID // the members according to full admins' versions
 	guarded  bool              // those versions name default rooms
 }
 
-// A State is what follows from all versions known.
+// A State is the result of judging all known versions.
 type State struct {
-	Groups []Group // in force, by name
-	// Withdrawn are the groups whose policy has been taken back, with the
-	// sequence up to which no version counts any more.
+	Groups []Group // the groups in force, sorted by name
+	// Withdrawn maps each group whose policy was withdrawn to the highest version number that
+	// the withdrawal covers.
 	Withdrawn map[string]uint64
-	// Lost: a disk has damaged what was known, and it has not come again. Until
-	// then all that a policy can forbid is forbidden, by Unknown.
+	// Lost is set if disk damage has destroyed policies that have not arrived again. Until they
+	// do, everything that a policy can forbid is forbidden, in the name of the group Unknown.
 	Lost bool
-	// Released are the users whom only limited admins have taken out of a group, by id. They
-	// do not enter the rooms of "default" by that.
+	// Released lists, sorted by id, the users whom only limited admins have taken out of a
+	// group. That does not admit them to the rooms of "default".
 	Released []identity.UserID
 }
 
-// Unknown stands for a group whose policy was lost. No group has that name.
+// Unknown stands for a group whose policy was lost. It is not a valid group name.
 const Unknown = "?"
 
-// Judge works out what is in force: of each group the versions that were not
-// withdrawn; of these the highest source; of these all that no other replaces,
-// merged. The order of the versions does not matter.
+// Judge computes the policies in force. For each group it takes the versions that are not
+// withdrawn, keeps those of the highest source, and merges those that no other replaces. The
+// order of the versions does not matter.
 func Judge(versions []Version) State {
 	st := State{Withdrawn: map[string]uint64{}}
 	byGroup := map[string][]Version{}
@@ -103,15 +102,16 @@ func Judge(versions []Version) State {
 		}
 	}
 	slices.SortFunc(st.Groups, func(a, b Group) int { return cmp.Compare(a.Group, b.Group) })
-	if rest := st.rest(); rest == nil || !rest.guarded {
+	if rest := st.defaultGroup(); rest == nil || !rest.guarded {
 		st.Released = nil
 	}
 	slices.SortFunc(st.Released, identity.UserID.Compare)
 	return st
 }
 
-// judgeGroup takes the archive user and the audience of rooms from the versions of admins with
-// all roles, and the rest from all versions. Nodes keep each admin's newest version, so the former remain.
+// judgeGroup takes the archive user and the audience of rooms from full admins' versions, and
+// the rest from all versions. Nodes keep each admin's newest version, so a limited admin cannot
+// displace the former.
 func judgeGroup(list []Version) (g Group, withdrawn uint64) {
 	full, _ := inForce(without(list, func(v Version) bool { return v.Limited }))
 	if !full.Compliance.IsZero() {
@@ -136,20 +136,21 @@ func without(list []Version, drop func(Version) bool) []Version {
 	return slices.DeleteFunc(slices.Clone(list), drop)
 }
 
-// inForce judges the versions of one group. g.Withdrawn is set if only withdrawals count.
+// inForce merges the versions of one group that count. g.Withdrawn is set if only withdrawals count.
 func inForce(list []Version) (g Group, withdrawn uint64) {
 	if len(list) == 0 {
 		return g, 0
 	}
 	var seen uint64
 	for _, v := range list {
-		if seen = max(seen, v.Sequence); v.Withdrawn {
+		seen = max(seen, v.Sequence)
+		if v.Withdrawn {
 			withdrawn = max(withdrawn, v.Sequence)
 		}
 	}
-	ends := without(list, func(v Version) bool { return !v.Withdrawn })
+	withdrawals := without(list, func(v Version) bool { return !v.Withdrawn })
 	standing := without(list, func(v Version) bool {
-		return v.Withdrawn || slices.ContainsFunc(ends, func(end Version) bool { return end.withdraws(v) })
+		return v.Withdrawn || slices.ContainsFunc(withdrawals, func(end Version) bool { return end.withdraws(v) })
 	})
 	var source Source
 	for _, v := range standing {
@@ -157,13 +158,13 @@ func inForce(list []Version) (g Group, withdrawn uint64) {
 	}
 	best := without(standing, func(v Version) bool { return v.Source < source })
 	if len(best) == 0 || source == FromMesh {
-		best = append(best, ends...)
+		best = append(best, withdrawals...)
 	}
 	heads := without(best, func(v Version) bool {
 		return slices.ContainsFunc(best, func(other Version) bool { return other.Replaces(v) })
 	})
 	top := slices.MaxFunc(heads, func(a, b Version) int { return cmp.Compare(a.Sequence, b.Sequence) }).Sequence
-	for _, v := range standing { // one number stands for one thing, whatever the way
+	for _, v := range standing { // a number must mean one content, so merge it across sources
 		if v.Sequence == top && v.Source < source {
 			heads = append(heads, v)
 		}
@@ -173,31 +174,31 @@ func inForce(list []Version) (g Group, withdrawn uint64) {
 	return g, withdrawn
 }
 
-// Replaces reports whether v has a higher number than another version of its group, and
-// its issuer knew of that one. A version without a history is taken to know all but
-// what its issuer signed after a restore.
+// Replaces reports whether v has a higher number than another version of its group, and v's
+// issuer knew that version. A version without a history is assumed to know all others, except
+// those that its issuer signed after a restore.
 func (v Version) Replaces(other Version) bool {
 	return v.Sequence > other.Sequence && v.covers(other)
 }
 
 func (v Version) covers(other Version) bool {
-	return v.history == nil && v.Signed.Issuer != other.Signed.Issuer || v.author() == other.author() || v.saw(other.author(), other.Sequence)
+	return v.history == nil && v.Signed.Issuer != other.Signed.Issuer || v.author() == other.author() || v.includes(other.author(), other.Sequence)
 }
 
-// withdraws is Replaces for a withdrawal. It also ends the links and files that its issuer
-// did not know: a leaked one may have been applied nowhere yet.
+// withdraws is Replaces for a withdrawal. It also ends links and files that its issuer did not
+// know of, because a leaked one may not have been applied anywhere yet.
 func (v Version) withdraws(other Version) bool {
 	return v.Sequence >= other.Sequence && (!other.Pushed || v.covers(other))
 }
 
-// doubleTongued reports whether one admin has signed two different ones of the versions.
-func doubleTongued(list []Version) bool {
-	said := map[author][32]byte{}
+// equivocates reports whether list has two different versions by the same author.
+func equivocates(list []Version) bool {
+	hashOf := map[author][32]byte{}
 	for _, v := range list {
-		if before, ok := said[v.author()]; ok && before != v.Signed.Hash() {
+		if before, ok := hashOf[v.author()]; ok && before != v.Signed.Hash() {
 			return true
 		}
-		said[v.author()] = v.Signed.Hash()
+		hashOf[v.author()] = v.Signed.Hash()
 	}
 	return false
 }
@@ -207,8 +208,8 @@ func (c Config) lists(user identity.UserID) bool {
 	return in
 }
 
-// ComplianceReaders returns the users who archive what the network says, by
-// id: everybody must be able to see who reads along.
+// ComplianceReaders returns the sorted ids of the archive users. Every user must be able to see
+// who can read their messages.
 func (s State) ComplianceReaders() []identity.UserID {
 	var out []identity.UserID
 	for _, g := range s.Groups {

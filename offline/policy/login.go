@@ -24,9 +24,9 @@ const (
 	maxGrace     = 30 * 24 * time.Hour
 )
 
-// Network returns the switches of the group "default", which also hold before anybody has logged in.
+// Network returns the options of the group "default", which also apply before anybody has logged in.
 func (s State) Network() Switches {
-	if rest := s.rest(); rest != nil {
+	if rest := s.defaultGroup(); rest != nil {
 		return rest.Switches
 	}
 	return Allowed
@@ -40,7 +40,7 @@ func SecureURL(u *url.URL) bool {
 
 func larger(a, b uint16) uint16 { return max(a, b) }
 
-// count is a number in a range, or 0 for no rule.
+// count is the field for a number in a range, where 0 means no rule.
 func count(least, most uint16, stricter func(a, b uint16) uint16, at func(*Config) *uint16) field {
 	parse := func(text string) (uint16, error) {
 		n, err := strconv.ParseUint(text, 10, 16)
@@ -57,7 +57,7 @@ func grace(at func(*Config) *time.Duration) field {
 	return inUnits(fieldOf(Text, at, SpanText, parse, lower), at, time.Minute, maxGrace)
 }
 
-// provider holds an issuer and a client id, with a space between them.
+// provider is the field for an OpenID Connect issuer and a client id, separated by a space.
 func provider(at func(*Config) *string) field {
 	parse := func(text string) (string, error) {
 		if text == None {
@@ -77,7 +77,8 @@ func paragraphs(at func(*Config) *string) field {
 	parse := func(text string) (string, error) {
 		var lines []string
 		for _, line := range SplitLines(text) {
-			if line = strings.TrimSpace(line); line != "" && line != None {
+			line = strings.TrimSpace(line)
+			if line != "" && line != None {
 				lines = append(lines, line)
 			}
 		}
@@ -89,7 +90,7 @@ func paragraphs(at func(*Config) *string) field {
 	return fieldOf(Lines, at, orNone, parse, lower)
 }
 
-// logo holds the bytes of a PNG file. Only its text is base64.
+// logo is the field for a PNG file. It is stored as bytes, and only its text form is base64.
 func logo(at func(*Config) *string) field {
 	parse := func(text string) (string, error) {
 		if text == None {

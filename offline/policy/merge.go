@@ -8,16 +8,16 @@ import (
 	"outrider/mesh/identity"
 )
 
-// merge makes one of the versions that no other replaces; normally there is one. A field
-// has the value of whoever changed it last, and the stricter one if several changed it
-// concurrently. What any of them removed stays removed.
+// merge combines heads, the versions that no other replaces; normally there is only one. Each
+// field gets the value of its last change, or the stricter value after concurrent changes. A
+// member or room that any of them removed stays removed.
 func merge(heads []Version) Group {
 	slices.SortFunc(heads, func(a, b Version) int {
 		x, y := a.Signed.Hash(), b.Signed.Hash()
 		return cmp.Or(falseFirst(a.Withdrawn, b.Withdrawn), cmp.Compare(b.Source, a.Source), cmp.Compare(b.Sequence, a.Sequence),
 			slices.Compare(x[:], y[:]), falseFirst(a.Unverified, b.Unverified))
 	})
-	for i := 1; i < len(heads); i++ { // one version may have come in several ways
+	for i := 1; i < len(heads); i++ { // one version may have come from several sources
 		if at := slices.IndexFunc(heads[:i], func(v Version) bool { return bytes.Equal(v.Signed.Raw(), heads[i].Signed.Raw()) }); at >= 0 {
 			heads[at].Unverified = heads[at].Unverified && heads[i].Unverified
 			heads = slices.Delete(heads, i, i+1)
@@ -34,7 +34,9 @@ func merge(heads []Version) Group {
 	g.Rooms, _ = mergeSet(m, func(c Config) []string { return c.Rooms }, roomMark, cmp.Compare)
 	g.NetworkRooms, _ = mergeSet(m, func(c Config) []string { return c.NetworkRooms }, networkRoomMark, cmp.Compare)
 	clear, readers := m.latest(fieldClear), m.latest(fieldReader)
-	g.Clear, g.Compliance, g.ReaderKey = clear[0].Clear, readers[0].Compliance, readers[0].ReaderKey
+	g.Clear = clear[0].Clear
+	g.Compliance = readers[0].Compliance
+	g.ReaderKey = readers[0].ReaderKey
 	for _, v := range clear {
 		g.Clear = clearOfBoth(g.Config, v.Config)
 	}
@@ -42,9 +44,9 @@ func merge(heads []Version) Group {
 		g.keepCommonReader(v.Config)
 	}
 	g.history = heads[0].edits()
-	equivocation := doubleTongued(heads)
+	equivocation := equivocates(heads)
 	for _, v := range heads[1:] {
-		g.history = joined(g.history, v.edits())
+		g.history = joinEdits(g.history, v.edits())
 		g.Later, g.Unverified = g.Later || v.Later, g.Unverified || v.Unverified
 		if v.NotBefore.After(g.NotBefore) {
 			g.NotBefore = v.NotBefore
@@ -69,7 +71,7 @@ func falseFirst(a, b bool) int {
 }
 
 func (v Version) differs(other Version) bool {
-	fields := changed(v.Config, other.Config)
+	fields := changedFields(v.Config, other.Config)
 	if v.Limited || other.Limited {
 		fields &^= fieldReader
 	}
@@ -79,23 +81,23 @@ func (v Version) differs(other Version) bool {
 // A merger holds concurrent versions.
 type merger []Version
 
-// unseen returns the edits of version of that version by does not include.
+// unseen returns the edits in m[of] that m[by] does not include.
 func (m merger) unseen(by, of int) []edit {
 	switch {
 	case by == of:
 		return nil
-	case m[by].author() == m[of].author(): // one number twice: the histories tell nothing
+	case m[by].author() == m[of].author(): // two versions under one number: their histories cannot be trusted
 		return []edit{{Fields: allFields}}
 	}
-	return slices.DeleteFunc(slices.Clone(m[of].edits()), func(e edit) bool { return m[by].saw(e.author(), e.Sequence) })
+	return slices.DeleteFunc(slices.Clone(m[of].edits()), func(e edit) bool { return m[by].includes(e.author(), e.Sequence) })
 }
 
-// missed reports whether version by lacks a change that version of has of a field.
+// missed reports whether m[by] lacks a change of field that m[of] has.
 func (m merger) missed(by, of int, field uint64) bool {
 	return slices.ContainsFunc(m.unseen(by, of), func(e edit) bool { return e.Fields&field != 0 })
 }
 
-// latest returns the versions whose value of a field no other has knowingly changed.
+// latest returns the versions whose value of field no other version has knowingly replaced.
 func (m merger) latest(field uint64) (out []Version) {
 	for i, v := range m {
 		outdated := false
@@ -106,7 +108,7 @@ func (m merger) latest(field uint64) (out []Version) {
 			out = append(out, v)
 		}
 	}
-	if out == nil { // only false histories outdate each other in a circle
+	if out == nil { // only forged histories can outdate each other in a cycle
 		return m
 	}
 	return out

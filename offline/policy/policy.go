@@ -1,25 +1,29 @@
-// Package policy defines policies: security groups, the options that say what their
-// members may do, and the archive user, if any.
+// Package policy defines policies: security groups, the options that say what their members may
+// do, and the archive user, if any. The code calls a policy option a switch.
+//
+// Start with [Config], one version of a group's policy, and [Table], which defines every
+// option. [Judge] computes the [State] in force from all known versions, and [State.Policy]
+// gives the result for one user.
 //
 // One version of a group's policy is the body of an identity.SignedConfig,
 // whose scope is the group's name: CBOR, a map with integer keys.
 //
 //	1  members    user ids, 16 bytes each, ascending; absent for the group "default"
-//	2  switches   map of those that are not as with no policy, by the keys of Table: true, a number or a text
-//	3  compliance user id of the reader of everything; absent: none
-//	4  withdrawn  true: this version and all before it count no more
+//	2  switches   map of the options that differ from their defaults, by the keys of Table: true, a number or a text
+//	3  compliance user id of the archive user; absent: none
+//	4  withdrawn  true: this version and all before it are void
 //	5  rooms      titles of the default rooms of the group's members, ascending
-//	6  rooms of all  the same for everybody of the network
+//	6  rooms of all  the same for all users of the network
 //	7  clear      those of these titles whose rooms may leave the network unencrypted, ascending
 //	8  tracks     hours for which the members' tracks are kept; absent: no longer than their positions
-//	9  reader key the user key that the reader must have, 32 bytes; absent: any
+//	9  reader key the user key that the archive user must have, 32 bytes; absent: any
 //	10 history    the edits that this version includes, see edit; absent: it replaces all lower numbers
 //
-// Keys that are not known here are skipped and noticed: a later version may
-// forbid more, and what is known is enforced all the same.
+// Unknown keys come from a newer release. They are skipped, the known options are still
+// enforced, and Config.Later is set so that the admin is warned.
 //
-// Which version of a group is in force is a function of the set of versions
-// and their ways here (Judge), never of when they came.
+// The policy in force depends only on the set of known versions and their sources, never on the
+// order in which they arrived.
 package policy
 
 import (
@@ -42,54 +46,55 @@ const (
 	MaxMembers = 2048
 	// MaxRooms is how many default rooms a version names at most.
 	MaxRooms = 8
-	// MaxName is the longest name of a group: it is a file's name too.
+	// MaxName is the longest name of a group, which is also used as a file name.
 	MaxName = identity.MaxScope
 	// MaxKeepTracks is the longest time for which tracks are kept.
 	MaxKeepTracks = 30 * 24 * time.Hour
-	// MaxExpiry is the longest time for which a version may be handed out.
+	// MaxExpiry is the longest time for which an exported version can be applied.
 	MaxExpiry = 30 * 24 * time.Hour
-	// MaxPrivilegedExpiry is the same for one that names a compliance reader, with
-	// which its finder could read everything.
+	// MaxPrivilegedExpiry is MaxExpiry for a version that names an archive user, because
+	// whoever finds it could use it to read all messages.
 	MaxPrivilegedExpiry = 24 * time.Hour
 )
 
-// Default is the group of all who are in no other.
+// Default is the group of all users who are in no other.
 const Default = "default"
 
-// ErrMalformed is wrapped by every error about a form that is not right.
+// ErrMalformed is wrapped by every error about an invalid policy.
 var ErrMalformed = identity.ErrMalformed
 
 // A Config is one version of a group's policy.
 type Config struct {
 	Group      string
 	Sequence   uint64
-	Supersedes [32]byte // hash of the version its issuer meant to replace; zero: none
-	Pushed     bool     // goes by the mesh; else it is handed out
+	Supersedes [32]byte // hash of the version that its issuer meant to replace, or zero
+	Pushed     bool     // sent over the mesh; otherwise exported as a link or file
 	NotBefore  time.Time
-	Expires    time.Time // until when it may be applied; needed for what is handed out
+	Expires    time.Time // until when it may be applied; required if it is exported
 	MaxAge     time.Duration
 	Members    []identity.UserID
 	Switches   Switches
-	Compliance identity.UserID // archives everything; zero: nobody
+	Compliance identity.UserID // the archive user, or zero
 	Withdrawn  bool
 
-	// ReaderKey is the user key of Compliance. Zero, as in releases 1 and 2, stands for any.
+	// ReaderKey is the pinned key of the archive user. Zero, as in releases 1 and 2, accepts any key.
 	ReaderKey identity.PublicKey
 
-	// Rooms and NetworkRooms are the titles of default rooms: for the members, and for everybody.
+	// Rooms and NetworkRooms are the titles of the default rooms for the group's members, and
+	// for all users.
 	Rooms, NetworkRooms []string
-	// Clear are those of them whose rooms a TAK bridge may send on unsealed.
+	// Clear lists the default rooms that a TAK bridge may forward unencrypted.
 	Clear []string
-	// KeepTracks is for how long those who get a member's live positions keep the way, in whole hours.
+	// KeepTracks is how long recipients of a member's live positions keep the track, in whole hours.
 	KeepTracks time.Duration
 
-	// Later is set by Read: a later program has written more than is known
-	// here, which cannot be enforced.
+	// Later is set by Read if a newer release wrote keys that this one cannot enforce.
 	Later bool
 
 	history []edit // see Follow
 }
 
+// body is the wire form of a Config, without the fields of identity.SignedConfig.
 type body struct {
 	Members    []byte         `cbor:"1,keyasint,omitempty"`
 	Switches   map[uint64]any `cbor:"2,keyasint,omitempty"`
@@ -103,15 +108,17 @@ type body struct {
 	History    []edit         `cbor:"10,keyasint,omitempty"`
 }
 
-// knownKeys is the highest key of a body that is known here.
+// knownKeys is the highest key of a body that this release knows.
 const knownKeys = 10
 
-// Sign signs c as admin.
+// Sign validates and encodes c, and signs it with the admin key.
 func (c Config) Sign(network identity.NetworkID, admin identity.PrivateKey) (identity.SignedConfig, error) {
 	c.Members = slices.Clone(c.Members)
 	slices.SortFunc(c.Members, identity.UserID.Compare)
 	c.Members = slices.Compact(c.Members)
-	c.Rooms, c.NetworkRooms, c.Clear = titles(c.Rooms), titles(c.NetworkRooms), titles(c.Clear)
+	c.Rooms = titles(c.Rooms)
+	c.NetworkRooms = titles(c.NetworkRooms)
+	c.Clear = titles(c.Clear)
 	if err := c.check(); err != nil {
 		return identity.SignedConfig{}, fmt.Errorf("policy: sign: %w", err)
 	}
@@ -147,7 +154,7 @@ func (c Config) handout() identity.Handout {
 	return identity.HandedOut
 }
 
-// Read reads what a signed config says. Its signature is not checked here.
+// Read decodes and validates the policy in s. It does not check the signature.
 func Read(s identity.SignedConfig) (Config, error) {
 	c := Config{
 		Group: s.Scope, Sequence: s.Sequence, Supersedes: s.Supersedes, Pushed: s.Handout == identity.Pushed,
@@ -169,7 +176,7 @@ func (c *Config) readBody(raw []byte) error {
 		return err
 	}
 	var err error
-	if c.Later, err = laterKeys(raw); err != nil {
+	if c.Later, err = hasUnknownKeys(raw); err != nil {
 		return err
 	}
 	const size = len(identity.UserID{})
@@ -188,21 +195,25 @@ func (c *Config) readBody(raw []byte) error {
 	if n := copy(c.ReaderKey[:], b.ReaderKey); len(b.ReaderKey) > 0 && (len(b.ReaderKey) != n || n != len(c.ReaderKey) || !c.Pinned()) {
 		return fmt.Errorf("the archive user's key: %w", ErrMalformed)
 	}
-	c.Withdrawn, c.Rooms, c.NetworkRooms, c.Clear, c.history = b.Withdrawn, b.Rooms, b.OfAll, b.Clear, b.History
+	c.Withdrawn = b.Withdrawn
+	c.Rooms = b.Rooms
+	c.NetworkRooms = b.OfAll
+	c.Clear = b.Clear
+	c.history = b.History
 	c.KeepTracks = time.Duration(min(b.Tracks, uint64(MaxKeepTracks/time.Hour))) * time.Hour
 	if c.Later {
-		return nil // only the program that wrote it knows its one form
+		return nil // only the release that wrote it knows its canonical form
 	}
 	b.Switches = c.Switches.encode()
-	again, err := identity.Marshal(b)
-	if err != nil || !bytes.Equal(again, raw) {
+	reencoded, err := identity.Marshal(b)
+	if err != nil || !bytes.Equal(reencoded, raw) {
 		return fmt.Errorf("not the deterministic form: %w", ErrMalformed)
 	}
 	return nil
 }
 
-// laterKeys reports whether a body has keys that are not known here.
-func laterKeys(raw []byte) (bool, error) {
+// hasUnknownKeys reports whether a body has keys that this release does not know.
+func hasUnknownKeys(raw []byte) (bool, error) {
 	var all map[uint64]any
 	if err := identity.UnmarshalOpen(raw, &all); err != nil {
 		return false, err
@@ -215,10 +226,10 @@ func laterKeys(raw []byte) (bool, error) {
 	return false, nil
 }
 
-// ErrWindow means that something would be valid for longer than it may.
+// ErrWindow means that an exported policy could be applied for longer than is allowed.
 var ErrWindow = errors.New("valid for too long")
 
-// check holds on both sides.
+// check validates c. Both Sign and Read call it.
 func (c Config) check() error {
 	if err := CheckName(c.Group); err != nil {
 		return err
@@ -254,6 +265,7 @@ func (c Config) check() error {
 	return nil
 }
 
+// titles returns the sorted union of lists.
 func titles(lists ...[]string) []string {
 	return slices.Compact(slices.Sorted(slices.Values(slices.Concat(lists...))))
 }
@@ -273,8 +285,8 @@ func (c Config) checkRooms() error {
 	return c.checkClear()
 }
 
-// CheckName refuses what cannot name a group: it is 1 to 32 small letters,
-// digits and hyphens, the first of them no hyphen.
+// CheckName returns an error unless s is a valid group name: 1 to 32 lower-case letters, digits
+// and hyphens, not starting with a hyphen.
 func CheckName(s string) error {
 	ok := s != "" && len(s) <= MaxName && s[0] != '-'
 	for _, r := range s {

@@ -9,7 +9,7 @@ import (
 // Pinned reports whether c names the archive user's key.
 func (c Config) Pinned() bool { return c.ReaderKey != identity.PublicKey{} }
 
-// keepCommonReader leaves c's archive user only if other names the same.
+// keepCommonReader clears c's archive user unless other names the same user and no other key.
 func (c *Config) keepCommonReader(other Config) {
 	if c.Compliance != other.Compliance || c.Pinned() && other.Pinned() && c.ReaderKey != other.ReaderKey {
 		c.Compliance, c.ReaderKey = identity.UserID{}, identity.PublicKey{}
@@ -18,8 +18,8 @@ func (c *Config) keepCommonReader(other Config) {
 	}
 }
 
-// PinsOtherKey reports whether policies pin keys of a user, and key is none of them. Whoever
-// may invite can certify a new key for any user, and must not get the archive that way.
+// PinsOtherKey reports whether policies pin keys of a user, and key is none of them. An admin
+// who may invite can certify a new key for any user, and must not get the archive that way.
 func (s State) PinsOtherKey(user identity.UserID, key identity.PublicKey) (other bool) {
 	for i := range s.Groups {
 		if g := &s.Groups[i]; g.Compliance == user && g.Pinned() {

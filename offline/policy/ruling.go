@@ -9,30 +9,34 @@ import (
 	"outrider/mesh/identity"
 )
 
-// A Ruling is what one user may do, and which groups say so.
+// A Ruling is the combined options of one user, with the groups that they come from.
 type Ruling struct {
 	Switches
-	Groups []string // that the user is in, or "default"; none: no policy is known
-	// The group that forbids it, empty where it is allowed. State.By tells it of any switch.
+	Groups []string // the user's groups, or "default"; empty if no policy is known
+	// Each of these names the group that forbids the feature, or is empty if it is allowed.
+	// State.By gives the same for any option.
 	NoFiles, NoLocation, NoReceipts, NoTAK, NoPreview string
-	// KeepTracks is the shortest time that the groups name.
+	// KeepTracks is the shortest of the groups' values.
 	KeepTracks time.Duration
 }
 
-// Policy returns what holds for a user: the stricter value of each switch of
-// all the groups that list the user, or else of the group "default". The tag of
-// "default" is the network's: it holds for everybody whose groups have none.
+// Policy returns the options in force for a user: the strictest value of each among the groups
+// that list the user, or else the values of the group "default". The tag of "default" is the
+// network's tag, and applies to every user whose groups have none.
 func (s State) Policy(user identity.UserID) Ruling {
 	r := Ruling{Switches: Allowed}
 	for _, g := range s.groupsOf(user) {
 		r.add(g)
 	}
-	if rest := s.rest(); rest != nil {
+	if rest := s.defaultGroup(); rest != nil {
 		r.Tag = cmp.Or(r.Tag, rest.Switches.Tag)
 	}
 	if s.Lost {
 		r.Switches, r.KeepTracks = r.Stricter(whenLost), 0
-		r.KeepDays, r.MaxLifetime, r.EraseAfter = 0, 0, 0 // nothing is shredded by a rule that may have been taken back
+		// Erase nothing because of a rule that may have been withdrawn.
+		r.KeepDays = 0
+		r.MaxLifetime = 0
+		r.EraseAfter = 0
 		for _, by := range []*string{&r.NoFiles, &r.NoLocation, &r.NoReceipts, &r.NoTAK, &r.NoPreview} {
 			*by = cmp.Or(*by, Unknown)
 		}
@@ -40,7 +44,8 @@ func (s State) Policy(user identity.UserID) Ruling {
 	return r
 }
 
-func (s State) rest() *Group {
+// defaultGroup returns the group "default", or nil if it has no policy.
+func (s State) defaultGroup() *Group {
 	for i := range s.Groups {
 		if s.Groups[i].Group == Default {
 			return &s.Groups[i]
@@ -49,14 +54,14 @@ func (s State) rest() *Group {
 	return nil
 }
 
-// groupsOf returns the groups that rule a user.
+// groupsOf returns the groups whose policies apply to a user.
 func (s State) groupsOf(user identity.UserID) (in []*Group) {
 	for i := range s.Groups {
 		if s.Groups[i].lists(user) {
 			in = append(in, &s.Groups[i])
 		}
 	}
-	if rest := s.rest(); in == nil && rest != nil {
+	if rest := s.defaultGroup(); in == nil && rest != nil {
 		return []*Group{rest}
 	}
 	return in
@@ -83,24 +88,26 @@ func (r *Ruling) add(g *Group) {
 
 func (r Ruling) config() Config { return Config{Switches: r.Switches, KeepTracks: r.KeepTracks} }
 
-// A Setting is the value that a switch has for a user, and the group that gives it.
+// A Setting is an option's value for a user, and the group that it comes from.
 type Setting struct{ Value, Group string }
 
-// Settings are those of a user's switches that are not as with no policy, by name.
+// Settings returns a user's options that differ from their defaults, by name.
 func (s State) Settings(user identity.UserID) map[string]Setting {
 	out := map[string]Setting{}
 	for name, value := range s.Policy(user).config().Values() {
 		row, _ := Find(name)
-		out[name] = Setting{value, s.giver(user, row, value)}
+		out[name] = Setting{value, s.sourceGroup(user, row, value)}
 	}
 	return out
 }
 
-// By returns the group by which a user's switch is not as with no policy, or "".
+// By returns the group that sets the named option for a user, or "" if the option has its
+// default value.
 func (s State) By(user identity.UserID, name string) string { return s.Settings(user)[name].Group }
 
-// giver is the first group that has the value, else the first of those that it is made from.
-func (s State) giver(user identity.UserID, row Switch, value string) string {
+// sourceGroup returns the first of the user's groups that has this value of row. For a value
+// that combines several, it returns the first group that contributes to it.
+func (s State) sourceGroup(user identity.UserID, row Switch, value string) string {
 	in := s.groupsOf(user)
 	if i := slices.IndexFunc(in, func(g *Group) bool { return row.Value(g.Config) == value }); i >= 0 {
 		return in[i].Group
@@ -114,8 +121,8 @@ func (s State) giver(user identity.UserID, row Switch, value string) string {
 	return Default
 }
 
-// Changes says in plain words what is different for a user in after, each as
-// what follows the user's name.
+// Changes describes how a user's options differ between two states. Each line is a phrase to
+// follow the user's name.
 func Changes(before, after State, user identity.UserID) (lines []string) {
 	a, b := before.Policy(user).config(), after.Policy(user).config()
 	for _, row := range Table {
@@ -129,13 +136,13 @@ func Changes(before, after State, user identity.UserID) (lines []string) {
 		case row.may == "" && is == row.Default():
 			lines = append(lines, "loses the rule that "+row.Sentence(was))
 		case row.may == "":
-			lines = append(lines, fmt.Sprintf("gets the rule that %s (group %s)", row.Sentence(is), after.giver(user, row, is)))
+			lines = append(lines, fmt.Sprintf("gets the rule that %s (group %s)", row.Sentence(is), after.sourceGroup(user, row, is)))
 		case row.Value(strict) == is:
-			lines = append(lines, fmt.Sprintf("may no longer %s (group %s)", row.may, after.giver(user, row, is)))
+			lines = append(lines, fmt.Sprintf("may no longer %s (group %s)", row.may, after.sourceGroup(user, row, is)))
 		case is == row.Default():
 			lines = append(lines, fmt.Sprintf("may %s again", row.may))
 		default:
-			lines = append(lines, fmt.Sprintf("may now %s (group %s)", row.may, after.giver(user, row, is)))
+			lines = append(lines, fmt.Sprintf("may now %s (group %s)", row.may, after.sourceGroup(user, row, is)))
 		}
 	}
 	return lines

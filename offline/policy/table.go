@@ -7,40 +7,41 @@ import (
 	"time"
 )
 
-// Switches say what a user may do. Each has its row in Table.
+// Switches holds the values of the policy options, which say what a user may do. Each has a row
+// in Table.
 type Switches struct {
-	Files    bool // file attachments, voice memos among them
+	Files    bool // file attachments, including voice notes
 	Location bool // sharing positions
 
-	NoReadReceipts bool // nobody is told what the user has read, and the user of nobody
-	NoATAK         bool // the user has no TAK client, and is on the map of none
-	NoPreviews     bool // a device's notifications show no text of a message
+	NoReadReceipts bool // the user neither sends nor sees read receipts
+	NoATAK         bool // the user has no TAK client, and appears on no client's map
+	NoPreviews     bool // notifications show no message text
 
-	KeepDays uint16 // for how long after saving the user's drawers keep an entry at most; 0: no limit
+	KeepDays uint16 // the most days that the user's saved files are kept; 0 means no limit
 
 	NoAudio         bool // the user is in no call, and neither speaks nor listens by push-to-talk
-	NoVideo         bool // no camera and no screen, sent or seen
+	NoVideo         bool // the user neither sends nor sees camera or screen video
 	TCPOnly         bool // calls do not use UDP
 	CoreByProxy     bool // the user's node makes no direct connection to the core
-	NoOtherNetworks bool // no message to or from another network, whatever admins have agreed
-	NoGuests        bool // no message to or from a guest; a guest has none with anybody
-	NoMap           bool // no map objects, and no map in the page; positions and alerts remain
-	NoTyping        bool // nobody is told that the user types, and the user of nobody
-	NoLastSeen      bool // nobody is shown when the user was last active, and the user is shown nobody's time
+	NoOtherNetworks bool // no messages to or from federated networks, despite any agreement
+	NoGuests        bool // no messages to or from guests; on a guest, no messages at all
+	NoMap           bool // no map objects, and no map in the web app; positions and alerts remain
+	NoTyping        bool // the user neither sends nor sees typing indicators
+	NoLastSeen      bool // the user neither shows nor sees when people were last active
 	NoLinks         bool // addresses in messages stay plain text
-	Bot             bool // the user is a program, which gets of a room only what mentions it
-	BotsRead        bool // bots read what the user says in a room, also when it does not mention them
+	Bot             bool // the user is a program, which receives only the room messages that mention it
+	BotsRead        bool // bots read the user's room messages even without a mention
 
-	MaxFile      uint64        // bytes of a file; 0: the node's limit
-	MaxLifetime  time.Duration // of a message; 0: the network's
-	PreviewTypes string        // endings of the files that are shown inline, see ShowsInline
+	MaxFile      uint64        // in bytes; 0 means the node's limit
+	MaxLifetime  time.Duration // of a message; 0 means the network's
+	PreviewTypes string        // extensions of the files that are shown inline; see ShowsInline
 	LinkPreviews string        // hosts whose pages the user's node may fetch for a preview, or Public
 	Tag          string        // see ReadTag
-	QuickAnswers string        // one a line
-	CorePins     string        // further keys that the core's servers may show, see State.Core
+	QuickAnswers string        // one per line
+	CorePins     string        // additional keys that the core's servers may present; see State.Core
 	CoreVia      string        // routes to the core, in order
 
-	// The device profile of the user's TAK clients. Lists have one entry a line.
+	// The device profile of the user's TAK clients. Lists have one entry per line.
 	TAKTeam, TAKRole string
 	TAKCallsigns     string // see Callsign
 	TAKChannels      string // titles of default rooms, and Public
@@ -48,11 +49,11 @@ type Switches struct {
 	NoTAKMaps        bool
 
 	// Logins. A number that is 0 sets no rule.
-	PasswordLength, PasswordClasses uint16 // the least that a new password has
+	PasswordLength, PasswordClasses uint16 // minimums for a new password
 	LockoutAfter, EraseAfter        uint16 // consecutive wrong passwords on one node
 	NoPasswordChange                bool
 	Reauthenticate                  bool          // the web app locks whenever it is left
-	SSOGrace                        time.Duration // for how long a confirmation by the identity provider holds
+	SSOGrace                        time.Duration // how long a confirmation by the identity provider stays valid
 
 	// Phones.
 	NoWatch            bool // a locked web app has no alerts, push-to-talk or position
@@ -61,46 +62,47 @@ type Switches struct {
 	NoPhoneApps        bool // no ntfy, OwnTracks or Traccar Client
 
 	// Packet radios.
-	Compact           string // On, Off, or empty: where a packet radio may be on the path
+	Compact           string // On, Off, or empty for wherever a packet radio may be on the path
 	MeshtasticBridges string // see Bridges
 
-	// Of the whole network, see State.Network.
+	// Options of the whole network; see State.Network.
 	SSOProvider string // issuer and client id, with a space between them
-	LoginText   string // one paragraph a line
+	LoginText   string // one paragraph per line
 	LoginLogo   string // the bytes of a PNG file
 }
 
-// Allowed is what holds where no policy says otherwise.
+// Allowed holds the default of every option.
 var Allowed = Switches{Files: true, Location: true}
 
-// A Switch is one thing that an admin sets for a group. Its value is text, the same
-// on the command line, in the API and on the admin page.
+// A Switch defines one policy option. Its value is text, which is the same on the command line,
+// in the API and on the admin page.
 type Switch struct {
-	Name string // of its flag, and its key in the API
+	Name string // its flag's name, and its key in the API
 	Help string
-	// Says is what holds while it is set, with %s for a value that is more than on or off.
+	// Says describes the option's effect. It has a %s for the value, unless that is on or off.
 	Says string
-	// NetworkWide switches count in the group "default" only.
+	// NetworkWide options apply only in the group "default".
 	NetworkWide bool
-	// Privileged switches admit people or destroy keys: only admins with all roles set them.
+	// Privileged options admit people or destroy keys, so only full admins may set them.
 	Privileged bool
-	// may is what its stricter value takes from a member; empty: Says tells of a change too.
+	// may is the action that the stricter value forbids, as in "may no longer ...". If it is
+	// empty, changes are described with Says.
 	may string
-	// key is its place in a body's map of switches; 0: it has a key in the body itself.
+	// key is the option's key in a body's map of switches, or 0 if it has a key in the body itself.
 	key uint64
-	// lost is its value while a node's policies are damaged; empty: as with no policy.
+	// lost is the option's value while a node's policies are damaged. Empty means the default.
 	lost string
 	field
 }
 
-// Table has all switches, in the order in which they are shown. A row brings its flag, its
-// place in the API and its words; field-tests/config has the test that it is enforced.
+// Table lists all options in display order. An option's flag, API field and descriptions are
+// derived from its row. field-tests/config tests that each is enforced.
 var Table = []Switch{
 	{Name: "files", key: 1, lost: Off, field: allows(func(c *Config) *bool { return &c.Switches.Files }),
 		Help: "on or off: file attachments and voice notes", Says: "files are off", may: "send or open files"},
 	{Name: "max-file", key: 18, field: size(func(c *Config) *uint64 { return &c.Switches.MaxFile }),
 		Help: "the largest file, for example 500kB or 20MB; off: the node's limit", Says: "files have %s at most"},
-	{Name: "preview-types", key: 20, lost: None, field: endings(func(c *Config) *string { return &c.Switches.PreviewTypes }),
+	{Name: "preview-types", key: 20, lost: None, field: fileExtensions(func(c *Config) *string { return &c.Switches.PreviewTypes }),
 		Help: "file extensions that the web app shows inline, for example jpg,png; all or none", Says: "the files shown inline are %s"},
 	{Name: "location", key: 2, lost: Off, field: allows(func(c *Config) *bool { return &c.Switches.Location }),
 		Help: "on or off: sharing positions", Says: "positions are off", may: "share or see positions"},
@@ -196,7 +198,7 @@ var Table = []Switch{
 		Help: "a PNG file of up to 8KiB for the login screen; none (group default only)", Says: "the login screen shows the logo %s"},
 }
 
-// Find returns the switch of a name.
+// Find returns the option with the given name.
 func Find(name string) (Switch, bool) {
 	i := slices.IndexFunc(Table, func(s Switch) bool { return s.Name == name })
 	if i < 0 {
@@ -205,19 +207,19 @@ func Find(name string) (Switch, bool) {
 	return Table[i], true
 }
 
-// Kind tells how its value is written.
+// Kind returns the format of the option's value.
 func (s Switch) Kind() Kind { return s.kind }
 
-// Value is its value in c.
+// Value returns the option's value in c.
 func (s Switch) Value(c Config) string { return s.show(&c) }
 
-// Default is its value where no policy says otherwise.
+// Default returns the option's value where no policy sets it.
 func (s Switch) Default() string { return s.Value(Config{Switches: Allowed}) }
 
-// Set gives it a value in c. The error says which values there are.
+// Set sets the option in c. For an invalid value, the error lists the valid ones.
 func (s Switch) Set(c *Config, value string) error { return s.parse(c, value) }
 
-// Sentence says what holds while it has a value that is not its default.
+// Sentence describes the effect of a value other than the default.
 func (s Switch) Sentence(value string) string {
 	if s.kind == OnOff {
 		return s.Says
@@ -231,7 +233,7 @@ func (s Switch) Sentence(value string) string {
 	return fmt.Sprintf(s.Says, value)
 }
 
-// Values are the values of c by the switches' names, but for those that are the default.
+// Values returns the options of c that differ from their defaults, by name.
 func (c Config) Values() (set map[string]string) {
 	for _, s := range Table {
 		if v := s.Value(c); v != s.Default() {
@@ -244,7 +246,7 @@ func (c Config) Values() (set map[string]string) {
 	return set
 }
 
-// Stricter returns the stricter value of each switch.
+// Stricter returns the stricter of s and t for each option.
 func (s Switches) Stricter(t Switches) Switches {
 	if s == t {
 		return s
@@ -256,7 +258,7 @@ func (s Switches) Stricter(t Switches) Switches {
 	return a.Switches
 }
 
-// whenLost is what holds on a node whose policies are damaged.
+// whenLost holds the options that apply on a node whose policies are damaged.
 var whenLost = func() Switches {
 	c := Config{Switches: Allowed}
 	for _, s := range Table {
@@ -267,7 +269,7 @@ var whenLost = func() Switches {
 	return c.Switches
 }()
 
-// encode is the map of switches of a body: those that are not as Allowed.
+// encode returns a body's map of switches: the options that differ from their defaults.
 func (s Switches) encode() map[uint64]any {
 	c, out := Config{Switches: s}, map[uint64]any{}
 	for _, row := range Table {
@@ -278,7 +280,7 @@ func (s Switches) encode() map[uint64]any {
 	return out
 }
 
-// decode enters the switches of a body, and tells whether there are some that are not known here.
+// decode sets the options from a body's map of switches. later reports whether any is unknown.
 func (c *Config) decode(switches map[uint64]any) (later bool, err error) {
 	for key, v := range switches {
 		i := slices.IndexFunc(Table, func(s Switch) bool { return s.key == key && key != 0 })
@@ -291,13 +293,13 @@ func (c *Config) decode(switches map[uint64]any) (later bool, err error) {
 	return later, nil
 }
 
-// checkSwitches refuses values that no text stands for.
+// checkSwitches refuses option values that do not survive a round trip through their text form.
 func (c Config) checkSwitches() error {
 	for _, s := range Table {
-		again := c
-		if err := s.Set(&again, s.Value(c)); err != nil {
+		reparsed := c
+		if err := s.Set(&reparsed, s.Value(c)); err != nil {
 			return fmt.Errorf("%s: %w: %w", s.Name, err, ErrMalformed)
-		} else if again.Switches != c.Switches || again.KeepTracks != c.KeepTracks {
+		} else if reparsed.Switches != c.Switches || reparsed.KeepTracks != c.KeepTracks {
 			return fmt.Errorf("%s is not in its one form: %w", s.Name, ErrMalformed)
 		}
 	}

@@ -40,13 +40,15 @@ func oneOf(choices []string, at func(*Config) *string) field {
 	return fieldOf(Text, at, orNone, parse, lower)
 }
 
-// keyedLines is a sorted list with one line for each key. read returns a line's key and canonical form.
+// keyedLines is the field for a sorted list with one line for each key. read returns a line's
+// key and canonical form.
 func keyedLines(read func(line string) (key, canonical string, err error), at func(*Config) *string) field {
 	join := func(byKey map[string]string) string { return strings.Join(slices.Sorted(maps.Values(byKey)), "\n") }
 	parse := func(text string) (string, error) {
 		byKey := map[string]string{}
 		for _, line := range SplitLines(text) {
-			if line = strings.TrimSpace(line); line == "" || line == None {
+			line = strings.TrimSpace(line)
+			if line == "" || line == None {
 				continue
 			}
 			key, line, err := read(line)
@@ -92,7 +94,7 @@ func readCallsign(line string) (key, canonical string, err error) {
 	return "", "", fmt.Errorf("give NAME=CALLSIGN, a pattern such as A-{name}, or none; a callsign has up to %d characters", maxCallsign)
 }
 
-// Callsign returns the TAK callsign of the user of a name, or "" if none is set.
+// Callsign returns the TAK callsign of the named user, or "" if none is set.
 func (s Switches) Callsign(name string) string {
 	var own, pattern string
 	for _, line := range SplitLines(s.TAKCallsigns) {
@@ -122,7 +124,8 @@ type Preference struct {
 var (
 	preferenceLine = regexp.MustCompile(`^([\w.-]{1,100})(?::(string|int|long|float))? *= *(.*)$`)
 	decimal        = regexp.MustCompile(`^-?\d{1,20}(\.\d{1,20})?$`)
-	// These would cut a client off from its node or its profile, install software, or put a secret in a policy.
+	// These would cut a client off from its node or its profile, install software, or put a
+	// secret in a policy.
 	reservedPreference = regexp.MustCompile(`(?i)password|passphrase|calocation|certificatelocation|updateserver|^api\w*port$|` +
 		`^(bestDeviceUID|deviceProfileEnableOnConnect|locationCallsign|locationTeam|atakRoleType|prefs_enable_channels)$`)
 	errPreference = errors.New("give KEY=VALUE, or KEY:TYPE=VALUE with a value of the type string, int, long or float, or none")

@@ -13,33 +13,33 @@ import (
 	"unicode/utf8"
 )
 
-// A Kind is how the value of a switch is written.
+// A Kind is the format of an option's value.
 type Kind string
 
 // The kinds.
 const (
 	OnOff  Kind = "on_off"
 	Number Kind = "number"
-	Text   Kind = "text"  // one line, as the switch's Help says
-	Lines  Kind = "lines" // a list, one entry a line
+	Text   Kind = "text"  // one line, as the option's Help describes
+	Lines  Kind = "lines" // a list, one entry per line
 	Image  Kind = "image" // a PNG file in base64
 )
 
-// Words that are values.
+// Keywords that are option values.
 const (
 	On   = "on"
 	Off  = "off"
 	All  = "all"
 	None = "none"
 
-	Public = "public" // among hosts: all that are on no private network
+	Public = "public" // in a list of hosts: every host that is not on a private network
 )
 
 // Limits of values.
 const (
 	MaxQuickAnswers = 10     // of one group
 	MaxQuickAnswer  = 8000   // characters of one
-	MaxQuickBytes   = 15_000 // of all of a group: a version with MaxMembers still fits identity.MaxConfig
+	MaxQuickBytes   = 15_000 // of all answers of a group, so that a version with MaxMembers still fits identity.MaxConfig
 	MaxTag          = 40     // characters of a tag's name
 	MaxPreviewTypes = 32
 	MaxHostBytes    = 500 // of a group's hosts for previews
@@ -48,7 +48,7 @@ const (
 	maxFile     = 1 << 40
 )
 
-// A field is where a Config holds a switch, and how that is written.
+// A field holds the functions that format, parse, merge, encode and decode one option of a Config.
 type field struct {
 	kind     Kind
 	show     func(*Config) string
@@ -58,6 +58,7 @@ type field struct {
 	fromWire func(*Config, any) bool
 }
 
+// fieldOf makes the field for the value that at points to. stricter merges two values.
 func fieldOf[T any](kind Kind, at func(*Config) *T, show func(T) string, parse func(string) (T, error), stricter func(a, b T) T) field {
 	return field{
 		kind: kind,
@@ -78,16 +79,17 @@ func fieldOf[T any](kind Kind, at func(*Config) *T, show func(T) string, parse f
 	}
 }
 
-// allows is a switch that is on where its field is true, and stricter when off.
+// allows is the field for an option that is on when its bool is true, and stricter when off.
 func allows(at func(*Config) *bool) field { return onOff(at, true, false) }
 
-// forbids is a switch that is off where its field is true.
+// forbids is the field for an option that is off, and stricter, when its bool is true.
 func forbids(at func(*Config) *bool) field { return onOff(at, false, true) }
 
-// demands is a switch that is on where its field is true, and stricter then.
+// demands is the field for an option that is on, and stricter, when its bool is true.
 func demands(at func(*Config) *bool) field { return onOff(at, true, true) }
 
-// onOff takes the values of the field that are called on, and that are stricter.
+// onOff is the field for a bool. on is the value that is shown as "on", and strict is the
+// stricter value.
 func onOff(at func(*Config) *bool, on, strict bool) field {
 	show := func(v bool) string {
 		if v == on {
@@ -102,7 +104,7 @@ func onOff(at func(*Config) *bool, on, strict bool) field {
 		return (text == On) == on, nil
 	}
 	f := fieldOf(OnOff, at, show, parse, func(a, b bool) bool { return (a == strict || b == strict) == strict })
-	f.toWire = func(*Config) any { return true } // it says: not as Allowed
+	f.toWire = func(*Config) any { return true } // true means "not the default"
 	f.fromWire = func(c *Config, v any) bool {
 		set, ok := v.(bool)
 		*at(c) = *at(&Config{Switches: Allowed}) != set
@@ -111,7 +113,8 @@ func onOff(at func(*Config) *bool, on, strict bool) field {
 	return f
 }
 
-// onOffAuto is a switch that leaves the choice to the node unless it is set. Off is stricter than on.
+// onOffAuto is the field for an option that leaves the choice to the node unless it is set. Off
+// is stricter than on.
 func onOffAuto(at func(*Config) *string) field {
 	const auto = "auto"
 	parse := func(text string) (string, error) {
@@ -123,10 +126,10 @@ func onOffAuto(at func(*Config) *string) field {
 	return fieldOf(Text, at, func(v string) string { return cmp.Or(v, auto) }, parse, lower)
 }
 
-// lower is the stricter of two limits, of which 0 is none.
+// lower returns the stricter of two limits, where the zero value means no limit.
 func lower[T cmp.Ordered](a, b T) T { return min(cmp.Or(a, b), cmp.Or(b, a)) }
 
-// inUnits has a limit travel as a whole number of units.
+// inUnits makes f encode its limit as a whole number of units.
 func inUnits[T uint16 | uint64 | time.Duration](f field, at func(*Config) *T, unit, most T) field {
 	f.toWire = func(c *Config) any { return uint64(*at(c) / unit) }
 	f.fromWire = func(c *Config, v any) bool {
@@ -148,7 +151,8 @@ func days(at func(*Config) *uint16) field {
 	return inUnits(fieldOf(Number, at, func(n uint16) string { return strconv.Itoa(int(n)) }, parse, lower), at, 1, math.MaxUint16)
 }
 
-// A unit follows a number. The largest comes first, and the last divides every value.
+// A unit is a suffix of a number. In a list of units the largest comes first, and the last
+// divides every value.
 type unit struct {
 	name string
 	size uint64
@@ -180,10 +184,10 @@ func amount(text string, units []unit, most uint64) (n uint64, ok bool) {
 	return n * units[i].size, true
 }
 
-// SizeText writes bytes as an admin does.
+// SizeText formats a byte count as an admin would type it, such as 20MB.
 func SizeText(n uint64) string { return amountText(n, sizeUnits) }
 
-// SpanText writes whole minutes as an admin does.
+// SpanText formats a duration of whole minutes as an admin would type it, such as 3d.
 func SpanText(d time.Duration) string { return amountText(uint64(d), timeUnits) }
 
 func size(at func(*Config) *uint64) field {
@@ -197,7 +201,8 @@ func size(at func(*Config) *uint64) field {
 	return inUnits(fieldOf(Text, at, SizeText, parse, lower), at, 1, maxFile)
 }
 
-// span reads whole steps of time, also in Go's forms such as 1h30m.
+// span returns a parser for durations that are multiples of step. It also accepts Go's forms,
+// such as 1h30m.
 func span(step, most time.Duration, advice string) func(string) (time.Duration, error) {
 	return func(text string) (time.Duration, error) {
 		n, ok := amount(text, timeUnits, uint64(most))
@@ -216,23 +221,25 @@ func lifetime(at func(*Config) *time.Duration) field {
 	return inUnits(fieldOf(Text, at, SpanText, parse, lower), at, time.Minute, maxLifetime)
 }
 
-// tracks is no limit but a permission: none is its strictest value.
+// tracks is the field for KeepTracks. That is a permission and not a limit, so zero is its
+// strictest value.
 func tracks(at func(*Config) *time.Duration) field {
 	parse := span(time.Hour, MaxKeepTracks, "give whole hours or days from 1h to 30d, or off")
 	return fieldOf(Text, at, SpanText, parse, func(a, b time.Duration) time.Duration { return min(a, b) })
 }
 
-// endings holds a sorted list with commas, None, or nothing for All.
-func endings(at func(*Config) *string) field {
+// fileExtensions is the field for a sorted, comma-separated list of extensions. It stores None
+// as it is, and All as "".
+func fileExtensions(at func(*Config) *string) field {
 	parse := func(text string) (string, error) {
 		if text == All {
 			return "", nil
 		}
 		list := strings.FieldsFunc(strings.ToLower(text), func(r rune) bool { return r == ',' || r == ' ' || r == '.' })
-		odd := func(e string) bool {
+		invalid := func(e string) bool {
 			return len(e) > 16 || e == All || e == None || strings.Trim(e, "abcdefghijklmnopqrstuvwxyz0123456789") != ""
 		}
-		if text != None && (len(list) == 0 || len(list) > MaxPreviewTypes || slices.ContainsFunc(list, odd)) {
+		if text != None && (len(list) == 0 || len(list) > MaxPreviewTypes || slices.ContainsFunc(list, invalid)) {
 			return "", fmt.Errorf("give up to %d file extensions of letters and digits, such as jpg,png, or all, or none", MaxPreviewTypes)
 		}
 		return strings.Join(titles(list), ","), nil
@@ -241,51 +248,52 @@ func endings(at func(*Config) *string) field {
 		if a == "" || b == "" {
 			return a + b
 		}
-		return cmp.Or(common(a, b), None)
+		return cmp.Or(intersectLists(a, b), None)
 	}
 	return fieldOf(Text, at, func(s string) string { return cmp.Or(s, All) }, parse, both)
 }
 
-// common is what two lists with commas both have.
-func common(a, b string) string {
+// intersectLists returns the entries that two comma-separated lists share.
+func intersectLists(a, b string) string {
 	other := strings.Split(b, ",")
 	return strings.Join(slices.DeleteFunc(strings.Split(a, ","), func(e string) bool { return !slices.Contains(other, e) }), ",")
 }
 
-// hosts holds a sorted list with commas, or nothing for None.
+// hosts is the field for a sorted, comma-separated list of hosts. It stores None as "".
 func hosts(at func(*Config) *string) field {
 	parse := func(text string) (string, error) {
 		if text == None {
 			return "", nil
 		}
 		list := strings.FieldsFunc(strings.ToLower(text), func(r rune) bool { return r == ',' || r == ' ' })
-		odd := func(h string) bool {
+		invalid := func(h string) bool {
 			return slices.Contains([]string{On, Off, All, None}, h) || strings.Trim(h, "abcdefghijklmnopqrstuvwxyz0123456789.-:") != ""
 		}
-		if len(list) == 0 || len(text) > MaxHostBytes || slices.ContainsFunc(list, odd) {
+		if len(list) == 0 || len(text) > MaxHostBytes || slices.ContainsFunc(list, invalid) {
 			return "", fmt.Errorf("give hosts such as wiki.example.org or 10.0.0.5:8080, %d bytes together, or public, or none", MaxHostBytes)
 		}
 		return strings.Join(titles(list), ","), nil
 	}
-	return fieldOf(Text, at, orNone, parse, common)
+	return fieldOf(Text, at, orNone, parse, intersectLists)
 }
 
-// ShowsInline tells whether the value of PreviewTypes lets a file of a name be shown in place.
+// ShowsInline reports whether types, a value of PreviewTypes, lets the named file be shown inline.
 func ShowsInline(types, name string) bool {
 	dot := strings.LastIndexByte(name, '.')
 	return types == "" || types != None && dot >= 0 && slices.Contains(strings.Split(types, ","), strings.ToLower(name[dot+1:]))
 }
 
-// Colours are those of tags, from the lowest rank to the highest.
+// Colours lists the colours of tags, from the lowest rank to the highest.
 var Colours = []string{"grey", "green", "purple", "blue", "red", "orange", "yellow"}
 
-// ReadTag splits the value of Tag; both are empty where there is none.
+// ReadTag splits a value of Switches.Tag. Both results are empty if there is no tag.
 func ReadTag(value string) (colour, name string) {
 	colour, name, _ = strings.Cut(value, ":")
 	return colour, name
 }
 
-// oneLine tells whether a text can be shown as it is, with nothing that turns or breaks a line.
+// oneLine reports whether text has 1 to most characters and is safe to display: no line breaks,
+// control characters or changes of direction.
 func oneLine(text string, most int) bool {
 	breaks := func(r rune) bool { return unicode.In(r, unicode.Cc, unicode.Zl, unicode.Zp, unicode.Bidi_Control) }
 	return text != "" && utf8.ValidString(text) && utf8.RuneCountInString(text) <= most && !strings.ContainsFunc(text, breaks)
@@ -299,7 +307,8 @@ func tag(at func(*Config) *string) field {
 			return "", nil
 		}
 		colour, name := ReadTag(text)
-		if name = strings.TrimSpace(name); !slices.Contains(Colours, colour) || !oneLine(name, MaxTag) {
+		name = strings.TrimSpace(name)
+		if !slices.Contains(Colours, colour) || !oneLine(name, MaxTag) {
 			return "", fmt.Errorf("give COLOUR:NAME or none; a name has 1 to %d characters, and the colours rank %s", MaxTag, strings.Join(Colours, ", "))
 		}
 		return colour + ":" + name, nil
@@ -317,7 +326,7 @@ func tag(at func(*Config) *string) field {
 	return fieldOf(Text, at, orNone, parse, higher)
 }
 
-// SplitLines is the list that a value of the kind Lines stands for.
+// SplitLines returns the entries of a value of the kind Lines.
 func SplitLines(value string) []string {
 	if value == "" || value == None {
 		return nil
@@ -325,11 +334,13 @@ func SplitLines(value string) []string {
 	return strings.Split(value, "\n")
 }
 
-// answers restrict nothing: who is in two groups has those of both.
+// answers is the field for quick answers. They restrict nothing, so a user in two groups gets
+// those of both.
 func answers(at func(*Config) *string) field {
-	once := func(lists ...[]string) (out []string) {
+	distinct := func(lists ...[]string) (out []string) {
 		for _, line := range slices.Concat(lists...) {
-			if line = strings.TrimSpace(line); line != "" && line != None && !slices.Contains(out, line) {
+			line = strings.TrimSpace(line)
+			if line != "" && line != None && !slices.Contains(out, line) {
 				out = append(out, line)
 			}
 		}
@@ -337,12 +348,12 @@ func answers(at func(*Config) *string) field {
 	}
 	parse := func(text string) (string, error) {
 		if len(text) <= MaxQuickBytes {
-			list := once(SplitLines(text))
+			list := distinct(SplitLines(text))
 			if len(list) <= MaxQuickAnswers && !slices.ContainsFunc(list, func(a string) bool { return !oneLine(a, MaxQuickAnswer) }) {
 				return strings.Join(list, "\n"), nil
 			}
 		}
 		return "", fmt.Errorf("give up to %d lines of up to %d characters, %d bytes together, or none", MaxQuickAnswers, MaxQuickAnswer, MaxQuickBytes)
 	}
-	return fieldOf(Lines, at, orNone, parse, func(a, b string) string { return strings.Join(once(SplitLines(a), SplitLines(b)), "\n") })
+	return fieldOf(Lines, at, orNone, parse, func(a, b string) string { return strings.Join(distinct(SplitLines(a), SplitLines(b)), "\n") })
 }
