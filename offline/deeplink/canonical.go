@@ -1,5 +1,5 @@
 package deeplink
 
-// CanonicalPassword gives a generated password of six words (Words) as it was
-// generated, however it was typed, and any other as it is.
+// CanonicalPassword returns a generated six-word password (see Words) in its original spelling,
+// however it was typed. It returns any other password unchanged.
 func CanonicalPassword(password []byte) []byte { return canonicalPassword(password) }

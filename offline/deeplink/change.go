@@ -21,7 +21,7 @@ const (
 	hintSize = 4
 )
 
-// Why a config link is refused, besides the errors of all links.
+// Errors of config links, in addition to those of all links.
 var (
 	ErrTruncated = fmt.Errorf("the end of the link is missing: %w", ErrDamaged)
 	ErrForeign   = errors.New("this link belongs to another network")
@@ -49,13 +49,14 @@ type changeWire struct {
 	Change
 }
 
-// changeKey depends on the network's id and not on its secret, because config links
-// are for nodes that have been out of contact, and each revocation replaces the secret.
+// changeKey derives a config link's key from the network's id and not from its secret. Config
+// links are for nodes that have been out of contact, and each revocation replaces the secret.
 func changeKey(network identity.NetworkID, salt [16]byte) [32]byte {
 	return identity.NetworkSecret{Secret: network}.LinkKey(salt)
 }
 
-// withHint lets a reader tell a foreign link from an altered one.
+// withHint puts a hash of the network's id into the start of salt, so that a reader can
+// distinguish another network's link from an altered one.
 func withHint(network identity.NetworkID, salt [16]byte) [16]byte {
 	clear(salt[:hintSize])
 	hint := changeKey(network, salt)
@@ -88,7 +89,7 @@ func IsChange(frame []byte) bool { return bytes.HasPrefix(frame, []byte(changeMa
 func OpenChange(text string, network identity.NetworkID, authenticate func(command []byte) (identity.PublicKey, error)) (Change, error) {
 	frame, err := DecodeLink(text)
 	switch {
-	case err != nil && truncated(text), IsChange(frame) && truncated(Link(frame)): // the short check can fit by chance
+	case err != nil && truncated(text), IsChange(frame) && truncated(Link(frame)): // the short checksum can match by chance
 		return Change{}, ErrTruncated
 	case err != nil:
 		return Change{}, err

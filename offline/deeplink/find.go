@@ -12,32 +12,31 @@ import (
 	"outrider/offline/typed"
 )
 
-// A Found is what a text holds for whoever got it.
+// A Found is the link that Find extracted from a text.
 type Found struct {
 	Frame []byte
-	// Password is the generated password that stands beside the link, empty if
-	// none does or if several do.
+	// Password is the generated password that accompanies the link. It is empty if the text has
+	// none, or several.
 	Password string
 }
 
-// ErrTwoLinks: a text holds several links, and nothing tells which is meant.
+// ErrTwoLinks means that a text holds two different links.
 var ErrTwoLinks = fmt.Errorf("there are two different links in it: keep the one that is meant and delete the other: %w", ErrDamaged)
 
 var (
-	// quoted is what mail programs put in front of a line that they quote.
+	// quoted matches the prefix that mail programs put before a quoted line.
 	quoted = regexp.MustCompile(`(?m)^[ \t]*(?:[>|][ \t]?)+`)
-	// softBreak is a line end that mail put into a long line (RFC 2045, 6.7).
+	// softBreak matches a line break that mail inserted into a long line (RFC 2045, 6.7).
 	softBreak = regexp.MustCompile(`=[ \t]*\r?\n`)
-	// head is a link up to its frame, in a text without white space.
-	head = regexp.MustCompile(`(?i)(?:outrider://c/?|https?://[a-z0-9.:%\[\]-]+/c/?)(?:#|%23)`)
-	// sixWords is the form of a generated password.
+	// linkPrefix matches a link up to its frame, in a text without white space.
+	linkPrefix = regexp.MustCompile(`(?i)(?:outrider://c/?|https?://[a-z0-9.:%\[\]-]+/c/?)(?:#|%23)`)
+	// sixWords matches the form of a generated password.
 	sixWords = regexp.MustCompile(`(?i)\b[a-z]{4,7}(?:-[a-z]{4,7}){5}\b`)
 )
 
-// Find looks for a link, and for its password, in a text as people hand it on:
-// in quotes or brackets, in a mail that quotes another, broken into lines
-// anywhere, with words around it. It returns ErrDamaged, of which ErrNoLink and
-// ErrTwoLinks are two, ErrVersion or ErrTooLarge.
+// Find extracts a link and its password from a text as people forward it: in quotes or
+// brackets, in a quoted mail, broken into lines anywhere, or among other words. Its error wraps
+// ErrDamaged (as ErrNoLink and ErrTwoLinks do), ErrVersion or ErrTooLarge.
 func Find(text string) (Found, error) {
 	if strings.HasPrefix(text, magic) { // a file
 		frame, err := checked([]byte(text), nil)
@@ -54,10 +53,10 @@ func Find(text string) (Found, error) {
 	return Found{Frame: frame, Password: passwordIn(text)}, nil
 }
 
-// squeezed is a text without white space and what nobody sees.
+// squeezed is a text with its white space and invisible characters removed.
 type squeezed struct {
 	text   string
-	breaks []int // where white space was, in order
+	breaks []int // offsets in text at which white space was removed, ascending
 }
 
 func squeeze(text string) squeezed {
@@ -79,14 +78,14 @@ func squeeze(text string) squeezed {
 
 // frame returns the one frame that the text's links hold.
 func (s squeezed) frame() ([]byte, error) {
-	heads := head.FindAllStringIndex(s.text, -1)
+	heads := linkPrefix.FindAllStringIndex(s.text, -1)
 	if len(heads) == 0 {
 		return s.bare()
 	}
 	var found []byte
 	var whole string
 	var broken []string
-	var wrong error
+	var bestErr error
 	for i, at := range heads {
 		limit := len(s.text)
 		if i+1 < len(heads) {
@@ -96,8 +95,8 @@ func (s squeezed) frame() ([]byte, error) {
 		switch {
 		case err != nil:
 			broken = append(broken, payload)
-			if wrong == nil || errors.Is(err, ErrVersion) {
-				wrong = err
+			if bestErr == nil || errors.Is(err, ErrVersion) {
+				bestErr = err
 			}
 		case found != nil && string(found) != string(frame):
 			return nil, fmt.Errorf("deeplink: read link: %w", ErrTwoLinks)
@@ -106,9 +105,9 @@ func (s squeezed) frame() ([]byte, error) {
 		}
 	}
 	if found == nil {
-		return nil, wrong
+		return nil, bestErr
 	}
-	for _, b := range broken { // a mail shows links cut short beside the whole ones
+	for _, b := range broken { // a mail may show a truncated copy of the link beside the whole one
 		if len(b) > len(whole) || !strings.EqualFold(whole[:len(b)], b) {
 			return nil, fmt.Errorf("deeplink: read link: %w", ErrTwoLinks)
 		}
@@ -116,7 +115,7 @@ func (s squeezed) frame() ([]byte, error) {
 	return found, nil
 }
 
-// bare reads a text that is nothing but a frame.
+// bare decodes a text that is only a frame, without a link's prefix.
 func (s squeezed) bare() ([]byte, error) {
 	text := strings.Trim(s.text, "\"'<>()[]“”„‘’«»")
 	if upper := strings.ToUpper(text); strings.ContainsAny(text, ":/?#") ||
@@ -126,11 +125,11 @@ func (s squeezed) bare() ([]byte, error) {
 	return decodePayload(text)
 }
 
-// maxEnds bounds how many ends of a frame are tried.
+// maxEnds bounds how many end positions of a frame are tried.
 const maxEnds = 64
 
-// payload reads the frame that begins at a place and ends before limit. Words
-// that follow it can look like more of it: then the check tells where it ends.
+// payload decodes the frame that begins at start and ends before limit. Words that follow a
+// frame can look like part of it, so it tries several ends until the checksum matches.
 func (s squeezed) payload(start, limit int) (frame []byte, payload string, err error) {
 	rest := s.text[start:limit]
 	if n := strings.IndexFunc(rest, func(r rune) bool {
@@ -139,7 +138,7 @@ func (s squeezed) payload(start, limit int) (frame []byte, payload string, err e
 		rest = rest[:n]
 	}
 	ends := []int{len(rest)}
-	if n := strings.IndexFunc(rest, unicode.IsLower); n > 0 { // as it is printed: all capitals
+	if n := strings.IndexFunc(rest, unicode.IsLower); n > 0 { // a printed link is all capitals
 		ends = []int{n, len(rest)}
 	}
 	for _, b := range slices.Backward(s.breaks) {
@@ -172,7 +171,7 @@ func decodePayload(payload string) ([]byte, error) {
 	return checked(frame, err)
 }
 
-// passwordIn returns the one generated password in a text.
+// passwordIn returns the generated password in a text, or "" unless there is exactly one.
 func passwordIn(text string) string {
 	found := map[string]bool{}
 	for _, words := range sixWords.FindAllString(text, -1) {

@@ -8,21 +8,19 @@ import (
 	"unicode/utf8"
 )
 
-// A WeakError says why a new password is too easy to guess. It is an
-// ErrWeakPassword.
+// A WeakError says why a new password is too easy to guess. It matches ErrWeakPassword.
 type WeakError struct{ Why string }
 
 func (e *WeakError) Error() string {
 	return "this password is too easy to guess: " + e.Why + ". Take another, for example six words"
 }
 
-// Is makes it an ErrWeakPassword.
+// Is reports whether err is ErrWeakPassword.
 func (e *WeakError) Is(err error) bool { return err == ErrWeakPassword }
 
-// CheckPassword refuses a new password that is too easy to guess, whatever it
-// is for: a link, a user's keys, an admin's. names are what everybody knows of
-// its owner. Our words (Words) always pass. Passwords that were set before are
-// not asked.
+// CheckPassword refuses a new password that is too easy to guess, whether it is for a link, a
+// user or an admin. names are public facts about its owner. Generated passwords (see Words)
+// always pass. Existing passwords are not checked.
 func CheckPassword(password []byte, names ...string) error {
 	if utf8.RuneCount(password) < MinPassword {
 		return ErrWeakPassword
@@ -51,23 +49,23 @@ func distinct(text []rune) int {
 	return len(slices.Compact(text))
 }
 
-// rows are what fingers and tongues follow.
-var rows = [][]rune{
+// sequences are the alphabet, the digits and keyboard patterns.
+var sequences = [][]rune{
 	[]rune("abcdefghijklmnopqrstuvwxyz"), []rune("01234567890"),
 	[]rune("qwertyuiop"), []rune("qwertzuiopü"), []rune("asdfghjkl"), []rune("asdfghjklöä"), []rune("zxcvbnm"), []rune("yxcvbnm"), []rune("azertyuiop"), []rune("qsdfghjklm"), []rune("wxcvbn"),
 	[]rune("1qaz2wsx3edc4rfv5tgb6zhn7ujm"), []rune("1q2w3e4r5t6y7u8i9o0p"), []rune("1q2w3e4r5t6z7u8i9o0p"),
 }
 
-// common are the words that guessing begins with; each counts as two characters.
-var common = []string{
+// commonWords are the words that an attacker tries first. Each counts as two characters.
+var commonWords = []string{
 	"password", "passwort", "kennwort", "outrider", "welcome", "willkommen", "letmein", "administrator", "admin", "secret", "geheim", "iloveyou",
 	"ichliebedich", "dragon", "monkey", "football", "fussball", "fußball", "baseball", "sunshine", "princess", "master", "hallo", "hello", "changeme", "default", "test",
 }
 
-// surprises counts the characters of a text that do not follow from those
-// before: not the next of a row, not what was said already. A name counts as one.
+// surprises counts the characters of text that are not predictable from the preceding ones, as
+// the next of a sequence or a repetition is. One of names counts as one character.
 func surprises(text []rune, names []string) (n int) {
-	known := slices.Clone(common)
+	known := slices.Clone(commonWords)
 	for _, name := range names {
 		for _, part := range append(strings.FieldsFunc(name, func(r rune) bool { return !unicode.IsLetter(r) && !unicode.IsDigit(r) }), name) {
 			if utf8.RuneCountInString(part) > 2 {
@@ -84,7 +82,8 @@ func surprises(text []rune, names []string) (n int) {
 		step := 1
 		for _, w := range known {
 			if word := []rune(w); len(text)-at >= len(word) && slices.Equal(text[at:at+len(word)], word) {
-				if step = len(word); slices.Contains(common, w) {
+				step = len(word)
+				if slices.Contains(commonWords, w) {
 					n++
 				}
 				break
@@ -98,8 +97,8 @@ func surprises(text []rune, names []string) (n int) {
 	return n
 }
 
-// repeated returns how many characters from at on stand in the text before,
-// three or more, or are the same as the one before.
+// repeated returns the length of the longest run from at that also occurs earlier in text, or 0
+// if it is shorter than three characters.
 func repeated(text []rune, at int) (most int) {
 	for from := range at {
 		l := 0
@@ -113,8 +112,8 @@ func repeated(text []rune, at int) (most int) {
 	return most
 }
 
-// follows reports whether a character is the same as the one before, or the
-// next on a row that the two before have begun, in either direction.
+// follows reports whether text[at] repeats the previous character, or continues a sequence that
+// the previous two began, in either direction.
 func follows(text []rune, at int) bool {
 	if at == 0 {
 		return false
@@ -125,7 +124,7 @@ func follows(text []rune, at int) bool {
 	if at < 2 {
 		return false
 	}
-	for _, row := range rows {
+	for _, row := range sequences {
 		for i := 1; i+1 < len(row); i++ {
 			if row[i] == text[at-1] && (row[i-1] == text[at-2] && row[i+1] == text[at] || row[i+1] == text[at-2] && row[i-1] == text[at]) {
 				return true

@@ -12,24 +12,24 @@ import (
 	"outrider/mesh/identity"
 )
 
-// RoomScheme is how a link about a group or room begins. None is sealed: none lets
-// anybody in by itself.
+// RoomScheme begins every link about a group or room. These links are not encrypted, because
+// none admits anybody by itself.
 const RoomScheme = "outrider://r/#"
 
-// MaxRoomLink is the most text in which one is looked for, in bytes.
+// MaxRoomLink is the longest text, in bytes, that is searched for a room link.
 const MaxRoomLink = 16 << 10
 
-// ErrNoRoomLink means that a text holds none, or is longer than MaxRoomLink.
+// ErrNoRoomLink means that a text holds no room link, or is longer than MaxRoomLink.
 var ErrNoRoomLink = errors.New("that is not an invite link of a group or room: those begin with " + RoomScheme)
 
 // An Invitation lets its holder ask to join a room.
 type Invitation struct {
-	Network [8]byte         `cbor:"1,keyasint"` // the beginning of its id
+	Network [8]byte         `cbor:"1,keyasint"` // a prefix of the network's id
 	Room    [16]byte        `cbor:"2,keyasint"`
-	Maker   identity.UserID `cbor:"3,keyasint"` // who is asked
+	Maker   identity.UserID `cbor:"3,keyasint"` // the member who receives the request
 	Token   [24]byte        `cbor:"4,keyasint"`
-	Ends    int64           `cbor:"5,keyasint"` // s since 1970
-	Title   string          `cbor:"6,keyasint"` // by the maker's word
+	Ends    int64           `cbor:"5,keyasint"` // Unix time
+	Title   string          `cbor:"6,keyasint"` // as the maker states it; unverified
 	Group   bool            `cbor:"7,keyasint,omitempty"`
 }
 
@@ -41,13 +41,13 @@ type Petition struct {
 	Parents [][32]byte      `cbor:"4,keyasint"`
 }
 
-// An Appointment is the admin's answer.
+// An Appointment is the admin's answer to a Petition.
 type Appointment struct {
 	Op    []byte `cbor:"1,keyasint"`
 	Admin []byte `cbor:"2,keyasint"` // the chain of its issuer
 }
 
-// An AboutRoom is what such a link can hold.
+// AboutRoom is the set of types that a room link can hold.
 type AboutRoom interface {
 	Invitation | Petition | Appointment
 	kind() byte
@@ -57,7 +57,7 @@ func (Invitation) kind() byte  { return 1 }
 func (Petition) kind() byte    { return 2 }
 func (Appointment) kind() byte { return 3 }
 
-// roomKinds say what to do with a link that was given in the wrong place.
+// roomKinds holds, for each kind of link, the error text for using it with the wrong command.
 var roomKinds = map[byte]string{
 	1: "this link invites to a room: outrider room join takes it",
 	2: "this link is for an admin to sign: outrider room sign takes it",
@@ -66,7 +66,7 @@ var roomKinds = map[byte]string{
 
 const roomHeader, roomCheck = 3, 4
 
-// RoomLink makes the link.
+// RoomLink encodes v as a link.
 func RoomLink[T AboutRoom](v T) (string, error) {
 	body, err := identity.Marshal(v)
 	if err != nil {
@@ -83,7 +83,8 @@ func RoomLink[T AboutRoom](v T) (string, error) {
 
 var roomHead = regexp.MustCompile(`(?i)outrider://r/?(?:#|%23)([a-z2-7]*)`)
 
-// FindRoomLink reads the first such link of a text, as tolerant as Find. Its errors are for people.
+// FindRoomLink decodes the first room link in a text, as tolerantly as Find. Its errors are fit
+// to show to users.
 func FindRoomLink[T AboutRoom](text string) (v T, err error) {
 	if len(text) > MaxRoomLink {
 		return v, ErrNoRoomLink
@@ -93,8 +94,8 @@ func FindRoomLink[T AboutRoom](text string) (v T, err error) {
 		return v, ErrNoRoomLink
 	}
 	letters := strings.ToUpper(found[1])
-	first := func(n int) []byte { // words may follow
-		b, _ := upper32.DecodeString(letters[:min(len(letters), upper32.EncodedLen(n))]) // what is missing shows in the length
+	first := func(n int) []byte { // other words may follow the link
+		b, _ := upper32.DecodeString(letters[:min(len(letters), upper32.EncodedLen(n))]) // an error shows as a short result
 		return b
 	}
 	header := first(roomHeader)

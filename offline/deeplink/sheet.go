@@ -12,15 +12,15 @@ import (
 	"outrider/offline/typed"
 )
 
-// SheetWords is how many words a recovery sheet has: 32 bytes and 8 bits of
-// check, 11 bits a word.
+// SheetWords is the number of words in a recovery phrase. Each holds 11 bits, and together they
+// hold 32 bytes and an 8-bit checksum.
 const SheetWords = 24
 
-// ErrSheet means that words are no recovery sheet: one is not of our list,
-// they are too few or too many, or the check does not fit.
+// ErrSheet means that words are not a recovery phrase: one is not in the word list, their
+// number is wrong, or the checksum does not match.
 var ErrSheet = errors.New("these are not the 24 words of a recovery phrase")
 
-// SheetFrom writes a secret as the words of a recovery sheet.
+// SheetFrom encodes a secret as a recovery phrase.
 func SheetFrom(secret [32]byte) string {
 	all := append(secret[:], sha256.Sum256(secret[:])[0])
 	out := make([]string, SheetWords)
@@ -34,12 +34,12 @@ func SheetFrom(secret [32]byte) string {
 	return strings.Join(out, " ")
 }
 
-// A SheetError says what is wrong with the words of a recovery sheet. It is an
-// ErrSheet. Its text names places, never words: they are secret.
+// A SheetError says what is wrong with a recovery phrase. It matches ErrSheet. Its text gives
+// positions and never words, because those are secret.
 type SheetError struct {
-	Count int    // words that were given
-	Place int    // of the first that is on no sheet, from 1; 0: all are on some
-	Word  string // as it was typed, for who typed it
+	Count int    // the number of words given
+	Place int    // position of the first word that is not in the list, from 1; 0 if all are
+	Word  string // that word as typed; show it only to the person who typed it
 }
 
 func (e *SheetError) Error() string {
@@ -54,10 +54,9 @@ func (e *SheetError) Error() string {
 
 func (e *SheetError) Is(err error) bool { return err == ErrSheet }
 
-// ReadSheet undoes SheetFrom. It finds the words in a text as people type or
-// save it: on several lines, numbered, with commas or capitals, cut to four
-// letters, and also in the sheet's own file, text or HTML. Its error is a
-// *SheetError.
+// ReadSheet decodes a recovery phrase. It finds the words in a text as people type or save it:
+// on several lines, numbered, with commas or capitals, cut to four letters, or in the sheet's
+// own text or HTML file. Its error is a *SheetError.
 func ReadSheet(text string) (secret [32]byte, err error) {
 	text = lineEnds.Replace(typed.Plain(text))
 	if strings.Contains(text, "<") {
@@ -67,22 +66,23 @@ func ReadSheet(text string) (secret [32]byte, err error) {
 	if secret, err = fromWords(all); err == nil {
 		return secret, nil
 	}
-	// Other words stand around them: the sheet is the part with most of its words.
-	best := known(all) * 10 / max(1, len(all))
+	// Other text may surround the phrase, so try each paragraph. If none decodes, report the
+	// error of the one with the largest share of listed words.
+	best := countListed(all) * 10 / max(1, len(all))
 	for _, part := range blank.Split(text, -1) {
 		list := sheetWords(part)
 		s, e := fromWords(list)
 		if e == nil {
 			return s, nil
 		}
-		if share := known(list) * 10 / max(1, len(list)); len(list) >= SheetWords/2 && share > best {
+		if share := countListed(list) * 10 / max(1, len(list)); len(list) >= SheetWords/2 && share > best {
 			best, err = share, e
 		}
 	}
 	return secret, err
 }
 
-// lineEnds are those of other systems, old Macs among them.
+// lineEnds normalises the line ends of other systems, including old Macs.
 var lineEnds = strings.NewReplacer("\r\n", "\n", "\r", "\n")
 
 var (
@@ -95,7 +95,7 @@ func sheetWords(text string) []string {
 	return strings.FieldsFunc(text, func(r rune) bool { return !unicode.IsLetter(r) })
 }
 
-func known(list []string) (n int) {
+func countListed(list []string) (n int) {
 	for _, w := range list {
 		if _, ok := findWord(words, wordStart, strings.ToLower(w)); ok {
 			n++

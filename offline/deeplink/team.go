@@ -10,18 +10,18 @@ import (
 )
 
 const (
-	// kindTeam is the first element of a link for a team.
+	// kindTeam is the first element of a team link's content.
 	kindTeam = 3
-	// MaxTeam is how many people one link can be for: as text it fits a file of 64 KiB.
+	// MaxTeam is the most people in one team link, so that its text fits a file of 64 KiB.
 	MaxTeam = 100
 )
 
-// ErrIsTeam means that a team's link was given where one person's is wanted. To
-// whoever knows no teams it is an ErrVersion.
+// ErrIsTeam means that a team link was given where one person's link is expected. It wraps
+// ErrVersion, for callers that do not know team links.
 var ErrIsTeam = fmt.Errorf("this link is for a team; use it with: outrider join --as NAME: %w", ErrVersion)
 
-// A team's link is the join objects of its people, each signed by itself, with what
-// they have in common written once.
+// teamWire is the content of a team link: one separately signed join object for each person,
+// with their common fields stored once.
 type teamWire struct {
 	_      struct{} `cbor:",toarray"`
 	Kind   uint8
@@ -38,12 +38,14 @@ type seatWire struct {
 
 func (t teamWire) content(s seatWire) ([]byte, error) {
 	w := t.Common
-	w.User, w.Delegate, w.DelegateSeed = s.User, s.Delegate, s.DelegateSeed
+	w.User = s.User
+	w.Delegate = s.Delegate
+	w.DelegateSeed = s.DelegateSeed
 	return identity.Marshal(w)
 }
 
-// SealTeam makes one frame of several join objects, which differ in user and delegate
-// only: the rest is taken from the first.
+// SealTeam makes one frame from several join objects. They may differ only in user and
+// delegate; the other fields are taken from the first.
 func SealTeam(ctx context.Context, joins []Join, issuer identity.PrivateKey, password []byte, p kdf.Params) ([]byte, error) {
 	if len(joins) == 0 || len(joins) > MaxTeam {
 		return nil, fmt.Errorf("deeplink: a team of %d, not 1 to %d: %w", len(joins), MaxTeam, ErrTooLarge)
@@ -57,7 +59,9 @@ func SealTeam(ctx context.Context, joins []Join, issuer identity.PrivateKey, pas
 		s := seatWire{User: w.User, Delegate: w.Delegate, DelegateSeed: w.DelegateSeed}
 		if i == 0 {
 			t.Common = w
-			t.Common.User, t.Common.Delegate, t.Common.DelegateSeed = "", []byte{}, []byte{}
+			t.Common.User = ""
+			t.Common.Delegate = []byte{}
+			t.Common.DelegateSeed = []byte{}
 		}
 		content, err := t.content(s)
 		if err != nil {
@@ -74,21 +78,21 @@ func SealTeam(ctx context.Context, joins []Join, issuer identity.PrivateKey, pas
 	return Seal(ctx, content, issuer, password, p)
 }
 
-// A Seat is one person's part of a team's link.
+// A Seat is one person's part of a team link.
 type Seat struct {
 	Name string
-	// Frame is that person's own join link, under the password of the team's. It is
-	// checked as every join link is when it is used, and not before.
+	// Frame is that person's own join link, under the team link's password. It is not verified
+	// until it is used, like any join link.
 	Frame []byte
 }
 
 // MayBeTeam reports whether a frame is too large to be one person's join link.
 func MayBeTeam(frame []byte) bool { return len(frame) > MaxJoin && !IsUpdate(frame) }
 
-// ErrNoTeam means that a frame has another content than a team's.
+// ErrNoTeam means that a frame is not a team link.
 var ErrNoTeam = errors.New("this link is for one person, not for a team")
 
-// Seats takes a team's link apart.
+// Seats splits a team link into its members' join links.
 func (f Frame) Seats() (seats []Seat, err error) {
 	var t teamWire
 	if identity.Unmarshal(f.content, &t) != nil || t.Kind != kindTeam || len(t.Seats) == 0 || len(t.Seats) > MaxTeam {

@@ -19,9 +19,8 @@ const (
 	kdfNetwork = 3
 )
 
-// An Update is a signed config on its way to a node of the network, with the
-// certificate of the admin who issued it: the node may never have heard of
-// that admin.
+// An Update is an exported policy. It includes the issuing admin's certificate, because the
+// receiving node may not know that admin yet.
 type Update struct {
 	Config identity.SignedConfig
 	Admin  identity.Certificate
@@ -34,13 +33,13 @@ type updateWire struct {
 	Admin  []byte
 }
 
-// IsUpdate reports whether a frame holds an update. It needs no password; what
-// the frame really holds is known when it is open.
+// IsUpdate reports whether a frame's header says that it holds an update. It needs no password,
+// so the claim is unverified until the frame is decrypted.
 func IsUpdate(frame []byte) bool {
 	return checkFrame(frame) == nil && frame[len(magic)]&flagUpdate != 0
 }
 
-// NeedsPassword reports whether a frame opens with a password only.
+// NeedsPassword reports whether decrypting a frame needs a password.
 func NeedsPassword(frame []byte) bool {
 	return checkFrame(frame) != nil || frame[len(magic)]&^flagUpdate != kdfNetwork
 }
@@ -54,7 +53,7 @@ func (u Update) content() ([]byte, error) {
 	return c, nil
 }
 
-// SealUpdate seals an update under a password.
+// SealUpdate signs an update and encrypts it under a password.
 func SealUpdate(ctx context.Context, u Update, issuer identity.PrivateKey, password []byte, p kdf.Params) ([]byte, error) {
 	content, err := u.content()
 	if err != nil {
@@ -63,7 +62,7 @@ func SealUpdate(ctx context.Context, u Update, issuer identity.PrivateKey, passw
 	return sealFrame(ctx, content, issuer, password, p, flagUpdate)
 }
 
-// SealUpdateTo seals an update to the nodes that know a network's secret.
+// SealUpdateTo signs an update and encrypts it for the nodes that have the network secret s.
 func SealUpdateTo(u Update, issuer identity.PrivateKey, s identity.NetworkSecret) ([]byte, error) {
 	content, err := u.content()
 	if err != nil {
@@ -81,11 +80,12 @@ func SealUpdateTo(u Update, issuer identity.PrivateKey, s identity.NetworkSecret
 	return assemble(params, salt, s.LinkKey(salt), content, issuer), nil
 }
 
-// OpenUpdate opens a frame, and checks that the admin named in it signed it.
-// That this admin belongs to the network, and signed the config for it, is the
-// caller's to check: Chain and then Config.Verify. password is used if the frame needs one, secrets if it does not.
-// Every error wraps one of ErrDamaged, ErrVersion, ErrTooLarge, ErrPassword,
-// ErrSecret, ErrIsJoin, ErrIssuer, kdf.ErrParams, kdf.ErrBusy or the context's.
+// OpenUpdate decrypts a frame, and checks that the admin named in it signed it. It uses
+// password if the frame needs one, and secrets otherwise. The caller must check that this admin
+// belongs to the network (Chain) and signed the policy for it (Config.Verify).
+//
+// Every error wraps one of ErrDamaged, ErrVersion, ErrTooLarge, ErrPassword, ErrSecret,
+// ErrIsJoin, ErrIssuer, kdf.ErrParams, kdf.ErrBusy or the context's error.
 func OpenUpdate(ctx context.Context, frame, password []byte, secrets []identity.NetworkSecret) (Update, error) {
 	if err := checkFrame(frame); err != nil {
 		return Update{}, fmt.Errorf("deeplink: open: %w", err)
