@@ -10,7 +10,7 @@ import (
 	"outrider/offline/typed"
 )
 
-// A Column says how a column was read.
+// A Column says how one column of the spreadsheet was interpreted.
 type Column struct {
 	Letter, Heading string
 	Use             string // name, callsign, first_name, last_name, groups, role, guest or ignored
@@ -27,17 +27,19 @@ const (
 	role     = "role"
 	guest    = "guest"
 
-	// These count as name and groups where no column says so itself.
+	// These count as name and groups if no other column has that use.
 	somebody = "somebody"
 	unit     = "unit"
 )
 
-// word reduces a cell to its letters before any bracket, so that "Group 2" and "Guest (y/n)" are known.
+// word reduces a cell to its letters before any bracket, so that "Group 2" and "Guest (y/n)"
+// are recognised.
 func word(cell string) string {
 	cell, _, _ = strings.Cut(cell, "(")
 	return strings.Join(strings.FieldsFunc(string(typed.Fold(cell)), func(r rune) bool { return !unicode.IsLetter(r) }), "")
 }
 
+// vocabulary inverts comma-separated lists of words into a map from each folded word to its meaning.
 func vocabulary[T comparable](lists map[T]string) map[string]T {
 	all := map[string]T{}
 	for meaning, words := range lists {
@@ -48,7 +50,7 @@ func vocabulary[T comparable](lists map[T]string) map[string]T {
 	return all
 }
 
-// What people write, in the product's languages.
+// The words that people write in headings and cells, in the product's languages.
 var (
 	headings = vocabulary(map[string]string{
 		name: "name,names,user,username,person,fullname,displayname,benutzer,benutzername,nom,nombre,usuario,utilisateur,імя,користувач,піб," +
@@ -71,21 +73,25 @@ func isName(use string) bool {
 	return slices.Contains([]string{name, somebody, callsign, first, last}, use)
 }
 
-// uses reads a row as headings. Unknown ones are empty.
+// uses interprets a row as headings, and returns each column's use. An unknown heading gives "".
 func uses(cells []string) []string {
 	out := make([]string, len(cells))
 	for i, cell := range cells {
-		if _, isRole := guestRoles[word(cell)]; isRole && i == 2 && out[0] == "" && (out[1] == "" || out[1] == unit || strings.ContainsFunc(cells[1], unicode.IsDigit)) && (len(cells) == 3 || headings[word(cell)] != guest) {
+		_, isRole := guestRoles[word(cell)]
+		if isRole && i == 2 && out[0] == "" &&
+			(out[1] == "" || out[1] == unit || strings.ContainsFunc(cells[1], unicode.IsDigit)) &&
+			(len(cells) == 3 || headings[word(cell)] != guest) {
 			continue // a person's role in a list without headings
 		}
-		if out[i] = headings[word(cell)]; isName(out[i]) && strings.ContainsFunc(cell, unicode.IsDigit) {
-			out[i] = "" // somebody called user1
+		out[i] = headings[word(cell)]
+		if isName(out[i]) && strings.ContainsFunc(cell, unicode.IsDigit) {
+			out[i] = "" // a person's name such as user1
 		}
 	}
 	return out
 }
 
-// countHeadings is 0 for a row that heads no column of names.
+// countHeadings returns the number of known headings in a row, or 0 if none of them is for names.
 func countHeadings(cells []string) int {
 	all := uses(cells)
 	if !slices.ContainsFunc(all, isName) {
@@ -94,12 +100,14 @@ func countHeadings(cells []string) int {
 	return len(slices.DeleteFunc(all, func(use string) bool { return use == "" }))
 }
 
-// maxTitle is how many rows may stand above the headings.
+// maxTitle is how many rows may precede the headings.
 const maxTitle = 20
 
 // readHeadings fills in the columns, and returns the headings and the rows below them.
 func (l *List) readHeadings(rows []table.Row) (head table.Row, body []table.Row, err error) {
-	at, most, width := -1, 0, 0
+	at := -1
+	most := 0
+	width := 0
 	for i, r := range rows[:min(len(rows), maxTitle+1)] {
 		if n := countHeadings(r.Cells); n > most {
 			at, most = i, n
@@ -145,6 +153,8 @@ func (l *List) readHeadings(rows []table.Row) (head table.Row, body []table.Row,
 	return head, body, nil
 }
 
+// withoutHeadings checks that a list without a heading for names really has no headings, and
+// notes that assumption.
 func (l *List) withoutHeadings(rows []table.Row) error {
 	for _, r := range rows[:min(len(rows), 5)] {
 		for i, use := range uses(r.Cells) {

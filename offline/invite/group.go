@@ -12,6 +12,7 @@ import (
 	"outrider/offline/typed"
 )
 
+// latin transliterates letters to ASCII.
 var latin = strings.NewReplacer(strings.Split("æ,ae,œ,oe,þ,th,ð,d,',,"+
 	"а,a,б,b,в,v,г,h,ґ,g,д,d,е,e,є,ie,ж,zh,з,z,и,y,і,i,к,k,л,l,м,m,н,n,о,o,п,p,р,r,с,s,т,t,у,u,ф,f,х,kh,ц,ts,ч,ch,ш,sh,щ,shch,"+
 	"ь,,ъ,,ы,y,э,e,ю,iu,я,ia,ђ,dj,ј,j,љ,lj,њ,nj,ћ,c,џ,dz,"+
@@ -32,7 +33,8 @@ func GroupName(text string) string {
 	if words == "" || err == nil && policy.CheckName(name) == nil {
 		return name
 	}
-	if name = name[:min(len(name), policy.MaxName-9)]; policy.CheckName(name) != nil {
+	name = name[:min(len(name), policy.MaxName-9)]
+	if policy.CheckName(name) != nil {
 		name = "group"
 	}
 	return fmt.Sprintf("%s-%.4x", name, sha256.Sum256([]byte(words)))

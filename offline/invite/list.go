@@ -1,5 +1,6 @@
 // Package invite turns a spreadsheet's list of names into printable invitations, one per
-// person, with the join link and its password on separate halves.
+// person, with the join link and its password on separate halves. [Parse] reads the list, and
+// [OpenSheets] opens the HTML file to which the invitations are added.
 package invite
 
 import (
@@ -31,25 +32,25 @@ type Person struct {
 	Guest  bool
 }
 
-// A List is the people in a file, and how the file was read.
+// A List holds the people in a file, and how the file was interpreted.
 type List struct {
 	People  []Person
 	Columns []Column
 	Notes   []string // skipped rows, and assumptions that the admin should check
 
-	spellings map[string]string // of each group, as first seen
-	turned    bool              // a name was "Surname, Name"
+	spellings     map[string]string // of each group, as first seen
+	reorderedName bool              // a name was given as "Surname, Name", and a note says so
 }
 
-// Read returns the people of Parse.
+// Read is Parse that returns only the people.
 func Read(raw []byte, check func(name string) error) ([]Person, error) {
 	l, err := Parse(raw, check)
 	return l.People, err
 }
 
-// Parse reads a list. Columns are known by their headings; without headings they are
-// name, groups and role. check says why a text is no name. The error names every
-// line that is wrong, up to ten.
+// Parse reads a list of people from an xlsx or CSV file. Columns are identified by their
+// headings; without headings they are name, groups and role. check validates each name. The
+// error names every invalid line, up to ten.
 func Parse(raw []byte, check func(name string) error) (List, error) {
 	t, err := table.Read(raw, countHeadings)
 	if err != nil {
@@ -63,7 +64,8 @@ func Parse(raw []byte, check func(name string) error) (List, error) {
 	if err != nil {
 		return List{}, err
 	}
-	switch rows = l.dropNonPeople(head, rows); {
+	rows = l.dropNonPeople(head, rows)
+	switch {
 	case len(rows) == 0:
 		return List{}, errors.New("it has no names")
 	case len(rows) > MaxPeople:
@@ -83,9 +85,13 @@ func Parse(raw []byte, check func(name string) error) (List, error) {
 		if at, twice := lineOf[key]; twice && err == nil {
 			err = fmt.Errorf("%s is also in line %d; names must be unique", p.Name, at)
 		}
-		if lineOf[key] = r.Line; err == nil {
+		lineOf[key] = r.Line
+		if err == nil {
 			l.People = append(l.People, p)
-		} else if faults = append(faults, fmt.Errorf("line %d: %w", r.Line, err)); len(faults) == 10 {
+			continue
+		}
+		faults = append(faults, fmt.Errorf("line %d: %w", r.Line, err))
+		if len(faults) == 10 {
 			break
 		}
 	}
@@ -110,20 +116,22 @@ func (l *List) skip(r table.Row, as string) {
 	l.note("line %d (%.40s) is skipped as %s", r.Line, strings.TrimSpace(strings.Join(r.Cells, " ")), as)
 }
 
+// dropNonPeople removes repeated headings, totals and comments from rows.
 func (l *List) dropNonPeople(head table.Row, rows []table.Row) (people []table.Row) {
-	lettered := true // every row so far has a word, so bare numbers are no callsigns
+	lettered := true // every row so far has a word, so a bare number is not a callsign
 	for i, r := range rows {
 		text := word(strings.ReplaceAll(strings.Join(r.Cells, " "), "#FORMULA", ""))
 		switch {
 		case slices.Equal(r.Cells, head.Cells):
 			l.skip(r, "repeated headings")
 		case totals[text], text == "" && lettered && i > 0 && i == len(rows)-1 && slices.Contains([]string{fmt.Sprint(len(people)), "#FORMULA"}, strings.Join(r.Cells, "")),
-			totals[word(r.Cells[0])] && len(r.Cells[0]) > len("Sum"): // which is also a surname
+			totals[word(r.Cells[0])] && len(r.Cells[0]) > len("Sum"): // Sum is also a surname
 			l.skip(r, "a total")
 		case strings.HasPrefix(r.Cells[0], "# "):
 			l.skip(r, "a comment")
 		default:
-			people, lettered = append(people, r), lettered && text != ""
+			people = append(people, r)
+			lettered = lettered && text != ""
 		}
 	}
 	return people
@@ -135,7 +143,7 @@ var converted = regexp.MustCompile(`^(\d{4}-\d\d-\d\d[ T].*|\d\d?[./]\d\d?[./]\d
 func (l *List) person(r table.Row) (p Person, err error) {
 	p.Line = r.Line
 	names := map[string]string{}
-	said := false // whether guest or member
+	roleGiven := false // a column has said whether this is a guest
 	for i, cell := range r.Cells {
 		switch c := l.Columns[i]; {
 		case c.Use == ignored || cell == "":
@@ -150,23 +158,25 @@ func (l *List) person(r table.Row) (p Person, err error) {
 			if err != nil {
 				return p, err
 			}
-			if said && is != p.Guest {
+			if roleGiven && is != p.Guest {
 				return p, errors.New("one column says guest and another member")
 			}
-			p.Guest, said = is, true
+			p.Guest, roleGiven = is, true
 		default:
 			names[c.Use] = cell
 		}
 	}
-	if p.Name = cmp.Or(names[callsign], names[name], strings.TrimSpace(names[first]+" "+names[last])); p.Name == "" {
+	p.Name = cmp.Or(names[callsign], names[name], strings.TrimSpace(names[first]+" "+names[last]))
+	if p.Name == "" {
 		return p, errors.New("the name is missing")
 	}
 	if surname, given, ok := strings.Cut(p.Name, ","); ok && p.Name == names[name] {
 		if strings.Contains(given, ",") || surname == "" || slices.Contains([]string{"jr", "sr"}, word(given)) {
 			return p, fmt.Errorf("%.40q is not clearly \"Surname, Name\"; write the name without commas", p.Name)
 		}
-		if p.Name = strings.TrimSpace(given + " " + surname); !l.turned {
-			l.turned = true
+		p.Name = strings.TrimSpace(given + " " + surname)
+		if !l.reorderedName {
+			l.reorderedName = true
 			l.note("names with a comma are read as \"Surname, Name\": line %d is %.64s", r.Line, p.Name)
 		}
 	}
@@ -192,7 +202,8 @@ func (l *List) addGroups(p *Person, c Column, cell string) error {
 		return nil
 	}
 	for text := range strings.FieldsFuncSeq(cell, func(r rune) bool { return strings.ContainsRune(table.Separators+"/、，،", r) }) {
-		if text = strings.TrimSpace(text); text == "" {
+		text = strings.TrimSpace(text)
+		if text == "" {
 			continue
 		}
 		spelling := hyphenated(text)
@@ -211,7 +222,8 @@ func (l *List) addGroups(p *Person, c Column, cell string) error {
 		case !seen && g != spelling:
 			l.note("%.40q is the group %s", text, g)
 		}
-		if l.spellings[g] = spelling; !slices.Contains(p.Groups, g) {
+		l.spellings[g] = spelling
+		if !slices.Contains(p.Groups, g) {
 			p.Groups = append(p.Groups, g)
 		}
 	}

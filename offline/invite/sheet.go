@@ -15,7 +15,7 @@ import (
 	"outrider/offline/deeplink"
 )
 
-// A Sheet is what one person is handed.
+// A Sheet is one person's printed invitation.
 type Sheet struct {
 	Network, Name  string
 	Link, Password string
@@ -23,9 +23,9 @@ type Sheet struct {
 	PageLink       string // Link as an https address, which a phone's camera opens; may be empty
 }
 
-// opening begins a file of sheets. It needs no end, so a sheet is whole as soon as it is
-// written, and a later run goes on in the same file.
-const opening = `<!doctype html>
+// fileHeader begins a file of sheets. The HTML needs no closing tags, so each sheet is complete
+// once it is written, and a later run can append to the file.
+const fileHeader = `<!doctype html>
 <html lang="en"><meta charset="utf-8"><title>Outrider invitations</title>
 <meta http-equiv="Content-Security-Policy" content="default-src 'none'; style-src 'unsafe-inline'">
 <style>
@@ -57,24 +57,25 @@ var page = template.Must(template.New("").Parse(`<article><section>{{.Code}}
 </section></article>
 `))
 
-// Sheets is a file of sheets, to be printed from a browser.
+// Sheets is an open HTML file of invitations, to be printed from a browser.
 type Sheets struct{ f *os.File }
 
-// ErrOtherFile means that a file is there and holds something else.
+// ErrOtherFile means that the file exists and is not a file of invitations.
 var ErrOtherFile = errors.New("the file exists and contains no invitations")
 
-// OpenSheets makes a file that only its owner reads, or goes on in one.
+// OpenSheets opens a file of invitations for appending. It creates the file if necessary,
+// readable by its owner only.
 func OpenSheets(path string) (*Sheets, error) {
 	f, err := os.OpenFile(path, os.O_RDWR|os.O_CREATE|os.O_APPEND, 0o600)
 	if err != nil {
 		return nil, err
 	}
-	known, _, _ := strings.Cut(opening, "</title>")
+	known, _, _ := strings.Cut(fileHeader, "</title>")
 	head, err := io.ReadAll(io.LimitReader(f, int64(len(known))))
 	switch {
 	case err != nil:
 	case len(head) == 0:
-		_, err = f.WriteString(opening)
+		_, err = f.WriteString(fileHeader)
 	case string(head) != known:
 		err = ErrOtherFile
 	}
@@ -84,10 +85,10 @@ func OpenSheets(path string) (*Sheets, error) {
 	return &Sheets{f}, nil
 }
 
-// Add writes a sheet. It is on the disk when Add returns.
+// Add appends a sheet and syncs it to disk.
 func (s *Sheets) Add(sheet Sheet) error { return s.AddAll([]Sheet{sheet}) }
 
-// pendingSuffix names the file that holds links until their sheets are drawn. Drawing
+// pendingSuffix names the file that holds links until their sheets are rendered. Rendering
 // takes a while, and the links exist nowhere else.
 const pendingSuffix = ".pending"
 
@@ -98,7 +99,7 @@ func (s *Sheets) AddAll(sheets []Sheet) error {
 		return err
 	}
 	f, err := os.OpenFile(s.f.Name()+pendingSuffix, os.O_WRONLY|os.O_CREATE|os.O_EXCL|os.O_SYNC, 0o600)
-	if err == nil { // without it the sheets must be written all the more
+	if err == nil { // if the pending file fails, still write the sheets
 		_, _ = f.Write(raw)
 		_ = f.Close()
 	}
@@ -148,7 +149,7 @@ func (s *Sheets) write(sheet Sheet) error {
 	}
 	err = page.Execute(&text, struct {
 		Sheet
-		Code template.HTML // of numbers alone
+		Code template.HTML // safe: built from numbers only
 	}{sheet, template.HTML(picture.String())})
 	if err == nil {
 		_, err = s.f.Write(text.Bytes())
@@ -159,7 +160,7 @@ func (s *Sheets) write(sheet Sheet) error {
 // Close closes the file.
 func (s *Sheets) Close() error { return s.f.Close() }
 
-// quietZone is the empty border that a reader needs, in modules (ISO/IEC 18004, 6.3.8).
+// quietZone is the blank margin that a scanner needs, in modules (ISO/IEC 18004, 6.3.8).
 const quietZone = 4
 
 // SVG writes a QR code as one path of unit squares, which scales to any size.
