@@ -15,7 +15,7 @@ import (
 
 var errUnapproved = &chat.Plain{Text: "this network requires a second signature: another full admin must run `outrider update approve`", Is: apierr.ErrConflict}
 
-// signerOf identifies the person who signed. All of the founder's keys count as one.
+// signerOf identifies the admin who signed o. All of the founder's keys count as one, the zero key.
 func signerOf(o note.Order) (key identity.PublicKey) {
 	if o.Signer.Appointed() {
 		key = o.Signer.Key
@@ -23,7 +23,8 @@ func signerOf(o note.Order) (key identity.PublicKey) {
 	return key
 }
 
-// signers returns the admins whose command of a kind refers to another. The lock is held.
+// signers returns the admins who have an order of this kind that refers to the order of. The
+// caller holds the lock.
 func (lg *ledger) signers(kind note.Kind, of note.Order) map[identity.PublicKey]bool {
 	found, id := map[identity.PublicKey]bool{}, of.ID()
 	for _, o := range lg.orders {
@@ -34,8 +35,8 @@ func (lg *ledger) signers(kind note.Kind, of note.Order) map[identity.PublicKey]
 	return found
 }
 
-// signaturesRequired is how many admins must sign a package. The requirement outlasts
-// the admin who made it. The lock is held.
+// signaturesRequired returns how many admins must sign a package. The requirement outlasts the
+// admin who made it. The caller holds the lock.
 func (lg *ledger) signaturesRequired() int {
 	if rule, ok := lg.orders[slot{kind: note.Require}]; ok && len(lg.signers(note.Waive, rule)) < 2 {
 		return 2
@@ -43,7 +44,7 @@ func (lg *ledger) signaturesRequired() int {
 	return 1
 }
 
-// approved reports whether a package has enough signatures. The lock is held.
+// approved reports whether a package has enough signatures. The caller holds the lock.
 func (lg *ledger) approved(pack note.Order) bool {
 	all := lg.signers(note.Approve, pack)
 	all[signerOf(pack)] = true
@@ -84,7 +85,8 @@ func (is *issuer) Approve(ctx context.Context, q wire.NodesCall) error {
 	})
 }
 
-// repeatRequirement keeps the requirement and its waivers in the mesh, for nodes that join later.
+// repeatRequirement resends the two-signature requirement and its waivers before their bundles
+// expire, for nodes that join later.
 func (u *updater) repeatRequirement(ctx context.Context) {
 	if time.Since(u.repeated) < u.env.orderLife()/2 || !u.env.Home.IsAdmin() {
 		return

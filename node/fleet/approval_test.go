@@ -21,7 +21,7 @@ func TestSecondSignature(t *testing.T) {
 		number++
 		o.Number, o.Made = number, time.Now().Unix()
 		k, raw := Open(d), by.Sign(o)
-		must(0, k.takeOrder(raw))
+		must(0, k.addOrder(raw))
 		must(0, k.saveOrders())
 		return must(note.ReadOrder(n.Root, raw)).ID()
 	}
@@ -32,7 +32,7 @@ func TestSecondSignature(t *testing.T) {
 	}
 	installs := func(want bool, when string) {
 		t.Helper()
-		if o, _ := Open(d).ownOrders(); (o.word.Number != 0) != want {
+		if o, _ := Open(d).ownOrders(); (o.rollout.Number != 0) != want {
 			t.Errorf("%s: installs %v", when, !want)
 		}
 	}
@@ -41,7 +41,7 @@ func TestSecondSignature(t *testing.T) {
 		give(self, note.Order{Kind: note.Approve, Package: pack})
 		give(self, note.Order{Kind: note.Waive, Package: rule})
 	}
-	if Open(d).takeOrder(n.Admin(identity.RoleConfig, identity.Appointed).Sign(note.Order{Kind: note.Approve, Number: 1, Package: pack})) == nil {
+	if Open(d).addOrder(n.Admin(identity.RoleConfig, identity.Appointed).Sign(note.Order{Kind: note.Approve, Number: 1, Package: pack})) == nil {
 		t.Error("a policy admin approves")
 	}
 	installs(false, "one admin")

@@ -12,7 +12,8 @@ import (
 // maxCardURLs keeps the report of a node with many interfaces small.
 const maxCardURLs = 3
 
-// Card returns what a node reported when this node last asked it alone.
+// Card returns the card (addresses and Wi-Fi details) that a node sent when this node last
+// asked it individually.
 func (m *Manager) Card(ctx context.Context, node identity.NodeID) wire.ReportedCard {
 	if node == m.env.self && m.env.Card != nil {
 		return wire.ReportedCard{Card: new(m.reporter.ownCard(ctx))}
@@ -26,7 +27,8 @@ func (rp *reporter) ownCard(ctx context.Context) wire.NodeCard {
 	return card
 }
 
-// encryptedCard is for the admin's node that has asked: the card holds the Wi-Fi password.
+// encryptedCard returns this node's card, encrypted to the admin's node that asked for it,
+// because the card holds the Wi-Fi password.
 func (rp *reporter) encryptedCard(ctx context.Context) []byte {
 	o, _ := rp.ledger.ownOrders()
 	if rp.env.Card == nil || len(o.askMe.ReplyTo) != len(rp.env.self) {
@@ -42,8 +44,8 @@ func (rp *reporter) encryptedCard(ctx context.Context) []byte {
 	return raw
 }
 
-// takeCard keeps a report's card if it is for this node. The lock is held.
-func (lg *ledger) takeCard(r note.Report, at time.Time) {
+// storeCard keeps a report's card if it is encrypted to this node. The caller holds the lock.
+func (lg *ledger) storeCard(r note.Report, at time.Time) {
 	if r.Card == nil || at.Before(lg.cards[r.Node].At.Time) {
 		return
 	}

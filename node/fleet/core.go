@@ -19,9 +19,10 @@ import (
 )
 
 const (
-	// coreSection among the settings to reset removes the core access that an admin has given.
+	// coreSection is the name that, in a list of settings to reset, removes the core access
+	// that an admin has given.
 	coreSection = "core"
-	// corePrefix begins the paths of credentials that came in a command.
+	// corePrefix begins the paths of credential files that came in an order.
 	corePrefix = "core/link-"
 )
 
@@ -53,7 +54,8 @@ func toPEM(blocks []pemBlock) (text []byte) {
 	return text
 }
 
-// packCore checks the files that the core's operator has made for a node, and encrypts them to it.
+// packCore checks the files that the core's operator has made for a node, and encrypts them to
+// that node.
 func packCore(node identity.NodeID, files map[string]string) (*note.Core, error) {
 	all, err := config.Parse([]byte(files["core.toml"]))
 	if err != nil || len(all.Core.Servers) == 0 {
@@ -64,13 +66,17 @@ func packCore(node identity.NodeID, files map[string]string) (*note.Core, error)
 		if name == "" {
 			return nil
 		}
-		if name = path.Base(name); files[name] == "" {
+		name = path.Base(name)
+		if files[name] == "" {
 			missing = append(missing, name)
 		}
 		return []byte(files[name])
 	}
 	c := all.Core
-	seed, cert, key, ca := read(c.SeedFile), read(c.CertFile), read(c.KeyFile), read(c.CAFile)
+	seed := read(c.SeedFile)
+	cert := read(c.CertFile)
+	key := read(c.KeyFile)
+	ca := read(c.CAFile)
 	if missing != nil {
 		return nil, invalid("add these files: %s", strings.Join(missing, ", "))
 	}
@@ -84,8 +90,8 @@ func packCore(node identity.NodeID, files map[string]string) (*note.Core, error)
 	return &note.Core{Servers: c.Servers, Secrets: raw}, err
 }
 
-// unpackCore returns the settings and files of a command's core access. The files' names
-// hold the command's number, so that a rollback finds the former credentials intact.
+// unpackCore returns the settings and files of an order's core access. The file names include
+// the order's number, so that a rollback finds the former credentials intact.
 func unpackCore(node identity.PrivateKey, o note.Order) (c config.Core, files map[string][]byte, err error) {
 	var s coreSecrets
 	raw, err := decrypt(node, forCore, o.Core.Secrets)
@@ -109,14 +115,15 @@ func unpackCore(node identity.PrivateKey, o note.Order) (c config.Core, files ma
 	}, files, nil
 }
 
-// settingsOf returns all settings that a command changes, and writes the files that they name.
+// settingsOf returns all settings that an order changes, and writes the credential files that
+// they name.
 func (u *updater) settingsOf(o note.Order) (map[string]string, error) {
 	set := map[string]string{}
 	maps.Copy(set, o.Set)
 	_, reset := set[coreSection]
 	delete(set, coreSection)
 	for _, key := range config.CoreAccess() {
-		if _, direct := set[key]; direct { // it could name any file, and would not need a full admin
+		if _, direct := set[key]; direct { // setting it directly could name any file, and would not need a full admin
 			return nil, fmt.Errorf("fleet: %s cannot be changed remotely", key)
 		}
 		if reset {
@@ -141,7 +148,7 @@ func (u *updater) settingsOf(o note.Order) (map[string]string, error) {
 	return set, err
 }
 
-// removeUnusedCredentials deletes those that were replaced, removed or rolled back.
+// removeUnusedCredentials deletes credential files that were replaced, removed or rolled back.
 func (u *updater) removeUnusedCredentials(proven []config.Pushed) {
 	found, _ := filepath.Glob(u.env.Home.Place(corePrefix + "*"))
 	c := u.env.Settings.Core

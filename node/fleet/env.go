@@ -17,13 +17,13 @@ import (
 	"outrider/store/keep"
 )
 
-// env is the node as the components see it. It has no state of its own.
+// env gives the components access to the node. It has no state of its own.
 type env struct {
 	Deps
 	self identity.NodeID
 }
 
-// send gives a note to the mesh. Nobody purges it: all are to read it.
+// send submits a note to the mesh. The note is never purged, because every node is to read it.
 func (e *env) send(ctx context.Context, raw []byte, life time.Duration) error {
 	b, err := e.bundleOf(raw, life)
 	if err != nil {
@@ -46,10 +46,11 @@ func (e *env) bundleOf(raw []byte, life time.Duration) (bundle.Bundle, error) {
 	return bundle.New(h, note.Seal(secret, raw), 0)
 }
 
-// orderLife is how long an order travels, and may be begun.
+// orderLife is the lifetime of an order's bundle, and the time within which a node may begin
+// the order.
 func (e *env) orderLife() time.Duration { return e.Roster.Root().Preset().MaxDelay() }
 
-// trusted reports whether an order's admin has a say today.
+// trusted reports whether an order's admin is authorised now.
 func (e *env) trusted(o note.Order) bool {
 	return !e.removed(o) && o.Signer.CheckTime(e.Clock) == nil
 }
@@ -58,22 +59,22 @@ func (e *env) removed(o note.Order) bool {
 	return e.Roster.KeyRevoked(o.Signer.Key) || e.Roster.Removed(o.Signer)
 }
 
-// holdsSlot reports whether only a higher number replaces an order. A requirement always
-// does, or a replay of an older, waived one would end it.
+// holdsSlot reports whether only a higher number can replace o. That is always so for a
+// requirement, because otherwise replaying an older, waived one would end it.
 func (e *env) holdsSlot(o note.Order) bool { return o.Kind == note.Require || e.trusted(o) }
 
-// stale reports whether it is too late to begin with an order. A package has no end:
-// it does nothing without a word.
+// stale reports whether it is too late to begin an order. A package is never stale, because it
+// does nothing without a rollout order.
 func (e *env) stale(o note.Order) bool {
 	return o.Kind != note.Package && e.Clock.Trusted() && e.Clock.Now().After(time.Unix(o.Made, 0).Add(e.orderLife()))
 }
 
-// The state is saved in four files, each encrypted with a key of this node: entries, each
-// after its length as a varint.
+// The state is saved in four files, each encrypted with a key of this node. A file is a list of
+// entries, each preceded by its length as a varint.
 const (
 	ordersFile  = "orders"
-	reportsFile = "reports" // each after its time; on an admin's node only
-	saidFile    = "said"
+	reportsFile = "reports" // each report is preceded by its time; on an admin's node only
+	saidFile    = "said"    // what this node's last report said
 	linksFile   = "links"
 )
 
@@ -92,7 +93,8 @@ func (e *env) writeFile(name string, entries ...[]byte) error {
 	return keep.Write(e.Home.Place(boot.Folder, name), identity.Seal(e.fileKey(), plain, []byte(name)))
 }
 
-// readFile returns nothing of a file that is lost: the mesh has what is recent.
+// readFile returns a state file's entries, or none if it is lost: the mesh still has the recent
+// notes.
 func (e *env) readFile(name string) [][]byte {
 	open := func(raw []byte) ([]byte, error) { return identity.Open(e.fileKey(), raw, []byte(name)) }
 	raw, _, err := keep.Read(e.Home.Place(boot.Folder, name), func(raw []byte) error { _, err := open(raw); return err }, e.Home.Shelf())
@@ -114,11 +116,12 @@ func entriesOf(plain []byte) (entries [][]byte) {
 		if size <= 0 || n > uint64(len(plain)-size) {
 			return entries
 		}
-		entries, plain = append(entries, bytes.Clone(plain[size:size+int(n)])), plain[size+int(n):]
+		entries = append(entries, bytes.Clone(plain[size:size+int(n)]))
+		plain = plain[size+int(n):]
 	}
 }
 
-// members are the nodes that nobody has revoked, with the ends of their certificates.
+// members returns the unrevoked nodes, with the expiry of their certificates.
 func (e *env) members() map[identity.NodeID]time.Time {
 	all := map[identity.NodeID]time.Time{}
 	all[e.self], _ = e.Roster.OwnUntil()

@@ -17,24 +17,25 @@ import (
 	"outrider/store"
 )
 
-// A stock is how far the program of the newest package has come.
-type stock struct {
-	program note.Program // zero: none is wanted
-	tidy    bool
-	here    bool
-	why     string
-	failed  time.Time
+// A download is the state of fetching the newest package's program.
+type download struct {
+	program note.Program // zero if none is wanted
+	tidy    bool         // unneeded programs have been deleted
+	here    bool         // the program is unpacked and verified
+	why     string       // why unpacking failed, as in note.Outcome
+	failed  time.Time    // when unpacking was last tried
 }
 
-type leaves struct {
+// blobLeaves reads one blob's leaves, for decryption.
+type blobLeaves struct {
 	blobs *store.Blobs
 	root  blob.Root
 }
 
-// fetch has the mesh bring the program for this machine, and unpacks it into the folder.
-// Other architectures are only carried, as files for others are.
+// fetch has the mesh download the program for this machine, and unpacks it into the data
+// directory. Programs for other architectures are only relayed, like other users' files.
 func (u *updater) fetch(pack note.Order, wanted bool, s boot.State) (here bool, why string) {
-	dir, st := u.env.Home.Place(), &u.stock
+	dir, st := u.env.Home.Place(), &u.download
 	p, has := pack.Program(runtime.GOARCH)
 	if !wanted {
 		p = note.Program{}
@@ -46,7 +47,8 @@ func (u *updater) fetch(pack note.Order, wanted bool, s boot.State) (here bool, 
 		if err := s.Tidy(dir, p); err != nil {
 			u.env.Log.Warn("cannot delete old programs", "err", err)
 		}
-		if *st = (stock{program: p, tidy: true}); p.Size > 0 {
+		*st = download{program: p, tidy: true}
+		if p.Size > 0 {
 			u.env.Agent.Watch([]identity.Tag{p.Tag()}, nil)
 			st.here = boot.Check(dir, p) == nil
 		}
@@ -61,7 +63,10 @@ func (u *updater) fetch(pack note.Order, wanted bool, s boot.State) (here bool, 
 		return false, ""
 	}
 	err := u.unpack(p)
-	switch st.here, st.why, st.failed = err == nil, "", time.Now(); {
+	st.here = err == nil
+	st.why = ""
+	st.failed = time.Now()
+	switch {
 	case errors.Is(err, unix.ENOSPC):
 		st.why = note.NoRoom
 	case err != nil:
@@ -71,12 +76,12 @@ func (u *updater) fetch(pack note.Order, wanted bool, s boot.State) (here bool, 
 	return st.here, st.why
 }
 
-// unpack leaves the room that mail needs.
+// unpack decrypts a program to disk, unless that would use the space reserved for messages.
 func (u *updater) unpack(p note.Program) error {
 	if err := space.On(u.env.Home.Place(), u.env.Settings.FreeFloor()).Ask(p.Size); errors.Is(err, unix.ENOSPC) {
 		return err
 	}
-	return boot.Place(u.env.Home.Place(), p, func(w io.Writer) error { return fileseal.Decrypt(p.Seal(), leaves{u.env.Blobs, p.Root}, w) })
+	return boot.Place(u.env.Home.Place(), p, func(w io.Writer) error { return fileseal.Decrypt(p.Seal(), blobLeaves{u.env.Blobs, p.Root}, w) })
 }
 
-func (l leaves) ReadLeaf(i int) ([]byte, error) { return l.blobs.ReadLeaf(l.root, i) }
+func (l blobLeaves) ReadLeaf(i int) ([]byte, error) { return l.blobs.ReadLeaf(l.root, i) }

@@ -1,18 +1,22 @@
-// Package fleet lets admins manage a network's nodes remotely: the node list, names,
-// settings and update rollouts. FLEET.md has the formats and the reasons.
+// Package fleet lets admins manage a network's nodes remotely: the node list, names, settings
+// and update rollouts. FLEET.md has the formats and the reasons.
 //
-// A [Manager] connects the components. The issuer signs an admin's orders. The receiver
-// passes orders and reports from the mesh to the ledger, which keeps the newest. The
+// Admins sign orders, which FLEET.md calls commands, and nodes sign reports. Both are notes
+// (package note), which flood the mesh. A node tries each update or change of settings for a
+// trial period, under the supervisor of package boot.
+//
+// Start with [Manager], which connects the components. The issuer signs an admin's orders. The
+// receiver passes orders and reports from the mesh to the ledger, which keeps the newest. The
 // updater carries out this node's orders, the probe tests the node during a trial, and the
 // reporter sends the outcome.
 //
 // Invariants:
 //
-//   - Fleet management causes no traffic until an admin issues a command.
-//   - Every node reads all notes, so that any machine can become an admin's.
-//   - A node's actions depend only on the newest commands and its boot state, so notes
-//     may arrive twice, late and in any order.
-//   - Notes are never marked as consumed: the agent tells of them again at each start.
+//   - Fleet management causes no traffic until an admin issues an order.
+//   - Every node reads all notes, so that any node can become an admin's.
+//   - A node's actions depend only on the newest orders and its boot state, so notes may arrive
+//     twice, late and in any order.
+//   - Notes are never marked as consumed, so the agent reports them again at each start.
 package fleet
 
 import (
@@ -33,16 +37,16 @@ import (
 	"outrider/store"
 )
 
-// A Box is what only the program that runs a node can do for it. The zero value
-// reports no findings and carries out no order that needs a new start.
+// A Box holds the hooks that only the program running the node can provide. With the zero
+// value, the node reports no doctor findings and carries out no order that needs a restart.
 type Box struct {
-	Examine func(context.Context) []note.Finding
-	File    func() (config.Config, error) // the settings without what was pushed
-	Editor  config.Editor                 // saves settings that the node changes while it runs
-	Restart func()                        // ends the node, for its supervisor to start it again
+	Examine func(context.Context) []note.Finding // runs the doctor's checks
+	File    func() (config.Config, error)        // reads the settings file, without remote settings
+	Editor  config.Editor                        // saves settings that the node changes while it runs
+	Restart func()                               // stops the node, so that its supervisor starts it again
 }
 
-// Deps are what a Manager needs of its node.
+// Deps holds what a Manager needs from its node.
 type Deps struct {
 	Box
 	Home     *home.Home
@@ -52,25 +56,25 @@ type Deps struct {
 	Clock    identity.Clock
 	Settings config.Config
 	Version  string
-	Core     identity.NodeID // the neighbour that stands for it
+	Core     identity.NodeID // the neighbour id that stands for the core
 	Log      *slog.Logger
 
-	Wake   func()      // somebody may now want a link
-	Stick  func() bool // whether one is in contact now
+	Wake   func()      // called when a new bundle may need a link
+	Stick  func() bool // reports whether a USB drive is being synced
 	Health func(context.Context) wire.Health
-	Heard  func(context.Context) map[identity.NodeID]time.Time // neighbours and the core, when last
-	NameOf func(identity.NodeID) string                        // of a node that no admin has named
+	Heard  func(context.Context) map[identity.NodeID]time.Time // when each neighbour and the core was last heard
+	NameOf func(identity.NodeID) string                        // the display name of a node that no admin has named
 	Card   func(context.Context) wire.NodeCard                 // may be nil
 	Usage  func() []byte                                       // for reports; may be nil
 	Admin  func(ctx context.Context, password []byte) (home.Signer, error)
 }
 
 const (
-	// idleStep is the longest pause between two steps, busyStep that while
-	// something is under way.
+	// idleStep is the longest pause between two steps of the updater. busyStep is the pause
+	// while something is in progress.
 	idleStep = time.Minute
 	busyStep = 250 * time.Millisecond
-	// reportLife is the shortest ceiling of any network.
+	// reportLife is the lifetime of a report: the lowest limit on lifetimes in any preset.
 	reportLife = 3 * 24 * time.Hour
 	// maxEarly bounds the reports that wait for their node's certificate.
 	maxEarly = 4096
@@ -86,7 +90,7 @@ type Manager struct {
 	reporter *reporter
 	updater  *updater
 	probe    *probe
-	wake     chan struct{} // 1 deep
+	wake     chan struct{} // capacity 1; triggers a step
 }
 
 // Open reads the saved orders and reports.
@@ -100,7 +104,7 @@ func Open(d Deps) *Manager {
 	}
 	lg := openLedger(e, stepSoon)
 	is, rp := &issuer{env: e, ledger: lg}, openReporter(e, lg)
-	s, _ := boot.Load(d.Home.Place()) // the supervisor has said what is wrong with it
+	s, _ := boot.Load(d.Home.Place()) // the supervisor has already logged any error
 	pr := &probe{env: e, wanted: s.Trial != nil}
 	return &Manager{
 		env: e, ledger: lg, issuer: is, reporter: rp, probe: pr, wake: wake,
@@ -109,7 +113,7 @@ func Open(d Deps) *Manager {
 	}
 }
 
-// Run serves until ctx ends. The subscription is older than the agent's start.
+// Run serves until ctx ends. events must have been subscribed before the agent started.
 func (m *Manager) Run(ctx context.Context, events *mesh.Subscription) error {
 	g, ctx := errgroup.WithContext(ctx)
 	g.Go(func() error { return m.receiver.run(ctx, events) })
@@ -119,7 +123,7 @@ func (m *Manager) Run(ctx context.Context, events *mesh.Subscription) error {
 			changed := m.env.Roster.Changed()
 			m.receiver.watchTags(ctx)
 			pause := m.updater.step(ctx)
-			sleep(ctx, busyStep) // a thousand notes come at once
+			sleep(ctx, busyStep) // let a burst of notes accumulate
 			select {
 			case <-ctx.Done():
 			case <-changed:

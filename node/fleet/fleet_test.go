@@ -166,16 +166,16 @@ func TestRemovedAdminOrdersNothing(t *testing.T) {
 	lost, other := n.Admin(identity.RoleAdmin, identity.Appointed), n.Admin(identity.RoleAdmin, identity.Appointed)
 	evil := n.Package("9.0.0", []byte("evil"))
 	evil.Number = 1 << 53
-	must(0, k.takeOrder(lost.Sign(evil)))
-	must(0, k.takeOrder(lost.Sign(note.Order{Kind: note.Name, Number: 1, Node: k.env.self[:], Name: "vehicle 3"})))
+	must(0, k.addOrder(lost.Sign(evil)))
+	must(0, k.addOrder(lost.Sign(note.Order{Kind: note.Name, Number: 1, Node: k.env.self[:], Name: "vehicle 3"})))
 	must(0, r.Apply(must(r.Seal(roster.Certificate(identity.Chain{lost.Cert})))))
 	for _, o := range must(r.Remove(n.Key, r.Estate(lost.Cert), time.Now())) {
 		must(0, r.Apply(must(r.Seal(o))))
 	}
-	if o, _ := k.ownOrders(); o.pack.Number != 0 || o.name.Name != "vehicle 3" || k.takeOrder(lost.Sign(evil)) == nil {
+	if o, _ := k.ownOrders(); o.pack.Number != 0 || o.name.Name != "vehicle 3" || k.addOrder(lost.Sign(evil)) == nil {
 		t.Error("the package counts, or the name is gone")
 	}
-	must(0, k.takeOrder(other.Sign(n.Package("2.0.0", []byte("good")))))
+	must(0, k.addOrder(other.Sign(n.Package("2.0.0", []byte("good")))))
 	if o, _ := k.ownOrders(); o.pack.Version != "2.0.0" {
 		t.Error("a removed admin's number keeps others out")
 	}
@@ -194,7 +194,7 @@ func TestOldOrdersChangeNothing(t *testing.T) {
 	after := func(notes ...[]byte) orders { // and after a restart
 		k := Open(d)
 		for _, raw := range notes {
-			if err := k.takeOrder(raw); err != nil {
+			if err := k.addOrder(raw); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -204,11 +204,11 @@ func TestOldOrdersChangeNothing(t *testing.T) {
 		o, _ := k.ownOrders()
 		return o
 	}
-	if o := after(start, pack, push(2)); o.word.Number != 2 || o.settings.Number != 2 {
+	if o := after(start, pack, push(2)); o.rollout.Number != 2 || o.settings.Number != 2 {
 		t.Fatal("the orders do not count")
 	}
 	after(stop)
-	if o := after(start, push(1)); o.word.Number != 0 || o.settings.Number != 2 {
+	if o := after(start, push(1)); o.rollout.Number != 0 || o.settings.Number != 2 {
 		t.Error("an old order counts again")
 	}
 	late := push(3)

@@ -13,7 +13,7 @@ import (
 	"outrider/node/fleet/note"
 )
 
-// maxDataSection bounds what is read into memory to find the version.
+// maxDataSection bounds how much is read into memory to find the version.
 const maxDataSection = 16 << 20
 
 // inspect checks that a file is a complete Outrider binary, and returns its version.
@@ -73,7 +73,9 @@ func (lg *ledger) checkUseful(pack note.Order) error {
 	for id := range lg.env.members() {
 		r, reported := lg.reports[id]
 		if id == lg.env.self {
-			r.Arch, r.Version, reported = runtime.GOARCH, lg.env.Version, true
+			r.Arch = runtime.GOARCH
+			r.Version = lg.env.Version
+			reported = true
 		}
 		_, has := pack.Program(r.Arch)
 		fits = fits || has || !reported

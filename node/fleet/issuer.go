@@ -29,14 +29,16 @@ func invalid(format string, args ...any) error {
 
 func notFound(text string) error { return &chat.Plain{Text: text, Is: chat.ErrNotFound} }
 
-func sorted(err error) error {
+// classifyError wraps errors about a full store in chat.ErrFull, for the API.
+func classifyError(err error) error {
 	if errors.Is(err, mesh.ErrFull) || errors.Is(err, mesh.ErrStoreFull) || errors.Is(err, store.ErrFull) {
 		return fmt.Errorf("%w: %v", chat.ErrFull, err)
 	}
 	return err
 }
 
-var needs = map[note.Kind]string{
+// roleErrors has, for each kind of order, the error text for an admin without the role.
+var roleErrors = map[note.Kind]string{
 	note.Ask:      "this needs an admin key",
 	note.Name:     "naming a node needs the admin role policy or full",
 	note.Settings: "changing settings remotely needs the admin role policy or full",
@@ -52,13 +54,14 @@ type issuer struct {
 	env    *env
 	ledger *ledger
 
-	imported atomic.Uint64 // number of the last settings for this node that came by a link opened here
+	imported atomic.Uint64 // number of the last settings order for this node that came by a config link opened here
 
 	mu     sync.Mutex // serialises orders; taken before the ledger's lock
 	drafts []draft    // uploaded, not signed yet
 }
 
-// issue signs an order and sends it. fill completes it once the admin is known to have a say.
+// issue signs an order and sends it. fill completes the order, after the admin's role has been
+// checked.
 func (is *issuer) issue(ctx context.Context, q wire.NodesCall, kind note.Kind, fill func(*note.Order) error) error {
 	o := note.Order{Kind: kind, WatchS: q.WatchS, WithinS: q.WithinS}
 	if time.Duration(max(q.WatchS, q.WithinS))*time.Second > note.MaxTrial {
@@ -75,8 +78,9 @@ func (is *issuer) issue(ctx context.Context, q wire.NodesCall, kind note.Kind, f
 	if err != nil {
 		return err
 	}
-	if o.Signer = admin.Cert; !note.May(admin.Cert, kind) {
-		return &chat.Plain{Text: needs[kind], Is: chat.ErrRole}
+	o.Signer = admin.Cert
+	if !note.May(admin.Cert, kind) {
+		return &chat.Plain{Text: roleErrors[kind], Is: chat.ErrRole}
 	}
 	if !is.env.trusted(o) {
 		return &chat.Plain{Text: "the admin key of this node was removed, or its certificate has expired", Is: chat.ErrRole}
@@ -84,13 +88,13 @@ func (is *issuer) issue(ctx context.Context, q wire.NodesCall, kind note.Kind, f
 	is.mu.Lock()
 	defer is.mu.Unlock()
 	if err := fill(&o); err != nil {
-		return sorted(err)
+		return classifyError(err)
 	}
 	raw, err := is.sign(o, admin)
 	if err != nil {
 		return err
 	}
-	return sorted(is.publish(ctx, raw))
+	return classifyError(is.publish(ctx, raw))
 }
 
 func (is *issuer) sign(o note.Order, admin home.Signer) ([]byte, error) {
@@ -101,7 +105,7 @@ func (is *issuer) sign(o note.Order, admin home.Signer) ([]byte, error) {
 		return nil, invalid("this is too much for one command: split it into several")
 	}
 	if err == nil {
-		_, err = note.ReadOrder(is.env.Roster.Root(), raw) // better here than at every node
+		_, err = note.ReadOrder(is.env.Roster.Root(), raw) // fail here, not on every node
 	}
 	return raw, err
 }
@@ -110,10 +114,11 @@ func (is *issuer) publish(ctx context.Context, raw []byte) error {
 	if err := is.env.send(ctx, raw, is.env.orderLife()); err != nil {
 		return err
 	}
-	return errors.Join(is.ledger.takeOrder(raw), is.ledger.saveOrders())
+	return errors.Join(is.ledger.addOrder(raw), is.ledger.saveOrders())
 }
 
-// Ask has one node report, or all; all then go on reporting while the order lives.
+// Ask requests a report from one node or from all. After a request to all, nodes keep reporting
+// for the order's lifetime.
 func (is *issuer) Ask(ctx context.Context, q wire.NodesCall) error {
 	return is.issue(ctx, q, note.Ask, func(o *note.Order) error {
 		if o.Node != nil {
@@ -123,7 +128,7 @@ func (is *issuer) Ask(ctx context.Context, q wire.NodesCall) error {
 	})
 }
 
-// Name names a node.
+// Name gives a node a name.
 func (is *issuer) Name(ctx context.Context, q wire.NodesCall) error {
 	if !note.GoodName(q.Name) {
 		return invalid("a node's name is one line of %d bytes at most, with no space at its ends", note.MaxName)
@@ -137,9 +142,9 @@ func (is *issuer) Name(ctx context.Context, q wire.NodesCall) error {
 	})
 }
 
-// Push changes settings of a node.
+// Push changes a node's settings remotely.
 func (is *issuer) Push(ctx context.Context, q wire.NodesCall) error {
-	set, err := changes(q)
+	set, err := settingChanges(q)
 	if err != nil {
 		return err
 	}
@@ -150,8 +155,9 @@ func (is *issuer) Push(ctx context.Context, q wire.NodesCall) error {
 	})
 }
 
-// changes checks what can be checked without the node's file.
-func changes(q wire.NodesCall) (map[string]string, error) {
+// settingChanges returns the settings that q changes. It validates them as far as is possible
+// without the node's settings file.
+func settingChanges(q wire.NodesCall) (map[string]string, error) {
 	set, all := map[string]string{}, config.Default()
 	var err error
 	for _, key := range q.Reset {
@@ -184,7 +190,7 @@ func changes(q wire.NodesCall) (map[string]string, error) {
 	return set, nil
 }
 
-// Offer signs programs that were handed in as a package, and has them spread.
+// Offer signs uploaded programs (see HandIn) as a package, and distributes them.
 func (is *issuer) Offer(ctx context.Context, q wire.NodesCall) error {
 	way, err := steer.ParseWay(q.Way)
 	if err != nil {
@@ -218,7 +224,7 @@ func (is *issuer) Offer(ctx context.Context, q wire.NodesCall) error {
 	return err
 }
 
-// Start gives the word to run the newest package, to some nodes or all.
+// Start orders the rollout of the newest package, to some nodes or all.
 func (is *issuer) Start(ctx context.Context, q wire.NodesCall) error {
 	return is.issue(ctx, q, note.Word, func(o *note.Order) (err error) {
 		if o.Nodes, err = is.ledger.findAll(q.Nodes); err != nil {
@@ -233,7 +239,7 @@ func (is *issuer) Start(ctx context.Context, q wire.NodesCall) error {
 	})
 }
 
-// Stop takes the word back. A trial that has begun goes on.
+// Stop cancels the rollout. A trial that has begun continues.
 func (is *issuer) Stop(ctx context.Context, q wire.NodesCall) error {
 	return is.issue(ctx, q, note.Word, func(*note.Order) error { return nil })
 }

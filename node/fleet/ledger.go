@@ -13,8 +13,8 @@ import (
 	"outrider/node/fleet/note"
 )
 
-// maxOrders bounds those of one kind for single nodes: who may only ask keeps no other
-// order out.
+// maxOrders bounds the per-node orders of each kind separately, so that an admin who may only
+// request reports cannot crowd out other orders.
 const maxOrders = 2000
 
 var (
@@ -22,15 +22,16 @@ var (
 	errNotValid = errors.New("its admin is no longer authorised")
 )
 
-// A slot holds the one order that counts.
+// A slot is the key under which the ledger keeps one order: a newer one replaces it.
 type slot struct {
 	kind note.Kind
-	node string // empty: all
+	node string // empty for an order to all nodes
 }
 
 func slotOf(kind note.Kind, node []byte) slot { return slot{kind, string(node)} }
 
-// slotFor gives each request for a receipt a slot of its own, and each admin's signatures.
+// slotFor returns an order's slot. Each request for a receipt has a slot of its own, and so do
+// each admin's approval and waiver.
 func slotFor(o note.Order) slot {
 	if o.Confirms() {
 		return slotOf(o.Kind, o.ID())
@@ -41,34 +42,34 @@ func slotFor(o note.Order) slot {
 	return slotOf(o.Kind, o.Node)
 }
 
-// heard is a node's newest report, and when it was made by our clock.
-type heard struct {
+// A datedReport is a node's newest report, and when it was made by this node's clock.
+type datedReport struct {
 	note.Report
 	at time.Time
 }
 
-// A ledger holds the newest order of each slot and the newest report of each node. It
-// calls no other component. Methods that say "the lock is held" are for its own use.
+// A ledger holds the newest order of each slot and the newest report of each node. It calls no
+// other component. Methods that need the caller to hold the lock are for the ledger's own use.
 type ledger struct {
 	env     *env
 	changed func() // must not block
 
 	mu      sync.Mutex
 	orders  map[slot]note.Order
-	reports map[identity.NodeID]heard
+	reports map[identity.NodeID]datedReport
 	cards   map[identity.NodeID]wire.ReportedCard // in memory only
-	links   []Link                                // made here, newest first
+	links   []Link                                // config links made here, newest first
 
 	ordersChanged, reportsChanged bool
 	reportsSaved                  time.Time
 }
 
-// order returns the order of a slot if it is to be followed. The lock is held.
+// order returns the order in a slot, if it is still to be followed. The caller holds the lock.
 func (lg *ledger) order(kind note.Kind, node []byte) (note.Order, bool) {
 	o, ok := lg.orders[slotOf(kind, node)]
 	switch {
 	case !ok:
-	case kind == note.Name: // a name stays when its giver goes
+	case kind == note.Name: // a name outlasts the admin who gave it
 		return o, true
 	case lg.env.trusted(o) && !lg.env.stale(o):
 		return o, true
@@ -76,7 +77,7 @@ func (lg *ledger) order(kind note.Kind, node []byte) (note.Order, bool) {
 	return note.Order{}, false
 }
 
-func (lg *ledger) takeOrder(raw []byte) error {
+func (lg *ledger) addOrder(raw []byte) error {
 	o, err := note.ReadOrder(lg.env.Roster.Root(), raw)
 	if err != nil {
 		return err
@@ -96,8 +97,8 @@ func (lg *ledger) takeOrder(raw []byte) error {
 	return nil
 }
 
-// makeRoom reports whether there is room for an order of a kind, after those of removed
-// admins have gone. The lock is held.
+// makeRoom reports whether there is room for another order of a kind. At the limit, it evicts
+// one that is stale or no longer authorised. The caller holds the lock.
 func (lg *ledger) makeRoom(kind note.Kind) bool {
 	var held []slot
 	for at := range lg.orders {
@@ -117,7 +118,7 @@ func (lg *ledger) makeRoom(kind note.Kind) bool {
 	return false
 }
 
-func (lg *ledger) takeReport(raw []byte, at time.Time) error {
+func (lg *ledger) addReport(raw []byte, at time.Time) error {
 	r, err := note.ReadReport(lg.env.Roster.Root().ID(), raw)
 	if err != nil {
 		return err
@@ -127,16 +128,16 @@ func (lg *ledger) takeReport(raw []byte, at time.Time) error {
 	}
 	lg.mu.Lock()
 	defer lg.mu.Unlock()
-	lg.takeCard(r, at)
+	lg.storeCard(r, at)
 	if r.Number > lg.reports[r.Node].Number {
-		lg.reports[r.Node], lg.reportsChanged = heard{r, at}, true
+		lg.reports[r.Node], lg.reportsChanged = datedReport{r, at}, true
 		lg.changed()
 	}
 	return nil
 }
 
 func openLedger(e *env, changed func()) *ledger {
-	lg := &ledger{env: e, changed: changed, orders: map[slot]note.Order{}, reports: map[identity.NodeID]heard{}, cards: map[identity.NodeID]wire.ReportedCard{}}
+	lg := &ledger{env: e, changed: changed, orders: map[slot]note.Order{}, reports: map[identity.NodeID]datedReport{}, cards: map[identity.NodeID]wire.ReportedCard{}}
 	root := lg.env.Roster.Root()
 	for _, raw := range lg.env.readFile(ordersFile) {
 		if o, err := note.ReadOrder(root, raw); err == nil {
@@ -146,7 +147,7 @@ func openLedger(e *env, changed func()) *ledger {
 	for _, raw := range lg.env.readFile(reportsFile) {
 		if at, n := binary.Varint(raw); n > 0 {
 			if r, err := note.ReadReport(root.ID(), raw[n:]); err == nil {
-				lg.reports[r.Node] = heard{r, time.Unix(at, 0)}
+				lg.reports[r.Node] = datedReport{r, time.Unix(at, 0)}
 			}
 		}
 	}
@@ -173,12 +174,13 @@ func (lg *ledger) saveOrders() error {
 	return err
 }
 
-// saveReports writes them unless that was done lately. Other nodes spare their flash,
-// and know the reports that are still in the mesh.
-func (lg *ledger) saveReports(lately time.Duration) {
+// saveReports writes the reports, unless they were written within minInterval. Only an admin's
+// node does so. Other nodes spare their flash, and know only the reports that are still in the
+// mesh.
+func (lg *ledger) saveReports(minInterval time.Duration) {
 	lg.mu.Lock()
 	defer lg.mu.Unlock()
-	if !lg.reportsChanged || time.Since(lg.reportsSaved) < lately || !lg.env.Home.IsAdmin() {
+	if !lg.reportsChanged || time.Since(lg.reportsSaved) < minInterval || !lg.env.Home.IsAdmin() {
 		return
 	}
 	var all [][]byte
@@ -212,13 +214,13 @@ func (lg *ledger) ownReportNumber() uint64 {
 	return lg.reports[lg.env.self].Number
 }
 
-// orders are those that this node is to follow; one that is missing has number 0.
+// orders holds the orders that this node is to follow. A missing one has number 0.
 type orders struct {
-	askAll, askMe, name, settings, pack, word, undo note.Order
+	askAll, askMe, name, settings, pack, rollout, undo note.Order
 }
 
-// includeUnconfirmed adds the last order's settings to the order that takes its place,
-// unless the node has reported on them.
+// includeUnconfirmed adds the previous order's settings to o, which replaces it, unless the
+// node has already reported on them.
 func (lg *ledger) includeUnconfirmed(o *note.Order) {
 	lg.mu.Lock()
 	defer lg.mu.Unlock()
@@ -235,7 +237,7 @@ func (lg *ledger) includeUnconfirmed(o *note.Order) {
 	o.Set = set
 }
 
-// packageOf returns the newest package if it has a version.
+// packageOf returns the newest package, or an error if that is not of the given version.
 func (lg *ledger) packageOf(version string) (pack note.Order, approved bool, err error) {
 	lg.mu.Lock()
 	defer lg.mu.Unlock()
@@ -255,7 +257,7 @@ func (lg *ledger) nextNumber(o note.Order) uint64 {
 	if o.Kind == note.Approve || o.Kind == note.Waive {
 		rivals[0] = slotFor(o)
 	}
-	if o.Kind == note.Package || o.Kind == note.Word { // reports name either by its number
+	if o.Kind == note.Package || o.Kind == note.Word { // reports refer to either kind by number alone
 		rivals = []slot{{kind: note.Package}, {kind: note.Word}}
 	}
 	for _, at := range rivals {
@@ -271,6 +273,7 @@ func (lg *ledger) nextNumber(o note.Order) uint64 {
 	return o.Number
 }
 
+// ownOrders returns the orders for this node, and whether the ledger has any order at all.
 func (lg *ledger) ownOrders() (o orders, some bool) {
 	lg.mu.Lock()
 	defer lg.mu.Unlock()
@@ -279,17 +282,17 @@ func (lg *ledger) ownOrders() (o orders, some bool) {
 	o.name, _ = lg.order(note.Name, lg.env.self[:])
 	o.settings, _ = lg.order(note.Settings, lg.env.self[:])
 	o.pack, _ = lg.order(note.Package, nil)
-	switch word, ok := lg.order(note.Word, nil); {
-	case !ok || !word.Means(lg.env.self):
-	case word.Undoes():
-		o.undo = word
-	case o.pack.Number != 0 && bytes.Equal(word.Package, o.pack.ID()) && lg.approved(o.pack):
-		o.word = word
+	switch rollout, ok := lg.order(note.Word, nil); {
+	case !ok || !rollout.Means(lg.env.self):
+	case rollout.Undoes():
+		o.undo = rollout
+	case o.pack.Number != 0 && bytes.Equal(rollout.Package, o.pack.ID()) && lg.approved(o.pack):
+		o.rollout = rollout
 	}
 	return o, len(lg.orders) > 0
 }
 
-// updateOutcomes returns how far the other nodes are with the update.
+// updateOutcomes returns the other nodes' progress with the update.
 func (lg *ledger) updateOutcomes() map[identity.NodeID]note.Outcome {
 	lg.mu.Lock()
 	defer lg.mu.Unlock()

@@ -17,10 +17,10 @@ import (
 	"outrider/offline/deeplink"
 )
 
-// ErrSuperseded means that this node has a newer command for the same node.
+// ErrSuperseded means that this node has a newer order for the same target node.
 var ErrSuperseded = errors.New("fleet: a newer command has replaced this one")
 
-// States of a node that a config link concerns, besides those of note.Outcome.
+// The states of a config link's target node, in addition to those of note.Outcome.
 const (
 	unconfirmed = "unconfirmed"
 	superseded  = "superseded"
@@ -33,7 +33,7 @@ type Link struct {
 	text  string
 }
 
-// Kind is one of wire's kinds of link, or empty for a command that no link may hold.
+// Kind returns the link's kind as package wire names it, or "" if no link may hold its order.
 func (l Link) Kind() string {
 	switch o := l.Order; {
 	case o.Kind == note.ConfirmPolicy:
@@ -62,7 +62,8 @@ func (lg *ledger) OpenLink(text string) (l Link, err error) {
 	return l, err
 }
 
-// DraftSettings returns the unsigned command for a link with settings or core access, and its node's name.
+// DraftSettings returns the unsigned order for a link with settings or core access, and the
+// target node's name.
 func (is *issuer) DraftSettings(q wire.NewConfigLink, admin identity.Certificate) (o note.Order, name string, err error) {
 	id, err := is.ledger.find(q.Node)
 	if err != nil {
@@ -71,7 +72,7 @@ func (is *issuer) DraftSettings(q wire.NewConfigLink, admin identity.Certificate
 	o = note.Order{Kind: note.Settings, Node: id[:], Signer: admin}
 	switch {
 	case q.Kind == wire.LinkSettings:
-		o.Set, err = changes(wire.NodesCall{Set: q.Set, Reset: q.Reset})
+		o.Set, err = settingChanges(wire.NodesCall{Set: q.Set, Reset: q.Reset})
 	case note.May(admin, note.Package):
 		o.Core, err = packCore(id, q.Files)
 	default:
@@ -81,7 +82,8 @@ func (is *issuer) DraftSettings(q wire.NewConfigLink, admin identity.Certificate
 	return o, is.ledger.displayName(id), err
 }
 
-// MakeLink signs a command into a link, and adds that to the list. It sends nothing.
+// MakeLink signs an order into a config link, and adds the link to this node's list. It sends
+// nothing.
 func (is *issuer) MakeLink(o note.Order, c deeplink.Change, admin home.Signer) (l Link, err error) {
 	is.mu.Lock()
 	defer is.mu.Unlock()
@@ -98,7 +100,7 @@ func (is *issuer) MakeLink(o note.Order, c deeplink.Change, admin home.Signer) (
 	return l, is.ledger.addLink(l)
 }
 
-// addLink lists a link once it is saved.
+// addLink saves the list with l added, and then updates it in memory.
 func (lg *ledger) addLink(l Link) (err error) {
 	lg.mu.Lock()
 	defer lg.mu.Unlock()
@@ -113,7 +115,7 @@ func (lg *ledger) addLink(l Link) (err error) {
 	return err
 }
 
-// Knows reports whether this node has a link's command. The error is ErrSuperseded or nil.
+// Knows reports whether this node already has a link's order. The error is ErrSuperseded or nil.
 func (lg *ledger) Knows(o note.Order) (bool, error) {
 	lg.mu.Lock()
 	defer lg.mu.Unlock()
@@ -124,7 +126,7 @@ func (lg *ledger) Knows(o note.Order) (bool, error) {
 	return bytes.Equal(old.Raw, o.Raw) || lg.forgotten(o), nil
 }
 
-// Import puts a link's command into the mesh, once.
+// Import sends a link's order into the mesh, unless this node already has it.
 func (is *issuer) Import(ctx context.Context, o note.Order) error {
 	is.mu.Lock()
 	defer is.mu.Unlock()
@@ -134,7 +136,7 @@ func (is *issuer) Import(ctx context.Context, o note.Order) error {
 	if bytes.Equal(o.Node, is.env.self[:]) {
 		is.imported.Store(o.Number)
 	}
-	return sorted(is.publish(ctx, o.Raw))
+	return classifyError(is.publish(ctx, o.Raw))
 }
 
 // Links lists the links that were made here and that nodes still report on, newest first.
@@ -144,7 +146,7 @@ func (lg *ledger) Links() []Link {
 	return slices.DeleteFunc(slices.Clone(lg.links), func(l Link) bool { return lg.env.stale(l.Order) })
 }
 
-// Track tells which nodes have a link's change.
+// Track reports which nodes have applied a link's change.
 func (lg *ledger) Track(l Link) wire.ConfigLink {
 	o := l.Order
 	out := wire.ConfigLink{

@@ -19,7 +19,7 @@ import (
 // sent is the state of a node that has not answered an order.
 const sent = "sent"
 
-// GivenName is the name under which an admin has signed a node, or empty.
+// GivenName returns the name that an admin has given a node, or "".
 func (lg *ledger) GivenName(id identity.NodeID) string {
 	lg.mu.Lock()
 	defer lg.mu.Unlock()
@@ -30,7 +30,8 @@ func (lg *ledger) givenName(id identity.NodeID) string {
 	return lg.orders[slotOf(note.Name, id[:])].Name
 }
 
-// nameOf prefers an admin's word to the node's memory of it. The lock is held.
+// nameOf returns a node's display name. It prefers an admin's order to the name in the node's
+// report. The caller holds the lock.
 func (lg *ledger) nameOf(id identity.NodeID) (name string, named bool) {
 	name = lg.reports[id].Name
 	if o, ok := lg.order(note.Name, id[:]); ok {
@@ -42,17 +43,18 @@ func (lg *ledger) nameOf(id identity.NodeID) (name string, named bool) {
 	return name, true
 }
 
-// List tells what is known of all nodes. It sends nothing.
+// List returns what is known of all nodes. It sends nothing.
 func (m *Manager) List(ctx context.Context) wire.Nodes {
 	s, _ := boot.Load(m.env.Home.Place())
 	now := news{Settings: s.Settings, Update: m.updater.outcome()}
-	own := heard{m.reporter.build(ctx, now, s, findingsAge), m.env.Clock.Now()}
+	own := datedReport{m.reporter.build(ctx, now, s, findingsAge), m.env.Clock.Now()}
 	own.Node = m.env.self
 	return m.ledger.list(own, m.env.Heard(ctx))
 }
 
-// list takes this node's current report, and when each neighbour last had a link.
-func (lg *ledger) list(own heard, linked map[identity.NodeID]time.Time) wire.Nodes {
+// list builds the node list. own is this node's current report, and linked says when each
+// neighbour last had a link.
+func (lg *ledger) list(own datedReport, linked map[identity.NodeID]time.Time) wire.Nodes {
 	lg.mu.Lock()
 	defer lg.mu.Unlock()
 	out := wire.Nodes{Pushable: config.Pushable(), SecondSignature: lg.signaturesRequired() > 1}
@@ -60,8 +62,8 @@ func (lg *ledger) list(own heard, linked map[identity.NodeID]time.Time) wire.Nod
 		out.Asked = wire.At(time.Unix(o.Made, 0))
 	}
 	pack, _ := lg.order(note.Package, nil)
-	word, _ := lg.order(note.Word, nil)
-	undo, undone := word.Undoes() && word.Number > pack.Number, true
+	rollout, _ := lg.order(note.Word, nil)
+	undo, undone := rollout.Undoes() && rollout.Number > pack.Number, true
 	members := lg.env.members()
 	ids := slices.Collect(maps.Keys(members))
 	for id, ends := range members {
@@ -72,7 +74,8 @@ func (lg *ledger) list(own heard, linked map[identity.NodeID]time.Time) wire.Nod
 			h, reported = own, true
 		}
 		if reported {
-			if n.Report = reportView(h); h.at.After(linked[id]) {
+			n.Report = reportView(h)
+			if h.at.After(linked[id]) {
 				n.LastSeen = wire.At(h.at)
 			}
 			n.Report.Neighbours = unpackNeighbours(h.Neighbours, ids)
@@ -83,9 +86,9 @@ func (lg *ledger) list(own heard, linked map[identity.NodeID]time.Time) wire.Nod
 			n.Settings = &wire.Progress{State: h.Settings.State, Why: h.Settings.Why}
 		}
 		if pack.Number != 0 {
-			n.Update = progress(h.Report, pack, word)
+			n.Update = progress(h.Report, pack, rollout)
 		}
-		if p := undoProgress(h.Report, word); undo && p != nil {
+		if p := undoProgress(h.Report, rollout); undo && p != nil {
 			n.Update, undone = p, undone && p.State == note.Back
 		}
 		out.Nodes = append(out.Nodes, n)
@@ -94,11 +97,12 @@ func (lg *ledger) list(own heard, linked map[identity.NodeID]time.Time) wire.Nod
 		return cmp.Or(cmp.Compare(strings.ToLower(a.Name), strings.ToLower(b.Name)), cmp.Compare(a.ID, b.ID))
 	})
 	if pack.Number != 0 {
-		out.Update = updateView(pack, word, out.Nodes)
-		switch undo = undo && word.Version == pack.Version; {
+		out.Update = updateView(pack, rollout, out.Nodes)
+		undo = undo && rollout.Version == pack.Version
+		switch {
 		case undo && !undone:
 			out.Update.State = "undoing"
-		case undo && len(word.Nodes) == 0:
+		case undo && len(rollout.Nodes) == 0:
 			out.Update.State = "undone"
 		case out.Update.State != "done" && !lg.approved(pack):
 			out.Update.State = "unapproved"
@@ -107,38 +111,38 @@ func (lg *ledger) list(own heard, linked map[identity.NodeID]time.Time) wire.Nod
 	return out
 }
 
-// progress is how far a node is with a package. What it said to an earlier word for the
-// package counts no more, but that it has the package.
-func progress(r note.Report, pack, word note.Order) *wire.Progress {
+// progress returns a node's progress with a package. What the node reported for an earlier
+// rollout of the package only shows that it has the package.
+func progress(r note.Report, pack, rollout note.Order) *wire.Progress {
 	o := r.Update
 	switch {
 	case o.Order < pack.Number:
 		return &wire.Progress{State: sent}
-	case o.Order < word.Number && word.Package != nil && word.Means(r.Node) && (o.State == note.Back || o.State == note.Ready):
+	case o.Order < rollout.Number && rollout.Package != nil && rollout.Means(r.Node) && (o.State == note.Back || o.State == note.Ready):
 		return &wire.Progress{State: note.Waiting}
 	}
 	return &wire.Progress{State: o.State, Why: o.Why}
 }
 
-func updateView(pack, word note.Order, nodes []wire.ListedNode) *wire.Update {
+func updateView(pack, rollout note.Order, nodes []wire.ListedNode) *wire.Update {
 	u := &wire.Update{Version: pack.Version, Signed: wire.At(time.Unix(pack.Made, 0))}
 	for _, p := range pack.Programs {
 		u.Programs = append(u.Programs, programView(p))
 	}
 	var back, open, openMeant bool
 	for _, n := range nodes {
-		id, _ := identity.ParseNodeID(n.ID) // written here
+		id, _ := identity.ParseNodeID(n.ID) // list has just formatted it
 		if n.Update.State != note.Done && n.Update.Why != note.NotNewer {
-			open, openMeant = true, openMeant || word.Means(id)
+			open, openMeant = true, openMeant || rollout.Means(id)
 		}
-		back = back || n.Update.State == note.Back && word.Means(id)
+		back = back || n.Update.State == note.Back && rollout.Means(id)
 	}
 	switch {
 	case !open:
 		u.State = "done"
-	case word.Number > pack.Number && word.Package == nil:
+	case rollout.Number > pack.Number && rollout.Package == nil:
 		u.State = "stopped"
-	case !bytes.Equal(word.Package, pack.ID()), !openMeant:
+	case !bytes.Equal(rollout.Package, pack.ID()), !openMeant:
 		u.State = "waiting"
 	case back:
 		u.State = "halted"
@@ -148,7 +152,7 @@ func updateView(pack, word note.Order, nodes []wire.ListedNode) *wire.Update {
 	return u
 }
 
-func reportView(h heard) *wire.NodeReport {
+func reportView(h datedReport) *wire.NodeReport {
 	r := &wire.NodeReport{
 		At: wire.At(h.at), Version: h.Version, Arch: h.Arch, UptimeS: int64(h.UptimeS), FreeBytes: uint64(h.FreeMB) * 1e6, StorePercent: int(h.StorePercent),
 		Clock: h.ClockSource, ClockAheadS: h.Clock - h.at.Unix(), Power: cmp.Or(h.Power, "unknown"), Findings: []wire.NodeFinding{}, Pushed: map[string]string{},
@@ -186,14 +190,14 @@ func (lg *ledger) displayName(id identity.NodeID) string {
 	return name
 }
 
-// find returns the node that has a name, or whose id begins so.
+// find returns the node with the given name, or the given prefix of its id.
 func (lg *ledger) find(who string) (id identity.NodeID, err error) {
 	var given, others []identity.NodeID
 	lg.mu.Lock()
 	defer lg.mu.Unlock()
 	for id := range lg.env.members() {
 		switch name, _ := lg.nameOf(id); {
-		case who != "" && strings.EqualFold(lg.givenName(id), who): // before what a node calls itself
+		case who != "" && strings.EqualFold(lg.givenName(id), who): // an admin's name takes precedence over a reported one
 			given = append(given, id)
 		case strings.EqualFold(name, who), len(who) >= 8 && strings.HasPrefix(id.String(), who):
 			others = append(others, id)
@@ -225,7 +229,7 @@ func (lg *ledger) findAll(names []string) (ids [][]byte, err error) {
 	return ids, nil
 }
 
-// Reports returns the last report of each other node, a zero one if it has sent none.
+// Reports returns the last report of each other node, or a zero report for a node that has sent none.
 func (lg *ledger) Reports() (out []note.Report) {
 	lg.mu.Lock()
 	defer lg.mu.Unlock()

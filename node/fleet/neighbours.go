@@ -9,14 +9,14 @@ import (
 	"outrider/mesh/identity"
 )
 
-// Every node carries every report, so a report names few neighbours, by a prefix of their IDs.
+// Every node carries every report, so a report lists only a few neighbours, by a prefix of their IDs.
 const (
 	maxNeighbours   = 6
 	neighbourPrefix = 3
 	neighbourAge    = 5 * time.Minute
 )
 
-// packNeighbours names the nodes that were heard most recently.
+// packNeighbours returns the ID prefixes of the nodes that were heard most recently.
 func packNeighbours(heard map[identity.NodeID]time.Time, now time.Time) (packed []byte) {
 	ids := slices.SortedFunc(maps.Keys(heard), func(a, b identity.NodeID) int { return heard[b].Compare(heard[a]) })
 	for _, id := range ids[:min(len(ids), maxNeighbours)] {

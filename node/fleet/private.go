@@ -7,7 +7,7 @@ import (
 
 // Every node reads every note, so secrets in a note are encrypted to one node with HPKE.
 
-// What an encrypted field is for: HPKE's info.
+// The purposes of encrypted fields, used in HPKE's info.
 const (
 	forCard = "card"
 	forCore = "core"

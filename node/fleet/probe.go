@@ -12,18 +12,18 @@ import (
 	"outrider/node/fleet/boot"
 )
 
-// A probe is the test message of a trial: an empty note. Its answer is a neighbour's
-// custody acknowledgement, which nodes of every release and the core give.
+// A probe sends the test message of a trial, which is an empty note. The answer is a
+// neighbour's custody acknowledgement, which the core and nodes of every release send.
 type probe struct {
 	env *env
 
 	mu               sync.Mutex
-	wanted           bool // a trial is on
+	wanted           bool // a trial is in progress
 	id               bundle.ID
 	stored, answered bool
 }
 
-// send stores the test message and reads it back, unless that is done.
+// send stores the test message and reads it back, once for each trial.
 func (pr *probe) send(ctx context.Context, t *boot.Trial) {
 	pr.mu.Lock()
 	pr.wanted = t != nil
@@ -55,7 +55,8 @@ func (pr *probe) carried(e mesh.Carried) {
 	}
 }
 
-// Pulse is the node's answer to its supervisor. It takes a step of the agent.
+// Pulse returns the node's answer to its supervisor's health check. It waits for one step of
+// the mesh agent.
 func (m *Manager) Pulse() wire.Pulse { return m.probe.pulse() }
 
 func (pr *probe) pulse() wire.Pulse {

@@ -27,7 +27,7 @@ type leafWriter struct{ *store.BlobWriter }
 
 func (w leafWriter) WriteLeaf(_ int, data []byte) error { return w.BlobWriter.WriteLeaf(data) }
 
-// archOf reads the machine from the head of a little-endian ELF file (elf(5)).
+// archOf returns the GOARCH in the header of a little-endian ELF file (elf(5)), or "".
 func archOf(head []byte) string {
 	if len(head) < 20 || string(head[:4]) != "\x7fELF" || head[5] != 1 {
 		return ""
@@ -49,7 +49,8 @@ func (is *issuer) spool(to *os.File, from io.Reader) (size int64, err error) {
 			return 0, fmt.Errorf("%w: %v", store.ErrFull, err)
 		}
 		n, err := io.CopyN(to, from, piece)
-		switch size += n; {
+		size += n
+		switch {
 		case size > note.MaxProgram:
 			return 0, invalid("a program has %d MiB at most", note.MaxProgram>>20)
 		case errors.Is(err, io.EOF):
@@ -60,8 +61,8 @@ func (is *issuer) spool(to *os.File, from io.Reader) (size int64, err error) {
 	}
 }
 
-// HandIn checks, packs and seals a program. Nothing travels before an admin has signed it; one
-// that nobody signs is gone at the next start.
+// HandIn checks, compresses and encrypts an uploaded program. It is not sent anywhere until an
+// admin signs it, and if none does, it is deleted at the next start.
 func (is *issuer) HandIn(ctx context.Context, from io.Reader) (wire.Program, error) {
 	in := bufio.NewReader(io.LimitReader(from, note.MaxProgram+1))
 	head, _ := in.Peek(20) // a short one has no architecture
@@ -79,7 +80,7 @@ func (is *issuer) HandIn(ctx context.Context, from io.Reader) (wire.Program, err
 	}
 	size, err := is.spool(file, in)
 	if err != nil {
-		return wire.Program{}, sorted(err)
+		return wire.Program{}, classifyError(err)
 	}
 	version, err := inspect(file, size)
 	if err != nil {
@@ -87,15 +88,15 @@ func (is *issuer) HandIn(ctx context.Context, from io.Reader) (wire.Program, err
 	}
 	w, err := is.env.Blobs.NewWriter()
 	if err != nil {
-		return wire.Program{}, sorted(err)
+		return wire.Program{}, classifyError(err)
 	}
 	sum := sha256.New()
 	seal, err := fileseal.EncryptRootless(io.TeeReader(io.NewSectionReader(file, 0, size), sum), leafWriter{w}, envelope.PadBucket)
 	if err != nil {
-		return wire.Program{}, sorted(errors.Join(err, w.Abort()))
+		return wire.Program{}, classifyError(errors.Join(err, w.Abort()))
 	}
 	if seal.Blob, err = w.Finish(ctx); err != nil {
-		return wire.Program{}, sorted(err)
+		return wire.Program{}, classifyError(err)
 	}
 	p := note.Program{
 		Arch: arch, SHA256: [32]byte(sum.Sum(nil)), Size: int64(seal.Size),
@@ -103,7 +104,8 @@ func (is *issuer) HandIn(ctx context.Context, from io.Reader) (wire.Program, err
 	}
 	is.mu.Lock()
 	defer is.mu.Unlock()
-	if is.drafts = append(is.drafts, draft{p, version}); len(is.drafts) > note.MaxPrograms {
+	is.drafts = append(is.drafts, draft{p, version})
+	if len(is.drafts) > note.MaxPrograms {
 		err, is.drafts = is.env.Blobs.Delete(is.drafts[0].Root), is.drafts[1:]
 	}
 	return programView(p), err
@@ -113,7 +115,7 @@ func programView(p note.Program) wire.Program {
 	return wire.Program{Arch: p.Arch, SHA256: hex.EncodeToString(p.SHA256[:]), Size: p.Size, Packed: int64(p.Length)}
 }
 
-// drafted returns programs that were handed in, by their hashes.
+// drafted returns the uploaded programs with the given hashes.
 func (is *issuer) drafted(hashes []string, version string) (list []note.Program, err error) {
 	if len(hashes) == 0 {
 		return nil, invalid("a package needs a program")
@@ -134,8 +136,8 @@ func (is *issuer) drafted(hashes []string, version string) (list []note.Program,
 	return list, nil
 }
 
-// blobBundle is the bundle that has a program carried. Only this node can make the key
-// that purges it.
+// blobBundle returns the bundle that distributes a program, and its purge key, which only this
+// node can derive.
 func (is *issuer) blobBundle(p note.Program) (bundle.Bundle, bundle.PurgeKey, error) {
 	secret := identity.Derive(is.env.Home.Key().Seed(), identity.LabelFleetPurge, p.Root[:])
 	key := bundle.PurgeKey(secret[:16])
@@ -159,7 +161,7 @@ func (is *issuer) spreadProgram(ctx context.Context, p note.Program) error {
 	return nil
 }
 
-// withdraw frees the mesh of the programs of a package, if they came from here.
+// withdraw purges a package's programs from the mesh, if this node sent them.
 func (is *issuer) withdraw(ctx context.Context, pack note.Order) {
 	for _, p := range pack.Programs {
 		b, key, err := is.blobBundle(p)

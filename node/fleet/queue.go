@@ -8,30 +8,30 @@ import (
 	"outrider/node/fleet/note"
 )
 
-// A queue finds a node's turn from the reports of the others. Nobody conducts, so an
-// update goes on without the admin's node, and in each part of a split network.
+// A queue decides from the other nodes' reports when it is this node's turn to update. There is
+// no coordinator, so a rollout continues without the admin's node, and in each partition.
 type queue struct {
-	word   uint64
-	joined time.Time // when this node had said that it is ready
+	rollout uint64    // the number of the rollout order
+	joined  time.Time // when this node reported that it is ready
 
-	ahead  place // whom it waits for
-	since  time.Time
-	passed map[place]bool // were waited for in vain
+	ahead  place          // the node that this one waits for
+	since  time.Time      // when that wait began
+	passed map[place]bool // those that were waited for in vain, and are skipped
 }
 
-// A place is a node in one state.
+// A place is a node together with its reported state.
 type place struct {
 	node identity.NodeID
 	note.Outcome
 }
 
-// turn reports whether a node that has said it is ready may begin now.
-func (q *queue) turn(now time.Time, self identity.NodeID, word note.Order, others map[identity.NodeID]note.Outcome, watch, within time.Duration) bool {
-	if q.word != word.Number {
-		*q = queue{word: word.Number, joined: now, passed: map[place]bool{}}
+// turn reports whether this node, having reported that it is ready, may begin now.
+func (q *queue) turn(now time.Time, self identity.NodeID, rollout note.Order, others map[identity.NodeID]note.Outcome, watch, within time.Duration) bool {
+	if q.rollout != rollout.Number {
+		*q = queue{rollout: rollout.Number, joined: now, passed: map[place]bool{}}
 	}
 	before := func(a, b identity.NodeID) bool {
-		if aLast, bLast := bytes.Equal(a[:], word.Last), bytes.Equal(b[:], word.Last); aLast != bLast {
+		if aLast, bLast := bytes.Equal(a[:], rollout.Last), bytes.Equal(b[:], rollout.Last); aLast != bLast {
 			return bLast
 		}
 		return a.Compare(b) < 0
@@ -39,10 +39,10 @@ func (q *queue) turn(now time.Time, self identity.NodeID, word note.Order, other
 	var ready, trying place
 	proven := false
 	for id, o := range others {
-		p, ours := place{id, o}, o.Order == word.Number
+		p, ours := place{id, o}, o.Order == rollout.Number
 		switch {
 		case ours && o.State == note.Back:
-			return false // until an admin gives the word again
+			return false // a rollback halts everything until the next rollout order
 		case ours && o.State == note.Done:
 			proven = true
 		case q.passed[p]:
@@ -60,10 +60,10 @@ func (q *queue) turn(now time.Time, self identity.NodeID, word note.Order, other
 		q.ahead, q.since = ahead, now
 	}
 	if ahead.State == "" {
-		return now.Sub(q.joined) >= watch // who got ready at the same moment has been heard by then
+		return now.Sub(q.joined) >= watch // by then, nodes that became ready at the same time have been heard
 	}
-	// That the first to try is never heard of again speaks against the version.
-	firstToTry := ahead == trying && ahead.Order == word.Number && !proven
+	// If the first node to try is never heard again, the version is suspect, so keep waiting.
+	firstToTry := ahead == trying && ahead.Order == rollout.Number && !proven
 	if now.Sub(q.since) > patience && !firstToTry {
 		q.passed[ahead] = true
 	}

@@ -11,19 +11,20 @@ import (
 )
 
 const (
-	// maxLinks is how many config links an admin's node lists, and how many of each admin's a node confirms.
+	// maxLinks is how many config links an admin's node lists, and how many links of each admin
+	// a node confirms.
 	maxLinks = 16
 	// maxReceipts bounds a report, whatever the number of admins.
 	maxReceipts = 128
 	receiptSize = 5 // characters
 )
 
-// receiptOf identifies a command in a list of receipts.
+// receiptOf returns the short id of an order in a report's list of receipts.
 func receiptOf(o note.Order) string {
 	return base64.RawURLEncoding.EncodeToString(o.ID())[:receiptSize]
 }
 
-// hasReceipts reports whether all of some receipts are in a list.
+// hasReceipts reports whether list contains every receipt in some.
 func hasReceipts(list, some string) bool {
 	held := slices.Collect(slices.Chunk([]byte(list), receiptSize))
 	for one := range slices.Chunk([]byte(some), receiptSize) {
@@ -34,7 +35,8 @@ func hasReceipts(list, some string) bool {
 	return true
 }
 
-// Holds reports whether this node has the policy or revocation that a command asks about, or a later one of its admin.
+// Holds reports whether this node has the policy or revocation that an order asks about, or a
+// later one of the same admin.
 func (lg *ledger) Holds(o note.Order) bool {
 	if o.Kind == note.ConfirmRevocation {
 		return lg.env.Roster.RevokedBy(o.Signer.Key) >= o.Sequence
@@ -44,8 +46,8 @@ func (lg *ledger) Holds(o note.Order) bool {
 	})
 }
 
-// forgotten reports whether newer requests for confirmation have displaced this one.
-// Its link would otherwise send it again each time that somebody applies it.
+// forgotten reports whether newer requests for confirmation have displaced o. Without this
+// check, its link would resend it each time that somebody applies the link.
 func (lg *ledger) forgotten(o note.Order) bool {
 	newer := 0
 	for _, other := range lg.orders {
@@ -56,7 +58,8 @@ func (lg *ledger) forgotten(o note.Order) bool {
 	return newer >= maxLinks
 }
 
-// receipts lists the requests for confirmation that this node can answer. It forgets those that are too old.
+// receipts lists the requests for confirmation that this node can answer, and drops those that
+// are too old.
 func (lg *ledger) receipts() (list string) {
 	lg.mu.Lock()
 	defer lg.mu.Unlock()
@@ -69,7 +72,8 @@ func (lg *ledger) receipts() (list string) {
 	slices.SortFunc(asked, func(a, b note.Order) int { return cmp.Or(cmp.Compare(b.Number, a.Number), bytes.Compare(b.Raw, a.Raw)) })
 	byAdmin := map[[32]byte]int{}
 	for _, o := range asked {
-		if byAdmin[o.Signer.Key]++; byAdmin[o.Signer.Key] > maxLinks || lg.env.stale(o) {
+		byAdmin[o.Signer.Key]++
+		if byAdmin[o.Signer.Key] > maxLinks || lg.env.stale(o) {
 			delete(lg.orders, slotFor(o))
 		} else if len(list) < maxReceipts*receiptSize && lg.Holds(o) {
 			list += receiptOf(o)

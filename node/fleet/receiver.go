@@ -25,19 +25,19 @@ type receiver struct {
 	roster <-chan struct{} // the roster's change signal, as watchTags last saw it
 
 	mu    sync.Mutex
-	tags  map[identity.Tag]bool // of notes
+	tags  map[identity.Tag]bool // the note tags that are being watched
 	early []bundle.ID           // reports that wait for their node's certificate
 }
 
-// noticeClone looks at a report that another machine sent. One that is signed with this
-// node's key and was made during this run proves that the data directory was copied.
+// noticeClone examines a report that another machine sent. If it is signed with this node's key
+// and was made during this run, the data directory has been copied.
 func (rc *receiver) noticeClone(raw []byte, age time.Duration) {
 	uptime := time.Since(rc.opened)
 	if age >= uptime || !note.SignedBy(raw, rc.env.self) {
 		return
 	}
 	r, err := note.ReadReport(rc.env.Roster.Root().ID(), raw)
-	if err != nil || r.Clock < rc.env.Clock.Now().Add(-uptime).Unix() { // a carrier that was off understates the age
+	if err != nil || r.Clock < rc.env.Clock.Now().Add(-uptime).Unix() { // a relay that was switched off understates the age
 		return
 	}
 	if !rc.cloned.Swap(true) {
@@ -45,18 +45,20 @@ func (rc *receiver) noticeClone(raw []byte, age time.Duration) {
 	}
 }
 
-// watchTags watches the tags of all generations, and reads again what came too early.
+// watchTags watches the note tags of all generations of the network secret. After a roster
+// change, it retries the reports that arrived before their node's certificate.
 func (rc *receiver) watchTags(ctx context.Context) {
-	var news []identity.Tag
+	var unwatched []identity.Tag
 	rc.mu.Lock()
 	for _, s := range rc.env.Roster.Secrets() {
 		if t := note.Tag(s); !rc.tags[t] {
-			rc.tags[t], news = true, append(news, t)
+			rc.tags[t] = true
+			unwatched = append(unwatched, t)
 		}
 	}
 	rc.mu.Unlock()
-	if len(news) > 0 {
-		rc.env.Agent.WatchQuiet(news, nil)
+	if len(unwatched) > 0 {
+		rc.env.Agent.WatchQuiet(unwatched, nil)
 	}
 	changed := rc.env.Roster.Changed()
 	if changed == rc.roster {
@@ -77,7 +79,7 @@ func (rc *receiver) run(ctx context.Context, events *mesh.Subscription) error {
 	for {
 		e, err := events.Next(ctx)
 		if err != nil || ctx.Err() != nil {
-			return nil // ctx or the agent has ended, which says itself why
+			return nil // ctx has ended, or the agent has, which reports its own error
 		}
 		switch e := e.(type) {
 		case mesh.Arrived:
@@ -95,12 +97,12 @@ func (rc *receiver) run(ctx context.Context, events *mesh.Subscription) error {
 	}
 }
 
-// read takes in the note of a bundle. Any member can send anything under the tag, so
-// what is wrong is no cause for alarm.
+// read passes a bundle's note to the ledger. Any member can send anything under the tag, so an
+// invalid note is only logged for debugging.
 func (rc *receiver) read(ctx context.Context, id bundle.ID) {
 	b, err := rc.env.Agent.Load(ctx, id)
 	if err != nil {
-		return // it has ended meanwhile
+		return // the bundle has been removed meanwhile
 	}
 	raw, err := note.Open(rc.env.Roster.Secrets(), b.Payload)
 	switch {
@@ -110,9 +112,9 @@ func (rc *receiver) read(ctx context.Context, id bundle.ID) {
 		if x.State == mesh.StateHeld && !x.Own {
 			rc.noticeClone(raw, x.Age)
 		}
-		err = rc.ledger.takeReport(raw, rc.env.Clock.Now().Add(-x.Age))
+		err = rc.ledger.addReport(raw, rc.env.Clock.Now().Add(-x.Age))
 	default:
-		err = rc.ledger.takeOrder(raw)
+		err = rc.ledger.addOrder(raw)
 	}
 	if errors.Is(err, errEarly) {
 		rc.mu.Lock()

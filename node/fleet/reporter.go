@@ -17,29 +17,33 @@ import (
 	"outrider/node/fleet/note"
 )
 
-// Every node carries every report. So the more nodes there are, the rarer each speaks,
-// and what one node carries stays the same.
+// Every node carries every report. So the more nodes there are, the less often each reports,
+// and the load on one node stays constant.
 const (
-	// pacePerNode: all nodes together send one unasked report in this time.
+	// pacePerNode is the time in which all nodes together send one unrequested report.
 	pacePerNode = 15 * time.Minute
 	leastPace   = time.Hour
 	heartbeat   = 24 * time.Hour
-	// Answers of more than few nodes are spread over a second for each.
-	few = 32
+	// In a network of more than spreadThreshold nodes, replies are spread over one second for
+	// each further node.
+	spreadThreshold = 32
 )
 
-// pace is the least time between two reports that nobody has asked for.
+// pace returns the least time between two unrequested reports of one node.
 func pace(nodes int) time.Duration { return max(leastPace, time.Duration(nodes)*pacePerNode) }
 
-// spread is the time within which a node answers what all were told.
-func spread(nodes int) time.Duration { return time.Duration(max(0, nodes-few)) * time.Second }
+// spread returns the time within which a node answers an order to all nodes.
+func spread(nodes int) time.Duration {
+	return time.Duration(max(0, nodes-spreadThreshold)) * time.Second
+}
 
-// unaskedDue reports whether a node that was silent for so long speaks by itself.
+// unaskedDue reports whether a node that has sent no report for the time silent should send one
+// unrequested.
 func unaskedDue(nodes int, silent time.Duration, changed func() bool) bool {
 	return silent >= pace(nodes) && (silent >= heartbeat || changed())
 }
 
-// news is what an admin waits to hear.
+// news is the part of a report that an admin waits for. A change of it triggers a report.
 type news struct {
 	AskedAll uint64       `cbor:"1,keyasint"`
 	AskedMe  uint64       `cbor:"2,keyasint"`
@@ -49,47 +53,47 @@ type news struct {
 	Receipts string       `cbor:"6,keyasint,omitempty"`
 }
 
-// said is what the last report had.
-type said struct {
+// lastReport summarises this node's last report. It is stored in saidFile.
+type lastReport struct {
 	News      news   `cbor:"1,keyasint"`
 	Number    uint64 `cbor:"2,keyasint"`
 	At        int64  `cbor:"3,keyasint"`
 	Condition string `cbor:"4,keyasint"`
 }
 
-// A reporter builds this node's reports and decides when to send them. Any goroutine may
-// build one; only the updater's sends.
+// A reporter builds this node's reports and decides when to send them. Any goroutine may build
+// one, but only the updater's goroutine sends.
 type reporter struct {
 	env    *env
 	ledger *ledger
 	found  findings
 
-	said    said
-	due     time.Time // of a reply that is delayed to spread the load
-	weighed time.Time // when an unrequested report was last considered
-	spoke   time.Time // when a report was last sent in this run
+	lastReport   lastReport
+	due          time.Time // of a reply that is delayed to spread the load
+	consideredAt time.Time // when an unrequested report was last considered
+	sentAt       time.Time // when a report was last sent in this run
 }
 
 func openReporter(e *env, lg *ledger) *reporter {
 	rp := &reporter{env: e, ledger: lg}
 	for _, raw := range e.readFile(saidFile) {
-		_ = identity.UnmarshalOpen(raw, &rp.said) // without it the node repeats a report
+		_ = identity.UnmarshalOpen(raw, &rp.lastReport) // without it the node repeats a report
 	}
 	return rp
 }
 
-func (rp *reporter) lastNews() news { return rp.said.News }
+func (rp *reporter) lastNews() news { return rp.lastReport.News }
 
-// sendIfDue reports if it is time, and tells whether something is left to say.
+// sendIfDue sends a report if one is due. It returns true if one is pending but delayed.
 func (rp *reporter) sendIfDue(ctx context.Context, now news, s boot.State) (left bool) {
-	was := rp.said.News
-	if now.AskedAll == 0 { // that a question has ended is no news
+	was := rp.lastReport.News
+	if now.AskedAll == 0 { // the expiry of a request is not worth a report
 		now.AskedAll = was.AskedAll
 	}
 	if now.AskedMe == 0 {
 		now.AskedMe = was.AskedMe
 	}
-	if hasReceipts(was.Receipts, now.Receipts) { // nor that a receipt is no longer wanted
+	if hasReceipts(was.Receipts, now.Receipts) { // nor is a receipt that is no longer wanted
 		was.Receipts = now.Receipts
 	}
 	if now == was && !rp.unasked(ctx, s) {
@@ -98,9 +102,9 @@ func (rp *reporter) sendIfDue(ctx context.Context, now news, s boot.State) (left
 	if now != was && rp.due.IsZero() {
 		rp.due = time.Now().Add(rand.N(spread(len(rp.env.Roster.Nodes())) + 1))
 	}
-	alone := now.AskedMe != was.AskedMe || now.Name != was.Name || now.Settings != was.Settings ||
-		now.Update != was.Update && now.Update.Order == s.Update.Order // others wait for its turn to end
-	if !alone && time.Now().Before(rp.due) {
+	urgent := now.AskedMe != was.AskedMe || now.Name != was.Name || now.Settings != was.Settings ||
+		now.Update != was.Update && now.Update.Order == s.Update.Order // other nodes wait for this one's turn to end
+	if !urgent && time.Now().Before(rp.due) {
 		return true
 	}
 	age := findingsAge
@@ -112,7 +116,7 @@ func (rp *reporter) sendIfDue(ctx context.Context, now news, s boot.State) (left
 		r.Usage = rp.env.Usage()
 	}
 	if now.AskedMe == was.AskedMe {
-		withoutWords(r.Findings)
+		stripTexts(r.Findings)
 	} else {
 		r.Card = rp.encryptedCard(ctx)
 	}
@@ -123,20 +127,23 @@ func (rp *reporter) sendIfDue(ctx context.Context, now news, s boot.State) (left
 	return false
 }
 
-// unasked reports whether a question stands, and the node has cause to answer it again.
+// unasked reports whether a request to all nodes is in force, and this node has reason to
+// report again.
 func (rp *reporter) unasked(ctx context.Context, s boot.State) bool {
-	if !rp.ledger.reportsWanted() || !rp.weighed.IsZero() && time.Since(rp.weighed) < leastPace/4 {
+	if !rp.ledger.reportsWanted() || !rp.consideredAt.IsZero() && time.Since(rp.consideredAt) < leastPace/4 {
 		return false
 	}
-	rp.weighed = time.Now()
-	silent := rp.env.Clock.Now().Sub(time.Unix(rp.said.At, 0)).Abs()
-	if !rp.spoke.IsZero() {
-		silent = time.Since(rp.spoke) // whatever the clock has done
+	rp.consideredAt = time.Now()
+	silent := rp.env.Clock.Now().Sub(time.Unix(rp.lastReport.At, 0)).Abs()
+	if !rp.sentAt.IsZero() {
+		silent = time.Since(rp.sentAt) // monotonic, so unaffected by changes of the clock
 	}
-	return unaskedDue(len(rp.env.Roster.Nodes()), silent, func() bool { return condition(rp.build(ctx, rp.said.News, s, findingsAge)) != rp.said.Condition })
+	return unaskedDue(len(rp.env.Roster.Nodes()), silent, func() bool {
+		return condition(rp.build(ctx, rp.lastReport.News, s, findingsAge)) != rp.lastReport.Condition
+	})
 }
 
-// condition is what is worth a report when it changes.
+// condition summarises the parts of a report whose change is worth a new one.
 func condition(r note.Report) string {
 	var found []string
 	for _, f := range r.Findings {
@@ -145,18 +152,19 @@ func condition(r note.Report) string {
 	return fmt.Sprint(r.Version, r.ClockSource, r.Power, r.Battery != nil && *r.Battery <= 20, found)
 }
 
-func withoutWords(findings []note.Finding) {
+// stripTexts removes the sentences of findings, and leaves their ids.
+func stripTexts(findings []note.Finding) {
 	for i := range findings {
 		findings[i].Sentence, findings[i].Cure = "", ""
 	}
 }
 
 const (
-	maxFindings = 16          // of a report
-	findingsAge = time.Minute // unless an admin asks
+	maxFindings = 16          // in one report
+	findingsAge = time.Minute // how long findings are cached, unless an admin asks
 )
 
-// build looks at the node. Its findings may be as old as age.
+// build makes a report of this node. Its findings may be as old as age.
 func (rp *reporter) build(ctx context.Context, now news, s boot.State, age time.Duration) note.Report {
 	h := rp.env.Health(ctx)
 	r := note.Report{
@@ -175,7 +183,7 @@ func (rp *reporter) build(ctx context.Context, now news, s boot.State, age time.
 	return r
 }
 
-// findings are doctor's last ones: its look takes a machine some time.
+// findings caches the doctor's last results, because its checks are slow.
 type findings struct {
 	mu   sync.Mutex
 	list []note.Finding
@@ -190,7 +198,7 @@ func (f *findings) get(ctx context.Context, examine func(context.Context) []note
 		return slices.Clone(f.list)
 	}
 	all := examine(ctx)
-	if ctx.Err() != nil { // it has found a node that does not answer
+	if ctx.Err() != nil { // the checks ran against a node that is stopping
 		return slices.Clone(f.list)
 	}
 	f.list, f.at = nil, time.Now()
@@ -205,15 +213,16 @@ func (f *findings) get(ctx context.Context, examine func(context.Context) []note
 	return slices.Clone(f.list)
 }
 
-// send sends a report, with as many words of its findings as fit.
+// send signs and sends a report. If it is too large, it drops the texts of findings from the
+// last one on, and finally the settings and usage.
 func (rp *reporter) send(ctx context.Context, r note.Report, now news) error {
-	r.Number = max(rp.said.Number+1, rp.ledger.ownReportNumber()+1, uint64(max(0, r.Clock)))
+	r.Number = max(rp.lastReport.Number+1, rp.ledger.ownReportNumber()+1, uint64(max(0, r.Clock)))
 	raw, err := r.Sign(rp.env.Roster.Root().ID(), rp.env.Home.Key())
 	for worded := len(r.Findings) - 1; errors.Is(err, note.ErrMalformed) && worded >= -1; worded-- {
 		if worded < 0 {
 			r.Pushed, r.Usage = nil, nil
 		} else {
-			withoutWords(r.Findings[worded:])
+			stripTexts(r.Findings[worded:])
 		}
 		raw, err = r.Sign(rp.env.Roster.Root().ID(), rp.env.Home.Key())
 	}
@@ -223,10 +232,12 @@ func (rp *reporter) send(ctx context.Context, r note.Report, now news) error {
 	if err != nil {
 		return err
 	}
-	rp.said, rp.spoke, rp.due = said{News: now, Number: r.Number, At: r.Clock, Condition: condition(r)}, time.Now(), time.Time{}
-	kept, err := identity.Marshal(rp.said)
+	rp.lastReport = lastReport{News: now, Number: r.Number, At: r.Clock, Condition: condition(r)}
+	rp.sentAt = time.Now()
+	rp.due = time.Time{}
+	kept, err := identity.Marshal(rp.lastReport)
 	if err != nil {
 		return err
 	}
-	return errors.Join(rp.ledger.takeReport(raw, rp.env.Clock.Now()), rp.env.writeFile(saidFile, kept))
+	return errors.Join(rp.ledger.addReport(raw, rp.env.Clock.Now()), rp.env.writeFile(saidFile, kept))
 }

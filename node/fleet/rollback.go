@@ -11,7 +11,7 @@ import (
 	"outrider/node/internal/space"
 )
 
-// Undo stops the rollout, and has nodes that run a version return to their previous one.
+// Undo stops the rollout, and orders nodes that run a version to return to their previous one.
 func (is *issuer) Undo(ctx context.Context, q wire.NodesCall) error {
 	return is.issue(ctx, q, note.Word, func(o *note.Order) (err error) {
 		if o.Nodes, err = is.ledger.findAll(q.Nodes); err != nil {
@@ -25,8 +25,8 @@ func (is *issuer) Undo(ctx context.Context, q wire.NodesCall) error {
 	})
 }
 
-// rollBack follows a command to leave the running version. Nodes do not take turns:
-// the previous version has already passed a trial.
+// rollBack returns the trial for an order to leave the running version. Nodes do not take
+// turns, because the previous version has already passed a trial.
 func (u *updater) rollBack(ctx context.Context, undo note.Order, s boot.State) *boot.Trial {
 	to := boot.Setup{Settings: s.Proven.Settings}
 	if pack, err := note.ReadOrder(u.env.Roster.Root(), s.Previous.Package); err == nil && !u.env.removed(pack) {
@@ -37,8 +37,8 @@ func (u *updater) rollBack(ctx context.Context, undo note.Order, s boot.State) *
 	return t
 }
 
-// undoProgress is how far a node is with a rollback, or nil if that does not concern it.
-// The node reports the outcome of the previous version's trial.
+// undoProgress returns a node's progress with a rollback, or nil if the rollback does not
+// concern it. The node reports the outcome of the previous version's trial.
 func undoProgress(r note.Report, undo note.Order) *wire.Progress {
 	switch o := r.Update; {
 	case !undo.Means(r.Node):
@@ -54,8 +54,8 @@ func undoProgress(r note.Report, undo note.Order) *wire.Progress {
 	return nil
 }
 
-// releaseFloor gives up a remotely raised store.free_floor_mb once the disk has filled
-// to it: the node could not store the command that lowers it.
+// releaseFloor gives up a remotely raised store.free_floor_mb once the disk has filled to that
+// floor. Otherwise the node could not store the order that lowers it.
 func (u *updater) releaseFloor(s boot.State) *boot.Trial {
 	setup := s.Proven
 	setup.Settings = slices.DeleteFunc(slices.Clone(setup.Settings), func(p config.Pushed) bool { return p.Key == "store.free_floor_mb" })

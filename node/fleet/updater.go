@@ -17,37 +17,39 @@ import (
 
 const (
 	defaultWatch = 2 * time.Minute
-	// farewell is for the report of a trial to leave before the node does.
-	farewell = 500 * time.Millisecond
-	// stickPatience is how long a trial waits for a USB sync: a command that hangs must not
+	// reportFlushDelay gives the report of a trial time to leave before the node restarts.
+	reportFlushDelay = 500 * time.Millisecond
+	// maxUSBWait is how long a trial waits for a USB sync. A sync command that hangs must not
 	// keep a node from its orders.
-	stickPatience = 15 * time.Minute
+	maxUSBWait = 15 * time.Minute
 )
 
-// byClass has how long a node may look for a neighbour after a change, and how lately
-// it must have had one for an update to need one: a machine that drives off must not halt
-// all others. Settings are likelier to cut it off, and need one after a day still.
+// byClass has two times for each link class. within is how long a node may take to find a
+// neighbour after a change. lately is how recently the node must have had a neighbour for an
+// update's trial to require one, so that a vehicle that drives off does not halt the rollout.
+// Settings are likelier to cut a node off, so their trial requires a neighbour if there was one
+// in the last day.
 var byClass = map[cla.Class]struct{ within, lately time.Duration }{
 	cla.LAN:   {5 * time.Minute, 15 * time.Second},
 	cla.WiFi:  {15 * time.Minute, time.Minute},
 	cla.Radio: {45 * time.Minute, 20 * time.Minute},
 }
 
-// An updater applies settings, updates and rollbacks to this node. One goroutine steps it.
+// An updater applies settings, updates and rollbacks to this node. Only one goroutine calls step.
 type updater struct {
 	env      *env
 	ledger   *ledger
 	reporter *reporter
 	probe    *probe
-	imported func() uint64 // see issuer
+	imported func() uint64 // see issuer.imported
 
-	stock    stock
+	download download
 	queue    queue
-	held     time.Time // since when a trial waits for a USB sync
+	held     time.Time // when a trial began to wait for a USB sync
 	repeated time.Time // when the requirement of two signatures was last sent again
 
 	mu    sync.Mutex
-	shown note.Outcome // of the update, as of the last step
+	shown note.Outcome // the update's progress as of the last step
 }
 
 // step does what is due, and returns how soon to step again.
@@ -56,14 +58,14 @@ func (u *updater) step(ctx context.Context) time.Duration {
 	if !some && !u.probe.isWanted() {
 		return idleStep
 	}
-	// First of all: what is carried out must outrank its forerunners after a restart.
+	// Save first: an order that is carried out must still outrank its predecessors after a restart.
 	if err := u.ledger.saveOrders(); err != nil {
 		u.env.Log.Warn("admin commands are delayed: cannot save them", "err", err)
 		sleep(ctx, idleStep)
 		return busyStep
 	}
 	u.ledger.saveReports(10 * time.Minute)
-	s, err := boot.Load(u.env.Home.Place()) // the supervisor has said what is wrong with it
+	s, err := boot.Load(u.env.Home.Place()) // the supervisor has already logged any error
 	if err == nil && s.Trial == nil {
 		u.removeUnusedCredentials(s.Proven.Settings)
 	}
@@ -72,7 +74,8 @@ func (u *updater) step(ctx context.Context) time.Duration {
 	update := s.Update
 	var trial *boot.Trial
 	if s.Trial == nil && u.env.Restart != nil {
-		if trial = u.pushed(ctx, o.settings, &s); trial == nil {
+		trial = u.settingsTrial(ctx, o.settings, &s)
+		if trial == nil {
 			trial = u.releaseFloor(s)
 		}
 		if trial == nil {
@@ -91,7 +94,8 @@ func (u *updater) step(ctx context.Context) time.Duration {
 			sleep(ctx, idleStep)
 			return busyStep
 		}
-		if update = u.reporter.lastNews().Update; trial.Update {
+		update = u.reporter.lastNews().Update
+		if trial.Update {
 			update = s.Update
 		}
 	}
@@ -106,15 +110,15 @@ func (u *updater) step(ctx context.Context) time.Duration {
 	if left := u.reporter.sendIfDue(ctx, now, s); left || s.Trial != nil {
 		return busyStep
 	}
-	if update.State == note.Ready { // reports wake it; this is for the times of the queue
-		watch, _ := times(o.word, u.env.Settings.LinkClass())
+	if update.State == note.Ready { // reports trigger a step; this one is for the queue's timeouts
+		watch, _ := trialTimes(o.rollout, u.env.Settings.LinkClass())
 		return min(watch/10, idleStep)
 	}
 	return idleStep
 }
 
-// waitsForDrive reports whether a trial that is due is put off. The new start would cut
-// the contact, and the drive would leave without the mail that it came for.
+// waitsForDrive reports whether a trial that is due must wait for a USB sync. The restart would
+// interrupt the sync, and the drive would leave without its messages.
 func (u *updater) waitsForDrive(due bool) bool {
 	if !due || !u.env.Stick() {
 		u.held = time.Time{}
@@ -124,32 +128,33 @@ func (u *updater) waitsForDrive(due bool) bool {
 		u.held = time.Now()
 		u.env.Log.Info("the trial period is delayed until the USB sync ends")
 	}
-	return time.Since(u.held) < stickPatience
+	return time.Since(u.held) < maxUSBWait
 }
 
-// restart says that a trial begins, and ends the node.
+// restart reports that a trial begins, and stops the node.
 func (u *updater) restart(ctx context.Context, now news, s boot.State) {
 	u.env.Log.Info("restarting the node for a trial period", "update", s.Trial.Update)
-	now.AskedMe = u.reporter.lastNews().AskedMe // answered after the start, with words
+	now.AskedMe = u.reporter.lastNews().AskedMe // answer that request after the restart, with the findings' texts
 	r := u.reporter.build(ctx, now, s, findingsAge)
-	withoutWords(r.Findings)
+	stripTexts(r.Findings)
 	if u.reporter.send(ctx, r, now) == nil {
-		sleep(ctx, farewell)
+		sleep(ctx, reportFlushDelay)
 	}
 	u.env.Restart()
 	<-ctx.Done()
 }
 
-// times are how long a trial by an order must answer, and may look for a neighbour.
-func times(o note.Order, class cla.Class) (watch, within time.Duration) {
+// trialTimes returns how long the node must keep answering in o's trial, and how long it may
+// take to find a neighbour.
+func trialTimes(o note.Order, class cla.Class) (watch, within time.Duration) {
 	return cmp.Or(time.Duration(o.WatchS)*time.Second, defaultWatch), cmp.Or(time.Duration(o.WithinS)*time.Second, byClass[class].within)
 }
 
 func (u *updater) trial(ctx context.Context, o note.Order, setup boot.Setup) *boot.Trial {
 	t := &boot.Trial{Setup: setup, Order: o.Number, Update: o.Kind == note.Word}
-	t.Watch, t.Within = times(o, u.env.Settings.LinkClass())
+	t.Watch, t.Within = trialTimes(o, u.env.Settings.LinkClass())
 	lately := 24 * time.Hour
-	if t.Update || o.Number == u.imported() { // links are brought to nodes that are cut off already
+	if t.Update || o.Number == u.imported() { // config links are brought to nodes that are already cut off
 		lately = byClass[u.env.Settings.LinkClass()].lately
 	}
 	for id, at := range u.env.Heard(ctx) {
@@ -158,8 +163,9 @@ func (u *updater) trial(ctx context.Context, o note.Order, setup boot.Setup) *bo
 	return t
 }
 
-// pushed returns the trial for settings that were not tried yet, or refuses them.
-func (u *updater) pushed(ctx context.Context, o note.Order, s *boot.State) *boot.Trial {
+// settingsTrial returns the trial for remote settings that have not been tried yet. If they are
+// invalid, it records a refusal in s and returns nil.
+func (u *updater) settingsTrial(ctx context.Context, o note.Order, s *boot.State) *boot.Trial {
 	if o.Number == 0 || o.Number == s.Settings.Order {
 		return nil
 	}
@@ -187,7 +193,7 @@ func (u *updater) pushed(ctx context.Context, o note.Order, s *boot.State) *boot
 	return nil
 }
 
-// merge changes the settings that stand above a file.
+// merge applies set to the remote settings before, which override file, and validates the result.
 func merge(file config.Config, before []config.Pushed, set map[string]string) (after []config.Pushed, err error) {
 	_, after = file.With(before)
 	after = slices.DeleteFunc(after, func(p config.Pushed) bool { _, changes := set[p.Key]; return changes })
@@ -204,12 +210,12 @@ func merge(file config.Config, before []config.Pushed, set map[string]string) (a
 	return after, file.Validate()
 }
 
-// update says how far this node is with the newest package, and returns its trial
-// when it is this node's turn.
+// update returns this node's progress with the newest package, and the trial if it is this
+// node's turn.
 func (u *updater) update(ctx context.Context, o orders, s boot.State) (note.Outcome, *boot.Trial) {
 	newer := note.Newer(o.pack.Version, u.env.Version)
 	here, why := u.fetch(o.pack, newer, s)
-	at := note.Outcome{Order: cmp.Or(o.word.Number, o.pack.Number)}
+	at := note.Outcome{Order: cmp.Or(o.rollout.Number, o.pack.Number)}
 	undo := o.undo.Number != 0 && o.undo.Version == u.env.Version && o.undo.Number != s.Update.Order
 	switch {
 	case undo && s.Proven.Package != nil:
@@ -218,7 +224,7 @@ func (u *updater) update(ctx context.Context, o orders, s boot.State) (note.Outc
 		return note.Outcome{Order: o.undo.Number, State: note.Refused, Why: note.Installed}, nil
 	case o.undo.Number > o.pack.Number && o.undo.Number == s.Update.Order:
 		return s.Update, nil
-	case o.pack.Number == 0, at.Order == s.Update.Order, o.word.Number == 0 && s.Update.Order > o.pack.Number && s.Update.State == note.Back:
+	case o.pack.Number == 0, at.Order == s.Update.Order, o.rollout.Number == 0 && s.Update.Order > o.pack.Number && s.Update.State == note.Back:
 		return s.Update, nil
 	case o.pack.Version == u.env.Version:
 		at.State = note.Done
@@ -227,25 +233,25 @@ func (u *updater) update(ctx context.Context, o orders, s boot.State) (note.Outc
 	case why != "":
 		at.State, at.Why = note.Refused, why
 	case !here:
-		return u.reporter.lastNews().Update, nil // nothing new to say
-	case o.word.Number == 0:
+		return u.reporter.lastNews().Update, nil // nothing new to report
+	case o.rollout.Number == 0:
 		at.State = note.Waiting
 	default:
 		at.State = note.Ready
-		if u.reporter.lastNews().Update == at && u.myTurn(o.word) {
-			return at, u.trial(ctx, o.word, boot.Setup{Package: o.pack.Raw, Root: u.env.Roster.Root().Raw(), Settings: s.Proven.Settings})
+		if u.reporter.lastNews().Update == at && u.myTurn(o.rollout) {
+			return at, u.trial(ctx, o.rollout, boot.Setup{Package: o.pack.Raw, Root: u.env.Roster.Root().Raw(), Settings: s.Proven.Settings})
 		}
 	}
 	return at, nil
 }
 
-func (u *updater) myTurn(word note.Order) bool {
+func (u *updater) myTurn(rollout note.Order) bool {
 	others := u.ledger.updateOutcomes()
-	watch, within := times(word, u.env.Settings.LinkClass())
-	return u.queue.turn(time.Now(), u.env.self, word, others, watch, within)
+	watch, within := trialTimes(rollout, u.env.Settings.LinkClass())
+	return u.queue.turn(time.Now(), u.env.self, rollout, others, watch, within)
 }
 
-// outcome is how far this node is with the update. Any goroutine may call it.
+// outcome returns this node's progress with the update. Any goroutine may call it.
 func (u *updater) outcome() note.Outcome {
 	u.mu.Lock()
 	defer u.mu.Unlock()

@@ -12,15 +12,15 @@ import (
 )
 
 const (
-	// look is the pause between two questions to a child.
-	look = 250 * time.Millisecond
-	// lastWords is how long a child may take to end, less than the unit allows.
-	lastWords = 45 * time.Second
+	// pollInterval is the pause between two health checks of a child.
+	pollInterval = 250 * time.Millisecond
+	// stopTimeout is how long a child may take to exit. It is less than the systemd unit allows.
+	stopTimeout = 45 * time.Second
 )
 
-// How long a node on trial may be silent: before its first answer, and after it. The
-// order's own time counts within these bounds. The longest are less than the unit gives
-// a start, and more than a write to worn flash takes.
+// How long a node on trial may be silent before its first answer, and after it. The order's own
+// time is clamped to these bounds. The upper bounds are less than the systemd unit allows for a
+// start, and more than a write to worn flash takes.
 var (
 	firstAnswer = bounds{time.Minute, 8 * time.Minute}
 	nextAnswer  = bounds{10 * time.Second, 90 * time.Second}
@@ -39,21 +39,24 @@ func (b bounds) of(t *Trial) time.Duration {
 type child struct {
 	cmd   *exec.Cmd
 	ended chan struct{}
-	err   error // once it has ended
+	err   error // valid once ended is closed
 	hangs bool
 }
 
 func (g *Guard) start(path, as string) (*child, error) {
 	c := &child{cmd: exec.Command(path, g.Args...), ended: make(chan struct{})}
-	c.cmd.Env, c.cmd.Stdout, c.cmd.Stderr = append(g.Env[:len(g.Env):len(g.Env)], Guarded+"="+as), g.Out, g.Err
+	c.cmd.Env = append(g.Env[:len(g.Env):len(g.Env)], Guarded+"="+as)
+	c.cmd.Stdout = g.Out
+	c.cmd.Stderr = g.Err
 	c.cmd.SysProcAttr, c.cmd.WaitDelay = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}, time.Second
 	started := make(chan error)
 	go func() {
 		defer close(c.ended)
-		runtime.LockOSThread() // the signal comes when the thread ends that made the child
+		runtime.LockOSThread() // Pdeathsig fires when the thread that started the child exits
 		defer runtime.UnlockOSThread()
 		err := c.cmd.Start()
-		if started <- err; err == nil {
+		started <- err
+		if err == nil {
 			c.err = c.cmd.Wait()
 		}
 	}()
@@ -63,9 +66,9 @@ func (g *Guard) start(path, as string) (*child, error) {
 	return c, nil
 }
 
-// stop ends a child, in good order if it can.
+// stop terminates a child, and kills it if it does not exit in time.
 func (c *child) stop() {
-	patience := lastWords
+	patience := stopTimeout
 	if c.hangs {
 		patience = time.Second
 	}
@@ -78,7 +81,7 @@ func (c *child) stop() {
 	}
 }
 
-// wait returns when the child has ended, which it is made to when ctx ends.
+// wait returns when the child has exited. It stops the child when ctx ends.
 func (c *child) wait(ctx context.Context) error {
 	select {
 	case <-c.ended:
@@ -89,21 +92,22 @@ func (c *child) wait(ctx context.Context) error {
 		return nil
 	}
 	if status, ok := c.cmd.ProcessState.Sys().(syscall.WaitStatus); ok && ctx.Err() != nil && status.Signal() == syscall.SIGTERM {
-		return nil // before it could listen for that
+		return nil // the signal came before the child could handle it
 	}
 	return fmt.Errorf("the node has ended: %w", c.err)
 }
 
-// watch asks a child until it has passed its trial, or says why it has not. Without
-// a trial it waits for the first answer.
+// watch polls a child until it has passed its trial, or returns why it failed. Without a trial,
+// it waits for the first answer.
 func (g *Guard) watch(ctx context.Context, c *child, version string, t *Trial) (why string) {
 	begun := time.Now()
-	var first, last time.Time // answers
+	var first, last time.Time // times of the first and the latest answer
 	contact := false
 	for ctx.Err() == nil {
 		sign, err := g.ask(ctx, t)
 		if err == nil {
-			if last = time.Now(); first.IsZero() {
+			last = time.Now()
+			if first.IsZero() {
 				first = last
 				g.Log.Info("the node answers", "version", sign.Version)
 				g.Up()
@@ -142,7 +146,7 @@ func (g *Guard) watch(ctx context.Context, c *child, version string, t *Trial) (
 		select {
 		case <-ctx.Done():
 		case <-c.ended:
-		case <-time.After(look):
+		case <-time.After(pollInterval):
 		}
 	}
 	return ""

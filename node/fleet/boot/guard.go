@@ -15,88 +15,88 @@ import (
 	"outrider/store/keep"
 )
 
-// Guarded is set in the environment of a node that a guard has started, to one of
-// the two words.
+// Guarded is the environment variable that a Guard sets for its child, to OnTrial or Proven.
 const (
 	Guarded = "OUTRIDER_GUARDED"
 	OnTrial = "trial"
 	Proven  = "proven"
 )
 
-// maxStarts is how often a trial is begun, or a proven setup may fail in a row. A program
-// that takes the whole box down looks like a power cut.
+// maxStarts is how often a trial is begun, and how often in a row a proven setup may fail. A
+// limit is needed because a program that crashes the whole machine looks like a power cut.
 const maxStarts = 3
 
 // ErrBusy means that another process runs the node.
 var ErrBusy = errors.New("another process runs this node")
 
-// A Sign is the answer of a node.
+// A Sign is a node's answer to the supervisor's health check.
 type Sign struct {
 	Version   string
-	Contact   bool // with a neighbour or the core; on trial, one has acknowledged the test message
+	Contact   bool // with a neighbour or the core; on trial, one of them has acknowledged the test message
 	NotStored bool // on trial, the test message is not in the store
 }
 
-// A Guard runs a node with what its folder says.
+// A Guard is the supervisor. It runs a node with the program and settings that the State in its
+// data directory names.
 type Guard struct {
 	Dir     string
 	Version string // of the installed program
-	Program string // its path
+	Program string // the installed program's path
 	Args    []string
-	Env     []string // of a child
+	Env     []string // the environment for a child
 	Out     io.Writer
 	Err     io.Writer
 	Log     *slog.Logger
 
-	// Here runs the installed node in this process. It returns nil when the node has
-	// ended for a trial.
+	// Here runs the installed program's node in this process. It returns nil when the node has
+	// stopped for a trial.
 	Here func(context.Context) error
-	// Ask asks the node through its socket, and Up is told of a child's first answer.
+	// Ask queries the node through its socket. Up is called at a child's first answer.
 	Ask func(context.Context) (Sign, error)
 	Up  func()
-	// Become drops the rights that the owner of the folder has not: the owner can write
-	// what is started from there.
+	// Become drops all privileges that the data directory's owner lacks, because that owner can
+	// write the programs that are started from there.
 	Become func() error
-	// Busy reports whether a process has the folder.
+	// Busy reports whether another process uses the data directory.
 	Busy func() bool
-	// Network is the node's, if this version can read that.
+	// Network returns the node's network, if this version can read it.
 	Network func() (identity.NetworkID, bool)
 
 	trying atomic.Bool
 	lock   *os.File
 }
 
-// Trying reports whether a trial is on. The guard then judges a silent node itself.
+// Trying reports whether a trial is in progress. The Guard then deals with a silent node itself.
 func (g *Guard) Trying() bool { return g.trying.Load() }
 
 // Run runs the node until ctx ends or it fails outside a trial.
 func (g *Guard) Run(ctx context.Context) error {
-	defer func() { _ = g.lock.Close() }() // also if there is none
+	defer func() { _ = g.lock.Close() }() // harmless if lock is nil
 	for first := true; ctx.Err() == nil; first = false {
 		s, err := Load(g.Dir)
 		if err != nil {
 			g.Log.Error("updates and remote settings are lost: starting the installed program with outrider.toml", "err", err)
 		}
 		if s.Trial == nil && !first {
-			return nil // the node has ended by itself
+			return nil // the node has stopped, and not for a trial
 		}
-		if err := g.life(ctx, s); err != nil {
+		if err := g.runOnce(ctx, s); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// life starts the node, and again with the proven setup if a trial fails.
-func (g *Guard) life(ctx context.Context, s State) error {
+// runOnce starts the node. If a trial fails, it starts the node again with the proven setup.
+func (g *Guard) runOnce(ctx context.Context, s State) error {
 	if s.Trial == nil && s.Proven.Package == nil && len(s.Proven.Settings) == 0 {
 		return g.Here(ctx)
 	}
-	if err := g.take(); err != nil {
+	if err := g.lockDir(); err != nil {
 		return err
 	}
 	if s.Trial != nil {
-		if over, err := g.try(ctx, &s); over || ctx.Err() != nil {
+		if over, err := g.runTrial(ctx, &s); over || ctx.Err() != nil {
 			return err
 		}
 	}
@@ -105,14 +105,17 @@ func (g *Guard) life(ctx context.Context, s State) error {
 			return err
 		}
 	}
-	return g.counted(ctx, func(ctx context.Context) error { return g.runProven(ctx, s) })
+	return g.runCounted(ctx, func(ctx context.Context) error { return g.runProven(ctx, s) })
 }
 
 func (g *Guard) runProven(ctx context.Context, s State) error {
 	path, version, why := g.choose(s.Proven)
 	if why != "" {
 		g.Log.Warn("the installed program runs in place of the update", "why", why, "version", g.Version)
-		s.Proven.Package, s.Proven.Root, s.Previous.Package, s.Previous.Root = nil, nil, nil, nil
+		s.Proven.Package = nil
+		s.Proven.Root = nil
+		s.Previous.Package = nil
+		s.Previous.Root = nil
 		if why == note.Damaged {
 			s.Update.State, s.Update.Why = note.Back, why
 		}
@@ -133,14 +136,17 @@ func (g *Guard) runProven(ctx context.Context, s State) error {
 	return c.wait(ctx)
 }
 
-// try carries a trial out. Unless it fails, the node then runs to its end.
-func (g *Guard) try(ctx context.Context, s *State) (over bool, err error) {
+// runTrial carries out a trial. Unless the trial fails, the node then runs until it exits, and
+// over is true.
+func (g *Guard) runTrial(ctx context.Context, s *State) (over bool, err error) {
 	g.trying.Store(true)
 	defer g.trying.Store(false)
 	t := s.Trial
 	path, version, why := g.choose(t.Setup)
-	if why != "" && (!t.Update || t.Rollback) { // these work with the installed program as well
-		t.Package, t.Root, why = nil, nil, ""
+	if why != "" && (!t.Update || t.Rollback) { // settings and rollbacks also work with the installed program
+		t.Package = nil
+		t.Root = nil
+		why = ""
 	}
 	if why == "" && t.Starts >= maxStarts {
 		why = note.Interrupted
@@ -159,7 +165,7 @@ func (g *Guard) try(ctx context.Context, s *State) (over bool, err error) {
 	if c != nil {
 		g.Log.Info("trial begins", "version", version, "update", t.Update)
 		why = g.watch(ctx, c, version, t)
-		if ctx.Err() != nil { // who stops the node in good order says nothing against the trial
+		if ctx.Err() != nil { // a clean stop does not count against the trial
 			t.Starts--
 			g.save(*s)
 			return true, c.wait(ctx)
@@ -184,15 +190,16 @@ func (g *Guard) try(ctx context.Context, s *State) (over bool, err error) {
 	return true, c.wait(ctx)
 }
 
-// save does not keep a node from running: what is not saved is tried again at the
-// next start.
+// save stores s, and only logs a failure, which must not keep the node from running. An unsaved
+// step is repeated at the next start.
 func (g *Guard) save(s State) {
 	if err := s.Save(g.Dir); err != nil {
 		g.Log.Error("cannot save the boot state", "err", err)
 	}
 }
 
-// choose returns the program of a setup, or the installed one and why.
+// choose returns a setup's program. If that cannot be used, it returns the installed program
+// and the reason.
 func (g *Guard) choose(s Setup) (path, version, why string) {
 	if s.Package == nil {
 		return g.Program, g.Version, ""
@@ -202,17 +209,18 @@ func (g *Guard) choose(s Setup) (path, version, why string) {
 		return g.Program, g.Version, note.NotNewer
 	}
 	if err == nil {
-		err = errors.Join(g.ours(s.Root), Check(g.Dir, p))
+		err = errors.Join(g.checkNetwork(s.Root), Check(g.Dir, p))
 	}
 	if err != nil {
 		g.Log.Error("an update is not started", "err", err)
 		return g.Program, g.Version, note.Damaged
 	}
-	_ = os.Chmod(Path(g.Dir, p), 0o700) // a copy of the folder may have lost the mode; the start tells if it matters
+	_ = os.Chmod(Path(g.Dir, p), 0o700) // a copy may have lost the mode; if this fails and matters, the start fails
 	return Path(g.Dir, p), version, ""
 }
 
-func (g *Guard) ours(record []byte) error {
+// checkNetwork checks that a root record is that of the node's network.
+func (g *Guard) checkNetwork(record []byte) error {
 	root, err := identity.ParseRoot(record)
 	if err != nil {
 		return err
@@ -223,9 +231,9 @@ func (g *Guard) ours(record []byte) error {
 	return nil
 }
 
-// take keeps other guards out. A node that cannot start because another one runs
-// would be held against its trial.
-func (g *Guard) take() error {
+// lockDir keeps other supervisors out, and returns ErrBusy if the node is already running.
+// Otherwise a start that failed for that reason would count against the trial.
+func (g *Guard) lockDir() error {
 	if g.lock == nil {
 		if err := g.Become(); err != nil {
 			return err

@@ -20,13 +20,13 @@ var ErrHash = errors.New("not the program that was signed")
 
 const programPrefix = "outrider-"
 
-// Path is where a program lies in a node's folder.
+// Path returns a program's path in the data directory dir.
 func Path(dir string, p note.Program) string {
 	return filepath.Join(dir, Folder, fmt.Sprintf("%s%x", programPrefix, p.SHA256[:16]))
 }
 
-// checked passes a program on from write to to.
-func checked(to io.Writer, write func(io.Writer) error, p note.Program) error {
+// writeChecked calls write with to, and returns ErrHash unless the output is the program p.
+func writeChecked(to io.Writer, write func(io.Writer) error, p note.Program) error {
 	sum := sha256.New()
 	err := write(io.MultiWriter(to, sum))
 	if err == nil && [32]byte(sum.Sum(nil)) != p.SHA256 {
@@ -35,20 +35,20 @@ func checked(to io.Writer, write func(io.Writer) error, p note.Program) error {
 	return err
 }
 
-// Check says why a program cannot be started from a node's folder.
+// Check returns an error unless the data directory has an intact copy of p.
 func Check(dir string, p note.Program) error {
 	f, err := os.Open(Path(dir, p))
 	if err != nil {
 		return err
 	}
 	defer f.Close()
-	return checked(io.Discard, func(w io.Writer) error {
+	return writeChecked(io.Discard, func(w io.Writer) error {
 		_, err := io.Copy(w, io.LimitReader(f, p.Size+1))
 		return err
 	}, p)
 }
 
-// Place writes a program into a node's folder: whole, or not at all.
+// Place verifies a program and writes it into the data directory atomically.
 func Place(dir string, p note.Program, write func(io.Writer) error) error {
 	if err := MakeFolder(dir); err != nil {
 		return err
@@ -58,13 +58,13 @@ func Place(dir string, p note.Program, write func(io.Writer) error) error {
 		return err
 	}
 	defer f.Discard()
-	if err := checked(f.File, write, p); err != nil {
+	if err := writeChecked(f.File, write, p); err != nil {
 		return err
 	}
 	return f.Commit(Path(dir, p))
 }
 
-// Tidy removes the programs that the state does not name, but for one that waits.
+// Tidy deletes the programs that the state does not refer to, except the pending program waits.
 func (s State) Tidy(dir string, waits note.Program) error {
 	needed := []string{Path(dir, waits)}
 	for _, setup := range []Setup{s.Previous, s.Proven, s.Setup()} {
@@ -72,7 +72,7 @@ func (s State) Tidy(dir string, waits note.Program) error {
 			needed = append(needed, Path(dir, p))
 		}
 	}
-	all, _ := os.ReadDir(filepath.Join(dir, Folder)) // no folder, no programs
+	all, _ := os.ReadDir(filepath.Join(dir, Folder)) // without the directory there are no programs
 	var errs []error
 	for _, e := range all {
 		path := filepath.Join(dir, Folder, e.Name())
@@ -83,8 +83,8 @@ func (s State) Tidy(dir string, waits note.Program) error {
 	return errors.Join(errs...)
 }
 
-// program checks the signatures of the package, and returns its program for this machine.
-// No date is judged: a box must start with any clock.
+// program checks the package's signatures, and returns its program for this machine. It ignores
+// dates, because a node must start whatever its clock shows.
 func (s Setup) program() (version string, p note.Program, err error) {
 	root, err := identity.ParseRoot(s.Root)
 	if err != nil {
@@ -101,7 +101,7 @@ func (s Setup) program() (version string, p note.Program, err error) {
 	return o.Version, p, nil
 }
 
-// Version is that of the package; empty for the installed program.
+// Version returns the package's version, or "" for the installed program.
 func (s Setup) Version() string {
 	version, _, _ := s.program()
 	return version

@@ -28,7 +28,7 @@ var fallbackWatch = time.Minute
 // has its own file because the running node may write the state at any time.
 type starts struct {
 	Count      int    `json:"count"`
-	AnsweredIn string `json:"answered_in,omitempty"` // the kernel's boot ID, once the last one has answered
+	AnsweredIn string `json:"answered_in,omitempty"` // the kernel's boot ID, if the last start answered a health check
 }
 
 func bootID() string {
@@ -61,16 +61,18 @@ func (g *Guard) saveStarts(s starts) {
 	}
 }
 
-// counted runs the proven setup. The start is recorded as failed beforehand, since a
-// failure may take this process with it.
-func (g *Guard) counted(ctx context.Context, run func(context.Context) error) error {
-	count, begun, answered := g.failedStarts()+1, time.Now(), false
+// runCounted runs the proven setup, and counts failed starts. It records the start as failed
+// beforehand, since a failure may also kill this process.
+func (g *Guard) runCounted(ctx context.Context, run func(context.Context) error) error {
+	count := g.failedStarts() + 1
+	begun := time.Now()
+	answered := false
 	g.saveStarts(starts{Count: count})
 	running, ended := context.WithCancel(ctx)
 	var observer sync.WaitGroup
 	observer.Go(func() {
 		for !answered {
-			if !pause(running, look) {
+			if !pause(running, pollInterval) {
 				return
 			}
 			_, err := g.ask(running, nil)
@@ -85,10 +87,10 @@ func (g *Guard) counted(ctx context.Context, run func(context.Context) error) er
 	ended()
 	observer.Wait()
 	switch {
-	case err == nil && (answered || time.Since(begun) < firstAnswer.least): // else systemd gave up waiting
+	case err == nil && (answered || time.Since(begun) < firstAnswer.least): // otherwise systemd gave up waiting
 		g.saveStarts(starts{})
 	case g.failedStarts() > 0:
-		g.saveStarts(starts{Count: count}) // a reboot does not excuse it
+		g.saveStarts(starts{Count: count}) // still a failure after a reboot
 	}
 	return err
 }
@@ -108,7 +110,7 @@ func (g *Guard) fallBack(ctx context.Context, s *State) (over bool, err error) {
 	g.Log.Warn("the node has failed to start repeatedly: trying earlier versions and settings")
 	for _, setup := range s.fallbacks() {
 		s.Begin(Trial{Setup: setup, Fallback: true, Why: note.FailedStarts, Watch: fallbackWatch, Within: firstAnswer.most})
-		if over, err = g.try(ctx, s); over || ctx.Err() != nil {
+		if over, err = g.runTrial(ctx, s); over || ctx.Err() != nil {
 			return true, err
 		}
 	}
@@ -116,10 +118,11 @@ func (g *Guard) fallBack(ctx context.Context, s *State) (over bool, err error) {
 	return false, nil
 }
 
-// fallbacks lists setups to try. Settings are given up last: links may depend on them.
+// fallbacks lists the setups to try. Settings are given up last, because the node's links may
+// depend on them.
 func (s State) fallbacks() []Setup {
 	ofCore := func(p config.Pushed) bool { return slices.Contains(config.CoreAccess(), p.Key) }
-	earlier := slices.DeleteFunc(slices.Clone(s.Previous.Settings), ofCore) // replaced credentials are deleted
+	earlier := slices.DeleteFunc(slices.Clone(s.Previous.Settings), ofCore) // replaced core credentials have been deleted
 	for _, p := range s.Proven.Settings {
 		if ofCore(p) {
 			earlier = append(earlier, p)

@@ -1,16 +1,18 @@
-// Package boot is the supervisor: it chooses the program and settings that a node
-// starts with, and watches each change through a trial period. The service can write
-// only its data directory, so it cannot replace the installed program. That program
-// stays, starts the newer one from the data directory, and can roll back.
+// Package boot is the supervisor: it chooses the program and settings that a node starts with,
+// and watches each change through a trial period. The service can write only its data
+// directory, so it cannot replace the installed program. That program stays, starts the newer
+// one from the data directory, and can roll back.
+//
+// Start with [Guard.Run]. The node and the supervisor communicate through [State].
 //
 // Invariants:
 //
-//   - The node writes the state only to begin a trial or to refuse an order, and only
-//     while no trial is on. All else is the supervisor's. Each step is one write.
-//   - A program is whole on the disk before the state names it.
-//   - A version must not store anything during its trial that the one before cannot read.
-//   - The state, the variable Guarded and GET /v1/nodes/pulse are what an installed supervisor
-//     knows of later versions. They keep their meaning.
+//   - The node writes the state only to begin a trial or to refuse an order, and only while no
+//     trial is in progress. The supervisor makes all other changes. Each step is one write.
+//   - A program is complete on disk before the state names it.
+//   - During its trial, a version must not store anything that the previous one cannot read.
+//   - An installed supervisor knows later versions only through the state, the variable Guarded
+//     and GET /v1/nodes/pulse. These must keep their meaning.
 package boot
 
 import (
@@ -29,41 +31,41 @@ import (
 	"outrider/store/keep"
 )
 
-// Folder is where all of this lies in the node's folder.
+// Folder is the subdirectory of the data directory that holds fleet state and programs.
 const Folder = "fleet"
 
-// A Setup is what a node is started with.
+// A Setup is the program and remote settings that a node is started with.
 type Setup struct {
-	Package  []byte          `json:"package,omitempty"` // the signed order; none: the installed program
-	Root     []byte          `json:"root,omitempty"`    // record of the network that signed it
+	Package  []byte          `json:"package,omitempty"` // the signed order; nil for the installed program
+	Root     []byte          `json:"root,omitempty"`    // root record of the network that signed it
 	Settings []config.Pushed `json:"settings,omitempty"`
 }
 
-// A Trial is a setup that has yet to prove itself.
+// A Trial is a setup that has not passed its trial period yet.
 type Trial struct {
 	Setup
-	Update  bool          `json:"update"` // else of settings
+	Update  bool          `json:"update"` // false for a change of settings
 	Order   uint64        `json:"order"`
-	Watch   time.Duration `json:"watch_ns"`  // how long it must answer
+	Watch   time.Duration `json:"watch_ns"`  // how long the node must keep answering
 	Within  time.Duration `json:"within_ns"` // how soon it must have a neighbour
-	Contact bool          `json:"contact"`   // it needs one
-	Starts  int           `json:"starts"`    // that ended without a verdict
+	Contact bool          `json:"contact"`   // passing requires a neighbour
+	Starts  int           `json:"starts"`    // starts that ended without a verdict
 
 	Rollback bool   `json:"rollback,omitempty"` // an admin has ordered the previous program
 	Fallback bool   `json:"fallback,omitempty"` // the node itself gives up a proven setup
-	Why      string `json:"why,omitempty"`      // with Fallback
+	Why      string `json:"why,omitempty"`      // the reason for a Fallback
 }
 
-// State is what counts at the next start.
+// State is the boot state, which decides what the next start runs.
 type State struct {
 	Proven   Setup        `json:"proven"`
 	Previous Setup        `json:"previous,omitzero"` // the program before the last update, the settings before their last change
 	Trial    *Trial       `json:"trial,omitempty"`
-	Update   note.Outcome `json:"update,omitzero"` // of the last order that was tried or refused
+	Update   note.Outcome `json:"update,omitzero"` // the outcome of the last order that was tried or refused
 	Settings note.Outcome `json:"settings,omitzero"`
 }
 
-// Setup is what runs, or will.
+// Setup returns the setup on trial, or else the proven one.
 func (s State) Setup() Setup {
 	if s.Trial != nil {
 		return s.Trial.Setup
@@ -79,7 +81,7 @@ func (s *State) Begin(t Trial) {
 	}
 }
 
-// end ends the trial: for good if nothing speaks against it.
+// end ends the trial. If why is empty, the trial's setup becomes the proven one.
 func (s *State) end(why string) {
 	t, o := s.Trial, s.outcome()
 	s.Trial = nil
@@ -94,10 +96,15 @@ func (s *State) end(why string) {
 	switch {
 	case t.Fallback:
 		if !bytes.Equal(was.Package, t.Package) {
-			s.Update.State, s.Update.Why, s.Previous.Package, s.Previous.Root = note.Back, t.Why, nil, nil
+			s.Update.State = note.Back
+			s.Update.Why = t.Why
+			s.Previous.Package = nil
+			s.Previous.Root = nil
 		}
 		if !slices.Equal(was.Settings, t.Settings) {
-			s.Settings.State, s.Settings.Why, s.Previous.Settings = note.Back, t.Why, nil
+			s.Settings.State = note.Back
+			s.Settings.Why = t.Why
+			s.Previous.Settings = nil
 		}
 		return
 	case t.Rollback:
@@ -124,7 +131,7 @@ func parse(raw []byte) (s State, err error) {
 	return s, err
 }
 
-// Load reads the state of a node's folder, and changes nothing. With an error it is empty.
+// Load reads the state in a data directory, and changes nothing. On an error the state is empty.
 func Load(dir string) (State, error) {
 	raw, _, err := keep.Look(statePath(dir), func(raw []byte) error { _, err := parse(raw); return err })
 	if errors.Is(err, fs.ErrNotExist) {
@@ -148,7 +155,7 @@ func (s State) Save(dir string) error {
 	return err
 }
 
-// MakeFolder sees to it that Folder is there, also after a power cut.
+// MakeFolder creates Folder durably, if it does not exist.
 func MakeFolder(dir string) error {
 	err := os.Mkdir(filepath.Join(dir, Folder), 0o700)
 	if errors.Is(err, fs.ErrExist) {

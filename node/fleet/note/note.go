@@ -1,5 +1,6 @@
-// Package note defines the encrypted messages of fleet management: commands from
-// admins and reports from nodes. ../FLEET.md describes them.
+// Package note defines the encrypted messages of fleet management: an admin's [Order] and a
+// node's [Report]. Each is signed, and then encrypted for the whole network with [Seal].
+// ../FLEET.md describes them, and calls an order a command.
 package note
 
 import (
@@ -10,14 +11,14 @@ import (
 	"outrider/mesh/identity"
 )
 
-// MaxSealed is the most that a note has on the air. What is longer would not reach
-// every node (mesh/PROTOCOL.md 4).
+// MaxSealed is the largest encrypted note, in bytes. A longer one would not reach every node
+// (mesh/PROTOCOL.md 4).
 const MaxSealed = 4096
 
-// ErrMalformed is wrapped by errors about bytes that are no note.
+// ErrMalformed is wrapped by errors about bytes that are not a valid note.
 var ErrMalformed = errors.New("no note about nodes")
 
-// signed is a note before it is sealed.
+// signed is a note before encryption.
 type signed struct {
 	_         struct{} `cbor:",toarray"`
 	Body      []byte
@@ -45,7 +46,7 @@ func split(raw []byte) (s signed, err error) {
 	return s, nil
 }
 
-// read checks the signature and then decodes. Fields of later versions are passed over.
+// read checks the signature and then decodes the body. It skips fields of later releases.
 func (s signed) read(network identity.NetworkID, d identity.Domain, key identity.PublicKey, into any) error {
 	if !key.Verify(d, append(network[:], s.Body...), s.Signature) {
 		return identity.ErrSignature
@@ -56,7 +57,7 @@ func (s signed) read(network identity.NetworkID, d identity.Domain, key identity
 	return nil
 }
 
-// IsReport tells a report from an order.
+// IsReport reports whether a note is a report and not an order. It verifies nothing.
 func IsReport(raw []byte) bool {
 	s, err := split(raw)
 	return err == nil && len(s.Signer) == len(identity.NodeID{})
@@ -68,7 +69,7 @@ func SignedBy(raw []byte, node identity.NodeID) bool {
 	return err == nil && string(s.Signer) == string(node[:])
 }
 
-// Tag is where the notes of a generation of the network secret arrive.
+// Tag returns the bundle tag of the notes under a generation of the network secret.
 func Tag(s identity.NetworkSecret) identity.Tag {
 	sum := identity.MAC(s.TagKey(), identity.LabelFleetTag)
 	return identity.Tag(sum[:8])
@@ -78,13 +79,13 @@ func key(s identity.NetworkSecret) [32]byte {
 	return identity.Derive(s.ControlKey(), identity.LabelFleetSeal)
 }
 
-// Seal makes the payload of a note's bundle.
+// Seal encrypts a signed note into a bundle's payload.
 func Seal(s identity.NetworkSecret, raw []byte) []byte {
 	head := binary.BigEndian.AppendUint32(nil, s.Generation)
 	return append(head, identity.Seal(key(s), raw, head)...)
 }
 
-// Open opens a payload with the secret that it names.
+// Open decrypts a payload with the secret of the generation that it names.
 func Open(secrets []identity.NetworkSecret, payload []byte) ([]byte, error) {
 	if len(payload) < 4 || len(payload) > MaxSealed {
 		return nil, ErrMalformed
@@ -93,7 +94,7 @@ func Open(secrets []identity.NetworkSecret, payload []byte) ([]byte, error) {
 		if s.Generation != binary.BigEndian.Uint32(payload) {
 			continue
 		}
-		if raw, err := identity.Open(key(s), payload[4:], payload[:4]); err == nil { // two admins may have made one each
+		if raw, err := identity.Open(key(s), payload[4:], payload[:4]); err == nil { // two admins may each have made this generation
 			return raw, nil
 		}
 	}

@@ -16,51 +16,51 @@ import (
 // A Kind says what an order is for.
 type Kind uint8
 
-// The kinds. One that is not known here is refused, and carried all the same.
+// The kinds of order. A node refuses an unknown kind, but still relays it.
 const (
-	Ask      Kind = 1 // report now, and from now on
-	Name     Kind = 2
-	Settings Kind = 3
+	Ask      Kind = 1 // report now, and keep reporting
+	Name     Kind = 2 // name a node
+	Settings Kind = 3 // change a node's settings
 	Package  Kind = 4 // programs of one version
-	Word     Kind = 5 // to run a package, or to stop with that; a stop with a Version rolls that back
+	Word     Kind = 5 // rollout: run a package, or stop; a stop with a Version rolls that version back
 
 	ConfirmPolicy     Kind = 6 // report once version Sequence of the group Name has arrived
 	ConfirmRevocation Kind = 7 // the same for the admin's revocation number Sequence
 
 	Require Kind = 8  // packages need a second admin's signature
-	Approve Kind = 9  // that signature, for the command in Package
-	Waive   Kind = 10 // one of two votes to end the requirement in Package
+	Approve Kind = 9  // that signature, for the order whose ID is in Package
+	Waive   Kind = 10 // one of two votes to end the requirement whose ID is in Package
 )
 
 // Limits of an order.
 const (
 	MaxName     = 64 // bytes
-	MaxNodes    = 64 // that a word names
+	MaxNodes    = 64 // in one rollout order
 	MaxPrograms = 8
 	MaxProgram  = 256 << 20 // bytes
 	MaxTrial    = 24 * time.Hour
 	maxNumber   = 1 << 53
 )
 
-// An Order is what an admin has signed.
+// An Order is an admin's signed command to one node or all.
 type Order struct {
 	Kind   Kind   `cbor:"1,keyasint"`
-	Number uint64 `cbor:"2,keyasint"`           // of one kind and node the highest counts
+	Number uint64 `cbor:"2,keyasint"`           // for each kind and node, the highest wins
 	Made   int64  `cbor:"3,keyasint"`           // Unix time
-	Node   []byte `cbor:"4,keyasint,omitempty"` // whom it is for; none: all
+	Node   []byte `cbor:"4,keyasint,omitempty"` // the target; nil for all nodes
 
 	Name     string            `cbor:"5,keyasint,omitempty"`
-	Set      map[string]string `cbor:"6,keyasint,omitempty"` // values as in TOML; an empty one ends a push
+	Set      map[string]string `cbor:"6,keyasint,omitempty"` // values as in TOML; an empty one removes the remote setting
 	Version  string            `cbor:"7,keyasint,omitempty"`
 	Programs []Program         `cbor:"8,keyasint,omitempty"`
-	Package  []byte            `cbor:"9,keyasint,omitempty"`  // ID of the one to run; none: stop
-	Nodes    [][]byte          `cbor:"10,keyasint,omitempty"` // that are to run it; none: all
+	Package  []byte            `cbor:"9,keyasint,omitempty"`  // ID of the package to run; nil to stop
+	Nodes    [][]byte          `cbor:"10,keyasint,omitempty"` // the nodes that are to run it; nil for all
 	Last     []byte            `cbor:"11,keyasint,omitempty"` // the node that goes last
 	WatchS   uint32            `cbor:"12,keyasint,omitempty"`
 	WithinS  uint32            `cbor:"13,keyasint,omitempty"`
 	Sequence uint64            `cbor:"14,keyasint,omitempty"`
 	Core     *Core             `cbor:"15,keyasint,omitempty"` // with Settings
-	ReplyTo  []byte            `cbor:"16,keyasint,omitempty"` // with Ask: the node that may read the card
+	ReplyTo  []byte            `cbor:"16,keyasint,omitempty"` // with Ask: the node to encrypt the card to
 
 	Signer identity.Certificate `cbor:"-"`
 	Raw    []byte               `cbor:"-"` // as signed
@@ -79,7 +79,7 @@ func (o Order) Confirms() bool { return o.Kind == ConfirmPolicy || o.Kind == Con
 // Undoes reports whether an order is a rollback. Release 2 reads it as a stop.
 func (o Order) Undoes() bool { return o.Kind == Word && o.Package == nil && o.Version != "" }
 
-// A Program is the binary for one architecture, and the blob that holds it packed.
+// A Program describes the binary for one architecture, and the encrypted blob that holds it.
 type Program struct {
 	_      struct{} `cbor:",toarray"`
 	Arch   string   // as GOARCH
@@ -92,21 +92,21 @@ type Program struct {
 	Packed bool
 }
 
-// Seal says how the blob is opened.
+// Seal returns what is needed to decrypt the blob.
 func (p Program) Seal() fileseal.Seal {
 	return fileseal.Seal{Blob: blob.Descriptor{Root: p.Root, Length: p.Length}, Key: p.Key, Size: uint64(p.Size), Stream: p.Stream, Packed: p.Packed}
 }
 
-// Tag is that of the blob's bundle.
+// Tag returns the tag of the blob's bundle.
 func (p Program) Tag() identity.Tag {
 	sum := identity.MAC(p.Key, identity.LabelFleetTag)
 	return identity.Tag(sum[:8])
 }
 
-// May reports whether the holder of a certificate may give orders of a kind. Code
-// can do all that any role can, so it takes them all.
+// May reports whether the holder of c may give orders of kind k. A program can do everything
+// that any role can, so updates need all roles.
 func May(c identity.Certificate, k Kind) bool {
-	if c.Class != identity.ClassAdmin || c.Board() { // a board's key has no password
+	if c.Class != identity.ClassAdmin || c.Board() { // a node's key is not protected by a password
 		return false
 	}
 	switch k {
@@ -127,8 +127,8 @@ func (o Order) Sign(network identity.NetworkID, key identity.PrivateKey, c ident
 	return sign(network, identity.DomainFleetOrder, key, c.Raw(), o)
 }
 
-// ReadOrder reads an order of an admin of the network who may give it. Dates and
-// revocations are the caller's to judge.
+// ReadOrder decodes an order, and verifies that an admin of the network with the role for it
+// signed it. The caller checks dates and revocations.
 func ReadOrder(root *identity.RootRecord, raw []byte) (o Order, err error) {
 	s, err := split(raw)
 	if err != nil {
@@ -146,14 +146,15 @@ func ReadOrder(root *identity.RootRecord, raw []byte) (o Order, err error) {
 		return Order{}, err
 	case !May(c, o.Kind), o.Core != nil && !May(c, Package):
 		return Order{}, identity.ErrRole
-	case !o.sound():
+	case !o.valid():
 		return Order{}, fmt.Errorf("beyond a limit: %w", ErrMalformed)
 	}
 	o.Signer, o.Raw = c, raw
 	return o, nil
 }
 
-func (o Order) sound() bool {
+// valid reports whether o has the fields that its kind needs, within the limits.
+func (o Order) valid() bool {
 	forOne, trial := len(o.Node) == len(identity.NodeID{}), uint32(MaxTrial/time.Second)
 	if o.Number == 0 || o.Number > maxNumber || !forOne && len(o.Node) > 0 || o.WatchS > trial || o.WithinS > trial {
 		return false
@@ -180,23 +181,24 @@ func (o Order) sound() bool {
 	return true
 }
 
-// GoodName reports whether a node may be called so. No name takes one away.
+// GoodName reports whether s is a valid node name. The empty name is valid, and removes a name.
 func GoodName(s string) bool {
 	return len(s) <= MaxName && utf8.ValidString(s) && s == strings.TrimSpace(s) && !strings.ContainsFunc(s, func(r rune) bool { return !unicode.IsGraphic(r) })
 }
 
-// ID names an order.
+// ID returns the hash of the signed order.
 func (o Order) ID() []byte {
 	sum := identity.Hash(identity.LabelFleetOrder, o.Raw)
 	return sum[:]
 }
 
-// Outranks decides between two orders of one kind and node, alike everywhere.
+// Outranks reports whether o replaces other, an order of the same kind and node. All nodes
+// reach the same result.
 func (o Order) Outranks(other Order) bool {
 	return o.Number > other.Number || o.Number == other.Number && bytes.Compare(o.Raw, other.Raw) > 0
 }
 
-// Program returns that of a package for an architecture.
+// Program returns a package's program for an architecture.
 func (o Order) Program(arch string) (Program, bool) {
 	for _, p := range o.Programs {
 		if p.Arch == arch {
@@ -206,7 +208,7 @@ func (o Order) Program(arch string) (Program, bool) {
 	return Program{}, false
 }
 
-// Means reports whether a word is for a node.
+// Means reports whether a rollout order applies to a node.
 func (o Order) Means(id identity.NodeID) bool {
 	for _, n := range o.Nodes {
 		if bytes.Equal(n, id[:]) {

@@ -2,13 +2,13 @@ package note
 
 import "outrider/mesh/identity"
 
-// A Report is what a node says of itself.
+// A Report is a node's signed description of its own state.
 type Report struct {
-	Number  uint64 `cbor:"1,keyasint"` // the highest counts
-	Clock   int64  `cbor:"2,keyasint"` // Unix time, as its clock shows it
+	Number  uint64 `cbor:"1,keyasint"` // the highest wins
+	Clock   int64  `cbor:"2,keyasint"` // Unix time by the node's clock
 	Version string `cbor:"3,keyasint"`
 	Arch    string `cbor:"4,keyasint"`
-	Name    string `cbor:"5,keyasint,omitempty"` // that an admin gave it
+	Name    string `cbor:"5,keyasint,omitempty"` // as an admin gave it
 
 	UptimeS      uint32            `cbor:"6,keyasint,omitempty"`
 	FreeMB       uint32            `cbor:"7,keyasint,omitempty"`
@@ -29,7 +29,7 @@ type Report struct {
 	Raw  []byte          `cbor:"-"` // as signed
 }
 
-// A Finding is one of doctor's.
+// A Finding is a problem that the node's doctor found.
 type Finding struct {
 	ID       string `cbor:"1,keyasint"`
 	Fault    bool   `cbor:"2,keyasint,omitempty"`
@@ -37,24 +37,24 @@ type Finding struct {
 	Cure     string `cbor:"4,keyasint,omitempty"`
 }
 
-// An Outcome is how far a node is with an order.
+// An Outcome is a node's progress with an order.
 type Outcome struct {
-	Order uint64 `cbor:"1,keyasint" json:"order"` // its number
+	Order uint64 `cbor:"1,keyasint" json:"order"` // the order's number
 	State string `cbor:"2,keyasint" json:"state"`
 	Why   string `cbor:"3,keyasint,omitempty" json:"why,omitempty"`
 }
 
 // The states of an outcome.
 const (
-	Waiting = "waiting" // has the package, and no word
+	Waiting = "waiting" // has the package, but no rollout order
 	Ready   = "ready"   // waits for its turn
 	Trying  = "trying"
 	Done    = "done"
-	Back    = "back"    // tried it, and runs what it ran before
+	Back    = "back"    // tried it, and rolled back
 	Refused = "refused" // did not try
 )
 
-// Why a node went back, or refused.
+// The values of Outcome.Why: why a node rolled back or refused.
 const (
 	CannotStart  = "cannot_start"
 	Crashed      = "crashed"
@@ -79,8 +79,8 @@ func (r Report) Sign(network identity.NetworkID, node identity.PrivateKey) ([]by
 	return sign(network, identity.DomainFleetReport, node, key[:], r)
 }
 
-// ReadReport reads a report that its node has signed. Whether that belongs to the
-// network is the caller's to judge.
+// ReadReport decodes a report and verifies its node's signature. The caller checks that the
+// node belongs to the network.
 func ReadReport(network identity.NetworkID, raw []byte) (r Report, err error) {
 	s, err := split(raw)
 	if err != nil || len(s.Signer) != len(r.Node) {

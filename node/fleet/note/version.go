@@ -12,8 +12,8 @@ var versionForm = regexp.MustCompile(`^(0|[1-9]\d*)\.(0|[1-9]\d*)\.(0|[1-9]\d*)(
 // GoodVersion reports whether s is like 1.2.3 or 1.2.3-rc.1.
 func GoodVersion(s string) bool { return len(s) <= 64 && versionForm.MatchString(s) }
 
-// Newer reports whether version a comes after b, by Semantic Versioning 2.0.0, rule 11.
-// What is no version, such as a build that nobody stamped, comes before all.
+// Newer reports whether version a comes after b, by Semantic Versioning 2.0.0, rule 11. An
+// invalid version, such as that of an unstamped build, comes before all valid ones.
 func Newer(a, b string) bool {
 	if !GoodVersion(a) || !GoodVersion(b) {
 		return GoodVersion(a)

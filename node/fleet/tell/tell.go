@@ -1,5 +1,5 @@
-// Package tell formats the node list for a terminal. Much of the text comes from
-// remote nodes, so the caller must sanitise it.
+// Package tell formats the node list and update progress for a terminal. Start with [Nodes] and
+// [Progress]. Much of the text comes from remote nodes, so the caller must sanitise it.
 package tell
 
 import (
@@ -57,7 +57,8 @@ func progress(p *wire.Progress) string {
 }
 
 func span(d time.Duration) string {
-	switch d = d.Abs(); {
+	d = d.Abs()
+	switch {
 	case d < 2*time.Minute:
 		return fmt.Sprintf("%d s", d/time.Second)
 	case d < 2*time.Hour:
@@ -87,7 +88,8 @@ func size(n uint64) string {
 	return fmt.Sprintf("%d MB", n/1e6)
 }
 
-// clock names an offset only beyond what the way of a report blurs.
+// clock describes a node's clock. It ignores offsets small enough to come from the report's
+// time in transit.
 func clock(r *wire.NodeReport) string {
 	switch off := time.Duration(r.ClockAheadS) * time.Second; {
 	case off > 2*time.Minute:
@@ -114,14 +116,15 @@ func ends(n wire.ListedNode) string {
 	return n.Ends.Format(time.DateOnly)
 }
 
-// Nodes is the table of all nodes.
+// Nodes returns the headings and rows of the node list.
 func Nodes(all wire.Nodes, now time.Time) (head []string, rows [][]string) {
 	for _, n := range all.Nodes {
 		row := []string{n.Name, fmt.Sprintf("%.8s", n.ID), seen(n, now), "-", "-", "-", "-", ends(n), ""}
 		notes := []string{"no report"}
 		if r := n.Report; r != nil {
 			copy(row[3:], []string{r.Version, size(r.FreeBytes), clock(r), power(r)})
-			if notes = nil; now.Sub(r.At.Time) > time.Hour {
+			notes = nil
+			if now.Sub(r.At.Time) > time.Hour {
 				notes = append(notes, "as of "+span(now.Sub(r.At.Time))+" ago")
 			}
 			for _, f := range r.Findings {
@@ -137,7 +140,7 @@ func Nodes(all wire.Nodes, now time.Time) (head []string, rows [][]string) {
 	return []string{"NAME", "ID", "SEEN", "VERSION", "FREE", "CLOCK", "POWER", "CERTIFICATE", "NOTES"}, rows
 }
 
-// Node is all that is known of one.
+// Node returns the lines that describe one node in full.
 func Node(n wire.ListedNode, now time.Time) (lines []string) {
 	say := func(what, text string) { lines = append(lines, fmt.Sprintf("%-12s %s", what, text)) }
 	say("name", n.Name)
@@ -164,14 +167,15 @@ func Node(n wire.ListedNode, now time.Time) (lines []string) {
 		say("pushed", key+" = "+r.Pushed[key])
 	}
 	for _, f := range r.Findings {
-		if say(f.Severity, strings.TrimSpace(f.Sentence+" ("+f.ID+")")); f.Cure != "" {
+		say(f.Severity, strings.TrimSpace(f.Sentence+" ("+f.ID+")"))
+		if f.Cure != "" {
 			say("  fix", f.Cure)
 		}
 	}
 	return lines
 }
 
-// Program is a line for a program.
+// Program describes a program in one line.
 func Program(p wire.Program) string {
 	return fmt.Sprintf("%-6s %s  %s, %s on the way", p.Arch, p.SHA256, size(uint64(p.Size)), size(uint64(p.Packed)))
 }
@@ -188,7 +192,7 @@ func Update(u *wire.Update) []string {
 	return lines
 }
 
-// Progress is the table of how far the nodes are with a package.
+// Progress returns the headings and rows of the table of each node's update progress.
 func Progress(all wire.Nodes, now time.Time) (head []string, rows [][]string) {
 	for _, n := range all.Nodes {
 		version := "-"
@@ -200,7 +204,7 @@ func Progress(all wire.Nodes, now time.Time) (head []string, rows [][]string) {
 	return []string{"NAME", "SEEN", "VERSION", "UPDATE"}, rows
 }
 
-// Keys lists keys of settings in short lines.
+// Keys formats the keys of settings, four to a line.
 func Keys(keys []string) string {
 	var lines []string
 	for part := range slices.Chunk(keys, 4) {

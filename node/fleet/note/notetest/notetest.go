@@ -17,7 +17,7 @@ import (
 	"outrider/node/fleet/note"
 )
 
-// A Network has its root key.
+// A Network is a test network with its root key.
 type Network struct {
 	tb   testing.TB
 	Root *identity.RootRecord
@@ -38,7 +38,7 @@ func (n Network) must(err error) {
 	}
 }
 
-// New founds a network.
+// New creates a network.
 func New(tb testing.TB) Network {
 	root, key, err := identity.CreateRoot("eagle", identity.PresetStandard, time.Now().Add(-time.Hour))
 	n := Network{tb, root, key}
@@ -46,7 +46,7 @@ func New(tb testing.TB) Network {
 	return n
 }
 
-// Admin certifies a new key.
+// Admin returns a new admin, certified with the given roles and generation.
 func (n Network) Admin(roles identity.Role, generation uint32) Admin {
 	key, err := identity.NewPrivateKey()
 	n.must(err)
@@ -57,20 +57,20 @@ func (n Network) Admin(roles identity.Role, generation uint32) Admin {
 	return Admin{n, key, c}
 }
 
-// Sign signs an order, whether the admin may give it or not.
+// Sign signs an order, whether or not the admin has the role for it.
 func (a Admin) Sign(o note.Order) []byte {
 	raw, err := o.Sign(a.n.Root.ID(), a.Key, a.Cert)
 	a.n.must(err)
 	return raw
 }
 
-type nowhere struct{}
+type discardLeaves struct{}
 
-func (nowhere) WriteLeaf(int, []byte) error { return nil }
+func (discardLeaves) WriteLeaf(int, []byte) error { return nil }
 
-// Package is the order for a program on this machine.
+// Package returns an unsigned package order with program as the binary for this architecture.
 func (n Network) Package(version string, program []byte) note.Order {
-	s, _, err := fileseal.Encrypt(bytes.NewReader(program), nowhere{}, envelope.PadBucket)
+	s, _, err := fileseal.Encrypt(bytes.NewReader(program), discardLeaves{}, envelope.PadBucket)
 	n.must(err)
 	return note.Order{Kind: note.Package, Number: 1, Made: time.Now().Unix(), Version: version, Programs: []note.Program{{
 		Arch: runtime.GOARCH, SHA256: sha256.Sum256(program), Size: int64(len(program)),
@@ -85,7 +85,8 @@ func Binary(tb testing.TB, version string) (path string) {
 	n.must(os.WriteFile(filepath.Join(dir, "go.mod"), []byte("module outrider/node/outrider\n"), 0o600))
 	n.must(os.WriteFile(filepath.Join(dir, "main.go"), []byte(`package main; var version, library = "dev", "9.9.9"; func main() { println(version, library) }`), 0o600))
 	build := exec.Command("go", "build", "-trimpath", "-buildvcs=false", "-ldflags", "-s -w -X main.version="+version)
-	build.Dir, build.Env = dir, append(os.Environ(), "CGO_ENABLED=0")
+	build.Dir = dir
+	build.Env = append(os.Environ(), "CGO_ENABLED=0")
 	if out, err := build.CombinedOutput(); err != nil {
 		tb.Fatalf("%v: %s", err, out)
 	}
