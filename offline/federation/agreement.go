@@ -1,6 +1,10 @@
-// Package federation defines what two federated networks exchange: their admins'
-// agreement and the identities on each side. FEDERATION.md has the formats and the
-// reasons.
+// Package federation defines what two federated networks exchange: their admins' agreement and
+// the identities on each side. FEDERATION.md has the formats and the reasons.
+//
+// Start with [Agreement], which consists of two signed halves. A [Word] is a signed statement
+// under an agreement, and travels as a control object. Each node's [Book] validates and holds
+// these statements. In names, "border" means the federation gateway, which package node/border
+// implements.
 package federation
 
 import (
@@ -20,33 +24,33 @@ import (
 // Limits.
 const (
 	MaxSpan    = 366 * 24 * time.Hour // of an agreement
-	MaxPeople  = 250                  // of each side, so that all fit one room
-	MaxReaders = 8
+	MaxPeople  = 250                  // on each side, so that all fit in one room
+	MaxReaders = 8                    // archive users on each side
 	MaxAddrs   = 8
 	maxHalf    = 16 << 10
 )
 
-// ErrMalformed is wrapped by every error about a form that is not right.
+// ErrMalformed is wrapped by every error about an invalid format.
 var ErrMalformed = identity.ErrMalformed
 
-// A Half is what the admin of one network says: an offer, or the answer to one.
+// A Half is one network's signed part of an agreement: an offer, or the answer to one.
 type Half struct {
 	Root    *identity.RootRecord
-	Groups  []string          // whose members take part, ascending
-	Readers []identity.UserID // who archives what they say, ascending
-	Border  identity.NodeID   // the node that meets the other network's
-	Addrs   []netip.AddrPort  // where it listens
+	Groups  []string          // the security groups whose members take part, ascending
+	Readers []identity.UserID // the network's archive users, ascending
+	Border  identity.NodeID   // the network's federation gateway
+	Addrs   []netip.AddrPort  // the gateway's addresses
 	Until   time.Time         // whole minutes
-	Answers Sum               // the offer; zero in an offer
+	Answers Sum               // the Sum of the offer; zero in an offer
 
 	Admin identity.Certificate // set by Sign and ParseHalf
 	raw   []byte
 }
 
-// A Sum names a half or an agreement.
+// A Sum is the hash that identifies a Half or an Agreement.
 type Sum [32]byte
 
-// Code is what two admins read to each other: 20 digits in fours.
+// Code returns the fingerprint that two admins read to each other: 20 digits in groups of four.
 func (s Sum) Code() string {
 	code := ""
 	for i := range 5 {
@@ -64,18 +68,19 @@ type halfWire struct {
 	Addrs   []string
 	Until   int64
 	Answers Sum
-	Nonce   [32]byte // keeps the border's tag key from those who have not seen this
+	Nonce   [32]byte // keeps the tag key secret from anyone who has not seen this half
 }
 
-// What is signed begins with one of these.
+// The forms of signed data. The form is the first byte of what is signed.
 const (
-	saysHalf byte = iota + 1
-	saysStanding
-	saysParting
-	saysRoll
+	formHalf byte = iota + 1
+	formStanding
+	formParting
+	formRoll
 )
 
-// signed is a body with who says it. A border has no certificate here: the agreement names its key.
+// signed is a body with its signature and the signing admin's certificate. A gateway signs
+// without a certificate, because the agreement names its key.
 type signed struct {
 	_         struct{} `cbor:",toarray"`
 	Body      []byte
@@ -83,16 +88,16 @@ type signed struct {
 	Signature []byte
 }
 
-func sign(says byte, network identity.NetworkID, body any, key identity.PrivateKey, admin []byte) ([]byte, error) {
+func sign(form byte, network identity.NetworkID, body any, key identity.PrivateKey, admin []byte) ([]byte, error) {
 	raw, err := identity.Marshal(body)
 	if err != nil {
 		return nil, err
 	}
-	sig := key.Sign(identity.DomainFederation, slices.Concat([]byte{says}, network[:], raw))
+	sig := key.Sign(identity.DomainFederation, slices.Concat([]byte{form}, network[:], raw))
 	return identity.Marshal(signed{Body: raw, Admin: append([]byte{}, admin...), Signature: sig[:]})
 }
 
-// unwrap reads what is signed, and believes nothing yet.
+// unwrap decodes signed data into body, without verifying it.
 func unwrap(raw []byte, body any) (s signed, err error) {
 	if err = identity.Unmarshal(raw, &s); err == nil {
 		err = identity.Unmarshal(s.Body, body)
@@ -100,15 +105,15 @@ func unwrap(raw []byte, body any) (s signed, err error) {
 	return s, err
 }
 
-func (s signed) by(says byte, network identity.NetworkID, key identity.PublicKey) error {
-	if !key.Verify(identity.DomainFederation, slices.Concat([]byte{says}, network[:], s.Body), s.Signature) {
+func (s signed) verify(form byte, network identity.NetworkID, key identity.PublicKey) error {
+	if !key.Verify(identity.DomainFederation, slices.Concat([]byte{form}, network[:], s.Body), s.Signature) {
 		return identity.ErrSignature
 	}
 	return nil
 }
 
-// byAdmin checks that an admin of a network who may make agreements has signed.
-func (s signed) byAdmin(says byte, root *identity.RootRecord) (identity.Certificate, error) {
+// verifyAdmin checks that an admin of root's network with the role to federate has signed s.
+func (s signed) verifyAdmin(form byte, root *identity.RootRecord) (identity.Certificate, error) {
 	admin, err := identity.ParseCertificate(s.Admin)
 	if err == nil {
 		err = identity.Chain{admin}.Authenticate(root)
@@ -117,7 +122,7 @@ func (s signed) byAdmin(says byte, root *identity.RootRecord) (identity.Certific
 		err = identity.ErrRole
 	}
 	if err == nil {
-		err = s.by(says, root.ID(), admin.Key)
+		err = s.verify(form, root.ID(), admin.Key)
 	}
 	return admin, err
 }
@@ -125,27 +130,28 @@ func (s signed) byAdmin(says byte, root *identity.RootRecord) (identity.Certific
 // Sign signs h as an admin of its network.
 func (h Half) Sign(key identity.PrivateKey, admin identity.Certificate) (Half, error) {
 	w := halfWire{
-		Root: h.Root.Raw(), Groups: slices.Compact(slices.Sorted(slices.Values(h.Groups))), Readers: byID(h.Readers),
+		Root: h.Root.Raw(), Groups: slices.Compact(slices.Sorted(slices.Values(h.Groups))), Readers: sortedIDs(h.Readers),
 		Border: h.Border, Addrs: []string{}, Until: h.Until.Unix() / 60, Answers: h.Answers,
 	}
 	for _, a := range h.Addrs {
 		w.Addrs = append(w.Addrs, a.String())
 	}
 	rand.Read(w.Nonce[:])
-	raw, err := sign(saysHalf, h.Root.ID(), w, key, admin.Raw())
+	raw, err := sign(formHalf, h.Root.ID(), w, key, admin.Raw())
 	if err != nil {
 		return h, fmt.Errorf("federation: sign: %w", err)
 	}
 	return ParseHalf(raw)
 }
 
-// byID is never nil, which CBOR would write as null.
-func byID(users []identity.UserID) []identity.UserID {
+// sortedIDs returns users sorted and without duplicates. It never returns nil, which CBOR would
+// encode as null.
+func sortedIDs(users []identity.UserID) []identity.UserID {
 	return append([]identity.UserID{}, slices.Compact(slices.SortedFunc(slices.Values(users), identity.UserID.Compare))...)
 }
 
-// ParseHalf reads a half and checks that an admin of the network that it names has signed
-// it. Whether that network is the one meant, only its Code tells.
+// ParseHalf decodes a half, and checks that an admin of the network that it names has signed
+// it. Only comparing the Code of its Sum shows that this is the intended network.
 func ParseHalf(raw []byte) (h Half, err error) {
 	if h, err = parseHalf(raw); err != nil {
 		return Half{}, fmt.Errorf("federation: %w", err)
@@ -163,7 +169,7 @@ func parseHalf(raw []byte) (h Half, err error) {
 		return h, err
 	}
 	if len(w.Groups) == 0 || len(w.Groups) > policy.MaxGroups || slices.ContainsFunc(w.Groups, func(g string) bool { return policy.CheckName(g) != nil }) ||
-		len(w.Readers) > MaxReaders || !slices.Equal(w.Readers, byID(w.Readers)) || len(w.Addrs) > MaxAddrs || w.Until <= 0 || w.Until >= 1<<31 || w.Border.IsZero() {
+		len(w.Readers) > MaxReaders || !slices.Equal(w.Readers, sortedIDs(w.Readers)) || len(w.Addrs) > MaxAddrs || w.Until <= 0 || w.Until >= 1<<31 || w.Border.IsZero() {
 		return h, ErrMalformed
 	}
 	h = Half{Groups: w.Groups, Readers: w.Readers, Border: w.Border, Until: time.Unix(60*w.Until, 0), Answers: w.Answers, raw: slices.Clone(raw)}
@@ -177,11 +183,11 @@ func parseHalf(raw []byte) (h Half, err error) {
 	if h.Root, err = identity.ParseRoot(w.Root); err != nil {
 		return h, err
 	}
-	h.Admin, err = s.byAdmin(saysHalf, h.Root)
+	h.Admin, err = s.verifyAdmin(formHalf, h.Root)
 	return h, err
 }
 
-// CheckAddr refuses where nobody can be called.
+// CheckAddr returns an error for an address that cannot be dialled.
 func CheckAddr(a netip.AddrPort) error {
 	if ip := a.Addr(); a.Port() == 0 || ip.IsUnspecified() || ip.IsMulticast() || ip.Zone() != "" {
 		return errors.New("nobody can be reached there")
@@ -189,45 +195,48 @@ func CheckAddr(a netip.AddrPort) error {
 	return nil
 }
 
-// Sum names the half.
-func (h Half) Sum() Sum { return identity.Hash(identity.LabelAgreement, []byte{saysHalf}, h.raw) }
+// Sum returns the hash that identifies the half.
+func (h Half) Sum() Sum { return identity.Hash(identity.LabelAgreement, []byte{formHalf}, h.raw) }
 
 // An Agreement is an offer with its answer.
 type Agreement struct{ Offer, Answer Half }
 
-// Errors of two halves that make no agreement.
+// Errors for two halves that cannot form an agreement.
 var (
 	ErrOwnOffer = errors.New("both halves are of one network")
 	ErrPresets  = errors.New("the networks have different message lifetimes")
 )
 
-// Check tells whether the halves belong together.
+// Check returns an error unless the answer is to this offer, from another network with the same
+// preset.
 func (a Agreement) Check() error {
 	switch {
 	case a.Offer.Answers != Sum{} || a.Answer.Answers != a.Offer.Sum():
 		return fmt.Errorf("federation: the answer is to another offer: %w", ErrMalformed)
 	case a.Offer.Root.ID() == a.Answer.Root.ID():
 		return ErrOwnOffer
-	case a.Offer.Root.Preset() != a.Answer.Root.Preset(): // relays refuse what lives longer than their network allows
+	case a.Offer.Root.Preset() != a.Answer.Root.Preset(): // relays refuse bundles that live longer than their network allows
 		return ErrPresets
 	}
 	return nil
 }
 
-// Sum names the agreement: the answer has the offer's.
+// Sum returns the hash that identifies the agreement. It is the answer's, which includes the offer's.
 func (a Agreement) Sum() Sum { return a.Answer.Sum() }
 
-// Until is the earlier of both ends.
+// Until returns the earlier of the two halves' end times.
 func (a Agreement) Until() time.Time {
 	return slices.MinFunc([]time.Time{a.Offer.Until, a.Answer.Until}, time.Time.Compare)
 }
 
-// TagKey makes the inbox tags by which both networks begin epochs with each other.
+// TagKey returns the key for the inbox tags under which users of the two networks start epochs
+// with each other.
 func (a Agreement) TagKey() [32]byte {
 	return identity.Hash(identity.LabelBorderKey, a.Offer.raw, a.Answer.raw)
 }
 
-// Sides returns the half of a network, and the other; ok is false if it has none.
+// Sides returns the given network's half and the other one. ok is false if the network is not a
+// party.
 func (a Agreement) Sides(network identity.NetworkID) (ours, theirs Half, ok bool) {
 	if a.Answer.Root.ID() == network {
 		return a.Answer, a.Offer, true

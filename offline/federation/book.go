@@ -15,32 +15,33 @@ import (
 )
 
 const (
-	// MaxPacts is how many agreements a network makes in its life.
+	// MaxPacts is how many agreements a network can ever make.
 	MaxPacts = 256
-	// maxPartnerBytes is how much of another network's people each node keeps.
+	// maxPartnerBytes is how many bytes of one other network's control objects each node keeps.
 	maxPartnerBytes = 8 << 20
-	// maxParked is how many stored words may wait for their agreement.
+	// maxParked is how many stored statements may wait for their agreement to arrive.
 	maxParked = 16384
 )
 
-// A Pact is an agreement as one of its networks knows it.
+// A Pact is an agreement with its current state, from the viewpoint of one of its networks.
 type Pact struct {
 	Agreement
 	Ours, Theirs Half
-	Label        string
+	Label        string // follows the @ in the names of the other network's users
 	Signed       time.Time
-	Admin        identity.Certificate // who put it in force here
+	Admin        identity.Certificate // the admin who put it in force in this network
 	Void         bool                 // that admin was removed
-	People       *roster.Roster       // of the other network
+	People       *roster.Roster       // the other network's roster
 
-	Parting    Word // by an admin of this network; nil if there is none
-	TheyParted bool
-	Roll       []identity.UserID // the other network's, by id
+	Parting    Word              // the termination by an admin of this network, or nil
+	TheyParted bool              // the other network has terminated it
+	Roll       []identity.UserID // the other network's participating users, sorted by id
 	RollAt     time.Time
 }
 
-// A Book has a network's agreements and its partners' people. It is the roster's Annex: it
-// stores nothing, and is a function of the set of words. It is safe for concurrent use.
+// A Book holds a network's agreements and the rosters of its partner networks. It is the
+// roster's Annex. Like the roster it writes nothing to disk, and its state depends only on the
+// set of statements applied. It is safe for concurrent use.
 type Book struct {
 	home  *roster.Roster
 	clock identity.Clock
@@ -49,9 +50,9 @@ type Book struct {
 	mu       sync.Mutex
 	pacts    map[Sum]*Pact
 	partners map[identity.NetworkID]*partner
-	held     map[[16]byte]held // by the agent's key
-	ids      map[WordID]bool   // of those
-	parked   []Word
+	held     map[[16]byte]held // the newest statement for each Verdict.Key
+	ids      map[WordID]bool   // the ids of those statements
+	parked   []Word            // statements whose agreement is not known yet
 }
 
 type partner struct {
@@ -67,15 +68,15 @@ type held struct {
 
 var _ roster.Annex = (*Book)(nil)
 
-// NewBook makes the book of a roster that has had no object yet.
+// NewBook returns a Book and makes it home's Annex. Call it before home receives any object.
 func NewBook(home *roster.Roster, clock identity.Clock, log *slog.Logger) *Book {
 	b := &Book{home: home, clock: clock, log: log, pacts: map[Sum]*Pact{}, partners: map[identity.NetworkID]*partner{}, held: map[[16]byte]held{}, ids: map[WordID]bool{}}
 	home.UseAnnex(b)
 	return b
 }
 
-// Pacts returns all, the oldest first. Of those with one network the last one counts,
-// unless it is void.
+// Pacts returns all agreements, oldest first. Of those with one network, the newest that is not
+// void applies.
 func (b *Book) Pacts() (list []Pact) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -90,26 +91,26 @@ func (b *Book) Pacts() (list []Pact) {
 	return list
 }
 
-// Has tells whether a word is here.
+// Has reports whether the Book holds a statement.
 func (b *Book) Has(id WordID) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	return b.ids[id]
 }
 
-// A reading is a word whose signature holds.
-type reading struct {
+// A parsedWord is a decoded statement, ready to be applied.
+type parsedWord struct {
 	key     [16]byte
 	number  uint64
-	revoked bool     // its signer is
-	partner *partner // whose share it counts in
+	revoked bool     // its signer is revoked
+	partner *partner // the network whose quota it counts against, or nil
 	apply   func() error
 }
 
-var errUnknown = fmt.Errorf("its agreement is not known here: %w", roster.ErrLater)
+var errUnknownAgreement = fmt.Errorf("its agreement is not known here: %w", roster.ErrLater)
 
-func keyOf(says byte, parts ...[]byte) [16]byte {
-	sum := identity.Hash(identity.LabelSupersede, append([][]byte{{byte(roster.KindFederated), says}}, parts...)...)
+func keyOf(form byte, parts ...[]byte) [16]byte {
+	sum := identity.Hash(identity.LabelSupersede, append([][]byte{{byte(roster.KindFederated), form}}, parts...)...)
 	return [16]byte(sum[:16])
 }
 
@@ -117,7 +118,7 @@ func keyOf(says byte, parts ...[]byte) [16]byte {
 func (b *Book) Judge(body []byte) roster.Verdict {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if len(body) > 0 && body[0] == saysPerson {
+	if len(body) > 0 && body[0] == formPerson {
 		return b.judgePerson(body)
 	}
 	r, err := b.read(body)
@@ -129,13 +130,13 @@ func (b *Book) Judge(body []byte) roster.Verdict {
 	case err != nil:
 		v.Code = roster.Forged
 	case b.ids[id]:
-	case r.revoked, known && r.number < old.number: // of two with one number the agent chooses
+	case r.revoked, known && r.number < old.number: // the agent breaks a tie between equal numbers
 		v.Code, v.Err = roster.Superseded, roster.ErrSuperseded
 	}
 	return v
 }
 
-// judgePerson asks the roster of the word's network.
+// judgePerson judges another network's control object with that network's roster.
 func (b *Book) judgePerson(w Word) roster.Verdict {
 	network, p, payload, err := b.person(w)
 	if errors.Is(err, roster.ErrLater) {
@@ -144,7 +145,7 @@ func (b *Book) judgePerson(w Word) roster.Verdict {
 		return roster.Verdict{Code: roster.Forged, Err: err}
 	}
 	v := p.people.Judge(payload)
-	v.Key = keyOf(saysPerson, network[:], v.Key[:])
+	v.Key = keyOf(formPerson, network[:], v.Key[:])
 	switch {
 	case v.Code != roster.Accept:
 	case !roster.Crosses(v.Kind):
@@ -152,7 +153,7 @@ func (b *Book) judgePerson(w Word) roster.Verdict {
 	case p.bytes+len(w)-b.held[v.Key].size > maxPartnerBytes:
 		v.Code, v.Err = roster.Later, fmt.Errorf("more than %d MiB of one network: %w", maxPartnerBytes>>20, roster.ErrLater)
 	}
-	v.Kind = roster.KindFederated // nothing of theirs goes before our mail
+	v.Kind = roster.KindFederated // another network's objects are never urgent here
 	return v
 }
 
@@ -161,8 +162,9 @@ func (b *Book) person(w Word) (network identity.NetworkID, p *partner, payload [
 		return network, nil, nil, ErrMalformed
 	}
 	network = identity.NetworkID(w[1:])
-	if p = b.partners[network]; p == nil {
-		return network, nil, nil, errUnknown
+	p = b.partners[network]
+	if p == nil {
+		return network, nil, nil, errUnknownAgreement
 	}
 	return network, p, p.people.Adopt(w[1+len(network):]), nil
 }
@@ -172,7 +174,8 @@ func (b *Book) Apply(body []byte) (news bool, err error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	pacts := len(b.pacts)
-	if news, err = b.apply(body); len(b.pacts) == pacts {
+	news, err = b.apply(body)
+	if len(b.pacts) == pacts {
 		return news, err
 	}
 	parked := b.parked
@@ -187,7 +190,7 @@ func (b *Book) Apply(body []byte) (news bool, err error) {
 
 func (b *Book) apply(w Word) (news bool, err error) {
 	r, err := b.read(w)
-	if errors.Is(err, errUnknown) && len(b.parked) < maxParked {
+	if errors.Is(err, errUnknownAgreement) && len(b.parked) < maxParked {
 		b.parked = append(b.parked, slices.Clone(w))
 		return false, nil
 	}
@@ -217,54 +220,57 @@ func (b *Book) apply(w Word) (news bool, err error) {
 func (b *Book) Keeps(body []byte) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if len(body) > 0 && body[0] == saysPerson {
+	if len(body) > 0 && body[0] == formPerson {
 		_, p, payload, err := b.person(body)
 		return err == nil && p.people.Keeps(payload)
 	}
 	return b.ids[Word(body).ID()]
 }
 
-func (b *Book) read(w Word) (r reading, err error) {
+func (b *Book) read(w Word) (r parsedWord, err error) {
 	if len(w) == 0 {
 		return r, ErrMalformed
 	}
 	switch w[0] {
-	case saysStanding:
+	case formStanding:
 		return b.readStanding(w)
-	case saysParting:
+	case formParting:
 		return b.readParting(w)
-	case saysRoll:
+	case formRoll:
 		return b.readRoll(w)
-	case saysPerson:
+	case formPerson:
 		return b.readPerson(w)
 	}
 	return r, fmt.Errorf("a control message of a later version: %w", roster.ErrLater)
 }
 
-func (b *Book) readStanding(w Word) (r reading, err error) {
+func (b *Book) readStanding(w Word) (r parsedWord, err error) {
 	var body standingWire
 	s, err := unwrap(w[1:], &body)
 	if err != nil {
 		return r, err
 	}
 	p := &Pact{Label: body.Label, Signed: time.UnixMilli(int64(body.At))}
-	if p.Admin, err = s.byAdmin(saysStanding, b.home.Root()); err != nil {
+	if p.Admin, err = s.verifyAdmin(formStanding, b.home.Root()); err != nil {
 		return r, err
 	}
 	if p.Agreement, err = parseAgreement(body.Offer, body.Answer); err != nil {
 		return r, err
 	}
 	var ours bool
-	if p.Ours, p.Theirs, ours = p.Sides(b.home.Root().ID()); !ours || !ValidLabel(p.Label) || body.At >= 1<<48 {
+	p.Ours, p.Theirs, ours = p.Sides(b.home.Root().ID())
+	if !ours || !ValidLabel(p.Label) || body.At >= 1<<48 {
 		return r, ErrMalformed
 	}
 	sum := p.Sum()
 	if b.pacts[sum] == nil && len(b.pacts) >= MaxPacts {
 		return r, fmt.Errorf("more than %d agreements: %w", MaxPacts, roster.ErrLater)
 	}
-	return reading{key: keyOf(saysStanding, sum[:]), number: body.At, revoked: b.home.KeyRevoked(p.Admin.Key), apply: func() error {
+	return parsedWord{key: keyOf(formStanding, sum[:]), number: body.At, revoked: b.home.KeyRevoked(p.Admin.Key), apply: func() error {
 		if old := b.pacts[sum]; old != nil {
-			old.Label, old.Signed, old.Admin = p.Label, p.Signed, p.Admin
+			old.Label = p.Label
+			old.Signed = p.Signed
+			old.Admin = p.Admin
 			return nil
 		}
 		network := p.Theirs.Root.ID()
@@ -276,9 +282,9 @@ func (b *Book) readStanding(w Word) (r reading, err error) {
 	}}, nil
 }
 
-// readParting takes the word of a removed admin too: were it dropped, an agreement would
-// come back on the nodes that hear of both late.
-func (b *Book) readParting(w Word) (r reading, err error) {
+// readParting accepts a termination even from a removed admin. Otherwise the agreement would
+// stay in force on nodes that learn of the removal first.
+func (b *Book) readParting(w Word) (r parsedWord, err error) {
 	var body partingWire
 	s, err := unwrap(w[1:], &body)
 	if err != nil {
@@ -286,16 +292,16 @@ func (b *Book) readParting(w Word) (r reading, err error) {
 	}
 	p := b.pacts[body.Agreement]
 	if p == nil {
-		return r, errUnknown
+		return r, errUnknownAgreement
 	}
 	side, _, ok := p.Sides(body.Network)
 	if !ok {
 		return r, ErrMalformed
 	}
-	if _, err := s.byAdmin(saysParting, side.Root); err != nil {
+	if _, err := s.verifyAdmin(formParting, side.Root); err != nil {
 		return r, err
 	}
-	return reading{key: keyOf(saysParting, body.Agreement[:], body.Network[:]), apply: func() error {
+	return parsedWord{key: keyOf(formParting, body.Agreement[:], body.Network[:]), apply: func() error {
 		if body.Network == b.home.Root().ID() {
 			p.Parting = slices.Clone(w)
 		} else {
@@ -305,7 +311,7 @@ func (b *Book) readParting(w Word) (r reading, err error) {
 	}}, nil
 }
 
-func (b *Book) readRoll(w Word) (r reading, err error) {
+func (b *Book) readRoll(w Word) (r parsedWord, err error) {
 	var body rollWire
 	s, err := unwrap(w[1:], &body)
 	if err != nil {
@@ -314,18 +320,19 @@ func (b *Book) readRoll(w Word) (r reading, err error) {
 	p := b.pacts[body.Agreement]
 	switch {
 	case p == nil:
-		return r, errUnknown
-	case len(body.People) > MaxPeople || !slices.Equal(body.People, byID(body.People)) || body.At >= 1<<48 || len(s.Admin) > 0:
+		return r, errUnknownAgreement
+	case len(body.People) > MaxPeople || !slices.Equal(body.People, sortedIDs(body.People)) || body.At >= 1<<48 || len(s.Admin) > 0:
 		return r, ErrMalformed
 	}
-	return reading{key: keyOf(saysRoll, body.Agreement[:]), number: body.At, apply: func() error {
+	return parsedWord{key: keyOf(formRoll, body.Agreement[:]), number: body.At, apply: func() error {
 		p.Roll, p.RollAt = body.People, time.UnixMilli(int64(body.At))
 		return nil
-	}}, s.by(saysRoll, p.Theirs.Root.ID(), p.Theirs.Border.PublicKey())
+	}}, s.verify(formRoll, p.Theirs.Root.ID(), p.Theirs.Border.PublicKey())
 }
 
-// readPerson leaves the signatures to the roster, which has an object wait for its issuer.
-func (b *Book) readPerson(w Word) (r reading, err error) {
+// readPerson leaves signature checks to the partner's roster, which defers an object until its
+// issuer is known.
+func (b *Book) readPerson(w Word) (r parsedWord, err error) {
 	network, p, payload, err := b.person(w)
 	if err != nil {
 		return r, err
@@ -334,5 +341,5 @@ func (b *Book) readPerson(w Word) (r reading, err error) {
 	if id := w.ID(); !ok {
 		key = id
 	}
-	return reading{key: keyOf(saysPerson, network[:], key[:]), number: number, partner: p, apply: func() error { return p.people.Apply(payload) }}, nil
+	return parsedWord{key: keyOf(formPerson, network[:], key[:]), number: number, partner: p, apply: func() error { return p.people.Apply(payload) }}, nil
 }

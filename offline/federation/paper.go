@@ -11,12 +11,12 @@ import (
 	"outrider/offline/typed"
 )
 
-// MaxPaper is the most that a file with an offer or an answer has, in bytes.
+// MaxPaper is the largest file with an offer or an answer, in bytes.
 const MaxPaper = 256 << 10
 
 const paperType = "OUTRIDER AGREEMENT"
 
-// Paper writes an offer, or an offer and its answer, as text for a file or a mail.
+// Paper encodes an offer, or an offer and its answer, as PEM text for a file or a mail.
 func Paper(halves ...Half) string {
 	var text []byte
 	for _, h := range halves {
@@ -33,8 +33,8 @@ var (
 
 var paperBlock = regexp.MustCompile(`(?s)-----BEGIN ` + paperType + `-----(.*?)-----END ` + paperType + `-----`)
 
-// ReadPaper finds what Paper wrote in a text as editors and mail programs leave it.
-// Of an offer alone, the agreement's Answer has no Root.
+// ReadPaper decodes the output of Paper, and tolerates what editors and mail programs do to a
+// text. For an offer alone, the result's Answer.Root is nil.
 func ReadPaper(file []byte) (a Agreement, err error) {
 	if len(file) > MaxPaper {
 		return a, fmt.Errorf("it has more than %d KiB: %w", MaxPaper>>10, ErrNoPaper)
@@ -42,7 +42,7 @@ func ReadPaper(file []byte) (a Agreement, err error) {
 	var halves [][]byte
 	text := typed.Loose(file)
 	for _, m := range paperBlock.FindAllStringSubmatch(text, 3) {
-		raw, err := base64.StdEncoding.DecodeString(strings.Map(ofBase64, m[1]))
+		raw, err := base64.StdEncoding.DecodeString(strings.Map(keepBase64, m[1]))
 		if err != nil {
 			return a, ErrAltered
 		}
@@ -62,8 +62,8 @@ func ReadPaper(file []byte) (a Agreement, err error) {
 	return a, err
 }
 
-// ofBase64 drops line ends, indents and the marks of quotation.
-func ofBase64(r rune) rune {
+// keepBase64 is a mapping for strings.Map that drops line ends, indents and quote marks.
+func keepBase64(r rune) rune {
 	if r >= 'a' && r <= 'z' || r >= 'A' && r <= 'Z' || r >= '0' && r <= '9' || strings.ContainsRune("+/=", r) {
 		return r
 	}

@@ -11,31 +11,32 @@ import (
 	"outrider/offline/roster"
 )
 
-// A Word is the body of a control object of roster.KindFederated: one byte that tells its
-// form, then the form.
+// A Word is a statement of federation: the body of a control object of roster.KindFederated.
+// Its first byte gives its form, and the content follows.
 type Word []byte
 
-// saysPerson is the form that nobody signs: a network's id, then one of its control objects.
-const saysPerson byte = 5
+// formPerson is the one form without a signature of its own: a network's id, and then one of
+// that network's control objects.
+const formPerson byte = 5
 
-// A WordID names a word on a crossing.
+// A WordID identifies a statement on a connection between gateways.
 type WordID [16]byte
 
-// ID names the word.
+// ID returns the statement's hash.
 func (w Word) ID() WordID {
 	sum := identity.Hash(identity.LabelAgreement, []byte{0}, w)
 	return WordID(sum[:16])
 }
 
-// Object is the word as a control object.
+// Object returns the statement as a control object.
 func (w Word) Object() roster.Object { return roster.Object{Kind: roster.KindFederated, Body: w} }
 
-func word(says byte, network identity.NetworkID, body any, key identity.PrivateKey, admin []byte) (Word, error) {
-	raw, err := sign(says, network, body, key, admin)
+func signWord(form byte, network identity.NetworkID, body any, key identity.PrivateKey, admin []byte) (Word, error) {
+	raw, err := sign(form, network, body, key, admin)
 	if err != nil {
 		return nil, fmt.Errorf("federation: sign: %w", err)
 	}
-	return append(Word{says}, raw...), nil
+	return append(Word{form}, raw...), nil
 }
 
 type standingWire struct {
@@ -46,10 +47,10 @@ type standingWire struct {
 	At     uint64 // ms since 1970
 }
 
-// Standing puts an agreement in force in the signer's network, where the other one is
-// called by a label. Of two with one network the later counts.
+// Standing returns the statement that puts an agreement in force in the signer's network, and
+// gives the other network a label. Of two such statements about one network, the later applies.
 func Standing(home identity.NetworkID, a Agreement, label string, at time.Time, key identity.PrivateKey, admin identity.Certificate) (Word, error) {
-	return word(saysStanding, home, standingWire{Offer: a.Offer.raw, Answer: a.Answer.raw, Label: label, At: uint64(at.UnixMilli())}, key, admin.Raw())
+	return signWord(formStanding, home, standingWire{Offer: a.Offer.raw, Answer: a.Answer.raw, Label: label, At: uint64(at.UnixMilli())}, key, admin.Raw())
 }
 
 type partingWire struct {
@@ -58,9 +59,9 @@ type partingWire struct {
 	Network   identity.NetworkID // the signer's
 }
 
-// Parting ends an agreement for good, in both networks.
+// Parting returns the statement that permanently terminates an agreement in both networks.
 func Parting(home identity.NetworkID, agreement Sum, key identity.PrivateKey, admin identity.Certificate) (Word, error) {
-	return word(saysParting, home, partingWire{Agreement: agreement, Network: home}, key, admin.Raw())
+	return signWord(formParting, home, partingWire{Agreement: agreement, Network: home}, key, admin.Raw())
 }
 
 type rollWire struct {
@@ -70,29 +71,30 @@ type rollWire struct {
 	People    []identity.UserID
 }
 
-// Roll is a border's list of who is in its network's chosen groups.
+// Roll returns a gateway's signed list of its network's users who take part in an agreement.
 func Roll(home identity.NetworkID, agreement Sum, at time.Time, people []identity.UserID, border identity.PrivateKey) (Word, error) {
-	return word(saysRoll, home, rollWire{Agreement: agreement, At: uint64(at.UnixMilli()), People: byID(people)}, border, nil)
+	return signWord(formRoll, home, rollWire{Agreement: agreement, At: uint64(at.UnixMilli()), People: sortedIDs(people)}, border, nil)
 }
 
-// Person brings a control object of a network, opened, to another one.
+// Person returns the statement that carries a decrypted control object of the network home to
+// another network.
 func Person(home identity.NetworkID, plain []byte) Word {
-	return append(append(Word{saysPerson}, home[:]...), plain...)
+	return append(append(Word{formPerson}, home[:]...), plain...)
 }
 
-// From tells whether the border of a network may bring this word over: nothing of third
-// networks, and no agreement.
+// From reports whether the given network's gateway may send w under an agreement. It may not
+// send statements about third networks, or put an agreement in force.
 func (w Word) From(network identity.NetworkID, agreement Sum) bool {
 	var parting partingWire
 	var roll rollWire
 	switch {
 	case len(w) == 0:
-	case w[0] == saysPerson:
+	case w[0] == formPerson:
 		return len(w) > len(network) && identity.NetworkID(w[1:]) == network
-	case w[0] == saysParting:
+	case w[0] == formParting:
 		_, err := unwrap(w[1:], &parting)
 		return err == nil && parting.Agreement == agreement && parting.Network == network
-	case w[0] == saysRoll:
+	case w[0] == formRoll:
 		_, err := unwrap(w[1:], &roll)
 		return err == nil && roll.Agreement == agreement
 	}
@@ -101,10 +103,10 @@ func (w Word) From(network identity.NetworkID, agreement Sum) bool {
 
 var labelForm = regexp.MustCompile(`^[\p{Ll}\p{Lo}\p{Nd}][\p{Ll}\p{Lo}\p{Nd}\p{M}-]*$`)
 
-// ValidLabel tells whether a text can stand behind the @ of a name.
+// ValidLabel reports whether label may follow the @ in a user's name.
 func ValidLabel(label string) bool {
-	return utf8.RuneCountInString(label) <= 24 && labelForm.MatchString(label) // counted in the pattern, it compiles to megabytes
+	return utf8.RuneCountInString(label) <= 24 && labelForm.MatchString(label) // a count in the pattern would compile to megabytes
 }
 
-// LabelOf makes a label of a network's name, as far as that goes.
+// LabelOf derives a label from a network's name. The result may still fail ValidLabel.
 func LabelOf(name string) string { return strings.Join(strings.Fields(strings.ToLower(name)), "-") }

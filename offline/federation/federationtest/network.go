@@ -13,17 +13,17 @@ import (
 	"outrider/offline/roster"
 )
 
-// Start is when the networks are founded.
+// Start is when the networks are created.
 var Start = time.Date(2026, 3, 1, 12, 0, 0, 0, time.UTC)
 
-// A Clock is trusted, and stands still until it is moved.
+// A Clock is a trusted clock that advances only through Pass.
 type Clock struct{ ahead atomic.Int64 }
 
 func (c *Clock) Now() time.Time       { return Start.Add(time.Duration(c.ahead.Load())) }
 func (c *Clock) Trusted() bool        { return true }
 func (c *Clock) Pass(d time.Duration) { c.ahead.Add(int64(d)) }
 
-// A Network is one as its border knows it.
+// A Network is a test network as its federation gateway sees it.
 type Network struct {
 	T       testing.TB
 	Root    *identity.RootRecord
@@ -32,7 +32,7 @@ type Network struct {
 	Clock   *Clock
 	Roster  *roster.Roster
 	Book    *federation.Book
-	Objects [][]byte // all that was accepted, sealed
+	Objects [][]byte // the accepted control objects, encrypted
 
 	rootKey identity.RootKey
 }
@@ -43,7 +43,7 @@ type Admin struct {
 	Cert identity.Certificate
 }
 
-// Must ends the test at an error.
+// Must returns v, and panics if err is not nil.
 func Must[T any](v T, err error) T {
 	if err != nil {
 		panic(err)
@@ -51,7 +51,7 @@ func Must[T any](v T, err error) T {
 	return v
 }
 
-// New founds a network.
+// New creates a network with one full admin.
 func New(t testing.TB, name string) *Network {
 	root, key, err := identity.CreateRoot(name, identity.PresetStandard, Start)
 	if err != nil {
@@ -65,11 +65,13 @@ func New(t testing.TB, name string) *Network {
 }
 
 func lasting(c identity.Certificate) identity.Certificate {
-	c.Generation, c.NotBefore, c.NotAfter = 1, Start, Start.AddDate(0, 2, 0)
+	c.Generation = 1
+	c.NotBefore = Start
+	c.NotAfter = Start.AddDate(0, 2, 0)
 	return c
 }
 
-// NewAdmin appoints one.
+// NewAdmin certifies a new admin with the given roles.
 func (n *Network) NewAdmin(roles identity.Role) Admin {
 	key := Must(identity.NewPrivateKey())
 	a := Admin{key, Must(n.rootKey.IssueAdmin(n.Root.ID(), lasting(identity.Certificate{Key: key.Public(), Roles: roles})))}
@@ -82,7 +84,7 @@ func (n *Network) Remove(a Admin) {
 	n.Accept(Must(n.Roster.Remove(n.rootKey, roster.Estate{Admin: a.Cert}, n.Clock.Now()))...)
 }
 
-// Give has an object judged, and applied if it is accepted.
+// Give judges an object, and applies it if it is accepted.
 func (n *Network) Give(o roster.Object) roster.Verdict {
 	payload := Must(n.Roster.Seal(o))
 	v := n.Roster.Judge(payload)
@@ -92,7 +94,7 @@ func (n *Network) Give(o roster.Object) roster.Verdict {
 	return v
 }
 
-// Accept is Give for what must be accepted.
+// Accept is like Give, but fails the test unless every object is accepted.
 func (n *Network) Accept(objects ...roster.Object) {
 	n.T.Helper()
 	for _, o := range objects {
@@ -102,10 +104,12 @@ func (n *Network) Accept(objects ...roster.Object) {
 	}
 }
 
-// Enrol adds somebody with a device and a prekey, under an id of the admin's choice.
+// Enrol adds a user with the given id, one device and a prekey.
 func (n *Network) Enrol(name string, id identity.UserID) {
 	n.T.Helper()
-	network, user, device := n.Root.ID(), Must(identity.NewPrivateKey()), Must(identity.NewPrivateKey())
+	network := n.Root.ID()
+	user := Must(identity.NewPrivateKey())
+	device := Must(identity.NewPrivateKey())
 	chain := identity.Chain{Must(identity.Issue(network, n.Admin.Key, lasting(identity.Certificate{Class: identity.ClassUser, Subject: id[:], Key: user.Public()}))), n.Admin.Cert}
 	ofDevice := append(identity.Chain{Must(identity.IssueDevice(network, user, device, lasting(identity.Certificate{Subject: id[:]})))}, chain...)
 	prekey := Must(identity.PrekeyBundle{Number: 1, NotBefore: Start, NotAfter: Start.AddDate(0, 0, 7), KEM: 0x647a, Public: make([]byte, 1216)}.Sign(network, device))
@@ -113,14 +117,15 @@ func (n *Network) Enrol(name string, id identity.UserID) {
 		roster.Prekey(prekey, Must(identity.SignKinds(network, device, prekey, content.Understood))))
 }
 
-// Half is an offer for the group default and a day, or with a sum the answer to one.
+// Half returns an offer for the group default that lasts a day or, if answers is not zero, the
+// answer to that offer.
 func (n *Network) Half(answers federation.Sum) federation.Half {
 	return Must(federation.Half{
 		Root: n.Root, Groups: []string{"default"}, Border: n.Border.Public().NodeID(), Until: n.Clock.Now().AddDate(0, 0, 1), Answers: answers,
 	}.Sign(n.Admin.Key, n.Admin.Cert))
 }
 
-// Standing is the word of an admin that puts an agreement in force.
+// Standing returns an admin's statement that puts an agreement in force.
 func (n *Network) Standing(a federation.Agreement, by Admin) federation.Word {
 	_, theirs, _ := a.Sides(n.Root.ID())
 	return Must(federation.Standing(n.Root.ID(), a, theirs.Root.Name(), n.Clock.Now(), by.Key, by.Cert))
@@ -135,7 +140,7 @@ func Agree(offers, answers *Network) (a federation.Agreement) {
 	return a
 }
 
-// Words are the network's people as its border would tell them, all of them chosen.
+// Words returns the statements that the network's gateway would send if all its users took part.
 func (n *Network) Words(a federation.Agreement) []federation.Word {
 	words := []federation.Word{Must(federation.Roll(n.Root.ID(), a.Sum(), n.Clock.Now(), n.Roster.Everybody(), n.Border))}
 	for _, payload := range n.Objects {
@@ -146,7 +151,7 @@ func (n *Network) Words(a federation.Agreement) []federation.Word {
 	return words
 }
 
-// Hear accepts words.
+// Hear is Accept for statements.
 func (n *Network) Hear(words []federation.Word) {
 	n.T.Helper()
 	for _, w := range words {
