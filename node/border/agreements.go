@@ -27,7 +27,7 @@ func refuse(is error, format string, args ...any) error {
 // Agreements implements Federation.
 func (b *Border) Agreements(context.Context) wire.Agreements {
 	out := wire.Agreements{Agreements: []wire.Agreement{}}
-	for _, l := range b.view().links {
+	for _, l := range b.currentView().links {
 		out.Agreements = append(out.Agreements, b.describe(l))
 	}
 	slices.SortFunc(out.Agreements, func(x, y wire.Agreement) int { return strings.Compare(x.Name, y.Name) })
@@ -40,14 +40,16 @@ func (b *Border) describe(l *link) wire.Agreement {
 		Ours: side(l.Pact.Ours), Theirs: side(l.Pact.Theirs), BorderHere: l.Pact.Ours.Border == b.self(),
 	}
 	a.Ours.People, a.Theirs.People = len(l.Partner.Ours), len(l.Partner.Theirs)
-	if g := b.post.gate(l.network()); g != nil && a.BorderHere {
-		a.SentBytes, a.ReceivedBytes, a.Untold = g.sent.Load(), g.received.Load(), l.state == parted && g.open(l)
+	if g := b.gateway.gate(l.network()); g != nil && a.BorderHere {
+		a.SentBytes = g.sent.Load()
+		a.ReceivedBytes = g.received.Load()
+		a.Untold = l.state == parted && g.open(l)
 		g.state.Lock()
-		a.Contact, a.LastContact = g.now != nil, wire.At(g.last)
+		a.Contact, a.LastContact = g.current != nil, wire.At(g.last)
 		g.state.Unlock()
-		b.post.mu.Lock()
-		a.PortBusy = b.post.deaf != nil && g.open(l)
-		b.post.mu.Unlock()
+		b.gateway.mu.Lock()
+		a.PortBusy = b.gateway.listenErr != nil && g.open(l)
+		b.gateway.mu.Unlock()
 	}
 	return a
 }
@@ -68,7 +70,7 @@ func (b *Border) Offer(ctx context.Context, q wire.AgreementTerms) (out wire.Agr
 	if q.ForS <= 0 {
 		return out, refuse(chat.ErrInvalid, "specify how long the agreement is valid")
 	}
-	h, err := b.half(q, time.Time{})
+	h, err := b.draftHalf(q, time.Time{})
 	if err != nil {
 		return out, err
 	}
@@ -84,13 +86,14 @@ func (b *Border) Offer(ctx context.Context, q wire.AgreementTerms) (out wire.Agr
 
 func (b *Border) ourSide(h federation.Half) wire.AgreementSide {
 	s := side(h)
-	people, _ := b.chosen(h.Groups)
+	people, _ := b.participants(h.Groups)
 	s.People = len(people)
 	return s
 }
 
-// half checks an admin's terms. It ends with the offer at the latest, if it answers one.
-func (b *Border) half(q wire.AgreementTerms, offered time.Time) (h federation.Half, err error) {
+// draftHalf validates an admin's terms and returns the unsigned half. For an answer, offered is
+// the offer's end, which the answer does not exceed.
+func (b *Border) draftHalf(q wire.AgreementTerms, offered time.Time) (h federation.Half, err error) {
 	h = federation.Half{Root: b.Roster.Root(), Readers: b.readers(), Border: b.self(), Until: offered}
 	if q.ForS < 0 || q.ForS > 0 && q.ForS < 60 || q.ForS > int64(federation.MaxSpan/time.Second) {
 		return h, refuse(chat.ErrInvalid, "an agreement is valid for at least a minute and at most %d days", federation.MaxSpan/(24*time.Hour))
@@ -104,12 +107,13 @@ func (b *Border) half(q wire.AgreementTerms, offered time.Time) (h federation.Ha
 	}
 	known = slices.Compact(slices.Sorted(slices.Values(known)))
 	for _, g := range q.Groups {
-		if g = strings.ToLower(strings.TrimSpace(g)); !slices.Contains(known, g) {
+		g = strings.ToLower(strings.TrimSpace(g))
+		if !slices.Contains(known, g) {
 			return h, refuse(chat.ErrNotFound, "this network has no group %.40q; it has %s", g, strings.Join(known, ", "))
 		}
 		h.Groups = append(h.Groups, g)
 	}
-	if people, _ := b.chosen(h.Groups); len(h.Groups) == 0 {
+	if people, _ := b.participants(h.Groups); len(h.Groups) == 0 {
 		return h, refuse(chat.ErrInvalid, "name the groups that take part; this network has %s", strings.Join(known, ", "))
 	} else if len(people) > federation.MaxPeople {
 		return h, refuse(chat.ErrInvalid, "these groups have %d people; an agreement has at most %d of each side", len(people), federation.MaxPeople)
@@ -121,7 +125,7 @@ func (b *Border) half(q wire.AgreementTerms, offered time.Time) (h federation.Ha
 	return h, err
 }
 
-// addresses are those that were typed, else this node's own.
+// addresses returns the gateway addresses that the admin typed, or else this node's own.
 func (b *Border) addresses(typed []string) (list []netip.AddrPort, err error) {
 	listen, on := b.Settings.FederationAddr()
 	if len(typed) > federation.MaxAddrs {
@@ -161,7 +165,7 @@ func (b *Border) Accept(ctx context.Context, q wire.AgreementTerms) (out wire.Ag
 	out = wire.AgreementPaper{Code: theirs.Sum().Code(), Answers: a.Answer.Root == nil, Theirs: new(side(theirs))}
 	ours := a.Offer
 	if out.Answers {
-		if ours, err = b.half(q, theirs.Until); err != nil {
+		if ours, err = b.draftHalf(q, theirs.Until); err != nil {
 			return out, err
 		}
 		ours.Answers = theirs.Sum()
@@ -172,7 +176,8 @@ func (b *Border) Accept(ctx context.Context, q wire.AgreementTerms) (out wire.Ag
 	if len(ours.Addrs)+len(theirs.Addrs) == 0 {
 		return out, refuse(chat.ErrInvalid, "neither gateway has an address; give this node's")
 	}
-	if out.Ours = b.ourSide(ours); q.DryRun {
+	out.Ours = b.ourSide(ours)
+	if q.DryRun {
 		return out, nil
 	}
 	if digits(q.Code) != digits(out.Code) {
@@ -189,8 +194,8 @@ func (b *Border) Accept(ctx context.Context, q wire.AgreementTerms) (out wire.Ag
 		out.Paper, out.PaperCode = federation.Paper(a.Offer, a.Answer), a.Sum().Code()
 	}
 	at := b.Now()
-	if l := b.view().with(theirs.Root.ID()); l != nil && !l.Void && !at.After(l.Pact.Signed) {
-		at = l.Pact.Signed.Add(time.Millisecond) // whatever the clock of who signed before
+	if l := b.currentView().with(theirs.Root.ID()); l != nil && !l.Void && !at.After(l.Pact.Signed) {
+		at = l.Pact.Signed.Add(time.Millisecond) // outrank the previous statement, whatever its signer's clock showed
 	}
 	w, err := federation.Standing(b.Roster.Root().ID(), a, out.Name, at, admin.Key, admin.Cert)
 	if err != nil {
@@ -208,14 +213,16 @@ func digits(code string) string {
 	}, code)
 }
 
-// read returns a paper that this network can sign, and the other one's half.
+// read decodes an offer or answer, checks that this network can sign it, and also returns the
+// other network's half.
 func (b *Border) read(q wire.AgreementTerms) (a federation.Agreement, theirs federation.Half, err error) {
 	own := b.Roster.Root()
 	if a, err = federation.ReadPaper([]byte(q.Paper)); err != nil {
 		return a, theirs, refuse(chat.ErrInvalid, "the offer or answer cannot be used: %v", err)
 	}
 	offered := a.Offer.Root.ID() == own.ID()
-	if theirs = a.Offer; offered {
+	theirs = a.Offer
+	if offered {
 		theirs = a.Answer
 	}
 	pacts := b.Book.Pacts()
@@ -240,9 +247,10 @@ func (b *Border) read(q wire.AgreementTerms) (a federation.Agreement, theirs fed
 	return a, theirs, err
 }
 
-// label is what stands behind the names of a network's people. It never changes, and names one network.
+// label returns the label that follows the @ in the names of another network's users. A label
+// never changes, and belongs to one network.
 func (b *Border) label(typed string, other *identity.RootRecord) (string, error) {
-	v := b.view()
+	v := b.currentView()
 	label := federation.LabelOf(cmp.Or(typed, other.Name()))
 	if l := v.with(other.ID()); l != nil && (typed == "" || label == l.Partner.Label) {
 		return l.Partner.Label, nil
@@ -260,7 +268,7 @@ func (b *Border) label(typed string, other *identity.RootRecord) (string, error)
 
 // Part implements Federation.
 func (b *Border) Part(ctx context.Context, q wire.AgreementTerms) (out wire.Agreement, err error) {
-	v, name := b.view(), federation.LabelOf(strings.TrimPrefix(strings.TrimSpace(q.Name), "@"))
+	v, name := b.currentView(), federation.LabelOf(strings.TrimPrefix(strings.TrimSpace(q.Name), "@"))
 	i := slices.IndexFunc(v.links, func(l *link) bool { return l.Partner.Label == name || l.network().String() == name })
 	if i < 0 {
 		return out, refuse(chat.ErrNotFound, "there is no agreement with a network of that name")
@@ -270,7 +278,7 @@ func (b *Border) Part(ctx context.Context, q wire.AgreementTerms) (out wire.Agre
 		return out, err
 	}
 	var words []federation.Word
-	for _, p := range b.Book.Pacts() { // earlier ones too, or one could come back
+	for _, p := range b.Book.Pacts() { // earlier agreements too, or one of them could come back into force
 		if p.Theirs.Root.ID() == v.links[i].network() && p.Parting == nil {
 			w, err := federation.Parting(b.Roster.Root().ID(), p.Sum(), admin.Key, admin.Cert)
 			if err != nil {
@@ -280,7 +288,7 @@ func (b *Border) Part(ctx context.Context, q wire.AgreementTerms) (out wire.Agre
 		}
 	}
 	err = b.publish(ctx, words...)
-	return b.describe(b.view().with(v.links[i].network())), err
+	return b.describe(b.currentView().with(v.links[i].network())), err
 }
 
 func (b *Border) publish(ctx context.Context, words ...federation.Word) (err error) {

@@ -1,10 +1,10 @@
-// Package border implements federation with other networks, including the federation
-// gateway.
+// Package border implements federation with other networks, including the federation gateway.
+// In names, "border" means that gateway.
 //
-// On every node it tells chat which users the other networks have and who may message them.
-// On the gateway that an agreement names, it also connects to the other network's gateway
-// and forwards encrypted messages for users there. The two meshes never touch.
-// offline/federation/FEDERATION.md has the reasons and the formats.
+// Start with [Border]. On every node it tells chat which users the other networks have and who
+// may message them. On the gateway that an agreement names, it also connects to the other
+// network's gateway and forwards encrypted messages for users there. The two meshes never
+// touch. offline/federation/FEDERATION.md has the reasons and the formats.
 package border
 
 import (
@@ -24,13 +24,13 @@ import (
 	"outrider/store"
 )
 
-// Rules is what a border needs of the network's policies.
+// Rules is what a Border needs from the network's policies.
 type Rules interface {
 	chat.Policies
 	chat.Archive
 }
 
-// Deps is what a Border needs of its node.
+// Deps holds what a Border needs from its node.
 type Deps struct {
 	Key      identity.PrivateKey // the node's
 	Roster   *roster.Roster
@@ -42,34 +42,35 @@ type Deps struct {
 	Now      func() time.Time
 	Log      *slog.Logger
 
-	// Admin opens the key of an admin who may make agreements.
+	// Admin returns the key of an admin who may make agreements.
 	Admin func(ctx context.Context, password []byte) (home.Signer, error)
-	// Objects lists the stored control objects, and Submit gives the agent one.
+	// Objects lists the stored control objects, and Submit gives one to the agent.
 	Objects func() ([][]byte, error)
 	Submit  func(ctx context.Context, payload []byte, urgent bool) error
-	// Publish puts objects into the folder, and Published waits until the node goes by them.
+	// Publish queues objects in the data directory, and Published waits until the roster has
+	// applied them.
 	Publish   func(...roster.Object) error
 	Published func(context.Context)
-	Watch     func(add, remove []identity.Tag) // beside chat, which may want the same
-	Wake      func()                           // somebody may now want a link
-	Retag     func(context.Context)            // TagKeys has changed
+	Watch     func(add, remove []identity.Tag) // watches tags, independently of chat, which may watch the same ones
+	Wake      func()                           // called when a new bundle may need a link
+	Retag     func(context.Context)            // called when the result of TagKeys has changed
 
 	// Listen and Dial reach the other network's gateway. Where nil, they use TCP.
 	Listen func(addr string) (net.Listener, error)
 	Dial   func(ctx context.Context, addr string) (net.Conn, error)
 }
 
-// A Border is safe for concurrent use.
+// A Border is a node's part in federation. It is safe for concurrent use.
 type Border struct {
 	Deps
-	post *post
+	gateway *gateway
 
 	mu    sync.Mutex
-	seen  *view
-	noted map[note]time.Time
+	seen  *view              // the cached view
+	noted map[note]time.Time // when each note was last sent
 }
 
-// New makes a Border. Nothing runs yet.
+// New returns a Border. It does nothing until Run is called.
 func New(d Deps) *Border {
 	if d.Listen == nil {
 		d.Listen = listenTCP
@@ -78,17 +79,17 @@ func New(d Deps) *Border {
 		d.Dial = dialTCP
 	}
 	b := &Border{Deps: d, noted: map[note]time.Time{}}
-	b.post = newPost(b)
+	b.gateway = newGateway(b)
 	return b
 }
 
 func (b *Border) self() identity.NodeID { return b.Key.Public().NodeID() }
 
-// Run follows the agreements until ctx ends.
+// Run keeps chat and the gateway in step with the agreements, until ctx ends.
 func (b *Border) Run(ctx context.Context) error {
-	defer b.post.close()
+	defer b.gateway.close()
 	for before := (&view{}); ; {
-		v := b.view()
+		v := b.currentView()
 		if !v.sameKeys(before) {
 			b.Retag(ctx)
 		}
@@ -96,29 +97,29 @@ func (b *Border) Run(ctx context.Context) error {
 			b.Roster.Announce() // a policy or the date may be the cause
 		}
 		before = v
-		if err := b.post.follow(ctx, v); err != nil && ctx.Err() == nil {
+		if err := b.gateway.follow(ctx, v); err != nil && ctx.Err() == nil {
 			b.Log.Warn("cannot run the federation gateway", "err", err)
 		}
-		var look <-chan time.Time
+		var recheck <-chan time.Time
 		if len(v.links) > 0 { // the clock may be set meanwhile
-			look = time.After(min(lookEvery, v.until.Sub(b.Now())))
+			recheck = time.After(min(recheckInterval, v.until.Sub(b.Now())))
 		}
 		select {
 		case <-ctx.Done():
 			return nil
 		case <-v.roster:
 		case <-v.rules:
-		case <-look:
+		case <-recheck:
 		}
 		if len(v.links) > 0 {
-			sleep(ctx, gather)
+			sleep(ctx, batchDelay)
 		}
 	}
 }
 
 const (
-	lookEvery = 30 * time.Second
-	gather    = 100 * time.Millisecond // so that many changes are looked at once
+	recheckInterval = 30 * time.Second
+	batchDelay      = 100 * time.Millisecond // so that a burst of changes is handled at once
 )
 
 func sleep(ctx context.Context, d time.Duration) {

@@ -61,8 +61,8 @@ func TestAnAgreementEndsWithItsTimeItsSignerOrItsBorder(t *testing.T) {
 			t.Fatalf("%s: not in force at first", want)
 		}
 		end(eagle)
-		if _, counts := b.Device(device); counts || b.Of(erin).Lets(alice) || b.view().links[0].state != want {
-			t.Errorf("%s: it is %s, and their device counts: %v", want, b.view().links[0].state, counts)
+		if _, counts := b.Device(device); counts || b.Of(erin).Lets(alice) || b.currentView().links[0].state != want {
+			t.Errorf("%s: it is %s, and their device counts: %v", want, b.currentView().links[0].state, counts)
 		}
 	}
 }
@@ -110,20 +110,20 @@ func run(t *testing.T, n *ft.Network, storeMB int) (*Border, string) {
 	go func() { ended <- b.Agent.Run(ctx) }()
 	t.Cleanup(func() {
 		done()
-		b.post.close()
+		b.gateway.close()
 		if err := errors.Join(<-ended, b.Store.Close()); err != nil {
 			t.Error(err)
 		}
 	})
-	if err := b.post.follow(ctx, b.view()); err != nil || b.post.listener == nil {
-		t.Fatal(err, b.post.deaf)
+	if err := b.gateway.follow(ctx, b.currentView()); err != nil || b.gateway.listener == nil {
+		t.Fatal(err, b.gateway.listenErr)
 	}
-	return b, b.post.listener.Addr().String()
+	return b, b.gateway.listener.Addr().String()
 }
 
 // call greets a border with a key, and returns what came of it.
 func call(t *testing.T, addr string, key identity.PrivateKey, agreement federation.Sum) (*tls.Conn, error) {
-	conn := tls.Client(ft.Must(net.Dial("tcp", addr)), ft.Must(tlsOf(key, func(identity.NodeID) bool { return true })))
+	conn := tls.Client(ft.Must(net.Dial("tcp", addr)), ft.Must(tlsConfig(key, func(identity.NodeID) bool { return true })))
 	t.Cleanup(func() { conn.Close() })
 	conn.SetDeadline(time.Now().Add(time.Minute))
 	frame{Kind: frameHello, Data: agreement[:]}.writeTo(conn)
@@ -170,7 +170,7 @@ func TestOnlyTheNamedBorderGetsIn(t *testing.T) {
 	if _, err := call(t, addr, hawk.Border, a.Offer.Sum()); err == nil {
 		t.Error("it gets in under another agreement")
 	}
-	for range 2 * maxStrangers {
+	for range 2 * maxUnauthenticated {
 		defer ft.Must(net.Dial("tcp", addr)).Close()
 	}
 	if _, err := call(t, addr, hawk.Border, a.Sum()); err != nil {
@@ -182,7 +182,7 @@ func TestTheOtherBorderGetsNothingUnasked(t *testing.T) {
 	eagle, hawk, a := joined(t)
 	b, addr := run(t, eagle, 64)
 	home, abroad := mailOf(identity.Tag{1}, bundle.KindMessage, bundle.Routine, 100, 1), mailOf(identity.Tag{2}, bundle.KindMessage, bundle.Routine, 100, 2)
-	note := mailOf(b.view().links[0].notes[0], bundle.KindMessage, bundle.Priority, 8, 3)
+	note := mailOf(b.currentView().links[0].notes[0], bundle.KindMessage, bundle.Priority, 8, 3)
 	note.Payload = home.Header.Tag[:]
 	for name, unit := range map[string]bundle.Bundle{"a note": note, "a control object": mailOf(identity.Tag{3}, bundle.KindControl, bundle.Priority, 100, 4)} {
 		if n, err := give(ft.Must(call(t, addr, hawk.Border, a.Sum())), unit); n != 0 || err == nil {

@@ -22,75 +22,76 @@ import (
 )
 
 const (
-	// pingEvery is also how soon what was put off is offered again.
+	// pingEvery is also the interval at which deferred items are offered again.
 	pingEvery = 15 * time.Second
-	// maxReplies bounds what a border that reads nothing can make this one hold.
+	// maxReplies bounds the replies that queue up for a gateway that does not read.
 	maxReplies = 32768
 )
 
-// A crossing is one connection of two borders. It keeps nothing that the next one needs:
-// each side offers what its store holds, and the other says what it lacks.
-type crossing struct {
+// A connection is one session between two gateways. It keeps no state that the next one needs:
+// each side offers what its store holds, and the other asks for what it lacks.
+type connection struct {
 	*gate
 	conn      io.ReadWriteCloser
 	agreement federation.Sum
-	wake      chan struct{} // 1 deep: there is something to write
+	wake      chan struct{} // capacity 1; signals that there is something to write
 	files     *files
-	hearing   atomic.Bool // a frame is being taken
+	handling  atomic.Bool // a received frame is being handled
 
 	mu      sync.Mutex
 	items   map[bundle.ID]*item
 	fresh   []bundle.ID    // to be offered
-	wanted  [5][]bundle.ID // to be sent: words, then bundles from FLASH down
+	wanted  [5][]bundle.ID // to be sent, by priority: statements, then bundles from FLASH down
 	replies []frame
 }
 
-// An item is a word or a bundle that both sides may have.
+// An item is a statement or a bundle that is offered to the other gateway.
 type item struct {
 	offer   uint8 // the kind of frame that offers it
 	word    federation.Word
-	lane    int
+	lane    int // index into connection.wanted
 	file    blob.Root
-	settled bool // the other side needs it no more
+	settled bool // the other side no longer needs it
 	queued  bool // in wanted
 }
 
-func newCrossing(g *gate, conn io.ReadWriteCloser, agreement federation.Sum) *crossing {
-	c := &crossing{gate: g, conn: conn, agreement: agreement, wake: make(chan struct{}, 1), items: map[bundle.ID]*item{}}
+func newConnection(g *gate, conn io.ReadWriteCloser, agreement federation.Sum) *connection {
+	c := &connection{gate: g, conn: conn, agreement: agreement, wake: make(chan struct{}, 1), items: map[bundle.ID]*item{}}
 	c.files = newFiles(c)
 	return c
 }
 
-// link returns the agreement while this crossing is of it, and there is something to say under it.
-func (c *crossing) link() *link {
-	if l := c.b.view().with(c.network); l != nil && l.Sum() == c.agreement && c.open(l) {
+// link returns this connection's agreement, or nil if it was replaced or has nothing left to send.
+func (c *connection) link() *link {
+	if l := c.b.currentView().with(c.network); l != nil && l.Sum() == c.agreement && c.open(l) {
 		return l
 	}
 	return nil
 }
 
-func (c *crossing) run(ctx context.Context) error {
+func (c *connection) run(ctx context.Context) error {
 	g, ctx := errgroup.WithContext(ctx)
 	defer context.AfterFunc(ctx, func() { c.conn.Close() })()
 	g.Go(func() error { return c.read(ctx) })
 	g.Go(func() error { return c.write(ctx) })
-	g.Go(func() error { return c.keep(ctx) })
+	g.Go(func() error { return c.offerLoop(ctx) })
 	return g.Wait()
 }
 
-func (c *crossing) poke() {
+func (c *connection) wakeWriter() {
 	select {
 	case c.wake <- struct{}{}:
 	default:
 	}
 }
 
-// keep finds what there is to offer.
-func (c *crossing) keep(ctx context.Context) error {
+// offerLoop offers the stored bundles once, the statements after each change, and deferred
+// items at each ping.
+func (c *connection) offerLoop(ctx context.Context) error {
 	tick := time.NewTicker(pingEvery)
 	defer tick.Stop()
 	for begun := false; ; begun = true {
-		v := c.b.view()
+		v := c.b.currentView()
 		if l := c.link(); l != nil {
 			if err := c.offerWords(l); err != nil {
 				return err
@@ -101,7 +102,7 @@ func (c *crossing) keep(ctx context.Context) error {
 				}
 			}
 		}
-		c.poke()
+		c.wakeWriter()
 		for changed := false; !changed; {
 			select {
 			case <-ctx.Done():
@@ -111,17 +112,17 @@ func (c *crossing) keep(ctx context.Context) error {
 			case <-v.rules:
 				changed = true
 			case <-tick.C:
-				if err := c.again(ctx); err != nil {
+				if err := c.reoffer(ctx); err != nil {
 					return err
 				}
 			}
 		}
-		sleep(ctx, 3*gather)
+		sleep(ctx, 3*batchDelay)
 	}
 }
 
-func (c *crossing) offerWords(l *link) error {
-	words, err := c.post.exports.words(l)
+func (c *connection) offerWords(l *link) error {
+	words, err := c.gateway.exports.words(l)
 	now := map[bundle.ID]bool{}
 	for _, w := range words {
 		id := bundle.ID(w.ID())
@@ -134,7 +135,7 @@ func (c *crossing) offerWords(l *link) error {
 	return err
 }
 
-func (c *crossing) offerHeld(ctx context.Context) error {
+func (c *connection) offerHeld(ctx context.Context) error {
 	if err := c.imports.prune(ctx); err != nil {
 		return err
 	}
@@ -142,7 +143,7 @@ func (c *crossing) offerHeld(ctx context.Context) error {
 		c.add(id, &item{offer: frameHolds})
 		c.files.fetch(v.file)
 	}
-	for _, tag := range c.post.served.of(c.network) {
+	for _, tag := range c.gateway.served.of(c.network) {
 		if err := c.offerTag(tag); err != nil {
 			return err
 		}
@@ -150,7 +151,7 @@ func (c *crossing) offerHeld(ctx context.Context) error {
 	return nil
 }
 
-func (c *crossing) offerTag(tag identity.Tag) error {
+func (c *connection) offerTag(tag identity.Tag) error {
 	for r, err := range c.b.Store.Bundles(store.Query{Index: store.ByTag, Tag: tag}) {
 		if err != nil {
 			return err
@@ -160,12 +161,12 @@ func (c *crossing) offerTag(tag identity.Tag) error {
 	return nil
 }
 
-// crosses tells the kinds of bundle that go from one network to another.
+// crosses reports whether bundles of kind k are forwarded to another network.
 func crosses(k bundle.Kind) bool {
 	return k == bundle.KindMessage || k == bundle.KindEpoch || k == bundle.KindBlob
 }
 
-func (c *crossing) offerRecord(r store.Record) {
+func (c *connection) offerRecord(r store.Record) {
 	h, err := bundle.ParseHeader(r.Header)
 	if err != nil || !crosses(h.Kind) {
 		return
@@ -173,26 +174,27 @@ func (c *crossing) offerRecord(r store.Record) {
 	it := &item{offer: frameMail, lane: 1 + int(bundle.Flash-min(h.Precedence, bundle.Flash))}
 	if h.Kind == bundle.KindBlob {
 		payload, _ := c.b.Store.Payload(r.ID)
-		d, _ := blob.ParseDescriptor(payload) // without one, no leaf is given for it
+		d, _ := blob.ParseDescriptor(payload) // without a descriptor, no leaf is served
 		it.file = d.Root
 	}
 	c.add(r.ID, it)
 }
 
-func (c *crossing) add(id bundle.ID, it *item) {
+func (c *connection) add(id bundle.ID, it *item) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.items[id] == nil {
 		c.items[id] = it
 		if !it.settled {
 			c.fresh = append(c.fresh, id)
-			c.poke()
+			c.wakeWriter()
 		}
 	}
 }
 
-// again offers what the other side has put off, and forgets what has ended here.
-func (c *crossing) again(ctx context.Context) error {
+// reoffer offers the items that the other side has deferred, and forgets bundles that are gone
+// from this node.
+func (c *connection) reoffer(ctx context.Context) error {
 	var held []bundle.ID
 	c.mu.Lock()
 	idle := len(c.fresh) == 0
@@ -210,57 +212,60 @@ func (c *crossing) again(ctx context.Context) error {
 			c.gone(held[i])
 		}
 	}
-	c.files.again()
+	c.files.retryAll()
 	return errors.Join(c.reply(frame{Kind: framePing}), c.imports.prune(ctx))
 }
 
-// gone tells the other side of the purge that has ended a bundle, if one has.
-func (c *crossing) gone(id bundle.ID) {
+// gone forgets a bundle, and forwards its purge record if it was purged.
+func (c *connection) gone(id bundle.ID) {
 	if c.forget(id) {
 		c.tellPurge(id)
 	}
 }
 
-func (c *crossing) forget(id bundle.ID) (known bool) {
+func (c *connection) forget(id bundle.ID) (known bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if known = c.items[id] != nil && c.items[id].word == nil; known {
+	known = c.items[id] != nil && c.items[id].word == nil
+	if known {
 		delete(c.items, id)
 	}
 	return known
 }
 
-func (c *crossing) tellPurge(id bundle.ID) {
+func (c *connection) tellPurge(id bundle.ID) {
 	if p, err := c.b.Store.Purge(id); err == nil && c.reply(frame{Kind: framePurge, Data: p.Record.Append(nil)}) != nil {
-		c.conn.Close() // the next crossing tells it
+		c.conn.Close() // the next connection forwards it
 	}
 }
 
-func (c *crossing) reply(f frame) error {
+func (c *connection) reply(f frame) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if len(c.replies) >= maxReplies {
 		return fmt.Errorf("it does not read: %w", errFrame)
 	}
 	c.replies = append(c.replies, f)
-	c.poke()
+	c.wakeWriter()
 	return nil
 }
 
 var errOver = errors.New("the agreement is over")
 
-// write never waits for the reader, nor that for it: two full pipes would hold both borders.
-func (c *crossing) write(ctx context.Context) error {
+// write sends frames. It never waits for read, nor read for it: with both directions full, the
+// two gateways would deadlock.
+func (c *connection) write(ctx context.Context) error {
 	for {
 		f, ok := c.next(ctx)
 		if ok {
 			n, err := f.writeTo(c.conn)
-			if c.sent.Add(uint64(n)); err != nil {
+			c.sent.Add(uint64(n))
+			if err != nil {
 				return err
 			}
 			continue
 		}
-		if c.link() == nil && !c.hearing.Load() {
+		if c.link() == nil && !c.handling.Load() {
 			return errOver
 		}
 		select {
@@ -272,7 +277,7 @@ func (c *crossing) write(ctx context.Context) error {
 }
 
 // next returns the most urgent frame.
-func (c *crossing) next(ctx context.Context) (frame, bool) {
+func (c *connection) next(ctx context.Context) (frame, bool) {
 	l := c.link()
 	for {
 		f, id, ok := c.pick(l)
@@ -282,29 +287,31 @@ func (c *crossing) next(ctx context.Context) (frame, bool) {
 		if f.Kind != frameBundle {
 			return f, ok
 		}
-		if unit, err := c.b.Agent.Load(ctx, id); err == nil { // else it has ended meanwhile
+		if unit, err := c.b.Agent.Load(ctx, id); err == nil { // otherwise the bundle has been removed meanwhile
 			return frame{Kind: frameBundle, Data: unit.Append(nil)}, true
 		}
 	}
 }
 
-// pick leaves it to next to load a bundle.
-func (c *crossing) pick(l *link) (f frame, id bundle.ID, ok bool) {
+// pick returns the next reply, offer or wanted item. For a bundle it returns only the id, and
+// next loads it without the lock.
+func (c *connection) pick(l *link) (f frame, id bundle.ID, ok bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if len(c.replies) > 0 {
 		f, c.replies = c.replies[0], c.replies[1:]
 		return f, id, true
 	}
-	goes := func(it *item) bool {
+	maySend := func(it *item) bool {
 		return it != nil && l != nil && (!l.over() || slices.Equal(it.word, l.Parting) && it.word != nil)
 	}
 	for len(c.fresh) > 0 && len(f.IDs) < maxIDs*len(id) {
-		if it := c.items[c.fresh[0]]; goes(it) {
+		if it := c.items[c.fresh[0]]; maySend(it) {
 			if f.Kind != 0 && f.Kind != it.offer {
 				break
 			}
-			f.Kind, f.IDs = it.offer, append(f.IDs, c.fresh[0][:]...)
+			f.Kind = it.offer
+			f.IDs = append(f.IDs, c.fresh[0][:]...)
 		}
 		c.fresh = c.fresh[1:]
 	}
@@ -314,8 +321,9 @@ func (c *crossing) pick(l *link) (f frame, id bundle.ID, ok bool) {
 			continue
 		}
 		id, c.wanted[lane] = c.wanted[lane][0], c.wanted[lane][1:]
-		if it := c.items[id]; goes(it) {
-			if it.queued, f.Kind = false, frameBundle; it.word != nil {
+		if it := c.items[id]; maySend(it) {
+			it.queued, f.Kind = false, frameBundle
+			if it.word != nil {
 				f = frame{Kind: frameWord, Data: it.word}
 			}
 		}
@@ -323,7 +331,7 @@ func (c *crossing) pick(l *link) (f frame, id bundle.ID, ok bool) {
 	return f, id, f.Kind != 0
 }
 
-func (c *crossing) read(ctx context.Context) error {
+func (c *connection) read(ctx context.Context) error {
 	for {
 		f, n, err := readFrame(c.conn)
 		if err != nil {
@@ -331,18 +339,18 @@ func (c *crossing) read(ctx context.Context) error {
 		}
 		c.received.Add(uint64(n))
 		if l := c.link(); l != nil && (!l.over() || f.Kind == frameWant || f.Kind == frameGot || f.Kind == frameWords) {
-			c.hearing.Store(true) // a parting is answered before the crossing ends
-			err = c.take(ctx, l, f)
-			c.hearing.Store(false)
+			c.handling.Store(true) // a termination must be acknowledged before the connection ends
+			err = c.handleFrame(ctx, l, f)
+			c.handling.Store(false)
 		}
-		c.poke()
+		c.wakeWriter()
 		if err != nil && !errors.Is(err, errLater) {
 			return err
 		}
 	}
 }
 
-func (c *crossing) take(ctx context.Context, l *link, f frame) error {
+func (c *connection) handleFrame(ctx context.Context, l *link, f frame) error {
 	switch f.Kind {
 	case frameWords, frameMail, frameHolds:
 		return c.answer(l, f)
@@ -353,7 +361,7 @@ func (c *crossing) take(ctx context.Context, l *link, f frame) error {
 		if !w.From(c.network, c.agreement) {
 			return errFrame
 		}
-		if err := c.b.hear(ctx, w); err != nil {
+		if err := c.b.importWord(ctx, w); err != nil {
 			return err
 		}
 		return c.reply(withIDs(frameGot, bundle.ID(w.ID())))
@@ -369,17 +377,21 @@ func (c *crossing) take(ctx context.Context, l *link, f frame) error {
 			return c.b.Agent.Purge(ctx, r)
 		}
 	case frameAsk, frameProof, frameLeaf, frameDone, frameMore:
-		return c.files.take(ctx, f)
+		return c.files.handleFrame(ctx, f)
 	}
 	return nil
 }
 
-// answer says of each thing offered whether it is wanted. Of what finds no room it says nothing.
-func (c *crossing) answer(l *link, offer frame) error {
-	want, got, ids := frame{Kind: frameWant}, frame{Kind: frameGot}, offer.ids()
+// answer replies to an offer with frameWant or frameGot for each item. It leaves out bundles
+// for which there is no room, so that they are offered again.
+func (c *connection) answer(l *link, offer frame) error {
+	want := frame{Kind: frameWant}
+	got := frame{Kind: frameGot}
+	ids := offer.ids()
 	var standings []mesh.Standing
 	if offer.Kind != frameWords {
-		if standings = c.b.Agent.Standings(ids); len(standings) != len(ids) {
+		standings = c.b.Agent.Standings(ids)
+		if len(standings) != len(ids) {
 			return context.Canceled // the agent has ended
 		}
 	}
@@ -406,32 +418,34 @@ func (c *crossing) answer(l *link, offer frame) error {
 	return nil
 }
 
-func (c *crossing) settle(l *link, f frame) {
+func (c *connection) settle(l *link, f frame) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for _, id := range f.ids() {
 		switch it := c.items[id]; {
 		case it == nil:
 		case f.Kind == frameGot:
-			if it.settled = true; l.Parting != nil && slices.Equal(it.word, l.Parting) {
+			it.settled = true
+			if l.Parting != nil && slices.Equal(it.word, l.Parting) {
 				c.told.Store(&c.agreement)
 			}
 		case !it.queued && it.offer != frameHolds:
-			it.queued, c.wanted[it.lane] = true, append(c.wanted[it.lane], id)
+			it.queued = true
+			c.wanted[it.lane] = append(c.wanted[it.lane], id)
 		}
 	}
 }
 
-func (c *crossing) takeBundle(ctx context.Context, raw []byte) error {
+func (c *connection) takeBundle(ctx context.Context, raw []byte) error {
 	unit, err := bundle.Parse(raw)
 	if err != nil || !crosses(unit.Header.Kind) {
 		return errFrame
 	}
-	if notes, _ := c.post.served.whose(unit.Header.Tag); !notes.IsZero() { // what leaves a network is its own people's to say
+	if notes, _ := c.gateway.served.networkOf(unit.Header.Tag); !notes.IsZero() { // only this network's nodes may send notes, which decide what leaves it
 		return errFrame
 	}
 	id := unit.ID()
-	c.add(id, &item{offer: frameHolds, settled: true}) // before its reader can purge it
+	c.add(id, &item{offer: frameHolds, settled: true}) // before its recipient can purge it
 	if err := c.imports.take(ctx, unit); err != nil {
 		c.forget(id)
 		return err
@@ -443,8 +457,8 @@ func (c *crossing) takeBundle(ctx context.Context, raw []byte) error {
 	return c.reply(withIDs(frameGot, id))
 }
 
-// gives tells whether a bundle that goes across names a file.
-func (c *crossing) gives(root blob.Root) bool {
+// offersFile reports whether a bundle offered on this connection refers to the file.
+func (c *connection) offersFile(root blob.Root) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for _, it := range c.items {

@@ -12,12 +12,13 @@ import (
 	"outrider/offline/roster"
 )
 
-// exports tells other networks who was chosen here, and nothing of anybody else.
+// exports builds the statements that tell other networks about this network's participating
+// users, and about no others.
 type exports struct {
 	b *Border
 
 	mu     sync.Mutex
-	opened map[[32]byte]roster.Export // by the payload's hash; without Plain if it stays here
+	opened map[[32]byte]roster.Export // cache by the payload's hash; Plain is nil if it is not exported
 	rolls  map[federation.Sum]roll
 }
 
@@ -27,7 +28,7 @@ type roll struct {
 	word   federation.Word
 }
 
-// words returns what the other border is to have, each after what is needed to judge it.
+// words returns the statements for the other gateway, each after those needed to verify it.
 func (x *exports) words(l *link) ([]federation.Word, error) {
 	if l.Parting != nil {
 		return []federation.Word{l.Parting}, nil
@@ -54,7 +55,8 @@ func (x *exports) words(l *link) ([]federation.Word, error) {
 		}
 		for _, a := range o.Admins {
 			if !admins[string(a)] {
-				admins[string(a)], words = true, append(words, federation.Person(home, a))
+				admins[string(a)] = true
+				words = append(words, federation.Person(home, a))
 			}
 		}
 		words = append(words, federation.Person(home, o.Plain))
@@ -62,6 +64,7 @@ func (x *exports) words(l *link) ([]federation.Word, error) {
 	return words, nil
 }
 
+// open returns the stored control objects that may be exported, in dependency order.
 func (x *exports) open() (list []roster.Export, err error) {
 	payloads, err := x.b.Objects()
 	if err != nil {
@@ -73,10 +76,11 @@ func (x *exports) open() (list []roster.Export, err error) {
 		o, known := x.opened[sum]
 		if !known {
 			if o, err = x.b.Roster.Export(p); err != nil {
-				continue // its issuer is on the way
+				continue // its issuer has not arrived yet
 			}
 		}
-		if opened[sum] = o; o.Plain != nil {
+		opened[sum] = o
+		if o.Plain != nil {
 			list = append(list, o)
 		}
 	}

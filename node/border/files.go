@@ -10,23 +10,23 @@ import (
 	"outrider/store"
 )
 
-// files moves the leaves of the blobs whose bundles have crossed, one group at a time in
-// each direction. The store proves each leaf, and knows after a cut which it has.
+// files transfers the leaves of blobs whose bundles have been forwarded, one group at a time in
+// each direction. The store verifies each leaf, and knows which it has after a disconnection.
 type files struct {
-	c     *crossing
+	c     *connection
 	blobs *store.Blobs
 
 	mu      sync.Mutex
-	lacking []blob.Root        // in turn
-	resting map[blob.Root]bool // the other side has no more of these yet
-	asked   *frame
-	written []int              // leaves that came for it
-	serving *frame             // the other side's ask; Leaves are those still to go
-	proven  bool               // its proof has gone
-	short   map[blob.Root]bool // the other side waits for frameMore
+	lacking []blob.Root        // incomplete blobs, requested round-robin
+	resting map[blob.Root]bool // blobs of which the other side has no more leaves yet
+	asked   *frame             // this side's outstanding request
+	written []int              // leaves received for that request
+	serving *frame             // the other side's request; its Leaves are those still to be sent
+	proven  bool               // the proof for that request has been sent
+	short   map[blob.Root]bool // blobs for which the other side waits for frameMore
 }
 
-func newFiles(c *crossing) *files {
+func newFiles(c *connection) *files {
 	return &files{c: c, blobs: c.b.Store.Blobs(), resting: map[blob.Root]bool{}, short: map[blob.Root]bool{}}
 }
 
@@ -38,21 +38,22 @@ func (fs *files) fetch(d blob.Descriptor) {
 	}
 }
 
-// again asks for all once more.
-func (fs *files) again() {
+// retryAll makes all incomplete blobs eligible for a request again.
+func (fs *files) retryAll() {
 	fs.mu.Lock()
 	defer fs.mu.Unlock()
 	clear(fs.resting)
 }
 
-// grown is told that leaves have come from this network's mesh.
-func (fs *files) grown(root blob.Root) {
+// leavesArrived tells the other side that this network's mesh has delivered more of a blob, if
+// it is waiting for that.
+func (fs *files) leavesArrived(root blob.Root) {
 	fs.mu.Lock()
 	short := fs.short[root]
 	delete(fs.short, root)
 	fs.mu.Unlock()
 	if short {
-		_ = fs.c.reply(frame{Kind: frameMore, Root: root[:]}) // else it asks again by itself
+		_ = fs.c.reply(frame{Kind: frameMore, Root: root[:]}) // if this fails, the other side retries by itself
 	}
 }
 
@@ -73,7 +74,8 @@ func (fs *files) ask() (frame, bool) {
 		if err != nil || have.Full() {
 			continue
 		}
-		if fs.lacking = append(fs.lacking, root); fs.resting[root] {
+		fs.lacking = append(fs.lacking, root)
+		if fs.resting[root] {
 			continue
 		}
 		group := have.NextMissing(0) / blob.GroupLeaves
@@ -89,7 +91,7 @@ func (fs *files) ask() (frame, bool) {
 	return frame{}, false
 }
 
-// serve returns the next frame of the answer to an ask.
+// serve returns the next frame of the answer to the other side's request.
 func (fs *files) serve() frame {
 	ask := fs.serving
 	root, group := ask.root(), int(ask.Place)
@@ -116,9 +118,9 @@ func (fs *files) serve() frame {
 	return frame{Kind: frameDone}
 }
 
-func (fs *files) take(ctx context.Context, f frame) error {
+func (fs *files) handleFrame(ctx context.Context, f frame) error {
 	root := f.root()
-	if f.Kind == frameAsk && (f.Place >= 1<<31/blob.GroupLeaves || !fs.c.gives(root)) {
+	if f.Kind == frameAsk && (f.Place >= 1<<31/blob.GroupLeaves || !fs.c.offersFile(root)) {
 		return fs.c.reply(frame{Kind: frameDone})
 	}
 	fs.mu.Lock()
@@ -138,7 +140,7 @@ func (fs *files) take(ctx context.Context, f frame) error {
 	err := fs.put(root, f)
 	if errors.Is(err, blob.ErrMismatch) || errors.Is(err, blob.ErrMalformed) {
 		return errors.Join(errFrame, err)
-	} else if err != nil { // the disk is full, or the file has ended
+	} else if err != nil { // the disk is full, or the file has expired
 		return errLater
 	}
 	return nil
@@ -162,7 +164,7 @@ func (fs *files) put(root blob.Root, f frame) error {
 	return err
 }
 
-// finish makes what has come for an ask durable, and tells the agent.
+// finish makes the leaves received for a request durable, and tells the agent.
 func (fs *files) finish(ctx context.Context) error {
 	if fs.asked == nil {
 		return nil
@@ -177,7 +179,7 @@ func (fs *files) finish(ctx context.Context) error {
 	return nil
 }
 
-// end keeps the leaves of a group that a cut has left unfinished.
+// end keeps the leaves of a group that a disconnection has left unfinished.
 func (fs *files) end(ctx context.Context) {
 	fs.mu.Lock()
 	defer fs.mu.Unlock()

@@ -11,23 +11,23 @@ import (
 	"outrider/mesh/identity"
 )
 
-// The frames of a crossing.
+// The kinds of frame between gateways, with the fields that each uses.
 const (
 	frameHello  = iota + 1 // Data: the agreement's sum
-	framePing              //
-	frameWords             // IDs: words that the sender has for the other side
-	frameMail              // IDs: bundles that it has
-	frameHolds             // IDs: bundles of the other side that it holds
-	frameWant              // IDs
-	frameGot               // IDs: durable here, or of no use
-	frameWord              // Data
-	frameBundle            // Data
+	framePing              // no fields
+	frameWords             // IDs: statements that the sender offers
+	frameMail              // IDs: bundles that the sender offers
+	frameHolds             // IDs: the receiver's bundles that the sender holds
+	frameWant              // IDs: items to be sent
+	frameGot               // IDs: items that are durable here, or of no use
+	frameWord              // Data: a statement
+	frameBundle            // Data: a bundle
 	framePurge             // Data: a purge record
-	frameAsk               // Root, Place: a group, Leaves: a bit for each that is lacking
+	frameAsk               // Root, Place: a group, Leaves: a bit for each missing leaf
 	frameProof             // Root, Place: a group, Data
 	frameLeaf              // Root, Place: a leaf, Data
-	frameDone              // an ask has been answered as far as it can be
-	frameMore              // Root: more of it is here now
+	frameDone              // a frameAsk has been answered as far as possible
+	frameMore              // Root: more of this blob is available now
 )
 
 const (
@@ -35,7 +35,7 @@ const (
 	maxIDs   = 512
 )
 
-// A frame goes as CBOR behind its length in 4 bytes. Unknown kinds and keys are skipped.
+// A frame is encoded as CBOR, preceded by its length in 4 bytes. Unknown kinds and keys are skipped.
 type frame struct {
 	Kind   uint8  `cbor:"1,keyasint"`
 	IDs    []byte `cbor:"2,keyasint,omitempty"`

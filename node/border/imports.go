@@ -21,16 +21,17 @@ import (
 )
 
 const (
-	// bucketImports has what has come across and is held: network || bundle id, then the
-	// bundle's size in 4 bytes and, of a file, its descriptor.
+	// bucketImports records the held bundles that came from other networks. The key is network
+	// || bundle id. The value is the bundle's size in 4 bytes and, for a file, its descriptor.
 	bucketImports = "border-imports"
-	// The agent takes these bundles for this node's own, which it neither evicts nor slows
-	// down. So a network has a share of the store and of the room for files here, and a rate for FLASH.
+	// The agent treats these bundles as this node's own, which it neither evicts nor throttles.
+	// So each network is limited here, to 1/storeShare of the store, 1/filesShare of the space
+	// for files, and a rate of FLASH bundles.
 	storeShare, filesShare = 16, 4
 	flashPerMinute         = 12
 )
 
-// imports is what one other network has given this one.
+// imports tracks and limits the bundles that one other network has sent to this one.
 type imports struct {
 	b     *Border
 	from  identity.NetworkID
@@ -61,7 +62,9 @@ func loadImports(b *Border, from identity.NetworkID) (*imports, error) {
 }
 
 func (in *imports) add(id bundle.ID, v imported) {
-	in.held[id], in.bytes, in.files = v, in.bytes+uint64(v.size), in.files+v.file.Length
+	in.held[id] = v
+	in.bytes += uint64(v.size)
+	in.files += v.file.Length
 }
 
 func (in *imports) key(id bundle.ID) string { return string(in.from[:]) + string(id[:]) }
@@ -72,7 +75,7 @@ func (in *imports) list() map[bundle.ID]imported {
 	return maps.Clone(in.held)
 }
 
-// room tells whether the largest bundle would fit.
+// room reports whether a bundle of the largest size would fit.
 func (in *imports) room() bool {
 	in.mu.Lock()
 	defer in.mu.Unlock()
@@ -83,10 +86,11 @@ func (in *imports) fits(v imported) bool {
 	return in.bytes+uint64(v.size) <= uint64(in.b.Settings.StoreLimit())/storeShare && in.files+v.file.Length <= uint64(in.b.Settings.FilesLimit())/filesShare
 }
 
-// errLater is the error of what the other border is to offer again.
+// errLater means that an item cannot be accepted now, and the other gateway should offer it again.
 var errLater = errors.New("not now")
 
-// take gives a bundle to this network's mesh. It is durable here, or of no use, when nil.
+// take submits a received bundle to this network's mesh. If it returns nil, the bundle is
+// durable here or of no use.
 func (in *imports) take(ctx context.Context, unit bundle.Bundle) (err error) {
 	id, v := unit.ID(), imported{size: uint32(len(unit.Payload) + mesh.RecordCost)}
 	value := binary.BigEndian.AppendUint32(nil, v.size)
@@ -116,7 +120,7 @@ func (in *imports) take(ctx context.Context, unit bundle.Bundle) (err error) {
 	return nil
 }
 
-// prune forgets what the agent holds no more.
+// prune forgets the bundles that the agent no longer holds.
 func (in *imports) prune(ctx context.Context) error {
 	in.mu.Lock()
 	defer in.mu.Unlock()
@@ -137,8 +141,8 @@ func (in *imports) prune(ctx context.Context) error {
 	return nil
 }
 
-// hear makes a control object of this network of a word.
-func (b *Border) hear(ctx context.Context, w federation.Word) error {
+// importWord publishes a statement from the other gateway as a control object of this network.
+func (b *Border) importWord(ctx context.Context, w federation.Word) error {
 	payload, err := b.Roster.Seal(w.Object())
 	if err != nil {
 		return err
@@ -155,5 +159,5 @@ func (b *Border) hear(ctx context.Context, w federation.Word) error {
 		return errors.Join(errLater, err)
 	}
 	b.Wake()
-	return b.Roster.Apply(payload) // the next word may rest on it
+	return b.Roster.Apply(payload) // the next statement may depend on it
 }

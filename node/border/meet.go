@@ -21,19 +21,21 @@ import (
 
 const (
 	protocol = "outrider-border/1"
-	// patience is for how long a connection may move no byte.
-	patience = 4 * pingEvery
-	// dialWithin bounds the wait for one address, and maxPause that between two rounds.
+	// idleTimeout is how long a connection may transfer no byte.
+	idleTimeout = 4 * pingEvery
+	// dialWithin bounds the wait for one address, and maxPause the wait between two rounds.
 	dialWithin, maxPause = 5 * time.Second, 30 * time.Second
-	// maxStrangers is how many callers may be proving who they are, one of each address.
-	maxStrangers = 8
-	// sendBuffer keeps the leaves few that stand before an urgent message.
+	// maxUnauthenticated is how many incoming connections may be in their handshake, at most
+	// one from each address.
+	maxUnauthenticated = 8
+	// sendBuffer is small, so that few file leaves are queued ahead of an urgent message.
 	sendBuffer = 64 << 10
 )
 
-// tlsOf proves this node's key, and takes the keys that is accepts. No name and no date
-// counts: the agreement has the whole key.
-func tlsOf(key identity.PrivateKey, is func(identity.NodeID) bool) (*tls.Config, error) {
+// tlsConfig returns a configuration that proves this node's key, and accepts the peer keys for
+// which accept returns true. It checks no name and no date, because the agreement holds the
+// whole key.
+func tlsConfig(key identity.PrivateKey, accept func(identity.NodeID) bool) (*tls.Config, error) {
 	seed := key.Seed()
 	private := ed25519.NewKeyFromSeed(seed[:])
 	form := &x509.Certificate{SerialNumber: big.NewInt(1)}
@@ -43,7 +45,7 @@ func tlsOf(key identity.PrivateKey, is func(identity.NodeID) bool) (*tls.Config,
 		Certificates: []tls.Certificate{{Certificate: [][]byte{cert}, PrivateKey: private}},
 		ClientAuth:   tls.RequireAnyClientCert, InsecureSkipVerify: true,
 		VerifyConnection: func(s tls.ConnectionState) error {
-			if !is(peerOf(s)) {
+			if !accept(peerOf(s)) {
 				return errors.New("no agreement names that node")
 			}
 			return nil
@@ -59,30 +61,31 @@ func peerOf(s tls.ConnectionState) (id identity.NodeID) {
 	return id
 }
 
-// A lively connection fails when it stands still.
-type lively struct{ net.Conn }
+// A deadlineConn fails a read or write that makes no progress for idleTimeout.
+type deadlineConn struct{ net.Conn }
 
-func (c lively) Read(b []byte) (int, error) {
-	_ = c.SetReadDeadline(time.Now().Add(patience))
+func (c deadlineConn) Read(b []byte) (int, error) {
+	_ = c.SetReadDeadline(time.Now().Add(idleTimeout))
 	return c.Conn.Read(b)
 }
 
-func (c lively) Write(b []byte) (int, error) {
-	_ = c.SetWriteDeadline(time.Now().Add(patience))
+func (c deadlineConn) Write(b []byte) (int, error) {
+	_ = c.SetWriteDeadline(time.Now().Add(idleTimeout))
 	return c.Conn.Write(b)
 }
 
-// greet makes sure that both ends mean one agreement, and returns it.
-func (p *post) greet(ctx context.Context, raw net.Conn, dialled bool) (*tls.Conn, *link, error) {
-	ctx, done := context.WithTimeout(ctx, patience)
+// handshake authenticates the other gateway, checks that both ends use the same agreement, and
+// returns that agreement.
+func (p *gateway) handshake(ctx context.Context, raw net.Conn, dialled bool) (*tls.Conn, *link, error) {
+	ctx, done := context.WithTimeout(ctx, idleTimeout)
 	defer done()
 	defer context.AfterFunc(ctx, func() { raw.Close() })()
 	if tcp, ok := raw.(*net.TCPConn); ok {
 		_ = tcp.SetWriteBuffer(sendBuffer)
 	}
 	var l *link
-	cfg, err := tlsOf(p.b.Key, func(peer identity.NodeID) bool {
-		links := p.b.view().links
+	cfg, err := tlsConfig(p.b.Key, func(peer identity.NodeID) bool {
+		links := p.b.currentView().links
 		if i := slices.IndexFunc(links, func(l *link) bool {
 			g := p.gate(l.network())
 			return l.Pact.Theirs.Border == peer && g != nil && g.open(l)
@@ -94,9 +97,9 @@ func (p *post) greet(ctx context.Context, raw net.Conn, dialled bool) (*tls.Conn
 	if err != nil {
 		return nil, nil, err
 	}
-	conn := tls.Server(lively{raw}, cfg)
+	conn := tls.Server(deadlineConn{raw}, cfg)
 	if dialled {
-		conn = tls.Client(lively{raw}, cfg)
+		conn = tls.Client(deadlineConn{raw}, cfg)
 	}
 	if err := conn.Handshake(); err != nil {
 		return nil, nil, err
@@ -112,20 +115,21 @@ func (p *post) greet(ctx context.Context, raw net.Conn, dialled bool) (*tls.Conn
 	return conn, l, err
 }
 
-// dial calls the other border whenever there is no crossing and should be one.
+// dial connects to the other gateway whenever a connection is needed and there is none.
 func (g *gate) dial(ctx context.Context) {
 	var called *link
 	for pause := time.Second; ctx.Err() == nil; sleep(ctx, pause) {
-		l := g.b.view().with(g.network)
-		if pause = min(2*pause, maxPause); l == nil || !g.open(l) {
+		l := g.b.currentView().with(g.network)
+		pause = min(2*pause, maxPause)
+		if l == nil || !g.open(l) {
 			continue
 		}
-		if g.crossing() != nil || called == nil || called.Sum() != l.Sum() || called.state != l.state {
+		if g.activeConnection() != nil || called == nil || called.Sum() != l.Sum() || called.state != l.state {
 			pause = time.Second
 		}
 		called = l
 		for _, addr := range l.Pact.Theirs.Addrs {
-			if began := time.Now(); g.crossing() == nil && g.call(ctx, addr) && time.Since(began) > bothDial {
+			if began := time.Now(); g.activeConnection() == nil && g.call(ctx, addr) && time.Since(began) > simultaneousDialWindow {
 				pause = time.Second
 			}
 		}
@@ -146,25 +150,27 @@ func (g *gate) call(ctx context.Context, addr netip.AddrPort) (met bool) {
 		return false
 	}
 	defer raw.Close()
-	conn, l, err := g.greet(ctx, raw, true)
-	if met = err == nil && l.network() == g.network; met {
-		g.meet(ctx, conn, l, true)
+	conn, l, err := g.handshake(ctx, raw, true)
+	met = err == nil && l.network() == g.network
+	if met {
+		g.runConnection(ctx, conn, l, true)
 	}
 	return met
 }
 
-// listen has the port open only while an agreement needs it.
-func (p *post) listen(ctx context.Context, on bool) {
+// listen opens or closes the gateway's port, which is open only while an agreement needs it.
+func (p *gateway) listen(ctx context.Context, on bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	addr, set := p.b.Settings.FederationAddr()
 	switch {
 	case on && set && p.listener == nil:
 		ln, err := p.b.Listen(addr.String())
-		if err != nil && p.deaf == nil {
+		if err != nil && p.listenErr == nil {
 			p.b.Log.Warn("the other network's gateway cannot connect to this node: see federation.listen")
 		}
-		if p.listener, p.deaf = ln, err; err == nil {
+		p.listener, p.listenErr = ln, err
+		if err == nil {
 			p.running.Go(func() { p.accept(ctx, ln) })
 		}
 	case !on && p.listener != nil:
@@ -173,9 +179,9 @@ func (p *post) listen(ctx context.Context, on bool) {
 	}
 }
 
-func (p *post) accept(ctx context.Context, ln net.Listener) {
+func (p *gateway) accept(ctx context.Context, ln net.Listener) {
 	var mu sync.Mutex
-	var strangers []net.Conn // oldest first
+	var unauthenticated []net.Conn // oldest first
 	host := func(c net.Conn) string { h, _, _ := net.SplitHostPort(c.RemoteAddr().String()); return h }
 	for {
 		raw, err := ln.Accept()
@@ -186,21 +192,21 @@ func (p *post) accept(ctx context.Context, ln net.Listener) {
 			continue
 		}
 		mu.Lock()
-		if i := slices.IndexFunc(strangers, func(c net.Conn) bool { return host(c) == host(raw) }); i >= 0 || len(strangers) >= maxStrangers {
-			i = max(0, i) // so one that says nothing keeps nobody out
-			strangers[i].Close()
-			strangers = slices.Delete(strangers, i, i+1)
+		if i := slices.IndexFunc(unauthenticated, func(c net.Conn) bool { return host(c) == host(raw) }); i >= 0 || len(unauthenticated) >= maxUnauthenticated {
+			i = max(0, i) // evict the oldest, so that a silent peer keeps nobody out
+			unauthenticated[i].Close()
+			unauthenticated = slices.Delete(unauthenticated, i, i+1)
 		}
-		strangers = append(strangers, raw)
+		unauthenticated = append(unauthenticated, raw)
 		mu.Unlock()
 		p.running.Go(func() {
 			defer raw.Close()
-			conn, l, err := p.greet(ctx, raw, false)
+			conn, l, err := p.handshake(ctx, raw, false)
 			mu.Lock()
-			strangers = slices.DeleteFunc(strangers, func(c net.Conn) bool { return c == raw })
+			unauthenticated = slices.DeleteFunc(unauthenticated, func(c net.Conn) bool { return c == raw })
 			mu.Unlock()
 			if err == nil {
-				p.gate(l.network()).meet(ctx, conn, l, false)
+				p.gate(l.network()).runConnection(ctx, conn, l, false)
 			}
 		})
 	}

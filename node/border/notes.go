@@ -19,15 +19,17 @@ import (
 	"outrider/store"
 )
 
-// Only members of an epoch know its tags. So whoever seals for another network tells the
-// border the tag in a note, and the border serves that tag as a reader's node would.
+// Only the members of an epoch know its tags. So a node that encrypts for another network sends
+// the tag to the gateway in a note, and the gateway serves that tag as a recipient's node
+// would.
 
 const (
-	// noteEvery is how often a tag that is in use is told again.
+	// noteEvery is how often the note for a tag in use is repeated.
 	noteEvery = time.Hour
-	// maxTags is how many tags a border serves for one network.
+	// maxTags is how many tags a gateway serves for one network.
 	maxTags = 16384
-	// bucketTags has them: network || tag, and until when, in seconds of the agent's Elapsed.
+	// bucketTags stores the served tags. The key is network || tag. The value is the expiry, in
+	// seconds of the agent's Elapsed.
 	bucketTags = "border-tags"
 )
 
@@ -41,7 +43,7 @@ func noteTag(p federation.Pact) identity.Tag {
 
 // Cross implements chat.Partners.
 func (b *Border) Cross(ctx context.Context, p *chat.Partner, tag identity.Tag) error {
-	l := b.view().with(p.Abroad.Network)
+	l := b.currentView().with(p.Abroad.Network)
 	if l == nil {
 		return chat.ErrAbroad
 	}
@@ -52,7 +54,7 @@ func (b *Border) Cross(ctx context.Context, p *chat.Partner, tag identity.Tag) e
 	if told && now.Sub(last) < noteEvery {
 		return nil
 	}
-	var key bundle.PurgeKey // nobody purges it: another border may need it
+	var key bundle.PurgeKey // never used: another gateway may need the note
 	rand.Read(key[:])
 	unit, err := bundle.New(bundle.Header{
 		Version: bundle.Version, Tag: n.to, Precedence: bundle.Priority, Lifetime: b.maxDelay(), Commitment: key.Commit(n.to), Kind: bundle.KindMessage,
@@ -73,7 +75,7 @@ func (b *Border) Cross(ctx context.Context, p *chat.Partner, tag identity.Tag) e
 	return nil
 }
 
-// served are the tags whose bundles go to other networks.
+// served holds the tags whose bundles are forwarded to other networks.
 type served struct {
 	b *Border
 
@@ -106,7 +108,7 @@ func loadServed(b *Border) (*served, error) {
 	return s, nil
 }
 
-// listen takes the notes for these agreements and no others, and forgets tags whose mail has ended.
+// listen watches the note tags of exactly these agreements, and drops served tags that have expired.
 func (s *served) listen(ctx context.Context, links []*link) error {
 	notes, now := map[identity.Tag]identity.NetworkID{}, s.b.Agent.Elapsed()
 	var add, remove []identity.Tag
@@ -114,7 +116,8 @@ func (s *served) listen(ctx context.Context, links []*link) error {
 	s.mu.Lock()
 	for _, l := range links {
 		for _, t := range l.notes {
-			if notes[t] = l.network(); s.notes[t].IsZero() {
+			notes[t] = l.network()
+			if s.notes[t].IsZero() {
 				add = append(add, t)
 			}
 		}
@@ -127,7 +130,8 @@ func (s *served) listen(ctx context.Context, links []*link) error {
 	s.notes = notes
 	for t, v := range s.tags {
 		if now >= v.until && len(ops) < store.MaxOps {
-			remove, ops = append(remove, t), append(ops, store.DeleteKV{Bucket: bucketTags, Key: v.key(t)})
+			remove = append(remove, t)
+			ops = append(ops, store.DeleteKV{Bucket: bucketTags, Key: v.key(t)})
 			delete(s.tags, t)
 			s.count[v.to]--
 		}
@@ -142,8 +146,9 @@ func (s *served) listen(ctx context.Context, links []*link) error {
 	return s.b.Store.Commit(ctx, ops...)
 }
 
-// whose tells for which network a tag has notes, or mail; zero for none.
-func (s *served) whose(t identity.Tag) (notes, mail identity.NetworkID) {
+// networkOf returns the network for which t is a note tag, and the one for which it is a served
+// tag. Each is zero if there is none.
+func (s *served) networkOf(t identity.Tag) (notes, mail identity.NetworkID) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.notes[t], s.tags[t].to
@@ -160,7 +165,8 @@ func (s *served) of(network identity.NetworkID) (tags []identity.Tag) {
 	return tags
 }
 
-// take serves the tag that a note names. A note that finds no room comes again at the next start.
+// take starts serving the tag that a note names. A note for which there is no room stays
+// unconsumed, and is reported again at the next start.
 func (s *served) take(ctx context.Context, to identity.NetworkID, id bundle.ID) (tag identity.Tag, err error) {
 	unit, err := s.b.Agent.Load(ctx, id)
 	if err != nil {
@@ -180,7 +186,8 @@ func (s *served) take(ctx context.Context, to identity.NetworkID, id bundle.ID) 
 			return tag, err
 		}
 		s.mu.Lock()
-		if _, known = s.tags[tag]; !known {
+		_, known = s.tags[tag]
+		if !known {
 			s.count[to]++
 		}
 		s.tags[tag] = v

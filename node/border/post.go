@@ -14,42 +14,43 @@ import (
 	"outrider/offline/federation"
 )
 
-// A post is the work of the node that an agreement names. On other nodes nothing of it runs.
-type post struct {
+// A gateway does the work of the node that an agreement names as federation gateway. On other
+// nodes none of it runs.
+type gateway struct {
 	b       *Border
 	exports *exports
-	served  *served // nil until this node is a border
+	served  *served // nil until this node is a gateway
 	running sync.WaitGroup
 
-	mu       sync.Mutex
-	gates    map[identity.NetworkID]*gate
-	listener net.Listener
-	deaf     error // why there is none
+	mu        sync.Mutex
+	gates     map[identity.NetworkID]*gate
+	listener  net.Listener
+	listenErr error // why the listener could not be opened
 }
 
-// A gate leads to one other network.
+// A gate is the gateway's state for one other network.
 type gate struct {
-	*post
+	*gateway
 	network identity.NetworkID
 	imports *imports
 
 	sent, received atomic.Uint64
-	told           atomic.Pointer[federation.Sum] // the agreement whose parting the other side has
+	told           atomic.Pointer[federation.Sum] // the agreement whose termination the other side has acknowledged
 
-	meeting sync.Mutex // one crossing runs at a time
-	state   sync.Mutex
-	now     *crossing
+	meeting sync.Mutex  // held while a connection runs, so that only one does
+	state   sync.Mutex  // guards the fields below
+	current *connection // nil if there is none
 	end     context.CancelFunc
-	first   bool // now was dialled by the border with the lower id
+	first   bool // current was dialled by the gateway with the lower id
 	since   time.Time
-	last    time.Time // when there was a crossing, by the node's clock
+	last    time.Time // when the last connection ended, by the node's clock
 }
 
-func newPost(b *Border) *post {
-	return &post{b: b, exports: &exports{b: b, rolls: map[federation.Sum]roll{}}, gates: map[identity.NetworkID]*gate{}}
+func newGateway(b *Border) *gateway {
+	return &gateway{b: b, exports: &exports{b: b, rolls: map[federation.Sum]roll{}}, gates: map[identity.NetworkID]*gate{}}
 }
 
-// open tells whether this node has anything to say to the other border.
+// open reports whether this node has anything to exchange with the other gateway under l.
 func (g *gate) open(l *link) bool {
 	if l.Pact.Ours.Border != g.b.self() {
 		return false
@@ -58,8 +59,9 @@ func (g *gate) open(l *link) bool {
 	return !l.over() || l.state == parted && !l.TheyParted && g.b.Now().Before(l.Until()) && (told == nil || *told != l.Sum())
 }
 
-// follow opens and shuts what the agreements ask for. It is called by one at a time.
-func (p *post) follow(ctx context.Context, v *view) (err error) {
+// follow starts and stops listening, dialling and serving tags as the agreements require. Calls
+// must not overlap.
+func (p *gateway) follow(ctx context.Context, v *view) (err error) {
 	mine := slices.DeleteFunc(slices.Clone(v.links), func(l *link) bool { return l.Pact.Ours.Border != p.b.self() || len(l.notes) == 0 })
 	if p.served == nil && len(mine) > 0 {
 		events := p.b.Agent.Events() // before anything is watched
@@ -67,7 +69,7 @@ func (p *post) follow(ctx context.Context, v *view) (err error) {
 			events.Close()
 			return err
 		}
-		p.running.Go(func() { p.hear(ctx, events) })
+		p.running.Go(func() { p.handleEvents(ctx, events) })
 	}
 	if p.served == nil {
 		return nil
@@ -76,7 +78,7 @@ func (p *post) follow(ctx context.Context, v *view) (err error) {
 	for _, l := range mine {
 		g := p.gate(l.network())
 		if g == nil {
-			g = &gate{post: p, network: l.network()}
+			g = &gate{gateway: p, network: l.network()}
 			if g.imports, err = loadImports(p.b, l.network()); err != nil {
 				return err
 			}
@@ -85,8 +87,8 @@ func (p *post) follow(ctx context.Context, v *view) (err error) {
 			p.mu.Unlock()
 			p.running.Go(func() { g.dial(ctx) })
 		}
-		if c := g.crossing(); c != nil {
-			c.poke() // it ends by itself
+		if c := g.activeConnection(); c != nil {
+			c.wakeWriter() // it ends itself if its agreement is over
 		}
 		listens = listens || g.open(l)
 	}
@@ -94,28 +96,28 @@ func (p *post) follow(ctx context.Context, v *view) (err error) {
 	return p.served.listen(ctx, mine)
 }
 
-func (p *post) close() {
+func (p *gateway) close() {
 	p.listen(context.Background(), false)
 	p.running.Wait()
 }
 
-func (p *post) gate(network identity.NetworkID) *gate {
+func (p *gateway) gate(network identity.NetworkID) *gate {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.gates[network]
 }
 
-func (g *gate) crossing() *crossing {
+func (g *gate) activeConnection() *connection {
 	if g == nil {
 		return nil
 	}
 	g.state.Lock()
 	defer g.state.Unlock()
-	return g.now
+	return g.current
 }
 
-// hear acts on what the agent tells.
-func (p *post) hear(ctx context.Context, events *mesh.Subscription) {
+// handleEvents acts on the agent's events.
+func (p *gateway) handleEvents(ctx context.Context, events *mesh.Subscription) {
 	defer events.Close()
 	for {
 		e, err := events.Next(ctx)
@@ -128,25 +130,25 @@ func (p *post) hear(ctx context.Context, events *mesh.Subscription) {
 				p.b.Log.Warn("messages for another network are delayed", "err", err)
 			}
 		case mesh.Purged:
-			p.each(func(c *crossing) { c.gone(e.ID) })
+			p.each(func(c *connection) { c.gone(e.ID) })
 		case mesh.BlobProgress:
-			p.each(func(c *crossing) { c.files.grown(e.Root) })
+			p.each(func(c *connection) { c.files.leavesArrived(e.Root) })
 		case mesh.BlobComplete:
-			p.each(func(c *crossing) { c.files.grown(e.Root) })
+			p.each(func(c *connection) { c.files.leavesArrived(e.Root) })
 		}
 	}
 }
 
-func (p *post) arrived(ctx context.Context, e mesh.Arrived) error {
-	notes, mail := p.served.whose(e.Tag)
+func (p *gateway) arrived(ctx context.Context, e mesh.Arrived) error {
+	notes, mail := p.served.networkOf(e.Tag)
 	if !notes.IsZero() {
 		tag, err := p.served.take(ctx, notes, e.ID)
-		if c := p.gate(notes).crossing(); err == nil && c != nil {
-			return c.offerTag(tag) // what a user of this node has opened is not announced again
+		if c := p.gate(notes).activeConnection(); err == nil && c != nil {
+			return c.offerTag(tag) // the agent does not report again a bundle that a local user has opened
 		}
 		return err
 	}
-	if c := p.gate(mail).crossing(); c != nil {
+	if c := p.gate(mail).activeConnection(); c != nil {
 		if r, err := p.b.Store.Bundle(e.ID); err == nil {
 			c.offerRecord(r)
 		}
@@ -154,11 +156,11 @@ func (p *post) arrived(ctx context.Context, e mesh.Arrived) error {
 	return nil
 }
 
-func (p *post) each(do func(*crossing)) {
+func (p *gateway) each(do func(*connection)) {
 	p.mu.Lock()
-	var all []*crossing
+	var all []*connection
 	for _, g := range p.gates {
-		if c := g.crossing(); c != nil {
+		if c := g.activeConnection(); c != nil {
 			all = append(all, c)
 		}
 	}
@@ -168,25 +170,30 @@ func (p *post) each(do func(*crossing)) {
 	}
 }
 
-// bothDial is for how long a crossing that the lower id has dialled stands against one of the other's.
-const bothDial = 5 * time.Second
+// simultaneousDialWindow is how long a connection dialled by the gateway with the lower id
+// takes precedence over one dialled by the other.
+const simultaneousDialWindow = 5 * time.Second
 
-// meet runs a crossing in place of the one before, which may be dead without anybody knowing.
-func (g *gate) meet(ctx context.Context, conn net.Conn, l *link, dialled bool) {
+// runConnection runs a new connection in place of the previous one, which may be dead without
+// either side knowing.
+func (g *gate) runConnection(ctx context.Context, conn net.Conn, l *link, dialled bool) {
 	defer conn.Close()
 	first := dialled == (g.b.self().Compare(l.Pact.Theirs.Border) < 0)
 	run, end := context.WithCancel(ctx)
 	defer end()
-	c := newCrossing(g, conn, l.Sum())
+	c := newConnection(g, conn, l.Sum())
 	g.state.Lock()
-	if g.now != nil && g.first && !first && time.Since(g.since) < bothDial {
+	if g.current != nil && g.first && !first && time.Since(g.since) < simultaneousDialWindow {
 		g.state.Unlock()
 		return
 	}
-	if g.now != nil {
+	if g.current != nil {
 		g.end()
 	}
-	g.now, g.end, g.first, g.since = c, end, first, time.Now()
+	g.current = c
+	g.end = end
+	g.first = first
+	g.since = time.Now()
 	g.state.Unlock()
 
 	g.meeting.Lock()
@@ -201,7 +208,8 @@ func (g *gate) meet(ctx context.Context, conn net.Conn, l *link, dialled bool) {
 	}
 	g.state.Lock()
 	defer g.state.Unlock()
-	if g.last = g.b.Now(); g.now == c {
-		g.now = nil
+	g.last = g.b.Now()
+	if g.current == c {
+		g.current = nil
 	}
 }

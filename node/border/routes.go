@@ -12,7 +12,7 @@ import (
 type Federation interface {
 	Agreements(context.Context) wire.Agreements
 	Offer(context.Context, wire.AgreementTerms) (wire.AgreementPaper, error)
-	// Accept signs the other admin's offer, or their answer to ours.
+	// Accept signs the other admin's offer, or that admin's answer to this network's offer.
 	Accept(context.Context, wire.AgreementTerms) (wire.AgreementPaper, error)
 	Part(context.Context, wire.AgreementTerms) (wire.Agreement, error)
 }

@@ -15,50 +15,51 @@ import (
 	"outrider/offline/roster"
 )
 
-// How an agreement stands. Mail goes only while it is in force.
+// The states of an agreement. Messages are exchanged only while it is in force.
 const (
 	inForce = "in_force"
-	// These end it.
+	// These states are final.
 	ended      = "ended"
 	parted     = "parted"
 	theyParted = "they_parted"
 	void       = "signer_removed"
 	noBorder   = "border_revoked"
-	// These hold it up.
+	// These states suspend it.
 	otherArchive = "archive_changed"
 	oldArchive   = "archive_outdated"
 	crowded      = "too_many"
 	noPolicies   = "policies_lost"
 )
 
-// A link is the agreement that counts with one network.
+// A link is the agreement that applies with one other network, and its state.
 type link struct {
 	federation.Pact
 	chat.Partner
 	state string
-	notes []identity.Tag // where its nodes tell the border what is to cross: under this agreement, then under earlier ones
+	notes []identity.Tag // the tags of notes to the gateway: this agreement's, then those of earlier ones
 }
 
 func (l *link) network() identity.NetworkID { return l.Abroad.Network }
 
-// over tells whether the agreement will never be in force again.
+// over reports whether the agreement will never be in force again.
 func (l *link) over() bool {
 	return slices.Contains([]string{ended, parted, theyParted, void, noBorder}, l.state)
 }
 
-// A view is what agreements, roster and policies say together. It is never changed.
+// A view is an immutable snapshot of the agreements, combined with the roster and the policies.
 type view struct {
 	links    []*link
 	partners []*chat.Partner
 	abroad   map[identity.UserID]*link
 	tagKeys  [][32]byte
 
-	roster, rules <-chan struct{} // closed when it is out of date,
-	until         time.Time       // as it is then
+	roster, rules <-chan struct{} // closed when the view is out of date
+	until         time.Time       // when it goes out of date at the latest
 }
 
-// view never lags: nothing is sealed for somebody who was put out a moment ago.
-func (b *Border) view() *view {
+// currentView returns an up-to-date view, so that nothing is encrypted for a user who was
+// excluded a moment ago.
+func (b *Border) currentView() *view {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if v := b.seen; v != nil {
@@ -71,11 +72,11 @@ func (b *Border) view() *view {
 			}
 		}
 	}
-	b.seen = b.look()
+	b.seen = b.buildView()
 	return b.seen
 }
 
-func (b *Border) look() *view {
+func (b *Border) buildView() *view {
 	now := b.Now()
 	v := &view{roster: b.Roster.Changed(), rules: b.Rules.Changed(), until: now.Add(time.Hour), abroad: map[identity.UserID]*link{}}
 	for _, p := range slices.Backward(b.Book.Pacts()) {
@@ -87,8 +88,9 @@ func (b *Border) look() *view {
 		} else if l.Void && !p.Void {
 			l.Pact = p
 		}
-		if now.Before(p.Until().Add(b.maxDelay())) { // what was sealed under it may be on its way
-			v.tagKeys, l.notes = append(v.tagKeys, p.TagKey()), append(l.notes, noteTag(p))
+		if now.Before(p.Until().Add(b.maxDelay())) { // messages encrypted under it may still be in transit
+			v.tagKeys = append(v.tagKeys, p.TagKey())
+			l.notes = append(l.notes, noteTag(p))
 		}
 		if now.Before(p.Until()) && p.Until().Before(v.until) {
 			v.until = p.Until()
@@ -111,8 +113,9 @@ func (v *view) with(network identity.NetworkID) *link {
 	return nil
 }
 
-// findPeople leaves out ids that two networks claim. An admin chooses ids freely, and
-// could else step into the conversations of somebody elsewhere.
+// findPeople maps other networks' users to their agreements. It leaves out ids that two
+// networks claim: an admin chooses ids freely, and could otherwise enter the conversations of
+// another network's user.
 func (b *Border) findPeople(v *view) {
 	twice := map[identity.UserID]bool{}
 	for _, l := range v.links {
@@ -125,7 +128,7 @@ func (b *Border) findPeople(v *view) {
 	maps.DeleteFunc(v.abroad, func(id identity.UserID, _ *link) bool { return twice[id] })
 }
 
-// judge works out how an agreement stands, and who is in it.
+// judge sets an agreement's state and its participants.
 func (b *Border) judge(v *view, l *link, now time.Time) {
 	own := b.Roster.Root()
 	border := envelope.Border(own.ID(), l.network())
@@ -133,14 +136,17 @@ func (b *Border) judge(v *view, l *link, now time.Time) {
 		Label: l.Pact.Label, Border: border, Abroad: envelope.Abroad{Network: l.network(), TagKey: l.TagKey()},
 		Room: room.Default(border, "", ""), Title: own.Name() + " + " + l.Pact.Label, Signed: l.Pact.Signed, Changed: l.RollAt,
 	}
-	ours, changed := b.chosen(l.Pact.Ours.Groups)
-	if l.state = b.stateOf(l.Pact, len(ours), now); l.state != inForce {
+	ours, changed := b.participants(l.Pact.Ours.Groups)
+	l.state = b.stateOf(l.Pact, len(ours), now)
+	if l.state != inForce {
 		return
 	}
 	if changed.After(l.Changed) {
 		l.Changed = changed
 	}
-	l.Partner.Ours, l.OurReaders, l.Readers = ours, l.Pact.Ours.Readers, l.Pact.Theirs.Readers
+	l.Partner.Ours = ours
+	l.OurReaders = l.Pact.Ours.Readers
+	l.Readers = l.Pact.Theirs.Readers
 	for _, id := range l.Roll {
 		if u, ok := l.People.User(id); ok && v.abroad[id] == l && u.Roles&identity.RoleGuest == 0 && !slices.Contains(l.Readers, id) {
 			l.Partner.Theirs = append(l.Partner.Theirs, id)
@@ -162,7 +168,7 @@ func (b *Border) stateOf(p federation.Pact, people int, now time.Time) string {
 		return noBorder
 	case b.Rules.Lost():
 		return noPolicies
-	case !slices.Equal(b.readers(), p.Ours.Readers): // the other admin has agreed to these alone
+	case !slices.Equal(b.readers(), p.Ours.Readers): // the other admin has agreed only to these archive users
 		return otherArchive
 	case slices.ContainsFunc(p.Ours.Readers, func(u identity.UserID) bool { return !b.understands(u) }):
 		return oldArchive
@@ -176,7 +182,7 @@ func (b *Border) understands(u identity.UserID) bool {
 	return b.Roster.Understands(u, uint64(content.KindBorder))
 }
 
-// readers are who archives this network, by id.
+// readers returns this network's archive users, sorted by id.
 func (b *Border) readers() (out []identity.UserID) {
 	for _, r := range b.Rules.Readers() {
 		out = append(out, r.User)
@@ -184,9 +190,9 @@ func (b *Border) readers() (out []identity.UserID) {
 	return out
 }
 
-// chosen returns who of some groups can write with another network, by id, and when a
-// policy last may have changed that.
-func (b *Border) chosen(names []string) (people []identity.UserID, changed time.Time) {
+// participants returns the members of the named groups who can message another network, sorted
+// by id. It also returns when a policy may last have changed that set.
+func (b *Border) participants(names []string) (people []identity.UserID, changed time.Time) {
 	grouped, in := map[identity.UserID]bool{}, map[identity.UserID]bool{}
 	for _, g := range b.Rules.Groups() {
 		for _, u := range g.Members {
@@ -216,24 +222,25 @@ func (v *view) samePeople(o *view) bool {
 	return slices.EqualFunc(v.partners, o.partners, func(p, q *chat.Partner) bool { return slices.Equal(p.Ours, q.Ours) && slices.Equal(p.Theirs, q.Theirs) })
 }
 
-// TagKeys are those under which other networks begin epochs with people here.
-func (b *Border) TagKeys() [][32]byte { return b.view().tagKeys }
+// TagKeys returns the keys of the tags under which other networks' users start epochs with
+// users here.
+func (b *Border) TagKeys() [][32]byte { return b.currentView().tagKeys }
 
 // All implements chat.Partners.
-func (b *Border) All() []*chat.Partner { return b.view().partners }
+func (b *Border) All() []*chat.Partner { return b.currentView().partners }
 
 // Of implements chat.Partners.
 func (b *Border) Of(user identity.UserID) *chat.Partner {
-	if l := b.view().abroad[user]; l != nil {
+	if l := b.currentView().abroad[user]; l != nil {
 		return &l.Partner
 	}
 	return nil
 }
 
-// RosterOf returns the roster that has somebody of another network, and what stands behind
-// their name; nil for anybody else. Only while an agreement covers them do their devices count.
+// RosterOf returns the roster that has a user of another network, and the suffix of that user's
+// name. r is nil for any other user. The user's devices are valid only while covered is true.
 func (b *Border) RosterOf(user identity.UserID) (r *roster.Roster, suffix string, covered bool) {
-	l := b.view().abroad[user]
+	l := b.currentView().abroad[user]
 	if l == nil {
 		return nil, "", false
 	}
@@ -244,9 +251,9 @@ func (l *link) covers(user identity.UserID) bool {
 	return l.Writes(user) || slices.Contains(l.Readers, user)
 }
 
-// Device finds a device of another network that counts.
+// Device returns a device of another network's user, if an agreement covers that user.
 func (b *Border) Device(id identity.DeviceID) (roster.Device, bool) {
-	v := b.view()
+	v := b.currentView()
 	for _, l := range v.links {
 		if d, ok := l.People.Device(id); ok && v.abroad[d.User] == l && l.covers(d.User) {
 			return d, true
