@@ -13,61 +13,62 @@ import (
 	"outrider/mesh/identity"
 )
 
-// settleEvery is the least time between two workings-out of what has changed.
+// settleEvery is the minimum interval between two calls of settle.
 const settleEvery = 20 * time.Millisecond
 
-// Config is what a bus is made of. All but Self may be nil.
+// Config configures a Bus. All fields except Self may be nil.
 type Config struct {
 	Self  identity.NodeID
-	Lanes datagram.Lanes // nil: frames go over the links themselves
-	// Dial asks for links to neighbours that have none: thin links close when
-	// idle. It must not wait.
+	Lanes datagram.Lanes // opens datagram channels; if nil, frames use the mesh links
+	// Dial is called to request links to neighbours that have none, because slow links close when
+	// idle. It must not block.
 	Dial func()
-	// Lost is told that no way answers to a node that is in a topic: a neighbour that
-	// was out of reach may have one. It must not wait.
+	// Lost is called when no responsive route to a subscribed node remains. A neighbour that was
+	// unreachable may have one, and is worth dialling. It must not block.
 	Lost func()
 	Log  *slog.Logger
 }
 
-// A short stands for a node: the first bytes of its id.
+// A short is the first 8 bytes of a NodeID. Tables and messages identify nodes by it.
 type short uint64
 
 func shortOf(id identity.NodeID) short { return short(binary.BigEndian.Uint64(id[:])) }
 
-// A Bus is one node's part in all topics. It is a cla.Live.
+// A Bus routes the frames of all topics on one node. It implements cla.Live and is safe for
+// concurrent use.
 type Bus struct {
-	cfg    Config
-	self   short
-	sought Topic
-	start  time.Time
+	cfg       Config
+	self      short
+	seekTopic Topic     // the topic that other nodes join to find a route to this one
+	start     time.Time // the zero point of hop.Time
 
-	mu      sync.Mutex // guards what follows, and all links and members
-	ended   bool
-	links   []*link
-	touched []*link // whose hop has to tick
-	members map[Topic][]*Member
-	joins   uint64
-	joined  hop.Time // last
-	table   table
-	flows   flows
-	viewing viewing
-	doubts  map[short]hop.Time // nodes of which a doubt was passed on, and when
-	timer   alarm
-	settled hop.Time
-	changed bool // something waits for settle
-	dial    bool
-	lost    bool
+	mu         sync.Mutex // guards the fields below, and all links and members
+	ended      bool       // Run has ended
+	links      []*link
+	needTick   []*link // links to tick before the lock is released
+	members    map[Topic][]*Member
+	joins      uint64 // number of calls of Join that succeeded
+	lastJoin   hop.Time
+	table      table
+	flows      flows
+	viewing    viewing
+	doubts     map[short]hop.Time // when a doubt about each node was last forwarded
+	timer      alarm
+	lastSettle hop.Time
+	changed    bool // settle has work to do
+	callDial   bool // call Config.Dial after unlocking
+	callLost   bool // call Config.Lost after unlocking
 }
 
-// New makes a bus without links.
+// New returns a bus that has no links yet.
 func New(c Config) *Bus {
 	if c.Log == nil {
 		c.Log = slog.New(slog.DiscardHandler)
 	}
-	b := &Bus{cfg: c, self: shortOf(c.Self), sought: seeking(c.Self), start: time.Now().Add(-time.Hour), members: map[Topic][]*Member{}, doubts: map[short]hop.Time{}}
+	b := &Bus{cfg: c, self: shortOf(c.Self), seekTopic: seekTopicOf(c.Self), start: time.Now().Add(-time.Hour), members: map[Topic][]*Member{}, doubts: map[short]hop.Time{}}
 	b.table.init()
 	b.flows.init()
-	b.viewing = viewing{map[inTopic]viewer{}, map[inTopic]hop.Time{}}
+	b.viewing = viewing{map[nodeTopic]viewer{}, map[nodeTopic]hop.Time{}}
 	b.timer.ring = func() {
 		defer b.leave(b.enter())
 		b.timer.at, b.changed = 0, true
@@ -75,7 +76,7 @@ func New(c Config) *Bus {
 	return b
 }
 
-// Self is the node's id.
+// Self returns the ID of this node.
 func (b *Bus) Self() identity.NodeID { return b.cfg.Self }
 
 // Run waits until ctx ends, and then leaves all topics and links.
@@ -97,32 +98,35 @@ func (b *Bus) Run(ctx context.Context) error {
 	return nil
 }
 
-// enter and leave stand around all that happens to a bus.
+// enter locks the bus and returns the current time. Every operation that changes the bus begins
+// with enter and ends with leave.
 func (b *Bus) enter() hop.Time {
 	b.mu.Lock()
 	return time.Since(b.start)
 }
 
+// leave applies pending changes, lets the affected links send, and unlocks the bus. It then makes
+// the requested calls of Config.Dial and Config.Lost, outside the lock.
 func (b *Bus) leave(now hop.Time) {
 	for !b.ended {
-		if b.changed && now >= b.settled+settleEvery {
+		if b.changed && now >= b.lastSettle+settleEvery {
 			b.settle(now)
 		}
-		if len(b.touched) == 0 {
+		if len(b.needTick) == 0 {
 			break
 		}
-		for len(b.touched) > 0 {
-			l := b.touched[len(b.touched)-1]
-			b.touched = b.touched[:len(b.touched)-1]
+		for len(b.needTick) > 0 {
+			l := b.needTick[len(b.needTick)-1]
+			b.needTick = b.needTick[:len(b.needTick)-1]
 			l.tick(now)
 		}
 	}
 	if b.changed && !b.ended {
-		b.timer.set(now, b.settled+settleEvery)
+		b.timer.set(now, b.lastSettle+settleEvery)
 	}
-	dial := b.dial && b.cfg.Dial != nil && !b.ended
-	lost := b.lost && b.cfg.Lost != nil && !b.ended
-	b.dial, b.lost = false, false
+	dial := b.callDial && b.cfg.Dial != nil && !b.ended
+	lost := b.callLost && b.cfg.Lost != nil && !b.ended
+	b.callDial, b.callLost = false, false
 	b.mu.Unlock()
 	if dial {
 		b.cfg.Dial()
@@ -132,17 +136,17 @@ func (b *Bus) leave(now hop.Time) {
 	}
 }
 
-// settle draws the consequences of all changes at once, so that a neighbour
-// who makes many costs no more than one who makes few.
+// settle applies all pending changes to routes, adverts, members and flows. Changes are batched so
+// that a neighbour that makes many costs no more than one that makes few.
 func (b *Bus) settle(now hop.Time) {
-	b.settled, b.changed = now, false
+	b.lastSettle, b.changed = now, false
 	next := b.expireRoutes(now)
 	topics := b.chooseRoutes(now)
-	if topics[b.sought] {
+	if topics[b.seekTopic] {
 		b.reconsider(b.self)
 	}
 	for _, l := range b.links {
-		l.tell(now)
+		l.sendAdverts(now)
 	}
 	if len(topics) > 0 {
 		b.flows.version++
@@ -150,24 +154,26 @@ func (b *Bus) settle(now hop.Time) {
 	}
 	for t := range topics {
 		for _, m := range b.members[t] {
-			m.noteReach()
+			m.updateReach()
 		}
 	}
-	b.timer.set(now, min(next, b.renewWants(now), b.tendFlows(now)))
+	b.timer.set(now, min(next, b.renewWants(now), b.maintainFlows(now)))
 }
 
-// An alarm rings at the earliest time that it was set to.
+// An alarm is a timer that calls ring at the earliest of the times passed to set. The ring function
+// must reset at to 0.
 type alarm struct {
 	ring  func()
 	timer *time.Timer
-	at    hop.Time // 0: not set
+	at    hop.Time // 0 if not set
 }
 
 func (a *alarm) set(now, at hop.Time) {
 	if at == hop.Never || a.at != 0 && a.at <= at {
 		return
 	}
-	if a.at = at; a.timer == nil {
+	a.at = at
+	if a.timer == nil {
 		a.timer = time.AfterFunc(at-now, a.ring)
 	} else {
 		a.timer.Reset(at - now)

@@ -6,27 +6,30 @@ import (
 	"outrider/mesh/cla"
 )
 
-// A Demand is a topic for which this node may need a link, where links are made on demand only.
+// A Demand is a topic for which this node may need a link. It is used by transports that open links
+// only on demand.
 type Demand struct {
 	Topic Topic
-	// Local says that this node is in the topic, or one behind a link that is not made on demand.
+	// Local reports that the topic has a subscriber on this side of the on-demand links: this node,
+	// or a node reached over another kind of link.
 	Local bool
-	// Nodes are the other nodes in it to which there is a way, by the first 8 bytes of their IDs.
+	// Nodes lists the other reachable subscribers by the first 8 bytes of their IDs.
 	Nodes []uint64
 }
 
-// Tag is a short name of the topic.
+// Tag returns the first 4 bytes of the topic, as an abbreviation.
 func (d Demand) Tag() uint32 { return binary.BigEndian.Uint32(d.Topic[:]) }
 
-// Demands lists the topics that this node is in or knows of, and those by which
-// WayTo seeks it or a neighbour on a link that is not made on demand.
+// Demands lists the topics that this node has joined or has routes for. It adds the topics that
+// WayTo joins to find this node, or to find a neighbour whose link is not on demand. The function
+// onDemand reports whether a link is opened on demand.
 func (b *Bus) Demands(onDemand func(cla.Info) bool) (out []Demand) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	all := map[Topic]Demand{b.sought: {}}
+	all := map[Topic]Demand{b.seekTopic: {}}
 	for _, l := range b.links {
 		if !onDemand(l.side.Info()) {
-			all[seeking(l.side.Peer())] = Demand{}
+			all[seekTopicOf(l.side.Peer())] = Demand{}
 		}
 	}
 	for t := range b.members {
@@ -35,7 +38,8 @@ func (b *Bus) Demands(onDemand func(cla.Info) bool) (out []Demand) {
 	for t, nodes := range b.table.in {
 		d := all[t]
 		for node, r := range nodes {
-			d.Local, d.Nodes = d.Local || !onDemand(r.next.side.Info()), append(d.Nodes, uint64(node))
+			d.Local = d.Local || !onDemand(r.next.side.Info())
+			d.Nodes = append(d.Nodes, uint64(node))
 		}
 		all[t] = d
 	}

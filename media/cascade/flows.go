@@ -10,23 +10,24 @@ import (
 )
 
 const (
-	maxOwnFlows = 4096    // that begin at this node
-	maxFeeds    = 4096    // labels of one neighbour
-	maxFed      = 1 << 16 // nodes that they name together
-	maxKept     = 4 << 20 // bytes of control kept for Replay
-	maxKeptOne  = 256     // frames of one flow
-	maxEarly    = 64      // frames of one neighbour that wait for their label
+	maxOwnFlows    = 4096    // flows that originate at this node
+	maxFeeds       = 4096    // incoming labels per neighbour
+	maxFeedTargets = 1 << 16 // destinations in all feeds of one neighbour
+	maxKept        = 4 << 20 // bytes of control frames kept for Replay
+	maxKeptPerFlow = 256     // control frames kept per flow
+	maxEarly       = 64      // early frames per neighbour
 
-	flowIdle  = 10 * time.Minute // without a frame, after which all forget a flow
-	earlyFor  = time.Second
-	shedFor   = time.Second     // that video stays off a link that had no room for it
-	steadyFor = 2 * time.Second // that a voice has passed without loss, to go before a new one
+	flowIdle  = 10 * time.Minute // all nodes forget a flow that has had no frame for this long
+	earlyFor  = time.Second      // how long an early frame waits for its label
+	shedFor   = time.Second      // how long a video flow pauses on a link after a dropped frame
+	steadyFor = 2 * time.Second  // voice that has had no drop for this long gets priority over new voice
 )
 
+// voiceWait is the longest queueing delay at which a voice frame is still sent.
 const voiceWait = 300 * time.Millisecond
 
-// claims says how long a frame of each class may wait before a link. What may
-// wait less is dropped sooner, and leaves the link to the rest.
+// claims holds the queueing delay that each class tolerates on a link. A class that tolerates less
+// is dropped sooner, which leaves the link to the others.
 var claims = [...]hop.Claim{
 	Alert:     {Wait: 800 * time.Millisecond},
 	Voice:     {Wait: voiceWait},
@@ -34,71 +35,76 @@ var claims = [...]hop.Claim{
 	VideoHigh: {Wait: 120 * time.Millisecond, Video: true, Protect: voiceWait},
 }
 
-// A kind is what the frames of a flow have in common.
+// A kind holds the attributes that all frames of a flow share.
 type kind struct {
 	topic    Topic
 	class    Class
 	stream   uint32
-	directed bool // to one node
-	wants    bool // for the bus itself: see wants.go
+	directed bool // addressed to a single node
+	wants    bool // carries the bus's own video requests; see wants.go
 }
 
+// A flowID identifies a flow in the whole network. The origin picks id at random.
 type flowID struct {
 	origin short
 	id     uint32
 }
 
+// An ownKey identifies a flow that originates at this node.
 type ownKey struct {
 	kind
 	to short
 }
 
-// A flow is the frames of one stream as they pass this node. It comes in by
-// feeds, or begins here, and goes out by one branch on each link that leads to
-// a node which it is for.
+// A flow is this node's forwarding state for one stream. Its frames originate here or arrive on
+// feeds. They leave on one branch for each link that leads to a destination.
 type flow struct {
 	flowID
 	kind
-	from identity.NodeID
-	own  bool
-	to   short // of an own flow that is directed
+	from identity.NodeID // the origin's full ID
+	own  bool            // originates at this node
+	to   short           // destination of an own, directed flow
 
-	seq      uint16 // the last of an own flow
-	seen     datagram.Window
-	used     hop.Time
-	feeds    []*feed
-	branches []*branch
-	here     bool   // it is for this node too
-	version  uint64 // of the routes that the branches were made by; 0: to be made anew
-	kept     []keptFrame
+	seq         uint16          // last sequence number sent on an own flow
+	seen        datagram.Window // sequence numbers received, to drop duplicates
+	lastUsed    hop.Time
+	feeds       []*feed
+	branches    []*branch
+	deliverHere bool        // this node is one of the destinations
+	version     uint64      // flows.version when the branches were planned; 0 forces a new plan
+	kept        []keptFrame // recent control frames, for Replay
 }
 
+// A feed is a flow's input from one neighbour.
 type feed struct {
 	flow  *flow
 	link  *link
-	label uint64
-	to    []short
+	label uint64  // chosen by the neighbour
+	to    []short // destinations that the neighbour asks this node to serve
 }
 
+// A branch is a flow's output to one neighbour.
 type branch struct {
 	flow  *flow
 	link  *link
-	label uint64
-	to    []short
+	label uint64  // chosen by this node
+	to    []short // destinations reached through the neighbour
 
-	steady hop.Time // since when no frame was dropped
-	last   hop.Time
-	shed   hop.Time // until when
+	steadySince hop.Time // start of the current run of frames without a drop or a pause
+	lastFrame   hop.Time
+	shedUntil   hop.Time // video is dropped until this time
 }
 
+// A keptFrame is a frame with its delivery progress. Control frames are kept in this form for
+// Replay.
 type keptFrame struct {
-	at    hop.Time
-	seq   uint16
-	data  []byte
-	heard uint64 // by the members up to this one
+	at         hop.Time
+	seq        uint16
+	data       []byte
+	lastMember uint64 // highest Member.number to which the frame was offered
 }
 
-// An earlyFrame has overtaken the opening of its label.
+// An earlyFrame is a frame that arrived before the OPEN message for its label.
 type earlyFrame struct {
 	at    hop.Time
 	label uint64
@@ -106,31 +112,39 @@ type earlyFrame struct {
 	data  []byte
 }
 
+// flows is the table of all flows that pass through this node.
 type flows struct {
 	all     map[flowID]*flow
 	own     map[ownKey]*flow
-	keeping map[*flow]bool
-	stale   map[*flow]bool // whose feeds have changed
-	kept    int            // bytes
-	version uint64
-	sweepAt hop.Time
+	keeping map[*flow]bool // flows that have kept frames
+	stale   map[*flow]bool // flows for the next settle to plan again
+	kept    int            // bytes of all kept frames
+	version uint64         // incremented to invalidate the plans of all flows
+	sweepAt hop.Time       // when to look for idle flows next
 }
 
 func (s *flows) init() {
 	*s = flows{all: map[flowID]*flow{}, own: map[ownKey]*flow{}, keeping: map[*flow]bool{}, stale: map[*flow]bool{}, version: 1}
 }
 
-func (b *Bus) replanSoon(f *flow) { f.version, b.flows.stale[f], b.changed = 0, true, true }
+// replanSoon makes the next settle plan the branches of f again.
+func (b *Bus) replanSoon(f *flow) {
+	f.version = 0
+	b.flows.stale[f] = true
+	b.changed = true
+}
 
-func (l *link) hearOpening(now hop.Time, o opening) {
+// handleOpening adds a feed, and delivers the early frames that waited for its label. It ignores an
+// opening that exceeds a limit or contradicts the known flow.
+func (l *link) handleOpening(now hop.Time, o opening) {
 	b := l.bus
 	if old := l.feeds[o.label]; old != nil {
 		b.dropFeed(old)
 	}
 	id := flowID{shortOf(o.origin), o.id}
 	f := b.flows.all[id]
-	// Flows without a feed stay until the next settling, hence the last bound.
-	if len(l.feeds) >= maxFeeds || l.fed+len(o.to) > maxFed || id.origin == b.self ||
+	// The last limit is needed because flows without a feed remain until the next settle.
+	if len(l.feeds) >= maxFeeds || l.feedTargets+len(o.to) > maxFeedTargets || id.origin == b.self ||
 		f != nil && (f.kind != o.kind || f.from != o.origin || slices.ContainsFunc(f.feeds, func(d *feed) bool { return d.link == l })) ||
 		f == nil && len(b.flows.all) >= maxOwnFlows+4*maxFeeds {
 		return
@@ -140,35 +154,38 @@ func (l *link) hearOpening(now hop.Time, o opening) {
 		b.flows.all[id] = f
 	}
 	d := &feed{f, l, o.label, o.to}
-	l.feeds[o.label], l.fed, f.feeds = d, l.fed+len(o.to), append(f.feeds, d)
-	if now > f.used+time.Minute {
+	l.feeds[o.label] = d
+	l.feedTargets += len(o.to)
+	f.feeds = append(f.feeds, d)
+	if now > f.lastUsed+time.Minute {
 		f.seen = datagram.Window{}
 	}
-	f.used = max(f.used, now-time.Second)
+	f.lastUsed = max(f.lastUsed, now-time.Second)
 	b.replanSoon(f)
 	l.early = slices.DeleteFunc(l.early, func(e earlyFrame) bool {
 		if e.label == o.label && f.class != Control {
-			b.arrived(now, d, e.seq, e.data)
+			b.forwardIfNew(now, d, e.seq, e.data)
 		}
 		return e.label == o.label
 	})
 }
 
-func (l *link) hearAim(a aim) {
+// handleAim replaces the destinations of a feed. It drops the feed if there are none or too many.
+func (l *link) handleAim(a aim) {
 	d := l.feeds[a.label]
 	switch {
 	case d == nil:
-	case len(a.to) == 0 || l.fed-len(d.to)+len(a.to) > maxFed:
+	case len(a.to) == 0 || l.feedTargets-len(d.to)+len(a.to) > maxFeedTargets:
 		l.bus.dropFeed(d)
 	default:
-		l.fed, d.to = l.fed-len(d.to)+len(a.to), a.to
+		l.feedTargets, d.to = l.feedTargets-len(d.to)+len(a.to), a.to
 		l.bus.replanSoon(d.flow)
 	}
 }
 
 func (b *Bus) dropFeed(d *feed) {
 	delete(d.link.feeds, d.label)
-	d.link.fed -= len(d.to)
+	d.link.feedTargets -= len(d.to)
 	d.flow.feeds = slices.DeleteFunc(d.flow.feeds, func(o *feed) bool { return o == d })
 	b.replanSoon(d.flow)
 }
@@ -180,15 +197,17 @@ func (l *link) Frame(now hop.Time, label uint64, seq uint16, data []byte) {
 	case d == nil && len(l.early) < maxEarly:
 		l.early = append(l.early, earlyFrame{now, label, seq, data})
 	case d != nil && d.flow.class != Control:
-		l.bus.arrived(now, d, seq, data)
+		l.bus.forwardIfNew(now, d, seq, data)
 	}
 }
 
+// expireEarly drops the early frames of the oldest label if they have waited for earlyFor, and
+// reports that label as unknown. It returns when it is due again.
 func (l *link) expireEarly(now hop.Time) hop.Time {
 	if len(l.early) > 0 && now >= l.early[0].at+earlyFor {
 		label := l.early[0].label
 		l.early = slices.DeleteFunc(l.early, func(e earlyFrame) bool { return e.label == label })
-		l.disown(label)
+		l.reportUnknown(label)
 	}
 	if len(l.early) == 0 {
 		return hop.Never
@@ -196,32 +215,34 @@ func (l *link) expireEarly(now hop.Time) hop.Time {
 	return max(l.early[0].at+earlyFor, now+settleEvery)
 }
 
-func (l *link) disown(label uint64) {
+// reportUnknown tells the neighbour that label has no feed here, unless the link is backlogged.
+func (l *link) reportUnknown(label uint64) {
 	if l.hasRoom() {
 		l.post(unknown{label}.append(nil))
 	}
 }
 
-// lost ends a branch whose label the neighbour does not know. The next frame
-// opens another.
-func (br *branch) lost() {
+// dropRejected ends a branch whose label the neighbour reported as unknown. The flow's next frame
+// opens a new branch.
+func (br *branch) dropRejected() {
 	br.end()
 	br.flow.branches = slices.DeleteFunc(br.flow.branches, func(o *branch) bool { return o == br })
 	br.flow.version = 0
-	br.link.bus.forgetKept(br.flow, len(br.flow.kept)) // or they would be refused in turn
+	br.link.bus.forgetKept(br.flow, len(br.flow.kept)) // if replayed, they would be rejected again
 }
 
+// end releases the branch's label here and at the neighbour.
 func (br *branch) end() {
-	delete(br.link.out, br.label)
+	delete(br.link.branches, br.label)
 	br.link.post(aim{label: br.label}.append(nil))
 }
 
-// arrived passes on a neighbour's frame, unless it has been here. That is why
-// none can go round, whatever the routes are.
-func (b *Bus) arrived(now hop.Time, d *feed, seq uint16, data []byte) {
+// forwardIfNew forwards a neighbour's frame unless it is a duplicate. This prevents loops, even
+// while the routes of different nodes disagree.
+func (b *Bus) forwardIfNew(now hop.Time, d *feed, seq uint16, data []byte) {
 	f := d.flow
-	if now > f.used+time.Minute || f.class != Control && now > f.used+10*time.Second {
-		f.seen = datagram.Window{} // the numbers may have gone round meanwhile
+	if now > f.lastUsed+time.Minute || f.class != Control && now > f.lastUsed+10*time.Second {
+		f.seen = datagram.Window{} // the sequence numbers may have wrapped around
 	}
 	if f.seen.Highest == 0 {
 		f.seen.Highest = 1<<16 + uint64(seq)
@@ -231,9 +252,11 @@ func (b *Bus) arrived(now hop.Time, d *feed, seq uint16, data []byte) {
 	}
 }
 
-// forward sends a frame on all branches, and says whether each had room for control.
+// forward sends a frame on every branch except that of the link it came from, delivers it to local
+// members, and keeps it for Replay if it is a control frame. The result is false if a congested
+// link dropped a control frame.
 func (b *Bus) forward(now hop.Time, f *flow, from *link, seq uint16, data []byte) (room bool) {
-	f.used, room = now, true
+	f.lastUsed, room = now, true
 	if f.version != b.flows.version {
 		b.plan(now, f)
 	}
@@ -249,7 +272,7 @@ func (b *Bus) forward(now hop.Time, f *flow, from *link, seq uint16, data []byte
 	k := keptFrame{at: now, seq: seq, data: data}
 	b.deliver(now, f, &k)
 	if f.class == Control && !f.wants && b.flows.kept+len(data) <= maxKept {
-		if len(f.kept) == maxKeptOne {
+		if len(f.kept) == maxKeptPerFlow {
 			b.forgetKept(f, 1)
 		}
 		f.kept, b.flows.keeping[f] = append(f.kept, k), true
@@ -259,13 +282,15 @@ func (b *Bus) forward(now hop.Time, f *flow, from *link, seq uint16, data []byte
 	return room
 }
 
-const keptCost = 64 // bytes of a keptFrame
+const keptCost = 64 // memory overhead of a keptFrame, in bytes
 
+// forgetKept drops the n oldest kept frames of f.
 func (b *Bus) forgetKept(f *flow, n int) {
 	for _, k := range f.kept[:n] {
 		b.flows.kept -= len(k.data) + keptCost
 	}
-	if f.kept = slices.Delete(f.kept, 0, n); len(f.kept) == 0 {
+	f.kept = slices.Delete(f.kept, 0, n)
+	if len(f.kept) == 0 {
 		f.kept = nil
 		delete(b.flows.keeping, f)
 	}
@@ -279,14 +304,14 @@ func (b *Bus) expireKept(now hop.Time, f *flow) {
 	b.forgetKept(f, n)
 }
 
-// crowded says whether a link is so far behind that control would be stale.
-func (l *link) crowded() bool {
+// congested reports whether the link's backlog is so long that a control frame would arrive stale.
+func (l *link) congested() bool {
 	wait, bytes := l.hop.Backlog()
 	return wait > Replay && bytes > MaxControl || bytes > 256<<10
 }
 
 func (br *branch) sendControl(seq uint16, data []byte) bool {
-	if br.link.crowded() {
+	if br.link.congested() {
 		return false
 	}
 	br.link.post(control{br.label, seq, data}.append(nil))
@@ -295,29 +320,30 @@ func (br *branch) sendControl(seq uint16, data []byte) bool {
 
 func (br *branch) sendMedia(now hop.Time, seq uint16, data []byte) {
 	l, class := br.link, br.flow.class
-	if now < br.shed {
+	if now < br.shedUntil {
 		return
 	}
-	if now > br.last+time.Second {
-		br.steady = now
+	if now > br.lastFrame+time.Second {
+		br.steadySince = now
 	}
-	br.last = now
+	br.lastFrame = now
 	claim := claims[class]
-	if class == Voice && now >= br.steady+steadyFor { // one voice whole is better than two in pieces
+	if class == Voice && now >= br.steadySince+steadyFor { // one intact voice is better than two broken ones
 		claim.Wait += claim.Wait * 2 / 3
 	}
-	if l.touched {
-		l.hop.Tick(now) // an opening goes before its frames
+	if l.needsTick {
+		l.hop.Tick(now) // send a queued OPEN before the frames that use its label
 	}
-	l.touch()
+	l.scheduleTick()
 	if !l.hop.Frame(now, claim, br.label, seq, data) {
-		if br.steady = now; class.video() { // the picture is lost: the rest of it would be sent in vain
-			br.shed = now + shedFor
+		br.steadySince = now
+		if class.video() { // the picture is lost, so its remaining frames are useless
+			br.shedUntil = now + shedFor
 		}
 	}
 }
 
-// targets lists the nodes that a flow is for, in order.
+// targets returns the destinations of a flow, sorted and without duplicates.
 func (b *Bus) targets(f *flow) (to []short) {
 	for _, d := range f.feeds {
 		to = append(to, d.to...)
@@ -339,25 +365,27 @@ func (b *Bus) targets(f *flow) (to []short) {
 	return slices.Compact(to)
 }
 
-// plan shares out a flow's nodes among the links that lead to them.
+// plan assigns each destination of f to the link of its best route, and opens, updates or ends
+// branches to match. If a link is congested or out of labels, the plan stays invalid so that it is
+// tried again.
 func (b *Bus) plan(now hop.Time, f *flow) {
-	f.version, f.here = b.flows.version, false
-	by := map[*link][]short{}
+	f.version, f.deliverHere = b.flows.version, false
+	byLink := map[*link][]short{}
 	for _, node := range b.targets(f) {
 		if r := b.table.best[node]; node == b.self {
-			f.here = true
-		} else if r != nil && !r.next.closed && r.next.peer != f.origin && len(by[r.next]) < maxNodes {
-			by[r.next] = append(by[r.next], node)
+			f.deliverHere = true
+		} else if r != nil && !r.next.closed && r.next.peer != f.origin && len(byLink[r.next]) < maxNodes {
+			byLink[r.next] = append(byLink[r.next], node)
 		}
 	}
 	f.branches = slices.DeleteFunc(f.branches, func(br *branch) bool {
-		to := by[br.link]
-		delete(by, br.link)
+		to := byLink[br.link]
+		delete(byLink, br.link)
 		switch {
 		case to == nil:
 			br.end()
 		case slices.Equal(to, br.to):
-		case br.link.crowded():
+		case br.link.congested():
 			f.version = 0
 		default:
 			br.to = to
@@ -366,16 +394,16 @@ func (b *Bus) plan(now hop.Time, f *flow) {
 		return to == nil
 	})
 	b.expireKept(now, f)
-	for l, to := range by {
-		if l.crowded() || len(l.out) >= maxFeeds {
+	for l, to := range byLink {
+		if l.congested() || len(l.branches) >= maxFeeds {
 			f.version = 0
 			continue
 		}
-		l.label++
-		br := &branch{flow: f, link: l, label: l.label, to: to}
-		l.out[br.label], f.branches = br, append(f.branches, br)
+		l.lastLabel++
+		br := &branch{flow: f, link: l, label: l.lastLabel, to: to}
+		l.branches[br.label], f.branches = br, append(f.branches, br)
 		l.post(opening{br.label, f.from, f.id, f.kind, to}.append(nil))
-		for _, k := range f.kept { // on a branch that stood before, the neighbour has them
+		for _, k := range f.kept { // only for a new branch: an existing one has carried them
 			br.sendControl(k.seq, k.data)
 		}
 	}
@@ -384,12 +412,13 @@ func (b *Bus) plan(now hop.Time, f *flow) {
 	}
 }
 
-// tendFlows mends the flows that cannot wait for their next frame, and forgets
-// idle ones. It returns when it is due again.
-func (b *Bus) tendFlows(now hop.Time) hop.Time {
+// maintainFlows plans again the flows that cannot wait for their next frame, because their feeds
+// changed or they have kept frames. It also forgets idle flows. It returns when it is due again.
+func (b *Bus) maintainFlows(now hop.Time) hop.Time {
 	s, next := &b.flows, hop.Never
 	for f := range s.keeping {
-		if b.expireKept(now, f); len(f.kept) > 0 {
+		b.expireKept(now, f)
+		if len(f.kept) > 0 {
 			s.stale[f], next = true, now+Replay
 		}
 	}
@@ -398,14 +427,14 @@ func (b *Bus) tendFlows(now hop.Time) hop.Time {
 			b.plan(now, f)
 		}
 		if !f.own && len(f.feeds) == 0 && (f.seen.Highest == 0 || len(s.all) > maxFeeds) {
-			b.forgetFlow(f) // else it stays for a while, and knows its frames by another way
+			b.forgetFlow(f) // otherwise it stays for a while, to detect duplicates on a new route
 		}
 	}
 	clear(s.stale)
 	if now >= s.sweepAt {
 		s.sweepAt = now + time.Minute
 		for _, f := range s.all {
-			if idle := now - f.used; idle > flowIdle+time.Minute || idle > flowIdle && f.own || idle > time.Minute && !f.own && len(f.feeds) == 0 {
+			if idle := now - f.lastUsed; idle > flowIdle+time.Minute || idle > flowIdle && f.own || idle > time.Minute && !f.own && len(f.feeds) == 0 {
 				b.forgetFlow(f)
 			}
 		}
@@ -416,14 +445,14 @@ func (b *Bus) tendFlows(now hop.Time) hop.Time {
 	return next
 }
 
-// forgetFlow says nothing to neighbours, who forget it by themselves.
+// forgetFlow deletes a flow without telling the neighbours, which expire it themselves.
 func (b *Bus) forgetFlow(f *flow) {
 	for _, d := range f.feeds {
 		delete(d.link.feeds, d.label)
-		d.link.fed -= len(d.to)
+		d.link.feedTargets -= len(d.to)
 	}
 	for _, br := range f.branches {
-		delete(br.link.out, br.label)
+		delete(br.link.branches, br.label)
 	}
 	b.forgetKept(f, len(f.kept))
 	delete(b.flows.all, f.flowID)

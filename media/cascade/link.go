@@ -11,39 +11,39 @@ import (
 )
 
 const (
-	doubtHops  = 3               // links that a doubt crosses
-	doubtPause = 2 * time.Second // before one about the same node is passed on
-	maxDoubts  = 32              // in that time
+	doubtHops  = 3               // how many links a doubt travels
+	doubtPause = 2 * time.Second // minimum interval between forwarded doubts about one node
+	maxDoubts  = 32              // doubts forwarded per doubtPause
 )
 
-// A link is a neighbour that takes live packets.
+// A link holds the routing and forwarding state for one neighbour that supports live frames.
 type link struct {
-	bus     *Bus
-	side    cla.Side
-	peer    short
-	hop     *hop.Hop
-	lane    datagram.Lane
-	timer   alarm
-	touched bool
-	closed  bool
-	between bool // two nodes of a topic, perhaps
+	bus       *Bus
+	side      cla.Side
+	peer      short
+	hop       *hop.Hop
+	lane      datagram.Lane
+	timer     alarm
+	needsTick bool // the link is in Bus.needTick
+	closed    bool
+	held      bool // kept open because it may lie between two nodes of a topic
 
-	// as routes know it
+	// The measurements that routing uses. They follow the hop's only on significant changes.
 	state hop.State
 	rate  int
 	rtt   time.Duration
 
-	heard  map[uint64]*route // by the neighbour's index
-	routes map[short]*route  // the same by node
-	told   map[short]told
-	untold map[short]bool
-	free   []uint64 // indexes of ours
+	routesByIndex map[uint64]*route    // the neighbour's routes, by the index that it gave them
+	routes        map[short]*route     // the same routes, by node
+	advertised    map[short]sentAdvert // the routes that the neighbour has received from this node
+	toAdvertise   map[short]bool       // nodes for which the neighbour needs an update
+	freeIndexes   []uint64             // indexes of withdrawn adverts, for reuse
 
-	label uint64 // the last that we gave
-	out   map[uint64]*branch
-	feeds map[uint64]*feed
-	fed   int // nodes that the feeds name
-	early []earlyFrame
+	lastLabel   uint64             // the last label given to a branch
+	branches    map[uint64]*branch // by label
+	feeds       map[uint64]*feed   // by label
+	feedTargets int                // total number of destinations in feeds
+	early       []earlyFrame
 }
 
 // Attach implements cla.Live.
@@ -51,29 +51,29 @@ func (b *Bus) Attach(side cla.Side) (hear func([]byte), detach func()) {
 	now := b.enter()
 	defer b.leave(now)
 	l := &link{
-		bus: b, side: side, peer: shortOf(side.Peer()), closed: b.ended, label: hop.FirstLabel - 1,
-		heard: map[uint64]*route{}, routes: map[short]*route{}, told: map[short]told{}, untold: map[short]bool{},
-		out: map[uint64]*branch{}, feeds: map[uint64]*feed{},
+		bus: b, side: side, peer: shortOf(side.Peer()), closed: b.ended, lastLabel: hop.FirstLabel - 1,
+		routesByIndex: map[uint64]*route{}, routes: map[short]*route{}, advertised: map[short]sentAdvert{}, toAdvertise: map[short]bool{},
+		branches: map[uint64]*branch{}, feeds: map[uint64]*feed{},
 	}
 	l.hop = hop.New(now, side, l)
 	l.timer.ring = func() {
 		defer b.leave(b.enter())
 		l.timer.at = 0
-		l.touch()
+		l.scheduleTick()
 	}
 	if !b.ended {
 		b.links = append(b.links, l)
 		for node := range b.table.best {
-			l.untold[node] = true
+			l.toAdvertise[node] = true
 		}
-		b.changed = b.changed || len(l.untold) > 0
+		b.changed = b.changed || len(l.toAdvertise) > 0
 	}
 	return func(packet []byte) {
 		now := b.enter()
 		defer b.leave(now)
 		if !l.closed {
 			l.hop.Packet(now, packet)
-			l.touch()
+			l.scheduleTick()
 		}
 	}, l.detach
 }
@@ -113,7 +113,7 @@ func (l *link) OpenLane() datagram.Lane {
 	lane, err := b.cfg.Lanes.Open(l.side, func(sealed []byte) bool {
 		now := b.enter()
 		defer b.leave(now)
-		l.touch()
+		l.scheduleTick()
 		return !l.closed && l.hop.Datagram(now, sealed)
 	})
 	if err != nil {
@@ -124,22 +124,26 @@ func (l *link) OpenLane() datagram.Lane {
 	return lane
 }
 
-func (l *link) touch() {
-	if !l.touched {
-		l.touched = true
-		l.bus.touched = append(l.bus.touched, l)
+// scheduleTick makes Bus.leave tick the link.
+func (l *link) scheduleTick() {
+	if !l.needsTick {
+		l.needsTick = true
+		l.bus.needTick = append(l.bus.needTick, l)
 	}
 }
 
+// post queues a message for reliable delivery to the neighbour.
 func (l *link) post(m []byte) {
 	if !l.closed {
 		l.hop.Post(m)
-		l.touch()
+		l.scheduleTick()
 	}
 }
 
+// tick lets the hop send whatever is due, sets the link's timer, and passes changes of the link on
+// to routing.
 func (l *link) tick(now hop.Time) {
-	l.touched = false
+	l.needsTick = false
 	if l.hop.Broken() && !l.closed {
 		l.bus.cfg.Log.Warn("a neighbour's link cannot carry calls until it reconnects", "peer", l.side.Peer().Short())
 		l.close()
@@ -148,42 +152,49 @@ func (l *link) tick(now hop.Time) {
 		return
 	}
 	l.timer.set(now, min(l.expireEarly(now), l.hop.Tick(now)))
-	l.follow(now)
-	if len(l.untold) > 0 && l.hasRoom() {
+	l.updateMeasurements(now)
+	if len(l.toAdvertise) > 0 && l.hasRoom() {
 		l.bus.changed = true
 	}
 }
 
-// follow lets routes know of what has changed much: each change is told to the
-// whole network.
-func (l *link) follow(now hop.Time) {
-	state, rate, rtt := l.hop.State(now), l.hop.Rate(), l.hop.RTT().Round(time.Millisecond)
-	if state == l.state && (state != hop.Up || !differs(rate, l.rate, rtt, l.rtt)) {
+// updateMeasurements copies the hop's state, rate and round-trip time for routing. It ignores small
+// changes, because each update is advertised to the whole network.
+func (l *link) updateMeasurements(now hop.Time) {
+	state := l.hop.State(now)
+	rate := l.hop.Rate()
+	rtt := l.hop.RTT().Round(time.Millisecond)
+	if state == l.state && (state != hop.Up || !differsSignificantly(rate, l.rate, rtt, l.rtt)) {
 		return
 	}
 	if l.state == hop.Up && state != hop.Up {
-		l.bus.doubt(now, nil, doubt{by: l.bus.self, of: l.peer, hops: doubtHops})
+		l.bus.spreadDoubt(now, nil, doubt{by: l.bus.self, of: l.peer, hops: doubtHops})
 	}
-	if l.state = state; state == hop.Up || l.rate == 0 {
+	l.state = state
+	if state == hop.Up || l.rate == 0 {
 		l.rate, l.rtt = rate, rtt
 	}
 	l.reconsider()
 }
 
-func differs(rate, rateWas int, rtt, rttWas time.Duration) bool {
+// differsSignificantly reports whether the rate crossed VoiceRate or changed by more than a factor
+// of 1.5, or the round-trip time changed by more than both a factor of 1.5 and 30 ms.
+func differsSignificantly(rate, rateWas int, rtt, rttWas time.Duration) bool {
 	return rate < VoiceRate != (rateWas < VoiceRate) || 3*rate < 2*rateWas || 3*rateWas < 2*rate ||
 		(rtt-rttWas).Abs() > max(min(rtt, rttWas)/2, 30*time.Millisecond)
 }
 
+// reconsider schedules a new route choice for every node that the neighbour advertises.
 func (l *link) reconsider() {
 	for node := range l.routes {
 		l.bus.reconsider(node)
 	}
 }
 
-// doubt has the nodes around ask a neighbour who has fallen silent. Each would
-// else find out by itself when frames come to it, one after the other.
-func (b *Bus) doubt(now hop.Time, from *link, d doubt) {
+// spreadDoubt asks nearby nodes to ping a node that has stopped answering. Otherwise they would
+// find out one after another, each when frames are rerouted through it. The link from is nil if the
+// doubt originates here.
+func (b *Bus) spreadDoubt(now hop.Time, from *link, d doubt) {
 	maps.DeleteFunc(b.doubts, func(_ short, at hop.Time) bool { return now >= at+doubtPause })
 	if _, lately := b.doubts[d.of]; lately || len(b.doubts) >= maxDoubts {
 		return
@@ -194,7 +205,7 @@ func (b *Bus) doubt(now hop.Time, from *link, d doubt) {
 		case l == from || l.state != hop.Up:
 		case l.peer == d.of || l.peer == d.by && d.of == b.self:
 			l.hop.Check(now)
-			l.touch()
+			l.scheduleTick()
 			if from != nil && l.peer == d.of {
 				l.post(doubt{d.by, d.of, 0}.append(nil))
 			}
@@ -204,26 +215,26 @@ func (b *Bus) doubt(now hop.Time, from *link, d doubt) {
 	}
 }
 
-// Message implements hop.Above. What is malformed or unknown is passed over.
+// Message implements hop.Above. Malformed and unknown messages are ignored.
 func (l *link) Message(now hop.Time, raw []byte) {
 	switch m := parseMessage(raw).(type) {
 	case advert:
-		l.hearAdvert(now, m)
+		l.handleAdvert(now, m)
 	case opening:
-		l.hearOpening(now, m)
+		l.handleOpening(now, m)
 	case aim:
-		l.hearAim(m)
+		l.handleAim(m)
 	case control:
 		if f := l.feeds[m.label]; f != nil && f.flow.class == Control {
-			l.bus.arrived(now, f, m.seq, m.data)
+			l.bus.forwardIfNew(now, f, m.seq, m.data)
 		} else {
-			l.disown(m.label)
+			l.reportUnknown(m.label)
 		}
 	case unknown:
-		if br := l.out[m.label]; br != nil {
-			br.lost()
+		if br := l.branches[m.label]; br != nil {
+			br.dropRejected()
 		}
 	case doubt:
-		l.bus.doubt(now, l, m)
+		l.bus.spreadDoubt(now, l, m)
 	}
 }

@@ -9,27 +9,28 @@ import (
 	"outrider/mesh/identity"
 )
 
-// maxWaiting is how many frames may wait for a handler, of control and of the rest each.
+// maxWaiting limits the frames queued for a handler. Control frames and media frames each have this
+// limit.
 const maxWaiting = 1024
 
-// A Member is a node's membership of a topic.
+// A Member is one subscription to a topic, returned by Bus.Join. It is safe for concurrent use.
 type Member struct {
 	bus    *Bus
 	topic  Topic
-	number uint64 // rises with each Join
+	number uint64 // increases with each Join
 	h      Handler
-	wake   chan struct{}
+	wake   chan struct{} // signals the goroutine that calls h
 
-	left    bool
-	waiting []Frame
-	control int // of these
-	reach   []Way
-	moved   bool // the handler has not heard of reach
-	wants   map[short]map[picture]bool
+	left           bool
+	waiting        []Frame // frames queued for the handler
+	waitingControl int     // number of control frames in waiting
+	reach          []Way
+	reachChanged   bool                           // the handler has not yet received the current reach
+	wants          map[short]map[videoStream]bool // requested video streams, by origin
 }
 
-// Join enters a topic. All nodes of the network are told, so join only while
-// somebody listens. Several parts of a node may join one topic.
+// Join subscribes to a topic. The subscription is advertised to all nodes of the network, so join
+// only while somebody is listening. A node may join the same topic several times.
 func (b *Bus) Join(t Topic, h Handler) (*Member, error) {
 	now := b.enter()
 	defer b.leave(now)
@@ -39,11 +40,11 @@ func (b *Bus) Join(t Topic, h Handler) (*Member, error) {
 	case b.members[t] == nil && len(b.members) >= MaxTopics:
 		return nil, ErrTopics
 	}
-	b.joins, b.joined = b.joins+1, now
-	m := &Member{bus: b, topic: t, number: b.joins, h: h, wake: make(chan struct{}, 1), wants: map[short]map[picture]bool{}}
+	b.joins, b.lastJoin = b.joins+1, now
+	m := &Member{bus: b, topic: t, number: b.joins, h: h, wake: make(chan struct{}, 1), wants: map[short]map[videoStream]bool{}}
 	b.members[t] = append(b.members[t], m)
 	b.reconsider(b.self)
-	m.noteReach()
+	m.updateReach()
 	for f := range b.flows.keeping {
 		if f.topic == t {
 			b.replanSoon(f)
@@ -53,23 +54,27 @@ func (b *Bus) Join(t Topic, h Handler) (*Member, error) {
 	return m, nil
 }
 
-// Leave ends the membership. A call of the handler may still be under way.
+// Leave ends the subscription. A call of the handler may still be running when it returns.
 func (m *Member) Leave() {
 	defer m.bus.leave(m.bus.enter())
 	m.end()
 }
 
+// end is Leave for callers that hold the lock.
 func (m *Member) end() {
 	if m.left {
 		return
 	}
 	b := m.bus
-	m.left, m.waiting, m.reach = true, nil, nil
+	m.left = true
+	m.waiting = nil
+	m.reach = nil
 	close(m.wake)
 	for node := range m.wants {
 		b.wantsChanged(m.topic, node)
 	}
-	if b.members[m.topic] = slices.DeleteFunc(b.members[m.topic], func(o *Member) bool { return o == m }); len(b.members[m.topic]) == 0 {
+	b.members[m.topic] = slices.DeleteFunc(b.members[m.topic], func(o *Member) bool { return o == m })
+	if len(b.members[m.topic]) == 0 {
 		delete(b.members, m.topic)
 		b.reconsider(b.self)
 	}
@@ -83,20 +88,21 @@ func (m *Member) serve() {
 	}
 }
 
+// serveOne passes one pending event to the handler, and reports whether there was one.
 func (m *Member) serveOne() bool {
 	mu := &m.bus.mu
 	mu.Lock()
 	switch {
-	case m.moved && !m.left:
+	case m.reachChanged && !m.left:
 		reach := slices.Clone(m.reach)
-		m.moved = false
+		m.reachChanged = false
 		mu.Unlock()
 		m.h.Reach(reach)
 	case len(m.waiting) > 0:
 		f := m.waiting[0]
 		m.waiting[0], m.waiting = Frame{}, m.waiting[1:]
 		if f.Class == Control {
-			m.control--
+			m.waitingControl--
 		}
 		mu.Unlock()
 		m.h.Frame(f)
@@ -107,21 +113,23 @@ func (m *Member) serveOne() bool {
 	return true
 }
 
-func (m *Member) rouse() {
+func (m *Member) wakeHandler() {
 	select {
 	case m.wake <- struct{}{}:
 	default:
 	}
 }
 
-// Reach lists the other nodes of the topic that can be reached, ordered by id.
+// Reach lists the other reachable nodes of the topic, ordered by ID.
 func (m *Member) Reach() []Way {
 	m.bus.mu.Lock()
 	defer m.bus.mu.Unlock()
 	return slices.Clone(m.reach)
 }
 
-func (m *Member) noteReach() {
+// updateReach rebuilds the list of reachable nodes from the routing table, and notifies the handler
+// if it changed. It repeats video requests to nodes that have become reachable.
+func (m *Member) updateReach() {
 	var reach []Way
 	for node, r := range m.bus.table.in[m.topic] {
 		reach = append(reach, Way{Node: r.node, Hops: len(r.via) + 1, Rate: r.rate, RTT: r.rtt})
@@ -131,14 +139,14 @@ func (m *Member) noteReach() {
 	}
 	slices.SortFunc(reach, func(a, b Way) int { return bytes.Compare(a.Node[:], b.Node[:]) })
 	if !slices.Equal(reach, m.reach) {
-		m.reach, m.moved = reach, m.h.Reach != nil
-		m.rouse()
+		m.reach, m.reachChanged = reach, m.h.Reach != nil
+		m.wakeHandler()
 	}
 }
 
-// Send sends a frame, and never waits. Voice and video that a link has no room
-// for are dropped without a word. ErrBusy says that control was, on some link
-// of this node.
+// Send sends a frame without blocking. Voice and video frames for which a link has no capacity are
+// dropped silently. ErrBusy means that a control frame was dropped on at least one link of this
+// node.
 func (m *Member) Send(f Frame) error {
 	switch {
 	case f.Class > VideoHigh:
@@ -146,7 +154,7 @@ func (m *Member) Send(f Frame) error {
 	case len(f.Data) == 0 || len(f.Data) > MaxControl || f.Class != Control && len(f.Data) > MaxMedia:
 		return ErrSize
 	case f.Class == Control:
-		f.Data = slices.Clone(f.Data) // it is kept
+		f.Data = slices.Clone(f.Data) // control frames are kept for Replay
 	}
 	now := m.bus.enter()
 	defer m.bus.leave(now)
@@ -156,6 +164,7 @@ func (m *Member) Send(f Frame) error {
 	return m.bus.send(now, ownKey{kind{topic: m.topic, class: f.Class, stream: f.Stream, directed: f.To != identity.NodeID{}}, shortOf(f.To)}, f.Data)
 }
 
+// send sends a frame on the own flow with the given key, creating the flow if necessary.
 func (b *Bus) send(now hop.Time, key ownKey, data []byte) error {
 	f := b.flows.own[key]
 	if f == nil {
@@ -169,19 +178,21 @@ func (b *Bus) send(now hop.Time, key ownKey, data []byte) error {
 		b.flows.own[key], b.flows.all[f.flowID] = f, f
 		b.timer.set(now, now+flowIdle)
 	}
-	if f.seq++; !b.forward(now, f, nil, f.seq, data) {
+	f.seq++
+	if !b.forward(now, f, nil, f.seq, data) {
 		return ErrBusy
 	}
 	return nil
 }
 
-// deliver hands a frame to the members that it is for and that have not had it.
+// deliver queues a frame for the local members that should receive it and have not yet. A video
+// request is handled by the bus itself.
 func (b *Bus) deliver(now hop.Time, f *flow, k *keptFrame) {
-	if !f.here {
+	if !f.deliverHere {
 		return
 	}
 	if f.wants {
-		b.hearWants(now, f, k.seq, k.data)
+		b.handleWants(now, f, k.seq, k.data)
 		return
 	}
 	frame := Frame{Class: f.class, Stream: f.stream, Data: k.data, Origin: f.from, Seq: k.seq}
@@ -189,16 +200,16 @@ func (b *Bus) deliver(now hop.Time, f *flow, k *keptFrame) {
 		frame.To = b.cfg.Self
 	}
 	for _, m := range b.members[f.topic] {
-		if m.number <= k.heard || m.h.Frame == nil || f.class.video() && !m.wants[f.origin][picture{f.class, f.stream}] {
+		if m.number <= k.lastMember || m.h.Frame == nil || f.class.video() && !m.wants[f.origin][videoStream{f.class, f.stream}] {
 			continue
 		}
-		k.heard = m.number
-		if f.class == Control && m.control < maxWaiting {
-			m.control++
-		} else if f.class == Control || len(m.waiting)-m.control >= maxWaiting {
+		k.lastMember = m.number
+		if f.class == Control && m.waitingControl < maxWaiting {
+			m.waitingControl++
+		} else if f.class == Control || len(m.waiting)-m.waitingControl >= maxWaiting {
 			continue
 		}
 		m.waiting = append(m.waiting, frame)
-		m.rouse()
+		m.wakeHandler()
 	}
 }

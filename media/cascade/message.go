@@ -19,43 +19,44 @@ const (
 	kindDoubt
 )
 
-// What follows in an advert.
+// Bits of advert.has, which say which fields are present.
 const (
 	hasNode = 1 << iota
 	hasWay
 	hasTopics
 )
 
-// The bits of an opening beside the class.
+// Flags that share a byte with the class in an OPEN message.
 const (
 	flagDirected = 0x10
 	flagWants    = 0x20
 )
 
 const (
-	maxNodes = 1024 // that a neighbour tells of, and that one flow is for
+	maxNodes = 1024 // nodes advertised per neighbour, and destinations per message
 	maxCost  = 1 << 24
 )
 
-// An advert tells the sender's way to a node. One that has nothing takes it back.
+// An advert (ADVERT) announces the sender's route to a node. An advert with has == 0 withdraws the
+// route.
 type advert struct {
-	index uint64
+	index uint64 // the sender's number for the node on this link
 	has   byte
 	node  identity.NodeID
 	way
 	topics []Topic
-	fresh  time.Duration // how long a join is still worth new links
+	fresh  time.Duration // remaining time in which the node's last join justifies dialling
 }
 
-// A way is what an advert says of the links between its sender and the node.
+// A way holds the metrics and the path of a route.
 type way struct {
 	cost int
-	rate int
+	rate int // bit/s of the slowest link
 	rtt  time.Duration
-	via  []uint32 // the nodes between the two, nearest first
+	via  []uint32 // marks of the intermediate nodes, nearest first
 }
 
-// An opening gives a flow a label on one link.
+// An opening (OPEN) binds a label on one link to a flow and its destinations.
 type opening struct {
 	label  uint64
 	origin identity.NodeID
@@ -64,40 +65,42 @@ type opening struct {
 	to []short
 }
 
-// An aim names anew the nodes that a label's frames are for. None ends the label.
+// An aim (AIM) replaces the destinations of a label. An empty list releases the label.
 type aim struct {
 	label uint64
 	to    []short
 }
 
+// A control (CONTROL) carries one control frame.
 type control struct {
 	label uint64
 	seq   uint16
 	data  []byte
 }
 
-// unknown says that a label means nothing here.
+// An unknown (UNKNOWN) reports that the sender has no feed with this label.
 type unknown struct{ label uint64 }
 
-// A doubt says that one node gets no answer of another.
+// A doubt (DOUBT) reports that one node gets no answer from another.
 type doubt struct {
-	by, of short
-	hops   byte
+	by, of short // the node that asked, and the node that does not answer
+	hops   byte  // how many more links the doubt may travel
 }
 
 var be = binary.BigEndian
 
-func num[N int | int64 | uint32 | uint64](p []byte, n N) []byte {
+// appendNum appends n as an unsigned varint.
+func appendNum[N int | int64 | uint32 | uint64](p []byte, n N) []byte {
 	return binary.AppendUvarint(p, uint64(n))
 }
 
 func (a advert) append(p []byte) []byte {
-	p = append(num(append(p, kindAdvert), a.index), a.has)
+	p = append(appendNum(append(p, kindAdvert), a.index), a.has)
 	if a.has&hasNode != 0 {
 		p = append(p, a.node[:]...)
 	}
 	if a.has&hasWay != 0 {
-		p = append(num(num(num(p, a.cost), a.rate/100), a.rtt.Milliseconds()), byte(len(a.via)))
+		p = append(appendNum(appendNum(appendNum(p, a.cost), a.rate/100), a.rtt.Milliseconds()), byte(len(a.via)))
 		for _, v := range a.via {
 			p = be.AppendUint32(p, v)
 		}
@@ -112,7 +115,7 @@ func (a advert) append(p []byte) []byte {
 }
 
 func (o opening) append(p []byte) []byte {
-	p = be.AppendUint32(append(num(append(p, kindOpening), o.label), o.origin[:]...), o.id)
+	p = be.AppendUint32(append(appendNum(append(p, kindOpening), o.label), o.origin[:]...), o.id)
 	flags := byte(o.class)
 	if o.directed {
 		flags |= flagDirected
@@ -120,16 +123,18 @@ func (o opening) append(p []byte) []byte {
 	if o.wants {
 		flags |= flagWants
 	}
-	return appendShorts(num(append(append(p, o.topic[:]...), flags), o.stream), o.to)
+	return appendShorts(appendNum(append(append(p, o.topic[:]...), flags), o.stream), o.to)
 }
 
-func (a aim) append(p []byte) []byte { return appendShorts(num(append(p, kindAim), a.label), a.to) }
+func (a aim) append(p []byte) []byte {
+	return appendShorts(appendNum(append(p, kindAim), a.label), a.to)
+}
 
 func (c control) append(p []byte) []byte {
-	return append(be.AppendUint16(num(append(p, kindControl), c.label), c.seq), c.data...)
+	return append(be.AppendUint16(appendNum(append(p, kindControl), c.label), c.seq), c.data...)
 }
 
-func (u unknown) append(p []byte) []byte { return num(append(p, kindUnknown), u.label) }
+func (u unknown) append(p []byte) []byte { return appendNum(append(p, kindUnknown), u.label) }
 
 func (d doubt) append(p []byte) []byte {
 	return append(appendShorts(append(p, kindDoubt), []short{d.by, d.of}), d.hops)
@@ -142,9 +147,10 @@ func appendShorts(p []byte, all []short) []byte {
 	return p
 }
 
+// A message is a reliable message between neighbours. Its append method encodes it.
 type message interface{ append([]byte) []byte }
 
-// parseMessage returns nil for what is malformed or of an unknown kind.
+// parseMessage decodes a message. It returns nil if the message is malformed or of an unknown kind.
 func parseMessage(raw []byte) (m message) {
 	r := &datagram.Reader{Rest: raw}
 	switch r.Fixed(1) {
@@ -175,7 +181,9 @@ func parseAdvert(r *datagram.Reader) advert {
 		copy(a.node[:], r.Bytes(len(a.node)))
 	}
 	if a.has&hasWay != 0 {
-		a.cost, a.rate, a.rtt = int(r.Num(maxCost)), 100*int(r.Num(maxRate/100)), time.Duration(r.Num(uint64(maxRTT.Milliseconds())))*time.Millisecond
+		a.cost = int(r.Num(maxCost))
+		a.rate = 100 * int(r.Num(maxRate/100))
+		a.rtt = time.Duration(r.Num(uint64(maxRTT.Milliseconds()))) * time.Millisecond
 		for range r.Num(MaxHops - 2) {
 			a.via = append(a.via, uint32(r.Fixed(4)))
 		}
@@ -195,7 +203,9 @@ func parseOpening(r *datagram.Reader) opening {
 	o.id = uint32(r.Fixed(4))
 	copy(o.topic[:], r.Bytes(len(o.topic)))
 	flags := byte(r.Fixed(1))
-	o.class, o.directed, o.wants = Class(flags&^(flagDirected|flagWants)), flags&flagDirected != 0, flags&flagWants != 0
+	o.class = Class(flags &^ (flagDirected | flagWants))
+	o.directed = flags&flagDirected != 0
+	o.wants = flags&flagWants != 0
 	o.stream, o.to = uint32(r.Num(1<<32-1)), parseShorts(r)
 	r.Bad = r.Bad || o.class > VideoHigh || o.wants && o.class != Control || o.label < hop.FirstLabel || len(o.to) == 0
 	return o

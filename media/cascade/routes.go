@@ -13,60 +13,65 @@ const (
 	maxRate = 100_000_000
 	maxRTT  = 10 * time.Minute
 
-	thinCost   = 10_000  // of a link that carries no voice
-	silentCost = 200_000 // of one whose neighbour does not answer
+	thinCost   = 10_000  // added for a link that is too slow for voice
+	silentCost = 200_000 // added for a link whose neighbour does not answer
 
-	// A node that has left its last topic says so, and its way is forgotten in
-	// silence: taking it back would have all try each other's.
+	// leftFor is how long a route is kept after its node has announced that it left its last topic.
+	// The route then expires silently. An explicit withdrawal would make all nodes try each other's
+	// stale routes.
 	leftFor = 3 * time.Second
-	// Links that were closed as idle are made anew for a join that is fresh, and
-	// for one that has not been heard of for long.
+	// Links that closed while idle are dialled again for a join younger than freshFor, and for a
+	// subscription that has not caused dialling within dialPause.
 	freshFor  = time.Minute
 	dialPause = 30 * time.Minute
 )
 
-// A route is a way to a node that is in some topic.
+// A route leads to a node that has joined a topic. A link holds the routes that its neighbour
+// advertised, and the table holds the best route to each node.
 type route struct {
 	node identity.NodeID
 	way
-	topics []Topic  // sorted; never changed
-	fresh  hop.Time // until when
-	next   *link    // in the table: where frames go, nil for this node
-	index  uint64   // in a link: the neighbour's
+	topics     []Topic  // sorted; never modified in place
+	freshUntil hop.Time // the node's last join justifies dialling until this time
+	next       *link    // table only: the next hop, or nil for the route to this node
+	index      uint64   // link only: the neighbour's index for the route
 }
 
-// answers reports whether a route leads to another node, over no link that is silent.
-func (r *route) answers() bool { return r.next != nil && r.cost < silentCost }
+// responsive reports whether r leads to another node without crossing a silent link.
+func (r *route) responsive() bool { return r.next != nil && r.cost < silentCost }
 
-// told is what a neighbour has heard of a route of ours.
-type told struct {
+// A sentAdvert is a route as it was last advertised to a neighbour, with its index.
+type sentAdvert struct {
 	index uint64
 	*route
 }
 
-// A table has the best route to each node.
+// A table is the routing table: it holds the best route to each subscribed node.
 type table struct {
-	best    map[short]*route
-	in      map[Topic]map[short]*route // other nodes
-	stale   map[short]bool             // to be chosen anew
-	leaving map[heardBy]hop.Time
-	known   map[inTopic]hop.Time
+	best     map[short]*route
+	in       map[Topic]map[short]*route // routes to the other nodes of each topic
+	stale    map[short]bool             // nodes whose route must be chosen again
+	leaving  map[linkRoute]hop.Time     // when the routes to nodes without topics expire
+	lastDial map[nodeTopic]hop.Time     // when each subscription last caused dialling
 }
 
-type heardBy struct {
+// A linkRoute identifies the route to a node that one neighbour advertised.
+type linkRoute struct {
 	link *link
 	node short
 }
 
-type inTopic struct {
+// A nodeTopic is a map key for a node's subscription to a topic.
+type nodeTopic struct {
 	node  short
 	topic Topic
 }
 
 func (t *table) init() {
-	*t = table{map[short]*route{}, map[Topic]map[short]*route{}, map[short]bool{}, map[heardBy]hop.Time{}, map[inTopic]hop.Time{}}
+	*t = table{map[short]*route{}, map[Topic]map[short]*route{}, map[short]bool{}, map[linkRoute]hop.Time{}, map[nodeTopic]hop.Time{}}
 }
 
+// mark returns the first 4 bytes of a node's ID, which represent it in a path.
 func mark(s short) uint32 { return uint32(s >> 32) }
 
 func compareTopics(a, b Topic) int { return bytes.Compare(a[:], b[:]) }
@@ -75,10 +80,12 @@ func (w way) equal(o way) bool {
 	return w.cost == o.cost && w.rate == o.rate && w.rtt == o.rtt && slices.Equal(w.via, o.via)
 }
 
+// reconsider makes the next settle choose the route to node again.
 func (b *Bus) reconsider(node short) { b.table.stale[node], b.changed = true, true }
 
-func (l *link) hearAdvert(now hop.Time, a advert) {
-	r := l.heard[a.index]
+// handleAdvert adds, updates or withdraws one of the neighbour's routes.
+func (l *link) handleAdvert(now hop.Time, a advert) {
+	r := l.routesByIndex[a.index]
 	if r != nil && (a.has == 0 || a.has&hasNode != 0) {
 		l.forget(r)
 		r = nil
@@ -88,7 +95,7 @@ func (l *link) hearAdvert(now hop.Time, a advert) {
 			l.forget(same)
 		}
 		r = &route{node: a.node, index: a.index}
-		l.heard[a.index], l.routes[node] = r, r
+		l.routesByIndex[a.index], l.routes[node] = r, r
 	}
 	if r == nil {
 		return
@@ -96,10 +103,11 @@ func (l *link) hearAdvert(now hop.Time, a advert) {
 	if a.has&hasWay != 0 {
 		r.way = a.way
 	}
-	if key := (heardBy{l, shortOf(r.node)}); a.has&hasTopics != 0 {
+	if key := (linkRoute{l, shortOf(r.node)}); a.has&hasTopics != 0 {
 		slices.SortFunc(a.topics, compareTopics)
-		r.fresh = now + a.fresh
-		if r.topics = slices.Compact(a.topics); len(r.topics) == 0 {
+		r.freshUntil = now + a.fresh
+		r.topics = slices.Compact(a.topics)
+		if len(r.topics) == 0 {
 			l.bus.table.leaving[key] = now + leftFor
 		} else {
 			delete(l.bus.table.leaving, key)
@@ -110,12 +118,13 @@ func (l *link) hearAdvert(now hop.Time, a advert) {
 
 func (l *link) forget(r *route) {
 	node := shortOf(r.node)
-	delete(l.heard, r.index)
+	delete(l.routesByIndex, r.index)
 	delete(l.routes, node)
-	delete(l.bus.table.leaving, heardBy{l, node})
+	delete(l.bus.table.leaving, linkRoute{l, node})
 	l.bus.reconsider(node)
 }
 
+// expireRoutes forgets the routes whose leftFor has passed, and returns when the next one expires.
 func (b *Bus) expireRoutes(now hop.Time) hop.Time {
 	next := hop.Never
 	for key, at := range b.table.leaving {
@@ -128,8 +137,8 @@ func (b *Bus) expireRoutes(now hop.Time) hop.Time {
 	return next
 }
 
-// cost is about the milliseconds that a frame and its answer take, and more for a
-// thin link, which others need too.
+// cost is the link's routing metric. It is roughly the milliseconds that a frame and its
+// acknowledgement take, plus a penalty for a slow link, whose capacity others need too.
 func (l *link) cost() int {
 	c := 10 + int(l.rtt.Milliseconds()) + 20_000_000/l.rate
 	if l.rate < VoiceRate {
@@ -141,11 +150,11 @@ func (l *link) cost() int {
 	return c
 }
 
-// choose finds the best route to a node. None leads through this one, and of
-// equal ones the present stays.
-func (b *Bus) choose(node short, present *route) *route {
+// bestRoute returns the cheapest route to node, or nil if there is none. It skips routes that pass
+// through this node. On a tie it keeps the next hop of current.
+func (b *Bus) bestRoute(node short, current *route) *route {
 	if node == b.self {
-		return &route{node: b.cfg.Self, way: way{rate: maxRate}, topics: b.ownTopics(), fresh: b.joined + freshFor}
+		return &route{node: b.cfg.Self, way: way{rate: maxRate}, topics: b.ownTopics(), freshUntil: b.lastJoin + freshFor}
 	}
 	var next *link
 	least := 0
@@ -154,7 +163,7 @@ func (b *Bus) choose(node short, present *route) *route {
 		if r == nil || l.state == hop.Gone || slices.Contains(r.via, mark(b.self)) {
 			continue
 		}
-		if c := r.cost + l.cost(); next == nil || c < least || c == least && present != nil && present.next == l {
+		if c := r.cost + l.cost(); next == nil || c < least || c == least && current != nil && current.next == l {
 			next, least = l, c
 		}
 	}
@@ -166,35 +175,35 @@ func (b *Bus) choose(node short, present *route) *route {
 	if next.peer != node {
 		w.via = append([]uint32{mark(next.peer)}, r.via...)
 	}
-	return &route{node: r.node, way: w, topics: r.topics, fresh: r.fresh, next: next}
+	return &route{node: r.node, way: w, topics: r.topics, freshUntil: r.freshUntil, next: next}
 }
 
-// chooseRoutes brings the table up to date, and returns the topics that this touches.
+// chooseRoutes updates the stale entries of the table, and returns the affected topics.
 func (b *Bus) chooseRoutes(now hop.Time) map[Topic]bool {
 	t := &b.table
 	topics := map[Topic]bool{}
 	for node := range t.stale {
-		was := t.best[node]
-		is := b.choose(node, was)
-		if is != nil && len(is.topics) == 0 && (was == nil || len(was.topics) == 0) {
-			is = nil
+		old := t.best[node]
+		chosen := b.bestRoute(node, old)
+		if chosen != nil && len(chosen.topics) == 0 && (old == nil || len(old.topics) == 0) {
+			chosen = nil
 		}
-		if was == is || was != nil && is != nil && was.next == is.next && was.equal(is.way) && slices.Equal(was.topics, is.topics) {
+		if old == chosen || old != nil && chosen != nil && old.next == chosen.next && old.equal(chosen.way) && slices.Equal(old.topics, chosen.topics) {
 			continue
 		}
-		if was != nil {
-			b.unlist(node, was, is == nil, topics)
-			b.lost = b.lost || was.answers() && was.next.between && len(was.topics) > 0 && (is == nil || !is.answers())
+		if old != nil {
+			b.removeRoute(node, old, chosen == nil, topics)
+			b.callLost = b.callLost || old.responsive() && old.next.held && len(old.topics) > 0 && (chosen == nil || !chosen.responsive())
 		}
-		if is != nil {
-			b.list(now, node, is, topics)
-			b.dial = b.dial || is.fresh > now && len(is.topics) > 0 && (was == nil || !slices.Equal(was.topics, is.topics))
+		if chosen != nil {
+			b.addRoute(now, node, chosen, topics)
+			b.callDial = b.callDial || chosen.freshUntil > now && len(chosen.topics) > 0 && (old == nil || !slices.Equal(old.topics, chosen.topics))
 		}
 		for _, l := range b.links {
-			if _, told := l.told[node]; told || is != nil {
-				l.untold[node] = true
+			if _, told := l.advertised[node]; told || chosen != nil {
+				l.toAdvertise[node] = true
 			} else {
-				delete(l.untold, node)
+				delete(l.toAdvertise, node)
 			}
 		}
 	}
@@ -202,19 +211,24 @@ func (b *Bus) chooseRoutes(now hop.Time) map[Topic]bool {
 	return topics
 }
 
-func (b *Bus) unlist(node short, r *route, lost bool, touched map[Topic]bool) {
+// removeRoute removes r from the table and adds its topics to touched. If lost is set, no other
+// route replaces r.
+func (b *Bus) removeRoute(node short, r *route, lost bool, touched map[Topic]bool) {
 	t := &b.table
 	delete(t.best, node)
 	for _, topic := range r.topics {
 		touched[topic] = true
-		if delete(t.in[topic], node); len(t.in[topic]) == 0 {
+		delete(t.in[topic], node)
+		if len(t.in[topic]) == 0 {
 			delete(t.in, topic)
 		}
 	}
-	b.dial = b.dial || lost && r.next != nil && r.next.between // another way may lack a link
+	b.callDial = b.callDial || lost && r.next != nil && r.next.held // another route may need a link that is closed
 }
 
-func (b *Bus) list(now hop.Time, node short, r *route, touched map[Topic]bool) {
+// addRoute puts r into the table and adds its topics to touched. It requests dialling for
+// subscriptions that have not caused any within dialPause.
+func (b *Bus) addRoute(now hop.Time, node short, r *route, touched map[Topic]bool) {
 	t := &b.table
 	t.best[node] = r
 	for _, topic := range r.topics {
@@ -226,11 +240,11 @@ func (b *Bus) list(now hop.Time, node short, r *route, touched map[Topic]bool) {
 			t.in[topic] = map[short]*route{}
 		}
 		t.in[topic][node] = r
-		if at, known := t.known[inTopic{node, topic}]; !known || now > at+dialPause {
-			if len(t.known) >= 8*maxNodes {
-				clear(t.known)
+		if at, known := t.lastDial[nodeTopic{node, topic}]; !known || now > at+dialPause {
+			if len(t.lastDial) >= 8*maxNodes {
+				clear(t.lastDial)
 			}
-			t.known[inTopic{node, topic}], b.dial = now, true
+			t.lastDial[nodeTopic{node, topic}], b.callDial = now, true
 		}
 	}
 }
@@ -239,49 +253,51 @@ func (b *Bus) list(now hop.Time, node short, r *route, touched map[Topic]bool) {
 func (b *Bus) holdLinks() {
 	between := map[*link]bool{}
 	for topic, nodes := range b.table.in {
-		var some *link
+		var first *link
 		for _, r := range nodes {
-			if some == nil {
-				some = r.next
+			if first == nil {
+				first = r.next
 			}
-			if r.next != some || b.members[topic] != nil || topic == b.sought {
-				between[some], between[r.next] = true, true
+			if r.next != first || b.members[topic] != nil || topic == b.seekTopic {
+				between[first], between[r.next] = true, true
 			}
 		}
 	}
 	for _, l := range b.links {
-		if l.between != between[l] {
-			l.between = between[l]
-			l.hop.Hold(l.between)
-			l.touch()
+		if l.held != between[l] {
+			l.held = between[l]
+			l.hop.Hold(l.held)
+			l.scheduleTick()
 		}
 	}
 }
 
-// hasRoom says whether adverts may be queued. They wait otherwise, and only the
-// last of each node is sent.
+// hasRoom reports whether the link's backlog is short enough to queue adverts. Otherwise adverts
+// wait, and only the latest for each node is sent.
 func (l *link) hasRoom() bool {
 	wait, bytes := l.hop.Backlog()
 	return wait < 200*time.Millisecond && bytes < 32<<10
 }
 
-// tell sends the adverts that a neighbour lacks, those of our own node first.
-func (l *link) tell(now hop.Time) {
-	if l.untold[l.bus.self] && l.hasRoom() {
-		l.tellOf(now, l.bus.self)
+// sendAdverts sends pending adverts while the link has room, starting with this node's own.
+func (l *link) sendAdverts(now hop.Time) {
+	if l.toAdvertise[l.bus.self] && l.hasRoom() {
+		l.sendAdvert(now, l.bus.self)
 	}
-	for node := range l.untold {
+	for node := range l.toAdvertise {
 		if !l.hasRoom() {
 			return
 		}
-		l.tellOf(now, node)
+		l.sendAdvert(now, node)
 	}
 }
 
-func (l *link) tellOf(now hop.Time, node short) {
-	delete(l.untold, node)
+// sendAdvert sends the neighbour the changes in the route to node. It withdraws a route that is
+// gone, is too long, or leads to or through that neighbour.
+func (l *link) sendAdvert(now hop.Time, node short) {
+	delete(l.toAdvertise, node)
 	r := l.bus.table.best[node]
-	was, known := l.told[node]
+	was, known := l.advertised[node]
 	left := r != nil && len(r.topics) == 0
 	if r == nil || left || node == l.peer || len(r.via) > MaxHops-2 || slices.Contains(r.via, mark(l.peer)) {
 		if known {
@@ -290,12 +306,12 @@ func (l *link) tellOf(now hop.Time, node short) {
 				a.has = hasTopics
 			}
 			l.post(a.append(nil))
-			delete(l.told, node)
-			l.free = append(l.free, was.index)
+			delete(l.advertised, node)
+			l.freeIndexes = append(l.freeIndexes, was.index)
 		}
 		return
 	}
-	a := advert{index: was.index, node: r.node, way: r.way, topics: r.topics, fresh: max(r.fresh-now, 0)}
+	a := advert{index: was.index, node: r.node, way: r.way, topics: r.topics, fresh: max(r.freshUntil-now, 0)}
 	switch {
 	case known && was.node == r.node:
 		if !was.equal(r.way) {
@@ -306,13 +322,15 @@ func (l *link) tellOf(now hop.Time, node short) {
 		}
 	case known:
 		a.has = hasNode | hasWay | hasTopics
-	case len(l.told)+len(l.free) < maxNodes: // new ones first: the neighbour may remember who has left
-		a.index, a.has = uint64(len(l.told)+len(l.free)), hasNode|hasWay|hasTopics
-	case len(l.free) > 0:
-		a.index, a.has, l.free = l.free[0], hasNode|hasWay|hasTopics, l.free[1:]
+	case len(l.advertised)+len(l.freeIndexes) < maxNodes: // prefer an unused index: the neighbour may still hold the route of a freed one
+		a.index, a.has = uint64(len(l.advertised)+len(l.freeIndexes)), hasNode|hasWay|hasTopics
+	case len(l.freeIndexes) > 0:
+		a.index = l.freeIndexes[0]
+		a.has = hasNode | hasWay | hasTopics
+		l.freeIndexes = l.freeIndexes[1:]
 	}
 	if a.has != 0 {
-		l.told[node] = told{a.index, r}
+		l.advertised[node] = sentAdvert{a.index, r}
 		l.post(a.append(nil))
 	}
 }

@@ -7,18 +7,19 @@ import (
 	"outrider/mesh/identity"
 )
 
-// seeking is the topic that a node is in while any other is.
-func seeking(node identity.NodeID) Topic { return TopicOf("seek", node[:]) }
+// seekTopicOf returns the topic through which a route to node is found. The node advertises this
+// topic while any other node is subscribed to it.
+func seekTopicOf(node identity.NodeID) Topic { return TopicOf("seek", node[:]) }
 
-// WayTo finds the way to a node that need not be in any topic. It waits until
-// there is one or ctx ends: a node that cannot be reached gives no answer. It
-// costs what a Join does.
+// WayTo finds a route to a node, which need not have joined any topic. It waits until there is a
+// route or ctx ends, because nothing reports that a node is unreachable. It causes as much traffic
+// as a Join.
 func (b *Bus) WayTo(ctx context.Context, node identity.NodeID) (Way, bool) {
 	if node == b.cfg.Self {
 		return Way{Node: node, Rate: maxRate}, true
 	}
 	found := make(chan Way, 1)
-	m, err := b.Join(seeking(node), Handler{Reach: func(ways []Way) {
+	m, err := b.Join(seekTopicOf(node), Handler{Reach: func(ways []Way) {
 		if at := slices.IndexFunc(ways, func(w Way) bool { return w.Node == node }); at >= 0 && len(found) == 0 {
 			found <- ways[at]
 		}
@@ -35,14 +36,14 @@ func (b *Bus) WayTo(ctx context.Context, node identity.NodeID) (Way, bool) {
 	}
 }
 
-// ownTopics lists what this node tells others that it is in.
+// ownTopics returns the sorted topics that this node advertises.
 func (b *Bus) ownTopics() []Topic {
 	var all []Topic
 	for t := range b.members {
 		all = append(all, t)
 	}
-	if b.table.in[b.sought] != nil {
-		all = append(all, b.sought)
+	if b.table.in[b.seekTopic] != nil {
+		all = append(all, b.seekTopic)
 	}
 	slices.SortFunc(all, compareTopics)
 	return slices.Compact(all)

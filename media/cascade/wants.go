@@ -10,35 +10,37 @@ import (
 )
 
 const (
-	maxWants   = 256 // streams that a member wants of one node
+	maxWants   = 256 // video streams that a member may request from one node
 	maxViewers = 4 * maxNodes
-	wantsEvery = 4 * time.Second  // are wants said again
-	wantsFor   = 13 * time.Second // do they count
+	wantsEvery = 4 * time.Second  // interval at which requests are repeated
+	wantsFor   = 13 * time.Second // how long a request stays valid
 )
 
-// A picture is a stream of video of some node.
-type picture struct {
+// A videoStream identifies one of a node's video streams.
+type videoStream struct {
 	class  Class
 	stream uint32
 }
 
-// A viewer is what another node wants of this one.
+// A viewer holds the video streams that another node has requested from this one.
 type viewer struct {
-	wants map[picture]bool
-	until hop.Time
+	wants map[videoStream]bool
+	until hop.Time // when the request expires
 }
 
-// viewing is who wants what. A viewer tells the origin all that it wants of
-// it, again and again, so that nothing has to be mended after a loss.
+// viewing holds the video requests to and from this node. A viewer periodically sends the origin
+// its complete list of wanted streams, so a lost request needs no repair.
 type viewing struct {
-	viewers map[inTopic]viewer
-	tellAt  map[inTopic]hop.Time
+	viewers map[nodeTopic]viewer   // requests received, by viewing node
+	sendAt  map[nodeTopic]hop.Time // when this node sends its next request, by origin
 }
 
-// Want begins or ends the coming of a stream of video. It holds over changes of
-// the way, and may be said before the stream begins.
+// Want starts or stops the delivery of one of origin's video streams. The request survives route
+// changes, and may be made before the stream begins.
 func (m *Member) Want(origin identity.NodeID, class Class, stream uint32, on bool) error {
-	b, node, p := m.bus, shortOf(origin), picture{class, stream}
+	b := m.bus
+	node := shortOf(origin)
+	p := videoStream{class, stream}
 	now := b.enter()
 	defer b.leave(now)
 	switch {
@@ -51,41 +53,48 @@ func (m *Member) Want(origin identity.NodeID, class Class, stream uint32, on boo
 	case on && len(m.wants[node]) >= maxWants:
 		return ErrStreams
 	case on && m.wants[node] == nil:
-		m.wants[node] = map[picture]bool{p: true}
+		m.wants[node] = map[videoStream]bool{p: true}
 	case on:
 		m.wants[node][p] = true
 	default:
-		if delete(m.wants[node], p); len(m.wants[node]) == 0 {
+		delete(m.wants[node], p)
+		if len(m.wants[node]) == 0 {
 			delete(m.wants, node)
 		}
 	}
-	b.tellWants(now, inTopic{node, m.topic}) // at once: a request for a key frame may follow
+	b.sendWants(now, nodeTopic{node, m.topic}) // immediately, because a key frame request may follow
 	return nil
 }
 
+// wantsChanged makes the next settle send this node's video requests to node.
 func (b *Bus) wantsChanged(t Topic, node short) {
-	b.viewing.tellAt[inTopic{node, t}], b.changed = 0, true
+	b.viewing.sendAt[nodeTopic{node, t}], b.changed = 0, true
 }
 
-func (b *Bus) tellWants(now hop.Time, of inTopic) {
+// sendWants sends origin the list of its streams that local members want, and schedules a
+// repetition unless the list is empty.
+func (b *Bus) sendWants(now hop.Time, origin nodeTopic) {
 	list := []byte{0}
-	for _, m := range b.members[of.topic] {
-		for p := range m.wants[of.node] {
-			list = num(append(list, byte(p.class)), p.stream)
+	for _, m := range b.members[origin.topic] {
+		for p := range m.wants[origin.node] {
+			list = appendNum(append(list, byte(p.class)), p.stream)
 		}
 	}
-	if delete(b.viewing.tellAt, of); len(list) > 1 {
-		b.viewing.tellAt[of] = now + wantsEvery
+	delete(b.viewing.sendAt, origin)
+	if len(list) > 1 {
+		b.viewing.sendAt[origin] = now + wantsEvery
 		b.timer.set(now, now+wantsEvery)
 	}
-	_ = b.send(now, ownKey{kind{topic: of.topic, directed: true, wants: true}, of.node}, list[:min(len(list), MaxControl)]) // it is said again
+	_ = b.send(now, ownKey{kind{topic: origin.topic, directed: true, wants: true}, origin.node}, list[:min(len(list), MaxControl)]) // after a failure, a repetition or the request's expiry takes over
 }
 
+// renewWants sends the requests that are due and expires those of other nodes. It returns when it
+// is due again.
 func (b *Bus) renewWants(now hop.Time) hop.Time {
 	v, next := &b.viewing, hop.Never
-	for of, at := range v.tellAt {
+	for of, at := range v.sendAt {
 		if now >= at {
-			b.tellWants(now, of)
+			b.sendWants(now, of)
 		} else {
 			next = min(next, at)
 		}
@@ -101,20 +110,22 @@ func (b *Bus) renewWants(now hop.Time) hop.Time {
 	return next
 }
 
-func parseWants(data []byte) map[picture]bool {
+func parseWants(data []byte) map[videoStream]bool {
 	r := datagram.Reader{Rest: data}
 	r.Fixed(1)
-	wants := map[picture]bool{}
+	wants := map[videoStream]bool{}
 	for r.More() && len(wants) < maxWants {
-		if p := (picture{Class(r.Fixed(1)), uint32(r.Num(1<<32 - 1))}); !r.Bad {
+		if p := (videoStream{Class(r.Fixed(1)), uint32(r.Num(1<<32 - 1))}); !r.Bad {
 			wants[p] = true
 		}
 	}
 	return wants
 }
 
-func (b *Bus) hearWants(now hop.Time, f *flow, seq uint16, data []byte) {
-	v, who := &b.viewing, inTopic{f.origin, f.topic}
+// handleWants records a viewer's request if it is the newest of its flow. If the list changed, it
+// invalidates the plans of the flows on the old and the new list.
+func (b *Bus) handleWants(now hop.Time, f *flow, seq uint16, data []byte) {
+	v, who := &b.viewing, nodeTopic{f.origin, f.topic}
 	was, known := v.viewers[who]
 	if seq != uint16(f.seen.Highest) || b.members[f.topic] == nil || !known && len(v.viewers) >= maxViewers {
 		return
@@ -125,7 +136,7 @@ func (b *Bus) hearWants(now hop.Time, f *flow, seq uint16, data []byte) {
 	if maps.Equal(was.wants, wants) {
 		return
 	}
-	for _, changed := range []map[picture]bool{was.wants, wants} {
+	for _, changed := range []map[videoStream]bool{was.wants, wants} {
 		for p := range changed {
 			for _, key := range []ownKey{{kind: kind{topic: f.topic, class: p.class, stream: p.stream}}, {kind{f.topic, p.class, p.stream, true, false}, f.origin}} {
 				if own := b.flows.own[key]; own != nil {
@@ -136,6 +147,7 @@ func (b *Bus) hearWants(now hop.Time, f *flow, seq uint16, data []byte) {
 	}
 }
 
+// wanted reports whether the node by has requested the video flow f.
 func (b *Bus) wanted(f *flow, by short) bool {
-	return b.viewing.viewers[inTopic{by, f.topic}].wants[picture{f.class, f.stream}]
+	return b.viewing.viewers[nodeTopic{by, f.topic}].wants[videoStream{f.class, f.stream}]
 }
