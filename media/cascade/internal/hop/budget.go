@@ -9,37 +9,37 @@ import (
 )
 
 const (
-	leastRate = 1200
+	leastRate = 1200 // bit/s
 	mostRate  = 100_000_000
-	unit      = 64 // bytes in which a receiver counts
+	unit      = 64 // acknowledgements count received bytes in this unit
 
-	congested = 200 * time.Millisecond // in a queue that the budget does not know of
-	thin      = 32_000                 // bit/s under which a probe is a burden
-	fat       = 10_000_000             // bit/s from which files need not yield
+	congestedDelay = 200 * time.Millisecond // queueing delay beyond the budget's model that signals congestion
+	thin           = 32_000                 // bit/s below which a probe is a noticeable load
+	fat            = 10_000_000             // bit/s from which file transfers need not yield to frames
 )
 
-// A budget models the queue before the link: nothing waits here. A frame goes
-// at once if that queue is short enough for its class, or never.
+// A budget models the link's transmit queue, but holds no packets. A frame is sent immediately if
+// the modelled queue is short enough for its class, and is dropped otherwise.
 type budget struct {
-	assumed int // bit/s, by the link's profile
-	rate    int // as measured
-	video   int // what video may fill the link to
+	assumed int // bit/s according to the link's profile
+	rate    int // bit/s as measured
+	video   int // bit/s up to which video may fill the link
 
-	busy      Time // when all that was sent has left
-	busyVideo Time // the same at the rate of video
+	busy      Time // when everything sent so far will have left the queue
+	busyVideo Time // the same, if the queue drained at the video rate
 
-	sent, heard uint64 // bytes
+	sent, heard uint64 // total bytes sent and received
 
-	last struct { // at the last acknowledgement
+	last struct { // values at the last acknowledgement that adapt used
 		at    Time
 		sent  uint64
 		units uint16
 	}
-	strained int  // acknowledgements in a row that told of a queue, or of much loss
-	cutAt    Time // when video was last cut back
+	strained int  // consecutive acknowledgements that showed queueing or heavy loss
+	cutAt    Time // when the video rate was last reduced
 
-	yieldAt    Time
-	yieldBytes uint64
+	yieldAt    Time   // when the rate left for files was last reported
+	yieldBytes uint64 // sent + heard at yieldAt
 }
 
 func (b *budget) init(info cla.Info) {
@@ -47,58 +47,67 @@ func (b *budget) init(info cla.Info) {
 	b.setRate(b.assumed)
 }
 
+// setRate records a measured rate. A video rate that congestion has reduced stays reduced.
 func (b *budget) setRate(rate int) {
-	cutBack := b.video < b.videoMost()
+	cutBack := b.video < b.maxVideoRate()
 	b.rate = min(max(rate, leastRate), mostRate)
-	if !cutBack || b.video > b.videoMost() {
-		b.video = b.videoMost()
+	if !cutBack || b.video > b.maxVideoRate() {
+		b.video = b.maxVideoRate()
 	}
 }
 
-// videoMost leaves room for mail.
-func (b *budget) videoMost() int { return b.rate / 100 * 85 }
+// maxVideoRate is the upper limit of the video rate. The rest of the link is left for messages.
+func (b *budget) maxVideoRate() int { return b.rate / 100 * 85 }
 
+// takes returns the time needed to transmit the bytes at rate bit/s.
 func takes(bytes, rate int) Time { return Time(bytes) * 8 * time.Second / Time(rate) }
 
-// occupies is how much the bytes add to the queue, with a margin for an overestimated rate.
+// occupies returns how much delay the bytes add to the queue, with a margin for an overestimated
+// rate.
 func (b *budget) occupies(bytes int) Time { return takes(bytes, b.rate/100*95) }
 
+// charge adds a sent packet to the modelled queue.
 func (b *budget) charge(now Time, bytes int) {
 	b.sent += uint64(bytes)
 	b.busy = max(b.busy, now) + b.occupies(bytes)
 	b.busyVideo = min(max(b.busyVideo, now)+takes(bytes, b.video), now+time.Second)
 }
 
-// adapt follows an acknowledgement with the rate of video, and says whether the
-// link is strained. Some loss is what a radio has, and no sign of that.
+// adapt adjusts the video rate after an acknowledgement, and reports whether the link is congested.
+// The queue argument is the delay that the model does not explain, sent is the total of bytes sent
+// up to the acknowledged packet, and units is the neighbour's received count. Moderate loss is
+// normal on a radio and does not count as congestion.
 func (b *budget) adapt(now, queue Time, sent uint64, units uint16) bool {
 	span, offered := now-b.last.at, int64(sent-b.last.sent)
 	if span < 100*time.Millisecond {
 		return false
 	}
 	arrived := int64(units-b.last.units) * unit
-	b.last.at, b.last.sent, b.last.units = now, sent, units
-	if queue < congested && (offered < 8000 || offered > 1<<21 || arrived > offered*2/3) {
-		b.strained, b.video = 0, min(b.video+b.video/8, b.videoMost())
+	b.last.at = now
+	b.last.sent = sent
+	b.last.units = units
+	if queue < congestedDelay && (offered < 8000 || offered > 1<<21 || arrived > offered*2/3) {
+		b.strained, b.video = 0, min(b.video+b.video/8, b.maxVideoRate())
 		return false
 	}
-	if b.strained++; b.strained < 2 {
+	b.strained++
+	if b.strained < 2 {
 		return false
 	}
 	if now >= b.cutAt+queue {
 		b.cutAt = now
-		b.video = max(int(min(int64(b.video), arrived*8*1000/span.Milliseconds())*4/5), b.videoMost()/64, leastRate/2)
+		b.video = max(int(min(int64(b.video), arrived*8*1000/span.Milliseconds())*4/5), b.maxVideoRate()/64, leastRate/2)
 	}
 	return true
 }
 
-// Rate is what the link carries, in bit/s.
+// Rate returns the link's estimated capacity in bit/s.
 func (h *Hop) Rate() int { return h.budget.rate }
 
-// A Claim is what a frame may ask of the link.
+// A Claim states the conditions under which a frame is sent and not dropped.
 type Claim struct {
-	Wait  Time // in the queue, at most
-	Video bool
+	Wait  Time // longest acceptable queueing delay
+	Video bool // the frame is also subject to the video rate
 	// Protect is the Wait of a more important class, or 0. The frame is dropped if
 	// it would make the queue so long that a frame of that class is dropped.
 	Protect Time
@@ -112,31 +121,32 @@ func (h *Hop) queueAfter(now Time, frameBytes int) Time {
 	return max(h.budget.busy-now, 0) + h.budget.occupies(bytes)
 }
 
-// Frame sends a frame if the link has room for it now, and says whether.
+// Frame sends a frame if the link has capacity for it now, and reports whether it did.
 func (h *Hop) Frame(now Time, c Claim, label uint64, seq uint16, data []byte) bool {
 	b := &h.budget
 	if c.Video && takes(len(data), b.rate) > c.Wait {
-		return false // it alone would hold up a voice
+		return false // this frame alone would delay voice too much
 	}
 	if b.busy > now+c.Wait || c.Video && b.busyVideo > now+c.Wait || c.Protect != 0 && h.queueAfter(now, len(data)) > c.Protect {
-		h.probe.again(now, 15*time.Second)
+		h.probe.repeatAfter(now, 15*time.Second)
 		return false
 	}
 	if h.path == byLink && h.watch.overdue != 0 {
-		return false // it would wait behind what is being repeated
+		return false // the frame would wait behind the link's retransmissions
 	}
 	if b.rate >= thin {
-		h.probe.again(now, probeEvery)
+		h.probe.repeatAfter(now, probeEvery)
 	}
 	h.tryLane(now)
-	h.flowing(now)
-	p := binary.BigEndian.AppendUint16(binary.AppendUvarint(h.begin(now, h.path), label), seq)
+	h.yieldToFrames(now)
+	p := binary.BigEndian.AppendUint16(binary.AppendUvarint(h.startPacket(now, h.path), label), seq)
 	return h.send(now, h.path, append(p, data...), true)
 }
 
-// flowing tells the agent once a second what frames leave to files. A radio
-// has one channel for both directions, and files may go in both.
-func (h *Hop) flowing(now Time) {
+// yieldToFrames tells the mesh, at most once a second, how much bandwidth the frames leave for
+// files. It counts both directions, because they share one channel on a radio and files may travel
+// in either.
+func (h *Hop) yieldToFrames(now Time) {
 	b := &h.budget
 	span := now - b.yieldAt
 	if b.rate >= fat || span < time.Second && b.yieldAt != 0 {
@@ -147,5 +157,5 @@ func (h *Hop) flowing(now Time) {
 		used = int64(b.sent+b.heard-b.yieldBytes) * 8 * 1000 / span.Milliseconds()
 	}
 	b.yieldAt, b.yieldBytes = now, b.sent+b.heard
-	h.side.Yield(int(max(int64(b.videoMost())-used, 0) / 2))
+	h.side.Yield(int(max(int64(b.maxVideoRate())-used, 0) / 2))
 }

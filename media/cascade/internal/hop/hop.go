@@ -1,9 +1,9 @@
-// Package hop carries live frames between two neighbours, as encrypted datagrams or
-// over their link. It adds retransmission of control messages, a bandwidth budget and
-// liveness detection.
+// Package hop carries live frames between two neighbours, as encrypted datagrams (the "lane") or
+// over their mesh link. It adds reliable messages, a bandwidth budget and liveness detection. Start
+// with [New]. Package cascade's FORMAT.md specifies the packets.
 //
-// A Hop has no clock and no lock. Its owner gives it the time, and calls Tick
-// after anything else and when Tick said so.
+// A [Hop] has no clock and no lock. Its owner passes in the time, and calls [Hop.Tick] after any
+// other call and at the time that Tick last returned.
 package hop
 
 import (
@@ -17,13 +17,14 @@ import (
 	"outrider/mesh/cla/datagram"
 )
 
-// Time counts from some moment before the first call, and is above 0.
+// Time is the time elapsed since an arbitrary moment before the first call. It must be positive,
+// because 0 means "not set".
 type Time = time.Duration
 
-// Never is when nothing is due.
+// Never is the due time returned when nothing is scheduled.
 const Never Time = math.MaxInt64
 
-// The items of a packet. From FirstLabel on the number is the label of a frame.
+// The kinds of items in a packet. A kind of FirstLabel or above is the label of a frame.
 const (
 	itemProbe = iota
 	itemPing
@@ -40,10 +41,10 @@ const (
 
 const (
 	maxPacket  = 1400   // bytes of items
-	packetRate = 20_000 // packets a second that are read of one neighbour
+	packetRate = 20_000 // packets per second that are processed from one neighbour
 )
 
-// A path is one of the two ways a packet takes.
+// A path says how a packet travels: over the mesh link or over the datagram lane.
 type path uint8
 
 const (
@@ -51,37 +52,38 @@ const (
 	byLane
 )
 
-// overhead is what a packet costs on the air beside its items, about.
+// overhead is the approximate number of bytes that each path adds to a packet's items.
 var overhead = [2]int{byLink: 90, byLane: 28 + 2 + datagram.SealOverhead}
 
-// Above is who uses a hop. It may call Post and Frame of any hop meanwhile.
+// Above is the layer that uses a Hop. Its methods may call Post and Frame on any Hop.
 type Above interface {
-	// OpenLane is called once, before the first packet. Nil: there is none.
+	// OpenLane opens the datagram lane, or returns nil if there is none. It is called once, before
+	// the first packet is sent.
 	OpenLane() datagram.Lane
-	// Message and Frame hand over what came. The bytes may be kept.
+	// Message and Frame deliver received data, which the callee may keep.
 	Message(now Time, m []byte)
 	Frame(now Time, label uint64, seq uint16, data []byte)
 }
 
-// A Hop is our end.
+// A Hop is this node's end of the live protocol on one link.
 type Hop struct {
 	side  cla.Side
 	above Above
 	lane  datagram.Lane
 	seal  datagram.Seal
 
-	awake     bool // HELLO is sent, or waits to be
-	helloOwed bool
-	greeted   bool // the neighbour's HELLO has come
-	path      path // that packets take now
+	awake     bool // HELLO has been sent or is pending
+	helloOwed bool // HELLO is pending
+	greeted   bool // the neighbour's HELLO has arrived
+	path      path // the path that packets currently take
 
-	number  uint64 // of the last packet sent
-	highest uint64 // of those heard
-	replay  datagram.Window
-	reading *rate.Limiter // of packets
-	owed    [2]owed
-	linked  Time // when a packet last crossed the link itself
-	holding bool
+	number     uint64 // number of the last packet sent
+	highest    uint64 // highest packet number received
+	replay     datagram.Window
+	reading    *rate.Limiter // limits the packets processed
+	owed       [2]pendingAck // pending acknowledgements, by path
+	linkUsedAt Time          // when a packet last crossed the mesh link
+	holding    bool          // send keepalives; see Hold
 
 	watch  watch
 	budget budget
@@ -89,18 +91,20 @@ type Hop struct {
 	out    outbox
 	in     inbox
 
-	buf, sealed []byte
+	buf, sealed []byte // reused buffers for a packet's items and its encoded form
 }
 
-// New makes our end of a link. It is silent until there is something to say.
+// New returns a Hop for the given link. It sends nothing until Wake or Post is called or the
+// neighbour's HELLO arrives.
 func New(now Time, side cla.Side, above Above) *Hop {
-	h := &Hop{side: side, above: above, linked: now, reading: rate.NewLimiter(packetRate, packetRate)}
+	h := &Hop{side: side, above: above, linkUsedAt: now, reading: rate.NewLimiter(packetRate, packetRate)}
 	h.in.work = rate.NewLimiter(messageRate, messageRate)
 	h.budget.init(side.Info())
 	return h
 }
 
-// Wake begins to measure the link, if that has not happened.
+// Wake opens the lane and starts the handshake, after which the link is measured. Later calls do
+// nothing.
 func (h *Hop) Wake() {
 	if !h.awake {
 		h.awake, h.helloOwed = true, true
@@ -108,35 +112,39 @@ func (h *Hop) Wake() {
 	}
 }
 
-// Hold says whether the link is to be kept from closing while it is idle.
+// Hold turns keepalives on or off. They stop the link from being closed as idle.
 func (h *Hop) Hold(on bool) { h.holding = on }
 
-// holdEvery is a little less than links of a class stay open without a frame.
+// holdEvery is the keepalive interval for each link class, a little shorter than its idle timeout.
 var holdEvery = map[cla.Class]Time{cla.Radio: 45 * time.Second, cla.WiFi: 150 * time.Second}
 
-// Tick sends what is due, and returns when more will be.
+// Tick sends the packets that are due, and returns when it must be called again.
 func (h *Hop) Tick(now Time) Time {
 	if !h.awake {
 		return Never
 	}
-	if h.helloOwed && !h.hello(now) {
+	if h.helloOwed && !h.sendHello(now) {
 		return now + time.Second
 	}
-	return min(h.sendChunks(now), h.sendProbe(now), h.look(now), h.answer(now, byLink), h.answer(now, byLane), h.hold(now))
+	return min(h.sendChunks(now), h.sendProbe(now), h.checkLiveness(now), h.sendAck(now, byLink), h.sendAck(now, byLane), h.sendKeepalive(now))
 }
 
-func (h *Hop) hello(now Time) bool {
+// sendHello offers the lane's address and key over the link, and reports whether the link accepted
+// the packet.
+func (h *Hop) sendHello(now Time) bool {
 	var port, index uint16
 	if h.lane != nil {
 		port, index = h.lane.Here()
 	}
-	p := append(h.begin(now, byLink), itemHello)
+	p := append(h.startPacket(now, byLink), itemHello)
 	p = binary.BigEndian.AppendUint16(binary.BigEndian.AppendUint16(p, port), index)
 	h.helloOwed = !h.send(now, byLink, append(p, h.seal.Offer()...), true)
 	return !h.helloOwed
 }
 
-func (h *Hop) hold(now Time) Time {
+// sendKeepalive sends HOLD if a held link has been idle for too long. It returns when it is due
+// again.
+func (h *Hop) sendKeepalive(now Time) Time {
 	if !h.holding {
 		return Never
 	}
@@ -146,19 +154,21 @@ func (h *Hop) hold(now Time) Time {
 		return Never
 	}
 	if !info.Dialled {
-		every += 5 * time.Second // one end is enough
+		every += 5 * time.Second // let the dialling end go first: one keepalive is enough
 	}
-	if now >= h.linked+every {
-		h.send(now, byLink, append(h.begin(now, byLink), itemHold), false)
-		h.linked = now
+	if now >= h.linkUsedAt+every {
+		h.send(now, byLink, append(h.startPacket(now, byLink), itemHold), false)
+		h.linkUsedAt = now
 	}
-	return h.linked + every
+	return h.linkUsedAt + every
 }
 
-// begin starts a packet, with the answers that are owed soon anyway.
-func (h *Hop) begin(now Time, by path) []byte { return h.appendAnswers(h.buf[:0], now, by) }
+// startPacket begins a packet with any acknowledgements that would soon be due anyway.
+func (h *Hop) startPacket(now Time, by path) []byte { return h.appendAnswers(h.buf[:0], now, by) }
 
-// send numbers a packet and sends it. One that is awaited must be answered.
+// send numbers a packet, sends it and charges it to the budget. If awaited is set, a missing
+// acknowledgement counts against the neighbour's liveness. The result is false if the link refused
+// the packet.
 func (h *Hop) send(now Time, by path, items []byte, awaited bool) bool {
 	h.buf = items
 	h.number++
@@ -170,27 +180,27 @@ func (h *Hop) send(now Time, by path, items []byte, awaited bool) bool {
 		if !h.side.Send(h.sealed) {
 			return false
 		}
-		h.linked = now
+		h.linkUsedAt = now
 	}
 	h.budget.charge(now, len(items)+overhead[by])
 	h.watch.sent(sentPacket{number: h.number, at: now, leaves: h.budget.busy, bytes: h.budget.sent, awaited: awaited})
 	return true
 }
 
-// laneReady says whether datagrams can be sent, not whether they arrive.
+// laneReady reports whether datagrams can be sent. They may still fail to arrive.
 func (h *Hop) laneReady() bool { return h.seal.Ready() }
 
-// Packet takes what came over the link.
+// Packet processes a packet that arrived over the mesh link.
 func (h *Hop) Packet(now Time, packet []byte) {
 	r := datagram.Reader{Rest: packet}
 	if number := r.Num(1 << 62); !r.Bad && len(r.Rest) <= maxPacket {
-		h.linked = now
+		h.linkUsedAt = now
 		h.read(now, byLink, number, r.Rest)
 	}
 }
 
-// Datagram takes what came by the lane, and says whether it is the neighbour's
-// newest.
+// Datagram processes a packet that arrived over the lane. It reports whether the packet is
+// authentic and the newest from the neighbour.
 func (h *Hop) Datagram(now Time, sealed []byte) bool {
 	number, items, ok := h.seal.Open(h.highest, sealed)
 	if !ok || len(items) > maxPacket || !h.replay.First(number) {
@@ -200,6 +210,7 @@ func (h *Hop) Datagram(now Time, sealed []byte) bool {
 	return number == h.highest
 }
 
+// read counts a received packet and processes its items.
 func (h *Hop) read(now Time, by path, number uint64, items []byte) {
 	h.highest = max(h.highest, number)
 	o := &h.owed[by]
@@ -209,7 +220,7 @@ func (h *Hop) read(now Time, by path, number uint64, items []byte) {
 	}
 	o.number, o.at = number, now
 	h.budget.heard += uint64(len(items) + overhead[by])
-	// What is over the rate is skipped, but for a HELLO, which comes only once.
+	// Packets over the rate limit are skipped, except before HELLO, which is sent only once.
 	if !h.reading.AllowN(instant(now), 1) && h.greeted {
 		return
 	}
@@ -222,19 +233,25 @@ func (h *Hop) read(now Time, by path, number uint64, items []byte) {
 	}
 }
 
+// readItem processes one item. The argument since is the time since the previous packet on this
+// path, or negative if that packet is missing.
 func (h *Hop) readItem(now Time, by path, kind uint64, r *datagram.Reader, since Time) {
 	o := &h.owed[by]
 	switch kind {
 	case itemProbe:
-		o.probe, o.gap, o.probed = byte(r.Fixed(1)), since, true
+		o.probe = byte(r.Fixed(1))
+		o.gap = since
+		o.probed = true
 		r.Rest = nil
-		o.by(now)
+		o.dueBy(now)
 	case itemPing:
-		o.by(now)
+		o.dueBy(now)
 	case itemAck:
-		number, held, units := uint16(r.Fixed(2)), r.Num(60_000), uint16(r.Fixed(2))
+		number := uint16(r.Fixed(2))
+		held := r.Num(60_000)
+		units := uint16(r.Fixed(2))
 		if !r.Bad {
-			h.acknowledged(now, by, datagram.Nearest(h.number, number), Time(held)*time.Millisecond, units)
+			h.handleAck(now, by, datagram.Nearest(h.number, number), Time(held)*time.Millisecond, units)
 		}
 	case itemGot:
 		if next, later := uint16(r.Fixed(2)), r.Num(1<<window-1); !r.Bad {
@@ -244,39 +261,44 @@ func (h *Hop) readItem(now Time, by path, kind uint64, r *datagram.Reader, since
 		if seq, data := uint16(r.Fixed(2)), r.Bytes(int(r.Num(maxChunk))); !r.Bad {
 			h.in.take(now, seq, data, h.above)
 			o.got = true
-			o.by(now)
+			o.dueBy(now)
 		}
 	case itemGap:
 		if id, gap := byte(r.Fixed(1)), r.Num(60e6); !r.Bad {
-			h.probed(now, by, id, Time(gap)*time.Microsecond)
+			h.handleProbeAnswer(now, by, id, Time(gap)*time.Microsecond)
 		}
 	case itemHello:
-		port, index, key := uint16(r.Fixed(2)), uint16(r.Fixed(2)), r.Bytes(datagram.KeySize)
+		port := uint16(r.Fixed(2))
+		index := uint16(r.Fixed(2))
+		key := r.Bytes(datagram.KeySize)
 		if !r.Bad && by == byLink && !h.greeted {
-			h.greet(now, port, index, key)
+			h.handleHello(now, port, index, key)
 		}
 	case itemHold:
 	default:
 		seq := uint16(r.Fixed(2))
 		if data := r.Bytes(len(r.Rest)); len(data) > 0 {
-			if o.frames++; o.frames >= ackFrames {
-				o.by(now)
+			o.frames++
+			if o.frames >= ackFrames {
+				o.dueBy(now)
 			}
-			o.by(now + ackDelay)
+			o.dueBy(now + ackDelay)
 			h.watch.quiet = now + quietAfter
-			if b := &h.budget; b.rate >= thin && b.rate < b.assumed { // a viewer asks for no more than this rate, and may never send
-				h.probe.again(now, probeEvery)
+			// A viewer requests no more video than the measured rate allows, and may never send. So
+			// a receiver probes too, or a low measurement would never be corrected.
+			if b := &h.budget; b.rate >= thin && b.rate < b.assumed {
+				h.probe.repeatAfter(now, probeEvery)
 			}
-			h.flowing(now)
+			h.yieldToFrames(now)
 			h.above.Frame(now, kind, seq, data)
 		}
 	}
 }
 
-func (h *Hop) greet(now Time, port, index uint16, key []byte) {
+func (h *Hop) handleHello(now Time, port, index uint16, key []byte) {
 	h.Wake()
 	h.greeted = true
-	h.owed[byLink].by(now)
+	h.owed[byLink].dueBy(now)
 	if h.lane != nil && port != 0 {
 		h.lane.There(port, index)
 		h.seal.Accept(key)

@@ -11,53 +11,58 @@ import (
 )
 
 const (
-	// MaxMessage is the most bytes in a message.
+	// MaxMessage is the maximum size of a message in bytes.
 	MaxMessage = 16 << 10
 
-	window    = 32   // chunks on their way
-	maxChunk  = 1100 // bytes
-	maxQueued = 1 << 20
+	window    = 32      // unacknowledged chunks
+	maxChunk  = 1100    // bytes
+	maxQueued = 1 << 20 // bytes of messages not yet cut into chunks
 
-	// What a neighbour's messages may cost: bytes a second, each message counting
-	// for some more. Chunks beyond it are not taken, and so come again.
+	// A neighbour may send messageRate bytes of messages per second, with each message counting for
+	// messageCost extra bytes. Chunks over the limit are not acknowledged, so the neighbour
+	// retransmits them.
 	messageRate = 2 << 20
 	messageCost = 256
 )
 
-// An outbox cuts messages into chunks and keeps those until they have arrived.
+// An outbox cuts the message stream into chunks, and keeps each chunk until it is acknowledged.
 type outbox struct {
-	queue   []byte
-	flying  []chunk
-	first   uint16 // number of flying[0]
-	busy    Time   // when those sent have left, at half the link's rate
-	refused bool
+	queue   []byte  // length-prefixed messages not yet cut into chunks
+	flying  []chunk // chunks in flight
+	first   uint16  // sequence number of flying[0]
+	busy    Time    // when the chunks sent will have left, at half the link's rate
+	refused bool    // the queue overflowed and a message was dropped
 }
 
+// A chunk is a piece of the message stream that is retransmitted as a unit.
 type chunk struct {
 	data    []byte
-	due     Time // to be sent again; 0: not sent yet
+	due     Time // when to retransmit; 0 if not sent yet
 	tries   int
-	arrived bool
+	arrived bool // acknowledged ahead of an earlier chunk
 }
 
-// Post queues a message. A neighbour that takes none for long is Gone for good,
-// since what it knows has a hole.
+// Post queues a message for reliable, ordered delivery. If the queue overflows, the hop becomes
+// Broken permanently, because the neighbour has missed a message.
 func (h *Hop) Post(m []byte) {
 	h.Wake()
 	o := &h.out
-	if o.refused = o.refused || len(o.queue) > maxQueued; !o.refused {
+	o.refused = o.refused || len(o.queue) > maxQueued
+	if !o.refused {
 		o.queue = append(binary.AppendUvarint(o.queue, uint64(len(m))), m...)
 	}
 }
 
-// Broken says whether messages were lost in either direction.
+// Broken reports whether messages were lost in either direction.
 func (h *Hop) Broken() bool { return h.out.refused || h.in.broken }
 
-// Backlog is how long the messages that are queued will take, and how many bytes they are.
+// Backlog returns the time needed to send the queued messages, and their size in bytes.
 func (h *Hop) Backlog() (Time, int) {
 	return takes(len(h.out.queue), h.budget.rate/2), len(h.out.queue)
 }
 
+// got processes a GOT item: all chunks before next have arrived, and so has chunk next+1+n for each
+// bit n set in later.
 func (o *outbox) got(next uint16, later uint64) {
 	done := int(next - o.first)
 	if done > len(o.flying) {
@@ -69,13 +74,13 @@ func (o *outbox) got(next uint16, later uint64) {
 	}
 }
 
-// sendChunks sends what is new or lost, within half of the link: the rest is
-// for voices.
+// sendChunks sends new and lost chunks, using at most half of the link so that the rest remains for
+// voice. It returns when it is due again.
 func (h *Hop) sendChunks(now Time) Time {
 	const burst = 100 * time.Millisecond
 	o, next := &h.out, Never
 	if h.watch.overdue != 0 && now >= h.silentAt() {
-		return Never // pings find out when there is a point in it
+		return Never // the neighbour is silent; pings detect when it is back
 	}
 	for i := 0; i < len(o.flying) || i < window && len(o.queue) > 0; i++ {
 		if i < len(o.flying) && (o.flying[i].arrived || now < o.flying[i].due) {
@@ -90,7 +95,8 @@ func (h *Hop) sendChunks(now Time) Time {
 		if i == len(o.flying) {
 			n := min(len(o.queue), max(h.budget.rate/80, 200), maxChunk)
 			o.flying = append(o.flying, chunk{data: slices.Clone(o.queue[:n])})
-			if o.queue = o.queue[n:]; len(o.queue) == 0 {
+			o.queue = o.queue[n:]
+			if len(o.queue) == 0 {
 				o.queue = nil
 			}
 		}
@@ -105,27 +111,28 @@ func (h *Hop) sendChunk(now Time, seq uint16, c *chunk) {
 		h.tryLane(now)
 	}
 	if h.budget.rate < fat {
-		h.probe.again(now, time.Minute) // a radio's rate changes, and a call may be about to begin
+		h.probe.repeatAfter(now, time.Minute) // a radio's rate changes, and a call may be about to begin
 	}
-	p := binary.BigEndian.AppendUint16(append(h.begin(now, h.path), itemChunk), seq)
+	p := binary.BigEndian.AppendUint16(append(h.startPacket(now, h.path), itemChunk), seq)
 	p = append(binary.AppendUvarint(p, uint64(len(c.data))), c.data...)
 	wait := h.watch.timeout() << min(c.tries/3, 4)
 	if h.send(now, h.path, p, true) && h.path == byLink {
-		wait = 4*wait + time.Second // the link repeats by itself
+		wait = 4*wait + time.Second // the link does its own retransmission
 	}
 	h.out.busy = max(h.out.busy, now) + takes(len(p)+overhead[h.path], h.budget.rate/2)
 	c.due, c.tries = max(h.budget.busy, now)+wait, c.tries+1
 }
 
-// An inbox puts chunks in order and cuts them into messages.
+// An inbox reorders received chunks and splits the resulting stream into messages.
 type inbox struct {
-	next    uint16
-	early   [window][]byte // by number
-	partial []byte
-	work    *rate.Limiter // of bytes, plus messageCost for each message
-	broken  bool
+	next    uint16         // sequence number of the first missing chunk
+	early   [window][]byte // chunks received out of order, by sequence number modulo window
+	partial []byte         // start of an incomplete message
+	work    *rate.Limiter  // limits bytes, plus messageCost for each message
+	broken  bool           // the stream had an invalid message length
 }
 
+// take accepts a chunk and delivers the messages that it completes.
 func (in *inbox) take(now Time, seq uint16, data []byte, above Above) {
 	if seq-in.next >= window || len(data) == 0 || in.broken || !in.work.AllowN(instant(now), len(data)) {
 		return
@@ -153,6 +160,7 @@ func (in *inbox) take(now Time, seq uint16, data []byte, above Above) {
 	in.partial = nil
 }
 
+// appendGot appends the GOT item that acknowledges the chunks received so far.
 func (in *inbox) appendGot(p []byte) []byte {
 	var later uint64
 	for i := range uint16(window - 1) {

@@ -8,46 +8,47 @@ import (
 )
 
 const (
-	ackDelay  = 550 * time.Millisecond // longest that a frame stays unanswered
-	ackFrames = 64                     // and the most that do
+	ackDelay  = 550 * time.Millisecond // longest delay before a frame is acknowledged
+	ackFrames = 64                     // most frames covered by one acknowledgement
 
-	pingEvery  = 100 * time.Millisecond  // while an answer is overdue
-	patience   = 500 * time.Millisecond  // of such pings at least, before a neighbour is Silent
-	goneAfter  = 2500 * time.Millisecond // of silence
-	quietAfter = time.Second             // without frames, after which their receiver asks once
-	maxSent    = 8192                    // packets remembered until they are answered
-	baseSpan   = 10 * time.Second        // that the least round trip counts for
+	pingEvery      = 100 * time.Millisecond  // ping interval while an acknowledgement is overdue
+	minSilentAfter = 500 * time.Millisecond  // shortest time of unanswered pings before a neighbour is Silent
+	goneAfter      = 2500 * time.Millisecond // time from Silent to Gone
+	quietAfter     = time.Second             // a receiver pings once when frames have stopped for this long
+	maxSent        = 8192                    // unacknowledged packets remembered
+	baseSpan       = 10 * time.Second        // window for the minimum round-trip time
 )
 
-// A State says how far a neighbour can be relied on.
+// A State is the liveness of a neighbour.
 type State uint8
 
 const (
-	Gone   State = iota // not measured yet, or silent for long
-	Silent              // does not answer: any other way is better
-	Up
+	Gone   State = iota // not measured yet, or silent for too long
+	Silent              // not answering; any other route is preferred
+	Up                  // answering
 )
 
-// owed is what we have to answer on one path.
-type owed struct {
-	number uint64 // of the last packet
-	at     Time   // when it came
-	due    Time   // 0: nothing is owed
-	frames int
-	got    bool
-	probed bool
-	probe  byte
-	gap    Time // before the probe; below 0 if the packet before it is missing
+// A pendingAck holds the acknowledgement to be sent on one path.
+type pendingAck struct {
+	number uint64 // number of the last packet received
+	at     Time   // when that packet arrived
+	due    Time   // deadline for sending; 0 if nothing is pending
+	frames int    // frames received since the last acknowledgement
+	got    bool   // include a GOT item
+	probed bool   // include a GAP item
+	probe  byte   // ID of the probe to answer
+	gap    Time   // time between the probe and the packet before it; negative if that one is missing
 }
 
-func (o *owed) by(t Time) {
+// dueBy schedules the acknowledgement for t or earlier.
+func (o *pendingAck) dueBy(t Time) {
 	if o.due == 0 || t < o.due {
 		o.due = t
 	}
 }
 
-// appendAnswers adds what is owed on a path. Answers go the way that the packet
-// came, so that one proves the path in both directions.
+// appendAnswers appends the path's pending acknowledgement if it is due soon. An acknowledgement
+// takes the same path as its packet, so it proves that the path works in both directions.
 func (h *Hop) appendAnswers(p []byte, now Time, by path) []byte {
 	o := &h.owed[by]
 	if o.due == 0 || o.due > now+ackDelay/2 {
@@ -66,11 +67,13 @@ func (h *Hop) appendAnswers(p []byte, now Time, by path) []byte {
 		}
 		p = binary.AppendUvarint(append(p, itemGap, o.probe), gap)
 	}
-	*o = owed{number: o.number, at: o.at}
+	*o = pendingAck{number: o.number, at: o.at}
 	return p
 }
 
-func (h *Hop) answer(now Time, by path) Time {
+// sendAck sends the path's acknowledgement in a packet of its own if it is due. It returns when it
+// must be called again.
+func (h *Hop) sendAck(now Time, by path) Time {
 	o := &h.owed[by]
 	switch {
 	case o.due == 0 || by == byLane && !h.laneReady():
@@ -78,34 +81,35 @@ func (h *Hop) answer(now Time, by path) Time {
 	case now < o.due:
 		return o.due
 	}
-	h.send(now, by, h.begin(now, by), false)
+	h.send(now, by, h.startPacket(now, by), false)
 	return Never
 }
 
+// A sentPacket records a packet until it is acknowledged.
 type sentPacket struct {
 	number  uint64
 	at      Time
-	leaves  Time   // when it has left, by the budget
-	bytes   uint64 // sent up to and with it
-	awaited bool
+	leaves  Time   // when the packet leaves the queue, according to the budget
+	bytes   uint64 // total bytes sent, including this packet
+	awaited bool   // the neighbour must acknowledge it
 }
 
-// A watch knows the round trip, and whether an answer is overdue.
+// A watch estimates the round-trip time and detects overdue acknowledgements.
 type watch struct {
 	unanswered []sentPacket
-	waiting    Time // when the oldest of them that is awaited left; 0 if none is
+	waiting    Time // when the oldest awaited packet left the queue; 0 if there is none
 
-	smooth, spread Time
-	least          [2]Time // in this span and the one before
-	leastSince     Time
+	smooth, spread Time    // smoothed round-trip time and its mean deviation
+	least          [2]Time // minimum round-trip time in the current and the previous baseSpan
+	leastSince     Time    // start of the current baseSpan
 
-	overdue Time // since when; 0 if nothing is
-	pingAt  Time
-	rescue  uint64 // number of the ping that went by the link because the lane did not answer
-	quiet   Time   // when frames count as having stopped; 0 if none came
-	checked Time
-	trialAt Time // when the lane may be tried again
-	trials  int
+	overdue      Time   // since when an acknowledgement is overdue; 0 if none is
+	pingAt       Time   // time of the next ping
+	fallbackPing uint64 // number of the ping sent over the link because the lane was silent
+	quiet        Time   // when incoming frames count as stopped; 0 if none are arriving
+	checked      Time   // when Check last took effect
+	trialAt      Time   // when the lane may be tried again
+	trials       int    // failed tries of the lane, for exponential backoff
 }
 
 func (w *watch) sent(p sentPacket) {
@@ -118,7 +122,8 @@ func (w *watch) sent(p sentPacket) {
 	w.unanswered = append(w.unanswered, p)
 }
 
-// answered forgets a packet and all before it.
+// answered removes an acknowledged packet and all earlier ones. It returns that packet's record, if
+// there still was one.
 func (w *watch) answered(number uint64) (sentPacket, bool) {
 	at, found := slices.BinarySearchFunc(w.unanswered, number, func(p sentPacket, n uint64) int { return cmp.Compare(p.number, n) })
 	if !found {
@@ -133,9 +138,13 @@ func (w *watch) answered(number uint64) (sentPacket, bool) {
 	return p, true
 }
 
+// sample adds a round-trip time measurement.
 func (w *watch) sample(now, took Time) {
 	if w.smooth == 0 {
-		w.smooth, w.spread, w.least, w.leastSince = took, took/4, [2]Time{took, took}, now
+		w.smooth = took
+		w.spread = took / 4
+		w.least = [2]Time{took, took}
+		w.leastSince = now
 		return
 	}
 	w.spread += ((took - w.smooth).Abs() - w.spread) / 4
@@ -146,10 +155,10 @@ func (w *watch) sample(now, took Time) {
 	w.least[0] = min(w.least[0], took)
 }
 
-// base is the round trip without queues.
+// base returns the round-trip time without queueing delay.
 func (w *watch) base() Time { return min(w.least[0], w.least[1]) }
 
-// timeout is how long an answer that is given at once may take.
+// timeout returns how long an undelayed acknowledgement may take to arrive.
 func (w *watch) timeout() Time {
 	if w.smooth == 0 {
 		return time.Second
@@ -157,12 +166,16 @@ func (w *watch) timeout() Time {
 	return w.smooth + max(2*w.spread, 40*time.Millisecond)
 }
 
-func (h *Hop) acknowledged(now Time, by path, number uint64, held Time, units uint16) {
+// handleAck processes an ACK item, which the neighbour delayed by held. It selects the path and
+// updates the round-trip time and the video rate.
+func (h *Hop) handleAck(now Time, by path, number uint64, held Time, units uint16) {
 	w := &h.watch
 	if by == byLane && h.laneReady() {
-		h.path, w.rescue, w.trials = byLane, 0, 0
-	} else if w.rescue != 0 && number >= w.rescue {
-		h.path, w.rescue = byLink, 0
+		h.path = byLane
+		w.fallbackPing = 0
+		w.trials = 0
+	} else if w.fallbackPing != 0 && number >= w.fallbackPing {
+		h.path, w.fallbackPing = byLink, 0
 	}
 	p, ok := w.answered(number)
 	if !ok {
@@ -171,18 +184,19 @@ func (h *Hop) acknowledged(now Time, by path, number uint64, held Time, units ui
 	took := max(now-p.at-held, time.Microsecond)
 	w.sample(now, took)
 	if h.budget.adapt(now, took-w.base()-(p.leaves-p.at), p.bytes, units) {
-		h.probe.again(now, 3*time.Second)
+		h.probe.repeatAfter(now, 3*time.Second)
 	}
 }
 
-// pingPause leaves most of a thin link to what it is for.
+// pingPause returns the ping interval. It is longer on a slow link, so that pings use little of it.
 func (h *Hop) pingPause() Time { return max(pingEvery, takes(500, h.budget.rate)) }
 
+// silentAt returns when the neighbour becomes Silent, given that an acknowledgement is overdue.
 func (h *Hop) silentAt() Time {
-	return h.watch.overdue + max(h.watch.timeout()+3*h.pingPause(), patience)
+	return h.watch.overdue + max(h.watch.timeout()+3*h.pingPause(), minSilentAfter)
 }
 
-// State says how the neighbour stands.
+// State returns the neighbour's current liveness.
 func (h *Hop) State(now Time) State {
 	w := &h.watch
 	switch {
@@ -194,21 +208,25 @@ func (h *Hop) State(now Time) State {
 	return Up
 }
 
-// RTT is the round trip of the link while nothing else is on it.
+// RTT returns the round-trip time of the link without queueing delay.
 func (h *Hop) RTT() Time { return h.watch.base() }
 
-// Check asks at once whether the neighbour is there. It does so once a second at most.
+// Check makes the next Tick ping the neighbour as if an acknowledgement were overdue. It takes
+// effect at most once a second.
 func (h *Hop) Check(now Time) {
 	if w := &h.watch; h.greeted && w.overdue == 0 && now >= w.checked+time.Second {
-		w.checked, w.overdue, w.pingAt = now, now, now
+		w.checked = now
+		w.overdue = now
+		w.pingAt = now
 	}
 }
 
-// look pings while an answer is overdue, and returns when to look again.
-func (h *Hop) look(now Time) Time {
+// checkLiveness pings while an acknowledgement is overdue, and returns when it is due again.
+func (h *Hop) checkLiveness(now Time) Time {
 	w := &h.watch
 	if w.quiet != 0 && now >= w.quiet { // the speaker has stopped, or is cut off
-		if w.quiet = 0; w.waiting == 0 {
+		w.quiet = 0
+		if w.waiting == 0 {
 			h.ping(now, h.path, true)
 		}
 	}
@@ -224,7 +242,7 @@ func (h *Hop) look(now Time) Time {
 	}
 	silent := h.silentAt()
 	if now >= w.pingAt {
-		h.ask(now, now-silent)
+		h.pingOverdue(now, now-silent)
 	}
 	for _, change := range []Time{silent, silent + goneAfter} {
 		if now < change {
@@ -234,19 +252,19 @@ func (h *Hop) look(now Time) Time {
 	return w.pingAt
 }
 
-// ask pings a neighbour whose answer is overdue, the more seldom the longer it
-// has been silent.
-func (h *Hop) ask(now, silent Time) {
+// pingOverdue pings a neighbour whose acknowledgement is overdue. The interval grows with silent,
+// the time since the neighbour became Silent, which is negative before then.
+func (h *Hop) pingOverdue(now, silent Time) {
 	w := &h.watch
 	pause := h.pingPause()
 	if silent >= 0 {
 		pause = min(max(silent/8, 4*pause), 5*time.Second)
 	}
 	if h.path == byLink {
-		pause = max(pause, now-w.overdue, time.Second) // the link repeats by itself
-	} else if w.rescue == 0 && now >= w.overdue+2*pause {
+		pause = max(pause, now-w.overdue, time.Second) // the link does its own retransmission
+	} else if w.fallbackPing == 0 && now >= w.overdue+2*pause {
 		if h.ping(now, byLink, true) { // perhaps only datagrams are lost
-			w.rescue = h.number
+			w.fallbackPing = h.number
 		}
 	}
 	h.ping(now, h.path, true)
@@ -257,10 +275,11 @@ func (h *Hop) ask(now, silent Time) {
 }
 
 func (h *Hop) ping(now Time, by path, awaited bool) bool {
-	return h.send(now, by, append(h.begin(now, by), itemPing), awaited)
+	return h.send(now, by, append(h.startPacket(now, by), itemPing), awaited)
 }
 
-// tryLane looks, more and more seldom, whether datagrams get through after all.
+// tryLane pings over the lane while packets use the mesh link, with exponential backoff, to find
+// out whether datagrams get through.
 func (h *Hop) tryLane(now Time) {
 	if w := &h.watch; h.path == byLink && h.laneReady() && now >= w.trialAt {
 		w.trialAt = now + time.Second<<w.trials/2
