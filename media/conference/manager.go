@@ -15,47 +15,49 @@ import (
 	"outrider/mesh/identity"
 )
 
+// tick is the interval of the periodic checks in Run.
 const tick = 500 * time.Millisecond
 
-// Config is what a manager is made of. Its functions must not wait, nor call the manager.
+// Config configures a Manager. Its functions must not block or call the manager.
 type Config struct {
 	Bus       *cascade.Bus
 	Forwarder Forwarder
 	Policy    func(identity.UserID) Policy
-	Seated    func(user identity.UserID, id media.CallID, in bool) // tells the user's other screens
-	Now       func() time.Time                                     // by the node's clock
+	Seated    func(user identity.UserID, id media.CallID, in bool) // tells the user's other browsers of a join or leave
+	Now       func() time.Time                                     // the node's clock
 	Log       *slog.Logger
 }
 
-// A Manager has the conferences of one node.
+// A Manager runs the conferences of one node. It is safe for concurrent use.
 type Manager struct {
 	cfg Config
 
-	mu       sync.Mutex
-	meetings map[media.CallID]*meeting
-	places   map[identity.UserID]place // the newest seat of each user, also when it is over
-	chores   []chore
-	opened   chan struct{} // a manager without meetings sleeps until then
+	mu             sync.Mutex
+	meetings       map[media.CallID]*meeting
+	localSeats     map[identity.UserID]localSeat // each user's newest seat, kept for a while after it ends
+	pendingRecords []pendingRecord
+	wake           chan struct{} // wakes Run, which sleeps while there are no meetings
 }
 
-type place struct {
+// A localSeat is a seat on this node together with its conference.
+type localSeat struct {
 	*meeting
 	*claim
 }
 
-// New returns a manager. It does nothing by itself without Run.
+// New returns a manager. Timeouts and heartbeats need Run.
 func New(cfg Config) *Manager {
-	return &Manager{cfg: cfg, meetings: map[media.CallID]*meeting{}, places: map[identity.UserID]place{}, opened: make(chan struct{}, 1)}
+	return &Manager{cfg: cfg, meetings: map[media.CallID]*meeting{}, localSeats: map[identity.UserID]localSeat{}, wake: make(chan struct{}, 1)}
 }
 
-// do runs one step, and then writes the records that come of it.
-func (d *Manager) do(step func(now time.Time) error) error {
+// locked runs step under the lock. It then posts the records that step queued, outside the lock.
+func (d *Manager) locked(step func(now time.Time) error) error {
 	d.mu.Lock()
 	err := step(time.Now())
-	chores := d.chores
-	d.chores = nil
+	records := d.pendingRecords
+	d.pendingRecords = nil
 	d.mu.Unlock()
-	for _, c := range chores {
+	for _, c := range records {
 		if _, err := c.user.Keep(context.Background(), c.in, c.record); err != nil {
 			d.cfg.Log.Warn("calls: cannot save the record of a conference", "err", err)
 		}
@@ -63,31 +65,32 @@ func (d *Manager) do(step func(now time.Time) error) error {
 	return err
 }
 
-// Run looks after the conferences until ctx ends.
+// Run performs the periodic work of all conferences until ctx ends, and then closes them.
 func (d *Manager) Run(ctx context.Context) error {
 	var next <-chan time.Time
 	for {
 		select {
-		case <-d.opened:
+		case <-d.wake:
 		case <-next:
 		case <-ctx.Done():
 		}
 		stop := ctx.Err() != nil
-		_ = d.do(func(now time.Time) error {
+		_ = d.locked(func(now time.Time) error {
 			for id, m := range d.meetings {
-				if stop || !m.look(now) {
-					m.settle()
+				if stop || !m.maintain(now) {
+					m.fulfilEndDuty()
 					delete(d.meetings, id)
 					d.cfg.Forwarder.End(id)
 					m.bus.Leave()
 				}
 			}
-			for user, p := range d.places {
-				if p.page.over != "" && now.Sub(p.page.asked) > media.LostTime {
-					delete(d.places, user)
+			for user, p := range d.localSeats {
+				if p.page.over != "" && now.Sub(p.page.lastPoll) > media.LostTime {
+					delete(d.localSeats, user)
 				}
 			}
-			if next = nil; len(d.meetings)+len(d.places) > 0 {
+			next = nil
+			if len(d.meetings)+len(d.localSeats) > 0 {
 				next = time.After(tick)
 			}
 			return nil
@@ -98,12 +101,13 @@ func (d *Manager) Run(ctx context.Context) error {
 	}
 }
 
-// open returns the meeting that a record names, and enters it if this node is not in it.
+// open returns the meeting that a record identifies. If this node is not in it yet, open creates it
+// and joins its topic.
 func (d *Manager) open(now time.Time, u User, r Record) (*meeting, error) {
 	id := r.Meeting.ID()
 	if m := d.meetings[id]; m != nil {
 		if len(m.pages) == 0 {
-			m.witness = u
+			m.verifier = u
 		}
 		return m, nil
 	}
@@ -113,12 +117,12 @@ func (d *Manager) open(now time.Time, u User, r Record) (*meeting, error) {
 	var boot [4]byte
 	rand.Read(boot[:])
 	m := &meeting{
-		Meeting: r.Meeting, manager: d, id: id, key: r.Meeting.derive("nodes"), began: r.Began, video: r.Video, witness: u, boot: binary.BigEndian.Uint32(boot[:]),
-		pages: map[identity.UserID]*claim{}, orders: map[identity.UserID]order{}, nodes: map[identity.NodeID]*far{}, met: map[identity.UserID]bool{},
-		log: log{entries: map[logKey]entry{}}, until: now.Add(linger),
+		Meeting: r.Meeting, manager: d, id: id, key: r.Meeting.derive("nodes"), began: r.Began, video: r.Video, verifier: u, boot: binary.BigEndian.Uint32(boot[:]),
+		pages: map[identity.UserID]*claim{}, orders: map[identity.UserID]order{}, nodes: map[identity.NodeID]*remoteNode{}, everSeated: map[identity.UserID]bool{},
+		log: log{entries: map[logKey]entry{}}, closeAt: now.Add(linger),
 	}
-	while := func(step func(now time.Time)) {
-		_ = d.do(func(now time.Time) error {
+	ifOpen := func(step func(now time.Time)) {
+		_ = d.locked(func(now time.Time) error {
 			if d.meetings[id] == m {
 				step(now)
 			}
@@ -127,21 +131,22 @@ func (d *Manager) open(now time.Time, u User, r Record) (*meeting, error) {
 	}
 	var err error
 	m.bus, err = d.cfg.Bus.Join(cascade.TopicOf("seats", id[:]), cascade.Handler{
-		Frame: func(f cascade.Frame) { while(func(now time.Time) { m.heard(now, f) }) },
-		Reach: func(ways []cascade.Way) { while(func(now time.Time) { m.reached(now, ways) }) },
+		Frame: func(f cascade.Frame) { ifOpen(func(now time.Time) { m.handleFrame(now, f) }) },
+		Reach: func(ways []cascade.Way) { ifOpen(func(now time.Time) { m.handleReach(now, ways) }) },
 	})
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", media.ErrFull, err)
 	}
 	d.meetings[id] = m
 	select {
-	case d.opened <- struct{}{}:
+	case d.wake <- struct{}{}:
 	default:
 	}
 	return m, nil
 }
 
-// Start begins a conference in a room, or by inviting one person, and returns the message that lets its readers join.
+// Start begins a conference in a room, or by inviting the other user of a direct chat. It returns
+// the ID of the start record, which lets its recipients join.
 func (d *Manager) Start(ctx context.Context, u User, in identity.Conversation, broadcast, video bool) (message [16]byte, err error) {
 	r := Record{Record: media.Record{Began: d.cfg.Now()}, Meeting: Meeting{Host: u.ID(), Broadcast: broadcast}, Video: video}
 	rand.Read(r.Meeting.Secret[:])
@@ -150,13 +155,13 @@ func (d *Manager) Start(ctx context.Context, u User, in identity.Conversation, b
 	}
 	r.Call = r.Meeting.ID()
 	var m *meeting
-	err = d.do(func(now time.Time) error {
-		if d.in(u.ID()) {
+	err = d.locked(func(now time.Time) error {
+		if d.hasSeat(u.ID()) {
 			return media.ErrBusy
 		}
 		m, err = d.open(now, u, r)
 		if err == nil {
-			m.until = now.Add(media.SetupTime)
+			m.closeAt = now.Add(media.SetupTime)
 		}
 		return err
 	})
@@ -164,28 +169,32 @@ func (d *Manager) Start(ctx context.Context, u User, in identity.Conversation, b
 		return message, err
 	}
 	message, err = d.invite(ctx, u, m, in, r)
-	_ = d.do(func(now time.Time) error {
-		if m.owing = (&debt{user: u}); err != nil {
-			m.until = now
+	_ = d.locked(func(now time.Time) error {
+		m.endDuty = (&endRecordDuty{user: u})
+		if err != nil {
+			m.closeAt = now
 		}
 		return nil
 	})
 	return message, err
 }
 
+// invite posts the record r in a conversation, with a signed pass if the conference has no room. It
+// remembers that the conversation needs an end record.
 func (d *Manager) invite(ctx context.Context, u User, m *meeting, in identity.Conversation, r Record) (message [16]byte, err error) {
 	if in == identity.With(u.ID()) {
 		return message, fmt.Errorf("conference: a call is with somebody else: %w", media.ErrInvalid)
 	}
 	if m.Room.IsZero() {
-		if r.Pass, err = u.Vouch(passStatement(m.id, in.User())); err != nil {
+		r.Pass, err = u.Vouch(passStatement(m.id, in.User()))
+		if err != nil {
 			return message, err
 		}
 	}
 	if message, err = u.Keep(ctx, in, r); err != nil {
 		return message, err
 	}
-	return message, d.do(func(time.Time) error {
+	return message, d.locked(func(time.Time) error {
 		if !slices.Contains(m.invited, in) {
 			m.invited = append(m.invited, in)
 		}
@@ -193,11 +202,12 @@ func (d *Manager) invite(ctx context.Context, u User, m *meeting, in identity.Co
 	})
 }
 
-// Invite lets one more person join a conference that has no room. Only its host does.
+// Invite invites one more user to a conference that has no room. Only the host may invite.
 func (d *Manager) Invite(ctx context.Context, at Seat, guest identity.UserID) error {
-	var p place
-	err := d.at(at, func(_ time.Time, here place) error {
-		switch p = here; {
+	var p localSeat
+	err := d.withSeat(at, func(_ time.Time, here localSeat) error {
+		p = here
+		switch {
 		case !p.Room.IsZero():
 			return fmt.Errorf("conference: it is for the members of its room; add them there: %w", media.ErrInvalid)
 		case p.user != p.Host:
@@ -215,15 +225,16 @@ func (d *Manager) Invite(ctx context.Context, at Seat, guest identity.UserID) er
 	return err
 }
 
-// Joined is what a page needs to begin.
+// Joined is the result of Join: the values that a browser needs to take part.
 type Joined struct {
 	Seat    Number
-	Context [32]byte // for the pages' keys
+	Context [32]byte // input to the browsers' key derivation
 	Speaks  bool
 	Policy  Policy
 }
 
-// Join gives the page with a public key a seat, in place of any other of its user in that conference.
+// Join creates a seat for the browser with the given public key. It replaces any other seat of the
+// user in that conference.
 func (d *Manager) Join(u User, r Record, key []byte, flags Flags) (j Joined, err error) {
 	if len(key) != media.KeySize {
 		return j, fmt.Errorf("conference: a key has %d bytes: %w", media.KeySize, media.ErrInvalid)
@@ -231,18 +242,19 @@ func (d *Manager) Join(u User, r Record, key []byte, flags Flags) (j Joined, err
 	if r.Status != media.StatusStarting || r.Meeting.ID() != r.Call {
 		return j, media.ErrNotFound
 	}
-	err = d.do(func(now time.Time) error {
+	err = d.locked(func(now time.Time) error {
 		user := u.ID()
-		if d.in(user) && d.places[user].id != r.Call {
+		if d.hasSeat(user) && d.localSeats[user].id != r.Call {
 			return media.ErrBusy
 		}
 		m, err := d.open(now, u, r)
 		if err != nil {
 			return err
 		}
-		if m.learnRoom(); !m.member(user) {
-			m.learnt = time.Time{}
-			m.learnRoom()
+		m.refreshRoom()
+		if !m.isMember(user) { // the user may just have been added: bypass the rate limit
+			m.roomReadAt = time.Time{}
+			m.refreshRoom()
 		}
 		c := &claim{user: user, node: d.cfg.Bus.Self(), number: numberOf(key), page: newPage(now, u)}
 		c.seat = seat{Key: slices.Clone(key), At: max(0, d.cfg.Now().UnixMilli()), Speaks: !m.Broadcast || m.moderates(user), Flags: flags}
@@ -257,11 +269,12 @@ func (d *Manager) Join(u User, r Record, key []byte, flags Flags) (j Joined, err
 				others++
 			}
 		}
-		if c.Proof, err = u.Vouch(c.statement(m.id, c.node)); err != nil {
+		c.Proof, err = u.Vouch(c.statement(m.id, c.node))
+		if err != nil {
 			return err
 		}
-		m.judge(c)
-		switch why := m.barred(c); {
+		m.validate(c)
+		switch why := m.exclusionReason(c); {
 		case why == OverEnded:
 			return media.ErrNotFound
 		case why != "":
@@ -272,7 +285,7 @@ func (d *Manager) Join(u User, r Record, key []byte, flags Flags) (j Joined, err
 		if old := m.pages[user]; old != nil {
 			m.unseat(now, old, OverMoved)
 		}
-		m.pages[user], d.places[user] = c, place{m, c}
+		m.pages[user], d.localSeats[user] = c, localSeat{m, c}
 		m.log.put(user, entry{Seat: &c.seat})
 		m.review(now)
 		d.cfg.Seated(user, m.id, c.page.over == "")
@@ -282,19 +295,19 @@ func (d *Manager) Join(u User, r Record, key []byte, flags Flags) (j Joined, err
 	return j, err
 }
 
-func (d *Manager) in(user identity.UserID) bool {
-	p, ok := d.places[user]
+func (d *Manager) hasSeat(user identity.UserID) bool {
+	p, ok := d.localSeats[user]
 	return ok && p.page.over == ""
 }
 
-// In tells whether a user has a seat on this node.
+// In reports whether a user has a seat on this node.
 func (d *Manager) In(user identity.UserID) bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	return d.in(user)
+	return d.hasSeat(user)
 }
 
-// Running is how many conferences this node is in.
+// Running returns the number of conferences that this node takes part in.
 func (d *Manager) Running() int {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -303,8 +316,8 @@ func (d *Manager) Running() int {
 
 // Quit ends the seat of a user whose keys are about to be locked.
 func (d *Manager) Quit(user identity.UserID) {
-	_ = d.do(func(now time.Time) error {
-		if p := d.places[user]; d.in(user) {
+	_ = d.locked(func(now time.Time) error {
+		if p := d.localSeats[user]; d.hasSeat(user) {
 			p.unseat(now, p.claim, OverLeft)
 			p.review(now)
 		}

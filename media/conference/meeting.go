@@ -12,90 +12,94 @@ import (
 	"outrider/mesh/identity"
 )
 
-// A meeting is one conference as this node sees it. The manager's lock guards it.
+// A meeting is this node's state of one conference. The manager's lock guards it.
 type meeting struct {
 	Meeting
 	manager *Manager
 	id      media.CallID
-	key     [32]byte
+	key     [32]byte  // encrypts the messages between nodes
 	began   time.Time // by the host's clock
 	video   bool
 
-	witness User                     // of this node: what they know of devices and of the room counts
-	room    map[identity.UserID]bool // members; true for moderators
-	learnt  time.Time
-	pages   map[identity.UserID]*claim // the seats of this node
-	orders  map[identity.UserID]order
+	verifier   User                     // the local user whose view of devices and of the room validates seats
+	room       map[identity.UserID]bool // members; true for moderators
+	roomReadAt time.Time
+	pages      map[identity.UserID]*claim // the seats of this node
+	orders     map[identity.UserID]order
 
-	bus    *cascade.Member
-	boot   uint32
-	log    log
-	beaten time.Time
-	ways   map[identity.NodeID]cascade.Way
-	nodes  map[identity.NodeID]*far
-	lost   time.Time // when a node with somebody who speaks fell silent
+	bus           *cascade.Member
+	boot          uint32 // random; see word.Boot
+	log           log
+	lastBroadcast time.Time
+	ways          map[identity.NodeID]cascade.Way // routes to the other nodes of the topic
+	nodes         map[identity.NodeID]*remoteNode // what those nodes have announced
+	speakerLostAt time.Time                       // when a node with a speaker last timed out
 
-	// What review has found.
+	// Results of review.
 	seated    map[Number]*claim
 	people    map[Number]Person
 	listeners int
 	noGuests  bool
 	rights    map[identity.UserID]Rights
-	span      []identity.NodeID
+	span      []identity.NodeID // other nodes that have an admitted seat
 
-	met     map[identity.UserID]bool
-	invited []identity.Conversation // by the host here, and not told of an end yet
-	owing   *debt
-	until   time.Time // without a seat here, it is closed then
+	everSeated map[identity.UserID]bool // all users who have been admitted at some time
+	invited    []identity.Conversation  // conversations that this node invited and that still need an end record
+	endDuty    *endRecordDuty
+	closeAt    time.Time // when the meeting is closed if it has no local seat
 }
 
-// A claim is a seat that some node tells of.
+// A claim is a seat that this or another node has announced, with the result of its validation.
 type claim struct {
 	seat
 	user   identity.UserID
 	node   identity.NodeID
 	number Number
-	signed bool // its proof and its pass were good
-	valid  bool // and so are its device and its user now
+	signed bool // the proof and the pass have been verified
+	valid  bool // signed, and the device and the user are currently allowed
 	policy Policy
-	page   *page // nil on another node
+	page   *page // nil for a seat on another node
 }
 
-func (m *meeting) member(user identity.UserID) bool {
+// isMember reports whether user belongs to the conference's room. Without a room it is always true.
+func (m *meeting) isMember(user identity.UserID) bool {
 	_, ok := m.room[user]
 	return ok || m.Room.IsZero()
 }
 
 func (m *meeting) moderates(user identity.UserID) bool {
-	return m.room[user] || user == m.Host && m.member(user)
+	return m.room[user] || user == m.Host && m.isMember(user)
 }
 
-// learnRoom asks the witness who is in the room, some times in a second at most.
-func (m *meeting) learnRoom() {
-	if m.Room.IsZero() || time.Since(m.learnt) < tick/4 {
+// refreshRoom reads the room's members from the verifier, at most once per quarter tick.
+func (m *meeting) refreshRoom() {
+	if m.Room.IsZero() || time.Since(m.roomReadAt) < tick/4 {
 		return
 	}
-	m.learnt = time.Now()
-	if room, err := m.witness.Room(m.Room); err == nil {
+	m.roomReadAt = time.Now()
+	if room, err := m.verifier.Room(m.Room); err == nil {
 		m.room = room
 	}
 }
 
-// judge looks at a seat's proofs, its device, its user's right to be here and their policy.
-func (m *meeting) judge(c *claim) bool {
+// validate checks a seat's signatures, its device and its user's membership, and reads the user's
+// policy. It stores the results in c and returns c.valid.
+func (m *meeting) validate(c *claim) bool {
 	if !c.signed {
-		by, ok := m.witness.Voucher(c.statement(m.id, c.node), c.Proof)
-		if c.signed = ok && by == c.user; c.signed && m.Room.IsZero() && c.user != m.Host {
-			by, ok = m.witness.Voucher(passStatement(m.id, c.user), c.Pass)
+		by, ok := m.verifier.Voucher(c.statement(m.id, c.node), c.Proof)
+		c.signed = ok && by == c.user
+		if c.signed && m.Room.IsZero() && c.user != m.Host {
+			by, ok = m.verifier.Voucher(passStatement(m.id, c.user), c.Pass)
 			c.signed = ok && by == m.Host
 		}
 	}
-	_, known := m.witness.Owner(c.Proof)
-	c.valid = c.signed && known && m.member(c.user) && (!c.Speaks || !m.Broadcast || m.moderates(c.user))
+	_, known := m.verifier.Owner(c.Proof)
+	c.valid = c.signed && known && m.isMember(c.user) && (!c.Speaks || !m.Broadcast || m.moderates(c.user))
 	c.policy = m.manager.cfg.Policy(c.user)
 	return c.valid
 }
 
+// claims returns the announced seats of all nodes.
 func (m *meeting) claims() []*claim {
 	all := slices.Collect(maps.Values(m.pages))
 	for _, n := range m.nodes {
@@ -104,8 +108,8 @@ func (m *meeting) claims() []*claim {
 	return all
 }
 
-// barred says why a seat does not count, or nothing.
-func (m *meeting) barred(c *claim) string {
+// exclusionReason returns the Over value that excludes a seat, or "" if none does.
+func (m *meeting) exclusionReason(c *claim) string {
 	switch {
 	case m.orders[identity.UserID{}].Verb == End:
 		return OverEnded
@@ -117,49 +121,50 @@ func (m *meeting) barred(c *claim) string {
 	return ""
 }
 
-// review finds who is in, by rules that give the same on every node, and tells
-// pages, forwarder and other nodes what follows.
+// review decides which seats are admitted, by rules that give the same result on every node. It
+// then updates the browsers, the forwarder and the other nodes.
 func (m *meeting) review(now time.Time) {
 	all := m.claims()
 	slices.SortFunc(all, func(a, b *claim) int { return cmp.Or(cmp.Compare(a.At, b.At), bytes.Compare(a.Proof, b.Proof)) })
-	m.noGuests = slices.ContainsFunc(all, func(c *claim) bool { return c.policy.NoGuests && !c.policy.Guest && m.barred(c) == "" })
+	m.noGuests = slices.ContainsFunc(all, func(c *claim) bool { return c.policy.NoGuests && !c.policy.Guest && m.exclusionReason(c) == "" })
 	newest := make(map[identity.UserID]*claim, len(all))
 	for _, c := range all {
-		if m.barred(c) == "" {
+		if m.exclusionReason(c) == "" {
 			newest[c.user] = c
 		}
 	}
 	m.seated = make(map[Number]*claim, len(all))
-	places := map[bool]int{true: MaxSpeakers, false: MaxListeners}
+	vacancies := map[bool]int{true: MaxSpeakers, false: MaxListeners} // by seat.Speaks
 	out := map[*claim]string{}
 	for _, c := range all {
-		switch why := m.barred(c); {
+		switch why := m.exclusionReason(c); {
 		case why != "":
 			out[c] = why
 		case newest[c.user] != c:
 			out[c] = OverMoved
-		case places[c.Speaks] == 0 || m.seated[c.number] != nil:
+		case vacancies[c.Speaks] == 0 || m.seated[c.number] != nil:
 			out[c] = OverFull
 		default:
-			places[c.Speaks]--
-			m.seated[c.number], m.met[c.user] = c, true
+			vacancies[c.Speaks]--
+			m.seated[c.number], m.everSeated[c.user] = c, true
 		}
 	}
-	m.listeners = MaxListeners - places[false]
+	m.listeners = MaxListeners - vacancies[false]
 	for c, why := range out {
 		if c.page != nil {
 			m.unseat(now, c, why)
 		}
 	}
-	m.show()
-	m.restrict()
-	if m.log.told != m.log.count {
-		m.tell(now)
+	m.updatePeople()
+	m.updateForwarder()
+	if m.log.broadcast != m.log.count {
+		m.broadcastChanges(now)
 	}
 }
 
-// show wakes the pages for which something has changed. Listeners see only who speaks.
-func (m *meeting) show() {
+// updatePeople rebuilds the participant list and wakes the browsers that have news. Listeners of a
+// broadcast see only the speakers.
+func (m *meeting) updatePeople() {
 	people := make(map[Number]Person, len(m.seated))
 	for number, c := range m.seated {
 		p := Person{
@@ -186,12 +191,14 @@ func (m *meeting) show() {
 }
 
 func (m *meeting) rightsOf(c *claim) Rights {
-	dark := c.policy.NoVideo || !c.Speaks
-	return Rights{Mute: !c.Speaks || m.orders[c.user].Verb == Hush, NoCamera: dark, NoScreen: dark, Blind: c.policy.NoVideo, TCPOnly: c.policy.TCPOnly}
+	noVideo := c.policy.NoVideo || !c.Speaks
+	return Rights{Mute: !c.Speaks || m.orders[c.user].Verb == Hush, NoCamera: noVideo, NoScreen: noVideo, Blind: c.policy.NoVideo, TCPOnly: c.policy.TCPOnly}
 }
 
-// restrict holds everybody to their rights here, whatever their own node does.
-func (m *meeting) restrict() {
+// updateForwarder passes everyone's rights and the list of nodes to the forwarder. Rights are
+// enforced for remote participants too, whatever their own node does. Former participants lose all
+// rights.
+func (m *meeting) updateForwarder() {
 	want := make(map[identity.UserID]Rights, len(m.rights))
 	for user := range m.rights {
 		want[user] = Rights{Mute: true, NoCamera: true, NoScreen: true, Blind: true}
@@ -215,7 +222,7 @@ func (m *meeting) restrict() {
 	}
 }
 
-// unseat ends a seat of this node. The caller reviews.
+// unseat ends a seat on this node. The caller must call review afterwards.
 func (m *meeting) unseat(now time.Time, c *claim, why string) {
 	delete(m.pages, c.user)
 	if m.seated[c.number] == c {
@@ -224,47 +231,48 @@ func (m *meeting) unseat(now time.Time, c *claim, why string) {
 	c.page.over = why
 	c.page.wake()
 	m.manager.cfg.Forwarder.Leave(m.id, c.user)
-	m.log.put(c.user, entry{Last: m.account(now, c, why)})
-	m.until = now.Add(linger)
-	if m.witness.ID() == c.user {
+	m.log.put(c.user, entry{Last: m.recordDeparture(now, c, why)})
+	m.closeAt = now.Add(linger)
+	if m.verifier.ID() == c.user {
 		for _, other := range m.pages {
-			m.witness = other.page.user
+			m.verifier = other.page.user
 			break
 		}
 	}
 	m.manager.cfg.Seated(c.user, m.id, false)
 }
 
-// look does what time asks for. It returns false when the meeting is over here.
-func (m *meeting) look(now time.Time) bool {
+// maintain does the periodic work: it drops silent nodes and browsers, validates all seats again
+// and sends the heartbeat. It returns false when this node should close the meeting.
+func (m *meeting) maintain(now time.Time) bool {
 	for id, n := range m.nodes {
-		if now.Sub(n.heard) < silence {
+		if now.Sub(n.lastHeard) < silence {
 			continue
 		}
 		delete(m.nodes, id)
 		for _, c := range n.seats {
 			if c.valid && c.Speaks {
-				m.lost = now
+				m.speakerLostAt = now
 			}
 		}
 	}
-	m.learnRoom()
+	m.refreshRoom()
 	for _, c := range m.claims() {
-		m.judge(c)
+		m.validate(c)
 	}
 	for _, n := range m.nodes {
-		m.obey(n)
+		m.acceptOrders(n)
 	}
 	for _, c := range m.pages {
-		if now.Sub(c.page.asked) >= media.LostTime {
+		if now.Sub(c.page.lastPoll) >= media.LostTime {
 			m.unseat(now, c, OverLost)
 		} else if m.manager.cfg.Forwarder.Thin(m.id, c.user) != c.page.thin {
 			c.page.wake()
 		}
 	}
 	m.review(now)
-	if now.Sub(m.beaten) >= beat-tick/2 {
-		m.tell(now)
+	if now.Sub(m.lastBroadcast) >= heartbeatInterval-tick/2 {
+		m.broadcastChanges(now)
 	}
-	return len(m.pages) > 0 || now.Before(m.until)
+	return len(m.pages) > 0 || now.Before(m.closeAt)
 }

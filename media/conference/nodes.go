@@ -9,18 +9,19 @@ import (
 	"outrider/mesh/identity"
 )
 
-// A far node is another one with somebody in the conference.
-type far struct {
-	boot   uint32
-	have   uint64
-	heard  time.Time
-	asked  time.Time
-	seats  map[identity.UserID]*claim
-	orders map[identity.UserID]order // that do not hold yet: this node may not know their maker so far
+// A remoteNode holds what another node has announced about the conference.
+type remoteNode struct {
+	boot      uint32 // see word.Boot
+	have      uint64 // number of the last change received from the node's log
+	lastHeard time.Time
+	lastAsked time.Time // when missing changes were last requested
+	seats     map[identity.UserID]*claim
+	orders    map[identity.UserID]order // not accepted yet: this node may not know their signer as a moderator so far
 }
 
-// say seals a word for one node, or for all. One that is not sent leaves a gap, which is asked for.
-func (m *meeting) say(to identity.NodeID, w word) bool {
+// send encrypts a message and sends it to one node, or to all if to is zero. It reports whether the
+// bus accepted it. A dropped message leaves a gap, which the recipient then requests.
+func (m *meeting) send(to identity.NodeID, w word) bool {
 	w.Boot = m.boot
 	plain, err := identity.Marshal(w)
 	if err != nil {
@@ -30,41 +31,44 @@ func (m *meeting) say(to identity.NodeID, w word) bool {
 	return m.bus.Send(cascade.Frame{Class: cascade.Control, To: to, Data: identity.Seal(m.key, plain, self[:])}) == nil
 }
 
-func (m *meeting) sayAll(to identity.NodeID, words []word) {
+func (m *meeting) sendAll(to identity.NodeID, words []word) {
 	for _, w := range words {
-		if !m.say(to, w) {
+		if !m.send(to, w) {
 			return
 		}
 	}
 }
 
-// tell says what is new here to all other nodes, or only that this one lives.
-func (m *meeting) tell(now time.Time) {
+// broadcastChanges sends this node's new log entries to all other nodes, or a heartbeat if there
+// are none.
+func (m *meeting) broadcastChanges(now time.Time) {
 	if len(m.ways) > 0 {
-		m.sayAll(identity.NodeID{}, m.log.since(m.log.told))
+		m.sendAll(identity.NodeID{}, m.log.since(m.log.broadcast))
 	}
-	m.log.told, m.beaten = m.log.count, now
+	m.log.broadcast, m.lastBroadcast = m.log.count, now
 }
 
-// reached takes the nodes that are in reach now. A new one is told all at once.
-func (m *meeting) reached(now time.Time, ways []cascade.Way) {
+// handleReach records which nodes are reachable. A newly reachable node is sent the whole log if
+// the node is unknown and the log fits into one message, and a heartbeat otherwise.
+func (m *meeting) handleReach(now time.Time, ways []cascade.Way) {
 	old := m.ways
 	m.ways = make(map[identity.NodeID]cascade.Way, len(ways))
 	for _, w := range ways {
 		m.ways[w.Node] = w
 		if _, known := old[w.Node]; !known {
-			from := m.log.count // who is back after a cut asks for what it has missed
+			from := m.log.count // on a heartbeat, the node requests the changes that it lacks
 			if m.nodes[w.Node] == nil && len(m.log.entries) <= entriesPerWord {
 				from = 0
 			}
-			m.sayAll(w.Node, m.log.since(from))
+			m.sendAll(w.Node, m.log.since(from))
 		}
 	}
 	m.review(now)
 }
 
-// heard takes a frame of another node. Who does not know the secret is not heard.
-func (m *meeting) heard(now time.Time, f cascade.Frame) {
+// handleFrame processes a control frame from another node. It ignores frames that were not
+// encrypted with the conference's key.
+func (m *meeting) handleFrame(now time.Time, f cascade.Frame) {
 	plain, err := identity.Open(m.key, f.Data, f.Origin[:])
 	if err != nil || f.Origin == m.manager.cfg.Bus.Self() {
 		return
@@ -76,22 +80,22 @@ func (m *meeting) heard(now time.Time, f cascade.Frame) {
 	}
 	changed := n == nil || n.boot != w.Boot
 	if changed {
-		n = &far{boot: w.Boot, seats: map[identity.UserID]*claim{}, orders: map[identity.UserID]order{}}
+		n = &remoteNode{boot: w.Boot, seats: map[identity.UserID]*claim{}, orders: map[identity.UserID]order{}}
 		m.nodes[f.Origin] = n
 	}
-	n.heard = now
+	n.lastHeard = now
 	switch {
-	case w.From > n.have && now.Sub(n.asked) >= beat/4:
-		n.asked = now
-		m.say(f.Origin, word{Ask: &n.have})
+	case w.From > n.have && now.Sub(n.lastAsked) >= heartbeatInterval/4:
+		n.lastAsked = now
+		m.send(f.Origin, word{Ask: &n.have})
 	case w.From <= n.have && w.To > n.have:
 		n.have, changed = w.To, true
 		for _, e := range w.Entries {
-			m.take(f.Origin, n, e)
+			m.applyEntry(f.Origin, n, e)
 		}
 	}
 	if w.Ask != nil {
-		m.sayAll(f.Origin, m.log.since(*w.Ask))
+		m.sendAll(f.Origin, m.log.since(*w.Ask))
 	}
 	if changed {
 		m.review(now)
@@ -103,38 +107,39 @@ func (m *meeting) heard(now time.Time, f cascade.Frame) {
 	}
 }
 
-func (m *meeting) take(node identity.NodeID, n *far, e entry) {
+// applyEntry applies one entry of another node's log.
+func (m *meeting) applyEntry(node identity.NodeID, n *remoteNode, e entry) {
 	user := identity.UserID(e.User)
 	old := n.seats[user]
 	switch {
 	case e.Order != nil:
 		if len(n.orders) < maxSeats {
 			n.orders[user] = *e.Order
-			m.obey(n)
+			m.acceptOrders(n)
 		}
 	case e.Seat == nil:
 		delete(n.seats, user)
 		if e.Last {
-			m.owing = nil
+			m.endDuty = nil
 		}
 	case old != nil && bytes.Equal(old.Proof, e.Seat.Proof):
 		old.Flags = e.Seat.Flags
 	case old != nil || len(n.seats) < maxSeats:
 		c := &claim{seat: *e.Seat, user: user, node: node, number: numberOf(e.Seat.Key)}
-		if !m.judge(c) && !m.member(user) {
-			m.learnRoom() // they may have been added a moment ago
-			m.judge(c)
+		if !m.validate(c) && !m.isMember(user) {
+			m.refreshRoom() // the user may just have been added
+			m.validate(c)
 		}
 		n.seats[user] = c
 	}
 }
 
-// obey takes on those orders of a node that a moderator has signed, and tells them on:
-// they outlive their maker's node.
-func (m *meeting) obey(n *far) {
+// acceptOrders adopts those pending orders of n that a moderator has signed. It adds them to this
+// node's log, so that they stay in force after the moderator's node has left.
+func (m *meeting) acceptOrders(n *remoteNode) {
 	for about, o := range n.orders {
-		if o.beats(m.orders[about]) {
-			by, ok := m.witness.Voucher(o.statement(m.id, about), o.Proof)
+		if o.supersedes(m.orders[about]) {
+			by, ok := m.verifier.Voucher(o.statement(m.id, about), o.Proof)
 			if !ok || !m.moderates(by) || o.Verb == Remove && m.moderates(about) {
 				continue
 			}
@@ -145,24 +150,26 @@ func (m *meeting) obey(n *far) {
 	}
 }
 
-// carry takes boxes of a page here to the pages they are for.
-func (m *meeting) carry(from Number, boxes []Box) {
-	abroad := map[identity.NodeID][]post{}
+// routeBoxes sends a local browser's boxes to their recipients on this and other nodes.
+func (m *meeting) routeBoxes(from Number, boxes []Box) {
+	byNode := map[identity.NodeID][]post{}
 	for _, b := range boxes {
 		p := post{To: b.Seat, Data: b.Data}
 		if to := m.seated[b.Seat]; to != nil && to.page == nil {
-			abroad[to.node] = append(abroad[to.node], p)
+			byNode[to.node] = append(byNode[to.node], p)
 		} else {
 			m.deliver(from, p)
 		}
 	}
-	for node, posts := range abroad {
+	for node, posts := range byNode {
 		for part := range slices.Chunk(posts, boxesPerWord) {
-			m.say(node, word{Sender: from, Boxes: part}) // a page asks for a key that it lacks
+			m.send(node, word{Sender: from, Boxes: part}) // if this is lost, the recipient requests the missing key
 		}
 	}
 }
 
+// deliver queues a box for a local browser. It drops the box if the seat is gone or its queue is
+// full.
 func (m *meeting) deliver(from Number, p post) {
 	if to := m.seated[p.To]; to != nil && to.page != nil && len(to.page.boxes) < 2*maxSeats {
 		to.page.boxes = append(to.page.boxes, Box{from, p.Data})

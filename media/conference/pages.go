@@ -10,28 +10,29 @@ import (
 	"outrider/mesh/identity"
 )
 
-// A Seat names a page of this node in what it asks for.
+// A Seat identifies a participant's session on this node in calls of the Manager.
 type Seat struct {
 	Call   media.CallID
 	User   identity.UserID
 	Number Number
 }
 
-// A page is what a seat of this node was told, and has yet to be.
+// A page is the long-poll state of a local browser: what it has been sent, and what is queued for
+// it.
 type page struct {
-	user   User
-	asked  time.Time
-	news   chan struct{} // closed when there may be some
-	n      uint64
-	shown  map[Number]Person
-	boxes  []Box
-	policy Policy
-	thin   bool
-	over   string
+	user     User
+	lastPoll time.Time
+	news     chan struct{}     // closed when there may be news
+	n        uint64            // the last News.N
+	shown    map[Number]Person // the participant list as last sent
+	boxes    []Box             // not sent yet
+	policy   Policy            // as last sent
+	thin     bool              // as last sent
+	over     string            // why the seat ended, or empty
 }
 
 func newPage(now time.Time, u User) *page {
-	return &page{user: u, asked: now, news: make(chan struct{})}
+	return &page{user: u, lastPoll: now, news: make(chan struct{})}
 }
 
 func (p *page) wake() {
@@ -39,27 +40,28 @@ func (p *page) wake() {
 	p.news = make(chan struct{})
 }
 
-// at runs a step for a seat that stands.
-func (d *Manager) at(s Seat, step func(time.Time, place) error) error {
-	return d.do(func(now time.Time) error {
-		p := d.places[s.User]
-		if !d.in(s.User) || p.id != s.Call || p.number != s.Number {
+// withSeat runs step under the lock. It returns media.ErrNotFound if s is not an active seat.
+func (d *Manager) withSeat(s Seat, step func(time.Time, localSeat) error) error {
+	return d.locked(func(now time.Time) error {
+		p := d.localSeats[s.User]
+		if !d.hasSeat(s.User) || p.id != s.Call || p.number != s.Number {
 			return media.ErrNotFound
 		}
 		return step(now, p)
 	})
 }
 
-// News waits until something has changed since the news numbered after, PollTime at most.
-// Any other number than the last gets the whole at once. Boxes are handed out once.
+// News waits, for at most PollTime, until something has changed since the News whose N is after. If
+// after is not the latest N, it returns the complete state immediately. Each box is returned only
+// once.
 func (d *Manager) News(ctx context.Context, s Seat, after uint64) (News, error) {
 	limit := time.NewTimer(PollTime)
 	defer limit.Stop()
-	for first, patient := true, true; ; first = false {
+	for first, mayWait := true, true; ; first = false {
 		var news News
 		var more <-chan struct{}
-		err := d.do(func(now time.Time) error {
-			p, ok := d.places[s.User]
+		err := d.locked(func(now time.Time) error {
+			p, ok := d.localSeats[s.User]
 			switch {
 			case !ok || p.id != s.Call:
 				return media.ErrNotFound
@@ -69,9 +71,9 @@ func (d *Manager) News(ctx context.Context, s Seat, after uint64) (News, error) 
 				news.Over = p.page.over
 			default:
 				if first {
-					p.page.asked = now
+					p.page.lastPoll = now
 				}
-				if news, ok = p.news(after, patient); !ok {
+				if news, ok = p.news(after, mayWait); !ok {
 					more = p.page.news
 				}
 			}
@@ -83,15 +85,15 @@ func (d *Manager) News(ctx context.Context, s Seat, after uint64) (News, error) 
 		select {
 		case <-more:
 		case <-limit.C:
-			patient = false
+			mayWait = false
 		case <-ctx.Done():
 			return News{}, ctx.Err()
 		}
 	}
 }
 
-// news makes a page's next news; false if there are none and it may wait.
-func (p place) news(after uint64, patient bool) (News, bool) {
+// news builds the browser's next News. It returns false if nothing has changed and mayWait is set.
+func (p localSeat) news(after uint64, mayWait bool) (News, bool) {
 	g := p.page
 	n := News{Whole: after == 0 || after != g.n, Boxes: g.boxes, Listeners: p.listeners, Policy: p.policy, Thin: p.manager.cfg.Forwarder.Thin(p.id, p.user)}
 	for number, person := range p.people {
@@ -104,28 +106,31 @@ func (p place) news(after uint64, patient bool) (News, bool) {
 			n.Gone = append(n.Gone, number)
 		}
 	}
-	if patient && !n.Whole && len(n.People)+len(n.Gone)+len(n.Boxes) == 0 && n.Policy == g.policy && n.Thin == g.thin {
+	if mayWait && !n.Whole && len(n.People)+len(n.Gone)+len(n.Boxes) == 0 && n.Policy == g.policy && n.Thin == g.thin {
 		return News{}, false
 	}
 	g.n++
-	n.N, g.shown, g.boxes, g.policy, g.thin = g.n, p.people, nil, n.Policy, n.Thin // people is replaced, never changed
+	n.N = g.n
+	g.shown = p.people // safe to share: the map is replaced, never modified
+	g.boxes = nil
+	g.policy, g.thin = n.Policy, n.Thin
 	return n, true
 }
 
-// Post carries a page's boxes to other pages. Those for seats that are gone are dropped.
+// Post sends a browser's boxes to other browsers. Boxes for seats that no longer exist are dropped.
 func (d *Manager) Post(s Seat, boxes []Box) error {
 	if len(boxes) > maxSeats || slices.ContainsFunc(boxes, func(b Box) bool { return !boxFits(b.Data) }) {
 		return fmt.Errorf("conference: at most %d encrypted keys of 1 to %d bytes at a time: %w", maxSeats, MaxBox, media.ErrInvalid)
 	}
-	return d.at(s, func(_ time.Time, p place) error {
-		p.carry(s.Number, boxes)
+	return d.withSeat(s, func(_ time.Time, p localSeat) error {
+		p.routeBoxes(s.Number, boxes)
 		return nil
 	})
 }
 
-// Set says what a page does now, and whether nobody looks at its pictures.
+// Set updates a participant's flags. If hidden is set, the browser currently displays no video.
 func (d *Manager) Set(s Seat, flags Flags, hidden bool) error {
-	return d.at(s, func(now time.Time, p place) error {
+	return d.withSeat(s, func(now time.Time, p localSeat) error {
 		d.cfg.Forwarder.Hide(p.id, p.user, hidden)
 		if p.Flags != flags {
 			p.Flags = flags
@@ -136,11 +141,11 @@ func (d *Manager) Set(s Seat, flags Flags, hidden bool) error {
 	})
 }
 
-// Order is a moderator's word about somebody, or with End about nobody.
+// Order signs and applies a moderation command about a participant. For End, about must be zero.
 func (d *Manager) Order(s Seat, verb Verb, about identity.UserID) error {
-	return d.at(s, func(now time.Time, p place) (err error) {
+	return d.withSeat(s, func(now time.Time, p localSeat) (err error) {
 		switch {
-		case verb < Hush || verb > End || (verb == End) != about.IsZero() || verb != End && !p.met[about]:
+		case verb < Hush || verb > End || (verb == End) != about.IsZero() || verb != End && !p.everSeated[about]:
 			return fmt.Errorf("conference: a moderator command must name a participant, and end must name none: %w", media.ErrInvalid)
 		case !p.moderates(p.user):
 			return ErrModerator
@@ -148,33 +153,34 @@ func (d *Manager) Order(s Seat, verb Verb, about identity.UserID) error {
 			return fmt.Errorf("conference: a moderator cannot be removed: %w", media.ErrInvalid)
 		}
 		o := order{Verb: verb, At: max(d.cfg.Now().UnixMilli(), p.orders[about].At+1)}
-		if o.Proof, err = p.page.user.Vouch(o.statement(p.id, about)); err != nil || !o.beats(p.orders[about]) {
+		o.Proof, err = p.page.user.Vouch(o.statement(p.id, about))
+		if err != nil || !o.supersedes(p.orders[about]) {
 			return err
 		}
 		p.orders[about] = o
 		p.log.put(about, entry{Order: &o})
 		if verb == End {
-			p.owing = nil
-			p.finish(p.page.user)
+			p.endDuty = nil
+			p.queueEndRecords(p.page.user)
 		}
 		p.review(now)
 		return nil
 	})
 }
 
-// Leave gives a seat up.
+// Leave ends a seat.
 func (d *Manager) Leave(s Seat) error {
-	return d.at(s, func(now time.Time, p place) error {
+	return d.withSeat(s, func(now time.Time, p localSeat) error {
 		p.unseat(now, p.claim, OverLeft)
 		p.review(now)
 		return nil
 	})
 }
 
-// Media connects a seat's page with the forwarder, in place of its earlier connection.
+// Media connects a seat's browser to the forwarder, replacing its earlier connection.
 func (d *Manager) Media(ctx context.Context, s Seat, o media.Offer) (media.Answer, error) {
 	var rights Rights
-	if err := d.at(s, func(_ time.Time, p place) error {
+	if err := d.withSeat(s, func(_ time.Time, p localSeat) error {
 		rights = p.rightsOf(p.claim)
 		return nil
 	}); err != nil {
@@ -184,7 +190,7 @@ func (d *Manager) Media(ctx context.Context, s Seat, o media.Offer) (media.Answe
 	if err != nil {
 		return answer, err
 	}
-	return answer, d.do(func(time.Time) error { // much may have changed meanwhile
+	return answer, d.locked(func(time.Time) error { // the seat may have changed while Enter blocked
 		switch m := d.meetings[s.Call]; {
 		case m == nil:
 			d.cfg.Forwarder.End(s.Call)

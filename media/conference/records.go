@@ -8,22 +8,22 @@ import (
 	"outrider/mesh/identity"
 )
 
-// A debt is the record of the end, which falls to this node if those who seem to
-// stay are leaving in the same moment.
-type debt struct {
-	user   User
-	rivals []identity.NodeID
+// An endRecordDuty notes that this node may have to write the end record. That happens if the
+// speakers who seemed to remain when user left were leaving at the same moment.
+type endRecordDuty struct {
+	user       User
+	otherNodes []identity.NodeID // the nodes of those speakers
 }
 
-// A chore is a record to be written once the manager's lock is free.
-type chore struct {
+// A pendingRecord is a record to be posted once the manager's lock is released.
+type pendingRecord struct {
 	user   User
 	in     identity.Conversation
 	record Record
 }
 
-// speaking returns the nodes of those who are in and may speak.
-func (m *meeting) speaking() (nodes []identity.NodeID) {
+// speakerNodes returns the node of each admitted participant who may speak.
+func (m *meeting) speakerNodes() (nodes []identity.NodeID) {
 	for _, c := range m.seated {
 		if c.Speaks {
 			nodes = append(nodes, c.node)
@@ -32,73 +32,79 @@ func (m *meeting) speaking() (nodes []identity.NodeID) {
 	return nodes
 }
 
-// account writes the records that follow from somebody's leaving, and tells
-// whether they were the last. A conference is over when nobody is left to speak.
-func (m *meeting) account(now time.Time, c *claim, why string) (last bool) {
-	if !c.Speaks || why == OverMoved || why == OverEnded || why == OverFull || why == OverRemoved || !m.met[c.user] {
+// recordDeparture queues the records that follow from a participant's leaving, and reports whether
+// that participant ended the conference. A conference ends when no speaker remains.
+func (m *meeting) recordDeparture(now time.Time, c *claim, why string) (last bool) {
+	if !c.Speaks || why == OverMoved || why == OverEnded || why == OverFull || why == OverRemoved || !m.everSeated[c.user] {
 		return false
 	}
-	if others := m.speaking(); len(others) > 0 {
-		m.owing = &debt{c.page.user, others}
+	if others := m.speakerNodes(); len(others) > 0 {
+		m.endDuty = &endRecordDuty{c.page.user, others}
 		if c.user == m.Host && m.Room.IsZero() {
-			m.conclude(c.page.user, func(in identity.Conversation) bool { return !m.met[in.User()] })
+			m.endInvitations(c.page.user, func(in identity.Conversation) bool { return !m.everSeated[in.User()] })
 		}
 		return false
 	}
-	m.owing = nil
-	if c.user != m.Host && now.Sub(m.lost) < time.Minute {
-		return false // beyond the cut it may go on
+	m.endDuty = nil
+	if c.user != m.Host && now.Sub(m.speakerLostAt) < time.Minute {
+		return false // the conference may continue beyond a partition
 	}
-	m.finish(c.page.user)
+	m.queueEndRecords(c.page.user)
 	return true
 }
 
-// finish writes the end to all whom the user owes it. Who has looked into an empty conference owes none.
-func (m *meeting) finish(u User) {
+// queueEndRecords queues an end record for each conversation that u has to inform. A user who
+// joined an already empty conference informs none.
+func (m *meeting) queueEndRecords(u User) {
 	switch {
-	case !m.Room.IsZero() && len(m.met) > 1:
+	case !m.Room.IsZero() && len(m.everSeated) > 1:
 		m.invited = []identity.Conversation{m.Room}
-	case m.Room.IsZero() && u.ID() != m.Host && len(m.met) > 1:
-		m.end(u, identity.With(m.Host), true)
+	case m.Room.IsZero() && u.ID() != m.Host && len(m.everSeated) > 1:
+		m.queueEndRecord(u, identity.With(m.Host), true)
 		return
 	case m.Room.IsZero() && u.ID() == m.Host:
-		for user := range m.met {
+		for user := range m.everSeated {
 			if in := identity.With(user); user != m.Host && !slices.Contains(m.invited, in) {
 				m.invited = append(m.invited, in)
 			}
 		}
 	}
-	m.conclude(u, func(identity.Conversation) bool { return true })
+	m.endInvitations(u, func(identity.Conversation) bool { return true })
 }
 
-func (m *meeting) conclude(u User, which func(identity.Conversation) bool) {
+// endInvitations queues an end record for each invited conversation that matches, and removes it
+// from m.invited.
+func (m *meeting) endInvitations(u User, match func(identity.Conversation) bool) {
 	m.invited = slices.DeleteFunc(m.invited, func(in identity.Conversation) bool {
-		if !which(in) {
+		if !match(in) {
 			return false
 		}
-		m.end(u, in, len(m.met) > 1 && (in == m.Room || m.met[in.User()]))
+		m.queueEndRecord(u, in, len(m.everSeated) > 1 && (in == m.Room || m.everSeated[in.User()]))
 		return true
 	})
 }
 
-func (m *meeting) end(u User, in identity.Conversation, came bool) {
+// queueEndRecord queues one end record. Its status is completed if attended is set, and otherwise
+// missed or cancelled.
+func (m *meeting) queueEndRecord(u User, in identity.Conversation, attended bool) {
 	r := Record{Record: media.Record{Call: m.id, Status: media.StatusMissed, Began: m.began}, Meeting: Meeting{Broadcast: m.Broadcast}, Video: m.video}
 	switch took := max(0, m.manager.cfg.Now().Sub(m.began)); {
-	case came:
+	case attended:
 		r.Status, r.Duration = media.StatusCompleted, took
-	case took < media.RingTime && len(m.met) <= 1:
+	case took < media.RingTime && len(m.everSeated) <= 1:
 		r.Status = media.StatusCancelled
 	}
-	m.manager.chores = append(m.manager.chores, chore{u, in, r})
+	m.manager.pendingRecords = append(m.manager.pendingRecords, pendingRecord{u, in, r})
 }
 
-// settle pays the debt when the meeting is closed here: of nodes that left together the one with the lowest id does.
-func (m *meeting) settle() {
+// fulfilEndDuty runs when this node closes the meeting. If the last speakers left several nodes at
+// once, the node with the lowest ID writes the end records.
+func (m *meeting) fulfilEndDuty() {
 	self := m.manager.cfg.Bus.Self()
 	if m.orders[identity.UserID{}].Verb == End {
-		return // who has ordered it has written it
+		return // the moderator who ended the conference has written them
 	}
-	if d := m.owing; d != nil && len(m.speaking()) == 0 && !slices.ContainsFunc(d.rivals, func(n identity.NodeID) bool { return n.Compare(self) < 0 }) {
-		m.finish(d.user)
+	if d := m.endDuty; d != nil && len(m.speakerNodes()) == 0 && !slices.ContainsFunc(d.otherNodes, func(n identity.NodeID) bool { return n.Compare(self) < 0 }) {
+		m.queueEndRecords(d.user)
 	}
 }

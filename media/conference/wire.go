@@ -9,34 +9,37 @@ import (
 	"outrider/mesh/identity"
 )
 
-// What fits into one frame of control.
+// Limits that make a message fit into one control frame.
 const (
 	entriesPerWord = 24
 	boxesPerWord   = 96
 )
 
-// A word is what one node tells others. A node counts its changes; Entries are all that
-// still stand of those after From, up to To. So a word without any is a sign of life that
-// shows a gap, and a gap is filled by asking.
+// A word is a control message between nodes. Each node numbers the changes in its log. Entries
+// holds the changes after From, up to To, that have not been superseded. A message without entries
+// is a heartbeat. If From is beyond the last change that the recipient has, the recipient requests
+// the gap with Ask.
 type word struct {
-	Boot    uint32  `cbor:"1,keyasint"` // drawn when the node enters: its count begins anew
+	Boot    uint32  `cbor:"1,keyasint"` // random for each join of the node; a new value restarts the numbering
 	From    uint64  `cbor:"2,keyasint,omitempty"`
 	To      uint64  `cbor:"3,keyasint,omitempty"`
 	Entries []entry `cbor:"4,keyasint,omitempty"`
-	Ask     *uint64 `cbor:"5,keyasint,omitempty"` // for the changes after this one
-	Sender  Number  `cbor:"6,keyasint,omitempty"` // of Boxes
+	Ask     *uint64 `cbor:"5,keyasint,omitempty"` // requests the changes after this number
+	Sender  Number  `cbor:"6,keyasint,omitempty"` // the seat that sent Boxes
 	Boxes   []post  `cbor:"7,keyasint,omitempty"`
 }
 
-// An entry is a user's seat, an order about a user, or with neither that the user has left.
+// An entry is one change: a user's seat, or an order about a user. If it has neither, the user has
+// left.
 type entry struct {
 	User  []byte `cbor:"1,keyasint"`
 	Seat  *seat  `cbor:"2,keyasint,omitempty"`
 	Order *order `cbor:"3,keyasint,omitempty"`
-	Last  bool   `cbor:"4,keyasint,omitempty"` // who left was the last, and writes the record
-	count uint64
+	Last  bool   `cbor:"4,keyasint,omitempty"` // the user who left was the last, and their node writes the end record
+	count uint64 // the change's number in the local log; not sent
 }
 
+// A post is a Box in its wire form.
 type post struct {
 	_    struct{} `cbor:",toarray"`
 	To   Number
@@ -67,13 +70,14 @@ func (e entry) malformed() bool {
 	return false
 }
 
+// maxTime is the largest timestamp accepted, in Unix milliseconds.
 const maxTime = 1 << 53
 
-// A log is what a node has to tell: the newest entry of each kind for each user.
+// A log holds a node's announcements: the newest seat entry and the newest order for each user.
 type log struct {
-	count   uint64
-	told    uint64 // to all
-	entries map[logKey]entry
+	count     uint64 // number of the latest change
+	broadcast uint64 // number of the latest change sent to all nodes
+	entries   map[logKey]entry
 }
 
 type logKey struct {
@@ -87,7 +91,8 @@ func (l *log) put(user identity.UserID, e entry) {
 	l.entries[logKey{user, e.Order != nil}] = e
 }
 
-// since returns the words that take a node from a count to now; one at least.
+// since returns the messages that carry all changes after from. If there are none, it returns one
+// heartbeat.
 func (l *log) since(from uint64) (words []word) {
 	from = min(from, l.count)
 	var news []entry
