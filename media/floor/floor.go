@@ -1,9 +1,9 @@
-// Package floor implements floor control for a push-to-talk channel. Each node
-// decides locally and grants the floor at once unless it hears a speaker, so each
-// side of a partition keeps working. If two speak at once, every node picks the same
-// winner.
+// Package floor implements floor control for a push-to-talk channel: it decides who may speak. Each
+// node decides locally and grants the floor at once unless it hears a speaker, so each side of a
+// partition keeps working. If two speak at once, every node picks the same winner.
 //
-// A Floor has no clock and starts nothing. It is not safe for concurrent use.
+// Call [Floor.Ask] when a local user presses the button, and [Floor.Hear] when a remote speaker is
+// heard. A Floor has no clock and starts no goroutines. It is not safe for concurrent use.
 package floor
 
 import (
@@ -11,19 +11,19 @@ import (
 	"time"
 )
 
-// Lease is how long another node holds the floor after its last sign of life.
+// Lease is how long another node holds the floor after it was last heard.
 const Lease = 2 * time.Second
 
-// An ID names one turn of speaking. It is random.
+// An ID is the random identifier of one turn of speaking.
 type ID [8]byte
 
-// A Claim is a wish to speak.
+// A Claim is a request for the floor.
 type Claim struct {
 	ID         ID
-	Precedence uint8 // the higher one takes the floor from the lower
+	Precedence uint8 // a higher precedence pre-empts a lower one
 }
 
-// Beats decides a clash: by precedence, then for the lower id.
+// Beats reports whether c wins against o. The higher precedence wins, and then the lower ID.
 func (c Claim) Beats(o Claim) bool {
 	if c.Precedence != o.Precedence {
 		return c.Precedence > o.Precedence
@@ -36,14 +36,15 @@ type lease struct {
 	until time.Time
 }
 
-// A Floor is one node's view; N names the other nodes. The zero value is a free floor.
+// A Floor is one node's view of who holds the floor. N is the type that identifies other nodes. The
+// zero value is a free floor.
 type Floor[N comparable] struct {
 	own    *Claim
 	others map[N]lease
 }
 
-// Ask gives the floor to a claim of this node if it is free or held with a lower
-// precedence. A claim of this node that had it has then lost it.
+// Ask grants the floor to a local claim if the floor is free or held with a lower precedence, and
+// reports whether it did. A granted claim replaces any earlier local claim.
 func (f *Floor[N]) Ask(now time.Time, c Claim) bool {
 	if holder, held := f.Holder(now); held && holder.Precedence >= c.Precedence {
 		return false
@@ -52,8 +53,8 @@ func (f *Floor[N]) Ask(now time.Time, c Claim) bool {
 	return true
 }
 
-// Hear notes that a node speaks, and reports whether this node has lost the floor by
-// that. A claim that has lost never gets it back.
+// Hear records that another node is speaking, and reports whether the local claim has lost the
+// floor as a result. A claim that has lost never regains the floor.
 func (f *Floor[N]) Hear(now time.Time, from N, c Claim) (lost bool) {
 	if f.others == nil {
 		f.others = make(map[N]lease)
@@ -66,17 +67,17 @@ func (f *Floor[N]) Hear(now time.Time, from N, c Claim) (lost bool) {
 	return true
 }
 
-// Release ends the claim of this node.
+// Release ends the local claim.
 func (f *Floor[N]) Release() { f.own = nil }
 
-// Ended notes that a claim of another node is over.
+// Ended records that another node's claim has ended.
 func (f *Floor[N]) Ended(from N, id ID) {
 	if f.others[from].ID == id {
 		delete(f.others, from)
 	}
 }
 
-// Holder is the claim that has the floor as far as this node knows.
+// Holder returns the claim that holds the floor, as far as this node knows.
 func (f *Floor[N]) Holder(now time.Time) (best Claim, held bool) {
 	if f.own != nil {
 		best, held = *f.own, true
