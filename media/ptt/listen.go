@@ -11,45 +11,47 @@ import (
 )
 
 const (
-	kept      = 20 * time.Second // a spurt, after its last news
-	maxSpurts = 64               // kept in one net; the oldest goes
-	maxEarly  = 16               // packets of a node that have overtaken their claim
-	fewGaps   = 3                // more than loss alone leaves
-	nearLead  = 30 * time.Millisecond
+	spurtRetention = 20 * time.Second      // how long a spurt is kept after its last activity
+	maxSpurts      = 64                    // spurts kept per channel; the oldest is dropped
+	maxEarly       = 16                    // packets per node that wait for their claim
+	fewGaps        = 3                     // more missing packets than this indicate an outage, not random loss
+	nearLead       = 30 * time.Millisecond // playback delay on a fast route
 )
 
-// A spurt is what one press sends.
+// A spurt holds the packets and the state of the speech of one button press.
 type spurt struct {
-	id         ID
-	from       identity.NodeID // zero: this node
-	page       ID
-	user       identity.UserID
-	precedence uint8
-	tag        uint8
-	began      time.Time
-	news       time.Time
-	over       bool
-	whole      bool
-	packets    [][]byte // nil where one is missing
-	ready      int      // so many of them are for the pages
-	heard      map[identity.UserID]bool
-	told       bool // who has heard
+	id            ID
+	from          identity.NodeID // zero for this node
+	page          ID              // the speaker's browser
+	user          identity.UserID
+	precedence    uint8
+	tag           uint8 // identifies the spurt in datagrams
+	began         time.Time
+	lastActivity  time.Time
+	over          bool                     // the speaker has stopped
+	whole         bool                     // the spurt is complete, and listeners confirm playback
+	packets       [][]byte                 // nil where one is missing
+	ready         int                      // number of leading packets that may be given to browsers
+	heard         map[identity.UserID]bool // local users who have played all of it
+	heardReported bool                     // the speaker has been told of those users
 
-	// At the speaker's node.
-	spoken  time.Duration
-	repeats map[int]repeat
-	waiting []int
+	// Used at the speaker's node.
+	spoken  time.Duration  // total audio received from the browser
+	repeats map[int]repeat // retransmissions, by sequence number
+	waiting []int          // sequence numbers queued for retransmission
 
-	// At the others.
-	gaps  int
-	asked time.Time
-	asks  int // since the last packet
+	// Used at the other nodes.
+	gaps  int       // number of missing packets
+	asked time.Time // when retransmission was last requested
+	asks  int       // requests since the last new packet
 }
 
+// busy reports whether the spurt needs the fast timer: it is running or being repaired.
 func (s *spurt) busy() bool { return s.gaps > 0 || len(s.waiting) > 0 || !s.over }
 
-func (n *net) keep(s *spurt) {
-	if n.spurts = append(n.spurts, s); len(n.spurts) > maxSpurts {
+func (n *net) addSpurt(s *spurt) {
+	n.spurts = append(n.spurts, s)
+	if len(n.spurts) > maxSpurts {
 		n.forget(n.spurts[slices.IndexFunc(n.spurts, func(s *spurt) bool { return s != n.own })])
 	}
 }
@@ -61,12 +63,13 @@ func (n *net) forget(s *spurt) {
 	}
 }
 
+// expire takes the floor from a stalled local speaker, and forgets old spurts.
 func (n *net) expire(now time.Time) {
-	if n.own != nil && now.Sub(n.own.news) > stalled {
-		n.oust()
+	if n.own != nil && now.Sub(n.own.lastActivity) > stalled {
+		n.revokeFloor()
 	}
 	for _, s := range slices.Clone(n.spurts) {
-		if now.Sub(s.news) > kept || now.Sub(s.began) > 3*MaxSpurt {
+		if now.Sub(s.lastActivity) > spurtRetention || now.Sub(s.began) > 3*MaxSpurt {
 			n.forget(s)
 		}
 	}
@@ -89,10 +92,12 @@ func (n *net) newest(is func(*spurt) bool) *spurt {
 	return nil
 }
 
-func (n *net) claimed(o *node, w word) {
+// handleClaim processes another node's announcement of a running spurt, and then the packets that
+// arrived ahead of it.
+func (n *net) handleClaim(o *node, w word) {
 	from, known := o.pages[w.Page]
 	if !known {
-		o.unsure = true // the answer has the claim again
+		o.needsResync = true // the reply to the resync request repeats the claim
 		return
 	}
 	if !n.anyPage(func(p *Page) bool { return p.speaks[from.User] }) {
@@ -101,43 +106,44 @@ func (n *net) claimed(o *node, w word) {
 	s := n.find(o.Node, w.Spurt)
 	if s == nil {
 		s = &spurt{id: w.Spurt, from: o.Node, page: w.Page, user: from.User, precedence: w.Precedence, tag: w.Tag, began: time.Now()}
-		n.keep(s)
+		n.addSpurt(s)
 	}
 	if s.over {
 		return
 	}
 	s.grow(int(w.Count))
-	n.alive(s)
+	n.renewRemoteClaim(s)
 	early := o.early
 	o.early = nil
 	for _, d := range early {
 		if d.tag == s.tag {
-			n.arrived(o, d)
+			n.handlePacket(o, d)
 		}
 	}
-	n.want(time.Now(), s)
+	n.requestMissing(time.Now(), s)
 }
 
-// alive notes that the speaker of another node goes on.
-func (n *net) alive(s *spurt) {
-	s.news = time.Now()
-	if s.news.Sub(s.began) < MaxSpurt+stalled && n.floor.Hear(s.news, s.from, floor.Claim{ID: floor.ID(s.id), Precedence: s.precedence}) {
-		n.oust()
+// renewRemoteClaim records that a remote speaker is still speaking. A local speaker who loses the
+// floor to that claim is stopped.
+func (n *net) renewRemoteClaim(s *spurt) {
+	s.lastActivity = time.Now()
+	if s.lastActivity.Sub(s.began) < MaxSpurt+stalled && n.floor.Hear(s.lastActivity, s.from, floor.Claim{ID: floor.ID(s.id), Precedence: s.precedence}) {
+		n.revokeFloor()
 	}
 }
 
-func (n *net) ended(o *node, w word) {
+func (n *net) handleEnd(o *node, w word) {
 	if s := n.find(o.Node, w.Spurt); s != nil && !s.over {
 		s.grow(int(w.Count))
-		s.over, s.news = true, time.Now()
+		s.over, s.lastActivity = true, time.Now()
 		s.whole = w.Whole && len(s.packets) == int(w.Count)
 		n.floor.Ended(o.Node, floor.ID(s.id))
 		s.advance()
-		n.want(s.news, s)
+		n.requestMissing(s.lastActivity, s)
 	}
 }
 
-// grow notes that the spurt has so many packets at least.
+// grow extends the spurt to at least count packets, marking the new ones as missing.
 func (s *spurt) grow(count int) {
 	for len(s.packets) < count {
 		s.packets = append(s.packets, nil)
@@ -145,11 +151,13 @@ func (s *spurt) grow(count int) {
 	}
 }
 
-func (n *net) arrived(o *node, d datagram) {
+// handlePacket stores an audio packet from another node, and requests any that are missing.
+func (n *net) handlePacket(o *node, d datagram) {
 	s := n.tagged(o.Node, d.tag)
 	if s == nil {
-		if o.early = append(o.early, d); len(o.early) > maxEarly {
-			o.early, o.unsure = o.early[1:], true
+		o.early = append(o.early, d)
+		if len(o.early) > maxEarly {
+			o.early, o.needsResync = o.early[1:], true
 		}
 		return
 	}
@@ -158,36 +166,39 @@ func (n *net) arrived(o *node, d datagram) {
 			return
 		}
 		if d.seq > len(s.packets) && s.gaps < fewGaps {
-			s.asked = time.Time{} // a new gap is asked for at once
+			s.asked = time.Time{} // request a new gap immediately
 		}
 		s.grow(d.seq + 1)
-		n.alive(s)
+		n.renewRemoteClaim(s)
 	}
 	if s.packets[d.seq] == nil {
-		s.packets[d.seq], s.news, s.asks = d.body, time.Now(), 0
+		s.packets[d.seq] = d.body
+		s.lastActivity = time.Now()
+		s.asks = 0
 		s.gaps--
 	}
 	s.advance()
-	n.want(time.Now(), s)
+	n.requestMissing(time.Now(), s)
 }
 
-// advance frees packets for the pages. A long gap holds them back while it is mended
-// more slowly than it would be played: speech in scraps is no use.
+// advance releases consecutive packets to the browsers. It holds them back while a running spurt
+// has many gaps, because repair would be slower than playback and fragmented speech is useless.
 func (s *spurt) advance() {
 	for (s.over || s.gaps <= fewGaps) && s.ready < len(s.packets) && s.packets[s.ready] != nil {
 		s.ready++
 	}
 }
 
-// want asks the speaker's node for the earliest packets that are missing.
-func (n *net) want(now time.Time, s *spurt) {
+// requestMissing asks the speaker's node to retransmit the earliest missing packets. Repeated
+// requests back off exponentially.
+func (n *net) requestMissing(now time.Time, s *spurt) {
 	o := n.nodes[s.from]
 	if s.gaps == 0 || o == nil {
 		return
 	}
-	pause := o.retry() << min(max(0, s.asks-2), 3)
+	pause := o.retransmitTimeout() << min(max(0, s.asks-2), 3)
 	if s.gaps > fewGaps && o.thin() {
-		pause = max(pause, 2*time.Second) // the answer is paced
+		pause = max(pause, 2*time.Second) // retransmissions are paced on a slow route
 	}
 	if now.Sub(s.asked) < pause {
 		return
@@ -206,61 +217,66 @@ func (n *net) want(now time.Time, s *spurt) {
 	n.send(cascade.Frame{Class: cascade.Voice, To: s.from, Data: datagram{true, s.tag, first, bits[:last+1]}.encode()})
 }
 
-// lead is how long a page waits before it plays: on a way that loses, until a packet
-// that is missed at the next one's arrival has come again.
-func (n *net) lead(s *spurt) time.Duration {
+// playbackDelay returns how long a browser buffers before it plays. On a slow or long route that is
+// the time needed to notice a loss, when the next packet arrives, and to receive the
+// retransmission.
+func (n *net) playbackDelay(s *spurt) time.Duration {
 	if o := n.nodes[s.from]; o != nil && o.far() {
-		return min(farBundle*Frame+o.retry()+Frame, 3*time.Second)
+		return min(farBundle*Frame+o.retransmitTimeout()+Frame, 3*time.Second)
 	}
 	return nearLead
 }
 
-// deliver gives each page who has the floor, and what it lacks of each spurt: in order,
-// without a gap, and from the start however late it has come.
+// deliver tells each browser who holds the floor, and sends it the packets that it lacks. Each
+// spurt is sent from its start, in order and without gaps, however late the browser joined.
 func (n *net) deliver() {
 	claim, held := n.floor.Holder(time.Now())
 	holder := n.newest(func(s *spurt) bool { return held && !s.over && s.id == ID(claim.ID) })
 	for _, p := range n.pages {
 		e := Event{Type: "floor"}
 		if holder != nil {
-			e.Spurt, e.User, e.Precedence = holder.id, holder.user, holder.precedence
+			e.Spurt = holder.id
+			e.User = holder.user
+			e.Precedence = holder.precedence
 		}
 		if p.holder != e.Spurt {
 			p.holder = e.Spurt
-			p.tell(new(e))
+			p.emit(new(e))
 		}
 		for _, s := range n.spurts {
 			if s.page != p.Page && p.speaks[s.user] {
-				n.give(p, s)
+				n.deliverSpurt(p, s)
 			}
 		}
 	}
 }
 
-func (n *net) give(p *Page, s *spurt) {
+// deliverSpurt sends p the events of s that it lacks. It skips a spurt that ended before p received
+// its start.
+func (n *net) deliverSpurt(p *Page, s *spurt) {
 	given, begun := p.given[s]
 	if !begun && s.over || given > s.ready || begun && given == s.ready && !s.over {
 		return
 	}
 	if !begun {
-		p.tell(&Event{Type: "start", Spurt: s.id, Page: s.page, User: s.user, Precedence: s.precedence, LeadMS: n.lead(s).Milliseconds()})
+		p.emit(&Event{Type: "start", Spurt: s.id, Page: s.page, User: s.user, Precedence: s.precedence, LeadMS: n.playbackDelay(s).Milliseconds()})
 	}
 	for ; given < s.ready; given++ {
-		p.tell(&Event{Type: "packet", Spurt: s.id, Packet: s.packets[given]})
+		p.emit(&Event{Type: "packet", Spurt: s.id, Packet: s.packets[given]})
 	}
 	if s.over && given == len(s.packets) {
 		given++
-		p.tell(&Event{Type: "end", Spurt: s.id, Whole: s.whole})
+		p.emit(&Event{Type: "end", Spurt: s.id, Whole: s.whole})
 	}
 	p.given[s] = given
 }
 
-// Heard says that the page has played all of a spurt. The speaker learns it once that
-// holds for all who listen at this node; else a memo follows anyway.
+// Heard reports that the browser has played all of a spurt. The speaker is told once all listeners
+// at this node have reported. Without that confirmation the speaker sends a voice note.
 func (p *Page) Heard(id ID) {
 	p.do(func() {
 		n := p.net
-		s := n.newest(func(s *spurt) bool { return s.id == id && s.whole && !s.told && p.given[s] > len(s.packets) })
+		s := n.newest(func(s *spurt) bool { return s.id == id && s.whole && !s.heardReported && p.given[s] > len(s.packets) })
 		if s == nil {
 			return
 		}
@@ -271,11 +287,11 @@ func (p *Page) Heard(id ID) {
 		if n.anyPage(func(p *Page) bool { return p.User != s.user && !s.heard[p.User] }) {
 			return
 		}
-		s.told = true
+		s.heardReported = true
 		if users := slices.Collect(maps.Keys(s.heard)); s.from == everybody {
-			n.heard(s, users)
+			n.reportHeard(s, users)
 		} else {
-			n.say(s.from, word{Kind: kindHeard, Spurt: s.id, Users: users})
+			n.sendControl(s.from, word{Kind: kindHeard, Spurt: s.id, Users: users})
 		}
 	})
 }

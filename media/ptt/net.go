@@ -14,59 +14,62 @@ import (
 )
 
 const (
-	busyTick = 20 * time.Millisecond
+	busyTick = 20 * time.Millisecond // timer interval while a spurt is running or being repaired
 	idleTick = time.Second
 
-	firstAsk = 2 * time.Second // between two questions to a node; it doubles
-	lastAsk  = time.Minute
+	resyncMin = 2 * time.Second // first interval between resync requests to a node; it doubles
+	resyncMax = time.Minute
 
-	thinRate = 128_000 // bit/s
-	longWay  = 100 * time.Millisecond
+	thinRate = 128_000                // bit/s below which a route is slow
+	longRTT  = 100 * time.Millisecond // round-trip time above which a route is long
 )
 
-// A net is a group's net at this node. It is there while a page listens.
+// A net is a group's channel at this node. It exists while a browser is connected to it.
 type net struct {
 	*Station
 	cover
 	topic *cascade.Member
 	timer *time.Timer
-	busy  bool // the timer runs fast
+	busy  bool // the timer runs at busyTick
 
 	pages   map[ID]*Page
-	nodes   map[identity.NodeID]*node // those that a voice can reach
-	partial bool                      // there are others: their links are kept free for memos
+	nodes   map[identity.NodeID]*node // nodes whose route is fast enough for voice
+	partial bool                      // other nodes are too slow; their links are left free for voice notes
 	floor   floor.Floor[identity.NodeID]
-	spurts  []*spurt // the oldest first
-	own     *spurt   // has the floor of this node
-	tag     uint8    // of the last own one
-	air     *rate.Limiter
+	spurts  []*spurt      // oldest first
+	own     *spurt        // the local spurt that holds the floor, or nil
+	tag     uint8         // tag of the latest local spurt
+	air     *rate.Limiter // enforces Budget on slow routes, in bits
 }
 
-// A node is another node of the net.
+// A node holds the state of another node on the channel.
 type node struct {
 	cascade.Way
-	pages    map[ID]remote
-	unsure   bool // it has said something of which this node has missed the beginning
-	ask      time.Time
-	pause    time.Duration
-	answered time.Time
-	early    []datagram // that have overtaken their claim
+	pages         map[ID]remote
+	needsResync   bool // this node may have missed some of its control messages
+	resyncAt      time.Time
+	resyncBackoff time.Duration
+	answered      time.Time  // when its last resync request was answered
+	early         []datagram // packets that arrived before their claim
 }
 
+// A remote is a browser on another node, with its device's proof.
 type remote struct {
 	Listener
 	proof []byte
 }
 
-// thin ways are held to the Budget.
+// thin reports whether the route is slow, so that Budget applies.
 func (o *node) thin() bool { return o.Rate < thinRate }
 
-// far ways get fewer and larger packets, and time for repair.
-func (o *node) far() bool { return o.thin() || o.RTT > longWay }
+// far reports whether the route is slow or long. Such a route gets fewer, larger packets, and more
+// time for repair.
+func (o *node) far() bool { return o.thin() || o.RTT > longRTT }
 
-// retry is how long the answer to a want may take.
-func (o *node) retry() time.Duration { return o.RTT*5/4 + 3*busyTick }
+// retransmitTimeout returns how long the answer to a retransmission request may take.
+func (o *node) retransmitTimeout() time.Duration { return o.RTT*5/4 + 3*busyTick }
 
+// open creates a group's channel and joins its topic. The caller holds s.mu.
 func (s *Station) open(in identity.Conversation) (*net, error) {
 	c, err := newCover(in)
 	if err != nil {
@@ -75,8 +78,8 @@ func (s *Station) open(in identity.Conversation) (*net, error) {
 	n := &net{Station: s, cover: c, pages: make(map[ID]*Page), nodes: make(map[identity.NodeID]*node), tag: uint8(rand.N(maxTag))}
 	n.air = rate.NewLimiter(airRate, airBurst)
 	n.topic, err = s.Bus.Join(cascade.TopicOf("ptt", in.ID[:]), cascade.Handler{
-		Frame: func(f cascade.Frame) { n.step(func() { n.hear(f) }) },
-		Reach: func(ways []cascade.Way) { n.step(func() { n.reach(ways) }) },
+		Frame: func(f cascade.Frame) { n.step(func() { n.handleFrame(f) }) },
+		Reach: func(ways []cascade.Way) { n.step(func() { n.handleReach(ways) }) },
 	})
 	if err != nil {
 		return nil, err
@@ -89,7 +92,8 @@ func (s *Station) open(in identity.Conversation) (*net, error) {
 	return n, nil
 }
 
-// step makes a change, and tells the pages what comes of it.
+// step runs change under the lock and then calls settle. It does nothing if the channel has been
+// closed.
 func (n *net) step(change func()) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -99,10 +103,11 @@ func (n *net) step(change func()) {
 	}
 }
 
+// settle removes failed browsers, closes the channel if none remain, and delivers pending events.
 func (n *net) settle() {
 	for _, p := range n.pages {
 		if p.err != nil {
-			n.remove(p)
+			n.removePage(p)
 		}
 	}
 	if len(n.pages) == 0 {
@@ -121,25 +126,26 @@ func (n *net) settle() {
 func (n *net) tick() {
 	now := time.Now()
 	for _, o := range n.nodes {
-		if o.unsure && !now.Before(o.ask) {
-			n.askFor(o)
+		if o.needsResync && !now.Before(o.resyncAt) {
+			n.requestResync(o)
 		}
 	}
 	n.expire(now)
 	n.repair(now)
 	for _, s := range n.spurts {
-		n.want(now, s)
+		n.requestMissing(now, s)
 	}
-	if n.busy = slices.ContainsFunc(n.spurts, (*spurt).busy); n.busy {
+	n.busy = slices.ContainsFunc(n.spurts, (*spurt).busy)
+	if n.busy {
 		n.timer.Reset(busyTick)
 	} else {
 		n.timer.Reset(idleTick)
 	}
 }
 
-// say sends a word to one node, or to all for the zero id. What the bus refuses is as
-// good as lost on the way, and is made up for in the same manner.
-func (n *net) say(to identity.NodeID, w word) {
+// sendControl sends a control message to one node, or to all if to is zero. Errors are ignored: a
+// message that the bus refuses is recovered like one lost in transit.
+func (n *net) sendControl(to identity.NodeID, w word) {
 	if len(n.nodes) == 0 {
 		return
 	}
@@ -148,6 +154,8 @@ func (n *net) say(to identity.NodeID, w word) {
 	}
 }
 
+// send sends a frame and charges it to the budget. If some nodes are too slow for voice, a
+// broadcast is addressed to each of the others separately.
 func (n *net) send(f cascade.Frame) {
 	if len(n.nodes) == 0 {
 		return
@@ -164,8 +172,11 @@ func (n *net) send(f cascade.Frame) {
 	}
 }
 
+// everybody is the zero NodeID. As a destination it means all nodes. As a spurt's origin it means
+// this node.
 var everybody identity.NodeID
 
+// isThin reports whether a frame for to would cross a slow route.
 func (n *net) isThin(to identity.NodeID) bool {
 	for id, o := range n.nodes {
 		if (to == everybody || to == id) && o.thin() {
@@ -175,16 +186,16 @@ func (n *net) isThin(to identity.NodeID) bool {
 	return false
 }
 
-func (n *net) hear(f cascade.Frame) {
+func (n *net) handleFrame(f cascade.Frame) {
 	o := n.nodes[f.Origin]
 	if o == nil {
-		return // it is asked once it is within reach
+		return // it is asked for its state when it becomes reachable
 	}
 	if f.Class != cascade.Control {
 		if d, ok := parseDatagram(f.Data); ok && d.want {
-			n.wanted(o, d)
+			n.handleRetransmitRequest(o, d)
 		} else if ok {
-			n.arrived(o, d)
+			n.handlePacket(o, d)
 		}
 		return
 	}
@@ -194,54 +205,55 @@ func (n *net) hear(f cascade.Frame) {
 	}
 	switch w.Kind {
 	case kindHere:
-		n.here(o, w)
+		n.handlePageList(o, w)
 	case kindClaim:
-		n.claimed(o, w)
+		n.handleClaim(o, w)
 	case kindEnd:
-		n.ended(o, w)
+		n.handleEnd(o, w)
 	case kindHeard:
-		n.heard(n.find(everybody, w.Spurt), slices.DeleteFunc(w.Users, func(u identity.UserID) bool { return !o.hosts(u) }))
+		n.reportHeard(n.find(everybody, w.Spurt), slices.DeleteFunc(w.Users, func(u identity.UserID) bool { return !o.hosts(u) }))
 	case kindBoxes:
 		if from, known := o.pages[w.Page]; known {
-			n.handOut(from.Listener, w.Boxes)
+			n.deliverBoxes(from.Listener, w.Boxes)
 		} else {
-			o.unsure = true
+			o.needsResync = true
 		}
 	}
 }
 
-// handOut gives the pages of this node their boxes, and returns those for others.
-func (n *net) handOut(from Listener, boxes []Box) (rest []Box) {
+// deliverBoxes delivers the boxes that are addressed to local browsers, and returns the rest.
+func (n *net) deliverBoxes(from Listener, boxes []Box) (rest []Box) {
 	for _, b := range boxes {
 		if p := n.pages[b.To]; p == nil {
 			rest = append(rest, b)
-		} else if p.knows(from.User) {
-			p.tell(&Event{Type: "box", Page: from.Page, Box: b.Box})
+		} else if p.allows(from.User) {
+			p.emit(&Event{Type: "box", Page: from.Page, Box: b.Box})
 		}
 	}
 	return rest
 }
 
-func (n *net) enter(p *Page) error {
+// addPage adds a browser, replacing an earlier connection with the same ID, and announces it.
+func (n *net) addPage(p *Page) error {
 	if old := n.pages[p.Page]; old != nil {
 		old.fail(ErrAgain)
-		n.remove(old)
+		n.removePage(old)
 	}
 	if len(n.pages) >= MaxPages {
 		return ErrFull
 	}
 	n.pages[p.Page] = p
-	n.say(everybody, word{Kind: kindHere, Pages: slices.Collect(maps.Keys(n.pages)), Vouchers: []voucher{p.voucher}})
-	n.tellPeople()
+	n.sendControl(everybody, word{Kind: kindHere, Pages: slices.Collect(maps.Keys(n.pages)), Vouchers: []voucher{p.voucher}})
+	n.emitListeners()
 	n.settle()
 	return nil
 }
 
-func (n *net) remove(p *Page) {
+func (n *net) removePage(p *Page) {
 	if n.own != nil && n.own.page == p.Page {
 		n.finish(false)
 	}
 	delete(n.pages, p.Page)
-	n.say(everybody, word{Kind: kindHere, Pages: slices.Collect(maps.Keys(n.pages))})
-	n.tellPeople()
+	n.sendControl(everybody, word{Kind: kindHere, Pages: slices.Collect(maps.Keys(n.pages))})
+	n.emitListeners()
 }

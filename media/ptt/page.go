@@ -9,7 +9,8 @@ import (
 	"outrider/mesh/identity"
 )
 
-// A Page is one browser's place on a net. Its methods may be called at any time.
+// A Page is one browser's connection to a channel. Its methods are safe for concurrent use, and may
+// be called after it has left.
 type Page struct {
 	Listener
 	station *Station
@@ -17,45 +18,47 @@ type Page struct {
 	voucher voucher
 	notary  Notary
 	events  chan *Event
-	err     error // why it is out
+	err     error // why the page was disconnected
 
-	members []Member                 // as its user knows them
-	speaks  map[identity.UserID]bool // of each who is not barred
-	people  *Event                   // the last of that type
-	holder  ID                       // the spurt that it takes for the floor's
-	given   map[*spurt]int           // how many packets it has; one more once it has the end
+	members []Member                 // as the page's user knows them
+	speaks  map[identity.UserID]bool // for each member who is not barred, whether they may speak
+	people  *Event                   // the last "people" event sent
+	holder  ID                       // the spurt last reported as holding the floor
+	given   map[*spurt]int           // packets sent of each spurt, plus one once its end was sent
 	boxes   *rate.Limiter
 	presses *rate.Limiter
 }
 
-// Events are for the browser, in their order. They end when the page is out.
+// Events returns the events for the browser, in order. The channel is closed when the page is
+// disconnected.
 func (p *Page) Events() <-chan *Event { return p.events }
 
-// Err says why the events have ended.
+// Err returns the reason why Events was closed.
 func (p *Page) Err() error {
 	p.station.mu.Lock()
 	defer p.station.mu.Unlock()
 	return p.err
 }
 
-// Leave takes the page off the net.
+// Leave disconnects the page. Err then returns why, which must not be nil.
 func (p *Page) Leave(why error) { p.do(func() { p.fail(why) }) }
 
-// See takes the members as the page's user knows them now.
+// See updates the group's members as the page's user knows them. It disconnects the page if that
+// user is no longer allowed on the channel.
 func (p *Page) See(members []Member) {
 	p.do(func() {
-		if !p.see(members) {
+		if !p.setMembers(members) {
 			p.fail(ErrOutside)
 			return
 		}
 		if n := p.net; p.hasFloor() && !p.speaks[p.User] {
-			n.oust()
+			n.revokeFloor()
 		}
-		p.net.review()
+		p.net.recheckListeners()
 	})
 }
 
-// Hand sends boxes to other pages.
+// Hand sends boxes to other browsers.
 func (p *Page) Hand(boxes []Box) {
 	p.do(func() {
 		if len(boxes) > MaxInNet*4 || !boxesFit(boxes) {
@@ -63,18 +66,19 @@ func (p *Page) Hand(boxes []Box) {
 			return
 		}
 		if !p.boxes.AllowN(time.Now(), len(boxes)) {
-			return // whoever lacks one asks
+			return // a browser that lacks a key requests it
 		}
-		rest := p.net.handOut(p.Listener, boxes)
+		rest := p.net.deliverBoxes(p.Listener, boxes)
 		for id, o := range p.net.nodes {
-			theirs := slices.DeleteFunc(slices.Clone(rest), func(b Box) bool { return !p.knows(o.pages[b.To].User) })
+			theirs := slices.DeleteFunc(slices.Clone(rest), func(b Box) bool { return !p.allows(o.pages[b.To].User) })
 			for part := range slices.Chunk(theirs, boxesInWord) {
-				p.net.say(id, word{Kind: kindBoxes, Page: p.Page, Boxes: part})
+				p.net.sendControl(id, word{Kind: kindBoxes, Page: p.Page, Boxes: part})
 			}
 		}
 	})
 }
 
+// do runs change as a step of the channel, unless the page has been disconnected.
 func (p *Page) do(change func()) {
 	p.net.step(func() {
 		if p.err == nil {
@@ -83,24 +87,28 @@ func (p *Page) do(change func()) {
 	})
 }
 
-func (p *Page) see(members []Member) (inside bool) {
+// setMembers stores the member list, and reports whether the page's own user is allowed on the
+// channel.
+func (p *Page) setMembers(members []Member) (allowed bool) {
 	p.members, p.speaks = members, make(map[identity.UserID]bool, len(members))
 	for _, m := range members {
 		if !m.Barred {
 			p.speaks[m.User] = m.Speaks
 		}
 	}
-	return p.knows(p.User)
+	return p.allows(p.User)
 }
 
-func (p *Page) knows(u identity.UserID) bool {
+// allows reports whether u is allowed on the channel according to this page's member list.
+func (p *Page) allows(u identity.UserID) bool {
 	_, known := p.speaks[u]
 	return known
 }
 
 func (p *Page) hasFloor() bool { return p.net.own != nil && p.net.own.page == p.Page }
 
-func (p *Page) tell(e *Event) {
+// emit queues an event for the browser, and disconnects the page if the queue is full.
+func (p *Page) emit(e *Event) {
 	if p.err != nil {
 		return
 	}
@@ -111,7 +119,7 @@ func (p *Page) tell(e *Event) {
 	}
 }
 
-// fail ends the events. The net removes the page when it settles.
+// fail closes the events channel. The next settle removes the page.
 func (p *Page) fail(why error) {
 	if p.err == nil {
 		p.err = why

@@ -10,9 +10,10 @@ import (
 	"outrider/mesh/identity"
 )
 
-// reach takes the nodes that can be reached now.
-func (n *net) reach(ways []cascade.Way) {
-	before, bundle := n.nodes, n.bundle()
+// handleReach records which nodes are reachable with voice, and asks new ones for their state. It
+// tells a local speaker if the number of frames per packet must change.
+func (n *net) handleReach(ways []cascade.Way) {
+	before, bundle := n.nodes, n.framesPerPacket()
 	n.nodes = make(map[identity.NodeID]*node, len(ways))
 	n.partial = false
 	for _, way := range ways {
@@ -22,83 +23,89 @@ func (n *net) reach(ways []cascade.Way) {
 		}
 		o := before[way.Node]
 		if o == nil {
-			o = &node{pages: make(map[ID]remote), unsure: true}
+			o = &node{pages: make(map[ID]remote), needsResync: true}
 		}
 		o.Way, n.nodes[way.Node] = way, o
 	}
 	for id, o := range n.nodes {
 		if before[id] == nil {
-			n.askFor(o)
+			n.requestResync(o)
 		}
 	}
-	n.tellPeople()
-	if n.own != nil && n.bundle() != bundle {
-		n.pages[n.own.page].tell(&Event{Type: "granted", Spurt: n.own.id, Bundle: n.bundle()})
+	n.emitListeners()
+	if n.own != nil && n.framesPerPacket() != bundle {
+		n.pages[n.own.page].emit(&Event{Type: "granted", Spurt: n.own.id, Bundle: n.framesPerPacket()})
 	}
 }
 
-// askFor asks a node for its pages and its spurt. It names the own pages: the other
-// may not have noticed that this node was away.
-func (n *net) askFor(o *node) {
-	o.pause = min(max(2*o.pause, firstAsk), lastAsk)
-	o.ask = time.Now().Add(o.pause)
-	n.say(o.Node, word{Kind: kindHere, Pages: slices.Collect(maps.Keys(n.pages)), Ask: true})
+// requestResync asks a node for its browsers and its running spurt. The request lists the local
+// browsers, because the other node may not have noticed that this one was unreachable.
+func (n *net) requestResync(o *node) {
+	o.resyncBackoff = min(max(2*o.resyncBackoff, resyncMin), resyncMax)
+	o.resyncAt = time.Now().Add(o.resyncBackoff)
+	n.sendControl(o.Node, word{Kind: kindHere, Pages: slices.Collect(maps.Keys(n.pages)), Ask: true})
 }
 
-func (n *net) answer(o *node) {
-	if time.Since(o.answered) < firstAsk/2 {
+// answerResync sends a node the local browsers with their vouchers, and the running spurt's claim.
+// It is rate-limited.
+func (n *net) answerResync(o *node) {
+	if time.Since(o.answered) < resyncMin/2 {
 		return
 	}
 	o.answered = time.Now()
 	ids := slices.Collect(maps.Keys(n.pages))
 	for part := range slices.Chunk(ids, vouchersInWord) {
-		w := word{Kind: kindHere, Pages: ids, Ask: o.unsure} // its first question may have come too early
+		w := word{Kind: kindHere, Pages: ids, Ask: o.needsResync} // this node's own request may have arrived too early
 		for _, id := range part {
 			w.Vouchers = append(w.Vouchers, n.pages[id].voucher)
 		}
-		n.say(o.Node, w)
+		n.sendControl(o.Node, w)
 	}
 	if n.own != nil {
-		n.say(o.Node, n.own.claim())
+		n.sendControl(o.Node, n.own.claim())
 	}
 }
 
-// here takes a node's list of pages. One counts once a device has vouched for it.
-func (n *net) here(o *node, w word) {
+// handlePageList processes a node's list of browsers. A browser is accepted only with a valid
+// voucher from a member's device.
+func (n *net) handlePageList(o *node, w word) {
 	if w.Ask {
-		defer n.answer(o)
+		defer n.answerResync(o)
 	}
 	maps.DeleteFunc(o.pages, func(id ID, _ remote) bool { return !slices.Contains(w.Pages, id) })
 	for _, v := range w.Vouchers {
 		user, valid := n.notary().Voucher(statement(n.in, o.Node, v.Key), v.Proof)
 		id := pageID(user, v.Key)
-		if valid && slices.Contains(w.Pages, id) && n.hasRoom() && n.anyPage(func(p *Page) bool { return p.knows(user) }) {
+		if valid && slices.Contains(w.Pages, id) && n.hasRoom() && n.anyPage(func(p *Page) bool { return p.allows(user) }) {
 			o.pages[id] = remote{Listener{id, user, v.Key}, v.Proof}
 		}
 	}
 	// A node without pages leaves the topic. If it stays, the bus has replayed an old list.
-	if o.unsure = len(w.Pages) == 0 || len(o.pages) < len(w.Pages); !o.unsure {
-		o.pause = 0
+	o.needsResync = len(w.Pages) == 0 || len(o.pages) < len(w.Pages)
+	if !o.needsResync {
+		o.resyncBackoff = 0
 	}
-	n.tellPeople()
+	n.emitListeners()
 }
 
-// review follows a change of the group or the roster: whoever is out is forgotten, and
-// whoever was refused is asked for again.
-func (n *net) review() {
+// recheckListeners runs after a change of the group or the roster. It forgets remote browsers that
+// are no longer allowed, and resets the backoff so that browsers refused earlier are requested
+// again.
+func (n *net) recheckListeners() {
 	for _, o := range n.nodes {
 		maps.DeleteFunc(o.pages, func(_ ID, r remote) bool {
 			_, valid := n.notary().Owner(r.proof)
-			out := !valid || !n.anyPage(func(p *Page) bool { return p.knows(r.User) })
-			o.unsure = o.unsure || out
+			out := !valid || !n.anyPage(func(p *Page) bool { return p.allows(r.User) })
+			o.needsResync = o.needsResync || out
 			return out
 		})
-		o.pause, o.ask = 0, time.Time{}
+		o.resyncBackoff, o.resyncAt = 0, time.Time{}
 	}
-	n.tellPeople()
+	n.emitListeners()
 }
 
-// notary is that of any page: all judge by the node's roster.
+// notary returns the Notary of any local page. They are equivalent, because all use the node's
+// roster.
 func (n *net) notary() Notary {
 	for _, p := range n.pages {
 		return p.notary
@@ -106,6 +113,7 @@ func (n *net) notary() Notary {
 	panic("ptt: no browser is connected to the channel")
 }
 
+// hasRoom reports whether another remote browser fits, with MaxPages reserved for local ones.
 func (n *net) hasRoom() bool {
 	count := MaxPages
 	for _, o := range n.nodes {
@@ -123,6 +131,7 @@ func (n *net) anyPage(is func(*Page) bool) bool {
 	return false
 }
 
+// hosts reports whether user u has a browser on the node.
 func (o *node) hosts(u identity.UserID) bool {
 	for _, r := range o.pages {
 		if r.User == u {
@@ -132,8 +141,9 @@ func (o *node) hosts(u identity.UserID) bool {
 	return false
 }
 
-// tellPeople tells each page who listens, of those whom its user takes for members.
-func (n *net) tellPeople() {
+// emitListeners sends each browser the list of listeners if it has changed. The list includes only
+// users whom that browser's member list allows.
+func (n *net) emitListeners() {
 	var all []Listener
 	for _, p := range n.pages {
 		all = append(all, p.Listener)
@@ -145,12 +155,12 @@ func (n *net) tellPeople() {
 	}
 	slices.SortFunc(all, func(a, b Listener) int { return bytes.Compare(a.Page[:], b.Page[:]) })
 	for _, p := range n.pages {
-		known := slices.DeleteFunc(slices.Clone(all), func(l Listener) bool { return !p.knows(l.User) })
+		known := slices.DeleteFunc(slices.Clone(all), func(l Listener) bool { return !p.allows(l.User) })
 		if last := p.people; last != nil && slices.Equal(last.Members, p.members) &&
 			slices.EqualFunc(last.Listeners, known, func(a, b Listener) bool { return a.Page == b.Page }) {
 			continue
 		}
 		p.people = &Event{Type: "people", Page: p.Page, Members: p.members, Listeners: known}
-		p.tell(p.people)
+		p.emit(p.people)
 	}
 }

@@ -1,8 +1,10 @@
-// Package ptt is the node's side of push-to-talk. It grants the floor, forwards
-// encrypted packets from the speaker's browser to the listeners, repairs packet loss,
-// and reports who has heard. It cannot decrypt the packets.
+// Package ptt is the node's side of push-to-talk. It grants the floor, forwards encrypted packets
+// from the speaker's browser to the listeners, repairs packet loss, and reports who has heard. It
+// cannot decrypt the packets.
 //
-// DESIGN.md says why, and what nodes and pages tell each other.
+// Start with [Station.Join], which connects a browser to a group's channel and returns a [Page]. In
+// this package a "net" is a channel, a "page" is a connected browser, and a "spurt" is the audio of
+// one button press. FORMAT.md specifies the protocol, and DESIGN.md gives the reasons.
 package ptt
 
 import (
@@ -17,26 +19,26 @@ import (
 	"outrider/mesh/identity"
 )
 
-// What speech is like, and the limits.
+// The audio format and the limits.
 const (
-	Frame      = 60 * time.Millisecond // of speech
+	Frame      = 60 * time.Millisecond // duration of one audio frame
 	FrameBytes = 45                    // Opus at 6 kb/s
-	MaxSpurt   = time.Minute           // of one press
-	Budget     = 10_000                // bit/s that a speaker takes of a thin way, with all headers
+	MaxSpurt   = time.Minute           // longest speech for one button press
+	Budget     = 10_000                // bit/s that a speaker may use on a slow route, including all headers
 
-	KeyBytes = 65   // of a page's public key
-	MaxPages = 128  // of one node in one net
-	MaxInNet = 1024 // pages of all nodes
-	MaxBox   = 64   // bytes that one page hands another
+	KeyBytes = 65   // size of a browser's public key
+	MaxPages = 128  // browsers per node in one channel
+	MaxInNet = 1024 // browsers in one channel, on all nodes
+	MaxBox   = 64   // bytes of a Box's data
 
-	farBundle  = 5  // frames in a packet where a way is thin or long
-	sealBytes  = 24 // that sealing adds to a packet at most
+	farBundle  = 5  // frames per packet if a route is slow or long
+	sealBytes  = 24 // most bytes that encryption adds to a packet
 	maxPacket  = farBundle*FrameBytes + sealBytes
 	maxPackets = int(MaxSpurt/Frame) + 24
-	maxEvents  = 4096 // that wait for a page
+	maxEvents  = 4096 // events queued for one browser
 )
 
-// Why a page is not let in, or is put out.
+// Errors with which a browser is refused or disconnected.
 var (
 	ErrFull    = errors.New("this channel has 128 listeners at this node already: listen at another")
 	ErrInvalid = errors.New("the web app sent an invalid push-to-talk message")
@@ -45,11 +47,13 @@ var (
 	ErrAgain   = errors.New("the web app has reconnected")
 )
 
-// An ID names a spurt, which is what one press sends, or a page.
+// An ID identifies a spurt or a browser. Its text form is hexadecimal.
 type ID [8]byte
 
+// MarshalText implements encoding.TextMarshaler.
 func (id ID) MarshalText() ([]byte, error) { return hex.AppendEncode(nil, id[:]), nil }
 
+// UnmarshalText implements encoding.TextUnmarshaler.
 func (id *ID) UnmarshalText(b []byte) error {
 	if len(b) != 2*len(id) {
 		return ErrInvalid
@@ -58,28 +62,29 @@ func (id *ID) UnmarshalText(b []byte) error {
 	return err
 }
 
-// A Member is somebody of the group.
+// A Member is a member of the channel's group.
 type Member struct {
 	User   identity.UserID `json:"user"`
 	Name   string          `json:"name"`
-	Speaks bool            `json:"speaks"`
-	Barred bool            `json:"barred,omitzero"` // from the net: gets memos only
+	Speaks bool            `json:"speaks"`          // may speak
+	Barred bool            `json:"barred,omitzero"` // excluded from live audio; receives only voice notes
 }
 
-// A Listener is a page on the net.
+// A Listener is a browser that is connected to the channel, on any node.
 type Listener struct {
 	Page ID              `json:"page"`
 	User identity.UserID `json:"user"`
 	Key  []byte          `json:"key"`
 }
 
-// A Box is what one page hands another, sealed for it: a key, or the wish for one.
+// A Box is an opaque message from one browser to another: an encrypted sender key or a request for
+// one.
 type Box struct {
 	To  ID     `json:"to" cbor:"1,keyasint"`
 	Box []byte `json:"box" cbor:"2,keyasint"`
 }
 
-// An Event is what a page is told. API.md lists the types with their fields.
+// An Event is a notification for a browser. API.md lists the types and their fields.
 type Event struct {
 	Type       string            `json:"type"`
 	Spurt      ID                `json:"spurt,omitzero"`
@@ -93,37 +98,37 @@ type Event struct {
 	Listeners  []Listener        `json:"listeners,omitzero"`
 	Users      []identity.UserID `json:"users,omitzero"`
 	Box        []byte            `json:"box,omitzero"`
-	Packet     []byte            `json:"-"` // of the type "packet"
+	Packet     []byte            `json:"-"` // for the type "packet"
 }
 
-// A Station is a node's nets. Its fields are set before its first use.
+// A Station runs the channels of one node. Set its exported fields before the first use.
 type Station struct {
 	Bus *cascade.Bus
-	Key identity.PrivateKey // the node's
+	Key identity.PrivateKey // the node's key, which signs control messages
 
-	mu   sync.Mutex // of all nets and pages: a step takes microseconds
+	mu   sync.Mutex // guards all channels and pages; it is held for microseconds
 	nets map[identity.Conversation]*net
 }
 
-// An Entry is a page's wish to listen.
+// An Entry is a browser's request to join a channel.
 type Entry struct {
 	In      identity.Conversation
 	User    identity.UserID
-	Key     []byte // the page's public key
-	Members []Member
+	Key     []byte   // the browser's public key
+	Members []Member // the group's members, as the user knows them
 	Notary  Notary
 }
 
-// A Notary signs with a user's device, and checks what other devices have signed.
+// A Notary signs with a user's device key, and verifies the signatures of other devices.
 type Notary interface {
 	Vouch(statement []byte) (proof []byte, err error)
-	// Voucher and Owner tell whose a proof is while its device is valid; Owner does not
-	// check the signature. Neither waits for anything.
+	// Voucher and Owner return the user whose device made a proof, provided that the device is
+	// still valid. Owner does not verify the signature. Neither blocks.
 	Voucher(statement, proof []byte) (identity.UserID, bool)
 	Owner(proof []byte) (identity.UserID, bool)
 }
 
-// Join puts a page on the net of a group. Page.Leave must follow.
+// Join connects a browser to a group's channel. The caller must call Page.Leave afterwards.
 func (s *Station) Join(e Entry) (*Page, error) {
 	if len(e.Key) != KeyBytes {
 		return nil, ErrInvalid
@@ -137,17 +142,19 @@ func (s *Station) Join(e Entry) (*Page, error) {
 		events: make(chan *Event, maxEvents), given: make(map[*spurt]int),
 		boxes: rate.NewLimiter(100, 6000), presses: rate.NewLimiter(4, 20),
 	}
-	if !p.see(e.Members) {
+	if !p.setMembers(e.Members) {
 		return nil, ErrOutside
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if p.net = s.nets[e.In]; p.net == nil {
-		if p.net, err = s.open(e.In); err != nil {
+	p.net = s.nets[e.In]
+	if p.net == nil {
+		p.net, err = s.open(e.In)
+		if err != nil {
 			return nil, err
 		}
 	}
-	if err := p.net.enter(p); err != nil {
+	if err := p.net.addPage(p); err != nil {
 		return nil, err
 	}
 	return p, nil

@@ -10,13 +10,13 @@ import (
 )
 
 const (
-	early   = time.Second     // how far a page may be ahead of the clock
-	stalled = 3 * time.Second // a page that sends nothing for so long has lost the floor
+	early   = time.Second     // how far a browser's audio may run ahead of the clock
+	stalled = 3 * time.Second // a speaker that sends nothing for this long loses the floor
 
-	linkBytes = 48 // that the bus, UDP and IPv4 add to a frame
+	linkBytes = 48 // bytes that the bus, UDP and IPv4 add to a frame
 )
 
-// Press asks for the floor. The answer is an event, "granted" or "busy".
+// Press requests the floor for a new spurt. The reply is a "granted" or "busy" event.
 func (p *Page) Press(id ID, precedence uint8) {
 	p.do(func() {
 		n, now := p.net, time.Now()
@@ -26,22 +26,23 @@ func (p *Page) Press(id ID, precedence uint8) {
 		}
 		claim := floor.Claim{ID: floor.ID(id), Precedence: precedence}
 		if !p.speaks[p.User] || !p.presses.AllowN(now, 1) || !n.floor.Ask(now, claim) {
-			p.tell(&Event{Type: "busy", Spurt: id})
+			p.emit(&Event{Type: "busy", Spurt: id})
 			return
 		}
 		if n.own != nil {
-			n.oust()
-			n.floor.Ask(now, claim) // the ousted one has freed it
+			n.revokeFloor()
+			n.floor.Ask(now, claim) // stopping the previous speaker released the floor
 		}
 		n.tag = (n.tag + 1) & maxTag
-		n.own = &spurt{id: id, page: p.Page, user: p.User, precedence: precedence, tag: n.tag, began: now, news: now}
-		n.keep(n.own)
-		p.tell(&Event{Type: "granted", Spurt: id, Bundle: n.bundle()})
-		n.say(everybody, n.own.claim())
+		n.own = &spurt{id: id, page: p.Page, user: p.User, precedence: precedence, tag: n.tag, began: now, lastActivity: now}
+		n.addSpurt(n.own)
+		p.emit(&Event{Type: "granted", Spurt: id, Bundle: n.framesPerPacket()})
+		n.sendControl(everybody, n.own.claim())
 	})
 }
 
-// Speak sends the next packet. Without the floor it is dropped: the page may not know yet.
+// Speak sends the next packet of the spurt. If the page does not hold the floor, the packet is
+// dropped without an error, because the browser may not know yet.
 func (p *Page) Speak(packet []byte) {
 	p.do(func() {
 		n, s := p.net, p.net.own
@@ -53,8 +54,9 @@ func (p *Page) Speak(packet []byte) {
 			return
 		}
 		s.spoken += time.Duration(len(packet)/FrameBytes) * Frame
-		if s.news = time.Now(); s.spoken > min(s.news.Sub(s.began), MaxSpurt)+early {
-			n.oust()
+		s.lastActivity = time.Now()
+		if s.spoken > min(s.lastActivity.Sub(s.began), MaxSpurt)+early {
+			n.revokeFloor()
 			return
 		}
 		s.packets = append(s.packets, packet)
@@ -63,7 +65,8 @@ func (p *Page) Speak(packet []byte) {
 	})
 }
 
-// Release frees the floor. whole: the listeners are to say that they have heard.
+// Release ends the spurt and frees the floor. If whole is set, listeners confirm that they have
+// played it.
 func (p *Page) Release(whole bool) {
 	p.do(func() {
 		if p.hasFloor() {
@@ -72,8 +75,8 @@ func (p *Page) Release(whole bool) {
 	})
 }
 
-// bundle is how many frames go into a packet.
-func (n *net) bundle() int {
+// framesPerPacket returns how many audio frames the speaker should put into one packet.
+func (n *net) framesPerPacket() int {
 	for _, o := range n.nodes {
 		if o.far() {
 			return farBundle
@@ -82,34 +85,38 @@ func (n *net) bundle() int {
 	return 1
 }
 
-// oust takes the floor from the page of this node that has it.
-func (n *net) oust() {
-	n.pages[n.own.page].tell(&Event{Type: "lost", Spurt: n.own.id})
+// revokeFloor takes the floor from the local speaker and tells that browser.
+func (n *net) revokeFloor() {
+	n.pages[n.own.page].emit(&Event{Type: "lost", Spurt: n.own.id})
 	n.finish(false)
 }
 
+// finish ends the local spurt and announces its end.
 func (n *net) finish(whole bool) {
 	s := n.own
-	n.own, s.over, s.whole, s.news = nil, true, whole, time.Now()
+	n.own = nil
+	s.over = true
+	s.whole = whole
+	s.lastActivity = time.Now()
 	n.floor.Release()
-	n.say(everybody, word{Kind: kindEnd, Spurt: s.id, Count: uint16(len(s.packets)), Whole: whole})
+	n.sendControl(everybody, word{Kind: kindEnd, Spurt: s.id, Count: uint16(len(s.packets)), Whole: whole})
 }
 
-// heard tells a speaker of this node who has heard all of a spurt.
-func (n *net) heard(s *spurt, users []identity.UserID) {
+// reportHeard tells a local speaker which users have played all of a spurt.
+func (n *net) reportHeard(s *spurt, users []identity.UserID) {
 	if s != nil && n.pages[s.page] != nil {
-		n.pages[s.page].tell(&Event{Type: "heard", Spurt: s.id, Users: users})
+		n.pages[s.page].emit(&Event{Type: "heard", Spurt: s.id, Users: users})
 	}
 }
 
-// A repeat is a packet that goes once more.
+// A repeat is the retransmission of one packet.
 type repeat struct {
 	to   identity.NodeID
-	sent time.Time // zero while it waits
+	sent time.Time // zero while it is queued
 }
 
-// wanted notes the packets that a node lacks.
-func (n *net) wanted(o *node, d datagram) {
+// handleRetransmitRequest queues the packets that another node reports as missing.
+func (n *net) handleRetransmitRequest(o *node, d datagram) {
 	s := n.tagged(everybody, d.tag)
 	if s == nil || len(o.pages) == 0 {
 		return
@@ -125,9 +132,9 @@ func (n *net) wanted(o *node, d datagram) {
 		switch r, asked := s.repeats[d.seq+i]; {
 		case asked && r.sent.IsZero():
 			if r.to != o.Node {
-				s.repeats[d.seq+i] = repeat{to: everybody} // one copy for each link
+				s.repeats[d.seq+i] = repeat{to: everybody} // a broadcast sends one copy per link
 			}
-		case asked && now.Sub(r.sent) < o.RTT && (r.to == o.Node || r.to == everybody): // it has crossed the want
+		case asked && now.Sub(r.sent) < o.RTT && (r.to == o.Node || r.to == everybody): // the request crossed the retransmission in transit
 		default:
 			s.repeats[d.seq+i] = repeat{to: o.Node}
 			s.waiting = append(s.waiting, d.seq+i)
@@ -137,8 +144,8 @@ func (n *net) wanted(o *node, d datagram) {
 	n.repair(now)
 }
 
-// repair repeats packets, the earliest first. On thin ways they get what live speech
-// leaves of the budget.
+// repair retransmits queued packets, earliest first. On slow routes, retransmissions use only the
+// part of Budget that live speech leaves.
 func (n *net) repair(now time.Time) {
 	for _, s := range n.spurts {
 		s.waiting = slices.DeleteFunc(s.waiting, func(seq int) bool {
@@ -148,7 +155,7 @@ func (n *net) repair(now time.Time) {
 			}
 			s.repeats[seq] = repeat{to, now}
 			if s.over {
-				s.news = now
+				s.lastActivity = now
 			}
 			n.send(s.frame(to, seq))
 			return true
@@ -156,14 +163,15 @@ func (n *net) repair(now time.Time) {
 	}
 }
 
-// The limit on slow links, in bits. The burst covers the control messages that begin a
-// spurt, and a few losses in a row.
+// The token bucket for slow routes, in bits. The burst covers the control messages that begin a
+// spurt, and a few consecutive losses.
 const (
 	airRate  = Budget * 97 / 100
 	airBurst = airRate * 9 / 10
 )
 
-// charge counts a frame against the Budget. Only repeats wait for it; other frames run up a debt.
+// charge counts a frame against Budget. Only retransmissions wait for tokens; other frames may
+// overdraw the bucket.
 func (n *net) charge(now time.Time, size int) {
 	for bits := (size + linkBytes) * 8; bits > 0; bits -= airBurst { // a limiter ignores more than its burst
 		n.air.ReserveN(now, min(bits, airBurst))

@@ -9,43 +9,45 @@ import (
 	"outrider/mesh/identity"
 )
 
-// The kinds of words between nodes.
+// The kinds of control messages.
 const (
-	kindHere  = 1 // the pages of a node
-	kindClaim = 2 // a spurt runs
-	kindEnd   = 3 // a spurt is over
-	kindHeard = 4 // users have heard all of a spurt
-	kindBoxes = 5 // from one page to others
+	kindHere  = 1 // lists a node's browsers
+	kindClaim = 2 // a spurt is running
+	kindEnd   = 3 // a spurt has ended
+	kindHeard = 4 // users have played all of a spurt
+	kindBoxes = 5 // boxes from one browser to others
 )
 
-// A word is what a node says to others, reliably.
+// A word is a control message between nodes. FORMAT.md lists the fields of each kind.
 type word struct {
 	Kind       uint8             `cbor:"1,keyasint"`
 	Spurt      ID                `cbor:"2,keyasint,omitzero"`
 	Page       ID                `cbor:"3,keyasint,omitzero"`
 	Tag        uint8             `cbor:"4,keyasint,omitempty"`
 	Precedence uint8             `cbor:"5,keyasint,omitempty"`
-	Count      uint16            `cbor:"6,keyasint,omitempty"` // of packets so far
-	Whole      bool              `cbor:"7,keyasint,omitempty"` // no memo follows if all say that they have heard
-	Ask        bool              `cbor:"8,keyasint,omitempty"` // for the other's pages and spurt
+	Count      uint16            `cbor:"6,keyasint,omitempty"` // packets so far
+	Whole      bool              `cbor:"7,keyasint,omitempty"` // no voice note follows if all listeners confirm playback
+	Ask        bool              `cbor:"8,keyasint,omitempty"` // requests the recipient's browsers and running spurt
 	Pages      []ID              `cbor:"9,keyasint,omitempty"`
 	Vouchers   []voucher         `cbor:"10,keyasint,omitempty"`
 	Users      []identity.UserID `cbor:"11,keyasint,omitempty"`
 	Boxes      []Box             `cbor:"12,keyasint,omitempty"`
 }
 
-// A voucher is a device's word that a page at a node is its user's.
+// A voucher is a device's signed statement that a browser key, at a given node, belongs to the
+// device's user.
 type voucher struct {
 	Key   []byte `cbor:"1,keyasint"`
 	Proof []byte `cbor:"2,keyasint"`
 }
 
-// So many of each fit into one word.
+// Limits for one control message.
 const (
 	vouchersInWord = 32
 	boxesInWord    = 64
 )
 
+// fits reports whether all fields are within their limits.
 func (w word) fits() bool {
 	return w.Tag <= maxTag && w.Precedence <= maxPrecedence && int(w.Count) <= maxPackets && len(w.Pages) <= MaxPages && len(w.Users) <= MaxPages &&
 		len(w.Vouchers) <= vouchersInWord && !slices.ContainsFunc(w.Vouchers, func(v voucher) bool { return len(v.Key) != KeyBytes }) &&
@@ -61,6 +63,7 @@ func parseWord(b []byte) (w word, ok bool) {
 	return w, err == nil && w.fits()
 }
 
+// statement returns the bytes that a device signs for a voucher.
 func statement(in identity.Conversation, node identity.NodeID, key []byte) []byte {
 	return slices.Concat([]byte("net-page\x00"), in.ID[:], node[:], key)
 }
@@ -70,7 +73,8 @@ func pageID(user identity.UserID, key []byte) ID {
 	return ID(h[:8])
 }
 
-// A cover hides words from nodes that do not know the group, and proves who said them.
+// A cover encrypts and signs control messages. Encryption hides them from nodes that do not know
+// the group's ID, and the signature identifies the sending node.
 type cover struct {
 	in   identity.Conversation
 	aead cipher.AEAD
@@ -109,19 +113,19 @@ func (c cover) open(from identity.NodeID, sealed []byte) (word, bool) {
 
 const (
 	maxPrecedence = 3
-	alerting      = 2 // the least precedence that goes before other voice
+	alerting      = 2 // lowest precedence that has priority over other voice
 
-	wantBit   = 0x80
+	wantBit   = 0x80 // marks a datagram as a retransmission request
 	maxTag    = wantBit - 1
 	headBytes = 3
-	wantBytes = 4 // of a want's bitmap at most
+	wantBytes = 4 // maximum size of a retransmission request's bitmap
 )
 
-// A datagram has a packet of a spurt, or asks for some: bit i of body, counted from
-// the lowest of its first byte, for packet seq + i.
+// A datagram carries one packet of a spurt or, if want is set, a retransmission request. In a
+// request, bit i of body asks for packet seq + i, counting from the lowest bit of the first byte.
 type datagram struct {
 	want bool
-	tag  uint8 // of the spurt, among those of the speaker's node
+	tag  uint8 // identifies the spurt among those of the speaker's node
 	seq  int
 	body []byte
 }
