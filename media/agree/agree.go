@@ -1,24 +1,23 @@
-// Package agree implements the key agreement between the two ends of a call. Nodes
-// that relay its messages do not learn the keys.
+// Package agree implements the key agreement between the two ends of a call. Nodes that relay its
+// messages do not learn the keys. Start with [NewKey], [Commit] and [Key.Agree].
 //
-// Each end makes a P-256 key for this one call. The caller sends a commitment
-// to its public key, the callee answers with its own, and only then the caller
-// shows the key it had committed to:
+// Each end generates a P-256 key for one call. The caller sends a commitment to its public key, the
+// callee answers with its own key, and only then does the caller reveal the key it committed to:
 //
 //	caller -> callee   invite   SHA-256(label || call || caller's key), 32 random bytes
 //	caller <- callee   answer   callee's key, 32 random bytes
 //	caller -> callee   reveal   caller's key
 //
-// From the shared secret and the random bytes both derive the call secret, from that a base
-// key for each sender (media/sframe), and a code of six digits that the two people read to
-// each other. A man in the middle must choose its keys before it knows theirs, so the codes
-// match only once in a million calls. Without the commitment it could try keys until they
-// are. For the same reason an end takes the other's commitment and random bytes as they
-// were when it answered, or revealed its key, and never later ones.
+// From the shared secret and the random bytes, both ends derive the call secret. From that they
+// derive a base key for each sender (see media/sframe) and a six-digit code that the two users read
+// to each other. A man in the middle must choose its keys before it knows theirs, so the codes
+// match only once in a million calls. Without the commitment it could try keys until the codes
+// match. For the same reason, each end keeps the other's commitment and random bytes as they were
+// when it answered or revealed its key, and ignores later ones.
 //
-// The random bytes travel in encrypted messages only. So whoever has recorded a call and
-// can one day compute the shared secret from the public keys still lacks a part. An end
-// that sends none runs an earlier release: then both leave them out.
+// The random bytes travel only in encrypted messages. An attacker who records a call, and can one
+// day compute the shared secret from the public keys, therefore still lacks an input. An end that
+// runs an earlier release sends no random bytes, and then both ends omit them.
 //
 // Only the ends of a call import this package: the web app implements the same protocol in
 // node/web/static/call/keys.mjs, and testdata/vectors.json is for both.
@@ -46,8 +45,7 @@ const (
 	baseSize   = 32
 )
 
-// Labels of derivations; each ends in a zero byte, so none is the beginning
-// of another.
+// Domain separation labels. Each ends in a zero byte, so none is a prefix of another.
 const (
 	labelCommit = "outrider/v1/call-commit\x00"
 	labelSecret = "outrider/v1/call-secret\x00"
@@ -55,31 +53,31 @@ const (
 	labelCode   = "outrider/v1/call-code\x00"
 )
 
-// The senders of a call between two.
+// The sender numbers in a one-to-one call, for Secrets.Base.
 const (
 	Caller = 0
 	Callee = 1
 )
 
-// codes is how many different codes there are.
+// codes is the number of possible verification codes.
 const codes = 1_000_000
 
-// Errors that callers tell apart.
+// Errors that callers can test for.
 var (
-	// ErrKey means that bytes are no public key.
+	// ErrKey means that the bytes are not a valid public key.
 	ErrKey = errors.New("agree: not a public key")
-	// ErrCommitment means that the revealed key is not the one the caller had
-	// committed to: somebody stands between the two.
+	// ErrCommitment means that the revealed key does not match the caller's commitment, which
+	// indicates a man in the middle.
 	ErrCommitment = errors.New("agree: the key is not the one that was announced")
 )
 
-// A Call names one call.
+// A Call is the ID of a call.
 type Call [CallSize]byte
 
-// A Key is one end's key for one call.
+// A Key is one end's ephemeral key pair for one call.
 type Key struct{ private *ecdh.PrivateKey }
 
-// NewKey makes a key.
+// NewKey generates a key pair.
 func NewKey() (Key, error) {
 	k, err := ecdh.P256().GenerateKey(rand.Reader)
 	if err != nil {
@@ -88,15 +86,15 @@ func NewKey() (Key, error) {
 	return Key{k}, nil
 }
 
-// Public is the half that is sent.
+// Public returns the public key, to be sent to the other end.
 func (k Key) Public() []byte { return k.private.PublicKey().Bytes() }
 
-// Commit is what the caller sends first.
+// Commit returns the commitment to the caller's public key, which the caller sends first.
 func Commit(call Call, callerKey []byte) [CommitSize]byte {
 	return sha256.Sum256(append(append([]byte(labelCommit), call[:]...), callerKey...))
 }
 
-// CheckCommit tells whether the revealed key is the announced one.
+// CheckCommit returns ErrCommitment unless the revealed key matches the commitment.
 func CheckCommit(call Call, commit [CommitSize]byte, callerKey []byte) error {
 	want := Commit(call, callerKey)
 	if subtle.ConstantTimeCompare(want[:], commit[:]) != 1 {
@@ -105,18 +103,17 @@ func CheckCommit(call Call, commit [CommitSize]byte, callerKey []byte) error {
 	return nil
 }
 
-// Secrets are what both ends have in the end.
+// Secrets are the result of the agreement, the same at both ends.
 type Secrets struct {
 	base [2][baseSize]byte
 	code string
 }
 
-// Random are the bytes that both ends have sent, the caller's first. The zero
-// value is right when one of them has sent none.
+// Random holds the random bytes of both ends, the caller's first. Use the zero value if either end
+// sent none.
 type Random [2 * RandomSize]byte
 
-// Agree computes them. Both public keys are given as they were sent; own is
-// one of the two.
+// Agree derives the call's secrets. Pass both public keys as they were sent; one of them is k's.
 func (k Key) Agree(call Call, callerKey, calleeKey []byte, random Random) (Secrets, error) {
 	peer := callerKey
 	if string(k.Public()) == string(callerKey) {
@@ -131,7 +128,8 @@ func (k Key) Agree(call Call, callerKey, calleeKey []byte, random Random) (Secre
 		return Secrets{}, ErrKey
 	}
 	info := labelSecret + string(callerKey) + string(calleeKey)
-	salt := append(call[:], random[:]...) // zeros at the end of an HMAC's key change nothing: without random bytes it is the call alone
+	// HMAC pads its key with zeros, so a zero Random gives the same result as the call ID alone.
+	salt := append(call[:], random[:]...)
 	secret, err := hkdf.Key(sha512.New, shared, salt, info, secretSize)
 	if err != nil {
 		return Secrets{}, fmt.Errorf("agree: derive: %w", err)
@@ -139,6 +137,7 @@ func (k Key) Agree(call Call, callerKey, calleeKey []byte, random Random) (Secre
 	return expand(secret)
 }
 
+// expand derives the base keys and the verification code from the call secret.
 func expand(secret []byte) (s Secrets, err error) {
 	for sender := range s.base {
 		b, err := hkdf.Key(sha512.New, secret, nil, labelSender+string([]byte{byte(sender)}), baseSize)
@@ -155,8 +154,8 @@ func expand(secret []byte) (s Secrets, err error) {
 	return s, nil
 }
 
-// Base is a sender's base key for media/sframe; its KID is the sender.
+// Base returns a sender's base key for media/sframe. The sender number is also the key's KID.
 func (s Secrets) Base(sender int) []byte { return s.base[sender][:] }
 
-// Code is what the two people compare by voice.
+// Code returns the six-digit verification code that the two users compare by voice.
 func (s Secrets) Code() string { return s.code }
