@@ -1,5 +1,5 @@
-// Package sframe encrypts media frames end to end with SFrame (RFC 9605), so that the
-// nodes that forward them cannot decrypt them.
+// Package sframe encrypts media frames end to end with SFrame (RFC 9605), so that the nodes that
+// forward them cannot decrypt them. A sender uses a [Sealer], and a receiver an [Opener].
 //
 // An encrypted frame is
 //
@@ -8,14 +8,15 @@
 //	CTR     0 to 8 bytes, likewise (Y = 0)
 //	sealed  AES-256-GCM of the frame, with a tag of 16 bytes
 //
-// and the bytes before sealed, with the metadata both ends know, are authenticated. The one
-// suite supported is AES_256_GCM_SHA512_128: this package and the web app use the same, and
-// the RFC's test vectors are tests of both.
+// The header (the bytes before sealed) and metadata known to both ends are authenticated. The only
+// supported suite is AES_256_GCM_SHA512_128. The web app uses the same suite, and both
+// implementations are tested against the RFC's vectors.
 //
-// What the package promises beyond the RFC: a frame is opened once (a window
-// of Window counters below the newest one), a counter that leaps by more than
-// MaxJump is refused before any work, only authentic frames move the window,
-// and one key encrypts at most MaxFrames frames.
+// Beyond the RFC, the package guarantees that:
+//   - a frame is opened at most once, using a replay window of Window counters;
+//   - a counter that jumps by more than MaxJump is refused before decryption;
+//   - only authentic frames move the window;
+//   - one key encrypts at most MaxFrames frames.
 //
 // Only the ends of a call import this package. A test checks that no node does.
 package sframe

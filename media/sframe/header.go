@@ -9,11 +9,11 @@ import (
 // MaxHeader is the longest header, in bytes: RFC 9605, section 4.3.
 const MaxHeader = 1 + 8 + 8
 
-// ErrMalformed means that bytes are no sealed frame, or a header is not in
-// its shortest form.
+// ErrMalformed means that the bytes are not an encrypted frame, or that the header is not in its
+// shortest form.
 var ErrMalformed = errors.New("sframe: malformed frame")
 
-// A Header says which key sealed a frame, and which of its frames it is.
+// A Header holds a frame's key ID (KID) and its counter under that key (CTR).
 type Header struct {
 	KID uint64
 	CTR uint64
@@ -30,7 +30,7 @@ func (h Header) Append(b []byte) []byte {
 	return b
 }
 
-// appendField appends a value's bytes and returns its four bits of the config.
+// appendField appends a value's bytes, and returns the value's four bits of the config byte.
 func appendField(b []byte, v uint64) (byte, []byte) {
 	if v < 8 {
 		return byte(v), b
@@ -41,25 +41,24 @@ func appendField(b []byte, v uint64) (byte, []byte) {
 	return 8 | byte(n-1), append(b, whole[8-n:]...)
 }
 
-// ParseHeader reads the header that a frame begins with and returns its
-// length in bytes.
+// ParseHeader parses the header at the start of a frame, and returns it with its length in bytes.
 func ParseHeader(frame []byte) (Header, int, error) {
 	if len(frame) == 0 {
 		return Header{}, 0, ErrMalformed
 	}
 	config, at := frame[0], 1
-	kid, at, ok := field(frame, at, config>>4)
+	kid, at, ok := parseField(frame, at, config>>4)
 	if !ok {
 		return Header{}, 0, ErrMalformed
 	}
-	ctr, at, ok := field(frame, at, config&15)
+	ctr, at, ok := parseField(frame, at, config&15)
 	if !ok {
 		return Header{}, 0, ErrMalformed
 	}
 	return Header{kid, ctr}, at, nil
 }
 
-func field(b []byte, at int, config byte) (v uint64, next int, ok bool) {
+func parseField(b []byte, at int, config byte) (v uint64, next int, ok bool) {
 	if config < 8 {
 		return uint64(config), at, true
 	}
@@ -70,6 +69,6 @@ func field(b []byte, at int, config byte) (v uint64, next int, ok bool) {
 	for _, c := range b[at : at+n] {
 		v = v<<8 | uint64(c)
 	}
-	// Two forms of one header would be two names of one frame.
+	// Only the shortest form is valid, so that each frame has exactly one encoding.
 	return v, at + n, v >= 8 && (n == 1 || v>>(8*(n-1)) != 0)
 }

@@ -17,37 +17,37 @@ const (
 	nonceSize = 12
 	tagSize   = 16
 
-	// MaxOverhead is by how many bytes a sealed frame is longer, at most.
+	// MaxOverhead is the most bytes that encryption adds to a frame.
 	MaxOverhead = MaxHeader + tagSize
 )
 
-// Chosen here.
+// Limits of this implementation.
 const (
-	Window    = 128     // counters below the newest one that are still taken
-	MaxJump   = 1 << 16 // leap of a counter that is still believed
-	MaxFrames = 1 << 32 // frames sealed by one key
+	Window    = 128     // size of the replay window, in counters
+	MaxJump   = 1 << 16 // largest accepted jump of a counter
+	MaxFrames = 1 << 32 // frames encrypted with one key
 	MaxKeys   = 16      // keys an Opener holds
 	MaxFrame  = 1 << 20 // bytes of one frame
-	minBase   = 16      // bytes of a base key
+	minBase   = 16      // minimum bytes of a base key
 )
 
-// Errors that callers tell apart.
+// Errors that callers can test for.
 var (
-	// ErrUnknownKey means that no key of that KID is held.
+	// ErrUnknownKey means that the Opener has no key with the frame's KID.
 	ErrUnknownKey = errors.New("sframe: unknown key")
-	// ErrReplay means that the frame was opened before, or is too old to tell.
+	// ErrReplay means that the frame was opened before, or is older than the replay window.
 	ErrReplay = errors.New("sframe: replayed frame")
-	// ErrJump means that the counter leaps too far.
+	// ErrJump means that the counter jumps by more than MaxJump.
 	ErrJump = errors.New("sframe: counter leaps")
-	// ErrForged means that the frame was not sealed with this key, or changed.
+	// ErrForged means that the frame was encrypted with another key, or was modified.
 	ErrForged = errors.New("sframe: frame does not authenticate")
-	// ErrSpent means that the key has sealed all it may.
+	// ErrSpent means that the key has encrypted MaxFrames frames.
 	ErrSpent = errors.New("sframe: key is spent")
 	// ErrKey means that a key cannot be used.
 	ErrKey = errors.New("sframe: unusable key")
 )
 
-// derived is what one base key becomes for one KID: RFC 9605, section 4.4.2.
+// derived holds the cipher and salt derived from a base key for one KID: RFC 9605, section 4.4.2.
 type derived struct {
 	aead cipher.AEAD
 	salt [nonceSize]byte
@@ -75,19 +75,20 @@ func derive(base []byte, kid uint64) (derived, error) {
 		return d, fmt.Errorf("sframe: derive: %v: %w", err, ErrKey)
 	}
 	d.salt = [nonceSize]byte(salt)
-	if d.aead, err = cipher.NewGCM(block); err != nil {
+	d.aead, err = cipher.NewGCM(block)
+	if err != nil {
 		return d, fmt.Errorf("sframe: derive: %v: %w", err, ErrKey)
 	}
 	return d, nil
 }
 
-// label is an info string with KID and suite appended.
+// label returns an HKDF info string: text followed by the KID and the suite.
 func label(text string, kid uint64) string {
 	b := binary.BigEndian.AppendUint64([]byte(text), kid)
 	return string(binary.BigEndian.AppendUint16(b, Suite))
 }
 
-// nonce is the salt with the counter mixed in: RFC 9605, section 4.4.3.
+// nonce returns the salt XORed with the counter: RFC 9605, section 4.4.3.
 func (d *derived) nonce(ctr uint64) []byte {
 	n := d.salt
 	tail := n[nonceSize-8:]
@@ -95,21 +96,22 @@ func (d *derived) nonce(ctr uint64) []byte {
 	return n[:]
 }
 
-// A Sealer seals the frames of one sender. It is not safe for concurrent use.
+// A Sealer encrypts the frames of one sender. It is not safe for concurrent use.
 type Sealer struct {
 	key  derived
 	kid  uint64
 	next uint64
 }
 
-// NewSealer returns a sealer whose first frame has the counter 0. A base key
-// must be used by one sealer only: a counter that is used twice breaks it.
+// NewSealer returns a Sealer whose first frame has the counter 0. Use each base key with only one
+// Sealer, because a repeated counter breaks the encryption.
 func NewSealer(base []byte, kid uint64) (*Sealer, error) {
 	d, err := derive(base, kid)
 	return &Sealer{key: d, kid: kid}, err
 }
 
-// Seal appends the sealed frame to dst. metadata is authenticated, not sent.
+// Seal appends the encrypted frame to dst. The metadata is authenticated, but is not included in
+// the output.
 func (s *Sealer) Seal(dst, frame, metadata []byte) ([]byte, error) {
 	if s.next >= MaxFrames {
 		return dst, ErrSpent
@@ -125,12 +127,12 @@ func (s *Sealer) Seal(dst, frame, metadata []byte) ([]byte, error) {
 	return s.key.aead.Seal(dst, s.key.nonce(h.CTR), frame, aad), nil
 }
 
-// An Opener opens frames of several senders. It is not safe for concurrent
-// use.
+// An Opener decrypts the frames of several senders. It is not safe for concurrent use.
 type Opener struct {
 	keys map[uint64]*incoming
 }
 
+// incoming holds one sender's key and replay window.
 type incoming struct {
 	key    derived
 	begun  bool
@@ -141,7 +143,7 @@ type incoming struct {
 // NewOpener returns an opener without keys.
 func NewOpener() *Opener { return &Opener{keys: make(map[uint64]*incoming)} }
 
-// Add takes a sender's base key. A KID that is held is replaced.
+// Add stores a sender's base key, replacing any key with the same KID.
 func (o *Opener) Add(kid uint64, base []byte) error {
 	if _, again := o.keys[kid]; !again && len(o.keys) >= MaxKeys {
 		return fmt.Errorf("sframe: %d keys are held: %w", len(o.keys), ErrKey)
@@ -157,7 +159,7 @@ func (o *Opener) Add(kid uint64, base []byte) error {
 // Remove forgets a key.
 func (o *Opener) Remove(kid uint64) { delete(o.keys, kid) }
 
-// Open appends the opened frame to dst.
+// Open authenticates and decrypts a frame, and appends the plaintext to dst.
 func (o *Opener) Open(dst, sealed, metadata []byte) ([]byte, error) {
 	h, n, err := ParseHeader(sealed)
 	if err != nil {
@@ -182,11 +184,11 @@ func (o *Opener) Open(dst, sealed, metadata []byte) ([]byte, error) {
 	return out, nil
 }
 
-// check refuses what must not be opened, before any key is used.
+// check tests a counter against the replay window and MaxJump. It runs before decryption.
 func (in *incoming) check(ctr uint64) error {
 	switch {
 	case !in.begun:
-		return nil // whoever comes late may begin anywhere
+		return nil // a receiver that joins late may start at any counter
 	case ctr > in.newest:
 		if ctr-in.newest > MaxJump {
 			return ErrJump
@@ -201,7 +203,7 @@ func (in *incoming) check(ctr uint64) error {
 	return nil
 }
 
-// note remembers an authentic frame.
+// note records the counter of an authentic frame in the replay window.
 func (in *incoming) note(ctr uint64) {
 	if !in.begun || ctr > in.newest {
 		in.shift(ctr - in.newest)
@@ -211,7 +213,7 @@ func (in *incoming) note(ctr uint64) {
 	in.seen[back/64] |= 1 << (back % 64)
 }
 
-// shift makes room for n newer counters.
+// shift advances the replay window by n counters.
 func (in *incoming) shift(n uint64) {
 	for ; n >= 64; n -= 64 {
 		copy(in.seen[1:], in.seen[:len(in.seen)-1])
