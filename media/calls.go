@@ -10,19 +10,20 @@ import (
 	"outrider/mesh/identity"
 )
 
-// An Effect is one change of a call and what has to be done about it: the
-// user's screens are told, Send goes to the peer, Record is kept, and media of
-// a call that is over is released.
+// An Effect is one change of a call, with the actions that the caller of Calls must take: notify
+// the user's browsers, send Send to the other side, store Record, and release the media if the call
+// is over. Send and Record may be nil.
 type Effect struct {
 	Call   Call
 	Send   *Signal
 	Record *Record
 }
 
-// Calls holds the sides of calls of one node's users. It is not safe for
+// Calls is the state machine for the one-to-one calls of one node's users. It is not safe for
 // concurrent use.
 type Calls struct {
-	// Engaged, if set, tells who is busy with something else than a call of two.
+	// Engaged, if set, reports whether a user is busy outside a one-to-one call, such as in a
+	// conference.
 	Engaged func(identity.UserID) bool
 
 	self  identity.NodeID
@@ -34,15 +35,15 @@ type side struct {
 	call CallID
 }
 
-// NewCalls returns a machine for the calls of the node self.
+// NewCalls returns the state machine for the node self.
 func NewCalls(self identity.NodeID) *Calls {
 	return &Calls{self: self, sides: make(map[side]*Call)}
 }
 
-// Len is how many sides there are.
+// Len returns the number of call sides.
 func (c *Calls) Len() int { return len(c.sides) }
 
-// Running is how many calls there are: those with both sides here count once.
+// Running returns the number of calls. A call with both sides on this node counts once.
 func (c *Calls) Running() int {
 	ids := make(map[CallID]bool)
 	for s := range c.sides {
@@ -81,7 +82,7 @@ func (c *Calls) busy(user identity.UserID) bool {
 	return c.Engaged != nil && c.Engaged(user)
 }
 
-// All lists every side, in no order.
+// All lists every call side, in no particular order.
 func (c *Calls) All() (out []Call) {
 	for _, call := range c.sides {
 		out = append(out, *call)
@@ -89,26 +90,27 @@ func (c *Calls) All() (out []Call) {
 	return out
 }
 
-// Reach notes whether a link carries a voice to the other's node. An accepted call goes
-// on without one for LostTime.
-func (c *Calls) Reach(now time.Time, user identity.UserID, id CallID, there bool) (effects []Effect) {
+// Reach records whether a route to the other side's node can carry voice. An accepted call survives
+// for LostTime without one.
+func (c *Calls) Reach(now time.Time, user identity.UserID, id CallID, reachable bool) (effects []Effect) {
 	call, ok := c.sides[side{user, id}]
-	if !ok || call.State != StateAccepted || call.Away == !there {
+	if !ok || call.State != StateAccepted || call.Away == !reachable {
 		return nil
 	}
-	if call.Away, call.cut = !there, now; there {
-		call.cut = time.Time{}
+	call.Away, call.awaySince = !reachable, now
+	if reachable {
+		call.awaySince = time.Time{}
 	}
 	return []Effect{{Call: *call}}
 }
 
-// randomFits tells whether the random bytes of one end are whole, or left out.
+// randomFits reports whether one end's random bytes have the right size or are omitted.
 func randomFits(b []byte) bool { return len(b) == 0 || len(b) == RandomSize }
 
 var errRandom = fmt.Errorf("media: random bytes are left out, or %d: %w", RandomSize, ErrInvalid)
 
-// Start begins a call. commit is the caller's commitment to its key; the call
-// id is part of it, so it is drawn by the caller too. The zero id draws one.
+// Start begins a call. The commitment to the caller's key covers the call ID, so the caller chooses
+// id. If id is zero, Start picks a random one.
 func (c *Calls) Start(now time.Time, user identity.UserID, in identity.Conversation, id CallID, commit, random []byte) (Effect, error) {
 	switch {
 	case in.Kind != identity.Direct:
@@ -137,8 +139,8 @@ func (c *Calls) Start(now time.Time, user identity.UserID, in identity.Conversat
 	return Effect{Call: *call, Send: &Signal{Call: id, Kind: KindInvite, Node: c.self, Commit: call.Commit, Random: bytes.Clone(random)}}, nil
 }
 
-// Answer accepts a call that rings. The first of a user's screens wins, the
-// others get ErrState.
+// Answer accepts a ringing call. The first of the user's browsers to answer wins, and the others
+// get ErrState.
 func (c *Calls) Answer(now time.Time, user identity.UserID, id CallID, key, random []byte) (Effect, error) {
 	call, ok := c.sides[side{user, id}]
 	switch {
@@ -155,7 +157,7 @@ func (c *Calls) Answer(now time.Time, user identity.UserID, id CallID, key, rand
 	return Effect{Call: *call, Send: &Signal{Call: id, Kind: KindAnswer, Key: bytes.Clone(key), Random: bytes.Clone(random)}}, nil
 }
 
-// Reveal shows the caller's key after the answer.
+// Reveal sends the caller's public key, after the callee has answered.
 func (c *Calls) Reveal(user identity.UserID, id CallID, key []byte) (Effect, error) {
 	call, ok := c.sides[side{user, id}]
 	switch {
@@ -170,21 +172,21 @@ func (c *Calls) Reveal(user identity.UserID, id CallID, key []byte) (Effect, err
 	return Effect{Call: *call, Send: &Signal{Call: id, Kind: KindReveal, Key: bytes.Clone(key)}}, nil
 }
 
-// Connected notes that a side's media flows.
+// Connected records that a side's media is flowing. It returns true only the first time.
 func (c *Calls) Connected(user identity.UserID, id CallID) (Effect, bool) {
 	call, ok := c.sides[side{user, id}]
 	if !ok || call.State != StateAccepted {
 		return Effect{}, false
 	}
 	first := !call.Flowing
-	call.Flowing, call.lost = true, time.Time{}
+	call.Flowing, call.mediaDeadline = true, time.Time{}
 	return Effect{Call: *call}, first
 }
 
-// Lost notes that a side's media is gone. left means that the client has
-// closed its connection: whoever hangs up does, and that may be seen before the
-// word of it, so the call goes on for LeftTime. A connection that broke off has
-// LostTime, in which a client comes back from another network.
+// Lost records that a side's media has stopped. If left is set, the client closed its connection. A
+// client does that when it hangs up, possibly before its request to end the call arrives, so the
+// call continues for LeftTime. A connection that broke gets LostTime, in which the client can
+// reconnect from another network.
 func (c *Calls) Lost(now time.Time, user identity.UserID, id CallID, left bool) {
 	call, ok := c.sides[side{user, id}]
 	if !ok {
@@ -194,14 +196,13 @@ func (c *Calls) Lost(now time.Time, user identity.UserID, id CallID, left bool) 
 	if left {
 		end = now.Add(LeftTime)
 	}
-	if call.lost.IsZero() || end.Before(call.lost) {
-		call.lost = end
+	if call.mediaDeadline.IsZero() || end.Before(call.mediaDeadline) {
+		call.mediaDeadline = end
 	}
 }
 
-// End ends a call from this side: what rings is declined, what is not answered
-// is cancelled, anything else is over. reason is ReasonHangup unless something
-// else made the end.
+// End ends a call from this side. A ringing incoming call is declined, an unanswered outgoing call
+// is cancelled, and any other call is over. Pass ReasonHangup if the user ended the call.
 func (c *Calls) End(now time.Time, user identity.UserID, id CallID, reason Reason) (Effect, error) {
 	call, ok := c.sides[side{user, id}]
 	if !ok {
@@ -210,10 +211,10 @@ func (c *Calls) End(now time.Time, user identity.UserID, id CallID, reason Reaso
 	if reason == ReasonHangup && !call.Outgoing && call.State == StateRinging {
 		reason = ReasonDeclined
 	}
-	return c.over(now, call, endState(call, reason, true), reason, true), nil
+	return c.finish(now, call, endState(call, reason, true), reason, true), nil
 }
 
-// EndAll ends all calls of a user who leaves.
+// EndAll ends all calls of a user, with ReasonLeft.
 func (c *Calls) EndAll(now time.Time, user identity.UserID) (effects []Effect) {
 	for _, call := range c.Of(user) {
 		if e, err := c.End(now, user, call.ID, ReasonLeft); err == nil {
@@ -223,8 +224,8 @@ func (c *Calls) EndAll(now time.Time, user identity.UserID) (effects []Effect) {
 	return effects
 }
 
-// endState is what an end for a reason makes of a call; own says which side
-// gave the reason.
+// endState returns the final state of a call that ends for reason. If own is set, this side ended
+// it.
 func endState(call *Call, reason Reason, own bool) State {
 	switch {
 	case call.State == StateAccepted && (reason == ReasonLost || reason == ReasonKeys),
@@ -242,12 +243,14 @@ func endState(call *Call, reason Reason, own bool) State {
 	return StateMissed // the callee went away
 }
 
-// over removes a side.
-func (c *Calls) over(now time.Time, call *Call, st State, reason Reason, tell bool) Effect {
+// finish removes a side and returns the effect of its end.
+func (c *Calls) finish(now time.Time, call *Call, st State, reason Reason, signalPeer bool) Effect {
 	delete(c.sides, side{call.User, call.ID})
-	call.State, call.Reason, call.Over = st, reason, now
+	call.State = st
+	call.Reason = reason
+	call.Over = now
 	e := Effect{Call: *call}
-	if tell {
+	if signalPeer {
 		e.Send = &Signal{Call: call.ID, Kind: KindEnd, Reason: reason}
 	}
 	if call.Outgoing {
@@ -256,7 +259,7 @@ func (c *Calls) over(now time.Time, call *Call, st State, reason Reason, tell bo
 	return e
 }
 
-// status is how it went, seen by the caller.
+// status returns the outcome of the call from the caller's point of view.
 func (c *Call) status() Status {
 	switch {
 	case !c.Accepted.IsZero():
@@ -269,11 +272,11 @@ func (c *Call) status() Status {
 	return StatusMissed
 }
 
-// Take takes a signal that has come to user in a conversation. Signals that do not fit the
-// call's state come late or from somebody who lies: they change nothing.
+// Take processes a signal that user received in a conversation. A signal that does not fit the
+// call's state is late or forged, and is ignored.
 func (c *Calls) Take(now time.Time, user identity.UserID, in identity.Conversation, s Signal) (effects []Effect) {
 	if s.Kind == KindInvite {
-		return c.invited(now, user, in, s)
+		return c.handleInvite(now, user, in, s)
 	}
 	call, ok := c.sides[side{user, s.Call}]
 	if !ok || call.In != in {
@@ -283,23 +286,27 @@ func (c *Calls) Take(now time.Time, user identity.UserID, in identity.Conversati
 	case s.Kind == KindRing && call.Outgoing && call.State == StateCalling:
 		call.State = StateRinging
 	case s.Kind == KindAnswer && call.Outgoing && call.State != StateAccepted && len(s.Key) == KeySize && randomFits(s.Random):
-		call.State, call.Accepted, call.PeerKey, call.PeerRandom = StateAccepted, now, bytes.Clone(s.Key), bytes.Clone(s.Random)
+		call.State = StateAccepted
+		call.Accepted = now
+		call.PeerKey = bytes.Clone(s.Key)
+		call.PeerRandom = bytes.Clone(s.Random)
 	case s.Kind == KindReveal && !call.Outgoing && call.State == StateAccepted && call.PeerKey == nil && len(s.Key) == KeySize:
 		call.PeerKey, call.Ready = bytes.Clone(s.Key), true
 	case s.Kind == KindReveal && !call.Outgoing && call.State == StateRinging && len(s.Key) == KeySize:
-		return []Effect{c.over(now, call, StateEnded, ReasonAnswered, false)}
+		return []Effect{c.finish(now, call, StateEnded, ReasonAnswered, false)}
 	case s.Kind == KindEnd && call.Outgoing && call.State == StateAccepted && (s.Reason == ReasonDeclined || s.Reason == ReasonBusy || s.Reason == ReasonTimeout):
-		return nil // of another device of the callee than the one that has answered
+		return nil // sent by a device of the callee other than the one that answered
 	case s.Kind == KindEnd:
-		return []Effect{c.over(now, call, endState(call, s.Reason, false), s.Reason, false)}
+		return []Effect{c.finish(now, call, endState(call, s.Reason, false), s.Reason, false)}
 	default:
 		return nil
 	}
 	return []Effect{{Call: *call}}
 }
 
-// invited lets a call ring, unless the user is in another.
-func (c *Calls) invited(now time.Time, user identity.UserID, in identity.Conversation, s Signal) []Effect {
+// handleInvite starts an incoming call ringing. It declines the call if the user is busy or the
+// node is full.
+func (c *Calls) handleInvite(now time.Time, user identity.UserID, in identity.Conversation, s Signal) []Effect {
 	_, again := c.sides[side{user, s.Call}]
 	switch {
 	case again, in.Kind != identity.Direct, in == identity.With(user), len(s.Commit) != CommitSize, !randomFits(s.Random), s.Node.IsZero():
@@ -313,18 +320,18 @@ func (c *Calls) invited(now time.Time, user identity.UserID, in identity.Convers
 	return []Effect{{Call: *call, Send: &Signal{Call: s.Call, Kind: KindRing}}}
 }
 
-// Tick ends what has waited too long.
+// Tick ends the calls whose timeouts have expired.
 func (c *Calls) Tick(now time.Time) (effects []Effect) {
 	for _, call := range c.sides {
 		switch {
 		case call.State != StateAccepted && now.Sub(call.Began) >= RingTime:
-			effects = append(effects, c.over(now, call, StateMissed, ReasonTimeout, true))
+			effects = append(effects, c.finish(now, call, StateMissed, ReasonTimeout, true))
 		case call.State == StateAccepted && !call.Flowing && now.Sub(call.Accepted) >= SetupTime:
-			effects = append(effects, c.over(now, call, StateFailed, ReasonLost, true))
-		case call.Away && now.Sub(call.cut) >= LostTime:
-			effects = append(effects, c.over(now, call, StateFailed, ReasonNoLink, true))
-		case !call.lost.IsZero() && !now.Before(call.lost):
-			effects = append(effects, c.over(now, call, StateFailed, ReasonLost, true))
+			effects = append(effects, c.finish(now, call, StateFailed, ReasonLost, true))
+		case call.Away && now.Sub(call.awaySince) >= LostTime:
+			effects = append(effects, c.finish(now, call, StateFailed, ReasonNoLink, true))
+		case !call.mediaDeadline.IsZero() && !now.Before(call.mediaDeadline):
+			effects = append(effects, c.finish(now, call, StateFailed, ReasonLost, true))
 		}
 	}
 	return effects

@@ -1,8 +1,8 @@
 // Package media implements call signalling: who calls whom, the state of each call,
 // and the signals and call records that result.
 //
-// A Call is one user's side of a call; the two sides may live on two nodes and
-// learn of each other by signals alone, which travel as encrypted messages:
+// A [Call] is one user's side of a call. The two sides may be on different nodes, and communicate
+// only by signals, which travel as encrypted messages:
 //
 //	caller                               callee
 //	calling   -- invite (commitment) -->  ringing
@@ -13,8 +13,8 @@
 //
 // Conferences are in media/conference.
 //
-// Calls is the state machine. It does no I/O, reads no clock, and returns its actions as
-// effects. It sees only commitments and public keys: the endpoints agree on the call's
-// keys (media/agree) and encrypt the frames (media/sframe), and media/rtc forwards the
+// Start with [NewCalls]. [Calls] is the state machine. It does no I/O, reads no clock, and returns
+// its actions as effects. It sees only commitments and public keys: the endpoints agree on the
+// call's keys (media/agree) and encrypt the frames (media/sframe), and media/rtc forwards the
 // ciphertext.
 package media
