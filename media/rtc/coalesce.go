@@ -17,8 +17,8 @@ const (
 	largestAudio = 600                   // bytes; a larger packet is taken for video
 )
 
-// A socketLoad tells whether a socket receives so much audio that it should be read at
-// intervals. Video rules that out: its senders estimate the bandwidth from arrival times.
+// A socketLoad detects whether a socket receives so much audio that it should be read at intervals.
+// A socket with video never is, because video senders estimate their bandwidth from arrival times.
 type socketLoad struct {
 	since   time.Time
 	packets int
@@ -38,12 +38,12 @@ func (l *socketLoad) isBusy(now time.Time) bool {
 	return l.busy && !l.video
 }
 
-// A coalescingSocket is a UDP socket that is read at intervals while it is busy, because
-// waking a thread costs more than handling an audio packet.
+// A coalescingSocket is a UDP socket that is read at intervals while it is busy, because waking a
+// thread costs more than handling an audio packet.
 //
-// The runtime wakes up for every packet on a descriptor in its poller, even if nobody
-// waits for it. So reads and writes use a descriptor outside the poller, and a second
-// one for waiting exists only while the socket is not busy.
+// The runtime wakes up for every packet on a descriptor in its poller, even if no goroutine waits
+// for it. So reads and writes use a descriptor outside the poller. A second descriptor, for
+// waiting, exists only while the socket is not busy.
 type coalescingSocket struct {
 	syscall.RawConn // of file
 	file            *os.File
@@ -59,7 +59,8 @@ type coalescingSocket struct {
 func newCoalescingSocket(conn *net.UDPConn) (*coalescingSocket, error) {
 	s := &coalescingSocket{local: conn.LocalAddr(), polled: conn}
 	var err error
-	if s.waiting, err = conn.SyscallConn(); err != nil {
+	s.waiting, err = conn.SyscallConn()
+	if err != nil {
 		return nil, err
 	}
 	var fd int
@@ -90,8 +91,8 @@ func (s *coalescingSocket) Read(try func(fd uintptr) bool) error {
 	}
 }
 
-// usePoller opens or closes the descriptor for waiting and returns it. If none can be
-// opened it returns nil, and reading at intervals goes on.
+// usePoller opens or closes the descriptor for waiting, and returns it. If it cannot be opened, the
+// result is nil and reading at intervals continues.
 func (s *coalescingSocket) usePoller(on bool) syscall.RawConn {
 	s.mu.Lock()
 	defer s.mu.Unlock()

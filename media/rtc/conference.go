@@ -11,58 +11,57 @@ import (
 
 // Limits of one conference on one node.
 const (
-	MaxMembers   = 100 // who may send
-	MaxListeners = 500 // who only receive
+	MaxMembers   = 100 // participants who may send
+	MaxListeners = 500 // participants who only receive
 )
 
-// Rights say what the node holds back of one user. The zero value allows all.
+// Rights are the restrictions that the node enforces on one user. The zero value allows everything.
 type Rights struct {
-	Mute, NoCamera, NoScreen bool // what the user sends is dropped
-	Blind                    bool // the user gets no video
-	TCPOnly                  bool
+	Mute, NoCamera, NoScreen bool // drop the user's audio, camera or screen
+	Blind                    bool // send the user no video
+	TCPOnly                  bool // exchange media only over TCP
 }
 
-// A Wish is what a participant wants to see.
+// A Wish holds a participant's preferences for the video that they receive.
 type Wish struct {
 	Pin    identity.UserID // shown first, and in the high layer if the link allows
-	Hidden bool            // no video for now
+	Hidden bool            // send no video for now
 }
 
-// A View is what one participant gets now.
+// A View describes the media that one participant currently receives.
 type View struct {
-	Speaking []identity.UserID // on any node, loudest first when they last changed
-	Audio    []identity.UserID // by slot; zero for an empty one
+	Speaking []identity.UserID // active speakers on any node, loudest first as of the last change
+	Audio    []identity.UserID // by slot; zero for an empty slot
 	Video    []Shown           // by slot
-	Thin     bool              // video is held back, since a link is too slow
+	Thin     bool              // video is withheld because a link is too slow
 }
 
-// Shown is what a slot of video shows.
+// Shown describes the content of a video slot.
 type Shown struct {
 	User         identity.UserID // zero for an empty slot
-	Screen, High bool
+	Screen, High bool            // a shared screen; the camera's high layer
 }
 
-// Enter connects a user to a conference and answers the client's offer, which
-// may have MaxOffer bytes. Who is in already gets the new connection in place
-// of the old one.
+// Enter connects a user to a conference and answers the client's offer, which may have up to
+// MaxOffer bytes. The new connection replaces any earlier one of that user.
 //
-// The sections of the offer either send or receive. The first of video that
-// sends is the camera, with one layer or two, the lower first; the second is
-// the screen. Those that receive are the slots.
+// Each section of the offer must either send or receive. The first sending video section is the
+// camera, with one or two layers, the lower first. The second is the screen. The receiving sections
+// become the slots.
 func (s *Server) Enter(ctx context.Context, call media.CallID, user identity.UserID, o media.Offer, rights Rights) (media.Answer, error) {
 	return s.connect(ctx, roomID{call: call}, user, o, func(r *room, parsed *offer) error {
 		if err := parsed.forConference(); err != nil {
 			return err
 		}
 		sends := slices.ContainsFunc(parsed.sections, func(s section) bool { return s.sends })
-		alike := 0
+		sameRole := 0
 		for _, p := range r.all {
-			alike += boolInt(p.user != user && (p.sender != nil) == sends)
+			sameRole += boolInt(p.user != user && (p.sender != nil) == sends)
 		}
-		if sends && alike >= MaxMembers || alike >= MaxListeners {
+		if sends && sameRole >= MaxMembers || sameRole >= MaxListeners {
 			return media.ErrFull
 		}
-		if err := r.become(conference); err != nil {
+		if err := r.setUse(conference); err != nil {
 			return err
 		}
 		r.restrict(user, rights)
@@ -70,8 +69,8 @@ func (s *Server) Enter(ctx context.Context, call media.CallID, user identity.Use
 	})
 }
 
-// Restrict changes a user's rights in a call at once. What a user of another
-// node must not send is dropped when it arrives. The rights are kept until End.
+// Restrict changes a user's rights in a call, with immediate effect. For a user on another node,
+// forbidden media is dropped on arrival. The rights are kept until End.
 func (s *Server) Restrict(call media.CallID, user identity.UserID, rights Rights) {
 	s.change(roomID{call: call}, true, func(r *room) {
 		r.held = true
@@ -88,7 +87,8 @@ func (r *room) restrict(user identity.UserID, rights Rights) {
 		delete(r.rights, user)
 	}
 	if p := r.byUser[user]; p != nil {
-		if p.rights = rights; rights.TCPOnly {
+		p.rights = rights
+		if rights.TCPOnly {
 			p.conn.shutUDP()
 		}
 	}
@@ -96,14 +96,14 @@ func (r *room) restrict(user identity.UserID, rights Rights) {
 		if s.user == user {
 			s.rights = rights
 			if rights.Mute {
-				r.unseat(s)
+				r.deactivateSpeaker(s)
 			}
 		}
 	}
 	r.arrange(time.Now())
 }
 
-// Watch takes a participant's wish. It holds until the participant leaves.
+// Watch sets a participant's video preferences. They last until the participant leaves.
 func (s *Server) Watch(call media.CallID, user identity.UserID, w Wish) {
 	s.change(roomID{call: call}, false, func(r *room) {
 		if p := r.byUser[user]; p != nil {
@@ -112,7 +112,7 @@ func (s *Server) Watch(call media.CallID, user identity.UserID, w Wish) {
 	})
 }
 
-// View tells who speaks, and who is on a participant's slots.
+// View returns the active speakers and the content of a participant's slots.
 func (s *Server) View(call media.CallID, user identity.UserID) (v View) {
 	s.change(roomID{call: call}, false, func(r *room) {
 		v.Speaking = slices.Clone(r.speaking)

@@ -21,48 +21,48 @@ import (
 	"outrider/media"
 )
 
-// Times of a connection.
+// Timeouts and limits of a connection.
 const (
 	negotiateTime = 5 * time.Second
 	handshakeTime = 20 * time.Second
-	flightTime    = 250 * time.Millisecond  // until a lost part of the handshake is first repeated
-	movedAfter    = 1500 * time.Millisecond // without a packet by the path in use, a check by another is followed
-	quietAfter    = 4 * time.Second         // without a sign of life, no more video is sent
-	lostAfter     = 10 * time.Second
-	replayWindow  = 1024 // packets
+	flightTime    = 250 * time.Millisecond  // first DTLS retransmission interval
+	movedAfter    = 1500 * time.Millisecond // silence on the current path after which a check on another path is followed
+	quietAfter    = 4 * time.Second         // silence after which no more video is sent
+	lostAfter     = 10 * time.Second        // silence after which the connection fails
+	replayWindow  = 1024                    // packets
 )
 
-// A connection is the library's side of a participant.
+// A connection wraps a participant's pion PeerConnection.
 type connection struct {
 	p               *participant
-	doors           map[netip.Addr]*door // that the client is told of
+	listeners       map[netip.Addr]*listener // the listeners offered to the client as candidates
 	cert            webrtc.Certificate
 	udp             bool
 	ufrag, password string
 	pc              *webrtc.PeerConnection
-	left            chan struct{} // the client has closed it
+	left            chan struct{} // closed when the client has closed the connection
 	readers         sync.WaitGroup
 
 	mu     sync.Mutex
-	paths  map[string]ice.Candidate // the client's ends of those that were checked
-	chosen string
+	paths  map[string]ice.Candidate // remote candidates that have sent a check, by pathName
+	chosen string                   // key in paths of the selected candidate
 }
 
-// newConnection is called under Server.opening.
+// newConnection prepares a connection. The caller holds Server.opening.
 func newConnection(p *participant, so *sockets, o media.Offer) *connection {
 	c := &connection{
-		p: p, doors: map[netip.Addr]*door{}, cert: so.cert, udp: !o.TCPOnly, ufrag: rand.Text()[:16], password: rand.Text(),
+		p: p, listeners: map[netip.Addr]*listener{}, cert: so.cert, udp: !o.TCPOnly, ufrag: rand.Text()[:16], password: rand.Text(),
 		left: make(chan struct{}), paths: map[string]ice.Candidate{},
 	}
-	for a, d := range so.doors {
+	for a, d := range so.listeners {
 		if d.serves(o) {
-			c.doors[a] = d
+			c.listeners[a] = d
 		}
 	}
 	return c
 }
 
-// settings make the node an ICE-lite end on its own ports, which gathers nothing from elsewhere.
+// settings configures pion as an ICE-lite agent that uses only the node's shared ports.
 func (c *connection) settings() webrtc.SettingEngine {
 	var e webrtc.SettingEngine
 	e.LoggerFactory = loggers{c.p.room.s.log}
@@ -70,22 +70,22 @@ func (c *connection) settings() webrtc.SettingEngine {
 	e.SetICECredentials(c.ufrag, c.password)
 	e.SetICEMulticastDNSMode(ice.MulticastDNSModeDisabled)
 	e.SetICETimeouts(quietAfter, lostAfter-quietAfter, 2*time.Second)
-	e.SetICEBindingRequestHandler(c.moved)
+	e.SetICEBindingRequestHandler(c.shouldSwitchPath)
 	e.SetReceiveMTU(maxPacket)
 	e.SetIncludeLoopbackCandidate(true) // chosen by the filter
 	e.DisableActiveTCP(true)
 	e.SetDTLSRetransmissionInterval(flightTime)
 	e.SetDTLSInsecureSkipHelloVerify(true) // ICE has proven the address
 	e.SetSRTPReplayProtectionWindow(replayWindow)
-	e.SetICETCPMux(tcpDoors(c.doors))
+	e.SetICETCPMux(tcpDoors(c.listeners))
 	e.SetIPFilter(func(ip net.IP) bool {
 		a, ok := netip.AddrFromSlice(ip)
-		return ok && c.doors[a.Unmap()] != nil
+		return ok && c.listeners[a.Unmap()] != nil
 	})
 	types := []webrtc.NetworkType{webrtc.NetworkTypeTCP4, webrtc.NetworkTypeTCP6}
 	if c.udp {
 		var muxes []ice.UDPMux
-		for _, d := range c.doors {
+		for _, d := range c.listeners {
 			muxes = append(muxes, d.udp)
 		}
 		e.SetICEUDPMux(ice.NewMultiUDPMuxDefault(muxes...))
@@ -99,9 +99,10 @@ func pathName(protocol, address string, port int) string {
 	return fmt.Sprint(protocol, address, " ", port)
 }
 
-// moved is asked at each check that has the password. A client behind a router that has
-// changed its address does not know that, and nominates nothing.
-func (c *connection) moved(_ *stun.Message, _, remote ice.Candidate, _ *ice.CandidatePair) bool {
+// shouldSwitchPath is called for each authenticated ICE check, and reports whether to switch to
+// that check's path. This is needed because a client whose router has changed its address does not
+// know, and so nominates no new path.
+func (c *connection) shouldSwitchPath(_ *stun.Message, _, remote ice.Candidate, _ *ice.CandidatePair) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	name := pathName(remote.NetworkType().NetworkShort(), remote.Address(), remote.Port())
@@ -110,15 +111,15 @@ func (c *connection) moved(_ *stun.Message, _, remote ice.Candidate, _ *ice.Cand
 	return inUse != nil && name != c.chosen && time.Since(inUse.LastReceived()) > movedAfter
 }
 
-// chose notes by which path the library sends.
-func (c *connection) chose(pair *webrtc.ICECandidatePair) {
+// pathSelected records the candidate pair that pion has selected, and its TCP stream if it has one.
+func (c *connection) pathSelected(pair *webrtc.ICECandidatePair) {
 	c.mu.Lock()
 	c.chosen = pathName(pair.Remote.Protocol.String(), pair.Remote.Address, int(pair.Remote.Port))
 	c.mu.Unlock()
 	var over *stream
 	local, _ := netip.ParseAddr(pair.Local.Address)
 	remote, _ := netip.ParseAddr(pair.Remote.Address)
-	if d := c.doors[local]; d != nil && pair.Local.Protocol == webrtc.ICEProtocolTCP {
+	if d := c.listeners[local]; d != nil && pair.Local.Protocol == webrtc.ICEProtocolTCP {
 		over = d.streams.from(netip.AddrPortFrom(remote, pair.Remote.Port))
 	}
 	c.p.room.mu.Lock()
@@ -126,9 +127,9 @@ func (c *connection) chose(pair *webrtc.ICECandidatePair) {
 	c.p.stream = over
 }
 
-// shutUDP leaves the client's checks over UDP unanswered, so that it goes over to TCP.
+// shutUDP stops answering the client's checks over UDP, so that the client switches to TCP.
 func (c *connection) shutUDP() {
-	for _, d := range c.doors {
+	for _, d := range c.listeners {
 		d.udp.RemoveConnByUfrag(c.ufrag)
 	}
 }
@@ -148,7 +149,8 @@ func (s *section) kind() webrtc.RTPCodecType {
 	return webrtc.RTPCodecTypeAudio
 }
 
-// engine has the formats that were agreed, and the extensions that the node reads.
+// engine returns a MediaEngine with the agreed formats and the header extensions that the node
+// reads.
 func (c *connection) engine() (*webrtc.MediaEngine, error) {
 	p, m := c.p, &webrtc.MediaEngine{}
 	for _, s := range p.offer.sections {
@@ -180,14 +182,15 @@ func (c *connection) engine() (*webrtc.MediaEngine, error) {
 	return m, nil
 }
 
-// negotiate answers the offer. The library's errors end here: they repeat parts of it.
+// negotiate answers the offer. It does not return pion's errors about the offer, because they quote
+// parts of it.
 func (c *connection) negotiate(ctx context.Context, text string) (string, error) {
 	m, err := c.engine()
 	if err != nil {
 		return "", errOffer("its formats do not fit each other")
 	}
 	var interceptors interceptor.Registry
-	if c.p.ext[extTransport] != 0 { // for the client's own estimate of its link
+	if c.p.ext[extTransport] != 0 { // feedback for the client's own bandwidth estimation
 		feedback, err := twcc.NewSenderInterceptor(twcc.WithLoggerFactory(loggers{c.p.room.s.log}))
 		if err != nil {
 			return "", fmt.Errorf("rtc: make a connection: %v", err)
@@ -195,7 +198,8 @@ func (c *connection) negotiate(ctx context.Context, text string) (string, error)
 		interceptors.Add(feedback)
 	}
 	api := webrtc.NewAPI(webrtc.WithMediaEngine(m), webrtc.WithSettingEngine(c.settings()), webrtc.WithInterceptorRegistry(&interceptors))
-	if c.pc, err = api.NewPeerConnection(webrtc.Configuration{Certificates: []webrtc.Certificate{c.cert}}); err == nil {
+	c.pc, err = api.NewPeerConnection(webrtc.Configuration{Certificates: []webrtc.Certificate{c.cert}})
+	if err == nil {
 		err = c.prepare()
 	}
 	if err != nil {
@@ -217,7 +221,8 @@ func (c *connection) negotiate(ctx context.Context, text string) (string, error)
 	}
 }
 
-// prepare makes the transceivers before the offer is read, so that each of its sections finds its own.
+// prepare creates the transceivers and callbacks. It runs before pion reads the offer, so that each
+// section is matched with its own transceiver.
 func (c *connection) prepare() error {
 	p, slots := c.p, c.p.slots
 	for i := range p.offer.sections {
@@ -228,7 +233,8 @@ func (c *connection) prepare() error {
 			}
 			continue
 		}
-		// A stream of its own for each slot: a browser would hold one person's voice back for another's picture.
+		// Each slot has its own stream ID. Otherwise a browser would delay one person's audio to
+		// synchronise it with another's video.
 		out, err := webrtc.NewTrackLocalStaticRTP(s.format.capability(), "track"+s.mid, "slot"+s.mid)
 		if err != nil {
 			return err
@@ -245,11 +251,11 @@ func (c *connection) prepare() error {
 		slots = slots[1:]
 		c.readers.Go(func() { c.readRTCP(ssrc, sender.Read) })
 	}
-	c.pc.SCTP().Transport().ICETransport().OnSelectedCandidatePairChange(c.chose)
+	c.pc.SCTP().Transport().ICETransport().OnSelectedCandidatePairChange(c.pathSelected)
 	c.pc.OnTrack(c.readTrack)
 	closed := sync.OnceFunc(func() { close(c.left) })
 	c.pc.OnConnectionStateChange(func(webrtc.PeerConnectionState) {
-		switch c.pc.ConnectionState() { // these calls may overtake each other
+		switch c.pc.ConnectionState() { // callbacks may arrive out of order, so read the current state
 		case webrtc.PeerConnectionStateConnected:
 			p.connected()
 		case webrtc.PeerConnectionStateDisconnected:
@@ -263,16 +269,17 @@ func (c *connection) prepare() error {
 	return nil
 }
 
-// readTrack hands one of the client's streams to the room, until the connection ends.
+// readTrack passes the packets of one of the client's streams to the room, until the connection
+// ends.
 func (c *connection) readTrack(remote *webrtc.TrackRemote, receiver *webrtc.RTPReceiver) {
 	p := c.p
 	t := p.trackOf(receiver.RTPTransceiver().Mid(), remote.RID())
 	p.room.mu.Lock()
-	if t == nil || p.out {
+	if t == nil || p.removed {
 		p.room.unlock()
 		return
 	}
-	c.readers.Add(2) // before close waits, which comes after p.out
+	c.readers.Add(2) // safe: close waits only after p.out is set
 	p.room.unlock()
 	defer c.readers.Done()
 	go func() {
@@ -300,7 +307,7 @@ func (c *connection) readTrack(remote *webrtc.TrackRemote, receiver *webrtc.RTPR
 	}
 }
 
-// readRTCP takes what the client says of one stream.
+// readRTCP processes the client's RTCP packets for one stream, until the connection ends.
 func (c *connection) readRTCP(ssrc uint32, read func([]byte) (int, interceptor.Attributes, error)) {
 	for buf := make([]byte, maxPacket); ; {
 		n, _, err := read(buf)
@@ -315,10 +322,10 @@ func (c *connection) readRTCP(ssrc uint32, read func([]byte) (int, interceptor.A
 	}
 }
 
-// close returns when nothing of the connection runs.
+// close closes the connection and waits for its goroutines.
 func (c *connection) close() {
 	if c.pc != nil {
-		_ = c.pc.GracefulClose() // what fails on the way out changes nothing
+		_ = c.pc.GracefulClose() // nothing can be done about an error here
 	}
 	c.readers.Wait()
 }

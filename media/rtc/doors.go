@@ -16,20 +16,19 @@ import (
 	"outrider/mesh/egress"
 )
 
-// A site is an address where media can be taken.
+// A site is a local address at which the node can listen for media.
 type site struct {
 	addr netip.Addr
-	// inner means that the address is open to clients on this machine alone.
-	// Browsers leave loopback out when they look for a way to somebody, so
-	// where nobody else is served they reach the node at another of its
-	// addresses.
+	// inner means that only clients on this machine may use the address. Browsers exclude loopback
+	// from ICE, so even a node that listens only on loopback must be reachable for them at another
+	// of its addresses.
 	inner bool
-	up    bool // the interface has a carrier: browsers take no other
+	up    bool // the interface has a carrier; browsers ignore the others
 }
 
-// sites are where media should be taken now: at the address that was set, at
-// all of the machine with the unspecified one, and with loopback at all as
-// well, but there for this machine only.
+// sites returns the addresses at which to listen now. For a specific address that is only this
+// address. For the unspecified address it is all addresses of that family. For loopback it is
+// loopback, and the machine's other addresses as inner sites.
 func sites(listen netip.Addr) (out []site, err error) {
 	if !listen.IsUnspecified() {
 		out = append(out, site{addr: listen, up: true})
@@ -67,8 +66,8 @@ func boolInt(b bool) int {
 	return 0
 }
 
-// wanted leaves out what no client can use. A link-local address of IPv6 means
-// nothing without the name of an interface, which differs at the other end.
+// wanted reports whether a client could use the address. An IPv6 link-local address is useless
+// without an interface name, which differs at the other end.
 func (p site) wanted(listen netip.Addr) bool {
 	if p.addr.Is6() && p.addr.IsLinkLocalUnicast() {
 		return false
@@ -79,18 +78,19 @@ func (p site) wanted(listen netip.Addr) bool {
 	return p.addr.Is4() == listen.Is4()
 }
 
-// A door is what is open at one site.
-type door struct {
+// A listener holds the UDP and TCP sockets of one site.
+type listener struct {
 	site
 	udp     *ice.UDPMuxDefault
 	tcp     *ice.TCPMuxDefault // nil, as is streams, if the site has UDP only
 	streams *streams
 }
 
-func (so *sockets) open(p site) (*door, error) {
+// open listens at a site.
+func (so *sockets) open(p site) (*listener, error) {
 	var c net.ListenConfig
 	if p.inner {
-		c.Control = fromHere
+		c.Control = acceptLoopbackOnly
 	}
 	at := netip.AddrPortFrom(p.addr, so.listen.Port()).String()
 	conn, err := c.ListenPacket(context.Background(), "udp", at)
@@ -98,13 +98,13 @@ func (so *sockets) open(p site) (*door, error) {
 		return nil, err
 	}
 	udp := conn.(*net.UDPConn)
-	_ = udp.SetReadBuffer(socketBuffer) // the kernel gives what it may
+	_ = udp.SetReadBuffer(socketBuffer) // the kernel may grant less
 	_ = udp.SetWriteBuffer(socketBuffer)
 	socket, err := newBatched(udp, so.batch)
 	if err != nil {
 		return nil, errors.Join(err, udp.Close())
 	}
-	d := &door{site: p, udp: ice.NewUDPMuxDefault(ice.UDPMuxParams{UDPConn: socket, Logger: library{so.log, "udp"}})}
+	d := &listener{site: p, udp: ice.NewUDPMuxDefault(ice.UDPMuxParams{UDPConn: socket, Logger: pionLogger{so.log, "udp"}})}
 	l, err := egress.Listen(context.Background(), c, at)
 	if p.inner && errors.Is(err, unix.EPERM) {
 		return d, nil // recent kernels reserve TCP filters for CAP_NET_ADMIN; clients on this machine can use UDP
@@ -113,26 +113,27 @@ func (so *sockets) open(p site) (*door, error) {
 	}
 	d.streams = &streams{TCPListener: l.(*net.TCPListener), open: map[netip.AddrPort]*stream{}}
 	d.tcp = ice.NewTCPMuxDefault(ice.TCPMuxParams{
-		Listener: d.streams, Logger: library{so.log, "tcp"}, ReadBufferSize: readPackets, FirstStunBindTimeout: strangerTime, AliveDurationForConnFromStun: strangerTime,
+		Listener: d.streams, Logger: pionLogger{so.log, "tcp"}, ReadBufferSize: readPackets, FirstStunBindTimeout: unauthenticatedTime, AliveDurationForConnFromStun: unauthenticatedTime,
 	})
 	return d, nil
 }
 
-func (d *door) close() {
+func (d *listener) close() {
 	_ = d.udp.Close()
 	if d.tcp != nil {
 		_ = d.tcp.Close()
 	}
 }
 
-// serves tells whether a client is told of the door.
-func (d *door) serves(o media.Offer) bool {
+// serves reports whether the listener is offered to a client as a candidate.
+func (d *listener) serves(o media.Offer) bool {
 	return o.Loopback && d.up || !o.Loopback && !d.inner && !d.addr.IsLoopback()
 }
 
-// fromHere lets a socket take what came through the loopback interface, as all
-// that this machine sends to itself does. The kernel drops the rest unanswered.
-func fromHere(_, _ string, c syscall.RawConn) error {
+// acceptLoopbackOnly attaches a socket filter that accepts only packets from the loopback
+// interface, which carries everything that this machine sends to itself. The kernel silently drops
+// the rest.
+func acceptLoopbackOnly(_, _ string, c syscall.RawConn) error {
 	list, err := net.Interfaces()
 	if err != nil {
 		return err

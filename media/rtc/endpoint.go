@@ -96,7 +96,7 @@ func (e *Endpoint) Write(video bool, pkt rtp.Packet) {
 	if video {
 		t = e.p.sender.tracks[low]
 	}
-	if t != nil && !e.p.out {
+	if t != nil && !e.p.removed {
 		pkt.PayloadType = t.section.format.typ
 		e.p.takeRTP(t, &pkt, false, time.Now())
 	}
@@ -141,8 +141,9 @@ type reorder struct {
 	padding uint16 // empty packets that were left out, and must not look lost
 }
 
-// pass is called for each packet that the track has noted.
-func (e *Endpoint) pass(t *track, index int64, pkt packet) {
+// emitInOrder passes to the reader the packets that are now in order. It is called for each packet
+// that is added to the track's history.
+func (e *Endpoint) emitInOrder(t *track, index int64, pkt packet) {
 	o := &e.order[t.kind]
 	emit := func(k *kept) {
 		e.read(t.kind != voice, &rtp.Packet{Header: rtp.Header{Version: 2, SequenceNumber: uint16(k.index) - o.padding, Timestamp: k.stamp, Marker: k.marker}, Payload: k.payload})
@@ -153,7 +154,7 @@ func (e *Endpoint) pass(t *track, index int64, pkt packet) {
 		}
 		return
 	}
-	if o.next < t.run {
+	if o.next < t.runStart {
 		o.next = index
 	}
 	for ; o.next <= t.newest; o.next++ {
@@ -165,7 +166,7 @@ func (e *Endpoint) pass(t *track, index int64, pkt packet) {
 		case t.newest-o.next < videoHistory/2 && slices.ContainsFunc(t.missing, func(m missing) bool { return m.index == o.next }):
 			return
 		default:
-			t.keyWanted = true // the reader's players cannot ask
+			t.keyWanted = true // the endpoint's players cannot request one themselves
 		}
 	}
 }

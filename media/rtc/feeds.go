@@ -13,14 +13,14 @@ import (
 	"outrider/mesh/identity"
 )
 
-// ErrNoFeed is the answer to a viewer while nothing is published.
+// ErrNoFeed is returned to a viewer while the feed has no publisher.
 var ErrNoFeed = errors.New("rtc: the feed is not being published")
 
-// A Session names one connection to a feed. It cannot be guessed.
+// A Session is the unguessable ID of one connection to a feed.
 type Session [16]byte
 
-// A Feed is a machine's stream. Unlike a call it is not sealed: the node could
-// decode it.
+// A Feed describes a stream from a camera or another machine. Unlike a call, it is not end-to-end
+// encrypted, so the node could decode it.
 type Feed struct {
 	Name    string
 	Since   time.Time
@@ -30,7 +30,7 @@ type Feed struct {
 	Viewers int
 }
 
-// publisher is who sends in the room of a feed.
+// publisher returns the sending participant of a feed's room, or nil.
 func (r *room) publisher() *participant {
 	if len(r.senders) == 0 {
 		return nil
@@ -38,9 +38,8 @@ func (r *room) publisher() *participant {
 	return r.senders[0].local
 }
 
-// Publish answers the offer of a machine that sends Opus, VP8 or H.264, as WHIP
-// asks (RFC 9725). It takes the place of whoever published the feed before; the
-// viewers stay if the codec does.
+// Publish answers the WHIP offer (RFC 9725) of a machine that sends Opus, VP8 or H.264. It replaces
+// the feed's previous publisher. Viewers stay connected if the video codec is unchanged.
 func (s *Server) Publish(ctx context.Context, name string, o media.Offer) (Session, media.Answer, error) {
 	return s.connectFeed(ctx, name, o, func(r *room, parsed *offer) error {
 		if err := parsed.forFeed(true, func(f format) int {
@@ -53,7 +52,8 @@ func (s *Server) Publish(ctx context.Context, name string, o media.Offer) (Sessi
 	})
 }
 
-// replacePublisher makes room for a new publisher.
+// replacePublisher removes the current publisher, and also the viewers if next has another video
+// codec.
 func (r *room) replacePublisher(next *offer) {
 	if old := r.publisher(); old != nil && old.offer.video().codec == next.video().codec {
 		r.drop(old)
@@ -62,7 +62,7 @@ func (r *room) replacePublisher(next *offer) {
 	}
 }
 
-// Play answers the offer of a feed's viewer, as WHEP asks.
+// Play answers the WHEP offer of a feed's viewer.
 func (s *Server) Play(ctx context.Context, name string, o media.Offer) (Session, media.Answer, error) {
 	return s.connectFeed(ctx, name, o, func(r *room, parsed *offer) error {
 		from := r.publisher()
@@ -80,13 +80,14 @@ func (s *Server) Play(ctx context.Context, name string, o media.Offer) (Session,
 			case f.codec != sent.codec || f.codec == h264 && parameter(f.parameters, "packetization-mode") != "1":
 				return 0
 			}
-			// Decoders take more profiles than they name, so another is better than none.
+			// Decoders support more profiles than they list, so a different profile is better than
+			// none.
 			return 1 + boolInt(profile(f) == profile(sent))
 		})
 	})
 }
 
-// profile is that of H.264, without its constraints and level.
+// profile returns the H.264 profile of a format, without the constraint flags and the level.
 func profile(f format) string {
 	id := strings.ToLower(parameter(f.parameters, "profile-level-id"))
 	return id[:min(len(id), 2)]
@@ -105,8 +106,8 @@ func (s *Server) connectFeed(ctx context.Context, name string, o media.Offer, ad
 	return id, answer, err
 }
 
-// forFeed holds an offer to one direction, with audio, video or both. Sections
-// that offer both directions are taken for the one that is meant.
+// forFeed checks that an offer has at most one audio and one video section, all in the given
+// direction, and selects the formats. A sendrecv section is narrowed to that direction.
 func (o *offer) forFeed(sends bool, rank func(format) int) error {
 	for i := range o.sections {
 		s := &o.sections[i]
@@ -118,10 +119,11 @@ func (o *offer) forFeed(sends bool, rank func(format) int) error {
 	if len(o.sections) > 2 || len(o.sections) == 2 && o.sections[0].video == o.sections[1].video {
 		return errOffer("a feed has one track of audio and one of video at most")
 	}
-	return o.agree(rank, "Opus, and for video VP8 or H.264 as the feed has it")
+	return o.selectFormats(rank, "Opus, and for video VP8 or H.264 as the feed has it")
 }
 
-// video is the agreed format of a feed's video. Without any, its codec is opus.
+// video returns the agreed format of a feed's video. Without video it returns the zero format,
+// whose codec is opus.
 func (o *offer) video() format {
 	if i := slices.IndexFunc(o.sections, func(s section) bool { return s.video }); i >= 0 {
 		return o.sections[i].format
@@ -129,25 +131,25 @@ func (o *offer) video() format {
 	return format{}
 }
 
-// HasSession tells whether a connection to a feed is there.
+// HasSession reports whether a connection to a feed exists.
 func (s *Server) HasSession(name string, id Session) (found bool) {
 	s.change(roomID{feed: name}, false, func(r *room) { found = name != "" && r.byUser[identity.UserID(id)] != nil })
 	return found
 }
 
-// EndSession ends one connection to a feed. With the publisher's, all end.
+// EndSession ends one connection to a feed. Ending the publisher's connection ends all.
 func (s *Server) EndSession(name string, id Session) (found bool) {
 	return name != "" && s.leave(roomID{feed: name}, identity.UserID(id))
 }
 
-// EndFeed puts out a feed's publisher and viewers.
+// EndFeed disconnects a feed's publisher and viewers.
 func (s *Server) EndFeed(name string) {
 	if name != "" {
 		s.change(roomID{feed: name}, false, (*room).empty)
 	}
 }
 
-// Feeds lists what is being published, by name.
+// Feeds lists the feeds that are being published, sorted by name.
 func (s *Server) Feeds() (out []Feed) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -162,7 +164,9 @@ func (s *Server) Feeds() (out []Feed) {
 				f.Video, f.Rate = t.codec().videoName(), t.rate
 			}
 			if e := p.endpoint; e != nil {
-				f.Video, f.Rate, f.Viewers = e.format.Video, cmp.Or(f.Rate, e.rate), f.Viewers+e.viewers
+				f.Video = e.format.Video
+				f.Rate = cmp.Or(f.Rate, e.rate)
+				f.Viewers = f.Viewers + e.viewers
 			}
 			out = append(out, f)
 		}

@@ -5,13 +5,14 @@ import (
 	"time"
 )
 
-// A picture is a camera or a screen that can be shown.
+// A picture is a camera or a shared screen that can be put on a video slot.
 type picture struct {
-	least *track
-	best  *track // nil if it has one layer now
+	least *track // the lowest live layer
+	best  *track // the high layer, or nil if only one layer is live
 }
 
-// pictures lists what there is to see: screens, then cameras, of who spoke last first.
+// pictures lists the available video in order of priority: screens, then cameras, each with the
+// most recent speakers first.
 func (r *room) pictures() (out []picture) {
 	on := func(t *track) bool { return t != nil && t.live && t.allowed() }
 	for _, s := range r.senders {
@@ -32,7 +33,7 @@ func (r *room) pictures() (out []picture) {
 	return out
 }
 
-// arrange fills everybody's slots of video.
+// arrange assigns tracks to the video slots of all participants.
 func (r *room) arrange(now time.Time) {
 	r.stale = false
 	all := r.pictures()
@@ -47,8 +48,9 @@ func (r *room) arrange(now time.Time) {
 	r.span.endChoice(now)
 }
 
-// choose picks the tracks that a participant's link can carry: as many
-// pictures as there are slots, and then the better layer for the first.
+// choose picks the tracks that fit a participant's bandwidth. It first picks the low layer of as
+// many pictures as there are slots, and then upgrades the first picture, or both if there are only
+// two. The result thin reports that a picture was left out for lack of bandwidth.
 func (p *participant) choose(all []picture) (chosen []*track, thin bool) {
 	slots := 0
 	for _, sl := range p.slots {
@@ -68,7 +70,7 @@ func (p *participant) choose(all []picture) (chosen []*track, thin bool) {
 	free := p.link.budget - len(p.room.seated)*CallRate
 	cost := func(t *track) int {
 		if slices.ContainsFunc(p.slots, func(sl *slot) bool { return sl.target() == t }) {
-			return t.rate * 5 / 6 // a key frame does not unseat what is shown
+			return t.rate * 5 / 6 // hysteresis, so that a key frame's burst does not displace a shown track
 		}
 		return t.rate
 	}
@@ -93,7 +95,7 @@ func (p *participant) choose(all []picture) (chosen []*track, thin bool) {
 	return chosen, thin
 }
 
-// place puts tracks on slots. A picture stays on its slot, in whichever layer.
+// place assigns the chosen tracks to slots. A picture keeps its slot when its layer changes.
 func (p *participant) place(chosen []*track) (changed bool) {
 	var free []*slot
 	for _, sl := range p.slots {

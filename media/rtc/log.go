@@ -6,27 +6,29 @@ import (
 	"github.com/pion/logging"
 )
 
-// loggers gives pion our log. Its texts hold addresses and pieces of session
-// descriptions, so of what it says only the part that speaks and the pattern
-// of the sentence get through, never the values, and only at debug.
+// loggers adapts the node's logger for pion. Pion's messages contain addresses and parts of session
+// descriptions, so only the scope and the format string are logged, never the arguments, and only
+// at debug level.
 type loggers struct{ log *slog.Logger }
 
-func (l loggers) NewLogger(scope string) logging.LeveledLogger { return library{l.log, scope} }
+func (l loggers) NewLogger(scope string) logging.LeveledLogger { return pionLogger{l.log, scope} }
 
-type library struct {
+type pionLogger struct {
 	log   *slog.Logger
 	scope string
 }
 
-func (l library) say(pattern string) { l.log.Debug("rtc: library", "scope", l.scope, "err", pattern) }
+func (l pionLogger) logPattern(pattern string) {
+	l.log.Debug("rtc: library", "scope", l.scope, "err", pattern)
+}
 
-func (l library) Trace(string)              {}
-func (l library) Tracef(string, ...any)     {}
-func (l library) Debug(string)              {}
-func (l library) Debugf(string, ...any)     {}
-func (l library) Info(string)               {}
-func (l library) Infof(string, ...any)      {}
-func (l library) Warn(string)               { l.say("warning") }
-func (l library) Warnf(p string, _ ...any)  { l.say(p) }
-func (l library) Error(string)              { l.say("error") }
-func (l library) Errorf(p string, _ ...any) { l.say(p) }
+func (l pionLogger) Trace(string)              {}
+func (l pionLogger) Tracef(string, ...any)     {}
+func (l pionLogger) Debug(string)              {}
+func (l pionLogger) Debugf(string, ...any)     {}
+func (l pionLogger) Info(string)               {}
+func (l pionLogger) Infof(string, ...any)      {}
+func (l pionLogger) Warn(string)               { l.logPattern("warning") }
+func (l pionLogger) Warnf(p string, _ ...any)  { l.logPattern(p) }
+func (l pionLogger) Error(string)              { l.logPattern("error") }
+func (l pionLogger) Errorf(p string, _ ...any) { l.logPattern(p) }

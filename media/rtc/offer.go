@@ -19,8 +19,8 @@ const (
 	MaxVideoSlots = 9
 )
 
-// A codec is what a track carries. Payloads are sealed, so it only tells the
-// ends what to use inside, and the node where a key frame begins.
+// A codec identifies a track's media format. The node never decodes media, and needs the codec only
+// for negotiation and to recognise key frames.
 type codec uint8
 
 const (
@@ -43,23 +43,24 @@ const (
 
 var extensionURIs = [extensions]string{sdp.SDESMidURI, sdp.SDESRTPStreamIDURI, sdp.SDESRepairRTPStreamIDURI, sdp.AudioLevelURI, sdp.TransportCCURI}
 
-// An offer is what the node needs of a client's session description.
+// An offer holds the parts of a client's session description that the node needs.
 type offer struct {
 	sections []section
 }
 
-// A section is one m= part. Its direction is the client's.
+// A section is one media section (m= line) of an offer. Its direction is from the client's point of
+// view.
 type section struct {
 	mid             string
 	video           bool
 	sends, receives bool
-	formats         []format // those that the node knows, in the client's order
-	format          format   // the one that is agreed
-	ext             [extensions]uint8
-	rids            []string // of the layers that it sends, lowest first
+	formats         []format          // the formats that the node supports, in the client's order
+	format          format            // the agreed format
+	ext             [extensions]uint8 // header extension IDs; zero if not offered
+	rids            []string          // IDs of the simulcast layers that it sends, lowest first
 }
 
-// A format is a codec under the client's payload type.
+// A format is a codec with the payload type that the client gave it.
 type format struct {
 	codec       codec
 	typ, repair uint8 // repair is the type of retransmissions (RFC 4588), or zero
@@ -67,18 +68,19 @@ type format struct {
 	feedback    []string
 }
 
-// errOffer means that the offer is not one of ours: it is the client's fault.
+// errOffer returns the error for an unacceptable offer, which is the client's fault.
 func errOffer(why string) error {
 	return fmt.Errorf("rtc: the offer cannot be answered: %s: %w", why, media.ErrInvalid)
 }
 
-// Names and parameters of an offer are held to these.
+// Names and parameters in an offer must match these patterns.
 var (
 	token      = regexp.MustCompile(`^[\w-]{1,32}$`)
 	parameters = regexp.MustCompile(`^[ -~]*$`)
 )
 
-// parseOffer reads an offer. The library's errors end here: they repeat parts of it.
+// parseOffer parses and checks an offer. It does not return pion's errors, because they quote parts
+// of the offer.
 func parseOffer(text string) (*offer, error) {
 	if len(text) > MaxOffer {
 		return nil, errOffer(fmt.Sprintf("it has %d bytes, at most %d", len(text), MaxOffer))
@@ -90,7 +92,7 @@ func parseOffer(text string) (*offer, error) {
 	if len(d.MediaDescriptions) > 3+MaxAudioSlots+MaxVideoSlots {
 		return nil, errOffer("it has too many sections")
 	}
-	either := func(key string) string {
+	attribute := func(key string) string {
 		v, ok := d.MediaDescriptions[0].Attribute(key)
 		if !ok {
 			v, _ = d.Attribute(key)
@@ -98,8 +100,8 @@ func parseOffer(text string) (*offer, error) {
 		return v
 	}
 	o := &offer{}
-	name, _, _ := strings.Cut(strings.ToLower(either("fingerprint")), " ")
-	if !slices.Contains([]string{"sha-256", "sha-384", "sha-512"}, name) || either("ice-ufrag") == "" {
+	name, _, _ := strings.Cut(strings.ToLower(attribute("fingerprint")), " ")
+	if !slices.Contains([]string{"sha-256", "sha-384", "sha-512"}, name) || attribute("ice-ufrag") == "" {
 		return nil, errOffer("it needs ICE and a fingerprint of SHA-256 or longer")
 	}
 	group, _ := d.Attribute("group")
@@ -179,7 +181,8 @@ func parseFormats(m *sdp.MediaDescription, video bool) (out []format) {
 	return out
 }
 
-// number is zero for what is none or has more bits.
+// number parses a decimal number of at most the given bits. It returns zero if s is invalid or too
+// large.
 func number(s string, bits int) uint32 {
 	n, err := strconv.ParseUint(s, 10, bits)
 	if err != nil {
@@ -198,7 +201,7 @@ func parameter(list, name string) string {
 	return ""
 }
 
-// count counts the sections of a kind that send, and those that receive.
+// count returns how many video or audio sections send, and how many receive.
 func (o *offer) count(video bool) (sends, receives int) {
 	for _, s := range o.sections {
 		if s.video == video {
@@ -209,12 +212,13 @@ func (o *offer) count(video bool) (sends, receives int) {
 	return sends, receives
 }
 
-// agree picks for each section the format that rank likes most. One of rank
-// zero does not serve.
-func (o *offer) agree(rank func(format) int, need string) error {
+// selectFormats picks the format with the highest rank for each section. Rank zero means
+// unacceptable. The text need names the acceptable formats in the error.
+func (o *offer) selectFormats(rank func(format) int, need string) error {
 	for i := range o.sections {
 		s, best := &o.sections[i], 0
-		// Chromium leaves out the transforms of a section that does both: it would never seal.
+		// Chromium skips the encoded transforms of a sendrecv section, so its frames would not be
+		// encrypted.
 		if s.sends == s.receives {
 			return errOffer("each section must either send or receive")
 		}
@@ -230,23 +234,24 @@ func (o *offer) agree(rank func(format) int, need string) error {
 	return nil
 }
 
-// sealable ranks the codecs whose sealed frames the node can forward.
+// sealable is the rank function for calls. It accepts the codecs whose encrypted frames the node
+// can forward.
 func sealable(f format) int { return boolInt(f.codec != h264) }
 
-// forPair holds an offer to the shape of a call of two.
+// forPair checks that an offer suits a one-to-one call, and selects the formats.
 func (o *offer) forPair() error {
 	if sends, receives := o.count(false); len(o.sections) != 2 || sends != 1 || receives != 1 {
 		return errOffer("it must have one audio section that sends and one that receives")
 	}
-	return o.agree(sealable, "Opus")
+	return o.selectFormats(sealable, "Opus")
 }
 
-// forConference holds an offer to the shape of a conference.
+// forConference checks that an offer suits a conference, and selects the formats.
 func (o *offer) forConference() error {
-	voices, ears := o.count(false)
-	pictures, eyes := o.count(true)
-	if voices > 1 || pictures > 2 || ears > MaxAudioSlots || eyes > MaxVideoSlots {
+	audioSends, audioSlots := o.count(false)
+	videoSends, videoSlots := o.count(true)
+	if audioSends > 1 || videoSends > 2 || audioSlots > MaxAudioSlots || videoSlots > MaxVideoSlots {
 		return errOffer(fmt.Sprintf("it may send one voice, a camera and a screen, and receive %d voices and %d pictures", MaxAudioSlots, MaxVideoSlots))
 	}
-	return o.agree(sealable, "Opus and VP8")
+	return o.selectFormats(sealable, "Opus and VP8")
 }

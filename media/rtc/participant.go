@@ -17,8 +17,8 @@ type participant struct {
 	user  identity.UserID
 	offer *offer
 
-	ext   [extensions]uint8 // ids of those that are agreed
-	ssrc  uint32            // of the node's reports
+	ext   [extensions]uint8 // IDs of the agreed header extensions
+	ssrc  uint32            // SSRC of the node's RTCP reports
 	began time.Time
 
 	ended      context.Context
@@ -26,18 +26,18 @@ type participant struct {
 	negotiated chan struct{} // closed when the offer has been answered, or refused
 
 	// Under the room's lock:
-	out     bool      // it has no place any more
-	ready   bool      // DTLS is through
-	silent  bool      // for quietAfter
-	giveUp  time.Time // unless it is ready by then
+	removed bool      // no longer in the room
+	ready   bool      // the DTLS handshake is complete
+	silent  bool      // nothing was received for quietAfter
+	giveUp  time.Time // deadline for becoming ready
 	rights  Rights
 	wish    Wish
 	stream  *stream // nil over UDP
-	sender  *sender // nil for who only listens
+	sender  *sender // nil if the client only receives
 	slots   []*slot
 	link    link
-	parcels []parcel // of the room's round
-	thin    bool
+	parcels []parcel // packets queued in the room's round
+	thin    bool     // see View.Thin
 
 	endpoint *Endpoint // of a feed's publisher, or nil
 }
@@ -74,7 +74,7 @@ func newParticipant(r *room, user identity.UserID, o *offer) *participant {
 		p.ext[extTransport] = 0
 	}
 	if r.use != conference {
-		p.ext[extLevel] = 0 // it travels outside every seal, so only where it is needed
+		p.ext[extLevel] = 0 // audio levels are not encrypted, so use them only where needed
 	}
 	return p
 }
@@ -96,7 +96,7 @@ func (p *participant) addTrack(s *section, k kind, rid string) {
 	}
 }
 
-// run lives as long as the connection.
+// run waits for the connection to end, and then cleans up.
 func (p *participant) run() {
 	<-p.negotiated
 	left := false
@@ -107,22 +107,26 @@ func (p *participant) run() {
 	}
 	p.stop()
 	p.room.mu.Lock()
-	p.out, left = true, left && p.ready // the library also closes what fails its handshake
+	p.removed = true
+	left = left && p.ready // pion also closes a connection whose handshake fails
 	p.room.unlock()
 	p.conn.close()
-	p.room.s.closed(p, left)
+	p.room.s.participantClosed(p, left)
 }
 
-// connected is told when media can flow, also after a silence.
+// connected is called when media can flow, including after a silence.
 func (p *participant) connected() {
 	r := p.room
 	r.mu.Lock()
 	defer r.unlock()
 	first := !p.ready
-	if p.ready, p.silent, r.stale = true, false, true; p.out || !first {
+	p.ready = true
+	p.silent = false
+	r.stale = true
+	if p.removed || !first {
 		return
 	}
-	r.reseat()
+	r.assignAudioSlots()
 	if r.id.feed == "" {
 		r.s.jobs.Go(func() { r.s.cfg.Connected(r.id.call, p.user) })
 	}
@@ -134,9 +138,9 @@ func (p *participant) fellSilent() {
 	p.silent = true
 }
 
-// usable tells whether packets may go to and from the client.
+// usable reports whether packets may be exchanged with the client.
 func (p *participant) usable() bool {
-	return p.ready && !p.out && (p.stream != nil || !p.rights.TCPOnly)
+	return p.ready && !p.removed && (p.stream != nil || !p.rights.TCPOnly)
 }
 
 func (p *participant) tick(now time.Time, second bool) {
@@ -154,7 +158,8 @@ func (p *participant) tick(now time.Time, second bool) {
 	}
 }
 
-// takeRTP takes a packet of one of the client's tracks. It may change its payload.
+// takeRTP processes a packet of one of the client's tracks. It may modify the payload. If repair is
+// set, the packet is a retransmission.
 func (p *participant) takeRTP(t *track, in *rtp.Packet, repair bool, now time.Time) {
 	if in.PayloadType != t.section.format.typ || repair && len(in.Payload) == 0 {
 		return

@@ -11,20 +11,20 @@ import (
 	"outrider/mesh/identity"
 )
 
-// The room's clock.
+// The intervals of a room's periodic work.
 const (
 	tickTime    = 100 * time.Millisecond
-	reportTicks = 4  // between reports to a client, by which it knows that its path lives
-	secondTicks = 10 // between looks at rates and links
+	reportTicks = 4  // between RTCP reports, from which a client knows that its path works
+	secondTicks = 10 // between updates of rates and bandwidth estimates
 )
 
-// A roomID names a call or a feed.
+// A roomID identifies a call or a feed.
 type roomID struct {
 	call media.CallID
 	feed string
 }
 
-// A use is what a room serves.
+// A use says whether a room holds a one-to-one call, a conference or a feed.
 type use uint8
 
 const (
@@ -34,8 +34,8 @@ const (
 	feed
 )
 
-// A room is one call or feed on this node. One lock guards it with all its
-// participants, tracks and slots: a packet takes it once, for all receivers.
+// A room holds the forwarding state of one call or feed on this node. One lock guards it with all
+// its participants, tracks and slots, so a packet takes the lock once for all receivers.
 type room struct {
 	s    *Server
 	id   roomID
@@ -43,33 +43,33 @@ type room struct {
 
 	mu     sync.Mutex
 	use    use
-	held   bool           // it stays until End, though nobody is in it
-	all    []*participant // changed under the server's lock as well
+	held   bool           // keep the room until End, even if it is empty
+	all    []*participant // modified only while the server's lock is held too
 	byUser map[identity.UserID]*participant
 	rights map[identity.UserID]Rights
 
-	senders  []*sender // of all nodes, in the order in which they are shown
-	seated   []*sender // whose voices are forwarded
-	speaking []identity.UserID
-	span     *span // nil while the call is on this node alone
+	senders  []*sender         // on all nodes, in order of video priority
+	seated   []*sender         // the active speakers, whose audio is forwarded
+	speaking []identity.UserID // see View.Speaking
+	span     *span             // nil while the call is on this node alone
 
 	ticks   int
-	stale   bool // the video slots must be filled anew
+	stale   bool // the video slots must be assigned again
 	changed bool // Config.Changed is due
 
 	round round
 
-	batching                     bool       // the server's batch is held
-	plain                        rtp.Packet // the one that is being sent
-	forwarded, dropped, repeated int        // since the lock was taken
+	batching                     bool       // the room holds the server's batch
+	plain                        rtp.Packet // reused for the packet being sent
+	forwarded, dropped, repeated int        // packet counts since the lock was taken
 }
 
 func newRoom(s *Server, id roomID) *room {
 	return &room{s: s, id: id, done: make(chan struct{}), byUser: make(map[identity.UserID]*participant), rights: make(map[identity.UserID]Rights)}
 }
 
-// become settles what the room is for.
-func (r *room) become(u use) error {
+// setUse sets the room's use. It fails if the room is occupied for another use.
+func (r *room) setUse(u use) error {
 	if r.use != u && len(r.all) > 0 {
 		return media.ErrState
 	}
@@ -77,7 +77,8 @@ func (r *room) become(u use) error {
 	return nil
 }
 
-// unlock sends what was written under the lock, and gives it back.
+// unlock sends the packets that were written under the lock, updates the server's counters and
+// releases the lock.
 func (r *room) unlock() {
 	if r.batching {
 		r.batching = false
@@ -86,11 +87,13 @@ func (r *room) unlock() {
 	r.s.dropped.Add(uint64(r.dropped))
 	r.s.forwarded.Add(uint64(r.forwarded))
 	r.s.repeated.Add(uint64(r.repeated))
-	r.forwarded, r.dropped, r.repeated = 0, 0, 0
+	r.forwarded = 0
+	r.dropped = 0
+	r.repeated = 0
 	r.mu.Unlock()
 }
 
-// add gives a participant its place, and puts out the one it replaces.
+// add adds a participant, and drops any earlier connection of the same user.
 func (r *room) add(p *participant) {
 	old := r.byUser[p.user]
 	r.byUser[p.user] = p
@@ -102,10 +105,10 @@ func (r *room) add(p *participant) {
 		p.wish = old.wish
 		r.drop(old)
 	}
-	r.span.tell(time.Now())
+	r.span.announce(time.Now())
 }
 
-// remove puts a participant out. A feed ends with its publisher.
+// remove drops a participant. Removing a feed's publisher drops its viewers too.
 func (r *room) remove(p *participant) {
 	if r.use == feed && p.sender != nil {
 		r.empty()
@@ -114,47 +117,51 @@ func (r *room) remove(p *participant) {
 	}
 }
 
-// drop takes a participant's place away, and ends its connection.
+// drop takes a participant out of the room and ends its connection.
 func (r *room) drop(p *participant) {
 	if r.byUser[p.user] == p {
 		delete(r.byUser, p.user)
 	}
 	r.all = slices.DeleteFunc(r.all, func(o *participant) bool { return o == p })
-	p.out = true
+	p.removed = true
 	p.stop()
 	if s := p.sender; s != nil {
 		r.span.left(s)
-		r.forget(func(o *sender) bool { return o == s })
+		r.removeSenders(func(o *sender) bool { return o == s })
 	}
 	r.stale = true
 }
 
-// forget takes senders off all slots.
-func (r *room) forget(which func(*sender) bool) {
+// removeSenders removes the matching senders from the room and from all slots.
+func (r *room) removeSenders(match func(*sender) bool) {
 	before := len(r.senders)
-	r.seated = slices.DeleteFunc(r.seated, which)
+	r.seated = slices.DeleteFunc(r.seated, match)
 	r.senders = slices.DeleteFunc(r.senders, func(s *sender) bool {
-		s.gone = which(s)
+		s.gone = match(s)
 		return s.gone
 	})
 	if len(r.senders) != before {
-		r.reseat()
+		r.assignAudioSlots()
 		r.arrange(time.Now())
 	}
 }
 
-// empty puts everybody out, and lets go of the room.
+// empty drops all participants, leaves the bus, and allows the room to be deleted.
 func (r *room) empty() {
 	for _, p := range r.all {
-		p.out = true
+		p.removed = true
 		p.stop()
 	}
 	r.span.close()
-	r.all, r.senders, r.seated, r.span, r.held = nil, nil, nil, nil, false
+	r.all = nil
+	r.senders = nil
+	r.seated = nil
+	r.span = nil
+	r.held = false
 	clear(r.byUser)
 }
 
-// rewire tells each track which slots it feeds.
+// rewire rebuilds each track's list of the slots that show it or wait for it.
 func (r *room) rewire() {
 	for _, s := range r.senders {
 		for _, t := range s.tracks {
@@ -175,11 +182,11 @@ func (r *room) rewire() {
 	}
 }
 
-// run keeps the room's clock.
+// run does the room's periodic work until the room is deleted.
 func (r *room) run() {
 	tick := time.NewTicker(tickTime)
 	defer tick.Stop()
-	telling := make(chan struct{}, 1) // a slow callback must not stop the clock
+	notifying := make(chan struct{}, 1) // a slow callback must not delay the ticks
 	for {
 		select {
 		case <-tick.C:
@@ -188,14 +195,14 @@ func (r *room) run() {
 		}
 		r.mu.Lock()
 		r.tick(time.Now())
-		tell := r.changed && r.id.feed == "" && len(telling) == 0
-		r.changed = r.changed && !tell
+		notify := r.changed && r.id.feed == "" && len(notifying) == 0
+		r.changed = r.changed && !notify
 		r.unlock()
-		if tell {
-			telling <- struct{}{}
+		if notify {
+			notifying <- struct{}{}
 			r.s.jobs.Go(func() {
 				r.s.cfg.Changed(r.id.call)
-				<-telling
+				<-notifying
 			})
 		}
 	}
@@ -204,7 +211,7 @@ func (r *room) run() {
 func (r *room) tick(now time.Time) {
 	r.ticks++
 	second := r.ticks%secondTicks == 0
-	r.listen(now)
+	r.updateSpeakers(now)
 	for _, s := range r.senders {
 		for _, t := range s.tracks {
 			if t != nil {
@@ -221,18 +228,18 @@ func (r *room) tick(now time.Time) {
 	r.span.tick(now)
 }
 
-// sendRTP hands a packet to the library.
+// sendRTP passes a packet to pion, and reports whether it was accepted.
 func (r *room) sendRTP(pa parcel) bool {
 	sl, p := pa.slot, pa.slot.to
 	if !p.usable() {
 		return false
 	}
-	r.gather()
+	r.holdBatch()
 	r.plain = rtp.Packet{Header: rtp.Header{Version: 2, SequenceNumber: pa.seq, Timestamp: pa.stamp, Marker: pa.marker}, Payload: pa.payload}
-	if len(pa.payload) == 0 { // it only keeps its number from looking lost
+	if len(pa.payload) == 0 { // sent as padding, so that its sequence number does not look lost
 		r.plain.Padding, r.plain.Header.PaddingSize = true, 1
 	}
-	if p.stream != nil && !p.stream.takes(len(r.plain.Payload)+overhead, sl.video) || sl.out.WriteRTP(&r.plain) != nil {
+	if p.stream != nil && !p.stream.reserve(len(r.plain.Payload)+overhead, sl.video) || sl.out.WriteRTP(&r.plain) != nil {
 		p.link.overflow = p.link.overflow || sl.video
 		r.dropped++
 		return false
@@ -240,8 +247,8 @@ func (r *room) sendRTP(pa parcel) bool {
 	return true
 }
 
-// gather has what is written from now on wait for unlock.
-func (r *room) gather() {
+// holdBatch defers the socket writes that follow until unlock, so that they are sent together.
+func (r *room) holdBatch() {
 	if !r.batching {
 		r.batching = true
 		r.s.batch.hold()

@@ -7,27 +7,27 @@ import (
 
 // Limits of a round.
 const (
-	crowd      = 8                     // receivers of a track, from which on its packets wait for others
-	roundTime  = 15 * time.Millisecond // the packets of three voices lie within 14 ms
-	roundBytes = 8 << 10               // of payloads
+	crowd      = 8                     // receivers of a track from which its packets are batched
+	roundTime  = 15 * time.Millisecond // longest wait; the packets of three speakers arrive within 14 ms
+	roundBytes = 8 << 10               // payload bytes at which a round is sent
 
-	largeCrowd = 50 // receivers of a voice, from which on a round holds two of its frames
+	largeCrowd = 50 // receivers of an audio track from which a round holds two of its frames
 	frameTime  = 20 * time.Millisecond
 )
 
-// A round is the packets that leave a room together, receiver by receiver. Most of what a
-// packet costs, in the library and in the kernel, is the way to its receiver: the second
-// that takes it at once is cheap.
+// A round is a batch of packets that a room sends together, grouped by receiver. Most of a packet's
+// cost, in pion and in the kernel, is per receiver, so a second packet sent to the same receiver at
+// once is cheap.
 type round struct {
-	payloads []byte
-	to       []*participant // who has parcels
-	voices   []*track       // that have a packet in it
-	open     []*track       // of video, whose frame lacks its last packet
+	payloads []byte         // storage for the parcels' payloads
+	to       []*participant // participants that have parcels queued
+	voices   []*track       // one entry for each audio packet in the round
+	open     []*track       // video tracks whose current frame is incomplete
 	timer    *time.Timer
-	waits    bool
+	waits    bool // the timer is running
 }
 
-// A parcel is a packet of a round, as one slot numbers it.
+// A parcel is a packet queued for one slot, with that slot's sequence number and timestamp.
 type parcel struct {
 	slot    *slot
 	seq     uint16
@@ -36,8 +36,9 @@ type parcel struct {
 	payload []byte
 }
 
-// take notes a packet of a track, and returns a payload that lasts as long as the round.
-func (ro *round) take(t *track, pkt packet) []byte {
+// addPacket records a track's packet, and returns a copy of its payload that is valid until the
+// round is sent.
+func (ro *round) addPacket(t *track, pkt packet) []byte {
 	switch {
 	case t.kind == voice:
 		ro.voices = append(ro.voices, t)
@@ -51,6 +52,7 @@ func (ro *round) take(t *track, pkt packet) []byte {
 	return ro.payloads[at:]
 }
 
+// post queues a parcel for its receiver.
 func (ro *round) post(pa parcel) {
 	p := pa.slot.to
 	if len(p.parcels) == 0 {
@@ -59,19 +61,23 @@ func (ro *round) post(pa parcel) {
 	p.parcels = append(p.parcels, pa)
 }
 
-// whole tells that nothing more is to be waited for, if so many audio packets are expected.
-func (ro *round) whole(expected int) bool {
+// complete reports whether the round is full or has nothing left to wait for, given the expected
+// number of audio packets.
+func (ro *round) complete(expected int) bool {
 	return len(ro.payloads) >= roundBytes || len(ro.open) == 0 && (len(ro.voices) == 0 || len(ro.voices) >= expected)
 }
 
-// dispatch sends the round after a packet of t, or lets it wait for the rest.
+// dispatch is called after a packet of t was added. It sends the round, or starts the timer to wait
+// for more packets.
 func (r *room) dispatch(t *track) {
-	ro, expected, limit := &r.round, len(r.seated), roundTime
+	ro := &r.round
+	expected := len(r.seated)
+	limit := roundTime
 	if t.kind == voice && len(t.takers) >= largeCrowd {
 		expected, limit = 2*expected, limit+frameTime
 	}
 	switch {
-	case !ro.waits && len(t.takers) < crowd || ro.whole(expected):
+	case !ro.waits && len(t.takers) < crowd || ro.complete(expected):
 		r.sendRound()
 	case ro.timer == nil:
 		ro.waits, ro.timer = true, time.AfterFunc(limit, func() {

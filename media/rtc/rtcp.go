@@ -7,20 +7,21 @@ import (
 	"github.com/pion/rtcp"
 )
 
-// mostLoss bounds what one receiver can make a sender spend on redundancy, of 256.
-const mostLoss = 64
+// maxReportedLoss, in 256ths, limits how much redundancy one receiver can make a sender add.
+const maxReportedLoss = 64
 
-// reception is what the node reports of a client's track: RFC 3550, section 6.4.
+// reception holds the statistics for the receiver reports on a client's track: RFC 3550, section
+// 6.4.
 type reception struct {
 	ssrc                       uint32
-	base, top                  int64 // sequence numbers, extended
+	base, top                  int64 // first and highest extended sequence numbers
 	received                   int64
-	expectedThen, receivedThen int64  // at the last report
-	report                     uint32 // the middle of the time in the sender's last
+	expectedThen, receivedThen int64  // values at the last report
+	report                     uint32 // middle 32 bits of the NTP time in the last sender report
 	reportAt                   time.Time
 
-	farLoss  uint8 // the worst of other nodes' receivers, of 256
-	farUntil time.Time
+	farLoss  uint8     // worst loss among other nodes' receivers, in 256ths
+	farUntil time.Time // when farLoss expires
 }
 
 func (c *reception) count(ssrc uint32, seq uint16) {
@@ -31,7 +32,7 @@ func (c *reception) count(ssrc uint32, seq uint16) {
 	c.received++
 }
 
-// worstLoss is that of the receiver who loses most of a track, of 256.
+// worstLoss returns the highest loss among the track's receivers on any node, in 256ths.
 func (t *track) worstLoss(now time.Time) (loss uint8) {
 	if now.Before(t.farUntil) {
 		loss = t.farLoss
@@ -39,7 +40,7 @@ func (t *track) worstLoss(now time.Time) (loss uint8) {
 	for _, sl := range t.takers {
 		loss = max(loss, sl.loss)
 	}
-	return min(loss, mostLoss)
+	return min(loss, maxReportedLoss)
 }
 
 func (t *track) receptionReport(now time.Time) rtcp.ReceptionReport {
@@ -49,7 +50,7 @@ func (t *track) receptionReport(now time.Time) rtcp.ReceptionReport {
 		out.FractionLost = uint8(min((due-came)*256/due, 255))
 	}
 	t.expectedThen, t.receivedThen = expected, t.received
-	if t.kind == voice { // Opus sets its redundancy by this, and must cover the whole way
+	if t.kind == voice { // Opus sets its redundancy from this, so it must cover the whole path
 		out.FractionLost = max(out.FractionLost, t.worstLoss(now))
 	}
 	if t.report != 0 {
@@ -58,15 +59,15 @@ func (t *track) receptionReport(now time.Time) rtcp.ReceptionReport {
 	return out
 }
 
-// ntp is a time as reports state it. It counts from the participant's
-// beginning on, so that setting the clock changes no round trip.
+// ntp returns now as an NTP timestamp. It uses the monotonic time since the participant began, so
+// that setting the clock does not distort round-trip times.
 func (p *participant) ntp(now time.Time) uint64 {
 	const from1900 = 2208988800
 	d := now.Sub(p.began)
 	return uint64(p.began.Unix()+from1900+int64(d/time.Second))<<32 | uint64(d%time.Second)<<32/uint64(time.Second)
 }
 
-// report tells the client what has come of its tracks, and what was sent to it.
+// report sends the client receiver reports for its tracks and sender reports for its slots.
 func (p *participant) report(now time.Time) {
 	received := &rtcp.ReceiverReport{SSRC: p.ssrc}
 	if p.sender != nil {
@@ -78,7 +79,7 @@ func (p *participant) report(now time.Time) {
 	}
 	all := []rtcp.Packet{received}
 	for _, sl := range p.slots {
-		if sl.joined != nil {
+		if sl.offsetsFor != nil {
 			all = append(all, &rtcp.SenderReport{SSRC: sl.ssrc, NTPTime: p.ntp(now), RTPTime: sl.lastTS + sl.since(now), PacketCount: sl.packets, OctetCount: sl.bytes})
 		}
 	}
@@ -98,16 +99,16 @@ func (p *participant) askAgain(t *track, seqs []uint16) {
 
 func (p *participant) sendRTCP(packets ...rtcp.Packet) {
 	if p.usable() && p.conn != nil {
-		p.room.gather()
-		_ = p.conn.pc.WriteRTCP(packets) // it is repeated, or of no more use
+		p.room.holdBatch()
+		_ = p.conn.pc.WriteRTCP(packets) // RTCP is either repeated or soon obsolete
 	}
 }
 
-// takeRTCP reads a client's reports and requests about one stream. The library hands a
-// compound packet to each stream that it names.
+// takeRTCP processes a client's reports and requests about one stream. Pion delivers a compound
+// packet to every stream that it mentions, so parts about other streams are skipped.
 func (p *participant) takeRTCP(ssrc uint32, b []byte, now time.Time) {
 	sl := p.slot(ssrc)
-	packets, _ := rtcp.Unmarshal(b) // none if one is bad
+	packets, _ := rtcp.Unmarshal(b) // returns no packets if one is malformed
 	for _, packet := range packets {
 		switch m := packet.(type) {
 		case *rtcp.SenderReport:

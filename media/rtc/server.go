@@ -16,22 +16,21 @@ import (
 	"outrider/mesh/identity"
 )
 
-// Config is what a Server is made of.
+// Config configures a Server.
 type Config struct {
-	// Listen is where media is taken, for UDP and TCP. The unspecified
-	// address means every address of the machine's interfaces.
+	// Listen is the UDP and TCP address for media. The unspecified address means every address of
+	// the machine's interfaces.
 	Listen netip.AddrPort
-	// ForceTCP leaves UDP out for everybody, for networks that block it.
+	// ForceTCP disables UDP for all clients, for networks that block it.
 	ForceTCP bool
-	// Bus carries media to other nodes. Without it calls stay on this one.
+	// Bus carries media to other nodes. If it is nil, calls stay on this node.
 	Bus *cascade.Bus
 	Log *slog.Logger
 
-	// Connected and Gone tell that a participant's media flows, and that its
-	// connection is lost; left means that the client has closed it. Changed
-	// tells that the views or the reach of a call are others, at most ten times
-	// a second. They are called from goroutines of the server's own and may
-	// call it back.
+	// Connected is called when a participant's media starts to flow. Gone is called when its
+	// connection has ended; left means that the client closed it. Changed is called, at most ten
+	// times a second, when the result of View or Reach may have changed. All three run on the
+	// server's goroutines and may call the server.
 	Connected func(call media.CallID, user identity.UserID)
 	Gone      func(call media.CallID, user identity.UserID, left bool)
 	Changed   func(call media.CallID)
@@ -40,12 +39,12 @@ type Config struct {
 	Tap func(payload []byte)
 }
 
-// Figures are what a Server did since it was made.
+// Figures holds a Server's current number of participants and its total packet counts.
 type Figures struct {
 	Participants int
 	Forwarded    uint64 // packets written to receivers
-	Dropped      uint64 // packets that could not be
-	Repeated     uint64 // packets written again, since a receiver missed them
+	Dropped      uint64 // packets that could not be written
+	Repeated     uint64 // packets retransmitted to receivers
 }
 
 // A Server forwards the media of one node's calls.
@@ -58,14 +57,14 @@ type Server struct {
 	forwarded, dropped, repeated atomic.Uint64
 	batch                        batch
 
-	opening sync.Mutex // one change of the sockets at a time
+	opening sync.Mutex // serialises opening and closing the sockets
 
 	mu      sync.Mutex
 	running bool
-	jobs    sync.WaitGroup // everything that runs on our account
+	jobs    sync.WaitGroup // all of the server's goroutines
 	rooms   map[roomID]*room
-	open    int      // connections, those that are closing too
-	sockets *sockets // nil while there is none
+	open    int      // connections, including those that are closing
+	sockets *sockets // nil while there are no connections
 }
 
 // New returns a server. Nothing listens before the first Join.
@@ -87,7 +86,7 @@ func New(cfg Config) *Server {
 	return s
 }
 
-// Run lets participants in until ctx ends. Then all of them are put out.
+// Run accepts participants until ctx ends, and then disconnects them all.
 func (s *Server) Run(ctx context.Context) error {
 	s.mu.Lock()
 	s.running = true
@@ -105,11 +104,11 @@ func (s *Server) Run(ctx context.Context) error {
 	return nil
 }
 
-// errStopped is the answer while Run does not run.
+// errStopped is returned while Run is not running.
 var errStopped = errors.New("rtc: not running")
 
-// Join connects a user to a call of two and answers the client's offer. Who is
-// in the call already gets the new connection in place of the old one.
+// Join connects a user to a one-to-one call and answers the client's offer. The new connection
+// replaces any earlier one of that user.
 func (s *Server) Join(ctx context.Context, call media.CallID, user identity.UserID, o media.Offer) (media.Answer, error) {
 	if err := o.Check(); err != nil {
 		return media.Answer{}, err
@@ -121,12 +120,12 @@ func (s *Server) Join(ctx context.Context, call media.CallID, user identity.User
 		if r.byUser[user] == nil && len(r.all) >= media.MaxParticipants {
 			return media.ErrFull
 		}
-		return r.become(pair)
+		return r.setUse(pair)
 	})
 }
 
-// connect answers an offer and gives the client its place, if admit, which
-// runs under the room's lock, has nothing against it.
+// connect adds a client to a room and answers its offer. The function admit runs under the room's
+// lock, and can refuse the client.
 func (s *Server) connect(ctx context.Context, id roomID, user identity.UserID, o media.Offer, admit func(*room, *offer) error) (answer media.Answer, err error) {
 	if err := ctx.Err(); err != nil {
 		return answer, fmt.Errorf("rtc: connect: %w", err)
@@ -142,14 +141,15 @@ func (s *Server) connect(ctx context.Context, id roomID, user identity.UserID, o
 		return answer, err
 	}
 	defer s.closeUnused()
-	p, err := s.seat(id, user, o, parsed, admit)
+	p, err := s.addParticipant(id, user, o, parsed, admit)
 	if err != nil {
 		return answer, err
 	}
 	defer close(p.negotiated)
 	ctx, cancel := context.WithTimeout(ctx, negotiateTime)
 	defer cancel()
-	if answer.SDP, err = p.conn.negotiate(ctx, o.SDP); err != nil {
+	answer.SDP, err = p.conn.negotiate(ctx, o.SDP)
+	if err != nil {
 		s.change(id, false, func(r *room) {
 			if r.byUser[user] == p {
 				r.remove(p)
@@ -159,8 +159,9 @@ func (s *Server) connect(ctx context.Context, id roomID, user identity.UserID, o
 	return answer, err
 }
 
-// seat gives a client its place. It runs from then on, and waits until it has negotiated.
-func (s *Server) seat(id roomID, user identity.UserID, o media.Offer, parsed *offer, admit func(*room, *offer) error) (p *participant, err error) {
+// addParticipant opens the sockets if necessary, adds the client to the room and starts its
+// goroutine. The caller must close p.negotiated.
+func (s *Server) addParticipant(id roomID, user identity.UserID, o media.Offer, parsed *offer, admit func(*room, *offer) error) (p *participant, err error) {
 	s.opening.Lock()
 	defer s.opening.Unlock()
 	so, err := s.listen()
@@ -182,10 +183,11 @@ func (s *Server) seat(id roomID, user identity.UserID, o media.Offer, parsed *of
 	return p, err
 }
 
-// listen opens the sockets, or brings them up to the interfaces there are now.
-// The caller holds opening.
+// listen opens the sockets, or updates them to match the current interfaces. The caller holds
+// opening.
 func (s *Server) listen() (so *sockets, err error) {
-	if so = s.sockets; so != nil {
+	so = s.sockets
+	if so != nil {
 		err = so.refresh()
 	} else if so, err = openSockets(s.cfg.Listen, &s.batch, s.log); err == nil {
 		s.mu.Lock()
@@ -198,7 +200,7 @@ func (s *Server) listen() (so *sockets, err error) {
 	return so, nil
 }
 
-// closeUnused closes the sockets when nobody is left.
+// closeUnused closes the sockets if there are no connections.
 func (s *Server) closeUnused() {
 	s.opening.Lock()
 	defer s.opening.Unlock()
@@ -213,13 +215,14 @@ func (s *Server) closeUnused() {
 	so.close()
 }
 
-// change runs f on a room under both locks, if it is there or may be made. A
-// room that nothing holds afterwards is given up.
-func (s *Server) change(id roomID, make bool, f func(*room)) {
+// change runs f on a room under the server's and the room's lock. With create set, it creates a
+// missing room, but does nothing unless the server is running. Without it, it does nothing if the
+// room is missing. A room that is empty and not held afterwards is deleted.
+func (s *Server) change(id roomID, create bool, f func(*room)) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	r := s.rooms[id]
-	if make && !s.running || !make && r == nil {
+	if create && !s.running || !create && r == nil {
 		return
 	}
 	if r == nil {
@@ -236,11 +239,12 @@ func (s *Server) change(id roomID, make bool, f func(*room)) {
 	}
 }
 
-// closed is told by a participant of which nothing runs any more.
-func (s *Server) closed(p *participant, left bool) {
-	placed := false
+// participantClosed is called when a participant's connection has shut down completely.
+func (s *Server) participantClosed(p *participant, left bool) {
+	wasCurrent := false
 	s.change(p.room.id, false, func(r *room) {
-		if placed = r.byUser[p.user] == p; placed {
+		wasCurrent = r.byUser[p.user] == p
+		if wasCurrent {
 			r.remove(p)
 		}
 	})
@@ -248,12 +252,12 @@ func (s *Server) closed(p *participant, left bool) {
 	s.open--
 	s.mu.Unlock()
 	s.closeUnused()
-	if placed && p.room.id.feed == "" {
+	if wasCurrent && p.room.id.feed == "" {
 		s.cfg.Gone(p.room.id.call, p.user, left)
 	}
 }
 
-// Leave puts one participant out.
+// Leave disconnects one participant.
 func (s *Server) Leave(call media.CallID, user identity.UserID) { s.leave(roomID{call: call}, user) }
 
 func (s *Server) leave(id roomID, user identity.UserID) (found bool) {
@@ -266,10 +270,10 @@ func (s *Server) leave(id roomID, user identity.UserID) (found bool) {
 	return found
 }
 
-// End puts everybody out of a call, and forgets all that was said of it.
+// End disconnects all participants of a call, and forgets its rights and nodes.
 func (s *Server) End(call media.CallID) { s.change(roomID{call: call}, false, (*room).empty) }
 
-// Figures counts.
+// Figures returns the server's counters.
 func (s *Server) Figures() Figures {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -280,7 +284,7 @@ func (s *Server) Figures() Figures {
 	return f
 }
 
-// Listening tells whether the ports are open.
+// Listening reports whether the ports are open.
 func (s *Server) Listening() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -9,29 +9,29 @@ import (
 // frameTS is 20 ms at Opus' clock rate: RFC 7587, section 4.1.
 const frameTS = 960
 
-// A slot is one stream to one receiver. It shows one track after another, and
-// its packets are numbered without a gap that the track's did not have.
+// A slot is one outgoing RTP stream to one receiver. It switches between tracks, and renumbers
+// their packets so that a switch leaves no gap.
 type slot struct {
 	to    *participant
 	video bool
 	out   *webrtc.TrackLocalStaticRTP
 	ssrc  uint32
 
-	from *track // what it shows
-	next *track // what it will, from that track's next key frame on
+	from *track // the track that it forwards
+	next *track // the track that it switches to at that track's next key frame
 
-	numbers
-	packets, bytes uint32 // for its reports
-	asked          int64  // the newest index that the receiver has asked for
-	loss           uint8  // by the receiver's last report, of 256
+	renumbering
+	packets, bytes uint32 // totals for sender reports
+	asked          int64  // the newest packet index that the receiver has requested again
+	loss           uint8  // from the receiver's last report, in 256ths
 }
 
-// numbers turn a track's into a slot's.
-type numbers struct {
-	joined *track // whose they fit
-	first  int64  // the track's index at which they began to
-	seq    uint16 // offsets to the track's numbers
-	stamp  uint32
+// renumbering maps a track's sequence numbers and timestamps to a slot's.
+type renumbering struct {
+	offsetsFor *track // the track to which the offsets apply
+	first      int64  // the packet index from which they apply
+	seq        uint16 // offsets added to the track's numbers
+	stamp      uint32
 
 	lastSeq uint16
 	lastTS  uint32
@@ -45,17 +45,20 @@ func (sl *slot) clock() time.Duration {
 	return 48000
 }
 
-// since is the time from the last packet on, by the slot's clock.
+// since returns the time since the last packet, in RTP timestamp units.
 func (sl *slot) since(now time.Time) uint32 {
 	return uint32(now.Sub(sl.lastAt).Milliseconds() * int64(sl.clock()) / 1000)
 }
 
-// renumber makes a new track, or one that counts anew, go on where the last
-// one ended. What is older than that change has no number.
+// renumber returns the slot's sequence number and timestamp for a packet. After a switch of tracks,
+// or a restart of the track's numbering, it continues from the last packet sent. For a packet from
+// before that change, ok is false.
 func (sl *slot) renumber(t *track, index int64, stamp uint32, now time.Time) (seq uint16, ts uint32, ok bool) {
 	begun := !sl.lastAt.IsZero()
-	if sl.joined != t || sl.first < t.run {
-		sl.joined, sl.first, sl.asked = t, index, 0
+	if sl.offsetsFor != t || sl.first < t.runStart {
+		sl.offsetsFor = t
+		sl.first = index
+		sl.asked = 0
 		if begun {
 			sl.seq, sl.stamp = sl.lastSeq+1-uint16(index), sl.lastTS+max(sl.since(now)/frameTS, 1)*frameTS-stamp
 		}
@@ -65,29 +68,36 @@ func (sl *slot) renumber(t *track, index int64, stamp uint32, now time.Time) (se
 	}
 	seq, ts = uint16(index)+sl.seq, stamp+sl.stamp
 	if !begun || int16(seq-sl.lastSeq) > 0 {
-		sl.lastSeq, sl.lastTS, sl.lastAt = seq, ts, now
+		sl.lastSeq = seq
+		sl.lastTS = ts
+		sl.lastAt = now
 	}
 	return seq, ts, true
 }
 
-// show makes the slot change to a track, or to none.
+// show switches the slot to a track, or to none if t is nil. Video switches at the track's next key
+// frame.
 func (sl *slot) show(t *track) (changed bool) {
 	from, next := sl.from, sl.next
 	switch {
 	case t == sl.from:
 		sl.next = nil
 	case t == nil || !sl.video:
-		sl.from, sl.next, sl.joined = t, nil, nil
+		sl.from = t
+		sl.next = nil
+		sl.offsetsFor = nil
 	default:
 		sl.next = t
 		if sl.from != nil && (sl.from.sender != t.sender || !sl.from.allowed()) {
-			sl.from, sl.joined = nil, nil // between layers the old one goes on; another person's picture would only take the link
+			// Between layers of one sender, the old track continues until the key frame.
+			// Another person's video would only waste bandwidth.
+			sl.from, sl.offsetsFor = nil, nil
 		}
 	}
 	return from != sl.from || next != sl.next
 }
 
-// target is what the slot shows or waits for.
+// target returns the track that the slot is waiting for, or else the one that it forwards.
 func (sl *slot) target() *track {
 	if sl.next != nil {
 		return sl.next
@@ -95,11 +105,15 @@ func (sl *slot) target() *track {
 	return sl.from
 }
 
-// forward puts a packet into the room's round, if it is one of what the slot shows.
+// forward queues a packet in the room's round if the slot forwards its track. A key frame completes
+// a pending switch.
 func (sl *slot) forward(t *track, index int64, pkt packet, key bool, now time.Time) {
 	r := sl.to.room
 	if key && sl.next == t {
-		sl.from, sl.next, sl.joined, r.changed = t, nil, nil, true
+		sl.from = t
+		sl.next = nil
+		sl.offsetsFor = nil
+		r.changed = true
 	}
 	if sl.from != t {
 		return
@@ -121,10 +135,10 @@ func (sl *slot) deliver(pa parcel) {
 	sl.to.link.sent(len(pa.payload), sl.video)
 }
 
-// repeat sends a packet again that the receiver has missed, exactly as it was.
+// repeat retransmits a packet that the receiver has missed, with identical content.
 func (sl *slot) repeat(seq uint16) {
 	t, r := sl.from, sl.to.room
-	if t == nil || sl.joined != t || sl.first < t.run || !sl.video {
+	if t == nil || sl.offsetsFor != t || sl.first < t.runStart || !sl.video {
 		return
 	}
 	index := t.newest + int64(int16(seq-sl.seq-uint16(t.newest)))

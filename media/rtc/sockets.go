@@ -16,21 +16,21 @@ import (
 const (
 	maxAddrs     = 16      // addresses with sockets of their own
 	maxPacket    = 1500    // bytes: what fits an Ethernet frame
-	socketBuffer = 4 << 20 // bytes asked of the kernel: a key frame goes to all listeners at once
+	socketBuffer = 4 << 20 // bytes requested from the kernel; a key frame goes to all receivers at once
 )
 
-// sockets are the port of calls. Each address has sockets of its own: a
-// wildcard socket of a machine with several addresses answers from the wrong
-// one, and the client then drops the path.
+// sockets holds the listeners on the media port. Each address has its own sockets, because on a
+// machine with several addresses a wildcard socket can answer from the wrong one, and the client
+// then drops the path.
 type sockets struct {
-	listen netip.AddrPort
-	log    *slog.Logger
-	batch  *batch
-	cert   webrtc.Certificate   // of DTLS, for as long as the sockets are open
-	doors  map[netip.Addr]*door // under Server.opening
+	listen    netip.AddrPort
+	log       *slog.Logger
+	batch     *batch
+	cert      webrtc.Certificate       // DTLS certificate, used for as long as the sockets are open
+	listeners map[netip.Addr]*listener // guarded by Server.opening
 }
 
-// openSockets listens. It fails if the port is taken, or no address is there.
+// openSockets starts listening. It fails if the port is in use or there is no address.
 func openSockets(listen netip.AddrPort, b *batch, log *slog.Logger) (*sockets, error) {
 	var cert *webrtc.Certificate
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
@@ -40,7 +40,7 @@ func openSockets(listen netip.AddrPort, b *batch, log *slog.Logger) (*sockets, e
 	if err != nil {
 		return nil, fmt.Errorf("make a DTLS key: %v", err)
 	}
-	so := &sockets{listen: listen, log: log, batch: b, cert: *cert, doors: make(map[netip.Addr]*door)}
+	so := &sockets{listen: listen, log: log, batch: b, cert: *cert, listeners: make(map[netip.Addr]*listener)}
 	if err := so.refresh(); err != nil {
 		so.close()
 		return nil, err
@@ -48,26 +48,26 @@ func openSockets(listen netip.AddrPort, b *batch, log *slog.Logger) (*sockets, e
 	return so, nil
 }
 
-// refresh opens doors at addresses that are new and closes those of addresses
-// that are gone. It fails when none is left that was asked for.
+// refresh listens at new addresses and closes the listeners of addresses that are gone. It fails if
+// no listener remains, apart from those of inner sites.
 func (so *sockets) refresh() error {
-	sites, last := sites(so.listen.Addr())
-	for a, d := range so.doors {
+	sites, lastErr := sites(so.listen.Addr())
+	for a, d := range so.listeners {
 		if !slices.ContainsFunc(sites, func(p site) bool { return p.addr == a }) {
 			d.close() // its address is gone already
-			delete(so.doors, a)
+			delete(so.listeners, a)
 		}
 	}
 	open := 0
 	for _, p := range sites {
-		d := so.doors[p.addr]
+		d := so.listeners[p.addr]
 		if d == nil {
 			var err error
 			if d, err = so.open(p); err != nil {
-				last = err // an address that is still being checked for doubles can be had later
+				lastErr = err // an address in duplicate address detection becomes usable later
 				continue
 			}
-			so.doors[p.addr] = d
+			so.listeners[p.addr] = d
 		}
 		d.site = p
 		if !p.inner {
@@ -75,17 +75,17 @@ func (so *sockets) refresh() error {
 		}
 	}
 	if open == 0 {
-		if last == nil {
-			last = errors.New("this machine has no address")
+		if lastErr == nil {
+			lastErr = errors.New("this machine has no address")
 		}
-		return last
+		return lastErr
 	}
 	return nil
 }
 
 func (so *sockets) close() {
-	for _, d := range so.doors {
+	for _, d := range so.listeners {
 		d.close()
 	}
-	clear(so.doors)
+	clear(so.listeners)
 }

@@ -9,47 +9,47 @@ import (
 	"outrider/mesh/identity"
 )
 
-// CallRate is what one voice of a call takes on a link, in bit/s: fifty sealed
-// frames a second with their headers.
+// CallRate is the bit/s that one audio stream of a call needs on a link: fifty encrypted frames a
+// second, with their headers.
 const CallRate = 56_000
 
 const (
-	wantTime  = 5 * time.Second // video goes on to other nodes after their last request
-	wantTicks = 20              // between requests that only keep it coming
-	helloTime = time.Second     // between questions to one node
+	wantTime  = 5 * time.Second // how long video is published after another node's last request
+	wantTicks = 20              // between the requests that keep video coming
+	helloTime = time.Second     // minimum interval between requests for one node's senders
 )
 
-// A span is a room's part in a call on several nodes. A nil one does nothing.
-// All of it is under the room's lock.
+// A span connects a room to the other nodes of its call, over the bus. A nil span does nothing. The
+// room's lock guards it.
 type span struct {
 	room   *room
-	member *cascade.Member // nil while the bus has no place
-	listed []identity.NodeID
+	member *cascade.Member   // nil while joining the topic fails
+	listed []identity.NodeID // the nodes passed to Server.Span
 	ways   []cascade.Way
-	nodes  map[identity.NodeID]*farNode // listed, and in reach
+	nodes  map[identity.NodeID]*farNode // the listed nodes that are reachable
 
-	gone    []announcement // not yet told
-	wanted  map[*track]bool
-	carried map[*track]bool // while slots are filled: what the ways have room for
+	gone    []announcement  // departures not yet announced
+	wanted  map[*track]bool // remote video tracks requested from the bus
+	carried map[*track]bool // during arrange: remote tracks that fit their route
 	buf     []byte
 }
 
-// A farNode is another node of the call.
+// A farNode holds the state of another node of the call.
 type farNode struct {
 	way            cascade.Way
 	senders        map[uint32]*sender
-	link           link // what has come of the high layers that were asked for
-	free, freeHigh int  // bit/s, while slots are filled
-	owed           byte // saysAll or saysHello, if that is to be sent
-	greeted        time.Time
+	link           link      // bandwidth estimate for the high layers requested from it
+	free, freeHigh int       // during arrange: bit/s left for all video, and for high layers
+	owed           byte      // saysAll or saysHello if that message is pending, else zero
+	greeted        time.Time // when such a message was last sent
 }
 
 func newSpan(r *room) *span {
 	return &span{room: r, wanted: make(map[*track]bool), carried: make(map[*track]bool)}
 }
 
-// Span says on which other nodes a call runs. Media is taken from those alone.
-// It may be called before anybody is connected, and holds until End.
+// Span sets the other nodes on which a call runs. Media is accepted only from those nodes. It may
+// be called before any client is connected, and lasts until End.
 func (s *Server) Span(call media.CallID, nodes []identity.NodeID) {
 	if s.cfg.Bus == nil {
 		return
@@ -74,8 +74,8 @@ func (s *Server) Span(call media.CallID, nodes []identity.NodeID) {
 	})
 }
 
-// Reach lists the ways to those nodes of a call that have spanned it too. One
-// with a rate under CallRate carries no voice.
+// Reach lists the routes to those nodes of a call that have also called Span for it. A route with a
+// rate below CallRate cannot carry voice.
 func (s *Server) Reach(call media.CallID) (ways []cascade.Way) {
 	s.change(roomID{call: call}, false, func(r *room) {
 		if sp := r.span; sp != nil {
@@ -107,11 +107,13 @@ func (sp *span) close() {
 	}
 }
 
-// reach greets the nodes that have come, and forgets the senders of those that
-// have gone: the parts of a broken call go on each for itself.
+// reach updates the reachable nodes. It greets new ones and removes the senders of those that are
+// gone, so each side of a partition continues on its own.
 func (sp *span) reach(ways []cascade.Way) {
 	r := sp.room
-	sp.ways, r.changed, r.stale = ways, true, true
+	sp.ways = ways
+	r.changed = true
+	r.stale = true
 	nodes := make(map[identity.NodeID]*farNode)
 	for _, w := range ways {
 		if !slices.Contains(sp.listed, w.Node) {
@@ -124,8 +126,8 @@ func (sp *span) reach(ways []cascade.Way) {
 		n.way, nodes[w.Node] = w, n
 	}
 	sp.nodes = nodes
-	r.forget(func(s *sender) bool { return s.far != nil && nodes[s.far.way.Node] != s.far })
-	sp.tell(time.Now())
+	r.removeSenders(func(s *sender) bool { return s.far != nil && nodes[s.far.way.Node] != s.far })
+	sp.announce(time.Now())
 }
 
 func (s *sender) announcement() announcement {
@@ -138,7 +140,8 @@ func (s *sender) announcement() announcement {
 	return a
 }
 
-// differs tells whether the change since b is worth telling.
+// differs reports whether a differs enough from b to be announced: in the user, or in a rate by
+// more than a factor of 1.5.
 func (a announcement) differs(b announcement) bool {
 	for i, r := range a.rates {
 		if x, y := int(r), int(b.rates[i]); 2*x > 3*y || 2*y > 3*x {
@@ -148,15 +151,16 @@ func (a announcement) differs(b announcement) bool {
 	return a.user != b.user
 }
 
+// left queues the announcement that a local sender has gone.
 func (sp *span) left(s *sender) {
 	if sp != nil && len(sp.nodes) > 0 {
 		sp.gone = append(sp.gone, announcement{number: s.number})
 	}
 }
 
-// tell says what the other nodes do not know yet. What the bus refuses is said
-// at the next tick.
-func (sp *span) tell(now time.Time) {
+// announce sends the other nodes the pending announcements of local senders. If the bus refuses
+// one, it is sent again at the next tick.
+func (sp *span) announce(now time.Time) {
 	if sp == nil || len(sp.nodes) == 0 {
 		return
 	}
@@ -164,13 +168,13 @@ func (sp *span) tell(now time.Time) {
 	for _, s := range sp.room.senders {
 		if s.local != nil {
 			own = append(own, s)
-			if s.announcement().differs(s.told) {
+			if s.announcement().differs(s.announced) {
 				changed = append(changed, s)
 			}
 		}
 	}
-	say := func(to identity.NodeID, what byte, gone []announcement, senders []*sender) bool {
-		b := []byte{what}
+	send := func(to identity.NodeID, msgType byte, gone []announcement, senders []*sender) bool {
+		b := []byte{msgType}
 		for _, a := range gone {
 			b = appendAnnouncement(b, a)
 		}
@@ -180,27 +184,29 @@ func (sp *span) tell(now time.Time) {
 		return sp.member.Send(cascade.Frame{Class: cascade.Control, To: to, Data: b}) == nil
 	}
 	for id, n := range sp.nodes {
-		if n.owed != 0 && say(id, n.owed, nil, own) {
+		if n.owed != 0 && send(id, n.owed, nil, own) {
 			n.owed, n.greeted = 0, now
 		}
 	}
-	if gone := sp.gone[:min(len(sp.gone), MaxMembers)]; len(gone)+len(changed) > 0 && say(identity.NodeID{}, saysChanges, gone, changed) {
+	if gone := sp.gone[:min(len(sp.gone), MaxMembers)]; len(gone)+len(changed) > 0 && send(identity.NodeID{}, saysChanges, gone, changed) {
 		sp.gone = sp.gone[len(gone):]
 		for _, s := range changed {
-			s.told = s.announcement()
+			s.announced = s.announcement()
 		}
 	}
 }
 
+// tick retries joining and announcing, and periodically repeats the requests for video and the
+// reports of audio loss.
 func (sp *span) tick(now time.Time) {
 	if sp == nil {
 		return
 	}
 	r := sp.room
 	if sp.member == nil && r.ticks%secondTicks == 0 {
-		_ = sp.join() // it was logged once
+		_ = sp.join() // Span has logged the first failure
 	}
-	sp.tell(now)
+	sp.announce(now)
 	if r.ticks%secondTicks == 0 {
 		sp.judge(now)
 	}
@@ -217,13 +223,14 @@ func (sp *span) tick(now time.Time) {
 			}
 		}
 		if len(b) > 1 {
-			_ = sp.member.Send(cascade.Frame{Class: cascade.Control, To: n.way.Node, Data: b}) // the next may pass
+			_ = sp.member.Send(cascade.Frame{Class: cascade.Control, To: n.way.Node, Data: b}) // repeated periodically
 		}
 	}
 }
 
-// judge ends a second for the ways from other nodes. A way's rate does not tell
-// what else it carries; the bus then drops high layers, in part or whole.
+// judge updates the bandwidth estimates for the routes from other nodes, once a second. A route's
+// rate does not reveal competing traffic. That shows only when the bus drops some or all of a high
+// layer.
 func (sp *span) judge(now time.Time) {
 	for t := range sp.wanted {
 		if l := &t.sender.far.link; t.kind == high && now.Sub(t.last) > stillAfter[t.kind]+settleTime {
@@ -236,7 +243,7 @@ func (sp *span) judge(now time.Time) {
 	}
 }
 
-// send hands a packet of a track of this node to the bus.
+// send publishes a packet of a local track on the bus.
 func (sp *span) send(t *track, pkt packet) {
 	if sp == nil || len(sp.nodes) == 0 {
 		return
@@ -248,29 +255,30 @@ func (sp *span) send(t *track, pkt packet) {
 	}
 }
 
-// ask sends a request to a track's node.
+// ask sends a request to the node of a remote track.
 func (sp *span) ask(t *track, r request) {
 	r.number, r.kind = t.sender.number, t.kind
-	_ = sp.member.Send(cascade.Frame{Class: cascade.Control, To: t.sender.far.way.Node, Data: appendRequest([]byte{saysRequests}, r)}) // it is asked again
+	_ = sp.member.Send(cascade.Frame{Class: cascade.Control, To: t.sender.far.way.Node, Data: appendRequest([]byte{saysRequests}, r)}) // a lost request is repeated
 }
 
-// take hears another node.
+// take processes a frame from another node. Media from an unknown sender triggers a request for
+// that node's senders.
 func (sp *span) take(f cascade.Frame, now time.Time) {
 	n := sp.nodes[f.Origin]
 	if n == nil || len(f.Data) == 0 {
 		return
 	}
 	if f.Class == cascade.Control {
-		sp.takeControl(n, f.Data[0], f.Data[1:], now)
+		sp.handleControl(n, f.Data[0], f.Data[1:], now)
 		return
 	}
 	number, k, known := ofStream(f.Class, f.Stream)
 	pkt, ok := parsePacket(f.Data)
 	if s := n.senders[number]; known && ok && s != nil {
 		t := s.tracks[k]
-		newest, run := t.newest, t.run
+		newest, run := t.newest, t.runStart
 		t.take(pkt, now)
-		if step := int(t.newest - newest); k == high && t.run == run && step > 0 {
+		if step := int(t.newest - newest); k == high && t.runStart == run && step > 0 {
 			n.link.lost += step - 1
 			for range step {
 				n.link.sent(len(pkt.payload), true)
@@ -281,17 +289,17 @@ func (sp *span) take(f cascade.Frame, now time.Time) {
 	}
 }
 
-func (sp *span) takeControl(n *farNode, what byte, b []byte, now time.Time) {
-	switch what {
+func (sp *span) handleControl(n *farNode, msgType byte, b []byte, now time.Time) {
+	switch msgType {
 	case saysChanges, saysAll, saysHello:
 		list, ok := parseAnnouncements(b)
 		if !ok {
 			return
 		}
-		sp.learn(n, list, what != saysChanges)
-		if what == saysHello {
+		sp.applyAnnouncements(n, list, msgType != saysChanges)
+		if msgType == saysHello {
 			n.owed = max(n.owed, saysAll)
-			sp.tell(now)
+			sp.announce(now)
 		}
 	case saysRequests:
 		requests, _ := parseRequests(b)
@@ -304,8 +312,9 @@ func (sp *span) takeControl(n *farNode, what byte, b []byte, now time.Time) {
 	}
 }
 
-// learn takes a node's announcements; all means that it has no other senders.
-func (sp *span) learn(n *farNode, list []announcement, all bool) {
+// applyAnnouncements updates a node's senders. If all is set, senders that are not in the list are
+// removed.
+func (sp *span) applyAnnouncements(n *farNode, list []announcement, all bool) {
 	r := sp.room
 	before := n.senders
 	if all {
@@ -335,11 +344,11 @@ func (sp *span) learn(n *farNode, list []announcement, all bool) {
 			t.live, t.rate = a.rates[i] > 0, 1000*int(a.rates[i])
 		}
 	}
-	r.forget(func(s *sender) bool { return s.far == n && n.senders[s.number] != s })
+	r.removeSenders(func(s *sender) bool { return s.far == n && n.senders[s.number] != s })
 	r.stale = true
 }
 
-// serve answers another node's request for a track of this one.
+// serve handles another node's request for a local track.
 func (sp *span) serve(t *track, r request, now time.Time) {
 	if t.kind == voice {
 		if r.loss >= t.farLoss || now.After(t.farUntil) {
@@ -352,7 +361,7 @@ func (sp *span) serve(t *track, r request, now time.Time) {
 		t.askKey(now)
 	}
 	for _, seq := range r.seqs {
-		// One repair reaches all nodes that have lost the packet.
+		// One retransmission reaches all nodes that have lost the packet.
 		if k := t.find(t.newest + int64(int16(seq-uint16(t.newest)))); k != nil && t.allowed() && now.Sub(k.repeated) > askTime/2 {
 			k.repeated = now
 			sp.send(t, packet{seq: seq, stamp: k.stamp, marker: k.marker, payload: k.payload})
@@ -360,7 +369,8 @@ func (sp *span) serve(t *track, r request, now time.Time) {
 	}
 }
 
-// beginChoice gives each way its rate to spend on video. Voices come first.
+// beginChoice resets each route's video allowance before slots are assigned. Audio is deducted
+// first.
 func (sp *span) beginChoice() {
 	if sp == nil {
 		return
@@ -371,8 +381,8 @@ func (sp *span) beginChoice() {
 	}
 }
 
-// carries tells whether the way from a track's node has room for it, and takes
-// that room. It is paid for once, whatever the number of receivers.
+// carries reports whether the route from a track's node has capacity for the track, and reserves
+// it. A track is charged once, however many receivers it has.
 func (sp *span) carries(t *track) bool {
 	n := t.sender.far
 	if n == nil || sp.carried[t] {
@@ -387,7 +397,7 @@ func (sp *span) carries(t *track) bool {
 	return true
 }
 
-// endChoice asks the bus for the tracks that slots have, and for no others.
+// endChoice requests from the bus exactly the remote tracks that are on slots.
 func (sp *span) endChoice(now time.Time) {
 	if sp == nil {
 		return

@@ -8,30 +8,31 @@ import (
 	"outrider/mesh/identity"
 )
 
-// Levels, in dB under the loudest that can be. The client states them, so no
-// claim counts for more than loud speech does.
+// Audio levels, in dB below the maximum. Clients report their own levels, so anything louder than
+// loudest is capped.
 const (
 	loudest  = 20
-	ordinary = 40 // taken for who states none
-	spoken   = 50 // from here on it is speech, and not the room's noise
+	ordinary = 40 // assumed for a client that reports no level
+	spoken   = 50 // anything louder is speech, not background noise
 	audible  = 70
 )
 
 const (
-	seats     = MaxAudioSlots
-	margin    = 6                      // dB by which a voice must be louder to take another's seat
-	seatTime  = 500 * time.Millisecond // a seat is kept at least
-	pauseTime = 2 * time.Second        // of silence, until it is given up
-	speakTime = 1200 * time.Millisecond
+	seats     = MaxAudioSlots           // number of active speakers
+	margin    = 6                       // dB by which a speaker must be louder to replace an active one
+	seatTime  = 500 * time.Millisecond  // minimum time before an active speaker can be replaced
+	pauseTime = 2 * time.Second         // silence after which a speaker stops being active
+	speakTime = 1200 * time.Millisecond // how long a user is listed as speaking after the last speech
 )
 
-// loudness is how a sender has sounded of late.
+// loudness holds a sender's recent audio level.
 type loudness struct {
-	score                float64 // dB over audible, smoothed
-	sounded, spoke, took time.Time
+	score                                float64 // smoothed dB above audible
+	lastAudible, lastSpeech, activeSince time.Time
 }
 
-// hear weighs a packet of a voice, and tells whether it is one of the loudest.
+// hear updates a sender's loudness with one audio packet, makes the sender an active speaker if it
+// qualifies, and reports whether it is one.
 func (r *room) hear(s *sender, level uint8, now time.Time) bool {
 	if r.use != conference {
 		level = ordinary
@@ -43,10 +44,10 @@ func (r *room) hear(s *sender, level uint8, now time.Time) bool {
 		s.score += (loud - s.score) / 25
 	}
 	if level < audible {
-		s.sounded = now
+		s.lastAudible = now
 	}
 	if level < spoken {
-		s.spoke = now
+		s.lastSpeech = now
 	}
 	if slices.Contains(r.seated, s) {
 		return true
@@ -56,30 +57,30 @@ func (r *room) hear(s *sender, level uint8, now time.Time) bool {
 	}
 	if len(r.seated) == seats {
 		weakest := slices.MinFunc(r.seated, byScore)
-		if s.score < weakest.score+margin || now.Sub(weakest.took) < seatTime {
+		if s.score < weakest.score+margin || now.Sub(weakest.activeSince) < seatTime {
 			return false
 		}
 		r.seated = slices.DeleteFunc(r.seated, func(o *sender) bool { return o == weakest })
 	}
-	s.took = now
+	s.activeSince = now
 	r.seated = append(r.seated, s)
-	r.reseat()
+	r.assignAudioSlots()
 	return true
 }
 
 func byScore(a, b *sender) int { return cmp.Compare(a.score, b.score) }
 
-func (r *room) unseat(s *sender) {
+func (r *room) deactivateSpeaker(s *sender) {
 	s.score = 0
 	if i := slices.Index(r.seated, s); i >= 0 {
 		r.seated = slices.Delete(r.seated, i, i+1)
-		r.reseat()
+		r.assignAudioSlots()
 	}
 }
 
-// reseat puts the seated voices on everybody's slots. A voice stays on its
-// slot, and nobody gets their own.
-func (r *room) reseat() {
+// assignAudioSlots puts the active speakers on every participant's audio slots. A speaker keeps the
+// same slot, and no participant receives their own audio.
+func (r *room) assignAudioSlots() {
 	for _, p := range r.all {
 		for _, sl := range p.slots {
 			if !sl.video && sl.from != nil && !slices.Contains(r.seated, sl.from.sender) {
@@ -100,8 +101,9 @@ func (r *room) reseat() {
 	r.changed = true
 }
 
-// listen frees the seats of who has fallen silent, and notes who speaks.
-func (r *room) listen(now time.Time) {
+// updateSpeakers deactivates speakers who have fallen silent, and updates the list of users who are
+// speaking.
+func (r *room) updateSpeakers(now time.Time) {
 	for _, s := range r.senders {
 		if t := s.tracks[voice]; t != nil && now.Sub(t.last) > tickTime {
 			s.score *= 0.8 // as if it had sent silence
@@ -109,9 +111,9 @@ func (r *room) listen(now time.Time) {
 	}
 	var speaking []identity.UserID
 	for _, s := range slices.Backward(slices.SortedFunc(slices.Values(r.seated), byScore)) {
-		if now.Sub(s.sounded) > pauseTime || now.Sub(s.tracks[voice].last) > stillAfter[voice] {
-			r.unseat(s)
-		} else if now.Sub(s.spoke) < speakTime && r.use == conference {
+		if now.Sub(s.lastAudible) > pauseTime || now.Sub(s.tracks[voice].last) > stillAfter[voice] {
+			r.deactivateSpeaker(s)
+		} else if now.Sub(s.lastSpeech) < speakTime && r.use == conference {
 			speaking = append(speaking, s.user)
 		}
 	}
@@ -121,15 +123,15 @@ func (r *room) listen(now time.Time) {
 	r.promote(now)
 }
 
-// promote moves who speaks to the head of those that are shown, behind any who
-// have spoken of late: a remark does not turn everybody's screen over.
+// promote moves current speakers to the front of the video order, but behind active speakers who
+// spoke recently. A brief remark therefore does not rearrange everyone's screen.
 func (r *room) promote(now time.Time) {
 	for _, s := range r.seated {
-		if now.Sub(s.spoke) > tickTime {
+		if now.Sub(s.lastSpeech) > tickTime {
 			continue
 		}
 		at := slices.Index(r.senders, s)
-		if to := slices.IndexFunc(r.senders[:at], func(o *sender) bool { return now.Sub(o.spoke) > pauseTime || !slices.Contains(r.seated, o) }); to >= 0 {
+		if to := slices.IndexFunc(r.senders[:at], func(o *sender) bool { return now.Sub(o.lastSpeech) > pauseTime || !slices.Contains(r.seated, o) }); to >= 0 {
 			copy(r.senders[to+1:], r.senders[to:at])
 			r.senders[to], r.stale = s, true
 		}

@@ -10,17 +10,17 @@ import (
 
 // Limits of TCP connections.
 const (
-	waitingSpeech = 32 << 10  // bytes that wait for one slow client, about four seconds of one voice; then packets are dropped
-	waitingVideo  = 256 << 10 // the same for video, which so cannot take the place of speech
-	waitingMost   = 2 * (waitingSpeech + waitingVideo)
-	kernelBuffer  = 64 << 10 // what the kernel holds is late and cannot be dropped
-	readPackets   = 64       // that wait for us
-	strangerTime  = 10 * time.Second
-	maxStreams    = 2048
-	farewellTime  = 50 * time.Millisecond // for the last word of DTLS to leave
+	waitingSpeech       = 32 << 10  // audio bytes queued per client, about 4 s of one speaker; more is dropped
+	waitingVideo        = 256 << 10 // the same for video, which therefore cannot displace audio
+	waitingMost         = 2 * (waitingSpeech + waitingVideo)
+	kernelBuffer        = 64 << 10         // small, because data in the kernel adds delay and cannot be dropped
+	readPackets         = 64               // received packets buffered per connection
+	unauthenticatedTime = 10 * time.Second // how long a connection may stay open without being matched to a client
+	maxStreams          = 2048
+	closeFlushTime      = 50 * time.Millisecond // time to send the final DTLS alert
 )
 
-// streams are the connections of one TCP port.
+// streams is a TCP listener that tracks its open connections.
 type streams struct {
 	*net.TCPListener
 
@@ -28,13 +28,13 @@ type streams struct {
 	open map[netip.AddrPort]*stream
 }
 
-// Accept gives the library connections that never make it wait.
+// Accept returns connections whose writes never block pion.
 func (l *streams) Accept() (net.Conn, error) {
 	for {
 		conn, err := l.AcceptTCP()
 		if errors.Is(err, net.ErrClosed) {
 			return nil, err
-		} else if err != nil { // out of files, probably; the library would give the port up
+		} else if err != nil { // probably out of file descriptors; on an error pion would stop accepting
 			time.Sleep(100 * time.Millisecond)
 			continue
 		}
@@ -61,7 +61,7 @@ func (l *streams) from(far netip.AddrPort) *stream {
 	return l.open[far]
 }
 
-// A stream is a client's TCP connection. Who forwards never waits for it.
+// A stream is a client's TCP connection with a write queue, so that forwarding never blocks.
 type stream struct {
 	net.Conn
 	of         *streams
@@ -70,12 +70,13 @@ type stream struct {
 
 	mu            sync.Mutex
 	waiting       []byte
-	speech, video int // bytes of waiting
+	speech, video int // bytes of each kind in waiting
 	closed        bool
 }
 
-// takes books a packet that is about to be written, unless too much of its kind waits.
-func (s *stream) takes(size int, video bool) bool {
+// reserve accounts for a packet that is about to be written. It returns false if too much audio or
+// video, respectively, is queued.
+func (s *stream) reserve(size int, video bool) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	count, limit := &s.speech, waitingSpeech
@@ -110,7 +111,7 @@ func (s *stream) poke() {
 	}
 }
 
-// drain writes what waits, until the connection ends.
+// drain writes the queue to the connection until the connection ends.
 func (s *stream) drain() {
 	defer close(s.done)
 	defer s.Conn.Close()
@@ -118,7 +119,9 @@ func (s *stream) drain() {
 	for last := false; !last; {
 		<-s.wake
 		s.mu.Lock()
-		out, s.waiting, s.speech, s.video, last = s.waiting, out[:0], 0, 0, s.closed
+		out, s.waiting = s.waiting, out[:0]
+		s.speech, s.video = 0, 0
+		last = s.closed
 		s.mu.Unlock()
 		if _, err := s.Conn.Write(out); err != nil {
 			return
@@ -130,7 +133,7 @@ func (s *stream) Close() error {
 	s.mu.Lock()
 	s.closed = true
 	s.mu.Unlock()
-	_ = s.SetWriteDeadline(time.Now().Add(farewellTime))
+	_ = s.SetWriteDeadline(time.Now().Add(closeFlushTime))
 	s.poke()
 	<-s.done
 	s.of.mu.Lock()
@@ -141,9 +144,9 @@ func (s *stream) Close() error {
 	return nil
 }
 
-// tcpDoors lets the library find the TCP port of each address. Its own form of
-// several ports offers every port at every address.
-type tcpDoors map[netip.Addr]*door
+// tcpDoors is an ice.TCPMux that selects the listener by local address. Pion's own multi-port mux
+// would offer every port at every address.
+type tcpDoors map[netip.Addr]*listener
 
 func (t tcpDoors) GetConnByUfrag(ufrag string, isIPv6 bool, local net.IP) (net.PacketConn, error) {
 	a, _ := netip.AddrFromSlice(local)

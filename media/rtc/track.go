@@ -7,7 +7,7 @@ import (
 	"outrider/mesh/identity"
 )
 
-// A kind is which of a sender's tracks one is.
+// A kind says which of a sender's tracks a track is.
 type kind uint8
 
 const (
@@ -20,33 +20,33 @@ const (
 
 // Limits of a track.
 const (
-	voiceHistory = 64   // packets that are known again
-	videoHistory = 512  // packets that can be repeated, for all receivers together
-	lateWindow   = 2048 // packets further back than this are no late ones: the sender counts anew
-	maxVoices    = 500  // packets of one voice in a second; each is sent to all
-	maxMissing   = 128  // packets that are asked for at one time
-	maxAsks      = 4    // for one of them
-	askTime      = 200 * time.Millisecond
-	keyTime      = 500 * time.Millisecond // between requests for a key frame, which costs every receiver
+	voiceHistory = 64                     // audio packets remembered, to detect duplicates
+	videoHistory = 512                    // video packets kept for retransmission, shared by all receivers
+	lateWindow   = 2048                   // a packet further back than this means that the sender restarted its numbering
+	maxVoices    = 500                    // audio packets per second and track; each is sent to all receivers
+	maxMissing   = 128                    // missing packets tracked at one time
+	maxAsks      = 4                      // retransmission requests per packet
+	askTime      = 200 * time.Millisecond // between requests for one packet
+	keyTime      = 500 * time.Millisecond // between key frame requests; a key frame costs every receiver bandwidth
 )
 
-// stillAfter is how long a track may pause before it counts as ended. A screen
-// that does not change sends a frame a second.
+// stillAfter is how long a track may pause before it counts as ended. A screen that does not change
+// sends one frame a second.
 var stillAfter = [kinds]time.Duration{voice: time.Second, low: 1500 * time.Millisecond, high: time.Second, screen: 3 * time.Second}
 
-// A sender is a participant, of this node or another, as a source of media.
+// A sender is a source of media: a participant on this or another node.
 type sender struct {
 	room   *room
 	user   identity.UserID
 	rights Rights
-	number uint32       // on the bus
-	local  *participant // or
-	far    *farNode
+	number uint32       // identifies the sender on the bus
+	local  *participant // set for a sender on this node
+	far    *farNode     // set for a sender on another node
 	tracks [kinds]*track
 	gone   bool
 
 	loudness
-	told announcement // what the other nodes know of it
+	announced announcement // as last announced to the other nodes
 }
 
 func (s *sender) newTrack(k kind) *track {
@@ -55,57 +55,57 @@ func (s *sender) newTrack(k kind) *track {
 	return t
 }
 
-// A packet is RTP without what differs from hop to hop.
+// A packet is an RTP packet without the fields that change from hop to hop.
 type packet struct {
 	seq     uint16
 	stamp   uint32
 	marker  bool
-	again   bool  // it came as a repair
-	level   uint8 // of a voice, in dB under the loudest: RFC 6464
+	again   bool  // it is a retransmission
+	level   uint8 // audio level in dB below the maximum: RFC 6464
 	payload []byte
 }
 
-// kept is a packet in a track's history.
+// A kept is an entry in a track's packet history.
 type kept struct {
-	index    int64
-	stamp    uint32
-	marker   bool
-	whole    bool // the payload was kept too
-	payload  []byte
-	repeated time.Time // to other nodes
+	index      int64
+	stamp      uint32
+	marker     bool
+	hasPayload bool // the payload was stored, so the packet can be retransmitted
+	payload    []byte
+	repeated   time.Time // when it was last retransmitted to other nodes
 }
 
-// missing is a packet that a track waits for.
+// A missing is a lost packet whose retransmission is being requested.
 type missing struct {
 	index int64
 	asks  int
 	asked time.Time
 }
 
-// A track is one stream of a sender.
+// A track is one incoming stream of a sender.
 type track struct {
 	sender  *sender
 	kind    kind
-	section *section // nil for another node's
+	section *section // nil for a track of another node
 	rid     string
-	takers  []*slot
+	takers  []*slot // slots that forward the track or wait for its key frame
 
-	// Packets are told by an index that does not wrap, and leaps when the
-	// sender begins to count anew.
-	newest  int64
-	run     int64 // the index at which it last did
-	history []kept
-	missing []missing
+	// Packets are identified by an index: an extended sequence number that does not wrap, and that
+	// jumps ahead when the sender restarts its numbering.
+	newest   int64
+	runStart int64 // index of the first packet since the last restart
+	history  []kept
+	missing  []missing
 
-	last           time.Time // of the last packet with a payload
-	live           bool
-	bytes, packets int // in this second
-	rate           int // bit/s
+	last           time.Time // arrival of the last packet with a payload
+	live           bool      // video is currently being sent
+	bytes, packets int       // in this second
+	rate           int       // bit/s
 
 	keyWanted bool
 	keyAsked  time.Time
 
-	wantedUntil time.Time // by other nodes
+	wantedUntil time.Time // other nodes have requested the track until this time
 	reception
 }
 
@@ -119,16 +119,17 @@ func (t *track) codec() codec {
 	return vp8
 }
 
-// allowed tells whether the sender may send the track.
+// allowed reports whether the sender may send the track.
 func (t *track) allowed() bool {
 	r := t.sender.rights
 	return !t.sender.gone && ![kinds]bool{voice: r.Mute, low: r.NoCamera, high: r.NoCamera, screen: r.NoScreen}[t.kind]
 }
 
-// take forwards a packet to all that want it.
+// take processes an incoming packet, and forwards it to the slots, nodes and endpoint that want it.
 func (t *track) take(pkt packet, now time.Time) {
 	r := t.sender.room
-	if t.packets++; !t.allowed() || t.kind == voice && (len(pkt.payload) == 0 || t.packets > maxVoices) {
+	t.packets++
+	if !t.allowed() || t.kind == voice && (len(pkt.payload) == 0 || t.packets > maxVoices) {
 		return
 	}
 	reader := t.reader()
@@ -138,7 +139,7 @@ func (t *track) take(pkt packet, now time.Time) {
 		return
 	}
 	if reader != nil {
-		reader.pass(t, index, pkt)
+		reader.emitInOrder(t, index, pkt)
 	}
 	if len(pkt.payload) > 0 {
 		t.last = now
@@ -148,7 +149,9 @@ func (t *track) take(pkt packet, now time.Time) {
 		return
 	}
 	if t.kind != voice && !t.live && t.sender.local != nil && len(pkt.payload) > 0 {
-		t.live, t.rate, r.stale = true, max(t.rate, firstRate[t.kind]), true
+		t.live = true
+		t.rate = max(t.rate, firstRate[t.kind])
+		r.stale = true
 	}
 	if r.s.cfg.Tap != nil && len(pkt.payload) > 0 {
 		r.s.cfg.Tap(pkt.payload)
@@ -159,11 +162,11 @@ func (t *track) take(pkt packet, now time.Time) {
 	key := t.kind != voice && beginsKey(t.codec(), pkt.payload)
 	if key {
 		t.keyWanted = false
-	} else if index == t.run && t.kind != voice && len(t.takers) > 0 {
-		t.keyWanted = true // slots hide the leap, so no receiver would ask
+	} else if index == t.runStart && t.kind != voice && len(t.takers) > 0 {
+		t.keyWanted = true // slots hide the restart, so no receiver would request a key frame
 	}
 	if len(t.takers) > 0 {
-		pkt.payload = r.round.take(t, pkt)
+		pkt.payload = r.round.addPacket(t, pkt)
 		for _, sl := range t.takers {
 			sl.forward(t, index, pkt, key, now)
 		}
@@ -174,11 +177,12 @@ func (t *track) take(pkt packet, now time.Time) {
 	}
 }
 
-// firstRate is what a track is taken to need until it is measured.
+// firstRate is the bit/s assumed for a track until it is measured.
 var firstRate = [kinds]int{low: 100_000, high: 600_000, screen: 300_000}
 
-// note gives a packet its index and enters it into the history. No index is
-// fresh twice: SRTP must never seal two payloads under one number.
+// note assigns a packet its index and adds it to the history, with its payload if keep is set. No
+// index is reported as fresh twice, because SRTP must never encrypt two payloads under one sequence
+// number.
 func (t *track) note(pkt packet, keep bool, now time.Time) (index int64, fresh bool) {
 	first := t.history == nil
 	if first {
@@ -193,13 +197,15 @@ func (t *track) note(pkt packet, keep bool, now time.Time) (index int64, fresh b
 		return 0, false // too late
 	default:
 		index = (t.newest>>16+2)<<16 | int64(pkt.seq)
-		t.run, t.newest, t.missing = index, index, nil
+		t.runStart = index
+		t.newest = index
+		t.missing = nil
 	}
 	k := &t.history[index%size]
 	if k.index == index {
 		return 0, false
 	}
-	*k = kept{index: index, stamp: pkt.stamp, marker: pkt.marker, whole: keep, payload: k.payload[:0]}
+	*k = kept{index: index, stamp: pkt.stamp, marker: pkt.marker, hasPayload: keep, payload: k.payload[:0]}
 	if keep {
 		k.payload = append(k.payload, pkt.payload...)
 		for i := max(t.newest+1, index-maxMissing); i < index; i++ {
@@ -216,19 +222,20 @@ func (t *track) note(pkt packet, keep bool, now time.Time) (index int64, fresh b
 	return index, true
 }
 
-// find looks a packet up for a repair.
+// find returns a packet from the history for retransmission, or nil.
 func (t *track) find(index int64) *kept {
 	if index <= 0 || t.history == nil {
 		return nil
 	}
-	if k := &t.history[index%int64(len(t.history))]; k.index == index && k.whole {
+	if k := &t.history[index%int64(len(t.history))]; k.index == index && k.hasPayload {
 		return k
 	}
 	return nil
 }
 
-// askMissing asks the sender for what was lost on the way here. Receivers'
-// requests never go further than the history, so one loss is one request.
+// askMissing asks the sender for the packets that were lost on the way to this node. Receivers'
+// requests are served from the history and never passed on, so a loss is not requested once per
+// receiver.
 func (t *track) askMissing(now time.Time) {
 	var seqs []uint16
 	t.missing = slices.DeleteFunc(t.missing, func(m missing) bool { return m.asks == maxAsks })
@@ -248,7 +255,7 @@ func (t *track) askMissing(now time.Time) {
 	}
 }
 
-// askKey asks the sender for a key frame, now or as soon as it may.
+// askKey asks the sender for a key frame, now or as soon as the rate limit allows.
 func (t *track) askKey(now time.Time) {
 	t.keyWanted = true
 	if now.Sub(t.keyAsked) < keyTime+time.Duration(len(t.takers))*3*time.Millisecond {

@@ -14,13 +14,13 @@ import (
 	"outrider/mesh/egress"
 )
 
-// A batch gathers what the library writes while a room forwards a packet, so that the
-// copies for all receivers take few system calls.
+// A batch collects pion's socket writes while a room forwards a packet, so that the copies for all
+// receivers need few system calls.
 type batch struct {
 	failed *atomic.Uint64
 
 	mu    sync.Mutex
-	holds int
+	holds int // while positive, writes are collected instead of sent at once
 	w     burst.Writer
 }
 
@@ -38,16 +38,17 @@ func (b *batch) release() {
 }
 
 func (b *batch) flush() {
-	if b.w.Flush(); b.w.Failed > 0 {
+	b.w.Flush()
+	if b.w.Failed > 0 {
 		b.failed.Add(uint64(b.w.Failed))
 		b.w.Failed = 0
 	}
 }
 
-// A batched socket writes through a batch.
+// A batched is a UDP socket that writes through a batch.
 type batched struct {
 	*coalescingSocket
-	from *burst.Reader // the library reads a socket in one goroutine
+	from *burst.Reader // pion reads each socket from one goroutine
 	to   *batch
 }
 

@@ -9,10 +9,9 @@ const (
 	vp8Partition = 0x07
 )
 
-// bareVP8 cuts a payload's descriptor down to its first byte, in place. Picture
-// numbers would leap whenever a slot changes its track; without them receivers
-// go by sequence numbers, and one payload serves all. It returns nothing for a
-// descriptor without data.
+// bareVP8 reduces a payload's descriptor to its first byte, in place. Picture IDs would jump
+// whenever a slot switches tracks. Without them, receivers rely on sequence numbers, and one
+// payload serves all slots. It returns nil if no data follows the descriptor.
 func bareVP8(b []byte) []byte {
 	n := 1
 	if len(b) > 2 && b[0]&vp8Extended != 0 {
@@ -31,8 +30,8 @@ func bareVP8(b []byte) []byte {
 	return b[n-1:]
 }
 
-// beginsKey tells whether a decoder can begin with a packet. Of sealed VP8 it
-// reads one bit that the sender has left clear.
+// beginsKey reports whether a packet begins a key frame. For encrypted VP8 it reads one bit that
+// the sender leaves unencrypted.
 func beginsKey(c codec, b []byte) bool {
 	if len(b) < 2 {
 		return false
@@ -40,12 +39,12 @@ func beginsKey(c codec, b []byte) bool {
 	if c == vp8 {
 		return b[0] == vp8Start && b[1]&1 == 0
 	}
-	const unit, parameterSet, several = 0x1f, 7, 24 // RFC 6184, section 5
-	if b[0]&unit != several {
-		return b[0]&unit == parameterSet
+	const nalTypeMask, parameterSet, stapA = 0x1f, 7, 24 // RFC 6184, section 5
+	if b[0]&nalTypeMask != stapA {
+		return b[0]&nalTypeMask == parameterSet
 	}
 	for b = b[1:]; len(b) > 2; b = b[min(len(b), 2+int(binary.BigEndian.Uint16(b))):] {
-		if b[2]&unit == parameterSet {
+		if b[2]&nalTypeMask == parameterSet {
 			return true
 		}
 	}

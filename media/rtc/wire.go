@@ -7,13 +7,13 @@ import (
 	"outrider/mesh/identity"
 )
 
-// What the forwarders of one call tell each other over the bus. DESIGN.md has
-// the formats.
+// This file encodes the messages that the SFUs of one call exchange over the bus. DESIGN.md has the
+// formats.
 
-// purpose keeps the forwarders' topic apart from others of the same call.
+// purpose distinguishes the SFUs' topic from other topics of the same call.
 const purpose = "rtc/1"
 
-// streamOf is the class and number of a sender's track on the bus.
+// streamOf returns the class and stream number of a sender's track on the bus.
 func streamOf(number uint32, k kind) (cascade.Class, uint32) {
 	return [kinds]cascade.Class{cascade.Voice, cascade.VideoLow, cascade.VideoHigh, cascade.VideoLow}[k], number<<1 | uint32(boolInt(k == screen))
 }
@@ -43,18 +43,18 @@ func parsePacket(b []byte) (packet, bool) {
 	return packet{marker: b[0]>>7 == 1, level: b[0] & 0x7f, seq: binary.BigEndian.Uint16(b[1:]), stamp: binary.BigEndian.Uint32(b[3:]), payload: b[packetHead:]}, true
 }
 
-// The first byte of a frame of control.
+// The message types: the first byte of a control frame.
 const (
-	saysChanges = 1 + iota // announcements of senders that are new, changed or gone
-	saysAll                // announcements of all the node's senders
-	saysHello              // the same, and it asks for the receiver's
-	saysRequests
+	saysChanges  = 1 + iota // announcements of senders that are new, changed or gone
+	saysAll                 // announcements of all the node's senders
+	saysHello               // like saysAll, and requests the recipient's senders
+	saysRequests            // requests for the recipient's tracks
 )
 
-// An announcement is a sender as other nodes know it.
+// An announcement describes a sender to other nodes.
 type announcement struct {
 	number uint32
-	user   identity.UserID   // zero: it is gone
+	user   identity.UserID   // zero if the sender has gone
 	rates  [kinds - 1]uint16 // kb/s of its low and high layer and its screen; zero: not sent
 }
 
@@ -79,13 +79,14 @@ func parseAnnouncements(b []byte) (out []announcement, ok bool) {
 	return out, len(b) == 0
 }
 
-// A request is what a node wants of another's track. Any keeps video coming.
+// A request is one node's feedback on another node's track. Any request keeps a video track
+// published.
 type request struct {
 	number uint32
 	kind   kind
-	key    bool
-	loss   uint8    // the worst of its receivers, of 256
-	seqs   []uint16 // packets to be sent again
+	key    bool     // a key frame is needed
+	loss   uint8    // worst loss among the node's receivers, in 256ths
+	seqs   []uint16 // packets to retransmit
 }
 
 func appendRequest(b []byte, r request) []byte {
