@@ -8,12 +8,13 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// An address is in the kernel's form, with room for both families.
+// An address is a socket address in the kernel's format, large enough for IPv4 and IPv6.
 type address unix.RawSockaddrInet6
 
 func (a *address) v4() *unix.RawSockaddrInet4 { return (*unix.RawSockaddrInet4)(unsafe.Pointer(a)) }
 
-// port is in the network's order, and at one offset in both families.
+// port returns the port's bytes, which are in network order and at the same offset in both
+// families.
 func (a *address) port() []byte { return (*[2]byte)(unsafe.Pointer(&a.Port))[:] }
 
 func (a *address) get() netip.AddrPort {
@@ -24,7 +25,7 @@ func (a *address) get() netip.AddrPort {
 	return netip.AddrPortFrom(ip, binary.BigEndian.Uint16(a.port()))
 }
 
-// set returns the size of what it has written.
+// set stores an address and returns the size of its sockaddr.
 func (a *address) set(to netip.AddrPort) (size uint32) {
 	if ip := to.Addr(); ip.Is4() {
 		*a.v4(), size = unix.RawSockaddrInet4{Family: unix.AF_INET, Addr: ip.As4()}, unix.SizeofSockaddrInet4

@@ -1,11 +1,12 @@
-// Package burst reads UDP packets, and writes many in one system call, on Linux.
+// Package burst reads UDP packets, and writes many in one system call, on Linux. Use [NewReader] to
+// read and a [Writer] to write.
 //
-// Packages net and golang.org/x/net issue system calls as potentially blocking. Each call
-// then wakes the runtime's monitor thread, which at audio packet rates costs more than
-// the packet. The calls here never block, so they bypass that.
+// Packages net and golang.org/x/net issue system calls as potentially blocking. Each call then
+// wakes the runtime's monitor thread, which at audio packet rates costs more than the packet. The
+// calls here never block, so they bypass that.
 //
-// Consecutive packets of equal size to one address pass through the kernel as one
-// message, which it segments last (UDP_SEGMENT).
+// Consecutive packets of equal size to one address pass through the kernel as one message, which is
+// split into packets at the last step (UDP_SEGMENT).
 package burst
 
 import (
@@ -21,9 +22,9 @@ const (
 	// MaxPacket is the longest packet, in bytes.
 	MaxPacket = 1536
 
-	writes = 64 // packets of one call
-	parts  = 16 // packets of one message
-	waitMS = 20 // for a full socket to drain; then packets are dropped
+	writes = 64 // packets per system call
+	parts  = 16 // packets per message
+	waitMS = 20 // longest wait for a full socket to drain; then packets are dropped
 )
 
 // header is the kernel's struct mmsghdr.
@@ -32,15 +33,16 @@ type header struct {
 	length uint32
 }
 
-// A message is packets to one address. All have one size, but the last may be shorter.
+// A message is a run of packets to one address. All have the same size, except that the last may be
+// shorter.
 type message struct {
-	to   netip.AddrPort
-	addr address
-	cut  struct {
+	to      netip.AddrPort
+	addr    address
+	segment struct { // the UDP_SEGMENT control message
 		unix.Cmsghdr
 		size uint16
 	}
-	first, packets int
+	first, packets int // the message's range in Writer.vecs
 }
 
 func send(fd uintptr, headers []header) (int, syscall.Errno) {
@@ -55,8 +57,8 @@ func send(fd uintptr, headers []header) (int, syscall.Errno) {
 	}
 }
 
-// kernelCuts tells whether the kernel knows UDP_SEGMENT. One before 4.18 would send
-// a message as one packet, and say nothing.
+// kernelCuts reports whether the kernel supports UDP_SEGMENT. A kernel before 4.18 would send a
+// message as one packet, without an error.
 var kernelCuts = sync.OnceValue(func() bool {
 	fd, err := unix.Socket(unix.AF_INET, unix.SOCK_DGRAM|unix.SOCK_CLOEXEC, 0)
 	if err != nil {
@@ -67,26 +69,27 @@ var kernelCuts = sync.OnceValue(func() bool {
 	return err == nil
 })
 
-// A Writer gathers packets. The zero value is ready; it is for one goroutine at
-// a time.
+// A Writer collects packets and sends them in batches. For each packet call Room and then Add, and
+// finally call Flush. The zero value is ready to use. It is not safe for concurrent use.
 type Writer struct {
-	// Failed counts the packets that were not sent. It is the caller's to reset.
+	// Failed counts the packets that were not sent. The caller may reset it.
 	Failed int
 
 	conn   syscall.RawConn
-	single bool // a way has refused a message of several packets, and taken them one by one
-	waited bool // in this flush
+	single bool // segmentation failed on some route, so it is no longer used
+	waited bool // this flush has already waited for a full socket
 
-	packets, used int // of vecs; of data
+	packets, used int // entries of vecs and bytes of data in use
 	vecs          [writes]unix.Iovec
 	data          [writes * MaxPacket]byte
 
-	n        int // of messages
+	n        int // entries of messages in use
 	messages [writes]message
 	headers  [writes]header
 }
 
-// Room is where the next packet for a socket is to be built.
+// Room returns an empty buffer in which to build the next packet for conn. It flushes first if the
+// batch is full or belongs to another socket.
 func (w *Writer) Room(conn syscall.RawConn) []byte {
 	if w.packets == writes || w.conn != conn {
 		w.Flush()
@@ -95,18 +98,20 @@ func (w *Writer) Room(conn syscall.RawConn) []byte {
 	return w.data[w.used : w.used : w.used+MaxPacket]
 }
 
-// Add takes a packet for the socket of the last call of Room.
+// Add queues a packet for the socket passed to the last call of Room. A packet built in Room's
+// buffer is not copied.
 func (w *Writer) Add(packet []byte, to netip.AddrPort) {
 	if len(packet) == 0 || len(packet) > MaxPacket {
 		w.Failed++
 		return
 	}
 	vec := &w.vecs[w.packets]
-	if vec.Base = &w.data[w.used]; &packet[0] != vec.Base {
+	vec.Base = &w.data[w.used]
+	if &packet[0] != vec.Base {
 		copy(w.data[w.used:], packet)
 	}
 	vec.SetLen(len(packet))
-	if w.joins(len(packet), to) {
+	if w.fitsLastMessage(len(packet), to) {
 		w.messages[w.n-1].packets++
 	} else {
 		w.messages[w.n] = message{to: to, first: w.packets, packets: 1}
@@ -115,8 +120,8 @@ func (w *Writer) Add(packet []byte, to netip.AddrPort) {
 	w.packets, w.used = w.packets+1, w.used+len(packet)
 }
 
-// joins tells whether a packet can be part of the last message.
-func (w *Writer) joins(size int, to netip.AddrPort) bool {
+// fitsLastMessage reports whether a packet can be appended to the last message.
+func (w *Writer) fitsLastMessage(size int, to netip.AddrPort) bool {
 	if w.n == 0 || w.single {
 		return false
 	}
@@ -126,19 +131,23 @@ func (w *Writer) joins(size int, to netip.AddrPort) bool {
 }
 
 func (w *Writer) header(m *message) (h header) {
-	h.Name, h.Namelen, h.Iov = (*byte)(unsafe.Pointer(&m.addr)), m.addr.set(m.to), &w.vecs[m.first]
+	h.Name = (*byte)(unsafe.Pointer(&m.addr))
+	h.Namelen = m.addr.set(m.to)
+	h.Iov = &w.vecs[m.first]
 	h.SetIovlen(m.packets)
 	if m.packets > 1 {
-		m.cut.Level, m.cut.Type, m.cut.size = unix.IPPROTO_UDP, unix.UDP_SEGMENT, uint16(h.Iov.Len)
-		m.cut.SetLen(unix.CmsgLen(2))
-		h.Control = (*byte)(unsafe.Pointer(&m.cut))
+		m.segment.Level = unix.IPPROTO_UDP
+		m.segment.Type = unix.UDP_SEGMENT
+		m.segment.size = uint16(h.Iov.Len)
+		m.segment.SetLen(unix.CmsgLen(2))
+		h.Control = (*byte)(unsafe.Pointer(&m.segment))
 		h.SetControllen(unix.CmsgSpace(2))
 	}
 	return h
 }
 
-// Flush sends what was gathered. An address that takes nothing costs only its
-// own packets; a full socket is waited for once, and briefly.
+// Flush sends the queued packets. An error for one address loses only the packets to that address.
+// If the socket is full, Flush waits once, briefly.
 func (w *Writer) Flush() {
 	if w.n == 0 {
 		return
@@ -146,10 +155,13 @@ func (w *Writer) Flush() {
 	sent := 0
 	_ = w.conn.Control(func(fd uintptr) { sent = w.send(fd, w.messages[:w.n], w.headers[:w.n]) }) // a closed socket sends none
 	w.Failed += w.packets - sent
-	w.n, w.packets, w.used, w.waited = 0, 0, 0, false
+	w.n = 0
+	w.packets = 0
+	w.used = 0
+	w.waited = false
 }
 
-// send returns the number of packets that have left.
+// send sends messages and returns the number of packets sent.
 func (w *Writer) send(fd uintptr, messages []message, headers []header) (sent int) {
 	for i := range messages {
 		headers[i] = w.header(&messages[i])
@@ -174,8 +186,8 @@ func (w *Writer) send(fd uintptr, messages []message, headers []header) (sent in
 	return sent
 }
 
-// sendApart tries the packets of a refused message one by one. Kernels before 6.11 cut
-// nothing for a device that computes no checksums, and none does beyond a way's MTU.
+// sendApart sends the packets of a refused message one by one. Kernels before 6.11 do not segment
+// for a device without checksum offload, and no kernel sends segments larger than the route's MTU.
 func (w *Writer) sendApart(fd uintptr, m *message) (sent int) {
 	if m.packets == 1 {
 		return 0

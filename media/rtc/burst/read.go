@@ -9,10 +9,10 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// A Reader takes the packets of one socket. It is for one goroutine at a time.
+// A Reader reads the packets of one socket. It is not safe for concurrent use.
 type Reader struct {
 	conn syscall.RawConn
-	try  func(fd uintptr) bool // kept, so that a packet allocates nothing
+	try  func(fd uintptr) bool // bound once, so that Read does not allocate
 
 	into  []byte
 	n     int
@@ -27,7 +27,7 @@ func NewReader(conn syscall.RawConn) *Reader {
 	return r
 }
 
-// Read waits for a packet, as ReadFromUDPAddrPort of the socket does. It tells no zone.
+// Read waits for a packet, like net.UDPConn.ReadFromUDPAddrPort. The address has no IPv6 zone.
 func (r *Reader) Read(b []byte) (int, netip.AddrPort, error) {
 	r.into = b
 	if err := r.conn.Read(r.try); err != nil {
