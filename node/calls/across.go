@@ -16,23 +16,25 @@ import (
 	"outrider/node/chat"
 )
 
-// A line is a call of two whose other end may be on another node. Both nodes join its
-// topic, and so learn of each other and of the way between them.
-type line struct {
+// A callTopic is the bus subscription of a one-to-one call whose other side may be on another node.
+// Both nodes join the call's topic, and so learn of each other and of the route between them.
+type callTopic struct {
 	bus  *cascade.Member
 	ways []cascade.Way
 }
 
+// hosts reports whether the user's keys are on this node.
 func (c *Calls) hosts(user identity.UserID) (bool, error) {
 	hosted, err := c.node.Hosted()
 	return slices.Contains(hosted, user), err
 }
 
-func (c *Calls) understands(user identity.UserID) bool {
+func (c *Calls) supportsRemoteCalls(user identity.UserID) bool {
 	return c.node.Roster.Understands(user, uint64(content.KindCalls))
 }
 
-// mayCall says at once what stands against ringing somebody.
+// mayCall returns the reason, if any, why user cannot call the user to. It checks the policies, the
+// route and the callee's version before anything rings.
 func (c *Calls) mayCall(ctx context.Context, user, to identity.UserID) error {
 	if _, known := c.node.Name(to); !known {
 		return chat.ErrNotFound
@@ -45,16 +47,17 @@ func (c *Calls) mayCall(ctx context.Context, user, to identity.UserID) error {
 		return fmt.Errorf("call: %w", err)
 	case here:
 		return nil
-	case !c.reaches(ctx, c.node.Roster.NodesOf(to)):
+	case !c.canReach(ctx, c.node.Roster.NodesOf(to)):
 		return media.ErrNoLink
-	case !c.understands(to):
+	case !c.supportsRemoteCalls(to):
 		return ErrElsewhere
 	}
 	return nil
 }
 
-// reaches tells whether a link can carry a call to one of some nodes. It waits LinkTime at most.
-func (c *Calls) reaches(ctx context.Context, nodes []identity.NodeID) bool {
+// canReach reports whether a route to any of the nodes can carry a call. It waits for at most
+// media.LinkTime.
+func (c *Calls) canReach(ctx context.Context, nodes []identity.NodeID) bool {
 	ctx, cancel := context.WithTimeout(ctx, media.LinkTime)
 	var asking sync.WaitGroup
 	var found atomic.Bool
@@ -71,13 +74,13 @@ func (c *Calls) reaches(ctx context.Context, nodes []identity.NodeID) bool {
 	return found.Load()
 }
 
-// take lets a signal into the machine. What a policy forbids does not ring, nor does
-// a call from a node whose version carries none to others.
-func (c *Calls) take(now time.Time, h heardSignal) []media.Effect {
+// handleSignal passes a received signal to the state machine. It refuses an invitation that a
+// policy forbids, and ignores one from another node whose version cannot carry calls between nodes.
+func (c *Calls) handleSignal(now time.Time, h receivedSignal) []media.Effect {
 	peer := h.in.User()
 	switch {
 	case h.signal.Kind != media.KindInvite:
-	case h.signal.Node != c.node.Node && !c.understands(peer):
+	case h.signal.Node != c.node.Node && !c.supportsRemoteCalls(peer):
 		return nil
 	case c.mayTalk(h.user, peer) != nil:
 		refused := media.Call{ID: h.signal.Call, User: h.user, In: h.in, Peer: h.in.User(), State: media.StateFailed, Reason: media.ReasonPolicy, Began: now, Over: now}
@@ -92,24 +95,26 @@ func (c *Calls) take(now time.Time, h heardSignal) []media.Effect {
 	return effects
 }
 
-// follow keeps a call's line for as long as the call has a side here. The caller holds mu.
-func (c *Calls) follow(call media.Call) {
-	l := c.lines[call.ID]
+// updateTopic joins a call's topic if the other side may be on another node, and leaves it and
+// releases the media once the call has no side here. The caller holds mu.
+func (c *Calls) updateTopic(call media.Call) {
+	l := c.topics[call.ID]
 	switch {
 	case !slices.ContainsFunc(c.machine.All(), func(o media.Call) bool { return o.ID == call.ID }):
 		c.rtc.End(call.ID)
-		if delete(c.lines, call.ID); l != nil {
+		delete(c.topics, call.ID)
+		if l != nil {
 			l.bus.Leave()
 		}
 	case l == nil && c.mayBeElsewhere(call):
-		l = &line{}
+		l = &callTopic{}
 		var err error
-		l.bus, err = c.node.Bus.Join(cascade.TopicOf("call of two", call.ID[:]), cascade.Handler{Reach: func(ways []cascade.Way) { c.reached(call, l, ways) }})
+		l.bus, err = c.node.Bus.Join(cascade.TopicOf("call of two", call.ID[:]), cascade.Handler{Reach: func(ways []cascade.Way) { c.handleReach(call, l, ways) }})
 		if err != nil {
 			c.node.Log.Warn("calls: this call cannot leave the node", "err", err)
 			return
 		}
-		c.lines[call.ID] = l
+		c.topics[call.ID] = l
 	}
 }
 
@@ -121,9 +126,11 @@ func (c *Calls) mayBeElsewhere(call media.Call) bool {
 	return !here || len(c.node.Roster.Devices(call.In.User())) > 1
 }
 
-func (c *Calls) reached(call media.Call, l *line, ways []cascade.Way) {
+// handleReach passes the nodes in a call's topic to the SFU and the state machine. For an incoming
+// call, only the caller's node counts.
+func (c *Calls) handleReach(call media.Call, l *callTopic, ways []cascade.Way) {
 	c.step(context.Background(), func(now time.Time) []media.Effect {
-		if c.lines[call.ID] != l {
+		if c.topics[call.ID] != l {
 			return nil
 		}
 		l.ways = slices.DeleteFunc(slices.Clone(ways), func(w cascade.Way) bool { return !call.Outgoing && w.Node != call.Node })
@@ -132,13 +139,13 @@ func (c *Calls) reached(call media.Call, l *line, ways []cascade.Way) {
 			nodes = append(nodes, w.Node)
 		}
 		c.rtc.Span(call.ID, nodes)
-		return c.reach(now, call)
+		return c.updateReach(now, call)
 	})
 }
 
-// reach tells the machine whether the other end of a call can be reached.
-func (c *Calls) reach(now time.Time, call media.Call) []media.Effect {
-	l := c.lines[call.ID]
+// updateReach tells the state machine whether the other side of a call is reachable.
+func (c *Calls) updateReach(now time.Time, call media.Call) []media.Effect {
+	l := c.topics[call.ID]
 	if _, err := c.machine.Get(call.In.User(), call.ID); l == nil || err == nil {
 		return nil // both ends are here
 	}

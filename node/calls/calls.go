@@ -1,5 +1,8 @@
-// Package calls connects the call state machine (media), the encrypted messages that
-// carry its signals (chat), the SFU (media/rtc) and the web app (api).
+// Package calls runs calls and conferences on a node. It connects the call state machine (media),
+// the encrypted messages that carry its signals (chat), the SFU (media/rtc) and the web app (api).
+//
+// Start with [New] and [Calls.Run]. [Routes] returns the HTTP endpoints for one-to-one calls, and
+// [Calls.Conferences] the service behind those for conferences.
 package calls
 
 import (
@@ -24,52 +27,52 @@ import (
 	"outrider/node/internal/httpd"
 )
 
-// Deps are what calls need of the node.
+// Deps holds the parts of the node that calls depend on.
 type Deps struct {
 	Settings config.Config
 	Node     identity.NodeID
-	Hosted   func() ([]identity.UserID, error)                            // the users whose keys lie here
-	Name     func(identity.UserID) (name string, ok bool)                 // ok: the network knows the user
-	Session  func(identity.UserID) (*users.Session, bool)                 // of a user who is unlocked
-	Now      func() time.Time                                             // by the node's clock
-	Changed  func(Call)                                                   // tells screens
-	Seated   func(user identity.UserID, conference media.CallID, in bool) // too
+	Hosted   func() ([]identity.UserID, error)                            // the users whose keys are on this node
+	Name     func(identity.UserID) (name string, ok bool)                 // ok is false for an unknown user
+	Session  func(identity.UserID) (*users.Session, bool)                 // false if the user is locked
+	Now      func() time.Time                                             // the node's clock
+	Changed  func(Call)                                                   // notifies the user's browsers of a call's change
+	Seated   func(user identity.UserID, conference media.CallID, in bool) // notifies them of a conference join or leave
 	Bus      *cascade.Bus
 	Roster   chat.Roster
 	Policies chat.Policies
 	Log      *slog.Logger
 }
 
-// Calls are the calls of this node's users. A nil one is that of a node that takes
-// none.
+// Calls runs the calls of this node's users. A nil *Calls stands for a node on which calls are
+// disabled.
 type Calls struct {
 	node        Deps
 	rtc         *rtc.Server
 	conferences *conference.Manager
-	heard       chan heardSignal
+	signals     chan receivedSignal
 
-	mu      sync.Mutex // one step at a time, with all that comes of it
+	mu      sync.Mutex // held during each step of machine and the handling of its effects
 	machine *media.Calls
-	lines   map[media.CallID]*line
-	tcp     map[identity.UserID]bool // whom the forwarder holds to TCP
+	topics  map[media.CallID]*callTopic
+	tcpOnly map[identity.UserID]bool // users whom the SFU restricts to TCP
 }
 
-type heardSignal struct {
+type receivedSignal struct {
 	user   identity.UserID
 	in     identity.Conversation
 	signal media.Signal
 }
 
-// maxHeard is how many signals wait for their step. One that finds no place is
-// lost, as on a bad link; calls then end by their own time.
-const maxHeard = 256
+// maxQueuedSignals limits the signals that wait to be processed. Further ones are dropped, as on a
+// lossy link, and the affected calls time out.
+const maxQueuedSignals = 256
 
-// New makes the calls when the settings have them on.
+// New returns the node's calls, or nil if the settings disable calls.
 func New(d Deps) *Calls {
 	if !d.Settings.Calls.Enabled {
 		return nil
 	}
-	c := &Calls{node: d, heard: make(chan heardSignal, maxHeard), machine: media.NewCalls(d.Node), lines: map[media.CallID]*line{}, tcp: map[identity.UserID]bool{}}
+	c := &Calls{node: d, signals: make(chan receivedSignal, maxQueuedSignals), machine: media.NewCalls(d.Node), topics: map[media.CallID]*callTopic{}, tcpOnly: map[identity.UserID]bool{}}
 	c.rtc = rtc.New(rtc.Config{
 		Listen: d.Settings.CallsAddr(), ForceTCP: d.Settings.Calls.ForceTCP, Log: d.Log, Connected: c.connected, Gone: c.gone, Tap: tap, Bus: d.Bus,
 	})
@@ -78,7 +81,7 @@ func New(d Deps) *Calls {
 	return c
 }
 
-// Forwarder is what carries the frames; nil while calls are off.
+// Forwarder returns the SFU, or nil if calls are disabled.
 func (c *Calls) Forwarder() *rtc.Server {
 	if c == nil {
 		return nil
@@ -94,69 +97,70 @@ func (c *Calls) Run(ctx context.Context) error {
 	g, ctx := errgroup.WithContext(ctx)
 	g.Go(func() error { return c.rtc.Run(ctx) })
 	g.Go(func() error { return c.conferences.Run(ctx) })
-	g.Go(func() error { return c.listen(ctx) })
+	g.Go(func() error { return c.runMachine(ctx) })
 	return g.Wait()
 }
 
-func (c *Calls) listen(ctx context.Context) error {
+// runMachine feeds received signals and a one-second tick to the state machine.
+func (c *Calls) runMachine(ctx context.Context) error {
 	tick := time.NewTicker(time.Second)
 	defer tick.Stop()
 	for {
 		select {
-		case h := <-c.heard:
-			c.step(ctx, func(now time.Time) []media.Effect { return c.take(now, h) })
+		case h := <-c.signals:
+			c.step(ctx, func(now time.Time) []media.Effect { return c.handleSignal(now, h) })
 		case <-tick.C:
-			c.step(ctx, func(now time.Time) []media.Effect { return append(c.machine.Tick(now), c.rule(now)...) })
+			c.step(ctx, func(now time.Time) []media.Effect { return append(c.machine.Tick(now), c.enforcePolicies(now)...) })
 		case <-ctx.Done():
 			return nil
 		}
 	}
 }
 
-// Hear takes a step of a call from chat. It does not block.
+// Hear queues a call signal that user received from peer. It does not block.
 func (c *Calls) Hear(user, peer identity.UserID, s chat.CallSignal) {
 	if c == nil {
 		return
 	}
-	h := heardSignal{user, identity.With(peer), media.Signal{
+	h := receivedSignal{user, identity.With(peer), media.Signal{
 		Call: s.Call, Kind: media.Kind(s.Kind), Node: s.Node, Commit: s.Commit, Key: s.Key, Random: s.Random, Reason: media.Reason(s.Reason),
 	}}
 	select {
-	case c.heard <- h:
+	case c.signals <- h:
 	default:
 		c.node.Log.Warn("calls: too many steps at once, one is lost")
 	}
 }
 
-// step runs one step of the machine and what comes of it.
+// step runs one step of the state machine under the lock, and carries out its effects.
 func (c *Calls) step(ctx context.Context, do func(now time.Time) []media.Effect) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.carryOut(ctx, do(time.Now())...)
 }
 
-// carryOut does what the machine asks for. The caller holds mu.
+// carryOut performs the actions that the state machine returned. The caller holds mu.
 func (c *Calls) carryOut(ctx context.Context, effects ...media.Effect) {
 	for _, e := range effects {
 		c.node.Changed(c.view(e.Call))
 		if e.Call.State.Over() {
 			c.rtc.Leave(e.Call.ID, e.Call.User)
-			delete(c.tcp, e.Call.User)
+			delete(c.tcpOnly, e.Call.User)
 		}
-		c.follow(e.Call)
-		if err := c.tell(ctx, e); err != nil && !errors.Is(err, chat.ErrLocked) {
+		c.updateTopic(e.Call)
+		if err := c.sendSignal(ctx, e); err != nil && !errors.Is(err, chat.ErrLocked) {
 			c.node.Log.Warn("calls: cannot signal the other side", "err", err)
 		}
 		if e.Record != nil {
-			if err := c.keep(ctx, e); err != nil {
+			if err := c.saveRecord(ctx, e); err != nil {
 				c.node.Log.Warn("calls: cannot save the call record", "err", err)
 			}
 		}
 	}
 }
 
-// tell sends an effect's signal as a sealed message.
-func (c *Calls) tell(ctx context.Context, e media.Effect) error {
+// sendSignal sends an effect's signal, if it has one, as an encrypted message.
+func (c *Calls) sendSignal(ctx context.Context, e media.Effect) error {
 	if e.Send == nil {
 		return nil
 	}
@@ -170,9 +174,9 @@ func (c *Calls) tell(ctx context.Context, e media.Effect) error {
 	})
 }
 
-// keep puts a call's record into the conversation. Its time is by the node's
-// clock, which the machine's is not.
-func (c *Calls) keep(ctx context.Context, e media.Effect) error {
+// saveRecord posts a call's record in the conversation. It converts the start time from the system
+// clock, which the state machine uses, to the node's clock.
+func (c *Calls) saveRecord(ctx context.Context, e media.Effect) error {
 	s, ok := c.node.Session(e.Call.User)
 	if !ok {
 		return chat.ErrLocked
@@ -195,7 +199,7 @@ func (c *Calls) name(id identity.UserID) string {
 	return "user " + id.String()[:8]
 }
 
-// connected and gone come from the media server.
+// connected and gone are callbacks of the SFU.
 func (c *Calls) connected(id media.CallID, user identity.UserID) {
 	c.step(context.Background(), func(time.Time) []media.Effect {
 		if e, ok := c.machine.Connected(user, id); ok {
@@ -220,12 +224,12 @@ func (c *Calls) leave(user identity.UserID) {
 	}
 }
 
-// act is a step that a user asked for.
-func (c *Calls) act(ctx context.Context, do func(now time.Time) (media.Effect, error)) (Call, error) {
+// userStep runs a step that a user requested, and returns the resulting call.
+func (c *Calls) userStep(ctx context.Context, do func(now time.Time) (media.Effect, error)) (Call, error) {
 	if c == nil {
 		return Call{}, ErrCallsOff
 	}
-	ctx = context.WithoutCancel(ctx) // a step is not done by half
+	ctx = context.WithoutCancel(ctx) // a cancelled request must not leave a step half done
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	e, err := do(time.Now())
@@ -238,8 +242,8 @@ func (c *Calls) act(ctx context.Context, do func(now time.Time) (media.Effect, e
 
 var _ Service = (*Calls)(nil)
 
-// Start calls a user. That the invitation cannot be sent is the
-// caller's to know at once.
+// Start calls a user. If the invitation cannot be sent, it returns the error and no call is left
+// behind.
 func (c *Calls) Start(ctx context.Context, user identity.UserID, in identity.Conversation, id media.CallID, commit, random []byte) (Call, error) {
 	if c == nil {
 		return Call{}, ErrCallsOff
@@ -258,7 +262,7 @@ func (c *Calls) Start(ctx context.Context, user identity.UserID, in identity.Con
 	if err != nil {
 		return Call{}, err
 	}
-	if err := c.tell(ctx, e); err != nil {
+	if err := c.sendSignal(ctx, e); err != nil {
 		_, _ = c.machine.End(now, user, e.Call.ID, media.ReasonLost) // it never rang, so there is no record
 		return Call{}, err
 	}
@@ -267,16 +271,19 @@ func (c *Calls) Start(ctx context.Context, user identity.UserID, in identity.Con
 	return c.view(e.Call), nil
 }
 
+// Answer implements Service.
 func (c *Calls) Answer(ctx context.Context, user identity.UserID, id media.CallID, key, random []byte) (Call, error) {
-	return c.act(ctx, func(now time.Time) (media.Effect, error) { return c.machine.Answer(now, user, id, key, random) })
+	return c.userStep(ctx, func(now time.Time) (media.Effect, error) { return c.machine.Answer(now, user, id, key, random) })
 }
 
+// Reveal implements Service.
 func (c *Calls) Reveal(ctx context.Context, user identity.UserID, id media.CallID, key []byte) (Call, error) {
-	return c.act(ctx, func(time.Time) (media.Effect, error) { return c.machine.Reveal(user, id, key) })
+	return c.userStep(ctx, func(time.Time) (media.Effect, error) { return c.machine.Reveal(user, id, key) })
 }
 
+// End implements Service.
 func (c *Calls) End(ctx context.Context, user identity.UserID, id media.CallID, reason media.Reason) (Call, error) {
-	return c.act(ctx, func(now time.Time) (media.Effect, error) { return c.machine.End(now, user, id, reason) })
+	return c.userStep(ctx, func(now time.Time) (media.Effect, error) { return c.machine.End(now, user, id, reason) })
 }
 
 // Media connects a participant of an accepted call.
@@ -300,7 +307,7 @@ func (c *Calls) Media(ctx context.Context, user identity.UserID, id media.CallID
 	answer, err := c.rtc.Join(ctx, id, user, o)
 	if err == nil {
 		if err = accepted(); err != nil {
-			c.rtc.Leave(id, user) // it ended meanwhile
+			c.rtc.Leave(id, user) // the call ended during Join
 		}
 	}
 	return answer, err
@@ -320,7 +327,7 @@ func (c *Calls) Of(user identity.UserID) ([]Call, error) {
 	return out, nil
 }
 
-// Health counts for figures.
+// Health returns the counters for the node's health report.
 func (c *Calls) Health() wire.HealthCalls {
 	if c == nil {
 		return wire.HealthCalls{}
@@ -332,8 +339,8 @@ func (c *Calls) Health() wire.HealthCalls {
 	return wire.HealthCalls{Running: running, Participants: f.Participants, Forwarded: f.Forwarded, Dropped: f.Dropped}
 }
 
-// Chat is the API's chat that ends a user's calls before the keys that seal their
-// signals are locked.
+// Chat wraps the API's chat so that locking a user first ends that user's calls, while the keys
+// needed to send the end signals are still available.
 func (c *Calls) Chat(chat httpd.Chat) httpd.Chat { return callingChat{chat, c} }
 
 type callingChat struct {

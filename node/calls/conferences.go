@@ -16,22 +16,23 @@ import (
 	"outrider/node/chat/users"
 )
 
-// Conferences returns the calls of many, as the API asks for them.
-func (c *Calls) Conferences() conferences.Service { return many{c} }
+// Conferences returns the service behind the conference endpoints.
+func (c *Calls) Conferences() conferences.Service { return conferenceService{c} }
 
-type many struct{ calls *Calls }
+type conferenceService struct{ calls *Calls }
 
-func (m many) Name(id identity.UserID) string { return m.calls.name(id) }
+func (m conferenceService) Name(id identity.UserID) string { return m.calls.name(id) }
 
-func (m many) Seats() (*conference.Manager, error) {
+func (m conferenceService) Seats() (*conference.Manager, error) {
 	if m.calls == nil {
 		return nil, ErrCallsOff
 	}
 	return m.calls.conferences, nil
 }
 
-// free returns a user who may enter a conference now.
-func (m many) free(id identity.UserID) (user, error) {
+// availableUser returns the user with the given ID, or the reason why that user cannot enter a
+// conference now.
+func (m conferenceService) availableUser(id identity.UserID) (user, error) {
 	calls, err := m.calls.Of(id)
 	if err != nil {
 		return user{}, err
@@ -46,8 +47,8 @@ func (m many) free(id identity.UserID) (user, error) {
 	return user{users.CallerOf(s), s}, m.calls.mayTalk(id, id)
 }
 
-func (m many) Start(ctx context.Context, id identity.UserID, in identity.Conversation, broadcast, video bool) (chat.Message, error) {
-	u, err := m.free(id)
+func (m conferenceService) Start(ctx context.Context, id identity.UserID, in identity.Conversation, broadcast, video bool) (chat.Message, error) {
+	u, err := m.availableUser(id)
 	if err != nil {
 		return chat.Message{}, err
 	}
@@ -69,7 +70,7 @@ func (m many) Start(ctx context.Context, id identity.UserID, in identity.Convers
 	return u.session.Message(ctx, message)
 }
 
-func (m many) mayStart(u user, in identity.Conversation) error {
+func (m conferenceService) mayStart(u user, in identity.Conversation) error {
 	members, err := u.Room(in)
 	if _, inside := members[u.ID()]; err == nil && !inside {
 		return conference.ErrOutside
@@ -77,38 +78,38 @@ func (m many) mayStart(u user, in identity.Conversation) error {
 	return err
 }
 
-func (m many) Invite(ctx context.Context, at conference.Seat, guest identity.UserID) error {
+func (m conferenceService) Invite(ctx context.Context, at conference.Seat, guest identity.UserID) error {
 	if err := m.calls.mayCall(ctx, at.User, guest); err != nil {
 		return err
 	}
 	return m.calls.conferences.Invite(context.WithoutCancel(ctx), at, guest)
 }
 
-func (m many) Join(ctx context.Context, id identity.UserID, call media.CallID, message chat.MessageID, key []byte, flags conference.Flags) (conference.Joined, error) {
-	u, err := m.free(id)
+func (m conferenceService) Join(ctx context.Context, id identity.UserID, call media.CallID, message chat.MessageID, key []byte, flags conference.Flags) (conference.Joined, error) {
+	u, err := m.availableUser(id)
 	if err != nil {
 		return conference.Joined{}, err
 	}
-	said, err := u.session.Message(ctx, message)
+	msg, err := u.session.Message(ctx, message)
 	if err != nil {
 		return conference.Joined{}, err
 	}
-	if said.Call == nil || said.Call.Conference == nil || said.Call.ID != call {
+	if msg.Call == nil || msg.Call.Conference == nil || msg.Call.ID != call {
 		return conference.Joined{}, media.ErrNotFound
 	}
-	k := said.Call.Conference
+	k := msg.Call.Conference
 	r := conference.Record{
-		Record:  media.Record{Call: call, Status: media.Status(said.Call.Status), Began: said.Call.Began},
-		Meeting: conference.Meeting{Host: said.From.ID, Broadcast: k.Broadcast}, Video: k.Video, Pass: k.Pass,
+		Record:  media.Record{Call: call, Status: media.Status(msg.Call.Status), Began: msg.Call.Began},
+		Meeting: conference.Meeting{Host: msg.From.ID, Broadcast: k.Broadcast}, Video: k.Video, Pass: k.Pass,
 	}
 	copy(r.Meeting.Secret[:], k.Secret)
-	if said.In.Kind != identity.Direct {
-		r.Meeting.Room = said.In
+	if msg.In.Kind != identity.Direct {
+		r.Meeting.Room = msg.In
 	}
 	return m.calls.conferences.Join(u, r, key, flags)
 }
 
-// A user is a session as a conference asks for it.
+// A user adapts a chat session to conference.User.
 type user struct {
 	users.Caller
 	session *users.Session
@@ -116,7 +117,8 @@ type user struct {
 
 func (u user) ID() identity.UserID { return u.session.User }
 
-// Room counts all members of a group as moderators: they are equal.
+// Room implements conference.User. All members of a group count as moderators, because they have
+// equal rights.
 func (u user) Room(in identity.Conversation) (map[identity.UserID]bool, error) {
 	r, err := u.session.Room(context.Background(), in)
 	members := make(map[identity.UserID]bool, len(r.Members))
@@ -137,6 +139,7 @@ func (u user) Keep(ctx context.Context, in identity.Conversation, r conference.R
 	return m.ID, err
 }
 
+// A forwarder adapts the SFU to conference.Forwarder.
 type forwarder struct{ *rtc.Server }
 
 func (f forwarder) Enter(ctx context.Context, id media.CallID, user identity.UserID, o media.Offer, r conference.Rights) (media.Answer, error) {

@@ -9,7 +9,8 @@ import (
 	"outrider/node/config"
 )
 
-// Address returns where the node takes media. For a wildcard that is its best address.
+// Address returns a function that reports the node's media address. It replaces a wildcard with the
+// node's preferred address.
 func Address(c config.Config) func() netip.AddrPort {
 	return func() netip.AddrPort {
 		at := c.CallsAddr()
@@ -22,7 +23,8 @@ func Address(c config.Config) func() netip.AddrPort {
 	}
 }
 
-// Demands lists what needs links on a broadcast channel. Typing indicators are not worth one.
+// Demands wraps bus.Demands for a shared channel, whose links are opened on demand. It omits the
+// topic of typing indicators, which do not justify a link.
 func Demands(bus *cascade.Bus) func(func(cla.Info) bool) []cascade.Demand {
 	typing := cascade.TopicOf("typing", nil)
 	return func(onDemand func(cla.Info) bool) []cascade.Demand {

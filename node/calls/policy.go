@@ -17,7 +17,7 @@ func (c *Calls) policy(user identity.UserID) conference.Policy {
 	return conference.Policy{Guest: u.Guest, NoGuests: p.NoGuests != "", NoAudio: p.NoAudio != "", NoVideo: p.NoVideo != "", TCPOnly: p.TCPOnly != ""}
 }
 
-// mayTalk refuses a call in which somebody takes part whose policy forbids calls.
+// mayTalk returns a policy error if either user's policy forbids calls.
 func (c *Calls) mayTalk(a, b identity.UserID) error {
 	if g := cmp.Or(c.node.Policies.Policy(a).NoAudio, c.node.Policies.Policy(b).NoAudio); g != "" {
 		return &chat.PolicyError{Group: g, Switch: "audio"}
@@ -25,9 +25,10 @@ func (c *Calls) mayTalk(a, b identity.UserID) error {
 	return nil
 }
 
-// rule holds the calls of two that run to the policies of now. Each of the two nodes
-// does so for both ends: the other may not have heard the newest policy.
-func (c *Calls) rule(now time.Time) (effects []media.Effect) {
+// enforcePolicies applies the current policies and revocations to the running one-to-one calls, and
+// updates their reachability. Each node checks both users, because the other node may not have the
+// newest policy.
+func (c *Calls) enforcePolicies(now time.Time) (effects []media.Effect) {
 	for _, call := range c.machine.All() {
 		peer := call.In.User()
 		reason := media.ReasonNone
@@ -38,11 +39,11 @@ func (c *Calls) rule(now time.Time) (effects []media.Effect) {
 		}
 		if reason != media.ReasonNone {
 			effects = append(effects, c.end(now, call, reason)...)
-		} else if tcp := c.policy(call.User).TCPOnly; tcp != c.tcp[call.User] {
-			c.tcp[call.User] = tcp
+		} else if tcp := c.policy(call.User).TCPOnly; tcp != c.tcpOnly[call.User] {
+			c.tcpOnly[call.User] = tcp
 			c.rtc.Restrict(call.ID, call.User, rtc.Rights{TCPOnly: tcp})
 		}
-		effects = append(effects, c.reach(now, call)...)
+		effects = append(effects, c.updateReach(now, call)...)
 	}
 	return effects
 }

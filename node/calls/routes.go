@@ -16,20 +16,21 @@ import (
 	"outrider/node/internal/httpd"
 )
 
-// Service is what users do with calls. While the settings have them off every
-// method wraps ErrCallsOff.
+// Service holds the operations on one-to-one calls. While calls are disabled, every method returns
+// an error that wraps ErrCallsOff.
 type Service interface {
-	// Start rings one person. commit is the
-	// commitment to the caller's key, random the caller's part of what both mix into
-	// the keys; empty from clients of before.
+	// Start calls one person. It takes the commitment to the caller's key, and the caller's random
+	// input to the key derivation, which older clients leave empty.
 	Start(ctx context.Context, user identity.UserID, in identity.Conversation, id media.CallID, commit, random []byte) (Call, error)
-	// Answer accepts a call that rings, with the callee's key and random bytes.
+	// Answer accepts a ringing call, with the callee's key and random bytes.
 	Answer(ctx context.Context, user identity.UserID, id media.CallID, key, random []byte) (Call, error)
-	// Reveal shows the caller's key once the call was answered.
+	// Reveal sends the caller's key after the call was answered.
 	Reveal(ctx context.Context, user identity.UserID, id media.CallID, key []byte) (Call, error)
+	// End declines, cancels or hangs up a call.
 	End(ctx context.Context, user identity.UserID, id media.CallID, reason media.Reason) (Call, error)
 	// Media answers a client's offer.
 	Media(ctx context.Context, user identity.UserID, id media.CallID, o media.Offer) (media.Answer, error)
+	// Of lists a user's calls.
 	Of(user identity.UserID) ([]Call, error)
 }
 
@@ -41,13 +42,14 @@ type Call struct {
 
 // Errors of a Service.
 var (
-	// ErrCallsOff means that the settings leave calls off.
+	// ErrCallsOff means that the settings disable calls.
 	ErrCallsOff = errors.New("api: calls are off on this node")
-	// ErrElsewhere means that the callee is on another node, whose version takes no such call.
+	// ErrElsewhere means that the callee is on another node, whose version does not support calls
+	// between nodes.
 	ErrElsewhere = errors.New("api: that person's node takes no calls from other nodes, and no conferences")
 )
 
-// callClasses are the answers to errors of calls; package apierr has the others.
+// callClasses maps the errors of calls to HTTP responses. Package apierr maps the others.
 var callClasses = []struct {
 	is     error
 	status int
@@ -149,7 +151,8 @@ func (c callRoutes) start(w http.ResponseWriter, r *httpd.Request) error {
 	return answerCall(w, http.StatusCreated, call, err)
 }
 
-// callee is who is called. Whatever names nobody is not found, as in all versions.
+// callee returns the conversation to call. A name that matches no user yields "not found", as in
+// every release.
 func callee(r *httpd.Request, u httpd.User, in wire.NewCall) (identity.Conversation, error) {
 	if in.In != "" {
 		return r.Conversation(in.To, in.In)
@@ -169,7 +172,7 @@ func answerCall(w http.ResponseWriter, status int, c Call, err error) error {
 // answer is POST /v1/calls/{id}/answer.
 func (c callRoutes) answer(w http.ResponseWriter, r *httpd.Request) error {
 	var in wire.CallAnswer
-	id, err := callIn(r, &in)
+	id, err := parseCallRequest(r, &in)
 	if err != nil {
 		return err
 	}
@@ -185,7 +188,7 @@ func (c callRoutes) answer(w http.ResponseWriter, r *httpd.Request) error {
 // reveal is POST /v1/calls/{id}/key.
 func (c callRoutes) reveal(w http.ResponseWriter, r *httpd.Request) error {
 	var in wire.CallKey
-	id, err := callIn(r, &in)
+	id, err := parseCallRequest(r, &in)
 	if err != nil {
 		return err
 	}
@@ -197,8 +200,8 @@ func (c callRoutes) reveal(w http.ResponseWriter, r *httpd.Request) error {
 	return answerCall(w, http.StatusOK, call, err)
 }
 
-// callIn reads the call that a path names, and the body.
-func callIn(r *httpd.Request, body any) (media.CallID, error) {
+// parseCallRequest decodes the request's body and returns the call ID in its path.
+func parseCallRequest(r *httpd.Request, body any) (media.CallID, error) {
 	if err := r.Decode(body); err != nil {
 		return media.CallID{}, err
 	}
@@ -209,7 +212,7 @@ func callIn(r *httpd.Request, body any) (media.CallID, error) {
 // media is POST /v1/calls/{id}/media.
 func (c callRoutes) media(w http.ResponseWriter, r *httpd.Request) error {
 	var in wire.MediaOffer
-	id, err := callIn(r, &in)
+	id, err := parseCallRequest(r, &in)
 	if err != nil {
 		return err
 	}
@@ -228,13 +231,13 @@ func (c callRoutes) media(w http.ResponseWriter, r *httpd.Request) error {
 	return nil
 }
 
-// endReasons are what a client may give as the reason of an end.
+// endReasons are the reasons that a client may give for ending a call.
 var endReasons = map[string]media.Reason{"": media.ReasonHangup, "lost": media.ReasonLost, "keys": media.ReasonKeys}
 
 // end is POST /v1/calls/{id}/end.
 func (c callRoutes) end(w http.ResponseWriter, r *httpd.Request) error {
 	var in wire.CallEnd
-	id, err := callIn(r, &in)
+	id, err := parseCallRequest(r, &in)
 	if err != nil {
 		return err
 	}

@@ -8,10 +8,9 @@ import (
 	"sync"
 )
 
-// tap writes what the node forwards in calls to the file that
-// OUTRIDER_CALL_TAP names, each payload after its length in two bytes. It is
-// in builds with the tag calltap alone, and is how a test plays the node that
-// wants to listen.
+// tap writes the payloads that the node forwards in calls to the file named by OUTRIDER_CALL_TAP,
+// each preceded by a two-byte length. It exists only in builds with the tag calltap, with which
+// tests play an eavesdropping node.
 var tap = func() func([]byte) {
 	f, err := os.OpenFile(os.Getenv("OUTRIDER_CALL_TAP"), os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600)
 	if err != nil {

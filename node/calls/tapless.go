@@ -2,6 +2,5 @@
 
 package calls
 
-// tap sees nothing: only a test build (tap.go) lets somebody see
-// what the node forwards in calls.
+// tap is nil in normal builds. Only a test build (tap.go) records what the node forwards in calls.
 var tap func(payload []byte)
