@@ -1,5 +1,7 @@
-// Package nets connects push-to-talk channels (media/ptt) to group membership and
-// policy (chat), and to the web app's socket (API.md).
+// Package nets connects push-to-talk channels (media/ptt) to group membership and policy (chat),
+// and to the web app's WebSocket, which API.md describes. "Net" is the radio term for a channel.
+//
+// Start with [New] and [Routes], and pass chat updates to [Nets.Update].
 package nets
 
 import (
@@ -15,7 +17,7 @@ import (
 	"outrider/node/chat/users"
 )
 
-// Limits of sockets, one for each page and net.
+// Limits on WebSockets, per node and per user. A browser has one for each channel.
 const (
 	MaxSockets     = 160
 	MaxUserSockets = 16
@@ -26,22 +28,23 @@ var (
 	errPolicy = errors.New("a policy allows this user no live voice")
 )
 
-// Deps are what nets need of the node.
+// Deps holds the parts of the node that the channels depend on.
 type Deps struct {
 	Bus     *cascade.Bus
-	Key     identity.PrivateKey // the node's
+	Key     identity.PrivateKey // the node's key
 	Rules   chat.Policies
 	Roster  chat.Roster
-	Session func(identity.UserID) (*users.Session, bool) // of a user who is unlocked
+	Session func(identity.UserID) (*users.Session, bool) // false if the user is locked
 }
 
-// silences tells whether policy keeps a user off all nets. A bot gets only what mentions it.
-func (d Deps) silences(user identity.UserID) bool {
+// barredByPolicy reports whether a policy excludes a user from all channels. Bots are excluded
+// because they receive only what mentions them.
+func (d Deps) barredByPolicy(user identity.UserID) bool {
 	p := d.Rules.Policy(user)
 	return p.NoAudio != "" || p.Bot != ""
 }
 
-// Nets are the nets that this node's users listen to.
+// Nets serves the push-to-talk channels of this node's users.
 type Nets struct {
 	node    Deps
 	station ptt.Station
@@ -50,12 +53,13 @@ type Nets struct {
 	sockets map[*socket]bool
 }
 
-// New makes the nets. They cost nothing until a page listens.
+// New returns the node's channels. They use no resources until a browser connects.
 func New(d Deps) *Nets {
 	return &Nets{node: d, station: ptt.Station{Bus: d.Bus, Key: d.Key}, sockets: make(map[*socket]bool)}
 }
 
-// Update takes what chat tells a user's screens. It does not block.
+// Update makes a user's sockets read their groups again after a change of a room, policy or
+// contact. It does not block.
 func (n *Nets) Update(user identity.UserID, u chat.Update) {
 	if u.Kind != chat.UpdateRoom && u.Kind != chat.UpdatePolicy && u.Kind != chat.UpdateContact {
 		return
@@ -72,7 +76,7 @@ func (n *Nets) Update(user identity.UserID, u chat.Update) {
 	}
 }
 
-func (n *Nets) enter(s *socket) error {
+func (n *Nets) addSocket(s *socket) error {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	own := 0
@@ -88,14 +92,14 @@ func (n *Nets) enter(s *socket) error {
 	return nil
 }
 
-func (n *Nets) leave(s *socket) {
+func (n *Nets) removeSocket(s *socket) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	delete(n.sockets, s)
 }
 
-// members returns the group as a user knows it. Whom no message would be sealed for
-// unasked, or who may have no live voice, is barred.
+// members returns the group's members as user knows them. A member is barred if their key change is
+// unconfirmed, or if a policy denies them live voice or contact with user.
 func (n *Nets) members(ctx context.Context, user identity.UserID, in identity.Conversation) ([]ptt.Member, error) {
 	session, ok := n.node.Session(user)
 	if !ok {
@@ -107,7 +111,7 @@ func (n *Nets) members(ctx context.Context, user identity.UserID, in identity.Co
 		return nil, ptt.ErrOutside
 	case err != nil:
 		return nil, err
-	case n.node.silences(user):
+	case n.node.barredByPolicy(user):
 		return nil, errPolicy
 	}
 	frozen := r.Default != nil && r.Default.Frozen
@@ -115,7 +119,7 @@ func (n *Nets) members(ctx context.Context, user identity.UserID, in identity.Co
 	for i, m := range r.Members {
 		list[i] = ptt.Member{
 			User: m.ID, Name: m.Name, Speaks: !frozen && !m.Frozen && (!r.ModeratorsOnly || m.Role >= room.Moderator) && (m.ID != user || r.MayWrite),
-			Barred: m.KeyChanged || n.node.silences(m.ID) || chat.Apart(n.node.Rules, n.node.Roster, user, m.ID) != "",
+			Barred: m.KeyChanged || n.node.barredByPolicy(m.ID) || chat.Apart(n.node.Rules, n.node.Roster, user, m.ID) != "",
 		}
 	}
 	return list, nil

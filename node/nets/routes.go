@@ -19,7 +19,8 @@ func Routes(n *Nets) (t httpd.Table) {
 			w.Header().Set("Upgrade", "websocket")
 			return httpd.Fail(http.StatusUpgradeRequired, "upgrade", "this endpoint needs a WebSocket upgrade", "")
 		}
-		// No page can set X-Outrider on a socket. Each names its origin, which the gate has compared.
+		// A browser cannot set X-Outrider on a WebSocket, but always sends Origin, which the server
+		// has already checked.
 		if r.Logins.ByCookie(r) && r.Header.Get("Origin") == "" {
 			return httpd.Fail(http.StatusForbidden, "missing_origin", "a request with a cookie must carry Origin", "programs send their token as Authorization: Bearer")
 		}

@@ -18,27 +18,28 @@ import (
 )
 
 const (
-	maxOrder = 256 << 10        // bytes of what a page sends at once
-	patience = 10 * time.Second // for the first order, and for a write
-	beat     = 5 * time.Second  // a page that has heard nothing for three connects anew
-	silence  = 4 * beat         // a page answers each beat
+	maxMessage        = 256 << 10             // bytes of one message from the browser
+	ioTimeout         = 10 * time.Second      // for the first command, and for each write
+	heartbeatInterval = 5 * time.Second       // a browser reconnects after missing three heartbeats
+	readTimeout       = 4 * heartbeatInterval // a browser answers every heartbeat
 )
 
-// A Caller is who opens a socket.
+// A Caller identifies the session that opens a socket, and the channel that it asks for.
 type Caller struct {
 	User  identity.UserID
 	In    identity.Conversation
-	Ended <-chan struct{} // closed when the session is over
-	Alive func() bool     // whether its time is not over yet
+	Ended <-chan struct{} // closed when the session ends
+	Alive func() bool     // reports whether the session has not expired
 }
 
+// A socket is one browser's WebSocket for one channel.
 type socket struct {
 	Caller
 	conn  *websocket.Conn
-	stale chan struct{} // the group or a policy has changed
+	stale chan struct{} // signalled when the group or a policy has changed
 }
 
-// An order is what a page says in a text message.
+// An order is a command from the browser, sent as a JSON text message.
 type order struct {
 	Type       string          `json:"type"`
 	User       identity.UserID `json:"user"`
@@ -56,8 +57,8 @@ func parseOrder(b []byte) (o order, err error) {
 	return o, nil
 }
 
-// refusals are the reasons for which a socket is closed, with their codes. A page
-// connects anew after any other end.
+// refusals maps the errors that refuse a browser to WebSocket close codes. After any other kind of
+// close the browser reconnects.
 var refusals = []struct {
 	is   error
 	code websocket.StatusCode
@@ -66,33 +67,35 @@ var refusals = []struct {
 	{errMany, 4004}, {ptt.ErrFull, 4004}, {cascade.ErrTopics, 4004},
 }
 
-// Serve turns a request into a page's socket, and returns when that has ended.
+// Serve upgrades a request to a WebSocket, and serves it until it closes.
 func (n *Nets) Serve(w http.ResponseWriter, r *http.Request, c Caller) {
 	rc := http.NewResponseController(w)
 	_, _ = rc.SetReadDeadline(time.Time{}), rc.SetWriteDeadline(time.Time{})
-	conn, err := websocket.Accept(w, r, nil) // without compression: lengths would tell
+	conn, err := websocket.Accept(w, r, nil) // no compression: lengths would leak content
 	if err != nil {
-		return // it has answered
+		return // Accept has written the response
 	}
 	defer conn.CloseNow()
-	conn.SetReadLimit(maxOrder)
+	conn.SetReadLimit(maxMessage)
 	s := &socket{Caller: c, conn: conn, stale: make(chan struct{}, 1)}
 	var reading sync.WaitGroup
 	defer reading.Wait()
-	if err = n.enter(s); err == nil {
-		defer n.leave(s)
+	if err = n.addSocket(s); err == nil {
+		defer n.removeSocket(s)
 		err = n.run(r.Context(), s, &reading)
 	}
 	for _, f := range refusals {
 		if errors.Is(err, f.is) {
-			_ = conn.Close(f.code, f.is.Error()) // who is gone needs no reason
+			_ = conn.Close(f.code, f.is.Error()) // fails only if the browser is gone
 		}
 	}
 	_ = conn.CloseNow()
 }
 
+// run reads the "listen" command, joins the channel, and sends events and heartbeats until the
+// socket or the session ends.
 func (n *Nets) run(ctx context.Context, s *socket, reading *sync.WaitGroup) (err error) {
-	_, first, err := s.read(ctx, patience)
+	_, first, err := s.read(ctx, ioTimeout)
 	if err != nil {
 		return err
 	}
@@ -100,7 +103,7 @@ func (n *Nets) run(ctx context.Context, s *socket, reading *sync.WaitGroup) (err
 	switch {
 	case err != nil || o.Type != "listen":
 		return ptt.ErrInvalid
-	case o.User != s.User: // the tabs of a browser share one cookie
+	case o.User != s.User: // a browser's tabs share one cookie, which may now be another user's
 		return chat.ErrLocked
 	}
 	page, err := n.join(ctx, s.User, s.In, o.Key)
@@ -108,8 +111,8 @@ func (n *Nets) run(ctx context.Context, s *socket, reading *sync.WaitGroup) (err
 		return err
 	}
 	defer func() { page.Leave(err) }()
-	reading.Go(func() { page.Leave(s.obey(ctx, page)) })
-	beats := time.NewTicker(beat)
+	reading.Go(func() { page.Leave(s.readCommands(ctx, page)) })
+	beats := time.NewTicker(heartbeatInterval)
 	defer beats.Stop()
 	for err == nil {
 		select {
@@ -144,7 +147,7 @@ func (s *socket) read(ctx context.Context, within time.Duration) (websocket.Mess
 }
 
 func (s *socket) write(ctx context.Context, e *ptt.Event) error {
-	ctx, cancel := context.WithTimeout(ctx, patience)
+	ctx, cancel := context.WithTimeout(ctx, ioTimeout)
 	defer cancel()
 	if e.Packet != nil {
 		return s.conn.Write(ctx, websocket.MessageBinary, slices.Concat(e.Spurt[:], e.Packet))
@@ -156,15 +159,15 @@ func (s *socket) write(ctx context.Context, e *ptt.Event) error {
 	return s.conn.Write(ctx, websocket.MessageText, b)
 }
 
-// obey does what the page says, until it says nothing more.
-func (s *socket) obey(ctx context.Context, page *ptt.Page) error {
+// readCommands passes the browser's commands and audio to page, until reading fails.
+func (s *socket) readCommands(ctx context.Context, page *ptt.Page) error {
 	for {
-		kind, b, err := s.read(ctx, silence)
+		kind, b, err := s.read(ctx, readTimeout)
 		if err != nil {
 			return err
 		}
 		if kind == websocket.MessageBinary {
-			page.Speak(slices.Clone(b)) // it is kept, and b has room to spare
+			page.Speak(slices.Clone(b)) // the packet is kept, and b has excess capacity
 			continue
 		}
 		o, err := parseOrder(b)
