@@ -1,6 +1,9 @@
-// Package cameras controls which cameras may stream to the node and who may watch.
-// Streams are not end-to-end encrypted: a camera has no network keys, so the node
-// could decode them. They are neither stored nor forwarded to other nodes.
+// Package cameras controls which cameras may stream to the node and who may watch. Streams are not
+// end-to-end encrypted: a camera has no network keys, so the node could decode them. They are
+// neither stored nor forwarded to other nodes.
+//
+// Start with [New]. [Cameras.Add] registers a camera and returns its tokens. Machines connect with
+// a token through [Cameras.Connect], and logged-in users watch through [Cameras.Show].
 package cameras
 
 import (
@@ -24,13 +27,13 @@ import (
 	"outrider/store/keep"
 )
 
-// FileName is the list of cameras in the node's folder.
+// FileName is the name of the camera list in the data directory.
 const FileName = "cameras"
 
-// MaxCameras is how many a node has.
+// MaxCameras is the most cameras that a node can have.
 const MaxCameras = 32
 
-// What is refused.
+// Errors that callers can test for.
 var (
 	ErrOff      = errors.New("cameras are off on this node")
 	ErrName     = errors.New("a camera's name has 1 to 32 of a-z, 0-9 and -, and begins with a letter or digit")
@@ -43,17 +46,19 @@ var (
 
 var validName = regexp.MustCompile(`^[a-z0-9][a-z0-9-]{0,31}$`)
 
-// Deps are what cameras need of the node.
+// Deps holds the parts of the node that cameras depend on.
 type Deps struct {
 	Forwarder *rtc.Server
-	Path      string // of FileName
+	Path      string // path of the file FileName
 	Shelf     *keep.Shelf
 	RTSPPort  uint16 // 0 if RTSP is off
-	// May tells whether a user may watch now, and whether by TCP only.
+	// May returns an error if a user may not watch now, and otherwise whether the user is
+	// restricted to TCP.
 	May func(identity.UserID) (tcpOnly bool, err error)
 }
 
-// Cameras are those of one node. A nil one is that of a node that takes none.
+// Cameras manages the cameras of one node. A nil *Cameras stands for a node on which cameras are
+// disabled.
 type Cameras struct {
 	node Deps
 
@@ -62,7 +67,7 @@ type Cameras struct {
 	watchers []watcher
 }
 
-// hashes are those of a camera's tokens, which are kept nowhere.
+// hashes holds the SHA-256 hashes of a camera's tokens. The tokens themselves are not stored.
 type hashes struct {
 	Send  []byte `json:"send"`
 	Watch []byte `json:"watch"`
@@ -73,7 +78,7 @@ func hash(token string) []byte {
 	return sum[:]
 }
 
-// New returns nil unless the settings have cameras on.
+// New returns the node's cameras, or nil if on is false or there is no Forwarder.
 func New(on bool, d Deps) *Cameras {
 	if !on || d.Forwarder == nil {
 		return nil
@@ -81,7 +86,7 @@ func New(on bool, d Deps) *Cameras {
 	return &Cameras{node: d}
 }
 
-// Check tells the list of cameras from other bytes.
+// Check returns an error unless raw is a valid camera list.
 func Check(raw []byte) error {
 	_, err := parse(raw)
 	return err
@@ -100,7 +105,7 @@ func parse(raw []byte) (map[string]hashes, error) {
 	return known, nil
 }
 
-// locked runs f with the list at hand.
+// locked runs f under the lock, after loading the camera list if necessary.
 func (c *Cameras) locked(f func() error) error {
 	if c == nil {
 		return ErrOff
@@ -134,7 +139,7 @@ func (c *Cameras) save(known map[string]hashes) error {
 	return nil
 }
 
-// Add makes a camera with a token to send and one to watch.
+// Add registers a camera, and returns one token for sending and one for watching.
 func (c *Cameras) Add(name string) (send, watch string, err error) {
 	send, watch = rand.Text(), rand.Text()
 	return send, watch, c.locked(func() error {
@@ -160,7 +165,7 @@ func (c *Cameras) RTSPPort() uint16 {
 	return c.node.RTSPPort
 }
 
-// Remove voids a camera's tokens and ends its connections.
+// Remove invalidates a camera's tokens and ends its connections.
 func (c *Cameras) Remove(name string) error {
 	return c.locked(func() error {
 		if _, ok := c.known[name]; !ok {
@@ -173,7 +178,7 @@ func (c *Cameras) Remove(name string) error {
 	})
 }
 
-// List lists the cameras by name.
+// List lists the cameras, sorted by name.
 func (c *Cameras) List() (wire.Cameras, error) {
 	out := wire.Cameras{Enabled: c != nil, Cameras: []wire.Camera{}}
 	if c == nil {
@@ -194,18 +199,18 @@ func (c *Cameras) List() (wire.Cameras, error) {
 	return out, err
 }
 
-// A Right is what a token allows.
+// A Right is a set of operations that a token allows.
 type Right uint8
 
-// The rights. Either is for what both may do.
+// The rights. Either accepts both of a camera's tokens.
 const (
 	Send Right = 1 << iota
 	Watch
 	Either = Send | Watch
 )
 
-// withToken runs f if the token has the right. A name that is no camera's is
-// answered as a wrong token is.
+// withToken runs f if the token has the needed right. An unknown camera name gives the same error
+// as a wrong token.
 func (c *Cameras) withToken(name, token string, need Right, f func() error) error {
 	return c.locked(func() error {
 		h, given := c.known[name], hash(token)
@@ -217,12 +222,12 @@ func (c *Cameras) withToken(name, token string, need Right, f func() error) erro
 	})
 }
 
-// Admit tells whether a token has a right.
+// Admit returns ErrToken unless the token has the needed right.
 func (c *Cameras) Admit(name, token string, need Right) error {
 	return c.withToken(name, token, need, func() error { return nil })
 }
 
-// Connect answers the offer of a machine that sends, or of one that watches.
+// Connect answers the WebRTC offer of a machine that sends (as is Send) or watches.
 func (c *Cameras) Connect(ctx context.Context, name, token string, as Right, o media.Offer) (id rtc.Session, a media.Answer, err error) {
 	err = c.withToken(name, token, as, func() (err error) {
 		connect := c.node.Forwarder.Play
@@ -235,7 +240,8 @@ func (c *Cameras) Connect(ctx context.Context, name, token string, as Right, o m
 	return id, a, err
 }
 
-// Session tells whether a machine's connection is there, and may end it.
+// Session returns ErrNotFound unless a machine's connection exists. If end is set, it ends the
+// connection.
 func (c *Cameras) Session(name, token string, id rtc.Session, end bool) error {
 	return c.withToken(name, token, Either, func() error {
 		if !c.node.Forwarder.HasSession(name, id) {

@@ -10,7 +10,7 @@ import (
 	"outrider/mesh/identity"
 )
 
-// maxWatched is how many pictures one user has open. The oldest yields.
+// maxWatched is the most streams that one user can have open. Opening another closes the oldest.
 const maxWatched = 8
 
 // A watcher is a user's connection to a camera.
@@ -21,7 +21,7 @@ type watcher struct {
 	tcpOnly bool
 }
 
-// Show answers the offer of a user's page.
+// Show answers the WebRTC offer of a user's browser that wants to watch a camera.
 func (c *Cameras) Show(ctx context.Context, user identity.UserID, name string, o media.Offer) (a media.Answer, err error) {
 	err = c.locked(func() error {
 		tcpOnly, err := c.node.May(user)
@@ -33,14 +33,16 @@ func (c *Cameras) Show(ctx context.Context, user identity.UserID, name string, o
 		}
 		o.TCPOnly = o.TCPOnly || tcpOnly
 		w := watcher{user: user, camera: name, tcpOnly: o.TCPOnly}
-		if w.id, a, err = c.node.Forwarder.Play(ctx, name, o); err != nil {
+		w.id, a, err = c.node.Forwarder.Play(ctx, name, o)
+		if err != nil {
 			return err
 		}
 		c.watchers = append(c.watchers, w)
 		open := 0
 		for _, w := range slices.Backward(c.watchers) {
 			if w.user == user && c.node.Forwarder.HasSession(w.camera, w.id) {
-				if open++; open > maxWatched {
+				open++
+				if open > maxWatched {
 					c.node.Forwarder.EndSession(w.camera, w.id)
 				}
 			}
@@ -50,8 +52,9 @@ func (c *Cameras) Show(ctx context.Context, user identity.UserID, name string, o
 	return a, err
 }
 
-// Run ends, within a second, the connections of users who may watch no more or
-// not so: locked out, or under another policy.
+// Run checks the watching users every second until ctx ends. It disconnects those who may no longer
+// watch, because they are locked or their policy changed, and those who are newly restricted to
+// TCP.
 func (c *Cameras) Run(ctx context.Context) error {
 	if c == nil {
 		return nil
