@@ -9,16 +9,16 @@ import (
 
 // Names of release 2: see node/COMPATIBILITY.md.
 
-// A Request is one call of a user who is logged in.
+// A Request is one API request of a user who is logged in.
 //
 // Deprecated: the node serves these endpoints through its route table; use package api.
 type Request struct {
 	talk.Request
 	Me       identity.UserID
-	Loopback bool // it comes from this machine
+	Loopback bool // the request comes from this machine
 }
 
-// A Call returns the answer, or nil for none.
+// A Call handles a request, and returns the response body or nil for none.
 //
 // Deprecated: the node serves these endpoints through its route table; use package api.
 type Call func(Request) (any, error)
@@ -36,5 +36,7 @@ func Calls(d Service) map[string]Call {
 	})
 }
 
+// Desk is the former name of Service.
+//
 // Deprecated: use [Service].
 type Desk = Service

@@ -1,5 +1,6 @@
-// Package conferences implements the HTTP endpoints for conferences. Package api
-// routes them, and API.md describes them.
+// Package conferences implements the HTTP endpoints for conferences. Start with [Routes], which
+// package api mounts. API.md describes the endpoints. A "seat" is one participant's session in a
+// conference.
 package conferences
 
 import (
@@ -16,33 +17,37 @@ import (
 	"outrider/node/internal/httpd"
 )
 
-// A Service is what users do with conferences.
+// A Service provides the conference operations behind the endpoints.
 type Service interface {
+	// Start begins a conference, and returns the message that announces it.
 	Start(ctx context.Context, user identity.UserID, in identity.Conversation, broadcast, video bool) (chat.Message, error)
-	// Join seats a page in the conference that a message lets the user join.
+	// Join adds the user's browser to the conference that a message announces or invites to.
 	Join(ctx context.Context, user identity.UserID, id media.CallID, message chat.MessageID, key []byte, flags conference.Flags) (conference.Joined, error)
+	// Invite invites a user to a conference that has no room.
 	Invite(ctx context.Context, at conference.Seat, guest identity.UserID) error
-	// Seats returns who serves the pages that have joined; it fails while calls are off.
+	// Seats returns the manager, which serves the browsers that have joined. It fails while calls
+	// are disabled.
 	Seats() (*conference.Manager, error)
+	// Name returns a user's display name.
 	Name(identity.UserID) string
 }
 
 // Routes returns the endpoints of this package.
 func Routes(d Service) (t httpd.Table) {
-	c := calls{d}
+	c := handlers{d}
 	t.Handle("POST /v1/conferences", httpd.Active, httpd.Compressed(c.start), httpd.Audio)
 	t.Handle("POST /v1/conferences/{id}/seats", httpd.Active, httpd.Compressed(c.join), httpd.Audio)
-	t.Handle("GET /v1/conferences/{id}/seats/{seat}", httpd.Users, c.seated(c.news))
-	t.Handle("PUT /v1/conferences/{id}/seats/{seat}", httpd.Active, c.seated(set), httpd.PerItem("audio"))
-	t.Handle("DELETE /v1/conferences/{id}/seats/{seat}", httpd.Users, c.seated(leave))
-	t.Handle("POST /v1/conferences/{id}/seats/{seat}/media", httpd.Active, c.seated(connect), httpd.PerItem("audio"), httpd.PerItem("video"), httpd.PerItem("tcp-only"))
-	t.Handle("POST /v1/conferences/{id}/seats/{seat}/boxes", httpd.Active, c.seated(post), httpd.PerItem("audio"))
-	t.Handle("POST /v1/conferences/{id}/seats/{seat}/orders", httpd.Active, c.seated(order), httpd.PerItem("audio"))
-	t.Handle("POST /v1/conferences/{id}/seats/{seat}/invitations", httpd.Active, c.seated(c.invite), httpd.Audio)
+	t.Handle("GET /v1/conferences/{id}/seats/{seat}", httpd.Users, c.withSeat(c.news))
+	t.Handle("PUT /v1/conferences/{id}/seats/{seat}", httpd.Active, c.withSeat(set), httpd.PerItem("audio"))
+	t.Handle("DELETE /v1/conferences/{id}/seats/{seat}", httpd.Users, c.withSeat(leave))
+	t.Handle("POST /v1/conferences/{id}/seats/{seat}/media", httpd.Active, c.withSeat(connect), httpd.PerItem("audio"), httpd.PerItem("video"), httpd.PerItem("tcp-only"))
+	t.Handle("POST /v1/conferences/{id}/seats/{seat}/boxes", httpd.Active, c.withSeat(post), httpd.PerItem("audio"))
+	t.Handle("POST /v1/conferences/{id}/seats/{seat}/orders", httpd.Active, c.withSeat(order), httpd.PerItem("audio"))
+	t.Handle("POST /v1/conferences/{id}/seats/{seat}/invitations", httpd.Active, c.withSeat(c.invite), httpd.Audio)
 	return t
 }
 
-type calls struct{ service Service }
+type handlers struct{ service Service }
 
 // A participant is a client that has joined.
 type participant struct {
@@ -50,11 +55,12 @@ type participant struct {
 	seat  conference.Seat
 }
 
-var text = base64.RawURLEncoding
+var base64url = base64.RawURLEncoding
 
 func invalid(what string) error { return fmt.Errorf("%s: %w", what, media.ErrInvalid) }
 
-func (c calls) seated(call func(*httpd.Request, participant) (any, error)) httpd.Handler {
+// withSeat wraps a handler for a path that names a conference and a seat.
+func (c handlers) withSeat(call func(*httpd.Request, participant) (any, error)) httpd.Handler {
 	return httpd.Compressed(func(r *httpd.Request) (any, error) {
 		id, err := media.ParseCallID(r.PathValue("id"))
 		if err != nil {
@@ -72,7 +78,7 @@ func (c calls) seated(call func(*httpd.Request, participant) (any, error)) httpd
 	})
 }
 
-func (c calls) start(r *httpd.Request) (any, error) {
+func (c handlers) start(r *httpd.Request) (any, error) {
 	var in struct {
 		To        string `json:"to"`
 		In        string `json:"in"`
@@ -93,7 +99,7 @@ func (c calls) start(r *httpd.Request) (any, error) {
 	return r.Session.MessageView(m), nil
 }
 
-func (c calls) join(r *httpd.Request) (any, error) {
+func (c handlers) join(r *httpd.Request) (any, error) {
 	var in struct {
 		Message string `json:"message"`
 		Key     string `json:"key"`
@@ -110,15 +116,15 @@ func (c calls) join(r *httpd.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	key, err := text.DecodeString(in.Key)
+	key, err := base64url.DecodeString(in.Key)
 	if err != nil {
 		return nil, invalid("key must be base64url without padding")
 	}
 	j, err := c.service.Join(r.Context(), r.User, id, message, key, in.flags())
-	return Joined{Seat: uint32(j.Seat), Context: text.EncodeToString(j.Context[:]), Speaks: j.Speaks, Rules: rulesOf(j.Policy)}, err
+	return Joined{Seat: uint32(j.Seat), Context: base64url.EncodeToString(j.Context[:]), Speaks: j.Speaks, Rules: rulesOf(j.Policy)}, err
 }
 
-func (c calls) news(r *httpd.Request, p participant) (any, error) {
+func (c handlers) news(r *httpd.Request, p participant) (any, error) {
 	query, err := r.Query("after")
 	if err != nil {
 		return nil, err
@@ -166,7 +172,7 @@ func post(r *httpd.Request, p participant) (any, error) {
 	}
 	boxes := make([]conference.Box, len(in.Boxes))
 	for i, b := range in.Boxes {
-		data, err := text.DecodeString(b.Data)
+		data, err := base64url.DecodeString(b.Data)
 		if err != nil {
 			return nil, invalid("data must be base64url without padding")
 		}
@@ -195,7 +201,7 @@ func order(r *httpd.Request, p participant) (_ any, err error) {
 	return nil, p.seats.Order(p.seat, verbs[in.Verb], about)
 }
 
-func (c calls) invite(r *httpd.Request, p participant) (any, error) {
+func (c handlers) invite(r *httpd.Request, p participant) (any, error) {
 	var in struct {
 		To string `json:"to"`
 	}

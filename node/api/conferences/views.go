@@ -5,7 +5,7 @@ import (
 	"outrider/mesh/identity"
 )
 
-// Doing is what a page says of itself.
+// Doing is a participant's mute, raised-hand, camera and screen state.
 type Doing struct {
 	Muted  bool `json:"muted,omitempty"`
 	Hand   bool `json:"hand,omitempty"`
@@ -26,7 +26,7 @@ func doingOf(f conference.Flags) Doing {
 	return Doing{f&conference.Muted != 0, f&conference.Hand != 0, f&conference.Camera != 0, f&conference.Screen != 0}
 }
 
-// Rules are what the user's policy says to the page.
+// Rules are the options of the user's policy that the browser must follow.
 type Rules struct {
 	NoVideo bool `json:"no_video,omitempty"`
 	TCPOnly bool `json:"tcp_only,omitempty"`
@@ -34,7 +34,7 @@ type Rules struct {
 
 func rulesOf(p conference.Policy) Rules { return Rules{p.NoVideo, p.TCPOnly} }
 
-// Joined answers a page that has taken a seat.
+// Joined is the response to a browser that has joined a conference.
 type Joined struct {
 	Seat    uint32 `json:"seat"`
 	Context string `json:"context"`
@@ -42,13 +42,14 @@ type Joined struct {
 	Rules
 }
 
-// Seated is the event conference.
+// Seated is the data of the "conference" event, which tells a user's browsers that the user has
+// joined or left a conference.
 type Seated struct {
 	ID     string `json:"id"`
 	Seated bool   `json:"seated"`
 }
 
-// A Person is a seat that this node vouches for.
+// A Person is a participant whom this node has validated.
 type Person struct {
 	Seat      uint32 `json:"seat"`
 	ID        string `json:"id"`
@@ -61,13 +62,15 @@ type Person struct {
 	Doing
 }
 
-// A Box is for a seat, or from it.
+// A Box is an opaque message to or from one participant. Seat is the recipient in a request, and
+// the sender in News.
 type Box struct {
 	Seat uint32 `json:"seat"`
 	Data string `json:"data"`
 }
 
-// News is what has changed for a page.
+// News is the response to a long poll: the changes since the browser's previous poll. See
+// [conference.News] for the fields.
 type News struct {
 	N         uint64   `json:"n"`
 	Whole     bool     `json:"whole,omitempty"`
@@ -84,7 +87,7 @@ func newsOf(n conference.News, name func(identity.UserID) string) News {
 	out := News{N: n.N, Whole: n.Whole, Listeners: n.Listeners, Thin: n.Thin, Over: n.Over, Rules: rulesOf(n.Policy)}
 	for _, p := range n.People {
 		out.People = append(out.People, Person{
-			Seat: uint32(p.Seat), ID: p.User.String(), Name: name(p.User), Key: text.EncodeToString(p.Key[:]),
+			Seat: uint32(p.Seat), ID: p.User.String(), Name: name(p.User), Key: base64url.EncodeToString(p.Key[:]),
 			Speaks: p.Speaks, Moderator: p.Moderator, Hushed: p.Hushed, Away: p.Away, Doing: doingOf(p.Flags),
 		})
 	}
@@ -92,7 +95,7 @@ func newsOf(n conference.News, name func(identity.UserID) string) News {
 		out.Gone = append(out.Gone, uint32(seat))
 	}
 	for _, b := range n.Boxes {
-		out.Boxes = append(out.Boxes, Box{uint32(b.Seat), text.EncodeToString(b.Data)})
+		out.Boxes = append(out.Boxes, Box{uint32(b.Seat), base64url.EncodeToString(b.Data)})
 	}
 	return out
 }
