@@ -11,8 +11,9 @@ import (
 	"outrider/offline/deeplink"
 )
 
-// An admin is in no room and may be out of reach. So a member hands the admin what is to
-// be signed, as a link, and brings the answer into the room.
+// An admin can appoint a new owner, but is not a member of the room and may be unreachable. So a
+// member gives the admin a link with the data to sign (a petition), and brings the signed operation
+// back into the room.
 
 // Petition returns the link that asks an admin to make a member the only owner.
 func Petition(rs *Rooms, c identity.Conversation, owner identity.UserID) (string, error) {
@@ -20,14 +21,15 @@ func Petition(rs *Rooms, c identity.Conversation, owner identity.UserID) (string
 	if err != nil {
 		return "", err
 	}
-	op, err := r.now.Appoint(owner)
+	op, err := r.current.Appoint(owner)
 	if err != nil {
-		return "", inWords(err)
+		return "", userError(err)
 	}
 	return deeplink.RoomLink(deeplink.Petition{Network: [8]byte(rs.Cfg.Network[:]), Create: r.ops[0].Raw, Owner: owner, Parents: op.Parents})
 }
 
-// Accept takes the admin's answer from a text, as durably as a change.
+// Accept finds the admin's answer to a petition in text, and applies it. The change is durable on
+// return.
 func Accept(ctx context.Context, rs *Rooms, text string) (c identity.Conversation, err error) {
 	invalid := func(why string) error { return &chat.Plain{Text: why, Is: chat.ErrInvalid} }
 	answer, err := deeplink.FindRoomLink[deeplink.Appointment](text)
@@ -53,15 +55,16 @@ func Accept(ctx context.Context, rs *Rooms, text string) (c identity.Conversatio
 		return c, err
 	case slices.ContainsFunc(op.Parents, func(h room.Hash) bool { return r.log.Get(h) == nil }):
 		return c, &chat.Plain{Text: "this node lacks room changes that the admin's answer depends on; give it to the member who asked", Is: chat.ErrRoomState}
-	case r.now.Role(owner) == room.Outside:
+	case r.current.Role(owner) == room.Outside:
 		return c, &chat.Plain{Text: "the new owner is no longer a member", Is: chat.ErrRoomState}
 	}
 	r.signers[op.Issuer] = chain
 	if err := commit(ctx, rs, r, op); err != nil {
 		return c, err
 	}
-	// Confirmed at once, it outlasts the admin's certificate. Else upkeep does that.
-	if _, err := r.now.Draft(rs.User, room.Change{Kind: envelope.OpMerge}); err == nil {
+	// A merge confirms the operation, so that it outlasts the admin's certificate. If this user
+	// cannot merge now, periodic maintenance does it later.
+	if _, err := r.current.Draft(rs.User, room.Change{Kind: envelope.OpMerge}); err == nil {
 		if err := rs.change(ctx, r, room.Change{Kind: envelope.OpMerge}); err != nil {
 			return c, err
 		}
@@ -70,11 +73,13 @@ func Accept(ctx context.Context, rs *Rooms, text string) (c identity.Conversatio
 	return c, nil
 }
 
-// isAdmin tells whether a chain is that of an admin who may name owners.
+// isAdmin reports whether a chain belongs to an admin who may appoint owners.
 func isAdmin(c identity.Chain) bool {
 	return c.Leaf().Class == identity.ClassAdmin && c.Leaf().Roles&identity.RoleConfig != 0
 }
 
+// adminEnded reports whether an admin's key is revoked, or its certificate has expired without
+// renewal.
 func adminEnded(rs *Rooms, c identity.Chain) bool {
 	newest, revoked := rs.Cfg.Roster.AdminChain(c.Leaf().Key.ID())
 	now := rs.Cfg.Clock.Now()

@@ -16,8 +16,9 @@ import (
 	"outrider/node/chat/internal/chat"
 )
 
-// Create makes a group or a room. It is durable on return, and its members are told
-// as soon as their keys are here. fresh is false if the act was done before.
+// Create creates a group or a room. It is durable on return, and is sent to the members as soon as
+// their keys are known. If a room was already created with the same d.Once, Create returns that
+// room and fresh is false.
 func (rs *Rooms) Create(ctx context.Context, d chat.RoomDraft) (c identity.Conversation, fresh bool, err error) {
 	if err := rs.mayAct(); err != nil {
 		return c, false, err
@@ -25,13 +26,13 @@ func (rs *Rooms) Create(ctx context.Context, d chat.RoomDraft) (c identity.Conve
 	var once [16]byte
 	if d.Once != "" {
 		once = rs.hist.Name(history.NameAct, []byte(d.Once))
-		for _, r := range rs.kept {
+		for _, r := range rs.replicas {
 			if r.Once == once {
 				return r.in(), false, nil
 			}
 		}
 	}
-	if len(rs.kept) >= chat.MaxRooms {
+	if len(rs.replicas) >= chat.MaxRooms {
 		return c, false, &chat.Plain{Text: fmt.Sprintf("you have %d groups and rooms, which is the limit; those you leave are forgotten when their messages have ended", chat.MaxRooms), Is: chat.ErrRoomState}
 	}
 	if err := checkTimers(d.Edit); err != nil {
@@ -39,7 +40,7 @@ func (rs *Rooms) Create(ctx context.Context, d chat.RoomDraft) (c identity.Conve
 	}
 	op, err := room.Create(d.Edit, d.Group)
 	if err != nil {
-		return c, false, inWords(err)
+		return c, false, userError(err)
 	}
 	first, err := rs.sign(op)
 	if err != nil {
@@ -53,7 +54,7 @@ func (rs *Rooms) Create(ctx context.Context, d chat.RoomDraft) (c identity.Conve
 	if err := r.log.Add(first.Raw); err != nil {
 		return c, false, err
 	}
-	rs.judge(r)
+	rs.evaluate(r)
 	others := slices.DeleteFunc(distinct(d.Members), func(u identity.UserID) bool { return u == rs.User })
 	if err := rs.mayAdd(r, others); err != nil {
 		return c, false, err
@@ -66,20 +67,20 @@ func (rs *Rooms) Create(ctx context.Context, d chat.RoomDraft) (c identity.Conve
 		if err := r.log.Add(add.Raw); err != nil {
 			return c, false, err
 		}
-		rs.judge(r)
+		rs.evaluate(r)
 	}
 	r.Owed = true
 	if err := rs.save(ctx, r); err != nil {
 		return c, false, err
 	}
-	rs.kept[r.id] = r
-	rs.tell(r)
+	rs.replicas[r.id] = r
+	rs.notifyChanged(r)
 	rs.deliver(ctx, r)
 	return r.in(), true, nil
 }
 
-// Change changes a room, as durably as Create makes one. Adding who is in it already
-// changes nothing; added are those who were not.
+// Change applies a change to a room. Like Create, it is durable on return. Adding an existing
+// member has no effect, and added lists only the new members.
 func (rs *Rooms) Change(ctx context.Context, c identity.Conversation, change room.Change) (added []identity.UserID, err error) {
 	r, err := changeable(rs, c)
 	if err != nil {
@@ -89,22 +90,23 @@ func (rs *Rooms) Change(ctx context.Context, c identity.Conversation, change roo
 		return nil, err
 	}
 	if change.Kind == envelope.OpAdd && len(change.Users) > 0 {
-		change.Users = slices.DeleteFunc(distinct(change.Users), func(u identity.UserID) bool { return r.now.Role(u) != room.Outside })
-		if added = change.Users; len(added) == 0 {
+		change.Users = slices.DeleteFunc(distinct(change.Users), func(u identity.UserID) bool { return r.current.Role(u) != room.Outside })
+		added = change.Users
+		if len(added) == 0 {
 			return nil, nil
 		}
 		if err := rs.mayAdd(r, added); err != nil {
 			return nil, err
 		}
 	}
-	if change.Kind == envelope.OpLeave && r.now.Role(rs.User) == room.Owner {
-		if len(r.now.Members) == 1 { // nobody is there to own it
+	if change.Kind == envelope.OpLeave && r.current.Role(rs.User) == room.Owner {
+		if len(r.current.Members) == 1 { // no other member could take over
 			change = room.Change{Kind: envelope.OpSetPolicy, Delete: true}
-		} else if err := rs.handOn(ctx, r); err != nil {
+		} else if err := rs.transferGroupOwnership(ctx, r); err != nil {
 			return nil, err
 		}
 	}
-	parts, err := inParts(r.now, rs.User, change)
+	parts, err := splitChange(r.current, rs.User, change)
 	if err != nil {
 		return nil, err
 	}
@@ -117,18 +119,19 @@ func (rs *Rooms) Change(ctx context.Context, c identity.Conversation, change roo
 	return added, nil
 }
 
-// inParts cuts a change into those that fit one operation each. If one is refused, all are.
-func inParts(now *room.Room, by identity.UserID, c room.Change) (parts []room.Change, err error) {
+// splitChange splits a change into parts that each fit one operation. If there are several and any
+// is not allowed, it returns an error and no parts.
+func splitChange(now *room.Room, by identity.UserID, c room.Change) (parts []room.Change, err error) {
 	users := distinct(c.Users)
 	if len(users) <= room.MaxNamed {
 		return []room.Change{c}, nil
 	}
-	if i := slices.Index(users, by); i >= 0 { // last, since it may take the right to the rest
+	if i := slices.Index(users, by); i >= 0 { // the user goes last, as that part may remove the right to make the others
 		users = append(slices.Delete(users, i, i+1), by)
 	}
 	for c.Users = range slices.Chunk(users, room.MaxNamed) {
 		if _, err := now.Draft(by, c); err != nil {
-			return nil, inWords(err)
+			return nil, userError(err)
 		}
 		parts = append(parts, c)
 	}
@@ -139,17 +142,18 @@ func distinct(users []identity.UserID) []identity.UserID {
 	return slices.Compact(slices.SortedFunc(slices.Values(users), identity.UserID.Compare))
 }
 
-// handOn lets the owner of a group leave like anybody else: its members need not know
-// that it has one. The owner of a room chooses who follows.
-func (rs *Rooms) handOn(ctx context.Context, r *replica) error {
-	if !r.now.Group {
+// transferGroupOwnership makes another member the owner of a group, so that the owner can leave
+// like any member; users need not know that a group has an owner. It does nothing for a room, whose
+// owner must choose a successor.
+func (rs *Rooms) transferGroupOwnership(ctx context.Context, r *replica) error {
+	if !r.current.Group {
 		return nil
 	}
-	i := slices.IndexFunc(r.now.Members, func(s room.Seat) bool { return s.User != rs.User })
-	return rs.change(ctx, r, room.Change{Kind: envelope.OpSetRole, Users: []identity.UserID{r.now.Members[i].User}, Role: room.Owner})
+	i := slices.IndexFunc(r.current.Members, func(s room.Seat) bool { return s.User != rs.User })
+	return rs.change(ctx, r, room.Change{Kind: envelope.OpSetRole, Users: []identity.UserID{r.current.Members[i].User}, Role: room.Owner})
 }
 
-// change makes an operation of ours durable.
+// change signs one operation of this user and commits it.
 func (rs *Rooms) change(ctx context.Context, r *replica, c room.Change) error {
 	op, err := rs.draft(r, c)
 	if err != nil {
@@ -158,41 +162,45 @@ func (rs *Rooms) change(ctx context.Context, r *replica, c room.Change) error {
 	return commit(ctx, rs, r, op)
 }
 
-// commit makes an operation durable that this device brings into a room.
+// commit adds an operation that originates at this device to the room, and stores it. If storing
+// fails, the operation is undone.
 func commit(ctx context.Context, rs *Rooms, r *replica, op envelope.SignedOp) error {
 	if err := r.log.Add(op.Raw); err != nil {
 		return err
 	}
 	before := r.clone()
-	rs.judge(r)
+	rs.evaluate(r)
 	r.Owed = true
 	if err := rs.save(ctx, r); err != nil {
 		r.state = before
 		rs.undo(r)
 		return err
 	}
-	rs.tell(r)
+	rs.notifyChanged(r)
 	return nil
 }
 
-// undo takes back the newest operation, which the disk has refused. A log forgets
-// nothing, so it is made anew.
+// undo removes the newest operation after it could not be stored. A log cannot remove operations,
+// so the replica is rebuilt.
 func (rs *Rooms) undo(r *replica) {
-	ops, anew := r.ops[:len(r.ops)-1], rs.newReplica(r.id)
-	anew.signers, anew.state, anew.ops, anew.stored = r.signers, r.state, ops, r.stored
+	ops, rebuilt := r.ops[:len(r.ops)-1], rs.newReplica(r.id)
+	rebuilt.signers = r.signers
+	rebuilt.state = r.state
+	rebuilt.ops = ops
+	rebuilt.stored = r.stored
 	for _, o := range slices.Backward(ops) {
-		_ = anew.log.Add(o.Raw) // they were taken before
+		_ = rebuilt.log.Add(o.Raw) // each was accepted before
 	}
-	rs.judge(anew)
+	rs.evaluate(rebuilt)
 	if !rs.hist.Closed() {
-		rs.kept[r.id] = anew
+		rs.replicas[r.id] = rebuilt
 	}
 }
 
 func (rs *Rooms) draft(r *replica, c room.Change) (envelope.SignedOp, error) {
-	op, err := r.now.Draft(rs.User, c)
+	op, err := r.current.Draft(rs.User, c)
 	if err != nil {
-		return envelope.SignedOp{}, inWords(err)
+		return envelope.SignedOp{}, userError(err)
 	}
 	return rs.sign(op)
 }
@@ -204,7 +212,7 @@ func (rs *Rooms) sign(op envelope.Op) (envelope.SignedOp, error) {
 }
 
 func (rs *Rooms) mayAdd(r *replica, users []identity.UserID) error {
-	if n := len(r.now.Members) + len(users); n > chat.MaxInRoom {
+	if n := len(r.current.Members) + len(users); n > chat.MaxInRoom {
 		return &chat.Plain{Text: fmt.Sprintf("that would be %d people; a group or room has at most %d", n, chat.MaxInRoom), Is: chat.ErrInvalid}
 	}
 	for _, u := range users {
@@ -229,7 +237,7 @@ func checkTimers(e room.Edit) error {
 	return nil
 }
 
-// mayAct refuses a change that nobody would take.
+// mayAct returns an error if this user cannot make changes now, because nobody would accept them.
 func (rs *Rooms) mayAct() error {
 	if rs.arch.Archives() {
 		return chat.ErrReceiveOnly
@@ -247,7 +255,7 @@ var (
 	errAsked   = &chat.Plain{Text: "you have asked to join it, and are not in it", Is: chat.ErrRole}
 )
 
-// changeable returns a room in which the user can act.
+// changeable returns the replica of a room that the user may change, or the reason why not.
 func changeable(rs *Rooms, c identity.Conversation) (*replica, error) {
 	r := rs.of(c)
 	if r == nil {
@@ -256,7 +264,7 @@ func changeable(rs *Rooms, c identity.Conversation) (*replica, error) {
 	switch err := rs.mayAct(); {
 	case err != nil:
 		return nil, err
-	case r.now.Deleted:
+	case r.current.Deleted:
 		return nil, errDeleted
 	case r.damaged():
 		return nil, errDamaged
@@ -266,7 +274,7 @@ func changeable(rs *Rooms, c identity.Conversation) (*replica, error) {
 	return r, nil
 }
 
-// notChangeable says why a conversation has no operations here.
+// notChangeable returns the error for a conversation that has no replica.
 func notChangeable(rs *Rooms, c identity.Conversation) error {
 	if rs.defaults.of(c) != nil {
 		return errDefault
@@ -277,7 +285,8 @@ func notChangeable(rs *Rooms, c identity.Conversation) error {
 	return errNoRoom
 }
 
-// MayWrite refuses a message that the members of a room would not show.
+// MayWrite returns an error if the user cannot send a message to the room, for example because its
+// members would not show it.
 func (rs *Rooms) MayWrite(c identity.Conversation) error {
 	if d := rs.defaults.of(c); d != nil {
 		return rs.defaults.mayWrite(d)
@@ -285,13 +294,13 @@ func (rs *Rooms) MayWrite(c identity.Conversation) error {
 	switch r := rs.of(c); {
 	case r == nil:
 		return notChangeable(rs, c)
-	case r.now.Deleted:
+	case r.current.Deleted:
 		return errDeleted
 	case r.damaged():
 		return errDamaged
 	case !rs.inside(r):
 		return errOutside
-	case !r.now.MayWrite(rs.User):
+	case !r.current.MayWrite(rs.User):
 		return &chat.Plain{Text: "only moderators write in this room", Is: chat.ErrRole}
 	case len(rs.people.Others(c)) == 0:
 		return &chat.Plain{Text: "nobody else is in it; add somebody first", Is: chat.ErrRoomState}
@@ -299,8 +308,8 @@ func (rs *Rooms) MayWrite(c identity.Conversation) error {
 	return nil
 }
 
-// inWords makes a refusal of package room one that users read.
-func inWords(err error) error {
+// userError converts an error of package room into one for the user.
+func userError(err error) error {
 	text, class := strings.TrimPrefix(err.Error(), "room: "), chat.ErrInvalid
 	switch {
 	case errors.Is(err, room.ErrNotAllowed):

@@ -21,9 +21,13 @@ func New(own history.Owner, below epochs.Parts) *Rooms {
 	return rs
 }
 
+// Doors is the former interface to invite links.
+//
 // Deprecated: use the methods of [Rooms].
 type Doors struct{ rs *Rooms }
 
+// DoorsOf returns the Doors of rs.
+//
 // Deprecated: use the methods of [Rooms].
 func DoorsOf(rs *Rooms) Doors { return Doors{rs} }
 

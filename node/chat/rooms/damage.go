@@ -9,14 +9,15 @@ import (
 	"outrider/node/chat/internal/chat"
 )
 
-// A loss is what the disk has lost of a room. It may be a removal, so nothing is written
-// there until a member has given it back.
+// A loss describes operations of a room that are missing from the disk. One of them could be a
+// removal, so nothing is sent to the room until a member has supplied them again.
 type loss struct {
-	missing []room.Hash // that stored operations follow
-	had     int         // operations, if others were given more than are stored
+	missing []room.Hash // parents of stored operations
+	had     int         // number of operations sent to others, if that is more than are stored
 }
 
-// lossOf looks at a room that was just read from the disk, which had so many operations.
+// lossOf detects lost operations in a room that was just loaded with the given number of
+// operations.
 func lossOf(r *replica, stored int) loss {
 	l := loss{missing: r.log.Missing()}
 	for _, n := range r.Given {
@@ -27,16 +28,18 @@ func lossOf(r *replica, stored int) loss {
 	return l
 }
 
+// damaged reports whether operations that the disk lost are still missing.
 func (r *replica) damaged() bool {
 	return len(r.ops) < r.lost.had || slices.ContainsFunc(r.lost.missing, func(h room.Hash) bool { return r.log.Get(h) == nil })
 }
 
 var errDamaged = &chat.Plain{Text: "a change to it was lost from this node's disk; try again after a contact with a member", Is: chat.ErrRoomState}
 
-// wantBack has Ask ask for what is lost: at once, and another member each hour.
-func wantBack(rs *Rooms, r *replica) {
+// requestLostOps makes Ask request the lost operations immediately, and from a different member
+// each hour.
+func requestLostOps(rs *Rooms, r *replica) {
 	var others []identity.UserID
-	for _, s := range r.now.Members {
+	for _, s := range r.current.Members {
 		if s.User != rs.User {
 			others = append(others, s.User)
 		}
@@ -45,11 +48,11 @@ func wantBack(rs *Rooms, r *replica) {
 		return
 	}
 	now := rs.Elapsed()
-	w := want{r.id, others[int(now/3600)%len(others)]}
-	t, ok := rs.wants[w]
+	w := missingKey{r.id, others[int(now/3600)%len(others)]}
+	t, ok := rs.missing[w]
 	if !ok {
-		t.since = now - int64(patience/time.Second)
+		t.since = now - int64(firstAskDelay/time.Second)
 	}
 	t.last = now
-	rs.wants[w] = t
+	rs.missing[w] = t
 }

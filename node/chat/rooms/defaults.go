@@ -17,56 +17,60 @@ import (
 	"outrider/node/chat/internal/chat"
 )
 
-// defaults are the rooms that policies name. They have no operations: id and members
-// follow from what every node is told anyway. What is kept here is only what a policy
-// says no more.
+// defaults holds the default rooms, which policies define. They have no operations: their IDs and
+// members follow from the policies and the roster, which every node has. They are stored only to
+// remember what the current policies no longer say, such as former members.
 type defaults struct {
 	history.Owner
 	hist *history.History
 	recs *history.Records
 	arch *epochs.Archive
 
-	rooms  map[envelope.ConversationID]*defaultRoom // nil until they are read
-	policy <-chan struct{}                          // closed when rooms are behind the policies
+	rooms  map[envelope.ConversationID]*defaultRoom // nil until loaded
+	policy <-chan struct{}                          // closed when the policies have changed since rooms was updated
 }
 
-// A defaultRoom is one that this user is or was in. An archive's reader has all.
+// A defaultRoom is a default room of which this user is or was a member. An archive user has all of
+// them.
 type defaultRoom struct {
 	ID      envelope.ConversationID       `cbor:"1,keyasint"`
 	Title   string                        `cbor:"2,keyasint"`
-	Group   string                        `cbor:"3,keyasint,omitempty"` // empty: everybody
-	Members []identity.UserID             `cbor:"4,keyasint,omitempty"` // by id
-	Gone    map[identity.UserID]departure `cbor:"5,keyasint,omitempty"`
-	Frozen  bool                          `cbor:"6,keyasint,omitempty"`
-	Crowd   int                           `cbor:"7,keyasint,omitempty"`
+	Group   string                        `cbor:"3,keyasint,omitempty"` // the security group; empty for all users
+	Members []identity.UserID             `cbor:"4,keyasint,omitempty"` // sorted by ID
+	Gone    map[identity.UserID]departure `cbor:"5,keyasint,omitempty"` // former members
+	Frozen  bool                          `cbor:"6,keyasint,omitempty"` // no policy names it, or it has too many people
+	Crowd   int                           `cbor:"7,keyasint,omitempty"` // number of people if that exceeds the limit, else 0
 	Out     int64                         `cbor:"8,keyasint,omitempty"` // since when this user cannot write, s of Clock.Elapsed
-	Until   int64                         `cbor:"9,keyasint,omitempty"` // who is no member now could write until then at most, ms since 1970
+	Until   int64                         `cbor:"9,keyasint,omitempty"` // latest time until which a non-member could have written, Unix ms
 
-	noted  envelope.EpochID // in which the archive was told of it
-	dirty  bool
-	public bool // by the policies of now
+	archivedIn envelope.EpochID // the epoch in which the archive was last told of the room
+	dirty      bool             // not stored yet
+	public     bool             // according to the current policies
 }
 
-// A departure is how somebody has left the security group.
+// A departure records when a user left the room's security group.
+// XX
 type departure struct {
-	Until  int64 `cbor:"1,keyasint"` // they could write until then, ms since 1970
+	Until  int64 `cbor:"1,keyasint"` // the user could write until then, Unix ms
 	Learnt int64 `cbor:"2,keyasint"` // s of Clock.Elapsed
 }
 
-// recDefault + id is the record of a defaultRoom.
+// recDefault, followed by the room's ID, names the record of a defaultRoom.
 const recDefault = "room/default/"
 
-// maxGone bounds the departures of one room, so that it fits its record.
+// maxGone limits the departures of one room, so that the room fits into its record.
 const maxGone = 1024
 
 func (d *defaultRoom) in() identity.Conversation {
 	return identity.Conversation{Kind: chat.KindRoom, ID: d.ID}
 }
 
-func (d *defaultRoom) open(u identity.UserID) bool { return !d.Frozen && has(d.Members, u) }
+func (d *defaultRoom) isOpenTo(u identity.UserID) bool {
+	return !d.Frozen && containsSorted(d.Members, u)
+}
 
-// all never lags behind the policies: a user who logs in and writes at once seals for
-// nobody who has left meanwhile.
+// all returns the default rooms, after loading them and applying any policy change. A user who logs
+// in and writes at once therefore never encrypts for someone who has left in the meantime.
 func (ds *defaults) all() map[envelope.ConversationID]*defaultRoom {
 	if ds.rooms == nil && !ds.hist.Closed() {
 		ds.rooms = map[envelope.ConversationID]*defaultRoom{}
@@ -75,17 +79,17 @@ func (ds *defaults) all() map[envelope.ConversationID]*defaultRoom {
 				ds.rooms[d.ID] = d
 			}
 		}
-		ds.follow()
+		ds.applyPolicies()
 	}
 	select {
 	case <-ds.policy:
-		ds.follow()
+		ds.applyPolicies()
 	default:
 	}
 	return ds.rooms
 }
 
-// of returns nil if a conversation is no default room of this user.
+// of returns the default room of a conversation, or nil if this user has no such room.
 func (ds *defaults) of(c identity.Conversation) *defaultRoom {
 	if c.Kind != chat.KindRoom {
 		return nil
@@ -95,20 +99,21 @@ func (ds *defaults) of(c identity.Conversation) *defaultRoom {
 
 func (ds *defaults) isMember(id envelope.ConversationID, u identity.UserID) bool {
 	d := ds.all()[id]
-	return d != nil && has(d.Members, u)
+	return d != nil && containsSorted(d.Members, u)
 }
 
-// IsDefault tells whether a policy names or named a room.
+// IsDefault reports whether id is a current or former default room of this user.
 func IsDefault(rs *Rooms, id envelope.ConversationID) bool { return rs.defaults.all()[id] != nil }
 
-// IsPublic tells whether a policy lets outsiders read the texts of a conversation.
+// IsPublic reports whether a policy lets non-members read the texts of a conversation.
 func IsPublic(rs *Rooms, c identity.Conversation) bool {
 	d := rs.defaults.of(c)
 	return d != nil && d.public
 }
 
-// follow makes the rooms what the policies and the roster say.
-func (ds *defaults) follow() {
+// applyPolicies updates the default rooms from the policies, the roster and the federation
+// agreements.
+func (ds *defaults) applyPolicies() {
 	if ds.rooms == nil {
 		return
 	}
@@ -138,8 +143,10 @@ func (ds *defaults) follow() {
 		return people[group]
 	}
 	for id, d := range named {
-		if ds.rooms[id] == nil && (ds.arch.Archives() || has(peopleIn(d.Group), ds.User)) {
-			d.Members, d.dirty, ds.rooms[id] = []identity.UserID{ds.User}, true, d
+		if ds.rooms[id] == nil && (ds.arch.Archives() || containsSorted(peopleIn(d.Group), ds.User)) {
+			d.Members = []identity.UserID{ds.User}
+			d.dirty = true
+			ds.rooms[id] = d
 		}
 	}
 	for id, d := range ds.rooms {
@@ -148,38 +155,44 @@ func (ds *defaults) follow() {
 		}
 		if g, known := groups[d.Group]; known {
 			ds.update(d, peopleIn(d.Group), named[id] != nil, max(0, g.Issued.Add(time.Minute).UnixMilli()))
-		} else { // withdrawn or lost: nothing says that anybody has left
+		} else { // the policy was withdrawn or lost, which does not show that anyone has left
 			ds.update(d, d.Members, false, d.Until)
 		}
 	}
 }
 
-// update gives a room its people. While this user cannot write there, nobody comes in.
+// update sets a room's members and records departures. The argument named says whether a policy
+// still names the room. While this user cannot write in the room, members are only removed, never
+// added.
 func (ds *defaults) update(d *defaultRoom, people []identity.UserID, named bool, until int64) {
 	crowd := 0
 	if named && len(people) > chat.MaxInRoom {
 		crowd = len(people)
 	}
 	frozen := !named || crowd > 0
-	live := !frozen && (ds.arch.Archives() || has(people, ds.User))
+	live := !frozen && (ds.arch.Archives() || containsSorted(people, ds.User))
 	if !live {
-		people = slices.DeleteFunc(slices.Clone(d.Members), func(u identity.UserID) bool { return !has(people, u) })
+		people = slices.DeleteFunc(slices.Clone(d.Members), func(u identity.UserID) bool { return !containsSorted(people, u) })
 	}
 	if slices.Equal(people, d.Members) && frozen == d.Frozen && crowd == d.Crowd && live == (d.Out == 0) && (!live || until == d.Until) {
 		return
 	}
 	gone := map[identity.UserID]departure{}
 	for _, u := range d.Members {
-		if !has(people, u) {
+		if !containsSorted(people, u) {
 			gone[u] = departure{until, ds.Elapsed()}
 		}
 	}
 	for _, u := range slices.SortedFunc(maps.Keys(d.Gone), func(a, b identity.UserID) int { return cmp.Compare(d.Gone[b].Learnt, d.Gone[a].Learnt) }) {
-		if len(gone) < maxGone && !has(people, u) {
+		if len(gone) < maxGone && !containsSorted(people, u) {
 			gone[u] = d.Gone[u]
 		}
 	}
-	d.Members, d.Gone, d.Frozen, d.Crowd, d.dirty = people, gone, frozen, crowd, true
+	d.Members = people
+	d.Gone = gone
+	d.Frozen = frozen
+	d.Crowd = crowd
+	d.dirty = true
 	if live {
 		d.Out, d.Until = 0, until
 	} else if d.Out == 0 {
@@ -187,13 +200,14 @@ func (ds *defaults) update(d *defaultRoom, people []identity.UserID, named bool,
 	}
 }
 
-// tendDefaults follows the network, makes that durable, and forgets rooms whose messages have ended.
-func (rs *Rooms) tendDefaults(ctx context.Context) {
+// maintainDefaults applies the current policies and stores the changed rooms. It deletes a room in
+// which the user can no longer write, once all its messages have expired.
+func (rs *Rooms) maintainDefaults(ctx context.Context) {
 	rs.defaults.all()
-	rs.defaults.follow()
+	rs.defaults.applyPolicies()
 	for _, d := range rs.defaults.rooms {
-		over := d.Out > 0 && d.Crowd == 0 && rs.Elapsed()-d.Out > remembered(rs.Cfg.MaxTTL)
-		if rs.hist.Closed() || !d.dirty && !over || rs.defaults.silent(d) {
+		over := d.Out > 0 && d.Crowd == 0 && rs.Elapsed()-d.Out > retentionSeconds(rs.Cfg.MaxTTL)
+		if rs.hist.Closed() || !d.dirty && !over || rs.defaults.isUnusedBuiltin(d) {
 			continue
 		}
 		t := rs.hist.Begin()
@@ -202,7 +216,7 @@ func (rs *Rooms) tendDefaults(ctx context.Context) {
 			rs.hist.DropConv(t, d.in())
 		} else {
 			rs.recs.Set(t, recDefault+d.ID.String(), d)
-			enlist(rs, t, d.in())
+			addConversation(rs, t, d.in())
 		}
 		if err := rs.hist.CommitRows(ctx, t); err != nil {
 			if !history.Quiet(err) {
@@ -210,56 +224,57 @@ func (rs *Rooms) tendDefaults(ctx context.Context) {
 			}
 			return
 		}
-		if d.dirty = false; over {
+		d.dirty = false
+		if over {
 			delete(rs.defaults.rooms, d.ID)
 		}
-		tell(rs, d.in())
+		notifyRoomChanged(rs, d.in())
 	}
 }
 
 // admitInDefault is Rooms.Admit in a default room.
 func (rs *Rooms) admitInDefault(d *defaultRoom, m *envelope.Opened, visible bool) (late bool, err error) {
-	if has(d.Members, m.User) || rs.Cfg.Roster.Revoked(m.User) && inGroup(rs.Cfg.Policies, d.Group, m.User) {
-		if d.Frozen && visible && rs.Elapsed()-d.Out >= rs.longest() { // until then from those who had not heard
+	if containsSorted(d.Members, m.User) || rs.Cfg.Roster.Revoked(m.User) && inGroup(rs.Cfg.Policies, d.Group, m.User) {
+		if d.Frozen && visible && rs.Elapsed()-d.Out >= rs.maxTTLSeconds() { // until then, senders may not have known of the freeze
 			return false, ErrBehind
 		}
 		return false, nil
 	}
 	end, known := d.Gone[m.User]
-	if !known { // they came and went unseen by this device; a member who sealed for them saw it
+	if !known { // this device missed the membership, but a member who began the epoch saw it
 		info, _ := rs.epochs.Ring.Info(m.Epoch)
 		end = departure{d.Until, rs.Elapsed()}
-		known = slices.ContainsFunc(info.Members, func(o envelope.Member) bool { return o.Device == info.Issuer && has(d.Members, o.User) })
+		known = slices.ContainsFunc(info.Members, func(o envelope.Member) bool { return o.Device == info.Issuer && containsSorted(d.Members, o.User) })
 	}
 	switch {
 	case known && !visible && m.Inner.Type != content.TypeNeedRekey:
 		return false, nil
-	case known && visible && (m.Inner.Written() <= uint64(end.Until) || witnessed(rs, m)) && rs.Elapsed()-end.Learnt < rs.longest():
+	case known && visible && (m.Inner.Written() <= uint64(end.Until) || witnessed(rs, m)) && rs.Elapsed()-end.Learnt < rs.maxTTLSeconds():
 		return true, nil
 	}
 	return false, ErrBehind
 }
 
-// precedeInDefault sends empty news ahead of the first message of an epoch that is archived. The
-// reader notes the room as it is then.
+// precedeInDefault sends empty news before the first message of an archived epoch. The archive user
+// then records the room's current state.
 func (rs *Rooms) precedeInDefault(ctx context.Context, c identity.Conversation, e envelope.EpochID) error {
 	d := rs.defaults.of(c)
-	if d == nil || d.noted == e {
+	if d == nil || d.archivedIn == e {
 		return nil
 	}
 	info, _ := rs.epochs.Ring.Info(e)
 	if slices.ContainsFunc(info.Members, func(m envelope.Member) bool { return rs.arch.Reader(m.User) != nil }) {
-		if err := rs.seal(ctx, e, content.RoomNews{Room: d.ID}); err != nil {
+		if err := rs.sendNews(ctx, e, content.RoomNews{Room: d.ID}); err != nil {
 			return err
 		}
 	}
-	d.noted = e
+	d.archivedIn = e
 	return nil
 }
 
 func (ds *defaults) mayWrite(d *defaultRoom) error {
 	switch {
-	case !has(d.Members, ds.User):
+	case !containsSorted(d.Members, ds.User):
 		return &chat.Plain{Text: "you are not in its security group any more", Is: chat.ErrRole}
 	case d.Crowd > 0:
 		return &chat.Plain{Text: fmt.Sprintf("its policy names %d people; a room has at most %d", d.Crowd, chat.MaxInRoom), Is: chat.ErrRoomState}
@@ -275,10 +290,10 @@ var errDefault = &chat.Plain{Text: "a policy says who is in this room and what i
 
 func (rs *Rooms) defaultView(d *defaultRoom) chat.Room {
 	v := chat.Room{
-		In: d.in(), Conversation: rs.hist.ConvOf(d.in()), Settings: room.Settings{Title: d.Title}, MayWrite: d.open(rs.User),
+		In: d.in(), Conversation: rs.hist.ConvOf(d.in()), Settings: room.Settings{Title: d.Title}, MayWrite: d.isOpenTo(rs.User),
 		Default: &chat.DefaultRoom{Group: d.Group, Frozen: d.Frozen, Crowd: d.Crowd, Public: d.public},
 	}
-	if has(d.Members, rs.User) {
+	if containsSorted(d.Members, rs.User) {
 		v.Role = room.Member
 	}
 	for _, u := range d.Members {

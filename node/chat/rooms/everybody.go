@@ -7,24 +7,25 @@ import (
 	"outrider/node/chat/internal/chat"
 )
 
-// Every network has one default room that no policy names, so that something can go to
-// everybody without any set-up. It lets nobody reach a person whom they could not write to
-// anyway. It is neither listed nor stored until somebody has said something in it.
+// Every network has one built-in default room, "Everybody", so that a message can reach all users
+// without any set-up. It lets nobody reach a person whom they could not write to anyway. It is
+// neither listed nor stored until it has a message.
 
-// everybodyID has an empty title, which no policy can name.
+// everybodyID returns the built-in room's ID. It is derived from an empty title, which no policy
+// can use.
 func everybodyID(cfg *chat.Config) envelope.ConversationID { return room.Default(cfg.Network, "", "") }
 
 func everybody(cfg *chat.Config) *defaultRoom {
 	return &defaultRoom{ID: everybodyID(cfg), Title: "Everybody"}
 }
 
-// silent tells whether a room is that one, and has no chat.
-func (ds *defaults) silent(d *defaultRoom) bool {
+// isUnusedBuiltin reports whether d is the built-in room and has no conversation yet.
+func (ds *defaults) isUnusedBuiltin(d *defaultRoom) bool {
 	return d.ID == everybodyID(ds.Cfg) && ds.hist.Convs[ds.hist.ConvOf(d.in())] == nil
 }
 
-// Everybody returns the room for what goes to all: the first by title that a policy names
-// for the whole network, else the one that is always there.
+// Everybody returns the room for messages to all users. That is the first network-wide default room
+// in order of title, or else the built-in room.
 func Everybody(rs *Rooms) identity.Conversation {
 	var first *defaultRoom
 	for _, d := range rs.defaults.all() {
@@ -38,14 +39,15 @@ func Everybody(rs *Rooms) identity.Conversation {
 	return first.in()
 }
 
-// OfEverybody tells whether all people of the network are in a conversation.
+// OfEverybody reports whether a conversation is an active default room for all users of the
+// network.
 func OfEverybody(rs *Rooms, c identity.Conversation) bool {
 	d := rs.defaults.of(c)
 	return d != nil && d.Group == "" && !d.Frozen
 }
 
-// Alone tells whether the user is the only one in a default room so far.
+// Alone reports whether the user is the only member of a default room.
 func Alone(rs *Rooms, c identity.Conversation) bool {
 	d := rs.defaults.of(c)
-	return d != nil && d.open(rs.User) && len(d.Members) == 1
+	return d != nil && d.isOpenTo(rs.User) && len(d.Members) == 1
 }

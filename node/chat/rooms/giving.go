@@ -17,24 +17,26 @@ import (
 	"outrider/node/chat/internal/chat"
 )
 
-// newsBytes is after how many bytes of operations and chains a message is full. One
-// more of each fits into envelope.MaxBody.
+// newsBytes is the size of operations and chains at which a news message counts as full. One more
+// of each still fits into envelope.MaxBody.
 const newsBytes = 48 << 10
 
-// deliver sends what others are waiting for from this device. What cannot go now is
-// durable, and Look comes back to it.
+// deliver sends the operations, departure notices and answers that this device owes to others.
+// Anything that cannot be sent now stays pending, and Look tries again.
 func (rs *Rooms) deliver(ctx context.Context, r *replica) {
 	if rs.mayAct() != nil || r.damaged() {
 		return
 	}
-	err := errors.Join(rs.giveOwed(ctx, r), rs.tellOutside(ctx, r), rs.answerWaiting(ctx, r))
+	err := errors.Join(rs.sendPendingOps(ctx, r), rs.sendExitNotices(ctx, r), rs.answerWaiting(ctx, r))
 	if err != nil && !history.Quiet(err) {
 		rs.Cfg.Log.Warn("chat: a room change is delayed", "err", err)
 	}
 }
 
-func (rs *Rooms) giveOwed(ctx context.Context, r *replica) error {
-	if !r.Owed && !rs.hostsLack(r) && !rs.standsIn(r) {
+// sendPendingOps sends operations in the room if this device has an unsent change, or is
+// responsible for a device that lacks some.
+func (rs *Rooms) sendPendingOps(ctx context.Context, r *replica) error {
+	if !r.Owed && !rs.mustUpdateDevice(r) && !rs.mustStandIn(r) {
 		return nil
 	}
 	e, err := rs.epochs.EpochFor(ctx, r.in(), bundle.Priority)
@@ -44,13 +46,13 @@ func (rs *Rooms) giveOwed(ctx context.Context, r *replica) error {
 	if err != nil {
 		return err
 	}
-	return rs.giveIn(ctx, r, e, bundle.Routine)
+	return rs.sendOpsInEpoch(ctx, r, e, bundle.Routine)
 }
 
 // Removers implements epochs.Rooms: the owner and the moderators.
 func (rs *Rooms) Removers(c identity.Conversation) (out []identity.UserID) {
 	if r := rs.of(c); r != nil {
-		for _, s := range r.now.Members {
+		for _, s := range r.current.Members {
 			if s.Role >= room.Moderator {
 				out = append(out, s.User)
 			}
@@ -59,61 +61,64 @@ func (rs *Rooms) Removers(c identity.Conversation) (out []identity.UserID) {
 	return out
 }
 
-// hostsLack tells whether operations are missing on a device of this user, or of somebody
-// whom this user has added; the owner stands in for who has left. Were all members to
-// answer for all, each would send the same.
-func (rs *Rooms) hostsLack(r *replica) bool {
+// mustUpdateDevice reports whether operations are missing on a device for which this user is
+// responsible: one of the user's own, or one of a member whom the user added. The owner takes over
+// from members who have left. If every member were responsible for every device, all would send the
+// same operations.
+func (rs *Rooms) mustUpdateDevice(r *replica) bool {
 	if !rs.inside(r) {
 		return false
 	}
 	mine := map[room.Hash]bool{}
-	for _, s := range r.now.Steps {
-		if s.By == rs.User || r.now.Role(s.By) == room.Outside && r.now.Role(rs.User) == room.Owner {
+	for _, s := range r.current.Steps {
+		if s.By == rs.User || r.current.Role(s.By) == room.Outside && r.current.Role(rs.User) == room.Owner {
 			mine[s.Hash] = true
 		}
 	}
 	lacks := func(d chat.Device) bool {
 		return d.ID != rs.Device && r.Given[d.ID] < len(r.ops) && rs.epochs.PrekeyOf(d) != nil
 	}
-	return slices.ContainsFunc(r.now.Members, func(s room.Seat) bool {
+	return slices.ContainsFunc(r.current.Members, func(s room.Seat) bool {
 		return (s.User == rs.User || mine[s.Since]) && rs.arch.Reader(s.User) == nil && slices.ContainsFunc(rs.Cfg.Roster.Devices(s.User), lacks)
 	})
 }
 
-// standsIn tells whether it is this member's turn to give the room to a device that nobody has
-// served: that of an owner with new keys, or one whose host is away or has lost the room too.
-func (rs *Rooms) standsIn(r *replica) bool {
+// mustStandIn reports whether it is this member's turn to send the room to a device that has been
+// sent nothing. That happens to an owner with new keys, or if the responsible member is away or has
+// lost the room too.
+func (rs *Rooms) mustStandIn(r *replica) bool {
 	unserved := func(d chat.Device) bool {
 		return d.ID != rs.Device && r.Given[d.ID] == 0 && rs.epochs.PrekeyOf(d) != nil
 	}
 	if !rs.Inside(r.in()) || !slices.ContainsFunc(rs.people.Others(r.in()), func(u identity.UserID) bool { return slices.ContainsFunc(rs.Cfg.Roster.Devices(u), unserved) }) {
-		r.unserved = 0
+		r.unservedSince = 0
 		return false
 	}
-	r.unserved = cmp.Or(r.unserved, rs.Elapsed())
-	return rs.Elapsed()-r.unserved >= 60*int64(1+rs.turn(r))
+	r.unservedSince = cmp.Or(r.unservedSince, rs.Elapsed())
+	return rs.Elapsed()-r.unservedSince >= 60*int64(1+rs.turn(r))
 }
 
-// Precede sends what the readers of an epoch need to judge a message that follows in it.
+// Precede sends the operations that the members of epoch e need in order to accept a message. Call
+// it before sending the message.
 func (rs *Rooms) Precede(ctx context.Context, c identity.Conversation, e envelope.EpochID) error {
 	return rs.PrecedeAt(ctx, c, e, bundle.Routine)
 }
 
-// PrecedeAt is Precede for a message of some precedence.
+// PrecedeAt is Precede for a message of precedence p.
 func (rs *Rooms) PrecedeAt(ctx context.Context, c identity.Conversation, e envelope.EpochID, p bundle.Precedence) error {
 	if r := rs.of(c); r != nil {
-		return rs.giveIn(ctx, r, e, p)
+		return rs.sendOpsInEpoch(ctx, r, e, p)
 	}
 	return rs.precedeInDefault(ctx, c, e)
 }
 
-// giveIn sends the operations that some device of an epoch was not sent. In a new epoch
-// it sends the tips at least, by which a device finds out that something never came.
-func (rs *Rooms) giveIn(ctx context.Context, r *replica, e envelope.EpochID, p bundle.Precedence) error {
+// sendOpsInEpoch sends the operations that some device of an epoch has not been sent. In a new
+// epoch it sends at least the tips, from which a device can detect missing operations.
+func (rs *Rooms) sendOpsInEpoch(ctx context.Context, r *replica, e envelope.EpochID, p bundle.Precedence) error {
 	if r.damaged() {
-		return epochs.ErrNoKeys // the message waits
+		return epochs.ErrNoKeys // makes the message wait
 	}
-	if err := rs.vouch(ctx, r); err != nil { // or a new device would take a removal for void
+	if err := rs.confirmFragile(ctx, r); err != nil { // otherwise a new device would treat a removal as void
 		return err
 	}
 	info, _ := rs.epochs.Ring.Info(e)
@@ -142,11 +147,12 @@ func (rs *Rooms) giveIn(ctx context.Context, r *replica, e envelope.EpochID, p b
 	return rs.save(ctx, r)
 }
 
-// directBytes is about what it takes to begin a direct conversation.
+// directBytes is the approximate cost of starting a direct conversation.
 const directBytes = 2000
 
-// catchUp sends newcomers the past of a large room in direct conversations, if they are few.
-// In the room it would travel to everybody.
+// catchUp sends the history of a large room to the members who are furthest behind, at most an
+// eighth of the devices, in direct conversations. Sent in the room, it would travel to every
+// member.
 func (rs *Rooms) catchUp(ctx context.Context, r *replica, readers []envelope.Member, p bundle.Precedence) error {
 	given := make([]int, len(readers))
 	for i, m := range readers {
@@ -168,7 +174,7 @@ func (rs *Rooms) catchUp(ctx context.Context, r *replica, readers []envelope.Mem
 		if size < directBytes {
 			continue
 		}
-		e, err := rs.direct(ctx, u)
+		e, err := rs.directEpoch(ctx, u)
 		if errors.Is(err, epochs.ErrNoKeys) {
 			continue
 		}
@@ -188,7 +194,7 @@ func (rs *Rooms) catchUp(ctx context.Context, r *replica, readers []envelope.Mem
 	return nil
 }
 
-// reachesAll tells whether some devices are of all members who can be written to.
+// reachesAll reports whether readers includes a device of every other member whose keys are known.
 func (rs *Rooms) reachesAll(r *replica, readers []envelope.Member) bool {
 	in := map[identity.UserID]bool{}
 	for _, m := range readers {
@@ -197,7 +203,7 @@ func (rs *Rooms) reachesAll(r *replica, readers []envelope.Member) bool {
 	return !slices.ContainsFunc(rs.people.Others(r.in()), func(u identity.UserID) bool { return !in[u] && rs.epochs.Reachable(identity.With(u)) })
 }
 
-// trimGiven forgets devices that are gone, once they are many.
+// trimGiven forgets the devices that are not in keep, once r.Given has grown too large.
 func (rs *Rooms) trimGiven(r *replica, keep []envelope.Member) {
 	if len(r.Given) > envelope.MaxMembers {
 		maps.DeleteFunc(r.Given, func(d identity.DeviceID, _ int) bool {
@@ -206,88 +212,97 @@ func (rs *Rooms) trimGiven(r *replica, keep []envelope.Member) {
 	}
 }
 
-// send seals operations in an epoch, in as many messages as they need. The last has the tips.
+// send sends operations in an epoch, in as many news messages as needed. The last one carries the
+// tips.
 func (rs *Rooms) send(ctx context.Context, r *replica, e envelope.EpochID, ops []heldOp, tips []room.Hash, p bundle.Precedence) error {
-	if r.stored < len(r.ops) { // nobody is given what a crash would take from this device
+	if r.stored < len(r.ops) { // never send operations that a crash could erase from this device
 		if err := rs.save(ctx, r); err != nil {
 			return err
 		}
 	}
 	for {
 		var news content.RoomNews
-		if news, ops = rs.fill(r, ops); len(ops) == 0 {
+		news, ops = rs.packNews(r, ops)
+		if len(ops) == 0 {
 			news.Tips = tips
-			return rs.sealAt(ctx, e, news, p)
+			return rs.sendNewsAt(ctx, e, news, p)
 		}
-		if err := rs.sealAt(ctx, e, news, p); err != nil {
+		if err := rs.sendNewsAt(ctx, e, news, p); err != nil {
 			return err
 		}
 	}
 }
 
-// fill makes news of as many operations as fit, and returns the rest.
-func (rs *Rooms) fill(r *replica, ops []heldOp) (content.RoomNews, []heldOp) {
-	news, size, signed := content.RoomNews{Room: r.id}, 0, map[identity.DeviceID]bool{}
+// packNews puts as many operations as fit into one news message, and returns the rest. It includes
+// the chains of admins and of revoked issuers, which recipients may not have.
+func (rs *Rooms) packNews(r *replica, ops []heldOp) (content.RoomNews, []heldOp) {
+	news := content.RoomNews{Room: r.id}
+	size := 0
+	signed := map[identity.DeviceID]bool{}
 	for ; len(ops) > 0 && size < newsBytes && len(news.Ops) < content.MaxRoomOps && len(news.Signers) < content.MaxRoomSigners; ops = ops[1:] {
 		o := ops[0]
 		news.Ops, size = append(news.Ops, o.Raw), size+len(o.Raw)
 		if (r.facts.Revoked[o.Issuer] || isAdmin(r.signers[o.Issuer])) && !signed[o.Issuer] {
 			chain := r.signers[o.Issuer].Marshal()
-			signed[o.Issuer], news.Signers, size = true, append(news.Signers, chain), size+len(chain)
+			signed[o.Issuer] = true
+			news.Signers = append(news.Signers, chain)
+			size = size + len(chain)
 		}
 	}
 	return news, ops
 }
 
-func (rs *Rooms) seal(ctx context.Context, e envelope.EpochID, news content.RoomNews) error {
-	return rs.sealAt(ctx, e, news, bundle.Routine)
+func (rs *Rooms) sendNews(ctx context.Context, e envelope.EpochID, news content.RoomNews) error {
+	return rs.sendNewsAt(ctx, e, news, bundle.Routine)
 }
 
-// sealAt sends news that a message of precedence p follows.
-func (rs *Rooms) sealAt(ctx context.Context, e envelope.EpochID, news content.RoomNews, p bundle.Precedence) error {
+// sendNewsAt encrypts and sends news that precedes a message of precedence p.
+func (rs *Rooms) sendNewsAt(ctx context.Context, e envelope.EpochID, news content.RoomNews, p bundle.Precedence) error {
 	body, err := news.Encode()
 	if err != nil {
 		return err
 	}
 	at := bundle.Priority
-	if len(news.Ops) > 0 { // no message waits for other news
+	if len(news.Ops) > 0 { // messages wait only for news that has operations
 		at = epochs.Prerequisite(p, len(body))
 	}
 	_, err = rs.epochs.SendControl(ctx, e, content.TypeRoom, body, at, rs.Cfg.MaxTTL)
 	return err
 }
 
-// direct returns the epoch in which one person is told something about a room.
-func (rs *Rooms) direct(ctx context.Context, u identity.UserID) (envelope.EpochID, error) {
+// directEpoch returns the epoch of the direct conversation with u, for news to that user alone. It
+// returns epochs.ErrNoKeys if u cannot be sent news.
+func (rs *Rooms) directEpoch(ctx context.Context, u identity.UserID) (envelope.EpochID, error) {
 	if u == rs.User || !rs.Cfg.Roster.Understands(u, uint64(content.TypeRoom)) {
 		return envelope.EpochID{}, epochs.ErrNoKeys
 	}
 	return rs.epochs.EpochFor(ctx, identity.With(u), bundle.Priority)
 }
 
-// answer gives a member who asks what lies beyond their tips.
+// answer replies to a member's request with the operations beyond that member's tips. A former
+// member is reminded of the departure instead.
 func (rs *Rooms) answer(ctx context.Context, r *replica, m *envelope.Opened, tips []room.Hash) error {
 	if rs.mayAct() != nil {
 		return nil
 	}
-	if r.now.Role(m.User) == room.Outside {
+	if r.current.Role(m.User) == room.Outside {
 		rs.remind(r, m)
 		return nil
 	}
-	if !rs.due(pause{r.id, m.User, true}, len(r.ops), m.Epoch) {
+	if !rs.allowReply(replyKey{r.id, m.User, true}, len(r.ops), m.Epoch) {
 		return nil
 	}
 	if m.User == rs.User { // there is no direct conversation with oneself
 		delete(r.Given, m.Device)
-		return rs.giveOwed(ctx, r)
+		return rs.sendPendingOps(ctx, r)
 	}
 	return rs.answerMember(ctx, r, m.User, tips)
 }
 
-// answerWaiting answers the questions that came before their sender's prekeys.
+// answerWaiting answers the requests that arrived before their sender's prekeys.
 func (rs *Rooms) answerWaiting(ctx context.Context, r *replica) (err error) {
 	for _, u := range slices.Collect(maps.Keys(r.questions)) {
-		if tips, waits := r.questions[u]; r.now.Role(u) == room.Outside {
+		if tips, waits := r.questions[u]; r.current.Role(u) == room.Outside {
 			delete(r.questions, u)
 		} else if waits && !rs.hist.Closed() {
 			err = errors.Join(err, rs.answerMember(ctx, r, u, tips))
@@ -296,9 +311,11 @@ func (rs *Rooms) answerWaiting(ctx context.Context, r *replica) (err error) {
 	return err
 }
 
+// answerMember sends u the operations beyond tips. If there is no direct epoch with u, it keeps the
+// request for answerWaiting.
 func (rs *Rooms) answerMember(ctx context.Context, r *replica, u identity.UserID, tips []room.Hash) error {
 	delete(r.questions, u)
-	e, err := rs.direct(ctx, u)
+	e, err := rs.directEpoch(ctx, u)
 	if err != nil {
 		if r.questions == nil {
 			r.questions = map[identity.UserID][]room.Hash{}
@@ -306,7 +323,7 @@ func (rs *Rooms) answerMember(ctx context.Context, r *replica, u identity.UserID
 		r.questions[u] = tips
 		return unlessNoKeys(err)
 	}
-	if err := rs.vouch(ctx, r); err != nil {
+	if err := rs.confirmFragile(ctx, r); err != nil {
 		return err
 	}
 	has := r.log.Known(tips)

@@ -22,32 +22,35 @@ import (
 	"outrider/offline/deeplink"
 )
 
-// invites are the links to one room that this device has made, and who asks to join. An outsider asks
-// the maker of a link, whose device tells the room. Neither changes who is in it: only an add does.
+// invites holds the invite links that this device has created for one room, and the room's join
+// requests. An outsider sends a request to the link's creator, whose device forwards it to the
+// room. Neither changes the membership; only an add operation does.
 type invites struct {
 	Links    []link    `cbor:"1,keyasint,omitempty"`
 	Requests []request `cbor:"2,keyasint,omitempty"` // one for each user and link
 }
 
-// A link stays after its end, so that who comes late is told.
+// A link is an invite link. It is kept after it expires, so that late requests get an answer.
 type link struct {
 	Token [24]byte `cbor:"1,keyasint"`
-	Ends  int64    `cbor:"2,keyasint"` // s since 1970; 0: revoked
+	Ends  int64    `cbor:"2,keyasint"` // Unix seconds; 0 if revoked
 }
 
 func (l link) id() [8]byte { return [8]byte(l.Token[:]) }
 
 func (l link) name() string { return hex.EncodeToString(l.Token[:4]) }
 
+// A request is an outsider's request to join, as a member stores it.
 type request struct {
 	content.RoomRequest
-	Via    identity.UserID `cbor:"10,keyasint"`
+	Via    identity.UserID `cbor:"10,keyasint"`           // the member who forwarded it
 	Learnt int64           `cbor:"11,keyasint"`           // s of Clock.Elapsed
-	Pass   bool            `cbor:"12,keyasint,omitempty"` // the room is to be told
-	Tell   bool            `cbor:"13,keyasint,omitempty"` // the asker is
+	Pass   bool            `cbor:"12,keyasint,omitempty"` // must still be forwarded to the room
+	Tell   bool            `cbor:"13,keyasint,omitempty"` // the answer must still be sent to the requester
 }
 
-// recInvites + id is the record of a room's invites. maxLinks and maxRequests let it fit.
+// recInvites, followed by the room's ID, names the record of its invites. The limits maxLinks and
+// maxRequests keep the record small enough.
 const (
 	recInvites  = "room/door/"
 	maxLinks    = 4 * chat.MaxRoomLinks
@@ -59,7 +62,8 @@ func (rs *Rooms) readInvites(id envelope.ConversationID) (d invites) {
 	return d
 }
 
-// writeInvites is durable at once, so that the next message of a batch builds on it.
+// writeInvites stores d immediately, outside any transaction, so that the next message of a batch
+// sees it.
 func (rs *Rooms) writeInvites(r *replica, d invites) error {
 	var b []byte
 	if len(d.Links)+len(d.Requests) > 0 {
@@ -71,7 +75,7 @@ func (rs *Rooms) writeInvites(r *replica, d invites) error {
 	if err := rs.recs.PutRecord(recInvites+r.id.String(), b); err != nil {
 		return err
 	}
-	rs.tell(r)
+	rs.notifyChanged(r)
 	return nil
 }
 
@@ -79,11 +83,12 @@ func (rs *Rooms) linkValid(r *replica, l link) bool {
 	return rs.NowMS()/1000 < l.Ends && rs.Inside(r.in())
 }
 
-func decides(r *replica, u identity.UserID) bool {
-	return !r.now.Deleted && (r.now.Role(u) >= room.Moderator || r.now.Group && r.now.Role(u) != room.Outside)
+// mayManageMembers reports whether u may add and remove members, and so answer join requests.
+func mayManageMembers(r *replica, u identity.UserID) bool {
+	return !r.current.Deleted && (r.current.Role(u) >= room.Moderator || r.current.Group && r.current.Role(u) != room.Outside)
 }
 
-// MakeLink makes a link that holds for a time.
+// MakeLink creates an invite link that is valid for the given time.
 func (rs *Rooms) MakeLink(c identity.Conversation, life time.Duration) (chat.RoomLink, error) {
 	r, err := changeable(rs, c)
 	if err != nil {
@@ -110,8 +115,8 @@ func (rs *Rooms) MakeLink(c identity.Conversation, life time.Duration) (chat.Roo
 }
 
 func (rs *Rooms) linkView(r *replica, l link) chat.RoomLink {
-	text, _ := deeplink.RoomLink(deeplink.Invitation{ // a title is far too short to fail
-		Network: [8]byte(rs.Cfg.Network[:]), Room: r.id, Maker: rs.User, Token: l.Token, Ends: l.Ends, Title: r.now.Title, Group: r.now.Group,
+	text, _ := deeplink.RoomLink(deeplink.Invitation{ // cannot fail: a title is far below the size limit
+		Network: [8]byte(rs.Cfg.Network[:]), Room: r.id, Maker: rs.User, Token: l.Token, Ends: l.Ends, Title: r.current.Title, Group: r.current.Group,
 	})
 	return chat.RoomLink{ID: l.name(), Link: text, Ends: time.Unix(l.Ends, 0)}
 }
@@ -125,7 +130,8 @@ func (rs *Rooms) activeLinks(r *replica, d invites) (out []chat.RoomLink) {
 	return out
 }
 
-// RevokeLink ends a link by its id, or all for "". Who has asked by it still waits for an answer.
+// RevokeLink revokes the invite link with the given ID, or all links if id is empty. Requests
+// already made with it stay open.
 func (rs *Rooms) RevokeLink(c identity.Conversation, id string) error {
 	r := rs.of(c)
 	if r == nil {
@@ -143,41 +149,43 @@ func (rs *Rooms) RevokeLink(c identity.Conversation, id string) error {
 	return rs.writeInvites(r, d)
 }
 
-// Refuse answers people who ask to join.
+// Refuse rejects the join requests of the given users.
 func (rs *Rooms) Refuse(c identity.Conversation, users []identity.UserID) error {
 	r, err := changeable(rs, c)
 	if err != nil {
 		return err
 	}
-	if !decides(r, rs.User) {
+	if !mayManageMembers(r, rs.User) {
 		return &chat.Plain{Text: "only moderators answer requests to join", Is: chat.ErrRole}
 	}
 	d := rs.readInvites(r.id)
-	d.served(r)
+	d.closeGranted(r)
 	for _, u := range distinct(users) {
 		found := false
 		for i := range d.Requests {
 			q := &d.Requests[i]
 			if q.User == u && q.Answer == content.RoomWaits {
-				q.Answer, q.Pass, q.Tell = content.RoomRefused, true, true
+				q.Answer = content.RoomRefused
+				q.Pass = true
+				q.Tell = true
 			}
 			found = found || q.User == u && q.Answer == content.RoomRefused
 		}
-		if !found || r.now.Role(u) != room.Outside {
+		if !found || r.current.Role(u) != room.Outside {
 			return &chat.Plain{Text: "somebody whom you name does not ask to join", Is: chat.ErrNotFound}
 		}
 	}
 	return rs.writeInvites(r, d)
 }
 
-// served closes the requests of those who were let in, so that none opens again when
-// they are removed. It reports whether there was any.
-func (d *invites) served(r *replica) (some bool) {
+// closeGranted closes the requests of users who have been added, so that a later removal does not
+// reopen them. It reports whether it closed any.
+func (d *invites) closeGranted(r *replica) (changed bool) {
 	if !slices.ContainsFunc(d.Requests, func(q request) bool { return q.Answer == content.RoomWaits }) {
 		return false
 	}
 	added := map[identity.UserID]uint64{}
-	for _, s := range r.now.Steps {
+	for _, s := range r.current.Steps {
 		for _, u := range s.Users {
 			if s.Stood && s.Kind == envelope.OpAdd {
 				added[u] = max(added[u], s.Sent)
@@ -185,21 +193,24 @@ func (d *invites) served(r *replica) (some bool) {
 		}
 	}
 	for i := range d.Requests {
-		if q := &d.Requests[i]; q.Answer == content.RoomWaits && (r.now.Role(q.User) != room.Outside || added[q.User] > q.At) {
-			q.Answer, q.Pass, some = content.RoomLinkEnded, false, true
+		if q := &d.Requests[i]; q.Answer == content.RoomWaits && (r.current.Role(q.User) != room.Outside || added[q.User] > q.At) {
+			q.Answer = content.RoomLinkEnded
+			q.Pass = false
+			changed = true
 		}
 	}
-	return some
+	return changed
 }
 
-// showInvites adds to a room what its user sees of its invites.
+// showInvites adds the active links to a room's view, and the open requests if the user may answer
+// them.
 func (rs *Rooms) showInvites(r *replica, v *chat.Room) {
 	d := rs.readInvites(r.id)
 	v.Links = rs.activeLinks(r, d)
-	if !decides(r, rs.User) {
+	if !mayManageMembers(r, rs.User) {
 		return
 	}
-	d.served(r)
+	d.closeGranted(r)
 	shown := map[identity.UserID]bool{}
 	for _, q := range d.Requests {
 		if q.Answer == content.RoomWaits && !shown[q.User] && !rs.Cfg.Roster.Revoked(q.User) {
@@ -209,9 +220,9 @@ func (rs *Rooms) showInvites(r *replica, v *chat.Room) {
 	}
 }
 
-// takeJoinNews takes news about joining. It is durable when that returns nil.
+// takeJoinNews processes news about join requests. Its effects are durable when it returns nil.
 func (rs *Rooms) takeJoinNews(ctx context.Context, m *envelope.Opened, news content.RoomNews, inRoom bool) error {
-	r := rs.kept[news.Room]
+	r := rs.replicas[news.Room]
 	switch {
 	case rs.arch.Archives():
 		return nil
@@ -227,22 +238,25 @@ func (rs *Rooms) takeJoinNews(ctx context.Context, m *envelope.Opened, news cont
 	return nil
 }
 
-// takeJoinRequest takes the request of an outsider. A token that is not known here may be that of
-// another device of this user.
+// takeJoinRequest processes an outsider's request. An unknown token is ignored, because it may
+// belong to another device of this user.
 func (rs *Rooms) takeJoinRequest(r *replica, u identity.UserID, token [24]byte) error {
 	d := rs.readInvites(r.id)
 	i := slices.IndexFunc(d.Links, func(l link) bool { return subtle.ConstantTimeCompare(l.Token[:], token[:]) == 1 })
-	if i < 0 || r.now.Role(u) != room.Outside && !r.now.Deleted {
+	if i < 0 || r.current.Role(u) != room.Outside && !r.current.Deleted {
 		return nil
 	}
-	d.served(r)
-	q, fresh := d.entry(u, d.Links[i].id())
+	d.closeGranted(r)
+	q, fresh := d.findOrAdd(u, d.Links[i].id())
 	switch {
 	case q == nil:
 		return ErrBehind
 	case fresh:
-		q.Via, q.At, q.Learnt = rs.User, uint64(rs.stamps.Next()), rs.Elapsed()
-		if q.Pass = rs.linkValid(r, d.Links[i]); !q.Pass {
+		q.Via = rs.User
+		q.At = uint64(rs.stamps.Next())
+		q.Learnt = rs.Elapsed()
+		q.Pass = rs.linkValid(r, d.Links[i])
+		if !q.Pass {
 			q.Answer = content.RoomLinkEnded
 		}
 	case q.Answer == content.RoomWaits:
@@ -252,30 +266,34 @@ func (rs *Rooms) takeJoinRequest(r *replica, u identity.UserID, token [24]byte) 
 	return rs.writeInvites(r, d)
 }
 
-// takeForwardedRequests takes what a member tells the room: who asks, or who was refused.
+// takeForwardedRequests processes the join requests and refusals that a member has sent to the
+// room.
 func (rs *Rooms) takeForwardedRequests(r *replica, from identity.UserID, requests []content.RoomRequest) error {
 	d := rs.readInvites(r.id)
 	for _, told := range requests {
 		if told.Answer > content.RoomRefused {
 			continue
 		}
-		if r.now.Role(from) == room.Outside || told.Answer == content.RoomRefused && !decides(r, from) {
+		if r.current.Role(from) == room.Outside || told.Answer == content.RoomRefused && !mayManageMembers(r, from) {
 			return ErrBehind
 		}
-		q, fresh := d.entry(told.User, told.Link)
+		q, fresh := d.findOrAdd(told.User, told.Link)
 		if q == nil {
 			return ErrBehind
 		}
 		if fresh {
-			q.At, q.Via, q.Learnt = told.At, from, rs.Elapsed()
+			q.At = told.At
+			q.Via = from
+			q.Learnt = rs.Elapsed()
 		}
 		q.Answer = max(q.Answer, told.Answer)
 	}
 	return rs.writeInvites(r, d)
 }
 
-// entry finds or makes a request. The oldest that was answered makes room; q is nil if all wait.
-func (d *invites) entry(u identity.UserID, link [8]byte) (q *request, fresh bool) {
+// findOrAdd returns the request of a user with a link, adding it if necessary. If the list is full,
+// it evicts the oldest answered request, or returns nil if all are open.
+func (d *invites) findOrAdd(u identity.UserID, link [8]byte) (q *request, fresh bool) {
 	if i := slices.IndexFunc(d.Requests, func(q request) bool { return q.User == u && q.Link == link }); i >= 0 {
 		return &d.Requests[i], false
 	}
@@ -290,14 +308,15 @@ func (d *invites) entry(u identity.UserID, link [8]byte) (q *request, fresh bool
 	return &d.Requests[len(d.Requests)-1], true
 }
 
-// tendInvites sends what the room and askers are owed, and drops old requests.
-func (rs *Rooms) tendInvites(ctx context.Context, r *replica) {
+// maintainInvites forwards pending requests to the room, sends pending answers, and drops old
+// requests.
+func (rs *Rooms) maintainInvites(ctx context.Context, r *replica) {
 	d := rs.readInvites(r.id)
 	if len(d.Requests) == 0 || rs.hist.Closed() || rs.mayAct() != nil {
 		return
 	}
 	before := slices.Clone(d.Requests)
-	d.served(r)
+	d.closeGranted(r)
 	d.Requests = slices.DeleteFunc(d.Requests, func(q request) bool { return rs.Elapsed()-q.Learnt > requestLife(rs) })
 	err := errors.Join(rs.forwardRequests(ctx, r, d.Requests), rs.answerRequests(ctx, r, d.Requests))
 	if !slices.Equal(before, d.Requests) && !rs.hist.Closed() {
@@ -308,9 +327,9 @@ func (rs *Rooms) tendInvites(ctx context.Context, r *replica) {
 	}
 }
 
-// requestLife is for how many seconds a request is kept: as long as its link can hold, and
-// its answer can travel.
-func requestLife(rs *Rooms) int64 { return int64(chat.MaxLinkLife/time.Second) + rs.longest() }
+// requestLife returns how many seconds a request is kept: the longest validity of a link, plus the
+// time for an answer to arrive.
+func requestLife(rs *Rooms) int64 { return int64(chat.MaxLinkLife/time.Second) + rs.maxTTLSeconds() }
 
 func (rs *Rooms) forwardRequests(ctx context.Context, r *replica, requests []request) error {
 	var owed []*request
@@ -329,7 +348,7 @@ func (rs *Rooms) forwardRequests(ctx context.Context, r *replica, requests []req
 			err = rs.Precede(ctx, r.in(), e)
 		}
 		if err == nil {
-			err = rs.seal(ctx, e, news)
+			err = rs.sendNews(ctx, e, news)
 		}
 		if err != nil {
 			return unlessNoKeys(err)
@@ -347,23 +366,24 @@ func (rs *Rooms) answerRequests(ctx context.Context, r *replica, requests []requ
 			continue
 		}
 		err := sendTo(ctx, rs, q.User, content.RoomNews{Room: r.id, Requests: []content.RoomRequest{q.RoomRequest}})
-		if requests[i].Tell = err != nil; unlessNoKeys(err) != nil {
+		requests[i].Tell = err != nil
+		if unlessNoKeys(err) != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// sendTo sends news to one person.
+// sendTo sends news to one user, in a direct conversation.
 func sendTo(ctx context.Context, rs *Rooms, u identity.UserID, news content.RoomNews) error {
-	e, err := rs.direct(ctx, u)
+	e, err := rs.directEpoch(ctx, u)
 	if err != nil {
 		return err
 	}
-	return rs.seal(ctx, e, news)
+	return rs.sendNews(ctx, e, news)
 }
 
-// unlessNoKeys drops an error that only says that Look must come back.
+// unlessNoKeys returns err, or nil if it only means that keys are missing and Look will try again.
 func unlessNoKeys(err error) error {
 	if errors.Is(err, epochs.ErrNoKeys) {
 		return nil

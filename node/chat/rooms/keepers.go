@@ -8,15 +8,16 @@ import (
 	"outrider/mesh/identity"
 )
 
-// Keeps tells whether somebody may change a conversation's drawer. In a room those are its
-// moderators; where all are equal it is everybody.
+// Keeps reports whether a user may change a conversation's saved files. In a room only moderators
+// may. In conversations whose members have equal rights, everyone may.
 func Keeps(rs *Rooms, c identity.Conversation, u identity.UserID) bool {
 	r := rs.of(c)
-	return r == nil || r.now.Group || r.now.Role(u) >= room.Moderator
+	return r == nil || r.current.Group || r.current.Role(u) >= room.Moderator
 }
 
-// Kept is Keeps for the time at which a message was sent: its author has been revoked as a
-// moderator, or has lost that role after a witness had the message.
+// Kept is like Keeps, for the time at which the message at was sent. It also accepts an author who
+// was revoked while being a moderator, or who lost that role after a witness had received the
+// message.
 func Kept(rs *Rooms, c identity.Conversation, u identity.UserID, at envelope.Ref) bool {
 	if Keeps(rs, c, u) {
 		return true
@@ -25,12 +26,13 @@ func Kept(rs *Rooms, c identity.Conversation, u identity.UserID, at envelope.Ref
 	return last && rs.Cfg.Roster.Revoked(u) || ever && Witnessed(rs, at, u)
 }
 
-// moderated tells whether any step, and whether the last step about a user, lets them moderate.
+// moderated reports whether a user was ever a moderator, and whether the last step about that user
+// left them one.
 func (r *replica) moderated(u identity.UserID) (ever, last bool) {
-	for _, s := range r.now.Steps {
+	for _, s := range r.current.Steps {
 		switch named := slices.Contains(s.Users, u); {
 		case !s.Stood:
-		case s.Kind == envelope.OpCreate && s.By == u, named && (s.Role >= room.Moderator || r.now.Group && s.Kind == envelope.OpAdd):
+		case s.Kind == envelope.OpCreate && s.By == u, named && (s.Role >= room.Moderator || r.current.Group && s.Kind == envelope.OpAdd):
 			ever, last = true, true
 		case s.Kind == envelope.OpLeave && s.By == u, named && s.Kind != envelope.OpAdd:
 			last = false
@@ -43,8 +45,8 @@ func (r *replica) moderated(u identity.UserID) (ever, last bool) {
 func Added(rs *Rooms, c identity.Conversation) map[identity.UserID]bool {
 	out := map[identity.UserID]bool{}
 	if r := rs.of(c); r != nil {
-		by := makers(r)
-		for _, m := range r.now.Members {
+		by := stepAuthors(r)
+		for _, m := range r.current.Members {
 			if by[m.Since] == rs.User {
 				out[m.User] = true
 			}

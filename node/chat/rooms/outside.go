@@ -15,38 +15,39 @@ import (
 	"outrider/node/chat/epochs"
 )
 
-// Who is outside gets no news in the room, and would go on as a member. So they are sent,
-// in a direct conversation, the operations that show their exit.
+// A former member receives no more news in the room, and so would not learn of the departure. The
+// operations that show it are therefore sent in a direct conversation.
 
-// An exit is how somebody came to be outside: removed, gone, or added by an operation
-// that is void.
+// An exit records that a user is no longer a member: the user was removed, left, or was added by an
+// operation that is void.
 type exit struct {
-	Ops   int `cbor:"1,keyasint"` // that were here when it showed; of an exit before this device's time, those up to it
+	Ops   int `cbor:"1,keyasint"` // operations held when the exit was noticed; for an exit that this device did not see, those up to it
 	Added int `cbor:"2,keyasint"` // how many of them add the user
-	// Answered is the date of their newest message that was answered by telling them.
+	// Answered is the date of the user's newest message that was answered with a reminder.
 	Answered uint64 `cbor:"3,keyasint,omitempty"`
 }
 
-// noteExits finds who is newly outside, and notes whom this user is to tell: those whom
-// the user has removed, and as the owner those whom nobody has.
+// noteExits records the users who are newly outside the room, and queues the notices that this user
+// must send. A user notifies those whom they removed. The owner notifies those whom nobody removed.
 func (rs *Rooms) noteExits(r *replica, before *room.Room) {
 	added, last := map[identity.UserID]int{}, map[identity.UserID]room.Step{}
-	for _, s := range r.now.Steps {
+	for _, s := range r.current.Steps {
 		switch {
 		case s.Kind == envelope.OpLeave && s.Stood:
 			last[s.By] = s
 		case s.Kind == envelope.OpRemove && s.Stood, s.Kind == envelope.OpAdd:
 			for _, u := range s.Users {
-				if last[u] = s; s.Kind == envelope.OpAdd {
+				last[u] = s
+				if s.Kind == envelope.OpAdd {
 					added[u]++
 				}
 			}
 		}
 	}
-	maps.DeleteFunc(r.Exits, func(u identity.UserID, _ exit) bool { return r.now.Role(u) != room.Outside })
+	maps.DeleteFunc(r.Exits, func(u identity.UserID, _ exit) bool { return r.current.Role(u) != room.Outside })
 	for u, s := range last {
 		was, known := r.Exits[u]
-		if r.now.Role(u) != room.Outside || known && was.Added == added[u] || rs.people.Unknown(u) {
+		if r.current.Role(u) != room.Outside || known && was.Added == added[u] || rs.people.Unknown(u) {
 			continue
 		}
 		n := len(r.ops)
@@ -55,43 +56,46 @@ func (rs *Rooms) noteExits(r *replica, before *room.Room) {
 		}
 		r.Exits[u] = exit{Ops: n, Added: added[u]}
 		removed := s.Kind == envelope.OpRemove && !known
-		if removed && s.By == rs.User || !removed && (known || s.Kind == envelope.OpAdd) && r.now.Role(rs.User) == room.Owner {
-			rs.owe(r, u)
+		if removed && s.By == rs.User || !removed && (known || s.Kind == envelope.OpAdd) && r.current.Role(rs.User) == room.Owner {
+			rs.queueExitNotice(r, u)
 		}
 	}
 }
 
-func (rs *Rooms) owe(r *replica, u identity.UserID) {
+func (rs *Rooms) queueExitNotice(r *replica, u identity.UserID) {
 	if u != rs.User && !slices.Contains(r.Tell, u) {
 		r.Tell = append(slices.Clip(r.Tell), u)
 	}
 }
 
-// remind has the author of a message told, once an hour, who has not heard that one of the
-// two is outside. What they were sent before may never have come.
+// remind queues an exit notice for the author of m, who does not know that either they or this user
+// have left the room. An earlier notice may have been lost. The same notice is sent at most once an
+// hour.
 func (rs *Rooms) remind(r *replica, m *envelope.Opened) {
 	rs.repeatReminders(r)
-	if n := rs.exitOps(r, m.User); n > 0 && !rs.crossed(m, r.ops[n-1]) && rs.due(pause{r.id, m.User, false}, n, m.Epoch) {
-		rs.oweAll(r, m.User, m.Inner.Type == content.TypeNeedRekey)
+	if n := rs.exitOps(r, m.User); n > 0 && !rs.crossedNotice(m, r.ops[n-1]) && rs.allowReply(replyKey{r.id, m.User, false}, n, m.Epoch) {
+		rs.queueFullExitNotice(r, m.User, m.Inner.Type == content.TypeNeedRekey)
 	}
 }
 
-// repeatReminders repeats those that were sent before their reader's restore or new device was known here.
+// repeatReminders repeats the reminders that were sent before this device knew of their recipient's
+// restore or new device.
 func (rs *Rooms) repeatReminders(r *replica) {
-	for p, was := range rs.pauses {
+	for p, was := range rs.replies {
 		if p.room != r.id || p.answer {
 			continue
 		}
-		if to := rs.people.Incarnation(p.user); to != was.to {
-			was.to = to
-			rs.pauses[p] = was
-			rs.oweAll(r, p.user, true)
+		if to := rs.people.Incarnation(p.user); to != was.incarnation {
+			was.incarnation = to
+			rs.replies[p] = was
+			rs.queueFullExitNotice(r, p.user, true)
 		}
 	}
 }
 
-// oweAll has a user told of an exit with all that led to it, in a new epoch if they have lost keys.
-func (rs *Rooms) oweAll(r *replica, u identity.UserID, lostKeys bool) {
+// queueFullExitNotice queues an exit notice with all operations that led to the exit. If lostKeys
+// is set, it is sent in a new epoch.
+func (rs *Rooms) queueFullExitNotice(r *replica, u identity.UserID, lostKeys bool) {
 	if lostKeys && !rs.hist.Closed() {
 		if err := rs.epochs.Renew(identity.With(u)); err != nil {
 			rs.Cfg.Log.Warn("chat: cannot renew the keys for a room's news", "err", err)
@@ -100,49 +104,53 @@ func (rs *Rooms) oweAll(r *replica, u identity.UserID, lostKeys bool) {
 	for _, d := range rs.Cfg.Roster.Devices(u) {
 		delete(r.Given, d.ID)
 	}
-	rs.owe(r, u)
-	rs.changed = true // so that it is sent now
+	rs.queueExitNotice(r, u)
+	rs.changed = true // so that Look sends it now
 }
 
-// crossed tells whether, on a thin channel, a message was written while the news of an exit
-// may still have been on its way to the author. Each reminder costs a wrap and the room's past.
-func (rs *Rooms) crossed(m *envelope.Opened, exit heldOp) bool {
+// crossedNotice reports whether, on a slow channel, m was written while the exit notice may still
+// have been in transit to its author. No reminder is sent then, because each costs a key wrap and
+// the room's history.
+func (rs *Rooms) crossedNotice(m *envelope.Opened, exit heldOp) bool {
 	age := max(0, rs.NowMS()-int64(min(m.Inner.Written(), 1<<62))) / 1000
-	return rs.Cfg.OnThinChannel() && rs.Elapsed()-age-exit.learnt < int64(patience/time.Second)
+	return rs.Cfg.OnThinChannel() && rs.Elapsed()-age-exit.learnt < int64(firstAskDelay/time.Second)
 }
 
-// remindOutsider is remind for a message in the room that waits, and is looked at every
-// minute. All members get it: the owner answers, and the first two of its readers. So does
-// who is outside too, as its author may know none of today's members.
+// remindOutsider is remind for a former member's message in the room, which waits and is retried
+// every minute. All members receive that message, so only the owner and the first two members in
+// its epoch answer. A recipient who is also a former member answers too, because the author may
+// know none of the current members.
 func (rs *Rooms) remindOutsider(r *replica, m *envelope.Opened) {
 	e := r.Exits[m.User]
 	if m.Inner.Sent <= e.Answered {
 		return
 	}
 	info, _ := rs.epochs.Ring.Info(m.Epoch)
-	first := slices.DeleteFunc(info.Members, func(o envelope.Member) bool { return r.now.Role(o.User) == room.Outside })
-	if role := r.now.Role(rs.User); role == room.Owner || role == room.Outside || slices.ContainsFunc(first[:min(2, len(first))], func(o envelope.Member) bool { return o.Device == rs.Device }) {
+	first := slices.DeleteFunc(info.Members, func(o envelope.Member) bool { return r.current.Role(o.User) == room.Outside })
+	if role := r.current.Role(rs.User); role == room.Owner || role == room.Outside || slices.ContainsFunc(first[:min(2, len(first))], func(o envelope.Member) bool { return o.Device == rs.Device }) {
 		e.Answered = m.Inner.Sent
 		r.Exits[m.User] = e
 		rs.remind(r, m)
 	}
 }
 
-// exitOps is how many operations show that a user, or else this one, is outside; 0 if neither is.
+// exitOps returns how many operations show the exit of u or, if u is a member, of this user. It
+// returns 0 if neither has left.
 func (rs *Rooms) exitOps(r *replica, u identity.UserID) int {
-	if r.now.Role(u) != room.Outside {
+	if r.current.Role(u) != room.Outside {
 		u = rs.User
 	}
 	return min(r.Exits[u].Ops, len(r.ops))
 }
 
-// tellOutside sends what is owed of that. Who cannot be sealed for yet stays owed.
-func (rs *Rooms) tellOutside(ctx context.Context, r *replica) error {
+// sendExitNotices sends the queued exit notices. A notice stays queued while its recipient's keys
+// are unknown.
+func (rs *Rooms) sendExitNotices(ctx context.Context, r *replica) error {
 	for _, u := range r.Tell {
 		if rs.hist.Closed() {
 			return nil
 		}
-		if err := rs.tellOne(ctx, r, u); errors.Is(err, epochs.ErrNoKeys) {
+		if err := rs.sendExitNotice(ctx, r, u); errors.Is(err, epochs.ErrNoKeys) {
 			continue
 		} else if err != nil {
 			return err
@@ -155,12 +163,12 @@ func (rs *Rooms) tellOutside(ctx context.Context, r *replica) error {
 	return nil
 }
 
-func (rs *Rooms) tellOne(ctx context.Context, r *replica, u identity.UserID) error {
+func (rs *Rooms) sendExitNotice(ctx context.Context, r *replica, u identity.UserID) error {
 	n := rs.exitOps(r, u)
 	if n == 0 {
 		return nil
 	}
-	e, err := rs.direct(ctx, u)
+	e, err := rs.directEpoch(ctx, u)
 	if err != nil {
 		return err
 	}
@@ -168,45 +176,48 @@ func (rs *Rooms) tellOne(ctx context.Context, r *replica, u identity.UserID) err
 	for _, d := range rs.Cfg.Roster.Devices(u) {
 		least = min(least, r.Given[d.ID])
 	}
-	var tips []room.Hash // of the newest few
+	var tips []room.Hash // the tips among the last operations before n
 	for _, o := range r.ops[max(0, n-content.MaxRoomTips):n] {
 		tips = append(slices.DeleteFunc(tips, r.log.Known([]room.Hash{o.Hash})), o.Hash)
 	}
 	return rs.send(ctx, r, e, r.ops[least:n], tips, bundle.Routine)
 }
 
-// A pause keeps one person from being sent the same of a room again and again.
-type pause struct {
+// A replyKey identifies the reminders or the answers sent to one user about one room, which are
+// rate-limited.
+type replyKey struct {
 	room   envelope.ConversationID
 	user   identity.UserID
-	answer bool
+	answer bool // an answer to a request, not a reminder
 }
 
-// paused is since when, in seconds of Clock.Elapsed, and after how many operations.
-type paused struct {
-	since int64
-	ops   int
-	to    uint32           // the person's incarnation
-	epoch envelope.EpochID // of the message that was answered
+// A lastReply describes the latest reply sent for a replyKey.
+type lastReply struct {
+	since       int64            // when it was sent, s of Clock.Elapsed
+	ops         int              // number of operations at that time
+	incarnation uint32           // the recipient's; see epochs.People.Incarnation
+	epoch       envelope.EpochID // of the message that was answered
 }
 
-// due reports whether there are other operations to send than last time, the person may have lost them, or an hour has passed.
-func (rs *Rooms) due(p pause, ops int, e envelope.EpochID) bool {
+// allowReply reports whether a reply may be sent, and records it if so. It may if the number of
+// operations has changed, the recipient may have lost the last reply, or an hour has passed.
+func (rs *Rooms) allowReply(p replyKey, ops int, e envelope.EpochID) bool {
 	now := rs.Elapsed()
-	maps.DeleteFunc(rs.pauses, func(_ pause, was paused) bool { return now-was.since >= int64(time.Hour/time.Second) })
+	maps.DeleteFunc(rs.replies, func(_ replyKey, was lastReply) bool { return now-was.since >= int64(time.Hour/time.Second) })
 	to := rs.people.Incarnation(p.user)
-	if was, ok := rs.pauses[p]; ok && was.ops == ops && was.to == to {
+	if was, ok := rs.replies[p]; ok && was.ops == ops && was.incarnation == to {
 		return false
 	}
-	rs.pauses[p] = paused{now, ops, to, e}
+	rs.replies[p] = lastReply{now, ops, to, e}
 	return true
 }
 
-// answeredElsewhere tells whether a question falls into a pause that began in another epoch. It then
-// waits and is not dropped: it may have overtaken the prekeys that show its sender's restore.
+// answeredElsewhere reports whether a request is rate-limited by an answer to a request in another
+// epoch. The request then waits instead of being dropped, because it may have overtaken the prekeys
+// that reveal its sender's restore.
 func (rs *Rooms) answeredElsewhere(id envelope.ConversationID, m *envelope.Opened) bool {
-	was, ok := rs.pauses[pause{id, m.User, true}]
-	r := rs.kept[id]
-	return ok && r != nil && was.ops == len(r.ops) && was.epoch != m.Epoch && was.to == rs.people.Incarnation(m.User) &&
+	was, ok := rs.replies[replyKey{id, m.User, true}]
+	r := rs.replicas[id]
+	return ok && r != nil && was.ops == len(r.ops) && was.epoch != m.Epoch && was.incarnation == rs.people.Incarnation(m.User) &&
 		rs.Elapsed()-was.since < int64(time.Hour/time.Second)
 }

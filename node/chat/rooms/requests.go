@@ -14,25 +14,26 @@ import (
 	"outrider/offline/deeplink"
 )
 
-// requests are this user's own wishes to join. Each is listed as a conversation, which
-// becomes the room or says why not.
+// requests holds this user's own requests to join rooms. Each is listed as a conversation, which
+// later becomes the room or shows why the request failed.
 type requests struct {
 	hist *history.History
 	recs *history.Records
-	kept map[envelope.ConversationID]ownRequest // nil until they are read
+	kept map[envelope.ConversationID]ownRequest // nil until loaded
 }
 
+// An ownRequest is this user's request to join a room with an invite link.
 type ownRequest struct {
 	deeplink.Invitation
 	Answer content.RoomAnswer `cbor:"10,keyasint,omitempty"`
-	Since  int64              `cbor:"11,keyasint"`           // it was made or answered, s of Clock.Elapsed
-	Owed   bool               `cbor:"12,keyasint,omitempty"` // it has not been sent
+	Since  int64              `cbor:"11,keyasint"`           // when it was made or answered, s of Clock.Elapsed
+	Owed   bool               `cbor:"12,keyasint,omitempty"` // not sent yet
 }
 
-// recRequest + id is the record of an ownRequest.
+// recRequest, followed by the room's ID, names the record of an ownRequest.
 const recRequest = "room/request/"
 
-// maxOwnRequests is how many a user has at once.
+// maxOwnRequests is the most requests that a user can have at once.
 const maxOwnRequests = 64
 
 var requestStates = map[content.RoomAnswer]chat.RequestState{
@@ -60,8 +61,8 @@ func (qs *requests) of(c identity.Conversation) (q ownRequest, ok bool) {
 	return q, ok && c.Kind == chat.KindRoom
 }
 
-// Join asks to be let in by the link in a text. That is durable on return, and goes with
-// the next Look. A member asks nothing.
+// Join requests to join the room of the invite link in text. The request is durable on return, and
+// the next Look sends it. If the user is already a member, Join only returns the room.
 func (rs *Rooms) Join(ctx context.Context, text string) (c identity.Conversation, err error) {
 	qs := &rs.requests
 	if err := rs.mayAct(); err != nil {
@@ -73,16 +74,17 @@ func (rs *Rooms) Join(ctx context.Context, text string) (c identity.Conversation
 		return c, invalid(err.Error())
 	}
 	q := ownRequest{Invitation: link, Since: rs.Elapsed(), Owed: true}
-	if q.Title, err = room.Title(q.Title); err != nil {
+	q.Title, err = room.Title(q.Title)
+	if err != nil {
 		return c, invalid(deeplink.ErrDamaged.Error())
 	}
 	_, again := qs.of(q.in())
-	switch r := rs.kept[q.Room]; {
+	switch r := rs.replicas[q.Room]; {
 	case q.Network != [8]byte(rs.Cfg.Network[:]):
 		return c, invalid("this link is of another network")
 	case IsDefault(rs, q.Room):
 		return c, errDefault
-	case r != nil && r.now.Deleted:
+	case r != nil && r.current.Deleted:
 		return c, errDeleted
 	case rs.Inside(q.in()):
 		return q.in(), nil
@@ -99,28 +101,30 @@ func (rs *Rooms) Join(ctx context.Context, text string) (c identity.Conversation
 func (rs *Rooms) putOwnRequest(ctx context.Context, q ownRequest) error {
 	t := rs.hist.Begin()
 	rs.recs.Set(t, recRequest+envelope.ConversationID(q.Room).String(), q)
-	enlist(rs, t, q.in())
+	addConversation(rs, t, q.in())
 	if err := rs.hist.CommitRows(ctx, t); err != nil {
 		return err
 	}
 	rs.requests.all()[q.Room] = q
-	tell(rs, q.in())
+	notifyRoomChanged(rs, q.in())
 	return nil
 }
 
-// ownRequestAnswered takes a refusal. The asker cannot tell who moderates, so it counts from
-// whoever knows the link; it keeps no add from coming.
+// ownRequestAnswered processes a refusal. The requester cannot tell who the moderators are, so a
+// refusal is accepted from anyone who knows the link. It does not prevent a later add.
 func (rs *Rooms) ownRequestAnswered(ctx context.Context, id envelope.ConversationID, told content.RoomRequest) error {
 	q, ok := rs.requests.all()[id]
 	if !ok || told.User != rs.User || told.Link != [8]byte(q.Token[:]) || told.Answer == content.RoomWaits || requestStates[told.Answer] == "" {
 		return nil
 	}
-	q.Answer, q.Since, q.Owed = told.Answer, rs.Elapsed(), false
+	q.Answer = told.Answer
+	q.Since = rs.Elapsed()
+	q.Owed = false
 	return rs.putOwnRequest(ctx, q)
 }
 
-// tendOwnRequests sends requests, and forgets those that are over.
-func (rs *Rooms) tendOwnRequests(ctx context.Context) {
+// maintainOwnRequests sends pending requests, and deletes those that were granted or have expired.
+func (rs *Rooms) maintainOwnRequests(ctx context.Context) {
 	for _, q := range rs.requests.all() {
 		var err error
 		switch age := rs.Elapsed() - q.Since; {
@@ -143,14 +147,14 @@ func (rs *Rooms) tendOwnRequests(ctx context.Context) {
 func (rs *Rooms) forgetOwnRequest(ctx context.Context, q ownRequest) error {
 	t := rs.hist.Begin()
 	rs.recs.Set(t, recRequest+envelope.ConversationID(q.Room).String(), nil)
-	if rs.kept[q.Room] == nil && !IsDefault(rs, q.Room) {
+	if rs.replicas[q.Room] == nil && !IsDefault(rs, q.Room) {
 		rs.hist.DropConv(t, q.in())
 	}
 	if err := rs.hist.CommitRows(ctx, t); err != nil {
 		return err
 	}
 	delete(rs.requests.kept, q.Room)
-	tell(rs, q.in())
+	notifyRoomChanged(rs, q.in())
 	return nil
 }
 

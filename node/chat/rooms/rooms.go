@@ -1,8 +1,15 @@
-// Package rooms manages one user's groups and rooms: their operations, which members have
-// received each, and whose messages are accepted.
+// Package rooms manages one user's groups and rooms: their operations, which members have received
+// each, and whose messages are accepted.
 //
-// Package room validates operations. Here they are made, stored, and carried in encrypted
-// messages of the room itself. mesh/envelope/ENVELOPE.md, section 13, has the rules.
+// A room's membership is a replicated log of signed operations, which package mesh/envelope/room
+// validates. This package creates and stores the operations, and distributes them in encrypted
+// control messages called "news". News also carries the sender's "tips", the heads of its operation
+// graph, from which a recipient detects missing operations. mesh/envelope/room/ROOMS.md and section
+// 13 of mesh/envelope/ENVELOPE.md have the rules.
+//
+// Start with [Build] and [Rooms.Load]. [Rooms.Create] and [Rooms.Change] make local changes,
+// [Rooms.Take] processes received news, and [Rooms.Admit] decides whether a message is accepted.
+// The session calls [Rooms.Look] after changes and [Rooms.Minute] periodically.
 package rooms
 
 import (
@@ -19,7 +26,7 @@ import (
 	"outrider/node/chat/internal/standing"
 )
 
-// Rooms are those of one user. The session's lock guards them.
+// Rooms holds the groups and rooms of one user. The session's lock guards it.
 type Rooms struct {
 	history.Owner
 	hist   *history.History
@@ -30,72 +37,75 @@ type Rooms struct {
 	arch   *epochs.Archive
 	epochs *epochs.Epochs
 
-	chain    identity.Chain // of this device
-	kept     map[envelope.ConversationID]*replica
-	arriving []*replica // whose operations have not named this user yet; in memory only
-	defaults defaults
-	requests requests
-	guests   []guest
-	wants    map[want]wanted
-	pauses   map[pause]paused
-	tried    map[identity.UserID]int // operations of this minute in news that has to wait, by sender
-	changed  bool
+	chain          identity.Chain // this device's certificate chain
+	replicas       map[envelope.ConversationID]*replica
+	arriving       []*replica // rooms whose operations do not name this user yet; in memory only
+	defaults       defaults
+	requests       requests
+	outsiderEpochs []outsiderEpoch
+	missing        map[missingKey]missingState // rooms for which messages are waiting for operations
+	replies        map[replyKey]lastReply      // recent reminders and answers, for rate limiting
+	triedOps       map[identity.UserID]int     // by sender: operations checked this minute in news that had to wait
+	changed        bool                        // see Changed
 
 	witnesses witnesses
 
-	Tell func(chat.Update) // the user's screens
+	Tell func(chat.Update) // notifies the user's browsers
 }
 
-// Build returns the rooms of a user, to be loaded. It reports their changes to notify.
+// Build returns the rooms of a user. Call Load before using them. Changes are reported to notify.
 func Build(own history.Owner, below epochs.Parts, notify func(chat.Update)) *Rooms {
 	rs := &Rooms{
 		Owner: own, hist: below.Hist, recs: below.Recs, stamps: below.Stamps, people: below.People, board: below.Board, arch: below.Arch,
-		epochs: below.Epochs, kept: map[envelope.ConversationID]*replica{}, wants: map[want]wanted{}, pauses: map[pause]paused{},
-		tried: map[identity.UserID]int{}, Tell: notify,
+		epochs: below.Epochs, replicas: map[envelope.ConversationID]*replica{}, missing: map[missingKey]missingState{}, replies: map[replyKey]lastReply{},
+		triedOps: map[identity.UserID]int{}, Tell: notify,
 		defaults:  defaults{Owner: own, hist: below.Hist, recs: below.Recs, arch: below.Arch},
 		requests:  requests{hist: below.Hist, recs: below.Recs},
 		witnesses: witnesses{Owner: own, recs: below.Recs, epochs: below.Epochs},
 	}
 	below.Hist.OnShut(func() {
-		clear(rs.kept)
+		clear(rs.replicas)
 		clear(rs.witnesses.kept)
-		rs.arriving, rs.defaults.rooms, rs.requests.kept = nil, nil, nil
+		rs.arriving = nil
+		rs.defaults.rooms = nil
+		rs.requests.kept = nil
 	})
 	return rs
 }
 
-// A replica is what this device has of one room.
+// A replica is this device's copy of one room.
 type replica struct {
 	id      envelope.ConversationID
 	log     *room.Log
-	ops     []heldOp // in the order in which they were taken, which Given counts in
+	ops     []heldOp // in order of arrival; the counts in Given refer to this order
 	signers map[identity.DeviceID]identity.Chain
-	offered map[identity.DeviceID]identity.Chain // by the news that is being taken
+	offered map[identity.DeviceID]identity.Chain // chains included in the news that is being processed
 	state
 
-	now    *room.Room // nil until the first operation is here
-	facts  room.Facts // that now was judged by
-	stored int        // of ops
-	said   [16]said   // read as needed
-	lost   loss
-	asked  map[identity.UserID]uint32 // after a restore, with their incarnation then
+	current       *room.Room       // the evaluated room; nil until the create operation has arrived
+	facts         room.Facts       // the facts with which current was evaluated
+	stored        int              // number of ops that are on disk
+	knownRemovals [16]removalShard // loaded on demand; see known.go
+	lost          loss
+	asked         map[identity.UserID]uint32 // members asked after a restore, with their incarnation at that time
 
-	questions map[identity.UserID][]room.Hash // the tips of members who could not be answered yet
-	unserved  int64                           // since when a member's device has been sent nothing, s of Clock.Elapsed
-	quiet     int64                           // since when nothing has changed, s of Clock.Elapsed
+	questions     map[identity.UserID][]room.Hash // tips of the members whose requests could not be answered yet
+	unservedSince int64                           // since when a member's device has been sent no operations, s of Clock.Elapsed
+	lastChange    int64                           // s of Clock.Elapsed
 }
 
+// A heldOp is an operation with the circumstances of its arrival at this device.
 type heldOp struct {
 	room.Held
-	learnt int64 // s of Clock.Elapsed
-	timely bool  // it came while its key was valid
+	learnt int64 // arrival time, s of Clock.Elapsed
+	timely bool  // it arrived while its issuer's key was valid
 }
 
-// maxSigners bounds the chains that news can make a replica remember.
+// maxSigners limits the certificate chains that received news can add to a replica.
 const maxSigners = 1024
 
 func (rs *Rooms) newReplica(id envelope.ConversationID) *replica {
-	r := &replica{id: id, signers: map[identity.DeviceID]identity.Chain{}, asked: map[identity.UserID]uint32{}, quiet: rs.Elapsed(), state: state{}.clone()}
+	r := &replica{id: id, signers: map[identity.DeviceID]identity.Chain{}, asked: map[identity.UserID]uint32{}, lastChange: rs.Elapsed(), state: state{}.clone()}
 	r.log = room.NewLog(rs.Cfg.Network, id, func(d identity.DeviceID) (room.Signer, bool) {
 		chain := rs.signer(r, d)
 		if chain == nil {
@@ -107,7 +117,8 @@ func (rs *Rooms) newReplica(id envelope.ConversationID) *replica {
 	return r
 }
 
-// signer returns the chain of a device, whether it still counts or not.
+// signer returns a device's certificate chain, even if it is no longer valid, or nil if it is
+// unknown.
 func (rs *Rooms) signer(r *replica, d identity.DeviceID) identity.Chain {
 	if chain := r.signers[d]; chain != nil {
 		return chain
@@ -131,28 +142,28 @@ func (r *replica) in() identity.Conversation {
 	return identity.Conversation{Kind: chat.KindRoom, ID: r.id}
 }
 
-// of returns the replica of a conversation, nil if that is no room of this user.
+// of returns the replica of a conversation, or nil if this user has no such room.
 func (rs *Rooms) of(c identity.Conversation) *replica {
 	if c.Kind != chat.KindRoom {
 		return nil
 	}
-	return rs.kept[c.ID]
+	return rs.replicas[c.ID]
 }
 
-// Inside tells whether the user is a member of a room that goes on.
+// Inside reports whether the user is a member of a room that is neither deleted nor frozen.
 func (rs *Rooms) Inside(c identity.Conversation) bool {
 	if d := rs.defaults.of(c); d != nil {
-		return d.open(rs.User)
+		return d.isOpenTo(rs.User)
 	}
 	r := rs.of(c)
-	return r != nil && rs.inside(r) && !r.now.Deleted
+	return r != nil && rs.inside(r) && !r.current.Deleted
 }
 
-func (rs *Rooms) inside(r *replica) bool { return r.now.Role(rs.User) != room.Outside }
+func (rs *Rooms) inside(r *replica) bool { return r.current.Role(rs.User) != room.Outside }
 
-// judge looks at a room anew if it has new operations or the network says something
-// else, and reports whether it did.
-func (rs *Rooms) judge(r *replica) bool {
+// evaluate recomputes r.current if the room has new operations or the revocations have changed. It
+// reports whether that produced a room.
+func (rs *Rooms) evaluate(r *replica) bool {
 	fresh := r.log.After(len(r.ops))
 	for _, o := range fresh {
 		_, valid := rs.epochs.LookupDevice(o.Issuer)
@@ -160,20 +171,22 @@ func (rs *Rooms) judge(r *replica) bool {
 		r.ops = append(r.ops, heldOp{o, rs.Elapsed(), valid || st == standing.InTime})
 	}
 	f := rs.factsOf(r)
-	if len(fresh) == 0 && r.now != nil && maps.Equal(f.Ended, r.facts.Ended) && maps.Equal(f.Revoked, r.facts.Revoked) {
+	if len(fresh) == 0 && r.current != nil && maps.Equal(f.Ended, r.facts.Ended) && maps.Equal(f.Revoked, r.facts.Revoked) {
 		return false
 	}
-	before := r.now
-	r.now, r.facts, r.quiet = r.log.Judge(f), f, rs.Elapsed()
-	if r.now == nil {
+	before := r.current
+	r.current = r.log.Judge(f)
+	r.facts = f
+	r.lastChange = rs.Elapsed()
+	if r.current == nil {
 		return false
 	}
 	rs.noteExits(r, before)
 	return true
 }
 
-// factsOf counts every key as revoked whose messages are not believed now. A
-// certificate that has ended must not go on changing rooms.
+// factsOf collects the network's revocations that affect a room. Every key whose messages are no
+// longer accepted counts as revoked, so that an expired certificate cannot keep changing rooms.
 func (rs *Rooms) factsOf(r *replica) room.Facts {
 	f := room.Facts{Ended: map[identity.UserID]bool{}, Revoked: map[identity.DeviceID]bool{}, Timely: map[room.Hash]bool{}}
 	for u := range r.log.Users() {
@@ -198,22 +211,22 @@ func (rs *Rooms) factsOf(r *replica) room.Facts {
 	return f
 }
 
-// tell notes that a room is not what it was.
-func (rs *Rooms) tell(r *replica) { tell(rs, r.in()) }
+// notifyChanged records that a room has changed, and notifies the user's browsers.
+func (rs *Rooms) notifyChanged(r *replica) { notifyRoomChanged(rs, r.in()) }
 
-func tell(rs *Rooms, c identity.Conversation) {
+func notifyRoomChanged(rs *Rooms, c identity.Conversation) {
 	rs.changed = true
 	if !rs.arch.Archives() {
 		rs.Tell(chat.Update{Kind: chat.UpdateRoom, Room: c})
 	}
 }
 
-// enlist puts a room among the user's conversations.
-func enlist(rs *Rooms, t *history.Tx, in identity.Conversation) {
+// addConversation adds a room to the user's conversations, if it is not there yet.
+func addConversation(rs *Rooms, t *history.Tx, in identity.Conversation) {
 	if rs.hist.Convs[rs.hist.ConvOf(in)] == nil && !rs.arch.Archives() {
 		_, c := rs.hist.Conv(t, in)
 		c.AtMS, c.At = rs.NowMS(), rs.Cfg.Clock.Elapsed().Milliseconds()
-		t.Then(func() { rs.Tell(chat.Update{Kind: chat.UpdateRoom, Room: in}) }) // only now it has a row
+		t.Then(func() { rs.Tell(chat.Update{Kind: chat.UpdateRoom, Room: in}) }) // the conversation's row exists only after the commit
 	}
 }
 
@@ -226,7 +239,7 @@ func (rs *Rooms) Changed() (changed bool) {
 // Name implements chat.Group.
 func (rs *Rooms) Name(c identity.Conversation) string {
 	if r := rs.of(c); r != nil {
-		return r.now.Title
+		return r.current.Title
 	}
 	if d := rs.defaults.of(c); d != nil {
 		return d.Title
@@ -237,33 +250,33 @@ func (rs *Rooms) Name(c identity.Conversation) string {
 	return c.String()
 }
 
-// Members implements chat.Group. Who is outside has nobody to seal for, once the
-// others have been told.
+// Members implements chat.Group. For a user who is no longer a member it returns nobody, once that
+// user's last change has been sent to the others.
 func (rs *Rooms) Members(c identity.Conversation) (out []identity.UserID) {
-	if d := rs.defaults.of(c); d != nil && d.open(rs.User) {
+	if d := rs.defaults.of(c); d != nil && d.isOpenTo(rs.User) {
 		return slices.Clone(d.Members)
 	}
 	r := rs.of(c)
 	if r == nil || !rs.inside(r) && !r.Owed {
 		return nil
 	}
-	for _, s := range r.now.Members {
+	for _, s := range r.current.Members {
 		out = append(out, s.User)
 	}
 	return out
 }
 
-// Timers returns how long a message to a conversation lives and burns, given what its
-// writer has chosen: the shorter of that and the room's.
+// Timers returns the lifetime and the burn time of a message, in seconds. Each is the shorter of
+// the sender's choice and the room's setting.
 func (rs *Rooms) Timers(c identity.Conversation, ttl, burn int64) (int64, int64) {
 	r := rs.of(c)
 	if r == nil {
 		return ttl, burn
 	}
-	if most := int64(r.now.Lifetime); most > 0 {
+	if most := int64(r.current.Lifetime); most > 0 {
 		ttl = min(ttl, max(most, int64(chat.MinTTL/time.Second)))
 	}
-	if most := int64(r.now.Burn); most > 0 && (burn == 0 || burn > most) {
+	if most := int64(r.current.Burn); most > 0 && (burn == 0 || burn > most) {
 		burn = most
 	}
 	return ttl, burn
@@ -271,5 +284,5 @@ func (rs *Rooms) Timers(c identity.Conversation, ttl, burn int64) (int64, int64)
 
 // sorted returns the rooms in the order of their ids.
 func (rs *Rooms) sorted() []*replica {
-	return slices.SortedFunc(maps.Values(rs.kept), func(a, b *replica) int { return a.in().Compare(b.in()) })
+	return slices.SortedFunc(maps.Values(rs.replicas), func(a, b *replica) int { return a.in().Compare(b.in()) })
 }

@@ -8,7 +8,8 @@ import (
 	"outrider/node/chat/internal/chat"
 )
 
-// SecurityGroups returns the network's, each with the Members who can be in a room.
+// SecurityGroups returns the network's security groups. Members lists only the users who can be in
+// a room.
 func SecurityGroups(rs *Rooms) []chat.SecurityGroup {
 	groups := rs.Cfg.Policies.Groups()
 	for i, g := range groups {
@@ -17,12 +18,13 @@ func SecurityGroups(rs *Rooms) []chat.SecurityGroup {
 	return groups
 }
 
-// peopleOf returns who of a security group can be in a room, by id.
+// peopleOf returns the users of a security group who can be in a room, sorted by ID. It omits
+// archive users and revoked users.
 func peopleOf(cfg *chat.Config, arch *epochs.Archive, g chat.SecurityGroup) []identity.UserID {
 	users := slices.Clone(g.Members)
 	if g.Rest {
 		for _, u := range cfg.Roster.Users() {
-			if !has(g.Except, u.ID) {
+			if !containsSorted(g.Except, u.ID) {
 				users = append(users, u.ID)
 			}
 		}
@@ -31,22 +33,22 @@ func peopleOf(cfg *chat.Config, arch *epochs.Archive, g chat.SecurityGroup) []id
 	return slices.DeleteFunc(users, func(u identity.UserID) bool { return arch.Reader(u) != nil || cfg.Roster.Revoked(u) })
 }
 
-// inGroup tells whether the policies put a user in a security group, revoked or not. The
-// empty name stands for everybody.
+// inGroup reports whether the policies put a user in a security group, even if the user is revoked.
+// The empty name means all users.
 func inGroup(p chat.Policies, name string, u identity.UserID) bool {
 	return name == "" || slices.ContainsFunc(p.Groups(), func(g chat.SecurityGroup) bool {
-		return g.Name == name && (has(g.Members, u) || g.Rest && !has(g.Except, u))
+		return g.Name == name && (containsSorted(g.Members, u) || g.Rest && !containsSorted(g.Except, u))
 	})
 }
 
-// listed tells whether a policy names a user. Such an id is not mistyped, even if
-// nothing else of its user has arrived here.
+// listed reports whether a policy names a user. Such an ID is not a typing error, even if nothing
+// else about the user has arrived here.
 func listed(p chat.Policies, u identity.UserID) bool {
-	return slices.ContainsFunc(p.Groups(), func(g chat.SecurityGroup) bool { return has(g.Members, u) })
+	return slices.ContainsFunc(p.Groups(), func(g chat.SecurityGroup) bool { return containsSorted(g.Members, u) })
 }
 
-// has searches users who are in the order of their ids.
-func has(users []identity.UserID, u identity.UserID) bool {
+// containsSorted reports whether users, which must be sorted by ID, contains u.
+func containsSorted(users []identity.UserID, u identity.UserID) bool {
 	_, found := slices.BinarySearchFunc(users, u, identity.UserID.Compare)
 	return found
 }

@@ -13,16 +13,16 @@ import (
 	"outrider/node/chat/internal/chat"
 )
 
-// state is what is kept of a room beside its operations.
+// state is the stored data of a room other than its operations.
 type state struct {
-	// Given counts the operations that each device was sent, by this one or by another.
+	// Given counts the operations that each device has been sent, by this or another device.
 	Given map[identity.DeviceID]int `cbor:"1,keyasint,omitempty"`
-	Owed  bool                      `cbor:"2,keyasint,omitempty"` // the members have not been sent our newest change
-	Epoch envelope.EpochID          `cbor:"3,keyasint,omitzero"`  // in which tips were told last
-	From  identity.UserID           `cbor:"4,keyasint,omitzero"`  // who brought the room here
-	Once  [16]byte                  `cbor:"5,keyasint,omitzero"`  // keyed name of the act that made it
-	Tell  []identity.UserID         `cbor:"6,keyasint,omitempty"` // who are to be told of an exit
-	Out   int64                     `cbor:"7,keyasint,omitempty"` // since when this user is outside, s of Clock.Elapsed
+	Owed  bool                      `cbor:"2,keyasint,omitempty"` // this device's newest change has not been sent to all members
+	Epoch envelope.EpochID          `cbor:"3,keyasint,omitzero"`  // the epoch in which tips were last sent
+	From  identity.UserID           `cbor:"4,keyasint,omitzero"`  // the user from whom this device received the room
+	Once  [16]byte                  `cbor:"5,keyasint,omitzero"`  // keyed hash of the RoomDraft.Once that created the room
+	Tell  []identity.UserID         `cbor:"6,keyasint,omitempty"` // users with a pending exit notice
+	Out   int64                     `cbor:"7,keyasint,omitempty"` // since when this user is not a member, s of Clock.Elapsed
 	Exits map[identity.UserID]exit  `cbor:"8,keyasint,omitempty"`
 
 	Recovery recovery `cbor:"9,keyasint,omitzero"`
@@ -36,9 +36,9 @@ func (s state) clone() state {
 	return s
 }
 
-// A value lies sealed in the store: the state of a room, or one operation. The first
-// operation of each device has its chain.
-type value struct {
+// A storedValue is one encrypted entry in the store: a room's state, or one operation. The first
+// operation of each device includes that device's certificate chain.
+type storedValue struct {
 	Room   envelope.ConversationID `cbor:"1,keyasint"`
 	State  *state                  `cbor:"2,keyasint,omitempty"`
 	Op     []byte                  `cbor:"3,keyasint,omitempty"`
@@ -48,35 +48,36 @@ type value struct {
 	Timely bool                    `cbor:"7,keyasint,omitempty"`
 }
 
-// recGuests is the record of Rooms.guests.
+// recGuests names the record of Rooms.outsiderEpochs.
 const recGuests = "guests"
 
-// Load reads the rooms. chain is this device's.
+// Load reads the rooms from the store. The argument is this device's certificate chain.
 func (rs *Rooms) Load(chain identity.Chain) error {
 	rs.chain = chain
-	rs.recs.Read(recGuests, &rs.guests)
+	rs.recs.Read(recGuests, &rs.outsiderEpochs)
 	rs.witnesses.load()
-	values := map[envelope.ConversationID][]value{}
+	values := map[envelope.ConversationID][]storedValue{}
 	for p, err := range rs.Cfg.Store.List(history.BucketChat, rs.hist.Key(history.KindRoom)) {
 		if err != nil {
 			return fmt.Errorf("chat: read rooms: %w", err)
 		}
-		var v value
-		if rs.hist.OpenValue(p.Key, p.Value, &v) == nil { // else the other members have it, and are asked
+		var v storedValue
+		if rs.hist.OpenValue(p.Key, p.Value, &v) == nil { // a damaged value is requested from other members later
 			values[v.Room] = append(values[v.Room], v)
 		}
 	}
 	for id, vs := range values {
-		if r := rs.restore(id, vs); r.now != nil {
-			rs.kept[id], rs.changed = r, true // a crash may have come before all was done that follows from it
+		if r := rs.loadReplica(id, vs); r.current != nil {
+			rs.replicas[id], rs.changed = r, true // a crash may have interrupted the follow-up work
 		}
 	}
 	return nil
 }
 
-func (rs *Rooms) restore(id envelope.ConversationID, vs []value) *replica {
+// loadReplica rebuilds a replica from its stored values.
+func (rs *Rooms) loadReplica(id envelope.ConversationID, vs []storedValue) *replica {
 	r := rs.newReplica(id)
-	slices.SortFunc(vs, func(a, b value) int { return a.Number - b.Number })
+	slices.SortFunc(vs, func(a, b storedValue) int { return a.Number - b.Number })
 	for _, v := range vs {
 		if v.State != nil {
 			r.state = v.State.clone()
@@ -85,15 +86,15 @@ func (rs *Rooms) restore(id envelope.ConversationID, vs []value) *replica {
 			r.signers[chain.Leaf().Key.DeviceID()] = chain
 		}
 	}
-	vs = slices.DeleteFunc(vs, func(v value) bool { return v.Op == nil })
-	for _, v := range slices.Backward(vs) { // as room.Log.All has them
-		_ = r.log.Add(v.Op) // seen below
+	vs = slices.DeleteFunc(vs, func(v storedValue) bool { return v.Op == nil })
+	for _, v := range slices.Backward(vs) { // the order that room.Log.All uses
+		_ = r.log.Add(v.Op) // failures are detected below
 	}
 	r.lost = lossOf(r, len(vs))
 	for i, v := range vs {
 		s, err := envelope.ParseSignedOp(rs.Cfg.Network, v.Op)
 		if err != nil || v.Number != i || r.log.Get(s.Hash) == nil {
-			// The disk has lost one. Those that are left are numbered anew.
+			// An operation is missing from the disk, so the remaining ones are renumbered.
 			r.ops = nil
 			clear(r.Given)
 			clear(r.Exits)
@@ -102,18 +103,18 @@ func (rs *Rooms) restore(id envelope.ConversationID, vs []value) *replica {
 		r.ops = append(r.ops, heldOp{room.Held{Hash: s.Hash, Raw: r.log.Get(s.Hash), Issuer: s.Issuer}, v.Learnt, v.Timely})
 	}
 	r.stored = len(r.ops)
-	rs.judge(r)
+	rs.evaluate(r)
 	return r
 }
 
-// save makes a room durable, and lists it among the conversations. The state goes last,
-// so that it counts no operation that a crash has kept from the disk.
+// save stores a room and adds it to the conversations. The state is written last, so that after a
+// crash it never counts an operation that is not on disk.
 func (rs *Rooms) save(ctx context.Context, r *replica) error {
 	t := rs.hist.Begin()
 	if r.stored < len(r.ops) {
 		signed := map[identity.DeviceID]bool{}
 		for i, o := range r.ops {
-			v := value{Room: r.id, Op: o.Raw, Number: i, Learnt: o.learnt, Timely: o.timely}
+			v := storedValue{Room: r.id, Op: o.Raw, Number: i, Learnt: o.learnt, Timely: o.timely}
 			if !signed[o.Issuer] {
 				signed[o.Issuer], v.Chain = true, r.signers[o.Issuer].Marshal()
 			}
@@ -122,8 +123,8 @@ func (rs *Rooms) save(ctx context.Context, r *replica) error {
 			}
 		}
 	}
-	t.AddErr(rs.hist.SealValue(rs.hist.RoomKey(r.id, nil), value{Room: r.id, State: &r.state}))
-	enlist(rs, t, r.in())
+	t.AddErr(rs.hist.SealValue(rs.hist.RoomKey(r.id, nil), storedValue{Room: r.id, State: &r.state}))
+	addConversation(rs, t, r.in())
 	if err := rs.hist.CommitRows(ctx, t); err != nil {
 		return err
 	}
@@ -131,7 +132,8 @@ func (rs *Rooms) save(ctx context.Context, r *replica) error {
 	return nil
 }
 
-// forget deletes a room. Its first operation goes first: what a crash leaves is no room.
+// forget deletes a room. The create operation is deleted first, so that a crash cannot leave a
+// partial room that would load.
 func (rs *Rooms) forget(ctx context.Context, r *replica) error {
 	t := rs.hist.Begin()
 	for _, o := range r.ops {
@@ -142,7 +144,7 @@ func (rs *Rooms) forget(ctx context.Context, r *replica) error {
 	if err := rs.hist.CommitRows(ctx, t); err != nil {
 		return err
 	}
-	delete(rs.kept, r.id)
-	rs.tell(r)
+	delete(rs.replicas, r.id)
+	rs.notifyChanged(r)
 	return rs.recs.Forget(recKnown + r.id.String())
 }

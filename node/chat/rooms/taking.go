@@ -14,19 +14,19 @@ import (
 	"outrider/node/chat/internal/chat"
 )
 
-// ErrBehind means that a message cannot be judged by the operations that are here, or is
-// refused by them. It is kept: others may come.
+// ErrBehind means that the operations on this device do not admit a message, or are not enough to
+// decide. The message is kept, because more operations may arrive.
 var ErrBehind = errors.New("chat: a message waits for news of its room")
 
-// maxArriving is how many rooms are held in memory before they name this user.
+// maxArriving limits the rooms held in memory whose operations do not name this user yet.
 const maxArriving = 8
 
-// maxTried is how many operations of one sender are looked at in a minute although their
-// news has to wait. Such news is tried again and again, and each try checks signatures.
+// maxTried limits the operations per sender and minute that are checked in news that has to wait.
+// Such news is retried repeatedly, and each attempt verifies signatures.
 const maxTried = 4096
 
-// Take takes a message of content.TypeRoom. What it brought is durable when Take returns
-// nil; a question in it is answered when t is.
+// Take processes a news message (content.TypeRoom). Its operations are durable when Take returns
+// nil. If it is a request for operations, the answer is sent after t is committed.
 func (rs *Rooms) Take(ctx context.Context, t *history.Tx, m *envelope.Opened) (content.RoomNews, error) {
 	news, err := content.ParseRoomNews(m.Inner.Body)
 	if err != nil {
@@ -39,50 +39,50 @@ func (rs *Rooms) Take(ctx context.Context, t *history.Tx, m *envelope.Opened) (c
 	}
 	if d := rs.defaults.all()[news.Room]; d != nil {
 		if inRoom {
-			d.noted = m.Epoch
+			d.archivedIn = m.Epoch
 		}
 		return content.RoomNews{Room: news.Room}, nil
 	}
 	if rs.Cfg.Partners.Of(m.User) != nil && inRoom {
-		return news, ErrBehind // the agreement's room is not open here yet
+		return news, ErrBehind // the federation agreement's room does not exist here yet
 	} else if rs.Cfg.Partners.Of(m.User) != nil {
 		return news, fmt.Errorf("chat: news of a room from another network: %w", envelope.ErrMalformed)
 	}
 	if news.Knock != [24]byte{} || len(news.Requests) > 0 {
 		return content.RoomNews{Room: news.Room}, rs.takeJoinNews(ctx, m, news, inRoom)
 	}
-	if news.Ask && rs.kept[news.Room] == nil && len(news.Tips) > 0 {
-		rs.want(news.Room, m) // this device is new, or restored too
+	if news.Ask && rs.replicas[news.Room] == nil && len(news.Tips) > 0 {
+		rs.noteMissing(news.Room, m) // this device is new, or was restored too
 		return news, ErrBehind
 	}
 	if news.Ask && rs.answeredElsewhere(news.Room, m) {
 		return news, ErrBehind
 	}
 	if news.Ask {
-		rs.asked(t, m, news)
+		rs.answerAfterCommit(t, m, news)
 		return news, nil
 	}
-	if rs.tried[m.User] >= maxTried {
+	if rs.triedOps[m.User] >= maxTried {
 		return news, ErrBehind
 	}
 	r := rs.replicaFor(news.Room)
-	whole := rs.add(r, news)
-	changed := rs.judge(r)
-	floods := r.now != nil && slices.Contains(r.now.Flooders, m.User) // what they have more never counts
-	if !whole && !floods || rs.kept[r.id] == nil {
-		rs.tried[m.User] += len(news.Ops)
+	whole := rs.addOps(r, news)
+	changed := rs.evaluate(r)
+	floods := r.current != nil && slices.Contains(r.current.Flooders, m.User) // a flooder's further operations never count, so do not wait for them
+	if !whole && !floods || rs.replicas[r.id] == nil {
+		rs.triedOps[m.User] += len(news.Ops)
 	}
-	if rs.kept[r.id] == nil && !rs.keep(r, m.User) {
+	if rs.replicas[r.id] == nil && !rs.adopt(r, m.User) {
 		if inRoom {
-			rs.want(r.id, m)
+			rs.noteMissing(r.id, m)
 		}
 		return news, ErrBehind
 	}
-	if whole && inRoom && (r.now.Role(m.User) != room.Outside || r.silenced(m.User) != nil) {
+	if whole && inRoom && (r.current.Role(m.User) != room.Outside || r.silencingStep(m.User) != nil) {
 		rs.noteGiven(r, info, news)
 	}
 	if n := min(r.Exits[m.User].Ops, len(r.ops)); whole && inRoom && n > 0 && len(news.Tips) > 0 && !r.log.Known(news.Tips)(r.ops[n-1].Hash) {
-		t.Finally(func(context.Context) { // a new device may have got the room from somebody who lacks the exit
+		t.Finally(func(context.Context) { // a new device may have received the room from a member who lacks the departure
 			if r.Exits[m.User].Ops > 0 && !rs.hist.Closed() {
 				rs.remindOutsider(r, m)
 			}
@@ -92,7 +92,7 @@ func (rs *Rooms) Take(ctx context.Context, t *history.Tx, m *envelope.Opened) (c
 		rs.noteAnswer(r, m.User)
 	}
 	if changed {
-		rs.tell(r)
+		rs.notifyChanged(r)
 	}
 	if whole || r.stored < len(r.ops) {
 		if err := rs.save(ctx, r); err != nil {
@@ -100,15 +100,15 @@ func (rs *Rooms) Take(ctx context.Context, t *history.Tx, m *envelope.Opened) (c
 		}
 	}
 	if !whole && !floods {
-		rs.want(r.id, m)
+		rs.noteMissing(r.id, m)
 		return news, ErrBehind
 	}
 	return news, nil
 }
 
-func (rs *Rooms) asked(t *history.Tx, m *envelope.Opened, news content.RoomNews) {
+func (rs *Rooms) answerAfterCommit(t *history.Tx, m *envelope.Opened, news content.RoomNews) {
 	t.Finally(func(ctx context.Context) {
-		if r := rs.kept[news.Room]; r != nil {
+		if r := rs.replicas[news.Room]; r != nil {
 			if err := rs.answer(ctx, r, m, news.Tips); err != nil && !history.Quiet(err) {
 				rs.Cfg.Log.Warn("chat: answer a question about a room", "err", err)
 			}
@@ -116,8 +116,10 @@ func (rs *Rooms) asked(t *history.Tx, m *envelope.Opened, news content.RoomNews)
 	})
 }
 
+// replicaFor returns the replica of a room. For an unknown room it creates one in rs.arriving,
+// evicting the oldest if necessary.
 func (rs *Rooms) replicaFor(id envelope.ConversationID) *replica {
-	if r := rs.kept[id]; r != nil {
+	if r := rs.replicas[id]; r != nil {
 		return r
 	}
 	if i := slices.IndexFunc(rs.arriving, func(r *replica) bool { return r.id == id }); i >= 0 {
@@ -128,8 +130,9 @@ func (rs *Rooms) replicaFor(id envelope.ConversationID) *replica {
 	return r
 }
 
-// add gives the log what news has, and reports whether all of it could be judged.
-func (rs *Rooms) add(r *replica, news content.RoomNews) (whole bool) {
+// addOps adds the operations in news to the log. It reports whether all of them could be validated,
+// and whether the log now has them and the sender's tips.
+func (rs *Rooms) addOps(r *replica, news content.RoomNews) (whole bool) {
 	r.offered = map[identity.DeviceID]identity.Chain{}
 	defer func() { r.offered = nil }()
 	for _, raw := range news.Signers {
@@ -151,28 +154,30 @@ func (rs *Rooms) add(r *replica, news content.RoomNews) (whole bool) {
 	return whole && !slices.ContainsFunc(needed, func(h room.Hash) bool { return r.log.Get(h) == nil })
 }
 
-// keep makes an arriving room one of this user's if it names the user, and fits.
-func (rs *Rooms) keep(r *replica, from identity.UserID) bool {
-	if r.now == nil || !rs.arch.Archives() && !slices.Contains(slices.Collect(r.log.Users()), rs.User) {
+// adopt moves an arriving room to the user's rooms if its operations name the user and the limits
+// allow it. It reports whether it did.
+func (rs *Rooms) adopt(r *replica, from identity.UserID) bool {
+	if r.current == nil || !rs.arch.Archives() && !slices.Contains(slices.Collect(r.log.Users()), rs.User) {
 		return false
 	}
 	brought := 0
-	for _, k := range rs.kept {
+	for _, k := range rs.replicas {
 		if k.From == from {
 			brought++
 		}
 	}
-	if from != rs.User && brought >= chat.MaxRoomsOfOne || len(rs.kept) >= chat.MaxRooms && !rs.arch.Archives() {
+	if from != rs.User && brought >= chat.MaxRoomsOfOne || len(rs.replicas) >= chat.MaxRooms && !rs.arch.Archives() {
 		return false
 	}
-	r.From, rs.kept[r.id] = from, r
+	r.From, rs.replicas[r.id] = from, r
 	rs.arriving = slices.DeleteFunc(rs.arriving, func(a *replica) bool { return a == r })
-	rs.tell(r)
+	rs.notifyChanged(r)
 	return true
 }
 
-// noteGiven counts what the devices of an epoch have been sent, by a member's word. If
-// that is false they see it from the tips, and ask.
+// noteGiven records that the devices of an epoch have been sent the operations up to the tips in a
+// member's news. If that is untrue, those devices notice from later tips and request what they
+// lack.
 func (rs *Rooms) noteGiven(r *replica, in envelope.EpochInfo, news content.RoomNews) {
 	if len(news.Tips) == 0 {
 		return

@@ -17,29 +17,29 @@ import (
 	"outrider/node/chat/internal/chat"
 )
 
-// Look takes in what the network says of people, and sends what others wait for.
+// Look applies changes of the roster and the policies to all rooms, and sends all pending news.
 func (rs *Rooms) Look(ctx context.Context) {
-	rs.tendDefaults(ctx)
-	rs.tendOwnRequests(ctx)
+	rs.maintainDefaults(ctx)
+	rs.maintainOwnRequests(ctx)
 	for _, r := range rs.sorted() {
 		if rs.hist.Closed() || ctx.Err() != nil {
 			return
 		}
-		if rs.judge(r) {
-			rs.tell(r)
+		if rs.evaluate(r) {
+			rs.notifyChanged(r)
 		}
 		rs.repeatReminders(r)
 		rs.askMembers(ctx, r)
 		rs.deliver(ctx, r)
-		lastWord(ctx, rs, r)
-		rs.tendInvites(ctx, r)
+		announceLoneDeletion(ctx, rs, r)
+		rs.maintainInvites(ctx, r)
 	}
 }
 
-// lastWord tells the archive and the user's other devices of a deletion that no other
-// member is left to be sent.
-func lastWord(ctx context.Context, rs *Rooms, r *replica) {
-	if !r.now.Deleted || !r.Owed || r.damaged() || len(rs.people.Others(r.in())) > 0 || rs.hist.Closed() || rs.mayAct() != nil {
+// announceLoneDeletion tells the archive and the user's other devices that a room was deleted, if
+// the room has no other member to send the deletion to.
+func announceLoneDeletion(ctx context.Context, rs *Rooms, r *replica) {
+	if !r.current.Deleted || !r.Owed || r.damaged() || len(rs.people.Others(r.in())) > 0 || rs.hist.Closed() || rs.mayAct() != nil {
 		return
 	}
 	e, err := rs.epochs.EpochAlone(ctx, r.in())
@@ -51,9 +51,9 @@ func lastWord(ctx context.Context, rs *Rooms, r *replica) {
 	}
 }
 
-// Minute does what is due by time, and Look.
+// Minute does the periodic maintenance, which includes Look. Call it once a minute.
 func (rs *Rooms) Minute(ctx context.Context) {
-	clear(rs.tried)
+	clear(rs.triedOps)
 	t := rs.hist.Begin()
 	rs.witnesses.sweep(t)
 	if err := rs.hist.CommitRows(ctx, t); err != nil && !history.Quiet(err) {
@@ -64,27 +64,29 @@ func (rs *Rooms) Minute(ctx context.Context) {
 		if rs.hist.Closed() || ctx.Err() != nil || rs.arch.Archives() {
 			return
 		}
-		if err := rs.tend(ctx, r); err != nil && !history.Quiet(err) {
+		if err := rs.maintain(ctx, r); err != nil && !history.Quiet(err) {
 			rs.Cfg.Log.Warn("chat: room maintenance failed", "err", err)
 		}
 	}
 }
 
-// remembered is for how many seconds a room stays in which the user writes no more: until
-// its last message has come and ended.
-func remembered(maxTTL time.Duration) int64 {
+// retentionSeconds returns how long a room is kept after the user can no longer write in it: until
+// its last message has arrived and expired.
+func retentionSeconds(maxTTL time.Duration) int64 {
 	return int64((2*maxTTL + history.ExpiredNote) / time.Second)
 }
 
-func (rs *Rooms) tend(ctx context.Context, r *replica) error {
+// maintain does one room's periodic work: it requests lost operations, confirms other members'
+// changes, and eventually deletes a room that the user has left.
+func (rs *Rooms) maintain(ctx context.Context, r *replica) error {
 	if r.damaged() {
-		wantBack(rs, r)
+		requestLostOps(rs, r)
 		return nil
 	}
-	if err := stayOut(ctx, rs, r); err != nil {
+	if err := leaveIfRemovalFragile(ctx, rs, r); err != nil {
 		return err
 	}
-	if r.now.Deleted && rs.inside(r) {
+	if r.current.Deleted && rs.inside(r) {
 		if err := rs.confirm(ctx, r); err != nil {
 			return err
 		}
@@ -94,49 +96,50 @@ func (rs *Rooms) tend(ctx context.Context, r *replica) error {
 		return rs.confirm(ctx, r)
 	case inside:
 		r.Out = 0
-	case r.now.Deleted && len(slices.Collect(r.log.Users())) == 1: // nothing was ever written there
-		return forget(ctx, rs, r)
+	case r.current.Deleted && len(slices.Collect(r.log.Users())) == 1: // it never had another member, so it has no messages
+		return forgetWithInvites(ctx, rs, r)
 	case r.Out == 0:
 		r.Out = max(1, rs.Elapsed())
-	case rs.Elapsed()-r.Out > remembered(rs.Cfg.MaxTTL):
-		return forget(ctx, rs, r)
+	case rs.Elapsed()-r.Out > retentionSeconds(rs.Cfg.MaxTTL):
+		return forgetWithInvites(ctx, rs, r)
 	default:
 		return nil
 	}
 	return rs.save(ctx, r)
 }
 
-func forget(ctx context.Context, rs *Rooms, r *replica) error {
+func forgetWithInvites(ctx context.Context, rs *Rooms, r *replica) error {
 	if err := rs.writeInvites(r, invites{}); err != nil {
 		return err
 	}
 	return rs.forget(ctx, r)
 }
 
-// confirm builds on the changes of others, and repeats removals that hang by a thread:
-// see room.View. Members take turns of a minute, so that the first who is there does it for all.
+// confirm adds a merge to confirm other members' changes, and repeats removals that are unsettled;
+// see room.View. Members take turns of turnSeconds each, so that the first one online does it for
+// all.
 func (rs *Rooms) confirm(ctx context.Context, r *replica) error {
-	unconfirmed := len(r.now.Fragile) > 0 || slices.ContainsFunc(r.now.Unconfirmed, func(u identity.UserID) bool { return u != rs.User })
-	if !unconfirmed && len(r.now.Unsettled) == 0 || rs.mayAct() != nil || rs.Elapsed()-r.quiet < rs.turnSeconds()*int64(1+rs.turn(r)) {
+	unconfirmed := len(r.current.Fragile) > 0 || slices.ContainsFunc(r.current.Unconfirmed, func(u identity.UserID) bool { return u != rs.User })
+	if !unconfirmed && len(r.current.Unsettled) == 0 || rs.mayAct() != nil || rs.Elapsed()-r.lastChange < rs.turnSeconds()*int64(1+rs.turn(r)) {
 		return nil
 	}
-	if len(r.now.Fragile) > 0 {
-		err := rs.vouch(ctx, r)
+	if len(r.current.Fragile) > 0 {
+		err := rs.confirmFragile(ctx, r)
 		rs.deliver(ctx, r)
 		return err
 	}
 	c := room.Change{Kind: envelope.OpMerge}
-	if i := slices.IndexFunc(r.now.Unsettled, func(u identity.UserID) bool { return u != rs.User }); i >= 0 && decides(r, rs.User) &&
-		rs.epochs.RekeyDue("room/again/"+r.now.Unsettled[i].String()+"/"+r.in().String()) {
-		c = room.Change{Kind: envelope.OpRemove, Users: r.now.Unsettled[i : i+1]}
-		if r.now.Role(c.Users[0]) != room.Outside {
+	if i := slices.IndexFunc(r.current.Unsettled, func(u identity.UserID) bool { return u != rs.User }); i >= 0 && mayManageMembers(r, rs.User) &&
+		rs.epochs.RekeyDue("room/again/"+r.current.Unsettled[i].String()+"/"+r.in().String()) {
+		c = room.Change{Kind: envelope.OpRemove, Users: r.current.Unsettled[i : i+1]}
+		if r.current.Role(c.Users[0]) != room.Outside {
 			c.Kind, c.Role = envelope.OpSetRole, room.Member
 		}
 	} else if !unconfirmed {
 		return nil
 	}
-	if _, err := r.now.Draft(rs.User, c); err != nil {
-		return nil // this user has made too many; it is another member's turn
+	if _, err := r.current.Draft(rs.User, c); err != nil {
+		return nil // this user has made too many operations; another member will do it
 	}
 	if err := rs.change(ctx, r, c); err != nil {
 		return err
@@ -145,31 +148,32 @@ func (rs *Rooms) confirm(ctx context.Context, r *replica) error {
 	return nil
 }
 
-// vouch follows what a key did before it ended, so that it stands also for those who got it
-// too late. They have not opened that news, so they are sent the operations again.
-func (rs *Rooms) vouch(ctx context.Context, r *replica) error {
+// confirmFragile adds a merge after the operations that arrived here before their key became
+// invalid, so that they also stand for members who received them too late. Those members never
+// opened that news, so the operations are sent to them again.
+func (rs *Rooms) confirmFragile(ctx context.Context, r *replica) error {
 	merge := room.Change{Kind: envelope.OpMerge}
-	if len(r.now.Fragile) == 0 || rs.mayAct() != nil {
+	if len(r.current.Fragile) == 0 || rs.mayAct() != nil {
 		return nil
 	}
-	if _, err := r.now.Draft(rs.User, merge); err != nil {
-		return nil // this user is outside, or has made too many
+	if _, err := r.current.Draft(rs.User, merge); err != nil {
+		return nil // this user is not a member, or has made too many operations
 	}
-	first := slices.IndexFunc(r.ops, func(o heldOp) bool { return slices.Contains(r.now.Fragile, o.Hash) })
+	first := slices.IndexFunc(r.ops, func(o heldOp) bool { return slices.Contains(r.current.Fragile, o.Hash) })
 	for d, n := range r.Given {
 		r.Given[d] = min(n, first)
 	}
 	for u, e := range r.Exits {
 		if e.Ops > first && !rs.Cfg.Roster.Revoked(u) {
-			e.Ops = len(r.ops) + 1 // with the merge
+			e.Ops = len(r.ops) + 1 // including the merge
 			r.Exits[u] = e
-			rs.owe(r, u)
+			rs.queueExitNotice(r, u)
 		}
 	}
 	return rs.change(ctx, r, merge)
 }
 
-// turnSeconds is how long one member's confirmation may take to reach the others.
+// turnSeconds returns how long one member's confirmation may take to reach the others.
 func (rs *Rooms) turnSeconds() int64 {
 	if rs.Cfg.HasPacketRadio() {
 		return 5 * 60
@@ -177,7 +181,8 @@ func (rs *Rooms) turnSeconds() int64 {
 	return 60
 }
 
-// turn is this user's place among the members, drawn anew for each state of the room.
+// turn returns this user's rank among the members, from 0. The order is pseudorandom, and changes
+// with the room's tip.
 func (rs *Rooms) turn(r *replica) (n int) {
 	tip := r.log.Tips(1)[0]
 	lot := func(u identity.UserID) []byte {
@@ -185,7 +190,7 @@ func (rs *Rooms) turn(r *replica) (n int) {
 		return sum[:]
 	}
 	mine := lot(rs.User)
-	for _, s := range r.now.Members {
+	for _, s := range r.current.Members {
 		if bytes.Compare(lot(s.User), mine) < 0 {
 			n++
 		}
@@ -193,59 +198,61 @@ func (rs *Rooms) turn(r *replica) (n int) {
 	return n
 }
 
-// A want is a room of which a person has shown to know more than this device.
-type want struct {
+// A missingKey identifies a room and a user whose message showed that this device lacks operations
+// of that room.
+type missingKey struct {
 	room envelope.ConversationID
 	of   identity.UserID
 }
 
-// patience is how long what is missing may be under way before it is asked for. It doubles
-// with each question, up to 2^maxDoubled times that.
-const patience, maxDoubled = 10 * time.Minute, 7
+// firstAskDelay is how long missing operations may be in transit before they are requested. The
+// delay doubles with each request, at most maxDoubled times.
+const firstAskDelay, maxDoubled = 10 * time.Minute, 7
 
-// wanted is since when something is wanted, and when a message last showed that; in
-// seconds of Clock.Elapsed.
-type wanted struct {
-	since, last int64
-	doubled     int
+// A missingState holds the timing of the requests for a missingKey.
+type missingState struct {
+	since, last int64 // start of the current delay, and the last evidence; s of Clock.Elapsed
+	doubled     int   // how often the delay has doubled
 }
 
-func (rs *Rooms) want(id envelope.ConversationID, m *envelope.Opened) {
-	w, now := want{id, m.User}, rs.Elapsed()
-	if old, ok := rs.wants[w]; ok {
-		rs.wants[w] = wanted{old.since, now, old.doubled}
-	} else if len(rs.wants) < chat.MaxRooms {
-		rs.wants[w] = wanted{now, now, 0}
+// noteMissing records that m depends on operations of a room that this device lacks.
+func (rs *Rooms) noteMissing(id envelope.ConversationID, m *envelope.Opened) {
+	w, now := missingKey{id, m.User}, rs.Elapsed()
+	if old, ok := rs.missing[w]; ok {
+		rs.missing[w] = missingState{old.since, now, old.doubled}
+	} else if len(rs.missing) < chat.MaxRooms {
+		rs.missing[w] = missingState{now, now, 0}
 	}
 }
 
-// Ask asks for the operations that messages have waited for too long: one person for each
-// room. Waiting messages were tried again just before.
+// Ask requests the operations for which messages have waited too long, from one user per room. Call
+// it just after the waiting messages were retried.
 func (rs *Rooms) Ask(ctx context.Context) {
-	for w, t := range rs.wants {
+	for w, t := range rs.missing {
 		switch now := rs.Elapsed(); {
 		case rs.hist.Closed():
 			return
 		case now-t.last >= 60:
-			delete(rs.wants, w)
-		case (now-t.since >= int64(patience/time.Second)<<t.doubled || t.doubled == 0 && rs.Restoring()) && rs.mayAct() == nil:
+			delete(rs.missing, w)
+		case (now-t.since >= int64(firstAskDelay/time.Second)<<t.doubled || t.doubled == 0 && rs.Restoring()) && rs.mayAct() == nil:
 			err := rs.ask(ctx, w)
 			if err != nil && !errors.Is(err, epochs.ErrNoKeys) && !history.Quiet(err) {
 				rs.Cfg.Log.Warn("chat: cannot request a room's changes", "err", err)
 			}
-			for other, t := range rs.wants {
+			for other, t := range rs.missing {
 				if err == nil && other.room == w.room {
-					rs.wants[other] = wanted{now, t.last, t.doubled}
+					rs.missing[other] = missingState{now, t.last, t.doubled}
 				}
 			}
-			rs.wants[w] = wanted{now, t.last, min(t.doubled+1, maxDoubled)}
+			rs.missing[w] = missingState{now, t.last, min(t.doubled+1, maxDoubled)}
 		}
 	}
 }
 
-func (rs *Rooms) ask(ctx context.Context, w want) error {
+// ask sends this device's tips to a user, as a request for the operations beyond them.
+func (rs *Rooms) ask(ctx context.Context, w missingKey) error {
 	news := content.RoomNews{Room: w.room, Ask: true}
-	if r := rs.kept[w.room]; r != nil {
+	if r := rs.replicas[w.room]; r != nil {
 		news.Tips = r.log.Tips(content.MaxRoomTips)
 	}
 	return sendTo(ctx, rs, w.of, news)

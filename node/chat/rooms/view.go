@@ -13,7 +13,7 @@ import (
 	"outrider/node/chat/internal/chat"
 )
 
-// List returns the user's groups and rooms by title, without their steps.
+// List returns the user's groups and rooms, sorted by title and without their steps.
 func (rs *Rooms) List() (out []chat.Room) {
 	if rs.arch.Archives() {
 		return nil
@@ -22,12 +22,12 @@ func (rs *Rooms) List() (out []chat.Room) {
 		out = append(out, rs.view(r))
 	}
 	for _, d := range rs.defaults.all() {
-		if !rs.defaults.silent(d) {
+		if !rs.defaults.isUnusedBuiltin(d) {
 			out = append(out, rs.defaultView(d))
 		}
 	}
 	for id, q := range rs.requests.all() {
-		if rs.kept[id] == nil && !IsDefault(rs, id) {
+		if rs.replicas[id] == nil && !IsDefault(rs, id) {
 			out = append(out, rs.requests.view(q))
 		}
 	}
@@ -37,7 +37,7 @@ func (rs *Rooms) List() (out []chat.Room) {
 	return out
 }
 
-// Room returns one, with its steps.
+// Room returns one group or room, with its steps.
 func (rs *Rooms) Room(c identity.Conversation) (chat.Room, error) {
 	if d := rs.defaults.of(c); d != nil && !rs.arch.Archives() {
 		return rs.defaultView(d), nil
@@ -50,8 +50,8 @@ func (rs *Rooms) Room(c identity.Conversation) (chat.Room, error) {
 		return chat.Room{}, errNoRoom
 	}
 	v := rs.view(r)
-	v.Removal = rs.removal(r)
-	for _, s := range r.now.Steps {
+	v.Removal = rs.removalStatus(r)
+	for _, s := range r.current.Steps {
 		step := chat.RoomStep{Change: s.Change, Admin: s.By.IsZero(), At: notAfterNow(rs, s.Sent), Void: !s.Stood}
 		if !step.Admin {
 			step.By = rs.people.Person(s.By)
@@ -64,16 +64,18 @@ func (rs *Rooms) Room(c identity.Conversation) (chat.Room, error) {
 	return v, nil
 }
 
-// notAfterNow reads a time by somebody else's clock: nothing was done tomorrow.
+// notAfterNow converts a timestamp from another node's clock, limiting it to the present.
 func notAfterNow(rs *Rooms, ms uint64) time.Time {
 	return time.UnixMilli(int64(min(ms, uint64(max(0, rs.NowMS())))))
 }
 
-// makers returns who has made each step. The new owner stands for an admin, who is no user.
-func makers(r *replica) map[room.Hash]identity.UserID {
+// stepAuthors returns the author of each step. An admin is not a user, so an admin's step is
+// attributed to the new owner.
+func stepAuthors(r *replica) map[room.Hash]identity.UserID {
 	by := map[room.Hash]identity.UserID{}
-	for _, s := range r.now.Steps {
-		if by[s.Hash] = s.By; s.By.IsZero() {
+	for _, s := range r.current.Steps {
+		by[s.Hash] = s.By
+		if s.By.IsZero() {
 			by[s.Hash] = s.Users[0]
 		}
 	}
@@ -82,8 +84,8 @@ func makers(r *replica) map[room.Hash]identity.UserID {
 
 func (rs *Rooms) view(r *replica) chat.Room {
 	v := chat.Room{
-		In: r.in(), Conversation: rs.hist.ConvOf(r.in()), Group: r.now.Group, Settings: r.now.Settings, Role: r.now.Role(rs.User),
-		MayWrite: r.now.MayWrite(rs.User), Deleted: r.now.Deleted,
+		In: r.in(), Conversation: rs.hist.ConvOf(r.in()), Group: r.current.Group, Settings: r.current.Settings, Role: r.current.Role(rs.User),
+		MayWrite: r.current.MayWrite(rs.User), Deleted: r.current.Deleted,
 	}
 	if v.Deleted {
 		v.Role = room.Outside
@@ -93,8 +95,8 @@ func (rs *Rooms) view(r *replica) chat.Room {
 		v.Request = requestStates[q.Answer]
 	}
 	rs.showInvites(r, &v)
-	by := makers(r)
-	for _, s := range r.now.Members {
+	by := stepAuthors(r)
+	for _, s := range r.current.Members {
 		v.Members = append(v.Members, member(rs, s.User, s.Role, by[s.Since]))
 	}
 	slices.SortStableFunc(v.Members, byName)
@@ -111,12 +113,13 @@ func byName(a, b chat.RoomMember) int {
 	return cmp.Compare(strings.ToLower(a.Name), strings.ToLower(b.Name))
 }
 
-// Old tells whether a person has said what their devices understand, and rooms are not among it.
+// Old reports whether a user's devices are known and run a release that does not support rooms.
 func (rs *Rooms) Old(u identity.UserID) bool {
 	return u != rs.User && !rs.Cfg.Roster.Understands(u, uint64(content.TypeRoom)) && rs.epochs.Reachable(identity.With(u))
 }
 
-// State returns a room for the archive, with the maker of its newest change; nil if it is not here.
+// State returns a room's state for the archive, with the author of its newest change. The state is
+// nil if the room is unknown.
 func (rs *Rooms) State(c identity.Conversation) (*chat.RoomState, identity.UserID) {
 	if d := rs.defaults.of(c); d != nil {
 		return &chat.RoomState{Title: d.Title, Members: slices.Clone(d.Members), Default: true}, identity.UserID{}
@@ -128,7 +131,7 @@ func (rs *Rooms) State(c identity.Conversation) (*chat.RoomState, identity.UserI
 	return r.forArchive()
 }
 
-// A Passed state is a room as one change left it.
+// A Passed is a room's state just after one change, with that change's author, time and operation.
 type Passed struct {
 	State *chat.RoomState
 	By    identity.UserID
@@ -136,13 +139,13 @@ type Passed struct {
 	Op    room.Hash
 }
 
-// Limits of Since, which checks each operation of the room again and judges once for each state.
+// Limits of Since, which verifies every operation again and evaluates the room once for each state.
 const (
 	maxPassed   = 64
 	maxReplayed = 1024
 )
 
-// Taken is how many operations of a room are here.
+// Taken returns the number of a room's operations on this device.
 func Taken(rs *Rooms, c identity.Conversation) int {
 	if r := rs.of(c); r != nil {
 		return len(r.ops)
@@ -150,9 +153,10 @@ func Taken(rs *Rooms, c identity.Conversation) int {
 	return 0
 }
 
-// Since returns the state after each of the last maxPassed changes behind the first n operations.
-// With n of 0 the first state is the one that news brings. It returns none where State
-// says it all, and none for a room of more than maxReplayed operations.
+// Since returns the room's state after each change that follows the first n operations, up to the
+// last maxPassed. If n is 0, the first state is the one after the operations in news. It returns
+// nil if there are fewer than two changes, because State then suffices, or if the room has more
+// than maxReplayed operations.
 func Since(rs *Rooms, c identity.Conversation, n int, news content.RoomNews) (out []Passed) {
 	r := rs.of(c)
 	if r == nil || len(r.ops) > maxReplayed {
@@ -166,7 +170,7 @@ func Since(rs *Rooms, c identity.Conversation, n int, news content.RoomNews) (ou
 		}
 	}
 	sent := map[room.Hash]uint64{}
-	for _, s := range r.now.Steps {
+	for _, s := range r.current.Steps {
 		sent[s.Hash] = s.Sent
 	}
 	var changes []int
@@ -178,34 +182,36 @@ func Since(rs *Rooms, c identity.Conversation, n int, news content.RoomNews) (ou
 	if len(changes) < 2 {
 		return nil
 	}
-	then := rs.newReplica(r.id)
-	then.signers = r.signers
+	replay := rs.newReplica(r.id)
+	replay.signers = r.signers
 	for _, i := range changes[max(0, len(changes)-maxPassed):] {
-		for _, o := range r.ops[len(then.ops) : i+1] {
-			_ = then.log.Add(o.Raw) // it was taken before
+		for _, o := range r.ops[len(replay.ops) : i+1] {
+			_ = replay.log.Add(o.Raw) // each was accepted before
 		}
-		then.ops, then.now = r.ops[:i+1], then.log.Judge(r.facts)
-		if then.now == nil {
+		replay.ops, replay.current = r.ops[:i+1], replay.log.Judge(r.facts)
+		if replay.current == nil {
 			continue
 		}
-		state, by := then.forArchive()
+		state, by := replay.forArchive()
 		out = append(out, Passed{state, by, notAfterNow(rs, sent[r.ops[i].Hash]), r.ops[i].Hash})
 	}
 	return out
 }
 
+// forArchive returns the room's state, and the user who deleted it or else made its newest change.
 func (r *replica) forArchive() (*chat.RoomState, identity.UserID) {
-	v := r.now
+	v := r.current
 	s := &chat.RoomState{Title: v.Title, Description: v.Description, Lifetime: v.Lifetime, Burn: v.Burn, Deleted: v.Deleted}
 	for _, m := range v.Members {
-		if s.Members = append(s.Members, m.User); m.Role >= room.Moderator {
+		s.Members = append(s.Members, m.User)
+		if m.Role >= room.Moderator {
 			s.Moderators = append(s.Moderators, m.User)
 		}
 	}
 	if i := slices.IndexFunc(v.Steps, func(s room.Step) bool { return s.Delete && s.Stood }); i >= 0 {
 		return s, v.Steps[i].By
 	}
-	by := makers(r)
+	by := stepAuthors(r)
 	for _, o := range slices.Backward(r.ops) {
 		if u, ok := by[o.Hash]; ok {
 			return s, u

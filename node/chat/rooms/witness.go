@@ -11,17 +11,18 @@ import (
 	"outrider/node/chat/internal/chat"
 )
 
-// A message and its sender's removal or revocation reach the members in different orders.
-// One member cannot take back what it has shown, so the others follow: a member's receipt,
-// which all of them get anyway, is the witness that the message came in time somewhere.
+// A message and its sender's removal or revocation reach the members in different orders. A member
+// cannot take back a message that it has shown, so the other members show it too. That member's
+// receipt, which all of them receive anyway, makes it the witness that the message arrived in time
+// somewhere.
 
-// recWitness + epoch/slot is a testimony.
+// recWitness, followed by an epoch and a slot, names the record of a testimony.
 const recWitness = "witness/"
 
-// Limits of the testimonies, of the witnesses in each, and of the ranges of each witness.
+// Limits on the testimonies, the witnesses per testimony, and the ranges per witness.
 const maxTestimonies, maxWitnesses, maxWitnessed = 2048, 16, 64
 
-// A sender is one device in one epoch.
+// A sender identifies one device in one epoch.
 type sender struct {
 	Epoch envelope.EpochID `cbor:"1,keyasint"`
 	Slot  uint16           `cbor:"2,keyasint"`
@@ -29,14 +30,16 @@ type sender struct {
 
 func (s sender) record() string { return fmt.Sprintf("%s%v/%d", recWitness, s.Epoch, s.Slot) }
 
-// A testimony lists the messages of a sender that others have confirmed and this device lacks.
+// A testimony lists a sender's messages that other devices have confirmed and this device has not
+// accepted.
 type testimony struct {
 	Of   sender                                 `cbor:"1,keyasint"`
-	By   map[identity.DeviceID][]envelope.Range `cbor:"2,keyasint"`
-	Ends int64                                  `cbor:"3,keyasint"` // s of Clock.Elapsed
+	By   map[identity.DeviceID][]envelope.Range `cbor:"2,keyasint"` // message indexes, by confirming device
+	Ends int64                                  `cbor:"3,keyasint"` // expiry, s of Clock.Elapsed
 }
 
-func (ts *testimony) of(index uint32) (out []identity.DeviceID) {
+// witnessesOf returns the devices that have confirmed the message with the given index.
+func (ts *testimony) witnessesOf(index uint32) (out []identity.DeviceID) {
 	for d, ranges := range ts.By {
 		if slices.ContainsFunc(ranges, func(r envelope.Range) bool { return r.From <= index && index <= r.To }) {
 			out = append(out, d)
@@ -45,14 +48,14 @@ func (ts *testimony) of(index uint32) (out []identity.DeviceID) {
 	return out
 }
 
-// witnesses are the testimonies of one user.
+// witnesses holds the testimonies of one user.
 type witnesses struct {
 	history.Owner
 	recs   *history.Records
 	epochs *epochs.Epochs
 
 	kept    map[sender]*testimony
-	awaited map[sender]bool // a message waits for one
+	awaited map[sender]bool // senders with a message that is waiting for a witness
 }
 
 func (w *witnesses) load() {
@@ -64,13 +67,14 @@ func (w *witnesses) load() {
 	}
 }
 
-// lacking yields the indexes of some ranges that were not accepted here.
+// lacking yields the message indexes in told that this device has not accepted.
 func (w *witnesses) lacking(s sender, told []envelope.Range) func(func(uint32) bool) {
 	return epochs.News(told, w.epochs.Ring.Accepted(envelope.ChainRanges{Epoch: s.Epoch, Slot: s.Slot, Ranges: told}))
 }
 
-// note enters what a device has confirmed, and reports whether a message may be waiting for it.
-// Two witnesses of each message are kept, in case one is removed too.
+// note records the messages that a device has confirmed, and reports whether a message may be
+// waiting for that. It keeps two witnesses per message, in case one is removed too. Each index
+// examined is deducted from budget.
 func (w *witnesses) note(t *history.Tx, by identity.DeviceID, c envelope.ChainRanges, budget *int) (awaited bool) {
 	s := sender{c.Epoch, c.Slot}
 	ts, known := w.kept[s]
@@ -82,24 +86,28 @@ func (w *witnesses) note(t *history.Tx, by identity.DeviceID, c envelope.ChainRa
 		return false
 	}
 	for n := range w.lacking(s, c.Ranges) {
-		if *budget--; *budget < 0 {
+		*budget--
+		if *budget < 0 {
 			break
 		}
-		if len(ts.of(n)) < 2 {
+		if len(ts.witnessesOf(n)) < 2 {
 			ranges = epochs.AddIndex(ranges, n)
 		}
 	}
-	if ranges = ranges[max(0, len(ranges)-maxWitnessed):]; slices.Equal(ranges, ts.By[by]) {
+	ranges = ranges[max(0, len(ranges)-maxWitnessed):]
+	if slices.Equal(ranges, ts.By[by]) {
 		return false
 	}
-	ts.By[by], ts.Ends, w.kept[s] = ranges, w.Elapsed()+int64(w.Cfg.MaxTTL.Seconds()), ts
+	ts.By[by] = ranges
+	ts.Ends = w.Elapsed() + int64(w.Cfg.MaxTTL.Seconds())
+	w.kept[s] = ts
 	w.recs.Set(t, s.record(), ts)
 	return w.awaited[s]
 }
 
-// sweep forgets the testimonies whose messages have come or expired.
+// sweep deletes the testimonies whose messages have been accepted or have expired.
 func (w *witnesses) sweep(t *history.Tx) {
-	clear(w.awaited) // what waits is tried again next
+	clear(w.awaited) // waiting messages are retried next, which fills it again
 	for s, ts := range w.kept {
 		if w.Elapsed() >= ts.Ends || !w.needs(ts) {
 			delete(w.kept, s)
@@ -117,7 +125,7 @@ func (w *witnesses) needs(ts *testimony) bool {
 	return false
 }
 
-// NoteWitness takes what a member's receipt says about the messages of others.
+// NoteWitness records which messages of other senders a member's receipt confirms.
 func NoteWitness(rs *Rooms, t *history.Tx, m *envelope.Opened, chains []envelope.ChainRanges) {
 	if c := rs.epochs.OfEpoch(m.Epoch); c.Kind != chat.KindRoom || !rs.isMember(c.ID, m.User) {
 		return
@@ -126,7 +134,7 @@ func NoteWitness(rs *Rooms, t *history.Tx, m *envelope.Opened, chains []envelope
 	budget := 4 * epochs.MaxNews
 	for _, c := range chains {
 		if c.Epoch != info.ID {
-			info, _ = rs.epochs.Ring.Info(c.Epoch) // its start may still be in transit
+			info, _ = rs.epochs.Ring.Info(c.Epoch) // the epoch's start may still be in transit
 		}
 		if own := c.Epoch == info.ID && int(c.Slot) == info.Slot; !own && rs.witnesses.note(t, m.Device, c, &budget) {
 			rs.changed = true
@@ -134,8 +142,9 @@ func NoteWitness(rs *Rooms, t *history.Tx, m *envelope.Opened, chains []envelope
 	}
 }
 
-// Witnessed tells whether a member other than its author has confirmed a message in a room.
-// The witness must still be a member with a valid key, or those who are out would vouch for each other.
+// Witnessed reports whether a member other than the author has confirmed a message in a room. The
+// witness must still be a member with a valid key; otherwise removed members could vouch for each
+// other.
 func Witnessed(rs *Rooms, at envelope.Ref, author identity.UserID) bool {
 	w, s := &rs.witnesses, sender{at.Epoch, at.Slot}
 	info, _ := rs.epochs.Ring.Info(at.Epoch)
@@ -143,7 +152,7 @@ func Witnessed(rs *Rooms, at envelope.Ref, author identity.UserID) bool {
 		return false
 	}
 	w.awaited[s] = true
-	return w.kept[s] != nil && slices.ContainsFunc(w.kept[s].of(at.Index), func(id identity.DeviceID) bool {
+	return w.kept[s] != nil && slices.ContainsFunc(w.kept[s].witnessesOf(at.Index), func(id identity.DeviceID) bool {
 		d, valid := rs.epochs.LookupDevice(id)
 		return valid && d.User != author && rs.isMember(info.Group.ID, d.User) && epochs.IsMember(info, id)
 	})
