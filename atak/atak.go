@@ -1,6 +1,5 @@
-// Package atak is a bridge for TAK clients: to a stock ATAK, WinTAK or iTAK
-// the node is its TAK server, and what the client says goes through the mesh
-// as the user's own encrypted messages.
+// Package atak is a bridge for TAK clients. To a stock ATAK, WinTAK or iTAK the node is a TAK
+// server, and the client's events travel through the mesh as its user's own encrypted messages.
 //
 //	position (own SA event)         <-> live location
 //	GeoChat to one person           <-> text
@@ -15,17 +14,18 @@
 //
 // Guarantees:
 //
-//   - Nothing is acknowledged to a client before it is durable, and what cannot
-//     be carried is refused in words the client shows.
-//   - Messages for a client that is away wait in its user's history. Each device has
-//     a cursor on disk, and gets what it lacks when it returns.
-//   - Nobody gets back what they sent themselves; a position is replaced by the
-//     newer one everywhere.
-//   - Every queue, size and connection is bounded, also towards clients that
+//   - Nothing is acknowledged to a client before it is durable. An event that cannot
+//     be sent is refused with a chat message that the client shows.
+//   - Messages for a disconnected client wait in its user's history. Each device has
+//     a cursor on disk, and gets the messages that it missed when it reconnects.
+//   - A client's own events are not echoed to it. A newer position replaces an older
+//     one in every queue.
+//   - Every queue, size and number of connections is bounded, even for clients that
 //     hold a certificate.
 //
-// The package knows neither chat nor the store: Accounts and User say what it
-// needs of them.
+// Start with [New] and [Server.Run]. The package imports neither chat nor the store: the
+// node implements [Accounts] and [User], and reports changes with [Server.Update],
+// [Server.ItemChanged] and [Server.Regroup].
 package atak
 
 import (
@@ -42,26 +42,26 @@ import (
 
 // Limits of the bridge.
 const (
-	MaxConns       = 256              // connections of each listener
-	MaxSourceConns = 16               // of one source address
-	MaxUserClients = 8                // event streams of one user
-	MaxRecipients  = 64               // people one position or event goes to
+	MaxConns       = 256              // connections per listener
+	MaxSourceConns = 16               // connections per source address
+	MaxUserClients = 8                // event streams per user
+	MaxRecipients  = 64               // recipients of one position or event
 	MaxPackage     = depot.MaxPackage // bytes of one uploaded file
-	maxRemembered  = 1024             // entries of a table in memory
-	maxMarks       = 100              // marks given to a client that connects
-	maxGroups      = 100              // groups that a client is told of; others come with their first text
-	linger         = 5 * time.Second  // how long a user stays open when nobody is there: receipts of what was read still go out
-	handshakeTime  = 10 * time.Second // of TLS
-	idleTime       = 5 * time.Minute  // of a stream without a byte
-	silentTime     = 25 * time.Second // of a stream that makes room for another; ATAK gives up a silent one after that
-	offerTime      = 10 * time.Second // an offer of a file goes stale, as ATAK's own do
-	chatTime       = 24 * time.Hour   // a chat message goes stale
+	maxRemembered  = 1024             // entries in one in-memory table
+	maxMarks       = 100              // marks sent to a client when it connects
+	maxGroups      = 100              // groups announced to a client; it learns of others with their first text
+	linger         = 5 * time.Second  // how long a session outlives its last client, so that read receipts still go out
+	handshakeTime  = 10 * time.Second // timeout of a TLS handshake
+	idleTime       = 5 * time.Minute  // timeout of a stream that receives nothing
+	silentTime     = 25 * time.Second // silence after which a stream may be evicted for a new one; ATAK's own timeout
+	offerTime      = 10 * time.Second // until a file offer goes stale, as with ATAK's own offers
+	chatTime       = 24 * time.Hour   // until a chat event goes stale
 	maxSpan        = 24 * time.Hour
 )
 
-// Errors that callers tell apart.
+// Errors that callers can test for.
 var (
-	// ErrRefused means that a certificate opens nobody (any more).
+	// ErrRefused means that a certificate does not, or no longer, unlock a user.
 	ErrRefused = pki.ErrRefused
 	// ErrNotFound means that there is no such person, message or file.
 	ErrNotFound = depot.ErrNotFound
@@ -71,129 +71,131 @@ var (
 	ErrTooLarge = depot.ErrTooLarge
 )
 
-// The names that the node gives, opaque here. A ConversationID is what one writes
-// to: a person, or a group.
+// Identifiers that the node assigns. The bridge treats them as opaque.
 type (
-	PersonID       = board.PersonID
+	// PersonID identifies a user of the network.
+	PersonID = board.PersonID
+	// ConversationID identifies a direct chat, a group or a room.
 	ConversationID = board.ConversationID
-	MessageID      string
+	// MessageID identifies a message.
+	MessageID string
 )
 
-// Accounts opens the users of this node for the holders of their certificates.
+// Accounts unlocks this node's users for the holders of their client certificates.
 type Accounts interface {
-	// Open unlocks a user for as long as the User is not closed. The error
-	// wraps ErrRefused when the certificate was withdrawn or the user may not
-	// act.
+	// Open unlocks a user until the returned User is closed. The error wraps ErrRefused if the
+	// certificate was withdrawn or the user may not act.
 	Open(ctx context.Context, c Credential) (User, error)
 }
 
-// A User is one unlocked user: what the bridge may do in their name.
+// A User is an unlocked user, with the operations that the bridge may perform in their name.
 type User interface {
 	Shelf
 	Self() Person
-	// SpoolKey seals files at rest; it is the same for every client of the user.
+	// SpoolKey returns the key that encrypts files at rest. It is the same for all of the user's
+	// clients.
 	SpoolKey() [32]byte
 	People(ctx context.Context) ([]Person, error)
 
-	// Groups lists the user's groups and rooms, those that the user has left last.
+	// Groups lists the user's groups and rooms. Those that the user has left come last.
 	Groups(ctx context.Context) ([]Group, error)
-	// MakeGroup and ChangeGroup return when that is durable; once is as in sending.
+	// MakeGroup and ChangeGroup return when the change is durable. once is an idempotency key.
 	MakeGroup(ctx context.Context, title string, members []PersonID, once string) (ConversationID, error)
 	ChangeGroup(ctx context.Context, in ConversationID, c GroupChange) error
 
-	// The Send calls return when the message is durable. once names the act of
-	// sending: repeated, it makes no second message.
+	// The Send methods return when the message is durable. once is an idempotency key: a second
+	// call with the same key creates no second message.
 	SendText(ctx context.Context, to ConversationID, text, once string) (MessageID, error)
 	SendPosition(ctx context.Context, to ConversationID, p Position) error
 	SendFile(ctx context.Context, to ConversationID, name, once string, r io.Reader) (MessageID, error)
 
 	OpenFile(ctx context.Context, id MessageID) (io.ReadCloser, error)
 	Read(ctx context.Context, id MessageID) error
-	// Unread returns what the user has not read or was edited lately, oldest first, at most n, and
-	// Positions the newest live position of each device of others and the newest
-	// marks of others, at most that many, those taken back among them.
+	// Unread returns at most n messages that are unread or were edited recently, oldest first.
+	// Positions returns the newest live position of each device of other users, and their newest
+	// marks, including recalled ones, up to the given number of marks.
 	Unread(ctx context.Context, n int) ([]Message, error)
 	Positions(ctx context.Context, marks int) ([]Message, error)
 	Close()
 }
 
-// A Person is somebody the user knows of, or a group, which has no ID.
+// A Person is an addressee: a user of the network, or a group if ID is empty.
 type Person struct {
 	ID      PersonID
-	In      ConversationID // the conversation with them
+	In      ConversationID // the conversation with this person or group
 	Name    string
-	Keys    bool // a message could be sealed to them now
-	Archive bool // they get a copy of everything and are written to by nobody
+	Keys    bool // their keys are known, so a message can be encrypted to them now
+	Archive bool // the archive user, who gets a copy of everything and cannot be written to
 }
 
 // A Group is a group or a room as the user sees it.
 type Group struct {
 	In       ConversationID
 	Title    string
-	Members  []Person // with the user; none when the user is not inside
+	Members  []Person // includes the user; empty if the user is not a member
 	Inside   bool
 	MayWrite bool
-	Equals   bool // a group: each member may add and remove
-	Default  bool // a policy names it, so no user has chosen its title
-	Changes  int  // how often it was changed
-	// Everybody marks the one room that takes what goes to all; Unlisted, that nobody
-	// has said anything in it yet.
+	Equals   bool // a group rather than a room: every member may add and remove members
+	Default  bool // a policy names it, so no user chose its title
+	Changes  int  // number of changes so far
+	// Everybody marks the room for messages to the whole network. Unlisted means that nobody has
+	// written in that room yet.
 	Everybody, Unlisted bool
-	// Public: its texts go to a plain Meshtastic channel.
+	// Public means that the group's texts also go to an unencrypted Meshtastic channel.
 	Public bool
 }
 
-// A GroupChange is what is to be different in a group.
+// A GroupChange describes a change to a group's members or title.
 type GroupChange struct {
 	Add, Remove []PersonID
-	Title       string // empty: as it is
+	Title       string // empty keeps the title
 	Leave       bool
 }
 
-// A Kind tells what a message carries.
+// A Kind is the type of a message's content.
 type Kind uint8
 
-// The kinds.
+// The kinds of messages.
 const (
 	Text  Kind = iota + 1
-	Place      // a live position, until the person's next one
-	Mark       // a position that was sent once: it stands until it expires or is taken back
+	Place      // a live position, valid until the person's next one
+	Mark       // a position that was sent once, valid until it expires or is recalled
 	Package
 )
 
-// A Message is one message of a user.
+// A Message is a message that a user has sent or received.
 type Message struct {
 	ID        MessageID
-	Peer      Person // the other person; in a group, who wrote it
-	Group     Person // where it was said, if that is a group
+	Peer      Person // the other person; in a group, the author
+	Group     Person // the group in which it was sent; zero for a direct chat
 	Out       bool   // the user sent it
 	Kind      Kind
 	Text      string
 	Position  Position
 	File      File
 	Sent      time.Time
-	Edited    time.Time // of a text; zero: never
+	Edited    time.Time // when a text was last edited; zero if never
 	Expires   time.Time
-	Gone      bool // it was taken back; only of marks
+	Gone      bool // it was recalled; set only for marks
 	Unread    bool
 	Delivered bool
 	Read      bool
-	Caveat    string // what its reader should know before acting on it
-	Failed    string // why it will not arrive, empty while it may
-	// Withheld says what keeps the content from the user, a file or a position;
-	// empty while nothing does.
+	Caveat    string // a warning to show to the reader with the text
+	Failed    string // why it will not arrive; empty while it still may
+	// Withheld is the reason why the user may not see this file or position. It is empty if the
+	// user may.
 	Withheld string
 
-	Urgency  int    // steps of precedence above the usual one
-	ClientID string // of a text: the packed id that its author's client gave it
+	Urgency  int    // levels of precedence above ROUTINE
+	ClientID string // for a text: the id that the author's TAK client gave it, packed
 }
 
-// A Forbidden error is a rule of a policy or of a room, in words for the user.
+// A Forbidden error reports that a policy or a room forbids an action. Rule is shown to the user.
 type Forbidden struct{ Rule string }
 
 func (f *Forbidden) Error() string { return f.Rule }
 
-// A File is what a message of kind Package carries.
+// A File describes the attachment of a message of kind Package.
 type File struct {
 	Name      string
 	MediaType string
@@ -201,28 +203,28 @@ type File struct {
 	Complete  bool
 }
 
-// A Position is where somebody is.
+// A Position is a device's location, with what the device reports about itself.
 type Position = board.Position
 
-// Config is what a Server is made of.
+// Config configures a Server.
 type Config struct {
 	Stream, HTTPS string   // addresses to listen on, with ports
-	Name          string   // of the node, for people
-	Version       string   // of the program
-	ShareWith     []string // names or ids of those who get positions, or group:TITLE; "*" is everybody
+	Name          string   // the node's display name
+	Version       string   // the program's version
+	ShareWith     []string // recipients of positions: names, ids or group:TITLE; "*" is everybody
 	Interval      time.Duration
-	TLS12         bool // accept TLS 1.2, which shows certificates to whoever listens
+	TLS12         bool // also accept TLS 1.2, which exposes certificates to eavesdroppers
 
-	Dir      string // of the bridge in the node's folder
+	Dir      string // the bridge's directory within the node's data directory
 	CA       *CA
 	Hosts    []string // addresses of this machine, for the server's certificate
 	Accounts Accounts
 	Log      *slog.Logger
 	Now      func() time.Time
 
-	// Room returns an error unless n more bytes of files may be written below Dir. It may be nil.
+	// Room returns an error if there is no space for n more bytes under Dir. It may be nil.
 	Room func(n int64) error
 
-	// Listen opens the listeners for Stream and HTTPS. Nil stands for TCP.
+	// Listen opens the listeners for Stream and HTTPS. If it is nil, they use TCP.
 	Listen func(addr string) (net.Listener, error)
 }

@@ -2,12 +2,16 @@ package atak
 
 import "outrider/atak/pki"
 
-// What a bridge's caller needs of package pki.
+// Aliases for the types of package pki that a caller of the bridge needs.
 type (
-	CA         = pki.CA
+	// CA is the node's certificate authority for TAK clients.
+	CA = pki.CA
+	// Credential is what a client certificate carries: its user, serial number and unlock secret.
 	Credential = pki.Credential
-	Enrolment  = pki.Enrolment
-	Layout     = pki.Layout
+	// Enrolment describes a client for which a connection package is built.
+	Enrolment = pki.Enrolment
+	// Layout is the format of a connection package.
+	Layout = pki.Layout
 )
 
 // The layouts of connection packages, and the password of their key stores.
@@ -18,11 +22,11 @@ const (
 	Password = pki.Password
 )
 
-// OpenCA reads the CA in dir, and makes one at first.
+// OpenCA loads the CA from dir, or creates it on first use.
 func OpenCA(dir string) (*CA, error) { return pki.OpenCA(dir) }
 
-// NewCredential draws serial and secret of a new client certificate.
+// NewCredential generates the serial number and secret for a new client certificate.
 func NewCredential(user PersonID) (Credential, error) { return pki.NewCredential(user) }
 
-// CheckHost tells whether clients can be told to connect to a host.
+// CheckHost returns an error if host cannot be given to clients as the server's address.
 func CheckHost(host string) error { return pki.CheckHost(host) }

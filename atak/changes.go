@@ -8,8 +8,8 @@ import (
 	"outrider/atak/object"
 )
 
-// changes hold items between the node and a session, of each the newest word. They are no
-// more than the items that the node keeps.
+// changes queues changed items from the node to a session. It keeps only the newest version of each
+// item, so it never holds more items than the node stores.
 type changes struct {
 	ready chan struct{}
 
@@ -21,7 +21,7 @@ type changes struct {
 type itemName struct {
 	in         ConversationID
 	space, key string
-	by         PersonID // of a personal one
+	by         PersonID // the author, for a personal item
 }
 
 func newChanges() *changes {
@@ -38,7 +38,8 @@ func (c *changes) put(it Item) {
 	if i, waits := c.at[name]; waits {
 		c.list[i] = it
 	} else {
-		c.at[name], c.list = len(c.list), append(c.list, it)
+		c.at[name] = len(c.list)
+		c.list = append(c.list, it)
 	}
 	signal(c.ready)
 }
@@ -52,10 +53,10 @@ func (c *changes) take() []Item {
 	return list
 }
 
-// ItemChanged tells that an item of a user is new, replaced, deleted or over, or that a
-// personal one has come further. It never blocks.
+// ItemChanged notifies the server that one of a user's items was created, replaced or deleted or
+// has expired, or that the delivery of a personal item has progressed. It never blocks.
 func (s *Server) ItemChanged(user PersonID, it Item) {
-	s.overhearItem(user, it)
+	s.itemToFeeds(user, it)
 	s.mu.Lock()
 	us := s.sessions[user]
 	s.mu.Unlock()
@@ -64,7 +65,8 @@ func (s *Server) ItemChanged(user PersonID, it Item) {
 	}
 }
 
-// itemChanged hands an item to whoever has its space. It runs on the session's goroutine.
+// itemChanged passes a map object to the board, and any other item to the missions. It runs on the
+// session's goroutine.
 func (us *userSession) itemChanged(ctx context.Context, it Item) {
 	if it.Space == object.Space {
 		us.board.Changed(ctx, it.onMap())

@@ -13,21 +13,22 @@ import (
 	"outrider/offline/typed"
 )
 
-// Channels are what clients call the groups of a server. Each group and room of the user
-// is one, and the public one is everybody. One that is switched off shows no positions and
-// objects. With the public one off, what a device tells everybody goes to the others that are on.
+// TAK clients call a server's groups "channels". Each of the user's groups and rooms is a channel,
+// and the public channel stands for the whole network. A channel that is switched off shows no
+// positions or objects. While the public channel is off, a device's broadcasts go to the channels
+// that are on.
 
-// publicChannel is the name that clients know for everybody.
+// publicChannel is TAK's name for the public channel.
 const publicChannel = "__ANON__"
 
-// A channel has no conversation if it is the public one.
+// A channel is a conversation as TAK clients list it. The public channel has no conversation.
 type channel struct {
 	name string
 	in   ConversationID
 }
 
-// channels lists them under names that differ.
-func (r *roll) channels(ctx context.Context) ([]channel, error) {
+// channels lists the user's channels under unique names, the public one first.
+func (r *groupIndex) channels(ctx context.Context) ([]channel, error) {
 	groups, err := r.all(ctx)
 	out := []channel{{name: publicChannel}}
 	groups = slices.DeleteFunc(slices.Clone(groups), func(g Group) bool { return !g.Inside || g.Everybody })
@@ -37,7 +38,7 @@ func (r *roll) channels(ctx context.Context) ([]channel, error) {
 	}
 	for _, g := range groups {
 		name := g.Title
-		if titles[name] > 1 { // who takes a title gets nothing by that
+		if titles[name] > 1 { // so that copying a group's title captures none of its traffic
 			name += " " + string(g.In)
 		}
 		out = append(out, channel{name, g.In})
@@ -45,10 +46,10 @@ func (r *roll) channels(ctx context.Context) ([]channel, error) {
 	return out, err
 }
 
-// hears tells whether the channel of a conversation is on; that of none is the public one.
-func (r *roll) hears(ctx context.Context, in ConversationID) bool {
+// hears reports whether a conversation's channel is on. An empty ID means the public channel.
+func (r *groupIndex) hears(ctx context.Context, in ConversationID) bool {
 	if in != "" {
-		groups, _ := r.all(ctx) // without them its own switch counts
+		groups, _ := r.all(ctx) // on error, the conversation's own switch decides
 		if g, _ := findGroup(groups, in); g.Everybody {
 			in = ""
 		}
@@ -57,9 +58,9 @@ func (r *roll) hears(ctx context.Context, in ConversationID) bool {
 	return !off
 }
 
-// tuned are the groups that get what goes to all while the public channel is off: those that
-// the user has left on. One that somebody has added the user to since is not among them.
-func (r *roll) tuned(ctx context.Context) (out []Person, err error) {
+// enabledChannels returns the groups that receive broadcasts while the public channel is off: those that the
+// user has explicitly left on. It omits groups to which the user was added after that choice.
+func (r *groupIndex) enabledChannels(ctx context.Context) (out []Person, err error) {
 	list, err := r.channels(ctx)
 	for _, ch := range list[1:] {
 		if off, chosen := r.made.off.get(string(ch.in)); chosen && !off {
@@ -69,8 +70,8 @@ func (r *roll) tuned(ctx context.Context) (out []Person, err error) {
 	return out, err
 }
 
-// channel finds one by its name.
-func (r *roll) channel(ctx context.Context, name string) (Person, error) {
+// channel finds a channel by its name.
+func (r *groupIndex) channel(ctx context.Context, name string) (Person, error) {
 	list, err := r.channels(ctx)
 	if err != nil {
 		return Person{}, err
@@ -82,7 +83,7 @@ func (r *roll) channel(ctx context.Context, name string) (Person, error) {
 	return Person{In: found[0].in, Name: found[0].name}, nil
 }
 
-// A channelRow is one direction of a channel, as clients ask for it.
+// A channelRow is the JSON form of one direction (IN or OUT) of a channel.
 type channelRow struct {
 	Name      string `json:"name"`
 	Direction string `json:"direction"`
@@ -92,20 +93,20 @@ type channelRow struct {
 	Active    bool   `json:"active"`
 }
 
-// listChannels answers GET /Marti/api/groups/all. A client that has cleared its map asks
-// for all again with it.
+// listChannels answers GET /Marti/api/groups/all. A client that has cleared its map sets
+// sendLatestSA to get the whole map again.
 func (s *Server) listChannels(w http.ResponseWriter, r *http.Request, us *userSession) error {
 	if err := s.presetChannels(r.Context(), us); err != nil {
 		return err
 	}
-	list, err := us.roll.channels(r.Context())
+	list, err := us.groupIndex.channels(r.Context())
 	if err != nil {
 		return err
 	}
 	var rows []channelRow
-	public := us.roll.hears(r.Context(), "")
+	public := us.groupIndex.hears(r.Context(), "")
 	for i, ch := range list {
-		off, chosen := us.roll.made.off.get(string(ch.in))
+		off, chosen := us.groupIndex.made.off.get(string(ch.in))
 		for _, direction := range []string{"IN", "OUT"} {
 			rows = append(rows, channelRow{ch.name, direction, s.cfg.Now().UTC().Format(time.DateOnly), "SYSTEM", i + 2, !off && (chosen || public)})
 		}
@@ -118,8 +119,8 @@ func (s *Server) listChannels(w http.ResponseWriter, r *http.Request, us *userSe
 	return s.answer(w, "com.bbn.marti.remote.groups.Group", rows)
 }
 
-// setChannels answers PUT /Marti/api/groups/active. The choice holds for all devices of the
-// user at this node, and is durable with the answer.
+// setChannels answers PUT /Marti/api/groups/active. The selection applies to all of the user's
+// devices at this node, and is durable before the response is sent.
 func (s *Server) setChannels(w http.ResponseWriter, r *http.Request, us *userSession) error {
 	var rows []struct {
 		Name   string
@@ -129,7 +130,7 @@ func (s *Server) setChannels(w http.ResponseWriter, r *http.Request, us *userSes
 		http.Error(w, "the body is not a list of groups, or has more than 1 MiB", http.StatusBadRequest)
 		return nil
 	}
-	list, err := us.roll.channels(r.Context())
+	list, err := us.groupIndex.channels(r.Context())
 	if err != nil {
 		return err
 	}
@@ -137,7 +138,7 @@ func (s *Server) setChannels(w http.ResponseWriter, r *http.Request, us *userSes
 	for _, row := range rows {
 		on[row.Name] = on[row.Name] || row.Active
 	}
-	err = us.roll.made.off.edit(func(off map[string]bool) {
+	err = us.groupIndex.made.off.edit(func(off map[string]bool) {
 		maps.DeleteFunc(off, func(key string, _ bool) bool { return !strings.HasPrefix(key, presetKey) })
 		for _, ch := range list {
 			off[string(ch.in)] = !on[ch.name]
@@ -148,7 +149,7 @@ func (s *Server) setChannels(w http.ResponseWriter, r *http.Request, us *userSes
 	}
 	for _, c := range us.clients.all() {
 		if uid, _, _ := c.identity(); uid != r.URL.Query().Get("clientUid") {
-			c.show(s.regrouped())
+			c.show(s.channelsChangedEvent())
 		}
 		us.refresh(r.Context(), c)
 	}

@@ -9,9 +9,11 @@ import (
 	"outrider/atak/stream"
 )
 
-// addressee finds whom a chat is for; said is false for one that only changes a group. A
-// client says a group's chat once for each member, each time to that one alone: what
-// tells it apart is the conversation, which is with none of them.
+// addressee resolves the recipient of a chat event. said is false if the event only changes a group
+// and has no text to send.
+//
+// A client sends a group chat once per member, each copy addressed to that member alone. So a group
+// chat is recognised by its conversation id, which is not that of any member.
 func (us *userSession) addressee(ctx context.Context, c *client, device string, e cot.Event) (to Person, said bool, err error) {
 	chat := e.Find("__chat")
 	id, text := chat.Attr("id"), e.Find("remarks").Text
@@ -33,7 +35,7 @@ func (us *userSession) addressee(ctx context.Context, c *client, device string, 
 		to, err = us.directory.team(ctx, id, e)
 		return to, true, err
 	case id == allChat:
-		groups, err := us.roll.all(ctx)
+		groups, err := us.groupIndex.all(ctx)
 		if err != nil {
 			return to, false, err
 		}
@@ -46,8 +48,8 @@ func (us *userSession) addressee(ctx context.Context, c *client, device string, 
 	return to, true, err
 }
 
-// chatted sends a chat of a device as a text.
-func (us *userSession) chatted(ctx context.Context, c *client, e cot.Event) {
+// handleChat sends a device's chat event as a text message, or tells the device why it cannot.
+func (us *userSession) handleChat(ctx context.Context, c *client, e cot.Event) {
 	chat := e.Find("__chat")
 	device := e.Find("link").Attr("uid")
 	if uid, _, ok := c.identity(); ok {
@@ -81,11 +83,11 @@ func (us *userSession) chatted(ctx context.Context, c *client, e cot.Event) {
 func (us *userSession) sendChat(ctx context.Context, c *client, device string, to Person, e cot.Event) error {
 	chat := e.Find("__chat")
 	id := chat.Attr("messageId")
-	if id == "" { // old clients have it in the uid only
+	if id == "" { // old clients put the message id only in the uid
 		id = e.UID[strings.LastIndexByte(e.UID, '.')+1:]
 	}
 	name := e.UID
-	if to.ID == "" { // some clients give the copy for each member a uid of its own
+	if to.ID == "" { // some clients give each member's copy its own uid
 		name = device + "." + id
 	}
 	msg, err := us.sendText(ctx, to, e.Find("remarks").Text, act("chat", name, to), id)

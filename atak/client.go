@@ -21,62 +21,62 @@ import (
 	"outrider/atak/tak"
 )
 
-// A client is one event stream. One goroutine reads, one writes; the session
-// puts events into the queue.
+// A client is the event stream of one TAK client. One goroutine reads and one writes. The session
+// adds outgoing events to the queue.
 type client struct {
-	env      *environment
-	self     Person
-	roll     *roll
-	registry *registry
-	clients  *clientSet // of the same user
-	people   *board.People
-	files    *fileHost
+	env        *environment
+	self       Person
+	groupIndex *groupIndex
+	registry   *registry
+	clients    *clientSet // all clients of the same user
+	people     *board.People
+	files      *fileHost
 
 	conn   net.Conn
 	queue  *stream.Queue
-	serial string // of its certificate
+	serial string // serial number of the client's certificate
 	since  time.Time
 
 	refrain  stream.Refrain
 	greeting greeting
-	presumed string // the device that has last used the certificate
+	presumed string // the device that last used the certificate
 	cursor   *cursor.Tracker
 	mail     *delivery
-	wantsMap atomic.Bool // it is sent objects whatever its cursor says
+	wantsMap atomic.Bool // send map objects even if the cursor says that the device has them
 
 	mu       sync.Mutex
-	uid      string // of the device, empty while nobody knows it
+	uid      string // the device's uid; empty until known
 	callsign string
-	bound    string        // the device whose cursor it advances
-	lacksMap bool          // it needs the whole map again once its uid is known
-	proof    proof         // of these
-	colour   string        // of its team, empty while nobody knows it
-	hushed   time.Time     // since when the device is made to say who it is; zero when it is not
-	missed   bool          // something was not shown meanwhile
-	last     sending       // the last that was told of
-	heard    time.Time     // the last message of the client
-	closed   bool          // for taking nothing
-	regroup  chan struct{} // groups may be other than the device was told
+	bound    string        // the device whose cursor this client advances
+	lacksMap bool          // the whole map must be sent again once uid is known
+	proof    proof         // the evidence for uid and callsign
+	colour   string        // the device's team; empty until known
+	hushed   time.Time     // when hush was called; zero if the client is not hushed
+	missed   bool          // an event was skipped while the client was hushed
+	last     sending       // the last send that tellOncePerSend reported
+	heard    time.Time     // when the client last sent a message
+	closed   bool          // disconnected because it stopped reading
+	regroup  chan struct{} // signalled when the groups may differ from those announced
 }
 
-// A clientHandler acts on what happens on a stream.
+// A clientHandler handles what happens on a client's stream. userSession implements it.
 type clientHandler interface {
-	welcome(context.Context, *client) // it is ready for contacts and map
-	refresh(context.Context, *client) // it needs the whole map again
-	named(context.Context, *client)   // it has said which device it is
+	welcome(context.Context, *client) // the client is ready for the contacts and the map
+	refresh(context.Context, *client) // the client needs the whole map again
+	named(context.Context, *client)   // the client has identified its device
 	handle(context.Context, *client, cot.Event)
 }
 
 func newClient(us *userSession, conn net.Conn) *client {
 	c := &client{
-		env: us.env, self: us.self, roll: us.roll, registry: us.registry, clients: us.clients, people: us.people, files: us.files,
+		env: us.env, self: us.self, groupIndex: us.groupIndex, registry: us.registry, clients: us.clients, people: us.people, files: us.files,
 		conn: conn, since: time.Now(), heard: time.Now(), refrain: stream.NewRefrain(), greeting: newGreeting(), regroup: make(chan struct{}, 1),
 	}
 	c.queue = stream.NewQueue(&us.env.losses, func(text string) { c.tellAs(c.refrain.ID(text), text) })
 	return c
 }
 
-// signal wakes who waits at a channel with room for one.
+// signal wakes the receiver of a channel of capacity one, without blocking.
 func signal(c chan struct{}) {
 	select {
 	case c <- struct{}{}:
@@ -100,7 +100,7 @@ func (c *client) run(ctx context.Context, h clientHandler) {
 			c.conn.Close()
 		}
 	})
-	writer.Go(func() { c.roll.announce(ctx, c) })
+	writer.Go(func() { c.groupIndex.announce(ctx, c) })
 	go func() { // closing the connection ends the reader
 		<-ctx.Done()
 		c.conn.Close()
@@ -122,8 +122,8 @@ func (c *client) run(ctx context.Context, h clientHandler) {
 	}
 }
 
-// read handles one event after the other. Events that are malformed are told
-// about and passed over; what breaks the stream ends it.
+// read handles the client's events in order. A malformed event is reported to the client and
+// skipped. An error in the stream itself ends the loop.
 func (c *client) read(ctx context.Context, h clientHandler) {
 	r := stream.Patient(c.conn, idleTime)
 	defer r.Release()
@@ -145,7 +145,7 @@ func (c *client) read(ctx context.Context, h clientHandler) {
 				c.env.note(func(st *Stats) { st.Broken++ })
 				c.env.lose(stream.Connection, stream.Malformed)
 				c.env.log.Warn("atak: a client's stream was ended", "err", err)
-				c.lastWord("The connection was ended: your device sent an invalid event, or one of more than 16 MiB.")
+				c.sendFinalNotice("The connection was ended: your device sent an invalid event, or one of more than 16 MiB.")
 			} else if errors.Is(err, io.EOF) {
 				c.registry.check(c.cursor.Closed())
 			} else if ctx.Err() == nil {
@@ -159,16 +159,16 @@ func (c *client) read(ctx context.Context, h clientHandler) {
 		c.registry.check(c.cursor.Heard())
 		e, auth, err := stream.Parse(m)
 		switch {
-		case auth: // the certificate has said whose it is
+		case auth: // credentials are ignored: the certificate has identified the user
 			if c.identify(e.UID, "", byPing) {
 				h.named(ctx, c)
 			}
 		case err != nil:
 			c.env.note(func(st *Stats) { st.Broken++ })
-			c.env.lose(kindIn(m.Data), stream.Malformed)
+			c.env.lose(guessKind(m.Data), stream.Malformed)
 			c.env.log.Warn("atak: an event was refused", "err", err)
 			text := "An event of your device was refused and not sent: " + err.Error()
-			if mayBeAct(m.Data) {
+			if mayBeUserAction(m.Data) {
 				c.tell(text)
 			} else {
 				c.repeat(text)
@@ -179,7 +179,7 @@ func (c *client) read(ctx context.Context, h clientHandler) {
 	}
 }
 
-// negotiate answers a request for a version.
+// negotiate answers a request to switch the protocol version.
 func (c *client) negotiate(e *cot.Event) {
 	if e.Find("TakControl").Child("TakRequest").Attr("version") == "1" {
 		c.put(stream.Switch(c.env.answerVersion(true)))
@@ -188,15 +188,15 @@ func (c *client) negotiate(e *cot.Event) {
 	}
 }
 
-// kindIn guesses what bytes that are no event were meant to be.
-func kindIn(data []byte) stream.Kind {
+// guessKind guesses the kind of an event that could not be parsed.
+func guessKind(data []byte) stream.Kind {
 	_, rest, _ := bytes.Cut(data, []byte(" type="))
 	return stream.KindOf(strings.TrimLeft(string(rest[:min(len(rest), 16)]), `"'`))
 }
 
-// replaceOlder closes the earlier connections of the same device: it has come back by
-// another way, and would not notice them. The last one from the same address stays, for
-// a program may open the next before it has read that one to its end.
+// replaceOlder closes earlier connections of the same device, which has reconnected over another
+// path and would not notice them. The newest of them stays open if it is from the same address,
+// because a program may open a new connection before it has read the previous one to the end.
 func (c *client) replaceOlder(uid string) {
 	older := slices.DeleteFunc(c.clients.all(), func(o *client) bool {
 		other, _, _ := o.identity()
@@ -218,8 +218,8 @@ func (c *client) host() string {
 	return host
 }
 
-// hangUp closes the connection without the goodbye of TLS, which waits for a device
-// that takes nothing.
+// hangUp closes the connection without a TLS close_notify, which would block on a device that has
+// stopped reading.
 func (c *client) hangUp() {
 	conn := c.conn
 	if t, ok := conn.(*tls.Conn); ok {
@@ -228,23 +228,23 @@ func (c *client) hangUp() {
 	conn.Close()
 }
 
-// lastWord says why the connection is about to be closed. Closing one with unread
-// bytes would reset it and lose the word, so the client has a moment to take it.
-func (c *client) lastWord(text string) {
+// sendFinalNotice tells the client why the connection is about to close. Closing with unread input would
+// reset the connection and lose the notice, so input is drained for a moment.
+func (c *client) sendFinalNotice(text string) {
 	c.tell(text)
-	if c.conn.SetReadDeadline(time.Now().Add(lastWordTime)) == nil {
-		_, _ = io.Copy(io.Discard, c.conn) // until then
+	if c.conn.SetReadDeadline(time.Now().Add(finalNoticeTime)) == nil {
+		_, _ = io.Copy(io.Discard, c.conn) // drain until the deadline
 	}
 }
 
-const lastWordTime = time.Second
+const finalNoticeTime = time.Second
 
-// turnAway serves a client that has no place: it hears why, and nothing else.
-func (c *client) turnAway(ctx context.Context, why string) {
+// reject sends a client that cannot be admitted the reason, and closes the connection.
+func (c *client) reject(ctx context.Context, why string) {
 	ctx, stop := context.WithCancel(ctx)
 	var writer sync.WaitGroup
-	writer.Go(func() { _ = c.queue.Write(ctx, c.conn) }) // it is closed anyway
-	c.lastWord(why)
+	writer.Go(func() { _ = c.queue.Write(ctx, c.conn) }) // the connection is closed anyway
+	c.sendFinalNotice(why)
 	stop()
 	c.conn.Close()
 	writer.Wait()
@@ -252,7 +252,8 @@ func (c *client) turnAway(ctx context.Context, why string) {
 
 func (c *client) send(e cot.Event) { c.sendThen(e, nil) }
 
-// sendThen queues an event, unless the client has it from a feed. written may be nil.
+// sendThen queues an event, unless the client already has it from a feed. It calls written, which
+// may be nil, when the event has been written or skipped.
 func (c *client) sendThen(e cot.Event, written func()) {
 	track, wanted := e.UID, !c.env.gates.Load().has(c, &e)
 	if wanted {
@@ -265,14 +266,15 @@ func (c *client) sendThen(e cot.Event, written func()) {
 		return
 	}
 	p := stream.Pack(e)
-	if p.Written = written; written == nil && object.Reserved(track) && stream.IsPosition(&e) {
+	p.Written = written
+	if written == nil && object.Reserved(track) && stream.IsPosition(&e) {
 		p.Written = c.replaceContact(track, e.UID)
 	}
 	c.put(p)
 }
 
-// put queues an event that other clients may get too. A client that takes nothing is
-// closed: what it missed is given to it when it returns.
+// put queues a packet, which may be shared with other clients. If the queue overflows, the client
+// is disconnected, and gets what it missed when it reconnects.
 func (c *client) put(p *stream.Packet) {
 	if !c.queue.Put(p) {
 		return
@@ -280,33 +282,33 @@ func (c *client) put(p *stream.Packet) {
 	c.mu.Lock()
 	c.closed = true
 	c.mu.Unlock()
-	c.hangUp() // not under mu: who counts the clients may wait for it, and has the server's lock
+	c.hangUp() // not under mu: a caller that counts clients may wait for mu while it holds the server's lock
 	c.env.note(func(st *Stats) { st.Overflow++ })
 	c.env.log.Warn("atak: disconnected a client that stopped reading")
 }
 
-// pace waits until the queue is half empty. Who has much to say at once calls it
-// between events, or the queue would close a client that takes all in good time.
+// pace waits until the queue is half empty. Call it between the events of a burst, or the queue
+// would overflow and disconnect a client that is reading normally.
 func (c *client) pace(ctx context.Context) { c.queue.Pace(ctx) }
 
-// repeat tells of a refusal of something that the device does by itself, again and again.
+// repeat reports the refusal of an event that the device sends automatically and repeatedly.
 func (c *client) repeat(text string) {
 	c.queue.Answer(stream.Pack(c.notice(c.refrain.ID(text), text)))
 }
 
-// refuse counts an event that is not carried, and says so.
+// refuse counts an event as lost and tells the user why.
 func (c *client) refuse(e *cot.Event, reason stream.Reason, text string) {
 	c.env.lose(stream.KindOf(e.Type), reason)
-	c.tellAct(e, text)
+	c.tellOncePerSend(e, text)
 }
 
-// A sending is an event that a person has sent, and whom it was addressed to.
+// A sending is the uid and the recipients of an event that a person sent.
 type sending struct{ uid, to string }
 
-// tellAct says what became of something that a person has sent. A client sends
-// it once for each receiver: that is one act, and told of once. Sent anew to the
-// first of them it is another.
-func (c *client) tellAct(e *cot.Event, text string) {
+// tellOncePerSend tells the user the outcome of an event that they sent. A client sends one copy per
+// recipient, and the user is told once for all copies. Another copy to the first recipient counts
+// as a new send.
+func (c *client) tellOncePerSend(e *cot.Event, text string) {
 	callsigns, uids, _ := e.Dests()
 	now := sending{e.UID, strings.Join(append(callsigns, uids...), "\n")}
 	c.mu.Lock()
@@ -320,11 +322,10 @@ func (c *client) tellAct(e *cot.Event, text string) {
 	}
 }
 
-// tell shows a text as a chat message of the node itself.
+// tell shows a text as a chat message from the node itself.
 func (c *client) tell(text string) { c.tellAs(newUID(), text) }
 
-// tellAs shows a text that has a name: a device shows it once, however often it
-// is told.
+// tellAs is like tell, but sets the message id. A device shows each id only once.
 func (c *client) tellAs(id, text string) { c.send(c.notice(id, text)) }
 
 func (c *client) notice(id, text string) cot.Event {

@@ -7,17 +7,17 @@ import (
 	"time"
 )
 
-// A clientSet holds a session's event streams. It also counts all that keep the session
+// A clientSet holds a session's event streams. It also counts the holders that keep the session
 // open: streams, HTTP requests and feeds. Its lock is taken before a client's.
 type clientSet struct {
 	mu      sync.Mutex
 	members map[*client]bool
 	holders int
-	idle    time.Time // since when there is no holder
+	idle    time.Time // when the last holder was released
 	ended   bool
 }
 
-// hold counts a holder; it fails when the session has ended.
+// hold adds a holder. It returns false if the session has ended.
 func (cs *clientSet) hold() bool {
 	cs.mu.Lock()
 	defer cs.mu.Unlock()
@@ -31,19 +31,19 @@ func (cs *clientSet) hold() bool {
 func (cs *clientSet) release() {
 	cs.mu.Lock()
 	defer cs.mu.Unlock()
-	if cs.holders--; cs.holders == 0 {
+	cs.holders--
+	if cs.holders == 0 {
 		cs.idle = time.Now()
 	}
 }
 
-// add adds a client; it fails when the user has too many. One that has been
-// silent for longer than clients are makes room: the device has come back by
-// another way.
+// add adds a client, and returns false if the user has too many. At the limit, a client that has
+// been silent for silentTime is evicted: its device has probably reconnected over another path.
 func (cs *clientSet) add(c *client) bool {
 	var gone *client
 	defer func() {
 		if gone != nil {
-			gone.conn.Close() // may take a while, and nobody waits for it
+			gone.conn.Close() // after the unlock, because it may block
 		}
 	}()
 	cs.mu.Lock()
@@ -74,7 +74,7 @@ func (cs *clientSet) count() int {
 	return len(cs.members)
 }
 
-// all returns the clients.
+// all returns a snapshot of the clients.
 func (cs *clientSet) all() []*client {
 	cs.mu.Lock()
 	defer cs.mu.Unlock()
@@ -85,8 +85,8 @@ func (cs *clientSet) all() []*client {
 	return out
 }
 
-// endIfIdle ends the session soon after the last client has gone: what comes then
-// waits at the node, and nobody is told that it is delivered.
+// endIfIdle ends the session if it has had no holder for the linger time. Later messages then wait
+// at the node, and their senders get no delivery receipt.
 func (cs *clientSet) endIfIdle() bool {
 	cs.mu.Lock()
 	defer cs.mu.Unlock()

@@ -11,25 +11,25 @@ import (
 
 	"outrider/atak/cot"
 	"outrider/atak/internal/cursor"
-	budget "outrider/mesh/memory"
+	"outrider/mesh/memory"
 )
 
 const (
-	maxBacklog = 2048            // messages in memory for one client; the history is read again for more
-	sendWindow = 64              // of them in its queue, where an urgent one cannot overtake them
-	rescanTime = 24 * time.Hour  // between two readings of the history, which also prune the cursor
-	retryTime  = 5 * time.Second // after a reading has failed
+	maxBacklog = 2048            // messages in memory per client; further ones are read from the history later
+	sendWindow = 64              // messages in the client's queue, where an urgent one cannot overtake them
+	rescanTime = 24 * time.Hour  // between scans of the history, which also prune the cursor
+	retryTime  = 5 * time.Second // after a failed scan
 	received   = "y"             // the value of a cursor key that has no versions
 )
 
-// A User may list its whole history. Otherwise devices get what is unread.
-type historian interface {
-	// History visits all messages but positions, each conversation from its newest.
+// A historyLister is a User that can list its whole history. Without it, devices get only unread messages.
+type historyLister interface {
+	// History visits all messages except positions, newest first within each conversation.
 	History(ctx context.Context, visit func(Message)) error
 }
 
 func visitHistory(ctx context.Context, u User, visit func(Message)) error {
-	if h, ok := u.(historian); ok {
+	if h, ok := u.(historyLister); ok {
 		return h.History(ctx, visit)
 	}
 	list, err := u.Unread(ctx, math.MaxInt32)
@@ -39,9 +39,9 @@ func visitHistory(ctx context.Context, u User, visit func(Message)) error {
 	return err
 }
 
-// A recipient is a client as its delivery needs it.
+// A recipient is the part of a client that a delivery uses.
 type recipient interface {
-	// key names the device in the registry; it is empty while the device is unknown.
+	// key returns the device's key in the registry, or "" while the device is unknown.
 	key() string
 	hush()
 	notice(id, text string) cot.Event
@@ -52,7 +52,7 @@ type recipient interface {
 	pace(context.Context)
 }
 
-// A keyedEvent is sent to a device once.
+// A keyedEvent is an event with its cursor key, which ensures that a device gets it once.
 type keyedEvent struct {
 	key string
 	cot.Event
@@ -70,17 +70,18 @@ type delivery struct {
 	inbox   *mailbox
 	local   atomic.Bool // another device of the user has sent something
 	window  chan struct{}
-	maxText int // bytes in backlog
+	maxText int // limit on the bytes of text in backlog
 
 	// Only run uses these.
-	device   string    // for which the history was read
+	device   string    // the device for which the history was scanned
 	backlog  []Message // in the order of sending
-	more     bool      // the history has messages that did not fit
+	more     bool      // the history has messages that did not fit in backlog
 	nextScan time.Time
-	waiting  map[MessageID]Message // files just sent, which may have to be reported as waiting
+	waiting  map[MessageID]Message // files just sent, whose sender may have to be told that they wait
 }
 
-// rank orders a backlog: urgent, then private, then receipts, then groups.
+// rank returns the sort key for a backlog: urgent messages first, then direct messages, receipts
+// and group messages.
 func (m Message) rank() int {
 	switch {
 	case m.Out:
@@ -93,7 +94,7 @@ func (m Message) rank() int {
 	return 3
 }
 
-// cursorKey names an incoming message in a cursor; it is empty if there is nothing to send.
+// cursorKey returns the key of an incoming message in a cursor, or "" if there is nothing to send.
 func (m Message) cursorKey() string {
 	switch {
 	case m.Out:
@@ -102,14 +103,15 @@ func (m Message) cursorKey() string {
 	case m.Withheld != "":
 		return "withheld/" + string(m.ID)
 	case m.Kind == Text && m.Text != "":
-		return string(m.wording())
+		return string(m.versionID())
 	case m.Kind == Package && m.File.Complete:
 		return string(m.ID)
 	}
 	return ""
 }
 
-// setBaseline exempts what the user had read before their first device connected.
+// setBaseline records the messages that the user had read before their first device connected. They
+// are not sent to any device.
 func (r *registry) setBaseline(ctx context.Context, u User, now time.Time) error {
 	if r.store.Get(devicesTable, baselineTable) != "" {
 		return nil
@@ -129,7 +131,8 @@ func (r *registry) setBaseline(ctx context.Context, u User, now time.Time) error
 
 func (d *delivery) has(key string) bool { return d.cursor.Get(key) == received }
 
-func (d *delivery) owes(m Message) bool {
+// isPending reports whether the device still lacks a message, or a receipt for an outgoing one.
+func (d *delivery) isPending(m Message) bool {
 	if m.Out {
 		return len(d.receipts(m)) > 0
 	}
@@ -172,7 +175,7 @@ func (d *delivery) run(ctx context.Context) {
 	}
 }
 
-// A User may tell authors that their messages and alerts are on a device.
+// A fetchReporter is a User that can tell authors that their messages and alerts have reached a device.
 type fetchReporter interface {
 	// Fetched takes values of Message.ID and Item.FetchID.
 	Fetched(ctx context.Context, ids []string) error
@@ -212,7 +215,8 @@ func (d *delivery) step(ctx context.Context) bool {
 		return false
 	}
 	m := d.backlog[0]
-	switch d.backlog = d.backlog[1:]; {
+	d.backlog = d.backlog[1:]
+	switch {
 	case m.Out:
 		for _, e := range d.receipts(m) {
 			d.send(ctx, e.key, e.Event)
@@ -227,10 +231,10 @@ func (d *delivery) step(ctx context.Context) bool {
 	return true
 }
 
-// add takes the newest state of a message, which may be that it was recalled.
+// add updates the backlog with a message's newest state. A recalled message is removed.
 func (d *delivery) add(m Message) {
 	old := slices.IndexFunc(d.backlog, func(o Message) bool { return o.ID == m.ID })
-	switch owed := d.owes(m); {
+	switch owed := d.isPending(m); {
 	case old >= 0 && owed:
 		d.backlog[old] = m
 	case old >= 0:
@@ -244,7 +248,7 @@ func (d *delivery) add(m Message) {
 
 // maxBacklogText is how many bytes of text are kept in memory for one client.
 func maxBacklogText() int {
-	if budget.Small() {
+	if memory.Small() {
 		return 1 << 20
 	}
 	return math.MaxInt
@@ -264,23 +268,27 @@ func (d *delivery) trim() {
 func (d *delivery) scan(ctx context.Context, device string) {
 	d.device = device
 	notices := slices.DeleteFunc(d.backlog, func(m Message) bool { return m.Withheld == "" }) // the history has no positions
-	d.backlog, d.more, d.nextScan = nil, false, time.Now().Add(rescanTime)
+	d.backlog = nil
+	d.more = false
+	d.nextScan = time.Now().Add(rescanTime)
 	d.local.Store(true)
 	var older []Message
 	text := 0 // bytes in older
 	merge := func() {
 		text = 0
 		slices.Reverse(older)
-		d.backlog, older = append(older, d.backlog...), nil
+		d.backlog = append(older, d.backlog...)
+		older = nil
 		slices.SortStableFunc(d.backlog, func(a, b Message) int { return cmp.Or(a.rank()-b.rank(), a.Sent.Compare(b.Sent)) })
 		d.trim()
 	}
 	err := d.registry.setBaseline(ctx, d.user, d.now())
 	if err == nil {
 		err = visitHistory(ctx, d.user, func(m Message) {
-			if d.owes(m) {
+			if d.isPending(m) {
 				text += len(m.Text)
-				if older = append(older, m); len(older) == maxBacklog || text > d.maxText/4 {
+				older = append(older, m)
+				if len(older) == maxBacklog || text > d.maxText/4 {
 					merge()
 				}
 			}
@@ -301,7 +309,8 @@ func (d *delivery) scan(ctx context.Context, device string) {
 	}
 }
 
-// send queues an event once. then runs when the connection has taken it.
+// send queues an event unless the cursor has its key. The functions in then run when the event has
+// been written.
 func (d *delivery) send(ctx context.Context, key string, e cot.Event, then ...func()) {
 	if d.has(key) {
 		return

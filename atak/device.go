@@ -10,22 +10,22 @@ import (
 	"outrider/atak/cot"
 )
 
-// A proof is how well an event shows which device it comes from. The better
-// one counts, whatever came first.
+// A proof ranks the evidence that an event gives of its device's identity. Stronger evidence wins,
+// in whichever order it arrives.
 type proof uint8
 
 const (
 	unnamed    proof = iota
-	bySender         // what it has sent names its sender
-	byPosition       // it told where it is
-	byPing           // its sign of life, which carries its own uid
+	bySender         // the sender field of a chat or a file offer
+	byPosition       // the device's own position
+	byPing           // a ping, whose uid contains the device's uid
 )
 
-// speaker returns what an event says of the device it comes from.
+// speaker returns the uid and callsign that an event gives for the device that sent it.
 func speaker(e *cot.Event) (uid, callsign string, p proof) {
 	switch {
 	case e.Type == "t-x-c-t":
-		if uid, ok := strings.CutSuffix(e.UID, "-ping"); ok { // so ATAK makes it; others take any name
+		if uid, ok := strings.CutSuffix(e.UID, "-ping"); ok { // ATAK's form; other clients use any uid
 			return uid, e.Callsign(), byPing
 		}
 	case e.Type == "b-t-f":
@@ -39,9 +39,9 @@ func speaker(e *cot.Event) (uid, callsign string, p proof) {
 	return "", "", unnamed
 }
 
-// isOwn tells whether an event is a client's word of where itself is: it says
-// which program it is, or where it is reached. A marker, an aircraft or another
-// thing on the map has a callsign too, but neither of these, or names its maker.
+// isOwn reports whether an event is a client's own position. Such an event names the client's
+// software (takv) or its endpoint. A marker, an aircraft or another map object has a callsign too,
+// but has neither of those, or links to its creator.
 func isOwn(e *cot.Event) bool {
 	if !strings.HasPrefix(e.Type, "a-") || e.Find("archive") != nil {
 		return false
@@ -54,9 +54,9 @@ func isOwn(e *cot.Event) bool {
 	return e.Find("takv") != nil || strings.HasPrefix(e.Type, "a-f-G") && e.Find("contact").Attr("endpoint") != ""
 }
 
-// mayBeAct tells whether bytes that are no event may have been something that a
-// person has sent: a chat, a file, a call for help, a marker.
-func mayBeAct(data []byte) bool {
+// mayBeUserAction reports whether an unparsable event may be one that a person sent deliberately: a chat,
+// a file, a call for help or a marker.
+func mayBeUserAction(data []byte) bool {
 	for _, kind := range []string{"b-t-f", "b-f-t-r", "b-a-", "b-r-", "h-g-i-g-o"} {
 		if bytes.Contains(data, []byte(kind)) {
 			return true
@@ -65,7 +65,7 @@ func mayBeAct(data []byte) bool {
 	return false
 }
 
-// identify notes which device the client is. It tells whether that is news.
+// identify records the client's device, and reports whether its uid has changed.
 func (c *client) identify(uid, callsign string, p proof) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -82,7 +82,7 @@ func (c *client) identify(uid, callsign string, p proof) bool {
 	return news
 }
 
-// identity returns who the client's device is; ok is false while nobody knows.
+// identity returns the uid and callsign of the client's device. ok is false while it is unknown.
 func (c *client) identity() (uid, callsign string, ok bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -93,13 +93,13 @@ func (c *client) identity() (uid, callsign string, ok bool) {
 	return c.uid, callsign, c.uid != ""
 }
 
-// is tells whether an event is a position under the device's own uid, whatever else it says.
+// is reports whether an event is a position with the device's own uid, whatever its details.
 func (c *client) is(e *cot.Event) bool {
 	uid, _, _ := c.identity()
 	return uid == e.UID && strings.HasPrefix(e.Type, "a-")
 }
 
-// joinTeam notes the team that a device's own position names.
+// joinTeam records the team named in the device's own position.
 func (c *client) joinTeam(e *cot.Event) {
 	team := e.Find("__group").Attr("name")
 	c.mu.Lock()
@@ -110,22 +110,22 @@ func (c *client) joinTeam(e *cot.Event) {
 	}
 }
 
-// team returns the colour of the device's team, empty while nobody knows it.
+// team returns the colour of the device's team, or "" while it is unknown.
 func (c *client) team() string {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.colour
 }
 
-// hushTime is for how long a client is shown nothing, so that its device says
-// who it is: ATAK sends a sign of life after 15 s without a word of its server.
+// hushTime is how long a client is hushed at most. ATAK sends a ping, which identifies it, after
+// 15 s without data from its server.
 const hushTime = 20 * time.Second
 
-// everyone stands for a device that does not say who it is.
+// everyone is the uid used for a device that does not identify itself.
 const everyone = "all"
 
-// hush begins to wait for the device's name. A device that does not tell its
-// position may never say it otherwise, and a chat needs an address.
+// hush stops map updates to an unidentified client, to make it send a ping. A chat must be
+// addressed to a device, and a device that reports no position may not identify itself otherwise.
 func (c *client) hush() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -134,41 +134,45 @@ func (c *client) hush() {
 	}
 }
 
-// show queues something that changes a map; a client that is hushed gets it
-// afterwards.
+// show queues a map update. A hushed client gets the whole map afterwards instead.
 func (c *client) show(e cot.Event) {
-	if !c.postpones() {
+	if !c.deferIfHushed() {
 		c.send(e)
 	}
 }
 
-// postpones tells whether the client is hushed, and notes that it has missed something then.
-func (c *client) postpones() bool {
+// deferIfHushed reports whether the client is hushed, and if so records that it missed an event.
+func (c *client) deferIfHushed() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.missed = c.missed || !c.hushed.IsZero()
 	return !c.hushed.IsZero()
 }
 
-// named gives a client whose device is known now what has waited for that.
+// named ends a client's hush and sends it everything that was waiting for its device's identity.
 func (us *userSession) named(ctx context.Context, c *client) {
 	c.mu.Lock()
 	missed, lacksMap := c.missed, c.lacksMap
-	c.hushed, c.missed, c.lacksMap = time.Time{}, false, false
+	c.hushed = time.Time{}
+	c.missed = false
+	c.lacksMap = false
 	c.mu.Unlock()
 	if c.bind() || lacksMap {
 		c.greeting.await()
 		us.refresh(ctx, c)
-	} else if us.showOwn(ctx, "", c); missed {
-		us.welcome(ctx, c)
+	} else {
+		us.showOwn(ctx, "", c)
+		if missed {
+			us.welcome(ctx, c)
+		}
 	}
 	signal(c.regroup)
 	us.board.Remind(screen{c})
 }
 
-// unhush gives up on devices that do not say who they are: their texts are for
-// everyone at the client.
-func (us *userSession) unhush(ctx context.Context) {
+// expireHushes gives up on devices that did not identify themselves within hushTime. Their chats are then
+// addressed to everyone at that client.
+func (us *userSession) expireHushes(ctx context.Context) {
 	for _, c := range us.clients.all() {
 		c.mu.Lock()
 		over := c.uid == "" && !c.hushed.IsZero() && time.Since(c.hushed) >= hushTime

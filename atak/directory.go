@@ -14,37 +14,37 @@ import (
 	"outrider/offline/typed"
 )
 
-// A misaddressed is an error about whom an event is for.
-type misaddressed string
+// An addressError reports that an event's recipient cannot be resolved. Its text is shown to the user.
+type addressError string
 
 // A directory resolves the uids, callsigns, teams and groups that a client addresses.
 // It learns callsigns from positions.
 type directory struct {
-	cfg      *Config
-	user     User
-	self     Person
-	roll     *roll
-	registry *registry
-	people   *board.People
+	cfg        *Config
+	user       User
+	self       Person
+	groupIndex *groupIndex
+	registry   *registry
+	people     *board.People
 
 	mu     sync.Mutex
-	tracks map[PersonID]Position // the newest of each person
+	tracks map[PersonID]Position // each person's newest position
 }
 
-func (m misaddressed) Error() string { return string(m) }
+func (m addressError) Error() string { return string(m) }
 
 const (
-	errNobody      = misaddressed("nobody of that name is known at this node yet")
-	errAmbiguous   = misaddressed("several people have that name; choose the contact that has a user name in brackets, or ask one of them to change it")
-	errGroups      = misaddressed("roles and channels have no chat here; write to a person, a group or your team")
-	errNoChannel   = misaddressed("you are in no group or room of that name")
-	errChannelsOff = misaddressed("all your channels are off; switch one on")
-	errTwo         = misaddressed("it names two different people; write to the person's own contact")
+	errNobody      = addressError("nobody of that name is known at this node yet")
+	errAmbiguous   = addressError("several people have that name; choose the contact that has a user name in brackets, or ask one of them to change it")
+	errGroups      = addressError("roles and channels have no chat here; write to a person, a group or your team")
+	errNoChannel   = addressError("you are in no group or room of that name")
+	errChannelsOff = addressError("all your channels are off; switch one on")
+	errTwo         = addressError("it names two different people; write to the person's own contact")
 )
 
-var errMany = misaddressed(fmt.Sprintf("at most %d people at once", MaxRecipients))
+var errMany = addressError(fmt.Sprintf("at most %d people at once", MaxRecipients))
 
-// dests returns whom an event is addressed to; nil means everybody.
+// dests returns an event's recipients. Nil means everybody.
 func (dir *directory) dests(ctx context.Context, e cot.Event) ([]Person, error) {
 	callsigns, uids, other := e.Dests()
 	channels := e.Channels()
@@ -62,7 +62,7 @@ func (dir *directory) dests(ctx context.Context, e cot.Event) ([]Person, error) 
 	}
 	out := []Person{}
 	for _, name := range channels {
-		g, err := dir.roll.channel(ctx, name)
+		g, err := dir.groupIndex.channel(ctx, name)
 		if err != nil {
 			return nil, err
 		}
@@ -86,7 +86,7 @@ func (dir *directory) dests(ctx context.Context, e cot.Event) ([]Person, error) 
 	return slices.CompactFunc(out, func(a, b Person) bool { return a.uid() == b.uid() }), nil
 }
 
-// byUID finds a person, or a group. The node says whether the user is in the group.
+// byUID finds a person or a group by uid. Membership of a group is checked later, by the node.
 func (dir *directory) byUID(people []Person, uid string) (Person, error) {
 	if in, ok := groupOf(uid); ok {
 		return Person{In: in}, nil
@@ -101,7 +101,7 @@ func (dir *directory) byUID(people []Person, uid string) (Person, error) {
 	return Person{}, errNobody
 }
 
-// byCallsign finds a person by name, or by what their device calls itself.
+// byCallsign finds a person by user name, or else by the callsign of one of their devices.
 func (dir *directory) byCallsign(people []Person, callsign string) (Person, error) {
 	found := typed.Named(people, func(p Person) string { return p.Name }, callsign)
 	if len(found) == 0 {
@@ -126,7 +126,7 @@ func (dir *directory) byCallsign(people []Person, callsign string) (Person, erro
 	return Person{}, errAmbiguous
 }
 
-// endsWithName tells whether a callsign has the form "MEDIC (name)".
+// endsWithName reports whether a callsign has the form "MEDIC (name)".
 func endsWithName(callsign, name string) bool {
 	rest, ok := strings.CutSuffix(callsign, ")")
 	for ok {
@@ -137,7 +137,7 @@ func endsWithName(callsign, name string) bool {
 	return false
 }
 
-// partner finds the one person that a chat is with.
+// partner returns the other person of a direct chat.
 func (dir *directory) partner(ctx context.Context, e cot.Event) (Person, error) {
 	people, err := dir.user.People(ctx)
 	if err != nil {
@@ -171,8 +171,8 @@ func (dir *directory) partner(ctx context.Context, e cot.Event) (Person, error) 
 	return to[0], nil
 }
 
-// isPrivate tells whether a conversation that bears no uid of ours is between
-// two: it has no name, that of its sender, or that of the one it is addressed to.
+// isPrivate reports whether a chat whose id is not one of the bridge's uids is a direct chat. That
+// is so if the id is empty, or names the sender or the addressee.
 func isPrivate(chat *cot.Element, e cot.Event) bool {
 	callsigns, uids, _ := e.Dests()
 	id := chat.Attr("id")
@@ -181,7 +181,7 @@ func isPrivate(chat *cot.Element, e cot.Event) bool {
 	})
 }
 
-// seen is when somebody's newest position was taken; without one, now.
+// seen returns the time of a person's newest position, or the current time if there is none.
 func (dir *directory) seen(p PersonID) time.Time {
 	dir.mu.Lock()
 	defer dir.mu.Unlock()
@@ -191,8 +191,8 @@ func (dir *directory) seen(p PersonID) time.Time {
 	return dir.cfg.Now()
 }
 
-// receivers are whom an object goes to; one without a conversation is everybody. An alert
-// is for everybody whatever channels are on.
+// receivers returns the recipients of a map object or file. A Person without a conversation stands
+// for everybody. An unaddressed alert goes to everybody, whichever channels are on.
 func (dir *directory) receivers(ctx context.Context, e cot.Event) ([]Person, error) {
 	to, err := dir.dests(ctx, e)
 	switch {
@@ -200,18 +200,18 @@ func (dir *directory) receivers(ctx context.Context, e cot.Event) ([]Person, err
 		return to, err
 	case e.Type == deletion:
 		return nil, nil
-	case object.IsAlert(e.Type) || dir.roll.hears(ctx, ""):
+	case object.IsAlert(e.Type) || dir.groupIndex.hears(ctx, ""):
 		return []Person{{}}, nil
 	}
-	if to, err = dir.roll.tuned(ctx); err == nil && len(to) == 0 {
+	if to, err = dir.groupIndex.enabledChannels(ctx); err == nil && len(to) == 0 {
 		err = errChannelsOff
 	}
 	return to, err
 }
 
-// moved shows a newer position to the clients, or the newest to one that has come.
+// moved shows a position to all clients if it is new, and in any case to newcomer, which may be nil.
 func (dir *directory) moved(ctx context.Context, m Message, newcomer board.Screen) {
-	if !dir.roll.hears(ctx, m.Group.In) {
+	if !dir.groupIndex.hears(ctx, m.Group.In) {
 		return
 	}
 	dir.mu.Lock()
@@ -222,7 +222,9 @@ func (dir *directory) moved(ctx context.Context, m Message, newcomer board.Scree
 	dir.people.Moved(ctx, m.Peer.onMap(), dir.checkCallsign(ctx, m), newcomer)
 }
 
-// checkCallsign drops a callsign that is somebody else's name, and marks one that a device of the user has.
+// checkCallsign returns a message's position with a callsign that cannot impersonate anybody. It
+// drops a callsign that is another user's name, and appends the sender's name to one that a device
+// of this user has.
 func (dir *directory) checkCallsign(ctx context.Context, m Message) Position {
 	p := m.Position
 	if p.Callsign == "" {
@@ -239,7 +241,7 @@ func (dir *directory) checkCallsign(ctx context.Context, m Message) Position {
 	return p
 }
 
-// contactsOf lists those whom the user can write to.
+// contactsOf lists the people to whom the user can write.
 func contactsOf(ctx context.Context, u User, self Person) ([]Person, error) {
 	people, err := u.People(ctx)
 	return slices.DeleteFunc(people, func(p Person) bool { return p.ID == self.ID || p.Archive }), err

@@ -14,7 +14,7 @@ import (
 type environment struct {
 	cfg    Config
 	log    *slog.Logger
-	tag    string                // of _flow-tags_: an event that carries it has been here
+	tag    string                // the node's attribute in _flow-tags_; an event that has it has passed through here
 	gates  atomic.Pointer[gates] // nil without feeds
 	losses stream.Losses
 

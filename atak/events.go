@@ -14,7 +14,7 @@ import (
 	"outrider/atak/stream"
 )
 
-// What package board has chosen.
+// Short names for constants of package board.
 const (
 	uidPrefix   = board.UIDPrefix
 	viaServer   = board.ViaServer
@@ -28,7 +28,7 @@ func uidOf(p PersonID) string { return uidPrefix + string(p) }
 // groupPrefix marks the uids of groups of the network.
 const groupPrefix = "OUTRIDER.in."
 
-// uid is the uid of a person, or of a group.
+// uid returns the CoT uid of a person or a group.
 func (p Person) uid() string {
 	if p.ID == "" && p.In != "" {
 		return groupPrefix + string(p.In)
@@ -36,13 +36,13 @@ func (p Person) uid() string {
 	return uidOf(p.ID)
 }
 
-// groupOf reads the uid of a group.
+// groupOf returns the conversation that a group's uid names.
 func groupOf(uid string) (ConversationID, bool) {
 	id, ok := strings.CutPrefix(uid, groupPrefix)
 	return ConversationID(id), ok && id != ""
 }
 
-// personOf undoes uidOf.
+// personOf is the inverse of uidOf.
 func personOf(uid string) (PersonID, bool) {
 	id, ok := strings.CutPrefix(uid, uidPrefix)
 	return PersonID(id), ok && id != ""
@@ -54,11 +54,11 @@ var theNode = Person{Name: "Outrider"}
 
 func newUID() string {
 	b := make([]byte, 16)
-	rand.Read(b) // never fails, says its documentation
+	rand.Read(b) // documented never to fail
 	return hex.EncodeToString(b)
 }
 
-// event makes an event of now that is nowhere.
+// event returns an event with the current time and no location, which goes stale after holds.
 func (env *environment) event(uid, kind, how string, holds time.Duration, detail ...cot.Element) cot.Event {
 	return env.voice().Event(uid, kind, how, holds, detail...)
 }
@@ -90,7 +90,7 @@ func (env *environment) pong() cot.Event {
 	return env.event("takPong", "t-x-c-t-r", "m-g", 20*time.Second)
 }
 
-// eventOf is what a client gets of a position or a mark.
+// eventOf converts a position or a mark to the event that clients get.
 func (env *environment) eventOf(m Message) (cot.Event, bool) {
 	switch {
 	case m.Withheld != "":
@@ -104,12 +104,12 @@ func (env *environment) eventOf(m Message) (cot.Event, bool) {
 	return cot.Event{}, false
 }
 
-// regrouped makes a client ask for its channels.
-func (env *environment) regrouped() cot.Event {
+// channelsChangedEvent returns the event that makes a client fetch its channels again.
+func (env *environment) channelsChangedEvent() cot.Event {
 	return env.event(newUID(), "t-x-g-c", "m-g", offerTime)
 }
 
-// positionOf reads an own event of a device.
+// positionOf converts a device's own position event to a Position.
 func positionOf(e cot.Event) Position {
 	p := Position{
 		Lat: e.Point.Lat, Lon: e.Point.Lon, HAE: e.Point.HAE, CE: e.Point.CE, Course: -1, Speed: -1, Time: e.Time,
@@ -136,18 +136,18 @@ func positionOf(e cot.Event) Position {
 	return p
 }
 
-// A conversation is what a chat event says of its place, which receipts must
-// repeat.
+// A conversation holds the attributes with which a chat event identifies its chat. Receipts must
+// repeat them.
 type conversation struct {
 	chatroom, id, parent, owner string
 }
 
-// editMark stands between the id of a text and what names an edit.
+// editMark separates a text's id from the hash that identifies an edit.
 const editMark = "-edit-"
 
-// wording names a text as it reads now. Clients cannot change a chat that they have, so an
-// edit comes as another one.
-func (m Message) wording() MessageID {
+// versionID returns the id of a text's current version. Clients cannot change a chat message that
+// they have, so an edit is sent as a new message with its own id.
+func (m Message) versionID() MessageID {
 	if m.Edited.IsZero() {
 		return m.ID
 	}
@@ -155,16 +155,18 @@ func (m Message) wording() MessageID {
 	return m.ID + editMark + MessageID(hex.EncodeToString(sum[:4]))
 }
 
-// EditTime is for how long an edit of a text that was read is news to a client.
+// EditTime is how long after an edit a text is still sent to clients although the user had read it.
 const EditTime = 24 * time.Hour
 
 func (m Message) editedLately(now time.Time) bool {
 	return m.Text != "" && now.Sub(m.Edited) < EditTime
 }
 
-// chat is a text for the person at a device, in one of its chats.
-func (env *environment) chat(m Message, v venue) cot.Event {
-	who, id, sent := nodeUID, string(m.wording()), m.Sent
+// chat returns the GeoChat event that shows a text in one of a device's chats.
+func (env *environment) chat(m Message, v deviceChat) cot.Event {
+	who := nodeUID
+	id := string(m.versionID())
+	sent := m.Sent
 	if !m.Edited.IsZero() {
 		m.Text, sent = "[edited] "+m.Text, m.Edited
 	}
@@ -188,19 +190,20 @@ func (env *environment) chat(m Message, v venue) cot.Event {
 		e.Time, e.Start = at, at // the original time; stale stays a day from now, or a late message would be dropped
 	}
 	remarks := cot.E("remarks", "source", "BAO.F.ATAK."+who, "to", v.id, "time", e.Time.Format(time.RFC3339Nano))
-	if remarks.Text = m.Text; m.Caveat != "" {
+	remarks.Text = m.Text
+	if m.Caveat != "" {
 		remarks.Text = "[" + m.Caveat + "] " + m.Text
 	}
 	e.Detail = append(e.Detail, remarks)
 	return e
 }
 
-// notice is a text of the node itself.
+// notice returns a chat event from the node itself.
 func (env *environment) notice(uid, callsign, id, text string) cot.Event {
 	return env.chat(Message{ID: MessageID(id), Peer: theNode, Text: text}, direct(uid, callsign))
 }
 
-// receipt tells a device how far its message has come: b-t-f-d or b-t-f-r.
+// receipt returns a delivery receipt (b-t-f-d) or a read receipt (b-t-f-r) for a device's message.
 func (env *environment) receipt(kind string, from Person, uid, id string, at conversation) cot.Event {
 	return env.event(id, kind, "m-g", chatTime,
 		cot.E("__chatreceipt", "parent", at.parent, "groupOwner", at.owner, "messageId", id, "chatroom", at.chatroom, "id", at.id, "senderCallsign", from.Name).
@@ -208,7 +211,7 @@ func (env *environment) receipt(kind string, from Person, uid, id string, at con
 		cot.E("link", "uid", from.uid(), "type", "a-f-G-U-C", "relation", "p-p"))
 }
 
-// offer tells a device of a file it can fetch here.
+// offer returns the event that offers a device a file to download from url.
 func (env *environment) offer(m Message, f entry, url string) cot.Event {
 	name := strings.TrimSuffix(f.Name, ".zip")
 	return env.event(newUID(), "b-f-t-r", "h-e", offerTime,
@@ -217,7 +220,7 @@ func (env *environment) offer(m Message, f entry, url string) cot.Event {
 		cot.E("ackrequest", "uid", string(m.ID), "ackrequested", "true", "tag", name, "endpoint", viaServer))
 }
 
-// acknowledge answers a device's offer of a file.
+// acknowledge returns the response to a device's file offer. An empty failure means success.
 func (env *environment) acknowledge(to Person, request, tag, hash string, size int64, failure string) cot.Event {
 	a := cot.E("ackresponse", "uid", request, "senderUid", to.uid(), "success", strconv.FormatBool(failure == ""), "tag", tag,
 		"reason", failure, "sha256", hash, "sizeInBytes", strconv.FormatInt(size, 10))

@@ -16,20 +16,20 @@ import (
 
 // A fileHost connects the file server and the missions to one user.
 type fileHost struct {
-	cfg       *Config
-	voice     board.Voice
-	losses    *stream.Losses
-	user      User
-	self      Person
-	roll      *roll
-	registry  *registry
-	clients   *clientSet
-	directory *directory
-	board     *board.Objects
-	spool     *spool
-	filed     *memory[bool]
-	hosts     *memory[string]
-	addrs     func() (events, https net.Addr)
+	cfg        *Config
+	voice      board.Voice
+	losses     *stream.Losses
+	user       User
+	self       Person
+	groupIndex *groupIndex
+	registry   *registry
+	clients    *clientSet
+	directory  *directory
+	board      *board.Objects
+	spool      *spool
+	filed      *recentByID[bool]
+	hosts      *recentByID[string]
+	addrs      func() (events, https net.Addr)
 }
 
 func (h *fileHost) depot() depot.Depot {
@@ -48,14 +48,15 @@ func (h *fileHost) Rooms(ctx context.Context) (out []mission.Room, err error) {
 	if err != nil {
 		return nil, err
 	}
-	list, err := h.roll.channels(ctx)
+	list, err := h.groupIndex.channels(ctx)
 	for _, ch := range list {
 		out = append(out, mission.Room{In: string(cmp.Or(ch.in, all)), Name: ch.name})
 	}
 	return out, err
 }
 
-// itemFor leaves out what is not of a room that the user is in.
+// itemFor converts an item for package mission. It returns false for a personal item, and for one
+// in a conversation that the user is not in.
 func (h *fileHost) itemFor(groups []Group, it Item) (mission.Item, bool) {
 	out := mission.Item{In: string(it.In), Space: it.Space, Key: it.Key, Author: personFor(it.Author), Changed: it.Changed, Came: it.Came, Expires: it.Expires}
 	if !it.Deleted {
@@ -66,7 +67,7 @@ func (h *fileHost) itemFor(groups []Group, it Item) (mission.Item, bool) {
 }
 
 func (h *fileHost) Items(ctx context.Context, space string) (out []mission.Item, err error) {
-	groups, err := h.roll.all(ctx)
+	groups, err := h.groupIndex.all(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -88,9 +89,9 @@ func (h *fileHost) Put(ctx context.Context, it mission.Item) error {
 	return err
 }
 
-// changed tells the subscribers of a mission.
+// changed notifies a mission's subscribers of a changed item.
 func (h *fileHost) changed(ctx context.Context, it Item) {
-	groups, err := h.roll.all(ctx)
+	groups, err := h.groupIndex.all(ctx)
 	if m, ok := h.itemFor(groups, it); ok && err == nil {
 		err = h.missions().Changed(ctx, m)
 	}
@@ -99,20 +100,21 @@ func (h *fileHost) changed(ctx context.Context, it Item) {
 	}
 }
 
-// takes is true of an event that is for a mission, but for a chat.
+// takes adds an event that is addressed to a mission, other than a chat, to that mission. It
+// reports whether the event was of that kind.
 func (h *fileHost) takes(ctx context.Context, c *client, e cot.Event) bool {
 	if len(mission.Dests(&e)) == 0 || strings.HasPrefix(e.Type, "b-t-") {
 		return false
 	}
 	device, _, _ := c.identity()
 	if err := h.missions().Take(ctx, device, e); err != nil {
-		h.losses.Add(stream.Mission, whyRefused(err), 1)
-		c.tellAct(&e, "It is not in the mission: "+err.Error())
+		h.losses.Add(stream.Mission, httpLossReason(err), 1)
+		c.tellOncePerSend(&e, "It is not in the mission: "+err.Error())
 	}
 	return true
 }
 
-// chatRoom is addressee for a chat that goes to no person.
+// chatRoom is like userSession.addressee, for a chat that is addressed to a mission.
 func (h *fileHost) chatRoom(ctx context.Context, e cot.Event) (to Person, said bool, err error) {
 	if len(mission.Dests(&e)) == 0 {
 		return to, false, errGroups
@@ -121,7 +123,8 @@ func (h *fileHost) chatRoom(ctx context.Context, e cot.Event) (to Person, said b
 	return Person{In: ConversationID(in), Name: e.Find("__chat").Attr("chatroom")}, true, err
 }
 
-// Send waits a little for a full queue: after a split, all of a mission comes at once.
+// Send queues events for the devices that to selects. It waits briefly for a full queue, because a
+// whole mission arrives at once when a partition heals.
 func (h *fileHost) Send(to func(uid string) bool, events ...cot.Event) {
 	ctx, cancel := context.WithTimeout(context.Background(), 50*time.Millisecond)
 	defer cancel()
@@ -129,7 +132,7 @@ func (h *fileHost) Send(to func(uid string) bool, events ...cot.Event) {
 		if uid, _, _ := c.identity(); to(uid) {
 			c.pace(ctx)
 			for _, e := range events {
-				if e.UID != uid { // no mark moves the device itself
+				if e.UID != uid { // a marker must not move the device itself
 					c.send(h.voice.Dress(board.Item{}, e))
 				}
 			}
@@ -173,10 +176,10 @@ func (h *fileHost) pruneSpool(ctx context.Context) {
 	}
 }
 
-// isFiled tells whether a file belongs to a list from which clients fetch what they want.
-// The list's subscribers are told once.
+// isFiled reports whether a file belongs to a mission or to the server's file list, from which
+// clients download on demand. The list's subscribers are notified once.
 func (h *fileHost) isFiled(ctx context.Context, m Message) bool {
-	if m.File.MediaType == depot.PackageType { // it was sent, wherever else it lies
+	if m.File.MediaType == depot.PackageType { // a package was sent explicitly, so it is offered even if a list has it
 		return false
 	}
 	if _, known := h.filed.get(m.ID); known {
@@ -186,8 +189,8 @@ func (h *fileHost) isFiled(ctx context.Context, m Message) bool {
 	return kept && err == nil && h.filed.add(m.ID, true)
 }
 
-// Read marks a message as read. Events carry ids of devices too, so an id
-// that is none of ours is no fault.
+// Read marks a message as read. Events also carry ids that devices chose, so an unknown id is not
+// an error.
 func (h *fileHost) Read(ctx context.Context, id string) {
 	id, _, _ = strings.Cut(id, editMark)
 	if err := h.user.Read(ctx, MessageID(id)); err != nil {

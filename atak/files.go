@@ -14,8 +14,8 @@ import (
 	"outrider/atak/stream"
 )
 
-// offered sends a file that a device has uploaded to those it offers it to.
-func (us *userSession) offered(ctx context.Context, c *client, e cot.Event) {
+// handleFileOffer sends a file that a device has uploaded to the recipients of its offer.
+func (us *userSession) handleFileOffer(ctx context.Context, c *client, e cot.Event) {
 	share, ask := e.Find("fileshare"), e.Find("ackrequest")
 	to, err := us.directory.receivers(ctx, e)
 	if err == nil && to[0].In == "" {
@@ -36,7 +36,7 @@ func (us *userSession) offered(ctx context.Context, c *client, e cot.Event) {
 	if err != nil {
 		size, _ := strconv.ParseInt(share.Attr("sizeInBytes"), 10, 64)
 		c.send(us.env.acknowledge(Person{}, ask.Attr("uid"), ask.Attr("tag"), share.Attr("sha256"), size, err.Error()))
-		us.env.lose(stream.File, whyRefused(err))
+		us.env.lose(stream.File, httpLossReason(err))
 		c.tell("Your file was not sent: " + err.Error())
 	}
 }
@@ -54,7 +54,7 @@ func (us *userSession) sendFile(ctx context.Context, c *client, to Person, e cot
 	return nil
 }
 
-// offerFile checks that unpacking a file can do no harm, and offers it. Until the device
+// offerFile checks that a file is safe to unpack, and offers it to the device. Until the device
 // acknowledges the file, its cursor counts the offers.
 func (c *client) offerFile(ctx context.Context, m Message) (offered bool) {
 	key := m.cursorKey()
@@ -96,13 +96,13 @@ func sourceOf(addr string) MessageID {
 	return MessageID(host)
 }
 
-// reachedAt notes under which name and port a device has asked. Behind a forwarded port
-// they are not those of our end.
+// reachedAt records the host and port to which a device sent its request. Behind a forwarded port
+// they differ from the listener's address.
 func (h *fileHost) reachedAt(r *http.Request) {
 	h.hosts.change(sourceOf(r.RemoteAddr), func(string, bool) (string, bool) { return r.Host, true })
 }
 
-// contentURL is where the client of a stream fetches a file.
+// contentURL returns the URL from which the client on conn can download a file.
 func (h *fileHost) contentURL(conn net.Conn, hash string) string {
 	at, _ := h.hosts.get(sourceOf(conn.RemoteAddr().String()))
 	if at == "" {

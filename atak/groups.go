@@ -22,13 +22,13 @@ const (
 	groupsFolder = "UserGroups"
 )
 
-// allChat is the chat that every client has, and oldAllChat its name in old ones.
+// allChat is the broadcast chat that every client has, and oldAllChat is its name in old clients.
 const allChat, oldAllChat = "All Chat Rooms", "All Streaming"
 
-// standing finds the group behind a chat that clients have by themselves, "All Chat
-// Rooms" or a team's: the user's one group or room of that title. Anybody can add the
-// user to another of the same title, so of two neither is taken, unless a policy names one.
-// Without any, "All Chat Rooms" is the room of everybody.
+// standing finds the group behind a client's built-in chat ("All Chat Rooms" or a team's): the
+// user's only group or room with that title. Anybody can add the user to another group with the
+// same title, so several matches are an error, unless a policy names one of them. With no match,
+// "All Chat Rooms" is the room of everybody.
 func standing(groups []Group, title string) (Group, error) {
 	found := called(groups, title)
 	if slices.ContainsFunc(found, func(g Group) bool { return g.Default }) {
@@ -39,20 +39,20 @@ func standing(groups []Group, title string) (Group, error) {
 	}
 	switch len(found) {
 	case 0:
-		return Group{}, misaddressed(fmt.Sprintf("you are in no room called %[1]q. Ask to be added to it, or create it in the web app or with: outrider room create %[1]q NAME NAME", title))
+		return Group{}, addressError(fmt.Sprintf("you are in no room called %[1]q. Ask to be added to it, or create it in the web app or with: outrider room create %[1]q NAME NAME", title))
 	case 1:
 		return found[0], nil
 	}
-	return Group{}, misaddressed(fmt.Sprintf("you are in %d rooms called %q. Write in one of them under Groups, or leave or rename the others in the web app", len(found), title))
+	return Group{}, addressError(fmt.Sprintf("you are in %d rooms called %q. Write in one of them under Groups, or leave or rename the others in the web app", len(found), title))
 }
 
-// called returns those of a title that the user is in.
+// called returns the groups that have the given title and that the user is in.
 func called(groups []Group, title string) []Group {
 	return slices.DeleteFunc(slices.Clone(groups), func(g Group) bool { return !g.Inside || !typed.SameName(g.Title, title) })
 }
 
-// A roll knows the groups of one user, and under which chat a device has each.
-type roll struct {
+// A groupIndex caches one user's groups, and maps them to the chats and channels of the user's devices.
+type groupIndex struct {
 	user  User
 	made  *madeGroups
 	stale atomic.Bool
@@ -61,14 +61,14 @@ type roll struct {
 	groups []Group
 }
 
-func newRoll(u User, made *madeGroups) *roll {
-	r := &roll{user: u, made: made}
+func newGroupIndex(u User, made *madeGroups) *groupIndex {
+	r := &groupIndex{user: u, made: made}
 	r.stale.Store(true)
 	return r
 }
 
-// all returns the groups as they are now; the caller does not change them.
-func (r *roll) all(ctx context.Context) ([]Group, error) {
+// all returns the current groups. The caller must not modify them.
+func (r *groupIndex) all(ctx context.Context) ([]Group, error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.stale.Swap(false) {
@@ -96,34 +96,38 @@ func (g Group) has(id PersonID) bool {
 	return slices.ContainsFunc(g.Members, func(p Person) bool { return p.ID == id })
 }
 
-// A venue is one chat of one device.
-type venue struct {
+// A deviceChat describes one chat as a device shows it.
+type deviceChat struct {
 	conversation
-	members []string     // uids, the device's own among them
-	tree    *cot.Element // makes the device list the group; nil if it has the chat by itself
+	members []string     // uids, including the device's own
+	tree    *cot.Element // makes the device list the group; nil for a built-in chat
 }
 
-// direct is a device's chat with one person.
-func direct(uid, callsign string) venue {
-	return venue{conversation: conversation{chatroom: callsign, id: uid, parent: rootFolder, owner: "false"}, members: []string{uid}}
+// direct returns a device's direct chat with one person.
+func direct(uid, callsign string) deviceChat {
+	return deviceChat{conversation: conversation{chatroom: callsign, id: uid, parent: rootFolder, owner: "false"}, members: []string{uid}}
 }
 
-// venueOf finds where a device shows what is said in a group.
-func (r *roll) venueOf(groups []Group, g Group, c *client) venue {
+// chatOfGroup returns the chat in which a device shows a group's messages.
+func (r *groupIndex) chatOfGroup(groups []Group, g Group, c *client) deviceChat {
 	uid, callsign, _ := c.identity()
-	v := venue{conversation: conversation{chatroom: g.Title, id: g.address().uid(), parent: groupsFolder, owner: "false"}}
+	v := deviceChat{conversation: conversation{chatroom: g.Title, id: g.address().uid(), parent: groupsFolder, owner: "false"}}
 	var contacts []cot.Element
 	for _, p := range g.Members {
 		id, name := p.uid(), p.Name
 		if p.ID == c.self.ID {
-			id, name = uid, callsign // a device locks a group that it does not find itself in
+			id, name = uid, callsign // a device locks a group whose members do not include itself
 		}
-		v.members, contacts = append(v.members, id), append(contacts, cot.E("contact", "uid", id, "name", name))
+		v.members = append(v.members, id)
+		contacts = append(contacts, cot.E("contact", "uid", id, "name", name))
 	}
 	if own, ok := r.made.uidOf(g.In, uid); ok {
 		v.id = own
 	} else if title := cmp.Or(titled(groups, g, allChat), teamChat(groups, g, c.team())); title != "" {
-		if v.chatroom, v.id, v.parent = title, title, teamsFolder; title == allChat {
+		v.chatroom = title
+		v.id = title
+		v.parent = teamsFolder
+		if title == allChat {
 			v.parent, v.members = rootFolder, []string{allChat}
 		}
 		return v
@@ -133,7 +137,7 @@ func (r *roll) venueOf(groups []Group, g Group, c *client) venue {
 	return v
 }
 
-// titled returns a title if it stands for the group, else nothing.
+// titled returns title if the built-in chat of that title maps to g, and "" otherwise.
 func titled(groups []Group, g Group, title string) string {
 	if s, err := standing(groups, title); err != nil || s.In != g.In {
 		return ""
@@ -141,22 +145,22 @@ func titled(groups []Group, g Group, title string) string {
 	return title
 }
 
-// venueFor finds where a device shows a message.
-func (r *roll) venueFor(ctx context.Context, m Message, c *client) venue {
+// chatOfMessage returns the chat in which a device shows a message.
+func (r *groupIndex) chatOfMessage(ctx context.Context, m Message, c *client) deviceChat {
 	uid, callsign, _ := c.identity()
 	if m.Group.In == "" {
 		return direct(uid, callsign)
 	}
-	groups, _ := r.all(ctx) // without them the message still stands in its group's chat
+	groups, _ := r.all(ctx) // on error, the fallback below still shows the message in its group's chat
 	g, ok := findGroup(groups, m.Group.In)
 	if !ok {
 		g = Group{In: m.Group.In, Title: m.Group.Name, Members: []Person{m.Peer, c.self}}
 	}
-	return r.venueOf(groups, g, c)
+	return r.chatOfGroup(groups, g, c)
 }
 
 // named finds the groups that the settings name as group:TITLE, room:TITLE or room:ID.
-func (r *roll) named(ctx context.Context, names []string) (out []Person, err error) {
+func (r *groupIndex) named(ctx context.Context, names []string) (out []Person, err error) {
 	for _, name := range names {
 		kind, title, _ := strings.Cut(name, ":")
 		if kind != "group" && kind != "room" {
@@ -168,7 +172,7 @@ func (r *roll) named(ctx context.Context, names []string) (out []Person, err err
 		}
 		g, ok := findGroup(groups, ConversationID("room:"+title))
 		if !ok {
-			g, _ = standing(groups, title) // another user of the node may be in it
+			g, _ = standing(groups, title) // not an error: the setting may be for another user of the node
 		}
 		if g.Inside && !slices.Contains(out, g.address()) {
 			out = append(out, g.address())
@@ -177,11 +181,11 @@ func (r *roll) named(ctx context.Context, names []string) (out []Person, err err
 	return out, nil
 }
 
-// announce tells a device of its user's groups, and again of each that changes, until
-// ctx ends. Clients learn of a group by a chat in it and in no other way.
-func (r *roll) announce(ctx context.Context, c *client) {
+// announce tells a device about its user's groups, and about each change, until ctx ends. It sends
+// a chat message in each group, which is the only way in which clients learn of one.
+func (r *groupIndex) announce(ctx context.Context, c *client) {
 	var mates []Person
-	channels, _ := r.channels(ctx) // without them the client is made to ask once too often
+	channels, _ := r.channels(ctx) // on error, the client is told to fetch them once too often
 	<-c.greeting.done
 	for {
 		select {
@@ -192,7 +196,7 @@ func (r *roll) announce(ctx context.Context, c *client) {
 		c.people.Meet(ctx)
 		if now, err := r.channels(ctx); err == nil && !slices.Equal(now, channels) {
 			channels = now
-			c.show(c.env.regrouped())
+			c.show(c.env.channelsChangedEvent())
 		}
 		if c.key() == "" {
 			continue
@@ -204,28 +208,28 @@ func (r *roll) announce(ctx context.Context, c *client) {
 		}
 		if now := teamGroup(groups, c.team()).Members; !slices.Equal(now, mates) {
 			mates = now
-			c.people.Introduce(ctx, screen{c}) // in the team's colour
+			c.people.Introduce(ctx, screen{c}) // shows team members in the team's colour
 		}
 		for _, g := range groups[:min(len(groups), maxGroups)] {
-			v, text := r.venueOf(groups, g, c), describe(g)
+			v, text := r.chatOfGroup(groups, g, c), describe(g)
 			id := announcementID(g, v, text)
-			if g.Unlisted || !g.Inside && v.parent == teamsFolder { // the team goes on in another
+			if g.Unlisted || !g.Inside && v.parent == teamsFolder { // the team's chat continues in another group
 				continue
 			}
-			v.owner = strconv.FormatBool(v.tree != nil) // only so the list replaces the one that the device has
+			v.owner = strconv.FormatBool(v.tree != nil) // a device replaces its member list only with one from the owner
 			c.pace(ctx)
 			c.sendOnce("group/"+string(g.In), c.groupVersion(id, v.members), c.env.chat(Message{ID: id, Peer: theNode, Text: text}, v))
 		}
 	}
 }
 
-// announcementID is the same whenever the same is said, so that a device shows it once.
-func announcementID(g Group, v venue, text string) MessageID {
+// announcementID returns the same id for the same announcement, so that a device shows it once.
+func announcementID(g Group, v deviceChat, text string) MessageID {
 	sum := sha256.Sum256(fmt.Appendf(nil, "%q %d %q %q", g.In, g.Changes, v.members, v.id+text))
 	return MessageID(fmt.Sprintf("group-%x", sum[:16]))
 }
 
-// describe says who is in a group.
+// describe returns the text of a group's announcement.
 func describe(g Group) string {
 	if !g.Inside {
 		return "You are not in “" + g.Title + "” any more."

@@ -5,50 +5,50 @@ import (
 	"time"
 )
 
-// A Shelf has the shared items of a user: what the people of a conversation keep together
-// under a space and a key. Whoever may write there replaces or deletes an item, and the
-// same version counts on all nodes.
+// A Shelf stores a user's shared items. An item is a value that the members of a conversation keep
+// under a space and a key. Anybody who may write in the conversation can replace or delete it, and
+// the same version wins on all nodes.
 type Shelf interface {
-	// PutItem and DeleteItem return when that is durable. DeleteItem ignores the body.
+	// PutItem and DeleteItem return when the change is durable. DeleteItem ignores the body.
 	PutItem(ctx context.Context, d ItemDraft) (Item, error)
 	DeleteItem(ctx context.Context, d ItemDraft) (Item, error)
-	// Items returns those of a space and of the spaces below it ("a" has "a/b") in all
-	// conversations, deleted ones too, by rising Version. With a key, only those of exactly
-	// that space and key.
+	// Items returns the items of a space and its subspaces ("a" includes "a/b") from all
+	// conversations, including deleted items, in ascending order of Version. If key is not empty,
+	// it returns only the items with exactly that space and key.
 	Items(ctx context.Context, space, key string) ([]Item, error)
-	// Everybody returns the room that all people of the network are in. It takes texts and files too.
+	// Everybody returns the room that holds all users of the network. It also accepts texts and files.
 	Everybody(ctx context.Context) (ConversationID, error)
 }
 
 // An ItemDraft is a new version of an item.
 type ItemDraft struct {
-	To            ConversationID // empty: everybody
+	To            ConversationID // empty means everybody
 	Space, Key    string
 	Body          []byte
-	Personal      bool          // it is the user's own item of that name: nobody else changes it
-	Urgent, Flash bool          // it goes at IMMEDIATE, or FLASH
-	TTL           time.Duration // 0: as long as the network allows
+	Personal      bool          // the item belongs to the user, and nobody else can change it
+	Urgent, Flash bool          // send with precedence IMMEDIATE, or FLASH
+	TTL           time.Duration // 0 means as long as the network allows
 }
 
-// An Item is the version that counts.
+// An Item is the current version of a shared item.
 type Item struct {
 	In               ConversationID
-	Everybody        bool // all people of the network are in that
+	Everybody        bool // In is the room of all users of the network
 	Space, Key       string
 	Body             []byte
-	Deleted          bool // also when its time is over
+	Deleted          bool // also set once it has expired
 	Personal, Mine   bool
-	Version          uint64 // the higher one is the later
+	Version          uint64 // a later version has a higher number
 	Author           Person
 	Changed, Expires time.Time
-	Came             time.Time // to this node
+	Came             time.Time // when it arrived at this node
 
-	// Of what this node has sent: whom it is for, who of them has it, and whether it is
-	// stuck here.
+	// Delivery state of an item that this node sent: the number of recipients, those whom it has
+	// reached, and whether it cannot leave the node.
 	Readers int
 	Reached []Person
 	Failed  bool
-	AtNode  []PersonID // of an alert: those of Reached whose phone has not confirmed it
+	AtNode  []PersonID // for an alert: those in Reached whose phone has not confirmed it
 
-	FetchID string // of a received alert that no client has confirmed
+	FetchID string // set for a received alert that no client has confirmed yet
 }

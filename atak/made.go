@@ -13,32 +13,33 @@ import (
 	"outrider/atak/depot"
 )
 
-// A madeGroup is a group that a device has made, as that device knows it.
+// A madeGroup records a group that a device created, as that device knows it.
 type madeGroup struct {
 	In     ConversationID `json:"in"`
-	Device string         `json:"device"` // uid
+	Device string         `json:"device"` // the device's uid
 	Title  string         `json:"title"`
-	Listed []PersonID     `json:"listed"` // whom it has added, and not removed
-	At     int64          `json:"at"`     // ms by its clock: lists from before are out of date
+	Listed []PersonID     `json:"listed"` // the members that the device added and has not removed
+	At     int64          `json:"at"`     // Unix ms by the device's clock; older member lists are out of date
 }
 
-// madeGroups are what the devices of one user have made of groups.
+// madeGroups stores the groups that a user's devices created, and the user's channel selection.
 type madeGroups struct {
-	sealedMap[madeGroup]                 // by the uids that their devices gave them
-	off                  sealedMap[bool] // the channels that were chosen among, by conversation
+	sealedMap[madeGroup]                 // by the uid that the device gave the group
+	off                  sealedMap[bool] // by conversation: whether its channel is off; absent if never chosen
 
-	changing sync.Mutex   // one change of a group at a time
-	naming   sync.RWMutex // held while a group is there and its uid is not noted yet
+	changing sync.Mutex   // serialises changes to groups
+	naming   sync.RWMutex // held from the creation of a group until its uid is recorded
 }
 
-// openMade reads the files. One that no key opens counts as empty: each group is found
-// again by its device's next chat.
+// openMade loads the groups and the channel selection. A file that no key decrypts counts as empty:
+// each group is found again with its device's next chat.
 func openMade(path string, keys *spool) (*madeGroups, error) {
 	m := new(madeGroups)
 	return m, errors.Join(m.open(path, "groups", keys), m.off.open(path+".channels", "channels", keys))
 }
 
-// A sealedMap lies in one file: nonce (12), then JSON under AES-256-GCM, by the user's spool key.
+// A sealedMap is a map stored in one encrypted file: a 12-byte nonce, then JSON encrypted by
+// AES-256-GCM with the user's spool key.
 type sealedMap[V any] struct {
 	path, purpose string
 	keys          *spool
@@ -48,12 +49,15 @@ type sealedMap[V any] struct {
 }
 
 func (m *sealedMap[V]) open(path, purpose string, keys *spool) error {
-	m.path, m.purpose, m.keys, m.by = path, purpose, keys, map[string]V{}
+	m.path = path
+	m.purpose = purpose
+	m.keys = keys
+	m.by = map[string]V{}
 	b, err := os.ReadFile(path)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return fmt.Errorf("atak: read %s: %w", purpose, err)
 	}
-	if plain, earlier := keys.Unseal(purpose, b); json.Unmarshal(plain, &m.by) == nil && earlier { // earlier keys are not kept for ever
+	if plain, earlier := keys.Unseal(purpose, b); json.Unmarshal(plain, &m.by) == nil && earlier { // re-encrypt: earlier keys are not kept forever
 		return m.write(m.by)
 	}
 	return nil
@@ -74,7 +78,7 @@ func (m *sealedMap[V]) get(name string) (V, bool) {
 	return v, ok
 }
 
-// edit changes what is noted; on return that is durable.
+// edit applies do to a copy of the map, and adopts the copy once it is durable.
 func (m *sealedMap[V]) edit(do func(by map[string]V)) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -87,7 +91,7 @@ func (m *sealedMap[V]) edit(do func(by map[string]V)) error {
 	return err
 }
 
-// uidOf returns the uid of a group at the device that has made it.
+// uidOf returns the uid that a device gave a group, if that device created it.
 func (m *madeGroups) uidOf(in ConversationID, device string) (string, bool) {
 	m.naming.RLock()
 	defer m.naming.RUnlock()

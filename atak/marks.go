@@ -8,24 +8,24 @@ import (
 	"outrider/atak/cot"
 )
 
-// A mark is what the session remembers of a place on the map: until when it stands,
-// or that it was taken back.
+// A mark is the session's record of a position that was sent once: when it expires, and whether it
+// was recalled.
 type mark struct {
 	until time.Time
 	gone  bool
 }
 
-// A markTracker keeps the places that others have sent on the clients' maps.
+// A markTracker keeps the marks that other users sent on the clients' maps.
 type markTracker struct {
 	voice   board.Voice
 	clients *clientSet
 
-	mu    sync.Mutex    // keeps a mark's changes in order for each client; taken before the clientSet's
-	shown *memory[mark] // what was shown, or taken off
+	mu    sync.Mutex        // keeps a mark's changes in order for each client; taken before the clientSet's
+	shown *recentByID[mark] // marks that were shown or removed
 }
 
-// show shows a place somebody has sent, or takes it off the map. A client that
-// comes meanwhile gets either: what was taken back is never shown after.
+// show displays a mark on the given clients, or removes it if it was recalled. A client that
+// connects meanwhile may see either, but a recalled mark is never shown again.
 func (mt *markTracker) show(m Message, to ...*client) {
 	mt.mu.Lock()
 	defer mt.mu.Unlock()
@@ -34,7 +34,7 @@ func (mt *markTracker) show(m Message, to ...*client) {
 	case known && old.gone:
 		m.Gone = true
 	case !m.Gone && !m.Expires.After(mt.voice.Now()):
-		return // whoever has it sees it stale
+		return // clients that have it already see it as stale
 	}
 	mt.shown.change(m.ID, func(mark, bool) (mark, bool) { return mark{m.Expires, m.Gone}, true })
 	e := unmarkEvent(mt.voice, m.ID)
@@ -50,8 +50,8 @@ func (mt *markTracker) show(m Message, to ...*client) {
 	}
 }
 
-// update handles what the node tells about a mark: new ones and those taken back
-// go to all clients, all else changes nothing on a map.
+// update handles the node's notification about a mark. New and recalled marks go to all clients.
+// Other changes do not affect a map.
 func (mt *markTracker) update(m Message) {
 	mt.mu.Lock()
 	old, known := mt.shown.get(m.ID)
@@ -61,7 +61,7 @@ func (mt *markTracker) update(m Message) {
 	}
 }
 
-// removeExpired takes marks off the maps whose time is over.
+// removeExpired removes expired marks from the maps.
 func (mt *markTracker) removeExpired() {
 	now := mt.voice.Now()
 	mt.mu.Lock()
@@ -73,21 +73,22 @@ func (mt *markTracker) removeExpired() {
 	}
 }
 
-// markUID names a mark on the map. It is the message's own, so that one that is
-// shown again is the same object. It is nobody's uid.
+// markUID returns a mark's uid. It derives from the message id, so a mark that is sent again is the
+// same object, and it never equals a person's uid.
 func markUID(id MessageID) string { return "OUTRIDER.mark." + string(id) }
 
 // spotColour is the colour of our markers, as a signed ARGB number: cyan, like
 // the people's tracks.
 const spotColour = "-16711681"
 
-// markEvent is a place as a spot marker of ATAK, without <archive/>: a device that was
-// lost does not keep it, and gets it again while it stands. Its label is the sender's own name: what
-// they wrote is a remark, which passes for nobody's name.
+// markEvent converts a mark to an ATAK spot marker. The marker has no <archive/>, so a lost device
+// does not store it; it is sent again until it expires. Its label is the sender's name. The
+// sender's note goes into the remarks, where it cannot pass for somebody's name.
 func markEvent(v board.Voice, m Message) cot.Event {
 	at := m.Position
 	remarks := cot.E("remarks")
-	if remarks.Text = m.Peer.Name; at.Note != "" {
+	remarks.Text = m.Peer.Name
+	if at.Note != "" {
 		remarks.Text += ": " + at.Note
 	}
 	e := v.Event(markUID(m.ID), "b-m-p-s-m", "h-e", 0, cot.E("contact", "callsign", m.Peer.Name),
@@ -96,7 +97,7 @@ func markEvent(v board.Voice, m Message) cot.Event {
 	if at.How != "" {
 		e.How = at.How
 	}
-	if sent := m.Sent.UTC().Truncate(time.Millisecond); sent.Before(e.Time) { // a clock ahead of ours makes nothing newer than now
+	if sent := m.Sent.UTC().Truncate(time.Millisecond); sent.Before(e.Time) { // a sender's fast clock must not date the event in the future
 		e.Time, e.Start = sent, sent
 	}
 	e.Stale = m.Expires.UTC().Truncate(time.Millisecond)
@@ -104,5 +105,5 @@ func markEvent(v board.Voice, m Message) cot.Event {
 	return e
 }
 
-// unmarkEvent removes a marker.
+// unmarkEvent returns the event that removes a mark.
 func unmarkEvent(v board.Voice, id MessageID) cot.Event { return v.TakeOff(markUID(id), "b-m-p-s-m") }

@@ -13,22 +13,22 @@ import (
 	"outrider/atak/stream"
 )
 
-// The HTTPS interface has the calls that stock clients make. All of it needs a
-// client certificate; what a call shows is what the certificate's user has.
+// The HTTPS interface implements the Marti API calls that stock clients make. Every call needs a
+// client certificate, and returns only the data of that certificate's user.
 
-// quick bounds a request that carries no file.
-const quick = 15 * time.Second
+// requestTimeout is the timeout of a request that carries no file.
+const requestTimeout = 15 * time.Second
 
 // A sessionHandler serves one user's request.
 type sessionHandler func(w http.ResponseWriter, r *http.Request, d *userSession) error
 
-// served finds the user of a request's certificate, bounds the request's time,
-// and turns errors into answers.
-func (s *Server) served(h sessionHandler) http.HandlerFunc {
+// authenticated wraps a handler: it finds the user of the request's certificate, sets the
+// deadlines, and converts errors to responses.
+func (s *Server) authenticated(h sessionHandler) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
-		w.Header().Set("Connection", "close") // libraries open one for each call and leave it, until they have too many
+		w.Header().Set("Connection", "close") // some libraries open a connection per call and never close it
 		rc := http.NewResponseController(w)
-		err := errors.Join(rc.SetReadDeadline(time.Now().Add(quick)), rc.SetWriteDeadline(time.Now().Add(quick)))
+		err := errors.Join(rc.SetReadDeadline(time.Now().Add(requestTimeout)), rc.SetWriteDeadline(time.Now().Add(requestTimeout)))
 		if err != nil || r.TLS == nil {
 			http.Error(w, "not served", http.StatusInternalServerError)
 			return
@@ -47,7 +47,7 @@ func (s *Server) served(h sessionHandler) http.HandlerFunc {
 	}
 }
 
-// statuses are the answers to errors.
+// statuses maps errors to HTTP status codes.
 var statuses = []struct {
 	is     error
 	status int
@@ -57,7 +57,7 @@ var statuses = []struct {
 	{datapkg.ErrUnsafe, http.StatusBadRequest},
 }
 
-// statusOf is 0 for an error that is no refusal.
+// statusOf returns the HTTP status for a refusal, and 0 for any other error.
 func statusOf(err error) int {
 	if no, ok := errors.AsType[*mission.Refusal](err); ok {
 		return no.Status
@@ -70,7 +70,8 @@ func statusOf(err error) int {
 	return map[stream.Reason]int{stream.Forbidden: http.StatusForbidden, stream.NoReceiver: http.StatusNotFound}[reasonOf(err)]
 }
 
-func whyRefused(err error) stream.Reason {
+// httpLossReason returns the reason under which a failed request is counted.
+func httpLossReason(err error) stream.Reason {
 	return cmp.Or(map[int]stream.Reason{
 		http.StatusBadRequest: stream.Malformed, http.StatusForbidden: stream.Forbidden, http.StatusNotFound: stream.NoReceiver,
 		http.StatusConflict: stream.NoReceiver, http.StatusRequestEntityTooLarge: stream.TooLarge, http.StatusInsufficientStorage: stream.Full,
@@ -78,12 +79,12 @@ func whyRefused(err error) stream.Reason {
 }
 
 func (s *Server) fail(w http.ResponseWriter, r *http.Request, err error) {
-	if r.Method != http.MethodGet && r.Method != http.MethodHead { // who asks for what is not there has lost nothing
+	if r.Method != http.MethodGet && r.Method != http.MethodHead { // a failed read loses no data
 		kind := stream.File
 		if strings.HasPrefix(r.URL.Path, mission.Prefix) {
 			kind = stream.Mission
 		}
-		s.lose(kind, whyRefused(err))
+		s.lose(kind, httpLossReason(err))
 	}
 	if status := statusOf(err); status != 0 {
 		http.Error(w, err.Error(), status)
@@ -95,7 +96,7 @@ func (s *Server) fail(w http.ResponseWriter, r *http.Request, err error) {
 	http.Error(w, "the request failed on the node; see outrider logs there", http.StatusInternalServerError)
 }
 
-// answer is the frame that most JSON answers stand in.
+// answer writes data in the JSON envelope that most Marti responses use.
 func (s *Server) answer(w http.ResponseWriter, kind string, data any) error {
 	return depot.WriteJSON(w, "application/json", map[string]any{"version": "3", "type": kind, "data": data, "nodeId": s.tag})
 }

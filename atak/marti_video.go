@@ -16,14 +16,14 @@ import (
 
 // A Video is a camera that a client may play by RTSP.
 type Video struct {
-	Name           string         // also its path
-	Addr           netip.AddrPort // an unspecified address stands for that under which the client reaches the bridge
+	Name           string         // also the RTSP path
+	Addr           netip.AddrPort // an unspecified address means the one at which the client reaches the bridge
 	User, Password string
 }
 
 // VideoAccounts are [Accounts] that have cameras.
 type VideoAccounts interface {
-	// Videos lists those that the holder of a certificate may watch.
+	// Videos lists the cameras that the holder of a certificate may watch.
 	Videos(Credential) ([]Video, error)
 }
 
@@ -47,7 +47,7 @@ type videoFeed struct {
 	TCP       int    `xml:"rtspReliable"`
 }
 
-// connection is the feed as an entry of the JSON list.
+// connection returns the feed as an entry of the JSON list.
 func (f videoFeed) connection() map[string]any {
 	return map[string]any{"uuid": f.UID, "active": true, "alias": f.Alias, "thumbnail": "", "classification": "", "feeds": []map[string]any{{
 		"uuid": f.UID, "active": true, "alias": f.Alias, "url": "rtsp://" + f.Address + ":" + strconv.Itoa(int(f.Port)) + f.Path, "order": 0,

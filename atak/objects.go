@@ -11,19 +11,20 @@ import (
 	"outrider/atak/stream"
 )
 
-// dress marks an object as having been here.
+// dress prepares an object for clients; see board.Voice.Dress.
 func (env *environment) dress(it Item, e cot.Event) cot.Event {
 	return env.voice().Dress(it.onMap(), e)
 }
 
-// objectEvent is what a client gets of an item, if it is one of the map.
+// objectEvent converts an item to the event that clients get. It returns false unless the item is a
+// map object.
 func (env *environment) objectEvent(it Item) (cot.Event, bool) {
 	e, ok := env.voice().Object(it.onMap())
 	return e, ok && it.Space == object.Space
 }
 
-// placed carries an object of a client, or its deletion.
-func (us *userSession) placed(ctx context.Context, c *client, e cot.Event) {
+// handleObject sends a client's map object, or its deletion, to the mesh, and tells the client of a failure.
+func (us *userSession) handleObject(ctx context.Context, c *client, e cot.Event) {
 	to, err := us.directory.receivers(ctx, e)
 	if err == nil && e.Type == deletion {
 		var in []ConversationID
@@ -37,36 +38,37 @@ func (us *userSession) placed(ctx context.Context, c *client, e cot.Event) {
 	switch {
 	case err == nil:
 	case object.IsCall(e.Type):
-		c.refuse(&e, reasonOf(err), "NOBODY WAS ALERTED"+toWhom(err)+": "+err.Error()+". Write to somebody, or use your voice.")
+		c.refuse(&e, reasonOf(err), "NOBODY WAS ALERTED"+missedSuffix(err)+": "+err.Error()+". Write to somebody, or use your voice.")
 	case object.Moves(&e):
 		us.maps.Lost(screen{c}, &e, err)
 	case e.Type == deletion:
 		c.refuse(&e, reasonOf(err), "It is deleted on your device only: "+err.Error())
 	default:
-		c.refuse(&e, reasonOf(err), cmp.Or(e.Callsign(), "It")+" was not sent"+toWhom(err)+": "+err.Error())
+		c.refuse(&e, reasonOf(err), cmp.Or(e.Callsign(), "It")+" was not sent"+missedSuffix(err)+": "+err.Error())
 	}
 }
 
-// A partly is an error for some of several receivers.
-type partly struct {
+// A partialError is a send that failed for only some of its recipients.
+type partialError struct {
 	error
 	missed []Person
 }
 
-func (p *partly) Unwrap() error { return p.error }
+func (p *partialError) Unwrap() error { return p.error }
 
-func toWhom(err error) string {
-	if p, is := errors.AsType[*partly](err); is {
+// missedSuffix names the recipients that a partialError missed, for use in a notice.
+func missedSuffix(err error) string {
+	if p, is := errors.AsType[*partialError](err); is {
 		return " (" + namesOf(p.missed) + "; the others get it)"
 	}
 	return ""
 }
 
 func (us *userSession) putAll(ctx context.Context, c *client, e cot.Event, to []Person) error {
-	var failed partly
+	var failed partialError
 	for _, p := range to {
 		if err := us.board.Put(ctx, screen{c}, p.In, e, object.Moves(&e)); err != nil {
-			failed = partly{err, append(failed.missed, p)}
+			failed = partialError{err, append(failed.missed, p)}
 		}
 	}
 	if n := len(failed.missed); n > 0 && n < len(to) {
@@ -84,10 +86,10 @@ func (us *userSession) cancel(ctx context.Context, c *client, e cot.Event) {
 	}
 }
 
-// reasonOf says under which reason a refusal is counted.
+// reasonOf returns the reason under which a refusal is counted.
 func reasonOf(err error) stream.Reason {
 	_, rule := errors.AsType[*Forbidden](err)
-	_, address := errors.AsType[misaddressed](err)
+	_, address := errors.AsType[addressError](err)
 	switch {
 	case rule || errors.Is(err, board.ErrOthers):
 		return stream.Forbidden

@@ -9,22 +9,23 @@ import (
 )
 
 const (
-	offerWindow = 4                // downloads of one client at a time, well below MaxSourceConns
-	maxOffers   = 3                // of one file to one device, one on each connection
-	answerTime  = 10 * time.Second // after which an unanswered offer makes room, plus its download time
+	offerWindow = 4                // concurrent downloads per client, well below MaxSourceConns
+	maxOffers   = 3                // offers of one file to one device, one per connection
+	answerTime  = 10 * time.Second // plus the download time: until an unanswered offer frees its slot
 	slowestLAN  = 250_000          // bytes a second
 )
 
-// offers paces the files for one client, which starts a download for each offer at once.
+// offers limits the outstanding file offers to one client, because a client starts a download for
+// each offer immediately.
 type offers struct {
 	// offer sends the offer of a file, and reports whether an answer is to be expected.
 	offer func(context.Context, Message) bool
 	wake  chan struct{}
 
 	mu    sync.Mutex
-	seen  map[string]bool // on this connection; at most the files of the history
+	seen  map[string]bool // files queued on this connection; bounded by the history
 	queue []Message
-	open  map[MessageID]time.Time // deadlines
+	open  map[MessageID]time.Time // deadlines of unanswered offers
 }
 
 func newOffers(offer func(context.Context, Message) bool) *offers {
@@ -41,11 +42,12 @@ func (o *offers) add(m Message) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	at, _ := slices.BinarySearchFunc(o.queue, m.rank()+1, func(q Message, rank int) int { return q.rank() - rank })
-	o.seen[m.cursorKey()], o.queue = true, slices.Insert(o.queue, at, m)
+	o.seen[m.cursorKey()] = true
+	o.queue = slices.Insert(o.queue, at, m)
 	signal(o.wake)
 }
 
-// answered makes room for the next offer.
+// answered frees an offer's slot for the next one.
 func (o *offers) answered(id MessageID) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -53,7 +55,8 @@ func (o *offers) answered(id MessageID) {
 	signal(o.wake)
 }
 
-// next returns a file to offer, or else a channel that tells when one may be due.
+// next returns a file to offer, or else a timer for the next attempt, which is nil if the queue is
+// empty.
 func (o *offers) next() (m Message, ok bool, later <-chan time.Time) {
 	o.mu.Lock()
 	defer o.mu.Unlock()

@@ -17,11 +17,11 @@ import (
 	"outrider/offline/typed"
 )
 
-// The devices of one user at this node are contacts of each other. What one sends to another
-// never enters the mesh: it waits in the registry.
+// A user's devices at this node are contacts of each other. An event from one to another never
+// enters the mesh: it waits in the registry.
 
 const (
-	maxLocalBytes = 1 << 20 // waiting for one device
+	maxLocalBytes = 1 << 20 // limit on the events that wait for one device
 	localLife     = 30 * 24 * time.Hour
 )
 
@@ -49,7 +49,8 @@ func (r *registry) putLocal(device string, e cot.Event, now time.Time) error {
 	return r.store.Set(localTable+device, fmt.Sprintf("local/%.12x", sha256.Sum256(xml)), string(text))
 }
 
-// localEvents returns what waits for a device, oldest first, and erases the rest.
+// localEvents returns the events that wait for a device, oldest first. It erases those that were
+// delivered, have expired or are unreadable.
 func (r *registry) localEvents(device string, now time.Time) (out []keyedEvent) {
 	done, at := map[string]string{}, map[string]time.Time{}
 	for key, text := range r.store.All(localTable + device) {
@@ -59,7 +60,8 @@ func (r *registry) localEvents(device string, now time.Time) (out []keyedEvent) 
 		if err != nil || malformed != nil || now.Sub(l.At) > localLife || r.store.Get(cursorTable+device, key) != "" {
 			done[key] = ""
 		} else {
-			out, at[key] = append(out, keyedEvent{key, e}), l.At
+			out = append(out, keyedEvent{key, e})
+			at[key] = l.At
 		}
 	}
 	if len(done) > 0 {
@@ -69,7 +71,7 @@ func (r *registry) localEvents(device string, now time.Time) (out []keyedEvent) 
 	return out
 }
 
-// ownContacts returns the user's devices by the callsigns that they show to each other.
+// ownContacts returns the user's devices, keyed by the callsign under which they see each other.
 func (dir *directory) ownContacts(ctx context.Context) map[string]knownDevice {
 	list := dir.registry.contacts()
 	if len(list) == 0 {
@@ -89,14 +91,16 @@ func (dir *directory) ownContacts(ctx context.Context) map[string]knownDevice {
 	return out
 }
 
-// showOwn shows clients one other device of their user, or with "" all.
+// showOwn shows the given clients their user's device with the uid only, or all of the user's
+// devices if only is empty.
 func (us *userSession) showOwn(ctx context.Context, only string, to ...*client) {
 	for name, own := range us.directory.ownContacts(ctx) {
 		if only != "" && only != own.UID {
 			continue
 		}
 		at := own.at
-		if at.Callsign = ""; !own.isLocated(us.env.cfg.Now()) {
+		at.Callsign = ""
+		if !own.isLocated(us.env.cfg.Now()) {
 			at = Position{HAE: cot.Unknown, CE: cot.Unknown, Speed: -1, How: "h-g-i-g-o", Time: us.env.cfg.Now().Add(-maxSpan), Span: 2 * maxSpan}
 		}
 		e := us.env.voice().Track(board.Person{Name: name}, 0, defaultTeam, at)
@@ -109,8 +113,8 @@ func (us *userSession) showOwn(ctx context.Context, only string, to ...*client) 
 	}
 }
 
-// toOwn passes an event to the user's other devices that it addresses, and removes those
-// addresses. It reports whether nothing is left to do.
+// toOwn passes an event to those of the user's other devices that it addresses, and removes these
+// addresses from it. It reports whether no other recipient remains.
 func (us *userSession) toOwn(ctx context.Context, c *client, e *cot.Event) bool {
 	marti, chat := e.Find("marti"), e.Find("__chat")
 	if marti == nil && chat == nil || !object.Is(e.Type) && e.Type != deletion && !strings.HasPrefix(e.Type, "b-t-f") && !strings.HasPrefix(e.Type, "b-f-t") {
@@ -125,7 +129,8 @@ func (us *userSession) toOwn(ctx context.Context, c *client, e *cot.Event) bool 
 		if own.UID == c.key() || !partner && (marti == nil || !slices.ContainsFunc(marti.Children, addresses)) {
 			continue
 		}
-		if found, private = true, private || partner; partner && marti != nil {
+		found, private = true, private || partner
+		if partner && marti != nil {
 			marti.Children = nil
 		} else if marti != nil {
 			marti.Children = slices.DeleteFunc(marti.Children, addresses)
@@ -152,7 +157,7 @@ func (us *userSession) passLocal(device string, e cot.Event) error {
 	return err
 }
 
-// localEvent renews an event that has waited for this device.
+// localEvent refreshes the download URL and the stale time of an event that waited for this device.
 func (c *client) localEvent(e cot.Event) cot.Event {
 	if share := e.Find("fileshare"); share != nil {
 		f, err := c.files.spool.Find(share.Attr("sha256"))

@@ -9,7 +9,7 @@ import (
 	"outrider/atak/cot"
 )
 
-// What ATAK writes in a group of its own when it has changed it.
+// The texts that ATAK sends in a group that it created when the members change.
 const updatedText, kickedText = "[UPDATED CONTACTS]", "[KICKED FROM GROUP]"
 
 var (
@@ -18,14 +18,14 @@ var (
 	errLonelyGroup  = errors.New("nobody in that group is known at this node")
 )
 
-// A listing is what a chat of a device says of the device's own group.
+// A listing is the title and member list that a chat event gives for a group created on a device.
 type listing struct {
 	uid, title string
-	people     []PersonID // of the network, without the user
-	others     bool       // it has contacts that are not of the network
+	people     []PersonID // members who are users of the network, except this user
+	others     bool       // some members are not users of the network
 }
 
-// listingOf reads the members of a chat's group, those of the groups within it too.
+// listingOf extracts the listing from a chat, including the members of nested groups.
 func listingOf(chat *cot.Element, device string, self PersonID) listing {
 	l := listing{uid: chat.Attr("id"), title: chat.Attr("chatroom")}
 	var uids []string
@@ -72,17 +72,17 @@ func contactsIn(e *cot.Element, uids []string) []string {
 	return uids
 }
 
-// isOwnGroup tells whether a chat is one of a group that some device has made.
+// isOwnGroup reports whether a chat belongs to a group that was created on a device.
 func isOwnGroup(chat *cot.Element) bool {
 	return chat.Attr("parent") == groupsFolder || chat.Child("hierarchy") != nil
 }
 
-// ownGroup makes the network's group follow that of a device, and returns it if the
-// chat is one for its members to read.
+// ownGroup updates the network's group to follow a device's group, and returns it. said is true if
+// the chat has a text for the members.
 //
-// A device never takes changes to a group that it has made, and leaves out of its list
-// whom it has lost sight of. So its list is no truth. Who is new in it is added. Who is
-// written to and not in it is being told of their removal, and is removed.
+// A device never accepts changes to a group that it created, and omits members that it no longer
+// sees. So absence from its list does not remove a member. A person who is new in the list is
+// added. A person who is addressed but not listed is being told of their removal, and is removed.
 func (dir *directory) ownGroup(ctx context.Context, c *client, device string, e cot.Event) (to Person, said bool, err error) {
 	chat, text := e.Find("__chat"), e.Find("remarks").Text
 	l := listingOf(chat, device, dir.self.ID)
@@ -96,12 +96,12 @@ func (dir *directory) ownGroup(ctx context.Context, c *client, device string, e 
 	if text == kickedText && lost != nil {
 		return to, false, lost
 	}
-	g, err := dir.roll.follow(ctx, l, occasion{device: device, owner: chat.Attr("groupOwner") == "true", at: min(e.Time.UnixMilli(), dir.cfg.Now().UnixMilli()), out: out, kick: text == kickedText})
+	g, err := dir.groupIndex.follow(ctx, l, listingContext{device: device, owner: chat.Attr("groupOwner") == "true", at: min(e.Time.UnixMilli(), dir.cfg.Now().UnixMilli()), out: out, kick: text == kickedText})
 	if err != nil {
 		return to, false, err
 	}
 	if l.others {
-		c.tellAct(&e, "In “"+g.Title+"” are contacts that are not of this network. The node carries nothing to them.")
+		c.tellOncePerSend(&e, "In “"+g.Title+"” are contacts that are not of this network. The node carries nothing to them.")
 	}
 	said = len(out) == 0 && text != updatedText && text != kickedText
 	unlisted := slices.DeleteFunc(slices.Clone(g.Members), func(p Person) bool { return p.ID == dir.self.ID || slices.Contains(l.people, p.ID) })
@@ -111,17 +111,17 @@ func (dir *directory) ownGroup(ctx context.Context, c *client, device string, e 
 	return g.address(), said, nil
 }
 
-// An occasion is what comes with a listing.
-type occasion struct {
+// A listingContext holds the facts about the chat event that carried a listing.
+type listingContext struct {
 	device string
-	owner  bool       // the device says that it has made the group
-	at     int64      // ms by the device's clock
-	out    []PersonID // written to, and not listed
-	kick   bool       // in the words of a removal
+	owner  bool       // the device claims to have created the group
+	at     int64      // Unix ms by the device's clock
+	out    []PersonID // addressed, but not listed
+	kick   bool       // the text is kickedText
 }
 
-// follow makes or changes the group behind a listing, and returns it as it is then.
-func (r *roll) follow(ctx context.Context, l listing, c occasion) (Group, error) {
+// follow creates or changes the group for a listing, and returns its new state.
+func (r *groupIndex) follow(ctx context.Context, l listing, c listingContext) (Group, error) {
 	r.made.changing.Lock()
 	defer r.made.changing.Unlock()
 	own, known := r.made.get(l.uid)
@@ -157,9 +157,8 @@ func (r *roll) follow(ctx context.Context, l listing, c occasion) (Group, error)
 	return r.current(ctx, own.In)
 }
 
-// changes returns what a device has changed since it last spoke of a group, and how it
-// knows the group now.
-func (own madeGroup) changes(g Group, l listing, c occasion) (do GroupChange, now madeGroup) {
+// changes returns what a device has changed since its previous listing, and the updated record.
+func (own madeGroup) changes(g Group, l listing, c listingContext) (do GroupChange, now madeGroup) {
 	for _, id := range c.out {
 		if g.has(id) && (c.kick || slices.Contains(own.Listed, id)) {
 			do.Remove = append(do.Remove, id)
@@ -168,18 +167,20 @@ func (own madeGroup) changes(g Group, l listing, c occasion) (do GroupChange, no
 	now = own
 	now.At = max(own.At, c.at)
 	now.Listed = slices.DeleteFunc(slices.Clone(own.Listed), func(id PersonID) bool { return slices.Contains(c.out, id) })
-	if c.at >= own.At { // an event that comes again brings nobody back
+	if c.at >= own.At { // a replayed event must not add a removed member again
 		do.Add = slices.DeleteFunc(slices.Clone(l.people), func(id PersonID) bool { return slices.Contains(own.Listed, id) })
-		if now.Listed, now.Title = append(now.Listed, do.Add...), l.title; l.title != own.Title {
+		now.Listed = append(now.Listed, do.Add...)
+		now.Title = l.title
+		if l.title != own.Title {
 			do.Title = l.title
 		}
 	}
 	return do, now
 }
 
-// make makes the group behind a listing. Made again after a crash, it is the same.
-func (r *roll) make(ctx context.Context, l listing, own madeGroup) (in ConversationID, err error) {
-	r.made.naming.Lock() // else the device may be told of it under another uid first
+// make creates the group for a listing. Repeated after a crash, it yields the same group.
+func (r *groupIndex) make(ctx context.Context, l listing, own madeGroup) (in ConversationID, err error) {
+	r.made.naming.Lock() // or the group might be announced to the device under another uid first
 	defer r.made.naming.Unlock()
 	if own.In, err = r.user.MakeGroup(ctx, l.title, l.people, act("group", l.uid, Person{})); err != nil {
 		return "", err
@@ -195,7 +196,7 @@ func (r *roll) make(ctx context.Context, l listing, own madeGroup) (in Conversat
 	})
 }
 
-func (r *roll) current(ctx context.Context, in ConversationID) (Group, error) {
+func (r *groupIndex) current(ctx context.Context, in ConversationID) (Group, error) {
 	groups, err := r.all(ctx)
 	if g, ok := findGroup(groups, in); ok || err != nil {
 		return g, err
@@ -203,15 +204,15 @@ func (r *roll) current(ctx context.Context, in ConversationID) (Group, error) {
 	return Group{}, errors.New("you have left that group; delete it on your device")
 }
 
-// leaveGroup takes the user out of a group that their device has deleted. The network's
-// groups belong to all their members, who keep it.
+// leaveGroup takes the user out of a group that their device has deleted. A group of the network
+// belongs to all its members, so the others keep it.
 func (dir *directory) leaveGroup(ctx context.Context, c *client, uid string) {
-	r := dir.roll
+	r := dir.groupIndex
 	r.made.changing.Lock()
 	defer r.made.changing.Unlock()
 	own, known := r.made.get(uid)
 	if !known {
-		return // the device says it once for each member
+		return // the device sends the deletion once per member
 	}
 	err := r.made.edit(func(by map[string]madeGroup) { delete(by, uid) })
 	if g, gone := r.current(ctx, own.In); err == nil && gone == nil && g.Inside {

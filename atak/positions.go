@@ -16,35 +16,35 @@ import (
 
 // A positionSender sends the positions of the user's devices, at a limited rate.
 type positionSender struct {
-	cfg     *Config
-	losses  *stream.Losses
-	user    User
-	self    Person
-	roll    *roll
-	clients *clientSet
-	ready   chan struct{} // signalled by put
+	cfg        *Config
+	losses     *stream.Losses
+	user       User
+	self       Person
+	groupIndex *groupIndex
+	clients    *clientSet
+	ready      chan struct{} // signalled by put
 
 	mu  sync.Mutex
 	own []ownPosition
 }
 
-// An ownPosition is the newest position of one of the user's devices. Its place among
-// them is the number of its track.
+// An ownPosition is the newest position of one of the user's devices. Its index in
+// positionSender.own is its track number.
 type ownPosition struct {
 	device string // uid
 	at     Position
-	to     []Person // nil: those of the settings
+	to     []Person // nil means the recipients in the settings
 	dirty  bool
 	sentAt time.Time
-	count  int // of positions sent
+	count  int // positions sent so far
 }
 
-// uidEvery is how many positions on a slow radio share one with the device's uid, which costs 64 bytes.
+// On a slow radio only one position in uidEvery carries the device's uid, which costs 64 bytes.
 const uidEvery = 8
 
-// located notes a device's own position. A device that speaks for several is only itself:
-// what another says of where it is goes by that one's own settings, or not at all.
-func (us *userSession) located(ctx context.Context, c *client, e cot.Event) {
+// handlePosition queues a device's own position for sending. If a device reports the positions of
+// other devices too, they are refused: each of those is shared by its own settings, or not at all.
+func (us *userSession) handlePosition(ctx context.Context, c *client, e cot.Event) {
 	if uid, _, _ := c.identity(); uid != e.UID {
 		us.env.note(func(st *Stats) { st.Ignored++ })
 		us.env.lose(stream.Position, stream.NotCarried)
@@ -59,9 +59,9 @@ func (us *userSession) located(ctx context.Context, c *client, e cot.Event) {
 	}
 	p := positionOf(e)
 	if typed.SameName(p.Callsign, us.self.Name) {
-		p.Callsign = "" // the name says it
+		p.Callsign = "" // redundant: recipients know the name
 	}
-	us.registry.located(e.UID, cmp.Or(p.Callsign, us.self.Name), p)
+	us.registry.notePosition(e.UID, cmp.Or(p.Callsign, us.self.Name), p)
 	us.showOwn(ctx, e.UID, us.clients.all()...)
 	us.positions.put(e.UID, p, to)
 }
@@ -76,9 +76,11 @@ func (ps *positionSender) put(device string, p Position, to []Person) {
 	ps.mu.Lock()
 	defer ps.mu.Unlock()
 	n := slices.IndexFunc(ps.own, func(o ownPosition) bool { return o.device == device })
-	if n < 0 { // a device that has gone hands its track on, so they are as few as the clients
-		if n = slices.IndexFunc(ps.own, func(o ownPosition) bool { return !slices.Contains(here, o.device) }); n < 0 {
-			n, ps.own = len(ps.own), append(ps.own, ownPosition{})
+	if n < 0 { // reuse a disconnected device's track, so that tracks never outnumber clients
+		n = slices.IndexFunc(ps.own, func(o ownPosition) bool { return !slices.Contains(here, o.device) })
+		if n < 0 {
+			n = len(ps.own)
+			ps.own = append(ps.own, ownPosition{})
 		}
 		ps.own[n] = ownPosition{device: device, sentAt: ps.own[n].sentAt}
 	}
@@ -87,16 +89,19 @@ func (ps *positionSender) put(device string, p Position, to []Person) {
 		p.Time = now // the later event is the newer one, whatever the device's clock says
 	}
 	if !own.at.Time.IsZero() && p.Team != own.at.Team {
-		own.sentAt = time.Time{} // it decides who gets a team's chat
+		own.sentAt = time.Time{} // send at once: the team decides who gets a team's chat
 	}
-	if p.Track = n; alias.Valid(device) {
+	p.Track = n
+	if alias.Valid(device) {
 		p.UID = device
 	}
-	own.at, own.to, own.dirty = p, to, true
+	own.at = p
+	own.to = to
+	own.dirty = true
 	signal(ps.ready)
 }
 
-// interval is the least time between two positions of a device. A User with the method
+// interval returns the minimum time between two positions of a device. A User with the method
 // PositionInterval can make it longer than the settings do.
 func (ps *positionSender) interval() time.Duration { return max(ps.cfg.Interval, ps.radioInterval()) }
 
@@ -108,8 +113,8 @@ func (ps *positionSender) radioInterval() time.Duration {
 	return 0
 }
 
-// sendDue sends the newest position of each device whose last one is old enough. What was
-// overtaken meanwhile is never sent.
+// sendDue sends the newest position of each device whose previous one is at least interval old.
+// Positions that were superseded meanwhile are never sent.
 func (ps *positionSender) sendDue(ctx context.Context, interval time.Duration) {
 	var due []ownPosition
 	ps.mu.Lock()
@@ -163,29 +168,29 @@ func (ps *positionSender) sendPosition(ctx context.Context, at Position, to []Pe
 	}
 }
 
-// audience is who gets positions by the settings and the user's channels: groups, and
-// people a message can be sealed to now, for a position that waits for keys is of no use.
+// audience returns the recipients of positions, according to the settings and the user's channels.
+// It omits people whose keys are not known yet, because a position that waits for keys is useless.
 func (ps *positionSender) audience(ctx context.Context) ([]Person, error) {
 	people, err := contactsOf(ctx, ps.user, ps.self)
 	if err != nil {
 		return nil, err
 	}
 	with := ps.cfg.ShareWith
-	out, err := ps.roll.named(ctx, with)
+	out, err := ps.groupIndex.named(ctx, with)
 	if err != nil {
 		return nil, err
 	}
-	out = slices.DeleteFunc(out, func(g Person) bool { return !ps.roll.hears(ctx, g.In) })
-	if !ps.roll.hears(ctx, "") {
+	out = slices.DeleteFunc(out, func(g Person) bool { return !ps.groupIndex.hears(ctx, g.In) })
+	if !ps.groupIndex.hears(ctx, "") {
 		if slices.Contains(with, "*") {
-			return ps.roll.tuned(ctx)
+			return ps.groupIndex.enabledChannels(ctx)
 		}
 		return out, nil
 	}
 	people = slices.DeleteFunc(people, func(p Person) bool {
 		return !p.Keys || !slices.ContainsFunc(with, func(s string) bool { return s == "*" || typed.SameName(s, p.Name) || s == string(p.ID) })
 	})
-	if len(people) > MaxRecipients && slices.Contains(with, "*") { // one message then serves all
+	if len(people) > MaxRecipients && slices.Contains(with, "*") { // one message to the room of everybody serves all
 		all, err := ps.user.Everybody(ctx)
 		return []Person{{In: all}}, err
 	}

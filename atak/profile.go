@@ -19,8 +19,8 @@ import (
 // Managed is a [User] whose clients get a device profile.
 type Managed interface {
 	Profile() (pki.Profile, error)
-	// Channels returns the titles of the default rooms that are to be on, and whether the
-	// public channel is. With neither, the user alone chooses.
+	// Channels returns the titles of the default rooms whose channels should be on, and whether the
+	// public channel should be. If it selects none, the choice is left to the user.
 	Channels() (titles []string, public bool)
 	// Tile returns a tile of one of the profile's maps, or ErrNotFound.
 	Tile(name string, z, x, y int) (image io.ReadCloser, mediaType string, err error)
@@ -62,7 +62,8 @@ func (s *Server) deviceProfile(w http.ResponseWriter, r *http.Request, us *userS
 
 const maxServedProfiles = 1024
 
-// servedProfiles remembers each device's last profile. Forgetting costs one more import.
+// servedProfiles remembers each device's last profile. If an entry is forgotten, the device imports
+// the profile once more.
 type servedProfiles struct {
 	mu sync.Mutex
 	by map[[32]byte]servedProfile
@@ -73,8 +74,8 @@ type servedProfile struct {
 	since time.Time
 }
 
-// has reports whether the device's last successful request, so many seconds ago, came after it
-// was first sent this profile. So a response that was lost is repeated.
+// has reports whether a device already has this profile: its last successful request, secondsAgo
+// seconds ago, came after the profile was first sent to it. A lost response is therefore repeated.
 func (p *servedProfiles) has(device string, profile []byte, secondsAgo string) bool {
 	key, hash := sha256.Sum256([]byte(device)), sha256.Sum256(profile)
 	p.mu.Lock()
@@ -98,7 +99,7 @@ func mapTile(w http.ResponseWriter, r *http.Request, us *userSession) error {
 	if !ok || errZ != nil || errX != nil || errY != nil {
 		return ErrNotFound
 	}
-	w.Header().Del("Connection") // one screen has dozens of tiles, and a handshake costs more than any
+	w.Header().Del("Connection") // keep alive: a screen has dozens of tiles, and a handshake costs more than a tile
 	image, mediaType, err := user.Tile(r.PathValue("map"), z, x, y)
 	if err != nil {
 		return err
@@ -111,7 +112,8 @@ func mapTile(w http.ResponseWriter, r *http.Request, us *userSession) error {
 	return nil
 }
 
-// presetKey begins the entries among a user's channel choices that record the policy's selection.
+// presetKey is the prefix of the entries in a user's channel selection that record the policy's
+// selection.
 const presetKey = "preset "
 
 // presetChannels applies the policy's selection once after each change of it; in between, the
@@ -121,7 +123,7 @@ func (s *Server) presetChannels(ctx context.Context, us *userSession) error {
 	if !ok {
 		return nil
 	}
-	groups, err := us.roll.all(ctx)
+	groups, err := us.groupIndex.all(ctx)
 	if err != nil {
 		return err
 	}
@@ -136,16 +138,19 @@ func (s *Server) presetChannels(ctx context.Context, us *userSession) error {
 		}
 	}
 	slices.Sort(on)
-	selection, choices := presetKey+fmt.Sprintf("%q", on), &us.roll.made.off
+	selection, choices := presetKey+fmt.Sprintf("%q", on), &us.groupIndex.made.off
 	applied, _ := choices.get(selection)
 	if had, _ := choices.get(presetKey); applied || !had && on == nil {
 		return nil
 	}
 	err = choices.edit(func(off map[string]bool) {
-		if clear(off); on == nil {
+		clear(off)
+		if on == nil {
 			return
 		}
-		off[presetKey], off[selection], off[""] = true, true, !slices.Contains(on, "")
+		off[presetKey] = true
+		off[selection] = true
+		off[""] = !slices.Contains(on, "")
 		for _, g := range groups {
 			off[string(channelOf(g))] = !slices.Contains(on, channelOf(g))
 		}
@@ -154,7 +159,7 @@ func (s *Server) presetChannels(ctx context.Context, us *userSession) error {
 		return err
 	}
 	for _, c := range us.clients.all() {
-		c.show(s.regrouped())
+		c.show(s.channelsChangedEvent())
 	}
 	return nil
 }

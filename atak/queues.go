@@ -6,12 +6,12 @@ import (
 	"sync/atomic"
 )
 
-// A mailbox holds messages between the node and a session. It is bounded by
-// number and text: of one message only the newest state is kept, and behind the limit
-// new ones have to be read from the history.
+// A mailbox is a bounded queue of messages from the node to a session or a client. It keeps only
+// the newest state of each message. At its limit of messages or text it drops new messages and sets
+// incomplete, and the reader must get them from the history.
 type mailbox struct {
 	ready      chan struct{}
-	incomplete atomic.Bool // a message was left out
+	incomplete atomic.Bool // a message was dropped
 	maxText    int         // bytes
 
 	mu    sync.Mutex
@@ -53,17 +53,18 @@ func (m *mailbox) take() []Message {
 	return out
 }
 
-// A memory keeps the newest maxRemembered things by message.
-type memory[T any] struct {
+// A recentByID is a map by message id that keeps the newest maxRemembered entries. It is safe for
+// concurrent use.
+type recentByID[T any] struct {
 	mu    sync.Mutex
 	order []MessageID
 	by    map[MessageID]T
 }
 
-func newMemory[T any]() *memory[T] { return &memory[T]{by: make(map[MessageID]T)} }
+func newMemory[T any]() *recentByID[T] { return &recentByID[T]{by: make(map[MessageID]T)} }
 
-// add reports whether id is new; what is known is not changed.
-func (m *memory[T]) add(id MessageID, v T) bool {
+// add stores v unless id is present, and reports whether it did.
+func (m *recentByID[T]) add(id MessageID, v T) bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if _, ok := m.by[id]; ok {
@@ -73,7 +74,7 @@ func (m *memory[T]) add(id MessageID, v T) bool {
 	return true
 }
 
-func (m *memory[T]) set(id MessageID, v T) {
+func (m *recentByID[T]) set(id MessageID, v T) {
 	if _, ok := m.by[id]; !ok {
 		if len(m.order) >= maxRemembered {
 			delete(m.by, m.order[0])
@@ -84,8 +85,8 @@ func (m *memory[T]) set(id MessageID, v T) {
 	m.by[id] = v
 }
 
-// change sets what edit makes of the value there is.
-func (m *memory[T]) change(id MessageID, edit func(v T, known bool) (T, bool)) {
+// change passes the current value to edit, and stores the result if edit returns true.
+func (m *recentByID[T]) change(id MessageID, edit func(v T, known bool) (T, bool)) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	old, ok := m.by[id]
@@ -94,8 +95,8 @@ func (m *memory[T]) change(id MessageID, edit func(v T, known bool) (T, bool)) {
 	}
 }
 
-// drop forgets the values for which over holds and returns their messages.
-func (m *memory[T]) drop(over func(T) bool) (out []MessageID) {
+// drop deletes the entries for which over returns true, and returns their ids.
+func (m *recentByID[T]) drop(over func(T) bool) (out []MessageID) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.order = slices.DeleteFunc(m.order, func(id MessageID) bool {
@@ -109,7 +110,7 @@ func (m *memory[T]) drop(over func(T) bool) (out []MessageID) {
 	return out
 }
 
-func (m *memory[T]) get(id MessageID) (T, bool) {
+func (m *recentByID[T]) get(id MessageID) (T, bool) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	v, ok := m.by[id]

@@ -13,26 +13,27 @@ import (
 	"outrider/atak/stream"
 )
 
-// waitingTime is how long a file may be under way before its sender is told that it waits.
+// waitingTime is how long a file may be undelivered before its sender is told that it waits.
 const waitingTime = 5 * time.Second
 
-// sent is what the receipts for a device's message have to repeat. It is stored as JSON.
+// sent records a message that a device sent, with the fields that its receipts must repeat. It is
+// stored as JSON.
 type sent struct {
 	To   Person
-	ID   string    // the device's message id, or that of its request for an acknowledgement
+	ID   string    // the device's message id, or the id of its ackrequest
 	Chat [4]string `json:",omitzero"` // the fields of a conversation
 
 	File   bool      `json:",omitempty"`
 	At     time.Time `json:",omitzero"`
 	Size   int64     `json:",omitempty"`
-	Secret []byte    `json:",omitempty"` // hash and tag, which have to end with the message
+	Secret []byte    `json:",omitempty"` // hash and tag, encrypted so that they are erased with the message
 
 	hash, tag string
 }
 
 func (s sent) isRecent(now time.Time) bool { return now.Sub(s.At).Abs() < waitingTime }
 
-// receiptCipher derives a key from that of a message. It fails once the message is erased.
+// receiptCipher returns a cipher derived from a message's key. It fails once the message is erased.
 func receiptCipher(u User, id MessageID) (aead cipher.AEAD, err error) {
 	key := u.SpoolKey()
 	if keys, ok := u.(messageKeys); ok {
@@ -58,7 +59,7 @@ func (r *registry) noteSent(u User, device string, id MessageID, s sent) {
 	r.check(cmp.Or(err, r.store.Set(sentTable+device, string(id), string(text))))
 }
 
-// sent finds a message that a device has sent.
+// sent returns the record of a message that the device sent.
 func (r *registry) sent(u User, device string, m Message) (s sent, ok bool) {
 	text := r.store.Get(sentTable+device, string(m.ID))
 	if text == "" || json.Unmarshal([]byte(text), &s) != nil {
@@ -66,7 +67,7 @@ func (r *registry) sent(u User, device string, m Message) (s sent, ok bool) {
 	}
 	if s.File {
 		if aead, err := receiptCipher(u, m.ID); err == nil {
-			plain, _ := aead.Open(nil, nil, s.Secret, nil) // a client matches the answer by its id alone
+			plain, _ := aead.Open(nil, nil, s.Secret, nil) // may fail: a client matches the response by its id alone
 			s.hash, s.tag, _ = strings.Cut(string(plain), " ")
 		}
 	}
@@ -79,10 +80,10 @@ type receiptTracker struct {
 	user     User
 	registry *registry
 	clients  *clientSet
-	states   *memory[Message]
+	states   *recentByID[Message]
 }
 
-// remember notes that a device awaits the receipts of a message. Some may have come already.
+// remember records that a device awaits a message's receipts. Some may have arrived already.
 func (rt *receiptTracker) remember(c *client, id MessageID, s sent) {
 	device := c.key()
 	if device == "" {
@@ -96,7 +97,7 @@ func (rt *receiptTracker) remember(c *client, id MessageID, s sent) {
 	})
 }
 
-// progress passes on how far a message of the user has come.
+// progress passes an outgoing message's delivery state to the clients.
 func (rt *receiptTracker) progress(m Message) {
 	if m.Kind == Place {
 		return
@@ -127,7 +128,8 @@ func (rt *receiptTracker) countFailure(m Message, clients []*client) {
 	}
 }
 
-// receiptEvents returns what the device has not been told yet about a message that it sent.
+// receiptEvents returns the receipts and notices that the device has not yet got for a message that
+// it sent.
 func (c *client) receiptEvents(m Message, s sent, has func(key string) bool) (out []keyedEvent) {
 	uid, _, _ := c.identity()
 	key := func(what string) string { return what + "-" + string(m.ID) }
@@ -158,7 +160,8 @@ func (c *client) receiptEvents(m Message, s sent, has func(key string) bool) (ou
 		say("waits", file+" is stored on the node and waits for a link to "+to+", or for them to connect. You will be told when it has arrived.")
 	case delivered:
 		at := conversation{s.Chat[0], s.Chat[1], s.Chat[2], s.Chat[3]}
-		if add("delivered", c.env.receipt("b-t-f-d", s.To, uid, s.ID, at)); m.Read {
+		add("delivered", c.env.receipt("b-t-f-d", s.To, uid, s.ID, at))
+		if m.Read {
 			add("read", c.env.receipt("b-t-f-r", s.To, uid, s.ID, at))
 		}
 	case m.Failed != "":

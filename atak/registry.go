@@ -14,7 +14,8 @@ import (
 	"outrider/atak/internal/cursor"
 )
 
-// maxDevices is how many devices of one user have a cursor. The longest absent makes room.
+// maxDevices is how many devices of one user have a cursor. Beyond that, the device that has been
+// absent longest is forgotten.
 const maxDevices = 16
 
 // Tables of a user's cursor.Store. Those that end in a slash are followed by a device's uid.
@@ -33,18 +34,18 @@ type registry struct {
 	ids   alias.MessageIDs
 	log   *slog.Logger
 
-	preparing sync.Mutex // one file at a time is copied and checked for the devices
+	preparing sync.Mutex // serialises the copying and checking of files for the devices
 
 	mu      sync.Mutex
-	devices []knownDevice // the last to connect first
+	devices []knownDevice // most recently connected first
 }
 
 type knownDevice struct {
 	UID      string `json:"uid"`
-	Serial   string `json:"serial"`             // of its certificate
+	Serial   string `json:"serial"`             // serial number of its certificate
 	Callsign string `json:"callsign,omitempty"` // empty until it has reported a position
 
-	at Position // the newest, while the user is unlocked
+	at Position // newest position; kept only while the user is unlocked
 }
 
 func openRegistry(cfg Config, user PersonID, keys cursor.Keys) *registry {
@@ -56,7 +57,7 @@ func openRegistry(cfg Config, user PersonID, keys cursor.Keys) *registry {
 	return r
 }
 
-// check logs a failed write. Delivery goes on from memory.
+// check logs a failed write. Delivery continues from the state in memory.
 func (r *registry) check(err error) {
 	if err != nil {
 		r.log.Warn("atak: cursors were not saved; clients may get events again", "err", err)
@@ -68,7 +69,7 @@ func (r *registry) save() {
 	r.check(r.store.Set(devicesTable, "list", string(text)))
 }
 
-// lastWith returns the device that has last used a certificate, or "".
+// lastWith returns the device that last used a certificate, or "".
 func (r *registry) lastWith(serial string) string {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -87,7 +88,8 @@ func (r *registry) connected(uid, serial string) {
 		r.devices = slices.Delete(r.devices, i, i+1)
 	}
 	d.Serial = serial
-	if r.devices = slices.Insert(r.devices, 0, d); len(r.devices) > maxDevices {
+	r.devices = slices.Insert(r.devices, 0, d)
+	if len(r.devices) > maxDevices {
 		old := r.devices[maxDevices].UID
 		r.devices = r.devices[:maxDevices]
 		r.check(r.store.Compact(cursorTable+old, sentTable+old, localTable+old))
@@ -99,13 +101,14 @@ func (r *registry) index(uid string) int {
 	return slices.IndexFunc(r.devices, func(d knownDevice) bool { return d.UID == uid })
 }
 
-// located notes a device's position and callsign.
-func (r *registry) located(uid, callsign string, at Position) {
+// notePosition records a device's position and callsign.
+func (r *registry) notePosition(uid, callsign string, at Position) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if i := r.index(uid); i >= 0 && alias.Valid(uid) {
 		d := &r.devices[i]
-		if d.at = at; d.Callsign != callsign {
+		d.at = at
+		if d.Callsign != callsign {
 			d.Callsign = callsign
 			r.save()
 		}
@@ -122,7 +125,8 @@ func (r *registry) contacts() []knownDevice {
 	return slices.DeleteFunc(slices.Clone(r.devices), func(d knownDevice) bool { return d.Callsign == "" })
 }
 
-// deviceKey names a device in the registry. One that gives no uid is known by its certificate.
+// deviceKey returns a device's key in the registry. A device that gives no uid is identified by its
+// certificate.
 func deviceKey(uid, serial string) string {
 	if uid == everyone {
 		return everyone + " " + serial
@@ -130,7 +134,7 @@ func deviceKey(uid, serial string) string {
 	return uid
 }
 
-// longName tells a device apart from others of the same callsign.
+// longName returns the callsign with a suffix that distinguishes the device from others.
 func (d knownDevice) longName() string {
 	return d.Callsign + " (my " + strings.TrimLeft(d.UID[max(0, len(d.UID)-6):], "-") + ")"
 }

@@ -13,15 +13,17 @@ import (
 // the bytes of its contacts.
 const greetTime = time.Second
 
-// anonymousTime is how long a returning client passes for the device that has last used its
-// certificate. One that names no device by then is a program, which has probably stored nothing.
+// anonymousTime is how long a returning client is presumed to be the device that last used its
+// certificate. A client that has not identified itself by then is a program, which has probably
+// stored nothing.
 const anonymousTime = 5 * time.Second
 
-// refreshAnonymous gives such a program the whole map.
+// refreshAnonymous sends the whole map to a client that is still unidentified after anonymousTime.
 func (c *client) refreshAnonymous(ctx context.Context, h clientHandler) {
 	select {
 	case <-time.After(anonymousTime):
-		if c.greeting.await(); c.key() != "" {
+		c.greeting.await()
+		if c.key() != "" {
 			return
 		}
 		c.mu.Lock()
@@ -35,10 +37,11 @@ func (c *client) refreshAnonymous(ctx context.Context, h clientHandler) {
 	}
 }
 
-// resume attaches a client to the cursor of the device that has last used its certificate.
+// resume attaches a client to the cursor of the device that last used its certificate.
 func (c *client) resume(user User) {
 	table := ""
-	if c.presumed = c.registry.lastWith(c.serial); c.presumed != "" {
+	c.presumed = c.registry.lastWith(c.serial)
+	if c.presumed != "" {
 		table = cursorTable + c.presumed
 	}
 	c.cursor = c.registry.store.Track(c.conn, table)
@@ -49,7 +52,7 @@ func (c *client) resume(user User) {
 	}
 }
 
-// A greeting orders the start of a connection: first contacts and map, then mail.
+// A greeting orders the start of a connection: first the contacts and the map, then messages.
 type greeting struct {
 	start     func()
 	due, done chan struct{}
@@ -60,13 +63,13 @@ func newGreeting() greeting {
 	return greeting{sync.OnceFunc(func() { close(due) }), due, make(chan struct{})}
 }
 
-// await returns when contacts and map are queued.
+// await starts the greeting, and returns when the contacts and the map are queued.
 func (g greeting) await() {
 	g.start()
 	<-g.done
 }
 
-// serve greets the client and delivers its mail until ctx ends.
+// serve greets the client and then delivers its messages until ctx ends.
 func (c *client) serve(ctx context.Context, h clientHandler) {
 	select {
 	case <-c.greeting.due:
@@ -80,14 +83,15 @@ func (c *client) serve(ctx context.Context, h clientHandler) {
 	c.mail.run(ctx)
 }
 
+// key returns the device's key in the registry, or "" until bind has run.
 func (c *client) key() string {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.bound
 }
 
-// bind switches to the cursor of the device that the client has turned out to be. It reports
-// whether another device was presumed.
+// bind switches to the cursor of the device that the client has identified. It reports whether a
+// different device had been presumed.
 func (c *client) bind() (wasWrong bool) {
 	uid, _, _ := c.identity()
 	r, key := c.registry, deviceKey(uid, c.serial)
@@ -108,34 +112,34 @@ func (c *client) sendOnce(key, version string, e cot.Event) {
 	}
 }
 
-// installation is part of the version of what a client stores. An app that was set up anew
-// has another certificate, and needs its groups and map again.
+// installation returns a prefix, taken from the certificate, for the versions of data that a client
+// stores. A reinstalled app has a new certificate, and so gets its groups and map again.
 func (c *client) installation() string { return c.serial[max(0, len(c.serial)-8):] + "." }
 
-// chatEvent is a text as this device gets it.
+// chatEvent converts a text to the event for this device.
 func (c *client) chatEvent(ctx context.Context, m Message) cot.Event {
 	if m.Edited.IsZero() {
 		id, err := c.registry.ids.Claim(string(m.ID), m.ClientID)
 		c.registry.check(err)
 		m.ID = MessageID(id)
 	}
-	return c.env.chat(m, c.roll.venueFor(ctx, m, c))
+	return c.env.chat(m, c.groupIndex.chatOfMessage(ctx, m, c))
 }
 
-// acknowledged advances the cursor over a text or file that the device has answered.
+// acknowledged records in the cursor that the device has confirmed a text or a file.
 func (c *client) acknowledged(id string) {
 	if c.cursor.Get(id) != "" {
 		c.registry.check(c.cursor.Confirm(id, received))
 	}
 }
 
-// A User may carry a client's own id with a text, as Message.ClientID.
+// An idCarrier is a User that can send a client's own id with a text, as Message.ClientID.
 type idCarrier interface {
 	SendTextAs(ctx context.Context, to ConversationID, text, once, clientID string) (MessageID, error)
 }
 
-// sendText keeps the client's id for a group, whose members may also hear the text on their
-// LAN. A private text takes one way only.
+// sendText sends a text. In a group it keeps the client's id, so that members who also hear the
+// text on their LAN can merge the copies. A direct text takes only one path and needs no such id.
 func (us *userSession) sendText(ctx context.Context, to Person, text, once, clientID string) (MessageID, error) {
 	u, ok := us.user.(idCarrier)
 	if !ok || to.ID != "" {

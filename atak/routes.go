@@ -7,8 +7,8 @@ import (
 	"outrider/atak/mission"
 )
 
-// A Route is an endpoint of the HTTPS port. All have one audience: the holders of a
-// client certificate that [Accounts] accepts, which is asked for each request.
+// A Route is an endpoint of the HTTPS port. Every route needs a client certificate that [Accounts]
+// accepts, which is checked for each request.
 type Route struct {
 	Pattern string   // as for http.ServeMux
 	Needs   []string // policy options that must be on: see [Restricted]
@@ -20,9 +20,11 @@ type Restricted interface {
 	Permit(option string) error
 }
 
-// Routes returns the table of the HTTPS port. A handler without a row is not served.
+// Routes returns the routes of the HTTPS port. A handler that is not listed here is not served.
 func Routes() []Route {
-	files, positions, objects := []string{"files"}, []string{"location"}, []string{"location", "map"}
+	files := []string{"files"}
+	positions := []string{"location"}
+	objects := []string{"location", "map"}
 	return []Route{
 		{"GET /Marti/api/version", nil},
 		{"GET /Marti/api/version/config", nil},
@@ -66,7 +68,7 @@ func Routes() []Route {
 func (s *Server) routes() *http.ServeMux {
 	mux, handlers := http.NewServeMux(), s.handlers()
 	for _, route := range Routes() {
-		mux.HandleFunc(route.Pattern, s.served(route.guard(handlers[route.Pattern])))
+		mux.HandleFunc(route.Pattern, s.authenticated(route.guard(handlers[route.Pattern])))
 	}
 	return mux
 }

@@ -16,13 +16,13 @@ type screen struct{ c *client }
 
 // A mapHost gives package board the user's items, contacts and clients.
 type mapHost struct {
-	gates    *atomic.Pointer[gates]
-	losses   *stream.Losses
-	user     User
-	self     Person
-	roll     *roll
-	registry *registry
-	clients  *clientSet
+	gates      *atomic.Pointer[gates]
+	losses     *stream.Losses
+	user       User
+	self       Person
+	groupIndex *groupIndex
+	registry   *registry
+	clients    *clientSet
 }
 
 func (s screen) Show(e cot.Event)         { s.c.show(e) }
@@ -31,17 +31,19 @@ func (s screen) Repeat(text string)       { s.c.repeat(text) }
 func (s screen) Pace(ctx context.Context) { s.c.pace(ctx) }
 
 func (s screen) ShowConfirmed(id string, e cot.Event) {
-	if !s.c.postpones() {
+	if !s.c.deferIfHushed() {
 		s.c.sendThen(e, s.c.cursor.Expect(id))
 	}
 }
 
 func (s screen) ShowStored(uid, version string, e *cot.Event) {
-	c, key, version := s.c, "map/"+uid, s.c.installation()+version
+	c := s.c
+	key := "map/" + uid
+	version = s.c.installation() + version
 	switch {
 	case e == nil:
 		c.cursor.Queue(key, version)()
-	case c.postpones():
+	case c.deferIfHushed():
 	case c.wantsMap.Load():
 		c.sendThen(*e, c.cursor.Queue(key, version))
 	default:
@@ -62,7 +64,7 @@ func (s screen) Device() string {
 }
 
 func (s screen) TeamOf(ctx context.Context, p PersonID) string {
-	return s.c.roll.teamOf(ctx, p, s.c)
+	return s.c.groupIndex.teamOf(ctx, p, s.c)
 }
 
 func (m *mapHost) Screens() (out []board.Screen) {
@@ -99,7 +101,9 @@ func (m *mapHost) Put(ctx context.Context, d board.Draft) error {
 	return err
 }
 
-func (m *mapHost) Hears(ctx context.Context, in ConversationID) bool { return m.roll.hears(ctx, in) }
+func (m *mapHost) Hears(ctx context.Context, in ConversationID) bool {
+	return m.groupIndex.hears(ctx, in)
+}
 
 func (m *mapHost) Lost(from board.Screen, e *cot.Event, why error) {
 	m.losses.Add(stream.KindOf(e.Type), reasonOf(why), 1)

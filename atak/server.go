@@ -25,35 +25,35 @@ import (
 type Server struct {
 	environment
 
-	refrain stream.Refrain // of those who are refused: they come again every 15 s
+	refrain stream.Refrain // for notices to refused clients, which retry every 15 s
 
 	profiles servedProfiles
 
-	listens func() // closes ready
-	ready   chan struct{}
+	markReady func() // closes ready
+	ready     chan struct{}
 
-	mu       sync.Mutex
-	sessions map[PersonID]*userSession
-	known    map[PersonID]*sessionCache // of the users' last sessions
-	running  context.Context            // nil while Run does not run
-	drops    uint64                     // how often Drop was called
-	fetching map[*tls.Conn]string       // connections for files, and their certificates
-	wg       sync.WaitGroup             // sessions and connections
+	mu         sync.Mutex
+	sessions   map[PersonID]*userSession
+	known      map[PersonID]*sessionCache // kept from each user's previous sessions
+	running    context.Context            // nil unless Run is running
+	drops      uint64                     // number of calls of Drop
+	httpsConns map[*tls.Conn]string       // active HTTPS connections, with their certificates' serial numbers
+	wg         sync.WaitGroup             // sessions and connections
 }
 
-// Stats counts what an operator asks for. The counts are since the start.
+// Stats holds the server's counters for the operator. The totals count from the server's start.
 type Stats struct {
 	Clients  int    // event streams that are open now
-	Users    int    // users that are open for the bridge now
-	Refused  uint64 // connections without a certificate that is accepted
-	OldTLS   uint64 // connections of clients that speak no TLS that is taken
-	Broken   uint64 // streams ended for what they carried
-	Ignored  uint64 // events of kinds that are not carried
-	Overflow uint64 // streams ended because the client took nothing
-	Junk     uint64 // bytes between messages
+	Users    int    // users with an open session now
+	Refused  uint64 // connections without an accepted certificate
+	OldTLS   uint64 // connections that offered no accepted TLS version or cipher
+	Broken   uint64 // invalid or oversized input on streams
+	Ignored  uint64 // events of types that the bridge does not forward
+	Overflow uint64 // streams closed because the client stopped reading
+	Junk     uint64 // bytes skipped between messages
 }
 
-// New makes a Server.
+// New returns a Server. Call Run to start it.
 func New(cfg Config) *Server {
 	if cfg.Log == nil {
 		cfg.Log = slog.New(slog.DiscardHandler)
@@ -71,8 +71,8 @@ func New(cfg Config) *Server {
 		environment: environment{cfg: cfg, log: cfg.Log, tag: "Outrider-" + cfg.CA.ID()},
 		refrain:     stream.NewRefrain(), ready: make(chan struct{}), sessions: make(map[PersonID]*userSession), known: make(map[PersonID]*sessionCache),
 	}
-	s.fetching = make(map[*tls.Conn]string)
-	s.listens = sync.OnceFunc(func() { close(s.ready) })
+	s.httpsConns = make(map[*tls.Conn]string)
+	s.markReady = sync.OnceFunc(func() { close(s.ready) })
 	return s
 }
 
@@ -82,7 +82,7 @@ func (s *Server) Ready() <-chan struct{} { return s.ready }
 // Addrs returns where the server listens, once it is ready.
 func (s *Server) Addrs() (stream, https net.Addr) { return s.listenAddrs() }
 
-// Stats returns the counts.
+// Stats returns the current counters.
 func (s *Server) Stats() Stats {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -94,8 +94,8 @@ func (s *Server) Stats() Stats {
 	return st
 }
 
-// Run serves until ctx ends or a listener fails. When it returns, every
-// connection is closed and every user given back.
+// Run serves until ctx ends or a listener fails. When it returns, every connection and every User
+// is closed.
 func (s *Server) Run(ctx context.Context) (err error) {
 	conf, err := s.cfg.CA.TLSConfig(s.cfg.Hosts, s.cfg.TLS12)
 	if err != nil {
@@ -123,7 +123,7 @@ func (s *Server) Run(ctx context.Context) (err error) {
 		s.running = nil
 		s.mu.Unlock()
 	}()
-	s.listens()
+	s.markReady()
 	g, gctx := errgroup.WithContext(ctx)
 	g.Go(func() error { return s.sweepSpools(gctx) })
 	g.Go(func() error {
@@ -136,10 +136,10 @@ func (s *Server) Run(ctx context.Context) (err error) {
 	return nil
 }
 
-// Losses counts what was refused or shed since the start, by kind and reason.
+// Losses returns the counts of refused or dropped events since the start, by kind and reason.
 func (s *Server) Losses() *stream.Losses { return &s.losses }
 
-// guard bounds a listener's connections.
+// guard limits a listener's connections.
 func (s *Server) guard(l net.Listener) net.Listener {
 	return stream.Guard(l, MaxConns, MaxSourceConns, s.tooMany)
 }
@@ -157,7 +157,8 @@ func (s *Server) oldTLS() {
 	s.log.Warn("atak: a client was refused: it does not support TLS 1.3; update it, or set atak.tls12")
 }
 
-// onOldTLS calls old when a client offers no version, or with 1.2 no cipher, that conf takes.
+// onOldTLS returns a copy of conf that calls old when a client offers no accepted version or, with
+// TLS 1.2, no accepted cipher.
 func onOldTLS(conf *tls.Config, old func()) *tls.Config {
 	c := conf.Clone()
 	c.GetConfigForClient = func(h *tls.ClientHelloInfo) (*tls.Config, error) {
@@ -170,7 +171,8 @@ func onOldTLS(conf *tls.Config, old func()) *tls.Config {
 	return c
 }
 
-// serveStream serves one connection: certificate first, then its user.
+// serveStream serves one event stream: it verifies the certificate, opens the user's session and
+// runs the client.
 func (s *Server) serveStream(ctx context.Context, raw net.Conn, conf *tls.Config) {
 	count := s.refused
 	conn := tls.Server(raw, onOldTLS(conf, func() { count = s.oldTLS }))
@@ -198,7 +200,7 @@ func (s *Server) serveStream(ctx context.Context, raw net.Conn, conf *tls.Config
 	if !us.clients.add(c) {
 		s.tooMany()
 		s.log.Warn("atak: a user has too many clients at once")
-		c.turnAway(ctx, fmt.Sprintf("You have %d clients at this node already. Close one of them.", MaxUserClients))
+		c.reject(ctx, fmt.Sprintf("You have %d clients at this node already. Close one of them.", MaxUserClients))
 		return
 	}
 	defer us.clients.remove(c)
@@ -222,12 +224,12 @@ func (s *Server) sessionOf(ctx context.Context, cred Credential) (*userSession, 
 	s.mu.Lock()
 	drops := s.drops
 	s.mu.Unlock()
-	user, err := s.cfg.Accounts.Open(ctx, cred) // each time: it may have been withdrawn
+	user, err := s.cfg.Accounts.Open(ctx, cred) // on every call: the certificate may have been withdrawn
 	if err != nil {
 		return nil, err
 	}
 	s.mu.Lock()
-	if drops != s.drops { // withdrawn just now, maybe, when there was no session to close
+	if drops != s.drops { // it may have been withdrawn just now, when there was no session to close
 		s.mu.Unlock()
 		defer user.Close()
 		return s.sessionOf(ctx, cred)
@@ -250,7 +252,7 @@ func (s *Server) sessionOf(ctx context.Context, cred Credential) (*userSession, 
 		return us, nil
 	}
 	s.mu.Unlock()
-	user.Close() // the session has its own
+	user.Close() // the session has its own User
 	return us, nil
 }
 
@@ -283,10 +285,9 @@ func (s *Server) openSession(user User) (*userSession, error) {
 	return us, nil
 }
 
-// Update tells that a message of a user is new or has changed. It never
-// blocks.
+// Update notifies the server that one of a user's messages is new or has changed. It never blocks.
 func (s *Server) Update(user PersonID, m Message) {
-	s.overhear(user, m)
+	s.messageToFeeds(user, m)
 	s.mu.Lock()
 	us := s.sessions[user]
 	s.mu.Unlock()
@@ -295,22 +296,21 @@ func (s *Server) Update(user PersonID, m Message) {
 	}
 }
 
-// Regroup tells that a user's groups, or the names of their members, have changed. It
-// never blocks.
+// Regroup notifies the server that a user's groups, or their members' names, have changed. It never
+// blocks.
 func (s *Server) Regroup(user PersonID) {
 	s.mu.Lock()
 	us := s.sessions[user]
 	s.mu.Unlock()
 	if us != nil {
-		us.roll.stale.Store(true)
+		us.groupIndex.stale.Store(true)
 		for _, c := range us.clients.all() {
 			signal(c.regroup)
 		}
 	}
 }
 
-// Drop closes the connections of a user and the session behind them. Clients
-// whose certificate is good connect again.
+// Drop closes a user's connections and session. Clients with a valid certificate will reconnect.
 func (s *Server) Drop(user PersonID) {
 	s.mu.Lock()
 	s.drops++
@@ -321,20 +321,20 @@ func (s *Server) Drop(user PersonID) {
 	}
 }
 
-// Withdraw is Drop for a certificate that opens nothing any more: its uploads and
-// downloads break off too.
+// Withdraw is like Drop, for a certificate that is no longer valid. It also aborts the uploads and
+// downloads that use the certificate.
 func (s *Server) Withdraw(user PersonID, serial string) {
 	s.Drop(user)
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	for conn, has := range s.fetching {
+	for conn, has := range s.httpsConns {
 		if has == serial {
 			conn.NetConn().Close()
 		}
 	}
 }
 
-// Open returns the users that are open for the bridge now.
+// Open returns the users that have an open session.
 func (s *Server) Open() []PersonID {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -347,7 +347,7 @@ func (s *Server) openSessions() []*userSession {
 	return slices.Collect(maps.Values(s.sessions))
 }
 
-// serialOf names the certificate of a connection whose handshake is done.
+// serialOf returns the serial number of the client's certificate. The handshake must be complete.
 func serialOf(conn *tls.Conn) string {
 	if list := conn.ConnectionState().PeerCertificates; len(list) > 0 {
 		return hex.EncodeToString(list[0].SerialNumber.Bytes())
@@ -355,16 +355,17 @@ func serialOf(conn *tls.Conn) string {
 	return ""
 }
 
-// noteFetching keeps track of the connections for files.
-func (s *Server) noteFetching(c net.Conn, state http.ConnState) {
+// trackHTTPSConn records the active HTTPS connections, so that Withdraw can close them.
+func (s *Server) trackHTTPSConn(c net.Conn, state http.ConnState) {
 	conn, serial := c.(*tls.Conn), ""
 	if state == http.StateActive {
 		serial = serialOf(conn)
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if delete(s.fetching, conn); serial != "" {
-		s.fetching[conn] = serial
+	delete(s.httpsConns, conn)
+	if serial != "" {
+		s.httpsConns[conn] = serial
 	}
 }
 
@@ -372,8 +373,8 @@ func (s *Server) noteFetching(c net.Conn, state http.ConnState) {
 func (s *Server) serveHTTPS(ctx context.Context, l net.Listener, conf *tls.Config) error {
 	srv := &http.Server{
 		Handler: s.routes(), TLSConfig: conf, ReadHeaderTimeout: handshakeTime, IdleTimeout: 2 * time.Minute, MaxHeaderBytes: 16 << 10,
-		TLSNextProto: map[string]func(*http.Server, *tls.Conn, http.Handler){}, // HTTP/1.1 as TAK servers speak it: one request, one connection
-		ConnState:    s.noteFetching,
+		TLSNextProto: map[string]func(*http.Server, *tls.Conn, http.Handler){}, // HTTP/1.1 only, like TAK servers: one request per connection
+		ConnState:    s.trackHTTPSConn,
 		ErrorLog:     slog.NewLogLogger(s.log.Handler(), slog.LevelDebug),
 	}
 	done := make(chan struct{})

@@ -19,16 +19,17 @@ import (
 	"outrider/atak/stream"
 )
 
-// Gates are what feeds need of the node beyond its accounts.
+// Gates holds the callbacks, beyond Accounts, through which feeds consult the node.
 type Gates struct {
-	Gateway func() (Credential, error) // fails with ErrNoGateway
-	Clear   func(ConversationID) bool  // a policy lets the group leave in the clear
-	Tracks  func(PersonID) bool        // no policy keeps positions from or of the user
-	// Withholds tells whether another policy keeps a position or a map object of one user from another. It may be nil.
+	Gateway func() (Credential, error) // the gateway user's credential, or ErrNoGateway
+	Clear   func(ConversationID) bool  // whether a policy lets the group's content leave unencrypted
+	Tracks  func(PersonID) bool        // whether policies let the user send and receive positions
+	// Withholds reports whether another policy keeps one user's position or map object from another
+	// user. It may be nil.
 	Withholds func(from, to PersonID, isObject bool) bool
 }
 
-// ErrNoGateway means that no user was named for feeds to speak as.
+// ErrNoGateway means that no gateway user, in whose name feeds send, has been configured.
 var ErrNoGateway = errors.New("this node has no gateway user; name one with outrider atak gateway NAME")
 
 var (
@@ -42,27 +43,27 @@ type sessionSource interface {
 	sessionOf(context.Context, Credential) (*userSession, error)
 }
 
-// gates is the bridge as feeds see it.
+// gates implements feed.Node: it connects the feeds to the users' sessions.
 type gates struct {
 	Gates
 	env      *environment
 	sessions sessionSource
-	ids      *memory[MessageID] // of chats that clients were given under another, by user and that
+	ids      *recentByID[MessageID] // the original ids of chats that rename changed, by user and new id
 
-	mu     sync.Mutex
-	ears   map[*guest]bool
-	spares map[*feed.Asker]bool
-	live   map[string]shown // by uid
+	mu      sync.Mutex
+	outlets map[*feedGroup]bool
+	askers  map[*feed.Asker]bool
+	live    map[string]shown // by uid
 }
 
-// shown is the newest position that a feed has given to the members' clients.
+// shown records the newest position that a feed has sent directly to the clients of a group's members.
 type shown struct {
-	time, at time.Time // the event's, and ours
+	time, at time.Time // the event's time, and when it was shown
 	to       Group
 }
 
 const (
-	liveTime = 2 * time.Minute // for how long its older copy from the mesh is held back
+	liveTime = 2 * time.Minute // how long older copies of a shown position that come through the mesh are suppressed
 	maxLive  = 4 * feed.MaxTracks
 )
 
@@ -77,12 +78,15 @@ func (s *Server) RunFeeds(ctx context.Context, with Gates, feeds []*feed.Feed) e
 	if err != nil || len(feeds) == 0 {
 		return err
 	}
-	g := &gates{Gates: with, env: &s.environment, sessions: s, ids: newMemory[MessageID](), ears: map[*guest]bool{}, spares: map[*feed.Asker]bool{}, live: map[string]shown{}}
+	g := &gates{Gates: with, env: &s.environment, sessions: s, ids: newMemory[MessageID](), outlets: map[*feedGroup]bool{}, askers: map[*feed.Asker]bool{}, live: map[string]shown{}}
 	s.gates.Store(g)
 	defer s.gates.Store(nil)
 	var all sync.WaitGroup
 	for _, f := range feeds {
-		f.Node, f.TLS, f.Losses, f.Log = g, conf, &s.losses, s.log
+		f.Node = g
+		f.TLS = conf
+		f.Losses = &s.losses
+		f.Log = s.log
 		all.Go(func() { f.Run(ctx) })
 	}
 	all.Wait()
@@ -90,17 +94,17 @@ func (s *Server) RunFeeds(ctx context.Context, with Gates, feeds []*feed.Feed) e
 }
 
 func (g *gates) Gateway(title string, hear func(feed.Word)) feed.Group {
-	gu := &guest{gates: g, title: title, credential: g.Gates.Gateway, hear: hear, heard: newMemory[bool]()}
+	gu := &feedGroup{gates: g, title: title, credential: g.Gates.Gateway, hear: hear, heard: newMemory[bool]()}
 	if hear != nil {
 		g.mu.Lock()
 		defer g.mu.Unlock()
-		g.ears[gu] = true
+		g.outlets[gu] = true
 	}
 	return gu
 }
 
 func (g *gates) Holder(state tls.ConnectionState, title string) feed.Group {
-	return &guest{gates: g, title: title, credential: func() (Credential, error) { return pki.CredentialOf(state.PeerCertificates[0]) }}
+	return &feedGroup{gates: g, title: title, credential: func() (Credential, error) { return pki.CredentialOf(state.PeerCertificates[0]) }}
 }
 
 func (g *gates) Devices() map[string]string {
@@ -118,16 +122,16 @@ func (g *gates) Devices() map[string]string {
 func (g *gates) Spare(has feed.Asker) func() {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	g.spares[&has] = true
+	g.askers[&has] = true
 	return func() {
 		g.mu.Lock()
 		defer g.mu.Unlock()
-		delete(g.spares, &has)
+		delete(g.askers, &has)
 	}
 }
 
-// has tells whether a client has had an event, or a newer one, from a feed or its LAN. A chat
-// gets the id under which the client may have heard it there.
+// has reports whether a client already has an event, or a newer one, from a feed or from its LAN.
+// It may change a chat's id to the one under which the client may have heard it on the LAN.
 func (g *gates) has(c *client, e *cot.Event) bool {
 	if g == nil {
 		return false
@@ -136,25 +140,26 @@ func (g *gates) has(c *client, e *cot.Event) bool {
 	newest := g.live[e.UID]
 	g.mu.Unlock()
 	overtaken := !e.Time.After(newest.time) && newest.at.After(c.since) && time.Since(newest.at) < liveTime && newest.to.has(c.self.ID)
-	return overtaken || g.heardItself(c, e)
+	return overtaken || g.heardOnLAN(c, e)
 }
 
-// multicastsPeople tells whether a feed may show people on the LAN, which it does under the bridge's uids.
+// multicastsPeople reports whether a feed may multicast people's positions on the LAN. Such a feed
+// uses the bridge's uids.
 func (g *gates) multicastsPeople() bool {
 	if g == nil {
 		return false
 	}
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	return len(g.spares) > 0 && len(g.ears) > 0
+	return len(g.askers) > 0 && len(g.outlets) > 0
 }
 
-func (g *gates) heardItself(c *client, e *cot.Event) bool {
+func (g *gates) heardOnLAN(c *client, e *cot.Event) bool {
 	g.mu.Lock()
-	spares := slices.Collect(maps.Keys(g.spares))
+	askers := slices.Collect(maps.Keys(g.askers))
 	g.mu.Unlock()
 	uid, _, _ := c.identity()
-	for _, ask := range spares {
+	for _, ask := range askers {
 		switch has, id := (*ask)(uid, e); {
 		case has:
 			return true
@@ -166,6 +171,7 @@ func (g *gates) heardItself(c *client, e *cot.Event) bool {
 	return false
 }
 
+// rename gives a chat event a new message id, and remembers the original for ownID.
 func (g *gates) rename(c *client, e *cot.Event, id string) {
 	e.Detail = slices.Clone(e.Detail)
 	chat := e.Find("__chat")
@@ -176,7 +182,7 @@ func (g *gates) rename(c *client, e *cot.Event, id string) {
 	e.UID = strings.TrimSuffix(e.UID, own) + id
 }
 
-// ownID undoes rename, for a receipt.
+// ownID returns the original id of a chat that rename changed, for a receipt.
 func (g *gates) ownID(c *client, id string) string {
 	if g == nil {
 		return id
@@ -189,19 +195,19 @@ func (g *gates) noteShown(e *cot.Event, to Group) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	if len(g.live) >= maxLive {
-		clear(g.live) // what still moves is back with its next event
+		clear(g.live) // tracks that still move return with their next event
 	}
 	g.live[e.UID] = shown{e.Time, time.Now(), to}
 }
 
-// listening returns the feeds that send on what a user hears in a conversation.
-func (g *gates) listening(user PersonID, in ConversationID) (out []*guest) {
+// listening returns the feeds that forward what a user receives in a conversation.
+func (g *gates) listening(user PersonID, in ConversationID) (out []*feedGroup) {
 	if g == nil {
 		return nil
 	}
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	for gu := range g.ears {
+	for gu := range g.outlets {
 		if at := gu.place.Load(); at != nil && at.user.ID == user && at.in == in {
 			out = append(out, gu)
 		}
@@ -209,8 +215,8 @@ func (g *gates) listening(user PersonID, in ConversationID) (out []*guest) {
 	return out
 }
 
-// overhear gives feeds a message of the gateway's groups.
-func (s *Server) overhear(user PersonID, m Message) {
+// messageToFeeds passes a message in one of the gateway user's groups to the feeds that forward it.
+func (s *Server) messageToFeeds(user PersonID, m Message) {
 	for _, gu := range s.gates.Load().listening(user, m.Group.In) {
 		if m.Out {
 			m.Peer = gu.place.Load().user
@@ -230,8 +236,8 @@ func (s *Server) overhear(user PersonID, m Message) {
 	}
 }
 
-// overhearItem gives feeds an object of the gateway's groups.
-func (s *Server) overhearItem(user PersonID, it Item) {
+// itemToFeeds passes a map object in one of the gateway user's groups to the feeds that forward it.
+func (s *Server) itemToFeeds(user PersonID, it Item) {
 	for _, gu := range s.gates.Load().listening(user, it.In) {
 		if e, ok := s.objectEvent(it); ok {
 			gu.hear(feed.Word{Event: e, Group: string(it.In), From: it.Author.uid(), Clear: gu.Clear(it.In)})
@@ -239,13 +245,13 @@ func (s *Server) overhearItem(user PersonID, it Item) {
 	}
 }
 
-// A guest is a feed in its user's session.
-type guest struct {
+// A feedGroup implements feed.Group: it gives a feed access to one group through a user's session.
+type feedGroup struct {
 	*gates
 	title      string
 	credential func() (Credential, error)
 	hear       func(feed.Word)
-	heard      *memory[bool]
+	heard      *recentByID[bool]
 	place      atomic.Pointer[place]
 
 	opening sync.Mutex
@@ -260,9 +266,9 @@ type place struct {
 	in   ConversationID
 }
 
-// open returns the user's session. After a withdrawal it has to be opened anew, which is
-// tried once a second however many events ask.
-func (gu *guest) open(ctx context.Context) (*userSession, error) {
+// open returns the user's session. After a withdrawal the session must be reopened, which is tried
+// at most once a second.
+func (gu *feedGroup) open(ctx context.Context) (*userSession, error) {
 	gu.opening.Lock()
 	defer gu.opening.Unlock()
 	if gu.session != nil {
@@ -291,9 +297,9 @@ func (gu *guest) open(ctx context.Context) (*userSession, error) {
 	return gu.session, err
 }
 
-func (gu *guest) Close() {
+func (gu *feedGroup) Close() {
 	gu.mu.Lock()
-	delete(gu.ears, gu)
+	delete(gu.outlets, gu)
 	gu.mu.Unlock()
 	gu.opening.Lock()
 	defer gu.opening.Unlock()
@@ -304,12 +310,12 @@ func (gu *guest) Close() {
 }
 
 // find returns the session and the feed's group.
-func (gu *guest) find(ctx context.Context) (*userSession, Group, error) {
+func (gu *feedGroup) find(ctx context.Context) (*userSession, Group, error) {
 	us, err := gu.open(ctx)
 	if err != nil {
 		return nil, Group{}, err
 	}
-	groups, err := us.roll.all(ctx)
+	groups, err := us.groupIndex.all(ctx)
 	if err != nil {
 		return nil, Group{}, err
 	}
@@ -321,12 +327,12 @@ func (gu *guest) find(ctx context.Context) (*userSession, Group, error) {
 	return us, g, nil
 }
 
-func (gu *guest) Look(ctx context.Context) (string, bool, error) {
+func (gu *feedGroup) Look(ctx context.Context) (string, bool, error) {
 	_, g, err := gu.find(ctx)
 	return string(g.In), err == nil && gu.Clear(g.In), err
 }
 
-func (gu *guest) Show(ctx context.Context, e cot.Event) error {
+func (gu *feedGroup) Show(ctx context.Context, e cot.Event) error {
 	own, g, err := gu.find(ctx)
 	if err != nil {
 		return err
@@ -340,7 +346,7 @@ func (gu *guest) Show(ctx context.Context, e cot.Event) error {
 	p := stream.Pack(gu.env.dress(Item{}, e))
 	isObject := !stream.IsPosition(&e) && !object.IsAlert(e.Type)
 	for _, us := range gu.sessions.openSessions() {
-		if !g.has(us.self.ID) || !us.roll.hears(ctx, g.In) || !gu.Tracks(us.self.ID) || us.registry.uids.Claimed(e.UID) {
+		if !g.has(us.self.ID) || !us.groupIndex.hears(ctx, g.In) || !gu.Tracks(us.self.ID) || us.registry.uids.Claimed(e.UID) {
 			continue
 		}
 		if gu.Withholds != nil && gu.Withholds(own.self.ID, us.self.ID, isObject) {
@@ -350,7 +356,7 @@ func (gu *guest) Show(ctx context.Context, e cot.Event) error {
 			c.mu.Lock()
 			wants := c.hushed.IsZero() && c.uid != e.UID
 			c.mu.Unlock()
-			if wants && !gu.heardItself(c, &e) {
+			if wants && !gu.heardOnLAN(c, &e) {
 				c.put(p)
 			}
 		}
@@ -358,7 +364,7 @@ func (gu *guest) Show(ctx context.Context, e cot.Event) error {
 	return nil
 }
 
-func (gu *guest) Share(ctx context.Context, e cot.Event) error {
+func (gu *feedGroup) Share(ctx context.Context, e cot.Event) error {
 	us, g, err := gu.find(ctx)
 	if err != nil {
 		return err
@@ -366,7 +372,7 @@ func (gu *guest) Share(ctx context.Context, e cot.Event) error {
 	return us.board.Relay(ctx, g.In, e)
 }
 
-func (gu *guest) Say(ctx context.Context, text, once string) error {
+func (gu *feedGroup) Say(ctx context.Context, text, once string) error {
 	us, g, err := gu.find(ctx)
 	if err == nil {
 		_, err = us.user.SendText(ctx, g.In, text, once)
@@ -374,7 +380,7 @@ func (gu *guest) Say(ctx context.Context, text, once string) error {
 	return err
 }
 
-func (gu *guest) Reason(err error) stream.Reason {
+func (gu *feedGroup) Reason(err error) stream.Reason {
 	switch {
 	case errors.Is(err, ErrNoGateway):
 		return stream.NoGateway

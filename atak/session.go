@@ -20,12 +20,12 @@ import (
 // dispatches the events of the clients and of the node to its components, each of which
 // guards its own state.
 type userSession struct {
-	env      *environment
-	user     User
-	self     Person
-	spool    *spool
-	roll     *roll
-	registry *registry
+	env        *environment
+	user       User
+	self       Person
+	spool      *spool
+	groupIndex *groupIndex
+	registry   *registry
 
 	inbox   *mailbox      // messages from the node
 	changes *changes      // items from the node
@@ -43,11 +43,11 @@ type userSession struct {
 	board     *board.Objects
 }
 
-// A sessionCache survives the session, because devices reconnect. It holds no texts.
+// A sessionCache holds the state that outlives a session, because devices reconnect. It holds no texts.
 type sessionCache struct {
-	states *memory[Message] // delivery state of recent outgoing messages, which may be known before they are noted
-	filed  *memory[bool]    // files that belong to a mission or to the server's list
-	hosts  *memory[string]  // under which the devices reach us, by their addresses
+	states *recentByID[Message] // delivery state of recent outgoing messages; it may arrive before the send is recorded
+	filed  *recentByID[bool]    // files that belong to a mission or to the server's list
+	hosts  *recentByID[string]  // the host name by which each device reaches the node, by its address
 }
 
 func newSessionCache() *sessionCache {
@@ -55,21 +55,23 @@ func newSessionCache() *sessionCache {
 }
 
 func newSession(env *environment, u User, sp *spool, made *madeGroups, reg *registry, cache *sessionCache) *userSession {
-	self, roll, over := u.Self(), newRoll(u, made), make(chan struct{})
+	self := u.Self()
+	groups := newGroupIndex(u, made)
+	over := make(chan struct{})
 	clients := &clientSet{holders: 1, members: make(map[*client]bool)}
-	host := &mapHost{user: u, self: self, roll: roll, registry: reg, clients: clients, gates: &env.gates, losses: &env.losses}
+	host := &mapHost{user: u, self: self, groupIndex: groups, registry: reg, clients: clients, gates: &env.gates, losses: &env.losses}
 	maps := board.Config{Voice: env.voice(), Desk: host, Interval: env.cfg.Interval, Losses: &env.losses, Log: env.log}
 	people, objects := board.NewPeople(maps), board.NewObjects(maps)
-	dir := &directory{cfg: &env.cfg, user: u, self: self, roll: roll, registry: reg, people: people, tracks: make(map[PersonID]Position)}
+	dir := &directory{cfg: &env.cfg, user: u, self: self, groupIndex: groups, registry: reg, people: people, tracks: make(map[PersonID]Position)}
 	return &userSession{
-		env: env, user: u, self: self, spool: sp, roll: roll, registry: reg,
+		env: env, user: u, self: self, spool: sp, groupIndex: groups, registry: reg,
 		inbox: newMailbox(math.MaxInt), changes: newChanges(), over: over, shut: sync.OnceFunc(func() { close(over) }),
 		clients: clients, directory: dir, maps: host, people: people, board: objects,
-		positions: &positionSender{cfg: &env.cfg, losses: &env.losses, user: u, self: self, roll: roll, clients: clients, ready: make(chan struct{}, 1)},
+		positions: &positionSender{cfg: &env.cfg, losses: &env.losses, user: u, self: self, groupIndex: groups, clients: clients, ready: make(chan struct{}, 1)},
 		receipts:  &receiptTracker{losses: &env.losses, user: u, registry: reg, clients: clients, states: cache.states},
 		marks:     &markTracker{voice: env.voice(), clients: clients, shown: newMemory[mark]()},
 		files: &fileHost{
-			cfg: &env.cfg, voice: env.voice(), losses: &env.losses, user: u, self: self, roll: roll, registry: reg,
+			cfg: &env.cfg, voice: env.voice(), losses: &env.losses, user: u, self: self, groupIndex: groups, registry: reg,
 			clients: clients, directory: dir, board: objects, spool: sp, filed: cache.filed, hosts: cache.hosts, addrs: env.listenAddrs,
 		},
 	}
@@ -105,14 +107,14 @@ func (us *userSession) run(ctx context.Context) {
 			us.positions.sendDue(ctx, us.positions.interval())
 		case <-tick.C:
 			if us.clients.endIfIdle() {
-				us.positions.sendDue(ctx, 0) // where the device was last
+				us.positions.sendDue(ctx, 0) // send each device's last position
 				return
 			}
 			us.positions.sendDue(ctx, us.positions.interval())
 			us.board.Tick(ctx)
 			us.people.Forget(ctx)
 			us.marks.removeExpired()
-			us.unhush(ctx)
+			us.expireHushes(ctx)
 		case <-hour.C:
 			us.showOwn(ctx, "", us.clients.all()...)
 			for _, c := range us.clients.all() {
@@ -126,7 +128,7 @@ func (us *userSession) run(ctx context.Context) {
 	}
 }
 
-// update handles what the node tells about a message.
+// update handles the node's notification about a message.
 func (us *userSession) update(ctx context.Context, m Message) {
 	switch {
 	case m.Out:
@@ -142,14 +144,13 @@ func (us *userSession) update(ctx context.Context, m Message) {
 	}
 }
 
-// welcome shows a new client what stands on the map, where everybody is, and whom it can
-// write to.
+// welcome sends a new client the marks, everybody's positions, the contacts and the map objects.
 func (us *userSession) welcome(ctx context.Context, c *client) {
 	list, err := us.user.Positions(ctx, maxMarks)
 	if err != nil {
 		us.env.log.Warn("atak: read positions", "err", err)
 	}
-	later := func(m Message) int { // the device that was a person's contact takes their first track again
+	later := func(m Message) int { // the device that was a person's contact sorts first, to get their first track again
 		if m.Position.UID == us.registry.uids.Shown(uidOf(m.Peer.ID)) {
 			return 0
 		}
@@ -157,7 +158,8 @@ func (us *userSession) welcome(ctx context.Context, c *client) {
 	}
 	slices.SortStableFunc(list, func(a, b Message) int { return later(a) - later(b) })
 	for _, m := range list {
-		if c.pace(ctx); m.Kind == Mark {
+		c.pace(ctx)
+		if m.Kind == Mark {
 			us.marks.show(m, c)
 		} else {
 			us.directory.moved(ctx, m, screen{c})
@@ -167,7 +169,7 @@ func (us *userSession) welcome(ctx context.Context, c *client) {
 	us.board.Furnish(ctx, screen{c})
 }
 
-// refresh is welcome for a client that may have cleared its map.
+// refresh is like welcome, for a client that may have cleared its map.
 func (us *userSession) refresh(ctx context.Context, c *client) {
 	c.wantsMap.Store(true)
 	defer c.wantsMap.Store(false)
@@ -175,10 +177,10 @@ func (us *userSession) refresh(ctx context.Context, c *client) {
 	us.showOwn(ctx, "", c)
 }
 
-// handle acts on an event of a client.
+// handle dispatches an event from a client.
 func (us *userSession) handle(ctx context.Context, c *client, e cot.Event) {
 	if e.Find("_flow-tags_").Attr(us.env.tag) != "" {
-		return // it has been here
+		return // a loop: the event has passed through this node before
 	}
 	news := c.identify(speaker(&e))
 	if isOwn(&e) {
@@ -202,35 +204,36 @@ func (us *userSession) handle(ctx context.Context, c *client, e cot.Event) {
 		c.negotiate(&e)
 		c.greeting.start()
 	case kind == "b-t-f":
-		us.chatted(ctx, c, e)
+		us.handleChat(ctx, c, e)
 	case kind == "b-t-f-d":
 		c.acknowledged(e.UID)
 	case kind == "b-t-f-r":
 		c.acknowledged(e.UID)
 		us.files.Read(ctx, e.UID)
 	case kind == "b-f-t-r":
-		us.offered(ctx, c, e)
+		us.handleFileOffer(ctx, c, e)
 	case kind == "b-f-t-a":
 		a := e.Find("ackresponse")
-		if c.mail.offers.answered(MessageID(a.Attr("uid"))); a.Attr("success") == "true" {
+		c.mail.offers.answered(MessageID(a.Attr("uid")))
+		if a.Attr("success") == "true" {
 			c.acknowledged(a.Attr("uid"))
 			us.files.Read(ctx, a.Attr("uid"))
 		}
 	case isOwn(&e), c.is(&e):
-		us.located(ctx, c, e)
+		us.handlePosition(ctx, c, e)
 	case kind == object.Cancel:
 		us.cancel(ctx, c, e)
 	case kind == deletion && e.Find("link") == nil: // pytak's greeting
 	case kind == deletion, object.Is(kind):
-		us.placed(ctx, c, e)
-	case strings.HasPrefix(kind, "t-x-c-"), strings.HasPrefix(kind, "t-x-takp-"): // between a client and its server
+		us.handleObject(ctx, c, e)
+	case strings.HasPrefix(kind, "t-x-c-"), strings.HasPrefix(kind, "t-x-takp-"): // control events between a client and its server
 	default:
-		us.declined(c, &e)
+		us.refuseUnsupported(c, &e)
 	}
 }
 
-// declined says that something is not carried.
-func (us *userSession) declined(c *client, e *cot.Event) {
+// refuseUnsupported tells a client that the bridge does not forward events of this type.
+func (us *userSession) refuseUnsupported(c *client, e *cot.Event) {
 	text := "Events of the type " + e.Type + " are not carried: they stay on your device."
 	us.env.note(func(st *Stats) { st.Ignored++ })
 	if callsigns, uids, group := e.Dests(); group || len(callsigns)+len(uids) > 0 || strings.HasPrefix(e.How, "h-") {
@@ -241,7 +244,8 @@ func (us *userSession) declined(c *client, e *cot.Event) {
 	c.repeat(text)
 }
 
-// act names an act of sending, so that an event that comes twice is sent once.
+// act returns the idempotency key for sending an event to one recipient, so that a repeated event
+// is sent only once.
 func act(kind, uid string, to Person) string {
 	whom := string(to.ID)
 	if whom == "" {

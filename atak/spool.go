@@ -18,10 +18,10 @@ type (
 	entry = depot.Entry
 )
 
-// A User may have had other spool keys before.
-type formerKeys interface{ EarlierSpoolKeys() [][32]byte }
+// An earlierKeys is a User that has had other spool keys before.
+type earlierKeys interface{ EarlierSpoolKeys() [][32]byte }
 
-// A User may have a key for each message with a file: see depot.Spool.MessageKey.
+// A messageKeys is a User that has a key for each message with a file; see depot.Spool.MessageKey.
 type messageKeys interface {
 	MessageKey(id string) ([32]byte, error)
 }
@@ -29,7 +29,7 @@ type messageKeys interface {
 // openSpool opens the spool of a user.
 func (s *Server) openSpool(user User) (*spool, error) {
 	var earlier [][32]byte
-	if had, ok := user.(formerKeys); ok {
+	if had, ok := user.(earlierKeys); ok {
 		earlier = had.EarlierSpoolKeys()
 	}
 	sp, err := depot.OpenSpool(filepath.Join(s.spoolDir(), string(user.Self().ID)), s.cfg.Now, user.SpoolKey(), earlier...)
@@ -59,21 +59,21 @@ func (s *Server) sweepSpools(ctx context.Context) error {
 	}
 }
 
-// A Filer is a User that also has the files of its conversations.
+// A Filer is a User that also gives access to the files of its conversations.
 type Filer interface {
-	// SendTyped is SendFile for what is no data package.
+	// SendTyped is like SendFile, for a file that is not a data package.
 	SendTyped(ctx context.Context, to ConversationID, f File, once string, r io.Reader) (MessageID, error)
-	// Files lists the messages with a file in a conversation, the user's own too.
+	// Files lists a conversation's messages that have a file, including the user's own.
 	Files(ctx context.Context, in ConversationID) ([]Message, error)
 }
 
-// A Tracker is a User that also knows the ways that live positions have taken.
+// A Tracker is a User that also keeps the history of live positions.
 type Tracker interface {
-	// Tracks returns one for each device, the user's own too. A zero time is no limit.
+	// Tracks returns one track per device, including the user's own devices. A zero time means no limit.
 	Tracks(ctx context.Context, since, until time.Time) ([]Track, error)
 }
 
-// A Track is the way of one device, the oldest point first. It has a point at least.
+// A Track is the path of one device, oldest point first. It has at least one point.
 type Track struct {
 	Who    Person
 	Points []geo.Point
@@ -110,7 +110,8 @@ func (h *fileHost) OpenFile(ctx context.Context, id string) (io.ReadCloser, erro
 	return h.user.OpenFile(ctx, MessageID(id))
 }
 
-// Tracks finds those of a person by any of their uids, the user's also by that of a device.
+// Tracks returns the tracks of the person with the given uid, or all tracks if it is empty. Any of
+// the person's uids matches, and for the user so does that of a connected device.
 func (h *fileHost) Tracks(ctx context.Context, uid string, span mission.Span) (out []geo.Feature, err error) {
 	u, ok := h.user.(Tracker)
 	if !ok {

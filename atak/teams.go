@@ -9,9 +9,9 @@ import (
 	"outrider/atak/cot"
 )
 
-// A team is everybody whose device names one colour. Its chat is the user's room of that
-// title. Without one it is a group that the bridge keeps: each chat to the team first
-// makes its members those whom the writer's devices show in that colour.
+// A team is everybody whose device names the same colour. The team's chat is the user's room with
+// that title. Without such a room, the bridge manages a group: before each chat to the team, it
+// sets the members to the people whom the writer's devices show in that colour.
 
 // teams are the colours that clients know; each has a chat of its name.
 var teams = []string{
@@ -21,18 +21,19 @@ var teams = []string{
 // defaultTeam is the team of a client that has chosen none.
 const defaultTeam = "Cyan"
 
-// keptTitle is that of the group that the bridge keeps. Nobody chooses it by chance.
+// keptTitle returns the title of the group that the bridge manages for a team. Nobody would choose
+// it by chance.
 func keptTitle(colour string) string { return colour + " (TAK team)" }
 
-// kept returns the groups that the bridge keeps for a team. Nodes that were apart have each
-// made one: all go on with the first.
+// kept returns the groups that the bridge manages for a team, sorted by id. During a partition each
+// side may have created one; all nodes continue with the first.
 func kept(groups []Group, colour string) []Group {
 	list := slices.DeleteFunc(called(groups, keptTitle(colour)), func(g Group) bool { return !g.Equals })
 	slices.SortFunc(list, func(a, b Group) int { return cmp.Compare(a.In, b.In) })
 	return list
 }
 
-// teamGroup returns the group in which the user writes to a team; the zero one if there is none.
+// teamGroup returns the group in which the user writes to a team, or the zero Group.
 func teamGroup(groups []Group, colour string) (g Group) {
 	if len(called(groups, colour)) > 0 {
 		g, _ = standing(groups, colour)
@@ -42,7 +43,7 @@ func teamGroup(groups []Group, colour string) (g Group) {
 	return g
 }
 
-// teamChat returns a colour if what is said in a group stands in that team's chat, else nothing.
+// teamChat returns colour if g's messages belong in that team's chat, and "" otherwise.
 func teamChat(groups []Group, g Group, colour string) string {
 	if g.Equals && g.Title == keptTitle(colour) && len(called(groups, colour)) == 0 {
 		return colour
@@ -50,23 +51,24 @@ func teamChat(groups []Group, g Group, colour string) string {
 	return titled(groups, g, colour)
 }
 
-// teamOf is the colour in which a device is shown somebody who names no team. A device writes in its
-// team's chat only if it sees somebody of its colour, so the group's members have it.
-func (r *roll) teamOf(ctx context.Context, p PersonID, c *client) string {
+// teamOf returns the colour in which a device sees a person who names no team. A device writes in
+// its team's chat only if it sees somebody of its colour, so members of the team's group get that
+// colour.
+func (r *groupIndex) teamOf(ctx context.Context, p PersonID, c *client) string {
 	team := cmp.Or(c.team(), defaultTeam)
 	if team == defaultTeam {
 		return team
 	}
-	groups, _ := r.all(ctx) // without them nobody is known to be in it
+	groups, _ := r.all(ctx) // on error, nobody counts as a member
 	if teamGroup(groups, team).has(p) {
 		return team
 	}
 	return defaultTeam
 }
 
-// team returns where a chat to a team goes.
+// team returns the conversation for a chat to a team, and creates or updates its group if necessary.
 func (dir *directory) team(ctx context.Context, colour string, e cot.Event) (Person, error) {
-	r := dir.roll
+	r := dir.groupIndex
 	r.made.changing.Lock()
 	defer r.made.changing.Unlock()
 	groups, err := r.all(ctx)
@@ -92,7 +94,7 @@ func (dir *directory) team(ctx context.Context, colour string, e cot.Event) (Per
 		}
 	}
 	if len(mates) == 0 {
-		return Person{}, misaddressed("nobody else is known to be in team " + colour)
+		return Person{}, addressError("nobody else is known to be in team " + colour)
 	}
 	for _, g := range kept(groups, colour) {
 		if fits, err := r.fit(ctx, g, mates, others); fits || err != nil {
@@ -104,9 +106,9 @@ func (dir *directory) team(ctx context.Context, colour string, e cot.Event) (Per
 	return Person{In: in, Name: keptTitle(colour)}, err
 }
 
-// fit gives a group the mates as its members, and none of the others. A group may refuse
-// that: nobody can remove who has made it. The user then leaves it.
-func (r *roll) fit(ctx context.Context, g Group, mates, others []PersonID) (bool, error) {
+// fit adds the mates to a group and removes the others, and reports whether it could. The change
+// may be forbidden, because nobody can remove a group's creator. The user then leaves the group.
+func (r *groupIndex) fit(ctx context.Context, g Group, mates, others []PersonID) (bool, error) {
 	do := GroupChange{
 		Add:    slices.DeleteFunc(slices.Clone(mates), g.has),
 		Remove: slices.DeleteFunc(slices.Clone(others), func(p PersonID) bool { return !g.has(p) }),
@@ -119,6 +121,6 @@ func (r *roll) fit(ctx context.Context, g Group, mates, others []PersonID) (bool
 	if _, refused := errors.AsType[*Forbidden](err); !refused {
 		return err == nil, err
 	}
-	_ = r.user.ChangeGroup(ctx, g.In, GroupChange{Leave: true}) // else it is passed over each time
+	_ = r.user.ChangeGroup(ctx, g.In, GroupChange{Leave: true}) // on failure, the group is skipped again next time
 	return false, nil
 }

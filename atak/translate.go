@@ -12,8 +12,8 @@ import (
 	"outrider/atak/stream"
 )
 
-// Inside the bridge a person has one uid, made from their user id. Events are translated to
-// and from the uids of devices where they meet a connection.
+// Inside the bridge a person has one uid, derived from their user id. At each connection, events
+// are translated between these uids and the uids of devices.
 
 const (
 	// displacedPrefix renames a map object that has the uid of a device, so that neither hides the other.
@@ -60,7 +60,8 @@ func (c *client) outbound(e cot.Event) (_ cot.Event, ok bool) {
 	return e, true
 }
 
-// ownUID is what references to the user become. While it is unknown, the map is marked to be sent again.
+// ownUID returns the uid that replaces references to the user. While it is unknown, the map is
+// marked to be sent again.
 func (c *client) ownUID() string {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -72,22 +73,22 @@ func (c *client) ownUID() string {
 	return uid
 }
 
-// replaceContact removes the contact that a device has for a track whose uid has changed.
-// The result, if not nil, is to be called when the new one is written.
+// replaceContact removes a device's old contact for a track whose uid has changed. If written is
+// not nil, call it once the new contact has been written.
 func (c *client) replaceContact(track, uid string) (written func()) {
 	key := "contact/" + track
 	old := c.cursor.Get(key)
 	if old == uid {
 		return nil
 	}
-	if old == "" && c.presumed != "" { // it may have been sent and never confirmed
+	if old == "" && c.presumed != "" { // the track may have been sent and never confirmed
 		old = track
 	}
 	if own, _, _ := c.identity(); old != "" && old != uid && old != own && !c.registry.uids.InUse(old) {
 		c.put(stream.Pack(c.env.voice().TakeOff(old, usualType)))
 	}
 	if old != "" && old != uid {
-		signal(c.regroup) // its groups list the old uid
+		signal(c.regroup) // the device's groups list the old uid
 	}
 	return c.cursor.Queue(key, uid)
 }
@@ -113,7 +114,7 @@ func (c *client) inbound(e cot.Event) cot.Event {
 		own, _, _ := c.identity()
 		chat := e.Find("__chat")
 		e.Detail, _ = alias.Rewrite(e.Detail, func(a cot.Attr) string {
-			isGroup := a.Value == chat.Attr("id") && isOwnGroup(chat) // or whoever claims its uid would get its texts
+			isGroup := a.Value == chat.Attr("id") && isOwnGroup(chat) // not translated, or whoever claims the group's uid would get its texts
 			if a.Value == own || isGroup || a.Name != "id" && !strings.HasPrefix(a.Name, "uid") {
 				return a.Value
 			}
