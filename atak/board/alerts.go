@@ -14,37 +14,40 @@ import (
 	"outrider/atak/object"
 )
 
-// The mesh carries an alert once, and its cancellation once. Clients drop an alert that is
-// not repeated, so each node does that for its own.
+// The mesh carries an alert once, and its cancellation once. Clients drop an alert that is not
+// repeated, so each node repeats it to its own clients.
 const (
-	repeatEvery = 3 * time.Second
-	alertHolds  = 15 * time.Second
-	alertMoves  = 100.0       // metres: further from where it was raised, an alert goes again,
-	alertRests  = time.Minute // but not more often than this
+	repeatEvery       = 3 * time.Second
+	alertStaleTime    = 15 * time.Second
+	alertResendMetres = 100.0       // an alert that has moved this far is sent through the mesh again,
+	alertResendTime   = time.Minute // but not more often than this
 )
 
-// An alert is one that stands.
+// An alert is an active emergency alert.
 type alert struct {
 	Item
-	told int // the progress of which the user was told, plus one
+	told int // the progress last reported to the user, plus one
 }
 
 // progress rises with each node and each phone that gets an alert.
 func (it Item) progress() int { return 2*len(it.Reached) + len(it.AtNode) }
 
-// alertChanged tells whether an alert that a client repeats is worth carrying again.
+// alertChanged reports whether an alert that a client repeats has changed enough to be sent again.
 func alertChanged(was, e *cot.Event, age time.Duration) bool {
 	const metresPerDegree = 111_000
 	north, east := e.Point.Lat-was.Point.Lat, (e.Point.Lon-was.Point.Lon)*math.Cos(e.Point.Lat*math.Pi/180)
-	return e.Type != was.Type || age >= alertRests && math.Hypot(north, east)*metresPerDegree > alertMoves
+	return e.Type != was.Type || age >= alertResendTime && math.Hypot(north, east)*metresPerDegree > alertResendMetres
 }
 
-// raised is an alert as of now. It names the person who raised it, whatever their device says.
+// raised returns an alert with current times. It links to the user who raised it, whatever their
+// device claims.
 func (v Voice) raised(it Item, e cot.Event) cot.Event {
 	e.Time = v.Now().UTC().Truncate(time.Millisecond)
-	e.Start, e.Stale, e.Detail = e.Time, e.Time.Add(alertHolds), slices.Clone(e.Detail)
+	e.Start = e.Time
+	e.Stale = e.Time.Add(alertStaleTime)
+	e.Detail = slices.Clone(e.Detail)
 	if !it.Mine || e.Find("link") == nil {
-		e.Detail = append(slices.DeleteFunc(e.Detail, func(d cot.Element) bool { return d.Name == "link" }), raiser(it))
+		e.Detail = append(slices.DeleteFunc(e.Detail, func(d cot.Element) bool { return d.Name == "link" }), authorLink(it))
 	}
 	if e.Find("contact") == nil {
 		e.Detail = append(e.Detail, cot.E("contact", "callsign", it.Author.Name+"-Alert"))
@@ -55,38 +58,39 @@ func (v Voice) raised(it Item, e cot.Event) cot.Event {
 	return e
 }
 
-func raiser(it Item) cot.Element {
+func authorLink(it Item) cot.Element {
 	return cot.E("link", "uid", uidOf(it.Author.ID), "type", UsualType, "relation", "p-p")
 }
 
 func (v Voice) cancelled(it Item) cot.Event {
 	words := cot.E("emergency", "cancel", "true")
 	words.Text = it.Author.Name
-	return v.Event(it.Key, object.Cancel, "h-e", alertHolds, raiser(it), words)
+	return v.Event(it.Key, object.Cancel, "h-e", alertStaleTime, authorLink(it), words)
 }
 
-// noteAlert follows what is shown under a uid, and reports whether it is an alert that the
-// clients have. The caller holds mu.
+// noteAlert updates the table of active alerts with the current item of a uid. It reports whether
+// the item is an alert that the clients already have. The caller holds mu.
 func (o *Objects) noteAlert(it Item) (known bool) {
 	a := o.alerts[it.Key]
 	if !it.Personal || it.Deleted {
 		delete(o.alerts, it.Key)
 		return false
 	}
-	if known = a != nil && a.Version == it.Version && a.In == it.In; !known {
+	known = a != nil && a.Version == it.Version && a.In == it.In
+	if !known {
 		a = new(alert)
 		o.alerts[it.Key] = a
 	}
 	if !known || it.progress() >= a.progress() {
 		a.Item = it
 	}
-	if a.told <= 1 { // many more are summed up with the repetitions
+	if a.told <= 1 { // later progress is reported in batches, by repeatAlerts
 		o.confirm(a)
 	}
 	return known
 }
 
-// confirm tells the user how far their alert has come, if that is news.
+// confirm tells the user whom their alert has reached, if that has changed.
 func (o *Objects) confirm(a *alert) {
 	if a.told <= a.progress() {
 		a.told = a.progress() + 1
@@ -99,7 +103,7 @@ func (a *alert) tell(to ...Screen) {
 	n := len(a.Reached)
 	text := fmt.Sprintf("Your alert has reached %d of %d: %s.", n, a.Readers, strings.Join(a.Reached[:min(n, named)], ", "))
 	switch {
-	case !a.Mine || a.Readers == 0 && !a.Failed: // another node of the user has sent it
+	case !a.Mine || a.Readers == 0 && !a.Failed: // the user sent it from another node
 		return
 	case a.Failed && a.progress() == 0:
 		text = "NOBODY WAS ALERTED YET: your alert cannot leave this node. It goes as soon as it can. Use your voice."
@@ -118,7 +122,7 @@ func (a *alert) tell(to ...Screen) {
 	}
 }
 
-// Remind tells a device that has come how far the user's alerts are.
+// Remind tells a newly connected device whom the user's alerts have reached.
 func (o *Objects) Remind(c Screen) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -127,7 +131,7 @@ func (o *Objects) Remind(c Screen) {
 	}
 }
 
-// repeatAlerts keeps the alerts on the clients' maps, and cancels those whose time is over.
+// repeatAlerts resends the active alerts to the clients, and cancels those that have expired.
 func (o *Objects) repeatAlerts() {
 	now := o.Now()
 	o.mu.Lock()
@@ -150,11 +154,11 @@ func (o *Objects) repeatAlerts() {
 	}
 }
 
-// ErrOthers refuses to cancel another's alert.
+// ErrOthers is returned for an attempt to cancel another user's alert.
 var ErrOthers = errors.New("only the user who raised an alert can cancel it")
 
-// Cancel ends an alert of the user, and reports whether that was news. One that is not known
-// here may have been raised at another node, and still be under way.
+// Cancel ends one of the user's alerts. done is false if it was cancelled already. An unknown alert
+// is cancelled too: it may have been raised at another node and still be in transit.
 func (o *Objects) Cancel(ctx context.Context, uid string) (done bool, err error) {
 	items, err := o.Desk.Items(ctx, uid)
 	others := slices.ContainsFunc(items, func(it Item) bool { return it.Personal && !it.Mine && !it.Deleted })

@@ -1,6 +1,6 @@
-// Package board keeps the map state of one user's TAK clients up to date: contacts,
-// device positions, objects and alerts. It reaches connections and chat only through
-// the Session interface.
+// Package board keeps the map state of one user's TAK clients up to date. [People] maintains
+// contacts and device positions, and [Objects] maintains map objects and alerts. Both reach
+// connections and chat only through the [Session] interface.
 package board
 
 import (
@@ -13,13 +13,13 @@ import (
 	"outrider/atak/stream"
 )
 
-// The names that the node gives, opaque here.
+// Identifiers that the node assigns. This package treats them as opaque.
 type (
 	PersonID       string
-	ConversationID string // empty is everybody
+	ConversationID string // empty means everybody
 )
 
-// A Person is somebody of the network.
+// A Person is a user of the network.
 type Person struct {
 	ID   PersonID
 	Name string
@@ -31,17 +31,17 @@ const UIDPrefix = "OUTRIDER-"
 
 func uidOf(p PersonID) string { return UIDPrefix + string(p) }
 
-// ViaServer is the endpoint of everybody who is reached through the server.
+// ViaServer is the CoT endpoint of a contact who is reached through the server.
 const ViaServer = "*:-1:stcp"
 
-// A Screen is one client. Its values can be compared. Only Pace waits.
+// A Screen is one connected client. Implementations must be comparable. Only Pace may block.
 type Screen interface {
 	Show(cot.Event)
-	Tell(id, text string) // a device shows the text of an id once
-	Repeat(text string)   // tells of what goes wrong again and again
-	Pace(context.Context) // until it has room for more
-	Device() string       // its uid, empty while nobody knows it
-	// TeamOf is the colour in which it is shown somebody who names no team.
+	Tell(id, text string) // shows a notice; a device shows each id once
+	Repeat(text string)   // shows a notice about a recurring failure
+	Pace(context.Context) // waits until the client's queue has space
+	Device() string       // the device's uid; empty until known
+	// TeamOf returns the colour in which the client sees a person who names no team.
 	TeamOf(context.Context, PersonID) string
 }
 
@@ -49,43 +49,44 @@ type Screen interface {
 type Session interface {
 	Screens() []Screen
 	Contacts(context.Context) ([]Person, error)
-	// Items returns the items of the map, or those of a uid: deleted ones too, by rising Version.
+	// Items returns the map's items with the given uid, or all of them if it is empty. They include
+	// deleted items, and are in ascending order of Version.
 	Items(ctx context.Context, uid string) ([]Item, error)
-	// Put returns when a draft is durable.
+	// Put stores a draft, and returns when it is durable.
 	Put(context.Context, Draft) error
-	// Hears tells whether the channel of a conversation is on.
+	// Hears reports whether a conversation's channel is on.
 	Hears(context.Context, ConversationID) bool
-	// Lost counts what moves and could not be carried, and tells its screen, which may be nil.
+	// Lost counts a moving object that could not be sent, and notifies from, which may be nil.
 	Lost(from Screen, e *cot.Event, why error)
 }
 
-// A Voice makes the events of one node.
+// A Voice builds the CoT events that one node sends to its clients.
 type Voice struct {
-	Tag     string // in _flow-tags_: an event that carries it has been here
+	Tag     string // the node's attribute in _flow-tags_; an event that has it has passed through here
 	Version string
 	Now     func() time.Time
 }
 
-// Config is what Objects and People are made of.
+// Config configures Objects and People.
 type Config struct {
 	Voice
 	Desk     Session
-	Interval time.Duration // between two versions of what moves
+	Interval time.Duration // minimum time between two versions of a moving object
 	Losses   *stream.Losses
 	Log      *slog.Logger
 }
 
-// Event makes an event of now that is nowhere.
+// Event returns an event with the current time and no location, which goes stale after holds.
 func (v Voice) Event(uid, kind, how string, holds time.Duration, detail ...cot.Element) cot.Event {
 	now := v.Now().UTC().Truncate(time.Millisecond)
 	detail = append(detail, cot.E("_flow-tags_", v.Tag, now.Format(time.RFC3339)))
 	return cot.Event{UID: uid, Type: kind, How: how, Time: now, Start: now, Stale: now.Add(holds), Point: cot.NoPoint, Detail: detail}
 }
 
-// Deletion is the type of the event that takes something off a map.
+// Deletion is the type of the event that removes an object from a map.
 const Deletion = "t-x-d-d"
 
-// TakeOff makes that event.
+// TakeOff returns the event that removes the object with the given uid and type from a map.
 func (v Voice) TakeOff(uid, kind string) cot.Event {
 	return v.Event(rand.Text(), Deletion, "m-g", 20*time.Second, cot.E("link", "uid", uid, "type", kind, "relation", "p-p"), cot.E("__forcedelete"))
 }

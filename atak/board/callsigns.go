@@ -25,11 +25,13 @@ func (ps *People) called(callsign string) (out []PersonID) {
 	return out
 }
 
-// distinguish marks the tracks that share a new callsign, and shows those of others again.
-// They stay marked while they keep it. The caller holds mu.
+// distinguish marks all tracks that share a callsign with fresh, so that they are shown with their
+// owners' names, and resends the other tracks. A track stays marked while it keeps the callsign.
+// The caller holds mu.
 func (ps *People) distinguish(ctx context.Context, fresh *track) {
 	ids := ps.called(fresh.at.Callsign)
-	if fresh.shared = len(ids) > 1; !fresh.shared {
+	fresh.shared = len(ids) > 1
+	if !fresh.shared {
 		return
 	}
 	for _, id := range ids {

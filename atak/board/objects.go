@@ -14,28 +14,29 @@ import (
 	"outrider/atak/object"
 )
 
-// An Item is the version of an object that counts in one conversation.
+// An Item is the current version of a map object in one conversation.
 type Item struct {
 	In               ConversationID
-	Everybody        bool   // all people of the network are in that
+	Everybody        bool   // In is the room of all users of the network
 	Key              string // the uid
 	Body             []byte
-	Deleted          bool // also when its time is over
+	Deleted          bool // also set once it has expired
 	Personal, Mine   bool // only alerts are personal
 	Version          uint64
 	Author           Person
 	Changed, Expires time.Time
 
-	// Of what this node has sent: for how many it is, who has it, and whether it is stuck here.
+	// Delivery state of an item that this node sent: the number of recipients, the names of those
+	// whom it has reached, and whether it cannot leave the node.
 	Readers int
 	Reached []string
 	Failed  bool
-	AtNode  []string // beside Reached: who has an alert only on their node
+	AtNode  []string // not in Reached: recipients whose node has an alert, but whose phone does not
 
-	FetchID string // of a received alert that no client has confirmed
+	FetchID string // set for a received alert that no client has confirmed yet
 }
 
-// A Draft is a new version of an object; without a body its deletion.
+// A Draft is a new version of an object. A Draft without a Body deletes the object.
 type Draft struct {
 	To            ConversationID
 	UID           string
@@ -44,49 +45,49 @@ type Draft struct {
 	TTL           time.Duration
 }
 
-// Objects carries objects between the screens of a session and its items. Events are queued
-// under mu, so that none overtakes a newer one.
+// Objects synchronises map objects between a session's clients and the user's shared items. Events
+// are queued under mu, so that an older one never follows a newer one.
 type Objects struct {
 	Config
 
 	mu       sync.Mutex
 	origins  map[string]origin          // by uid
-	news     map[Screen]map[string]bool // uids that have changed while a screen is given all
+	news     map[Screen]map[string]bool // uids that changed while Furnish was running for a client
 	alerts   map[string]*alert
 	repeated time.Time
-	waiting  map[placing]waiter // the newest of what moves faster than the mesh is told
+	waiting  map[objectKey]pendingEvent // the newest state of objects that move more often than Interval
 }
 
-// NewObjects makes those of a session.
+// NewObjects returns the Objects for a session.
 func NewObjects(c Config) *Objects {
-	return &Objects{Config: c, origins: map[string]origin{}, news: map[Screen]map[string]bool{}, alerts: map[string]*alert{}, waiting: map[placing]waiter{}}
+	return &Objects{Config: c, origins: map[string]origin{}, news: map[Screen]map[string]bool{}, alerts: map[string]*alert{}, waiting: map[objectKey]pendingEvent{}}
 }
 
-// An origin is the client that has said something: it does not get that back.
+// An origin records which client sent an object's body, so that it is not echoed to that client.
 type origin struct {
 	client Screen
 	body   [sha256.Size]byte
 }
 
-// A waiter is an event that goes when it is due.
-type waiter struct {
+// A pendingEvent is an event that the rate limit has delayed until due.
+type pendingEvent struct {
 	cot.Event
 	from Screen
 	due  time.Time
 }
 
-// A placing is an object in one conversation.
-type placing struct {
+// An objectKey identifies an object in one conversation.
+type objectKey struct {
 	uid string
 	to  ConversationID
 }
 
 const (
-	twiceTime  = 10 * time.Second // within which the same again is no new act of a person
-	maxWaiting = 2000             // objects that wait for their turn
+	duplicateTime = 10 * time.Second // an identical event within this time is a duplicate, not a deliberate resend
+	maxWaiting    = 2000             // objects that the rate limit may delay at once
 )
 
-// pick returns what is shown of the items of one uid. Without an event it is a deleted one.
+// pick chooses which of the items of one uid to show. If event is nil, best is a deletion or zero.
 func pick(items []Item) (best Item, event *cot.Event) {
 	for _, it := range items {
 		e, err := object.Unpack(it.Key, it.Body)
@@ -102,9 +103,9 @@ func pick(items []Item) (best Item, event *cot.Event) {
 	return best, event
 }
 
-// shelved lists the objects, or those of a uid, by uid and the oldest first. It leaves out
-// the channels that are off, but for alerts.
-func (o *Objects) shelved(ctx context.Context, uid string) (out [][]Item, err error) {
+// itemsByUID returns the items of one uid, or of all if uid is empty, grouped by uid and oldest first.
+// It omits the items of channels that are off, except alerts.
+func (o *Objects) itemsByUID(ctx context.Context, uid string) (out [][]Item, err error) {
 	items, err := o.Desk.Items(ctx, uid)
 	at := map[string]int{}
 	for _, it := range items {
@@ -112,16 +113,17 @@ func (o *Objects) shelved(ctx context.Context, uid string) (out [][]Item, err er
 			continue
 		}
 		if _, known := at[it.Key]; !known {
-			at[it.Key], out = len(out), append(out, nil)
+			at[it.Key] = len(out)
+			out = append(out, nil)
 		}
 		out[at[it.Key]] = append(out[at[it.Key]], it)
 	}
 	return out, err
 }
 
-// Events returns what stands on the user's map.
+// Events returns all objects on the user's map.
 func (o *Objects) Events(ctx context.Context) (out []cot.Event, err error) {
-	all, err := o.shelved(ctx, "")
+	all, err := o.itemsByUID(ctx, "")
 	for _, items := range all {
 		if it, e := pick(items); e != nil {
 			out = append(out, o.Dress(it, *e))
@@ -130,7 +132,7 @@ func (o *Objects) Events(ctx context.Context) (out []cot.Event, err error) {
 	return out, err
 }
 
-// Dress makes an object what a client gets: marked as having been here.
+// Dress prepares an object for clients: it adds this node's flow tag, and renews an alert.
 func (v Voice) Dress(it Item, e cot.Event) cot.Event {
 	if it.Personal {
 		e = v.raised(it, e)
@@ -145,7 +147,8 @@ func (v Voice) Dress(it Item, e cot.Event) cot.Event {
 	return e
 }
 
-// Object is what a client gets of an item: the object, the alert, or what ends them.
+// Object converts an item to the event that clients get: the object or alert, or its deletion or
+// cancellation.
 func (v Voice) Object(it Item) (cot.Event, bool) {
 	switch _, e := pick([]Item{it}); {
 	case e != nil:
@@ -166,19 +169,20 @@ func showObject(c Screen, uid string, e cot.Event) {
 	}
 }
 
-// A Screen may remember which version of an object its client has stored.
+// A storingScreen is a Screen that remembers which version of an object its client has stored.
 type storingScreen interface {
-	// ShowStored is Show, unless the client has that version. Without an event it has made it.
+	// ShowStored is like Show, but skips a version that the client has. A nil event only records
+	// the version, for the client that created it.
 	ShowStored(uid, version string, e *cot.Event)
 }
 
-// A Screen may find out that its client has got an event.
+// A confirmingScreen is a Screen that can detect that its client has received an event.
 type confirmingScreen interface {
-	// ShowConfirmed is Show, and confirms an Item.FetchID once the event is there.
+	// ShowConfirmed is like Show, and confirms id, an Item.FetchID, once the event has arrived.
 	ShowConfirmed(id string, e cot.Event)
 }
 
-// showItem is showObject, but sends only once what clients keep across their restarts.
+// showItem is like showObject, but objects that clients store across restarts are sent only once.
 func showItem(c Screen, it Item, e cot.Event, isOrigin bool) {
 	s, stores := c.(storingScreen)
 	confirming, confirms := c.(confirmingScreen)
@@ -198,15 +202,15 @@ func showItem(c Screen, it Item, e cot.Event, isOrigin bool) {
 	}
 }
 
-// Changed shows the clients what stands under a uid now.
+// Changed sends the clients the current state of the object whose item has changed.
 func (o *Objects) Changed(ctx context.Context, changed Item) {
-	all, err := o.shelved(ctx, changed.Key)
+	all, err := o.itemsByUID(ctx, changed.Key)
 	if err != nil {
 		o.Log.Warn("atak: read an object", "err", err)
 		return
 	}
 	items := slices.Concat(all...)
-	if changed.Deleted { // one that has ended is not listed
+	if changed.Deleted { // an expired item is not listed
 		items = append(items, changed)
 	}
 	it, _ := pick(items)
@@ -232,14 +236,14 @@ func (o *Objects) Changed(ctx context.Context, changed Item) {
 	}
 }
 
-// Furnish gives a client all objects, alerts first, and takes off what was deleted while it
+// Furnish sends a client all objects, alerts first, and removes those that were deleted while it
 // was away.
 func (o *Objects) Furnish(ctx context.Context, c Screen) {
 	news := map[string]bool{}
 	o.mu.Lock()
 	if o.news[c] != nil {
 		o.mu.Unlock()
-		return // it is being given them
+		return // already running for this client
 	}
 	o.news[c] = news
 	o.mu.Unlock()
@@ -248,7 +252,7 @@ func (o *Objects) Furnish(ctx context.Context, c Screen) {
 		defer o.mu.Unlock()
 		delete(o.news, c)
 	}()
-	all, err := o.shelved(ctx, "")
+	all, err := o.itemsByUID(ctx, "")
 	if err != nil {
 		o.Log.Warn("atak: read objects", "err", err)
 	}
@@ -270,8 +274,9 @@ func (o *Objects) Furnish(ctx context.Context, c Screen) {
 	}
 }
 
-// Relay carries an event that no client of the user has made, or its deletion; to nobody
-// is to everybody. Each uid goes once in the interval of positions at most.
+// Relay sends an event or deletion that came from a feed rather than from one of the user's
+// clients. An empty to means everybody. Each uid, except a call for help, is sent at most once per
+// Interval.
 func (o *Objects) Relay(ctx context.Context, to ConversationID, e cot.Event) error {
 	switch {
 	case e.Type == Deletion:
@@ -282,7 +287,8 @@ func (o *Objects) Relay(ctx context.Context, to ConversationID, e cot.Event) err
 	return o.Put(ctx, nil, to, e, !object.IsCall(e.Type))
 }
 
-// Put makes an item of an event, unless that says nothing new. One that moves waits for its turn.
+// Put stores an event as an item, unless it is a duplicate. If moves is true, the event is delayed
+// until Interval has passed since the previous version.
 func (o *Objects) Put(ctx context.Context, from Screen, to ConversationID, e cot.Event, moves bool) error {
 	body, err := object.Pack(e)
 	if err != nil {
@@ -299,13 +305,14 @@ func (o *Objects) Put(ctx context.Context, from Screen, to ConversationID, e cot
 	old, was := pick(slices.DeleteFunc(items, func(it Item) bool { return !it.Mine || !it.isIn(to) }))
 	age := o.Now().Sub(old.Changed)
 	o.mu.Lock()
-	delete(o.waiting, placing{e.UID, to})
+	delete(o.waiting, objectKey{e.UID, to})
 	switch {
 	case was == nil || old.Failed && !draft.Alert:
-	case draft.Alert && !alertChanged(was, &e, age), object.Same(*was, e) && (age < twiceTime || moves && age < was.Span()/2):
+	case draft.Alert && !alertChanged(was, &e, age), object.Same(*was, e) && (age < duplicateTime || moves && age < was.Span()/2):
 		body = nil
 	case moves && age < o.Interval && len(o.waiting) < maxWaiting:
-		o.waiting[placing{e.UID, to}], body = waiter{e, from, old.Changed.Add(o.Interval)}, nil
+		o.waiting[objectKey{e.UID, to}] = pendingEvent{e, from, old.Changed.Add(o.Interval)}
+		body = nil
 	}
 	if body != nil {
 		o.noteOrigin(e.UID, from, body)
@@ -319,7 +326,7 @@ func (o *Objects) Put(ctx context.Context, from Screen, to ConversationID, e cot
 
 func (it Item) isIn(c ConversationID) bool { return it.In == c || c == "" && it.Everybody }
 
-// Tick does what is due: it repeats alerts, and carries what has waited for its turn.
+// Tick repeats alerts and sends delayed events that are due. Call it periodically.
 func (o *Objects) Tick(ctx context.Context) {
 	o.repeatAlerts()
 	o.mu.Lock()
@@ -335,8 +342,8 @@ func (o *Objects) Tick(ctx context.Context) {
 	}
 }
 
-// Erase deletes an object for some, or with none wherever it stands. What nobody was given
-// needs no word.
+// Erase deletes an object in the given conversations, or in all if to is nil. It sends nothing for
+// an object that was never shared.
 func (o *Objects) Erase(ctx context.Context, from Screen, uid string, to []ConversationID) error {
 	if uid == "" {
 		return fmt.Errorf("%w: it names nothing to delete", object.ErrInvalid)
@@ -348,7 +355,7 @@ func (o *Objects) Erase(ctx context.Context, from Screen, uid string, to []Conve
 			continue
 		}
 		o.mu.Lock()
-		maps.DeleteFunc(o.waiting, func(at placing, _ waiter) bool { return at.uid == uid })
+		maps.DeleteFunc(o.waiting, func(at objectKey, _ pendingEvent) bool { return at.uid == uid })
 		o.noteOrigin(uid, from, nil)
 		o.mu.Unlock()
 		failed := o.Desk.Put(ctx, Draft{To: it.In, UID: uid, TTL: object.Life(e)})
@@ -357,10 +364,11 @@ func (o *Objects) Erase(ctx context.Context, from Screen, uid string, to []Conve
 	return err
 }
 
-// ErrTooLarge refuses an object that no item holds.
+// ErrTooLarge is returned for an object that does not fit in an item.
 var ErrTooLarge = fmt.Errorf("it has more than %d KiB; send it in a data package", object.MaxBody>>10)
 
-// noteOrigin remembers who has said something. Forgetting costs an echo at most. The caller holds mu.
+// noteOrigin records which client sent an object. A forgotten entry costs at most one echo. The
+// caller holds mu.
 func (o *Objects) noteOrigin(uid string, from Screen, body []byte) {
 	if len(o.origins) >= maxWaiting {
 		clear(o.origins)

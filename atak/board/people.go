@@ -16,62 +16,63 @@ import (
 
 // Times and limits of how people are shown.
 const (
-	goneTime    = 5 * time.Minute  // a track stays as an old one; ATAK by itself drops it then, and the contact with it
-	contactTime = 24 * time.Hour   // a contact without a position holds; it is renewed each hour
-	DefaultSpan = 75 * time.Second // a position goes stale when its sender said nothing, as ATAK's own do
-	longestWay  = 24 * time.Hour   // of a position through the mesh
-	maxTracks   = 16               // of one person
-	maxContacts = 1000
+	goneTime       = 5 * time.Minute  // how long a stale track stays; ATAK itself then drops it, and its contact too
+	contactTime    = 24 * time.Hour   // lifetime of a contact without a position, which is renewed hourly
+	DefaultSpan    = 75 * time.Second // until a position goes stale if its sender gave no span, as with ATAK's own
+	maxTransitTime = 24 * time.Hour   // the longest time that a position may take through the mesh
+	maxTracks      = 16               // per person
+	maxContacts    = 1000
 )
 
-// A Position is where somebody is. HAE and CE are cot.Unknown when not known,
-// course and speed negative.
+// A Position is a device's location. If they are not known, HAE and CE are cot.Unknown, and Course
+// and Speed are negative.
 type Position struct {
 	Lat, Lon, HAE, CE float64
 	Course            float64 // degrees from true north
 	Speed             float64 // metres per second
 	Time              time.Time
-	Span              time.Duration // for how long it holds
+	Span              time.Duration // how long it is valid
 	How               string        // as in an event: m-g, h-e
-	Callsign          string        // of the device, if it has one
+	Callsign          string        // the device's callsign, if it has one
 	Note              string
 
-	// What a device says of itself; all may be empty.
+	// Team, Role and Type are reported by the device, and may be empty.
 	Team, Role, Type string
 	Battery          int    // percent
-	Track            int    // of the user's own: which of their devices at this node
-	Device           string // of another's: tells their devices apart
-	UID              string // that the device gives itself
+	Track            int    // for the user's own position: the device's number at this node
+	Device           string // for another user's position: distinguishes their devices
+	UID              string // the uid that the device gives itself
 }
 
-// People are those whom the clients of a session are shown. A person's first track is their
-// contact; without one the contact is nowhere. Events are queued under mu, so that none
-// overtakes a newer one.
+// People maintains the contacts and tracks that a session's clients see. A person's first track is
+// also their contact. A person without a track is a contact without a location. Events are queued
+// under mu, so that an older one never follows a newer one.
 type People struct {
 	Config
 
 	mu     sync.Mutex
 	listed map[PersonID]Person
 	tracks map[PersonID]*[maxTracks]*track
-	teams  map[PersonID]string // that a first track had when it went
+	teams  map[PersonID]string // the team of each person's first track when it was removed
 }
 
-// NewPeople makes those of a session.
+// NewPeople returns the People for a session.
 func NewPeople(c Config) *People {
 	return &People{Config: c, tracks: map[PersonID]*[maxTracks]*track{}, teams: map[PersonID]string{}}
 }
 
-// A track is one device of a person.
+// A track is the last position of one of a person's devices.
 type track struct {
 	at     Position
-	until  time.Time // then it is gone
+	until  time.Time // when the track is removed
 	of     Person
-	shared bool // somebody else has had its callsign
+	shared bool // another person has used the same callsign
 }
 
 func (ps *People) located(id PersonID) bool { return ps.tracks[id] != nil && ps.tracks[id][0] != nil }
 
-// Teams returns the colours that a person's devices name. Who has gone keeps the last one.
+// Teams returns the colours that a person's devices name. A person whose first track was removed
+// keeps its colour.
 func (ps *People) Teams(id PersonID) (colours []string) {
 	ps.mu.Lock()
 	defer ps.mu.Unlock()
@@ -88,26 +89,30 @@ func (ps *People) Teams(id PersonID) (colours []string) {
 	return slices.DeleteFunc(colours, func(s string) bool { return s == "" })
 }
 
-// note takes a position, unless a newer one of its device is here. It returns the number
-// of its track, which is negative when there is no room.
+// note records a position, unless a newer one of the same device is known. It returns the track's
+// number, which is negative if the person has too many tracks, and whether the position was new.
 func (ps *People) note(ctx context.Context, p Person, at Position, now time.Time) (n int, news bool) {
 	id := p.ID
 	if ps.tracks[id] == nil {
 		ps.tracks[id] = new([maxTracks]*track)
 	}
 	list := ps.tracks[id][:]
-	if n = slices.IndexFunc(list, func(t *track) bool { return t != nil && at.UID != "" && t.at.UID == at.UID }); n < 0 {
+	n = slices.IndexFunc(list, func(t *track) bool { return t != nil && at.UID != "" && t.at.UID == at.UID })
+	if n < 0 {
 		n = slices.IndexFunc(list, func(t *track) bool { return t != nil && t.at.Device == at.Device })
 	}
 	var old track
 	if n >= 0 {
 		old = *list[n]
 		at.UID = cmp.Or(at.UID, old.at.UID)
-		if at.Time.Before(old.at.Time) && !old.at.Time.After(now) || at == old.at { // a fix from the future blocks nothing
+		if at.Time.Before(old.at.Time) && !old.at.Time.After(now) || at == old.at { // a fix dated in the future must not block later ones
 			return n, false
 		}
-	} else if n = slices.Index(list, nil); n < 0 {
-		return n, false
+	} else {
+		n = slices.Index(list, nil)
+		if n < 0 {
+			return n, false
+		}
 	}
 	left := min(at.Time.Sub(now), 0) + cmp.Or(at.Span, DefaultSpan)
 	list[n] = &track{at, now.Add(max(left, 0) + goneTime), p, old.shared}
@@ -120,7 +125,7 @@ func (ps *People) note(ctx context.Context, p Person, at Position, now time.Time
 	return n, true
 }
 
-// A Session may want to know which device a track shows, before the track is shown.
+// A trackNamer is a Session that is told which device a track belongs to, before the track is shown.
 type trackNamer interface {
 	NameTrack(of PersonID, track, device string)
 }
@@ -132,15 +137,15 @@ func trackUID(id PersonID, n int) string {
 	return "OUTRIDER.device." + strconv.Itoa(n+1) + "." + string(id)
 }
 
-// unitType is what a person can be on a map: a friend. Else anybody could pass for an enemy,
-// or send a command.
+// unitType matches the CoT types that a person may have: friendly ones only. Otherwise a user could
+// appear as an enemy, or send a command.
 var unitType = regexp.MustCompile(`^a-f(-\w+)+$`)
 
-// UsualType is a friend on the ground, as clients are by default.
+// UsualType is the CoT type of a friendly ground unit, which is the clients' default.
 const UsualType = "a-f-G-U-C"
 
-// person is an event that says who somebody is. Only the first track has an endpoint,
-// which makes it a contact: what is written goes to a person, not to a device.
+// person returns the event that describes track n of a person, without a location. Only the first
+// track has an endpoint, which makes it a contact: messages go to a person, not to a device.
 func (v Voice) person(p Person, n int, team string, at Position) cot.Event {
 	callsign := cmp.Or(at.Callsign, p.Name)
 	if n > 0 && at.Callsign == "" {
@@ -162,12 +167,15 @@ func (v Voice) person(p Person, n int, team string, at Position) cot.Event {
 	return e
 }
 
-// Track is where somebody is. Its times are those of the fix, so that a client
-// shows its true age and grays it when it is over.
+// Track returns the position event for track n of a person. It has the times of the fix, so that a
+// client shows its true age and greys it out when it is stale.
 func (v Voice) Track(p Person, n int, team string, at Position) cot.Event {
 	e := v.person(p, n, team, at)
-	if fix := at.Time.UTC().Truncate(time.Millisecond); !at.Time.IsZero() && fix.Before(e.Time) { // a clock ahead of ours makes nothing newer than now
-		e.Time, e.Start, e.Stale = fix, fix, fix.Add(e.Span())
+	if fix := at.Time.UTC().Truncate(time.Millisecond); !at.Time.IsZero() && fix.Before(e.Time) { // a sender's fast clock must not date the event in the future
+		span := e.Span() // before Start changes
+		e.Time = fix
+		e.Start = fix
+		e.Stale = fix.Add(span)
 	}
 	e.Point = cot.Point{Lat: at.Lat, Lon: at.Lon, HAE: at.HAE, CE: at.CE, LE: cot.Unknown}
 	if at.Speed >= 0 && at.Course >= 0 {
@@ -190,17 +198,18 @@ func (v Voice) Track(p Person, n int, team string, at Position) cot.Event {
 
 func decimal(v float64) string { return strconv.FormatFloat(v, 'f', -1, 64) }
 
-// contact is somebody without a position, as ATAK tells of itself without a fix. It is dated
-// back, so that a position that was long under way is newer still.
+// contact returns the event for a person without a position, in the form that ATAK sends without a
+// fix. It is backdated, so that even a position that was long in transit is newer.
 func (v Voice) contact(p Person, team string) cot.Event {
 	e := v.person(p, 0, team, Position{How: "h-g-i-g-o", Span: contactTime})
-	if back := e.Time.Add(-longestWay); back.Unix() > 0 {
+	if back := e.Time.Add(-maxTransitTime); back.Unix() > 0 {
 		e.Time = back
 	}
 	return e
 }
 
-// Moved shows a newer position to all screens, or the newest to one that has come.
+// Moved shows a position on all screens if it is new. newcomer, which may be nil, gets the track's
+// newest position in any case.
 func (ps *People) Moved(ctx context.Context, p Person, at Position, newcomer Screen) {
 	ps.mu.Lock()
 	defer ps.mu.Unlock()
@@ -219,19 +228,20 @@ func (ps *People) Moved(ctx context.Context, p Person, at Position, newcomer Scr
 	}
 }
 
-// Meet follows the roster: who is new or has another name is shown to the clients, who has
-// left the network is taken off.
+// Meet updates the clients' contacts from the roster: it shows people who are new or renamed, and
+// removes those who have left the network.
 func (ps *People) Meet(ctx context.Context) {
 	ps.mu.Lock()
 	defer ps.mu.Unlock()
 	list, err := ps.Desk.Contacts(ctx)
 	if err != nil {
-		return // the next change or client asks again
+		return // retried with the next change or client
 	}
 	before, clients := ps.listed, ps.Desk.Screens()
 	ps.listed = make(map[PersonID]Person, len(list))
 	for _, p := range list[:min(len(list), maxContacts)] {
-		if ps.listed[p.ID] = p; before != nil && before[p.ID].Name != p.Name { // the first time each client is introduced
+		ps.listed[p.ID] = p
+		if before != nil && before[p.ID].Name != p.Name { // on the first call, Introduce shows the contacts to each client
 			ps.present(ctx, p, clients...)
 		}
 	}
@@ -242,7 +252,7 @@ func (ps *People) Meet(ctx context.Context) {
 	}
 }
 
-// present makes a contact of somebody who has no track; the caller holds mu.
+// present shows a person as a contact, unless they have a track. The caller holds mu.
 func (ps *People) present(ctx context.Context, p Person, to ...Screen) {
 	for _, c := range to {
 		if !ps.located(p.ID) {
@@ -251,7 +261,8 @@ func (ps *People) present(ctx context.Context, p Person, to ...Screen) {
 	}
 }
 
-// Introduce makes contacts of all without a track: a client writes to nobody else.
+// Introduce sends a client a contact for everybody without a track. A client can write only to its
+// contacts.
 func (ps *People) Introduce(ctx context.Context, c Screen) {
 	ps.Meet(ctx)
 	ps.mu.Lock()
@@ -267,8 +278,7 @@ func (ps *People) Introduce(ctx context.Context, c Screen) {
 	}
 }
 
-// Forget takes tracks off the maps that have been old for a while. Their people stay
-// contacts.
+// Forget removes tracks that have been stale for goneTime. Their owners remain contacts.
 func (ps *People) Forget(ctx context.Context) {
 	now := ps.Now()
 	ps.mu.Lock()
@@ -278,7 +288,8 @@ func (ps *People) Forget(ctx context.Context) {
 			if t == nil || now.Before(t.until) {
 				continue
 			}
-			if list[n] = nil; n == 0 {
+			list[n] = nil
+			if n == 0 {
 				ps.teams[id] = t.at.Team
 			}
 			showAll(ps.Desk.Screens(), ps.TakeOff(trackUID(id, n), UsualType))
