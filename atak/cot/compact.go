@@ -9,46 +9,47 @@ import (
 	"time"
 )
 
-// The compact form is ours, for thin links: the tree of an event, with one byte for a
-// well-known word, and numbers, times and ids in binary. A text takes a short form only if
-// that gives it back to the letter. mesh/envelope/ENVELOPE.md, section 15, has the layout.
+// The compact form is Outrider's own encoding of an event for slow links. It keeps the XML tree,
+// but uses one byte for a well-known word, and binary for numbers, times and ids. A value gets a
+// short form only if that decodes to exactly the same text. The layout is in
+// mesh/envelope/ENVELOPE.md, section 15.
 const compactVersion = 1
 
-// What the first byte of a value says; a smaller one is the number of a word.
+// The first byte of a value selects its form. A smaller byte is an index into words.
 const (
-	asText     = 0xf0 + iota // length, bytes
-	asBefore                 // number of an earlier value
-	asUUID                   // 16 bytes, in small letters
-	asBigUUID                // in capitals
-	asHex                    // length, bytes
-	asTime                   // ms from the event's time
-	asPrefixed               // number of a word, the value that follows it
-	asNumbers                // and the two after it: 1 to 3 times digits after the point, all digits
+	asText          = 0xf0 + iota // length, bytes
+	asBackReference               // index of an earlier value
+	asUUID                        // 16 bytes, written in lower case
+	asUpperUUID                   // 16 bytes, written in upper case
+	asHex                         // length, bytes
+	asTime                        // ms from the event's time
+	asPrefixed                    // index of a word, then the rest as a value
+	asNumbers                     // +0, +1, +2 for 1 to 3 decimals, each as its decimal places and its digits
 )
 
-// Compact writes the event without its uid, which whoever keeps it has as its name. Times
-// are kept to the millisecond.
+// Compact returns the event in the compact form. It omits the uid, which the caller stores as the
+// event's key. Times are kept to the millisecond.
 func (e *Event) Compact() []byte {
 	at, start := e.Time.UnixMilli(), e.Start.UnixMilli()
-	w := compactor{b: []byte{compactVersion}, at: at, before: map[string]int{e.UID: 0}}
+	w := compactEncoder{b: []byte{compactVersion}, at: at, before: map[string]int{e.UID: 0}}
 	w.b = binary.AppendVarint(binary.AppendVarint(binary.AppendVarint(w.b, at), start-at), e.Stale.UnixMilli()-start)
 	for _, s := range []string{e.Type, e.How, number(e.Point.Lat), number(e.Point.Lon), number(e.Point.HAE), number(e.Point.CE), number(e.Point.LE)} {
 		w.value(s)
 	}
-	w.inside(&Element{Attrs: e.optional(), Children: e.Detail})
+	w.elementBody(&Element{Attrs: e.optional(), Children: e.Detail})
 	return w.b
 }
 
-type compactor struct {
+type compactEncoder struct {
 	b      []byte
 	at     int64
 	before map[string]int
 }
 
-func (w *compactor) count(n int) { w.b = binary.AppendUvarint(w.b, uint64(n)) }
+func (w *compactEncoder) count(n int) { w.b = binary.AppendUvarint(w.b, uint64(n)) }
 
-// inside writes all of an element but its name.
-func (w *compactor) inside(e *Element) {
+// elementBody writes an element's attributes, text and children.
+func (w *compactEncoder) elementBody(e *Element) {
 	w.count(len(e.Attrs)<<2 | min(len(e.Text), 1)<<1 | min(len(e.Children), 1))
 	for _, a := range e.Attrs {
 		w.value(a.Name)
@@ -62,28 +63,29 @@ func (w *compactor) inside(e *Element) {
 	}
 	for i := range e.Children {
 		w.value(e.Children[i].Name)
-		w.inside(&e.Children[i])
+		w.elementBody(&e.Children[i])
 	}
 }
 
-func (w *compactor) value(s string) {
+func (w *compactEncoder) value(s string) {
 	if n, ok := wordNumbers[s]; ok {
 		w.b = append(w.b, n)
 		return
 	}
 	if n, ok := w.before[s]; ok {
-		w.b = append(w.b, asBefore)
+		w.b = append(w.b, asBackReference)
 		w.count(n)
 		return
 	}
 	w.before[s] = len(w.before)
 	if i := slices.IndexFunc(prefixes, func(p string) bool { return strings.HasPrefix(s, p) }); i >= 0 {
-		w.b, s = append(w.b, asPrefixed, wordNumbers[prefixes[i]]), s[len(prefixes[i]):]
+		w.b = append(w.b, asPrefixed, wordNumbers[prefixes[i]])
+		s = s[len(prefixes[i]):]
 	}
-	w.spell(s)
+	w.literal(s)
 }
 
-func (w *compactor) spell(s string) {
+func (w *compactEncoder) literal(s string) {
 	if b, ok := appendNumbers(w.b, s); ok {
 		w.b = b
 		return
@@ -94,7 +96,7 @@ func (w *compactor) spell(s string) {
 	case err == nil && len(raw) == 16 && uuid(raw) == s:
 		w.b = append(append(w.b, asUUID), raw...)
 	case err == nil && len(raw) == 16 && strings.ToUpper(uuid(raw)) == s:
-		w.b = append(append(w.b, asBigUUID), raw...)
+		w.b = append(append(w.b, asUpperUUID), raw...)
 	case err == nil && hex.EncodeToString(raw) == s:
 		w.b = append(binary.AppendUvarint(append(w.b, asHex), uint64(len(raw))), raw...)
 	case notTime == nil && t.Format(timeLayout) == s:
@@ -109,7 +111,7 @@ func uuid(b []byte) string {
 	return h[:8] + "-" + h[8:12] + "-" + h[12:16] + "-" + h[16:20] + "-" + h[20:]
 }
 
-// maxPlaces is the most digits after the point.
+// maxPlaces limits the digits after the decimal point.
 const maxPlaces = 24
 
 func appendNumbers(b []byte, s string) ([]byte, bool) {
@@ -138,31 +140,32 @@ func decimal(digits int64, places int) string {
 	return s
 }
 
-// ParseCompact undoes Compact, under the limits of an event.
+// ParseCompact is the inverse of Compact. The limits of an event apply.
 func ParseCompact(uid string, b []byte) (Event, error) {
 	if len(b) == 0 || b[0] != compactVersion {
 		return Event{}, malformed("its form is not known to this version")
 	}
-	r := expander{b: b[1:], before: []string{uid}}
+	r := compactDecoder{b: b[1:], before: []string{uid}}
 	r.at = r.signed()
 	start := r.at + r.signed()
 	stale := start + r.signed()
 	root := E("event", "uid", uid, "type", r.value(), "how", r.value(), "time", stamp(r.at), "start", stamp(start), "stale", stamp(stale))
 	point := E("point", "lat", r.value(), "lon", r.value(), "hae", r.value(), "ce", r.value(), "le", r.value())
 	detail := Element{Name: "detail"}
-	r.inside(&detail, 2)
+	r.elementBody(&detail, 2)
 	if r.bad || len(r.b) > 0 {
 		return Event{}, malformed("its compact form is damaged, or too large")
 	}
-	root.Attrs, detail.Attrs = append(root.Attrs, detail.Attrs...), nil
+	root.Attrs = append(root.Attrs, detail.Attrs...)
+	detail.Attrs = nil
 	root.Children = []Element{point, detail}
-	return ParseXML(root.appendXML(nil)) // one judge of what names and texts may be
+	return ParseXML(root.appendXML(nil)) // so that one parser validates all names and texts
 }
 
 func stamp(ms int64) string { return time.UnixMilli(ms).UTC().Format(timeLayout) }
 
-// An expander reads the compact form. After a fault it yields nothing but zeros.
-type expander struct {
+// A compactDecoder reads the compact form. After an error it sets bad and returns only zero values.
+type compactDecoder struct {
 	b      []byte
 	at     int64
 	before []string
@@ -170,9 +173,9 @@ type expander struct {
 	bad    bool
 }
 
-func (r *expander) fail() { r.b, r.bad = nil, true }
+func (r *compactDecoder) fail() { r.b, r.bad = nil, true }
 
-func (r *expander) take(n int) []byte {
+func (r *compactDecoder) take(n int) []byte {
 	if n > len(r.b) {
 		r.fail()
 		return make([]byte, min(n, 16))
@@ -182,7 +185,7 @@ func (r *expander) take(n int) []byte {
 	return b
 }
 
-func (r *expander) signed() int64 {
+func (r *compactDecoder) signed() int64 {
 	v, n := binary.Varint(r.b)
 	if n <= 0 {
 		r.fail()
@@ -192,7 +195,7 @@ func (r *expander) signed() int64 {
 	return v
 }
 
-func (r *expander) count() int {
+func (r *compactDecoder) count() int {
 	v, n := binary.Uvarint(r.b)
 	if n <= 0 || v > MaxEvent {
 		r.fail()
@@ -202,7 +205,7 @@ func (r *expander) count() int {
 	return int(v)
 }
 
-func (r *expander) inside(e *Element, depth int) {
+func (r *compactDecoder) elementBody(e *Element, depth int) {
 	head := r.count()
 	if depth > MaxDepth {
 		r.fail()
@@ -218,12 +221,12 @@ func (r *expander) inside(e *Element, depth int) {
 	}
 	for n := r.count(); n > 0 && !r.bad; n-- {
 		child := Element{Name: r.value()}
-		r.inside(&child, depth+1)
+		r.elementBody(&child, depth+1)
 		e.Children = append(e.Children, child)
 	}
 }
 
-func (r *expander) pick(list []string, n int) string {
+func (r *compactDecoder) pick(list []string, n int) string {
 	if n >= len(list) {
 		r.fail()
 		return ""
@@ -231,32 +234,33 @@ func (r *expander) pick(list []string, n int) string {
 	return list[n]
 }
 
-func (r *expander) value() (s string) {
+func (r *compactDecoder) value() (s string) {
 	switch form := r.take(1)[0]; {
 	case form < asText:
 		s = r.pick(words, int(form))
-	case form == asBefore:
+	case form == asBackReference:
 		s = r.pick(r.before, r.count())
 	default:
 		if form == asPrefixed {
 			s, form = r.pick(words, int(r.take(1)[0])), r.take(1)[0]
 		}
-		s += r.spelt(form)
+		s += r.literal(form)
 		r.before = append(r.before, s)
 	}
-	if r.size += len(s) + 1; r.size > MaxEvent {
+	r.size += len(s) + 1
+	if r.size > MaxEvent {
 		r.fail()
 	}
 	return s
 }
 
-func (r *expander) spelt(form byte) string {
+func (r *compactDecoder) literal(form byte) string {
 	switch form {
 	case asText:
 		return string(r.take(r.count()))
 	case asUUID:
 		return uuid(r.take(16))
-	case asBigUUID:
+	case asUpperUUID:
 		return strings.ToUpper(uuid(r.take(16)))
 	case asHex:
 		return hex.EncodeToString(r.take(r.count()))

@@ -1,6 +1,6 @@
-// Package cot reads and writes Cursor-on-Target (CoT) events, the messages that TAK
-// clients exchange, in both wire formats: XML (TAK protocol version 0) and protobuf
-// (version 1).
+// Package cot reads and writes Cursor-on-Target (CoT) events, the messages that TAK clients
+// exchange, in both wire formats: XML (TAK protocol version 0) and protobuf (version 1). Start with
+// [Event], [ParseXML] and [ParseProto].
 //
 // Guarantees:
 //
@@ -23,8 +23,8 @@ import (
 	"time"
 )
 
-// Limits of an event. Ours: ATAK states none. Values of some hundred kilobytes
-// in one attribute are seen in the field.
+// Limits of an event. ATAK states none, so these are Outrider's own. Attribute values of several
+// hundred kilobytes occur in the field.
 const (
 	MaxEvent    = 1 << 20 // bytes, in either form
 	MaxElements = 10_000
@@ -32,23 +32,23 @@ const (
 	MaxID       = 512 // bytes of uid, type, how and callsigns
 )
 
-// Unknown is what height and errors of a point say when nobody knows them. The
-// protobuf form and negotiation write six nines: all from there on is unknown.
+// Unknown is the value of a point's height or error that is not known. The protobuf form and the
+// version negotiation write six nines instead, so every value from there up means unknown.
 const (
 	Unknown        = 9999999.0
 	unknownFrom    = 999999.0
 	unknownControl = 999999.0
 )
 
-// Errors that callers tell apart.
+// Errors that callers can test for.
 var (
-	// ErrMalformed means that the bytes are no event.
+	// ErrMalformed means that the input is not a valid event.
 	ErrMalformed = errors.New("malformed event")
 	// ErrTooLarge means that an event exceeds a limit of this package.
 	ErrTooLarge = errors.New("event too large")
 )
 
-// An Event is one statement: what UID is, where, and for how long that holds.
+// An Event is one CoT event: it says what the entity UID is, where it is, and until when that is valid.
 type Event struct {
 	UID, Type, How     string
 	Time, Start, Stale time.Time
@@ -56,7 +56,7 @@ type Event struct {
 
 	Access, QOS, Opex, Caveat, ReleaseableTo string
 
-	More []Attr // other attributes of <event>; the protobuf form has no place for them
+	More []Attr // other attributes of <event>; the protobuf form drops them
 
 	Detail []Element // the children of <detail>
 }
@@ -65,10 +65,10 @@ type Event struct {
 // the ellipsoid, CE and LE are errors.
 type Point struct{ Lat, Lon, HAE, CE, LE float64 }
 
-// NoPoint is for events that are nowhere.
+// NoPoint is the point of an event that has no location.
 var NoPoint = Point{HAE: Unknown, CE: Unknown, LE: Unknown}
 
-// IsUnknown tells whether a height or an error is not known.
+// IsUnknown reports whether a height or an error is not known.
 func IsUnknown(v float64) bool { return !(v < unknownFrom) }
 
 // An Element is one XML element. Text is all its character data.
@@ -82,7 +82,7 @@ type Element struct {
 // An Attr is one attribute.
 type Attr struct{ Name, Value string }
 
-// Attr returns an attribute's value, empty when it is not there.
+// Attr returns an attribute's value, or "" if it is absent or e is nil.
 func (e *Element) Attr(name string) string {
 	if e == nil {
 		return ""
@@ -95,7 +95,7 @@ func (e *Element) Attr(name string) string {
 	return ""
 }
 
-// Set gives an attribute a value.
+// Set sets an attribute, and adds it if necessary.
 func (e *Element) Set(name, value string) {
 	for i := range e.Attrs {
 		if e.Attrs[i].Name == name {
@@ -106,7 +106,7 @@ func (e *Element) Set(name, value string) {
 	e.Attrs = append(e.Attrs, Attr{name, value})
 }
 
-// Child returns the first child of a name, nil when there is none.
+// Child returns the first child with the given name, or nil if there is none or e is nil.
 func (e *Element) Child(name string) *Element {
 	if e == nil {
 		return nil
@@ -114,7 +114,7 @@ func (e *Element) Child(name string) *Element {
 	return find(e.Children, name)
 }
 
-// Find returns the first element of a name in the event's detail.
+// Find returns the first element with the given name in the event's detail, or nil.
 func (e *Event) Find(name string) *Element { return find(e.Detail, name) }
 
 func find(list []Element, name string) *Element {
@@ -126,7 +126,7 @@ func find(list []Element, name string) *Element {
 	return nil
 }
 
-// E makes an element; attrs are names and values in turn.
+// E returns an element. attrs alternates names and values.
 func E(name string, attrs ...string) Element {
 	e := Element{Name: name}
 	for i := 0; i+1 < len(attrs); i += 2 {
@@ -135,18 +135,18 @@ func E(name string, attrs ...string) Element {
 	return e
 }
 
-// With adds children.
+// With returns the element with the children appended.
 func (e Element) With(children ...Element) Element {
 	e.Children = append(e.Children, children...)
 	return e
 }
 
-// Callsign is what the event's thing is called, empty when it is no person.
+// Callsign returns the callsign of the event's <contact>, or "" if it has none.
 func (e *Event) Callsign() string { return e.Find("contact").Attr("callsign") }
 
-// Dests returns the callsigns and uids that an event is addressed to. An event
-// without any is for everybody. other is set when it is addressed by
-// something else: a group, a mission.
+// Dests returns the callsigns and uids that an event is addressed to. An event without any address
+// is for everybody. other is true if it also has another kind of address, such as a group or a
+// mission.
 func (e *Event) Dests() (callsigns, uids []string, other bool) {
 	marti := e.Find("marti")
 	if marti == nil {
@@ -181,12 +181,11 @@ func (e *Event) Channels() (names []string) {
 	return names
 }
 
-// Span is for how long the event holds, by its sender's clock: the one thing
-// about its times that does not depend on that clock being right.
+// Span returns how long the event is valid. Unlike its absolute times, this does not depend on the
+// sender's clock being right.
 func (e *Event) Span() time.Duration { return max(0, e.Stale.Sub(e.Start)) }
 
-// Check tells whether the event is one that ATAK would accept, within the
-// limits of this package.
+// Check returns an error unless ATAK would accept the event and it is within this package's limits.
 func (e *Event) Check() error {
 	for _, f := range []struct{ name, value string }{{"uid", e.UID}, {"type", e.Type}, {"how", e.How}} {
 		switch {
@@ -201,7 +200,7 @@ func (e *Event) Check() error {
 		return malformed("it lacks one of time, start and stale")
 	case !(math.Abs(e.Point.Lat) <= 90 && math.Abs(e.Point.Lon) <= 180):
 		return malformed("its point is not on Earth")
-	case isOff(e.Point.HAE) || isOff(e.Point.CE) || isOff(e.Point.LE):
+	case isNotFinite(e.Point.HAE) || isNotFinite(e.Point.CE) || isNotFinite(e.Point.LE):
 		return malformed("its point has no number")
 	}
 	for _, t := range []time.Time{e.Time, e.Start, e.Stale} {
@@ -212,9 +211,9 @@ func (e *Event) Check() error {
 	return nil
 }
 
-func isOff(v float64) bool { return math.IsNaN(v) || math.IsInf(v, 0) }
+func isNotFinite(v float64) bool { return math.IsNaN(v) || math.IsInf(v, 0) }
 
-// The times that both forms can say.
+// The range of times that both forms can represent.
 var minTime, maxTime = time.UnixMilli(0), time.UnixMilli(253_402_300_799_999)
 
 func malformed(why string) error { return fmt.Errorf("cot: read: %s: %w", why, ErrMalformed) }

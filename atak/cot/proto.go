@@ -10,21 +10,38 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 )
 
-// Field numbers of TAK protocol version 1. They are facts of the wire, which every
-// client has in its own tables.
+// Field numbers of TAK protocol version 1. They are fixed by the wire format that all clients implement.
 const (
 	fieldCotEvent = 2 // of TakMessage; 1 is TakControl, which streams do not need
 
-	fieldType, fieldAccess, fieldQOS, fieldOpex, fieldUID  = 1, 2, 3, 4, 5
-	fieldSend, fieldStart, fieldStale, fieldHow            = 6, 7, 8, 9
-	fieldLat, fieldLon, fieldHAE, fieldCE, fieldLE         = 10, 11, 12, 13, 14
-	fieldDetail, fieldCaveat, fieldReleaseable             = 15, 16, 17
-	detailXML, detailContact, detailGroup, detailPrecision = 1, 2, 3, 4
-	detailStatus, detailTakv, detailTrack                  = 5, 6, 7
+	fieldType        = 1
+	fieldAccess      = 2
+	fieldQOS         = 3
+	fieldOpex        = 4
+	fieldUID         = 5
+	fieldSend        = 6
+	fieldStart       = 7
+	fieldStale       = 8
+	fieldHow         = 9
+	fieldLat         = 10
+	fieldLon         = 11
+	fieldHAE         = 12
+	fieldCE          = 13
+	fieldLE          = 14
+	fieldDetail      = 15
+	fieldCaveat      = 16
+	fieldReleaseable = 17
+	detailXML        = 1
+	detailContact    = 2
+	detailGroup      = 3
+	detailPrecision  = 4
+	detailStatus     = 5
+	detailTakv       = 6
+	detailTrack      = 7
 )
 
-// typed are the elements of a detail that have a message of their own, with
-// the attribute behind each field.
+// typed lists the detail elements that have their own protobuf message, with the XML attribute for
+// each field.
 var typed = map[protowire.Number]struct {
 	element string
 	fields  []typedField // by field number, from 1
@@ -81,8 +98,8 @@ type value struct {
 	bytes []byte // not nil: a length-delimited field
 }
 
-// fields calls each for every field of a message. Lengths are checked against
-// what is there before anything is made of them.
+// fields calls each for every field of a message. Each length is checked against the input before
+// it is used.
 func fields(b []byte, each func(protowire.Number, value) error) error {
 	for count := 0; len(b) > 0; count++ {
 		num, wire, n := protowire.ConsumeTag(b)
@@ -142,7 +159,7 @@ func parseEvent(b []byte) (Event, error) {
 		return err
 	})
 	for _, p := range []*float64{&e.Point.HAE, &e.Point.CE, &e.Point.LE} {
-		if *p == unknownControl || isOff(*p) {
+		if *p == unknownControl || isNotFinite(*p) {
 			*p = Unknown
 		}
 	}
@@ -156,8 +173,8 @@ func textOf(v value) (string, error) {
 	return string(v.bytes), nil
 }
 
-// isXMLText tells whether XML can say the text: an event that could be written
-// in one form only would be lost on the way.
+// isXMLText reports whether XML can represent the text. An event that only one form can carry would
+// be lost when it is converted.
 func isXMLText(b []byte) bool {
 	for _, r := range string(b) {
 		if r < 0x20 && r != '\t' && r != '\n' && r != '\r' || r == 0xFFFE || r == 0xFFFF {
@@ -167,13 +184,13 @@ func isXMLText(b []byte) bool {
 	return true
 }
 
-// parseDetail puts the typed elements before those that came as XML. An
-// element that is in both is taken from the XML.
+// parseDetail returns the typed elements, followed by those in xmlDetail. An element that is in
+// both is taken from the XML.
 func parseDetail(b []byte) ([]Element, error) {
 	var out, loose []Element
 	err := fields(b, func(n protowire.Number, v value) (err error) {
 		if n == detailXML {
-			loose, err = parseLoose(v)
+			loose, err = parseXMLDetail(v)
 			return err
 		}
 		t, ok := typed[n]
@@ -198,8 +215,8 @@ func parseDetail(b []byte) ([]Element, error) {
 	return append(kept, loose...), nil
 }
 
-// parseLoose reads the text of xmlDetail: elements without one around them.
-func parseLoose(v value) ([]Element, error) {
+// parseXMLDetail parses xmlDetail, which is a sequence of elements without a root.
+func parseXMLDetail(v value) ([]Element, error) {
 	if v.bytes == nil {
 		return nil, malformed("a detail is not text")
 	}
@@ -219,7 +236,7 @@ func parseLoose(v value) ([]Element, error) {
 func parseTyped(list []typedField, b []byte) ([]Attr, error) {
 	values := make([]string, len(list))
 	seen := make([]bool, len(list))
-	for i, f := range list { // what is not sent has its zero value, by proto3
+	for i, f := range list { // in proto3, an absent field has its zero value
 		switch f.kind {
 		case uint, double:
 			values[i], seen[i] = "0", true
@@ -240,7 +257,7 @@ func parseTyped(list []typedField, b []byte) ([]Attr, error) {
 			values[i] = strconv.FormatUint(v.bits&math.MaxUint32, 10)
 		case double:
 			f := math.Float64frombits(v.bits)
-			if isOff(f) {
+			if isNotFinite(f) {
 				return malformed("a detail has no number")
 			}
 			values[i] = number(f)
@@ -256,7 +273,7 @@ func parseTyped(list []typedField, b []byte) ([]Attr, error) {
 	return out, err
 }
 
-// Proto writes the event as a TakMessage.
+// Proto returns the event encoded as a TakMessage.
 func (e *Event) Proto() []byte {
 	return appendBytes(nil, fieldCotEvent, e.appendEvent(nil))
 }
@@ -285,15 +302,15 @@ func (e *Event) appendEvent(b []byte) []byte {
 	return appendText(appendText(b, fieldCaveat, e.Caveat), fieldReleaseable, e.ReleaseableTo)
 }
 
-// appendDetail makes typed messages of the elements that fit wholly into one,
-// and leaves all others untouched in xmlDetail.
+// appendDetail encodes as typed messages the elements that fit one without loss, and puts all
+// others into xmlDetail unchanged.
 func (e *Event) appendDetail(b []byte) []byte {
 	var loose []byte
 	made := make(map[protowire.Number][]byte)
 	for i := range e.Detail {
 		el := &e.Detail[i]
 		n, msg, ok := el.typed()
-		if _, twice := made[n]; ok && !twice && e.once(el.Name) {
+		if _, twice := made[n]; ok && !twice && e.occursOnce(el.Name) {
 			made[n] = msg
 			continue
 		}
@@ -310,7 +327,7 @@ func (e *Event) appendDetail(b []byte) []byte {
 	return b
 }
 
-func (e *Event) once(name string) bool {
+func (e *Event) occursOnce(name string) bool {
 	n := 0
 	for i := range e.Detail {
 		if e.Detail[i].Name == name {
@@ -320,8 +337,8 @@ func (e *Event) once(name string) bool {
 	return n == 1
 }
 
-// typed makes the message of an element; ok is false when any of it would be
-// lost.
+// typed encodes an element as its protobuf message. ok is false if it has none, or part of it would
+// be lost.
 func (e *Element) typed() (num protowire.Number, msg []byte, ok bool) {
 	for n, t := range typed {
 		if t.element == e.Name {
@@ -356,7 +373,7 @@ func (e *Element) typedAs(list []typedField) (msg []byte, ok bool) {
 		switch f.kind {
 		case text:
 			if v == "" && !f.required {
-				return nil, false // proto3 could not tell it from none
+				return nil, false // proto3 cannot distinguish it from an absent one
 			}
 			msg = appendText(msg, n, v)
 		case uint:
@@ -367,7 +384,7 @@ func (e *Element) typedAs(list []typedField) (msg []byte, ok bool) {
 			msg = protowire.AppendVarint(protowire.AppendTag(msg, n, protowire.VarintType), u)
 		case double:
 			d, err := strconv.ParseFloat(v, 64)
-			if err != nil || isOff(d) {
+			if err != nil || isNotFinite(d) {
 				return nil, false
 			}
 			msg = appendDouble(msg, n, d)

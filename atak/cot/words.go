@@ -2,8 +2,8 @@ package cot
 
 import "strings"
 
-// words are the texts that take one byte in the compact form: their number, from 0. The
-// list is part of the form, and never changes.
+// words is the dictionary of the compact form: each entry is encoded as its index, in one byte. The
+// list is part of the format and must never change.
 var words = strings.Split(""+
 	"|0|0.0|1|1.0|-1|3|3.0|4.0|360|true|false|9999999.0|9999999|999999|???|Undefined|access|qos|opex|caveat|releasableTo|"+
 	"h-e|m-g|m-p|m-f|h-g-i-g-o|a-f-G|a-h-G|a-n-G|a-u-G|a-f-G-U-C|a-f-G-U-C-I|a-f-A|a-h-A|"+

@@ -53,7 +53,7 @@ func ParseElement(b []byte) (*Element, error) {
 	return p.root, nil
 }
 
-// syntax says what the decoder found, without the bytes that it quotes.
+// syntax describes a decoder's error without quoting the input.
 func syntax(err error) string {
 	var s *xml.SyntaxError
 	if errors.As(err, &s) {
@@ -77,7 +77,8 @@ func (p *parser) token(t xml.Token) error {
 	case xml.EndElement:
 		return p.end(rawName(t.Name))
 	case xml.CharData:
-		if p.count++; p.count > MaxElements { // pieces that comments and CDATA cut
+		p.count++
+		if p.count > MaxElements { // comments and CDATA split text into many tokens
 			return tooLarge(fmt.Sprintf("more than %d pieces", MaxElements))
 		}
 		if n := len(p.open); n > 0 {
@@ -110,8 +111,7 @@ func (p *parser) start(t xml.StartElement) error {
 		p.open = append(p.open, p.root)
 		return nil
 	}
-	// Only the innermost open element grows, so pointers to its ancestors'
-	// places in their parents stay true.
+	// Only the innermost open element gets new children, so the pointers to its ancestors stay valid.
 	parent := p.open[len(p.open)-1]
 	parent.Children = append(parent.Children, e)
 	p.open = append(p.open, &parent.Children[len(parent.Children)-1])
@@ -125,13 +125,13 @@ func (p *parser) end(name string) error {
 	}
 	e := p.open[n-1]
 	if strings.TrimSpace(e.Text) == "" {
-		e.Text = "" // it only laid out the document
+		e.Text = "" // only indentation
 	}
 	p.open = p.open[:n-1]
 	return nil
 }
 
-// rawName is a name as it stands in the document: prefixes mean nothing here.
+// rawName returns a name as it is written in the document. Namespace prefixes are not resolved.
 func rawName(n xml.Name) string {
 	if n.Space != "" {
 		return n.Space + ":" + n.Local
@@ -139,17 +139,17 @@ func rawName(n xml.Name) string {
 	return n.Local
 }
 
-// eventAttrs are those that an Event has fields for. Clients write releasableTo; the
-// protobuf form and some servers have one more e.
+// eventAttrs are the attributes for which Event has fields. Clients write releasableTo; the
+// protobuf form and some servers write releaseableTo.
 var eventAttrs = []string{"version", "uid", "type", "how", "time", "start", "stale", "access", "qos", "opex", "caveat", "releasableTo", "releaseableTo"}
 
-// optional are the attributes that not every event has.
+// optional returns the event's optional attributes that are set.
 func (e *Event) optional() []Attr {
 	known := []Attr{{"access", e.Access}, {"qos", e.QOS}, {"opex", e.Opex}, {"caveat", e.Caveat}, {"releasableTo", e.ReleaseableTo}}
 	return append(slices.DeleteFunc(known, func(a Attr) bool { return a.Value == "" }), e.More...)
 }
 
-// eventOf reads the tree of an event.
+// eventOf converts a parsed XML tree to an Event.
 func eventOf(root *Element) (Event, error) {
 	e := Event{
 		UID: root.Attr("uid"), Type: root.Attr("type"), How: root.Attr("how"), Access: root.Attr("access"), QOS: root.Attr("qos"),
@@ -172,17 +172,19 @@ func eventOf(root *Element) (Event, error) {
 		}
 		*v = n
 	}
-	e.Point.HAE, e.Point.CE, e.Point.LE = metres(point.Attr("hae")), metres(point.Attr("ce")), metres(point.Attr("le"))
+	e.Point.HAE = metres(point.Attr("hae"))
+	e.Point.CE = metres(point.Attr("ce"))
+	e.Point.LE = metres(point.Attr("le"))
 	if d := root.Child("detail"); d != nil {
 		e.Detail = d.Children
 	}
 	return e, e.Check()
 }
 
-// metres reads a height or an error. What is no number is not known, as ATAK has it.
+// metres parses a height or an error. As in ATAK, anything but a number means unknown.
 func metres(s string) float64 {
 	v, err := strconv.ParseFloat(strings.TrimSpace(s), 64)
-	if err != nil || isOff(v) {
+	if err != nil || isNotFinite(v) {
 		return Unknown
 	}
 	return v
@@ -191,7 +193,7 @@ func metres(s string) float64 {
 // layouts are the forms of time that are in use. One without a zone is UTC.
 var layouts = []string{time.RFC3339Nano, "2006-01-02T15:04:05.999999999Z0700", "2006-01-02T15:04:05.999999999"}
 
-// parseTime returns the zero time when s is none.
+// parseTime returns the zero time if s is not a time.
 func parseTime(s string) time.Time {
 	for _, l := range layouts {
 		if t, err := time.Parse(l, strings.TrimSpace(s)); err == nil {
@@ -201,10 +203,12 @@ func parseTime(s string) time.Time {
 	return time.Time{}
 }
 
-// timesOf reads the event's times. One that cannot be read is the same as
-// another one of the event, or now: ATAK drops no event for its times.
+// timesOf parses the event's times. An invalid one is replaced by another of the three, or by the
+// current time, because ATAK never drops an event for its times.
 func timesOf(root *Element) (at, start, stale time.Time) {
-	at, start, stale = parseTime(root.Attr("time")), parseTime(root.Attr("start")), parseTime(root.Attr("stale"))
+	at = parseTime(root.Attr("time"))
+	start = parseTime(root.Attr("start"))
+	stale = parseTime(root.Attr("stale"))
 	known := cmp.Or(start, at, stale, time.Now().UTC())
 	return cmp.Or(at, known), cmp.Or(start, known), cmp.Or(stale, known)
 }
@@ -212,7 +216,7 @@ func timesOf(root *Element) (at, start, stale time.Time) {
 // timeLayout is how ATAK writes times.
 const timeLayout = "2006-01-02T15:04:05.000Z"
 
-// XML writes the event in its XML form, without a declaration.
+// XML returns the event in its XML form, without a declaration.
 func (e *Event) XML() []byte {
 	root := E("event", "version", "2.0", "uid", e.UID, "type", e.Type, "how", e.How,
 		"time", e.Time.UTC().Format(timeLayout), "start", e.Start.UTC().Format(timeLayout), "stale", e.Stale.UTC().Format(timeLayout))
@@ -222,8 +226,7 @@ func (e *Event) XML() []byte {
 	return root.appendXML(nil)
 }
 
-// number is the shortest text that is exactly v; what is unknown gets the form
-// that ATAK writes.
+// number returns the shortest text that parses to exactly v. Unknown is written as ATAK writes it.
 func number(v float64) string {
 	if v == Unknown {
 		return "9999999.0"
@@ -252,6 +255,6 @@ func appendEscaped(b []byte, s string) []byte {
 		return b
 	}
 	buf := bytes.NewBuffer(b)
-	_ = xml.EscapeText(buf, []byte(s)) // a Buffer takes everything
+	_ = xml.EscapeText(buf, []byte(s)) // writes to a Buffer do not fail
 	return buf.Bytes()
 }
