@@ -1,10 +1,9 @@
-// Package datapkg reads and writes TAK data packages: zip files with a
-// manifest that says what each entry is.
+// Package datapkg reads and writes TAK data packages: zip files with a manifest that describes each
+// entry. Validate one with [Check], read it with [Each], and write one with [Make] or a [Writer].
 //
-// A package is made by an untrusted device and unpacked by another one, so
-// what passes Check is harmless to unpack: no entry leaves the folder it is
-// unpacked in, and nothing inflates beyond MaxInflated. In all else Check is as
-// tolerant as ATAK. It unpacks nothing to disk.
+// A package is made by an untrusted device and unpacked by another one. A package that passes Check
+// is safe to unpack: no entry escapes the target folder, and the whole inflates to at most
+// MaxInflated. Otherwise Check is as tolerant as ATAK. It writes nothing to disk.
 package datapkg
 
 import (
@@ -33,24 +32,23 @@ const (
 
 	maxManifest = 32 << 20
 	maxElement  = 1 << 20  // bytes of one tag or text of a manifest
-	freeRatio   = 64 << 20 // bytes below which the ratio does not matter: flat elevation data packs 1,000 to 1
+	freeRatio   = 64 << 20 // up to this size MaxRatio does not apply: flat elevation data compresses 1,000 to 1
 )
 
-// ManifestName is where the manifest lies. Some writers use other cases, or zip the
-// folder around it.
+// ManifestName is the manifest's path. Some writers use other letter cases, or put it in an
+// enclosing folder.
 const ManifestName = "MANIFEST/manifest.xml"
 
-// ErrUnsafe means that a package is damaged, no package, or could harm who
-// unpacks it.
+// ErrUnsafe means that a file is damaged, is not a package, or is dangerous to unpack.
 var ErrUnsafe = errors.New("datapkg: refused")
 
-// Files that are no packages. Both wrap ErrUnsafe.
+// Errors for files that are not packages. Both wrap ErrUnsafe.
 var (
 	ErrNoZip      = refused("it is not a zip file")
-	ErrNoManifest = refused("it has no valid " + ManifestName) // and is harmless: ATAK imports all its files
+	ErrNoManifest = refused("it has no valid " + ManifestName) // but it is safe: ATAK imports all its files
 )
 
-// A Manifest is what a package says about itself.
+// A Manifest is a package's identity and table of contents.
 type Manifest struct {
 	UID, Name string
 	Entries   []Entry
@@ -59,7 +57,7 @@ type Manifest struct {
 // An Entry is one file of a package.
 type Entry struct {
 	Path    string // inside the zip file
-	UID     string // of the thing it belongs to
+	UID     string // of the map object that the file belongs to
 	Ignored bool   // carried but not imported
 }
 
@@ -122,8 +120,8 @@ func Check(r io.ReaderAt, size int64) (Manifest, error) {
 	return found, nil
 }
 
-// entryName reads a name as its writer meant it: folders packed by Windows have
-// names in code page 437, and some tools write backslashes between folders.
+// entryName normalises an entry's name: Windows writes names in code page 437, and some tools use
+// backslashes as separators.
 func entryName(name string) string {
 	if !utf8.ValidString(name) {
 		if text, err := charmap.CodePage437.NewDecoder().String(name); err == nil {
@@ -133,10 +131,10 @@ func entryName(name string) string {
 	return strings.ReplaceAll(name, `\`, "/")
 }
 
-// safeName tells whether a name stays below the folder that it is unpacked in, on any system
-// that TAK clients run on. Colons are common: ATAK names an entry after its marker's uid.
+// safeName reports whether a name stays within the target folder on every system that TAK clients
+// run on. It allows colons, because ATAK names an entry after its marker's uid.
 func safeName(name string) bool {
-	if name == "" || name[0] == '/' || hasDrive(name) || climbs(name) {
+	if name == "" || name[0] == '/' || hasDrive(name) || namesParent(name) {
 		return false
 	}
 	for part := range strings.SplitSeq(name, "/") {
@@ -152,8 +150,8 @@ func hasDrive(name string) bool {
 	return len(name) > 1 && name[1] == ':' && unicode.IsLetter(rune(name[0]))
 }
 
-// climbs reports whether a path names a parent folder. Windows ignores trailing dots and spaces.
-func climbs(name string) bool {
+// namesParent reports whether a path names a parent folder. Windows ignores trailing dots and spaces.
+func namesParent(name string) bool {
 	for part := range strings.SplitSeq(name, "/") {
 		if strings.HasPrefix(part, "..") && strings.Trim(part, ". ") == "" {
 			return true
@@ -162,7 +160,7 @@ func climbs(name string) bool {
 	return false
 }
 
-// inflate reads one entry to its end, which checks its length and sum.
+// inflate reads one entry to its end, which verifies its length and checksum, and charges it to budget.
 func inflate(f *zip.File, budget *int64) error {
 	if strings.HasSuffix(f.Name, "/") && f.UncompressedSize64 == 0 {
 		return nil
@@ -173,7 +171,8 @@ func inflate(f *zip.File, budget *int64) error {
 	}
 	defer r.Close()
 	n, err := io.Copy(io.Discard, io.LimitReader(r, *budget+1))
-	switch *budget -= n; {
+	*budget -= n
+	switch {
 	case *budget < 0:
 		return refused(fmt.Sprintf("it inflates to more than %d MiB, or more than %d times its size", MaxInflated>>20, MaxRatio))
 	case err != nil:
@@ -188,8 +187,7 @@ type File struct {
 	Data []byte
 }
 
-// Make writes a package. params are further parameters of the configuration,
-// names and values in turn.
+// Make writes a package. params holds further configuration parameters, as alternating names and values.
 func Make(w io.Writer, m Manifest, files []File, params ...string) error {
 	if m.UID == "" || m.Name == "" {
 		return errors.New("datapkg: make: a package needs a uid and a name")
@@ -224,7 +222,7 @@ func Make(w io.Writer, m Manifest, files []File, params ...string) error {
 	return nil
 }
 
-// A refusal is an ErrUnsafe in words that can be shown to a user.
+// A refusal is an ErrUnsafe with a text that can be shown to a user.
 type refusal string
 
 func (r refusal) Error() string { return string(r) }

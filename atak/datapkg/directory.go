@@ -53,7 +53,7 @@ func checkMemory(r io.ReaderAt, size int64) int64 {
 	return n + min(2*size, maxNames) // comments and extra fields
 }
 
-// A directoryReader counts what is read until the directory is done.
+// A directoryReader limits the bytes and entries that package zip reads, until done is set.
 type directoryReader struct {
 	file           io.ReaderAt
 	bytes, entries int
@@ -61,7 +61,7 @@ type directoryReader struct {
 }
 
 func (d *directoryReader) ReadAt(p []byte, at int64) (int, error) {
-	const readTwice = 2000 // entries, in the search for the directory's end
+	const readTwice = 2000 // entries that the search for the directory's end may read twice
 	n, err := d.file.ReadAt(p, at)
 	if !d.done {
 		d.bytes, d.entries = d.bytes+n, d.entries+bytes.Count(p[:n], []byte("PK\x01\x02"))

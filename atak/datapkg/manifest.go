@@ -62,7 +62,7 @@ func readManifest(f *zip.File, folder string) (Manifest, error) {
 type manifestParser struct {
 	Manifest
 	folder    string
-	inside    string // the element that parameters belong to
+	inside    string // the open element, to which parameters belong
 	pathBytes int
 }
 
@@ -72,10 +72,11 @@ func (p *manifestParser) start(e xml.StartElement) error {
 		p.inside = e.Name.Local
 	case "Content":
 		name := entryName(attr(e, "zipEntry"))
-		if climbs(name) {
+		if namesParent(name) {
 			return errManifestClimbs
 		}
-		if name = p.folder + name; safeName(name) { // any other is not in the zip file, and clients skip it
+		name = p.folder + name
+		if safeName(name) { // an unsafe name cannot be in the zip file, and clients skip it
 			p.inside = e.Name.Local
 			p.Entries = append(p.Entries, Entry{Path: name, Ignored: attr(e, "ignore") == "true"})
 		}
@@ -83,7 +84,8 @@ func (p *manifestParser) start(e xml.StartElement) error {
 	case "Parameter":
 		switch value := attr(e, "value"); p.inside + " " + attr(e, "name") {
 		case "Configuration uid":
-			if p.UID = value; climbs(entryName(value)) { // ATAK unpacks into a folder of this name
+			p.UID = value
+			if namesParent(entryName(value)) { // ATAK unpacks into a folder of this name
 				return errManifestClimbs
 			}
 		case "Configuration name":

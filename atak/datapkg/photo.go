@@ -12,8 +12,8 @@ import (
 	"outrider/atak/cot"
 )
 
-// A quick picture is a package of one marker with its photo. It travels as the photo, which
-// anybody can look at, with the marker behind the last byte, where viewers do not look:
+// A quick picture is a package of one marker with its photo. It is sent as the photo, so that any
+// recipient can view it. The marker is appended after the image data, where viewers ignore it:
 //
 //	photo, marker as XML, the marker's length (2, big-endian), markerSign
 const (
@@ -22,7 +22,7 @@ const (
 	tailSize   = 2 + len(markerSign)
 )
 
-// A Photo is what Unwrap finds in a quick picture.
+// A Photo is the image and the marker that Unwrap finds in a quick picture.
 type Photo struct {
 	Name, MediaType string
 	entry           string
@@ -36,14 +36,17 @@ func quickMarker(b []byte) (cot.Event, bool) {
 	return e, err == nil && e.Type == "b-i-x-i"
 }
 
-// Unwrap tells whether a package that has passed Check is a quick picture and nothing else.
+// Unwrap reports whether a package that has passed Check holds exactly one quick picture, and
+// returns it.
 func Unwrap(r io.ReaderAt, size int64, m Manifest) (p Photo, ok bool) {
 	if len(m.Entries) != 2 {
 		return p, false
 	}
 	err := Each(r, size, m, func(e Entry, r io.Reader) (err error) {
 		if kind := photoTypes[strings.ToLower(path.Ext(e.Path))]; kind != "" {
-			p.Name, p.MediaType, p.entry = path.Base(e.Path), kind, e.Path
+			p.Name = path.Base(e.Path)
+			p.MediaType = kind
+			p.entry = e.Path
 		} else {
 			p.marker, err = io.ReadAll(io.LimitReader(r, maxMarker+1))
 		}
@@ -53,7 +56,7 @@ func Unwrap(r io.ReaderAt, size int64, m Manifest) (p Photo, ok bool) {
 	return p, err == nil && quick && p.entry != "" && len(p.marker) <= maxMarker
 }
 
-// Write writes the photo of that package, with the marker behind it.
+// Write copies the photo from its package r to w, and appends the marker.
 func (p Photo) Write(w io.Writer, r io.ReaderAt, size int64) error {
 	err := Each(r, size, Manifest{Entries: []Entry{{Path: p.entry}}}, func(_ Entry, r io.Reader) error {
 		_, err := io.Copy(w, r)
@@ -65,7 +68,7 @@ func (p Photo) Write(w io.Writer, r io.ReaderAt, size int64) error {
 	return err
 }
 
-// markerOf finds the marker behind a photo, and where the photo ends.
+// markerOf returns the marker appended to a photo, or nil, and the offset at which the photo ends.
 func markerOf(r io.ReaderAt, size int64) (marker []byte, end int64) {
 	b := make([]byte, min(size, int64(maxMarker+tailSize)))
 	if n, _ := r.ReadAt(b, size-int64(len(b))); n < len(b) || n < tailSize || !bytes.HasSuffix(b, []byte(markerSign)) {
@@ -78,8 +81,8 @@ func markerOf(r io.ReaderAt, size int64) (marker []byte, end int64) {
 	return b[len(b)-n:], size - int64(n+tailSize)
 }
 
-// Wrap writes a package around one file, which clients then import as they do any. A photo
-// that was a quick picture becomes one again.
+// Wrap writes a package that holds one file, so that clients can import it. A photo that was a
+// quick picture becomes one again.
 func Wrap(w io.Writer, uid, name string, r io.ReaderAt, size int64) error {
 	p := NewWriter(w)
 	var err error

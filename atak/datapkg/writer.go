@@ -14,8 +14,8 @@ import (
 	"outrider/mesh/memory"
 )
 
-// A Writer makes a package of files of any size and name. The same files give the same
-// bytes, so a client that is offered a package twice knows it again.
+// A Writer streams a package of files of any size and name. The same files give the same bytes, so
+// a client recognises a package that it is offered twice.
 type Writer struct {
 	z       *zip.Writer
 	entries []entryXML
@@ -24,14 +24,14 @@ type Writer struct {
 // NewWriter begins a package.
 func NewWriter(w io.Writer) *Writer {
 	z := zip.NewWriter(w)
-	// The way to a client is short, so nothing is packed. Android's readers want the form
-	// of deflate all the same, of an entry whose size follows it.
+	// The client is nearby, so nothing is compressed. But Android's readers need the deflate format
+	// for an entry whose size follows its data.
 	z.RegisterCompressor(zip.Deflate, func(w io.Writer) (io.WriteCloser, error) { return flate.NewWriter(w, flate.NoCompression) })
 	return &Writer{z: z}
 }
 
-// Add packs a file in a folder of its own, under a name that every system takes. uid
-// names the event that it is, or is attached to; it may be empty.
+// Add writes a file into its own folder, under a name that every system accepts. uid names the
+// event that the file holds or is attached to. It may be empty.
 func (w *Writer) Add(name, uid string, r io.Reader) error {
 	e := entryXML{Ignore: "false", Path: strconv.Itoa(len(w.entries)+1) + "/" + FileName(name)}
 	if uid != "" {
@@ -58,7 +58,7 @@ func (w *Writer) Close(m Manifest) error {
 	return errors.Join(err, w.write(ManifestName, strings.NewReader(string(b))), w.z.Close())
 }
 
-// FileName makes a name one that Android, iOS and Windows take, and keeps its ending.
+// FileName returns a form of name that Android, iOS and Windows accept. It keeps the extension.
 func FileName(name string) string {
 	name = strings.Trim(strings.Map(func(r rune) rune {
 		if r < 0x20 || r == 0xfffe || r == 0xffff || strings.ContainsRune(`/\:*?"<>|`, r) {
@@ -77,8 +77,8 @@ func FileName(name string) string {
 	return name
 }
 
-// Each calls do for every file that a package's manifest lists and does not ignore. The
-// package has passed Check, which gave m.
+// Each calls do for every file that a package's manifest lists and does not ignore. m must be the
+// result of Check.
 func Each(r io.ReaderAt, size int64, m Manifest, do func(e Entry, r io.Reader) error) error {
 	release := memory.Job(8 * size)
 	defer release()
@@ -95,7 +95,8 @@ func Each(r io.ReaderAt, size int64, m Manifest, do func(e Entry, r io.Reader) e
 	for _, f := range z.File {
 		if e, ok := listed[entryName(f.Name)]; ok && !e.Ignored && !f.FileInfo().IsDir() {
 			delete(listed, e.Path) // of two entries with one name, the first counts
-			entries, files = append(entries, e), append(files, f)
+			entries = append(entries, e)
+			files = append(files, f)
 		}
 	}
 	z.File = nil
