@@ -21,7 +21,7 @@ func (h Depot) filesConfig(w http.ResponseWriter, _ *http.Request) error {
 	return WriteJSON(w, "application/json", map[string]int{"uploadSizeLimit": MaxPackage >> 20})
 }
 
-// missionQuery tells whether a file is here already.
+// missionQuery returns the URL of a file if it has been uploaded already.
 func (h Depot) missionQuery(w http.ResponseWriter, r *http.Request) error {
 	f, err := h.Spool.Find(param(r, "hash"))
 	if err != nil {
@@ -34,9 +34,9 @@ func urlOf(r *http.Request, f Entry) string {
 	return "https://" + r.Host + "/Marti/sync/content?hash=" + f.Hash
 }
 
-// missionUpload takes a data package. The answer comes when it is durable.
+// missionUpload stores a data package. It responds once the package is durable.
 func (h Depot) missionUpload(w http.ResponseWriter, r *http.Request) error {
-	f, err := h.take(w, r, param(r, "filename"), param(r, "hash"), true)
+	f, err := h.storeUploadAndReport(w, r, param(r, "filename"), param(r, "hash"), true)
 	if err == nil && param(r, "tool") == "public" {
 		err = h.publish(r.Context(), f)
 	}
@@ -47,7 +47,7 @@ func (h Depot) missionUpload(w http.ResponseWriter, r *http.Request) error {
 }
 
 func (h Depot) upload(w http.ResponseWriter, r *http.Request) error {
-	f, err := h.take(w, r, param(r, "name"), param(r, "hash"), false)
+	f, err := h.storeUploadAndReport(w, r, param(r, "name"), param(r, "hash"), false)
 	if err == nil && param(r, "tool") == "public" {
 		err = h.publish(r.Context(), f)
 	}
@@ -57,17 +57,17 @@ func (h Depot) upload(w http.ResponseWriter, r *http.Request) error {
 	return WriteJSON(w, "text/json", metadataOf(f, h.Self()))
 }
 
-// take is keep, and explains a refusal in a chat line.
-func (h Depot) take(w http.ResponseWriter, r *http.Request, name, hash string, isPackage bool) (Entry, error) {
-	f, err := h.keep(w, r, name, hash, isPackage)
+// storeUploadAndReport calls storeUpload, and reports a failure to the user in a chat message.
+func (h Depot) storeUploadAndReport(w http.ResponseWriter, r *http.Request, name, hash string, isPackage bool) (Entry, error) {
+	f, err := h.storeUpload(w, r, name, hash, isPackage)
 	h.explain("“"+datapkg.FileName(name)+"” was not uploaded", err)
 	return f, err
 }
 
-// keep stores the body of a request, raw or in a form. What is or must be a
-// data package is checked.
-func (h Depot) keep(w http.ResponseWriter, r *http.Request, name, hash string, isPackage bool) (Entry, error) {
-	name = path.Base(strings.ReplaceAll(name, "\\", "/")) // a name is no path
+// storeUpload stores the body of a request, which is either raw or a multipart form. A file that
+// is, or must be, a data package is checked.
+func (h Depot) storeUpload(w http.ResponseWriter, r *http.Request, name, hash string, isPackage bool) (Entry, error) {
+	name = path.Base(strings.ReplaceAll(name, "\\", "/")) // strip any directories
 	if name == "." || name == "/" || name == ".." || len(name) > maxFileName || !utf8.ValidString(name) {
 		return Entry{}, bad("a file needs a name of 1 to %d bytes", maxFileName)
 	}
@@ -78,7 +78,7 @@ func (h Depot) keep(w http.ResponseWriter, r *http.Request, name, hash string, i
 	if err != nil {
 		return Entry{}, err
 	}
-	if err := h.Spool.fits(max(0, r.ContentLength)); err != nil {
+	if err := h.Spool.checkSpace(max(0, r.ContentLength)); err != nil {
 		return Entry{}, err
 	}
 	if kind == "" || kind == "application/octet-stream" {
@@ -99,8 +99,8 @@ func (h Depot) keep(w http.ResponseWriter, r *http.Request, name, hash string, i
 	return f, nil
 }
 
-// bodyOf returns what is uploaded: the file of a form, or the whole body. It
-// bounds size, and the time between two pieces.
+// bodyOf returns the uploaded file and its media type: a form's file part, or else the whole body.
+// It limits the size and the time between two reads.
 func bodyOf(w http.ResponseWriter, r *http.Request) (io.Reader, string, error) {
 	if r.ContentLength > MaxPackage+64<<10 {
 		return nil, "", ErrTooLarge
@@ -138,13 +138,13 @@ type pacedBody struct {
 }
 
 func (p pacedBody) Read(b []byte) (int, error) {
-	if err := p.rc.SetReadDeadline(time.Now().Add(progress)); err != nil {
+	if err := p.rc.SetReadDeadline(time.Now().Add(maxStall)); err != nil {
 		return 0, err
 	}
 	return p.ReadCloser.Read(b)
 }
 
-// bodyReader turns the errors of a body into ours.
+// bodyReader converts a request body's errors to ErrTooLarge and ErrBad.
 type bodyReader struct{ r io.Reader }
 
 func (b bodyReader) Read(p []byte) (int, error) {
@@ -161,9 +161,9 @@ func (b bodyReader) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// content sends a file from an offset on; HEAD has the header only.
+// content sends a file, starting at the requested offset.
 func (h Depot) content(w http.ResponseWriter, r *http.Request) error {
-	if err := allowCopying(w); err != nil { // a file of a drawer is copied first
+	if err := allowCopying(w); err != nil { // a saved file must be copied to the spool first
 		return err
 	}
 	f, err := h.file(r.Context(), cmp.Or(param(r, "hash"), param(r, "uid")))
@@ -188,8 +188,8 @@ func (h Depot) content(w http.ResponseWriter, r *http.Request) error {
 		return nil
 	}
 	rc := http.NewResponseController(w)
-	_, _ = io.Copy(pacedWriter{w, rc}, io.NewSectionReader(file, from, f.Size-from)) // a client sees by the length that it broke off
-	return nil                                                                       // the header is out
+	_, _ = io.Copy(pacedWriter{w, rc}, io.NewSectionReader(file, from, f.Size-from)) // the client detects a short body by Content-Length
+	return nil                                                                       // the header has been sent
 }
 
 type pacedWriter struct {
@@ -198,13 +198,13 @@ type pacedWriter struct {
 }
 
 func (p pacedWriter) Write(b []byte) (int, error) {
-	if err := p.rc.SetWriteDeadline(time.Now().Add(progress)); err != nil {
+	if err := p.rc.SetWriteDeadline(time.Now().Add(maxStall)); err != nil {
 		return 0, err
 	}
 	return p.w.Write(b)
 }
 
-// metadataOf describes a file in the words of the lists.
+// metadataOf returns a file's metadata as the Marti API lists it.
 func metadataOf(f Entry, self mission.Person) map[string]any {
 	return map[string]any{
 		"UID": f.Hash, "Name": f.Name, "Hash": f.Hash, "PrimaryKey": "0", "SubmissionDateTime": f.At.UTC().Format("2006-01-02T15:04:05.000Z"),
@@ -213,7 +213,7 @@ func metadataOf(f Entry, self mission.Person) map[string]any {
 	}
 }
 
-// search lists the files that are here for the user, and those in the drawers of their rooms.
+// search lists the files in the user's spool and in the saved files of their rooms.
 func (h Depot) search(w http.ResponseWriter, r *http.Request) error {
 	own, err := h.Spool.list()
 	if err != nil {
@@ -230,7 +230,10 @@ func (h Depot) search(w http.ResponseWriter, r *http.Request) error {
 	for _, f := range own {
 		rows = append(rows, metadataOf(f, h.Self()))
 	}
-	tool, uid, found, seen := param(r, "tool"), cmp.Or(param(r, "uid"), param(r, "hash")), []map[string]any{}, map[any]bool{}
+	tool := param(r, "tool")
+	uid := cmp.Or(param(r, "uid"), param(r, "hash"))
+	found := []map[string]any{}
+	seen := map[any]bool{}
 	for _, row := range rows {
 		if !seen[row["Hash"]] && (tool == "" || row["Tool"] == tool) && (uid == "" || row["Hash"] == uid) {
 			seen[row["Hash"]], row["PrimaryKey"] = true, strconv.Itoa(len(found)+1)
@@ -240,7 +243,7 @@ func (h Depot) search(w http.ResponseWriter, r *http.Request) error {
 	return WriteJSON(w, "text/json", map[string]any{"resultCount": len(found), "results": found})
 }
 
-// remove takes a file off this node, and out of the drawers that the user has put it in.
+// remove deletes a file from the spool, and from the saved files where the user has added it.
 func (h Depot) remove(_ http.ResponseWriter, r *http.Request) error {
 	hash := strings.ToLower(param(r, "hash"))
 	if _, _, err := h.describe(r.Context(), hash); err != nil {
@@ -261,8 +264,8 @@ func (h Depot) metadata(w http.ResponseWriter, r *http.Request) error {
 	return WriteJSON(w, "application/json", metadataOf(f, by))
 }
 
-// setMetadata takes the tool of a file: a public one goes to everybody. Other notes
-// are accepted and of no effect here, as clients send them unasked.
+// setMetadata sets a file's "tool". Setting it to public publishes the file. Other metadata is
+// accepted and ignored, because clients send it automatically.
 func (h Depot) setMetadata(w http.ResponseWriter, r *http.Request) error {
 	b, err := io.ReadAll(io.LimitReader(r.Body, 257))
 	if err != nil || len(b) > 256 {
@@ -275,7 +278,8 @@ func (h Depot) setMetadata(w http.ResponseWriter, r *http.Request) error {
 	if !slices.Contains([]string{"public", "private"}, string(b)) {
 		return bad("the tool is public or private")
 	}
-	// Clients say private of whatever they send to somebody, so that withdraws nothing.
+	// Clients mark every file that they send to somebody as private, so that does not withdraw a
+	// published file.
 	if err := h.Spool.change(f.Hash, func(f *Entry) { f.Tool = string(b) }); err != nil || string(b) == "private" {
 		return err
 	}

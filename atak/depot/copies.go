@@ -17,10 +17,10 @@ import (
 // When the message is burned, recalled or expires, chat erases the key, whether or not the
 // spool is open. Deleting the files later only frees their space.
 
-// maxMessages is how many messages keep one file alive; the oldest yields.
+// maxMessages limits the messages that keep one file alive. The oldest is dropped first.
 const maxMessages = 64
 
-// A record is all that is known of a file.
+// A record is a file's Entry together with its salt and message keys.
 type record struct {
 	Entry
 	Salt []byte `json:"salt,omitempty"` // nil for an upload, whose data begins with it
@@ -62,7 +62,8 @@ func (r record) encode() ([]byte, error) {
 	return json.Marshal(m)
 }
 
-// decode returns errEnded if no message of the file is left.
+// decode parses a decrypted meta file. It returns errEnded if all of the file's messages have been
+// erased.
 func (s *Spool) decode(plain []byte) (r record, err error) {
 	var m meta
 	if json.Unmarshal(plain, &m) != nil || m.Entry == nil && s.MessageKey == nil {
@@ -76,7 +77,7 @@ func (s *Spool) decode(plain []byte) (r record, err error) {
 		key, err := s.MessageKey(c.Message)
 		if err != nil {
 			if !errors.Is(err, ErrNotFound) {
-				why = err // locked or withheld, which may pass
+				why = err // locked or withheld, which may be temporary
 			}
 			continue
 		}
@@ -90,15 +91,15 @@ func (s *Spool) decode(plain []byte) (r record, err error) {
 	return r, nil
 }
 
-// with returns keys and the key of one more message.
+// with returns keys with the key of one more message added.
 func (s *Spool) with(keys []messageKey, message string) ([]messageKey, error) {
 	key, err := s.MessageKey(message)
 	keys = slices.DeleteFunc(keys, func(k messageKey) bool { return k.message == message })
 	return append(keys[max(0, len(keys)+1-maxMessages):], messageKey{message, key}), err
 }
 
-// sent ties a file to the message that it was sent as. If that fails the file is removed:
-// the message is durable and has the content.
+// sent binds a file to the message that it was sent as. If that fails, the file is removed: the
+// message is durable and has the content.
 func (s *Spool) sent(hash, message string) error {
 	if s.MessageKey == nil || s.bind(hash, message) == nil {
 		return nil
@@ -156,10 +157,10 @@ func unlink(metaPath string) (err error) {
 	return err
 }
 
-// SweepAll deletes what is too old from the spools below dir. It needs no keys, so it also
-// frees the space of users whose clients never return.
+// SweepAll deletes expired files from the spools under dir. It needs no keys, so it also frees the
+// space of users whose clients never return.
 func SweepAll(dir string, now func() time.Time) (err error) {
-	spools, _ := os.ReadDir(dir) // made with the first spool
+	spools, _ := os.ReadDir(dir) // does not exist before the first spool
 	for _, d := range spools {
 		err = errors.Join(err, (&Spool{dir: filepath.Join(dir, d.Name()), now: now}).Sweep(false))
 	}

@@ -1,8 +1,8 @@
-// Package depot is the TAK bridge's file server for one user. It serves the encrypted
-// upload spool, the data packages in the saved files of the user's rooms, missions,
-// and map exports.
+// Package depot is the TAK bridge's file server for one user. It serves the encrypted upload spool,
+// the data packages in the saved files of the user's rooms, missions, and map exports.
 //
-// It knows no clients and no chat: Host says what it needs of them.
+// Start with [Calls], which lists the HTTP handlers of a [Depot], and [Spool], which stores the
+// files. The package reaches clients and chat only through [Host].
 package depot
 
 import (
@@ -24,16 +24,16 @@ import (
 // Limits.
 const (
 	MaxPackage  = 256 << 20      // bytes of one uploaded file
-	maxSpool    = 1 << 30        // bytes of one user's uploads and packages to fetch
+	maxSpool    = 1 << 30        // bytes of one user's uploads and pending downloads
 	spoolTime   = 24 * time.Hour // how long an upload is kept
 	maxFileName = 255            // bytes
-	progress    = time.Minute    // longest pause inside an upload or a download
+	maxStall    = time.Minute    // longest pause inside an upload or a download
 )
 
 // PackageType is the media type of a data package that is sent to be opened.
 const PackageType = "application/x-zip-compressed"
 
-// Errors that callers tell apart.
+// Errors that callers can test for.
 var (
 	ErrNotFound = errors.New("atak: not found")
 	ErrFull     = errors.New("atak: no space for another file")
@@ -43,45 +43,45 @@ var (
 
 func bad(format string, args ...any) error { return fmt.Errorf(format+": %w", append(args, ErrBad)...) }
 
-// A Held is the file of a message.
+// A Held describes the file that is attached to a message.
 type Held struct {
 	ID, Name, Type string
 	Size           int64
-	Sender         string // the name of the user, for a file that was received
+	Sender         string // the sender's name, for a received file
 }
 
-// A Host is the bridge, for one user.
+// A Host gives a Depot access to one user's messages, map and clients. The bridge implements it.
 type Host interface {
 	mission.Session
 
-	// Files lists those of a conversation that have come whole.
+	// Files lists a conversation's completely received files.
 	Files(ctx context.Context, in string) ([]Held, error)
-	// SendFile returns the message, when that is durable. Repeated under one once, it makes no second.
+	// SendFile returns the message's id once it is durable. once is an idempotency key.
 	SendFile(ctx context.Context, to string, f Held, once string, r io.Reader) (string, error)
 	OpenFile(ctx context.Context, id string) (io.ReadCloser, error)
 	Read(ctx context.Context, id string)
 
 	Objects(ctx context.Context) ([]cot.Event, error)
-	// Tracks returns those of a uid, or with none all.
+	// Tracks returns the tracks of one uid, or all tracks if uid is empty.
 	Tracks(ctx context.Context, uid string, span mission.Span) ([]geo.Feature, error)
-	// Tell says something to the user's clients.
+	// Tell shows a notice on the user's clients.
 	Tell(text string)
 }
 
-// A Depot is that of one user.
+// A Depot is one user's file server.
 type Depot struct {
 	Host
 	Spool *Spool
-	Node  string // names the server in answers
+	Node  string // the server's id in responses
 }
 
-// Missions returns those of the user.
+// Missions returns the user's mission service.
 func (h Depot) Missions() mission.Service { return mission.Service{Host: h} }
 
-// A Call serves one request; its caller answers an error.
+// A Call handles one request. If it returns an error, the caller writes the response.
 type Call func(Depot, http.ResponseWriter, *http.Request) error
 
-// Calls are the calls by their patterns.
+// Calls returns the handlers by their http.ServeMux patterns.
 func Calls() map[string]Call {
 	return map[string]Call{
 		"GET /Marti/sync/missionquery":               Depot.missionQuery,
@@ -105,10 +105,10 @@ func Calls() map[string]Call {
 	}
 }
 
-// allowCopying gives a call the time to copy files. The deadline for reading moves
-// too: net/http ends the request's context with it.
+// allowCopying extends a request's deadlines, for a handler that copies files. The read deadline
+// moves too, because net/http cancels the request's context when it passes.
 func allowCopying(w http.ResponseWriter) error {
-	rc, end := http.NewResponseController(w), time.Now().Add(10*progress)
+	rc, end := http.NewResponseController(w), time.Now().Add(10*maxStall)
 	return errors.Join(rc.SetReadDeadline(end), rc.SetWriteDeadline(end))
 }
 
@@ -119,7 +119,8 @@ func (h Depot) serveMissions(w http.ResponseWriter, r *http.Request) error {
 	return h.Missions().Serve(w, r, h.Node)
 }
 
-// refuse says no in a chat too: clients show little of an answer.
+// refuse returns a 403 error, and also sends its text as a chat message, because clients show
+// little of a response.
 func (h Depot) refuse(text string) error {
 	h.Tell(text)
 	return &mission.Refusal{Status: http.StatusForbidden, Text: text}
@@ -140,7 +141,7 @@ func (h Depot) explain(what string, err error) {
 	}
 }
 
-// param finds a query parameter whatever its case: clients differ.
+// param returns a query parameter, ignoring the case of its name, in which clients differ.
 func param(r *http.Request, name string) string {
 	for k, v := range r.URL.Query() {
 		if strings.EqualFold(k, name) && len(v) > 0 {
@@ -150,7 +151,7 @@ func param(r *http.Request, name string) string {
 	return ""
 }
 
-// WriteJSON answers with a value. Clients expect it under several media types.
+// WriteJSON writes v as the response. Clients expect JSON under several media types.
 func WriteJSON(w http.ResponseWriter, contentType string, v any) error {
 	b, err := json.Marshal(v)
 	if err != nil {
@@ -159,7 +160,7 @@ func WriteJSON(w http.ResponseWriter, contentType string, v any) error {
 	return WriteText(w, contentType, string(b))
 }
 
-// WriteText answers; a client that has gone hears nothing.
+// WriteText writes text as the response. It ignores write errors, which mean that the client has gone.
 func WriteText(w http.ResponseWriter, contentType, text string) error {
 	w.Header().Set("Content-Type", contentType)
 	_, _ = io.WriteString(w, text)

@@ -16,7 +16,8 @@ import (
 	"outrider/atak/mission"
 )
 
-// zipType is that of a package in a drawer. One of PackageType was sent to be opened.
+// zipType is the media type of a package in a drawer (saved files). Clients are not asked to open
+// it, unlike one of PackageType.
 const zipType = "application/zip"
 
 func typeOf(name string) string {
@@ -35,24 +36,24 @@ func entryOf(e mission.Entry) Entry {
 	return Entry{Hash: e.Hash, Name: e.Name, Type: e.Type, Size: e.Size, Creator: e.Creator, Sender: e.Author.Name, Tool: "public", At: e.Added}
 }
 
-// candidates are the whole files of a room that have the name and size of f.
+// candidates returns a room's completely received files that have the name and size of f.
 func (h Depot) candidates(ctx context.Context, in string, f mission.File) ([]Held, error) {
 	list, err := h.Files(ctx, in)
 	return slices.DeleteFunc(list, func(m Held) bool { return m.Name != f.Name || m.Size != f.Size }), err
 }
 
 func (h Depot) Here(ctx context.Context, in string, f mission.File) bool {
-	list, _ := h.candidates(ctx, in, f) // what cannot be read is not here
+	list, _ := h.candidates(ctx, in, f) // an unreadable file counts as absent
 	return len(list) > 0
 }
 
-// locate finds the message that has the bytes of an entry. Only their hash is believed.
+// locate returns the message that holds a file's content. Candidates are verified by their hash.
 func (h Depot) locate(ctx context.Context, in string, f mission.File) (string, error) {
 	list, err := h.candidates(ctx, in, f)
 	for _, m := range list {
 		r, err := h.OpenFile(ctx, m.ID)
 		if err != nil {
-			continue // it has ended meanwhile
+			continue // the message was erased meanwhile
 		}
 		sum := sha256.New()
 		_, err = io.Copy(sum, r)
@@ -97,7 +98,7 @@ func (h Depot) Share(ctx context.Context, in string, f mission.File) error {
 	return h.Spool.sent(f.Hash, id)
 }
 
-// describe finds what is noted of a file, in the spool or in a drawer, and who brought it.
+// describe returns a file's metadata, from the spool or a drawer, and the person who added it.
 func (h Depot) describe(ctx context.Context, hash string) (Entry, mission.Person, error) {
 	f, err := h.Spool.Find(hash)
 	if !errors.Is(err, ErrNotFound) {
@@ -136,11 +137,11 @@ func (h Depot) copyOut(ctx context.Context, e mission.Entry) (Entry, error) {
 	}
 	defer r.Close()
 	f := entryOf(e)
-	f.Tool = "private" // it is listed for as long as it is in its drawer
+	f.Tool = "private" // search lists it only while it is in its drawer
 	if f, err = h.Spool.addCopy(id, f, e.Hash, r); err != nil {
 		return f, err
 	}
-	if _, err := h.checkPackage(f); !harmless(err, Held{Name: f.Name, Type: f.Type}) {
+	if _, err := h.checkPackage(f); !safeForDevice(err, Held{Name: f.Name, Type: f.Type}) {
 		h.explain("“"+datapkg.FileName(f.Name)+"” was not given to your device", err)
 		return f, errors.Join(err, h.Spool.remove(f.Hash))
 	}
@@ -148,7 +149,7 @@ func (h Depot) copyOut(ctx context.Context, e mission.Entry) (Entry, error) {
 	return f, nil
 }
 
-// publish puts an upload into the drawer of the room that it is for.
+// publish adds an upload to the drawer of the room that it was uploaded for.
 func (h Depot) publish(ctx context.Context, f Entry) error {
 	rooms, err := h.Rooms(ctx)
 	if err != nil {
@@ -164,8 +165,8 @@ func (h Depot) publish(ctx context.Context, f Entry) error {
 	return err
 }
 
-// withdraw takes the user's entries of a file out of the drawers of rooms, and tells
-// whether there are others.
+// withdraw removes the user's entries for a file from the rooms' drawers, and reports whether other
+// users have entries for it.
 func (h Depot) withdraw(ctx context.Context, hash string) (others bool, err error) {
 	list, err := h.Missions().Public(ctx)
 	for _, e := range list {

@@ -15,8 +15,8 @@ import (
 	"outrider/atak/mission"
 )
 
-// Offer sends an upload to a conversation, and returns its message. A quick picture goes
-// as its photo.
+// Offer sends an upload to a conversation, and returns the message's id. A quick picture is sent as
+// its photo.
 func (h Depot) Offer(ctx context.Context, to string, f Entry, once string) (string, error) {
 	id, err := h.send(ctx, to, f, once)
 	if err != nil {
@@ -48,7 +48,7 @@ func quickPicture(r io.ReaderAt, size int64) (datapkg.Photo, bool) {
 	return datapkg.Unwrap(r, size, m)
 }
 
-// A pipe yields what a function writes.
+// A pipe reads the output of a function that runs in its own goroutine.
 type pipe struct {
 	*io.PipeReader
 	done chan struct{}
@@ -64,25 +64,25 @@ func piped(write func(io.Writer) error) pipe {
 	return p
 }
 
-// Close returns when the function has.
+// Close closes the pipe and waits for the function to return.
 func (p pipe) Close() {
 	p.PipeReader.Close()
 	<-p.done
 }
 
-// isZip tells whether a device would unpack a file.
+// isZip reports whether a device would unpack a file.
 func isZip(f Held) bool {
 	ending := strings.ToLower(path.Ext(f.Name))
 	return ending == ".zip" || ending == ".kmz" || ending == ".dpk" || f.Type == PackageType || f.Type == zipType
 }
 
-// harmless tells by what datapkg.Check has said of a file whether a device may have it.
-func harmless(checked error, f Held) bool {
+// safeForDevice reports whether a file may be given to a device, given the result of datapkg.Check.
+func safeForDevice(checked error, f Held) bool {
 	return checked == nil || errors.Is(checked, datapkg.ErrNoManifest) || errors.Is(checked, datapkg.ErrNoZip) && !isZip(f)
 }
 
-// Receive copies a file that came into the spool, where it can be read at any
-// place, and checks it there. What is no data package gets one around it.
+// Receive copies a received file into the spool, which allows random access, and checks it there. A
+// file that is not a data package is wrapped in one.
 func (h Depot) Receive(ctx context.Context, m Held, from string) (Entry, error) {
 	r, err := h.OpenFile(ctx, m.ID)
 	if err != nil {
@@ -98,12 +98,12 @@ func (h Depot) Receive(ctx context.Context, m Held, from string) (Entry, error) 
 		return f, err
 	}
 	defer plain.Close()
-	_, err = datapkg.Check(plain, f.Size) // whatever it is called: a device goes by what it finds
+	_, err = datapkg.Check(plain, f.Size) // whatever its name: devices go by the content
 	sentAsPackage := m.Type == PackageType && typeOf(m.Name) == PackageType
 	if err == nil || sentAsPackage && errors.Is(err, datapkg.ErrNoManifest) {
 		return f, nil
 	}
-	if harmless(err, m) {
+	if safeForDevice(err, m) {
 		body := piped(func(w io.Writer) error { return datapkg.Wrap(w, f.Hash[:32], f.Name, plain, f.Size) })
 		defer body.Close()
 		wrapped, err := h.Spool.addCopy(m.ID, Entry{Name: datapkg.FileName(f.Name) + ".zip", Type: PackageType, Creator: from, Sender: m.Sender, Tool: "private"}, "", body)
@@ -123,15 +123,15 @@ func (h Depot) checkPackage(f Entry) (datapkg.Manifest, error) {
 }
 
 func (h Depot) Event(ctx context.Context, uid string) (cot.Event, error) {
-	events, err := h.things(ctx)
+	events, err := h.allObjects(ctx)
 	if i := slices.IndexFunc(events, func(e cot.Event) bool { return e.UID == uid }); i >= 0 {
 		return events[i], nil
 	}
 	return cot.Event{}, cmp.Or[error](err, &mission.Refusal{Status: http.StatusNotFound, Text: "this node knows nothing of that uid: send the event first, with the mission as its dest"})
 }
 
-// things are the objects of the map and of the missions.
-func (h Depot) things(ctx context.Context) ([]cot.Event, error) {
+// allObjects returns the objects of the map and of the missions.
+func (h Depot) allObjects(ctx context.Context) ([]cot.Event, error) {
 	objects, err := h.Objects(ctx)
 	if err != nil {
 		return nil, err
@@ -141,14 +141,14 @@ func (h Depot) things(ctx context.Context) ([]cot.Event, error) {
 }
 
 func (h Depot) Unpack(w http.ResponseWriter, r *http.Request) (events []cot.Event, files []mission.File, err error) {
-	if policy, ok := h.Host.(interface{ Permit(option string) error }); ok { // the route of missions does not need files
+	if policy, ok := h.Host.(interface{ Permit(option string) error }); ok { // the mission routes do not require this option themselves
 		if err := policy.Permit("files"); err != nil {
 			h.Tell("Your upload was refused: " + err.Error())
 			return nil, nil, err
 		}
 	}
 	defer func() { h.explain("Your package was not added to the mission", err) }()
-	f, err := h.keep(w, r, "mission.zip", "", true)
+	f, err := h.storeUpload(w, r, "mission.zip", "", true)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -165,7 +165,7 @@ func (h Depot) Unpack(w http.ResponseWriter, r *http.Request) (events []cot.Even
 	if err != nil || len(m.Entries) > mission.MaxContents {
 		return nil, nil, cmp.Or(err, bad("a package for a mission has %d entries at most; add a larger one as a file", mission.MaxContents))
 	}
-	left := int64(maxMarksOfPackage)
+	left := int64(maxPackageEventBytes)
 	err = datapkg.Each(zip, f.Size, m, func(in datapkg.Entry, r io.Reader) error {
 		if !strings.EqualFold(path.Ext(in.Path), ".cot") {
 			f, err := h.Spool.add(Entry{Name: path.Base(in.Path), Type: typeOf(in.Path), Tool: "private"}, "", r)
@@ -175,13 +175,14 @@ func (h Depot) Unpack(w http.ResponseWriter, r *http.Request) (events []cot.Even
 		b, err := io.ReadAll(io.LimitReader(r, left))
 		left -= int64(len(b))
 		e, fault := cot.ParseXML(b)
-		if events = append(events, e); fault != nil {
-			return bad("an event of the package is invalid, or together they exceed %d bytes", maxMarksOfPackage)
+		events = append(events, e)
+		if fault != nil {
+			return bad("an event of the package is invalid, or together they exceed %d bytes", maxPackageEventBytes)
 		}
 		return err
 	})
 	return events, files, err
 }
 
-// maxMarksOfPackage bounds the events of one package, which are in memory together.
-const maxMarksOfPackage = 4 << 20
+// maxPackageEventBytes limits the total size of one package's events, which are in memory together.
+const maxPackageEventBytes = 4 << 20

@@ -15,22 +15,24 @@ import (
 	"outrider/atak/mission"
 )
 
-// known returns the tracks and the objects of a span: of one uid, or with none all.
-func (h Depot) known(ctx context.Context, uid string, span mission.Span) (tracks []geo.Feature, things []cot.Event, err error) {
+// tracksAndObjects returns the tracks and objects within a time span, for one uid or, if uid is empty, for all.
+func (h Depot) tracksAndObjects(ctx context.Context, uid string, span mission.Span) (tracks []geo.Feature, things []cot.Event, err error) {
 	if tracks, err = h.Tracks(ctx, uid, span); err != nil {
 		return nil, nil, err
 	}
-	things, err = h.things(ctx)
+	things, err = h.allObjects(ctx)
 	return tracks, slices.DeleteFunc(things, func(e cot.Event) bool { return uid != "" && e.UID != uid || !span.Has(e.Time) }), err
 }
 
-// events is known as events, the oldest first.
+// events returns the result of tracksAndObjects as CoT events, oldest first.
 func (h Depot) events(ctx context.Context, uid string, span mission.Span) ([]cot.Event, error) {
-	tracks, out, err := h.known(ctx, uid, span)
+	tracks, out, err := h.tracksAndObjects(ctx, uid, span)
 	for _, t := range tracks {
 		for _, p := range t.Points {
 			e := cot.Event{UID: cmp.Or(uid, t.UID), Type: "a-f-G", How: "m-r", Time: p.Time, Start: p.Time, Stale: p.Time.Add(75 * time.Second), Point: cot.NoPoint}
-			e.Point.Lat, e.Point.Lon, e.Detail = p.Lat, p.Lon, []cot.Element{cot.E("contact", "callsign", t.Name)}
+			e.Point.Lat = p.Lat
+			e.Point.Lon = p.Lon
+			e.Detail = []cot.Element{cot.E("contact", "callsign", t.Name)}
 			out = append(out, e)
 		}
 	}
@@ -68,7 +70,7 @@ func (h Depot) exportKML(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	features, things, err := h.known(r.Context(), r.Form.Get("uid"), span)
+	features, things, err := h.tracksAndObjects(r.Context(), r.Form.Get("uid"), span)
 	if err != nil {
 		return err
 	}
@@ -91,7 +93,7 @@ func (h Depot) exportKML(w http.ResponseWriter, r *http.Request) error {
 	return WriteText(w, "application/vnd.google-earth.kmz", b.String())
 }
 
-// refuseTrack answers a device that publishes the track that it has recorded.
+// refuseTrack refuses a device's request to publish a track that it recorded.
 func (h Depot) refuseTrack(_ http.ResponseWriter, _ *http.Request) error {
 	return h.refuse("Your recorded track was not published: others see the track of the positions that you share. To give them more, export it and send the file.")
 }

@@ -23,9 +23,9 @@ import (
 	"outrider/store/keep"
 )
 
-// A Spool keeps one user's uploads until they were sent, and packages that
-// came until the client has fetched them. Files lie sealed under the user's
-// spool key, under names that tell nothing:
+// A Spool stores one user's uploads until they have been sent, and received packages until the
+// client has fetched them. Files are encrypted with the user's spool key, and their names reveal
+// nothing:
 //
 //	NAME.data  salt (16), then chunks of 64 KiB, each AES-256-GCM; nonce = number
 //	NAME.meta  nonce (12), entry as JSON, AES-256-GCM; written last: without it
@@ -35,21 +35,21 @@ import (
 // is acknowledged, so it survives a power cut. The file of a message has zeros
 // in place of the salt: see copies.go.
 type Spool struct {
-	// MessageKey returns a key that is erased with a message, and from then on ErrNotFound.
-	// If it is nil, files end only by age.
+	// MessageKey returns a key that is erased with its message, and ErrNotFound after that. If it
+	// is nil, files are deleted only by age.
 	MessageKey func(message string) ([32]byte, error)
-	// Room returns an error unless n more bytes may be written to the disk. It may be nil.
+	// Room returns an error if the disk has no space for n more bytes. It may be nil.
 	Room func(n int64) error
 
 	dir     string
 	key     [32]byte
-	earlier [][32]byte // keys that files from before a new password lie under
+	earlier [][32]byte // keys of files that were stored before a password change
 	now     func() time.Time
-	mu      sync.Mutex // one change at a time
+	mu      sync.Mutex // serialises changes
 }
 
-// under returns the spool as it is seen with the key that a file lies under.
-func (s *Spool) under(hash string) *Spool {
+// keyedFor returns a view of the spool that uses the key with which a file was stored.
+func (s *Spool) keyedFor(hash string) *Spool {
 	hash = strings.ToLower(hash)
 	for _, key := range append([][32]byte{s.key}, s.earlier...) {
 		then := s.withKey(key)
@@ -64,8 +64,8 @@ func (s *Spool) withKey(key [32]byte) *Spool {
 	return &Spool{MessageKey: s.MessageKey, dir: s.dir, key: key, now: s.now}
 }
 
-// fits asks the disk budget.
-func (s *Spool) fits(n int64) error {
+// checkSpace returns ErrFull if the disk budget does not allow n more bytes.
+func (s *Spool) checkSpace(n int64) error {
 	if s.Room == nil {
 		return nil
 	}
@@ -82,20 +82,20 @@ type Entry struct {
 	Type    string    `json:"type"` // media type
 	Size    int64     `json:"size"`
 	Creator string    `json:"creator"`          // uid of the device that uploaded it
-	Sender  string    `json:"sender,omitempty"` // name of the user it came from; empty for an own upload
+	Sender  string    `json:"sender,omitempty"` // the sender's name; empty for the user's own upload
 	Tool    string    `json:"tool"`
-	Room    string    `json:"room,omitempty"` // the group that it was uploaded for; empty: everybody
+	Room    string    `json:"room,omitempty"` // the group that it was uploaded for; empty means everybody
 	At      time.Time `json:"at"`
 }
 
 const (
 	chunkSize = 64 << 10
 	saltSize  = 16
-	sealSize  = 16 // of GCM
+	sealSize  = 16 // the GCM tag
 	maxMeta   = 8 << 10
 )
 
-// OpenSpool opens a user's spool and drops what is too old or half written.
+// OpenSpool opens a user's spool, and deletes expired and partly written files.
 func OpenSpool(dir string, now func() time.Time, key [32]byte, earlier ...[32]byte) (*Spool, error) {
 	s := &Spool{dir: dir, key: key, earlier: earlier, now: now}
 	if err := os.MkdirAll(dir, 0o700); err != nil {
@@ -110,11 +110,11 @@ func (s *Spool) path(hash, kind string) string {
 	return filepath.Join(s.dir, hex.EncodeToString(m.Sum(nil)[:16])+kind)
 }
 
-// seal makes the cipher for one purpose.
+// seal derives the cipher for one purpose.
 func (s *Spool) seal(salt []byte, purpose string) cipher.AEAD {
 	key, err := hkdf.Key(sha256.New, s.key[:], salt, purpose, 32)
 	if err != nil {
-		panic(err) // 32 bytes are always to be had
+		panic(err) // HKDF can always produce 32 bytes
 	}
 	block, err := aes.NewCipher(key)
 	if err != nil {
@@ -127,14 +127,16 @@ func (s *Spool) seal(salt []byte, purpose string) cipher.AEAD {
 	return aead
 }
 
-// Seal seals a small text of a purpose under the spool's key: nonce (12), then AES-256-GCM.
+// Seal encrypts a small value with the spool's key for a purpose. The result is a 12-byte nonce,
+// then the AES-256-GCM ciphertext.
 func (s *Spool) Seal(purpose string, plain []byte) []byte {
 	nonce := make([]byte, 12)
-	rand.Read(nonce) // never fails, says its documentation
+	rand.Read(nonce) // documented never to fail
 	return s.seal(nil, purpose).Seal(nonce, nonce, plain, nil)
 }
 
-// Unseal undoes Seal, and says whether that took an earlier key. It is nil if none opens it.
+// Unseal is the inverse of Seal, and reports whether it needed an earlier key. plain is nil if no
+// key decrypts b.
 func (s *Spool) Unseal(purpose string, b []byte) (plain []byte, earlier bool) {
 	for i, key := range append([][32]byte{s.key}, s.earlier...) {
 		if len(b) < 12 {
@@ -149,22 +151,21 @@ func (s *Spool) Unseal(purpose string, b []byte) (plain []byte, earlier bool) {
 
 func chunkNonce(i int64) []byte { return binary.BigEndian.AppendUint64(make([]byte, 4, 12), uint64(i)) }
 
-// add takes a file of at most MaxPackage bytes. want is the SHA-256 that the
-// uploader states, empty when it states none. The file is durable when add
-// returns nil.
+// add stores a file of at most MaxPackage bytes. want is the SHA-256 that the uploader states, or
+// empty. The file is durable when add returns nil.
 func (s *Spool) add(e Entry, want string, r io.Reader) (Entry, error) {
 	return s.addCopy("", e, want, r)
 }
 
-// addCopy is add for the file of a message, with which it ends.
+// addCopy is like add, for a message's file, which becomes unreadable when the message is erased.
 func (s *Spool) addCopy(message string, e Entry, want string, r io.Reader) (Entry, error) {
 	bound := message != "" && s.MessageKey != nil
 	salt, head := make([]byte, saltSize), make([]byte, saltSize)
-	rand.Read(salt) // never fails, says its documentation
+	rand.Read(salt) // documented never to fail
 	if !bound {
 		head = salt
 	}
-	used, err := s.used() // uploads that run now count as far as they are
+	used, err := s.used() // includes the bytes of uploads in progress
 	if err != nil {
 		return e, err
 	}
@@ -187,7 +188,7 @@ func (s *Spool) addCopy(message string, e Entry, want string, r io.Reader) (Entr
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if used, err = s.used(); err != nil || used > maxSpool+MaxPackage/64 { // others came meanwhile; seals and notes are small
+	if used, err = s.used(); err != nil || used > maxSpool+MaxPackage/64 { // other files arrived meanwhile; the margin covers tags and meta files
 		return e, errors.Join(err, ErrFull)
 	}
 	e.At = s.now().UTC()
@@ -210,7 +211,7 @@ func (s *Spool) addCopy(message string, e Entry, want string, r io.Reader) (Entr
 	return e, s.writeMeta(next)
 }
 
-// write seals what r yields, and stops a byte past limit.
+// write encrypts r to w, and stops one byte past limit.
 func (s *Spool) write(w io.Writer, head, salt []byte, r io.Reader, limit int64) (hash string, size int64, err error) {
 	if _, err := w.Write(head); err != nil {
 		return "", 0, fmt.Errorf("atak: keep file: %w", err)
@@ -221,7 +222,7 @@ func (s *Spool) write(w io.Writer, head, salt []byte, r io.Reader, limit int64) 
 	for i := int64(0); ; i++ {
 		n, err := io.ReadFull(r, buf)
 		if n > 0 {
-			if err := s.fits(int64(n + sealSize)); err != nil {
+			if err := s.checkSpace(int64(n + sealSize)); err != nil {
 				return "", 0, err
 			}
 			if _, werr := w.Write(aead.Seal(nil, chunkNonce(i), buf[:n], nil)); werr != nil {
@@ -254,14 +255,14 @@ func (s *Spool) Find(hash string) (Entry, error) {
 	return r.Entry, err
 }
 
-// find also returns the spool under whose key the file lies. The caller holds mu.
+// find returns a file's record, and the view of the spool that has its key. The caller holds mu.
 func (s *Spool) find(hash string) (*Spool, record, error) {
-	at := s.under(hash)
+	at := s.keyedFor(hash)
 	r, err := at.readMeta(at.path(strings.ToLower(hash), ".meta"))
 	return at, r, err
 }
 
-// readMeta deletes a file whose messages have ended.
+// readMeta reads a meta file. It deletes the entry if all its messages have been erased.
 func (s *Spool) readMeta(path string) (record, error) {
 	b, err := os.ReadFile(path)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -270,7 +271,7 @@ func (s *Spool) readMeta(path string) (record, error) {
 	if err != nil {
 		return record{}, fmt.Errorf("atak: read file: %w", err)
 	}
-	plain, _ := s.withKey(s.key).Unseal("meta", b) // nil under another key: a user who was enrolled anew
+	plain, _ := s.withKey(s.key).Unseal("meta", b) // nil under another key, as for a user who was enrolled again
 	r, err := s.decode(plain)
 	if errors.Is(err, errEnded) {
 		err = errors.Join(ErrNotFound, unlink(path))
@@ -299,7 +300,7 @@ func (s *Spool) list() ([]Entry, error) {
 	return out, nil
 }
 
-// change rewrites what is noted about a file.
+// change edits a file's Entry and stores it.
 func (s *Spool) change(hash string, edit func(*Entry)) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -311,15 +312,14 @@ func (s *Spool) change(hash string, edit func(*Entry)) error {
 	return at.writeMeta(r)
 }
 
-// remove forgets a file; one that is not there is no error.
+// remove deletes a file. A missing file is not an error.
 func (s *Spool) remove(hash string) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return unlink(s.under(hash).path(strings.ToLower(hash), ".meta"))
+	return unlink(s.keyedFor(hash).path(strings.ToLower(hash), ".meta"))
 }
 
-// Sweep removes what is too old, and at the start what a crash left half
-// written.
+// Sweep deletes expired files. If start is true, it also deletes files that a crash left partly written.
 func (s *Spool) Sweep(start bool) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -360,12 +360,12 @@ func (s *Spool) used() (n int64, err error) {
 	return n, nil
 }
 
-// A spoolFile reads one file of a spool at any place.
+// A spoolFile gives random access to the plaintext of one file in a spool.
 type spoolFile struct {
 	f     *os.File
 	aead  cipher.AEAD
 	size  int64
-	at    int64 // number of the chunk in plain, -1 none
+	at    int64 // index of the chunk in plain, or -1
 	plain []byte
 }
 
@@ -393,7 +393,7 @@ func (s *Spool) open(e Entry) (*spoolFile, error) {
 
 func (f *spoolFile) Close() error { return f.f.Close() }
 
-// ReadAt reads sealed chunks; it is for one goroutine.
+// ReadAt decrypts the chunks that it needs. It is not safe for concurrent use.
 func (f *spoolFile) ReadAt(b []byte, off int64) (n int, err error) {
 	for n < len(b) && off < f.size {
 		if err := f.load(off / chunkSize); err != nil {
@@ -425,7 +425,7 @@ func (f *spoolFile) load(i int64) error {
 	return nil
 }
 
-// WriteFile replaces a small file, all or nothing, and syncs it.
+// WriteFile replaces a small file atomically and durably.
 func WriteFile(path string, data []byte) error {
 	if err := keep.Replace(path, data); err != nil {
 		return fmt.Errorf("atak: write %s: %w", filepath.Base(path), err)
