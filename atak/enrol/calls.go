@@ -19,21 +19,21 @@ import (
 	"outrider/atak/stream"
 )
 
-// profile gives a client that has just enrolled its settings, and all others nothing.
+// profile sends a client that has just enrolled its settings. Any other client gets an empty response.
 func (d *Door) profile(w http.ResponseWriter, r *http.Request) {
 	if build := d.profileOf(passwordOf(r)); build != nil {
 		if pkg, err := build(); err == nil {
 			w.Header().Set("Content-Type", "application/zip")
 			w.Header().Set("Cache-Control", "no-store")
-			_, _ = w.Write(pkg) // a client that is gone gets it when it connects
+			_, _ = w.Write(pkg) // on failure, the client gets it when it connects
 			return
 		}
 	}
 	w.WriteHeader(http.StatusNoContent) // iTAK gives up on any error here
 }
 
-// config says which names a request is to have. Clients look for this very prefix, and
-// some fail on the media type of XML.
+// config returns the subject names for a certificate request. Clients look for exactly this
+// namespace prefix, and some fail on an XML media type.
 func (*Door) config(w http.ResponseWriter, _ *http.Request) {
 	w.Header().Set("Content-Type", "text/plain")
 	fmt.Fprint(w, `<?xml version="1.0" encoding="UTF-8" standalone="yes"?>`+
@@ -57,8 +57,8 @@ func (d *Door) refuse(w http.ResponseWriter, err error) {
 	}
 }
 
-// token is for libraries that log in first. They want the form of a JWT; its last part
-// is the password again, and nothing else of it counts.
+// token serves libraries that log in first. They need something in the form of a JWT. Its last part
+// is the password, and the rest is ignored.
 func (d *Door) token(w http.ResponseWriter, r *http.Request) {
 	password := formPassword(r)
 	now, code := time.Now(), base64.RawURLEncoding.EncodeToString
@@ -68,7 +68,8 @@ func (d *Door) token(w http.ResponseWriter, r *http.Request) {
 
 func formPassword(r *http.Request) string { return r.FormValue("password") }
 
-// passwordOf finds the password of a request. The user's name beside it adds nothing.
+// passwordOf returns the password of a request, from basic authentication or a token. The user name
+// is ignored.
 func passwordOf(r *http.Request) string {
 	if _, password, ok := r.BasicAuth(); ok {
 		return password[strings.LastIndexByte(password, ':')+1:] // a name may have colons
@@ -80,7 +81,7 @@ func passwordOf(r *http.Request) string {
 
 func signing(answer func(w http.ResponseWriter, r *http.Request, cert, ca *x509.Certificate) error) func(*Door, http.ResponseWriter, *http.Request) {
 	return func(d *Door, w http.ResponseWriter, r *http.Request) {
-		cert, err := d.signed(r)
+		cert, err := d.signRequest(r)
 		if err == nil {
 			w.Header().Set("Cache-Control", "no-store")
 			err = answer(w, r, cert, d.CA)
@@ -91,7 +92,7 @@ func signing(answer func(w http.ResponseWriter, r *http.Request, cert, ca *x509.
 	}
 }
 
-func (d *Door) signed(r *http.Request) (*x509.Certificate, error) {
+func (d *Door) signRequest(r *http.Request) (*x509.Certificate, error) {
 	body, err := io.ReadAll(r.Body)
 	if err != nil {
 		return nil, errRequest
@@ -105,7 +106,7 @@ func (d *Door) signed(r *http.Request) (*x509.Certificate, error) {
 
 var errRequest = errors.New("the body must be a signed certificate request in base64, of at most 16 KiB, for an RSA key of 2048 to 8192 bits or an ECDSA key of at least 256")
 
-// armour is what clients put around a request, or do not.
+// armour matches the PEM lines and white space that some clients put around a request.
 var armour = regexp.MustCompile(`-----[A-Z ]+-----|\s`)
 
 func parseRequest(body []byte) (*x509.CertificateRequest, error) {
@@ -141,19 +142,19 @@ func asText(w http.ResponseWriter, r *http.Request, cert, ca *x509.Certificate) 
 	return nil
 }
 
-// asKeyStore answers as ATAK 4 wants it.
+// asKeyStore writes the certificates as a PKCS#12 store, which ATAK 4 expects.
 func asKeyStore(w http.ResponseWriter, _ *http.Request, cert, ca *x509.Certificate) error {
 	store, err := pkcs12.LegacyDES.EncodeTrustStoreEntries([]pkcs12.TrustStoreEntry{{Cert: cert, FriendlyName: "signedCert"}, {Cert: ca, FriendlyName: "ca0"}}, "atakatak")
 	if err != nil {
 		return err
 	}
 	w.Header().Set("Content-Type", "application/octet-stream")
-	_, _ = w.Write(store) // who has gone asks again
+	_, _ = w.Write(store) // on failure, the client asks again
 	return nil
 }
 
 func writeJSON(w http.ResponseWriter, v map[string]string) {
 	w.Header().Set("Content-Type", "application/json")
 	w.Header().Set("Cache-Control", "no-store")
-	_ = json.NewEncoder(w).Encode(v) // who has gone asks again
+	_ = json.NewEncoder(w).Encode(v) // on failure, the client asks again
 }

@@ -1,12 +1,12 @@
-// Package enrol is the certificate enrolment listener for TAK clients: a client
-// generates a key, presents a one-time password, and receives a certificate.
+// Package enrol is the certificate enrolment listener for TAK clients: a client generates a key,
+// presents a one-time password, and receives a certificate. Start with [Door.Invite].
 //
 // Guarantees:
 //
 //   - The port is open only while a password is valid.
 //   - A password signs one key. The same key gets the same certificate again, for a
 //     client whose answer was lost.
-//   - Passwords and what they stand for are in memory only.
+//   - Passwords and their invitations are kept in memory only.
 //   - Only the public key is taken from a certificate request. The issuer sets all other
 //     fields.
 package enrol
@@ -32,41 +32,43 @@ import (
 
 // Limits of a Door.
 const (
-	Life       = 15 * time.Minute // of a password
-	afterLife  = 2 * time.Minute  // of one that was used: the client asks for its profile
-	maxConns   = 32
-	maxOfOne   = 8 // connections of one address
-	maxRequest = 16 << 10
-	quick      = 15 * time.Second // for a request and its answer
+	Life           = 15 * time.Minute // of a password
+	usedLife       = 2 * time.Minute  // of a used password, so that the client can fetch its profile
+	maxConns       = 32
+	maxSourceConns = 8 // connections per source address
+	maxRequest     = 16 << 10
+	requestTimeout = 15 * time.Second // for a request and its answer
 )
 
-// ErrVoid is for an issuer to say that its invitation holds no more.
+// ErrVoid means that a password is not valid. Invitation.Issue returns it if the invitation no
+// longer holds.
 var ErrVoid = errors.New("the one-time password is wrong, used or expired; get a new one in the web app")
 
-// An Invitation lets one client in.
+// An Invitation allows one client to enrol.
 type Invitation struct {
-	For    string          // a newer invitation for the same ends this one
-	Server tls.Certificate // what the port shows from now on
-	// Issue makes the certificate and makes it count. It is called until it succeeds.
+	For    string          // a newer invitation with the same value replaces this one, if unused
+	Server tls.Certificate // the certificate that the listener presents from now on
+	// Issue creates and activates the client's certificate. It is not called again after it has
+	// succeeded.
 	Issue func(crypto.PublicKey) (*x509.Certificate, error)
 	// Profile makes the data package that configures the client afterwards. It may be nil.
 	Profile func() ([]byte, error)
 }
 
-// A Door is the port.
+// A Door is the enrolment listener. It listens on Addr only while an invitation is pending.
 type Door struct {
 	Addr   string
 	CA     *x509.Certificate
 	Losses *stream.Losses
 	Log    *slog.Logger
 
-	mu       sync.Mutex
-	by       map[[32]byte]*pending // by the hash of the password
-	cert     *tls.Certificate
-	server   *http.Server // nil while the port is shut
-	shutPort func() error
-	at       net.Addr
-	served   sync.WaitGroup
+	mu            sync.Mutex
+	by            map[[32]byte]*pending // by the hash of the password
+	cert          *tls.Certificate
+	server        *http.Server // nil while the port is closed
+	closeListener func() error
+	at            net.Addr
+	served        sync.WaitGroup
 }
 
 type pending struct {
@@ -75,7 +77,7 @@ type pending struct {
 	issued *x509.Certificate
 }
 
-// Invite opens the port, and returns a password of 80 bits that is good for Life.
+// Invite opens the port, and returns an 80-bit password that is valid for Life.
 func (d *Door) Invite(inv Invitation) (password string, at net.Addr, err error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -97,7 +99,7 @@ func (d *Door) Invite(inv Invitation) (password string, at net.Addr, err error) 
 	return password, d.at, nil
 }
 
-// keyOf forgives what a thumb does to a password.
+// keyOf hashes a password, ignoring case, separators, and 0 and 1 typed for o and l.
 func keyOf(password string) [32]byte {
 	return sha256.Sum256([]byte(strings.NewReplacer("-", "", " ", "", "0", "o", "1", "l").Replace(strings.ToLower(password))))
 }
@@ -111,7 +113,7 @@ func (d *Door) open() error {
 		return err
 	}
 	conf := &tls.Config{
-		MinVersion: tls.VersionTLS12, // no client shows a certificate here, and all else is encrypted in either version
+		MinVersion: tls.VersionTLS12, // clients send no certificate here, and both versions encrypt the rest
 		GetCertificate: func(*tls.ClientHelloInfo) (*tls.Certificate, error) {
 			d.mu.Lock()
 			defer d.mu.Unlock()
@@ -119,12 +121,14 @@ func (d *Door) open() error {
 		},
 	}
 	server := &http.Server{
-		Handler: d.routes(), ReadTimeout: quick, WriteTimeout: quick, IdleTimeout: quick, MaxHeaderBytes: maxRequest,
+		Handler: d.routes(), ReadTimeout: requestTimeout, WriteTimeout: requestTimeout, IdleTimeout: requestTimeout, MaxHeaderBytes: maxRequest,
 		ErrorLog: slog.NewLogLogger(d.Log.Handler(), slog.LevelDebug),
 	}
-	d.server, d.at, d.by = server, l.Addr(), make(map[[32]byte]*pending)
-	guarded := stream.Guard(l, maxConns, maxOfOne, func() { d.Losses.Add(stream.Enrolment, stream.TooMany, 1) })
-	d.shutPort = l.Close
+	d.server = server
+	d.at = l.Addr()
+	d.by = make(map[[32]byte]*pending)
+	guarded := stream.Guard(l, maxConns, maxSourceConns, func() { d.Losses.Add(stream.Enrolment, stream.TooMany, 1) })
+	d.closeListener = l.Close
 	d.served.Go(func() { _ = server.Serve(tls.NewListener(guarded, conf)) }) // until it is closed
 	return nil
 }
@@ -132,14 +136,15 @@ func (d *Door) open() error {
 func (d *Door) end(key [32]byte) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if delete(d.by, key); len(d.by) == 0 {
+	delete(d.by, key)
+	if len(d.by) == 0 {
 		d.shut()
 	}
 }
 
 func (d *Door) shut() {
 	if d.server != nil {
-		_ = d.shutPort() // the server may not have taken the listener yet
+		_ = d.closeListener() // Serve may not have registered the listener yet
 		d.server.Close()
 	}
 	for _, p := range d.by {
@@ -148,7 +153,7 @@ func (d *Door) shut() {
 	d.server, d.by = nil, nil
 }
 
-// Close ends every invitation and shuts the port. Invite opens it again.
+// Close cancels all invitations and closes the port. Invite opens it again.
 func (d *Door) Close() {
 	d.mu.Lock()
 	d.shut()
@@ -156,7 +161,7 @@ func (d *Door) Close() {
 	d.served.Wait()
 }
 
-// knows tells whether a password is one of now.
+// knows reports whether a password is currently valid.
 func (d *Door) knows(password string) bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -172,7 +177,8 @@ func (d *Door) profileOf(password string) func() ([]byte, error) {
 	return nil
 }
 
-// sign spends a password.
+// sign issues the certificate for a password. A repeated request for the same key gets the same
+// certificate.
 func (d *Door) sign(password string, req *x509.CertificateRequest) (*x509.Certificate, error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -186,7 +192,7 @@ func (d *Door) sign(password string, req *x509.CertificateRequest) (*x509.Certif
 	cert, err := p.Issue(req.PublicKey)
 	if err == nil {
 		p.issued, p.Issue = cert, nil
-		p.timer.Reset(afterLife)
+		p.timer.Reset(usedLife)
 	}
 	return cert, err
 }
