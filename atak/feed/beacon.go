@@ -2,16 +2,16 @@ package feed
 
 import "encoding/binary"
 
-// A beacon is what the nodes that bridge one group on one LAN tell each other, in numbers
-// of 8 bytes, big-endian, that mean nothing without the group's id:
+// A beacon is the datagram with which the nodes that bridge one group on one LAN coordinate. It
+// consists of 8-byte big-endian numbers, which reveal nothing without the group's id:
 //
 //	group, node, flags<<32 | number of claims, the claims, then pairs of device and user
 type beacon struct {
 	group   digest
-	node    digest // drawn at its start; the lowest speaks
-	out     bool   // it sends too
+	node    digest // random at each start; the node with the lowest forwards
+	out     bool   // the node also exports to the LAN
 	claims  []digest
-	devices [][2]digest // heard on the LAN and a client of the node, with its user
+	devices [][2]digest // devices that are both on the LAN and clients of the node, with their users
 }
 
 // Limits of a beacon.

@@ -1,5 +1,5 @@
-// Package feed connects a group to CoT endpoints other than TAK clients: sensors with
-// many tracks, LAN multicast, and other TAK servers.
+// Package feed connects a group to CoT endpoints other than TAK clients: sensors with many tracks,
+// LAN multicast, and other TAK servers. [Parse] reads a feed's setting, and [Feed.Run] runs it.
 //
 // Guarantees:
 //
@@ -10,7 +10,7 @@
 //   - A feed cannot impersonate a user of the network, and reaches only its group.
 //   - A feed's settings bound its mesh traffic, whatever it receives.
 //
-// The package knows neither users nor the mesh: Node and Group say what it needs.
+// The package reaches users and the mesh only through [Node] and [Group].
 package feed
 
 import (
@@ -25,60 +25,62 @@ import (
 	"outrider/atak/stream"
 )
 
-// A Node is the bridge.
+// A Node gives feeds access to the bridge.
 type Node interface {
-	// Gateway returns a group as the node's gateway user has it. hear, if not nil, gets
-	// what is said there and must not block.
+	// Gateway opens a group as the node's gateway user. hear, if not nil, is called with the
+	// group's events and must not block.
 	Gateway(title string, hear func(Word)) Group
-	// Holder returns a group as the user of a client certificate has it.
+	// Holder opens a group as the user of a client certificate.
 	Holder(state tls.ConnectionState, title string) Group
-	// Devices returns the node's connected clients: by the uid of each its user's.
+	// Devices maps the uid of each connected client to the uid of its user.
 	Devices() map[string]string
-	// Spare makes the node ask, until stop is called, before it gives a client an event.
+	// Spare registers an Asker, which the node consults before it sends a client an event, until
+	// stop is called.
 	Spare(Asker) (stop func())
 }
 
-// An Asker knows what a device hears by itself. Of a position or an object it says whether
-// the device has it. A chat is never kept back, for a datagram may be lost: chatID, if not
-// empty, is the id under which the device may have it, and by which it knows it again.
+// An Asker knows which events a device receives directly from the LAN. For a position or an object,
+// has reports whether the device has it. A chat is never suppressed, because a datagram may be
+// lost. Instead chatID, if not empty, is the id under which the device may have it, so that the
+// device can recognise the duplicate.
 type Asker func(device string, e *cot.Event) (has bool, chatID string)
 
-// ChatID names a text of the network alike on all nodes.
+// ChatID returns an id for a text of the network that is the same on all nodes.
 func ChatID(from string, sent time.Time, text string) string {
 	return strconv.FormatUint(uint64(digestOf(from, strconv.FormatInt(sent.Unix(), 10), text)), 16)
 }
 
-// A Group is one group or room as one user has it. Every call fails while the user
-// cannot be opened or may not write there.
+// A Group is one user's access to one group or room. Every call fails while the user cannot be
+// unlocked or may not write there.
 type Group interface {
-	// Look returns the group's id, which is the same on all nodes, and whether a policy
-	// lets it leave in the clear.
+	// Look returns the group's id, which is the same on all nodes, and whether a policy lets its
+	// content leave unencrypted.
 	Look(context.Context) (id string, clear bool, err error)
-	// Show gives an event to the members' clients at this node, and keeps nothing.
+	// Show sends an event to the members' clients at this node, without storing it.
 	Show(context.Context, cot.Event) error
 	// Share and Say return when the object or text is durable.
 	Share(context.Context, cot.Event) error
 	Say(ctx context.Context, text, once string) error
-	// Reason says under what an error of these calls is counted.
+	// Reason returns the reason under which an error from these methods is counted.
 	Reason(error) stream.Reason
 	Close()
 }
 
-// A Word is something that was said in a group.
+// A Word is an event from a group that a feed may export.
 type Word struct {
 	cot.Event
-	Group string // its id
-	From  string // the uid of who said it
-	Clear bool   // a policy let the group leave when the gateway heard it
+	Group string // the group's id
+	From  string // the author's uid
+	Clear bool   // a policy allowed the export when the gateway received it
 }
 
-// A Feed is one entry of the settings at work.
+// A Feed runs one feed from the settings. Set its exported fields, then call Run.
 type Feed struct {
 	Spec
 	Node   Node
-	TLS    *tls.Config // of the bridge: it asks for a client certificate
-	Dir    string      // where paths begin
-	Pins   string      // the folder for the keys of servers; empty: Dir
+	TLS    *tls.Config // the bridge's, which requires a client certificate
+	Dir    string      // base directory for relative paths
+	Pins   string      // directory for the servers' pinned keys; empty means Dir
 	Losses *stream.Losses
 	Log    *slog.Logger
 
@@ -86,10 +88,10 @@ type Feed struct {
 	fault string
 }
 
-// lookTime is how often a feed looks whether it can speak.
+// lookTime is how often a feed checks that it can use its group.
 const lookTime = 2 * time.Second
 
-// Run serves until ctx ends. What fails is tried again, ever more rarely.
+// Run serves until ctx ends. It retries after failures, with exponential backoff.
 func (f *Feed) Run(ctx context.Context) {
 	switch f.Way {
 	case Multicast:
@@ -120,7 +122,7 @@ func (f *Feed) persist(ctx context.Context, run func(context.Context) error) {
 	}
 }
 
-// note keeps what is wrong with the feed, or that nothing is.
+// note records the feed's fault, or clears it if err is nil, and logs a change.
 func (f *Feed) note(err error) {
 	fault := ""
 	if err != nil {
@@ -137,14 +139,14 @@ func (f *Feed) note(err error) {
 	}
 }
 
-// Fault says why the feed does not do all that its settings ask for; empty while it does.
+// Fault returns the reason why the feed is not doing all that its settings ask for, or "".
 func (f *Feed) Fault() string {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return f.fault
 }
 
-// look finds out how the feed's group stands, and notes it.
+// look checks the feed's group, records any fault, and returns the group's id.
 func (f *Feed) look(ctx context.Context, g Group) (id string) {
 	id, clear, err := g.Look(ctx)
 	if err == nil && f.Out && !clear {
@@ -156,7 +158,7 @@ func (f *Feed) look(ctx context.Context, g Group) (id string) {
 	return id
 }
 
-// every calls do now, and then again and again until ctx ends.
+// every calls do immediately and then once per period, until ctx ends.
 func every(ctx context.Context, period time.Duration, do func()) {
 	tick := time.NewTicker(period)
 	defer tick.Stop()

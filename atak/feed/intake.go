@@ -19,36 +19,38 @@ import (
 )
 
 const (
-	memoryTime = 10 * time.Minute // for how long the same again is known as such
-	alertTime  = 30 * time.Second // an alert that is repeated is looked at again
-	leastSpan  = 75 * time.Second // of a track in the mesh
-	mostSpan   = 30 * time.Minute // that is given to one for its wait
-	meshBurst  = 10
-	wordsEvery = time.Second // chats and alerts
-	wordsBurst = 20
+	memoryTime   = 10 * time.Minute // how long duplicates are recognised
+	alertTime    = 30 * time.Second // after this, a repeated alert counts as a new version
+	leastSpan    = 75 * time.Second // minimum validity of a track sent into the mesh
+	maxMeshSpan  = 30 * time.Minute // limit when that validity is extended to cover the track's wait
+	meshBurst    = 10
+	chatInterval = time.Second // rate limit for chats and alerts
+	chatBurst    = 20
 
-	ourUID = "OUTRIDER"  // begins the uids of the network's people, groups and nodes
-	ourTag = "Outrider-" // begins the flow tags of nodes
+	ourUID = "OUTRIDER"  // prefix of the uids of the network's people, groups and nodes
+	ourTag = "Outrider-" // prefix of the nodes' flow tags
 )
 
 var errNotClear = errors.New("nothing leaves: no policy names the group; an admin does that with outrider policy set GROUP --in-the-clear TITLE")
 
-// An intake takes what a feed brings to its group. Tracks and objects go two ways: at the
-// feed's rate to the clients of this node, and thinned out into the mesh.
+// An intake imports a feed's events into its group. Tracks and objects take two lanes: near goes to
+// this node's clients at the feed's rate, and far goes into the mesh at a lower rate. Chats and
+// alerts take the lane words.
 type intake struct {
 	*Feed
 	group            Group
 	near, far, words *lane // far is nil for a feed that stays at this node
 
 	mu   sync.Mutex
-	last memory[digest, digest] // the version of each thing
+	last memory[digest, digest] // the last version of each uid
 }
 
 func (f *Feed) newIntake(g Group) *intake {
-	in := &intake{Feed: f, group: g, near: newLane(time.Second/time.Duration(f.Rate), f.Rate), words: newLane(wordsEvery, wordsBurst)}
-	if in.last.keep = memoryTime; f.Mesh > 0 {
+	in := &intake{Feed: f, group: g, near: newLane(time.Second/time.Duration(f.Rate), f.Rate), words: newLane(chatInterval, chatBurst)}
+	in.last.keep = memoryTime
+	if f.Mesh > 0 {
 		in.far = newLane(time.Minute/time.Duration(f.Mesh), min(f.Mesh, meshBurst))
-		in.far.ended = func(j job) bool { // a track that its source has lost is not worth the air
+		in.far.ended = func(j job) bool { // a track that its source has lost is not worth airtime
 			lost := stream.IsPosition(&j.Event) && time.Since(j.came) > max(j.Span(), leastSpan)
 			if lost {
 				in.thinned(j)
@@ -59,7 +61,7 @@ func (f *Feed) newIntake(g Group) *intake {
 	return in
 }
 
-// run empties the lanes until ctx ends.
+// run drains the lanes until ctx ends.
 func (in *intake) run(ctx context.Context) {
 	var lanes sync.WaitGroup
 	serve := func(l *lane, do func(job) error) {
@@ -84,7 +86,7 @@ func (in *intake) run(ctx context.Context) {
 	})
 	if in.far != nil {
 		serve(in.far, func(j job) error {
-			if span := min(max(leastSpan, 2*in.far.round()), mostSpan); j.Span() < span { // it has to last until its next turn
+			if span := min(max(leastSpan, 2*in.far.round()), maxMeshSpan); j.Span() < span { // it must stay valid until its next turn
 				j.Stale = j.Start.Add(span)
 			}
 			return in.group.Share(ctx, j.Event)
@@ -93,7 +95,8 @@ func (in *intake) run(ctx context.Context) {
 	lanes.Wait()
 }
 
-// refuse counts an event and tells its sender. If it comes again it is tried again.
+// refuse counts an event as lost and tells its sender. It forgets the version, so a repetition is
+// tried again.
 func (in *intake) refuse(j job, reason stream.Reason, why string) {
 	in.Losses.Add(kindOf(&j.Event), reason, 1)
 	in.mu.Lock()
@@ -104,7 +107,7 @@ func (in *intake) refuse(j job, reason stream.Reason, why string) {
 	}
 }
 
-// thinned counts an event that has not had its turn for the mesh, and tells its sender.
+// thinned counts an event that was dropped before its turn for the mesh, and tells its sender.
 func (in *intake) thinned(j job) {
 	in.Losses.Add(kindOf(&j.Event), stream.Thinned, 1)
 	if j.tell != nil {
@@ -119,7 +122,7 @@ func kindOf(e *cot.Event) stream.Kind {
 	return stream.Object
 }
 
-// read makes a job of a message. What is none is counted and told of.
+// read parses a message into a job. An invalid message is counted and reported to its sender.
 func (in *intake) read(m tak.Message, tell func(string)) (job, bool) {
 	j := job{size: len(m.Data), tell: tell}
 	if j.size > maxEvent {
@@ -127,7 +130,8 @@ func (in *intake) read(m tak.Message, tell func(string)) (job, bool) {
 		return j, false
 	}
 	e, auth, err := stream.Parse(m)
-	if j.Event = e; err != nil {
+	j.Event = e
+	if err != nil {
 		in.refuse(j, stream.Malformed, err.Error())
 	}
 	return j, err == nil && !auth
@@ -135,8 +139,8 @@ func (in *intake) read(m tak.Message, tell func(string)) (job, bool) {
 
 const chatType = "b-t-f"
 
-// admit tells whether an event is for the group and is news. It takes from it the
-// address at which its sender is reached, which is none for the members.
+// admit reports whether an event is meant for the group and is not a duplicate. It removes the
+// sender's endpoint, at which the members could not reach it.
 func (in *intake) admit(j *job) bool {
 	kind := kindOf(&j.Event)
 	callsigns, uids, other := j.Dests()
@@ -149,7 +153,7 @@ func (in *intake) admit(j *job) bool {
 	case !slices.Contains([]stream.Kind{stream.Position, stream.Object, stream.Alert, stream.Chat}, kind):
 		in.refuse(*j, stream.NotCarried, "a feed takes tracks, objects, alerts and chat")
 	default:
-		j.Event = unreachable(j.Event)
+		j.Event = withoutEndpoint(j.Event)
 		thing, version := digestOf(thingOf(&j.Event)), versionOf(&j.Event)
 		in.mu.Lock()
 		defer in.mu.Unlock()
@@ -160,7 +164,7 @@ func (in *intake) admit(j *job) bool {
 	return false
 }
 
-// take is admit, show and carry.
+// take imports an event: if admit accepts it, it is queued for the local clients and for the mesh.
 func (in *intake) take(j job) {
 	if in.admit(&j) {
 		in.show(j)
@@ -168,12 +172,12 @@ func (in *intake) take(j job) {
 	}
 }
 
-func isWord(e *cot.Event) bool { return e.Type == chatType || kindOf(e) == stream.Alert }
+func isChatOrAlert(e *cot.Event) bool { return e.Type == chatType || kindOf(e) == stream.Alert }
 
-// show is for the clients of this node.
+// show queues a track or an object for this node's clients.
 func (in *intake) show(j job) {
-	if isWord(&j.Event) {
-		return // they come from the group
+	if isChatOrAlert(&j.Event) {
+		return // clients get chats and alerts through the group
 	}
 	out, _ := in.near.put(j, !stream.IsPosition(&j.Event))
 	for _, o := range out {
@@ -184,10 +188,10 @@ func (in *intake) show(j job) {
 	}
 }
 
-// carry is for the mesh.
+// carry queues an event for the mesh.
 func (in *intake) carry(j job) {
 	l, first := in.far, !stream.IsPosition(&j.Event)
-	if isWord(&j.Event) {
+	if isChatOrAlert(&j.Event) {
 		l, first = in.words, j.Type != chatType
 	}
 	if l == nil {
@@ -223,15 +227,14 @@ func textOf(e *cot.Event) string {
 	return ""
 }
 
-// quote is a chat as the group gets it: a text of the gateway, with the name that its
-// sender claims.
+// quote returns the text that the gateway sends to the group for a chat, prefixed with the name
+// that its sender claims.
 func quote(e *cot.Event) string {
 	return cmp.Or(e.Find("__chat").Attr("senderCallsign"), "?") + ": " + textOf(e)
 }
 
-// unreachable returns an event without the address of its sender: across a feed nobody is
-// written to alone.
-func unreachable(e cot.Event) cot.Event {
+// withoutEndpoint returns an event without its sender's endpoint: direct messages do not cross a feed.
+func withoutEndpoint(e cot.Event) cot.Event {
 	e.Detail = slices.Clone(e.Detail)
 	if c := e.Find("contact"); c != nil {
 		c.Attrs = slices.DeleteFunc(slices.Clone(c.Attrs), func(a cot.Attr) bool { return a.Name == "endpoint" })
@@ -239,7 +242,7 @@ func unreachable(e cot.Event) cot.Event {
 	return e
 }
 
-// A digest stands for some texts.
+// A digest is a 64-bit hash of a list of strings.
 type digest uint64
 
 func digestOf(parts ...string) digest {
@@ -247,7 +250,8 @@ func digestOf(parts ...string) digest {
 	return digest(binary.BigEndian.Uint64(sum[:]))
 }
 
-// versionOf is the same for events that say the same of their thing, on every node.
+// versionOf returns a digest that is equal, on every node, for events that give the same state of
+// the same uid.
 func versionOf(e *cot.Event) digest {
 	switch {
 	case e.Type == chatType, e.Type == deletion, e.Type == cancelType:
@@ -260,5 +264,5 @@ func versionOf(e *cot.Event) digest {
 
 const cancelType = "b-a-o-can"
 
-// isAlert is true of an alert and of its cancellation.
+// isAlert reports whether e is an alert or its cancellation.
 func isAlert(e *cot.Event) bool { return strings.HasPrefix(e.Type, "b-a-") }

@@ -16,7 +16,8 @@ import (
 	"outrider/atak/stream"
 )
 
-// Where TAK clients speak without a server, and where nodes agree who bridges them.
+// The multicast groups that TAK clients use without a server, and the one on which nodes elect who
+// bridges them.
 var (
 	Situation = netip.MustParseAddrPort("239.2.3.1:6969")
 	Chat      = netip.MustParseAddrPort("224.10.10.1:17012")
@@ -24,8 +25,8 @@ var (
 )
 
 const (
-	settleTime = 300 * time.Millisecond // for what takes two ways to have come by both
-	holdTime   = 3 * time.Second        // for the node before this one to claim an event
+	settleTime = 300 * time.Millisecond // for an event that takes two paths to have arrived by both
+	holdTime   = 3 * time.Second        // for the next higher-ranked node to claim an event
 	peerTime   = 3*lookTime + time.Second
 	deviceTime = 3 * time.Minute // a device that is silent for longer has left the LAN
 	maxPeers   = 16
@@ -33,15 +34,16 @@ const (
 	maxSent    = 60 << 10 // bytes of a datagram
 )
 
-// A lan bridges a group and the multicast of one LAN.
+// A lan bridges a group and the multicast traffic of one LAN.
 //
-// Several nodes may do so at once. They rank themselves by their beacons. The first passes
-// everything on, and claims all but positions; the others wait for that claim, each a
-// little longer, and pass on what nobody has claimed. So a node that fails loses nothing.
+// Several nodes may do so at once, and rank themselves by their beacons. The first forwards
+// everything, and announces a claim for each event except positions. The others wait for that
+// claim, longer the lower they rank, and forward any event that nobody has claimed. So a node's
+// failure loses nothing.
 //
-// A device may be on the LAN and a client of one of the nodes. Then what it says comes by
-// its own connection, what it has heard itself it is not given again, and the LAN is not
-// told what it has heard from the device.
+// A device may be both on the LAN and a client of one of the nodes. Then its events are taken only
+// from its own connection, it is not sent events that it has heard on the LAN, and its events are
+// not exported back to the LAN.
 type lan struct {
 	*outlet
 	send func(to netip.AddrPort, b []byte) error
@@ -49,15 +51,15 @@ type lan struct {
 	wake chan struct{}
 
 	mu        sync.Mutex
-	id        string // of the group; empty while the node cannot speak there
+	id        string // the group's id; empty while the node cannot write there
 	peers     map[digest]peer
-	claimed   memory[digest, struct{}]   // by others
-	claims    []dated[digest]            // ours, of late
+	claimed   memory[digest, struct{}]   // events that other nodes have claimed
+	claims    []dated[digest]            // this node's recent claims
 	present   memory[digest, struct{}]   // devices on the LAN
-	at        memory[netip.Addr, string] // and which has an address
-	clients   map[digest]dated[digest]   // those of them that are a client of some node, and their user
-	own       [][2]digest                // of this node
-	said      memory[digest, int]        // their chats, which the group will say too
+	at        memory[netip.Addr, string] // the device at each address
+	clients   map[digest]dated[digest]   // devices on the LAN that are a client of some node, with their user
+	own       [][2]digest                // those that are clients of this node
+	said      memory[digest, int]        // counts of their chats, which will also arrive from the group
 	held      []held
 	heldBytes int
 	urgent    bool // a beacon is due
@@ -68,33 +70,37 @@ type peer struct {
 	out   bool
 }
 
-// A held event waits to be decided on.
+// A held is an event that waits for the decision whether to forward it. in is true if it came from
+// the LAN.
 type held struct {
 	job
 	in      bool
-	from    string // the device it came from, or the user who said it
+	from    string // the device or the user that sent it
 	due     time.Time
 	settled bool
 }
 
 func (f *Feed) newLAN(send func(netip.AddrPort, []byte) error) *lan {
 	l := &lan{send: send, self: digest(rand.Uint64()), wake: make(chan struct{}, 1), peers: make(map[digest]peer), clients: make(map[digest]dated[digest])}
-	l.claimed.keep, l.said.keep, l.present.keep, l.at.keep = memoryTime, memoryTime, deviceTime, deviceTime
+	l.claimed.keep = memoryTime
+	l.said.keep = memoryTime
+	l.present.keep = deviceTime
+	l.at.keep = deviceTime
 	l.outlet = f.newOutlet(func(w Word) { l.hold(held{job: job{Event: w.Event, group: w.Group, size: 1 << 10}, from: w.From}) })
 	return l
 }
 
-// hide makes a number of a name that only those can check who know the group's id.
-func (l *lan) hide(name string) digest { return digestOf(l.id, name) }
+// groupDigest hashes a name with the group's id, so that only those who know the id can check it.
+func (l *lan) groupDigest(name string) digest { return digestOf(l.id, name) }
 
 func (l *lan) run(ctx context.Context) {
-	var beside sync.WaitGroup
+	var workers sync.WaitGroup
 	defer l.group.Close()
-	defer beside.Wait()
+	defer workers.Wait()
 	defer l.Node.Spare(l.hasHeard)()
-	beside.Go(func() { l.outlet.run(ctx) })
-	beside.Go(func() { l.out.run(ctx, func(j job) { l.emit(ctx, j) }) })
-	beside.Go(func() {
+	workers.Go(func() { l.outlet.run(ctx) })
+	workers.Go(func() { l.out.run(ctx, func(j job) { l.emit(ctx, j) }) })
+	workers.Go(func() {
 		every(ctx, repeatTime, func() {
 			l.mu.Lock()
 			first := l.rank(false) == 0
@@ -106,13 +112,13 @@ func (l *lan) run(ctx context.Context) {
 			}
 		})
 	})
-	beside.Go(func() {
+	workers.Go(func() {
 		every(ctx, lookTime, func() {
 			id := l.look(ctx, l.group)
 			l.mu.Lock()
 			defer l.mu.Unlock()
 			l.id = id
-			l.hurry()
+			l.requestBeacon()
 		})
 	})
 	for {
@@ -129,13 +135,13 @@ func (l *lan) run(ctx context.Context) {
 	}
 }
 
-// hurry asks for a beacon.
-func (l *lan) hurry() {
+// requestBeacon makes the loop in run send a beacon soon. The caller holds mu.
+func (l *lan) requestBeacon() {
 	l.urgent = true
-	l.rouse()
+	l.wakeLoop()
 }
 
-func (l *lan) rouse() {
+func (l *lan) wakeLoop() {
 	select {
 	case l.wake <- struct{}{}:
 	default:
@@ -148,10 +154,10 @@ func (l *lan) emit(ctx context.Context, j job) {
 		to = Chat
 	}
 	switch {
-	case !l.mayLeave(ctx, j):
+	case !l.mayExport(ctx, j):
 	case j.size > maxSent:
 		l.Losses.Add(kindOf(&j.Event), stream.TooLarge, 1)
-	case l.send(to, j.XML()) != nil: // XML is what every client reads
+	case l.send(to, j.XML()) != nil: // every client reads XML
 		l.Losses.Add(kindOf(&j.Event), stream.Failed, 1)
 	default:
 		l.mu.Lock()
@@ -160,7 +166,7 @@ func (l *lan) emit(ctx context.Context, j job) {
 	}
 }
 
-// receive takes a datagram of a client.
+// receive handles a client's datagram.
 func (l *lan) receive(b []byte, from *net.UDPAddr) {
 	j, ok := l.datagram(b, from, nil)
 	if !ok {
@@ -181,7 +187,7 @@ func (l *lan) receive(b []byte, from *net.UDPAddr) {
 		device = j.Find("link").Attr("uid")
 	}
 	if device != "" && !l.present.has(digestOf(device)) {
-		l.hurry()
+		l.requestBeacon()
 	}
 	l.present.set(digestOf(device), struct{}{})
 	l.mu.Unlock()
@@ -200,24 +206,26 @@ func (l *lan) hold(h held) {
 		l.Losses.Add(kindOf(&h.Event), stream.Full, 1)
 		return
 	}
-	if l.held, l.heldBytes = append(l.held, h), l.heldBytes+h.size; len(l.held) == 1 || l.held[len(l.held)-2].settled {
-		l.rouse()
+	l.held = append(l.held, h)
+	l.heldBytes = l.heldBytes + h.size
+	if len(l.held) == 1 || l.held[len(l.held)-2].settled {
+		l.wakeLoop()
 	}
 }
 
-// beacon takes a datagram of another node.
+// beacon handles another node's beacon.
 func (l *lan) beacon(raw []byte, from *net.UDPAddr) {
 	b, ok := parseBeacon(raw)
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if !ok || !l.hears(from) || l.id == "" || b.group != l.hide("") || b.node == l.self {
+	if !ok || !l.hears(from) || l.id == "" || b.group != l.groupDigest("") || b.node == l.self {
 		return
 	}
 	if _, known := l.peers[b.node]; !known {
 		if len(l.peers) >= maxPeers {
 			return
 		}
-		l.hurry()
+		l.requestBeacon()
 	}
 	l.peers[b.node] = peer{time.Now(), b.out}
 	for _, c := range b.claims {
@@ -234,7 +242,7 @@ func (l *lan) noteClients(pairs [][2]digest) {
 	}
 }
 
-// rank is how many nodes come before this one.
+// rank returns how many nodes rank before this one, for imports (in) or for exports.
 func (l *lan) rank(in bool) (n int) {
 	for id, p := range l.peers {
 		if id < l.self && (in || p.out) {
@@ -244,7 +252,8 @@ func (l *lan) rank(in bool) (n int) {
 	return n
 }
 
-// step decides on what is due and sends a beacon if one is. It says when more is due.
+// step decides on the held events that are due, and sends a beacon if one was requested. It returns
+// the time until the next event is due, if any is held.
 func (l *lan) step() (wait time.Duration, waits bool) {
 	devices := l.Node.Devices()
 	l.mu.Lock()
@@ -254,7 +263,7 @@ func (l *lan) step() (wait time.Duration, waits bool) {
 	l.own = l.own[:0]
 	for device, user := range devices {
 		if l.present.has(digestOf(device)) && len(l.own) < maxDevices {
-			l.own = append(l.own, [2]digest{l.hide(device), l.hide(user)})
+			l.own = append(l.own, [2]digest{l.groupDigest(device), l.groupDigest(user)})
 		}
 	}
 	l.noteClients(l.own)
@@ -262,7 +271,8 @@ func (l *lan) step() (wait time.Duration, waits bool) {
 	for _, h := range l.held {
 		l.heldBytes -= h.size
 		if now.Before(h.due) || l.decide(&h) {
-			if kept = append(kept, h); !waits || h.due.Sub(now) < wait {
+			kept = append(kept, h)
+			if !waits || h.due.Sub(now) < wait {
 				wait, waits = h.due.Sub(now), true
 			}
 			l.heldBytes += h.size
@@ -273,12 +283,12 @@ func (l *lan) step() (wait time.Duration, waits bool) {
 	beacons := l.beacons()
 	l.mu.Unlock()
 	for _, b := range beacons {
-		_ = l.send(Beacons, b) // another follows
+		_ = l.send(Beacons, b) // on failure, the next beacon follows soon
 	}
 	return max(wait, settleTime/10), waits
 }
 
-// beacons returns those that are due. Claims are repeated once, for a datagram may be lost.
+// beacons returns the beacons to send now. Recent claims are repeated, because a datagram may be lost.
 func (l *lan) beacons() (out [][]byte) {
 	if !l.urgent || l.id == "" {
 		return nil
@@ -287,7 +297,7 @@ func (l *lan) beacons() (out [][]byte) {
 	l.claims = slices.DeleteFunc(l.claims, func(c dated[digest]) bool { return time.Since(c.at) > holdTime })
 	l.claims = l.claims[max(0, len(l.claims)-8*maxClaims):]
 	for rest := l.claims; len(rest) > 0 || len(out) == 0; {
-		b := beacon{group: l.hide(""), node: l.self, out: l.Out, devices: l.own}
+		b := beacon{group: l.groupDigest(""), node: l.self, out: l.Out, devices: l.own}
 		for ; len(rest) > 0 && len(b.claims) < maxClaims; rest = rest[1:] {
 			b.claims = append(b.claims, rest[0].value)
 		}
@@ -296,7 +306,7 @@ func (l *lan) beacons() (out [][]byte) {
 	return out
 }
 
-// decide passes an event on, drops it, or holds it longer.
+// decide forwards or drops a held event, or returns true to hold it longer.
 func (l *lan) decide(h *held) (longer bool) {
 	if !h.settled && !l.settle(h) {
 		return false
@@ -318,21 +328,21 @@ func (l *lan) decide(h *held) (longer bool) {
 }
 
 func (l *lan) claimOf(e *cot.Event, in bool) digest {
-	return l.hide(strconv.FormatBool(in) + strconv.FormatUint(uint64(versionOf(e)), 16))
+	return l.groupDigest(strconv.FormatBool(in) + strconv.FormatUint(uint64(versionOf(e)), 16))
 }
 
-// claim tells the other nodes that an event has crossed.
+// claim tells the other nodes that this node has forwarded an event.
 func (l *lan) claim(e *cot.Event, in bool) {
 	if !stream.IsPosition(e) && l.id != "" {
 		l.claims = append(l.claims, dated[digest]{l.claimOf(e, in), time.Now()})
-		l.hurry()
+		l.requestBeacon()
 	}
 }
 
-// settle tells whether an event has to cross at all.
+// settle reports whether an event needs forwarding at all. It does not if the other side has it already.
 func (l *lan) settle(h *held) bool {
 	if h.in {
-		user, client := l.clients[l.hide(h.from)]
+		user, client := l.clients[l.groupDigest(h.from)]
 		if client && h.Type == chatType {
 			key := user.value ^ digestOf(textOf(&h.Event))
 			n, _ := l.said.get(key)
@@ -348,7 +358,7 @@ func (l *lan) settle(h *held) bool {
 		return false
 	}
 	h.job = j
-	user := l.hide(h.from)
+	user := l.groupDigest(h.from)
 	if h.Type == chatType {
 		key := user ^ digestOf(textOf(&h.Event))
 		n, _ := l.said.get(key)
@@ -372,11 +382,11 @@ func (l *lan) hasHeard(device string, e *cot.Event) (has bool, chatID string) {
 	present := device != "" && l.present.has(digestOf(device))
 	l.mu.Unlock()
 	switch {
-	case !present, isAlert(e): // of an alert rather one too many
+	case !present, isAlert(e): // a duplicate alert is better than a missed one
 		return false, ""
 	case e.Type != chatType:
-		return l.cameBefore(e), ""
-	case e.Find("__chat").Attr("id") == device: // for it alone
+		return l.wasImported(e), ""
+	case e.Find("__chat").Attr("id") == device: // a direct chat, which is never multicast
 		return false, ""
 	}
 	l.outlet.mu.Lock()

@@ -13,31 +13,31 @@ import (
 
 // Limits of a lane.
 const (
-	MaxTracks = 2000     // things that wait in one lane
+	MaxTracks = 2000     // uids that may wait in one lane
 	maxEvent  = 64 << 10 // bytes of one event of a feed
-	maxBytes  = 4 << 20  // of all in one lane
+	maxBytes  = 4 << 20  // bytes of all events in one lane
 )
 
-// A job is an event on its way through a feed.
+// A job is an event in transit through a feed.
 type job struct {
 	cot.Event
 	size  int
-	came  time.Time         // into its lane
-	group string            // the id of the group it was said in, if it leaves
-	tell  func(text string) // nil where nobody can be told
+	came  time.Time         // when it entered its lane
+	group string            // for an export: the id of its group
+	tell  func(text string) // notifies the sender; nil if that is impossible
 }
 
-// A lane lets things through at a rate. Of each only the newest event waits, and in the
-// place of the first: so every thing has its turn, however often others speak.
+// A lane is a rate-limited queue with one entry per uid. A newer event replaces the waiting one and
+// keeps its place, so every uid gets its turn however often others are updated.
 type lane struct {
 	every time.Duration
 	burst int
 	wake  chan struct{}
-	ended func(job) bool // it needs no turn any more; may be nil
+	ended func(job) bool // reports that a job has become obsolete; may be nil
 
 	mu    sync.Mutex
-	order []string // what is said once, then what is repeated
-	once  int      // how many of the former
+	order []string // uids of one-off events, then those of positions and other repeated events
+	once  int      // number of one-off events in order
 	by    map[string]job
 	bytes int
 }
@@ -46,15 +46,17 @@ func newLane(every time.Duration, burst int) *lane {
 	return &lane{every: every, burst: burst, wake: make(chan struct{}, 1), by: make(map[string]job)}
 }
 
-// put adds a job, before all that are not first if it is. It returns what has to give way:
-// an older event of the same thing, or, when the lane is full, the last in it.
+// put adds a job. If first is true, it goes ahead of all jobs for which it was false. put returns
+// the jobs that it displaces: an older event of the same uid and, if the lane is full, the last
+// ones.
 func (l *lane) put(j job, first bool) (out []job, full bool) {
 	key := thingOf(&j.Event)
 	j.came = time.Now()
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if old, waits := l.by[key]; waits {
-		out, l.bytes = append(out, old), l.bytes-old.size
+		out = append(out, old)
+		l.bytes = l.bytes - old.size
 	} else if first {
 		l.order = slices.Insert(l.order, l.once, key)
 		l.once++
@@ -64,7 +66,8 @@ func (l *lane) put(j job, first bool) (out []job, full bool) {
 	l.by[key], l.bytes = j, l.bytes+j.size
 	for len(l.order) > MaxTracks || l.bytes > maxBytes {
 		last := len(l.order) - 1
-		out, full = append(out, l.remove(l.order[last])), true
+		out = append(out, l.remove(l.order[last]))
+		full = true
 		l.order, l.once = l.order[:last], min(l.once, last)
 	}
 	select {
@@ -92,14 +95,14 @@ func (l *lane) take() (j job, ok bool) {
 	return j, true
 }
 
-// round is how long it takes until all that wait have had their turn.
+// round returns how long it will take to send all waiting jobs.
 func (l *lane) round() time.Duration {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return time.Duration(len(l.order)) * l.every
 }
 
-// run calls do for one job after the other until ctx ends.
+// run calls do for each job, at the lane's rate, until ctx ends.
 func (l *lane) run(ctx context.Context, do func(job)) {
 	limiter := rate.NewLimiter(rate.Every(l.every), l.burst)
 	for ctx.Err() == nil {
@@ -129,7 +132,7 @@ func (l *lane) run(ctx context.Context, do func(job)) {
 
 const deletion = "t-x-d-d"
 
-// thingOf names what an event is about.
+// thingOf returns the uid that an event is about. For a deletion, that is the deleted uid.
 func thingOf(e *cot.Event) string {
 	if e.Type == deletion {
 		return e.Find("link").Attr("uid")
@@ -137,8 +140,8 @@ func thingOf(e *cot.Event) string {
 	return e.UID
 }
 
-// A memory keeps things for a while, and no more than a number of them. It has two
-// generations, so that forgetting costs nothing.
+// A memory is a bounded map whose entries expire after keep. It has two generations, and evicts by
+// dropping the older one.
 type memory[K comparable, V any] struct {
 	keep     time.Duration
 	new, old map[K]dated[V]

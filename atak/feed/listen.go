@@ -16,30 +16,30 @@ import (
 	"outrider/mesh/egress"
 )
 
-// Limits of a feed that is listened for.
+// Limits of a listening feed.
 const (
-	maxConns      = 32
-	maxOfOne      = 16 // connections of one address
-	maxHolders    = 8  // certificates at once
-	idleTime      = 30 * time.Minute
-	handshakeTime = 10 * time.Second
-	lingerTime    = 5 * time.Second // for the last event of a connection to be carried
+	maxConns       = 32
+	maxSourceConns = 16 // connections per source address
+	maxHolders     = 8  // client certificates in use at once
+	idleTime       = 30 * time.Minute
+	handshakeTime  = 10 * time.Second
+	lingerTime     = 5 * time.Second // for a connection's last event to be forwarded
 )
 
-// listen serves a feed that comes to the node.
+// listen serves a feed whose senders connect to the node.
 func (f *Feed) listen(ctx context.Context) error {
-	var beside sync.WaitGroup
-	defer beside.Wait()
+	var workers sync.WaitGroup
+	defer workers.Wait()
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
 	start := func(ctx context.Context, g Group) *intake {
 		in := f.newIntake(g)
-		beside.Go(func() { defer g.Close(); in.run(ctx) })
+		workers.Go(func() { defer g.Close(); in.run(ctx) })
 		return in
 	}
 	gateway := func() *intake {
 		g := f.Node.Gateway(f.Group, nil)
-		beside.Go(func() { every(ctx, lookTime, func() { f.look(ctx, g) }) })
+		workers.Go(func() { every(ctx, lookTime, func() { f.look(ctx, g) }) })
 		return start(ctx, g)
 	}
 	if f.Way == UDP {
@@ -54,7 +54,7 @@ func (f *Feed) listen(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	l = stream.Guard(l, maxConns, maxOfOne, func() { f.Losses.Add(stream.Connection, stream.TooMany, 1) })
+	l = stream.Guard(l, maxConns, maxSourceConns, func() { f.Losses.Add(stream.Connection, stream.TooMany, 1) })
 	var serve func(context.Context, net.Conn)
 	if f.Way == TLS {
 		f.note(nil)
@@ -71,9 +71,9 @@ func (f *Feed) listen(ctx context.Context) error {
 	})
 }
 
-// datagrams serves UDP. Only a sender on this machine is told what is refused. Any other
-// address may be forged, and a notice is larger than what causes it: the node would
-// flood a stranger for whoever asks, and in the clear.
+// datagrams serves UDP. Only a sender on this machine is told of refusals. Any other source address
+// may be forged, and a notice is larger than its cause, so the node could be used to flood a third
+// party with unencrypted notices.
 func (in *intake) datagrams(conn net.PacketConn) error {
 	refrain := stream.NewRefrain()
 	for buf := make([]byte, maxEvent); ; {
@@ -85,7 +85,7 @@ func (in *intake) datagrams(conn net.PacketConn) error {
 		if udp, ok := from.(*net.UDPAddr); ok && udp.IP.IsLoopback() {
 			tell = func(text string) {
 				if egress.AllowedAddr(from) {
-					_, _ = conn.WriteTo(refrain.Notice(text+".").Event.XML(), from) // it may have gone
+					_, _ = conn.WriteTo(refrain.Notice(text+".").Event.XML(), from) // the sender may have gone
 				}
 			}
 		}
@@ -123,7 +123,7 @@ func (in *intake) serve(ctx context.Context, conn net.Conn) {
 			conn.Close()
 		}
 	}
-	writer.Go(func() { _ = queue.Write(ctx, conn) }) // a feed that takes nothing is still heard
+	writer.Go(func() { _ = queue.Write(ctx, conn) }) // a sender that never reads is still served
 	tell := func(text string) { queue.Answer(refrain.Notice(text + ".")) }
 	err := in.events(stream.Patient(conn, idleTime), tell, func(j job) {
 		if answer := stream.Answer(&j.Event); answer != nil {
@@ -135,7 +135,7 @@ func (in *intake) serve(ctx context.Context, conn net.Conn) {
 	if errors.Is(err, tak.ErrJunk) || errors.Is(err, tak.ErrTooLarge) {
 		tell("Feed " + in.Name + " ends the connection: it received an invalid event, or one of more than 16 MiB")
 		if conn.SetReadDeadline(time.Now().Add(time.Second)) == nil {
-			_, _ = io.Copy(io.Discard, conn) // closing with unread bytes would lose the word
+			_, _ = io.Copy(io.Discard, conn) // closing with unread input would lose the notice
 		}
 	}
 }
@@ -161,8 +161,8 @@ func (in *intake) events(r *tak.Reader, tell func(string), each func(job)) error
 	}
 }
 
-// holders are the certificates that speak at a TLS feed. Each has one intake for all its
-// connections, which outlasts them until its lanes are empty.
+// holders tracks the client certificates in use at a TLS feed. Each has one intake for all its
+// connections, which outlives them until its lanes are empty.
 type holders struct {
 	*Feed
 	start func(context.Context, Group) *intake
@@ -196,7 +196,7 @@ func (h *holders) serve(ctx context.Context, raw net.Conn) {
 	in := h.enter(ctx, serial, conn.ConnectionState())
 	if in == nil {
 		refuse(stream.TooMany, "too many senders at once")
-		_, _ = io.Copy(io.Discard, conn) // closing with unread bytes would lose the word
+		_, _ = io.Copy(io.Discard, conn) // closing with unread input would lose the notice
 		return
 	}
 	defer h.leave(serial, in)
@@ -209,7 +209,7 @@ func (h *holders) serve(ctx context.Context, raw net.Conn) {
 	defer watch.Wait()
 	served, stop := context.WithCancel(ctx)
 	defer stop()
-	watch.Go(func() { // a withdrawal cuts the connection
+	watch.Go(func() { // close the connection if its certificate is withdrawn
 		every(served, lookTime, func() {
 			if _, _, err := in.group.Look(served); err != nil && served.Err() == nil {
 				refuse(in.group.Reason(err), err.Error())
@@ -236,11 +236,13 @@ func (h *holders) enter(ctx context.Context, serial string, state tls.Connection
 	return in
 }
 
-// leave gives the user back once nothing has waited for a while.
+// leave ends one connection. After the last one, it closes the intake once the lanes have had time
+// to drain.
 func (h *holders) leave(serial string, in *holder) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	if in.conns--; in.conns > 0 {
+	in.conns--
+	if in.conns > 0 {
 		return
 	}
 	wait := in.words.round()

@@ -13,7 +13,8 @@ import (
 	"outrider/mesh/egress"
 )
 
-// multicast serves the three groups of one interface. What is sent is not routed further.
+// multicast serves the three multicast groups on one interface. It sends with a TTL of 1, so
+// datagrams are not routed.
 func (f *Feed) multicast(ctx context.Context) error {
 	wire, err := net.InterfaceByName(f.Interface)
 	if err != nil {
@@ -47,7 +48,7 @@ func (f *Feed) multicast(ctx context.Context) error {
 	})
 	g, ctx := errgroup.WithContext(ctx)
 	g.Go(func() error { l.run(ctx); closeAll(); return nil })
-	g.Go(func() (err error) { // an interface that was made anew is another
+	g.Go(func() (err error) { // a recreated interface has a new index and needs new sockets
 		watch, stop := context.WithCancel(ctx)
 		defer stop()
 		every(watch, peerTime, func() {
@@ -69,7 +70,7 @@ func (f *Feed) multicast(ctx context.Context) error {
 				if err != nil {
 					return err
 				}
-				// The socket hears the port on every interface.
+				// The socket receives this port's datagrams from every interface.
 				if how != nil && how.IfIndex == wire.Index && how.Dst.Equal(at.Addr().AsSlice()) {
 					take(buf[:n], from.(*net.UDPAddr))
 				}

@@ -10,35 +10,38 @@ import (
 	"outrider/atak/stream"
 )
 
-const repeatTime = 5 * time.Second // of an alert, which clients drop when it is not repeated
+const repeatTime = 5 * time.Second // between repetitions of an alert, without which clients drop it
 
-// An outlet is the way out of a feed that has both ways. It remembers what came in, so
-// that this does not leave again when the group says it.
+// An outlet is the export side of a two-way feed. It remembers imported events, so that they are
+// not exported again when they come back from the group.
 type outlet struct {
 	*intake
 	out *lane
 
 	mu     sync.Mutex
-	heard  memory[digest, heard]  // by thing
-	quotes memory[digest, string] // the ids of chats that were heard, by the text that the group gets
-	sent   memory[digest, digest] // the version of each thing
-	alerts map[string]job         // that stand
+	heard  memory[digest, heard]  // imported events, by uid
+	quotes memory[digest, string] // the ids of imported chats, by the text that the group gets
+	sent   memory[digest, digest] // the last exported version of each uid
+	alerts map[string]job         // active alerts, to be repeated
 }
 
 type heard struct {
 	time    time.Time
-	final   bool // nothing that the group says of it is news here: it moves by itself, or is an alert
+	final   bool // no version from the group is exported: it is a live position or an alert
 	deleted bool
 }
 
-// newOutlet opens the gateway's group; said gets what may have to leave.
+// newOutlet opens the gateway's group. said is called with each event that a policy allows to be
+// exported.
 func (f *Feed) newOutlet(said func(Word)) *outlet {
 	o := &outlet{out: newLane(time.Second/time.Duration(f.Rate), f.Rate), alerts: make(map[string]job)}
-	o.heard.keep, o.quotes.keep, o.sent.keep = memoryTime, memoryTime, memoryTime
+	o.heard.keep = memoryTime
+	o.quotes.keep = memoryTime
+	o.sent.keep = memoryTime
 	hear := func(w Word) {
 		if w.Clear {
 			said(w)
-		} else if !o.cameBefore(&w.Event) {
+		} else if !o.wasImported(&w.Event) {
 			f.Losses.Add(kindOf(&w.Event), stream.Forbidden, 1)
 		}
 	}
@@ -49,7 +52,7 @@ func (f *Feed) newOutlet(said func(Word)) *outlet {
 	return o
 }
 
-// came notes an event that was heard.
+// came records an imported event.
 func (o *outlet) came(e *cot.Event) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -60,8 +63,8 @@ func (o *outlet) came(e *cot.Event) {
 	}
 }
 
-// cameBefore tells whether what the group says was heard at this outlet first.
-func (o *outlet) cameBefore(e *cot.Event) bool {
+// wasImported reports whether an event from the group was imported through this feed.
+func (o *outlet) wasImported(e *cot.Event) bool {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	if e.Type == chatType {
@@ -74,18 +77,19 @@ func (o *outlet) cameBefore(e *cot.Event) bool {
 	return ok && (h.final || !e.Time.After(h.time))
 }
 
-// news makes a job of a word, unless it came from here or has left before. An alert is
-// noted for its repetition.
+// news converts an event from the group to a job, and returns false if it was imported here or has
+// been exported already. It records an alert for repetition.
 func (o *outlet) news(w Word) (job, bool) {
-	if o.cameBefore(&w.Event) {
+	if o.wasImported(&w.Event) {
 		return job{}, false
 	}
-	j := job{Event: tagged(unreachable(w.Event)), group: w.Group}
+	j := job{Event: tagged(withoutEndpoint(w.Event)), group: w.Group}
 	j.size = len(j.XML())
 	thing, version := digestOf(thingOf(&j.Event)), versionOf(&j.Event)
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	if delete(o.alerts, j.UID); isAlert(&j.Event) && j.Type != cancelType && len(o.alerts) < MaxTracks {
+	delete(o.alerts, j.UID)
+	if isAlert(&j.Event) && j.Type != cancelType && len(o.alerts) < MaxTracks {
 		o.alerts[j.UID] = j
 	}
 	last, _ := o.sent.get(thing)
@@ -93,19 +97,21 @@ func (o *outlet) news(w Word) (job, bool) {
 	return j, last != version
 }
 
-// standing returns the alerts as of now.
+// standing returns the active alerts, with current times.
 func (o *outlet) standing() (out []job) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	for _, j := range o.alerts {
 		now := time.Now().UTC().Truncate(time.Millisecond)
-		j.Time, j.Start, j.Stale = now, now, now.Add(3*repeatTime)
+		j.Time = now
+		j.Start = now
+		j.Stale = now.Add(3 * repeatTime)
 		out = append(out, j)
 	}
 	return out
 }
 
-// queue lets a job wait for the way out.
+// queue queues a job for export.
 func (o *outlet) queue(j job) {
 	out, full := o.out.put(j, !stream.IsPosition(&j.Event))
 	for _, lost := range out {
@@ -117,9 +123,9 @@ func (o *outlet) queue(j job) {
 	}
 }
 
-// mayLeave is the last question before a job is written: a policy may have changed since
-// it was said.
-func (o *outlet) mayLeave(ctx context.Context, j job) bool {
+// mayExport checks the policy again just before a job is written, because it may have changed since
+// the job was queued.
+func (o *outlet) mayExport(ctx context.Context, j job) bool {
 	id, clear, err := o.group.Look(ctx)
 	if may := err == nil && clear && o.Out && id == j.group; may {
 		return true
@@ -128,8 +134,8 @@ func (o *outlet) mayLeave(ctx context.Context, j job) bool {
 	return false
 }
 
-// tagged returns an event with the tag by which every node knows it again, and without
-// the tags that tell one node from another.
+// tagged returns an event with the flow tag by which every node recognises an export, and without
+// the tags that identify individual nodes.
 func tagged(e cot.Event) cot.Event {
 	tags := cot.E("_flow-tags_")
 	if old := e.Find(tags.Name); old != nil {

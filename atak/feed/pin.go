@@ -26,19 +26,21 @@ func pinOf(c *x509.Certificate) string {
 	return hex.EncodeToString(sum[:])
 }
 
-// onlyForServers tells a certificate that no client can have been given. It may differ from
-// a pin that was learnt: an Outrider bridge makes a new key at every start.
+// onlyForServers reports whether a certificate cannot have been issued to a client. Such a
+// certificate may differ from a pin that was learnt, because an Outrider bridge may present a new
+// key after a restart.
 func onlyForServers(c *x509.Certificate) bool {
 	return slices.Equal(c.ExtKeyUsage, []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth})
 }
 
-// pinFile is named after the server's address, so a feed that is pointed elsewhere pins anew.
+// pinFile returns the path of the stored pin. It depends on the server's address, so a feed that is
+// pointed elsewhere learns a new pin.
 func (f *Feed) pinFile() string {
 	sum := sha256.Sum256([]byte(f.Remote))
 	return filepath.Join(cmp.Or(f.Pins, f.Dir), fmt.Sprintf("server-%x.pin", sum[:8]))
 }
 
-// pin returns the key that the server must have; empty before the first connection.
+// pin returns the hash of the key that the server must have, or "" before the first connection.
 func (f *Feed) pin() (string, error) {
 	if f.Pin != "" {
 		return f.Pin, nil

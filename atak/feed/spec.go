@@ -14,12 +14,12 @@ import (
 	"outrider/atak/tak"
 )
 
-// A Way is how a feed is reached.
+// A Way is a feed's transport.
 type Way string
 
-// The ways.
+// The transports.
 const (
-	TLS         Way = "tls" // the node listens; a client certificate says who speaks
+	TLS         Way = "tls" // the node listens; a client certificate identifies the sender
 	TCP         Way = "tcp"
 	UDP         Way = "udp"
 	Multicast   Way = "multicast"
@@ -39,18 +39,18 @@ const (
 type Spec struct {
 	Way       Way
 	Name      string
-	Group     string         // its title
+	Group     string         // the group's title
 	Listen    netip.AddrPort // tls, tcp, udp
 	Interface string         // multicast
 	Remote    string         // server: host and port
 
-	Rate int          // events a second for the clients of this node
-	Mesh int          // tracks and objects a minute for the mesh; negative: as suits the node's links
-	From netip.Prefix // the senders that are heard; not valid: all
-	Out  bool         // what is said in the group leaves
+	Rate int          // events per second to this node's clients
+	Mesh int          // tracks and objects per minute into the mesh; negative means a default for the node's links
+	From netip.Prefix // the senders that are accepted; if not valid, all are
+	Out  bool         // export the group's events
 
 	Cert, Trust, PasswordFile string // server: PKCS#12 or PEM
-	Pin                       string // server: SHA-256 of its public key, in hexadecimal; empty: that of the first connection
+	Pin                       string // server: SHA-256 of its public key, in hexadecimal; if empty, learnt at the first connection
 }
 
 var (
@@ -96,7 +96,7 @@ func Parse(entry string) (Spec, error) {
 	return s, nil
 }
 
-// place reads where the feed is, and returns the keys that its way has of its own.
+// place parses the feed's address, and returns the option keys that are specific to its transport.
 func (s *Spec) place(where string) (keys []string, err error) {
 	switch s.Way {
 	case TLS, TCP, UDP:
@@ -108,7 +108,8 @@ func (s *Spec) place(where string) (keys []string, err error) {
 		}
 		return []string{"from"}, nil
 	case Multicast:
-		if s.Interface = where; !isInterface(where) || net.ParseIP(where) != nil {
+		s.Interface = where
+		if !isInterface(where) || net.ParseIP(where) != nil {
 			return nil, errors.New("it needs the name of an interface, such as multicast://wlan0")
 		}
 		return []string{"from", "out"}, nil
@@ -117,7 +118,8 @@ func (s *Spec) place(where string) (keys []string, err error) {
 		if n, err := strconv.ParseUint(port, 10, 16); err != nil || n == 0 || host == "" || strings.ContainsAny(host, "@/ ") {
 			return nil, errors.New("it needs the server's host and port, such as 10.0.0.5:8089")
 		}
-		if s.Remote = where; s.Way == PlainServer {
+		s.Remote = where
+		if s.Way == PlainServer {
 			return []string{"out"}, nil
 		}
 		return []string{"out", "cert", "trust", "password_file", "pin"}, nil
@@ -143,11 +145,13 @@ func (s *Spec) set(key, value string) (err error) {
 			return errors.New("addresses such as 192.168.7.0/24 or 192.168.7.9/32")
 		}
 	case "pin":
-		if s.Pin = strings.ToLower(value); !isPin(s.Pin) {
+		s.Pin = strings.ToLower(value)
+		if !isPin(s.Pin) {
 			return errors.New("the SHA-256 of the server's public key, as 64 hexadecimal digits")
 		}
 	case "out":
-		if s.Out = value == "true"; !s.Out && value != "false" {
+		s.Out = value == "true"
+		if !s.Out && value != "false" {
 			return errors.New("true or false")
 		}
 	default:
@@ -156,7 +160,7 @@ func (s *Spec) set(key, value string) (err error) {
 	return err
 }
 
-// hears tells whether a sender is one of the feed's.
+// hears reports whether the feed accepts a sender's address.
 func (s Spec) hears(from net.Addr) bool {
 	at, _ := netip.ParseAddrPort(from.String())
 	return !s.From.IsValid() || s.From.Contains(at.Addr().Unmap().WithZone(""))

@@ -24,12 +24,12 @@ import (
 
 const (
 	pingTime   = 10 * time.Second
-	silentTime = 45 * time.Second // of a server that is given up
+	silentTime = 45 * time.Second // a server that is silent this long is disconnected
 	dialTime   = 20 * time.Second
 )
 
-// upstream is a client of another TAK server. What is to leave waits, in memory, while
-// the server is away.
+// upstream runs the feed as a client of another TAK server. Exports wait in memory while the server
+// is unreachable.
 func (f *Feed) upstream(ctx context.Context) {
 	var o *outlet
 	o = f.newOutlet(func(w Word) {
@@ -37,11 +37,11 @@ func (f *Feed) upstream(ctx context.Context) {
 			o.queue(j)
 		}
 	})
-	var beside sync.WaitGroup
+	var workers sync.WaitGroup
 	defer o.group.Close()
-	defer beside.Wait()
-	beside.Go(func() { o.run(ctx) })
-	beside.Go(func() { // keeps the gateway open, or nothing would be heard
+	defer workers.Wait()
+	workers.Go(func() { o.run(ctx) })
+	workers.Go(func() { // keeps the gateway user's session open, or no events would arrive
 		every(ctx, lookTime, func() { _, _, _ = o.group.Look(ctx) })
 	})
 	f.persist(ctx, o.connect)
@@ -52,8 +52,8 @@ func (o *outlet) connect(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("cannot reach the server: %w", err)
 	}
-	var beside sync.WaitGroup
-	defer beside.Wait()
+	var workers sync.WaitGroup
+	defer workers.Wait()
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
 	context.AfterFunc(ctx, func() { conn.Close() })
@@ -70,29 +70,30 @@ func (o *outlet) connect(ctx context.Context) error {
 		}
 		return err == nil
 	}
-	beside.Go(func() {
+	workers.Go(func() {
 		every(ctx, pingTime, func() { write(stream.Now("outrider-"+o.Name+"-ping", stream.TypePing, pingTime)) })
 	})
-	// Only a server that has said something has taken our certificate.
+	// Only an event from the server shows that it has accepted our certificate.
 	accepted := sync.OnceFunc(func() {
-		beside.Go(func() { every(ctx, lookTime, func() { o.look(ctx, o.group) }) })
-		beside.Go(func() {
+		workers.Go(func() { every(ctx, lookTime, func() { o.look(ctx, o.group) }) })
+		workers.Go(func() {
 			every(ctx, repeatTime, func() {
 				for _, j := range o.standing() {
 					o.queue(j)
 				}
 			})
 		})
-		beside.Go(func() {
+		workers.Go(func() {
 			o.out.run(ctx, func(j job) {
-				if ctx.Err() != nil || o.mayLeave(context.WithoutCancel(ctx), j) && !write(j.Event) {
+				if ctx.Err() != nil || o.mayExport(context.WithoutCancel(ctx), j) && !write(j.Event) {
 					o.queue(j) // for the next connection
 				}
 			})
 		})
 	})
 	err = o.events(stream.Patient(conn, silentTime), nil, func(j job) {
-		if accepted(); o.admit(&j) {
+		accepted()
+		if o.admit(&j) {
 			o.came(&j.Event)
 			o.show(j)
 			o.carry(j)
@@ -126,7 +127,7 @@ func (f *Feed) dial(ctx context.Context) (net.Conn, error) {
 	return conn, nil
 }
 
-// clientTLS reads the files anew, so that they can be renewed under a node that runs.
+// clientTLS reads the certificate files on each call, so that they can be renewed while the node runs.
 func (f *Feed) clientTLS(pin string) (*tls.Config, error) {
 	var failed error
 	read := func(path string) []byte {
@@ -137,7 +138,9 @@ func (f *Feed) clientTLS(pin string) (*tls.Config, error) {
 		failed = errors.Join(failed, err)
 		return b
 	}
-	own, trust, password := read(f.Cert), read(f.Trust), "atakatak"
+	own := read(f.Cert)
+	trust := read(f.Trust)
+	password := "atakatak"
 	if f.PasswordFile != "" {
 		password = strings.TrimRight(string(read(f.PasswordFile)), "\r\n")
 	}
@@ -155,8 +158,9 @@ func (f *Feed) clientTLS(pin string) (*tls.Config, error) {
 	return &tls.Config{
 		MinVersion:           tls.VersionTLS12,
 		GetClientCertificate: func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return &cert, nil },
-		// TAK servers are seldom named in their certificates as they are reached. As ATAK
-		// does, the chain is checked and the name is not. The pin tells the server from its clients.
+		// A TAK server's certificate seldom names the address at which it is reached. So, as in
+		// ATAK, the chain is verified and the name is not. The pin distinguishes the server from
+		// its clients.
 		InsecureSkipVerify: true,
 		VerifyConnection: func(s tls.ConnectionState) error {
 			between := x509.NewCertPool()
