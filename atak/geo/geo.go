@@ -1,5 +1,6 @@
-// Package geo writes what is on a map as KML and as GeoJSON, for programs that speak no
-// Cursor-on-Target. Names and remarks are users' text, and stay text in both.
+// Package geo exports map contents as KML and GeoJSON, for programs that do not read
+// Cursor-on-Target. Build [Feature] values with [Of] and [Way], then call [KML] or [GeoJSON]. Names
+// and remarks come from users, and are never interpreted as markup in either format.
 package geo
 
 import (
@@ -12,7 +13,7 @@ import (
 	"outrider/atak/cot"
 )
 
-// A Shape says what the points of a feature make.
+// A Shape is the geometry that a feature's points form.
 type Shape uint8
 
 // The shapes.
@@ -29,7 +30,7 @@ type Point struct {
 	Time     time.Time // in tracks
 }
 
-// A Feature is one thing on a map. What is empty is left out.
+// A Feature is one object on a map. Empty fields are omitted from the output.
 type Feature struct {
 	UID, Type     string // as in an event
 	Name, Remarks string
@@ -40,7 +41,7 @@ type Feature struct {
 	Points        []Point
 }
 
-// Way makes a track of points, or a spot of a single one.
+// Way returns a track through the points, or a spot if there is only one. points must not be empty.
 func Way(uid, name string, points []Point) Feature {
 	f := Feature{UID: uid, Name: name, Shape: Track, Points: points, Time: points[len(points)-1].Time}
 	if len(points) == 1 {
@@ -49,8 +50,8 @@ func Way(uid, name string, points []Point) Feature {
 	return f
 }
 
-// Of reads an event: routes and drawings by their vertices, circles and ellipses as
-// rings, all else as its point.
+// Of converts an event to a feature: routes and drawings by their vertices, circles and ellipses as
+// rings, and anything else as its point.
 func Of(e cot.Event) Feature {
 	at := Point{Lat: e.Point.Lat, Lon: e.Point.Lon}
 	f := Feature{
@@ -82,11 +83,11 @@ func Of(e cot.Event) Feature {
 
 // colour reads ARGB, which events write as a signed number.
 func colour(s string) uint32 {
-	v, _ := strconv.ParseInt(s, 10, 64) // none is 0
+	v, _ := strconv.ParseInt(s, 10, 64) // 0 if absent or invalid
 	return uint32(v)
 }
 
-// number is NaN for what is none.
+// number parses a float, and returns NaN if s is not one.
 func number(s string) float64 {
 	v, err := strconv.ParseFloat(strings.TrimSpace(s), 64)
 	if err != nil {
@@ -106,11 +107,13 @@ func vertices(e cot.Event) (out []Point) {
 	return out
 }
 
-// ellipse is a ring around a centre; major and minor are half axes in metres, and the
-// angle is that of the major one from north.
+// ellipse approximates an ellipse by a ring of points. major and minor are the semi-axes in metres,
+// and angle is the bearing of the major axis.
 func ellipse(centre Point, e *cot.Element) (out []Point) {
 	const corners, earth, rad = 36, 6_371_000.0, math.Pi / 180
-	major, minor, angle := number(e.Attr("major")), number(e.Attr("minor")), number(e.Attr("angle"))
+	major := number(e.Attr("major"))
+	minor := number(e.Attr("minor"))
+	angle := number(e.Attr("angle"))
 	if !(major > 0 && major < earth && minor > 0 && minor < earth) {
 		return nil
 	}
@@ -136,7 +139,7 @@ func stamp(t time.Time) string {
 	return t.UTC().Format("2006-01-02T15:04:05.000Z")
 }
 
-// notes are a feature's properties that are not empty.
+// notes returns a feature's non-empty properties as names and values.
 func (f Feature) notes() (out [][2]string) {
 	for _, n := range [][2]string{{"uid", f.UID}, {"type", f.Type}, {"team", f.Team}, {"role", f.Role}, {"time", stamp(f.Time)}, {"stale", stamp(f.Stale)}} {
 		if n[1] != "" {

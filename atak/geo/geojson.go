@@ -55,7 +55,7 @@ func (f Feature) object() object {
 	return object{"type": "Feature", "id": f.UID, "properties": props, "geometry": geometry}
 }
 
-// counterclockwise turns a ring as RFC 7946 wants it.
+// counterclockwise orients a ring as RFC 7946 requires.
 func counterclockwise(ring [][2]float64) [][2]float64 {
 	sum := 0.0
 	for i := 1; i < len(ring); i++ {

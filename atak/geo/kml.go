@@ -22,7 +22,7 @@ func KML(name string, features []Feature) []byte {
 		b.WriteString("\n<Placemark>")
 		text(&b, "name", f.Name)
 		if f.Remarks != "" {
-			text(&b, "description", html.EscapeString(f.Remarks)) // viewers take a description for HTML
+			text(&b, "description", html.EscapeString(f.Remarks)) // viewers render a description as HTML
 		}
 		if f.Stroke != 0 || f.Fill != 0 {
 			fmt.Fprintf(&b, "<Style><IconStyle><color>%[1]s</color></IconStyle><LineStyle><color>%[1]s</color></LineStyle><PolyStyle><color>%s</color></PolyStyle></Style>",
@@ -42,13 +42,13 @@ func KML(name string, features []Feature) []byte {
 	return b.Bytes()
 }
 
-// Viewers put a name into the HTML of a balloon as it is, and onto the map as it is too,
-// so no escape suits both: angle brackets become their look-alikes.
+// Viewers insert a name unescaped both into a balloon's HTML and onto the map, so no escaping suits
+// both. Angle brackets are replaced by look-alikes instead.
 var noMarkup = strings.NewReplacer("<", "‹", ">", "›")
 
 func text(b *bytes.Buffer, tag, s string) {
 	b.WriteString("<" + tag + ">")
-	_ = xml.EscapeText(b, []byte(noMarkup.Replace(s))) // a buffer takes everything
+	_ = xml.EscapeText(b, []byte(noMarkup.Replace(s))) // writes to a Buffer do not fail
 	b.WriteString("</" + tag + ">")
 }
 
