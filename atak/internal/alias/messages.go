@@ -12,8 +12,8 @@ import (
 
 const messageTable = "message ids"
 
-// PackID makes the bytes that carry a client's message id, or none unless it is a UUID.
-// No id of the bridge has that form.
+// PackID returns the compact form of a client's message id, or "" unless it is a UUID. The bridge's
+// own ids are never UUIDs.
 func PackID(id string) string {
 	b, _ := hex.DecodeString(strings.ReplaceAll(id, "-", "")) // checked by unpacking
 	for _, packed := range []string{string(b), string(b) + "\x01"} {
@@ -24,7 +24,7 @@ func PackID(id string) string {
 	return ""
 }
 
-// UnpackID undoes PackID. It returns "" for other bytes.
+// UnpackID is the inverse of PackID. It returns "" for invalid input.
 func UnpackID(b string) string {
 	switch {
 	case len(b) == 16:
@@ -56,7 +56,7 @@ func (m *MessageIDs) Claim(message, packed string) (string, error) {
 	return id, m.Store.Set(messageTable, id, message)
 }
 
-// Message undoes Claim.
+// Message returns the bridge's id for the message that clients see under id.
 func (m *MessageIDs) Message(id string) string { return cmp.Or(m.Store.Get(messageTable, id), id) }
 
 // Prune forgets old claims.

@@ -1,7 +1,8 @@
-// Package alias maps the bridge's identifiers to those that TAK clients have chosen themselves.
-// A client that hears another both by multicast and through the node merges the two by these.
+// Package alias maps the bridge's identifiers to those that TAK clients chose themselves: [UIDs]
+// for devices and [MessageIDs] for chats. A client that hears another one both by multicast and
+// through the node merges the two copies by these identifiers.
 //
-// Clients can claim any identifier. One that two users claim stands for neither.
+// Clients can claim any identifier. A uid that two users claim is used for neither.
 package alias
 
 import (
@@ -20,19 +21,20 @@ import (
 
 const (
 	uidTable  = "uids"
-	maxClaims = 16 // of one user
-	claimDays = 30 // after which a claim that was not renewed yields: the device has changed hands
+	maxClaims = 16 // per user
+	claimDays = 30 // a claim this much older than another user's lapses: the device has changed hands
 )
 
-// deviceUID fits the uids of devices, and none of the names that clients give to built-in chats.
+// deviceUID matches the uids of devices, and none of the names that clients give to built-in chats.
 var deviceUID = regexp.MustCompile(`^\w+-[\w.:-]+$`)
 
-// Valid tells whether a device can be shown under its own uid.
+// Valid reports whether a device can be shown under its own uid.
 func Valid(uid string) bool {
 	return len(uid) <= 64 && deviceUID.MatchString(uid) && !object.Reserved(uid)
 }
 
-// UIDs are the device uids that one user knows of. Users and tracks are named by the bridge's uids.
+// UIDs holds the claims to device uids that one user knows of. Users and tracks are identified by
+// the bridge's uids.
 type UIDs struct {
 	store *cursor.Store
 	now   func() time.Time
@@ -85,8 +87,8 @@ func (u *UIDs) index() {
 	}
 }
 
-// Claim notes that a user has a device of that uid, and which track shows it. Without a track,
-// all of the user's keep the bridge's uids.
+// Claim records that a user has a device with the given uid, and which track shows it. If track is
+// empty, all of the user's tracks are shown under the bridge's uids.
 func (u *UIDs) Claim(user, track, uid string) error {
 	day := u.now().Unix() / (24 * 60 * 60)
 	u.mu.Lock()
@@ -98,10 +100,12 @@ func (u *UIDs) Claim(user, track, uid string) error {
 	if !known {
 		c = claims{map[string]int64{}, map[string]string{}}
 	}
-	if delete(c.Days, uid); len(c.Days) >= maxClaims {
+	delete(c.Days, uid)
+	if len(c.Days) >= maxClaims {
 		delete(c.Days, slices.MinFunc(slices.Collect(maps.Keys(c.Days)), func(a, b string) int { return cmp.Compare(c.Days[a], c.Days[b]) }))
 	}
-	if c.Days[uid] = day; track != "" {
+	c.Days[uid] = day
+	if track != "" {
 		maps.DeleteFunc(c.Tracks, func(_, other string) bool { return other == uid })
 		c.Tracks[track] = uid
 	} else {
@@ -130,14 +134,14 @@ func (u *UIDs) Owner(uid string) string {
 	return uid
 }
 
-// Claimed tells whether a uid is that of anybody's device.
+// Claimed reports whether any user claims a uid for a device.
 func (u *UIDs) Claimed(uid string) bool {
 	u.mu.RLock()
 	defer u.mu.RUnlock()
 	return len(u.claimants[uid]) > 0
 }
 
-// InUse tells whether some track is shown under a device's uid.
+// InUse reports whether some track is shown under a device's uid.
 func (u *UIDs) InUse(uid string) bool {
 	u.mu.RLock()
 	defer u.mu.RUnlock()
