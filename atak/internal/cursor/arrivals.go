@@ -2,14 +2,14 @@ package cursor
 
 import "slices"
 
-// An arrival is an event whose author is to hear when the device has it.
+// An arrival is an event whose author is to be told when the device has received it.
 type arrival struct {
 	id    string
-	acked uint64 // bytes when it was queued
+	acked uint64 // bytes that TCP had acknowledged when the event was queued
 	end   uint64 // offset in the stream
 }
 
-// Expect notes an event for Arrived. Call written when the connection has taken it.
+// Expect registers an event for Arrived. Call written when the event has been written to the connection.
 func (t *Tracker) Expect(id string) (written func()) {
 	before, _, _ := t.progress()
 	return func() {

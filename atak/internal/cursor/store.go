@@ -23,8 +23,8 @@ import (
 )
 
 const (
-	maxEntries = 1 << 16             // of a table; the least recently used go first
-	retention  = 31 * 24 * time.Hour // of an entry that nobody looks up
+	maxEntries = 1 << 16             // per table; the least recently used are evicted
+	retention  = 31 * 24 * time.Hour // how long an unused entry is kept
 	purpose    = "cursors"
 	minRewrite = 1024 // obsolete changes that the file may always hold
 )
@@ -70,11 +70,13 @@ func Open(path string, keys Keys, now func() time.Time, room func(int64) error) 
 	return s
 }
 
+// load applies the records in b. It returns false if one is damaged or uses an earlier key.
 func (s *Store) load(b []byte) (current bool) {
 	current = true
 	for len(b) >= 4 {
 		n := binary.BigEndian.Uint32(b)
-		if b = b[4:]; uint64(n) > uint64(len(b)) {
+		b = b[4:]
+		if uint64(n) > uint64(len(b)) {
 			return false
 		}
 		var record tables
@@ -96,11 +98,13 @@ func (s *Store) apply(record tables) {
 			s.tables[name] = t
 		}
 		for key, e := range changes {
-			if t[key] = e; e.Value == "" {
+			t[key] = e
+			if e.Value == "" {
 				delete(t, key)
 			}
 		}
-		if s.changes += len(changes); len(t) > maxEntries {
+		s.changes += len(changes)
+		if len(t) > maxEntries {
 			byAge := slices.SortedFunc(maps.Keys(t), func(a, b string) int { return cmp.Compare(t[a].Used, t[b].Used) })
 			for _, key := range byAge[:len(t)-maxEntries*15/16] {
 				delete(t, key)
@@ -166,8 +170,8 @@ func (s *Store) SetAll(table string, values map[string]string) error {
 	return err
 }
 
-// Prune forgets the entries that have not been used for a month. The caller has just looked up
-// all that it still needs, so a wrong clock removes none of those.
+// Prune deletes the entries that have not been used for a month. The caller must just have looked
+// up all entries that it still needs, so that a wrong clock deletes none of them.
 func (s *Store) Prune(names ...string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

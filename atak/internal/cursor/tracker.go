@@ -16,8 +16,8 @@ const (
 )
 
 // A Tracker advances a device's cursor for one connection. TAK has no acknowledgement for most
-// events. One counts as received when TCP has acknowledged it, and the client has afterwards
-// sent something or closed the connection without a reset, which means without unread data.
+// events. An event counts as received when TCP has acknowledged it and the client has afterwards
+// either sent something or closed the connection without a reset. A reset would mean unread data.
 type Tracker struct {
 	store  *Store
 	socket syscall.RawConn // nil for a pipe, where a write returns when it was read
@@ -26,8 +26,8 @@ type Tracker struct {
 	table   string
 	certain bool              // the table is this device's, not a guess
 	queued  map[string]string // not yet confirmed
-	written []write           // of those, in order
-	acked   uint64            // bytes, at the last poll
+	written []write           // the queued events that were written, in order
+	acked   uint64            // bytes that TCP had acknowledged at the last poll
 
 	expected []arrival
 }
@@ -38,7 +38,8 @@ type write struct {
 	at         time.Time
 }
 
-// Track starts with the table of the device that is presumably connected, which it only reads.
+// Track returns a Tracker for conn. presumed is the table of the device that is probably connected;
+// until Bind is called, the Tracker only reads it.
 func (s *Store) Track(conn net.Conn, presumed string) *Tracker {
 	s.closing.Lock() // the device's last connection may be about to confirm events
 	defer s.closing.Unlock()
@@ -56,7 +57,7 @@ func (s *Store) Track(conn net.Conn, presumed string) *Tracker {
 	return t
 }
 
-// Bind names the device's table, and reports whether another one was read before.
+// Bind sets the device's table, and reports whether a different one was in use before.
 func (t *Tracker) Bind(table string) (wasWrong bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -68,7 +69,7 @@ func (t *Tracker) Bind(table string) (wasWrong bool) {
 	return wasWrong
 }
 
-// Get returns the value under which the device has, or is being sent, a key; "" if none.
+// Get returns the value of a key that the device has received or is being sent, or "".
 func (t *Tracker) Get(key string) string {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -78,7 +79,8 @@ func (t *Tracker) Get(key string) string {
 	return t.store.Get(t.table, key)
 }
 
-// Queue notes an event that is about to be sent. Call written when the connection has taken it.
+// Queue records an event that is about to be sent. Call written when it has been written to the
+// connection.
 func (t *Tracker) Queue(key, value string) (written func()) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -124,7 +126,8 @@ func (t *Tracker) progress() (acked, waiting uint64, ok bool) {
 	return acked, waiting, ok && err == nil
 }
 
-// Poll notes how far TCP has come. It reports whether events are unconfirmed on a sound connection.
+// Poll reads how much TCP has acknowledged. It reports whether the connection is healthy and has
+// unconfirmed events.
 func (t *Tracker) Poll() bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -133,7 +136,8 @@ func (t *Tracker) Poll() bool {
 	}
 	acked, waiting, ok := t.progress()
 	if ok {
-		if t.acked = acked; waiting == 0 {
+		t.acked = acked
+		if waiting == 0 {
 			for i := range t.written {
 				t.written[i].end = 0
 			}
@@ -163,17 +167,19 @@ func (t *Tracker) Closed() error {
 	return t.commit(0)
 }
 
-// Stopped is called when the node has closed a sound connection. The client can still read
-// what its kernel had acknowledged.
+// Stopped is called when the node has closed a healthy connection. The client can still read what
+// its kernel had acknowledged.
 func (t *Tracker) Stopped() error { return t.commit(0) }
 
+// commit stores the events that TCP has acknowledged and that were written at least age ago.
 func (t *Tracker) commit(age time.Duration) error {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	values := map[string]string{}
 	for t.certain && len(t.written) > 0 && t.written[0].end <= t.acked && time.Since(t.written[0].at) >= age {
 		w := t.written[0]
-		if values[w.key], t.written = w.value, t.written[1:]; t.queued[w.key] == w.value {
+		values[w.key], t.written = w.value, t.written[1:]
+		if t.queued[w.key] == w.value {
 			delete(t.queued, w.key)
 		}
 	}
