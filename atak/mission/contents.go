@@ -15,20 +15,22 @@ import (
 	pack "outrider/atak/object"
 )
 
-// A markNote stands before the packed event in the item of a mark, whose key is its uid.
-type markNote struct {
+// A markMeta is the JSON line that precedes the packed event in a mark's item. The item's key is
+// the mark's uid.
+type markMeta struct {
 	Creator string `json:"c,omitempty"`
 	Layer   string `json:"l,omitempty"`
 }
 
-// A mark is something of a mission that is on the map.
+// A mark is a map object that belongs to a mission.
 type mark struct {
-	record[markNote]
-	event cot.Event // none if it was removed
+	record[markMeta]
+	event cot.Event // zero if the mark was removed
 }
 
-func markOf(r record[markNote]) (m mark, ok bool) {
-	if m.record = r; r.gone() {
+func markOf(r record[markMeta]) (m mark, ok bool) {
+	m.record = r
+	if r.gone() {
 		return m, true
 	}
 	e, err := pack.Unpack(r.Key, r.rest)
@@ -36,9 +38,9 @@ func markOf(r record[markNote]) (m mark, ok bool) {
 	return m, err == nil
 }
 
-// marks returns those that stand, or with removed all.
+// marks returns the mission's marks. It includes removed ones only if removed is true.
 func (m mission) marks(ctx context.Context, removed bool) (out []mark, err error) {
-	list, err := history[markNote](ctx, m.s, m.in(), m.space(marks))
+	list, err := history[markMeta](ctx, m.s, m.in(), m.space(marks))
 	for _, r := range list {
 		if k, ok := markOf(r); ok && (removed || !r.gone()) {
 			out = append(out, k)
@@ -47,7 +49,7 @@ func (m mission) marks(ctx context.Context, removed bool) (out []mark, err error
 	return out, err
 }
 
-func (m mission) putMark(ctx context.Context, e cot.Event, note markNote) error {
+func (m mission) putMark(ctx context.Context, e cot.Event, note markMeta) error {
 	e.Detail = slices.DeleteFunc(slices.Clone(e.Detail), func(el cot.Element) bool { return el.Name == "_flow-tags_" })
 	body, err := pack.Pack(e)
 	if err != nil {
@@ -56,7 +58,7 @@ func (m mission) putMark(ctx context.Context, e cot.Event, note markNote) error 
 	return m.put(ctx, marks, e.UID, note, body...)
 }
 
-func (k mark) creator() string { return cmp.Or(k.is.Creator, k.Author.UID) }
+func (k mark) creator() string { return cmp.Or(k.decoded.Creator, k.Author.UID) }
 
 func (k mark) details() object {
 	e := k.event
@@ -76,14 +78,14 @@ func (k mark) view() object {
 func (e Entry) creator() string { return cmp.Or(e.Creator, e.Author.UID) }
 
 func (e Entry) resource() object {
-	name := cmp.Or(e.Name, e.Hash) // a removed one has none
+	name := cmp.Or(e.Name, e.Hash) // a removed entry has no name
 	return object{
 		"filename": name, "name": name, "keywords": []string{}, "mimeType": e.Type, "submissionTime": stamp(e.Added), "submitter": e.Author.Name,
 		"uid": e.Hash, "hash": e.Hash, "size": e.Size, "creatorUid": e.creator(), "expiration": -1,
 	}
 }
 
-// addContents completes the view of a mission.
+// addContents adds the marks, files and keywords to a mission's JSON view.
 func (c call) addContents(v object) error {
 	list, err := c.marks(c.ctx, false)
 	if err != nil {
@@ -134,14 +136,14 @@ func (c call) attach() error {
 			return err
 		}
 	}
-	return c.thenGet(c.add(events, files))
+	return c.respondAfter(c.add(events, files))
 }
 
 var errMany = refuse(http.StatusBadRequest, "one request adds or removes %d things at most", MaxContents)
 
 func (c call) add(events []cot.Event, files []File) error {
 	for _, e := range events {
-		if err := c.putMark(c.ctx, e, markNote{Creator: c.creator()}); err != nil {
+		if err := c.putMark(c.ctx, e, markMeta{Creator: c.creator()}); err != nil {
 			return err
 		}
 	}
@@ -154,7 +156,8 @@ func (c call) add(events []cot.Event, files []File) error {
 	return nil
 }
 
-// attachPackage answers with the conflicts, of which there are none: the later version counts.
+// attachPackage adds a data package's contents to the mission. The response lists conflicts, and is
+// always empty because the later version wins.
 func (c call) attachPackage() error {
 	events, files, err := c.s.Unpack(c.w, c.r)
 	if err == nil {
@@ -171,7 +174,7 @@ func (c call) detach() error {
 	if hash == "" && uid == "" {
 		return refuse(http.StatusBadRequest, "say what is to be removed, by hash or uid")
 	}
-	return c.thenGet(cmp.Or(c.drawer().Remove(c.ctx, hash), c.erase(c.ctx, marks, uid)))
+	return c.respondAfter(cmp.Or(c.drawer().Remove(c.ctx, hash), c.erase(c.ctx, marks, uid)))
 }
 
 func (m mission) change(kind string, it Item, creator string) object {
@@ -192,7 +195,7 @@ func kindOf(it Item) string {
 	return "ADD_CONTENT"
 }
 
-// changes has the last change of each thing, the newest first.
+// changes returns the last change of each mark and file, newest first.
 func (c call) changes() ([]object, error) {
 	span, err := c.span()
 	if err != nil {
@@ -209,7 +212,8 @@ func (c call) changes() ([]object, error) {
 	}
 	for _, k := range list {
 		if v := c.change(kindOf(k.Item), k.Item, k.creator()); span.sees(k.Item) {
-			if v["contentUid"] = k.Key; !k.gone() {
+			v["contentUid"] = k.Key
+			if !k.gone() {
 				v["details"] = k.details()
 			}
 			out = append(out, v)
@@ -235,7 +239,7 @@ func (c call) listChanges() error {
 	return c.ok("MissionChange", list)
 }
 
-// EventsXML is a document of several events.
+// EventsXML returns an XML document that holds several events.
 func EventsXML(events []cot.Event) []byte {
 	b := []byte(`<?xml version="1.0" encoding="UTF-8"?>` + "\n<events>")
 	for _, e := range events {
@@ -252,7 +256,7 @@ func (m mission) events(ctx context.Context) (out []cot.Event, err error) {
 	return out, err
 }
 
-// Events returns the marks of all missions that let the user in.
+// Events returns the marks of all missions to which the user has access.
 func (s Service) Events(ctx context.Context) (out []cot.Event, err error) {
 	all, err := s.missions(ctx)
 	for _, m := range all {
@@ -289,7 +293,7 @@ func (c call) kml() error {
 	return c.send(http.StatusOK, geo.KMLType, geo.KML(c.Name, features))
 }
 
-// archive answers with a data package of all marks and files.
+// archive responds with a data package of all marks and files.
 func (c call) archive() error {
 	events, err := c.events(c.ctx)
 	if err != nil {
@@ -317,10 +321,10 @@ func (c call) archive() error {
 		}
 	}
 	if err != nil || p.Close(datapkg.Manifest{UID: c.guid(), Name: c.Name}) != nil {
-		panic(http.ErrAbortHandler) // the header is out, and a part must not pass for the whole
+		panic(http.ErrAbortHandler) // the header has been sent, and a truncated package must not look complete
 	}
 	return nil
 }
 
-// ErrOnItsWay is the answer for a file that is listed, and not all here.
+// ErrOnItsWay is returned for a file that is listed but has not arrived completely.
 var ErrOnItsWay = refuse(http.StatusServiceUnavailable, "a file has not reached this node yet, or has expired; try again later")

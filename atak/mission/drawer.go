@@ -6,8 +6,8 @@ import (
 	"time"
 )
 
-// A File is an entry of a drawer. Its bytes are an ordinary file message of the room
-// with that name and size, so any file of a conversation can be put into its drawer.
+// A File describes a file in a drawer. Its content is an ordinary file message in the room with the
+// same name and size, so any file of a conversation can be added to its drawer.
 type File struct {
 	Hash    string `json:"-"` // SHA-256, hexadecimal
 	Name    string `json:"name"`
@@ -16,7 +16,7 @@ type File struct {
 	Creator string `json:"creator,omitempty"` // uid of a device
 }
 
-// An Entry is a file where it lies.
+// An Entry is a File with the room that holds it, and who added it when.
 type Entry struct {
 	File
 	In     string
@@ -24,8 +24,8 @@ type Entry struct {
 	Added  time.Time
 }
 
-// A Drawer is a set of files that the people of a room keep together. Each room has one
-// of its own, and so has each mission.
+// A Drawer is a list of saved files that the members of a room share. Each room has one, and so
+// does each mission.
 type Drawer struct {
 	store     Store
 	in, space string
@@ -33,25 +33,25 @@ type Drawer struct {
 
 const drawers, roomsDrawer = "drawer/", drawers + "room"
 
-// DrawerOf returns a room's own drawer. TAK clients have it as the packages on the server.
+// DrawerOf returns a room's own drawer. TAK clients see it as the server's list of packages.
 func DrawerOf(s Store, in string) Drawer { return Drawer{s, in, roomsDrawer} }
 
 func entryOf(r record[File]) Entry {
-	r.is.Hash = r.Key
-	return Entry{r.is, r.In, r.Author, r.Changed}
+	r.decoded.Hash = r.Key
+	return Entry{r.decoded, r.In, r.Author, r.Changed}
 }
 
 // List returns the entries, the oldest first.
 func (d Drawer) List(ctx context.Context) (out []Entry, err error) {
-	list, err := standing[File](ctx, d.store, d.in, d.space)
+	list, err := liveRecords[File](ctx, d.store, d.in, d.space)
 	for _, r := range list {
 		out = append(out, entryOf(r))
 	}
 	return out, err
 }
 
-// Add puts a file in. The entry goes first, so that a node that gets the bytes knows
-// what they are for.
+// Add adds a file. The entry is written before the content is sent, so that a node that receives
+// the content knows what it is for.
 func (d Drawer) Add(ctx context.Context, files Files, f File) error {
 	if err := write(ctx, d.store, d.in, d.space, f.Hash, f); err != nil {
 		return err
@@ -63,12 +63,12 @@ func (d Drawer) Add(ctx context.Context, files Files, f File) error {
 	return err
 }
 
-// Remove takes an entry out. Its message stays in the conversation.
+// Remove removes an entry. The file's message stays in the conversation.
 func (d Drawer) Remove(ctx context.Context, hash string) error {
 	return erase(ctx, d.store, d.in, d.space, hash)
 }
 
-// Public returns the entries of the own drawers of all the user's rooms.
+// Public returns the entries in the drawers of all the user's rooms, without those of missions.
 func (s Service) Public(ctx context.Context) (out []Entry, err error) {
 	items, err := s.Items(ctx, roomsDrawer)
 	for _, it := range items {
@@ -79,7 +79,8 @@ func (s Service) Public(ctx context.Context) (out []Entry, err error) {
 	return out, err
 }
 
-// Find returns where a file lies: in drawers of rooms, and of missions that let the user in.
+// Find returns the entries for a file in the drawers of rooms, and of missions to which the user
+// has access.
 func (s Service) Find(ctx context.Context, hash string) (out []Entry, err error) {
 	all, err := s.Public(ctx)
 	if err != nil {

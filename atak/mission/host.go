@@ -1,8 +1,10 @@
-// Package mission serves TAK missions (Data Sync) from the replicated items of a room. It
-// is stateless: each response is computed from the current items, so nodes with the same
-// items give the same responses.
+// Package mission serves TAK missions (Data Sync) from the replicated items of a room. It is
+// stateless: each response is computed from the current items, so nodes with the same items give
+// the same responses.
 //
-// README.md has the spaces and keys, and what becomes of changes on both sides of a partition.
+// [Service.Serve] handles the HTTP API, and [Service.Take] and [Service.Changed] connect it to the
+// event streams. README.md describes the spaces and keys, and how changes from both sides of a
+// partition are merged.
 package mission
 
 import (
@@ -19,31 +21,32 @@ import (
 	"outrider/atak/cot"
 )
 
-// An Item is the version of one key that counts.
+// An Item is the current version of one key in a room's space.
 type Item struct {
 	In, Space, Key string
-	Body           []byte // none: it was deleted, or its time is over
+	Body           []byte // empty if the item was deleted or has expired
 	Author         Person
 	Changed        time.Time // by its author's clock
-	Came           time.Time // by this node's
+	Came           time.Time // when it arrived, by this node's clock
 	Expires        time.Time
 }
 
-// A Store has the items that one user sees.
+// A Store holds the items that one user can see.
 type Store interface {
-	// Items returns those of a space in all the user's rooms, deleted ones too.
+	// Items returns a space's items in all the user's rooms, including deleted ones.
 	Items(ctx context.Context, space string) ([]Item, error)
-	// Put writes the Body of In, Space and Key, or deletes it. It is durable on return.
+	// Put stores Body under In, Space and Key, or deletes the item if Body is empty. The change is
+	// durable on return.
 	Put(ctx context.Context, it Item) error
 }
 
-// Files are the bytes behind the entries of a drawer.
+// Files gives access to the content of a drawer's entries.
 type Files interface {
 	// Stat describes a file that the user has, by its hash.
 	Stat(ctx context.Context, hash string) (File, error)
-	// Share sends that file to a room, unless it is there.
+	// Share sends that file to a room, unless the room has it already.
 	Share(ctx context.Context, in string, f File) error
-	// Here tells whether all of a room's file has come.
+	// Here reports whether a room's file has arrived completely.
 	Here(ctx context.Context, in string, f File) bool
 	Open(ctx context.Context, in string, f File) (io.ReadCloser, error)
 }
@@ -54,31 +57,31 @@ type Session interface {
 	Self() Person
 	// Rooms lists the user's rooms; the first is that of everybody.
 	Rooms(ctx context.Context) ([]Room, error)
-	// Person finds somebody by uid, name or callsign.
+	// Person finds a person by uid, name or callsign.
 	Person(ctx context.Context, word string) (Person, error)
-	// Send gives events to the user's clients for whose uid to says so. The uid is empty
-	// of a client that has not said who it is.
+	// Send sends events to the user's clients for whose uid to returns true. The uid is empty for a
+	// client that has not identified itself.
 	Send(to func(uid string) bool, events ...cot.Event)
 	Now() time.Time
 }
 
-// A Host is all that missions need.
+// A Host is everything that a Service needs from the bridge.
 type Host interface {
 	Session
 	Files
-	// Event finds what the user has on the map.
+	// Event finds an object on the user's map.
 	Event(ctx context.Context, uid string) (cot.Event, error)
-	// Unpack takes the data package of a request apart; Stat knows the files then.
+	// Unpack stores and unpacks the data package in a request. Afterwards Stat finds its files.
 	Unpack(w http.ResponseWriter, r *http.Request) ([]cot.Event, []File, error)
 }
 
 // A Person is a user of the network.
 type Person struct{ UID, Name string }
 
-// A Room is a conversation, with the name under which clients have it as a group.
+// A Room is a conversation, with the group name under which clients see it.
 type Room struct{ In, Name string }
 
-// A Refusal says to a client why something is not done.
+// A Refusal is an error with the HTTP status and the text for the client.
 type Refusal struct {
 	Status int
 	Text   string
@@ -90,20 +93,21 @@ func refuse(status int, format string, args ...any) error {
 	return &Refusal{status, fmt.Sprintf(format, args...)}
 }
 
-// A record is an item with its body read.
+// A record is an item with its body decoded.
 type record[T any] struct {
 	Item
-	is   T
-	rest []byte // what follows the line of JSON
+	decoded T
+	rest    []byte // the bytes after the line of JSON
 }
 
 func (it Item) gone() bool { return len(it.Body) == 0 }
 
-// read is false for a body that is not of the kind. A deleted item has the zero value.
+// read decodes an item's body, and returns false if it is not valid JSON for T. A deleted item has
+// the zero value.
 func read[T any](it Item) (r record[T], ok bool) {
 	line, rest, _ := bytes.Cut(it.Body, []byte("\n"))
 	r.Item, r.rest = it, rest
-	return r, it.gone() || json.Unmarshal(line, &r.is) == nil
+	return r, it.gone() || json.Unmarshal(line, &r.decoded) == nil
 }
 
 // history returns the records of a room's space, deleted ones too, the oldest first.
@@ -118,8 +122,8 @@ func history[T any](ctx context.Context, s Store, in, space string) (out []recor
 	return out, err
 }
 
-// standing is history without what was deleted.
-func standing[T any](ctx context.Context, s Store, in, space string) ([]record[T], error) {
+// liveRecords is like history, but omits deleted records.
+func liveRecords[T any](ctx context.Context, s Store, in, space string) ([]record[T], error) {
 	all, err := history[T](ctx, s, in, space)
 	return slices.DeleteFunc(all, func(r record[T]) bool { return r.gone() }), err
 }
@@ -135,7 +139,7 @@ func write(ctx context.Context, s Store, in, space, key string, v any, rest ...b
 	return s.Put(ctx, Item{In: in, Space: space, Key: key, Body: body})
 }
 
-// erase deletes a key, if it stands: a deletion of nothing would travel too.
+// erase deletes a key if it exists. A needless deletion would still be replicated.
 func erase(ctx context.Context, s Store, in, space, key string) error {
 	items, err := s.Items(ctx, space)
 	if err != nil || !slices.ContainsFunc(items, func(it Item) bool { return it.In == in && it.Key == key && !it.gone() }) {
@@ -146,7 +150,7 @@ func erase(ctx context.Context, s Store, in, space, key string) error {
 
 func stamp(t time.Time) string { return t.UTC().Format("2006-01-02T15:04:05.000Z") }
 
-// orEmpty is for JSON, where clients take null for no list.
+// orEmpty replaces a nil slice by an empty one, because clients do not accept JSON null as a list.
 func orEmpty[T any](list []T) []T {
 	if list == nil {
 		return []T{}

@@ -17,23 +17,23 @@ import (
 	"unicode/utf8"
 )
 
-// Prefix is where the calls of missions begin.
+// Prefix is the path prefix of the mission API.
 const Prefix = "/Marti/api/missions"
 
 type object = map[string]any
 
-// A call is one request, with its mission once that is found.
+// A call is one request and, once it has been found, its mission.
 type call struct {
 	mission
-	ctx  context.Context
-	w    http.ResponseWriter
-	r    *http.Request
-	node string
-	as   role
-	args []string // what stands for * in the route
+	ctx      context.Context
+	w        http.ResponseWriter
+	r        *http.Request
+	node     string
+	userRole role
+	args     []string // the path segments that match * in the route
 }
 
-// A route is a method and the path behind a mission's name, with the role that it needs.
+// A route is an HTTP method and the path after a mission's name, with the role that it needs.
 type route struct {
 	pattern string
 	needs   role
@@ -49,7 +49,7 @@ var routes = []route{
 	{"DELETE password", owner, call.setPassword},
 	{"PUT keywords", writer, call.setKeywords},
 	{"DELETE keywords", writer, call.setKeywords},
-	{"DELETE keywords *", writer, func(c call) error { return c.thenGet(c.erase(c.ctx, keywords, c.args[0])) }},
+	{"DELETE keywords *", writer, func(c call) error { return c.respondAfter(c.erase(c.ctx, keywords, c.args[0])) }},
 
 	{"PUT subscription", reader, call.subscribe},
 	{"GET subscription", reader, call.subscription},
@@ -93,8 +93,8 @@ func match(pattern string, words []string) (args []string, ok bool) {
 	return args, true
 }
 
-// Serve answers a request below Prefix; node names the server in answers. The caller
-// answers an error.
+// Serve handles a request under Prefix. node is the server's id in responses. If Serve returns an
+// error, the caller writes the response.
 func (s Service) Serve(w http.ResponseWriter, r *http.Request, node string) error {
 	c := call{mission: mission{s: s}, ctx: r.Context(), w: w, r: r, node: node}
 	var path []string
@@ -120,7 +120,7 @@ func (s Service) Serve(w http.ResponseWriter, r *http.Request, node string) erro
 	for _, rt := range routes {
 		if args, ok := match(rt.pattern, append([]string{r.Method}, path[1:]...)); ok {
 			c.args = args
-			err := c.enter(path[0], rt.needs)
+			err := c.authorize(path[0], rt.needs)
 			if errors.Is(err, errNoMission) && (rt.pattern == "PUT" || rt.pattern == "POST") && !isGUID(path[0]) {
 				return c.create(path[0])
 			}
@@ -133,20 +133,20 @@ func (s Service) Serve(w http.ResponseWriter, r *http.Request, node string) erro
 	return refuse(http.StatusNotFound, "this node has no such mission endpoint")
 }
 
-// enter finds the call's mission, and checks the user's role in it.
-func (c *call) enter(word string, needs role) error {
+// authorize finds the call's mission, and checks the user's role in it.
+func (c *call) authorize(word string, needs role) error {
 	secret := c.param("password")
 	if secret == "" {
 		secret = strings.TrimPrefix(cmp.Or(c.r.Header.Get("MissionAuthorization"), c.r.Header.Get("Authorization")), "Bearer ")
 	}
-	m, as, err := c.s.enter(c.ctx, word, secret, needs)
+	m, as, err := c.s.authorize(c.ctx, word, secret, needs)
 	if err == nil {
-		c.mission, c.as = m, as
+		c.mission, c.userRole = m, as
 	}
 	return err
 }
 
-func (s Service) enter(ctx context.Context, word, secret string, needs role) (m mission, as role, err error) {
+func (s Service) authorize(ctx context.Context, word, secret string, needs role) (m mission, as role, err error) {
 	if m, err = s.find(ctx, word); err != nil {
 		return m, as, err
 	}
@@ -162,7 +162,7 @@ func (s Service) enter(ctx context.Context, word, secret string, needs role) (m 
 	return m, as, err
 }
 
-// params finds a query parameter whatever its case: clients differ.
+// params returns a query parameter's values, ignoring the case of its name, in which clients differ.
 func (c call) params(name string) []string {
 	for k, v := range c.r.URL.Query() {
 		if strings.EqualFold(k, name) {
@@ -172,14 +172,14 @@ func (c call) params(name string) []string {
 	return nil
 }
 
-// values reads a parameter that is repeated, or has commas.
+// values returns the values of a parameter that is repeated or comma-separated.
 func (c call) values(name string) []string {
 	return strings.FieldsFunc(strings.Join(c.params(name), ","), func(r rune) bool { return r == ',' })
 }
 
 func (c call) param(name string) string { return strings.Join(c.params(name), ",") }
 
-// creator is the device that the request speaks for.
+// creator returns the uid of the device that made the request, or else of the user.
 func (c call) creator() string { return cmp.Or(c.param("creatorUid"), c.s.Self().UID) }
 
 func checkName(what, s string) error {
@@ -197,7 +197,7 @@ func (c call) body(into any) error {
 	return nil
 }
 
-// send answers; a client that has gone hears nothing.
+// send writes the response. It ignores write errors, which mean that the client has gone.
 func (c call) send(status int, contentType string, body []byte) error {
 	c.w.Header().Set("Content-Type", contentType)
 	c.w.WriteHeader(status)
@@ -219,7 +219,7 @@ func (c call) answer(status int, kind string, data any) error {
 
 func (c call) ok(kind string, data any) error { return c.answer(http.StatusOK, kind, data) }
 
-// A Span is the time that a request asks about. A zero time is no limit.
+// A Span is the time range that a request asks about. A zero time means no limit.
 type Span struct{ Start, End time.Time }
 
 // SpanOf reads the parameters secago, start and end.
@@ -233,7 +233,8 @@ func SpanOf(secago, start, end string, now time.Time) (s Span, err error) {
 	}
 	if secago != "" {
 		var n int64
-		if n, errs[2] = strconv.ParseInt(secago, 10, 64); n > 0 && n < 1<<32 {
+		n, errs[2] = strconv.ParseInt(secago, 10, 64)
+		if n > 0 && n < 1<<32 {
 			s.Start = now.Add(-time.Duration(n) * time.Second)
 		}
 	}
@@ -243,18 +244,19 @@ func SpanOf(secago, start, end string, now time.Time) (s Span, err error) {
 	return s, nil
 }
 
-// Has tells whether a time lies in the span.
+// Has reports whether a time lies in the span.
 func (s Span) Has(t time.Time) bool { return !t.Before(s.Start) && (s.End.IsZero() || !t.After(s.End)) }
 
-// sees counts an item from when it came too: a client that asks what is new since it last
-// asked must hear of what was changed before that, beyond a split.
+// sees reports whether an item was changed or arrived within the span. A client that asks for
+// changes since its last request must also learn of earlier changes that a partition delayed.
 func (s Span) sees(it Item) bool { return s.Has(it.Changed) || !it.Came.IsZero() && s.Has(it.Came) }
 
 func (c call) span() (Span, error) {
 	return SpanOf(c.param("secago"), c.param("start"), c.param("end"), c.s.Now())
 }
 
-// list leaves out what the user is not invited to, and the contents of what needs a password.
+// list lists the missions. It omits those that need an invitation that the user lacks, and the
+// contents of those that need a password.
 func (c call) list() error {
 	all, err := c.s.missions(c.ctx)
 	if err != nil {
@@ -262,10 +264,10 @@ func (c call) list() error {
 	}
 	out := []object{}
 	for _, c.mission = range all {
-		if c.as, err = c.role(c.ctx, ""); err != nil {
+		if c.userRole, err = c.role(c.ctx, ""); err != nil {
 			return err
 		}
-		if c.tool() != cmp.Or(c.param("tool"), "public") || c.as == outsider && c.InviteOnly || c.Password != nil && c.param("passwordProtected") != "true" {
+		if c.tool() != cmp.Or(c.param("tool"), "public") || c.userRole == outsider && c.InviteOnly || c.Password != nil && c.param("passwordProtected") != "true" {
 			continue
 		}
 		v, err := c.view()
@@ -277,7 +279,7 @@ func (c call) list() error {
 	return c.ok("Mission", out)
 }
 
-// view is the mission as clients want it.
+// view returns the mission in the JSON form that clients expect.
 func (c call) view() (object, error) {
 	v := object{
 		"name": c.Name, "guid": c.guid(), "creatorUid": c.Creator, "createTime": stamp(c.Created), "inviteOnly": c.InviteOnly, "expiration": cmp.Or(c.Ends, -1),
@@ -294,7 +296,7 @@ func (c call) view() (object, error) {
 	if i := slices.IndexFunc(rooms, func(r Room) bool { return r.In == c.in() }); i >= 0 {
 		v["groups"] = []string{rooms[i].Name}
 	}
-	if err != nil || c.as == outsider {
+	if err != nil || c.userRole == outsider {
 		return v, err
 	}
 	err = c.addContents(v)
@@ -318,15 +320,15 @@ func (c call) show(status int) error {
 
 func (c call) get() error { return c.show(http.StatusOK) }
 
-// thenGet answers a change with the mission as it is then.
-func (c call) thenGet(err error) error {
+// respondAfter returns err if a change failed, and otherwise responds with the changed mission.
+func (c call) respondAfter(err error) error {
 	if err != nil {
 		return err
 	}
 	return c.get()
 }
 
-// room finds the one room that a request names as its group; none is everybody.
+// room returns the room that the request's group parameter names. The default is the room of everybody.
 func (c call) room() (string, error) {
 	rooms, err := c.s.Rooms(c.ctx)
 	if err != nil {
@@ -341,7 +343,7 @@ func (c call) room() (string, error) {
 	return "", refuse(http.StatusBadRequest, "a mission is for one group, and you must be in it: choose one of your rooms, or none for everybody")
 }
 
-// fill takes what the request says of a mission, and leaves the rest.
+// fill copies the request's parameters to a mission's head, and leaves the other fields unchanged.
 func (c call) fill(h *head, in string) (err error) {
 	if h.Texts == nil {
 		h.Texts = map[string]string{}
@@ -384,7 +386,8 @@ func (c call) create(name string) error {
 	if c.mission, err = c.s.make(c.ctx, in, h); err != nil {
 		return err
 	}
-	if c.as = owner; checkName("", c.param("creatorUid")) == nil {
+	c.userRole = owner
+	if checkName("", c.param("creatorUid")) == nil {
 		if err := c.put(c.ctx, devices, c.s.Self().UID+" "+c.creator(), subscription{}); err != nil {
 			return err
 		}
@@ -399,11 +402,12 @@ func (c call) update() error {
 	if err := c.fill(&c.head, c.in()); err != nil {
 		return err
 	}
-	return c.thenGet(c.save(c.ctx))
+	return c.respondAfter(c.save(c.ctx))
 }
 
 func (c call) setPassword() error {
-	if c.Password = nil; c.r.Method == http.MethodPut && c.param("password") != "" {
+	c.Password = nil
+	if c.r.Method == http.MethodPut && c.param("password") != "" {
 		c.Password = hashOf(c.in(), c.Name, c.param("password"))
 	}
 	return c.save(c.ctx)
@@ -420,7 +424,8 @@ func (c call) remove() error {
 	return c.ok("Mission", []object{v})
 }
 
-// setKeywords writes the difference, so that words added beyond a split stay.
+// setKeywords writes only the difference, so that keywords added on the other side of a partition
+// survive.
 func (c call) setKeywords() error {
 	var words []string
 	if c.r.Method == http.MethodPut {
@@ -447,11 +452,11 @@ func (c call) setKeywords() error {
 			err = c.put(c.ctx, keywords, w, struct{}{})
 		}
 	}
-	return c.thenGet(err)
+	return c.respondAfter(err)
 }
 
 func (c call) keywords() ([]string, error) {
-	list, err := standing[struct{}](c.ctx, c.s, c.in(), c.space(keywords))
+	list, err := liveRecords[struct{}](c.ctx, c.s, c.in(), c.space(keywords))
 	words := []string{}
 	for _, r := range list {
 		words = append(words, r.Key)

@@ -22,9 +22,9 @@ func (l layer) view(uid string) object {
 	return v
 }
 
-// listLayers puts a layer whose parent is gone at the top.
+// listLayers responds with the tree of layers. A layer whose parent was deleted moves to the top level.
 func (c call) listLayers() error {
-	list, err := standing[layer](c.ctx, c.s, c.in(), c.space(layers))
+	list, err := liveRecords[layer](c.ctx, c.s, c.in(), c.space(layers))
 	if err != nil {
 		return err
 	}
@@ -32,25 +32,27 @@ func (c call) listLayers() error {
 	if err != nil {
 		return err
 	}
-	known, below, uids := map[string]bool{}, map[string][]record[layer]{}, map[string][]object{}
+	known := map[string]bool{}
+	below := map[string][]record[layer]{}
+	uids := map[string][]object{}
 	for _, r := range list {
 		known[r.Key] = true
 	}
 	for _, r := range list {
-		if !known[r.is.Parent] {
-			r.is.Parent = ""
+		if !known[r.decoded.Parent] {
+			r.decoded.Parent = ""
 		}
-		below[r.is.Parent] = append(below[r.is.Parent], r)
+		below[r.decoded.Parent] = append(below[r.decoded.Parent], r)
 	}
 	for _, k := range all {
-		uids[k.is.Layer] = append(uids[k.is.Layer], k.view())
+		uids[k.decoded.Layer] = append(uids[k.decoded.Layer], k.view())
 	}
 	var tree func(parent string) []object
 	tree = func(parent string) []object {
 		out, level := []object{}, below[parent]
 		delete(below, parent)
 		for _, r := range level {
-			v := r.is.view(r.Key)
+			v := r.decoded.view(r.Key)
 			v["mission_layers"], v["uids"] = tree(r.Key), orEmpty(uids[r.Key])
 			out = append(out, v)
 		}
@@ -74,13 +76,14 @@ func (c call) addLayer() error {
 }
 
 func (c call) renameLayer() error {
-	list, err := standing[layer](c.ctx, c.s, c.in(), c.space(layers))
+	list, err := liveRecords[layer](c.ctx, c.s, c.in(), c.space(layers))
 	if err = cmp.Or(err, checkName("a layer's name", c.param("name"))); err != nil {
 		return err
 	}
 	for _, r := range list {
-		if r.is.Name = c.param("name"); r.Key == c.args[0] {
-			return c.put(c.ctx, layers, r.Key, r.is)
+		r.decoded.Name = c.param("name")
+		if r.Key == c.args[0] {
+			return c.put(c.ctx, layers, r.Key, r.decoded)
 		}
 	}
 	return refuse(http.StatusNotFound, "the mission has no such layer")

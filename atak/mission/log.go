@@ -16,13 +16,13 @@ type logEntry struct {
 	EntryUID string   `json:"entryUid,omitempty"`
 	Hashes   []string `json:"contentHashes,omitempty"`
 	Keywords []string `json:"keywords,omitempty"`
-	Made     int64    `json:"made"` // ms since 1970
+	Made     int64    `json:"made"` // Unix ms
 }
 
 const logType = "com.bbn.marti.sync.model.LogEntry"
 
 func (c call) entryView(r record[logEntry]) object {
-	e, made := r.is, stamp(time.UnixMilli(r.is.Made))
+	e, made := r.decoded, stamp(time.UnixMilli(r.decoded.Made))
 	v := object{
 		"id": c.guid() + "." + r.Key, "content": e.Content, "creatorUid": e.Creator, "entryUid": e.EntryUID, "missionNames": []string{c.Name},
 		"servertime": stamp(r.Changed), "created": made, "dtg": made, "contentHashes": orEmpty(e.Hashes), "keywords": orEmpty(e.Keywords),
@@ -38,7 +38,7 @@ func (c call) entries() ([]object, error) {
 	if err != nil {
 		return nil, err
 	}
-	list, err := standing[logEntry](c.ctx, c.s, c.in(), c.space(logs))
+	list, err := liveRecords[logEntry](c.ctx, c.s, c.in(), c.space(logs))
 	out := []object{}
 	for _, r := range list {
 		if span.sees(r.Item) {
@@ -56,7 +56,7 @@ func (c call) log() error {
 	return c.ok(logType, list)
 }
 
-// logEntry serves /logs/entries, with the rest of the path.
+// logEntry serves /logs/entries. path holds the remaining segments.
 func (c call) logEntry(path []string) error {
 	if c.r.Method == http.MethodPost || c.r.Method == http.MethodPut {
 		return c.writeEntry()
@@ -79,10 +79,10 @@ var errNoEntry = refuse(http.StatusNotFound, "there is no such entry of a log")
 
 func (c *call) findEntry(id string, needs role) (record[logEntry], error) {
 	guid, key, _ := strings.Cut(id, ".")
-	if err := c.enter(guid, needs); err != nil {
+	if err := c.authorize(guid, needs); err != nil {
 		return record[logEntry]{}, err
 	}
-	list, err := standing[logEntry](c.ctx, c.s, c.in(), c.space(logs))
+	list, err := liveRecords[logEntry](c.ctx, c.s, c.in(), c.space(logs))
 	for _, r := range list {
 		if r.Key == key {
 			return r, nil
@@ -91,8 +91,8 @@ func (c *call) findEntry(id string, needs role) (record[logEntry], error) {
 	return record[logEntry]{}, cmp.Or(err, errNoEntry)
 }
 
-// writeEntry changes the entry that the body names by its id. Without one it adds an
-// entry to each mission that it names, whatever the method.
+// writeEntry replaces the entry whose id the body gives. Without an id it adds an entry to each
+// mission that the body names, whatever the HTTP method.
 func (c call) writeEntry() error {
 	var in struct {
 		logEntry
@@ -102,26 +102,29 @@ func (c call) writeEntry() error {
 	if err := c.body(&in); err != nil {
 		return err
 	}
-	r := record[logEntry]{Item: Item{Key: rand.Text()[:16], Changed: c.s.Now()}, is: in.logEntry}
-	r.is.Made, r.is.Creator = c.s.Now().UnixMilli(), cmp.Or(r.is.Creator, c.creator())
+	r := record[logEntry]{Item: Item{Key: rand.Text()[:16], Changed: c.s.Now()}, decoded: in.logEntry}
+	r.decoded.Made, r.decoded.Creator = c.s.Now().UnixMilli(), cmp.Or(r.decoded.Creator, c.creator())
 	var to []mission
 	if in.ID != "" {
 		old, err := c.findEntry(in.ID, writer)
 		if err != nil {
 			return err
 		}
-		r.Key, r.is.Made, to, in.MissionNames = old.Key, old.is.Made, []mission{c.mission}, nil
+		r.Key = old.Key
+		r.decoded.Made = old.decoded.Made
+		to = []mission{c.mission}
+		in.MissionNames = nil
 	} else if n := len(in.MissionNames); n == 0 || n > 8 {
 		return refuse(http.StatusBadRequest, "an entry names 1 to 8 missions")
 	}
 	for _, name := range in.MissionNames {
-		if err := c.enter(name, writer); err != nil {
+		if err := c.authorize(name, writer); err != nil {
 			return err
 		}
 		to = append(to, c.mission)
 	}
 	for _, m := range to {
-		if err := m.put(c.ctx, logs, r.Key, r.is); err != nil {
+		if err := m.put(c.ctx, logs, r.Key, r.decoded); err != nil {
 			return err
 		}
 	}

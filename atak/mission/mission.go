@@ -11,7 +11,7 @@ import (
 	"time"
 )
 
-// Limits of a mission, beside those of items.
+// Limits of a mission, in addition to those of items.
 const (
 	MaxName     = 255      // bytes of a name, a keyword or a uid
 	MaxKeywords = 64       // set in one request
@@ -19,10 +19,11 @@ const (
 	maxBody     = 64 << 10 // bytes of a request's JSON
 )
 
-// A Service is the missions of one user.
+// A Service serves one user's missions.
 type Service struct{ Host }
 
-// The spaces of all missions, by guid, and the parts of each.
+// heads and ends are item spaces that hold all missions, by guid. The other names are the parts of
+// one mission's space.
 const (
 	heads = "mission/head"
 	ends  = "mission/end"
@@ -35,7 +36,7 @@ const (
 	devices  = "devices"
 )
 
-// A head is what is said of a mission when it is made.
+// A head holds a mission's own properties, as opposed to its contents.
 type head struct {
 	Name        string            `json:"name"`
 	Creator     string            `json:"creator,omitempty"`
@@ -43,11 +44,11 @@ type head struct {
 	DefaultRole role              `json:"role,omitempty"`
 	InviteOnly  bool              `json:"invite,omitempty"`
 	Password    []byte            `json:"password,omitempty"` // see hashOf
-	Ends        int64             `json:"ends,omitempty"`     // s since 1970
+	Ends        int64             `json:"ends,omitempty"`     // expiry in Unix seconds
 	Texts       map[string]string `json:"texts,omitempty"`    // by the names in texts
 }
 
-// texts are the parameters that are kept and given back as they are.
+// texts are the parameters that are stored and returned unchanged.
 var texts = []string{"description", "chatRoom", "baseLayer", "bbox", "boundingPolygon", "path", "classification", "tool"}
 
 type mission struct {
@@ -70,14 +71,14 @@ func (m mission) erase(ctx context.Context, part, key string) error {
 	return erase(ctx, m.s, m.in(), m.space(part), key)
 }
 
-// guidOf is the same wherever the nth mission of a name is made in a room.
+// guidOf returns the guid of the nth mission of a name in a room. It is the same on every node.
 func guidOf(in, name string, n int) string {
 	h := sha256.Sum256(fmt.Appendf(nil, "mission %q %q %d", in, name, n))
 	h[6], h[8] = h[6]&0x0f|0x80, h[8]&0x3f|0x80
 	return fmt.Sprintf("%x-%x-%x-%x-%x", h[:4], h[4:6], h[6:8], h[8:10], h[10:16])
 }
 
-// A place names a mission wherever it is heard of.
+// A place identifies a mission by its room and guid.
 type place struct{ in, guid string }
 
 func (s Service) ended(ctx context.Context) (map[place]bool, error) {
@@ -89,7 +90,7 @@ func (s Service) ended(ctx context.Context) (map[place]bool, error) {
 	return over, err
 }
 
-// missions returns those that stand, by name.
+// missions returns the missions that are neither deleted nor expired, sorted by name.
 func (s Service) missions(ctx context.Context) (out []mission, err error) {
 	over, err := s.ended(ctx)
 	if err != nil {
@@ -98,8 +99,8 @@ func (s Service) missions(ctx context.Context) (out []mission, err error) {
 	items, err := s.Items(ctx, heads)
 	for _, it := range items {
 		r, ok := read[head](it)
-		if ok && !it.gone() && isGUID(it.Key) && !over[place{it.In, it.Key}] && (r.is.Ends <= 0 || s.Now().Unix() < r.is.Ends) {
-			out = append(out, mission{r.is, s, it})
+		if ok && !it.gone() && isGUID(it.Key) && !over[place{it.In, it.Key}] && (r.decoded.Ends <= 0 || s.Now().Unix() < r.decoded.Ends) {
+			out = append(out, mission{r.decoded, s, it})
 		}
 	}
 	slices.SortFunc(out, func(a, b mission) int { return cmp.Or(cmp.Compare(a.Name, b.Name), cmp.Compare(a.guid(), b.guid())) })
@@ -110,8 +111,8 @@ func isGUID(s string) bool { return len(s) == 36 && strings.Trim(s, "0123456789a
 
 var errNoMission = refuse(http.StatusNotFound, "there is no such mission in your rooms, or it has not come to this node yet")
 
-// find takes a name or a guid. Anybody can add the user to a room that has a mission of
-// the same name, so of several only one counts that the user has subscribed to.
+// find finds a mission by name or guid. Anybody can add the user to a room that has a mission of
+// the same name, so several matches are an error unless the user has subscribed to exactly one.
 func (s Service) find(ctx context.Context, word string) (mission, error) {
 	all, err := s.missions(ctx)
 	if err != nil {
@@ -146,9 +147,9 @@ func (s Service) make(ctx context.Context, in string, h head) (mission, error) {
 	if err != nil {
 		return mission{}, err
 	}
-	for p, is := range over { // those that ended while the user was away
+	for p, is := range over { // clean up missions that ended while the user was away
 		if is {
-			if err := s.tidy(ctx, p); err != nil {
+			if err := s.deleteOwnItems(ctx, p); err != nil {
 				return mission{}, err
 			}
 		}
@@ -167,8 +168,8 @@ func (m mission) save(ctx context.Context) error {
 	return write(ctx, m.s, m.in(), heads, m.guid(), m.head)
 }
 
-// An end says that a mission was deleted. It has a space of its own so that no change
-// from beyond a split can take its place.
+// An end is the tombstone of a deleted mission. It has its own space, so that no change from the
+// other side of a partition can overwrite it.
 type end struct {
 	Name    string `json:"name"`
 	Tool    string `json:"tool"`
@@ -182,9 +183,9 @@ func (m mission) end(ctx context.Context, creator string) error {
 	return m.s.Put(ctx, Item{In: m.in(), Space: heads, Key: m.guid()})
 }
 
-// tidy deletes what the user has written in a mission that has ended. Each author does
-// that, so nothing is deleted twice, and it counts against nobody's limit of items.
-func (s Service) tidy(ctx context.Context, p place) error {
+// deleteOwnItems deletes the items that the user wrote in a deleted mission. Each author does this, so
+// nothing is deleted twice, and the deletions count against nobody else's limit of items.
+func (s Service) deleteOwnItems(ctx context.Context, p place) error {
 	m := mission{s: s, item: Item{In: p.in, Key: p.guid}}
 	for _, space := range []string{heads, m.drawer().space, m.space(marks), m.space(logs), m.space(layers), m.space(keywords), m.space(roles), m.space(devices)} {
 		items, err := s.Items(ctx, space)
@@ -203,8 +204,8 @@ func (s Service) tidy(ctx context.Context, p place) error {
 	return nil
 }
 
-// renew writes the head, the roles and the user's subscriptions again once half of their
-// time is over, so that a mission lasts for as long as somebody works in it.
+// renew rewrites the head, the roles and the user's subscriptions once half of their lifetime has
+// passed, so that a mission lasts as long as somebody works in it.
 func (m mission) renew(ctx context.Context) error {
 	items := []Item{m.item}
 	for _, part := range []string{roles, devices} {

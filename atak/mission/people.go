@@ -12,7 +12,7 @@ import (
 	"strings"
 )
 
-// A role is what somebody may do in a mission. The node that takes a request checks it.
+// A role is a person's level of access to a mission. The node that receives a request enforces it.
 type role string
 
 const (
@@ -46,65 +46,66 @@ type grant struct {
 	Creator string `json:"creator,omitempty"`
 }
 
-// A subscription's key is its user's uid, a blank, and the uid of the device.
+// A subscription is an empty item whose key is the user's uid, a space and the device's uid.
 type subscription struct{}
 
 func (m mission) defaultRole() role { return cmp.Or(m.DefaultRole, writer) }
 
-// closed tells whether a mission is for fewer people than its room.
+// closed reports whether a mission is restricted to some of its room's members.
 func (m mission) closed() bool { return m.InviteOnly || m.Password != nil }
 
 func (m mission) grants(ctx context.Context) (map[string]record[grant], error) {
-	list, err := standing[grant](ctx, m.s, m.in(), m.space(roles))
+	list, err := liveRecords[grant](ctx, m.s, m.in(), m.space(roles))
 	out := map[string]record[grant]{}
 	for _, g := range list {
-		if ranks[g.is.Role] > 0 {
+		if ranks[g.decoded.Role] > 0 {
 			out[g.Key] = g
 		}
 	}
 	return out, err
 }
 
-// role is the user's. secret is a password or a token, if the request has one.
+// role returns the user's role. secret is the request's password or token, if any.
 func (m mission) role(ctx context.Context, secret string) (role, error) {
 	grants, err := m.grants(ctx)
 	if g, ok := grants[m.s.Self().UID]; ok || err != nil {
-		return g.is.Role, err
+		return g.decoded.Role, err
 	}
 	if m.InviteOnly {
 		return outsider, nil
 	}
-	if m.Password != nil { // who has subscribed has given it: the stream carries none
-		if uids, err := m.ownDevices(ctx); err != nil || len(uids) == 0 && !m.opens(secret) {
+	if m.Password != nil { // a subscriber has given it before; event streams cannot carry one
+		if uids, err := m.ownDevices(ctx); err != nil || len(uids) == 0 && !m.acceptsSecret(secret) {
 			return outsider, err
 		}
 	}
 	return m.defaultRole(), nil
 }
 
-func (m mission) opens(secret string) bool {
+func (m mission) acceptsSecret(secret string) bool {
 	return secret != "" && (hmac.Equal([]byte(secret), []byte(m.token())) || hmac.Equal(hashOf(m.in(), m.Name, secret), m.Password))
 }
 
-// hashOf keeps a password, which people use elsewhere too, from being read off the item.
+// hashOf hashes a mission's password. People reuse passwords, and the room's members can read the item.
 func hashOf(in, name, password string) []byte {
 	key, err := pbkdf2.Key(sha256.New, password, []byte(guidOf(in, name, 0)), 50_000, 16)
 	if err != nil {
-		panic(err) // 16 bytes are always to be had
+		panic(err) // PBKDF2 can always produce 16 bytes
 	}
 	return key
 }
 
-// token stands for the password, for one user. Clients want one of every mission.
+// token returns the user's substitute for the password. Clients expect a token for every mission.
 func (m mission) token() string {
 	h := hmac.New(sha256.New, m.Password)
 	h.Write([]byte(m.guid() + m.s.Self().UID))
 	return hex.EncodeToString(h.Sum(nil)[:16])
 }
 
-// subscriptions leaves out those that somebody else has written in a user's name.
+// subscriptions returns the mission's subscriptions, except any that somebody wrote in another
+// user's name.
 func (m mission) subscriptions(ctx context.Context) ([]record[subscription], error) {
-	list, err := standing[subscription](ctx, m.s, m.in(), m.space(devices))
+	list, err := liveRecords[subscription](ctx, m.s, m.in(), m.space(devices))
 	return slices.DeleteFunc(list, func(r record[subscription]) bool { return !strings.HasPrefix(r.Key, r.Author.UID+" ") }), err
 }
 
@@ -120,7 +121,7 @@ func (m mission) ownDevices(ctx context.Context) (uids []string, err error) {
 	return uids, err
 }
 
-// subscribers describes the subscriptions as clients want them.
+// subscribers returns the subscriptions in the JSON form that clients expect.
 func (m mission) subscribers(ctx context.Context) ([]object, error) {
 	grants, err := m.grants(ctx)
 	if err != nil {
@@ -130,7 +131,7 @@ func (m mission) subscribers(ctx context.Context) ([]object, error) {
 	out := []object{}
 	for _, r := range list {
 		out = append(out, object{
-			"clientUid": deviceOf(r), "username": r.Author.Name, "createTime": stamp(r.Changed), "role": cmp.Or(grants[r.Author.UID].is.Role, m.defaultRole()).view(),
+			"clientUid": deviceOf(r), "username": r.Author.Name, "createTime": stamp(r.Changed), "role": cmp.Or(grants[r.Author.UID].decoded.Role, m.defaultRole()).view(),
 		})
 	}
 	return out, err
@@ -150,7 +151,7 @@ func (c call) subscribe() error {
 		return err
 	}
 	return c.answer(http.StatusCreated, subscriptionType, object{
-		"token": c.token(), "clientUid": uid, "username": self.Name, "createTime": stamp(c.s.Now()), "role": c.as.view(), "mission": view,
+		"token": c.token(), "clientUid": uid, "username": self.Name, "createTime": stamp(c.s.Now()), "role": c.userRole.view(), "mission": view,
 	})
 }
 
@@ -194,7 +195,7 @@ func (c call) subscribedRoles() error {
 	return c.ok("MissionSubscription", list)
 }
 
-// contacts are the subscribers under the uids by which a client can write to them.
+// contacts lists the subscribers under the uids at which a client can write to them.
 func (c call) contacts() error {
 	list, err := c.subscriptions(c.ctx)
 	if err != nil {
@@ -210,10 +211,10 @@ func (c call) contacts() error {
 	return c.json(http.StatusOK, rows)
 }
 
-func (c call) ownRole() error { return c.ok("com.bbn.marti.sync.model.MissionRole", c.as.view()) }
+func (c call) ownRole() error { return c.ok("com.bbn.marti.sync.model.MissionRole", c.userRole.view()) }
 
-// whom finds somebody by a subscribed device, or as the bridge does.
-func (c call) whom(word string) (Person, error) {
+// findPerson finds a person by uid, name or callsign, or else by the uid of a subscribed device.
+func (c call) findPerson(word string) (Person, error) {
 	if p, err := c.s.Person(c.ctx, word); err == nil {
 		return p, nil
 	}
@@ -225,7 +226,7 @@ func (c call) whom(word string) (Person, error) {
 }
 
 func (c call) setRole() error {
-	p, err := c.whom(cmp.Or(c.param("username"), c.param("clientUid")))
+	p, err := c.findPerson(cmp.Or(c.param("username"), c.param("clientUid")))
 	if err != nil {
 		return err
 	}
@@ -242,17 +243,17 @@ func (c call) setRole() error {
 	return c.ok("com.bbn.marti.sync.model.MissionRole", to.view())
 }
 
-// invitee is the person of /invite/TYPE/INVITEE, with the role that they have.
+// invitee returns the person named in /invite/TYPE/INVITEE, and their current grant.
 func (c call) invitee() (Person, grant, error) {
 	if kind := strings.ToLower(c.args[0]); kind == "group" || kind == "team" {
 		return Person{}, grant{}, refuse(http.StatusBadRequest, "a mission is for the people of its room: invite them one by one, or make it without inviteOnly")
 	}
-	p, err := c.whom(c.args[1])
+	p, err := c.findPerson(c.args[1])
 	if err != nil {
 		return p, grant{}, err
 	}
 	grants, err := c.grants(c.ctx)
-	return p, grants[p.UID].is, err
+	return p, grants[p.UID].decoded, err
 }
 
 func (c call) invite() error {
@@ -264,14 +265,14 @@ func (c call) invite() error {
 	if err != nil {
 		return err
 	}
-	if ranks[to] > ranks[c.as] {
+	if ranks[to] > ranks[c.userRole] {
 		return refuse(http.StatusForbidden, "you can give no higher role than your own")
 	}
 	return c.put(c.ctx, roles, p.UID, grant{Role: to, Invited: true, Creator: c.creator()})
 }
 
-// uninvite takes an open invitation back. Clients drop their own once they have seen it,
-// and keep its role.
+// uninvite withdraws an open invitation. Clients delete their own invitation once they have seen
+// it; the user then keeps its role.
 func (c call) uninvite() error {
 	p, has, err := c.invitee()
 	if err != nil || !has.Invited {
@@ -280,7 +281,7 @@ func (c call) uninvite() error {
 	if p.UID == c.s.Self().UID {
 		return c.put(c.ctx, roles, p.UID, grant{Role: has.Role})
 	}
-	if c.as == reader {
+	if c.userRole == reader {
 		return refuse(http.StatusForbidden, "a read-only member cannot withdraw another's invitation")
 	}
 	if open, err := c.invitations(c.ctx, p.UID); err != nil || len(open) == 0 {
@@ -289,7 +290,8 @@ func (c call) uninvite() error {
 	return c.erase(c.ctx, roles, p.UID)
 }
 
-// invitations returns the open ones of a person, or with no uid of all. Subscribing closes one.
+// invitations returns one person's open invitations, or everybody's if uid is empty. Subscribing
+// closes an invitation.
 func (m mission) invitations(ctx context.Context, uid string) ([]object, error) {
 	subscribed, err := m.subscriptions(ctx)
 	if err != nil {
@@ -299,13 +301,13 @@ func (m mission) invitations(ctx context.Context, uid string) ([]object, error) 
 	for _, r := range subscribed {
 		inside[r.Author.UID] = true
 	}
-	list, err := standing[grant](ctx, m.s, m.in(), m.space(roles))
+	list, err := liveRecords[grant](ctx, m.s, m.in(), m.space(roles))
 	out := []object{}
 	for _, g := range list {
-		if g.is.Invited && !inside[g.Key] && (uid == "" || g.Key == uid) {
+		if g.decoded.Invited && !inside[g.Key] && (uid == "" || g.Key == uid) {
 			out = append(out, object{
-				"missionName": m.Name, "missionGuid": m.guid(), "invitee": g.Key, "type": "clientUid", "creatorUid": g.is.Creator,
-				"createTime": stamp(g.Changed), "token": m.token(), "role": g.is.Role.view(),
+				"missionName": m.Name, "missionGuid": m.guid(), "invitee": g.Key, "type": "clientUid", "creatorUid": g.decoded.Creator,
+				"createTime": stamp(g.Changed), "token": m.token(), "role": g.decoded.Role.view(),
 			})
 		}
 	}
@@ -320,7 +322,7 @@ func (c call) invited() error {
 	return c.ok("MissionInvitation", list)
 }
 
-// ownInvitations answers with the user's invitations, or with their missions' names.
+// ownInvitations responds with the user's invitations, or with only the names of their missions.
 func (c call) ownInvitations(asNames bool) error {
 	all, err := c.s.missions(c.ctx)
 	if err != nil {

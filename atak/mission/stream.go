@@ -14,7 +14,7 @@ import (
 	"outrider/atak/cot"
 )
 
-// noticeTime is when a notice goes stale, as those of TAK Server do.
+// noticeTime is the time until a notice goes stale, as on TAK Server.
 const noticeTime = 20 * time.Second
 
 // Dests returns the elements by which an event is addressed to missions.
@@ -31,21 +31,21 @@ func Dests(e *cot.Event) (out []*cot.Element) {
 
 func named(dest *cot.Element) string { return cmp.Or(dest.Attr("mission-guid"), dest.Attr("mission")) }
 
-// Take puts an event of a device into the missions that it is addressed to. A deletion
-// takes its object out of them.
+// Take adds a device's event to the missions that it is addressed to. A deletion removes its object
+// from them.
 func (s Service) Take(ctx context.Context, device string, e cot.Event) error {
 	dests := Dests(&e)
 	if len(dests) > 8 {
 		return refuse(http.StatusBadRequest, "an event goes to 8 missions at most")
 	}
 	for _, dest := range dests {
-		m, _, err := s.enter(ctx, named(dest), "", writer)
+		m, _, err := s.authorize(ctx, named(dest), "", writer)
 		switch {
 		case err != nil:
 		case e.Type == "t-x-d-d":
 			err = m.erase(ctx, marks, e.Find("link").Attr("uid"))
 		default:
-			err = m.putMark(ctx, e, markNote{device, dest.Attr("path")})
+			err = m.putMark(ctx, e, markMeta{device, dest.Attr("path")})
 		}
 		if err != nil {
 			return err
@@ -60,7 +60,7 @@ func (s Service) ChatRoom(ctx context.Context, e cot.Event) (string, error) {
 	if len(dests) != 1 {
 		return "", refuse(http.StatusBadRequest, "a chat goes to one mission")
 	}
-	m, _, err := s.enter(ctx, named(dests[0]), "", reader)
+	m, _, err := s.authorize(ctx, named(dests[0]), "", reader)
 	if err == nil && m.closed() {
 		err = refuse(http.StatusForbidden, "all of its room would read it, and the mission is for fewer: write in a group of those people")
 	}
@@ -102,8 +102,8 @@ func (m mission) fileNotice(r record[File]) cot.Event {
 	return m.contentNotice(r.Item, e.creator(), cot.E("contentResource").With(elements(e.resource())...))
 }
 
-// tell sends events to the user's subscribed devices, but for the one that has caused them.
-// A client that has not said who it is may be any of them.
+// tell sends events to the user's subscribed devices, except the device but, which caused them. An
+// unidentified client gets them too, because it may be a subscriber.
 func (m mission) tell(ctx context.Context, but string, events ...cot.Event) error {
 	uids, err := m.ownDevices(ctx)
 	if err != nil || len(uids) == 0 {
@@ -118,7 +118,7 @@ func (m mission) tell(ctx context.Context, but string, events ...cot.Event) erro
 
 func everyClient(string) bool { return true }
 
-// Changed tells the user's clients of an item that is new, replaced or deleted.
+// Changed notifies the user's clients that an item was created, replaced or deleted.
 func (s Service) Changed(ctx context.Context, it Item) error {
 	guid, part := it.Key, it.Space
 	if rest, ok := strings.CutPrefix(it.Space, drawers); ok {
@@ -129,9 +129,9 @@ func (s Service) Changed(ctx context.Context, it Item) error {
 		return nil
 	}
 	if r, ok := read[end](it); part == ends && ok && !it.gone() && isGUID(guid) {
-		m := mission{head{Name: r.is.Name, Texts: map[string]string{"tool": r.is.Tool}}, s, it}
-		s.Send(everyClient, m.notice("t-x-m-d", "DELETE", r.is.Creator))
-		return s.tidy(ctx, place{it.In, guid})
+		m := mission{head{Name: r.decoded.Name, Texts: map[string]string{"tool": r.decoded.Tool}}, s, it}
+		s.Send(everyClient, m.notice("t-x-m-d", "DELETE", r.decoded.Creator))
+		return s.deleteOwnItems(ctx, place{it.In, guid})
 	}
 	all, err := s.missions(ctx)
 	if i := slices.IndexFunc(all, func(m mission) bool { return m.in() == it.In && m.guid() == guid }); i >= 0 {
@@ -140,7 +140,7 @@ func (s Service) Changed(ctx context.Context, it Item) error {
 	return err
 }
 
-// The notices that only say which part is to be fetched again.
+// partNotices are the types of the notices that only tell a client which part to fetch again.
 var partNotices = map[string]string{logs: "t-x-m-c-l", keywords: "t-x-m-c-k", layers: "t-x-m-c-h"}
 
 func (m mission) changed(ctx context.Context, part string, it Item) error {
@@ -152,8 +152,8 @@ func (m mission) changed(ctx context.Context, part string, it Item) error {
 		if !m.InviteOnly {
 			m.s.Send(everyClient, m.notice("t-x-m-n", "CREATE", m.Creator))
 		}
-		grants, err := m.grants(ctx) // an invitation may have come first
-		if g := grants[m.s.Self().UID]; g.is.Invited {
+		grants, err := m.grants(ctx) // an invitation may have arrived before the head
+		if g := grants[m.s.Self().UID]; g.decoded.Invited {
 			m.granted(g)
 		}
 		return err
@@ -162,7 +162,7 @@ func (m mission) changed(ctx context.Context, part string, it Item) error {
 			m.granted(g)
 		}
 	case marks:
-		r, readable := read[markNote](it)
+		r, readable := read[markMeta](it)
 		k, ok := markOf(r)
 		if !readable || !ok {
 			return nil
@@ -171,10 +171,10 @@ func (m mission) changed(ctx context.Context, part string, it Item) error {
 			return m.tell(ctx, "", m.markNotice(k))
 		}
 		if it.Author.UID != m.s.Self().UID {
-			r.is.Creator = ""
+			r.decoded.Creator = ""
 		}
-		return m.tell(ctx, r.is.Creator, k.event, m.markNotice(k))
-	case drawers: // a client fetches a file as soon as it hears of it
+		return m.tell(ctx, r.decoded.Creator, k.event, m.markNotice(k))
+	case drawers: // announced only once it is here: a client fetches it immediately
 		if r, ok := read[File](it); ok && (it.gone() || m.s.Here(ctx, m.in(), entryOf(r).File)) {
 			return m.tell(ctx, "", m.fileNotice(r))
 		}
@@ -184,28 +184,28 @@ func (m mission) changed(ctx context.Context, part string, it Item) error {
 	return nil
 }
 
-// granted tells of an invitation, or of a new role.
+// granted notifies the user's clients of an invitation or a new role.
 func (m mission) granted(g record[grant]) {
-	e := m.notice("t-x-m-r", "INVITE", g.is.Creator, cot.E("role", "type", string(g.is.Role)))
-	if g.is.Invited {
+	e := m.notice("t-x-m-r", "INVITE", g.decoded.Creator, cot.E("role", "type", string(g.decoded.Role)))
+	if g.decoded.Invited {
 		e.Type = "t-x-m-i"
 		e.Detail[0].Attrs = append(e.Detail[0].Attrs, cot.Attr{Name: "token", Value: m.token()})
 	}
 	m.s.Send(everyClient, e)
 }
 
-// Arrived is told of a file of a room that has come whole. It tells the subscribers of
-// missions that have it, and returns whether it lies in any drawer.
+// Arrived is called when a room's file has arrived completely. It notifies the subscribers of the
+// missions that list the file, and reports whether any drawer lists it.
 func (s Service) Arrived(ctx context.Context, in, name string, size int64) (kept bool, err error) {
-	fits := func(r record[File]) bool { return r.is.Name == name && r.is.Size == size }
-	own, err := standing[File](ctx, s, in, roomsDrawer)
+	fits := func(r record[File]) bool { return r.decoded.Name == name && r.decoded.Size == size }
+	own, err := liveRecords[File](ctx, s, in, roomsDrawer)
 	if err != nil {
 		return false, err
 	}
 	kept = slices.ContainsFunc(own, fits)
 	all, err := s.missions(ctx)
 	for _, m := range all {
-		files, err := standing[File](ctx, s, in, m.drawer().space)
+		files, err := liveRecords[File](ctx, s, in, m.drawer().space)
 		if i := slices.IndexFunc(files, fits); i >= 0 && m.in() == in {
 			kept, err = true, m.tell(ctx, "", m.fileNotice(files[i]))
 		}
