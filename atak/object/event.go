@@ -1,6 +1,6 @@
-// Package object models shared map objects: markers, drawings, routes, evacuation
-// requests and alerts. Each is a CoT event and is stored unabridged. An Object is the
-// subset that a simple map can draw and edit.
+// Package object models shared map objects: markers, drawings, routes, evacuation requests and
+// alerts. Each is a CoT event, which [Pack] stores with all its details. An [Object] is the subset
+// that a simple map can draw and edit.
 package object
 
 import (
@@ -15,13 +15,13 @@ import (
 	"outrider/atak/cot"
 )
 
-// Space is the space of the shared items that are objects. An item's key is the uid.
+// Space is the space of the shared items that hold map objects. An item's key is the object's uid.
 const Space = "map"
 
-// MaxBody is the most bytes of a packed object: those of an item.
+// MaxBody is the size limit of a packed object in bytes, which is that of an item.
 const MaxBody = 48 << 10
 
-// ErrInvalid is wrapped by errors about what can be no object.
+// ErrInvalid is wrapped by the errors for events and values that are not valid objects.
 var ErrInvalid = errors.New("no map object")
 
 func invalid(format string, a ...any) error {
@@ -31,24 +31,24 @@ func invalid(format string, a ...any) error {
 // Cancel is the type of the event that ends an alert.
 const Cancel = "b-a-o-can"
 
-// IsAlert tells whether an event of a type calls for help until it is cancelled.
+// IsAlert reports whether a CoT type is an emergency alert, which is active until it is cancelled.
 func IsAlert(kind string) bool { return strings.HasPrefix(kind, "b-a-") && kind != Cancel }
 
-// IsCall tells whether somebody calls for help: alerts, and requests for evacuation.
+// IsCall reports whether a CoT type is a call for help: an alert or an evacuation request.
 func IsCall(kind string) bool {
 	return strings.HasPrefix(kind, "b-a-") || strings.HasPrefix(kind, "b-r-")
 }
 
-// Is tells whether events of a type are objects. Chats, files and commands are none.
+// Is reports whether events of a CoT type are map objects. Chats, files and commands are not.
 func Is(kind string) bool {
 	family, _, _ := strings.Cut(kind, "-")
 	return (family == "a" || family == "b" || family == "u") && kind != Cancel && !strings.HasPrefix(kind, "b-t-") && !strings.HasPrefix(kind, "b-f-")
 }
 
-// Reserved tells whether a uid is of those that the bridge gives to people and groups.
+// Reserved reports whether a uid is in the range that the bridge uses for people and groups.
 func Reserved(uid string) bool { return strings.HasPrefix(uid, "OUTRIDER") }
 
-// check keeps an object from passing for a person, a chat or a command.
+// check rejects an object that could pass for a person, a chat or a command.
 func check(e *cot.Event) error {
 	switch {
 	case !Is(e.Type):
@@ -59,8 +59,8 @@ func check(e *cot.Event) error {
 	return nil
 }
 
-// plain takes from an event whom it was addressed to, and what would make a contact or a
-// chat of it.
+// plain returns an event without its addresses, and without the elements that would make it a
+// contact, a chat or a file offer.
 func plain(e cot.Event) cot.Event {
 	e.Detail = slices.DeleteFunc(slices.Clone(e.Detail), func(d cot.Element) bool {
 		return d.Name == "marti" || d.Name == "__chat" || d.Name == "__chatreceipt" || d.Name == "fileshare"
@@ -73,7 +73,7 @@ func plain(e cot.Event) cot.Event {
 	return e
 }
 
-// Pack makes the body of an object's item.
+// Pack validates an object and returns the body of its item.
 func Pack(e cot.Event) ([]byte, error) {
 	if err := errors.Join(check(&e), e.Check()); err != nil {
 		return nil, err
@@ -82,7 +82,8 @@ func Pack(e cot.Event) ([]byte, error) {
 	return e.Compact(), nil
 }
 
-// Unpack undoes Pack. It trusts the node that packed it with nothing.
+// Unpack is the inverse of Pack. It validates the object again, because the node that packed it is
+// not trusted.
 func Unpack(uid string, body []byte) (cot.Event, error) {
 	e, err := cot.ParseCompact(uid, body)
 	if err == nil {
@@ -94,11 +95,11 @@ func Unpack(uid string, body []byte) (cot.Event, error) {
 // How long objects live.
 const (
 	AlertLife = 24 * time.Hour // an alert that nobody cancels
-	minLife   = time.Hour      // late is better than never, also for what is stale by then
+	minLife   = time.Hour      // so that an object that goes stale in transit is still delivered
 )
 
-// Life is how long an object is kept; 0 is for as long as the network allows. Clients keep
-// what has <archive/> when it is stale, and so do we.
+// Life returns how long an object is kept; 0 means as long as the network allows. As on clients, an
+// object with <archive/> is kept after it goes stale.
 func Life(e *cot.Event) time.Duration {
 	switch {
 	case IsAlert(e.Type):
@@ -111,21 +112,23 @@ func Life(e *cot.Event) time.Duration {
 	return max(e.Span(), minLife)
 }
 
-// Compare orders what stands under one uid in several conversations: the greatest is shown.
-// No other object hides an alert.
+// Compare orders the versions of one uid from several conversations. The greatest is shown. An
+// alert is greater than any other object, so that nothing hides it.
 func Compare(aAlert bool, aVersion uint64, bAlert bool, bVersion uint64) int {
 	rank := map[bool]int{true: 1}
 	return cmp.Or(rank[aAlert]-rank[bAlert], cmp.Compare(aVersion, bVersion))
 }
 
-// Moves tells whether a machine reports an object again and again, such as an aircraft.
+// Moves reports whether an object is reported repeatedly by a machine, as an aircraft is.
 func Moves(e *cot.Event) bool {
 	return strings.HasPrefix(e.How, "m-") && e.Find("archive") == nil && !IsCall(e.Type)
 }
 
-// Same tells whether two events differ in nothing that is kept but their times.
+// Same reports whether two events would be stored identically, apart from their times.
 func Same(a, b cot.Event) bool {
 	a, b = plain(a), plain(b)
-	b.Time, b.Start, b.Stale = a.Time, a.Start, a.Stale
+	b.Time = a.Time
+	b.Start = a.Start
+	b.Stale = a.Stale
 	return bytes.Equal(a.Compact(), b.Compact())
 }

@@ -9,8 +9,8 @@ import (
 	"outrider/atak/cot"
 )
 
-// A simple map has no form for a 9-line. Its fields stand before the remarks, a line
-// "name: value" each, under the names that clients give them.
+// A simple map has no form for a 9-line. So its fields are shown before the remarks, one "name:
+// value" line each, under the names that clients use.
 
 // NineLine is the type of a request for evacuation.
 const NineLine = "b-r-f-h-c"
@@ -19,7 +19,7 @@ const medevac = "_medevac_"
 
 var fieldLine = regexp.MustCompile(`^(?:patient(\d{1,2})\.)?([a-z][a-z0-9_]*):(?: +(.*))?$`)
 
-// sheets returns the request, and then the report on each patient.
+// sheets returns the elements that hold a 9-line's fields: the request, then the report on each patient.
 func sheets(e *cot.Event) (out []*cot.Element) {
 	request := e.Find(medevac)
 	if request == nil || e.Type != NineLine {
@@ -56,10 +56,10 @@ func withFields(e *cot.Event, remarks string) string {
 	return strings.TrimSuffix(b.String()+"\n"+remarks, "\n\n")
 }
 
-// takeFields undoes withFields, and returns the remarks. A field without a line stays, and
-// one without a value goes.
+// takeFields is the inverse of withFields: it sets the fields from text and returns the remaining
+// remarks. A field without a line is unchanged, and one with an empty value is deleted.
 func takeFields(e *cot.Event, text string) string {
-	need(&e.Detail, medevac)
+	ensureElement(&e.Detail, medevac)
 	all := sheets(e)
 	for text != "" {
 		line, rest, _ := strings.Cut(text, "\n")
@@ -67,11 +67,13 @@ func takeFields(e *cot.Event, text string) string {
 		if m == nil {
 			break
 		}
-		n, _ := strconv.Atoi(m[1]) // none is the request
+		n, _ := strconv.Atoi(m[1]) // no number means the request itself
 		if n >= len(all) {
 			break
 		}
-		switch sheet, name, value := all[n], m[2], m[3]; {
+		sheet := all[n]
+		name, value := m[2], m[3]
+		switch {
 		case value == "":
 			sheet.Attrs = slices.DeleteFunc(sheet.Attrs, func(a cot.Attr) bool { return a.Name == name })
 		case value != oneLine(sheet.Attr(name)):

@@ -11,10 +11,10 @@ import (
 	"outrider/atak/cot"
 )
 
-// A Kind tells how an object is drawn.
+// A Kind says how an object is drawn.
 type Kind string
 
-// The kinds. What is none of the others is a marker at its point.
+// The kinds of objects. An event that fits no other kind is a marker at its point.
 const (
 	Marker    Kind = "marker"
 	Line      Kind = "line"
@@ -24,7 +24,7 @@ const (
 	Emergency Kind = "emergency"
 )
 
-// An Object is what a simple map knows of an event.
+// An Object is the part of an event that a simple map can draw and edit.
 type Object struct {
 	Kind           Kind
 	Type           string
@@ -35,7 +35,7 @@ type Object struct {
 	Stale          time.Time
 }
 
-// Of reads an event.
+// Of converts an event to an Object.
 func Of(e *cot.Event) Object {
 	o := Object{Kind: Marker, Type: e.Type, Label: e.Callsign(), Stale: e.Stale, Points: [][2]float64{{e.Point.Lat, e.Point.Lon}}}
 	if r := e.Find("remarks"); r != nil {
@@ -84,7 +84,7 @@ func vertex(l *cot.Element) (p [2]float64, ok bool) {
 
 func onEarth(p [2]float64) bool { return math.Abs(p[0]) <= 90 && math.Abs(p[1]) <= 180 }
 
-// rgb turns a signed ARGB number into a colour of the web.
+// rgb converts a signed ARGB number to a CSS hex colour.
 func rgb(argb string, alpha bool) string {
 	n, err := strconv.ParseInt(argb, 10, 64)
 	switch a := uint8(n >> 24); {
@@ -96,7 +96,7 @@ func rgb(argb string, alpha bool) string {
 	return fmt.Sprintf("#%06x", n&0xffffff)
 }
 
-// argb undoes rgb.
+// argb is the inverse of rgb.
 func argb(colour string) (string, bool) {
 	digits, marked := strings.CutPrefix(colour, "#")
 	if len(digits) == 6 {

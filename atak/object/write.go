@@ -21,18 +21,19 @@ const (
 	maxRadius  = 20e6   // metres: half way round the Earth
 )
 
-// holds is when an object goes stale whose maker does not say.
-const holds = 30 * 24 * time.Hour
+// defaultValidity is the time until an object goes stale, if its creator gives none.
+const defaultValidity = 30 * 24 * time.Hour
 
-// types are those of new objects.
+// types gives the CoT type for a new object of each kind.
 var types = map[Kind]string{Marker: "b-m-p-s-m", Line: "u-d-f", Area: "u-d-f", Circle: "u-d-c-c", Route: "b-m-r", Emergency: "b-a-o-tbl"}
 
-// alerts are what clients call the types of alerts.
+// alerts gives the names that clients use for the types of alerts.
 var alerts = map[string]string{"b-a-o-tbl": "911 Alert", "b-a-o-pan": "Ring The Bell", "b-a-o-opn": "In Contact", "b-a-g": "Geo-fence Breached"}
 
 var typeForm = regexp.MustCompile(`^\w+(-\w+)*$`)
 
-// check judges what differs from before: clients may have made more than a page can.
+// check validates an edited object. It may exceed a limit as far as its previous version did,
+// because TAK clients can create larger objects than the web app.
 func (o Object) check(was Object) error {
 	least, path := map[Kind]int{Line: 2, Route: 2, Area: 3}[o.Kind]
 	_, colour := argb(o.Colour)
@@ -58,8 +59,8 @@ func (o Object) check(was Object) error {
 	return nil
 }
 
-// Event makes the event of an object as of now. Of old, which may be nil, all stays that
-// the object does not say otherwise.
+// Event returns the object as an event dated now. If old is not nil, the result keeps every detail
+// of old that the object does not change.
 func (o Object) Event(uid string, old *cot.Event, now time.Time) (cot.Event, error) {
 	var was Object
 	e := cot.Event{UID: uid, How: "h-g-i-g-o", Point: cot.NoPoint}
@@ -73,16 +74,19 @@ func (o Object) Event(uid string, old *cot.Event, now time.Time) (cot.Event, err
 	if o.Kind == was.Kind {
 		o.Type = cmp.Or(o.Type, was.Type)
 	}
-	if o.Type == "" || o.Type == was.Type && (o.Kind != was.Kind || moved && o.Type == "u-d-r") { // a rectangle with a corner moved is none
+	if o.Type == "" || o.Type == was.Type && (o.Kind != was.Kind || moved && o.Type == "u-d-r") { // a rectangle with a moved corner is no longer a rectangle
 		o.Type = types[o.Kind]
 	}
 	if err := o.check(was); err != nil {
 		return e, err
 	}
 	now = now.UTC().Truncate(time.Millisecond)
-	e.Type, e.Time, e.Start, e.Stale = o.Type, now, now, cmp.Or(o.Stale, now.Add(holds))
+	e.Type = o.Type
+	e.Time = now
+	e.Start = now
+	e.Stale = cmp.Or(o.Stale, now.Add(defaultValidity))
 	if o.Type != was.Type {
-		drop(&e, "usericon") // it would go on showing what it was
+		drop(&e, "usericon") // the icon would still show the old type
 	}
 	if o.Kind != was.Kind {
 		drop(&e, "shape", "link_attr", "emergency")
@@ -109,11 +113,12 @@ func drop(e *cot.Event, names ...string) {
 	e.Detail = slices.DeleteFunc(e.Detail, func(d cot.Element) bool { return slices.Contains(names, d.Name) })
 }
 
-// need finds an element or adds it, and sets attributes: names and values in turn.
-func need(list *[]cot.Element, name string, attrs ...string) *cot.Element {
+// ensureElement finds or adds an element, and sets its attributes. attrs alternates names and values.
+func ensureElement(list *[]cot.Element, name string, attrs ...string) *cot.Element {
 	i := slices.IndexFunc(*list, func(d cot.Element) bool { return d.Name == name })
 	if i < 0 {
-		i, *list = len(*list), append(*list, cot.E(name))
+		i = len(*list)
+		*list = append(*list, cot.E(name))
 	}
 	for ; len(attrs) > 1; attrs = attrs[2:] {
 		(*list)[i].Set(attrs[0], attrs[1])
@@ -123,15 +128,16 @@ func need(list *[]cot.Element, name string, attrs ...string) *cot.Element {
 
 func decimal(v float64) string { return strconv.FormatFloat(v, 'f', -1, 64) }
 
-// place writes the points. One that stays keeps what was said of it, and so does one that
-// has moved among as many as before.
+// place writes the object's points to e. An unchanged point keeps its attributes, and so does a
+// moved one if the number of points is the same.
 func (o Object) place(e *cot.Event) {
 	var links, before []cot.Element
 	at := map[[2]float64]int{}
 	e.Detail = slices.DeleteFunc(e.Detail, func(d cot.Element) bool {
 		p, is := vertex(&d)
 		if is {
-			at[p], before = len(before), append(before, d)
+			at[p] = len(before)
+			before = append(before, d)
 		}
 		return is
 	})
@@ -154,7 +160,8 @@ func (o Object) place(e *cot.Event) {
 	}
 	for i, p := range points {
 		if l := &links[i]; l.Name == "" {
-			if *l = cot.E("link"); len(before) == len(points) && !taken[i] {
+			*l = cot.E("link")
+			if len(before) == len(points) && !taken[i] {
 				*l = before[i]
 			}
 			l.Set("point", decimal(p[0])+","+decimal(p[1]))
@@ -166,10 +173,11 @@ func (o Object) place(e *cot.Event) {
 	e.Detail = append(links, e.Detail...)
 }
 
-// waypoint is the point i of a route of n. Its ends have names; the others only bend it.
+// waypoint returns point i of a route of n points. The ends are named waypoints, and the others are
+// control points.
 func waypoint(point string, i, n int) cot.Element {
 	var id [16]byte
-	rand.Read(id[:]) // never fails, says its documentation
+	rand.Read(id[:]) // documented never to fail
 	name, kind := map[int]string{0: "SP", n - 1: "TGT"}[i], "b-m-p-w"
 	if name == "" {
 		kind = "b-m-p-c"
@@ -177,57 +185,57 @@ func waypoint(point string, i, n int) cot.Element {
 	return cot.E("link", "uid", fmt.Sprintf("%x-%x-%x-%x-%x", id[:4], id[4:6], id[6:8], id[8:10], id[10:]), "callsign", name, "type", kind, "point", point, "remarks", "", "relation", "c")
 }
 
-// describe writes words, colours and sizes that are not as they were.
+// describe writes the texts, colours and sizes that differ from was.
 func (o Object) describe(e *cot.Event, was Object) {
 	d, anew := &e.Detail, o.Kind != was.Kind || o.Type != was.Type
 	if o.Label != was.Label {
-		need(d, "contact", "callsign", o.Label)
+		ensureElement(d, "contact", "callsign", o.Label)
 	}
 	switch changed := o.Remarks != was.Remarks; {
 	case o.Type == NineLine && (changed || anew):
 		remarks := takeFields(e, o.Remarks)
-		need(d, "remarks").Text = remarks
+		ensureElement(d, "remarks").Text = remarks
 	case changed:
-		need(d, "remarks").Text = o.Remarks
+		ensureElement(d, "remarks").Text = o.Remarks
 	}
 	if o.Type == NineLine && (anew || o.Label != was.Label) {
-		need(d, medevac, "title", o.Label)
+		ensureElement(d, medevac, "title", o.Label)
 	}
 	if fill, _ := argb(cmp.Or(o.Fill, "#00000000")); !strings.EqualFold(o.Fill, was.Fill) {
-		need(d, "fillColor", "value", fill)
+		ensureElement(d, "fillColor", "value", fill)
 	}
 	if o.Kind == Circle && o.Radius != was.Radius {
-		need(&need(d, "shape").Children, "ellipse", "major", decimal(o.Radius), "minor", decimal(o.Radius), "angle", "360")
+		ensureElement(&ensureElement(d, "shape").Children, "ellipse", "major", decimal(o.Radius), "minor", decimal(o.Radius), "angle", "360")
 	}
 	if o.Kind == Emergency && anew {
-		need(d, "emergency", "type", cmp.Or(alerts[o.Type], "Custom")).Text = o.Label
+		ensureElement(d, "emergency", "type", cmp.Or(alerts[o.Type], "Custom")).Text = o.Label
 	}
 	if o.Kind == Route && anew {
-		need(d, "link_attr", "method", "Walking", "direction", "Infil", "routetype", "Primary", "order", "Ascending Check Points", "prefix", "CP")
+		ensureElement(d, "link_attr", "method", "Walking", "direction", "Infil", "routetype", "Primary", "order", "Ascending Check Points", "prefix", "CP")
 	}
 	if anew || !strings.EqualFold(o.Colour, was.Colour) {
 		o.paint(e)
 	}
 }
 
-// paint writes the colour where clients look for that of the kind.
+// paint writes the colour to the element in which clients expect it for this kind.
 func (o Object) paint(e *cot.Event) {
 	drop(e, "color", "strokeColor")
 	d := &e.Detail
 	colour, has := argb(o.Colour)
 	switch {
 	case o.Kind == Route:
-		need(d, "link_attr", "color", map[bool]string{true: colour, false: "-1"}[has])
+		ensureElement(d, "link_attr", "color", map[bool]string{true: colour, false: "-1"}[has])
 	case !has:
 	case o.Kind != Marker && o.Kind != Emergency:
-		need(d, "strokeColor", "value", colour)
+		ensureElement(d, "strokeColor", "value", colour)
 		if e.Find("strokeWeight") == nil {
-			need(d, "strokeWeight", "value", "3.0")
+			ensureElement(d, "strokeWeight", "value", "3.0")
 		}
 	default:
-		need(d, "color", "argb", colour)
+		ensureElement(d, "color", "argb", colour)
 		if icon := e.Find("usericon").Attr("iconsetpath"); o.Type == types[Marker] && (icon == "" || strings.HasPrefix(icon, "COT_MAPPING_SPOTMAP")) {
-			need(d, "usericon", "iconsetpath", "COT_MAPPING_SPOTMAP/b-m-p-s-m/"+colour)
+			ensureElement(d, "usericon", "iconsetpath", "COT_MAPPING_SPOTMAP/b-m-p-s-m/"+colour)
 		}
 	}
 }
