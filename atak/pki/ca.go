@@ -1,5 +1,6 @@
-// Package pki is the certificate authority of one node's TAK bridge, and the packages in
-// which clients get their certificates.
+// Package pki is the certificate authority of one node's TAK bridge. It also builds the packages in
+// which clients get their certificates and settings. Start with [OpenCA] and
+// [CA.ConnectionPackage].
 package pki
 
 import (
@@ -27,26 +28,26 @@ import (
 	"outrider/atak/depot"
 )
 
-// Lifetimes of the CA and of clients. A node may have no right time for years, so they begin
-// long ago; a client certificate ends by being withdrawn.
+// The validity of the CA and of client certificates. A node's clock may be wrong for years, so the
+// period is fixed and long. A client certificate ends by being withdrawn.
 var (
 	validFrom  = time.Date(2020, 1, 1, 0, 0, 0, 0, time.UTC)
 	validUntil = time.Date(2049, 12, 31, 0, 0, 0, 0, time.UTC)
 )
 
-// oidCredential marks the extension with the user and the secret. It is a UUID in pieces, below
-// the arc that Microsoft sets aside for that: some libraries read no arc of more than 28 bits.
-// Releases 1 and 2 issued oidLegacyCredential.
+// oidCredential identifies the extension that holds the user and the secret. It is a UUID split
+// into several arcs, under Microsoft's arc for that purpose, because some libraries cannot read an
+// arc of more than 28 bits. Releases 1 and 2 issued oidLegacyCredential.
 var (
 	oidCredential       = asn1.ObjectIdentifier{1, 2, 840, 113556, 1, 8000, 2554, 49064, 42056, 44532, 18544, 34685, 1236768, 16051442}
 	oidLegacyCredential = asn1.ObjectIdentifier{2, 25, 1_947_213_885}
 )
 
-// ErrRefused means that a certificate opens nobody (any more).
+// ErrRefused means that a certificate does not, or no longer, unlock a user.
 var ErrRefused = errors.New("atak: this certificate is not accepted here; ask the operator for a new one (outrider atak enroll)")
 
-// A Credential is what a client certificate says: for whom it was issued, and
-// the secret that opens that user's keys.
+// A Credential is the content of a client certificate: the user for whom it was issued, and the
+// secret that unlocks that user's keys.
 type Credential struct {
 	Serial string // of the certificate, 32 hexadecimal digits
 	User   board.PersonID
@@ -61,10 +62,10 @@ type CA struct {
 	server *serverCerts
 }
 
-// Certificate is what clients trust.
+// Certificate returns the CA's certificate, which clients trust.
 func (ca *CA) Certificate() *x509.Certificate { return ca.cert }
 
-// ID tells one node's CA from another's; eight digits.
+// ID returns eight hexadecimal digits that distinguish this CA from those of other nodes.
 func (ca *CA) ID() string { return hex.EncodeToString(ca.cert.SerialNumber.Bytes()[:4]) }
 
 const (
@@ -72,7 +73,7 @@ const (
 	caKey  = "ca.key"
 )
 
-// OpenCA reads the CA in dir, and makes one at first.
+// OpenCA loads the CA from dir, or creates it on first use.
 func OpenCA(dir string) (*CA, error) {
 	certPEM, err := os.ReadFile(filepath.Join(dir, caCert))
 	if errors.Is(err, fs.ErrNotExist) {
@@ -94,7 +95,8 @@ func OpenCA(dir string) (*CA, error) {
 	return &CA{cert: cert, key: key, server: newServerCerts(dir)}, nil
 }
 
-// makeCA writes the key first: a certificate without a key is never found.
+// makeCA creates a CA. It writes the key first, so that a crash never leaves a certificate without
+// its key.
 func makeCA(dir string) (*CA, error) {
 	serial, err := newSerial()
 	if err != nil {
@@ -133,7 +135,7 @@ func makeCA(dir string) (*CA, error) {
 	return ca, nil
 }
 
-// newSerial returns 128 random bits that always have 32 digits.
+// newSerial returns a random 16-byte serial number that always has 32 hexadecimal digits.
 func newSerial() (*big.Int, error) {
 	b := make([]byte, 16)
 	if _, err := rand.Read(b); err != nil {
@@ -143,7 +145,7 @@ func newSerial() (*big.Int, error) {
 	return new(big.Int).SetBytes(b), nil
 }
 
-// issue makes the certificate of a key.
+// issue signs a certificate for key from the template t.
 func (ca *CA) issue(t *x509.Certificate, key crypto.PublicKey) (cert *x509.Certificate, err error) {
 	t.BasicConstraintsValid = true
 	der, err := x509.CreateCertificate(rand.Reader, t, ca.cert, key, ca.key)
@@ -156,7 +158,7 @@ func (ca *CA) issue(t *x509.Certificate, key crypto.PublicKey) (cert *x509.Certi
 	return cert, nil
 }
 
-// NewCredential draws serial and secret of a new client certificate.
+// NewCredential generates the serial number and secret for a new client certificate.
 func NewCredential(user board.PersonID) (Credential, error) {
 	serial, err := newSerial()
 	if err != nil {
@@ -175,7 +177,7 @@ type credentialDER struct {
 	Secret []byte
 }
 
-// client makes a client's key and its certificate.
+// client generates a client's key and its certificate.
 func (ca *CA) client(c Credential) (*x509.Certificate, *rsa.PrivateKey, error) {
 	key, err := newClientKey()
 	if err != nil {
@@ -185,8 +187,8 @@ func (ca *CA) client(c Credential) (*x509.Certificate, *rsa.PrivateKey, error) {
 	return cert, key, err
 }
 
-// Sign makes a client's certificate. It names nobody: over TLS 1.2 anyone
-// on the way can read it.
+// Sign issues a client certificate for key. Its subject names no user, because TLS 1.2 sends it
+// unencrypted.
 func (ca *CA) Sign(c Credential, key crypto.PublicKey) (*x509.Certificate, error) {
 	value, err := asn1.Marshal(credentialDER{string(c.User), c.Secret[:]})
 	serial, ok := new(big.Int).SetString(c.Serial, 16)
@@ -200,7 +202,7 @@ func (ca *CA) Sign(c Credential, key crypto.PublicKey) (*x509.Certificate, error
 	}, key)
 }
 
-// CredentialOf reads what a verified client certificate says.
+// CredentialOf extracts the credential from a verified client certificate.
 func CredentialOf(cert *x509.Certificate) (Credential, error) {
 	for _, x := range cert.Extensions {
 		if !x.Id.Equal(oidCredential) && !x.Id.Equal(oidLegacyCredential) {
@@ -216,17 +218,17 @@ func CredentialOf(cert *x509.Certificate) (Credential, error) {
 	return Credential{}, ErrRefused
 }
 
-// TLSConfig lets in who has a certificate of this CA.
+// TLSConfig returns a server configuration that requires a client certificate from this CA.
 func (ca *CA) TLSConfig(hosts []string, tls12 bool) (*tls.Config, error) {
-	if _, err := ca.serverCertificate(hosts, tls12); err != nil { // generating keys takes seconds on a small board
+	if _, err := ca.serverCertificate(hosts, tls12); err != nil { // do it now: generating keys takes seconds on a small board
 		return nil, err
 	}
-	own, _ := net.InterfaceAddrs() // without them each certificate names all hosts
+	own, _ := net.InterfaceAddrs() // on error, each certificate names all hosts
 	pool := x509.NewCertPool()
 	pool.AddCert(ca.cert)
 	c := &tls.Config{
 		GetCertificate: ca.certificateFor(hosts, own, tls12), ClientAuth: tls.RequireAndVerifyClientCert, ClientCAs: pool, MinVersion: tls.VersionTLS13,
-		SessionTicketsDisabled: true, // each connection shows its certificate, so that a withdrawn one is out at once
+		SessionTicketsDisabled: true, // every connection presents its certificate, so a withdrawal takes effect at once
 		NextProtos:             nil,
 	}
 	if tls12 {
@@ -234,18 +236,19 @@ func (ca *CA) TLSConfig(hosts []string, tls12 bool) (*tls.Config, error) {
 		c.CipherSuites = []uint16{
 			tls.TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256, tls.TLS_ECDHE_RSA_WITH_AES_256_GCM_SHA384, tls.TLS_ECDHE_RSA_WITH_CHACHA20_POLY1305_SHA256,
 			tls.TLS_ECDHE_RSA_WITH_AES_128_CBC_SHA, tls.TLS_ECDHE_RSA_WITH_AES_256_CBC_SHA,
-			// ATAK leaves out ECDHE for files. These are taken last, and their key ends with the process.
+			// ATAK offers no ECDHE for file transfers. These suites are the last choice, and use a
+			// key that exists only in this process's memory.
 			tls.TLS_RSA_WITH_AES_128_GCM_SHA256, tls.TLS_RSA_WITH_AES_256_GCM_SHA384,
 		}
 	}
 	return c, nil
 }
 
-// Password is what TAK tools expect of a key store. It protects nothing.
+// Password is the key store password that TAK tools expect. It is public and protects nothing.
 const Password = "atakatak"
 
-// KeyStores makes the two PKCS#12 files of a connection package, in the old
-// form that every client reads.
+// KeyStores returns the two PKCS#12 files of a connection package, in the legacy format that every
+// client reads.
 func (ca *CA) KeyStores(c Credential) (trust, client []byte, err error) {
 	cert, key, err := ca.client(c)
 	if err != nil {

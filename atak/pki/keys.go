@@ -7,7 +7,7 @@ import (
 	"sync"
 )
 
-// keyBits is the size of RSA keys: TAK clients of all ages take them.
+// keyBits is the size of the RSA keys, which all versions of TAK clients accept.
 const keyBits = 2048
 
 // testBuild is set by the linker, for tests and the programs that they start:

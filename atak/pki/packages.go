@@ -16,28 +16,28 @@ import (
 	"outrider/atak/datapkg"
 )
 
-// An Enrolment asks for a connection package.
+// An Enrolment holds the parameters of a connection package.
 type Enrolment struct {
 	Credential Credential
-	Callsign   string // the user's name: the client is told to use it
-	Node       string // what the connection is called in the client
+	Callsign   string // the user's name, which the client is told to use
+	Node       string // the connection's name in the client
 	Host       string // where clients reach this node
 	StreamPort uint16
 	Layout     Layout
-	Profile    *Profile // further settings, or nil; its maps come when the client connects
+	Profile    *Profile // further settings, or nil; its maps are sent when the client connects
 }
 
-// A Layout says which client a package is for.
+// A Layout is the format of a connection package, which depends on the client.
 type Layout string
 
-// The layouts. The empty one is ATAK's.
+// The layouts. The empty Layout means ForATAK.
 const (
 	ForATAK Layout = "atak" // and WinTAK: a data package with its files in a folder
 	ForITAK Layout = "itak" // a plain zip file with its files at the root
 	ForTool Layout = "pem"  // a plain zip file with ca.pem, client.pem and client.key
 )
 
-// Check refuses a layout that is none.
+// Check returns an error for an unknown layout.
 func (l Layout) Check() error {
 	if l != "" && l != ForATAK && l != ForITAK && l != ForTool {
 		return errors.New("atak: a package's layout is atak, itak or pem")
@@ -45,9 +45,9 @@ func (l Layout) Check() error {
 	return nil
 }
 
-// CheckHost tells whether clients can be told to connect to a host. Their settings
-// say host:port:ssl, so it is an IPv4 address or a host name (RFC 1123, section
-// 2.1): the colons of an IPv6 address would be read as the port.
+// CheckHost returns an error if host cannot be given to clients as the server's address. Their
+// settings have the form host:port:ssl, so it must be an IPv4 address or a host name (RFC 1123,
+// section 2.1). The colons of an IPv6 address would be misread.
 func CheckHost(host string) error {
 	ip, err := netip.ParseAddr(host)
 	switch {
@@ -61,8 +61,8 @@ func CheckHost(host string) error {
 	return fmt.Errorf("atak: %q is not an IPv4 address or a host name; name one without the port, which is that of the node's atak.listen", host)
 }
 
-// isHostName takes letters, digits and inner hyphens between dots. The last part
-// is no number, which would make it a mistyped address.
+// isHostName accepts labels of letters, digits and inner hyphens. It rejects a numeric last label,
+// which indicates a mistyped address.
 func isHostName(s string) bool {
 	labels := strings.Split(s, ".")
 	for _, l := range labels {
@@ -77,12 +77,11 @@ func notInName(r rune) bool {
 	return (r < 'a' || r > 'z') && (r < 'A' || r > 'Z') && (r < '0' || r > '9') && r != '-'
 }
 
-// A connection package brings file names that are unique per node: WinTAK
-// takes one server's file for another's otherwise.
+// The file names in a connection package are unique per node. Otherwise WinTAK would confuse the
+// files of two servers.
 
-// ConnectionPackage makes what a client imports to connect: a data package
-// with the CA, a client certificate with its key, and the settings. Whoever
-// has it is that user's client.
+// ConnectionPackage returns the data package that a client imports to connect: the CA, a client
+// certificate with its key, and the settings. Anybody who has the package can connect as that user.
 func (ca *CA) ConnectionPackage(e Enrolment) ([]byte, error) {
 	if err := errors.Join(CheckHost(e.Host), e.Layout.Check()); err != nil {
 		return nil, err
@@ -102,9 +101,9 @@ func (ca *CA) ConnectionPackage(e Enrolment) ([]byte, error) {
 	return e.pack("outrider-"+e.Credential.Serial, name, pref, datapkg.File{Path: name + "-ca.p12", Data: trust}, datapkg.File{Path: name + ".p12", Data: client})
 }
 
-// TrustPackage makes what a client imports before it enrols: the CA, and where to
-// connect. It holds no secret, but has to come by a way that nobody can change it on:
-// who swaps it is given the one-time password.
+// TrustPackage returns the package that a client imports before it enrols: the CA and the server's
+// address. It holds no secret, but must be delivered unaltered, because whoever replaces it
+// receives the one-time password.
 func (ca *CA) TrustPackage(e Enrolment) ([]byte, error) {
 	if err := errors.Join(CheckHost(e.Host), e.Layout.Check()); err != nil {
 		return nil, err
@@ -124,7 +123,7 @@ func (ca *CA) TrustPackage(e Enrolment) ([]byte, error) {
 	return e.pack(name+"-trust", name, pref, datapkg.File{Path: name + "-ca.p12", Data: trust})
 }
 
-// pack lays settings and key stores out for the client.
+// pack zips the settings and key stores in the client's layout.
 func (e Enrolment) pack(uid, name string, pref []byte, stores ...datapkg.File) ([]byte, error) {
 	if e.Layout == ForITAK {
 		return plainZip(append(stores, datapkg.File{Path: "config.pref", Data: pref})...)
@@ -190,7 +189,8 @@ type prefEntry struct {
 	Value string `xml:",chardata"`
 }
 
-// preferences writes the settings. Without a key store of its own the client enrols.
+// preferences returns the settings file. If clientName is empty, the client is told to enrol for a
+// certificate.
 func preferences(e Enrolment, trustName, clientName string) ([]byte, error) {
 	folder := "cert/" // where ATAK puts key stores that it imports
 	if e.Layout == ForITAK {

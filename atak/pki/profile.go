@@ -12,7 +12,7 @@ import (
 	"outrider/atak/datapkg"
 )
 
-// A Profile configures a client. What it leaves empty stays as the user has set it.
+// A Profile configures a client. Empty fields leave the user's own settings unchanged.
 type Profile struct {
 	Callsign, Team, Role string
 	Preferences          []Preference
@@ -41,7 +41,8 @@ const appPreferences = "com.atakmap.app_preferences"
 func textEntry(key, value string) prefEntry { return prefEntry{key, "class java.lang.String", value} }
 func trueEntry(key string) prefEntry        { return prefEntry{key, "class java.lang.Boolean", "true"} }
 
-// entries always has the switches for profiles and channels, which are off in a new ATAK.
+// entries returns the profile's preferences. They always enable profiles and channels, which are
+// off in a new ATAK.
 func (p Profile) entries(host string) []prefEntry {
 	out := []prefEntry{trueEntry("deviceProfileEnableOnConnect"), textEntry("prefs_enable_channels", "true"), textEntry("prefs_enable_channels_host-"+host, "true")}
 	for _, e := range []prefEntry{textEntry("locationCallsign", p.Callsign), textEntry("locationTeam", p.Team), textEntry("atakRoleType", p.Role)} {
@@ -65,9 +66,9 @@ type mapSourceXML struct {
 	URL      string   `xml:"url"`
 }
 
-// ProfilePackage makes the data package of a profile, for a client that reaches the HTTPS port at
-// host and port. Equal profiles give equal bytes. It holds no secret: for tiles from its server's
-// host, ATAK shows its client certificate.
+// ProfilePackage returns the data package of a profile, for a client that reaches the HTTPS port at
+// host and port. Equal profiles give equal bytes. It holds no secret: ATAK presents its client
+// certificate when it fetches tiles from its server's host.
 func (ca *CA) ProfilePackage(p Profile, host string, port uint16) ([]byte, error) {
 	name := "outrider-" + ca.ID() + "-profile"
 	pref, err := prefsFile(prefsSet{"1", appPreferences, p.entries(host)})

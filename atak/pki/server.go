@@ -28,13 +28,13 @@ const (
 	serverPeriod = 400 * day
 	clockAhead   = 55 * day  // how far the node's clock may be ahead of a client's
 	clockBehind  = 365 * day // or behind, as after storage without a clock battery
-	firstLead    = 30 * day  // of the first period, so that a clock correction does not leave it
+	firstLead    = 30 * day  // backdates the first period, so that a clock correction stays within it
 
 	serverKeyFile  = "server.key"
 	maxServerCerts = 64 // in memory
 )
 
-// serverCerts holds the keys and certificates that the bridge's ports show.
+// serverCerts holds the keys and certificates that the bridge's listeners present.
 type serverCerts struct {
 	path string
 
@@ -71,13 +71,14 @@ func parseServerKey(file []byte) (key *rsa.PrivateKey, epoch time.Time) {
 	return key, epoch
 }
 
-// load replaces a missing or corrupt key: clients trust the CA, not this key.
+// load loads the server key, and replaces a missing or corrupt one: clients trust the CA, not this key.
 func (s *serverCerts) load() (err error) {
 	if s.key != nil {
 		return nil
 	}
 	file, _ := os.ReadFile(s.path)
-	if s.key, s.epoch = parseServerKey(file); s.key != nil {
+	s.key, s.epoch = parseServerKey(file)
+	if s.key != nil {
 		return nil
 	}
 	if s.key, err = newServerKey(); err != nil {
@@ -85,7 +86,7 @@ func (s *serverCerts) load() (err error) {
 	}
 	s.epoch = s.now().Add(-firstLead).UTC().Truncate(day)
 	block := &pem.Block{Type: "RSA PRIVATE KEY", Headers: map[string]string{"Epoch": s.epoch.Format(time.DateOnly)}, Bytes: x509.MarshalPKCS1PrivateKey(s.key)}
-	_ = depot.WriteFile(s.path, pem.EncodeToMemory(block)) // on a full disk it serves until the next start
+	_ = depot.WriteFile(s.path, pem.EncodeToMemory(block)) // on a full disk, the key is used until the next start
 	return nil
 }
 
