@@ -20,8 +20,8 @@ import (
 // Limits of a Relay.
 const (
 	MaxConns  = 2048
-	MaxKept   = 2048    // things whose newest event a client gets when it connects
-	keptBytes = 8 << 10 // of one of them
+	MaxKept   = 2048    // uids whose newest event is replayed to a client that connects
+	keptBytes = 8 << 10 // size limit of such an event
 	idleTime  = time.Hour
 )
 
@@ -67,7 +67,7 @@ func (r *Relay) serve(ctx context.Context, conn net.Conn) {
 	defer stop()
 	defer conn.Close()
 	writer.Go(func() {
-		_ = c.queue.Write(ctx, conn) // the reader learns of it by the closing
+		_ = c.queue.Write(ctx, conn) // closing the connection also stops the reader
 		conn.Close()
 	})
 	c.put(stream.Offer(r.Version))
@@ -112,7 +112,7 @@ func (r *Relay) leave(c *client) {
 	r.clients = slices.DeleteFunc(r.clients, func(o *client) bool { return o == c })
 }
 
-// sweep forgets what is stale, once a second at most.
+// sweep deletes stale events, at most once a second.
 func (r *Relay) sweep() {
 	now := time.Now()
 	if now.Sub(r.swept) < time.Second {
@@ -135,7 +135,9 @@ func (r *Relay) handle(from *client, e cot.Event, size int) {
 		return
 	}
 	callsigns, uids, other := e.Dests()
-	toAll, p, reached := len(callsigns)+len(uids) == 0 && !other, stream.Pack(e), false
+	toAll := len(callsigns)+len(uids) == 0 && !other
+	p := stream.Pack(e)
+	reached := false
 	r.mu.Lock()
 	if stream.IsPosition(&e) && (from.uid == "" || from.uid == e.UID) {
 		from.uid, from.callsign = e.UID, e.Callsign()
@@ -155,7 +157,7 @@ func (r *Relay) handle(from *client, e cot.Event, size int) {
 	}
 }
 
-// keep notes what a client that comes later is to see.
+// keep stores a position, object or alert for clients that connect later, or applies a deletion.
 func (r *Relay) keep(p *stream.Packet) {
 	e := &p.Event
 	switch kind := stream.KindOf(e.Type); {
