@@ -19,20 +19,20 @@ const (
 	TypeAnswer  = "t-x-takp-r"
 )
 
-// Now makes an event of now that is nowhere.
+// Now returns an event with the current time and no location, which goes stale after holds.
 func Now(uid, kind string, holds time.Duration, detail ...cot.Element) cot.Event {
 	now := time.Now().UTC().Truncate(time.Millisecond)
 	return cot.Event{UID: uid, Type: kind, How: "m-g", Time: now, Start: now, Stale: now.Add(holds), Point: cot.NoPoint, Detail: detail}
 }
 
-// Control makes an event of the negotiation of a version.
+// Control returns an event for the negotiation of the protocol version.
 func Control(kind string, child ...cot.Element) cot.Event {
 	e := Now("protouid", kind, time.Minute, cot.E("TakControl").With(child...))
 	e.Point = cot.Point{CE: 999999, LE: 999999}
 	return e
 }
 
-// Offer is a server's first word: that it speaks version 1.
+// Offer returns a server's first event, which announces support for version 1.
 func Offer(version string) *Packet {
 	return Pack(Control(TypeOffer, cot.E("TakProtocolSupport", "version", "1"), cot.E("TakServerVersionInfo", "serverVersion", "Outrider-"+version, "apiVersion", "3")))
 }
@@ -52,10 +52,10 @@ func Answer(e *cot.Event) *Packet {
 	return nil
 }
 
-// Everyone is the chat that every client has.
+// Everyone is the name of the broadcast chat that every client has.
 const Everyone = "All Chat Rooms"
 
-// Say makes a text in the chat that every client has.
+// Say returns a chat event for the broadcast chat.
 func Say(uid, callsign, id, text string) cot.Event {
 	e := Now("GeoChat."+uid+"."+Everyone+"."+id, "b-t-f", 24*time.Hour,
 		cot.E("__chat", "parent", "RootContactGroup", "groupOwner", "false", "messageId", id, "chatroom", Everyone, "id", Everyone, "senderCallsign", callsign).
@@ -63,25 +63,27 @@ func Say(uid, callsign, id, text string) cot.Event {
 		cot.E("link", "uid", uid, "type", "a-f-G-U-C", "relation", "p-p"))
 	remarks := cot.E("remarks", "source", "BAO.F.ATAK."+uid, "to", Everyone, "time", e.Time.Format(time.RFC3339Nano))
 	remarks.Text = text
-	e.How, e.Detail = "h-g-i-g-o", append(e.Detail, remarks)
+	e.How = "h-g-i-g-o"
+	e.Detail = append(e.Detail, remarks)
 	return e
 }
 
-// LastWord writes a notice to a connection that has no queue and is about to be closed. Closing one
-// with unread bytes would reset it and lose the word, so the client has a second to take it.
+// LastWord writes a notice to a connection that has no queue and is about to be closed. Closing
+// with unread input would reset the connection and lose the notice, so it drains input for a
+// second.
 func LastWord(conn net.Conn, p *Packet) {
 	if conn.SetDeadline(time.Now().Add(time.Second)) != nil {
 		return
 	}
 	if _, err := conn.Write(p.document()); err == nil {
-		_, _ = io.Copy(io.Discard, conn) // until then
+		_, _ = io.Copy(io.Discard, conn) // drain until the deadline
 	}
 }
 
-// NodeUID is the node itself, when it has something to say.
+// NodeUID is the uid under which the node sends its own notices.
 const NodeUID = "OUTRIDER.node"
 
-// Notice makes a text of the node for a client of which nothing is known.
+// Notice returns a chat message from the node that needs no knowledge of the client.
 func Notice(text string) *Packet { return notice(rand.Text(), text) }
 
 func notice(id, text string) *Packet { return Pack(Say(NodeUID, "Outrider", id, text)) }

@@ -5,23 +5,23 @@ import (
 	"sync"
 )
 
-// Guard bounds a listener's connections, in all and of one source address. It calls
-// over for each that it closes as one too many.
-func Guard(l net.Listener, all, ofOne int, over func()) net.Listener {
-	return &guard{Listener: l, most: all, ofOne: ofOne, over: over, by: make(map[string]int)}
+// Guard limits a listener's open connections, in total and per source address. It closes each
+// connection beyond a limit, and calls over for it.
+func Guard(l net.Listener, all, maxPerSource int, over func()) net.Listener {
+	return &guard{Listener: l, maxTotal: all, maxPerSource: maxPerSource, over: over, by: make(map[string]int)}
 }
 
 type guard struct {
 	net.Listener
-	most, ofOne int
-	over        func()
+	maxTotal, maxPerSource int
+	over                   func()
 
 	mu  sync.Mutex
 	all int
 	by  map[string]int
 }
 
-// Accept returns the next connection that is not one too many.
+// Accept returns the next connection that is within the limits.
 func (g *guard) Accept() (net.Conn, error) {
 	for {
 		c, err := g.Listener.Accept()
@@ -30,7 +30,7 @@ func (g *guard) Accept() (net.Conn, error) {
 		}
 		host, _, _ := net.SplitHostPort(c.RemoteAddr().String())
 		g.mu.Lock()
-		full := g.all >= g.most || g.by[host] >= g.ofOne
+		full := g.all >= g.maxTotal || g.by[host] >= g.maxPerSource
 		if !full {
 			g.all, g.by[host] = g.all+1, g.by[host]+1
 		}
@@ -47,7 +47,8 @@ func (g *guard) leave(host string) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	g.all--
-	if g.by[host]--; g.by[host] == 0 {
+	g.by[host]--
+	if g.by[host] == 0 {
 		delete(g.by, host)
 	}
 }

@@ -7,10 +7,10 @@ import (
 	"sync"
 )
 
-// A Kind says what was lost, in a word that gives nothing of it away.
+// A Kind is the category of a lost event. It reveals nothing of the content.
 type Kind string
 
-// The kinds.
+// The kinds of losses.
 const (
 	Position   Kind = "position"
 	Chat       Kind = "chat"
@@ -36,10 +36,10 @@ func KindOf(eventType string) Kind {
 	return Other
 }
 
-// A Reason says why.
+// A Reason is the cause of a loss.
 type Reason string
 
-// The reasons.
+// The reasons for losses.
 const (
 	Malformed   Reason = "malformed"
 	TooLarge    Reason = "too_large"
@@ -50,7 +50,7 @@ const (
 	Failed      Reason = "failed"
 	Slow        Reason = "slow_client"
 	Rate        Reason = "rate"
-	Thinned     Reason = "thinned" // a newer one of the same thing went into the mesh in its place
+	Thinned     Reason = "thinned" // superseded by a newer event of the same uid before it entered the mesh
 	TooMany     Reason = "too_many"
 	Replaced    Reason = "replaced" // by a newer connection of the same device
 	Certificate Reason = "certificate"
@@ -59,20 +59,20 @@ const (
 	NoGateway   Reason = "no_gateway"
 )
 
-// A Loss counts what was refused or shed of one kind for one reason.
+// A Loss is the number of events of one kind that were refused or dropped for one reason.
 type Loss struct {
 	Kind   Kind
 	Reason Reason
 	Count  uint64
 }
 
-// Losses counts. Its zero value is ready.
+// Losses is a set of loss counters. Its zero value is ready to use, and it is safe for concurrent use.
 type Losses struct {
 	mu   sync.Mutex
 	list []Loss // sorted
 }
 
-// Add counts n.
+// Add adds n to the counter for a kind and a reason.
 func (l *Losses) Add(kind Kind, reason Reason, n int) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -85,14 +85,14 @@ func (l *Losses) Add(kind Kind, reason Reason, n int) {
 	l.list[i].Count += uint64(n)
 }
 
-// All returns the counts, by kind and reason.
+// All returns the counters, sorted by kind and reason.
 func (l *Losses) All() []Loss {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return slices.Clone(l.list)
 }
 
-// Of returns one count.
+// Of returns the count for a kind and a reason.
 func (l *Losses) Of(kind Kind, reason Reason) uint64 {
 	for _, x := range l.All() {
 		if x.Kind == kind && x.Reason == reason {

@@ -7,12 +7,12 @@ import (
 	"outrider/mesh/memory"
 )
 
-// Bytes of a pool.
+// Sizes of a pool, in bytes.
 const (
-	poolBase  = 4 << 20 // need no reservation
+	poolBase  = 4 << 20 // available without a reservation
 	poolMax   = 32 << 20
 	poolStep  = 1 << 20
-	entryCost = 64 // of a place in a queue
+	entryCost = 64 // per entry in a queue
 )
 
 // A pool bounds the memory of all queues together. A packet counts once, however many
@@ -29,7 +29,7 @@ type pool struct {
 // smallPool is used under a small memory cap.
 var smallPool = &pool{hold: memory.TryHold, byQueue: map[*Queue]int{}}
 
-// eventCost is about what an event needs in memory, with both of its encodings.
+// eventCost estimates the memory that an event needs, with both of its encodings.
 func eventCost(e *cot.Event) int {
 	n := 1024 + costOf([]cot.Element{{Attrs: e.More, Children: e.Detail}})
 	for _, s := range []string{e.UID, e.Type, e.How, e.Access, e.QOS, e.Opex, e.Caveat, e.ReleaseableTo} {
@@ -65,7 +65,8 @@ func (l *pool) add(q *Queue, p *Packet) {
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if p.queued++; p.queued == 1 {
+	p.queued++
+	if p.queued == 1 {
 		p.cost = eventCost(&p.Event)
 		l.bytes += p.cost
 	}
@@ -80,11 +81,13 @@ func (l *pool) remove(q *Queue, packets ...*Packet) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for _, p := range packets {
-		if p.queued--; p.queued == 0 {
+		p.queued--
+		if p.queued == 0 {
 			l.bytes -= p.cost
 		}
 		l.bytes -= entryCost
-		if l.byQueue[q] -= p.cost; l.byQueue[q] == 0 {
+		l.byQueue[q] -= p.cost
+		if l.byQueue[q] == 0 {
 			delete(l.byQueue, q)
 		}
 	}
@@ -96,7 +99,7 @@ func (l *pool) remove(q *Queue, packets ...*Packet) {
 
 func (l *pool) reserved() int { return poolBase + len(l.steps)*poolStep }
 
-// crowded tells whether memory is short and q has enough for its next write.
+// crowded reports whether memory is short and q already holds enough for its next write.
 func (l *pool) crowded(q *Queue) bool {
 	if l == nil {
 		return false
@@ -116,7 +119,7 @@ func (l *pool) trim() {
 	}
 }
 
-// reserve takes memory for what is queued. If it cannot, it returns the longest queue.
+// reserve reserves memory for the queued packets. If it cannot, it returns the longest queue.
 func (l *pool) reserve() (longest *Queue) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -16,34 +16,35 @@ const (
 	MaxQueue = 4096    // events that wait for one reader
 	MaxBytes = 4 << 20 // and their bytes
 
-	maxAnswers = MaxQueue / 4 // of those events
+	maxAnswers = MaxQueue / 4 // of those events, notices added by Answer
 
-	lagTime    = 2 * time.Second       // a reader whose oldest event has waited so long lags
-	gatherTime = 10 * time.Millisecond // between two writes that are not full: a write costs more than many events
-	burst      = 8                     // writes that need not wait for that after a rest
-	batchBytes = 32 << 10
-	writeTime  = 20 * time.Second // for a write to be taken, and more for its bytes
-	slowest    = 256              // bytes a second
+	lagTime      = 2 * time.Second       // a reader lags once its oldest event has waited this long
+	gatherTime   = 10 * time.Millisecond // between partial batches: a write costs more than many events
+	burst        = 8                     // writes that may skip gatherTime after an idle period
+	batchBytes   = 32 << 10
+	writeTime    = 20 * time.Second // timeout of a write, plus the time for its bytes at minWriteRate
+	minWriteRate = 256              // bytes a second
 )
 
-// A Queue holds events for one reader.
+// A Queue is the bounded send queue of one connection. Any goroutine may add packets, and one
+// goroutine runs Write. The package comment says what is dropped when the reader lags.
 type Queue struct {
 	losses *Losses
 	tell   func(text string)
 	wake   chan struct{}
 	pool   *pool
 
-	mu      sync.Mutex
-	list    []waiting
-	bytes   int
-	writing []*Packet // taken from list, and still counted by the pool
-	conn    net.Conn  // nil before Write
-	ended   bool
-	thinned time.Time
-	untold  int           // positions shed since the reader was told
-	answers int           // that wait
-	unsaid  int           // answers that found no room since the reader was told
-	room    chan struct{} // closed when there is room again; nil while nobody waits
+	mu             sync.Mutex
+	list           []waiting
+	bytes          int
+	writing        []*Packet // taken from list, and still counted by the pool
+	conn           net.Conn  // nil before Write
+	ended          bool
+	thinned        time.Time
+	shedPositions  int           // positions dropped since the last report
+	answers        int           // notices from Answer in list
+	droppedAnswers int           // notices from Answer dropped since the last report
+	room           chan struct{} // closed when there is room again; nil while nobody waits
 }
 
 type waiting struct {
@@ -52,7 +53,7 @@ type waiting struct {
 	answer bool
 }
 
-// NewQueue makes a Queue. It calls tell, from Write, with words for its reader.
+// NewQueue returns an empty Queue. Write calls tell with notices for the reader about dropped events.
 func NewQueue(losses *Losses, tell func(text string)) *Queue {
 	q := &Queue{losses: losses, tell: tell, wake: make(chan struct{}, 1)}
 	if memory.Small() {
@@ -70,15 +71,15 @@ func (q *Queue) Put(p *Packet) (overflow bool) {
 	return q.put(p, false)
 }
 
-// Answer adds the notice of a refusal that a machine may cause a thousand times a second. Who
-// does not read them is neither closed for that nor kept from a chat: further ones are
-// counted, and the reader gets that number.
+// Answer adds the notice of a refusal, which a program may cause a thousand times a second. Such
+// notices never overflow the queue or displace a chat: beyond a limit they are only counted, and
+// the reader is told their number.
 func (q *Queue) Answer(p *Packet) {
 	defer q.pool.trim()
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	if q.answers >= maxAnswers || q.over(3) {
-		q.unsaid++
+		q.droppedAnswers++
 		return
 	}
 	q.answers++
@@ -89,7 +90,8 @@ func (q *Queue) put(p *Packet, answer bool) (overflow bool) {
 	if q.ended {
 		return false
 	}
-	q.list, q.bytes = append(q.list, waiting{p, time.Now(), answer}), q.bytes+p.size
+	q.list = append(q.list, waiting{p, time.Now(), answer})
+	q.bytes = q.bytes + p.size
 	q.pool.add(q, p)
 	if q.over(4) {
 		q.thin()
@@ -109,12 +111,12 @@ func (q *Queue) put(p *Packet, answer bool) (overflow bool) {
 	return false
 }
 
-// over tells whether more than so many quarters are used.
+// over reports whether the queue is more than the given number of quarters full.
 func (q *Queue) over(quarters int) bool {
 	return len(q.list) > MaxQueue/4*quarters || q.bytes > MaxBytes/4*quarters
 }
 
-// thin sheds the positions that a later event of the same thing has overtaken.
+// thin drops the positions that a later one with the same uid has superseded.
 func (q *Queue) thin() {
 	last := make(map[string]*Packet)
 	for _, w := range q.list {
@@ -126,8 +128,8 @@ func (q *Queue) thin() {
 	q.thinned = time.Now()
 }
 
-// shed goes through the positions, oldest first, and drops those for which drop
-// holds. drop sees the queue's size without those dropped before.
+// shed visits the positions, oldest first, and removes those for which drop returns true. The
+// queue's size is updated after each removal, so drop can test it.
 func (q *Queue) shed(drop func(waiting) bool) {
 	all, kept := q.list, q.list[:0]
 	for _, w := range all {
@@ -140,7 +142,7 @@ func (q *Queue) shed(drop func(waiting) bool) {
 	}
 	clear(all[len(kept):])
 	if n := len(all) - len(kept); n > 0 {
-		q.untold += n
+		q.shedPositions += n
 		q.losses.Add(Position, Slow, n)
 	}
 }
@@ -167,11 +169,12 @@ func (q *Queue) shrink() {
 	}
 }
 
-// attach notes the connection that shrink closes.
+// attach records the connection, so that shrink can close it.
 func (q *Queue) attach(conn net.Conn) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	if q.conn = conn; q.ended {
+	q.conn = conn
+	if q.ended {
 		go conn.Close()
 	}
 }
@@ -185,7 +188,7 @@ func (q *Queue) written() {
 	q.release()
 }
 
-// busy tells whether Pace has to wait.
+// busy reports whether Pace has to wait.
 func (q *Queue) busy() bool {
 	return q.over(2) || q.pool.crowded(q)
 }
@@ -195,7 +198,10 @@ func (q *Queue) end() {
 		q.pool.remove(q, w.Packet)
 	}
 	q.pool.remove(q, q.writing...)
-	q.ended, q.list, q.writing, q.bytes = true, nil, nil, 0
+	q.ended = true
+	q.list = nil
+	q.writing = nil
+	q.bytes = 0
 	q.release()
 }
 
@@ -206,8 +212,8 @@ func (q *Queue) release() {
 	}
 }
 
-// Pace waits until the queue is half empty. Who has much to say at once calls it
-// between events, or a reader that takes all in good time would seem to lag.
+// Pace waits until the queue is half empty. Call it between the events of a burst, or a reader that
+// keeps up would seem to lag.
 func (q *Queue) Pace(ctx context.Context) {
 	q.mu.Lock()
 	if q.room == nil && q.busy() {
@@ -223,7 +229,7 @@ func (q *Queue) Pace(ctx context.Context) {
 	}
 }
 
-// take moves the next packets to batch, and says whether more wait.
+// take moves the next packets to batch, and reports whether more are waiting.
 func (q *Queue) take(batch []*Packet) (_ []*Packet, more bool) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -232,12 +238,15 @@ func (q *Queue) take(batch []*Packet) (_ []*Packet, more bool) {
 	}
 	n := 0
 	for size := 0; n < len(q.list) && size < 2*batchBytes; n++ { // an event is about half its size when written
-		batch, size, q.bytes = append(batch, q.list[n].Packet), size+q.list[n].size, q.bytes-q.list[n].size
+		batch = append(batch, q.list[n].Packet)
+		size = size + q.list[n].size
+		q.bytes = q.bytes - q.list[n].size
 		if q.list[n].answer {
 			q.answers--
 		}
 	}
-	if q.list = slices.Delete(q.list, 0, n); len(q.list) == 0 && cap(q.list) > MaxQueue/8 {
+	q.list = slices.Delete(q.list, 0, n)
+	if len(q.list) == 0 && cap(q.list) > MaxQueue/8 {
 		q.list = nil
 	}
 	q.writing = batch
@@ -245,24 +254,24 @@ func (q *Queue) take(batch []*Packet) (_ []*Packet, more bool) {
 	return batch, len(q.list) > 0
 }
 
-// report tells the reader of what was left out since the last write.
+// report tells the reader how many events were dropped since the last write.
 func (q *Queue) report() {
 	q.mu.Lock()
-	shed, unsaid := q.untold, q.unsaid
-	q.untold, q.unsaid = 0, 0
+	shed, droppedAnswers := q.shedPositions, q.droppedAnswers
+	q.shedPositions, q.droppedAnswers = 0, 0
 	q.mu.Unlock()
 	if shed > 0 {
 		q.tell(fmt.Sprintf("Your connection is too slow: %d old positions were left out. No chat was.", shed))
 	}
-	if unsaid > 0 {
-		q.tell(fmt.Sprintf("%d further events were refused or shed while your connection did not take the notices.", unsaid))
+	if droppedAnswers > 0 {
+		q.tell(fmt.Sprintf("%d further events were refused or shed while your connection did not take the notices.", droppedAnswers))
 	}
 }
 
 var buffers = sync.Pool{New: func() any { b := make([]byte, 0, 2*batchBytes); return &b }}
 
-// Write writes what is put, in order, until ctx ends or a write fails. The queue
-// takes nothing afterwards.
+// Write writes the queued packets to conn in order, until ctx ends or a write fails. Afterwards the
+// queue discards new packets.
 func (q *Queue) Write(ctx context.Context, conn net.Conn) error {
 	q.attach(conn)
 	defer func() {
@@ -273,11 +282,12 @@ func (q *Queue) Write(ctx context.Context, conn net.Conn) error {
 	var (
 		batch        []*Packet
 		frames, more bool
-		next         time.Time // of the next write
+		next         time.Time // earliest time of the next write
 	)
 	for ctx.Err() == nil {
 		q.report()
-		if batch, more = q.take(batch[:0]); len(batch) == 0 {
+		batch, more = q.take(batch[:0])
+		if len(batch) == 0 {
 			select {
 			case <-q.wake:
 			case <-ctx.Done():
@@ -337,7 +347,7 @@ func send(conn net.Conn, b []byte) error {
 	if len(b) == 0 {
 		return nil
 	}
-	if err := conn.SetWriteDeadline(time.Now().Add(writeTime + time.Duration(len(b)/slowest)*time.Second)); err != nil {
+	if err := conn.SetWriteDeadline(time.Now().Add(writeTime + time.Duration(len(b)/minWriteRate)*time.Second)); err != nil {
 		return err
 	}
 	_, err := conn.Write(b)

@@ -9,25 +9,26 @@ import (
 	"unicode"
 )
 
-// refrainTime is for how long the same words are one line in a device's chat.
+// refrainTime is how long repetitions of a notice appear as one line in a device's chat.
 const refrainTime = 5 * time.Minute
 
-// A Refrain names the notices of one connection about what a machine repeats. Each refusal
-// has its notice. A device shows one line for each id, so the same words share an id for a while.
+// A Refrain assigns message ids to one connection's notices about automatically repeated events.
+// Each refusal causes a notice, and a device shows one line per id, so equal texts share an id for
+// refrainTime.
 type Refrain struct {
 	salt  string
 	since time.Time
 }
 
-// NewRefrain makes one whose ids no other has.
+// NewRefrain returns a Refrain whose ids differ from those of any other.
 func NewRefrain() Refrain { return Refrain{rand.Text(), time.Now()} }
 
-// ID returns the message id of a text. Its numbers do not count.
+// ID returns the message id for a text. Digits in the text are ignored.
 func (r Refrain) ID(text string) string {
 	words := strings.Join(strings.FieldsFunc(text, unicode.IsDigit), "")
 	sum := sha256.Sum256(fmt.Appendf(nil, "%s %d %s", r.salt, time.Since(r.since)/refrainTime, words))
 	return fmt.Sprintf("%x", sum[:16])
 }
 
-// Notice is the package's Notice under that id.
+// Notice is like the function [Notice], but uses the id that ID returns.
 func (r Refrain) Notice(text string) *Packet { return notice(r.ID(text), text) }

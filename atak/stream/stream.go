@@ -30,43 +30,44 @@ import (
 	"outrider/mesh/memory"
 )
 
-// A Packet is an event on its way to any number of readers. Each of its forms is
-// made once, when the first reader needs it.
+// A Packet is an event that is queued for any number of readers. Each of its encodings is computed
+// once, when the first reader needs it.
 type Packet struct {
-	Event cot.Event // not to be changed
-	// Written, if not nil, is called when a connection has taken the packet. It must not block.
+	Event cot.Event // must not be modified
+	// Written, if not nil, is called when the packet has been written to a connection. It must not
+	// block.
 	Written func()
 
 	size     int
 	position bool
-	switches bool // frames follow it
+	switches bool // later packets are written as version 1 frames
 	forms    [2]struct {
 		once  sync.Once
 		bytes []byte
 	}
 
-	queued, cost int // places in queues, and bytes; under the lock of their pool
+	queued, cost int // number of queue entries, and bytes; guarded by the pool's lock
 }
 
-// Pack makes a Packet.
+// Pack returns a Packet for an event.
 func Pack(e cot.Event) *Packet {
 	return &Packet{Event: e, size: 512 + len(e.UID) + sizeOf(e.Detail), position: IsPosition(&e)}
 }
 
-// Switch makes the last packet of version 0: all behind it are written as frames.
+// Switch returns the last packet of version 0. All later packets are written as version 1 frames.
 func Switch(e cot.Event) *Packet {
 	p := Pack(e)
 	p.switches = true
 	return p
 }
 
-// IsPosition tells whether an event says where something is just now, so that
-// another will follow. A marker, which is said once, asks to be kept or names its maker.
+// IsPosition reports whether an event is a live position, which a newer one will replace. A marker
+// is sent only once, and is recognised by <archive/> or a link to its creator.
 func IsPosition(e *cot.Event) bool {
 	return strings.HasPrefix(e.Type, "a-") && e.Find("archive") == nil && e.Find("link").Attr("relation") != "p-p"
 }
 
-// sizeOf is about what elements need in memory.
+// sizeOf estimates the memory that elements need.
 func sizeOf(list []cot.Element) (n int) {
 	for _, d := range list {
 		n += 32 + len(d.Text) + sizeOf(d.Children)
@@ -89,7 +90,7 @@ func (p *Packet) frame() []byte {
 	return f.bytes
 }
 
-// Parse reads a message. Of a client's <auth> it returns the device's uid alone.
+// Parse decodes a message. For a client's <auth> it sets auth and returns only the device's uid.
 func Parse(m tak.Message) (e cot.Event, auth bool, err error) {
 	if len(m.Data) > 8<<10 {
 		defer memory.Job(32 * int64(len(m.Data)))() // a tag's attributes are decoded before they can be counted
@@ -107,38 +108,40 @@ func Parse(m tak.Message) (e cot.Event, auth bool, err error) {
 	return e, false, err
 }
 
-// Patient gives each read of a connection that much time.
-func Patient(c net.Conn, idle time.Duration) *tak.Reader { return tak.NewReader(patient{c, idle}) }
+// Patient returns a message reader for c that fails if nothing arrives for the time idle.
+func Patient(c net.Conn, idle time.Duration) *tak.Reader {
+	return tak.NewReader(idleTimeoutConn{c, idle})
+}
 
-type patient struct {
+type idleTimeoutConn struct {
 	net.Conn
 	idle time.Duration
 }
 
-func (p patient) Read(b []byte) (int, error) {
+func (p idleTimeoutConn) Read(b []byte) (int, error) {
 	if err := p.SetReadDeadline(time.Now().Add(p.idle)); err != nil {
 		return 0, err
 	}
 	return p.Conn.Read(b)
 }
 
-// DeafTime is how long a device that was lost without a word holds its connection.
-// A quarter of an hour is usual.
+// DeafTime is how long a connection stays open after its device has vanished without closing it.
+// The kernel's default is about a quarter of an hour.
 const DeafTime = 45 * time.Second
 
-// unsent bounds what waits in the kernel, where nothing can be shed.
-const unsent = 64 << 10
+// maxUnsent limits the bytes that wait in the kernel, where positions cannot be dropped.
+const maxUnsent = 64 << 10
 
-// Listen opens a TCP port whose connections notice lost devices.
+// Listen opens a TCP listener whose connections detect a vanished device within DeafTime.
 func Listen(addr string) (net.Listener, error) {
 	conf := net.ListenConfig{
 		KeepAliveConfig: net.KeepAliveConfig{Enable: true, Idle: DeafTime / 3, Interval: DeafTime / 3, Count: 2},
 		Control: func(_, _ string, raw syscall.RawConn) error {
 			var set error
-			err := raw.Control(func(fd uintptr) { // connections inherit them
+			err := raw.Control(func(fd uintptr) { // accepted connections inherit these options
 				set = errors.Join(
 					unix.SetsockoptInt(int(fd), unix.IPPROTO_TCP, unix.TCP_USER_TIMEOUT, int(DeafTime.Milliseconds())),
-					unix.SetsockoptInt(int(fd), unix.IPPROTO_TCP, unix.TCP_NOTSENT_LOWAT, unsent))
+					unix.SetsockoptInt(int(fd), unix.IPPROTO_TCP, unix.TCP_NOTSENT_LOWAT, maxUnsent))
 			})
 			return errors.Join(err, set)
 		},
