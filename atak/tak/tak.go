@@ -1,15 +1,15 @@
-// Package tak splits the byte stream between a TAK client and a server into
-// messages, and writes them.
+// Package tak implements the framing of the byte stream between a TAK client and a server. Read
+// messages with a [Reader], and write them with [AppendFrame] or [AppendDocument].
 //
-// Two forms share one stream. In version 0 messages are XML documents, one
-// after the other, each ending right behind </event> (or </auth>, which may
-// open a stream). In version 1 a message is a frame:
+// Two encodings share one stream. In version 0, messages are consecutive XML documents, each ending
+// directly after </event> (or </auth>, which may open a stream). In version 1, a message is a
+// frame:
 //
 //	0xBF, length of the payload as unsigned varint, payload (a TakMessage)
 //
-// A Reader tells them apart by the first byte, so it needs not know what was
-// negotiated. Whatever stands between messages is skipped and counted, as
-// ATAK does: some writers send a newline or a zero byte behind each.
+// A Reader distinguishes them by the first byte, so it need not know what was negotiated. Bytes
+// between messages are skipped and counted. ATAK skips them too, and some writers send a newline or
+// a zero byte after each message.
 package tak
 
 import (
@@ -35,7 +35,7 @@ const (
 // Limits of a stream.
 const (
 	MaxMessage = 1 << 20  // bytes of one message
-	MaxSkipped = 16 << 20 // bytes of one that is passed over for its size
+	MaxSkipped = 16 << 20 // bytes of an oversized message that can still be skipped
 	maxJunk    = 64 << 10 // bytes between two messages
 
 	smallMessage = 32 << 10 // bytes that every connection may buffer
@@ -43,10 +43,9 @@ const (
 
 const magic = 0xBF
 
-// Errors that callers tell apart.
+// Errors that callers can test for.
 var (
-	// ErrSkipped means that a message exceeds MaxMessage and was passed over.
-	// The next one can be read.
+	// ErrSkipped means that a message exceeded MaxMessage and was skipped. The next one can be read.
 	ErrSkipped = errors.New("tak: read: a message was too large and was passed over")
 	// ErrTooLarge means that a message exceeds MaxSkipped. The stream cannot
 	// be used any more.
@@ -65,22 +64,21 @@ type Message struct {
 type Reader struct {
 	r       *bufio.Reader
 	junk    uint64
-	release *func() // of the memory of a large message; a pointer keeps Reader comparable
+	release *func() // returns a large message's memory reservation; a pointer keeps Reader comparable
 }
 
 // NewReader returns a Reader of r.
 func NewReader(r io.Reader) *Reader { return &Reader{r: bufio.NewReaderSize(r, 16<<10)} }
 
-// Junk is how many bytes were skipped between messages, white space not
-// counted.
+// Junk returns the number of bytes skipped between messages, excluding white space.
 func (r *Reader) Junk() uint64 { return r.junk }
 
-// reserve is called for a message of more than smallMessage bytes.
+// reserve takes memory from the process's budget for a message of more than smallMessage bytes.
 func (r *Reader) reserve() error {
 	if r.release != nil {
 		return nil
 	}
-	release, err := memory.Hold(context.Background(), 2*MaxMessage) // as bytes, and parsed
+	release, err := memory.Hold(context.Background(), 2*MaxMessage) // for the raw and the parsed form
 	if err == nil {
 		r.release = &release
 	}
@@ -124,8 +122,8 @@ func (r *Reader) Next() (Message, error) {
 	return Message{}, ErrJunk
 }
 
-// frame reads what follows the magic byte. Space is taken as bytes come, not
-// as they are announced.
+// frame reads the frame that follows the magic byte. It allocates as bytes arrive, not by the
+// announced length.
 func (r *Reader) frame() (Message, error) {
 	n, err := binary.ReadUvarint(r.r)
 	switch {
@@ -160,7 +158,7 @@ func (r *Reader) frame() (Message, error) {
 // document reads up to the end tag that closes a version 0 message.
 func (r *Reader) document() (Message, error) {
 	b := []byte{'<'}
-	var end ender
+	var end endTagScanner
 	for skipped := 0; ; {
 		c, err := r.r.ReadByte()
 		if errors.Is(err, io.EOF) {
@@ -175,10 +173,11 @@ func (r *Reader) document() (Message, error) {
 			}
 		}
 		if len(b) >= MaxMessage {
-			if skipped += len(b); skipped >= MaxSkipped {
+			skipped += len(b)
+			if skipped >= MaxSkipped {
 				return Message{}, fmt.Errorf("%w: no </event> in %d bytes", ErrTooLarge, MaxSkipped)
 			}
-			b = append(b[:0], b[len(b)-len(ends[0]):]...) // an end tag may have begun
+			b = append(b[:0], b[len(b)-len(endTags[0]):]...) // an end tag may have begun
 		}
 		b = append(b, c)
 		switch done := end.step(b); {
@@ -190,25 +189,26 @@ func (r *Reader) document() (Message, error) {
 	}
 }
 
-// An ender finds the end tag of a message: it remembers that one has begun.
-type ender struct{ inside bool }
+// An endTagScanner finds a message's end tag, one byte at a time. inside is set once the tag's name
+// has been read.
+type endTagScanner struct{ inside bool }
 
-var ends = [][]byte{[]byte("</event"), []byte("</auth")}
+var endTags = [][]byte{[]byte("</event"), []byte("</auth")}
 
-func (e *ender) step(b []byte) bool {
+func (e *endTagScanner) step(b []byte) bool {
 	switch c := b[len(b)-1]; {
 	case e.inside && c == '>':
 		return true
 	case e.inside && (c == ' ' || c == '\t' || c == '\r' || c == '\n'):
 		return false
 	default:
-		e.inside = c == 't' && bytes.HasSuffix(b, ends[0]) || c == 'h' && bytes.HasSuffix(b, ends[1])
+		e.inside = c == 't' && bytes.HasSuffix(b, endTags[0]) || c == 'h' && bytes.HasSuffix(b, endTags[1])
 		return false
 	}
 }
 
-// Datagram returns the one message of a datagram, which shares its bytes. In version 1 the
-// payload follows 0xBF 0x01 0xBF. has is false for a payload that only names versions.
+// Datagram returns the message in a UDP datagram. The message aliases b. In version 1 the payload
+// follows 0xBF 0x01 0xBF. has is false for a payload that only announces protocol versions.
 func Datagram(b []byte) (m Message, has bool) {
 	payload, proto := bytes.CutPrefix(b, []byte{magic, 1, magic})
 	if !proto {
