@@ -1,7 +1,9 @@
-// Package folder packs a folder into one file and unpacks it. The file is a tar archive, so
-// it travels as any other and opens anywhere. Nothing in an archive is trusted: every use
-// goes through one reader, which keeps what stays inside the folder.
-// mesh/envelope/FOLDERS.md has the format.
+// Package folder packs a folder into one file and unpacks it. The file is a tar archive, so it is
+// sent like any other file and opens anywhere. Start with [Scan], which packs, and [Unpack] or
+// [Zip].
+//
+// Nothing in an archive is trusted: every function reads it through one reader, which passes on
+// only the entries that stay inside the folder. mesh/envelope/FOLDERS.md has the format.
 package folder
 
 import (
@@ -16,13 +18,13 @@ const MediaType = "application/vnd.outrider.folder+tar"
 
 // Limits of one folder.
 const (
-	MaxEntries = 100_000  // files, folders and links, those left out too
+	MaxEntries = 100_000  // files, folders and links, including omitted ones
 	MaxDepth   = 64       // names in a path
-	MaxPath    = 2048     // bytes of a path, or of what a link names
+	MaxPath    = 2048     // bytes of a path or a link's target
 	MaxPaths   = 16 << 20 // bytes of all of those together
 )
 
-// A Refusal says that an archive is damaged or beyond a limit. It has no name in it.
+// A Refusal reports that an archive is damaged or exceeds a limit. It contains no file names.
 type Refusal string
 
 func (r Refusal) Error() string { return "the folder is refused: " + string(r) }
@@ -31,10 +33,10 @@ func refused(format string, a ...any) error { return Refusal(fmt.Sprintf(format,
 
 const suffix = ".tar"
 
-// FileName is the name of the file that holds a folder.
+// FileName returns the name of the archive file for a folder.
 func FileName(name string) string { return cut(Name(name), maxName-len(suffix)) + suffix }
 
-// Name is the name of the folder that a file holds.
+// Name returns the name of the folder in an archive file.
 func Name(file string) string {
 	if file == suffix {
 		return file
@@ -42,7 +44,7 @@ func Name(file string) string {
 	return strings.TrimSuffix(file, suffix)
 }
 
-// A Kind is what an entry is.
+// A Kind is the type of an entry.
 type Kind string
 
 // The kinds of entries.
@@ -52,7 +54,7 @@ const (
 	Link Kind = "link"
 )
 
-// An Entry is one thing in a folder.
+// An Entry is one file, folder or link in a folder.
 type Entry struct {
 	Path   string    `json:"path"` // with slashes; "." is the folder itself
 	Kind   Kind      `json:"kind"`
@@ -62,7 +64,7 @@ type Entry struct {
 	Target string    `json:"target,omitempty"` // of a link
 }
 
-// A Why is the reason for which an entry is left out.
+// A Why is the reason why an entry is omitted.
 type Why string
 
 // The reasons.
@@ -75,7 +77,7 @@ const (
 	NoLinks  Why = "no_links"
 )
 
-// Text says a reason in English.
+// Text returns the reason in English.
 func (w Why) Text() string {
 	switch w {
 	case LeadsOut:
@@ -106,7 +108,7 @@ type Renaming struct {
 	As   string `json:"as"`
 }
 
-// A Report is what became of a folder.
+// A Report summarises the packing or unpacking of a folder.
 type Report struct {
 	Files   int        `json:"files"`
 	Bytes   int64      `json:"bytes"` // of those files
@@ -114,7 +116,7 @@ type Report struct {
 	Renamed []Renaming `json:"renamed,omitempty"`
 }
 
-func (r *Report) leave(path string, why Why) { r.LeftOut = append(r.LeftOut, Omission{path, why}) }
+func (r *Report) omit(path string, why Why) { r.LeftOut = append(r.LeftOut, Omission{path, why}) }
 
 func (r *Report) count(e Entry) {
 	if e.Kind == File {
@@ -123,7 +125,7 @@ func (r *Report) count(e Entry) {
 	}
 }
 
-// A budget is how much of the limits a folder has used.
+// A budget tracks a folder's use of the limits.
 type budget struct{ entries, paths int }
 
 func (b *budget) spend(name, target string) error {
@@ -142,22 +144,22 @@ func (b *budget) spend(name, target string) error {
 	return nil
 }
 
-// local tells whether a clean path stays in the folder.
+// local reports whether a clean path stays inside the folder.
 func local(p string) bool { return !path.IsAbs(p) && p != ".." && !strings.HasPrefix(p, "../") }
 
-// inside returns what a link names, as the shortest way from the link, if that is in
-// the folder. Such a way goes up first and then only down. No entry lies below a link,
-// so going up passes real folders alone, and no chain of such links leads out.
+// inside returns a link's target as the shortest relative path from the link, and false if it is
+// outside the folder. Such a path goes up first and then only down. No entry is below a link, so
+// going up passes only real folders, and no chain of such links can escape.
 func inside(link, target string) (string, bool) {
 	to := path.Join(path.Dir(link), target)
 	if target == "" || path.IsAbs(target) || !local(to) {
 		return "", false
 	}
-	return way(path.Dir(link), to), true
+	return relativePath(path.Dir(link), to), true
 }
 
-// way leads from one clean, local path to another.
-func way(from, to string) string {
+// relativePath returns the relative path from one clean, local path to another.
+func relativePath(from, to string) string {
 	up, down := names(from), names(to)
 	for len(up) > 0 && len(down) > 0 && up[0] == down[0] {
 		up, down = up[1:], down[1:]

@@ -8,34 +8,36 @@ import (
 	"syscall"
 )
 
-// A ground is where a folder is laid out.
-type ground interface {
-	// put makes an entry at its path. If the name is taken, as this ground compares
-	// names, the error is fs.ErrExist. Content is read only once the name is had.
+// A destination is where a folder's entries are written: a directory on disk, or a zip file.
+type destination interface {
+	// put creates an entry at its path. It returns fs.ErrExist if the name is taken, by the
+	// destination's own way of comparing names. It reads content only after it has obtained the
+	// name.
 	put(e Entry, content io.Reader) error
 }
 
-// errName and errNoLinks are what a ground says of a name, and of any link, that it cannot have.
+// A destination returns errName for a name that it does not accept, and errNoLinks if it cannot
+// hold links.
 var (
 	errName    = errors.New("the filesystem does not take the name")
 	errNoLinks = errors.New("the filesystem has no links")
 )
 
-// A layout gives each entry a name that its ground takes and nothing else has. Every
-// folder is made anew and links come last, so no entry is written through a link,
-// whichever names the ground takes for the same.
+// A layout gives each entry a unique name that the destination accepts. Every folder is newly
+// created and links come last, so no entry is written through a link, whichever names the
+// destination treats as equal.
 type layout struct {
-	ground  ground
-	rule    func(name string) string
-	report  Report
-	moved   map[string]string // where entries lie that have another path here
-	links   []Entry
-	dirs    []Entry // with their paths here
-	clashes int
+	destination destination
+	rule        func(name string) string
+	report      Report
+	moved       map[string]string // the destination paths of entries whose path has changed
+	links       []Entry
+	dirs        []Entry // with their destination paths
+	clashes     int
 }
 
-func lay(r io.Reader, g ground, rule func(string) string) (*layout, error) {
-	l := &layout{ground: g, rule: rule, moved: map[string]string{}}
+func lay(r io.Reader, g destination, rule func(string) string) (*layout, error) {
+	l := &layout{destination: g, rule: rule, moved: map[string]string{}}
 	err := read(r, &l.report, func(e Entry, content io.Reader) error {
 		switch {
 		case e.Path == ".":
@@ -51,17 +53,17 @@ func lay(r io.Reader, g ground, rule func(string) string) (*layout, error) {
 		if err != nil {
 			break
 		}
-		e.Target = way(l.here(path.Dir(e.Path)), l.here(path.Join(path.Dir(e.Path), e.Target)))
+		e.Target = relativePath(l.mappedPath(path.Dir(e.Path)), l.mappedPath(path.Join(path.Dir(e.Path), e.Target)))
 		if err = l.put(e, nil); errors.Is(err, errNoLinks) {
-			l.report.leave(e.Path, NoLinks)
+			l.report.omit(e.Path, NoLinks)
 			err = nil
 		}
 	}
 	return l, err
 }
 
-// here is the path of an entry on the ground, or where it would be.
-func (l *layout) here(p string) string {
+// mappedPath returns the path that an entry has, or would have, at the destination.
+func (l *layout) mappedPath(p string) string {
 	at, here := ".", "."
 	list := names(p)
 	for i, name := range list {
@@ -78,8 +80,8 @@ func (l *layout) here(p string) string {
 	return here
 }
 
-// fewClashes is how many numbers are tried in turn. Then one is taken that no name
-// had before, so that many like names cost no more than as many different ones.
+// fewClashes is how many numeric suffixes are tried in sequence. After that a number is used that
+// no name has had, so that many similar names cost no more than as many different ones.
 const fewClashes = 9
 
 func (l *layout) put(e Entry, content io.Reader) error {
@@ -91,7 +93,7 @@ func (l *layout) put(e Entry, content io.Reader) error {
 	name, plainer := base, []func(string) string{portable, ascii}
 	for n := 1; ; {
 		e.Path = path.Join(dir, name)
-		err := l.ground.put(e, content)
+		err := l.destination.put(e, content)
 		if err == nil {
 			break
 		}
@@ -121,7 +123,7 @@ func (l *layout) put(e Entry, content io.Reader) error {
 	return nil
 }
 
-// isAny tells whether the system has answered with one of the codes.
+// isAny reports whether err is one of the given errno values.
 func isAny(err error, codes ...syscall.Errno) bool {
 	for _, c := range codes {
 		if errors.Is(err, c) {

@@ -14,10 +14,10 @@ import (
 // maxName is the longest name that filesystems take, bytes.
 const maxName = 255
 
-// topName is the name of the folder itself, which lies among the user's own files.
+// topName returns a safe name for the folder itself, which is created among the user's own files.
 func topName(name string) string { return content.SafeName(Name(name)) }
 
-// harmless keeps a name, but for what moves a terminal's cursor or turns the text round.
+// harmless replaces the characters in a name that move a terminal's cursor or change the text direction.
 func harmless(name string) string {
 	var b strings.Builder
 	for len(name) > 0 {
@@ -25,17 +25,17 @@ func harmless(name string) string {
 		if unicode.IsControl(r) || unicode.In(r, unicode.Bidi_Control, unicode.Zl, unicode.Zp) {
 			b.WriteByte('_')
 		} else {
-			b.WriteString(name[:n]) // also a byte that is no UTF-8
+			b.WriteString(name[:n]) // also keeps invalid UTF-8
 		}
 		name = name[n:]
 	}
 	return fit(b.String(), "")
 }
 
-// devices are the names that Windows keeps, with any extension.
+// devices matches the names that Windows reserves, with any extension.
 var devices = regexp.MustCompile(`^(?i:con|prn|aux|nul|conin\$|conout\$|(com|lpt)[0-9¹²³]) *$`)
 
-// portable makes a name that FAT, exFAT, NTFS and Windows take as it is.
+// portable returns a form of name that FAT, exFAT, NTFS and Windows accept unchanged.
 func portable(name string) string {
 	name = strings.Map(func(r rune) rune {
 		if strings.ContainsRune(`<>:"\|?*`, r) {
@@ -50,7 +50,7 @@ func portable(name string) string {
 	return kept + strings.Repeat("_", len(name)-len(kept))
 }
 
-// Portable makes a name of at most so many bytes that any filesystem takes as it is.
+// Portable returns a form of name, of at most most bytes, that any filesystem accepts unchanged.
 func Portable(name string, most int) string {
 	return portable(fitTo(portable(name), "", most))
 }
@@ -67,7 +67,7 @@ func ascii(name string) string {
 
 func numbered(name string, n int) string { return fit(name, " ("+strconv.Itoa(n)+")") }
 
-// fit puts a mark before a name's extension, and shortens what is before both.
+// fit inserts mark before a name's extension, and truncates the stem so that the result fits maxName.
 func fit(name, mark string) string { return fitTo(name, mark, maxName) }
 
 func fitTo(name, mark string, most int) string {
@@ -78,7 +78,7 @@ func fitTo(name, mark string, most int) string {
 	return cut(name[:len(name)-len(ext)], most-len(mark)-len(ext)) + mark + ext
 }
 
-// cut shortens to n bytes, at the beginning of a character.
+// cut truncates s to at most n bytes, at a character boundary.
 func cut(s string, n int) string {
 	if len(s) <= n {
 		return s

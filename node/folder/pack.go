@@ -14,7 +14,8 @@ import (
 	"syscall"
 )
 
-// header says of an entry what the format keeps. Owners and rights are not among that.
+// header returns an entry's tar header. The format keeps no owners or permissions, except the
+// executable bit.
 func header(top string, e Entry) *tar.Header {
 	h := &tar.Header{Name: path.Join(top, e.Path), ModTime: e.Time, Mode: 0o755, Format: tar.FormatGNU}
 	switch e.Kind {
@@ -31,14 +32,16 @@ func header(top string, e Entry) *tar.Header {
 	return h
 }
 
-// Cleaned gives any tar archive as the folder that the file name holds, with nothing but
-// what the format keeps. The report is whole when the reader has ended.
+// Cleaned converts any tar archive to a folder archive for the file name, with only what the format
+// keeps. The report is complete when the reader has reached its end.
 func Cleaned(r io.Reader, name string, report *Report) io.ReadCloser {
 	return Pulled(func(w io.Writer) error { return clean(w, r, name, report) }, nil)
 }
 
 func clean(w io.Writer, r io.Reader, name string, report *Report) error {
-	top, out, buf := topName(name), bufio.NewWriterSize(w, bufferSize), make([]byte, bufferSize)
+	top := topName(name)
+	out := bufio.NewWriterSize(w, bufferSize)
+	buf := make([]byte, bufferSize)
 	tw := tar.NewWriter(out)
 	err := read(r, report, func(e Entry, content io.Reader) error {
 		err := tw.WriteHeader(header(top, e))
@@ -53,18 +56,18 @@ func clean(w io.Writer, r io.Reader, name string, report *Report) error {
 	return errors.Join(tw.Close(), out.Flush())
 }
 
-// A Plan is a folder on the disk, looked through and not yet read.
+// A Plan is a folder on disk that has been scanned, but whose files have not been read yet.
 type Plan struct {
 	Report
 	Size int64 // of the archive, bytes
 
 	root    *os.Root
-	paths   []string // of the folder: as it was named, and without links
+	paths   []string // the folder's absolute path, as given and with links resolved
 	entries []Entry
 	budget  budget
 }
 
-// Scan looks through a folder. It follows no link. The caller closes the plan.
+// Scan lists a folder's entries without following links. The caller must close the plan.
 func Scan(dir string) (*Plan, error) {
 	abs, err := filepath.Abs(dir)
 	if err != nil {
@@ -85,7 +88,7 @@ func Scan(dir string) (*Plan, error) {
 	return p, nil
 }
 
-// Close lets the folder go.
+// Close closes the folder.
 func (p *Plan) Close() error { return p.root.Close() }
 
 const block = 512 // of tar, bytes
@@ -95,11 +98,13 @@ func (p *Plan) scan(name string) error {
 	if err != nil {
 		return err
 	}
-	e := Entry{Path: name, Time: plausible(info.ModTime())}
+	e := Entry{Path: name, Time: tarTime(info.ModTime())}
 	var why Why
 	switch mode := info.Mode(); {
 	case mode.IsRegular():
-		e.Kind, e.Size, e.Exec = File, info.Size(), mode&0o100 != 0
+		e.Kind = File
+		e.Size = info.Size()
+		e.Exec = mode&0o100 != 0
 	case mode.IsDir():
 		e.Kind = Dir
 	case mode&fs.ModeSymlink != 0:
@@ -121,7 +126,7 @@ func (p *Plan) scan(name string) error {
 		}
 	}
 	if why != "" {
-		p.leave(name, why)
+		p.omit(name, why)
 		return nil
 	}
 	var head counter
@@ -137,7 +142,7 @@ func (p *Plan) scan(name string) error {
 	return p.scanIn(name)
 }
 
-// scanIn goes by names, so that a folder that has not changed is the same archive.
+// scanIn scans a directory in name order, so that an unchanged folder gives the same archive.
 func (p *Plan) scanIn(dir string) error {
 	f, err := p.root.OpenFile(dir, os.O_RDONLY|syscall.O_DIRECTORY, 0)
 	if err != nil {
@@ -159,7 +164,8 @@ func (p *Plan) scanIn(dir string) error {
 	return nil
 }
 
-// relative makes a link that names a place in the folder by its whole path fit for another machine.
+// relative rewrites a link's target as a relative path if it is inside the folder, so that it works
+// on another machine.
 func (p *Plan) relative(link, target string) string {
 	whole := target
 	if !path.IsAbs(target) {
@@ -167,7 +173,7 @@ func (p *Plan) relative(link, target string) string {
 	}
 	for _, top := range p.paths {
 		if to, err := filepath.Rel(top, whole); err == nil && local(to) {
-			return way(path.Dir(link), to)
+			return relativePath(path.Dir(link), to)
 		}
 	}
 	return target
@@ -177,7 +183,8 @@ type counter int64
 
 func (c *counter) Write(b []byte) (int, error) { *c += counter(len(b)); return len(b), nil }
 
-// Pack writes the archive, of Size bytes. A file that cannot be read as it was found ends it.
+// Pack writes the archive, which has Size bytes. It fails if a file has changed since Scan or
+// cannot be read.
 func (p *Plan) Pack(w io.Writer) error {
 	out, buf := bufio.NewWriterSize(w, bufferSize), make([]byte, bufferSize)
 	tw := tar.NewWriter(out)
@@ -194,7 +201,7 @@ func (p *Plan) Pack(w io.Writer) error {
 }
 
 func (p *Plan) copy(w io.Writer, e Entry, buf []byte) error {
-	f, err := p.root.OpenFile(e.Path, os.O_RDONLY|syscall.O_NONBLOCK, 0) // it may be a pipe by now
+	f, err := p.root.OpenFile(e.Path, os.O_RDONLY|syscall.O_NONBLOCK, 0) // it may have been replaced by a FIFO
 	if err != nil {
 		return err
 	}
@@ -208,7 +215,7 @@ func (p *Plan) copy(w io.Writer, e Entry, buf []byte) error {
 		return err
 	}
 	info, err := f.Stat()
-	if err == nil && (n != e.Size || info.Size() != e.Size || !info.ModTime().Equal(before.ModTime()) || !plausible(info.ModTime()).Equal(e.Time)) {
+	if err == nil && (n != e.Size || info.Size() != e.Size || !info.ModTime().Equal(before.ModTime()) || !tarTime(info.ModTime()).Equal(e.Time)) {
 		err = fmt.Errorf("%s changed while the folder was read", e.Path)
 	}
 	return err

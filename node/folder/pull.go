@@ -6,9 +6,9 @@ import (
 	"iter"
 )
 
-// Pulled makes a reader of something that writes. Unlike a pipe it runs only during
-// Read, so its own source is not touched before the first, nor after Close, which
-// also closes source unless that is nil.
+// Pulled returns a reader for the output of write. Unlike with a pipe, write runs only during Read,
+// so its own source is not touched before the first Read or after Close. Close also closes source,
+// unless that is nil.
 func Pulled(write func(io.Writer) error, source io.Closer) io.ReadCloser {
 	p := &puller{source: source}
 	p.next, p.stop = iter.Pull(func(yield func([]byte) bool) { p.err = write(&yielder{yield: yield}) })
@@ -25,7 +25,8 @@ type puller struct {
 
 func (p *puller) Read(b []byte) (int, error) {
 	for more := true; len(p.rest) == 0; {
-		if p.rest, more = p.next(); !more {
+		p.rest, more = p.next()
+		if !more {
 			return 0, cmp.Or(p.err, io.EOF)
 		}
 	}
@@ -35,7 +36,8 @@ func (p *puller) Read(b []byte) (int, error) {
 }
 
 func (p *puller) Close() error {
-	if p.stop(); p.source == nil {
+	p.stop()
+	if p.source == nil {
 		return nil
 	}
 	return p.source.Close()
@@ -47,7 +49,8 @@ type yielder struct {
 }
 
 func (y *yielder) Write(b []byte) (int, error) {
-	if y.closed = y.closed || !y.yield(b); y.closed {
+	y.closed = y.closed || !y.yield(b)
+	if y.closed {
 		return 0, io.ErrClosedPipe
 	}
 	return len(b), nil

@@ -13,7 +13,7 @@ import (
 // bufferSize is how much is read or written at once, bytes.
 const bufferSize = 256 << 10
 
-// A source remembers that reading failed: that is no fault of the archive.
+// A source remembers a read error, to distinguish it from a damaged archive.
 type source struct {
 	r   io.Reader
 	err error
@@ -27,7 +27,7 @@ func (s *source) Read(b []byte) (int, error) {
 	return n, err
 }
 
-// A reader judges the entries of an archive.
+// A reader validates the entries of an archive.
 type reader struct {
 	src    source
 	tar    *tar.Reader
@@ -38,9 +38,9 @@ type reader struct {
 	budget budget
 }
 
-// read gives each entry that stays inside the folder to each, with its content, and
-// notes the others. "." comes first, every folder before what is in it, no path twice,
-// and nothing below a link. It reads r to its end, where a cut shows.
+// read calls each with every entry that stays inside the folder, and its content, and records the
+// other entries in report. "." comes first, every folder precedes its contents, no path occurs
+// twice, and nothing is below a link. It reads r to the end, to detect truncation.
 func read(r io.Reader, report *Report, each func(Entry, io.Reader) error) error {
 	rd := &reader{src: source{r: r}, report: report, each: each, top: ".", seen: map[string]Kind{}}
 	rd.tar = tar.NewReader(bufio.NewReaderSize(&rd.src, bufferSize))
@@ -49,7 +49,7 @@ func read(r io.Reader, report *Report, each func(Entry, io.Reader) error) error 
 		if err == io.EOF {
 			break
 		}
-		if err != nil && !errors.Is(err, tar.ErrInsecurePath) { // paths are judged here
+		if err != nil && !errors.Is(err, tar.ErrInsecurePath) { // take checks the paths
 			return rd.fault()
 		}
 		if err := rd.take(h); err != nil {
@@ -86,19 +86,20 @@ func (rd *reader) take(h *tar.Header) error {
 	if h.Typeflag == tar.TypeXGlobalHeader {
 		return rd.budget.spend("", "")
 	}
-	// A copy: the names of a header are parts of up to 1 MiB that would stay in memory.
+	// Copy the name: it is a substring of a header of up to 1 MiB, which would stay in memory.
 	name := strings.Clone(path.Clean(h.Name))
-	e := Entry{Time: plausible(h.ModTime)}
+	e := Entry{Time: tarTime(h.ModTime)}
 	if len(rd.seen) == 0 {
 		if h.Typeflag == tar.TypeDir {
 			rd.top = name
 		}
-		if err := rd.give(Entry{Path: ".", Kind: Dir, Time: e.Time}); err != nil || h.Typeflag == tar.TypeDir {
+		if err := rd.emit(Entry{Path: ".", Kind: Dir, Time: e.Time}); err != nil || h.Typeflag == tar.TypeDir {
 			return err
 		}
 	}
 	in := true
-	if e.Path = name; name == rd.top {
+	e.Path = name
+	if name == rd.top {
 		e.Path = "."
 	} else if rd.top != "." {
 		e.Path, in = strings.CutPrefix(name, rd.top+"/")
@@ -111,17 +112,19 @@ func (rd *reader) take(h *tar.Header) error {
 		why = describe(&e, h)
 	}
 	if why != "" {
-		rd.report.leave(e.Path, why)
+		rd.report.omit(e.Path, why)
 		return nil
 	}
 	return rd.place(e)
 }
 
-// describe fills an entry in, or says why it is left out.
+// describe fills in an entry from its header, or returns the reason to omit it.
 func describe(e *Entry, h *tar.Header) Why {
 	switch h.Typeflag {
 	case tar.TypeReg:
-		e.Kind, e.Size, e.Exec = File, h.Size, h.Mode&0o100 != 0
+		e.Kind = File
+		e.Size = h.Size
+		e.Exec = h.Mode&0o100 != 0
 	case tar.TypeDir:
 		e.Kind = Dir
 	case tar.TypeSymlink:
@@ -138,11 +141,11 @@ func describe(e *Entry, h *tar.Header) Why {
 	return ""
 }
 
-// place gives an entry on, after the folders above it that the archive has not named.
+// place emits an entry, after any parent folders that the archive has not listed.
 func (rd *reader) place(e Entry) error {
 	if was, ok := rd.seen[e.Path]; ok {
 		if was != Dir || e.Kind != Dir {
-			rd.report.leave(e.Path, Taken)
+			rd.report.omit(e.Path, Taken)
 		}
 		return nil
 	}
@@ -152,21 +155,21 @@ func (rd *reader) place(e Entry) error {
 		missing = append(missing, above)
 	}
 	if rd.seen[above] != Dir {
-		rd.report.leave(e.Path, Taken)
+		rd.report.omit(e.Path, Taken)
 		return nil
 	}
 	for i := len(missing) - 1; i >= 0; i-- {
 		if err := rd.budget.spend(missing[i], ""); err != nil {
 			return err
 		}
-		if err := rd.give(Entry{Path: missing[i], Kind: Dir, Time: e.Time}); err != nil {
+		if err := rd.emit(Entry{Path: missing[i], Kind: Dir, Time: e.Time}); err != nil {
 			return err
 		}
 	}
-	return rd.give(e)
+	return rd.emit(e)
 }
 
-func (rd *reader) give(e Entry) error {
+func (rd *reader) emit(e Entry) error {
 	rd.seen[e.Path] = e.Kind
 	rd.report.count(e)
 	return rd.each(e, rd)
@@ -181,5 +184,5 @@ func sparse(h *tar.Header) bool {
 	return h.Typeflag == tar.TypeGNUSparse
 }
 
-// plausible cuts a time to the second, and to what a plain tar header holds: 1970 to 2242.
-func plausible(t time.Time) time.Time { return time.Unix(min(max(t.Unix(), 0), 1<<33-1), 0).UTC() }
+// tarTime truncates a time to seconds, and clamps it to the range of a plain tar header: 1970 to 2242.
+func tarTime(t time.Time) time.Time { return time.Unix(min(max(t.Unix(), 0), 1<<33-1), 0).UTC() }

@@ -15,9 +15,9 @@ import (
 	"outrider/store/keep"
 )
 
-// Unpack writes the folder of an archive as dir, all of it or nothing: it grows beside
-// dir under a hidden name, and takes its own when everything is synced. If dir exists
-// the error is fs.ErrExist; with replace, what was there is moved to aside and kept.
+// Unpack atomically writes the folder in an archive as dir: it is built next to dir under a hidden
+// name, and renamed when everything is synced. If dir exists, the error is fs.ErrExist, unless
+// replace is true; then the old dir is kept under the name aside.
 func Unpack(r io.Reader, dir string, replace bool) (report Report, aside string, err error) {
 	dir = filepath.Clean(dir)
 	if _, err := os.Lstat(dir); err == nil && !replace {
@@ -32,7 +32,7 @@ func Unpack(r io.Reader, dir string, replace bool) (report Report, aside string,
 			err = errors.Join(err, os.RemoveAll(work))
 		}
 	}()
-	if err := tryRenaming(work); err != nil {
+	if err := checkRename(work); err != nil {
 		return report, "", err
 	}
 	if report, err = fill(work, r); err != nil {
@@ -48,8 +48,9 @@ func Unpack(r io.Reader, dir string, replace bool) (report Report, aside string,
 
 var errRenaming = errors.New("the driver of this filesystem empties a folder that is renamed; mount it with the kernel's")
 
-// tryRenaming finds out fusefat, before a folder is lost to it.
-func tryRenaming(work string) error {
+// checkRename detects drivers such as fusefat, which lose a renamed folder's contents, before a
+// real folder is lost.
+func checkRename(work string) error {
 	from, to := filepath.Join(work, "a"), filepath.Join(work, "b")
 	if err := os.MkdirAll(filepath.Join(from, "in"), 0o700); err != nil {
 		return err
@@ -85,7 +86,7 @@ func fill(dir string, r io.Reader) (Report, error) {
 		return l.report, err
 	}
 	for _, e := range slices.Backward(l.dirs) { // writing into a folder has changed its time
-		d.date(e)
+		d.setTime(e)
 	}
 	f, err := root.Open(".")
 	if err != nil {
@@ -94,13 +95,14 @@ func fill(dir string, r io.Reader) (Report, error) {
 	return l.report, errors.Join(unix.Syncfs(int(f.Fd())), f.Close())
 }
 
-// A disk is the ground of a real folder. os.Root keeps every call inside it.
+// A disk is a destination that is a real directory. os.Root confines every call to it.
 type disk struct {
 	root *os.Root
 	buf  []byte
 }
 
-// rule finds out which names the filesystem keeps. FAT drops a last dot without a word.
+// rule probes which names the filesystem preserves, and returns the function that cleans names for
+// it. FAT silently drops a trailing dot.
 func (d *disk) rule() func(string) string {
 	const odd = `:?\.`
 	if d.root.Mkdir(odd, 0o700) != nil {
@@ -132,17 +134,19 @@ func (d *disk) put(e Entry, content io.Reader) error {
 	if err != nil {
 		return ofName(err)
 	}
-	_, err = io.CopyBuffer(struct{ io.Writer }{f}, content, d.buf) // a File would make a buffer for each
+	_, err = io.CopyBuffer(struct{ io.Writer }{f}, content, d.buf) // hide ReadFrom, which would allocate a buffer per file
 	if err = errors.Join(err, f.Close()); err == nil {
-		d.date(e)
+		d.setTime(e)
 	}
 	return err
 }
 
-// date sets an entry's time. A filesystem that lets only its owner do so still gets the files.
-func (d *disk) date(e Entry) { _ = d.root.Chtimes(e.Path, e.Time, e.Time) }
+// setTime sets an entry's modification time. It ignores errors, because some filesystems let only
+// their owner do so.
+func (d *disk) setTime(e Entry) { _ = d.root.Chtimes(e.Path, e.Time, e.Time) }
 
-// ofName marks an error that another name may not have. Drivers for FAT in user space say ENOENT or EPERM.
+// ofName wraps an error in errName if another name might avoid it. FAT drivers in user space return
+// ENOENT or EPERM.
 func ofName(err error) error {
 	if isAny(err, syscall.EINVAL, syscall.EILSEQ, syscall.ENAMETOOLONG, syscall.ENOENT, syscall.EPERM) {
 		return fmt.Errorf("%w: %w", errName, err)
@@ -150,8 +154,8 @@ func ofName(err error) error {
 	return err
 }
 
-// Rename gives a file or folder a name that nothing has, for good; else the error is
-// fs.ErrExist. It needs no hard links, which FAT lacks.
+// Rename durably renames a file or folder, and returns fs.ErrExist if the new name is taken. It
+// needs no hard links, which FAT lacks.
 func Rename(from, to string) error {
 	return keep.RenameNew(from, to)
 }

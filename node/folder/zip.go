@@ -15,10 +15,11 @@ import (
 	"golang.org/x/text/unicode/norm"
 )
 
-// notesName is the file beside the folder in a zip that names what was changed or left out.
+// notesName is the file next to the folder in a zip that lists the renamed and omitted entries.
 const notesName = "changed names.txt"
 
-// A blind ground compares names as the least exact filesystem does: a zip is unpacked anywhere.
+// A blind is a destination that compares names like the least exact filesystem, ignoring case and
+// Unicode form, because a zip may be unpacked anywhere.
 type blind struct {
 	taken map[string]bool
 	fold  cases.Caser
@@ -38,18 +39,19 @@ func (b *blind) put(e Entry, content io.Reader) error {
 	return b.write(e, content)
 }
 
-// A Listing is a folder as its zip has it.
+// A Listing describes a folder as its zip would hold it.
 type Listing struct {
 	Report
 	Entries []Entry `json:"entries"`
-	More    bool    `json:"more"` // entries, or of those left out or renamed
+	More    bool    `json:"more"` // one of the three lists was truncated
 }
 
-// List reads a whole archive, and returns the first entries of each list.
+// List reads a whole archive, and returns at most most elements of each list.
 func List(r io.Reader, most int) (Listing, error) {
 	out := Listing{Entries: []Entry{}}
 	l, err := lay(r, newBlind(func(e Entry, _ io.Reader) error {
-		if out.More = len(out.Entries) == most; !out.More {
+		out.More = len(out.Entries) == most
+		if !out.More {
 			out.Entries = append(out.Entries, e)
 		}
 		return nil
@@ -60,7 +62,7 @@ func List(r io.Reader, most int) (Listing, error) {
 	return out, err
 }
 
-// ZipName is the name of the zip of the folder that a file holds.
+// ZipName returns the name of the zip for the folder in an archive file.
 func ZipName(file string) string { return cut(topName(file), maxName-len(".zip")) + ".zip" }
 
 // Zip writes the folder of an archive as a zip, for phones and other systems. Its names
@@ -68,7 +70,7 @@ func ZipName(file string) string { return cut(topName(file), maxName-len(".zip")
 func Zip(w io.Writer, r io.Reader, name string, links bool) error {
 	out := bufio.NewWriterSize(w, bufferSize)
 	z := zipper{Writer: zip.NewWriter(out), buf: make([]byte, bufferSize)}
-	// Deflate's plain blocks: readers that stream find no end of a stored entry.
+	// Use uncompressed deflate blocks: streaming readers cannot find the end of a stored entry.
 	blocks, _ := flate.NewWriter(nil, flate.NoCompression) // the level is valid
 	z.RegisterCompressor(zip.Deflate, func(w io.Writer) (io.WriteCloser, error) {
 		blocks.Reset(w)
