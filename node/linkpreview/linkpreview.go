@@ -1,6 +1,7 @@
-// Package linkpreview fetches the title of a web page for a text that somebody writes. The
-// preview becomes lines of that text. So the sender sees what is sent, every version and
-// every archive shows it, and no recipient's node contacts the page.
+// Package linkpreview fetches the title of a web page for a message that is being written. The
+// preview becomes lines of the message's text. So the sender sees what is sent, every release and
+// every archive shows it, and no recipient's node contacts the page. Start with [Maker.Make] or
+// [Routes].
 package linkpreview
 
 import (
@@ -29,11 +30,11 @@ const (
 	maxAddress   = 2000
 	maxPage      = 512 << 10 // bytes that are read
 	maxRedirects = 4
-	maxAtOnce    = 2 // of all users
-	patience     = 10 * time.Second
+	maxAtOnce    = 2 // across all users
+	fetchTimeout = 10 * time.Second
 )
 
-// The errors name no address: they may reach a log.
+// The errors contain no address, because they may be logged.
 var (
 	ErrNoAddress = errors.New("the text has no web address that begins with http:// or https://")
 	ErrHost      = errors.New("the policy allows no previews of this host")
@@ -41,20 +42,21 @@ var (
 	ErrNone      = errors.New("no preview")
 )
 
-// A Preview is what a page says of itself.
+// A Preview holds a page's host, title and description.
 type Preview struct{ Host, Title, Description string }
 
-// Lines is the preview as a quote, to stand below a text.
+// Lines returns the preview as a block quote, to be appended to a text.
 func (p Preview) Lines() string {
 	return strings.TrimSuffix(fmt.Sprintf("> %s (%s)\n> %s", p.Title, p.Host, p.Description), "\n> ")
 }
 
 var address = regexp.MustCompile(`(?i)\bhttps?://[^\s<>"]+`)
 
-// first finds a text's first address as the page does (rules/links.mjs).
+// first returns a text's first web address, by the same rules as the web app (rules/links.mjs).
 func first(text string) (*url.URL, error) {
 	for _, typed := range address.FindAllString(text, 16) {
-		if typed = strings.TrimRight(typed, ".,;:!?"); !strings.Contains(typed, "(") {
+		typed = strings.TrimRight(typed, ".,;:!?")
+		if !strings.Contains(typed, "(") {
 			typed = strings.TrimRight(typed, ".,;:!?)")
 		}
 		if u, err := url.Parse(typed); err == nil && u.User == nil && u.Hostname() != "" && len(typed) <= maxAddress {
@@ -64,32 +66,33 @@ func first(text string) (*url.URL, error) {
 	return nil, ErrNoAddress
 }
 
-// A Maker makes previews.
-type Maker struct{ places chan struct{} }
+// A Maker fetches previews, and limits how many are fetched at once.
+type Maker struct{ slots chan struct{} }
 
 // New returns a Maker.
 func New() Maker { return Maker{make(chan struct{}, maxAtOnce)} }
 
-// Make fetches the first address of a text. hosts is the value of the switch link-previews.
+// Make returns the preview for the first address in a text. hosts is the value of the policy option
+// link-previews.
 func (m Maker) Make(ctx context.Context, text, hosts string) (Preview, error) {
 	u, err := first(text)
 	if err != nil {
 		return Preview{}, err
 	}
 	select {
-	case m.places <- struct{}{}:
-		defer func() { <-m.places }()
+	case m.slots <- struct{}{}:
+		defer func() { <-m.slots }()
 	default:
 		return Preview{}, ErrBusy
 	}
-	ctx, cancel := context.WithTimeout(ctx, patience)
+	ctx, cancel := context.WithTimeout(ctx, fetchTimeout)
 	defer cancel()
-	ask, err := http.NewRequestWithContext(ctx, http.MethodGet, u.String(), nil)
+	request, err := http.NewRequestWithContext(ctx, http.MethodGet, u.String(), nil)
 	if err != nil {
 		return Preview{}, ErrNoAddress
 	}
-	ask.Header = http.Header{"Accept": {"text/html"}, "User-Agent": {"Mozilla/5.0"}} // it does not say what asks
-	answer, err := client(strings.Split(hosts, ",")).Do(ask)
+	request.Header = http.Header{"Accept": {"text/html"}, "User-Agent": {"Mozilla/5.0"}} // does not reveal that a node is asking
+	answer, err := client(strings.Split(hosts, ",")).Do(request)
 	switch {
 	case errors.Is(err, ErrHost):
 		return Preview{}, ErrHost
@@ -105,14 +108,15 @@ func (m Maker) Make(ctx context.Context, text, hosts string) (Preview, error) {
 	if page, err := charset.NewReader(io.LimitReader(answer.Body, maxPage), kind); err == nil {
 		p = read(page)
 	}
-	if p.Host = line(answer.Request.URL.Host, maxTitle); p.Title == "" {
+	p.Host = line(answer.Request.URL.Host, maxTitle)
+	if p.Title == "" {
 		return Preview{}, fmt.Errorf("%w: the page has no title", ErrNone)
 	}
 	return p, nil
 }
 
-// client judges each connection, also of a redirect, by the name before it is looked
-// up and by the address that is really dialled.
+// client returns an HTTP client that checks every connection, including those of redirects: by name
+// before the lookup, and by the address that is actually dialled.
 func client(hosts []string) *http.Client {
 	dial := func(ctx context.Context, network, to string) (net.Conn, error) {
 		allows := judge(hosts, to)
@@ -130,7 +134,8 @@ func client(hosts []string) *http.Client {
 	return &http.Client{
 		Transport: &http.Transport{DialContext: dial, DisableKeepAlives: true, MaxResponseHeaderBytes: 32 << 10},
 		CheckRedirect: func(r *http.Request, before []*http.Request) error {
-			if r.Header.Del("Referer"); len(before) > maxRedirects {
+			r.Header.Del("Referer")
+			if len(before) > maxRedirects {
 				return http.ErrUseLastResponse
 			}
 			return nil
@@ -138,10 +143,11 @@ func client(hosts []string) *http.Client {
 	}
 }
 
-// judge returns which addresses host:port may have; nil if none. A name that an admin has
-// listed may be on a private network. Loopback counts only where it is listed itself.
+// judge returns a test for the addresses to which host:port may resolve, or nil if the host is not
+// allowed. A name that an admin has listed may be on a private network. A loopback address is
+// allowed only if it is listed itself.
 func judge(hosts []string, to string) func(netip.Addr) bool {
-	host, port, _ := net.SplitHostPort(strings.ToLower(to)) // the transport has made it
+	host, port, _ := net.SplitHostPort(strings.ToLower(to)) // the transport passes a valid host:port
 	web := port == "80" || port == "443"
 	switch {
 	case slices.Contains(hosts, host+":"+port) || web && host != policy.Public && slices.Contains(hosts, host):
@@ -152,8 +158,9 @@ func judge(hosts []string, to string) func(netip.Addr) bool {
 	return nil
 }
 
-// notPublic are ranges beside the private ones that lead inwards: "this network", shared,
-// protocols' and benchmarks' (RFC 6890), and IPv6 that wraps an IPv4 address.
+// notPublic lists the ranges, other than the private ones, that can lead to internal hosts: "this
+// network", shared address space, protocol assignments and benchmarking (RFC 6890), and IPv6 that
+// embeds an IPv4 address.
 var notPublic = []string{"0.0.0.0/8", "100.64.0.0/10", "192.0.0.0/24", "198.18.0.0/15", "240.0.0.0/4", "::/3", "2001::/32", "2002::/16", "fec0::/10"}
 
 func public(a netip.Addr) bool {

@@ -9,48 +9,48 @@ import (
 	"golang.org/x/net/html"
 )
 
-// Characters of a preview: it crosses radios with its text.
+// Length limits of a preview, in characters. It is sent over radio links with its text.
 const (
 	maxTitle       = 100
 	maxDescription = 200
 )
 
-// read takes the head of a page.
+// read extracts a preview from the head of an HTML page.
 func read(page io.Reader) Preview {
-	said := map[string]string{}
+	metadata := map[string]string{}
 	for z := html.NewTokenizer(page); z.Next() != html.ErrorToken; {
 		switch t := z.Token(); {
 		case t.Type != html.StartTagToken && t.Type != html.SelfClosingTagToken:
 		case t.Data == "body":
-			return pick(said)
+			return pick(metadata)
 		case t.Data == "title" && z.Next() == html.TextToken:
-			said["title"] = cmp.Or(said["title"], string(z.Text()))
+			metadata["title"] = cmp.Or(metadata["title"], string(z.Text()))
 		case t.Data == "meta":
 			has := map[string]string{}
 			for _, a := range t.Attr {
 				has[a.Key] = a.Val
 			}
-			said[strings.ToLower(cmp.Or(has["property"], has["name"]))] = has["content"]
+			metadata[strings.ToLower(cmp.Or(has["property"], has["name"]))] = has["content"]
 		}
 	}
-	return pick(said)
+	return pick(metadata)
 }
 
-// pick prefers what a page offers for previews (Open Graph) to what it has for browsers.
-func pick(said map[string]string) Preview {
+// pick prefers a page's Open Graph properties to its plain title and description.
+func pick(metadata map[string]string) Preview {
 	return Preview{
-		Title:       cmp.Or(line(said["og:title"], maxTitle), line(said["title"], maxTitle)),
-		Description: cmp.Or(line(said["og:description"], maxDescription), line(said["description"], maxDescription)),
+		Title:       cmp.Or(line(metadata["og:title"], maxTitle), line(metadata["title"], maxTitle)),
+		Description: cmp.Or(line(metadata["og:description"], maxDescription), line(metadata["description"], maxDescription)),
 	}
 }
 
-// line makes a stranger's words one short line. They go out in the writer's name, so they
-// mention nobody.
+// line reduces untrusted text to one short line. It is sent in the writer's name, so it must not
+// mention anybody.
 func line(words string, most int) string {
 	words = strings.Map(func(r rune) rune {
 		switch {
 		case r == '@':
-			return '\uff20' // the same sign, wide
+			return '\uff20' // full-width @
 		case unicode.In(r, unicode.Cc, unicode.Bidi_Control):
 			return ' '
 		}
