@@ -1,6 +1,6 @@
-// Package live implements live position sharing. It takes positions from the node's
-// receiver or a user's device, and sends them when due, while the user's keys are
-// unlocked.
+// Package live implements live position sharing. It takes positions from the node's receiver or a
+// user's device, and sends them when due, while the user's keys are unlocked. Start with [New] and
+// [Shares.Run]. [Routes] is the HTTP API.
 package live
 
 import (
@@ -21,45 +21,45 @@ import (
 	"outrider/node/position"
 )
 
-// liveTick is how often live shares are looked at, at least: what was not there
-// to be sent may be there by then. What is due sooner is sent when it is due.
+// liveTick is the longest time between two checks of the live shares, for those that had no
+// position to send. A share that is due sooner is sent on time.
 const liveTick = chat.MinLiveEvery / 2
 
-// Deps are what Shares need of their node.
+// Deps holds what Shares needs from the node.
 type Deps struct {
 	Settings config.Config
 	Chat     Chat
 	Now      func() time.Time
 	Log      *slog.Logger
-	Time     func(time.Time) // is told the receiver's time; may be nil
+	Time     func(time.Time) // called with the receiver's time; may be nil
 }
 
-// Chat has the users whose keys are open.
+// Chat gives access to the users whose keys are unlocked.
 type Chat interface {
 	Hosted() []chat.Hosted
 	Session(identity.UserID) (*users.Session, bool)
 }
 
-// Shares are the node's own position, and the live shares that take from it.
+// Shares reads the node's own position and sends the users' live shares.
 type Shares struct {
 	d        Deps
 	receiver *position.Source
-	wake     chan struct{} // 1 deep: a share was made
+	wake     chan struct{} // capacity 1; signals a new share or position
 
-	emergencies sync.Map // by user: the id of the one that follows them
+	emergencies sync.Map // by user: the id of the emergency that follows them
 
 	mu     sync.Mutex
-	sent   map[chat.MessageID]time.Time     // when the last position of a share went, monotonic
-	device map[identity.UserID]position.Fix // what users' own devices told last
+	sent   map[chat.MessageID]time.Time     // when each share's last position was sent, monotonic
+	device map[identity.UserID]position.Fix // the last position from each user's own devices
 }
 
-// deviceFresh is how long a position of a user's device is where the user is.
-// Browsers wake a page in the background once a minute.
-const deviceFresh = 2 * time.Minute
+// deviceFreshFor is how long a device's position counts as the user's. Browsers wake a background page
+// once a minute.
+const deviceFreshFor = 2 * time.Minute
 
 var _ Position = (*Shares)(nil)
 
-// New makes the Shares of a node. Nothing is opened before Run.
+// New returns a node's Shares. Nothing is opened before Run.
 func New(d Deps) *Shares {
 	gpsd, device := d.Settings.PositionSource()
 	receiver := position.New(position.Options{GPSD: gpsd, Device: device, Log: d.Log})
@@ -70,7 +70,7 @@ func New(d Deps) *Shares {
 	}
 }
 
-// Run reads the receiver and sends what live shares ask for until ctx ends.
+// Run reads the receiver and sends the live shares' positions until ctx ends.
 func (w *Shares) Run(ctx context.Context) error {
 	g, ctx := errgroup.WithContext(ctx)
 	g.Go(func() error { return w.receiver.Run(ctx) })
@@ -92,8 +92,8 @@ func (w *Shares) send(ctx context.Context) error {
 	}
 }
 
-// share sends the position for each share that is due, and says when the next
-// one will be. Users whose keys are locked wait for their next login.
+// share sends a position for each share that is due, and returns the time until the next one is.
+// Users whose keys are locked are skipped until their next login.
 func (w *Shares) share(ctx context.Context) (next time.Duration) {
 	next = liveTick
 	seen := make(map[chat.MessageID]bool)
@@ -122,15 +122,15 @@ func (w *Shares) share(ctx context.Context) (next time.Duration) {
 	return next
 }
 
-// shareOne sends one position if one is due and there is one, and says when to
-// look again. A position that cannot be sent now is left out; the next one is
-// as good. A share that was stopped since it was read sends nothing.
+// shareOne sends a share's position if one is due and available, and returns the time until the
+// next check. A position that cannot be sent now is skipped, since the next one replaces it. A
+// share that was stopped meanwhile sends nothing.
 func (w *Shares) shareOne(ctx context.Context, s *users.Session, l chat.LiveShare) time.Duration {
 	w.mu.Lock()
 	last, again := w.sent[l.ID]
 	w.mu.Unlock()
 	if again && l.Source == chat.LiveEntered {
-		return liveTick // what was typed stays as it is: once is enough
+		return liveTick // a typed position never changes, so it is sent once
 	}
 	l.Every = max(l.Every, s.PositionInterval())
 	if left := l.Every - time.Since(last); again && left > 0 {
@@ -154,9 +154,10 @@ func (w *Shares) shareOne(ctx context.Context, s *users.Session, l chat.LiveShar
 	return l.Every
 }
 
-// place is where a share says its user is now; ok is false when nobody knows.
+// place returns the user's current position from the share's source. ok is false if there is no
+// fresh one.
 func (w *Shares) place(user identity.UserID, l chat.LiveShare) (loc chat.Location, ok bool) {
-	holds := 2*l.Every + position.FreshFor // one may be late or lost on the way
+	holds := 2*l.Every + position.FreshFor // allows for one late or lost position
 	switch l.Source {
 	case chat.LiveEntered:
 		loc, ok = *l.Place, true
@@ -166,19 +167,20 @@ func (w *Shares) place(user identity.UserID, l chat.LiveShare) (loc chat.Locatio
 		f, known := w.device[user]
 		w.mu.Unlock()
 		age := time.Since(f.At)
-		loc, ok = w.locationOf(f, age), known && age <= deviceFresh
+		loc, ok = w.locationOf(f, age), known && age <= deviceFreshFor
 	default:
 		loc, ok = w.here()
 	}
 	if !ok {
 		return loc, false
 	}
-	loc.Live, loc.Fix.Holds, loc.Fix.Until = true, holds, l.Until
+	loc.Live = true
+	loc.Fix.Holds = holds
+	loc.Fix.Until = l.Until
 	return loc, true
 }
 
-// here is the receiver's fix as a position to be sent; ok is false when there
-// is no fresh one.
+// here returns the receiver's fix as a location. ok is false if there is no fresh fix.
 func (w *Shares) here() (l chat.Location, ok bool) {
 	f, age, ok := w.receiver.Latest()
 	if !ok || age > position.FreshFor {
@@ -187,7 +189,7 @@ func (w *Shares) here() (l chat.Location, ok bool) {
 	return w.locationOf(f, age), true
 }
 
-// locationOf is a fix as a position to be sent.
+// locationOf converts a fix of the given age to a location.
 func (w *Shares) locationOf(f position.Fix, age time.Duration) chat.Location {
 	l := chat.Location{Lat: f.Lat, Lon: f.Lon, Fix: &chat.Fix{
 		At: w.d.Now().Add(-age), AltitudeM: f.AltitudeM, CourseDeg: f.CourseDeg, SpeedMS: f.SpeedMS, Source: chat.SourceGPS,
@@ -198,16 +200,18 @@ func (w *Shares) locationOf(f position.Fix, age time.Duration) chat.Location {
 	return l
 }
 
-// Own tells the API where the node is.
+// Own returns the receiver's state and latest fix.
 func (w *Shares) Own() OwnPosition {
 	out := OwnPosition{State: w.receiver.State()}
 	if f, age, ok := w.receiver.Latest(); ok {
-		out.Fix, out.Age, out.At = &f, age, w.d.Now().Add(-age)
+		out.Fix = &f
+		out.Age = age
+		out.At = w.d.Now().Add(-age)
 	}
 	return out
 }
 
-// Here is part of Position.
+// Here returns the node's position as it would be sent now, or false without a fresh fix.
 func (w *Shares) Here() (chat.Location, bool) { return w.here() }
 
 func (w *Shares) session(user identity.UserID) (*users.Session, error) {
@@ -218,7 +222,7 @@ func (w *Shares) session(user identity.UserID) (*users.Session, error) {
 	return s, nil
 }
 
-// ShareLive is part of Position.
+// ShareLive starts a live share, and sends its first position at once.
 func (w *Shares) ShareLive(ctx context.Context, user identity.UserID, d chat.LiveDraft) (chat.LiveShare, error) {
 	s, err := w.session(user)
 	if err != nil {
@@ -231,19 +235,19 @@ func (w *Shares) ShareLive(ctx context.Context, user identity.UserID, d chat.Liv
 	if err != nil {
 		return l, err
 	}
-	w.look() // the first position goes now
+	w.wakeLoop()
 	return l, nil
 }
 
-// look has the shares looked at without waiting for the next tick.
-func (w *Shares) look() {
+// wakeLoop makes Run check the shares without waiting for the next tick.
+func (w *Shares) wakeLoop() {
 	select {
 	case w.wake <- struct{}{}:
 	default:
 	}
 }
 
-// Moved is part of Position.
+// Moved records the position of one of the user's devices, unless a newer one is known.
 func (w *Shares) Moved(user identity.UserID, f position.Fix) error {
 	if _, err := w.session(user); err != nil {
 		return err
@@ -256,11 +260,11 @@ func (w *Shares) Moved(user identity.UserID, f position.Fix) error {
 		w.device[user] = f
 	}
 	w.mu.Unlock()
-	w.look()
+	w.wakeLoop()
 	return nil
 }
 
-// LiveShares is part of Position.
+// LiveShares lists the user's live shares.
 func (w *Shares) LiveShares(ctx context.Context, user identity.UserID) ([]chat.LiveShare, error) {
 	s, err := w.session(user)
 	if err != nil {
@@ -269,7 +273,7 @@ func (w *Shares) LiveShares(ctx context.Context, user identity.UserID) ([]chat.L
 	return s.LiveShares(ctx)
 }
 
-// StopLive is part of Position.
+// StopLive ends the share with a conversation, or all shares if to is zero, and returns their number.
 func (w *Shares) StopLive(ctx context.Context, user identity.UserID, to identity.Conversation) (int, error) {
 	s, err := w.session(user)
 	if err != nil {

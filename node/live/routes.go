@@ -16,29 +16,29 @@ import (
 	"outrider/node/position"
 )
 
-// Position is the node's own position and what users share of it.
+// Position gives the routes access to the node's own position and the users' live shares.
 type Position interface {
 	Own() OwnPosition
-	// Here is the position as it would be sent now; false without a fresh fix.
+	// Here returns the position as it would be sent now, or false without a fresh fix.
 	Here() (chat.Location, bool)
 	ShareLive(ctx context.Context, user identity.UserID, d chat.LiveDraft) (chat.LiveShare, error)
-	// Moved tells where a device of the user is, for shares that take from it.
+	// Moved records the position of a user's device, for shares that use it as their source.
 	Moved(user identity.UserID, f position.Fix) error
 	LiveShares(ctx context.Context, user identity.UserID) ([]chat.LiveShare, error)
-	// StopLive ends the share with a conversation, or with the zero one all.
+	// StopLive ends the share with a conversation, or all shares if to is zero.
 	StopLive(ctx context.Context, user identity.UserID, to identity.Conversation) (int, error)
 }
 
-// OwnPosition is what the node knows of where it is.
+// OwnPosition is the state of the node's receiver and its latest fix.
 type OwnPosition struct {
 	State position.State
-	Fix   *position.Fix // nil: there was none yet
+	Fix   *position.Fix // nil before the first fix
 	Age   time.Duration
 	At    time.Time // by the node's clock
 }
 
-// placeRoutes send positions; those of the node and live ones only where own is
-// not nil.
+// placeRoutes serves the position routes. The node's own position and live shares need own to be
+// non-nil.
 type placeRoutes struct{ own Position }
 
 // Routes returns the routes for positions. own may be nil.
@@ -58,7 +58,7 @@ func Routes(own Position) (t httpd.Table) {
 	return t
 }
 
-// known is nil for NaN, which JSON cannot say; tenths are enough.
+// known rounds v to tenths. It returns nil for NaN and infinity, which JSON cannot represent.
 func known(v float64) *float64 {
 	if math.IsNaN(v) || math.IsInf(v, 0) {
 		return nil
@@ -106,7 +106,7 @@ func (p placeRoutes) send(w http.ResponseWriter, r *httpd.Request) error {
 	if err := r.Decode(&in); err != nil {
 		return err
 	}
-	if err := r.Require(httpd.Insiders); in.Here && err != nil { // the sender can read what was sent
+	if err := r.Require(httpd.Insiders); in.Here && err != nil { // the sender could read the node's position from the message
 		return err
 	}
 	l, err := p.placeOf(in)
@@ -126,7 +126,7 @@ func (p placeRoutes) send(w http.ResponseWriter, r *httpd.Request) error {
 	return httpd.Created(w, r, m, err)
 }
 
-// placeOf is the position that is to be sent: the one given, or the node's own.
+// placeOf returns the position to send: the one in the request, or the node's own.
 func (p placeRoutes) placeOf(in wire.NewLocation) (l chat.Location, err error) {
 	if !in.Here {
 		given := wire.Place{Lat: in.Lat, Lon: in.Lon, AccuracyM: in.AccuracyM}
@@ -156,8 +156,8 @@ func (p placeRoutes) placeOf(in wire.NewLocation) (l chat.Location, err error) {
 	return l, apierr.ErrNoReceiver
 }
 
-// LocationView is a message's position. Its time is when the sender was there,
-// which by the sender's clock may not lie after the sending.
+// LocationView converts a message's position to its API form. Its time is that of the fix, but no
+// later than the time at which the message was sent.
 func LocationView(l *chat.Location, sent time.Time) *wire.Location {
 	v := &wire.Location{Lat: l.Lat, Lon: l.Lon, AccuracyM: l.AccuracyM, Note: l.Note, Live: l.Live, MGRS: gridOf(l.Lat, l.Lon)}
 	if l.Fix == nil {
@@ -174,18 +174,23 @@ func LocationView(l *chat.Location, sent time.Time) *wire.Location {
 	if !l.Fix.Until.IsZero() {
 		v.LiveUntil = wire.At(at.Add(l.Fix.Until.Sub(l.Fix.At)))
 	}
-	v.Source, v.Callsign, v.Device = fixSources[l.Fix.Source], l.Fix.Callsign, l.Device
-	v.Team, v.Role, v.Type, v.Battery = l.Unit.Team, l.Unit.Role, l.Unit.Type, l.Unit.Battery
+	v.Source = fixSources[l.Fix.Source]
+	v.Callsign = l.Fix.Callsign
+	v.Device = l.Device
+	v.Team = l.Unit.Team
+	v.Role = l.Unit.Role
+	v.Type = l.Unit.Type
+	v.Battery = l.Unit.Battery
 	if l.Fix.SpeedMS > 0 && l.Fix.CourseDeg >= 0 { // false for NaN
 		v.CourseDeg, v.SpeedMS = &l.Fix.CourseDeg, &l.Fix.SpeedMS
 	}
 	return v
 }
 
-// fixSources are the names of what a position comes from; unknown has none.
+// fixSources gives the API name of each source of a fix. An unknown source has none.
 var fixSources = map[chat.Source]string{chat.SourceGPS: "gps", chat.SourceEntered: "entered", chat.SourceMachine: "machine"}
 
-// liveSources are the names of what live shares take positions from.
+// liveSources maps the API names to the sources of live shares.
 var liveSources = map[string]chat.LiveSource{"receiver": chat.LiveReceiver, "device": chat.LiveDevice, "entered": chat.LiveEntered}
 
 func liveView(l chat.LiveShare) wire.Share {
@@ -277,7 +282,7 @@ func (p placeRoutes) share(w http.ResponseWriter, r *httpd.Request) error {
 	return nil
 }
 
-// shareOf checks what is asked for; the recipient is left out.
+// shareOf validates a request and converts it to a draft, without the recipient.
 func shareOf(in wire.NewShare) (d chat.LiveDraft, err error) {
 	every := int64(60)
 	if in.EveryS != nil {
