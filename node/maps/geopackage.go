@@ -23,10 +23,10 @@ type pyramid struct {
 	levels    map[int]level
 }
 
-// A level says how large its tiles are.
+// A level gives the size of the tiles at one zoom level.
 type level struct {
 	width, height float64
-	pixels        int // across
+	pixels        int // width in pixels
 }
 
 // importGeoPackage merges all tile tables into one map.
@@ -36,8 +36,9 @@ func importGeoPackage(db *sqlite.DB, w *tileWriter, warper *warper) error {
 		if r.Text("data_type") != "tiles" {
 			return nil
 		}
-		if found++; found > maxPyramids {
-			return unusable("it has more than 64 tile tables")
+		found++
+		if found > maxPyramids {
+			return unusableError("it has more than 64 tile tables")
 		}
 		p, err := readPyramid(db, r.Text("table_name"))
 		if err != nil {
@@ -54,7 +55,7 @@ func importGeoPackage(db *sqlite.DB, w *tileWriter, warper *warper) error {
 		})
 	})
 	if err == nil && found == 0 {
-		return unusable("this GeoPackage has no raster tiles: export its features as GeoJSON or KML")
+		return unusableError("this GeoPackage has no raster tiles: export its features as GeoJSON or KML")
 	}
 	return err
 }
@@ -73,7 +74,11 @@ func readPyramid(db *sqlite.DB, name string) (pyramid, error) {
 	var srs string
 	var right, bottom float64
 	err := where(db.Table("gpkg_tile_matrix_set"), "table_name", name, func(r sqlite.Row) {
-		srs, p.left, p.top, right, bottom = r.Text("srs_id"), r.Float("min_x"), r.Float("max_y"), r.Float("max_x"), r.Float("min_y")
+		srs = r.Text("srs_id")
+		p.left = r.Float("min_x")
+		p.top = r.Float("max_y")
+		right = r.Float("max_x")
+		bottom = r.Float("min_y")
 	})
 	if err == nil {
 		err = where(db.Table("gpkg_spatial_ref_sys"), "srs_id", srs, func(r sqlite.Row) { p.epsg = r.Int("organization_coordsys_id") })
@@ -87,14 +92,15 @@ func readPyramid(db *sqlite.DB, name string) (pyramid, error) {
 		})
 	}
 	if _, known := projections[p.epsg]; err == nil && !known {
-		err = unusable(fmt.Sprintf("its projection is EPSG:%d: export it in EPSG:3857, 3395 or 4326", p.epsg))
+		err = unusableError(fmt.Sprintf("its projection is EPSG:%d: export it in EPSG:3857, 3395 or 4326", p.epsg))
 	}
 	return p, err
 }
 
 type tileAddress struct{ z, x, y int }
 
-// onWebGrid returns the first tile of each level, if all levels lie on the grid of web maps.
+// onWebGrid returns the Web Mercator address of each level's first tile, and whether all levels
+// align with that grid.
 func (p pyramid) onWebGrid() (map[int]tileAddress, bool) {
 	origins, aligned := map[int]tileAddress{}, p.epsg == webMercator
 	whole := func(v, within float64) int {

@@ -29,7 +29,7 @@ const (
 
 var tileKinds = map[byte]string{1: "vector", 2: "raster", 3: "raster", 4: "raster", 5: "raster"} // MVT; PNG, JPEG, WebP, AVIF
 
-// Facts are what a map file says of itself.
+// Facts holds a map file's metadata.
 type Facts struct {
 	Kind             string // "vector", "raster" or "layer"
 	Format           string // of a raster map's tiles: png, jpg, webp or avif
@@ -41,7 +41,8 @@ type Facts struct {
 
 func notMap(why string) error { return fmt.Errorf("%w: %s", ErrNotMap, why) }
 
-// checkStart tells by the first bytes whether it is worth reading the rest.
+// checkStart checks a file's first bytes, so that an unsupported file is refused before the rest is
+// read.
 func checkStart(head []byte) error {
 	switch {
 	case strings.HasPrefix(string(head), "SQLite format 3"):
@@ -58,8 +59,8 @@ func checkStart(head []byte) error {
 	return nil
 }
 
-// Read checks the header, the root directory and the metadata of a file of that
-// size. Tiles are for the browser to judge.
+// Read checks the header, the root directory and the metadata of a PMTiles file of the given size.
+// It does not check the tiles, which only the browser decodes.
 func Read(f io.ReaderAt, size int64) (Facts, error) {
 	head := make([]byte, headerSize)
 	n, err := f.ReadAt(head, 0)
@@ -87,7 +88,7 @@ func Read(f io.ReaderAt, size int64) (Facts, error) {
 	if b := facts.Bounds; facts.MinZoom > facts.MaxZoom || facts.MaxZoom > maxZoom || b[0] < -180 || b[0] >= b[2] || b[2] > 180 || b[1] < -90 || b[1] >= b[3] || b[3] > 90 {
 		return Facts{}, notMap("its area or its zoom levels make no sense")
 	}
-	// A reader makes room for as many entries as the directory claims: each has four bytes or more.
+	// A reader allocates as many entries as the directory claims, and each takes at least four bytes.
 	root, err := unpack(parts[0], head[97])
 	if entries, n := binary.Uvarint(root); err != nil || n <= 0 || entries == 0 || entries > uint64(len(root))/4 {
 		return Facts{}, notMap("its directory is empty or damaged")
@@ -118,7 +119,7 @@ var markup = regexp.MustCompile(`<[^>]*>`)
 
 func (f *Facts) describe(metadata []byte) error {
 	var meta struct {
-		Attribution string `json:"attribution"` // HTML, by custom
+		Attribution string `json:"attribution"` // HTML, by convention
 		Layers      [maxLayers]struct {
 			ID string `json:"id"`
 		} `json:"vector_layers"`

@@ -38,17 +38,18 @@ func storedName(name string) string {
 // IsTiles reports whether a file has the extension of PMTiles, MBTiles or GeoPackage.
 func IsTiles(name string) bool { return strings.EqualFold(filepath.Ext(storedName(name)), Ext) }
 
-// unusable is ErrNotMap for the formats that are imported.
-type unusable string
+// An unusableError is ErrNotMap with a reason, for the formats that are imported.
+type unusableError string
 
-func (u unusable) Error() string      { return "maps: this file cannot be shown: " + string(u) }
-func (unusable) Is(target error) bool { return target == ErrNotMap }
+func (u unusableError) Error() string      { return "maps: this file cannot be shown: " + string(u) }
+func (unusableError) Is(target error) bool { return target == ErrNotMap }
 
-// Check finds the faults of a file that show without converting it, so that a client need not send it.
+// Check reports the faults of a file that can be found without converting it, so that a client need
+// not upload it.
 func Check(name string, file io.ReaderAt, size int64) (err error) {
 	switch importedAs(name) {
 	case Ext:
-		if _, err = beginning(name, io.NewSectionReader(file, 0, size)); err == nil {
+		if _, err = checkBeginning(name, io.NewSectionReader(file, 0, size)); err == nil {
 			_, err = sqlite.Open(file, size)
 		}
 		return importError(err)
@@ -66,7 +67,7 @@ func checkArrival(name string, head []byte) error {
 	case ext == "":
 		return checkStart(head)
 	case ext == Ext && !bytes.HasPrefix(head, []byte(sqlite.Magic)):
-		return unusable("it does not begin as MBTiles or a GeoPackage")
+		return unusableError("it does not begin as MBTiles or a GeoPackage")
 	}
 	return nil
 }
@@ -80,7 +81,7 @@ func Layer(r io.Reader) ([]byte, error) {
 func readLayer(file io.ReaderAt, size int64) (Facts, error) {
 	bounds, ok := layer.Bounds(io.NewSectionReader(file, 0, size))
 	if !ok {
-		return Facts{}, unusable("it was copied here: add it with `outrider map add` instead")
+		return Facts{}, unusableError("it was copied here: add it with `outrider map add` instead")
 	}
 	return Facts{Kind: "layer", MaxZoom: maxZoom, Bounds: bounds}, nil
 }
@@ -88,7 +89,7 @@ func readLayer(file io.ReaderAt, size int64) (Facts, error) {
 func importError(err error) error {
 	switch err.(type) {
 	case layer.Error, sqlite.Error:
-		return unusable(err.Error())
+		return unusableError(err.Error())
 	}
 	if err == nil || errors.Is(err, ErrNotMap) || errors.Is(err, ErrNoRoom) {
 		return err
@@ -97,7 +98,7 @@ func importError(err error) error {
 }
 
 func importTiles(out io.WriterAt, file io.ReaderAt, size int64, mayWarp int) error {
-	release, err := memory.Hold(context.Background(), min(importMemory, memory.MaxHold())) // too long for a job
+	release, err := memory.Hold(context.Background(), min(importMemory, memory.MaxHold())) // takes too long for memory.Job
 	if err != nil {
 		return err
 	}
@@ -118,7 +119,7 @@ func importTiles(out io.WriterAt, file io.ReaderAt, size int64, mayWarp int) err
 	return w.finish()
 }
 
-// convert writes a file that has arrived in its stored format, as converted.
+// convert converts a received file to its stored format, and writes it under the name converted.
 func (f *Folder) convert(file *os.File, size int64, name string) error {
 	out, err := os.OpenFile(f.path(converted), os.O_RDWR|os.O_CREATE|os.O_EXCL, 0o600)
 	if err != nil {
@@ -140,7 +141,7 @@ func (f *Folder) convert(file *os.File, size int64, name string) error {
 	return out.Sync()
 }
 
-// A budgeted file is synced and checked against the disk budget piece by piece, as in receive.
+// A budgeted is a file that is synced and checked against the disk budget piece by piece, as in receive.
 type budgeted struct {
 	file         *os.File
 	room         func(int64) error
@@ -148,7 +149,8 @@ type budgeted struct {
 }
 
 func (b *budgeted) WriteAt(p []byte, at int64) (int, error) {
-	if b.size = max(b.size, at+int64(len(p))); b.size-b.synced > piece {
+	b.size = max(b.size, at+int64(len(p)))
+	if b.size-b.synced > piece {
 		b.synced = b.size
 		if err := errors.Join(b.file.Sync(), b.room(int64(len(p)))); err != nil {
 			return 0, err

@@ -1,7 +1,7 @@
-// Package maps keeps the map files of a node in one folder: tiles as PMTiles, version 3,
-// and layers as GeoJSON. Other formats are converted when they are added. The folder is
-// all the state there is, so a PMTiles file that is copied into it is a map at once. Maps
-// are for all users of the node and are not encrypted.
+// Package maps stores a node's map files in one folder: tiles as PMTiles, version 3, and layers as
+// GeoJSON. Other formats are converted when they are added. The folder is the only state, so a
+// PMTiles file that is copied into it is a map at once. Maps are shared by all users of the node
+// and are not encrypted. Start with [In] and [Folder].
 package maps
 
 import (
@@ -30,10 +30,10 @@ const (
 	MaxMaps  = 32
 	MaxSize  = 16 << 30  // bytes of a map that is added
 	MaxName  = 100       // bytes
-	KeptFree = 256 << 20 // of the disk, by a folder from In
+	KeptFree = 256 << 20 // bytes of the disk that a Folder from In leaves free
 )
 
-// Why a map is refused.
+// Errors with which a map is refused.
 var (
 	ErrNotMap   = errors.New("maps: this is not a PMTiles map")
 	ErrName     = errors.New("maps: the name of a map ends in .pmtiles, .mbtiles, .gpkg, .kml, .kmz, .gpx or .geojson, has at most 100 bytes and no slash, and does not begin with a dot")
@@ -64,8 +64,8 @@ type Folder struct {
 	adding sync.Mutex
 }
 
-// incoming is the map that is being added. One at a time makes the limits exact,
-// and what a power cut has left is overwritten by the next.
+// incoming is the file name of the map that is being added. Adding one at a time keeps the limits
+// exact, and the next one replaces whatever a power cut left behind.
 const incoming = ".incoming"
 
 const piece = 8 << 20 // bytes that are written between two syncs
@@ -73,7 +73,7 @@ const piece = 8 << 20 // bytes that are written between two syncs
 // In returns the folder at dir, which is made with the first map.
 func In(dir string) *Folder { return Within(dir, KeptFree-space.Reserve) }
 
-// Within is In under the disk budget of a node that keeps floor bytes free.
+// Within is like In, under the disk budget of a node that keeps floor bytes free.
 func Within(dir string, floor int64) *Folder { return &Folder{dir: dir, disk: space.On(dir, floor)} }
 
 // Named reports whether a map may have this name.
@@ -84,11 +84,11 @@ func Named(name string) bool {
 
 func (f *Folder) path(name string) string { return filepath.Join(f.dir, name) }
 
-// byPath is the file that says who added a map.
+// byPath returns the path of the file that records who added a map.
 func (f *Folder) byPath(name string) string { return f.path("." + name + ".by") }
 
 func (f *Folder) by(name string) string {
-	b, _ := os.ReadFile(f.byPath(name)) // none: the operator's
+	b, _ := os.ReadFile(f.byPath(name)) // no file means the operator
 	return string(b)
 }
 
@@ -105,16 +105,17 @@ func (f *Folder) names() (names []string, err error) {
 	return names, nil
 }
 
-// List returns the maps by name. Files that cannot be shown are among them, with
-// their problem.
+// List returns the maps, sorted by name. It includes files that cannot be shown, with Problem set.
 func (f *Folder) List() ([]Map, error) {
 	names, err := f.names()
 	list, shown := make([]Map, len(names)), 0
 	for i, name := range names {
-		if list[i] = (Map{Name: name, Problem: ErrTooMany}); shown == MaxMaps {
+		list[i] = (Map{Name: name, Problem: ErrTooMany})
+		if shown == MaxMaps {
 			continue
 		}
-		if list[i] = f.describe(name); list[i].Problem == nil {
+		list[i] = f.describe(name)
+		if list[i].Problem == nil {
 			shown++
 		}
 	}
@@ -142,7 +143,7 @@ func (f *Folder) open(name string) (*os.File, Map, error) {
 	if !Named(name) {
 		return nil, Map{}, ErrNotFound
 	}
-	file, err := os.OpenFile(f.path(name), os.O_RDONLY|unix.O_NONBLOCK, 0) // a pipe of that name must not hold us
+	file, err := os.OpenFile(f.path(name), os.O_RDONLY|unix.O_NONBLOCK, 0) // a FIFO of that name must not block
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, Map{}, ErrNotFound
 	}
@@ -157,15 +158,15 @@ func (f *Folder) open(name string) (*os.File, Map, error) {
 	return file, Map{Name: name, Size: info.Size(), Tag: fmt.Sprintf("%x-%x", info.Size(), info.ModTime().UnixNano())}, nil
 }
 
-// Open returns a map's file, with its name, size and tag. A link may lead to a map
-// on another disk, but what does not begin as a map is never given out.
+// Open returns a map's file, with its name, size and tag. A symbolic link may lead to a map on
+// another disk, but a file that does not begin like a map is never returned.
 func (f *Folder) Open(name string) (*os.File, Map, error) {
 	file, m, err := f.open(name)
 	if err != nil {
 		return nil, m, err
 	}
 	head := make([]byte, headerSize)
-	n, _ := file.ReadAt(head, 0) // too few bytes are no map
+	n, _ := file.ReadAt(head, 0) // checkStart rejects a short read
 	if err = checkStart(head[:n]); isLayer(name) {
 		_, err = readLayer(file, m.Size)
 	}
@@ -176,9 +177,8 @@ func (f *Folder) Open(name string) (*os.File, Map, error) {
 	return file, m, nil
 }
 
-// Add stores a map under a name that no other has; an imported one gets the extension of
-// its stored format. size is -1 when it is not known.
-// What can be refused is refused before the bytes are read.
+// Add stores a map under a new name. An imported map gets the extension of its stored format. size
+// is -1 if it is unknown. As far as possible, a map is refused before its content is read.
 func (f *Folder) Add(name, by string, r io.Reader, size int64) (Map, error) {
 	if !f.adding.TryLock() {
 		return Map{}, ErrBusy
@@ -187,7 +187,7 @@ func (f *Folder) Add(name, by string, r io.Reader, size int64) (Map, error) {
 	if err := f.prepare(name, size, 0); err != nil {
 		return Map{}, err
 	}
-	r, err := beginning(name, r)
+	r, err := checkBeginning(name, r)
 	if err != nil {
 		return Map{}, err
 	}
@@ -203,8 +203,8 @@ func (f *Folder) Add(name, by string, r io.Reader, size int64) (Map, error) {
 	return f.finish(file, size, incoming, name, by)
 }
 
-// beginning refuses what does not begin as a map, and returns all of r.
-func beginning(name string, r io.Reader) (io.Reader, error) {
+// checkBeginning checks that r begins like a map, and returns a reader for all of r.
+func checkBeginning(name string, r io.Reader) (io.Reader, error) {
 	if isLayer(name) {
 		return io.LimitReader(r, layer.MaxSize+1), nil
 	}
@@ -216,7 +216,7 @@ func beginning(name string, r io.Reader) (io.Reader, error) {
 	return io.MultiReader(bytes.NewReader(head[:n]), r), checkArrival(name, head[:n])
 }
 
-// Takes tells why Add would refuse a map of this name and size now; nil if it would not.
+// Takes returns the error with which Add would now refuse a map of this name and size, or nil.
 func (f *Folder) Takes(name string, size int64) error {
 	if !f.adding.TryLock() {
 		return ErrBusy
@@ -225,7 +225,8 @@ func (f *Folder) Takes(name string, size int64) error {
 	return f.prepare(name, size, 0)
 }
 
-// prepare makes way for a map of which some bytes may be here.
+// prepare checks the name and the limits for a map of which have bytes are stored already, and
+// deletes leftover files.
 func (f *Folder) prepare(name string, size, have int64) error {
 	if !Named(name) || !Named(storedName(name)) {
 		return ErrName
@@ -249,9 +250,9 @@ func (f *Folder) prepare(name string, size, have int64) error {
 	if len(names) >= MaxMaps {
 		return ErrTooMany
 	}
-	_ = os.Remove(f.path(incoming)) // there only after a power cut
+	_ = os.Remove(f.path(incoming)) // exists only after a power cut
 	_ = os.Remove(f.path(converted))
-	f.uploads() // those that were given up free their room
+	f.uploads() // deletes abandoned uploads, to free their space
 	if importedAs(name) != "" {
 		size *= 2 // the original stays until it is converted
 	}
@@ -267,12 +268,14 @@ func (f *Folder) roomFor(n int64) error {
 	return nil
 }
 
-// receive writes behind the bytes that a file has, piece by piece: messages fill the disk meanwhile
-// too, and their own writes must not wait behind gigabytes. durable hears how many are on the disk.
+// receive appends r to a file that has size bytes. It syncs and checks the disk budget after each
+// piece, because messages also fill the disk meanwhile, and their writes must not wait behind
+// gigabytes. It calls durable with the size after each sync.
 func (f *Folder) receive(file *os.File, r io.Reader, size int64, durable func(int64) error) (int64, error) {
 	for {
 		n, ended := io.CopyN(io.NewOffsetWriter(file, size), r, piece)
-		if size += n; size > MaxSize {
+		size += n
+		if size > MaxSize {
 			return size, ErrTooLarge
 		}
 		err := file.Sync()
@@ -291,7 +294,7 @@ func (f *Folder) receive(file *os.File, r io.Reader, size int64, durable func(in
 	}
 }
 
-// finish gives a file that has arrived its name, if it is a whole map.
+// finish validates or converts a completely received file, and renames it to the map's name.
 func (f *Folder) finish(file *os.File, size int64, from, name, by string) (Map, error) {
 	if importedAs(name) != "" {
 		defer os.Remove(f.path(converted))
@@ -315,7 +318,7 @@ func (f *Folder) publish(from, name, by string) error {
 	return keep.Rename(f.path(from), f.path(name))
 }
 
-// Remove deletes a map, for the one who added it or for the operator ("").
+// Remove deletes a map. by must be the user who added it, or "" for the operator.
 func (f *Folder) Remove(name, by string) error {
 	if _, err := os.Lstat(f.path(name)); !Named(name) || err != nil {
 		return ErrNotFound
@@ -330,7 +333,8 @@ func (f *Folder) Remove(name, by string) error {
 	return nil
 }
 
-// failed leaves the path out: the name of a map tells where people are, and errors are logged.
+// failed wraps an I/O error without its path: a map's name reveals where people are, and errors are
+// logged.
 func failed(what string, err error) error {
 	if p, ok := errors.AsType[*fs.PathError](err); ok {
 		err = p.Err

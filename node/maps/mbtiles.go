@@ -47,7 +47,7 @@ func importMBTiles(db *sqlite.DB, w *tileWriter) error {
 			return joinTiles(w, places, contents, j.key, place)
 		}
 	}
-	return unusable("its database has neither MBTiles nor GeoPackage tiles")
+	return unusableError("its database has neither MBTiles nor GeoPackage tiles")
 }
 
 func expectRows(w *tileWriter, t *sqlite.Table) (int64, error) {

@@ -43,7 +43,7 @@ func (f *Folder) Tile(name string, z, x, y int) (image io.ReadCloser, mediaType 
 
 func readTile(file *io.SectionReader, z, x, y int) (io.Reader, string, error) {
 	head := make([]byte, headerSize)
-	n, _ := file.ReadAt(head, 0) // too few bytes are no map
+	n, _ := file.ReadAt(head, 0) // checkStart rejects a short read
 	if err := checkStart(head[:n]); err != nil {
 		return nil, "", err
 	}
@@ -64,7 +64,9 @@ func readTile(file *io.SectionReader, z, x, y int) (io.Reader, string, error) {
 func findTile(file *io.SectionReader, head []byte, id uint64) (io.Reader, error) {
 	defer memory.Job(3 * maxUnpacked)()
 	field := func(at int) uint64 { return binary.LittleEndian.Uint64(head[at:]) }
-	leaves, tiles, size := field(40), field(56), uint64(file.Size())
+	leaves := field(40)
+	tiles := field(56)
+	size := uint64(file.Size())
 	e := entry{offset: field(8), length: field(16)}
 	for range maxDepth + 1 {
 		if e.offset > size || e.length > min(size-e.offset, maxTile) {
@@ -90,7 +92,8 @@ func findTile(file *io.SectionReader, head []byte, id uint64) (io.Reader, error)
 	return nil, errDirectory
 }
 
-// An entry stands for run equal tiles from id on, or with a run of 0 for a leaf directory.
+// An entry is a directory entry. It covers run equal tiles starting at id, or points to a leaf
+// directory if run is 0.
 type entry struct{ id, run, length, offset uint64 }
 
 // lookUp finds the entry that covers a tile. A directory is a count and four columns of varints:

@@ -14,15 +14,15 @@ import (
 // UploadLife is how long an upload that has stopped is kept.
 const UploadLife = 24 * time.Hour
 
-// An Upload is a map that may arrive over several connections. Who adds maps has one at a time.
+// An Upload is a map that may arrive over several connections. Each sender has at most one at a time.
 type Upload struct {
 	Name, By   string
-	Key        string // the sender's name for this very file
+	Key        string // the sender's identifier for this exact file
 	Size, Have int64
 }
 
-// A part is an upload in the folder. The name of its file has all of it, so one rename
-// makes more bytes count, and those that a power cut has torn never do.
+// A part is an unfinished upload in the folder. All its fields are encoded in the file's name, so
+// one rename commits more bytes, and bytes that a power cut has torn are never counted.
 type part struct {
 	by, key    string // digests
 	size, have int64
@@ -41,22 +41,22 @@ func parsePart(file string) (p part, ok bool) {
 		return p, false
 	}
 	p = part{by: w[1], key: w[2], name: w[5]}
-	p.size, _ = strconv.ParseInt(w[3], 10, 64) // what is no number is not written so again
+	p.size, _ = strconv.ParseInt(w[3], 10, 64) // an invalid number fails the round trip below
 	p.have, _ = strconv.ParseInt(w[4], 10, 64)
 	return p, p.file() == file && p.have <= p.size && Named(p.name)
 }
 
-// uploads returns the parts by their senders, and deletes those that were left too long.
+// uploads returns the parts by sender, and deletes those that are older than UploadLife.
 func (f *Folder) uploads() map[string]part {
 	all := map[string]part{}
-	entries, _ := os.ReadDir(f.dir) // none, then
+	entries, _ := os.ReadDir(f.dir) // on error, there are no uploads
 	for _, e := range entries {
 		p, ok := parsePart(e.Name())
 		if !ok {
 			continue
 		}
 		if info, err := e.Info(); err == nil && time.Since(info.ModTime()).Abs() > UploadLife {
-			_ = os.Remove(f.path(e.Name())) // or the next time
+			_ = os.Remove(f.path(e.Name())) // on failure, retried next time
 		} else if err == nil && info.Size() >= p.have {
 			all[p.by] = p
 		}
@@ -64,36 +64,39 @@ func (f *Folder) uploads() map[string]part {
 	return all
 }
 
-// Begun returns somebody's upload, without its key.
+// Begun returns a sender's unfinished upload, without its key.
 func (f *Folder) Begun(by string) (Upload, bool) {
 	p, ok := f.uploads()[digest(by)]
 	return Upload{Name: p.name, By: by, Size: p.size, Have: p.have}, ok
 }
 
-// GiveUp deletes somebody's upload. One that is still being written ends with that.
+// GiveUp deletes a sender's upload. If it is still being written, that fails.
 func (f *Folder) GiveUp(by string) {
 	for range 2 { // it may be renamed in between
 		if p, ok := f.uploads()[digest(by)]; ok {
-			_ = os.Remove(f.path(p.file())) // else it goes with UploadLife
+			_ = os.Remove(f.path(p.file())) // on failure, it expires after UploadLife
 		}
 	}
 }
 
-// find returns what is here of an upload, if it would be taken. Another one of its sender makes way.
+// find returns the stored part of an upload, and an error if the upload would be refused. It
+// deletes a different upload of the same sender.
 func (f *Folder) find(u Upload) (part, error) {
 	p := part{by: digest(u.By), key: digest(u.Key), size: u.Size, name: u.Name}
 	here := f.uploads()[p.by]
-	if p.have = here.have; p == here {
+	p.have = here.have
+	if p == here {
 		return p, f.prepare(u.Name, u.Size, p.have)
 	}
 	err := f.prepare(u.Name, u.Size, here.have)
-	if p.have = 0; err == nil {
+	p.have = 0
+	if err == nil {
 		f.GiveUp(u.By)
 	}
 	return p, err
 }
 
-// Has is Takes for an upload, and tells from where it goes on.
+// Has is like Takes for an upload, and returns the offset at which it resumes.
 func (f *Folder) Has(u Upload) (int64, error) {
 	if !f.adding.TryLock() {
 		return 0, ErrBusy
@@ -103,7 +106,8 @@ func (f *Folder) Has(u Upload) (int64, error) {
 	return p.have, err
 }
 
-// GoOn is Add for the bytes of an upload from Have on. If they end early, those that came are kept.
+// GoOn is like Add for the bytes of an upload from offset Have. If r ends early, the received bytes
+// are kept.
 func (f *Folder) GoOn(u Upload, r io.Reader) (Map, error) {
 	if !f.adding.TryLock() {
 		return Map{}, ErrBusy
@@ -113,8 +117,9 @@ func (f *Folder) GoOn(u Upload, r io.Reader) (Map, error) {
 	if err == nil && p.have != u.Have {
 		err = ErrOffset
 	}
-	if r = io.LimitReader(r, p.size-p.have); err == nil && p.have == 0 {
-		r, err = beginning(u.Name, r)
+	r = io.LimitReader(r, p.size-p.have)
+	if err == nil && p.have == 0 {
+		r, err = checkBeginning(u.Name, r)
 	}
 	if err != nil {
 		return Map{}, err
@@ -130,7 +135,7 @@ func (f *Folder) GoOn(u Upload, r io.Reader) (Map, error) {
 		return os.Rename(f.path(was), f.path(p.file()))
 	})
 	switch {
-	case errors.Is(err, ErrNoRoom): // messages need it
+	case errors.Is(err, ErrNoRoom): // free the space for messages
 		f.GiveUp(u.By)
 		return Map{}, err
 	case errors.Is(err, os.ErrNotExist), err == nil && p.have < p.size: // given up meanwhile, or cut short
@@ -138,6 +143,6 @@ func (f *Folder) GoOn(u Upload, r io.Reader) (Map, error) {
 	case err != nil:
 		return Map{}, err
 	}
-	defer f.GiveUp(u.By) // if it is no map
+	defer f.GiveUp(u.By) // deletes the part unless finish has renamed it
 	return f.finish(file, p.size, p.file(), u.Name, u.By)
 }

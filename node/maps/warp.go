@@ -23,8 +23,8 @@ const (
 )
 
 var (
-	errManyWarped = unusable("reprojecting it takes more than 20,000 tiles: export it in EPSG:3857 with the tiling scheme GoogleMapsCompatible")
-	errWarpedTile = unusable("a tile that needs reprojecting is not a whole PNG or JPEG of at most 1,024 pixels a side")
+	errManyWarped = unusableError("reprojecting it takes more than 20,000 tiles: export it in EPSG:3857 with the tiling scheme GoogleMapsCompatible")
+	errWarpedTile = unusableError("a tile that needs reprojecting is not a whole PNG or JPEG of at most 1,024 pixels a side")
 )
 
 // A projection is cylindrical: x depends on the longitude alone, and y on the latitude.
@@ -42,7 +42,7 @@ var projections = map[int]projection{
 	}},
 }
 
-// A warper redraws pyramids on the grid of web maps.
+// A warper reprojects pyramids to the Web Mercator tile grid.
 type warper struct {
 	out    *tileWriter
 	left   int // tiles that it may still draw
@@ -54,14 +54,14 @@ func newWarper(out *tileWriter, most int) *warper {
 	return &warper{out: out, left: most, cache: map[sqlite.Ref]*image.RGBA{}}
 }
 
-// A source is a level of a pyramid with the tiles that it has.
+// A source is one level of a pyramid, with its tiles.
 type source struct {
 	pyramid
 	level
 	rows map[image.Point]sqlite.Ref
 }
 
-// zoom is the level of web maps that keeps its detail.
+// zoom returns the Web Mercator zoom level that preserves the source's detail.
 func (s source) zoom() int {
 	return int(min(max(0, math.Ceil(math.Log2(projections[s.epsg].around/s.width*float64(s.pixels)/tilePixels)-0.1)), maxZoom))
 }
@@ -86,7 +86,8 @@ func covering(z, n int, convert func(int, float64) float64) (from, to int) {
 func (w *warper) sources(p pyramid) ([]source, error) {
 	all, count := map[int]source{}, 0
 	err := p.tiles.Scan(func(r sqlite.Row) error {
-		if count++; count > w.left {
+		count++
+		if count > w.left {
 			return errManyWarped
 		}
 		n := r.Int("zoom_level")
@@ -115,7 +116,8 @@ func (w *warper) warp(p pyramid) error {
 				y0, y1 := covering(z, at.Y, s.row)
 				for y := y0; y < y1 && x0 < x1; y++ {
 					for x := x0; x < x1; x++ {
-						if plan[tileAddress{z, x, y}] = &s; len(plan) > w.left {
+						plan[tileAddress{z, x, y}] = &s
+						if len(plan) > w.left {
 							return errManyWarped
 						}
 					}
@@ -133,13 +135,14 @@ func (w *warper) warp(p pyramid) error {
 	return nil
 }
 
-// samples groups the pixels along one side of a web tile by the source tile that they fall
-// in, and tells how far into it each lies.
+// samples groups the pixels along one side of a web tile by the source tile that they fall in, and
+// returns each pixel's fractional position within that tile.
 func samples(z, n int, convert func(int, float64) float64) (pixels map[int][]int, within [tilePixels]float64) {
 	pixels = map[int][]int{}
 	for i := range tilePixels {
 		if v := convert(z, float64(n)+(float64(i)+0.5)/tilePixels); v >= 0 && v < math.MaxInt32 {
-			pixels[int(v)], within[i] = append(pixels[int(v)], i), v-math.Floor(v)
+			pixels[int(v)] = append(pixels[int(v)], i)
+			within[i] = v - math.Floor(v)
 		}
 	}
 	return pixels, within
@@ -195,7 +198,8 @@ func (w *warper) decode(tiles *sqlite.Table, ref sqlite.Ref) (*image.RGBA, error
 	}
 	img := image.NewRGBA(decoded.Bounds())
 	draw.Draw(img, img.Rect, decoded, img.Rect.Min, draw.Src)
-	if w.cached += len(img.Pix); w.cached > maxCachedBytes {
+	w.cached += len(img.Pix)
+	if w.cached > maxCachedBytes {
 		clear(w.cache)
 		w.cached = len(img.Pix)
 	}

@@ -16,12 +16,16 @@ const (
 	maxImported = 1_000_000 // tiles; the index of an import takes up to 32 bytes of memory for each
 	leafEntries = 4096
 
-	typeMVT, typePNG, typeJPEG, typeWebP, typeAVIF = 1, 2, 3, 4, 5
+	typeMVT  = 1
+	typePNG  = 2
+	typeJPEG = 3
+	typeWebP = 4
+	typeAVIF = 5
 )
 
-var errManyTiles = unusable("it has more than 1,000,000 tiles: export a smaller area or fewer zoom levels")
+var errManyTiles = unusableError("it has more than 1,000,000 tiles: export a smaller area or fewer zoom levels")
 
-// An extent is the offset of a stored tile, and in the low 24 bits its length.
+// An extent packs a stored tile's offset, and in the low 24 bits its length.
 type extent uint64
 
 func (e extent) offset() uint64 { return uint64(e >> 24) }
@@ -37,7 +41,7 @@ func byID(a, b indexed) int { return cmp.Compare(a.id, b.id) }
 // A tileWriter writes a PMTiles file from tiles in any order. It keeps only their index in memory.
 type tileWriter struct {
 	out              io.WriterAt
-	size             uint64 // written behind the root directory
+	size             uint64 // bytes written after the root directory
 	index            []indexed
 	kind             byte
 	minZoom, maxZoom int
@@ -53,7 +57,7 @@ func newTileWriter(out io.WriterAt) *tileWriter {
 	return &tileWriter{out: out, minZoom: maxZoom, zip: gzip.NewWriter(nil)}
 }
 
-// expect makes room for n more tiles, or refuses them before any is copied.
+// expect reserves index space for n more tiles, or refuses them before any is copied.
 func (w *tileWriter) expect(n int64) error {
 	if n+int64(len(w.index)) > maxImported {
 		return errManyTiles
@@ -77,7 +81,7 @@ func (w *tileWriter) pack(data []byte) []byte {
 	return b.Bytes()
 }
 
-// store writes the content of a tile. Image formats may be mixed: clients tell them by their bytes.
+// store writes a tile's content. Image formats may be mixed: clients detect them from the content.
 func (w *tileWriter) store(tile []byte) (extent, error) {
 	has := func(at int, s string) bool { return len(tile) > at && bytes.HasPrefix(tile[at:], []byte(s)) }
 	var kind byte
@@ -97,22 +101,25 @@ func (w *tileWriter) store(tile []byte) (extent, error) {
 	case has(0, "\x1a"):
 		kind, tile = typeMVT, w.pack(tile)
 	default:
-		return 0, unusable("its tiles are none of MVT, PNG, JPEG, WebP and AVIF")
+		return 0, unusableError("its tiles are none of MVT, PNG, JPEG, WebP and AVIF")
 	}
-	if w.kind = cmp.Or(w.kind, kind); tileKinds[w.kind] != tileKinds[kind] {
-		return 0, unusable("it mixes vector and raster tiles")
+	w.kind = cmp.Or(w.kind, kind)
+	if tileKinds[w.kind] != tileKinds[kind] {
+		return 0, unusableError("it mixes vector and raster tiles")
 	}
 	return w.write(tile)
 }
 
-// place puts stored content on the map. Rows count from the north. Exporters write tiles
-// beyond the edge of the world, which are left out.
+// place assigns stored content to a tile position. Rows count from the north. It ignores tiles
+// beyond the edge of the world, which some exporters write.
 func (w *tileWriter) place(z, x, y int, at extent) {
 	if at.length() == 0 || z < 0 || z > maxZoom || min(x, y) < 0 || max(x, y) >= 1<<z {
 		return
 	}
 	w.index = append(w.index, indexed{tileID(z, x, y), at})
-	w.minZoom, w.maxZoom, w.areas[z] = min(w.minZoom, z), max(w.maxZoom, z), w.areas[z].Union(image.Rect(x, y, x+1, y+1))
+	w.minZoom = min(w.minZoom, z)
+	w.maxZoom = max(w.maxZoom, z)
+	w.areas[z] = w.areas[z].Union(image.Rect(x, y, x+1, y+1))
 }
 
 func (w *tileWriter) add(z, x, y int, tile []byte) error {
@@ -121,7 +128,7 @@ func (w *tileWriter) add(z, x, y int, tile []byte) error {
 	return err
 }
 
-// directory encodes what lookUp reads.
+// directory encodes a directory in the format that lookUp reads.
 func (w *tileWriter) directory(entries []indexed, run byte) []byte {
 	ids := binary.AppendUvarint(nil, uint64(len(entries)))
 	var lengths, offsets []byte
@@ -133,13 +140,15 @@ func (w *tileWriter) directory(entries []indexed, run byte) []byte {
 	return w.pack(slices.Concat(ids, bytes.Repeat([]byte{run}, len(entries)), lengths, offsets))
 }
 
-// latitude is that of a fraction of the Web Mercator square, from the north, in radians.
+// latitude returns the latitude in radians at a fraction of the Web Mercator square's height,
+// measured from the north.
 func latitude(down float64) float64 { return math.Atan(math.Sinh(math.Pi * (1 - 2*down))) }
 
-// finish writes directories, metadata and header. Of tiles in one place the first stays.
+// finish writes the directories, the metadata and the header. Of several tiles at one position, the
+// first is kept.
 func (w *tileWriter) finish() error {
 	if len(w.index) == 0 {
-		return unusable("it has no tiles")
+		return unusableError("it has no tiles")
 	}
 	slices.SortFunc(w.index, func(a, b indexed) int { return cmp.Or(byID(a, b), cmp.Compare(a.at, b.at)) })
 	w.index = slices.CompactFunc(w.index, func(a, b indexed) bool { return a.id == b.id })
@@ -160,7 +169,9 @@ func (w *tileWriter) finish() error {
 	if err != nil {
 		return err
 	}
-	root, count, le := w.directory(leaves, 0), uint64(len(w.index)), binary.LittleEndian
+	root := w.directory(leaves, 0)
+	count := uint64(len(w.index))
+	le := binary.LittleEndian
 	head := []byte(magic + "\x03")
 	for _, v := range []uint64{
 		headerSize, uint64(len(root)), rootWithin + meta.offset(), meta.length(), rootWithin + tiles, meta.offset() - tiles, rootWithin, tiles, count, count, 0,
