@@ -15,7 +15,7 @@ type jsonReader struct {
 	in *json.Decoder
 }
 
-// readGeoJSON also takes one feature after the other.
+// readGeoJSON reads one GeoJSON value, or a sequence of them.
 func readGeoJSON(d *drawing, data []byte) {
 	for r := (jsonReader{d, json.NewDecoder(bytes.NewReader(data))}); r.more(); {
 		r.value(0)
@@ -84,7 +84,8 @@ func (r jsonReader) members(depth int) {
 				r.end(line)
 			}
 		default:
-			if r.check(r.in.Decode(&raw)); key == "properties" {
+			r.check(r.in.Decode(&raw))
+			if key == "properties" {
 				_ = json.Unmarshal(raw, &p) // some writers put an empty list here
 			}
 		}
@@ -105,8 +106,8 @@ func (r jsonReader) members(depth int) {
 	}
 }
 
-// coordinates reads the rest of a list. The type may come later, so the first path of each
-// list is taken for an outer ring until then.
+// coordinates reads the rest of a coordinate list. The geometry's type may come later, so until
+// then the first path of each list is assumed to be an outer ring.
 func (r jsonReader) coordinates(depth int, kind string) {
 	numbers, inner := make([]float64, 0, 2), polygon
 	for r.more() {

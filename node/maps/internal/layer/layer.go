@@ -22,7 +22,7 @@ import (
 	"outrider/mesh/memory"
 )
 
-// MaxSize is the most bytes of a file, and of the KML in a KMZ.
+// MaxSize is the size limit of a file in bytes, and of the KML in a KMZ.
 const MaxSize = 8 << 20
 
 const (
@@ -30,9 +30,12 @@ const (
 	maxPoints = 200_000
 	maxDepth  = 64
 
-	point, line, polygon = "Point", "LineString", "Polygon"
+	point   = "Point"
+	line    = "LineString"
+	polygon = "Polygon"
 
-	// start marks a converted file, and puts its bounds where a listing finds them at once.
+	// start is the prefix of a converted file. It puts the bounds first, where Bounds finds them
+	// quickly.
 	start = `{"type":"FeatureCollection","outrider":1,"bbox":`
 )
 
@@ -41,7 +44,7 @@ type Error string
 
 func (e Error) Error() string { return string(e) }
 
-// ErrTooLarge refuses more than MaxSize.
+// ErrTooLarge is returned for a file larger than MaxSize.
 const ErrTooLarge Error = "a layer has at most 8 MiB: split or simplify it"
 
 const (
@@ -62,10 +65,10 @@ type shape struct {
 	properties
 	kind   string
 	points [][2]float64 // longitude, latitude
-	style  string       // of KML, which may define it later
+	style  string       // a KML style, which may be defined later in the file
 }
 
-// A drawing collects shapes within the limits. Its first error stays.
+// A drawing collects shapes within the limits. It keeps its first error.
 type drawing struct {
 	shapes          []shape
 	path            [][2]float64 // of the next shape
@@ -80,7 +83,8 @@ func (d *drawing) fail(err error) {
 }
 
 func (d *drawing) lineTo(lon, lat float64) {
-	if d.points++; d.points > maxPoints {
+	d.points++
+	if d.points > maxPoints {
 		d.fail(errMany)
 	} else if !(math.Abs(lon) <= 360 && math.Abs(lat) <= 90.000001) {
 		d.fail(errPlace)
@@ -89,7 +93,7 @@ func (d *drawing) lineTo(lon, lat float64) {
 	}
 }
 
-// end makes a shape of the path.
+// end turns the current path into a shape.
 func (d *drawing) end(kind string) {
 	if len(d.path) > 0 && len(d.shapes) == maxShapes {
 		d.fail(errMany)
@@ -108,7 +112,8 @@ func (d *drawing) describe(first int, p properties) {
 }
 
 func clip(s string, most int) string {
-	if s = strings.TrimSpace(s); len(s) > most {
+	s = strings.TrimSpace(s)
+	if len(s) > most {
 		return strings.ToValidUTF8(s[:most], "") + "…"
 	}
 	return s
@@ -116,7 +121,7 @@ func clip(s string, most int) string {
 
 var converting sync.Mutex // one file in memory at a time
 
-// Convert tells a file's format by its content.
+// Convert returns a file as plain GeoJSON. It detects the format from the content.
 func Convert(r io.Reader) ([]byte, error) {
 	converting.Lock()
 	defer converting.Unlock()
@@ -183,7 +188,8 @@ func (d *drawing) readText(data []byte) {
 	if !utf8.Valid(data) {
 		data, _, _ = transform.Bytes(unicode.BOMOverride(legacyEncoding(data).NewDecoder()), data) // bad bytes are replaced
 	}
-	switch data = bytes.Trim(data, "\ufeff \t\r\n\x00\x1a"); {
+	data = bytes.Trim(data, "\ufeff \t\r\n\x00\x1a")
+	switch {
 	case bytes.HasPrefix(data, []byte("<")):
 		readXML(d, data)
 	case bytes.HasPrefix(data, []byte("{")):
@@ -226,7 +232,7 @@ func (d *drawing) encode() []byte {
 
 // Bounds returns west, south, east and north of a file that Convert has written.
 func Bounds(r io.Reader) (box [4]float64, ok bool) {
-	head, _ := io.ReadAll(io.LimitReader(r, 256)) // too few bytes are no layer
+	head, _ := io.ReadAll(io.LimitReader(r, 256)) // a short read fails the checks below
 	rest, ok := bytes.CutPrefix(head, []byte(start))
 	ok = ok && json.NewDecoder(bytes.NewReader(rest)).Decode(&box) == nil
 	return box, ok

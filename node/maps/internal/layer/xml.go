@@ -17,11 +17,11 @@ const maxAttributes = 10_000 // of one element; the decoder holds them all
 
 var markup = regexp.MustCompile(`</?[a-zA-Z!][^>]*>`)
 
-// An element is open, and collects what its children say about it.
+// An element is an open XML element, with the properties collected from its children.
 type element struct {
 	properties
 	tag, id, style string
-	first          int // of the shapes in it
+	first          int // index of its first shape
 }
 
 // An xmlReader reads KML and GPX, whose element names do not clash.
@@ -83,7 +83,8 @@ func (r *xmlReader) enter(t xml.StartElement) {
 		}
 		return ""
 	}
-	r.open, r.text = append(r.open, element{tag: t.Name.Local, id: attribute("id"), first: len(r.shapes)}), r.text[:0]
+	r.open = append(r.open, element{tag: t.Name.Local, id: attribute("id"), first: len(r.shapes)})
+	r.text = r.text[:0]
 	if len(r.open) > maxDepth {
 		r.fail(errDeep)
 	}
