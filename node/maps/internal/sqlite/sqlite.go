@@ -31,7 +31,10 @@ const (
 	maxRow     = 8 << 20
 	maxDepth   = 20 // of a b-tree, as in SQLite
 
-	indexInterior, tableInterior, indexLeaf, tableLeaf = 2, 5, 10, 13
+	indexInterior = 2
+	tableInterior = 5
+	indexLeaf     = 10
+	tableLeaf     = 13
 )
 
 var be = binary.BigEndian
@@ -64,7 +67,8 @@ func Open(file io.ReaderAt, size int64) (*DB, error) {
 	return db, db.readSchema()
 }
 
-// A cursor reads at most as many pages and row bytes as the file has, so loops in it end.
+// A cursor reads at most as many pages and row bytes as the file has, so that a cycle in a corrupt
+// file cannot loop forever.
 type cursor struct {
 	db           *DB
 	pages, bytes int64
@@ -76,7 +80,8 @@ func (db *DB) cursor() *cursor {
 }
 
 func (c *cursor) read(page []byte, number uint32) error {
-	if c.pages--; c.pages < 0 || number == 0 {
+	c.pages--
+	if c.pages < 0 || number == 0 {
 		return errDamaged
 	}
 	n, err := c.db.file.ReadAt(page, int64(number-1)*int64(c.db.pageSize))
@@ -95,7 +100,7 @@ type Ref struct {
 	kind   byte
 }
 
-// walk visits the cells that hold rows. Without rowids, those of interior pages do too.
+// walk visits the cells that hold rows. In a table without rowids, interior pages hold rows too.
 func (c *cursor) walk(number uint32, depth int, visit func(Ref, []byte) error) error {
 	page := make([]byte, c.db.usable)
 	if err := c.read(page, number); err != nil {
@@ -105,7 +110,9 @@ func (c *cursor) walk(number uint32, depth int, visit func(Ref, []byte) error) e
 	if number == 1 {
 		head = page[headerSize:]
 	}
-	kind, cells, pointers := head[0], int(be.Uint16(head[3:])), head[8:]
+	kind := head[0]
+	cells := int(be.Uint16(head[3:]))
+	pointers := head[8:]
 	interior := kind == indexInterior || kind == tableInterior
 	if interior {
 		pointers = head[12:]
@@ -172,13 +179,15 @@ func (c *cursor) record(kind byte, cell []byte) (rowid uint64, record []byte, er
 	return rowid, c.row, nil
 }
 
-// varint returns the largest number if b ends early, which no length passes for.
+// varint decodes an SQLite varint. If b is too short it returns math.MaxUint64, which is never a
+// valid length.
 func varint(b []byte) (v uint64, rest []byte) {
 	for i, x := range b {
 		if i == 8 {
 			return v<<8 | uint64(x), b[9:]
 		}
-		if v = v<<7 | uint64(x&0x7f); x < 0x80 {
+		v = v<<7 | uint64(x&0x7f)
+		if x < 0x80 {
 			return v, b[i+1:]
 		}
 	}

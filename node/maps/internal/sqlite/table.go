@@ -10,7 +10,7 @@ import (
 
 const maxSchema = 1 << 20 // bytes of table definitions
 
-// A Table has rows. A nil Table has none.
+// A Table is one table of a DB. A nil Table has no rows.
 type Table struct {
 	db      *DB
 	root    uint32
@@ -28,7 +28,8 @@ func (db *DB) readSchema() error {
 		if r.Text("type") != "table" {
 			return nil
 		}
-		if size += 100 + len(r.Bytes("name")) + len(r.Bytes("sql")); size > maxSchema {
+		size += 100 + len(r.Bytes("name")) + len(r.Bytes("sql"))
+		if size > maxSchema {
 			return errDamaged
 		}
 		t := &Table{db: db, root: uint32(r.Int("rootpage"))}
@@ -59,7 +60,8 @@ func (t *Table) define(tokens []string) {
 		case depth == 1 && token == ",":
 			first = ""
 		case first == "":
-			if first, inKey = token, token == "primary"; isColumn() {
+			first, inKey = token, token == "primary"
+			if isColumn() {
 				t.columns = append(t.columns, name)
 			}
 		case token == "primary" && isColumn():
@@ -101,7 +103,7 @@ func (t *Table) Scan(visit func(Row) error) error {
 	})
 }
 
-// At reads a row again that Scan has visited.
+// At rereads a row that Scan has visited.
 func (t *Table) At(ref Ref) (Row, error) {
 	c, page := t.db.cursor(), make([]byte, t.db.usable)
 	if err := c.read(page, ref.page); err != nil {
@@ -148,7 +150,7 @@ func (r Row) Bytes(column string) []byte {
 // Text is Bytes as a string.
 func (r Row) Text(column string) string { return string(r.Bytes(column)) }
 
-// Float returns NaN for what is not a number.
+// Float returns a column as a number, or NaN if it is not one.
 func (r Row) Float(column string) float64 {
 	switch v := r.value(column).(type) {
 	case int64:
@@ -162,7 +164,7 @@ func (r Row) Float(column string) float64 {
 	return math.NaN()
 }
 
-// Int returns -1 for what is not a number from 0 to 2³¹-1.
+// Int returns a column as an integer, or -1 if it is not a number from 0 to 2³¹-1.
 func (r Row) Int(column string) int {
 	if v := r.Float(column); v >= 0 && v <= math.MaxInt32 {
 		return int(v)
