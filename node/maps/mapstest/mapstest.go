@@ -27,7 +27,7 @@ func Vector() []byte {
 	return archive(1, 2, meta, func(z, x, y int) []byte { return zipped(valley(z, x, y)) })
 }
 
-// Foreign returns the valley as another maker than Protomaps would describe it.
+// Foreign returns the valley with the metadata of a producer other than Protomaps.
 func Foreign() []byte {
 	return archive(1, 2, `{"attribution":"Another maker","vector_layers":[{"id":"water"},{"id":"landuse"},{"id":"roads"},{"id":"places"}]}`, func(z, x, y int) []byte { return zipped(valley(z, x, y)) })
 }
@@ -37,7 +37,7 @@ func Raster(c color.Color) []byte {
 	tile := image.NewRGBA(image.Rect(0, 0, 256, 256))
 	draw.Draw(tile, tile.Bounds(), image.NewUniform(c), image.Point{}, draw.Src)
 	var b bytes.Buffer
-	_ = png.Encode(&b, tile) // a buffer takes all
+	_ = png.Encode(&b, tile) // writes to a Buffer do not fail
 	return archive(2, 1, `{"attribution":"Survey sheet 7"}`, func(int, int, int) []byte { return b.Bytes() })
 }
 
@@ -49,7 +49,7 @@ func zipped(data []byte) []byte {
 	return b.Bytes()
 }
 
-// mercator gives a place in tiles of a zoom level.
+// mercator converts a position to fractional tile coordinates at zoom level z.
 func mercator(z int, lat, lon float64) (x, y float64) {
 	n := float64(int(1) << z)
 	return (lon + 180) / 360 * n, (1 - math.Asinh(math.Tan(lat*math.Pi/180))/math.Pi) / 2 * n
@@ -61,7 +61,8 @@ func tileID(z, x, y int) uint64 {
 	for s := 1 << z >> 1; s > 0; s >>= 1 {
 		right, low := x/s&1, y/s&1
 		id += uint64(s) * uint64(s) * uint64(3*right^low)
-		if x, y = x%s, y%s; low == 0 && right == 1 {
+		x, y = x%s, y%s
+		if low == 0 && right == 1 {
 			x, y = s-1-y, s-1-x
 		} else if low == 0 {
 			x, y = y, x
@@ -90,9 +91,11 @@ func archive(kind, packed byte, meta string, tile func(z, x, y int) []byte) []by
 	var ids, runs, lengths, offsets, tiles []byte
 	last := uint64(0)
 	for _, e := range entries {
-		ids, runs = binary.AppendUvarint(ids, e.id-last), append(runs, 1)
+		ids = binary.AppendUvarint(ids, e.id-last)
+		runs = append(runs, 1)
 		lengths, offsets = binary.AppendUvarint(lengths, uint64(len(e.data))), binary.AppendUvarint(offsets, uint64(len(tiles)+1))
-		tiles, last = append(tiles, e.data...), e.id
+		tiles = append(tiles, e.data...)
+		last = e.id
 	}
 	parts := [][]byte{zipped(slices.Concat(binary.AppendUvarint(nil, uint64(len(entries))), ids, runs, lengths, offsets)), zipped([]byte(meta)), nil, tiles}
 	le := binary.LittleEndian
@@ -139,7 +142,8 @@ func box(x, y, w, h float64) [][2]float64 {
 func valley(z, x, y int) (tile []byte) {
 	var river, road [][2]float64
 	for v := -40.0; v <= 40; v++ {
-		river, road = append(river, [2]float64{-12 + 3*math.Sin(v/4), v}), append(road, [2]float64{v, 6 + v/5 + 1.5*math.Sin(v/7)})
+		river = append(river, [2]float64{-12 + 3*math.Sin(v/4), v})
+		road = append(road, [2]float64{v, 6 + v/5 + 1.5*math.Sin(v/7)})
 	}
 	roads := []feature{{line, road, []string{"kind", "major_road", "name", "Talstraße"}}, {line, [][2]float64{{2, -40}, {5, -12}, {3, 0}, {6, 9}, {14, 40}}, []string{"kind", "highway"}}}
 	var houses []feature
@@ -166,7 +170,7 @@ func valley(z, x, y int) (tile []byte) {
 	return tile
 }
 
-// field appends a field of a protocol buffer that has a length.
+// field appends a length-delimited protocol buffer field.
 func field(to []byte, number byte, data []byte) []byte {
 	return append(binary.AppendUvarint(append(to, number<<3|2), uint64(len(data))), data...)
 }
@@ -189,7 +193,9 @@ func layer(z, x, y int, name string, features []feature) []byte {
 			}
 			tx, ty := mercator(z, Lat+p[1]/1000, Lon+p[0]/1000)
 			px, py := int64((tx-float64(x))*extent), int64((ty-float64(y))*extent)
-			path, cx, cy = binary.AppendVarint(binary.AppendVarint(path, px-cx), py-cy), px, py
+			path = binary.AppendVarint(binary.AppendVarint(path, px-cx), py-cy)
+			cx = px
+			cy = py
 		}
 		if f.kind == polygon {
 			path = append(path, 1<<3|7) // close
