@@ -6,8 +6,8 @@ import (
 	"slices"
 )
 
-// addresses are this machine's, remembered. To ask the kernel costs many times what a
-// packet does, and anybody can send packets. The zero value has not asked yet.
+// addresses caches this machine's addresses. Asking the kernel costs many times more than handling
+// a packet, and anybody can send packets. The zero value is an empty cache.
 type addresses struct {
 	nets map[int][]netip.Prefix // by index of the interface
 	all  []netip.Prefix
@@ -33,11 +33,11 @@ func (o *addresses) networks(index int) []netip.Prefix {
 	return o.nets[index]
 }
 
-// has reports whether an address is this machine's: what another of its
-// interfaces says is heard as well.
+// has reports whether an address is this machine's. The responder also receives the packets from
+// its own other interfaces.
 func (o *addresses) has(a netip.Addr) bool {
 	if o.all == nil {
-		list, _ := net.InterfaceAddrs() // without them it is asked again
+		list, _ := net.InterfaceAddrs() // on error, the next call tries again
 		o.all = prefixes(list)
 	}
 	return slices.ContainsFunc(o.all, func(p netip.Prefix) bool { return p.Addr() == a.Unmap() })

@@ -8,25 +8,25 @@ import (
 	"golang.org/x/net/dns/dnsmessage"
 )
 
-// typeNSEC is the record that says which types a name has (RFC 4034, section
-// 4). Without it who asks for an address of the other kind waits for seconds.
+// typeNSEC is the record that lists the types that a name has (RFC 4034, section 4). Without it, a
+// client that asks for the other address family waits for seconds.
 const typeNSEC dnsmessage.Type = 47
 
-// A query is what one packet asks about our name.
+// A query holds the questions in one packet about our name.
 type query struct {
 	id      uint16
-	a, aaaa bool // asked for by themselves
+	a, aaaa bool // asked for explicitly
 	all     bool
 	other   bool // a type that the name does not have
-	unicast bool // every question wants an answer to the asker alone
-	legacy  bool // not from the protocol's port
+	unicast bool // every question asks for a unicast response
+	legacy  bool // the source port is not 5353
 	last    dnsmessage.Question
-	known   []netip.Addr // what the asker has heard lately
-	denial  bool         // that there is nothing else, too
+	known   []netip.Addr // the querier's known answers
+	denial  bool         // the querier also has our NSEC record
 }
 
-// parseQuery reads a question about name; ok is false if it is none. Garbage
-// behind what was understood is left alone.
+// parseQuery extracts the questions about name. ok is false if there are none. Malformed data after
+// them is ignored.
 func parseQuery(packet []byte, name string, legacy bool) (q query, ok bool) {
 	var p dnsmessage.Parser
 	head, err := p.Start(packet)
@@ -38,7 +38,7 @@ func parseQuery(packet []byte, name string, legacy bool) (q query, ok bool) {
 		one, err := p.Question()
 		if err != nil {
 			if err == dnsmessage.ErrSectionDone && !legacy {
-				q.hearKnown(&p, name)
+				q.readKnownAnswers(&p, name)
 			}
 			return q, ok
 		}
@@ -61,9 +61,9 @@ func parseQuery(packet []byte, name string, legacy bool) (q query, ok bool) {
 	}
 }
 
-// hearKnown reads the answers that the asker has: records with more than half
-// of their time left are not repeated (RFC 6762, section 7.1).
-func (q *query) hearKnown(p *dnsmessage.Parser, name string) {
+// readKnownAnswers reads the querier's known answers: records with more than half of their TTL left are
+// not repeated (RFC 6762, section 7.1).
+func (q *query) readKnownAnswers(p *dnsmessage.Parser, name string) {
 	for {
 		h, err := p.AnswerHeader()
 		if err != nil {
@@ -92,8 +92,8 @@ func (q *query) hearKnown(p *dnsmessage.Parser, name string) {
 	}
 }
 
-// answer returns the packet that answers a question, nil when it is none, not
-// about name, or when the asker knows the answer.
+// answer returns the response to a query. It is nil if the packet is not a query about name, or the
+// querier knows the answer.
 func answer(packet []byte, name string, has []netip.Addr, legacy bool) (out []byte, unicast bool) {
 	q, ok := parseQuery(packet, name, legacy)
 	if !ok || len(has) == 0 {
@@ -107,7 +107,7 @@ func answer(packet []byte, name string, has []netip.Addr, legacy bool) (out []by
 		case slices.Contains(q.known, a):
 		case asked:
 			r.answers = append(r.answers, a)
-		default: // who asks for one kind will want the other
+		default: // a querier of one address family will want the other too
 			r.extra = append(r.extra, a)
 		}
 	}
@@ -118,7 +118,9 @@ func answer(packet []byte, name string, has []netip.Addr, legacy bool) (out []by
 		r.has, r.deny = has, deny
 	}
 	if legacy {
-		r.ttl, r.asked, r.id = ttlLegacy, &q.last, q.id
+		r.ttl = ttlLegacy
+		r.asked = &q.last
+		r.id = q.id
 	}
 	return r.packet(), q.unicast
 }
@@ -129,16 +131,16 @@ type reply struct {
 	ttl     uint32
 	answers []netip.Addr
 	extra   []netip.Addr // not asked for
-	has     []netip.Addr // if not nil: tell that the name has these types only
-	deny    bool         // and this is the answer
+	has     []netip.Addr // if not nil, add an NSEC record with the types of these addresses
+	deny    bool         // the NSEC record is the answer, not an addition
 
-	// For simple askers, who get their question and its number back and keep
-	// the answer for a short time (RFC 6762, section 6.7).
+	// For legacy queriers, which get their question and id back, and a short TTL (RFC 6762, section
+	// 6.7).
 	asked *dnsmessage.Question
 	id    uint16
 }
 
-// packet returns nil if there is nothing to say.
+// packet encodes the reply. It returns nil if the reply is empty.
 func (r reply) packet() []byte {
 	n, err := dnsmessage.NewName(r.name + ".")
 	if err != nil {
@@ -153,7 +155,7 @@ func (r reply) packet() []byte {
 			return nil
 		}
 	}
-	// A plain resolver takes an answer without records for "there is none".
+	// A plain resolver reads a response without answers as "no such record".
 	denied := r.has != nil && r.deny && r.asked == nil
 	if b.StartAnswers() != nil || put(&b, h, r.answers, true, true) != len(r.answers) || denied && b.UnknownResource(h, nsec(r.name, r.has)) != nil {
 		return nil
@@ -172,7 +174,7 @@ func (r reply) packet() []byte {
 	return out
 }
 
-// nsec says which types a name has, and so that it has no others (RFC 6762,
+// nsec returns the record that lists the types that a name has, and so denies all others (RFC 6762,
 // section 6.1).
 func nsec(name string, has []netip.Addr) dnsmessage.UnknownResource {
 	var data []byte

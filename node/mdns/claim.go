@@ -7,26 +7,26 @@ import (
 	"time"
 )
 
-// What the protocol fixes (RFC 6762, sections 8 and 9).
+// Constants of the protocol (RFC 6762, sections 8 and 9).
 const (
 	probes         = 3
 	probePause     = 250 * time.Millisecond
 	announcements  = 2
 	announcePause  = time.Second
-	deferTime      = time.Second // who loses a tie probes again after so long
-	conflictsMost  = 15          // within conflictsTime; then each further try waits
+	deferTime      = time.Second // the loser of a tie probes again after this
+	conflictsMost  = 15          // within conflictsTime; after that, each attempt waits conflictsPause
 	conflictsTime  = 10 * time.Second
 	conflictsPause = 5 * time.Second
 )
 
-// What we chose.
+// Our own limits.
 const (
-	tiesMost   = 3                // ties lost about one name before it counts as taken
-	namesMost  = 20               // names tried, -2 to -20, before the LAN is left alone
-	silentTime = 10 * time.Minute // for so long
+	tiesMost   = 3                // ties lost for one name before it counts as taken
+	namesMost  = 20               // names tried, up to name-20, before the responder gives up
+	silentTime = 10 * time.Minute // until it tries again after that
 )
 
-// An action is what a claim wants sent.
+// An action is the kind of packet that a claim needs sent.
 type action int
 
 const (
@@ -35,15 +35,15 @@ const (
 	announce
 )
 
-// A claim is how far a name is ours. It reads no clock and sends nothing; now
-// comes from outside.
+// A claim is the state machine that probes for a name and announces it. It reads no clock and does
+// no I/O.
 type claim struct {
 	base string // without .local
 	n    int    // 1 is the base itself, then base-2 and so on
 
 	ours   bool      // probed, and nobody objected
-	known  bool      // announced, also if it is probed for again since
-	sent   int       // probes, or announcements once it is ours
+	known  bool      // announced; stays set while the name is probed again
+	sent   int       // probes sent, or announcements once the name is ours
 	at     time.Time // of the next action; zero for none
 	ties   int
 	lost   []time.Time // conflicts of the last conflictsTime
@@ -56,7 +56,7 @@ func newClaim(name string, now time.Time) *claim {
 	return c
 }
 
-// name is the whole name that is claimed, "" while none is.
+// name returns the full name that is being claimed, or "" if all are taken.
 func (c *claim) name() string {
 	switch {
 	case c.silent:
@@ -67,7 +67,7 @@ func (c *claim) name() string {
 	return numbered(c.base, c.n) + ".local"
 }
 
-// Names are all that a Responder may come to have that wants a name.
+// Names returns every name that a Responder for name may end up with.
 func Names(name string) []string {
 	base := strings.TrimSuffix(name, ".local")
 	out := []string{name}
@@ -83,9 +83,8 @@ func numbered(base string, n int) string {
 	return base[:min(len(base), 63-len(suffix))] + suffix
 }
 
-// restart probes for the name, as at the start or when there is a new
-// interface. The first probe waits a random time, since machines start
-// together when the power comes back.
+// restart begins probing for the name, as at the start or on a new interface. The first probe waits
+// a random time, because machines start together when power returns.
 func (c *claim) restart(now time.Time) {
 	if c.silent {
 		return
@@ -97,22 +96,23 @@ func (c *claim) restart(now time.Time) {
 	}
 }
 
-// again announces a name that is ours once more, since its addresses have
-// changed.
+// again restarts the announcements of a name that is ours, after its addresses have changed.
 func (c *claim) again(now time.Time) {
 	if c.ours {
 		c.sent, c.at = 0, now
 	}
 }
 
-// due returns what is to be sent now.
+// due returns the action to perform now, and advances the state.
 func (c *claim) due(now time.Time) action {
 	if c.at.IsZero() || now.Before(c.at) {
 		return nothing
 	}
 	switch {
-	case c.silent: // perhaps somebody has gone
-		c.silent, c.n, c.lost = false, 1, nil
+	case c.silent: // a name may have become free
+		c.silent = false
+		c.n = 1
+		c.lost = nil
 		c.restart(now)
 		return nothing
 	case !c.ours && c.sent < probes:
@@ -120,7 +120,10 @@ func (c *claim) due(now time.Time) action {
 		c.at = now.Add(probePause)
 		return probe
 	case !c.ours:
-		c.ours, c.known, c.sent, c.ties = true, true, 0, 0
+		c.ours = true
+		c.known = true
+		c.sent = 0
+		c.ties = 0
 		fallthrough
 	default:
 		c.sent++
@@ -132,12 +135,11 @@ func (c *claim) due(now time.Time) action {
 	}
 }
 
-// conflict notes that another machine has the name. One that was ours is
-// probed for again, so that of two that met each keeps or leaves it by the same
-// rules; one that was not is left to the other.
+// conflict records that another machine has the name. A name that was ours is probed again, so that
+// two machines that meet resolve it by the same rules. Otherwise the claim moves to the next name.
 func (c *claim) conflict(now time.Time) {
 	switch {
-	case c.silent || c.sent == 0 && !c.ours: // not probed for yet: the first probe will be answered
+	case c.silent || c.sent == 0 && !c.ours: // not probed yet: the first probe will be answered
 		return
 	case c.ours:
 		c.note(now)
@@ -148,7 +150,7 @@ func (c *claim) conflict(now time.Time) {
 	c.next(now)
 }
 
-// note remembers a conflict for as long as it counts.
+// note records a conflict, and forgets those that are too old to count.
 func (c *claim) note(now time.Time) {
 	for len(c.lost) > 0 && (now.Sub(c.lost[0]) > conflictsTime || len(c.lost) >= conflictsMost) {
 		c.lost = c.lost[1:]
@@ -156,23 +158,27 @@ func (c *claim) note(now time.Time) {
 	c.lost = append(c.lost, now)
 }
 
-// next goes on to another name.
+// next moves to the next name.
 func (c *claim) next(now time.Time) {
 	c.known = false
-	if c.n++; c.n > namesMost {
-		c.silent, c.ours, c.at = true, false, now.Add(silentTime)
+	c.n++
+	if c.n > namesMost {
+		c.silent = true
+		c.ours = false
+		c.at = now.Add(silentTime)
 		return
 	}
 	c.ties = 0
 	c.restart(now)
 }
 
-// tie notes that another machine probes for the name at the same moment.
+// tie records that another machine is probing for the name at the same time.
 func (c *claim) tie(won bool, now time.Time) {
 	if c.ours || c.silent || won || c.sent == 0 {
 		return
 	}
-	if c.ties++; c.ties >= tiesMost {
+	c.ties++
+	if c.ties >= tiesMost {
 		c.note(now)
 		c.next(now)
 		return

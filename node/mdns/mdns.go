@@ -1,34 +1,37 @@
-// Package mdns is a multicast DNS responder (RFC 6762) for one .local name, so that
-// people can type a name instead of an address.
+// Package mdns is a multicast DNS responder (RFC 6762) for one .local name, so that people can type
+// a name instead of an address. Start with [Responder.Run].
 //
-// Guarantees: before it answers to a name it asks whether another machine
-// has it, and takes the next one if so (sections 8 and 9); it speaks of that
-// name only, with the addresses of the interface that the question came in on
-// and nothing else about the machine; it says at once which kind of address the
-// name does not have, and announces new addresses; beside three questions and two
-// announcements for each of these, and a goodbye, it sends nothing that nobody
-// asked for; an answer is smaller than 512 bytes, goes to the LAN's multicast group
-// or, for simple askers, to a neighbour on the same network; and it sends at
-// most answersPerSecond, however many questions come. It shares the port with
-// other responders of the machine, and speaks over IPv4 and IPv6.
+// Guarantees:
+//
+//   - Before it answers to a name, it probes whether another machine has it, and takes the next
+//     name if so (sections 8 and 9).
+//   - It publishes only that name, with the addresses of the interface on which the query arrived,
+//     and nothing else about the machine.
+//   - It says at once which address family the name lacks, and announces new addresses.
+//   - Its only unsolicited packets are three probes and two announcements for each name or address
+//     change, and a goodbye.
+//   - An answer is smaller than 512 bytes. It goes to the LAN's multicast group or, for legacy
+//     queriers, to a neighbour on the same network.
+//   - It sends at most answersPerSecond answers, however many queries arrive.
+//   - It shares the port with the machine's other responders, and uses IPv4 and IPv6.
 //
 // Rationale:
 //
-//   - The responder is ours: libraries that announce services tell the LAN about the
+//   - It is our own responder, because libraries that announce services tell the LAN about the
 //     machine.
-//   - Probes ask everybody, not for an answer to us alone. Of several responders on one
-//     machine only one hears such an answer.
-//   - Anybody on the LAN can take the name away. The web app's certificate prevents
-//     impersonation. 15 conflicts slow the tries down to one in 5 s. When name-2 to name-20
-//     are taken too, it is silent for ten minutes.
-//   - A kind of address that the name lacks is denied (NSEC): Macs wait five seconds
-//     otherwise. Link-local IPv6 addresses are not told, since browsers cannot use them.
-//   - It is on in the profile lan only, and where the web app is served beyond loopback: it
-//     is noise on a radio, and it tells that a node is there.
+//   - Probes ask for a multicast response. Of several responders on one machine, only one would
+//     receive a unicast response.
+//   - Anybody on the LAN can take the name away. The web app's certificate prevents impersonation.
+//     After 15 conflicts it tries only once in 5 s. If name-2 to name-20 are taken too, it is
+//     silent for ten minutes.
+//   - An address family that the name lacks is denied (NSEC), or Macs would wait five seconds.
+//     Link-local IPv6 addresses are not published, because browsers cannot use them.
+//   - It is on only in the profile lan, and only if the web app is served beyond loopback: it is
+//     noise on a radio, and reveals that a node is there.
 //
-// mdns.go runs it, claim.go decides whose a name is, answer.go answers, message.go reads
-// and writes the other packets, wire.go has the sockets, addresses.go knows this machine's
-// addresses, watch.go detects new ones.
+// mdns.go has the main loop, claim.go resolves name conflicts, answer.go answers queries,
+// message.go reads and writes the other packets, wire.go has the sockets, addresses.go caches this
+// machine's addresses, and watch.go detects new ones.
 package mdns
 
 import (
@@ -44,11 +47,11 @@ import (
 	"golang.org/x/sync/errgroup"
 )
 
-// What the protocol fixes (RFC 6762, sections 3, 5.4, 6.7 and 10).
+// Constants of the protocol (RFC 6762, sections 3, 5.4, 6.7 and 10).
 const (
 	port        = 5353
-	unicastBit  = 1 << 15 // of a question's class: answer me alone
-	flushBit    = 1 << 15 // of a record's class: forget what you had
+	unicastBit  = 1 << 15 // in a question's class: a unicast response is wanted
+	flushBit    = 1 << 15 // in a record's class: replace cached records
 	ttlSeconds  = 120
 	ttlLegacy   = 10
 	maxQuestion = 9000 // bytes of a packet
@@ -59,22 +62,22 @@ var (
 	group6 = netip.MustParseAddr("ff02::fb")
 )
 
-// What we chose.
+// Our own limits.
 const (
 	answersPerSecond = 20
 	maxAddrs         = 8                // in one answer
-	rejoin           = 15 * time.Second // between looks for new interfaces, should the kernel not tell
-	echoTime         = 2 * time.Second  // within which we hear our own packets
-	maxHeard         = 16               // packets that wait; the kernel drops what is more
+	rejoin           = 15 * time.Second // between scans for new interfaces, in case the kernel reports none
+	echoTime         = 2 * time.Second  // within which our own packets loop back
+	maxHeard         = 16               // queued packets; the kernel drops further ones
 	readPerSecond    = 500_000          // bytes
-	leastPacket      = 500              // bytes that a smaller one counts for
+	minPacketCost    = 500              // bytes that a smaller packet counts as
 )
 
 // A Responder answers to Name, or to the next name if another machine has it.
 type Responder struct {
-	// Name is the whole name that is wanted, as outrider-abcdef.local.
+	// Name is the full name that is wanted, such as outrider-abcdef.local.
 	Name string
-	// Has is told the name whenever it changes: "" while none is ours.
+	// Has is called with the name whenever it changes, and with "" while we have none.
 	Has func(name string)
 	Log *slog.Logger
 
@@ -83,12 +86,12 @@ type Responder struct {
 	wires   []*wire
 	links   watcher
 	places  map[int]place            // by index of the interface
-	own     addresses                // since the last look
-	left    map[netip.Addr]time.Time // addresses that were ours, until when
+	own     addresses                // cached since the last scan
+	left    map[netip.Addr]time.Time // addresses that were ours, and when they were removed
 	answers []time.Time              // of the last second
 }
 
-// Run answers until ctx ends. An error means that the port cannot be had.
+// Run answers queries until ctx ends. An error means that the port cannot be opened or read.
 func (r *Responder) Run(ctx context.Context) error {
 	if r.Log == nil {
 		r.Log = slog.New(slog.DiscardHandler)
@@ -114,7 +117,7 @@ func (r *Responder) Run(ctx context.Context) error {
 			return nil
 		})
 	}
-	err := r.links.subscribe() // before the first look, so that no change falls between them
+	err := r.links.subscribe() // before the first scan, so that no change is missed
 	g.Go(func() error {
 		if err == nil {
 			err = r.links.run(ctx)
@@ -126,7 +129,7 @@ func (r *Responder) Run(ctx context.Context) error {
 	})
 	g.Go(func() error {
 		r.serve(ctx, in)
-		for _, w := range r.wires { // after the goodbye; ends the reading
+		for _, w := range r.wires { // after the goodbye; this stops the readers
 			w.conn.Close()
 		}
 		return nil
@@ -134,7 +137,7 @@ func (r *Responder) Run(ctx context.Context) error {
 	return g.Wait()
 }
 
-// serve holds the name until ctx ends.
+// serve claims the name and answers queries until ctx ends.
 func (r *Responder) serve(ctx context.Context, in <-chan heard) {
 	r.claim = newClaim(r.Name, time.Now())
 	look := time.NewTicker(rejoin)
@@ -142,7 +145,7 @@ func (r *Responder) serve(ctx context.Context, in <-chan heard) {
 	r.look(time.Now())
 	for {
 		r.act(time.Now())
-		r.tell()
+		r.reportName()
 		next := time.NewTimer(rejoin)
 		if !r.claim.at.IsZero() {
 			next.Reset(max(0, time.Until(r.claim.at)))
@@ -166,18 +169,18 @@ func (r *Responder) serve(ctx context.Context, in <-chan heard) {
 	}
 }
 
-// A place is an interface as it was at the last look.
+// A place is an interface's state at the last scan.
 type place struct {
 	addrs   []netip.Addr
 	carrier bool
 }
 
-// look finds out what has changed at the interfaces. Where a network is new,
-// somebody else may have the name; new addresses on a known one are announced,
-// and those that are gone taken back.
+// look compares the interfaces with the last scan. On a new network the name is probed again,
+// because another machine may have it. On a known one, new addresses are announced and removed ones
+// are withdrawn.
 func (r *Responder) look(now time.Time) {
 	down := r.links.takeDown()
-	ifis := speaking()
+	ifis := multicastInterfaces()
 	r.own = addresses{}
 	fresh, changed := false, false
 	for _, w := range r.wires {
@@ -211,21 +214,21 @@ func (r *Responder) look(now time.Time) {
 	}
 }
 
-// forget tells an interface's network that addresses of the name are gone.
+// forget sends a goodbye for removed addresses on an interface.
 func (r *Responder) forget(index int, gone []netip.Addr) {
 	if r.claim.known && len(gone) > 0 {
-		r.say(goodbye(r.claim.name(), gone), index)
+		r.multicast(goodbye(r.claim.name(), gone), index)
 	}
 }
 
-// spoken reports whether we may just have told of an address on an interface. We hear
-// our own packets, and the machine may have lost the address by then.
-func (r *Responder) spoken(a netip.Addr, index int, now time.Time) bool {
+// recentlyAnnounced reports whether we may just have published an address on an interface. We receive our own
+// packets, and the machine may have lost the address by then.
+func (r *Responder) recentlyAnnounced(a netip.Addr, index int, now time.Time) bool {
 	return slices.Contains(r.places[index].addrs, a) || now.Sub(r.left[a]) <= echoTime
 }
 
-// say sends a packet to everybody on an interface, over IPv4 and IPv6.
-func (r *Responder) say(packet []byte, index int) {
+// multicast multicasts a packet on an interface, over IPv4 and IPv6.
+func (r *Responder) multicast(packet []byte, index int) {
 	for _, w := range r.wires {
 		if packet == nil || !w.joined[index] {
 			continue
@@ -236,8 +239,8 @@ func (r *Responder) say(packet []byte, index int) {
 	}
 }
 
-// tell passes the name on.
-func (r *Responder) tell() {
+// reportName calls Has if the name has changed.
+func (r *Responder) reportName() {
 	name := r.claim.name()
 	if name == r.told || name != "" && !r.claim.ours {
 		return
@@ -254,30 +257,30 @@ func (r *Responder) tell() {
 	}
 }
 
-// act sends what the claim wants sent, on every interface with its addresses.
+// act sends the claim's due probes and announcements, on every interface with its addresses.
 func (r *Responder) act(now time.Time) {
 	for do := r.claim.due(now); do != nothing; do = r.claim.due(now) {
 		for index, p := range r.places {
 			if do == announce {
-				r.say(announcement(r.claim.name(), p.addrs), index)
+				r.multicast(announcement(r.claim.name(), p.addrs), index)
 			} else {
-				r.say(probeFor(r.claim.name(), p.addrs), index)
+				r.multicast(probeFor(r.claim.name(), p.addrs), index)
 			}
 		}
 	}
 }
 
-// hear takes a packet in: an answer of somebody who has the name, a probe of
-// somebody who wants it, or a question.
+// hear handles a packet: a response from a machine that has the name, a probe from one that wants
+// it, or a query.
 func (r *Responder) hear(h heard, now time.Time) {
 	name, nets := r.claim.name(), r.own.networks(h.index)
 	if name == "" || !near(nets, h.from.Addr().WithZone("")) {
 		return
 	}
 	records, response := recordsOf(h.packet, name)
-	theirs := foreign(records, func(a netip.Addr) bool { return r.own.has(a) || r.spoken(a, h.index, now) })
+	theirs := foreign(records, func(a netip.Addr) bool { return r.own.has(a) || r.recentlyAnnounced(a, h.index, now) })
 	switch {
-	case response && h.from.Port() == port && len(theirs) > 0: // others are to be ignored (section 6)
+	case response && h.from.Port() == port && len(theirs) > 0: // responses from other ports must be ignored (section 6)
 		r.claim.conflict(now)
 		return
 	case response:
@@ -305,7 +308,7 @@ func (r *Responder) hear(h heard, now time.Time) {
 	}
 }
 
-// allow bounds the answers of any second.
+// allow limits the answers to answersPerSecond in any second.
 func (r *Responder) allow(now time.Time) bool {
 	r.answers = slices.DeleteFunc(r.answers, func(t time.Time) bool { return now.Sub(t) >= time.Second })
 	if len(r.answers) >= answersPerSecond {
@@ -315,14 +318,14 @@ func (r *Responder) allow(now time.Time) bool {
 	return true
 }
 
-// near reports whether an asker is on the interface's own network: nobody
-// farther away is answered (RFC 6762, section 11).
+// near reports whether a querier is on the interface's own network. Others are not answered (RFC
+// 6762, section 11).
 func near(nets []netip.Prefix, a netip.Addr) bool {
 	return slices.ContainsFunc(nets, func(p netip.Prefix) bool { return p.Contains(a) })
 }
 
-// addrs are what an asker can reach: IPv4 first, link-local IPv6 left out,
-// since a browser cannot use it without a zone.
+// addrs returns the addresses to publish, IPv4 first. It omits link-local IPv6, which a browser
+// cannot use without a zone.
 func addrs(nets []netip.Prefix) (out []netip.Addr) {
 	for _, p := range nets {
 		if a := p.Addr(); !a.IsLoopback() && !(a.Is6() && a.IsLinkLocalUnicast()) {

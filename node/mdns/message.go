@@ -9,28 +9,29 @@ import (
 	"golang.org/x/net/dns/dnsmessage"
 )
 
-// A record is one address record of a name, or another type, which has no
-// address.
+// A record is one resource record of a name. Only A and AAAA records have an address.
 type record struct {
 	typ  dnsmessage.Type
 	addr netip.Addr
 }
 
-// foreign are the records that are not of this machine.
+// foreign returns the records that do not belong to this machine.
 func foreign(rs []record, own func(netip.Addr) bool) []record {
 	return slices.DeleteFunc(slices.Clone(rs), func(r record) bool { return r.addr.IsValid() && own(r.addr) })
 }
 
-// recordsOf returns the records of a name: what a response has among its
-// answers, or a probe among its authorities. What says that there is no other
-// record (NSEC) is none. Garbage ends the list.
+// recordsOf returns a name's records: the answers of a response, or the authority records of a
+// probe. It skips NSEC records, and stops at malformed data.
 func recordsOf(packet []byte, name string) (out []record, response bool) {
 	var p dnsmessage.Parser
 	head, err := p.Start(packet)
 	if err != nil || head.OpCode != 0 || p.SkipAllQuestions() != nil {
 		return nil, false
 	}
-	next, addr4, addr6, skip := p.AnswerHeader, p.AResource, p.AAAAResource, p.SkipAnswer
+	next := p.AnswerHeader
+	addr4 := p.AResource
+	addr6 := p.AAAAResource
+	skip := p.SkipAnswer
 	if !head.Response {
 		if p.SkipAllAnswers() != nil {
 			return nil, false
@@ -100,9 +101,8 @@ func recordsFor(has []netip.Addr) (out []record) {
 	return out
 }
 
-// probeFor asks whether anybody has a name, and says which records would be
-// ours. It does not ask for an answer to us alone, as it may: of programs that
-// share the port only one would hear that.
+// probeFor returns a probe for a name, with the records that would be ours. It does not ask for a
+// unicast response, although it may: only one of the programs that share the port would receive it.
 func probeFor(name string, has []netip.Addr) []byte {
 	n, err := dnsmessage.NewName(name + ".")
 	if err != nil {
@@ -123,14 +123,12 @@ func probeFor(name string, has []netip.Addr) []byte {
 	return out
 }
 
-// announcement tells everybody what the name has, so that they forget what
-// they had.
+// announcement returns an unsolicited response with the name's addresses, which replace cached ones.
 func announcement(name string, has []netip.Addr) []byte {
 	return reply{name: name, ttl: ttlSeconds, answers: has}.packet()
 }
 
-// goodbye tells everybody to forget addresses of the name (RFC 6762, section
-// 10.1).
+// goodbye returns a response that withdraws addresses of the name (RFC 6762, section 10.1).
 func goodbye(name string, gone []netip.Addr) []byte {
 	return reply{name: name, answers: gone}.packet()
 }

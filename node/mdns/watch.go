@@ -21,7 +21,7 @@ type watcher struct {
 	down map[int]bool // by index of the interface
 }
 
-// subscribe makes the kernel keep the changes from now on for run.
+// subscribe opens the netlink socket, so that the kernel queues changes for run from now on.
 func (w *watcher) subscribe() error {
 	fd, err := unix.Socket(unix.AF_NETLINK, unix.SOCK_RAW|unix.SOCK_CLOEXEC|unix.SOCK_NONBLOCK, unix.NETLINK_ROUTE)
 	if err != nil {
@@ -42,7 +42,7 @@ func (w *watcher) run(ctx context.Context) error {
 	buf := make([]byte, 16<<10)
 	for {
 		n, err := w.socket.Read(buf)
-		// ENOBUFS: more has changed than the kernel kept for us.
+		// ENOBUFS means that the kernel has dropped some reports.
 		if err != nil && !errors.Is(err, unix.ENOBUFS) {
 			if ctx.Err() != nil {
 				return nil

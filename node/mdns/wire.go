@@ -17,7 +17,7 @@ import (
 	"outrider/mesh/egress"
 )
 
-// A wire is multicast over one version of IP.
+// A wire is the multicast socket for one IP version.
 type wire struct {
 	conn  net.PacketConn
 	group netip.Addr
@@ -28,7 +28,7 @@ type wire struct {
 	joined map[int]bool // interfaces, by index
 }
 
-// A heard packet, and how to answer.
+// A heard is a received packet, with the socket and interface on which to answer.
 type heard struct {
 	packet []byte
 	wire   *wire
@@ -36,7 +36,7 @@ type heard struct {
 	from   netip.AddrPort
 }
 
-// listen shares the port with the machine's other responders.
+// listen opens a socket that shares the port with the machine's other responders.
 func listen(ctx context.Context, network, addr string) (net.PacketConn, error) {
 	lc := net.ListenConfig{Control: func(_, _ string, c syscall.RawConn) error {
 		var opt error
@@ -114,8 +114,8 @@ func wire6(ctx context.Context) (*wire, error) {
 	return w, nil
 }
 
-// speaking are the interfaces that are up and know multicast.
-func speaking() []net.Interface {
+// multicastInterfaces returns the interfaces that are up and support multicast, except loopback.
+func multicastInterfaces() []net.Interface {
 	ifis, err := net.Interfaces()
 	if err != nil {
 		return nil
@@ -124,8 +124,8 @@ func speaking() []net.Interface {
 	return slices.DeleteFunc(ifis, func(i net.Interface) bool { return i.Flags&need != need || i.Flags&net.FlagLoopback != 0 })
 }
 
-// join enters the group on the interfaces where it has not yet, and reports
-// whether there was one. One that refuses is tried again.
+// join joins the multicast group on the interfaces where it has not yet, and reports whether there
+// was one. A failed join is retried on the next call.
 func (w *wire) join(ifis []net.Interface) (fresh bool) {
 	up := map[int]bool{}
 	for _, ifi := range ifis {
@@ -146,8 +146,8 @@ func (w *wire) join(ifis []net.Interface) (fresh bool) {
 	return fresh
 }
 
-// listenTo passes on what is heard until the socket is closed. It leaves what is
-// beyond readPerSecond to the kernel, which drops it.
+// listenTo passes on received packets until the socket is closed. It reads at most readPerSecond
+// bytes a second, and the kernel drops the rest.
 func (w *wire) listenTo(ctx context.Context, to chan<- heard) error {
 	buf, pace := make([]byte, maxQuestion), rate.NewLimiter(readPerSecond, readPerSecond/10)
 	for {
@@ -155,7 +155,7 @@ func (w *wire) listenTo(ctx context.Context, to chan<- heard) error {
 		if err != nil {
 			return err
 		}
-		if pace.WaitN(ctx, max(n, leastPacket)) != nil {
+		if pace.WaitN(ctx, max(n, minPacketCost)) != nil {
 			return nil // ctx ends
 		}
 		from, ok := src.(*net.UDPAddr)
@@ -171,7 +171,7 @@ func (w *wire) listenTo(ctx context.Context, to chan<- heard) error {
 	}
 }
 
-// all sends a packet to everybody on an interface.
+// all multicasts a packet on an interface.
 func (w *wire) all(b []byte, index int) error {
 	return w.write(b, index, &net.UDPAddr{IP: w.group.AsSlice(), Port: port})
 }
