@@ -15,21 +15,20 @@ import (
 	"outrider/store/keep"
 )
 
-// A port is one of the two where the page is served with TLS.
+// A port identifies one of the two ports on which the web app is served with TLS.
 type port int
 
 const (
-	first  port = iota // that of page.listen
+	first  port = iota // the port of page.listen
 	second             // the next one
 )
 
-// quietHours is how long a node runs without any device that needs the
-// network's authority before it lets go of it.
+// quietHours is how many hours a node runs without any device that needs the network CA before it
+// stops using that CA.
 const quietHours = 30 * 24
 
-// authorities are who vouches for the page: this node's own key, and beside it
-// the one that all nodes of the network share, where devices still need it or
-// an admin wants it.
+// authorities holds the CAs that certify the web app: this node's own, and the network CA that all
+// nodes share, where devices still need it or an admin wants it.
 type authorities struct {
 	d     Deps
 	names func() pageca.Names
@@ -38,12 +37,11 @@ type authorities struct {
 	rec    record
 	own    *pageca.Keeper
 	shared *pageca.Keeper
-	of     uint32 // generation of shared
-	needed bool   // since the last hour
+	of     uint32 // the network secret's generation for shared
+	needed bool   // a device has needed the network CA in the current hour
 }
 
-// load reads the record. A node without one is from before nodes had keys of
-// their own: its devices know the network's authority.
+// load reads the record. A node without one predates per-node CAs, so its devices trust the network CA.
 func (a *authorities) load() {
 	path := filepath.Join(a.d.Folder, FileName)
 	raw, _, err := keep.Read(path, Check, a.d.Shelf)
@@ -56,7 +54,9 @@ func (a *authorities) load() {
 	case errors.Is(err, fs.ErrNotExist):
 		a.rec = newRecord()
 		if _, secret, ok := a.d.Network(); ok {
-			a.rec.Before, a.rec.Shared, a.rec.Generation = true, sharedKept, secret.Generation
+			a.rec.Before = true
+			a.rec.Shared = sharedKept
+			a.rec.Generation = secret.Generation
 		}
 	default:
 		a.d.Log.Warn("the key of the web app's certificate is lost, and a new one is made: devices install it again (outrider web --ca-for 15m)", "err", err)
@@ -67,7 +67,7 @@ func (a *authorities) load() {
 	}
 }
 
-// save writes a record, and holds to it once it is written.
+// save writes a record, and adopts it once it is written.
 func (a *authorities) save(r record) error {
 	raw, err := r.seal(a.d.Key)
 	if err == nil {
@@ -80,15 +80,15 @@ func (a *authorities) save(r record) error {
 	return nil
 }
 
-// sharing reports whether the page answers under the network's authority. Who
-// was revoked knows the key of former generations: where it is only kept for
-// devices that have it, it ends with its generation.
+// sharing reports whether the web app is served under the network CA. A revoked member knows the
+// keys of earlier generations, so a CA that is only kept for existing devices ends with its
+// generation.
 func (a *authorities) sharing() bool {
 	_, secret, ok := a.d.Network()
 	return ok && (a.rec.Shared == sharedAsked || a.rec.Shared == sharedKept && a.rec.Generation == secret.Generation)
 }
 
-// sharedPort is where it does so.
+// sharedPort returns the port for the network CA.
 func (a *authorities) sharedPort() port {
 	if a.rec.Before {
 		return first
@@ -96,7 +96,7 @@ func (a *authorities) sharedPort() port {
 	return second
 }
 
-// at returns who vouches for a port.
+// at returns the keeper of the CA that certifies a port.
 func (a *authorities) at(p port) (*pageca.Keeper, error) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -119,8 +119,7 @@ func (a *authorities) ownKeeper() (k *pageca.Keeper, err error) {
 	return a.own, nil
 }
 
-// sharedKeeper follows the network's secret: a new generation brings a new
-// authority.
+// sharedKeeper returns the network CA's keeper. Each generation of the network secret has its own CA.
 func (a *authorities) sharedKeeper() (*pageca.Keeper, error) {
 	id, secret, ok := a.d.Network()
 	if !ok {
@@ -140,8 +139,8 @@ func (a *authorities) sharedKeeper() (*pageca.Keeper, error) {
 	return a.shared, nil
 }
 
-// scope is what this node's authority may vouch for beside private addresses:
-// the names it can have on the LAN, and what the page's settings name.
+// scope returns what this node's CA may certify in addition to private addresses: its possible
+// names on the LAN, and the hosts in the web app's settings.
 func (a *authorities) scope() (s pageca.Scope) {
 	s.Names = mdns.Names(wantedName(a.d.Settings, a.d.ID()))
 	named := slices.Clone(a.d.Settings.Page.AllowedHosts)
@@ -161,8 +160,8 @@ func (a *authorities) scope() (s pageca.Scope) {
 	return s
 }
 
-// need notes that somebody logged in uses a device that knows the network's
-// authority only, as far as can be told, and reports whether it is one.
+// need is called for a logged-in user's request on port p. It reports whether the device appears to
+// trust only the network CA, and if so records that this CA is still needed.
 func (a *authorities) need(p port) bool {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -173,8 +172,8 @@ func (a *authorities) need(p port) bool {
 	return true
 }
 
-// hour counts an hour of running, and lets go of the network's authority when
-// no device has needed it for long.
+// hour counts one hour of running, and stops using the network CA once no device has needed it for
+// quietHours.
 func (a *authorities) hour() {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -199,7 +198,7 @@ func (a *authorities) hour() {
 	}
 }
 
-// share begins or ends the use of the network's authority, as an admin says.
+// share starts or stops the use of the network CA at an admin's request.
 func (a *authorities) share(on bool) error {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -211,16 +210,16 @@ func (a *authorities) share(on bool) error {
 	return a.save(r)
 }
 
-// two reports whether the second port is in use. Where it once had this node's
-// authority, devices have that address, so it stays.
-func (a *authorities) two() bool {
+// usesSecondPort reports whether the second port is in use. Once it has served this node's own CA it stays
+// open, because devices have that address.
+func (a *authorities) usesSecondPort() bool {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	return a.rec.Before || a.rec.Shared == sharedAsked
 }
 
-// state tells where both authorities answer; shared is nil when the network's is
-// not in use.
+// state returns both CAs' keepers and the port of the node's own. shared is nil if the network CA
+// is not in use, and kept is true if it is in use only for existing devices.
 func (a *authorities) state() (own, shared *pageca.Keeper, ownPort port, kept bool, err error) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -231,5 +230,5 @@ func (a *authorities) state() (own, shared *pageca.Keeper, ownPort port, kept bo
 	return own, shared, second - a.sharedPort(), a.rec.Shared == sharedKept, err
 }
 
-// labelSeal makes the key for the record from that of the node.
+// labelSeal derives the record's encryption key from the node's key.
 const labelSeal = identity.LabelPageSeal

@@ -9,7 +9,7 @@ import (
 	"outrider/node/home"
 )
 
-// Card returns what is printed on this node's card.
+// Card returns the details that are printed on this node's card.
 func (p *Page) Card(ctx context.Context) wire.NodeCard {
 	info, _ := p.Page(ctx) // without a certificate the card has no address, and the admin page says so
 	wifi := home.LoadWiFi(p.d.Folder)

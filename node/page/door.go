@@ -16,17 +16,17 @@ import (
 	"outrider/node/api/listen"
 )
 
-// A door is a listener that opens and shuts while the node runs: that which
-// hands out the CA in plain HTTP, and the second one of the page.
-type door struct {
+// A timedListener is a listener that opens and closes while the node runs. There are two: the plain HTTP one
+// that hands out the CA certificate, and the web app's second port.
+type timedListener struct {
 	what   string // for the log
-	move   string // what to do when another program has the port
+	move   string // the setting to change if another program has the port
 	serve  http.Handler
 	tls    *tls.Config  // nil for plain HTTP
 	plain  http.Handler // answers plain HTTP where tls is set
 	log    *slog.Logger
-	guests *listen.Guests // who comes, however often it is opened
-	wake   chan struct{}  // 1 deep: opened, shut, or open for longer
+	guests *listen.Guests // limits the clients, across reopenings
+	wake   chan struct{}  // capacity 1; signals that it was opened, closed or extended
 
 	mu        sync.Mutex
 	listeners []net.Listener // open; nil when shut
@@ -34,11 +34,11 @@ type door struct {
 	end       time.Time
 }
 
-// openAt listens, or goes on listening, until a moment.
-func (d *door) openAt(at []netip.AddrPort, until time.Time) error {
+// openAt starts listening, or continues to, until the given time.
+func (d *timedListener) openAt(at []netip.AddrPort, until time.Time) error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	defer d.rouse()
+	defer d.wakeLoop()
 	if d.listeners != nil {
 		d.end = until
 		return nil
@@ -54,48 +54,52 @@ func (d *door) openAt(at []netip.AddrPort, until time.Time) error {
 		}
 		all = append(all, l)
 	}
-	d.listeners, d.fresh, d.end = all, all, until
+	d.listeners = all
+	d.fresh = all
+	d.end = until
 	d.log.Info(d.what, "until", until.Format(time.RFC3339))
 	return nil
 }
 
-func (d *door) rouse() {
+func (d *timedListener) wakeLoop() {
 	select {
 	case d.wake <- struct{}{}:
 	default:
 	}
 }
 
-// shut closes the door now.
-func (d *door) shut() {
+// shut closes the listeners now.
+func (d *timedListener) shut() {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.close()
-	d.rouse()
+	d.wakeLoop()
 }
 
 // close is shut with d.mu held.
-func (d *door) close() {
+func (d *timedListener) close() {
 	for _, l := range d.listeners {
 		l.Close()
 	}
-	d.listeners, d.fresh, d.end = nil, nil, time.Time{}
+	d.listeners = nil
+	d.fresh = nil
+	d.end = time.Time{}
 }
 
-func (d *door) open() bool {
+func (d *timedListener) open() bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	return d.listeners != nil
 }
 
-func (d *door) until() time.Time {
+func (d *timedListener) until() time.Time {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	return d.end
 }
 
-// port is where it listens; 0 when it does not.
-func (d *door) port() int {
+// port returns the port on which it listens, or 0.
+func (d *timedListener) port() int {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if len(d.listeners) == 0 {
@@ -104,8 +108,8 @@ func (d *door) port() int {
 	return d.listeners[0].Addr().(*net.TCPAddr).Port
 }
 
-// run serves whenever the door is open, until ctx ends.
-func (d *door) run(ctx context.Context) {
+// run serves whenever the listeners are open, until ctx ends.
+func (d *timedListener) run(ctx context.Context) {
 	defer d.shut()
 	timer := time.NewTimer(time.Hour)
 	defer timer.Stop()
@@ -122,7 +126,7 @@ func (d *door) run(ctx context.Context) {
 				stop = nil
 			}
 		case fresh != nil:
-			if stop != nil { // shut and opened again between two looks
+			if stop != nil { // closed and reopened since the last iteration
 				stop()
 				served.Wait()
 			}
@@ -144,9 +148,9 @@ func (d *door) run(ctx context.Context) {
 	}
 }
 
-// next takes listeners that are not served yet, and tells how long is left. It shuts a
-// door whose time is over in the same step: a moment later it may have been opened again.
-func (d *door) next() ([]net.Listener, time.Duration) {
+// next returns the listeners that are not served yet, and the time left. If the time is over it
+// closes them under the same lock, because a moment later they may have been reopened.
+func (d *timedListener) next() ([]net.Listener, time.Duration) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	fresh, left := d.fresh, time.Until(d.end)
@@ -158,9 +162,8 @@ func (d *door) next() ([]net.Listener, time.Duration) {
 	return fresh, left
 }
 
-// start serves listeners until the returned function is called. Limits are
-// those of the page.
-func (d *door) start(ctx context.Context, all []net.Listener, served *sync.WaitGroup) context.CancelFunc {
+// start serves listeners, with the web app's limits, until the returned function is called.
+func (d *timedListener) start(ctx context.Context, all []net.Listener, served *sync.WaitGroup) context.CancelFunc {
 	ctx, stop := context.WithCancel(ctx)
 	l := listen.Listeners{Log: d.log, Guests: d.guests, Plain: d.plain}
 	for _, ln := range all {

@@ -9,9 +9,9 @@ import (
 	"outrider/node/api/listen"
 )
 
-// Listen listens where the settings say: on loopback in plain HTTP, elsewhere with
-// TLS only. Hosts are the addresses that browsers may ask for. With an error it
-// returns what is open so far.
+// Listen opens the listeners in the settings: plain HTTP on loopback, and only TLS elsewhere. hosts
+// are the addresses that browsers may request. On error it also returns the listeners opened so
+// far.
 func (p *Page) Listen() (open []listen.Page, hosts []string, err error) {
 	for _, at := range p.cfg.Page.Listeners() {
 		l, err := egress.Listen(context.Background(), net.ListenConfig{}, at.Addr.String())
@@ -22,12 +22,13 @@ func (p *Page) Listen() (open []listen.Page, hosts []string, err error) {
 		if at.TLS {
 			one.TLS = p.TLS(first)
 		}
-		open, hosts = append(open, one), append(hosts, at.Addr.Addr().String())
+		open = append(open, one)
+		hosts = append(hosts, at.Addr.Addr().String())
 	}
 	return open, hosts, nil
 }
 
-// URLs are where open listeners serve the page.
+// URLs returns the web app's URL for each open listener.
 func URLs(open []listen.Page) (out []string) {
 	for _, p := range open {
 		scheme := "http"

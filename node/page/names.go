@@ -12,8 +12,8 @@ import (
 	"outrider/node/pageca"
 )
 
-// names are what the page's certificate carries: the addresses it is reached
-// at, also those that only others know (mesh.advertise), and its names.
+// names returns the names and addresses for the web app's certificate, including addresses that
+// only others know (mesh.advertise).
 func (p *Page) names() pageca.Names {
 	n := pageca.Names{Hosts: slices.Clone(p.cfg.Page.AllowedHosts)}
 	if name := p.localName(); name != "" {
@@ -28,7 +28,7 @@ func (p *Page) names() pageca.Names {
 	return n
 }
 
-// HostOf is an address without its port.
+// HostOf returns an address without its port.
 func HostOf(s string) string {
 	if host, _, err := net.SplitHostPort(s); err == nil {
 		return host
@@ -36,8 +36,8 @@ func HostOf(s string) string {
 	return s
 }
 
-// localName is the page's name on the LAN: the one that is wanted, or the next
-// that no other machine has; "" if there is none.
+// localName returns the web app's name on the LAN: the configured one, or the next that no other
+// machine has, or "" if all are taken.
 func (p *Page) localName() string {
 	if name := p.local.Load(); name != nil {
 		return *name
@@ -52,11 +52,10 @@ func wantedName(c config.Config, id identity.NodeID) string {
 	return ownName(id) + ".local"
 }
 
-// ownName is what a node is called whose settings say nothing.
+// ownName returns a node's default name.
 func ownName(id identity.NodeID) string { return "outrider-" + id.String()[:6] }
 
-// HostAllowed accepts as the page's host its name on the LAN, and any of this
-// machine's own addresses.
+// HostAllowed reports whether host is the web app's name on the LAN or one of this machine's addresses.
 func (p *Page) HostAllowed(host string) bool {
 	if host != "" && strings.EqualFold(host, p.localName()) {
 		return true
@@ -90,7 +89,8 @@ func (p *Page) addrs() (out []netip.Addr) {
 		case l.Addr.Addr().IsUnspecified():
 			for _, ip := range interfaceIPs() {
 				a, _ := netip.AddrFromSlice(ip)
-				if a = a.Unmap(); a.Is4() == l.Addr.Addr().Is4() {
+				a = a.Unmap()
+				if a.Is4() == l.Addr.Addr().Is4() {
 					out = append(out, a)
 				}
 			}
@@ -102,12 +102,12 @@ func (p *Page) addrs() (out []netip.Addr) {
 	return slices.Compact(out)
 }
 
-// SecureURLs are where the page is on the port of page.listen, best first: by
-// address, then by name where the name is answered to.
+// SecureURLs returns the web app's URLs on the port of page.listen, best first: by address, then by
+// name if mDNS is on.
 func (p *Page) SecureURLs() []string { return p.urls(first) }
 
 func (p *Page) urls(at port) (out []string) {
-	if len(p.outside(p.cfg.NextPort)) == 0 {
+	if len(p.tlsAddrs(p.cfg.NextPort)) == 0 {
 		return nil
 	}
 	n := p.cfg.PagePort()
@@ -123,7 +123,7 @@ func (p *Page) urls(at port) (out []string) {
 	return out
 }
 
-// LocalURLs are where the page is for a browser on this machine.
+// LocalURLs returns the web app's URLs for a browser on this machine.
 func (p *Page) LocalURLs() (out []string) {
 	for _, l := range p.cfg.Page.Listeners() {
 		if !l.TLS {
@@ -133,7 +133,7 @@ func (p *Page) LocalURLs() (out []string) {
 	return out
 }
 
-// install tells how to install the certificate, and hands it out.
+// install serves the CA certificate and the instructions for installing it.
 func (p *Page) install(w http.ResponseWriter, r *http.Request) {
 	own, shared, at, kept, err := p.who.state()
 	if err != nil {
@@ -143,7 +143,7 @@ func (p *Page) install(w http.ResponseWriter, r *http.Request) {
 	h := pageca.Handout{CA: own.CA(), Pages: func() []string { return reachedFirst(p.urls(at), r) }}
 	switch {
 	case shared == nil:
-	case kept: // who has it should leave it
+	case kept: // devices that have it should remove it
 		h.Replaced = shared.CA().Name()
 	default:
 		h.Shared, h.SharedPages = shared.CA(), func() []string { return p.urls(second - at) }

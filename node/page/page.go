@@ -1,6 +1,6 @@
-// Package page makes the web app reachable from phones and laptops: its names,
-// addresses and TLS certificates, and how a device comes to trust them. The web app
-// itself is node/web.
+// Package page makes the web app reachable from phones and laptops: its names, addresses and TLS
+// certificates, and how a device comes to trust them. The web app itself is node/web. Start with
+// [New], [Page.Listen] and [Page.Run].
 //
 // Guarantees: only this node holds the CA key of its web app, and that key certifies no
 // other node. The network-wide CA is used where previously enrolled devices still need it,
@@ -30,13 +30,13 @@ import (
 	"outrider/store/keep"
 )
 
-// Deps are what a page needs of its node.
+// Deps holds what a Page needs from the node.
 type Deps struct {
-	Folder string      // of the node
+	Folder string      // the node's data directory
 	Shelf  *keep.Shelf // where copies of damaged files go
 	Key    identity.PrivateKey
-	// Network returns the network and the secret that its authority is made from;
-	// ok is false before there is one.
+	// Network returns the network's id and the secret from which its CA is derived. ok is false
+	// until the node has joined a network.
 	Network  func() (id identity.NetworkID, secret identity.NetworkSecret, ok bool)
 	Settings config.Config
 	Now      func() time.Time
@@ -48,22 +48,21 @@ type Deps struct {
 	Guests, CAGuests *listen.Guests
 }
 
-// ID is the node's identifier.
+// ID returns the node's identifier.
 func (d Deps) ID() identity.NodeID { return d.Key.Public().NodeID() }
 
-// A Page is open from the node's first moment to its last.
+// A Page manages the web app's listeners, names and certificates for as long as the node runs.
 type Page struct {
 	d     Deps
 	cfg   config.Config
-	local atomic.Pointer[string] // the name that is ours on the LAN, "" for none; nil before that is known
+	local atomic.Pointer[string] // our name on the LAN, or ""; nil until mDNS has decided
 	who   authorities
 
-	handout *door
-	beside  *door // the second port of the page
+	handout *timedListener
+	beside  *timedListener // the second port of the web app
 }
 
-// New makes a page. It reads the key of the node's authority, and makes one if
-// there is none.
+// New returns a Page. It loads the key of the node's CA, and creates one if there is none.
 func New(d Deps) *Page {
 	if d.Log == nil {
 		d.Log = slog.New(slog.DiscardHandler)
@@ -71,16 +70,16 @@ func New(d Deps) *Page {
 	p := &Page{d: d, cfg: d.Settings}
 	p.who = authorities{d: d, names: p.names}
 	p.who.load()
-	p.handout = &door{what: "serving the web app's CA certificate over plain HTTP", move: "page.ca_port", serve: http.HandlerFunc(p.install), log: d.Log, wake: make(chan struct{}, 1)}
-	p.beside = &door{what: "the web app also listens on a second port", move: "the port in page.listen, which is one less", tls: p.TLS(second), plain: http.HandlerFunc(p.ServePlain), log: d.Log, wake: make(chan struct{}, 1)}
+	p.handout = &timedListener{what: "serving the web app's CA certificate over plain HTTP", move: "page.ca_port", serve: http.HandlerFunc(p.install), log: d.Log, wake: make(chan struct{}, 1)}
+	p.beside = &timedListener{what: "the web app also listens on a second port", move: "the port in page.listen, which is one less", tls: p.TLS(second), plain: http.HandlerFunc(p.ServePlain), log: d.Log, wake: make(chan struct{}, 1)}
 	if d.Handler != nil {
 		p.Serve(d.Handler, d.Guests, d.CAGuests)
 	}
 	return p
 }
 
-// Serve sets who answers on the page's second port, and who is counted there
-// and at the hand-out. It comes before Run.
+// Serve sets the handler for the second port, and the client limits for that port and for the CA
+// hand-out. Call it before Run.
 func (p *Page) Serve(h http.Handler, page, handout *listen.Guests) {
 	p.beside.serve = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		h.ServeHTTP(w, r.WithContext(withBeside(r.Context())))
@@ -94,8 +93,7 @@ func withBeside(ctx context.Context) context.Context {
 	return context.WithValue(ctx, besideKey{}, true)
 }
 
-// TLS is the configuration of a port: each handshake asks for what is right at
-// that moment.
+// TLS returns a port's TLS configuration. The certificate is chosen at each handshake.
 func (p *Page) TLS(at port) *tls.Config {
 	return &tls.Config{MinVersion: tls.VersionTLS12, GetCertificate: func(h *tls.ClientHelloInfo) (*tls.Certificate, error) {
 		k, err := p.who.at(at)
@@ -106,9 +104,8 @@ func (p *Page) TLS(at port) *tls.Config {
 	}}
 }
 
-// OldDevice notes a request of somebody who is logged in, and reports whether
-// their device should get this node's own certificate: it opened the page under
-// that of the whole network.
+// OldDevice is called for a logged-in user's request. It reports whether the device opened the web
+// app under the network CA, and so should install this node's own CA certificate.
 func (p *Page) OldDevice(r *http.Request) bool {
 	if r.TLS == nil {
 		return false
@@ -120,10 +117,10 @@ func (p *Page) OldDevice(r *http.Request) bool {
 	return p.who.need(at)
 }
 
-// InstallPath is where the page itself tells how to install the certificate.
+// InstallPath is the path at which the web app serves the instructions for installing the certificate.
 const InstallPath = "/install/"
 
-// WithInstall adds that to what the page shows.
+// WithInstall wraps the web app's handler so that it also serves InstallPath.
 func (p *Page) WithInstall(page http.Handler) http.Handler {
 	install := http.StripPrefix(strings.TrimSuffix(InstallPath, "/"), http.HandlerFunc(p.install))
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -139,7 +136,7 @@ func (p *Page) WithInstall(page http.Handler) http.Handler {
 	})
 }
 
-// Page describes the page for the operator.
+// Page describes the web app's addresses and CAs for the operator.
 func (p *Page) Page(context.Context) (PageInfo, error) {
 	own, shared, at, kept, err := p.who.state()
 	if err != nil {
@@ -166,50 +163,48 @@ func (p *Page) Page(context.Context) (PageInfo, error) {
 	return info, nil
 }
 
-// OpenCA hands the CA out for d, or no longer when d is 0.
+// OpenCA hands out the CA certificate over plain HTTP for the duration d, or stops doing so if d is 0.
 func (p *Page) OpenCA(_ context.Context, d time.Duration) error {
 	if d <= 0 {
 		p.handout.shut()
 		return nil
 	}
-	at := p.outside(func(uint16) uint16 { return uint16(p.cfg.Page.CAPort) })
+	at := p.tlsAddrs(func(uint16) uint16 { return uint16(p.cfg.Page.CAPort) })
 	if len(at) == 0 {
-		return errAlone
+		return errLoopbackOnly
 	}
 	return p.handout.openAt(at, time.Now().Add(d))
 }
 
-// UseNetworkCA lets the page answer under the authority that all nodes of the
-// network share as well, or no longer.
+// UseNetworkCA starts or stops serving the web app under the network CA as well as under the node's own.
 func (p *Page) UseNetworkCA(_ context.Context, on bool) error {
 	if on {
-		if err := p.openBeside(); err != nil {
+		if err := p.openSecondPort(); err != nil {
 			return err
 		}
 	}
 	if err := p.who.share(on); err != nil {
 		return err
 	}
-	if !p.who.two() {
+	if !p.who.usesSecondPort() {
 		p.beside.shut()
 	}
 	return nil
 }
 
-func (p *Page) openBeside() error {
-	at := p.outside(p.cfg.NextPort)
+func (p *Page) openSecondPort() error {
+	at := p.tlsAddrs(p.cfg.NextPort)
 	if len(at) == 0 {
-		return errAlone
+		return errLoopbackOnly
 	}
 	return p.beside.openAt(at, time.Now().Add(always))
 }
 
-// always is for doors that stay open.
+// always is the duration for a listener that stays open.
 const always = 100 * 365 * 24 * time.Hour
 
-// outside are the addresses where the page is served with TLS, each with
-// another port.
-func (p *Page) outside(port func(uint16) uint16) (out []netip.AddrPort) {
+// tlsAddrs returns the addresses at which the web app is served with TLS, with each port mapped by port.
+func (p *Page) tlsAddrs(port func(uint16) uint16) (out []netip.AddrPort) {
 	for _, l := range p.cfg.Page.Listeners() {
 		if l.TLS {
 			out = append(out, netip.AddrPortFrom(l.Addr.Addr(), port(l.Addr.Port())))
@@ -218,16 +213,16 @@ func (p *Page) outside(port func(uint16) uint16) (out []netip.AddrPort) {
 	return out
 }
 
-// Run hands the CA out, serves the second port and answers to the page's name
-// until ctx ends. None of this is needed for a node to live.
+// Run serves the CA hand-out, the second port and mDNS until ctx ends. The node works without any
+// of them.
 func (p *Page) Run(ctx context.Context) error {
 	if p.cfg.Page.CA {
 		if err := p.OpenCA(ctx, always); err != nil {
 			return fmt.Errorf("node: page.ca: %w", err)
 		}
 	}
-	if p.who.two() && len(p.outside(p.cfg.NextPort)) > 0 {
-		if err := p.openBeside(); err != nil {
+	if p.who.usesSecondPort() && len(p.tlsAddrs(p.cfg.NextPort)) > 0 {
+		if err := p.openSecondPort(); err != nil {
 			p.d.Log.Warn("devices with this node's own certificate cannot open the web app yet", "err", err)
 		}
 	}
@@ -257,12 +252,12 @@ func (p *Page) Run(ctx context.Context) error {
 
 var errNoNetwork = errors.New("this node belongs to no network yet")
 
-var errAlone = fmt.Errorf("node: page: %w", &refusal{
+var errLoopbackOnly = fmt.Errorf("node: page: %w", &refusal{
 	"the page is served on this machine only, so nobody needs its certificate",
 	`run outrider config set page.listen 127.0.0.1 0.0.0.0, and restart the node`,
 })
 
-// A refusal is what cannot be done as things stand, and what to do.
+// A refusal is an apierr.ErrConflict with a hint on what to do.
 type refusal struct{ text, hint string }
 
 func (e *refusal) Error() string { return e.text }
@@ -270,7 +265,7 @@ func (e *refusal) Error() string { return e.text }
 // Hint says what to do.
 func (e *refusal) Hint() string { return e.hint }
 
-// Is sorts it into its class.
+// Is reports whether err is apierr.ErrConflict.
 func (e *refusal) Is(err error) bool { return err == apierr.ErrConflict }
 
 func hostPort(host string, port uint16) string { return net.JoinHostPort(host, fmt.Sprint(port)) }

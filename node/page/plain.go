@@ -13,7 +13,7 @@ import (
 	"strings"
 )
 
-// probePath answers any origin with nothing. A browser that can fetch it trusts this node's CA.
+// probePath returns an empty response to any origin. A browser that can fetch it trusts this node's CA.
 const probePath = InstallPath + "probe"
 
 const chooseScript = `const [app, ca] = document.links;

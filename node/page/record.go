@@ -13,9 +13,8 @@ import (
 	"outrider/store/keep"
 )
 
-// FileName is the file in a node's folder that holds the key of the node's own
-// authority. It is kept twice, and sealed under the node's key: alone it is
-// worth nothing.
+// FileName is the file in a node's data directory that holds the key of the node's own CA. It is
+// stored in two copies, and encrypted with the node's key, without which it is useless.
 //
 //	"outrider page-ca 1\n", then nonce 12 and the record, AES-256-GCM
 const FileName = "page-ca"
@@ -27,22 +26,22 @@ const (
 	tagBytes   = 16
 )
 
-// What a node does with the authority that all nodes of its network share.
+// The values of record.Shared: whether and why a node uses the network CA.
 const (
 	sharedOff   uint8 = iota
 	sharedKept        // until no device needs it
 	sharedAsked       // an admin wants it
 )
 
-// A record is a CBOR map. Keys that this program does not know are skipped.
+// A record is the content of FileName, as a CBOR map. Unknown keys are skipped.
 type record struct {
-	Seed []byte `cbor:"1,keyasint"` // 32 bytes, of this node's authority
-	// Before is set where devices had the network's authority first. It then has
-	// the page's own port while it is in use, and this node's the next one.
+	Seed []byte `cbor:"1,keyasint"` // 32 bytes, for this node's CA
+	// Before is set if devices trusted the network CA first. While that CA is in use it then has
+	// the main port, and this node's CA has the next one.
 	Before     bool   `cbor:"2,keyasint,omitempty"`
 	Shared     uint8  `cbor:"3,keyasint,omitempty"`
 	Generation uint32 `cbor:"4,keyasint,omitempty"` // of the network's secret, with sharedKept
-	Quiet      uint32 `cbor:"5,keyasint,omitempty"` // hours of running in which no device needed it
+	Quiet      uint32 `cbor:"5,keyasint,omitempty"` // hours of running in which no device needed the network CA
 }
 
 func newRecord() record {
@@ -93,7 +92,7 @@ func openRecord(raw []byte, node identity.PrivateKey) (r record, err error) {
 	return r, nil
 }
 
-// Check says why bytes are no such file.
+// Check returns an error if raw is not in the format of FileName.
 func Check(raw []byte) error {
 	if !bytes.HasPrefix(raw, []byte(fileMagic)) || len(raw) < len(fileMagic)+nonceBytes+tagBytes {
 		return errors.New("no key of a page")
@@ -101,8 +100,8 @@ func Check(raw []byte) error {
 	return nil
 }
 
-// Found gives a folder whose page no device knows yet an authority of its own.
-// One that has it keeps it.
+// Found creates a node's own CA in a data directory whose web app no device knows yet. An existing
+// CA is kept.
 func Found(folder string, node identity.PrivateKey) error {
 	path := filepath.Join(folder, FileName)
 	if keep.Exists(path) {

@@ -9,15 +9,14 @@ import (
 	"outrider/node/internal/httpd"
 )
 
-// A Service is what the operator may ask about the web page, and do to let phones
-// and laptops in.
+// A Service is the operator's interface to the web app's addresses and certificates.
 type Service interface {
 	Page(ctx context.Context) (PageInfo, error)
-	// OpenCA hands out the page's CA in plain HTTP for d; 0 ends it. The error
-	// wraps ErrConflict when it cannot be done as things stand.
+	// OpenCA hands out the CA certificate over plain HTTP for the duration d; 0 stops it. The error
+	// wraps ErrConflict if the current settings or ports prevent it.
 	OpenCA(ctx context.Context, d time.Duration) error
-	// UseNetworkCA lets the page answer under the CA that all nodes of the
-	// network share as well, or no longer. Its errors are those of OpenCA.
+	// UseNetworkCA starts or stops serving the web app under the network CA as well. Its errors are
+	// those of OpenCA.
 	UseNetworkCA(ctx context.Context, on bool) error
 }
 
@@ -28,29 +27,29 @@ type Authority struct {
 	Thumbprint  string // SHA-1, which Windows shows
 }
 
-// A NetworkCA is the CA that all nodes of a network share. Each of them can pose
-// as the page of every other towards devices that trust it.
+// A NetworkCA is the CA that all nodes of a network share. Any of them can impersonate another's
+// web app to a device that trusts it.
 type NetworkCA struct {
 	Authority
-	URLs []string // where the page answers under it
-	Ends bool     // by itself, once no device needs it
+	URLs []string // where the web app is served under it
+	Ends bool     // its use ends automatically once no device needs it
 }
 
-// PageInfo says where the page is, and who vouches for it.
+// PageInfo describes the web app's addresses and the CAs that certify it.
 type PageInfo struct {
-	URLs      []string  // of the page, best first
-	Name      string    // on the LAN; empty when nobody answers to it
-	CA        Authority // of this node alone
-	CAURLs    []string  // of the hand-out; empty when it is shut
+	URLs      []string  // of the web app, best first
+	Name      string    // on the LAN; empty if it is not announced
+	CA        Authority // this node's own
+	CAURLs    []string  // of the hand-out; empty while it is closed
 	CAUntil   time.Time
-	Uncovered []string   // addresses of the node that the CA does not vouch for
-	NetworkCA *NetworkCA // nil when the page does not answer under it
+	Uncovered []string   // the node's addresses that the CA cannot certify
+	NetworkCA *NetworkCA // nil unless the network CA is in use
 
 	// Deprecated: use CA.
 	CAName, Fingerprint string
 }
 
-// MaxCAFor is the longest the CA is handed out at one asking.
+// MaxCAFor is the longest time for which one request can open the CA hand-out.
 const MaxCAFor = 24 * time.Hour
 
 // Routes returns the routes for the web app's addresses and certificates.
