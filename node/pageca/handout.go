@@ -21,7 +21,7 @@ var installFS embed.FS
 
 var installPage = template.Must(template.ParseFS(installFS, "install/page.html"))
 
-// style is the only style of the hand-out page; its hash is in the policy.
+// style is the hand-out page's only style sheet. Its hash is in the Content-Security-Policy.
 var style = func() string {
 	b, err := installFS.ReadFile("install/style.css")
 	if err != nil {
@@ -36,35 +36,33 @@ var handoutPolicy = func() string {
 		"'; base-uri 'none'; form-action 'none'; frame-ancestors 'none'"
 }()
 
-// The names under which the authority is handed out, beside the page itself.
+// The paths at which the CA certificate is served, next to the instructions.
 const (
 	PathDER     = "/outrider-ca.crt"
 	PathPEM     = "/outrider-ca.pem"
 	PathProfile = "/outrider-ca.mobileconfig"
 
-	// sharedPath is put before them for the authority of the whole network.
+	// sharedPath is the prefix of those paths for the network CA.
 	sharedPath = "/network"
 )
 
-// Handout returns what is served over plain HTTP while a phone is being set
-// up. It does three things only: it hands out the authority, says how to
-// install it, and shows the fingerprint that the console shows too. Whatever
-// else is asked is refused, and nothing that is sent to it is read. pages are
-// the https addresses to go on to.
+// Handout returns the handler that is served over plain HTTP while a phone is being set up. It does
+// only three things: it serves the CA certificate, explains how to install it, and shows the
+// fingerprint that the console also shows. It refuses every other request, and reads no request
+// body. pages returns the web app's HTTPS URLs, for the next step.
 func (c *CA) Handout(pages func() []string) http.Handler {
 	return &Handout{CA: c, Pages: pages}
 }
 
-// A Handout is CA.Handout with more to say.
+// A Handout is the handler of CA.Handout, with further options.
 type Handout struct {
 	CA    *CA
 	Pages func() []string
 
-	// Replaced is how devices list an authority that they should forget once
-	// they have this one; "" for none.
+	// Replaced is the name of a CA that devices should remove once they have this one, or "".
 	Replaced string
-	// Shared is the authority of the whole network, nil where nobody has asked
-	// for it, and SharedPages where the page answers under it.
+	// Shared is the network CA, or nil unless an admin has asked for it. SharedPages returns the
+	// web app's URLs under it.
 	Shared      *CA
 	SharedPages func() []string
 }
@@ -78,7 +76,7 @@ func (h *Handout) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	head.Set("Cache-Control", "no-store")
 	if r.Method != http.MethodGet && r.Method != http.MethodHead {
 		head.Set("Allow", "GET, HEAD")
-		head.Set("Connection", "close") // a password somebody posts here is not read
+		head.Set("Connection", "close") // never read a body, which might hold a password
 		refuse(w, http.StatusMethodNotAllowed, "This page takes nothing. It hands out a certificate; log in on the https page.")
 		return
 	}
@@ -121,7 +119,7 @@ func send(w http.ResponseWriter, r *http.Request, body []byte) {
 	}
 }
 
-// instructions is the page for people.
+// instructions serves the page that explains the installation.
 func (h *Handout) instructions(w http.ResponseWriter, r *http.Request, ca *CA, code string) {
 	pages := h.Pages
 	if ca != h.CA {
@@ -137,7 +135,7 @@ func (h *Handout) instructions(w http.ResponseWriter, r *http.Request, ca *CA, c
 	values := map[string]any{
 		"Style": template.CSS(style), "Words": said, "Fingerprint": lines(ca.Fingerprint()), "Pages": pages(),
 		"Whole": ca.Shared(), "Replaced": said.replaced, "Other": said.other,
-		// Relative, since the page also lies below /install/ of the node's page.
+		// Relative, because this page is also served under the web app's /install/.
 		"DER": PathDER[1:], "PEM": PathPEM[1:], "Profile": PathProfile[1:],
 	}
 	var b bytes.Buffer
@@ -149,17 +147,17 @@ func (h *Handout) instructions(w http.ResponseWriter, r *http.Request, ca *CA, c
 	send(w, r, b.Bytes())
 }
 
-// lines parts a fingerprint into four lines of eight pairs, to be compared
-// with the console by eye.
+// lines splits a fingerprint into four lines of eight pairs, for comparing with the console by eye.
 func lines(fingerprint string) (out []string) {
 	pairs := strings.Split(fingerprint, ":")
 	for len(pairs) > 8 {
-		out, pairs = append(out, strings.Join(pairs[:8], ":")), pairs[8:]
+		out = append(out, strings.Join(pairs[:8], ":"))
+		pairs = pairs[8:]
 	}
 	return append(out, strings.Join(pairs, ":"))
 }
 
-// language is the first of those wanted that there is a page in.
+// language returns the first language in an Accept-Language header for which there is a translation.
 func language(accept string) string {
 	for want := range strings.SplitSeq(accept, ",") {
 		tag, _, _ := strings.Cut(strings.TrimSpace(want), ";")
@@ -170,10 +168,9 @@ func language(accept string) string {
 	return lang.English
 }
 
-// profile is the authority as an Apple configuration profile (Apple,
-// "Configuration Profile Reference", payload com.apple.security.root). It is
-// not signed: the device shows it as unverified, and the person compares the
-// fingerprint.
+// profile returns the CA as an Apple configuration profile (Apple, "Configuration Profile
+// Reference", payload com.apple.security.root). It is not signed: the device shows it as
+// unverified, and the user compares the fingerprint.
 func (c *CA) profile() []byte {
 	sum := sha256.Sum256(c.cert.Raw)
 	id := hex.EncodeToString(sum[:8])
@@ -196,7 +193,7 @@ func (c *CA) profile() []byte {
 </dict></plist>
 `
 	var name bytes.Buffer
-	_ = xml.EscapeText(&name, []byte(c.Name())) // a buffer takes everything
+	_ = xml.EscapeText(&name, []byte(c.Name())) // writes to a Buffer do not fail
 	return fmt.Appendf(nil, form, id, uuid(sum[:16]), uuid(sum[16:]), name.String(), base64.StdEncoding.EncodeToString(c.cert.Raw))
 }
 

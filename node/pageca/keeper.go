@@ -13,15 +13,15 @@ import (
 	"time"
 )
 
-// namesFor is how long the addresses of this machine are believed unchanged,
-// so that a flood of handshakes does not become one of questions to the kernel.
+// namesFor is how long this machine's addresses are cached, so that a flood of handshakes does not
+// cause a flood of system calls.
 const namesFor = time.Second
 
-// renewAhead is how long before its end a certificate is replaced.
+// renewAhead is how long before it expires a certificate is replaced.
 const renewAhead = leafAhead / 3
 
-// A Keeper holds the certificates of this node's page. Their key is made at the
-// start and lies in memory only.
+// A Keeper issues and renews the certificates of this node's web app. Their key is generated at the
+// start and exists only in memory.
 type Keeper struct {
 	ca    *CA
 	key   *ecdsa.PrivateKey
@@ -31,8 +31,8 @@ type Keeper struct {
 
 	mu     sync.Mutex
 	held   map[string]held // see CA.choose
-	wanted Names           // as of asked
-	asked  time.Time       // monotonic
+	wanted Names           // the cached result of names
+	asked  time.Time       // when names was last called, monotonic
 }
 
 // held is a certificate with the names in it.
@@ -41,8 +41,8 @@ type held struct {
 	has  Names
 }
 
-// NewKeeper returns a keeper for the names that names returns; it is asked
-// again and again. now is the date that certificates are made by.
+// NewKeeper returns a Keeper. It calls names repeatedly for the current names, and dates
+// certificates by now.
 func NewKeeper(ca *CA, names func() Names, now func() time.Time, log *slog.Logger) (*Keeper, error) {
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
@@ -72,9 +72,9 @@ func localAddr(c net.Conn) netip.Addr {
 	return ap.Addr()
 }
 
-// Certificate returns a certificate that is valid now and carries the node's
-// names, or the one of them that the client asks for, and the address a
-// connection came to. No client can make the node sign anything else.
+// Certificate returns a currently valid certificate for a client that asks for the name server and
+// has connected to the address local. It carries the node's names and that address, or only the
+// requested name. A client cannot make the node sign any other name.
 func (k *Keeper) Certificate(server string, local netip.Addr) (*tls.Certificate, error) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -94,15 +94,15 @@ func (k *Keeper) Certificate(server string, local netip.Addr) (*tls.Certificate,
 	if ok {
 		k.log.Info("web app certificate renewed", "until", cert.Leaf.NotAfter.Format(time.DateOnly))
 	}
-	if len(k.held) > MaxNames { // names that the page had once
+	if len(k.held) > MaxNames { // drop the certificates of former names
 		clear(k.held)
 	}
 	k.held[slot] = held{cert, want}
 	return cert, nil
 }
 
-// due reports whether a certificate has to be made anew for its dates: also
-// when the clock was set back behind its beginning.
+// due reports whether a certificate must be reissued because it expires soon, or because the clock
+// was set back to before its start.
 func due(c *tls.Certificate, now time.Time) bool {
 	return now.Before(c.Leaf.NotBefore) || c.Leaf.NotAfter.Sub(now) < renewAhead
 }

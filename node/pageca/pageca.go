@@ -1,38 +1,38 @@
-// Package pageca makes the X.509 certificate authorities of web pages, and is
-// used for nothing else: the mesh knows no X.509.
+// Package pageca creates the X.509 certificate authorities for the nodes' web apps. It is used for
+// nothing else: the mesh does not use X.509.
 //
-// NewOwn makes the authority of one node. It may certify only servers with the addresses
-// and names in its Scope, and no other CA. New makes the one that all nodes of a network
-// share: every node that holds a generation of the network's secret makes the same, to the
-// last byte, and can impersonate any other node's web app to a device that trusts it.
+// [NewOwn] creates one node's CA. It may certify only servers with the addresses and names
+// in its Scope, and no other CA. [New] creates the CA that all nodes of a network share:
+// every node that holds a generation of the network's secret derives the identical
+// certificate, and can impersonate any other node's web app to a device that trusts it.
 //
-// A Keeper holds the certificates of one node's web app and renews them before they expire
-// and whenever the node's addresses are no longer those in them.
+// A [Keeper] holds the certificates of one node's web app. It renews them before they expire,
+// and whenever they no longer cover the node's addresses.
 //
 // # The two authorities
 //
-// The node's own has a random key, encrypted under the node's key in the data directory. It
-// certifies private addresses, the node's names on the LAN, and what page.listen and
-// page.allowed_hosts name. When these change, devices that use the new ones install it
-// again. Some Android releases do not hold an authority to its limits.
+// The node's own CA has a random key, stored in the data directory and encrypted with the
+// node's key. It certifies private addresses, the node's names on the LAN, and the hosts in
+// page.listen and page.allowed_hosts. When these change, devices that use the new ones must
+// install the CA again. Some Android releases do not enforce a CA's name constraints.
 //
 // The network's CA is used where an admin asks for it (outrider web --network-ca on), and
-// on nodes whose web app was in use before nodes had their own: those answer under it at
-// port 7443, and under their own at 7444, until no device has come with it for 30 days, the
-// admin says off, or a revocation changes the network's secret. Until then any node can
-// impersonate this web app to such a device.
+// on nodes whose web app was in use before nodes had their own CAs. Those nodes serve under
+// the network's CA on port 7443, and under their own on 7444, until no device has used it for
+// 30 days, the admin turns it off, or a revocation changes the network's secret. Until then
+// any node can impersonate this web app to such a device.
 //
 // # Rationale
 //
-//   - No admin's certificate for each node: a node joins with no admin reachable, and its
-//     users would have to click a warning away until one came by.
-//   - Each name has a certificate of its own: a client refuses a whole certificate for
-//     one name that its authority does not cover. It has no subject, which GnuTLS would
-//     hold against those limits.
-//   - A certificate lasts 395 days, since Apple takes 398, and begins 30 in the past for
-//     slow clocks. Its key lies in memory only.
-//   - The authority is handed out in plain HTTP, since the device trusts nothing yet. That
-//     page takes nothing, has no script, and is open only for the minutes asked for.
+//   - An admin does not sign a certificate for each node: a node can join while no admin is
+//     reachable, and its users would have to dismiss a warning until one was.
+//   - Each name has its own certificate, because a client rejects a whole certificate for
+//     one name that its CA does not cover. It has no subject, which GnuTLS would check
+//     against the name constraints.
+//   - A certificate lasts 395 days, since Apple accepts 398, and begins 30 days in the past
+//     for slow clocks. Its key exists only in memory.
+//   - The CA certificate is served over plain HTTP, since the device trusts nothing yet. That
+//     page accepts no input, has no script, and is open only for the requested time.
 package pageca
 
 import (
@@ -56,52 +56,51 @@ import (
 	"time"
 )
 
-// The authority's own dates are fixed: it must be the same on every node,
-// whatever its clock says, and phones with a wrong clock must take it.
+// A CA's validity period is fixed: the certificate must be identical on every node, whatever its
+// clock says, and phones with a wrong clock must accept it.
 var (
 	caNotBefore = time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
 	caNotAfter  = time.Date(2049, 12, 31, 23, 59, 59, 0, time.UTC) // the last year that UTCTime has
 )
 
-// How long a page's certificate is valid. Apple takes at most 398 days, and a
-// good part lies in the past for phones whose clocks are behind the node's.
+// The validity of a web app's certificate. Apple accepts at most 398 days. Part of it is in the
+// past, for phones whose clocks are behind the node's.
 const (
 	leafBackdate = 30 * 24 * time.Hour
 	leafAhead    = 365 * 24 * time.Hour
 )
 
-// sharedNames is all that the authority of a network may vouch for by name (RFC
-// 5280, section 4.2.1.10). Addresses are not limited.
+// sharedNames are the only DNS domains that a network's CA may certify (RFC 5280, section
+// 4.2.1.10). Addresses are not limited.
 var sharedNames = []string{"local", "localhost"}
 
-// A CA is an authority: that of one node, or that of one generation of one
-// network.
+// A CA is a certificate authority: either one node's own, or that of one generation of a network's
+// secret.
 type CA struct {
 	cert  *x509.Certificate
-	key   deterministic
+	key   deterministicSigner
 	scope *Scope // nil for a network's
 }
 
-// deterministic signs as RFC 6979 says, so that the same key signs the same
+// deterministicSigner signs as RFC 6979 says, so that the same key signs the same
 // certificate with the same bytes everywhere.
-type deterministic struct{ *ecdsa.PrivateKey }
+type deterministicSigner struct{ *ecdsa.PrivateKey }
 
-func (k deterministic) Sign(_ io.Reader, digest []byte, opts crypto.SignerOpts) ([]byte, error) {
+func (k deterministicSigner) Sign(_ io.Reader, digest []byte, opts crypto.SignerOpts) ([]byte, error) {
 	return k.PrivateKey.Sign(nil, digest, opts)
 }
 
-// New makes the authority of a network from 32 secret bytes. network tells
-// networks apart in a phone's list of authorities; it is the short form of the
-// network's id, never its name, since every TLS client is told it.
+// New derives a network's CA from 32 secret bytes. network distinguishes networks in a phone's list
+// of CAs. It is the short form of the network's id, never its name, because every TLS client sees
+// it.
 func New(seed [32]byte, network string) (*CA, error) {
 	return create(seed, "Outrider pages "+network, nil)
 }
 
-// NewOwn makes the authority of one node from 32 bytes that only this node has.
-// node is how devices list it. The same seed, node and scope make the same
-// authority, to the last byte.
+// NewOwn derives one node's CA from 32 bytes that only this node has. node is the name under which
+// devices list it. The same seed, node and scope give a byte-identical certificate.
 func NewOwn(seed [32]byte, node string, s Scope) (*CA, error) {
-	s = s.normal()
+	s = s.normalized()
 	return create(seed, "Outrider page of "+node, &s)
 }
 
@@ -126,10 +125,10 @@ func create(seed [32]byte, name string, s *Scope) (*CA, error) {
 	}
 	if s != nil {
 		t.PermittedDNSDomains, t.PermittedIPRanges = s.Names, s.ranges()
-		serial = sha256.Sum256(append(point, s.text()...)) // two certificates of one issuer never share a number
+		serial = sha256.Sum256(append(point, s.text()...)) // two certificates of one issuer must not share a serial number
 	}
 	t.SerialNumber = new(big.Int).SetBytes(append([]byte{1}, serial[:15]...))
-	signer := deterministic{key}
+	signer := deterministicSigner{key}
 	der, err := x509.CreateCertificate(rand.Reader, t, t, &key.PublicKey, signer)
 	if err != nil {
 		return nil, fmt.Errorf("pageca: make authority: %w", err)
@@ -141,8 +140,8 @@ func create(seed [32]byte, name string, s *Scope) (*CA, error) {
 	return &CA{cert, signer, s}, nil
 }
 
-// keyFrom makes a P-256 key: the first of SHA-256(seed || 0), SHA-256(seed || 1)
-// ... that is a scalar of the curve. All but one seed in 2^32 take the first.
+// keyFrom derives a P-256 key: the first of SHA-256(seed || 0), SHA-256(seed || 1) ... that is a
+// valid scalar. For all but one seed in 2^32, that is the first.
 func keyFrom(seed [32]byte) (*ecdsa.PrivateKey, error) {
 	for i := range byte(8) {
 		scalar := sha256.Sum256(append(seed[:], i))
@@ -161,7 +160,7 @@ func (c *CA) PEM() []byte {
 	return pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: c.cert.Raw})
 }
 
-// Name is how devices list the authority.
+// Name returns the name under which devices list the CA.
 func (c *CA) Name() string { return c.cert.Subject.CommonName }
 
 // Fingerprint is the SHA-256 of the certificate as devices show it: pairs of
@@ -176,20 +175,20 @@ func (c *CA) Fingerprint() string {
 	return strings.Join(pairs, ":")
 }
 
-// Thumbprint is the SHA-1 of the certificate, which is all that Windows shows.
-// Finding another certificate with the same one is out of reach.
+// Thumbprint returns the SHA-1 of the certificate, which is all that Windows shows. Finding a
+// second certificate with the same hash is infeasible.
 func (c *CA) Thumbprint() string {
 	sum := sha1.Sum(c.cert.Raw)
 	return hex.EncodeToString(sum[:])
 }
 
-// issue makes a certificate for a page.
+// issue issues a server certificate for the given names.
 func (c *CA) issue(key *ecdsa.PrivateKey, names Names, now time.Time) (*tls.Certificate, error) {
 	var serial [16]byte
 	rand.Read(serial[:]) // never fails: crypto/rand
 	serial[0] = serial[0]&0x7f | 1
 	t := &x509.Certificate{
-		// No subject: some clients hold a common name against the authority's limits.
+		// No subject: some clients check a common name against the CA's name constraints.
 		SerialNumber: new(big.Int).SetBytes(serial[:]),
 		NotBefore:    now.Add(-leafBackdate), NotAfter: now.Add(leafAhead), DNSNames: names.Hosts,
 		KeyUsage: x509.KeyUsageDigitalSignature, ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth},

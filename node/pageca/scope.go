@@ -11,33 +11,34 @@ import (
 // MaxNames is how many addresses and names one certificate carries.
 const MaxNames = 64
 
-// Private are the ranges in which no site of the internet lies and a page can:
-// RFC 1918, 3927, 4193 and 6598.
+// Private lists the address ranges that a web app can have and no Internet site has: RFC 1918,
+// 3927, 4193 and 6598.
 var Private = []netip.Prefix{
 	netip.MustParsePrefix("10.0.0.0/8"), netip.MustParsePrefix("100.64.0.0/10"), netip.MustParsePrefix("169.254.0.0/16"),
 	netip.MustParsePrefix("172.16.0.0/12"), netip.MustParsePrefix("192.168.0.0/16"), netip.MustParsePrefix("fc00::/7"), netip.MustParsePrefix("fe80::/10"),
 }
 
-// A Scope is what a node's own authority may vouch for (RFC 5280, section
-// 4.2.1.10). Private is part of every one.
+// A Scope holds the name constraints of a node's own CA (RFC 5280, section 4.2.1.10). Every scope
+// includes Private.
 type Scope struct {
-	Names []string // and what is below them
+	Names []string // DNS names, with their subdomains
 	Nets  []netip.Prefix
 }
 
-// normal orders a scope and leaves out what others in it cover.
-func (s Scope) normal() Scope {
+// normalized returns the scope sorted, and without duplicates or ranges that others cover.
+func (s Scope) normalized() Scope {
 	out := Scope{Nets: slices.Clone(Private)}
 	for _, n := range s.Names {
 		out.Names = append(out.Names, canonical(n))
 	}
-	if len(out.Names) == 0 { // a certificate without any would vouch for all
+	if len(out.Names) == 0 { // a CA without any name constraint could certify every name
 		out.Names = []string{"invalid"}
 	}
 	slices.Sort(out.Names)
 	out.Names = slices.Compact(out.Names)
 	for _, p := range s.Nets {
-		if p = p.Masked(); p.IsValid() && !slices.ContainsFunc(out.Nets, func(o netip.Prefix) bool { return o.Bits() <= p.Bits() && o.Contains(p.Addr()) }) {
+		p = p.Masked()
+		if p.IsValid() && !slices.ContainsFunc(out.Nets, func(o netip.Prefix) bool { return o.Bits() <= p.Bits() && o.Contains(p.Addr()) }) {
 			out.Nets = append(out.Nets, p)
 		}
 	}
@@ -56,8 +57,8 @@ func (s Scope) ranges() (out []*net.IPNet) {
 
 func (s Scope) text() string { return fmt.Sprint(s.Names, s.Nets) }
 
-// Beyond lists what the authority may vouch for beside names below .local and
-// private addresses: what the node's settings name.
+// Beyond lists what the CA may certify other than .local names and private addresses, that is, the
+// hosts from the node's settings.
 func (c *CA) Beyond() (out []string) {
 	if c.scope == nil {
 		return nil
@@ -80,8 +81,7 @@ func (c *CA) Beyond() (out []string) {
 // Shared reports whether all nodes of a network have this authority.
 func (c *CA) Shared() bool { return c.scope == nil }
 
-// VouchesFor reports whether a device that trusts the authority takes its word
-// for an address.
+// VouchesFor reports whether the CA may certify an address.
 func (c *CA) VouchesFor(a netip.Addr) bool {
 	a = a.Unmap().WithZone("")
 	if !a.IsValid() || a.IsUnspecified() {
@@ -97,14 +97,14 @@ func (c *CA) vouchesForName(host string) bool {
 	return slices.ContainsFunc(c.scope.Names, func(n string) bool { return host == n || strings.HasSuffix(host, "."+n) })
 }
 
-// Names are what a page is reached by.
+// Names holds the addresses and host names at which a web app is reached.
 type Names struct {
 	Addrs []netip.Addr
 	Hosts []string
 }
 
-// believed returns the names without zones, doubles and what nobody would
-// believe the authority, at most MaxNames.
+// believed returns at most MaxNames of the names, without zones, duplicates and names that the CA
+// may not certify.
 func (c *CA) believed(n Names) (out Names) {
 	seen := map[string]bool{}
 	add := func(s string) bool {
@@ -115,28 +115,30 @@ func (c *CA) believed(n Names) (out Names) {
 		return true
 	}
 	for _, h := range n.Hosts {
-		if h = canonical(h); c.vouchesForName(h) && add(h) {
+		h = canonical(h)
+		if c.vouchesForName(h) && add(h) {
 			out.Hosts = append(out.Hosts, h)
 		}
 	}
 	for _, a := range n.Addrs {
-		if a = a.Unmap().WithZone(""); c.VouchesFor(a) && add(a.String()) {
+		a = a.Unmap().WithZone("")
+		if c.VouchesFor(a) && add(a.String()) {
 			out.Addrs = append(out.Addrs, a)
 		}
 	}
 	return out
 }
 
-// choose returns the names for the certificate that answers a client which asks
-// for server, "" when it came by address. A node's own authority gives each name
-// a certificate of its own: should the settings name the page anew, devices that
-// know the authority with its former names still take all others. slot tells
-// these certificates apart.
+// choose returns the names for the certificate of a client that asks for the name server, which is
+// "" if it connected by address. A node's own CA gives each name a separate certificate: if the
+// settings add a name, devices that have the CA with its former constraints still accept all the
+// others. slot is the certificate's key in the Keeper.
 func (c *CA) choose(server string, all Names) (slot string, want Names) {
 	if c.scope == nil {
 		return "", all
 	}
-	if server = canonical(server); slices.Contains(all.Hosts, server) {
+	server = canonical(server)
+	if slices.Contains(all.Hosts, server) {
 		return server, Names{Hosts: []string{server}}
 	}
 	if len(all.Addrs) == 0 {

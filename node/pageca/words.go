@@ -17,14 +17,14 @@ var commands = map[string]string{
 	"update":   "update-ca-certificates",
 }
 
-// words are the sentences of the instructions for one authority in one language.
+// words provides the template with the sentences of the instructions, for one CA in one language.
 type words struct {
 	*lang.Language
 	ca              *CA
 	replaced, other string
 }
 
-// Say is a sentence as markup. Markup comes from argument alone, never from a language's file.
+// Say returns a sentence as HTML. Markup comes only from argument, never from a language file.
 func (w words) Say(key string) template.HTML {
 	return template.HTML(lang.Fill(w.text(key), w.argument))
 }
@@ -54,7 +54,7 @@ func (w words) argument(name string) string {
 	return code(commands[name])
 }
 
-// Others are the languages that the page offers beside its own.
+// Others returns the languages that the page offers besides its own.
 func (w words) Others() (all []*lang.Language) {
 	for _, code := range lang.Codes() {
 		if code != w.Code {
