@@ -9,7 +9,7 @@ import (
 	"outrider/node/internal/machine"
 )
 
-// A budget is the bytes of memory that the work on one file may still take.
+// A budget is the bytes of memory that the processing of one file may still use.
 type budget int64
 
 const (
@@ -24,7 +24,7 @@ func processBudget() int64 {
 	return min(max(minBudget, debug.SetMemoryLimit(-1)), maxBudget, machine.MemoryCap()/3*2)
 }
 
-// budgetFor is what to ask for. A file that is itself in memory counts against it.
+// budgetFor returns the memory to request for a file. A file that is itself in memory counts against it.
 func budgetFor(f *os.File, size int64) budget {
 	b := processBudget()
 	var fs unix.Statfs_t
@@ -35,7 +35,7 @@ func budgetFor(f *os.File, size int64) budget {
 	return budget(max(b, 0))
 }
 
-// take reports whether n bytes were left. After one failure, all calls fail.
+// take subtracts n bytes, and reports whether they were available. After one failure, all calls fail.
 func (b *budget) take(n int64) bool {
 	*b -= budget(n)
 	return *b >= 0

@@ -18,18 +18,18 @@ import (
 )
 
 const (
-	frameTime    = 30 * time.Second // that ffmpeg has for one frame
+	frameTime    = 30 * time.Second // timeout for decoding one frame
 	threadMemory = 384 << 20        // for each thread of ffmpeg, enough for 4K
 )
 
-// An ffmpeg reads one file in one format, whatever is in it, in a sandbox.
+// An ffmpeg runs the program in a sandbox on one file, with a fixed demuxer whatever the content.
 type ffmpeg struct {
 	program, demuxer string
 	in               *os.File
 	left             *budget
 }
 
-// findFFmpeg notes what the sandbox lacks on this machine.
+// findFFmpeg locates ffmpeg, and adds a note for each protection that the sandbox lacks on this machine.
 func (m *Made) findFFmpeg(in *os.File, demuxer string) (ffmpeg, error) {
 	program, err := exec.LookPath("ffmpeg")
 	if err != nil {
@@ -41,7 +41,8 @@ func (m *Made) findFFmpeg(in *os.File, demuxer string) (ffmpeg, error) {
 	return ffmpeg{program, demuxer, in, &m.left}, nil
 }
 
-// run returns what ffmpeg has written, at most room bytes. What it says is dropped: it quotes the file's metadata.
+// run runs ffmpeg and returns its output, of at most room bytes. Its messages are discarded,
+// because they quote the file's metadata.
 func (f ffmpeg) run(ctx context.Context, side int, room int64, args ...string) (*os.File, int64, error) {
 	out, err := Memory()
 	if err != nil {
@@ -75,7 +76,7 @@ func (f ffmpeg) failure(err error) error {
 	return fmt.Errorf("ffmpeg lacks a codec, finds it damaged, or needs over %d MiB of memory (%s)", *f.left>>20, moreMemory)
 }
 
-// frame returns the first picture, with a longer side of at most so many pixels.
+// frame returns the first frame, scaled so that its longer side is at most side pixels.
 func (f ffmpeg) frame(ctx context.Context, side int) (image.Image, error) {
 	ctx, cancel := context.WithTimeout(ctx, frameTime)
 	defer cancel()

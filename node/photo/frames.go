@@ -12,7 +12,7 @@ import (
 const (
 	errFrames = Refusal("the frames of that video are not intact H.264 or H.265, so location metadata in them cannot be removed: send it small or medium, or as the original, which keeps its location")
 
-	maxSideData = 1 << 20 // bytes of a NAL unit that is no picture, and of the index of a fragment
+	maxSideData = 1 << 20 // bytes of a non-picture NAL unit, and of a fragment's index
 )
 
 // A frameRun is consecutive frames of H.264 or H.265.
@@ -45,7 +45,7 @@ func (ix *index) cleanFrames(ctx context.Context, file *io.SectionReader) (*io.S
 type frameCleaner struct {
 	file   *io.SectionReader
 	left   *budget
-	units  int64 // that may still be read, so that tiny ones cannot take hours
+	units  int64 // NAL units that may still be read, so that tiny ones cannot take hours
 	pieces []piece
 	done   int64
 }
@@ -56,7 +56,8 @@ func (c *frameCleaner) walk(r frameRun) bool {
 		n, _ := c.file.ReadAt(head, at) // too few bytes are refused below
 		in := fields{rest: head[:n]}
 		size := in.next(r.format.lengthBytes)
-		if at += r.format.lengthBytes; in.bad || size > r.end-at || c.units < 0 {
+		at += r.format.lengthBytes
+		if in.bad || size > r.end-at || c.units < 0 {
 			return false
 		}
 		if picture, _ := r.format.classify(byte(in.next(1))); size > 0 && !picture && !c.replace(at, size, r.format) {
@@ -70,10 +71,12 @@ func (c *frameCleaner) walk(r frameRun) bool {
 func (c *frameCleaner) replace(at, size int64, format nalFormat) bool {
 	unit, ok := readSideData(c.file, at, size)
 	clean := slices.Clone(unit)
-	if format.clean(clean); bytes.Equal(clean, unit) {
+	format.clean(clean)
+	if bytes.Equal(clean, unit) {
 		return ok
 	}
-	c.pieces, c.done = append(c.pieces, piece{at: c.done, end: at}, piece{at, at + size, clean}), at+size
+	c.pieces = append(c.pieces, piece{at: c.done, end: at}, piece{at, at + size, clean})
+	c.done = at + size
 	return c.left.take(pieceCost + size)
 }
 
@@ -88,7 +91,8 @@ func readSideData(file io.ReaderAt, at, size int64) ([]byte, bool) {
 // noteFormat records the frames of a video track, whose chunks begin at first.
 func (ix *index) noteFormat(tkhd, stsd []byte, first int) {
 	format, ok := cleanDescriptions(stsd)
-	if ix.opaque = ix.opaque || !ok; format == (nalFormat{}) {
+	ix.opaque = ix.opaque || !ok
+	if format == (nalFormat{}) {
 		ix.opaque = ix.opaque || len(stsd) > 0
 		return
 	}
@@ -136,7 +140,8 @@ func (ix *index) readFragment(file io.ReaderAt, moof piece) bool {
 				return true
 			}
 			r, ok := readRun(trun, base, next, size)
-			if r.format, next = ix.formats[track], r.end; r.format != (nalFormat{}) && r.end != r.at {
+			r.format, next = ix.formats[track], r.end
+			if r.format != (nalFormat{}) && r.end != r.at {
 				ix.runs = append(ix.runs, r)
 			}
 			return ok && ix.left.take(pieceCost/4)
@@ -144,7 +149,7 @@ func (ix *index) readFragment(file io.ReaderAt, moof piece) bool {
 	})
 }
 
-// readRun returns where the samples of a box trun lie.
+// readRun returns the byte range of the samples that a trun box describes.
 func readRun(trun []byte, base, at, sampleSize int64) (frameRun, bool) {
 	const hasOffset, hasFirstFlags, hasDurations, hasSizes, hasFlagsOrTimes = 1, 4, 0x100, 0x200, 0xc00
 	f := fields{rest: trun}
@@ -152,7 +157,8 @@ func readRun(trun []byte, base, at, sampleSize int64) (frameRun, bool) {
 	if flags&hasOffset != 0 {
 		at = base + int64(int32(f.next(4)))
 	}
-	if f.skipWords(flags & hasFirstFlags); flags&hasSizes == 0 {
+	f.skipWords(flags & hasFirstFlags)
+	if flags&hasSizes == 0 {
 		return frameRun{at: at, end: at + samples*sampleSize}, !f.bad && samples < 1<<24
 	}
 	r := frameRun{at: at, end: at}

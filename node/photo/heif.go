@@ -5,8 +5,8 @@ import (
 	"slices"
 )
 
-// HEIC and AVIF (ISO/IEC 23008-12) hold items: coded pictures, pictures derived from those,
-// and metadata. As in a movie, what is not known to be picture becomes zeros, and no offset
+// HEIC and AVIF (ISO/IEC 23008-12) hold items: coded pictures, pictures derived from those, and
+// metadata. As in a movie, everything that is not known to be picture data is zeroed, and no offset
 // changes. The web app does the same in photo/heif.mjs.
 
 const maxExtents = 20_000 // also of items and of data boxes
@@ -32,11 +32,13 @@ type fields struct {
 }
 
 func (f *fields) next(width int64) (n int64) {
-	if f.bad = f.bad || width > int64(len(f.rest)); f.bad {
+	f.bad = f.bad || width > int64(len(f.rest))
+	if f.bad {
 		return 0
 	}
 	for _, b := range f.rest[:width] {
-		if n = n<<8 | int64(b); n >= 1<<32 {
+		n = n<<8 | int64(b)
+		if n >= 1<<32 {
 			f.bad = true
 			return 0
 		}
@@ -45,10 +47,11 @@ func (f *fields) next(width int64) (n int64) {
 	return n
 }
 
-// version reads the version of a box, and returns it with the width of the box's
-// item numbers, which is 4 from version wide on.
+// version reads a box's version. It also returns the width of the box's item numbers: 4 bytes from
+// version wide on, and 2 before.
 func (f *fields) version(wide int64) (version, width int64) {
-	if version = f.next(4) >> 24; version >= wide {
+	version = f.next(4) >> 24
+	if version >= wide {
 		return version, 4
 	}
 	return version, 2
@@ -78,7 +81,7 @@ func erase(box, body []byte) {
 func cleanHEIF(b []byte) (s still, ok bool) {
 	h := heif{file: b, pictures: map[int64]bool{}}
 	var meta []byte
-	var end int64 // what follows, such as a phone's film, is left off
+	var end int64 // later data, such as a phone's motion video, is dropped
 	sequence := false
 	each(b, func(name string, box, body []byte) bool {
 		switch at := h.spanOf(box); {
@@ -86,7 +89,8 @@ func cleanHEIF(b []byte) (s still, ok bool) {
 		case name == "meta" && meta == nil && len(body) > 4:
 			meta, end = body[4:], at.end
 		case name == "mdat":
-			h.data, end = append(h.data, h.spanOf(body)), at.end
+			h.data = append(h.data, h.spanOf(body))
+			end = at.end
 		default:
 			sequence = sequence || name == "moov"
 			erase(box, body)
@@ -97,7 +101,7 @@ func cleanHEIF(b []byte) (s still, ok bool) {
 		return s, false
 	}
 	s.mediaType, s.clean = h.mediaType, b[:end]
-	if len(h.pictures) == 1 && !h.transformed { // otherwise ffmpeg may return one tile, or the wrong side up
+	if len(h.pictures) == 1 && !h.transformed { // otherwise ffmpeg may return one tile, or the wrong orientation
 		s.demuxer = "mov"
 	}
 	primary := fields{rest: find(meta, "pitm")}
@@ -132,7 +136,8 @@ func (h *heif) cleanItem(name string, _, body []byte) bool {
 	f := fields{rest: body}
 	version, width := f.version(3)
 	id := f.next(width)
-	if f.next(2); name != "infe" || version < 2 || f.bad || len(f.rest) < 4 {
+	f.next(2)
+	if name != "infe" || version < 2 || f.bad || len(f.rest) < 4 {
 		return false
 	}
 	if kind := string(f.rest[:4]); codedItems[kind] != "" || slices.Contains(derivedItems, kind) {
@@ -167,8 +172,13 @@ func (h *heif) locate(iloc, idat []byte) bool {
 	widths := f.next(2) // four bits each: offset, length, base offset, index
 	extended := min(version, 1)
 	for items := f.next(width); items > 0 && !f.bad; items-- {
-		id, method, elsewhere, base, extents := f.next(width), f.next(2*extended), f.next(2), f.next(widths>>4&15), f.next(2)
-		if total += extents; total > maxExtents {
+		id := f.next(width)
+		method := f.next(2 * extended)
+		elsewhere := f.next(2)
+		base := f.next(widths >> 4 & 15)
+		extents := f.next(2)
+		total += extents
+		if total > maxExtents {
 			return false
 		}
 		if method == 1 {
@@ -189,7 +199,8 @@ func (h *heif) locate(iloc, idat []byte) bool {
 	return !f.bad
 }
 
-// cleanData zeroes all around the pictures; false if one is outside the data boxes.
+// cleanData zeroes everything in the data boxes except the pictures. It returns false if a picture
+// is outside them.
 func (h *heif) cleanData() bool {
 	byStart := func(a, b span) int { return cmp.Compare(a.at, b.at) }
 	slices.SortFunc(h.data, byStart)

@@ -7,9 +7,9 @@ import (
 	"sort"
 )
 
-// MP4 and MOV (ISO/IEC 14496-12) are boxes in boxes. Cameras write the place into many: user
-// data, metadata, XMP, tracks of their own, and between the frames. So only what is known to
-// be picture and sound stays. All else becomes zeros where it lies, and no offset changes.
+// MP4 and MOV (ISO/IEC 14496-12) consist of nested boxes. Cameras write the location into many
+// places: user data, metadata, XMP, separate tracks, and between the frames. So only what is known
+// to be picture and sound is kept. Everything else is zeroed in place, and no offset changes.
 
 const (
 	maxIndex = 32 << 20 // bytes of the box moov, which is held in memory
@@ -22,13 +22,14 @@ const (
 
 const errLargeIndex = Refusal("the index of that video needs too much memory: cut the video, " + moreMemory)
 
-// A piece of a cleaned movie is data, or without any the same bytes of the file.
+// A piece is a byte range of a cleaned movie. Its content is data, or the same range of the file if
+// data is nil.
 type piece struct {
 	at, end int64
 	data    []byte
 }
 
-// A movie reads as its pieces, which are in order and apart, with zeros between them.
+// A movie reads as its pieces, which are sorted and do not overlap, with zeros between them.
 type movie struct {
 	file   io.ReaderAt
 	pieces []piece
@@ -58,12 +59,15 @@ func ignoreEOF(err error) error {
 	return err
 }
 
-// boxAt reads the beginning of a box that has so many bytes left for it.
+// boxAt parses the header of a box that may take at most left bytes.
 func boxAt(b []byte, left int64) (name string, head, size int64, ok bool) {
 	if len(b) < 8 {
 		return "", 0, 0, false
 	}
-	switch name, head, size = string(b[4:8]), 8, int64(be.Uint32(b)); {
+	name = string(b[4:8])
+	head = 8
+	size = int64(be.Uint32(b))
+	switch {
 	case size == 0:
 		size = left
 	case size == 1 && len(b) >= 16:
@@ -72,12 +76,12 @@ func boxAt(b []byte, left int64) (name string, head, size int64, ok bool) {
 	return name, head, size, size >= head && size <= left
 }
 
-// An index is what the box moov says.
+// An index holds the information from a movie's moov box.
 type index struct {
-	chunks     []piece // of picture and sound; without an end where the tables do not tell it
+	chunks     []piece // of picture and sound; end is 0 where the tables do not give it
 	starts     []int64 // of the chunks of all tracks
 	video      bool
-	others     bool // tracks
+	others     bool // there are tracks other than picture and sound
 	fragmented bool
 	photos     bool // the frames of a track are JPEG, PNG or TIFF files
 	left       *budget
@@ -90,7 +94,8 @@ type index struct {
 	opaque      bool                // a video track is neither H.264 nor H.265, or changes its codec
 }
 
-// cleanMovie returns a file without all but its picture and sound. Metadata inside frames remains.
+// cleanMovie returns a file with everything but its picture and sound removed. Metadata inside
+// frames remains.
 func cleanMovie(file io.ReaderAt, length int64, left *budget) (clean *io.SectionReader, ix *index, err error) {
 	ix = &index{left: left, formats: map[int64]nalFormat{}, sampleSizes: map[int64]int64{}}
 	if clean, err = ix.read(file, length); *left < 0 {
@@ -110,14 +115,16 @@ func (ix *index) read(file io.ReaderAt, length int64) (*io.SectionReader, error)
 		}
 		name, head, size, ok := boxAt(buf[:n], length-at)
 		if !ok && name != "mdat" && name != "moof" {
-			break // what follows the boxes is left off
+			break // data after the last box is dropped
 		}
 		begins := piece{at, at + head, slices.Clone(buf[:head])}
 		switch {
 		case !ok || boxes == maxBoxes || !ix.left.take(pieceCost) || name == "moov" && (indexed || size > maxIndex || !ix.left.take(size)):
 			return nil, errUnknown
 		case name == "moov":
-			begins.end, begins.data, indexed = at+size, make([]byte, size), true
+			begins.end = at + size
+			begins.data = make([]byte, size)
+			indexed = true
 			if n, err := file.ReadAt(begins.data, at); int64(n) < size {
 				return nil, err
 			}
@@ -127,13 +134,15 @@ func (ix *index) read(file io.ReaderAt, length int64) (*io.SectionReader, error)
 		case name == "mdat":
 			media = append(media, piece{at: at + head, end: at + size})
 		case slices.Contains([]string{"ftyp", "styp", "sidx", "moof", "mfra"}, name):
-			if begins = (piece{at: at, end: at + size}); name == "moof" {
+			begins = (piece{at: at, end: at + size})
+			if name == "moof" {
 				ix.fragments = append(ix.fragments, begins)
 			}
 		default:
 			copy(begins.data[4:], "free")
 		}
-		pieces, at = append(pieces, begins), at+size
+		pieces = append(pieces, begins)
+		at = at + size
 	}
 	if !ix.video || ix.fragmented && ix.others {
 		return nil, errUnknown
@@ -149,7 +158,8 @@ func (ix *index) read(file io.ReaderAt, length int64) (*io.SectionReader, error)
 	return io.NewSectionReader(movie{file, pieces}, 0, at), nil
 }
 
-// within returns what of the media data is picture and sound; false if some lies elsewhere.
+// within returns the ranges of the media data that are picture and sound. It returns false if a
+// chunk is outside the media data.
 func (ix *index) within(media []piece) (out []piece, ok bool) {
 	slices.Sort(ix.starts)
 	slices.SortFunc(ix.chunks, func(a, b piece) int { return cmp.Compare(a.at, b.at) })
@@ -175,15 +185,15 @@ func (ix *index) within(media []piece) (out []piece, ok bool) {
 	return out, true
 }
 
-// stays are the boxes that stay in those that have others in them.
-var stays = map[string][]string{
+// keptChildren lists the child boxes that are kept in each container box.
+var keptChildren = map[string][]string{
 	"moov": {"mvhd", "iods", "trak", "mvex"},
 	"trak": {"tkhd", "edts", "tapt", "mdia"},
 	"mdia": {"mdhd", "hdlr", "elng", "minf"},
 	"minf": {"vmhd", "smhd", "hdlr", "dinf", "stbl"},
 }
 
-// each calls do for the boxes in b; false if they do not fill it, or do says so.
+// each calls do for the boxes in b. It returns false if a box is malformed or do returns false.
 func each(b []byte, do func(name string, box, body []byte) bool) bool {
 	for len(b) >= 8 {
 		name, head, size, ok := boxAt(b, int64(len(b)))
@@ -212,7 +222,7 @@ func find(b []byte, path ...string) (found []byte) {
 // clean cleans the body of a box in place.
 func (ix *index) clean(parent string, b []byte) bool {
 	return each(b, func(name string, box, body []byte) bool {
-		keep := slices.Contains(stays[parent], name)
+		keep := slices.Contains(keptChildren[parent], name)
 		if keep && name == "trak" {
 			var ok bool
 			if keep, ok = ix.track(body); !ok {
@@ -222,19 +232,20 @@ func (ix *index) clean(parent string, b []byte) bool {
 		switch {
 		case !keep:
 			erase(box, body)
-		case stays[name] != nil:
+		case keptChildren[name] != nil:
 			return ix.clean(name, body)
 		case name == "mvex":
 			ix.fragmented = true
 			return ix.noteDefaults(body)
 		case (name == "mvhd" || name == "tkhd" || name == "mdhd") && len(body) >= 20:
-			clear(body[4 : 12+8*min(body[0], 1)]) // when it was made and changed
+			clear(body[4 : 12+8*min(body[0], 1)]) // creation and modification time
 		}
 		return true
 	})
 }
 
-// table returns the rows of a box that has a count at an offset and the rows behind it.
+// table returns the rows of a box that has a row count at offset at, followed by rows of the given
+// width.
 func table(b []byte, at, width int) ([]byte, bool) {
 	if len(b) < at+4 || int64(be.Uint32(b[at:]))*int64(width) > int64(len(b)-at-4) {
 		return nil, false
@@ -242,7 +253,7 @@ func table(b []byte, at, width int) ([]byte, bool) {
 	return b[at+4:][:int(be.Uint32(b[at:]))*width], true
 }
 
-// track notes where a track's chunks lie, and tells whether it is picture or sound.
+// track records where a track's chunks are, and reports whether it is picture or sound.
 func (ix *index) track(trak []byte) (keep, ok bool) {
 	handler, tables := find(trak, "mdia", "hdlr"), find(trak, "mdia", "minf", "stbl")
 	if chunks := len(find(tables, "co64"))/8 + len(find(tables, "stco"))/4; !ix.left.take(int64(chunks) * pieceCost) {
@@ -272,7 +283,8 @@ func (ix *index) track(trak []byte) (keep, ok bool) {
 	return true, ok
 }
 
-// hasPhotoFrames reads the sample descriptions of a track.
+// hasPhotoFrames reports whether a track's sample descriptions say that its frames are JPEG, PNG or
+// TIFF files.
 func hasPhotoFrames(stsd []byte) (found bool) {
 	const jpegObject, pngObject = 0x6c, 0x6d
 	each(stsd[min(len(stsd), 8):], func(name string, _, body []byte) bool {

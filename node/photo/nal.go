@@ -5,23 +5,23 @@ import (
 	"slices"
 )
 
-// A frame of H.264 or H.265 is a row of NAL units, each behind its length. Drones and dashboard
-// cameras put their position into SEI messages, or into units of unspecified types. These
-// become filler of the same length, which decoders skip.
+// A frame of H.264 or H.265 is a sequence of length-prefixed NAL units. Drones and dashboard
+// cameras put their position into SEI messages, or into units of unspecified types. These are
+// replaced by filler of the same length, which decoders skip.
 
-// A nalFormat is zero for other codecs.
+// A nalFormat describes a track's NAL units. It is zero for other codecs.
 type nalFormat struct {
 	lengthBytes int64
 	headerBytes int // 1 in H.264, 2 in H.265
 }
 
-// displaySEI are the messages that stay: buffering, timing, recovery point, stereo packing,
-// orientation, parameter sets, four about HDR, alpha, and 3D displays.
+// displaySEI lists the SEI messages that are kept: buffering, timing, recovery point, stereo
+// packing, orientation, parameter sets, four about HDR, alpha, and 3D displays.
 var displaySEI = []int{0, 1, 6, 45, 47, 129, 137, 144, 147, 148, 165, 176}
 
 const fillerSEI, stopBit = 3, 0x80
 
-// classify tells by a unit's first byte whether it is needed as it is, or holds SEI messages.
+// classify reports from a unit's first byte whether it must be kept unchanged, or holds SEI messages.
 func (f nalFormat) classify(first byte) (picture, sei bool) {
 	if f.headerBytes == 1 {
 		t := first & 31
@@ -57,7 +57,7 @@ func (f nalFormat) clean(unit []byte) {
 	body[0], body[1+(len(body)-2)/256] = fillerSEI, byte(len(body)-2)
 }
 
-// keepDisplaySEI moves the messages that stay to the front, and returns their length.
+// keepDisplaySEI moves the messages in displaySEI to the front, and returns their length.
 func keepDisplaySEI(body []byte) int {
 	var kept []byte
 	for rest := bytes.ReplaceAll(body, []byte{0, 0, 3}, []byte{0, 0}); len(rest) > 0; {
@@ -84,14 +84,15 @@ func keepDisplaySEI(body []byte) int {
 // seiNumber reads a sum of bytes that ends with one below 255. It is negative if there is none.
 func seiNumber(b []byte) (n int, rest []byte) {
 	for i, c := range b {
-		if n += int(c); c < 0xff {
+		n += int(c)
+		if c < 0xff {
 			return n, b[i+1:]
 		}
 	}
 	return -1, nil
 }
 
-// escaped inserts the bytes that keep data from looking like a start code.
+// escaped inserts emulation prevention bytes, so that the data cannot look like a start code.
 func escaped(b []byte) (out []byte) {
 	for _, c := range b {
 		if c <= 3 && bytes.HasSuffix(out, []byte{0, 0}) {

@@ -1,8 +1,9 @@
-// Package photo prepares a photo or video for sending: it removes location, time and
-// camera metadata, optionally scales it down, and makes a thumbnail.
+// Package photo prepares a photo or video for sending: it removes location, time and camera
+// metadata, optionally scales it down, and makes a thumbnail. Start with [Make].
 //
-// All formats are cleaned here, but only JPEG and PNG are decoded. The previews and smaller sizes
-// of the others take the machine's ffmpeg. Memory is budgeted, and nothing is written to a disk.
+// This package cleans all formats itself, but decodes only JPEG and PNG. Previews and smaller sizes
+// of the other formats need the machine's ffmpeg. Memory is budgeted, and nothing is written to a
+// disk.
 package photo
 
 import (
@@ -24,15 +25,15 @@ import (
 // A Size is a form in which a photo or a video is sent.
 type Size string
 
-// The sizes. They are those of the page.
+// The sizes. The web app offers the same ones.
 const (
 	Small    Size = "small"
 	Medium   Size = "medium"
-	Full     Size = "full"     // every pixel as it is
-	Original Size = "original" // every byte as it is, with the place
+	Full     Size = "full"     // pixels unchanged, metadata removed
+	Original Size = "original" // the file unchanged, including its location
 )
 
-// forms are the longer side in pixels, and JPEG's quality.
+// forms gives each reduced size's longer side in pixels, and its JPEG quality.
 var forms = map[Size]struct{ side, quality int }{Small: {640, 60}, Medium: {1280, 72}}
 
 // Limits.
@@ -44,7 +45,7 @@ const (
 	previewSide = 160
 )
 
-// A Refusal says why a file cannot go in that size, and what can be done.
+// A Refusal says why a file cannot be sent in the requested size, and what to do.
 type Refusal string
 
 func (r Refusal) Error() string { return string(r) }
@@ -55,7 +56,7 @@ func notSmaller(why error) error {
 	return Refusal("it cannot be made smaller: " + why.Error() + "; send it in full")
 }
 
-// ParseSize reads a size; none is Full.
+// ParseSize parses the name of a size. An empty name means Full.
 func ParseSize(word string) (Size, error) {
 	switch s := Size(word); s {
 	case "":
@@ -66,7 +67,7 @@ func ParseSize(word string) (Size, error) {
 	return "", Refusal("a size is small, medium, full or original")
 }
 
-// A Made file is ready to be sent. It may read from the file that it was made of until it is closed.
+// A Made is a prepared file, ready to be sent. It may read from the source file until it is closed.
 type Made struct {
 	*io.SectionReader
 	Name      string
@@ -76,7 +77,7 @@ type Made struct {
 
 	memory *os.File
 	left   budget
-	keep   func(int64) // of the borrowed memory
+	keep   func(int64) // returns all but this much of the borrowed memory
 }
 
 // Close frees its memory.
@@ -101,7 +102,8 @@ func (m *Made) rename(ext, mediaType string) {
 	}
 }
 
-// Make reads a file by what it is, whatever its name says. Only Original keeps what cannot be cleaned.
+// Make prepares f for sending in the given size. It detects the format from the content, not from
+// the name. A file that cannot be cleaned is refused, unless size is Original.
 func Make(ctx context.Context, f *os.File, name string, size Size) (*Made, error) {
 	st, err := f.Stat()
 	if err != nil {
@@ -124,7 +126,8 @@ func Make(ctx context.Context, f *os.File, name string, size Size) (*Made, error
 		err = m.video(ctx, f, size, head)
 	}
 	if _, refused := errors.AsType[Refusal](err); refused && size == Original {
-		m.Notes, err = append(m.Notes, "it has no preview: its kind is not known here, or it is too large"), nil
+		m.Notes = append(m.Notes, "it has no preview: its kind is not known here, or it is too large")
+		err = nil
 	}
 	if err != nil {
 		return nil, errors.Join(cmp.Or(context.Cause(ctx), err), m.Close())
@@ -147,7 +150,8 @@ func (m *Made) still(ctx context.Context, f *os.File, size Size) error {
 	if err != nil {
 		return err
 	}
-	if m.MediaType = s.mediaType; size != Original {
+	m.MediaType = s.mediaType
+	if size != Original {
 		m.set(s.clean)
 	}
 	form, smaller := forms[size]
@@ -173,7 +177,7 @@ func (m *Made) still(ctx context.Context, f *os.File, size Size) error {
 	return nil
 }
 
-// pixels decodes a still. The result may already be scaled down to a longer side of so many pixels.
+// pixels decodes a still. The result may already be scaled down so that its longer side is side pixels.
 func (m *Made) pixels(ctx context.Context, f *os.File, s still, side int) (image.Image, error) {
 	switch {
 	case s.mediaType == "image/jpeg" || s.mediaType == "image/png":
@@ -188,7 +192,7 @@ func (m *Made) pixels(ctx context.Context, f *os.File, s still, side int) (image
 	return program.frame(ctx, side)
 }
 
-// IsPreview tells whether bytes can go as a preview.
+// IsPreview reports whether data can be sent as a preview: a small JPEG without metadata.
 func IsPreview(data []byte) bool {
 	s, ok := readStill(data)
 	return ok && s.mediaType == "image/jpeg" && len(data) <= content.MaxPreview && bytes.Equal(s.clean, data)

@@ -15,7 +15,8 @@ import (
 
 const maxScans = 100
 
-// Decode decodes a JPEG or PNG, if that fits into memory beside so many other bytes.
+// Decode decodes a JPEG or PNG, if the result fits into memory while beside bytes are in use for
+// other things.
 func Decode(data []byte, beside int64) (image.Image, error) {
 	s, ok := readStill(data)
 	if !ok || s.mediaType != "image/jpeg" && s.mediaType != "image/png" {
@@ -24,7 +25,8 @@ func Decode(data []byte, beside int64) (image.Image, error) {
 	return s.decode(budget(max(0, processBudget()-beside-2*int64(len(data)))), "crop it or scale it down")
 }
 
-// decode looks at what the pixels would cost first: a small file can unfold to gigabytes.
+// decode estimates the memory for the pixels before it decodes them: a small file can expand to
+// gigabytes.
 func (s still) decode(left budget, advice string) (img image.Image, err error) {
 	c, _, err := image.DecodeConfig(bytes.NewReader(s.clean))
 	if err == nil && (int64(c.Width)*int64(c.Height) > MaxPixels || s.scans > maxScans) {
@@ -42,15 +44,16 @@ func (s still) decode(left budget, advice string) (img image.Image, err error) {
 	return img, nil
 }
 
-// shrunk is a picture on white with a longer side of at most so many pixels, each the mean
-// of those that it covers. It takes a row at a time, so it needs no second large picture.
+// shrunk composites a picture on white and scales it so that its longer side is at most side
+// pixels. Each output pixel is the mean of those that it covers. It works row by row, so it needs
+// no second large picture.
 func shrunk(src image.Image, side int) *image.RGBA {
 	b := src.Bounds()
 	longer := max(b.Dx(), b.Dy(), side)
 	scale := func(n, by, of int) int { return int(int64(n) * int64(by) / int64(of)) }
 	w, h := max(1, scale(b.Dx(), side, longer)), max(1, scale(b.Dy(), side, longer))
 	out, row := image.NewRGBA(image.Rect(0, 0, w, h)), image.NewRGBA(image.Rect(0, 0, b.Dx(), 1))
-	sums := make([][4]uint64, w) // red, green, blue, and of how many
+	sums := make([][4]uint64, w) // red, green, blue, and the number of pixels
 	for y := range h {
 		clear(sums)
 		for from := scale(y, b.Dy(), h); from < scale(y+1, b.Dy(), h); from++ {
@@ -59,7 +62,10 @@ func shrunk(src image.Image, side int) *image.RGBA {
 				s := &sums[x]
 				for p := row.Pix[4*scale(x, b.Dx(), w) : 4*scale(x+1, b.Dx(), w)]; len(p) >= 4; p = p[4:] {
 					white := 255 - uint64(p[3])
-					s[0], s[1], s[2], s[3] = s[0]+uint64(p[0])+white, s[1]+uint64(p[1])+white, s[2]+uint64(p[2])+white, s[3]+1
+					s[0] += uint64(p[0]) + white
+					s[1] += uint64(p[1]) + white
+					s[2] += uint64(p[2]) + white
+					s[3]++
 				}
 			}
 		}
@@ -70,7 +76,7 @@ func shrunk(src image.Image, side int) *image.RGBA {
 	return out
 }
 
-// turned sets a picture upright by Exif's orientation.
+// turned rotates or mirrors a picture according to its Exif orientation.
 func turned(src *image.RGBA, up int) *image.RGBA {
 	if up <= 1 {
 		return src
@@ -104,7 +110,7 @@ func encode(img *image.RGBA, quality int) []byte {
 	return out.Bytes()
 }
 
-// preview is the best small picture that fits a message.
+// preview returns the best thumbnail that fits in a message, or nil.
 func preview(img image.Image, up int) []byte {
 	small := turned(shrunk(img, previewSide), up)
 	for _, quality := range []int{50, 30, 15, 5} {

@@ -15,23 +15,24 @@ var (
 	be         = binary.BigEndian
 )
 
-// A still is a JPEG, PNG, WebP, HEIC or AVIF.
+// A still is a cleaned JPEG, PNG, WebP, HEIC or AVIF image.
 type still struct {
 	mediaType string
-	// clean has the same pixels, what their colours mean and which side is up. It has no
-	// place, time, camera, comment or thumbnail, and not the film that a phone puts behind.
+	// clean has the same pixels, colour profile and orientation as the original. It has no
+	// location, time, camera, comment or thumbnail, and no motion video that a phone appended.
 	clean []byte
 	up    int // Exif's orientation; 0 and 1 are upright
 	scans int // each is a pass over the whole picture
 
-	demuxer string // with which ffmpeg decodes it, if Go does not and ffmpeg may
+	demuxer string // the ffmpeg demuxer, if Go cannot decode it and ffmpeg may
 
 	// Of a JPEG, for the cost of decoding it.
 	components       string
 	progressive, rgb bool
 }
 
-// cleanerFor returns the function that cleans, in place, a file that begins so; nil if it is no still.
+// cleanerFor returns the function that cleans in place a file that begins with head, or nil if it
+// is not a still.
 func cleanerFor(head []byte) func([]byte) (still, bool) {
 	switch {
 	case bytes.HasPrefix(head, jpegBegins):
@@ -46,7 +47,7 @@ func cleanerFor(head []byte) func([]byte) (still, bool) {
 	return nil
 }
 
-// loadStill holds one copy of the file in memory.
+// loadStill reads and cleans a still. It holds only one copy of the file in memory.
 func loadStill(r *io.SectionReader) (still, error) {
 	const spare = 64 // for the orientation
 	data := make([]byte, r.Size(), r.Size()+spare)
@@ -75,7 +76,8 @@ func cleanJPEG(b []byte) (s still, ok bool) {
 	for b = b[2:]; len(b) >= 2 && b[0] == 0xff; {
 		switch {
 		case b[1] == endOfImage:
-			if s.clean = append(s.clean, b[:2]...); s.up > 1 {
+			s.clean = append(s.clean, b[:2]...)
+			if s.up > 1 {
 				s.clean = slices.Insert(s.clean, 2, append([]byte("\xff\xe1\x00\x22Exif\x00\x00"), upright(s.up)...)...)
 			}
 			return s, s.scans > 0
@@ -83,7 +85,7 @@ func cleanJPEG(b []byte) (s still, ok bool) {
 			b = b[1:]
 			continue
 		case b[1] < baselineFrame || b[1] >= restart0 && b[1] <= startOfImage:
-			return s, false // these have no length, so a decoder would find other segments than we do
+			return s, false // these have no length, so a decoder would see different segments than we do
 		case len(b) < 4 || be.Uint16(b[2:]) < 2 || 2+int(be.Uint16(b[2:])) > len(b):
 			return s, false
 		}
@@ -108,14 +110,15 @@ func cleanJPEG(b []byte) (s still, ok bool) {
 	return s, false
 }
 
-// endOfScan finds the next marker that is no part of a scan's data.
+// endOfScan returns the offset of the next marker that is not part of a scan's data.
 func endOfScan(b []byte, at int) int {
 	for {
 		i := bytes.IndexByte(b[at:], 0xff)
 		if i < 0 || at+i+1 == len(b) {
 			return len(b)
 		}
-		if at += i; b[at+1] != 0 && b[at+1]&0xf8 != 0xd0 {
+		at += i
+		if b[at+1] != 0 && b[at+1]&0xf8 != 0xd0 {
 			return at
 		}
 		at += 2
@@ -137,7 +140,8 @@ func cleanPNG(b []byte) (s still, ok bool) {
 		} else if name == "eXIf" {
 			s.up = orientation(b[8 : end-4])
 		}
-		if b = b[end:]; name != "IEND" {
+		b = b[end:]
+		if name != "IEND" {
 			continue
 		}
 		if s.up > 1 {
@@ -149,7 +153,7 @@ func cleanPNG(b []byte) (s still, ok bool) {
 	return s, false
 }
 
-// orientation reads which side is up from the first directory of Exif data.
+// orientation returns the orientation tag from the first directory of Exif data, or 0.
 func orientation(tiff []byte) int {
 	if len(tiff) < 8 {
 		return 0
@@ -170,7 +174,7 @@ func orientation(tiff []byte) int {
 	return 0
 }
 
-// upright is Exif data that has an orientation and nothing else.
+// upright returns Exif data that holds only an orientation.
 func upright(up int) []byte {
 	return []byte{'M', 'M', 0, '*', 0, 0, 0, 8, 0, 1, 1, 0x12, 0, 3, 0, 0, 0, 1, 0, byte(up), 0, 0, 0, 0, 0, 0}
 }

@@ -11,10 +11,10 @@ import (
 
 const errPhotoFrames = Refusal("each frame of that video is a photo that can have its own location metadata: send it small or medium, which removes that")
 
-// rates are the bits in a second of a smaller video's picture and sound.
+// rates gives the video and audio bit rates for each reduced size.
 var rates = map[Size][2]string{Small: {"300k", "32k"}, Medium: {"1200k", "64k"}}
 
-// Memory returns a file that lies on no disk.
+// Memory returns an anonymous file that exists only in memory.
 func Memory() (*os.File, error) {
 	fd, err := unix.MemfdCreate("outrider", unix.MFD_CLOEXEC)
 	if err != nil {
@@ -36,7 +36,8 @@ func (m *Made) video(ctx context.Context, f *os.File, size Size, head []byte) er
 			return err
 		}
 	}
-	if m.MediaType = "video/mp4"; string(head[4:8]) != "ftyp" || string(head[8:12]) == "qt  " {
+	m.MediaType = "video/mp4"
+	if string(head[4:8]) != "ftyp" || string(head[8:12]) == "qt  " {
 		m.MediaType = "video/quicktime"
 	}
 	if size != Original {

@@ -11,7 +11,8 @@ func isWebP(b []byte) bool {
 	return len(b) >= 12 && string(b[:4]) == "RIFF" && string(b[8:12]) == "WEBP"
 }
 
-// eachChunk calls do for the RIFF chunks in b; false if they do not fill it, or do says so.
+// eachChunk calls do for the RIFF chunks in b. It returns false if they do not fill b exactly, or
+// do returns false.
 func eachChunk(b []byte, do func(name string, chunk []byte) bool) bool {
 	for len(b) >= 8 {
 		size := 8 + (int64(le.Uint32(b[4:]))+1)&^1
@@ -30,13 +31,16 @@ func cleanWebP(b []byte) (s still, ok bool) {
 	if end <= flags || end > int64(len(b)) {
 		return s, false
 	}
-	s.mediaType, s.demuxer, s.clean = "image/webp", "webp_pipe", b[:12]
+	s.mediaType = "image/webp"
+	s.demuxer = "webp_pipe"
+	s.clean = b[:12]
 	ok = eachChunk(b[12:end], func(name string, chunk []byte) bool {
 		switch name {
 		case "VP8 ", "VP8L":
 			s.scans++
 		case "ANMF":
-			if s.scans++; len(chunk) < frameHeader || !eachChunk(chunk[frameHeader:], cleanFrameChunk) {
+			s.scans++
+			if len(chunk) < frameHeader || !eachChunk(chunk[frameHeader:], cleanFrameChunk) {
 				return false
 			}
 		case "VP8X":
@@ -57,7 +61,8 @@ func cleanWebP(b []byte) (s still, ok bool) {
 		return s, false
 	}
 	if string(s.clean[12:16]) == "VP8X" {
-		if s.clean[flags] &^= hasXMP | hasExif; s.up > 1 {
+		s.clean[flags] &^= hasXMP | hasExif
+		if s.up > 1 {
 			s.clean[flags] |= hasExif
 			s.clean = append(append(s.clean, "EXIF\x1a\x00\x00\x00"...), upright(s.up)...)
 		}
