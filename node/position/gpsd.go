@@ -10,11 +10,11 @@ import (
 // watch asks gpsd for reports (gpsd_json(5)).
 const watch = `?WATCH={"enable":true,"json":true};` + "\n"
 
-// A tpv is gpsd's time-position-velocity report, as far as we need it.
+// A tpv holds the fields that we use of gpsd's time-position-velocity report.
 type tpv struct {
 	Class  string   `json:"class"`
-	Mode   int      `json:"mode"`   // 2: place, 3: place and height
-	Status int      `json:"status"` // how it was found
+	Mode   int      `json:"mode"`   // 2: 2D fix, 3: 3D fix
+	Status int      `json:"status"` // how the fix was obtained
 	Lat    *float64 `json:"lat"`
 	Lon    *float64 `json:"lon"`
 	AltHAE *float64 `json:"altHAE"` // metres above the ellipsoid
@@ -38,8 +38,10 @@ func parseGPSD(raw []byte, now time.Time) (f Fix, ok bool, err error) {
 	if r.Class != "TPV" || r.Mode < 2 || r.Status == simulated || r.Lat == nil || r.Lon == nil {
 		return f, false, nil
 	}
-	f = blank()
-	f.Lat, f.Lon, f.At = *r.Lat, *r.Lon, now
+	f = unknownFix()
+	f.Lat = *r.Lat
+	f.Lon = *r.Lon
+	f.At = now
 	if !(math.Abs(f.Lat) <= 90 && math.Abs(f.Lon) <= 180) {
 		return f, false, ErrOffEarth
 	}
@@ -59,7 +61,7 @@ func parseGPSD(raw []byte, now time.Time) (f Fix, ok bool, err error) {
 		f.SpeedMS = *r.Speed
 	}
 	if text, ok := r.Time.(string); ok {
-		f.UTC, _ = time.Parse(time.RFC3339, text) // the place is good without it
+		f.UTC, _ = time.Parse(time.RFC3339, text) // the fix is usable without a time
 	}
 	return f, true, nil
 }

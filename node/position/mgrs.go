@@ -108,13 +108,13 @@ func project(lat, lon float64) (east, north float64) {
 	return utmScale * rectifying * eta, utmScale * rectifying * xi
 }
 
-// conformal is the tangent of the conformal latitude for that of the latitude.
+// conformal converts the tangent of a latitude to the tangent of the conformal latitude.
 func conformal(tau float64) float64 {
 	sigma := math.Sinh(eccentricity * math.Atanh(eccentricity*tau/math.Hypot(1, tau)))
 	return tau*math.Hypot(1, sigma) - sigma*math.Hypot(1, tau)
 }
 
-// rowShift is by how many letters the rows of a zone are shifted.
+// rowShift returns the number of letters by which a zone's rows are shifted.
 func rowShift(zone int) int {
 	if zone%2 == 0 {
 		return 5
@@ -122,9 +122,9 @@ func rowShift(zone int) int {
 	return 0
 }
 
-// MGRS is the grid reference of a point to one metre, like
-// "32T LT 81852 00565", or near a pole "Z AH 12345 12345". Digits are cut off, never rounded: a reference names
-// the square that holds the point.
+// MGRS returns the grid reference of a point to one metre, like "32T LT 81852 00565", or near a
+// pole "Z AH 12345 12345". Digits are truncated, never rounded: a reference names the square that
+// holds the point.
 func MGRS(lat, lon float64) (string, error) {
 	u, err := ToUTM(lat, lon)
 	if errors.Is(err, ErrPolar) {

@@ -11,7 +11,7 @@ import (
 // ErrNotMGRS means that a text names no square of the MGRS grid.
 var ErrNotMGRS = errors.New("position: not an MGRS reference, like 32U PU 91349 35012")
 
-// beta undoes alpha (Krüger 1912, to order 4).
+// beta holds the coefficients of the inverse of alpha's series (Krüger 1912, to order 4).
 var beta = [4]float64{
 	third/2 - 2*third*third/3 + 37*third*third*third/96 - third*third*third*third/360,
 	third*third/48 + third*third*third/15 - 437*third*third*third*third/1440,
@@ -19,25 +19,24 @@ var beta = [4]float64{
 	4397 * third * third * third * third / 161280,
 }
 
-// reference is zone, band, column, row and digits, without spaces; near a pole
-// it has a letter for zone and band.
+// reference matches zone, band, column, row and digits, without spaces. Near a pole, one letter
+// replaces zone and band.
 var reference = regexp.MustCompile(`^(?:(0?[1-9]|[1-5][0-9]|60)([C-HJ-NP-X])|([ABYZ]))([A-HJ-NP-Z])([A-HJ-NP-Z])((?:[0-9]{2}){0,5})$`)
 
-// maxReference bounds what is looked at: a reference has 15 signs, and spaces.
+// maxReference limits the input's length. A reference has 15 characters, plus spaces.
 const maxReference = 64
 
-// ParseMGRS reads a grid reference, with spaces or without: the middle of the
-// square it names, in degrees of WGS 84, and the square's side in metres, from
-// 1 to 100,000. The reference may be in the grid of a neighbouring zone: near a
-// zone's edge maps carry both, and a unit keeps to one. What names no place is
-// ErrNotMGRS, or OddDigits if its two numbers differ in length.
+// ParseMGRS parses a grid reference, with or without spaces. It returns the centre of the square in
+// degrees of WGS 84, and the square's side in metres, from 1 to 100,000. The reference may use the
+// grid of a neighbouring zone: near a zone's edge maps show both, and a unit keeps to one. The
+// error is OddDigits if the two numbers differ in length, and otherwise ErrNotMGRS.
 func ParseMGRS(text string) (lat, lon, size float64, err error) {
 	if len(text) > maxReference {
 		return 0, 0, 0, ErrNotMGRS
 	}
 	text = strings.ToUpper(strings.Join(strings.Fields(text), " "))
 	if g := digitGroups.FindStringSubmatch(text); g != nil && len(g[1]) != len(g[2]) {
-		return 0, 0, 0, OddDigits // run together they would name another place
+		return 0, 0, 0, OddDigits // concatenated, they would name another place
 	}
 	m := reference.FindStringSubmatch(strings.ReplaceAll(text, " ", ""))
 	if m == nil {
@@ -71,14 +70,14 @@ func inZone(zone int, band, column, row string, east, north, size float64) (lat,
 	}, strings.Index(bands, band), size)
 }
 
-// middle is the middle of the square that digits name inside their 100 km.
+// middle returns the centre of the square that digits name, in metres within its 100 km square.
 func middle(digits string, size float64) float64 {
-	n, _ := strconv.Atoi(digits) // none: the whole square
+	n, _ := strconv.Atoi(digits) // no digits mean the whole square
 	return float64(n)*size + size/2
 }
 
-// inBand finds the cycle of rows, which repeat every 2,000 km, that lies in the
-// band. A square on a band's edge reaches over it, by its own size.
+// inBand resolves the northing, whose row letters repeat every 2,000 km, to the one within the
+// latitude band. A square on a band's edge may extend beyond it by its own size.
 func inBand(u UTM, band int, size float64) (lat, lon float64, ok bool) {
 	low := float64(8*band - 80)
 	high := low + 8
@@ -96,7 +95,7 @@ func inBand(u UTM, band int, size float64) (lat, lon float64, ok bool) {
 	return 0, 0, false
 }
 
-// degrees undoes ToUTM.
+// degrees is the inverse of ToUTM.
 func (u UTM) degrees() (lat, lon float64) {
 	north := u.Northing
 	if u.South {
@@ -114,7 +113,7 @@ func (u UTM) degrees() (lat, lon float64) {
 	return math.Atan(tau) * 180 / math.Pi, math.Remainder(lon, 360)
 }
 
-// geographic undoes conformal by Newton's method. Three steps suffice.
+// geographic inverts conformal by Newton's method. Three steps suffice.
 func geographic(want float64) float64 {
 	const ee = 1 - flattening*(2-flattening) // 1 - e²
 	tau := want

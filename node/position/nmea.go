@@ -23,15 +23,15 @@ const (
 	// (GPS SPS Performance Standard 2020, rounded up).
 	rangeError = 8.0
 
-	// joinWithin is how long what one sentence said goes with another's place.
+	// joinWithin is how long the values of one sentence are combined with the position of another.
 	joinWithin = 5 * time.Second
 )
 
 var errSentence = errors.New("position: not a good NMEA sentence")
 
-// An nmea reader turns NMEA 0183 sentences into fixes: GGA for height and
-// accuracy, RMC for course, speed and time, either for the place; GLL, which says no
-// more than the place, where neither comes. The others are passed over.
+// An nmea turns NMEA 0183 sentences into fixes. GGA gives height and accuracy, RMC gives course,
+// speed and time, and both give the position. GLL, which has only the position, is used when
+// neither arrives. Other sentences are ignored.
 type nmea struct {
 	gga, rmc Fix
 }
@@ -74,10 +74,9 @@ func (r *nmea) line(raw []byte, now time.Time) (f Fix, ok bool, err error) {
 	return f, true, nil
 }
 
-// sentence checks frame and checksum and returns the sentence's kind and
-// fields. Whichever system the receiver used (GP, GN, GL, …) is all the same.
-// A receiver's binary messages have no line end, and some write two dollars: the
-// sentence begins at the last one.
+// sentence checks the framing and checksum, and returns the sentence's type and fields. The talker
+// id (GP, GN, GL, …) is ignored. The sentence begins at the last dollar sign, because a receiver's
+// binary messages have no line end, and some receivers write two.
 func sentence(raw []byte) (kind string, fields []string, err error) {
 	s := strings.TrimRight(string(raw[max(0, bytes.LastIndexByte(raw, '$')):]), "\r\n")
 	body, sum, found := strings.Cut(strings.TrimPrefix(s, "$"), "*")
@@ -161,12 +160,12 @@ func parseGLL(v []string) (Fix, bool, error) {
 	return f, err == nil, err
 }
 
-// notMeasured tells whether a mode is no fix, a simulation, or typed in by hand.
+// notMeasured reports whether a mode indicator means no fix, a simulation or manual input.
 func notMeasured(mode string) bool { return mode == "N" || mode == "S" || mode == "M" }
 
 // place reads latitude, N or S, longitude, E or W: ddmm.mmm and dddmm.mmm.
 func place(v []string) (Fix, error) {
-	f := blank()
+	f := unknownFix()
 	lat, ok1 := angle(v[0], 2, v[1], "N", "S")
 	lon, ok2 := angle(v[2], 3, v[3], "E", "W")
 	if !ok1 || !ok2 || lat > 90 || lat < -90 || lon > 180 || lon < -180 {
@@ -194,7 +193,7 @@ func angle(s string, digits int, sign, plus, minus string) (float64, bool) {
 	return 0, false
 }
 
-// decimal is a plain number, NaN for anything else.
+// decimal parses a plain decimal number, and returns NaN for anything else.
 func decimal(s string) float64 {
 	if s == "" || strings.Trim(s, "0123456789.-") != "" {
 		return math.NaN()

@@ -13,12 +13,12 @@ import (
 	"golang.org/x/term"
 )
 
-// speeds are those at which receivers speak: NMEA 0183 itself, most modules, and
-// newer ones. The kernel forgets what was set when a device is plugged in anew.
+// speeds are the baud rates that receivers use: that of NMEA 0183 itself, of most modules, and of
+// newer ones. The kernel resets the rate when a device is plugged in again.
 var speeds = []uint32{unix.B4800, unix.B9600, unix.B38400, unix.B115200}
 
-// speedTime is for how long a speed is tried first, in which a receiver speaks
-// more than once. Each round takes that much longer.
+// speedTime is how long each rate is tried in the first round, enough for several reports. Each
+// further round adds the same time.
 const speedTime = 3 * time.Second
 
 // openSerial opens a device for reading.
@@ -73,9 +73,9 @@ func setSpeed(f *os.File, speed uint32) error {
 	})
 }
 
-// listen reads a receiver until it fails or says nothing that can be read for too
-// long. What it says at another speed is noise: others are tried, the one that is
-// set first, until a checksum is good.
+// listen reads a receiver until it fails or sends nothing valid for too long. At the wrong baud
+// rate the input is noise, so it tries each rate, starting with the current one, until a checksum
+// is valid.
 func (s *Source) listen(f *os.File) error {
 	set, err := speedOf(f)
 	if err != nil {
@@ -84,15 +84,15 @@ func (s *Source) listen(f *os.File) error {
 	tries := append([]uint32{set}, slices.DeleteFunc(slices.Clone(speeds), func(v uint32) bool { return v == set })...)
 	var r nmea
 	var in lines
-	heard, known := time.Now(), false
-	for try, since := 1, heard; ; {
+	lastValid, known := time.Now(), false
+	for try, since := 1, lastValid; ; {
 		wait := speedTime * time.Duration(1+(try-1)/len(tries))
-		err := f.SetReadDeadline(time.Now().Add(min(wait, silence)))
+		err := f.SetReadDeadline(time.Now().Add(min(wait, silenceTimeout)))
 		if err == nil {
 			err = in.read(f, func(line []byte) {
 				fix, ok, err := r.line(line, time.Now())
 				if err == nil {
-					heard, known = time.Now(), true
+					lastValid, known = time.Now(), true
 				}
 				if ok {
 					s.found(fix)
@@ -102,7 +102,7 @@ func (s *Source) listen(f *os.File) error {
 		if err != nil && !errors.Is(err, os.ErrDeadlineExceeded) {
 			return fmt.Errorf("position: read the receiver: %w", err)
 		}
-		if time.Since(heard) > silence {
+		if time.Since(lastValid) > silenceTimeout {
 			return errors.New("position: the receiver sends no readable data")
 		}
 		if !known && time.Since(since) >= wait {
@@ -114,9 +114,8 @@ func (s *Source) listen(f *os.File) error {
 	}
 }
 
-// lines cuts what a receiver says, in whatever pieces it comes. Of a line that is
-// too long only the end is kept: binary messages have none, and the sentence
-// behind them is whole.
+// lines splits a receiver's output into lines, however it is fragmented. Of an overlong line only
+// the end is kept: binary messages have no line end, and the sentence after them is complete.
 type lines struct{ rest []byte }
 
 func (l *lines) read(f *os.File, each func([]byte)) error {

@@ -21,19 +21,18 @@ import (
 	"outrider/mesh/egress"
 )
 
-// FreshFor is how long a fix is where the node is. Receivers report each
-// second; after this the node may be elsewhere.
+// FreshFor is how long a fix counts as the node's position. Receivers report every second.
 const FreshFor = 30 * time.Second
 
 const (
-	maxReport   = 16 << 10         // bytes of a line of gpsd; its own limit is 10,240
-	silence     = 60 * time.Second // after which a receiver is connected anew
-	dialTimeout = 10 * time.Second
-	pauseMin    = time.Second // between two tries, doubled up to
-	pauseMax    = 30 * time.Second
+	maxReport      = 16 << 10         // bytes of a line of gpsd; its own limit is 10,240
+	silenceTimeout = 60 * time.Second // without data, until the connection is reopened
+	dialTimeout    = 10 * time.Second
+	pauseMin       = time.Second // between attempts; doubles up to pauseMax
+	pauseMax       = 30 * time.Second
 )
 
-// A Fix is a place at a time. NaN is unknown.
+// A Fix is a position at a point in time. NaN means unknown.
 type Fix struct {
 	Lat, Lon  float64   // degrees, WGS 84
 	At        time.Time // when it was read, with the monotonic clock
@@ -45,23 +44,23 @@ type Fix struct {
 	UTC time.Time // by the receiver; zero if it did not say
 }
 
-func blank() Fix {
+func unknownFix() Fix {
 	nan := math.NaN()
 	return Fix{AccuracyM: nan, AltitudeM: nan, CourseDeg: nan, SpeedMS: nan}
 }
 
-// A State says what a Source is doing.
+// A State is the status of a Source.
 type State string
 
 // The states.
 const (
-	Off         State = "off"         // no receiver is set
+	Off         State = "off"         // no receiver is configured
 	Unreachable State = "unreachable" // there is no connection to it
 	Searching   State = "searching"   // it has no fix yet, or lost it
 	Fixed       State = "fix"         // the latest fix is fresh
 )
 
-// Options is where a receiver is: one of the two, or neither.
+// Options locates the receiver. Set GPSD or Device, or neither if there is none.
 type Options struct {
 	GPSD   string // address:port
 	Device string // path of a serial device
@@ -78,7 +77,7 @@ type Source struct {
 	fix *Fix
 }
 
-// New makes a source. Nothing is opened before Run.
+// New returns a Source. Nothing is opened before Run.
 func New(o Options) *Source {
 	if o.Log == nil {
 		o.Log = slog.New(slog.DiscardHandler)
@@ -86,7 +85,7 @@ func New(o Options) *Source {
 	return &Source{o: o}
 }
 
-// OnTime has tell called with the receiver's time at each fix that has one. It comes
+// OnTime registers tell, which is called with the receiver's time at each fix that has one. Call it
 // before Run.
 func (s *Source) OnTime(tell func(time.Time)) { s.tell = &tell }
 
@@ -100,7 +99,7 @@ func (s *Source) Latest() (f Fix, age time.Duration, ok bool) {
 	return *s.fix, time.Since(s.fix.At), true
 }
 
-// State says how the receiver is.
+// State returns the receiver's status.
 func (s *Source) State() State {
 	_, age, ok := s.Latest()
 	s.mu.Lock()
@@ -124,11 +123,11 @@ func (s *Source) Run(ctx context.Context) error {
 	told := false
 	for pause := pauseMin; ; pause = min(2*pause, pauseMax) {
 		began := time.Now()
-		err := s.once(ctx)
+		err := s.connectAndRead(ctx)
 		if ctx.Err() != nil {
 			return nil
 		}
-		if time.Since(began) > silence {
+		if time.Since(began) > silenceTimeout {
 			pause, told = pauseMin, false
 		}
 		if !told {
@@ -143,8 +142,8 @@ func (s *Source) Run(ctx context.Context) error {
 	}
 }
 
-// once connects and reads until something fails.
-func (s *Source) once(ctx context.Context) error {
+// connectAndRead connects and reads until something fails.
+func (s *Source) connectAndRead(ctx context.Context) error {
 	if s.o.GPSD == "" {
 		f, err := openSerial(s.o.Device)
 		if err != nil {
@@ -165,8 +164,7 @@ func (s *Source) once(ctx context.Context) error {
 	return s.read(c)
 }
 
-// connected notes that there is a connection, which ends with ctx. The function
-// it returns ends it.
+// connected records that there is a connection, and closes it when ctx ends or end is called.
 func (s *Source) connected(ctx context.Context, c io.Closer) (end func()) {
 	s.connect(true)
 	stop := context.AfterFunc(ctx, func() { c.Close() })
@@ -184,11 +182,11 @@ func (s *Source) connect(up bool) {
 	s.up = up
 }
 
-// firstYear had begun when this was written. Old receivers count weeks modulo 1,024,
-// and so report a date 19 years ago.
+// firstYear is the earliest year that is accepted as the receiver's time. Old receivers count weeks
+// modulo 1,024, and so report a date 19 years in the past.
 const firstYear = 2026
 
-// found keeps a fix.
+// found stores a fix and reports its time.
 func (s *Source) found(f Fix) {
 	if s.tell != nil && *s.tell != nil && f.UTC.Year() >= firstYear {
 		(*s.tell)(f.UTC)
@@ -203,7 +201,7 @@ func (s *Source) read(c net.Conn) error {
 	in := bufio.NewScanner(c)
 	in.Buffer(make([]byte, 0, 1024), maxReport)
 	for {
-		if err := c.SetReadDeadline(time.Now().Add(silence)); err != nil {
+		if err := c.SetReadDeadline(time.Now().Add(silenceTimeout)); err != nil {
 			return fmt.Errorf("position: read gpsd: %w", err)
 		}
 		if !in.Scan() {
@@ -215,7 +213,7 @@ func (s *Source) read(c net.Conn) error {
 	}
 }
 
-// ended names the end of a stream, which a scanner does not.
+// ended returns the error for a stream that has ended. A bufio.Scanner reports none at EOF.
 func ended(err error) error {
 	if err == nil {
 		return io.ErrUnexpectedEOF

@@ -11,15 +11,14 @@ import (
 	"golang.org/x/text/unicode/norm"
 )
 
-// A Place is what a typed text names.
+// A Place is a position parsed from typed text.
 type Place struct {
 	Lat, Lon float64 // degrees of WGS 84
 	Size     float64 // side of the square that a grid reference names, metres; 0 for degrees
 	Ost      bool    // the letter O was read as Ost, German for east
 }
 
-// Unclear says why a text names no place, or more than one. The page knows the
-// same reasons by their names.
+// Unclear is the reason why a text names no place, or more than one. The web app uses the same values.
 type Unclear string
 
 // The reasons.
@@ -49,10 +48,9 @@ var reasons = map[Unclear]string{
 
 func (u Unclear) Error() string { return "position: " + reasons[u] }
 
-// Parse reads a place as people write it: degrees, with minutes and seconds or
-// without, letters before or behind, points or commas, or a grid reference.
-// german says that whoever typed it writes O for east; else an O is LetterO.
-// Its error is an Unclear.
+// Parse parses a position as people write it: a grid reference, or degrees with optional minutes
+// and seconds, hemisphere letters before or after, and decimal points or commas. If german is true,
+// O means east; otherwise it fails with LetterO. Every error is an Unclear.
 func Parse(text string, german bool) (Place, error) {
 	if len(text) > 200 {
 		return Place{}, NoPlace
@@ -91,8 +89,8 @@ var (
 	digitGroups  = regexp.MustCompile(`(\d+)\s+(\d+)$`)
 )
 
-// plainSigns writes a text with the signs of ASCII and the degree sign, in
-// capitals, with N, S, E and W for the words.
+// plainSigns normalises a text to upper-case ASCII and the degree sign, and replaces the names of
+// the directions by N, S, E and W.
 func plainSigns(text string) string {
 	text = strings.ToUpper(norm.NFKC.String(signs.Replace(text)))
 	text = strings.ReplaceAll(strings.ReplaceAll(text, "''", `"`), "Ü", "U")
@@ -118,19 +116,19 @@ func grid(text string) (p Place, ok bool, err error) {
 	return p, true, err
 }
 
-// typedNumber is one number with what stands around it.
+// typedNumber is one number with its unit.
 type typedNumber struct {
 	text  string
 	unit  string // ° ' " or nothing
-	group int    // letters and separators part the numbers into groups
+	group int    // letters and separators divide the numbers into groups
 }
 
 type typedTokens struct {
 	numbers []typedNumber
 	letters []byte
-	before  int  // how many numbers stand before the first letter
-	near    int  // whether that letter touches the number before it (0) or behind it (1); -1: neither
-	marked  bool // degrees and minutes are told apart by signs
+	before  int  // how many numbers precede the first letter
+	near    int  // whether that letter touches the number before it (0), after it (1) or neither (-1)
+	marked  bool // symbols distinguish degrees from minutes
 	comma   bool
 }
 
@@ -186,7 +184,7 @@ func tokens(text string) (t typedTokens, err error) {
 	return t, nil
 }
 
-// none is NoPlace, unless commas are to blame.
+// none returns the error for unparsable text: CommaTwice if it had decimal commas, else NoPlace.
 func (t typedTokens) none() error {
 	if t.comma {
 		return CommaTwice
@@ -202,7 +200,7 @@ func (t typedTokens) place(german bool) (p Place, err error) {
 	side := [2]byte{'N', 'E'}
 	switch len(t.letters) {
 	case 0:
-	case 1: // it counts only where nothing else can be meant
+	case 1: // a single letter is accepted only where it is unambiguous
 		at, touches := 0, max(0, t.near)
 		if strings.IndexByte("NS", t.letters[0]) < 0 {
 			at = 1
@@ -219,7 +217,8 @@ func (t typedTokens) place(german bool) (p Place, err error) {
 	case 2:
 		side = [2]byte(t.letters)
 		if strings.IndexByte("NS", side[0]) < 0 {
-			first, second, side = second, first, [2]byte{side[1], side[0]}
+			first, second = second, first
+			side = [2]byte{side[1], side[0]}
 		}
 	default:
 		return p, NoPlace
@@ -248,7 +247,7 @@ func (t typedTokens) place(german bool) (p Place, err error) {
 	return p, nil
 }
 
-// split parts the numbers into those of the first and of the second coordinate.
+// split divides the numbers between the first and the second coordinate.
 func (t typedTokens) split() (first, second []typedNumber, err error) {
 	n := len(t.numbers)
 	if n < 2 || n > 6 {
@@ -271,7 +270,7 @@ func (t typedTokens) split() (first, second []typedNumber, err error) {
 	return first, second, nil
 }
 
-// compact takes 481508N 0113431E and 4815.5N 01134.5E apart.
+// compact splits forms such as 481508N 0113431E and 4815.5N 01134.5E into degrees, minutes and seconds.
 func compact(lat, lon []typedNumber) (a, b []typedNumber) {
 	if len(lat) != 1 || len(lon) != 1 || lat[0].unit+lon[0].unit != "" {
 		return lat, lon
