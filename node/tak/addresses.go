@@ -10,8 +10,8 @@ import (
 	"outrider/node/internal/status"
 )
 
-// Networks is Deps.Networks. It takes the addresses of actual contacts: those that
-// peers advertise include their own hotspots, whose subnet is often the same as ours.
+// Networks returns a function for Deps.Networks. It uses the addresses of actual contacts, because
+// those that peers advertise include their own hotspots, whose subnet is often the same as ours.
 func Networks(c config.Config, links func(context.Context) []status.Link) func() ([]here.Addr, []string) {
 	return func() ([]here.Addr, []string) {
 		mesh := slices.Concat(c.MeshListen(), c.MeshAdvertise(), c.Seeds())
@@ -22,7 +22,7 @@ func Networks(c config.Config, links func(context.Context) []status.Link) func()
 	}
 }
 
-// Hosts are the names under which others may reach this machine, best first.
+// Hosts returns the names and addresses at which others may reach this machine, best first.
 func Hosts(c config.Config) (out []string) {
 	for _, a := range c.Reachable() {
 		if host, _, err := net.SplitHostPort(a); err == nil {

@@ -1,5 +1,8 @@
-// Package tak joins the TAK bridge and chat. The bridge (package atak) knows
-// nothing of chat: this package opens the accounts of its clients, and translates.
+// Package tak connects the TAK bridge to chat. The bridge (package atak) knows nothing of chat.
+// This package unlocks the accounts of its clients, converts between the two packages' types, and
+// issues and withdraws client certificates.
+//
+// Start with [NewService], which turns a [Bridge] on and off, and [Routes], its HTTP API.
 package tak
 
 import (
@@ -33,13 +36,13 @@ import (
 	"outrider/store/keep"
 )
 
-// Deps are what the bridge needs of the node.
+// Deps holds what the bridge needs from the node.
 type Deps struct {
 	Settings config.Config
 	Version  string
 	Node     identity.NodeID
-	Key      identity.PrivateKey // the node's
-	Folder   string              // of the bridge
+	Key      identity.PrivateKey // the node's private key
+	Folder   string              // the bridge's directory
 	Shelf    *keep.Shelf
 	Chat     *users.Service
 	Cameras  func(identity.UserID) ([]string, error)
@@ -47,20 +50,20 @@ type Deps struct {
 	Users    Users
 	Roster   Roster
 	Policies chat.Policies
-	Clear    func(identity.Conversation) bool // a policy lets it leave in the clear
-	Hosts    func() []string                  // the names and addresses under which others reach this machine, the best first
+	Clear    func(identity.Conversation) bool // whether a policy lets it be exported unencrypted
+	Hosts    func() []string                  // the names and addresses at which others reach this machine, best first
 	Now      func() time.Time
 	Log      *slog.Logger
-	Listen   func(addr string) (net.Listener, error) // nil: TCP
+	Listen   func(addr string) (net.Listener, error) // nil means TCP
 
 	// Networks returns this machine's addresses, and addresses (IP:port) that the mesh uses. It may be nil.
 	Networks func() (local []here.Addr, mesh []string)
-	// Options and Maps make up device profiles. Both may be nil.
+	// Options and Maps supply the device profiles. Both may be nil.
 	Options func(identity.UserID) policy.Switches
 	Maps    *maps.Folder
 }
 
-// Users are those whose keys lie on this node.
+// Users lists the users whose keys are stored on this node.
 type Users interface {
 	Users() ([]identity.UserID, error)
 	Keystore(identity.UserID) ([]byte, error)
@@ -72,8 +75,8 @@ type Roster interface {
 	Revoked(identity.UserID) bool
 }
 
-// Bridge is the TAK bridge as part of a node: the accounts it opens, and the
-// certificates that were issued. A nil one is that of a node without.
+// Bridge is the TAK bridge as part of a node: it unlocks accounts and manages the issued
+// certificates. A nil Bridge means that the bridge is off.
 type Bridge struct {
 	node  Deps
 	ca    *atak.CA
@@ -81,19 +84,19 @@ type Bridge struct {
 	door  *enrol.Door
 	feeds []*feed.Feed
 
-	invited invitations
+	invited pendingInvitations
 	viewers viewers
 }
 
-// New makes the bridge when the settings turn it on. The CA is made at the first
-// start.
+// New returns the bridge, or nil if the settings leave it off or its CA cannot be opened. The CA is
+// created at the first start.
 func New(d Deps) (*Bridge, error) {
 	if !d.Settings.ATAK.Enabled {
 		return nil, nil
 	}
 	b := &Bridge{node: d, feeds: d.feeds()}
 	var err error
-	if b.ca, err = openCA(d.Folder, d.Shelf); err != nil { // no reason to leave everybody else without a node
+	if b.ca, err = openCA(d.Folder, d.Shelf); err != nil { // the rest of the node must still start
 		d.Log.Error("the TAK bridge does not start", "err", err)
 		return nil, nil
 	}
@@ -116,7 +119,7 @@ func New(d Deps) (*Bridge, error) {
 	return b, nil
 }
 
-// openCA opens the bridge's CA, of whose files the node keeps copies.
+// openCA opens the bridge's CA. The node keeps backup copies of its files.
 func openCA(dir string, shelf *keep.Shelf) (*atak.CA, error) {
 	files, _ := filepath.Glob(filepath.Join(dir, "ca.*"))
 	for _, path := range files {
@@ -143,17 +146,17 @@ func (d Deps) hostsOf(ip net.IP) []string {
 	return append([]string{"127.0.0.1", "localhost"}, d.Hosts()...)
 }
 
-// Run serves until ctx ends. A node without a bridge is still a node: when it
-// fails it is tried again, ever more rarely.
+// Run serves until ctx ends. A failure of the bridge does not stop the node: Run retries with
+// exponential backoff.
 func (b *Bridge) Run(ctx context.Context) error {
 	if b == nil {
 		return nil
 	}
-	var beside sync.WaitGroup
-	defer beside.Wait()
+	var workers sync.WaitGroup
+	defer workers.Wait()
 	defer b.door.Close()
-	beside.Go(func() { b.watch(ctx) })
-	beside.Go(func() { b.runFeeds(ctx) })
+	workers.Go(func() { b.watch(ctx) })
+	workers.Go(func() { b.runFeeds(ctx) })
 	for pause := time.Second; ; pause = min(2*pause, time.Minute) {
 		err := b.srv.Run(ctx)
 		if ctx.Err() != nil {
@@ -168,14 +171,14 @@ func (b *Bridge) Run(ctx context.Context) error {
 	}
 }
 
-// Update tells the clients of a user of a message that is new or has changed.
+// Update notifies a user's clients of a new or changed message.
 func (b *Bridge) Update(user identity.UserID, m chat.Message) {
 	if b != nil && !b.hides(m) {
 		b.srv.Update(atak.PersonID(user.String()), messageOf(m))
 	}
 }
 
-// Stats are the bridge's figures.
+// Stats returns the bridge's counters.
 func (b *Bridge) Stats() atak.Stats {
 	if b == nil {
 		return atak.Stats{}
@@ -183,7 +186,7 @@ func (b *Bridge) Stats() atak.Stats {
 	return b.srv.Stats()
 }
 
-// Losses counts what the bridge has refused or shed.
+// Losses returns the counts of events that the bridge has refused or dropped.
 func (b *Bridge) Losses() (out []wire.HealthLoss) {
 	if b == nil {
 		return nil
@@ -194,8 +197,8 @@ func (b *Bridge) Losses() (out []wire.HealthLoss) {
 	return out
 }
 
-// clientPath is where the keys that a certificate opens lie, sealed under the
-// certificate's secret.
+// clientPath returns the path of the file with the user's keys, encrypted with the secret of the
+// certificate that has this serial number.
 func (b *Bridge) clientPath(serial string) string {
 	return filepath.Join(b.node.Folder, "clients", serial)
 }
@@ -236,7 +239,7 @@ func (b *Bridge) Open(ctx context.Context, c atak.Credential) (atak.User, error)
 	case err != nil:
 		return nil, fmt.Errorf("TAK client: the user's keys do not open, enrol the client again: %w", err)
 	}
-	if !b.inGoodStanding(user) { // only the open keys tell whether their device was ended
+	if !b.inGoodStanding(user) { // a revoked device is detected only once its keys are unlocked
 		b.node.Unlocks.give(user)
 		return nil, atak.ErrRefused
 	}
@@ -251,15 +254,15 @@ func (b *Bridge) Open(ctx context.Context, c atak.Credential) (atak.User, error)
 	return u, nil
 }
 
-// Drop closes the connections of a user's clients, which then open the
-// user's keys anew.
+// Drop closes the connections of a user's clients. They unlock the user's keys again when they
+// reconnect.
 func (b *Bridge) Drop(user identity.UserID) {
 	if b != nil {
 		b.srv.Drop(atak.PersonID(user.String()))
 	}
 }
 
-// permitted tells whether the bridge may act for a user now.
+// permitted returns an error unless the bridge may act for a user now.
 func (b *Bridge) permitted(user identity.UserID) error {
 	hosted, err := b.node.Users.Users()
 	if err != nil {

@@ -35,7 +35,7 @@ func (b *Bridge) runFeeds(ctx context.Context) {
 	}
 }
 
-// Feeds tells how the feeds are.
+// Feeds returns the health of each feed.
 func (b *Bridge) Feeds() (out []wire.HealthFeed) {
 	if b == nil {
 		return nil

@@ -14,8 +14,9 @@ import (
 	"outrider/node/internal/credentials"
 )
 
-// Credentials returns the certificates and one-time passwords of a bridge that was made of d.
-// One that is off still has its certificates, which would work again once it is on.
+// Credentials returns the certificates and one-time passwords of the bridge b, which was created
+// from d. b may be nil: a bridge that is off still has certificates, which would work again once it
+// is on.
 func Credentials(b *Bridge, d Deps) credentials.Source {
 	if b == nil {
 		b = &Bridge{node: d}
@@ -46,7 +47,8 @@ func (i issued) Credentials(user identity.UserID) (out []credentials.Credential,
 	return out, err
 }
 
-// end also catches a one-time password that was used since it was listed: its certificate has the same id.
+// end cancels an invitation or withdraws a certificate. It does both, because a one-time password
+// that was used since it was listed has become a certificate with the same id.
 func (i issued) end(user identity.UserID, id string) error {
 	_, _ = i.b.invited.spend(user, id, func() error { return nil })
 	if err := i.b.Withdraw(context.Background(), id); !errors.Is(err, chat.ErrNotFound) {
@@ -55,8 +57,8 @@ func (i issued) end(user identity.UserID, id string) error {
 	return nil
 }
 
-// invitations are the unused one-time passwords, at most one for each user.
-type invitations struct {
+// pendingInvitations holds the unused one-time passwords, at most one per user.
+type pendingInvitations struct {
 	mu sync.Mutex
 	by map[identity.UserID]invitation
 }
@@ -66,7 +68,7 @@ type invitation struct {
 	made time.Time // monotonic, as the password's timer is
 }
 
-func (v *invitations) put(user identity.UserID, c wire.Credential) {
+func (v *pendingInvitations) put(user identity.UserID, c wire.Credential) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	if v.by == nil {
@@ -75,15 +77,15 @@ func (v *invitations) put(user identity.UserID, c wire.Credential) {
 	v.by[user] = invitation{c, time.Now()}
 }
 
-func (v *invitations) of(user identity.UserID) (wire.Credential, bool) {
+func (v *pendingInvitations) of(user identity.UserID) (wire.Credential, bool) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	c, ok := v.by[user]
 	return c.Credential, ok && time.Since(c.made) < enrol.Life
 }
 
-// spend runs use if the invitation is still there, and removes it unless use fails.
-func (v *invitations) spend(user identity.UserID, id string, use func() error) (found bool, err error) {
+// spend calls use if the invitation still exists, and removes the invitation unless use fails.
+func (v *pendingInvitations) spend(user identity.UserID, id string, use func() error) (found bool, err error) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	if v.by[user].ID != id {

@@ -22,7 +22,7 @@ var _ ATAK = (*Bridge)(nil)
 
 var errOff = fmt.Errorf("the TAK bridge is off: %w", ErrATAKOff)
 
-// A refusal says what to do. It is of a class that the API knows.
+// A refusal is an error with a hint on what to do. It wraps an error class that the API knows.
 type refusal struct {
 	class      error
 	text, hint string
@@ -32,9 +32,8 @@ func (e *refusal) Error() string { return e.text }
 func (e *refusal) Hint() string  { return e.hint }
 func (e *refusal) Unwrap() error { return e.class }
 
-// Enroll issues a certificate for a hosted user and returns the connection
-// package. The user's password opens the keys once, to seal them under the
-// certificate's secret.
+// Enroll issues a certificate for a hosted user and returns the connection package. The user's
+// password unlocks the keys once, so that they can be encrypted with the certificate's secret.
 func (b *Bridge) Enroll(ctx context.Context, e NewTAKClient) ([]byte, TAKClient, error) {
 	at, err := b.enrolment(e.Host, e.Layout)
 	if err != nil {
@@ -45,7 +44,9 @@ func (b *Bridge) Enroll(ctx context.Context, e NewTAKClient) ([]byte, TAKClient,
 		return nil, TAKClient{}, err
 	}
 	profile, _ := b.profile(g.user) // only its maps can fail, and a package has none
-	at.Credential, at.Callsign, at.Profile = g.cred, g.name, &profile
+	at.Credential = g.cred
+	at.Callsign = g.name
+	at.Profile = &profile
 	pkg, err := b.ca.ConnectionPackage(at)
 	if err == nil {
 		err = b.keep(g)
@@ -58,13 +59,13 @@ func (b *Bridge) Enroll(ctx context.Context, e NewTAKClient) ([]byte, TAKClient,
 	return pkg, made, nil
 }
 
-// A grant is a user's keys, sealed under the secret of a certificate that is yet to count.
+// A grant holds a user's keys, encrypted with the secret of a certificate that is not active yet.
 type grant struct {
 	cred     atak.Credential
 	user     identity.UserID
 	name     string
 	wrap     []byte
-	keystore []byte // that the password has opened
+	keystore []byte // the keystore that the password unlocked
 }
 
 func (g grant) client() TAKClient {
@@ -103,7 +104,7 @@ func (b *Bridge) grant(ctx context.Context, e NewTAKClient) (grant, error) {
 	return grant{cred, who.User, who.Name, wrap, sealed}, nil
 }
 
-// keep makes a grant's certificate count.
+// keep activates a grant's certificate by storing the encrypted keys.
 func (b *Bridge) keep(g grant) error {
 	if err := home.Introduce(b.clientPath(g.cred.Serial), g.cred.Secret); err != nil {
 		return err
@@ -111,8 +112,8 @@ func (b *Bridge) keep(g grant) error {
 	return keep.Replace(b.clientPath(g.cred.Serial), append(g.user[:], g.wrap...))
 }
 
-// clientHost is where clients shall connect: the host that was asked for, or else
-// the best one they can be told of.
+// clientHost returns the host to which clients should connect: the requested one, or else the best
+// of clientHosts.
 func (b *Bridge) clientHost(asked string) (string, error) {
 	if asked != "" {
 		if err := atak.CheckHost(asked); err != nil {
@@ -126,7 +127,7 @@ func (b *Bridge) clientHost(asked string) (string, error) {
 	return "", fmt.Errorf("this machine has no IPv4 address or host name that clients could be told of; name one with --address: %w", chat.ErrInvalid)
 }
 
-// enrolment says where clients connect, and how their package is laid out.
+// enrolment returns the address and layout for a client's package.
 func (b *Bridge) enrolment(host, layout string) (atak.Enrolment, error) {
 	if b == nil {
 		return atak.Enrolment{}, errOff
@@ -139,10 +140,11 @@ func (b *Bridge) enrolment(host, layout string) (atak.Enrolment, error) {
 	return atak.Enrolment{Node: strings.TrimSpace(b.node.Node.Short()), Host: host, StreamPort: stream.Port(), Layout: atak.Layout(layout)}, err
 }
 
-// serialLength tells a client's file from what lies beside it.
+// serialLength is the length of a client file's name, which distinguishes it from other files in
+// its directory.
 const serialLength = 32
 
-// Clients lists the certificates that are good.
+// Clients lists the valid certificates.
 func (b *Bridge) Clients(context.Context) ([]TAKClient, error) {
 	if b == nil {
 		return nil, errOff
@@ -169,8 +171,8 @@ func (b *Bridge) Clients(context.Context) ([]TAKClient, error) {
 	return out, nil
 }
 
-// Withdraw makes a certificate worthless and closes its user's clients; those
-// with another certificate connect again.
+// Withdraw invalidates a certificate and disconnects its user's clients. Those with another
+// certificate reconnect.
 func (b *Bridge) Withdraw(_ context.Context, id string) error {
 	if b == nil {
 		return errOff

@@ -10,18 +10,18 @@ import (
 	"outrider/mesh/here"
 )
 
-// How likely it is that clients reach an address, most likely first.
+// Ranks of an address by how likely clients can reach it, most likely first.
 const (
-	rankWiFi       = iota // without other nodes
-	rankAdvertised        // a host name, or the address of a router in front
-	rankLAN               // without other nodes
+	rankWiFi       = iota // a Wi-Fi network without other nodes
+	rankAdvertised        // a host name, or the address of a router that forwards to the node
+	rankLAN               // a wired network without other nodes
 	rankMeshWiFi
 	rankMesh
 	rankUnplugged
 )
 
-// clientHosts lists the addresses that clients can be told of, best first. The mesh's best
-// address is usually the worst here: it is the radio's, and phones are on the node's other network.
+// clientHosts lists the addresses that can be given to clients, best first. The mesh's best address
+// is usually the worst here: it belongs to the radio, and phones are on the node's other network.
 func (d Deps) clientHosts() []string {
 	stream, _ := d.Settings.ATAKAddrs()
 	hosts, ranks := []string{stream.Addr().String()}, map[string]int{}
@@ -38,7 +38,8 @@ func (d Deps) clientHosts() []string {
 		usable := here.Best(local, netip.Addr.Is4)
 		for _, a := range local {
 			host := a.IP.String()
-			if ranks[host] = rankOf(a, mesh); slices.Contains(usable, a.IP) && !slices.Contains(hosts, host) {
+			ranks[host] = rankOf(a, mesh)
+			if slices.Contains(usable, a.IP) && !slices.Contains(hosts, host) {
 				hosts = append(hosts, host)
 			}
 		}

@@ -50,7 +50,7 @@ func (b *Bridge) Forget(ctx context.Context, user identity.UserID, id string) er
 	return b.Withdraw(ctx, id)
 }
 
-// Trust makes the package with which a client knows this node before it enrols.
+// Trust returns the package that makes a client trust this node before it enrols.
 func (b *Bridge) Trust(host, layout string) ([]byte, error) {
 	e, err := b.enrolment(host, layout)
 	if err != nil {
@@ -59,14 +59,14 @@ func (b *Bridge) Trust(host, layout string) ([]byte, error) {
 	return b.ca.TrustPackage(e)
 }
 
-// Package is Enroll for the page.
+// Package is like Enroll, with the web app's types.
 func (b *Bridge) Package(ctx context.Context, c wire.NewTAKClient) (wire.TAKPackage, error) {
 	pkg, made, err := b.Enroll(ctx, asked(c))
 	return wire.TAKPackage{ID: made.ID, Package: pkg, Host: made.Host}, err
 }
 
-// Invite makes a one-time password for a user's client. Until it is used, the
-// certificate's secret and the keys sealed under it are in memory only.
+// Invite returns a one-time password for a user's client. Until it is used, the certificate's
+// secret and the keys encrypted with it exist only in memory.
 func (b *Bridge) Invite(ctx context.Context, c wire.NewTAKClient) (wire.TAKInvitation, error) {
 	e, err := b.enrolment(c.Host, c.Layout)
 	if err != nil {
@@ -86,7 +86,7 @@ func (b *Bridge) Invite(ctx context.Context, c wire.NewTAKClient) (wire.TAKInvit
 	}
 	profile := func() ([]byte, error) { return b.enrolmentProfile(g, e.Host) }
 	password, at, err := b.door.Invite(enrol.Invitation{For: g.user.String(), Server: server, Profile: profile, Issue: func(key crypto.PublicKey) (*x509.Certificate, error) {
-		if !b.holds(g) {
+		if !b.grantIsValid(g) {
 			return nil, enrol.ErrVoid
 		}
 		cert, err := b.ca.Sign(g.cred, key)
@@ -110,17 +110,17 @@ func (b *Bridge) Invite(ctx context.Context, c wire.NewTAKClient) (wire.TAKInvit
 	}, nil
 }
 
-// holds tells whether the user may still act, and has the password that the grant was
-// made with.
-func (b *Bridge) holds(g grant) bool {
+// grantIsValid reports whether the user may still act, and has not changed the password since the grant
+// was made.
+func (b *Bridge) grantIsValid(g grant) bool {
 	sealed, err := b.node.Users.Keystore(g.user)
 	return err == nil && slices.Equal(sealed, g.keystore) && b.permitted(g.user) == nil
 }
 
-// watchTime is how long a user who was revoked or frozen stays connected at most.
+// watchTime is the longest that a revoked or frozen user stays connected.
 const watchTime = time.Second
 
-// watch cuts the connections of users for whom the bridge may act no more.
+// watch disconnects users for whom the bridge may no longer act.
 func (b *Bridge) watch(ctx context.Context) {
 	tick := time.NewTicker(watchTime)
 	defer tick.Stop()
@@ -132,7 +132,7 @@ func (b *Bridge) watch(ctx context.Context) {
 		}
 		for _, open := range b.srv.Open() {
 			if user, err := identity.ParseUserID(string(open)); err == nil && !b.inGoodStanding(user) {
-				own, _ := b.Devices(ctx, user) // without the list the streams are cut all the same
+				own, _ := b.Devices(ctx, user) // on error, the event streams are still closed
 				b.srv.Drop(open)
 				for _, c := range own.Clients {
 					b.srv.Withdraw(open, c.ID)

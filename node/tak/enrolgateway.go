@@ -15,16 +15,16 @@ import (
 	"outrider/store/keep"
 )
 
-// The gateway is the user as whom feeds without a certificate speak. It is a TAK
-// client whose credential the node keeps itself: user, serial and secret, one behind
-// the other, sealed under the node's key. The node needs that key to start by itself, so
-// who takes all of its folder reads what this one user can.
+// The gateway is the user in whose name feeds without a certificate send. It is a TAK client whose
+// credential the node stores itself: user, serial number and secret, concatenated and encrypted
+// with the node's key. The node needs that key to start unattended, so anybody who takes its whole
+// data directory can read what this one user can.
 
 const gatewaySize = 16 + 16 + 32
 
 func (b *Bridge) gatewayPath() string { return filepath.Join(b.node.Folder, "gateway") }
 
-// Gateway makes a user the gateway, in place of the one that was.
+// Gateway makes a user the gateway, replacing the previous one.
 func (b *Bridge) Gateway(ctx context.Context, c wire.NewTAKClient) (wire.TAKClient, error) {
 	if b == nil {
 		return wire.TAKClient{}, errOff
@@ -41,7 +41,7 @@ func (b *Bridge) Gateway(ctx context.Context, c wire.NewTAKClient) (wire.TAKClie
 	if err := b.keep(g); err != nil {
 		return wire.TAKClient{}, err
 	}
-	serial, _ := hex.DecodeString(g.cred.Serial) // as NewCredential has written it
+	serial, _ := hex.DecodeString(g.cred.Serial) // NewCredential wrote valid hex
 	made := g.client()
 	made.Gateway = true
 	return made.Wire(), b.keepGateway(slices.Concat(g.user[:], serial, g.cred.Secret[:]))
@@ -55,7 +55,7 @@ func (b *Bridge) keepGateway(raw []byte) error {
 	return keep.Supersede(b.gatewayPath(), identity.Seal(b.gatewayKey(), raw, identity.LabelTAKGateway.Prefix()), b.node.Shelf)
 }
 
-// sealGateway seals a credential that lies in the clear, and overwrites that.
+// sealGateway encrypts a credential that is stored unencrypted, and overwrites the original.
 func (b *Bridge) sealGateway() error {
 	if raw, _ := os.ReadFile(b.gatewayPath()); len(raw) == gatewaySize {
 		return b.keepGateway(raw)

@@ -26,7 +26,7 @@ func (b *Bridge) offersMaps(s policy.Switches) bool {
 	return b.node.Maps != nil && s.Location && !s.NoMap && !s.NoTAKMaps
 }
 
-// profile is the device profile that the user's policies and this node's maps result in.
+// profile returns the device profile that results from the user's policies and this node's maps.
 func (b *Bridge) profile(user identity.UserID) (pki.Profile, error) {
 	s := b.options(user)
 	who, _ := b.node.Roster.User(user)
@@ -46,7 +46,8 @@ func (b *Bridge) profile(user identity.UserID) (pki.Profile, error) {
 	return p, err
 }
 
-// enrolmentProfile is a new client's first profile. Only here is the user's name the default callsign.
+// enrolmentProfile returns a new client's first profile. Only this one defaults the callsign to the
+// user's name.
 func (b *Bridge) enrolmentProfile(g grant, host string) ([]byte, error) {
 	if err := b.permitted(g.user); err != nil {
 		return nil, err

@@ -29,7 +29,7 @@ func (u *account) SendTyped(ctx context.Context, to atak.ConversationID, f atak.
 	return atak.MessageID(m.ID.String()), u.failed(err)
 }
 
-// MessageKey ties the bridge's copy of a file to its message.
+// MessageKey returns the key that binds the bridge's copy of a file to its message.
 func (u *account) MessageKey(id string) (key [32]byte, err error) {
 	m, err := chat.ParseMessageID(id)
 	if err != nil {
@@ -42,7 +42,7 @@ func (u *account) MessageKey(id string) (key [32]byte, err error) {
 	return key, u.failed(err)
 }
 
-// Files looks through all of a conversation: a drawer's file may be its oldest message.
+// Files scans the whole conversation, because a saved file may be its oldest message.
 func (u *account) Files(ctx context.Context, in atak.ConversationID) (out []atak.Message, err error) {
 	convs, err := u.session.Conversations(ctx)
 	for _, c := range convs {
@@ -56,7 +56,8 @@ func (u *account) Files(ctx context.Context, in atak.ConversationID) (out []atak
 					out = append(out, messageOf(m))
 				}
 			}
-			if more = len(page) == chat.MaxPage; more {
+			more = len(page) == chat.MaxPage
+			if more {
 				before = page[0].ID
 			}
 		}

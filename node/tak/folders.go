@@ -9,8 +9,8 @@ import (
 	"outrider/node/folder"
 )
 
-// packaged gives a folder as a data package with one zip in it: devices open no tar, and
-// a package has fewer entries than a folder may. Closing it closes the archive.
+// packaged converts a folder to a data package that contains one zip file: devices cannot open tar,
+// and a folder may have more entries than a package. Closing the result closes archive.
 func packaged(id chat.MessageID, name string, archive io.ReadCloser) io.ReadCloser {
 	return folder.Pulled(func(w io.Writer) error {
 		zip := folder.Pulled(func(w io.Writer) error { return folder.Zip(w, archive, name, false) }, nil)
@@ -20,7 +20,7 @@ func packaged(id chat.MessageID, name string, archive io.ReadCloser) io.ReadClos
 	}, archive)
 }
 
-// deviceName is the name under which a device is offered a file.
+// deviceName returns the name under which a file is offered to a device.
 func deviceName(f *chat.File) string {
 	if f.MediaType == folder.MediaType {
 		return folder.ZipName(f.Name)

@@ -11,8 +11,7 @@ import (
 	"outrider/node/chat"
 )
 
-// Regroup tells the clients of a user of groups that are new or have changed, and of
-// their members' names.
+// Regroup notifies a user's clients that groups, or their members' names, have changed.
 func (b *Bridge) Regroup(user identity.UserID) {
 	if b != nil {
 		b.srv.Regroup(atak.PersonID(user.String()))
@@ -34,7 +33,7 @@ func (u *account) Groups(ctx context.Context) ([]atak.Group, error) {
 	}
 	var inside, outside []atak.Group
 	for _, r := range rooms {
-		if whole, err := u.session.Room(ctx, r.In); err == nil { // it may be forgotten since
+		if whole, err := u.session.Room(ctx, r.In); err == nil { // it may have been forgotten meanwhile
 			r = whole
 		}
 		g := atak.Group{In: atak.ConversationID(r.In.String()), Title: r.Title, Inside: r.Role != room.Outside, MayWrite: r.MayWrite, Changes: len(r.Steps)}
@@ -82,7 +81,8 @@ func (u *account) ChangeGroup(ctx context.Context, in atak.ConversationID, c ata
 	return nil
 }
 
-// changesOf puts the removal first: it holds even if the rest is refused.
+// changesOf converts a group change to room changes. The removal comes first, so that it takes
+// effect even if the rest is refused.
 func changesOf(c atak.GroupChange) (out []room.Change, err error) {
 	remove, err := userIDs(c.Remove)
 	if err != nil {

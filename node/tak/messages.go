@@ -13,7 +13,7 @@ import (
 	"outrider/node/chat"
 )
 
-// messageOf tells the bridge of a message in the bridge's words.
+// messageOf converts a chat message to the bridge's type.
 func messageOf(m chat.Message) atak.Message {
 	peer := m.From
 	if m.Out {
@@ -49,7 +49,7 @@ func messageOf(m chat.Message) atak.Message {
 	case m.Type == chat.TypeFile && m.File != nil:
 		out.Kind = atak.Package
 		out.File = atak.File{Name: deviceName(m.File), MediaType: m.File.MediaType, Size: int64(m.File.Size), Complete: m.File.Complete}
-	case m.Type == chat.TypeLocation && m.State == chat.StateRecalled: // its content is gone, and whether it was live with it
+	case m.Type == chat.TypeLocation && m.State == chat.StateRecalled: // the content is erased, so it is unknown whether it was live
 		out.Kind, out.Gone = atak.Mark, true
 	case m.Type == chat.TypeLocation && m.Location != nil && m.Location.Live:
 		out.Kind, out.Position = atak.Place, positionOf(m)
@@ -64,7 +64,7 @@ func messageOf(m chat.Message) atak.Message {
 
 var hows = map[chat.Source]string{chat.SourceGPS: "m-g", chat.SourceEntered: "h-e", chat.SourceMachine: "m-p"}
 
-// positionOf is a received location.
+// positionOf converts a received location to the bridge's type.
 func positionOf(m chat.Message) atak.Position {
 	l := m.Location
 	p := atak.Position{
@@ -78,12 +78,14 @@ func positionOf(m chat.Message) atak.Position {
 	if f == nil {
 		return p
 	}
-	p.How, p.Span, p.Callsign = hows[f.Source], f.Holds, f.Callsign
+	p.How = hows[f.Source]
+	p.Span = f.Holds
+	p.Callsign = f.Callsign
 	if !f.At.IsZero() && f.At.Before(m.Sent) {
 		p.Time = f.At
 	}
 	if goes := f.Until.Sub(f.At); !f.Until.IsZero() && (p.Span == 0 || goes < p.Span) {
-		p.Span = max(goes, time.Second) // a share that has ended says nothing of now
+		p.Span = max(goes, time.Second) // the position is not valid after its share has ended
 	}
 	if !math.IsNaN(f.AltitudeM) {
 		p.HAE = f.AltitudeM
@@ -94,7 +96,7 @@ func positionOf(m chat.Message) atak.Position {
 	return p
 }
 
-// locationOf is a position as it is sent.
+// locationOf converts a client's position to a live location for chat.
 func locationOf(p atak.Position) chat.Location {
 	l := chat.Location{Lat: p.Lat, Lon: p.Lon, Note: p.Note, Live: true}
 	l.Unit = content.Unit{Track: uint8(p.Track), Battery: uint8(p.Battery), Team: p.Team, Role: p.Role, Type: p.Type, UID: p.UID}
@@ -124,7 +126,7 @@ func takSource(how string) chat.Source {
 	return chat.SourceUnknown
 }
 
-// oneLine cuts a callsign to what a message takes.
+// oneLine collapses a callsign's white space and truncates it to chat.MaxCallsign.
 func oneLine(s string) string {
 	s = strings.Join(strings.Fields(s), " ")
 	return strings.ToValidUTF8(s[:min(len(s), chat.MaxCallsign)], "")

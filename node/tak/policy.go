@@ -10,12 +10,13 @@ import (
 	"outrider/node/chat"
 )
 
-// The ATAK switch of a security group holds on both ends. A member's own node serves no
-// client of theirs. Every other node keeps their positions and items from its clients, since
-// theirs may not have heard the policy. Texts, files and alerts pass: they are for people.
+// A security group's ATAK option is enforced at both ends. When it is off, a member's own node
+// serves none of their clients. Every other node also hides their positions and items from its
+// clients, because the member's node may not have received the policy. Texts, files and alerts
+// still pass, since they are addressed to people.
 
-// barredBy returns the group that has the switch off for a user or blocks them as a guest, or "".
-func (b *Bridge) barredBy(user identity.UserID) string {
+// barringGroup returns the security group that turns TAK off for a user or blocks them as a guest, or "".
+func (b *Bridge) barringGroup(user identity.UserID) string {
 	if b.node.Policies == nil {
 		return ""
 	}
@@ -32,13 +33,14 @@ func (b *Bridge) isGuest(user identity.UserID) bool {
 }
 
 func (b *Bridge) allowed(user identity.UserID) error {
-	if group := b.barredBy(user); group != "" {
+	if group := b.barringGroup(user); group != "" {
 		return switchedOff(group)
 	}
 	return nil
 }
 
-// switchedOff is the refusal of a group's policy. Another certificate would not help.
+// switchedOff is the error for a client that the named group's policy forbids. Another certificate
+// would not help.
 type switchedOff string
 
 func (g switchedOff) Error() string {
@@ -51,30 +53,30 @@ func (g switchedOff) Error() string {
 func (switchedOff) Unwrap() error { return atak.ErrRefused }
 
 func (b *Bridge) hides(m chat.Message) bool {
-	return m.Type == chat.TypeLocation && !m.Out && m.State != chat.StateRecalled && b.barredBy(m.From.ID) != ""
+	return m.Type == chat.TypeLocation && !m.Out && m.State != chat.StateRecalled && b.barringGroup(m.From.ID) != ""
 }
 
-func (b *Bridge) hidesTrack(t chat.Track) bool { return b.barredBy(t.Who.ID) != "" }
+func (b *Bridge) hidesTrack(t chat.Track) bool { return b.barringGroup(t.Who.ID) != "" }
 
 func (b *Bridge) hidesItem(i chat.Item) bool {
-	return !(i.Personal && i.Space == object.Space) && b.barredBy(i.Author.ID) != ""
+	return !(i.Personal && i.Space == object.Space) && b.barringGroup(i.Author.ID) != ""
 }
 
-// FollowPolicy closes the clients of a user who may have none any more.
+// FollowPolicy disconnects a user's clients if the policy now forbids them.
 func (b *Bridge) FollowPolicy(user identity.UserID) {
-	if b != nil && b.barredBy(user) != "" {
+	if b != nil && b.barringGroup(user) != "" {
 		b.Drop(user)
 	}
 }
 
 var _ atak.Restricted = (*account)(nil)
 
-// governed is the content that each option of atak.Routes stands for.
-var governed = map[string]chat.Type{"files": chat.TypeFile, "location": chat.TypeLocation, "map": chat.TypeItem}
+// optionContent maps each option in atak.Routes to the content type that it controls.
+var optionContent = map[string]chat.Type{"files": chat.TypeFile, "location": chat.TypeLocation, "map": chat.TypeItem}
 
-// Permit refuses an option that it does not know.
+// Permit returns an error if the user's policy forbids an option, or the option is unknown.
 func (u *account) Permit(option string) error {
-	content, known := governed[option]
+	content, known := optionContent[option]
 	if !known {
 		return atak.ErrRefused
 	}

@@ -14,14 +14,14 @@ import (
 	"outrider/offline/typed"
 )
 
-// ATAK is what the operator may do with clients of the TAK bridge. While the
-// bridge is off every call wraps ErrATAKOff.
+// ATAK is the operator's interface to the TAK bridge's clients. While the bridge is off, every
+// method returns an error that wraps ErrATAKOff.
 type ATAK interface {
-	// Enroll makes a connection package: a zip file with a certificate and
-	// its key. It is nowhere else.
+	// Enroll returns a connection package: a zip file with a certificate and its key. The node
+	// keeps no copy.
 	Enroll(ctx context.Context, c NewTAKClient) (pkg []byte, made TAKClient, err error)
 	Clients(ctx context.Context) ([]TAKClient, error)
-	// Withdraw makes a certificate worthless.
+	// Withdraw invalidates a certificate.
 	Withdraw(ctx context.Context, id string) error
 }
 
@@ -31,12 +31,12 @@ var ErrATAKOff = errors.New("api: the TAK bridge is off")
 // ErrATAKPort means that the port for enrolment cannot be opened.
 var ErrATAKPort = errors.New("api: the port for enrolment cannot be opened")
 
-// NewTAKClient asks for a certificate.
+// NewTAKClient is a request for a certificate.
 type NewTAKClient struct {
-	Name     string // of a user of this node, or the id
-	Password []byte // of that user
-	Host     string // where clients reach this node; empty: the node's best address
-	Layout   string // of the package; empty: ATAK's
+	Name     string // the name or id of a user of this node
+	Password []byte // that user's password
+	Host     string // where clients reach this node; empty means the node's best address
+	Layout   string // the package's layout; empty means ATAK's
 }
 
 // A TAKClient is one certificate.
@@ -45,13 +45,13 @@ type TAKClient struct {
 	User    identity.UserID
 	Name    string
 	Since   time.Time
-	Gateway bool // the node itself has it, for feeds
+	Gateway bool // the node holds it itself, for feeds
 
 	// Enroll sets these: the address in the package, and the node's others, separated by spaces.
 	Host, OtherHosts string
 }
 
-// Wire writes a client.
+// Wire returns the client in its API form.
 func (c TAKClient) Wire() wire.TAKClient {
 	return wire.TAKClient{ID: c.ID, User: c.User.String(), Name: c.Name, Since: wire.At(c.Since), Gateway: c.Gateway}
 }
@@ -68,7 +68,7 @@ func Routes(a ATAK) (t httpd.Table) {
 	return t
 }
 
-// attemptTAK is a devices.Attempt. Users name nobody but themselves.
+// attemptTAK is a devices.Attempt. A logged-in user can enrol only themselves.
 func attemptTAK(r *httpd.Request, try func(wire.NewTAKClient) (any, error)) (out any, err error) {
 	var in wire.NewTAKClient
 	if err := httpd.SecretBody(r, &in); err != nil {
@@ -104,8 +104,8 @@ func atakError(err error) error {
 	return err
 }
 
-// enroll is POST /v1/atak/clients. The answer is the package itself; the
-// header names the certificate.
+// enroll is POST /v1/atak/clients. The response body is the package, and a header gives the
+// certificate's id.
 func (a atakRoutes) enroll(w http.ResponseWriter, r *httpd.Request) error {
 	var in wire.NewTAKClient
 	if err := r.Decode(&in); err != nil {
@@ -123,7 +123,7 @@ func (a atakRoutes) enroll(w http.ResponseWriter, r *httpd.Request) error {
 	w.Header().Set("X-Outrider-Host", made.Host)
 	w.Header().Set("X-Outrider-Other-Hosts", made.OtherHosts)
 	w.WriteHeader(http.StatusCreated)
-	_, _ = w.Write(pkg) // who has gone asks again, and withdraws this one
+	_, _ = w.Write(pkg) // on failure, the caller asks again and withdraws this certificate
 	return nil
 }
 

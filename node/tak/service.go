@@ -18,7 +18,7 @@ const settingEnabled = "atak.enabled"
 // A Service turns a node's bridge on and off while the node runs.
 type Service struct {
 	deps     Deps
-	settings config.Editor // nil: the settings cannot be changed
+	settings config.Editor // nil if the settings cannot be changed
 	current  atomic.Pointer[Bridge]
 	requests chan switchRequest
 }
@@ -28,7 +28,7 @@ type switchRequest struct {
 	done         chan error
 }
 
-// NewService starts out as the settings say.
+// NewService returns a Service whose bridge is on or off according to the settings.
 func NewService(d Deps, settings config.Editor) (*Service, error) {
 	s := &Service{deps: d, settings: settings, requests: make(chan switchRequest)}
 	b, err := New(d)
@@ -36,7 +36,7 @@ func NewService(d Deps, settings config.Editor) (*Service, error) {
 	return s, err
 }
 
-// Current returns the bridge. It is nil while it is off, which its methods allow for.
+// Current returns the bridge, or nil while it is off. The bridge's methods accept a nil receiver.
 func (s *Service) Current() *Bridge {
 	if s == nil {
 		return nil
@@ -73,8 +73,8 @@ func runBridge(ctx context.Context, b *Bridge) (stop func()) {
 	return func() { cancel(); <-done }
 }
 
-// SetEnabled saves the setting and applies it. Others than the operator can only turn the
-// bridge on, and only if neither the operator nor an admin has set atak.enabled.
+// SetEnabled saves the setting and applies it. Anybody but the operator can only turn the bridge
+// on, and only if neither the operator nor an admin has set atak.enabled.
 func (s *Service) SetEnabled(ctx context.Context, on, operator bool) error {
 	r := switchRequest{on, operator, make(chan error, 1)}
 	select {
@@ -97,7 +97,8 @@ func (s *Service) SetEnabled(ctx context.Context, on, operator bool) error {
 
 func (s *Service) undecided() bool { return s.settings != nil && !s.settings.IsSet(settingEnabled) }
 
-// prepare returns the bridge that is to run. The setting is saved last, so a failure leaves it alone.
+// prepare returns the bridge that should run. It saves the setting last, so a failure leaves it
+// unchanged.
 func (s *Service) prepare(r switchRequest) (next *Bridge, err error) {
 	if r.on {
 		next = s.Current()
@@ -128,7 +129,8 @@ func (s *Service) prepare(r switchRequest) (next *Bridge, err error) {
 	return next, nil
 }
 
-// newBridge tries the ports first: a running bridge would only log that one is taken.
+// newBridge creates the bridge. It tests the ports first, because a running bridge would only log
+// that one is in use.
 func (s *Service) newBridge() (*Bridge, error) {
 	d := s.deps
 	d.Settings.ATAK.Enabled = true

@@ -12,25 +12,25 @@ import (
 	"outrider/node/internal/httpd"
 )
 
-// Unlocks count who needs a hosted user's keys: the sessions of the API, and the
-// bridge. Keys are dropped when nobody does.
+// Unlocks counts the holders of each hosted user's keys: API sessions and the bridge. The keys are
+// locked when the last holder releases them.
 type Unlocks struct {
 	lock   func(identity.UserID)
-	bridge atomic.Pointer[Bridge] // the newest, whose clients have to connect again
+	bridge atomic.Pointer[Bridge] // the current bridge, whose clients Shut disconnects
 
 	mu     sync.Mutex
 	page   map[identity.UserID]bool
 	tak    map[identity.UserID]int
-	barred map[identity.UserID]bool // the bridge has to wait for a login
-	drops  uint64                   // how often the bridge was the last to need somebody's keys
+	barred map[identity.UserID]bool // users whom the bridge may not unlock until their next login
+	drops  uint64                   // how often the bridge's release locked a user's keys
 }
 
-// NewUnlocks counts for lock, which drops a user's keys.
+// NewUnlocks returns an Unlocks that calls lock to lock a user's keys.
 func NewUnlocks(lock func(identity.UserID)) *Unlocks {
 	return &Unlocks{lock: lock, page: make(map[identity.UserID]bool), tak: make(map[identity.UserID]int), barred: make(map[identity.UserID]bool)}
 }
 
-// Shut drops a user's keys whoever has them, until the next login.
+// Shut locks a user's keys, whoever holds them, until the next login.
 func (u *Unlocks) Shut(user identity.UserID) {
 	u.mu.Lock()
 	u.barred[user] = true
@@ -41,7 +41,7 @@ func (u *Unlocks) Shut(user identity.UserID) {
 
 var errBarred = errors.New("the user's keys were locked with `outrider lock`: the client is let in again after the user's next login")
 
-// take unlocks a user for the bridge.
+// take unlocks a user for the bridge, and counts it as a holder.
 func (u *Unlocks) take(user identity.UserID, unlock func() (*users.Session, error)) (*users.Session, error) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
@@ -55,7 +55,7 @@ func (u *Unlocks) take(user identity.UserID, unlock func() (*users.Session, erro
 	return s, err
 }
 
-// ForAPI unlocks a user for a session of the API that has no password, and so does not lift a Shut.
+// ForAPI unlocks a user for an API session that has no password, and therefore does not undo a Shut.
 func (u *Unlocks) ForAPI(user identity.UserID, unlock func() (*users.Session, error)) (httpd.User, error) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
@@ -70,11 +70,12 @@ func (u *Unlocks) ForAPI(user identity.UserID, unlock func() (*users.Session, er
 	return s, nil
 }
 
-// give ends one take.
+// give undoes one call of take.
 func (u *Unlocks) give(user identity.UserID) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
-	if u.tak[user]--; u.tak[user] > 0 {
+	u.tak[user]--
+	if u.tak[user] > 0 {
 		return
 	}
 	delete(u.tak, user)
@@ -84,7 +85,7 @@ func (u *Unlocks) give(user identity.UserID) {
 	}
 }
 
-// Chat is the API's chat, whose logins count.
+// Chat wraps the API's chat so that its logins count as holders.
 func (u *Unlocks) Chat(c httpd.Chat) httpd.Chat { return countedChat{c, u} }
 
 type countedChat struct {

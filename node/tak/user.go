@@ -17,12 +17,12 @@ import (
 	"outrider/node/folder"
 )
 
-// An account is one unlocked user for the bridge.
+// An account implements atak.User for one unlocked user.
 type account struct {
 	bridge    *Bridge
 	id        identity.UserID
 	session   *users.Session
-	spoolKeys [][32]byte // of now last
+	spoolKeys [][32]byte // the current key is last
 	once      sync.Once
 }
 
@@ -31,13 +31,13 @@ var _ atak.User = (*account)(nil)
 func (u *account) Self() atak.Person  { return personOf(u.session.Self()) }
 func (u *account) SpoolKey() [32]byte { return u.spoolKeys[len(u.spoolKeys)-1] }
 
-// EarlierSpoolKeys are those that files of the last day may lie under.
+// EarlierSpoolKeys returns the previous keys, with which files of the last day may be encrypted.
 func (u *account) EarlierSpoolKeys() [][32]byte { return u.spoolKeys[:len(u.spoolKeys)-1] }
 
 func (u *account) Close() { u.once.Do(func() { u.bridge.node.Unlocks.give(u.id) }) }
 
-// positionTTL is how long a position travels: an old one is better than none,
-// and a newer one takes its place anyway.
+// positionTTL is a position's lifetime in the mesh. An old position is better than none, and a
+// newer one replaces it anyway.
 const positionTTL = 24 * time.Hour
 
 func personOf(p chat.Person) atak.Person {
@@ -58,9 +58,9 @@ func (u *account) People(ctx context.Context) ([]atak.Person, error) {
 	return out, nil
 }
 
-// failed ends the clients of a user whose keys were closed under the bridge:
-// what they say could not be kept. A refusal of a policy or a room is said in the
-// bridge's words.
+// failed converts a chat error for the bridge: a refusal by a policy or a room becomes
+// atak.Forbidden. If the user's keys were locked meanwhile, it disconnects the clients, whose
+// events could no longer be stored.
 func (u *account) failed(err error) error {
 	if errors.Is(err, chat.ErrLocked) {
 		u.bridge.srv.Drop(atak.PersonID(u.id.String()))
@@ -75,8 +75,7 @@ func (u *account) failed(err error) error {
 	return err
 }
 
-// address checks that the bridge may still act for the user, and whom it
-// writes to.
+// address checks that the bridge may still act for the user, and parses the recipient.
 func (u *account) address(to atak.ConversationID) (identity.Conversation, error) {
 	if err := u.bridge.permitted(u.id); err != nil {
 		return identity.Conversation{}, err
@@ -160,12 +159,11 @@ func (u *account) Read(ctx context.Context, id atak.MessageID) error {
 	return u.failed(err)
 }
 
-// scanMax is how many messages of a conversation are looked through for what
-// is unread and for a position.
+// scanMax is how many messages of each conversation are searched for unread messages and positions.
 const scanMax = 1000
 
-// Unread returns what was received and not read, oldest first, and the texts of the last
-// day that were edited: a client may have been away then.
+// Unread returns the unread messages, oldest first, and the texts edited in the last day, when a
+// client may have been away.
 func (u *account) Unread(ctx context.Context, n int) ([]atak.Message, error) {
 	var out []atak.Message
 	since, unread := u.bridge.node.Now().Add(-atak.EditTime), false
@@ -182,7 +180,7 @@ func (u *account) Unread(ctx context.Context, n int) ([]atak.Message, error) {
 	return out[max(0, len(out)-n):], err
 }
 
-// History visits all messages but positions, each conversation from its newest.
+// History visits all messages except positions, newest first within each conversation.
 func (u *account) History(ctx context.Context, visit func(atak.Message)) error {
 	return u.each(ctx, math.MaxInt, func(chat.Conversation) bool { return true }, func(m chat.Message) bool {
 		if m.Type != chat.TypeLocation {
@@ -192,8 +190,7 @@ func (u *account) History(ctx context.Context, visit func(atak.Message)) error {
 	})
 }
 
-// Positions returns the newest live position of each device of others and the newest
-// marks of others.
+// Positions returns the newest live position of each device of other users, and their newest marks.
 func (u *account) Positions(ctx context.Context, most int) ([]atak.Message, error) {
 	var p places
 	err := u.each(ctx, scanMax, func(chat.Conversation) bool { return true }, func(m chat.Message) bool { return u.bridge.hides(m) || p.add(m) })
@@ -201,29 +198,28 @@ func (u *account) Positions(ctx context.Context, most int) ([]atak.Message, erro
 	return append(p.live, p.marks[max(0, len(p.marks)-most):]...), err
 }
 
-// places gather positions of others. Messages of a conversation come newest first.
+// A places collects other users' positions. Each conversation's messages must be added newest first.
 type places struct {
 	live, marks []atak.Message
-	newest      map[voice]int // in live
-	told        map[voice]bool
+	newest      map[deviceInConversation]int // index in live
+	told        map[deviceInConversation]bool
 }
 
-// A voice is a device of a person in a conversation.
-type voice struct {
+// A deviceInConversation identifies one device of a person in one conversation.
+type deviceInConversation struct {
 	who    atak.PersonID
 	device string
 	in     identity.Conversation
 }
 
-// add takes a message and always wants more. Of a person's positions in one
-// conversation the first counts, whatever their clock said when; only between
-// conversations does the later time decide.
+// add collects a message, and always returns true. Within a conversation the first position added
+// for a device wins, whatever its timestamp. Timestamps decide only between conversations.
 func (p *places) add(m chat.Message) bool {
 	if m.Out || m.Type != chat.TypeLocation {
 		return true
 	}
 	t := messageOf(m)
-	v := voice{t.Peer.ID, t.Position.Device, m.In}
+	v := deviceInConversation{t.Peer.ID, t.Position.Device, m.In}
 	switch {
 	case t.Kind == atak.Mark:
 		p.marks = append(p.marks, t)
@@ -231,20 +227,21 @@ func (p *places) add(m chat.Message) bool {
 	case m.Location == nil || p.told[v]:
 		return true
 	case p.told == nil:
-		p.newest, p.told = map[voice]int{}, map[voice]bool{}
+		p.newest, p.told = map[deviceInConversation]int{}, map[deviceInConversation]bool{}
 	}
 	p.told[v] = true
 	v.in = identity.Conversation{}
 	if i, known := p.newest[v]; !known {
-		p.newest[v], p.live = len(p.live), append(p.live, t)
+		p.newest[v] = len(p.live)
+		p.live = append(p.live, t)
 	} else if t.Position.Time.After(p.live[i].Position.Time) {
 		p.live[i] = t
 	}
 	return true
 }
 
-// each goes through the newest messages of conversations, newest first, until
-// more says that a conversation has given what it has.
+// each passes up to limit messages of each wanted conversation to more, newest first. It moves on
+// to the next conversation when more returns false.
 func (u *account) each(ctx context.Context, limit int, want func(chat.Conversation) bool, more func(chat.Message) bool) error {
 	convs, err := u.session.Conversations(ctx)
 	if err != nil {

@@ -12,9 +12,9 @@ import (
 	"outrider/mesh/identity"
 )
 
-// Video players have no client certificate, so the video list gives each certificate a password
-// for each camera. It derives from the certificate's secret: it survives restarts, and is stored
-// nowhere.
+// Video players have no client certificate, so the video list gives each certificate a password for
+// each camera. The password derives from the certificate's secret, so it survives restarts without
+// being stored.
 
 // viewers holds a viewer for each certificate that has connected since the start, by serial.
 type viewers struct{ sync.Map }
