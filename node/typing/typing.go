@@ -1,8 +1,9 @@
-// Package typing carries typing indicators between nodes. They are never queued or
-// stored, and are not sent over low-bandwidth or high-latency paths.
+// Package typing carries typing indicators, called signs, between nodes. They are never queued or
+// stored, and are not sent over low-bandwidth or high-latency paths. Start with [New] and
+// [Signs.Type].
 //
-// A node takes part only while somebody has typed on it lately, so one that serves
-// commands or TAK clients alone spends nothing.
+// A node subscribes to signs only while somebody has typed on it recently, so one that serves only
+// commands or TAK clients spends nothing.
 package typing
 
 import (
@@ -18,23 +19,23 @@ import (
 
 // Limits.
 const (
-	Every    = 2 * time.Second  // a user's signs are at least so far apart
-	Stay     = 30 * time.Minute // for which a node takes part after its last sign
-	MinRate  = 200_000          // bit/s of a way that gets signs
-	MaxRTT   = time.Second
-	maxHeard = 50 // signs a second that a node looks at
+	Every          = 2 * time.Second  // minimum time between a user's signs
+	Stay           = 30 * time.Minute // how long a node stays subscribed after its last sign
+	MinRate        = 200_000          // bit/s that a path needs to carry signs
+	MaxRTT         = time.Second
+	maxReceiveRate = 50 // incoming signs per second that a node processes
 )
 
-// Tell is told that for a user somebody types in a conversation.
+// Tell is the callback that notifies user that who is typing in a conversation.
 type Tell = func(user identity.UserID, in identity.Conversation, who identity.UserID)
 
-// Chat makes and reads signs with its users' keys.
+// Chat creates and reads signs with its users' keys.
 type Chat interface {
 	Sign(user identity.UserID, in identity.Conversation) ([]byte, error)
 	Hear(sign []byte, tell Tell)
 }
 
-// Signs sends and hears the signs of one node's users.
+// Signs sends and receives the typing indicators of one node's users.
 type Signs struct {
 	bus   *cascade.Bus
 	chat  Chat
@@ -43,15 +44,15 @@ type Signs struct {
 
 	mu     sync.Mutex
 	member *cascade.Member               // nil while nobody types
-	last   map[identity.UserID]time.Time // of each user's newest sign
+	last   map[identity.UserID]time.Time // time of each user's newest sign
 }
 
-// New returns the signs of a node. With a nil bus they stay on it.
+// New returns a node's Signs. With a nil bus, signs reach only this node's users.
 func New(bus *cascade.Bus, chat Chat, tell Tell) *Signs {
-	return &Signs{bus: bus, chat: chat, tell: tell, heard: rate.NewLimiter(maxHeard, maxHeard), last: map[identity.UserID]time.Time{}}
+	return &Signs{bus: bus, chat: chat, tell: tell, heard: rate.NewLimiter(maxReceiveRate, maxReceiveRate), last: map[identity.UserID]time.Time{}}
 }
 
-// Type tells the others of a conversation, where they are in quick reach, that the user types.
+// Type tells the other members of a conversation that the user is typing, if a fast path reaches them.
 func (s *Signs) Type(user identity.UserID, in identity.Conversation) error {
 	sign, err := s.chat.Sign(user, in)
 	if err != nil {
@@ -65,14 +66,14 @@ func (s *Signs) Type(user identity.UserID, in identity.Conversation) error {
 	if m == nil {
 		return nil
 	}
-	for _, to := range quick(m.Reach()) {
-		_ = m.Send(cascade.Frame{Class: cascade.Voice, To: to, Data: sign}) // that class is sent once; a sign that is lost is not missed
+	for _, to := range fastPeers(m.Reach()) {
+		_ = m.Send(cascade.Frame{Class: cascade.Voice, To: to, Data: sign}) // this class is never retransmitted; a lost sign does not matter
 	}
 	return nil
 }
 
-// quick names the nodes that get a sign; the zero id stands for all.
-func quick(ways []cascade.Way) (to []identity.NodeID) {
+// fastPeers returns the nodes whose paths are fast enough for a sign. The zero id stands for all.
+func fastPeers(ways []cascade.Way) (to []identity.NodeID) {
 	for _, w := range ways {
 		if w.Rate >= MinRate && w.RTT <= MaxRTT {
 			to = append(to, w.Node)
@@ -84,7 +85,7 @@ func quick(ways []cascade.Way) (to []identity.NodeID) {
 	return to
 }
 
-// begin has the node take part, and tells whether the user's next sign is due.
+// begin subscribes the node if necessary, and reports whether the user's next sign is due.
 func (s *Signs) begin(user identity.UserID) (m *cascade.Member, due bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -93,7 +94,7 @@ func (s *Signs) begin(user identity.UserID) (m *cascade.Member, due bool) {
 	}
 	s.last[user] = time.Now()
 	if s.member == nil && s.bus != nil {
-		s.member, _ = s.bus.Join(cascade.TopicOf("typing", nil), cascade.Handler{Frame: s.hear}) // calls may have taken all topics
+		s.member, _ = s.bus.Join(cascade.TopicOf("typing", nil), cascade.Handler{Frame: s.hear}) // fails if calls use all topics
 	}
 	return s.member, true
 }
@@ -104,7 +105,7 @@ func (s *Signs) hear(f cascade.Frame) {
 	}
 }
 
-// Run leaves the other nodes when nobody has typed for a while, until ctx ends.
+// Run unsubscribes the node whenever nobody has typed for Stay. It returns when ctx ends.
 func (s *Signs) Run(ctx context.Context) error {
 	tick := time.NewTicker(Stay / 6)
 	defer tick.Stop()
