@@ -70,7 +70,7 @@ func New(c Config) *Bus {
 	b.flows.init()
 	b.viewing = viewing{map[nodeTopic]viewer{}, map[nodeTopic]hop.Time{}}
 	b.timer.ring = func() {
-		defer b.leave(b.enter())
+		defer b.flushAndUnlock(b.lock())
 		b.timer.at, b.changed = 0, true
 	}
 	return b
@@ -82,7 +82,7 @@ func (b *Bus) Self() identity.NodeID { return b.cfg.Self }
 // Run waits until ctx ends, and then leaves all topics and links.
 func (b *Bus) Run(ctx context.Context) error {
 	<-ctx.Done()
-	now := b.enter()
+	now := b.lock()
 	for _, all := range b.members {
 		for _, m := range slices.Clone(all) {
 			m.end()
@@ -91,23 +91,23 @@ func (b *Bus) Run(ctx context.Context) error {
 	links := slices.Clone(b.links)
 	b.ended = true
 	b.timer.stop()
-	b.leave(now)
+	b.flushAndUnlock(now)
 	for _, l := range links {
 		l.detach()
 	}
 	return nil
 }
 
-// enter locks the bus and returns the current time. Every operation that changes the bus begins
-// with enter and ends with leave.
-func (b *Bus) enter() hop.Time {
+// lock locks the bus and returns the current time. Every operation that changes the bus begins
+// with lock and ends with flushAndUnlock.
+func (b *Bus) lock() hop.Time {
 	b.mu.Lock()
 	return time.Since(b.start)
 }
 
-// leave applies pending changes, lets the affected links send, and unlocks the bus. It then makes
+// flushAndUnlock applies pending changes, lets the affected links send, and unlocks the bus. It then makes
 // the requested calls of Config.Dial and Config.Lost, outside the lock.
-func (b *Bus) leave(now hop.Time) {
+func (b *Bus) flushAndUnlock(now hop.Time) {
 	for !b.ended {
 		if b.changed && now >= b.lastSettle+settleEvery {
 			b.settle(now)

@@ -48,8 +48,8 @@ type link struct {
 
 // Attach implements cla.Live.
 func (b *Bus) Attach(side cla.Side) (hear func([]byte), detach func()) {
-	now := b.enter()
-	defer b.leave(now)
+	now := b.lock()
+	defer b.flushAndUnlock(now)
 	l := &link{
 		bus: b, side: side, peer: shortOf(side.Peer()), closed: b.ended, lastLabel: hop.FirstLabel - 1,
 		routesByIndex: map[uint64]*route{}, routes: map[short]*route{}, advertised: map[short]sentAdvert{}, toAdvertise: map[short]bool{},
@@ -57,7 +57,7 @@ func (b *Bus) Attach(side cla.Side) (hear func([]byte), detach func()) {
 	}
 	l.hop = hop.New(now, side, l)
 	l.timer.ring = func() {
-		defer b.leave(b.enter())
+		defer b.flushAndUnlock(b.lock())
 		l.timer.at = 0
 		l.scheduleTick()
 	}
@@ -69,8 +69,8 @@ func (b *Bus) Attach(side cla.Side) (hear func([]byte), detach func()) {
 		b.changed = b.changed || len(l.toAdvertise) > 0
 	}
 	return func(packet []byte) {
-		now := b.enter()
-		defer b.leave(now)
+		now := b.lock()
+		defer b.flushAndUnlock(now)
 		if !l.closed {
 			l.hop.Packet(now, packet)
 			l.scheduleTick()
@@ -80,11 +80,11 @@ func (b *Bus) Attach(side cla.Side) (hear func([]byte), detach func()) {
 
 func (l *link) detach() {
 	b := l.bus
-	now := b.enter()
+	now := b.lock()
 	lane := l.lane
 	l.lane = nil
 	l.close()
-	b.leave(now)
+	b.flushAndUnlock(now)
 	if lane != nil {
 		lane.Close()
 	}
@@ -111,8 +111,8 @@ func (l *link) OpenLane() datagram.Lane {
 		return nil
 	}
 	lane, err := b.cfg.Lanes.Open(l.side, func(sealed []byte) bool {
-		now := b.enter()
-		defer b.leave(now)
+		now := b.lock()
+		defer b.flushAndUnlock(now)
 		l.scheduleTick()
 		return !l.closed && l.hop.Datagram(now, sealed)
 	})
@@ -124,7 +124,7 @@ func (l *link) OpenLane() datagram.Lane {
 	return lane
 }
 
-// scheduleTick makes Bus.leave tick the link.
+// scheduleTick makes Bus.flushAndUnlock tick the link.
 func (l *link) scheduleTick() {
 	if !l.needsTick {
 		l.needsTick = true

@@ -32,8 +32,8 @@ type Member struct {
 // Join subscribes to a topic. The subscription is advertised to all nodes of the network, so join
 // only while somebody is listening. A node may join the same topic several times.
 func (b *Bus) Join(t Topic, h Handler) (*Member, error) {
-	now := b.enter()
-	defer b.leave(now)
+	now := b.lock()
+	defer b.flushAndUnlock(now)
 	switch {
 	case b.ended:
 		return nil, ErrLeft
@@ -56,7 +56,7 @@ func (b *Bus) Join(t Topic, h Handler) (*Member, error) {
 
 // Leave ends the subscription. A call of the handler may still be running when it returns.
 func (m *Member) Leave() {
-	defer m.bus.leave(m.bus.enter())
+	defer m.bus.flushAndUnlock(m.bus.lock())
 	m.end()
 }
 
@@ -156,8 +156,8 @@ func (m *Member) Send(f Frame) error {
 	case f.Class == Control:
 		f.Data = slices.Clone(f.Data) // control frames are kept for Replay
 	}
-	now := m.bus.enter()
-	defer m.bus.leave(now)
+	now := m.bus.lock()
+	defer m.bus.flushAndUnlock(now)
 	if m.left {
 		return ErrLeft
 	}

@@ -61,8 +61,8 @@ func beside(t *testing.T, f func(b *Bus, say func(neighbour int, raw []byte))) {
 		_, second := b.Attach(deafSide{identity.NodeID{3}})
 		links := [2]*link(b.links)
 		f(b, func(neighbour int, raw []byte) {
-			now := b.enter()
-			defer b.leave(now)
+			now := b.lock()
+			defer b.flushAndUnlock(now)
 			links[neighbour].state, links[neighbour].rate = hop.Up, maxRate
 			links[neighbour].Message(now, raw)
 			if b.changed && len(raw) < 100 {

@@ -41,8 +41,8 @@ func (m *Member) Want(origin identity.NodeID, class Class, stream uint32, on boo
 	b := m.bus
 	node := shortOf(origin)
 	p := videoStream{class, stream}
-	now := b.enter()
-	defer b.leave(now)
+	now := b.lock()
+	defer b.flushAndUnlock(now)
 	switch {
 	case m.left:
 		return ErrLeft
