@@ -68,7 +68,7 @@ type ConfigState struct {
 	Sequence        uint64
 	Source          string // link, file, mesh
 	Issued, Expires time.Time
-	PastDays        int // whole days since Expires
+	PastDays        int // days since Expires; a day that has begun counts
 	Files, Location bool
 	NoReadReceipts  bool
 	NoATAK          bool
