@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"outrider/field-tests/tier"
 	"outrider/mesh/bundle"
 	"outrider/mesh/identity"
 	"outrider/node/chat"
@@ -224,6 +225,7 @@ func TestWhenAListIsDue(t *testing.T) {
 // TestListsAddLittleTraffic sends a text every 10 s for two hours, to an archive that misses
 // nothing. It compares the bytes of the bundles and their purge records.
 func TestListsAddLittleTraffic(t *testing.T) {
+	tier.Slow(t)
 	r := newLedgerRig(t)
 	size := func(b bundle.Bundle) int {
 		return len(b.Append(nil)) + len(bundle.NewPurgeRecord(b, bundle.PurgeKey{}).Append(nil))
