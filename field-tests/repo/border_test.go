@@ -109,7 +109,7 @@ var borders = []struct {
 	{"github.com/bluenviron/", []string{"node/internal/rtsp"}, "RTSP; only RTP packets cross"},
 	{"github.com/coreos/go-oidc", []string{"node/internal/sso"}, "single sign-on; only a user id and a name cross"},
 	{"golang.org/x/oauth2", []string{"node/internal/sso"}, "single sign-on; no token crosses"},
-	{"github.com/nats-io/", []string{"offline/coresync", "field-tests/week"}, "the way to the core; our own records cross instead; the model test runs the server"},
+	{"github.com/nats-io/", []string{"offline/coresync", "field-tests/week", "field-tests/core"}, "the way to the core; our own records cross instead; the model test runs the server, and a test of the core deletes its messages"},
 	{"github.com/klauspost/reedsolomon", []string{"mesh/internal/broadcast", "offline/backup"}, "erasure coding on a shared channel and in backups"},
 	{"github.com/klauspost/compress", []string{"mesh/envelope", "mesh/envelope/fileseal", "offline/backup", "offline/carry", "field-tests/plainsearch"},
 		"compression happens before sealing and nowhere else; the search unpacks what it finds"},
