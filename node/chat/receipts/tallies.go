@@ -98,7 +98,11 @@ func (ts *tallies) note(t *history.Tx, n Note) bool {
 	if n.Kind == content.KindFetched {
 		wait = max(wait, rideTime(ts.Cfg, n.Prec))
 	}
-	ts.change(t, info.Group, len(info.Members), wait, n.Size, func(tally *content.Tally) { add(tally, n.Kind, n.At) })
+	least := ts.Cfg.ReceiptDelay
+	if n.Prec >= bundle.Immediate && ts.Cfg.OnThinChannel() { // the author's channel waits for it, and pacing gathers anyway
+		least = 0
+	}
+	ts.change(t, info.Group, len(info.Members), least, wait, n.Size, func(tally *content.Tally) { add(tally, n.Kind, n.At) })
 	return true
 }
 
@@ -112,7 +116,7 @@ func add(tally *content.Tally, kind envelope.Type, at envelope.Ref) {
 
 // NoteRemoval adds to a tx that the members of a room are to hear of which removal this device knows.
 func (rc *Receipts) NoteRemoval(t *history.Tx, c identity.Conversation, members int, removal [8]byte) {
-	rc.tallies.change(t, c, members, Patience(members), 0, func(tally *content.Tally) { tally.Removal = removal })
+	rc.tallies.change(t, c, members, rc.Cfg.ReceiptDelay, Patience(members), 0, func(tally *content.Tally) { tally.Removal = removal })
 }
 
 func tick(t *content.Tally, kind envelope.Type, at envelope.Ref, change func([]envelope.Range, uint32) []envelope.Range) {
@@ -129,7 +133,7 @@ func tick(t *content.Tally, kind envelope.Type, at envelope.Ref, change func([]e
 	}
 }
 
-func (ts *tallies) change(t *history.Tx, c identity.Conversation, devices int, wait time.Duration, earned int64, do func(*content.Tally)) {
+func (ts *tallies) change(t *history.Tx, c identity.Conversation, devices int, least, wait time.Duration, earned int64, do func(*content.Tally)) {
 	if ts.tx != t {
 		ts.tx, ts.staged = t, map[identity.Conversation]owed{}
 	}
@@ -141,7 +145,7 @@ func (ts *tallies) change(t *history.Tx, c identity.Conversation, devices int, w
 	if ranges := tally.Ranges(); o.Earned >= int64(devices*(tallyBytes+ranges*rangeBytes)) || ranges > manyRanges {
 		wait = 0
 	}
-	if due := (ts.Cfg.Clock.Elapsed() + max(wait, ts.Cfg.ReceiptDelay)).Milliseconds(); !begun || due < o.Due {
+	if due := (ts.Cfg.Clock.Elapsed() + max(wait, least)).Milliseconds(); !begun || due < o.Due {
 		o.Due = due
 	}
 	var err error

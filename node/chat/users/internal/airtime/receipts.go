@@ -17,7 +17,10 @@ const (
 	// maxGather bounds the wait of the first receipt after a pause. Within it, most of
 	// what is read at once is confirmed as delivered and read by one bundle.
 	maxGather = 20 * time.Second
-	maxPause  = 15 * time.Minute
+	// urgentGather bounds it for FLASH and IMMEDIATE, unless all receipts together need longer.
+	// The author's channel asks those who have sent nothing by then.
+	urgentGather = 1500 * time.Millisecond
+	maxPause     = 15 * time.Minute
 	// maxRelays is how often a node hears one bundle along a chain: before, from and behind itself.
 	maxRelays = 3
 )
@@ -52,7 +55,8 @@ func (r *Receipts) Ready(now time.Duration, c chat.Channel, devices int, urgent 
 		r.gathered = now + most/4 + rand.N(most*3/4+1)
 	}
 	if urgent {
-		r.gathered = min(r.gathered, now+rand.N(min(one, maxGather)/4+1))
+		most := min(min(one, maxGather)/4, max(urgentGather, one/10))
+		r.gathered = min(r.gathered, now+rand.N(most+1))
 		return now >= max(r.gathered, r.paid-one)
 	}
 	return now >= max(r.gathered, r.paid)
