@@ -74,6 +74,7 @@ func channelItem(idx *index.Index, slot uint32) (broadcast.Item, bool) {
 	if it.Queue = it.Class; e.Is(index.FlagDemoted) {
 		it.Queue = max(it.Queue, broadcast.Mail)
 	}
+	it.Confirm = it.Class == broadcast.Urgent && e.Kind != uint8(bundle.KindControl) && !idx.Flagged(slot, bundle.FlagLive)
 	if it.Class == broadcast.Control && e.Size < 1024 {
 		it.Rank++ // reading takes certificates; the larger prekeys are for writing
 	}

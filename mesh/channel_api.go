@@ -2,6 +2,7 @@ package mesh
 
 import (
 	"context"
+	"net/netip"
 	"time"
 
 	"outrider/mesh/blob"
@@ -16,6 +17,23 @@ type Medium interface {
 	// Recv returns the next frame, which the caller keeps, and the time of its arrival.
 	// The rate is measured from these times, so a kernel timestamp is best.
 	Recv(ctx context.Context) (frame []byte, at time.Time, err error)
+}
+
+// A Fallback is the part of a Medium that has several methods to reach a node, as IP has
+// multicast, subnet broadcast and unicast. A channel uses it for urgent messages that a
+// neighbour has not confirmed. All methods but RecvFrom must not block.
+type Fallback interface {
+	// RecvFrom is called in place of Medium.Recv, and also returns the frame's source.
+	RecvFrom(ctx context.Context) (frame []byte, from netip.Addr, at time.Time, err error)
+	// Heard says that a frame from that source was signed by a node.
+	Heard(peer identity.NodeID, from netip.Addr)
+	// SendRedundant sends a frame by every method that may reach some nodes. It returns the
+	// number of copies.
+	SendRedundant(frame []byte, to []identity.NodeID) (copies int)
+	// Check has the medium find out which methods reach some nodes, and use those from then on.
+	Check(nodes []identity.NodeID)
+	// Missing lists the nodes that are not in contact, but may still be in reach.
+	Missing() []identity.NodeID
 }
 
 // ChannelTrust decides who takes part in a channel. The methods other than Keys are
@@ -48,6 +66,8 @@ type ChannelConfig struct {
 	// time, and after Shell.WakeChannels. Gate must not block or count the frame as sent. It
 	// may be nil.
 	Gate func(size int, urgent bool) time.Duration
+	// Fallback is nil if the medium has only one method of sending.
+	Fallback Fallback
 	// Packet selects the small frames of a packet radio. It is nil for an IP channel.
 	Packet *PacketRadio
 }

@@ -3,10 +3,12 @@ package mesh
 import (
 	"context"
 	"fmt"
+	"net/netip"
 	"slices"
 	"sync"
 	"time"
 
+	"outrider/mesh/identity"
 	"outrider/mesh/internal/broadcast"
 )
 
@@ -15,6 +17,8 @@ const (
 	assumedRate     = 9600
 	// refetchPeriod ends pauses: of a piece that failed, or of a file after a disk error.
 	refetchPeriod = 10 * time.Second
+	// coverPeriod is how often a packet radio looks at the faster paths while urgent messages depend on them.
+	coverPeriod = 500 * time.Millisecond
 )
 
 var airtimeKinds = [broadcast.Classes + 1]string{
@@ -30,6 +34,8 @@ type channelPort struct {
 	tasks  []func(*channelDriver)
 	status ChannelStatus
 	stats  broadcast.Stats
+	// answering are the neighbours, without those that have left an urgent message unconfirmed.
+	answering []identity.NodeID
 }
 
 // onChannels has every channel's goroutine run a task. It does not block.
@@ -80,6 +86,20 @@ func (s *Shell) Channels() (list []ChannelStatus) {
 	return list
 }
 
+// answeringOverIP lists the nodes that an IP channel is believed to reach now.
+func (s *Shell) answeringOverIP() (list []identity.NodeID) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, p := range s.channels {
+		p.mu.Lock()
+		if !p.status.Packet && !p.status.Held {
+			list = append(list, p.answering...)
+		}
+		p.mu.Unlock()
+	}
+	return list
+}
+
 // ServeChannel exchanges bundles and files with all admitted nodes on a shared medium. It
 // returns nil when ctx or the agent ends, and an error when the medium cannot be read.
 func (s *Shell) ServeChannel(ctx context.Context, c ChannelConfig) error {
@@ -109,7 +129,7 @@ func (s *Shell) ServeChannel(ctx context.Context, c ChannelConfig) error {
 	defer s.closeChannel(d)
 	s.post(channelsChanged{+1})
 	frames := make(chan heardFrame, 64)
-	reader.Go(func() { readMedium(ctx, c.Medium, frames) })
+	reader.Go(func() { readMedium(ctx, c, frames) })
 	if d.run(ctx, s.done, frames); d.err != nil && ctx.Err() == nil {
 		return fmt.Errorf("mesh: channel %s: %w", c.Name, d.err)
 	}
@@ -128,14 +148,19 @@ func (s *Shell) closeChannel(d *channelDriver) {
 }
 
 type heardFrame struct {
-	raw []byte
-	at  time.Time
-	err error
+	raw  []byte
+	from netip.Addr // if the medium has a Fallback
+	at   time.Time
+	err  error
 }
 
-func readMedium(ctx context.Context, m Medium, frames chan<- heardFrame) {
+func readMedium(ctx context.Context, c ChannelConfig, frames chan<- heardFrame) {
 	for f := (heardFrame{}); f.err == nil; {
-		f.raw, f.at, f.err = m.Recv(ctx)
+		if c.Fallback != nil {
+			f.raw, f.from, f.at, f.err = c.Fallback.RecvFrom(ctx)
+		} else {
+			f.raw, f.at, f.err = c.Medium.Recv(ctx)
+		}
 		select {
 		case frames <- f:
 		case <-ctx.Done():

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"outrider/mesh/bundle"
 	"outrider/mesh/identity"
 	"outrider/mesh/internal/broadcast"
 	"outrider/mesh/internal/frameauth"
@@ -14,12 +15,13 @@ import (
 
 // A channelDriver joins medium, authentication and engine in one goroutine.
 type channelDriver struct {
-	medium Medium
-	auth   *frameauth.Endpoint
-	engine *broadcast.Engine
-	host   *channelHost
-	packet *packetHost // nil on an IP channel
-	port   *channelPort
+	medium   Medium
+	fallback Fallback // may be nil
+	auth     *frameauth.Endpoint
+	engine   *broadcast.Engine
+	host     *channelHost
+	packet   *packetHost // nil on an IP channel
+	port     *channelPort
 
 	overhead int      // of authentication
 	pending  [][]byte // frames of auth that wait for a packet radio
@@ -27,6 +29,7 @@ type channelDriver struct {
 	start             time.Time
 	started           bool // the engine has its items
 	refetch           time.Duration
+	covered           time.Duration // when the packet radio last looked at the faster paths
 	tx, rx, malformed uint64
 	err               error
 }
@@ -35,7 +38,7 @@ func newChannelDriver(ctx context.Context, s *Shell, c ChannelConfig) *channelDr
 	if c.RateBps == 0 {
 		c.RateBps = assumedRate
 	}
-	d := &channelDriver{medium: c.Medium, start: time.Now(), port: &channelPort{wake: make(chan struct{}, 1), status: ChannelStatus{Name: c.Name, Packet: c.Packet != nil}}}
+	d := &channelDriver{medium: c.Medium, fallback: c.Fallback, start: time.Now(), port: &channelPort{wake: make(chan struct{}, 1), status: ChannelStatus{Name: c.Name, Packet: c.Packet != nil}}}
 	chance := rand.NewPCG(rand.Uint64(), rand.Uint64())
 	auth := frameauth.Config{
 		Key: c.Key, Trust: c.Trust, FrameSize: c.FrameSize, Rand: chance,
@@ -136,6 +139,11 @@ func (d *channelDriver) apply(n step.ChannelUpdate) {
 			d.engine.Remove(now, c.Key)
 		}
 	}
+	for _, r := range n.Rechecks {
+		if r.Cause != RecheckReconnected && r.Precedence >= bundle.Immediate { // digests find what a new neighbour lacks
+			d.engine.Retry(now, r.Key, d.fallback != nil && len(d.fallback.Missing()) > 0)
+		}
+	}
 	if n.Reset || n.Pieces {
 		d.refetch = min(d.refetch, now+20*time.Millisecond)
 	}
@@ -160,6 +168,9 @@ func (d *channelDriver) receive(f heardFrame) {
 			d.engine.Foreign(at, len(f.raw)-d.overhead, false)
 		}
 	}
+	if len(payloads) > 0 && d.fallback != nil {
+		d.fallback.Heard(d.host.node(broadcast.Name(payloads[0].From)), f.from)
+	}
 	for _, p := range payloads {
 		if d.packet != nil {
 			p.Data = openedPacket(p)
@@ -178,7 +189,7 @@ func (d *channelDriver) receive(f heardFrame) {
 func (d *channelDriver) refresh() {
 	var only map[broadcast.Key]bool
 	if d.refetch = d.now() + refetchPeriod; d.packet != nil {
-		d.engine.Cover(d.now(), d.packet.covered())
+		d.cover()
 		d.engine.SetOffers(d.now(), d.packet.offers(d.engine.Large()))
 		only = d.packet.confirmed
 	}
@@ -188,22 +199,57 @@ func (d *channelDriver) refresh() {
 	d.engine.Fetch(d.now(), broadcast.Kept, kept)
 }
 
+func (d *channelDriver) cover() {
+	d.covered = d.now()
+	d.engine.Cover(d.covered, d.packet.covered())
+}
+
 // transmit sends what is due, and returns when more may be.
 func (d *channelDriver) transmit() time.Duration {
 	if d.now() >= d.refetch {
 		d.refresh()
+	}
+	if d.engine.Withholds() && d.now() >= d.covered+coverPeriod {
+		d.cover()
 	}
 	poll := d.pollIP
 	if d.packet != nil {
 		poll = d.pollPacket
 	}
 	frames, next := poll()
-	for _, f := range frames { // together, or the gap in a pair would measure this processor
+	d.send(frames)
+	if d.engine.Withholds() {
+		next = min(next, d.covered+coverPeriod)
+	}
+	return min(next, d.refetch)
+}
+
+// send hands over frames together, or the gap in a pair would measure this processor.
+func (d *channelDriver) send(frames [][]byte) {
+	for _, f := range frames {
 		if d.err == nil && d.medium.Send(f) == nil { // otherwise it is lost, as on the air
 			d.tx += uint64(len(f))
 		}
 	}
-	return min(next, d.refetch)
+}
+
+// sendRedundant sends a frame by all methods, and counts the further copies as load.
+func (d *channelDriver) sendRedundant(frame []byte, c broadcast.Copies) {
+	if d.err != nil {
+		return
+	}
+	to := d.host.nodes(c.To)
+	if c.Missing {
+		to = append(to, d.fallback.Missing()...)
+	}
+	if c.Check {
+		d.fallback.Check(to)
+	}
+	copies := d.fallback.SendRedundant(frame, to)
+	d.tx += uint64(copies * len(frame))
+	for range copies - 1 {
+		d.engine.Foreign(d.now(), len(frame)-d.overhead, true)
+	}
 }
 
 // pollPacket returns one frame at most, since the gate has to be asked for each.
@@ -249,7 +295,14 @@ func (d *channelDriver) pollIP() ([][]byte, time.Duration) {
 		if next = min(next, again); payload == nil {
 			break
 		}
-		if frames = append(frames, d.auth.Seal(payload)); !d.engine.Paired() {
+		frame := d.auth.Seal(payload)
+		if copies, redundant := d.engine.Redundant(); redundant && d.fallback != nil {
+			d.send(frames)
+			d.sendRedundant(frame, copies)
+			return nil, next
+		}
+		frames = append(frames, frame)
+		if !d.engine.Paired() {
 			break
 		}
 	}
@@ -259,9 +312,13 @@ func (d *channelDriver) pollIP() ([][]byte, time.Duration) {
 func (d *channelDriver) publish() {
 	stats := d.engine.Stats(d.now())
 	d.host.rate = stats.Rate
+	answering := d.host.neighbours
+	if doubted := d.host.nodes(d.engine.Doubted()); len(doubted) > 0 {
+		answering = slices.DeleteFunc(slices.Clone(answering), func(id identity.NodeID) bool { return slices.Contains(doubted, id) })
+	}
 	d.port.mu.Lock()
 	defer d.port.mu.Unlock()
-	d.port.stats = stats
+	d.port.stats, d.port.answering = stats, answering
 	c := &d.port.status
 	c.Held = d.engine.Held()
 	c.Tx, c.Rx, c.Rejected, c.Neighbours = d.tx, d.rx, d.malformed+d.auth.Rejected(), d.host.neighbours

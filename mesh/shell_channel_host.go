@@ -46,6 +46,13 @@ func (h *channelHost) node(name broadcast.Name) identity.NodeID {
 	return id
 }
 
+func (h *channelHost) nodes(names []broadcast.Name) (ids []identity.NodeID) {
+	for _, name := range names {
+		ids = append(ids, h.node(name))
+	}
+	return ids
+}
+
 func (h *channelHost) Contact(name broadcast.Name, up bool) {
 	id := h.node(name)
 	old, known := h.contacts[id]

@@ -149,19 +149,17 @@ func (h *packetHost) offers(large []broadcast.Key) (list []broadcast.Offer) {
 	return list
 }
 
-// covered returns a test for the neighbours that a link or an IP channel reaches.
+// covered returns a test for the neighbours that a link or an IP channel reaches. A path on
+// which an answer is overdue does not count.
 func (h *packetHost) covered() func(broadcast.Name) bool {
-	var faster []identity.NodeID
-	h.shell.look(func(m *Machine, _ Time) {
+	faster := h.shell.answeringOverIP()
+	h.shell.look(func(m *Machine, now Time) {
 		for l := range m.links.Ready() {
-			faster = append(faster, l.Peer.ID)
+			if !l.Overdue(now) {
+				faster = append(faster, l.Peer.ID)
+			}
 		}
 	})
-	for _, c := range h.shell.Channels() {
-		if !c.Packet && !c.Held {
-			faster = append(faster, c.Neighbours...)
-		}
-	}
 	return func(name broadcast.Name) bool { return slices.Contains(faster, h.node(name)) }
 }
 

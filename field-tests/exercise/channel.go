@@ -31,6 +31,7 @@ type Channel struct {
 	onAir      []*burst
 	air        time.Duration
 	collisions int
+	blocks     func(from, to int, dst netip.Addr) bool // may be nil
 }
 
 // A Port is one node's radio.
@@ -74,6 +75,14 @@ func (c *Channel) Tune(r Radio, hears func(a, b int) bool) {
 			p.hears[b] = a != b && hears(a, b)
 		}
 	}
+}
+
+// Block has the channel drop the datagrams for which blocks is true, as a filter in a radio
+// does. Nil passes all.
+func (c *Channel) Block(blocks func(from, to int, dst netip.Addr) bool) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.blocks = blocks
 }
 
 // Counters returns the time of all transmissions, and how many receptions collisions spoilt.
@@ -175,6 +184,9 @@ func (c *Channel) transmit(p *Port) {
 func (c *Channel) land(d datagram, b *burst, to *Port) {
 	addr := d.to.Addr()
 	if !to.hears[b.from.node] || !addr.IsMulticast() && addr.As4()[3] != 255 && addr != Addr(to.node) || c.rand.Float64() < c.radio.Loss {
+		return
+	}
+	if c.blocks != nil && c.blocks(b.from.node, to.node, addr) {
 		return
 	}
 	if slices.ContainsFunc(b.overlaps, func(o *Port) bool { return o == to || to.hears[o.node] }) {

@@ -118,12 +118,14 @@ type Interface struct {
 	// Unicast are the nodes on a broadcast channel that need a link of their own:
 	// those of an earlier release, with broadcast off, or that hear no broadcasts.
 	Unicast []netip.Addr
+	// Blocks are the broadcast methods that have stopped passing to or from other nodes.
+	Blocks []radio.Block
 }
 
 // Interfaces lists the interfaces that are measured.
 func (r *Reach) Interfaces() (out []Interface) {
 	for _, s := range r.d.Near.radios.Status() {
-		out = append(out, Interface{s.Name, s.Mode.String(), s.RateBps, s.Unicast})
+		out = append(out, Interface{s.Name, s.Mode.String(), s.RateBps, s.Unicast, s.Blocks})
 	}
 	return out
 }

@@ -16,6 +16,9 @@
 //  3. Frames carry a digest of the sender's sets. A difference that recent traffic does
 //     not explain starts a set reconciliation.
 //
+// All three need a channel that still carries broadcasts. So the sender of an urgent message
+// also waits for confirmations, and has the medium try its other methods if one is missing.
+//
 // On a packet radio (see Packet) a budget takes the place of congestion control.
 //
 // mesh/BROADCAST.md has the wire format.
@@ -78,6 +81,8 @@ type Item struct {
 	Queue Class // the class that it is sent with here
 	Rank  uint8 // within the queue; the higher goes first
 	Own   bool  // made on this node, and no neighbour has confirmed custody
+	// Confirm marks a FLASH or IMMEDIATE message, which is repeated until the neighbours confirm it.
+	Confirm bool
 }
 
 // Content is an item as it travels. Body is the same at all holders, so that symbols

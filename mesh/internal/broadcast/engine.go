@@ -42,6 +42,8 @@ type Engine struct {
 	relieved Time // when feedback about all classes last had room
 	paired   bool // the next frame follows at once
 	echoes   []echo
+
+	redundant Copies // of the frame that was polled last
 }
 
 // inventory is all state that is keyed by items.
@@ -52,6 +54,8 @@ type inventory struct {
 	in        inbox
 	notices   notices
 	custody   custody
+	confirms  confirmations
+	withheld  []withheld // on a packet radio
 	kept      archiveFeed
 	offers    offers
 	requested recent[struct{}] // by any neighbour on a packet radio
@@ -120,6 +124,7 @@ func (e *Engine) Add(now Time, it Item) {
 	}
 	e.sets[it.Class].changed(now, it.Key)
 	if e.in.remove(it.Key); e.cfg.Packet != nil {
+		e.weighCover(now, it)
 		e.spread(now, it)
 		return
 	}
@@ -155,6 +160,7 @@ func (e *Engine) senderOf(key Key) *neighbour {
 
 func (e *Engine) push(now Time, it Item, targets []Name, wait time.Duration) {
 	e.out.push(&job{Item: it, targets: targets, since: now, ready: now, due: now + wait, copies: e.copies(now, it.Queue, len(targets))})
+	e.follow(now, it, targets)
 }
 
 // copies is how often a small item is repeated unasked. If somebody is likely to miss it,
@@ -215,6 +221,7 @@ func (e *Engine) Remove(now Time, key Key) {
 	delete(e.kept.known, key)
 	e.out.remove(key)
 	e.notices.withdraw(key)
+	e.confirms.remove(key)
 }
 
 // Purged removes an item and passes on its purge key. No record of it is reconciled: a
@@ -312,10 +319,15 @@ func (e *Engine) QuietWindow() time.Duration {
 	if e.cfg.Packet != nil {
 		return e.Window()
 	}
-	m := e.meter
-	m.queue = 0
-	t := timingOf(&m, e.frameSize(), len(e.near.all))
+	t := e.timingWithin(0)
 	return max(t.window, 6*t.slot)
+}
+
+// timingWithin returns the timers of an IP channel with a limit on the queueing delay.
+func (e *Engine) timingWithin(queue time.Duration) timing {
+	m := e.meter
+	m.queue = min(m.queue, queue)
+	return timingOf(&m, e.frameSize(), len(e.near.all))
 }
 
 func (e *Engine) within(d time.Duration) time.Duration {

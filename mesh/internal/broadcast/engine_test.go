@@ -413,6 +413,7 @@ func FuzzReceive(f *testing.F) {
 		{kind: kindList, to: self, span: allKeys, keys: []Key{2}},
 		{kind: kindNeighbours, unsure: 1, words: []uint32{uint32(self)}},
 		{kind: kindEcho, to: self, size: 900, rate: 100},
+		{kind: kindConfirm, key: 1, words: []uint32{uint32(self)}},
 	} {
 		f.Add(frameOf(1, r))
 	}

@@ -25,10 +25,12 @@ type neighbour struct {
 	probes    int           // comparisons sent to it while it was not confirmed
 	hears     map[Name]Time // when it last listed them
 	archive   bool
+	silence   silence
 
 	// On a packet radio:
 	unproven bool            // its last frame was not signed
 	covered  bool            // a faster way leads to it
+	exposed  Time            // until when that is not believed
 	yields   [setCount]uint8 // differences in a row that could be left to others
 
 	seq      uint16

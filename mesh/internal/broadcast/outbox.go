@@ -36,6 +36,12 @@ func (j *job) alert() bool { return j.Queue == Urgent && j.Own && j.asker == 0 }
 // express reports whether the job is a short message that somebody is waiting for.
 func (j *job) express() bool { return j.Queue <= Mail && j.Size <= expressSize }
 
+func (j *job) needAll() {
+	for b := range j.need {
+		j.need[b] = allSymbols
+	}
+}
+
 func (j *job) before(o *job) int {
 	return cmp.Or(cmp.Compare(j.Queue, o.Queue), cmp.Compare(o.Rank, j.Rank))
 }
@@ -74,6 +80,12 @@ func (o *outbox) find(key Key) *job {
 	return nil
 }
 
+// hasSent reports whether this node has lately sent some of an item.
+func (o *outbox) hasSent(key Key) bool {
+	h := o.history.get(key)
+	return h != nil && len(h.bursts) > 0
+}
+
 func (o *outbox) insert(j *job) {
 	i := len(o.jobs)
 	for i > 0 && (j.before(o.jobs[i-1]) < 0 || j.before(o.jobs[i-1]) == 0 && j.asker == 0 && o.jobs[i-1].asker != 0) {
@@ -89,9 +101,7 @@ func (o *outbox) remove(key Key) {
 
 // push queues all of an item that nobody has asked for.
 func (o *outbox) push(j *job) {
-	for b := range j.need {
-		j.need[b] = allSymbols
-	}
+	j.needAll()
 	o.remove(j.Key)
 	o.insert(j)
 }

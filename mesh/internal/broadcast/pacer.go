@@ -26,6 +26,7 @@ type pacer struct {
 	stalled  Time
 	feedback limit.Bucket
 	express  limit.Bucket // short messages that go ahead of all these
+	attempts limit.Bucket // to have urgent messages confirmed
 	turns    int          // frames of others that may still go before our last
 
 	sizes   [256]uint16 // of our last frames, by sequence number

@@ -37,25 +37,6 @@ func (e *Engine) Met(now Time, name Name) {
 	}
 }
 
-// Cover says which neighbours on a packet radio are also reached by a faster way. No airtime
-// is spent on them.
-func (e *Engine) Cover(now Time, covered func(Name) bool) {
-	for _, n := range e.near.all {
-		was := n.covered
-		if n.covered = covered(n.name); was && !n.covered { // that way may have lost its last bundles
-			e.active = now
-			e.hasten(now)
-		}
-	}
-	nobody := len(e.near.all) > 0 && len(e.near.names(uncovered)) == 0
-	e.out.served(func(j *job) bool { return !j.requested }, func(name Name) bool {
-		n := e.near.get(name)
-		return nobody || n != nil && n.covered
-	})
-}
-
-func uncovered(n *neighbour) bool { return !n.covered }
-
 // spread passes on an item that is new here.
 func (e *Engine) spread(now Time, it Item) {
 	targets, t := e.near.names(uncovered), e.timing()

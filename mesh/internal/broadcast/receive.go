@@ -31,9 +31,12 @@ func (e *Engine) Receive(now, at Time, from Name, frame []byte) error {
 		if payload.count(r); r.to == e.cfg.Self {
 			e.confirm(n, true)
 		}
-		if r.kind == kindDigest {
+		switch r.kind {
+		case kindDigest:
 			digest = r.words // the rest of the frame may explain it
-		} else {
+		case kindConfirm:
+			e.onConfirm(now, n, r, h.flags&flagRedundant != 0)
+		default:
 			e.dispatch(now, n, r)
 		}
 	}
@@ -135,7 +138,7 @@ func (e *Engine) want(now Time, n *neighbour, key Key, class Class) *want {
 		}
 		w.passive = e.cfg.Packet != nil
 	}
-	if class != Live && class != Large && !n.covered && !e.barred(class) {
+	if class != Live && class != Large && (!n.covered || class == Urgent) && !e.barred(class) {
 		w.passive = false
 	}
 	w.heldBy(now, n.name)
@@ -144,6 +147,7 @@ func (e *Engine) want(now Time, n *neighbour, key Key, class Class) *want {
 
 func (e *Engine) onContent(now Time, n *neighbour, r *record) {
 	e.out.overheard(r, e.near.within(n))
+	e.confirmedBy(n, func(key Key) bool { return key == r.key })
 	w := e.want(now, n, r.key, r.class)
 	if w == nil {
 		return
@@ -171,6 +175,7 @@ func (e *Engine) onHave(now Time, n *neighbour, key Key, class Class) {
 	if it, held := e.item(key); held && class != Kept {
 		e.out.served(func(j *job) bool { return j.Key == key && !(n.unproven && j.requested) }, func(t Name) bool { return t == n.name })
 		e.carried(n, it.Class, key)
+		e.confirmedBy(n, func(k Key) bool { return k == key })
 		return
 	}
 	switch {

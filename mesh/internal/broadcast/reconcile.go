@@ -14,6 +14,7 @@ func (e *Engine) onDigest(now Time, n *neighbour, class Class, theirs uint32) {
 		for _, key := range e.custody.open(class, n.name) {
 			e.carried(n, class, key)
 		}
+		e.confirmedBy(n, s.has)
 		return
 	}
 	flux := s.inFlux(now, e.in.keysOf(class))

@@ -16,7 +16,7 @@ func (e *Engine) Poll(now Time) (frame []byte, next Time) {
 	if e.cfg.Packet != nil {
 		return e.pollPacket(now)
 	}
-	next = e.Tidy(now)
+	next, e.redundant = e.Tidy(now), Copies{}
 	if open := e.Open(now); open > now {
 		e.paired = false
 		return nil, min(next, open)
@@ -26,9 +26,13 @@ func (e *Engine) Poll(now Time) (frame []byte, next Time) {
 			return frame, now
 		}
 	}
+	frame, confirm := e.pollConfirm(now)
+	if frame != nil {
+		return frame, now
+	}
 	data, feedback, beacon := e.dataDue(now), e.feedbackDue(), max(e.beacon, e.pacer.own)
 	if at := min(data, feedback, beacon); at > now {
-		return nil, min(next, at)
+		return nil, min(next, at, confirm)
 	}
 	b := newBuilder(e.frameSize())
 	if beacon <= now {

@@ -19,6 +19,7 @@ const (
 	flagPaired     = 1 << 0 // handed to the radio together with the frame before
 	flagArchive    = 1 << 1 // the sender serves a compliance archive
 	flagEchoWanted = 1 << 2 // much is in flight: one hearer is to say how far it has come
+	flagRedundant  = 1 << 3 // sent by every method of the medium, as the answers should be
 )
 
 var errMalformed = errors.New("broadcast: malformed frame")
@@ -62,18 +63,30 @@ const (
 	kindNeighbours
 	kindEcho
 	kindKnown
-	kindBundle // this and the following exist on packet radios only
+	kindBundle
 	kindState
 	kindOffer
+	kindConfirm
 	kinds
 )
+
+// known reports whether a kind is read on a packet radio, or on an IP channel.
+func (k kind) known(packet bool) bool {
+	switch k {
+	case kindBundle, kindState, kindOffer:
+		return packet
+	case kindConfirm:
+		return !packet
+	}
+	return k != kindPadding && k < kinds
+}
 
 // A record is one statement in a frame. The kind says which fields count.
 type record struct {
 	kind  kind
 	class Class
 	to    Name // want (0 for anybody), sums, list, echo
-	key   Key  // whole, symbols, purge
+	key   Key  // whole, symbols, purge, confirm
 
 	note, data   []byte // whole, symbols; data also purge, padding
 	size         int    // symbols: of the body; sums: of the set; echo: delay in ms
@@ -85,7 +98,7 @@ type record struct {
 	seq      uint16    // want: the last frame heard from the holder; echo: the frame measured
 	rate     uint8     // echo, 0 for none
 
-	words   []uint32 // digest; neighbours: their names
+	words   []uint32 // digest; neighbours, confirm: their names
 	unsure  uint8    // neighbours: so many at the start have not confirmed the sender
 	partial bool     // neighbours: there are more
 
@@ -115,7 +128,7 @@ func (r *record) appendBody(b []byte) []byte {
 		if b = append(binary.AppendUvarint(b, uint64(r.size)), r.classes); r.archive {
 			b[len(b)-1] |= 0x80
 		}
-	case kindPurge, kindOffer:
+	case kindPurge, kindOffer, kindConfirm:
 		b = be.AppendUint64(b, uint64(r.key))
 	case kindWant:
 		if b = r.appendName(b, uint32(r.to)); !r.packet {
@@ -270,14 +283,10 @@ func parse(frame []byte) (h header, records []record, err error) {
 }
 
 func (r *reader) records(packet bool) (records []record, err error) {
-	known := kindBundle
-	if packet {
-		known = kinds
-	}
 	for len(r.data) > 0 {
 		t := r.fixed(1)
 		body := reader{data: r.take(r.number(len(r.data)))}
-		if rec := (record{kind: kind(t >> 3), class: Class(t & 7), packet: packet}); rec.kind != kindPadding && rec.kind < known {
+		if rec := (record{kind: kind(t >> 3), class: Class(t & 7), packet: packet}); rec.kind.known(packet) {
 			rec.read(&body)
 			r.require(!body.bad && len(body.data) == 0)
 			records = append(records, rec)
@@ -309,6 +318,9 @@ func (r *record) read(in *reader) {
 	case kindOffer:
 		r.key, r.words = Key(in.fixed(8)), []uint32{uint32(in.fixed(4))}
 		in.require(r.class == Large || r.class == File)
+	case kindConfirm:
+		r.key, r.words = Key(in.fixed(8)), readAll[uint32](in, 4)
+		in.require(len(r.words) <= maxNeighbours)
 	case kindHave, kindKnown:
 		r.keys = readAll[Key](in, 8)
 	case kindWant:

@@ -33,6 +33,7 @@ type world struct {
 	order   int
 	all     []*station
 	apart   func(a, b int) bool
+	deaf    func(from, to int) bool // only redundant frames pass
 	sending bool
 	turn    int
 	bodies  map[Key][]byte
@@ -42,6 +43,8 @@ type world struct {
 	air, longestWait time.Duration
 	bytes            [kinds]int
 	frames           int
+	flashes          map[Key]bool // the items with Confirm
+	redundant        []Time       // when such frames were sent
 	log              hash.Hash
 }
 
@@ -82,15 +85,16 @@ type station struct {
 }
 
 type queued struct {
-	at    Time
-	frame []byte
+	at        Time
+	frame     []byte
+	redundant bool
 }
 
 func newWorld(t testing.TB, r radio, seed uint64) *world {
 	if r.frame == 0 {
 		r.frame = 1318
 	}
-	w := &world{radio: r, t: t, rand: rand.New(rand.NewPCG(seed, 0)), bodies: map[Key][]byte{}, keys: map[string]Key{}, log: sha256.New()}
+	w := &world{radio: r, t: t, rand: rand.New(rand.NewPCG(seed, 0)), bodies: map[Key][]byte{}, keys: map[string]Key{}, flashes: map[Key]bool{}, log: sha256.New()}
 	for i := range r.nodes {
 		s := &station{w: w, index: i, alarm: never, got: map[Key]Time{}, purged: map[Key]bool{}, carried: map[Key][]Name{}}
 		s.Engine = New(0, Config{Self: Name(w.rand.Uint32() | 1), FrameSize: r.frame, Overhead: testOverhead, Rate: int64(r.bps / 8), Rand: rand.NewPCG(seed, uint64(i+1)), Host: s})
@@ -155,7 +159,8 @@ func (w *world) transmit() {
 		s.queue, w.sending, w.air, w.longestWait = s.queue[1:], true, w.air+air, max(w.longestWait, w.now-q.at)
 		w.after(air, func() { w.sending = false; w.transmit() })
 		for _, to := range w.all {
-			if w.inRange(s.index, to.index) && w.rand.Float64() >= w.loss {
+			passes := q.redundant || w.deaf == nil || !w.deaf(s.index, to.index)
+			if passes && w.inRange(s.index, to.index) && w.rand.Float64() >= w.loss {
 				w.after(air+20*time.Millisecond+time.Duration(w.rand.Int64N(3e6)), func() {
 					if err := to.Receive(w.now, w.now, s.cfg.Self, q.frame); err != nil {
 						w.t.Fatal(err)
@@ -199,7 +204,11 @@ func (s *station) poll() {
 		}
 		w.frames++
 		w.log.Write(frame)
-		s.queue = append(s.queue, queued{w.now, frame})
+		_, redundant := s.Redundant()
+		if redundant {
+			w.redundant = append(w.redundant, w.now)
+		}
+		s.queue = append(s.queue, queued{w.now, frame, redundant})
 		w.transmit()
 	}
 }
@@ -276,7 +285,7 @@ func (s *station) Deliver(_ Name, _ bool, key Key, class Class, c Content) bool 
 	}
 	s.w.after(10*time.Millisecond, func() { // the disk
 		s.got[key] = s.w.now
-		s.Add(s.w.now, Item{Key: key, Size: uint32(len(c.Body)), Class: class, Queue: class})
+		s.Add(s.w.now, Item{Key: key, Size: uint32(len(c.Body)), Class: class, Queue: class, Confirm: s.w.flashes[key]})
 		s.poll()
 	})
 	return true

@@ -29,6 +29,34 @@ type Channel struct {
 
 	Rejected uint64   `json:"rejected"`
 	Unicast  []string `json:"unicast,omitempty"` // addresses of nodes that need a link of their own
+
+	Blocked []BlockedPath `json:"blocked,omitempty"`
+}
+
+// A BlockedPath is a kind of broadcast that does not pass between this node and another one
+// that is in reach.
+type BlockedPath struct {
+	Address   string `json:"address"`
+	Method    string `json:"method"`              // multicast, subnet or both
+	Direction string `json:"direction,omitempty"` // to, from or both; empty if it is not known
+}
+
+// BlockedText says where a method of BlockedPath does not pass, such as "to 192.0.2.5 or from
+// 192.0.2.6, 192.0.2.7". It is empty if there is no such path.
+func (c Channel) BlockedText(method string) string {
+	var parts []string
+	for _, d := range [][2]string{{"both", "to and from "}, {"to", "to "}, {"from", "from "}, {"", "between this node and "}} {
+		var addresses []string
+		for _, b := range c.Blocked {
+			if b.Method == method && b.Direction == d[0] {
+				addresses = append(addresses, b.Address)
+			}
+		}
+		if len(addresses) > 0 {
+			parts = append(parts, d[1]+strings.Join(addresses, ", "))
+		}
+	}
+	return strings.Join(parts, " or ")
 }
 
 // RateText is the rate with its unit, such as "9.6 kb/s".

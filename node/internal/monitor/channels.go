@@ -45,9 +45,27 @@ func channelViews(interfaces []reach.Interface, served []mesh.ChannelStatus) (ou
 		for _, addr := range in.Unicast {
 			v.Unicast = append(v.Unicast, addr.String())
 		}
+		for _, b := range in.Blocks {
+			v.Blocked = append(v.Blocked, wire.BlockedPath{
+				Address: b.Addr.String(), Method: either(b.Multicast, "multicast", b.Subnet, "subnet"), Direction: either(b.Outbound, "to", b.Inbound, "from"),
+			})
+		}
 		out = append(out, v)
 	}
 	return out
+}
+
+// either names the one of two conditions that holds, or returns "both" or "".
+func either(a bool, nameA string, b bool, nameB string) string {
+	switch {
+	case a && b:
+		return "both"
+	case a:
+		return nameA
+	case b:
+		return nameB
+	}
+	return ""
 }
 
 // Thinnest is the channel that leaves the least to each node. One on which nobody is heard

@@ -3,7 +3,6 @@ package radio
 import (
 	"bytes"
 	"math/rand/v2"
-	"net/netip"
 	"slices"
 	"time"
 )
@@ -26,9 +25,11 @@ type beacons struct {
 	last     time.Time
 	sent     int
 
-	multicast, subnet bool // a beacon of another host has arrived that way
+	multicast, subnet bool // a probe of another host has arrived that way, and no check has failed since
 	twoWay            bool // and another host has heard ours
 }
+
+func (b *beacons) subnetOnly() bool { return b.subnet && !b.multicast }
 
 // asks reports whether this station still needs an echo.
 func (s *station) asks() bool {
@@ -105,7 +106,8 @@ func (s *station) sendBeacon(key []byte, asks bool, now time.Time) {
 		flags |= flagMeasured
 	}
 	// Until multicast is known to work, both ways are tried.
-	to := s.everybody()
+	all := s.addresses(s.methods)
+	to := all[len(all)-1]
 	if b.sent++; to != group && (b.sent%4 == 1 || !b.subnet && b.sent%2 == 1) {
 		to = group
 	}
@@ -114,15 +116,6 @@ func (s *station) sendBeacon(key []byte, asks bool, now time.Time) {
 	}
 	b.last, b.measured = now, b.measured && !b.news.IsZero()
 	s.send(kindBeacon, flags, key, out.encode(), to)
-}
-
-// everybody is the address that reaches all neighbours.
-func (s *station) everybody() netip.AddrPort {
-	all, ok := subnetBroadcast(s.Addr)
-	if !ok || s.beacons.multicast && s.peers.count(func(p *peer) bool { return p.Flags&flagSubnetOnly != 0 }) == 0 {
-		return group
-	}
-	return netip.AddrPortFrom(all, Port)
 }
 
 func (s *station) hearBeacon(p *peer, h header, body []byte, now time.Time) {
@@ -142,7 +135,7 @@ func (s *station) hearBeacon(p *peer, h header, body []byte, now time.Time) {
 		p.owed = true
 	}
 	if s.remote(p) {
-		b.subnet, b.multicast = b.subnet || h.Flags&flagSubnet != 0, b.multicast || h.Flags&flagSubnet == 0
+		s.setHearing(b.multicast || h.Flags&flagSubnet == 0, b.subnet || h.Flags&flagSubnet != 0, now)
 		if first && s.survey.verdict == unmeasured {
 			b.hello = now.Add(s.helloPause())
 		}

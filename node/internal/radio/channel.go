@@ -2,11 +2,24 @@ package radio
 
 import (
 	"context"
+	"errors"
+	"hash/maphash"
+	"math/rand/v2"
+	"net/netip"
+	"slices"
 	"time"
+
+	"outrider/mesh/identity"
+)
+
+const (
+	// The unicast copies of one frame are limited in number and airtime, because a radio's queue is short.
+	maxUnicastCopies = 8
+	unicastAirtime   = 1200 * time.Millisecond
 )
 
 // A Channel is the medium of the broadcast link on one interface, for as long as
-// Radios.Channels lists it. It implements mesh.Medium.
+// Radios.Channels lists it. It implements mesh.Medium and mesh.Fallback.
 type Channel struct {
 	Name      string
 	FrameSize int
@@ -14,39 +27,131 @@ type Channel struct {
 
 	station *station
 	frames  chan datagram
+	seed    maphash.Seed
+	recent  [32]uint64 // hashes of the last frames, the latest first; guarded by station.mu
 }
 
 func newChannel(s *station) *Channel {
-	return &Channel{Name: s.Name, FrameSize: s.frameSize(), RateBps: s.survey.rate, station: s, frames: make(chan datagram, 256)}
+	return &Channel{Name: s.Name, FrameSize: s.frameSize(), RateBps: s.survey.rate, station: s, frames: make(chan datagram, 256), seed: maphash.MakeSeed()}
 }
 
-func (c *Channel) deliver(b []byte, at time.Time) {
+// deliver drops the copies of a frame that came by several methods, which would count as replays.
+func (c *Channel) deliver(d datagram) {
+	hash := maphash.Bytes(c.seed, d.data)
+	if slices.Contains(c.recent[:], hash) {
+		return
+	}
+	copy(c.recent[1:], c.recent[:])
+	c.recent[0] = hash
 	select {
-	case c.frames <- datagram{data: b, at: at}:
+	case c.frames <- d:
 	default: // lost, as on the air
 	}
 }
 
 // Send broadcasts a frame.
-func (c *Channel) Send(frame []byte) error {
+func (c *Channel) Send(frame []byte) (err error) {
 	s := c.station
 	s.mu.Lock()
-	to := s.everybody()
+	all := s.addresses(s.methods)
 	s.mu.Unlock()
-	return s.transmit(frame, to)
+	for _, to := range all {
+		err = errors.Join(err, s.transmit(frame, to))
+	}
+	return err
+}
+
+// SendRedundant sends a frame by both broadcast methods, and by unicast to some of the nodes
+// that it is meant for. It returns the number of datagrams.
+func (c *Channel) SendRedundant(frame []byte, to []identity.NodeID) (copies int) {
+	s := c.station
+	s.mu.Lock()
+	all := append(s.addresses(byBroadcast), s.unicastTargets(s.routes.to(to), len(frame))...)
+	s.mu.Unlock()
+	for _, dst := range all {
+		if s.transmit(frame, dst) == nil {
+			copies++
+		}
+	}
+	return copies
+}
+
+// Check tests which methods reach some nodes. Those that only unicast reaches are rechecked anyway.
+func (c *Channel) Check(nodes []identity.NodeID) {
+	s := c.station
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	start := s.checkStart(time.Now())
+	for _, r := range s.routes.to(nodes) {
+		if !r.unicastOnly() {
+			r.doubt(start, true)
+		}
+	}
+	signal(s.kick)
+}
+
+// unicastTargets chooses who gets a copy of its own: first the nodes that are known to need one,
+// then others at random, so that all have their turn.
+func (s *station) unicastTargets(list []*route, size int) (to []netip.AddrPort) {
+	rand.Shuffle(len(list), func(i, j int) { list[i], list[j] = list[j], list[i] })
+	most := min(max(int(unicastAirtime/s.airtime(size)), 1), maxUnicastCopies)
+	for _, needed := range []bool{true, false} {
+		for _, r := range list {
+			if r.unicastOnly() == needed && r.addr.IsValid() && len(to) < most {
+				to = append(to, netip.AddrPortFrom(r.addr, Port))
+			}
+		}
+	}
+	return to
+}
+
+// Missing lists the nodes whose contact has ended lately, or that only unicast reaches.
+func (c *Channel) Missing() (nodes []identity.NodeID) {
+	s := c.station
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	now := time.Now()
+	for _, r := range s.routes {
+		if r.missing(now) && r.id != (identity.NodeID{}) {
+			nodes = append(nodes, r.id)
+		}
+	}
+	return nodes
 }
 
 // Recv returns the next frame of another node, and when it arrived.
 func (c *Channel) Recv(ctx context.Context) ([]byte, time.Time, error) {
+	frame, _, at, err := c.RecvFrom(ctx)
+	return frame, at, err
+}
+
+// RecvFrom is Recv with the frame's source.
+func (c *Channel) RecvFrom(ctx context.Context) ([]byte, netip.Addr, time.Time, error) {
 	for {
 		select {
 		case d := <-c.frames:
 			if time.Since(d.at) < staleFrame {
-				return d.data, d.at, nil
+				return d.data, d.from.Addr(), d.at, nil
 			}
 		case <-ctx.Done():
-			return nil, time.Time{}, ctx.Err()
+			return nil, netip.Addr{}, time.Time{}, ctx.Err()
 		}
+	}
+}
+
+// Heard records the source of a node's frame. The signature does not cover it, so it is
+// believed only within the subnet.
+func (c *Channel) Heard(node identity.NodeID, from netip.Addr) {
+	s := c.station
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.channel != c {
+		return
+	}
+	r := s.routes.of(Short(node))
+	r.id, r.heard = node, time.Now()
+	if s.Addr.Contains(from) {
+		r.addr = from
 	}
 }
 
@@ -61,14 +166,23 @@ func (c *Channel) Contact(node ShortID, up bool) {
 	if s.channel != c {
 		return
 	}
-	s.company = time.Now()
-	if delete(s.neighbours, node); up {
-		s.neighbours[node] = true
-		if len(s.topics) > 0 {
-			s.publish(s.turn(s.company), 3)
-		}
-	}
+	now, r := time.Now(), s.routes.of(node)
+	s.company, r.contact = now, up
+	s.updateNeighbour(r)
 	signal(s.kick)
+	if !up {
+		r.lost = now
+		s.checkLost(r, now)
+		return
+	}
+	r.lost = time.Time{}
+	r.cancelOptional(now)
+	if r.unicastOnly() { // broadcast may have returned
+		r.doubt(now, true)
+	}
+	if len(s.topics) > 0 {
+		s.publish(s.turn(now), 3)
+	}
 }
 
 // Observed takes the rate that the broadcast link sees. If that is far from the

@@ -77,6 +77,18 @@ type trainRequest struct {
 	Size uint16 // of each datagram
 }
 
+// A checkPing follows the trainRequest of a ping that belongs to a check.
+type checkPing struct {
+	by    method
+	asked []askedNode // only these answer
+}
+
+type askedNode struct {
+	Node    uint32 // the end of its ShortID
+	Blocked method // what the sender has found not to reach it
+	Mutual  bool   // it is to check the other direction
+}
+
 type trainPart struct {
 	ID     uint32
 	Index  uint8
@@ -118,6 +130,19 @@ func parseBeacon(body []byte) (beacon, bool) {
 	b := beacon{h.Rate, h.MeshPort, make([]uint32, h.Echoes), make([][4]byte, h.Claims), make([]advert, h.Topics)}
 	_, ok = decode(body, b.echoes, b.claims, b.topics)
 	return b, ok
+}
+
+func (p checkPing) encode() []byte { return encode(p.by, uint8(len(p.asked)), p.asked) }
+
+func parseCheckPing(body []byte) (p checkPing, ok bool) {
+	var count uint8
+	body, ok = decode(body, &p.by, &count)
+	if !ok || count > maxChecked {
+		return checkPing{}, false
+	}
+	p.asked = make([]askedNode, count)
+	_, ok = decode(body, p.asked)
+	return p, ok
 }
 
 func newAEAD(key []byte) (cipher.AEAD, error) {

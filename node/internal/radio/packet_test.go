@@ -46,6 +46,7 @@ func FuzzReceive(f *testing.F) {
 	for i, body := range [][]byte{testBeacon.encode(), encode(trainRequest{1, 200}), encode(trainPart{1, 3, 0}), {0}, {0, 1, 9}} {
 		f.Add(uint8(i+1), uint8(flagAsks), body)
 	}
+	f.Add(uint8(kindTrainRequest), uint8(flagPing), encode(trainRequest{1, 200}, checkPing{bySubnet, []askedNode{{1, byMulticast, true}}}.encode()))
 	f.Fuzz(func(t *testing.T, k, flags uint8, body []byte) {
 		out, from := &sink{}, netip.AddrPortFrom(addrOf(1), Port)
 		c := Config{Self: 1, Always: true, Keys: func() [][]byte { return [][]byte{newKey} }, Log: slog.New(slog.DiscardHandler)}

@@ -320,6 +320,7 @@ type Status struct {
 	Held    bool         // the paths to some hosts are not open
 	RateBps uint64       // 0 if not measured
 	Unicast []netip.Addr // nodes on a broadcast channel that do not take part in it
+	Blocks  []Block
 }
 
 // Status describes all interfaces.
@@ -330,7 +331,7 @@ func (r *Radios) Status() (out []Status) {
 			unicast = append(unicast, netip.AddrFrom4(a))
 		}
 		slices.SortFunc(unicast, netip.Addr.Compare)
-		out = append(out, Status{s.Name, s.mode, s.mode.Quiet() || s.pinging || s.silent(), s.survey.rate, unicast})
+		out = append(out, Status{s.Name, s.mode, s.mode.Quiet() || s.pinging || s.silent(), s.survey.rate, unicast, s.blocks(unicast)})
 	})
 	return out
 }

@@ -69,7 +69,9 @@ func (s *station) sendRoot(p *peer, body []byte, now time.Time) {
 	}
 	parts := slices.Collect(slices.Chunk(*root, rootPartSize))
 	if i := body[0]; int(i) < len(parts) && s.mayReply(len(parts[i]), now) {
-		s.send(kindRoot, 0, p.key, encode(rootPart{i, uint8(len(parts))}, parts[i]), s.everybody())
+		for _, to := range s.addresses(s.methods) {
+			s.send(kindRoot, 0, p.key, encode(rootPart{i, uint8(len(parts))}, parts[i]), to)
+		}
 	}
 }
 

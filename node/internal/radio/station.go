@@ -55,6 +55,9 @@ type station struct {
 
 	neighbours map[ShortID]bool // on the broadcast link
 	company    time.Time        // when there last was one, or the link started
+	routes     routes
+	rounds     rounds
+	methods    method // by which frames and beacons are broadcast
 
 	beacons   beacons
 	survey    survey
@@ -74,6 +77,8 @@ func newStation(i Interface, socket Socket, c Config, sh *shared) *station {
 	}
 	s.survey = survey{meter: meter{size: smallProbe, largest: i.frameSize()}, trains: map[uint32]*train{}, next: now.Add(silenceHold / 2)}
 	s.beacons.hello = now
+	s.routes, s.rounds.pings = routes{}, map[uint32]sentPing{}
+	s.methods = s.chooseMethods(now)
 	return s
 }
 
@@ -112,13 +117,15 @@ func (s *station) step() time.Time {
 	}
 	s.measure(now)
 	s.watchCongestion(now)
+	nextRound := s.runChecks(now)
+	s.tendRoutes(now)
 	s.chooseMode(now)
 	s.tendClaims(now)
 	s.tendTopics(now)
 	s.sendBeacons(now)
 	s.askRoot(now)
 	next := now.Add(5 * time.Second)
-	for _, t := range []time.Time{s.hold, s.beacons.hello, s.beacons.answer, s.beacons.news, s.survey.next, s.survey.firstEnd(), s.fetch.next} {
+	for _, t := range []time.Time{s.hold, s.beacons.hello, s.beacons.answer, s.beacons.news, s.survey.next, s.survey.firstEnd(), s.fetch.next, nextRound} {
 		if t.After(now) && t.Before(next) {
 			next = t
 		}
@@ -134,6 +141,7 @@ func (s *station) chooseMode(now time.Time) {
 	if broadcast != (s.channel != nil) {
 		s.channel, s.company, s.observed = nil, now, 0
 		clear(s.neighbours)
+		clear(s.routes)
 		if broadcast {
 			s.channel = newChannel(s)
 		}
@@ -141,7 +149,7 @@ func (s *station) chooseMode(now time.Time) {
 	}
 	mode := Links
 	switch {
-	case broadcast && (len(s.neighbours) > 0 || now.Sub(s.company) < max(lonelyAfter, 200*s.airtime(rootPartSize))):
+	case broadcast && (len(s.neighbours) > 0 || s.expectsNeighbours(now)):
 		mode = Broadcast
 	case s.survey.verdict == fast:
 		if !s.survey.doubted.IsZero() && now.Before(s.hold) {
@@ -162,6 +170,11 @@ func (s *station) chooseMode(now time.Time) {
 	signal(s.shared.changed)
 }
 
+// expectsNeighbours reports whether a channel without neighbours still keeps unicast off the interface.
+func (s *station) expectsNeighbours(now time.Time) bool {
+	return now.Sub(s.company) < max(lonelyAfter, 200*s.airtime(rootPartSize)) && len(s.routes.sorted((*route).unicastOnly)) == 0
+}
+
 func (s *station) receive(b []byte, from netip.AddrPort, at time.Time) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -169,7 +182,7 @@ func (s *station) receive(b []byte, from netip.AddrPort, at time.Time) {
 	if len(b) > 0 && b[0] == markFrame {
 		s.listenInSilence()
 		if s.channel != nil {
-			s.channel.deliver(b, at)
+			s.channel.deliver(datagram{b, from, at})
 			s.claims.heardFrame(from.Addr(), at)
 		} else if !s.overheard && s.survey.verdict == unmeasured { // once, since anybody can send this
 			s.overheard, s.hold = true, later(s.hold, at.Add(measureHold/3))
@@ -214,7 +227,7 @@ func (s *station) receive(b []byte, from netip.AddrPort, at time.Time) {
 func (s *station) remote(p *peer) bool { return p.addr != s.Addr.Addr() }
 
 func (s *station) send(k kind, flags uint8, key, body []byte, to netip.AddrPort) {
-	if s.beacons.subnet && !s.beacons.multicast {
+	if s.beacons.subnetOnly() {
 		flags |= flagSubnetOnly
 	}
 	if s.shared.root.Load() != nil {

@@ -215,7 +215,11 @@ func (s *station) request(to netip.Addr, key []byte, now time.Time) {
 
 func (s *station) sendTrain(p *peer, h header, to netip.AddrPort, body []byte, now time.Time) {
 	var r trainRequest
-	if _, ok := decode(body, &r); !ok || r.Size < smallProbe || r.Size > maxFrame {
+	rest, ok := decode(body, &r)
+	if !ok || r.Size < smallProbe || r.Size > maxFrame {
+		return
+	}
+	if ping, isCheck := parseCheckPing(rest); isCheck && !s.hearCheck(p, ping, now) {
 		return
 	}
 	length := trainLength
@@ -239,6 +243,9 @@ func (s *station) sendTrain(p *peer, h header, to netip.AddrPort, body []byte, n
 func (s *station) hearTrain(p *peer, h header, body []byte, at time.Time) {
 	var part trainPart
 	_, ok := decode(body, &part)
+	if ok && s.hearAnswer(p, part.ID, at) {
+		return
+	}
 	t := s.survey.trains[part.ID]
 	if !ok || t == nil || part.Index >= trainLength || emptySize+len(body) != t.size {
 		return

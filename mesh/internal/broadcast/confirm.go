@@ -1,0 +1,333 @@
+package broadcast
+
+import (
+	"slices"
+	"time"
+
+	"outrider/mesh/internal/limit"
+)
+
+// Repair and reconciliation assume that neighbours hear each other. A node that has stopped
+// hearing us asks for nothing, so the sender of an urgent message waits for each neighbour to
+// show that it holds it. Most do so in passing, by the digest beside their receipt. The others
+// are asked. If they stay silent, the message is repeated in redundant frames, which the medium
+// sends by every method that it has.
+
+const (
+	maxFollowUps = 64 // messages; the oldest is left to reconciliation
+	maxAnswers   = 64 // that wait to be sent
+	// A series of attempts begins with plain questions, since one that is lost is no sign of a fault.
+	questions   = 2
+	repetitions = 3
+	maxRepeated = 4096 // bytes; of a larger message only the question is repeated
+	// maxCopies is the most copies of a redundant frame that are charged to attemptShare.
+	maxCopies    = 10
+	attemptShare = 10 // per cent of the channel for a node's attempts and their answers, after a burst
+)
+
+// Readers send the receipt of an urgent message within receiptWait. Below slowRate, in bytes per
+// second, receipts wait for airtime, and asking sooner would cost over 2 % of the traffic.
+const (
+	receiptWait     = 3 * time.Second
+	slowReceiptWait = 15 * time.Second
+	slowRate        = 1400
+)
+
+// Copies says for whom a redundant frame is meant.
+type Copies struct {
+	To      []Name
+	Missing bool // also the nodes with which contact was lost
+	Check   bool // the path to them is likely to have failed, so the medium should test it
+}
+
+// A followUp tracks which neighbours have yet to confirm an urgent message.
+type followUp struct {
+	Item
+	waiting  []Name
+	missing  bool // the next repetition is also for nodes that are no neighbours any more
+	forced   bool // by Retry, which ignores the neighbours' back-off
+	late     bool // Retry has added a short series after the first
+	attempts int  // that have been made, counting the question that a late series skips
+	due      Time // of the next attempt; never if none is planned
+	content  *job // the part of a repetition that is still to be sent
+}
+
+// An answer is owed to a neighbour that has asked whether we hold a message.
+type answer struct {
+	key       Key
+	to        Name
+	due       Time
+	redundant bool
+	news      bool // the message came only in a redundant frame
+}
+
+// confirmations is the state of both sides.
+type confirmations struct {
+	open    []*followUp // the oldest first
+	answers []answer
+}
+
+// silence is a neighbour's record of not confirming.
+type silence struct {
+	doubted bool // it has not answered the last question
+	series  int  // of attempts in a row that it has not answered
+	until   Time // before which only Retry asks it again
+	answers limit.Bucket
+}
+
+// over reports whether all attempts of a series have been made.
+func (f *followUp) over() bool {
+	return f.attempts == questions+repetitions || f.late && f.attempts > questions
+}
+
+func (c *confirmations) find(key Key) *followUp {
+	for _, f := range c.open {
+		if f.Key == key {
+			return f
+		}
+	}
+	return nil
+}
+
+func (c *confirmations) remove(key Key) {
+	c.open = slices.DeleteFunc(c.open, func(f *followUp) bool { return f.Key == key })
+}
+
+func (c *confirmations) add(f *followUp) {
+	c.remove(f.Key)
+	c.open = append(c.open[max(0, len(c.open)+1-maxFollowUps):], f)
+}
+
+// follow starts to wait for the targets of a push.
+func (e *Engine) follow(now Time, it Item, targets []Name) {
+	if it.Confirm && it.Queue == Urgent {
+		e.confirms.add(&followUp{Item: it, waiting: slices.Clone(targets), due: now + e.attemptPause(0)})
+	}
+}
+
+// Retry repeats an urgent message in redundant frames, because its recipients have not confirmed
+// it. Nothing is sent if all neighbours hold it, unless missing says that other nodes were lost.
+// A packet radio has only one method, and repeats messages by itself.
+func (e *Engine) Retry(now Time, key Key, missing bool) {
+	it, held := e.item(key)
+	if !held || !it.Confirm || e.cfg.Packet != nil {
+		return
+	}
+	f := e.confirms.find(key)
+	if f == nil {
+		differs := func(n *neighbour) bool { return n.digest[Urgent] != e.sets[Urgent].digest }
+		f = &followUp{Item: it, waiting: e.near.names(differs), due: never}
+		e.confirms.add(f)
+	}
+	f.forced, f.missing = true, missing
+	if f.due == never {
+		f.attempts, f.due, f.late = questions-1, now, true
+	}
+}
+
+// Doubted lists the neighbours that have left a question about an urgent message unanswered.
+func (e *Engine) Doubted() []Name {
+	return e.near.names(func(n *neighbour) bool { return n.silence.doubted })
+}
+
+// Redundant reports whether the frame that Poll has just returned is to be sent by every method.
+func (e *Engine) Redundant() (Copies, bool) {
+	return e.redundant, e.redundant.Missing || len(e.redundant.To) > 0
+}
+
+// confirmedBy notes that a neighbour holds the followed messages that match.
+func (e *Engine) confirmedBy(n *neighbour, match func(Key) bool) {
+	for _, f := range e.confirms.open {
+		if i := slices.Index(f.waiting, n.name); i >= 0 && match(f.Key) {
+			f.waiting = slices.Delete(f.waiting, i, i+1)
+			n.silence = silence{answers: n.silence.answers}
+		}
+	}
+}
+
+// attemptPause is the wait after so many attempts. The first allows for the readers' receipts.
+// Only a short queue counts, because its estimate stays high once nothing is heard.
+func (e *Engine) attemptPause(attempts int) time.Duration {
+	t := e.timingWithin(e.timing().frame / 2)
+	switch {
+	case attempts == 0 && e.meter.rate < slowRate:
+		return slowReceiptWait + t.window
+	case attempts == 0:
+		return receiptWait + t.window
+	case attempts <= questions:
+		return max(t.window+3*t.slot, 700*time.Millisecond)
+	}
+	return max(t.rtt, time.Second) << (attempts - questions - 1)
+}
+
+// awaited lists the neighbours that the next attempt is for.
+func (e *Engine) awaited(now Time, f *followUp) []Name {
+	return e.near.names(func(n *neighbour) bool {
+		return slices.Contains(f.waiting, n.name) && (f.forced || now >= n.silence.until)
+	})
+}
+
+// attemptsReady is when the share of the attempts allows another frame. Late attempts leave most
+// of the burst to new messages.
+func (e *Engine) attemptsReady(late bool) Time {
+	burst := max(time.Minute, e.meter.air(expressSize)*3*maxCopies*100/attemptShare)
+	if late {
+		burst /= 4
+	}
+	return e.pacer.attempts.Ready(burst)
+}
+
+// chargeAttempt counts a frame with its copies or answers.
+func (e *Engine) chargeAttempt(now Time, size, frames int) {
+	e.pacer.attempts.Charge(now, e.meter.air(size)*time.Duration(frames)*100/attemptShare)
+}
+
+// pollConfirm returns a frame with answers or an attempt, or nil and when one is due.
+// Urgent messages that have not been sent yet go first. Like them, these frames skip the pacing.
+func (e *Engine) pollConfirm(now Time) (frame []byte, next Time) {
+	f, attempt := e.nextAttempt(now)
+	answer := never
+	for _, a := range e.confirms.answers {
+		answer = min(answer, a.due)
+	}
+	switch at := max(min(attempt, answer), e.pacer.leaves); {
+	case at > now:
+		return nil, at
+	case e.out.busy(now)&(1<<Urgent) != 0:
+		return nil, never
+	}
+	b := newBuilder(e.frameSize())
+	if answer <= now {
+		e.fillAnswers(now, b)
+	} else {
+		e.fillAttempt(now, b, f)
+	}
+	if b.empty() {
+		return nil, now + time.Millisecond
+	}
+	e.fillDigest(now, b)
+	var flags uint8
+	if _, redundant := e.Redundant(); redundant {
+		flags = flagRedundant
+		e.chargeAttempt(now, len(b.buf), min(2+len(e.redundant.To), maxCopies))
+	}
+	return e.finish(now, b, flags), now
+}
+
+// nextAttempt ends the series that are over, and returns the one that is due first.
+func (e *Engine) nextAttempt(now Time) (first *followUp, at Time) {
+	at = never
+	for _, f := range e.confirms.open {
+		switch {
+		case f.due == never:
+		case e.out.find(f.Key) != nil: // the wait begins when it has left
+			f.due = max(f.due, now+e.attemptPause(min(f.attempts, 1)))
+		case f.due > now:
+		case !f.missing && len(e.awaited(now, f)) == 0, !f.forced && !e.out.hasSent(f.Key): // another holder has sent it in our place
+			f.due, f.forced, f.content = never, false, nil
+		}
+		if ready := max(f.due, e.attemptsReady(f.late)); ready < at {
+			first, at = f, ready
+		}
+	}
+	return first, at
+}
+
+// fillAttempt adds the next frame of an attempt. The question follows the content, so that it
+// causes no request for what is on its way.
+func (e *Engine) fillAttempt(now Time, b *builder, f *followUp) {
+	awaited := e.awaited(now, f)
+	if len(awaited) == 0 {
+		f.attempts = max(f.attempts, questions)
+	}
+	if f.attempts >= questions {
+		e.redundant = Copies{To: awaited, Missing: f.missing, Check: f.attempts > questions || f.late || f.missing}
+		for _, name := range awaited {
+			e.near.get(name).silence.doubted = true
+		}
+		if !e.fillRepetition(now, b, f) {
+			return
+		}
+	}
+	question := record{kind: kindConfirm, key: f.Key}
+	for _, name := range awaited[:min(len(awaited), (b.limit-headerSize-recordOverhead-8)/4)] {
+		question.words = append(question.words, uint32(name))
+	}
+	if !b.add(question) {
+		return
+	}
+	e.chargeAttempt(now, answerSize, 1+len(question.words))
+	f.attempts++
+	f.due, f.content = now+e.attemptPause(f.attempts), nil
+	f.missing = f.missing && !e.redundant.Missing
+	if f.over() {
+		f.due, f.forced = never, false
+		e.backOff(now, awaited)
+	}
+}
+
+// answerSize is the frame of an answer: header, HAVE and digest.
+const answerSize = headerSize + 10 + 26
+
+// fillRepetition adds as much of a message as fits, and reports whether all of it has been sent.
+func (e *Engine) fillRepetition(now Time, b *builder, f *followUp) bool {
+	if f.content == nil {
+		f.content = &job{Item: f.Item}
+		f.content.needAll()
+	}
+	if f.Size > maxRepeated || f.content.sent > 0 {
+		return true
+	}
+	if !e.out.fill(now, b, f.content, e.seq+1, 0) {
+		return false
+	}
+	f.content.sent = 1
+	return true
+}
+
+// backOff spares the next messages a series of attempts for neighbours that did not answer this one.
+func (e *Engine) backOff(now Time, names []Name) {
+	for _, name := range names {
+		s := &e.near.get(name).silence
+		s.until = now + min(30*time.Second<<s.series, 10*time.Minute)
+		s.series = min(s.series+1, 5)
+	}
+}
+
+// onConfirm takes a question. It also says that its sender holds the message.
+func (e *Engine) onConfirm(now Time, n *neighbour, r *record, redundant bool) {
+	e.onHave(now, n, r.key, Urgent)
+	c, t := &e.confirms, e.timing()
+	if !slices.Contains(r.words, uint32(e.cfg.Self)) || len(c.answers) == maxAnswers || !n.silence.answers.Allow(now, e.Window(), 16) {
+		return
+	}
+	_, held := e.item(r.key)
+	spread := t.slot * time.Duration(min(len(r.words), 32))
+	c.answers = append(c.answers, answer{key: r.key, to: n.name, due: now + t.slot + e.within(spread), redundant: redundant, news: !held})
+}
+
+// fillAnswers adds all answers. A message that is not here is requested instead, as any other.
+func (e *Engine) fillAnswers(now Time, b *builder) {
+	stated := map[Key]bool{}
+	e.confirms.answers = slices.DeleteFunc(e.confirms.answers, func(a answer) bool {
+		r := record{kind: kindHave, class: Urgent, keys: []Key{a.key}}
+		if _, held := e.item(a.key); !held {
+			secret, purged := e.host.PurgeKey(a.key)
+			if !purged {
+				return a.due <= now // until then it may be on its way to the disk
+			}
+			r = record{kind: kindPurge, key: a.key, data: secret[:]}
+		}
+		if !stated[a.key] && !b.add(r) {
+			return false
+		}
+		stated[a.key] = true
+		if a.redundant && now >= e.attemptsReady(false) {
+			e.redundant.Check = e.redundant.Check || a.news
+			if !slices.Contains(e.redundant.To, a.to) {
+				e.redundant.To = append(e.redundant.To, a.to)
+			}
+		}
+		return true
+	})
+}

@@ -1,0 +1,209 @@
+package radio
+
+import (
+	"encoding/binary"
+	"net/netip"
+	"slices"
+	"testing"
+	"time"
+
+	"outrider/mesh/identity"
+)
+
+type filter = func(from, to int, dst netip.Addr) bool
+
+func isSubnet(dst netip.Addr) bool { return dst == addrOf(254) }
+
+func (h *host) id() (id identity.NodeID) {
+	binary.BigEndian.PutUint64(id[:], uint64(h.cfg.Self))
+	return id
+}
+
+func (h *host) methods() (m method) {
+	h.each(func(s *station) { m = s.methods })
+	return m
+}
+
+// withUnit runs a test on four nodes that are in contact and use multicast.
+func withUnit(t *testing.T, loss float64, test func(*testing.T, *air)) {
+	a := radioAt(32_000, 0)
+	a.during(t, func(t *testing.T) {
+		for range 4 {
+			a.add()
+		}
+		a.connect()
+		for _, h := range a.hosts {
+			h.each(func(s *station) { s.setHearing(true, true, time.Now()) })
+			for _, o := range a.hosts {
+				if o != h {
+					h.Channels()[0].Heard(o.id(), addrOf(o.index))
+				}
+			}
+		}
+		a.await("multicast", time.Minute, func(h *host) bool { return h.methods() == byMulticast })
+		time.Sleep(time.Minute)
+		a.set(func() { a.loss = loss })
+		test(t, a)
+	})
+}
+
+// doubt does what the broadcast link does when a neighbour confirms nothing.
+func (h *host) doubt(o *host) {
+	to := []identity.NodeID{o.id()}
+	h.Channels()[0].Check(to)
+	h.Channels()[0].SendRedundant([]byte{markFrame, byte(h.index)}, to)
+}
+
+// reaches reports whether one of a host's methods in use passes a filter.
+func (h *host) reaches(o *host, drops filter) bool {
+	m := h.methods()
+	return m&byMulticast != 0 && !drops(h.index, o.index, group.Addr()) || m&bySubnet != 0 && !drops(h.index, o.index, addrOf(254))
+}
+
+func noBlocks(h *host) bool { return len(h.Status()[0].Blocks) == 0 }
+
+func TestChecksFindTheMethodThatWorks(t *testing.T) {
+	for name, c := range map[string]struct {
+		drops filter
+		want  Block // of node 0 about node 3
+	}{
+		"one hears no multicast": {func(_, to int, dst netip.Addr) bool { return to == 3 && dst.IsMulticast() }, Block{addrOf(3), true, false, true, false}},
+		"one sends no multicast": {func(from, _ int, dst netip.Addr) bool { return from == 3 && dst.IsMulticast() }, Block{addrOf(3), true, false, false, true}},
+		"no multicast at all":    {func(_, _ int, dst netip.Addr) bool { return dst.IsMulticast() }, Block{addrOf(3), true, false, true, true}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			withUnit(t, 0, func(t *testing.T, a *air) {
+				a.set(func() { a.drops = c.drops })
+				a.hosts[0].doubt(a.hosts[3])
+				a.await("a method for all", 25*time.Second, func(h *host) bool {
+					return !slices.ContainsFunc(a.hosts, func(o *host) bool { return o != h && !h.reaches(o, c.drops) })
+				})
+				time.Sleep(time.Hour)
+				if got := a.hosts[0].Status()[0].Blocks; !slices.Equal(got, []Block{c.want}) {
+					t.Errorf("blocks after an hour = %+v, want %+v", got, c.want)
+				}
+				a.set(func() { a.drops = nil })
+				a.await("multicast again", 3*time.Minute, func(h *host) bool { return h.methods() == byMulticast && noBlocks(h) })
+			})
+		})
+	}
+}
+
+func TestSubnetBroadcastStopsAfterMulticastHasReturned(t *testing.T) {
+	withUnit(t, 0, func(t *testing.T, a *air) {
+		a.set(func() { a.drops = func(_, _ int, dst netip.Addr) bool { return dst.IsMulticast() } })
+		a.hosts[0].doubt(a.hosts[3])
+		time.Sleep(10 * time.Minute)
+		a.await("subnet broadcast", 0, func(h *host) bool { return h.methods() == bySubnet })
+		a.set(func() { a.drops = func(_, _ int, dst netip.Addr) bool { return isSubnet(dst) } })
+		a.hosts[0].doubt(a.hosts[3])
+		a.await("multicast", 25*time.Second, func(h *host) bool { return h.methods()&byMulticast != 0 })
+	})
+}
+
+func TestNodesWithDifferentFaultsGetBothMethods(t *testing.T) {
+	withUnit(t, 0, func(t *testing.T, a *air) {
+		a.set(func() {
+			a.drops = func(_, to int, dst netip.Addr) bool { return to == 3 && dst.IsMulticast() || to == 2 && isSubnet(dst) }
+		})
+		h := a.hosts[0]
+		h.doubt(a.hosts[2])
+		h.doubt(a.hosts[3])
+		time.Sleep(20 * time.Second)
+		if got := h.methods(); got != byBroadcast {
+			t.Fatalf("methods = %03b, want both", got)
+		}
+		in := a.hosts[1].Channels()[0].frames
+		before := len(in)
+		_ = h.Channels()[0].Send([]byte{markFrame, 99})
+		time.Sleep(2 * time.Second)
+		if got := len(in) - before; got != 1 {
+			t.Errorf("a node that hears both methods got %d frames, want 1", got)
+		}
+	})
+}
+
+func TestANodeThatOnlyUnicastReachesGetsLinks(t *testing.T) {
+	withUnit(t, 0, func(t *testing.T, a *air) {
+		a.set(func() { a.drops = func(_, to int, dst netip.Addr) bool { return to == 3 && dst != addrOf(3) } })
+		h, deaf := a.hosts[0], a.hosts[3]
+		h.doubt(deaf)
+		time.Sleep(time.Second)
+		if got := len(deaf.Channels()[0].frames); got != 1 {
+			t.Errorf("%d frames came by unicast, want 1", got)
+		}
+		time.Sleep(15 * time.Second)
+		deaf.Channels()[0].Contact(2, false)
+		deaf.Channels()[0].Contact(3, false)
+		time.Sleep(time.Second)
+		if got := deaf.Status()[0].Mode; got != Sparse {
+			t.Errorf("mode of the deaf node = %v, want sparse", got)
+		}
+		if p := h.Path(addrOf(3)); p.Neighbour || !h.Serve(addrOf(3), deaf.cfg.Self) {
+			t.Errorf("path = %+v, want that its link is served", p)
+		}
+	})
+}
+
+func TestTheEndOfAContactCausesACheck(t *testing.T) {
+	withUnit(t, 0, func(t *testing.T, a *air) {
+		a.set(func() { a.drops = func(_, to int, dst netip.Addr) bool { return to == 3 && dst.IsMulticast() } })
+		a.hosts[3].Channels()[0].Contact(1, false)
+		a.await("subnet broadcast", 20*time.Second, func(h *host) bool { return h.methods() == bySubnet })
+	})
+}
+
+func TestChecksOfANodeThatIsOffBackOffAndExpire(t *testing.T) {
+	withUnit(t, 0, func(t *testing.T, a *air) {
+		a.set(func() { a.drops = func(_, to int, dst netip.Addr) bool { return to == 3 && dst.IsMulticast() } })
+		h, off := a.hosts[0], a.hosts[3]
+		h.doubt(off)
+		time.Sleep(time.Minute)
+		a.set(func() { a.drops = func(from, to int, _ netip.Addr) bool { return from == 3 || to == 3 } })
+		for _, o := range a.hosts[:3] {
+			o.Channels()[0].Contact(off.cfg.Self, false)
+		}
+		var pings uint32
+		for i := range 600 {
+			h.doubt(off)
+			if time.Sleep(time.Second); i == 0 || i == 599 {
+				h.each(func(s *station) { pings = s.seq - pings })
+			}
+		}
+		// At most 8 checks of 9 pings and 10 rechecks, beside 10 trains with their request and beacon.
+		if most := uint32(8*9 + 10 + 10*6); pings > most {
+			t.Errorf("%d probes in ten minutes, want at most %d", pings, most)
+		}
+		if got := h.methods(); got != byMulticast || !noBlocks(h) || len(h.Channels()[0].Missing()) > 0 {
+			t.Errorf("methods = %03b, status %+v; want multicast, and the node forgotten", got, h.Status())
+		}
+	})
+}
+
+func TestLossLeavesNoLastingBlock(t *testing.T) {
+	withUnit(t, .3, func(t *testing.T, a *air) {
+		for range 20 {
+			a.hosts[0].doubt(a.hosts[3])
+			time.Sleep(30 * time.Second)
+		}
+		a.await("no blocks", 10*time.Minute, noBlocks)
+	})
+}
+
+func TestSilenceStopsChecksAndCopies(t *testing.T) {
+	withUnit(t, 0, func(t *testing.T, a *air) {
+		h := a.hosts[0]
+		h.each(func(s *station) { s.cfg.Silent = func(string) bool { return true } })
+		time.Sleep(time.Second)
+		a.set(func() { a.tape = nil })
+		h.doubt(a.hosts[3])
+		h.Channels()[0].Contact(2, false)
+		a.hosts[2].doubt(h)
+		time.Sleep(time.Minute)
+		a.set(func() {
+			if slices.ContainsFunc(a.tape, func(d datagram) bool { return d.from.Addr() == addrOf(0) }) {
+				t.Error("a silent node has sent a datagram")
+			}
+		})
+	})
+}
