@@ -44,6 +44,8 @@ func checkRadio(_ context.Context, e Env) (out []Finding) {
 		case slices.ContainsFunc(r.Silence.Silences, func(s wire.Silence) bool { return s.Covers(c.Interface) }):
 		case c.Mode != "sparse":
 			out = append(out, checkChannel(c, r.InCall)...)
+		case len(c.Blocked) > 0:
+			out = append(out, checkBlocked(c)...)
 		case linked > 0 || len(r.FailingDials) > 0: // otherwise the node is just alone
 			out = append(out, found("broadcast-blocked", "interface", c.Interface, "rate", c.RateText()))
 		}
@@ -69,8 +71,27 @@ func checkChannel(c wire.Channel, inCall bool) (out []Finding) {
 		symptom := fmt.Sprintf("neighbours are heard on %s and the channel is nearly idle, but its backlog is %v old", c.Interface, age)
 		out = append(out, found("mtu-black-hole", "symptom", symptom))
 	}
-	if len(c.Unicast) > 0 {
-		out = append(out, found("channel-unicast-nodes", "interface", c.Interface, "addresses", join(c.Unicast)))
+	unexplained := slices.DeleteFunc(slices.Clone(c.Unicast), func(addr string) bool {
+		return slices.ContainsFunc(c.Blocked, func(b wire.BlockedPath) bool { return b.Address == addr && b.Method == "both" })
+	})
+	if len(unexplained) > 0 {
+		out = append(out, found("channel-unicast-nodes", "interface", c.Interface, "addresses", join(unexplained)))
+	}
+	return append(out, checkBlocked(c)...)
+}
+
+// checkBlocked names the kinds of broadcast that do not pass. Subnet broadcast alone is missed
+// only where another node needs it.
+func checkBlocked(c wire.Channel) (out []Finding) {
+	multicast, subnet, both := c.BlockedText("multicast"), c.BlockedText("subnet"), c.BlockedText("both")
+	if multicast != "" {
+		out = append(out, found("multicast-lost", "interface", c.Interface, "paths", multicast))
+	}
+	if multicast != "" && subnet != "" {
+		out = append(out, found("subnet-broadcast-lost", "interface", c.Interface, "paths", subnet))
+	}
+	if both != "" {
+		out = append(out, found("broadcast-lost", "interface", c.Interface, "paths", both))
 	}
 	return out
 }

@@ -16,6 +16,10 @@ func TestRadioFindings(t *testing.T) {
 	full := on(wire.Channel{Overloaded: true, LoadPercent: 90, BacklogAgeS: 180, LoadByKind: map[string]int{"overhead": 45, "positions": 40, "files": 5}})
 	stalled := on(wire.Channel{LoadPercent: 4, BacklogAgeS: 600})
 	sparse := []wire.Channel{{Interface: "hf", Mode: "sparse", RateBps: 9600}}
+	deaf := wire.BlockedPath{Address: "192.0.2.7", Method: "multicast", Direction: "to"}
+	mute := wire.BlockedPath{Address: "192.0.2.8", Method: "multicast", Direction: "from"}
+	noSubnet := wire.BlockedPath{Address: "192.0.2.9", Method: "subnet", Direction: "both"}
+	cutOff := []wire.BlockedPath{{Address: "192.0.2.7", Method: "both"}}
 	for name, c := range map[string]struct {
 		radio     Radio
 		id, words string
@@ -24,12 +28,17 @@ func TestRadioFindings(t *testing.T) {
 		"alone":                   {radio: Radio{Channels: sparse}},
 		"alone on one of two":     {radio: Radio{Channels: append(on(wire.Channel{}), sparse...), Contacts: 7}},
 		"held back by a call":     {radio: Radio{Channels: stalled, InCall: true}},
+		"multicast is enough":     {radio: Radio{Channels: on(wire.Channel{Blocked: []wire.BlockedPath{noSubnet}})}},
 		"rare stalls":             {radio: Radio{Stalls: 4}},
 
 		"full":            {Radio{Channels: full}, "channel-full", "3m0s old. Airtime: overhead 45 %, positions 40 %, files 5 %. Share positions less often"},
 		"lossy":           {Radio{Channels: on(wire.Channel{LossPercent: 40})}, "channel-loss", "vhf loses 40 %"},
 		"no broadcast":    {Radio{Channels: sparse, Contacts: 2}, "broadcast-blocked", "hf (9.6 kb/s)"},
 		"earlier release": {Radio{Channels: on(wire.Channel{Unicast: []string{"192.0.2.7"}})}, "channel-unicast-nodes", "192.0.2.7"},
+		"no multicast":    {Radio{Channels: on(wire.Channel{Blocked: []wire.BlockedPath{deaf, mute}})}, "multicast-lost", "pass to 192.0.2.7 or from 192.0.2.8."},
+		"both needed":     {Radio{Channels: on(wire.Channel{Blocked: []wire.BlockedPath{deaf, noSubnet}})}, "multicast-lost, subnet-broadcast-lost", "does not pass to "},
+		"deaf neighbour":  {Radio{Channels: on(wire.Channel{Unicast: []string{"192.0.2.7"}, Blocked: cutOff})}, "broadcast-lost", "between this node and 192.0.2.7"},
+		"deaf itself":     {Radio{Channels: []wire.Channel{{Interface: "hf", Mode: "sparse", Blocked: cutOff}}, Contacts: 1}, "broadcast-lost", "On hf, neither"},
 		"dials fail":      {Radio{FailingDials: []string{"bravo"}}, "dials-failing", "bravo"},
 		"stalled channel": {Radio{Channels: stalled}, "mtu-black-hole", "10m0s old"},
 		"stalled links":   {Radio{Stalls: 20}, "mtu-black-hole", "20 links"},

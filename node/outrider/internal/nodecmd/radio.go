@@ -52,6 +52,11 @@ func radioLines(c wire.Channel) []string {
 	if len(c.Unicast) > 0 {
 		lines = append(lines, "unicast: "+cli.Clean(strings.Join(c.Unicast, ", ")))
 	}
+	for _, m := range [][2]string{{"multicast", "no multicast "}, {"subnet", "no subnet broadcast "}, {"both", "no broadcast "}} {
+		if paths := c.BlockedText(m[0]); paths != "" {
+			lines = append(lines, m[1]+cli.Clean(paths))
+		}
+	}
 	return lines
 }
 
