@@ -115,9 +115,13 @@ func (fs *Files) dropFile(t *history.Tx, r *history.Record) {
 		delete(fs.blobs, root)
 	}
 	t.Add(chat.DeleteKV{Bucket: chat.BucketPin, Key: PinKey(root, msg)}, fs.hist.DropName(history.NameRoot, root[:]))
+	received := !r.Out
 	t.Then(func() {
 		if !fs.pins.Unpin(root, msg) {
 			return
+		}
+		if agent, ok := fs.Cfg.Agent.(chat.FileCarrier); ok && received && agent.Carries(root) {
+			return // this node may be the only way to another recipient
 		}
 		if err := fs.Cfg.Blobs.Drop(context.Background(), root); err != nil {
 			fs.Cfg.Log.Warn("chat: cannot delete a file's chunks", "err", err)

@@ -50,6 +50,13 @@ func PassRule(ctx context.Context, a Agent, from, to blob.Root) error {
 	return nil
 }
 
+// A FileCarrier is an Agent that may still need a file for other recipients.
+type FileCarrier interface {
+	// Carries reports whether the agent has the whole blob and offers it to other nodes.
+	// It then deletes the blob itself, once no bundle names it and no message pins it.
+	Carries(root blob.Root) bool
+}
+
 // An EarlySender is an Agent that can send a large file while it is being written.
 type EarlySender interface {
 	// SendEarly wraps the file's writer. Once the file is large, it asks readers for tags that
