@@ -28,9 +28,18 @@ const (
 	mostPatience  = 16 * time.Minute
 	// An item older than this may have passed another gateway before it came here.
 	newsAge = time.Minute
-	// fileStall is how long another gateway may fail to move a file.
-	fileStall = 10 * time.Minute
+	// Another gateway may fail to move a file for as long as it takes at fileStallRate, within these limits.
+	minFileStall  = 30 * time.Second
+	maxFileStall  = 10 * time.Minute
+	fileStallRate = 1000 // bytes per second
 )
+
+// fileStall returns how long to wait for another gateway to move some of a file. It may never do
+// so, as when only a packet radio joins the two, and a small file costs little if both move it.
+func fileStall(d blob.Descriptor) time.Duration {
+	seconds := min(d.Length/fileStallRate, uint64(maxFileStall/time.Second))
+	return max(minFileStall, time.Duration(seconds)*time.Second)
+}
 
 // A plan says what this gateway is to do: a *gateway.Plan.
 type plan interface {

@@ -136,7 +136,7 @@ func (s *unitStore) OpenBlob(ctx context.Context, d blob.Descriptor) (*blob.Bitm
 		if len(ids) == 0 {
 			return nil, mesh.ErrNotStored
 		}
-		if time.Since(looked) >= fileStall {
+		if time.Since(looked) >= fileStall(d) {
 			now := s.fileProgress(d)
 			if now == before {
 				break
