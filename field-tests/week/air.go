@@ -29,6 +29,9 @@ type air struct {
 	ends  map[identity.NodeID]*end    // of nodes that run
 	reach map[[2]identity.NodeID]bool // who is in reach of whom, both orders
 	ended uint64                      // bytes sent on links that have ended
+
+	// linkTimeout is how long a link outlasts the parting of its nodes, and carries nothing. Set it before nodes run.
+	linkTimeout time.Duration
 }
 
 func newAir(seed uint64) *air {
@@ -44,7 +47,38 @@ func (a *air) set(x, y identity.NodeID, near bool) {
 	a.mu.Lock()
 	a.reach[[2]identity.NodeID{x, y}], a.reach[[2]identity.NodeID{y, x}] = near, near
 	a.mu.Unlock()
-	a.net.SetLink(x, y, near)
+	if near || a.linkTimeout == 0 {
+		a.net.SetLink(x, y, near)
+	}
+}
+
+func (a *air) near(x, y identity.NodeID) bool {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return a.reach[[2]identity.NodeID{x, y}]
+}
+
+// A stallingLink holds frames back while its nodes are apart, and ends after the air's linkTimeout, as TCP does.
+type stallingLink struct {
+	cla.Link
+	end *end
+}
+
+// Recv implements cla.Link.
+func (l stallingLink) Recv(ctx context.Context) ([]byte, error) {
+	frame, err := l.Link.Recv(ctx)
+	for since := time.Now(); !l.end.air.near(l.end.self, l.Peer()); {
+		if time.Since(since) >= l.end.air.linkTimeout {
+			l.end.air.net.Cut(l.end.self, l.Peer())
+			return nil, cla.ErrClosed
+		}
+		select {
+		case <-ctx.Done():
+			return nil, ctx.Err()
+		case <-time.After(time.Second):
+		}
+	}
+	return frame, err
 }
 
 // silence cuts a node off at once. It is heard again when it runs anew.
@@ -133,6 +167,9 @@ func (e *end) Run(ctx context.Context, serve func(context.Context, cla.Link)) er
 			e.air.mu.Unlock()
 			e.c.Log.Debug("link broke", "peer", l.Peer().Short(), "err", broken) // as the layer says it that this stands for
 		}()
+		if e.air.linkTimeout > 0 {
+			l = stallingLink{l, e}
+		}
 		serve(ctx, l)
 	})
 }

@@ -16,5 +16,6 @@
 // line that a node logged has a name, a text, a position or a password.
 //
 // TestModel uses the same nodes for short scripts of key changes, revocations and restores.
+// TestModelSites keeps them at separate sites, and lets the ways between those fail.
 // Site provides the in-memory links and sockets to tests in other packages; see package story.
 package week

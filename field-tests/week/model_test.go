@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"log/slog"
+	"maps"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -26,39 +27,40 @@ func TestModel(t *testing.T) {
 		modelChild(t, dir, os.Getenv("MODEL_SCRIPT"))
 		return
 	}
-	playScripts(t, pastFaults, 8, drawScript)
+	playScripts(t, chooseScripts(t, pastFaults, 8, drawScript))
 }
 
-// playScripts plays the named scripts and so many seeds, unless the environment asks for others.
-func playScripts(t *testing.T, named map[string]string, count uint64, draw func(seed uint64) script) {
-	t.Parallel()
-	dir := scratch(t)
-	if out, err := playScript(dir, ""); err != nil {
-		t.Fatalf("founding the network: %v\n%s", err, out)
-	}
-	run := func(name, text string) {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			checkScript(t, dir, text)
-		})
-	}
+// chooseScripts returns the named scripts and those of so many seeds, unless the environment asks for others.
+func chooseScripts(t *testing.T, named map[string]string, count uint64, draw func(seed uint64) script) map[string]string {
 	if text := os.Getenv("MODEL_SCRIPT"); text != "" {
-		run("script", text)
-		return
+		return map[string]string{"script": text}
 	}
-	first := uint64(1)
+	first, scripts := uint64(1), maps.Clone(named)
 	if os.Getenv("MODEL_FIRST") != "" {
 		first = number(t, "MODEL_FIRST")
 	}
 	if os.Getenv("MODEL_SEEDS") != "" {
 		count = number(t, "MODEL_SEEDS")
-	} else {
-		for name, text := range named {
-			run(name, text)
-		}
+		clear(scripts)
 	}
 	for seed := first; seed < first+count; seed++ {
-		run(fmt.Sprint("seed=", seed), draw(seed).String())
+		scripts[fmt.Sprint("seed=", seed)] = draw(seed).String()
+	}
+	return scripts
+}
+
+// playScripts founds one network, and plays each script on a copy of it.
+func playScripts(t *testing.T, scripts map[string]string) {
+	t.Parallel()
+	dir := scratch(t)
+	if out, err := playScript(dir, ""); err != nil {
+		t.Fatalf("founding the network: %v\n%s", err, out)
+	}
+	for name, text := range scripts {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			checkScript(t, dir, text)
+		})
 	}
 }
 

@@ -218,7 +218,7 @@ func (m *model) checkArchive(f *findings) {
 		switch {
 		case len(l.shown) == 0 || m.archived[l.mark]:
 		case named && (l.waited || !l.inTime(reader)):
-		case l.last.File != nil && awaited > 0 && l.by.forgot(l.at):
+		case l.last.File != nil && awaited > 0 && (l.by.forgot(l.at) || l.damaged[l.by]):
 			awaited--
 		default:
 			f.add("unarchived: %s was read and has no record; a gap is named: %v", l.mark, named)

@@ -2,9 +2,11 @@ package week
 
 import (
 	"context"
+	"encoding/binary"
 	"errors"
 	"io"
 	"log/slog"
+	"math/rand/v2"
 	"net"
 	"os"
 	"path/filepath"
@@ -192,6 +194,41 @@ func (c *core) fill() error {
 		}
 	}
 	return streams.Err()
+}
+
+// corruptStreams flips a bit in one message of each block of a stopped server. It spares the
+// headers of the records, because the server may never finish starting with a wrong sequence number.
+func corruptStreams(dir string, r *rand.Rand) error {
+	const header, checksum, hasHeaders = 22, 8, 1 << 31 // of a record; the last is a flag in its length
+	blocks, err := filepath.Glob(filepath.Join(dir, "jetstream", "*", "streams", "*", "msgs", "*.blk"))
+	if err != nil {
+		return err
+	}
+	for _, name := range blocks {
+		raw, err := os.ReadFile(name)
+		if err != nil {
+			return err
+		}
+		var lastBytes []int // of each message
+		for at := 0; at+header <= len(raw); {
+			size := int(binary.LittleEndian.Uint32(raw[at:]) &^ hasHeaders)
+			if size < header+checksum || at+size > len(raw) {
+				break
+			}
+			at += size
+			if size > header+checksum {
+				lastBytes = append(lastBytes, at-checksum-1)
+			}
+		}
+		if len(lastBytes) == 0 {
+			continue
+		}
+		raw[oneOf(r, lastBytes...)] ^= 1
+		if err := os.WriteFile(name, raw, 0o600); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // A backhaul is one connection to the server.

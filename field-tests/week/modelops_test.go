@@ -214,7 +214,7 @@ func (m *model) send(u, to *user, precedence string, fileBytes int) (err error) 
 	if err != nil {
 		return err
 	}
-	l.fact, l.id = m.newFact(u), l.last.ID
+	l.fact, l.id, l.written = m.newFact(u), l.last.ID, time.Now()
 	l.waited = l.last.State == "waiting-for-keys"
 	for _, o := range m.users[:writers] {
 		switch {

@@ -87,6 +87,7 @@ type mail struct {
 	last     wire.Message      // as its sender saw it
 	shown    map[*user]int     // when first
 
+	written  time.Time
 	body     []byte              // of a file
 	damaged  map[*user]bool      // on that node's disk, if it was there
 	arrived  uint64              // bytes at all recipients, at the last look
@@ -314,26 +315,49 @@ func (m *model) see(u *user, v wire.Message) {
 	case v.File != nil && !v.File.Complete:
 		return
 	case l.shown[u] == 0:
-		l.shown[u] = m.now
-		if body := []byte(nil); v.File != nil {
-			if u.get("/v1/files/"+v.ID, &body); !bytes.Equal(body, l.body) {
-				m.fail("corrupt: %s reads %.40q in %s", u.name, body, l.mark)
-			}
+		if v.File != nil && !m.open(u, l, v.ID) {
+			return
 		}
+		l.shown[u] = m.now
 	}
 	u.view.messages[l.mark] = v
 }
 
-// readArchive reads the records that the archiver would write.
+// open reads a file that is shown as complete. Only damage to the user's own disk may prevent that.
+func (m *model) open(u *user, l *mail, id string) bool {
+	var body []byte
+	switch err := u.ask("GET /v1/files/"+id, nil, &body); {
+	case l.damaged[u] && wire.Is(err, damage...):
+		return false
+	case err != nil:
+		m.fail("api: %s cannot read the file %s: %v", u.name, l.mark, err)
+	case !bytes.Equal(body, l.body):
+		m.fail("corrupt: %s reads %.40q in %s", u.name, body, l.mark)
+	}
+	return true
+}
+
+// readArchive reads the records that the archiver would write. In a script with ways it also
+// takes them from the queue, because only then does the node state what is proven complete.
 func (m *model) readArchive(u *user) {
+	if m.archived == nil {
+		return
+	}
+	if m.geo == nil {
+		clear(m.archived)
+	}
 	var q wire.ArchiveQueue
 	u.get("/v1/archive/queue?limit=100", &q)
-	clear(m.archived)
 	m.awaitedFiles = q.Files
+	done := wire.ArchiveDone{Head: wire.ArchiveEnd{N: q.Head.N + 1, Hash: strings.Repeat("01", 32)}}
 	for _, e := range q.Entries {
+		done.IDs = append(done.IDs, e.ID)
 		for _, r := range m.records(e.Records) {
 			m.archived[r.Said()] = true
 		}
+	}
+	if m.geo != nil && len(done.IDs) > 0 {
+		m.must(u.ask("POST /v1/archive/done", done, nil))
 	}
 }
 

@@ -24,6 +24,7 @@ import (
 	simair "outrider/mesh/sim/air"
 	"outrider/node"
 	"outrider/node/config"
+	"outrider/offline/carry"
 )
 
 // A way joins nodes of different sites. The step "core A CD" puts A, C and D on that way.
@@ -77,6 +78,7 @@ type geography struct {
 
 // wayOperations are the steps that only a script with ways has. Their argument is a way, unless noted.
 var wayOperations = map[string]func(m *model, u *user, arg string) error{
+	"silent":   func(*model, *user, string) error { return nil }, // holds for the whole script: links end by their timeout
 	"cut":      func(m *model, u *user, w string) error { return m.impair(u, way(w), cut) },
 	"oneway":   func(m *model, u *user, w string) error { return m.impair(u, way(w), sendOnly) },
 	"deaf":     (*model).deafen, // with "all", nobody hears multicast
@@ -120,12 +122,20 @@ func (m *model) survey(t *testing.T, sc script, network, dir string) {
 	for _, w := range ways {
 		g.access[w] = map[*user]access{}
 	}
+	g.channel.Block(func(_, to int, dst netip.Addr) bool {
+		g.mu.Lock()
+		defer g.mu.Unlock()
+		return dst.IsMulticast() && g.deaf[m.users[to]]
+	})
 	g.packet = modems.NewAir(t, simair.Config{Seed: 1, Loss: .05, Level: func(from, to int) (int, bool) {
 		return 0, g.hears(byPacket, m.users[to], m.users[from])
 	}})
 	gateways, fills := map[*user]bool{}, map[*user]bool{}
 	for _, s := range sc {
 		fills[m.users[s.who]] = fills[m.users[s.who]] || s.op == "fill"
+		if s.op == "silent" {
+			m.air.linkTimeout = 2 * time.Minute
+		}
 		if way(s.op) != byCore {
 			continue
 		}
@@ -161,7 +171,7 @@ func (g *geography) equip(i int, u *user, o *node.Options) {
 		if g.accessOf(byChannel, u) == absent {
 			return nil
 		}
-		open := func() (node.Socket, error) { return multicastFilter{g.channel.Open(i), g, u}, nil }
+		open := func() (node.Socket, error) { return g.channel.Open(i), nil }
 		return []node.Interface{{Name: "air", Addr: netip.PrefixFrom(exercise.Addr(i), 24), MTU: 1500, Open: open}}
 	}
 	o.Around.Radio = func(ctx context.Context, _ string) (io.ReadWriteCloser, error) { return g.modems[i].Open(ctx) }
@@ -174,37 +184,6 @@ func (g *geography) equip(i int, u *user, o *node.Options) {
 	o.Around.StreamPair = func() (pipe.Conn, pipe.Conn, error) {
 		a, b := newDuplex()
 		return a, b, nil
-	}
-}
-
-// A multicastFilter is a socket on the channel that drops multicast while its node is deaf to it.
-// A receiver does not learn the destination, so each datagram has it in a last byte.
-type multicastFilter struct {
-	node.Socket
-	g *geography
-	u *user
-}
-
-func (f multicastFilter) Send(b []byte, to netip.AddrPort) error {
-	var multicast byte
-	if to.Addr().IsMulticast() {
-		multicast = 1
-	}
-	return f.Socket.Send(append(slices.Clip(b), multicast), to)
-}
-
-func (f multicastFilter) Recv(ctx context.Context) ([]byte, netip.AddrPort, time.Time, error) {
-	for {
-		b, from, at, err := f.Socket.Recv(ctx)
-		if err != nil {
-			return nil, from, at, err
-		}
-		f.g.mu.Lock()
-		deaf := f.g.deaf[f.u]
-		f.g.mu.Unlock()
-		if last := len(b) - 1; b[last] == 0 || !deaf {
-			return b[:last], from, at, nil
-		}
 	}
 }
 
@@ -310,6 +289,9 @@ func (m *model) visit(u *user) error {
 		m.must(os.RemoveAll(m.stick))
 	}
 	_, err := m.plug(u.alive())
+	if errors.Is(err, carry.ErrNotMedium) { // the command says to start afresh
+		m.must(os.RemoveAll(m.stick))
+	}
 	return err
 }
 
@@ -367,7 +349,7 @@ func (m *model) corrupt(u *user, where string) error {
 	m.geo.corrupted = true
 	switch way(where) {
 	case byCore:
-		return m.onDisk(byCore, func(dir string) error { return m.flipBits(dir, ".blk") })
+		return m.onDisk(byCore, func(dir string) error { return corruptStreams(dir, m.geo.rand) })
 	case byUSB:
 		return m.onDisk(byUSB, func(dir string) error { return m.flipBits(dir, "") })
 	}

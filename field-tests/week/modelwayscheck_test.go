@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"outrider/node/api/wire"
+	"outrider/offline/compliance"
 )
 
 const (
@@ -65,64 +66,72 @@ func (m *model) due(l *mail, to *user, what load) bool {
 	return !l.damaged[l.by] && to.token != "" && m.reaches(l.by, to, what) && (!l.inRoom || m.reaches(m.created.by, to, what) || to.view.hasMember(to))
 }
 
-// overdue lists what has not happened yet although a way works. With flashLoad, it looks at FLASH alone.
-func (m *model) overdue(what load) (f findings) {
-	reader := m.users[archiver]
+// late lists the messages that have not arrived although a way works. With flashLoad, it looks at FLASH alone.
+func (m *model) late(what load) (f findings) {
 	for _, l := range m.mail {
 		if what == flashLoad && (l.last.Precedence != "flash" || l.large()) {
 			continue
 		}
-		confirmed := true
 		for _, u := range l.to {
-			if !m.due(l, u, what) {
-				confirmed = false
-			} else if l.shown[u] == 0 {
+			if l.shown[u] == 0 && m.due(l, u, what) {
 				f.add("late: %s lacks %s, which its sender sees as %s", u.name, l.mark, l.last.State)
 			}
 		}
-		if what == flashLoad {
-			continue
-		}
-		if confirmed && !l.inRoom && l.shown[l.to[0]] > 0 && !isDelivered(l.last.State) {
+	}
+	return f
+}
+
+// overdue adds to the late messages their receipts, the reasons of those that wait, and what all nodes must agree on.
+func (m *model) overdue() findings {
+	f := m.late(textLoad)
+	for _, l := range m.mail {
+		if !l.inRoom && l.shown[l.to[0]] > 0 && m.due(l, l.to[0], textLoad) && !isDelivered(l.last.State) {
 			f.add("unconfirmed: %s has arrived, but its sender sees it as %s", l.mark, l.last.State)
-		}
-		if m.archived != nil && len(l.shown) > 0 && m.due(l, reader, what) && !m.archived[l.mark] {
-			f.add("unarchived: %s was read and has no record", l.mark)
 		}
 		m.checkReason(&f, l)
 	}
-	if what != flashLoad && !slices.ContainsFunc(m.users, func(u *user) bool { return !m.reaches(m.users[0], u, what) }) {
+	m.checkBackhauls(&f)
+	if !slices.ContainsFunc(m.users, func(u *user) bool { return !m.reaches(m.users[0], u, textLoad) }) {
 		m.checkRoom(&f)
 		m.checkNetwork(&f)
 	}
 	return f
 }
 
-func isDelivered(state string) bool { return state == "delivered" || state == "read" }
-
-// explains tells whether `message why` gives a user one of these words or codes for a message.
-func (m *model) explains(u *user, l *mail, causes ...string) bool {
-	id := u.copies[l.mark].ID
-	if id == "" || u.token == "" {
-		return false
+// unarchived lists the messages that somebody has read and that can reach the archive, but have not.
+func (m *model) unarchived() (f findings) {
+	for _, l := range m.mail {
+		if m.archived != nil && len(l.shown) > 0 && !m.archived[l.mark] && m.due(l, m.users[archiver], textLoad) {
+			f.add("unarchived: %s was read and has no record", l.mark)
+		}
 	}
-	var why wire.Why
-	u.get("/v1/messages/"+id+"/why", &why)
-	said := append(why.Facts, why.Summary, why.Next, why.Todo, why.Message.Reason)
-	for _, s := range why.FactsSaid {
-		said = append(said, s.Code)
-	}
-	if why.NextSaid != nil {
-		said = append(said, why.NextSaid.Code)
-	}
-	text := strings.Join(said, " ")
-	return slices.ContainsFunc(causes, func(cause string) bool { return strings.Contains(text, cause) })
+	return f
 }
 
-// The words by which `message why` names a cause.
+func isDelivered(state string) bool { return state == "delivered" || state == "read" }
+
+// why is what `message why` tells a user. It is empty if they lack the message or are logged out.
+func (m *model) why(u *user, l *mail) (why wire.Why) {
+	if id := u.copies[l.mark].ID; id != "" && u.token != "" {
+		u.get("/v1/messages/"+id+"/why", &why)
+	}
+	return why
+}
+
+// explains tells whether `message why` has one of these codes.
+func (m *model) explains(u *user, l *mail, codes ...string) bool {
+	why := m.why(u, l)
+	said := append(why.FactsSaid, why.SummarySaid)
+	if why.NextSaid != nil {
+		said = append(said, *why.NextSaid)
+	}
+	return slices.ContainsFunc(said, func(s wire.Sentence) bool { return slices.Contains(codes, s.Code) })
+}
+
+// The codes by which `message why` names a cause.
 var (
-	noSpace = []string{"space"}
-	damage  = []string{"damaged", "corrupt"}
+	noSpace = []string{"file_no_space"}
+	damage  = []string{"file_damaged", "file_lost"}
 )
 
 // checkReason: both ends know why a file does not arrive.
@@ -138,6 +147,7 @@ func (m *model) checkReason(f *findings, l *mail) {
 		case l.damaged[l.by]:
 		case u.full() && slices.ContainsFunc(m.users, func(o *user) bool { return m.reaches(l.by, o, fileLoad) && m.adjacent(u, o, fileLoad) }):
 			cause = noSpace
+			m.checkSpaceWarning(f, u)
 		}
 		for _, end := range []*user{l.by, u} {
 			if cause != nil && !m.explains(end, l, cause...) {
@@ -147,21 +157,66 @@ func (m *model) checkReason(f *findings, l *mail) {
 	}
 }
 
+func (m *model) checkSpaceWarning(f *findings, u *user) {
+	var status wire.Status
+	m.must(u.operate("GET /v1/status", nil, &status))
+	if !slices.ContainsFunc(status.Warnings, func(w wire.Warning) bool { return w.Code == wire.FilesWaitDisk }) {
+		f.add("unexplained: the status of %s does not say that files wait for space", u.name)
+	}
+}
+
+// checkBackhauls: each gateway knows whether it reaches the core.
+func (m *model) checkBackhauls(f *findings) {
+	for _, u := range m.users {
+		a := m.geo.accessOf(byCore, u)
+		if a == absent {
+			continue
+		}
+		var status wire.Core
+		m.must(u.operate("GET /v1/core", nil, &status))
+		if want := a == working; status.Up != want {
+			f.add("backhaul: %s says that the core is up: %v (%s), want %v", u.name, status.Up, status.Code, want)
+		}
+	}
+}
+
+// checkProofs: the archive names every node, and has all that one wrote in a period that is said to be complete.
+func (m *model) checkProofs() {
+	reader := m.users[archiver]
+	if m.archived == nil || reader.token == "" {
+		return
+	}
+	var book wire.Logbook
+	reader.get("/v1/archive/logbook?network=1", &book)
+	proofs := map[string]compliance.NodeProof{}
+	for _, r := range m.records(book.Network) {
+		if e := r.X().Event; e != nil && e.Kind == compliance.EventNode {
+			proofs[e.Subject] = compliance.NodeProofOf(*e)
+		}
+	}
+	for _, l := range m.mail {
+		proof, named := proofs[l.by.id.String()]
+		if !named {
+			m.fail("overclaimed: the archive does not say how complete the messages of %s are", l.by.name)
+		}
+		sent := l.written.Unix()
+		if !m.archived[l.mark] && !l.waited && slices.ContainsFunc(proof.Runs, func(r compliance.Run) bool { return r.From < sent && sent < r.Until }) {
+			m.fail("overclaimed: the archive lacks %s, and calls that period complete", l.mark)
+		}
+	}
+}
+
 // checkClaims: no status says more than has happened. It holds at every moment.
 func (m *model) checkClaims() {
 	for _, l := range m.mail {
 		var have int
 		for _, u := range l.to {
-			if l.shown[u] > 0 {
+			confirmed := isDelivered(l.last.State) || slices.ContainsFunc(l.last.Readers, func(r wire.Reader) bool { return r.ID == u.uid() && isDelivered(r.State) })
+			switch {
+			case l.shown[u] > 0:
 				have++
-			}
-		}
-		if isDelivered(l.last.State) && have < len(l.to) {
-			m.fail("overclaimed: %s is %s, but %d of %d recipients have it", l.mark, l.last.State, have, len(l.to))
-		}
-		for _, r := range l.last.Readers {
-			if i := slices.IndexFunc(l.to, func(u *user) bool { return u.uid() == r.ID }); i >= 0 && isDelivered(r.State) && l.shown[l.to[i]] == 0 {
-				m.fail("overclaimed: %s is %s for %s, who lacks it", l.mark, r.State, l.to[i].name)
+			case confirmed && !l.damaged[u]:
+				m.fail("overclaimed: %s is shown as delivered to %s, who lacks it", l.mark, u.name)
 			}
 		}
 		if l.last.State == "at-core" && m.geo.core == nil {
@@ -171,6 +226,7 @@ func (m *model) checkClaims() {
 			m.checkFileClaims(l)
 		}
 	}
+	m.checkProofs()
 	m.checkTraffic()
 }
 
@@ -192,7 +248,7 @@ func (m *model) checkFileClaims(l *mail) {
 			m.fail("false alarm: %s is told of a full disk or of damage to %s", u.name, l.mark)
 		}
 		switch since, promised := l.promised[u]; {
-		case !m.explains(u, l, "if the link stays"):
+		case !m.explains(u, l, "file_due"):
 			delete(l.promised, u)
 		case !promised:
 			l.promised[u] = time.Now()
@@ -222,49 +278,71 @@ func (m *model) watch() {
 	m.checkClaims()
 }
 
-// expect demands that everything with a working path has arrived by now.
+// expect demands that every message with a working path has arrived by now.
 func (m *model) expect() {
 	m.watch()
-	for _, u := range m.users {
-		for _, l := range m.mail {
-			if slices.Contains(l.to, u) && m.due(l, u, textLoad) && l.shown[u] == 0 {
-				m.fail("late: %s lacks %s, which its sender sees as %s", u.name, l.mark, l.last.State)
-			}
-		}
+	for _, line := range m.late(textLoad) {
+		m.fail("%s", line)
 	}
 }
 
-// settle waits, with the sites and faults as they are, until nothing is overdue.
+// settle waits, with the sites and faults as they are, until all has happened that can.
 func (m *model) settle(stage string) bool {
 	m.now++
 	start := time.Now()
-	for _, bound := range []struct {
-		what  load
-		limit time.Duration
-	}{{flashLoad, flashBound}, {textLoad, arrivalBound}} {
-		for {
-			m.watch()
-			open, waited := m.overdue(bound.what), time.Since(start)
-			if len(m.violations) > 0 {
-				return false
+	within := func(bound time.Duration, what string, open func() findings) bool {
+		for len(m.violations) == 0 {
+			left, waited := open(), time.Since(start)
+			if len(left) == 0 {
+				m.say("%s: %s settled after %v", stage, what, waited.Round(time.Second))
+				return true
 			}
-			if len(open) == 0 {
-				m.say("%s: nothing is overdue after %v of %v", stage, waited.Round(time.Second), bound.limit)
+			if waited >= bound {
+				for _, line := range left {
+					m.fail("%s (%s, after %v)", line, stage, bound)
+				}
+				m.tellStates(strings.Join(left, " "))
 				break
 			}
-			if waited >= bound.limit {
-				for _, line := range open {
-					m.fail("%s (%s, after %v)", line, stage, bound.limit)
-				}
-				return false
-			}
-			time.Sleep(min(5*time.Second+waited/2, 2*time.Minute, bound.limit-waited))
-			if bound.what != flashLoad {
+			time.Sleep(min(5*time.Second+waited/4, 2*time.Minute, bound-waited))
+			if bound > flashBound {
 				m.tour()
+			}
+			m.watch()
+		}
+		return false
+	}
+	m.watch()
+	return within(flashBound, "FLASH", func() findings { return m.late(flashLoad) }) &&
+		within(arrivalBound, "mail", m.overdue) && within(m.archiveBound(), "the archive", m.unarchived)
+}
+
+// tellStates prints what users are told of the messages that a failure names.
+func (m *model) tellStates(failure string) {
+	for _, l := range m.mail {
+		for _, u := range m.users {
+			if why := m.why(u, l); why.State != "" && strings.Contains(failure, l.mark) {
+				m.say("%s sees %s: %s %s %s", u.name, l.mark, why.Summary, strings.Join(why.Facts, " "), why.Next)
 			}
 		}
 	}
-	return true
+	if m.archived != nil {
+		m.say("the archive waits for %d files", m.awaitedFiles)
+	}
+}
+
+// archiveBound allows for the pause between a node's lists of what it has sent, which is longer on radios.
+func (m *model) archiveBound() time.Duration {
+	used := func(w way) bool {
+		return slices.ContainsFunc(m.users, func(u *user) bool { return m.geo.accessOf(w, u) != absent })
+	}
+	switch {
+	case used(byPacket):
+		return arrivalBound + time.Hour
+	case used(byChannel):
+		return arrivalBound + 30*time.Minute
+	}
+	return arrivalBound
 }
 
 // settleApart checks the sites before they meet: first with the faults that last, then without.
