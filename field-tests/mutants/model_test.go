@@ -11,17 +11,32 @@ import (
 	"testing"
 )
 
-// pastFaults bring back faults of release 2. Each gives a condition another value, and names the
-// violation by which the model test must find that, in its script of that name and in a random one.
-var pastFaults = []struct {
+// A pastFault gives a condition another value, and names the violation by which a model test
+// must find that, in its script of that name and in a random one.
+type pastFault struct {
 	name, file, condition, value, violation string
-}{
+}
+
+// pastFaults bring back faults of release 2.
+var pastFaults = []pastFault{
 	{"new key", "node/chat/internal/standing/judge.go", "j.Table == nil", "true", "lost:"},
 	{"archive", "node/chat/epochs/epochs.go", "st == standing.None", "st == standing.None || ep.arch.Archives()", "unarchived:"},
 	{"empty room", "node/chat/rooms/rooms.go", "o.timely && f.Revoked[o.Issuer]", "false", "(expelled|undone):"},
 	{"restore", "node/chat/rooms/restored.go", "rs.board.Back.Folder != 0", "false", "disclosed:"},
 	{"cut off", "node/chat/rooms/admitting.go", "witnessed(rs, m)", "false", "diverged:"},
 	{"fast clock", "offline/roster/clock.go", "c.outvoted(wall)", "true", "(lost|locked out):"},
+}
+
+// siteFaults bring back faults of release 3, in which something between two sites was believed.
+var siteFaults = []pastFault{
+	{"distant archive", "node/internal/archivefeed/sender.go", "s.listDue(now, sn.ledger.backlog(s), p)", "false", "unarchived:"},
+	{"archive in the middle", "node/chat/delivery/files.go", "agent.Carries(root)", "false", "late:"},
+	{"core rolled back", "node/uplink/verify.go", "!st.Up", "true", "late:"},
+	{"core emptied", "offline/coresync/service.go", "!errors.Is(err, errStreamReplaced)", "true", "late:"},
+	{"gateways parted", "node/internal/gateway/liveness.go", "len(hops) == 0", "true", "late:"},
+	{"damaged file", "mesh/shell_obstacles.go", "!errors.Is(err, ErrDamaged)", "true", "(flood|unexplained):"},
+	{"full disk", "mesh/internal/files/space.go", "!st.refused && !quotaUsed", "true", "(overclaimed|unexplained):"},
+	{"deaf to multicast", "mesh/internal/broadcast/confirm.go", "e.redundant.Missing || len(e.redundant.To) > 0", "false", "late:"},
 }
 
 // One build has all faults, and the environment switches one on.
@@ -37,7 +52,12 @@ func mutant(name string, faulty, sound bool) bool {
 }
 `
 
-func TestTheModelFindsPastFaults(t *testing.T) {
+func TestTheModelFindsPastFaults(t *testing.T) { findFaults(t, "TestModel", pastFaults) }
+
+func TestTheModelFindsSiteFaults(t *testing.T) { findFaults(t, "TestModelSites", siteFaults) }
+
+// findFaults builds the model tests with the faults, and requires the named test to find each.
+func findFaults(t *testing.T, test string, faults []pastFault) {
 	root, err := filepath.Abs(filepath.Join("..", ".."))
 	if err != nil {
 		t.Fatal(err)
@@ -50,7 +70,7 @@ func TestTheModelFindsPastFaults(t *testing.T) {
 		}
 		return file
 	}
-	for _, f := range pastFaults {
+	for _, f := range faults {
 		source, err := os.ReadFile(filepath.Join(root, f.file))
 		if n := strings.Count(string(source), f.condition); err != nil || n != 1 {
 			t.Fatalf("%s has %q %d times (%v): mend the table", f.file, f.condition, n, err)
@@ -72,10 +92,10 @@ func TestTheModelFindsPastFaults(t *testing.T) {
 	if out, err := build.CombinedOutput(); err != nil {
 		t.Fatalf("%v\n%s", err, out)
 	}
-	for _, f := range pastFaults {
+	for _, f := range faults {
 		want := regexp.MustCompile("VIOLATION: " + f.violation + ".*")
 		t.Run("script/"+f.name, func(t *testing.T) {
-			cmd := exec.CommandContext(t.Context(), model, "-test.run=^TestModel$/^"+f.name+"$")
+			cmd := exec.CommandContext(t.Context(), model, "-test.run=^"+test+"$/^"+f.name+"$")
 			cmd.Env = append(os.Environ(), "MUTANT="+f.name)
 			out, _ := cmd.CombinedOutput()
 			if t.Logf("%s", want.Find(out)); !want.Match(out) {
@@ -85,7 +105,7 @@ func TestTheModelFindsPastFaults(t *testing.T) {
 		t.Run("seeds/"+f.name, func(t *testing.T) {
 			t.Parallel()
 			play := func(mutant string, first any, seeds int) (string, error) {
-				cmd := exec.CommandContext(t.Context(), model, "-test.run=^TestModel$")
+				cmd := exec.CommandContext(t.Context(), model, "-test.run=^"+test+"$")
 				cmd.Env = append(os.Environ(), "MUTANT="+mutant, fmt.Sprint("MODEL_FIRST=", first), fmt.Sprint("MODEL_SEEDS=", seeds))
 				out, err := cmd.CombinedOutput()
 				return string(out), err
@@ -93,7 +113,7 @@ func TestTheModelFindsPastFaults(t *testing.T) {
 			const batch = 10
 			for first := 1; first <= 2000; first += batch {
 				out, _ := play(f.name, first, batch)
-				for _, failure := range strings.Split(out, "--- FAIL: TestModel/seed=")[1:] {
+				for _, failure := range strings.Split(out, "--- FAIL: "+test+"/seed=")[1:] {
 					if seed, _, _ := strings.Cut(failure, " "); want.MatchString(failure) {
 						t.Logf("seed %s: %s", seed, want.FindString(failure))
 						if out, err := play("", seed, 1); err != nil {
