@@ -9,22 +9,23 @@ import (
 	"time"
 )
 
-// A Backhaul is a way to all servers of a core that can be cut as a radio
-// fade cuts it: nothing arrives any more, and nobody is told.
+// A Backhaul is a TCP proxy that simulates a site's long-range link to the servers of a core.
+// It can be slowed, delayed, or cut like a fading radio link: data stops, but connections stay
+// open and report no error.
 type Backhaul struct {
-	Addrs []string // instead of the servers' own
+	Addrs []string // the proxy's addresses, for nodes to use in place of the servers'
 
 	listeners []net.Listener
 	gate      gate
-	up, down  lane
-	delay     atomic.Int64
+	up, down  throttle
+	delay     atomic.Int64 // one way, in nanoseconds
 
 	mu          sync.Mutex
-	live        map[net.Conn]bool
-	connections int
+	live        map[net.Conn]bool // open client connections
+	connections int               // accepted so far
 }
 
-// NewBackhaul makes one for each server address.
+// NewBackhaul starts a proxy with one loopback listener for each server address.
 func NewBackhaul(servers []string) (*Backhaul, error) {
 	b := &Backhaul{live: map[net.Conn]bool{}}
 	b.gate.init()
@@ -33,30 +34,33 @@ func NewBackhaul(servers []string) (*Backhaul, error) {
 		if err != nil {
 			return nil, errors.Join(err, b.Close())
 		}
-		b.listeners, b.Addrs = append(b.listeners, l), append(b.Addrs, l.Addr().String())
+		b.listeners = append(b.listeners, l)
+		b.Addrs = append(b.Addrs, l.Addr().String())
 		go b.serve(l, to)
 	}
 	return b, nil
 }
 
-// Cut and Restore take the way away and give it back. What was under way waits,
-// as in the buffers of a TCP stack, if its connection still exists then.
-func (b *Backhaul) Cut()     { b.gate.set(false) }
+// Cut stops all traffic. Data in transit waits, as in the buffers of a TCP stack.
+func (b *Backhaul) Cut() { b.gate.set(false) }
+
+// Restore lets traffic flow again, including waiting data whose connection still exists.
 func (b *Backhaul) Restore() { b.gate.set(true) }
 
-// Limit lets so many bytes up from now on, and then cuts.
+// Limit restores the link, and cuts it once more than the given number of bytes have gone to
+// the servers.
 func (b *Backhaul) Limit(bytes int64) { b.gate.limit(bytes) }
 
-// Thin lets so many bytes a second pass, each way, all connections together.
+// Thin limits each direction to rate bytes a second, summed over all connections.
 func (b *Backhaul) Thin(rate int64) {
-	b.up.thin(rate)
-	b.down.thin(rate)
+	b.up.setRate(rate)
+	b.down.setRate(rate)
 }
 
-// Delay makes everything take so much longer, each way.
+// Delay adds a latency of d in each direction.
 func (b *Backhaul) Delay(d time.Duration) { b.delay.Store(int64(d)) }
 
-// Drop ends all connections, with what is under way on them.
+// Drop closes all connections and discards their data in transit.
 func (b *Backhaul) Drop() {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -65,17 +69,17 @@ func (b *Backhaul) Drop() {
 	}
 }
 
-// IsCut says whether it is cut now.
-func (b *Backhaul) IsCut() bool { return b.gate.shut() }
+// IsCut reports whether the link is cut.
+func (b *Backhaul) IsCut() bool { return b.gate.isShut() }
 
-// Passed is how many bytes have passed, and on how many connections.
+// Passed returns the bytes carried to and from the servers, and the number of connections accepted.
 func (b *Backhaul) Passed() (up, down int64, connections int) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	return b.up.passed(), b.down.passed(), b.connections
 }
 
-// Close ends it, with all connections.
+// Close stops the proxy and closes all connections.
 func (b *Backhaul) Close() error {
 	var err error
 	for _, l := range b.listeners {
@@ -96,7 +100,7 @@ func (b *Backhaul) serve(l net.Listener, to string) {
 	}
 }
 
-func (b *Backhaul) keep(c net.Conn, live bool) {
+func (b *Backhaul) trackConn(c net.Conn, live bool) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if !live {
@@ -109,8 +113,8 @@ func (b *Backhaul) keep(c net.Conn, live bool) {
 
 func (b *Backhaul) relay(down net.Conn, to string) {
 	defer down.Close()
-	b.keep(down, true)
-	defer b.keep(down, false)
+	b.trackConn(down, true)
+	defer b.trackConn(down, false)
 	if !b.gate.pass(0) {
 		return
 	}
@@ -120,12 +124,12 @@ func (b *Backhaul) relay(down net.Conn, to string) {
 	}
 	defer up.Close()
 	done := make(chan struct{}, 2)
-	copyGated := func(dst, src net.Conn, line *lane, count bool) {
+	copyGated := func(dst, src net.Conn, line *throttle, count bool) {
 		defer func() { done <- struct{}{} }()
 		late := delayLine{to: dst}
 		buf := make([]byte, 16<<10)
 		for {
-			n, err := src.Read(buf[:line.most(len(buf))])
+			n, err := src.Read(buf[:line.readSize(len(buf))])
 			bytes := int64(0)
 			if count {
 				bytes = int64(n)
@@ -144,7 +148,7 @@ func (b *Backhaul) relay(down net.Conn, to string) {
 	<-done
 }
 
-// A delayLine writes later, and in order.
+// A delayLine delays writes to a connection and keeps their order.
 type delayLine struct {
 	to   net.Conn
 	last chan struct{} // closed when the last delayed write is done
@@ -171,40 +175,40 @@ func (l *delayLine) write(data []byte, after time.Duration) error {
 	return nil
 }
 
-// A lane is one direction.
-type lane struct {
+// A throttle limits the rate of one direction and counts its bytes.
+type throttle struct {
 	mu    sync.Mutex
-	rate  int64
-	until time.Time // it is busy
+	rate  int64     // bytes a second; 0 for no limit
+	until time.Time // when the bytes so far will have been transmitted
 	bytes int64
 }
 
-// thinRead is what a thin lane takes at once, so that nothing waits for more.
-const thinRead = 1 << 10
+// throttledReadSize is the read size under a rate limit. It is small so that data flows evenly.
+const throttledReadSize = 1 << 10
 
-func (l *lane) thin(rate int64) {
+func (l *throttle) setRate(rate int64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.rate = rate
 }
 
-func (l *lane) most(n int) int {
+func (l *throttle) readSize(n int) int {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.rate > 0 {
-		return thinRead
+		return throttledReadSize
 	}
 	return n
 }
 
-func (l *lane) passed() int64 {
+func (l *throttle) passed() int64 {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.bytes
 }
 
-// pass waits as long as so many bytes take.
-func (l *lane) pass(n int) {
+// pass counts n bytes and sleeps until they would have been transmitted.
+func (l *throttle) pass(n int) {
 	l.mu.Lock()
 	l.bytes += int64(n)
 	now := time.Now()

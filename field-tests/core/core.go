@@ -15,18 +15,18 @@ import (
 	"time"
 )
 
-// A Core is `outrider core dev` as a process of its own.
+// A Core is a child process that runs `outrider core dev`: three local NATS servers that relay
+// bundles between sites.
 type Core struct {
 	Bin, Dir string
-	Servers  []string // where nodes reach them
+	Servers  []string // the servers' addresses
 
 	cmd    *exec.Cmd
 	exited chan struct{}
 	err    error
 }
 
-// Start runs a development core in dir, on ports that are free, and returns
-// when nodes are served.
+// Start runs a development core in dir, on free ports, and returns when it is ready for nodes.
 func Start(ctx context.Context, bin, dir string) (*Core, error) {
 	server, err := Server()
 	if err != nil {
@@ -53,7 +53,7 @@ func Start(ctx context.Context, bin, dir string) (*Core, error) {
 		r := bufio.NewReader(out)
 		s, _ := r.ReadString('\n')
 		line <- s
-		_, _ = r.Discard(1 << 20) // nothing more is said
+		_, _ = r.Discard(1 << 20) // no further output is expected
 		c.err = errors.Join(c.cmd.Wait(), log.Close())
 	}()
 	select {
@@ -75,7 +75,7 @@ func Start(ctx context.Context, bin, dir string) (*Core, error) {
 	}
 }
 
-// Stop ends it in good order.
+// Stop ends the core with SIGTERM. It kills the core and fails if that takes more than a minute.
 func (c *Core) Stop() error {
 	_ = c.cmd.Process.Signal(syscall.SIGTERM)
 	select {
@@ -87,13 +87,13 @@ func (c *Core) Stop() error {
 	}
 }
 
-// Kill ends it at once.
+// Kill ends the core with SIGKILL and waits for it.
 func (c *Core) Kill() {
 	_ = c.cmd.Process.Kill()
 	<-c.exited
 }
 
-// Pid is the process of one of its servers, 1 to 3.
+// Pid returns the process ID of server 1, 2 or 3.
 func (c *Core) Pid(server int) (int, error) {
 	raw, err := os.ReadFile(filepath.Join(c.Dir, fmt.Sprintf("core-n%d.pid", server)))
 	if err != nil {
@@ -102,7 +102,8 @@ func (c *Core) Pid(server int) (int, error) {
 	return strconv.Atoi(strings.TrimSpace(string(raw)))
 }
 
-// Settings are a node's, as `outrider core dev add` tells them.
+// Settings are the addresses and credentials with which a node connects to the core, as
+// `outrider core dev add` prints them.
 type Settings struct {
 	Servers  []string `json:"servers"`
 	SeedFile string   `json:"seed_file"`
@@ -121,7 +122,7 @@ func (c *Core) Add(ctx context.Context, name string) (s Settings, err error) {
 	return s, json.Unmarshal(out, &s)
 }
 
-// TOML is the table for the node's outrider.toml.
+// TOML returns the [core] table for the node's outrider.toml.
 func (s Settings) TOML() string {
 	quoted := func(list []string) string {
 		out := make([]string, len(list))

@@ -1,5 +1,6 @@
-// Package core tests nodes that reach each other through the core alone: two
-// units of real outrider binaries, three real NATS servers.
+// Package core tests nodes whose only connection is the core, the optional servers that relay
+// between sites. The tests run two units of real outrider binaries and three real NATS servers.
+// Start runs a core, and Backhaul simulates an unreliable link to it.
 package core
 
 import (
@@ -12,8 +13,8 @@ import (
 	"outrider/field-tests/repo"
 )
 
-// Server builds the NATS server that go.mod pins, unless it is there already,
-// and returns where it is.
+// Server returns the path of the NATS server that go.mod pins. It builds the server unless the
+// executable is newer than go.mod.
 var Server = sync.OnceValues(func() (string, error) {
 	root, err := repo.Root()
 	if err != nil {
@@ -24,14 +25,15 @@ var Server = sync.OnceValues(func() (string, error) {
 		return path, nil
 	}
 	cmd := exec.Command("go", "build", "-trimpath", "-ldflags", "-s -w", "-o", path, "github.com/nats-io/nats-server/v2")
-	cmd.Dir, cmd.Env = root, append(os.Environ(), "CGO_ENABLED=0")
+	cmd.Dir = root
+	cmd.Env = append(os.Environ(), "CGO_ENABLED=0")
 	if out, err := cmd.CombinedOutput(); err != nil {
 		return "", fmt.Errorf("build nats-server: %v: %s", err, out)
 	}
 	return path, nil
 })
 
-// newer says whether a file was made after another.
+// newer reports whether the file at path was modified after the file at than.
 func newer(path, than string) bool {
 	a, err := os.Stat(path)
 	if err != nil {

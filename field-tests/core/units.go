@@ -9,18 +9,18 @@ import (
 	"outrider/field-tests/scenario"
 )
 
-// Units are two nodes that cannot hear each other: each is a unit of its own,
-// enrolled by a stick before they parted. A core connects them, each through a
-// backhaul that can be cut.
+// Units is a test fixture of two nodes of one network that have no direct link. They were
+// introduced to each other with a USB drive. Each reaches the core (the relay servers) through
+// its own Backhaul, a proxy that can be cut.
 type Units struct {
 	Core               *Core
-	Alpha, Bravo       *scenario.Box // with alice and bob
-	AlphaWay, BravoWay *Backhaul
-	Settings           map[string]Settings // of unit-a and unit-b, with the servers' own addresses
+	Alpha, Bravo       *scenario.Box       // their users are alice and bob
+	AlphaWay, BravoWay *Backhaul           // each node's link to the core
+	Settings           map[string]Settings // for "unit-a" and "unit-b"; the addresses bypass the Backhauls
 }
 
-// Apart enrols both below dir and lets them part; there is no core yet. Close
-// ends what runs, also after an error.
+// Apart creates and enrols both nodes below dir, without a core, and leaves them stopped. Call
+// Close on the result even after an error.
 func Apart(ctx context.Context, bin, dir string) (u *Units, err error) {
 	u = &Units{Settings: map[string]Settings{}}
 	for _, b := range []struct {
@@ -40,7 +40,8 @@ func Apart(ctx context.Context, bin, dir string) (u *Units, err error) {
 	return u, u.enrol(ctx, filepath.Join(dir, "stick"))
 }
 
-// NewUnits is Apart, with a core that runs and that both know; no node is up.
+// NewUnits is like Apart, but also starts a core and configures both nodes to use it. The nodes
+// are not started.
 func NewUnits(ctx context.Context, bin, dir string) (*Units, error) {
 	u, err := Apart(ctx, bin, dir)
 	if err != nil {
@@ -70,12 +71,12 @@ func NewUnits(ctx context.Context, bin, dir string) (*Units, error) {
 	return u, nil
 }
 
-// enrol makes a network of both, and lets them know of each other by a stick.
+// enrol joins both nodes into a network, and syncs each with the USB drive in the directory stick.
 func (u *Units) enrol(ctx context.Context, stick string) error {
 	if err := errors.Join(os.Mkdir(stick, 0o700), u.Alpha.CreateNetwork(ctx, "eagle"), u.Alpha.HostUser(ctx, "alice")); err != nil {
 		return err
 	}
-	inv, err := u.Alpha.Invite(ctx, "bob", u.Bravo.GossipAddr()) // it finds nobody but itself
+	inv, err := u.Alpha.Invite(ctx, "bob", u.Bravo.GossipAddr()) // its own address, so that Bravo discovers no peer
 	if err != nil {
 		return err
 	}
@@ -90,7 +91,7 @@ func (u *Units) enrol(ctx context.Context, stick string) error {
 	return errors.Join(u.Alpha.Stop(), u.Bravo.Stop())
 }
 
-// Raise brings both up and their users in, who then know each other's keys.
+// Raise starts both nodes, logs their users in, and waits until each has the other user's keys.
 func (u *Units) Raise(ctx context.Context) error {
 	if err := errors.Join(u.Alpha.Up(ctx), u.Bravo.Up(ctx), Enter(ctx, u.Alpha, "alice"), Enter(ctx, u.Bravo, "bob")); err != nil {
 		return err
@@ -112,7 +113,7 @@ func (u *Units) Raise(ctx context.Context) error {
 	return nil
 }
 
-// Enter logs a user in, as soon as the node knows the name.
+// Enter logs a user in, retrying until the node knows the name.
 func Enter(ctx context.Context, b *scenario.Box, name string) error {
 	return scenario.Poll(ctx, name+" to log in", func() (bool, error) {
 		_, err := b.API.Login(ctx, name, scenario.UserPassword)
@@ -120,7 +121,7 @@ func Enter(ctx context.Context, b *scenario.Box, name string) error {
 	})
 }
 
-// Close ends both nodes, the ways and the core.
+// Close kills both nodes and stops the Backhauls and the core.
 func (u *Units) Close() (err error) {
 	for _, b := range []*scenario.Box{u.Alpha, u.Bravo} {
 		if b != nil {

@@ -14,10 +14,11 @@ import (
 const (
 	frameMax = 10240 // largest frame read from a port, bytes
 	headLen  = 14    // Ethernet header
-	inFlight = 4096  // frames of one link between leaving the air and delivery
+	inFlight = 4096  // most frames of one link that are transmitted but not yet delivered
 )
 
-// An Ether carries frames between the ports of one scenario.
+// An Ether is the emulator: it carries Ethernet frames between the network interfaces (ports)
+// of one scenario, with the configured rate, delay and loss.
 type Ether struct {
 	s    *Scenario
 	nets []*medium
@@ -26,7 +27,7 @@ type Ether struct {
 	start time.Time
 }
 
-// medium is one net with its ports.
+// A medium is the run-time state of one Net: its ports and channels.
 type medium struct {
 	cfg   Net
 	ports []*port
@@ -55,32 +56,33 @@ type link struct {
 
 	mu                  sync.Mutex
 	up                  bool
-	delay, jitter, loss float64
+	delay, jitter, loss float64 // delay and jitter in ms; loss from 0 to 1
 	c                   Counters
-	last                time.Time
+	last                time.Time // delivery time of the previous frame
 }
 
 type frame struct {
 	b   []byte
-	at  time.Time // when it entered
+	at  time.Time // when it was read from src
 	src *port
 	dst *port // nil: broadcast or multicast
 }
 
+// A delivery is a transmitted frame that waits for its arrival time.
 type delivery struct {
 	b  []byte
 	at time.Time
 }
 
-// NewEther lays out a scenario that Check has accepted. Attach a port for
-// every interface, then Run.
+// NewEther builds the nets of a scenario that Check has accepted. Call Attach for every
+// interface, then Run.
 func NewEther(s *Scenario) (*Ether, error) {
 	e := &Ether{s: s}
 	for i, cfg := range s.Nets {
 		m := &medium{cfg: cfg, bymac: map[[6]byte]*port{}, rng: rand.New(rand.NewPCG(s.Seed, uint64(i)))}
 		prefix, err := netip.ParsePrefix(cfg.Subnet)
 		if err != nil {
-			return nil, wrong("net %s: %v", cfg.Name, err)
+			return nil, scenarioErrorf("net %s: %v", cfg.Name, err)
 		}
 		a := prefix.Masked().Addr()
 		for j, node := range cfg.Nodes {
@@ -139,7 +141,7 @@ func (e *Ether) port(net, node string) (*port, error) {
 	return nil, fmt.Errorf("linkemu: node %q has no interface on net %q", node, net)
 }
 
-// Interface tells how a node's interface on a net must be set up.
+// An Interface describes how a node's network interface on a net must be configured.
 type Interface struct {
 	Net, Node string
 	MAC       [6]byte
@@ -158,8 +160,8 @@ func (e *Ether) Interfaces() []Interface {
 	return out
 }
 
-// Attach gives a node's interface on a net its port: every Read returns one
-// frame, every Write takes one. The ether closes it when Run ends.
+// Attach connects conn as a node's interface on a net. Each Read of conn must return one frame,
+// and each Write is given one. Run closes conn when it ends.
 func (e *Ether) Attach(net, node string, conn io.ReadWriteCloser) error {
 	p, err := e.port(net, node)
 	if err != nil {
@@ -172,8 +174,8 @@ func (e *Ether) Attach(net, node string, conn io.ReadWriteCloser) error {
 	return nil
 }
 
-// Run carries frames and applies the scenario's events until ctx ends. Then
-// it closes all ports; no goroutine of it is left.
+// Run carries frames and applies the scenario's events until ctx ends. It then closes all ports
+// and waits for its goroutines.
 func (e *Ether) Run(ctx context.Context) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -259,7 +261,7 @@ func (e *Ether) set(c Change) {
 		}
 		for _, p := range m.ports {
 			for _, l := range p.links {
-				if c.hits(l.from.node, l.to.node) {
+				if c.appliesTo(l.from.node, l.to.node) {
 					l.set(c)
 				}
 			}
@@ -267,8 +269,8 @@ func (e *Ether) set(c Change) {
 	}
 }
 
-// hits says whether a change is about the link from one node to another.
-func (c Change) hits(from, to string) bool {
+// appliesTo reports whether the change concerns the link from one node to another.
+func (c Change) appliesTo(from, to string) bool {
 	is := func(want, got string) bool { return want == "" || want == got }
 	return is(c.A, from) && is(c.B, to) || !c.OneWay && is(c.A, to) && is(c.B, from)
 }
@@ -306,7 +308,8 @@ func (p *port) read() {
 		}
 		f := frame{b: append([]byte(nil), buf[:n]...), at: time.Now(), src: p}
 		if dst := [6]byte(f.b[:6]); dst[0]&1 == 0 { // unicast
-			if f.dst = p.net.bymac[dst]; f.dst == nil || f.dst == p {
+			f.dst = p.net.bymac[dst]
+			if f.dst == nil || f.dst == p {
 				continue
 			}
 		}
@@ -348,9 +351,10 @@ func (l *link) count(add func(*Counters)) {
 	add(&l.c)
 }
 
-// land decides whether the receiver hears a frame that has left the air at t.
-func (l *link) land(f frame, wait time.Duration, t time.Time) {
-	luck, late := l.from.net.random(), l.from.net.random()
+// finishTransmission counts a frame whose transmission ended at t, wait after it was queued.
+// Unless the link is down or the frame is randomly lost, it schedules the delivery.
+func (l *link) finishTransmission(f frame, wait time.Duration, t time.Time) {
+	lossDraw, jitterDraw := l.from.net.random(), l.from.net.random()
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.c.TxFrames++
@@ -360,11 +364,11 @@ func (l *link) land(f frame, wait time.Duration, t time.Time) {
 	case !l.up:
 		l.c.DownDrop++
 		return
-	case luck < l.loss:
+	case lossDraw < l.loss:
 		l.c.Lost++
 		return
 	}
-	at := t.Add(time.Duration((l.delay + late*l.jitter) * float64(time.Millisecond)))
+	at := t.Add(time.Duration((l.delay + jitterDraw*l.jitter) * float64(time.Millisecond)))
 	if at.Before(l.last) {
 		at = l.last // never reorder
 	}

@@ -7,12 +7,11 @@
 // anything that reads and writes whole frames, as a rule a TAP interface in a
 // node's network namespace. Programs in the nodes are unmodified.
 //
-// What it promises: a half-duplex channel keeps its long-term rate, because
-// airtime is counted against a running clock; frames of one link are never
-// reordered; every frame that entered is in exactly one counter of its link:
-// received, lost, dropped by a full queue, dropped because the link was down,
-// or still under way. What it does not model: collisions, hidden nodes,
-// link-layer retransmission, adaptive rates, capture.
+// Guarantees: a half-duplex channel keeps its long-term rate, because airtime is counted
+// against a running clock. Frames of one link are never reordered. Every frame is either in
+// transit or in exactly one counter of its link: received, lost, dropped by a full queue, or
+// dropped because the link was down. Collisions, hidden nodes, link-layer retransmission,
+// adaptive rates and the capture effect are not modelled.
 //
 // The command in linkemu/linkemu runs a scenario by itself; package netns
 // builds one for a test. README.md describes fields and limits.

@@ -5,15 +5,15 @@ import "time"
 // Counters of one directed link. Bytes are Ethernet frames as the node sees
 // them (14 bytes of header, ARP included).
 type Counters struct {
-	TxFrames   int64   `json:"tx_frames"` // left the air towards the receiver
+	TxFrames   int64   `json:"tx_frames"` // transmitted towards the receiver
 	TxBytes    int64   `json:"tx_bytes"`
 	RxFrames   int64   `json:"rx_frames"` // taken by the receiver's interface
 	RxBytes    int64   `json:"rx_bytes"`
-	Lost       int64   `json:"lost"`         // by chance
+	Lost       int64   `json:"lost"`         // random loss
 	QueueDrop  int64   `json:"queue_drop"`   // the sender's queue was full
 	DownDrop   int64   `json:"down_drop"`    // the link was down
 	Refused    int64   `json:"refused"`      // by the receiver's interface
-	MaxQueueMS float64 `json:"max_queue_ms"` // longest wait for and on the air
+	MaxQueueMS float64 `json:"max_queue_ms"` // longest time in the queue plus transmission
 }
 
 func (c *Counters) add(o Counters) {
@@ -28,15 +28,15 @@ func (c *Counters) add(o Counters) {
 	c.MaxQueueMS = max(c.MaxQueueMS, o.MaxQueueMS)
 }
 
-// A Report is what an ether has counted so far.
+// A Report is a snapshot of the emulator's traffic counters.
 type Report struct {
 	ElapsedS float64      `json:"elapsed_s"`
 	Nets     []NetReport  `json:"nets"`
-	Links    []LinkReport `json:"links"` // those that saw a frame
+	Links    []LinkReport `json:"links"` // only links that saw a frame
 }
 
-// A NetReport sums one net. A broadcast counts once per receiver in Total;
-// for the traffic on the air read the airtime, which counts it once.
+// A NetReport sums the links of one net. Total counts a broadcast once for each receiver; the
+// airtime of a shared channel counts it once.
 type NetReport struct {
 	Net          string   `json:"net"`
 	AirtimeS     float64  `json:"airtime_s"`
@@ -44,7 +44,7 @@ type NetReport struct {
 	Total        Counters `json:"total"`
 }
 
-// A LinkReport is one directed link.
+// A LinkReport holds the counters of one directed link.
 type LinkReport struct {
 	Net  string   `json:"net"`
 	From string   `json:"from"`

@@ -34,7 +34,8 @@ type Scenario struct {
 	Run      []RunCmd `json:"run"`    // programs to start inside nodes
 }
 
-// A Net is one medium. Every node on it has one interface named like it.
+// A Net is one medium, such as a radio channel or a cable. Each node on it has an interface
+// with the net's name.
 type Net struct {
 	Name     string   `json:"name"` // also the interface's; at most 11 characters
 	Subnet   string   `json:"subnet"`
@@ -51,10 +52,11 @@ type Net struct {
 	MTU      int      `json:"mtu"`            // default 1500
 }
 
-// A Change alters links. Absent a and b: every link of the net. Only a, or
-// only b: every link of that node. Absent net: every net.
+// A Change sets properties of links; nil fields stay as they are. If A and B are empty, it
+// applies to every link of the net, and if one is empty, to every link of the other node. If
+// Net is empty, it applies to every net.
 type Change struct {
-	At       float64  `json:"at"`
+	At       float64  `json:"at"` // seconds after the start
 	Net      string   `json:"net"`
 	A        string   `json:"a"`
 	B        string   `json:"b"`
@@ -66,7 +68,7 @@ type Change struct {
 	Loss     *float64 `json:"loss"`
 }
 
-// A RunCmd starts a program inside a node.
+// A RunCmd starts a program in a node's network namespace, At seconds after the start.
 type RunCmd struct {
 	At   float64  `json:"at"`
 	Node string   `json:"node"`
@@ -132,25 +134,24 @@ func nameOK(s string, limit int) bool {
 	return true
 }
 
-func wrong(format string, args ...any) error {
+func scenarioErrorf(format string, args ...any) error {
 	return fmt.Errorf("linkemu: scenario: "+format, args...)
 }
 
-// Check fills in defaults, sorts the events by time, and refuses what makes no
-// sense.
+// Check validates the scenario, fills in defaults and sorts the events by time.
 func (s *Scenario) Check() error {
 	if s.Prefix == "" {
 		s.Prefix = "le-"
 	}
 	if !nameOK(s.Prefix, 20) {
-		return wrong("prefix %q: letters, digits, - and _ only", s.Prefix)
+		return scenarioErrorf("prefix %q: letters, digits, - and _ only", s.Prefix)
 	}
 	if len(s.Nodes) == 0 {
-		return wrong("no nodes")
+		return scenarioErrorf("no nodes")
 	}
 	for i, n := range s.Nodes {
 		if !nameOK(n, 30) || slices.Contains(s.Nodes[:i], n) {
-			return wrong("node %q: bad or doubled name", n)
+			return scenarioErrorf("node %q: bad or doubled name", n)
 		}
 	}
 	for i := range s.Nets {
@@ -165,12 +166,12 @@ func (s *Scenario) Check() error {
 	}
 	for _, f := range s.Forward {
 		if !slices.Contains(s.Nodes, f) {
-			return wrong("forward: node %q unknown", f)
+			return scenarioErrorf("forward: node %q unknown", f)
 		}
 	}
 	for _, r := range s.Run {
 		if !slices.Contains(s.Nodes, r.Node) || len(r.Cmd) == 0 {
-			return wrong("run: node %q unknown or no command", r.Node)
+			return scenarioErrorf("run: node %q unknown or no command", r.Node)
 		}
 	}
 	slices.SortStableFunc(s.Events, func(x, y Change) int {
@@ -189,36 +190,36 @@ func (s *Scenario) checkNet(i int) error {
 	n := &s.Nets[i]
 	doubled := slices.ContainsFunc(s.Nets[:i], func(o Net) bool { return o.Name == n.Name })
 	if !nameOK(n.Name, 11) || n.Name == "lo" || doubled {
-		return wrong("net %q: bad or doubled name (at most 11 characters)", n.Name)
+		return scenarioErrorf("net %q: bad or doubled name (at most 11 characters)", n.Name)
 	}
 	p, err := netip.ParsePrefix(n.Subnet)
 	if err != nil || !p.Addr().Is4() {
-		return wrong("net %s: subnet %q is no IPv4 prefix", n.Name, n.Subnet)
+		return scenarioErrorf("net %s: subnet %q is no IPv4 prefix", n.Name, n.Subnet)
 	}
 	if len(n.Nodes) == 0 {
 		n.Nodes = s.Nodes
 	}
 	for j, x := range n.Nodes {
 		if !slices.Contains(s.Nodes, x) || slices.Contains(n.Nodes[:j], x) {
-			return wrong("net %s: node %q unknown or doubled", n.Name, x)
+			return scenarioErrorf("net %s: node %q unknown or doubled", n.Name, x)
 		}
 	}
 	if room := 1<<(32-p.Bits()) - 2; len(n.Nodes) > room {
-		return wrong("net %s: %d nodes do not fit %s", n.Name, len(n.Nodes), n.Subnet)
+		return scenarioErrorf("net %s: %d nodes do not fit %s", n.Name, len(n.Nodes), n.Subnet)
 	}
 	if n.Duplex == "" {
 		n.Duplex = "full"
 	}
 	if n.Duplex != "full" && n.Duplex != "half" {
-		return wrong("net %s: duplex %q", n.Name, n.Duplex)
+		return scenarioErrorf("net %s: duplex %q", n.Name, n.Duplex)
 	}
 	for _, v := range []float64{n.Loss, n.Rate, n.DelayMS, n.JitterMS, n.KeyMS, n.QueueMS} {
 		if math.IsNaN(v) || v < 0 || v > 1e12 {
-			return wrong("net %s: a number is out of range", n.Name)
+			return scenarioErrorf("net %s: a number is out of range", n.Name)
 		}
 	}
 	if n.Loss > 1 {
-		return wrong("net %s: loss %v is not within 0..1", n.Name, n.Loss)
+		return scenarioErrorf("net %s: loss %v is not within 0..1", n.Name, n.Loss)
 	}
 	if n.QueueMS == 0 {
 		n.QueueMS = 2000
@@ -227,34 +228,35 @@ func (s *Scenario) checkNet(i int) error {
 		n.MTU = 1500
 	}
 	if n.MTU < 68 || n.MTU > 9000 {
-		return wrong("net %s: mtu %d", n.Name, n.MTU)
+		return scenarioErrorf("net %s: mtu %d", n.Name, n.MTU)
 	}
 	return nil
 }
 
-// CheckChange refuses a change that names nothing or changes nothing.
+// CheckChange rejects a change that names an unknown net or node, sets no property, or has a
+// value out of range.
 func (s *Scenario) CheckChange(c Change) error {
 	if c.Net != "" && !slices.ContainsFunc(s.Nets, func(n Net) bool { return n.Name == c.Net }) {
-		return wrong("change names unknown net %q", c.Net)
+		return scenarioErrorf("change names unknown net %q", c.Net)
 	}
 	for _, x := range []string{c.A, c.B} {
 		if x != "" && !slices.Contains(s.Nodes, x) {
-			return wrong("change names unknown node %q", x)
+			return scenarioErrorf("change names unknown node %q", x)
 		}
 	}
 	switch {
 	case c.OneWay && (c.A == "" || c.B == ""):
-		return wrong("one_way needs both a and b")
+		return scenarioErrorf("one_way needs both a and b")
 	case c.Up == nil && c.Rate == nil && c.DelayMS == nil && c.JitterMS == nil && c.Loss == nil:
-		return wrong("a change that changes nothing")
+		return scenarioErrorf("a change that changes nothing")
 	case c.Loss != nil && !(*c.Loss >= 0 && *c.Loss <= 1):
-		return wrong("loss %v is not within 0..1", *c.Loss)
+		return scenarioErrorf("loss %v is not within 0..1", *c.Loss)
 	case !(c.At >= 0 && c.At <= 1e9):
-		return wrong("a change at %v s", c.At)
+		return scenarioErrorf("a change at %v s", c.At)
 	}
 	for _, f := range []*float64{c.Rate, c.DelayMS, c.JitterMS} {
 		if f != nil && !(*f >= 0 && *f <= 1e12) {
-			return wrong("a number in a change is out of range")
+			return scenarioErrorf("a number in a change is out of range")
 		}
 	}
 	return nil

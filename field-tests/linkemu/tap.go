@@ -8,8 +8,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// OpenTAP makes a TAP interface in the calling thread's network namespace. It
-// goes when the file is closed.
+// OpenTAP creates a TAP interface in the calling thread's network namespace. Closing the file
+// removes the interface.
 func OpenTAP(name string) (*os.File, error) {
 	fd, err := unix.Open("/dev/net/tun", unix.O_RDWR|unix.O_CLOEXEC|unix.O_NONBLOCK, 0)
 	if err != nil {
@@ -71,7 +71,8 @@ func Configure(i Interface) error {
 	return nil
 }
 
-// setMAC fills the sockaddr that unix.Ifreq has no method for (netdevice(7)).
+// setMAC sets an interface's hardware address. It builds the request by hand, because
+// unix.Ifreq has no method for it (netdevice(7)).
 func setMAC(fd int, name string, mac [6]byte) error {
 	var req [40]byte // struct ifreq
 	copy(req[:unix.IFNAMSIZ-1], name)

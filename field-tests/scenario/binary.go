@@ -10,7 +10,7 @@ import (
 	"outrider/store/keep"
 )
 
-// A binary is a program that all tests of this process use.
+// A binary is an outrider executable that is built once and shared by all tests of this process.
 type binary struct {
 	Program
 	once sync.Once
@@ -18,23 +18,24 @@ type binary struct {
 	err  error
 }
 
-var usual, shipped = &binary{}, &binary{Program: Program{RealCosts: true}}
+// testBinary hashes passwords as cheaply as the test does; releaseBinary has a release's cost.
+var testBinary, releaseBinary = &binary{}, &binary{Program: Program{RealCosts: true}}
 
-// Binary builds outrider as it is in the tree now and returns its path. With
-// OUTRIDER_BIN set it returns that.
+// Binary builds outrider from the working tree and returns the executable's path. If
+// OUTRIDER_BIN is set, it returns that path instead.
 func Binary(tb testing.TB) string {
 	tb.Helper()
 	if bin := os.Getenv("OUTRIDER_BIN"); bin != "" {
 		return bin
 	}
-	return usual.get(tb)
+	return testBinary.get(tb)
 }
 
-// Shipped is Binary with the password cost of a release. A node needs it if a
-// released program is to open its join links or its keys.
+// Shipped is like Binary, but builds with the password hashing cost of a release, and ignores
+// OUTRIDER_BIN. Use it for a node whose join links or keys a released program must open.
 func Shipped(tb testing.TB) string {
 	tb.Helper()
-	return shipped.get(tb)
+	return releaseBinary.get(tb)
 }
 
 func (b *binary) get(tb testing.TB) string {
@@ -46,15 +47,16 @@ func (b *binary) get(tb testing.TB) string {
 	return b.path
 }
 
-// build brings the checkout's one copy up to date and links it into a folder of this
-// process. So the packages of a run wait for the linker once, and a later build,
-// which makes a new file, does not change the program under a running test.
+// build updates the executable that all test processes of the checkout share, and hard-links it
+// into a directory of this process. The packages of a run therefore wait for the linker only
+// once, and a later build, which creates a new file, does not change the program under a
+// running test.
 func (b *binary) build() error {
 	root, err := Root()
 	if err != nil {
 		return err
 	}
-	top := filepath.Join(root, "bin", "_test") // the go command looks into no folder with such a name
+	top := filepath.Join(root, "bin", "_test") // the go command ignores directories that begin with _
 	if err := os.MkdirAll(top, 0o755); err != nil {
 		return err
 	}
@@ -70,7 +72,7 @@ func (b *binary) build() error {
 	if err := b.Build(shared); err != nil {
 		return err
 	}
-	// Not by process id: tests in namespaces of their own all have small ones.
+	// The name is random, because process IDs repeat across PID namespaces.
 	dir, err := os.MkdirTemp(top, "build-")
 	if err != nil {
 		return err

@@ -1,7 +1,8 @@
-// Package scenario drives real nodes: it starts the outrider binary, speaks
-// to it through its command line and its socket, cuts and kills, and waits for
-// what must happen. The demonstration (field-tests/demo) and the scenario tests
-// stand on it. It knows the product from outside only.
+// Package scenario drives real nodes for black-box tests. It starts the outrider binary, uses
+// its command line and API socket, cuts links, kills processes and waits for conditions.
+//
+// Start with Box, which is one node, and Client, which calls its API. Trio is a network of
+// three nodes, and Story is the store-and-forward scenario that field-tests/demo shows.
 package scenario
 
 import (
@@ -19,16 +20,17 @@ import (
 	"time"
 )
 
-// A Box is one node: a folder, addresses, and at times a process.
+// A Box controls one node under test: its data directory, its addresses and, between Up and
+// Stop or Kill, its process.
 type Box struct {
 	Name   string
-	Dir    string
+	Dir    string   // the data directory
 	Bin    string   // the outrider binary
 	Wrap   []string // command put before Bin, such as ip netns exec or qemu
-	IP     string   // where it listens
-	Gossip int      // ports; all other listeners hang on these
-	Mesh   int
-	Page   int
+	IP     string   // address to listen on
+	Gossip int      // port for discovery
+	Mesh   int      // port for links
+	Page   int      // port of the web app
 	// Broadcast is what Configure writes for mesh.broadcast; empty leaves the default.
 	Broadcast string
 	// Launch starts the node's process; nil is cmd.Start.
@@ -36,29 +38,30 @@ type Box struct {
 
 	API *Client
 
-	host Host // nil: the node and its commands are processes
+	host Host // runs the node and its commands in this process; if nil, they are child processes
 
 	mu     sync.Mutex
 	pid    int
 	signal func(syscall.Signal) // nil while the node is down
-	exited chan struct{}
-	err    error
+	exited chan struct{}        // closed when the node has exited
+	err    error                // result of the last run
 }
 
-// NewBox describes a node in a new folder below parent, with ports on ip that
-// are free now.
+// NewBox returns a Box whose data directory is parent/name, with ports on ip that are free now.
+// It creates no files.
 func NewBox(parent, name, bin, ip string) (*Box, error) {
 	ports, err := FreePorts(ip, 3)
 	if err != nil {
 		return nil, err
 	}
 	b := NewBoxAlone(parent, name, bin, ip)
-	b.Gossip, b.Mesh, b.Page = ports[0], ports[1], ports[2]
+	b.Gossip = ports[0]
+	b.Mesh = ports[1]
+	b.Page = ports[2]
 	return b, nil
 }
 
-// NewBoxAlone describes a node in a new folder below parent that has ip for
-// itself and so uses the default ports.
+// NewBoxAlone is like NewBox for a node that has ip to itself, and so uses the default ports.
 func NewBoxAlone(parent, name, bin, ip string) *Box {
 	b := &Box{Name: name, Dir: filepath.Join(parent, name), Bin: bin, IP: ip, Gossip: 7410, Mesh: 7411, Page: 7480}
 	b.API = b.Client()
@@ -73,16 +76,16 @@ func (b *Box) Client() *Client {
 	return NewClient(b.Socket())
 }
 
-// Socket is the node's unix socket.
+// Socket returns the path of the node's API socket.
 func (b *Box) Socket() string { return filepath.Join(b.Dir, "outrider.sock") }
 
-// GossipAddr is where others find the node.
+// GossipAddr returns the host:port at which other nodes discover this one.
 func (b *Box) GossipAddr() string { return fmt.Sprintf("%s:%d", b.IP, b.Gossip) }
 
-// PageURL is the node's page on its own machine.
+// PageURL returns the loopback URL of the node's web app.
 func (b *Box) PageURL() string { return fmt.Sprintf("http://127.0.0.1:%d/", b.Page) }
 
-// Configure writes the node's settings. extra is appended as it is.
+// Configure writes the node's outrider.toml. extra is appended unchanged, after the [page] table.
 func (b *Box) Configure(profile, extra string) error {
 	toml := fmt.Sprintf("profile = %q\n\n[gossip]\nlisten = \"%s:%d\"\n\n[mesh]\nlisten = [\"%s:%d\"]\n\n[page]\nlisten = [\"127.0.0.1:%d\"]\n%s",
 		profile, b.IP, b.Gossip, b.IP, b.Mesh, b.Page, extra)
@@ -92,7 +95,7 @@ func (b *Box) Configure(profile, extra string) error {
 	return os.WriteFile(filepath.Join(b.Dir, "outrider.toml"), []byte(toml), 0o640)
 }
 
-// Append adds to the node's settings; a node reads them when it comes up.
+// Append adds text to the node's outrider.toml. It takes effect at the next start.
 func (b *Box) Append(toml string) error {
 	f, err := os.OpenFile(filepath.Join(b.Dir, "outrider.toml"), os.O_APPEND|os.O_WRONLY, 0)
 	if err != nil {
@@ -102,8 +105,8 @@ func (b *Box) Append(toml string) error {
 	return errors.Join(err, f.Close())
 }
 
-// CLI runs one outrider command on the node's folder and returns what it
-// printed. A failure carries the command's own message.
+// CLI runs one outrider command on the node's data directory and returns its standard output.
+// An error includes the command's standard error.
 func (b *Box) CLI(ctx context.Context, stdin string, args ...string) (string, error) {
 	var out, errOut bytes.Buffer
 	if err := b.run(ctx, args, strings.NewReader(stdin), &out, &errOut); err != nil {
@@ -117,7 +120,9 @@ func (b *Box) run(ctx context.Context, args []string, in io.Reader, out, errw io
 		return b.onHost(ctx, args, in, out, errw)
 	}
 	cmd := b.command(ctx, args...)
-	cmd.Stdin, cmd.Stdout, cmd.Stderr = in, out, errw
+	cmd.Stdin = in
+	cmd.Stdout = out
+	cmd.Stderr = errw
 	return cmd.Run()
 }
 
@@ -140,7 +145,9 @@ func (b *Box) Up(ctx context.Context) error {
 	}
 	exited := make(chan struct{})
 	b.mu.Lock()
-	b.pid, b.signal, b.exited = pid, signal, exited
+	b.pid = pid
+	b.signal = signal
+	b.exited = exited
 	b.mu.Unlock()
 	go func() {
 		err := wait()
@@ -160,7 +167,7 @@ func (b *Box) start(ctx context.Context, log *os.File) (pid int, signal func(sys
 	}
 	cmd := b.command(ctx, "up")
 	cmd.Stdout, cmd.Stderr = log, log
-	// A node must not outlive whoever started it, nor hear its Ctrl-C.
+	// The node must die with this process, but must not receive the terminal's Ctrl-C.
 	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL, Setpgid: true}
 	launch := b.Launch
 	if launch == nil {
@@ -170,7 +177,7 @@ func (b *Box) start(ctx context.Context, log *os.File) (pid int, signal func(sys
 		return 0, nil, nil, err
 	}
 	pid = cmd.Process.Pid
-	// The group, because a wrapper may stand between us and the node.
+	// Signal the process group, because the node may be a child of the Wrap command.
 	return pid, func(sig syscall.Signal) { _ = syscall.Kill(-pid, sig) }, cmd.Wait, nil
 }
 
@@ -189,35 +196,34 @@ func (b *Box) awaitUp(ctx context.Context, exited <-chan struct{}) error {
 	})
 }
 
-// Log is the file that takes the node's output.
+// Log returns the path of the file that receives the node's output.
 func (b *Box) Log() string { return b.Dir + ".log" }
 
-// Tail is the end of what the node wrote.
+// Tail returns the last 2,000 bytes of the node's log.
 func (b *Box) Tail() string {
 	raw, _ := os.ReadFile(b.Log())
 	return strings.TrimSpace(string(raw[max(0, len(raw)-2000):]))
 }
 
-// Pid returns the process, 0 when there is none.
+// Pid returns the node's process ID, or 0 if it has no process.
 func (b *Box) Pid() int {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	return b.pid
 }
 
-// Exited returns a channel that is closed when the process that runs now has
-// ended.
+// Exited returns a channel that is closed when the most recently started node has exited.
 func (b *Box) Exited() <-chan struct{} {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	return b.exited
 }
 
-// Kill ends the process at once, as a power cut ends it for its memory.
+// Kill ends the process with SIGKILL and waits for it. As in a power cut, its memory is lost.
 func (b *Box) Kill() { _ = b.end(syscall.SIGKILL, time.Minute) }
 
-// Stop ends the node in good order and fails if it does not end, or ends with
-// an error.
+// Stop ends the node with SIGTERM. It fails if the node exits with an error or takes more than
+// a minute.
 func (b *Box) Stop() error { return b.end(syscall.SIGTERM, time.Minute) }
 
 func (b *Box) end(sig syscall.Signal, limit time.Duration) error {

@@ -13,8 +13,7 @@ import (
 	"outrider/node/api/wire"
 )
 
-// A Client speaks a node's HTTP interface over its unix socket, as any
-// program on the node would (node/api/API.md).
+// A Client calls a node's HTTP API over its Unix socket (node/api/API.md).
 type Client struct{ api *wire.Client }
 
 // NewClient returns a client for the socket at path.
@@ -32,21 +31,28 @@ func newClient(path string, dial func(context.Context, string) (net.Conn, error)
 	}}}}
 }
 
-// ShowRooms makes lists and events have groups and rooms from now on.
+// ShowRooms makes later lists and events include groups and rooms.
 func (c *Client) ShowRooms() { c.api.Rooms = true }
 
-// What answers say.
+// Types of the API's responses.
 type (
+	// APIError is an error response, with its HTTP status and error code.
 	APIError = wire.Error
-	Status   = wire.Status
-	Link     = wire.Link
-	Person   = wire.Person
-	User     = wire.User
-	Message  = wire.Message
+	// Status is the node's state, as GET /v1/status reports it.
+	Status = wire.Status
+	// Link is the state and the traffic counters of the link to one peer.
+	Link = wire.Link
+	// Person is a user's ID and name.
+	Person = wire.Person
+	// User is an entry in the node's list of known users.
+	User = wire.User
+	// Message is a sent or received message with its delivery state.
+	Message = wire.Message
 )
 
-// Do makes one call. A body that is an io.Reader is streamed as it is; any
-// other is sent as JSON. out may be nil, or an io.Writer that takes the answer.
+// Do makes one API call. A body that is an io.Reader is streamed unchanged; any other is sent
+// as JSON. The response is copied to out if out is an io.Writer, discarded if out is nil, and
+// otherwise decoded as JSON.
 func (c *Client) Do(ctx context.Context, method, path string, body, out any) error {
 	raw, streamed := body.(io.Reader)
 	w, written := out.(io.Writer)
@@ -72,7 +78,7 @@ func (c *Client) Do(ctx context.Context, method, path string, body, out any) err
 	return json.NewDecoder(resp.Body).Decode(out)
 }
 
-// Login unlocks a user; later calls are that user's.
+// Login opens a session for a user. Later calls use that session.
 func (c *Client) Login(ctx context.Context, user, password string) (Person, error) {
 	var s wire.Session
 	err := c.Do(ctx, "POST", "/v1/session", wire.Login{User: user, Password: password}, &s)
@@ -80,18 +86,18 @@ func (c *Client) Login(ctx context.Context, user, password string) (Person, erro
 	return Person{ID: s.UserID, Name: s.Name}, err
 }
 
-// Status asks for the node's status.
+// Status returns the node's status.
 func (c *Client) Status(ctx context.Context) (s Status, err error) {
 	return s, c.Do(ctx, "GET", "/v1/status", nil, &s)
 }
 
-// Links asks for the links, open and known.
+// Links returns the links to all known peers, whether up or down.
 func (c *Client) Links(ctx context.Context) ([]Link, error) {
 	var out wire.Links
 	return out.Links, c.Do(ctx, "GET", "/v1/links", nil, &out)
 }
 
-// SetLink opens or shuts the node's gate towards another.
+// SetLink allows or blocks the link to another node, like `outrider link up` and `down`.
 func (c *Client) SetLink(ctx context.Context, node string, up bool) error {
 	verb := "/down"
 	if up {
@@ -100,7 +106,7 @@ func (c *Client) SetLink(ctx context.Context, node string, up bool) error {
 	return c.Do(ctx, "POST", "/v1/links/"+node+verb, nil, nil)
 }
 
-// Users asks who is known.
+// Users returns the users that the node knows.
 func (c *Client) Users(ctx context.Context) ([]User, error) {
 	var out wire.Users
 	return out.Users, c.Do(ctx, "GET", "/v1/users", nil, &out)
@@ -122,13 +128,13 @@ func (c *Client) SendLocation(ctx context.Context, to string, lat, lon float64, 
 	return m, c.Do(ctx, "POST", "/v1/locations", wire.NewLocation{Draft: wire.Draft{To: to}, Lat: &lat, Lon: &lon, Note: note}, &m)
 }
 
-// Message asks for one message.
+// Message returns the message with the given ID.
 func (c *Client) Message(ctx context.Context, id string) (m Message, err error) {
 	return m, c.Do(ctx, "GET", "/v1/messages/"+id, nil, &m)
 }
 
-// Inbox returns every message of every conversation of the user, oldest first
-// within a conversation.
+// Inbox returns the latest 200 messages of each of the user's conversations, sent and received,
+// oldest first within a conversation.
 func (c *Client) Inbox(ctx context.Context) ([]Message, error) {
 	var convs wire.Conversations
 	if err := c.Do(ctx, "GET", "/v1/conversations", nil, &convs); err != nil {
@@ -150,7 +156,7 @@ func (c *Client) File(ctx context.Context, message string, w io.Writer) error {
 	return c.Do(ctx, "GET", "/v1/files/"+message, nil, w)
 }
 
-// An Event is one event of the node's stream.
+// An Event is one server-sent event of the node's event stream.
 type Event = wire.Event
 
 // Events calls each for every event until ctx ends or the stream does.
@@ -174,14 +180,14 @@ func (c *Client) stream(ctx context.Context, path string, each func(Event)) erro
 	return err
 }
 
-// Poll calls ask until it returns true, an error that is final, or ctx ends.
-// It is for conditions of other processes, which no channel can tell.
+// Poll calls ask until it returns true or ctx ends; see wait.Poll. Use it for conditions in
+// other processes, which cannot signal a channel. what names the condition in the error.
 func Poll(ctx context.Context, what string, ask func() (bool, error)) error {
 	return wait.Poll(ctx, what, ask)
 }
 
-// Arrived calls each with the SHA-256 of every bundle that arrives under a
-// tag, those that wait first, until ctx ends or the stream does.
+// Arrived calls each with the SHA-256 of every bundle (the mesh's unit of data) that is
+// addressed to tag, starting with those already stored, until ctx or the stream ends.
 func (c *Client) Arrived(ctx context.Context, tag string, each func(sha256 string)) error {
 	return c.stream(ctx, "/v1/bundles/arrived?tag="+tag, func(e Event) {
 		var b wire.ArrivedBundle

@@ -33,7 +33,8 @@ func (p Program) Build(path string) error {
 	}
 	args := []string{"build", "-trimpath", "-buildvcs=false", "-ldflags", link, "-o", path}
 	cmd := exec.Command("go", slices.Concat(args, p.Flags, []string{"./node/outrider"})...)
-	cmd.Dir, cmd.Env = root, append(os.Environ(), "CGO_ENABLED=0")
+	cmd.Dir = root
+	cmd.Env = append(os.Environ(), "CGO_ENABLED=0")
 	if p.Arch != "" {
 		cmd.Env = append(cmd.Env, "GOARCH="+p.Arch, "GOARM=7")
 	}

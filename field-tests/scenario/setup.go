@@ -9,14 +9,13 @@ import (
 	"strings"
 )
 
-// Passwords of a scenario's people. They protect folders that live as long as
-// the scenario does.
+// The passwords of a scenario's admin and users. They protect only temporary directories.
 const (
 	AdminPassword = "admin password of the scenario"
 	UserPassword  = "correct horse battery"
 )
 
-// Init makes the box's node and returns its identifier.
+// Init creates the node's data directory and keys, and returns the node's ID.
 func (b *Box) Init(ctx context.Context) (string, error) {
 	out, err := b.CLI(ctx, "", "--json", "init")
 	if err != nil {
@@ -29,14 +28,13 @@ func (b *Box) Init(ctx context.Context) (string, error) {
 	return info.Node, nil
 }
 
-// CreateNetwork founds a network on the box.
+// CreateNetwork creates a network whose admin key is on this node.
 func (b *Box) CreateNetwork(ctx context.Context, name string) error {
 	_, err := b.CLI(ctx, AdminPassword+"\n", "network", "create", name, "--password-file", "-")
 	return err
 }
 
-// HostUser adds a user whose keys lie on the box, which must hold the admin
-// key.
+// HostUser adds a user whose keys are stored on this node. The node must hold the admin key.
 func (b *Box) HostUser(ctx context.Context, name string) error {
 	_, err := b.CLI(ctx, AdminPassword+"\n"+UserPassword+"\n", "user", "add", name, "--here", "--admin-password-file", "-", "--password-file", "-")
 	return err
@@ -49,7 +47,7 @@ type Invitation struct {
 	Password string `json:"password"`
 }
 
-// Invite issues a join link on the box, with the given addresses inside.
+// Invite adds a user and returns a join link that contains the given discovery addresses.
 func (b *Box) Invite(ctx context.Context, name string, addrs ...string) (inv Invitation, err error) {
 	out, err := b.CLI(ctx, AdminPassword+"\n", "--json", "user", "add", name, "--admin-password-file", "-", "--address", strings.Join(addrs, ","))
 	if err != nil {
@@ -58,9 +56,9 @@ func (b *Box) Invite(ctx context.Context, name string, addrs ...string) (inv Inv
 	return inv, json.Unmarshal([]byte(out), &inv)
 }
 
-// Join applies an invitation on the box.
+// Join makes this node join the network with an invitation.
 func (b *Box) Join(ctx context.Context, inv Invitation) error {
-	// The password goes by file: argv is visible to everybody on the machine.
+	// The password is passed in a file, because all local users can read the arguments.
 	file := filepath.Join(filepath.Dir(b.Dir), b.Name+".linkpw")
 	if err := os.WriteFile(file, []byte(inv.Password+"\n"), 0o600); err != nil {
 		return err
@@ -70,20 +68,20 @@ func (b *Box) Join(ctx context.Context, inv Invitation) error {
 	return err
 }
 
-// People are the names of the three users: Alpha's, Bravo's, Charlie's.
+// People are the names of the users of Alpha, Bravo and Charlie, in that order.
 var People = [3]string{"alice", "bob", "carol"}
 
-// A Trio is the network of the demonstration: Alpha, Bravo and Charlie with a
-// user each. Alpha and Charlie never hear each other: each has shut its gate
-// to the other before it first comes up.
+// A Trio is the demo's network: the nodes Alpha, Bravo and Charlie, with one user each. Alpha
+// and Charlie never connect directly, because each blocks the link to the other before its
+// first start.
 type Trio struct {
 	Alpha, Bravo, Charlie       *Box
 	AlphaID, BravoID, CharlieID string
 	People                      [3]string
-	Carol                       string // user id of Charlie's
+	Carol                       string // ID of Charlie's user
 }
 
-// NewTrio makes three nodes and provisions them. Nothing runs when it returns.
+// NewTrio creates three nodes and joins them into a network. It starts none of them.
 func NewTrio(ctx context.Context, newBox func(name string) (*Box, error), people [3]string) (*Trio, error) {
 	t := &Trio{People: people}
 	for _, x := range []struct {
@@ -117,7 +115,7 @@ func (t *Trio) provision(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	// Charlie enters through Bravo, which never heard of it.
+	// Charlie's first contact is Bravo, which does not know Charlie yet.
 	carol, err := t.Alpha.Invite(ctx, t.People[2], t.Bravo.GossipAddr())
 	if err != nil {
 		return err
@@ -136,9 +134,10 @@ func (t *Trio) provision(ctx context.Context) error {
 	return err
 }
 
-// BravoHears lets Bravo hear one of the two, or with "" neither.
+// BravoHears allows Bravo's link to the node with the given ID, Alpha's or Charlie's, and
+// blocks the other. An empty ID blocks both.
 func (t *Trio) BravoHears(ctx context.Context, node string) error {
-	for _, id := range []string{t.AlphaID, t.CharlieID} { // first shut, then open: never both
+	for _, id := range []string{t.AlphaID, t.CharlieID} { // block first, so that both links are never up together
 		if id != node {
 			if err := t.Bravo.API.SetLink(ctx, id, false); err != nil {
 				return err
@@ -151,7 +150,7 @@ func (t *Trio) BravoHears(ctx context.Context, node string) error {
 	return t.Bravo.API.SetLink(ctx, node, true)
 }
 
-// Stop ends all three in good order.
+// Stop stops all three nodes cleanly and returns the first error.
 func (t *Trio) Stop() error {
 	var first error
 	for _, b := range []*Box{t.Bravo, t.Charlie, t.Alpha} {

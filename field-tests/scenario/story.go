@@ -13,7 +13,7 @@ import (
 	"time"
 )
 
-// What the story's people send, and how much of it.
+// The content that the story's users send. StoryBytes is the size of the file.
 const (
 	StoryText  = "Bridge at the ford is out. Use the northern track."
 	StoryReply = "Understood, northern track. Moving at dusk."
@@ -24,39 +24,39 @@ const (
 	StoryLon   = 16.37382
 )
 
-// A Story is one performance: three nodes, and what was sent and seen. A
-// message, a file and a position go from Alpha to Charlie, which never hear
-// each other, and an answer comes back. Bravo carries all of it, hears one of
-// them at a time, and is killed hard once on the way.
+// A Story is one run of the store-and-forward demo on three nodes. A text, a file and a
+// position go from Alpha to Charlie, which never connect directly, and a reply comes back.
+// Bravo relays everything, is connected to one of them at a time, and is killed once during the
+// transfer. The Story prints events as they happen and counts the deliveries.
 type Story struct {
 	*Trio
-	// Hears lets Bravo hear one node only. Default: the nodes' own gates.
+	// Hears connects Bravo to the given node only. The default is Trio.BravoHears.
 	Hears func(ctx context.Context, node string) error
-	File  []byte
+	File  []byte // random content of the file that is sent
 
-	// WithBravo is false for a story in which nothing can arrive.
+	// WithBravo can be set to false to run without the relay, so that nothing can arrive.
 	WithBravo bool
 
 	out   io.Writer
 	start time.Time
 
 	mu        sync.Mutex
-	own       Tally // the story's own four
-	more      Tally // what steps after it counted
-	traffic   map[string]uint64
-	links     map[string]bool // what the nodes have told of their links
-	took      []string
-	after     []func() error
+	own       Tally             // the four messages of Play
+	more      Tally             // messages of later steps, added by Count
+	traffic   map[string]uint64 // bytes sent, by sender's name + receiver's name
+	links     map[string]bool   // whether a link is up, by node name + peer ID
+	durations []string          // lines for the summary, added by Took
+	atClose   []func() error    // added by AtClose
 	listeners sync.WaitGroup
 	stop      context.CancelFunc
-	alive     context.Context
+	alive     context.Context // cancelled by Close
 }
 
-// A Tally counts what was sent, what its readers have, and how much of that
-// was compared with what was sent and is equal.
+// A Tally counts messages: those sent, those delivered, and those whose delivered content was
+// compared with the original and is equal.
 type Tally struct{ Sent, Delivered, Equal int }
 
-// NewStory tells the story of t, which is provisioned and not yet up, on out.
+// NewStory returns a Story that prints to out. The nodes of t must not be running yet.
 func NewStory(ctx context.Context, t *Trio, out io.Writer) *Story {
 	s := &Story{Trio: t, Hears: t.BravoHears, WithBravo: true, out: out, start: time.Now(), File: make([]byte, StoryBytes), traffic: map[string]uint64{}, links: map[string]bool{}}
 	rand.Read(s.File)
@@ -64,15 +64,14 @@ func NewStory(ctx context.Context, t *Trio, out io.Writer) *Story {
 	return s
 }
 
-// Close ends the nodes in good order, and then, the last one first, what
-// AtClose was given.
+// Close stops the nodes cleanly, and then calls the functions given to AtClose in reverse order.
 func (s *Story) Close() error {
 	s.stop()
 	s.listeners.Wait()
 	err := s.Trio.Stop()
 	s.mu.Lock()
-	after := s.after
-	s.after = nil
+	after := s.atClose
+	s.atClose = nil
 	s.mu.Unlock()
 	for i := len(after) - 1; i >= 0; i-- {
 		err = errors.Join(err, after[i]())
@@ -80,25 +79,24 @@ func (s *Story) Close() error {
 	return err
 }
 
-// AtClose has f called when the nodes have ended, such as to end a server that
-// they use. Until then what f ends stays up, for whoever joins in.
+// AtClose registers f to be called after the nodes have stopped, for example to stop a server
+// that they use. The server thus stays available to visitors with a browser.
 func (s *Story) AtClose(f func() error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.after = append(s.after, f)
+	s.atClose = append(s.atClose, f)
 }
 
-// Count adds to what the summary tells.
+// Count adds t to the totals of Summary and Whole.
 func (s *Story) Count(t Tally) {
-	s.count(func() {
+	s.locked(func() {
 		s.more.Sent += t.Sent
 		s.more.Delivered += t.Delivered
 		s.more.Equal += t.Equal
 	})
 }
 
-// Play runs the story. With Bravo missing nothing can arrive, and it fails
-// after a while.
+// Play runs the story. Without Bravo nothing can arrive, and Play fails when ctx ends.
 func (s *Story) Play(ctx context.Context) error {
 	if err := s.Raise(ctx); err != nil {
 		return err
@@ -109,8 +107,8 @@ func (s *Story) Play(ctx context.Context) error {
 	return s.inbound(ctx)
 }
 
-// Raise brings the nodes up and people in. Charlie enters through Bravo, which
-// never heard of it, and stays with it until everything known is exchanged.
+// Raise starts the nodes, whose users are logged in in the background. It first connects Bravo
+// to Alpha, and then to Charlie, which Bravo does not know yet.
 func (s *Story) Raise(ctx context.Context) error {
 	if err := s.up(ctx, s.Alpha, s.People[0]); err != nil {
 		return err
@@ -122,11 +120,11 @@ func (s *Story) Raise(ctx context.Context) error {
 		if err := s.Hears(ctx, s.AlphaID); err != nil {
 			return err
 		}
-		if err := s.contact(ctx, s.Bravo, s.AlphaID); err != nil {
+		if err := s.awaitLink(ctx, s.Bravo, s.AlphaID); err != nil {
 			return err
 		}
 	}
-	if err := s.loggedIn(ctx, s.Alpha); err != nil {
+	if err := s.awaitLogin(ctx, s.Alpha); err != nil {
 		return err
 	}
 	if !s.WithBravo {
@@ -138,16 +136,16 @@ func (s *Story) Raise(ctx context.Context) error {
 	return s.up(ctx, s.Charlie, s.People[2])
 }
 
-// loggedIn waits until the user of a node can write.
-func (s *Story) loggedIn(ctx context.Context, b *Box) error {
+// awaitLogin waits until the user of b has a session.
+func (s *Story) awaitLogin(ctx context.Context, b *Box) error {
 	return Poll(ctx, "the user of "+b.Name+" to log in", func() (bool, error) {
 		_, err := b.API.Users(ctx)
 		return err == nil, err
 	})
 }
 
-// up starts a node, follows its events, and logs its user in as soon as the
-// node has met its network.
+// up starts a node and prints its events. Unless user is empty, it logs the user in as soon as
+// the node has made contact with its network.
 func (s *Story) up(ctx context.Context, b *Box, user string) error {
 	if err := b.Up(ctx); err != nil {
 		return err
@@ -160,8 +158,8 @@ func (s *Story) up(ctx context.Context, b *Box, user string) error {
 	return nil
 }
 
-// contact waits until a node's link to another is up.
-func (s *Story) contact(ctx context.Context, b *Box, node string) error {
+// awaitLink waits until the link from b to node is up.
+func (s *Story) awaitLink(ctx context.Context, b *Box, node string) error {
 	return Poll(ctx, b.Name+" to meet its neighbour", func() (bool, error) {
 		links, err := b.API.Links(ctx)
 		for _, l := range links {
@@ -173,9 +171,9 @@ func (s *Story) contact(ctx context.Context, b *Box, node string) error {
 	})
 }
 
-// outbound sends the three things and carries them over. Alice has nobody's
-// keys yet: what she sends waits for them, and goes by itself. Bravo is killed
-// hard once, while it takes the file from Alpha.
+// outbound sends the text, the file and the position, and relays them to Charlie. Alice has no
+// other user's keys yet, so her node holds the messages until the keys arrive. Bravo is killed
+// once, while it receives the file from Alpha.
 func (s *Story) outbound(ctx context.Context) error {
 	api := s.Alpha.API
 	if _, err := api.Send(ctx, s.Carol, StoryText); err != nil {
@@ -187,26 +185,26 @@ func (s *Story) outbound(ctx context.Context) error {
 	if _, err := api.SendLocation(ctx, s.Carol, StoryLat, StoryLon, StoryNote); err != nil {
 		return err
 	}
-	s.count(func() { s.own.Sent += 3 })
+	s.locked(func() { s.own.Sent += 3 })
 	if s.WithBravo {
-		if err := s.loggedIn(ctx, s.Charlie); err != nil {
+		if err := s.awaitLogin(ctx, s.Charlie); err != nil {
 			return err
 		}
 		if err := s.keysAtBravo(ctx); err != nil {
 			return err
 		}
-		if _, err := s.stay(ctx, s.CharlieID, func() (bool, error) { return false, nil }); err != nil {
+		if _, err := s.awaitDoneOrIdle(ctx, s.CharlieID, func() (bool, error) { return false, nil }); err != nil {
 			return err
 		}
-		if err := s.killOnTheWay(ctx); err != nil {
+		if err := s.killDuringTransfer(ctx); err != nil {
 			return err
 		}
 	}
 	return s.Ferry(ctx, s.AlphaID, func() (bool, error) { return s.arrived(ctx) })
 }
 
-// keysAtBravo waits until Bravo has carol's keys, without which Alpha has nothing
-// to give it.
+// keysAtBravo waits until Bravo has Carol's keys. Alpha cannot encrypt the messages before
+// Bravo brings those keys.
 func (s *Story) keysAtBravo(ctx context.Context) error {
 	return Poll(ctx, "carol's keys to reach Bravo", func() (bool, error) {
 		users, err := s.Bravo.API.Users(ctx)
@@ -214,10 +212,10 @@ func (s *Story) keysAtBravo(ctx context.Context) error {
 	})
 }
 
-// killOnTheWay lets Bravo hear Alpha, kills it when the file is under way, and
-// brings it back.
-func (s *Story) killOnTheWay(ctx context.Context) error {
-	before, err := s.received(ctx) // first, or the file may have passed already
+// killDuringTransfer connects Bravo to Alpha, kills Bravo once it has received a quarter of the
+// file, and restarts it.
+func (s *Story) killDuringTransfer(ctx context.Context) error {
+	before, err := s.received(ctx) // before connecting, or the file may already have passed
 	if err != nil {
 		return err
 	}
@@ -234,12 +232,12 @@ func (s *Story) killOnTheWay(ctx context.Context) error {
 	}
 	s.countTraffic(ctx, s.Bravo)
 	s.Bravo.Kill()
-	s.count(func() { delete(s.links, s.Bravo.Name+s.AlphaID) })
+	s.locked(func() { delete(s.links, s.Bravo.Name+s.AlphaID) })
 	s.Say("bravo", "killed (SIGKILL), %d bytes received from alpha", now)
 	return s.up(ctx, s.Bravo, "")
 }
 
-// received is what Bravo has received from Alpha on the link, in bytes.
+// received returns the bytes that Bravo has received on its link to Alpha.
 func (s *Story) received(ctx context.Context) (uint64, error) {
 	links, err := s.Bravo.API.Links(ctx)
 	for _, l := range links {
@@ -250,7 +248,7 @@ func (s *Story) received(ctx context.Context) (uint64, error) {
 	return 0, err
 }
 
-// Sent is what a node has sent to another, in bytes, by its own counter.
+// Sent returns the bytes that b has sent to node, by b's own counter.
 func (s *Story) Sent(ctx context.Context, b *Box, node string) (uint64, error) {
 	links, err := b.API.Links(ctx)
 	for _, l := range links {
@@ -261,8 +259,8 @@ func (s *Story) Sent(ctx context.Context, b *Box, node string) (uint64, error) {
 	return 0, err
 }
 
-// Ferry lets Bravo hear Alpha and Charlie in turn, the given one first, until
-// done.
+// Ferry connects Bravo to Alpha and Charlie in turn, starting with the node ID first, until
+// done returns true.
 func (s *Story) Ferry(ctx context.Context, first string, done func() (bool, error)) error {
 	sides := []string{s.AlphaID, s.CharlieID}
 	if first == s.CharlieID {
@@ -275,25 +273,25 @@ func (s *Story) Ferry(ctx context.Context, first string, done func() (bool, erro
 				return err
 			}
 		}
-		ok, err := s.stay(ctx, side, done)
+		ok, err := s.awaitDoneOrIdle(ctx, side, done)
 		if ok || err != nil {
 			return err
 		}
 	}
 }
 
-// Meet lets Bravo hear one node until done, or until nothing more comes.
+// Meet connects Bravo to one node, and waits until done returns true or the link is idle.
 func (s *Story) Meet(ctx context.Context, node string, done func() (bool, error)) error {
 	if err := s.Hears(ctx, node); err != nil {
 		return err
 	}
-	_, err := s.stay(ctx, node, done)
+	_, err := s.awaitDoneOrIdle(ctx, node, done)
 	return err
 }
 
-// stay waits with one side until everything is done or nothing more comes:
-// the link's counters have stood still for a second.
-func (s *Story) stay(ctx context.Context, side string, done func() (bool, error)) (bool, error) {
+// awaitDoneOrIdle waits until done returns true, or until Bravo's link to side is up and has
+// carried nothing for a second. It reports whether done returned true.
+func (s *Story) awaitDoneOrIdle(ctx context.Context, side string, done func() (bool, error)) (bool, error) {
 	var last uint64
 	still := time.Now()
 	var finished bool
@@ -322,11 +320,11 @@ func (s *Story) stay(ctx context.Context, side string, done func() (bool, error)
 	return finished, err
 }
 
-// arrived reports whether carol has all three, and compares the bodies.
+// arrived reports whether Carol has all three messages, and counts those with the right content.
 func (s *Story) arrived(ctx context.Context) (bool, error) {
 	inbox, err := s.Charlie.API.Inbox(ctx)
 	if err != nil {
-		return false, err // carol may not be in yet
+		return false, err // Carol may not be logged in yet
 	}
 	here, equal := 0, 0
 	for _, m := range inbox {
@@ -347,7 +345,7 @@ func (s *Story) arrived(ctx context.Context) (bool, error) {
 			equal += btoi(ok)
 		}
 	}
-	s.count(func() { s.own.Delivered, s.own.Equal = here, equal })
+	s.locked(func() { s.own.Delivered, s.own.Equal = here, equal })
 	return here == 3, nil
 }
 
@@ -359,13 +357,13 @@ func (s *Story) sameFile(ctx context.Context, message string) (bool, error) {
 	return [32]byte(h.Sum(nil)) == sha256.Sum256(s.File), nil
 }
 
-// inbound sends the answer and carries it home, with the receipts.
+// inbound sends Carol's reply, and relays it and the delivery receipts to Alpha.
 func (s *Story) inbound(ctx context.Context) error {
 	reply, err := s.Charlie.API.Send(ctx, s.People[0], StoryReply)
 	if err != nil {
 		return err
 	}
-	s.count(func() { s.own.Sent++ })
+	s.locked(func() { s.own.Sent++ })
 	err = s.Meet(ctx, s.CharlieID, func() (bool, error) {
 		m, err := s.Charlie.API.Message(ctx, reply.ID)
 		return m.State == "carried", err
@@ -390,7 +388,7 @@ func (s *Story) inbound(ctx context.Context) error {
 		}
 		if answered && !counted {
 			counted = true
-			s.count(func() { s.own.Delivered++; s.own.Equal++ })
+			s.locked(func() { s.own.Delivered++; s.own.Equal++ })
 		}
 		return answered && confirmed == 3, nil
 	})
@@ -401,7 +399,7 @@ func (s *Story) total() Tally {
 	return Tally{s.own.Sent + s.more.Sent, s.own.Delivered + s.more.Delivered, s.own.Equal + s.more.Equal}
 }
 
-// Whole is nil when all that was sent has arrived and is what was sent.
+// Whole returns an error unless something was sent and all of it was delivered unchanged.
 func (s *Story) Whole() error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -411,8 +409,8 @@ func (s *Story) Whole() error {
 	return nil
 }
 
-// Summary tells what was sent and what came, and what each link carried by the
-// nodes' own counters.
+// Summary prints the message counts, the durations, and the bytes on each link by the nodes'
+// own counters.
 func (s *Story) Summary(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 5*time.Second)
 	defer cancel()
@@ -421,7 +419,7 @@ func (s *Story) Summary(ctx context.Context) {
 	defer s.mu.Unlock()
 	all := s.total()
 	fmt.Fprintf(s.out, "\nsent %d, delivered %d, contents equal %d, %.1f s\n", all.Sent, all.Delivered, all.Equal, time.Since(s.start).Seconds())
-	for _, line := range s.took {
+	for _, line := range s.durations {
 		fmt.Fprintf(s.out, "  %s\n", line)
 	}
 	for _, l := range [][2]string{{"alpha", "bravo"}, {"bravo", "alpha"}, {"bravo", "charlie"}, {"charlie", "bravo"}, {"alpha", "charlie"}, {"charlie", "alpha"}} {
@@ -436,7 +434,7 @@ func (s *Story) countTraffic(ctx context.Context, boxes ...*Box) {
 	for _, b := range boxes {
 		links, err := b.API.Links(ctx)
 		if err != nil {
-			continue // it is not up, and its links say nothing
+			continue // the node is down
 		}
 		s.mu.Lock()
 		for _, l := range links {
@@ -446,7 +444,7 @@ func (s *Story) countTraffic(ctx context.Context, boxes ...*Box) {
 	}
 }
 
-// Invite tells how to join in with a browser.
+// Invite prints the addresses and the password with which a visitor can use the web apps.
 func (s *Story) Invite() {
 	fmt.Fprintf(s.out, "\nJoin in with a browser; the password of all three is: %s\n", UserPassword)
 	for _, x := range []struct {
@@ -458,7 +456,7 @@ func (s *Story) Invite() {
 	fmt.Fprintln(s.out, "Ctrl-C ends it.")
 }
 
-func (s *Story) count(f func()) {
+func (s *Story) locked(f func()) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	f()
@@ -471,5 +469,6 @@ func btoi(b bool) int {
 	return 0
 }
 
-// Near tells whether two coordinates are the same, as far as positions travel.
+// Near reports whether two coordinates, in degrees, are equal within the precision of a sent
+// position.
 func Near(a, b float64) bool { return a-b < 1e-6 && b-a < 1e-6 }

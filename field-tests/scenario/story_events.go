@@ -8,32 +8,31 @@ import (
 	"time"
 )
 
-// Say prints one line of the story, in the name of a box. It is for what a node
-// or a program at a node has just told, never for what should come.
+// Say prints one line with the elapsed time and a node's name. Use it only for something that a
+// node or a program has just reported, never for something expected.
 func (s *Story) Say(box, format string, args ...any) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	fmt.Fprintf(s.out, "%6.1f s  %-8s %s\n", time.Since(s.start).Seconds(), box, fmt.Sprintf(format, args...))
 }
 
-// Title prints the heading of what comes.
+// Title prints a section heading.
 func (s *Story) Title(title string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	fmt.Fprintf(s.out, "\n%s\n", title)
 }
 
-// Took tells the summary how long a part took.
+// Took records the duration of a section for the summary.
 func (s *Story) Took(title string, d time.Duration) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.took = append(s.took, fmt.Sprintf("%5.1f s  %s", d.Seconds(), title))
+	s.durations = append(s.durations, fmt.Sprintf("%5.1f s  %s", d.Seconds(), title))
 }
 
-// follow prints what a node tells, its own events and its user's, until the
-// process ends. The user is logged in when the node has met its network. A
-// stream that ends is opened again: a node closes them once, when it has met
-// its network.
+// follow prints the events of a node and of its user until the process exits. The user is
+// logged in once the node has made contact with its network. The node closes its event streams
+// at that moment, so a stream that ends is reopened.
 func (s *Story) follow(b *Box, user string) {
 	ctx, cancel := context.WithCancel(s.alive)
 	defer cancel()
@@ -48,7 +47,7 @@ func (s *Story) follow(b *Box, user string) {
 	var streams sync.WaitGroup
 	streams.Go(func() {
 		own := NewClient(b.Socket()) // without a session: the node's own events
-		again(ctx, func() { _ = own.Events(ctx, func(e Event) { s.tellNode(b, e) }) })
+		repeat(ctx, func() { _ = own.Events(ctx, func(e Event) { s.printLinkEvent(b, e) }) })
 	})
 	if user != "" {
 		s.followUser(ctx, b, user)
@@ -56,8 +55,8 @@ func (s *Story) follow(b *Box, user string) {
 	streams.Wait()
 }
 
-// again repeats f until ctx ends, with a short pause in between.
-func again(ctx context.Context, f func()) {
+// repeat calls f until ctx ends, at most every 50 ms.
+func repeat(ctx context.Context, f func()) {
 	tick := time.NewTicker(50 * time.Millisecond)
 	defer tick.Stop()
 	for ctx.Err() == nil {
@@ -79,10 +78,11 @@ func (s *Story) followUser(ctx context.Context, b *Box, user string) {
 	}
 	s.Say(b.Name, "%s is logged in", user)
 	shown := map[string]uint64{}
-	again(ctx, func() { _ = b.API.Events(ctx, func(e Event) { s.tellUser(b, user, e, shown) }) })
+	repeat(ctx, func() { _ = b.API.Events(ctx, func(e Event) { s.printUserEvent(b, user, e, shown) }) })
 }
 
-func (s *Story) tellNode(b *Box, e Event) {
+// printLinkEvent prints a line when a link goes up or down.
+func (s *Story) printLinkEvent(b *Box, e Event) {
 	var l Link
 	if e.Name != "link" || json.Unmarshal(e.Data, &l) != nil {
 		return
@@ -93,12 +93,12 @@ func (s *Story) tellNode(b *Box, e Event) {
 	s.links[name] = l.Up
 	s.mu.Unlock()
 	if known && before == l.Up || !known && !l.Up {
-		return // its gate was touched, or a class was measured: nothing that the story tells
+		return // only the link's blocking or class changed
 	}
 	names := map[string]string{s.AlphaID: "alpha", s.BravoID: "bravo", s.CharlieID: "charlie"}
 	name = names[l.Node]
 	if name == "" {
-		name = "the stick" // a node that sleeps, with a key of its own
+		name = "the stick" // a USB drive appears as a peer with its own key
 	}
 	word := "down"
 	if l.Up {
@@ -107,7 +107,8 @@ func (s *Story) tellNode(b *Box, e Event) {
 	s.Say(b.Name, "link to %s %s (%s)", name, word, l.Class)
 }
 
-func (s *Story) tellUser(b *Box, user string, e Event, shown map[string]uint64) {
+// printUserEvent prints a user's message, delivery state or file progress.
+func (s *Story) printUserEvent(b *Box, user string, e Event, shown map[string]uint64) {
 	var m Message
 	if json.Unmarshal(e.Data, &m) != nil {
 		return
@@ -129,12 +130,13 @@ func (s *Story) tellUser(b *Box, user string, e Event, shown map[string]uint64) 
 			s.Say(b.Name, "%s from %s, over %d links", what, m.From.Name, *m.Hops)
 		}
 	case "file":
-		s.tellProgress(b, m, shown)
+		s.printProgress(b, m, shown)
 	}
 }
 
-// tellProgress prints a file's progress in quarters.
-func (s *Story) tellProgress(b *Box, m Message, shown map[string]uint64) {
+// printProgress prints a file's progress at each quarter. shown holds the last quarter printed
+// for each message, or 5 once the file is complete.
+func (s *Story) printProgress(b *Box, m Message, shown map[string]uint64) {
 	if m.File == nil || m.File.Total == 0 {
 		return
 	}

@@ -20,56 +20,59 @@ import (
 	"outrider/node/reach"
 )
 
-// An air is what the nodes of a unit hear each other through: links in memory,
-// which two nodes have only if each admits the other, as over IP.
-type air struct {
+// A memNetwork is the simulated network between the test's nodes. Its links are in memory. As
+// over IP, two nodes get a link only if each accepts the other's certificates.
+type memNetwork struct {
 	net *memcla.Network
 
-	mu    sync.Mutex
-	ends  map[identity.NodeID]*end    // of nodes that run
-	reach map[[2]identity.NodeID]bool // who is in reach of whom, both orders
-	ended uint64                      // bytes sent on links that have ended
+	mu              sync.Mutex
+	endpoints       map[identity.NodeID]*endpoint // the running nodes
+	pairsInRange    map[[2]identity.NodeID]bool   // pairs of nodes that are in range, stored in both orders
+	closedLinkBytes uint64                        // bytes sent on links that have ended
 
-	// linkTimeout is how long a link outlasts the parting of its nodes, and carries nothing. Set it before nodes run.
+	// linkTimeout is how long a link stays open, carrying nothing, after its nodes move out of
+	// range. Set it before nodes run.
 	linkTimeout time.Duration
 }
 
-func newAir(seed uint64) *air {
-	return &air{
-		net:   memcla.NewNetwork(seed, memcla.Options{RateBps: 10_000_000, Delay: 2 * time.Millisecond}),
-		ends:  map[identity.NodeID]*end{},
-		reach: map[[2]identity.NodeID]bool{},
+func newMemNetwork(seed uint64) *memNetwork {
+	return &memNetwork{
+		net:          memcla.NewNetwork(seed, memcla.Options{RateBps: 10_000_000, Delay: 2 * time.Millisecond}),
+		endpoints:    map[identity.NodeID]*endpoint{},
+		pairsInRange: map[[2]identity.NodeID]bool{},
 	}
 }
 
-// set brings two nodes into reach of each other, or out of it, at once.
-func (a *air) set(x, y identity.NodeID, near bool) {
+// setInRange moves two nodes into or out of range of each other. With a linkTimeout, their link
+// stalls instead of closing at once.
+func (a *memNetwork) setInRange(x, y identity.NodeID, near bool) {
 	a.mu.Lock()
-	a.reach[[2]identity.NodeID{x, y}], a.reach[[2]identity.NodeID{y, x}] = near, near
+	a.pairsInRange[[2]identity.NodeID{x, y}], a.pairsInRange[[2]identity.NodeID{y, x}] = near, near
 	a.mu.Unlock()
 	if near || a.linkTimeout == 0 {
 		a.net.SetLink(x, y, near)
 	}
 }
 
-func (a *air) near(x, y identity.NodeID) bool {
+func (a *memNetwork) inRange(x, y identity.NodeID) bool {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	return a.reach[[2]identity.NodeID{x, y}]
+	return a.pairsInRange[[2]identity.NodeID{x, y}]
 }
 
-// A stallingLink holds frames back while its nodes are apart, and ends after the air's linkTimeout, as TCP does.
+// A stallingLink holds frames back while its nodes are out of range, and closes after the
+// network's linkTimeout, as TCP does.
 type stallingLink struct {
 	cla.Link
-	end *end
+	endpoint *endpoint
 }
 
 // Recv implements cla.Link.
 func (l stallingLink) Recv(ctx context.Context) ([]byte, error) {
 	frame, err := l.Link.Recv(ctx)
-	for since := time.Now(); !l.end.air.near(l.end.self, l.Peer()); {
-		if time.Since(since) >= l.end.air.linkTimeout {
-			l.end.air.net.Cut(l.end.self, l.Peer())
+	for since := time.Now(); !l.endpoint.network.inRange(l.endpoint.self, l.Peer()); {
+		if time.Since(since) >= l.endpoint.network.linkTimeout {
+			l.endpoint.network.net.Cut(l.endpoint.self, l.Peer())
 			return nil, cla.ErrClosed
 		}
 		select {
@@ -81,33 +84,33 @@ func (l stallingLink) Recv(ctx context.Context) ([]byte, error) {
 	return frame, err
 }
 
-// silence cuts a node off at once. It is heard again when it runs anew.
-func (a *air) silence(id identity.NodeID) {
+// disconnect cuts all links of a node at once. The node is reachable again after a restart.
+func (a *memNetwork) disconnect(id identity.NodeID) {
 	a.mu.Lock()
-	delete(a.ends, id)
+	delete(a.endpoints, id)
 	a.mu.Unlock()
-	for _, o := range a.around(id) {
+	for _, o := range a.neighbours(id) {
 		a.net.Cut(id, o.self)
 	}
 }
 
-// around returns the running nodes in reach of one.
-func (a *air) around(id identity.NodeID) (out []*end) {
+// neighbours returns the running nodes that are in range of id, sorted by ID.
+func (a *memNetwork) neighbours(id identity.NodeID) (out []*endpoint) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	for other, e := range a.ends {
-		if other != id && a.reach[[2]identity.NodeID{id, other}] {
+	for other, e := range a.endpoints {
+		if other != id && a.pairsInRange[[2]identity.NodeID{id, other}] {
 			out = append(out, e)
 		}
 	}
-	slices.SortFunc(out, func(x, y *end) int { return x.self.Compare(y.self) })
+	slices.SortFunc(out, func(x, y *endpoint) int { return x.self.Compare(y.self) })
 	return out
 }
 
 // traffic returns the bytes that all links have carried.
-func (a *air) traffic() uint64 {
+func (a *memNetwork) traffic() uint64 {
 	a.mu.Lock()
-	total, ends := a.ended, slices.Collect(maps.Values(a.ends))
+	total, ends := a.closedLinkBytes, slices.Collect(maps.Values(a.endpoints))
 	a.mu.Unlock()
 	for _, e := range ends {
 		e.mu.Lock()
@@ -120,37 +123,37 @@ func (a *air) traffic() uint64 {
 	return total
 }
 
-// An end is a running node's part of the air. It is the node's links and its
-// finder of neighbours.
-type end struct {
+// An endpoint is one running node's transport on the memNetwork. It implements reach.Links in
+// place of package p2p.
+type endpoint struct {
 	*memcla.Layer
-	air  *air
-	self identity.NodeID
-	c    p2p.Config
+	network *memNetwork
+	self    identity.NodeID
+	config  p2p.Config
 
 	mu    sync.Mutex
 	links map[identity.NodeID]cla.Link
 	jobs  sync.WaitGroup
 }
 
-var _ reach.Links = (*end)(nil)
+var _ reach.Links = (*endpoint)(nil)
 
-func (a *air) links(c p2p.Config) (reach.Links, error) {
+func (a *memNetwork) links(c p2p.Config) (reach.Links, error) {
 	id := c.Key.Public().NodeID()
-	return &end{Layer: a.net.Layer(id), air: a, self: id, c: c, links: map[identity.NodeID]cla.Link{}}, nil
+	return &endpoint{Layer: a.net.Layer(id), network: a, self: id, config: c, links: map[identity.NodeID]cla.Link{}}, nil
 }
 
 // Run implements cla.Layer.
-func (e *end) Run(ctx context.Context, serve func(context.Context, cla.Link)) error {
-	e.air.mu.Lock()
-	e.air.ends[e.self] = e
-	e.air.mu.Unlock()
+func (e *endpoint) Run(ctx context.Context, serve func(context.Context, cla.Link)) error {
+	e.network.mu.Lock()
+	e.network.endpoints[e.self] = e
+	e.network.mu.Unlock()
 	defer func() {
-		e.air.mu.Lock()
-		if e.air.ends[e.self] == e {
-			delete(e.air.ends, e.self)
+		e.network.mu.Lock()
+		if e.network.endpoints[e.self] == e {
+			delete(e.network.endpoints, e.self)
 		}
-		e.air.mu.Unlock()
+		e.network.mu.Unlock()
 		e.jobs.Wait()
 	}()
 	return e.Layer.Run(ctx, func(ctx context.Context, l cla.Link) {
@@ -162,48 +165,49 @@ func (e *end) Run(ctx context.Context, serve func(context.Context, cla.Link)) er
 			delete(e.links, l.Peer())
 			e.mu.Unlock()
 			sent, _ := l.Counters()
-			e.air.mu.Lock()
-			e.air.ended += sent
-			e.air.mu.Unlock()
-			e.c.Log.Debug("link broke", "peer", l.Peer().Short(), "err", broken) // as the layer says it that this stands for
+			e.network.mu.Lock()
+			e.network.closedLinkBytes += sent
+			e.network.mu.Unlock()
+			e.config.Log.Debug("link broke", "peer", l.Peer().Short(), "err", errConnClosed) // the line that the real transport logs
 		}()
-		if e.air.linkTimeout > 0 {
+		if e.network.linkTimeout > 0 {
 			l = stallingLink{l, e}
 		}
 		serve(ctx, l)
 	})
 }
 
-// find returns the other end, if it is in reach and runs.
-func (e *end) find(peer identity.NodeID) (*end, error) {
-	if !e.heard() {
+// find returns the endpoint of peer, if peer is running and in range.
+func (e *endpoint) find(peer identity.NodeID) (*endpoint, error) {
+	if !e.attached() {
 		return nil, cla.ErrUnreachable
 	}
-	for _, o := range e.air.around(e.self) {
+	for _, o := range e.network.neighbours(e.self) {
 		if o.self == peer {
 			return o, nil
 		}
 	}
-	return nil, fmt.Errorf("week: dial %s: %w", peer.Short(), unanswered)
+	return nil, fmt.Errorf("week: dial %s: %w", peer.Short(), errDialUnanswered)
 }
 
-// What a real network says of an address where nobody is, and of a connection
-// that has ended.
+// Errors like those of a real network, for a dial that nobody answers and for a closed
+// connection. They contain an IP address, so that tests can check its redaction.
 var (
-	there      = net.TCPAddrFromAddrPort(netip.MustParseAddrPort(address + ":7411"))
-	unanswered = &net.OpError{Op: "dial", Net: "tcp", Addr: there, Err: cla.ErrUnreachable}
-	broken     = &net.OpError{Op: "read", Net: "tcp", Source: there, Addr: there, Err: net.ErrClosed}
+	fakeAddr          = net.TCPAddrFromAddrPort(netip.MustParseAddrPort(address + ":7411"))
+	errDialUnanswered = &net.OpError{Op: "dial", Net: "tcp", Addr: fakeAddr, Err: cla.ErrUnreachable}
+	errConnClosed     = &net.OpError{Op: "read", Net: "tcp", Source: fakeAddr, Addr: fakeAddr, Err: net.ErrClosed}
 )
 
-// heard tells whether the node is on the air: one that was killed is not.
-func (e *end) heard() bool {
-	e.air.mu.Lock()
-	defer e.air.mu.Unlock()
-	return e.air.ends[e.self] == e
+// attached reports whether the node is on the network. A killed node is not.
+func (e *endpoint) attached() bool {
+	e.network.mu.Lock()
+	defer e.network.mu.Unlock()
+	return e.network.endpoints[e.self] == e
 }
 
-// Dial implements cla.Layer: first the two introduce themselves.
-func (e *end) Dial(ctx context.Context, peer identity.NodeID, addrs []string) error {
+// Dial implements cla.Layer. Both nodes check each other's certificates before the link opens,
+// and exchange network secrets afterwards.
+func (e *endpoint) Dial(ctx context.Context, peer identity.NodeID, addrs []string) error {
 	o, err := e.find(peer)
 	if err != nil {
 		return err
@@ -214,39 +218,39 @@ func (e *end) Dial(ctx context.Context, peer identity.NodeID, addrs []string) er
 	if err := e.Layer.Dial(ctx, peer, addrs); err != nil {
 		return err
 	}
-	return e.handOver(o)
+	return e.exchangeSecrets(o)
 }
 
-// admit judges the other node's certificates, as this one does at its door.
-func (e *end) admit(o *end) error {
-	if e.c.Gate != nil && !e.c.Gate.Allowed(o.self) {
+// admit applies this node's link gate and admission check to the node of o.
+func (e *endpoint) admit(o *endpoint) error {
+	if e.config.Gate != nil && !e.config.Gate.Allowed(o.self) {
 		return errors.New("the gate is shut")
 	}
-	_, err := e.c.Admission.Admit(o.self, o.c.Admission.Hello())
+	_, err := e.config.Admission.Admit(o.self, o.config.Admission.Hello())
 	return err
 }
 
-// handOver makes the network secrets of both equal.
-func (e *end) handOver(o *end) error {
-	if e.c.Secrets == nil || o.c.Secrets == nil {
+// exchangeSecrets gives each of the two nodes the network secrets that it lacks.
+func (e *endpoint) exchangeSecrets(o *endpoint) error {
+	if e.config.Secrets == nil || o.config.Secrets == nil {
 		return nil
 	}
-	return errors.Join(e.give(o), o.give(e))
+	return errors.Join(e.giveSecrets(o), o.giveSecrets(e))
 }
 
-func (e *end) give(o *end) error {
-	given, err := e.c.Secrets.Give(o.self, o.c.Secrets.Held())
+func (e *endpoint) giveSecrets(o *endpoint) error {
+	given, err := e.config.Secrets.Give(o.self, o.config.Secrets.Held())
 	if err != nil {
 		return err
 	}
-	return o.c.Secrets.Take(e.self, given)
+	return o.config.Secrets.Take(e.self, given)
 }
 
-// linked returns the other ends of all links.
-func (e *end) linked() (out []*end) {
+// linked returns the endpoints in range to which this node has a link.
+func (e *endpoint) linked() (out []*endpoint) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	for _, o := range e.air.around(e.self) {
+	for _, o := range e.network.neighbours(e.self) {
 		if e.links[o.self] != nil {
 			out = append(out, o)
 		}
@@ -255,98 +259,99 @@ func (e *end) linked() (out []*end) {
 }
 
 // Spread implements reach.Links.
-func (e *end) Spread() {
+func (e *endpoint) Spread() {
 	for _, o := range e.linked() {
 		e.jobs.Go(func() {
 			if e.admit(o) == nil && o.admit(e) == nil {
-				_ = e.handOver(o) // the next contact tries again
+				_ = e.exchangeSecrets(o) // the next contact tries again
 			}
 		})
 	}
 }
 
-// Recheck implements reach.Links: whoever is admitted no longer is cut off.
-func (e *end) Recheck() {
+// Recheck implements reach.Links. It cuts the links to nodes that are no longer admitted.
+func (e *endpoint) Recheck() {
 	for _, o := range e.linked() {
 		if e.admit(o) != nil {
-			e.air.net.Cut(e.self, o.self)
+			e.network.net.Cut(e.self, o.self)
 		}
 	}
 }
 
 // Connected implements reach.Links.
-func (e *end) Connected(peer identity.NodeID) bool {
+func (e *endpoint) Connected(peer identity.NodeID) bool {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	return e.links[peer] != nil
 }
 
 // FetchRoot implements reach.Links.
-func (e *end) FetchRoot(_ context.Context, peer identity.NodeID, _ []string) ([]byte, error) {
+func (e *endpoint) FetchRoot(_ context.Context, peer identity.NodeID, _ []string) ([]byte, error) {
 	o, err := e.find(peer)
 	if err != nil {
 		return nil, err
 	}
-	raw := o.c.Admission.RootRecord()
+	raw := o.config.Admission.RootRecord()
 	if raw == nil {
 		return nil, errors.New("week: it has no root record")
 	}
 	return raw, nil
 }
 
-// Ask implements reach.Links. Nobody has an address here that could be asked.
-func (*end) Ask(context.Context, string) (id identity.NodeID, root []byte, err error) {
+// Ask implements reach.Links. It always fails, since simulated nodes have no addresses.
+func (*endpoint) Ask(context.Context, string) (id identity.NodeID, root []byte, err error) {
 	return id, nil, cla.ErrUnreachable
 }
 
 // Refused implements reach.Links.
-func (*end) Refused() (r crowd.Report) { return r }
+func (*endpoint) Refused() (r crowd.Report) { return r }
 
 // TurnedAway implements reach.Links.
-func (*end) TurnedAway() (crowded, refused uint64) { return 0, 0 }
+func (*endpoint) TurnedAway() (crowded, refused uint64) { return 0, 0 }
 
-// An ear finds the neighbours that are in reach.
-type ear struct {
-	air   *air
-	self  identity.NodeID
-	ready chan struct{}
+// A memFinder implements neighbour discovery in place of package gossip. It reports the running
+// nodes that are in range on the memNetwork.
+type memFinder struct {
+	network *memNetwork
+	self    identity.NodeID
+	ready   chan struct{}
 }
 
-var _ reach.Finder = (*ear)(nil)
+var _ reach.Finder = (*memFinder)(nil)
 
-func (a *air) finder(c gossip.Config) (reach.Finder, error) {
-	return &ear{air: a, self: c.Key.Public().NodeID(), ready: make(chan struct{})}, nil
+func (a *memNetwork) finder(c gossip.Config) (reach.Finder, error) {
+	return &memFinder{network: a, self: c.Key.Public().NodeID(), ready: make(chan struct{})}, nil
 }
 
 // Run implements reach.Finder.
-func (e *ear) Run(ctx context.Context) error {
+func (e *memFinder) Run(ctx context.Context) error {
 	close(e.ready)
 	<-ctx.Done()
 	return nil
 }
 
 // Members implements reach.Finder.
-func (e *ear) Members() (out []gossip.Neighbour) {
-	for _, o := range e.air.around(e.self) {
+func (e *memFinder) Members() (out []gossip.Neighbour) {
+	for _, o := range e.network.neighbours(e.self) {
 		out = append(out, gossip.Neighbour{ID: o.self, Addrs: []string{address + ":7411"}, LastHeard: time.Now()})
 	}
 	return out
 }
 
 // Around implements reach.Finder.
-func (e *ear) Around() int { return len(e.air.around(e.self)) }
+func (e *memFinder) Around() int { return len(e.network.neighbours(e.self)) }
 
 // Sees implements reach.Finder.
-func (e *ear) Sees(id identity.NodeID) bool {
-	return slices.ContainsFunc(e.air.around(e.self), func(o *end) bool { return o.self == id })
+func (e *memFinder) Sees(id identity.NodeID) bool {
+	return slices.ContainsFunc(e.network.neighbours(e.self), func(o *endpoint) bool { return o.self == id })
 }
 
-func (e *ear) Ready() <-chan struct{}                { return e.ready }
-func (*ear) Remembered() []gossip.Neighbour          { return nil }
-func (*ear) Changes() <-chan gossip.Change           { return nil }
-func (*ear) Sighted(identity.NodeID, netip.AddrPort) {}
-func (*ear) SetFormerKeys([][]byte)                  {}
-func (*ear) SetKeys([][]byte) error                  { return nil }
-func (*ear) Recheck()                                {}
-func (*ear) Refused() []crowd.Report                 { return nil }
-func (*ear) Foreign() (n uint64, last time.Time)     { return 0, time.Time{} }
+func (e *memFinder) Ready() <-chan struct{}                { return e.ready }
+func (*memFinder) Remembered() []gossip.Neighbour          { return nil }
+func (*memFinder) Changes() <-chan gossip.Change           { return nil }
+func (*memFinder) Sighted(identity.NodeID, netip.AddrPort) {}
+func (*memFinder) SetFormerKeys([][]byte)                  {}
+func (*memFinder) SetKeys([][]byte) error                  { return nil }
+func (*memFinder) Recheck()                                {}
+func (*memFinder) Refused() []crowd.Report                 { return nil }
+func (*memFinder) Foreign() (n uint64, last time.Time)     { return 0, time.Time{} }

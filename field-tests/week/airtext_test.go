@@ -64,7 +64,7 @@ func measureAirText(r *radioUnit) {
 		var sent wire.Message
 		r.post(from, "messages", object{"to": to.id.String(), "text": string(text)}, &sent)
 		if !r.await(time.Second, func() bool {
-			r.must(from.ask(call{method: "GET", path: "/v1/messages/" + sent.ID}, &sent))
+			r.must(from.request(apiCall{method: "GET", path: "/v1/messages/" + sent.ID}, &sent))
 			return len(r.inbox(to, false)[string(text)]) == 1 && sent.State == "delivered"
 		}) || r.channel.Contains(text[:12]) {
 			r.t.Fatalf("a text is %s, or readable on the air", sent.State)

@@ -2,15 +2,15 @@ package week
 
 import "sync"
 
-// An apart runs functions outside of virtual time, in goroutines that were
-// started there: what they wait for in the real world does not let the time of
-// the week go on.
-type apart chan func()
+// A realTimePool runs functions on goroutines that were started outside the synctest bubble.
+// Virtual time does not advance while a caller waits for such a function, so real disk I/O
+// takes no virtual time.
+type realTimePool chan func()
 
-// newApart starts the goroutines. Call it outside of a bubble, and end it there.
-func newApart() apart {
-	a := make(apart)
-	for range apartWorkers {
+// newRealTimePool starts the workers. Call it, and later close, outside the bubble.
+func newRealTimePool() realTimePool {
+	a := make(realTimePool)
+	for range poolWorkers {
 		go func() {
 			for f := range a {
 				f()
@@ -20,17 +20,17 @@ func newApart() apart {
 	return a
 }
 
-// apartWorkers is how many calls run at once; those of one store never wait for
-// those of another.
-const apartWorkers = 64
+// poolWorkers is how many calls run at once. It is large enough that one node's store never
+// waits for another's.
+const poolWorkers = 64
 
-// do returns when f has. What tells it so is a lock, since a channel belongs to
-// the time it was made in.
-func (a apart) do(f func()) {
+// do runs f on a worker and returns when f has finished. It waits on a mutex, because a channel
+// made inside the bubble cannot be used outside it.
+func (a realTimePool) do(f func()) {
 	var done sync.Mutex
 	done.Lock()
 	a <- func() { defer done.Unlock(); f() }
 	done.Lock()
 }
 
-func (a apart) end() { close(a) }
+func (a realTimePool) close() { close(a) }

@@ -65,7 +65,7 @@ func siteWays() map[string]siteWay {
 			},
 			open: func(s *twoSites) {
 				for _, p := range []*person{s.borderA, s.borderB} {
-					s.must(p.board.alive().door.ask(s.t.Context(), call{method: "POST", path: "/v1/radios", body: object{"kind": "serial", "device": "/dev/simulated"}}, nil))
+					s.must(p.board.running().socket.request(s.t.Context(), apiCall{method: "POST", path: "/v1/radios", body: object{"kind": "serial", "device": "/dev/simulated"}}, nil))
 				}
 			},
 		},
@@ -148,7 +148,7 @@ func TestArchiveProvesOnlyWhatIsWritten(t *testing.T) {
 		}
 		s.awaitProof(way, "in the queue")
 
-		s.group([]int{0, 0, 1, 1, 1})
+		s.partition([]int{0, 0, 1, 1, 1})
 		before := time.Now()
 		s.deliver(object{"text": "lost with its node"})
 		time.Sleep(time.Minute) // its list is on the border node, and no copy yet
@@ -173,8 +173,8 @@ func atTwoSites(t *testing.T, wayName string, play func(*twoSites, siteWay)) {
 		return
 	}
 	home.SealAtFloor()
-	dir, a := scratch(t), newApart()
-	defer a.end()
+	dir, a := scratch(t), newRealTimePool()
+	defer a.close()
 	synctest.Test(t, func(t *testing.T) {
 		time.Sleep(time.Until(began))
 		r, way := &radioUnit{t: t}, siteWays()[wayName]
@@ -193,36 +193,36 @@ func atTwoSites(t *testing.T, wayName string, play func(*twoSites, siteWay)) {
 			r.must(b.up())
 		}
 		s.nameArchive()
-		r.group([]int{0, 0, 1, 1, 1})
+		r.partition([]int{0, 0, 1, 1, 1})
 		time.Sleep(time.Minute)
 		play(s, way)
 	})
 }
 
 func (s *twoSites) nameArchive() {
-	s.group(make([]int, len(s.boards)))
+	s.partition(make([]int, len(s.boards)))
 	time.Sleep(time.Minute)
 	for _, p := range s.people {
-		s.must(p.login(p.board.alive()))
+		s.must(p.login(p.board.running()))
 	}
 	time.Sleep(time.Minute)
 	policy := wire.NewConfig{Group: "default", Compliance: new(s.keeper.id.String()), Push: true, AdminPassword: adminPassword}
-	s.must(s.borderA.board.alive().door.ask(s.t.Context(), call{method: "POST", path: "/v1/configs", body: policy}, nil))
+	s.must(s.borderA.board.running().socket.request(s.t.Context(), apiCall{method: "POST", path: "/v1/configs", body: policy}, nil))
 	time.Sleep(2 * time.Minute)
 }
 
-func (s *twoSites) linkBorders() { s.air.set(s.borderA.board.id, s.borderB.board.id, true) }
+func (s *twoSites) linkBorders() { s.network.setInRange(s.borderA.board.id, s.borderB.board.id, true) }
 
 // carryToArchive takes the drive one way. What it brings back on its next trip is not needed.
 func (s *twoSites) carryToArchive() {
-	s.must(os.RemoveAll(s.stick))
+	s.must(os.RemoveAll(s.driveDir))
 	s.carry(s.sender.board)
 	s.carry(s.borderA.board)
 }
 
 func (s *twoSites) onChannel(c *exercise.Channel, people ...*person) {
 	for i, p := range people {
-		p.board.equip = func(o *node.Options, _ *life) {
+		p.board.adjustOptions = func(o *node.Options, _ *nodeRun) {
 			o.Config.Mesh = config.Default().Mesh
 			o.Around.Interfaces = func() []node.Interface {
 				return []node.Interface{{Name: "air", Addr: netip.PrefixFrom(exercise.Addr(i), 24), MTU: 1500, Open: func() (node.Socket, error) { return c.Open(i), nil }}}
@@ -234,22 +234,22 @@ func (s *twoSites) onChannel(c *exercise.Channel, people ...*person) {
 func (s *twoSites) deliver(message object) {
 	s.t.Helper()
 	message["to"] = s.recipient.id.String()
-	s.awaitDelivery(call{method: "POST", path: "/v1/messages", body: message})
+	s.awaitDelivery(apiCall{method: "POST", path: "/v1/messages", body: message})
 }
 
 func (s *twoSites) deliverFile(name string, content []byte) (id string) {
 	s.t.Helper()
-	return s.awaitDelivery(call{method: "POST", path: "/v1/files?to=" + s.recipient.id.String() + "&name=" + name, body: content})
+	return s.awaitDelivery(apiCall{method: "POST", path: "/v1/files?to=" + s.recipient.id.String() + "&name=" + name, body: content})
 }
 
 // awaitDelivery sends a message, which must not wait for the archive.
-func (s *twoSites) awaitDelivery(send call) (id string) {
+func (s *twoSites) awaitDelivery(send apiCall) (id string) {
 	s.t.Helper()
 	var m wire.Message
 	s.lastSent = time.Now().Truncate(time.Second)
-	s.must(s.sender.ask(send, &m))
+	s.must(s.sender.request(send, &m))
 	time.Sleep(5 * time.Second)
-	s.must(s.sender.ask(call{method: "GET", path: "/v1/messages/" + m.ID}, &m))
+	s.must(s.sender.request(apiCall{method: "GET", path: "/v1/messages/" + m.ID}, &m))
 	if m.State != "delivered" {
 		s.t.Fatalf("state after 5 s = %q, want delivered", m.State)
 	}
@@ -259,7 +259,7 @@ func (s *twoSites) awaitDelivery(send call) (id string) {
 // archive does what the archiver does with the queue.
 func (s *twoSites) archive() {
 	var q wire.ArchiveQueue
-	s.must(s.keeper.ask(call{method: "GET", path: "/v1/archive/queue?limit=100"}, &q))
+	s.must(s.keeper.request(apiCall{method: "GET", path: "/v1/archive/queue?limit=100"}, &q))
 	done := wire.ArchiveDone{Head: wire.ArchiveEnd{N: 1, Hash: strings.Repeat("0", 64)}}
 	for _, e := range q.Entries {
 		for _, r := range s.parse(e.Records) {
@@ -267,12 +267,12 @@ func (s *twoSites) archive() {
 		}
 		if e.File != nil {
 			var content []byte
-			s.must(s.keeper.ask(call{method: "GET", path: "/v1/files/" + e.ID}, &content))
+			s.must(s.keeper.request(apiCall{method: "GET", path: "/v1/files/" + e.ID}, &content))
 			s.files[e.File.Name] = content
 		}
 		done.IDs = append(done.IDs, e.ID)
 	}
-	s.must(s.keeper.ask(call{method: "POST", path: "/v1/archive/done", body: done}, nil))
+	s.must(s.keeper.request(apiCall{method: "POST", path: "/v1/archive/done", body: done}, nil))
 }
 
 func (s *twoSites) parse(lines []json.RawMessage) []compliance.Record {
@@ -286,7 +286,7 @@ func (s *twoSites) parse(lines []json.RawMessage) []compliance.Record {
 // proof returns what the archiver would record about a person's node.
 func (s *twoSites) proof(of *person) compliance.NodeProof {
 	var book wire.Logbook
-	s.must(s.keeper.ask(call{method: "GET", path: "/v1/archive/logbook?network=1"}, &book))
+	s.must(s.keeper.request(apiCall{method: "GET", path: "/v1/archive/logbook?network=1"}, &book))
 	for _, r := range s.parse(book.Network) {
 		if e := r.Event(); e.Kind == compliance.EventNode && e.Subject == of.board.id.String() {
 			return compliance.NodeProofOf(e)

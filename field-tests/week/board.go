@@ -18,69 +18,75 @@ import (
 	"outrider/node/home"
 )
 
-// A board is one node of the unit with its folder.
+// A board is one simulated machine: a node that can be started, stopped and killed, with its
+// data directory, clock and disk.
 type board struct {
-	w     *world
-	name  string
-	id    identity.NodeID
-	owner *person
-	root  string                     // its folders lie below
-	equip func(*node.Options, *life) // adds to the node before it starts; may be nil
-	lives int                        // how many folders it has had
+	w             *world
+	name          string
+	id            identity.NodeID
+	owner         *person
+	root          string                        // parent of its data directories
+	adjustOptions func(*node.Options, *nodeRun) // adjusts the options before each start; may be nil
+	kills         int                           // number of kills so far; names the current data directory
 
-	clock atomic.Int64 // how far the clock is off, in nanoseconds
-	free  atomic.Int64 // of the disk, in bytes; -1 for enough
-	aside atomic.Bool  // the store has set space aside on it
+	clockError atomic.Int64 // error of the clock, in nanoseconds
+	free       atomic.Int64 // free disk space in bytes; -1 for the real disk's
+	hadReserve atomic.Bool  // whether the store has ever created its reserve file
 
-	mu   sync.Mutex
-	life *life // nil while it is off
+	mu  sync.Mutex
+	run *nodeRun // nil while it is off
 }
 
-// dir is the board's folder. After a kill it is the copy of that moment.
-func (b *board) dir() string { return filepath.Join(b.root, fmt.Sprint(b.lives)) }
+// dir returns the current data directory. After a kill it is the snapshot taken at the kill.
+func (b *board) dir() string { return filepath.Join(b.root, fmt.Sprint(b.kills)) }
 
-// morning is where the folder lies as it was before the board started.
-func (b *board) morning() string { return filepath.Join(b.root, "morning") }
+// startCopyDir returns the path of the copy of the data directory that is taken before each
+// start if Config.Forgets is set.
+func (b *board) startCopyDir() string { return filepath.Join(b.root, "morning") }
 
-// A life is what a board does from one start to the next end.
-type life struct {
-	home *home.Home
-	door *door
-	tak  *door // for TAK clients, if it has any
-	disk *disk
-	dead chan struct{} // closed when it was killed
-	stop context.CancelFunc
-	done chan error
+// A nodeRun holds the state of a board's node from one start until it stops or is killed.
+type nodeRun struct {
+	home   *home.Home
+	socket *memSocket // the API socket
+	tak    *memSocket // for TAK clients; nil without a TAK bridge
+	disk   *disk
+	killed chan struct{} // closed when the node has been killed
+	stop   context.CancelFunc
+	done   chan error // receives the result of Node.Run
 }
 
-// settings are those of a board that speaks to nobody but through the air.
+// settings returns the configuration of a node that communicates only over the in-memory network.
 func settings() config.Config {
 	c := config.Default()
-	c.Page.Listen, c.Page.MDNS, c.Calls.Enabled = nil, false, false
-	c.Gossip.Announce, c.Gossip.Listen, c.Mesh.Listen = false, "127.0.0.1:7410", []string{"127.0.0.1:7411"}
+	c.Page.Listen = nil
+	c.Page.MDNS = false
+	c.Calls.Enabled = false
+	c.Gossip.Announce = false
+	c.Gossip.Listen = "127.0.0.1:7410"
+	c.Mesh.Listen = []string{"127.0.0.1:7411"}
 	c.Store.FreeFloorMB = 16
 	return c
 }
 
-// up starts the board and returns when it takes requests.
+// up starts the node and returns when it accepts requests.
 func (b *board) up() error {
 	home, err := node.OpenHome(b.dir())
 	if err != nil {
 		return fmt.Errorf("%s does not start: %w", b.name, err)
 	}
 	ctx, stop := context.WithCancel(context.Background())
-	l := &life{home: home, door: newDoor(), disk: &disk{board: b}, dead: make(chan struct{}), stop: stop, done: make(chan error, 1)}
-	l.disk.blow = func() { b.die(l) }
+	l := &nodeRun{home: home, socket: newMemSocket(), disk: &disk{board: b}, killed: make(chan struct{}), stop: stop, done: make(chan error, 1)}
+	l.disk.onCrash = func() { b.crash(l) }
 	ready := make(chan struct{})
 	o := node.Options{Home: home, Config: settings(), Version: "week", Log: b.w.log.With("board", b.name), Around: node.Around{
-		Links: b.w.air.links, Finder: b.w.air.finder, Disk: l.disk.fs(),
-		Apart:  func(f func()) { l.disk.change(func() { b.w.apart.do(f) }) },
-		Listen: func(string) (net.Listener, error) { return l.door, nil },
-		Now:    func() time.Time { return meshtest.SetWrong(time.Now(), b.w.begin, time.Duration(b.clock.Load())) },
-		Synced: func() bool { return b.clock.Load() == 0 },
+		Links: b.w.network.links, Finder: b.w.network.finder, Disk: l.disk.fs(),
+		Apart:  func(f func()) { l.disk.write(func() { b.w.pool.do(f) }) },
+		Listen: func(string) (net.Listener, error) { return l.socket, nil },
+		Now:    func() time.Time { return meshtest.SetWrong(time.Now(), b.w.begin, time.Duration(b.clockError.Load())) },
+		Synced: func() bool { return b.clockError.Load() == 0 },
 	}}
-	if b.equip != nil {
-		b.equip(&o, l)
+	if b.adjustOptions != nil {
+		b.adjustOptions(&o, l)
 	}
 	n := node.New(o)
 	go func() { l.done <- errors.Join(n.Run(ctx, func(node.Ready) { close(ready) }), home.Close()) }()
@@ -91,16 +97,16 @@ func (b *board) up() error {
 		return fmt.Errorf("%s does not start: %w", b.name, err)
 	}
 	b.mu.Lock()
-	b.life = l
+	b.run = l
 	b.mu.Unlock()
 	return nil
 }
 
-// down ends the board as its operator would.
+// down stops the node cleanly. It does nothing if the node is off.
 func (b *board) down() error {
 	b.mu.Lock()
-	l := b.life
-	b.life = nil
+	l := b.run
+	b.run = nil
 	b.mu.Unlock()
 	if l == nil {
 		return nil
@@ -109,50 +115,51 @@ func (b *board) down() error {
 	return <-l.done
 }
 
-// kill ends the board after so many more changes to its store, in the middle of
-// what it does then; or after a while, if it does nothing.
+// kill simulates a crash in the middle of the given number of further store writes, or after
+// three minutes if the store writes less. The next start uses a snapshot of the data directory
+// from the moment of the crash.
 func (b *board) kill(changes int) {
-	l := b.alive()
+	l := b.running()
 	if l == nil {
 		return
 	}
-	l.disk.fuse.Store(int64(changes))
+	l.disk.writesUntilCrash.Store(int64(changes))
 	select {
-	case <-l.dead:
+	case <-l.killed:
 	case <-time.After(3 * time.Minute):
-		if l.disk.fuse.Swap(0) > 0 {
-			b.die(l)
+		if l.disk.writesUntilCrash.Swap(0) > 0 {
+			b.crash(l)
 		}
-		<-l.dead
+		<-l.killed
 	}
 	old := b.dir()
-	_ = b.down() // what is left of it ends as it likes
+	_ = b.down() // the killed node's result does not matter
 	b.mu.Lock()
-	b.lives++
+	b.kills++
 	b.mu.Unlock()
 	if err := os.RemoveAll(old); err != nil {
 		b.w.fail("%v", err)
 	}
 }
 
-// die is the moment of death: nobody hears the board any more, and its folder
-// is as it is now.
-func (b *board) die(l *life) {
-	l.door.Close()
-	b.w.air.silence(b.id)
-	from, to := b.dir(), filepath.Join(b.root, fmt.Sprint(b.lives+1))
+// crash closes the node's API socket, cuts its links, and copies its data directory for the
+// next start. The node's goroutines keep running until kill stops them.
+func (b *board) crash(l *nodeRun) {
+	l.socket.Close()
+	b.w.network.disconnect(b.id)
+	from, to := b.dir(), filepath.Join(b.root, fmt.Sprint(b.kills+1))
 	if b.w.c.Forgets {
-		from = b.morning()
+		from = b.startCopyDir()
 	}
 	if err := l.disk.snapshot(from, to); err != nil {
 		b.w.fail("%s: no copy at its death: %v", b.name, err)
 	}
-	close(l.dead)
+	close(l.killed)
 }
 
-// alive returns the board's life now, or nil.
-func (b *board) alive() *life {
+// running returns the current run, or nil while the node is off.
+func (b *board) running() *nodeRun {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	return b.life
+	return b.run
 }

@@ -6,56 +6,58 @@ import (
 	"time"
 )
 
-// How long the healed unit may take, and how often people look meanwhile.
+// After the faults end, messages have healTimeout to arrive. Users read their messages every
+// healPollInterval meanwhile.
 const (
-	healing = 6 * time.Hour
-	glance  = 10 * time.Minute
+	healTimeout      = 6 * time.Hour
+	healPollInterval = 10 * time.Minute
 )
 
-// heal ends all faults, brings everybody together, and lets people read until
-// nothing is open any more or the time is over.
+// heal ends all faults, starts all nodes and puts them in range of each other. Users then read
+// until every message passes checkMessage, or until healTimeout.
 func (w *world) heal() {
-	w.say("everything heals")
-	w.group(make([]int, len(w.boards)))
+	w.trace("everything heals")
+	w.partition(make([]int, len(w.boards)))
 	for _, b := range w.boards {
 		b.free.Store(-1)
-		b.clock.Store(0)
+		b.clockError.Store(0)
 		w.start(b)
 	}
-	for until := time.Now().Add(healing); time.Now().Before(until); {
+	for until := time.Now().Add(healTimeout); time.Now().Before(until); {
 		for _, p := range w.people {
-			p.look()
+			p.readMessages()
 		}
-		time.Sleep(glance)
-		if len(w.open()) == 0 {
+		time.Sleep(healPollInterval)
+		if len(w.unresolved()) == 0 {
 			return
 		}
 	}
 }
 
-// open returns the messages that are neither read nor explained.
-func (w *world) open() (out []string) {
+// unresolved describes the messages that do not pass checkMessage yet.
+func (w *world) unresolved() (out []string) {
 	for _, m := range w.ledger.all {
-		if err := w.judge(m); err != nil {
+		if err := w.checkMessage(m); err != nil {
 			out = append(out, fmt.Sprintf("%v: %v", m, err))
 		}
 	}
 	return out
 }
 
-// judge says what is wrong with a message at the end of the week.
-func (w *world) judge(m *message) error {
+// checkMessage checks a message's outcome at the end of the week. It must have been read
+// exactly once, or recalled, or its sender must have been told of the failure.
+func (w *world) checkMessage(m *message) error {
 	if len(m.seen) > 1 {
 		return fmt.Errorf("%s has it %d times", m.to.name, len(m.seen))
 	}
 	switch {
-	case !m.read.IsZero() && !m.kept && !m.recalled && m.burn == 0 && time.Now().Before(m.ends()):
+	case !m.read.IsZero() && !m.kept && !m.recalled && m.burn == 0 && time.Now().Before(m.expiry()):
 		return fmt.Errorf("%s has read it, and has it no more", m.to.name)
-	case m.id == "" || m.from.revoked || m.from.cut || m.to.cut:
-		return nil // never acknowledged, or there is nobody left who could be told, or could know
-	case !m.read.IsZero() || m.recalled || m.told != "":
+	case m.id == "" || m.from.revoked || m.from.nodeRevoked || m.to.nodeRevoked:
+		return nil // never acknowledged, or a revocation excuses the loss
+	case !m.read.IsZero() || m.recalled || m.failureShown != "":
 		return nil
-	case m.state == "" && time.Now().Before(m.ends()):
+	case m.state == "" && time.Now().Before(m.expiry()):
 		return errors.New("it is gone before its time, and nobody has read it")
 	case m.state == "":
 		return errors.New("it ended unread, and its sender was not told")
@@ -65,26 +67,26 @@ func (w *world) judge(m *message) error {
 	return fmt.Errorf("nobody has read it, and its sender sees only: %s", m.state)
 }
 
-// check reports what is still wrong, with what the nodes say of it.
+// check records a violation, with the nodes' diagnoses, for each message that fails checkMessage.
 func (w *world) check() {
 	for _, m := range w.ledger.all {
-		if err := w.judge(m); err != nil {
-			w.fail("%v: %v\n%s", m, err, w.way(m))
+		if err := w.checkMessage(m); err != nil {
+			w.fail("%v: %v\n%s", m, err, w.diagnose(m))
 		}
 	}
 }
 
-// way tells what is known of a message: when it was written, and what the
-// nodes at both ends say of it.
-func (w *world) way(m *message) string {
+// diagnose describes a message for a failure report: when it was written, and the answers of
+// the sender's and the recipient's node to GET /v1/messages/{id}/why.
+func (w *world) diagnose(m *message) string {
 	out := fmt.Sprintf("    written %s, lives %v, %s, recalled: %v, read: %v\n", m.written.Sub(w.begin), m.ttl, m.precedence, m.recalled, m.read)
 	var why []byte
-	if err := m.from.ask(call{method: "GET", path: "/v1/messages/" + m.id + "/why"}, &why); err != nil {
+	if err := m.from.request(apiCall{method: "GET", path: "/v1/messages/" + m.id + "/why"}, &why); err != nil {
 		why = []byte(err.Error())
 	}
 	out += fmt.Sprintf("    %s says: %s\n", m.from.name, why)
 	for id := range m.seen {
-		if err := m.to.ask(call{method: "GET", path: "/v1/messages/" + id + "/why"}, &why); err != nil {
+		if err := m.to.request(apiCall{method: "GET", path: "/v1/messages/" + id + "/why"}, &why); err != nil {
 			why = []byte(err.Error())
 		}
 		out += fmt.Sprintf("    %s says: %s\n", m.to.name, why)

@@ -10,8 +10,8 @@ import (
 	"time"
 )
 
-// copyFile copies a file with its time and leaves out its holes: badger's logs
-// are mostly room for what is still to come.
+// copyFile copies a file with its modification time. It writes a sparse file, because Badger's
+// logs are mostly preallocated zeros.
 func copyFile(from, to string, info fs.FileInfo) (err error) {
 	in, err := os.Open(from)
 	if err != nil {
@@ -27,7 +27,7 @@ func copyFile(from, to string, info fs.FileInfo) (err error) {
 	var at int64
 	for {
 		n, err := io.ReadFull(in, buf)
-		if n > 0 && !zero(buf[:n]) {
+		if n > 0 && !allZero(buf[:n]) {
 			if _, err := out.WriteAt(buf[:n], at); err != nil {
 				return err
 			}
@@ -42,9 +42,9 @@ func copyFile(from, to string, info fs.FileInfo) (err error) {
 	}
 }
 
-func zero(b []byte) bool { return bytes.Count(b, []byte{0}) == len(b) }
+func allZero(b []byte) bool { return bytes.Count(b, []byte{0}) == len(b) }
 
-// copyFolder copies a folder without its sockets.
+// copyFolder copies a directory tree, skipping sockets and other special files.
 func copyFolder(from, to string) error {
 	return filepath.WalkDir(from, func(path string, e fs.DirEntry, err error) error {
 		if err != nil {

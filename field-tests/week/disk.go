@@ -13,60 +13,61 @@ import (
 	"outrider/store/storetest"
 )
 
-// A disk is what a running board writes to. It can fill up, and it knows the
-// moment at which the board dies.
+// A disk wraps the store's writes of one running node to inject faults. It can report that it
+// is full, and it can crash the node at a chosen write.
 type disk struct {
-	fuse  atomic.Int64 // changes until the board dies, 0 for never
-	blow  func()
-	still sync.RWMutex // held for writing while the folder is copied
-	board *board
+	writesUntilCrash atomic.Int64 // writes left until onCrash is called; 0 for never
+	onCrash          func()
+	writeLock        sync.RWMutex // read-locked by each write, write-locked during a snapshot
+	board            *board
 }
 
-// room is what is free, in bytes; -1 for enough. What the store had set aside is
-// there once it has given that up.
-func (d *disk) room() int64 {
+// freeBytes returns the simulated free space, or -1 for the real disk's. Once the store has
+// deleted its reserve file, the 32 MiB of that file count as free.
+func (d *disk) freeBytes() int64 {
 	free := d.board.free.Load()
 	_, err := os.Lstat(filepath.Join(d.board.dir(), "db", "reserve"))
 	switch there := err == nil; {
 	case there:
-		d.board.aside.Store(true)
-	case free >= 0 && d.board.aside.Load():
+		d.board.hadReserve.Store(true)
+	case free >= 0 && d.board.hadReserve.Load():
 		return free + 32<<20
 	}
 	return free
 }
 
-// change is called around every change of the store.
-func (d *disk) change(do func()) {
-	if d.fuse.Load() > 0 && d.fuse.Add(-1) == 0 {
-		d.blow()
+// write runs do as one write of the store. It first crashes the node if the countdown has run
+// out, and it waits while a snapshot is taken.
+func (d *disk) write(do func()) {
+	if d.writesUntilCrash.Load() > 0 && d.writesUntilCrash.Add(-1) == 0 {
+		d.onCrash()
 	}
-	d.still.RLock()
-	defer d.still.RUnlock()
+	d.writeLock.RLock()
+	defer d.writeLock.RUnlock()
 	do()
 }
 
-// fs is the disk as the store sees it. A free space of -1 is that of the machine.
+// fs returns the file system for the store. Its operations fail with ENOSPC while no space is free.
 func (d *disk) fs() storetest.Moody {
 	return storetest.Moody{
 		OnOp: func() (err error) {
-			d.change(func() {
-				if d.room() == 0 {
+			d.write(func() {
+				if d.freeBytes() == 0 {
 					err = syscall.ENOSPC
 				}
 			})
 			return err
 		},
-		Room: func() (uint64, bool) { n := d.room(); return uint64(max(0, n)), n >= 0 },
+		Room: func() (uint64, bool) { n := d.freeBytes(); return uint64(max(0, n)), n >= 0 },
 	}
 }
 
-// snapshot copies a folder as a kill at this moment leaves it. Nobody else
-// writes but badger, which tidies up in the background: the copy is taken again
-// until the folder has stood still meanwhile.
+// snapshot copies a directory as a crash at this moment would leave it. The store's writes are
+// blocked, but Badger still compacts in the background, so the copy is repeated until no file
+// changed during it.
 func (d *disk) snapshot(from, to string) error {
-	d.still.Lock()
-	defer d.still.Unlock()
+	d.writeLock.Lock()
+	defer d.writeLock.Unlock()
 	for range 1000 {
 		before, err := listing(from)
 		if err != nil {
@@ -90,7 +91,7 @@ func (d *disk) snapshot(from, to string) error {
 	return errors.New("week: the folder does not stand still")
 }
 
-// listing is every file of a folder with its size and time.
+// listing returns a line for each file below dir, with its size and modification time.
 func listing(dir string) (string, error) {
 	var out strings.Builder
 	err := filepath.WalkDir(dir, func(path string, e os.DirEntry, err error) error {

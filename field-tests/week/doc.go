@@ -1,21 +1,20 @@
-// Package week plays a week of a unit of eight people, each with a board of
-// their own, in virtual time. Every board is the whole node: the product's
-// chat, roster, vaults and store on real folders, its interface, its agent.
-// Only what is outside of a board is made here: the air between them, the
-// clock, and the disk's moods.
+// Package week simulates a week of a unit of eight users in virtual time (testing/synctest).
+// Each user has a board: a simulated machine that runs a complete node, with the product's
+// chat, roster, vaults, API and mesh agent, and its store in a real directory. Only the
+// network, the clocks and disk faults are simulated. Start reading at Config and world.play.
 //
-// Everything that happens is drawn from one seed before the week begins: who
-// writes what and when, which vehicles meet, what breaks. The same seed gives
-// the same plan. How the nodes' goroutines interleave, and the keys and ids
-// that they draw, differ from run to run: a fault that needs a certain order
-// may need several runs of its seed.
+// All events are drawn from one seed before the week begins: the messages and their times,
+// which nodes meet, and the faults. The same seed gives the same plan. The scheduling of
+// goroutines, and the nodes' keys and IDs, differ between runs, so a failure that depends on
+// ordering may need several runs of its seed.
 //
-// Then the faults end and everybody meets. Whoever wrote a message and was told
-// that it is sent has by then been read, exactly once, or has been told why not;
-// nothing is called delivered that nobody could read; everybody can log in. No
-// line that a node logged has a name, a text, a position or a password.
+// At the end the faults stop, all nodes meet, and these properties are checked:
+//   - Each message that a node accepted was read exactly once, or its sender was told why not.
+//   - No message is shown as delivered unless its recipient could read it.
+//   - Every user can log in.
+//   - No log line contains a name, a text, a position or a password.
 //
 // TestModel uses the same nodes for short scripts of key changes, revocations and restores.
-// TestModelSites keeps them at separate sites, and lets the ways between those fail.
+// TestModelSites keeps them at separate sites, and makes the connections between sites fail.
 // Site provides the in-memory links and sockets to tests in other packages; see package story.
 package week

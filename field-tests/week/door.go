@@ -12,26 +12,27 @@ import (
 	"outrider/node/api/wire"
 )
 
-// A door is a board's socket in memory.
-type door struct {
-	conns chan net.Conn
-	gone  chan struct{}
-	once  sync.Once
-	api   *wire.Client
+// A memSocket is an in-memory replacement for a node's listening socket. The node uses it as a
+// net.Listener, and the test connects with dial or request.
+type memSocket struct {
+	conns  chan net.Conn
+	closed chan struct{}
+	once   sync.Once
+	api    *wire.Client
 }
 
-func newDoor() *door {
-	d := &door{conns: make(chan net.Conn), gone: make(chan struct{})}
+func newMemSocket() *memSocket {
+	d := &memSocket{conns: make(chan net.Conn), closed: make(chan struct{})}
 	d.api = wire.NewClient(d.dial)
 	return d
 }
 
-func (d *door) dial(ctx context.Context) (net.Conn, error) {
+func (d *memSocket) dial(ctx context.Context) (net.Conn, error) {
 	here, there := newDuplex()
 	select {
 	case d.conns <- there:
 		return here, nil
-	case <-d.gone:
+	case <-d.closed:
 		return nil, net.ErrClosed
 	case <-ctx.Done():
 		return nil, ctx.Err()
@@ -39,38 +40,39 @@ func (d *door) dial(ctx context.Context) (net.Conn, error) {
 }
 
 // Accept implements net.Listener.
-func (d *door) Accept() (net.Conn, error) {
+func (d *memSocket) Accept() (net.Conn, error) {
 	select {
 	case c := <-d.conns:
 		return c, nil
-	case <-d.gone:
+	case <-d.closed:
 		return nil, net.ErrClosed
 	}
 }
 
 // Close implements net.Listener.
-func (d *door) Close() error { d.once.Do(func() { close(d.gone) }); return nil }
+func (d *memSocket) Close() error { d.once.Do(func() { close(d.closed) }); return nil }
 
 // Addr implements net.Listener.
-func (d *door) Addr() net.Addr { return &net.UnixAddr{Name: "memory", Net: "unix"} }
+func (d *memSocket) Addr() net.Addr { return &net.UnixAddr{Name: "memory", Net: "unix"} }
 
-// A call is a request to the interface.
-type call struct {
-	method, path, token, once string // once is its Idempotency-Key
-	body                      any    // sent as JSON, []byte as it is
+// An apiCall is a request to a node's HTTP API.
+type apiCall struct {
+	method, path, token, idempotencyKey string // once is its Idempotency-Key
+	body                                any    // sent as JSON, except that a []byte is sent unchanged
 }
 
-// ask makes a call and reads the answer into out, which may be nil or *[]byte.
-func (d *door) ask(ctx context.Context, c call, out any) error {
+// request makes an API call and decodes the JSON response into out. A nil out discards the
+// response, and a *[]byte receives it undecoded.
+func (d *memSocket) request(ctx context.Context, c apiCall, out any) error {
 	r, err := c.request()
 	if err != nil {
 		return err
 	}
 	api := *d.api
 	api.Token = c.token
-	raw, err := read(api.Send(ctx, r))
+	raw, err := readBody(api.Send(ctx, r))
 	select {
-	case <-d.gone: // killed meanwhile: nobody got this answer
+	case <-d.closed: // the node was killed meanwhile, so the response counts as lost
 		return net.ErrClosed
 	default:
 	}
@@ -87,7 +89,7 @@ func (d *door) ask(ctx context.Context, c call, out any) error {
 	return json.Unmarshal(raw, out)
 }
 
-func read(resp *http.Response, err error) ([]byte, error) {
+func readBody(resp *http.Response, err error) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
@@ -95,11 +97,11 @@ func read(resp *http.Response, err error) ([]byte, error) {
 	return io.ReadAll(resp.Body)
 }
 
-func (c call) request() (wire.Request, error) {
+func (c apiCall) request() (wire.Request, error) {
 	if b, ok := c.body.([]byte); ok {
-		return wire.Request{Method: c.method, Path: c.path, Type: "application/octet-stream", Body: bytes.NewReader(b), Size: int64(len(b)), Once: c.once}, nil
+		return wire.Request{Method: c.method, Path: c.path, Type: "application/octet-stream", Body: bytes.NewReader(b), Size: int64(len(b)), Once: c.idempotencyKey}, nil
 	}
 	r, err := wire.JSON(c.method, c.path, c.body)
-	r.Once = c.once
+	r.Once = c.idempotencyKey
 	return r, err
 }

@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// A duplex is a connection in memory whose two directions end apart.
+// A duplex is an in-memory connection made of two pipes, so that it supports half-close (CloseWrite).
 type duplex struct{ in, out net.Conn }
 
 func newDuplex() (here, there duplex) {

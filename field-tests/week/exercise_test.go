@@ -45,8 +45,8 @@ func TestExercise(t *testing.T) {
 
 func playExercise(t *testing.T, row exercise.Row) {
 	home.SealAtFloor()
-	dir, a := scratch(t), newApart()
-	defer a.end()
+	dir, a := scratch(t), newRealTimePool()
+	defer a.close()
 	var level slog.Level
 	if err := level.UnmarshalText([]byte(cmp.Or(os.Getenv("WEEK_LOG"), "error"))); err != nil {
 		t.Fatal(err)

@@ -87,15 +87,15 @@ func (u *fallbackUnit) garrison() {
 	u.ip.Tune(exercise.Radio{Bps: 32_000, Keying: 10 * time.Millisecond}, func(int, int) bool { return true })
 	for i, b := range u.boards {
 		u.must(b.down())
-		equip := b.equip
-		b.equip = func(o *node.Options, l *life) {
+		equip := b.adjustOptions
+		b.adjustOptions = func(o *node.Options, l *nodeRun) {
 			equip(o, l)
 			o.Around.Interfaces = func() []node.Interface {
 				return []node.Interface{{Name: "air", Addr: netip.PrefixFrom(exercise.Addr(i), 24), MTU: 1500, Open: func() (node.Socket, error) { return u.ip.Open(i), nil }}}
 			}
 		}
 		u.must(b.up())
-		u.must(b.owner.login(b.alive()))
+		u.must(b.owner.login(b.running()))
 	}
 	u.awaitHealth("the start")
 }
@@ -117,7 +117,7 @@ func (u *fallbackUnit) serial(plugged bool) {
 }
 
 func (u *fallbackUnit) status(b *board) (st wire.Status) {
-	u.must(b.alive().door.ask(u.t.Context(), call{method: "GET", path: "/v1/status"}, &st))
+	u.must(b.running().socket.request(u.t.Context(), apiCall{method: "GET", path: "/v1/status"}, &st))
 	return st
 }
 

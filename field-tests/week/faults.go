@@ -5,25 +5,26 @@ import (
 	"strings"
 )
 
-// Faults are what may go wrong in a week.
+// Faults is a bit set of the kinds of faults and special events in a simulated week.
 type Faults uint
 
 // The kinds of faults.
 const (
-	Kills       Faults = 1 << iota // boards end in the middle of a write
+	Kills       Faults = 1 << iota // nodes crash in the middle of a write
 	Fulls                          // disks fill up and are freed
 	Clocks                         // clocks jump and return
-	Damage                         // files of a board that is off rot
-	Cuts                           // vehicles drive apart
+	Damage                         // files of a stopped node are corrupted
+	Cuts                           // the network splits into partitions
 	Revocations                    // a user and a node are revoked
-	Newcomer                       // a board joins in the middle of the week
-	Stick                          // a stick is carried
+	Newcomer                       // a node joins in the middle of the week
+	Stick                          // a USB drive is carried between nodes
 )
 
 var faultNames = []string{"kills", "fulls", "clocks", "damage", "cuts", "revocations", "newcomer", "stick"}
 
 func (f Faults) has(kind Faults) bool { return f&kind != 0 }
 
+// String returns the names of the faults, separated by commas.
 func (f Faults) String() string {
 	var out []string
 	for i, name := range faultNames {
@@ -34,7 +35,7 @@ func (f Faults) String() string {
 	return strings.Join(out, ",")
 }
 
-// ParseFaults reads what String wrote.
+// ParseFaults parses the format of Faults.String. An empty name and "none" are ignored.
 func ParseFaults(s string) (f Faults, err error) {
 	for _, word := range strings.Split(s, ",") {
 		found := word == "" || word == "none"

@@ -11,49 +11,50 @@ import (
 	"outrider/node/api/wire"
 )
 
-// What messages are.
+// The kinds of messages.
 const (
 	text     = "text"
 	file     = "file"
 	position = "position"
 )
 
-// A message is what somebody wrote, with what became of it.
+// A message is the test's record of one planned message: its content, and the outcome that its
+// sender and its recipient observed.
 type message struct {
-	n          int
+	n          int // index in the ledger
 	kind       string
-	mark       string // says which message it is: in the text, the file's name, the note
+	label      string // unique label, sent as the text's start, the file's name or the position's note
 	from, to   *person
 	precedence string
-	ttl        time.Duration // 0 is the network's
-	burn       time.Duration // 0 is never
-	body       []byte        // of a file
+	ttl        time.Duration // 0 for the network's default
+	burn       time.Duration // burn-after-reading delay; 0 for none
+	body       []byte        // content of a file
 
-	mu       sync.Mutex
-	written  time.Time
-	id       string          // of the sender's node; "" until it was acknowledged
-	refused  error           // the sender was told that it is not sent
-	recalled bool            // the sender took it back
-	state    string          // as the sender saw it last; "" when it is gone from the list
-	told     string          // the last reason that the sender saw for not being read
-	seen     map[string]bool // by the ids that the reader's node gives it
-	read     time.Time       // when the reader had all of it, zero if never
-	kept     bool            // the reader saw it when they looked last
+	mu           sync.Mutex
+	written      time.Time
+	id           string          // ID at the sender's node; "" until that node acknowledged the message
+	refused      error           // the error with which the sender's node refused it
+	recalled     bool            // the sender recalled it
+	state        string          // state that the sender last saw; "" if it was no longer listed
+	failureShown string          // last failure state and reason that the sender saw
+	seen         map[string]bool // the IDs under which the recipient saw it; more than one is a duplicate
+	read         time.Time       // when the recipient had all of it; zero if never
+	kept         bool            // it was listed when the recipient last read their messages
 }
 
 func (m *message) String() string {
-	return fmt.Sprintf("%s %q of %s to %s", m.kind, m.mark, m.from.name, m.to.name)
+	return fmt.Sprintf("%s %q of %s to %s", m.kind, m.label, m.from.name, m.to.name)
 }
 
-// A ledger is what was written in a week.
+// A ledger records all messages of a week, so that their outcomes can be checked.
 type ledger struct {
-	mu   sync.Mutex
-	all  []*message
-	mark map[string]*message
+	mu      sync.Mutex
+	all     []*message
+	byLabel map[string]*message
 }
 
-// draw makes up a message.
-func (w *world) draw(r *rand.Rand, from *person) *message {
+// drawMessage generates a random message from a user to another user, and adds it to the ledger.
+func (w *world) drawMessage(r *rand.Rand, from *person) *message {
 	to := w.people[r.IntN(len(w.people)-1)]
 	if to == from {
 		to = w.people[len(w.people)-1]
@@ -83,15 +84,16 @@ func (w *world) draw(r *rand.Rand, from *person) *message {
 	w.ledger.mu.Lock()
 	defer w.ledger.mu.Unlock()
 	m.n = len(w.ledger.all)
-	m.mark = fmt.Sprintf("message %d%s%d", m.n, marked, w.c.Seed)
-	w.ledger.all, w.ledger.mark[m.mark] = append(w.ledger.all, m), m
+	m.label = fmt.Sprintf("message %d%s%d", m.n, labelInfix, w.c.Seed)
+	w.ledger.all = append(w.ledger.all, m)
+	w.ledger.byLabel[m.label] = m
 	return m
 }
 
-// words are what a text says: its mark, and more of the same.
-func (m *message) words() string { return m.mark + strings.Repeat(". "+more, m.n%40) }
+// text returns the content of a text message: its label followed by filler.
+func (m *message) text() string { return m.label + strings.Repeat(". "+fillerText, m.n%40) }
 
-// to returns what was written to somebody.
+// to returns the messages addressed to p.
 func (l *ledger) to(p *person) (out []*message) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -103,7 +105,7 @@ func (l *ledger) to(p *person) (out []*message) {
 	return out
 }
 
-// find returns the message that a received one is.
+// find returns the record of a received message by its label, or nil.
 func (l *ledger) find(v wire.Message) *message {
 	mark := v.Words()
 	switch {
@@ -117,22 +119,23 @@ func (l *ledger) find(v wire.Message) *message {
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.mark[mark]
+	return l.byLabel[mark]
 }
 
-// ends is when the message's time is over, at the latest.
-func (m *message) ends() time.Time {
+// expiry returns the latest time at which the message expires.
+func (m *message) expiry() time.Time {
 	if m.ttl == 0 {
 		return m.written.Add(networkTTL)
 	}
 	return m.written.Add(m.ttl)
 }
 
-// networkTTL is how long messages live where nobody says it.
+// networkTTL is the lifetime of a message that sets none.
 const networkTTL = 30 * 24 * time.Hour
 
-// show notes what the sender sees of the message now; v is nil when it is gone.
-func (m *message) show(v *wire.Message) {
+// recordSenderView records the message's state as its sender sees it now. v is nil if the
+// sender's node no longer lists the message.
+func (m *message) recordSenderView(v *wire.Message) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.state = ""
@@ -141,8 +144,8 @@ func (m *message) show(v *wire.Message) {
 	}
 	m.state = v.State
 	if ended := v.State == "expired" || v.State == "recalled" || v.State == "failed"; ended || v.ReasonCode == "expired_unread" {
-		m.told = v.State + " " + v.ReasonCode
+		m.failureShown = v.State + " " + v.ReasonCode
 	}
 }
 
-func same(a, b []byte) bool { return sha256.Sum256(a) == sha256.Sum256(b) }
+func sameContent(a, b []byte) bool { return sha256.Sum256(a) == sha256.Sum256(b) }

@@ -82,10 +82,10 @@ func (d *loraDay) garrison() {
 	d.must(err)
 	d.tak, err = takclient.Dial(d.t.Context(), takclient.Options{
 		Identity: id, Stream: "127.0.0.1:8089", UID: "ANDROID-0123456789abcdef", Callsign: user.name, Proto: true,
-		Dial: func(ctx context.Context, _, _ string) (net.Conn, error) { return user.board.alive().tak.dial(ctx) },
+		Dial: func(ctx context.Context, _, _ string) (net.Conn, error) { return user.board.running().tak.dial(ctx) },
 	})
 	d.must(err)
-	d.must(d.tak.Position(latitude, longitud))
+	d.must(d.tak.Position(latitude, longitude))
 	for i, p := range d.people {
 		time.Sleep(20 * time.Second)
 		if d.post(p, "messages", object{"in": d.room, "text": "here is " + p.name}, nil); i > 0 {
@@ -129,12 +129,12 @@ func (d *loraDay) work(steps int) {
 
 // move reports a position from TAK. Its latitude tells the time.
 func (d *loraDay) move() {
-	d.must(d.tak.Position(latitude+time.Since(d.begin).Hours()/10, longitud))
+	d.must(d.tak.Position(latitude+time.Since(d.begin).Hours()/10, longitude))
 }
 
 // send writes to one person, or else to the room.
 func (d *loraDay) send(from, to *person, flash bool) string {
-	text := loraText{words: fmt.Sprintf("%s, two vehicles at grid %06d, hold north of the ford and report (%d)", more, d.rand.IntN(1e6), len(d.texts)), at: time.Now(), flash: flash}
+	text := loraText{words: fmt.Sprintf("%s, two vehicles at grid %06d, hold north of the ford and report (%d)", fillerText, d.rand.IntN(1e6), len(d.texts)), at: time.Now(), flash: flash}
 	text.readers = slices.DeleteFunc(slices.Clone(d.stayers), func(p *person) bool { return p == from || to != nil && p != to })
 	switch {
 	case to != nil:
@@ -171,7 +171,7 @@ func (d *loraDay) arrivals() (delays map[bool]exercise.Delays, faults []string) 
 		}
 	}
 	var list struct{ Messages []wire.Message }
-	d.must(d.people[0].ask(call{method: "GET", path: "/v1/locations"}, &list))
+	d.must(d.people[0].request(apiCall{method: "GET", path: "/v1/locations"}, &list))
 	lately := latitude + (time.Since(d.begin)-20*time.Minute).Hours()/10
 	if !slices.ContainsFunc(list.Messages, func(m wire.Message) bool { return m.Location != nil && m.Location.Lat > lately }) {
 		faults = append(faults, "the leader has no recent position from TAK")
@@ -180,7 +180,7 @@ func (d *loraDay) arrivals() (delays map[bool]exercise.Delays, faults []string) 
 }
 
 func (d *loraDay) hasNewSecret(p *person) bool {
-	return p.board.alive().home.Network().Newest().Generation == d.boards[0].alive().home.Network().Newest().Generation
+	return p.board.running().home.Network().Newest().Generation == d.boards[0].running().home.Network().Newest().Generation
 }
 
 func (d *loraDay) verify() {
@@ -193,14 +193,14 @@ func (d *loraDay) verify() {
 	}) {
 		d.t.Error(faults)
 	}
-	d.must(d.leaver.login(d.leaver.board.alive())) // an unused session ends within a day
+	d.must(d.leaver.login(d.leaver.board.running())) // an unused session ends within a day
 	if len(d.inbox(d.leaver, false)[d.secret]) > 0 || d.hasNewSecret(d.leaver) {
 		d.t.Error("the removed member reads on, or has the new network secret")
 	}
 	var peak float64
 	for i, b := range d.boards {
 		peak = max(peak, d.channel.PeakDuty(d.devices[i].Station))
-		for _, plain := range slices.Concat(planted, [][]byte{[]byte(roomTitle), b.id[:8], b.owner.id[:8]}) {
+		for _, plain := range slices.Concat(forbiddenInLogs, [][]byte{[]byte(roomTitle), b.id[:8], b.owner.id[:8]}) {
 			if len(plain) >= 6 && d.channel.Contains(plain) { // fewer bytes turn up by chance
 				d.t.Errorf("%q is on the air", plain)
 			}

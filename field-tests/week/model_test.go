@@ -111,8 +111,8 @@ type founded struct {
 
 func modelChild(t *testing.T, network, text string) {
 	home.SealAtFloor()
-	dir, a, index := scratch(t), newApart(), filepath.Join(network, "index")
-	defer a.end()
+	dir, a, index := scratch(t), newRealTimePool(), filepath.Join(network, "index")
+	defer a.close()
 	synctest.Test(t, func(t *testing.T) {
 		must := func(err error) {
 			t.Helper()
@@ -125,7 +125,7 @@ func modelChild(t *testing.T, network, text string) {
 		with := func(u *unit, do func(*model)) *model {
 			w, err := newWorld(Config{Seed: 1}, u, dir, a, slog.New(slog.NewTextHandler(os.Stdout, &slog.HandlerOptions{Level: level})))
 			must(err)
-			w.begin, w.tell = time.Now(), func(format string, args ...any) { fmt.Printf(format+"\n", args...) }
+			w.begin, w.tracef = time.Now(), func(format string, args ...any) { fmt.Printf(format+"\n", args...) }
 			m := newModel(w)
 			do(m)
 			for _, b := range w.boards {
@@ -240,9 +240,9 @@ func (m *model) step(s step) error {
 	err := operations[s.op](m, m.users[s.who], s.arg)
 	if err == nil {
 		m.done[s.op]++
-		m.say("%d: %v", m.now, s)
+		m.trace("%d: %v", m.now, s)
 	} else {
-		m.say("%d: %v is refused: %v", m.now, s, err)
+		m.trace("%d: %v is refused: %v", m.now, s, err)
 	}
 	m.pass(s.pause)
 	if m.geo != nil && s.pause > 0 {
@@ -261,7 +261,7 @@ func (m *model) recover() {
 			m.must(u.operate("POST /v1/clock/confirm", wire.ClockConfirmation{Now: time.Now()}, nil))
 		}
 	}
-	m.switchOn(slices.DeleteFunc(slices.Clone(m.users), func(u *user) bool { return u.alive() == nil }))
+	m.switchOn(slices.DeleteFunc(slices.Clone(m.users), func(u *user) bool { return u.running() == nil }))
 }
 
 // converge waits until the invariants hold, for up to 21 minutes.

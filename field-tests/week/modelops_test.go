@@ -96,7 +96,7 @@ func (m *model) switchOff(u *user) {
 }
 
 func (m *model) restart(u *user, meanwhile func() error) error {
-	if u.alive() == nil {
+	if u.running() == nil {
 		return errOff
 	}
 	m.switchOff(u)
@@ -261,16 +261,16 @@ func (m *model) newKey(u *user, admin string) error {
 
 // rejoin brings the user of a lost node back on a new one, with all nodes in reach.
 func (m *model) rejoin(u *user, link wire.AddedUser) error {
-	u.lives++
+	u.kills++
 	h, err := node.Init(u.dir())
 	if err != nil {
 		return err
 	}
-	_, _, err = h.Join(context.Background(), home.JoinRequest{Link: link.Link, LinkPassword: []byte(*link.Password), Password: []byte(userPassword)}, setClock{})
+	_, _, err = h.Join(context.Background(), home.JoinRequest{Link: link.Link, LinkPassword: []byte(*link.Password), Password: []byte(userPassword)}, trustedClock{})
 	u.id, u.lost, u.backup = h.ID(), false, 0
 	m.must(errors.Join(err, h.Close()))
 	u.newKeys, u.restores = append(u.newKeys, m.now), append(u.restores, rollback{0, m.now})
-	u.clock.Store(0)
+	u.clockError.Store(0)
 	m.meet()
 	m.start(u.board)
 	m.pass(contact)
@@ -309,7 +309,7 @@ func (m *model) lose(u *user, admin string) error {
 func (u *user) backupFile() string { return filepath.Join(u.root, "backup") }
 
 func (m *model) backUp(u *user, _ string) error {
-	if u.alive() == nil {
+	if u.running() == nil {
 		return errOff
 	}
 	_, err := backups.Save(context.Background(), backups.Saving{Dir: u.dir(), File: u.backupFile(), Password: []byte(userPassword), Cost: kdf.Floor()})
@@ -329,11 +329,11 @@ func (m *model) restore(u *user, _ string) error {
 			return err
 		}
 		defer f.Close()
-		u.lives++
+		u.kills++
 		u.restores, u.loggedIn = append(u.restores, rollback{u.backup, m.now}), 0
 		time.Sleep(max(time.Second, time.Until(u.restored.Add(2*time.Minute))))
 		u.restored = time.Now()
-		_, err = backups.Restore(context.Background(), backups.Restoring{Dir: u.dir(), File: f, Password: []byte(userPassword), Now: time.Now().Add(time.Duration(u.clock.Load()))})
+		_, err = backups.Restore(context.Background(), backups.Restoring{Dir: u.dir(), File: f, Password: []byte(userPassword), Now: time.Now().Add(time.Duration(u.clockError.Load()))})
 		return err
 	})
 }
@@ -351,7 +351,7 @@ func (m *model) split(u *user, with string) error {
 func (m *model) connect() {
 	for i, a := range m.users {
 		for _, b := range m.users[:i] {
-			m.air.set(a.id, b.id, a.side == b.side || m.geo != nil && m.geo.joins(byLink, a, b))
+			m.network.setInRange(a.id, b.id, a.side == b.side || m.geo != nil && m.geo.joins(byLink, a, b))
 		}
 	}
 }
@@ -379,7 +379,7 @@ func (m *model) setClock(u *user, offset string) error {
 		return errImpossible
 	}
 	return m.restart(u, func() error {
-		u.clock.Store(int64(off))
+		u.clockError.Store(int64(off))
 		u.wrongClock = u.wrongClock || off != 0
 		return nil
 	})

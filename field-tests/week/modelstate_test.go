@@ -105,10 +105,10 @@ type removal struct {
 func newModel(w *world) *model {
 	m := &model{world: w, created: new(fact), bans: map[string]*fact{}, done: map[string]int{}}
 	for _, b := range w.boards {
-		b.equip = func(o *node.Options, l *life) {
-			l.door.api.Rooms = true
+		b.adjustOptions = func(o *node.Options, l *nodeRun) {
+			l.socket.api.Rooms = true
 			o.Around.Disk = nil // it has no faults here
-			o.Around.Synced = func() bool { return m.ntp && b.clock.Load() == 0 }
+			o.Around.Synced = func() bool { return m.ntp && b.clockError.Load() == 0 }
 		}
 		m.users = append(m.users, &user{board: b, unsent: map[int]int{}, copies: map[string]wire.Message{}})
 	}
@@ -119,14 +119,14 @@ func (u *user) uid() string      { return u.owner.id.String() }
 func (u *user) fullName() string { return u.name + " " + surname }
 
 func (u *user) request(token, route string, body, out any) error {
-	l := u.alive()
+	l := u.running()
 	if l == nil {
 		return errOff
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), callLimit)
 	defer cancel()
 	method, path, _ := strings.Cut(route, " ")
-	return l.door.ask(ctx, call{method: method, path: path, token: token, body: body}, out)
+	return l.socket.request(ctx, apiCall{method: method, path: path, token: token, body: body}, out)
 }
 
 func (u *user) ask(route string, body, out any) error     { return u.request(u.token, route, body, out) }
@@ -218,7 +218,7 @@ func (m *model) inform(sender, member *user) {
 func (m *model) links() map[[2]*user]bool {
 	out := map[[2]*user]bool{}
 	for _, u := range m.users {
-		for _, e := range m.air.around(u.id) {
+		for _, e := range m.network.neighbours(u.id) {
 			if e.Connected(u.id) {
 				out[[2]*user{u, m.users[slices.IndexFunc(m.users, func(o *user) bool { return o.id == e.self })]}] = true
 			}

@@ -134,7 +134,7 @@ func (m *model) survey(t *testing.T, sc script, network, dir string) {
 	for _, s := range sc {
 		fills[m.users[s.who]] = fills[m.users[s.who]] || s.op == "fill"
 		if s.op == "silent" {
-			m.air.linkTimeout = 2 * time.Minute
+			m.network.linkTimeout = 2 * time.Minute
 		}
 		if way(s.op) != byCore {
 			continue
@@ -151,8 +151,8 @@ func (m *model) survey(t *testing.T, sc script, network, dir string) {
 	}
 	for i, u := range m.users {
 		g.modems = append(g.modems, g.packet.KISS(packetBps))
-		plain := u.equip
-		u.equip = func(o *node.Options, l *life) {
+		plain := u.adjustOptions
+		u.adjustOptions = func(o *node.Options, l *nodeRun) {
 			plain(o, l)
 			g.equip(i, u, o)
 			if gateways[u] {
@@ -282,15 +282,15 @@ func (m *model) mend() {
 // visit is the courier's stop at a node. A node that only sends is always brought an empty drive.
 func (m *model) visit(u *user) error {
 	a := m.geo.accessOf(byUSB, u)
-	if a < sendOnly || u.alive() == nil {
+	if a < sendOnly || u.running() == nil {
 		return errImpossible
 	}
 	if a == sendOnly {
-		m.must(os.RemoveAll(m.stick))
+		m.must(os.RemoveAll(m.driveDir))
 	}
-	_, err := m.plug(u.alive())
+	_, err := m.syncDrive(u.running())
 	if errors.Is(err, carry.ErrNotMedium) { // the command says to start afresh
-		m.must(os.RemoveAll(m.stick))
+		m.must(os.RemoveAll(m.driveDir))
 	}
 	return err
 }
@@ -299,7 +299,7 @@ func (m *model) visit(u *user) error {
 func (m *model) tour() {
 	for _, u := range m.users {
 		if err := m.visit(u); err != nil && !errors.Is(err, errImpossible) {
-			m.say("the drive at %s: %v", u.name, err)
+			m.trace("the drive at %s: %v", u.name, err)
 		}
 	}
 }
@@ -309,7 +309,7 @@ func (m *model) onDisk(w way, change func(dir string) error) error {
 	c := m.geo.core
 	switch {
 	case w == byUSB:
-		return change(m.stick)
+		return change(m.driveDir)
 	case w != byCore || c == nil:
 		return errImpossible
 	}
@@ -366,8 +366,8 @@ func (m *model) flipBits(dir, suffix string) error {
 		if err != nil || !e.Type().IsRegular() || !strings.HasSuffix(path, suffix) {
 			return err
 		}
-		what, err := spoil(path, false, m.geo.rand)
-		m.say("%s %s", strings.TrimPrefix(path, dir), what)
+		what, err := corruptFile(path, false, m.geo.rand)
+		m.trace("%s %s", strings.TrimPrefix(path, dir), what)
 		return err
 	})
 	if errors.Is(err, os.ErrNotExist) {

@@ -34,7 +34,7 @@ const (
 func (m *model) adjacent(a, b *user, what load) bool {
 	g := m.geo
 	switch {
-	case a.alive() == nil || b.alive() == nil || what == fileLoad && b.full():
+	case a.running() == nil || b.running() == nil || what == fileLoad && b.full():
 		return false
 	case a.side == b.side || g.joins(byLink, a, b) || g.joins(byChannel, a, b):
 		return true
@@ -264,7 +264,7 @@ func (m *model) checkTraffic() {
 	for _, l := range m.mail {
 		limit += 2 * uint64(len(m.users)*len(l.body))
 	}
-	if m.air.traffic() > limit {
+	if m.network.traffic() > limit {
 		m.fail("flood: the links have carried over %d bytes", limit)
 	}
 }
@@ -294,7 +294,7 @@ func (m *model) settle(stage string) bool {
 		for len(m.violations) == 0 {
 			left, waited := open(), time.Since(start)
 			if len(left) == 0 {
-				m.say("%s: %s settled after %v", stage, what, waited.Round(time.Second))
+				m.trace("%s: %s settled after %v", stage, what, waited.Round(time.Second))
 				return true
 			}
 			if waited >= bound {
@@ -322,12 +322,12 @@ func (m *model) tellStates(failure string) {
 	for _, l := range m.mail {
 		for _, u := range m.users {
 			if why := m.why(u, l); why.State != "" && strings.Contains(failure, l.mark) {
-				m.say("%s sees %s: %s %s %s", u.name, l.mark, why.Summary, strings.Join(why.Facts, " "), why.Next)
+				m.trace("%s sees %s: %s %s %s", u.name, l.mark, why.Summary, strings.Join(why.Facts, " "), why.Next)
 			}
 		}
 	}
 	if m.archived != nil {
-		m.say("the archive waits for %d files", m.awaitedFiles)
+		m.trace("the archive waits for %d files", m.awaitedFiles)
 	}
 }
 

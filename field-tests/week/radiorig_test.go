@@ -44,8 +44,8 @@ func radioProcess(tb testing.TB, test, kind string) string {
 
 func onRadios(t *testing.T, nodes int, c simair.Config, play func(*radioUnit)) {
 	home.SealAtFloor()
-	dir, a, kind := scratch(t), newApart(), os.Getenv(radioEnv)
-	defer a.end()
+	dir, a, kind := scratch(t), newRealTimePool(), os.Getenv(radioEnv)
+	defer a.close()
 	synctest.Test(t, func(t *testing.T) {
 		time.Sleep(time.Until(began))
 		r := &radioUnit{t: t, channel: modems.NewAir(t, c)}
@@ -59,11 +59,11 @@ func onRadios(t *testing.T, nodes int, c simair.Config, play func(*radioUnit)) {
 			defer r.halt(b)
 			r.must(b.up())
 		}
-		r.group(make([]int, nodes))
+		r.partition(make([]int, nodes))
 		time.Sleep(time.Minute)
 		for _, p := range r.people {
-			r.must(p.board.alive().door.ask(t.Context(), call{method: "POST", path: "/v1/radios", body: object{"kind": kind, "device": "/dev/simulated"}}, nil))
-			r.must(p.login(p.board.alive()))
+			r.must(p.board.running().socket.request(t.Context(), apiCall{method: "POST", path: "/v1/radios", body: object{"kind": kind, "device": "/dev/simulated"}}, nil))
+			r.must(p.login(p.board.running()))
 		}
 		time.Sleep(time.Minute)
 		play(r)
@@ -83,8 +83,8 @@ func (r *radioUnit) plug(b *board, kind string) {
 		d = r.channel.Meshtastic(modems.MeshtasticConfig{})
 	}
 	r.devices = append(r.devices, d)
-	b.equip = func(o *node.Options, l *life) {
-		o.Config.Mesh, o.Config.ATAK.Enabled, l.tak = config.Default().Mesh, b.name == names[takUser], newDoor()
+	b.adjustOptions = func(o *node.Options, l *nodeRun) {
+		o.Config.Mesh, o.Config.ATAK.Enabled, l.tak = config.Default().Mesh, b.name == names[takUser], newMemSocket()
 		o.Config.ATAK.ShareWith = []string{"group:" + roomTitle}
 		o.Around.Interfaces = func() []node.Interface { return nil }
 		o.Around.Radio = func(ctx context.Context, _ string) (io.ReadWriteCloser, error) { return d.Open(ctx) }
@@ -92,7 +92,7 @@ func (r *radioUnit) plug(b *board, kind string) {
 			if strings.HasSuffix(addr, ":8089") {
 				return l.tak, nil
 			}
-			return newDoor(), nil
+			return newMemSocket(), nil
 		}
 	}
 }
@@ -104,18 +104,18 @@ func (r *radioUnit) must(err error) {
 	}
 }
 
-func (r *radioUnit) cutWire() { r.group([]int{0, 1, 2, 3, 4, 5, 6, 7}) }
+func (r *radioUnit) cutWire() { r.partition([]int{0, 1, 2, 3, 4, 5, 6, 7}) }
 
 func (r *radioUnit) post(p *person, path string, body object, out any) {
 	r.t.Helper()
-	r.must(p.ask(call{method: "POST", path: "/v1/" + path, body: body}, out))
+	r.must(p.request(apiCall{method: "POST", path: "/v1/" + path, body: body}, out))
 }
 
 // inbox returns the texts that a person has received, and with read marks them as read.
 func (r *radioUnit) inbox(p *person, read bool) map[string][]wire.Message {
 	texts := map[string][]wire.Message{}
-	p.board.alive().door.api.Rooms = true
-	r.must(p.readAll(func(m wire.Message) error {
+	p.board.running().socket.api.Rooms = true
+	r.must(p.forEachMessage(func(m wire.Message) error {
 		if m.Text != nil && !m.Outgoing {
 			if texts[*m.Text] = append(texts[*m.Text], m); read && m.Unread {
 				r.post(p, "messages/"+m.ID+"/read", object{}, nil)

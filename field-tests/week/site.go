@@ -21,22 +21,22 @@ import (
 // A Site connects nodes in virtual time that are all in reach of each other. Their links,
 // API sockets and gateway ports are in memory.
 type Site struct {
-	air   *air
-	apart apart
+	air   *memNetwork
+	apart realTimePool
 
 	mu        sync.Mutex
-	nodes     []identity.NodeID // all that have ever started
-	listeners map[string]*door  // by socket path or address
+	nodes     []identity.NodeID     // all that have ever started
+	listeners map[string]*memSocket // by socket path or address
 }
 
 // AtSite runs test in virtual time. A process can do this only once, because libraries
 // keep channels and timers that belong to the first virtual clock.
 func AtSite(t *testing.T, test func(*testing.T, *Site)) {
-	a := newApart()
-	defer a.end()
+	a := newRealTimePool()
+	defer a.close()
 	synctest.Test(t, func(t *testing.T) {
 		time.Sleep(time.Until(began)) // sets the virtual clock, which starts in 2000
-		test(t, &Site{air: newAir(1), apart: a, listeners: map[string]*door{}})
+		test(t, &Site{air: newMemNetwork(1), apart: a, listeners: map[string]*memSocket{}})
 	})
 }
 
@@ -56,7 +56,7 @@ func (s *Site) links(c p2p.Config) (reach.Links, error) {
 	defer s.mu.Unlock()
 	for _, other := range s.nodes {
 		if other != id {
-			s.air.set(id, other, true)
+			s.air.setInRange(id, other, true)
 		}
 	}
 	s.nodes = append(s.nodes, id)
@@ -75,7 +75,7 @@ func (s *Site) listenSocket(path string) (net.Listener, error) {
 func (s *Site) listen(addr string) (net.Listener, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.listeners[addr] = newDoor()
+	s.listeners[addr] = newMemSocket()
 	return s.listeners[addr], nil
 }
 

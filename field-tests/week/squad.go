@@ -28,18 +28,18 @@ type Squad struct {
 
 // NewSquad makes the nodes of a plan in dir, for real time. Close it when they have stopped.
 func NewSquad(ctx context.Context, dir string, p exercise.Plan) (*Squad, error) {
-	return newSquad(ctx, dir, p, newApart(), slog.New(slog.DiscardHandler))
+	return newSquad(ctx, dir, p, newRealTimePool(), slog.New(slog.DiscardHandler))
 }
 
 // Close ends the squad's goroutines.
-func (s *Squad) Close() { s.w.apart.end() }
+func (s *Squad) Close() { s.w.pool.close() }
 
-func newSquad(ctx context.Context, dir string, p exercise.Plan, a apart, log *slog.Logger) (*Squad, error) {
-	s := &Squad{w: &world{air: newAir(p.Seed), apart: a, log: log, known: map[string]bool{}, begin: time.Now()}, channel: exercise.NewChannel(p.Nodes+1, p.Seed)}
+func newSquad(ctx context.Context, dir string, p exercise.Plan, a realTimePool, log *slog.Logger) (*Squad, error) {
+	s := &Squad{w: &world{network: newMemNetwork(p.Seed), pool: a, log: log, known: map[string]bool{}, begin: time.Now()}, channel: exercise.NewChannel(p.Nodes+1, p.Seed)}
 	for i := range p.Nodes + 1 {
 		b := &board{w: s.w, name: exercise.Name(i), root: filepath.Join(dir, exercise.Name(i))}
 		b.free.Store(-1)
-		b.equip = func(o *node.Options, l *life) { s.equip(i, p.TAK, o, l) }
+		b.adjustOptions = func(o *node.Options, l *nodeRun) { s.equip(i, p.TAK, o, l) }
 		h, err := node.Init(b.dir())
 		if err != nil {
 			return nil, err
@@ -49,7 +49,8 @@ func newSquad(ctx context.Context, dir string, p exercise.Plan, a apart, log *sl
 				_, err = keys.HostUser(ctx, admin.UserRequest{Name: b.name, AdminPassword: []byte(adminPassword)}, []byte(userPassword))
 			}
 		}
-		b.id, s.w.boards = h.ID(), append(s.w.boards, b)
+		b.id = h.ID()
+		s.w.boards = append(s.w.boards, b)
 		if err := errors.Join(err, h.Close()); err != nil {
 			return nil, err
 		}
@@ -57,18 +58,18 @@ func newSquad(ctx context.Context, dir string, p exercise.Plan, a apart, log *sl
 	return s, nil
 }
 
-func (s *Squad) equip(i int, tak bool, o *node.Options, l *life) {
+func (s *Squad) equip(i int, tak bool, o *node.Options, l *nodeRun) {
 	o.Config.Mesh, o.Config.ATAK.Enabled = config.Default().Mesh, tak
 	o.Around.Interfaces = func() []node.Interface {
 		return []node.Interface{{Name: "air", Addr: netip.PrefixFrom(exercise.Addr(i), 24), MTU: 1500, Open: func() (node.Socket, error) { return s.channel.Open(i), nil }}}
 	}
 	o.Config.ATAK.ShareWith = []string{"group:Platoon"}
-	l.tak = newDoor()
+	l.tak = newMemSocket()
 	o.Around.ListenTAK = func(addr string) (net.Listener, error) {
 		if strings.HasSuffix(addr, ":8089") {
 			return l.tak, nil
 		}
-		return newDoor(), nil
+		return newMemSocket(), nil
 	}
 }
 
@@ -81,7 +82,7 @@ func (s *Squad) Join(ctx context.Context, i int, link, password string) error {
 	if err != nil {
 		return err
 	}
-	_, _, err = h.Join(ctx, home.JoinRequest{Link: link, LinkPassword: []byte(password), Password: []byte(userPassword)}, setClock{})
+	_, _, err = h.Join(ctx, home.JoinRequest{Link: link, LinkPassword: []byte(password), Password: []byte(userPassword)}, trustedClock{})
 	return errors.Join(err, h.Close())
 }
 
@@ -90,7 +91,7 @@ func (s *Squad) Start(_ context.Context, i int) (*wire.Client, error) {
 	if err := s.w.boards[i].up(); err != nil {
 		return nil, err
 	}
-	return s.w.boards[i].alive().door.api, nil
+	return s.w.boards[i].running().socket.api, nil
 }
 
 // Stop implements exercise.Field. A power cut is a stop that nobody hears: a kill here would
@@ -99,7 +100,7 @@ func (s *Squad) Stop(i int, _ bool) error { return s.w.boards[i].down() }
 
 // DialTAK implements exercise.Field.
 func (s *Squad) DialTAK(ctx context.Context, i int) (net.Conn, error) {
-	if l := s.w.boards[i].alive(); l != nil {
+	if l := s.w.boards[i].running(); l != nil {
 		return l.tak.dial(ctx)
 	}
 	return nil, errOff
@@ -110,7 +111,7 @@ func (s *Squad) Tune(r exercise.Radio, hears func(a, b int) bool) error {
 	s.channel.Tune(r, hears)
 	for i, a := range s.w.boards {
 		for j, b := range s.w.boards[:i] {
-			s.w.air.set(a.id, b.id, r.Bps == 0 && hears(i, j))
+			s.w.network.setInRange(a.id, b.id, r.Bps == 0 && hears(i, j))
 		}
 	}
 	return nil

@@ -16,34 +16,37 @@ import (
 	"outrider/offline/carry"
 )
 
-// carry brings the unit's stick to a board, as `outrider carry` does.
+// carry syncs the unit's USB drive with a node, as `outrider carry` does. It does nothing if
+// the node is off.
 func (w *world) carry(b *board) {
-	l := b.alive()
+	l := b.running()
 	if l == nil {
 		return
 	}
-	r, err := w.plug(l)
+	r, err := w.syncDrive(l)
 	if err != nil {
-		w.say("the stick at %s: %v", b.name, err)
+		w.trace("the stick at %s: %v", b.name, err)
 		return
 	}
-	w.say("the stick took %d from %s and gave %d", r.Took, b.name, r.Gave)
+	w.trace("the stick took %d from %s and gave %d", r.Took, b.name, r.Gave)
 }
 
-func (w *world) plug(l *life) (r stick.Result, err error) {
+// syncDrive opens the drive's directory and exchanges bundles with the node over an upgraded
+// API connection.
+func (w *world) syncDrive(l *nodeRun) (r stick.Result, err error) {
 	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Minute)
 	defer cancel()
-	terms, err := l.door.terms(ctx)
+	terms, err := l.socket.carryTerms(ctx)
 	if err != nil {
 		return r, err
 	}
 	if terms.Root == nil {
 		return r, errors.New("the node has not met its network yet")
 	}
-	if err := os.MkdirAll(w.stick, 0o700); err != nil {
+	if err := os.MkdirAll(w.driveDir, 0o700); err != nil {
 		return r, err
 	}
-	m, err := carry.Open(w.stick, terms.Network)
+	m, err := carry.Open(w.driveDir, terms.Network)
 	if err != nil {
 		return r, err
 	}
@@ -51,7 +54,7 @@ func (w *world) plug(l *life) (r stick.Result, err error) {
 	if err := m.SetRoot(terms.Root); err != nil {
 		return r, err
 	}
-	conn, err := l.door.dial(ctx)
+	conn, err := l.socket.dial(ctx)
 	if err != nil {
 		return r, err
 	}
@@ -69,13 +72,14 @@ func (w *world) plug(l *life) (r stick.Result, err error) {
 	return stick.Contact(ctx, m, terms, conn.(duplex), in, w.log, nil)
 }
 
-// terms asks the node what a stick must know.
-func (d *door) terms(ctx context.Context) (t api.CarryTerms, err error) {
+// carryTerms fetches the parameters that a USB drive needs to sync with the node, such as the
+// network and its root record.
+func (d *memSocket) carryTerms(ctx context.Context) (t api.CarryTerms, err error) {
 	var in wire.CarryTerms
-	if err := d.ask(ctx, call{method: "GET", path: "/v1/carry"}, &in); err != nil {
+	if err := d.request(ctx, apiCall{method: "GET", path: "/v1/carry"}, &in); err != nil {
 		return t, err
 	}
 	return api.ReadCarryTerms(in)
 }
 
-func stickIn(dir string) string { return filepath.Join(dir, "stick") }
+func driveDirIn(dir string) string { return filepath.Join(dir, "stick") }

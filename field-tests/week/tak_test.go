@@ -31,11 +31,11 @@ func TestTAKWeek(t *testing.T) {
 		seed = number(t, "WEEK_SEED")
 	}
 	home.SealAtFloor()
-	dir, a := scratch(t), newApart()
-	defer a.end()
+	dir, a := scratch(t), newRealTimePool()
+	defer a.close()
 	synctest.Test(t, func(t *testing.T) {
 		time.Sleep(time.Until(began))
-		w := &takWeek{t: t, rand: rand.New(rand.NewPCG(seed, 0)), files: map[*board]*door{}}
+		w := &takWeek{t: t, rand: rand.New(rand.NewPCG(seed, 0)), files: map[*board]*memSocket{}}
 		u, err := newUnit(t.Context(), filepath.Join(dir, "unit"), names[:4])
 		w.must(err)
 		w.world, err = newWorld(Config{Seed: seed}, u, dir, a, slog.New(slog.DiscardHandler))
@@ -67,7 +67,7 @@ type takWeek struct {
 	t       *testing.T
 	rand    *rand.Rand
 	devices []*takDevice
-	files   map[*board]*door
+	files   map[*board]*memSocket
 	acts    int
 }
 
@@ -106,9 +106,9 @@ func (w *takWeek) must(err error) {
 func (w *takWeek) enrol() {
 	const stream = "127.0.0.1:8089"
 	for _, b := range w.boards {
-		b.equip = func(o *node.Options, l *life) {
-			files := newDoor()
-			o.Config.ATAK.Enabled, l.tak, w.files[b] = true, newDoor(), files
+		b.adjustOptions = func(o *node.Options, l *nodeRun) {
+			files := newMemSocket()
+			o.Config.ATAK.Enabled, l.tak, w.files[b] = true, newMemSocket(), files
 			o.Around.ListenTAK = func(addr string) (net.Listener, error) {
 				if strings.HasSuffix(addr, ":8089") {
 					return l.tak, nil
@@ -123,7 +123,7 @@ func (w *takWeek) enrol() {
 		for i := range 3 {
 			var pkg []byte
 			request := map[string]string{"name": b.name + " " + surname, "password": userPassword, "host": "127.0.0.1"}
-			w.must(b.owner.ask(call{method: "POST", path: "/v1/atak/clients", body: request}, &pkg))
+			w.must(b.owner.request(apiCall{method: "POST", path: "/v1/atak/clients", body: request}, &pkg))
 			id, err := takclient.Import(pkg)
 			w.must(err)
 			d := &takDevice{board: b, got: map[string]int{}, want: map[string]int{}}
@@ -133,7 +133,7 @@ func (w *takWeek) enrol() {
 					if addr != stream {
 						return w.files[b].dial(ctx)
 					}
-					conn, err := b.alive().tak.dial(ctx)
+					conn, err := b.running().tak.dial(ctx)
 					return countedConn{conn, &d.bytes}, err
 				},
 			}
@@ -202,7 +202,7 @@ func (w *takWeek) handle(d *takDevice, e takclient.Received) {
 
 // gather brings all nodes and devices together.
 func (w *takWeek) gather() {
-	w.group(make([]int, len(w.boards)))
+	w.partition(make([]int, len(w.boards)))
 	for _, d := range w.devices {
 		w.connect(d)
 	}
@@ -235,7 +235,7 @@ func (w *takWeek) round() {
 		w.stop(b)
 		w.must(b.up())
 	}
-	w.group([]int{0, w.rand.IntN(2), w.rand.IntN(2), w.rand.IntN(2)})
+	w.partition([]int{0, w.rand.IntN(2), w.rand.IntN(2), w.rand.IntN(2)})
 	for _, d := range w.devices {
 		if w.pass(0); w.rand.IntN(2) == 0 {
 			d.disconnect()

@@ -9,43 +9,46 @@ import (
 	traces "outrider/node/report"
 )
 
-// What the unit has that no log may have. Everybody bears the surname; the marks
-// of messages are in texts, in names of files and in notes to positions.
+// Sensitive values that the test feeds to the nodes and then searches for in their logs. Every
+// user has the surname. labelInfix is part of each message's label, which appears in texts,
+// file names and notes of positions.
 const (
-	surname  = "Lindqvist-Mora"
-	marked   = " of week "
-	more     = "The bridge is open"
-	latitude = 48.137154
-	longitud = 11.576124
-	address  = "192.0.2.1"
+	surname    = "Lindqvist-Mora"
+	labelInfix = " of week "
+	fillerText = "The bridge is open"
+	latitude   = 48.137154
+	longitude  = 11.576124
+	address    = "192.0.2.1"
 )
 
-var planted = [][]byte{
-	[]byte(surname), []byte(marked), []byte(more), []byte("48.137"), []byte("11.576"), []byte("32U PU"), []byte("32UPU"),
+// forbiddenInLogs are the strings that no log line may contain.
+var forbiddenInLogs = [][]byte{
+	[]byte(surname), []byte(labelInfix), []byte(fillerText), []byte("48.137"), []byte("11.576"), []byte("32U PU"), []byte("32UPU"),
 	[]byte(adminPassword), []byte(userPassword),
 }
 
-// A tap reads every line that the nodes log, at every level, and what a report
-// makes of those with addresses.
-type tap struct {
+// A logChecker receives every log line of the nodes, at all levels, and records those that leak
+// a sensitive value. An IP address may be logged, but the redactor for diagnostic reports must
+// remove it.
+type logChecker struct {
 	mu        sync.Mutex
 	lines     int
-	addresses int // lines with one
+	addresses int // lines that contain the IP address
 	report    traces.Redactor
 	leaks     []string
 }
 
-// log is a node's log as `outrider up` makes it.
-func (t *tap) log() slog.Handler {
+// handler returns a log handler configured like that of `outrider up`, which writes to t.
+func (t *logChecker) handler() slog.Handler {
 	return slog.NewTextHandler(t, &slog.HandlerOptions{Level: slog.LevelDebug, ReplaceAttr: traces.Quiet})
 }
 
-// Write implements io.Writer for one line.
-func (t *tap) Write(line []byte) (int, error) {
+// Write implements io.Writer. Each call must pass one line.
+func (t *logChecker) Write(line []byte) (int, error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.lines++
-	for _, p := range planted {
+	for _, p := range forbiddenInLogs {
 		if bytes.Contains(line, p) {
 			t.leak("the log has %q: %s", p, line)
 		}
@@ -59,7 +62,7 @@ func (t *tap) Write(line []byte) (int, error) {
 	return len(line), nil
 }
 
-func (t *tap) leak(format string, args ...any) {
+func (t *logChecker) leak(format string, args ...any) {
 	if len(t.leaks) < 20 {
 		t.leaks = append(t.leaks, fmt.Sprintf(format, args...))
 	}

@@ -13,28 +13,28 @@ import (
 	"outrider/offline/deeplink"
 )
 
-// Passwords of the unit. Everybody has the same: this is no test of passwords.
+// The test's passwords. All users share one, since passwords are not under test.
 const (
 	adminPassword = "the unit's admin password"
 	userPassword  = "the password of a user"
 )
 
-// names of the unit's people; each has a board of that name. The first is the
-// admin.
+// names are the names of the users and of their nodes. The first user is the admin.
 var names = []string{"Alfa", "Bravo", "Charlie", "Delta", "Echo", "Foxtrot", "Golf", "Hotel"}
 
-// A unit is some nodes that have joined and never ran, in folders to be copied.
+// A unit is a template of a network: the data directories of nodes that have joined it but
+// never run. Each test works on a copy.
 type unit struct {
 	dir   string
 	users []identity.UserID // in the order of names
 	nodes []identity.NodeID
 }
 
-// began is when every week begins. Virtual time starts at the same moment each
-// time, which is long ago.
+// began is the date at which every week starts. The virtual clock of synctest always starts at
+// the same time, long before this date.
 var began = time.Date(2026, 12, 7, 5, 0, 0, 0, time.UTC)
 
-// newUnit founds the network at the first node and lets the others join by link.
+// newUnit creates a network on the first node and adds the other nodes with join links.
 func newUnit(ctx context.Context, dir string, names []string) (*unit, error) {
 	u := &unit{dir: dir}
 	first, err := node.Init(filepath.Join(dir, names[0]))
@@ -50,7 +50,8 @@ func newUnit(ctx context.Context, dir string, names []string) (*unit, error) {
 	if err != nil {
 		return nil, err
 	}
-	u.users, u.nodes = append(u.users, id), append(u.nodes, first.ID())
+	u.users = append(u.users, id)
+	u.nodes = append(u.nodes, first.ID())
 	for _, name := range names[1:] {
 		if err := u.join(ctx, keys, name); err != nil {
 			return nil, fmt.Errorf("%s joins: %w", name, err)
@@ -69,13 +70,14 @@ func (u *unit) join(ctx context.Context, keys admin.Keys, name string) error {
 		return err
 	}
 	defer h.Close()
-	_, _, err = h.Join(ctx, home.JoinRequest{Link: deeplink.Link(link.Frame), LinkPassword: []byte(link.Password), Password: []byte(userPassword)}, setClock{})
-	u.users, u.nodes = append(u.users, link.User), append(u.nodes, h.ID())
+	_, _, err = h.Join(ctx, home.JoinRequest{Link: deeplink.Link(link.Frame), LinkPassword: []byte(link.Password), Password: []byte(userPassword)}, trustedClock{})
+	u.users = append(u.users, link.User)
+	u.nodes = append(u.nodes, h.ID())
 	return err
 }
 
-// setClock is right.
-type setClock struct{}
+// trustedClock reports the current time and declares it correct.
+type trustedClock struct{}
 
-func (setClock) Now() time.Time { return time.Now() }
-func (setClock) Trusted() bool  { return true }
+func (trustedClock) Now() time.Time { return time.Now() }
+func (trustedClock) Trusted() bool  { return true }

@@ -106,16 +106,16 @@ func report(t *testing.T, w *world) {
 func play(t *testing.T, c Config, tell func(string, ...any)) (w *world) {
 	t.Helper()
 	home.SealAtFloor()
-	dir, a := scratch(t), newApart()
-	defer a.end()
-	heard := new(tap)
-	log := slog.New(heard.log())
+	dir, a := scratch(t), newRealTimePool()
+	defer a.close()
+	heard := new(logChecker)
+	log := slog.New(heard.handler())
 	if tell != nil {
 		var level slog.Level
 		if err := level.UnmarshalText([]byte(cmp.Or(os.Getenv("WEEK_LOG"), "warn"))); err != nil {
 			t.Fatal(err)
 		}
-		log = slog.New(slog.NewMultiHandler(heard.log(), slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{Level: level})))
+		log = slog.New(slog.NewMultiHandler(heard.handler(), slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{Level: level})))
 	}
 	synctest.Test(t, func(t *testing.T) {
 		time.Sleep(time.Until(began))
@@ -126,7 +126,7 @@ func play(t *testing.T, c Config, tell func(string, ...any)) (w *world) {
 		if w, err = newWorld(c, u, dir, a, log); err != nil {
 			t.Fatal(err)
 		}
-		w.tell = tell
+		w.tracef = tell
 		w.play()
 	})
 	for _, l := range heard.leaks {

@@ -10,27 +10,28 @@ import (
 	"time"
 )
 
-// A world is one unit in one week.
+// A world is one run of the simulation: the nodes, their users and network, the ledger of
+// messages, and the violations found.
 type world struct {
-	c      Config
-	air    *air
-	apart  apart
-	log    *slog.Logger
-	tell   func(format string, args ...any) // nil: nobody listens
-	boards []*board
-	people []*person
-	ledger ledger
-	begin  time.Time
-	stick  string // its folder
+	c        Config
+	network  *memNetwork
+	pool     realTimePool
+	log      *slog.Logger
+	tracef   func(format string, args ...any) // receives the trace of events; may be nil
+	boards   []*board
+	people   []*person
+	ledger   ledger
+	begin    time.Time
+	driveDir string // directory of the simulated USB drive
 
 	mu         sync.Mutex
 	violations []string
-	known      map[string]bool
+	known      map[string]bool // texts of the violations, to skip repeats
 }
 
-// newWorld copies the unit into dir.
-func newWorld(c Config, u *unit, dir string, a apart, log *slog.Logger) (*world, error) {
-	w := &world{c: c, air: newAir(c.Seed), apart: a, log: log, known: map[string]bool{}, stick: stickIn(dir), ledger: ledger{mark: map[string]*message{}}}
+// newWorld copies the unit's data directories into dir. It starts no node.
+func newWorld(c Config, u *unit, dir string, a realTimePool, log *slog.Logger) (*world, error) {
+	w := &world{c: c, network: newMemNetwork(c.Seed), pool: a, log: log, known: map[string]bool{}, driveDir: driveDirIn(dir), ledger: ledger{byLabel: map[string]*message{}}}
 	for i, name := range names[:len(u.nodes)] {
 		b := &board{w: w, name: name, id: u.nodes[i], root: filepath.Join(dir, name)}
 		b.free.Store(-1)
@@ -38,15 +39,16 @@ func newWorld(c Config, u *unit, dir string, a apart, log *slog.Logger) (*world,
 		if err := copyFolder(filepath.Join(u.dir, name), b.dir()); err != nil {
 			return nil, err
 		}
-		w.boards, w.people = append(w.boards, b), append(w.people, b.owner)
+		w.boards = append(w.boards, b)
+		w.people = append(w.people, b.owner)
 	}
 	return w, nil
 }
 
-// fail notes a violation, the first time it happens.
+// fail records a violation, unless one with the same text is already recorded.
 func (w *world) fail(format string, args ...any) {
 	line := fmt.Sprintf(format, args...)
-	w.say("VIOLATION: %s", line)
+	w.trace("VIOLATION: %s", line)
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if !w.known[line] {
@@ -55,20 +57,20 @@ func (w *world) fail(format string, args ...any) {
 	}
 }
 
-// say tells what happens to whoever plays a single week.
-func (w *world) say(format string, args ...any) {
-	if w.tell != nil {
-		w.tell("%s "+format, append([]any{w.clock()}, args...)...)
+// trace logs an event with the simulated time, if tracing is on.
+func (w *world) trace(format string, args ...any) {
+	if w.tracef != nil {
+		w.tracef("%s "+format, append([]any{w.clock()}, args...)...)
 	}
 }
 
-// clock is the time of the week.
+// clock formats the time since the start of the week.
 func (w *world) clock() string {
 	d := time.Since(w.begin)
 	return fmt.Sprintf("day %d %02d:%02d:%02d", d/(24*time.Hour)+1, d/time.Hour%24, d/time.Minute%60, d/time.Second%60)
 }
 
-// play lets the week happen, then heals everything and checks.
+// play runs the week's plan, ends all faults, checks the messages and stops the nodes.
 func (w *world) play() {
 	w.begin = time.Now()
 	p := newPlan(w)
@@ -89,21 +91,22 @@ func (w *world) play() {
 	}
 }
 
-// group puts boards with the same number into reach of each other.
-func (w *world) group(groups []int) {
+// partition puts boards i and j in range of each other exactly if groups[i] == groups[j].
+func (w *world) partition(groups []int) {
 	for i, a := range w.boards {
 		for j, b := range w.boards[:i] {
-			w.air.set(a.id, b.id, groups[i] == groups[j])
+			w.network.setInRange(a.id, b.id, groups[i] == groups[j])
 		}
 	}
 }
 
+// start starts a node that is off. A failure is a violation, unless the disk is full.
 func (w *world) start(b *board) {
-	if b.alive() != nil {
+	if b.running() != nil {
 		return
 	}
 	if w.c.Forgets {
-		if err := errors.Join(os.RemoveAll(b.morning()), copyFolder(b.dir(), b.morning())); err != nil {
+		if err := errors.Join(os.RemoveAll(b.startCopyDir()), copyFolder(b.dir(), b.startCopyDir())); err != nil {
 			w.fail("%v", err)
 		}
 	}

@@ -1,4 +1,6 @@
-// Linkemu joins network namespaces by emulated radio links. See ../README.md.
+// Linkemu creates a network namespace for each node of a JSON scenario and joins them with
+// emulated radio links. It can run a driver program, and accept changes on a control socket.
+// See ../README.md.
 package main
 
 import (
@@ -92,8 +94,8 @@ func run(args []string) error {
 	return emulate(ctx, s, *sock, driver)
 }
 
-// emulate builds the scenario, runs it until ctx or the driver ends, and
-// takes everything down again.
+// emulate creates the namespaces, runs the scenario until ctx or the driver ends, prints the
+// counters and cleans up. The driver is an optional command that controls the experiment.
 func emulate(ctx context.Context, s *linkemu.Scenario, sock string, driver []string) (err error) {
 	r := &runner{s: s}
 	if r.ether, err = linkemu.NewEther(s); err != nil {
@@ -136,7 +138,9 @@ func (r *runner) drive(ctx context.Context, driver []string, sock string) error 
 		return nil
 	}
 	c := exec.CommandContext(ctx, driver[0], driver[1:]...)
-	c.Stdin, c.Stdout, c.Stderr = os.Stdin, os.Stderr, os.Stderr
+	c.Stdin = os.Stdin
+	c.Stdout = os.Stderr
+	c.Stderr = os.Stderr
 	c.Env = append(os.Environ(), "LINKEMU_PREFIX="+r.s.Prefix, "LINKEMU_CONTROL="+sock)
 	c.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	c.Cancel = func() error { return syscall.Kill(-c.Process.Pid, syscall.SIGTERM) }
@@ -147,15 +151,16 @@ func (r *runner) drive(ctx context.Context, driver []string, sock string) error 
 	return nil
 }
 
+// A runner owns the namespaces and child processes of one run.
 type runner struct {
-	s     *linkemu.Scenario
-	ether *linkemu.Ether
-	names []string // of the namespaces made
-	state string
+	s         *linkemu.Scenario
+	ether     *linkemu.Ether
+	names     []string // of the namespaces made
+	stateFile string   // path of the file in stateDir that lists them
 
-	mu   sync.Mutex
-	kids []*exec.Cmd
-	done sync.WaitGroup
+	mu       sync.Mutex
+	children []*exec.Cmd
+	done     sync.WaitGroup
 }
 
 func ip(args ...string) error {
@@ -176,7 +181,7 @@ func (r *runner) build() error {
 			return fmt.Errorf("namespace %s%s is there already (a run in progress? else: linkemu clean)", r.s.Prefix, n)
 		}
 	}
-	r.state = filepath.Join(stateDir, strconv.Itoa(os.Getpid()))
+	r.stateFile = filepath.Join(stateDir, strconv.Itoa(os.Getpid()))
 	for _, n := range r.s.Nodes {
 		if err := r.addNamespace(n); err != nil {
 			return err
@@ -210,7 +215,7 @@ func (r *runner) build() error {
 func (r *runner) addNamespace(node string) error {
 	ns := r.s.Prefix + node
 	r.names = append(r.names, ns)
-	if err := os.WriteFile(r.state, []byte(strings.Join(r.names, "\n")), 0o600); err != nil {
+	if err := os.WriteFile(r.stateFile, []byte(strings.Join(r.names, "\n")), 0o600); err != nil {
 		return err
 	}
 	if err := ip("netns", "add", ns); err != nil {
@@ -234,8 +239,8 @@ func (r *runner) removeNamespaces() {
 			fmt.Fprintln(os.Stderr, "linkemu:", err)
 		}
 	}
-	if r.state != "" {
-		os.Remove(r.state)
+	if r.stateFile != "" {
+		os.Remove(r.stateFile)
 	}
 }
 
@@ -274,21 +279,21 @@ func (r *runner) spawn(p linkemu.RunCmd) error {
 	if err := c.Start(); err != nil {
 		return err
 	}
-	r.kids = append(r.kids, c)
-	r.done.Go(func() { _ = c.Wait() }) // how it ended is in its own output
+	r.children = append(r.children, c)
+	r.done.Go(func() { _ = c.Wait() }) // the program's own output shows how it ended
 	return nil
 }
 
-// stopPrograms ends what spawn started: politely, then not.
+// stopPrograms sends SIGTERM to the programs that spawn started, and SIGKILL three seconds later.
 func (r *runner) stopPrograms() {
 	r.mu.Lock()
-	kids := r.kids
+	children := r.children
 	r.mu.Unlock()
 	ended := make(chan struct{})
 	go func() { r.done.Wait(); close(ended) }()
 	for _, sig := range []syscall.Signal{syscall.SIGTERM, syscall.SIGKILL} {
-		for _, k := range kids {
-			_ = syscall.Kill(-k.Process.Pid, sig) // gone already is what we want
+		for _, k := range children {
+			_ = syscall.Kill(-k.Process.Pid, sig) // fails if it has already exited
 		}
 		select {
 		case <-ended:
@@ -298,8 +303,8 @@ func (r *runner) stopPrograms() {
 	}
 }
 
-// control takes JSON lines on a Unix socket, a change (as in events) or
-// {"counters":true}, and answers each with one JSON line.
+// control listens on a Unix socket for lines of JSON: a linkemu.Change, or {"counters":true}.
+// It answers each with one line of JSON.
 func (r *runner) control(path string) (net.Listener, error) {
 	if err := os.Remove(path); err != nil && !errors.Is(err, os.ErrNotExist) {
 		return nil, err
@@ -382,6 +387,7 @@ func clean() error {
 	return nil
 }
 
+// ctl sends lines to a control socket and prints the answers.
 func ctl(path string, lines []string) error {
 	c, err := net.Dial("unix", path)
 	if err != nil {
