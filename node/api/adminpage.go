@@ -9,7 +9,8 @@ import (
 	"outrider/node/internal/httpd"
 )
 
-// ServeConsole adds the admin page's session, the second factor and the record of acts.
+// ServeConsole adds the endpoints for the admin page's session, two-factor authentication and
+// the audit log.
 func ServeConsole(d console.Deps) Feature {
 	return func(m *router) {
 		m.console = console.New(d, console.Door{

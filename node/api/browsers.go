@@ -143,7 +143,8 @@ func (b *browsers) save(s *session) {
 	if state.Locked == s.saved.Locked && state.Watch == s.saved.Watch && state.Input.Sub(s.saved.Input).Abs() < cmp.Or(b.table.lock/10, time.Hour) {
 		return
 	}
-	if s.saved = state; b.tokens.store.Update(b.table.rememberedAs(s), state) != nil && state.Locked {
+	s.saved = state
+	if b.tokens.store.Update(b.table.rememberedAs(s), state) != nil && state.Locked {
 		b.forget(s) // a restart must not unlock it
 	}
 }

@@ -16,47 +16,118 @@ import (
 
 // Names of release 1: see node/COMPATIBILITY.md.
 
-// Deprecated: use package wire.
-type (
-	CarryResult   = wire.CarryResult
-	Health        = wire.Health
-	HealthArchive = wire.HealthArchive
-	HealthCalls   = wire.HealthCalls
-	HealthCarry   = wire.HealthCarry
-	HealthClock   = wire.HealthClock
-	HealthCore    = wire.HealthCore
-	HealthCounts  = wire.HealthCounts
-	HealthLinks   = wire.HealthLinks
-	HealthMemory  = wire.HealthMemory
-	HealthQueue   = wire.HealthQueue
-	HealthStore   = wire.HealthStore
-	StoreShare    = wire.StoreShare
-)
+// CarryResult reports the problems of a USB drive after a sync with it.
+//
+// Deprecated: use [wire.CarryResult].
+type CarryResult = wire.CarryResult
 
+// Health is the response of GET /v1/health: a node's metrics.
+//
+// Deprecated: use [wire.Health].
+type Health = wire.Health
+
+// HealthArchive is the state of one archive user's compliance archive.
+//
+// Deprecated: use [wire.HealthArchive].
+type HealthArchive = wire.HealthArchive
+
+// HealthCalls has the number of running calls, and their packet counters.
+//
+// Deprecated: use [wire.HealthCalls].
+type HealthCalls = wire.HealthCalls
+
+// HealthCarry is the result of a sync with a USB drive.
+//
+// Deprecated: use [wire.HealthCarry].
+type HealthCarry = wire.HealthCarry
+
+// HealthClock describes how far the node's clock can be trusted.
+//
+// Deprecated: use [wire.HealthClock].
+type HealthClock = wire.HealthClock
+
+// HealthCore summarises the connection to the core.
+//
+// Deprecated: use [wire.HealthCore].
+type HealthCore = wire.HealthCore
+
+// HealthCounts has the node's bundle counters since its start.
+//
+// Deprecated: use [wire.HealthCounts].
+type HealthCounts = wire.HealthCounts
+
+// HealthLinks describes the links of one class.
+//
+// Deprecated: use [wire.HealthLinks].
+type HealthLinks = wire.HealthLinks
+
+// HealthMemory describes the memory use of the node's process.
+//
+// Deprecated: use [wire.HealthMemory].
+type HealthMemory = wire.HealthMemory
+
+// HealthQueue describes the stored bundles of one precedence.
+//
+// Deprecated: use [wire.HealthQueue].
+type HealthQueue = wire.HealthQueue
+
+// HealthStore describes the bundle store's use of the disk.
+//
+// Deprecated: use [wire.HealthStore].
+type HealthStore = wire.HealthStore
+
+// StoreShare is the space that one kind of content uses in the store, and its limit.
+//
+// Deprecated: use [wire.StoreShare].
+type StoreShare = wire.StoreShare
+
+// StoreFullPercent is the usage above which a StoreShare counts as full.
+//
 // Deprecated: use [wire.StoreFullPercent].
 const StoreFullPercent = wire.StoreFullPercent
 
-// Deprecated: use package listen.
-type (
-	Guests    = listen.Guests
-	Listeners = listen.Listeners
-	Page      = listen.Page
-	Timeouts  = listen.Timeouts
-)
+// Guests holds the rate-limit state for the clients of one kind of listener.
+//
+// Deprecated: use [listen.Guests].
+type Guests = listen.Guests
+
+// Listeners is the set of listeners on which the API is served.
+//
+// Deprecated: use [listen.Listeners].
+type Listeners = listen.Listeners
+
+// Page is one listener for browsers.
+//
+// Deprecated: use [listen.Page].
+type Page = listen.Page
+
+// Timeouts are the deadlines for slow clients.
+//
+// Deprecated: use [listen.Timeouts].
+type Timeouts = listen.Timeouts
 
 // Deprecated: use package listen.
 const (
-	MaxConns       = listen.MaxConns
+	// MaxConns is the maximum number of connections to one listener.
+	MaxConns = listen.MaxConns
+	// MaxHeaderBytes is the maximum size of a request's header.
 	MaxHeaderBytes = listen.MaxHeaderBytes
+	// MaxSourceConns is the maximum number of connections from one address.
 	MaxSourceConns = listen.MaxSourceConns
 )
 
+// ListenSocket listens on the operator's Unix socket.
+//
 // Deprecated: use [listen.Socket].
 func ListenSocket(path string) (net.Listener, error) { return listen.Socket(path) }
 
+// NewGuests returns the rate-limit state for a web or socket listener.
+//
 // Deprecated: use [listen.NewGuests].
 func NewGuests(name string, log *slog.Logger) *Guests { return listen.NewGuests(name, log) }
 
+// NewScrapers returns the rate-limit state for a metrics listener.
+//
 // Deprecated: use [listen.NewScrapers].
 func NewScrapers(name string, log *slog.Logger) *Guests { return listen.NewScrapers(name, log) }
 

@@ -7,19 +7,18 @@ import (
 	"outrider/node/api/listen"
 )
 
-// A browser has its session's token in a cookie. Cookies know no ports: every
-// service of one host receives them, and a page in plain HTTP can put its own in
-// their place.
+// A browser keeps its session token in a cookie. Cookies are not scoped by port: every service
+// on the host receives them, and a page served over plain HTTP can overwrite them.
 const (
 	cookieName = "outrider_session"
-	// Browsers take a cookie whose name begins so over TLS only, from the host
-	// itself and for all of it (RFC 6265bis, section 4.1.3).
+	// Browsers accept a cookie with this prefix only over TLS, from the host itself and for all
+	// of its paths (RFC 6265bis, section 4.1.3).
 	hostCookieName = "__Host-" + cookieName
 )
 
-// cookieNameFor returns the name of the cookie of whoever makes a request. A
-// browser says Sec-Fetch-Site of itself; programs, and browsers that are older
-// than the header, keep the plain name.
+// cookieNameFor returns the name of the session cookie for the client of r. Browsers, which
+// send Sec-Fetch-Site, get the prefixed name over TLS. Programs, and browsers that predate that
+// header, keep the plain name.
 func cookieNameFor(r *http.Request) string {
 	if r.TLS != nil && r.Header.Get("Sec-Fetch-Site") != "" {
 		return hostCookieName
@@ -27,9 +26,8 @@ func cookieNameFor(r *http.Request) string {
 	return cookieName
 }
 
-// tokenCookie returns the cookie that a request has from us. One with the prefix
-// counts also where the browser has left Sec-Fetch-Site out: nobody else can have
-// set it.
+// tokenCookie returns the session cookie of r. Over TLS the prefixed cookie is accepted even
+// without Sec-Fetch-Site, because only this host can have set it.
 func tokenCookie(r *http.Request) (*http.Cookie, error) {
 	if r.TLS != nil {
 		if c, err := r.Cookie(hostCookieName); err == nil {
@@ -39,8 +37,8 @@ func tokenCookie(r *http.Request) (*http.Cookie, error) {
 	return r.Cookie(cookieNameFor(r))
 }
 
-// A holder is the account of this machine whose browser has a session. The zero
-// value stands for one elsewhere, or that the kernel does not tell.
+// A holder identifies the local Unix account whose browser owns a session. The zero value
+// stands for a browser on another machine, or an account that the kernel does not report.
 type holder struct {
 	known   bool
 	account uint32
@@ -54,15 +52,17 @@ func holderOf(r *http.Request) holder {
 	return holder{true, v.Account}
 }
 
-// give notes whose browser has a session, before it has it. Another service on
-// loopback, of another account, receives the cookie too: it is of no use there.
-func (t *sessions) give(s *session, h holder) {
+// bindToHolder restricts s to the local account h. Call it before the cookie is sent. A
+// loopback service that runs under another account also receives the cookie, but then cannot
+// use it.
+func (t *sessions) bindToHolder(s *session, h holder) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	s.holder = h
 }
 
-// heldBy reports whether a token comes from the hands it was given to.
+// heldBy reports whether token belongs to a session that h may use: one that is bound to h, or
+// to no account.
 func (t *sessions) heldBy(token string, h holder) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -70,8 +70,8 @@ func (t *sessions) heldBy(token string, h holder) bool {
 	return s != nil && (!s.holder.known || s.holder == h)
 }
 
-// cookie makes the cookie that a browser gets; a negative maxAge takes it back.
-func cookie(r *http.Request, value string, maxAge int) *http.Cookie {
+// sessionCookie returns the cookie to set in a browser. A negative maxAge deletes it.
+func sessionCookie(r *http.Request, value string, maxAge int) *http.Cookie {
 	return &http.Cookie{
 		Name: cookieNameFor(r), Value: value, Path: "/", MaxAge: maxAge,
 		HttpOnly: true, Secure: r.TLS != nil, SameSite: http.SameSiteStrictMode,

@@ -11,10 +11,11 @@ import (
 	"outrider/node/internal/httpd"
 )
 
-// drawerRoutes binds the calls of package drawers that move files.
+// drawerRoutes adds the endpoints that upload and download a conversation's saved files (its
+// "drawer"). Package drawers has the other endpoints for saved files.
 func drawerRoutes(m *router) {
 	m.Handle("POST /v1/drawer/files", httpd.Active, func(w http.ResponseWriter, r *httpd.Request) error {
-		return m.files.taking(w, r, func(body io.Reader) (any, error) {
+		return m.files.receiveUpload(w, r, func(body io.Reader) (any, error) {
 			return drawers.Upload(r, mediaType(r), body)
 		})
 	}, httpd.SavedFiles, httpd.PerItem("max-file"))
@@ -32,14 +33,15 @@ func drawerRoutes(m *router) {
 			return nil
 		}
 		if _, err := io.Copy(&progressWriter{w: w, rc: http.NewResponseController(w), timeout: m.files.progress}, body); err != nil {
-			panic(http.ErrAbortHandler) // the length is announced: the client must see that it is cut
+			panic(http.ErrAbortHandler) // Content-Length is already sent, so only an abort shows the truncation
 		}
 		return nil
 	}, httpd.PerItem("files"), httpd.PerItem("max-file"))
 }
 
-// taking gives a call its body as a file, and answers with what it has made of it.
-func (f fileRoutes) taking(w http.ResponseWriter, r *httpd.Request, call func(io.Reader) (any, error)) error {
+// receiveUpload passes the request body to call, limited in size and with a deadline for each
+// read, and responds 201 with the result of call.
+func (f fileRoutes) receiveUpload(w http.ResponseWriter, r *httpd.Request, call func(io.Reader) (any, error)) error {
 	defer r.Session.Hold()()
 	if r.ContentLength > f.most {
 		return fileTooLarge(f.most)

@@ -13,30 +13,34 @@ import (
 	"outrider/node/internal/httpd"
 )
 
-// betweenParts is how long a page stays open for the next part of an upload.
-const betweenParts = 5 * time.Second
+// uploadPartGrace is how long after one part of an upload the web app is still kept from
+// locking itself, so that the next part can follow.
+const uploadPartGrace = 5 * time.Second
 
-// keepRoutes serve what is not sent yet: the key of a browser's drafts, and uploads.
+// keepRoutes serves the endpoints for content that is not sent yet: the key with which a
+// browser encrypts its drafts, and resumable uploads.
 type keepRoutes struct {
-	key    func(identity.UserID) ([32]byte, error)
-	folder *uploads.Folder
-	most   int64 // bytes of a file
+	key     func(identity.UserID) ([32]byte, error) // returns the key of an unlocked user
+	folder  *uploads.Folder
+	maxSize int64 // maximum size of a file in bytes
 }
 
-// ServeKeep adds these calls. key gives the key of an unlocked user; uploads lie in dir,
-// and stay clear of the last floor bytes of its disk.
+// ServeKeep adds GET /v1/keep, which gives a browser the key for its drafts, and the endpoints
+// for resumable uploads. key returns the key of an unlocked user. Uploads are stored in dir,
+// and leave at least floor bytes of its disk free.
 func ServeKeep(key func(identity.UserID) ([32]byte, error), dir string, floor int64) Feature {
 	return func(m *router) {
-		k := &keepRoutes{key: key, folder: uploads.In(dir, floor), most: m.files.most}
+		k := &keepRoutes{key: key, folder: uploads.In(dir, floor), maxSize: m.files.most}
 		m.files.uploads, m.sessions.tidy = k, func() { k.folder.Sweep(time.Now()) }
-		m.Handle("GET /v1/keep", httpd.Users, k.secret)
+		m.Handle("GET /v1/keep", httpd.Users, k.browserKey)
 		m.Handle("GET /v1/uploads/{name}", httpd.Active, k.upload, httpd.Files, httpd.PerItem("max-file"))
 		m.Handle("POST /v1/uploads/{name}", httpd.Active, k.upload, httpd.Files, httpd.PerItem("max-file"))
 		m.Handle("DELETE /v1/uploads/{name}", httpd.Users, k.upload)
 	}
 }
 
-func (k *keepRoutes) secret(w http.ResponseWriter, r *httpd.Request) error {
+// browserKey serves GET /v1/keep.
+func (k *keepRoutes) browserKey(w http.ResponseWriter, r *httpd.Request) error {
 	key, err := k.key(r.User)
 	if err != nil {
 		return err
@@ -47,24 +51,27 @@ func (k *keepRoutes) secret(w http.ResponseWriter, r *httpd.Request) error {
 	return nil
 }
 
-func (k *keepRoutes) named(r *httpd.Request, name, size string) (*uploads.Upload, error) {
+// findUpload returns the caller's upload with this name and size. It fails if the size exceeds
+// the limit for files.
+func (k *keepRoutes) findUpload(r *httpd.Request, name, size string) (*uploads.Upload, error) {
 	key, err := k.key(r.User)
 	if err != nil {
 		return nil, err
 	}
 	u, err := k.folder.Upload(key, name, size)
-	if err == nil && u.Size > k.most {
-		err = fileTooLarge(k.most)
+	if err == nil && u.Size > k.maxSize {
+		err = fileTooLarge(k.maxSize)
 	}
 	return u, err
 }
 
+// upload serves GET, POST and DELETE /v1/uploads/{name}.
 func (k *keepRoutes) upload(w http.ResponseWriter, r *httpd.Request) error {
 	q, err := r.Query("size", "at")
 	if err != nil {
 		return err
 	}
-	u, err := k.named(r, r.PathValue("name"), q["size"])
+	u, err := k.findUpload(r, r.PathValue("name"), q["size"])
 	if err != nil {
 		return err
 	}
@@ -73,13 +80,14 @@ func (k *keepRoutes) upload(w http.ResponseWriter, r *httpd.Request) error {
 	}
 	switch r.Method {
 	case http.MethodDelete:
-		if err = u.Remove(); err == nil {
+		err = u.Remove()
+		if err == nil {
 			w.WriteHeader(http.StatusNoContent)
 		}
 		return err
 	case http.MethodPost:
 		done := r.Session.Hold()
-		defer time.AfterFunc(betweenParts, done)
+		defer time.AfterFunc(uploadPartGrace, done)
 		body := &progressReader{r: r.Body, rc: http.NewResponseController(w), timeout: r.Pause}
 		err = u.Append(q["at"], body)
 		_ = body.rc.SetWriteDeadline(time.Now().Add(body.timeout))
@@ -93,15 +101,16 @@ func (k *keepRoutes) upload(w http.ResponseWriter, r *httpd.Request) error {
 	return nil
 }
 
-// toSend returns the upload that a request without a body names.
+// toSend returns the upload that POST /v1/files?upload= is to send. Such a request must have no
+// body. k is nil on a node without ServeKeep.
 func (k *keepRoutes) toSend(r *httpd.Request, name, size string) (*uploads.Upload, error) {
 	if k == nil || r.ContentLength != 0 {
 		return nil, httpd.BadRequest("upload names a file that came by POST /v1/uploads, and takes no body")
 	}
-	return k.named(r, name, size)
+	return k.findUpload(r, name, size)
 }
 
-// fileLives returns a test of whether the user can still read the file of a message.
+// fileLives returns a function that reports whether u can still read the file of message id.
 func fileLives(u User, id chat.MessageID) func() bool {
 	return func() bool {
 		_, file, err := u.OpenFile(context.Background(), id)

@@ -10,34 +10,35 @@ import (
 	"outrider/node/internal/httpd"
 )
 
-// A page that is left open locks itself: its session ends when the person there
-// has given no input for Config.PageLock. Streams and polls are no input, so the
-// page says with each request how long ago the last one was. Sessions of
-// programs, which have a token, know nothing of this.
+// The web app locks itself when it is left open: its session ends once the user has given no
+// input for Config.PageLock. Event streams and polls do not count as input, so the web app
+// reports the age of the last input with each request. Sessions of programs, which use a bearer
+// token, never lock in this way.
 
-// idleHeader carries the seconds since the person's last input.
+// idleHeader carries the number of seconds since the user's last input.
 const idleHeader = "Outrider-Idle"
 
-// errPageLocked and errLocked say why a session is gone that there was.
+// errPageLocked and errLocked tell a client why its session has ended.
 var (
 	errPageLocked = httpd.Fail(http.StatusUnauthorized, "page_locked", "the web app was locked after a period without input", "log in again; the node's setting page.lock_after sets that period")
 	errLocked     = httpd.Fail(http.StatusUnauthorized, "locked", "somebody has locked the keys with `outrider lock`", "log in again")
 )
 
-// atPage makes a session one of a browser, in which somebody has just logged in.
-func (t *sessions) atPage(s *session) {
+// markAsBrowser marks s as a browser's session and starts its inactivity period.
+func (t *sessions) markAsBrowser(s *session) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	s.page, s.input = true, t.now()
 }
 
-// idle reports whether a page was left. The caller holds mu.
+// idle reports whether s is a browser session that is locked, by inactivity or at the web app's
+// request. The caller holds t.mu.
 func (t *sessions) idle(s *session, now time.Time) bool {
 	return s.page && (s.left || t.lock > 0 && s.files == 0 && now.Sub(s.input) >= t.lock)
 }
 
-// transfer keeps a page open until the returned function is called: a large file
-// on a thin link takes hours in which nobody touches anything.
+// transfer suspends the inactivity lock of s until done is called. A large file on a slow link
+// can take hours, during which the user gives no input.
 func (t *sessions) transfer(s *session) (done func()) {
 	add := func(n int) {
 		t.mu.Lock()
@@ -48,41 +49,43 @@ func (t *sessions) transfer(s *session) (done func()) {
 	return func() { add(-1) }
 }
 
-// shareFor notes that a user sends their position for d from now on; 0 ends it.
+// shareFor records that user shares their live position for at least d from now. A zero d
+// records that sharing has ended.
 func (t *sessions) shareFor(user identity.UserID, d time.Duration) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if end := t.now().Add(d); d == 0 {
+	end := t.now().Add(d)
+	if d == 0 {
 		delete(t.live, user)
 	} else if end.After(t.live[user]) {
 		t.live[user] = end
 	}
 }
 
-// keeps reports whether the session of a locked page, which is good for nothing
-// else, stays for the user's keys: a live share needs them until its end.
+// keeps reports whether the locked browser session s must be retained so that the user's keys
+// stay unlocked: a live position share needs them until it ends. The caller holds t.mu.
 func (t *sessions) keeps(s *session, now time.Time) bool {
 	return t.idle(s, now) && now.Before(t.live[s.id]) && now.Sub(s.used) <= t.unused && now.Sub(s.created) <= t.limit
 }
 
-// endLocked ends the sessions of a user's locked pages: who logs out wants no keys
-// left open.
+// endLocked ends the locked browser sessions of user, so that a logout leaves none that keeps
+// the keys unlocked.
 func (t *sessions) endLocked(user identity.UserID) {
 	for _, s := range t.all(func(s *session) bool { return s.id == user && t.idle(s, t.now()) }) {
 		t.end(s)
 	}
 }
 
-// lockIn returns when a page will be locked if nothing is touched; ok is false
-// for what is never locked.
-func (t *sessions) lockIn(s *session) (left time.Duration, ok bool) {
+// timeUntilLock returns how long s can go without input before it is locked. ok is false for a
+// session that never locks.
+func (t *sessions) timeUntilLock(s *session) (left time.Duration, ok bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return t.lock - t.now().Sub(s.input), s.page && t.lock > 0
 }
 
-// noteInput takes what a page says of its person. A client that says nothing is
-// believed to be touched when it changes something.
+// noteInput updates the time of the last input of the browser session of r from idleHeader.
+// Without that header, every request but GET and HEAD counts as input.
 func (t *sessions) noteInput(r *http.Request) {
 	token, byCookie := tokenOf(r)
 	if !byCookie || !t.heldBy(token, holderOf(r)) {
@@ -107,7 +110,8 @@ func (t *sessions) noteInput(r *http.Request) {
 	}
 }
 
-// missing is the answer to a request whose session is not there, or not any more.
+// missing returns the error for a request without a valid session. If the session was locked,
+// the error says so.
 func (t *sessions) missing(r *http.Request) error {
 	token, _ := tokenOf(r)
 	key := sha256.Sum256([]byte(token))
@@ -122,8 +126,7 @@ func (t *sessions) missing(r *http.Request) error {
 	return httpd.ErrNoSession
 }
 
-// remember keeps why sessions ended, for who comes back with them. The caller
-// holds mu.
+// remember records why s ended, for a client that presents its token later. The caller holds t.mu.
 func (t *sessions) remember(s *session, why error) {
 	if why == nil {
 		return

@@ -17,7 +17,8 @@ import (
 	"outrider/offline/typed"
 )
 
-// logins let people in and out. Every guess at a secret goes through Attempt.
+// logins serves the endpoints that log users in and out and lock their keys. Every check of a
+// password or code goes through Attempt, which limits its rate.
 type logins struct {
 	attempts
 	chat     Chat
@@ -27,7 +28,7 @@ type logins struct {
 	shut     func(identity.UserID) // Config.Shut
 
 	tokens   *apiTokens    // nil without Config.Tokens
-	browsers *browsers     // likewise
+	browsers *browsers     // nil without Config.Tokens
 	guard    *access.Guard // nil without Config.Guard
 }
 
@@ -97,7 +98,9 @@ func (l *logins) login(w http.ResponseWriter, r *httpd.Request) error {
 // attempts applies the rate limit for wrong passwords and codes.
 type attempts struct{ guesses *listen.Guesses }
 
-// Attempt runs one guess at the secret called what.
+// Attempt runs guess, which checks a password or code, under the rate limit. what names the
+// account or secret that is being guessed. If the limit is reached, guess is not run, and the
+// error is a 429 with the message tooMany.
 func (a attempts) Attempt(r *httpd.Request, what, tooMany string, guess func() error) (err error) {
 	wait := a.guesses.Try(r.Request, what, func() listen.Outcome {
 		err = guess()
@@ -117,7 +120,8 @@ func (a attempts) Attempt(r *httpd.Request, what, tooMany string, guess func() e
 	return err
 }
 
-// Start begins a session and answers with it.
+// Start creates a session for u and writes the 201 response: with a cookie for a browser, and
+// with a token for other clients.
 func (l *logins) Start(w http.ResponseWriter, r *httpd.Request, u User) {
 	token, ses := l.sessions.create(u)
 	v := listen.From(r.Request)
@@ -130,8 +134,8 @@ func (l *logins) Start(w http.ResponseWriter, r *httpd.Request, u User) {
 	browser := !v.Operator && r.Header.Get("Origin") != ""
 	if browser {
 		l.sessions.endReplaced(r.Request)
-		l.sessions.atPage(ses)
-		l.sessions.give(ses, holderOf(r.Request))
+		l.sessions.markAsBrowser(ses)
+		l.sessions.bindToHolder(ses, holderOf(r.Request))
 	}
 	out := l.view(ses)
 	if at := u.Self().Revoked; !at.IsZero() {
@@ -139,15 +143,15 @@ func (l *logins) Start(w http.ResponseWriter, r *httpd.Request, u User) {
 	}
 	if browser {
 		// A browser needs no token: scripts then never see one.
-		http.SetCookie(w, cookie(r.Request, token, int(l.sessions.limit/time.Second)))
+		http.SetCookie(w, sessionCookie(r.Request, token, int(l.sessions.limit/time.Second)))
 	} else {
 		out.Token = token
 	}
 	httpd.WriteJSON(w, http.StatusCreated, out)
 }
 
-// Enter begins the session of a user whose password was just set. Sessions
-// and API tokens from before end.
+// Enter logs in a user whose password was just set, and writes the response as Start does. The
+// user's earlier sessions and API tokens end.
 func (l *logins) Enter(w http.ResponseWriter, r *httpd.Request, user identity.UserID, password string) error {
 	l.sessions.endUser(user, nil)
 	if l.tokens != nil {
@@ -175,7 +179,7 @@ func (l *logins) view(ses *session) wire.Session {
 	out := wire.Session{UserID: ses.id.String(), Name: ses.name, Expires: wire.At(ses.expires)}
 	out.Remembered = l.sessions.rememberedAs(ses) != ""
 	out.Reauthenticate = l.guard != nil && l.guard.Rules(ses.id).Reauthenticate
-	if left, ok := l.sessions.lockIn(ses); ok {
+	if left, ok := l.sessions.timeUntilLock(ses); ok {
 		s := int64(max(0, left) / time.Second)
 		out.LockInS = &s
 	}
@@ -186,7 +190,7 @@ func (l *logins) view(ses *session) wire.Session {
 func (l *logins) logout(w http.ResponseWriter, r *httpd.Request) error {
 	l.sessions.end(sessionOf(r))
 	l.sessions.endLocked(r.User)
-	http.SetCookie(w, cookie(r.Request, "", -1))
+	http.SetCookie(w, sessionCookie(r.Request, "", -1))
 	w.WriteHeader(http.StatusNoContent)
 	return nil
 }
@@ -197,26 +201,28 @@ func (l *logins) lockUser(id identity.UserID) {
 	l.chat.Lock(id)
 }
 
-// lock ends all sessions of users and drops their keys, whoever else has them
-// open. Nobody is everybody. It returns who was unlocked.
+// lock ends all sessions of the given users, or of all users if none is given. It also drops
+// their keys where something else, such as a TAK client, has them open. It returns the users
+// who were unlocked.
 func (l *logins) lock(only ...identity.UserID) []wire.Person { return l.lockFor(errLocked, only...) }
 
-// lockFor is lock with what is said to whoever comes back with one of the sessions.
+// lockFor is like lock. why is the error for later requests with one of the ended sessions.
 func (l *logins) lockFor(why error, only ...identity.UserID) []wire.Person {
-	meant := func(id identity.UserID) bool { return len(only) == 0 || slices.Contains(only, id) }
+	selected := func(id identity.UserID) bool { return len(only) == 0 || slices.Contains(only, id) }
 	all := l.sessions.all(func(s *session) bool {
-		if meant(s.id) {
+		if selected(s.id) {
 			l.sessions.remember(s, why)
 		}
-		return meant(s.id)
+		return selected(s.id)
 	})
 	locked := []wire.Person{}
 	var ids []identity.UserID
 	for _, h := range l.chat.Hosted() {
-		if h.Unlocked && meant(h.User) {
-			ids, locked = append(ids, h.User), append(locked, wire.Person{ID: h.User.String(), Name: h.Name})
+		if h.Unlocked && selected(h.User) {
+			ids = append(ids, h.User)
+			locked = append(locked, wire.Person{ID: h.User.String(), Name: h.Name})
 		}
-		if meant(h.User) {
+		if selected(h.User) {
 			l.browsers.forgetUser(h.User, nil)
 		}
 	}
@@ -234,7 +240,7 @@ func (l *logins) lockFor(why error, only ...identity.UserID) []wire.Person {
 // lockOwn is POST /v1/lock.
 func (l *logins) lockOwn(w http.ResponseWriter, r *httpd.Request) error {
 	l.lock(r.User)
-	http.SetCookie(w, cookie(r.Request, "", -1))
+	http.SetCookie(w, sessionCookie(r.Request, "", -1))
 	httpd.WriteJSON(w, http.StatusOK, wire.Locked{Locked: []wire.Person{{ID: r.User.String(), Name: sessionOf(r).name}}})
 	return nil
 }
@@ -245,6 +251,7 @@ func (l *logins) lockAll(w http.ResponseWriter, _ *httpd.Request) error {
 	return nil
 }
 
+// Unlock checks the password of user under the rate limit, and unlocks the user's keys.
 func (l *logins) Unlock(r *httpd.Request, user identity.UserID, password string) (u User, err error) {
 	err = l.Attempt(r, user.String(), "too many attempts to log in", func() (err error) {
 		u, err = l.chat.Login(r.Context(), user.String(), []byte(password))
@@ -253,6 +260,7 @@ func (l *logins) Unlock(r *httpd.Request, user identity.UserID, password string)
 	return u, err
 }
 
+// MayChangePassword returns an error if a policy forbids user to change the password.
 func (l *logins) MayChangePassword(user identity.UserID) error {
 	if l.guard == nil {
 		return nil
@@ -260,6 +268,7 @@ func (l *logins) MayChangePassword(user identity.UserID) error {
 	return l.guard.MayChangePassword(user)
 }
 
+// ByCookie reports whether r presents its session token in a cookie.
 func (*logins) ByCookie(r *httpd.Request) bool {
 	_, byCookie := tokenOf(r.Request)
 	return byCookie

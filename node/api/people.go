@@ -10,6 +10,7 @@ import (
 	"outrider/node/internal/httpd"
 )
 
+// peopleRoutes serves the endpoints that list users and manage trust in their keys.
 type peopleRoutes struct{}
 
 func (p peopleRoutes) add(m *router) {

@@ -13,7 +13,7 @@ import (
 	"outrider/node/internal/httpd"
 )
 
-// photoRoutes binds the call of package photos.
+// photoRoutes adds POST /v1/photos. It parses the query and leaves the conversion to package photos.
 func photoRoutes(m *router) {
 	converter := photos.NewConverter()
 	m.Handle("POST /v1/photos", httpd.Active, func(w http.ResponseWriter, r *httpd.Request) error {
@@ -34,13 +34,14 @@ func photoRoutes(m *router) {
 		if d.To, d.Precedence, d.TTL, err = httpd.Addressed(r, in); err != nil {
 			return err
 		}
-		if d.Screenshot = q["screenshot"] == "1"; !d.Screenshot && q["screenshot"] != "" {
+		d.Screenshot = q["screenshot"] == "1"
+		if !d.Screenshot && q["screenshot"] != "" {
 			return httpd.BadRequest("screenshot must be 1")
 		}
 		if d.Once, err = r.IdempotencyKey(); err != nil {
 			return err
 		}
-		return m.files.taking(w, r, func(body io.Reader) (any, error) {
+		return m.files.receiveUpload(w, r, func(body io.Reader) (any, error) {
 			sent, notes, err := converter.Send(r.Context(), photos.Call{
 				Draft: d, Size: q["size"], Preview: q["preview"], Body: body, Length: r.ContentLength, Send: r.Session.SendFile,
 				Patiently: r.WithoutDeadline,

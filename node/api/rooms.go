@@ -16,6 +16,8 @@ import (
 	"outrider/offline/typed"
 )
 
+// roomRoutes serves the endpoints for groups and rooms. Both are a chat.Room; in a group all
+// members have the same rights.
 type roomRoutes struct{}
 
 func (c roomRoutes) add(m *router) {
@@ -23,20 +25,21 @@ func (c roomRoutes) add(m *router) {
 	m.Handle("POST /v1/rooms", httpd.Active, c.create)
 	m.Handle("GET /v1/rooms/security-groups", httpd.Member, c.securityGroups)
 	m.Handle("GET /v1/rooms/{in}", httpd.Users, inRoom(oneRoom))
-	m.Handle("POST /v1/rooms/{in}/settings", httpd.Active, changing(envelope.OpSetPolicy))
-	m.Handle("POST /v1/rooms/{in}/add", httpd.Active, changing(envelope.OpAdd))
-	m.Handle("POST /v1/rooms/{in}/remove", httpd.Active, changing(envelope.OpRemove))
-	m.Handle("POST /v1/rooms/{in}/role", httpd.Active, changing(envelope.OpSetRole))
-	m.Handle("POST /v1/rooms/{in}/leave", httpd.Users, changing(envelope.OpLeave))
+	m.Handle("POST /v1/rooms/{in}/settings", httpd.Active, changeHandler(envelope.OpSetPolicy))
+	m.Handle("POST /v1/rooms/{in}/add", httpd.Active, changeHandler(envelope.OpAdd))
+	m.Handle("POST /v1/rooms/{in}/remove", httpd.Active, changeHandler(envelope.OpRemove))
+	m.Handle("POST /v1/rooms/{in}/role", httpd.Active, changeHandler(envelope.OpSetRole))
+	m.Handle("POST /v1/rooms/{in}/leave", httpd.Users, changeHandler(envelope.OpLeave))
 	m.Handle("POST /v1/rooms/{in}/delete", httpd.Active, inRoom(deleteRoom))
-	m.Handle("POST /v1/rooms/{in}/link", httpd.Active, makeLink)
+	m.Handle("POST /v1/rooms/{in}/link", httpd.Active, createInviteLink)
 	m.Handle("POST /v1/rooms/{in}/revoke", httpd.Users, inRoom(revokeLink))
-	m.Handle("POST /v1/rooms/{in}/refuse", httpd.Active, inRoom(refuse))
+	m.Handle("POST /v1/rooms/{in}/refuse", httpd.Active, inRoom(refuseJoinRequests))
 	m.Handle("POST /v1/rooms/{in}/petition", httpd.Active, petition)
 	m.Handle("POST /v1/rooms/join", httpd.Active, byLink(chat.RoomAccess.Join))
 	m.Handle("POST /v1/rooms/accept", httpd.Active, byLink(chat.RoomAccess.Accept))
 }
 
+// shown removes from ms the messages of conversations that are hidden from the client of r.
 func shown(r *httpd.Request, ms []chat.Message) []chat.Message {
 	return slices.DeleteFunc(ms, func(m chat.Message) bool { return r.Hidden(m.In) })
 }
@@ -54,7 +57,8 @@ func (roomRoutes) list(w http.ResponseWriter, r *httpd.Request) error {
 	return nil
 }
 
-// inRoom makes the handler of a call that names a room, and answers with it.
+// inRoom returns a handler that resolves the room in the path, calls do, and responds with the
+// room that do returns.
 func inRoom(do func(*httpd.Request, User, identity.Conversation) (chat.Room, error)) httpd.Handler {
 	return func(w http.ResponseWriter, r *httpd.Request) error {
 		c, err := namedConversation(r.Context(), r.Session, r.PathValue("in"))
@@ -87,10 +91,10 @@ func (roomRoutes) create(w http.ResponseWriter, r *httpd.Request) (err error) {
 		return err
 	}
 	d := chat.RoomDraft{Group: in.Group}
-	if d.Edit, err = editOf(in.RoomSettings); err != nil {
+	if d.Edit, err = parseRoomEdit(in.RoomSettings); err != nil {
 		return err
 	}
-	if d.Members, err = membersOf(r, in.Members, in.SecurityGroups); err != nil {
+	if d.Members, err = resolveMembers(r, in.Members, in.SecurityGroups); err != nil {
 		return err
 	}
 	if d.Once, err = r.IdempotencyKey(); err != nil {
@@ -105,10 +109,10 @@ func (roomRoutes) create(w http.ResponseWriter, r *httpd.Request) (err error) {
 	return nil
 }
 
-// changing makes the handler of one kind of change.
-func changing(kind envelope.OpKind) httpd.Handler {
+// changeHandler returns the handler for one kind of change to a room.
+func changeHandler(kind envelope.OpKind) httpd.Handler {
 	return inRoom(func(r *httpd.Request, u User, c identity.Conversation) (chat.Room, error) {
-		change, err := changeOf(r, kind)
+		change, err := decodeRoomChange(r, kind)
 		if err != nil {
 			return chat.Room{}, err
 		}
@@ -116,7 +120,8 @@ func changing(kind envelope.OpKind) httpd.Handler {
 	})
 }
 
-func changeOf(r *httpd.Request, kind envelope.OpKind) (c room.Change, err error) {
+// decodeRoomChange reads a change of the given kind from the request body.
+func decodeRoomChange(r *httpd.Request, kind envelope.OpKind) (c room.Change, err error) {
 	c.Kind = kind
 	switch kind {
 	case envelope.OpLeave:
@@ -129,7 +134,7 @@ func changeOf(r *httpd.Request, kind envelope.OpKind) (c room.Change, err error)
 		if in == (wire.RoomSettings{}) {
 			return c, httpd.BadRequest("name at least one of title, description, ttl_s, burn_s and moderators_only")
 		}
-		c.Edit, err = editOf(in)
+		c.Edit, err = parseRoomEdit(in)
 		return c, err
 	}
 	var in wire.RoomPeople
@@ -142,18 +147,19 @@ func changeOf(r *httpd.Request, kind envelope.OpKind) (c room.Change, err error)
 	case len(in.Members)+len(in.SecurityGroups) == 0:
 		return c, httpd.BadRequest("members must name at least one person")
 	}
-	if c.Role, err = roleOf(kind, in); err != nil {
+	if c.Role, err = parseRole(kind, in); err != nil {
 		return c, err
 	}
-	c.Users, err = membersOf(r, in.Members, in.SecurityGroups)
+	c.Users, err = resolveMembers(r, in.Members, in.SecurityGroups)
 	return c, err
 }
 
-// roles are the words for room.Role.
-var roles = []string{room.Outside: "outside", room.Member: "member", room.Moderator: "moderator", room.Owner: "owner"}
+// roleNames has the API's name for each room.Role.
+var roleNames = []string{room.Outside: "outside", room.Member: "member", room.Moderator: "moderator", room.Owner: "owner"}
 
-func roleOf(kind envelope.OpKind, in wire.RoomPeople) (room.Role, error) {
-	role := room.Role(max(0, slices.Index(roles, in.Role)))
+// parseRole returns the role that a request names, and checks that the change can give it.
+func parseRole(kind envelope.OpKind, in wire.RoomPeople) (room.Role, error) {
+	role := room.Role(max(0, slices.Index(roleNames, in.Role)))
 	switch {
 	case kind == envelope.OpRemove && in.Role != "":
 		return 0, httpd.BadRequest("a member who is being removed cannot be given a role")
@@ -169,14 +175,15 @@ func roleOf(kind envelope.OpKind, in wire.RoomPeople) (room.Role, error) {
 	return role, nil
 }
 
-func editOf(s wire.RoomSettings) (room.Edit, error) {
+func parseRoomEdit(s wire.RoomSettings) (room.Edit, error) {
 	if s.TTLS != nil && *s.TTLS > httpd.MaxTTLSeconds || s.BurnS != nil && *s.BurnS > httpd.MaxTTLSeconds {
 		return room.Edit{}, httpd.BadRequest("ttl_s and burn_s must be 0 to %d", int64(httpd.MaxTTLSeconds))
 	}
 	return room.Edit{Title: s.Title, Description: s.Description, Lifetime: s.TTLS, Burn: s.BurnS, ModeratorsOnly: s.ModeratorsOnly}, nil
 }
 
-func membersOf(r *httpd.Request, names, groups []string) (ids []identity.UserID, err error) {
+// resolveMembers returns the ids of the named users and of all members of the named security groups.
+func resolveMembers(r *httpd.Request, names, groups []string) (ids []identity.UserID, err error) {
 	ctx, u := r.Context(), r.Session
 	if len(names) > chat.MaxInRoom {
 		return nil, httpd.BadRequest("members names %d people; a group or room has at most %d", len(names), chat.MaxInRoom)
@@ -229,7 +236,8 @@ func (roomRoutes) securityGroups(w http.ResponseWriter, r *httpd.Request) error 
 	return nil
 }
 
-// namedConversation reads KIND:ID, or the title of a group or room after "group:" or "room:".
+// namedConversation resolves in, which is KIND:ID, "group:TITLE" or "room:TITLE". Among rooms
+// with the same title, those of which u is a member are preferred.
 func namedConversation(ctx context.Context, u Rooms, in string) (identity.Conversation, error) {
 	c, err := identity.ParseConversation(in)
 	if err == nil && c.Kind != "group" {
@@ -261,11 +269,14 @@ func namedConversation(ctx context.Context, u Rooms, in string) (identity.Conver
 		"outrider group show ID tells who is in each")
 }
 
+// stepKinds has the API's name for each kind of change in a room's history.
 var stepKinds = map[envelope.OpKind]string{
 	envelope.OpCreate: "create", envelope.OpAdd: "add", envelope.OpRemove: "remove", envelope.OpSetRole: "role",
 	envelope.OpSetPolicy: "settings", envelope.OpLeave: "leave",
 }
 
+// removalView reports which members have confirmed the room's last removal of members, or nil
+// if there is none.
 func removalView(r chat.Room) *wire.RoomRemoval {
 	if r.Removal == nil {
 		return nil
@@ -274,20 +285,24 @@ func removalView(r chat.Room) *wire.RoomRemoval {
 	for _, p := range r.Removal.Of {
 		v.Of = append(v.Of, personView(p))
 	}
-	for _, m := range r.Members { // for their order
+	for _, m := range r.Members { // keeps the order of r.Members
 		if slices.ContainsFunc(r.Removal.Unaware, func(p chat.Person) bool { return p.ID == m.ID }) {
-			v.Known, v.Unaware = v.Known-1, append(v.Unaware, personView(m.Person))
+			v.Known = v.Known - 1
+			v.Unaware = append(v.Unaware, personView(m.Person))
 		}
 	}
 	return v
 }
 
-// roomFor names nobody else to a blocked or revoked user: a default room can list the whole network.
+// roomFor returns the room as the caller may see it. A blocked or revoked user sees no other
+// people in it, because a default room can list the whole network.
 func roomFor(r *httpd.Request, v chat.Room) wire.Room {
 	out := roomView(v)
 	if !r.Kind.Has(httpd.Active) {
 		out.Members = slices.DeleteFunc(out.Members, func(m wire.RoomMember) bool { return m.ID != r.User.String() })
-		out.Steps, out.Asking, out.Removal = nil, nil, nil
+		out.Steps = nil
+		out.Asking = nil
+		out.Removal = nil
 	}
 	return out
 }
@@ -295,7 +310,7 @@ func roomFor(r *httpd.Request, v chat.Room) wire.Room {
 func roomView(r chat.Room) wire.Room {
 	v := wire.Room{
 		In: r.In.String(), Conversation: r.Conversation.String(), Group: r.Group, Title: r.Title, Description: r.Description, TTLS: r.Lifetime,
-		BurnS: r.Burn, ModeratorsOnly: r.ModeratorsOnly, Role: roles[r.Role], MayWrite: r.MayWrite, Members: make([]wire.RoomMember, len(r.Members)),
+		BurnS: r.Burn, ModeratorsOnly: r.ModeratorsOnly, Role: roleNames[r.Role], MayWrite: r.MayWrite, Members: make([]wire.RoomMember, len(r.Members)),
 		Default: (*wire.DefaultRoom)(r.Default), Deleted: r.Deleted, Request: string(r.Request), Removal: removalView(r),
 	}
 	for _, l := range r.Links {
@@ -306,7 +321,7 @@ func roomView(r chat.Room) wire.Room {
 	}
 	for i, m := range r.Members {
 		v.Members[i] = wire.RoomMember{
-			Person: personView(m.Person), Role: roles[m.Role], AddedBy: personView(m.AddedBy), HasKeys: m.HasKeys, KeyChanged: m.KeyChanged, Outdated: m.Old,
+			Person: personView(m.Person), Role: roleNames[m.Role], AddedBy: personView(m.AddedBy), HasKeys: m.HasKeys, KeyChanged: m.KeyChanged, Outdated: m.Old,
 		}
 	}
 	for _, s := range r.Steps {
@@ -319,7 +334,7 @@ func roomView(r chat.Room) wire.Room {
 			step.Kind = "delete"
 		}
 		if s.Role != room.Outside {
-			step.Role = roles[s.Role]
+			step.Role = roleNames[s.Role]
 		}
 		for _, p := range s.People {
 			step.People = append(step.People, personView(p))

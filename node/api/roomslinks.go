@@ -14,14 +14,15 @@ import (
 	"outrider/offline/deeplink"
 )
 
-// linkLife is how long a link holds if nobody says otherwise.
-const linkLife = 7 * 24 * time.Hour
+// defaultLinkTTL is the lifetime of an invite link whose request names none.
+const defaultLinkTTL = 7 * 24 * time.Hour
 
 func roomLinkView(l chat.RoomLink) wire.RoomLink {
 	return wire.RoomLink{ID: l.ID, Link: l.Link, Ends: wire.At(l.Ends)}
 }
 
-func makeLink(w http.ResponseWriter, r *httpd.Request) error {
+// createInviteLink serves POST /v1/rooms/{in}/link.
+func createInviteLink(w http.ResponseWriter, r *httpd.Request) error {
 	c, err := namedConversation(r.Context(), r.Session, r.PathValue("in"))
 	if err != nil {
 		return err
@@ -30,7 +31,7 @@ func makeLink(w http.ResponseWriter, r *httpd.Request) error {
 	if err := r.Decode(&in); err != nil {
 		return err
 	}
-	l, err := r.Session.RoomDesk().MakeLink(r.Context(), c, cmp.Or(time.Duration(in.TTLS)*time.Second, linkLife))
+	l, err := r.Session.RoomDesk().MakeLink(r.Context(), c, cmp.Or(time.Duration(in.TTLS)*time.Second, defaultLinkTTL))
 	if err != nil {
 		return err
 	}
@@ -50,20 +51,24 @@ func revokeLink(r *httpd.Request, u User, c identity.Conversation) (chat.Room, e
 	return u.RoomDesk().RevokeLink(r.Context(), c, in.ID)
 }
 
-func refuse(r *httpd.Request, u User, c identity.Conversation) (chat.Room, error) {
-	named, err := changeOf(r, envelope.OpRemove)
+// refuseJoinRequests serves POST /v1/rooms/{in}/refuse. Its body has the same form as that of a
+// removal.
+func refuseJoinRequests(r *httpd.Request, u User, c identity.Conversation) (chat.Room, error) {
+	named, err := decodeRoomChange(r, envelope.OpRemove)
 	if err != nil {
 		return chat.Room{}, err
 	}
 	return u.RoomDesk().Refuse(r.Context(), c, named.Users)
 }
 
+// petition serves POST /v1/rooms/{in}/petition. It returns a link that asks an admin to make
+// the named user the room's owner. Its body has the same form as that of a removal.
 func petition(w http.ResponseWriter, r *httpd.Request) error {
 	c, err := namedConversation(r.Context(), r.Session, r.PathValue("in"))
 	if err != nil {
 		return err
 	}
-	named, err := changeOf(r, envelope.OpRemove)
+	named, err := decodeRoomChange(r, envelope.OpRemove)
 	if err != nil {
 		return err
 	}
@@ -78,7 +83,8 @@ func petition(w http.ResponseWriter, r *httpd.Request) error {
 	return nil
 }
 
-// byLink makes the handler of a call whose link says which room is meant.
+// byLink returns the handler of an endpoint whose room is named by a link in the body, not by
+// the path.
 func byLink(do func(chat.RoomAccess, context.Context, string) (chat.Room, error)) httpd.Handler {
 	return func(w http.ResponseWriter, r *httpd.Request) error {
 		var in wire.GivenRoomLink

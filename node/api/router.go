@@ -14,15 +14,16 @@ import (
 	"outrider/node/internal/httpd"
 )
 
-// A Feature adds the routes of one thing that a node can do.
+// A Feature adds the routes of one optional capability of a node. See Config.Features.
 type Feature func(*router)
 
-// Mount adds the route tables of features.
+// Mount returns a Feature that adds the given route tables.
 func Mount(tables ...httpd.Table) Feature {
 	return func(m *router) { m.Include(slices.Concat(tables...)) }
 }
 
-// router collects the route table, and holds what several features share.
+// router collects the route table while a Server is built, and holds the state that several
+// features share.
 type router struct {
 	httpd.Table
 	timeouts listen.Timeouts
@@ -51,6 +52,7 @@ func (m *router) build() *httpd.Router {
 	return httpd.NewRouter(observed(m.Table, m.observe), httpd.Config{Identify: m.identify, Fail: m.fail, Timeouts: m.timeouts, Logins: m.logins, Streams: m.streams})
 }
 
+// fail writes the error response for a request, and logs internal errors.
 func (m *router) fail(w http.ResponseWriter, r *httpd.Request, err error) {
 	if ses := sessionOf(r); ses != nil && errors.Is(err, chat.ErrLocked) {
 		m.sessions.interrupt(ses) // chat may stop before the API does

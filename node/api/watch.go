@@ -20,7 +20,8 @@ func (l *logins) Watch(r *httpd.Request, on bool) (locked bool) {
 	defer l.browsers.save(s)
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if s.watch = (time.Time{}); on {
+	s.watch = (time.Time{})
+	if on {
 		s.watch = t.now().Add(watchLease)
 	}
 	return t.idle(s, t.now())

@@ -41,7 +41,8 @@ func (u *User) Conversations(context.Context) (rows []chat.Conversation, _ error
 	seen := map[identity.Conversation]bool{}
 	for _, m := range u.State().Messages {
 		if !seen[m.In] {
-			seen[m.In], rows = true, append(rows, u.row(m.In))
+			seen[m.In] = true
+			rows = append(rows, u.row(m.In))
 		}
 	}
 	slices.SortStableFunc(rows, func(a, b chat.Conversation) int { return b.Last.Sent.Compare(a.Last.Sent) })
@@ -117,7 +118,9 @@ func (f finder) Window(_ context.Context, conv chat.ConversationID, at chat.Wher
 		w.At, to = all[i].ID, min(to, i+(at.Limit+1)/2)
 		from = to - at.Limit
 	}
-	w.Messages, w.Older, w.Newer = all[max(0, from):to], from > 0, to < len(all)
+	w.Messages = all[max(0, from):to]
+	w.Older = from > 0
+	w.Newer = to < len(all)
 	return w, nil
 }
 

@@ -84,7 +84,11 @@ func (u *User) send(m chat.Message, once string, ttl time.Duration, data []byte)
 	}
 	u.sent++
 	m.ID, m.Conversation = chat.MessageID{0xff, byte(u.sent), byte(u.sent >> 8)}, chat.ConversationID(m.In.ID)
-	m.From, m.Out, m.State, m.Devices, m.Sent = u.Self(), true, chat.StateQueued, 1, time.Now()
+	m.From = u.Self()
+	m.Out = true
+	m.State = chat.StateQueued
+	m.Devices = 1
+	m.Sent = time.Now()
 	m.Expires = m.Sent.Add(cmp.Or(ttl, 30*24*time.Hour))
 	if !m.To.ID.IsZero() && !m.To.HasKeys {
 		m.State = chat.StateWaiting

@@ -14,49 +14,56 @@ import (
 	"outrider/node/warden"
 )
 
-// maxBody is the most of a request that is looked at: all that a JSON body may have.
+// maxBody is how many bytes of a request body are inspected for the audit log. It equals the
+// limit for JSON bodies.
 const maxBody = 256 << 10
 
-// noActs decide nothing, though they have a body.
-var noActs = []string{"/v1/admin/list", "/v1/admin/qr", "/v1/configs/read", "/v1/petitions/read", "/v1/network/join", "/v1/nodes/ask"}
+// unauditedPaths take a body but are not admin actions, so they are not logged.
+var unauditedPaths = []string{"/v1/admin/list", "/v1/admin/qr", "/v1/configs/read", "/v1/petitions/read", "/v1/network/join", "/v1/nodes/ask"}
 
-// told are the fields of a request or an answer that the record takes. No secret is among them.
-var told = []string{"name", "group", "label", "scope", "who", "node", "names", "groups", "version"}
+// auditedFields are the JSON fields of a request or response that are copied to the audit log.
+// None of them holds a secret.
+var auditedFields = []string{"name", "group", "label", "scope", "who", "node", "names", "groups", "version"}
 
-// act serves a call of the operator's, and writes it down if it is an admin's act.
-func (c *Console) act(w http.ResponseWriter, r *http.Request, next http.Handler, e warden.Entry, pass *warden.Pass) {
+// serveAudited passes a request of the operator or admin to next. If the request is an admin
+// action, the response is held back until e, completed from the request and the response, is in
+// the audit log. pass is the credential with which an admin session opens the admin key, or
+// nil.
+func (c *Console) serveAudited(w http.ResponseWriter, r *http.Request, next http.Handler, e warden.Entry, pass *warden.Pass) {
 	path := r.URL.Path
-	if e.Act = strings.TrimPrefix(path, "/v1/"); r.Method != http.MethodPost {
+	e.Act = strings.TrimPrefix(path, "/v1/")
+	if r.Method != http.MethodPost {
 		e.Act = r.Method + " " + e.Act
 	}
 	code := r.Header.Get(wire.SecondHeader)
 	caller := warden.Caller{Code: func() string { return code }, Run: r.Header.Get(wire.RunHeader), Pass: pass}
-	if reads(r) || !ofAdmin(path) || slices.Contains(noActs, path) {
-		caller.Act = func() warden.Entry { return e } // should it open the key after all
+	if isReadOnly(r) || !isAdminPath(path) || slices.Contains(unauditedPaths, path) {
+		caller.Act = func() warden.Entry { return e } // logged only if the handler opens the admin key
 		next.ServeHTTP(w, r.WithContext(caller.With(r.Context())))
 		return
 	}
 	opened := false
 	caller.Opened = func() { opened = true }
 	r = r.WithContext(caller.With(r.Context()))
-	asked := peek(r)
-	answer := &held{ResponseWriter: w, status: http.StatusOK}
-	next.ServeHTTP(answer, r)
-	if e, ok := outcome(e, asked, opened, answer.status, answer.body.Bytes()); ok {
-		c.note(e)
+	requestBody := peekJSONBody(r)
+	response := &bufferedResponse{ResponseWriter: w, status: http.StatusOK}
+	next.ServeHTTP(response, r)
+	if e, ok := completeEntry(e, requestBody, opened, response.status, response.body.Bytes()); ok {
+		c.audit(e)
 	}
-	w.WriteHeader(answer.status)
-	_, _ = w.Write(answer.body.Bytes()) // a client that is gone needs no answer
+	w.WriteHeader(response.status)
+	_, _ = w.Write(response.body.Bytes()) // fails only if the client is gone
 }
 
-func (c *Console) note(e warden.Entry) {
+func (c *Console) audit(e warden.Entry) {
 	if err := c.warden.Note(e); err != nil {
 		c.Log.Error("cannot write an admin action to the audit log", "err", err)
 	}
 }
 
-// peek returns a JSON body and leaves all of it to be read.
-func peek(r *http.Request) []byte {
+// peekJSONBody returns up to maxBody bytes of a JSON request body, and leaves the whole body
+// readable. It returns nil for other content types.
+func peekJSONBody(r *http.Request) []byte {
 	if kind, _, _ := mime.ParseMediaType(r.Header.Get("Content-Type")); kind != "application/json" {
 		return nil
 	}
@@ -68,42 +75,44 @@ func peek(r *http.Request) []byte {
 	return head
 }
 
-// held is an answer that waits for the record.
-type held struct {
+// bufferedResponse holds a response back until the audit log is written.
+type bufferedResponse struct {
 	http.ResponseWriter
 	status int
 	body   bytes.Buffer
 }
 
-func (h *held) WriteHeader(status int)      { h.status = status }
-func (h *held) Write(b []byte) (int, error) { return h.body.Write(b) }
-func (h *held) Unwrap() http.ResponseWriter { return h.ResponseWriter }
+func (h *bufferedResponse) WriteHeader(status int)      { h.status = status }
+func (h *bufferedResponse) Write(b []byte) (int, error) { return h.body.Write(b) }
+func (h *bufferedResponse) Unwrap() http.ResponseWriter { return h.ResponseWriter }
 
-// outcome completes an entry by what was asked and answered. Of calls that failed it keeps those
-// that were refused to the asker, and those that the node may have done in part.
-func outcome(e warden.Entry, asked []byte, opened bool, status int, answered []byte) (_ warden.Entry, noted bool) {
-	in, out := fieldsOf(asked), fieldsOf(answered)
-	// What opens the key, or answers "created", is an act whatever it says of itself.
+// completeEntry fills in e from the request and response bodies, and reports whether e is to be
+// logged. opened says that the handler opened the admin key. Of failed requests, only those are
+// logged that were denied (401, 403) or may have taken partial effect (500).
+func completeEntry(e warden.Entry, requestBody []byte, opened bool, status int, responseBody []byte) (_ warden.Entry, noted bool) {
+	in, out := jsonFields(requestBody), jsonFields(responseBody)
+	// A request that opened the key or got 201 is logged even if it claims to be a dry run.
 	if string(in["dry_run"]) == "true" && !opened && status != http.StatusCreated {
 		return e, false
 	}
 	if status >= http.StatusBadRequest {
 		var failed wire.Error
-		_ = json.Unmarshal(out["error"], &failed) // ours
+		_ = json.Unmarshal(out["error"], &failed) // the node wrote this body itself
 		e.Refused = failed.Code
 		if failed.Code == "second_needed" || status != http.StatusUnauthorized && status != http.StatusForbidden && status != http.StatusInternalServerError {
 			return e, false
 		}
 	}
-	if k := textsOf(in["kind"]); len(k) == 1 && k[0] == "node" {
+	if k := jsonStrings(in["kind"]); len(k) == 1 && k[0] == "node" {
 		e.Act += "/node"
 	}
 	seen := map[string]bool{"": true}
-	for _, from := range []map[string]json.RawMessage{out, in} { // the answer has the name where an id was given
-		for _, field := range told {
-			for _, text := range textsOf(from[field]) {
+	for _, from := range []map[string]json.RawMessage{out, in} { // the response has a name where the request gave an id
+		for _, field := range auditedFields {
+			for _, text := range jsonStrings(from[field]) {
 				if !seen[text] {
-					seen[text], e.About = true, append(e.About, text)
+					seen[text] = true
+					e.About = append(e.About, text)
 				}
 			}
 		}
@@ -111,12 +120,13 @@ func outcome(e warden.Entry, asked []byte, opened bool, status int, answered []b
 			break
 		}
 	}
-	e.Changes = textsOf(out["changes"])
+	e.Changes = jsonStrings(out["changes"])
 	return e, true
 }
 
-// fieldsOf reads an object as the calls do, whatever the capitals. What is none has no fields.
-func fieldsOf(raw []byte) map[string]json.RawMessage {
+// jsonFields returns the fields of a JSON object by lower-case name, because handlers match
+// names without regard to case. Any other input has no fields.
+func jsonFields(raw []byte) map[string]json.RawMessage {
 	var given map[string]json.RawMessage
 	_ = json.Unmarshal(raw, &given)
 	fields := make(map[string]json.RawMessage, len(given))
@@ -126,8 +136,9 @@ func fieldsOf(raw []byte) map[string]json.RawMessage {
 	return fields
 }
 
-// textsOf reads a text, a list of texts or a number.
-func textsOf(raw json.RawMessage) (list []string) {
+// jsonStrings returns a JSON string, list of strings or unsigned number as strings, and nil for
+// other values.
+func jsonStrings(raw json.RawMessage) (list []string) {
 	var one string
 	var number uint64
 	switch {

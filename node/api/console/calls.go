@@ -31,30 +31,32 @@ func (c *Console) sessionRoutes() (t httpd.Table) {
 }
 
 func (c *Console) adminRoutes() (t httpd.Table) {
-	t.Handle("GET /v1/admin/record", httpd.Monitors, httpd.JSON(c.record))
-	t.Handle("GET /v1/admin/second", httpd.Admins, httpd.JSON(c.second))
-	t.Handle("POST /v1/admin/second/begin", httpd.Admins, c.withKey(typedAgain, c.beginSecond))
-	t.Handle("POST /v1/admin/second/confirm", httpd.Admins, c.withKey(bySession, c.confirmSecond))
-	t.Handle("POST /v1/admin/second/end", httpd.Admins, c.withKey(typedAgain, func(wire.AdminAct, home.Signer) (any, error) { return nil, c.warden.EndSecond() }))
-	t.Handle("GET /v1/admin/locks", httpd.Admins, httpd.JSON(func(*httpd.Request) (any, error) { return c.locks.list(c.Now()), nil }))
-	t.Handle("POST /v1/admin/locks/end", httpd.Admins, c.withKey(bySession, func(wire.AdminAct, home.Signer) (any, error) { c.locks.end(); return nil, nil }))
+	t.Handle("GET /v1/admin/record", httpd.Monitors, httpd.JSON(c.auditLog))
+	t.Handle("GET /v1/admin/second", httpd.Admins, httpd.JSON(c.secondFactor))
+	t.Handle("POST /v1/admin/second/begin", httpd.Admins, c.withKey(needsTypedPassword, c.beginSecond))
+	t.Handle("POST /v1/admin/second/confirm", httpd.Admins, c.withKey(sessionSuffices, c.confirmSecond))
+	t.Handle("POST /v1/admin/second/end", httpd.Admins, c.withKey(needsTypedPassword, func(wire.AdminAct, home.Signer) (any, error) { return nil, c.warden.EndSecond() }))
+	t.Handle("GET /v1/admin/locks", httpd.Admins, httpd.JSON(func(*httpd.Request) (any, error) { return c.lockouts.list(c.Now()), nil }))
+	t.Handle("POST /v1/admin/locks/end", httpd.Admins, c.withKey(sessionSuffices, func(wire.AdminAct, home.Signer) (any, error) { c.lockouts.reset(); return nil, nil }))
 	t.Handle("GET /v1/admin/tokens", httpd.Admins, httpd.JSON(c.tokens))
-	t.Handle("POST /v1/admin/tokens", httpd.Admins, c.withKey(bySession, c.newToken))
-	t.Handle("POST /v1/admin/tokens/revoke", httpd.Admins, c.withKey(bySession, c.revokeToken))
+	t.Handle("POST /v1/admin/tokens", httpd.Admins, c.withKey(sessionSuffices, c.newToken))
+	t.Handle("POST /v1/admin/tokens/revoke", httpd.Admins, c.withKey(sessionSuffices, c.revokeToken))
 	t.Handle("POST /v1/admin/signout", httpd.Admins, httpd.JSON(c.signOut))
 	t.Handle("POST /v1/admin/revocations", httpd.Admins, httpd.JSON(c.revokeMany))
 	t.Handle("POST /v1/admin/qr", httpd.Admins, httpd.JSON(c.drawLink))
-	t.Handle("POST /v1/admin/list", httpd.Admins, httpd.JSON(c.readList))
+	t.Handle("POST /v1/admin/list", httpd.Admins, httpd.JSON(c.previewPeopleList))
 	return t
 }
 
+// Maximum lengths in bytes of a user's name or id, and of a token's label.
 const (
 	maxWho   = 256
 	maxLabel = 64
 )
 
-func (c *Console) body(r *httpd.Request) (in wire.AdminAct, err error) {
-	if err := c.door.Body(r.Request, &in); err != nil {
+// decodeBody reads and validates the request body that all /v1/admin endpoints of this package share.
+func (c *Console) decodeBody(r *httpd.Request) (in wire.AdminAct, err error) {
+	if err := c.server.Body(r.Request, &in); err != nil {
 		return in, err
 	}
 	if len(in.AdminPassword) > maxPassword || len(in.Who) > maxWho {
@@ -66,23 +68,26 @@ func (c *Console) body(r *httpd.Request) (in wire.AdminAct, err error) {
 	return in, nil
 }
 
-// What changes the way in is not done by a page that was left open.
+// Arguments for withKey. Starting the setup of 2FA, or ending 2FA, needs the typed password, so that an
+// unattended admin page cannot change how the admin logs in.
 const (
-	bySession  = false
-	typedAgain = true
+	sessionSuffices    = false
+	needsTypedPassword = true
 )
 
-// withKey makes a call for whoever can open the key. That it was left unlocked is not enough.
-func (c *Console) withKey(again bool, do func(wire.AdminAct, home.Signer) (any, error)) httpd.Handler {
+// withKey returns a handler that opens the admin key with the request's admin_password and then
+// calls do. A key that was left unlocked is not enough. With needTyped, an admin session cannot
+// stand in for the password.
+func (c *Console) withKey(needTyped bool, do func(wire.AdminAct, home.Signer) (any, error)) httpd.Handler {
 	return httpd.JSON(func(r *httpd.Request) (any, error) {
-		in, err := c.body(r)
+		in, err := c.decodeBody(r)
 		password := []byte(in.AdminPassword)
 		switch {
 		case err != nil:
 			return nil, err
 		case len(password) == 0:
 			return nil, invalid("admin_password is needed")
-		case again && warden.Typed(password) != nil:
+		case needTyped && warden.Typed(password) != nil:
 			return nil, warden.ErrTypePassword
 		}
 		key, err := c.Office.Key(r.Context(), password)
@@ -93,7 +98,8 @@ func (c *Console) withKey(again bool, do func(wire.AdminAct, home.Signer) (any, 
 	})
 }
 
-func (c *Console) record(r *httpd.Request) (any, error) {
+// auditLog serves GET /v1/admin/record.
+func (c *Console) auditLog(r *httpd.Request) (any, error) {
 	number := func(name string, otherwise int64) int64 {
 		text := r.URL.Query().Get(name)
 		n, err := strconv.ParseInt(text, 10, 64)
@@ -123,7 +129,8 @@ func (c *Console) record(r *httpd.Request) (any, error) {
 	return out, err
 }
 
-func (c *Console) second(*httpd.Request) (any, error) {
+// secondFactor serves GET /v1/admin/second, the state of two-factor authentication.
+func (c *Console) secondFactor(*httpd.Request) (any, error) {
 	s, err := c.warden.Second()
 	return wire.SecondFactor{On: s.On, PaperLeft: s.Paper, PaperOnly: s.PaperOnly}, err
 }
@@ -136,7 +143,7 @@ func (c *Console) beginSecond(wire.AdminAct, home.Signer) (any, error) {
 func (c *Console) confirmSecond(in wire.AdminAct, _ home.Signer) (any, error) {
 	paper, err := c.warden.ConfirmSecond(in.Code, in.Time.Time)
 	if errors.Is(err, warden.ErrNotBegun) {
-		err = refuse(http.StatusConflict, "wrong_state", err.Error(), "")
+		err = apiError(http.StatusConflict, "wrong_state", err.Error(), "")
 	}
 	return wire.NewSecond{Paper: paper}, err
 }
@@ -158,11 +165,14 @@ func (c *Console) newToken(in wire.AdminAct, by home.Signer) (any, error) {
 	var err error
 	if in.Scope == "" {
 		token, err = c.warden.NewToken(in.Label, by.Cert)
-	} else if in.Scope, err = httpd.AdminScopes.Normalize(in.Scope); err == nil {
-		token, err = c.warden.NewScopedToken(in.Label, in.Scope, []byte(in.AdminPassword), by.Cert)
+	} else {
+		in.Scope, err = httpd.AdminScopes.Normalize(in.Scope)
+		if err == nil {
+			token, err = c.warden.NewScopedToken(in.Label, in.Scope, []byte(in.AdminPassword), by.Cert)
+		}
 	}
 	if errors.Is(err, warden.ErrTokenLabel) || errors.Is(err, warden.ErrTokens) {
-		err = refuse(http.StatusConflict, "wrong_state", err.Error(), "")
+		err = apiError(http.StatusConflict, "wrong_state", err.Error(), "")
 	}
 	return wire.AdminToken{Label: in.Label, Scope: in.Scope, Token: token}, err
 }
@@ -170,13 +180,13 @@ func (c *Console) newToken(in wire.AdminAct, by home.Signer) (any, error) {
 func (c *Console) revokeToken(in wire.AdminAct, _ home.Signer) (any, error) {
 	err := c.warden.RevokeToken(in.Label)
 	if errors.Is(err, warden.ErrNoToken) {
-		err = refuse(http.StatusNotFound, "not_found", err.Error(), "")
+		err = apiError(http.StatusNotFound, "not_found", err.Error(), "")
 	}
 	return nil, err
 }
 
 func (c *Console) signOut(r *httpd.Request) (any, error) {
-	in, err := c.body(r)
+	in, err := c.decodeBody(r)
 	if err != nil {
 		return nil, err
 	}
@@ -184,7 +194,7 @@ func (c *Console) signOut(r *httpd.Request) (any, error) {
 }
 
 func (c *Console) revokeMany(r *httpd.Request) (any, error) {
-	in, err := c.body(r)
+	in, err := c.decodeBody(r)
 	switch {
 	case err != nil:
 		return nil, err
@@ -198,9 +208,9 @@ func (c *Console) revokeMany(r *httpd.Request) (any, error) {
 	return c.Office.RevokeMany(r.Context(), in)
 }
 
-// drawLink gives the page the QR code that the command prints.
+// drawLink returns a link's QR code for the admin page, the same code that the command line prints.
 func (c *Console) drawLink(r *httpd.Request) (any, error) {
-	in, err := c.body(r)
+	in, err := c.decodeBody(r)
 	if err != nil {
 		return nil, err
 	}
@@ -221,9 +231,10 @@ func (c *Console) drawLink(r *httpd.Request) (any, error) {
 	return out, nil
 }
 
-// readList reads a spreadsheet's file for the page, as the command does for itself.
-func (c *Console) readList(r *httpd.Request) (any, error) {
-	in, err := c.body(r)
+// previewPeopleList parses an uploaded spreadsheet of people to invite, as the command line
+// does locally. Each row lists the existing users with that name.
+func (c *Console) previewPeopleList(r *httpd.Request) (any, error) {
+	in, err := c.decodeBody(r)
 	if err != nil {
 		return nil, err
 	}

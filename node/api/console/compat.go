@@ -42,9 +42,9 @@ func adapt(h httpd.Handler) Call {
 func (c *Console) Serve(w http.ResponseWriter, r *http.Request, next http.Handler) error {
 	path := r.URL.Path
 	switch {
-	case path == sessionPath, listen.From(r).Operator, reads(r) && slices.Contains(readings, path):
+	case path == sessionPath, listen.From(r).Operator, isReadOnly(r) && slices.Contains(readings, path):
 	case r.Header.Get(wire.AdminHeader) != "":
-		if below(path, socketOnly) || !ofAdmin(path) {
+		if isUnder(path, socketOnly) || !isAdminPath(path) {
 			return errNotHere
 		}
 	case strings.HasPrefix(r.Header.Get("Authorization"), "Bearer "+warden.TokenPrefix):
@@ -63,5 +63,5 @@ var (
 		"/v1/policy", "/v1/status", "/v1/peers", "/v1/health", "/v1/admin/record",
 	}
 
-	errNotHere = refuse(http.StatusForbidden, "operator_only", "an admin's session or token is not valid for this endpoint", "use the outrider command on the node itself")
+	errNotHere = apiError(http.StatusForbidden, "operator_only", "an admin's session or token is not valid for this endpoint", "use the outrider command on the node itself")
 )

@@ -2,9 +2,10 @@
 // every admin action to the audit log, whether it came from that page or from a
 // command.
 //
-// An endpoint needs nothing of its own for that. The admin page's session stands in for the
-// socket at the routes that admit it, and for the password wherever the key is opened (package
-// warden).
+// Endpoints need no code of their own for this: [Console.Authenticate] wraps them all. At the
+// routes that admit it, the admin page's session gives the rights of the operator's Unix
+// socket. It also replaces the admin password wherever the admin key is opened (see package
+// warden). Start with [New] and [Console.Routes].
 //
 // Invariants:
 //
@@ -32,21 +33,22 @@ import (
 	"outrider/node/warden"
 )
 
-// An Office is where the admin's key decides.
+// An Office performs the operations that need the admin key.
 type Office interface {
 	// Key opens the admin's key.
 	Key(ctx context.Context, password []byte) (home.Signer, error)
-	// SignOut has a user's sessions ended on all nodes.
+	// SignOut orders all nodes to end the sessions of the user with the name or id who.
 	SignOut(ctx context.Context, who string, password []byte) (wire.SignedOut, error)
-	// RevokeMany revokes all of a list at once, or nobody.
+	// RevokeMany revokes all users or nodes in q.Names at once, or none of them.
 	RevokeMany(ctx context.Context, q wire.AdminAct) (wire.RevokedMany, error)
 }
 
-// A Roster is what the network has said.
+// A Roster reports the revocations, admin removals and sign-out orders that this node has received.
 type Roster interface {
 	KeyRevoked(identity.PublicKey) bool
 	Removed(admin identity.Certificate) bool
-	// SignOuts tells for each user a value that changes with every order to end their sessions.
+	// SignOuts returns for each user a value that changes with every order to end that user's
+	// sessions.
 	SignOuts() map[identity.UserID]uint64
 	Changed() <-chan struct{}
 }
@@ -60,26 +62,28 @@ type Deps struct {
 	Log    *slog.Logger
 	Now    func() time.Time // default time.Now
 
-	// Audit reads the log of all admins. If it or its result is nil, this node's own is shown.
+	// Audit reads the combined audit log of all admins. If Audit or its result is nil, this
+	// node's own log is shown.
 	Audit func(before int64, limit int) (*wire.AdminRecord, error)
 }
 
-// Door is what a Console needs of the interface that it is part of.
+// Door holds the facilities of the API server that a Console uses.
 type Door struct {
-	Guesses *listen.Guesses
-	Body    func(r *http.Request, into any) error
-	Code    func(error) string    // as an error is answered
-	Lock    func(identity.UserID) // ends a user's sessions here
+	Guesses *listen.Guesses                       // rate limit for wrong passwords
+	Body    func(r *http.Request, into any) error // decodes a JSON body
+	Code    func(error) string                    // returns the API's code for an error
+	Lock    func(identity.UserID)                 // ends a user's sessions on this node
 }
 
-// A Console is safe for concurrent use.
+// A Console authenticates the admin page and admin tokens, and writes the audit log. It is safe
+// for concurrent use.
 type Console struct {
 	Deps
-	door   Door
-	warden warden.Warden
-	seat   seat
-	locks  locks
-	obeyed map[identity.UserID]uint64 // Run's alone
+	server          Door
+	warden          warden.Warden
+	slot            sessionSlot
+	lockouts        lockouts
+	appliedSignOuts map[identity.UserID]uint64 // last Roster.SignOuts value applied for each user; used only by Run
 }
 
 // New returns a console without a session.
@@ -87,19 +91,20 @@ func New(d Deps, door Door) *Console {
 	if d.Now == nil {
 		d.Now = time.Now
 	}
-	return &Console{Deps: d, door: door, warden: warden.Of(d.Home).At(d.Now), obeyed: d.Roster.SignOuts()}
+	return &Console{Deps: d, server: door, warden: warden.Of(d.Home).At(d.Now), appliedSignOuts: d.Roster.SignOuts()}
 }
 
-// Run ends the sessions that an admin has ordered to end, until ctx ends, and then the
-// admin's own. Orders from before the start have nothing left to end.
+// Run applies admins' sign-out orders to the users' sessions on this node until ctx ends. It
+// then ends the admin's session. Orders from before New are skipped, because their sessions are
+// already over.
 func (c *Console) Run(ctx context.Context) error {
-	defer c.seat.end(nil)
+	defer c.slot.end(nil)
 	for {
 		changed := c.Roster.Changed()
 		for user, mark := range c.Roster.SignOuts() {
-			if c.obeyed[user] != mark {
-				c.obeyed[user] = mark
-				c.door.Lock(user)
+			if c.appliedSignOuts[user] != mark {
+				c.appliedSignOuts[user] = mark
+				c.server.Lock(user)
 			}
 		}
 		select {
@@ -107,7 +112,7 @@ func (c *Console) Run(ctx context.Context) error {
 			return nil
 		case <-changed:
 		}
-		select { // a thousand changes come at once
+		select { // batch a burst of changes
 		case <-ctx.Done():
 		case <-time.After(200 * time.Millisecond):
 		}
@@ -119,58 +124,63 @@ var adminPaths = []string{
 	"/v1/admin", "/v1/network", "/v1/configs", "/v1/nodes", "/v1/updates", "/v1/federation", "/v1/petitions",
 }
 
-func below(path string, list []string) bool {
+// isUnder reports whether path is one of list, or lies under one of them.
+func isUnder(path string, list []string) bool {
 	return slices.ContainsFunc(list, func(p string) bool { return path == p || strings.HasPrefix(path, p+"/") })
 }
 
-func ofAdmin(path string) bool { return below(path, adminPaths) || path == "/v1/codes" }
+func isAdminPath(path string) bool { return isUnder(path, adminPaths) || path == "/v1/codes" }
 
-func reads(r *http.Request) bool { return r.Method == http.MethodGet || r.Method == http.MethodHead }
+func isReadOnly(r *http.Request) bool {
+	return r.Method == http.MethodGet || r.Method == http.MethodHead
+}
 
-func refuse(status int, code, message, hint string) *wire.Error {
+func apiError(status int, code, message, hint string) *wire.Error {
 	return &wire.Error{Status: status, Code: code, Message: message, Hint: hint}
 }
 
 func invalid(format string, args ...any) *wire.Error {
-	return refuse(http.StatusBadRequest, "bad_request", fmt.Sprintf(format, args...), "")
+	return apiError(http.StatusBadRequest, "bad_request", fmt.Sprintf(format, args...), "")
 }
 
 var (
-	errNoSession = refuse(http.StatusUnauthorized, "no_admin_session", "the admin's session is over, or the token was revoked", "log in again at /admin/")
-	errPlain     = refuse(http.StatusForbidden, "tls_required", "the admin page works on the node itself, or over https", "use the https address that `outrider web` prints")
-	errUnmeant   = refuse(http.StatusForbidden, "missing_header", "the request lacks Origin, or the header X-Outrider: 1", "programs use the node's socket")
+	errNoSession     = apiError(http.StatusUnauthorized, "no_admin_session", "the admin's session is over, or the token was revoked", "log in again at /admin/")
+	errTLSRequired   = apiError(http.StatusForbidden, "tls_required", "the admin page works on the node itself, or over https", "use the https address that `outrider web` prints")
+	errMissingHeader = apiError(http.StatusForbidden, "missing_header", "the request lacks Origin, or the header X-Outrider: 1", "programs use the node's socket")
 )
 
-func private(r *http.Request) error {
+// requirePrivateTransport refuses plain HTTP from another machine.
+func requirePrivateTransport(r *http.Request) error {
 	if r.TLS == nil && !listen.Loopback(r) {
-		return errPlain
+		return errTLSRequired
 	}
 	return nil
 }
 
-// meant refuses what our own page has not sent. listen.Gate has compared Origin.
-func meant(r *http.Request) error {
-	if !reads(r) && (r.Header.Get("X-Outrider") != "1" || r.Header.Get("Origin") == "") {
-		return errUnmeant
+// requireOwnPage refuses a changing request that the node's own admin page did not send, and
+// any request over an insecure transport. listen.Gate has already checked the value of Origin.
+func requireOwnPage(r *http.Request) error {
+	if !isReadOnly(r) && (r.Header.Get("X-Outrider") != "1" || r.Header.Get("Origin") == "") {
+		return errMissingHeader
 	}
-	return private(r)
+	return requirePrivateTransport(r)
 }
 
-// Authenticate checks an admin's session or token, and hands the request to next, which must
-// authorise it by its [Kind]. An error means that nothing was answered.
+// Authenticate checks an admin's session or token, and passes the request to next, which must
+// authorise it by its [Kind]. If Authenticate returns an error, no response has been written.
 func (c *Console) Authenticate(w http.ResponseWriter, r *http.Request, next http.Handler) error {
 	token, bearer := strings.CutPrefix(r.Header.Get("Authorization"), "Bearer ")
 	switch {
 	case r.URL.Path == sessionPath:
 		next.ServeHTTP(w, r)
 	case listen.From(r).Operator:
-		c.act(w, r, next, warden.Entry{Via: warden.ViaCommand}, nil)
+		c.serveAudited(w, r, next, warden.Entry{Via: warden.ViaCommand}, nil)
 	case r.Header.Get(wire.AdminHeader) != "":
 		s, err := c.session(r)
 		if err != nil {
 			return err
 		}
-		c.act(w, asOperator(r, httpd.AdminPage), next, warden.Entry{Via: warden.ViaPage, From: listen.Source(r)}, s.pass)
+		c.serveAudited(w, asOperator(r, httpd.AdminPage), next, warden.Entry{Via: warden.ViaPage, From: listen.Source(r)}, s.pass)
 	case bearer && (strings.HasPrefix(token, warden.TokenPrefix) || strings.HasPrefix(token, warden.ScopedTokenPrefix)):
 		return c.serveToken(w, r, next, token)
 	default:
@@ -181,11 +191,11 @@ func (c *Console) Authenticate(w http.ResponseWriter, r *http.Request, next http
 
 // serveToken treats a token as the admin page within its scopes, and as read-only elsewhere.
 func (c *Console) serveToken(w http.ResponseWriter, r *http.Request, next http.Handler, secret string) error {
-	if err := private(r); err != nil {
+	if err := requirePrivateTransport(r); err != nil {
 		return err
 	}
 	t, ok := c.warden.Token(secret)
-	if by, err := identity.ParseCertificate(t.By); !ok || err != nil || c.removed(by) {
+	if by, err := identity.ParseCertificate(t.By); !ok || err != nil || c.adminRemoved(by) {
 		return errNoSession
 	}
 	pattern := r.Method + " " + r.URL.EscapedPath()
@@ -197,11 +207,12 @@ func (c *Console) serveToken(w http.ResponseWriter, r *http.Request, next http.H
 		return err
 	}
 	r = r.WithContext(t.With(r.Context(), secret))
-	c.act(w, asOperator(r, httpd.AdminPage), next, warden.Entry{Via: warden.ViaToken, From: t.Label}, nil)
+	c.serveAudited(w, asOperator(r, httpd.AdminPage), next, warden.Entry{Via: warden.ViaToken, From: t.Label}, nil)
 	return nil
 }
 
-func (c *Console) removed(admin identity.Certificate) bool {
+// adminRemoved reports whether the admin was removed or the admin's key was revoked.
+func (c *Console) adminRemoved(admin identity.Certificate) bool {
 	return c.Roster.Removed(admin) || c.Roster.KeyRevoked(admin.Key)
 }
 
@@ -213,7 +224,8 @@ func Kind(r *http.Request) httpd.Audience {
 	return kind
 }
 
-// asOperator is the request without the user who may be logged in at the same browser.
+// asOperator returns a copy of r with the operator's rights and the given Kind. It drops the
+// credentials of any user who is logged in at the same browser.
 func asOperator(r *http.Request, kind httpd.Audience) *http.Request {
 	v := listen.From(r)
 	v.Vouch()

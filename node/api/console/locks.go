@@ -12,81 +12,90 @@ import (
 	"outrider/node/api/wire"
 )
 
-// Wrong guesses lock the admin page, never the command. An address locks itself out, and
-// many together all other machines, so a stranger cannot keep the owner from the machine's own page.
+// Failed logins lock the admin page, never the command line. Failures from one address lock out
+// that address. Enough failures from other machines together lock out all other machines but
+// not this one, so a remote attacker cannot keep the owner from logging in locally.
 const (
-	lockAddress = 5
-	lockAfar    = 25
-	lockLasts   = time.Hour // after the last guess that was judged
+	maxAddressFailures = 5
+	maxRemoteFailures  = 25
+	lockoutDuration    = time.Hour // counted from the last attempt that was let through
 )
 
-var errLockedOut = refuse(http.StatusForbidden, "admin_locked", "the admin page is locked after too many failed logins",
+var errLockedOut = apiError(http.StatusForbidden, "admin_locked", "the admin page is locked after too many failed logins",
 	"it ends after an hour, with a backup code, or on the node with: outrider admin locks --end")
 
-// locks has at most lockAfar addresses of other machines, since no more may guess.
-type locks struct {
-	mu   sync.Mutex
-	from map[string]*guesser
+// lockouts counts failed logins at the admin page by source address. It stays small: after
+// maxRemoteFailures, other machines may try only with a backup code.
+type lockouts struct {
+	mu        sync.Mutex
+	byAddress map[string]*loginFailures
 }
 
-type guesser struct {
-	wrong int
-	home  bool
+// loginFailures counts the failed logins of one address.
+type loginFailures struct {
+	count int
+	local bool // the address is loopback
 	last  time.Time
 }
 
-// afar forgets what is old, and counts the wrong guesses of other machines.
-func (l *locks) afar(now time.Time) (n int) {
-	maps.DeleteFunc(l.from, func(_ string, g *guesser) bool { return now.Sub(g.last) >= lockLasts })
-	for _, g := range l.from {
-		if !g.home {
-			n += g.wrong
+// pruneAndCountRemote drops expired entries, and returns the number of failed logins from other
+// machines. The caller holds l.mu.
+func (l *lockouts) pruneAndCountRemote(now time.Time) (n int) {
+	maps.DeleteFunc(l.byAddress, func(_ string, g *loginFailures) bool { return now.Sub(g.last) >= lockoutDuration })
+	for _, g := range l.byAddress {
+		if !g.local {
+			n += g.count
 		}
 	}
 	return n
 }
 
-// begin counts a guess before it is judged, so that many at once gain nothing. It reports
-// whether the guess may be made. Who has the paper always may.
-func (l *locks) begin(from string, home bool, now time.Time, paper bool) bool {
+// begin reports whether an address may try to log in. It counts the attempt as failed in
+// advance, so that parallel attempts cannot exceed the limit; finish corrects the count. An
+// attempt with a valid backup code is always allowed.
+func (l *lockouts) begin(from string, home bool, now time.Time, hasBackupCode bool) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	all := l.afar(now)
-	g := cmp.Or(l.from[from], &guesser{home: home})
-	if !paper && (g.wrong >= lockAddress || !home && all >= lockAfar) {
+	remoteFailures := l.pruneAndCountRemote(now)
+	g := cmp.Or(l.byAddress[from], &loginFailures{local: home})
+	if !hasBackupCode && (g.count >= maxAddressFailures || !home && remoteFailures >= maxRemoteFailures) {
 		return false
 	}
-	if l.from == nil {
-		l.from = map[string]*guesser{}
+	if l.byAddress == nil {
+		l.byAddress = map[string]*loginFailures{}
 	}
-	g.wrong, g.last, l.from[from] = g.wrong+1, now, g
+	g.count++
+	g.last = now
+	l.byAddress[from] = g
 	return true
 }
 
-// finish takes a guess back that was not wrong, and with the right one all of its address.
-func (l *locks) finish(from string, verdict listen.Outcome) {
+// finish uncounts an attempt that was not wrong. A successful login clears all failures of its
+// address.
+func (l *lockouts) finish(from string, verdict listen.Outcome) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if g := l.from[from]; g != nil && verdict != listen.Wrong {
-		if g.wrong--; g.wrong <= 0 || verdict == listen.Right {
-			delete(l.from, from)
+	if g := l.byAddress[from]; g != nil && verdict != listen.Wrong {
+		g.count--
+		if g.count <= 0 || verdict == listen.Right {
+			delete(l.byAddress, from)
 		}
 	}
 }
 
-func (l *locks) end() {
+func (l *lockouts) reset() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	clear(l.from)
+	clear(l.byAddress)
 }
 
-func (l *locks) list(now time.Time) wire.AdminLocks {
+func (l *lockouts) list(now time.Time) wire.AdminLocks {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	out := wire.AdminLocks{Locks: []wire.AdminLock{}, Afar: l.afar(now) >= lockAfar}
-	for _, from := range slices.Sorted(maps.Keys(l.from)) {
-		g := l.from[from]
-		out.Locks = append(out.Locks, wire.AdminLock{From: from, Attempts: g.wrong, Locked: g.wrong >= lockAddress || out.Afar && !g.home})
+	out := wire.AdminLocks{Locks: []wire.AdminLock{}, Afar: l.pruneAndCountRemote(now) >= maxRemoteFailures}
+	for _, from := range slices.Sorted(maps.Keys(l.byAddress)) {
+		g := l.byAddress[from]
+		out.Locks = append(out.Locks, wire.AdminLock{From: from, Attempts: g.count, Locked: g.count >= maxAddressFailures || out.Afar && !g.local})
 	}
 	return out
 }

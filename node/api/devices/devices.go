@@ -1,5 +1,6 @@
-// Package devices implements the HTTP endpoints with which users enrol their own TAK
-// clients. Package api routes and authenticates the requests.
+// Package devices implements the HTTP endpoints with which users enrol their own TAK clients
+// (ATAK, WinTAK, iTAK). Start with [Routes]. Package api mounts the routes and authenticates
+// the requests.
 package devices
 
 import (
@@ -16,7 +17,8 @@ import (
 	"outrider/node/internal/httpd"
 )
 
-// A Bridge is the TAK bridge, on or off. User is a name or an id.
+// A Bridge manages the client certificates of the node's TAK bridge, whether the bridge is on
+// or off. The Name of a wire.NewTAKClient is a user's name or id.
 type Bridge interface {
 	Devices(ctx context.Context, user identity.UserID) (wire.TAKDevices, error)
 	Forget(ctx context.Context, user identity.UserID, id string) error
@@ -31,7 +33,8 @@ type Switch interface {
 	SetEnabled(ctx context.Context, on, operator bool) error
 }
 
-// An Attempt reads a body with a password, and counts try against the limit on wrong passwords.
+// An Attempt decodes a request body that has a password, and calls try with it under the rate
+// limit for wrong passwords.
 type Attempt func(r *httpd.Request, try func(wire.NewTAKClient) (any, error)) (any, error)
 
 // Routes returns the endpoints of this package.
@@ -72,10 +75,12 @@ func setEnabled(s Switch) httpd.Handler {
 
 func invite(b Bridge, ctx context.Context, c wire.NewTAKClient) (wire.TAKInvitation, error) {
 	inv, err := b.Invite(ctx, c)
-	inv.QR, inv.ITAKQR = rows(inv.Link), rows(inv.ITAK)
+	inv.QR, inv.ITAKQR = qrRows(inv.Link), qrRows(inv.ITAK)
 	return inv, err
 }
 
+// withPassword returns a handler that calls do through attempt. If the request names no host,
+// it uses the address at which the caller reached the node.
 func withPassword[T any](b Bridge, attempt Attempt, do func(Bridge, context.Context, wire.NewTAKClient) (T, error)) httpd.Handler {
 	return httpd.JSON(func(r *httpd.Request) (any, error) {
 		return attempt(r, func(c wire.NewTAKClient) (any, error) {
@@ -95,7 +100,7 @@ func serveTrust(b Bridge) httpd.Handler {
 		}
 		w.Header().Set("Content-Type", "application/zip")
 		w.Header().Set("Content-Disposition", `attachment; filename="outrider-trust.zip"`)
-		_, _ = w.Write(zip) // a client that is gone asks again
+		_, _ = w.Write(zip) // fails only if the client is gone
 		return nil
 	}
 }
@@ -104,8 +109,9 @@ func trustPackage(b Bridge, r *http.Request) ([]byte, error) {
 	return b.Trust(reachedAt(r), r.URL.Query().Get("layout"))
 }
 
-// reachedAt returns the address by which another machine has come to the page: its TAK
-// client will find the node there too, also behind a router. Else it is empty.
+// reachedAt returns the IPv4 address at which another machine reached the web app. A TAK client
+// on that machine can use the same address, even behind a router. It returns "" for loopback
+// and IPv6.
 func reachedAt(r *http.Request) string {
 	host, _, err := net.SplitHostPort(r.Host)
 	if err != nil {
@@ -120,11 +126,11 @@ func reachedAt(r *http.Request) string {
 	return host
 }
 
-// rows draws a QR code from the top, 1 for dark and 0 for light.
-func rows(text string) (out []string) {
+// qrRows returns the QR code of text as rows from the top, with 1 for dark and 0 for light.
+func qrRows(text string) (out []string) {
 	code, err := qr.Encode(text, qr.M)
 	if err != nil {
-		return nil // the text itself serves
+		return nil // the client can still use the text
 	}
 	for y := range code.Size {
 		var row strings.Builder

@@ -1,5 +1,8 @@
-// Package drawers implements the HTTP endpoints for a conversation's saved files.
-// Package api routes them, and API.md describes them.
+// Package drawers implements the HTTP endpoints for saved files. A drawer is the set of files
+// and texts that a conversation keeps after their messages expire.
+//
+// Start with [Routes]. Package api mounts the routes, wraps [Upload] and [Download] in its
+// limits for file transfers, and describes the endpoints in API.md.
 package drawers
 
 import (
@@ -18,16 +21,16 @@ func Routes() (t httpd.Table) {
 	t.Handle("GET /v1/drawer", httpd.Users, httpd.Compressed(list))
 	t.Handle("GET /v1/drawer/search", httpd.Users, httpd.Compressed(search))
 	t.Handle("POST /v1/drawer/save", httpd.Active, httpd.Compressed(save), httpd.PerItem("files"))
-	t.Handle("POST /v1/drawer/move", httpd.Active, change(move))
-	t.Handle("POST /v1/drawer/remove", httpd.Active, change(remove))
-	t.Handle("POST /v1/drawer/folder", httpd.Active, change(moveFolder))
-	t.Handle("POST /v1/drawer/keep", httpd.Active, change(keep))
+	t.Handle("POST /v1/drawer/move", httpd.Active, changeHandler(move))
+	t.Handle("POST /v1/drawer/remove", httpd.Active, changeHandler(remove))
+	t.Handle("POST /v1/drawer/folder", httpd.Active, changeHandler(moveFolder))
+	t.Handle("POST /v1/drawer/keep", httpd.Active, changeHandler(setRetention))
 	return t
 }
 
-func of(r *httpd.Request) chat.Drawers { return r.Session.Talk().(chat.Keeper).Drawers() }
+func drawersOf(r *httpd.Request) chat.Drawers { return r.Session.Talk().(chat.Keeper).Drawers() }
 
-// Changed tells whether an update is of a drawer.
+// Changed reports whether u changes the saved files of a conversation.
 func Changed(u chat.Update) bool {
 	return u.Item != nil && content.IsSavedSpace(u.Item.Space) && u.Kind != chat.UpdateState
 }
@@ -51,8 +54,9 @@ func views(list []chat.Entry) []wire.Entry {
 	return out
 }
 
-// named reads a query that names a conversation.
-func named(r *httpd.Request, more ...string) (in identity.Conversation, q map[string]string, err error) {
+// parseConversationQuery parses a query that names a conversation by "to" or "in". more lists
+// the other parameters that are allowed.
+func parseConversationQuery(r *httpd.Request, more ...string) (in identity.Conversation, q map[string]string, err error) {
 	if q, err = r.Query(append(more, "to", "in")...); err == nil {
 		in, err = r.Conversation(q["to"], q["in"])
 	}
@@ -60,11 +64,11 @@ func named(r *httpd.Request, more ...string) (in identity.Conversation, q map[st
 }
 
 func list(r *httpd.Request) (any, error) {
-	in, _, err := named(r)
+	in, _, err := parseConversationQuery(r)
 	if err != nil {
 		return nil, err
 	}
-	d, err := of(r).List(r.Context(), in)
+	d, err := drawersOf(r).List(r.Context(), in)
 	return wire.Drawer{
 		In: in.String(), Folders: append([]string{}, d.Folders...), Entries: views(d.Entries), KeepDays: d.KeepDays, PolicyDays: d.PolicyDays, MayChange: d.MayChange,
 	}, err
@@ -79,7 +83,7 @@ func search(r *httpd.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	found, err := of(r).Search(r.Context(), q["q"])
+	found, err := drawersOf(r).Search(r.Context(), q["q"])
 	found = slices.DeleteFunc(found, func(e chat.Entry) bool { return only.IsZero() && r.Hidden(e.In) || !only.IsZero() && e.In != only })
 	return wire.Entries{Entries: views(found)}, err
 }
@@ -93,11 +97,13 @@ func save(r *httpd.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	e, err := of(r).Save(r.Context(), id, c.Folder, c.Name)
+	e, err := drawersOf(r).Save(r.Context(), id, c.Folder, c.Name)
 	return view(e), err
 }
 
-func change(do func(*httpd.Request, identity.Conversation, wire.DrawerChange) (any, error)) httpd.Handler {
+// changeHandler returns a handler that decodes a wire.DrawerChange, resolves its conversation
+// and calls do.
+func changeHandler(do func(*httpd.Request, identity.Conversation, wire.DrawerChange) (any, error)) httpd.Handler {
 	return httpd.Compressed(func(r *httpd.Request) (any, error) {
 		var c wire.DrawerChange
 		if err := r.Decode(&c); err != nil {
@@ -112,28 +118,29 @@ func change(do func(*httpd.Request, identity.Conversation, wire.DrawerChange) (a
 }
 
 func move(r *httpd.Request, in identity.Conversation, c wire.DrawerChange) (any, error) {
-	e, err := of(r).Move(r.Context(), in, c.ID, c.Folder, c.Name)
+	e, err := drawersOf(r).Move(r.Context(), in, c.ID, c.Folder, c.Name)
 	return view(e), err
 }
 
 func remove(r *httpd.Request, in identity.Conversation, c wire.DrawerChange) (any, error) {
-	return nil, of(r).Remove(r.Context(), in, c.ID)
+	return nil, drawersOf(r).Remove(r.Context(), in, c.ID)
 }
 
 func moveFolder(r *httpd.Request, in identity.Conversation, c wire.DrawerChange) (any, error) {
-	return nil, of(r).MoveFolder(r.Context(), in, c.Was, c.Folder)
+	return nil, drawersOf(r).MoveFolder(r.Context(), in, c.Was, c.Folder)
 }
 
-func keep(r *httpd.Request, in identity.Conversation, c wire.DrawerChange) (any, error) {
+// setRetention sets after how many days the entries of a drawer are erased.
+func setRetention(r *httpd.Request, in identity.Conversation, c wire.DrawerChange) (any, error) {
 	if c.Days == nil {
 		return nil, &chat.Plain{Text: "days is needed; 0 keeps until an entry is removed", Is: chat.ErrInvalid}
 	}
-	return nil, of(r).Keep(r.Context(), in, *c.Days)
+	return nil, drawersOf(r).Keep(r.Context(), in, *c.Days)
 }
 
-// Upload answers POST /v1/drawer/files.
+// Upload stores file as a saved file, for POST /v1/drawer/files.
 func Upload(r *httpd.Request, mediaType string, file io.Reader) (wire.Entry, error) {
-	in, q, err := named(r, "folder", "name")
+	in, q, err := parseConversationQuery(r, "folder", "name")
 	if err != nil {
 		return wire.Entry{}, err
 	}
@@ -141,17 +148,17 @@ func Upload(r *httpd.Request, mediaType string, file io.Reader) (wire.Entry, err
 	if err != nil {
 		return wire.Entry{}, err
 	}
-	e, err := of(r).Put(r.Context(), chat.FileDraft{To: in, Name: q["name"], MediaType: mediaType, Once: once}, q["folder"], file)
+	e, err := drawersOf(r).Put(r.Context(), chat.FileDraft{To: in, Name: q["name"], MediaType: mediaType, Once: once}, q["folder"], file)
 	return view(e), err
 }
 
-// Download opens what GET /v1/drawer/files/{id} answers with.
+// Download opens a saved file or text, for GET /v1/drawer/files/{id}. The caller closes the reader.
 func Download(r *httpd.Request) (chat.File, io.ReadCloser, error) {
-	in, _, err := named(r)
+	in, _, err := parseConversationQuery(r)
 	if err != nil {
 		return chat.File{}, nil, err
 	}
-	e, body, err := of(r).Open(r.Context(), in, r.PathValue("id"))
+	e, body, err := drawersOf(r).Open(r.Context(), in, r.PathValue("id"))
 	f := chat.File{Size: uint64(len(e.Text))}
 	if e.File != nil {
 		f = *e.File

@@ -18,22 +18,22 @@ import (
 	"outrider/node/lang"
 )
 
-// A format writes an export.
+// A format is a file format in which a conversation can be exported.
 type format struct {
-	media        string
-	head         func(b *bytes.Buffer, c wire.Conversation, to reader)
-	message      func(b *bytes.Buffer, m wire.Message, to reader)
-	between, end string
+	media        string // media type
+	head         func(b *bytes.Buffer, c wire.Conversation, to locale)
+	message      func(b *bytes.Buffer, m wire.Message, to locale)
+	between, end string // written between two messages, and after the last
 }
 
-// A reader is whom an export is written for.
-type reader struct {
+// A locale is the time zone and language in which an export is written.
+type locale struct {
 	zone *time.Location
 	*lang.Language
 }
 
-// say is a word of the export, with value in the place of its one argument.
-func (r reader) say(key, value string) string {
+// translate returns the export's phrase for key, with value as its only argument.
+func (r locale) translate(key, value string) string {
 	return lang.Fill(r.Export.Plain(key), func(string) string { return value })
 }
 
@@ -43,8 +43,9 @@ var formats = map[string]format{
 	"json": {media: "application/json", head: jsonHead, message: jsonMessage, between: ",\n", end: "\n]}\n"},
 }
 
-// export is GET /v1/export. It holds one page at a time, and each write has a deadline. An error
-// after the first byte breaks the connection, so that nobody takes a part for the whole.
+// export is GET /v1/export. It holds one page of messages in memory at a time, and each write
+// has a deadline. An error after the first byte aborts the connection, so that the client
+// cannot mistake a partial export for a complete one.
 func export(w http.ResponseWriter, r *httpd.Request) error {
 	q, err := r.Query("in", "to", "tz", "format", "lang")
 	if err != nil {
@@ -59,7 +60,7 @@ func export(w http.ResponseWriter, r *httpd.Request) error {
 	if !lang.Has(code) {
 		return invalid("lang must be one of %s", strings.Join(lang.Codes(), ", "))
 	}
-	c, zone, err := inZone(r, q)
+	c, zone, err := conversationAndZone(r, q)
 	if err != nil {
 		return err
 	}
@@ -71,7 +72,7 @@ func export(w http.ResponseWriter, r *httpd.Request) error {
 	w.Header().Set("Content-Disposition", `attachment; filename="chat-`+row.ID.String()[:8]+"."+kind+`"`)
 	rc := http.NewResponseController(w)
 	var b bytes.Buffer
-	to := reader{zone, lang.Of(code)}
+	to := locale{zone, lang.Of(code)}
 	f.head(&b, r.Session.ConversationView(row), to)
 	between := ""
 	for page := (chat.Window{Newer: true}); page.Newer; b.Reset() {
@@ -80,7 +81,7 @@ func export(w http.ResponseWriter, r *httpd.Request) error {
 		}
 		for _, m := range page.Messages {
 			b.WriteString(between)
-			f.message(&b, exported(r.Session.MessageView(m)), to)
+			f.message(&b, redactForExport(r.Session.MessageView(m)), to)
 			between = f.between
 		}
 		if !page.Newer {
@@ -94,7 +95,8 @@ func export(w http.ResponseWriter, r *httpd.Request) error {
 	return nil
 }
 
-// nextPage goes on behind the last of a page's messages that is still there.
+// nextPage returns the messages after page, or the first ones if page is empty. Messages can be
+// erased during an export, so it continues from the last message of page that still exists.
 func nextPage(r *httpd.Request, conv chat.ConversationID, page []chat.Message) (next chat.Window, err error) {
 	const size = 100
 	if len(page) == 0 {
@@ -108,11 +110,14 @@ func nextPage(r *httpd.Request, conv chat.ConversationID, page []chat.Message) (
 	return next, err
 }
 
-// exported takes from a message what must not outlive it in a file: content that burns, and
-// quotes, which may be of such content.
-func exported(m wire.Message) wire.Message {
+// redactForExport removes the content that must not outlive a message in a file: content that
+// burns after reading, and quotes, which may repeat such content.
+func redactForExport(m wire.Message) wire.Message {
 	if m.BurnS > 0 {
-		m.Text, m.File, m.Location, m.Mentions = nil, nil, nil, nil
+		m.Text = nil
+		m.File = nil
+		m.Location = nil
+		m.Mentions = nil
 	}
 	if m.ReplyTo != nil {
 		m.ReplyTo.Text = ""
@@ -120,8 +125,9 @@ func exported(m wire.Message) wire.Message {
 	return m
 }
 
-// said is the user's own text of a message, or else the node's words on it.
-func said(m wire.Message, to reader) (text, remark string) {
+// textAndRemark returns the text that the sender wrote, and a translated remark for a message
+// that is not a plain text or has no content left.
+func textAndRemark(m wire.Message, to locale) (text, remark string) {
 	switch {
 	case m.State == string(chat.StateRecalled):
 		return "", to.Export.Plain("recalled")
@@ -132,7 +138,7 @@ func said(m wire.Message, to reader) (text, remark string) {
 	case m.File != nil:
 		return m.File.Name, to.Count(to.Export["file"], int64(m.File.Size))
 	case m.Location != nil:
-		return m.Location.Note, to.say("position", strings.TrimSpace(fmt.Sprintf("%.6f, %.6f %s", m.Location.Lat, m.Location.Lon, m.Location.MGRS)))
+		return m.Location.Note, to.translate("position", strings.TrimSpace(fmt.Sprintf("%.6f, %.6f %s", m.Location.Lat, m.Location.Lon, m.Location.MGRS)))
 	case m.Call != nil:
 		return "", to.Export.Plain("call")
 	case m.Words() == "":
@@ -141,8 +147,9 @@ func said(m wire.Message, to reader) (text, remark string) {
 	return m.Words(), ""
 }
 
-// facts are the time of a message and what else stands above it.
-func facts(m wire.Message, to reader, remark string) string {
+// headerLine returns the line above a message: its time, precedence, whether it is a reply or
+// edited, and remark.
+func headerLine(m wire.Message, to locale, remark string) string {
 	all := []string{m.Sent.In(to.zone).Format("2006-01-02 15:04:05 Z07:00")}
 	if m.Precedence != "routine" {
 		all = append(all, strings.ToUpper(m.Precedence))
@@ -159,8 +166,9 @@ func facts(m wire.Message, to reader, remark string) string {
 	return strings.Join(all, " · ")
 }
 
-// harmless replaces what a terminal or an editor would act on, and breaks lines with a text of our own.
-func harmless(s, newline string) string {
+// sanitize replaces control and bidirectional formatting characters, which a terminal or editor
+// would act on, and replaces each line break with newline.
+func sanitize(s, newline string) string {
 	s = strings.Map(func(r rune) rune {
 		switch {
 		case r == '\n' || r == '\u2028' || r == '\u2029':
@@ -173,24 +181,25 @@ func harmless(s, newline string) string {
 	return strings.ReplaceAll(s, "\n", newline)
 }
 
-func textHead(b *bytes.Buffer, c wire.Conversation, to reader) {
-	fmt.Fprintln(b, to.say("chat", harmless(c.With.Name, " ")))
+func textHead(b *bytes.Buffer, c wire.Conversation, to locale) {
+	fmt.Fprintln(b, to.translate("chat", sanitize(c.With.Name, " ")))
 }
 
-// textMessage indents every line of a text, so that none passes for the head of another message.
-func textMessage(b *bytes.Buffer, m wire.Message, to reader) {
+// textMessage writes m as plain text. It indents every line of the content, so that none can
+// pass for the header of another message.
+func textMessage(b *bytes.Buffer, m wire.Message, to locale) {
 	const indent = "\n    "
-	text, remark := said(m, to)
-	fmt.Fprintf(b, "\n%s · %s", facts(m, to, remark), harmless(m.From.Name, " "))
+	text, remark := textAndRemark(m, to)
+	fmt.Fprintf(b, "\n%s · %s", headerLine(m, to, remark), sanitize(m.From.Name, " "))
 	if text != "" {
-		b.WriteString(indent + harmless(text, indent))
+		b.WriteString(indent + sanitize(text, indent))
 	}
 	b.WriteByte('\n')
 }
 
-func escaped(s string) string { return html.EscapeString(harmless(s, "\n")) }
+func escaped(s string) string { return html.EscapeString(sanitize(s, "\n")) }
 
-func htmlHead(b *bytes.Buffer, c wire.Conversation, to reader) {
+func htmlHead(b *bytes.Buffer, c wire.Conversation, to locale) {
 	fmt.Fprintf(b, `<!doctype html>
 <html lang="%[2]s"><head><meta charset="utf-8"><meta name="viewport" content="width=device-width">
 <meta http-equiv="Content-Security-Policy" content="default-src 'none'; style-src 'unsafe-inline'">
@@ -202,8 +211,8 @@ article{margin:.5rem 15%% .5rem 0;padding:.5rem .75rem;border-radius:.75rem;back
 `, escaped(c.With.Name), to.Code)
 }
 
-func htmlMessage(b *bytes.Buffer, m wire.Message, to reader) {
-	text, remark := said(m, to)
+func htmlMessage(b *bytes.Buffer, m wire.Message, to locale) {
+	text, remark := textAndRemark(m, to)
 	own, answers := "", ""
 	if m.Outgoing {
 		own = ` class="own"`
@@ -212,15 +221,15 @@ func htmlMessage(b *bytes.Buffer, m wire.Message, to reader) {
 		answers = ` <a href="#` + m.ReplyTo.ID + `">` + escaped(to.Export.Plain("original")) + "</a>"
 	}
 	fmt.Fprintf(b, `<article id="%s"%s><b><bdi>%s</bdi></b> <small>%s%s</small><p dir="auto">%s</p></article>`+"\n",
-		m.ID, own, escaped(m.From.Name), escaped(facts(m, to, remark)), answers, escaped(text))
+		m.ID, own, escaped(m.From.Name), escaped(headerLine(m, to, remark)), answers, escaped(text))
 }
 
-func jsonHead(b *bytes.Buffer, c wire.Conversation, _ reader) {
-	with, _ := json.Marshal(c.With) // our own types
+func jsonHead(b *bytes.Buffer, c wire.Conversation, _ locale) {
+	with, _ := json.Marshal(c.With) // cannot fail for this type
 	fmt.Fprintf(b, `{"in":%q,"with":%s,"messages":[`+"\n", c.In, with)
 }
 
-func jsonMessage(b *bytes.Buffer, m wire.Message, _ reader) {
+func jsonMessage(b *bytes.Buffer, m wire.Message, _ locale) {
 	line, _ := json.Marshal(m)
 	b.Write(line)
 }

@@ -1,6 +1,7 @@
-// Package find implements the HTTP endpoints that work on many messages: search,
-// days, alerts, marking as read, emptying, forwarding and export. Package api routes
-// them, and API.md describes them.
+// Package find implements the HTTP endpoints that work on many messages: search, days, alerts,
+// marking as read, emptying, forwarding and export.
+//
+// Start with [Routes]. Package api mounts the routes, and API.md describes them.
 package find
 
 import (
@@ -23,7 +24,7 @@ func Routes() (t httpd.Table) {
 	t.Handle("GET /v1/search", httpd.Users, httpd.Compressed(search), httpd.PerItem("files"), httpd.PerItem("location"))
 	t.Handle("GET /v1/days", httpd.Users, httpd.Compressed(days))
 	t.Handle("GET /v1/alerts", httpd.Users, httpd.Compressed(alerts), httpd.PerItem("files"), httpd.PerItem("location"))
-	t.Handle("POST /v1/read", httpd.Users, httpd.Compressed(read), httpd.PerItem("read-receipts"))
+	t.Handle("POST /v1/read", httpd.Users, httpd.Compressed(markRead), httpd.PerItem("read-receipts"))
 	t.Handle("POST /v1/empty", httpd.Users, httpd.Compressed(empty))
 	t.Handle("POST /v1/messages/{id}/forward", httpd.Active, forward, httpd.PerItem("files"), httpd.PerItem("location"))
 	t.Handle("GET /v1/export", httpd.Users, export, httpd.PerItem("files"), httpd.PerItem("location"))
@@ -36,7 +37,7 @@ func invalid(format string, args ...any) error {
 
 const defaultLimit = 50
 
-func limitOf(s string) (int, error) {
+func parseLimit(s string) (int, error) {
 	n, err := strconv.Atoi(cmp.Or(s, strconv.Itoa(defaultLimit)))
 	if err != nil || n < 1 || n > chat.MaxPage {
 		return 0, invalid("limit must be 1 to %d", chat.MaxPage)
@@ -52,9 +53,10 @@ func views(r *httpd.Request, ms []chat.Message) []wire.Message {
 	return out
 }
 
-// Where reads which part of a conversation a query asks for.
+// Where parses the query parameters that select a page of a conversation: limit, and at most
+// one of before, after, around and at.
 func Where(q map[string]string) (w chat.Where, err error) {
-	if w.Limit, err = limitOf(q["limit"]); err != nil {
+	if w.Limit, err = parseLimit(q["limit"]); err != nil {
 		return w, err
 	}
 	named := 0
@@ -83,7 +85,7 @@ func search(r *httpd.Request) (any, error) {
 		return nil, err
 	}
 	s := chat.Search{Query: q["q"], Before: q["before"], Except: r.Hidden}
-	if s.Limit, err = limitOf(q["limit"]); err == nil && q["to"]+q["in"] != "" {
+	if s.Limit, err = parseLimit(q["limit"]); err == nil && q["to"]+q["in"] != "" {
 		s.In, err = r.Conversation(q["to"], q["in"])
 	}
 	if err != nil {
@@ -93,21 +95,22 @@ func search(r *httpd.Request) (any, error) {
 	return wire.Found{Messages: views(r, found), Next: next}, err
 }
 
-// zoneOf reads minutes east of UTC, or the name of a zone that the node's system knows.
-func zoneOf(tz string) (*time.Location, error) {
-	const most = 14 * 60
-	if east, err := strconv.Atoi(tz); err == nil && east >= -most && east <= most {
+// parseZone parses an offset in minutes east of UTC, or the name of a time zone that the node's
+// system knows.
+func parseZone(tz string) (*time.Location, error) {
+	const maxMinutes = 14 * 60
+	if east, err := strconv.Atoi(tz); err == nil && east >= -maxMinutes && east <= maxMinutes {
 		return time.FixedZone("", east*60), nil
 	}
 	if zone, err := time.LoadLocation(tz); err == nil {
 		return zone, nil
 	}
-	return nil, invalid("this node does not know that time zone: give tz as minutes east of UTC, %d to %d", -most, most)
+	return nil, invalid("this node does not know that time zone: give tz as minutes east of UTC, %d to %d", -maxMinutes, maxMinutes)
 }
 
-// inZone reads the conversation and the zone of a query.
-func inZone(r *httpd.Request, q map[string]string) (identity.Conversation, *time.Location, error) {
-	zone, err := zoneOf(q["tz"])
+// conversationAndZone returns the conversation and the time zone that a query names.
+func conversationAndZone(r *httpd.Request, q map[string]string) (identity.Conversation, *time.Location, error) {
+	zone, err := parseZone(q["tz"])
 	if err != nil {
 		return identity.Conversation{}, nil, err
 	}
@@ -120,7 +123,7 @@ func days(r *httpd.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	c, zone, err := inZone(r, q)
+	c, zone, err := conversationAndZone(r, q)
 	if err != nil {
 		return nil, err
 	}
@@ -137,8 +140,9 @@ func alerts(r *httpd.Request) (any, error) {
 	return r.MessageList(ms), err
 }
 
-// changed is a conversation as it is now.
-func changed(r *httpd.Request, c identity.Conversation) (wire.Changed, error) {
+// currentRow returns the current entry of c in the conversation list. The result is empty if c
+// is not listed.
+func currentRow(r *httpd.Request, c identity.Conversation) (wire.Changed, error) {
 	row, err := r.Session.Talk().Find().Conversation(r.Context(), c)
 	if errors.Is(err, chat.ErrNotFound) {
 		return wire.Changed{}, nil
@@ -146,7 +150,7 @@ func changed(r *httpd.Request, c identity.Conversation) (wire.Changed, error) {
 	return wire.Changed{Row: new(r.Session.ConversationView(row))}, err
 }
 
-func read(r *httpd.Request) (any, error) {
+func markRead(r *httpd.Request) (any, error) {
 	var in wire.Reading
 	if err := r.Decode(&in); err != nil {
 		return nil, err
@@ -175,7 +179,7 @@ func read(r *httpd.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	return changed(r, c)
+	return currentRow(r, c)
 }
 
 func empty(r *httpd.Request) (any, error) {
@@ -188,10 +192,11 @@ func empty(r *httpd.Request) (any, error) {
 		return nil, err
 	}
 	var out wire.Emptied
-	if r.WithoutDeadline(func() { out.Removed, out.Kept, err = r.Session.Talk().Find().Empty(r.Context(), c) }); err != nil {
+	r.WithoutDeadline(func() { out.Removed, out.Kept, err = r.Session.Talk().Find().Empty(r.Context(), c) })
+	if err != nil {
 		return nil, err
 	}
-	out.Changed, err = changed(r, c)
+	out.Changed, err = currentRow(r, c)
 	return out, err
 }
 

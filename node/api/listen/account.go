@@ -10,14 +10,14 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Nobody is the account of whoever cannot be told: one that this machine does
-// not map, or whose end of the connection is gone already. They share one
-// allowance.
+// Nobody is the uid reported for a local client that cannot be identified: its account is not
+// mapped on this machine, or it has already closed the connection. All such clients share one
+// set of limits.
 const Nobody = 65534
 
-// accountOf tells which account of this machine is at the other end of a
-// connection. A peer on loopback has no credentials as one on a unix socket
-// has, but the kernel knows whose socket it is.
+// accountOf returns the uid of the local process at the other end of c, or Nobody. Loopback TCP
+// has no peer credentials as a Unix socket does, so the kernel is asked for the owner of the
+// client's socket.
 func accountOf(c net.Conn) uint32 {
 	uid, err := uint32(Nobody), error(nil)
 	switch c := c.(type) {
@@ -41,7 +41,7 @@ func addrPort(a net.Addr) netip.AddrPort {
 	return netip.AddrPortFrom(ap.Addr().Unmap(), ap.Port())
 }
 
-// peerAccount asks for the credentials of who connected (unix(7), SO_PEERCRED).
+// peerAccount returns the uid of the client of a Unix socket (unix(7), SO_PEERCRED).
 func peerAccount(c syscall.Conn) (uid uint32, err error) {
 	raw, err := c.SyscallConn()
 	if err != nil {
@@ -57,7 +57,7 @@ func peerAccount(c syscall.Conn) (uid uint32, err error) {
 	return cred.Uid, nil
 }
 
-// What sock_diag(7) speaks: struct inet_diag_req_v2 and inet_diag_msg.
+// Constants of sock_diag(7), with sizes and offsets in struct inet_diag_req_v2 and inet_diag_msg.
 const (
 	sockDiagByFamily = 20
 	diagRequestBytes = unix.SizeofNlMsghdr + 56
@@ -69,9 +69,8 @@ const (
 
 var errNoOwner = errors.New("listen: the kernel does not tell whose connection it is")
 
-// socketAccount asks the kernel who owns the TCP socket whose own end is at
-// local and whose other end is at remote. It answers for open connections
-// only: one whose program has closed it belongs to nobody any more.
+// socketAccount returns the uid that owns the TCP socket with these local and remote addresses.
+// It works only for established connections: a socket that its process has closed has no owner.
 func socketAccount(local, remote netip.AddrPort) (uid uint32, err error) {
 	if !local.IsValid() || local.Addr().Is4() != remote.Addr().Is4() {
 		return 0, errNoOwner
@@ -89,9 +88,10 @@ func socketAccount(local, remote netip.AddrPort) (uid uint32, err error) {
 	if err != nil {
 		return 0, err
 	}
-	return diagAnswer(b[:n])
+	return parseDiagResponse(b[:n])
 }
 
+// diagRequest encodes the netlink request for one established TCP socket.
 func diagRequest(local, remote netip.AddrPort) []byte {
 	b := make([]byte, diagRequestBytes)
 	ne := binary.NativeEndian
@@ -112,7 +112,8 @@ func diagRequest(local, remote netip.AddrPort) []byte {
 	return b
 }
 
-func diagAnswer(b []byte) (uid uint32, err error) {
+// parseDiagResponse returns the owner's uid from the kernel's response to diagRequest.
+func parseDiagResponse(b []byte) (uid uint32, err error) {
 	ne := binary.NativeEndian
 	if len(b) < unix.SizeofNlMsghdr+diagAnswerBytes || ne.Uint16(b[4:]) != sockDiagByFamily {
 		return 0, errNoOwner

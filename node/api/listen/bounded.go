@@ -12,19 +12,19 @@ import (
 	"outrider/mesh/crowd"
 )
 
-// What strangers may do to a page: whoever has not shown a session from their
-// address within the hour, and is not on this machine. On this machine each
-// account is on its own.
+// Limits depend on the kind of client. A stranger is a client on another machine whose address
+// has presented no session within the last hour; an address that has is known. On this machine,
+// each Unix account has its own limits.
 const (
-	maxAccountConns = MaxConns * 3 / 4 // connections of one account to the socket
+	maxAccountConns = MaxConns * 3 / 4 // connections of one account to the Unix socket
 	maxSubmissions  = 16               // bundles that one account submits at once
-	silentGrace     = time.Second      // without a request for so long, a connection makes room
-	busyGrace       = 5 * time.Second  // with a stranger's request for so long, it does as well
+	silentGrace     = time.Second      // a connection without a request for this long may be evicted
+	busyGrace       = 5 * time.Second  // so may a stranger's connection whose request has run this long
 )
 
-// connLimits bound new connections. A TLS handshake costs a node about a
-// millisecond, so a crowd costs 5 % of a processor at most. One without TLS
-// costs some 50 µs.
+// connLimits are the rate limits for new connections. A TLS handshake costs a node about a
+// millisecond, so all strangers together cost at most 5 % of a processor. A connection without
+// TLS costs about 50 µs.
 var connLimits = crowd.Limits{
 	Stranger: crowd.Rate{Burst: 64, Every: 100 * time.Millisecond},
 	All:      crowd.Rate{Burst: 128, Every: 20 * time.Millisecond},
@@ -32,9 +32,9 @@ var connLimits = crowd.Limits{
 	Account:  crowd.Rate{Burst: 512, Every: 2 * time.Millisecond},
 }
 
-// requestLimits bound requests, which cost some 0.1 ms, the dearest of the
-// operator's 0.7 ms. Bundles that programs submit are bounded by maxSubmissions
-// and the disk instead.
+// requestLimits are the rate limits for requests. A request costs about 0.1 ms, and the
+// operator's most expensive one 0.7 ms. Bundle submissions by local programs are limited by
+// maxSubmissions and the disk instead.
 var requestLimits = crowd.Limits{
 	Stranger: crowd.Rate{Burst: 100, Every: 20 * time.Millisecond},
 	All:      crowd.Rate{Burst: 200, Every: 10 * time.Millisecond},
@@ -42,55 +42,57 @@ var requestLimits = crowd.Limits{
 	Account:  crowd.Rate{Burst: 1000, Every: 2 * time.Millisecond},
 }
 
-// Scrapes cost some 0.3 ms each, and come some a minute.
+// Rate limits for metrics scrapers. A scrape costs about 0.3 ms, and a few per minute are normal.
 var (
 	scraperConns    = crowd.Limits{Stranger: scrapes, All: scrapes, Known: scrapes, Account: scrapes}
 	scraperRequests = scraperConns
 	scrapes         = crowd.Rate{Burst: 100, Every: 10 * time.Millisecond}
 )
 
-// Guests are who comes to the listeners of one kind.
+// Guests holds the rate-limit state for the clients of one kind of listener. Several listeners
+// can share it.
 type Guests struct {
 	conns, requests *crowd.Crowd
-	submitting      queues
+	submitting      accountSemaphores
 }
 
-// NewGuests returns the guests of the listener called name in log and reports.
+// NewGuests returns the rate-limit state for a web or socket listener. name identifies the
+// listener in logs and reports.
 func NewGuests(name string, log *slog.Logger) *Guests {
 	return &Guests{conns: crowd.New(name, connLimits, log), requests: crowd.New(name+"/requests", requestLimits, log)}
 }
 
-// NewScrapers returns the guests of a listener on loopback where accounts of
-// this machine ask for figures now and then.
+// NewScrapers is like NewGuests, with the lower limits for a loopback listener that serves
+// metrics to local accounts.
 func NewScrapers(name string, log *slog.Logger) *Guests {
 	return &Guests{conns: crowd.New(name, scraperConns, log), requests: crowd.New(name+"/requests", scraperRequests, log)}
 }
 
-// Refused reports who was turned away: connections, then requests.
+// Refused returns two reports of refused clients: for connections, then for requests.
 func (g *Guests) Refused() []crowd.Report {
 	return []crowd.Report{g.conns.Report(), g.requests.Report()}
 }
 
-// A boundedListener closes connections beyond a number in all, of strangers
-// and per source, so that nobody nearby can take all of them. One that does
-// nothing makes room for the next.
+// A boundedListener limits the number of open connections: in total, from strangers, and per
+// source, so that no client can take all of them. At a limit, a new connection evicts an idle
+// one, or is closed if none is idle.
 type boundedListener struct {
 	net.Listener
-	most, strange, perSource int
-	guests                   *Guests
+	maxTotal, maxStrangers, maxPerSource int
+	guests                               *Guests
 
 	mu   sync.Mutex
 	open map[*boundedConn]struct{}
 }
 
-func newBoundedListener(ln net.Listener, most, strange, perSource int, g *Guests) *boundedListener {
+func newBoundedListener(ln net.Listener, maxTotal, maxStrangers, maxPerSource int, g *Guests) *boundedListener {
 	return &boundedListener{
-		Listener: ln, most: most, strange: strange, perSource: perSource, guests: g,
+		Listener: ln, maxTotal: maxTotal, maxStrangers: maxStrangers, maxPerSource: maxPerSource, guests: g,
 		open: make(map[*boundedConn]struct{}),
 	}
 }
 
-// Accept waits for a connection that has a place.
+// Accept returns the next connection that is within the limits, and closes the others.
 func (l *boundedListener) Accept() (net.Conn, error) {
 	for {
 		c, err := l.Listener.Accept()
@@ -98,95 +100,98 @@ func (l *boundedListener) Accept() (net.Conn, error) {
 			return nil, err
 		}
 		b := l.newConn(c)
-		if l.admits(b) && l.enter(b) {
+		if l.withinRate(b) && l.register(b) {
 			return b, nil
 		}
-		drop(c)
-		// Turning away as fast as they come would take the processor from
-		// those who are served; the kernel holds the others meanwhile.
+		abort(c)
+		// Refusing connections as fast as they arrive would take processor time from admitted
+		// clients. The kernel queues new connections during the pause.
 		time.Sleep(l.guests.conns.Rest()) // a tenth of a second at most
 	}
 }
 
 func (l *boundedListener) newConn(c net.Conn) *boundedConn {
 	at := crowd.Of(c.RemoteAddr().String())
-	b := &boundedConn{Conn: c, l: l, at: at, source: sourceOf(c.RemoteAddr().String()), since: time.Now()}
-	if b.home = at.Unmap().IsLoopback() || c.RemoteAddr().Network() == "unix"; b.home {
+	b := &boundedConn{Conn: c, l: l, addr: at, source: sourceOf(c.RemoteAddr().String()), since: time.Now()}
+	b.local = at.Unmap().IsLoopback() || c.RemoteAddr().Network() == "unix"
+	if b.local {
 		b.account = accountOf(c)
 		b.source = fmt.Sprint("uid ", b.account)
 	}
-	b.known = b.home || l.guests.conns.Known(at)
-	b.leave = sync.OnceFunc(func() { l.remove(b) })
+	b.known = b.local || l.guests.conns.Known(at)
+	b.unregister = sync.OnceFunc(func() { l.remove(b) })
 	return b
 }
 
-// admits counts a knock.
-func (l *boundedListener) admits(b *boundedConn) bool {
-	if b.home {
+// withinRate counts a new connection against the rate limit, and reports whether it is allowed.
+func (l *boundedListener) withinRate(b *boundedConn) bool {
+	if b.local {
 		return l.guests.conns.AdmitAccount(b.account)
 	}
-	return l.guests.conns.Admit(b.at)
+	return l.guests.conns.Admit(b.addr)
 }
 
-// drop closes a connection without a goodbye, so that nothing of it is kept.
-func drop(c net.Conn) {
+// abort closes c with a TCP reset, so that the kernel keeps no state for it.
+func abort(c net.Conn) {
 	if t, ok := c.(*net.TCPConn); ok {
 		_ = t.SetLinger(0)
 	}
 	_ = c.Close()
 }
 
-// enter gives a connection a place, if need be that of another.
-func (l *boundedListener) enter(b *boundedConn) bool {
+// register adds b to the open connections, evicting another if necessary. It reports false if
+// there is no room.
+func (l *boundedListener) register(b *boundedConn) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	out, ok := l.inTheWay(b)
+	victim, ok := l.pickVictim(b)
 	if !ok {
-		if b.home {
+		if b.local {
 			l.guests.conns.RefuseAccount(b.account)
 		} else {
-			l.guests.conns.Refuse(b.at)
+			l.guests.conns.Refuse(b.addr)
 		}
 		return false
 	}
-	if out != nil {
-		delete(l.open, out)
-		drop(out.Conn)
+	if victim != nil {
+		delete(l.open, victim)
+		abort(victim.Conn)
 	}
 	l.open[b] = struct{}{}
 	return true
 }
 
-// inTheWay returns the connection that has to go for b, nil if there is room;
-// ok is false if b has to. l.mu is held.
-func (l *boundedListener) inTheWay(b *boundedConn) (out *boundedConn, ok bool) {
-	same, strange := 0, 0
+// pickVictim returns the connection to evict in favour of b: the one that has been idle longest
+// within the limit that b would exceed. victim is nil if there is room. ok is false if b must
+// be refused. The caller holds l.mu.
+func (l *boundedListener) pickVictim(b *boundedConn) (victim *boundedConn, ok bool) {
+	sameSource, strangers := 0, 0
 	for o := range l.open {
 		if o.source == b.source {
-			same++
+			sameSource++
 		}
 		if !o.known {
-			strange++
+			strangers++
 		}
 	}
-	var fits func(o *boundedConn) bool
+	var eligible func(o *boundedConn) bool
 	switch {
-	case same >= l.perSource:
-		fits = func(o *boundedConn) bool { return o.source == b.source }
-	case !b.known && strange >= l.strange:
-		fits = func(o *boundedConn) bool { return !o.known }
-	case len(l.open) >= l.most:
-		fits = func(*boundedConn) bool { return true }
+	case sameSource >= l.maxPerSource:
+		eligible = func(o *boundedConn) bool { return o.source == b.source }
+	case !b.known && strangers >= l.maxStrangers:
+		eligible = func(o *boundedConn) bool { return !o.known }
+	case len(l.open) >= l.maxTotal:
+		eligible = func(*boundedConn) bool { return true }
 	default:
 		return nil, true
 	}
 	now := time.Now()
 	for o := range l.open {
-		if fits(o) && o.idle(now) && (out == nil || o.since.Before(out.since)) {
-			out = o
+		if eligible(o) && o.evictable(now) && (victim == nil || o.since.Before(victim.since)) {
+			victim = o
 		}
 	}
-	return out, out != nil
+	return victim, victim != nil
 }
 
 func (l *boundedListener) remove(b *boundedConn) {
@@ -195,31 +200,31 @@ func (l *boundedListener) remove(b *boundedConn) {
 	delete(l.open, b)
 }
 
-// A boundedConn is a connection with a place.
+// A boundedConn is a connection that counts against the limits of a boundedListener.
 type boundedConn struct {
 	net.Conn
-	l       *boundedListener
-	at      netip.Addr
-	home    bool   // it comes from this machine
-	account uint32 // of this machine, if home
-	source  string
-	leave   func()
+	l          *boundedListener
+	addr       netip.Addr // remote address
+	local      bool       // it comes from this machine
+	account    uint32     // uid of the client, if local
+	source     string     // key for the per-source limit: an address, an IPv6 /64 or a uid
+	unregister func()     // removes the connection from l.open; safe to call twice
 
 	// Guarded by l.mu.
-	known bool
+	known bool // the client is not a stranger
 	state http.ConnState
-	since time.Time // in this state
+	since time.Time // when state was entered
 }
 
 // Close implements net.Conn.
 func (c *boundedConn) Close() error {
-	c.leave()
+	c.unregister()
 	return c.Conn.Close()
 }
 
-// idle reports whether the connection may be ended for another: it has said
-// nothing yet, or nothing more, or is a stranger's that takes long.
-func (c *boundedConn) idle(now time.Time) bool {
+// evictable reports whether c may be closed to make room: it has had no request for
+// silentGrace, or it is a stranger's and its request has run for busyGrace.
+func (c *boundedConn) evictable(now time.Time) bool {
 	quiet := now.Sub(c.since)
 	if c.state == http.StateActive {
 		return !c.known && quiet >= busyGrace

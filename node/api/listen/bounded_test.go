@@ -38,7 +38,7 @@ func quiet() *slog.Logger { return slog.New(slog.DiscardHandler) }
 func come(l *boundedListener, ip string) (*boundedConn, *fakeConn, bool) {
 	f := &fakeConn{from: net.TCPAddrFromAddrPort(netip.AddrPortFrom(netip.MustParseAddr(ip), 1))}
 	b := l.newConn(f)
-	return b, f, l.enter(b)
+	return b, f, l.register(b)
 }
 
 func age(b *boundedConn, d time.Duration) { b.since = b.since.Add(-d) }
@@ -105,16 +105,16 @@ func TestSocketHasRoomAgain(t *testing.T) {
 		var open []*boundedConn
 		for range 2 {
 			b := l.newConn(&fakeConn{from: unix})
-			if !l.admits(b) || !l.enter(b) {
+			if !l.withinRate(b) || !l.register(b) {
 				t.Fatal("no place")
 			}
 			open = append(open, b)
 		}
-		if l.enter(l.newConn(&fakeConn{from: unix})) {
+		if l.register(l.newConn(&fakeConn{from: unix})) {
 			t.Error("one past the limit")
 		}
 		age(open[0], silentGrace)
-		if !l.enter(l.newConn(&fakeConn{from: unix})) {
+		if !l.register(l.newConn(&fakeConn{from: unix})) {
 			t.Error("a silent program holds up the operator")
 		}
 		if r := l.guests.conns.Report(); r.Refused != 1 || len(r.Offenders) != 1 || r.Offenders[0].Who != "uid 65534" {
@@ -127,7 +127,7 @@ func TestSocketHasRoomAgain(t *testing.T) {
 func TestRequestsAreBounded(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		served := 0
-		h := bounded(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { served++ }), Timeouts{}.WithDefaults())
+		h := withLimits(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { served++ }), Timeouts{}.WithDefaults())
 		l := newBoundedListener(nil, 4, 4, 4, NewGuests("test", quiet()))
 		ask := func(b *boundedConn) *recorderOf {
 			w := &recorderOf{header: http.Header{}}
@@ -216,7 +216,7 @@ func (w *deadlineCounter) SetReadDeadline(time.Time) error { w.set++; return nil
 // The audit log reads a body before the router does. A second deadline would then cancel a slow admin action.
 func TestTheReadDeadlineIsSetOnce(t *testing.T) {
 	w, limits, served := &deadlineCounter{ResponseWriter: httptest.NewRecorder()}, Timeouts{Body: time.Second}, false
-	bounded(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	withLimits(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		limits.Bound(w, r)
 		served = true
 	}), limits).ServeHTTP(w, httptest.NewRequest("POST", "/", strings.NewReader("{}")))
@@ -270,7 +270,7 @@ func TestAccountOf(t *testing.T) {
 func FuzzDiagAnswer(f *testing.F) {
 	f.Add(make([]byte, 16+diagAnswerBytes))
 	f.Add([]byte{16, 0, 0, 0, 2, 0})
-	f.Fuzz(func(t *testing.T, b []byte) { _, _ = diagAnswer(b) })
+	f.Fuzz(func(t *testing.T, b []byte) { _, _ = parseDiagResponse(b) })
 }
 
 // Accounts of this machine have places, requests and submissions each of
@@ -279,21 +279,21 @@ func TestAccountsAreApart(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newBoundedListener(nil, 8, 8, 2, NewGuests("test", quiet()))
 		at := func(uid uint32) *boundedConn {
-			b := &boundedConn{Conn: &fakeConn{}, l: l, home: true, known: true, account: uid, source: fmt.Sprint("uid ", uid), since: time.Now()}
-			b.leave = func() { l.remove(b) }
+			b := &boundedConn{Conn: &fakeConn{}, l: l, local: true, known: true, account: uid, source: fmt.Sprint("uid ", uid), since: time.Now()}
+			b.unregister = func() { l.remove(b) }
 			return b
 		}
 		for i, uid := range []uint32{1, 1, 2, 1} {
-			if got, want := l.enter(at(uid)), i != 3; got != want {
+			if got, want := l.register(at(uid)), i != 3; got != want {
 				t.Errorf("connection %d of account %d: %v", i, uid, got)
 			}
 		}
 		b := at(1)
 		get, post := requestOn(t, b), requestOn(t, b)
 		post.Method, post.URL.Path = http.MethodPost, "/v1/bundles"
-		for From(get).mayAsk(get) {
+		for From(get).withinRequestRate(get) {
 		}
-		if !visitorOf(at(2), false).mayAsk(get) || !From(post).mayAsk(post) {
+		if !visitorOf(at(2), false).withinRequestRate(get) || !From(post).withinRequestRate(post) {
 			t.Error("another account pays, or a bundle that is submitted is counted as a question")
 		}
 		var inside []func()
@@ -317,7 +317,7 @@ func TestAccountsAreApart(t *testing.T) {
 		for _, leave := range inside {
 			leave()
 		}
-		if n := len(l.guests.submitting.at); n != 0 {
+		if n := len(l.guests.submitting.byAccount); n != 0 {
 			t.Errorf("%d accounts are remembered", n)
 		}
 	})

@@ -9,18 +9,18 @@ import (
 	"outrider/node/api/wire"
 )
 
-// IsCall tells paths of the interface from those of the page.
+// IsCall reports whether path belongs to the API, as opposed to the web app's files.
 func IsCall(path string) bool { return path == "/v1" || strings.HasPrefix(path, "/v1/") }
 
-// A Gate knows under which names this node is asked, and refuses what a browser asks
-// on behalf of others.
+// A Gate checks the Host and Origin of requests, against DNS rebinding and cross-site request
+// forgery.
 type Gate struct {
 	hosts map[string]bool
 	also  func(host string) bool // asked for names that hosts does not have; nil means no
 }
 
-// NewGate returns a gate for hosts, with port or without, and for those that also
-// allows. localhost, 127.0.0.1 and ::1 are always allowed.
+// NewGate returns a Gate that allows the given hosts, whose ports are ignored, and any host for
+// which also returns true. also may be nil. localhost, 127.0.0.1 and ::1 are always allowed.
 func NewGate(hosts []string, also func(string) bool) Gate {
 	g := Gate{hosts: make(map[string]bool), also: also}
 	for _, h := range hosts {
@@ -29,8 +29,8 @@ func NewGate(hosts []string, also func(string) bool) Gate {
 	return g
 }
 
-// Admit refuses what no honest client of ours sends: a Host that is not ours
-// (DNS rebinding), and requests a browser makes on behalf of another site.
+// Admit returns an error for a request whose Host is not one of this node's names (DNS
+// rebinding), or that a browser makes on behalf of another site.
 func (g Gate) Admit(r *http.Request) error {
 	if From(r).Operator {
 		return admitSocket(r)
@@ -53,8 +53,8 @@ func (g Gate) Admit(r *http.Request) error {
 	return nil
 }
 
-// admitSocket refuses browsers, which reach a unix socket only through a
-// proxy that would lend them the operator's rights.
+// admitSocket refuses browsers on the Unix socket. A browser can reach it only through a proxy,
+// which would give web pages the operator's rights.
 func admitSocket(r *http.Request) error {
 	if r.Header.Get("Origin") != "" || r.Header.Get("Sec-Fetch-Site") != "" {
 		return forbidden("browsers are served on the web app's address, not through the socket")

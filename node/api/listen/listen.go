@@ -1,7 +1,8 @@
-// Package listen serves HTTP to operators on a unix socket, and to browsers and
-// scrapers on TCP. Unauthenticated peers, known addresses and local accounts have
-// separate connection and rate limits, and every request has deadlines. From
-// identifies the caller to a handler.
+// Package listen serves HTTP to operators on a Unix socket, and to browsers and metrics
+// scrapers on TCP. Unauthenticated peers, known addresses and local accounts have separate
+// connection and rate limits, and every request has deadlines.
+//
+// Start with [Listeners.Serve]. In a handler, [From] identifies the client.
 package listen
 
 import (
@@ -29,13 +30,13 @@ const (
 type Timeouts struct {
 	Header   time.Duration // reading a request's header; default 10 s
 	Body     time.Duration // reading a JSON body; default 15 s
-	Progress time.Duration // longest pause inside a streamed body or answer; default 60 s
+	Progress time.Duration // longest pause inside a streamed request or response; default 60 s
 	Idle     time.Duration // between requests of a connection; default 2 min
-	Beat     time.Duration // comment line in an event stream; default 20 s
+	Beat     time.Duration // interval of keep-alive comments in an event stream; default 20 s
 	Drain    time.Duration // for running requests when the server stops; default 3 s
 }
 
-// WithDefaults returns t without zero fields.
+// WithDefaults returns t with the default in each field that is not positive.
 func (t Timeouts) WithDefaults() Timeouts {
 	def := func(d *time.Duration, v time.Duration) {
 		if *d <= 0 {
@@ -51,29 +52,28 @@ func (t Timeouts) WithDefaults() Timeouts {
 	return t
 }
 
-// A Page is one listener for browsers. The listener is plain; TLS is put on
-// top of it when set. Without TLS passwords are taken from loopback only.
+// A Page is one listener for browsers. Listener is plain TCP, and is wrapped in TLS if TLS is
+// set. Without TLS, the API accepts passwords from loopback only.
 type Page struct {
 	Listener net.Listener
 	TLS      *tls.Config
 }
 
-// Listeners are where the interface is reached. A nil Socket and no Pages are
-// allowed.
+// Listeners is the set of listeners on which the API is served. Socket may be nil, and Pages
+// may be empty.
 type Listeners struct {
 	Socket   net.Listener // unix socket for the operator, see Socket
 	Pages    []Page
-	Plain    http.Handler // answers plain HTTP on the pages with TLS; may be nil
+	Plain    http.Handler // answers plain HTTP requests on TLS listeners; may be nil
 	Timeouts Timeouts
-	Guests   *Guests // who comes to the pages; nil for ones of its own
-	Locals   *Guests // who comes to the socket; nil for ones of its own
-	Most     int     // connections of a page in all; 0 for MaxConns
+	Guests   *Guests // rate-limit state for Pages; nil creates a new one
+	Locals   *Guests // rate-limit state for Socket; nil creates a new one
+	Most     int     // maximum connections of each Page; 0 means MaxConns
 	Log      *slog.Logger
 }
 
-// Serve hands requests to h until ctx ends or a listener fails, and closes the
-// listeners. The context of a request that lasts, such as an event stream,
-// ends first.
+// Serve passes requests to h until ctx ends or a listener fails, and then closes the listeners.
+// On shutdown it first cancels the contexts of running requests, so that event streams end.
 func (l Listeners) Serve(ctx context.Context, h http.Handler) error {
 	if l.Log == nil {
 		l.Log = slog.New(slog.DiscardHandler)
@@ -106,7 +106,7 @@ func (l Listeners) serve(ctx context.Context, ln net.Listener, tc *tls.Config, o
 	base, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	defer cancel()
 	srv := &http.Server{
-		Handler:           bounded(h, l.Timeouts),
+		Handler:           withLimits(h, l.Timeouts),
 		BaseContext:       func(net.Listener) context.Context { return base },
 		ConnContext:       func(ctx context.Context, c net.Conn) context.Context { return visitorOf(c, operator).With(ctx) },
 		ConnState:         noteState,
@@ -118,7 +118,7 @@ func (l Listeners) serve(ctx context.Context, ln net.Listener, tc *tls.Config, o
 	if tc != nil {
 		tc = tc.Clone()
 		tc.MinVersion = max(tc.MinVersion, tls.VersionTLS12)
-		tc.NextProtos = []string{"http/1.1"} // deadlines per request are those of the connection
+		tc.NextProtos = []string{"http/1.1"} // no HTTP/2: request deadlines are set on the connection
 		if l.Plain != nil {
 			ln = plainListener{ln, l.Plain}
 		}
@@ -143,8 +143,8 @@ func (l Listeners) serve(ctx context.Context, ln net.Listener, tc *tls.Config, o
 	return fmt.Errorf("api: serve: %w", err)
 }
 
-// Socket listens on a unix socket that owner and group may use. A socket
-// that a killed node left behind is replaced; one that answers is not.
+// Socket listens on a Unix socket that its owner and group may use. It replaces a stale socket
+// that a killed node left behind, and fails if another node is listening there.
 func Socket(path string) (net.Listener, error) {
 	if c, err := net.Dial("unix", path); err == nil {
 		c.Close()
@@ -169,7 +169,7 @@ func Socket(path string) (net.Listener, error) {
 	return ln, nil
 }
 
-// CloseWrite ends what this side says, for connections that became a link.
+// CloseWrite shuts down the sending side. Connections that are upgraded to a mesh link need it.
 func (c *boundedConn) CloseWrite() error {
 	half, ok := c.Conn.(interface{ CloseWrite() error })
 	if !ok {

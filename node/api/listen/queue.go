@@ -5,48 +5,50 @@ import (
 	"sync"
 )
 
-// queues lets so many at once through for each account, the others in turn. The
-// zero value is ready.
-type queues struct {
-	mu sync.Mutex
-	at map[uint32]*queue // accounts that have somebody inside or waiting
+// accountSemaphores limits how many operations each Unix account runs at once. Further
+// operations wait. The zero value is ready for use.
+type accountSemaphores struct {
+	mu        sync.Mutex
+	byAccount map[uint32]*semaphore // only accounts with running or waiting operations
 }
 
-type queue struct {
-	places chan struct{}
-	users  int // inside and waiting
+type semaphore struct {
+	slots chan struct{} // one element per running operation
+	refs  int           // running and waiting operations
 }
 
-// enter waits for a place of an account. The function it returns gives the
-// place back.
-func (q *queues) enter(ctx context.Context, account uint32, most int) (leave func(), err error) {
+// acquire waits until account has fewer than limit running operations, or ctx ends. The caller
+// calls release when its operation is done.
+func (q *accountSemaphores) acquire(ctx context.Context, account uint32, limit int) (release func(), err error) {
 	q.mu.Lock()
-	if q.at == nil {
-		q.at = map[uint32]*queue{}
+	if q.byAccount == nil {
+		q.byAccount = map[uint32]*semaphore{}
 	}
-	mine := q.at[account]
-	if mine == nil {
-		mine = &queue{places: make(chan struct{}, most)}
-		q.at[account] = mine
+	sem := q.byAccount[account]
+	if sem == nil {
+		sem = &semaphore{slots: make(chan struct{}, limit)}
+		q.byAccount[account] = sem
 	}
-	mine.users++
+	sem.refs++
 	q.mu.Unlock()
 	select {
-	case mine.places <- struct{}{}:
+	case sem.slots <- struct{}{}:
 		return func() {
-			<-mine.places
-			q.gone(account, mine)
+			<-sem.slots
+			q.unref(account, sem)
 		}, nil
 	case <-ctx.Done():
-		q.gone(account, mine)
+		q.unref(account, sem)
 		return nil, ctx.Err()
 	}
 }
 
-func (q *queues) gone(account uint32, mine *queue) {
+// unref drops one reference to sem, and forgets the account with the last one.
+func (q *accountSemaphores) unref(account uint32, sem *semaphore) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	if mine.users--; mine.users == 0 {
-		delete(q.at, account)
+	sem.refs--
+	if sem.refs == 0 {
+		delete(q.byAccount, account)
 	}
 }

@@ -12,82 +12,88 @@ import (
 	"outrider/node/api/wire"
 )
 
-// A Visitor is who a request comes from, as the connection tells.
+// A Visitor describes the client of a request, as far as the connection identifies it.
 type Visitor struct {
-	Operator bool   // by the unix socket: whoever may open it is the node's operator
-	Home     bool   // from this machine
-	Account  uint32 // of this machine, if Home; Nobody where the kernel does not tell
+	Operator bool   // connected to the Unix socket; anyone who can open it is the node's operator
+	Home     bool   // connected from this machine
+	Account  uint32 // uid of the client, if Home; Nobody if the kernel does not report it
 
 	conn *boundedConn
 }
 
 type visitorKey struct{}
 
-// From returns who a request comes from; the zero Visitor for one that came by no
+// From returns the client of r. It returns the zero Visitor if r did not arrive through a
 // listener of this package.
 func From(r *http.Request) Visitor {
 	v, _ := r.Context().Value(visitorKey{}).(Visitor)
 	return v
 }
 
-// With returns a context for requests of a visitor.
+// With returns a copy of ctx from which From reads v.
 func (v Visitor) With(ctx context.Context) context.Context {
 	return context.WithValue(ctx, visitorKey{}, v)
 }
 
 func visitorOf(c net.Conn, operator bool) Visitor {
 	v := Visitor{Operator: operator}
-	if b := beneath(c); b != nil {
-		v.conn, v.Home, v.Account = b, b.home, b.account
+	if b := unwrapBoundedConn(c); b != nil {
+		v.conn = b
+		v.Home = b.local
+		v.Account = b.account
 	}
 	return v
 }
 
-// Vouch notes that the visitor has shown a session: their address is no
-// stranger's for a while.
+// Vouch records that the visitor has presented a valid session. For the next hour its address
+// gets the higher limits of a known address.
 func (v Visitor) Vouch() {
 	c := v.conn
-	if c == nil || c.home {
+	if c == nil || c.local {
 		return
 	}
-	c.l.guests.conns.Vouch(c.at)
-	c.l.guests.requests.Vouch(c.at)
+	c.l.guests.conns.Vouch(c.addr)
+	c.l.guests.requests.Vouch(c.addr)
 	c.l.mu.Lock()
 	defer c.l.mu.Unlock()
 	c.known = true
 }
 
-// Strange reports whether nobody has vouched for where the visitor is.
+// Strange reports whether the visitor is on another machine whose address has not presented a
+// session recently (see Vouch).
 func (v Visitor) Strange() bool {
-	return v.conn != nil && !v.Home && !v.conn.l.guests.conns.Known(v.conn.at)
+	return v.conn != nil && !v.Home && !v.conn.l.guests.conns.Known(v.conn.addr)
 }
 
-// Submit waits until the visitor's account may submit one more bundle.
+// Submit waits until the visitor's local account may submit another bundle, and returns the
+// function to call when the submission is done. Remote visitors never wait.
 func (v Visitor) Submit(ctx context.Context) (leave func(), err error) {
 	if v.conn == nil || !v.Home {
 		return func() {}, nil
 	}
-	return v.conn.l.guests.submitting.enter(ctx, v.Account, maxSubmissions)
+	return v.conn.l.guests.submitting.acquire(ctx, v.Account, maxSubmissions)
 }
 
-// mayAsk counts a request.
-func (v Visitor) mayAsk(r *http.Request) bool {
+// withinRequestRate counts r against the visitor's rate limit, and reports whether it is allowed.
+func (v Visitor) withinRequestRate(r *http.Request) bool {
 	switch {
 	case v.conn == nil:
 		return true
 	case !v.Home:
-		return v.conn.l.guests.requests.Admit(v.conn.at)
-	case submits(r):
+		return v.conn.l.guests.requests.Admit(v.conn.addr)
+	case submitsBundle(r):
 		return true
 	}
 	return v.conn.l.guests.requests.AdmitAccount(v.Account)
 }
 
-// submits reports whether a request submits a bundle.
-func submits(r *http.Request) bool { return r.Method == http.MethodPost && r.URL.Path == "/v1/bundles" }
+// submitsBundle reports whether r submits a raw bundle to the mesh.
+func submitsBundle(r *http.Request) bool {
+	return r.Method == http.MethodPost && r.URL.Path == "/v1/bundles"
+}
 
-// Source names who a request comes from, for limits: the address, for IPv6 its
-// /64, since a machine has all of those.
+// Source returns the key under which the client of r is rate-limited: "socket", its IPv4
+// address, or its IPv6 /64, since one machine can use a whole /64.
 func Source(r *http.Request) string {
 	if From(r).Operator {
 		return "socket"
@@ -115,8 +121,8 @@ func Loopback(r *http.Request) bool {
 	return err == nil && ap.Addr().Unmap().IsLoopback()
 }
 
-// beneath returns the bounded connection under what the HTTP server has.
-func beneath(c net.Conn) *boundedConn {
+// unwrapBoundedConn returns the boundedConn beneath the TLS wrappers of c, or nil.
+func unwrapBoundedConn(c net.Conn) *boundedConn {
 	if t, ok := c.(*tls.Conn); ok {
 		c = t.NetConn()
 	}
@@ -127,18 +133,19 @@ func beneath(c net.Conn) *boundedConn {
 	return b
 }
 
-// noteState is the HTTP server's ConnState.
+// noteState is the http.Server.ConnState hook. It records the state for boundedConn.evictable.
 func noteState(c net.Conn, s http.ConnState) {
-	if b := beneath(c); b != nil {
+	if b := unwrapBoundedConn(c); b != nil {
 		b.l.mu.Lock()
 		defer b.l.mu.Unlock()
 		b.state, b.since = s, time.Now()
 	}
 }
 
-// Bound sets the first deadlines of a request. One without a body has none for reading:
-// net/http would end its context then, in the middle of a long answer. For the same reason
-// the listener's read deadline is not set again, since the body may have been read by now.
+// Bound sets the initial read and write deadlines of a request. A request without a body gets
+// no read deadline, because net/http would cancel its context at that deadline, in the middle
+// of a long response. For the same reason a read deadline that the listener has set is not set
+// again: the body may have been read by now.
 func (t Timeouts) Bound(w http.ResponseWriter, r *http.Request) {
 	rc := http.NewResponseController(w)
 	if r.ContentLength != 0 && r.Context().Value(boundKey{}) == nil {
@@ -147,12 +154,12 @@ func (t Timeouts) Bound(w http.ResponseWriter, r *http.Request) {
 	_ = rc.SetWriteDeadline(time.Now().Add(t.Body + t.Progress))
 }
 
-// bounded gives every request its deadlines, also those that no route takes
-// and whose body nobody reads, and turns away who asks too much.
-func bounded(h http.Handler, t Timeouts) http.Handler {
+// withLimits wraps h with the request rate limit and the initial deadlines. These also cover
+// requests that match no route and whose body is never read.
+func withLimits(h http.Handler, t Timeouts) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		t.Bound(w, r)
-		if !From(r).mayAsk(r) {
+		if !From(r).withinRequestRate(r) {
 			tooMany(w)
 			return
 		}
@@ -160,7 +167,7 @@ func bounded(h http.Handler, t Timeouts) http.Handler {
 	})
 }
 
-// boundKey marks the context of a request that has had its read deadline.
+// boundKey marks the context of a request whose read deadline is already set.
 type boundKey struct{}
 
 var tooManyRequests = wire.Failed{Error: &wire.Error{
@@ -173,5 +180,5 @@ func tooMany(w http.ResponseWriter) {
 	h.Set("Retry-After", "1")
 	h.Set("Content-Type", "application/json; charset=utf-8")
 	w.WriteHeader(http.StatusTooManyRequests)
-	_ = json.NewEncoder(w).Encode(tooManyRequests) // who is gone needs no answer
+	_ = json.NewEncoder(w).Encode(tooManyRequests) // fails only if the client is gone
 }

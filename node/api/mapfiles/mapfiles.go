@@ -1,5 +1,7 @@
-// Package mapfiles implements the HTTP endpoints for the node's map files. Package
-// api routes them, and API.md describes them.
+// Package mapfiles implements the HTTP endpoints that list, download, add and remove the node's
+// map files (tile archives and GeoJSON layers).
+//
+// Start with [Routes]. Package api mounts the routes, and API.md describes them.
 package mapfiles
 
 import (
@@ -19,7 +21,7 @@ import (
 	"outrider/node/maps"
 )
 
-// Mail is what a user's files are read by.
+// Mail reads a user's messages and their files, so that a received file can become a map.
 type Mail interface {
 	Message(ctx context.Context, id chat.MessageID) (chat.Message, error)
 	OpenFile(ctx context.Context, id chat.MessageID) (chat.File, io.ReadCloser, error)
@@ -37,18 +39,18 @@ func Routes(folder *maps.Folder) (t httpd.Table) {
 // A library is the map folder as one caller uses it.
 type library struct {
 	folder *maps.Folder
-	by     string // the user's id; "" is the operator
+	userID string // the caller's user id, or "" for the operator
 	mail   Mail   // nil without a session
 }
 
-// An operation returns status 0 if it has written the response itself.
+// An operation handles one request. It returns status 0 if it has written the response itself.
 type operation func(library, http.ResponseWriter, *httpd.Request) (status int, body any, err error)
 
 func serve(folder *maps.Folder, op operation) httpd.Handler {
 	return func(w http.ResponseWriter, r *httpd.Request) error {
 		l := library{folder: folder, mail: r.Session}
 		if !r.Kind.Has(httpd.Operator) {
-			l.by = r.User.String()
+			l.userID = r.User.String()
 		}
 		if r.Session != nil && r.Method == http.MethodPost {
 			defer r.Session.Hold()()
@@ -61,7 +63,8 @@ func serve(folder *maps.Folder, op operation) httpd.Handler {
 	}
 }
 
-var refusals = []struct {
+// errorResponses gives the response for each error of package maps.
+var errorResponses = []struct {
 	is         error
 	status     int
 	code, hint string
@@ -80,8 +83,9 @@ var refusals = []struct {
 
 func sentence(err error) string { return strings.TrimPrefix(err.Error(), "maps: ") }
 
-func refused(err error) error {
-	for _, r := range refusals {
+// apiError converts an error of package maps to its response, and returns other errors unchanged.
+func apiError(err error) error {
+	for _, r := range errorResponses {
 		if errors.Is(err, r.is) {
 			return &wire.Error{Status: r.status, Code: r.code, Message: sentence(err), Hint: r.hint}
 		}
@@ -92,7 +96,7 @@ func refused(err error) error {
 func (l library) view(m maps.Map) wire.Map {
 	out := wire.Map{
 		Name: m.Name, Size: m.Size, Tag: m.Tag, Kind: m.Kind, MinZoom: m.MinZoom, MaxZoom: m.MaxZoom, Bounds: m.Bounds,
-		Attribution: m.Attribution, Layers: m.Layers, Removable: l.by == "" || l.by == m.By,
+		Attribution: m.Attribution, Layers: m.Layers, Removable: l.userID == "" || l.userID == m.By,
 	}
 	if m.Problem != nil {
 		out.Problem = sentence(m.Problem)
@@ -106,21 +110,21 @@ func (l library) list(http.ResponseWriter, *httpd.Request) (int, any, error) {
 	for i, m := range all {
 		out.Maps[i] = l.view(m)
 	}
-	if u, ok := l.folder.Begun(l.by); ok {
+	if u, ok := l.folder.Begun(l.userID); ok {
 		out.Begun = &wire.MapUpload{Name: u.Name, Size: u.Size, Have: u.Have}
 	}
 	return http.StatusOK, out, err
 }
 
-// get answers ranges of the file as it lies there: readers count its bytes, so it is
-// never gzipped. It stays no-store: the tiles in a cache would tell where one looked.
+// get serves the file, with range requests. Clients address it by byte offset, so it is never
+// gzipped. It stays no-store, because cached tiles would reveal which areas the user looked at.
 func (l library) get(w http.ResponseWriter, r *httpd.Request) (int, any, error) {
 	if message := r.URL.Query().Get("message"); message != "" {
 		return l.preview(r, message)
 	}
 	file, m, err := l.folder.Open(r.PathValue("name"))
 	if err != nil {
-		return 0, nil, refused(err)
+		return 0, nil, apiError(err)
 	}
 	defer file.Close()
 	w.Header().Set("Content-Type", "application/octet-stream")
@@ -128,7 +132,7 @@ func (l library) get(w http.ResponseWriter, r *httpd.Request) (int, any, error) 
 	http.ServeContent(w, r.Request, "", time.Time{}, struct {
 		io.Reader
 		io.Seeker
-	}{paced(w, r, file), file})
+	}{newDeadlineReader(w, r, file), file})
 	return 0, nil, nil
 }
 
@@ -141,21 +145,23 @@ func (l library) preview(r *httpd.Request, message string) (int, any, error) {
 	defer body.Close()
 	layer, err := maps.Layer(body)
 	if err != nil {
-		return 0, nil, refused(err)
+		return 0, nil, apiError(err)
 	}
-	release, err := memory.TryHold(3 * int64(len(layer))) // with the copies that encoding makes
+	release, err := memory.TryHold(3 * int64(len(layer))) // includes the copies that JSON encoding makes
 	if err == nil {
 		context.AfterFunc(r.Context(), release)
 	}
 	return http.StatusOK, json.RawMessage(layer), err
 }
 
+// add serves POST /v1/maps/{name}. The map comes from the body, from a message's file, or from
+// a resumable upload.
 func (l library) add(w http.ResponseWriter, r *httpd.Request) (int, any, error) {
 	if r.URL.Query().Has("fits") {
-		return l.fits(r)
+		return l.checkFits(r)
 	}
 	if r.URL.Query().Has("upload") {
-		return l.goOn(w, r)
+		return l.resumeUpload(w, r)
 	}
 	from, size := io.Reader(r.Body), r.ContentLength
 	if message := r.URL.Query().Get("message"); message != "" {
@@ -166,46 +172,49 @@ func (l library) add(w http.ResponseWriter, r *httpd.Request) (int, any, error) 
 		defer body.Close()
 		from, size = body, int64(file.Size)
 	}
-	body := paced(w, r, from)
-	m, err := l.folder.Add(r.PathValue("name"), l.by, body, size)
+	body := newDeadlineReader(w, r, from)
+	m, err := l.folder.Add(r.PathValue("name"), l.userID, body, size)
 	if body.err != nil && from == io.Reader(r.Body) {
 		return 0, nil, &wire.Error{Status: http.StatusBadRequest, Code: "bad_request", Message: "the map did not arrive whole", Hint: "send it again"}
 	}
-	return http.StatusCreated, l.view(m), refused(err)
+	return http.StatusCreated, l.view(m), apiError(err)
 }
 
-// fits answers beforehand: a client that is still sending does not hear a refusal.
-func (l library) fits(r *httpd.Request) (int, any, error) {
-	u, err := l.upload(r, "fits")
+// checkFits tells a client in advance whether a map would be accepted, and how much of a
+// resumable upload has arrived. A client that is still sending a body would not read a refusal.
+func (l library) checkFits(r *httpd.Request) (int, any, error) {
+	u, err := l.parseUpload(r, "fits")
 	if err != nil {
 		return 0, nil, err
 	}
 	if !r.URL.Query().Has("upload") {
-		return http.StatusNoContent, nil, refused(l.folder.Takes(u.Name, u.Size))
+		return http.StatusNoContent, nil, apiError(l.folder.Takes(u.Name, u.Size))
 	}
 	have, err := l.folder.Has(u)
-	return http.StatusOK, wire.MapUpload{Name: u.Name, Size: u.Size, Have: have}, refused(err)
+	return http.StatusOK, wire.MapUpload{Name: u.Name, Size: u.Size, Have: have}, apiError(err)
 }
 
-func (l library) goOn(w http.ResponseWriter, r *httpd.Request) (int, any, error) {
-	u, err := l.upload(r, "size")
+// resumeUpload appends the body to a resumable upload.
+func (l library) resumeUpload(w http.ResponseWriter, r *httpd.Request) (int, any, error) {
+	u, err := l.parseUpload(r, "size")
 	if err == nil {
 		u.Have, err = byteCount(r, "at")
 	}
 	if err != nil {
 		return 0, nil, err
 	}
-	body := paced(w, r, r.Body)
+	body := newDeadlineReader(w, r, r.Body)
 	m, err := l.folder.GoOn(u, body)
 	if body.err != nil {
 		err = maps.ErrOffset
 	}
-	return http.StatusCreated, l.view(m), refused(err)
+	return http.StatusCreated, l.view(m), apiError(err)
 }
 
-func (l library) upload(r *httpd.Request, size string) (u maps.Upload, err error) {
-	u = maps.Upload{Name: r.PathValue("name"), By: l.by, Key: r.URL.Query().Get("upload")}
-	u.Size, err = byteCount(r, size)
+// parseUpload returns the upload that r names. sizeParam is the query parameter that has its size.
+func (l library) parseUpload(r *httpd.Request, sizeParam string) (u maps.Upload, err error) {
+	u = maps.Upload{Name: r.PathValue("name"), By: l.userID, Key: r.URL.Query().Get("upload")}
+	u.Size, err = byteCount(r, sizeParam)
 	return u, err
 }
 
@@ -217,7 +226,7 @@ func byteCount(r *httpd.Request, name string) (int64, error) {
 	return int64(n), nil
 }
 
-// fileOf opens the file of a message, unless its sender wanted it gone after reading.
+// fileOf opens the file of a message. It refuses a message that burns after reading.
 func (l library) fileOf(r *httpd.Request, message string) (chat.File, io.ReadCloser, error) {
 	id, err := chat.ParseMessageID(message)
 	if err != nil {
@@ -238,31 +247,32 @@ func (l library) fileOf(r *httpd.Request, message string) (chat.File, io.ReadClo
 
 func (l library) remove(_ http.ResponseWriter, r *httpd.Request) (int, any, error) {
 	if r.URL.Query().Has("upload") {
-		l.folder.GiveUp(l.by)
+		l.folder.GiveUp(l.userID)
 		return http.StatusNoContent, nil, nil
 	}
-	return http.StatusNoContent, nil, refused(l.folder.Remove(r.PathValue("name"), l.by))
+	return http.StatusNoContent, nil, apiError(l.folder.Remove(r.PathValue("name"), l.userID))
 }
 
-// A pacer lets a call take as long as it needs while its bytes keep moving.
-type pacer struct {
+// A deadlineReader extends the connection's deadlines with each read, so that a transfer can
+// take any time as long as it makes progress.
+type deadlineReader struct {
 	from  io.Reader
 	rc    *http.ResponseController
-	pause time.Duration
+	pause time.Duration // longest wait for one read
 	work  time.Duration // allowed between the last byte and the response
 	err   error         // why reading ended early
 }
 
-func paced(w http.ResponseWriter, r *httpd.Request, from io.Reader) *pacer {
-	p := &pacer{from: from, rc: http.NewResponseController(w), pause: r.Pause}
+func newDeadlineReader(w http.ResponseWriter, r *httpd.Request, from io.Reader) *deadlineReader {
+	p := &deadlineReader{from: from, rc: http.NewResponseController(w), pause: r.Pause}
 	if r.Method == http.MethodPost {
 		p.work = time.Hour // converting gigabytes on an SD card
 	}
 	return p
 }
 
-func (p *pacer) Read(b []byte) (int, error) {
-	_ = p.rc.SetReadDeadline(time.Now().Add(p.pause)) // not supported: no network under it
+func (p *deadlineReader) Read(b []byte) (int, error) {
+	_ = p.rc.SetReadDeadline(time.Now().Add(p.pause)) // fails only without a network connection
 	_ = p.rc.SetWriteDeadline(time.Now().Add(2*p.pause + p.work))
 	n, err := p.from.Read(b)
 	if err != nil && err != io.EOF {

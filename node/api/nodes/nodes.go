@@ -1,5 +1,6 @@
-// Package nodes implements the HTTP endpoints for the node list, remote settings and
-// updates. Package api routes them, and API.md describes them.
+// Package nodes implements the HTTP endpoints for the node list, remote settings and updates.
+//
+// Start with [Routes]. Package api mounts the routes, and API.md describes them.
 package nodes
 
 import (
@@ -12,21 +13,23 @@ import (
 	"outrider/node/internal/httpd"
 )
 
-// Fleet is what the calls ask. Its orders take the admin key.
+// Fleet is the service behind these endpoints. The methods that take a wire.NodesCall send a
+// command to other nodes, and need the admin key.
 type Fleet interface {
-	List(context.Context) wire.Nodes
-	Pulse() wire.Pulse
-	HandIn(context.Context, io.Reader) (wire.Program, error)
+	List(context.Context) wire.Nodes                         // lists all nodes of the network
+	Pulse() wire.Pulse                                       // reports this node's liveness
+	HandIn(context.Context, io.Reader) (wire.Program, error) // stores a binary for an update
 
-	Ask(context.Context, wire.NodesCall) error
-	Name(context.Context, wire.NodesCall) error
-	Push(context.Context, wire.NodesCall) error
-	Offer(context.Context, wire.NodesCall) error
-	Start(context.Context, wire.NodesCall) error
-	Stop(context.Context, wire.NodesCall) error
+	Ask(context.Context, wire.NodesCall) error   // asks nodes to report
+	Name(context.Context, wire.NodesCall) error  // names a node
+	Push(context.Context, wire.NodesCall) error  // pushes settings
+	Offer(context.Context, wire.NodesCall) error // signs and distributes an update
+	Start(context.Context, wire.NodesCall) error // starts its rollout
+	Stop(context.Context, wire.NodesCall) error  // stops its rollout
 }
 
-// safeguards are methods that the released interface Fleet cannot gain.
+// safeguards are optional methods of a Fleet, for rollback and second signatures. Adding them
+// to the released interface would break its other implementations.
 type safeguards interface {
 	Undo(context.Context, wire.NodesCall) error
 	Approve(context.Context, wire.NodesCall) error
@@ -50,7 +53,7 @@ func Routes(f Fleet) (t httpd.Table) {
 		})
 	}
 	upload := func(w http.ResponseWriter, r *httpd.Request) error {
-		program, err := f.HandIn(r.Context(), paced{r.Body, http.NewResponseController(w), r.Pause})
+		program, err := f.HandIn(r.Context(), deadlineReader{r.Body, http.NewResponseController(w), r.Pause})
 		return httpd.Respond(w, program, err)
 	}
 	t.Handle("GET /v1/nodes", httpd.Monitors, httpd.JSON(func(r *httpd.Request) (any, error) { return f.List(r.Context()), nil }))
@@ -70,18 +73,19 @@ func Routes(f Fleet) (t httpd.Table) {
 	return t
 }
 
-// packTime is how long the answer to an upload may take after its last byte.
+// packTime is how long the response to an upload may take after the last byte of the body.
 const packTime = 30 * time.Minute
 
-// paced gives a body time as long as it moves.
-type paced struct {
+// deadlineReader extends the connection's deadlines with each read, so that an upload can take
+// any time as long as it makes progress.
+type deadlineReader struct {
 	from  io.Reader
 	rc    *http.ResponseController
-	pause time.Duration
+	pause time.Duration // longest wait for one read
 }
 
-func (p paced) Read(b []byte) (int, error) {
-	_ = p.rc.SetReadDeadline(time.Now().Add(p.pause)) // not supported: no network under it
+func (p deadlineReader) Read(b []byte) (int, error) {
+	_ = p.rc.SetReadDeadline(time.Now().Add(p.pause)) // fails only without a network connection
 	_ = p.rc.SetWriteDeadline(time.Now().Add(2 * p.pause))
 	n, err := p.from.Read(b)
 	if err == io.EOF { // a slow board takes minutes to pack the binary

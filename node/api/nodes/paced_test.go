@@ -18,7 +18,7 @@ func (d *deadlines) SetWriteDeadline(at time.Time) error { d.write = at; return 
 
 func TestAnUploadLeavesTimeForPacking(t *testing.T) {
 	w, packed := new(deadlines), time.Now().Add(10*time.Minute)
-	_, err := io.ReadAll(paced{strings.NewReader("binary"), http.NewResponseController(w), time.Second})
+	_, err := io.ReadAll(deadlineReader{strings.NewReader("binary"), http.NewResponseController(w), time.Second})
 	if err != nil || w.read.Before(packed) || w.write.Before(packed) {
 		t.Error(err, w.read, w.write)
 	}

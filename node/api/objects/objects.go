@@ -1,8 +1,10 @@
-// Package objects implements the HTTP endpoints for shared map objects. Package api
-// routes them, and API.md describes them.
+// Package objects implements the HTTP endpoints for shared map objects: markers, drawings,
+// routes and emergency alerts. Start with [Routes]. Package api mounts the routes, and API.md
+// describes them.
 //
-// One id may stand in several conversations, since a TAK client sends a marker to one
-// person after the other. Users see one object: an alert before all else, then the newest.
+// The same object id can exist in several conversations, because a TAK client sends a marker to
+// each recipient separately. Users see one object per id: an alert if there is one, otherwise
+// the newest.
 package objects
 
 import (
@@ -28,66 +30,76 @@ func Routes() (t httpd.Table) {
 	return t
 }
 
-// A held object is an item that stands and can be read.
-type held struct {
+// A mapObject is a stored item of a conversation with its decoded Cursor-on-Target event.
+// Item.Personal is set for an emergency alert, which only its author may change.
+type mapObject struct {
 	chat.Item
 	event cot.Event
 }
 
-// standing reads items, and puts last the one that users see of each id.
-func standing(items []chat.Item) (out []held) {
+// decodeObjects decodes items, skipping those that are deleted or are not valid objects. It
+// sorts them so that, for each id, the version that users see comes last.
+func decodeObjects(items []chat.Item) (out []mapObject) {
 	for _, i := range items {
 		if e, err := object.Unpack(i.Key, i.Body); err == nil && i.Space == object.Space && i.Personal == object.IsAlert(e.Type) {
-			out = append(out, held{i, e})
+			out = append(out, mapObject{i, e})
 		}
 	}
-	slices.SortStableFunc(out, func(a, b held) int { return object.Compare(a.Personal, a.Version, b.Personal, b.Version) })
+	slices.SortStableFunc(out, func(a, b mapObject) int { return object.Compare(a.Personal, a.Version, b.Personal, b.Version) })
 	return out
 }
 
-func about(i chat.Item) wire.Object {
+// metadataView returns the fields of a wire.Object that do not depend on the item's content.
+func metadataView(i chat.Item) wire.Object {
 	return wire.Object{
 		ID: i.Key, In: i.In.String(), Everybody: i.Everybody, Author: i.Author.ID.String(), AuthorName: i.Author.Name, Mine: i.Author.Self,
 		Points: [][]float64{}, Changed: wire.Time{Time: i.Changed}, Deleted: i.Deleted, Readers: i.Readers, Reached: len(i.Reached), Fetched: len(i.Fetched),
 	}
 }
 
-func (h held) view() wire.Object {
-	v, o := about(h.Item), object.Of(&h.event)
-	v.Kind, v.Type, v.Label, v.Remarks, v.Colour, v.Fill, v.RadiusM = string(o.Kind), o.Type, o.Label, o.Remarks, o.Colour, o.Fill, o.Radius
+func (h mapObject) view() wire.Object {
+	v, o := metadataView(h.Item), object.Of(&h.event)
+	v.Kind = string(o.Kind)
+	v.Type = o.Type
+	v.Label = o.Label
+	v.Remarks = o.Remarks
+	v.Colour = o.Colour
+	v.Fill = o.Fill
+	v.RadiusM = o.Radius
 	if !h.FetchID.IsZero() {
 		v.FetchID = h.FetchID.String()
 	}
 	for _, p := range o.Points {
 		v.Points = append(v.Points, []float64{p[0], p[1]})
 	}
-	if v.Stale.Time = o.Stale; h.Personal {
+	v.Stale.Time = o.Stale
+	if h.Personal {
 		v.Stale.Time = h.Expires // an alert holds until it is cancelled, whatever its event says
 		v.Remarks, v.FixTime.Time = emergency.Unstamp(o.Remarks)
 	}
 	return v
 }
 
-// Changed is the event of an update; false if it has none.
+// Changed returns the data of the "object" event for u. It returns false if u causes no such event.
 func Changed(u chat.Update) (wire.Object, bool) {
 	c := u.Item
-	if c == nil || c.Space != object.Space || u.Kind != chat.UpdateItem && !c.Personal { // only of alerts each receipt is news
+	if c == nil || c.Space != object.Space || u.Kind != chat.UpdateItem && !c.Personal { // a receipt causes an event only for an alert
 		return wire.Object{}, false
 	}
-	if all := standing(append(slices.Clone(c.Beside), c.Item)); len(all) > 0 {
+	if all := decodeObjects(append(slices.Clone(c.Beside), c.Item)); len(all) > 0 {
 		return all[len(all)-1].view(), true
 	}
-	gone := about(c.Item)
+	gone := metadataView(c.Item)
 	gone.Deleted = true
 	return gone, true
 }
 
-// shown returns what users see, the newest last.
-func shown(ctx context.Context, from chat.Items) ([]held, error) {
+// visibleObjects returns the version that users see of each object, the newest last.
+func visibleObjects(ctx context.Context, from chat.Items) ([]mapObject, error) {
 	items, err := from.List(ctx, object.Space, "")
-	all, seen := standing(items), map[string]bool{}
+	all, seen := decodeObjects(items), map[string]bool{}
 	slices.Reverse(all)
-	all = slices.DeleteFunc(all, func(h held) bool {
+	all = slices.DeleteFunc(all, func(h mapObject) bool {
 		defer func() { seen[h.Key] = true }()
 		return seen[h.Key]
 	})
@@ -95,9 +107,9 @@ func shown(ctx context.Context, from chat.Items) ([]held, error) {
 	return all, err
 }
 
-// Events returns what stands on a user's map.
+// Events returns the objects on a user's map as Cursor-on-Target events.
 func Events(ctx context.Context, from chat.Items) (out []cot.Event, err error) {
-	all, err := shown(ctx, from)
+	all, err := visibleObjects(ctx, from)
 	for _, h := range all {
 		out = append(out, h.event)
 	}
@@ -105,7 +117,7 @@ func Events(ctx context.Context, from chat.Items) (out []cot.Event, err error) {
 }
 
 func list(r *httpd.Request) (any, error) {
-	all, err := shown(r.Context(), r.Session.Talk().Items())
+	all, err := visibleObjects(r.Context(), r.Session.Talk().Items())
 	out, kind := wire.Objects{Objects: []wire.Object{}}, r.URL.Query().Get("kind")
 	for _, h := range all {
 		if v := h.view(); kind == "" || v.Kind == kind {
@@ -119,13 +131,14 @@ func invalid(text string) error { return &chat.Plain{Text: text, Is: chat.ErrInv
 
 var errOthersAlert = &chat.Plain{Text: "only the user who raised an alert can change or cancel it", Is: chat.ErrState}
 
-// read reads the body and finds what stands under the id.
-func read(r *httpd.Request, body any) ([]held, error) {
+// decodeAndLookUp decodes the request body into body, and returns the existing versions of the
+// object in the path.
+func decodeAndLookUp(r *httpd.Request, body any) ([]mapObject, error) {
 	if err := r.Decode(body); err != nil {
 		return nil, err
 	}
 	items, err := r.Session.Talk().Items().List(r.Context(), object.Space, r.PathValue("id"))
-	return standing(items), err
+	return decodeObjects(items), err
 }
 
 func objectOf(in wire.Object) (object.Object, error) {
@@ -146,14 +159,16 @@ func objectOf(in wire.Object) (object.Object, error) {
 
 func put(r *httpd.Request) (any, error) {
 	var in wire.Object
-	before, err := read(r, &in)
+	before, err := decodeAndLookUp(r, &in)
 	if err != nil {
 		return nil, err
 	}
 	d := chat.ItemDraft{Space: object.Space, Key: r.PathValue("id"), Personal: in.Kind == string(object.Emergency)}
 	var old *cot.Event
 	if n := len(before) - 1; n >= 0 {
-		switch old, d.To = &before[n].event, before[n].In; { // unless it is told to, it goes to nobody new
+		old = &before[n].event
+		d.To = before[n].In // the object keeps its recipients unless the request names others
+		switch {
 		case before[n].Personal && !before[n].Author.Self:
 			return nil, errOthersAlert
 		case before[n].Personal != d.Personal:
@@ -184,16 +199,17 @@ func put(r *httpd.Request) (any, error) {
 	if err != nil {
 		return nil, invalid(err.Error())
 	}
-	if d.TTL = object.Life(&e); d.Personal {
+	d.TTL = object.Life(&e)
+	if d.Personal {
 		d.Precedence = bundle.Flash
 	}
 	i, err := r.Session.Talk().Items().Put(r.Context(), d)
-	return held{i, e}.view(), err
+	return mapObject{i, e}.view(), err
 }
 
-// remove deletes an id wherever it stands.
+// remove deletes the object in every conversation that has it.
 func remove(r *httpd.Request) (any, error) {
-	all, err := read(r, nil)
+	all, err := decodeAndLookUp(r, nil)
 	if err == nil && len(all) == 0 {
 		err = &chat.Plain{Text: "no object has that id", Is: chat.ErrNotFound}
 	}

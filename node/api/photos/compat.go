@@ -1,5 +1,7 @@
 package photos
 
+// Desk is the former name of Converter, which converts and sends photos and videos.
+//
 // Deprecated: use [Converter].
 type Desk = Converter
 

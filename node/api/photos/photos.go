@@ -1,5 +1,7 @@
-// Package photos implements the HTTP endpoint that sends a photo or a video. Package
-// api routes it, and API.md describes it.
+// Package photos implements the HTTP endpoint that sends a photo or a video, after removing its
+// metadata and scaling it down if asked.
+//
+// Start with [Converter.Send]. Package api routes the endpoint, and API.md describes it.
 package photos
 
 import (
@@ -19,40 +21,42 @@ import (
 	"outrider/node/photo"
 )
 
-// MaxBytes is the most that the node makes fit itself. It holds that in memory, since nothing
-// may lie on its disk in the clear.
+// MaxBytes is the size of the largest file that the node converts itself. The file is held in
+// memory, because no plaintext may be written to the node's disk.
 const MaxBytes = 128 << 20
 
-// makeTime is for how long one call keeps the others from the decoder.
-const makeTime = 15 * time.Minute
+// convertTimeout limits how long one request occupies the Converter.
+const convertTimeout = 15 * time.Minute
 
-// A Converter makes one photo at a time: a board has memory for no more.
+// A Converter converts one photo or video at a time, because a small board has no memory for
+// more. It is a semaphore with one slot.
 type Converter chan struct{}
 
 // NewConverter returns a free converter.
 func NewConverter() Converter { return make(Converter, 1) }
 
-// A Call is one photo with what its request says.
+// A Call is a request to send one photo or video.
 type Call struct {
 	Draft         chat.FileDraft
-	Size, Preview string
+	Size, Preview string // the query parameters of these names
 	Body          io.Reader
-	Length        int64 // -1: not known
+	Length        int64 // of Body in bytes; -1 if unknown
 	Send          func(context.Context, chat.FileDraft, io.Reader) (chat.Message, error)
-	// Patiently does work that may take longer than a call has.
+	// Patiently runs work without the request's usual deadline.
 	Patiently func(work func())
 }
 
 func invalid(text string) error { return &chat.Plain{Text: text, Is: chat.ErrInvalid} }
 
-// maxUpload is less than MaxBytes on a node with little memory.
+// maxUpload returns the size limit in bytes. It is less than MaxBytes on a node with little memory.
 func maxUpload() int64 { return min(MaxBytes, memory.MaxHold()>>20<<20) }
 
 func tooLarge() error {
 	return invalid(fmt.Sprintf("the node removes location metadata from files of %d MiB at most: send a larger video with outrider photo", maxUpload()>>20))
 }
 
-// Send sends it, and returns what the sender should know.
+// Send converts the photo or video of c and sends it. A file with the size wire.PhotoReady is
+// sent unchanged. notes are remarks for the sender, such as that a video got no preview.
 func (d Converter) Send(ctx context.Context, c Call) (m chat.Message, notes []string, err error) {
 	if c.Size == wire.PhotoReady {
 		preview, err := base64.RawURLEncoding.DecodeString(c.Preview)
@@ -76,8 +80,8 @@ func (d Converter) Send(ctx context.Context, c Call) (m chat.Message, notes []st
 		select {
 		case d <- struct{}{}:
 			defer func() { <-d }()
-			m, notes, err = c.makeAndSend(ctx, size)
-			debug.FreeOSMemory() // the next file and ffmpeg need it outside the heap
+			m, notes, err = c.convertAndSend(ctx, size)
+			debug.FreeOSMemory() // the next file and ffmpeg need this memory outside the Go heap
 		case <-ctx.Done():
 			err = ctx.Err()
 		}
@@ -88,8 +92,8 @@ func (d Converter) Send(ctx context.Context, c Call) (m chat.Message, notes []st
 	return m, notes, err
 }
 
-func (c Call) makeAndSend(ctx context.Context, size photo.Size) (m chat.Message, notes []string, err error) {
-	ctx, cancel := context.WithTimeout(ctx, makeTime)
+func (c Call) convertAndSend(ctx context.Context, size photo.Size) (m chat.Message, notes []string, err error) {
+	ctx, cancel := context.WithTimeout(ctx, convertTimeout)
 	defer cancel()
 	f, err := photo.Memory()
 	if err != nil {
@@ -102,13 +106,15 @@ func (c Call) makeAndSend(ctx context.Context, size photo.Size) (m chat.Message,
 	}
 	made, err := photo.Make(ctx, f, c.Draft.Name, size)
 	if errors.Is(err, context.DeadlineExceeded) {
-		err = invalid(fmt.Sprintf("the node does not make that smaller in %v: send it in full, or with outrider photo", makeTime))
+		err = invalid(fmt.Sprintf("the node does not make that smaller in %v: send it in full, or with outrider photo", convertTimeout))
 	}
 	if err != nil {
 		return m, nil, err
 	}
 	defer made.Close()
-	c.Draft.Name, c.Draft.MediaType, c.Draft.Preview = made.Name, cmp.Or(made.MediaType, c.Draft.MediaType), string(made.Preview)
+	c.Draft.Name = made.Name
+	c.Draft.MediaType = cmp.Or(made.MediaType, c.Draft.MediaType)
+	c.Draft.Preview = string(made.Preview)
 	m, err = c.Send(ctx, c.Draft, made)
 	return m, made.Notes, err
 }
@@ -128,7 +134,8 @@ func (u *upload) receive(ctx context.Context, body io.Reader) error {
 		}
 		u.releases = append(u.releases, memory.OffHeap(step), release)
 		n, err := io.Copy(u.file, io.LimitReader(body, step))
-		if size += n; size > maxUpload() {
+		size += n
+		if size > maxUpload() {
 			return tooLarge()
 		}
 		if err != nil || n < step {

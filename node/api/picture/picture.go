@@ -1,6 +1,7 @@
-// Package picture implements the HTTP endpoints that export a user's map: tracks, and
-// the whole map as KML or GeoJSON. Package api routes them, and API.md describes
-// them.
+// Package picture implements the HTTP endpoints that export a user's map: tracks, and the whole
+// map as KML or GeoJSON.
+//
+// Start with [Routes]. Package api mounts the routes, and API.md describes them.
 package picture
 
 import (
@@ -25,7 +26,8 @@ func Routes() (t httpd.Table) {
 	return t
 }
 
-// layers are the contents of a user's map.
+// layers gives access to the contents of a user's map: tracks, map objects and positions sent
+// as messages.
 type layers struct {
 	tracker chat.Tracker
 	objects func(context.Context) ([]cot.Event, error)
@@ -43,12 +45,12 @@ func withLayers(serve func(layers, http.ResponseWriter, *httpd.Request) error) h
 	}
 }
 
-// Tracks is the answer of GET /v1/tracks.
+// Tracks is the response of GET /v1/tracks.
 type Tracks struct {
 	Tracks []Track `json:"tracks"`
 }
 
-// A Track is the way of one device, the oldest point first.
+// A Track is the path of one device, oldest point first.
 type Track struct {
 	UserID string  `json:"user_id"`
 	Name   string  `json:"name"`
@@ -56,7 +58,7 @@ type Track struct {
 	Points []Point `json:"points"`
 }
 
-// A Point is where a device was.
+// A Point is the position of a device at one time, in degrees.
 type Point struct {
 	Lat  float64   `json:"lat"`
 	Lon  float64   `json:"lon"`
@@ -65,7 +67,7 @@ type Point struct {
 
 func invalid(text string) error { return &chat.Plain{Text: text, Is: chat.ErrInvalid} }
 
-// A span is a time from and to; a zero time is no limit.
+// A span is a closed time interval. A zero time leaves that end open.
 type span struct{ since, until time.Time }
 
 func (s span) has(t time.Time) bool {
@@ -128,10 +130,12 @@ func (ls layers) export(w http.ResponseWriter, r *httpd.Request) error {
 	}
 	w.Header().Set("Content-Type", kind)
 	w.Header().Set("Content-Disposition", mime.FormatMediaType("attachment", map[string]string{"filename": "outrider." + format}))
-	_, _ = w.Write(body) // a client that has gone hears nothing
+	_, _ = w.Write(body) // fails only if the client is gone
 	return nil
 }
 
+// features returns the map's contents within the request's time span. Each track yields its
+// last position and, if it has several points, a line.
 func (ls layers) features(r *httpd.Request) (out []geo.Feature, err error) {
 	s, err := spanOf(r)
 	if err != nil {
@@ -147,7 +151,8 @@ func (ls layers) features(r *httpd.Request) (out []geo.Feature, err error) {
 			points[i] = geo.Point(p)
 		}
 		uid := t.Who.ID.String() + "." + t.Source()
-		if out = append(out, geo.Way(uid, t.Who.Name, points[len(points)-1:])); len(points) > 1 {
+		out = append(out, geo.Way(uid, t.Who.Name, points[len(points)-1:]))
+		if len(points) > 1 {
 			out = append(out, geo.Way(uid+".track", t.Who.Name, points))
 		}
 	}
@@ -156,7 +161,7 @@ func (ls layers) features(r *httpd.Request) (out []geo.Feature, err error) {
 		return nil, err
 	}
 	for _, e := range events {
-		if s.until.IsZero() || !e.Time.After(s.until) { // it still stands, however old it is
+		if s.until.IsZero() || !e.Time.After(s.until) { // since does not apply: an object is current until it is deleted
 			out = append(out, geo.Of(e))
 		}
 	}

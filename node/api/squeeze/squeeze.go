@@ -1,11 +1,12 @@
 // Package squeeze compresses JSON so that the compressed length does not leak the
 // content of users' texts.
 //
-// An answer has an attacker's text beside a friend's. Ordinary gzip gets shorter when the two
-// agree, and lengths show through TLS: an attacker on the same Wi-Fi could guess a text letter by
-// letter (BREACH). Here only field names, punctuation and the values of some fields are ever
-// repeated or referred to. All else goes byte by byte under the fixed code of RFC 1951,
-// section 3.2.6. No library lets its caller say which bytes may be matched.
+// A response can hold an attacker's text next to a victim's. Ordinary gzip output gets shorter
+// when the two match, and TLS does not hide lengths, so an attacker on the same Wi-Fi could
+// guess a text letter by letter (BREACH). In [JSON], only field names, punctuation and the
+// values of a few fields take part in back-references. All other bytes are written as literals
+// in the fixed Huffman code of RFC 1951, section 3.2.6. The encoder is written here because no
+// library lets its caller choose which bytes may be matched.
 package squeeze
 
 import (
@@ -15,7 +16,7 @@ import (
 	"strings"
 )
 
-// Accepted tells whether the header Accept-Encoding asks for gzip.
+// Accepted reports whether the value of an Accept-Encoding header allows gzip.
 func Accepted(header string) bool {
 	for coding := range strings.SplitSeq(strings.ReplaceAll(header, " ", ""), ",") {
 		if name, weight, weighted := strings.Cut(coding, ";q="); name == "gzip" {
@@ -25,18 +26,19 @@ func Accepted(header string) bool {
 	return false
 }
 
-// plainFields have values that the node makes: ids, times, and words of a fixed list.
-var plainFields = map[string]bool{
+// matchableFields are the fields whose values the node generates: ids, times and enumerations.
+var matchableFields = map[string]bool{
 	"id": true, "conversation": true, "in": true, "kind": true, "type": true, "precedence": true, "state": true, "reason_code": true,
 	"sent": true, "received": true, "expires": true, "place": true,
 }
 
-// reach says for each byte how many from it on may be matched.
-func reach(doc []byte) []uint16 {
+// matchableRuns returns, for each offset in doc, how many bytes from there on may be part of a
+// back-reference, up to maxMatch.
+func matchableRuns(doc []byte) []uint16 {
 	out := make([]uint16, len(doc)+1)
 	field := ""
 	for i := 0; i < len(doc); {
-		end, plain := i+1, doc[i] < '0' || doc[i] > '9' // numbers are positions too
+		end, matchable := i+1, doc[i] < '0' || doc[i] > '9' // digits are secret: they may be coordinates
 		if doc[i] == '"' {
 			for ; end < len(doc) && doc[end] != '"'; end++ {
 				if doc[end] == '\\' {
@@ -47,11 +49,11 @@ func reach(doc []byte) []uint16 {
 			if end < len(doc) && doc[end] == ':' {
 				field = string(doc[i+1 : end-1])
 			} else {
-				plain = i > 0 && doc[i-1] == ':' && plainFields[field]
+				matchable = i > 0 && doc[i-1] == ':' && matchableFields[field]
 			}
 		}
 		for ; i < end; i++ {
-			if plain {
+			if matchable {
 				out[i] = 1
 			}
 		}
@@ -68,39 +70,39 @@ const (
 	minMatch = 4
 	maxMatch = 257 // 258 has a code of its own
 	window   = 32 << 10
-	tries    = 24 // earlier places that are compared
+	tries    = 24 // earlier offsets that are tried for each match
 )
 
-// JSON returns the gzip of compact JSON whose field names are all the node's own.
+// JSON returns doc in gzip format. doc must be compact JSON in which no field name comes from a user.
 func JSON(doc []byte) []byte {
-	w := writer{out: []byte{0x1f, 0x8b, 8, 0, 0, 0, 0, 0, 0, 0xff}}
+	w := bitWriter{out: []byte{0x1f, 0x8b, 8, 0, 0, 0, 0, 0, 0, 0xff}}
 	w.bits(0b011, 3) // the last block, with the fixed code
-	free := reach(doc)
-	var newest [1 << 13]int32          // by hash, a place + 1
-	earlier := make([]int32, len(doc)) // the one before with the same hash
+	matchable := matchableRuns(doc)
+	var newest [1 << 13]int32          // for each hash, the latest offset that has it, plus 1
+	earlier := make([]int32, len(doc)) // for each offset, the previous one with the same hash, plus 1
 	for i, done := 0, 0; i < len(doc); i++ {
-		if free[i] >= minMatch {
+		if matchable[i] >= minMatch {
 			h := binary.LittleEndian.Uint32(doc[i:]) * 0x9e3779b1 >> 19
 			earlier[i], newest[h] = newest[h], int32(i+1)
 		}
 		if i < done {
 			continue
 		}
-		length, back := 0, 0
+		length, distance := 0, 0
 		for at, n := int(earlier[i])-1, 0; at >= 0 && i-at <= window && n < tries; at, n = int(earlier[at])-1, n+1 {
-			same, most := 0, int(min(free[i], free[at]))
+			same, most := 0, int(min(matchable[i], matchable[at]))
 			for same < most && doc[at+same] == doc[i+same] {
 				same++
 			}
 			if same > length {
-				length, back = same, i-at
+				length, distance = same, i-at
 			}
 		}
 		if length < minMatch {
 			w.symbol(uint(doc[i]))
 			continue
 		}
-		w.match(uint(length), uint(back))
+		w.match(uint(length), uint(distance))
 		done = i + length
 	}
 	w.symbol(256)
@@ -108,21 +110,27 @@ func JSON(doc []byte) []byte {
 	return binary.LittleEndian.AppendUint32(binary.LittleEndian.AppendUint32(w.out, crc32.ChecksumIEEE(doc)), uint32(len(doc)))
 }
 
-type writer struct {
+// A bitWriter writes a DEFLATE stream, least significant bit first.
+type bitWriter struct {
 	out    []byte
-	acc, n uint
+	acc, n uint // the bits not yet in out, and their number
 }
 
-func (w *writer) bits(v, n uint) {
-	for w.acc, w.n = w.acc|v<<w.n, w.n+n; w.n >= 8; w.acc, w.n = w.acc>>8, w.n-8 {
+func (w *bitWriter) bits(v, n uint) {
+	w.acc |= v << w.n
+	w.n += n
+	for w.n >= 8 {
 		w.out = append(w.out, byte(w.acc))
+		w.acc >>= 8
+		w.n -= 8
 	}
 }
 
-// code writes a Huffman code, which goes with its highest bit first.
-func (w *writer) code(v, n uint) { w.bits(uint(bits.Reverse16(uint16(v))>>(16-n)), n) }
+// code writes an n-bit Huffman code, most significant bit first.
+func (w *bitWriter) code(v, n uint) { w.bits(uint(bits.Reverse16(uint16(v))>>(16-n)), n) }
 
-func (w *writer) symbol(s uint) {
+// symbol writes a literal or length symbol in the fixed Huffman code.
+func (w *bitWriter) symbol(s uint) {
 	switch {
 	case s < 144:
 		w.code(0x30+s, 8)
@@ -135,9 +143,9 @@ func (w *writer) symbol(s uint) {
 	}
 }
 
-// match writes a length and a distance by the tables of section 3.2.5.
-func (w *writer) match(length, back uint) {
-	l, d := length-3, back-1
+// match writes a back-reference by the tables of RFC 1951, section 3.2.5.
+func (w *bitWriter) match(length, distance uint) {
+	l, d := length-3, distance-1
 	extra := uint(max(bits.Len(l)-3, 0))
 	w.symbol(257 + 4*extra + l>>extra)
 	w.bits(l&(1<<extra-1), extra)

@@ -1,6 +1,7 @@
-// Package talk implements the HTTP endpoints that edit, react to, acknowledge, star
-// and delete messages, and set flags on conversations. Package api routes them, and
-// API.md describes them.
+// Package talk implements the HTTP endpoints that edit, react to, acknowledge, star and delete
+// messages, and set flags on conversations.
+//
+// Start with [Routes]. Package api mounts the routes, and API.md describes them.
 package talk
 
 import (
@@ -18,18 +19,19 @@ func Routes() (t httpd.Table) {
 	t.Handle("POST /v1/messages/{id}/react", httpd.Active, onMessage(react))
 	t.Handle("POST /v1/messages/{id}/acknowledge", httpd.Active, onMessage(acknowledge))
 	t.Handle("POST /v1/messages/{id}/star", httpd.Users, onMessage(star))
-	t.Handle("POST /v1/messages/{id}/again", httpd.Active, httpd.Compressed(again))
+	t.Handle("POST /v1/messages/{id}/again", httpd.Active, httpd.Compressed(askAgain))
 	t.Handle("DELETE /v1/messages/{id}", httpd.Users, httpd.Compressed(remove))
 	t.Handle("GET /v1/starred", httpd.Users, httpd.Compressed(starred), httpd.PerItem("files"), httpd.PerItem("location"))
-	t.Handle("GET /v1/marks", httpd.Users, httpd.Compressed(marked))
-	t.Handle("POST /v1/marks", httpd.Users, httpd.Compressed(mark))
+	t.Handle("GET /v1/marks", httpd.Users, httpd.Compressed(listMarks))
+	t.Handle("POST /v1/marks", httpd.Users, httpd.Compressed(setMarks))
 	return t
 }
 
 func invalid(text string) error { return &chat.Plain{Text: text, Is: chat.ErrInvalid} }
 
-// read returns the message that the path names, and reads the body.
-func read(r *httpd.Request, body any) (chat.MessageID, error) {
+// parseRequest returns the message id in the path, and decodes the request body into body. A
+// nil body means that the request must have none.
+func parseRequest(r *httpd.Request, body any) (chat.MessageID, error) {
 	id, err := chat.ParseMessageID(r.PathValue("id"))
 	if err != nil {
 		return id, err
@@ -46,7 +48,7 @@ func onMessage(do func(*httpd.Request) (chat.Message, error)) httpd.Handler {
 
 func edit(r *httpd.Request) (chat.Message, error) {
 	var in wire.NewWords
-	id, err := read(r, &in)
+	id, err := parseRequest(r, &in)
 	if err != nil {
 		return chat.Message{}, err
 	}
@@ -55,7 +57,7 @@ func edit(r *httpd.Request) (chat.Message, error) {
 
 func react(r *httpd.Request) (chat.Message, error) {
 	var in wire.NewReaction
-	id, err := read(r, &in)
+	id, err := parseRequest(r, &in)
 	if err == nil && in.Reaction == nil {
 		err = invalid("reaction is needed; an empty one takes yours back")
 	}
@@ -66,7 +68,7 @@ func react(r *httpd.Request) (chat.Message, error) {
 }
 
 func acknowledge(r *httpd.Request) (chat.Message, error) {
-	id, err := read(r, nil)
+	id, err := parseRequest(r, nil)
 	if err != nil {
 		return chat.Message{}, err
 	}
@@ -75,7 +77,7 @@ func acknowledge(r *httpd.Request) (chat.Message, error) {
 
 func star(r *httpd.Request) (chat.Message, error) {
 	var in wire.NewStar
-	id, err := read(r, &in)
+	id, err := parseRequest(r, &in)
 	if err == nil && in.Starred == nil {
 		err = invalid("starred is needed, true or false")
 	}
@@ -85,13 +87,15 @@ func star(r *httpd.Request) (chat.Message, error) {
 	return r.Session.Talk().Star(r.Context(), id, *in.Starred)
 }
 
-func again(r *httpd.Request) (any, error) {
+// askAgain resends a message to the recipients who have not acknowledged it. The request body
+// is optional.
+func askAgain(r *httpd.Request) (any, error) {
 	var in wire.AskAgain
 	var body any
 	if r.ContentLength != 0 {
 		body = &in
 	}
-	id, err := read(r, body)
+	id, err := parseRequest(r, body)
 	if err != nil {
 		return nil, err
 	}
@@ -110,7 +114,7 @@ func again(r *httpd.Request) (any, error) {
 }
 
 func remove(r *httpd.Request) (any, error) {
-	id, err := read(r, nil)
+	id, err := parseRequest(r, nil)
 	if err != nil {
 		return nil, err
 	}
@@ -122,7 +126,7 @@ func starred(r *httpd.Request) (any, error) {
 	return r.MessageList(ms), err
 }
 
-func marked(r *httpd.Request) (any, error) {
+func listMarks(r *httpd.Request) (any, error) {
 	all, err := r.Session.Talk().Marked(r.Context())
 	out := wire.AllMarked{Marks: []wire.Marked{}}
 	for _, m := range slices.DeleteFunc(all, func(m chat.Marked) bool { return r.Hidden(m.In) }) {
@@ -131,7 +135,7 @@ func marked(r *httpd.Request) (any, error) {
 	return out, err
 }
 
-func mark(r *httpd.Request) (any, error) {
+func setMarks(r *httpd.Request) (any, error) {
 	var in wire.MarkChange
 	if err := r.Decode(&in); err != nil {
 		return nil, err

@@ -5,7 +5,7 @@ import (
 	"outrider/node/chat"
 )
 
-// Person writes a person, or a group in a person's place, which has only a name.
+// Person converts p to its API form. A group in the place of a person has only a name.
 func Person(p chat.Person) wire.Person {
 	if p.ID.IsZero() {
 		return wire.Person{Name: p.Name}
@@ -20,7 +20,7 @@ func people(all []chat.Person) (out []wire.Person) {
 	return out
 }
 
-// Said writes what was said about a message.
+// Said converts a message's quote, mentions, reactions, acknowledgements and flags to their API form.
 func Said(s chat.Said) wire.Said {
 	v := wire.Said{
 		Mentions: people(s.Mentions), Edited: wire.At(s.Edited), EditPending: s.EditPending, AskAck: s.Ask, Again: s.Again, Starred: s.Starred, Muted: s.Muted,
@@ -45,7 +45,8 @@ func markedView(m chat.Marked) wire.Marked {
 	return wire.Marked{In: m.In.String(), With: Person(m.With), Marks: wire.Marks(m.Marks)}
 }
 
-// Changed writes the event of a mark.
+// Changed returns the data of the "marks" event for u. row is the conversation's current entry
+// in the conversation list.
 func Changed(u chat.Update, row wire.Changed) wire.MarksChanged {
 	v := wire.MarksChanged{In: u.Room.String(), Emptied: u.Emptied, Changed: row}
 	if !u.Deleted.IsZero() {

@@ -1,5 +1,7 @@
-// Package transfers implements the HTTP endpoints for the transfer schedules of
-// files. Package api routes them, and API.md describes them.
+// Package transfers implements the HTTP endpoints for transfer schedules, which say when and
+// over which links a file may travel.
+//
+// Start with [Routes]. Package api mounts the routes, and API.md describes them.
 package transfers
 
 import (
@@ -24,7 +26,7 @@ var states = []string{steer.Going: "going", steer.Paused: "paused", steer.Cancel
 
 func invalid(text string) error { return &chat.Plain{Text: text, Is: chat.ErrInvalid} }
 
-// Rule reads the rule of a new file from a query.
+// Rule returns the transfer schedule of a new file from the query parameters "way" and "hours".
 func Rule(query map[string]string) (steer.Rule, error) {
 	c, err := parse(wire.Steering{Way: new(query["way"]), Hours: new(query["hours"])})
 	return c.On(steer.Rule{}), err

@@ -1,11 +1,11 @@
-// Package uploads stores resumable uploads until they are complete and sent. Package
-// api routes its endpoints, and API.md describes them.
+// Package uploads stores resumable uploads until they are complete and sent. Start with [In]
+// and [Folder.Upload]. Package api has the endpoints, and API.md describes them.
 //
-// An upload is one file of pieces, each encrypted by itself (in this machine's best
-// identity.Suite, its number as additional data). The length of that file says how
-// much is here, so nothing else is stored and nothing is synced: what a power cut
-// has damaged does not open, is cut off, and comes again. Name and key of the file
-// are derived from the user's key, the upload's name and its size.
+// An upload is one file of pieces. Each piece is encrypted separately, with this machine's
+// preferred identity.Suite and its index as additional data. The file's length says how much
+// has arrived, so nothing else is stored and nothing is synced: a piece that a power cut has
+// damaged fails to decrypt, the file is truncated there, and the client sends the rest again.
+// The file's name and key are derived from the user's key and the upload's name and size.
 package uploads
 
 import (
@@ -31,33 +31,34 @@ import (
 
 // Limits. API.md lists them.
 const (
-	Piece    = 64 << 10       // bytes that are kept together
-	MaxName  = 128            // bytes
+	Piece    = 64 << 10       // plaintext bytes that are encrypted and stored as a unit
+	MaxName  = 128            // bytes of an upload's name
 	MaxUser  = 16             // uploads of one user
-	Reserve  = space.Reserve  // bytes of the disk that uploads leave to mail, above the floor
+	Reserve  = space.Reserve  // bytes of the disk, above its floor, that uploads leave free for messages
 	Lifetime = 24 * time.Hour // after the last piece
 )
 
 const (
-	overhead = identity.SealOverhead
-	sealed   = Piece + overhead
+	overhead        = identity.SealOverhead
+	sealedPieceSize = Piece + overhead
 )
 
-// A Folder holds the uploads of all users. It is made with the first one.
+// A Folder holds the uploads of all users. Its directory is created with the first upload.
 type Folder struct {
 	dir  string
 	disk space.Budget
 
-	// mu is held for one piece or one look, never while a client is waited for: who
-	// comes back after a break need not wait for the old connection to time out.
+	// mu is held while one piece is written or one file is checked, never while waiting for a
+	// client. A client that reconnects therefore need not wait for its old connection to time
+	// out.
 	mu   sync.Mutex
 	sent map[string]sending // by path
 }
 
-// In returns the uploads in dir. floor is the bytes of the disk that nothing may use.
+// In returns the Folder for dir. floor is the number of bytes that must stay free on the disk.
 func In(dir string, floor int64) *Folder { return &Folder{dir: dir, disk: space.On(dir, floor)} }
 
-// Sweep removes the uploads whose time or message is over.
+// Sweep removes the uploads that have expired, and the sent ones whose message is gone.
 func (f *Folder) Sweep(now time.Time) {
 	list, _ := os.ReadDir(f.dir) // no folder, no uploads
 	for _, e := range list {
@@ -66,12 +67,12 @@ func (f *Folder) Sweep(now time.Time) {
 	f.forgetRemoved()
 }
 
-// An Upload is one file of one user, of which nothing need be here yet.
+// An Upload is a handle for one resumable upload of one user. Its file may not exist yet.
 type Upload struct {
-	Size int64
+	Size int64 // of the complete file, in bytes
 
 	folder *Folder
-	owner  string // how the files of this user begin
+	owner  string // file name prefix of all uploads of this user
 	path   string
 	key    [32]byte
 	suite  identity.Suite // of new pieces
@@ -92,7 +93,8 @@ func (u *Upload) wrongOffset(have int64) error {
 	}
 }
 
-// Upload returns the upload that a request names. key is the user's.
+// Upload returns the upload with this name and size (a decimal number of bytes), as a request
+// gives them. key is the user's key.
 func (f *Folder) Upload(key [32]byte, name, size string) (*Upload, error) {
 	n, err := strconv.ParseUint(size, 10, 60)
 	if err != nil || n == 0 {
@@ -114,7 +116,7 @@ func (f *Folder) Upload(key [32]byte, name, size string) (*Upload, error) {
 	return &Upload{Size: int64(n), folder: f, owner: owner, key: [32]byte(derive("upload seal", which)), suite: identity.LocalSuites().Best(), path: path}, nil
 }
 
-// Have returns how many bytes are here.
+// Have returns how many plaintext bytes are stored.
 func (u *Upload) Have() int64 {
 	info, err := os.Stat(u.path)
 	if err != nil {
@@ -123,11 +125,11 @@ func (u *Upload) Have() int64 {
 	if info.Size() >= u.Size+(u.Size+Piece-1)/Piece*overhead {
 		return u.Size
 	}
-	return info.Size() / sealed * Piece
+	return info.Size() / sealedPieceSize * Piece
 }
 
-// Append takes the bytes of r as those from the offset at on. Every piece that has
-// come whole stays, whatever happens to the rest.
+// Append stores the bytes of r from the decimal offset at, which must equal Have. Every piece
+// that arrives completely is kept, even if r then fails or ends early.
 func (u *Upload) Append(at string, r io.Reader) error {
 	have, err := strconv.ParseInt(at, 10, 64)
 	if err != nil {
@@ -158,28 +160,30 @@ func (u *Upload) Append(at string, r io.Reader) error {
 }
 
 func (u *Upload) write(at int64, piece []byte) error {
-	out := u.suite.Cipher(u.key).AppendSeal(nil, piece, number(at))
+	out := u.suite.Cipher(u.key).AppendSeal(nil, piece, pieceIndex(at))
 
 	u.folder.mu.Lock()
 	defer u.folder.mu.Unlock()
-	if n := u.Have(); n != at { // another connection was faster, or has removed it
+	if n := u.Have(); n != at { // another connection has written this piece, or removed the upload
 		return u.wrongOffset(n)
 	}
-	if err := u.admit(at); err != nil {
+	if err := u.checkRoom(at); err != nil {
 		return err
 	}
 	file, err := os.OpenFile(u.path, os.O_WRONLY|os.O_CREATE, 0o600)
 	if err != nil {
 		return err
 	}
-	_, err = file.WriteAt(out, at/Piece*sealed)
+	_, err = file.WriteAt(out, at/Piece*sealedPieceSize)
 	return errors.Join(err, file.Close())
 }
 
-func number(at int64) []byte { return binary.BigEndian.AppendUint64(nil, uint64(at/Piece)) }
+// pieceIndex returns the additional data for the piece at a plaintext offset.
+func pieceIndex(at int64) []byte { return binary.BigEndian.AppendUint64(nil, uint64(at/Piece)) }
 
-// admit sees to it that the rest of the upload, and the message that it becomes, fit.
-func (u *Upload) admit(at int64) error {
+// checkRoom checks that the disk has space for the rest of the upload and for the message that
+// it will become. For the first piece it also creates the directory and applies MaxUser.
+func (u *Upload) checkRoom(at int64) error {
 	f := u.folder
 	if at == 0 {
 		if err := os.Mkdir(f.dir, 0o700); err != nil && !errors.Is(err, fs.ErrExist) {
@@ -206,7 +210,7 @@ func (u *Upload) admit(at int64) error {
 	return err
 }
 
-// Remove removes what is here.
+// Remove deletes the stored part of the upload, if any.
 func (u *Upload) Remove() error {
 	u.folder.mu.Lock()
 	defer u.folder.mu.Unlock()
@@ -216,8 +220,8 @@ func (u *Upload) Remove() error {
 	return nil
 }
 
-// Open returns the whole file. Reading fails at a damaged piece, and the upload then
-// ends before it.
+// Open returns a reader for the plaintext of a complete upload. At a damaged piece, reading
+// fails and the upload is truncated before that piece, so that the client can resume there.
 func (u *Upload) Open() (io.ReadCloser, error) {
 	if n := u.Have(); n < u.Size {
 		return nil, u.wrongOffset(n)
@@ -226,16 +230,17 @@ func (u *Upload) Open() (io.ReadCloser, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &reader{u: u, file: file, buf: make([]byte, sealed), plain: make([]byte, 0, Piece)}, nil
+	return &reader{u: u, file: file, buf: make([]byte, sealedPieceSize), plain: make([]byte, 0, Piece)}, nil
 }
 
+// A reader decrypts an upload piece by piece.
 type reader struct {
 	u     *Upload
 	file  *os.File
-	at    int64 // of the next piece
-	buf   []byte
-	plain []byte
-	rest  []byte // of the last one
+	at    int64  // plaintext offset of the next piece
+	buf   []byte // buffer for an encrypted piece
+	plain []byte // buffer for its plaintext
+	rest  []byte // unread part of the current piece
 }
 
 func (r *reader) Read(p []byte) (int, error) {
@@ -253,10 +258,10 @@ func (r *reader) Read(p []byte) (int, error) {
 }
 
 func (r *reader) next() error {
-	in, place := r.buf[:min(Piece, r.u.Size-r.at)+overhead], r.at/Piece*sealed
+	in, place := r.buf[:min(Piece, r.u.Size-r.at)+overhead], r.at/Piece*sealedPieceSize
 	_, err := r.file.ReadAt(in, place)
 	if err == nil {
-		r.rest, err = r.open(in)
+		r.rest, err = r.decrypt(in)
 	}
 	if err != nil {
 		r.u.folder.mu.Lock()
@@ -272,10 +277,11 @@ func (r *reader) next() error {
 	return nil
 }
 
-// open tries every suite, because an upload may outlast an update or a change of machine.
-func (r *reader) open(piece []byte) (plain []byte, err error) {
+// decrypt tries every cipher suite, because an upload may outlast an update or a move to
+// another machine.
+func (r *reader) decrypt(piece []byte) (plain []byte, err error) {
 	for _, s := range []identity.Suite{r.u.suite, identity.AESGCM, identity.ChaCha20Poly1305} {
-		if plain, err = s.Cipher(r.u.key).AppendOpen(r.plain, piece, number(r.at)); err == nil {
+		if plain, err = s.Cipher(r.u.key).AppendOpen(r.plain, piece, pieceIndex(r.at)); err == nil {
 			break
 		}
 	}

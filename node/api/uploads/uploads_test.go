@@ -120,8 +120,8 @@ func TestSealedAndOfOneUser(t *testing.T) {
 
 func TestDamageIsCutOffAndComesAgain(t *testing.T) {
 	for name, damage := range map[string]func([]byte){
-		"zeros":   func(b []byte) { clear(b[sealed+100 : sealed+4196]) },
-		"swapped": func(b []byte) { copy(b[sealed:2*sealed], b[2*sealed:]) },
+		"zeros":   func(b []byte) { clear(b[sealedPieceSize+100 : sealedPieceSize+4196]) },
+		"swapped": func(b []byte) { copy(b[sealedPieceSize:2*sealedPieceSize], b[2*sealedPieceSize:]) },
 	} {
 		u := upload(t, folder(t), alice, name)
 		goOn(t, u)
@@ -165,8 +165,8 @@ func TestLimits(t *testing.T) {
 
 // Whatever is asked for, and whatever lies on the disk: what opens is the file.
 func FuzzUpload(f *testing.F) {
-	f.Add("a", "5", "0", uint32(sealed), []byte{1})
-	f.Add("../x", "-1", "65536", uint32(4*sealed), []byte("tail"))
+	f.Add("a", "5", "0", uint32(sealedPieceSize), []byte{1})
+	f.Add("../x", "-1", "65536", uint32(4*sealedPieceSize), []byte("tail"))
 	f.Fuzz(func(t *testing.T, name, size, at string, place uint32, junk []byte) {
 		dir := folder(t)
 		if u, err := dir.Upload(bob, name, size); err == nil {
@@ -180,7 +180,7 @@ func FuzzUpload(f *testing.F) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		disk.WriteAt(junk, int64(place%(5*sealed)))
+		disk.WriteAt(junk, int64(place%(5*sealedPieceSize)))
 		disk.Close()
 		if _, err := read(u); err != nil {
 			goOn(t, u)

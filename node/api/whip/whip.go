@@ -1,5 +1,7 @@
-// Package whip implements the HTTP endpoints for publishing video by WHIP (RFC 9725)
-// and playing it by WHEP. Package api routes them, and API.md describes them.
+// Package whip implements the HTTP endpoints for cameras: managing them, publishing video by
+// WHIP (RFC 9725) and playing it by WHEP.
+//
+// Start with [Routes] and [CameraRoutes]. Package api mounts the routes, and API.md describes them.
 package whip
 
 import (
@@ -20,12 +22,13 @@ import (
 
 const sdpType = "application/sdp"
 
-// Routes returns the endpoints of this package. Each checks the camera's token itself.
+// Routes returns the WHIP and WHEP endpoints. They need no session: each checks the camera's
+// token itself.
 func Routes(c *cameras.Cameras) (t httpd.Table) {
 	for end, as := range map[string]cameras.Right{"whip": cameras.Send, "whep": cameras.Watch} {
 		t.Handle("POST /v1/cameras/{name}/"+end, httpd.Public, func(w http.ResponseWriter, r *httpd.Request) error { return connect(c, as, w, r) })
 		t.Handle("GET /v1/cameras/{name}/"+end, httpd.Public, func(w http.ResponseWriter, r *httpd.Request) error {
-			return done(w, http.StatusNoContent, c.Admit(r.PathValue("name"), token(r), as))
+			return finish(w, http.StatusNoContent, c.Admit(r.PathValue("name"), bearerToken(r), as))
 		})
 		t.Handle("OPTIONS /v1/cameras/{name}/"+end, httpd.Public, func(w http.ResponseWriter, _ *httpd.Request) error {
 			w.Header().Set("Accept-Post", sdpType)
@@ -33,13 +36,13 @@ func Routes(c *cameras.Cameras) (t httpd.Table) {
 		})
 	}
 	for _, method := range []string{http.MethodGet, http.MethodPatch, http.MethodDelete} {
-		t.Handle(method+" /v1/cameras/{name}/sessions/{id}", httpd.Public, func(w http.ResponseWriter, r *httpd.Request) error { return session(c, w, r) })
+		t.Handle(method+" /v1/cameras/{name}/sessions/{id}", httpd.Public, func(w http.ResponseWriter, r *httpd.Request) error { return serveSession(c, w, r) })
 	}
 	t.Handle("OPTIONS /v1/cameras/{name}/sessions/{id}", httpd.Public, func(http.ResponseWriter, *httpd.Request) error { return nil })
 	return t
 }
 
-func token(r *httpd.Request) string {
+func bearerToken(r *httpd.Request) string {
 	scheme, t, _ := strings.Cut(r.Header.Get("Authorization"), " ")
 	if !strings.EqualFold(scheme, "Bearer") {
 		return ""
@@ -47,7 +50,8 @@ func token(r *httpd.Request) string {
 	return strings.TrimSpace(t)
 }
 
-func done(w http.ResponseWriter, status int, err error) error {
+// finish writes status if err is nil, and otherwise returns the API error for err.
+func finish(w http.ResponseWriter, status int, err error) error {
 	if errors.Is(err, cameras.ErrToken) {
 		w.Header().Set("WWW-Authenticate", "Bearer")
 	}
@@ -64,10 +68,12 @@ func hasType(r *httpd.Request, want string) error {
 	return nil
 }
 
+// connect answers the SDP offer of a publisher or viewer, and returns the new session's URL in
+// Location.
 func connect(c *cameras.Cameras, as cameras.Right, w http.ResponseWriter, r *httpd.Request) error {
 	name := r.PathValue("name")
-	if err := c.Admit(name, token(r), as); err != nil { // before a stranger's body is read
-		return done(w, 0, err)
+	if err := c.Admit(name, bearerToken(r), as); err != nil { // authenticate before reading the body
+		return finish(w, 0, err)
 	}
 	if err := hasType(r, sdpType); err != nil {
 		return err
@@ -79,12 +85,12 @@ func connect(c *cameras.Cameras, as cameras.Right, w http.ResponseWriter, r *htt
 	if len(offer) > rtc.MaxOffer {
 		return &wire.Error{Status: http.StatusRequestEntityTooLarge, Code: "too_large", Message: fmt.Sprintf("an offer has %d bytes at most", rtc.MaxOffer)}
 	}
-	id, answer, err := c.Connect(r.Context(), name, token(r), as, media.Offer{SDP: string(offer), Loopback: r.Local})
+	id, answer, err := c.Connect(r.Context(), name, bearerToken(r), as, media.Offer{SDP: string(offer), Loopback: r.Local})
 	if err != nil {
-		return done(w, 0, err)
+		return finish(w, 0, err)
 	}
 	at := fmt.Sprintf("/v1/cameras/%s/sessions/%x", name, id[:])
-	if r.TLS != nil { // whole, since ffmpeg takes no other
+	if r.TLS != nil { // ffmpeg accepts only an absolute URL
 		at = "https://" + r.Host + at
 	} else {
 		at = "http://" + r.Host + at
@@ -93,29 +99,30 @@ func connect(c *cameras.Cameras, as cameras.Right, w http.ResponseWriter, r *htt
 	w.Header().Set("Content-Type", sdpType)
 	w.Header().Set("Content-Length", fmt.Sprint(len(answer.SDP)))
 	w.WriteHeader(http.StatusCreated)
-	_, _ = io.WriteString(w, answer.SDP) // a client that has gone is noticed by its silence
+	_, _ = io.WriteString(w, answer.SDP) // the media session of a client that is gone times out
 	return nil
 }
 
-func session(c *cameras.Cameras, w http.ResponseWriter, r *httpd.Request) error {
-	var id rtc.Session // zero is nobody's
+// serveSession checks (GET), updates (PATCH) or ends (DELETE) a WHIP or WHEP session.
+func serveSession(c *cameras.Cameras, w http.ResponseWriter, r *httpd.Request) error {
+	var id rtc.Session // stays zero, which matches no session, if the id is malformed
 	if b, err := hex.DecodeString(r.PathValue("id")); err == nil && len(b) == len(id) {
 		id = rtc.Session(b)
 	}
-	err := c.Session(r.PathValue("name"), token(r), id, r.Method == http.MethodDelete)
+	err := c.Session(r.PathValue("name"), bearerToken(r), id, r.Method == http.MethodDelete)
 	switch {
 	case r.Method == http.MethodDelete:
-		return done(w, http.StatusOK, err)
+		return finish(w, http.StatusOK, err)
 	case r.Method != http.MethodPatch || err != nil:
 	case strings.Trim(r.Header.Get("If-Match"), `"`) == "*":
 		return &wire.Error{Status: http.StatusUnprocessableEntity, Code: "bad_request", Message: "ICE is not restarted", Hint: "send a new offer"}
 	default:
-		err = hasType(r, "application/trickle-ice-sdpfrag") // its candidates are not needed: the node learns them from the checks
+		err = hasType(r, "application/trickle-ice-sdpfrag") // the candidates are ignored: the node learns them from ICE connectivity checks
 	}
-	return done(w, http.StatusNoContent, err)
+	return finish(w, http.StatusNoContent, err)
 }
 
-var refusals = []struct {
+var errorResponses = []struct {
 	is     error
 	status int
 	code   string
@@ -131,9 +138,9 @@ var refusals = []struct {
 	{rtc.ErrNoFeed, http.StatusConflict, "wrong_state", "try again when the camera sends"},
 }
 
-// Refusal gives the errors of cameras their answers, and leaves others alone.
+// Refusal converts an error of package cameras to its API error, and returns other errors unchanged.
 func Refusal(err error) error {
-	for _, r := range refusals {
+	for _, r := range errorResponses {
 		if errors.Is(err, r.is) {
 			return &wire.Error{Status: r.status, Code: r.code, Message: err.Error(), Hint: r.hint}
 		}

@@ -1,41 +1,42 @@
 package wire
 
-// An Admin is a key that may decide in the network.
+// An Admin describes an admin key of the network.
 type Admin struct {
 	ID      string `json:"id"`
 	Role    string `json:"role"`           // full, invite, policy or read
-	Node    string `json:"node,omitempty"` // where the key lies, if that is known
-	Name    string `json:"name"`           // "founder", or as its node is called
-	Here    bool   `json:"here"`
+	Node    string `json:"node,omitempty"` // the node that holds the key, if known
+	Name    string `json:"name"`           // "founder", or the name of that node
+	Here    bool   `json:"here"`           // this node holds the key
 	Removed bool   `json:"removed"`
 }
 
-// Admins is the answer of GET /v1/network/admins.
+// Admins is the response of GET /v1/network/admins.
 type Admins struct {
 	Admins      []Admin `json:"admins"`
-	RootHere    bool    `json:"root_here"`    // the root key lies on this node still
-	SecretStale bool    `json:"secret_stale"` // somebody who was put out may have the network secret
+	RootHere    bool    `json:"root_here"`    // the root key is still stored on this node
+	SecretStale bool    `json:"secret_stale"` // a revoked party may know the current network secret
 }
 
-// NewAdmin makes this node an admin's.
+// NewAdmin is the body of POST /v1/network/admins, which creates an admin key on this node.
 type NewAdmin struct {
-	Words         string `json:"words"`          // of the network's sheet
-	Role          string `json:"role,omitempty"` // full if empty
-	Replace       bool   `json:"replace,omitempty"`
-	AdminPassword string `json:"admin_password"` // the new one
+	Words         string `json:"words"`             // the network's recovery phrase
+	Role          string `json:"role,omitempty"`    // full if empty
+	Replace       bool   `json:"replace,omitempty"` // replace the admin key that the node has
+	AdminPassword string `json:"admin_password"`    // password for the new key
 }
 
-// AdminRemoval asks to remove an admin.
+// AdminRemoval is the body of POST /v1/network/admins/remove.
 type AdminRemoval struct {
 	Who           string   `json:"who"`
-	Words         string   `json:"words,omitempty"`
+	Words         string   `json:"words,omitempty"` // the network's recovery phrase
 	KeepNode      bool     `json:"keep_node,omitempty"`
-	Without       []string `json:"without,omitempty"` // names, ids or kinds that are not taken over
-	DryRun        bool     `json:"dry_run,omitempty"` // needs neither words nor password
+	Without       []string `json:"without,omitempty"` // names, ids or kinds of the admin's decisions to drop
+	DryRun        bool     `json:"dry_run,omitempty"` // needs neither Words nor AdminPassword
 	AdminPassword string   `json:"admin_password,omitempty"`
 }
 
-// RemovedAdmin tells what a removal did, or would do.
+// RemovedAdmin reports the result of an admin's removal or of its dry run: which of that
+// admin's decisions stay valid, and which are dropped.
 type RemovedAdmin struct {
 	Admin      Admin      `json:"admin"`
 	Kept       []Decision `json:"kept"`
@@ -50,24 +51,24 @@ type Decision struct {
 	Name string `json:"name,omitempty"`
 }
 
-// NetworkSheet carries the root key as words, or asks for them.
+// NetworkSheet is the body and the response of POST /v1/network/sheet and /sheet/confirm.
 type NetworkSheet struct {
-	Words         string `json:"words,omitempty"`
+	Words         string `json:"words,omitempty"` // the root key as a recovery phrase
 	AdminPassword string `json:"admin_password,omitempty"`
 }
 
-// NewTeam asks for one link that several people use.
+// NewTeam is the body of POST /v1/network/teams, which creates one join link for several people.
 type NewTeam struct {
 	Name          string   `json:"name"`
-	Uses          int      `json:"uses,omitempty"`  // NAME-1 to NAME-uses
-	Names         []string `json:"names,omitempty"` // or these
+	Uses          int      `json:"uses,omitempty"`  // number of people, named NAME-1, NAME-2 and so on
+	Names         []string `json:"names,omitempty"` // their names, in place of Uses
 	TTLS          int64    `json:"ttl_s,omitempty"`
 	Guest         bool     `json:"guest,omitempty"`
 	Addrs         []string `json:"addrs,omitempty"`
 	AdminPassword string   `json:"admin_password"`
 }
 
-// TeamLink is that link.
+// TeamLink is the response of POST /v1/network/teams: a join link for several people.
 type TeamLink struct {
 	Link     string   `json:"link"`
 	Password string   `json:"password"`

@@ -6,22 +6,24 @@ import (
 	"outrider/offline/compliance"
 )
 
-// An Archive answers GET /v1/archive: who archives what the user says and is told.
+// An Archive is the response of GET /v1/archive. It lists the archive users, who get a
+// compliance copy of the caller's messages, and the incoming messages that were refused.
 type Archive struct {
 	Readers []ArchiveReader `json:"readers"`
 	Refused []Refused       `json:"refused"`
 }
 
-// An ArchiveReader archives.
+// An ArchiveReader is an archive user.
 type ArchiveReader struct {
 	User    Person `json:"user"`
 	Since   Time   `json:"since"`
 	HasKeys bool   `json:"has_keys"`
 	Self    bool   `json:"self,omitempty"`
-	Network string `json:"network,omitempty"` // another one: the reader gets only what is said with its people
+	Network string `json:"network,omitempty"` // set for a user of a federated network, who gets only messages exchanged with that network
 }
 
-// Refused is what was not let in, and what becomes of it.
+// Refused counts the incoming messages that were refused or held back for one reason. Text
+// explains the reason, and Hint says what happens next.
 type Refused struct {
 	Code  string   `json:"code"`
 	Count int      `json:"count"`
@@ -30,18 +32,18 @@ type Refused struct {
 	Hint  string   `json:"hint"`
 	// Proofs is for envelope.CheckWrongSecret.
 	Proofs [][]byte `json:"proofs,omitempty"`
-	// In and Title are the room of a removal that is held back.
+	// In and Title name the room, if a removal of members is held back.
 	In    string `json:"in,omitempty"`
 	Title string `json:"title,omitempty"`
 }
 
-// Released answers POST /v1/users/{id}/release.
+// Released is the response of POST /v1/users/{id}/release.
 type Released struct {
-	Opened int `json:"opened"`
-	Left   int `json:"left"`
+	Opened int `json:"opened"` // messages that were opened
+	Left   int `json:"left"`   // messages that are still held back
 }
 
-// An ArchiveQueue answers GET /v1/archive/queue.
+// An ArchiveQueue is the response of GET /v1/archive/queue.
 type ArchiveQueue struct {
 	Entries []ArchiveEntry `json:"entries"`
 	Head    ArchiveHead    `json:"head"`
@@ -51,14 +53,14 @@ type ArchiveQueue struct {
 	Files   int            `json:"waiting_files"`
 }
 
-// An ArchiveEntry is what is to be archived: its records as they are written, but
-// for number, chain and the copy of a file, which is of the last.
+// An ArchiveEntry is one item that waits to be archived. Records are the archive's lines
+// without their number, hash chain and local file name. At and File belong to the last record.
 type ArchiveEntry struct {
 	ID      string            `json:"id"`
-	At      Time              `json:"at"` // of the last
+	At      Time              `json:"at"`
 	Records []json.RawMessage `json:"records"`
 	File    *ArchiveFile      `json:"file,omitempty"`
-	Events  []json.RawMessage `json:"events,omitempty"` // for the logbook: what the records refer to, once in an answer
+	Events  []json.RawMessage `json:"events,omitempty"` // audit log records that Records refer to, each once per response
 }
 
 // An ArchiveFile is a file that goes with an entry.
@@ -67,43 +69,44 @@ type ArchiveFile struct {
 	Size uint64 `json:"size"`
 }
 
-// An ArchiveHead is where the archive ends, as the node knows it.
+// An ArchiveHead identifies the last record of the archive, as the node knows it.
 type ArchiveHead struct {
-	N    uint64     `json:"n"`
+	N    uint64     `json:"n"`              // number of that record
 	Hash string     `json:"hash,omitempty"` // SHA-256 of the last record, in hex
 	At   TimeOrNull `json:"at"`
 }
 
-// An ArchiveEnd is where the archive ends, as its writer says.
+// An ArchiveEnd identifies the last record of the archive, as the archiver reports it.
 type ArchiveEnd struct {
 	N    uint64 `json:"n"`
 	Hash string `json:"hash"`
 }
 
-// An ArchiveDone is the body of POST /v1/archive/done: entries are in the archive,
-// on its disk. With Sign the reader's key signs that.
+// An ArchiveDone is the body of POST /v1/archive/done. It confirms that the entries IDs are on
+// the archive's disk. With Sign, the node signs that statement with the archive user's key.
 type ArchiveDone struct {
 	IDs  []string              `json:"ids"`
 	Head ArchiveEnd            `json:"head"`
 	Sign *compliance.Statement `json:"sign,omitempty"`
 }
 
-// A Signature answers POST /v1/archive/done with Sign.
+// A Signature is the response to an ArchiveDone or LogbookDone that has Sign.
 type Signature struct {
 	Signature string `json:"signature"`
 }
 
-// A Logbook answers GET /v1/archive/logbook.
+// A Logbook is the response of GET /v1/archive/logbook: records for the archive's audit log.
 type Logbook struct {
 	Node    string            `json:"node"`
-	IDs     []string          `json:"ids"`               // of the entries that Reads are made of
-	Reads   []json.RawMessage `json:"reads"`             // records
-	Network []json.RawMessage `json:"network,omitempty"` // records of how people, policies and gaps stand now
-	Epochs  []string          `json:"epochs,omitempty"`  // those of which Network has every gap
+	IDs     []string          `json:"ids"`               // of the entries that Reads come from
+	Reads   []json.RawMessage `json:"reads"`             // records of which user has read which message
+	Network []json.RawMessage `json:"network,omitempty"` // records of the current state of users, policies and gaps
+	Epochs  []string          `json:"epochs,omitempty"`  // the epochs for which Network lists every gap
 }
 
-// A LogbookDone is the body of POST /v1/archive/logbook: entries are in the logbook, on its
-// disk. With Sign the reader's key signs where a book ends.
+// A LogbookDone is the body of POST /v1/archive/logbook. It confirms that the entries IDs are
+// in the audit log on the archive's disk. With Sign, the node signs that statement of the log's
+// end with the archive user's key.
 type LogbookDone struct {
 	IDs  []string              `json:"ids,omitempty"`
 	Sign *compliance.Statement `json:"sign,omitempty"`

@@ -1,6 +1,7 @@
 package wire
 
-// A Call is a call of the user.
+// A Call is a voice call between two users, as one of them sees it. API.md, Calls, lists the
+// states and reasons.
 type Call struct {
 	ID         string `json:"id"`
 	With       Person `json:"with"`
@@ -10,19 +11,19 @@ type Call struct {
 	Began      Time   `json:"began"`
 	Accepted   Time   `json:"accepted,omitzero"`
 	DurationS  *int64 `json:"duration_s,omitempty"`
-	Flowing    bool   `json:"flowing"`
-	Away       bool   `json:"away,omitempty"`
-	Commit     string `json:"commit,omitempty"`
-	PeerKey    string `json:"peer_key,omitempty"`
-	PeerRandom string `json:"peer_random,omitempty"`
+	Flowing    bool   `json:"flowing"`               // this side's media is connected
+	Away       bool   `json:"away,omitempty"`        // no link to the other user's node can carry voice now
+	Commit     string `json:"commit,omitempty"`      // the caller's commitment to its key
+	PeerKey    string `json:"peer_key,omitempty"`    // the other side's public key
+	PeerRandom string `json:"peer_random,omitempty"` // the other side's random bytes
 }
 
-// Calls answers GET /v1/calls.
+// Calls is the response of GET /v1/calls.
 type Calls struct {
 	Calls []Call `json:"calls"`
 }
 
-// A CallLog is a message that tells of a call.
+// A CallLog is the content of a message that records a call or conference.
 type CallLog struct {
 	ID        string `json:"id"`
 	Status    string `json:"status"`
@@ -61,7 +62,7 @@ type MediaOffer struct {
 	Transport string `json:"transport,omitempty"` // "tcp", or left out
 }
 
-// A MediaAnswer answers POST /v1/calls/{id}/media.
+// A MediaAnswer is the response of POST /v1/calls/{id}/media.
 type MediaAnswer struct {
 	SDP string `json:"sdp"`
 }

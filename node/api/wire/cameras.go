@@ -1,6 +1,6 @@
 package wire
 
-// Cameras is the answer of GET /v1/cameras.
+// Cameras is the response of GET /v1/cameras.
 type Cameras struct {
 	Enabled bool     `json:"enabled"`
 	Cameras []Camera `json:"cameras"`
@@ -9,7 +9,7 @@ type Cameras struct {
 // A Camera is a machine that may send its picture and sound to the node.
 type Camera struct {
 	Name    string `json:"name"`
-	Sealed  bool   `json:"sealed"` // always false: the node can see what it sends
+	Sealed  bool   `json:"sealed"` // always false: camera media is not end-to-end encrypted
 	Live    bool   `json:"live"`
 	Since   Time   `json:"since,omitzero"`
 	Video   string `json:"video,omitempty"` // the codec
@@ -23,13 +23,13 @@ type NewCamera struct {
 	Name string `json:"name"`
 }
 
-// CameraTokens are told once, when a camera is added.
+// CameraTokens is the response of POST /v1/cameras. The tokens are shown only this once.
 type CameraTokens struct {
 	Name       string `json:"name"`
 	Sealed     bool   `json:"sealed"`
-	WHIP       string `json:"whip"` // a path
+	WHIP       string `json:"whip"` // path for publishing
 	SendToken  string `json:"send_token"`
-	WHEP       string `json:"whep"`
+	WHEP       string `json:"whep"` // path for playing
 	WatchToken string `json:"watch_token"`
 	RTSPPort   uint16 `json:"rtsp_port,omitempty"`
 }

@@ -1,23 +1,23 @@
 package wire
 
-// CarryProtocol is what the connection of POST /v1/carry becomes: frames of the
-// mesh, each behind its length.
+// CarryProtocol is the Upgrade protocol of POST /v1/carry: mesh frames, each preceded by its length.
 const CarryProtocol = "outrider-carry/1"
 
-// CarryTerms is what a stick's agent must know to take part.
+// CarryTerms is the response of GET /v1/carry: the parameters that the process for a USB drive
+// needs to exchange bundles with the node.
 type CarryTerms struct {
 	Node         string `json:"node"`
 	Network      string `json:"network"`
-	Root         []byte `json:"root,omitempty"` // the network's root record; nil: the node looks for it
-	Salt         string `json:"salt"`           // of reconciliation, in hex
+	Root         []byte `json:"root,omitempty"` // the network's root record; nil if the node does not have it yet
+	Salt         string `json:"salt"`           // for set reconciliation, in hex
 	Generation   uint64 `json:"generation"`
 	Opsec        bool   `json:"opsec"`
-	CeilingS     int64  `json:"ceiling_s"` // longest lifetime
+	CeilingS     int64  `json:"ceiling_s"` // longest bundle lifetime, in seconds
 	ClockTrusted bool   `json:"clock_trusted"`
 }
 
-// A CarryResult is what was wrong with the stick of a contact.
+// A CarryResult reports the problems of a USB drive after a sync with it.
 type CarryResult struct {
-	Full    bool `json:"full"`    // something found no room on it
-	Damaged bool `json:"damaged"` // part of what it held could not be read
+	Full    bool `json:"full"`    // some data did not fit on the drive
+	Damaged bool `json:"damaged"` // part of the drive's content could not be read
 }

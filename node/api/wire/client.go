@@ -13,41 +13,41 @@ import (
 	"time"
 )
 
-// A Client makes calls to one node. A refusal of the node is an *Error; any other
-// error means that no answer came, or not all of it.
+// A Client sends API requests to one node. An error response is returned as an *Error. Any
+// other error means that no complete response arrived.
 type Client struct {
 	HTTP  *http.Client
-	Token string // of a session; empty for the operator's calls
+	Token string // session token; empty for the operator's endpoints
 	Rooms bool   // see RoomsHeader
 }
 
-// A Dial reaches the node's socket.
+// A Dial connects to the node's Unix socket.
 type Dial func(ctx context.Context) (net.Conn, error)
 
-// NewClient returns a client for the node that dial reaches. It asks for each
-// connection anew, so that no lost call is repeated unseen.
+// NewClient returns a client for the node that dial reaches. It opens a new connection for each
+// request, because net/http may silently repeat a request that fails on a reused one.
 func NewClient(dial Dial) *Client {
 	return &Client{HTTP: &http.Client{
 		Transport: &http.Transport{
 			DialContext:       func(ctx context.Context, _, _ string) (net.Conn, error) { return dial(ctx) },
 			DisableKeepAlives: true,
 		},
-		// The node sends nobody anywhere; a redirect would be a mistake.
+		// The node never redirects, so a redirect is treated as an error.
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 	}}
 }
 
-// A Request is one call.
+// A Request is one API request.
 type Request struct {
 	Method, Path string
 	Body         io.Reader // nil: none
-	Type         string    // of the body
-	Size         int64     // of the body; 0: not known
-	Once         string    // name of the act, so that repeating the request does it once
-	Last         string    // of an event stream: the id of the last event
+	Type         string    // Content-Type of Body
+	Size         int64     // of Body in bytes; 0 if unknown
+	Once         string    // Idempotency-Key, which makes the request safe to repeat
+	Last         string    // Last-Event-ID, to resume an event stream
 }
 
-// JSON returns a request with v as its body, without one for nil.
+// JSON returns a request with v as its JSON body. If v is nil, the request has no body.
 func JSON(method, path string, v any) (Request, error) {
 	r := Request{Method: method, Path: path}
 	if v == nil {
@@ -57,12 +57,13 @@ func JSON(method, path string, v any) (Request, error) {
 	if err != nil {
 		return r, fmt.Errorf("encode request: %w", err)
 	}
-	r.Body, r.Type, r.Size = bytes.NewReader(b), "application/json", int64(len(b))
+	r.Body = bytes.NewReader(b)
+	r.Type = "application/json"
+	r.Size = int64(len(b))
 	return r, nil
 }
 
-// Send makes a call and returns the answer if it is a success; the caller closes
-// its body.
+// Send sends r and returns the response if its status is 2xx. The caller closes its body.
 func (c *Client) Send(ctx context.Context, r Request) (*http.Response, error) {
 	req, err := http.NewRequestWithContext(ctx, r.Method, "http://outrider"+r.Path, r.Body)
 	if err != nil {
@@ -97,8 +98,8 @@ func (c *Client) Send(ctx context.Context, r Request) (*http.Response, error) {
 	return nil, ReadError(resp)
 }
 
-// Do makes a call with in as JSON (nil: no body) and decodes the answer into out
-// (nil: not looked at).
+// Do sends in as JSON and decodes the response into out. A nil in sends no body, and a nil out
+// discards the response.
 func (c *Client) Do(ctx context.Context, method, path string, in, out any) error {
 	r, err := JSON(method, path, in)
 	if err != nil {
@@ -116,11 +117,11 @@ func (c *Client) Do(ctx context.Context, method, path string, in, out any) error
 	return json.NewDecoder(resp.Body).Decode(out)
 }
 
-// maxError bounds the body of a refusal, in bytes.
+// maxError is the size limit in bytes for the body of an error response.
 const maxError = 64 << 10
 
-// ReadError reads a refusal. What is none of a node becomes one with the code
-// "failed".
+// ReadError decodes an error response. A body that is not in the API's error format yields an
+// Error with the code "failed".
 func ReadError(resp *http.Response) *Error {
 	raw, err := io.ReadAll(io.LimitReader(resp.Body, maxError))
 	var body Failed
@@ -135,7 +136,7 @@ func ReadError(resp *http.Response) *Error {
 	return e
 }
 
-// Is reports whether a node refused with one of the codes.
+// Is reports whether err is an *Error with one of the codes.
 func Is(err error, codes ...string) bool {
 	e, ok := errors.AsType[*Error](err)
 	if !ok {

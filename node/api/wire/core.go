@@ -1,7 +1,8 @@
 package wire
 
-// A Core answers GET /v1/core and POST /v1/core/sync: how the way to the core
-// stands.
+// A Core is the response of GET /v1/core and POST /v1/core/sync: the state of the node's
+// connection to the core, the optional servers that relay bundles between sites. The counters
+// run from the node's start.
 type Core struct {
 	Configured bool       `json:"configured"`
 	Up         bool       `json:"up"`
@@ -12,31 +13,32 @@ type Core struct {
 	ErrorSince Time       `json:"down_since,omitzero"`
 	SkewS      int64      `json:"clock_skew_s"`
 	Mailboxes  int        `json:"mailboxes"`
-	Waiting    int        `json:"waiting"`  // bundles that are to go up
-	Arriving   int        `json:"arriving"` // parcels that are not on disk here yet
-	InSync     bool       `json:"in_sync"`
+	Waiting    int        `json:"waiting"`  // bundles that wait to be uploaded
+	Arriving   int        `json:"arriving"` // downloads that are not on this node's disk yet
+	InSync     bool       `json:"in_sync"`  // nothing is waiting or arriving
 	Full       bool       `json:"full"`
-	Stored     uint64     `json:"stored"`
-	Present    uint64     `json:"present"`
+	Stored     uint64     `json:"stored"`  // uploads that the core stored
+	Present    uint64     `json:"present"` // uploads that the core already had
 	Resent     uint64     `json:"resent"`
-	Pulled     uint64     `json:"pulled"`
-	Squatted   uint64     `json:"squatted"`
-	Malformed  uint64     `json:"malformed"`
+	Pulled     uint64     `json:"pulled"`    // downloads
+	Squatted   uint64     `json:"squatted"`  // names at the core that held other content
+	Malformed  uint64     `json:"malformed"` // downloads that did not match their name
 
 	Route         string `json:"route,omitempty"`          // direct, or the proxy in use
 	Pending       int    `json:"pending,omitempty"`        // items that wait at the core
-	MinPrecedence string `json:"min_precedence,omitempty"` // below which a metered link holds mail back now
-	UsedBytes     int64  `json:"used_bytes,omitempty"`     // of the link today
+	MinPrecedence string `json:"min_precedence,omitempty"` // a metered link now holds back bundles below this precedence
+	UsedBytes     int64  `json:"used_bytes,omitempty"`     // traffic on the link today
 	BudgetBytes   int64  `json:"budget_bytes,omitempty"`
 
 	Checked uint64 `json:"checked,omitempty"` // acknowledged items that were verified at the core
-	Lost    uint64 `json:"lost,omitempty"`    // items and chunks that it had lost, and gets again
+	Lost    uint64 `json:"lost,omitempty"`    // items and chunks that the core had lost, and is sent again
 
-	UniqueBytes int64     `json:"unique_bytes,omitempty"` // of the distinct items that have crossed, without files
-	Gateways    *Gateways `json:"gateways,omitempty"`     // other nodes that serve this one
+	UniqueBytes int64     `json:"unique_bytes,omitempty"` // size of the distinct items transferred, without files
+	Gateways    *Gateways `json:"gateways,omitempty"`     // other nodes that connect this one to the core
 }
 
-// Gateways is held by pointer, so that Core stays comparable as it was released.
+// Gateways is a list of gateways. Core holds it by pointer, so that Core stays comparable as it
+// was released.
 type Gateways []Gateway
 
 // List returns the gateways. g may be nil.
@@ -47,7 +49,7 @@ func (g *Gateways) List() []Gateway {
 	return *g
 }
 
-// A Gateway is a node whose backhaul serves its unit, as of its last report.
+// A Gateway is a node that connects the other nodes of its site to the core, as of its last report.
 type Gateway struct {
 	Node    string     `json:"node"`
 	Name    string     `json:"name"`

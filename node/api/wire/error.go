@@ -5,25 +5,25 @@ import (
 	"time"
 )
 
-// An Error is an answer that is not the one asked for. The code is stable; message
-// and hint are for people.
+// An Error is an error response of the API. Code is stable, for programs. Message and Hint are
+// for people.
 type Error struct {
 	Code    string  `json:"code"`
-	Group   string  `json:"group,omitempty"` // whose policy forbids it
-	Have    *uint64 `json:"have,omitempty"`  // of a file's parts, with Total
+	Group   string  `json:"group,omitempty"` // the security group whose policy forbids the request
+	Have    *uint64 `json:"have,omitempty"`  // bytes of a file or upload that the node has, out of Total
 	Hint    string  `json:"hint,omitempty"`
 	Message string  `json:"message"`
-	Since   Time    `json:"since,omitzero"` // when the user or board ceased to be good
+	Since   Time    `json:"since,omitzero"` // when the user was revoked or the node was replaced
 	Total   *uint64 `json:"total,omitempty"`
 	Type    string  `json:"type,omitempty"` // of content that Group forbids
 
-	Status     int           `json:"-"`
-	RetryAfter time.Duration `json:"-"` // zero: not said
+	Status     int           `json:"-"` // HTTP status
+	RetryAfter time.Duration `json:"-"` // from the Retry-After header; zero without one
 }
 
 func (e *Error) Error() string { return fmt.Sprintf("api: %s (%d): %s", e.Code, e.Status, e.Message) }
 
-// Failed is the body of every answer with a status of 400 or more.
+// Failed is the body of every response with a status of 400 or more.
 type Failed struct {
 	Error *Error `json:"error"`
 }

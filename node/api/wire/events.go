@@ -19,8 +19,9 @@ type Event struct {
 // ErrEventSize means that an event is longer than MaxEvent.
 var ErrEventSize = errors.New("an event of more than 1 MiB")
 
-// ReadEvents parses a stream until it ends, which a node's does not do by itself.
-// each returns false to stop, which is not an error.
+// ReadEvents parses an event stream and calls each for every event, until each returns false or
+// an error. A node's stream does not end by itself, so the end of r is reported as
+// io.ErrUnexpectedEOF.
 func ReadEvents(r io.Reader, each func(Event) (more bool, err error)) error {
 	sc := bufio.NewScanner(r)
 	sc.Buffer(nil, MaxEvent)
@@ -54,7 +55,9 @@ func ReadEvents(r io.Reader, each func(Event) (more bool, err error)) error {
 			if hasData {
 				e.Data = append(e.Data, '\n')
 			}
-			if e.Data, hasData = append(e.Data, value...), true; len(e.Data) > MaxEvent {
+			e.Data = append(e.Data, value...)
+			hasData = true
+			if len(e.Data) > MaxEvent {
 				return ErrEventSize
 			}
 		}

@@ -1,26 +1,26 @@
 package wire
 
-// A Window answers GET /v1/conversations/{id}/messages.
+// A Window is the response of GET /v1/conversations/{id}/messages.
 type Window struct {
 	MessagePage
-	Newer bool   `json:"newer,omitempty"` // there are later ones
-	At    string `json:"at,omitempty"`    // the message that it is around
+	Newer bool   `json:"newer,omitempty"` // there are later messages
+	At    string `json:"at,omitempty"`    // id of the message on which the page is centred
 }
 
-// Found answers GET /v1/search.
+// Found is the response of GET /v1/search.
 type Found struct {
 	Messages []Message `json:"messages"`
-	Next     string    `json:"next,omitempty"` // as before, it gives older ones
+	Next     string    `json:"next,omitempty"` // value of the parameter "before" for older results
 }
 
 // A Day is a date on which messages were sent.
 type Day struct {
 	Day   string `json:"day"`
 	Count int    `json:"count"`
-	First string `json:"first"`
+	First string `json:"first"` // id of the day's first message
 }
 
-// Days answers GET /v1/days.
+// Days is the response of GET /v1/days.
 type Days struct {
 	Days []Day `json:"days"`
 }
@@ -44,15 +44,15 @@ type Forwarding struct {
 	Precedence string `json:"precedence,omitempty"`
 }
 
-// Changed is a conversation as a call or an event has left it.
+// Changed carries a conversation's entry in the conversation list, as it is after a request or event.
 type Changed struct {
 	Row *Conversation `json:"row,omitempty"`
 }
 
-// Emptied answers POST /v1/empty.
+// Emptied is the response of POST /v1/empty.
 type Emptied struct {
 	Removed int `json:"removed"`
-	Kept    int `json:"kept"` // own messages that are on their way
+	Kept    int `json:"kept"` // outgoing messages that were kept because they are not delivered yet
 	Changed
 }
 
@@ -60,10 +60,11 @@ type Emptied struct {
 type MessageChanged struct {
 	Message
 	Changed
-	IsLast bool `json:"is_last,omitempty"` // the row's last is left null, since it is this message
+	IsLast bool `json:"is_last,omitempty"` // this message is the conversation's last, and Row.Last is left null
 }
 
-// Skipped is the data of the event read.
+// Skipped is the data of the "read" event: the messages of a conversation up to UpTo were
+// marked as read without being displayed.
 type Skipped struct {
 	In   string `json:"in"`
 	UpTo string `json:"up_to"`

@@ -2,19 +2,19 @@ package wire
 
 import "time"
 
-// Health answers GET /v1/health: how a node is, in figures, for `outrider top`,
-// `outrider doctor` and reports. It names no user and no node.
+// Health is the response of GET /v1/health: a node's metrics, for `outrider top`, `outrider
+// doctor` and reports. It names no node, and no user except archive users.
 type Health struct {
 	Version       string          `json:"version"`
 	UptimeS       int64           `json:"uptime_s"`
-	Enrolled      bool            `json:"enrolled"` // has met its network
+	Enrolled      bool            `json:"enrolled"` // the node has made contact with its network
 	PeersKnown    int             `json:"peers_known"`
-	LastHeard     time.Time       `json:"last_heard,omitzero"` // any neighbour, zero if none ever was
-	Foreign       uint64          `json:"foreign"`             // gossip that no key of this network opens
+	LastHeard     time.Time       `json:"last_heard,omitzero"` // when any neighbour was last heard; zero if never
+	Foreign       uint64          `json:"foreign"`             // gossip packets that no key of this network decrypts
 	Cloned        bool            `json:"cloned,omitempty"`    // another machine has this node's key
 	ForeignLast   time.Time       `json:"foreign_last,omitzero"`
-	Crowded       uint64          `json:"strangers_crowded"` // found no place at the door
-	Refused       uint64          `json:"strangers_refused"` // were not admitted
+	Crowded       uint64          `json:"strangers_crowded"` // unauthenticated mesh connections dropped for lack of room
+	Refused       uint64          `json:"strangers_refused"` // mesh connections that were not admitted
 	Queue         []HealthQueue   `json:"queue"`             // FLASH first
 	Links         []HealthLinks   `json:"links"`             // by class
 	Channels      []Channel       `json:"channels,omitempty"`
@@ -29,34 +29,34 @@ type Health struct {
 	UsersWaiting  int             `json:"users_waiting"` // bundles that wait for locked users
 	Calls         HealthCalls     `json:"calls"`
 	Core          HealthCore      `json:"core"`
-	Carry         *HealthCarry    `json:"carry,omitempty"` // the last contact with a stick since the start
-	TAKRefused    uint64          `json:"tak_refused"`     // connections to the TAK bridge without a certificate that is good here
-	TAKOldTLS     uint64          `json:"tak_old_tls"`     // and such that speak no TLS that is taken
+	Carry         *HealthCarry    `json:"carry,omitempty"` // the last sync with a USB drive since the node started
+	TAKRefused    uint64          `json:"tak_refused"`     // connections to the TAK bridge without a valid certificate
+	TAKOldTLS     uint64          `json:"tak_old_tls"`     // connections to the TAK bridge with too old a TLS version
 	TAKLosses     []HealthLoss    `json:"tak_losses,omitempty"`
 	TAKFeeds      []HealthFeed    `json:"tak_feeds,omitempty"`
-	Archives      []HealthArchive `json:"archives,omitempty"` // of the readers that the configuration names
+	Archives      []HealthArchive `json:"archives,omitempty"` // one for each archive user that a policy names
 }
 
-// HealthArchive is how the archive of one reader stands.
+// HealthArchive is the state of one archive user's compliance archive.
 type HealthArchive struct {
-	Reader  string    `json:"reader"`
-	Keys    bool      `json:"keys"`
-	Here    bool      `json:"here"`
-	Waiting int       `json:"waiting"`
+	Reader  string    `json:"reader"`  // the archive user
+	Keys    bool      `json:"keys"`    // this node has that user's public keys
+	Here    bool      `json:"here"`    // that user is hosted on this node
+	Waiting int       `json:"waiting"` // entries that wait to be archived
 	Oldest  time.Time `json:"oldest,omitzero"`
 	Records uint64    `json:"records"`
 	Head    string    `json:"head,omitempty"` // SHA-256 of the last record, in hex
 	Folder  string    `json:"folder,omitempty"`
-	Seen    time.Time `json:"seen,omitzero"` // an archiver
+	Seen    time.Time `json:"seen,omitzero"` // when an archiver was last seen
 }
 
-// HealthCarry is how a contact with a stick ended.
+// HealthCarry is the result of a sync with a USB drive.
 type HealthCarry struct {
 	Ended time.Time `json:"ended"`
 	CarryResult
 }
 
-// HealthQueue is what is held of one precedence.
+// HealthQueue describes the stored bundles of one precedence.
 type HealthQueue struct {
 	Precedence string `json:"precedence"`
 	Bundles    int    `json:"bundles"`
@@ -64,7 +64,7 @@ type HealthQueue struct {
 	OldestS    int64  `json:"oldest_s"`
 }
 
-// HealthLinks is what links of one class do and did.
+// HealthLinks describes the links of one class. The byte counts run from the node's start.
 type HealthLinks struct {
 	Class           string `json:"class"`
 	Contacts        int    `json:"contacts"`
@@ -75,59 +75,58 @@ type HealthLinks struct {
 	Received        uint64 `json:"received"`
 }
 
-// HealthStore is the store. Bytes and LimitBytes are those by which bundles
-// are refused: half of what the settings give the store on the disk.
+// HealthStore describes the bundle store's use of the disk. Bundles are refused once Bytes
+// reaches LimitBytes, which is half of the setting store.limit_mb.
 type HealthStore struct {
 	Bytes        uint64 `json:"bytes"`
 	LimitBytes   uint64 `json:"limit_bytes"`
-	RelayedBytes uint64 `json:"relayed_bytes"` // of Bytes, what came from neighbours
+	RelayedBytes uint64 `json:"relayed_bytes"` // the part of Bytes that came from neighbours
 	RelayedLimit uint64 `json:"relayed_limit_bytes"`
 	FileBytes    uint64 `json:"file_bytes"`
 	FileLimit    uint64 `json:"file_limit_bytes"`
 	IndexBytes   uint64 `json:"index_bytes"`
 	FreeBytes    uint64 `json:"free_bytes"`
-	FloorBytes   uint64 `json:"floor_bytes"`
+	FloorBytes   uint64 `json:"floor_bytes"` // disk space that must stay free
 	Syncs        uint64 `json:"syncs"`
-	Failing      string `json:"failing,omitempty"` // why the disk takes nothing any more
+	Failing      string `json:"failing,omitempty"` // why writes to the disk fail; empty while they work
 }
 
-// StoreFullPercent is from where on a share of the store counts as full. The
-// alert OutriderStoreNearlyFull (node/dist/alerts.yml) has the same figure.
+// StoreFullPercent is the usage above which a StoreShare counts as full. The alert
+// OutriderStoreNearlyFull (node/dist/alerts.yml) has the same figure.
 const StoreFullPercent = 90
 
-// A StoreShare is what content of one kind takes of the store, and may take.
+// A StoreShare is the space that one kind of content uses in the store, and its limit.
 type StoreShare struct {
 	Kind         string // bundles, relayed, files: a label of the metrics
 	Bytes, Limit uint64
 }
 
-// Full reports whether operators are to be told: soon, or already, what finds
-// no room is refused.
+// Full reports whether the share is so near its limit that operators should be warned.
 func (s StoreShare) Full() bool { return s.Bytes > s.Limit/100*StoreFullPercent }
 
-// Shares lists what has a limit of its own.
+// Shares returns the kinds of content that have their own limit.
 func (s HealthStore) Shares() []StoreShare {
 	return []StoreShare{{"bundles", s.Bytes, s.LimitBytes}, {"relayed", s.RelayedBytes, s.RelayedLimit}, {"files", s.FileBytes, s.FileLimit}}
 }
 
-// HealthClock is what is believed of the time.
+// HealthClock describes how far the node's clock can be trusted.
 type HealthClock struct {
-	Source     string  `json:"source"`           // kernel, network, none
-	Hidden     bool    `json:"hidden,omitempty"` // the node may not ask the kernel how the clock is kept
-	BelowFloor bool    `json:"below_floor"`
-	OffsetS    float64 `json:"offset_s"` // what the kernel still has to correct
+	Source     string  `json:"source"`           // of the clock's confirmation: kernel, network or none
+	Hidden     bool    `json:"hidden,omitempty"` // the node is not allowed to ask the kernel whether the clock is synchronised
+	BelowFloor bool    `json:"below_floor"`      // the clock is behind a time that an admin has signed
+	OffsetS    float64 `json:"offset_s"`         // what the kernel still has to correct
 
 	// Disputed is a date more than an hour ahead of the clock, signed by the admin DisputedBy.
 	Disputed   time.Time `json:"disputed,omitzero"`
 	DisputedBy string    `json:"disputed_by,omitempty"`
 }
 
-// ClockConfirmation is the body and the answer of POST /v1/clock/confirm.
+// ClockConfirmation is the body and the response of POST /v1/clock/confirm.
 type ClockConfirmation struct {
 	Now time.Time `json:"now"`
 }
 
-// HealthMemory is the process.
+// HealthMemory describes the memory use of the node's process.
 type HealthMemory struct {
 	HeapBytes     uint64 `json:"heap_bytes"`
 	ResidentBytes uint64 `json:"resident_bytes"`
@@ -135,7 +134,7 @@ type HealthMemory struct {
 	Goroutines    int    `json:"goroutines"`
 }
 
-// HealthCounts counts since the start.
+// HealthCounts has the node's bundle counters since its start.
 type HealthCounts struct {
 	Submitted  uint64            `json:"submitted"`
 	Received   uint64            `json:"received"`
@@ -145,12 +144,13 @@ type HealthCounts struct {
 	Stalls     uint64            `json:"stalls"`
 	Duplicates uint64            `json:"duplicates"`
 	Dropped    map[string]uint64 `json:"dropped"` // by reason, without those at 0
-	Delay      []uint64          `json:"delay"`   // by bucket, see delay_bounds_s
+	Delay      []uint64          `json:"delay"`   // histogram of bundles' ages on arrival; DelayBound has the buckets
 	DelayBound []uint32          `json:"delay_bounds_s"`
 	DelaySum   uint64            `json:"delay_sum_s"`
 }
 
-// HealthCore is the way to the core; all zero when there is none.
+// HealthCore summarises the connection to the core, with fields as in Core. It is zero on a
+// node without a core.
 type HealthCore struct {
 	Up      bool      `json:"up"`
 	Reached time.Time `json:"last_reached,omitzero"`
@@ -160,10 +160,10 @@ type HealthCore struct {
 	Pulled  uint64    `json:"pulled"`
 }
 
-// HealthCalls is what calls do and did.
+// HealthCalls has the number of running calls, and their packet counters.
 type HealthCalls struct {
 	Running      int    `json:"running"`
-	Participants int    `json:"participants"` // whose media is connected
+	Participants int    `json:"participants"` // participants whose media is connected
 	Forwarded    uint64 `json:"forwarded_packets"`
 	Dropped      uint64 `json:"dropped_packets"`
 }

@@ -1,6 +1,6 @@
 package wire
 
-// A Draft is what everything that is sent has in common.
+// A Draft has the fields that all requests to send a message share.
 type Draft struct {
 	To         string `json:"to,omitempty"` // id or unique name of a user
 	In         string `json:"in,omitempty"` // in place of To: a conversation of any kind
@@ -17,8 +17,7 @@ type NewText struct {
 	AskAck  bool   `json:"ask_ack,omitempty"`
 }
 
-// NewLocation is the body of POST /v1/locations: a position, or with Here the
-// node's own.
+// NewLocation is the body of POST /v1/locations. It has a position, or Here to send the node's own.
 type NewLocation struct {
 	Draft
 	Lat       *float64 `json:"lat,omitempty"`
@@ -30,13 +29,13 @@ type NewLocation struct {
 	Time      Time     `json:"time,omitzero"` // of the fix
 }
 
-// A Message is one entry of a conversation.
+// A Message is one entry of a conversation. API.md, The message object, explains each field.
 type Message struct {
 	ID           string     `json:"id"`
 	Conversation string     `json:"conversation"`
-	In           string     `json:"in"` // what an answer to all names
+	In           string     `json:"in"` // the conversation, as Draft.In of a reply names it
 	From         Person     `json:"from"`
-	To           Person     `json:"to"` // of a group only the name
+	To           Person     `json:"to"` // for a group, only Name is set
 	Outgoing     bool       `json:"outgoing"`
 	Type         string     `json:"type"`
 	Text         *string    `json:"text,omitempty"`
@@ -50,25 +49,25 @@ type Message struct {
 	BurnS        int64      `json:"burn_s,omitempty"`
 	State        string     `json:"state"`
 	Delivered    *Delivered `json:"delivered,omitempty"`
-	Fetched      bool       `json:"fetched,omitempty"`  // every recipient has it on a client
+	Fetched      bool       `json:"fetched,omitempty"`  // every recipient has it on a client, not only on a node
 	FetchID      string     `json:"fetch_id,omitempty"` // for POST /v1/fetched
 	Compact      bool       `json:"compact,omitempty"`  // in the form for packet radios
 	Unsigned     bool       `json:"unsigned,omitempty"`
-	Readers      []Reader   `json:"readers,omitempty"` // of an own message in a group
+	Readers      []Reader   `json:"readers,omitempty"` // the recipients of an outgoing group message
 	ReasonCode   string     `json:"reason_code,omitempty"`
 	Reason       string     `json:"reason,omitempty"`
-	ReasonName   string     `json:"reason_name,omitempty"`  // of the user on whose node a file is held
-	ReasonBytes  uint64     `json:"reason_bytes,omitempty"` // of space that is lacking there
+	ReasonName   string     `json:"reason_name,omitempty"`  // the user on whose node a file is held up
+	ReasonBytes  uint64     `json:"reason_bytes,omitempty"` // the space that is lacking on that node
 	Hint         string     `json:"hint,omitempty"`
 	Hops         *int       `json:"hops,omitempty"`
 	Unread       bool       `json:"unread"`
-	Place        string     `json:"place"`
+	Place        string     `json:"place"` // sort key within the conversation
 	Dismissed    bool       `json:"dismissed,omitempty"`
-	Withheld     string     `json:"withheld,omitempty"` // the group whose policy keeps the content back
+	Withheld     string     `json:"withheld,omitempty"` // the security group whose policy withholds the content
 	Said
 }
 
-// Words returns the text of a message, empty for one without.
+// Words returns the message's text, or "" if it has none.
 func (m Message) Words() string {
 	if m.Text == nil {
 		return ""
@@ -76,17 +75,17 @@ func (m Message) Words() string {
 	return *m.Text
 }
 
-// A File is a message's file and how much of it is here.
+// A File describes a message's file and how much of it this node has.
 type File struct {
 	Name      string `json:"name"`
 	Size      uint64 `json:"size"`
 	MediaType string `json:"media_type"`
-	Have      uint64 `json:"have"`
+	Have      uint64 `json:"have"` // encrypted bytes on this node, out of Total
 	Total     uint64 `json:"total"`
 	Complete  bool   `json:"complete"`
 	Preview   string `json:"preview,omitempty"`   // a JPEG in base64
-	NoInline  bool   `json:"no_inline,omitempty"` // a policy has it downloaded, never shown in place
-	Changes   uint64 `json:"changes,omitempty"`   // sealed bytes that travel, if only changes do
+	NoInline  bool   `json:"no_inline,omitempty"` // a policy allows only downloading it, not showing it inline
+	Changes   uint64 `json:"changes,omitempty"`   // encrypted size of the delta, if only a delta is sent
 
 	Screenshot bool `json:"screenshot,omitempty"`
 }
@@ -120,8 +119,7 @@ type Delivered struct {
 	M int `json:"m"`
 }
 
-// A Reader is one of the people whom a message in a group is for, and how far it
-// has come with them.
+// A Reader is one recipient of a group message, with the message's delivery state for that recipient.
 type Reader struct {
 	Person
 	State   string `json:"state"`
@@ -133,7 +131,7 @@ type Fetched struct {
 	IDs []string `json:"ids"`
 }
 
-// Messages answers every call that lists messages without pages.
+// Messages is the response of the endpoints that list messages without paging.
 type Messages struct {
 	Messages []Message `json:"messages"`
 }
@@ -144,33 +142,36 @@ type MessagePage struct {
 	More     bool      `json:"more"` // there may be earlier ones
 }
 
-// A Conversation is a list of messages with the newest of them.
+// A Conversation is an entry of the conversation list: a direct chat, group or room with its
+// newest message.
 type Conversation struct {
 	ID     string   `json:"id"`
 	Kind   string   `json:"kind"`
-	In     string   `json:"in"`   // what a draft to it names
-	With   Person   `json:"with"` // of a group only the name
+	In     string   `json:"in"`   // the value for Draft.In
+	With   Person   `json:"with"` // for a group, only Name is set
 	Last   *Message `json:"last"`
 	Unread int      `json:"unread"`
-	Loud   int      `json:"loud,omitempty"` // of the unread ones, those that are never muted
+	Loud   int      `json:"loud,omitempty"` // unread messages that muting does not silence
 	Marks
 
 	LastSeen Time `json:"last_seen,omitzero"` // of the other person
 }
 
-// Conversations answers GET /v1/conversations.
+// Conversations is the response of GET /v1/conversations.
 type Conversations struct {
 	Conversations []Conversation `json:"conversations"`
 }
 
-// Why explains where a message is.
+// Why is the response of GET /v1/messages/{id}/why. It explains in English where a message is
+// and what it waits for. The fields that end in Said have the same sentences in translatable
+// form.
 type Why struct {
 	Message Message  `json:"message"`
 	State   string   `json:"state"`
 	Summary string   `json:"summary"`
 	Facts   []string `json:"facts"`
-	Next    string   `json:"next"`
-	Todo    string   `json:"todo"`
+	Next    string   `json:"next"` // what will happen automatically
+	Todo    string   `json:"todo"` // what the user can do
 
 	SummarySaid Sentence   `json:"summary_said"`
 	FactsSaid   []Sentence `json:"facts_said"`

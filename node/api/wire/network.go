@@ -1,6 +1,6 @@
 package wire
 
-// A Network answers GET /v1/network.
+// A Network is the response of GET /v1/network.
 type Network struct {
 	Admin       bool   `json:"admin"`       // this node holds an admin key
 	Fingerprint string `json:"fingerprint"` // words to compare by voice
@@ -16,16 +16,16 @@ type NewUser struct {
 	TTLS     *int64   `json:"ttl_s,omitempty"` // of the join link
 	Roles    []string `json:"roles,omitempty"`
 	Here     bool     `json:"here,omitempty"`
-	Again    bool     `json:"again,omitempty"` // the link brings a user of that name their next keys
+	Again    bool     `json:"again,omitempty"` // the link is for an existing user, who gets new keys
 	Password string   `json:"password,omitempty"`
 
 	AdminPassword string   `json:"admin_password,omitempty"`
-	Addrs         []string `json:"addrs,omitempty"` // for the link, best first; none: the node's own
+	Addrs         []string `json:"addrs,omitempty"` // node addresses to put in the link, best first; default: this node's
 }
 
-// An AddedUser answers POST /v1/network/users.
+// An AddedUser is the response of POST /v1/network/users.
 type AddedUser struct {
-	Addrs    []string `json:"addrs,omitzero"` // inside the link
+	Addrs    []string `json:"addrs,omitzero"` // node addresses in the link
 	Expires  Time     `json:"expires,omitzero"`
 	Link     string   `json:"link,omitempty"`
 	Name     string   `json:"name"`
@@ -38,10 +38,10 @@ type AddedUser struct {
 type Join struct {
 	Link         string `json:"link"`
 	Password     string `json:"password"`      // of the link
-	UserPassword string `json:"user_password"` // new, of the user's keys on the node
+	UserPassword string `json:"user_password"` // new password for the user's keys on this node
 }
 
-// A Joined answers POST /v1/network/join.
+// A Joined is the response of POST /v1/network/join.
 type Joined struct {
 	Hint    string      `json:"hint,omitempty"`
 	Name    string      `json:"name"`
@@ -50,8 +50,8 @@ type Joined struct {
 	UserID  string      `json:"user_id"`
 }
 
-// An AdminCall is the body of the calls that an admin decides with; each uses some
-// of it.
+// An AdminCall is the body of the endpoints under /v1/network that revoke, accept, refuse and
+// renew, or unlock the admin key. Each uses some of the fields.
 type AdminCall struct {
 	Kind          string `json:"kind,omitempty"` // user or node
 	Who           string `json:"who,omitempty"`  // name or id
@@ -62,19 +62,19 @@ type AdminCall struct {
 
 // Revoked tells what was revoked.
 type Revoked struct {
-	Generation uint32 `json:"generation"` // of the network secret that follows
+	Generation uint32 `json:"generation"` // of the new network secret
 	ID         string `json:"id"`
 	Kind       string `json:"kind"`
 	Name       string `json:"name"`
 }
 
-// Enrolments answers GET /v1/network/enrolments.
+// Enrolments is the response of GET /v1/network/enrolments.
 type Enrolments struct {
 	Endings    []Ending    `json:"endings"`
 	Enrolments []Enrolment `json:"enrolments"`
 }
 
-// An Enrolment is a join link and who used it.
+// An Enrolment is a join link with the user keys and nodes that were created with it.
 type Enrolment struct {
 	Ends  Time       `json:"ends"`
 	ID    string     `json:"id"`
@@ -90,7 +90,8 @@ type Enrolled struct {
 	ID   string `json:"id"`
 }
 
-// An Ending is a certificate that ends and does not renew itself.
+// An Ending is a certificate that expires soon, or has expired, and is not renewed
+// automatically. Why has the reason's code, and Hint the remedy.
 type Ending struct {
 	Ends Time   `json:"ends"`
 	Hint string `json:"hint"`
@@ -106,7 +107,7 @@ type Admitted struct {
 	Users int `json:"users"`
 }
 
-// AdminKey says whether the admin key is open in the node's memory.
+// AdminKey says whether the admin key is unlocked in the node's memory.
 type AdminKey struct {
 	Unlocked bool `json:"unlocked"`
 }

@@ -2,27 +2,27 @@ package wire
 
 import "time"
 
-// Status answers GET /v1/status.
+// Status is the response of GET /v1/status.
 type Status struct {
-	API      string            `json:"api"` // version of the interface
+	API      string            `json:"api"` // version of the API
 	Banner   Banner            `json:"banner"`
-	Gateway  *Gateway          `json:"gateway,omitempty"` // the one that serves this node best, which may be itself
+	Gateway  *Gateway          `json:"gateway,omitempty"` // the best gateway to the core, which may be this node
 	Contacts int               `json:"contacts"`
 	Links    []Link            `json:"links"`
 	Name     string            `json:"name"`
-	Network  *NetworkName      `json:"network"` // null before there is one
+	Network  *NetworkName      `json:"network"` // null before the node has joined a network
 	Node     string            `json:"node"`
-	Refused  map[string]uint64 `json:"refused"` // by listener
+	Refused  map[string]uint64 `json:"refused"` // refused connections or requests, by listener
 	Store    Store             `json:"store"`
 	UptimeS  int64             `json:"uptime_s"`
-	Users    []Hosted          `json:"users,omitzero"` // for the operator
+	Users    []Hosted          `json:"users,omitzero"` // only for the operator
 	Version  string            `json:"version"`
-	Warnings []Warning         `json:"warnings,omitzero"` // not for strangers
+	Warnings []Warning         `json:"warnings,omitzero"` // only for the operator and logged-in users
 
 	Channels     []Channel   `json:"channels,omitempty"`
 	Radios       []Radio     `json:"radios,omitempty"`
 	Silences     []Silence   `json:"silences,omitempty"`
-	FailingDials []NamedNode `json:"failing_dials,omitempty"` // heard, but no link comes up
+	FailingDials []NamedNode `json:"failing_dials,omitempty"` // nodes that are heard, but cannot be connected to
 }
 
 // A NetworkName names a network.
@@ -31,7 +31,7 @@ type NetworkName struct {
 	Name string `json:"name"`
 }
 
-// Store is what the node holds.
+// Store summarises the node's bundle store.
 type Store struct {
 	Bundles    int    `json:"bundles"`
 	Bytes      int64  `json:"bytes"`
@@ -39,35 +39,35 @@ type Store struct {
 	Syncs      uint64 `json:"syncs"`
 }
 
-// A Hosted user has keys on this node.
+// Hosted is a user whose keys are stored on this node.
 type Hosted struct {
 	ID       string `json:"id"`
 	Name     string `json:"name"`
 	Unlocked bool   `json:"unlocked"`
-	Waiting  int    `json:"waiting"`
+	Waiting  int    `json:"waiting"` // bundles that wait for the user to log in
 }
 
-// A Warning is something about the node that an operator must know: what it is,
-// and what to do. A code never changes its meaning.
+// A Warning is a condition of the node that an operator must know about, with a remedy in Hint.
+// A Code never changes its meaning.
 type Warning struct {
 	Code    string `json:"code"`
 	Message string `json:"message"`
 	Hint    string `json:"hint"`
-	Bytes   uint64 `json:"bytes,omitempty"` // of space that is lacking
-	Name    string `json:"name,omitempty"`  // of the user on whose node it is
+	Bytes   uint64 `json:"bytes,omitempty"` // the space that is lacking
+	Name    string `json:"name,omitempty"`  // the user on whose node it is lacking
 }
 
-// A Banner is the node's situation in a word.
+// A Banner summarises the node's connectivity, for the web app's status line.
 type Banner struct {
-	State    string     `json:"state"`
+	State    string     `json:"state"` // alone, contact or core
 	Contacts int        `json:"contacts"`
-	CoreLast TimeOrNull `json:"core_last"`
+	CoreLast TimeOrNull `json:"core_last"` // when the core was last reachable
 
-	SilentUntil time.Time `json:"silent_until,omitzero"`
-	SilentAll   bool      `json:"silent_all,omitempty"` // all links but for named exceptions
+	SilentUntil time.Time `json:"silent_until,omitzero"` // end of radio silence
+	SilentAll   bool      `json:"silent_all,omitempty"`  // the silence covers all links, apart from named exceptions
 }
 
-// A Link is one contact, open or the last one with that node.
+// A Link is the current or last connection to another node.
 type Link struct {
 	Node      string     `json:"node"`
 	Name      string     `json:"name"`
@@ -81,18 +81,19 @@ type Link struct {
 	Blocked   bool       `json:"blocked"`
 }
 
-// Links answers GET /v1/links.
+// Links is the response of GET /v1/links.
 type Links struct {
 	Links []Link `json:"links"`
 }
 
-// A Gate answers POST /v1/links/{node}/up and /down.
+// A Gate is the response of POST /v1/links/{node}/up and /down. It says whether that node is
+// now blocked.
 type Gate struct {
 	Blocked bool   `json:"blocked"`
 	Node    string `json:"node"`
 }
 
-// A Contact is a time when another node was near.
+// A Contact is a period in which a link to another node was up. Short interruptions do not end it.
 type Contact struct {
 	Node    string     `json:"node"`
 	Name    string     `json:"name"`
@@ -101,10 +102,10 @@ type Contact struct {
 	End     TimeOrNull `json:"end"` // null while it lasts
 	TxBytes uint64     `json:"tx_bytes"`
 	RxBytes uint64     `json:"rx_bytes"`
-	Times   int        `json:"times"` // how often it began
+	Times   int        `json:"times"` // how often the link came up in this period
 }
 
-// Contacts answers GET /v1/contacts.
+// Contacts is the response of GET /v1/contacts.
 type Contacts struct {
 	Contacts []Contact `json:"contacts"`
 	Hours    int       `json:"hours"` // how far back the list goes
@@ -122,7 +123,7 @@ type Peer struct {
 	Radio     string     `json:"radio,omitempty"` // the packet radio on which it is heard
 }
 
-// An Offender is an address that was turned away at one of the node's ports.
+// An Offender is an address or local account that one of the node's listeners has refused.
 type Offender struct {
 	Listener string     `json:"listener"`
 	Addr     string     `json:"addr"`
@@ -130,13 +131,13 @@ type Offender struct {
 	Last     TimeOrNull `json:"last"`
 }
 
-// Peers answers GET /v1/peers.
+// Peers is the response of GET /v1/peers.
 type Peers struct {
 	Peers   []Peer     `json:"peers"`
 	Refused []Offender `json:"refused"`
 }
 
-// A BundleID answers POST /v1/bundles.
+// A BundleID is the response of POST /v1/bundles.
 type BundleID struct {
 	ID string `json:"id"`
 }

@@ -1,39 +1,39 @@
 package wire
 
-// Nodes answers GET /v1/nodes, and every call that changes what it lists.
+// Nodes is the response of GET /v1/nodes, and of the endpoints that send commands to nodes.
 type Nodes struct {
-	Nodes    []ListedNode `json:"nodes"`            // by name
-	Asked    Time         `json:"asked,omitzero"`   // when an admin last asked all of them
-	Update   *Update      `json:"update,omitempty"` // the newest package
+	Nodes    []ListedNode `json:"nodes"`            // sorted by name
+	Asked    Time         `json:"asked,omitzero"`   // when an admin last asked all nodes to report
+	Update   *Update      `json:"update,omitempty"` // the newest update package
 	Pushable []string     `json:"pushable"`         // keys of the settings that may be pushed
 
-	SecondSignature bool `json:"second_signature,omitempty"` // packages need one
+	SecondSignature bool `json:"second_signature,omitempty"` // update packages need a second admin's signature
 }
 
 // A ListedNode is one node of the network.
 type ListedNode struct {
 	ID       string      `json:"id"`
 	Name     string      `json:"name"`
-	Named    bool        `json:"named"` // by an admin; else after its first user, or its id
+	Named    bool        `json:"named"` // an admin chose Name; otherwise it comes from the first user or the id
 	Self     bool        `json:"self"`
 	LastSeen Time        `json:"last_seen,omitzero"` // by a link or by a report
-	Ends     Time        `json:"ends,omitzero"`      // of its certificate
+	Ends     Time        `json:"ends,omitzero"`      // expiry of its certificate
 	Ended    bool        `json:"ended"`
 	Report   *NodeReport `json:"report,omitempty"`
-	Settings *Progress   `json:"settings,omitempty"` // of the last push
-	Update   *Progress   `json:"update,omitempty"`   // with the newest package
+	Settings *Progress   `json:"settings,omitempty"` // with the last settings that were pushed
+	Update   *Progress   `json:"update,omitempty"`   // with the newest update package
 }
 
-// A NodeReport is what a node said of itself.
+// A NodeReport is the state that a node has reported about itself.
 type NodeReport struct {
-	At             Time              `json:"at"` // by the clock of the node that lists
+	At             Time              `json:"at"` // by the clock of the node that serves the list
 	Version        string            `json:"version"`
 	Arch           string            `json:"arch"`
 	UptimeS        int64             `json:"uptime_s"`
 	FreeBytes      uint64            `json:"free_bytes"`
 	StorePercent   int               `json:"store_percent"`
 	Clock          string            `json:"clock"`         // kernel, network, none
-	ClockAheadS    int64             `json:"clock_ahead_s"` // of the node that lists
+	ClockAheadS    int64             `json:"clock_ahead_s"` // relative to the node that serves the list
 	Power          string            `json:"power"`         // mains, battery, undervoltage, unknown
 	BatteryPercent *int              `json:"battery_percent,omitempty"`
 	Findings       []NodeFinding     `json:"findings"`
@@ -41,7 +41,8 @@ type NodeReport struct {
 	Neighbours     []string          `json:"neighbours,omitempty"` // ids of some nodes that it heard directly
 }
 
-// A NodeFinding is one of doctor's. Only a node that was asked alone sends its words.
+// A NodeFinding is a finding of `outrider doctor` on a node. Sentence and Cure are set only if
+// that node alone was asked to report.
 type NodeFinding struct {
 	ID       string `json:"id"`
 	Severity string `json:"severity"`
@@ -49,13 +50,13 @@ type NodeFinding struct {
 	Cure     string `json:"cure,omitempty"`
 }
 
-// Progress is how far a node is with an order.
+// Progress is the state of pushed settings or of an update on one node.
 type Progress struct {
 	State string `json:"state"`         // sent, waiting, ready, trying, done, back, refused
-	Why   string `json:"why,omitempty"` // with back and refused
+	Why   string `json:"why,omitempty"` // reason for the states back (rolled back) and refused
 }
 
-// An Update is a signed package, and how far the network is with it.
+// An Update is a signed update package, and the state of its rollout.
 type Update struct {
 	Version  string    `json:"version"`
 	Signed   Time      `json:"signed"`
@@ -68,19 +69,20 @@ type Program struct {
 	Arch   string `json:"arch"`
 	SHA256 string `json:"sha256"`
 	Size   int64  `json:"size"`
-	Packed int64  `json:"packed_bytes"` // what travels
+	Packed int64  `json:"packed_bytes"` // compressed size, as it is transferred
 }
 
-// A Pulse answers GET /v1/nodes/pulse. Installed programs ask it of later versions.
+// A Pulse is the response of GET /v1/nodes/pulse. During the trial period of an update, the
+// installed program reads it from the new version, so it must stay compatible.
 type Pulse struct {
 	Version string `json:"version"`
-	Contact bool   `json:"contact"` // with a node or the core; a stick is neither
+	Contact bool   `json:"contact"` // with a node or the core; a USB drive does not count
 
-	NotStored bool `json:"not_stored,omitempty"` // the test message of a trial
+	NotStored bool `json:"not_stored,omitempty"` // the trial's test message is not stored yet
 }
 
-// A NodesCall is the body of the calls below /v1/nodes and /v1/updates; each uses
-// some of it.
+// A NodesCall is the body of the endpoints under /v1/nodes and /v1/updates. Each uses some of
+// the fields.
 type NodesCall struct {
 	Node          string            `json:"node,omitempty"` // name or id
 	Name          string            `json:"name,omitempty"`
@@ -88,10 +90,10 @@ type NodesCall struct {
 	Reset         []string          `json:"reset,omitempty"`
 	Version       string            `json:"version,omitempty"`
 	Programs      []string          `json:"programs,omitempty"` // by SHA-256
-	Way           string            `json:"way,omitempty"`
+	Way           string            `json:"way,omitempty"`      // links that the package may use, as Steering.Way
 	Nodes         []string          `json:"nodes,omitempty"`
 	Signatures    int               `json:"signatures,omitempty"`
-	WatchS        uint32            `json:"watch_s,omitempty"`
-	WithinS       uint32            `json:"within_s,omitempty"`
+	WatchS        uint32            `json:"watch_s,omitempty"`  // seconds for which a node must keep answering after the change
+	WithinS       uint32            `json:"within_s,omitempty"` // seconds within which it must have a neighbour again
 	AdminPassword string            `json:"admin_password,omitempty"`
 }

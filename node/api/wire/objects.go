@@ -1,9 +1,10 @@
 package wire
 
-// An Object stands on the shared map. Who writes one may send back all that they got.
+// An Object is a marker, drawing, route or emergency alert on the shared map. To change one, a
+// client may send back all the fields that it received.
 type Object struct {
 	ID         string      `json:"id"`
-	To         string      `json:"to,omitempty"` // only to the node
+	To         string      `json:"to,omitempty"` // only in requests
 	In         string      `json:"in"`
 	Everybody  bool        `json:"everybody"`
 	Author     string      `json:"author"`
@@ -18,19 +19,19 @@ type Object struct {
 	Points     [][]float64 `json:"points"`
 	RadiusM    float64     `json:"radius_m"`
 	Changed    Time        `json:"changed,omitzero"`
-	Stale      Time        `json:"stale,omitzero"`
+	Stale      Time        `json:"stale,omitzero"` // from when it counts as out of date
 	Deleted    bool        `json:"deleted"`
-	Readers    int         `json:"readers,omitempty"`
-	Reached    int         `json:"reached,omitempty"`
-	Fetched    int         `json:"fetched,omitempty"` // of an emergency: how many of those have it on a client
+	Readers    int         `json:"readers,omitempty"` // number of recipients
+	Reached    int         `json:"reached,omitempty"` // recipients whose node has it
+	Fetched    int         `json:"fetched,omitempty"` // for an emergency: recipients who have it on a client
 	FetchID    string      `json:"fetch_id,omitempty"`
-	FixTime    Time        `json:"fix_time,omitzero"` // of an emergency: when its sender was there
+	FixTime    Time        `json:"fix_time,omitzero"` // for an emergency: when its sender was at that position
 }
 
-// Objects is the answer to GET /v1/objects.
+// Objects is the response of GET /v1/objects.
 type Objects struct {
 	Objects []Object `json:"objects"`
 }
 
-// Everybody is what Object.In may say for all people of the network.
+// Everybody is the value of Object.In that addresses all users of the network.
 const Everybody = "everybody"

@@ -11,30 +11,28 @@ import (
 	"unicode/utf8"
 )
 
-func refuse(format string, args ...any) *Error {
+func badRequest(format string, args ...any) *Error {
 	return &Error{Status: http.StatusBadRequest, Code: "bad_request", Message: fmt.Sprintf(format, args...)}
 }
 
-// Parse reads the body of a request as strictly as a node does: one JSON object in
-// UTF-8, no unknown or doubled fields, nothing after it. What it refuses is an
-// *Error.
+// Parse decodes a request body into v as strictly as a node does: one JSON object in UTF-8, no
+// unknown or duplicate fields, and nothing after it. Its errors are of type *Error.
 func Parse(b []byte, v any) error {
 	if !utf8.Valid(b) {
-		return refuse("the body is not UTF-8")
+		return badRequest("the body is not UTF-8")
 	}
-	if err := uniqueKeys(b); err != nil {
+	if err := checkStructure(b); err != nil {
 		return err
 	}
 	d := json.NewDecoder(bytes.NewReader(b))
 	d.DisallowUnknownFields()
 	if err := d.Decode(v); err != nil {
-		return refuse("the body is not what this endpoint takes: %v", jsonCause(err))
+		return badRequest("the body is not what this endpoint takes: %v", jsonCause(err))
 	}
 	return nil
 }
 
-// jsonCause says what is wrong without repeating the value, which may be a
-// secret.
+// jsonCause describes a decoding error without repeating the value, which may be a secret.
 func jsonCause(err error) string {
 	if t, ok := errors.AsType[*json.UnmarshalTypeError](err); ok {
 		return fmt.Sprintf("field %q has the wrong type", t.Field)
@@ -49,22 +47,22 @@ func jsonCause(err error) string {
 	return "it does not fit"
 }
 
-// maxJSONDepth is deep enough for every request there is.
+// maxJSONDepth is the nesting limit. No valid request is deeper.
 const maxJSONDepth = 8
 
-// uniqueKeys checks that b is exactly one JSON object, not too deep, and that
-// no object in it has a field twice, which readers would resolve differently.
-func uniqueKeys(b []byte) error {
+// checkStructure checks that b is exactly one JSON object, within maxJSONDepth, and that no
+// object in it has a duplicate field, which different parsers would resolve differently.
+func checkStructure(b []byte) error {
 	d := json.NewDecoder(bytes.NewReader(b))
 	t, err := d.Token()
 	if err != nil || t != json.Delim('{') {
-		return refuse("the body must be one JSON object")
+		return badRequest("the body must be one JSON object")
 	}
 	if err := walkObject(d, 1); err != nil {
 		return err
 	}
 	if _, err := d.Token(); !errors.Is(err, io.EOF) {
-		return refuse("there is something after the JSON object")
+		return badRequest("there is something after the JSON object")
 	}
 	return nil
 }
@@ -74,12 +72,12 @@ func walkObject(d *json.Decoder, depth int) error {
 	for d.More() {
 		t, err := d.Token()
 		if err != nil {
-			return refuse("it is not JSON")
+			return badRequest("it is not JSON")
 		}
 		key, ok := t.(string)
 		key = strings.ToLower(key) // as the decoder matches fields
 		if !ok || seen[key] {
-			return refuse("a field appears twice in the body")
+			return badRequest("a field appears twice in the body")
 		}
 		seen[key] = true
 		if err := walkValue(d, depth); err != nil {
@@ -92,14 +90,14 @@ func walkObject(d *json.Decoder, depth int) error {
 func walkValue(d *json.Decoder, depth int) error {
 	t, err := d.Token()
 	if err != nil {
-		return refuse("it is not JSON")
+		return badRequest("it is not JSON")
 	}
 	delim, ok := t.(json.Delim)
 	if !ok {
 		return nil
 	}
 	if depth >= maxJSONDepth {
-		return refuse("the body is nested too deeply")
+		return badRequest("the body is nested too deeply")
 	}
 	if delim == '{' {
 		return walkObject(d, depth+1)
@@ -114,7 +112,7 @@ func walkValue(d *json.Decoder, depth int) error {
 
 func closeDelim(d *json.Decoder) error {
 	if _, err := d.Token(); err != nil {
-		return refuse("it is not JSON")
+		return badRequest("it is not JSON")
 	}
 	return nil
 }

@@ -1,12 +1,12 @@
 package wire
 
-// A Person is a user as messages name them.
+// A Person is a user's id and display name.
 type Person struct {
 	ID   string `json:"id"`
 	Name string `json:"name"`
 }
 
-// Label is how a person is shown: by name, else by id.
+// Label returns the person's name, or the id if the name is empty.
 func (p Person) Label() string {
 	if p.Name == "" {
 		return p.ID
@@ -14,27 +14,27 @@ func (p Person) Label() string {
 	return p.Name
 }
 
-// A User is a person with what is known of their keys.
+// A User is a Person with the state of that user's keys.
 type User struct {
 	Person
-	Self    bool `json:"self"`
-	Here    bool `json:"here"`
-	HasKeys bool `json:"has_keys"`
+	Self    bool `json:"self"`     // this is the caller
+	Here    bool `json:"here"`     // the user's keys are stored on this node
+	HasKeys bool `json:"has_keys"` // a message can be encrypted to the user now
 	Devices int  `json:"devices"`
 
 	LastSeen Time `json:"last_seen,omitzero"`
 
 	Fingerprint string `json:"fingerprint,omitempty"` // six groups of five digits
-	Verified    bool   `json:"verified"`
-	KeyChanged  bool   `json:"key_changed"`
-	Frozen      bool   `json:"frozen,omitempty"`
+	Verified    bool   `json:"verified"`              // the caller has compared the fingerprint
+	KeyChanged  bool   `json:"key_changed"`           // the key has changed, and the caller has not taken note yet
+	Frozen      bool   `json:"frozen,omitempty"`      // the user's join link was used twice, and an admin must decide
 
 	Guest bool   `json:"guest,omitempty"`
 	Bot   bool   `json:"bot,omitempty"`
 	Tag   string `json:"tag,omitempty"` // COLOUR:NAME
 }
 
-// Users answers GET /v1/users.
+// Users is the response of GET /v1/users.
 type Users struct {
 	Users []User `json:"users"`
 }

@@ -1,10 +1,11 @@
 package wire
 
-// PhotoReady is the size of a photo or video that its client has made fit itself.
+// PhotoReady is the value of the parameter "size" for a photo or video that the client has
+// already converted. The node sends it unchanged.
 const PhotoReady = "ready"
 
-// A SentPhoto is the answer of POST /v1/photos.
+// A SentPhoto is the response of POST /v1/photos.
 type SentPhoto struct {
 	Message Message  `json:"message"`
-	Notes   []string `json:"notes"` // what the sender should know
+	Notes   []string `json:"notes"` // remarks for the sender
 }

@@ -1,12 +1,12 @@
 package wire
 
-// A Position answers GET /v1/position: what the node knows of where it is.
+// A Position is the response of GET /v1/position: the node's own position.
 type Position struct {
-	Fix   *Fix   `json:"fix"` // null: there was none yet
-	State string `json:"state"`
+	Fix   *Fix   `json:"fix"`   // the newest fix; null before the first
+	State string `json:"state"` // off, unreachable, searching or fix
 }
 
-// A Fix is a position of a receiver. What it does not tell is left out.
+// A Fix is a position from the node's receiver. Values that the receiver does not report are omitted.
 type Fix struct {
 	Lat       float64  `json:"lat"`
 	Lon       float64  `json:"lon"`
@@ -34,11 +34,11 @@ type Moved struct {
 	CourseDeg *float64 `json:"course_deg,omitempty"`
 	SpeedMS   *float64 `json:"speed_ms,omitempty"`
 	AgeS      float64  `json:"age_s,omitempty"`     // of the fix
-	Emergency string   `json:"emergency,omitempty"` // the id of one that follows the device
+	Emergency string   `json:"emergency,omitempty"` // id of the user's emergency alert that is to follow the device
 }
 
-// A NewShare is the body of POST /v1/locations/live. A place goes with the source
-// entered.
+// A NewShare is the body of POST /v1/locations/live, which starts sharing a live position.
+// Place is used with the source "entered".
 type NewShare struct {
 	To     string `json:"to,omitempty"`
 	In     string `json:"in,omitempty"` // in place of To
@@ -58,12 +58,12 @@ type Share struct {
 	Place  *Location `json:"location,omitempty"`
 }
 
-// Shares answers GET /v1/locations/live.
+// Shares is the response of GET /v1/locations/live.
 type Shares struct {
 	Shares []Share `json:"shares"`
 }
 
-// Stopped answers DELETE /v1/locations/live.
+// Stopped is the response of DELETE /v1/locations/live.
 type Stopped struct {
-	Stopped int `json:"stopped"` // how many shares
+	Stopped int `json:"stopped"` // number of shares that were stopped
 }

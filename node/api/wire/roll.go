@@ -1,13 +1,13 @@
 package wire
 
-// The states of who is Listed.
+// The values of Listed.State.
 const (
 	ListedJoined  = "joined"
-	ListedInvited = "invited" // has a link, and this node has not heard that it was used
-	ListedEnded   = "ended"   // the certificate is over and waits for its renewal
+	ListedInvited = "invited" // has a join link, and this node has not heard that it was used
+	ListedEnded   = "ended"   // the certificate has expired and waits for renewal
 )
 
-// Listed is somebody of the network, as the admin sees them.
+// Listed is a user of the network, as an admin sees them.
 type Listed struct {
 	UserID string   `json:"user_id"`
 	Name   string   `json:"name"`
@@ -18,7 +18,7 @@ type Listed struct {
 	Suspended bool `json:"suspended,omitempty"`
 }
 
-// A Roll answers GET /v1/network/people.
+// A Roll is the response of GET /v1/network/people: all users of the network.
 type Roll struct {
 	People []Listed `json:"people"`
 }

@@ -2,11 +2,11 @@ package wire
 
 import "strings"
 
-// RoomsHeader, with the value 1, says that a program tells groups and rooms from
-// conversations of two. Without it lists and events leave them out.
+// RoomsHeader, with the value 1, declares that a client can tell groups and rooms from direct
+// chats. Without it, lists and events omit groups and rooms.
 const RoomsHeader = "Outrider-Rooms"
 
-// RoomSettings are what a request sets; what is nil stays.
+// RoomSettings are the settings of a group or room in a request. A nil field is left unchanged.
 type RoomSettings struct {
 	Title          *string `json:"title,omitempty"`
 	Description    *string `json:"description,omitempty"`
@@ -21,29 +21,30 @@ type NewRoom struct {
 	Group   bool     `json:"group,omitempty"`
 	Members []string `json:"members,omitempty"` // ids or unique names
 
-	SecurityGroups []string `json:"security_groups,omitempty"` // whose people are members too
+	SecurityGroups []string `json:"security_groups,omitempty"` // their current members are added too
 }
 
-// RoomPeople is the body of the calls that add, remove and give roles.
+// RoomPeople is the body of the endpoints that name members of a room, such as add, remove and role.
 type RoomPeople struct {
 	Members []string `json:"members"`
 	Role    string   `json:"role,omitempty"`
 
-	SecurityGroups []string `json:"security_groups,omitempty"` // for add
+	SecurityGroups []string `json:"security_groups,omitempty"` // only for add
 }
 
-// SecurityGroups answers GET /v1/rooms/security-groups.
+// SecurityGroups is the response of GET /v1/rooms/security-groups.
 type SecurityGroups struct {
 	Groups []SecurityGroup `json:"security_groups"`
 }
 
-// A SecurityGroup is one that a room can be made of.
+// A SecurityGroup is a set of users with one policy, whose members can be added to a room together.
 type SecurityGroup struct {
 	Name   string `json:"name"`
-	People int    `json:"people"`
+	People int    `json:"people"` // number of members
 }
 
-// A Room is a group or a room.
+// A Room is a group, in which all members have the same rights, or a room with an owner and
+// moderators.
 type Room struct {
 	In             string       `json:"in"`
 	Conversation   string       `json:"conversation"`
@@ -53,36 +54,36 @@ type Room struct {
 	TTLS           uint32       `json:"ttl_s,omitempty"`
 	BurnS          uint32       `json:"burn_s,omitempty"`
 	ModeratorsOnly bool         `json:"moderators_only,omitempty"`
-	Role           string       `json:"role"`
+	Role           string       `json:"role"` // the caller's role
 	MayWrite       bool         `json:"may_write"`
 	Members        []RoomMember `json:"members"`
-	Steps          []RoomStep   `json:"steps,omitempty"`
+	Steps          []RoomStep   `json:"steps,omitempty"` // history of changes
 	Removal        *RoomRemoval `json:"removal,omitempty"`
 
-	Default *DefaultRoom `json:"default,omitempty"`
+	Default *DefaultRoom `json:"default,omitempty"` // set if a policy defines the room
 	Deleted bool         `json:"deleted,omitempty"`
-	Links   []RoomLink   `json:"links,omitempty"`
-	Asking  []RoomAsker  `json:"asking,omitempty"`
-	Request string       `json:"request,omitempty"` // the user's own: waiting, refused, link_ended
+	Links   []RoomLink   `json:"links,omitempty"`   // invite links that the caller has created on this node
+	Asking  []RoomAsker  `json:"asking,omitempty"`  // pending requests to join
+	Request string       `json:"request,omitempty"` // state of the caller's request to join: waiting, refused or link_ended
 }
 
-// A RoomRemoval says how far the last removal is known. Those who were removed read
-// what a member writes who has not heard of it.
+// A RoomRemoval says which members have confirmed the last removal of members. Removed users
+// can still read messages from a member who has not heard of the removal.
 type RoomRemoval struct {
-	Of      []Person `json:"of"`
-	Known   int      `json:"known"`   // to so many of the members
-	Unaware []Person `json:"unaware"` // the others, who have not confirmed it
+	Of      []Person `json:"of"`      // the removed users
+	Known   int      `json:"known"`   // number of members who have confirmed it
+	Unaware []Person `json:"unaware"` // members who have not
 }
 
-// A RoomLink lets outsiders ask to join.
+// A RoomLink is an invite link, with which a user asks to join a group or room.
 type RoomLink struct {
 	ID   string   `json:"id"`
 	Link string   `json:"link"`
 	Ends Time     `json:"ends"`
-	QR   []string `json:"qr,omitempty"` // rows of 0 and 1, which is dark
+	QR   []string `json:"qr,omitempty"` // rows of 0 (light) and 1 (dark)
 }
 
-// A RoomAsker is somebody who asks to join.
+// A RoomAsker is a user who has asked to join.
 type RoomAsker struct {
 	Person
 	Via  Person `json:"via"`
@@ -99,7 +100,8 @@ type RevokedRoomLink struct {
 	ID string `json:"id,omitempty"` // empty: all
 }
 
-// A GivenRoomLink is a text that holds a link of a room.
+// A GivenRoomLink carries an invite or petition link of a room. In a request, Link may be a
+// longer text that contains the link.
 type GivenRoomLink struct {
 	Link string `json:"link"`
 }
@@ -113,17 +115,17 @@ type GivenPetition struct {
 // A Petition asks an admin to name the owner of a room.
 type Petition struct {
 	In    string     `json:"in"`
-	Title string     `json:"title"` // that the room had at first
+	Title string     `json:"title"` // the room's original title
 	Owner ConfigUser `json:"owner"`
-	Link  string     `json:"link,omitempty"` // the signed answer
+	Link  string     `json:"link,omitempty"` // the admin's signed approval
 }
 
-// A DefaultRoom says which policy names a room.
+// A DefaultRoom describes a room that a policy defines, for a security group or for all users.
 type DefaultRoom struct {
 	Group  string `json:"security_group,omitempty"` // empty: everybody
-	Frozen bool   `json:"frozen,omitempty"`
-	Crowd  int    `json:"crowd,omitempty"`  // the number of its people, if that is too many
-	Public bool   `json:"public,omitempty"` // its texts are readable on a Meshtastic channel
+	Frozen bool   `json:"frozen,omitempty"`         // nobody can write in it
+	Crowd  int    `json:"crowd,omitempty"`          // number of its users, if they are too many for a room
+	Public bool   `json:"public,omitempty"`         // its texts are readable on a Meshtastic channel
 }
 
 // A RoomMember is a person in a room.
@@ -133,7 +135,7 @@ type RoomMember struct {
 	AddedBy    Person `json:"added_by"`
 	HasKeys    bool   `json:"has_keys"`
 	KeyChanged bool   `json:"key_changed,omitempty"`
-	Outdated   bool   `json:"outdated,omitempty"`
+	Outdated   bool   `json:"outdated,omitempty"` // a device of this member is too old to show rooms
 }
 
 // A RoomStep is one change of a room.
@@ -144,11 +146,11 @@ type RoomStep struct {
 	People []Person `json:"people,omitempty"`
 	Role   string   `json:"role,omitempty"`
 	Time   Time     `json:"time"`
-	Void   bool     `json:"void,omitempty"`
-	Admin  bool     `json:"admin,omitempty"` // made it, and By is nobody
+	Void   bool     `json:"void,omitempty"`  // its author had lost the right to make it
+	Admin  bool     `json:"admin,omitempty"` // an admin made it, and By is empty
 }
 
-// Rooms answers GET /v1/rooms.
+// Rooms is the response of GET /v1/rooms.
 type Rooms struct {
 	Rooms []Room `json:"rooms"`
 }
@@ -159,8 +161,8 @@ type RoomChanged struct {
 	Changed
 }
 
-// RoomTitle reads "room:TITLE" and "group:TITLE", which mean the same. The word in front
-// keeps a group from getting what is meant for a person of its name.
+// RoomTitle returns the title in "room:TITLE" or "group:TITLE", which mean the same. The prefix
+// is required, so that a group cannot receive messages meant for a person of the same name.
 func RoomTitle(in string) (title string, ok bool) {
 	kind, title, _ := strings.Cut(in, ":")
 	return title, title != "" && (strings.EqualFold(kind, "room") || strings.EqualFold(kind, "group"))

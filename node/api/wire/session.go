@@ -6,12 +6,12 @@ type Login struct {
 	Password string `json:"password"`
 }
 
-// A Session answers every call that begins one, and GET /v1/session.
+// A Session is the response of GET /v1/session and of every endpoint that logs a user in.
 type Session struct {
 	Expires Time   `json:"expires"`
-	LockInS *int64 `json:"lock_in_s,omitempty"` // of a page that locks itself
+	LockInS *int64 `json:"lock_in_s,omitempty"` // seconds until a browser session locks without input
 	Name    string `json:"name"`
-	Revoked Time   `json:"revoked,omitzero"` // since when the user is
+	Revoked Time   `json:"revoked,omitzero"` // when the user was revoked
 	Token   string `json:"token,omitempty"`  // for programs; a browser gets a cookie
 	UserID  string `json:"user_id"`
 
@@ -19,13 +19,13 @@ type Session struct {
 	Remembered     bool `json:"remembered,omitempty"`     // it survives a restart of the node
 }
 
-// Locked answers POST /v1/lock and /v1/lock/all.
+// Locked is the response of POST /v1/lock and /v1/lock/all.
 type Locked struct {
 	Locked []Person `json:"locked"`
 }
 
-// A NewCode is the body of POST /v1/codes. The user is certified with the admin's
-// keys of the node, or by a join link.
+// A NewCode is the body of POST /v1/codes, which creates a setup code. The user's certificate
+// comes from the node's admin key, or from the join link in Link.
 type NewCode struct {
 	Name          string `json:"name,omitempty"`
 	AdminPassword string `json:"admin_password,omitempty"`
@@ -34,14 +34,14 @@ type NewCode struct {
 	TTLS          *int64 `json:"ttl_s,omitempty"`
 }
 
-// A Code lets one person set a password, once.
+// A Code is a setup code, with which one user sets a password, once.
 type Code struct {
 	Code     string `json:"code"`
 	Expires  Time   `json:"expires"`
-	LocalURL string `json:"local_url"` // of the page, for a browser on the node
+	LocalURL string `json:"local_url"` // opens the code in a browser on the node
 	Name     string `json:"name"`
-	NewKey   bool   `json:"new_key"` // it replaces a key that the user has here
-	URL      string `json:"url"`     // of the page, for every machine
+	NewKey   bool   `json:"new_key"` // redeeming it replaces the user's key on this node
+	URL      string `json:"url"`     // opens the code on any machine
 }
 
 // A GivenCode is the body of POST /v1/codes/check.
@@ -49,13 +49,13 @@ type GivenCode struct {
 	Code string `json:"code"`
 }
 
-// CodeInfo says what a code is good for.
+// CodeInfo is the response of POST /v1/codes/check. It describes a valid setup code.
 type CodeInfo struct {
 	Expires Time   `json:"expires"`
 	Name    string `json:"name"`
 	Network string `json:"network"`
 	NewKey  bool   `json:"new_key"`
-	Words   string `json:"words"` // a password that could be taken
+	Words   string `json:"words"` // a suggested password
 }
 
 // A RedeemedCode is the body of POST /v1/codes/redeem.
@@ -69,7 +69,7 @@ type RedeemedCode struct {
 type NewPassword struct {
 	Old      string `json:"old"`
 	Password string `json:"password"`
-	EndSheet bool   `json:"end_sheet,omitempty"`
+	EndSheet bool   `json:"end_sheet,omitempty"` // the user's recovery phrase stops working on this node
 }
 
 // A Password is the body of POST /v1/recovery.
@@ -77,7 +77,7 @@ type Password struct {
 	Password string `json:"password"`
 }
 
-// A Sheet is what a user prints and locks away.
+// A Sheet is a recovery sheet: a user's recovery phrase (Words), to be printed and kept safe.
 type Sheet struct {
 	Name    string `json:"name"`
 	Network string `json:"network"`

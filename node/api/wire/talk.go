@@ -1,16 +1,16 @@
 package wire
 
-// Said is the part of a Message that tells what was said about it, and what it says
-// about others.
+// Said is the part of a Message that has its quote, mentions, edits, reactions,
+// acknowledgements and flags.
 type Said struct {
 	ReplyTo     *Quote     `json:"reply_to,omitempty"`
 	Mentions    []Person   `json:"mentions,omitempty"`
 	Edited      Time       `json:"edited,omitzero"`
-	EditPending bool       `json:"edit_pending,omitempty"`
+	EditPending bool       `json:"edit_pending,omitempty"` // not all recipients have the edited text yet
 	Reactions   []Reaction `json:"reactions,omitempty"`
-	AskAck      bool       `json:"ask_ack,omitempty"`
-	Again       bool       `json:"again,omitempty"`
-	Verify      string     `json:"verify,omitempty"` // a step of key verification
+	AskAck      bool       `json:"ask_ack,omitempty"` // recipients are asked to acknowledge it
+	Again       bool       `json:"again,omitempty"`   // it repeats a message with AskAck
+	Verify      string     `json:"verify,omitempty"`  // a step of key verification
 	Acks        []Ack      `json:"acks,omitempty"`
 	Starred     bool       `json:"starred,omitempty"`
 	Muted       bool       `json:"muted,omitempty"`
@@ -23,23 +23,23 @@ type Quote struct {
 	Type    string  `json:"type,omitempty"`
 	Text    string  `json:"text,omitempty"`
 	Expires Time    `json:"expires,omitzero"`
-	Gone    bool    `json:"gone,omitempty"`
+	Gone    bool    `json:"gone,omitempty"` // the original has expired or never arrived
 }
 
-// A Reaction is a sign with those who have given it.
+// A Reaction is an emoji or word, with the users who reacted with it.
 type Reaction struct {
 	Reaction string   `json:"reaction"`
 	By       []Person `json:"by"`
 }
 
-// An Ack says whether somebody has acknowledged a message.
+// An Ack says whether one recipient has acknowledged a message.
 type Ack struct {
 	Person
-	Time     Time `json:"time,omitzero"` // zero: not yet
-	Outdated bool `json:"outdated,omitempty"`
+	Time     Time `json:"time,omitzero"`      // zero: not yet
+	Outdated bool `json:"outdated,omitempty"` // the recipient's node needs an update to acknowledge
 }
 
-// Marks are what a user has noted of a conversation.
+// Marks are the flags that a user has set on a conversation.
 type Marks struct {
 	Muted    bool `json:"muted,omitempty"`
 	Pinned   bool `json:"pinned,omitempty"`
@@ -56,12 +56,12 @@ type Marked struct {
 	Marks
 }
 
-// AllMarked answers GET /v1/marks.
+// AllMarked is the response of GET /v1/marks.
 type AllMarked struct {
 	Marks []Marked `json:"marks"`
 }
 
-// MarkChange is the body of POST /v1/marks. What is left out stays.
+// MarkChange is the body of POST /v1/marks. A nil flag is left unchanged.
 type MarkChange struct {
 	To       string `json:"to,omitempty"`
 	In       string `json:"in,omitempty"`
@@ -75,7 +75,7 @@ type MarkChange struct {
 // MarksChanged is the data of the event marks.
 type MarksChanged struct {
 	In      string `json:"in"`
-	Deleted string `json:"deleted,omitempty"` // a message
+	Deleted string `json:"deleted,omitempty"` // id of a message that the user has deleted
 	Emptied bool   `json:"emptied,omitempty"`
 	Changed
 }

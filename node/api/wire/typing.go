@@ -1,11 +1,11 @@
 package wire
 
-// Types is the body of POST /v1/typing.
+// Types is the body of POST /v1/typing, which reports that the user is typing in a conversation.
 type Types struct {
 	In string `json:"in"`
 }
 
-// Typing is the event that somebody types in a conversation.
+// Typing is the data of the "typing" event: a user is typing in a conversation.
 type Typing struct {
 	In     string `json:"in"`
 	UserID string `json:"user_id"`

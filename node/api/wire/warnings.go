@@ -5,7 +5,7 @@ import (
 	"strings"
 )
 
-// knownWarnings are all there are. A code never changes its meaning.
+// knownWarnings lists every warning. A code never changes its meaning.
 var knownWarnings = []struct{ Code, Message, Hint string }{
 	{"age_uncertain", "how long this node was switched off is not known: messages may live longer here than meant", "nothing is lost; connect GPS or NTP and it is counted"},
 	{"clock_behind", "this node's clock is behind a time that an admin has signed", "set the clock, or if it is right confirm today's date (outrider clock confirm); until then no certificates are issued here"},
@@ -35,8 +35,8 @@ var knownWarnings = []struct{ Code, Message, Hint string }{
 	{"user_ends", "the certificate of a user of this node expires within 30 days", "it is renewed automatically once the admin's node is up; then meet any node, or bring a USB drive from one"},
 }
 
-// Warned puts codes into words. missing is how many bytes are to be freed on
-// the disk.
+// Warned returns the warnings with the given codes, and skips unknown codes. missing is the
+// number of bytes to free on the disk, for "disk_full".
 func Warned(codes []string, missing uint64) []Warning {
 	out := []Warning{}
 	for _, w := range knownWarnings {
@@ -62,8 +62,8 @@ const (
 	FilesWaitElsewhere = "files_wait_elsewhere"
 )
 
-// FilesWait makes one of those warnings. name is that of the user on whose node the space is
-// lacking, with FilesWaitElsewhere.
+// FilesWait returns the warning with one of the FilesWait codes, for bytes of lacking space.
+// With FilesWaitElsewhere, name is the user on whose node the space is lacking.
 func FilesWait(code string, bytes uint64, name string) Warning {
 	w := Warned([]string{code}, 0)[0]
 	w.Bytes, w.Name = bytes, name
