@@ -17,21 +17,21 @@ import (
 	"outrider/store/keep"
 )
 
-// An Attachment is a decrypted copy at the archive.
+// An Attachment is the archive's decrypted copy of a file that was sent in a message.
 type Attachment struct {
 	Path   string // absolute
 	SHA256 [32]byte
 	Size   int64
 }
 
-// Attach writes a file beside the journal and returns when it is on disk. The
-// stamp is the message's time, so that after a crash the same file is found
-// and not written twice: one of that name and content is taken as it is, one
-// of other content moves the stamp on by a millisecond.
+// Attach writes a file into the attachments directory and returns when it is on disk. The file
+// name includes at, the message's time, so that a retry after a crash finds the same file and
+// does not write it twice. An existing file with that name and content is reused. If its
+// content differs, the timestamp in the name is advanced by a millisecond.
 func (j *Journal) Attach(at time.Time, name string, content io.Reader) (Attachment, error) {
 	a, err := j.attach(at, name, content)
 	if err != nil {
-		return a, fmt.Errorf("compliance: write attachment: %w", full(err))
+		return a, fmt.Errorf("compliance: write attachment: %w", wrapDiskFull(err))
 	}
 	return a, nil
 }
@@ -47,10 +47,10 @@ func (j *Journal) attach(at time.Time, name string, content io.Reader) (a Attach
 		return a, err
 	}
 	a.SHA256 = [32]byte(sum.Sum(nil))
-	return j.place(a, part, at.UTC(), name)
+	return j.commitAttachment(a, part, at.UTC(), name)
 }
 
-// discard reports a temporary file that could not be removed, because it holds plaintext.
+// discard removes a temporary file. A failure is reported, because the file holds plaintext.
 func discard(part *keep.Pending) error {
 	part.Discard()
 	if err := os.Remove(part.Name()); !errors.Is(err, fs.ErrNotExist) {
@@ -59,25 +59,25 @@ func discard(part *keep.Pending) error {
 	return nil
 }
 
-// maxStamps is how many files of one name may begin in one second.
-const maxStamps = 1000
+// maxNameAttempts is how many timestamps, a millisecond apart, are tried for a file name.
+const maxNameAttempts = 1000
 
-// place gives the file its name, without ever replacing another.
-func (j *Journal) place(a Attachment, part *keep.Pending, at time.Time, name string) (Attachment, error) {
-	for i := range maxStamps {
+// commitAttachment gives the temporary file its final name. It never replaces another file.
+func (j *Journal) commitAttachment(a Attachment, part *keep.Pending, at time.Time, name string) (Attachment, error) {
+	for i := range maxNameAttempts {
 		a.Path = filepath.Join(j.o.Attachments, AttachmentName(at.Add(time.Duration(i)*time.Millisecond), name))
 		if err := part.CommitNew(a.Path); !errors.Is(err, fs.ErrExist) {
 			return a, err
 		}
-		if same(a) {
+		if matchesFileOnDisk(a) {
 			return a, keep.SyncDir(j.o.Attachments)
 		}
 	}
-	return a, fmt.Errorf("%d files of this name in one second", maxStamps)
+	return a, fmt.Errorf("%d files of this name in one second", maxNameAttempts)
 }
 
-// same tells whether the file at a's path is a.
-func same(a Attachment) bool {
+// matchesFileOnDisk reports whether the file at a.Path has the size and hash of a.
+func matchesFileOnDisk(a Attachment) bool {
 	f, err := os.Open(a.Path)
 	if err != nil {
 		return false
@@ -88,9 +88,8 @@ func same(a Attachment) bool {
 	return err == nil && n == a.Size && [32]byte(sum.Sum(nil)) == a.SHA256
 }
 
-// AttachmentName is the name of a copy at the archive: the moment in 17 digits
-// and the name it had, made safe. If it is too long, the end of the original
-// name goes, but for its extension.
+// AttachmentName returns the file name of an archived attachment: a 17-digit timestamp and the
+// sanitised original name. A name that would exceed MaxName is truncated before its extension.
 func AttachmentName(at time.Time, name string) string {
 	at = at.UTC()
 	stamp := at.Format("20060102150405") + fmt.Sprintf("%03d", at.Nanosecond()/int(time.Millisecond))
@@ -104,12 +103,12 @@ func AttachmentName(at time.Time, name string) string {
 	if len(ext) > 32 {
 		ext = ""
 	}
-	stem := cut(strings.TrimSuffix(name, ext), room-len(ext))
+	stem := truncateUTF8(strings.TrimSuffix(name, ext), room-len(ext))
 	return prefix + stem + ext
 }
 
-// cut shortens to n bytes, at the begin of a character.
-func cut(s string, n int) string {
+// truncateUTF8 shortens s to at most n bytes without splitting a character.
+func truncateUTF8(s string, n int) string {
 	if len(s) <= n {
 		return s
 	}

@@ -14,14 +14,14 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// attachment checks the copy that a record names.
-func (v *verifier) attachment(r *Record) error {
+// checkAttachment compares the archived file of record r, if any, with the hash in the record.
+func (v *verifier) checkAttachment(r *Record) error {
 	if r.File == nil || r.File.LocalFilename == "" || r.Outrider.SHA256 == "" {
 		return nil
 	}
-	path, err := v.o.copyOf(r.File.LocalFilename)
+	path, err := v.o.findAttachment(r.File.LocalFilename)
 	if errors.Is(err, fs.ErrNotExist) {
-		v.find(NoteRemoved, v.at, r.Outrider.N, "the copy of record %d was taken away", r.Outrider.N)
+		v.addFinding(NoteRemoved, v.at, r.Outrider.N, "the copy of record %d was taken away", r.Outrider.N)
 		return nil
 	}
 	if err != nil {
@@ -29,28 +29,29 @@ func (v *verifier) attachment(r *Record) error {
 	}
 	v.rep.Attachments++
 	sum, err := hashFile(path)
-	if errors.Is(err, fs.ErrInvalid) || absent(err) {
-		err = nil // a device, a pipe or a link to nothing stands in its place; sum is nobody's
+	if errors.Is(err, fs.ErrInvalid) || isMissingFile(err) {
+		err = nil // a device, pipe or dangling link is there; the nil sum is a mismatch
 	}
 	if err == nil && hex.EncodeToString(sum) != r.Outrider.SHA256 {
-		v.find(FindAttachment, v.at, r.Outrider.N, "the copy of record %d is not the file that was archived", r.Outrider.N)
+		v.addFinding(FindAttachment, v.at, r.Outrider.N, "the copy of record %d is not the file that was archived", r.Outrider.N)
 	}
 	return err
 }
 
-// OpenCopy opens the file that a record names. The error is fs.ErrNotExist if that is
-// nowhere, or is not the file that was archived: a record may claim any path.
+// OpenCopy opens the archived attachment of record r. A record can name any path, so the file
+// is opened only if it has the record's hash. The error is fs.ErrNotExist if the file is
+// missing or its hash differs.
 func (o Options) OpenCopy(r *Record) (*os.File, error) {
 	o.defaults()
 	if r.File == nil || r.File.LocalFilename == "" {
 		return nil, fs.ErrNotExist
 	}
-	path, err := o.copyOf(r.File.LocalFilename)
+	path, err := o.findAttachment(r.File.LocalFilename)
 	if err != nil {
 		return nil, err
 	}
 	sum, err := hashFile(path)
-	if errors.Is(err, fs.ErrInvalid) || absent(err) || err == nil && hex.EncodeToString(sum) != r.X().SHA256 {
+	if errors.Is(err, fs.ErrInvalid) || isMissingFile(err) || err == nil && hex.EncodeToString(sum) != r.X().SHA256 {
 		err = fs.ErrNotExist
 	}
 	if err != nil {
@@ -59,54 +60,55 @@ func (o Options) OpenCopy(r *Record) (*os.File, error) {
 	return os.Open(path)
 }
 
-// copyOf finds the copy that a record names, wherever the archive lies now: by
-// its name in the folder for attachments. The place it was written to counts
-// only for an archive whose copies lie in a folder of their own, and nobody
-// said where that is: in the folder of another archive, as that from which
-// this one was copied, there are only others' copies. fs.ErrNotExist: it is
-// nowhere.
-func (o *Options) copyOf(recorded string) (string, error) {
+// findAttachment returns the current path of the attachment that was written to the path
+// recorded, or fs.ErrNotExist. The archive may have been moved, so the file is looked up by its
+// base name in the attachments directory.
+//
+// The recorded path itself is tried only if o.Attachments is empty and the path is not inside
+// an archive. Otherwise a copied archive would use the attachments of the original.
+func (o *Options) findAttachment(recorded string) (string, error) {
 	name := filepath.Base(recorded)
 	if name == "." || name == ".." || name == "/" {
 		return "", fs.ErrNotExist
 	}
-	places := []string{filepath.Join(o.Dir, attachments, name)}
+	places := []string{filepath.Join(o.Dir, attachmentsDir, name)}
 	switch {
 	case o.Attachments != "":
 		places = append([]string{filepath.Join(o.Attachments, name)}, places...)
-	case filepath.IsAbs(recorded) && recorded == filepath.Clean(recorded) && !o.inArchive(filepath.Dir(recorded)):
+	case filepath.IsAbs(recorded) && recorded == filepath.Clean(recorded) && !o.isInsideArchive(filepath.Dir(recorded)):
 		places = append(places, recorded)
 	}
 	for _, p := range places {
-		if _, err := os.Lstat(p); !absent(err) {
+		if _, err := os.Lstat(p); !isMissingFile(err) {
 			return p, err
 		}
 	}
 	return "", fs.ErrNotExist
 }
 
-// absent tells whether an error means that there is no such file, or none can
-// be. A record may claim any path.
-func absent(err error) bool {
+// isMissingFile reports whether err means that the file does not exist or that the path is
+// invalid. Paths come from records, so they can be anything.
+func isMissingFile(err error) bool {
 	return slices.ContainsFunc([]error{fs.ErrNotExist, unix.ENOTDIR, unix.ENAMETOOLONG, unix.EINVAL, unix.ELOOP},
 		func(e error) bool { return errors.Is(err, e) })
 }
 
-// inArchive tells whether a folder is that for attachments within an archive's.
-func (o *Options) inArchive(dir string) bool {
-	if filepath.Base(dir) != attachments {
+// isInsideArchive reports whether dir is the default attachments directory of some archive. It
+// also returns true if the parent directory cannot be listed.
+func (o *Options) isInsideArchive(dir string) bool {
+	if filepath.Base(dir) != attachmentsDir {
 		return false
 	}
 	parent := Options{Dir: filepath.Dir(dir), Prefix: o.Prefix}
-	full, err := rotatedFiles(parent.Dir, o.Prefix)
-	_, open := os.Lstat(parent.current())
-	return err != nil || open == nil || len(full) > 0
+	rotated, err := rotatedFiles(parent.Dir, o.Prefix)
+	_, statErr := os.Lstat(parent.current())
+	return err != nil || statErr == nil || len(rotated) > 0
 }
 
-// hashFile is the SHA-256 of a regular file; anything else is fs.ErrInvalid and
-// is not read: it might have no end.
+// hashFile returns the SHA-256 of a regular file. Other file types could be endless, so they
+// are not read, and the error is fs.ErrInvalid.
 func hashFile(path string) (_ []byte, err error) {
-	f, err := os.OpenFile(path, os.O_RDONLY|unix.O_NONBLOCK, 0) // a pipe's end is not waited for
+	f, err := os.OpenFile(path, os.O_RDONLY|unix.O_NONBLOCK, 0) // do not block on a FIFO
 	if errors.Is(err, unix.ENXIO) {                             // a socket
 		err = fs.ErrInvalid
 	}

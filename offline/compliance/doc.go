@@ -1,17 +1,19 @@
-// Package compliance writes and reads the archive of a network's messages.
+// Package compliance writes, verifies and searches the archive of a network's messages. Open
+// returns a Journal, to which records are appended. Verify checks an archive, and Options.Scan
+// searches it.
 //
 // An archive is a directory. Its journal is one JSON object per line (UTF-8, \n):
 //
-//	receivedMessages.log                    what is being written
-//	receivedMessages_20260102T100301.log    full files, by the UTC second they were closed
+//	receivedMessages.log                    the file that is being written
+//	receivedMessages_20260102T100301.log    rotated files, named by the UTC second of rotation
 //	receivedMessages.seals                  the archive user's signatures
 //	attachments/attachment_20260102100712044_route.kmz
 //	logbook/                                the audit log: see Book
 //	index/                                  for searches; may be deleted
 //
-// The records are those of the compliance service that archives already read, with
-// the keys in alphabetical order and missing where they do not apply. What
-// Outrider adds stands below the one key x_outrider.
+// Records use the published format of an existing compliance service, so that tools for that
+// format can read them. Keys are in alphabetical order and are omitted where they do not apply.
+// All of Outrider's additions are under the key x_outrider.
 //
 // msg_ts is the sender's timestamp if the node's clock is trusted and that timestamp is
 // within an hour of the arrival time minus the bundle's age. It is never later than the
@@ -26,10 +28,11 @@
 // that order, from which an export builds its map of participants. DESIGN.md lists what
 // is not recorded.
 //
-// Below x_outrider every record carries its number and the SHA-256 of the line before it,
-// across files: a change, a gap and a removal can be seen (Verify). The archive user's key
-// signs the end, so that nobody can rebuild the chain. A record is never split, and is on
-// disk (fsync) when Append returns.
+// Under x_outrider, every record has its sequence number and the SHA-256 of the previous line.
+// This hash chain continues across files, and lets Verify detect changed and missing records.
+// The archive user, who receives a copy of every message, signs the last record, so that nobody
+// else can rebuild the chain. A record is never split across files, and is on disk (fsync) when
+// Append returns.
 //
 // A signature is a JSON object in a line of its own:
 //
@@ -39,44 +42,45 @@
 // archive user's signature of user and signer. Both are Ed25519, in the domains
 // archive-seal and archive-signer of mesh/identity.
 //
-// A power cut can tear the last line. It was never acknowledged, so Open removes it, and
-// whoever reads the queue writes it again. Records that the archive has are known by their
-// message id, so that none is written twice.
+// A power cut can leave the last line incomplete. That record was never acknowledged, so Open
+// removes it and the archiver appends it again. Append recognises recent records by their
+// message id and does not write them twice.
 //
-// The package knows nothing of chat or the mesh: node translates.
+// The package does not depend on chat or the mesh. Package node/archive converts messages into
+// records.
 package compliance
 
 import "errors"
 
-// What the format and this program fix.
+// Defaults, limits and file names.
 const (
 	DefaultPrefix   = "receivedMessages"
-	DefaultMaxBytes = 1_073_741_824 // bytes of a journal file before the next is begun, as other writers of the format do
+	DefaultMaxBytes = 1_073_741_824 // size at which a journal file is rotated, as in other writers of the format
 	MinMaxBytes     = 4096
 	MaxRecord       = 1 << 20  // bytes of a line; readers refuse longer ones
 	MaxName         = 255      // bytes of a file's name
-	recallBytes     = 32 << 20 // of the newest records: what Open looks through for records written before a crash
-	attachments     = "attachments"
-	attachTemp      = ".part-"  // begins the names of files that are being written
-	pruneTemp       = ".prune-" // the same
+	recentBytes     = 32 << 20 // bytes of the newest records that Open reads to detect duplicates after a crash
+	attachmentsDir  = "attachments"
+	attachTemp      = ".part-"  // name prefix of an attachment that is being written
+	pruneTemp       = ".prune-" // name prefix of a journal file that Prune is rewriting
 )
 
 // Errors that callers tell apart.
 var (
-	// ErrMalformed: the line is no record of the format.
+	// ErrMalformed means that a record or signature does not follow the format.
 	ErrMalformed = errors.New("malformed record")
-	// ErrNoFolder: the folder is not there. It is not made unasked: its disk
-	// may only be unmounted.
+	// ErrNoFolder means that the directory does not exist. It is not created automatically,
+	// because its disk may just be unmounted.
 	ErrNoFolder = errors.New("the archive directory does not exist")
-	// ErrOtherMount: the attachments would lie on another file system than
-	// the journal, and nobody said so.
+	// ErrOtherMount means that the default attachments directory is on a different file system
+	// from the journal. Setting Options.Attachments allows that.
 	ErrOtherMount = errors.New("the attachments are on another file system")
-	// ErrElsewhere: the copies of files lie in a folder that was not named.
+	// ErrElsewhere means that the attachments are in a directory that Options does not name.
 	ErrElsewhere = errors.New("the attachments directory must be specified")
-	// ErrBusy: another program writes this archive.
+	// ErrBusy means that another process has the archive open for writing.
 	ErrBusy = errors.New("another program writes this archive")
-	// ErrDamaged: the end of the journal is not what was written.
+	// ErrDamaged means that the end of the journal is corrupt.
 	ErrDamaged = errors.New("the journal is damaged")
-	// ErrFull: the disk has no room.
+	// ErrFull means that the disk is full or its quota is exhausted.
 	ErrFull = errors.New("the disk of the archive is full")
 )

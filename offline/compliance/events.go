@@ -7,8 +7,8 @@ import (
 	"time"
 )
 
-// An Event is what a record of the logbook tells. The record's message says the same in
-// words, and its sender is who did it.
+// An Event is the structured content of a record in the audit log (see Book). The record's
+// Message describes the event in text, and its Sender is the user who caused it.
 type Event struct {
 	Kind    string            `json:"kind"`
 	Subject string            `json:"subject,omitempty"`
@@ -16,41 +16,42 @@ type Event struct {
 	Facts   map[string]string `json:"facts,omitempty"`
 }
 
-// A Person is named in an event.
+// A Person is a user whom an event names.
 type Person struct {
 	ID   string `json:"id,omitempty"`
 	Name string `json:"name"`
 }
 
-// Events of the book Network. Each tells how its subject stands from then on.
+// Event kinds of the Network book. Each event gives the state of its subject from then on. The
+// comments name the subject, and the contents of People and Facts.
 const (
 	EventPerson   = "person"   // a user's id; facts: state, since, role, key, devices
 	EventPolicy   = "policy"   // a group's name; people: its members; facts: version, state, issuer, made, forbids, rooms, reader, body
-	EventAudience = "audience" // named by messages; people: whom they were sealed for
+	EventAudience = "audience" // an id that messages refer to; people: the users they were encrypted for
 	EventGap      = "gap"      // epoch/device: one device's messages in a conversation; facts: missing, and unopened if the epoch is zero
 	EventNode     = "node"     // a node's id; see NodeProof; facts: name, runs, lacking, heard, earlier_release, removed
 )
 
-// EventRead is that of the book Reads. Its subject is a message_id.
+// EventRead is the event kind of the Reads book: a read receipt. Its subject is a message_id.
 const EventRead = "read"
 
-// Events of the book Acts.
+// Event kinds of the Acts book. An act is an operation on the archive itself.
 const (
 	ActStart   = "start" // of the archiver; facts: node, folder
 	ActStop    = "stop"
 	ActVerify  = "verify"
-	ActLook    = "look" // at records: a search, for one
+	ActLook    = "look" // records were viewed, for example by a search
 	ActExport  = "export"
-	ActHold    = "hold" // the subject is what is held
+	ActHold    = "hold" // a legal hold was placed on the subject
 	ActRelease = "release"
 	ActPrune   = "prune"
 )
 
-// MaxAct is how many bytes the line of an act has at most.
+// MaxAct is the maximum length in bytes of a line in the Acts book.
 const MaxAct = 16 << 10
 
-// NewEvent makes a record of the logbook. Two events with the same kind, subject and
-// distinction are one.
+// NewEvent returns an audit log record for e, with words as its text. The record's id is
+// derived from e.Kind, e.Subject and distinction, so events that agree in these are duplicates.
 func NewEvent(at time.Time, words string, e Event, distinction ...string) *Record {
 	h := sha256.Sum256([]byte(strings.Join(append([]string{e.Kind, e.Subject}, distinction...), "\x00")))
 	r := &Record{MsgType: TypeEvent, MessageID: hex.EncodeToString(h[:16]), Message: words, Outrider: &Extensions{Event: &e}}
@@ -58,7 +59,7 @@ func NewEvent(at time.Time, words string, e Event, distinction ...string) *Recor
 	return r
 }
 
-// Event is what a record tells; the zero one if it is a message.
+// Event returns the event of an audit log record, or the zero Event for a message.
 func (r *Record) Event() Event {
 	if e := r.X().Event; e != nil {
 		return *e

@@ -8,28 +8,30 @@ import (
 	"outrider/offline/typed"
 )
 
-// A Glimpse is what the index has of a record: enough to pass over most without reading them.
+// A Glimpse is the search index's entry for one record. It holds enough for a search to reject
+// most records without reading the journal.
 type Glimpse struct {
-	N            uint64
-	Time         int64 // microseconds since 1970
-	ID, About    Key
+	N            uint64 // the record's sequence number
+	Time         int64  // microseconds since 1970
+	ID, About    Key    // the record's message_id, and Record.About
 	Conversation Key
 	Audience     Key
 	People       [4]Key // names and ids of sender and receiver
-	ChangesRoom  bool
+	ChangesRoom  bool   // Record.ChangesRoom
 	Words        []byte // Record.Words
 
-	offset int64 // of its line
-	length uint32
+	offset int64  // of the record's line in its journal file
+	length uint32 // of that line, without the line feed
 }
 
-// A Key stands for a name or an id, and now and then for another one too. 0 is none.
+// A Key is a 32-bit hash of a name or an id. Keys can collide, so a match must be confirmed
+// against the record. The empty string has the key 0.
 type Key uint32
 
-// IDKey is the key of an id.
+// IDKey returns the Key of an id, ignoring case.
 func IDKey(id string) Key { return hashKey(strings.ToLower(id)) }
 
-// NameKey is the key of a name.
+// NameKey returns the Key of a user name, normalised with typed.NameKey.
 func NameKey(name string) Key { return hashKey(typed.NameKey(name)) }
 
 func hashKey(s string) Key {
@@ -43,7 +45,7 @@ func hashKey(s string) Key {
 
 func glimpseOf(r *Record, offset int64, length int) Glimpse {
 	x := r.X()
-	at, _ := r.When() // what has no time is found by no period
+	at, _ := r.When() // a record without a valid time matches no time range
 	return Glimpse{
 		N: x.N, Time: at.UnixMicro(), ID: IDKey(r.MessageID), About: IDKey(r.About()), Conversation: IDKey(r.VGroupID), Audience: IDKey(x.Audience),
 		People:      [4]Key{NameKey(r.Sender), NameKey(r.Receiver), IDKey(x.From), IDKey(x.To)},
@@ -52,19 +54,20 @@ func glimpseOf(r *Record, offset int64, length int) Glimpse {
 }
 
 const (
-	glimpseHead = 65             // bytes before the words
-	maxWords    = 12 * MaxRecord // one sign can stand for a sentence
+	glimpseHeaderSize = 65             // bytes of an encoded Glimpse before Words
+	maxWords          = 12 * MaxRecord // Unicode normalisation can expand one character into many
 )
 
-var little = binary.LittleEndian
+var littleEndian = binary.LittleEndian
 
+// append appends the binary encoding of g to b.
 func (g *Glimpse) append(b []byte) []byte {
-	b = little.AppendUint32(little.AppendUint32(b, uint32(len(g.Words))), g.length)
+	b = littleEndian.AppendUint32(littleEndian.AppendUint32(b, uint32(len(g.Words))), g.length)
 	for _, v := range [...]uint64{uint64(g.offset), g.N, uint64(g.Time)} {
-		b = little.AppendUint64(b, v)
+		b = littleEndian.AppendUint64(b, v)
 	}
 	for _, k := range [...]Key{g.ID, g.About, g.Conversation, g.Audience, g.People[0], g.People[1], g.People[2], g.People[3]} {
-		b = little.AppendUint32(b, uint32(k))
+		b = littleEndian.AppendUint32(b, uint32(k))
 	}
 	room := byte(0)
 	if g.ChangesRoom {
@@ -73,24 +76,28 @@ func (g *Glimpse) append(b []byte) []byte {
 	return append(append(b, room), g.Words...)
 }
 
-// read takes the first glimpse of b and returns its size: 0 if b ends before it does, -1 if it is none.
+// read decodes the first Glimpse in b into g and returns its encoded size. It returns 0 if b is
+// too short, and -1 if the data is invalid. g.Words aliases b.
 func (g *Glimpse) read(b []byte) int {
-	if len(b) < glimpseHead {
+	if len(b) < glimpseHeaderSize {
 		return 0
 	}
-	words := little.Uint32(b)
-	g.length, g.offset = little.Uint32(b[4:]), int64(little.Uint64(b[8:]))
+	words := littleEndian.Uint32(b)
+	g.length, g.offset = littleEndian.Uint32(b[4:]), int64(littleEndian.Uint64(b[8:]))
 	if words > maxWords || g.length > MaxRecord || g.offset < 0 || b[64] > 1 {
 		return -1
 	}
-	size := glimpseHead + int(words)
+	size := glimpseHeaderSize + int(words)
 	if len(b) < size {
 		return 0
 	}
-	key := func(i int) Key { return Key(little.Uint32(b[32+4*i:])) }
-	g.N, g.Time = little.Uint64(b[16:]), int64(little.Uint64(b[24:]))
-	g.ID, g.About, g.Conversation, g.Audience = key(0), key(1), key(2), key(3)
+	key := func(i int) Key { return Key(littleEndian.Uint32(b[32+4*i:])) }
+	g.N, g.Time = littleEndian.Uint64(b[16:]), int64(littleEndian.Uint64(b[24:]))
+	g.ID = key(0)
+	g.About = key(1)
+	g.Conversation = key(2)
+	g.Audience = key(3)
 	g.People = [4]Key{key(4), key(5), key(6), key(7)}
-	g.ChangesRoom, g.Words = b[64] == 1, b[glimpseHead:size]
+	g.ChangesRoom, g.Words = b[64] == 1, b[glimpseHeaderSize:size]
 	return size
 }

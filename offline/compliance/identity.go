@@ -8,26 +8,27 @@ import (
 	"outrider/mesh/identity"
 )
 
-// MessageID is the message_id of a message: it follows from what every reader
-// of it knows (epoch, device, index), so that every archive calls it the same.
+// MessageID returns the message_id of a message. It is derived from values that all recipients
+// know, so every archive computes the same id: the epoch (the period of one conversation key),
+// the sending device, and the message's index.
 func MessageID(network identity.NetworkID, epoch [8]byte, device identity.DeviceID, index uint32) string {
 	h := identity.Hash(identity.LabelArchiveMessage, network[:], epoch[:], device[:], binary.BigEndian.AppendUint32(nil, index))
 	return hex.EncodeToString(h[:16])
 }
 
-// DirectGroup is the vgroupid of a conversation of two.
+// DirectGroup returns the vgroupid (conversation id) of a direct conversation.
 func DirectGroup(network identity.NetworkID, conversation [16]byte) string {
 	h := identity.Hash(identity.LabelArchiveGroup, network[:], conversation[:])
 	return hex.EncodeToString(h[:])
 }
 
-// RoomGroup is the vgroupid of a secure room ('S') or group ('G'): the letter
-// takes the place of a digit.
+// RoomGroup returns the vgroupid of a secure room (letter 'S') or a group ('G'). The letter
+// replaces the first hex digit.
 func RoomGroup(letter byte, network identity.NetworkID, conversation [16]byte) string {
 	return string(letter) + DirectGroup(network, conversation)[1:]
 }
 
-// GUID is the id of a file transfer: from the message's id, in UUID text.
+// GUID returns the id of a file transfer, a UUID derived from the message's id.
 func GUID(messageID string) string {
 	h := sha256.Sum256([]byte("file " + messageID))
 	h[6], h[8] = h[6]&0x0f|0x80, h[8]&0x3f|0x80 // version 8, variant of RFC 9562
@@ -35,14 +36,14 @@ func GUID(messageID string) string {
 	return s[:8] + "-" + s[8:12] + "-" + s[12:16] + "-" + s[16:20] + "-" + s[20:]
 }
 
-// StartID is the message_id of a call's start, from that of its end: one
-// message tells both.
+// StartID derives the message_id of a call's start record from that of its end record. Both
+// records come from a single message.
 func StartID(endID string) string {
 	h := sha256.Sum256([]byte("call start " + endID))
 	return hex.EncodeToString(h[:16])
 }
 
-// ParticipantHash stands for a user in a call's record.
+// ParticipantHash returns the hash that identifies a user in a call's start record.
 func ParticipantHash(network identity.NetworkID, name string) string {
 	h := sha256.New()
 	h.Write(network[:])
@@ -51,7 +52,8 @@ func ParticipantHash(network identity.NetworkID, name string) string {
 	return hex.EncodeToString(h.Sum(nil))
 }
 
-// Participants tells whose hashes a call's start has; nil for other records.
+// Participants maps the participant hashes of a call's start record to user names. It returns
+// nil for other records.
 func (r *Record) Participants() map[string]string {
 	if c := r.Call; c != nil && c.Status == CallStarting && len(c.Participants) == 2 && r.Sender != "" && r.Receiver != "" {
 		return map[string]string{c.Participants[0]: r.Sender, c.Participants[1]: r.Receiver}

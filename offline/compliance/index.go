@@ -17,38 +17,41 @@ import (
 	"outrider/store/keep"
 )
 
-// Each file of a journal has an index: a cover, then a glimpse of every record. It is named
-// after the file's first line, which a new name does not change. Nobody signs it, and
-// nothing but Scan believes it.
+// Each journal file has an index file: an indexHeader, then a Glimpse of every record. The
+// index is named after the hash of the journal file's first line, so it stays valid when that
+// file is rotated. It is not signed, and only Scan uses it.
 
 const indexFolder = "index"
 
-// A cover says how far an index goes. It is written when that much is on disk.
-type cover struct {
+// An indexHeader says how much of a journal file an index covers. It is written after the
+// entries are synced to disk.
+type indexHeader struct {
 	Version uint32
 	Sum     uint32   // CRC-32C of the glimpses
-	Size    int64    // their bytes
-	Covered int64    // bytes of the journal's file
-	Last    int64    // where the last of these lines begins
+	Size    int64    // total length of the glimpses in bytes
+	Covered int64    // bytes of the journal file that are indexed
+	Last    int64    // offset of the last indexed line
 	Hash    [32]byte // of that line
 }
 
 const (
-	indexVersion = 2
-	coverSize    = 64
+	indexVersion    = 2
+	indexHeaderSize = 64
 )
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// ErrIndex means that an index was damaged. It was removed, and is made anew.
+// ErrIndex means that Scan found a damaged index file and removed it. The next call of Index
+// rebuilds it.
 var ErrIndex = errors.New("the index of the archive was damaged, and records may have been passed over; ask again")
 
-// coverOf reads a cover; the empty one if it is not that of the journal's file.
-func coverOf(index, journal *os.File) (c cover) {
-	none := cover{Version: indexVersion}
+// readIndexHeader returns the header of index, or an empty header if it is invalid or does not
+// match the journal file.
+func readIndexHeader(index, journal *os.File) (c indexHeader) {
+	none := indexHeader{Version: indexVersion}
 	st, err := index.Stat()
-	if err != nil || binary.Read(io.NewSectionReader(index, 0, coverSize), little, &c) != nil || c.Version != indexVersion ||
-		c.Size < 0 || c.Size > st.Size()-coverSize || c.Last < 0 || c.Last >= c.Covered || c.Covered-c.Last > MaxRecord+1 {
+	if err != nil || binary.Read(io.NewSectionReader(index, 0, indexHeaderSize), littleEndian, &c) != nil || c.Version != indexVersion ||
+		c.Size < 0 || c.Size > st.Size()-indexHeaderSize || c.Last < 0 || c.Last >= c.Covered || c.Covered-c.Last > MaxRecord+1 {
 		return none
 	}
 	line := make([]byte, c.Covered-c.Last-1)
@@ -58,7 +61,8 @@ func coverOf(index, journal *os.File) (c cover) {
 	return c
 }
 
-// eachIndexed gives the files of the journal that have a line, each with the path of its index.
+// eachIndexed calls do for each journal file that has a complete line, with the path of the
+// file's index, which need not exist.
 func (o *Options) eachIndexed(do func(journal *os.File, index string) error) error {
 	seen := map[string]bool{}
 	_, err := o.eachFile(func(f *os.File, _ string) error {
@@ -76,8 +80,9 @@ func (o *Options) eachIndexed(do func(journal *os.File, index string) error) err
 	return err
 }
 
-// eachFrom gives the records of a file from an offset on.
-func eachFrom(f *os.File, at int64, do func(at int64, line []byte, r *Record) error) error {
+// eachRecordFrom calls do for each record of f from offset at. It skips lines that are too
+// long, malformed or incomplete.
+func eachRecordFrom(f *os.File, at int64, do func(at int64, line []byte, r *Record) error) error {
 	in := bufio.NewReaderSize(io.NewSectionReader(f, at, 1<<62), MaxRecord+1)
 	for long := false; ; {
 		line, err := in.ReadSlice('\n')
@@ -110,7 +115,7 @@ func (o *Options) lockIndex(mode keep.LockMode) (unlock func(), err error) {
 	return func() { dir.Close() }, nil
 }
 
-// dropIndex removes the index, and none is made until unlock.
+// dropIndex removes the index. No process can rebuild it until unlock is called.
 func (o *Options) dropIndex() (unlock func(), err error) {
 	if unlock, err = o.lockIndex(keep.Wait); err != nil {
 		return nil, err
@@ -122,12 +127,13 @@ func (o *Options) dropIndex() (unlock func(), err error) {
 	return unlock, nil
 }
 
-// Index brings the index up to date, unless another program does. Without it Scan is slow,
-// and finds the same. Root leaves the folder of another account alone: that could not remove
-// what root makes.
+// Index brings the search index up to date, unless another process is doing so. Without an
+// index, Scan is slower but returns the same records. When run as root on another account's
+// directory, Index does nothing, because that account could not remove root's files.
 func (o Options) Index() error {
 	var st unix.Stat_t
-	if o.defaults(); o.unbegun() || os.Geteuid() == 0 && unix.Stat(o.Dir, &st) == nil && st.Uid != 0 {
+	o.defaults()
+	if o.isMissingBook() || os.Geteuid() == 0 && unix.Stat(o.Dir, &st) == nil && st.Uid != 0 {
 		return nil
 	}
 	unlock, err := o.lockIndex(keep.Try)
@@ -139,11 +145,12 @@ func (o Options) Index() error {
 		err = o.eachIndexed(extendIndex)
 	}
 	if err != nil {
-		return fmt.Errorf("compliance: write the index: %w", full(err))
+		return fmt.Errorf("compliance: write the index: %w", wrapDiskFull(err))
 	}
 	return nil
 }
 
+// extendIndex appends the records of journal that are not yet indexed to the index file at path.
 func extendIndex(journal *os.File, path string) (err error) {
 	if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
 		return err
@@ -153,18 +160,19 @@ func extendIndex(journal *os.File, path string) (err error) {
 		return err
 	}
 	defer func() { err = errors.Join(err, index.Close()) }()
-	c := coverOf(index, journal)
+	c := readIndexHeader(index, journal)
 	if st, err := journal.Stat(); err != nil || st.Size() == c.Covered {
 		return err
 	}
-	if err := index.Truncate(coverSize + c.Size); err != nil {
+	if err := index.Truncate(indexHeaderSize + c.Size); err != nil {
 		return err
 	}
-	w := bufio.NewWriterSize(io.NewOffsetWriter(index, coverSize+c.Size), 256<<10)
+	w := bufio.NewWriterSize(io.NewOffsetWriter(index, indexHeaderSize+c.Size), 256<<10)
 	var raw, last []byte
-	err = eachFrom(journal, c.Covered, func(at int64, line []byte, r *Record) error {
+	err = eachRecordFrom(journal, c.Covered, func(at int64, line []byte, r *Record) error {
 		g := glimpseOf(r, at, len(line))
-		raw, last = g.append(raw[:0]), append(last[:0], line...)
+		raw = g.append(raw[:0])
+		last = append(last[:0], line...)
 		c.Sum, c.Size = crc32.Update(c.Sum, castagnoli, raw), c.Size+int64(len(raw))
 		c.Last, c.Covered = at, at+int64(len(line))+1
 		_, err := w.Write(raw)
@@ -174,12 +182,14 @@ func extendIndex(journal *os.File, path string) (err error) {
 		return err
 	}
 	c.Hash = sha256.Sum256(last)
-	return binary.Write(io.NewOffsetWriter(index, 0), little, c)
+	return binary.Write(io.NewOffsetWriter(index, 0), littleEndian, c)
 }
 
-// Scan gives the records whose glimpse may pass, in the order of the journal and unchecked.
+// Scan calls each, in journal order, for the records whose Glimpse the filter may accepts. It
+// does not verify the records.
 func (o Options) Scan(may func(*Glimpse) bool, each func(line []byte, r *Record) error) error {
-	if o.defaults(); o.unbegun() {
+	o.defaults()
+	if o.isMissingBook() {
 		return nil
 	}
 	err := o.eachIndexed(func(journal *os.File, path string) error {
@@ -190,7 +200,7 @@ func (o Options) Scan(may func(*Glimpse) bool, each func(line []byte, r *Record)
 		if err != nil {
 			return err
 		}
-		return eachFrom(journal, covered, func(at int64, line []byte, r *Record) error {
+		return eachRecordFrom(journal, covered, func(at int64, line []byte, r *Record) error {
 			if g := glimpseOf(r, at, len(line)); may(&g) {
 				return each(line, r)
 			}
@@ -203,15 +213,16 @@ func (o Options) Scan(may func(*Glimpse) bool, each func(line []byte, r *Record)
 	return nil
 }
 
-// scanIndex is Scan for as much of a file as its index covers.
+// scanIndex does the work of Scan for the indexed part of one journal file, and returns the
+// length of that part in bytes.
 func scanIndex(journal *os.File, path string, may func(*Glimpse) bool, each func([]byte, *Record) error) (covered int64, err error) {
 	index, err := os.OpenFile(path, os.O_RDONLY|unix.O_NONBLOCK, 0)
 	if err != nil {
-		return 0, nil // the file itself is read
+		return 0, nil // no index: the caller reads the journal file
 	}
 	defer index.Close()
-	c, sum := coverOf(index, journal), crc32.New(castagnoli)
-	in := io.TeeReader(io.NewSectionReader(index, coverSize, c.Size), sum)
+	c, sum := readIndexHeader(index, journal), crc32.New(castagnoli)
+	in := io.TeeReader(io.NewSectionReader(index, indexHeaderSize, c.Size), sum)
 	var g Glimpse
 	var line []byte
 	for buf := new(bytes.Buffer); ; {
@@ -221,7 +232,8 @@ func scanIndex(journal *os.File, path string, may func(*Glimpse) bool, each func
 		}
 		size := g.read(buf.Bytes())
 		for ; size > 0; size = g.read(buf.Bytes()) {
-			if buf.Next(size); !may(&g) {
+			buf.Next(size)
+			if !may(&g) {
 				continue
 			}
 			line = append(line[:0], make([]byte, g.length)...)

@@ -103,7 +103,7 @@ func FuzzIndex(f *testing.F) {
 		f.Fatal(err)
 	}
 	f.Add(whole)
-	f.Add(whole[coverSize:])
+	f.Add(whole[indexHeaderSize:])
 	f.Fuzz(func(t *testing.T, b []byte) {
 		var g Glimpse
 		if n := g.read(b); n > 0 && !bytes.Equal(g.append(nil), b[:n]) {
@@ -117,12 +117,12 @@ func FuzzIndex(f *testing.F) {
 }
 
 func TestIDsOfALongRunAreForgottenButTheNewest(t *testing.T) {
-	var s recent
+	var s recentIDSet
 	id := func(n int) string { return time.Duration(n).String() }
 	for n := range 3*recentIDs + 1 {
 		s.add(id(n))
 	}
-	if len(s.now)+len(s.before) > 2*recentIDs || !s.has(id(2*recentIDs)) || s.has(id(0)) {
-		t.Errorf("%d and %d ids", len(s.now), len(s.before))
+	if len(s.current)+len(s.previous) > 2*recentIDs || !s.has(id(2*recentIDs)) || s.has(id(0)) {
+		t.Errorf("%d and %d ids", len(s.current), len(s.previous))
 	}
 }

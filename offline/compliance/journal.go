@@ -20,21 +20,21 @@ import (
 	"outrider/store/keep"
 )
 
-// Genesis is what the first record of an archive stands on.
+// Genesis is the start of the hash chain: the "previous hash" of an archive's first record.
 var Genesis = identity.Hash(identity.LabelArchiveJournal)
 
-// Options say where an archive lies and what is written.
+// Options describe an archive's location and format.
 type Options struct {
-	Dir         string // has the journal; must be there
+	Dir         string // holds the journal; must exist
 	Attachments string // empty: the folder "attachments" in Dir, made if missing
 	Prefix      string // default DefaultPrefix
 	MaxBytes    int64  // of a journal file; default DefaultMaxBytes
 	LegacyID    bool   // write id beside message_id
 	LegacyQUID  bool   // write quid in place of guid in saved items
 	Now         func() time.Time
-	Trust       func(Signer) bool // Verify: whose signatures count; nil: anybody's
+	Trust       func(Signer) bool // selects the signers that Verify accepts; nil accepts all
 
-	book Book // empty: the messages
+	book Book // the audit log that these options address; empty for the journal of messages
 }
 
 func (o *Options) defaults() {
@@ -49,43 +49,45 @@ func (o *Options) defaults() {
 	}
 }
 
-// A Head is where an archive ends.
+// A Head identifies the last record of an archive.
 type Head struct {
 	N    uint64   // number of its last record
 	Hash [32]byte // of that record's line; Genesis of an empty archive
 }
 
-// A Journal appends records to an archive. One goroutine uses it.
+// A Journal appends records to an archive. It is not safe for concurrent use.
 type Journal struct {
-	o     Options
-	file  *os.File
-	size  int64
-	head  Head
-	known recent // message ids of the newest records
-	heal  int64  // bytes that Open took away
-	bad   error  // what makes further writing unsafe
+	o         Options
+	file      *os.File
+	size      int64
+	head      Head
+	recentIDs recentIDSet // message ids of the newest records
+	tornBytes int64       // length of the incomplete last line that Open removed
+	fatalErr  error       // set once further writing is unsafe
 
-	marks  []Mark    // of the newest records, those that the reader has not signed
-	marked uint64    // number of the last that marks had
-	sealed uint64    // number of the last record that was signed
-	signed time.Time // when
+	marks      []Mark    // digests of the newest unsigned records
+	lastMarked uint64    // number of the last record that was added to marks
+	lastSigned uint64    // number of the last record that was signed
+	signedAt   time.Time // time of that signature
 }
 
-// recent remembers the newest ids, from recentIDs to twice as many: an archiver runs for years.
-type recent struct{ now, before map[string]bool }
+// A recentIDSet remembers the newest ids, between recentIDs and twice as many. It is bounded
+// because an archiver runs for years.
+type recentIDSet struct{ current, previous map[string]bool }
 
 const recentIDs = 1 << 16
 
-func (s *recent) add(id string) {
-	if s.now == nil || len(s.now) == recentIDs {
-		s.before, s.now = s.now, map[string]bool{}
+func (s *recentIDSet) add(id string) {
+	if s.current == nil || len(s.current) == recentIDs {
+		s.previous, s.current = s.current, map[string]bool{}
 	}
-	s.now[id] = true
+	s.current[id] = true
 }
 
-func (s *recent) has(id string) bool { return s.now[id] || s.before[id] }
+func (s *recentIDSet) has(id string) bool { return s.current[id] || s.previous[id] }
 
-// Open opens an archive to write on. What a power cut tore is taken away.
+// Open opens and locks an archive for writing. It removes an incomplete last line and temporary
+// files left by a power cut.
 func Open(o Options) (*Journal, error) {
 	j, err := open(o)
 	if err != nil {
@@ -99,7 +101,7 @@ func open(o Options) (*Journal, error) {
 	if o.MaxBytes < MinMaxBytes || !validPrefix(strings.TrimSuffix(o.Prefix, "."+string(o.book))) {
 		return nil, fmt.Errorf("a journal file has at least %d bytes, and its prefix is a plain name", MinMaxBytes)
 	}
-	if err := o.folders(); err != nil {
+	if err := o.prepareDirs(); err != nil {
 		return nil, err
 	}
 	f, err := os.OpenFile(o.current(), os.O_RDWR|os.O_CREATE|os.O_APPEND, 0o600)
@@ -107,7 +109,7 @@ func open(o Options) (*Journal, error) {
 		return nil, err
 	}
 	j := &Journal{o: o, file: f, head: Head{Hash: Genesis}}
-	if err := j.begin(); err != nil {
+	if err := j.lockAndRecover(); err != nil {
 		return nil, errors.Join(err, f.Close())
 	}
 	return j, nil
@@ -117,12 +119,13 @@ func validPrefix(p string) bool {
 	return p != "" && len(p) <= 64 && !strings.HasPrefix(p, ".") && !strings.ContainsAny(p, "/\\\x00")
 }
 
+// current returns the path of the journal file that is being written.
 func (o *Options) current() string { return filepath.Join(o.Dir, o.Prefix+".log") }
 
-// folders checks both folders. Neither the archive's own nor one for
-// attachments that was named is made here: if it is missing, its disk may only
-// be unmounted, and the records would go to the disk beneath.
-func (o *Options) folders() error {
+// prepareDirs makes the archive and attachments paths absolute and checks that they are
+// writable. It creates only the default attachments directory. A configured directory that is
+// missing may be on an unmounted disk, and creating it would put records on the wrong disk.
+func (o *Options) prepareDirs() error {
 	dir, err := filepath.Abs(o.Dir)
 	if err != nil {
 		return err
@@ -137,7 +140,7 @@ func (o *Options) folders() error {
 		}
 		return writable(o.Attachments)
 	}
-	o.Attachments = filepath.Join(dir, attachments)
+	o.Attachments = filepath.Join(dir, attachmentsDir)
 	if err := os.Mkdir(o.Attachments, 0o700); err != nil && !errors.Is(err, fs.ErrExist) {
 		return err
 	}
@@ -173,15 +176,15 @@ func sameDevice(a, b string) (bool, error) {
 	return x.Dev == y.Dev, nil
 }
 
-// begin takes the lock and finds out where the archive ends.
-func (j *Journal) begin() error {
+// lockAndRecover locks the journal, cleans up after a crash, and finds the last record and signature.
+func (j *Journal) lockAndRecover() error {
 	if err := keep.Lock(j.file, keep.Try); err != nil {
 		return ErrBusy
 	}
-	if err := j.healTail(); err != nil {
+	if err := j.truncateTornLine(); err != nil {
 		return err
 	}
-	if err := j.o.sweep(); err != nil {
+	if err := j.o.removeTempFiles(); err != nil {
 		return err
 	}
 	last, err := j.o.lastSeal()
@@ -189,37 +192,37 @@ func (j *Journal) begin() error {
 		return err
 	}
 	if last != nil {
-		j.sealed, j.signed = last.N, last.At
+		j.lastSigned, j.signedAt = last.N, last.At
 	}
-	if err := j.recall(); err != nil {
+	if err := j.loadRecent(); err != nil {
 		return err
 	}
 	return errors.Join(j.file.Sync(), keep.SyncDir(j.o.Dir))
 }
 
-// sweep removes files that a power cut left half written: what they hold would
-// outlive its time.
-func (o *Options) sweep() error {
+// removeTempFiles removes half-written files left by a power cut. Their content would otherwise
+// outlive the retention period.
+func (o *Options) removeTempFiles() error {
 	var all []error
 	pruned := pruneTemp
-	if o.book != "" { // books share their folder, and another may be pruned now
+	if o.book != "" { // the books share a directory, and another book may be being pruned
 		pruned += o.Prefix
 	}
-	for _, half := range [][2]string{{o.Dir, pruned}, {o.Attachments, attachTemp}} {
-		list, err := os.ReadDir(half[0]) // no pattern: the folder's own name may look like one
+	for _, dirAndPrefix := range [][2]string{{o.Dir, pruned}, {o.Attachments, attachTemp}} {
+		list, err := os.ReadDir(dirAndPrefix[0]) // not Glob: the directory's name may contain metacharacters
 		all = append(all, err)
 		for _, d := range list {
-			if strings.HasPrefix(d.Name(), half[1]) {
-				all = append(all, os.Remove(filepath.Join(half[0], d.Name())))
+			if strings.HasPrefix(d.Name(), dirAndPrefix[1]) {
+				all = append(all, os.Remove(filepath.Join(dirAndPrefix[0], d.Name())))
 			}
 		}
 	}
 	return errors.Join(all...)
 }
 
-// healTail takes away a line that a power cut tore: the last one, if its line
-// feed is missing. It was never acknowledged.
-func (j *Journal) healTail() error {
+// truncateTornLine removes the last line if its line feed is missing, as after a power cut.
+// That record was never acknowledged.
+func (j *Journal) truncateTornLine() error {
 	size, err := j.file.Seek(0, io.SeekEnd)
 	if err != nil {
 		return err
@@ -228,16 +231,17 @@ func (j *Journal) healTail() error {
 	if err != nil {
 		return err
 	}
-	if j.size = size; end == size {
+	j.size = size
+	if end == size {
 		return nil
 	}
-	j.heal = size - end
+	j.tornBytes = size - end
 	j.size = end
 	return j.file.Truncate(end)
 }
 
-// lastLineFeed is the offset behind the last line feed before end. A file
-// whose last 2 MiB have none is no journal.
+// lastLineFeed returns the offset just after the last line feed before end, or 0 if there is
+// none. It fails with ErrDamaged if the last 2 MiB have no line feed.
 func lastLineFeed(f io.ReaderAt, end int64) (int64, error) {
 	const step = 64 << 10
 	buf := make([]byte, step)
@@ -250,22 +254,23 @@ func lastLineFeed(f io.ReaderAt, end int64) (int64, error) {
 		if i := bytes.LastIndexByte(buf[:n], '\n'); i >= 0 {
 			return from + int64(i) + 1, nil
 		}
-		if at = from; end-at > 2*MaxRecord {
+		at = from
+		if end-at > 2*MaxRecord {
 			return 0, fmt.Errorf("%w: its end has no line", ErrDamaged)
 		}
 	}
 	return 0, nil
 }
 
-// recall reads the newest records: the number and hash of the last, and the
-// ids of those that may be asked to be written again.
-func (j *Journal) recall() error {
+// loadRecent reads the newest records. It restores the head of the chain, the digests of
+// unsigned records, and the ids of records that may be appended again after a crash.
+func (j *Journal) loadRecent() error {
 	rotated, err := rotatedFiles(j.o.Dir, j.o.Prefix)
 	if err != nil {
 		return err
 	}
-	left := int64(recallBytes)
-	if j.o.book == Acts { // every command opens it, and no act is given twice
+	left := int64(recentBytes)
+	if j.o.book == Acts { // every command opens this book, and acts are never appended twice
 		left = 16 * MaxAct
 	}
 	if j.size < left && len(rotated) > 0 {
@@ -275,17 +280,17 @@ func (j *Journal) recall() error {
 		}
 		st, err := f.Stat()
 		if err == nil {
-			err = j.recallFrom(f, st.Size(), left-j.size)
+			err = j.loadRecentFrom(f, st.Size(), left-j.size)
 		}
 		if err = errors.Join(err, f.Close()); err != nil {
 			return err
 		}
 	}
-	return j.recallFrom(j.file, j.size, left)
+	return j.loadRecentFrom(j.file, j.size, left)
 }
 
-// recallFrom reads the last n bytes of a file, from the begin of a line.
-func (j *Journal) recallFrom(f io.ReaderAt, size, n int64) error {
+// loadRecentFrom does the work of loadRecent for the whole lines in the last n bytes of f.
+func (j *Journal) loadRecentFrom(f io.ReaderAt, size, n int64) error {
 	from := max(0, size-n)
 	s := bufio.NewScanner(io.NewSectionReader(f, from, size-from))
 	s.Buffer(make([]byte, 64<<10), MaxRecord+1)
@@ -297,42 +302,41 @@ func (j *Journal) recallFrom(f io.ReaderAt, size, n int64) error {
 		if err != nil || r.Outrider == nil || r.Outrider.N == 0 {
 			return fmt.Errorf("%w: one of its newest lines is not a record of this archive; `outrider archive verify` says which", ErrDamaged)
 		}
-		j.known.add(r.MessageID)
+		j.recentIDs.add(r.MessageID)
 		j.head = Head{N: r.Outrider.N, Hash: sha256.Sum256(s.Bytes())}
-		if j.head.N > j.sealed {
-			j.mark(j.head.N, markOf(s.Bytes(), r))
+		if j.head.N > j.lastSigned {
+			j.addMark(j.head.N, markOf(s.Bytes(), r))
 		}
 	}
 	return s.Err()
 }
 
-// Head is where the archive ends.
+// Head returns the number and hash of the last record.
 func (j *Journal) Head() Head { return j.head }
 
-// Healed is how many bytes of a torn line Open took away.
-func (j *Journal) Healed() int64 { return j.heal }
+// Healed returns how many bytes of an incomplete last line Open removed.
+func (j *Journal) Healed() int64 { return j.tornBytes }
 
 // Has tells whether one of the newest records has that message id.
-func (j *Journal) Has(messageID string) bool { return j.known.has(messageID) }
+func (j *Journal) Has(messageID string) bool { return j.recentIDs.has(messageID) }
 
-// Append writes records, and returns when they are on disk. Those whose
-// message id the archive has are passed over. After an error none of them
-// counts: whoever has them gives them again.
+// Append writes records and returns when they are on disk. It skips a record if a recent one
+// has the same message id. After an error, the caller must append all of the records again.
 func (j *Journal) Append(records ...*Record) error {
-	if j.bad != nil {
-		return fmt.Errorf("compliance: append: %w", j.bad)
+	if j.fatalErr != nil {
+		return fmt.Errorf("compliance: append: %w", j.fatalErr)
 	}
 	for _, r := range records {
-		if r.MessageID != "" && j.known.has(r.MessageID) {
+		if r.MessageID != "" && j.recentIDs.has(r.MessageID) {
 			continue
 		}
 		if err := j.appendOne(r); err != nil {
-			return fmt.Errorf("compliance: append: %w", full(err))
+			return fmt.Errorf("compliance: append: %w", wrapDiskFull(err))
 		}
 	}
 	if err := j.file.Sync(); err != nil {
-		j.bad = err // nobody knows what is on disk: whoever opens it again finds out
-		return fmt.Errorf("compliance: append: %w", full(err))
+		j.fatalErr = err // the state on disk is unknown until the archive is reopened
+		return fmt.Errorf("compliance: append: %w", wrapDiskFull(err))
 	}
 	return nil
 }
@@ -361,22 +365,22 @@ func (j *Journal) appendOne(r *Record) error {
 		return err
 	}
 	if _, err := j.file.Write(append(line, '\n')); err != nil {
-		// Part of the line may be there; it must not stand before the next.
-		if cut := j.file.Truncate(j.size); cut != nil {
-			j.bad = errors.Join(err, cut)
+		// Remove any partial line, which would corrupt the next record.
+		if truncErr := j.file.Truncate(j.size); truncErr != nil {
+			j.fatalErr = errors.Join(err, truncErr)
 		}
 		return err
 	}
 	j.size += int64(len(line)) + 1
 	j.head = Head{N: x.N, Hash: sha256.Sum256(line)}
-	j.mark(x.N, markOf(line, &out))
+	j.addMark(x.N, markOf(line, &out))
 	if r.MessageID != "" {
-		j.known.add(r.MessageID)
+		j.recentIDs.add(r.MessageID)
 	}
 	return nil
 }
 
-// rotate begins a new file if n more bytes would be too many.
+// rotate starts a new journal file if n more bytes would exceed MaxBytes.
 func (j *Journal) rotate(n int64) error {
 	if j.size == 0 || j.size+n <= j.o.MaxBytes {
 		return nil
@@ -388,9 +392,9 @@ func (j *Journal) rotate(n int64) error {
 	if err := j.file.Sync(); err != nil {
 		return err
 	}
-	next, err := j.replace(name)
+	next, err := j.renameAndReopen(name)
 	if err != nil {
-		j.bad = err
+		j.fatalErr = err
 		return err
 	}
 	old := j.file
@@ -398,8 +402,8 @@ func (j *Journal) rotate(n int64) error {
 	return old.Close()
 }
 
-// replace renames the full file and opens an empty one, locked as it was.
-func (j *Journal) replace(name string) (*os.File, error) {
+// renameAndReopen renames the current journal file to name, then creates and locks a new one.
+func (j *Journal) renameAndReopen(name string) (*os.File, error) {
 	if err := os.Rename(j.o.current(), name); err != nil {
 		return nil, err
 	}
@@ -418,8 +422,9 @@ func (j *Journal) replace(name string) (*os.File, error) {
 
 const layoutRotated = "20060102T150405"
 
-// rotatedName is the second of now, or the second after the newest file's: the
-// order of names is that of the records, whatever the clock does.
+// rotatedName returns the path for the file that is being rotated. Its timestamp is the current
+// second, but always later than that of the newest rotated file, so that names sort in record
+// order even if the clock goes back.
 func (j *Journal) rotatedName() (string, error) {
 	t := j.o.Now().UTC().Truncate(time.Second)
 	files, err := rotatedFiles(j.o.Dir, j.o.Prefix)
@@ -434,7 +439,7 @@ func (j *Journal) rotatedName() (string, error) {
 	return filepath.Join(j.o.Dir, j.o.Prefix+"_"+t.Format(layoutRotated)+".log"), nil
 }
 
-// rotatedFiles lists the full files of a journal, oldest first.
+// rotatedFiles lists the rotated files of a journal, oldest first.
 func rotatedFiles(dir, prefix string) (out []string, err error) {
 	list, err := os.ReadDir(dir) // sorted by name, and so by time
 	if err != nil {
@@ -448,7 +453,7 @@ func rotatedFiles(dir, prefix string) (out []string, err error) {
 	return out, nil
 }
 
-// rotatedAt reads the time in a full file's name, zero for other files.
+// rotatedAt returns the time in a rotated file's name, or the zero time for other files.
 func rotatedAt(path, prefix string) time.Time {
 	stamp, ok := strings.CutPrefix(filepath.Base(path), prefix+"_")
 	if !ok {
@@ -464,11 +469,11 @@ func rotatedAt(path, prefix string) time.Time {
 	return t
 }
 
-// Close gives the archive free.
+// Close closes the journal and releases its lock.
 func (j *Journal) Close() error { return j.file.Close() }
 
-// full names the commonest fault.
-func full(err error) error {
+// wrapDiskFull adds ErrFull to an error that means no space or no quota is left.
+func wrapDiskFull(err error) error {
 	if errors.Is(err, unix.ENOSPC) || errors.Is(err, unix.EDQUOT) {
 		return fmt.Errorf("%w: %w", ErrFull, err)
 	}

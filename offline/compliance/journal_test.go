@@ -294,7 +294,7 @@ func TestK02FullDisk(t *testing.T) {
 		t.Fatalf("a full disk: %v", err)
 	}
 	_ = dead.Close()
-	j.file, j.bad = real, nil // /dev/full cannot be truncated; a file can
+	j.file, j.fatalErr = real, nil // /dev/full cannot be truncated; a file can
 	if err := j.Append(text(2)); err != nil {
 		t.Fatal(err)
 	}

@@ -12,15 +12,15 @@ import (
 	"path/filepath"
 )
 
-// A place is a line of an archive.
-type place struct {
-	file string // its name
+// A linePos is the position of a line in an archive.
+type linePos struct {
+	file string // base name
 	line int    // from 1
 }
 
-// A journalLine is what stands at a place.
+// A journalLine is a line that was read from a journal file.
 type journalLine struct {
-	place
+	linePos
 	text  []byte // without its line feed; valid until the next one is read
 	whole bool   // not longer than a record can be
 	state lineState
@@ -29,30 +29,30 @@ type journalLine struct {
 type lineState int
 
 const (
-	written  lineState = iota
-	torn               // the last of its file, without its end
-	repeated           // the first of a file that begins as an earlier one; what follows in it is not given
+	lineComplete lineState = iota // a complete line
+	lineTorn                      // the last line of its file, without a line feed
+	lineRepeated                  // the first line of a file that duplicates an earlier file; the rest is skipped
 )
 
-// eachLine reads the journal in the order in which it was written, and returns
-// how many files it has.
+// eachLine calls do for every line of the journal in the order of writing, and returns the
+// number of files.
 func (o *Options) eachLine(do func(journalLine) error) (files int, err error) {
-	begins := map[[32]byte]bool{}
-	return o.eachFile(func(f *os.File, name string) error { return eachLineOf(f, name, begins, do) })
+	firstLines := map[[32]byte]bool{}
+	return o.eachFile(func(f *os.File, name string) error { return eachLineOf(f, name, firstLines, do) })
 }
 
-// eachFile opens the journal's files one after the other. Folders that are not there are
-// an error: one for attachments that is not mounted is no attachment taken away.
+// eachFile calls do for each journal file, oldest first. A missing directory is an error, so
+// that an unmounted attachments directory is not mistaken for deleted attachments.
 func (o *Options) eachFile(do func(f *os.File, name string) error) (files int, err error) {
 	for _, dir := range []string{o.Dir, o.Attachments} {
 		if st, err := os.Stat(dir); dir != "" && (errors.Is(err, fs.ErrNotExist) || err == nil && !st.IsDir()) {
 			return 0, fmt.Errorf("%s: %w", dir, ErrNoFolder)
 		}
 	}
-	// The file that is being written may be renamed now: it is opened first,
-	// and not read again under its new name.
+	// The current file may be rotated at any moment. It is opened first, and skipped if it then
+	// appears under a rotated name.
 	current, err := os.Open(o.current())
-	if errors.Is(err, fs.ErrNotExist) { // nothing was written yet, or only full files are kept
+	if errors.Is(err, fs.ErrNotExist) { // nothing was written yet, or only rotated files were kept
 		current, err = nil, nil
 	}
 	if err != nil {
@@ -61,11 +61,11 @@ func (o *Options) eachFile(do func(f *os.File, name string) error) (files int, e
 	if current != nil {
 		defer func() { err = errors.Join(err, current.Close()) }()
 	}
-	full, err := rotatedFiles(o.Dir, o.Prefix)
+	rotated, err := rotatedFiles(o.Dir, o.Prefix)
 	if err != nil {
 		return 0, err
 	}
-	for _, path := range full {
+	for _, path := range rotated {
 		f, err := os.Open(path)
 		if err != nil {
 			return files, err
@@ -93,30 +93,30 @@ func sameFile(a, b *os.File) bool {
 	return errx == nil && erry == nil && os.SameFile(x, y)
 }
 
-// eachLineOf reads a file. begins has the first lines of those before it: a
-// folder that is copied while a new file is begun can have an earlier copy of
-// the one that was full.
-func eachLineOf(f io.Reader, name string, begins map[[32]byte]bool, do func(journalLine) error) error {
+// eachLineOf calls do for the lines of one file. firstLines holds the hashes of the first lines
+// of earlier files, to detect duplicates: if an archive is copied during a rotation, the copy
+// can contain the same file under two names.
+func eachLineOf(f io.Reader, name string, firstLines map[[32]byte]bool, do func(journalLine) error) error {
 	in := bufio.NewReaderSize(f, 64<<10)
 	for n := 1; ; n++ {
 		text, whole, err := readLine(in, MaxRecord)
-		l := journalLine{place: place{name, n}, text: text, whole: whole}
+		l := journalLine{linePos: linePos{name, n}, text: text, whole: whole}
 		switch {
 		case errors.Is(err, io.EOF) && len(text) == 0:
 			return nil
 		case errors.Is(err, io.EOF):
-			l.state = torn
+			l.state = lineTorn
 			return do(l)
 		case err != nil:
 			return err
 		}
 		if n == 1 {
 			h := sha256.Sum256(text)
-			if begins[h] {
-				l.state = repeated
+			if firstLines[h] {
+				l.state = lineRepeated
 				return do(l)
 			}
-			begins[h] = true
+			firstLines[h] = true
 		}
 		if err := do(l); err != nil {
 			return err
@@ -124,12 +124,13 @@ func eachLineOf(f io.Reader, name string, begins map[[32]byte]bool, do func(jour
 	}
 }
 
-// readLine reads a line without its line feed, at most so much of it.
-func readLine(in *bufio.Reader, most int) (line []byte, whole bool, err error) {
+// readLine returns the next line without its line feed. If the line is longer than limit bytes,
+// it is consumed, only part of it is returned, and whole is false.
+func readLine(in *bufio.Reader, limit int) (line []byte, whole bool, err error) {
 	whole = true
 	for {
 		part, err := in.ReadSlice('\n')
-		if len(line)+len(part) <= most+1 {
+		if len(line)+len(part) <= limit+1 {
 			line = append(line, part...)
 		} else {
 			whole = false

@@ -14,31 +14,31 @@ import (
 	"outrider/store/keep"
 )
 
-// A Book is a part of the logbook, which has what the published format has no record for.
-// It stands apart from the messages because their readers know no other types. Each book is
-// a journal with a chain and signatures of its own, and every signature of the messages
-// says where the books ended.
+// A Book is one part of the archive's audit log (the "logbook"), which records events that the
+// published format has no record type for. The books are separate from the messages because
+// other tools do not know that type. Each book is a journal with its own hash chain and
+// signatures. Every signature of the message journal also covers the last record of each book.
 //
 //	logbook/receivedMessages.acts.log
 //	logbook/receivedMessages.acts.seals
 type Book string
 
-// The books.
+// The books of the audit log.
 const (
 	Network Book = "network" // people, policies, audiences, gaps
-	Reads   Book = "reads"   // who has read what
-	Acts    Book = "acts"    // what was done with the archive
+	Reads   Book = "reads"   // read receipts
+	Acts    Book = "acts"    // operations on the archive
 )
 
-// Books are all of them.
+// Books lists every Book.
 var Books = []Book{Network, Reads, Acts}
 
-const logbook = "logbook"
+const logbookDir = "logbook"
 
-// Book says where a book of the archive lies.
+// Book returns the Options that address book b of the archive o.
 func (o Options) Book(b Book) Options {
 	o.defaults()
-	dir := filepath.Join(o.Dir, logbook)
+	dir := filepath.Join(o.Dir, logbookDir)
 	return Options{Dir: dir, Attachments: dir, Prefix: o.Prefix + "." + string(b), MaxBytes: o.MaxBytes, Now: o.Now, Trust: o.Trust, book: b}
 }
 
@@ -50,46 +50,49 @@ func (o Options) Exists() bool {
 	return err == nil || len(full) > 0
 }
 
-// HasLogbook is false for an archive of version 0.1.0-dev.e654c43 that nobody went on with.
+// HasLogbook reports whether the archive has an audit log directory. It is missing from an
+// archive that only version 0.1.0-dev.e654c43 has written.
 func (o Options) HasLogbook() bool {
-	st, err := os.Stat(filepath.Join(o.Dir, logbook))
+	st, err := os.Stat(filepath.Join(o.Dir, logbookDir))
 	return err == nil && st.IsDir()
 }
 
-// actsPatience is how long a command waits for another one to write its act down.
-const actsPatience = 10 * time.Second
+// actsLockTimeout is how long OpenBook waits for another command to release the Acts book.
+const actsLockTimeout = 10 * time.Second
 
-// OpenBook opens a book to write on, and begins the logbook if there is none.
+// OpenBook opens a book for writing, and creates the audit log's directory if it is missing.
 func OpenBook(o Options, b Book) (*Journal, error) {
-	if err := os.Mkdir(filepath.Join(o.Dir, logbook), 0o700); err == nil {
+	if err := os.Mkdir(filepath.Join(o.Dir, logbookDir), 0o700); err == nil {
 		if err := keep.SyncDir(o.Dir); err != nil {
 			return nil, fmt.Errorf("compliance: begin the audit log: %w", err)
 		}
 	} else if !errors.Is(err, fs.ErrExist) {
-		return nil, fmt.Errorf("compliance: begin the audit log: %w", full(err))
+		return nil, fmt.Errorf("compliance: begin the audit log: %w", wrapDiskFull(err))
 	}
 	for began := time.Now(); ; time.Sleep(20 * time.Millisecond) {
 		j, err := Open(o.Book(b))
-		if b != Acts || !errors.Is(err, ErrBusy) || time.Since(began) > actsPatience {
+		if b != Acts || !errors.Is(err, ErrBusy) || time.Since(began) > actsLockTimeout {
 			return j, err
 		}
 	}
 }
 
-// Each gives every line that is a record, unchecked. A book that was never begun has none.
+// Each calls each for every well-formed record, without verifying the archive. A book that was
+// never created has no records.
 func (o Options) Each(each func(line []byte, r *Record) error) error {
-	if o.unbegun() {
+	if o.isMissingBook() {
 		return nil
 	}
 	return Report{}.Each(o, each)
 }
 
-func (o *Options) unbegun() bool {
+// isMissingBook reports whether o addresses a book and the audit log's directory does not exist.
+func (o *Options) isMissingBook() bool {
 	_, err := os.Stat(o.Dir)
 	return o.book != "" && errors.Is(err, fs.ErrNotExist)
 }
 
-// An End is the last record of a book.
+// An End identifies the last record of a book by its number and the hex SHA-256 of its line.
 type End struct {
 	N    uint64 `json:"n"`
 	Hash string `json:"hash"`
@@ -100,8 +103,8 @@ type bookEnd struct {
 	End
 }
 
-// Ends tells where the books end on the disk, for Statement.Logbook. One that cannot be
-// read is left out: VerifyLogbook says why.
+// Ends returns the last record on disk of each book, for Statement.Logbook. An unreadable book
+// is omitted; VerifyLogbook reports the reason.
 func (o Options) Ends() map[Book]End {
 	ends := map[Book]End{}
 	for _, b := range Books {
@@ -120,7 +123,8 @@ func hashOf(line []byte) string {
 	return hex.EncodeToString(h[:])
 }
 
-// lastLine is that of a file which another program may be writing, and will outlast a power cut.
+// lastLine returns the last complete line of a file that another process may be writing, or
+// nil. It syncs the file first, so that the line survives a power cut.
 func lastLine(path string) []byte {
 	f, err := os.Open(path)
 	if err != nil {
@@ -146,8 +150,8 @@ func lastLine(path string) []byte {
 	return line
 }
 
-// VerifyLogbook checks books of the archive whose messages r is the report of, and adds
-// what it finds.
+// VerifyLogbook verifies the given books and adds the findings to r. r must be the result of
+// Verify for the same archive's messages, whose signatures cover the books.
 func (r *Report) VerifyLogbook(o Options, books ...Book) error {
 	for _, b := range books {
 		if err := r.verifyBook(o.Book(b)); err != nil {
@@ -158,18 +162,19 @@ func (r *Report) VerifyLogbook(o Options, books ...Book) error {
 }
 
 func (r *Report) verifyBook(o Options) (err error) {
-	signed, most := map[uint64][]string{}, uint64(0)
+	signedHashes, lastSigned := map[uint64][]string{}, uint64(0)
 	for _, e := range r.ends {
 		if e.Book == o.book {
-			signed[e.N], most = append(signed[e.N], e.Hash), max(most, e.N)
+			signedHashes[e.N] = append(signedHashes[e.N], e.Hash)
+			lastSigned = max(lastSigned, e.N)
 		}
 	}
 	var book Report
-	var other uint64 // the first record that is not what was signed
-	if !o.unbegun() {
+	var firstChanged uint64 // the first record that differs from its signed hash
+	if !o.isMissingBook() {
 		book, err = Verify(o, nil, func(line []byte, rec *Record) error {
-			if n := rec.Outrider.N; other == 0 && slices.ContainsFunc(signed[n], func(h string) bool { return h != hashOf(line) }) {
-				other = n
+			if n := rec.Outrider.N; firstChanged == 0 && slices.ContainsFunc(signedHashes[n], func(h string) bool { return h != hashOf(line) }) {
+				firstChanged = n
 			}
 			return nil
 		})
@@ -178,24 +183,26 @@ func (r *Report) verifyBook(o Options) (err error) {
 	switch {
 	case err != nil:
 		return err
-	case !book.Sound(): // said more exactly
-	case other > 0:
-		book.Findings = append(book.Findings, Finding{Code: FindChanged, File: name, Record: other,
-			Text: fmt.Sprintf("the archive user signed another record %d with the messages: this audit log was rewritten, there or before", other)})
-	case book.Head.N < most:
+	case !book.Sound(): // the book's own findings are more precise
+	case firstChanged > 0:
+		book.Findings = append(book.Findings, Finding{Code: FindChanged, File: name, Record: firstChanged,
+			Text: fmt.Sprintf("the archive user signed another record %d with the messages: this audit log was rewritten, there or before", firstChanged)})
+	case book.Head.N < lastSigned:
 		book.Findings = append(book.Findings, Finding{Code: FindEnd, File: name,
-			Text: fmt.Sprintf("this audit log ends with record %d, and the archive user signed %d of them with the messages", book.Head.N, most)})
+			Text: fmt.Sprintf("this audit log ends with record %d, and the archive user signed %d of them with the messages", book.Head.N, lastSigned)})
 	}
 	for _, f := range book.Findings {
-		f.File = filepath.Join(logbook, f.File)
+		f.File = filepath.Join(logbookDir, f.File)
 		r.Findings = append(r.Findings, f)
 	}
 	r.Events, r.More = r.Events+book.Records, r.More+book.More
 	return nil
 }
 
-// SignedBy tells which records were the last one when a key signed, by the SHA-256 of their lines.
-// An act is signed so, at once: a later signature covers whatever was added meanwhile.
+// SignedBy returns a function that reports whether a line was the last record when by made a
+// signature. Each act is signed as soon as it is written, so this identifies genuine acts.
+// Being covered by a later signature is not enough, since that covers whatever anyone appended
+// in between.
 func (o Options) SignedBy(by Signer) (func(line []byte) bool, error) {
 	o.defaults()
 	hashes := map[string]bool{}
@@ -207,7 +214,7 @@ func (o Options) SignedBy(by Signer) (func(line []byte) bool, error) {
 	return func(line []byte) bool { return hashes[hashOf(line)] }, err
 }
 
-// ReadProof reads what Notary.Sign returned.
+// ReadProof parses and verifies a signature line that Notary.Sign returned.
 func ReadProof(line []byte) (Proof, error) {
 	s, err := parseSeal(line)
 	return Proof{N: s.N, At: s.At, Clock: s.Clock, By: s.by}, err

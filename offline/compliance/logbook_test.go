@@ -36,7 +36,7 @@ func TestLogbookCannotBeTakenAwayOrWrittenAnew(t *testing.T) {
 		signWith(t, acts, nil)
 		must(t, acts.Close())
 	}
-	remove := func(t *testing.T, o Options) { must(t, os.RemoveAll(filepath.Join(o.Dir, logbook))) }
+	remove := func(t *testing.T, o Options) { must(t, os.RemoveAll(filepath.Join(o.Dir, logbookDir))) }
 	for name, c := range map[string]struct {
 		do   func(*testing.T, Options)
 		want string

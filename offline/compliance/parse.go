@@ -10,9 +10,9 @@ import (
 	"unicode/utf8"
 )
 
-// Parse reads one line. Unknown fields are passed over, and the oddities of the
-// published format are put right, such as misspelled keys: the result is as this
-// package would write it. Errors wrap ErrMalformed.
+// Parse decodes one journal line. It ignores unknown fields and normalises the variants of the
+// published format, such as misspelled keys, to the form that this package writes. Errors wrap
+// ErrMalformed.
 func Parse(line []byte) (*Record, error) {
 	switch {
 	case len(line) > MaxRecord:
@@ -35,7 +35,7 @@ func Parse(line []byte) (*Record, error) {
 	return r, nil
 }
 
-// A wireRecord takes what others write.
+// A wireRecord is a Record that also accepts the variants that other writers produce.
 type wireRecord struct {
 	Record
 	Links   []wireLink   `json:"links"`
@@ -43,7 +43,7 @@ type wireRecord struct {
 	Edit    *wireEdit    `json:"edit"`
 }
 
-// wireLink: the field table calls it a string, the example an object.
+// A wireLink accepts a link as a string or as an object. The published format shows both.
 type wireLink struct{ url string }
 
 func (l *wireLink) UnmarshalJSON(b []byte) error {
@@ -56,22 +56,22 @@ func (l *wireLink) UnmarshalJSON(b []byte) error {
 	return err
 }
 
-// wireControl: the prose says addeduser and deleteduser, the records
-// addedusers; the saved item has quid or guid.
+// A wireControl also accepts the keys addeduser and deleteduser, which the format's description
+// uses although its records have addedusers and deletedusers.
 type wireControl struct {
 	Control
 	AddedUser   []string `json:"addeduser"`
 	DeletedUser []string `json:"deleteduser"`
 }
 
-// wireEdit: shareexpiration is spelled in two ways.
+// A wireEdit accepts both spellings of shareexpiration.
 type wireEdit struct {
 	Edit
 	ShareExpiration *string `json:"shareexpiration"`
 	Misspelled      *string `json:"shareexpiriation"`
 }
 
-// record puts oddities right and checks what must hold.
+// record returns the normalised Record and validates it.
 func (w *wireRecord) record() (*Record, error) {
 	r := w.Record
 	if r.MessageID == "" {
@@ -88,7 +88,8 @@ func (w *wireRecord) record() (*Record, error) {
 	}
 	if w.Edit != nil {
 		e := w.Edit.Edit
-		if e.ShareExpiration = w.Edit.Misspelled; e.ShareExpiration == nil {
+		e.ShareExpiration = w.Edit.Misspelled
+		if e.ShareExpiration == nil {
 			e.ShareExpiration = w.Edit.ShareExpiration
 		}
 		r.Edit = &e
@@ -109,8 +110,8 @@ func (w *wireControl) control() *Control {
 	return &c
 }
 
-// check refuses what no version of the format has. Only a text with links may
-// lack its id: its published example does.
+// check rejects a record that no version of the format allows. Only a record with links may
+// lack an id, because the published example of one does.
 func (r *Record) check() error {
 	bad := func(what string) error { return fmt.Errorf("%s: %w", what, ErrMalformed) }
 	switch {
@@ -156,7 +157,8 @@ func (r *Record) lon() *Degrees {
 	return nil
 }
 
-// ParseMoment reads the form of time; the day may be padded with a zero.
+// ParseMoment parses the value of a time, ttl or bor field (see Moment). It also accepts
+// zero-padded numbers.
 func ParseMoment(s string) (time.Time, error) {
 	for _, layout := range []string{layoutTime, "1/02/06 3:04 PM", "01/02/06 03:04 PM"} {
 		if t, err := time.Parse(layout, s); err == nil {
@@ -171,7 +173,7 @@ func validTS(s string) bool {
 	return err == nil
 }
 
-// parseTS reads seconds, a dot and a fraction.
+// parseTS parses a msg_ts value: Unix seconds, a dot and a fraction of one to nine digits.
 func parseTS(s string) (time.Time, error) {
 	whole, frac, ok := strings.Cut(s, ".")
 	bad := fmt.Errorf("compliance: msg_ts: %w", ErrMalformed)

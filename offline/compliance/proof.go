@@ -8,35 +8,38 @@ import (
 	"sort"
 )
 
-// signed is what a verifier knows by the reader's signatures.
-type signed struct {
-	seals []seal            // by number
-	marks []seal            // those that name records
-	gone  []Range           // removed by retention: in order, none touches the next
-	prevs map[uint64]string // by the first record of a range that was removed: the line before it
+// signatureState is the part of a verifier that compares records with the archive user's
+// signatures (seals). A seal has the hash of the last record at that time, and a Mark for each
+// of the newest records: a short digest that does not depend on the hash chain.
+type signatureState struct {
+	seals             []seal            // sorted by record number
+	markedSeals       []seal            // the seals that have marks
+	removed           []Range           // records whose removal was signed; sorted, merged
+	hashBeforeRemoved map[uint64]string // first record of a removed range -> hash of the line before it
 
-	next    int        // seal to be compared
-	expect  uint64     // number by which the record that is read now was signed
-	foreign int        // records since the last that was right which nobody signed
-	named   bool       // the record before is as it was signed
-	unnamed []numbered // records since the last proof which no signature names
-	proven  int        // how much was found before the last proof
+	nextSeal        int              // index in seals of the next one to check
+	expect          uint64           // the number that the current record should have had when signed
+	mismatches      int              // records that did not match their mark since the last that did
+	prevMatchedMark bool             // the previous record matched its mark
+	unmarked        []unmarkedRecord // records without a mark since the last matching seal
+	findingsAtProof int              // count of findings at the last matching seal; -1 after a mismatch
 }
 
-type numbered struct {
-	place
-	n   uint64
-	was uint64 // its number before others were taken out or put in
+// An unmarkedRecord is a record for which no seal has a mark.
+type unmarkedRecord struct {
+	linePos
+	n         uint64
+	originalN uint64 // its number before other records were removed or inserted
 }
 
 // readSeals reads the signatures, if there are any.
 func (v *verifier) readSeals() error {
-	v.expect, v.prevs = 1, map[uint64]string{}
-	others, name := 0, filepath.Base(v.o.seals())
+	v.expect, v.hashBeforeRemoved = 1, map[uint64]string{}
+	others, name := 0, filepath.Base(v.o.sealsPath())
 	err := v.o.eachSeal(func(line int, s seal, bad error) {
 		switch {
 		case bad != nil:
-			v.find(FindSignature, place{name, line}, 0, "this line is not a valid signature")
+			v.addFinding(FindSignature, linePos{name, line}, 0, "this line is not a valid signature")
 		case v.o.Trust != nil && !v.o.Trust(s.by):
 			others++
 		default:
@@ -46,26 +49,26 @@ func (v *verifier) readSeals() error {
 	switch {
 	case err != nil:
 		return err
-	case v.o.book != "": // the signatures of the messages vouch for it
+	case v.o.book != "": // a book is also covered by the message journal's signatures
 	case others > 0:
-		v.find(FindSignature, place{file: name}, 0, "%d signatures are by another key than the one that was named", others)
+		v.addFinding(FindSignature, linePos{file: name}, 0, "%d signatures are by another key than the one that was named", others)
 	case v.o.Trust != nil && len(v.seals) == 0:
-		v.find(FindSignature, place{file: name}, 0, "nothing here was signed by the key that was named")
+		v.addFinding(FindSignature, linePos{file: name}, 0, "nothing here was signed by the key that was named")
 	}
 	slices.SortStableFunc(v.seals, func(a, b seal) int { return cmp.Compare(a.N, b.N) })
 	for _, s := range v.seals {
 		if len(s.Marks) > 0 {
-			v.marks = append(v.marks, s)
+			v.markedSeals = append(v.markedSeals, s)
 		}
 		for b, end := range s.Logbook {
 			v.rep.ends = append(v.rep.ends, bookEnd{b, end})
 		}
-		v.gone = append(v.gone, s.Removed...)
+		v.removed = append(v.removed, s.Removed...)
 		for _, r := range s.Removed {
-			v.prevs[r.From] = r.Prev
+			v.hashBeforeRemoved[r.From] = r.Prev
 		}
 	}
-	v.gone = union(v.gone)
+	v.removed = union(v.removed)
 	return nil
 }
 
@@ -82,126 +85,127 @@ func union(list []Range) (out []Range) {
 	return out
 }
 
-// wasRemoved tells whether the reader signed that all these were removed.
-func (s *signed) wasRemoved(from, to uint64) bool {
-	i := sort.Search(len(s.gone), func(i int) bool { return s.gone[i].To >= from })
-	return i < len(s.gone) && s.gone[i].From <= from && to <= s.gone[i].To
+// wasRemoved reports whether the archive user signed the removal of all records from..to.
+func (s *signatureState) wasRemoved(from, to uint64) bool {
+	i := sort.Search(len(s.removed), func(i int) bool { return s.removed[i].To >= from })
+	return i < len(s.removed) && s.removed[i].From <= from && to <= s.removed[i].To
 }
 
-func (s *signed) newest() *seal {
+func (s *signatureState) newestSeal() *seal {
 	if len(s.seals) == 0 {
 		return nil
 	}
 	return &s.seals[len(s.seals)-1]
 }
 
-// mark is that of a record when it was signed.
-func (s *signed) mark(n uint64) (m Mark, ok bool) {
-	i := sort.Search(len(s.marks), func(i int) bool { return s.marks[i].N >= n })
-	if i == len(s.marks) || n < s.marks[i].From {
+// signedMark returns the mark that was signed for record n, if any.
+func (s *signatureState) signedMark(n uint64) (m Mark, ok bool) {
+	i := sort.Search(len(s.markedSeals), func(i int) bool { return s.markedSeals[i].N >= n })
+	if i == len(s.markedSeals) || n < s.markedSeals[i].From {
 		return m, false
 	}
-	return Mark(s.marks[i].Marks[(n-s.marks[i].From)*uint64(len(m)):]), true
+	return Mark(s.markedSeals[i].Marks[(n-s.markedSeals[i].From)*uint64(len(m)):]), true
 }
 
-// lookAround is how many records may have been taken out or put in at one
-// place for the next one to be known again.
-const lookAround = 64
+// resyncWindow is how many consecutive records can have been removed or inserted for
+// compareMark still to recognise the next one.
+const resyncWindow = 64
 
-// compare looks whether a record says what it said when it was signed. Marks do
-// not depend on the chain, nor on the record's number: so who took a record out
-// and made everything behind it anew is found at that place.
-func (v *verifier) compare(n uint64, m Mark) (named bool) {
+// compareMark reports whether record n, whose mark is m, has the content that was signed, and
+// adds a finding if it differs. A mark depends on neither the chain nor the record's number. So
+// a removal or insertion is located exactly, even if all later records were renumbered and
+// rehashed.
+func (v *verifier) compareMark(n uint64, m Mark) (matches bool) {
 	if v.wasRemoved(n, n) {
-		v.spoil(FindLeftover, v.at, n, "record %d is present, though its removal was signed: the removal was interrupted, and `outrider archive prune` ends it, or somebody has put it back", n)
+		v.rejectLine(FindLeftover, v.at, n, "record %d is present, though its removal was signed: the removal was interrupted, and `outrider archive prune` ends it, or somebody has put it back", n)
 	}
 	want := v.rep.Head.N + 1
-	if n < want { // out of order, or there twice, as chain says
-		is, known := v.mark(n)
-		if known && is != m {
-			v.spoil(FindChanged, v.at, n, "record %d is not the one that the archive user signed", n)
+	if n < want { // out of order or repeated; checkChain reports that
+		signed, known := v.signedMark(n)
+		if known && signed != m {
+			v.rejectLine(FindChanged, v.at, n, "record %d is not the one that the archive user signed", n)
 		}
-		return known && is == m
+		return known && signed == m
 	}
 	v.expect += n - want
-	if _, ok := v.mark(v.expect + uint64(v.foreign)); !ok { // what nobody signed stood in the place of the last that were
-		v.expect, v.foreign = v.expect+uint64(v.foreign), 0
+	if _, ok := v.signedMark(v.expect + uint64(v.mismatches)); !ok { // the mismatched records replaced the last marked ones
+		v.expect, v.mismatches = v.expect+uint64(v.mismatches), 0
 	}
-	is, known := v.mark(v.expect)
+	signed, known := v.signedMark(v.expect)
 	switch {
 	case !known:
-		v.unnamed = append(v.unnamed, numbered{v.at, n, v.expect})
+		v.unmarked = append(v.unmarked, unmarkedRecord{v.at, n, v.expect})
 		v.expect++
 		return false
-	case is == m:
-		v.expect, v.foreign = v.expect+1, 0
+	case signed == m:
+		v.expect, v.mismatches = v.expect+1, 0
 		return true
 	}
-	for k := uint64(1); k <= lookAround; k++ {
-		if is, ok := v.mark(v.expect + k); ok && is == m {
-			if first := v.expect + uint64(v.foreign); k > uint64(v.foreign) {
-				v.find(FindGap, v.at, 0, "records %d to %d were taken out before this line, and the hash chain was recomputed", first, v.expect+k-1)
+	for k := uint64(1); k <= resyncWindow; k++ {
+		if signed, ok := v.signedMark(v.expect + k); ok && signed == m {
+			if first := v.expect + uint64(v.mismatches); k > uint64(v.mismatches) {
+				v.addFinding(FindGap, v.at, 0, "records %d to %d were taken out before this line, and the hash chain was recomputed", first, v.expect+k-1)
 			}
-			v.expect, v.foreign = v.expect+k+1, 0
+			v.expect, v.mismatches = v.expect+k+1, 0
 			return true
 		}
 		if k >= v.expect {
 			continue
 		}
-		if is, ok := v.mark(v.expect - k); ok && is == m {
-			v.find(FindChanged, v.at, 0, "%d records were put in before this line, and the hash chain was recomputed", k)
-			v.expect, v.foreign = v.expect-k+1, 0
+		if signed, ok := v.signedMark(v.expect - k); ok && signed == m {
+			v.addFinding(FindChanged, v.at, 0, "%d records were put in before this line, and the hash chain was recomputed", k)
+			v.expect, v.mismatches = v.expect-k+1, 0
 			return true
 		}
 	}
-	v.foreign++
-	v.spoil(FindChanged, v.at, n, "record %d is not the one that the archive user signed", n)
+	v.mismatches++
+	v.rejectLine(FindChanged, v.at, n, "record %d is not the one that the archive user signed", n)
 	return false
 }
 
-// prove compares with the signatures that are about the record just read.
-func (v *verifier) prove() {
-	for ; v.next < len(v.seals) && v.seals[v.next].N <= v.rep.Head.N; v.next++ {
-		s := &v.seals[v.next]
+// checkSeals compares the record just read with the seals that were made when it was the last.
+func (v *verifier) checkSeals() {
+	for ; v.nextSeal < len(v.seals) && v.seals[v.nextSeal].N <= v.rep.Head.N; v.nextSeal++ {
+		s := &v.seals[v.nextSeal]
 		switch {
-		case s.N < v.rep.Head.N: // its record is not there
+		case s.N < v.rep.Head.N: // the seal's record is missing
 		case s.Hash == hex.EncodeToString(v.rep.Head.Hash[:]):
 			v.rep.Proof = &Proof{N: s.N, At: s.At, Clock: s.Clock, By: s.by}
-			v.unnamed, v.proven = nil, v.found()
+			v.unmarked, v.findingsAtProof = nil, v.findingCount()
 		default:
-			v.remade(s.N, "the archive user signed")
+			v.reportRebuiltChain(s.N, "the archive user signed")
 		}
 	}
 }
 
-func (v *verifier) found() int { return len(v.rep.Findings) + v.rep.More }
+func (v *verifier) findingCount() int { return len(v.rep.Findings) + v.rep.More }
 
-// remade is called where record n is not the one that somebody knows. If it was
-// changed itself, or another one that a signature names, that was found. Of the
-// others up to there nobody can tell which was changed before the chain was made
-// to fit, so all are left out.
-func (v *verifier) remade(n uint64, who string) {
-	if v.rep.spoilt[v.at] != "" {
+// reportRebuiltChain is called when the hash of record n differs from the one that was signed
+// or that the node remembers. who is the start of the finding's text. A change in record n or
+// in a marked record has been reported already. Any unmarked record up to n could have been
+// changed before the chain was recomputed, so all of those are marked invalid.
+func (v *verifier) reportRebuiltChain(n uint64, who string) {
+	if v.rep.rejected[v.at] != "" {
 		return
 	}
-	explained := v.found() > v.proven
-	i := slices.IndexFunc(v.unnamed, func(r numbered) bool { return r.was > n })
+	explained := v.findingCount() > v.findingsAtProof
+	i := slices.IndexFunc(v.unmarked, func(r unmarkedRecord) bool { return r.originalN > n })
 	if i < 0 {
-		i = len(v.unnamed)
+		i = len(v.unmarked)
 	}
-	list := v.unnamed[:i]
+	list := v.unmarked[:i]
 	switch {
 	case len(list) > 0:
 		text := "%s another record %d: one of the records %d to %d was changed and the hash chain recomputed; which one cannot be told"
 		if explained {
 			text = "%s another record %d: whether one of the records %d to %d was changed, too, cannot be told"
 		}
-		v.find(FindChanged, list[0].place, 0, text, who, n, list[0].n, list[i-1].n)
+		v.addFinding(FindChanged, list[0].linePos, 0, text, who, n, list[0].n, list[i-1].n)
 		for _, r := range list {
-			v.rep.spoilt[r.place] = FindChanged
+			v.rep.rejected[r.linePos] = FindChanged
 		}
 	case !explained:
-		v.find(FindChanged, v.at, n, "%s another record %d: the chain before it was rebuilt, though each record says what was signed", who, n)
+		v.addFinding(FindChanged, v.at, n, "%s another record %d: the chain before it was rebuilt, though each record says what was signed", who, n)
 	}
-	v.unnamed, v.proven = v.unnamed[i:], -1 // what follows stands on this
+	v.unmarked, v.findingsAtProof = v.unmarked[i:], -1 // later mismatches follow from this one
 }

@@ -14,50 +14,50 @@ import (
 	"outrider/store/keep"
 )
 
-// A Pruning says what is removed from an archive for its age.
+// A Pruning selects the records that Prune removes for their age.
 type Pruning struct {
-	Before time.Time            // what was said earlier goes
-	Held   func(r *Record) bool // but what is held back; nil: nothing is
-	Needed func(r *Record) bool // and what tells who could see those that stay; nil: nothing does
-	Names  []string             // of what is held back, for the signed record
-	Try    bool                 // only tell what would go
+	Before time.Time            // older records are removed
+	Held   func(r *Record) bool // keeps records under a legal hold; may be nil
+	Needed func(r *Record) bool // keeps records that show who could read the remaining ones; may be nil
+	Names  []string             // names of the holds, for the signed Statement
+	Try    bool                 // dry run: count, but remove nothing
 }
 
-// Pruned is what a Pruning did.
+// Pruned counts the records and attachments that Prune removed or kept.
 type Pruned struct {
 	Removed     uint64 `json:"removed"`
-	Held        uint64 `json:"held"`             // old enough, and held back
-	Unsound     uint64 `json:"unsound"`          // old enough, and kept because something is wrong with it
+	Held        uint64 `json:"held"`             // old enough, but under a legal hold
+	Unsound     uint64 `json:"unsound"`          // old enough, but failed verification or follows a line that did
 	Needed      uint64 `json:"needed,omitempty"` // old enough, and needed by records that stay
 	Attachments int    `json:"attachments"`
 	Left        uint64 `json:"left"` // records that remain
 }
 
-// Prune removes records, and the copies of their files. sign lets the reader's
-// key say first which. What is wrong in the archive stays as it is: it may be
-// evidence. So does the newest record, on which the next one stands. A prune that
-// was interrupted is ended by the next one.
+// Prune removes old records and their attachments. It first calls sign to have the archive
+// user's key sign the list of removed records. Lines that fail verification are kept as
+// possible evidence. The newest record is kept too, because the next one chains to it. An
+// interrupted prune is completed by the next call.
 func (j *Journal) Prune(p Pruning, sign func(Statement) ([]byte, error)) (Pruned, error) {
 	out, err := j.prune(p, sign)
 	if err != nil {
-		return out, fmt.Errorf("compliance: prune: %w", full(err))
+		return out, fmt.Errorf("compliance: prune: %w", wrapDiskFull(err))
 	}
 	return out, nil
 }
 
 func (j *Journal) prune(p Pruning, sign func(Statement) ([]byte, error)) (Pruned, error) {
-	if j.bad != nil {
-		return Pruned{}, j.bad
+	if j.fatalErr != nil {
+		return Pruned{}, j.fatalErr
 	}
 	rep, err := Verify(j.o, &j.head, nil)
 	if err != nil {
 		return Pruned{}, err
 	}
-	plan := planner{j: j, p: p, rep: rep, last: j.head.N, files: map[string]*fileplan{}, kept: map[string]bool{}}
-	if _, err := j.o.eachLine(plan.take); err != nil {
+	plan := prunePlanner{j: j, p: p, rep: rep, last: j.head.N, files: map[string]*filePlan{}, keptAttachments: map[string]bool{}}
+	if _, err := j.o.eachLine(plan.planLine); err != nil {
 		return Pruned{}, err
 	}
-	if plan.out.Removed > 0 && !p.Try { // the index has the words too
+	if plan.out.Removed > 0 && !p.Try { // the index contains the records' text too
 		unlock, err := j.o.dropIndex()
 		if err != nil {
 			return Pruned{}, err
@@ -67,55 +67,57 @@ func (j *Journal) prune(p Pruning, sign func(Statement) ([]byte, error)) (Pruned
 	for _, name := range plan.order {
 		f := plan.files[name]
 		if f.removed == 0 || p.Try {
-			plan.out.Attachments += len(plan.attached(f))
+			plan.out.Attachments += len(plan.removableAttachments(f))
 			continue
 		}
-		if err := j.shorten(&plan, name, f, sign); err != nil {
+		if err := j.pruneFile(&plan, name, f, sign); err != nil {
 			return plan.out, err
 		}
 	}
 	return plan.out, nil
 }
 
-// A planner decides for each record whether it stays.
-type planner struct {
-	j     *Journal
-	p     Pruning
-	rep   Report
-	last  uint64 // number of the newest record
-	files map[string]*fileplan
-	order []string        // of files
-	kept  map[string]bool // paths of copies that records which stay have
-	wrong bool            // the line before is not sound
-	out   Pruned
+// A prunePlanner decides for each record whether Prune keeps it.
+type prunePlanner struct {
+	j               *Journal
+	p               Pruning
+	rep             Report
+	last            uint64 // number of the newest record
+	files           map[string]*filePlan
+	order           []string        // keys of files, in journal order
+	keptAttachments map[string]bool // paths of attachments that kept records refer to
+	prevInvalid     bool            // the previous line failed verification
+	out             Pruned
 }
 
-type fileplan struct {
-	drop    map[int]bool // lines
-	kept    int
-	removed uint64
-	ranges  []Range
-	copies  []string // of the records that go, by path
+// A filePlan lists what Prune removes from one journal file.
+type filePlan struct {
+	drop        map[int]bool // line numbers
+	kept        int          // count of lines
+	removed     uint64
+	ranges      []Range  // numbers of the removed records
+	attachments []string // paths of the removed records' attachments
 }
 
-func (p *planner) take(l journalLine) error {
+func (p *prunePlanner) planLine(l journalLine) error {
 	f := p.files[l.file]
 	if f == nil {
-		f = &fileplan{drop: map[int]bool{}}
-		p.files[l.file], p.order = f, append(p.order, l.file)
+		f = &filePlan{drop: map[int]bool{}}
+		p.files[l.file] = f
+		p.order = append(p.order, l.file)
 	}
 	r, err := Parse(l.text)
-	if l.state != written || !l.whole || err != nil || r.Outrider == nil {
+	if l.state != lineComplete || !l.whole || err != nil || r.Outrider == nil {
 		f.kept++
-		p.wrong = true
+		p.prevInvalid = true
 		return nil
 	}
-	goes := p.goes(l, r)
-	path, err := p.j.copyNamed(r)
-	if !goes {
+	remove := p.shouldRemove(l, r)
+	path, err := p.j.attachmentPath(r)
+	if !remove {
 		f.kept++
 		p.out.Left++
-		p.kept[path] = true
+		p.keptAttachments[path] = true
 		return nil
 	}
 	if err != nil {
@@ -125,7 +127,7 @@ func (p *planner) take(l journalLine) error {
 	f.removed++
 	p.out.Removed++
 	if path != "" {
-		f.copies = append(f.copies, path)
+		f.attachments = append(f.attachments, path)
 	}
 	n := r.Outrider.N
 	if i := len(f.ranges); i > 0 && f.ranges[i-1].To+1 == n {
@@ -136,14 +138,14 @@ func (p *planner) take(l journalLine) error {
 	return nil
 }
 
-// goes decides about one record. The one behind a line that is not sound shows
-// that, so it stays too.
-func (p *planner) goes(l journalLine, r *Record) bool {
+// shouldRemove decides about one record. A record that follows an invalid line is kept, because
+// its hash of that line is part of the evidence.
+func (p *prunePlanner) shouldRemove(l journalLine, r *Record) bool {
 	n := r.Outrider.N
-	leftover := p.rep.spoilt[l.place] == FindLeftover
-	wrong := p.rep.spoilt[l.place] != "" && !leftover
-	behind := p.wrong
-	p.wrong = wrong
+	leftover := p.rep.rejected[l.linePos] == FindLeftover
+	wrong := p.rep.rejected[l.linePos] != "" && !leftover
+	behind := p.prevInvalid
+	p.prevInvalid = wrong
 	at, err := r.When()
 	old := leftover || err == nil && at.Before(p.p.Before)
 	switch {
@@ -162,23 +164,22 @@ func (p *planner) goes(l journalLine, r *Record) bool {
 	return true
 }
 
-// attached are the copies that go with a file's records.
-func (p *planner) attached(f *fileplan) (out []string) {
-	for _, path := range f.copies {
-		if !p.kept[path] {
+// removableAttachments returns the attachments of f's removed records that no kept record uses.
+func (p *prunePlanner) removableAttachments(f *filePlan) (out []string) {
+	for _, path := range f.attachments {
+		if !p.keptAttachments[path] {
 			out = append(out, path)
 		}
 	}
 	return out
 }
 
-// shorten writes a file anew without what goes. The order lets a power cut at
-// any moment leave an archive that says what happened: the new file is on disk
-// before the removal is signed, and takes the old one's place when the copies are
-// gone.
-func (j *Journal) shorten(p *planner, name string, f *fileplan, sign func(Statement) ([]byte, error)) error {
+// pruneFile rewrites one journal file without the removed records. The order of steps keeps the
+// archive verifiable after a power cut: write and sync the new file, sign the removal, delete
+// the attachments, and only then replace the old file.
+func (j *Journal) pruneFile(p *prunePlanner, name string, f *filePlan, sign func(Statement) ([]byte, error)) error {
 	path := filepath.Join(j.o.Dir, name)
-	next, size, err := j.without(path, f.drop)
+	next, size, err := j.copyWithoutLines(path, f.drop)
 	if err != nil {
 		return err
 	}
@@ -191,7 +192,7 @@ func (j *Journal) shorten(p *planner, name string, f *fileplan, sign func(Statem
 	if err := j.signRemoval(p.p, f.ranges, sign); err != nil {
 		return err
 	}
-	for _, path := range p.attached(f) {
+	for _, path := range p.removableAttachments(f) {
 		err := os.Remove(path)
 		if err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return err
@@ -208,7 +209,7 @@ func (j *Journal) shorten(p *planner, name string, f *fileplan, sign func(Statem
 		}
 		return keep.SyncDir(j.o.Dir)
 	}
-	if current { // whoever opens it finds it locked, as before
+	if current { // keep the archive locked across the rename
 		if err := keep.Lock(next, keep.Try); err != nil {
 			return err
 		}
@@ -219,13 +220,15 @@ func (j *Journal) shorten(p *planner, name string, f *fileplan, sign func(Statem
 	done := next
 	next = nil
 	if current {
-		done, j.file, j.size = j.file, done, size
+		done, j.file = j.file, done
+		j.size = size
 	}
 	return errors.Join(done.Close(), keep.SyncDir(j.o.Dir))
 }
 
-// without writes a copy of a file beside it, without some lines.
-func (j *Journal) without(path string, drop map[int]bool) (_ *os.File, size int64, err error) {
+// copyWithoutLines writes a synced temporary copy of the file at path without the lines in
+// drop, and returns it open.
+func (j *Journal) copyWithoutLines(path string, drop map[int]bool) (_ *os.File, size int64, err error) {
 	in, err := os.Open(path)
 	if err != nil {
 		return nil, 0, err
@@ -246,7 +249,7 @@ func (j *Journal) without(path string, drop map[int]bool) (_ *os.File, size int6
 	return out, size, nil
 }
 
-// copyLines copies all lines but some, however long they are.
+// copyLines copies r to w, except for the lines in drop. Lines may have any length.
 func copyLines(w io.Writer, r *bufio.Reader, drop map[int]bool) (size int64, err error) {
 	for n := 1; ; {
 		part, err := r.ReadSlice('\n')
@@ -268,11 +271,13 @@ func copyLines(w io.Writer, r *bufio.Reader, drop map[int]bool) (size int64, err
 	}
 }
 
-// signRemoval lets the reader's key say what goes, and keeps that.
+// signRemoval has the removed ranges signed, and stores the signatures.
 func (j *Journal) signRemoval(p Pruning, ranges []Range, sign func(Statement) ([]byte, error)) error {
 	for part := range slices.Chunk(ranges, maxRanges) {
 		s := j.Unsigned()
-		s.Removed, s.Before, s.Held = part, p.Before.UTC().Format(time.DateOnly), p.Names
+		s.Removed = part
+		s.Before = p.Before.UTC().Format(time.DateOnly)
+		s.Held = p.Names
 		line, err := sign(s)
 		if err != nil {
 			return err
@@ -284,17 +289,18 @@ func (j *Journal) signRemoval(p Pruning, ranges []Range, sign func(Statement) ([
 	return nil
 }
 
-// copyNamed finds the copy that a record names. Nothing is removed from a folder
-// that was not named as that of the copies.
-func (j *Journal) copyNamed(r *Record) (string, error) {
+// attachmentPath returns the path of r's attachment, or "" if there is none. It fails with
+// ErrElsewhere for a file outside the configured attachments directory, so that Prune never
+// deletes there.
+func (j *Journal) attachmentPath(r *Record) (string, error) {
 	if r.File == nil || r.File.LocalFilename == "" {
 		return "", nil
 	}
 	o := j.o
-	if o.Attachments == filepath.Join(o.Dir, attachments) {
+	if o.Attachments == filepath.Join(o.Dir, attachmentsDir) {
 		o.Attachments = ""
 	}
-	path, err := o.copyOf(r.File.LocalFilename)
+	path, err := o.findAttachment(r.File.LocalFilename)
 	if errors.Is(err, fs.ErrNotExist) {
 		return "", nil
 	}

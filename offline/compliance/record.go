@@ -33,11 +33,11 @@ const (
 	TypeLocation     MsgType = 8000
 	TypeEdit         MsgType = 9000
 
-	TypeEvent MsgType = 90000 // ours, and only in the logbook
+	TypeEvent MsgType = 90000 // an Outrider extension, used only in the audit log
 )
 
-// Flags of Control.ChangeMask: which fields a record sets. 64 is missing from the
-// published table, and stands in its example.
+// Flags of Control.ChangeMask, which says which fields a record sets. ChangeSaved is missing
+// from the format's published table, but appears in its example.
 const (
 	ChangeMasters     = 1
 	ChangeTTL         = 2
@@ -48,10 +48,10 @@ const (
 	ChangeSaved       = 64
 )
 
-// A Record is one line of the journal. Its fields stand in the order of their
-// keys, which is the order of the lines.
+// A Record is one line of the journal. The fields are declared in the alphabetical order of
+// their JSON keys, so that they are encoded in that order.
 type Record struct {
-	BOR        string      `json:"bor,omitempty"` // moment, in the form of time
+	BOR        string      `json:"bor,omitempty"` // burn-after-reading time, formatted by Moment
 	Call       *Call       `json:"call,omitempty"`
 	Control    *Control    `json:"control,omitempty"`
 	Edit       *Edit       `json:"edit,omitempty"`
@@ -69,12 +69,12 @@ type Record struct {
 	SenderType string      `json:"sender_type,omitempty"` // normal or guest
 	Time       string      `json:"time,omitempty"`
 	TimeISO    string      `json:"time_iso,omitempty"`
-	TTL        string      `json:"ttl,omitempty"` // moment, in the form of time
-	VGroupID   string      `json:"vgroupid,omitempty"`
+	TTL        string      `json:"ttl,omitempty"`      // expiry time, formatted by Moment
+	VGroupID   string      `json:"vgroupid,omitempty"` // conversation id
 	Outrider   *Extensions `json:"x_outrider,omitempty"`
 }
 
-// A Link stands in a text.
+// A Link is a URL in a text message.
 type Link struct {
 	URL string `json:"url"`
 }
@@ -84,7 +84,7 @@ type File struct {
 	Filename          string `json:"filename"`
 	GUID              string `json:"guid"`
 	IsScreenshot      *bool  `json:"isscreenshot,omitempty"`
-	LocalFilename     string `json:"localfilename,omitempty"` // full path of the copy; missing if the file never came
+	LocalFilename     string `json:"localfilename,omitempty"` // full path of the archived copy; empty if the file never arrived
 	UploadedByUser    string `json:"uploadedbyuser,omitempty"`
 	UploadedTimestamp string `json:"uploadedtimestamp,omitempty"`
 }
@@ -99,7 +99,8 @@ type KeyVerify struct {
 // KeyAccepted is the step that names a verified key.
 const KeyAccepted = 3
 
-// A Control changes a room or a message. Times are seconds.
+// A Control describes a change to a room or a message. BOR (burn after reading) and TTL are in
+// seconds.
 type Control struct {
 	AddedUsers    []string    `json:"addedusers,omitempty"`
 	Attributes    []Attribute `json:"attributes,omitempty"`
@@ -124,7 +125,7 @@ type Attribute struct {
 	MsgID     string `json:"msgid"`
 }
 
-// A SavedItem is a file kept in a room. Key opens it: the archive is secret.
+// A SavedItem is a file saved in a room. Key decrypts it, so the archive must be kept secret.
 type SavedItem struct {
 	FileHash string `json:"filehash"`
 	GUID     string `json:"guid,omitempty"`
@@ -140,7 +141,7 @@ const (
 	CallCancelled = 3
 )
 
-// A Call is a step of a call.
+// A Call describes the start or the end of a call.
 type Call struct {
 	CallURI      string   `json:"calluri,omitempty"`
 	CallURIIPv6  string   `json:"calluriipv6,omitempty"`
@@ -154,10 +155,10 @@ type Call struct {
 	VersionCheck bool     `json:"versioncheck"`
 }
 
-// Degrees are written as decimals, never with an exponent.
+// Degrees is a latitude or longitude. It is encoded as a decimal, never with an exponent.
 type Degrees float64
 
-// MarshalJSON refuses what is no position.
+// MarshalJSON implements json.Marshaler. It rejects NaN and values beyond ±180.
 func (d Degrees) MarshalJSON() ([]byte, error) {
 	if math.IsNaN(float64(d)) || math.Abs(float64(d)) > 180 {
 		return nil, fmt.Errorf("compliance: not a coordinate: %w", ErrMalformed)
@@ -165,52 +166,52 @@ func (d Degrees) MarshalJSON() ([]byte, error) {
 	return strconv.AppendFloat(nil, float64(d), 'f', -1, 64), nil
 }
 
-// A Location is a static share.
+// A Location is a position that was shared once.
 type Location struct {
 	Latitude  Degrees `json:"latitude"`
 	Longitude Degrees `json:"longitude"`
 }
 
-// An Edit changes a text, goes on with a live share, or answers a message.
+// An Edit changes a text, updates a live location share, or reacts to a message.
 type Edit struct {
 	Latitude          *Degrees `json:"latitude,omitempty"`
 	Longitude         *Degrees `json:"longitude,omitempty"`
 	OriginalMessageID string   `json:"originalmessageid,omitempty"`
 	ShareExpiration   *string  `json:"shareexpiriation,omitempty"` // misspelled in the original; empty when no end is set
 	Text              *string  `json:"text,omitempty"`
-	Type              string   `json:"type"` // text or location; ours too: reaction, acknowledgement
+	Type              string   `json:"type"` // text or location; Outrider adds reaction and acknowledgement
 }
 
-// Extensions is what Outrider adds. It stands under one key, so that other readers
-// pass over it.
+// Extensions holds the fields that Outrider adds to the published format. They are under one
+// JSON key, so that other tools can ignore them.
 type Extensions struct {
-	Bundle   string   `json:"bundle,omitempty"`   // the bundle it came in
+	Bundle   string   `json:"bundle,omitempty"`   // id of the bundle (the mesh's encrypted unit) that carried the message
 	Node     string   `json:"node,omitempty"`     // the node that archived it
 	Received string   `json:"received,omitempty"` // RFC 3339, UTC
 	Clock    string   `json:"clock,omitempty"`    // gnss, ntp, peer, rtc, unsynced
-	AgeMS    *int64   `json:"age_ms,omitempty"`   // the bundle's carried age
+	AgeMS    *int64   `json:"age_ms,omitempty"`   // the bundle's age on arrival
 	Hops     *int     `json:"hops,omitempty"`
 	Path     []string `json:"path,omitempty"`
 	Sig      string   `json:"sig,omitempty"`
-	Sent     string   `json:"sent,omitempty"`     // RFC 3339, UTC: what the author's clock said, where msg_ts is not that
+	Sent     string   `json:"sent,omitempty"`     // RFC 3339, UTC: the sender's timestamp, if msg_ts differs
 	Share    string   `json:"share,omitempty"`    // live update: the message that opened the share
 	From     string   `json:"from,omitempty"`     // user id of the sender
 	To       string   `json:"to,omitempty"`       // user id of the receiver
-	File     string   `json:"file,omitempty"`     // "missing": its content never came, or was not what was announced
+	File     string   `json:"file,omitempty"`     // "missing": the content never arrived, or did not match its announcement
 	SHA256   string   `json:"sha256,omitempty"`   // of the attachment
 	ReplyTo  string   `json:"reply_to,omitempty"` // text: the message that it answers, if that is in the archive
 	Mentions []string `json:"mentions,omitempty"` // text: user ids
 	AskAck   bool     `json:"ask_ack,omitempty"`  // text: it asks for acknowledgement
 	About    string   `json:"about,omitempty"`    // text: the message that it repeats
-	Original string   `json:"original,omitempty"` // "missing": the id of the message that it is about names no record
-	Audience string   `json:"audience,omitempty"` // in a room: the subject of the event that lists whom it was sealed for
-	OldKey   string   `json:"old_key,omitempty"`  // the sender's key had ended: "valid_on_arrival" or "invalid_on_arrival"
+	Original string   `json:"original,omitempty"` // "missing": the message that this record refers to is not in the archive
+	Audience string   `json:"audience,omitempty"` // in a room: subject of the EventAudience that lists the recipients
+	OldKey   string   `json:"old_key,omitempty"`  // the sender's key was no longer valid: "valid_on_arrival" or "invalid_on_arrival"
 	Event    *Event   `json:"event,omitempty"`    // of TypeEvent
 	N        uint64   `json:"n,omitempty"`        // number of the record in the archive, from 1
 	Prev     string   `json:"prev,omitempty"`     // SHA-256 of the line before; of Genesis in the first
 }
 
-// Encode makes the line of a record, without its line feed.
+// Encode returns the record's journal line, without the line feed.
 func (r *Record) Encode() ([]byte, error) {
 	var b bytes.Buffer
 	e := json.NewEncoder(&b)
@@ -225,13 +226,13 @@ func (r *Record) Encode() ([]byte, error) {
 	return line, nil
 }
 
-// The forms of a moment.
+// Time layouts of the published format.
 const (
 	layoutTime = "1/2/06 3:04 PM"
 	layoutISO  = "2006-01-02 15:04:05.000"
 )
 
-// Moment is the form of time, ttl and bor.
+// Moment formats t for the time, ttl and bor fields.
 func Moment(t time.Time) string { return t.UTC().Format(layoutTime) }
 
 // SetTime fills msg_ts, time and time_iso.
@@ -244,7 +245,8 @@ func (r *Record) SetTime(t time.Time) {
 // When reads msg_ts, whose fraction may have one to nine digits.
 func (r *Record) When() (time.Time, error) { return parseTS(r.MsgTS) }
 
-// Said is what a record says in its author's words.
+// Said returns the text that the record's author wrote: the file name, edited text, room title
+// or message.
 func (r *Record) Said() string {
 	switch {
 	case r.File != nil:
@@ -257,7 +259,7 @@ func (r *Record) Said() string {
 	return r.Message
 }
 
-// Words is what a search looks through, in the form of typed.Fold.
+// Words returns the record's searchable text, normalised with typed.Fold.
 func (r *Record) Words() string {
 	text := r.Said()
 	for _, l := range r.Links {
@@ -269,7 +271,7 @@ func (r *Record) Words() string {
 	return string(typed.Fold(text))
 }
 
-// About is the message_id of the message that a record changes, answers or tells of.
+// About returns the message_id of the message that the record changes, answers or refers to, or "".
 func (r *Record) About() string {
 	x := r.X()
 	switch {
@@ -287,12 +289,13 @@ func (r *Record) About() string {
 	return cmp.Or(x.Share, x.ReplyTo, x.About)
 }
 
-// ChangesRoom tells whether a record is one of those from which a room's members follow.
+// ChangesRoom reports whether the record creates, changes or deletes a room. A room's
+// membership is reconstructed from such records.
 func (r *Record) ChangesRoom() bool {
 	return TypeCreateRoom <= r.MsgType && r.MsgType <= TypeDeleteRoom
 }
 
-// X is what Outrider has added, never nil.
+// X returns the record's Extensions, or empty ones if it has none.
 func (r *Record) X() *Extensions {
 	if r.Outrider == nil {
 		return new(Extensions)

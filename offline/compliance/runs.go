@@ -29,7 +29,9 @@ func JoinRuns(runs []Run) (joined []Run) {
 			continue
 		}
 		last := &joined[n]
-		last.End, last.From, last.Until = max(last.End, r.End), min(last.From, r.From), max(last.Until, r.Until)
+		last.End = max(last.End, r.End)
+		last.From = min(last.From, r.From)
+		last.Until = max(last.Until, r.Until)
 	}
 	slices.SortStableFunc(joined, func(a, b Run) int { return cmp.Compare(a.From, b.From) })
 	return joined

@@ -17,38 +17,38 @@ import (
 	"outrider/store/keep"
 )
 
-// The chain alone proves nothing: who changes a record can make every hash
-// behind it anew. So the reader's key signs where the archive ends, every hour,
-// and what retention has removed. The signatures stand beside the journal, one
-// JSON object per line, where programs that know nothing of them pass them over:
+// The hash chain alone proves nothing, because anyone who changes a record can recompute all
+// later hashes. So the archive user's key signs the last record every hour, and signs every
+// removal by retention. These signatures (seals) are in a separate file, one JSON object per
+// line, where other tools ignore them:
 //
 //	receivedMessages.seals
 
 const (
 	sealsSuffix = ".seals"
 	maxSeal     = 512 << 10 // bytes of a line
-	maxMarks    = 4096      // records that one signature names
-	maxRanges   = 1024      // ranges of removed records that one signature names
+	maxMarks    = 4096      // marks in one signature
+	maxRanges   = 1024      // ranges of removed records in one signature
 )
 
-// A Mark stands for what a record says, whatever its number and the line before
-// it. By its mark a record is found that was changed, though the chain behind it
-// was made anew.
+// A Mark is a short digest of a record's content, excluding its number and the hash of the
+// previous line. Signed marks identify a changed record even if the chain after it was
+// recomputed.
 type Mark [8]byte
 
-// markOf returns the mark of a line. Only what Append writes at its end is left
-// out, so that nothing can hide there.
+// markOf returns the Mark of a line. It excludes only the exact suffix that Append writes, so
+// that no other change can escape the digest.
 func markOf(line []byte, r *Record) Mark {
 	end := fmt.Sprintf(`"n":%d,"prev":"%s"}}`, r.Outrider.N, r.Outrider.Prev)
 	h := identity.Hash(identity.LabelArchiveMark, bytes.TrimSuffix(line, []byte(end)))
 	return Mark(h[:8])
 }
 
-// A Statement is what the reader's key signs about an archive: where it ended
-// at a moment, and perhaps what was removed from it.
+// A Statement is the data that the archive user's key signs: the archive's last record at a
+// given time and, after pruning, the records that were removed.
 type Statement struct {
-	At    time.Time `json:"at"`              // by the clock of the reader's node
-	Clock string    `json:"clock,omitempty"` // what vouched for it, as in records
+	At    time.Time `json:"at"`              // by the clock of the archive user's node
+	Clock string    `json:"clock,omitempty"` // why that clock was trusted, as in Extensions.Clock
 	N     uint64    `json:"n"`               // number of the last record
 	Hash  string    `json:"hash"`            // SHA-256 of its line
 	From  uint64    `json:"from,omitempty"`  // number of the first record that Marks has
@@ -56,20 +56,20 @@ type Statement struct {
 
 	Removed []Range  `json:"removed,omitempty"` // by retention
 	Before  string   `json:"before,omitempty"`  // the day before which records were removed
-	Held    []string `json:"held,omitempty"`    // whose were held back
+	Held    []string `json:"held,omitempty"`    // names of the legal holds that exempted records
 
-	Book    Book         `json:"book,omitempty"`    // what it is about; empty: the messages
-	Logbook map[Book]End `json:"logbook,omitempty"` // beside the messages: where the books ended
+	Book    Book         `json:"book,omitempty"`    // the audit log that is signed; empty for the messages
+	Logbook map[Book]End `json:"logbook,omitempty"` // for the messages: the last record of each book
 }
 
-// A Range is records that follow each other.
+// A Range is a run of consecutive record numbers, including From and To.
 type Range struct {
 	From uint64 `json:"from"`
 	To   uint64 `json:"to"`
 	Prev string `json:"prev"` // SHA-256 of the line before the first
 }
 
-// check refuses what no archive has.
+// check rejects a statement that is inconsistent or exceeds the limits.
 func (s *Statement) check() error {
 	hash, err := hex.DecodeString(s.Hash)
 	ok := err == nil && len(hash) == 32 && len(s.Marks)%len(Mark{}) == 0 && len(s.Marks) <= maxMarks*len(Mark{}) && len(s.Removed) <= maxRanges
@@ -88,34 +88,34 @@ func (s *Statement) check() error {
 // A sealWire is a line of the file of signatures.
 type sealWire struct {
 	Archive json.RawMessage `json:"archive"` // a Statement; its bytes are signed
-	User    identity.UserID `json:"user"`    // the reader
-	Key     []byte          `json:"key"`     // the reader's public key
-	Signer  []byte          `json:"signer"`  // a key that was made when the reader logged in
+	User    identity.UserID `json:"user"`    // the archive user
+	Key     []byte          `json:"key"`     // the archive user's public key
+	Signer  []byte          `json:"signer"`  // a key that was generated when that user logged in
 	Voucher []byte          `json:"voucher"` // Key's signature of User and Signer
 	Sig     []byte          `json:"sig"`     // Signer's signature of Archive
 }
 
-// A Notary signs for a reader. The reader's own key is open only while a
-// password is typed, so then it vouches for another one, which lives in memory.
+// A Notary signs statements on behalf of the archive user. That user's own key is decrypted
+// only during login, so it certifies a temporary key, which the Notary keeps in memory.
 type Notary struct {
 	wire   sealWire
 	signer identity.PrivateKey
 }
 
-// NewNotary makes the notary of a reader.
+// NewNotary generates a temporary signing key and certifies it with the archive user's key.
 func NewNotary(user identity.UserID, key identity.PrivateKey) (*Notary, error) {
 	signer, err := identity.NewPrivateKey()
 	if err != nil {
 		return nil, fmt.Errorf("compliance: sign for an archive: %w", err)
 	}
 	n := &Notary{signer: signer}
-	own, its := key.Public(), signer.Public()
-	voucher := key.Sign(identity.DomainArchiveSigner, append(user[:], its[:]...))
-	n.wire = sealWire{User: user, Key: own[:], Signer: its[:], Voucher: voucher[:]}
+	userKey, signerKey := key.Public(), signer.Public()
+	voucher := key.Sign(identity.DomainArchiveSigner, append(user[:], signerKey[:]...))
+	n.wire = sealWire{User: user, Key: userKey[:], Signer: signerKey[:], Voucher: voucher[:]}
 	return n, nil
 }
 
-// Sign returns the line that says s.
+// Sign signs s and returns the line to pass to Journal.Seal.
 func (n *Notary) Sign(s Statement) ([]byte, error) {
 	s.At = s.At.UTC().Truncate(time.Second)
 	if err := s.check(); err != nil {
@@ -134,20 +134,20 @@ func (n *Notary) Sign(s Statement) ([]byte, error) {
 	return line, nil
 }
 
-// A Signer is whose key has signed for an archive.
+// A Signer is the user and public key behind an archive signature.
 type Signer struct {
 	User identity.UserID    `json:"user"`
 	Key  identity.PublicKey `json:"-"`
 }
 
-// A seal is a statement whose signature holds.
+// A seal is a Statement with a valid signature.
 type seal struct {
 	Statement
 	by Signer
 }
 
-// parseSeal reads a line and checks its signatures. Whose key it is says the
-// caller.
+// parseSeal decodes a line and verifies its signatures. The caller decides whether to trust the
+// signer.
 func parseSeal(line []byte) (s seal, err error) {
 	var w sealWire
 	if err := json.Unmarshal(line, &w); err != nil {
@@ -167,12 +167,12 @@ func parseSeal(line []byte) (s seal, err error) {
 	return s, s.check()
 }
 
-func (o *Options) seals() string { return filepath.Join(o.Dir, o.Prefix+sealsSuffix) }
+func (o *Options) sealsPath() string { return filepath.Join(o.Dir, o.Prefix+sealsSuffix) }
 
-// eachSeal reads the file of signatures, if there is one. bad is the error of a
-// line that is none. A last line without its end was never finished.
+// eachSeal calls do for each line of the signature file, if that exists. bad is non-nil if the
+// line is not a valid seal for this journal. An incomplete last line is ignored.
 func (o *Options) eachSeal(do func(line int, s seal, bad error)) (err error) {
-	f, err := os.Open(o.seals())
+	f, err := os.Open(o.sealsPath())
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
@@ -197,8 +197,8 @@ func (o *Options) eachSeal(do func(line int, s seal, bad error)) (err error) {
 	}
 }
 
-// Unsigned is what has been written since the reader signed last, to be signed:
-// where the archive ends, and the newest records by their marks.
+// Unsigned returns the Statement to sign next: the last record, and the marks of the records
+// written since the previous signature, at most maxMarks of them.
 func (j *Journal) Unsigned() Statement {
 	s := Statement{Book: j.o.book, N: j.head.N, Hash: hex.EncodeToString(j.head.Hash[:])}
 	if len(j.marks) > 0 {
@@ -210,28 +210,31 @@ func (j *Journal) Unsigned() Statement {
 	return s
 }
 
-// mark notes a record that nobody has signed.
-func (j *Journal) mark(n uint64, m Mark) {
-	if n != j.marked+1 {
+// addMark remembers the mark of unsigned record n. Only the newest maxMarks consecutive marks
+// are kept.
+func (j *Journal) addMark(n uint64, m Mark) {
+	if n != j.lastMarked+1 {
 		j.marks = nil
 	}
 	if len(j.marks) == maxMarks {
 		j.marks = append(j.marks[:0], j.marks[1:]...)
 	}
-	j.marks, j.marked = append(j.marks, m), n
+	j.marks = append(j.marks, m)
+	j.lastMarked = n
 }
 
-// Full tells that a signature can name no more records than those that wait.
+// Full reports whether the unsigned records fill half of a signature's capacity, so that it is
+// time to sign.
 func (j *Journal) Full() bool { return len(j.marks) >= maxMarks/2 }
 
-// Waiting is how many records, of those a signature would name, nobody has
-// signed.
+// Waiting returns the number of unsigned records whose marks the next signature would include.
 func (j *Journal) Waiting() int { return len(j.marks) }
 
-// Signed is when the reader signed last, zero if never.
-func (j *Journal) Signed() time.Time { return j.signed }
+// Signed returns the time of the last signature, or the zero time if there is none.
+func (j *Journal) Signed() time.Time { return j.signedAt }
 
-// Seal keeps what Notary.Sign returned, and returns when it is on disk.
+// Seal stores a line from Notary.Sign and returns when it is on disk. The signature must be for
+// the current last record.
 func (j *Journal) Seal(line []byte) error {
 	s, err := parseSeal(line)
 	if err != nil {
@@ -241,14 +244,16 @@ func (j *Journal) Seal(line []byte) error {
 		return fmt.Errorf("compliance: keep a signature: it is about another end: %w", ErrMalformed)
 	}
 	if err := j.o.appendSeal(line); err != nil {
-		return fmt.Errorf("compliance: keep a signature: %w", full(err))
+		return fmt.Errorf("compliance: keep a signature: %w", wrapDiskFull(err))
 	}
-	j.marks, j.sealed, j.signed = nil, s.N, s.At
+	j.marks = nil
+	j.lastSigned = s.N
+	j.signedAt = s.At
 	return nil
 }
 
 func (o *Options) appendSeal(line []byte) (err error) {
-	f, err := os.OpenFile(o.seals(), os.O_RDWR|os.O_CREATE, 0o600)
+	f, err := os.OpenFile(o.sealsPath(), os.O_RDWR|os.O_CREATE, 0o600)
 	if err != nil {
 		return err
 	}
@@ -257,7 +262,7 @@ func (o *Options) appendSeal(line []byte) (err error) {
 	if err != nil {
 		return err
 	}
-	end, err := lastLineFeed(f, size) // behind it is what a power cut left of a line
+	end, err := lastLineFeed(f, size) // anything after end is a line torn by a power cut
 	if err != nil {
 		return err
 	}
@@ -273,9 +278,9 @@ func (o *Options) appendSeal(line []byte) (err error) {
 	return keep.SyncDir(o.Dir)
 }
 
-// lastSeal reads what was signed last; nil if that cannot be told.
+// lastSeal returns the last signature in the file, or nil if there is none or it is invalid.
 func (o *Options) lastSeal() (_ *seal, err error) {
-	f, err := os.Open(o.seals())
+	f, err := os.Open(o.sealsPath())
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, nil
 	}
@@ -296,9 +301,9 @@ func (o *Options) lastSeal() (_ *seal, err error) {
 	if len(lines) < 2 {
 		return nil, nil
 	}
-	s, bad := parseSeal(lines[len(lines)-2]) // behind the last line feed nothing counts
+	s, bad := parseSeal(lines[len(lines)-2]) // the last element is empty or an incomplete line
 	if bad != nil {
-		return nil, nil // Verify says so
+		return nil, nil // Verify reports the bad line
 	}
 	return &s, nil
 }

@@ -142,17 +142,17 @@ func TestK08RecordedPathIsNoPathOut(t *testing.T) {
 		o.Dir + "/attachments/../../secret", "../secret", "secret", "..", "/", ".", o.Dir + "/attachments/..", dir + "//secret",
 		strings.Repeat("x", 1<<16), "/" + strings.Repeat("x/", 1<<16) + "x", "/a\x00b", secret + "/x",
 	} {
-		if p, err := o.copyOf(recorded); !errors.Is(err, fs.ErrNotExist) {
+		if p, err := o.findAttachment(recorded); !errors.Is(err, fs.ErrNotExist) {
 			t.Errorf("%s leads to %s, %v", recorded, p, err)
 		}
 	}
-	if p, err := o.copyOf(secret); p != secret || err != nil {
+	if p, err := o.findAttachment(secret); p != secret || err != nil {
 		t.Errorf("a folder of its own: %s, %v", p, err) // as --attachments names one
 	}
 	here := filepath.Join(o.Dir, "attachments", "secret")
 	must(t, os.WriteFile(here, nil, 0o600))
 	for _, recorded := range []string{secret, "/x/../secret", "/gone/attachments/secret"} {
-		if p, err := o.copyOf(recorded); p != here || err != nil {
+		if p, err := o.findAttachment(recorded); p != here || err != nil {
 			t.Errorf("%s leads to %s, %v", recorded, p, err)
 		}
 	}

@@ -20,8 +20,9 @@ import (
 	"outrider/offline/compliance/inquiry"
 )
 
-// Mails writes every record as a mail (RFC 5322) into a folder, with its file attached.
-// Recipients are those who could see it.
+// Mails returns a Writer that exports each record as an email file (RFC 5322) in dir, with the
+// record's attachment from the archive from. The recipients are the users who could see the
+// record.
 func Mails(dir *os.Root, from compliance.Options, cast *inquiry.Cast) Writer {
 	return &mails{dir: dir, from: from, cast: cast}
 }
@@ -30,10 +31,10 @@ type mails struct {
 	dir  *os.Root
 	from compliance.Options
 	cast *inquiry.Cast
-	n    int
+	n    int // emails written
 }
 
-// domain is one that nothing can be sent to (RFC 2606).
+// domain is a reserved domain to which no email can be delivered (RFC 2606).
 const domain = "@outrider.invalid"
 
 func (m *mails) Add(_ []byte, r *compliance.Record) error {
@@ -45,11 +46,11 @@ func (m *mails) Add(_ []byte, r *compliance.Record) error {
 	}
 	m.n++
 	return create(m.dir, fmt.Sprintf("%07d.eml", m.n), func(w *bufio.Writer) error {
-		m.head(w, r)
+		m.writeHeaders(w, r)
 		if file == nil {
 			return textPart(w, Body(r))
 		}
-		boundary := "=_" + rand.Text() // neither encoding writes "=_"
+		boundary := "=_" + rand.Text() // "=_" occurs in neither quoted-printable nor base64
 		fmt.Fprintf(w, "Content-Type: multipart/mixed; boundary=\"%s\"\r\n\r\n--%[1]s\r\n", boundary)
 		if err := textPart(w, Body(r)); err != nil {
 			return err
@@ -63,7 +64,8 @@ func (m *mails) Add(_ []byte, r *compliance.Record) error {
 
 func (m *mails) Close() error { return nil }
 
-// create writes a new file. A bufio.Writer keeps its first error for Flush.
+// create creates a file and fills it with write. write may ignore write errors, because
+// bufio.Writer returns the first one from Flush.
 func create(dir *os.Root, name string, write func(*bufio.Writer) error) error {
 	f, err := dir.OpenFile(name, os.O_CREATE|os.O_EXCL|os.O_WRONLY, 0o600)
 	if err != nil {
@@ -73,7 +75,7 @@ func create(dir *os.Root, name string, write func(*bufio.Writer) error) error {
 	return errors.Join(write(w), w.Flush(), f.Close())
 }
 
-func (m *mails) head(w io.Writer, r *compliance.Record) {
+func (m *mails) writeHeaders(w io.Writer, r *compliance.Record) {
 	field := func(name, value string) {
 		if value != "" {
 			fmt.Fprintf(w, "%s: %s\r\n", name, value)
@@ -111,7 +113,8 @@ func address(p compliance.Person) string {
 	return phrase(p.Name, 300) + " <" + atom(local) + domain + ">"
 }
 
-// atom writes a text in signs that mean nothing in any field of a mail.
+// atom percent-encodes everything but ASCII letters and digits, which makes s safe in any
+// header field.
 func atom(s string) string {
 	var b strings.Builder
 	for _, c := range []byte(s[:min(len(s), compliance.MaxName)]) {
@@ -129,22 +132,24 @@ func atom(s string) string {
 
 var plainWords = regexp.MustCompile(`^[A-Za-z0-9]+( [A-Za-z0-9]+)*$`)
 
-// phrase writes a text for a field, in encoded words (RFC 2047) of some bytes each unless it
-// is plain. Package mime would leave alone what only looks like such a word.
-func phrase(s string, each int) string {
-	if len(s) <= each && plainWords.MatchString(s) {
+// phrase encodes s for a header field. Unless s is short plain text, it becomes RFC 2047
+// encoded words of at most wordBytes bytes of s each. Package mime is not used, because it
+// would pass through text that merely looks like an encoded word.
+func phrase(s string, wordBytes int) string {
+	if len(s) <= wordBytes && plainWords.MatchString(s) {
 		return s
 	}
 	var words []string
 	var word []byte
 	flush := func() {
-		words, word = append(words, "=?utf-8?b?"+base64.StdEncoding.EncodeToString(word)+"?="), nil
+		words = append(words, "=?utf-8?b?"+base64.StdEncoding.EncodeToString(word)+"?=")
+		word = nil
 	}
 	for _, r := range s {
 		if unicode.IsControl(r) {
 			r = ' '
 		}
-		if len(word)+len(string(r)) > each {
+		if len(word)+len(string(r)) > wordBytes {
 			flush()
 		}
 		word = append(word, string(r)...)
@@ -158,7 +163,7 @@ func phrase(s string, each int) string {
 func textPart(w io.Writer, text string) error {
 	fmt.Fprint(w, "Content-Type: text/plain; charset=utf-8\r\nContent-Transfer-Encoding: quoted-printable\r\n\r\n")
 	q := quotedprintable.NewWriter(w)
-	q.Binary = true // line ends stay what they were
+	q.Binary = true // preserve line endings
 	_, err := io.WriteString(q, text)
 	return errors.Join(err, q.Close())
 }
@@ -167,7 +172,7 @@ func filePart(w io.Writer, name string, file io.Reader) error {
 	fmt.Fprintf(w, "Content-Type: application/octet-stream\r\nContent-Transfer-Encoding: base64\r\nContent-Disposition: attachment;\r\n filename*=utf-8''%s\r\n\r\n",
 		strings.ReplaceAll(atom(name), "%2E", "."))
 	in := bufio.NewReaderSize(file, 64<<10)
-	var raw [57]byte // a line of 76 signs
+	var raw [57]byte // encodes to a line of 76 characters
 	var line []byte
 	for {
 		n, err := io.ReadFull(in, raw[:])

@@ -21,75 +21,81 @@ import (
 	"outrider/offline/compliance/inquiry"
 )
 
-// Pages writes a folder that a browser shows by itself: index.html, the conversations in
-// the order of time, and their files. The pages have no script and fetch nothing. note stands
-// on the first: what was asked for, and what vouches for it.
+// Pages returns a Writer that exports static HTML to dir: index.html, each conversation in time
+// order, and the attachments. The pages have no scripts and load nothing from the network. note
+// is shown on the index page, to describe the query and the archive's signature.
 //
-// The records wait in a file meanwhile. Memory holds their places, ids and readers.
+// Records are spooled to a temporary file until Close. Only their offsets, ids and readers stay
+// in memory.
 func Pages(dir *os.Root, from compliance.Options, cast *inquiry.Cast, note []string) (Writer, error) {
 	spool, err := dir.OpenFile(".records", os.O_CREATE|os.O_EXCL|os.O_RDWR, 0o600)
 	if err != nil {
 		return nil, err
 	}
-	p := &pages{dir: dir, from: from, cast: cast, note: note, spool: spool, talks: map[string]*talk{}, fates: map[string]*fate{}}
+	p := &pages{dir: dir, from: from, cast: cast, note: note, spool: spool, conversations: map[string]*conversation{}, messages: map[string]*messageState{}}
 	return p, errors.Join(dir.Remove(".records"), dir.Mkdir("files", 0o700))
 }
 
 type pages struct {
-	dir   *os.Root
-	from  compliance.Options
-	cast  *inquiry.Cast
-	note  []string
-	spool *os.File
-	size  int64
-	talks map[string]*talk // by vgroupid
-	fates map[string]*fate // by message_id
+	dir           *os.Root
+	from          compliance.Options
+	cast          *inquiry.Cast
+	note          []string
+	spool         *os.File
+	size          int64                    // bytes in spool
+	conversations map[string]*conversation // by vgroupid
+	messages      map[string]*messageState // by message_id
 }
 
-type talk struct {
-	title   string // the newest
-	newest  int64
-	records []spooled
+// A conversation lists the exported records of one chat.
+type conversation struct {
+	title   string // as of the newest record
+	newest  int64  // time of the newest record, in Unix microseconds
+	records []spooledRecord
 }
 
-type spooled struct {
+// A spooledRecord is a record's time, in Unix microseconds, and its position in the spool file.
+type spooledRecord struct {
 	at, offset int64
 	length     int
 }
 
-// A fate is what became of a message, and where it stands for those that are about it.
-type fate struct {
+// A messageState says what later happened to an exported message. quoted means that another
+// record refers to it; link and quote are then set when it is written, for that record to show.
+type messageState struct {
 	edited, recalled, quoted bool
 	readers                  []string
 	link, quote              string
 }
 
-// perPage is how many records a page has: a browser opens that at once.
+// perPage is the number of records on a page, few enough for a browser to open quickly.
 const perPage = 1000
 
 func (p *pages) Add(line []byte, r *compliance.Record) error {
-	t, at := p.talks[r.VGroupID], inquiry.Time(r).UnixMicro()
+	t, at := p.conversations[r.VGroupID], inquiry.Time(r).UnixMicro()
 	if t == nil {
-		t = &talk{newest: at}
-		p.talks[r.VGroupID] = t
+		t = &conversation{newest: at}
+		p.conversations[r.VGroupID] = t
 	}
 	if at >= t.newest {
 		t.title, t.newest = p.cast.Where(r), at
 	}
-	t.records = append(t.records, spooled{at, p.size, len(line)})
+	t.records = append(t.records, spooledRecord{at, p.size, len(line)})
 	p.size += int64(len(line))
-	p.fates[r.MessageID] = new(fate)
+	p.messages[r.MessageID] = new(messageState)
 	_, err := p.spool.Write(line)
 	return err
 }
 
-// follow notes what a record does to a message of the export, whether it was asked for or not.
-func (p *pages) follow(_ []byte, r *compliance.Record) error {
-	f := p.fates[r.About()]
+// noteReference notes the effect of r on the exported message that it refers to, even if r
+// itself is not exported.
+func (p *pages) noteReference(_ []byte, r *compliance.Record) error {
+	f := p.messages[r.About()]
 	if f == nil {
 		return nil
 	}
-	switch f.quoted = true; Kind(r) {
+	f.quoted = true
+	switch Kind(r) {
 	case "edit":
 		f.edited = true
 	case "recall":
@@ -104,15 +110,15 @@ func (p *pages) follow(_ []byte, r *compliance.Record) error {
 
 func (p *pages) Close() error {
 	defer p.spool.Close()
-	if err := errors.Join(p.from.Each(p.follow), p.from.Book(compliance.Reads).Each(p.follow)); err != nil {
+	if err := errors.Join(p.from.Each(p.noteReference), p.from.Book(compliance.Reads).Each(p.noteReference)); err != nil {
 		return err
 	}
-	ids := slices.SortedFunc(maps.Keys(p.talks), func(a, b string) int {
-		return cmp.Or(strings.Compare(p.talks[a].title, p.talks[b].title), strings.Compare(a, b))
+	ids := slices.SortedFunc(maps.Keys(p.conversations), func(a, b string) int {
+		return cmp.Or(strings.Compare(p.conversations[a].title, p.conversations[b].title), strings.Compare(a, b))
 	})
 	for i, id := range ids {
-		t := p.talks[id]
-		slices.SortStableFunc(t.records, func(a, b spooled) int { return cmp.Compare(a.at, b.at) })
+		t := p.conversations[id]
+		slices.SortStableFunc(t.records, func(a, b spooledRecord) int { return cmp.Compare(a.at, b.at) })
 		for page := 0; page*perPage < len(t.records); page++ {
 			if err := p.page(t, i, page); err != nil {
 				return err
@@ -125,7 +131,7 @@ func (p *pages) Close() error {
 		}
 		printf(w, "<table>\n<tr><th>Conversation<th>Records<th>From (UTC)<th>To (UTC)\n")
 		for i, id := range ids {
-			t := p.talks[id]
+			t := p.conversations[id]
 			printf(w, "<tr><td><a href=\"%s\"><bdi>%s</bdi></a><td>%d<td>%s<td>%s\n", pageName(i, 0), t.title, len(t.records), moment(t.records[0].at), moment(t.newest))
 		}
 		printf(w, "</table>\n")
@@ -137,7 +143,7 @@ func pageName(talk, page int) string { return fmt.Sprintf("conversation-%d-%d.ht
 
 func moment(micros int64) string { return time.UnixMicro(micros).UTC().Format(time.DateTime) }
 
-// printf is the only way into a page: every string among args is escaped.
+// printf is the only function that writes to a page. It HTML-escapes every string in args.
 func printf(w io.Writer, format string, args ...any) {
 	for i, a := range args {
 		if s, ok := a.(string); ok {
@@ -147,7 +153,7 @@ func printf(w io.Writer, format string, args ...any) {
 	fmt.Fprintf(w, format, args...)
 }
 
-const top = `<!doctype html>
+const pageHead = `<!doctype html>
 <html lang="en">
 <meta charset="utf-8">
 <meta http-equiv="Content-Security-Policy" content="default-src 'none'; img-src 'self' file:; style-src 'unsafe-inline'">
@@ -169,12 +175,12 @@ th, td { padding: .2rem 1rem .2rem 0; text-align: start }
 
 func (p *pages) write(name, title string, body func(io.Writer) error) error {
 	return create(p.dir, name, func(w *bufio.Writer) error {
-		printf(w, top, title)
+		printf(w, pageHead, title)
 		return body(w)
 	})
 }
 
-func (p *pages) page(t *talk, number, page int) error {
+func (p *pages) page(t *conversation, number, page int) error {
 	name := pageName(number, page)
 	links := func(w io.Writer) {
 		printf(w, `<nav><a href="index.html">All conversations</a>`)
@@ -202,7 +208,7 @@ func (p *pages) page(t *talk, number, page int) error {
 				printf(w, "<p>From here on could see: <bdi>%s</bdi></p>\n", who)
 				before = who
 			}
-			if err := p.record(w, r, name, s.offset); err != nil {
+			if err := p.writeRecord(w, r, name, s.offset); err != nil {
 				return err
 			}
 		}
@@ -211,21 +217,22 @@ func (p *pages) page(t *talk, number, page int) error {
 	})
 }
 
-// record writes one. Its anchor is its offset: in an archive that is not sound numbers repeat.
-func (p *pages) record(w io.Writer, r *compliance.Record, page string, anchor int64) error {
+// writeRecord writes one record as HTML. Its anchor is its spool offset, because record numbers
+// can repeat in a damaged archive.
+func (p *pages) writeRecord(w io.Writer, r *compliance.Record, page string, anchor int64) error {
 	printf(w, "<article id=\"r%d\"><header><b><bdi>%s</bdi></b> %s UTC", anchor, r.Sender, moment(inquiry.Time(r).UnixMicro()))
 	if r.MsgType != compliance.TypeText {
 		printf(w, " · %s", Kind(r))
 	}
 	printf(w, "</header>\n")
-	if f := p.fates[r.About()]; f != nil && f.link != "" {
+	if f := p.messages[r.About()]; f != nil && f.link != "" {
 		printf(w, "<blockquote><a href=\"%s\"><bdi>%s</bdi></a></blockquote>\n", f.link, f.quote)
 	}
 	printf(w, "<p class=\"said\" dir=\"auto\">%s</p>\n", Body(r))
-	if err := p.file(w, r, anchor); err != nil {
+	if err := p.writeAttachment(w, r, anchor); err != nil {
 		return err
 	}
-	f := p.fates[r.MessageID]
+	f := p.messages[r.MessageID]
 	if f.quoted {
 		f.link, f.quote = fmt.Sprintf("%s#r%d", page, anchor), fmt.Sprintf("%s: %.80s", r.Sender, Body(r))
 	}
@@ -251,12 +258,13 @@ func (p *pages) record(w io.Writer, r *compliance.Record, page string, anchor in
 
 var (
 	pictures = []string{".png", ".jpg", ".jpeg", ".gif", ".webp"}
-	// In no file with these endings does a browser run scripts. Others get ".bin" behind theirs.
+	// harmless are the file extensions for which a browser runs no scripts. Other files get
+	// ".bin" appended.
 	harmless = slices.Concat(pictures, strings.Fields(".txt .csv .pdf .zip .kmz .mp3 .mp4 .m4a .ogg .opus .wav .webm .docx .xlsx .pptx .odt .ods"))
 )
 
-// file copies a record's file, and links to it.
-func (p *pages) file(w io.Writer, r *compliance.Record, anchor int64) error {
+// writeAttachment copies a record's attachment into the export, and writes a link to it.
+func (p *pages) writeAttachment(w io.Writer, r *compliance.Record, anchor int64) error {
 	if r.File == nil {
 		return nil
 	}

@@ -11,7 +11,7 @@ import (
 	"outrider/offline/compliance/inquiry"
 )
 
-// Lines writes records as they stand, one in a line.
+// Lines returns a Writer that exports the journal lines unchanged.
 func Lines(w io.Writer) Writer { return lines{bufio.NewWriter(w)} }
 
 type lines struct{ w *bufio.Writer }
@@ -25,7 +25,7 @@ func (l lines) Add(line []byte, _ *compliance.Record) error {
 
 func (l lines) Close() error { return l.w.Flush() }
 
-// Table writes CSV (RFC 4180), one record a row.
+// Table returns a Writer that exports CSV (RFC 4180), one row for each record.
 func Table(w io.Writer, cast *inquiry.Cast) (Writer, error) {
 	t := table{lines{bufio.NewWriter(w)}, cast}
 	_, err := t.w.WriteString("record,time (UTC),type,sender,receiver,text,file,latitude,longitude,about,message id,conversation,room,could see\n")
@@ -37,8 +37,8 @@ type table struct {
 	cast *inquiry.Cast
 }
 
-// row quotes every cell. A spreadsheet guesses the separator from what stands behind the
-// first quotes, so with fewer of them somebody's text would choose it.
+// row writes a row with every cell quoted. Spreadsheets guess the separator from the character
+// after the first closing quote, so with minimal quoting a message's text could choose it.
 func (t table) row(cells ...string) error {
 	for i, c := range cells {
 		cells[i] = `"` + strings.ReplaceAll(c, `"`, `""`) + `"`
@@ -53,29 +53,29 @@ func (t table) Add(_ []byte, r *compliance.Record) error {
 	}
 	lat, lon := position(r)
 	return t.row(
-		strconv.FormatUint(r.X().N, 10), inert(r.TimeISO), inert(Kind(r)), asText(r.Sender), asText(r.Receiver), asText(Text(r)), inert(copied), lat, lon,
-		inert(r.About()), inert(r.MessageID), inert(r.VGroupID), asText(t.cast.Title(r)), asText(names(t.cast.Witnesses(r))),
+		strconv.FormatUint(r.X().N, 10), escapeFormula(r.TimeISO), escapeFormula(Kind(r)), asText(r.Sender), asText(r.Receiver), asText(Text(r)), escapeFormula(copied), lat, lon,
+		escapeFormula(r.About()), escapeFormula(r.MessageID), escapeFormula(r.VGroupID), asText(t.cast.Title(r)), asText(names(t.cast.Witnesses(r))),
 	)
 }
 
 var (
 	formula = regexp.MustCompile(`^[\s\pZ\pC]*[=+\-@＝＋－＠]|^[\t\r\n]`)
-	// value is what a spreadsheet might take for a number, a date, a truth or an error.
-	value = regexp.MustCompile(`^\PL|^(?i:true|false)\s*$|^(?i:jan|feb|mar|apr|may|jun|jul|aug|sep|oct|nov|dec)\pL*[\s\-/.,]*\d`)
+	// nonText matches what a spreadsheet might read as a number, date, boolean or error.
+	nonText = regexp.MustCompile(`^\PL|^(?i:true|false)\s*$|^(?i:jan|feb|mar|apr|may|jun|jul|aug|sep|oct|nov|dec)\pL*[\s\-/.,]*\d`)
 )
 
-// inert keeps a spreadsheet from taking a cell for a formula.
-func inert(cell string) string {
+// escapeFormula prefixes an apostrophe if a spreadsheet would evaluate cell as a formula.
+func escapeFormula(cell string) string {
 	if formula.MatchString(cell) {
 		return "'" + cell
 	}
 	return cell
 }
 
-// asText keeps it from taking what somebody wrote for anything but text: grid 0451 is not
-// 451. A program gets the words back by taking one apostrophe off the front.
+// asText prefixes an apostrophe if a spreadsheet would read user text as another type; grid
+// 0451 must not become 451. A program recovers the text by removing one leading apostrophe.
 func asText(cell string) string {
-	if value.MatchString(cell) {
+	if nonText.MatchString(cell) {
 		return "'" + cell
 	}
 	return cell

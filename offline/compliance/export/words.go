@@ -1,5 +1,6 @@
-// Package export converts archive records for other programs: unchanged, as a table,
-// as emails or as HTML. User text is never interpreted as markup.
+// Package export converts archive records for other programs. Each format is a [Writer]:
+// [Lines] (unchanged), [Table] (CSV), [Mails] and [Pages] (HTML). User text is never
+// interpreted as markup.
 package export
 
 import (
@@ -19,7 +20,7 @@ var kinds = map[compliance.MsgType]string{
 	compliance.TypeRoomSettings: "room changed", compliance.TypeDeleteRoom: "room deleted",
 }
 
-// Kind is the word for a record's type.
+// Kind returns a readable name for a record's type.
 func Kind(r *compliance.Record) string {
 	c := cmp.Or(r.Control, new(compliance.Control))
 	switch {
@@ -39,7 +40,8 @@ func Kind(r *compliance.Record) string {
 
 var callWords = map[int]string{compliance.CallStarting: "begins", compliance.CallCompleted: "ends", compliance.CallMissed: "missed", compliance.CallCancelled: "cancelled"}
 
-// Text is what a record says: its author's words, or else its facts.
+// Text returns a record's content as one string: its author's text, and details such as room
+// members or a call's duration.
 func Text(r *compliance.Record) string {
 	var parts []string
 	list := func(what string, names []string) {
@@ -71,7 +73,7 @@ func Text(r *compliance.Record) string {
 	return strings.Join(parts, "; ")
 }
 
-// Body is Text, or a position.
+// Body returns the coordinates of a position record, and the Text of any other.
 func Body(r *compliance.Record) string {
 	if lat, lon := position(r); lat != "" {
 		return lat + ", " + lon
@@ -98,7 +100,8 @@ func names(list []inquiry.Witness) string {
 	return strings.Join(out, ", ")
 }
 
-// A Writer takes records in the order of the archive. Close makes the export whole.
+// A Writer exports records, which must be added in archive order. The export is complete only
+// after Close.
 type Writer interface {
 	Add(line []byte, r *compliance.Record) error
 	Close() error

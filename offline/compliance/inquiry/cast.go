@@ -1,6 +1,6 @@
-// Package inquiry answers a compliance officer's questions from an archive alone: who
-// said what, who could see it, what is under legal hold, and where the archive has
-// gaps.
+// Package inquiry answers a compliance officer's questions from an archive alone: who said
+// what, who could see it, what is under legal hold, and where the archive has gaps. Start with
+// [ReadCast] or [QuickCast], and use the methods of [Cast].
 package inquiry
 
 import (
@@ -14,31 +14,32 @@ import (
 	"outrider/offline/typed"
 )
 
-// A Cast is who there was: the people, and the rooms with their members at each moment.
-// It grows with their changes, not with what was said.
+// A Cast is the membership history of an archive: its users, and the members of each room at
+// any time. Its size grows with membership changes, not with the number of messages.
 type Cast struct {
-	people    []compliance.Person // each with every name they bore
-	audiences map[string][]compliance.Person
-	rooms     map[string][]roomState // by vgroupid, in the order of time
+	people    []compliance.Person            // one entry for each name that a user has had
+	audiences map[string][]compliance.Person // the users that messages were encrypted for, by audience id
+	rooms     map[string][]roomState         // by vgroupid (conversation id), in time order
 }
 
+// A roomState is a room's title and members from a given time on.
 type roomState struct {
 	from    int64 // microseconds since 1970
 	title   string
 	members []string
 }
 
-// Records gives records of an archive, as compliance.Options.Each does.
+// Records iterates over the records of an archive, as compliance.Options.Each does.
 type Records func(each func(line []byte, r *compliance.Record) error) error
 
-// QuickCast is ReadCast by the index.
+// QuickCast is like ReadCast but finds the room changes with the search index.
 func QuickCast(o compliance.Options) (*Cast, error) {
 	return ReadCast(o, func(each func([]byte, *compliance.Record) error) error {
 		return o.Scan(func(g *compliance.Glimpse) bool { return g.ChangesRoom }, each)
 	})
 }
 
-// ReadCast reads the rooms from messages, and the rest from the logbook.
+// ReadCast builds a Cast from the room changes in messages and from the audit log of archive o.
 func ReadCast(o compliance.Options, messages Records) (*Cast, error) {
 	c := &Cast{audiences: map[string][]compliance.Person{}, rooms: map[string][]roomState{}}
 	known := map[compliance.Person]bool{}
@@ -49,7 +50,8 @@ func ReadCast(o compliance.Options, messages Records) (*Cast, error) {
 		}
 		for _, p := range e.People {
 			if !known[p] {
-				known[p], c.people = true, append(c.people, p)
+				known[p] = true
+				c.people = append(c.people, p)
 			}
 		}
 		return nil
@@ -73,12 +75,13 @@ func ReadCast(o compliance.Options, messages Records) (*Cast, error) {
 
 func micros(r *compliance.Record) int64 { return Time(r).UnixMicro() }
 
-// Time is that of a record, zero if it has none.
+// Time returns a record's time, or the zero time if it has none.
 func Time(r *compliance.Record) time.Time {
-	at, _ := r.When() // Parse has refused one that is none
+	at, _ := r.When() // Parse has rejected malformed times
 	return at
 }
 
+// after returns the state that results from applying the room change r to s.
 func (s roomState) after(r *compliance.Record) roomState {
 	s.from = micros(r)
 	c := cmp.Or(r.Control, new(compliance.Control))
@@ -101,14 +104,14 @@ func (s roomState) after(r *compliance.Record) roomState {
 	return s
 }
 
-// stateAt is the index of the state that held at a moment, -1 before the first.
+// stateAt returns the index of the state in effect at a time, or -1 before the first.
 func stateAt(states []roomState, at int64) int {
 	return sort.Search(len(states), func(i int) bool { return states[i].from > at }) - 1
 }
 
-// stateFor is stateAt for a message. A room that is older than the archive is told of with its
-// first message, and dated behind that. Then the message's audience says who was in it, or
-// else the first state.
+// stateFor is like stateAt, for a message. A room that predates the archive is first recorded
+// just after its first archived message. For such an early message, stateFor returns the first
+// state, or -1 if the message has an audience, which is more accurate.
 func stateFor(states []roomState, at int64, audience bool) int {
 	i := stateAt(states, at)
 	if i < 0 && !audience && len(states) > 0 {
@@ -124,7 +127,7 @@ func (c *Cast) roomAt(id string, at int64) roomState {
 	return roomState{}
 }
 
-// Title is what a record's room was called then; empty between two.
+// Title returns the title that a record's room had at the time, or "" for a direct conversation.
 func (c *Cast) Title(r *compliance.Record) string {
 	states := c.rooms[r.VGroupID]
 	if len(states) == 0 {
@@ -133,7 +136,7 @@ func (c *Cast) Title(r *compliance.Record) string {
 	return states[max(0, stateAt(states, micros(r)))].title
 }
 
-// Where is a record's conversation in words.
+// Where returns a readable name for a record's conversation.
 func (c *Cast) Where(r *compliance.Record) string {
 	switch {
 	case r.Receiver != "" && r.Receiver == r.Sender:
@@ -144,15 +147,16 @@ func (c *Cast) Where(r *compliance.Record) string {
 	return cmp.Or(c.Title(r), r.VGroupID)
 }
 
-// A Witness could see a message. In a room that has two grounds, which differ while a change
-// has not reached the author: a member who was just removed may still hold its key.
+// A Witness is a user who could see a message, as a member of the conversation or because the
+// message was encrypted for that user. The two differ until a membership change reaches the
+// sender: a member who was just removed may still have the key.
 type Witness struct {
 	compliance.Person
 	Member bool `json:"member"` // of the conversation at that moment
-	Sealed bool `json:"sealed"` // the archive's copy was sealed for them too
+	Sealed bool `json:"sealed"` // the message was encrypted for this user
 }
 
-// Witnesses lists who could see a record, by name.
+// Witnesses returns the users who could see a record, sorted by name.
 func (c *Cast) Witnesses(r *compliance.Record) (out []Witness) {
 	x := r.X()
 	add := func(w Witness) {
@@ -187,8 +191,8 @@ func (c *Cast) Witnesses(r *compliance.Record) (out []Witness) {
 	return out
 }
 
-// Private tells whether only its sender's devices got a record: a star, a pin, a deletion for
-// oneself, a key that was compared.
+// Private reports whether only the sender's own devices received a record: a star, a pin, a
+// deletion for oneself, or a key verification.
 func Private(r *compliance.Record) bool {
 	deleted := r.Control != nil && r.Control.IsRecall != nil && !*r.Control.IsRecall
 	return deleted || r.MsgType == compliance.TypeAttributes || r.MsgType == compliance.TypePrivate || r.MsgType == compliance.TypeVerify
@@ -196,14 +200,15 @@ func Private(r *compliance.Record) bool {
 
 // Knows tells whether the archive has a person or a room of that name or id.
 func (c *Cast) Knows(who string) bool {
-	return len(c.roomsCalled(who)) > 0 || slices.ContainsFunc(c.people, func(p compliance.Person) bool { return is(p, who) })
+	return len(c.roomsCalled(who)) > 0 || slices.ContainsFunc(c.people, func(p compliance.Person) bool { return matchesPerson(p, who) })
 }
 
-func is(p compliance.Person, who string) bool {
+func matchesPerson(p compliance.Person, who string) bool {
 	return p.ID != "" && strings.EqualFold(p.ID, who) || p.Name != "" && typed.SameName(p.Name, who)
 }
 
-// roomsCalled finds rooms by id, or by any title they had.
+// roomsCalled returns the ids of the rooms that have name as their id or as a current or former
+// title.
 func (c *Cast) roomsCalled(name string) (ids []string) {
 	for id, states := range c.rooms {
 		if strings.EqualFold(id, name) || slices.ContainsFunc(states, func(s roomState) bool { return typed.SameName(s.title, name) }) {

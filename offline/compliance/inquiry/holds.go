@@ -8,7 +8,7 @@ import (
 	"outrider/offline/typed"
 )
 
-// A Hold keeps the records of a person or a conversation from retention.
+// A Hold is a legal hold. It exempts the records of a user or conversation (Of) from deletion.
 type Hold struct {
 	Of    string    `json:"of"`
 	Why   string    `json:"why,omitempty"`
@@ -16,8 +16,9 @@ type Hold struct {
 	Since time.Time `json:"since"`
 }
 
-// Holds lists those in force. Every hold in the logbook counts, but only a release that the
-// reader's key signed when it was made: who can write the folder cannot end a hold.
+// Holds returns the legal holds in force. Every hold in the audit log counts, but a release
+// counts only if reader, the archive user, signed it when it was written. So write access to
+// the directory is not enough to end a hold.
 func Holds(o compliance.Options, reader compliance.Signer) ([]Hold, error) {
 	acts := o.Book(compliance.Acts)
 	signed, err := acts.SignedBy(reader)
@@ -37,12 +38,14 @@ func Holds(o compliance.Options, reader compliance.Signer) ([]Hold, error) {
 	return holds, err
 }
 
-// EndsBy tells whether a release means this hold. One person can be held for two matters.
+// EndsBy reports whether a release with the given subject and reason ends h. The reason matters
+// because one user can be under several holds.
 func (h Hold) EndsBy(of, why string) bool {
 	return typed.SameName(h.Of, of) && typed.SameName(h.Why, why)
 }
 
-// Concerns returns what tells whether a record is of one of some people or conversations.
+// Concerns returns a function that reports whether a record involves one of the named users or
+// conversations.
 func (c *Cast) Concerns(names ...string) func(*compliance.Record) bool {
 	if len(names) == 0 {
 		return func(*compliance.Record) bool { return false }
@@ -51,12 +54,13 @@ func (c *Cast) Concerns(names ...string) func(*compliance.Record) bool {
 	return func(r *compliance.Record) bool { return people.Wants(r) || places.Wants(r) }
 }
 
-// Retention plans the removal of what is older than a moment and not held. A room's changes
-// stay as long as any of its records does: they tell who could see it.
+// Retention returns the Pruning that removes records older than before, except those of the
+// users and conversations in held. A room's membership changes are kept as long as any of its
+// other records, because they show who could see those.
 func (c *Cast) Retention(messages Records, before time.Time, held []string) (compliance.Pruning, error) {
 	p := compliance.Pruning{Before: before, Names: held, Held: c.Concerns(held...)}
 	alive := map[string]bool{}
-	for id, states := range c.rooms { // one that goes on needs its members for what is yet to be said
+	for id, states := range c.rooms { // a room that still has members needs them for future messages
 		alive[id] = len(states[len(states)-1].members) > 0
 	}
 	p.Needed = func(r *compliance.Record) bool { return r.ChangesRoom() && alive[r.VGroupID] }

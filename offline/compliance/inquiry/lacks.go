@@ -10,28 +10,28 @@ import (
 	"outrider/offline/compliance"
 )
 
-// A Lack is something that the archive knows it does not have.
+// A Lack is a known gap in an archive.
 type Lack struct {
 	Code string    `json:"code"`
 	At   time.Time `json:"at"`
 	Text string    `json:"text"`
-	Note bool      `json:"note,omitempty"` // a bound of the archive, by which nothing need be missing
+	Note bool      `json:"note,omitempty"` // informational: a limitation that need not mean missing messages
 }
 
-// What an archive can lack.
+// Values of Lack.Code.
 const (
-	LackMessage  = "message"  // somebody has read it
-	LackFile     = "file"     // its content never came
-	LackOriginal = "original" // of an edit or an answer
+	LackMessage  = "message"  // there is a read receipt for a message that never arrived
+	LackFile     = "file"     // a file's content never arrived
+	LackOriginal = "original" // an edit or reply refers to a missing message
 	LackPolicy   = "policy"   // versions were replaced before the archiver saw them
-	LackUnopened = "unopened" // copies have come from a device without a valid key
-	LackListed   = "listed"   // a node has listed messages that have not come
-	NoteOldKey   = "old_key"  // a record came after its sender's key had ended
-	NoteGap      = "gap"      // a device has used numbers that have not come
-	NoteStart    = "start"    // nothing was copied before
-	NotePause    = "pause"    // the archiver does not run
-	NoteMoved    = "moved"    // the archiver went on at another node
-	NoteLogbook  = "logbook"  // it begins later than the messages, or not at all
+	LackUnopened = "unopened" // messages arrived from a device without a valid key
+	LackListed   = "listed"   // a node listed messages that have not arrived
+	NoteOldKey   = "old_key"  // a record arrived after its sender's key became invalid
+	NoteGap      = "gap"      // a device's message numbers have gaps
+	NoteStart    = "start"    // a policy started or stopped archiving
+	NotePause    = "pause"    // the archiver is stopped
+	NoteMoved    = "moved"    // the archiver moved to another node
+	NoteLogbook  = "logbook"  // the audit log is missing, or begins after the messages
 )
 
 type lacks struct {
@@ -44,7 +44,7 @@ func (l *lacks) add(code string, r *compliance.Record, text string, args ...any)
 	l.list = append(l.list, Lack{Code: code, At: Time(r), Text: fmt.Sprintf(text, args...), Note: note})
 }
 
-// Lacks lists them by time.
+// Lacks returns the known gaps of archive o, sorted by time.
 func (c *Cast) Lacks(o compliance.Options) ([]Lack, error) {
 	l := &lacks{cast: c, list: []Lack{}}
 	first, err := l.ofMessages(o)
@@ -61,11 +61,12 @@ func (c *Cast) Lacks(o compliance.Options) ([]Lack, error) {
 	return l.list, err
 }
 
+// ofMessages finds missing messages and files, and late keys. It returns the archive's first record.
 func (l *lacks) ofMessages(o compliance.Options) (first *compliance.Record, err error) {
-	unmet, orphans := map[string]*compliance.Record{}, map[string]*compliance.Record{}
+	readButMissing, orphans := map[string]*compliance.Record{}, map[string]*compliance.Record{}
 	err = o.Book(compliance.Reads).Each(func(_ []byte, r *compliance.Record) error {
-		if r.X().Original == "missing" && unmet[r.About()] == nil {
-			unmet[r.About()] = r
+		if r.X().Original == "missing" && readButMissing[r.About()] == nil {
+			readButMissing[r.About()] = r
 		}
 		return nil
 	})
@@ -76,7 +77,7 @@ func (l *lacks) ofMessages(o compliance.Options) (first *compliance.Record, err 
 		if first == nil {
 			first = r
 		}
-		delete(unmet, r.MessageID) // it came after the word that it was read
+		delete(readButMissing, r.MessageID) // the message arrived after its read receipt
 		if r.X().OldKey == "invalid_on_arrival" {
 			l.add(NoteOldKey, r, "record %d arrived after the key of %s had been revoked, replaced or had expired: somebody else may have sent it", r.X().N, r.Sender)
 		}
@@ -89,20 +90,23 @@ func (l *lacks) ofMessages(o compliance.Options) (first *compliance.Record, err 
 		}
 		return nil
 	})
-	for _, id := range slices.Sorted(maps.Keys(unmet)) {
-		l.add(LackMessage, unmet[id], "%s has read the message %s in %s, which has not come", unmet[id].Sender, id, l.cast.Where(unmet[id]))
+	for _, id := range slices.Sorted(maps.Keys(readButMissing)) {
+		l.add(LackMessage, readButMissing[id], "%s has read the message %s in %s, which has not come", readButMissing[id].Sender, id, l.cast.Where(readButMissing[id]))
 	}
 	return first, err
 }
 
+// ofNetwork finds skipped policy versions, changes of the archive user, and gaps in message numbers.
 func (l *lacks) ofNetwork(book compliance.Options) error {
-	gaps, versions, readers := map[string]*compliance.Record{}, map[string]uint64{}, map[string]string{}
+	gaps := map[string]*compliance.Record{}
+	versions := map[string]uint64{}
+	readers := map[string]string{}
 	err := book.Each(func(_ []byte, r *compliance.Record) error {
 		switch e := r.Event(); e.Kind {
 		case compliance.EventGap:
 			gaps[e.Subject] = r
 		case compliance.EventPolicy:
-			v, _ := strconv.ParseUint(e.Facts["version"], 10, 64) // none skips nothing
+			v, _ := strconv.ParseUint(e.Facts["version"], 10, 64) // an invalid version is 0, which reports no gap
 			if before, seen := versions[e.Subject]; seen && v > before+1 {
 				l.add(LackPolicy, r, "versions %d to %d of the policy of %s were not seen in force", before+1, v-1, e.Subject)
 			}
@@ -124,7 +128,8 @@ func (l *lacks) ofNetwork(book compliance.Options) error {
 		}
 		key := r.VGroupID + r.X().From
 		if n, _ := strconv.Atoi(r.Event().Facts["missing"]); n > 0 {
-			if sums[key] += n; newest[key] == nil || Time(r).After(Time(newest[key])) {
+			sums[key] += n
+			if newest[key] == nil || Time(r).After(Time(newest[key])) {
 				newest[key] = r
 			}
 		}
@@ -136,6 +141,8 @@ func (l *lacks) ofNetwork(book compliance.Options) error {
 	return err
 }
 
+// ofArchiver finds stops and moves of the archiver, and an audit log that begins late. first is
+// the archive's first record.
 func (l *lacks) ofArchiver(book compliance.Options, first *compliance.Record) error {
 	var start, stop *compliance.Record
 	late := first != nil

@@ -12,20 +12,20 @@ import (
 	"outrider/offline/typed"
 )
 
-// A Query asks for records. What is empty asks for all.
+// A Query selects records. An empty field matches all records.
 type Query struct {
 	From, Until   time.Time
-	People        []string // one of them wrote it or could see it; by name or id
-	Conversations []string // in one of them: a vgroupid, a room's title, or two people as "a+b"
-	Words         []string // each word stands in it, as in a search of chats
+	People        []string // sent by or visible to one of these users, given by name or id
+	Conversations []string // in one of these: a vgroupid, a room's title, or two users as "a+b"
+	Words         []string // contains every word, as in chat search
 }
 
-// A Filter is a query put to one archive.
+// A Filter is a Query resolved against the users and rooms of one archive.
 type Filter struct {
-	from, until int64
-	people      []*person
-	places      []*place
-	words       [][]byte
+	from, until   int64 // Unix microseconds
+	people        []*personMatcher
+	conversations []*conversationMatcher
+	words         [][]byte
 }
 
 // Filter prepares a query.
@@ -38,10 +38,10 @@ func (c *Cast) Filter(q Query) *Filter {
 		f.until = q.Until.UnixMicro()
 	}
 	for _, who := range q.People {
-		f.people = append(f.people, c.person(who))
+		f.people = append(f.people, c.matchPerson(who))
 	}
 	for _, name := range q.Conversations {
-		f.places = append(f.places, c.place(name))
+		f.conversations = append(f.conversations, c.matchConversation(name))
 	}
 	for _, w := range q.Words {
 		f.words = append(f.words, bytes.Fields(typed.Fold(w))...)
@@ -49,23 +49,23 @@ func (c *Cast) Filter(q Query) *Filter {
 	return f
 }
 
-// Wants tells whether a record is asked for.
+// Wants reports whether a record matches the query.
 func (f *Filter) Wants(r *compliance.Record) bool {
 	at := micros(r)
 	return f.from <= at && at < f.until &&
-		(f.people == nil || slices.ContainsFunc(f.people, func(p *person) bool { return p.has(r) })) &&
-		(f.places == nil || slices.ContainsFunc(f.places, func(p *place) bool { return p.has(r) })) &&
-		(f.words == nil || f.saidIn([]byte(r.Words())))
+		(f.people == nil || slices.ContainsFunc(f.people, func(p *personMatcher) bool { return p.matches(r) })) &&
+		(f.conversations == nil || slices.ContainsFunc(f.conversations, func(p *conversationMatcher) bool { return p.matches(r) })) &&
+		(f.words == nil || f.containsWords([]byte(r.Words())))
 }
 
-// may is true for the glimpse of every record that is asked for, and of few others.
-func (f *Filter) may(g *compliance.Glimpse) bool {
-	return f.from <= g.Time && g.Time < f.until && f.saidIn(g.Words) &&
-		(f.people == nil || slices.ContainsFunc(f.people, func(p *person) bool { return p.may(g) })) &&
-		(f.places == nil || slices.ContainsFunc(f.places, func(p *place) bool { return p.may(g) }))
+// mayMatch tests a search index entry. It is true for every record that matches, and for few others.
+func (f *Filter) mayMatch(g *compliance.Glimpse) bool {
+	return f.from <= g.Time && g.Time < f.until && f.containsWords(g.Words) &&
+		(f.people == nil || slices.ContainsFunc(f.people, func(p *personMatcher) bool { return p.mayMatch(g) })) &&
+		(f.conversations == nil || slices.ContainsFunc(f.conversations, func(p *conversationMatcher) bool { return p.mayMatch(g) }))
 }
 
-func (f *Filter) saidIn(text []byte) bool {
+func (f *Filter) containsWords(text []byte) bool {
 	for _, w := range f.words {
 		if !bytes.Contains(text, w) {
 			return false
@@ -74,15 +74,19 @@ func (f *Filter) saidIn(text []byte) bool {
 	return true
 }
 
-// Search gives the first records of a query in the order of the archive, at most so many; 0
-// is all. It goes by the index and checks no signature.
+// Search calls each for the records that match q, in archive order, up to most of them (0 means
+// no limit). more reports whether there are further matches. It uses the index and verifies no
+// signatures.
 func (c *Cast) Search(o compliance.Options, q Query, most int, each func(line []byte, r *compliance.Record) error) (more bool, err error) {
-	f, n, enough := c.Filter(q), 0, errors.New("enough")
-	err = o.Scan(f.may, func(line []byte, r *compliance.Record) error {
+	f := c.Filter(q)
+	n := 0
+	enough := errors.New("enough")
+	err = o.Scan(f.mayMatch, func(line []byte, r *compliance.Record) error {
 		if !f.Wants(r) {
 			return nil
 		}
-		if n++; most > 0 && n > most {
+		n++
+		if most > 0 && n > most {
 			return enough
 		}
 		return each(line, r)
@@ -93,43 +97,45 @@ func (c *Cast) Search(o compliance.Options, q Query, most int, each func(line []
 	return false, err
 }
 
-// A person is everybody whom a name or an id means.
-type person struct {
-	who       string
-	ids       []string
-	keys      []compliance.Key
-	audiences map[string]bool
-	rooms     map[string]stay
-	heard     map[compliance.Key]bool   // audiences
-	stays     map[compliance.Key][]stay // rooms
+// A personMatcher matches the records that were sent by or visible to the users with a given
+// name or id.
+type personMatcher struct {
+	who          string // the name or id from the query
+	ids          []string
+	keys         []compliance.Key                // index keys of who and ids
+	audiences    map[string]bool                 // ids of the audiences that include the user
+	rooms        map[string]membership           // by vgroupid
+	audienceKeys map[compliance.Key]bool         // audiences, by index key
+	roomsByKey   map[compliance.Key][]membership // rooms, by index key
 }
 
-// A stay says for each state of a room whether somebody is a member.
-type stay struct {
+// A membership says for each state of a room whether a user is a member.
+type membership struct {
 	states []roomState
 	in     []bool
 }
 
-// at counts a removal as seen by who was removed.
-func (s stay) at(at int64, audience, change bool) bool {
+// includes reports whether the user could see a record made at the given time. A membership
+// change is also visible to the members that it removes.
+func (s membership) includes(at int64, audience, change bool) bool {
 	i := stateFor(s.states, at, audience)
-	return i >= 0 && s.in[i] || change && s.at(at-1, audience, false)
+	return i >= 0 && s.in[i] || change && s.includes(at-1, audience, false)
 }
 
-func (c *Cast) person(who string) *person {
-	p := &person{
+func (c *Cast) matchPerson(who string) *personMatcher {
+	p := &personMatcher{
 		who: who, ids: []string{strings.ToLower(who)}, keys: []compliance.Key{compliance.NameKey(who)},
-		audiences: map[string]bool{}, rooms: map[string]stay{}, heard: map[compliance.Key]bool{}, stays: map[compliance.Key][]stay{},
+		audiences: map[string]bool{}, rooms: map[string]membership{}, audienceKeys: map[compliance.Key]bool{}, roomsByKey: map[compliance.Key][]membership{},
 	}
 	for _, known := range c.people {
-		if is(known, who) {
+		if matchesPerson(known, who) {
 			p.ids = append(p.ids, known.ID)
 		}
 	}
 	for _, id := range p.ids {
 		p.keys = append(p.keys, compliance.IDKey(id))
 	}
-	theirs := map[string]bool{} // the records of rooms have names only
+	theirs := map[string]bool{} // room records have names but no ids
 	for _, known := range c.people {
 		theirs[known.Name] = theirs[known.Name] || p.is(known.ID, "")
 	}
@@ -141,32 +147,33 @@ func (c *Cast) person(who string) *person {
 	}
 	for id, list := range c.audiences {
 		if slices.ContainsFunc(list, func(o compliance.Person) bool { return p.is(o.ID, "") }) {
-			p.audiences[id], p.heard[compliance.IDKey(id)] = true, true
+			p.audiences[id], p.audienceKeys[compliance.IDKey(id)] = true, true
 		}
 	}
 	for id, states := range c.rooms {
-		s := stay{states: states}
+		s := membership{states: states}
 		for _, st := range states {
 			s.in = append(s.in, slices.ContainsFunc(st.members, named))
 		}
 		if key := compliance.IDKey(id); slices.Contains(s.in, true) {
-			p.rooms[id], p.stays[key] = s, append(p.stays[key], s)
+			p.rooms[id] = s
+			p.roomsByKey[key] = append(p.roomsByKey[key], s)
 		}
 	}
 	return p
 }
 
-func (p *person) is(id, name string) bool {
+func (p *personMatcher) is(id, name string) bool {
 	return id != "" && slices.Contains(p.ids, strings.ToLower(id)) || name != "" && typed.SameName(name, p.who)
 }
 
-func (p *person) has(r *compliance.Record) bool {
+func (p *personMatcher) matches(r *compliance.Record) bool {
 	x := r.X()
-	return p.is(x.From, r.Sender) || p.is(x.To, r.Receiver) || p.audiences[x.Audience] || !Private(r) && p.rooms[r.VGroupID].at(micros(r), x.Audience != "", r.ChangesRoom()) ||
+	return p.is(x.From, r.Sender) || p.is(x.To, r.Receiver) || p.audiences[x.Audience] || !Private(r) && p.rooms[r.VGroupID].includes(micros(r), x.Audience != "", r.ChangesRoom()) ||
 		slices.ContainsFunc(r.Event().People, func(o compliance.Person) bool { return p.is(o.ID, o.Name) })
 }
 
-func (p *person) named(g *compliance.Glimpse) bool {
+func (p *personMatcher) named(g *compliance.Glimpse) bool {
 	for _, k := range p.keys {
 		if slices.Contains(g.People[:], k) {
 			return true
@@ -175,35 +182,35 @@ func (p *person) named(g *compliance.Glimpse) bool {
 	return false
 }
 
-func (p *person) may(g *compliance.Glimpse) bool {
-	return p.named(g) || p.heard[g.Audience] || slices.ContainsFunc(p.stays[g.Conversation], func(s stay) bool { return s.at(g.Time, g.Audience != 0, g.ChangesRoom) })
+func (p *personMatcher) mayMatch(g *compliance.Glimpse) bool {
+	return p.named(g) || p.audienceKeys[g.Audience] || slices.ContainsFunc(p.roomsByKey[g.Conversation], func(s membership) bool { return s.includes(g.Time, g.Audience != 0, g.ChangesRoom) })
 }
 
-// A place is every conversation that a name means.
-type place struct {
+// A conversationMatcher matches the records of every conversation with a given id or title.
+type conversationMatcher struct {
 	ids  []string
 	keys []compliance.Key
-	a, b *person // of two
+	a, b *personMatcher // the two users of a direct conversation; nil otherwise
 }
 
-func (c *Cast) place(name string) *place {
-	p := &place{ids: append(c.roomsCalled(name), name)}
+func (c *Cast) matchConversation(name string) *conversationMatcher {
+	p := &conversationMatcher{ids: append(c.roomsCalled(name), name)}
 	for _, id := range p.ids {
 		p.keys = append(p.keys, compliance.IDKey(id))
 	}
 	if a, b, ok := strings.Cut(name, "+"); ok {
-		p.a, p.b = c.person(strings.TrimSpace(a)), c.person(strings.TrimSpace(b))
+		p.a, p.b = c.matchPerson(strings.TrimSpace(a)), c.matchPerson(strings.TrimSpace(b))
 	}
 	return p
 }
 
-func (p *place) has(r *compliance.Record) bool {
+func (p *conversationMatcher) matches(r *compliance.Record) bool {
 	x := r.X()
-	between := func(a, b *person) bool { return a.is(x.From, r.Sender) && b.is(x.To, r.Receiver) }
+	between := func(a, b *personMatcher) bool { return a.is(x.From, r.Sender) && b.is(x.To, r.Receiver) }
 	return r.VGroupID != "" && slices.ContainsFunc(p.ids, func(id string) bool { return strings.EqualFold(id, r.VGroupID) }) ||
 		p.a != nil && (between(p.a, p.b) || between(p.b, p.a))
 }
 
-func (p *place) may(g *compliance.Glimpse) bool {
+func (p *conversationMatcher) mayMatch(g *compliance.Glimpse) bool {
 	return slices.Contains(p.keys, g.Conversation) || p.a != nil && p.a.named(g) && p.b.named(g)
 }

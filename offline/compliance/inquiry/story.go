@@ -8,19 +8,19 @@ import (
 	"outrider/offline/compliance"
 )
 
-// A Story is all that the archive has about one message.
+// A Story is everything that the archive has about one message.
 type Story struct {
 	Record    *compliance.Record   `json:"record"`
 	Where     string               `json:"conversation"`
 	Witnesses []Witness            `json:"could_see"`
-	Reads     []*compliance.Record `json:"reads"` // the first of each reader
-	Later     []*compliance.Record `json:"later"` // edits, answers, its recall
+	Reads     []*compliance.Record `json:"reads"` // the first read receipt of each reader
+	Later     []*compliance.Record `json:"later"` // edits, replies and its recall
 }
 
 // ErrNoRecord means that the archive has no record of that number or id.
 var ErrNoRecord = errors.New("the archive has no such record")
 
-// Story finds a record by its number or its message_id.
+// Story returns the Story of the record whose number or message_id is name.
 func (c *Cast) Story(o compliance.Options, name string) (Story, error) {
 	s := Story{Reads: []*compliance.Record{}, Later: []*compliance.Record{}}
 	n, err := strconv.ParseUint(name, 10, 64)
@@ -37,7 +37,9 @@ func (c *Cast) Story(o compliance.Options, name string) (Story, error) {
 	if err != nil {
 		return s, err
 	}
-	s.Where, s.Witnesses, key = c.Where(s.Record), c.Witnesses(s.Record), compliance.IDKey(s.Record.MessageID)
+	s.Where = c.Where(s.Record)
+	s.Witnesses = c.Witnesses(s.Record)
+	key = compliance.IDKey(s.Record.MessageID)
 	about := func(in compliance.Options, take func(*compliance.Record)) error {
 		return in.Scan(func(g *compliance.Glimpse) bool { return g.About == key }, func(_ []byte, r *compliance.Record) error {
 			if r.About() == s.Record.MessageID {
@@ -49,7 +51,8 @@ func (c *Cast) Story(o compliance.Options, name string) (Story, error) {
 	read := map[string]bool{}
 	err = errors.Join(about(o, func(r *compliance.Record) { s.Later = append(s.Later, r) }), about(o.Book(compliance.Reads), func(r *compliance.Record) {
 		if !read[r.MessageID] {
-			read[r.MessageID], s.Reads = true, append(s.Reads, r)
+			read[r.MessageID] = true
+			s.Reads = append(s.Reads, r)
 		}
 	}))
 	return s, err
