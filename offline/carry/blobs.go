@@ -13,21 +13,22 @@ import (
 	"outrider/mesh/blob"
 )
 
-// Leaves lie at their own offsets in files of at most 1 GiB, since FAT ends
-// files at 4; which of them count is written into the log after they are
-// durable.
+// A blob (a large file) is split into leaves, chunks that are verified against its Merkle root
+// with one proof per group of leaves. Leaves are stored at their own offsets in part files of
+// at most 1 GiB, because FAT limits files to 4 GiB. The log records which leaves are present,
+// after they have been synced.
 
 func (m *Medium) partName(root blob.Root, part int) string {
 	return filepath.Join(m.dir, fmt.Sprintf("blob-%s-%02d", root, part))
 }
 
-// place returns in which part, and where in it, a leaf lies.
-func leafPlace(leaf int) (part int, offset int64) {
+// leafLocation returns the part file that holds a leaf, and the leaf's offset in it.
+func leafLocation(leaf int) (part int, offset int64) {
 	at := int64(leaf) * blob.LeafSize
 	return int(at / partSize), at % partSize
 }
 
-// OpenBlob begins or goes on with a blob and returns which leaves are here.
+// OpenBlob starts or resumes storing a blob, and returns the leaves that the drive already has.
 func (m *Medium) OpenBlob(ctx context.Context, d blob.Descriptor) (*blob.Bitmap, error) {
 	raw, err := d.MarshalBinary()
 	if err != nil {
@@ -41,7 +42,7 @@ func (m *Medium) OpenBlob(ctx context.Context, d blob.Descriptor) (*blob.Bitmap,
 		if b.have.Count() > 0 {
 			return nil, ErrVerify // a root commits to its length
 		}
-		ops = append(ops, Op{Kind: kindDropBlob, Key: d.Root[:]}) // what nothing has verified may be wrong
+		ops = append(ops, Op{Kind: kindDropBlob, Key: d.Root[:]}) // no leaf has confirmed the old descriptor
 	}
 	if b == nil || b.desc != d {
 		if m.state.leaves+d.Geometry().Leaves() > MaxLeaves {
@@ -56,7 +57,7 @@ func (m *Medium) OpenBlob(ctx context.Context, d blob.Descriptor) (*blob.Bitmap,
 	b = m.state.blobs[d.Root]
 	for i := b.have.Next(0); i < b.have.Len(); i = b.have.Next(i + 1) {
 		group := d.Geometry().GroupOf(i)
-		if _, stored := b.proofs[group]; stored || b.freshProofs[group] != nil {
+		if _, stored := b.proofs[group]; stored || b.pendingProofs[group] != nil {
 			have.Set(i)
 		} else { // its proof was damaged
 			b.have.Clear(i)
@@ -65,10 +66,10 @@ func (m *Medium) OpenBlob(ctx context.Context, d blob.Descriptor) (*blob.Bitmap,
 	return have, nil
 }
 
-// maxFreshProofs wait for a Sync, of one blob: 400 kB.
-const maxFreshProofs = 256
+// maxPendingProofs is how many proofs of one blob are buffered until a Sync: 400 kB.
+const maxPendingProofs = 256
 
-// PutProof keeps the proof of a group of leaves. It is durable after Sync.
+// PutProof verifies and stores the proof of a group of leaves. It is durable after Sync.
 func (m *Medium) PutProof(root blob.Root, group int, raw []byte) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -76,7 +77,7 @@ func (m *Medium) PutProof(root blob.Root, group int, raw []byte) error {
 	if b == nil {
 		return ErrNotFound
 	}
-	if _, ok := b.proofs[group]; ok || b.freshProofs[group] != nil {
+	if _, ok := b.proofs[group]; ok || b.pendingProofs[group] != nil {
 		return nil
 	}
 	p, err := blob.ParseProof(raw)
@@ -86,17 +87,18 @@ func (m *Medium) PutProof(root blob.Root, group int, raw []byte) error {
 	if err != nil {
 		return errors.Join(ErrVerify, err)
 	}
-	if b.freshProofs[group] = slices.Clone(raw); len(b.freshProofs) < maxFreshProofs {
+	b.pendingProofs[group] = slices.Clone(raw)
+	if len(b.pendingProofs) < maxPendingProofs {
 		return nil
 	}
 	return m.commitBlob(b, nil)
 }
 
-// commitBlob writes the proofs that wait and then ops, with one sync.
+// commitBlob writes the blob's pending proofs and then ops, with one sync.
 func (m *Medium) commitBlob(b *blobState, ops []Op) error {
 	var txns [][]Op // one each: a proof is read with its whole transaction
-	for _, group := range slices.Sorted(maps.Keys(b.freshProofs)) {
-		txns = append(txns, []Op{{Kind: kindProof, Key: b.desc.Root[:], Data: b.freshProofs[group], First: uint32(group)}})
+	for _, group := range slices.Sorted(maps.Keys(b.pendingProofs)) {
+		txns = append(txns, []Op{{Kind: kindProof, Key: b.desc.Root[:], Data: b.pendingProofs[group], First: uint32(group)}})
 	}
 	if len(ops) > 0 {
 		txns = append(txns, ops)
@@ -107,7 +109,7 @@ func (m *Medium) commitBlob(b *blobState, ops []Op) error {
 	if err := m.commit(txns); err != nil {
 		return err
 	}
-	clear(b.freshProofs)
+	clear(b.pendingProofs)
 	return nil
 }
 
@@ -123,7 +125,7 @@ func (m *Medium) readProof(root blob.Root, group int) ([]byte, error) {
 	if b == nil {
 		return nil, ErrNotFound
 	}
-	if raw := b.freshProofs[group]; raw != nil {
+	if raw := b.pendingProofs[group]; raw != nil {
 		return slices.Clone(raw), nil
 	}
 	at, ok := b.proofs[group]
@@ -138,10 +140,10 @@ func (m *Medium) readProof(root blob.Root, group int) ([]byte, error) {
 	return op.Data, nil
 }
 
-// proofOf returns a group's proof, verified; the last one is remembered since
-// leaves come and go in runs.
+// proofOf returns a group's verified proof. The last one is cached, because leaves are read and
+// written in runs.
 func (m *Medium) proofOf(root blob.Root, group int) (*blob.GroupProof, error) {
-	if key := (proofKey{root, group}); m.proof == nil || m.group != key {
+	if key := (proofKey{root, group}); m.proof == nil || m.proofKey != key {
 		raw, err := m.readProof(root, group)
 		if err != nil {
 			return nil, err
@@ -153,24 +155,24 @@ func (m *Medium) proofOf(root blob.Root, group int) (*blob.GroupProof, error) {
 		if err != nil {
 			return nil, errors.Join(ErrVerify, err)
 		}
-		m.proof, m.group = &p, key
+		m.proof, m.proofKey = &p, key
 	}
 	return m.proof, nil
 }
 
-// PutLeaf verifies a leaf and writes it. It counts after Sync.
+// PutLeaf verifies a leaf and writes it. The leaf is durable and readable after Sync.
 func (m *Medium) PutLeaf(root blob.Root, leaf int, data []byte) error {
 	return m.putLeaf(root, leaf, data, m.verify)
 }
 
-// PutChecked is PutLeaf for a leaf from the own node, whose store has just checked it.
-// It is verified when it is read, as any.
+// PutChecked is like PutLeaf but skips the hash check. It is for leaves that the local node's
+// store has just verified. Every leaf is verified again when it is read.
 func (m *Medium) PutChecked(root blob.Root, leaf int, data []byte) error {
-	return m.putLeaf(root, leaf, data, m.fits)
+	return m.putLeaf(root, leaf, data, m.checkLeafLength)
 }
 
-// fits checks all of a leaf but its hash.
-func (m *Medium) fits(root blob.Root, leaf int, data []byte) error {
+// checkLeafLength checks that the leaf's proof is present and that data has the right length.
+func (m *Medium) checkLeafLength(root blob.Root, leaf int, data []byte) error {
 	if _, err := m.proofOf(root, leaf/blob.GroupLeaves); err != nil || len(data) != m.state.blobs[root].desc.Geometry().LeafLen(leaf) {
 		return errors.Join(ErrVerify, err)
 	}
@@ -193,15 +195,15 @@ func (m *Medium) putLeaf(root blob.Root, leaf int, data []byte, check func(blob.
 	if err := check(root, leaf, data); err != nil {
 		return err
 	}
-	part, offset := leafPlace(leaf)
+	part, offset := leafLocation(leaf)
 	f, err := m.openPart(&m.parts.write, root, part, os.O_CREATE|os.O_WRONLY)
 	if err == nil {
 		_, err = f.WriteAt(data, offset)
 	}
 	if err != nil {
-		return m.failure(err)
+		return m.writeError(err)
 	}
-	b.fresh = append(b.fresh, leaf)
+	b.pendingLeaves = append(b.pendingLeaves, leaf)
 	return nil
 }
 
@@ -216,8 +218,8 @@ func (m *Medium) verify(root blob.Root, leaf int, data []byte) error {
 	return nil
 }
 
-// Sync makes the leaves written since the last call count: first they are
-// made durable, then it is written that they are here. More may be written meanwhile.
+// Sync commits the leaves written since the last call: it syncs the part files, then records
+// the leaves in the log. Other goroutines may write more leaves meanwhile.
 func (m *Medium) Sync(root blob.Root) error {
 	m.parts.syncing.Lock()
 	defer m.parts.syncing.Unlock()
@@ -227,7 +229,7 @@ func (m *Medium) Sync(root blob.Root) error {
 	if b == nil {
 		return nil
 	}
-	if len(b.fresh) == 0 {
+	if len(b.pendingLeaves) == 0 {
 		return m.commitBlob(b, nil)
 	}
 	if m.broken != nil {
@@ -235,8 +237,8 @@ func (m *Medium) Sync(root blob.Root) error {
 	}
 	parts := map[int]bool{}
 	var ops []Op
-	for _, leaf := range b.fresh {
-		part, _ := leafPlace(leaf)
+	for _, leaf := range b.pendingLeaves {
+		part, _ := leafLocation(leaf)
 		parts[part] = true
 		if n := len(ops); n > 0 && ops[n-1].First+ops[n-1].Count == uint32(leaf) {
 			ops[n-1].Count++
@@ -244,7 +246,7 @@ func (m *Medium) Sync(root blob.Root) error {
 			ops = append(ops, Op{Kind: kindLeaves, Key: root[:], First: uint32(leaf), Count: 1})
 		}
 	}
-	fresh := len(b.fresh)
+	fresh := len(b.pendingLeaves)
 	m.mu.Unlock()
 	var err error
 	for part := range parts {
@@ -256,7 +258,7 @@ func (m *Medium) Sync(root blob.Root) error {
 	}
 	if err != nil {
 		m.broken = ErrBroken
-		return m.failure(err)
+		return m.writeError(err)
 	}
 	if err := m.syncDir(); err != nil {
 		return err
@@ -264,7 +266,7 @@ func (m *Medium) Sync(root blob.Root) error {
 	if err := m.commitBlob(b, ops); err != nil {
 		return err
 	}
-	b.fresh = b.fresh[fresh:]
+	b.pendingLeaves = b.pendingLeaves[fresh:]
 	return nil
 }
 
@@ -276,10 +278,11 @@ func syncFile(name string) error {
 	return errors.Join(f.Sync(), f.Close())
 }
 
-// Leaf reads a leaf. One that has rotted is disowned and ErrNotFound.
+// Leaf reads and verifies a leaf. A corrupt leaf is recorded as missing, and the error is
+// ErrNotFound.
 func (m *Medium) Leaf(root blob.Root, leaf int) ([]byte, error) { return m.AppendLeaf(nil, root, leaf) }
 
-// AppendLeaf is Leaf into a buffer that is used again: it appends to dst.
+// AppendLeaf is like Leaf but appends to dst, so that a buffer can be reused.
 func (m *Medium) AppendLeaf(dst []byte, root blob.Root, leaf int) ([]byte, error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -290,7 +293,7 @@ func (m *Medium) AppendLeaf(dst []byte, root blob.Root, leaf int) ([]byte, error
 	n := b.desc.Geometry().LeafLen(leaf)
 	dst = slices.Grow(dst, n)[:len(dst)+n]
 	data := dst[len(dst)-n:]
-	part, offset := leafPlace(leaf)
+	part, offset := leafLocation(leaf)
 	f, err := m.openPart(&m.parts.read, root, part, os.O_RDONLY)
 	if err == nil {
 		_, err = f.ReadAt(data, offset)
@@ -302,7 +305,7 @@ func (m *Medium) AppendLeaf(dst []byte, root blob.Root, leaf int) ([]byte, error
 		b.have.Clear(leaf)
 		// The next node that has the leaf then writes it again. If this fails, the next reader finds the damage.
 		_ = m.commit([][]Op{{{Kind: kindLostLeaf, Key: root[:], First: uint32(leaf)}}})
-		_ = m.parts.read.close() // the file may be another by now
+		_ = m.parts.read.close() // the file may have been replaced
 		return nil, errors.Join(ErrNotFound, err)
 	}
 	return dst, nil
@@ -316,14 +319,14 @@ func (m *Medium) DropBlob(root blob.Root) error {
 	if b == nil {
 		return nil
 	}
-	last, _ := leafPlace(b.have.Len() - 1)
+	last, _ := leafLocation(b.have.Len() - 1)
 	if err := m.commit([][]Op{{{Kind: kindDropBlob, Key: root[:]}}}); err != nil {
 		return err
 	}
 	m.proof = nil
 	if err := m.parts.close(); err != nil {
 		m.broken = ErrBroken
-		return m.failure(err)
+		return m.writeError(err)
 	}
 	for part := range last + 1 {
 		if err := os.Remove(m.partName(root, part)); err != nil && !errors.Is(err, fs.ErrNotExist) {

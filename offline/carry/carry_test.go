@@ -305,7 +305,7 @@ func TestHostileOps(t *testing.T) {
 func TestLimits(t *testing.T) {
 	s := newState()
 	for i := range MaxValues + 1 {
-		s.apply(place{}, Op{Kind: KindValue, Key: []byte(fmt.Sprint(i)), Data: []byte("v")})
+		s.apply(opLocation{}, Op{Kind: KindValue, Key: []byte(fmt.Sprint(i)), Data: []byte("v")})
 	}
 	if len(s.values) != MaxValues {
 		t.Errorf("%d values, want %d", len(s.values), MaxValues)
@@ -316,7 +316,7 @@ func TestLimits(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		s.apply(place{}, Op{Kind: kindBlob, Key: d.Root[:], Data: raw})
+		s.apply(opLocation{}, Op{Kind: kindBlob, Key: d.Root[:], Data: raw})
 	}
 	if s.leaves != MaxLeaves {
 		t.Errorf("%d leaves, want %d", s.leaves, MaxLeaves)
@@ -354,7 +354,7 @@ func TestTidy(t *testing.T) {
 		t.Fatal(err)
 	}
 	half := filepath.Join(filepath.Dir(logFile(t, dir)), logName(3))
-	base, _ := appendFrame(nil, 3, []Op{{Kind: kindBase}})
+	base, _ := appendFrame(nil, 3, []Op{{Kind: kindSnapshot}})
 	if err := os.WriteFile(half, append(base, whole[:len(whole)/2]...), 0o644); err != nil {
 		t.Fatal(err)
 	}
@@ -471,7 +471,7 @@ func TestBlob(t *testing.T) {
 	if have, _ := m.OpenBlob(ctx, d); have.Next(0) != blob.GroupLeaves {
 		t.Errorf("without the first proof the first leaf claimed is %d, want %d", have.Next(0), blob.GroupLeaves)
 	}
-	if err := m.replace(); err != nil {
+	if err := m.replaceLogs(); err != nil {
 		t.Fatal(err)
 	}
 	if _, err := m.Leaf(root, n-1); err != nil {
@@ -487,7 +487,7 @@ func TestBlob(t *testing.T) {
 
 // No FAT file grows beyond what FAT can hold.
 func TestPartsStayBelowFAT(t *testing.T) {
-	if part, offset := leafPlace(blob.MaxLeaves - 1); part != blob.MaxLength/partSize-1 || offset+blob.LeafSize != partSize || offset+blob.LeafSize >= 4<<30 {
+	if part, offset := leafLocation(blob.MaxLeaves - 1); part != blob.MaxLength/partSize-1 || offset+blob.LeafSize != partSize || offset+blob.LeafSize >= 4<<30 {
 		t.Errorf("the last leaf lies in part %d at %d", part, offset)
 	}
 }
@@ -500,7 +500,7 @@ func FuzzScan(f *testing.F) {
 	f.Add([]byte("\xff\xff\xff\xff"))
 	f.Fuzz(func(t *testing.T, data []byte) {
 		s := newState()
-		end, _, err := scan(bytes.NewReader(data), 1, func(at place, ops []Op) {
+		end, _, err := scan(bytes.NewReader(data), 1, func(at opLocation, ops []Op) {
 			for i, op := range ops {
 				at.op = i
 				s.apply(at, op)

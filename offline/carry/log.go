@@ -12,26 +12,27 @@ import (
 	"outrider/mesh/identity"
 )
 
-// A frame is one transaction:
+// frameHeaderSize is the length of a frame's header. A log file is a sequence of frames, each
+// of which holds one transaction:
 //
 //	length 4 | CRC-32C of the body 4 | CRC-32C of these 8 and the log's number 4 | body
 //
-// The head has a check of its own, so that a rotten body costs one
-// transaction and not all that follow; the number keeps what is left of an
-// older log in reused sectors from being read.
-const frameHead = 12
+// The header has its own checksum, so that a corrupt body loses one transaction and not all
+// later ones. That checksum includes the log's number, so that remains of an older log in
+// reused sectors are not accepted.
+const frameHeaderSize = 12
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// A place is where a frame lies.
-type place struct {
-	log    uint32
-	offset int64
-	length int // with its head
-	op     int // which operation in it
+// An opLocation is the position of an operation in the logs.
+type opLocation struct {
+	log    uint32 // number of the log file
+	offset int64  // of the frame
+	length int    // of the frame, with its header
+	op     int    // index of the operation in the frame
 }
 
-func headCheck(head []byte, log uint32) uint32 {
+func headerChecksum(head []byte, log uint32) uint32 {
 	sum := crc32.Update(0, castagnoli, head[:8])
 	return crc32.Update(sum, castagnoli, binary.BigEndian.AppendUint32(nil, log))
 }
@@ -48,53 +49,52 @@ func appendFrame(dst []byte, log uint32, ops []Op) ([]byte, error) {
 	start := len(dst)
 	dst = binary.BigEndian.AppendUint32(dst, uint32(len(body)))
 	dst = binary.BigEndian.AppendUint32(dst, crc32.Checksum(body, castagnoli))
-	dst = binary.BigEndian.AppendUint32(dst, headCheck(dst[start:], log))
+	dst = binary.BigEndian.AppendUint32(dst, headerChecksum(dst[start:], log))
 	return append(dst, body...), nil
 }
 
 var (
-	errHead = errors.New("carry: no frame here")
-	errBody = errors.New("carry: frame does not check")
+	errBadHeader = errors.New("carry: no frame here")
+	errBadBody   = errors.New("carry: frame does not check")
 )
 
 // parseBody checks and decodes the body that belongs to head.
 func parseBody(head, body []byte) ([]Op, error) {
 	if crc32.Checksum(body, castagnoli) != binary.BigEndian.Uint32(head[4:]) {
-		return nil, errBody
+		return nil, errBadBody
 	}
 	var ops []Op
 	if err := identity.Unmarshal(body, &ops); err != nil {
-		return nil, errBody
+		return nil, errBadBody
 	}
 	return ops, nil
 }
 
-// bodyLength returns the length a head states, or errHead.
+// bodyLength verifies a frame header and returns the length of the body, or errBadHeader.
 func bodyLength(head []byte, log uint32) (int, error) {
 	n := binary.BigEndian.Uint32(head)
-	if headCheck(head, log) != binary.BigEndian.Uint32(head[8:]) || n > MaxFrame {
-		return 0, errHead
+	if headerChecksum(head, log) != binary.BigEndian.Uint32(head[8:]) || n > MaxFrame {
+		return 0, errBadHeader
 	}
 	return int(n), nil
 }
 
-// scan calls each for every transaction of a log in order, and returns where
-// the last of them ends and what was lost before it. Behind bytes that are no
-// frame it looks for the next one; what is left at the end is a write that
-// was cut off, not damage.
-func scan(file io.Reader, log uint32, each func(place, []Op)) (end int64, lost Damage, err error) {
-	r := bufio.NewReaderSize(file, frameHead+MaxFrame)
+// scan calls each for every valid transaction of a log, in order. It returns the end offset of
+// the last frame and the damage found before it. After invalid bytes, it searches for the next
+// frame. Invalid bytes at the very end are an interrupted write and do not count as damage.
+func scan(file io.Reader, log uint32, each func(opLocation, []Op)) (end int64, lost Damage, err error) {
+	r := bufio.NewReaderSize(file, frameHeaderSize+MaxFrame)
 	for at, skipped := int64(0), int64(0); ; {
-		raw, ops, err := next(r, log)
+		length, ops, err := peekFrame(r, log)
 		switch {
-		case errors.Is(err, errHead):
+		case errors.Is(err, errBadHeader):
 			skipped++
 			at++
 			_, _ = r.Discard(1) // it was peeked at
 			continue
 		case errors.Is(err, io.EOF):
 			return end, lost, nil
-		case err != nil && !errors.Is(err, errBody):
+		case err != nil && !errors.Is(err, errBadBody):
 			return end, lost, fmt.Errorf("carry: read: %w", err)
 		}
 		lost.Bytes += skipped
@@ -102,19 +102,19 @@ func scan(file io.Reader, log uint32, each func(place, []Op)) (end int64, lost D
 		if err != nil {
 			lost.Frames++
 		} else {
-			each(place{log: log, offset: at, length: raw}, ops)
+			each(opLocation{log: log, offset: at, length: length}, ops)
 		}
-		at += int64(raw)
+		at += int64(length)
 		end = at
-		_, _ = r.Discard(raw)
+		_, _ = r.Discard(length)
 	}
 }
 
-// next peeks at the frame that begins here: io.EOF when there is no head any
-// more, errHead when it is none or its body is cut off, errBody when the body
-// does not check.
-func next(r *bufio.Reader, log uint32) (length int, ops []Op, err error) {
-	head, err := r.Peek(frameHead)
+// peekFrame decodes the next frame of r without consuming it. It returns io.EOF if less than a
+// header is left, errBadHeader if the header is invalid or the body is truncated, and
+// errBadBody if the body is corrupt.
+func peekFrame(r *bufio.Reader, log uint32) (length int, ops []Op, err error) {
+	head, err := r.Peek(frameHeaderSize)
 	if err != nil {
 		return 0, nil, err
 	}
@@ -122,29 +122,29 @@ func next(r *bufio.Reader, log uint32) (length int, ops []Op, err error) {
 	if err != nil {
 		return 0, nil, err
 	}
-	raw, err := r.Peek(frameHead + n)
+	raw, err := r.Peek(frameHeaderSize + n)
 	if errors.Is(err, io.EOF) {
-		return 0, nil, errHead
+		return 0, nil, errBadHeader
 	}
 	if err != nil {
 		return 0, nil, err
 	}
-	ops, err = parseBody(raw[:frameHead], raw[frameHead:])
+	ops, err = parseBody(raw[:frameHeaderSize], raw[frameHeaderSize:])
 	return len(raw), ops, err
 }
 
-// readOp reads one operation again.
-func readOp(f *os.File, at place) (Op, error) {
+// readOp reads the operation at the given location from log file f.
+func readOp(f *os.File, at opLocation) (Op, error) {
 	raw := make([]byte, at.length)
 	if _, err := f.ReadAt(raw, at.offset); err != nil {
 		return Op{}, fmt.Errorf("carry: read: %w", err)
 	}
-	if n, err := bodyLength(raw, at.log); err != nil || n != at.length-frameHead {
-		return Op{}, errHead
+	if n, err := bodyLength(raw, at.log); err != nil || n != at.length-frameHeaderSize {
+		return Op{}, errBadHeader
 	}
-	ops, err := parseBody(raw[:frameHead], raw[frameHead:])
+	ops, err := parseBody(raw[:frameHeaderSize], raw[frameHeaderSize:])
 	if err != nil || at.op >= len(ops) {
-		return Op{}, errBody
+		return Op{}, errBadBody
 	}
 	return ops[at.op], nil
 }

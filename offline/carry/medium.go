@@ -24,7 +24,7 @@ import (
 	"outrider/store/keep"
 )
 
-// Folder is what a medium's root directory shows.
+// Folder is the name of Outrider's directory at the root of a drive.
 const Folder = "outrider-carry"
 
 const (
@@ -35,7 +35,7 @@ const (
 	labelSize  = len(labelMagic) + 32 + 32 + 8 + 4
 )
 
-// A label says which medium this is and whose.
+// A label is the content of the label file, which identifies the drive and its network.
 type label struct {
 	id      identity.NodeID
 	network identity.NetworkID
@@ -61,24 +61,24 @@ func parseLabel(b []byte) (l label, err error) {
 	return l, nil
 }
 
-// A Medium is an open carry folder. Its methods may be called by several
-// goroutines.
+// A Medium is one network's open store on a USB drive: append-only transaction logs, and part
+// files for large blobs. It is safe for concurrent use.
 type Medium struct {
 	dir   string
 	label label
 	lock  *os.File
 
-	mu     sync.Mutex
-	state  *state
-	logs   map[uint32]*os.File
-	sizes  map[uint32]int64
-	newest uint32
-	broken error
-	full   bool // something found no room since it was opened
-	lost   Damage
-	proof  *blob.GroupProof // of the group written or read last
-	group  proofKey
-	parts  openParts
+	mu       sync.Mutex
+	state    *state
+	logs     map[uint32]*os.File // by log number
+	sizes    map[uint32]int64    // bytes in each log
+	newest   uint32              // number of the log that is appended to
+	broken   error               // once set, all writes fail with it
+	full     bool                // a write was refused for lack of space since Open
+	lost     Damage
+	proof    *blob.GroupProof // cached proof of the group written or read last
+	proofKey proofKey
+	parts    openParts
 }
 
 type proofKey struct {
@@ -90,8 +90,7 @@ func folderOf(dir string, network identity.NetworkID) string {
 	return filepath.Join(dir, Folder, network.String()[:16])
 }
 
-// Made reports whether there is a carry folder of a network below dir, which
-// must exist.
+// Made reports whether dir, which must exist, already has a store for the network.
 func Made(dir string, network identity.NetworkID) (bool, error) {
 	if _, err := os.Stat(dir); err != nil {
 		return false, fmt.Errorf("carry: open: %w", err)
@@ -106,15 +105,14 @@ func Made(dir string, network identity.NetworkID) (bool, error) {
 	return true, nil
 }
 
-// Open opens the carry folder of a network below dir, the root of a stick or
-// any folder, and makes one if there is none. What does not check is left out
-// and counted in Damage.
+// Open opens the network's store below dir, and creates it if there is none. dir is the root of
+// a USB drive or any other directory. Corrupt transactions are skipped and counted in Damage.
 func Open(dir string, network identity.NetworkID) (_ *Medium, err error) {
 	m := &Medium{dir: folderOf(dir, network), state: newState(), logs: map[uint32]*os.File{}, sizes: map[uint32]int64{}}
 	if _, err := os.Stat(dir); err != nil {
-		return nil, fmt.Errorf("carry: open: %w", err) // never make the mount point of a stick that is not in
+		return nil, fmt.Errorf("carry: open: %w", err) // never create the mount point of an absent drive
 	}
-	if err := onlyFiles(m.dir); err != nil {
+	if err := rejectSpecialFiles(m.dir); err != nil {
 		return nil, err
 	}
 	if err := os.MkdirAll(m.dir, 0o755); errors.Is(err, unix.ENOSPC) {
@@ -127,7 +125,7 @@ func Open(dir string, network identity.NetworkID) (_ *Medium, err error) {
 			m.closeFiles()
 		}
 	}()
-	if err := m.acquire(); err != nil {
+	if err := m.acquireLock(); err != nil {
 		return nil, err
 	}
 	if err := m.readLabel(network); err != nil {
@@ -136,28 +134,28 @@ func Open(dir string, network identity.NetworkID) (_ *Medium, err error) {
 	if err := m.readLogs(); err != nil {
 		return nil, err
 	}
-	if err := m.tidy(); err != nil {
+	if err := m.compact(); err != nil {
 		return nil, err
 	}
 	return m, nil
 }
 
-// onlyFiles refuses a folder with a link, a pipe or a device in it or above it. On ext4 and
-// NTFS a link could have the carry overwrite a file of this machine.
-func onlyFiles(dir string) error {
+// rejectSpecialFiles fails if dir or its parent is a symbolic link, or if dir contains a link,
+// pipe or device. On ext4 and NTFS, a link could redirect writes to a file on this machine.
+func rejectSpecialFiles(dir string) error {
 	for _, d := range []string{filepath.Dir(dir), dir} {
 		if st, err := os.Lstat(d); err == nil && st.Mode()&fs.ModeSymlink != 0 {
 			return ErrNotMedium
 		}
 	}
-	entries, _ := os.ReadDir(dir) // what cannot be read cannot be opened either
+	entries, _ := os.ReadDir(dir) // an unreadable directory makes Open fail later
 	if slices.ContainsFunc(entries, func(e fs.DirEntry) bool { return !e.Type().IsRegular() && !e.IsDir() }) {
 		return ErrNotMedium
 	}
 	return nil
 }
 
-func (m *Medium) acquire() (err error) {
+func (m *Medium) acquireLock() (err error) {
 	if m.lock, err = os.OpenFile(filepath.Join(m.dir, lockName), os.O_CREATE|os.O_RDWR, 0o644); err != nil {
 		return fmt.Errorf("carry: open: %w", err)
 	}
@@ -192,7 +190,7 @@ func (m *Medium) readLabel(network identity.NetworkID) error {
 	rand.Read(m.label.id[:])
 	rand.Read(m.label.epoch[:])
 	if err := writeSynced(name, m.label.encode()); err != nil {
-		return m.failure(err)
+		return m.writeError(err)
 	}
 	return m.syncDir()
 }
@@ -230,8 +228,8 @@ func (m *Medium) logNumbers() (out []uint32, err error) {
 	return out, nil
 }
 
-// readLogs rebuilds the state. A log that begins as a replacement counts only
-// when it was finished, and then alone with those after it.
+// readLogs rebuilds the state from the logs. A complete snapshot log replaces all earlier logs,
+// which are deleted. An incomplete snapshot is itself deleted.
 func (m *Medium) readLogs() error {
 	numbers, err := m.logNumbers()
 	if err != nil {
@@ -242,10 +240,10 @@ func (m *Medium) readLogs() error {
 		if err != nil {
 			return err
 		}
-		if !next.based {
+		if !next.fromSnapshot {
 			continue
 		}
-		if !next.whole {
+		if !next.snapshotComplete {
 			err = m.removeLog(n)
 		} else {
 			m.state = next
@@ -265,7 +263,8 @@ func (m *Medium) readLogs() error {
 	return nil
 }
 
-// readLog applies a log to the state, or to one of its own if it replaces.
+// readLog applies log n to m.state, or to a new state if the log is a snapshot. It returns the
+// state that it changed.
 func (m *Medium) readLog(n uint32) (*state, error) {
 	f, err := os.OpenFile(filepath.Join(m.dir, logName(n)), os.O_RDWR, 0)
 	if err != nil {
@@ -273,8 +272,8 @@ func (m *Medium) readLog(n uint32) (*state, error) {
 	}
 	m.logs[n], m.newest = f, n
 	into := m.state
-	end, lost, err := scan(f, n, func(at place, ops []Op) {
-		if at.offset == 0 && len(ops) > 0 && ops[0].Kind == kindBase {
+	end, lost, err := scan(f, n, func(at opLocation, ops []Op) {
+		if at.offset == 0 && len(ops) > 0 && ops[0].Kind == kindSnapshot {
 			into = newState()
 		}
 		for i, op := range ops {
@@ -285,8 +284,8 @@ func (m *Medium) readLog(n uint32) (*state, error) {
 	if err != nil {
 		return nil, err
 	}
-	// What a cut-off write left must not be read behind what comes next.
-	if err := cutAt(f, end); err != nil {
+	// Remove the remains of an interrupted write before anything is appended.
+	if err := truncateIfNeeded(f, end); err != nil {
 		return nil, fmt.Errorf("carry: open: %w", err)
 	}
 	m.lost.Frames += lost.Frames
@@ -295,8 +294,9 @@ func (m *Medium) readLog(n uint32) (*state, error) {
 	return into, nil
 }
 
-// cutAt leaves a file alone that ends there: not every driver of FAT can truncate.
-func cutAt(f *os.File, end int64) error {
+// truncateIfNeeded truncates f to end unless it has that size, because some FAT drivers cannot
+// truncate.
+func truncateIfNeeded(f *os.File, end int64) error {
 	if st, err := f.Stat(); err == nil && st.Size() == end {
 		return nil
 	}
@@ -322,15 +322,15 @@ func (m *Medium) removeLog(n uint32) error {
 func (m *Medium) newLog() error {
 	f, err := os.OpenFile(filepath.Join(m.dir, logName(m.newest+1)), os.O_CREATE|os.O_EXCL|os.O_RDWR, 0o644)
 	if err != nil {
-		return m.failure(err)
+		return m.writeError(err)
 	}
 	m.newest++
 	m.logs[m.newest] = f
 	return m.syncDir()
 }
 
-// failure words what the file system said.
-func (m *Medium) failure(err error) error {
+// writeError wraps a file system error. Lack of space becomes ErrFull and sets m.full.
+func (m *Medium) writeError(err error) error {
 	if errors.Is(err, unix.ENOSPC) || errors.Is(err, unix.EDQUOT) {
 		m.full = true
 		return ErrFull
@@ -338,22 +338,21 @@ func (m *Medium) failure(err error) error {
 	return fmt.Errorf("carry: write: %w", err)
 }
 
-// Full reports whether something found no room since the medium was opened.
+// Full reports whether anything was refused for lack of space since the drive was opened.
 func (m *Medium) Full() bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	return m.full
 }
 
-// ID is the medium's name in the mesh, chosen at random when it was made.
+// ID returns the drive's node ID in the mesh, chosen at random when the store was created.
 func (m *Medium) ID() identity.NodeID { return m.label.id }
 
 // MaxRoot bounds a root record, in bytes.
 const MaxRoot = 8 << 10
 
-// Root returns the network's root record, nil if the medium has none. A node
-// that has joined and met nobody yet can learn it from here; it checks the
-// record itself.
+// Root returns the network's root record, or nil if the drive has none. A node that has joined
+// but not yet met a peer can learn the record here. The caller must verify it.
 func (m *Medium) Root() []byte {
 	raw, err := os.ReadFile(filepath.Join(m.dir, rootName))
 	if err != nil || len(raw) == 0 || len(raw) > MaxRoot {
@@ -362,7 +361,7 @@ func (m *Medium) Root() []byte {
 	return raw
 }
 
-// SetRoot keeps the network's root record.
+// SetRoot stores the network's root record.
 func (m *Medium) SetRoot(raw []byte) error {
 	if len(raw) == 0 || len(raw) > MaxRoot {
 		return fmt.Errorf("carry: root record of %d bytes", len(raw))
@@ -371,36 +370,36 @@ func (m *Medium) SetRoot(raw []byte) error {
 		return nil
 	}
 	if err := writeSynced(filepath.Join(m.dir, rootName), raw); err != nil {
-		return m.failure(err)
+		return m.writeError(err)
 	}
 	return m.syncDir()
 }
 
-// Dir is the folder, for whoever asks how much room there is.
+// Dir returns the store's directory, for example to query its free space.
 func (m *Medium) Dir() string { return m.dir }
 
-// Epoch is chosen with the ID.
+// Epoch returns a random value that was chosen, with the ID, when the store was created.
 func (m *Medium) Epoch() [8]byte { return m.label.epoch }
 
 // Damage tells what could not be read when the medium was opened.
 func (m *Medium) Damage() Damage { return m.lost }
 
-// Commit applies transactions, each as a whole. When it returns nil they are
-// on the medium; on an error none of them is.
+// Commit applies transactions, each atomically. If it returns nil, all of them are on the
+// drive. After an error, none is.
 func (m *Medium) Commit(_ context.Context, txns [][]Op) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	return m.commitSparing(txns)
+	return m.commitUsingSpare(txns)
 }
 
 func (m *Medium) commit(txns [][]Op) error {
 	if m.broken != nil {
 		return m.broken
 	}
-	if err := m.admit(txns); err != nil {
+	if err := m.checkTxns(txns); err != nil {
 		return err
 	}
-	if m.sizes[m.newest] > logRoll {
+	if m.sizes[m.newest] > maxLogBytes {
 		if err := m.newLog(); err != nil {
 			return err
 		}
@@ -421,7 +420,7 @@ func (m *Medium) commit(txns [][]Op) error {
 	m.sizes[m.newest] += int64(len(buf))
 	start := 0
 	for i, ops := range txns {
-		at := place{log: m.newest, offset: base + int64(start), length: ends[i] - start}
+		at := opLocation{log: m.newest, offset: base + int64(start), length: ends[i] - start}
 		for at.op = range ops {
 			m.state.apply(at, ops[at.op])
 		}
@@ -430,8 +429,9 @@ func (m *Medium) commit(txns [][]Op) error {
 	return nil
 }
 
-// admit refuses what would be passed over when it is read again.
-func (m *Medium) admit(txns [][]Op) error {
+// checkTxns rejects transactions that replaying the log would skip: invalid operations, and
+// entries beyond MaxEntries.
+func (m *Medium) checkTxns(txns [][]Op) error {
 	more := 0
 	for _, ops := range txns {
 		for _, op := range ops {
@@ -456,16 +456,16 @@ func (m *Medium) write(buf []byte, at int64) error {
 		if terr := f.Truncate(at); terr != nil {
 			m.broken = ErrBroken
 		}
-		return m.failure(err)
+		return m.writeError(err)
 	}
 	if err := f.Sync(); err != nil {
-		m.broken = ErrBroken // the system forgets which pages failed
-		return m.failure(err)
+		m.broken = ErrBroken // after a failed sync, the kernel forgets which pages were not written
+		return m.writeError(err)
 	}
 	return nil
 }
 
-// Bundles yields what is held, without payloads, in no order.
+// Bundles yields the stored bundles, without payloads, in no particular order.
 func (m *Medium) Bundles() iter.Seq[Record] {
 	m.mu.Lock()
 	list := make([]Record, 0, len(m.state.bundles))
@@ -487,7 +487,7 @@ func (m *Medium) Purges() iter.Seq[Purge] {
 	return slices.Values(list)
 }
 
-// Load reads a bundle with its payload. One that has rotted is ErrNotFound.
+// Load reads a bundle with its payload. It returns ErrNotFound for a corrupt bundle too.
 func (m *Medium) Load(id bundle.ID) (Record, []byte, error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -516,15 +516,15 @@ func (m *Medium) Purge(id bundle.ID) (Purge, error) {
 	return Purge{}, ErrNotFound
 }
 
-// Value returns what was put under a name, nil if nothing.
+// Value returns the data that a KindValue operation stored under key, or nil.
 func (m *Medium) Value(key string) []byte {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	return slices.Clone(m.state.values[key])
 }
 
-// Close writes everything out and gives the folder free. The stick may be
-// taken out when it has returned nil.
+// Close syncs the file system and unlocks the store. The drive may be unplugged once Close has
+// returned nil.
 func (m *Medium) Close() error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -547,5 +547,5 @@ func (m *Medium) closeFiles() error {
 	return errors.Join(errs...)
 }
 
-// isPart reports whether a file name is one of leaves.
+// isPart reports whether name is that of a part file, which holds a blob's leaves.
 func isPart(name string) bool { return strings.HasPrefix(name, "blob-") }

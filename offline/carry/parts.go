@@ -7,8 +7,8 @@ import (
 	"outrider/mesh/blob"
 )
 
-// openParts are the files of leaves that were written and read last: leaves come and go
-// in runs. Medium.mu guards them.
+// openParts caches the part files (which hold a blob's chunks) that were last written and last
+// read, because chunks are accessed in runs. Medium.mu guards write and read.
 type openParts struct {
 	write, read openPart
 	syncing     sync.Mutex // held by Sync, and taken before Medium.mu
@@ -20,13 +20,14 @@ type openPart struct {
 	file *os.File
 }
 
-// openPart returns the file of a part, which is good until the next call with p.
+// openPart returns the open file of a blob's part, using p as the cache. The file is valid
+// until the next call with p.
 func (m *Medium) openPart(p *openPart, root blob.Root, part, flags int) (*os.File, error) {
 	if p.file != nil && p.root == root && p.part == part {
 		return p.file, nil
 	}
 	if err := p.close(); err != nil {
-		m.broken = ErrBroken // some file systems tell only now that a write failed
+		m.broken = ErrBroken // some file systems report a failed write only on close
 		return nil, err
 	}
 	f, err := os.OpenFile(m.partName(root, part), flags, 0o644)
@@ -38,7 +39,8 @@ func (m *Medium) openPart(p *openPart, root blob.Root, part, flags int) (*os.Fil
 
 func (p *openPart) close() error {
 	f := p.file
-	if p.file = nil; f == nil {
+	p.file = nil
+	if f == nil {
 		return nil
 	}
 	return f.Close()

@@ -8,24 +8,26 @@ import (
 	"outrider/mesh/bundle"
 )
 
-// state is what the logs say, without payloads and leaves.
+// state is the in-memory index of a drive, built by replaying its logs. Bundle payloads and
+// blob leaves (file chunks) stay on the drive.
 type state struct {
-	bundles map[bundle.ID]*Record
-	purges  map[bundle.ID]*Purge
-	values  map[string][]byte
-	blobs   map[blob.Root]*blobState
-	leaves  int   // of all blobs, here or not
-	live    int64 // bytes of log that the state stands on, about
-	whole   bool  // the log that replaced others was whole
-	based   bool  // the log began as a replacement
+	bundles          map[bundle.ID]*Record
+	purges           map[bundle.ID]*Purge
+	values           map[string][]byte
+	blobs            map[blob.Root]*blobState
+	leaves           int   // total leaves of all blobs, present or not
+	liveBytes        int64 // approximate bytes of log that are still needed
+	snapshotComplete bool  // the snapshot's end marker was read
+	fromSnapshot     bool  // the state began with a snapshot log
 }
 
+// blobState tracks which leaves and Merkle proofs of one blob are on the drive.
 type blobState struct {
-	desc        blob.Descriptor
-	proofs      map[int]place
-	have        *blob.Bitmap
-	fresh       []int          // leaves written since the last sync
-	freshProofs map[int][]byte // verified since then, and not in the log yet
+	desc          blob.Descriptor
+	proofs        map[int]opLocation // by group of leaves
+	have          *blob.Bitmap       // leaves that are durable
+	pendingLeaves []int              // leaves written since the last sync
+	pendingProofs map[int][]byte     // verified since the last sync, and not yet in the log
 }
 
 func newState() *state {
@@ -34,8 +36,8 @@ func newState() *state {
 	}
 }
 
-// check tells whether an operation makes sense by itself. A medium comes from
-// anywhere, so this is asked of what is read as of what is written.
+// check reports whether the operation is well formed. Drives are untrusted, so operations are
+// checked when read as well as when written.
 func (op Op) check() bool {
 	if len(op.Meta) > MaxMeta {
 		return false
@@ -56,14 +58,15 @@ func (op Op) check() bool {
 		return err == nil && len(op.Key) == len(d.Root) && blob.Root(op.Key) == d.Root
 	case kindProof, kindLeaves, kindLostLeaf, kindDropBlob:
 		return len(op.Key) == blob.HashSize
-	case kindBase, kindBaseEnd:
+	case kindSnapshot, kindSnapshotEnd:
 		return true
 	}
-	return false // of a later version: passed over
+	return false // a kind from a later version is skipped
 }
 
-// apply takes over one operation that lies at the given place.
-func (s *state) apply(at place, op Op) {
+// apply updates the state with the operation stored at the given location. It ignores invalid
+// operations.
+func (s *state) apply(at opLocation, op Op) {
 	if !op.check() {
 		return
 	}
@@ -76,14 +79,14 @@ func (s *state) apply(at place, op Op) {
 		}
 	case KindDrop:
 		if r := s.bundles[bundle.ID(op.Key)]; r != nil {
-			s.live -= int64(r.at.length)
+			s.liveBytes -= int64(r.at.length)
 			delete(s.bundles, r.ID)
 		}
 	case KindPurge:
 		r, _ := bundle.ParsePurgeRecord(op.Data)
-		if id := bundle.ID(op.Key); s.room(s.purges[id] != nil) {
+		if id := bundle.ID(op.Key); s.hasRoom(s.purges[id] != nil) {
 			s.purges[id] = &Purge{ID: id, Record: r, Meta: slices.Clone(op.Meta), raw: slices.Clone(op.Data)}
-			s.live += int64(len(op.Data) + len(op.Meta))
+			s.liveBytes += int64(len(op.Data) + len(op.Meta))
 		}
 	case KindDropPurge:
 		delete(s.purges, bundle.ID(op.Key))
@@ -93,20 +96,21 @@ func (s *state) apply(at place, op Op) {
 		} else if len(s.values) < MaxValues {
 			s.values[string(op.Key)] = slices.Clone(op.Data)
 		}
-	case kindBase:
-		s.based = true
-	case kindBaseEnd:
-		s.whole = true
+	case kindSnapshot:
+		s.fromSnapshot = true
+	case kindSnapshotEnd:
+		s.snapshotComplete = true
 	default:
 		s.applyBlob(at, op)
 	}
 }
 
-func (s *state) room(known bool) bool { return known || len(s.bundles)+len(s.purges) < MaxEntries }
+// hasRoom reports whether an entry can be stored. Replacing a known entry is always allowed.
+func (s *state) hasRoom(known bool) bool { return known || len(s.bundles)+len(s.purges) < MaxEntries }
 
-func (s *state) putBundle(at place, op Op) {
+func (s *state) putBundle(at opLocation, op Op) {
 	id := bundle.ID(op.Key)
-	if !s.room(s.bundles[id] != nil) {
+	if !s.hasRoom(s.bundles[id] != nil) {
 		return
 	}
 	b, _ := bundle.Parse(slices.Clone(op.Data))
@@ -119,16 +123,16 @@ func (s *state) putBundle(at place, op Op) {
 		}
 	}
 	s.bundles[id] = r
-	s.live += int64(at.length)
+	s.liveBytes += int64(at.length)
 }
 
-func (s *state) applyBlob(at place, op Op) {
+func (s *state) applyBlob(at opLocation, op Op) {
 	root := blob.Root(op.Key)
 	if op.Kind == kindBlob {
 		d, _ := blob.ParseDescriptor(op.Data)
 		n := d.Geometry().Leaves()
 		if s.blobs[root] == nil && s.leaves+n <= MaxLeaves {
-			s.blobs[root] = &blobState{desc: d, proofs: map[int]place{}, freshProofs: map[int][]byte{}, have: blob.NewBitmap(n)}
+			s.blobs[root] = &blobState{desc: d, proofs: map[int]opLocation{}, pendingProofs: map[int][]byte{}, have: blob.NewBitmap(n)}
 			s.leaves += n
 		}
 		return
@@ -141,7 +145,7 @@ func (s *state) applyBlob(at place, op Op) {
 	case kindProof:
 		if int64(op.First) < int64(b.desc.Geometry().Groups()) {
 			b.proofs[int(op.First)] = at
-			s.live += int64(at.length)
+			s.liveBytes += int64(at.length)
 		}
 	case kindLeaves:
 		for i := uint64(op.First); i < uint64(op.First)+uint64(op.Count) && i < uint64(b.have.Len()); i++ {

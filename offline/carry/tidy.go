@@ -9,18 +9,15 @@ import (
 	"outrider/mesh/blob"
 )
 
-// tidyBatch is how many bytes of operations go into one transaction of a
-// replacement.
-const tidyBatch = 1 << 20
+// snapshotBatchBytes is about how many bytes of operations go into one transaction of a snapshot.
+const snapshotBatchBytes = 1 << 20
 
-// tidy replaces the logs by one that says the same, when more than half of
-// them is dead or some of it is damaged, and removes leaves nobody names. The
-// old logs go when the new one is whole; a cut in between leaves either. A
-// medium with no room for the new one stays as it was: what is good can be
-// read, what fits can be written, and the damage is there to be mended next
-// time.
-func (m *Medium) tidy() error {
-	if err := m.sweepParts(); err != nil {
+// compact deletes unreferenced part files. If the logs are damaged or more than half garbage,
+// it also replaces them with one snapshot log. The old logs are deleted only once the snapshot
+// is complete, so an interruption leaves one or the other. If the snapshot does not fit, the
+// drive stays usable as it is, and compaction is tried again at the next Open.
+func (m *Medium) compact() error {
+	if err := m.removeOrphanParts(); err != nil {
 		return err
 	}
 	var size int64
@@ -28,27 +25,27 @@ func (m *Medium) tidy() error {
 		size += n
 	}
 	damaged := m.lost != Damage{}
-	if dead := size - m.state.live; !damaged && (dead < tidyFrom || dead < m.state.live) {
+	if dead := size - m.state.liveBytes; !damaged && (dead < minCompactBytes || dead < m.state.liveBytes) {
 		return nil
 	}
-	err := m.replace()
+	err := m.replaceLogs()
 	if errors.Is(err, ErrFull) {
-		m.full, m.broken = false, nil // said of the new log alone; nobody's bundle was refused
+		m.full, m.broken = false, nil // only the snapshot failed; no bundle was refused
 		return nil
 	}
 	if !damaged && m.broken == nil {
-		return nil // as it was is good enough
+		return nil // the old logs are still usable
 	}
 	return err
 }
 
-// replace writes the state into a new log, then deletes the others. If that
-// fails they stay, and the new one goes.
-func (m *Medium) replace() error {
+// replaceLogs writes a snapshot log and deletes the other logs. If writing fails, it deletes
+// the snapshot instead.
+func (m *Medium) replaceLogs() error {
 	was := m.newest
-	next, err := m.writeState()
+	next, err := m.writeSnapshot()
 	if err == nil {
-		return m.adopt(next)
+		return m.adoptSnapshot(next)
 	}
 	if m.newest != was {
 		err = errors.Join(err, m.removeLog(m.newest))
@@ -56,8 +53,8 @@ func (m *Medium) replace() error {
 	return err
 }
 
-// adopt goes over to the state in the newest log, and deletes the others.
-func (m *Medium) adopt(next *state) error {
+// adoptSnapshot switches to the state of the newest log, and deletes the older logs.
+func (m *Medium) adoptSnapshot(next *state) error {
 	m.state = next
 	for n := range m.logs {
 		if n < m.newest {
@@ -69,8 +66,9 @@ func (m *Medium) adopt(next *state) error {
 	return m.syncDir()
 }
 
-// writeState writes the state into a new log, and returns it as it lies there.
-func (m *Medium) writeState() (*state, error) {
+// writeSnapshot writes the state into a new log. It returns an equivalent state whose locations
+// refer to that log.
+func (m *Medium) writeSnapshot() (*state, error) {
 	if err := m.newLog(); err != nil {
 		return nil, err
 	}
@@ -82,9 +80,9 @@ func (m *Medium) writeState() (*state, error) {
 		if err != nil {
 			return err
 		}
-		at := place{log: number, offset: m.sizes[number], length: len(buf)}
+		at := opLocation{log: number, offset: m.sizes[number], length: len(buf)}
 		if _, err := m.logs[number].WriteAt(buf, at.offset); err != nil {
-			return m.failure(err)
+			return m.writeError(err)
 		}
 		m.sizes[number] += int64(len(buf))
 		for at.op = range batch {
@@ -95,31 +93,33 @@ func (m *Medium) writeState() (*state, error) {
 	}
 	put := func(op Op) error {
 		batch = append(batch, op)
-		if pending += len(op.Data) + len(op.Meta) + len(op.Key); pending > tidyBatch || op.Kind == KindBundle || op.Kind == kindProof {
-			return flush() // those that are read again lie alone
+		pending += len(op.Data) + len(op.Meta) + len(op.Key)
+		if pending > snapshotBatchBytes || op.Kind == KindBundle || op.Kind == kindProof {
+			return flush() // bundles and proofs are read back individually, so each ends its frame
 		}
 		return nil
 	}
-	batch = append(batch, Op{Kind: kindBase})
+	batch = append(batch, Op{Kind: kindSnapshot})
 	if err := flush(); err != nil {
 		return nil, err
 	}
-	if err := m.rewrite(put); err != nil {
+	if err := m.emitState(put); err != nil {
 		return nil, err
 	}
-	batch = append(batch, Op{Kind: kindBaseEnd})
+	batch = append(batch, Op{Kind: kindSnapshotEnd})
 	if err := flush(); err != nil {
 		return nil, err
 	}
 	if err := m.logs[number].Sync(); err != nil {
 		m.broken = ErrBroken
-		return nil, m.failure(err)
+		return nil, m.writeError(err)
 	}
 	return next, nil
 }
 
-// rewrite puts everything the state has. What cannot be read is left out.
-func (m *Medium) rewrite(put func(Op) error) error {
+// emitState calls put with the operations that recreate the state. Unreadable entries are
+// skipped and counted as damage.
+func (m *Medium) emitState(put func(Op) error) error {
 	for _, r := range m.state.bundles {
 		op, err := readOp(m.logs[r.at.log], r.at)
 		if err != nil {
@@ -142,14 +142,14 @@ func (m *Medium) rewrite(put func(Op) error) error {
 		}
 	}
 	for root, b := range m.state.blobs {
-		if err := m.rewriteBlob(root, b, put); err != nil {
+		if err := m.emitBlob(root, b, put); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-func (m *Medium) rewriteBlob(root blob.Root, b *blobState, put func(Op) error) error {
+func (m *Medium) emitBlob(root blob.Root, b *blobState, put func(Op) error) error {
 	raw, err := b.desc.MarshalBinary()
 	if err != nil {
 		return err
@@ -177,11 +177,11 @@ func (m *Medium) rewriteBlob(root blob.Root, b *blobState, put func(Op) error) e
 	return nil
 }
 
-// sweepParts deletes leaves of blobs that the log does not name.
-func (m *Medium) sweepParts() error {
+// removeOrphanParts deletes the part files of blobs that are not in the state.
+func (m *Medium) removeOrphanParts() error {
 	keep := map[string]bool{}
 	for root, b := range m.state.blobs {
-		last, _ := leafPlace(b.have.Len() - 1)
+		last, _ := leafLocation(b.have.Len() - 1)
 		for part := range last + 1 {
 			keep[filepath.Base(m.partName(root, part))] = true
 		}
