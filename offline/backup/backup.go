@@ -1,6 +1,7 @@
-// Package backup writes and reads an encrypted backup of a directory as one file,
-// whatever the directory holds. Write makes a backup that survives damage, and a Scanner
-// reads all of one that can be authenticated. BACKUP.md has the formats.
+// Package backup writes and reads an encrypted single-file backup of a directory, whatever the
+// directory holds. Start with Write, which adds redundancy so that the backup survives damage,
+// and Scan, which recovers everything in a backup that can be authenticated. BACKUP.md
+// specifies the formats.
 package backup
 
 import (
@@ -20,9 +21,9 @@ import (
 	"outrider/mesh/identity/kdf"
 )
 
-// Errors of a backup.
+// Errors from reading a backup.
 var (
-	// ErrNoBackup means that a file does not begin as a backup does.
+	// ErrNoBackup means that the file does not have a backup's header.
 	ErrNoBackup = errors.New("this is not an Outrider backup")
 	// ErrLater means that a later version of the program wrote the file.
 	ErrLater = errors.New("a later version wrote this backup: restore it with that version")
@@ -30,41 +31,41 @@ var (
 	ErrPassword = errors.New("the password does not open this backup")
 	// ErrCut means that the end of the file is missing.
 	ErrCut = errors.New("the backup is not complete: its end is missing")
-	// ErrDamaged means that the file is not what was written.
+	// ErrDamaged means that the file is corrupt or was modified.
 	ErrDamaged = errors.New("the backup is damaged")
 )
 
 const (
 	magic          = "outrider-backup"
-	version        = 1 // of releases 2 and 3
-	stripedVersion = 2
+	version        = 1 // one encrypted stream, as releases 2 and 3 wrote
+	stripedVersion = 2 // with parity
 
-	chunkSize = 64 << 10 // plaintext of a sealed chunk
-	lastChunk = 1 << 31  // set in the length of the last one
-	maxLock   = 1 << 10
-	maxHead   = 16 << 10
-	maxName   = 4096
-	maxNames  = 64 << 20 // bytes of all names together
+	chunkSize    = 64 << 10 // bytes of plaintext in an encrypted chunk
+	lastChunk    = 1 << 31  // flag in the length field of the last chunk
+	maxLockedKey = 1 << 10  // bytes of the password-encrypted key
+	maxHead      = 16 << 10 // bytes of an encoded recordHeader
+	maxName      = 4096
+	maxNames     = 64 << 20 // bytes of all names together
 	// MaxFiles is the most entries a backup can have.
 	MaxFiles = 4 << 20
-	// window is what zstd may ask a reader to remember.
-	window = 1 << 20
+	// zstdWindow is the compression window in bytes, which bounds a reader's memory.
+	zstdWindow = 1 << 20
 )
 
-// lockAAD says what the password protects.
+// lockAAD is the associated data with which the backup's key is encrypted under the password.
 var lockAAD = []byte("outrider/v1/backup")
 
-// Info is what a backup says of itself to who has the password.
+// Info is a backup's metadata. It is encrypted like the content.
 type Info struct {
 	Network string    `json:"network,omitempty"` // name
-	Node    string    `json:"node"`              // identifier
+	Node    string    `json:"node"`              // node ID
 	Taken   time.Time `json:"taken"`
-	Program string    `json:"program"`
+	Program string    `json:"program"` // version of the program that wrote the backup
 	Files   int       `json:"files"`
 	Bytes   int64     `json:"bytes"`
 }
 
-// An Entry is one file or folder. Folders come before what is in them.
+// An Entry is one file or folder. A folder precedes its contents.
 type Entry struct {
 	Name string // relative, with slashes
 	Dir  bool
@@ -72,7 +73,7 @@ type Entry struct {
 	Size int64
 }
 
-// The kinds of heads.
+// Values of recordHeader.Kind.
 const (
 	kindInfo   = 1
 	kindDir    = 2
@@ -82,12 +83,13 @@ const (
 	kindGone   = 6 // a listed file was deleted before it could be read
 )
 
-// head stands before everything in the stream. Unknown keys are skipped.
-type head struct {
+// A recordHeader precedes each item of the plaintext stream: the Info, a folder, a file or the
+// end marker. Unknown keys are ignored.
+type recordHeader struct {
 	Kind    uint8  `cbor:"1,keyasint"`
 	Name    string `cbor:"2,keyasint,omitempty"`
 	Mode    uint32 `cbor:"3,keyasint,omitempty"`
-	Size    int64  `cbor:"4,keyasint,omitempty"` // of the content that follows; of an info or the end: of all files
+	Size    int64  `cbor:"4,keyasint,omitempty"` // bytes of content that follow; for kindInfo and kindEnd, of all files
 	Files   int    `cbor:"5,keyasint,omitempty"`
 	Network string `cbor:"6,keyasint,omitempty"`
 	Node    string `cbor:"7,keyasint,omitempty"`
@@ -98,22 +100,22 @@ type head struct {
 	Offset     int64 `cbor:"10,keyasint,omitempty"` // of the piece within its file
 	Packed     int   `cbor:"11,keyasint,omitempty"` // bytes of the compressed piece that follows
 	Essential  bool  `cbor:"12,keyasint,omitempty"` // the entry is written twice
-	Essentials int   `cbor:"13,keyasint,omitempty"` // of an info: how many entries are
+	Essentials int   `cbor:"13,keyasint,omitempty"` // for kindInfo: the number of essential entries
 }
 
-func (i Info) head() head {
-	return head{Kind: kindInfo, Network: i.Network, Node: i.Node, Taken: i.Taken.UnixMilli(), Program: i.Program, Files: i.Files, Size: i.Bytes}
+func (i Info) header() recordHeader {
+	return recordHeader{Kind: kindInfo, Network: i.Network, Node: i.Node, Taken: i.Taken.UnixMilli(), Program: i.Program, Files: i.Files, Size: i.Bytes}
 }
 
-func (h head) info() Info {
+func (h recordHeader) info() Info {
 	return Info{Network: h.Network, Node: h.Node, Taken: time.UnixMilli(h.Taken), Program: h.Program, Files: h.Files, Bytes: h.Size}
 }
 
-func (h head) entry() Entry {
+func (h recordHeader) entry() Entry {
 	return Entry{Name: h.Name, Dir: h.Kind == kindDir, Mode: fs.FileMode(h.Mode).Perm(), Size: h.Size}
 }
 
-func (h head) encode() ([]byte, error) {
+func (h recordHeader) encode() ([]byte, error) {
 	b, err := identity.Marshal(h)
 	if err == nil && len(b) > maxHead {
 		err = fmt.Errorf("%d bytes", len(b))
@@ -124,7 +126,7 @@ func (h head) encode() ([]byte, error) {
 	return append(binary.BigEndian.AppendUint32(nil, uint32(len(b))), b...), nil
 }
 
-// checkName refuses names that would leave the folder.
+// checkName rejects names that are not clean relative paths inside the backed-up folder.
 func checkName(name string) error {
 	if name == "" || len(name) > maxName || name == "." || path.Clean(name) != name || !fs.ValidPath(name) || strings.ContainsAny(name, "\x00\\") {
 		return fmt.Errorf("backup: the name %.80q cannot be in a backup: %w", name, ErrDamaged)
@@ -132,9 +134,9 @@ func checkName(name string) error {
 	return nil
 }
 
-// seal is the cipher of one backup. Its key is used for nothing else, so that
-// the number of a chunk can be the nonce.
-func seal(key []byte) (cipher.AEAD, error) {
+// newCipher returns the AES-GCM cipher of one backup. The key is used for nothing else, so a
+// chunk's number can serve as its nonce.
+func newCipher(key []byte) (cipher.AEAD, error) {
 	block, err := aes.NewCipher(key)
 	if err != nil {
 		return nil, fmt.Errorf("backup: %w", err)
@@ -146,7 +148,8 @@ func nonce(chunk uint64) []byte {
 	return binary.BigEndian.AppendUint64(make([]byte, 4, 12), chunk)
 }
 
-// newKey returns the cipher of a new backup, and its key under the password.
+// newKey generates the key of a new backup. It returns the cipher, and the key encrypted under
+// the password.
 func newKey(ctx context.Context, password []byte, cost kdf.Params) (aead cipher.AEAD, locked []byte, err error) {
 	key := make([]byte, 32)
 	rand.Read(key) // never fails: crypto/rand
@@ -155,7 +158,7 @@ func newKey(ctx context.Context, password []byte, cost kdf.Params) (aead cipher.
 	if err != nil {
 		return nil, nil, fmt.Errorf("backup: %w", err)
 	}
-	aead, err = seal(key)
+	aead, err = newCipher(key)
 	return aead, locked, err
 }
 

@@ -195,7 +195,7 @@ func plain(t testing.TB, heads ...any) []byte {
 			out = append(out, s...)
 			continue
 		}
-		b, err := h.(head).encode()
+		b, err := h.(recordHeader).encode()
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -207,12 +207,12 @@ func plain(t testing.TB, heads ...any) []byte {
 // FuzzStream reads what stands inside the seal: a backup made by somebody else
 // with the password must not harm who reads it.
 func FuzzStream(f *testing.F) {
-	info := head{Kind: kindInfo, Node: "n", Files: 1, Size: 3}
-	f.Add(plain(f, info, head{Kind: kindDir, Name: "d"}, head{Kind: kindFile, Name: "d/a", Size: 3}, "abc", head{Kind: kindEnd, Files: 2, Size: 3}))
-	f.Add(plain(f, info, head{Kind: kindFile, Name: "../a", Size: 3}, "abc"))
-	f.Add(plain(f, info, head{Kind: kindFile, Name: "a", Size: math.MaxInt64}, "abc"))
+	info := recordHeader{Kind: kindInfo, Node: "n", Files: 1, Size: 3}
+	f.Add(plain(f, info, recordHeader{Kind: kindDir, Name: "d"}, recordHeader{Kind: kindFile, Name: "d/a", Size: 3}, "abc", recordHeader{Kind: kindEnd, Files: 2, Size: 3}))
+	f.Add(plain(f, info, recordHeader{Kind: kindFile, Name: "../a", Size: 3}, "abc"))
+	f.Add(plain(f, info, recordHeader{Kind: kindFile, Name: "a", Size: math.MaxInt64}, "abc"))
 	f.Fuzz(func(t *testing.T, raw []byte) {
-		r, err := read(bytes.NewReader(raw))
+		r, err := newPlainReader(bytes.NewReader(raw))
 		if err != nil {
 			return
 		}
@@ -237,12 +237,12 @@ func FuzzStream(f *testing.F) {
 // a password.
 func FuzzFile(f *testing.F) {
 	key := make([]byte, 32)
-	aead, err := seal(key)
+	aead, err := newCipher(key)
 	if err != nil {
 		f.Fatal(err)
 	}
 	var out bytes.Buffer
-	s := &sealer{w: &out, aead: aead}
+	s := &chunkEncrypter{w: &out, aead: aead}
 	if _, err := s.Write([]byte("abc")); err != nil {
 		f.Fatal(err)
 	}
@@ -252,7 +252,7 @@ func FuzzFile(f *testing.F) {
 	f.Add(out.Bytes())
 	f.Add([]byte{0x80, 0, 0, 0})
 	f.Fuzz(func(t *testing.T, raw []byte) {
-		n, err := io.Copy(io.Discard, &opener{r: bytes.NewReader(raw), aead: aead})
+		n, err := io.Copy(io.Discard, &chunkDecrypter{r: bytes.NewReader(raw), aead: aead})
 		if err == nil && n > int64(len(raw)) {
 			t.Fatalf("%d bytes out of %d", n, len(raw))
 		}

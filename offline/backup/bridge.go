@@ -60,7 +60,7 @@ func newBridge(chunks *chunkReader) (*bridge, error) {
 	b := &bridge{chunks: chunks}
 	for i := range b.decoders {
 		// The frame's checksum would fail over a filler, and adds nothing to authentication.
-		d, err := zstd.NewReader(bridgeInput{b, &b.input[i]}, zstd.WithDecoderConcurrency(1), zstd.WithDecoderMaxWindow(window), zstd.WithDecoderLowmem(true), zstd.IgnoreChecksum(true))
+		d, err := zstd.NewReader(bridgeInput{b, &b.input[i]}, zstd.WithDecoderConcurrency(1), zstd.WithDecoderMaxWindow(zstdWindow), zstd.WithDecoderLowmem(true), zstd.IgnoreChecksum(true))
 		if err != nil {
 			return nil, fmt.Errorf("backup: %w", err)
 		}
@@ -143,7 +143,9 @@ func (b *bridge) queueBlocks() error {
 			doubt = max(0, doubt-1)
 		}
 		bits := int(head[0][0]) | int(head[0][1])<<8 | int(head[0][2])<<16
-		last, kind, size := bits&1 != 0, bits>>1&3, bits>>3
+		last := bits&1 != 0
+		kind := bits >> 1 & 3
+		size := bits >> 3
 		if kind == blockInvalid || size > maxBlock || doubt > 0 && size == 0 && !last {
 			return ErrDamaged
 		}

@@ -472,8 +472,8 @@ func drain(t *testing.T, in records) {
 
 func FuzzRecords(f *testing.F) {
 	const abc = "\x28\xb5\x2f\xfd\x20\x03\x19\x00\x00abc" // a zstd frame
-	f.Add(plain(f, head{Kind: kindDir, Name: "d"}, head{Kind: kindListed, Name: "d/a", Size: 3}, head{Kind: kindFile, Name: "d/a", Size: 3, Packed: len(abc)}, abc, head{Kind: kindEnd}))
-	f.Add(plain(f, head{Kind: kindFile, Name: "a", Size: 3 - pieceSize, Offset: -pieceSize, Packed: len(abc)}, abc))
+	f.Add(plain(f, recordHeader{Kind: kindDir, Name: "d"}, recordHeader{Kind: kindListed, Name: "d/a", Size: 3}, recordHeader{Kind: kindFile, Name: "d/a", Size: 3, Packed: len(abc)}, abc, recordHeader{Kind: kindEnd}))
+	f.Add(plain(f, recordHeader{Kind: kindFile, Name: "a", Size: 3 - pieceSize, Offset: -pieceSize, Packed: len(abc)}, abc))
 	f.Fuzz(func(t *testing.T, raw []byte) {
 		in, err := newRecordReader(bytes.NewReader(raw))
 		if err != nil {
@@ -486,15 +486,15 @@ func FuzzRecords(f *testing.F) {
 // FuzzBridge seals any bytes as the zstd stream of format 1.
 func FuzzBridge(f *testing.F) {
 	key := make([]byte, 32)
-	aead, err := seal(key)
+	aead, err := newCipher(key)
 	if err != nil {
 		f.Fatal(err)
 	}
-	stream := plain(f, head{Kind: kindFile, Name: "a", Size: 3}, "abc", head{Kind: kindEnd, Files: 1, Size: 3})
+	stream := plain(f, recordHeader{Kind: kindFile, Name: "a", Size: 3}, "abc", recordHeader{Kind: kindEnd, Files: 1, Size: 3})
 	f.Add(slices.Concat([]byte("\x28\xb5\x2f\xfd\x04\x00"), []byte{byte(len(stream)<<3 | 1), byte(len(stream) >> 5), 0}, stream, make([]byte, frameSum)))
 	f.Fuzz(func(t *testing.T, raw []byte) {
 		var file bytes.Buffer
-		s := &sealer{w: &file, aead: aead}
+		s := &chunkEncrypter{w: &file, aead: aead}
 		_, err := s.Write(raw)
 		if err := errors.Join(err, s.close()); err != nil {
 			t.Fatal(err)

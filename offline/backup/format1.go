@@ -35,10 +35,10 @@ func isFormat1(m *medium) bool {
 }
 
 // openFormat1 returns the records of a backup and its head of kindInfo.
-func openFormat1(ctx context.Context, m *medium, password []byte, report *Report) (records, head, error) {
+func openFormat1(ctx context.Context, m *medium, password []byte, report *Report) (records, recordHeader, error) {
 	start := make([]byte, len(magic)+3+format1Lock)
 	if m.read(start) < len(start) {
-		return nil, head{}, ErrCut
+		return nil, recordHeader{}, ErrCut
 	}
 	if !bytes.HasPrefix(start, []byte(format1Start)) {
 		copy(start, format1Start)
@@ -46,27 +46,27 @@ func openFormat1(ctx context.Context, m *medium, password []byte, report *Report
 	}
 	key, err := openKey(ctx, password, start[len(magic)+3:])
 	if err != nil {
-		return nil, head{}, err
+		return nil, recordHeader{}, err
 	}
 	defer clear(key)
 	chunks := &chunkReader{m: m, report: report, buf: make([]byte, chunkSize)}
-	if chunks.aead, err = seal(key); err != nil {
-		return nil, head{}, err
+	if chunks.aead, err = newCipher(key); err != nil {
+		return nil, recordHeader{}, err
 	}
 	if chunks.mender, err = newMender(key, chunks.aead); err != nil {
-		return nil, head{}, err
+		return nil, recordHeader{}, err
 	}
 	plain, err := newBridge(chunks)
 	if err != nil {
-		return nil, head{}, err
+		return nil, recordHeader{}, err
 	}
 	info, err := readInfo(plain)
 	if err != nil {
 		plain.close()
 		if report.Cut {
-			return nil, head{}, ErrCut
+			return nil, recordHeader{}, ErrCut
 		}
-		return nil, head{}, fmt.Errorf("backup: its beginning is lost: %w", ErrDamaged)
+		return nil, recordHeader{}, fmt.Errorf("backup: its beginning is lost: %w", ErrDamaged)
 	}
 	return &format1Reader{plain: plain, entries: &Reader{in: plain}, report: report, buf: make([]byte, pieceSize)}, info, nil
 }
@@ -78,15 +78,15 @@ type format1Reader struct {
 	report  *Report
 	stopped bool // nothing more can be read
 
-	entry head   // of the file being read; Offset is that of data
-	data  []byte // read from it, and not yet returned
-	other []byte // the same bytes from the second decoder
+	entry recordHeader // of the file being read; Offset is that of data
+	data  []byte       // read from it, and not yet returned
+	other []byte       // the same bytes from the second decoder
 	buf   []byte
 }
 
 func (r *format1Reader) close() { r.plain.close() }
 
-func (r *format1Reader) next() (head, []byte, error) {
+func (r *format1Reader) next() (recordHeader, []byte, error) {
 	for {
 		r.advance(r.run(false))
 		if n := r.run(true); n > 0 {
@@ -98,13 +98,15 @@ func (r *format1Reader) next() (head, []byte, error) {
 			if !r.report.Cut {
 				r.report.BadBytes = max(1, r.report.BadBytes)
 			}
-			return head{}, nil, io.EOF
+			return recordHeader{}, nil, io.EOF
 		}
 		r.plain.other = r.plain.other[:0]
 		r.plain.differed = false
 		if r.entries.left > 0 {
 			n, err := r.entries.Read(r.buf)
-			r.data, r.other, r.stopped = r.buf[:n], r.plain.other, err != nil
+			r.data = r.buf[:n]
+			r.other = r.plain.other
+			r.stopped = err != nil
 			continue
 		}
 		e, err := r.entries.Next()
@@ -112,15 +114,15 @@ func (r *format1Reader) next() (head, []byte, error) {
 		case r.plain.differed: // a head is lost, and with it the place of all later ones
 			r.stopped = true
 		case errors.Is(err, io.EOF):
-			return head{Kind: kindEnd}, nil, nil
+			return recordHeader{Kind: kindEnd}, nil, nil
 		case errors.Is(err, ErrLater):
-			return head{}, nil, err
+			return recordHeader{}, nil, err
 		case err != nil:
 			r.stopped = true
 		case e.Dir:
-			return head{Kind: kindDir, Name: e.Name, Mode: uint32(e.Mode)}, nil, nil
+			return recordHeader{Kind: kindDir, Name: e.Name, Mode: uint32(e.Mode)}, nil, nil
 		default:
-			r.entry = head{Kind: kindFile, Name: e.Name, Mode: uint32(e.Mode), Size: e.Size}
+			r.entry = recordHeader{Kind: kindFile, Name: e.Name, Mode: uint32(e.Mode), Size: e.Size}
 			listed := r.entry
 			listed.Kind = kindListed
 			return listed, nil, nil

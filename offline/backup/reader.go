@@ -14,14 +14,13 @@ import (
 	"outrider/mesh/identity"
 )
 
-// A Reader reads a backup from its beginning to its end. Every byte that it
-// gives was sealed by who had the password; that none is missing is known when
-// Next has returned io.EOF.
+// A Reader reads a backup sequentially. Every byte that it returns is authenticated. The backup
+// is known to be complete only once Next has returned io.EOF.
 type Reader struct {
 	info  Info
 	close func()
-	in    io.Reader
-	left  int64 // of the content of the entry
+	in    io.Reader // the decrypted, decompressed stream
+	left  int64     // unread bytes of the current entry
 	files int
 	bytes int64
 }
@@ -45,26 +44,26 @@ func Open(ctx context.Context, r io.Reader, password []byte) (*Reader, error) {
 		return openSequential(scan), nil
 	}
 	locked := make([]byte, binary.BigEndian.Uint16(start[len(magic)+1:]))
-	if len(locked) > maxLock {
+	if len(locked) > maxLockedKey {
 		return nil, fmt.Errorf("backup: %w", ErrDamaged)
 	}
 	if _, err := io.ReadFull(r, locked); err != nil {
-		return nil, cut(err)
+		return nil, wrapReadError(err)
 	}
 	key, err := openKey(ctx, password, locked)
 	if err != nil {
 		return nil, err
 	}
 	defer clear(key)
-	aead, err := seal(key)
+	aead, err := newCipher(key)
 	if err != nil {
 		return nil, err
 	}
-	zip, err := zstd.NewReader(&opener{r: r, aead: aead}, zstd.WithDecoderConcurrency(1), zstd.WithDecoderMaxWindow(window), zstd.WithDecoderLowmem(true))
+	zip, err := zstd.NewReader(&chunkDecrypter{r: r, aead: aead}, zstd.WithDecoderConcurrency(1), zstd.WithDecoderMaxWindow(zstdWindow), zstd.WithDecoderLowmem(true))
 	if err != nil {
 		return nil, fmt.Errorf("backup: %w", err)
 	}
-	out, err := read(zip)
+	out, err := newPlainReader(zip)
 	if err != nil {
 		zip.Close()
 		return nil, err
@@ -73,8 +72,8 @@ func Open(ctx context.Context, r io.Reader, password []byte) (*Reader, error) {
 	return out, nil
 }
 
-// read begins with the plain stream.
-func read(in io.Reader) (*Reader, error) {
+// newPlainReader returns a Reader for the decrypted, decompressed stream in.
+func newPlainReader(in io.Reader) (*Reader, error) {
 	h, err := readInfo(in)
 	if err != nil {
 		return nil, err
@@ -82,26 +81,26 @@ func read(in io.Reader) (*Reader, error) {
 	return &Reader{in: in, info: h.info()}, nil
 }
 
-func readInfo(in io.Reader) (head, error) {
-	h, err := readHead(in)
+func readInfo(in io.Reader) (recordHeader, error) {
+	h, err := readHeader(in)
 	if err == nil && (h.Kind != kindInfo || h.Files < 0 || h.Size < 0) {
 		err = fmt.Errorf("backup: it does not say what it is: %w", ErrDamaged)
 	}
 	return h, err
 }
 
-// Info is what the backup says of itself.
+// Info returns the backup's metadata.
 func (r *Reader) Info() Info { return r.info }
 
-// Close frees what the reader needs.
+// Close releases the reader's resources. It does not close the underlying file.
 func (r *Reader) Close() {
 	if r.close != nil {
 		r.close()
 	}
 }
 
-// cut names an end that came too early.
-func cut(err error) error {
+// wrapReadError converts an unexpected end of input into ErrCut, and wraps other read errors.
+func wrapReadError(err error) error {
 	if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
 		return ErrCut
 	}
@@ -113,10 +112,10 @@ func cut(err error) error {
 	return fmt.Errorf("backup: read: %w", err)
 }
 
-func readHead(in io.Reader) (h head, err error) {
+func readHeader(in io.Reader) (h recordHeader, err error) {
 	var size [4]byte
 	if _, err := io.ReadFull(in, size[:]); err != nil {
-		return h, cut(err)
+		return h, wrapReadError(err)
 	}
 	n := binary.BigEndian.Uint32(size[:])
 	if n > maxHead {
@@ -124,7 +123,7 @@ func readHead(in io.Reader) (h head, err error) {
 	}
 	raw := make([]byte, n)
 	if _, err := io.ReadFull(in, raw); err != nil {
-		return h, cut(err)
+		return h, wrapReadError(err)
 	}
 	if err := identity.UnmarshalOpen(raw, &h); err != nil {
 		return h, fmt.Errorf("backup: %v: %w", err, ErrDamaged)
@@ -132,47 +131,49 @@ func readHead(in io.Reader) (h head, err error) {
 	return h, nil
 }
 
-// Next goes to the next entry, whose content Read then gives. io.EOF means that
-// the backup was read to its end and is whole.
+// Next advances to the next entry, whose content Read then returns. io.EOF means that the whole
+// backup was read and is complete.
 func (r *Reader) Next() (Entry, error) {
 	if _, err := io.Copy(io.Discard, r); err != nil {
 		return Entry{}, err
 	}
-	h, err := readHead(r.in)
+	h, err := readHeader(r.in)
 	if err != nil {
 		return Entry{}, err
 	}
 	switch h.Kind {
 	case kindDir, kindFile:
 	case kindEnd:
-		return Entry{}, r.end(h)
+		return Entry{}, r.checkEnd(h)
 	default:
 		return Entry{}, fmt.Errorf("backup: entry of kind %d: %w", h.Kind, ErrLater)
 	}
 	if err := checkName(h.Name); err != nil {
 		return Entry{}, err
 	}
-	if r.files++; r.files > MaxFiles || h.Size < 0 || h.Kind == kindDir && h.Size > 0 {
+	r.files++
+	if r.files > MaxFiles || h.Size < 0 || h.Kind == kindDir && h.Size > 0 {
 		return Entry{}, fmt.Errorf("backup: entry %.80q: %w", h.Name, ErrDamaged)
 	}
 	r.left = h.Size
 	return h.entry(), nil
 }
 
-func (r *Reader) end(h head) error {
+// checkEnd compares the end marker's totals with the entries read. It returns io.EOF if they match.
+func (r *Reader) checkEnd(h recordHeader) error {
 	if h.Files != r.files || h.Size != r.bytes {
 		return fmt.Errorf("backup: %d files of %d: %w", r.files, h.Files, ErrDamaged)
 	}
-	// The last chunk proves that nothing was cut off behind the end.
+	// Read on to the final chunk, whose flag proves that the file was not truncated.
 	if n, err := io.Copy(io.Discard, r.in); err != nil {
-		return cut(err)
+		return wrapReadError(err)
 	} else if n > 0 {
 		return fmt.Errorf("backup: more after the end: %w", ErrDamaged)
 	}
 	return io.EOF
 }
 
-// Read gives the content of the entry that Next returned last.
+// Read reads the content of the entry that Next returned last.
 func (r *Reader) Read(p []byte) (int, error) {
 	if r.left == 0 {
 		return 0, io.EOF
@@ -180,22 +181,22 @@ func (r *Reader) Read(p []byte) (int, error) {
 	n, err := r.in.Read(p[:min(int64(len(p)), r.left)])
 	r.left, r.bytes = r.left-int64(n), r.bytes+int64(n)
 	if err != nil && (r.left > 0 || !errors.Is(err, io.EOF)) {
-		return n, cut(err)
+		return n, wrapReadError(err)
 	}
 	return n, nil
 }
 
-// An opener opens the chunks that a sealer made.
-type opener struct {
+// A chunkDecrypter is an io.Reader that decrypts the output of a chunkEncrypter.
+type chunkDecrypter struct {
 	r     io.Reader
 	aead  cipher.AEAD
-	chunk uint64
-	buf   []byte // all of the chunk
-	rest  []byte // what was not read yet
-	last  bool
+	chunk uint64 // number of the next chunk
+	buf   []byte // buffer for one chunk
+	rest  []byte // unread plaintext in buf
+	last  bool   // the final chunk has been decrypted
 }
 
-func (o *opener) Read(p []byte) (int, error) {
+func (o *chunkDecrypter) Read(p []byte) (int, error) {
 	for len(o.rest) == 0 {
 		if o.last {
 			return 0, io.EOF
@@ -209,10 +210,10 @@ func (o *opener) Read(p []byte) (int, error) {
 	return n, nil
 }
 
-func (o *opener) next() error {
+func (o *chunkDecrypter) next() error {
 	var size [4]byte
 	if _, err := io.ReadFull(o.r, size[:]); err != nil {
-		return cut(err)
+		return wrapReadError(err)
 	}
 	n := binary.BigEndian.Uint32(size[:])
 	length := int(n &^ lastChunk)
@@ -224,12 +225,14 @@ func (o *opener) next() error {
 	}
 	sealed := o.buf[:length+o.aead.Overhead()]
 	if _, err := io.ReadFull(o.r, sealed); err != nil {
-		return cut(err)
+		return wrapReadError(err)
 	}
 	plain, err := o.aead.Open(sealed[:0], nonce(o.chunk), sealed, size[:])
 	if err != nil {
 		return ErrDamaged
 	}
-	o.chunk, o.rest, o.last = o.chunk+1, plain, n&lastChunk != 0
+	o.chunk = o.chunk + 1
+	o.rest = plain
+	o.last = n&lastChunk != 0
 	return nil
 }

@@ -21,38 +21,38 @@ type recordReader struct {
 }
 
 // openFormat2 returns the records of a backup and its head of kindInfo.
-func openFormat2(ctx context.Context, m *medium, password []byte, report *Report) (records, head, error) {
+func openFormat2(ctx context.Context, m *medium, password []byte, report *Report) (records, recordHeader, error) {
 	h, err := findHeader(m)
 	if err != nil {
-		return nil, head{}, err
+		return nil, recordHeader{}, err
 	}
 	key, err := openKey(ctx, password, h.lock)
 	if err != nil {
-		return nil, head{}, err
+		return nil, recordHeader{}, err
 	}
 	defer clear(key)
-	aead, err := seal(key)
+	aead, err := newCipher(key)
 	if err != nil {
-		return nil, head{}, err
+		return nil, recordHeader{}, err
 	}
 	raw, err := aead.Open(nil, nonce(0), h.info, nil)
 	if err != nil {
-		return nil, head{}, fmt.Errorf("backup: header: %w", ErrDamaged)
+		return nil, recordHeader{}, fmt.Errorf("backup: header: %w", ErrDamaged)
 	}
 	info, err := readInfo(bytes.NewReader(raw))
 	if err != nil {
-		return nil, head{}, err
+		return nil, recordHeader{}, err
 	}
 	first, err := newStripe(aead, h)
 	if err != nil {
-		return nil, head{}, err
+		return nil, recordHeader{}, err
 	}
 	r, err := newRecordReader(&stripeReader{stripe: first, m: m, report: report})
 	return r, info, err
 }
 
 func newRecordReader(in io.Reader) (*recordReader, error) {
-	zip, err := zstd.NewReader(nil, zstd.WithDecoderConcurrency(1), zstd.WithDecoderMaxMemory(window))
+	zip, err := zstd.NewReader(nil, zstd.WithDecoderConcurrency(1), zstd.WithDecoderMaxMemory(zstdWindow))
 	if err != nil {
 		return nil, fmt.Errorf("backup: %w", err)
 	}
@@ -61,21 +61,21 @@ func newRecordReader(in io.Reader) (*recordReader, error) {
 
 func (r *recordReader) close() { r.zip.Close() }
 
-func (r *recordReader) next() (head, []byte, error) {
+func (r *recordReader) next() (recordHeader, []byte, error) {
 	for {
 		h, data, err := r.record()
 		switch {
 		case errors.Is(err, errGap):
 		case errors.Is(err, ErrCut):
-			return head{}, nil, io.EOF
+			return recordHeader{}, nil, io.EOF
 		default:
 			return h, data, err
 		}
 	}
 }
 
-func (r *recordReader) record() (head, []byte, error) {
-	h, err := readHead(r.in)
+func (r *recordReader) record() (recordHeader, []byte, error) {
+	h, err := readHeader(r.in)
 	if err != nil || h.Kind != kindFile {
 		return h, nil, err
 	}
@@ -83,7 +83,7 @@ func (r *recordReader) record() (head, []byte, error) {
 		return h, nil, fmt.Errorf("backup: entry %.80q: %w", h.Name, ErrDamaged)
 	}
 	if _, err := io.ReadFull(r.in, r.packed[:h.Packed]); err != nil {
-		return h, nil, cut(err)
+		return h, nil, wrapReadError(err)
 	}
 	r.plain, err = r.zip.DecodeAll(r.packed[:h.Packed], r.plain[:0])
 	if err != nil || int64(len(r.plain)) != min(pieceSize, h.Size-h.Offset) {

@@ -13,7 +13,7 @@ import (
 type Scanner struct {
 	m      *medium
 	in     records
-	about  head // of kindInfo
+	about  recordHeader // of kindInfo
 	report Report
 	ended  bool // the record of kindEnd has come
 
@@ -24,7 +24,7 @@ type Scanner struct {
 // records gives the authenticated records of one format in the order of the file, and then
 // io.EOF. The data of a record of kindFile belongs at its Offset.
 type records interface {
-	next() (h head, data []byte, err error)
+	next() (h recordHeader, data []byte, err error)
 	close()
 }
 
@@ -127,7 +127,7 @@ func (s *Scanner) Next() (Piece, error) {
 }
 
 // enter checks a record and returns its entry.
-func (s *Scanner) enter(h head, length int) (*scanned, error) {
+func (s *Scanner) enter(h recordHeader, length int) (*scanned, error) {
 	if !slices.Contains([]uint8{kindDir, kindFile, kindListed, kindGone}, h.Kind) {
 		return nil, fmt.Errorf("backup: entry of kind %d: %w", h.Kind, ErrLater)
 	}

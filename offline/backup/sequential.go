@@ -10,14 +10,14 @@ import (
 type sequential struct {
 	scan  *Scanner
 	buf   bytes.Buffer
-	entry Entry // whose content is being read
-	at    int64 // bytes of it so far
-	end   head  // counts what was read
+	entry Entry        // whose content is being read
+	at    int64        // bytes of it so far
+	end   recordHeader // counts what was read
 	done  bool
 }
 
 func openSequential(scan *Scanner) *Reader {
-	s := &sequential{scan: scan, end: head{Kind: kindEnd}}
+	s := &sequential{scan: scan, end: recordHeader{Kind: kindEnd}}
 	return &Reader{info: scan.Info(), in: s, close: scan.Close}
 }
 
@@ -57,7 +57,7 @@ func (s *sequential) fill() error {
 	return nil
 }
 
-func (s *sequential) put(h head) error {
+func (s *sequential) put(h recordHeader) error {
 	raw, err := h.encode()
 	s.buf.Write(raw)
 	return err

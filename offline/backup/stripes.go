@@ -88,7 +88,9 @@ func (s *stripeWriter) record(parts ...[]byte) error {
 			}
 			n := copy(shard[shardHead+at:], p)
 			binary.BigEndian.PutUint16(shard[2:], uint16(at+n))
-			s.used, p, first = s.used+n, p[n:], false
+			s.used = s.used + n
+			p = p[n:]
+			first = false
 		}
 	}
 	return nil

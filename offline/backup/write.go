@@ -27,11 +27,13 @@ type Source struct {
 	Open func() (io.ReadCloser, error)
 }
 
-// head returns the head of a folder, or one of the given kind for a file.
-func (s Source) head(kind uint8) head {
-	h := head{Kind: kind, Name: s.Name, Mode: uint32(s.Mode.Perm()), Size: s.Size, Essential: s.Essential}
+// head returns the recordHeader of a folder, or one of the given kind for a file.
+func (s Source) head(kind uint8) recordHeader {
+	h := recordHeader{Kind: kind, Name: s.Name, Mode: uint32(s.Mode.Perm()), Size: s.Size, Essential: s.Essential}
 	if s.Dir {
-		h.Kind, h.Size, h.Essential = kindDir, 0, true
+		h.Kind = kindDir
+		h.Size = 0
+		h.Essential = true
 	}
 	return h
 }
@@ -77,7 +79,7 @@ func Write(ctx context.Context, w io.Writer, password []byte, cost kdf.Params, i
 
 // describe checks the sources against the limits, and returns the head of kindInfo.
 func describe(info Info, sources []Source) ([]byte, error) {
-	h := info.head()
+	h := info.header()
 	h.Files, h.Size = len(sources), 0
 	names := 0
 	for _, s := range sources {
@@ -119,7 +121,7 @@ func (w *recordWriter) all(sources []Source) error {
 	if err := w.essentials(sources); err != nil {
 		return err
 	}
-	if err := w.record(head{Kind: kindEnd}, nil); err != nil {
+	if err := w.record(recordHeader{Kind: kindEnd}, nil); err != nil {
 		return err
 	}
 	return w.out.flush()
@@ -179,7 +181,7 @@ func (w *recordWriter) content(s Source) error {
 	return nil
 }
 
-func (w *recordWriter) record(h head, packed []byte) error {
+func (w *recordWriter) record(h recordHeader, packed []byte) error {
 	if err := w.ctx.Err(); err != nil {
 		return err
 	}

@@ -14,16 +14,18 @@ import (
 	"outrider/mesh/identity/kdf"
 )
 
-// A Writer writes one backup in format 1. Nothing counts before Close has returned nil.
+// A Writer writes one backup in format 1, a single compressed and encrypted stream. The backup
+// is valid only after Close has returned nil.
 type Writer struct {
-	chunks *sealer
+	chunks *chunkEncrypter
 	zip    *zstd.Encoder
 	files  int
 	bytes  int64
 }
 
-// Create begins a backup that a password opens. cost is that of the password.
-// It writes format 1, which releases 2 and 3 can read but which has no redundancy. Prefer Write.
+// Create starts a backup that is encrypted with password. cost sets the work of the password
+// hash. Create writes format 1, which releases 2 and 3 can read but which has no redundancy.
+// Prefer Write.
 func Create(ctx context.Context, w io.Writer, password []byte, cost kdf.Params, info Info) (*Writer, error) {
 	aead, locked, err := newKey(ctx, password, cost)
 	if err != nil {
@@ -34,16 +36,16 @@ func Create(ctx context.Context, w io.Writer, password []byte, cost kdf.Params, 
 	if _, err := w.Write(append(start, locked...)); err != nil {
 		return nil, fmt.Errorf("backup: write: %w", err)
 	}
-	out := &Writer{chunks: &sealer{w: w, aead: aead}}
-	// One goroutine and a small window: a board with 512 MB makes backups too.
-	out.zip, err = zstd.NewWriter(out.chunks, zstd.WithEncoderLevel(zstd.SpeedFastest), zstd.WithEncoderConcurrency(1), zstd.WithWindowSize(window), zstd.WithLowerEncoderMem(true))
+	out := &Writer{chunks: &chunkEncrypter{w: w, aead: aead}}
+	// Use one goroutine and a small window, so that this works on a machine with 512 MB.
+	out.zip, err = zstd.NewWriter(out.chunks, zstd.WithEncoderLevel(zstd.SpeedFastest), zstd.WithEncoderConcurrency(1), zstd.WithWindowSize(zstdWindow), zstd.WithLowerEncoderMem(true))
 	if err != nil {
 		return nil, fmt.Errorf("backup: %w", err)
 	}
-	return out, out.head(info.head())
+	return out, out.writeHeader(info.header())
 }
 
-func (w *Writer) head(h head) error {
+func (w *Writer) writeHeader(h recordHeader) error {
 	b, err := h.encode()
 	if err == nil {
 		_, err = w.zip.Write(b)
@@ -51,19 +53,20 @@ func (w *Writer) head(h head) error {
 	return err
 }
 
-// Add writes one entry, of a file with its content: exactly Size bytes.
+// Add writes one entry. For a file, it reads exactly e.Size bytes from content.
 func (w *Writer) Add(e Entry, content io.Reader) error {
 	if err := checkName(e.Name); err != nil {
 		return err
 	}
-	h := head{Kind: kindDir, Name: e.Name, Mode: uint32(e.Mode.Perm())}
+	h := recordHeader{Kind: kindDir, Name: e.Name, Mode: uint32(e.Mode.Perm())}
 	if !e.Dir {
 		h.Kind, h.Size = kindFile, e.Size
 	}
-	if err := w.head(h); err != nil {
+	if err := w.writeHeader(h); err != nil {
 		return err
 	}
-	if w.files++; w.files > MaxFiles {
+	w.files++
+	if w.files > MaxFiles {
 		return fmt.Errorf("backup: more than %d files", MaxFiles)
 	}
 	if e.Dir {
@@ -80,39 +83,43 @@ func (w *Writer) Add(e Entry, content io.Reader) error {
 	return nil
 }
 
-// Close writes the end, by which a reader knows that nothing is missing.
+// Close writes the end marker, which tells a reader that nothing is missing.
 func (w *Writer) Close() error {
-	return errors.Join(w.head(head{Kind: kindEnd, Files: w.files, Size: w.bytes}), w.zip.Close(), w.chunks.close())
+	return errors.Join(w.writeHeader(recordHeader{Kind: kindEnd, Files: w.files, Size: w.bytes}), w.zip.Close(), w.chunks.close())
 }
 
-// parallelChunks are encrypted at once. A backup uses AES even where that is slow, because
-// nobody knows which release, or a machine in FIPS mode, will restore it.
+// parallelChunks is how many chunks are encrypted concurrently. Backups use AES even on
+// machines where it is slow, because any release, or a machine in FIPS mode, must be able to
+// restore them.
 const parallelChunks = 4
 
-// A sealer cuts a stream into chunks and seals each.
-type sealer struct {
+// A chunkEncrypter is an io.Writer that splits a stream into chunks and encrypts each.
+type chunkEncrypter struct {
 	w     io.Writer
 	aead  cipher.AEAD
-	chunk uint64
-	buf   []byte
+	chunk uint64 // number of the next chunk
+	buf   []byte // plaintext that is not yet encrypted
 	out   [parallelChunks][]byte
 }
 
-func (s *sealer) Write(p []byte) (int, error) {
+func (s *chunkEncrypter) Write(p []byte) (int, error) {
 	total := len(p)
 	for len(p) > 0 {
-		if len(s.buf) == parallelChunks*chunkSize { // there is more, so it is not the last
+		if len(s.buf) == parallelChunks*chunkSize { // more data follows, so none of these is the last chunk
 			if err := s.flush(0); err != nil {
 				return 0, err
 			}
 		}
 		n := min(len(p), parallelChunks*chunkSize-len(s.buf))
-		s.buf, p = append(s.buf, p[:n]...), p[n:]
+		s.buf = append(s.buf, p[:n]...)
+		p = p[n:]
 	}
 	return total, nil
 }
 
-func (s *sealer) flush(last uint32) error {
+// flush encrypts and writes the buffered chunks. last is lastChunk at the end of the stream,
+// otherwise 0.
+func (s *chunkEncrypter) flush(last uint32) error {
 	chunks := max(1, (len(s.buf)+chunkSize-1)/chunkSize)
 	var workers sync.WaitGroup
 	for i := range chunks {
@@ -136,4 +143,4 @@ func (s *sealer) flush(last uint32) error {
 	return nil
 }
 
-func (s *sealer) close() error { return s.flush(lastChunk) }
+func (s *chunkEncrypter) close() error { return s.flush(lastChunk) }
