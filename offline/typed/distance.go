@@ -1,9 +1,11 @@
 package typed
 
-// Distance is how many slips of the hand lie between two words: a byte left out,
-// added or mistaken, or two that have changed places.
+// Distance returns the edit distance between a and b: the number of bytes inserted, deleted or
+// replaced, and of adjacent bytes swapped (optimal string alignment).
 func Distance(a, b string) int {
-	older, old, row := make([]int, len(b)+1), make([]int, len(b)+1), make([]int, len(b)+1)
+	older := make([]int, len(b)+1)
+	old := make([]int, len(b)+1)
+	row := make([]int, len(b)+1)
 	for j := range row {
 		row[j] = j
 	}

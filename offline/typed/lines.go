@@ -8,76 +8,79 @@ import (
 	"strings"
 )
 
-// Lines reads a file or standard input line by line, whatever its encoding.
-// What was not read as lines can be read as bytes.
+// Lines reads a file or standard input line by line, in UTF-8 or UTF-16, which it detects. The
+// input after the last line read remains available through Read.
 type Lines struct {
-	r       *bufio.Reader
-	form    form
-	mark    []byte // in front of the first line
-	left    []byte // of a line end in UTF-16, which the next line began with once
-	started bool
-	line    int
+	r           *bufio.Reader
+	encoding    textEncoding
+	bom         []byte // byte-order mark, until the first line is read
+	lineEndRest []byte // the zero byte after the previous line's UTF-16LE line feed
+	started     bool
+	line        int // number of the last line read
 }
 
-// NewLines reads from r.
+// NewLines returns a Lines that reads from r.
 func NewLines(r io.Reader) *Lines { return &Lines{r: bufio.NewReaderSize(r, 4096)} }
 
-// Read gives the bytes that follow the last line.
+// Read reads the raw bytes that follow the last line.
 func (l *Lines) Read(p []byte) (int, error) { return l.r.Read(p) }
 
-// Peek shows the next bytes without reading them.
+// Peek returns the next n bytes without consuming them.
 func (l *Lines) Peek(n int) ([]byte, error) { return l.r.Peek(n) }
 
 // ErrLong means that a line is longer than was allowed.
 var ErrLong = errors.New("the line is too long")
 
-// A Line is one line without its end.
+// A Line is one line of input, without its line ending.
 type Line struct {
 	text string
-	bad  error  // an *EncodingError; text is then empty
-	raw  []byte // the bytes up to the line feed, as version 0.1.0 took them for a password
+	err  error  // an *EncodingError; text is then empty
+	raw  []byte // the undecoded bytes, which version 0.1.0 used as the password
 }
 
 // Text returns the line. Its error is an *EncodingError.
-func (l Line) Text() (string, error) { return l.text, l.bad }
+func (l Line) Text() (string, error) { return l.text, l.err }
 
-// Next returns the next line, of at most most bytes in UTF-8, and io.EOF after
-// the last.
+// Next returns the next line, or io.EOF after the last. It returns ErrLong if the line has more
+// than most bytes in UTF-8.
 func (l *Lines) Next(most int) (Line, error) {
 	if !l.started {
 		head, _ := l.r.Peek(4) // fewer bytes are a short file
-		f, mark := sniff(head)
-		l.form, l.mark, l.started = f, bytes.Clone(head[:mark]), true
+		f, mark := detectEncoding(head)
+		l.encoding = f
+		l.bom = bytes.Clone(head[:mark])
+		l.started = true
 		if _, err := l.r.Discard(mark); err != nil {
 			return Line{}, err
 		}
 	}
-	body, err := l.body(3 * most) // UTF-16 has at most two bytes for one of UTF-8, and its line end
+	body, err := l.readRawLine(3 * most) // UTF-16 needs up to twice the bytes of UTF-8, plus the line ending
 	if err != nil {
 		return Line{}, err
 	}
 	l.line++
-	out := Line{raw: l.asBefore(body)}
-	l.mark, l.left = nil, nil
-	if l.form == inUTF16LE && bytes.HasSuffix(body, []byte("\n\x00")) {
-		l.left = []byte{0}
+	out := Line{raw: l.undecodedLine(body)}
+	l.bom, l.lineEndRest = nil, nil
+	if l.encoding == inUTF16LE && bytes.HasSuffix(body, []byte("\n\x00")) {
+		l.lineEndRest = []byte{0}
 	}
-	out.text, out.bad = decode(body, l.form, l.line)
+	out.text, out.err = decode(body, l.encoding, l.line)
 	out.text = trimEnd(out.text)
-	if len(out.text) > most || out.bad != nil && len(body) > most {
+	if len(out.text) > most || out.err != nil && len(body) > most {
 		return Line{}, ErrLong
 	}
 	return out, nil
 }
 
-// asBefore is what a reader sees who knows nothing of encodings.
-func (l *Lines) asBefore(body []byte) []byte {
-	raw, _, _ := bytes.Cut(bytes.Join([][]byte{l.mark, l.left, body}, nil), []byte("\n"))
+// undecodedLine returns the line as a reader that just splits at the byte '\n' would see it,
+// including any byte-order mark.
+func (l *Lines) undecodedLine(body []byte) []byte {
+	raw, _, _ := bytes.Cut(bytes.Join([][]byte{l.bom, l.lineEndRest, body}, nil), []byte("\n"))
 	return bytes.TrimSuffix(raw, []byte("\r"))
 }
 
-// body reads up to the end of a line, and that.
-func (l *Lines) body(most int) (body []byte, err error) {
+// readRawLine reads one line, including its line ending, without decoding it.
+func (l *Lines) readRawLine(most int) (body []byte, err error) {
 	for len(body) <= most {
 		b, err := l.r.ReadByte()
 		switch {
@@ -87,15 +90,15 @@ func (l *Lines) body(most int) (body []byte, err error) {
 			return nil, err
 		}
 		body = append(body, b)
-		if l.ends(body) {
+		if l.endsLine(body) {
 			return body, nil
 		}
 	}
 	return nil, ErrLong
 }
 
-func (l *Lines) ends(body []byte) bool {
-	switch l.form {
+func (l *Lines) endsLine(body []byte) bool {
+	switch l.encoding {
 	case inUTF16LE:
 		return len(body)%2 == 0 && bytes.HasSuffix(body, []byte("\n\x00"))
 	case inUTF16BE:
@@ -114,9 +117,9 @@ func trimEnd(s string) string {
 	return s
 }
 
-// Loose returns the line as far as it can be read.
+// Loose returns the line, with U+FFFD in place of any bytes that cannot be decoded.
 func (l Line) Loose() string {
-	if l.bad != nil {
+	if l.err != nil {
 		return strings.ToValidUTF8(string(l.raw), "\ufffd")
 	}
 	return l.text

@@ -7,22 +7,20 @@ import (
 	"golang.org/x/text/unicode/norm"
 )
 
-// Name returns a name as it is kept: in the composed form of Unicode, which
-// keyboards write.
+// Name returns the form in which a name is stored: Unicode NFC, which keyboards produce.
 func Name(name string) string { return norm.NFC.String(name) }
 
-// SameName tells whether two names are one: capitals, the form of Unicode and
-// what nobody sees make no difference. All names of people are compared here.
+// SameName reports whether two names are equal, ignoring case, Unicode normalisation, spacing
+// and invisible characters. All comparisons of user names go through it.
 func SameName(a, b string) bool { return a == b || NameKey(a) == NameKey(b) }
 
-// NameKey is the same for all that SameName calls one name.
+// NameKey returns a map key that is equal for exactly those names that SameName considers equal.
 func NameKey(name string) string {
-	return norm.NFKC.String(strings.Join(strings.Fields(strings.Map(folded, Plain(name))), " "))
+	return norm.NFKC.String(strings.Join(strings.Fields(strings.Map(foldCase, Plain(name))), " "))
 }
 
-// Plain returns a text without what nobody sees, and with letters and digits in
-// their plain form: word processors join f and i into one sign, phones write
-// wide digits.
+// Plain removes invisible characters from text and normalises it to NFKC. That undoes the
+// ligatures of word processors and the full-width digits of phones.
 func Plain(text string) string {
 	return strings.Map(func(r rune) rune {
 		if Invisible(r) {
@@ -32,9 +30,8 @@ func Plain(text string) string {
 	}, norm.NFKC.String(text))
 }
 
-// folded is the least of the runes that differ by case only, as in
-// strings.EqualFold.
-func folded(r rune) rune {
+// foldCase returns the smallest rune that equals r under the case folding of strings.EqualFold.
+func foldCase(r rune) rune {
 	least := r
 	for f := unicode.SimpleFold(r); f != r; f = unicode.SimpleFold(f) {
 		least = min(least, f)
@@ -42,15 +39,14 @@ func folded(r rune) rune {
 	return least
 }
 
-// Invisible tells whether a character shows nothing: joiners, marks of
-// direction and of variation, fillers.
+// Invisible reports whether r has no visible form, like joiners, direction marks, variation
+// selectors and fillers.
 func Invisible(r rune) bool {
 	return unicode.Is(unicode.Cf, r) || unicode.Is(unicode.Variation_Selector, r) || unicode.Is(unicode.Other_Default_Ignorable_Code_Point, r)
 }
 
-// Named picks whom a typed name means among those of a list who bear it. Where
-// names differ by capitals only, the one spelled as typed is meant; of names
-// that look alike all are returned.
+// Named returns the elements of list whose name matches typed according to SameName. If exactly
+// one of them is spelled as typed, including case, only that one is returned.
 func Named[T any](list []T, name func(T) string, typed string) []T {
 	var same, exact []T
 	for _, one := range list {

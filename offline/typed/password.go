@@ -10,17 +10,17 @@ import (
 	"golang.org/x/text/unicode/norm"
 )
 
-// OneLine is a line that a terminal gave.
+// OneLine makes a Line from UTF-8 bytes read from a terminal.
 func OneLine(raw []byte) Line {
 	text, err := decode(raw, inUTF8, 1)
-	return Line{text: text, bad: err, raw: raw}
+	return Line{text: text, err: err, raw: raw}
 }
 
-// NewPassword returns the line as a password that is being chosen. One that
-// nobody could type again, because something in it cannot be seen, is an error.
+// NewPassword returns the line as a newly chosen password, in NFC. It rejects invisible
+// characters, tabs and surrounding spaces, because the user could not type the password again.
 func (l Line) NewPassword() ([]byte, error) {
-	if l.bad != nil {
-		return nil, l.bad
+	if l.err != nil {
+		return nil, l.err
 	}
 	switch {
 	case strings.TrimSpace(l.text) != l.text:
@@ -28,20 +28,20 @@ func (l Line) NewPassword() ([]byte, error) {
 	case strings.Contains(l.text, "\t"):
 		return nil, fmt.Errorf("it holds a tab, which cannot be typed in a browser: put a space there")
 	}
-	before := rune(0)
+	prev := rune(0)
 	for _, r := range l.text {
-		joins := (r == '\u200c' || r == '\u200d') && before >= 0x80 // scripts and emoji that need it
-		if r != ' ' && !joins && (!unicode.IsGraphic(r) || unicode.IsSpace(r) || Invisible(r)) {
+		isJoiner := (r == '\u200c' || r == '\u200d') && prev >= 0x80 // some scripts and emoji need these joiners
+		if r != ' ' && !isJoiner && (!unicode.IsGraphic(r) || unicode.IsSpace(r) || Invisible(r)) {
 			return nil, fmt.Errorf("it contains an invisible character (%U): type it instead of copying it", r)
 		}
-		before = r
+		prev = r
 	}
 	return []byte(norm.NFC.String(l.text)), nil
 }
 
-// OldPassword returns what the line can stand for as a password that was chosen
-// before: first as it is typed, last the very bytes of the file, which version
-// 0.1.0 took with their byte-order mark.
+// OldPassword returns the candidates to try when the line is an existing password. The
+// normalised text comes first. The raw bytes come last, because version 0.1.0 used those,
+// including a byte-order mark.
 func (l Line) OldPassword() (forms [][]byte) {
 	add := func(p []byte) {
 		for _, f := range forms {
@@ -51,13 +51,13 @@ func (l Line) OldPassword() (forms [][]byte) {
 		}
 		forms = append(forms, p)
 	}
-	if l.bad == nil {
+	if l.err == nil {
 		add([]byte(norm.NFC.String(l.text)))
 		if seen := strings.TrimSpace(Plain(l.text)); seen != "" { // copied from a page or a document
 			add([]byte(norm.NFC.String(seen)))
 		}
 	} else if western, err := charmap.Windows1252.NewDecoder().Bytes(l.raw); err == nil {
-		add(western) // the code page most likely; a wrong guess opens nothing
+		add(western) // the likeliest code page; a wrong guess just fails to unlock
 	}
 	add(l.raw)
 	return forms

@@ -1,6 +1,9 @@
-// Package typed normalises text that people have typed or saved, undoing what
-// editors, email and word processors do to it. Ambiguous input gives an error that
-// names the line, the value and the fix.
+// Package typed normalises text that people have typed or saved, undoing what editors, email
+// and word processors do to it. Ambiguous input gives an error that names the line, the value
+// and the fix.
+//
+// Text and Lines decode files, SameName compares user names, and Line.NewPassword and
+// Line.OldPassword prepare passwords.
 package typed
 
 import (
@@ -13,30 +16,29 @@ import (
 	"unicode/utf8"
 )
 
-// An EncodingError means that bytes are no text in UTF-8 or UTF-16. Which
-// letters they stand for only the program knows that saved them.
+// An EncodingError means that the input is neither valid UTF-8 nor UTF-16. The code page is not
+// guessed, since only the program that saved the file knows it.
 type EncodingError struct {
 	Line int  // from 1
-	Byte byte // the first that cannot be read
+	Byte byte // the first invalid byte
 }
 
 func (e *EncodingError) Error() string {
 	return fmt.Sprintf("line %d has the byte 0x%02x, which is not UTF-8: the file was saved in an old code page; save it again with the encoding UTF-8", e.Line, e.Byte)
 }
 
-// form is how letters are written in bytes.
-type form uint8
+// A textEncoding is one of the supported Unicode encodings.
+type textEncoding uint8
 
 const (
-	inUTF8 form = iota
+	inUTF8 textEncoding = iota
 	inUTF16LE
 	inUTF16BE
 )
 
-// sniff tells from a file's first bytes how its letters are written, and how
-// many bytes the byte-order mark has. UTF-16 is known without its mark when the
-// first two letters are of ASCII.
-func sniff(head []byte) (f form, mark int) {
+// detectEncoding returns the encoding of a file that starts with head, and the length of its
+// byte-order mark. UTF-16 without a mark is recognised if the first two characters are ASCII.
+func detectEncoding(head []byte) (f textEncoding, mark int) {
 	switch {
 	case bytes.HasPrefix(head, []byte("\xef\xbb\xbf")):
 		return inUTF8, 3
@@ -53,17 +55,17 @@ func sniff(head []byte) (f form, mark int) {
 	return inUTF8, 0
 }
 
-// Text returns what a file says, without its byte-order mark. Its error is an
-// *EncodingError.
+// Text decodes a UTF-8 or UTF-16 file and drops its byte-order mark. Its error is an *EncodingError.
 func Text(raw []byte) (string, error) {
-	f, mark := sniff(raw)
+	f, mark := detectEncoding(raw)
 	return decode(raw[mark:], f, 1)
 }
 
-// decode reads bytes without a mark, which begin in a line of their file.
-func decode(raw []byte, f form, line int) (string, error) {
+// decode converts raw, which has no byte-order mark, to a string. line is the number of raw's
+// first line, for errors.
+func decode(raw []byte, f textEncoding, line int) (string, error) {
 	if f == inUTF8 {
-		if at := invalid(raw); at >= 0 {
+		if at := firstInvalidUTF8(raw); at >= 0 {
 			return "", &EncodingError{Line: line + bytes.Count(raw[:at], []byte("\n")), Byte: raw[at]}
 		}
 		return string(raw), nil
@@ -82,20 +84,20 @@ func decode(raw []byte, f form, line int) (string, error) {
 				line++
 			}
 		}
-		return "", &EncodingError{Line: line, Byte: 0xd8} // half of a pair
+		return "", &EncodingError{Line: line, Byte: 0xd8} // an unpaired surrogate
 	}
 	return string(runes), nil
 }
 
-func (f form) order() binary.ByteOrder {
+func (f textEncoding) order() binary.ByteOrder {
 	if f == inUTF16BE {
 		return binary.BigEndian
 	}
 	return binary.LittleEndian
 }
 
-// invalid is where raw stops being UTF-8, or -1.
-func invalid(raw []byte) int {
+// firstInvalidUTF8 returns the offset of the first invalid byte, or -1.
+func firstInvalidUTF8(raw []byte) int {
 	for at := 0; at < len(raw); {
 		r, n := utf8.DecodeRune(raw[at:])
 		if r == utf8.RuneError && n == 1 {
@@ -106,10 +108,10 @@ func invalid(raw []byte) int {
 	return -1
 }
 
-// Loose returns what a file says as far as it can be read: enough to find a link
-// between words of an old code page.
+// Loose is like Text but replaces undecodable bytes with U+FFFD. That is enough to find a link
+// in a file saved in a legacy code page.
 func Loose(raw []byte) string {
-	f, mark := sniff(raw)
+	f, mark := detectEncoding(raw)
 	if text, err := decode(raw[mark:], f, 1); err == nil {
 		return text
 	}
