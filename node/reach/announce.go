@@ -13,20 +13,20 @@ import (
 	"outrider/node/config"
 )
 
-// Announce opens the sockets on which this node announces itself and hears
-// others, and returns what serves them until its context ends. It comes before
-// gossip, which may have the same port. Without them neighbours are still found
-// by their addresses, so that trouble is told and ends nothing.
+// Announce opens the sockets for LAN discovery, on which this node announces itself and hears
+// other nodes. It returns a function that serves them until its context ends. Call it before
+// starting gossip, which may share the port. A failure is only logged, because neighbours can
+// still be found by their addresses.
 func Announce(c config.Config, self identity.NodeID, near *Near, log *slog.Logger) func(context.Context) error {
 	off := func(context.Context) error { return nil }
 	if !c.Announces() {
 		return off
 	}
-	listens := listeners(c)
+	listens := announcedListeners(c)
 	a, err := announce.Open(announce.Config{
-		Self: self, MeshPort: listens[0].Port(), GossipPort: c.GossipAddr().Port(), Pace: pace(c.LinkClass()),
-		On: func(a here.Addr) bool { return listening(listens, a.IP) }, Quiet: near.quietOn,
-		Keys: near.allKeys, Known: near.member, Around: near.around, Found: near.announced, Log: log,
+		Self: self, MeshPort: listens[0].Port(), GossipPort: c.GossipAddr().Port(), Pace: announceInterval(c.LinkClass()),
+		On: func(a here.Addr) bool { return listensOn(listens, a.IP) }, Quiet: near.quietOn,
+		Keys: near.allKeys, Known: near.member, Around: near.memberCount, Found: near.announced, Log: log,
 		Clone: func() {
 			if !near.cloned.Swap(true) {
 				log.Error("another machine uses this node's identity: see `outrider doctor`")
@@ -43,17 +43,18 @@ func Announce(c config.Config, self identity.NodeID, near *Near, log *slog.Logge
 	}
 }
 
-// pace is the time between two announcements on a wire. On Wi-Fi they go out at
-// the slowest rate.
-func pace(c cla.Class) time.Duration {
+// announceInterval returns the time between announcements. It is longer on Wi-Fi, which sends
+// multicast at its slowest rate.
+func announceInterval(c cla.Class) time.Duration {
 	if c == cla.WiFi {
 		return 20 * time.Second
 	}
 	return 10 * time.Second
 }
 
-// listeners are where other nodes reach this one, on the port that is announced.
-func listeners(c config.Config) (all []netip.AddrPort) {
+// announcedListeners returns the non-loopback mesh listeners that share the port of the first
+// one, which is the port that is announced.
+func announcedListeners(c config.Config) (all []netip.AddrPort) {
 	for _, s := range c.MeshListen() {
 		if a, err := netip.ParseAddrPort(s); err == nil && !a.Addr().Unmap().IsLoopback() && (len(all) == 0 || a.Port() == all[0].Port()) {
 			all = append(all, a)
@@ -62,8 +63,8 @@ func listeners(c config.Config) (all []netip.AddrPort) {
 	return all
 }
 
-// listening reports whether links are taken at an address of this machine.
-func listening(listens []netip.AddrPort, ip netip.Addr) bool {
+// listensOn reports whether one of the listeners accepts links at the local address ip.
+func listensOn(listens []netip.AddrPort, ip netip.Addr) bool {
 	for _, l := range listens {
 		at := l.Addr().Unmap()
 		if at == ip || at.IsUnspecified() && (at.Is6() || ip.Is4()) {

@@ -10,28 +10,28 @@ import (
 	"outrider/node/config"
 )
 
-// An Asker asks who is at the addresses of a join link while this node has no
-// contact at all: gossip may be closed to it, and nodes of earlier versions give
-// no directions.
+// An Asker probes the seed addresses, from the join link and the settings, while this node has
+// no contact at all. Gossip alone may not be enough: this node may lack its current key, and
+// nodes of earlier versions do not answer such gossip with their address.
 type Asker struct {
 	Network identity.NetworkID
-	Seeds   []string // "host:port" of gossip sockets
-	Pause   time.Duration
-	// Ask returns who answers at "host:port", and with which root record.
+	Seeds   []string      // "host:port" of gossip sockets
+	Pause   time.Duration // between rounds of probes
+	// Ask returns the ID and the network's root record of the node at "host:port".
 	Ask   func(ctx context.Context, addr string) (identity.NodeID, []byte, error)
-	Alone func() bool
-	Near  *Near
+	Alone func() bool // reports whether this node has no contact
+	Near  *Near       // receives the nodes that are found
 	Log   *slog.Logger
 }
 
-// Run asks until ctx ends.
+// Run probes the seeds until ctx ends.
 func (a Asker) Run(ctx context.Context) error {
 	addrs := meshAddrs(a.Seeds)
-	turn := time.NewTicker(a.Pause)
-	defer turn.Stop()
+	tick := time.NewTicker(a.Pause)
+	defer tick.Stop()
 	for {
 		select {
-		case <-turn.C:
+		case <-tick.C:
 		case <-ctx.Done():
 			return nil
 		}
@@ -53,15 +53,15 @@ func (a Asker) ask(ctx context.Context, addr string) {
 		return
 	}
 	root, err := identity.ParseRoot(raw)
-	at, bad := netip.ParseAddrPort(addr)
-	if err != nil || bad != nil || root.ID() != a.Network {
+	at, addrErr := netip.ParseAddrPort(addr)
+	if err != nil || addrErr != nil || root.ID() != a.Network {
 		return // another network's node has the address now
 	}
 	a.Near.Found(id, at)
 }
 
-// meshAddrs returns where links are likely taken beside gossip sockets: where
-// gossip has its usual port, links have theirs.
+// meshAddrs guesses the mesh addresses of the seeds: a seed on the default gossip port is
+// assumed to accept links on the default mesh port.
 func meshAddrs(seeds []string) (out []string) {
 	c := config.Default()
 	gossip, mesh := c.GossipAddr().Port(), netip.MustParseAddrPort(c.MeshListen()[0]).Port()

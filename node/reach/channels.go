@@ -121,7 +121,8 @@ func (c *channels) contact(n onChannel, up bool) {
 	n.channel.Contact(radio.Short(n.peer), up)
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if delete(c.neighbours, n); up {
+	delete(c.neighbours, n)
+	if up {
 		c.neighbours[n] = true
 	}
 	c.signal()

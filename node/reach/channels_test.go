@@ -17,7 +17,7 @@ func TestChannelContactOutlastsALink(t *testing.T) {
 	c, peer := newContacts(nil, time.Now, quietLog()), node(1)
 	shown := func(class string, up bool) {
 		t.Helper()
-		if l, _ := c.one(peer); l.Class != class || l.Up != up || len(c.history()) != 1 || c.history()[0].End.IsZero() != up {
+		if l, _ := c.linkStatus(peer); l.Class != class || l.Up != up || len(c.history()) != 1 || c.history()[0].End.IsZero() != up {
 			t.Errorf("%+v, history %+v", l, c.history())
 		}
 	}

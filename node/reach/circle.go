@@ -13,39 +13,42 @@ import (
 )
 
 const (
-	// maxMore is how many links a node has besides the usual while not all of its
-	// wire reach each other.
-	maxMore = 24
-	// patchyAfter is how long somebody is around and does not answer before that
-	// is believed of the wire: one who has lost its power is mostly no longer around by
-	// then. Gossip takes up to two minutes to notice.
-	patchyAfter = 3 * time.Minute
-	morePause   = 2 * time.Second // between two such links
-	// unheardTurns is how often gossip has tried everybody before silence counts: on
-	// a busy machine it takes its time.
-	unheardTurns = 6
+	// maxExtraLinks is how many links a node may add to its usual ones while its subnet is
+	// patchy, that is, while some nodes on it cannot reach each other.
+	maxExtraLinks = 24
+	// patchyAfter is how long dials to a gossip member must fail before the subnet counts as
+	// patchy. Gossip takes up to two minutes to drop a node that has lost power, so such a node
+	// is usually gone by then.
+	patchyAfter       = 3 * time.Minute
+	extraLinkInterval = 2 * time.Second // between two extra links
+	// unheardRounds is how many rounds of gossip probes may pass without hearing a member
+	// directly. It is generous because gossip is slow on a busy machine.
+	unheardRounds = 6
 )
 
-// A circle is who was around when a dialer looked last, and whom it keeps links
-// with of them.
+// A circle is the dialer's view of its neighbours at the last call of look, with the subset
+// that it keeps links to. Package overlay chooses that subset so that the mesh stays connected.
 type circle struct {
-	around map[identity.NodeID]gossip.Neighbour
-	since  map[identity.NodeID]time.Time       // they are around
-	wires  map[identity.NodeID][]overlay.Place // those on a wire of ours
-	places map[identity.NodeID]overlay.Place   // the others
-	ask    []identity.NodeID
-	needed map[identity.NodeID]bool // asked for, or expected to ask
+	around       map[identity.NodeID]gossip.Neighbour
+	since        map[identity.NodeID]time.Time       // when each neighbour appeared
+	localSubnets map[identity.NodeID][]overlay.Place // for neighbours on this machine's subnets: which ones
+	remoteSubnet map[identity.NodeID]overlay.Place   // for the others: their presumed subnet
+	ask          []identity.NodeID                   // the neighbours that this node dials
+	needed       map[identity.NodeID]bool            // those in ask, and those expected to dial this node
 }
 
-// close reports whether a neighbour is on a wire of ours, or as good as that: nobody
-// else is.
-func (c circle) close(id identity.NodeID) bool { return len(c.wires) == 0 || len(c.wires[id]) > 0 }
+// isLocal reports whether a neighbour is on one of this machine's subnets. If no neighbour is,
+// all count as local.
+func (c circle) isLocal(id identity.NodeID) bool {
+	return len(c.localSubnets) == 0 || len(c.localSubnets[id]) > 0
+}
 
-// look chooses whom to keep links with of those around. d.mu is held.
+// look rebuilds d.circle: it chooses which of the current neighbours to keep links to. The
+// caller holds d.mu.
 func (d *dialer) look(around []gossip.Neighbour) {
 	c := circle{
 		around: make(map[identity.NodeID]gossip.Neighbour, len(around)), since: make(map[identity.NodeID]time.Time, len(around)), needed: map[identity.NodeID]bool{},
-		wires: map[identity.NodeID][]overlay.Place{}, places: map[identity.NodeID]overlay.Place{},
+		localSubnets: map[identity.NodeID][]overlay.Place{}, remoteSubnet: map[identity.NodeID]overlay.Place{},
 	}
 	ours := d.wires()
 	peers := make([]overlay.Peer, 0, len(around))
@@ -53,21 +56,22 @@ func (d *dialer) look(around []gossip.Neighbour) {
 		if !d.allowed(nb.ID) {
 			continue
 		}
-		since, before := d.circle.since[nb.ID]
-		if !before {
+		since, known := d.circle.since[nb.ID]
+		if !known {
 			since = time.Now()
 			if since.Sub(d.came) >= calmMost {
 				d.stirred = since
 			}
 			d.came = since
-			d.welcome(nb.ID)
+			d.resetBackoff(nb.ID)
 		}
 		c.around[nb.ID], c.since[nb.ID] = nb, since
-		p := overlay.Peer{ID: nb.ID, Doubt: d.doubts(nb.ID)}
-		if p.On, p.At = locate(ours, nb.Addrs); len(p.On) > 0 {
-			c.wires[nb.ID] = p.On
+		p := overlay.Peer{ID: nb.ID, Doubt: d.isUnreliable(nb.ID)}
+		p.On, p.At = locate(ours, nb.Addrs)
+		if len(p.On) > 0 {
+			c.localSubnets[nb.ID] = p.On
 		} else {
-			c.places[nb.ID] = p.At
+			c.remoteSubnet[nb.ID] = p.At
 		}
 		peers = append(peers, p)
 	}
@@ -82,21 +86,24 @@ func (d *dialer) look(around []gossip.Neighbour) {
 		class = cla.Radio
 	}
 	chosen := overlay.Choose(d.self, peers, rings(class))
-	c.ask = append(chosen.Ask, d.more(c, peers, chosen.Ask)...)
+	c.ask = append(chosen.Ask, d.extraLinks(c, peers, chosen.Ask)...)
 	for _, id := range append(chosen.Expect, c.ask...) {
 		c.needed[id] = true
 	}
 	d.circle = c
 }
 
-// welcome forgets what went wrong with a neighbour before it came back. d.mu is held.
-func (d *dialer) welcome(id identity.NodeID) {
+// resetBackoff forgets the failed dials of a neighbour that has reappeared. The caller holds d.mu.
+func (d *dialer) resetBackoff(id identity.NodeID) {
 	if a := d.peers[id]; a != nil && a.fails > 0 {
-		a.fails, a.pause, a.next = 0, retryFirst, time.Time{}
+		a.fails = 0
+		a.pause = retryFirst
+		a.next = time.Time{}
 	}
 }
 
-// rings is how many links a node asks for. On a radio all share the air.
+// rings returns the number of overlay rings, which determines how many links a node dials.
+// Wireless classes get fewer, because all links share the airtime.
 func rings(c cla.Class) int {
 	switch c {
 	case cla.Radio:
@@ -107,17 +114,17 @@ func rings(c cla.Class) int {
 	return overlay.Rings
 }
 
-// isPatchy reports whether somebody is on a wire of ours who does not hear us, as on
-// a radio behind a hill: a dial has failed for long, or gossip, which tries everybody
-// in turn, has heard others tell of it only.
+// isPatchy reports whether a local neighbour is out of direct reach, like a radio behind a
+// hill. The signs are that dials to it have failed for a long time, or that gossip, which
+// probes every member in turn, knows it only through other nodes.
 func (d *dialer) isPatchy(c circle, asked map[identity.NodeID]bool) bool {
 	if d.class == cla.Radio && !d.near.sparse() {
 		return true
 	}
 	now := time.Now()
-	turns := unheardTurns * time.Duration(len(c.around)) * gossip.ProfileOf(d.class).ProbeInterval
+	turns := unheardRounds * time.Duration(len(c.around)) * gossip.ProfileOf(d.class).ProbeInterval
 	for id := range c.around {
-		if !c.close(id) {
+		if !c.isLocal(id) {
 			continue
 		}
 		a, heard := d.peers[id], c.around[id].LastHeard
@@ -130,9 +137,9 @@ func (d *dialer) isPatchy(c circle, asked map[identity.NodeID]bool) bool {
 	return false
 }
 
-// more returns further neighbours to link while the wire is patchy. Then the rings
-// do not hold it together, and whoever hears us may be the only way to others.
-func (d *dialer) more(c circle, peers []overlay.Peer, asked []identity.NodeID) (out []identity.NodeID) {
+// extraLinks returns additional neighbours to dial while the subnet is patchy. The overlay's
+// rings may then be broken, and any reachable neighbour may be the only route to others.
+func (d *dialer) extraLinks(c circle, peers []overlay.Peer, asked []identity.NodeID) (out []identity.NodeID) {
 	have := make(map[identity.NodeID]bool, len(asked))
 	for _, id := range asked {
 		have[id] = true
@@ -146,29 +153,32 @@ func (d *dialer) more(c circle, peers []overlay.Peer, asked []identity.NodeID) (
 		d.patchy = now
 	}
 	for _, p := range peers {
-		if c.close(p.ID) && !p.Doubt && !have[p.ID] {
+		if c.isLocal(p.ID) && !p.Doubt && !have[p.ID] {
 			out = append(out, p.ID)
 		}
 	}
-	// From this node on, so that not all ask the same.
+	// Start after this node's ID, so that different nodes pick different neighbours.
 	slices.SortFunc(out, identity.NodeID.Compare)
 	at, _ := slices.BinarySearchFunc(out, d.self, identity.NodeID.Compare)
 	out = slices.Concat(out[at:], out[:at])
-	return out[:min(len(out), maxMore, 1+int(now.Sub(d.patchy)/morePause))]
+	return out[:min(len(out), maxExtraLinks, 1+int(now.Sub(d.patchy)/extraLinkInterval))]
 }
 
-// doubts reports whether a neighbour is not to be relied on. d.mu is held.
-func (d *dialer) doubts(id identity.NodeID) bool {
+// isUnreliable reports whether the overlay should not depend on a neighbour: its dials keep
+// failing, its links keep breaking, or it is unlinked and has no known certificate. The caller
+// holds d.mu.
+func (d *dialer) isUnreliable(id identity.NodeID) bool {
 	if s := d.open[id]; s != nil && time.Since(s.since) >= briefLink {
 		return false
 	}
-	if a := d.peers[id]; a != nil && (a.fails >= believed || a.brief >= flighty) && time.Since(a.next) < forgetAfter {
+	if a := d.peers[id]; a != nil && (a.fails >= believed || a.brief >= maxBriefLinks) && time.Since(a.next) < forgetAfter {
 		return true
 	}
 	return d.open[id] == nil && !d.vouched(id)
 }
 
-// locate returns the wires of ours on which a neighbour is, or where it is else.
+// locate returns those of the subnets ours that contain one of a neighbour's addresses, and the
+// presumed subnet of its first address.
 func locate(ours []netip.Prefix, addrs []string) (on []overlay.Place, at overlay.Place) {
 	for _, s := range addrs {
 		a, err := netip.ParseAddrPort(s)
@@ -182,21 +192,21 @@ func locate(ours []netip.Prefix, addrs []string) (on []overlay.Place, at overlay
 			}
 		}
 		if at == 0 {
-			at = placeOf(netip.PrefixFrom(ip, elsewhere(ip)))
+			at = placeOf(netip.PrefixFrom(ip, assumedPrefixLen(ip)))
 		}
 	}
 	return on, at
 }
 
-// elsewhere is how long a prefix is taken to be where we are not.
-func elsewhere(ip netip.Addr) int {
+// assumedPrefixLen returns the prefix length assumed for a remote subnet.
+func assumedPrefixLen(ip netip.Addr) int {
 	if ip.Is4() {
 		return 24
 	}
 	return 64
 }
 
-// placeOf makes a number of a network.
+// placeOf hashes a subnet to a non-zero overlay.Place.
 func placeOf(p netip.Prefix) overlay.Place {
 	b := p.Masked().Addr().As16()
 	place := overlay.Place(p.Bits())
@@ -206,7 +216,7 @@ func placeOf(p netip.Prefix) overlay.Place {
 	return place | 1
 }
 
-// wires lists the networks of this machine's interfaces.
+// wires returns the subnets of this machine's interfaces, except link-local ones.
 func wires() (out []netip.Prefix) {
 	addrs, err := net.InterfaceAddrs()
 	if err != nil {

@@ -17,89 +17,91 @@ import (
 	"outrider/store"
 )
 
-// bucketContacts holds who was near in the last day. The key is the start, in
-// ms, and the peer. It tells whoever takes the disk what the peer book tells
-// too, and when; it is gone after a day.
+// bucketContacts is the store bucket of the contact history: which peers were linked during the
+// last day, and when. The key is the start time in Unix ms, then the peer's ID. It is not
+// encrypted. Beyond the stored list of peers, it reveals only the times, and entries are
+// deleted after a day.
 const bucketContacts = "contacts"
 
 const (
-	maxContacts    = 1000                // kept; beyond, the oldest go first
-	contactPause   = time.Minute         // a shorter interruption is the same contact
-	contactSave    = 2 * time.Second     // changes are gathered so long before they are written
-	contactRefresh = time.Minute         // open contacts are written anew, so that a crash costs no more of them
-	contactsKept   = status.ContactsKept // after their end
+	maxContacts      = 1000                // in the history; the oldest are dropped first
+	contactMergeGap  = time.Minute         // a shorter interruption continues the same contact
+	contactSaveDelay = 2 * time.Second     // delay that batches changes before a write
+	contactRefresh   = time.Minute         // open contacts are rewritten this often, which bounds the loss in a crash
+	contactsKept     = status.ContactsKept // after their end
 )
 
-// contacts remembers the links of this run, what they carried, and, over
-// restarts, who was near in the last day.
+// contacts tracks the state and byte counts of each peer's link since the node started. It also
+// keeps a persistent history of the last day's contacts, the periods in which a peer was
+// linked.
 type contacts struct {
 	store *store.Store // nil: in memory only
 	now   func() time.Time
 	log   *slog.Logger
-	kick  chan struct{} // something is to be written
+	kick  chan struct{} // signals unsaved changes
 
-	mu    sync.Mutex
-	byID  map[identity.NodeID]*contact
-	past  []*nearness // by start
-	gone  []string    // keys to be deleted
-	dirty bool
+	mu      sync.Mutex
+	byID    map[identity.NodeID]*peerLink
+	entries []*historyEntry // sorted by start
+	deleted []string        // store keys to delete
+	dirty   bool
 }
 
-// contact is the link with one peer.
-type contact struct {
+// A peerLink is the current state of the link with one peer.
+type peerLink struct {
 	link  status.Link
-	count func() (tx, rx uint64) // of the open link, nil when there is none
-	tx    uint64                 // of those that ended
+	count func() (tx, rx uint64) // byte counters of the open link; nil if there is none
+	tx    uint64                 // totals of the links that have ended
 	rx    uint64
-	near  *nearness // the contact it is part of
+	entry *historyEntry // the current contact; nil while the link is down
 
 	channel string // the interface on whose broadcast channel it is a neighbour, if any
 }
 
-// nearness is one contact in the history.
-type nearness struct {
+// A historyEntry is one contact in the history.
+type historyEntry struct {
 	peer  identity.NodeID
 	start time.Time
-	rec   nearnessRecord
-	count func() (tx, rx uint64)
+	rec   historyRecord
+	count func() (tx, rx uint64) // counters of the open link, not yet included in rec
 	dirty bool
 }
 
-// nearnessRecord is what is written of a contact. Times are ms since 1970.
-type nearnessRecord struct {
+// A historyRecord is the stored form of a historyEntry. Times are Unix ms.
+type historyRecord struct {
 	Class string `cbor:"1,keyasint,omitempty"`
 	End   int64  `cbor:"2,keyasint,omitempty"` // 0 while it lasts
 	Seen  int64  `cbor:"3,keyasint"`           // when it was written
 	Tx    uint64 `cbor:"4,keyasint,omitempty"`
 	Rx    uint64 `cbor:"5,keyasint,omitempty"`
-	Times int    `cbor:"6,keyasint"`
+	Times int    `cbor:"6,keyasint"` // number of links during the contact
 }
 
 func newContacts(s *store.Store, now func() time.Time, log *slog.Logger) *contacts {
-	return &contacts{store: s, now: now, log: log, kick: make(chan struct{}, 1), byID: map[identity.NodeID]*contact{}}
+	return &contacts{store: s, now: now, log: log, kick: make(chan struct{}, 1), byID: map[identity.NodeID]*peerLink{}}
 }
 
-func nearnessKey(peer identity.NodeID, start time.Time) string {
+func historyKey(peer identity.NodeID, start time.Time) string {
 	return string(binary.BigEndian.AppendUint64(nil, uint64(start.UnixMilli()))) + string(peer[:])
 }
 
-// parseNearness reads one pair of the bucket.
-func parseNearness(key string, value []byte) (*nearness, error) {
+// parseHistoryEntry decodes one key and value of bucketContacts.
+func parseHistoryEntry(key string, value []byte) (*historyEntry, error) {
 	var peer identity.NodeID
 	if len(key) != 8+len(peer) {
 		return nil, errors.New("node: contact: the key has the wrong length")
 	}
 	copy(peer[:], key[8:])
-	n := &nearness{peer: peer, start: time.UnixMilli(int64(binary.BigEndian.Uint64([]byte(key))))}
+	n := &historyEntry{peer: peer, start: time.UnixMilli(int64(binary.BigEndian.Uint64([]byte(key))))}
 	if err := identity.UnmarshalOpen(value, &n.rec); err != nil {
 		return nil, fmt.Errorf("node: contact: %w", err)
 	}
 	return n, nil
 }
 
-// load reads the history of earlier runs, as far as it can be read: it is no
-// reason not to start. A contact that lasted when the node died ended when it
-// was written last.
+// load reads the history of earlier runs. Unreadable entries are logged and do not prevent the
+// start. A contact that was open when the node died is taken to have ended when it was last
+// written.
 func (c *contacts) load() {
 	if c.store == nil {
 		return
@@ -111,29 +113,29 @@ func (c *contacts) load() {
 			c.log.Warn("the contact history is partly unreadable", "err", err)
 			break
 		}
-		n, err := parseNearness(kv.Key, kv.Value)
+		n, err := parseHistoryEntry(kv.Key, kv.Value)
 		if err != nil { // of another version, or damaged
-			c.gone = append(c.gone, kv.Key)
+			c.deleted = append(c.deleted, kv.Key)
 			c.log.Warn("an entry of the contact history is unreadable", "err", err)
 			continue
 		}
 		if n.rec.End == 0 {
 			n.rec.End, n.dirty = n.rec.Seen, true
 		}
-		c.past = append(c.past, n)
+		c.entries = append(c.entries, n)
 	}
 	c.prune()
 	c.dirty = true
 }
 
-func (c *contacts) of(peer identity.NodeID) *contact {
+func (c *contacts) linkFor(peer identity.NodeID) *peerLink {
 	if c.byID[peer] == nil {
-		c.byID[peer] = &contact{link: status.Link{Peer: peer}}
+		c.byID[peer] = &peerLink{link: status.Link{Peer: peer}}
 	}
 	return c.byID[peer]
 }
 
-// opened notes a link, with the way to ask what it has carried.
+// opened records a new link. count returns the link's byte counters.
 func (c *contacts) opened(peer identity.NodeID, addr, class string, count func() (tx, rx uint64)) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -141,58 +143,66 @@ func (c *contacts) opened(peer identity.NodeID, addr, class string, count func()
 }
 
 func (c *contacts) open(peer identity.NodeID, addr, class string, count func() (tx, rx uint64)) {
-	k := c.of(peer)
-	k.link.Addr, k.link.Class, k.link.Up, k.link.Since = addr, class, true, time.Now()
+	k := c.linkFor(peer)
+	k.link.Addr = addr
+	k.link.Class = class
+	k.link.Up = true
+	k.link.Since = time.Now()
 	k.count = count
-	k.near = c.begin(peer, class)
-	k.near.count = count
-	c.changed(k.near)
+	k.entry = c.resumeOrStart(peer, class)
+	k.entry.count = count
+	c.markDirty(k.entry)
 }
 
-// begin finds the contact that a link takes up again, or starts one.
-func (c *contacts) begin(peer identity.NodeID, class string) *nearness {
+// resumeOrStart returns the history entry for a new link: the peer's last one if that is open
+// or ended less than contactMergeGap ago, otherwise a new one.
+func (c *contacts) resumeOrStart(peer identity.NodeID, class string) *historyEntry {
 	now := c.now()
-	for _, n := range slices.Backward(c.past) {
+	for _, n := range slices.Backward(c.entries) {
 		if n.peer != peer {
 			continue
 		}
-		if n.rec.End > 0 && now.Sub(time.UnixMilli(n.rec.End)) >= contactPause {
+		if n.rec.End > 0 && now.Sub(time.UnixMilli(n.rec.End)) >= contactMergeGap {
 			break
 		}
-		n.settle()
-		n.rec.Class, n.rec.End, n.rec.Times = class, 0, n.rec.Times+1
+		n.absorbCounters()
+		n.rec.Class = class
+		n.rec.End = 0
+		n.rec.Times = n.rec.Times + 1
 		return n
 	}
-	n := &nearness{peer: peer, start: time.UnixMilli(now.UnixMilli()), rec: nearnessRecord{Class: class, Times: 1}}
-	c.past = append(c.past, n)
+	n := &historyEntry{peer: peer, start: time.UnixMilli(now.UnixMilli()), rec: historyRecord{Class: class, Times: 1}}
+	c.entries = append(c.entries, n)
 	return n
 }
 
-// closed adds up what the link carried.
+// closed records the end of a link. A peer that is also on a broadcast channel stays in contact.
 func (c *contacts) closed(peer identity.NodeID) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	k := c.of(peer)
+	k := c.linkFor(peer)
 	c.end(k)
 	if k.channel != "" {
 		c.open(peer, k.channel, cla.Radio.String(), nil)
 	}
 }
 
-// onChannels takes the neighbours on broadcast channels, and returns whose contact
-// began or ended by that. A link to the same peer is shown in its place.
+// onChannels sets the neighbours on broadcast channels, each with its interface, and returns
+// the peers whose contact began or ended as a result. A unicast link to a peer takes
+// precedence.
 func (c *contacts) onChannels(peers map[identity.NodeID]string) (changed []identity.NodeID) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for peer := range peers {
-		c.of(peer)
+		c.linkFor(peer)
 	}
 	for peer, k := range c.byID {
 		k.channel = peers[peer]
 		if k.count != nil || k.link.Up == (k.channel != "") {
 			continue
 		}
-		if changed = append(changed, peer); k.link.Up {
+		changed = append(changed, peer)
+		if k.link.Up {
 			c.end(k)
 		} else {
 			c.open(peer, k.channel, cla.Radio.String(), nil)
@@ -201,29 +211,33 @@ func (c *contacts) onChannels(peers map[identity.NodeID]string) (changed []ident
 	return changed
 }
 
-func (c *contacts) end(k *contact) {
+func (c *contacts) end(k *peerLink) {
 	if k.count != nil {
 		tx, rx := k.count()
-		k.tx, k.rx, k.count = k.tx+tx, k.rx+rx, nil
+		k.tx = k.tx + tx
+		k.rx = k.rx + rx
+		k.count = nil
 	}
-	k.link.Up, k.link.Since, k.link.LastHeard = false, time.Now(), time.Now()
-	if k.near != nil {
-		k.near.settle()
-		k.near.rec.End = c.now().UnixMilli()
-		c.changed(k.near)
-		k.near = nil
+	k.link.Up = false
+	k.link.Since = time.Now()
+	k.link.LastHeard = time.Now()
+	if k.entry != nil {
+		k.entry.absorbCounters()
+		k.entry.rec.End = c.now().UnixMilli()
+		c.markDirty(k.entry)
+		k.entry = nil
 	}
 }
 
-// settle takes what an ended link carried into the record.
-func (n *nearness) settle() {
+// absorbCounters adds the byte counts of an ended link to the record.
+func (n *historyEntry) absorbCounters() {
 	if n.count != nil {
 		n.rec.Tx, n.rec.Rx = n.carried()
 		n.count = nil
 	}
 }
 
-func (n *nearness) carried() (tx, rx uint64) {
+func (n *historyEntry) carried() (tx, rx uint64) {
 	if n.count == nil {
 		return n.rec.Tx, n.rec.Rx
 	}
@@ -231,8 +245,8 @@ func (n *nearness) carried() (tx, rx uint64) {
 	return n.rec.Tx + tx, n.rec.Rx + rx
 }
 
-// changed asks for a contact to be written. The caller holds mu.
-func (c *contacts) changed(n *nearness) {
+// markDirty schedules a history entry to be written. The caller holds mu.
+func (c *contacts) markDirty(n *historyEntry) {
 	n.dirty, c.dirty = true, true
 	select {
 	case c.kick <- struct{}{}:
@@ -240,15 +254,15 @@ func (c *contacts) changed(n *nearness) {
 	}
 }
 
-// prune forgets what is too old or too much. The caller holds mu.
+// prune drops ended contacts that are too old or exceed maxContacts. The caller holds mu.
 func (c *contacts) prune() {
-	oldest, extra := c.now().Add(-contactsKept).UnixMilli(), len(c.past)-maxContacts
-	c.past = slices.DeleteFunc(c.past, func(n *nearness) bool {
+	oldest, extra := c.now().Add(-contactsKept).UnixMilli(), len(c.entries)-maxContacts
+	c.entries = slices.DeleteFunc(c.entries, func(n *historyEntry) bool {
 		if n.rec.End == 0 || n.rec.End >= oldest && extra <= 0 {
 			return false
 		}
 		extra--
-		c.gone = append(c.gone, nearnessKey(n.peer, n.start))
+		c.deleted = append(c.deleted, historyKey(n.peer, n.start))
 		c.dirty = true
 		return true
 	})
@@ -258,18 +272,18 @@ func (c *contacts) prune() {
 func (c *contacts) run(ctx context.Context) error {
 	refresh := time.NewTicker(contactRefresh)
 	defer refresh.Stop()
-	wait := time.NewTimer(contactSave)
+	wait := time.NewTimer(contactSaveDelay)
 	defer wait.Stop()
 	for {
 		select {
 		case <-c.kick:
-			wait.Reset(contactSave)
+			wait.Reset(contactSaveDelay)
 			continue
 		case <-wait.C:
 		case <-refresh.C:
-			c.touch()
+			c.markOpenDirty()
 		case <-ctx.Done():
-			c.touch()
+			c.markOpenDirty()
 			c.save(context.WithoutCancel(ctx))
 			return nil
 		}
@@ -277,11 +291,11 @@ func (c *contacts) run(ctx context.Context) error {
 	}
 }
 
-// touch marks open contacts to be written with what they carried so far.
-func (c *contacts) touch() {
+// markOpenDirty marks the open contacts to be rewritten with their current byte counts.
+func (c *contacts) markOpenDirty() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	for _, n := range c.past {
+	for _, n := range c.entries {
 		if n.rec.End == 0 {
 			n.dirty, c.dirty = true, true
 		}
@@ -289,8 +303,8 @@ func (c *contacts) touch() {
 	c.prune()
 }
 
-// save writes what has changed. A history that cannot be written is no reason
-// to stop: it is tried again with the next change.
+// save writes the changed entries. A failure is only logged, and the entries are written with
+// the next change.
 func (c *contacts) save(ctx context.Context) {
 	ops, written, err := c.pending()
 	if err == nil && len(ops) > 0 && c.store != nil {
@@ -308,18 +322,18 @@ func (c *contacts) save(ctx context.Context) {
 	}
 }
 
-// pending gathers what is to be written.
-func (c *contacts) pending() (ops []store.Op, written []*nearness, err error) {
+// pending returns the store operations for all unsaved changes, and marks the entries as saved.
+func (c *contacts) pending() (ops []store.Op, written []*historyEntry, err error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if !c.dirty {
 		return nil, nil, nil
 	}
 	c.prune()
-	for _, key := range c.gone {
+	for _, key := range c.deleted {
 		ops = append(ops, store.DeleteKV{Bucket: bucketContacts, Key: key})
 	}
-	for _, n := range c.past {
+	for _, n := range c.entries {
 		if !n.dirty {
 			continue
 		}
@@ -332,9 +346,9 @@ func (c *contacts) pending() (ops []store.Op, written []*nearness, err error) {
 		}
 		n.dirty = false
 		written = append(written, n)
-		ops = append(ops, store.PutKV{Bucket: bucketContacts, Key: nearnessKey(n.peer, n.start), Value: b})
+		ops = append(ops, store.PutKV{Bucket: bucketContacts, Key: historyKey(n.peer, n.start), Value: b})
 	}
-	c.gone, c.dirty = nil, false
+	c.deleted, c.dirty = nil, false
 	return ops, written, nil
 }
 
@@ -343,8 +357,8 @@ func (c *contacts) history() []status.Contact {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.prune()
-	out := make([]status.Contact, 0, len(c.past))
-	for _, n := range c.past {
+	out := make([]status.Contact, 0, len(c.entries))
+	for _, n := range c.entries {
 		k := status.Contact{Peer: n.peer, Class: n.rec.Class, Start: n.start, Times: n.rec.Times}
 		k.TxBytes, k.RxBytes = n.carried()
 		if n.rec.End > 0 {
@@ -356,30 +370,31 @@ func (c *contacts) history() []status.Contact {
 	return out
 }
 
-// list is the links of this run.
+// list returns the link status of every peer met since the node started.
 func (c *contacts) list() []status.Link {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	out := make([]status.Link, 0, len(c.byID))
 	for _, k := range c.byID {
-		out = append(out, k.now())
+		out = append(out, k.snapshot())
 	}
 	slices.SortFunc(out, func(a, b status.Link) int { return a.Peer.Compare(b.Peer) })
 	return out
 }
 
-// one is the link with a peer, if there was one in this run.
-func (c *contacts) one(peer identity.NodeID) (status.Link, bool) {
+// linkStatus returns the status of the link with peer, and whether there has been one since the
+// node started.
+func (c *contacts) linkStatus(peer identity.NodeID) (status.Link, bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if k := c.byID[peer]; k != nil {
-		return k.now(), true
+		return k.snapshot(), true
 	}
 	return status.Link{Peer: peer}, false
 }
 
-// now is the link with what it has carried so far.
-func (k *contact) now() status.Link {
+// snapshot returns the link's status with its current byte counts.
+func (k *peerLink) snapshot() status.Link {
 	l := k.link
 	l.TxBytes, l.RxBytes = k.tx, k.rx
 	if k.channel != "" {
@@ -387,7 +402,9 @@ func (k *contact) now() status.Link {
 	}
 	if k.count != nil {
 		tx, rx := k.count()
-		l.TxBytes, l.RxBytes, l.LastHeard = l.TxBytes+tx, l.RxBytes+rx, time.Now()
+		l.TxBytes = l.TxBytes + tx
+		l.RxBytes = l.RxBytes + rx
+		l.LastHeard = time.Now()
 	}
 	return l
 }

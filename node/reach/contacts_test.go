@@ -87,7 +87,7 @@ func TestShortInterruptionsAreOneContact(t *testing.T) {
 			c.opened(a, "x", "lan", func() (uint64, uint64) { return 10, 1 })
 			time.Sleep(time.Second)
 			c.closed(a)
-			time.Sleep(contactPause - time.Second)
+			time.Sleep(contactMergeGap - time.Second)
 		}
 		got := c.history()
 		if len(got) != 1 || got[0].Times != 3 || got[0].TxBytes != 30 || got[0].RxBytes != 3 || !got[0].Start.Equal(began) {
@@ -147,13 +147,13 @@ func TestContactsAreWrittenAgain(t *testing.T) {
 }
 
 func FuzzNearness(f *testing.F) {
-	f.Add(nearnessKey(madeUpNode(1), time.UnixMilli(5)), []byte{0xa1, 0x03, 0x05})
+	f.Add(historyKey(madeUpNode(1), time.UnixMilli(5)), []byte{0xa1, 0x03, 0x05})
 	f.Add("", []byte{})
 	f.Add(strings.Repeat("k", 41), []byte{0xff})
 	f.Fuzz(func(t *testing.T, key string, value []byte) {
-		n, err := parseNearness(key, value)
-		if err == nil && nearnessKey(n.peer, n.start) != key {
-			t.Errorf("%x became %x", key, nearnessKey(n.peer, n.start))
+		n, err := parseHistoryEntry(key, value)
+		if err == nil && historyKey(n.peer, n.start) != key {
+			t.Errorf("%x became %x", key, historyKey(n.peer, n.start))
 		}
 	})
 }

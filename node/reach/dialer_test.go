@@ -398,12 +398,12 @@ func TestDialerMissesWhoGossipDidNotSee(t *testing.T) {
 			ended := r.dialer.opened(link)
 			time.Sleep(time.Hour + lookPause - retryFirst/4) // just before the dialer looks who is around
 			ended()
-			time.Sleep(missTime)
+			time.Sleep(unseenRetryTime)
 			n := len(r.dialled(id))
 			if n < 30 {
 				t.Errorf("it was looked for %d times in an hour", n)
 			}
-			time.Sleep(3 * missTime)
+			time.Sleep(3 * unseenRetryTime)
 			if more := len(r.dialled(id)) - n; more > 1 {
 				t.Errorf("it was looked for %d times after that", more)
 			}

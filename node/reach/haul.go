@@ -6,9 +6,9 @@ import (
 	"outrider/mesh/cla/p2p"
 )
 
-// hauled lets a thin link move its frames to datagrams when it loses packets, if
-// both ends can.
-func (r *Reach) hauled(l cla.Link) cla.Link {
+// withHaul wraps a Wi-Fi or radio link so that it switches to datagrams with retransmission
+// (package haul) when it loses packets. It returns l unchanged unless both ends support that.
+func (r *Reach) withHaul(l cla.Link) cla.Link {
 	if info := l.Info(); r.d.Lanes == nil || info.Class == cla.LAN || info.Features&p2p.FeatureHaul == 0 {
 		return l
 	}

@@ -11,29 +11,29 @@ import (
 	"outrider/mesh/identity"
 )
 
-// Links are the links over one medium, as p2p.Layer makes them over IP.
+// Links is a transport: it makes and accepts links over one medium, as p2p.Layer does over IP.
 type Links interface {
 	cla.Layer
-	Ready() <-chan struct{}
+	Ready() <-chan struct{} // closed once the transport listens
 	Connected(identity.NodeID) bool
-	// FetchRoot asks a node for the root record of its network, and Ask whoever
-	// is at an address.
+	// FetchRoot asks a known node for its network's root record. Ask does the same for
+	// whichever node is at addr, and also returns that node's ID.
 	FetchRoot(context.Context, identity.NodeID, []string) ([]byte, error)
 	Ask(ctx context.Context, addr string) (id identity.NodeID, root []byte, err error)
-	Recheck() // who may stay
-	Spread()  // network secrets
-	Refused() crowd.Report
-	TurnedAway() (crowded, refused uint64)
+	Recheck()                              // closes links to peers that are no longer admitted
+	Spread()                               // offers peers the network secrets that they lack
+	Refused() crowd.Report                 // reports on rejected inbound connections
+	TurnedAway() (crowded, refused uint64) // counts them: over the limit, and not admitted
 }
 
-// A Layer is links with the class of their medium.
+// A Layer is a transport with the speed class of its medium.
 type Layer struct {
 	Links
 	Class cla.Class
 }
 
-// Layers are all ways of a node to others, the fattest first. A neighbour who is
-// linked over one of them is not dialled over another.
+// Layers are all of a node's transports, the fastest first. A neighbour that is linked over one
+// is not dialled over another.
 type Layers []Layer
 
 // Run serves the links of all layers until ctx ends or a layer fails.
@@ -53,21 +53,21 @@ func (l Layers) Ready() (all []<-chan struct{}) {
 	return all
 }
 
-// Dial makes a link over the fattest layer that reaches the peer. Where none
-// does, class is the thinnest.
+// Dial makes a link over the fastest layer that reaches the peer. If none does, class is that
+// of the slowest.
 func (l Layers) Dial(ctx context.Context, peer identity.NodeID, addrs []string) (class cla.Class, err error) {
 	for _, one := range l {
 		class = one.Class
-		fault := one.Dial(ctx, peer, addrs)
-		if fault == nil {
+		dialErr := one.Dial(ctx, peer, addrs)
+		if dialErr == nil {
 			return class, nil
 		}
-		err = errors.Join(err, fault)
+		err = errors.Join(err, dialErr)
 	}
 	return class, err
 }
 
-// thinnest is the class of the thinnest layer.
+// thinnest returns the class of the slowest layer.
 func (l Layers) thinnest() cla.Class {
 	class := cla.LAN
 	for _, one := range l {
@@ -76,7 +76,8 @@ func (l Layers) thinnest() cla.Class {
 	return class
 }
 
-// expect tells layers with limited places for whom to keep some.
+// expect gives layers with a connection limit a function that identifies the peers to reserve
+// slots for.
 func (l Layers) expect(f func(identity.NodeID) bool) {
 	for _, one := range l {
 		if e, ok := one.Links.(interface {
@@ -87,7 +88,7 @@ func (l Layers) expect(f func(identity.NodeID) bool) {
 	}
 }
 
-// probe has a linked peer say something, where a layer can tell whether it does.
+// probe checks that a linked peer is still alive, on layers that support it.
 func (l Layers) probe(peer identity.NodeID) {
 	for _, one := range l {
 		if p, ok := one.Links.(interface{ Probe(identity.NodeID) }); ok {

@@ -125,6 +125,8 @@ func (l *liveLinks) dial(ctx context.Context, peer identity.NodeID) {
 		_, _ = l.layers.Dial(ctx, peer, []string{at.String()})
 		l.mu.Lock()
 		defer l.mu.Unlock()
-		a.busy, a.next, a.pause = false, time.Now().Add(a.pause), min(2*a.pause, retryMost)
+		a.busy = false
+		a.next = time.Now().Add(a.pause)
+		a.pause = min(2*a.pause, retryMost)
 	})
 }

@@ -15,54 +15,55 @@ import (
 )
 
 const (
-	foundTime = 3 * time.Minute // how long a node is looked for where it was found
+	foundTime = 3 * time.Minute // how long a directly discovered address is used
 	maxFound  = 64
 )
 
-// Gossip is what the newest gossip of the node has to offer.
+// Gossip is the part of the membership protocol that Near uses.
 type Gossip interface {
 	Members() []gossip.Neighbour
-	Around() int // how many they are
-	Sees(identity.NodeID) bool
-	Sighted(identity.NodeID, netip.AddrPort)
+	Around() int                             // number of members
+	Sees(identity.NodeID) bool               // reports whether the node is a member
+	Sighted(identity.NodeID, netip.AddrPort) // reports a node's gossip address
 }
 
-// Near keeps the nodes that were found lately beside those that gossip tells of:
-// nodes that announce themselves on a wire, and nodes that answer at an address
-// which a join link or the settings name.
+// Near is the set of current neighbours. It merges gossip's members with nodes that were
+// recently discovered directly: by a LAN announcement, or at an address from a join link or the
+// settings.
 //
-// Gossip is sealed under the network's newest secret. A node that missed a
-// revocation, or joined with a link from before one, cannot read it; it must be
-// linked first, and the link brings the secret. Near outlives the gossip that a
-// node has while it enrols.
+// Direct discovery is needed because gossip is encrypted with the newest network secret. A node
+// that missed a revocation, or joined with a link made before one, lacks that secret and only
+// gets it over a link. One Near serves both the temporary gossip that runs during enrolment and
+// the one that replaces it.
 type Near struct {
 	now    func() time.Time
-	news   chan struct{} // 1 deep
-	radios *radio.Radios // set by Measure
-	silent func(link string) bool
-	cloned atomic.Bool
+	news   chan struct{}          // 1 deep
+	radios *radio.Radios          // set by Measure
+	silent func(link string) bool // reports whether an interface is under radio silence
+	cloned atomic.Bool            // another machine has announced this node's ID
 
-	// The keys are read under the locks of interfaces, which gossip takes while mu may be held.
+	// The keys have their own lock because they are read under the locks of interfaces, which
+	// gossip takes while mu may be held.
 	keysMu sync.Mutex
 	keys   [][]byte
 
 	mu     sync.Mutex
-	gossip Gossip // nil before the first
-	found  map[identity.NodeID]spot
+	gossip Gossip // nil until Follow
+	found  map[identity.NodeID]sighting
 }
 
-// A spot is where a node was found.
-type spot struct {
-	addr string // where it takes links
+// A sighting is where and when a node was discovered.
+type sighting struct {
+	addr string // its mesh listener
 	at   time.Time
 }
 
-// NewNear returns a Near that has found nobody.
+// NewNear returns an empty Near.
 func NewNear() *Near {
-	return &Near{now: time.Now, radios: &radio.Radios{}, silent: func(string) bool { return false }, news: make(chan struct{}, 1), found: map[identity.NodeID]spot{}}
+	return &Near{now: time.Now, radios: &radio.Radios{}, silent: func(string) bool { return false }, news: make(chan struct{}, 1), found: map[identity.NodeID]sighting{}}
 }
 
-// Follow names the gossip that is asked and told from now on.
+// Follow sets the gossip instance that n reads members from and reports sightings to.
 func (n *Near) Follow(g Gossip) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -82,28 +83,28 @@ func (n *Near) allKeys() [][]byte {
 	return n.keys
 }
 
-// News receives when somebody was found.
+// News returns a channel that receives a value when the neighbours may have changed.
 func (n *Near) News() <-chan struct{} { return n.news }
 
-// Found notes a node that takes links at an address.
+// Found records that node id accepts links at the given address.
 func (n *Near) Found(id identity.NodeID, at netip.AddrPort) {
 	n.mu.Lock()
 	if _, known := n.found[id]; !known && len(n.found) >= maxFound {
-		n.forget()
+		n.evictOldest()
 	}
-	n.found[id] = spot{at.String(), n.now()}
+	n.found[id] = sighting{at.String(), n.now()}
 	n.mu.Unlock()
-	n.tell()
+	n.notify()
 }
 
-func (n *Near) tell() {
+func (n *Near) notify() {
 	select {
 	case n.news <- struct{}{}:
 	default:
 	}
 }
 
-// Listen makes changes that gossip tells of news, until they end.
+// Listen signals News for each change in gossip's membership, until changes is closed or ctx ends.
 func (n *Near) Listen(ctx context.Context, changes <-chan gossip.Change) error {
 	for {
 		select {
@@ -111,15 +112,15 @@ func (n *Near) Listen(ctx context.Context, changes <-chan gossip.Change) error {
 			if !more {
 				return nil
 			}
-			n.tell()
+			n.notify()
 		case <-ctx.Done():
 			return nil
 		}
 	}
 }
 
-// forget drops the node that was found longest ago. n.mu is held.
-func (n *Near) forget() {
+// evictOldest drops the oldest sighting. The caller holds n.mu.
+func (n *Near) evictOldest() {
 	var oldest identity.NodeID
 	for id, s := range n.found {
 		if o, ok := n.found[oldest]; !ok || s.at.Before(o.at) {
@@ -129,16 +130,16 @@ func (n *Near) forget() {
 	delete(n.found, oldest)
 }
 
-// announced notes a node that has announced itself, for gossip too.
+// announced records a node's LAN announcement, and passes it on to gossip.
 func (n *Near) announced(f announce.Found) {
 	n.Found(f.Node, f.Mesh)
-	if g := n.following(); g != nil && f.Gossip.Port() != 0 {
+	if g := n.currentGossip(); g != nil && f.Gossip.Port() != 0 {
 		g.Sighted(f.Node, f.Gossip)
 	}
 }
 
-// Members returns the neighbours that gossip tells of and those found lately,
-// each with the address where it was found first.
+// Members returns gossip's members and the recently discovered nodes. The address at which a
+// node was discovered comes first in its Addrs.
 func (n *Near) Members() []gossip.Neighbour {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -163,21 +164,21 @@ func (n *Near) Members() []gossip.Neighbour {
 	return all
 }
 
-// around counts the members that gossip has, and member finds one. Both are asked
-// for each announcement that is heard, which in a crowd are many.
-func (n *Near) around() int {
-	if g := n.following(); g != nil {
+// memberCount returns the number of gossip members. It and member are called for every
+// announcement heard, so they avoid building the member list.
+func (n *Near) memberCount() int {
+	if g := n.currentGossip(); g != nil {
 		return g.Around()
 	}
 	return 0
 }
 
 func (n *Near) member(id identity.NodeID) bool {
-	g := n.following()
+	g := n.currentGossip()
 	return g != nil && g.Sees(id)
 }
 
-func (n *Near) following() Gossip {
+func (n *Near) currentGossip() Gossip {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	return n.gossip

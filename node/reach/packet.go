@@ -21,7 +21,8 @@ func (r *Reach) ServeRadio(ctx context.Context, cfg mesh.ChannelConfig) error {
 	cfg.Contact = func(peer identity.NodeID, up bool) {
 		c.mu.Lock()
 		defer c.mu.Unlock()
-		if delete(c.packet, onRadio{peer, cfg.Name}); up {
+		delete(c.packet, onRadio{peer, cfg.Name})
+		if up {
 			c.packet[onRadio{peer, cfg.Name}] = true
 		}
 		c.signal()

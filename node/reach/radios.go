@@ -21,10 +21,10 @@ import (
 // interfaces are those of this machine on which the node takes links.
 func Measure(c config.Config, self identity.NodeID, near *Near, interfaces func() []radio.Interface, log *slog.Logger) func(context.Context) error {
 	port := uint16(meshPort(c))
-	if listens := listeners(c); interfaces == nil && len(listens) > 0 {
+	if listens := announcedListeners(c); interfaces == nil && len(listens) > 0 {
 		port = listens[0].Port()
 		interfaces = func() []radio.Interface {
-			return radio.System(func(ip netip.Addr) bool { return listening(listens, ip) })
+			return radio.System(func(ip netip.Addr) bool { return listensOn(listens, ip) })
 		}
 	}
 	if interfaces == nil || c.Mesh.Broadcast == config.BroadcastOff {

@@ -1,24 +1,24 @@
-// Package reach discovers neighbours and connects to them. It holds the transports,
-// gossip, the list of known peers, the operator's block list, the dialler and the contact
-// history.
+// Package reach discovers neighbours and connects to them. It holds the transports, gossip (the
+// membership protocol), the stored list of known peers (the peer book), the operator's block
+// list (Gate), the dialler and the contact history.
 //
-// A Seeker looks for the first neighbour of a node that has joined a network and
-// met nobody of it; a Reach serves a node from then on. Neither authorises
-// anybody: that is the admission which the layers were made with.
+// Start with New, whose Reach serves an enrolled node. Before that, a Seeker looks for the
+// first neighbour of a node that has joined a network but not yet met it. Neither authorises
+// peers: each transport is created with its own admission check.
 //
-// These rules bind:
+// The package follows these rules:
 //
-//   - A new network secret goes to neighbours before it is used, and closes only the
-//     links to nodes of the first release. Gossip is sealed under the old one for 3 s
-//     more: those who get the new one a moment later would take each other for lost.
-//   - A standing link is for LAN. On Wi-Fi and radio a link with nothing to carry
-//     closes. It is dialled again for news, or after 5 and 15 minutes.
-//   - A node without any link dials the peers of its book, two at once. Who missed a
-//     new secret cannot read gossip; a link brings the secret.
-//   - On a broadcast channel nothing is dialled or gossiped, but for calls (live.go) and
-//     for unicast nodes that this node was elected to serve (share.go).
-//   - Contacts are one record per stay, written 2 s after a change and each minute, at
-//     most 1,000 for 24 h. They lie in the clear, as the peer book does.
+//   - A new network secret is sent to neighbours before it is used, and closes only the links
+//     to nodes of the first release. Gossip uses the old secret for another 3 s, or nodes that
+//     get the new one slightly later would consider each other lost.
+//   - Only LAN links are permanent. An idle Wi-Fi or radio link closes, and is dialled again
+//     when there is new data, or after 5 (Wi-Fi) or 15 (radio) minutes.
+//   - A node without any link dials the peers in its book, two at a time. A node that missed a
+//     new secret cannot read gossip, and gets the secret over such a link.
+//   - On a broadcast channel nothing is dialled or gossiped, except for calls (live.go) and for
+//     unicast nodes that this node was elected to serve (share.go).
+//   - The history has one record per contact, written 2 s after a change and every minute. It
+//     keeps at most 1,000 for 24 h, unencrypted like the peer book.
 package reach
 
 import (
@@ -44,7 +44,7 @@ import (
 	"outrider/store"
 )
 
-// A Finder knows who is around, as gossip.Gossip does.
+// A Finder discovers neighbours. gossip.Gossip implements it.
 type Finder interface {
 	Run(context.Context) error
 	Ready() <-chan struct{}
@@ -58,7 +58,7 @@ type Finder interface {
 	Foreign() (n uint64, last time.Time)
 }
 
-// Deps are what the search for neighbours needs of its node.
+// Deps are the dependencies that a Seeker and a Reach share.
 type Deps struct {
 	Key      identity.PrivateKey
 	Settings config.Config
@@ -66,16 +66,16 @@ type Deps struct {
 	Seeds    []string // gossip sockets that the join link names, "host:port"
 	Keys     Keys
 	Layers   Layers
-	Lanes    datagram.Lanes // beside the links; may be nil
+	Lanes    datagram.Lanes // datagram channels alongside the links; may be nil
 	Finder   func(gossip.Config) (Finder, error)
 	Gate     *Gate
 	Near     *Near
 	Log      *slog.Logger
 }
 
-// Keys open gossip: those of the secrets that count now, newest first, and those
-// of all secrets that are kept. Whoever has only an old one is still found, and
-// told where the newer is to be had.
+// Keys are the gossip keys derived from the network secrets. Now has the currently valid ones,
+// newest first, and All has those of every stored secret. A node with only an old key is still
+// discovered, and is told where to get the newer secret.
 type Keys struct{ Now, All [][]byte }
 
 func (d Deps) finder(b *book, p gossip.Profile) (Finder, error) {
@@ -91,13 +91,12 @@ func (d Deps) finder(b *book, p gossip.Profile) (Finder, error) {
 
 func (d Deps) seeds() []string { return slices.Concat(d.Settings.Seeds(), d.Seeds) }
 
-// asker asks at the addresses of the join link and the settings while this node
-// is alone.
+// asker returns the Asker that probes the seed addresses while alone reports true.
 func (d Deps) asker(p gossip.Profile, alone func() bool) Asker {
 	return Asker{Network: d.Network, Seeds: d.seeds(), Pause: p.RejoinInterval, Ask: d.Layers.ask, Alone: alone, Near: d.Near, Log: d.Log}
 }
 
-// meshPort is the port of the first mesh listener, which gossip tells.
+// meshPort returns the port of the first mesh listener, which gossip advertises.
 func meshPort(c config.Config) int {
 	for _, a := range c.MeshListen() {
 		if _, p, err := net.SplitHostPort(a); err == nil {
@@ -109,25 +108,26 @@ func meshPort(c config.Config) int {
 	return 0
 }
 
-// A Member is what a node has that knows its network.
+// Member holds the further dependencies of a Reach, which exist only once the node has its
+// network's root record.
 type Member struct {
 	Store  *store.Store
 	Now    func() time.Time
-	Serve  func(context.Context, cla.Link) // until the link ends
+	Serve  func(context.Context, cla.Link) // runs the mesh protocol until the link ends
 	Linked func() []identity.NodeID
 	NameOf func(identity.NodeID) string
-	Tell   func(status.Link) // screens, how a link stands
-	// Vouched reports whether a certificate of a node is known, valid or not.
-	// Neighbours without one are not relied on. Nil: they all are.
+	Tell   func(status.Link) // publishes a link's status to user interfaces
+	// Vouched reports whether a certificate of a node is known, valid or not. The choice of
+	// links does not rely on neighbours without one. If nil, all nodes count as vouched for.
 	Vouched func(identity.NodeID) bool
 
-	// These are needed after Measure.
+	// The remaining fields are needed only if Near.Measure was called.
 	Broadcast Broadcaster
 	Trust     Trust
 	Demands   func(onDemand func(cla.Info) bool) []cascade.Demand
 }
 
-// A Reach is the way of a member to others.
+// A Reach finds an enrolled node's neighbours, keeps links to them and reports on those links.
 type Reach struct {
 	d        Deps
 	m        Member
@@ -164,7 +164,7 @@ func New(d Deps, m Member) (*Reach, error) {
 	return r, nil
 }
 
-// Run finds neighbours and serves links until ctx ends or a part fails.
+// Run finds neighbours and serves links until ctx ends or a component fails.
 func (r *Reach) Run(ctx context.Context) error {
 	alone := func() bool { return !r.linkedOverIP() && len(r.gossip.Members()) == 0 }
 	g, ctx := errgroup.WithContext(ctx)
@@ -180,8 +180,8 @@ func (r *Reach) Run(ctx context.Context) error {
 // Ready returns channels that are closed when all sockets are open.
 func (r *Reach) Ready() []<-chan struct{} { return append(r.d.Layers.Ready(), r.gossip.Ready()) }
 
-// Serve keeps count of a link until it ends. The link may come from elsewhere than
-// a layer, as that of a stick does.
+// Serve hands a link to the mesh, records its contact and traffic, and returns when it ends.
+// The link need not come from a Layer; that to a USB drive does not.
 func (r *Reach) Serve(ctx context.Context, l cla.Link) {
 	info := l.Info()
 	if liveOnly(info) {
@@ -195,11 +195,12 @@ func (r *Reach) Serve(ctx context.Context, l cla.Link) {
 	radios.Met(ip)
 	defer radios.Recheck(ip)
 	defer r.redialOnlyWay(l)
-	if l = r.hauled(l); radios.Path(ip).Ours {
+	l = r.withHaul(l)
+	if radios.Path(ip).Ours {
 		l = &sharedLink{Link: l, path: func() radio.Path { return radios.Path(ip) }}
 	}
 	r.contacts.opened(l.Peer(), info.Addr, info.Class.String(), l.Counters)
-	defer r.TellLink(l.Peer()) // the agent's word may have come to screens before the next line
+	defer r.TellLink(l.Peer()) // the mesh agent may have reported the link before it was recorded as closed
 	defer r.contacts.closed(l.Peer())
 	defer r.traffic.count(info.Class, l.Counters)()
 	defer r.dialer.opened(l)()
@@ -224,7 +225,7 @@ func (r *Reach) redialOnlyWay(l cla.Link) {
 	}
 }
 
-// Call has links made for a call that began or changed.
+// Call triggers dialling because a call has begun or changed.
 func (r *Reach) Call() {
 	r.dialer.news()
 	r.live.wake()
@@ -233,26 +234,26 @@ func (r *Reach) Call() {
 // FailingDials lists the neighbours that are heard and cannot be dialled.
 func (r *Reach) FailingDials() []identity.NodeID { return r.dialer.failing() }
 
-// News has neighbours dialled who are not linked: there is something for them.
+// News triggers dialling of unlinked neighbours, because there is new data to send.
 func (r *Reach) News() { r.dialer.news() }
 
-// Hurry has neighbours dialled for a while without a pause, also those who did not
-// answer: a call has lost its way.
+// Hurry redials neighbours without backoff for a while, including those that did not answer. It
+// is for when a call has lost its route.
 func (r *Reach) Hurry() { r.dialer.hurry() }
 
-// Unfinished has a neighbour dialled again soon: its link ended while something was under way.
+// Unfinished schedules an early redial of a neighbour whose link ended during a transfer.
 func (r *Reach) Unfinished(peer identity.NodeID) { r.dialer.unfinished(peer) }
 
-// Want asks for a link with a neighbour, for some minutes: there is something for it
-// alone. It reports whether there is one, or the neighbour is in reach and is dialled
-// now; never over a broadcast channel. It does not wait.
+// Want requests a link with a neighbour for the next few minutes, because there is data
+// addressed to it. It reports whether a link exists or is being dialled now. It never dials
+// over a broadcast channel, and does not block.
 func (r *Reach) Want(peer identity.NodeID) bool { return !r.live.has(peer) && r.dialer.want(peer) }
 
-// WakeUp has all neighbours dialled now: a way was opened, or who was turned away
-// may be admitted.
+// WakeUp dials all neighbours now. Call it when a path has opened, or when rejected peers may
+// now be admitted.
 func (r *Reach) WakeUp() { r.dialer.wakeUp() }
 
-// Recheck asks again who may stay linked.
+// Recheck repeats the admission check of every linked peer.
 func (r *Reach) Recheck() {
 	for _, l := range r.d.Layers {
 		l.Recheck()
@@ -279,15 +280,15 @@ func (r *Reach) SetKeys(k Keys) error {
 	return nil
 }
 
-// MeetAgain gives neighbours what changed with the network secrets, and looks for
-// those who could not be met before.
+// MeetAgain passes changed network secrets to neighbours, and retries the peers that could not
+// be linked before.
 func (r *Reach) MeetAgain() {
 	r.Spread()
 	r.gossip.Recheck()
 	r.dialer.wakeUp()
 }
 
-// Refused reports who was turned away by gossip and at the listeners of links.
+// Refused reports the senders that gossip and the link listeners have rejected.
 func (r *Reach) Refused() []crowd.Report {
 	out := r.gossip.Refused()
 	for _, l := range r.d.Layers {
@@ -296,7 +297,8 @@ func (r *Reach) Refused() []crowd.Report {
 	return out
 }
 
-// TurnedAway counts strangers who found no place, and those who were not admitted.
+// TurnedAway counts inbound connections that were rejected: crowded at the connection limit,
+// and refused by the admission check.
 func (r *Reach) TurnedAway() (crowded, refused uint64) {
 	for _, l := range r.d.Layers {
 		c, n := l.TurnedAway()
@@ -305,14 +307,15 @@ func (r *Reach) TurnedAway() (crowded, refused uint64) {
 	return crowded, refused
 }
 
-// Foreign tells how much gossip came from other networks, and when last.
+// Foreign returns the number of gossip packets that no key of this network decrypts, and the
+// time of the last.
 func (r *Reach) Foreign() (n uint64, last time.Time) { return r.gossip.Foreign() }
 
-// Carried is what links of a class carried since the start, in bytes.
-func (r *Reach) Carried(c cla.Class) (tx, rx uint64) { return r.traffic.of(c) }
+// Carried returns the bytes sent and received over links of a class since the node started.
+func (r *Reach) Carried(c cla.Class) (tx, rx uint64) { return r.traffic.total(c) }
 
-// Peers lists every node that was ever heard of, the gate's included. The book gets
-// new ones some seconds late.
+// Peers lists every node ever heard of, including blocked ones. It merges in the current
+// neighbours, which reach the peer book a few seconds late.
 func (r *Reach) Peers(context.Context) (out []status.Peer) {
 	self := r.d.Key.Public().NodeID()
 	all := map[identity.NodeID]*status.Peer{}
@@ -332,7 +335,9 @@ func (r *Reach) Peers(context.Context) (out []status.Peer) {
 	}
 	for _, nb := range r.d.Near.Members() {
 		peer := of(nb.ID)
-		peer.Addrs, peer.InReach, peer.LastHeard = nb.Addrs, true, later(peer.LastHeard, nb.LastHeard)
+		peer.Addrs = nb.Addrs
+		peer.InReach = true
+		peer.LastHeard = later(peer.LastHeard, nb.LastHeard)
 	}
 	for _, l := range r.contacts.list() {
 		peer := of(l.Peer)
@@ -366,7 +371,8 @@ func later(a, b time.Time) time.Time {
 	return a
 }
 
-// Links lists the contacts of this run, with what they carried so far.
+// Links returns the link status and byte counts of every peer met since the node started, and
+// of blocked peers.
 func (r *Reach) Links(context.Context) []status.Link {
 	out := r.contacts.list()
 	for i := range out {
@@ -380,7 +386,7 @@ func (r *Reach) Links(context.Context) []status.Link {
 	return out
 }
 
-// Contacts lists who was near in the last day.
+// Contacts returns the contact history of the last day, newest first.
 func (r *Reach) Contacts(context.Context) ([]status.Contact, error) {
 	out := r.contacts.history()
 	byRadio, byChannel := r.channels.radioPeers(), r.channels.peers()
@@ -391,8 +397,7 @@ func (r *Reach) Contacts(context.Context) ([]status.Contact, error) {
 	return out, nil
 }
 
-// SetLink opens or shuts the gate towards another node. A link that is open ends
-// at once.
+// SetLink unblocks (up) or blocks another node. Blocking ends an open link at once.
 func (r *Reach) SetLink(_ context.Context, node identity.NodeID, up bool) error {
 	if err := r.d.Gate.Set(node, up); err != nil {
 		return err
@@ -407,9 +412,9 @@ func (r *Reach) SetLink(_ context.Context, node identity.NodeID, up bool) error 
 	return nil
 }
 
-// TellLink tells screens how a link stands.
+// TellLink publishes the status of the link with peer through Member.Tell.
 func (r *Reach) TellLink(peer identity.NodeID) {
-	l, met := r.contacts.one(peer)
+	l, met := r.contacts.linkStatus(peer)
 	l.Name, l.Blocked = r.m.NameOf(peer), !r.d.Gate.Allowed(peer)
 	if met || l.Blocked {
 		r.m.Tell(l)

@@ -67,7 +67,7 @@ func TestNear(t *testing.T) {
 		if len(g.sighted) != 1 || g.sighted[0] != ap("192.0.2.2:7410") {
 			t.Errorf("gossip was told %v", g.sighted)
 		}
-		if n.around() != 1 || !n.member(node(2)) || n.member(node(1)) {
+		if n.memberCount() != 1 || !n.member(node(2)) || n.member(node(1)) {
 			t.Error("who was only found counts as a neighbour")
 		}
 		time.Sleep(foundTime)
@@ -154,7 +154,7 @@ func TestListening(t *testing.T) {
 		{[]string{"192.0.2.1:7411", "192.0.2.2:9000"}, "192.0.2.2", false}, // on another port than is announced
 	} {
 		c.Mesh.Listen = x.listen
-		if got := listening(listeners(c), ip(x.ip)); got != x.want {
+		if got := listensOn(announcedListeners(c), ip(x.ip)); got != x.want {
 			t.Errorf("%v, %s: %v", x.listen, x.ip, got)
 		}
 	}

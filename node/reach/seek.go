@@ -13,17 +13,18 @@ import (
 	"outrider/mesh/identity"
 )
 
-// A Seeker looks for the first neighbour of a node that has joined a network and
-// met nobody of it. Nobody can be judged yet, so no link is served.
+// A Seeker finds the first neighbour of a node that has joined a network but not yet met any of
+// its nodes, in order to fetch the network's root record. Without that record the node cannot
+// verify peers, so it serves no links.
 type Seeker struct {
 	d       Deps
 	gossip  Finder
 	profile gossip.Profile
 }
 
-// Seek makes a Seeker. The layers admit nobody: see Stranger.
+// Seek returns a Seeker. The layers in d should use Stranger as their admission check.
 func Seek(d Deps) (*Seeker, error) {
-	p := seeking(gossip.ProfileOf(d.Settings.LinkClass()))
+	p := seekingProfile(gossip.ProfileOf(d.Settings.LinkClass()))
 	g, err := d.finder(newBook(nil), p)
 	if err != nil {
 		return nil, err
@@ -32,9 +33,9 @@ func Seek(d Deps) (*Seeker, error) {
 	return &Seeker{d, g, p}, nil
 }
 
-// seeking is how neighbours are sought while there is none: a node that joins
-// has a person in front of it, and little to say that could crowd the air.
-func seeking(p gossip.Profile) gossip.Profile {
+// seekingProfile speeds up gossip for a node without neighbours. A user is waiting for the
+// join, and the node has little other traffic.
+func seekingProfile(p gossip.Profile) gossip.Profile {
 	p.RejoinInterval /= 6
 	p.RejoinMax = 2 * p.RejoinInterval
 	p.New = true
@@ -54,14 +55,14 @@ func (s *Seeker) Run(ctx context.Context) error {
 // Ready returns channels that are closed when all sockets are open.
 func (s *Seeker) Ready() []<-chan struct{} { return append(s.d.Layers.Ready(), s.gossip.Ready()) }
 
-// askAgain is the pause before a neighbour is asked for the record again.
-const askAgain = 2 * time.Second
+// rootRetryInterval is the pause before the same neighbour is asked for the root record again.
+const rootRetryInterval = 2 * time.Second
 
-// Root asks neighbours that were found, until one has the root record of the
-// network, or a stick brings it. A whole unit may do so at once: nobody asks those
-// who are as new, nor the same one again and again, and each begins with another.
+// Root returns the network's root record as soon as a neighbour, a radio or a USB drive
+// (byStick) supplies it. Many nodes may join at once, so it spreads the load: it skips
+// neighbours that are new themselves, pauses before asking one again, and asks in random order.
 func (s *Seeker) Root(ctx context.Context, byStick <-chan *identity.RootRecord) (*identity.RootRecord, error) {
-	tick := time.NewTicker(askAgain)
+	tick := time.NewTicker(rootRetryInterval)
 	defer tick.Stop()
 	radios, modes := s.d.Near.radios, modeWatch{}
 	asked := map[identity.NodeID]time.Time{}
@@ -72,13 +73,13 @@ func (s *Seeker) Root(ctx context.Context, byStick <-chan *identity.RootRecord) 
 		around := s.d.Near.diallable(s.d.Near.Members())
 		rand.Shuffle(len(around), func(i, j int) { around[i], around[j] = around[j], around[i] })
 		for _, nb := range around {
-			if nb.New || time.Since(asked[nb.ID]) < askAgain {
+			if nb.New || time.Since(asked[nb.ID]) < rootRetryInterval {
 				continue
 			}
 			raw, err := s.d.Layers.fetchRoot(ctx, nb.ID, nb.Addrs)
 			asked[nb.ID] = time.Now()
 			if err != nil {
-				continue // not in reach, or it has none either
+				continue // unreachable, or it has no root record either
 			}
 			if root, err := identity.ParseRoot(raw); err == nil && root.ID() == s.d.Network {
 				return root, nil
@@ -100,8 +101,8 @@ func (s *Seeker) Root(ctx context.Context, byStick <-chan *identity.RootRecord) 
 	}
 }
 
-// Stranger is the admission of a node that cannot judge anybody yet. Chain is its
-// own certificates.
+// Stranger is the p2p.Admission of a node without a root record, and admits no peer. Chain is
+// the node's own certificate chain.
 type Stranger struct{ Chain []byte }
 
 // Hello implements p2p.Admission.

@@ -11,34 +11,37 @@ import (
 )
 
 const (
-	wantTime   = 5 * time.Minute  // how long a wanted link is kept after it was wanted last
-	maxWanted  = 16               // at once; then the one wanted longest ago makes room
-	spareTime  = 10 * time.Second // how long a link is needed by nobody before it is let go
-	stillBytes = 4 << 10          // a link that carries more between two looks is in use
-	briefLink  = 8 * time.Second  // a link that ends sooner did not last; one that was let go has
-	missTime   = time.Hour        // how long one is looked for that was linked though gossip did not see it
-	flighty    = 3                // such links in a row, after which another neighbour is linked besides
+	wantTime        = 5 * time.Minute  // how long a link is kept after the last call of want
+	maxWanted       = 16               // wanted peers; the least recently wanted is evicted
+	spareTime       = 10 * time.Second // how long a link must be unneeded before it is closed
+	idleBytes       = 4 << 10          // a link that carries more between two checks is in use
+	briefLink       = 8 * time.Second  // a shorter link counts as broken; less than spareTime, so closing a spare one does not
+	unseenRetryTime = time.Hour        // how long a formerly linked peer that gossip does not see is redialled
+	maxBriefLinks   = 3                // brief links in a row, after which the neighbour counts as unreliable
 )
 
-// A standing is an open link.
+// A standing is the dialer's record of an open link.
 type standing struct {
 	link     cla.Link
 	since    time.Time
-	spare    time.Time // since when nobody needs it, zero while somebody does
-	carried  uint64    // when it was looked at last
-	thin     bool      // its interface was, when it began
-	trusted  time.Time // when that was last not in doubt
-	measured uint64    // bytes that were reported to the interface
+	spare    time.Time // when it became unneeded; zero while it is needed
+	carried  uint64    // bytes sent and received at the last check
+	thin     bool      // its interface was slow when the link began
+	trusted  time.Time // when that classification was last not in doubt
+	measured uint64    // bytes already reported to the interface's rate measurement
 }
 
-// opened notes a link until the function that it returns is called.
+// opened registers an open link. The caller calls ended when the link ends.
 func (d *dialer) opened(l cla.Link) (ended func()) {
 	s := &standing{link: l, since: time.Now(), thin: d.near.pathTo(l.Info().Addr).Mode.Thin()}
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.open[l.Peer()] = s
 	if a := d.peers[l.Peer()]; a != nil {
-		a.fails, a.pause, a.kept = 0, retryFirst, time.Time{} // whichever side has dialled, it answers
+		// The peer answers, whichever side dialled.
+		a.fails = 0
+		a.pause = retryFirst
+		a.kept = time.Time{}
 	}
 	return func() {
 		d.mu.Lock()
@@ -47,20 +50,21 @@ func (d *dialer) opened(l cla.Link) (ended func()) {
 			delete(d.open, l.Peer())
 		}
 		a := d.attempt(l.Peer())
-		if a.brief++; time.Since(s.since) >= briefLink {
+		a.brief++
+		if time.Since(s.since) >= briefLink {
 			a.brief = 0
 		}
-		if s.thin && !l.Info().Dialled && d.near.pathTo(l.Info().Addr).Mode.Thin() && !a.cut { // or each end would reopen what the other lets close
+		if s.thin && !l.Info().Dialled && d.near.pathTo(l.Info().Addr).Mode.Thin() && !a.cut { // or each end would reopen the idle link that the other closed
 			a.next = later(a.next, s.since.Add(d.idle(cla.Radio)))
 		}
 		a.cut = false
 		if _, around := d.circle.around[l.Peer()]; !around {
-			a.kept = time.Now().Add(missTime)
+			a.kept = time.Now().Add(unseenRetryTime)
 		}
 	}
 }
 
-// review closes the links that do not fit, and ends dials to addresses that are no longer open.
+// review closes the links for which fits is false, and cancels dials whose addresses all fail open.
 func (d *dialer) review(fits func(*standing) bool, open func(addr string) bool) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -77,8 +81,8 @@ func (d *dialer) review(fits func(*standing) bool, open func(addr string) bool) 
 	}
 }
 
-// unfinished shortens the rest that follows a contact on a thin link. Links that keep
-// breaking at once are tried less and less often.
+// unfinished schedules an early redial of a peer whose link ended during a transfer, instead of
+// the usual long pause on a slow link. Links that keep breaking back off exponentially.
 func (d *dialer) unfinished(peer identity.NodeID) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -89,9 +93,9 @@ func (d *dialer) unfinished(peer identity.NodeID) {
 	}
 }
 
-// want asks for a link with a neighbour for some minutes, and reports whether
-// there is one or will be at once. Who did not answer last time is tried again when
-// its pause is over, and not counted on.
+// want requests a link with a neighbour for wantTime, and reports whether one exists or is
+// being dialled now. If the last dial failed, the neighbour keeps its backoff and want returns
+// false.
 func (d *dialer) want(peer identity.NodeID) bool {
 	if !d.allowed(peer) {
 		return false
@@ -117,49 +121,50 @@ func (d *dialer) want(peer identity.NodeID) bool {
 	return a.fails == 0
 }
 
-// wants lists the peers that are wanted, the one wanted longest ago first. d.mu
-// is held.
+// wants returns the wanted peers, least recently wanted first, and drops expired ones. The
+// caller holds d.mu.
 func (d *dialer) wants() []identity.NodeID {
 	now := time.Now()
 	maps.DeleteFunc(d.wanted, func(_ identity.NodeID, until time.Time) bool { return !now.Before(until) })
 	return slices.SortedFunc(maps.Keys(d.wanted), func(a, b identity.NodeID) int { return d.wanted[a].Compare(d.wanted[b]) })
 }
 
-// needs reports whether a peer is to be linked. d.mu is held.
+// needs reports whether a link with peer should be kept. The caller holds d.mu.
 func (d *dialer) needs(peer identity.NodeID) bool {
 	_, wanted := d.wanted[peer]
 	return wanted || d.circle.needed[peer]
 }
 
-// publish tells layers for whom to keep a place. d.mu is held.
+// publish updates the set of peers for which the transports reserve connection slots (see
+// expects). The caller holds d.mu.
 func (d *dialer) publish() {
-	now := maps.Clone(d.circle.needed)
+	needed := maps.Clone(d.circle.needed)
 	for id := range d.wanted {
-		now[id] = true
+		needed[id] = true
 	}
-	if old := d.expected.Load(); old == nil || !maps.Equal(*old, now) {
-		d.expected.Store(&now)
+	if old := d.expected.Load(); old == nil || !maps.Equal(*old, needed) {
+		d.expected.Store(&needed)
 	}
 }
 
-// expects reports whether a peer is one of those that this node is to be linked
-// with. It takes no lock.
+// expects reports whether this node needs a link with peer. It is true for all peers while none
+// is needed. It takes no lock.
 func (d *dialer) expects(peer identity.NodeID) bool {
 	all := d.expected.Load()
 	return all == nil || len(*all) == 0 || (*all)[peer]
 }
 
-// letGo closes one link that nobody has needed for a while.
+// letGo closes at most one link that has been idle and unneeded for spareTime.
 func (d *dialer) letGo() {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	now := time.Now()
-	settled := d.settled()
+	settled := d.chosenAreLinked()
 	for id, s := range d.open {
 		tx, rx := s.link.Counters()
-		still := tx+rx-s.carried < stillBytes
+		idle := tx+rx-s.carried < idleBytes
 		s.carried = tx + rx
-		if !settled || !still || !d.idleAbout(id, s) {
+		if !settled || !idle || !d.isRedundant(id, s) {
 			s.spare = time.Time{}
 			continue
 		}
@@ -173,9 +178,9 @@ func (d *dialer) letGo() {
 	}
 }
 
-// settled reports whether everybody is linked whom this node has chosen, as far as
-// they answer: the new links stand before old ones go. d.mu is held.
-func (d *dialer) settled() bool {
+// chosenAreLinked reports whether every neighbour that this node chose is linked or keeps
+// failing. Old links are closed only after that. The caller holds d.mu.
+func (d *dialer) chosenAreLinked() bool {
 	for _, id := range d.circle.ask {
 		if a := d.peers[id]; d.open[id] == nil && (a == nil || a.fails < believed) {
 			return false
@@ -184,20 +189,21 @@ func (d *dialer) settled() bool {
 	return true
 }
 
-// idleAbout reports whether a link holds nothing together. Only the node that asked
-// for a link lets it go: the other may need it still. A node of before this would
-// ask again at once. Who is not on a wire of ours, or not seen by gossip, may be the
-// only way to others. d.mu is held.
-func (d *dialer) idleAbout(id identity.NodeID, s *standing) bool {
+// isRedundant reports whether a link can be closed without splitting the mesh. A link that
+// the peer dialled is kept, because the peer may still need it. So is one to a peer without
+// FeatureFewLinks, which would redial at once. A peer that gossip does not see may be the only
+// route to others, and so may one on a remote subnet where no chosen neighbour is linked.
+// The caller holds d.mu.
+func (d *dialer) isRedundant(id identity.NodeID, s *standing) bool {
 	info := s.link.Info()
 	if !info.Dialled || info.Features&p2p.FeatureFewLinks == 0 || d.needs(id) {
 		return false
 	}
-	if len(d.circle.wires[id]) > 0 {
+	if len(d.circle.localSubnets[id]) > 0 {
 		return true
 	}
-	place, known := d.circle.places[id]
+	place, known := d.circle.remoteSubnet[id]
 	return known && slices.ContainsFunc(d.circle.ask, func(other identity.NodeID) bool {
-		return d.open[other] != nil && d.circle.places[other] == place
+		return d.open[other] != nil && d.circle.remoteSubnet[other] == place
 	})
 }

@@ -6,28 +6,28 @@ import (
 	"outrider/mesh/cla"
 )
 
-// traffic counts what links carry, by class.
+// traffic counts the bytes that links send and receive, by link class (LAN, Wi-Fi or radio).
 type traffic struct {
 	mu    sync.Mutex
-	open  map[*carrying]struct{}
-	ended [cla.LAN + 1]bytesCarried
+	open  map[*countedLink]struct{}
+	ended [cla.LAN + 1]bytesCarried // totals of closed links, by class
 }
 
 type bytesCarried struct{ tx, rx uint64 }
 
-// carrying is an open link.
-type carrying struct {
+// A countedLink is an open link and the function that reads its byte counters.
+type countedLink struct {
 	class cla.Class
 	count func() (tx, rx uint64)
 }
 
-// count counts a link until the function it returns is called.
+// count includes a link in the totals. The caller calls done when the link ends.
 func (t *traffic) count(class cla.Class, count func() (tx, rx uint64)) (done func()) {
-	c := &carrying{class: min(class, cla.LAN), count: count}
+	c := &countedLink{class: min(class, cla.LAN), count: count}
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.open == nil {
-		t.open = map[*carrying]struct{}{}
+		t.open = map[*countedLink]struct{}{}
 	}
 	t.open[c] = struct{}{}
 	return func() {
@@ -40,8 +40,8 @@ func (t *traffic) count(class cla.Class, count func() (tx, rx uint64)) (done fun
 	}
 }
 
-// of sums up the links of a class.
-func (t *traffic) of(class cla.Class) (tx, rx uint64) {
+// total returns the bytes of all open and closed links of a class.
+func (t *traffic) total(class cla.Class) (tx, rx uint64) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	tx, rx = t.ended[class].tx, t.ended[class].rx
