@@ -11,9 +11,9 @@ import (
 	"outrider/offline/compliance"
 )
 
-// conference writes one step of a conference: its start, an invitation, or its end. They are
-// messages of their own, of several authors, and find their start by the conference's id.
-// The secret that lets one join stays out.
+// conference fills in r for the start of a conference call, an invitation to it, or its end.
+// These are separate messages, possibly from different senders, so they refer to the start by
+// an id derived from the conference's id. The secret for joining is not archived.
 func (s Recorder) conference(r *compliance.Record, e chat.ArchiveEntry) *compliance.Record {
 	c := e.Call.Conference
 	start := compliance.StartID(hex.EncodeToString(e.Call.ID[:]))
@@ -34,7 +34,7 @@ func (s Recorder) conference(r *compliance.Record, e chat.ArchiveEntry) *complia
 	switch {
 	case c.Invite:
 		r.Call.StartMsgID, r.Call.InviteMsgID = start, start
-	case m.ID() == e.Call.ID: // else somebody claims another's start
+	case m.ID() == e.Call.ID: // otherwise the sender is claiming another user's conference
 		r.MessageID = start
 	}
 	return r

@@ -10,9 +10,10 @@ import (
 	"outrider/offline/compliance"
 )
 
-// item writes a version of a shared item as an edit of a type of its own. The first line
-// names the item; a map object follows as its event in XML, and nothing follows a deletion.
-func item(r *compliance.Record, i *chat.Item) {
+// fillItem records a version of a shared item, such as a map object, as an edit of type "item".
+// The first line of the text names the item. The body follows: CoT XML for a map object,
+// otherwise text or base64, and nothing for a deletion.
+func fillItem(r *compliance.Record, i *chat.Item) {
 	text := fmt.Sprintf("%q %q\n", i.Space, i.Key)
 	if e, err := object.Unpack(i.Key, i.Body); err == nil && i.Space == object.Space {
 		text += string(e.XML())

@@ -15,35 +15,38 @@ import (
 	"outrider/offline/compliance"
 )
 
-// A Logbook gives a reader what the archive has beside the messages.
+// A Logbook supplies an archive user (a "reader") with the records for the archive's audit log:
+// read receipts, and the state of users, policies and nodes. It implements LogbookService.
 type Logbook struct {
 	Recorder
 	Rules    Rules
 	Notaries *Notaries
-	Of       func(reader identity.UserID) (chat.Logbook, error)
+	Of       func(reader identity.UserID) (chat.Logbook, error) // returns the user's queue of audit data
 	// Proofs tells for which periods the archive has all messages of each node. It may be nil.
 	Proofs func(ctx context.Context, reader identity.UserID) ([]compliance.NodeProof, error)
 }
 
 var errNoReader = &chat.Plain{Text: "only an archive user has an audit log", Is: chat.ErrState}
 
-// of returns the logbook of who is or was a reader, and whether they are.
-func (l Logbook) of(ctx context.Context, reader identity.UserID) (chat.Logbook, bool, error) {
+// forReader returns the audit data of a current or former archive user, and whether a policy
+// still names that user.
+func (l Logbook) forReader(ctx context.Context, reader identity.UserID) (chat.Logbook, bool, error) {
 	book, err := l.Of(reader)
 	if err != nil {
 		return nil, false, err
 	}
-	now, ever, err := book.Reader(ctx)
+	current, ever, err := book.Reader(ctx)
 	if err == nil && !ever {
 		err = errNoReader
 	}
-	return book, now, err
+	return book, current, err
 }
 
-// Next returns the reads that wait, and on demand how the network stands. Who is not named any
-// more gets what was sealed for them, and hears nothing of people and policies.
+// Next returns the pending read receipts and, if network is set, the current state of the
+// network. A user whom no policy names any more still gets the receipts that were encrypted for
+// them, but not the network's state.
 func (l Logbook) Next(ctx context.Context, reader identity.UserID, network bool) (out wire.Logbook, err error) {
-	book, named, err := l.of(ctx, reader)
+	book, current, err := l.forReader(ctx, reader)
 	if err != nil {
 		return out, err
 	}
@@ -54,35 +57,36 @@ func (l Logbook) Next(ctx context.Context, reader identity.UserID, network bool)
 	out = wire.Logbook{Node: l.Node, IDs: []string{}}
 	var reads, facts []*compliance.Record
 	for _, e := range entries {
-		reads, out.IDs = append(reads, l.read(e)), append(out.IDs, e.ID.String())
+		reads = append(reads, l.readEvent(e))
+		out.IDs = append(out.IDs, e.ID.String())
 	}
 	out.IDs = slices.Compact(out.IDs)
-	if network && named {
+	if network && current {
 		gaps, epochs, err := book.Gaps()
 		if err != nil {
 			return out, err
 		}
 		now, _ := l.Notaries.clock()
-		nodes, err := l.nodes(ctx, reader, now)
+		nodes, err := l.nodeEvents(ctx, reader, now)
 		if err != nil {
 			return out, err
 		}
-		facts = slices.Concat(l.persons(now), l.policies(l.Rules.State(), now), nodes)
+		facts = slices.Concat(l.userEvents(now), l.policyEvents(l.Rules.State(), now), nodes)
 		for _, g := range gaps {
-			facts = append(facts, l.gap(g, now))
+			facts = append(facts, l.gapEvent(g, now))
 		}
-		for _, e := range append(epochs, envelope.EpochID{}) { // so that the gaps of unopened copies are closed too
+		for _, e := range append(epochs, envelope.EpochID{}) { // the zero epoch closes the gaps of copies that could not be decrypted
 			out.Epochs = append(out.Epochs, e.String())
 		}
 	}
-	if out.Reads, err = encoded(reads); err == nil {
-		out.Network, err = encoded(facts)
+	if out.Reads, err = encodeAll(reads); err == nil {
+		out.Network, err = encodeAll(facts)
 	}
 	return out, err
 }
 
-// nodes tells how far the messages of each node are proven complete.
-func (l Logbook) nodes(ctx context.Context, reader identity.UserID, now time.Time) (out []*compliance.Record, err error) {
+// nodeEvents returns an event for each node that says up to when its messages are proven complete.
+func (l Logbook) nodeEvents(ctx context.Context, reader identity.UserID, now time.Time) (out []*compliance.Record, err error) {
 	if l.Proofs == nil {
 		return nil, nil
 	}
@@ -97,7 +101,7 @@ func (l Logbook) nodes(ctx context.Context, reader identity.UserID, now time.Tim
 	return out, err
 }
 
-func encoded(records []*compliance.Record) ([]json.RawMessage, error) {
+func encodeAll(records []*compliance.Record) ([]json.RawMessage, error) {
 	out := []json.RawMessage{}
 	for _, r := range records {
 		raw, err := r.Encode()
@@ -109,9 +113,10 @@ func encoded(records []*compliance.Record) ([]json.RawMessage, error) {
 	return out, nil
 }
 
-// Done forgets reads that were written, and signs for a book.
+// Done removes the receipts that the archiver has written from the queue. If asked, it also
+// signs a statement about one of the audit logs.
 func (l Logbook) Done(ctx context.Context, reader identity.UserID, done wire.LogbookDone) (out wire.Signature, err error) {
-	book, _, err := l.of(ctx, reader)
+	book, _, err := l.forReader(ctx, reader)
 	if err != nil {
 		return out, err
 	}
@@ -136,19 +141,22 @@ func (l Logbook) Done(ctx context.Context, reader identity.UserID, done wire.Log
 	return wire.Signature{Signature: string(line)}, err
 }
 
-// in puts an event into the conversation of an entry, as something of its author.
-func (s Recorder) in(e chat.ArchiveEntry, event *compliance.Record) *compliance.Record {
-	r, _ := s.begin(e)
-	event.VGroupID, event.Sender, event.Receiver = r.VGroupID, r.Sender, r.Receiver
+// inConversation copies the conversation, sender and receiver of entry e into event, and
+// returns event.
+func (s Recorder) inConversation(e chat.ArchiveEntry, event *compliance.Record) *compliance.Record {
+	r, _ := s.newRecord(e)
+	event.VGroupID = r.VGroupID
+	event.Sender = r.Sender
+	event.Receiver = r.Receiver
 	event.Outrider.From, event.Outrider.To = r.Outrider.From, r.Outrider.To
 	return event
 }
 
-// read tells that somebody has read a message. Its time is that of the receipt.
-func (s Recorder) read(e chat.ArchiveEntry) *compliance.Record {
+// readEvent returns the record of a read receipt, dated by the receipt.
+func (s Recorder) readEvent(e chat.ArchiveEntry) *compliance.Record {
 	at, clock := recordTime(e)
-	of := s.id(*e.About)
-	r := s.in(e, compliance.NewEvent(at, "has read "+of, compliance.Event{Kind: compliance.EventRead, Subject: of}, e.From.ID.String()))
+	of := s.messageID(*e.About)
+	r := s.inConversation(e, compliance.NewEvent(at, "has read "+of, compliance.Event{Kind: compliance.EventRead, Subject: of}, e.From.ID.String()))
 	r.Outrider.Clock = clock
 	if e.Talk.Missing {
 		r.Outrider.Original = "missing"
@@ -156,11 +164,12 @@ func (s Recorder) read(e chat.ArchiveEntry) *compliance.Record {
 	return r
 }
 
-func (s Recorder) gap(g chat.ArchiveGap, now time.Time) *compliance.Record {
+// gapEvent returns the record of messages that never arrived or cannot be decrypted.
+func (s Recorder) gapEvent(g chat.ArchiveGap, now time.Time) *compliance.Record {
 	e := compliance.Event{Kind: compliance.EventGap, Subject: fmt.Sprintf("%v/%v", g.Ref.Epoch, g.Ref.Device), Facts: map[string]string{"missing": fmt.Sprint(g.Missing)}}
 	if g.Unopened {
 		e.Facts["unopened"] = g.Ref.Device.String()
 		return compliance.NewEvent(now, fmt.Sprintf("%d copies cannot be opened", g.Missing), e, now.String())
 	}
-	return s.in(g.ArchiveEntry, compliance.NewEvent(now, fmt.Sprintf("%d numbers have not come", g.Missing), e, now.String()))
+	return s.inConversation(g.ArchiveEntry, compliance.NewEvent(now, fmt.Sprintf("%d numbers have not come", g.Missing), e, now.String()))
 }

@@ -43,7 +43,7 @@ func TestGuestsLinksAndAudiencesAreRecorded(t *testing.T) {
 func TestPeopleAndPoliciesInWords(t *testing.T) {
 	s := Recorder{People: few{}}
 	g := policy.Group{Version: policy.Version{Config: policy.Config{Group: "bravo", Sequence: 3, Members: few{}.Everybody(), Switches: policy.Switches{Location: true}}}}
-	rs := append(s.persons(said), s.policies(policy.State{Groups: []policy.Group{g}, Withdrawn: map[string]uint64{"bravo": 2, "delta": 4}}, said)...)
+	rs := append(s.userEvents(said), s.policyEvents(policy.State{Groups: []policy.Group{g}, Withdrawn: map[string]uint64{"bravo": 2, "delta": 4}}, said)...)
 	want := []string{"lindqvist: member; role guest; key ", "mora: revoked; since 2026-01-02T10:03:01Z", "policy of bravo (lindqvist, mora); version 3; forbids files;", "policy of delta is withdrawn; version 4"}
 	if len(rs) != len(want) {
 		t.Fatalf("%+v", rs)
@@ -84,7 +84,7 @@ func TestOldKeysAndUnopenedCopiesAreRecorded(t *testing.T) {
 			t.Errorf("%q, want %q", got, want)
 		}
 	}
-	raw, err := Recorder{}.gap(chat.ArchiveGap{Missing: 2, Unopened: true}, said).Encode()
+	raw, err := Recorder{}.gapEvent(chat.ArchiveGap{Missing: 2, Unopened: true}, said).Encode()
 	if err != nil {
 		t.Fatal(err)
 	}

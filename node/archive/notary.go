@@ -10,40 +10,42 @@ import (
 	"outrider/offline/compliance"
 )
 
-// Notaries sign archives for the users whose keys are open. A user's own key can
-// sign only while a password is typed: then it vouches for a key that lives in
-// memory.
+// Notaries holds a compliance.Notary for each logged-in user, to sign that user's archive. A
+// user's own key is available only during login, so it then certifies a temporary signing key
+// that stays in memory.
 type Notaries struct {
-	clock func() (time.Time, chat.ClockSource)
-	open  func(identity.UserID) bool
+	clock    func() (time.Time, chat.ClockSource)
+	unlocked func(identity.UserID) bool
 
-	mu sync.Mutex
-	of map[identity.UserID]signing
+	mu     sync.Mutex
+	byUser map[identity.UserID]userNotary
 }
 
-// NewNotaries makes them. clock is the node's, open tells whether a user is unlocked.
+// NewNotaries returns an empty set. clock is the node's clock, and open reports whether a
+// user's keys are unlocked.
 func NewNotaries(clock func() (time.Time, chat.ClockSource), open func(identity.UserID) bool) *Notaries {
-	return &Notaries{clock: clock, open: open}
+	return &Notaries{clock: clock, unlocked: open}
 }
 
-type signing struct {
+type userNotary struct {
 	*compliance.Notary
-	since time.Time // the session opens a moment later
+	since time.Time // time of the login; the session opens a little later
 }
 
-// openingMost is what it takes a small board to open a session.
-const openingMost = 10 * time.Minute
+// maxLoginTime is how long a slow machine may need to open a session. Until then, a notary is
+// kept even though its user is not yet unlocked.
+const maxLoginTime = 10 * time.Minute
 
-// Attend has a notary made with each login, for which r is asked.
-func (s *Notaries) Attend(r chat.Renewer) chat.Renewer { return attending{r, s} }
+// Attend wraps r, which is called at each login, so that each login also creates a notary.
+func (s *Notaries) Attend(r chat.Renewer) chat.Renewer { return notaryRenewer{r, s} }
 
-type attending struct {
+type notaryRenewer struct {
 	chat.Renewer
 	notaries *Notaries
 }
 
 // RenewDevice implements chat.Renewer.
-func (a attending) RenewDevice(ctx context.Context, user identity.UserID, password []byte, keys chat.Keys) (chat.Keys, error) {
+func (a notaryRenewer) RenewDevice(ctx context.Context, user identity.UserID, password []byte, keys chat.Keys) (chat.Keys, error) {
 	if err := a.notaries.add(user, keys.User); err != nil {
 		return keys, err
 	}
@@ -58,27 +60,28 @@ func (s *Notaries) add(user identity.UserID, key identity.PrivateKey) error {
 	now := time.Now()
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.of == nil {
-		s.of = map[identity.UserID]signing{}
+	if s.byUser == nil {
+		s.byUser = map[identity.UserID]userNotary{}
 	}
-	for id, other := range s.of {
-		if now.Sub(other.since) > openingMost && !s.open(id) {
-			delete(s.of, id)
+	for id, other := range s.byUser {
+		if now.Sub(other.since) > maxLoginTime && !s.unlocked(id) {
+			delete(s.byUser, id)
 		}
 	}
-	s.of[user] = signing{n, now}
+	s.byUser[user] = userNotary{n, now}
 	return nil
 }
 
-// Sign says by this node's clock what a program has read of a reader's archive.
+// Sign dates st by this node's clock and signs it for user. The archiver supplies st. Sign
+// returns chat.ErrLocked unless the user is logged in.
 func (s *Notaries) Sign(user identity.UserID, st compliance.Statement) ([]byte, error) {
 	s.mu.Lock()
-	n := s.of[user]
+	n := s.byUser[user]
 	s.mu.Unlock()
-	if n.Notary == nil || !s.open(user) {
+	if n.Notary == nil || !s.unlocked(user) {
 		return nil, chat.ErrLocked
 	}
 	at, clock := s.clock()
-	st.At, st.Clock = at, clockWord(clock)
+	st.At, st.Clock = at, clockName(clock)
 	return n.Sign(st)
 }

@@ -24,8 +24,8 @@ func TestArchiveIsSignedWhileItsReaderIsLoggedIn(t *testing.T) {
 	keeper, mora := identity.UserID{1}, identity.UserID{2}
 	open := map[identity.UserID]bool{mora: true}
 	n := &Notaries{
-		clock: func() (time.Time, chat.ClockSource) { return said, chat.ClockTime },
-		open:  func(id identity.UserID) bool { return open[id] },
+		clock:    func() (time.Time, chat.ClockSource) { return said, chat.ClockTime },
+		unlocked: func(id identity.UserID) bool { return open[id] },
 	}
 	at := compliance.Statement{N: 3, Hash: strings.Repeat("ab", 32), At: said.Add(time.Hour), Clock: "gnss"}
 	for _, id := range []identity.UserID{mora, keeper} {

@@ -10,26 +10,26 @@ import (
 	"outrider/offline/policy"
 )
 
-// Rules are the policies in force.
+// Rules gives access to the policies in force.
 type Rules interface {
-	Changed() <-chan struct{} // closed with the next change
+	Changed() <-chan struct{} // closed at the next change
 	State() policy.State
 }
 
-// Named tells chat whom the policies name as readers of the archive.
+// Named implements chat.Archive. It reports the archive users (readers) that the policies name.
 type Named struct{ Rules }
 
 var _ chat.Archive = Named{}
 
-// configMinute is what a config's time is cut to. It holds from the minute
-// after on: nothing that was said before it was made is in its scope.
+// configMinute is the precision to which a policy's time is truncated. Archiving starts with
+// the next minute, so that it covers no message sent before the policy was made.
 const configMinute = time.Minute
 
 // Lost implements chat.Archive.
 func (n Named) Lost() bool { return n.State().Lost }
 
-// Readers lists the readers of all groups with the earliest moment from which
-// one of the versions in force names them.
+// Readers returns the archive users of all security groups, each with the earliest time from
+// which a policy in force names that user.
 func (n Named) Readers() []chat.ArchiveReader {
 	st := n.State()
 	var out []chat.ArchiveReader
@@ -46,7 +46,7 @@ func (n Named) Readers() []chat.ArchiveReader {
 	return out
 }
 
-// Health tells an operator how the archive stands.
+// Health converts the state of the archives to its form in the API's health report.
 func Health(of []chat.ArchiveHealth) (out []wire.HealthArchive) {
 	for _, h := range of {
 		head := ""

@@ -1,6 +1,7 @@
-// Package archive connects chat to the compliance archive (package compliance). It
-// finds the archive users that policies name, turns what they receive into records,
-// and handles the signatures of a copy.
+// Package archive connects chat to the compliance archive (package compliance). Named finds the
+// archive users that policies name, Recorder turns the messages that they receive into records,
+// and Notaries signs their archives. The archiver command fetches the records through
+// QueueRoutes and LogbookRoutes and writes them to disk.
 package archive
 
 import (
@@ -15,43 +16,43 @@ import (
 	"outrider/offline/compliance"
 )
 
-// A Recorder makes the archive's records of what a compliance reader's device got.
-// Number, chain and the copy's path come with writing.
+// A Recorder converts the messages that an archive user receives into archive records. The
+// record number, hash chain and attachment path are added when a record is written.
 type Recorder struct {
 	Network identity.NetworkID
-	Node    string // this one, as its records name it
-	People  People // nil: nobody is known as a guest
+	Node    string // this node, as named in the records
+	People  People // if nil, no sender is marked as a guest
 }
 
-// Records returns the records of an entry: one, but of a call that is over its
-// start and its end, and of a room one for each thing that has changed. An event
-// that they refer to stands before them.
+// Records returns the records of an entry. That is usually one, but a finished call has a start
+// and an end, and a room update has one for each kind of change. An audit log event that a
+// record refers to precedes it.
 func (s Recorder) Records(e chat.ArchiveEntry) []*compliance.Record {
-	r, at := s.begin(e)
+	r, at := s.newRecord(e)
 	switch e.Type {
 	case chat.TypeCall:
-		return s.call(r, e, at)
+		return s.callRecords(r, e, at)
 	case chat.TypeRoom:
 		return roomRecords(r, e)
 	}
-	s.fill(r, e, at)
-	s.talk(r, e)
+	s.fillContent(r, e, at)
+	s.fillReferences(r, e)
 	if len(e.Audience) == 0 {
 		return []*compliance.Record{r}
 	}
-	audience := s.audience(e.Audience, at)
+	audience := s.audienceEvent(e.Audience, at)
 	r.Outrider.Audience = audience.Event().Subject
 	return []*compliance.Record{audience, r}
 }
 
-// begin makes what all records have.
-func (s Recorder) begin(e chat.ArchiveEntry) (*compliance.Record, time.Time) {
-	r := &compliance.Record{MessageID: s.id(e.Ref), VGroupID: compliance.DirectGroup(s.Network, e.Conversation), Sender: e.From.Name, SenderType: s.senderType(e.From.ID)}
+// newRecord returns a record with the fields that all types share, and the message's time.
+func (s Recorder) newRecord(e chat.ArchiveEntry) (*compliance.Record, time.Time) {
+	r := &compliance.Record{MessageID: s.messageID(e.Ref), VGroupID: compliance.DirectGroup(s.Network, e.Conversation), Sender: e.From.Name, SenderType: s.senderType(e.From.ID)}
 	at, clock := recordTime(e)
 	age, hops := e.Age.Milliseconds(), e.Hops
 	r.Outrider = &compliance.Extensions{
 		Bundle: e.Bundle.String(), Node: s.Node, Received: e.Received.UTC().Format(time.RFC3339), Clock: clock,
-		AgeMS: &age, Hops: &hops, Sent: sentWord(e.Sent, at), From: e.From.ID.String(),
+		AgeMS: &age, Hops: &hops, Sent: formatSent(e.Sent, at), From: e.From.ID.String(),
 	}
 	if e.LateKey {
 		r.Outrider.OldKey = "invalid_on_arrival"
@@ -60,7 +61,7 @@ func (s Recorder) begin(e chat.ArchiveEntry) (*compliance.Record, time.Time) {
 	}
 	if e.Group.Kind == identity.Direct {
 		r.Receiver, r.Outrider.To = e.To.Name, e.To.ID.String()
-	} else { // the format names a receiver only between two
+	} else { // the format has a receiver only for direct conversations
 		r.VGroupID = compliance.RoomGroup('G', s.Network, e.Conversation)
 	}
 	r.SetTime(at)
@@ -82,27 +83,27 @@ func (s Recorder) senderType(id identity.UserID) string {
 	return "normal"
 }
 
-// A link ends before the signs that end a sentence.
-var link = regexp.MustCompile(`https?://[^\s<>"]*[^\s<>".,;:!?)]`)
+// urlPattern matches a URL, without trailing punctuation.
+var urlPattern = regexp.MustCompile(`https?://[^\s<>"]*[^\s<>".,;:!?)]`)
 
-// maxLinks keeps a record within its line: all of them stand in its text anyway.
+// maxLinks keeps a record within the line limit. Further URLs are still in the record's text.
 const maxLinks = 16
 
-// sentWithin is how far an author's clock may be off what the message's way
-// says, before the author is not believed.
-const sentWithin = time.Hour
+// maxClockSkew is how far a sender's timestamp may differ from the estimated time of sending
+// and still be believed.
+const maxClockSkew = time.Hour
 
-// recordTime is when a message was said, and by what clock. The author's word
-// holds within an hour of when it came here by a trusted clock, less the age it
-// was carried with: then that clock vouches for it. Else that moment is the
-// time. Nothing was said after it came, or before 1970, which
-// an age from outside could claim.
+// recordTime returns the time of a message for the archive, and the name of the clock that
+// vouches for it. The estimated time of sending is the arrival time minus the age that
+// accumulated in transit. The sender's timestamp is used instead if this node's clock is
+// trusted and the two are within maxClockSkew. That timestamp is capped at the arrival. The
+// result is never before 1970, which a forged age could otherwise cause.
 func recordTime(e chat.ArchiveEntry) (at time.Time, clock string) {
-	at, clock = e.Received.Add(-e.Age), clockWord(e.Clock)
+	at, clock = e.Received.Add(-e.Age), clockName(e.Clock)
 	switch {
 	case e.Clock == chat.ClockUnsynced:
-	case e.Sent.Sub(at).Abs() > sentWithin:
-		clock = clockWord(chat.ClockUnsynced)
+	case e.Sent.Sub(at).Abs() > maxClockSkew:
+		clock = clockName(chat.ClockUnsynced)
 	case e.Sent.After(e.Received):
 		at = e.Received
 	default:
@@ -111,7 +112,7 @@ func recordTime(e chat.ArchiveEntry) (at time.Time, clock string) {
 	return notBefore1970(at), clock
 }
 
-// notBefore1970 keeps a moment within what msg_ts can say.
+// notBefore1970 clamps t to the range that msg_ts can express.
 func notBefore1970(t time.Time) time.Time {
 	if epoch := time.Unix(0, 0); t.Before(epoch) {
 		return epoch
@@ -119,9 +120,9 @@ func notBefore1970(t time.Time) time.Time {
 	return t
 }
 
-// clockWord is the format's word for a clock. The kernel does not tell NTP from
-// a daemon that listens to GPS: both are ntp.
-func clockWord(c chat.ClockSource) string {
+// clockName returns the archive format's name for a clock source. The kernel does not
+// distinguish NTP from a GPS daemon, so both are "ntp".
+func clockName(c chat.ClockSource) string {
 	switch c {
 	case chat.ClockTime:
 		return "ntp"
@@ -131,9 +132,9 @@ func clockWord(c chat.ClockSource) string {
 	return "unsynced"
 }
 
-// sentWord keeps what the author's clock said where the record has another
-// time, and it can be written.
-func sentWord(sent, at time.Time) string {
+// formatSent formats the sender's timestamp. It returns "" if that equals the record's time at,
+// or if its year does not fit the format.
+func formatSent(sent, at time.Time) string {
 	sent = sent.UTC()
 	if sent.Equal(at) || sent.Year() > 9999 {
 		return ""
@@ -141,22 +142,23 @@ func sentWord(sent, at time.Time) string {
 	return sent.Format("2006-01-02T15:04:05.000Z07:00")
 }
 
-func (s Recorder) id(r chat.Ref) string {
+func (s Recorder) messageID(r chat.Ref) string {
 	return compliance.MessageID(s.Network, r.Epoch, r.Device, r.Index)
 }
 
-// fill writes what was said.
-func (s Recorder) fill(r *compliance.Record, e chat.ArchiveEntry, at time.Time) {
+// fillContent sets the type and content of the record of a text, key verification, file,
+// location or recall.
+func (s Recorder) fillContent(r *compliance.Record, e chat.ArchiveEntry, at time.Time) {
 	switch e.Type {
 	case chat.TypeText:
 		r.MsgType, r.Message = compliance.TypeText, e.Text
-		if v := e.Talk.Verify; v.Step != 0 { // the text stays, or a step could hide one from the archive
+		if v := e.Talk.Verify; v.Step != 0 { // keep the text, or a verification step could hide a message from the archive
 			r.MsgType, r.KeyVerify = compliance.TypeVerify, &compliance.KeyVerify{MsgType: int(v.Step)}
 			if v.Step == content.VerifyAccept {
 				r.KeyVerify.VerifiedKey = hex.EncodeToString(v.Key[:])
 			}
 		}
-		for _, url := range link.FindAllString(e.Text, maxLinks) {
+		for _, url := range urlPattern.FindAllString(e.Text, maxLinks) {
 			r.Links = append(r.Links, compliance.Link{URL: url})
 		}
 	case chat.TypeCompared:
@@ -173,17 +175,17 @@ func (s Recorder) fill(r *compliance.Record, e chat.ArchiveEntry, at time.Time) 
 			r.Outrider.File = "missing"
 		}
 	case chat.TypeLocation:
-		s.location(r, e)
+		s.fillLocation(r, e)
 	case chat.TypeRecall:
 		recalled := true
 		r.MsgType = compliance.TypeRecall
-		r.Control = &compliance.Control{MsgType: compliance.TypeRecall, IsRecall: &recalled, MsgID: s.id(*e.About)}
+		r.Control = &compliance.Control{MsgType: compliance.TypeRecall, IsRecall: &recalled, MsgID: s.messageID(*e.About)}
 	}
 }
 
-// location: the first position of a live share opens it as a static one does,
-// the others are edits of it.
-func (s Recorder) location(r *compliance.Record, e chat.ArchiveEntry) {
+// fillLocation records a position. The first position of a live share is recorded like a static
+// location, and later ones as edits of it.
+func (s Recorder) fillLocation(r *compliance.Record, e chat.ArchiveEntry) {
 	lat, lon := compliance.Degrees(e.Location.Lat), compliance.Degrees(e.Location.Lon)
 	if e.About == nil {
 		r.MsgType, r.Location = compliance.TypeLocation, &compliance.Location{Latitude: lat, Longitude: lon}
@@ -195,13 +197,13 @@ func (s Recorder) location(r *compliance.Record, e chat.ArchiveEntry) {
 	}
 	r.MsgType = compliance.TypeEdit
 	r.Edit = &compliance.Edit{Type: "location", Latitude: &lat, Longitude: &lon, ShareExpiration: &until}
-	r.Outrider.Share = s.id(*e.About)
+	r.Outrider.Share = s.messageID(*e.About)
 }
 
-// call writes the start and the end of a call. Its author, the caller, tells
-// both at once, when it is over; one that told of a call that still runs would
-// tell a start. A declined call is a cancelled one here.
-func (s Recorder) call(r *compliance.Record, e chat.ArchiveEntry, at time.Time) []*compliance.Record {
+// callRecords returns the start and end records of a call. The caller reports both in one
+// message when the call is over. A message about a call in progress gives only the start. A
+// declined call is recorded as cancelled.
+func (s Recorder) callRecords(r *compliance.Record, e chat.ArchiveEntry, at time.Time) []*compliance.Record {
 	r.MsgType = compliance.TypeCall
 	if e.Call.Conference != nil {
 		return []*compliance.Record{s.conference(r, e)}
@@ -233,12 +235,12 @@ func setAddress(c *compliance.Call, a netip.AddrPort) {
 	}
 }
 
-// callBegan is when a call began whose end was told at a moment. Both are by
-// the caller's clock, so what lies between them counts: the ringing and the
-// duration. Ringing for more than an hour is not believed.
+// callBegan returns the start time of a call whose end has the archive time end. It subtracts
+// the ringing time and the duration, both measured by the caller's clock. A ringing time that
+// is negative or over an hour is ignored.
 func callBegan(e chat.ArchiveEntry, end time.Time) time.Time {
 	took := e.Sent.Sub(e.Call.Began)
-	if took < e.Call.Duration || took-e.Call.Duration > sentWithin {
+	if took < e.Call.Duration || took-e.Call.Duration > maxClockSkew {
 		took = e.Call.Duration
 	}
 	return notBefore1970(end.Add(-took))

@@ -8,18 +8,20 @@ import (
 	"outrider/offline/compliance"
 )
 
-// policySender stands for who changes a default room, since no user does.
+// policySender is the sender recorded for changes to a default room, which a policy makes and
+// not a user.
 const policySender = "(policy)"
 
-// roomRecords tells how a room differs from what the archive has of it.
+// roomRecords returns one record for each kind of difference between a room's previous and new
+// state. r supplies the common fields.
 func roomRecords(r *compliance.Record, e chat.ArchiveEntry) (out []*compliance.Record) {
 	before, after := e.Room.Before, e.Room.After
 	if after.Default {
 		r.Sender, r.Outrider.From = policySender, ""
 	}
-	names := func(users []identity.UserID, but ...identity.UserID) (names []string) {
+	names := func(users []identity.UserID, except ...identity.UserID) (names []string) {
 		for _, u := range users {
-			if !slices.Contains(but, u) {
+			if !slices.Contains(except, u) {
 				names = append(names, e.Room.Names[u])
 			}
 		}
@@ -28,7 +30,9 @@ func roomRecords(r *compliance.Record, e chat.ArchiveEntry) (out []*compliance.R
 	}
 	add := func(t compliance.MsgType, c *compliance.Control) {
 		next, x := *r, *r.Outrider
-		next.MsgType, next.Control, next.Outrider = t, c, &x
+		next.MsgType = t
+		next.Control = c
+		next.Outrider = &x
 		if c != nil {
 			c.MsgType = t
 		}
@@ -50,7 +54,7 @@ func roomRecords(r *compliance.Record, e chat.ArchiveEntry) (out []*compliance.R
 	if added, deleted := names(after.Members, before.Members...), names(before.Members, append(slices.Clip(after.Members), e.From.ID)...); len(added)+len(deleted) > 0 {
 		add(compliance.TypeMembers, &compliance.Control{AddedUsers: added, DeletedUsers: deleted})
 	}
-	if mask := changed(*before, after); mask != 0 {
+	if mask := changeMask(*before, after); mask != 0 {
 		add(compliance.TypeRoomSettings, settings(mask))
 	}
 	if slices.Contains(before.Members, e.From.ID) && !slices.Contains(after.Members, e.From.ID) {
@@ -59,13 +63,14 @@ func roomRecords(r *compliance.Record, e chat.ArchiveEntry) (out []*compliance.R
 	if after.Deleted && (e.Room.Before == nil || !e.Room.Before.Deleted) {
 		add(compliance.TypeDeleteRoom, nil)
 	}
-	if len(out) == 0 { // the first news after a login may change nothing, and every entry has a record
+	if len(out) == 0 { // the first update after a login may change nothing, but every entry needs a record
 		add(compliance.TypeRoomSettings, settings(0))
 	}
 	return out
 }
 
-func changed(a, b chat.RoomState) (mask int) {
+// changeMask returns the compliance.Change flags of the settings that differ between a and b.
+func changeMask(a, b chat.RoomState) (mask int) {
 	for flag, differs := range map[int]bool{
 		compliance.ChangeMasters: !slices.Equal(a.Moderators, b.Moderators), compliance.ChangeTTL: a.Lifetime != b.Lifetime,
 		compliance.ChangeTitle: a.Title != b.Title, compliance.ChangeDescription: a.Description != b.Description, compliance.ChangeBOR: a.Burn != b.Burn,

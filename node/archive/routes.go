@@ -15,7 +15,7 @@ import (
 	"outrider/offline/compliance"
 )
 
-// refusedTexts say what was not let in, and what becomes of it.
+// refusedTexts has an explanation and a hint for each reason why messages were rejected or held back.
 var refusedTexts = map[string][2]string{
 	chat.RefusedUnarchived: {"rejected: not encrypted for the archive that this network's policy names",
 		"it can be read once its sender's node has the policy and the sender has sent it again"},
@@ -41,7 +41,8 @@ func NoticeRoutes() (t httpd.Table) {
 	return t
 }
 
-// notice is GET /v1/archive: who archives what the user says and is told.
+// notice serves GET /v1/archive: the users who archive the caller's messages, and the messages
+// that were rejected or held back.
 func notice(w http.ResponseWriter, r *httpd.Request) error {
 	readers, err := r.Session.Archived(r.Context())
 	if err != nil {
@@ -82,11 +83,11 @@ type queueRoutes struct {
 	sign    SignFunc
 }
 
-// maxFolder is how many bytes of a path are remembered.
+// maxFolder is the longest archive path, in bytes, that the node remembers.
 const maxFolder = 4096
 
-// queue is GET /v1/archive/queue?limit=&folder=: how a reader's queue stands,
-// and its first entries that are ready.
+// queue serves GET /v1/archive/queue?limit=&folder=: the state of the archive user's queue, and
+// up to limit entries that are ready to be written.
 func (a queueRoutes) queue(w http.ResponseWriter, r *httpd.Request) error {
 	q, err := r.Query("limit", "folder")
 	if err != nil {
@@ -124,7 +125,7 @@ func (a queueRoutes) entries(ctx context.Context, u httpd.Archiver, n int) ([]wi
 	if err != nil {
 		return nil, err
 	}
-	out, told := []wire.ArchiveEntry{}, map[string]bool{}
+	out, seenEvents := []wire.ArchiveEntry{}, map[string]bool{}
 	for _, e := range list {
 		v := wire.ArchiveEntry{ID: e.ID.String()}
 		for _, rec := range a.records(e) {
@@ -133,8 +134,9 @@ func (a queueRoutes) entries(ctx context.Context, u httpd.Archiver, n int) ([]wi
 				return nil, err
 			}
 			if rec.MsgType == compliance.TypeEvent {
-				if !told[rec.MessageID] {
-					told[rec.MessageID], v.Events = true, append(v.Events, raw)
+				if !seenEvents[rec.MessageID] {
+					seenEvents[rec.MessageID] = true
+					v.Events = append(v.Events, raw)
 				}
 				continue
 			}
@@ -142,7 +144,8 @@ func (a queueRoutes) entries(ctx context.Context, u httpd.Archiver, n int) ([]wi
 			if err != nil {
 				return nil, err
 			}
-			v.At, v.Records = wire.At(at), append(v.Records, raw)
+			v.At = wire.At(at)
+			v.Records = append(v.Records, raw)
 		}
 		if e.File != nil && e.File.Complete {
 			v.File = &wire.ArchiveFile{Name: e.File.Name, Size: e.File.Size}
@@ -152,8 +155,9 @@ func (a queueRoutes) entries(ctx context.Context, u httpd.Archiver, n int) ([]wi
 	return out, nil
 }
 
-// done is POST /v1/archive/done: entries are in the archive, on its
-// disk, and where it ends now. With sign the reader's key signs that.
+// done serves POST /v1/archive/done. The archiver confirms that entries are on its disk and
+// reports the archive's last record. If the request has a statement to sign, the response is
+// the archive user's signature of it.
 func (a queueRoutes) done(w http.ResponseWriter, r *httpd.Request) error {
 	var in wire.ArchiveDone
 	if err := r.Decode(&in); err != nil {
@@ -192,7 +196,7 @@ func (a queueRoutes) done(w http.ResponseWriter, r *httpd.Request) error {
 	return nil
 }
 
-// A LogbookService has what a reader's node knows beside the messages.
+// A LogbookService supplies the records of an archive's audit log. Logbook implements it.
 type LogbookService interface {
 	Next(ctx context.Context, reader identity.UserID, network bool) (wire.Logbook, error)
 	Done(ctx context.Context, reader identity.UserID, done wire.LogbookDone) (wire.Signature, error)
@@ -225,9 +229,9 @@ func LogbookRoutes(l LogbookService) (t httpd.Table) {
 	return t
 }
 
-// SignFunc returns a reader's signature of a statement about an archive, as it is
-// kept beside it.
+// A SignFunc signs a statement about an archive with the archive user's key, and returns the
+// line for the signature file.
 type SignFunc func(reader identity.UserID, s compliance.Statement) ([]byte, error)
 
-// RecordsFunc makes the archive's records of an entry, at least one.
+// A RecordsFunc returns the archive records of an entry, at least one.
 type RecordsFunc func(chat.ArchiveEntry) []*compliance.Record

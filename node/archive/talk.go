@@ -5,24 +5,27 @@ import (
 	"outrider/offline/compliance"
 )
 
-// talk writes what an entry says about other messages. The published format has no
-// record of a reaction or an acknowledgement: they are edits with a type of their own.
-func (s Recorder) talk(r *compliance.Record, e chat.ArchiveEntry) {
+// fillReferences records how an entry refers to other messages: replies, mentions, edits,
+// reactions, deletions, stars and pins. It also handles shared items. The published format has
+// no record for a reaction or an acknowledgement, so these are edits with their own type.
+func (s Recorder) fillReferences(r *compliance.Record, e chat.ArchiveEntry) {
 	about := ""
 	if e.About != nil {
-		about = s.id(*e.About)
+		about = s.messageID(*e.About)
 	}
 	if e.Talk.Missing {
 		r.Outrider.Original = "missing"
 	}
 	control := func(t compliance.MsgType, c compliance.Control) {
-		r.MsgType, c.MsgType, r.Control = t, t, &c
+		r.MsgType = t
+		c.MsgType = t
+		r.Control = &c
 	}
 	switch e.Type {
 	case chat.TypeText:
 		r.Outrider.AskAck, r.Outrider.About = e.Talk.Ask, about
 		if e.Talk.Reply != nil {
-			r.Outrider.ReplyTo = s.id(*e.Talk.Reply)
+			r.Outrider.ReplyTo = s.messageID(*e.Talk.Reply)
 		}
 		for _, p := range e.Talk.Mentions {
 			r.Outrider.Mentions = append(r.Outrider.Mentions, p.ID.String())
@@ -34,7 +37,7 @@ func (s Recorder) talk(r *compliance.Record, e chat.ArchiveEntry) {
 	case chat.TypeAck:
 		r.MsgType, r.Edit = compliance.TypeEdit, &compliance.Edit{Type: "acknowledgement", OriginalMessageID: about}
 	case chat.TypeItem:
-		item(r, e.Item)
+		fillItem(r, e.Item)
 	case chat.TypeDelete:
 		control(compliance.TypeRecall, compliance.Control{IsRecall: new(false), MsgID: about})
 	case chat.TypeStar:
