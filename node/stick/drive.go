@@ -26,7 +26,8 @@ func Locate(dir, dataDir string) Location {
 		return path
 	}
 	mounts, err := os.ReadFile("/proc/self/mountinfo")
-	if dir = resolve(dir); err != nil || dir == "" {
+	dir = resolve(dir)
+	if err != nil || dir == "" {
 		return OnDrive
 	}
 	fstab, _ := os.ReadFile("/etc/fstab")
@@ -60,7 +61,7 @@ func locate(mounts, fstab, dir, dataDir string) Location {
 	points := []string{"/media", "/mnt", "/run/media"}
 	for line := range strings.Lines(fstab) {
 		if f := strings.Fields(line); len(f) > 1 && f[0][0] != '#' {
-			points = append(points, filepath.Clean(unescaped(f[1])))
+			points = append(points, filepath.Clean(unescapeOctal(f[1])))
 		}
 	}
 	switch on := mountOf(dir); {

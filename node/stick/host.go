@@ -14,12 +14,13 @@ import (
 	"outrider/offline/roster"
 )
 
-// A Host is the node's side of a sync with a USB drive, whose agent is a neighbour that the
-// operator vouches for. It implements [Carrier].
+// A Host is the node's side of a sync with a USB drive. The drive runs its own mesh agent,
+// which is accepted as a neighbour because the operator plugged it in. Host implements
+// [Carrier].
 type Host struct {
 	Roster *roster.Roster
 	Clock  *clocks.Clock
-	Serve  func(context.Context, cla.Link) // until the link ends
+	Serve  func(context.Context, cla.Link) // runs the mesh protocol until the link ends
 
 	active atomic.Int32
 	last   atomic.Pointer[wire.HealthCarry]
@@ -31,7 +32,7 @@ func (h *Host) Syncing() bool { return h.active.Load() > 0 }
 // Last returns the result of the last sync, or nil.
 func (h *Host) Last() *wire.HealthCarry { return h.last.Load() }
 
-// CarryTerms tells a drive's agent what it must know of the network.
+// CarryTerms returns the network parameters that a drive's agent needs.
 func (h *Host) CarryTerms() CarryTerms {
 	secret := h.Roster.Secrets()[0]
 	return CarryTerms{
@@ -40,8 +41,7 @@ func (h *Host) CarryTerms() CarryTerms {
 	}
 }
 
-// Carry is a contact with the drive behind conn. It returns when the contact
-// ends.
+// Carry syncs with the drive at the other end of conn, and returns when the link ends.
 func (h *Host) Carry(ctx context.Context, conn net.Conn, medium identity.NodeID) error {
 	stream, ok := conn.(pipe.Conn)
 	if !ok {
@@ -54,11 +54,10 @@ func (h *Host) Carry(ctx context.Context, conn net.Conn, medium identity.NodeID)
 	return nil
 }
 
-// Carried remembers how the drive was found, for the operator, until the next
-// contact or the end of the node.
+// Carried stores the result of a sync for the health report, until the next sync or restart.
 func (h *Host) Carried(r wire.CarryResult) {
 	h.last.Store(&wire.HealthCarry{Ended: h.Clock.Now(), CarryResult: r})
 }
 
-// TakeRoot has nothing to take: the record is known.
+// TakeRoot does nothing, because this node already has the root record.
 func (h *Host) TakeRoot(context.Context, []byte) error { return nil }

@@ -10,27 +10,29 @@ import (
 	"time"
 )
 
-const mountsLook = 500 * time.Millisecond
+const mountPollInterval = 500 * time.Millisecond
 
-// A mount is a file system where it is, under the number that the kernel has given it.
+// A mount is a mounted file system. id is the kernel's mount ID and device number, and at is
+// the mount point.
 type mount struct{ id, at string }
 
-// mountsBelow reads the mounts at or below a folder from the kernel's table, proc(5).
+// mountsBelow returns the mounts at or below folder. table is the content of
+// /proc/self/mountinfo; see proc(5).
 func mountsBelow(table, folder string) (out []mount) {
 	for line := range strings.Lines(table) {
 		f := strings.Fields(line)
 		if len(f) < 5 {
 			continue
 		}
-		if at := unescaped(f[4]); within(at, folder) {
+		if at := unescapeOctal(f[4]); within(at, folder) {
 			out = append(out, mount{f[0] + " " + f[2], at})
 		}
 	}
 	return out
 }
 
-// unescaped undoes the kernel's \040 for a blank, and the like.
-func unescaped(s string) string {
+// unescapeOctal decodes the kernel's octal escapes, such as \040 for a space.
+func unescapeOctal(s string) string {
 	var b strings.Builder
 	for ; s != ""; s = s[1:] {
 		if c, err := strconv.ParseUint(s[1:min(4, len(s))], 8, 8); s[0] == '\\' && len(s) >= 4 && err == nil {
@@ -43,8 +45,8 @@ func unescaped(s string) string {
 	return b.String()
 }
 
-// Watch calls plugged for each file system that is mounted at or below a folder, now or
-// later, until ctx ends. It calls again for one of which plugged has not said that it is done.
+// Watch calls plugged for each file system that is mounted at or below folder, now or later,
+// until ctx ends. If plugged returns false, it is called again for that mount at the next poll.
 func Watch(ctx context.Context, folder string, plugged func(at string) (done bool)) error {
 	folder, err := filepath.Abs(folder)
 	if err == nil {
@@ -53,7 +55,7 @@ func Watch(ctx context.Context, folder string, plugged func(at string) (done boo
 	if err != nil {
 		return fmt.Errorf("carry: watch: %w", err)
 	}
-	tick := time.NewTicker(mountsLook)
+	tick := time.NewTicker(mountPollInterval)
 	defer tick.Stop()
 	for done := map[mount]bool{}; ; {
 		table, err := os.ReadFile("/proc/self/mountinfo")

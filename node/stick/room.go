@@ -12,18 +12,18 @@ import (
 	"outrider/offline/carry"
 )
 
-// MaxBundles is how many a stick knows of at most, however large it is.
+// MaxBundles is the most bundles (encrypted messages) that a USB drive tracks, however large it is.
 const MaxBundles = 300_000
 
-// Room is how a stick's bytes are shared out.
+// Room describes the space on a USB drive, in bytes.
 type Room struct {
-	Size int64 // 0: the file system does not tell
+	Size int64 // 0 if the file system does not report it
 	Free int64
-	Ours int64 // what the carry folder has
+	Ours int64 // used by this network's store
 }
 
-// roomOf asks the file system.
-func roomOf(m *carry.Medium, disk space.Budget) (r Room, err error) {
+// measureRoom queries the drive's file system. Free is capped by the disk budget.
+func measureRoom(m *carry.Medium, disk space.Budget) (r Room, err error) {
 	var st unix.Statfs_t
 	if err := unix.Statfs(m.Dir(), &st); err != nil {
 		return r, fmt.Errorf("node: carry: %w", err)
@@ -36,39 +36,41 @@ func roomOf(m *carry.Medium, disk space.Budget) (r Room, err error) {
 	return r, filepath.WalkDir(m.Dir(), func(name string, _ fs.DirEntry, err error) error {
 		var st unix.Stat_t
 		if err == nil && unix.Lstat(name, &st) == nil {
-			r.Ours += min(st.Size, st.Blocks*512) // a file may have holes
+			r.Ours += min(st.Size, st.Blocks*512) // files may be sparse
 		}
 		return err
 	})
 }
 
-// usable is what bundles and files may take together: all that other files leave.
+// usable returns the space for bundles and files together: everything that unrelated files leave.
 func (r Room) usable() int64 {
 	if r.Size == 0 {
-		return 1 << 40 // then a write that fails tells
+		return 1 << 40 // unknown size: write until it fails
 	}
 	return max(1, r.Free+r.Ours)
 }
 
-// ForFiles is the most that files take. They leave a little to messages.
+// ForFiles returns the most bytes that files may use. The rest, at most 64 MiB, is left for messages.
 func (r Room) ForFiles() int64 { return r.usable() - min(r.usable()/16, 64<<20) }
 
-// limits has no reserve: a stick writes nothing of its own.
+// limits returns the storage limits of the drive's agent. There is no reserve, because a drive
+// creates no messages of its own.
 func (r Room) limits() mesh.Limits {
 	return mesh.Limits{Bytes: r.usable(), BlobBytes: r.ForFiles(), Reserve: -1, Known: MaxBundles}
 }
 
-// A Lack is what found no room on a stick.
+// A Lack is the reason why something did not fit on a USB drive.
 type Lack string
 
-// The lacks, the gravest first.
+// The values of Lack, the most serious first.
 const (
-	LacksBytes Lack = "bytes" // the file system has no more
-	LacksCount Lack = "count" // it has MaxBundles
-	LacksShare Lack = "share" // the nodes whose mail it has share it evenly
+	LacksBytes Lack = "bytes" // the file system is full
+	LacksCount Lack = "count" // the drive has MaxBundles
+	LacksShare Lack = "share" // a node has used up its equal share of the drive
 	LacksFile  Lack = "file"  // a file is larger than what is left for files
 )
 
+// lackOf infers from the agent's drop counters why data did not fit. It returns "" if all did.
 func lackOf(m *carry.Medium, st mesh.Status, r Room) Lack {
 	refused := st.Counters.Dropped[mesh.DropNoSpace]+st.Counters.Dropped[mesh.DropShare] > 0
 	switch {

@@ -17,32 +17,32 @@ import (
 	"outrider/node/internal/httpd"
 )
 
-// A Carrier syncs with USB drives, whose agent runs in the operator's command
-// and speaks the mesh's protocol over the socket.
+// A Carrier is the node's side of a sync with a USB drive. The drive's mesh agent runs in the
+// operator's `outrider carry` command, and speaks the mesh protocol over the API socket.
 type Carrier interface {
 	CarryTerms() CarryTerms
-	// TakeRoot takes the root record of the network from a drive, while the
-	// node has none (CarryTerms.Root is nil): it has joined and met nobody.
+	// TakeRoot accepts the network's root record from a drive. It is for a node that has joined
+	// but met no peer, and so has no record yet (CarryTerms.Root is nil).
 	TakeRoot(ctx context.Context, raw []byte) error
-	// Carry is a contact; conn is the drive's. It returns when it has ended.
+	// Carry syncs with the drive at the other end of conn, and returns when the link ends.
 	Carry(ctx context.Context, conn net.Conn, medium identity.NodeID) error
-	// Carried is told of a contact that ended well by whoever has the drive.
+	// Carried receives the command's result of a finished sync.
 	Carried(wire.CarryResult)
 }
 
-// CarryTerms is what a drive's agent must know to take part.
+// CarryTerms are the network parameters that a drive's agent needs in order to sync.
 type CarryTerms struct {
 	Node         identity.NodeID
 	Network      identity.NetworkID
-	Root         []byte   // the network's root record; nil: the node looks for it, and nothing else can be done
-	Salt         [16]byte // of reconciliation
-	Generation   uint64   // of the network's keys
-	Opsec        bool
-	Ceiling      time.Duration // longest lifetime
-	ClockTrusted bool          // time on the shelf can be counted
+	Root         []byte        // the network's root record; if nil, only TakeRoot is possible
+	Salt         [16]byte      // for set reconciliation
+	Generation   uint64        // of the network secret
+	Opsec        bool          // the network uses the opsec preset
+	Ceiling      time.Duration // longest lifetime of a bundle
+	ClockTrusted bool          // the clock may be used to measure how long the drive was unplugged
 }
 
-// ReadCarryTerms decodes the terms for the command that has the drive.
+// ReadCarryTerms decodes the node's answer to GET /v1/carry.
 func ReadCarryTerms(t wire.CarryTerms) (out CarryTerms, err error) {
 	salt, err := hex.DecodeString(t.Salt)
 	if err != nil || len(salt) != len(out.Salt) {
@@ -54,7 +54,10 @@ func ReadCarryTerms(t wire.CarryTerms) (out CarryTerms, err error) {
 	if out.Network, err = identity.ParseNetworkID(t.Network); err != nil {
 		return out, fmt.Errorf("carry: the node's answer: %w", err)
 	}
-	out.Root, out.Salt, out.Generation, out.Opsec = t.Root, [16]byte(salt), t.Generation, t.Opsec
+	out.Root = t.Root
+	out.Salt = [16]byte(salt)
+	out.Generation = t.Generation
+	out.Opsec = t.Opsec
 	out.Ceiling, out.ClockTrusted = time.Duration(t.CeilingS)*time.Second, t.ClockTrusted
 	return out, nil
 }
@@ -84,7 +87,7 @@ func (c carryRoutes) terms(w http.ResponseWriter, r *httpd.Request) error {
 	return nil
 }
 
-// maxRootRecord is the most a root record has, in bytes (/outrider/root/1).
+// maxRootRecord is the size limit of a root record, in bytes (/outrider/root/1).
 const maxRootRecord = 8 << 10
 
 func (c carryRoutes) takeRoot(w http.ResponseWriter, r *httpd.Request) error {
@@ -112,7 +115,7 @@ func (c carryRoutes) result(w http.ResponseWriter, r *httpd.Request) error {
 	return nil
 }
 
-// carry turns the connection into a link of the mesh.
+// carry serves POST /v1/carry, which upgrades the connection to a mesh link.
 func (c carryRoutes) carry(w http.ResponseWriter, r *httpd.Request) error {
 	if !strings.EqualFold(r.Header.Get("Upgrade"), wire.CarryProtocol) {
 		w.Header().Set("Upgrade", wire.CarryProtocol)
@@ -130,10 +133,10 @@ func (c carryRoutes) carry(w http.ResponseWriter, r *httpd.Request) error {
 	defer conn.Close()
 	_ = conn.SetDeadline(time.Time{})
 	if buf.Reader.Buffered() > 0 {
-		return nil // whoever speaks before the answer is not of this protocol
+		return nil // a client that sends before the 101 response violates the protocol
 	}
 	if _, err := conn.Write([]byte("HTTP/1.1 101 Switching Protocols\r\nConnection: Upgrade\r\nUpgrade: " + wire.CarryProtocol + "\r\n\r\n")); err != nil {
-		return nil // gone
+		return nil // the client has disconnected
 	}
 	if err := c.Carry(r.Context(), conn, medium); err != nil {
 		c.log.Warn("sync with a USB drive failed", "err", err)

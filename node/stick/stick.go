@@ -1,7 +1,9 @@
-// Package stick syncs a node with a USB drive (package carry). While the drive is
-// plugged in, a second agent runs on its store and talks to the node's agent like any
-// neighbour, over the API socket. The drive is thus accessed with the permissions of
-// whoever plugged it in, and the node needs none.
+// Package stick syncs a node with a USB drive, whose format is in package carry. While the
+// drive is plugged in, a second mesh agent runs on the drive's store and talks to the node's
+// agent like any neighbour, over the API socket. The drive is thus accessed with the
+// permissions of the user who plugged it in, and the node needs none.
+//
+// Contact runs the drive's side, and Host with Routes is the node's side.
 package stick
 
 import (
@@ -20,45 +22,46 @@ import (
 	"outrider/offline/carry"
 )
 
-// Progress says how a contact with a stick stands.
+// Progress is the state of a running sync with a USB drive.
 type Progress struct {
-	Took, Gave           uint64 // bundles and purge records, onto the stick and from it
-	BytesTaken, BytesOut uint64 // on the link, onto the stick and from it
-	InSync               bool   // nothing is missing on either side, as far as told
+	Took, Gave           uint64 // bundles and purge records, to the drive and from it
+	BytesTaken, BytesOut uint64 // bytes on the link, to the drive and from it
+	InSync               bool   // neither side is known to lack anything
 }
 
-// Result is how it ended.
+// Result is the outcome of a sync.
 type Result struct {
 	Progress
-	Held     int   // bundles on the stick now
-	Bytes    int64 // of these, and of files' leaves
-	Complete bool  // all that could cross has
-	Full     bool  // something found no room on the stick
-	Lack     Lack  // what it was
-	Room     Room  // at the end
-	Failed   bool  // a write or a read did
+	Held     int   // bundles on the drive now
+	Bytes    int64 // size of those bundles and of file chunks
+	Complete bool  // everything that could be transferred was
+	Full     bool  // something did not fit on the drive
+	Lack     Lack  // why it did not fit
+	Room     Room  // the drive's space at the end
+	Failed   bool  // a read or write of the drive failed
 }
 
-// What a contact with a stick waits for. Sets that stay unequal are no
-// failure: a node may put objects off until it knows what they depend on.
+// Thresholds for deciding that a sync is over. It is not a failure if the two sides still
+// differ then: a node may defer objects until it has those that they depend on.
 const (
-	carryLook   = 100 * time.Millisecond
-	carryQuiet  = time.Second     // nothing moved and both sets are equal: done
-	carryStuck  = 6 * time.Second // nothing moved although they are not: done as far as possible
-	carryMurmur = 4 << 10         // bytes of comparing that are no movement
+	syncPollInterval = 100 * time.Millisecond
+	idleWhenSynced   = time.Second     // idle time that ends a sync if both sides are equal
+	idleWhenStuck    = 6 * time.Second // idle time that ends it if they are not
+	overheadBytes    = 4 << 10         // up to this many bytes are reconciliation overhead, not progress
 )
 
-// Contact runs the agent of a stick on conn, whose other end is the node's,
-// until both have what the other could give. in holds what was already read of
-// conn; progress may be nil.
+// Contact runs the mesh agent of drive m on conn, whose other end is the node, until neither
+// side has anything more to send. in holds any bytes already read from conn. progress may be
+// nil.
 func Contact(ctx context.Context, m *carry.Medium, t CarryTerms, conn pipe.Conn, in io.Reader, log *slog.Logger, progress func(Progress)) (r Result, err error) {
 	return ContactWithin(ctx, space.Budget{}, m, t, conn, in, log, progress)
 }
 
-// ContactWithin is Contact for a directory that may be on the node's own disk.
+// ContactWithin is like Contact but stays within a disk budget. It is for a directory that may
+// be on the node's own disk.
 func ContactWithin(ctx context.Context, disk space.Budget, m *carry.Medium, t CarryTerms, conn pipe.Conn, in io.Reader, log *slog.Logger, progress func(Progress)) (r Result, err error) {
 	m.KeepSpare()
-	room, err := roomOf(m, disk)
+	room, err := measureRoom(m, disk)
 	if err != nil {
 		return r, err
 	}
@@ -84,24 +87,24 @@ func ContactWithin(ctx context.Context, disk space.Budget, m *carry.Medium, t Ca
 	})
 	g.Go(func() error {
 		defer done()
-		r = watchCarry(ctx, agent, store, over, progress)
+		r = awaitIdle(ctx, agent, store, over, progress)
 		r.Lack = lackOf(m, agent.Status(), room) // while the agent still answers
 		return nil
 	})
-	if err := unlessEnded(ctx, g.Wait()); err != nil {
+	if err := ignoreIfCancelled(ctx, g.Wait()); err != nil {
 		return r, err
 	}
 	r.Full = r.Lack != ""
 	r.Complete = r.Complete && !r.Full
-	r.Room, err = roomOf(m, disk)
+	r.Room, err = measureRoom(m, disk)
 	return r, err
 }
 
-// watchCarry waits until nothing moves any more.
-func watchCarry(ctx context.Context, agent *mesh.Shell, store *countingStore, over <-chan struct{}, progress func(Progress)) (r Result) {
-	tick := time.NewTicker(carryLook)
+// awaitIdle polls the agent and reports progress until the sync is idle, the link ends or ctx ends.
+func awaitIdle(ctx context.Context, agent *mesh.Shell, store *countingStore, over <-chan struct{}, progress func(Progress)) (r Result) {
+	tick := time.NewTicker(syncPollInterval)
 	defer tick.Stop()
-	quiet := lull{moved: time.Now(), bundles: time.Now()}
+	quiet := idleDetector{moved: time.Now(), bundles: time.Now()}
 	for {
 		select {
 		case <-ctx.Done():
@@ -118,9 +121,9 @@ func watchCarry(ctx context.Context, agent *mesh.Shell, store *countingStore, ov
 				InSync: nb.InSync && nb.Queued == 0 && nb.InFlight == 0,
 			}
 		}
-		s := sight{Progress: r.Progress, LeafWork: agent.LeafWork(), wrote: store.wrote.Load()}
+		s := syncSample{Progress: r.Progress, LeafWork: agent.LeafWork(), wrote: store.wrote.Load()}
 		s.gave, s.giving = store.giving()
-		moved, done := quiet.over(time.Now(), s)
+		moved, done := quiet.observe(time.Now(), s)
 		if moved && progress != nil {
 			progress(r.Progress)
 		}
@@ -133,11 +136,11 @@ func watchCarry(ctx context.Context, agent *mesh.Shell, store *countingStore, ov
 }
 
 func (p Progress) movedSince(q Progress) bool {
-	return p.Took != q.Took || p.Gave != q.Gave || p.BytesTaken+p.BytesOut > q.BytesTaken+q.BytesOut+carryMurmur
+	return p.Took != q.Took || p.Gave != q.Gave || p.BytesTaken+p.BytesOut > q.BytesTaken+q.BytesOut+overheadBytes
 }
 
-// unlessEnded is an error, but that of a ctx that has ended.
-func unlessEnded(ctx context.Context, err error) error {
+// ignoreIfCancelled returns err, or nil if ctx has ended.
+func ignoreIfCancelled(ctx context.Context, err error) error {
 	if ctx.Err() != nil {
 		return nil
 	}

@@ -13,7 +13,7 @@ import (
 	"outrider/offline/carry"
 )
 
-// mediumStore gives an agent the stick in the agent's own words.
+// mediumStore adapts the store on a USB drive to mesh.Store, the storage interface of a mesh agent.
 type mediumStore struct{ m *carry.Medium }
 
 var _ mesh.Store = mediumStore{}
@@ -29,7 +29,7 @@ func (s mediumStore) CommitEach(ctx context.Context, txns [][]mesh.Op) []error {
 	}
 	errs := make([]error, len(txns))
 	if err := s.m.Commit(ctx, out); err != nil {
-		for i, txn := range out { // one that does not fit leaves the others alone
+		for i, txn := range out { // retry singly, so that one that does not fit does not fail the others
 			errs[i] = carryError(s.m.Commit(ctx, [][]carry.Op{txn}))
 		}
 	}
@@ -41,15 +41,15 @@ func carryOp(op mesh.Op) carry.Op {
 	case mesh.PutBundle:
 		r := op.Record
 		b := bundle.Bundle{Hop: r.Hop, Header: r.Header, Payload: op.Payload}
-		return carry.Op{Kind: carry.KindBundle, Key: r.ID[:], Data: b.Append(nil), Meta: mediumMeta(r.Meta)}
+		return carry.Op{Kind: carry.KindBundle, Key: r.ID[:], Data: b.Append(nil), Meta: encodeMeta(r.Meta)}
 	case mesh.SetMeta:
-		return carry.Op{Kind: carry.KindMeta, Key: op.ID[:], Meta: mediumMeta(op.Meta)}
+		return carry.Op{Kind: carry.KindMeta, Key: op.ID[:], Meta: encodeMeta(op.Meta)}
 	case mesh.DeleteBundle:
 		return carry.Op{Kind: carry.KindDrop, Key: op.ID[:]}
 	case mesh.PutTombstone:
 		t := op.Tombstone
 		meta := mesh.Meta{Ingress: t.Ingress, Seq: t.Seq, Stored: t.Stored, Deadline: t.Deadline, Own: t.Kept}
-		return carry.Op{Kind: carry.KindPurge, Key: t.ID[:], Data: t.Record.Append(nil), Meta: mediumMeta(meta)}
+		return carry.Op{Kind: carry.KindPurge, Key: t.ID[:], Data: t.Record.Append(nil), Meta: encodeMeta(meta)}
 	case mesh.DropTomb:
 		return carry.Op{Kind: carry.KindDropPurge, Key: op.ID[:]}
 	case mesh.PutValue:
@@ -58,8 +58,8 @@ func carryOp(op mesh.Op) carry.Op {
 	panic(fmt.Sprintf("node: carry: the agent's operation %T is unknown here", op))
 }
 
-// A mediumRow is the agent's notes with a bundle, as CARRY.md lists them.
-type mediumRow struct {
+// A storedMeta is the encoding of mesh.Meta on a drive, as specified in CARRY.md.
+type storedMeta struct {
 	_                        struct{} `cbor:",toarray"`
 	Ingress                  identity.NodeID
 	Own, Consumed, Urgent    bool
@@ -69,8 +69,8 @@ type mediumRow struct {
 	Key                      [16]byte
 }
 
-func mediumMeta(m mesh.Meta) []byte {
-	raw, err := identity.Marshal(mediumRow{
+func encodeMeta(m mesh.Meta) []byte {
+	raw, err := identity.Marshal(storedMeta{
 		Ingress: m.Ingress, Own: m.Own, Consumed: m.Consumed, Urgent: m.Urgent, Served: uint8(m.Served), Budget: m.Budget,
 		Replicas: m.Replicas, Seq: m.Seq, Number: m.Number, Stored: m.Stored, Deadline: m.Deadline, Key: m.Key,
 	})
@@ -80,8 +80,8 @@ func mediumMeta(m mesh.Meta) []byte {
 	return raw
 }
 
-func parseMediumMeta(raw []byte) (mesh.Meta, error) {
-	var r mediumRow
+func decodeMeta(raw []byte) (mesh.Meta, error) {
+	var r storedMeta
 	if err := identity.Unmarshal(raw, &r); err != nil || r.Served > uint8(bundle.Flash) {
 		return mesh.Meta{}, fmt.Errorf("node: carry: notes do not parse: %w", carry.ErrNotMedium)
 	}
@@ -91,8 +91,8 @@ func parseMediumMeta(raw []byte) (mesh.Meta, error) {
 	}, nil
 }
 
-// Records leaves out what has no notes that parse: a stick may come from
-// anybody, and one bad entry is no reason to refuse the others.
+// Records skips bundles whose metadata does not parse. A drive is untrusted, and one bad entry
+// is no reason to reject the others.
 func (s mediumStore) Records() iter.Seq2[mesh.Record, error] {
 	return func(yield func(mesh.Record, error) bool) {
 		for r := range s.m.Bundles() {
@@ -105,7 +105,7 @@ func (s mediumStore) Records() iter.Seq2[mesh.Record, error] {
 }
 
 func mediumRecord(r carry.Record) (mesh.Record, error) {
-	meta, err := parseMediumMeta(r.Meta)
+	meta, err := decodeMeta(r.Meta)
 	return mesh.Record{ID: r.ID, Hop: r.Hop, Header: r.Header, PayloadHash: r.PayloadHash, Size: r.Size, Blob: r.Blob, Meta: meta}, err
 }
 
@@ -121,7 +121,7 @@ func (s mediumStore) Tombstones() iter.Seq2[mesh.Tombstone, error] {
 }
 
 func mediumTombstone(p carry.Purge) (mesh.Tombstone, error) {
-	m, err := parseMediumMeta(p.Meta)
+	m, err := decodeMeta(p.Meta)
 	return mesh.Tombstone{ID: p.ID, Record: p.Record, Ingress: m.Ingress, Seq: m.Seq, Stored: m.Stored, Deadline: m.Deadline, Kept: m.Own}, err
 }
 
@@ -185,8 +185,8 @@ func (s mediumStore) DropBlob(_ context.Context, root blob.Root) error {
 	return carryError(s.m.DropBlob(root))
 }
 
-// readError translates the failure to read a leaf or proof. The agent reads only those that
-// the drive has claimed, so one that is not found is damaged.
+// readError translates the failure to read a file chunk (leaf) or proof. The agent reads only
+// those that the drive claimed to have, so a missing one is damaged.
 func readError(err error) error {
 	if errors.Is(err, carry.ErrNotFound) {
 		return fmt.Errorf("%w: %w", mesh.ErrDamaged, carryError(err))
@@ -194,7 +194,7 @@ func readError(err error) error {
 	return carryError(err)
 }
 
-// carryError translates the stick's errors into those the agent knows.
+// carryError translates errors of package carry into those of package mesh.
 func carryError(err error) error {
 	switch {
 	case errors.Is(err, carry.ErrVerify):

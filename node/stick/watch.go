@@ -10,17 +10,18 @@ import (
 	"outrider/mesh/blob"
 )
 
-// leavesQuiet is how long a stick stays after a file's last leaf is on it. When a file has
-// gone the other way it stays as after a bundle: the node may have a receipt to give.
+// leavesQuiet is how long a sync continues after the last file chunk (leaf) was written to the
+// drive. After a file went from the drive to the node, the longer idleWhenSynced applies,
+// because the node may have a receipt to send.
 const leavesQuiet = 200 * time.Millisecond
 
-// A countingStore knows which files the node has begun to take and not taken whole. The
-// node may then be silent because its disk is slow.
+// A countingStore wraps a drive's store to track the files that the node has only partly read.
+// During such a transfer, a silent node may just be waiting for its disk.
 type countingStore struct {
 	mediumStore
 	mu          sync.Mutex
-	held, given map[blob.Root]int // leaves
-	wrote       atomic.Bool       // leaves have come
+	held, given map[blob.Root]int // leaves of each file: on the drive, and sent to the node
+	wrote       atomic.Bool       // a leaf was written to the drive
 }
 
 func newCountingStore(s mediumStore) *countingStore {
@@ -49,7 +50,8 @@ func (s *countingStore) WriteLeaf(ctx context.Context, root blob.Root, leaf int,
 	return s.mediumStore.WriteLeaf(ctx, root, leaf, data)
 }
 
-// giving reports whether leaves have gone to the node, and whether it may want more.
+// giving reports whether any leaves were sent to the node, and whether some file was only
+// partly sent.
 func (s *countingStore) giving() (some, unfinished bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -59,37 +61,37 @@ func (s *countingStore) giving() (some, unfinished bool) {
 	return len(s.given) > 0, unfinished
 }
 
-// A lull tells when a contact has been quiet for long enough.
-type lull struct {
-	moved, bundles time.Time // when anything last moved, and a bundle
+// An idleDetector decides when a sync has been quiet for long enough to end.
+type idleDetector struct {
+	moved, bundles time.Time // time of the last activity of any kind, and of the last bundle
 	last           Progress  // as of moved
 }
 
-// A sight is how a contact stands at one look.
-type sight struct {
+// A syncSample is the state of a sync at one poll.
+type syncSample struct {
 	Progress
 	mesh.LeafWork
 	wrote, gave, giving bool // see countingStore
 }
 
-// over takes a look, and reports whether anything has moved and whether all is done
-// that can be.
-func (l *lull) over(now time.Time, s sight) (moved, over bool) {
+// observe takes a sample. It reports whether there was progress, and whether the sync is over.
+func (l *idleDetector) observe(now time.Time, s syncSample) (moved, over bool) {
 	if s.Took != l.last.Took || s.Gave != l.last.Gave {
 		l.bundles = now
 	}
-	if moved = s.movedSince(l.last); moved {
+	moved = s.movedSince(l.last)
+	if moved {
 		l.last = s.Progress
 	}
-	if moved || s.Writing { // a stick may take long over a sync
+	if moved || s.Writing { // flushing to a drive can take long
 		l.moved = now
 	}
 	quiet := now.Sub(l.moved)
 	switch {
 	case !s.InSync || s.Asked || s.giving:
-		return moved, quiet >= carryStuck
+		return moved, quiet >= idleWhenStuck
 	case s.wrote && !s.gave:
-		return moved, quiet >= leavesQuiet && now.Sub(l.bundles) >= carryQuiet
+		return moved, quiet >= leavesQuiet && now.Sub(l.bundles) >= idleWhenSynced
 	}
-	return moved, quiet >= carryQuiet
+	return moved, quiet >= idleWhenSynced
 }
