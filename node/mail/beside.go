@@ -7,23 +7,27 @@ import (
 	"outrider/mesh/identity"
 )
 
-// watchers keeps a tag watched while chat or another part wants it: the agent does not count.
-type watchers struct {
+// tagWatchers records which tags (opaque recipient addresses) chat watches, and which another
+// component does. The mesh agent keeps no reference counts, so a tag is removed there only when
+// neither needs it.
+type tagWatchers struct {
 	mu           sync.Mutex
 	chat, beside map[identity.Tag]bool
 }
 
 // Watch implements chat.Agent.
-func (p *Post) Watch(add, remove []identity.Tag) { p.watchFor(p.by.chat, p.by.beside, add, remove) }
+func (p *Post) Watch(add, remove []identity.Tag) {
+	p.watchFor(p.watchers.chat, p.watchers.beside, add, remove)
+}
 
-// WatchBeside is Watch for one other part of the node.
+// WatchBeside is Watch for a single component other than chat.
 func (p *Post) WatchBeside(add, remove []identity.Tag) {
-	p.watchFor(p.by.beside, p.by.chat, add, remove)
+	p.watchFor(p.watchers.beside, p.watchers.chat, add, remove)
 }
 
 func (p *Post) watchFor(own, other map[identity.Tag]bool, add, remove []identity.Tag) {
-	p.by.mu.Lock()
-	defer p.by.mu.Unlock()
+	p.watchers.mu.Lock()
+	defer p.watchers.mu.Unlock()
 	for _, t := range remove {
 		delete(own, t)
 	}

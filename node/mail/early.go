@@ -42,7 +42,8 @@ func (e *earlyWriter) WriteLeaf(leaf []byte) error {
 		return err
 	}
 	before := e.written
-	if e.written = e.w.Written(); before < e.from && e.written >= e.from {
+	e.written = e.w.Written()
+	if before < e.from && e.written >= e.from {
 		e.sender = e.agent.SendEarly(e.readers(), e)
 	}
 	if e.sender != nil && e.written > before {

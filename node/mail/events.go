@@ -8,8 +8,9 @@ import (
 	"outrider/node/chat"
 )
 
-// Run passes on what the agent tells: control objects to the roster, raw tags to
-// their watchers, everything else to chat.
+// Run dispatches the mesh agent's events until ctx ends. Control objects (certificates,
+// revocations and policies) go to Deps.Control, bundles for tags that local programs watch go
+// to those programs, and everything else goes to chat.
 func (p *Post) Run(ctx context.Context, sub *mesh.Subscription) error {
 	defer sub.Close()
 	for {
@@ -24,12 +25,12 @@ func (p *Post) Run(ctx context.Context, sub *mesh.Subscription) error {
 			p.d.Control(ctx, a.ID)
 			continue
 		}
-		p.tell(e)
+		p.dispatch(e)
 	}
 }
 
-// tell translates an event for chat and for the node's own screens.
-func (p *Post) tell(e mesh.Event) {
+// dispatch translates a mesh event for chat, or reports a link change to Deps.Contact.
+func (p *Post) dispatch(e mesh.Event) {
 	switch e := e.(type) {
 	case mesh.Arrived:
 		if !p.arrived(e) {
@@ -37,9 +38,9 @@ func (p *Post) tell(e mesh.Event) {
 		}
 	case mesh.Carried:
 		if e.Peer == p.d.CoreNode {
-			return // it may be left to another gateway: package uplink tells when the core has it
+			return // another gateway may upload it instead; package uplink reports when the core has it
 		}
-		p.carried(e)
+		p.recordCarrier(e)
 		p.d.Chat(chat.Carried{ID: e.ID, Peer: e.Peer, AtReader: e.AtReader})
 	case mesh.Purged:
 		p.d.Chat(chat.Purged{ID: e.ID, Key: e.Key})
@@ -54,7 +55,7 @@ func (p *Post) tell(e mesh.Event) {
 	case mesh.FalsePart:
 		p.d.Log.Warn("a neighbour sent a corrupt chunk and is not asked for that file for an hour", "peer", e.Peer.Short())
 	case mesh.LinkUp:
-		if e.Peer != p.d.CoreNode { // the way to the core tells of itself
+		if e.Peer != p.d.CoreNode { // the link to the core reports its own state
 			p.d.Contact(e.Peer, true)
 		}
 	case mesh.LinkDown:

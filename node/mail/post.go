@@ -1,5 +1,6 @@
-// Package mail adapts chat, the mesh agent and the store to each other's interfaces.
-// Programs on the node also send and receive through it.
+// Package mail adapts chat, the mesh agent and the store to each other's interfaces. Programs
+// on the node also send and receive bundles, the mesh's unit of delivery, through it. Start
+// with Post, which is chat's view of the mesh.
 package mail
 
 import (
@@ -18,29 +19,29 @@ import (
 	"outrider/node/internal/status"
 )
 
-// maxCarriers is how many carriers of one bundle are named, and maxTraced of
-// how many bundles. What is forgotten is told with less detail, no worse.
+// maxCarriers is how many carriers (nodes that took a copy) are remembered for one bundle, and
+// maxTraced for how many bundles. Forgetting them only makes a delivery status less detailed.
 const (
 	maxCarriers = 16
 	maxTraced   = 20_000
 )
 
-// Deps are what a Post needs of its node.
+// Deps are the dependencies of a Post.
 type Deps struct {
 	Agent *mesh.Shell
-	Chat  func(chat.Event)
-	Wake  func() // somebody may now want a link
-	// Control is told of a control object that is stored now, and Contact of a
-	// neighbour that came or went.
+	Chat  func(chat.Event) // receives the events for chat
+	Wake  func()           // triggers dialling, because there is new data to send
+	// Control is called when a control object has been stored, and Contact when a neighbour's
+	// link comes up or goes down.
 	Control func(context.Context, bundle.ID)
 	Contact func(peer identity.NodeID, up bool)
-	// CoreNode is the neighbour that stands for the core, and Core tells whether
-	// it is in reach, and when it was last.
+	// CoreNode is the ID under which the core servers appear as a neighbour. Core reports
+	// whether they are reachable, and when they last were.
 	CoreNode identity.NodeID
 	Core     func() (up bool, last time.Time)
-	// Gateway returns the one that serves this node. It may be nil.
+	// Gateway returns the gateway that connects this node to the core. It may be nil.
 	Gateway func() chat.Gateway
-	// Contacts lists those of the last day, by the clock Now.
+	// Contacts returns the contact history of the last day, timed by the clock Now.
 	Contacts func(context.Context) ([]status.Contact, error)
 	Now      func() time.Time
 	Log      *slog.Logger
@@ -51,28 +52,28 @@ type Deps struct {
 	Silence func() (ends time.Time, all bool)
 }
 
-// A Post gives chat the agent in chat's own words, and tells what happens there.
+// A Post implements chat.Agent on top of the mesh agent, and passes the agent's events to chat.
 type Post struct {
-	*Tags // for programs on the node
-	d     Deps
-	by    watchers
+	*Tags    // for programs on the node
+	d        Deps
+	watchers tagWatchers
 
 	mu     sync.Mutex
-	traces map[bundle.ID]*trace // of own bundles that were carried
-	order  []bundle.ID          // oldest first
+	traces map[bundle.ID]*carrierTrace // for this node's own bundles that another node has taken
+	order  []bundle.ID                 // oldest first
 }
 
-// A trace is who took a copy of a bundle.
-type trace struct {
+// A carrierTrace lists the nodes that took a copy of a bundle.
+type carrierTrace struct {
 	carriers []identity.NodeID
-	atReader bool
+	atReader bool // one of them is a recipient's node
 }
 
 var _ chat.Agent = (*Post)(nil)
 
 // New makes a Post.
 func New(d Deps) *Post {
-	return &Post{d: d, Tags: newTags(d.Agent, d.Wake), traces: map[bundle.ID]*trace{}, by: watchers{chat: map[identity.Tag]bool{}, beside: map[identity.Tag]bool{}}}
+	return &Post{d: d, Tags: newTags(d.Agent, d.Wake), traces: map[bundle.ID]*carrierTrace{}, watchers: tagWatchers{chat: map[identity.Tag]bool{}, beside: map[identity.Tag]bool{}}}
 }
 
 // Submit implements chat.Agent.
@@ -104,7 +105,7 @@ func (p *Post) Recheck(ids []bundle.ID) {
 	p.d.Wake()
 }
 
-// WatchArchive tells the agent which tags are a compliance reader's.
+// WatchArchive tells the agent which tags (recipient addresses) belong to an archive user.
 func (p *Post) WatchArchive(tags []identity.Tag) { p.d.Agent.WatchArchive(tags) }
 
 // Consumed implements chat.Agent.
@@ -128,7 +129,8 @@ func (p *Post) Load(ctx context.Context, id bundle.ID) (bundle.Bundle, error) {
 // Unaged implements chat.Agent.
 func (p *Post) Unaged(id bundle.ID) bool { return p.d.Agent.Unaged(id) }
 
-// Arrival tells chat whether a bundle came before a key ended.
+// Arrival returns a bundle's position in the order of arrival, from which chat tells whether it
+// came before its sender's key became invalid.
 func (p *Post) Arrival(id bundle.ID) uint64 { return p.d.Agent.Arrival(id) }
 
 // Arrivals is [mesh.Shell.Arrivals].
@@ -137,7 +139,7 @@ func (p *Post) Arrivals() (atStart, now uint64, ok bool) { return p.d.Agent.Arri
 // Explain implements chat.Agent.
 func (p *Post) Explain(_ context.Context, id bundle.ID) chat.Explanation {
 	x := p.d.Agent.Explain(id)
-	out := chat.Explanation{Held: x.State == mesh.StateHeld || x.State == mesh.StateWriting, Purged: x.State == mesh.StatePurged, Straight: x.Back, Age: x.Age, Note: note(x), Peer: x.Peer}
+	out := chat.Explanation{Held: x.State == mesh.StateHeld || x.State == mesh.StateWriting, Purged: x.State == mesh.StatePurged, Straight: x.Back, Age: x.Age, Note: waitReason(x), Peer: x.Peer}
 	out.Damaged = x.Own && x.State == mesh.StateRefused
 	out.DialsFail = x.Waits == mesh.WaitContact && p.d.FailingDials != nil && len(p.d.FailingDials()) > 0
 	p.mu.Lock()
@@ -149,9 +151,9 @@ func (p *Post) Explain(_ context.Context, id bundle.ID) chat.Explanation {
 	return out
 }
 
-// note says what a held bundle waits for. That nobody is in contact is said by the
-// fact about contacts.
-func note(x mesh.Explanation) chat.Sentence {
+// waitReason returns the status sentence for what a held bundle is waiting for. It has none for
+// a lack of neighbours, which chat derives from Contacts.
+func waitReason(x mesh.Explanation) chat.Sentence {
 	switch x.Waits {
 	case mesh.WaitDisk:
 		return chat.Sentence{Code: "writing"}
@@ -194,8 +196,8 @@ func (p *Post) Contacts() chat.Contacts {
 	return c
 }
 
-// carried notes who took a copy.
-func (p *Post) carried(e mesh.Carried) {
+// recordCarrier remembers that a peer took a copy of a bundle.
+func (p *Post) recordCarrier(e mesh.Carried) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	t := p.traces[e.ID]
@@ -204,8 +206,9 @@ func (p *Post) carried(e mesh.Carried) {
 			delete(p.traces, p.order[0])
 			p.order = p.order[1:]
 		}
-		t = &trace{}
-		p.traces[e.ID], p.order = t, append(p.order, e.ID)
+		t = &carrierTrace{}
+		p.traces[e.ID] = t
+		p.order = append(p.order, e.ID)
 	}
 	if len(t.carriers) < maxCarriers && !slices.Contains(t.carriers, e.Peer) {
 		t.carriers = append(t.carriers, e.Peer)

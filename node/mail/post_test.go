@@ -18,7 +18,7 @@ func TestTracesAreBounded(t *testing.T) {
 		return id
 	}
 	for i := range maxTraced + 1 {
-		p.carried(mesh.Carried{ID: id(i), Peer: identity.NodeID{byte(i >> 16), byte(i >> 8), byte(i)}})
+		p.recordCarrier(mesh.Carried{ID: id(i), Peer: identity.NodeID{byte(i >> 16), byte(i >> 8), byte(i)}})
 	}
 	if len(p.traces) != maxTraced || len(p.order) != maxTraced {
 		t.Errorf("%d traces in %d places, at most %d", len(p.traces), len(p.order), maxTraced)
@@ -28,7 +28,7 @@ func TestTracesAreBounded(t *testing.T) {
 	}
 	for i := range maxCarriers + 1 {
 		for range 2 { // told again after every link
-			p.carried(mesh.Carried{ID: id(7), Peer: identity.NodeID{byte(i >> 16), byte(i >> 8), byte(i)}, AtReader: i == maxCarriers})
+			p.recordCarrier(mesh.Carried{ID: id(7), Peer: identity.NodeID{byte(i >> 16), byte(i >> 8), byte(i)}, AtReader: i == maxCarriers})
 		}
 	}
 	tr := p.traces[id(7)]
@@ -46,7 +46,7 @@ func TestTracesAreBounded(t *testing.T) {
 
 func TestForecastUsesTheMeasuredRate(t *testing.T) {
 	now, peers := time.Now(), []identity.NodeID{{1}}
-	o := outlook{
+	o := transferOutlook{
 		now:      now,
 		contacts: map[identity.NodeID][]status.Contact{peers[0]: {{Peer: peers[0], Class: cla.Radio.String(), Start: now.Add(-time.Hour)}}},
 		channels: []mesh.ChannelStatus{{RateBps: 9600, LoadPercent: 50, Neighbours: peers}},
@@ -73,7 +73,7 @@ func TestNoForecastWithoutProgress(t *testing.T) {
 		"moved in the last contact": {status.Contact{Class: "lan", Start: ago(900), End: ago(600)}, 601 * time.Second, true},
 		"unused last contact":       {status.Contact{Class: "lan", Start: ago(900), End: ago(600)}, time.Hour, false},
 	} {
-		o := outlook{now: now, contacts: map[identity.NodeID][]status.Contact{peer: {c.contact}}}
+		o := transferOutlook{now: now, contacts: map[identity.NodeID][]status.Contact{peer: {c.contact}}}
 		if got := o.forecast(1e6, mesh.Flow{Idle: c.idle}, []identity.NodeID{peer}) != nil; got != c.want {
 			t.Errorf("%s: has a forecast = %v, want %v", name, got, c.want)
 		}

@@ -30,17 +30,18 @@ func (p *Post) byRadio(c *chat.Course, root blob.Root, left uint64) {
 	if need == 0 {
 		return
 	}
-	if c.ByRadio, c.Confirmed = c.Rule.Hours.Span(p.d.Now(), need), p.d.Radios.Confirmed(root); c.Confirmed {
+	c.ByRadio, c.Confirmed = c.Rule.Hours.Span(p.d.Now(), need), p.d.Radios.Confirmed(root)
+	if c.Confirmed {
 		c.Forecast = &steer.Forecast{In: c.ByRadio, Rate: max(uint64(float64(left)/need.Seconds()), 1)}
 	}
 }
 
 // onPacketRadio includes past contacts that may have been: their records do not name the radio.
-func (o outlook) onPacketRadio(k status.Contact) bool {
+func (o transferOutlook) onPacketRadio(k status.Contact) bool {
 	return k.Packet || !k.End.IsZero() && k.Class == cla.Radio.String() && slices.ContainsFunc(o.channels, func(c mesh.ChannelStatus) bool { return c.Packet })
 }
 
-func (o outlook) linked(nodes []identity.NodeID) bool {
+func (o transferOutlook) linked(nodes []identity.NodeID) bool {
 	return slices.ContainsFunc(nodes, func(id identity.NodeID) bool {
 		return slices.ContainsFunc(o.contacts[id], func(k status.Contact) bool { return k.End.IsZero() })
 	})

@@ -16,13 +16,13 @@ import (
 	"outrider/node/internal/httpd"
 )
 
-// Bundles lets programs on the node send and receive payloads of their own:
-// gateways, benchmarks.
+// Bundles lets local programs, such as gateways and benchmarks, send and receive their own
+// payloads as bundles, the mesh's unit of delivery.
 type Bundles interface {
-	// SubmitRaw is durable when it returns nil.
+	// SubmitRaw queues a bundle for delivery. The bundle is on disk when it returns nil.
 	SubmitRaw(ctx context.Context, b RawBundle) (bundle.ID, error)
-	// Arrived watches a tag and calls each for every bundle, those held
-	// already first. A bundle counts as consumed when each returned nil. It
+	// Arrived watches a tag (a recipient address) and calls each for every bundle sent to it,
+	// starting with those already stored. A bundle is consumed once each returns nil. Arrived
 	// returns when ctx ends or each fails.
 	Arrived(ctx context.Context, tag identity.Tag, each func(RawArrived) error) error
 }
@@ -35,7 +35,7 @@ type RawBundle struct {
 	Payload    []byte
 }
 
-// A RawArrived names a bundle that came for a watched tag.
+// A RawArrived describes a bundle that arrived for a watched tag.
 type RawArrived struct {
 	ID     bundle.ID
 	SHA256 [32]byte // of the payload
@@ -83,11 +83,11 @@ func (b bundleRoutes) submit(w http.ResponseWriter, r *httpd.Request) error {
 	if len(raw.Payload) == 0 {
 		return httpd.BadRequest("the body is the payload and must not be empty")
 	}
-	leave, err := listen.From(r.Request).Submit(r.Context())
+	release, err := listen.From(r.Request).Submit(r.Context())
 	if err != nil {
 		return err
 	}
-	defer leave()
+	defer release()
 	id, err := b.SubmitRaw(r.Context(), raw)
 	if err != nil {
 		return err

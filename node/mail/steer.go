@@ -18,7 +18,7 @@ import (
 
 var _ chat.Helm = (*Post)(nil)
 
-// Steer implements chat.Helm.
+// Steer implements chat.Helm. It changes the transfer schedule of the file with the given root.
 func (p *Post) Steer(ctx context.Context, root blob.Root, c steer.Change) error {
 	if c.Radio != nil && p.d.Radios != nil {
 		if err := p.d.Radios.Confirm(root, *c.Radio); err != nil {
@@ -33,25 +33,27 @@ func (p *Post) Steer(ctx context.Context, root blob.Root, c steer.Change) error 
 	return err
 }
 
-// Coming implements chat.Helm.
+// Coming implements chat.Helm. It returns the progress and forecast of a download from the
+// nodes in from.
 func (p *Post) Coming(ctx context.Context, d blob.Descriptor, from []identity.NodeID) chat.Course {
 	t := p.d.Agent.Transfer(d.Root)
 	c := chat.Course{Rule: t.Rule, Left: d.Length - min(t.Coming.Bytes, d.Length), Holding: t.Holding, Liars: t.Liars}
-	past := p.outlook(ctx, t)
-	ends := slices.Concat(from, t.Sources)
-	c.Forecast = past.forecast(c.Left, t.Coming, ends)
-	if past.stalled(t.Coming, ends) {
+	history := p.outlook(ctx, t)
+	sources := slices.Concat(from, t.Sources)
+	c.Forecast = history.forecast(c.Left, t.Coming, sources)
+	if history.stalled(t.Coming, sources) {
 		c.Stalled = t.Coming.Idle
 	}
 	return c
 }
 
-// Going implements chat.Helm.
+// Going implements chat.Helm. It returns the progress and forecast of an upload, for the
+// slowest recipient. to lists the nodes of each recipient.
 func (p *Post) Going(ctx context.Context, d blob.Descriptor, to [][]identity.NodeID) chat.Course {
 	t := p.d.Agent.Transfer(d.Root)
 	c := chat.Course{Rule: t.Rule, Holding: t.Holding}
-	past, all := p.outlook(ctx, t), true
-	var unlinked uint64 // the most that a reader without a link lacks
+	history, allForecast := p.outlook(ctx, t), true
+	var unlinked uint64 // the most bytes that a recipient without a link still lacks
 	for _, nodes := range to {
 		flow := mesh.Flow{Idle: t.Coming.Idle}
 		for _, f := range t.Going {
@@ -60,30 +62,32 @@ func (p *Post) Going(ctx context.Context, d blob.Descriptor, to [][]identity.Nod
 			}
 		}
 		left := d.Length - min(flow.Bytes, d.Length)
-		if c.Left = max(c.Left, left); left == 0 {
+		c.Left = max(c.Left, left)
+		if left == 0 {
 			continue
 		}
-		if !past.linked(nodes) {
+		if !history.linked(nodes) {
 			unlinked = max(unlinked, left)
 		}
-		if past.stalled(flow, nodes) {
+		if history.stalled(flow, nodes) {
 			c.Stalled = max(c.Stalled, flow.Idle)
 		}
-		if f := past.forecast(left, flow, nodes); f == nil {
-			all = false
+		if f := history.forecast(left, flow, nodes); f == nil {
+			allForecast = false
 		} else if c.Forecast == nil || f.In > c.Forecast.In {
 			c.Forecast = f
 		}
 	}
-	if !all {
+	if !allForecast {
 		c.Forecast = nil
 	}
 	p.byRadio(&c, d.Root, unlinked)
 	return c
 }
 
-// An outlook has the contacts of the last day that a file could have used.
-type outlook struct {
+// A transferOutlook forecasts a file transfer from those of the last day's contacts that its
+// schedule allows it to use.
+type transferOutlook struct {
 	now      time.Time
 	rule     steer.Rule
 	unknown  bool // the agent has no bundle that names the file
@@ -91,12 +95,12 @@ type outlook struct {
 	channels []mesh.ChannelStatus
 }
 
-// usualRates are the bytes of files a second that a class of link is good for, until
-// one was measured.
+// usualRates are the default file throughputs of the link classes, in bytes per second, used
+// until a rate has been measured.
 var usualRates = map[string]uint64{cla.Radio.String(): 7_000, cla.WiFi.String(): 28_000, cla.LAN.String(): 10_000_000}
 
-func (p *Post) outlook(ctx context.Context, t mesh.Transfer) outlook {
-	o := outlook{now: p.d.Now(), rule: t.Rule, unknown: t.Coming.Peer.IsZero(), contacts: map[identity.NodeID][]status.Contact{}, channels: p.d.Agent.Channels()}
+func (p *Post) outlook(ctx context.Context, t mesh.Transfer) transferOutlook {
+	o := transferOutlook{now: p.d.Now(), rule: t.Rule, unknown: t.Coming.Peer.IsZero(), contacts: map[identity.NodeID][]status.Contact{}, channels: p.d.Agent.Channels()}
 	list, _ := p.d.Contacts(ctx) // without them there is no forecast
 	for _, k := range list {
 		medium := steer.Radio
@@ -110,9 +114,9 @@ func (p *Post) outlook(ctx context.Context, t mesh.Transfer) outlook {
 	return o
 }
 
-// rate estimates the bytes of files per second in a contact. On a channel that is the
-// airtime which other traffic leaves, less losses and a quarter for frames and pauses.
-func (o outlook) rate(k status.Contact) uint64 {
+// rate estimates the file throughput of a contact in bytes per second. On a broadcast channel,
+// that is the airtime left by other traffic, minus losses and a quarter for framing and pauses.
+func (o transferOutlook) rate(k status.Contact) uint64 {
 	for _, c := range o.channels {
 		if !c.Packet && k.Class == cla.Radio.String() && slices.Contains(c.Neighbours, k.Peer) {
 			spare := min(100-c.LoadPercent+c.LoadByKind["files"]+c.LoadByKind["overhead"], 100)
@@ -128,8 +132,9 @@ const (
 	stallOnRadio = time.Minute
 )
 
-// stalled reports whether a file has not moved although it could have.
-func (o outlook) stalled(flow mesh.Flow, ends []identity.NodeID) bool {
+// stalled reports whether a transfer has made no progress although one of the nodes in ends was
+// in contact.
+func (o transferOutlook) stalled(flow mesh.Flow, ends []identity.NodeID) bool {
 	if o.rule.State != steer.Going || !o.rule.Hours.Open(steer.Minute(o.now)) {
 		return false
 	}
@@ -137,12 +142,12 @@ func (o outlook) stalled(flow mesh.Flow, ends []identity.NodeID) bool {
 	for _, id := range ends {
 		var unused time.Duration
 		for _, k := range o.contacts[id] {
-			end, patience := cmp.Or(k.End, o.now), stallOnRadio
+			end, limit := cmp.Or(k.End, o.now), stallOnRadio
 			if k.Class == cla.LAN.String() {
-				patience = stallOnLAN
+				limit = stallOnLAN
 			}
 			unused += max(0, min(end.Sub(k.Start), end.Sub(since)))
-			if unused > patience && end.After(since) {
+			if unused > limit && end.After(since) {
 				return true
 			}
 		}
@@ -150,8 +155,9 @@ func (o outlook) stalled(flow mesh.Flow, ends []identity.NodeID) bool {
 	return false
 }
 
-// forecast returns nil unless the file moves, or waits only for a contact or for its hours.
-func (o outlook) forecast(left uint64, flow mesh.Flow, ends []identity.NodeID) *steer.Forecast {
+// forecast estimates when the remaining left bytes will have been transferred. It returns nil
+// unless the transfer is running, or is waiting only for a contact or its scheduled hours.
+func (o transferOutlook) forecast(left uint64, flow mesh.Flow, ends []identity.NodeID) *steer.Forecast {
 	if o.rule.State != steer.Going || o.unknown || o.stalled(flow, ends) {
 		return nil
 	}
@@ -161,12 +167,12 @@ func (o outlook) forecast(left uint64, flow mesh.Flow, ends []identity.NodeID) *
 			usual := o.rate(k)
 			carried := max(k.TxBytes, k.RxBytes) / uint64(max(cmp.Or(k.End, o.now).Sub(k.Start)/time.Second, 1))
 			if flow.Moving && !k.End.IsZero() && k.Class != cla.LAN.String() && carried < usual/10 {
-				continue // a thin link is closed when it idles, which says nothing of a busy one
+				continue // this slow link was closed for being idle, so its length says nothing about a busy one
 			}
 			c.Contacts = append(c.Contacts, steer.Contact{Start: k.Start, End: k.End, Rate: max(usual, carried)})
 		}
 	}
-	if flow.Moving { // also from the core or a stick, which are not among the contacts
+	if flow.Moving { // covers the core and USB drives too, which are not among the contacts
 		c.Contacts = append(c.Contacts, steer.Contact{Start: o.now})
 	}
 	if f, ok := c.Forecast(o.now); ok {
