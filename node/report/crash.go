@@ -14,17 +14,16 @@ import (
 const (
 	crashName = "crash"
 	lastName  = "crash.last"
-	// crashMax is what is kept of an earlier crash, in bytes: its beginning,
-	// where the cause stands.
+	// crashMax is how many bytes of a crash trace are kept. The beginning is kept, because it
+	// has the cause.
 	crashMax = 1 << 20
-	// crashFresh is how long a crash is news.
+	// crashFresh is how long a crash is reported.
 	crashFresh = 7 * 24 * time.Hour
 )
 
-// WatchCrashes makes the runtime write the stacks of all goroutines into the
-// folder when this process dies of a panic or a fatal signal. What an earlier
-// crash has left is kept once. The folder must be this process's alone. stop
-// ends it.
+// WatchCrashes makes the runtime write the stacks of all goroutines to a file in dir if this
+// process dies of a panic or a fatal signal. The trace of one earlier crash is kept. No other
+// process may use dir. Call stop on a clean exit.
 func WatchCrashes(dir string) (stop func() error, err error) {
 	if err := keepLast(dir); err != nil {
 		return nil, fmt.Errorf("report: watch crashes: %w", err)
@@ -39,11 +38,11 @@ func WatchCrashes(dir string) (stop func() error, err error) {
 	}
 	return func() error {
 		err := debug.SetCrashOutput(nil, debug.CrashOptions{})
-		return errors.Join(err, f.Close(), os.Remove(path)) // nobody has crashed
+		return errors.Join(err, f.Close(), os.Remove(path)) // there was no crash
 	}, nil
 }
 
-// keepLast puts the traces of an earlier crash aside.
+// keepLast renames the trace of an earlier crash, if any, so that it is not overwritten.
 func keepLast(dir string) error {
 	path := filepath.Join(dir, crashName)
 	st, err := os.Stat(path)
@@ -61,8 +60,8 @@ func keepLast(dir string) error {
 	return os.Rename(path, filepath.Join(dir, lastName))
 }
 
-// Crash returns what the newest crash left, cut to a megabyte, and when it
-// was; a zero time if there is nothing that is news.
+// Crash returns the trace of the latest crash, cut to a megabyte, and its time. The time is
+// zero if there was no crash in the last week.
 func Crash(dir string, now time.Time) (trace []byte, when time.Time) {
 	for _, name := range []string{crashName, lastName} {
 		f, err := os.Open(filepath.Join(dir, name))

@@ -9,8 +9,8 @@ import (
 	"sync"
 )
 
-// logMax is the length of one of the two log files, in bytes. Together they
-// hold the newest 256 to 512 KiB: some thousand lines.
+// logMax is the size limit of each of the two log files, in bytes. Together they hold the
+// newest 256 to 512 KiB, a few thousand lines.
 const logMax = 256 << 10
 
 const (
@@ -18,9 +18,8 @@ const (
 	oldName = "log.old"
 )
 
-// A Log keeps the newest lines in a folder: when a file is full it becomes the
-// old one, and the old one goes. It never syncs: lines are for people, and a
-// card has better to do. It is an io.Writer that several goroutines may use.
+// A Log is an io.Writer that keeps the newest log lines in two rotating files. It never syncs,
+// to spare the SD card. It is safe for concurrent use.
 type Log struct {
 	dir string
 	max int64
@@ -28,7 +27,7 @@ type Log struct {
 	mu   sync.Mutex
 	f    *os.File
 	size int64
-	err  error // why nothing is written any more
+	err  error // the last write or rotation error
 }
 
 // OpenLog opens the log files of a node's folder.
@@ -53,8 +52,8 @@ func (l *Log) open() error {
 	return nil
 }
 
-// Write takes one or more whole lines. It never fails: a full disk must not
-// silence the node's standard error, which comes behind.
+// Write appends one or more whole lines. It never fails, so that a full disk does not also stop
+// the output to standard error, which is written after it.
 func (l *Log) Write(p []byte) (int, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -63,7 +62,7 @@ func (l *Log) Write(p []byte) (int, error) {
 	}
 	line := tail(p, int(l.max))
 	if l.size+int64(len(line)) > l.max {
-		l.turn()
+		l.rotate()
 	}
 	if l.f != nil {
 		n, err := l.f.Write(line)
@@ -73,16 +72,17 @@ func (l *Log) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
-// turn begins a new file. The caller holds mu.
-func (l *Log) turn() {
+// rotate replaces the old file with the current one and starts a new file. The caller holds mu.
+func (l *Log) rotate() {
 	_ = l.f.Close()
 	l.f = nil
-	if l.err = os.Rename(filepath.Join(l.dir, logName), filepath.Join(l.dir, oldName)); l.err == nil {
+	l.err = os.Rename(filepath.Join(l.dir, logName), filepath.Join(l.dir, oldName))
+	if l.err == nil {
 		l.err = l.open()
 	}
 }
 
-// Close ends the log.
+// Close closes the log. Later writes are discarded.
 func (l *Log) Close() error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -94,7 +94,7 @@ func (l *Log) Close() error {
 	return err
 }
 
-// Lines returns what a folder's log files hold, oldest first.
+// Lines returns the content of the log files in dir, oldest first.
 func Lines(dir string) ([]byte, error) {
 	var all []byte
 	for _, name := range []string{oldName, logName} {

@@ -11,12 +11,12 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// cpuLines are the fields of /proc/cpuinfo that tell what a processor can do;
-// its serial number is not among them.
+// cpuLines are the fields of /proc/cpuinfo that describe the processor's capabilities. The
+// serial number is deliberately not among them.
 var cpuLines = []string{"model name", "Hardware", "Model", "Features", "flags", "CPU architecture", "CPU part"}
 
-// Machine describes the machine and the program: kernel, processor, memory,
-// the file system of the folder. The machine's own name is left out.
+// Machine returns a text description of the build, kernel, processor, memory, and the file
+// system of dir. It omits the host name.
 func Machine(dir string) []byte {
 	var b bytes.Buffer
 	fmt.Fprintf(&b, "go        %s %s/%s\n", runtime.Version(), runtime.GOOS, runtime.GOARCH)
@@ -29,10 +29,10 @@ func Machine(dir string) []byte {
 	}
 	var u unix.Utsname
 	if unix.Uname(&u) == nil {
-		fmt.Fprintf(&b, "kernel    %s %s %s\n", text(u.Sysname[:]), text(u.Release[:]), text(u.Machine[:]))
+		fmt.Fprintf(&b, "kernel    %s %s %s\n", cString(u.Sysname[:]), cString(u.Release[:]), cString(u.Machine[:]))
 	}
 	fmt.Fprintf(&b, "cpus      %d\n", runtime.NumCPU())
-	processor(&b)
+	writeCPUInfo(&b)
 	copyLines(&b, "/proc/meminfo", 8)
 	copyLines(&b, "/proc/loadavg", 1)
 	copyLines(&b, "/proc/uptime", 1)
@@ -44,18 +44,18 @@ func Machine(dir string) []byte {
 	return b.Bytes()
 }
 
-func processor(b *bytes.Buffer) {
+func writeCPUInfo(b *bytes.Buffer) {
 	raw, err := os.ReadFile("/proc/cpuinfo")
 	if err != nil {
 		return
 	}
-	told := map[string]bool{}
+	seen := map[string]bool{}
 	for line := range strings.Lines(string(raw)) {
 		key, _, _ := strings.Cut(line, ":")
 		key = strings.TrimSpace(key)
 		for _, want := range cpuLines {
-			if key == want && !told[key] {
-				told[key] = true
+			if key == want && !seen[key] {
+				seen[key] = true
 				b.WriteString(line)
 			}
 		}
@@ -68,14 +68,15 @@ func copyLines(b *bytes.Buffer, path string, most int) {
 		return
 	}
 	for line := range strings.Lines(string(raw)) {
-		if most--; most < 0 {
+		most--
+		if most < 0 {
 			return
 		}
 		fmt.Fprintf(b, "%-9s %s", path[len("/proc/"):], line)
 	}
 }
 
-func text(b []byte) string {
+func cString(b []byte) string {
 	s, _, _ := strings.Cut(string(b), "\x00")
 	return s
 }

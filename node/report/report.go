@@ -1,18 +1,18 @@
 // Package report collects logs and crash data into one redacted file that can be
 // shared with a developer.
 //
-// A running node writes its log lines also into two small files in its data directory
-// (Log), and the stacks of all goroutines when it dies of a panic or a fatal signal
-// (WatchCrashes). `outrider report` packs both with settings, metrics, the doctor's
-// findings and facts of the machine. No key, name, text or position is in it: the log has
-// none (Quiet), and a Redactor replaces what the other sources name. Addresses and host
-// names are replaced unless asked for.
+// A running node copies its log to two small files in its data directory (Log), and writes the
+// stacks of all goroutines there if it dies of a panic or a fatal signal (WatchCrashes).
+// `outrider report` packs both (Write) with settings, metrics, the doctor's findings and a
+// description of the machine. The report has no key, name, message or position: Quiet keeps
+// them out of the log, and a Redactor replaces them in the other sources. Addresses and host
+// names are replaced unless the user asks to keep them.
 //
-// Its sources hold no secrets, so there is no filter that could miss one. There is no
-// core dump: it would hold every key. The log's files have 256 to 512 KiB and are never
-// synced: on a machine without a journal the lines before a crash would be gone, and a full
-// disk stops them, not the node. The runtime writes the stacks itself, so that they are
-// there after faults that no recover sees.
+// The sources hold no secrets, so no filter has to catch one. There is no core dump, because it
+// would contain every key. The log files exist because a machine without a system journal would
+// lose the lines before a crash. They hold 256 to 512 KiB, are never synced, and a full disk
+// stops only them and not the node. The runtime writes the stacks itself, so they are there
+// even after faults that recover cannot catch.
 package report
 
 import (
@@ -32,7 +32,7 @@ type Part struct {
 // newest lines are.
 const partMax = 2 << 20
 
-// Write packs parts. All have the date of when, so that the same parts give
+// Write writes parts to w as a ZIP file. Every entry is dated when, so that the same parts give
 // the same bytes.
 func Write(w io.Writer, when time.Time, parts []Part) error {
 	z := zip.NewWriter(w)
