@@ -9,9 +9,9 @@ import (
 	"outrider/offline/deeplink"
 )
 
-// Reachable returns this node's gossip addresses as others may reach it, best
-// first: those advertised, else those of the interfaces. Loopback is never among
-// them: whoever tries a second node on this machine names it in the link.
+// Reachable returns the gossip addresses at which other machines can reach this node, best
+// first: the advertised ones if any are set, otherwise those of the interfaces. Loopback is
+// never included; for a second node on the same machine, the user adds it to the join link.
 func (c Config) Reachable() []string {
 	listen := c.GossipAddr()
 	port := fmt.Sprint(listen.Port())
@@ -22,7 +22,7 @@ func (c Config) Reachable() []string {
 		}
 	}
 	switch {
-	case len(c.MeshAdvertise()) > 0: // nothing but those, even if none is left
+	case len(c.MeshAdvertise()) > 0: // use only these, even if all were loopback
 	case listen.Addr().IsUnspecified():
 		for _, ip := range here.Best(here.Addrs(), sameFamily(listen.Addr())) {
 			out = append(out, net.JoinHostPort(ip.String(), port))
@@ -38,7 +38,8 @@ func loopbackHost(host string) bool {
 	return err == nil && ip.Unmap().IsLoopback()
 }
 
-// sameFamily tells the addresses that a socket listens on: ours are of one family.
+// sameFamily returns a filter for addresses of the same IP family as as. The node's sockets
+// listen on one family only.
 func sameFamily(as netip.Addr) func(netip.Addr) bool {
 	return func(ip netip.Addr) bool { return ip.Is4() == as.Is4() }
 }

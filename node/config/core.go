@@ -17,7 +17,8 @@ const (
 	corePathMax    = 1024
 )
 
-// core checks the way to the core; no file is opened.
+// core validates the [core] table, which configures the connection to the core servers. It
+// opens no files.
 func (v *validator) core(c Core) {
 	v.count("core.servers", len(c.Servers), 0, coreServersMax)
 	for _, s := range c.Servers {
@@ -60,7 +61,7 @@ func (v *validator) core(c Core) {
 	}
 }
 
-// Ways are those of Via that can be read.
+// Ways returns the routes to the core, such as proxies, that Via lists. Invalid entries are skipped.
 func (c Core) Ways() (out []way.Way) {
 	for _, entry := range c.Via {
 		if w, err := way.Parse(entry); err == nil {
@@ -70,8 +71,8 @@ func (c Core) Ways() (out []way.Way) {
 	return out
 }
 
-// validServer takes host:port; the core may be reached by name, as there is
-// no core where there is nobody to resolve it.
+// validServer reports whether s is host:port. Host names are allowed, because a network that
+// reaches the core also has DNS.
 func validServer(s string) bool {
 	host, port, err := net.SplitHostPort(strings.TrimPrefix(s, "tls://"))
 	if err != nil || !validHost(host) {

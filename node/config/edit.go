@@ -156,7 +156,8 @@ func scan(file []byte) (text string, entries []entry, err error) {
 		case n.Kind == unstable.KeyValue:
 			entries = append(entries, entry{section + name, false, start, int(n.Raw.Offset + n.Raw.Length)})
 		default:
-			entries, section = append(entries, entry{name, true, start, start}), name+"."
+			entries = append(entries, entry{name, true, start, start})
+			section = name + "."
 		}
 	}
 	if p.Error() != nil {

@@ -6,8 +6,8 @@ import (
 	"outrider/atak/feed"
 )
 
-// meshRates are the tracks a minute that a feed sends into the mesh unless it says
-// otherwise. Each is a sealed message.
+// meshRates are the default numbers of tracks a minute that a TAK feed sends into the mesh, by
+// profile. Each track is an encrypted message.
 var meshRates = map[string]int{ProfileLAN: 60, ProfileWiFi: 30, ProfileRadio: 2}
 
 // Feeds returns the entries of atak.feeds. The configuration must be valid.
@@ -41,7 +41,7 @@ func (v *validator) feeds(entries []string) {
 	}
 }
 
-// portMulticast names ports that all TAK programs of a machine share.
+// portMulticast is the name of the multicast ports, which all TAK programs on a machine share.
 const portMulticast = "atak-multicast"
 
 func (c Config) feedPorts() (out []Port) {

@@ -9,9 +9,9 @@ import (
 	"github.com/pelletier/go-toml/v2"
 )
 
-// Pushable are the settings that an admin may change from afar. The others name
-// files, devices or servers, decide who gets positions, or weaken a door: they need
-// somebody at the box.
+// Pushable returns the settings that an admin may change remotely. The others name files,
+// devices or servers, decide who receives positions, or weaken access control, so only the
+// machine's operator may change them.
 func Pushable() []string {
 	return []string{
 		"profile", "memory_limit_mb", "gossip.listen", "gossip.seeds", "gossip.announce", "mesh.listen", "mesh.advertise", "mesh.broadcast",
@@ -21,7 +21,7 @@ func Pushable() []string {
 	}
 }
 
-// CoreAccess are the settings that a config link for a core replaces, all together.
+// CoreAccess returns the settings that a config link for a core replaces, all together.
 func CoreAccess() []string {
 	return []string{"core.servers", "core.seed_file", "core.cert_file", "core.key_file", "core.ca_file", "core.pins"}
 }
@@ -29,13 +29,13 @@ func CoreAccess() []string {
 // valueMax bounds a pushed value, in bytes.
 const valueMax = 512
 
-// Push returns c with a setting that may be pushed. The value is written as in the
-// file; a text may lack its quotes, a list its brackets. The result is not validated.
+// Push returns a copy of c with one of the Pushable settings changed. value is in TOML syntax,
+// but a string may omit its quotes and a list its brackets. The result is not validated.
 func (c Config) Push(key, value string) (Config, error) {
 	return c.override(Pushable(), key, value)
 }
 
-// Override is Push that also takes the settings of CoreAccess.
+// Override is like Push but also accepts the settings of CoreAccess.
 func (c Config) Override(key, value string) (Config, error) {
 	return c.override(append(Pushable(), CoreAccess()...), key, value)
 }
@@ -51,7 +51,7 @@ func (c Config) override(allowed []string, key, value string) (Config, error) {
 		return c, &Error{Key: key, Message: "a value is one line of 512 bytes at most"}
 	}
 	var read Config
-	line := []byte(key + " = " + asWritten(to.Kind(), value))
+	line := []byte(key + " = " + toTOML(to.Kind(), value))
 	if err := toml.Unmarshal(line, &read); err != nil {
 		return c, wrongKind(key, line, 1)
 	}
@@ -60,8 +60,8 @@ func (c Config) override(allowed []string, key, value string) (Config, error) {
 	return c, nil
 }
 
-// asWritten adds the quotes and brackets that a shell would have taken.
-func asWritten(kind reflect.Kind, value string) string {
+// toTOML adds the quotes and brackets that value lacks, for example because a shell removed them.
+func toTOML(kind reflect.Kind, value string) string {
 	switch {
 	case strings.HasPrefix(value, `"`), strings.HasPrefix(value, `["`), value == "[]":
 		return value
@@ -73,16 +73,16 @@ func asWritten(kind reflect.Kind, value string) string {
 	return value
 }
 
-// A Pushed is a setting that stands above the file.
+// A Pushed is a setting that an admin changed remotely. It overrides the settings file.
 type Pushed struct {
 	Key   string `json:"key"`
 	Value string `json:"value"`
-	Over  string `json:"over"` // what the file said then
+	Over  string `json:"over"` // the file's value at the time of the push
 }
 
-// With returns the settings of a file with the pushed ones that are in force. A value
-// that was changed in the file after the push wins, so the operator has the last word.
-// If the whole is not valid, the file counts alone.
+// With applies the pushed settings to c, which was read from the file. It returns the result
+// and the pushed settings that took effect. A value that the operator changed in the file after
+// the push wins. If the result is invalid, no pushed setting is applied.
 func (c Config) With(list []Pushed) (Config, []Pushed) {
 	out, inForce := c, []Pushed(nil)
 	ofCore := func(p Pushed) bool { return slices.Contains(CoreAccess(), p.Key) }
@@ -91,7 +91,8 @@ func (c Config) With(list []Pushed) (Config, []Pushed) {
 	}
 	for _, p := range list {
 		if next, err := out.Override(p.Key, p.Value); err == nil && c.Value(p.Key) == p.Over {
-			out, inForce = next, append(inForce, p)
+			out = next
+			inForce = append(inForce, p)
 		}
 	}
 	if len(inForce) == 0 || out.Validate() != nil {
@@ -100,5 +101,5 @@ func (c Config) With(list []Pushed) (Config, []Pushed) {
 	return out, inForce
 }
 
-// Between reports whether the mistake is one between two settings.
+// Between reports whether the error is a conflict between two settings.
 func (e *Error) Between() bool { return e.other != "" }
