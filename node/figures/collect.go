@@ -12,7 +12,7 @@ import (
 	"outrider/node/metrics"
 )
 
-// collect puts the node's figures into the words of node/metrics.
+// collect converts the node's health data to the metrics of metrics.Table.
 func (f *Figures) collect(ctx context.Context) *metrics.Set {
 	h, s := f.Health(ctx), &metrics.Set{}
 	s.Add("outrider_build_info", 1, h.Version)
@@ -47,7 +47,7 @@ func (f *Figures) collect(ctx context.Context) *metrics.Set {
 	s.Add("outrider_core_messages_total", float64(h.Core.Present), "present")
 	s.Add("outrider_core_messages_total", float64(h.Core.Resent), "resent")
 	s.Add("outrider_core_messages_total", float64(h.Core.Pulled), "pulled")
-	if len(h.TAKLosses) == 0 { // a series that is there from the start
+	if len(h.TAKLosses) == 0 { // export the series even before the first loss
 		s.Add("outrider_tak_lost_total", 0, "connection", "certificate")
 	}
 	for _, l := range h.TAKLosses {
@@ -171,7 +171,8 @@ func collectStore(s *metrics.Set, st wire.HealthStore) {
 	s.Add("outrider_store_fsyncs_total", float64(st.Syncs))
 }
 
-// archiverSilence is well above the longest pause of an archiver that runs.
+// archiverSilence is how long an archiver may go without polling before it counts as stopped.
+// It is well above a running archiver's longest pause.
 const archiverSilence = 5 * time.Minute
 
 func collectArchives(s *metrics.Set, archives []wire.HealthArchive, now time.Time) {

@@ -1,5 +1,6 @@
-// Package figures collects a node's health data and metrics for GET /v1/health and
-// node/metrics.
+// Package figures collects a node's health data and metrics. New returns a Figures, whose
+// Health method answers GET /v1/health and whose Serve method serves the Prometheus metrics of
+// package node/metrics.
 package figures
 
 import (
@@ -31,42 +32,41 @@ import (
 	"outrider/store"
 )
 
-// Deps are what a node tells from its first moment on.
+// Deps are the sources that exist from the node's start, even before it has met its network.
 type Deps struct {
 	Version  string
 	Started  time.Time
 	Settings config.Config
 	Clock    Clock
-	Synced   func() bool    // something disciplines the kernel's clock
-	Guests   *listen.Guests // who comes to the listener for metrics
+	Synced   func() bool    // reports whether NTP or GPS disciplines the kernel's clock
+	Guests   *listen.Guests // connection limits of the metrics listener
 	Log      *slog.Logger
-	// Ask calls its argument with the parts of a node that knows its network, and
-	// does nothing before and after that. They stay while the call lasts.
+	// Ask calls its argument with the components of an enrolled node, which stay valid during
+	// the call. It does nothing before enrolment and after shutdown.
 	Ask func(func(Member))
 }
 
-// A Clock is the one that certificates are judged by.
+// A Clock reports how reliable the clock is that certificates are checked against.
 type Clock interface {
 	Suspect() bool
 	Trusted() bool
 }
 
-// Member is what is asked of a node that knows its network.
+// Member holds the sources that exist only once the node is enrolled in its network.
 type Member struct {
 	Status     func() mesh.Status
 	Neighbours func() []mesh.Neighbour
 	Reach      Reach
-	Hosted     func() []chat.Hosted
+	Hosted     func() []chat.Hosted // the users of this node
 	Store      *store.Store
-	Cloned     func() bool           // may be nil
-	Failing    func() string         // why the disk takes nothing, "" while all is well
-	Endings    func() map[string]int // certificates that end and are not renewed, by kind
-	// Rest fills in what the other parts tell of themselves: core, TAK, calls,
-	// archives, sticks.
+	Cloned     func() bool           // reports a duplicate of this node's identity; may be nil
+	Failing    func() string         // why the disk rejects writes, or ""
+	Endings    func() map[string]int // expiring certificates that were not renewed, by kind
+	// Rest fills in the health of the other components: core, TAK, calls, archives and USB drives.
 	Rest func(*wire.Health)
 }
 
-// Reach is what links and gossip tell.
+// Reach supplies the statistics of links and neighbour discovery.
 type Reach interface {
 	Peers(context.Context) []status.Peer
 	Carried(cla.Class) (tx, rx uint64)
@@ -74,7 +74,7 @@ type Reach interface {
 	Foreign() (n uint64, last time.Time)
 }
 
-// Figures are those of one node.
+// Figures collects the health data and metrics of one node.
 type Figures struct{ d Deps }
 
 // New returns the figures of a node.
@@ -83,9 +83,8 @@ func New(d Deps) *Figures { return &Figures{d} }
 // linkClasses are the labels of links, by cla.Class.
 var linkClasses = [...]string{cla.Radio: "radio", cla.WiFi: "wifi", cla.LAN: "lan"}
 
-// Health tells how the node is (GET /v1/health). It may be asked at any moment:
-// before the node has met its network, and after that ended, it tells what there
-// is.
+// Health returns the node's health report (GET /v1/health). It may be called at any time.
+// Before enrolment and after shutdown, it omits the data from Member.
 func (f *Figures) Health(ctx context.Context) wire.Health {
 	h := wire.Health{Version: f.d.Version, UptimeS: int64(time.Since(f.d.Started) / time.Second), Clock: f.clock(), Memory: memory()}
 	h.Store.FloorBytes = uint64(f.d.Settings.FreeFloor())
@@ -99,26 +98,30 @@ func (f *Figures) Health(ctx context.Context) wire.Health {
 	h.Counters.Delay = make([]uint64, len(mesh.DelayBounds)+1)
 	f.d.Ask(func(m Member) {
 		h.Enrolled = true
-		m.agent(&h)
-		m.people(ctx, &h)
+		m.fillMesh(&h)
+		m.fillPeersAndUsers(ctx, &h)
 		h.Store.Failing = m.Failing()
 		st, err := m.Store.Stats()
 		if err != nil {
 			f.d.Log.Warn("cannot read the store's size", "err", err)
 		}
-		h.Store.IndexBytes, h.Store.FreeBytes, h.Store.Syncs = st.IndexBytes, st.FreeBytes, st.Syncs
+		h.Store.IndexBytes = st.IndexBytes
+		h.Store.FreeBytes = st.FreeBytes
+		h.Store.Syncs = st.Syncs
 		Shares(m.Status(), m.Store, f.d.Settings, &h.Store)
 		m.Rest(&h)
 	})
 	return h
 }
 
-// agent fills in what the agent and its links tell.
-func (m Member) agent(h *wire.Health) {
+// fillMesh fills in the data of the mesh agent and its links.
+func (m Member) fillMesh(h *wire.Health) {
 	st := m.Status()
 	for i := range h.Queue {
 		q := st.Queue[mesh.Precedences-1-i]
-		h.Queue[i].Bundles, h.Queue[i].Bytes, h.Queue[i].OldestS = q.Bundles, q.Bytes, int64(q.Oldest)
+		h.Queue[i].Bundles = q.Bundles
+		h.Queue[i].Bytes = q.Bytes
+		h.Queue[i].OldestS = int64(q.Oldest)
 	}
 	for i := range h.Links {
 		c := int(cla.LAN) - i
@@ -149,8 +152,8 @@ func counts(c mesh.Counters) wire.HealthCounts {
 	return out
 }
 
-// people fills in who was ever heard, and who lives here.
-func (m Member) people(ctx context.Context, h *wire.Health) {
+// fillPeersAndUsers fills in the counts of known peers and local users.
+func (m Member) fillPeersAndUsers(ctx context.Context, h *wire.Health) {
 	for _, p := range m.Reach.Peers(ctx) {
 		h.PeersKnown++
 		if p.LastHeard.After(h.LastHeard) {
@@ -167,22 +170,22 @@ func (m Member) people(ctx context.Context, h *wire.Health) {
 	}
 }
 
-// Shares fills in how full the store is, by the limits that refuse what finds no
-// room. It asks no disk.
+// Shares fills in the store's usage and the limits at which it refuses data. It does not access
+// the disk.
 func Shares(st mesh.Status, s *store.Store, c config.Config, h *wire.HealthStore) {
 	h.Bytes, h.LimitBytes = uint64(st.Bytes), uint64(st.MaxByte)
 	h.RelayedBytes, h.RelayedLimit = uint64(st.Bytes-st.OwnBytes), uint64(st.MaxRelayed)
 	h.FileBytes, h.FileLimit = s.Blobs().Bytes(), uint64(c.FilesLimit())
 }
 
-// Full reports whether the store refuses something for want of room.
+// Full reports whether the store has reached one of its limits.
 func Full(st mesh.Status, s *store.Store, c config.Config) bool {
 	var h wire.HealthStore
 	Shares(st, s, c, &h)
 	return slices.ContainsFunc(h.Shares(), wire.StoreShare.Full)
 }
 
-// clockSources are what a clock may be believed by.
+// clockSources are the possible reasons for trusting the clock.
 var clockSources = []string{"kernel", "network", "none"}
 
 func (f *Figures) clock() wire.HealthClock {
@@ -197,8 +200,8 @@ func (f *Figures) clock() wire.HealthClock {
 	return c
 }
 
-// kernelOffset is what the kernel still has to correct (adjtimex(2)). A unit or
-// a container may forbid the question.
+// kernelOffset returns the clock error that the kernel has yet to correct (adjtimex(2)). A
+// systemd unit or a container may forbid the call.
 func kernelOffset() (time.Duration, error) {
 	var t unix.Timex
 	if _, err := unix.Adjtimex(&t); err != nil {
@@ -220,8 +223,8 @@ func memory() wire.HealthMemory {
 	return wire.HealthMemory{HeapBytes: heap[0].Value.Uint64(), ResidentBytes: resident(), LimitBytes: limit, Goroutines: runtime.NumGoroutine()}
 }
 
-// resident is the process's resident memory in bytes (proc_pid_statm(5)), 0
-// where the kernel does not tell.
+// resident returns the process's resident memory in bytes (proc_pid_statm(5)), or 0 if that is
+// unavailable.
 func resident() uint64 {
 	raw, err := os.ReadFile("/proc/self/statm")
 	if err != nil {
@@ -238,14 +241,13 @@ func resident() uint64 {
 	return pages * uint64(os.Getpagesize())
 }
 
-// Limits of the metrics listener. Whoever can reach loopback can ask, and
-// nobody else; a scrape is a few kilobytes.
-const maxScrapers = 16 // connections, 4 of one account
+// Limits of the metrics listener. It is reachable only over loopback, and a scrape is a few
+// kilobytes.
+const maxScrapers = 16 // connections, at most 4 for each local account
 
 var scrapeTimes = listen.Timeouts{Header: 5 * time.Second, Body: 5 * time.Second, Progress: 10 * time.Second, Drain: time.Second}
 
-// Serve answers on the listener of the settings until ctx ends; without one there
-// is nothing to do.
+// Serve serves the metrics on l until ctx ends. If l is nil, it returns at once.
 func (f *Figures) Serve(ctx context.Context, l net.Listener) error {
 	if l == nil {
 		return nil
@@ -254,7 +256,7 @@ func (f *Figures) Serve(ctx context.Context, l net.Listener) error {
 		Serve(ctx, metrics.Server{Collect: f.collect})
 }
 
-// Listen opens the listener, nil when the settings have none.
+// Listen opens the metrics listener. It returns nil if the settings disable it.
 func Listen(c config.Config) (net.Listener, error) {
 	a, on := c.MetricsAddr()
 	if !on {
