@@ -1,24 +1,23 @@
-// Package metrics exports a node's metrics for Prometheus.
+// Package metrics exports a node's metrics for Prometheus. Add values to a Set, and serve it
+// with a Server.
 //
-// Table is the one list of them: METRICS.md, the dashboard and the alert rules
-// in node/dist are held to it by tests. What is not in the table cannot be
-// written, and what is in it is written always, so that a rule that finds
-// nothing means a node that is gone.
+// Table lists every metric. Tests check METRICS.md, and the dashboard and alert rules in
+// node/dist, against it. Only metrics in the table can be written, and all of them always are,
+// so a missing series means that the node is down.
 //
-// Names begin with outrider_, units are base units. Labels tell classes of
-// link, precedences and reasons; no label ever tells a node, a user, a room or
-// an address. Metrics of single neighbours belong to `outrider node links` and
-// `outrider top`, which only the operator can ask.
+// Names begin with outrider_ and use base units. Labels give link classes, precedences and
+// reasons; no label ever identifies a node, a user, a room or an address. Data about single
+// neighbours is in `outrider node links` and `outrider top`, which only the operator can run.
 //
-// The text is Prometheus' exposition format 0.0.4, written here: the library adds
-// 815 kB to the binary, and its registry would be empty, since all metrics come from
-// parts that count for themselves.
+// The package writes Prometheus' exposition format 0.0.4 itself. The client library would add
+// 815 kB to the binary, and its registry would be unused, since every component keeps its own
+// counters.
 //
-// Nothing listens until metrics.listen is set: any user of the machine can read
-// loopback. The Host header is checked, so that no page elsewhere can read it either.
-// Delay is a bundle's age, which no wrong clock moves.
+// Nothing listens unless metrics.listen is set, because any user of the machine can connect to
+// loopback. The Host header is checked, so that web pages cannot read the metrics either.
+// Delivery delay is measured by a bundle's age, which a wrong clock does not affect.
 //
-// 16 connections are open at most. An answer has about 100 lines and 9 kB.
+// At most 16 connections are open at once. A response has about 100 lines and 9 kB.
 package metrics
 
 import (
@@ -29,7 +28,7 @@ import (
 	"strings"
 )
 
-// A Kind is a metric's type, in Prometheus' words.
+// A Kind is a Prometheus metric type.
 type Kind string
 
 // The kinds.
@@ -39,7 +38,7 @@ const (
 	Histogram Kind = "histogram"
 )
 
-// A Metric is one row of the table.
+// A Metric is the definition of one metric in Table.
 type Metric struct {
 	Name   string
 	Kind   Kind
@@ -47,9 +46,9 @@ type Metric struct {
 	Help   string // one sentence, with the unit
 }
 
-// A Set is what a node has to tell at one moment. The zero value is ready.
-// Methods panic on a name or a number of labels that Table does not have:
-// that is a mistake in our own code.
+// A Set holds the values of a node's metrics at one moment. The zero value is ready to use.
+// Methods panic if the name or the number of labels does not match Table, since that is a
+// programming error.
 type Set struct {
 	samples map[string][]sample
 }
@@ -60,16 +59,15 @@ type sample struct {
 	hist   *Buckets
 }
 
-// Buckets is a histogram: how many were at most each bound, not summed up,
-// and one more count for those above all bounds.
+// Buckets is a histogram with non-cumulative counts. Counts[i] is the number of values in the
+// bucket with upper bound Bounds[i], and the last count is for values above all bounds.
 type Buckets struct {
 	Bounds []float64
 	Counts []uint64 // one more than Bounds
 	Sum    float64
 }
 
-// Add tells a counter's or gauge's value, with the values of its labels in
-// the order of the table.
+// Add adds a sample of a counter or gauge. labels are the label values, in the order of Table.
 func (s *Set) Add(name string, value float64, labels ...string) {
 	m := find(name)
 	if m.Kind == Histogram {
@@ -78,7 +76,7 @@ func (s *Set) Add(name string, value float64, labels ...string) {
 	s.put(m, sample{labels: labels, value: value})
 }
 
-// AddHistogram tells a histogram.
+// AddHistogram adds a sample of a histogram.
 func (s *Set) AddHistogram(name string, b Buckets, labels ...string) {
 	m := find(name)
 	if m.Kind != Histogram || len(b.Counts) != len(b.Bounds)+1 {
@@ -87,7 +85,7 @@ func (s *Set) AddHistogram(name string, b Buckets, labels ...string) {
 	s.put(m, sample{labels: labels, hist: &b})
 }
 
-// Bool is 1 for true.
+// Bool returns 1 for true and 0 for false.
 func Bool(v bool) float64 {
 	if v {
 		return 1
@@ -114,7 +112,7 @@ func find(name string) Metric {
 	panic("metrics: " + name + " is not in the table")
 }
 
-// Missing lists what the table has and the set has not.
+// Missing returns the names of the metrics in Table that have no sample in s.
 func (s *Set) Missing() (names []string) {
 	for _, m := range Table {
 		if len(s.samples[m.Name]) == 0 {
@@ -127,7 +125,7 @@ func (s *Set) Missing() (names []string) {
 // WriteTo writes the set in the order of the table.
 func (s *Set) WriteTo(w io.Writer) (int64, error) {
 	var b strings.Builder
-	b.Grow(16 << 10) // about all of it
+	b.Grow(16 << 10) // enough for a typical response
 	for _, m := range Table {
 		list := s.samples[m.Name]
 		if len(list) == 0 {
@@ -144,7 +142,7 @@ func (s *Set) WriteTo(w io.Writer) (int64, error) {
 
 func (v sample) write(b *strings.Builder, m Metric) {
 	if v.hist == nil {
-		line(b, m.Name, m.Labels, v.labels, "", v.value)
+		writeLine(b, m.Name, m.Labels, v.labels, "", v.value)
 		return
 	}
 	var sum uint64
@@ -152,16 +150,16 @@ func (v sample) write(b *strings.Builder, m Metric) {
 		sum += n
 		bound := "+Inf"
 		if i < len(v.hist.Bounds) {
-			bound = number(v.hist.Bounds[i])
+			bound = formatFloat(v.hist.Bounds[i])
 		}
-		line(b, m.Name+"_bucket", m.Labels, v.labels, bound, float64(sum))
+		writeLine(b, m.Name+"_bucket", m.Labels, v.labels, bound, float64(sum))
 	}
-	line(b, m.Name+"_sum", m.Labels, v.labels, "", v.hist.Sum)
-	line(b, m.Name+"_count", m.Labels, v.labels, "", float64(sum))
+	writeLine(b, m.Name+"_sum", m.Labels, v.labels, "", v.hist.Sum)
+	writeLine(b, m.Name+"_count", m.Labels, v.labels, "", float64(sum))
 }
 
-// line writes one sample; le is the bound of a bucket, or empty.
-func line(b *strings.Builder, name string, labels, values []string, le string, v float64) {
+// writeLine writes one sample line. le is the bound of a histogram bucket, or empty.
+func writeLine(b *strings.Builder, name string, labels, values []string, le string, v float64) {
 	b.WriteString(name)
 	var parts []string
 	for i, l := range labels {
@@ -173,10 +171,10 @@ func line(b *strings.Builder, name string, labels, values []string, le string, v
 	if len(parts) > 0 {
 		b.WriteString("{" + strings.Join(parts, ",") + "}")
 	}
-	b.WriteString(" " + number(v) + "\n")
+	b.WriteString(" " + formatFloat(v) + "\n")
 }
 
-func number(v float64) string {
+func formatFloat(v float64) string {
 	switch {
 	case math.IsNaN(v):
 		return "NaN"
@@ -193,7 +191,7 @@ var (
 	escapeLabel = strings.NewReplacer(`\`, `\\`, "\n", `\n`, `"`, `\"`).Replace
 )
 
-// Markdown writes the table as METRICS.md has it.
+// Markdown returns Table as the Markdown table in METRICS.md.
 func Markdown() string {
 	var b strings.Builder
 	b.WriteString("| name | kind | labels | meaning |\n|---|---|---|---|\n")

@@ -9,15 +9,14 @@ import (
 
 const contentType = "text/plain; version=0.0.4; charset=utf-8"
 
-// A Server answers GET /metrics. Who listens bounds connections, headers and
-// times.
+// A Server is the handler for GET /metrics. The caller's HTTP server must set limits on
+// connections, header sizes and timeouts.
 type Server struct {
-	// Collect gathers the figures of now.
+	// Collect returns the current metrics.
 	Collect func(context.Context) *Set
 }
 
-// ServeHTTP writes the figures. The host is checked, so that a page from
-// elsewhere whose name was bent to loopback cannot read them.
+// ServeHTTP writes the metrics. It requires a loopback Host header, to defeat DNS rebinding.
 func (s Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	switch {
 	case !loopbackHost(r.Host):

@@ -1,7 +1,6 @@
 package metrics
 
-// Table is every metric of a node. Names stay what they are once released;
-// new ones are added.
+// Table defines every metric of a node. Metrics may be added, but a released name never changes.
 var Table = []Metric{
 	{"outrider_build_info", Gauge, []string{"version"}, "Always 1; the version that runs."},
 	{"outrider_start_time_seconds", Gauge, nil, "When the node was started, Unix time in seconds."},
