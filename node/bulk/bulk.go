@@ -1,6 +1,6 @@
-// Package bulk moves large files between a command and the disk or the node's socket
-// with few copies. It falls back to ordinary copying where the system has no faster
-// method.
+// Package bulk moves large files between a command and the disk or the node's socket with few
+// copies. Conn speeds up uploads to the node, and Save speeds up writing a download. Both fall
+// back to ordinary copying where the system has no faster method.
 package bulk
 
 import (
@@ -12,24 +12,25 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// socketBuffer lets the command run ahead of the node, bytes.
+// socketBuffer is the socket's send buffer in bytes. It lets the command run ahead of the node.
 const socketBuffer = 2 << 20
 
-// Conn returns a connection to which a file is sent without passing this process.
+// Conn wraps the result of a dial so that a Unix socket sends files with sendfile(2), without
+// copying them through this process. Other connections and errors are returned unchanged.
 func Conn(c net.Conn, err error) (net.Conn, error) {
 	if u, ok := c.(*net.UnixConn); ok && err == nil {
-		return conn{u, u}, nil
+		return sendfileConn{u, u}, nil
 	}
 	return c, err
 }
 
-type conn struct {
+type sendfileConn struct {
 	net.Conn
 	unix *net.UnixConn
 }
 
-// ReadFrom is what net/http calls with the body of a request of known length.
-func (c conn) ReadFrom(r io.Reader) (int64, error) {
+// ReadFrom implements io.ReaderFrom. net/http calls it with a request body of known length.
+func (c sendfileConn) ReadFrom(r io.Reader) (int64, error) {
 	_ = c.unix.SetWriteBuffer(socketBuffer) // or as much as the system allows
 	var sent int64
 	if part, ok := r.(*io.LimitedReader); ok {
@@ -42,9 +43,9 @@ func (c conn) ReadFrom(r io.Reader) (int64, error) {
 	return sent + n, err
 }
 
-// sendFile sends as much of n bytes as it can, from the file's position on. What stops
-// it stops the usual way too, which tells whose fault it is.
-func (c conn) sendFile(f *os.File, n int64) (sent int64) {
+// sendFile sends up to n bytes from the file's current position. It reports no error: the
+// ordinary copy that follows hits the same one, and can tell a file error from a socket error.
+func (c sendfileConn) sendFile(f *os.File, n int64) (sent int64) {
 	to, err := c.unix.SyscallConn()
 	from, ferr := f.SyscallConn()
 	if err != nil || ferr != nil {

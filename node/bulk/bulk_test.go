@@ -31,8 +31,8 @@ func create(t *testing.T, flags int) *os.File {
 }
 
 func TestSaveAtEveryEdge(t *testing.T) {
-	all := noise(2*block + 1)
-	for _, size := range []int{0, 1, block - 1, block, 2*block + 1} {
+	all := noise(2*blockSize + 1)
+	for _, size := range []int{0, 1, blockSize - 1, blockSize, 2*blockSize + 1} {
 		for _, reader := range []func(io.Reader) io.Reader{iotest.HalfReader, iotest.DataErrReader} {
 			f := create(t, os.O_RDWR)
 			n, err := Save(f, reader(bytes.NewReader(all[:size])))
@@ -45,7 +45,7 @@ func TestSaveAtEveryEdge(t *testing.T) {
 }
 
 func TestSaveTellsFaults(t *testing.T) {
-	for _, size := range []int{10, block + 10} {
+	for _, size := range []int{10, blockSize + 10} {
 		cut := io.MultiReader(bytes.NewReader(noise(size)), iotest.ErrReader(io.ErrUnexpectedEOF))
 		if _, err := Save(create(t, os.O_RDWR), cut); !errors.Is(err, io.ErrUnexpectedEOF) {
 			t.Errorf("an answer cut after %d bytes: %v", size, err)

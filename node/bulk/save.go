@@ -8,14 +8,14 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// block is how many bytes are written at once.
-const block = 4 << 20
+// blockSize is how many bytes are written at once.
+const blockSize = 4 << 20
 
-// Save copies r into a new file, which the caller syncs. A whole block goes to the disk
-// while the next is read, and past the system's cache: a large file would push all else
-// out of it, and leave the whole wait to the sync.
+// Save copies r into the new file f, which the caller then syncs. It writes one block while
+// reading the next, and bypasses the page cache with O_DIRECT. Otherwise a large file would
+// evict everything else from the cache, and all of the waiting would fall on the sync.
 func Save(f *os.File, r io.Reader) (n int64, err error) {
-	memory, err := unix.Mmap(-1, 0, 2*block, unix.PROT_READ|unix.PROT_WRITE, unix.MAP_PRIVATE|unix.MAP_ANON) // aligned
+	memory, err := unix.Mmap(-1, 0, 2*blockSize, unix.PROT_READ|unix.PROT_WRITE, unix.MAP_PRIVATE|unix.MAP_ANON) // O_DIRECT needs aligned memory
 	if err != nil {
 		return io.Copy(f, r)
 	}
@@ -23,7 +23,7 @@ func Save(f *os.File, r io.Reader) (n int64, err error) {
 	_ = unix.Madvise(memory, unix.MADV_HUGEPAGE)
 	written := make(chan error, 1)
 	written <- nil
-	for b, next := memory[:block], memory[block:]; ; b, next = next, b {
+	for b, next := memory[:blockSize], memory[blockSize:]; ; b, next = next, b {
 		m, err := fill(r, b)
 		if werr := <-written; werr != nil {
 			return n, werr
@@ -40,12 +40,12 @@ func Save(f *os.File, r io.Reader) (n int64, err error) {
 			setDirect(f, true)
 		}
 		go func(b []byte, at int64) { written <- writeBlock(f, b, at) }(b, n)
-		n += block
+		n += blockSize
 	}
 }
 
-// fill reads until b is full, and only then returns nil. Unlike io.ReadFull it keeps
-// the end of a file apart from one that was cut.
+// fill reads until b is full or an error occurs. Unlike io.ReadFull, it passes io.EOF through,
+// so that a normal end can be told from io.ErrUnexpectedEOF.
 func fill(r io.Reader, b []byte) (n int, err error) {
 	for n < len(b) && err == nil {
 		var m int
@@ -57,21 +57,22 @@ func fill(r io.Reader, b []byte) (n int, err error) {
 
 func writeBlock(f *os.File, b []byte, at int64) error {
 	_, err := f.WriteAt(b, at)
-	if errors.Is(err, unix.EINVAL) { // this file system takes the flag, and no such write
+	if errors.Is(err, unix.EINVAL) { // this file system accepts O_DIRECT but not such a write
 		setDirect(f, false)
 		_, err = f.WriteAt(b, at)
 	}
 	return err
 }
 
-// setDirect does nothing where the file system knows no direct writes.
+// setDirect sets or clears O_DIRECT on f. It does nothing if the file system lacks support.
 func setDirect(f *os.File, on bool) {
 	fd := f.Fd()
 	flags, err := unix.FcntlInt(fd, unix.F_GETFL, 0)
 	if err != nil {
 		return
 	}
-	if flags &^= unix.O_DIRECT; on {
+	flags &^= unix.O_DIRECT
+	if on {
 		flags |= unix.O_DIRECT
 	}
 	_, _ = unix.FcntlInt(fd, unix.F_SETFL, flags)
