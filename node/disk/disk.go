@@ -1,5 +1,6 @@
-// Package disk monitors the disk that holds the data directory. An unplugged USB
-// drive or a card that rejects writes is reported at once, before messages are lost.
+// Package disk monitors the disk that holds the data directory. An unplugged USB drive or a
+// card that rejects writes is reported at once, before messages are lost. Create a Watch with
+// New, and call its Run method.
 package disk
 
 import (
@@ -16,32 +17,32 @@ import (
 )
 
 const (
-	look         = 10 * time.Second // between two looks whether the disk is there
-	reserveAfter = time.Minute      // when the store sets space aside: a node that is only tried needs none
+	checkInterval = 10 * time.Second // between two checks of the disk
+	reserveAfter  = time.Minute      // uptime before the store reserves space; a brief trial run needs none
 )
 
-// Deps are what a Watch looks at.
+// Deps are the dependencies of a Watch.
 type Deps struct {
-	Present func() error // why the node's folder is not the one that was opened
+	Present func() error // fails if the data directory is gone or was replaced
 	Store   *store.Store
-	Floor   uint64 // bytes of the disk that stay free
-	Shelf   *keep.Shelf
+	Floor   uint64      // bytes of the disk that must stay free
+	Shelf   *keep.Shelf // the node's redundant small files, with notes of their repairs
 	Log     *slog.Logger
 }
 
-// A Watch says once what is wrong with the disk.
+// A Watch monitors the disk, and logs each failure and recovery once.
 type Watch struct {
 	d     Deps
 	began time.Time
 
-	mu   sync.Mutex
-	said string // in the log
+	mu     sync.Mutex
+	logged string // the failure that was logged last, or ""
 }
 
 // New makes a Watch.
 func New(d Deps) *Watch { return &Watch{d: d, began: time.Now()} }
 
-// Failing says why the disk takes nothing any more, "" while all is well.
+// Failing returns why the disk rejects writes, or "" if it works.
 func (w *Watch) Failing() string {
 	err := w.d.Present()
 	if err == nil {
@@ -53,7 +54,7 @@ func (w *Watch) Failing() string {
 	return err.Error()
 }
 
-// Warnings are codes for operators and users.
+// Warnings returns the codes of the current disk problems, to show to operators and users.
 func (w *Watch) Warnings() (codes []string) {
 	if w.Failing() != "" {
 		codes = append(codes, "disk_failing")
@@ -66,7 +67,7 @@ func (w *Watch) Warnings() (codes []string) {
 	return codes
 }
 
-// Missing returns how many bytes must be freed before new mail is taken.
+// Missing returns how many bytes must be freed before the node accepts new messages.
 func (w *Watch) Missing() uint64 {
 	if free, err := w.d.Store.Free(); err == nil && free < w.d.Floor {
 		return w.d.Floor - free
@@ -74,11 +75,11 @@ func (w *Watch) Missing() uint64 {
 	return 0
 }
 
-// Run tells the log when the disk fails, and when it is back, until ctx ends. It fails
-// when another folder was put where the node's is: what is said here from then on would
-// be lost.
+// Run checks the disk until ctx ends. It logs failures and recoveries, resumes a read-only
+// store when there is space again, and maintains the store's reserve. It returns an error if
+// the data directory was replaced, because anything written to the old one would be lost.
 func (w *Watch) Run(ctx context.Context) error {
-	tick := time.NewTicker(look)
+	tick := time.NewTicker(checkInterval)
 	defer tick.Stop()
 	for {
 		select {
@@ -89,7 +90,7 @@ func (w *Watch) Run(ctx context.Context) error {
 		if err := w.d.Present(); errors.Is(err, home.ErrReplaced) {
 			return fmt.Errorf("%w; restart the node to use the one that is there now", err)
 		}
-		if w.tell() != "" || !w.resume() || time.Since(w.began) < reserveAfter {
+		if w.logChange() != "" || !w.resumeStore() || time.Since(w.began) < reserveAfter {
 			continue
 		}
 		if err := w.d.Store.KeepReserve(); err != nil {
@@ -98,9 +99,9 @@ func (w *Watch) Run(ctx context.Context) error {
 	}
 }
 
-// resume has a store that was opened on a full disk go on once there is room, and
-// reports whether it writes.
-func (w *Watch) resume() bool {
+// resumeStore tries to make a store that was opened on a full disk writable again. It reports
+// whether the store is writable.
+func (w *Watch) resumeStore() bool {
 	if !w.d.Store.ReadOnly() {
 		return true
 	}
@@ -112,24 +113,23 @@ func (w *Watch) resume() bool {
 	return true
 }
 
-// tell says in the log what has changed, and returns why the disk fails.
-func (w *Watch) tell() (why string) {
+// logChange logs a change in the disk's state, and returns the result of Failing.
+func (w *Watch) logChange() (why string) {
 	why = w.Failing()
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	switch {
-	case why == w.said:
+	case why == w.logged:
 	case why == "":
 		w.d.Log.Info("the node's disk is there again")
 	default:
 		w.d.Log.Error("cannot write to the node's disk: check it, then restart the node", "err", why)
 	}
-	w.said = why
+	w.logged = why
 	return why
 }
 
-// TellRepairs has the log say what was put right among a node's files, now and from
-// now on.
+// TellRepairs logs the repairs of the node's files, both past and future.
 func TellRepairs(s *keep.Shelf, log *slog.Logger) {
 	s.Tell(func(r keep.Note) {
 		if r.Lost {

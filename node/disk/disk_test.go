@@ -23,12 +23,12 @@ func TestToldOnce(t *testing.T) {
 	var gone error
 	dir := t.TempDir()
 	w := New(Deps{Present: func() error { return gone }, Store: s, Shelf: keep.NewShelf(dir, dir), Log: slog.New(slog.NewTextHandler(&log, nil))})
-	if w.tell() != "" || log.Len() > 0 || len(w.Warnings()) > 0 {
+	if w.logChange() != "" || log.Len() > 0 || len(w.Warnings()) > 0 {
 		t.Errorf("all is well, and it says %q, %v", log.String(), w.Warnings())
 	}
 	gone = errors.New("the folder is gone")
 	for range 3 {
-		if w.tell() != gone.Error() {
+		if w.logChange() != gone.Error() {
 			t.Error("it says the disk is there")
 		}
 	}
@@ -36,7 +36,7 @@ func TestToldOnce(t *testing.T) {
 		t.Errorf("warnings %v", w.Warnings())
 	}
 	gone = nil
-	w.tell()
+	w.logChange()
 	if text := log.String(); strings.Count(text, "cannot write to the node's disk") != 1 || strings.Count(text, "there again") != 1 {
 		t.Errorf("the log says %q", text)
 	}
