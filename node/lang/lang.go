@@ -1,8 +1,8 @@
-// Package lang holds the translations. Each language is one file in this directory,
-// named by its ISO 639 code and found automatically.
+// Package lang holds the translations. Each language is one file in this directory, named by
+// its ISO 639 code and found automatically. Of returns a Language.
 //
-// English is the source. Its strings are beside the code that uses them: in lang/en.mjs of
-// each part of the web app, and in package say. en.json has the rest.
+// English is the source. Its strings are beside the code that uses them: in lang/en.mjs of each
+// part of the web app, and in package say. en.json has the rest.
 package lang
 
 import (
@@ -18,32 +18,32 @@ import (
 	"golang.org/x/text/language"
 )
 
-// English is the code of the language that stands in for what another lacks.
+// English is the code of the fallback language, used where a translation is missing.
 const English = "en"
 
 //go:embed *.json
 var files embed.FS
 
-// A Language is one file. Callers must not change it.
+// A Language holds the translations of one language file. Callers must not change it.
 type Language struct {
 	Code string `json:"-"`
 	Name string // in the language itself
 
-	// Alike are the words that are right although they read as in English.
+	// Alike lists the entries whose translation is correct although it equals the English text.
 	Alike []string
 
-	Page   Words // all parts of the page; why.* are the node's sentences too
-	Door   Words // the document at /c/
-	CA     Words // the page that hands out the certificate authority
+	Page   Words // the web app; the node also uses the why.* keys
+	Door   Words // the page at /c/, for setting or recovering a password and opening links
+	CA     Words // the page that offers the CA certificate for download
 	Export Words // exported chats
-	Node   Words // what the node and the command put around and into sentences
+	Node   Words // phrases that the node and the command line put around and into sentences
 }
 
-// Words are texts by their keys.
+// Words maps keys to translated texts.
 type Words map[string]Text
 
-// A Text has its forms by CLDR plural category. One without plural forms has
-// only "other", and is a string in JSON. Braces hold the names of arguments.
+// A Text maps CLDR plural categories to the forms of one text. A text without plural forms has
+// only "other", and is a plain string in JSON. Arguments are written as {name}.
 type Text map[string]string
 
 // UnmarshalJSON implements json.Unmarshaler.
@@ -65,9 +65,10 @@ func (t Text) MarshalJSON() ([]byte, error) {
 	return json.Marshal(map[string]string(t))
 }
 
-// Each file is read when it is first asked for: most commands need none.
+// codes lists the languages, and languages has a loader for each. A file is parsed on first
+// use, because most commands need none.
 var codes, languages = func() ([]string, map[string]func() *Language) {
-	names, _ := fs.Glob(files, "*.json") // the pattern is good
+	names, _ := fs.Glob(files, "*.json") // the pattern is valid
 	list, all := []string{English}, map[string]func() *Language{}
 	for _, name := range names {
 		code := strings.TrimSuffix(name, ".json")
@@ -89,7 +90,7 @@ var codes, languages = func() ([]string, map[string]func() *Language) {
 	return list, all
 }()
 
-// Codes names all languages, English first.
+// Codes returns the codes of all languages, English first.
 func Codes() []string { return slices.Clone(codes) }
 
 // Has tells whether there is a language of that code.
@@ -107,17 +108,18 @@ var categories = map[plural.Form]string{
 	plural.Zero: "zero", plural.One: "one", plural.Two: "two", plural.Few: "few", plural.Many: "many", plural.Other: "other",
 }
 
-// Category is the plural form that the language has for n things.
+// Category returns the CLDR plural category of n in the language.
 func (l *Language) Category(n int64) string {
 	// The rules look at a number's last digits only, and an int may have 32 bits.
 	const large = 10_000_000
-	if n = max(n, 0); n > large {
+	n = max(n, 0)
+	if n > large {
 		n = large + n%large
 	}
 	return categories[plural.Cardinal.MatchPlural(language.Make(l.Code), int(n), 0, 0, 0, 0)]
 }
 
-// Form is the form of t for n things.
+// Form returns the plural form of t for the number n.
 func (l *Language) Form(t Text, n int64) string {
 	if len(t) > 1 {
 		if s, ok := t[l.Category(n)]; ok {
@@ -127,15 +129,15 @@ func (l *Language) Form(t Text, n int64) string {
 	return t["other"]
 }
 
-// Count is the form of t for n things, with the number in the place of {n}.
+// Count is like Form, and also replaces {n} with the number.
 func (l *Language) Count(t Text, n int64) string {
 	return strings.ReplaceAll(l.Form(t, n), "{n}", strconv.FormatInt(n, 10))
 }
 
-// Plain is the text of a key that has no plural forms.
+// Plain returns the text of a key that has no plural forms.
 func (w Words) Plain(key string) string { return w[key]["other"] }
 
-// Fill replaces each {name} of text with its argument. What is put in is not searched again.
+// Fill replaces each {name} in text with argument(name). Inserted values are not expanded again.
 func Fill(text string, argument func(name string) string) string {
 	var out strings.Builder
 	for {
