@@ -13,24 +13,25 @@ import (
 	"outrider/node/lang"
 )
 
-// The module that learns which languages there are, and the place for them.
+// languagesFile is the script that gets the list of languages, in place of placeholderLanguages.
 const (
 	languagesFile        = "lib/i18n.mjs"
 	placeholderLanguages = "/* @languages */"
 )
 
-// wordLine is a word of a part's lang/en.mjs: its key, and the rest of its line.
+// wordLine matches one entry of a lang/en.mjs file: its key, and the rest of its line.
 var wordLine = regexp.MustCompile(`(?m)^  '([^']+)':(.*)$`)
 
-// addLanguages puts a module for each other language beside each part's
-// lang/en.mjs. It has the words that the English one has, so a browser fetches
-// of a language only what belongs to the parts that it runs.
+// addLanguages generates a module for each other language beside every lang/en.mjs of the web
+// app. It has the same keys as the English module, so a browser downloads only the translations
+// of the components that it loads.
 func addLanguages(files map[string][]byte) error {
 	var others []*lang.Language
 	var list []byte
 	for _, code := range lang.Codes()[1:] {
 		l := lang.Of(code)
-		others, list = append(others, l), fmt.Appendf(list, ", { code: %q, name: %q }", l.Code, l.Name)
+		others = append(others, l)
+		list = fmt.Appendf(list, ", { code: %q, name: %q }", l.Code, l.Name)
 	}
 	if module, ok := files[languagesFile]; ok {
 		files[languagesFile] = bytes.Replace(module, []byte(placeholderLanguages), list, 1)
@@ -41,16 +42,16 @@ func addLanguages(files map[string][]byte) error {
 		}
 		lines := wordLine.FindAllSubmatch(files[name], -1)
 		for _, l := range others {
-			all, share := l.Page, lang.Words{}
+			all, subset := l.Page, lang.Words{}
 			if strings.HasPrefix(name, "door/") {
 				all = l.Door
 			}
 			for _, line := range lines {
 				if text, ok := all[string(line[1])]; ok {
-					share[string(line[1])] = text
+					subset[string(line[1])] = text
 				}
 			}
-			words, err := json.Marshal(share)
+			words, err := json.Marshal(subset)
 			if err != nil {
 				return fmt.Errorf("web: load %s in %s: %v", name, l.Code, err)
 			}

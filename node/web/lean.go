@@ -5,11 +5,9 @@ import (
 	"path"
 )
 
-// lean leaves out of a script or style sheet what only its readers need:
-// indentation, empty lines, and comments that stand alone on their lines.
-// Nothing else is touched, so a line is still the line that its author wrote.
-// Templates and comments over several lines are followed, because inside a
-// template every blank counts.
+// lean minifies a script or style sheet by removing indentation, empty lines and whole-line
+// comments. Each remaining line is otherwise as its author wrote it. Multi-line template
+// literals are left intact, because their white space matters.
 func lean(name string, data []byte) []byte {
 	switch path.Ext(name) {
 	case ".css":
@@ -44,9 +42,9 @@ func leanLines(data []byte, script bool) []byte {
 	return out
 }
 
-// openTemplate tells whether a template is open after a line, by its
-// backquotes: those in strings and patterns must be escaped in the source, a
-// test sees to it.
+// openTemplate reports whether a template literal is open after line, given whether one was
+// open before it. It just counts unescaped backquotes, so those in strings and regular
+// expressions must be escaped in the source. A test enforces that.
 func openTemplate(line []byte, open bool) bool {
 	for i := 0; i < len(line); i++ {
 		switch line[i] {

@@ -9,16 +9,17 @@ import (
 	"strings"
 )
 
-// vendorPath is where the libraries of others are served. Their names hold their
-// versions, so a browser keeps them over upgrades of the node. They are no part of
-// the tree: they lie gzipped in the program and go out from there, and cost a node
-// whose map nobody opens neither memory nor time.
+// vendorPath is where third-party libraries are served. Their names include their versions, so
+// browsers keep them cached across node upgrades. Unlike the web app's own files, they are not
+// loaded at start-up: they are embedded gzipped and served as they are, so they cost no memory
+// or time unless someone opens the map.
 const (
 	vendorPath = "/v/"
 	vendorDir  = "static/vendor"
 )
 
-// serveVendor answers a request for a library, and reports whether it was one.
+// serveVendor serves a request for a library. It returns false, without responding, for any
+// other request.
 func serveVendor(w http.ResponseWriter, r *http.Request) bool {
 	name, ok := strings.CutPrefix(r.URL.Path, vendorPath)
 	if !ok || r.Method != http.MethodGet && r.Method != http.MethodHead {
@@ -41,12 +42,12 @@ func serveVendor(w http.ResponseWriter, r *http.Request) bool {
 		return false
 	}
 	partHeaders(h)
-	h.Set("Content-Security-Policy", WorkerCSP) // for the one that runs as a worker: it can ask nobody for anything
+	h.Set("Content-Security-Policy", WorkerCSP) // a library that runs as a worker gets no network access
 	h.Set("Content-Type", mimeTypes[path.Ext(name)])
 	h.Set("Cache-Control", cacheImmutable)
 	h.Set("Vary", "Accept-Encoding")
 	if r.Method == http.MethodGet {
-		_, _ = io.Copy(w, body) // the browser has gone
+		_, _ = io.Copy(w, body) // fails only if the browser has disconnected
 	}
 	return true
 }
