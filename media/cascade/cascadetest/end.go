@@ -11,32 +11,34 @@ import (
 	"outrider/mesh/identity"
 )
 
-// Bytes around a packet: IPv4, UDP and the index; IPv4, TCP, Noise, yamux and the frame.
-const aroundDatagram, aroundFrame = 28 + 2, 52 + 18 + 12 + 3
+// Header overhead in bytes. A datagram has IPv4, UDP and the lane index. A frame on the
+// reliable link has IPv4, TCP, Noise, yamux and its own header.
+const datagramOverhead, frameOverhead = 28 + 2, 52 + 18 + 12 + 3
 
-// queueMost is how long a queue before a link gets.
-const queueMost = 2 * time.Second
+// maxQueueDelay is the backlog beyond which datagrams are dropped.
+const maxQueueDelay = 2 * time.Second
 
-// An end is one node's end of a link, with what it has sent and is on its way.
+// An end is one node's end of a simulated link, with the packets that it has in flight. The
+// link carries reliable, ordered frames like TCP, and lossy datagrams (the "lane") like UDP.
 type end struct {
-	peer   identity.NodeID
-	info   cla.Info
-	other  *end
-	hear   func([]byte)
-	detach func()
-	wake   chan struct{}
-	done   chan struct{}
-	once   sync.Once
+	peer    identity.NodeID
+	info    cla.Info
+	other   *end
+	onFrame func([]byte) // delivers a frame to this node's bus
+	detach  func()
+	wake    chan struct{}
+	done    chan struct{}
+	once    sync.Once
 
-	mu      sync.Mutex
-	shape   Shape
-	rand    *rand.Rand
-	byLane  func([]byte) bool
-	busy    time.Time
-	ordered time.Time // when the last packet of the link itself arrives
-	flying  []packet  // by time
-	stuck   [][]byte  // of the link itself, while it is dead
-	count   Count
+	mu          sync.Mutex
+	shape       Shape
+	rand        *rand.Rand
+	onDatagram  func([]byte) bool // delivers a datagram; nil until the lane is opened
+	busyUntil   time.Time         // when the link finishes sending its backlog
+	lastFrameAt time.Time         // arrival time of the last reliable frame
+	inFlight    []packet          // sorted by arrival time
+	heldFrames  [][]byte          // reliable frames held back while the link is Dead
+	count       Count
 }
 
 type packet struct {
@@ -69,40 +71,44 @@ func (e *end) Yield(rate int) {
 func (e *end) Send(p []byte) bool {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	e.put(slices.Clone(p), false)
+	e.enqueue(slices.Clone(p), false)
 	return true
 }
 
 func (e *end) reshape(s Shape) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	stuck := e.stuck
-	e.shape, e.stuck = s, nil
+	stuck := e.heldFrames
+	e.shape, e.heldFrames = s, nil
 	for _, p := range stuck {
-		e.put(p, false)
+		e.enqueue(p, false)
 	}
 }
 
-func (e *end) put(data []byte, byLane bool) {
-	now, s, size := time.Now(), e.shape, len(data)+aroundFrame
+// enqueue schedules the arrival of a packet according to the link's Shape. A lost datagram is
+// dropped, and a lost frame is delayed as by TCP retransmission. The caller holds e.mu.
+func (e *end) enqueue(data []byte, byLane bool) {
+	now := time.Now()
+	s := e.shape
+	size := len(data) + frameOverhead
 	if byLane {
-		size = len(data) + aroundDatagram
+		size = len(data) + datagramOverhead
 		e.count.Datagrams++
 	} else if s.Dead {
-		e.stuck = append(e.stuck, data)
+		e.heldFrames = append(e.heldFrames, data)
 		return
 	}
 	e.count.Packets, e.count.Bytes = e.count.Packets+1, e.count.Bytes+size
-	if byLane && (s.Dead || s.NoUDP || e.busy.Sub(now) > queueMost) {
+	if byLane && (s.Dead || s.NoUDP || e.busyUntil.Sub(now) > maxQueueDelay) {
 		return
 	}
-	if e.busy.Before(now) {
-		e.busy = now
+	if e.busyUntil.Before(now) {
+		e.busyUntil = now
 	}
 	if s.Rate > 0 {
-		e.busy = e.busy.Add(time.Duration(size) * 8 * time.Second / time.Duration(s.Rate))
+		e.busyUntil = e.busyUntil.Add(time.Duration(size) * 8 * time.Second / time.Duration(s.Rate))
 	}
-	at := e.busy.Add(s.Delay)
+	at := e.busyUntil.Add(s.Delay)
 	for tries := 0; tries < 6 && e.rand.Float64() < s.Loss; tries++ {
 		if byLane {
 			return
@@ -110,30 +116,30 @@ func (e *end) put(data []byte, byLane bool) {
 		at = at.Add((2*s.Delay + 200*time.Millisecond) << tries)
 	}
 	if !byLane {
-		if at.Before(e.ordered) {
-			at = e.ordered
+		if at.Before(e.lastFrameAt) {
+			at = e.lastFrameAt
 		}
-		e.ordered = at
+		e.lastFrameAt = at
 	}
-	i := len(e.flying)
-	for i > 0 && e.flying[i-1].at.After(at) {
+	i := len(e.inFlight)
+	for i > 0 && e.inFlight[i-1].at.After(at) {
 		i--
 	}
-	e.flying = slices.Insert(e.flying, i, packet{at, data, byLane})
+	e.inFlight = slices.Insert(e.inFlight, i, packet{at, data, byLane})
 	select {
 	case e.wake <- struct{}{}:
 	default:
 	}
 }
 
-// carry hands packets to the other end when their time has come.
-func (e *end) carry() {
+// deliverLoop hands packets to the other end at their arrival times, until the link is cut.
+func (e *end) deliverLoop() {
 	timer := time.NewTimer(time.Hour)
 	defer timer.Stop()
 	for {
 		p, wait := e.next()
 		if wait == 0 {
-			e.other.take(p)
+			e.other.receive(p)
 			continue
 		}
 		timer.Reset(wait)
@@ -149,22 +155,23 @@ func (e *end) carry() {
 func (e *end) next() (p packet, wait time.Duration) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	if len(e.flying) == 0 {
+	if len(e.inFlight) == 0 {
 		return p, 24 * time.Hour
 	}
-	if wait = time.Until(e.flying[0].at); wait > 0 {
+	wait = time.Until(e.inFlight[0].at)
+	if wait > 0 {
 		return p, wait
 	}
-	p, e.flying = e.flying[0], e.flying[1:]
+	p, e.inFlight = e.inFlight[0], e.inFlight[1:]
 	return p, 0
 }
 
-func (e *end) take(p packet) {
+func (e *end) receive(p packet) {
 	e.mu.Lock()
-	byLane := e.byLane
+	byLane := e.onDatagram
 	e.mu.Unlock()
 	if !p.byLane {
-		e.hear(p.data)
+		e.onFrame(p.data)
 	} else if byLane != nil {
 		byLane(p.data)
 	}
@@ -179,13 +186,14 @@ func (e *end) cut() {
 	}
 }
 
+// lanes implements datagram.Lanes for simulated links.
 type lanes struct{}
 
 func (lanes) Open(to datagram.Link, hear func([]byte) bool) (datagram.Lane, error) {
 	e := to.(*end)
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	e.byLane = hear
+	e.onDatagram = hear
 	return lane{e}, nil
 }
 
@@ -198,5 +206,5 @@ func (lane) Close()                     {}
 func (l lane) Send(sealed []byte) {
 	l.e.mu.Lock()
 	defer l.e.mu.Unlock()
-	l.e.put(slices.Clone(sealed), true)
+	l.e.enqueue(slices.Clone(sealed), true)
 }

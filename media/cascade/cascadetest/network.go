@@ -1,5 +1,6 @@
-// Package cascadetest joins buses in memory, by links with a rate, a delay and
-// loss. It works in real time and inside testing/synctest.
+// Package cascadetest connects cascade buses in memory, over simulated links with a rate, a
+// delay and loss. It works in real time and inside testing/synctest. Start with [New], add
+// buses with [Network.Node], and connect them with [Network.Link].
 package cascadetest
 
 import (
@@ -14,50 +15,50 @@ import (
 	"outrider/mesh/identity"
 )
 
-// A Shape is what a link is like, in each direction.
+// A Shape describes a link. It applies to each direction separately.
 type Shape struct {
 	Rate  int           // bit/s; 0: without limit
 	Delay time.Duration // one way
-	Loss  float64       // 0 to 1; the link itself repeats what is lost, and all behind it waits
+	Loss  float64       // 0 to 1; a lost reliable frame is retransmitted and delays those behind it
 
 	NoUDP bool // datagrams are lost
 	Dead  bool // nothing arrives, and neither node is told
 }
 
-// A Count is what has been sent over a link in one direction.
+// A Count holds the traffic counters of one direction of a link.
 type Count struct {
 	Packets, Bytes int // with the headers of IPv4 and UDP or TCP
-	Datagrams      int // of the packets
-	Yields         int // how often files were asked to yield
-	Spare          int // the last rate that was left to them
+	Datagrams      int // how many of the packets were datagrams
+	Yields         int // how often the bus asked file transfers to slow down
+	Spare          int // the rate that the last such request left for files
 }
 
-// A Network is some buses and the links between them. It ends with the test.
+// A Network is a set of buses and the links between them. It is shut down when the test ends.
 type Network struct {
 	t          testing.TB
 	dial, lost atomic.Pointer[func(identity.NodeID)]
 
 	mu   sync.Mutex
 	ends map[[2]*cascade.Bus]*end
-	made uint64
+	made uint64 // link ends created so far; seeds their packet loss
 }
 
 // New makes a network without nodes.
 func New(t testing.TB) *Network { return &Network{t: t, ends: map[[2]*cascade.Bus]*end{}} }
 
-// Node adds a node whose id is made of a name.
+// Node adds a node whose ID is the hash of name, and returns its running bus.
 func (n *Network) Node(name string) *cascade.Bus { return n.NodeWithID(sha256.Sum256([]byte(name))) }
 
 // NodeWithID adds a node.
 func (n *Network) NodeWithID(id identity.NodeID) *cascade.Bus {
-	tell := func(hook *atomic.Pointer[func(identity.NodeID)]) func() {
+	callHook := func(hook *atomic.Pointer[func(identity.NodeID)]) func() {
 		return func() {
 			if f := hook.Load(); f != nil {
 				go (*f)(id)
 			}
 		}
 	}
-	b := cascade.New(cascade.Config{Self: id, Lanes: lanes{}, Dial: tell(&n.dial), Lost: tell(&n.lost)})
+	b := cascade.New(cascade.Config{Self: id, Lanes: lanes{}, Dial: callHook(&n.dial), Lost: callHook(&n.lost)})
 	ctx, cancel := context.WithCancel(context.Background())
 	done := make(chan error)
 	go func() { done <- b.Run(ctx) }()
@@ -65,13 +66,14 @@ func (n *Network) NodeWithID(id identity.NodeID) *cascade.Bus {
 	return b
 }
 
-// OnDial has f called whenever a node asks for links.
+// OnDial sets a function that is called with a node's ID whenever its bus asks for more links.
 func (n *Network) OnDial(f func(identity.NodeID)) { n.dial.Store(&f) }
 
-// OnLost has f called whenever a node has no way left to another of a topic.
+// OnLost sets a function that is called with a node's ID whenever its bus has no route left to
+// another subscriber of a topic.
 func (n *Network) OnLost(f func(identity.NodeID)) { n.lost.Store(&f) }
 
-// Link makes two nodes neighbours, or gives their link another shape.
+// Link connects two nodes, or changes the Shape of their existing link.
 func (n *Network) Link(a, b *cascade.Bus, s Shape) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -82,16 +84,18 @@ func (n *Network) Link(a, b *cascade.Bus, s Shape) {
 	}
 	n.made += 2
 	x, y := newEnd(b.Self(), s, n.made), newEnd(a.Self(), s, n.made+1)
-	x.other, y.other, x.info.Dialled = y, x, true
+	x.other = y
+	y.other = x
+	x.info.Dialled = true
 	n.ends[[2]*cascade.Bus{a, b}], n.ends[[2]*cascade.Bus{b, a}] = x, y
-	x.hear, x.detach = a.Attach(x)
-	y.hear, y.detach = b.Attach(y)
-	go x.carry()
-	go y.carry()
+	x.onFrame, x.detach = a.Attach(x)
+	y.onFrame, y.detach = b.Attach(y)
+	go x.deliverLoop()
+	go y.deliverLoop()
 	n.t.Cleanup(x.cut)
 }
 
-// Cut ends a link, and both nodes know at once.
+// Cut closes a link. Both nodes notice at once.
 func (n *Network) Cut(a, b *cascade.Bus) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -102,7 +106,7 @@ func (n *Network) Cut(a, b *cascade.Bus) {
 	}
 }
 
-// Kill makes all links of a node Dead.
+// Kill makes all links of a node Dead, as if it had lost power.
 func (n *Network) Kill(a *cascade.Bus) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
