@@ -1,5 +1,6 @@
-// Package rtctest is a call's client without a browser: for tests of media/rtc and for the
-// demonstration. It encrypts and decrypts as the web app does, in Go.
+// Package rtctest provides WebRTC clients that need no browser, for tests of media/rtc and for
+// the demonstration. A [Client] is one end of a call, and encrypts and decrypts as the web app
+// does. A [Member] is a participant in a conference.
 package rtctest
 
 import (
@@ -19,19 +20,20 @@ import (
 	"outrider/media/sframe"
 )
 
-// frameTime is one Opus frame as browsers send it.
+// frameTime is the duration of one Opus frame as browsers send it.
 const frameTime = 20 * time.Millisecond
 
-// Options describe a client.
+// Options configure a Client.
 type Options struct {
-	Sealer  *sframe.Sealer // nil sends frames as they are: for tests of what must not be
-	Opener  *sframe.Opener // nil takes frames as they come
+	Sealer  *sframe.Sealer // if nil, frames are sent unencrypted, for negative tests
+	Opener  *sframe.Opener // if nil, frames are not decrypted
 	TCPOnly bool
-	// Heard is told of every frame that opened; may be nil.
+	// Heard is called with every frame that was decrypted. It may be nil.
 	Heard func(frame []byte)
 }
 
-// Counts are what a client did.
+// Counts are a Client's numbers of frames sent (Sealed), received, decrypted (Opened), and not
+// decryptable (Failed).
 type Counts struct{ Sealed, Received, Opened, Failed uint64 }
 
 // A Client is one end of a call. It reaches servers on loopback only.
@@ -43,9 +45,9 @@ type Client struct {
 
 	sealed, received, opened, failed atomic.Uint64
 
-	opening sync.Mutex // of the opener
-	seq     uint16
-	stamp   uint32
+	openerMu sync.Mutex // guards o.Opener
+	seq      uint16     // RTP sequence number of the last packet sent
+	stamp    uint32     // and its timestamp
 }
 
 // New makes a client that is not connected.
@@ -85,7 +87,7 @@ func (c *Client) prepare(opus webrtc.RTPCodecCapability) (err error) {
 	if _, err := c.pc.AddTransceiverFromKind(webrtc.RTPCodecTypeAudio, webrtc.RTPTransceiverInit{Direction: webrtc.RTPTransceiverDirectionRecvonly}); err != nil {
 		return err
 	}
-	c.pc.OnTrack(func(t *webrtc.TrackRemote, _ *webrtc.RTPReceiver) { c.hear(t) })
+	c.pc.OnTrack(func(t *webrtc.TrackRemote, _ *webrtc.RTPReceiver) { c.receive(t) })
 	var once sync.Once
 	c.pc.OnConnectionStateChange(func(s webrtc.PeerConnectionState) {
 		if s == webrtc.PeerConnectionStateConnected {
@@ -95,7 +97,7 @@ func (c *Client) prepare(opus webrtc.RTPCodecCapability) (err error) {
 	return nil
 }
 
-// Offer is the session description to be sent to the node.
+// Offer returns the SDP offer to send to the node.
 func (c *Client) Offer() (string, error) {
 	offer, err := c.pc.CreateOffer(nil)
 	if err == nil {
@@ -120,7 +122,7 @@ func (c *Client) Accept(ctx context.Context, answer string) error {
 	}
 }
 
-// Transport names what the packets go by: udp or tcp.
+// Transport returns the protocol that ICE selected, "udp" or "tcp", or "" if there is none yet.
 func (c *Client) Transport() string {
 	for _, s := range c.pc.GetTransceivers() {
 		if t := s.Sender().Transport(); t != nil {
@@ -132,7 +134,7 @@ func (c *Client) Transport() string {
 	return ""
 }
 
-// Send seals and sends one frame of 20 ms.
+// Send encrypts and sends one audio frame of 20 ms.
 func (c *Client) Send(frame []byte) error {
 	if c.o.Sealer != nil {
 		var err error
@@ -146,7 +148,7 @@ func (c *Client) Send(frame []byte) error {
 	return c.track.WriteRTP(&rtp.Packet{Header: rtp.Header{Version: 2, SequenceNumber: c.seq, Timestamp: c.stamp}, Payload: frame})
 }
 
-// Talk sends frames at the pace of speech until ctx ends.
+// Talk sends a frame from next every 20 ms, until ctx ends or sending fails.
 func (c *Client) Talk(ctx context.Context, next func() []byte) {
 	tick := time.NewTicker(frameTime)
 	defer tick.Stop()
@@ -162,7 +164,7 @@ func (c *Client) Talk(ctx context.Context, next func() []byte) {
 	}
 }
 
-func (c *Client) hear(t *webrtc.TrackRemote) {
+func (c *Client) receive(t *webrtc.TrackRemote) {
 	buf := make([]byte, 1500)
 	for {
 		n, _, err := t.Read(buf)
@@ -179,8 +181,8 @@ func (c *Client) hear(t *webrtc.TrackRemote) {
 }
 
 func (c *Client) open(frame []byte) {
-	c.opening.Lock()
-	defer c.opening.Unlock()
+	c.openerMu.Lock()
+	defer c.openerMu.Unlock()
 	if c.o.Opener != nil {
 		var err error
 		if frame, err = c.o.Opener.Open(nil, frame, nil); err != nil {
@@ -194,7 +196,7 @@ func (c *Client) open(frame []byte) {
 	}
 }
 
-// Counts counts.
+// Counts returns the client's frame counters.
 func (c *Client) Counts() Counts {
 	return Counts{c.sealed.Load(), c.received.Load(), c.opened.Load(), c.failed.Load()}
 }

@@ -22,75 +22,77 @@ import (
 	"github.com/pion/webrtc/v4"
 )
 
-// A Track is one that a member sends.
+// A Track identifies one of the media tracks that a Member sends.
 type Track int
 
 // The tracks of a member.
 const (
 	Voice Track = iota
-	Low         // of the camera
-	High
+	Low         // the camera's low simulcast layer
+	High        // the camera's high layer
 	Screen
 	tracks
 )
 
-// Levels of a voice, in dB under the loudest.
+// Audio levels for Member.Say, in dB below full scale.
 const (
 	Loud   = 25
 	Silent = 127
 )
 
-// socketBuffer is what a member asks of the kernel. The default holds a third of a second
-// of video, and a busy machine keeps a reader waiting longer.
+// socketBuffer is the receive buffer that a Member requests, in bytes. The default holds a
+// third of a second of video, and a busy machine can delay a reader for longer.
 const socketBuffer = 4 << 20
 
-// MemberOptions describe a client of a conference or a feed. The zero value
-// sends a voice and hears three.
+// MemberOptions configure a client of a conference or camera stream. A slot is a receive-only
+// track, which the node fills with another participant's media. The zero value sends audio and
+// has three audio slots.
 type MemberOptions struct {
 	NoVoice    bool
 	AudioSlots int // zero means three, negative none
-	Layers     int // of its camera: 0, 1 or 2
+	Layers     int // simulcast layers of its camera: 0, 1 or 2
 	Screen     bool
 	VideoSlots int
 	H264       bool // in place of VP8
 	TCPOnly    bool
-	Repair     bool // it asks for what is lost, repeats what is asked for, and reports
-	// Insist has it ask for a lost packet until it comes, and not only eight times.
+	Repair     bool // send NACKs and receiver reports, and answer NACKs
+	// Insist repeats the NACK for a lost packet until it arrives, instead of at most eight times.
 	Insist bool
-	// ReportEvery is the time between its reports on each slot; zero means 400 ms.
+	// ReportEvery is the interval of receiver reports on each slot. Zero means 400 ms.
 	ReportEvery time.Duration
-	// Got is told of every packet, by a goroutine for each slot; may be nil.
+	// Got is called for every received packet, from one goroutine for each slot. It may be nil.
 	Got func(Packet)
 }
 
-// A Packet is one that a member has received.
+// A Packet is an RTP packet that a Member has received.
 type Packet struct {
 	Video   bool
-	Slot    int
+	Slot    int // index among the audio or the video slots
 	Seq     uint16
 	Stamp   uint32
-	Payload []byte // without a descriptor of VP8; valid during the call only
+	Payload []byte // without the VP8 descriptor; valid only until Got returns
 }
 
-// A Member is one client of a conference. It reaches servers on loopback only,
-// and sends what it is given: sealing is the caller's.
+// A Member is one client of a conference. It reaches servers on loopback only. It sends frames
+// unchanged, so the caller must encrypt them.
 type Member struct {
-	o     MemberOptions
-	pc    *webrtc.PeerConnection
-	mux   ice.UDPMux
-	ready chan struct{}
-	slots []*webrtc.RTPReceiver // audio first
-	out   [tracks]outgoing
-	read  sync.WaitGroup
+	o           MemberOptions
+	pc          *webrtc.PeerConnection
+	mux         ice.UDPMux
+	ready       chan struct{}
+	slots       []*webrtc.RTPReceiver // audio first
+	out         [tracks]outgoing
+	rtcpReaders sync.WaitGroup
 }
 
+// outgoing is the state of one track that a Member sends.
 type outgoing struct {
-	track   *webrtc.TrackLocalStaticRTP
-	section *webrtc.RTPTransceiver
-	ids     map[string]uint8 // of extensions
-	seq     uint16
-	frames  uint32
-	asked   atomic.Int64
+	track        *webrtc.TrackLocalStaticRTP
+	transceiver  *webrtc.RTPTransceiver
+	extensionIDs map[string]uint8 // RTP header extension IDs, by URI
+	seq          uint16
+	frames       uint32
+	keyRequests  atomic.Int64 // key frame requests received
 }
 
 // NewMember makes a member that is not connected.
@@ -112,12 +114,12 @@ func NewMember(o MemberOptions) (*Member, error) {
 		m.RegisterHeaderExtension(webrtc.RTPHeaderExtensionCapability{URI: sdp.AudioLevelURI}, webrtc.RTPCodecTypeAudio),
 		webrtc.ConfigureSimulcastExtensionHeaders(&m))
 	if o.Repair {
-		asks, err1 := nack.NewGeneratorInterceptor(nack.GeneratorInterval(50*time.Millisecond), nack.GeneratorMaxNacksPerPacket(uint16(8*boolInt(!o.Insist))))
-		repeats, err2 := nack.NewResponderInterceptor()
+		nackSender, err1 := nack.NewGeneratorInterceptor(nack.GeneratorInterval(50*time.Millisecond), nack.GeneratorMaxNacksPerPacket(uint16(8*boolInt(!o.Insist))))
+		nackResponder, err2 := nack.NewResponderInterceptor()
 		reports, err3 := report.NewReceiverInterceptor(report.ReceiverInterval(cmp.Or(o.ReportEvery, 400*time.Millisecond)))
 		err = errors.Join(err, err1, err2, err3)
-		helpers.Add(asks)
-		helpers.Add(repeats)
+		helpers.Add(nackSender)
+		helpers.Add(nackResponder)
 		helpers.Add(reports)
 	}
 	if err != nil {
@@ -133,7 +135,7 @@ func NewMember(o MemberOptions) (*Member, error) {
 	if err != nil {
 		return nil, fmt.Errorf("rtctest: %w", err)
 	}
-	_ = udp.SetReadBuffer(socketBuffer) // the kernel gives what it may
+	_ = udp.SetReadBuffer(socketBuffer) // the kernel may grant less
 	mux := ice.NewUDPMuxDefault(ice.UDPMuxParams{UDPConn: udp})
 	if !o.TCPOnly {
 		e.SetICEUDPMux(mux)
@@ -161,7 +163,9 @@ func (c *Member) prepare(audio, video webrtc.RTPCodecCapability) (err error) {
 		if !has {
 			continue
 		}
-		out, codec, rid := &c.out[t], video, ""
+		out := &c.out[t]
+		codec := video
+		rid := ""
 		if Track(t) == Voice {
 			codec = audio
 		} else if c.o.Layers > 1 {
@@ -171,10 +175,10 @@ func (c *Member) prepare(audio, video webrtc.RTPCodecCapability) (err error) {
 			return err
 		}
 		if Track(t) == High {
-			out.section = c.out[Low].section
-			err = out.section.Sender().AddEncoding(out.track)
+			out.transceiver = c.out[Low].transceiver
+			err = out.transceiver.Sender().AddEncoding(out.track)
 		} else {
-			out.section, err = c.pc.AddTransceiverFromTrack(out.track, webrtc.RTPTransceiverInit{Direction: webrtc.RTPTransceiverDirectionSendonly})
+			out.transceiver, err = c.pc.AddTransceiverFromTrack(out.track, webrtc.RTPTransceiverInit{Direction: webrtc.RTPTransceiverDirectionSendonly})
 		}
 		if err != nil {
 			return err
@@ -201,7 +205,7 @@ func (c *Member) prepare(audio, video webrtc.RTPCodecCapability) (err error) {
 	return nil
 }
 
-// Offer is the session description to be sent to the node.
+// Offer returns the SDP offer to send to the node.
 func (c *Member) Offer() (string, error) { return (&Client{pc: c.pc}).Offer() }
 
 // Accept takes the node's answer and waits until media can flow.
@@ -214,12 +218,12 @@ func (c *Member) Accept(ctx context.Context, answer string) error {
 		if out.track == nil {
 			continue
 		}
-		out.ids = make(map[string]uint8)
-		for _, e := range out.section.Sender().GetParameters().HeaderExtensions {
-			out.ids[e.URI] = uint8(e.ID)
+		out.extensionIDs = make(map[string]uint8)
+		for _, e := range out.transceiver.Sender().GetParameters().HeaderExtensions {
+			out.extensionIDs[e.URI] = uint8(e.ID)
 		}
 		if Track(t) != Voice {
-			c.read.Go(out.readRequests)
+			c.rtcpReaders.Go(out.readRequests)
 		}
 	}
 	return nil
@@ -227,34 +231,34 @@ func (c *Member) Accept(ctx context.Context, answer string) error {
 
 func (out *outgoing) readRequests() {
 	for {
-		packets, _, err := out.section.Sender().ReadSimulcastRTCP(out.track.RID())
+		packets, _, err := out.transceiver.Sender().ReadSimulcastRTCP(out.track.RID())
 		if err != nil {
 			return
 		}
 		for _, p := range packets {
 			if _, ok := p.(*rtcp.PictureLossIndication); ok {
-				out.asked.Add(1)
+				out.keyRequests.Add(1)
 			}
 		}
 	}
 }
 
 // KeysAsked counts the node's requests for a key frame of a track.
-func (c *Member) KeysAsked(t Track) int64 { return c.out[t].asked.Load() }
+func (c *Member) KeysAsked(t Track) int64 { return c.out[t].keyRequests.Load() }
 
-// Say sends one frame of 20 ms, and states its level.
+// Say sends one audio frame of 20 ms, labelled with the given audio level.
 func (c *Member) Say(frame []byte, level uint8) error {
 	out := &c.out[Voice]
 	out.frames++
 	return out.send(rtp.Header{Timestamp: out.frames * 960}, frame, map[string][]byte{sdp.AudioLevelURI: {level}})
 }
 
-// Show sends one frame of VP8, of 40 ms, in packets of 1,100 bytes. The lowest
-// bit of its first byte is zero in a key frame.
+// Show sends one VP8 frame of 40 ms, in packets of up to 1,100 bytes. In a key frame, the
+// lowest bit of the first byte must be zero.
 func (c *Member) Show(t Track, frame []byte) error {
 	out := &c.out[t]
 	out.frames++
-	names := map[string][]byte{sdp.SDESMidURI: []byte(out.section.Mid()), sdp.SDESRTPStreamIDURI: []byte(out.track.RID())}
+	names := map[string][]byte{sdp.SDESMidURI: []byte(out.transceiver.Mid()), sdp.SDESRTPStreamIDURI: []byte(out.track.RID())}
 	for start := byte(0x10); len(frame) > 0; start = 0 {
 		n := min(len(frame), 1100)
 		payload := append([]byte{0x80 | start, 0x80, 0x80 | byte(out.frames>>8), byte(out.frames)}, frame[:n]...)
@@ -270,7 +274,7 @@ func (out *outgoing) send(h rtp.Header, payload []byte, extensions map[string][]
 	out.seq++
 	h.Version, h.SequenceNumber = 2, out.seq
 	for uri, value := range extensions {
-		if id := out.ids[uri]; id != 0 && len(value) > 0 {
+		if id := out.extensionIDs[uri]; id != 0 && len(value) > 0 {
 			if err := h.SetExtension(id, value); err != nil {
 				return err
 			}
@@ -281,13 +285,14 @@ func (out *outgoing) send(h rtp.Header, payload []byte, extensions map[string][]
 
 func (c *Member) receive(t *webrtc.TrackRemote, r *webrtc.RTPReceiver) {
 	got := Packet{Slot: slices.Index(c.slots, r)}
-	if got.Video = got.Slot >= c.o.AudioSlots; got.Video {
+	got.Video = got.Slot >= c.o.AudioSlots
+	if got.Video {
 		got.Slot -= c.o.AudioSlots
 	}
 	var reports sync.WaitGroup
 	defer reports.Wait()
 	if c.o.Repair {
-		reports.Go(func() { // the node's reports reach the library only when they are read
+		reports.Go(func() { // pion processes the node's RTCP reports only when they are read
 			for buf := make([]byte, 1500); ; {
 				if _, _, err := r.Read(buf); err != nil {
 					return
@@ -304,7 +309,9 @@ func (c *Member) receive(t *webrtc.TrackRemote, r *webrtc.RTPReceiver) {
 		if pkt.Unmarshal(buf[:n]) != nil || c.o.Got == nil {
 			continue
 		}
-		got.Seq, got.Stamp, got.Payload = pkt.SequenceNumber, pkt.Timestamp, pkt.Payload
+		got.Seq = pkt.SequenceNumber
+		got.Stamp = pkt.Timestamp
+		got.Payload = pkt.Payload
 		if got.Video && !c.o.H264 {
 			got.Payload, _ = new(codecs.VP8Packet).Unmarshal(pkt.Payload)
 		}
@@ -312,7 +319,7 @@ func (c *Member) receive(t *webrtc.TrackRemote, r *webrtc.RTPReceiver) {
 	}
 }
 
-// AskKey asks for a key frame on a slot of video, as a decoder does.
+// AskKey requests a key frame on a video slot, as a decoder would.
 func (c *Member) AskKey(slot int) error {
 	return c.pc.WriteRTCP([]rtcp.Packet{&rtcp.PictureLossIndication{MediaSSRC: uint32(c.slots[c.o.AudioSlots+slot].Track().SSRC())}})
 }
@@ -320,6 +327,6 @@ func (c *Member) AskKey(slot int) error {
 // Close ends the connection.
 func (c *Member) Close() error {
 	defer c.mux.Close()
-	defer c.read.Wait()
+	defer c.rtcpReaders.Wait()
 	return c.pc.GracefulClose()
 }
