@@ -32,7 +32,9 @@ func Dates(heading string, cells []string) (convert func(string) string, how str
 			return cell
 		}, "a spreadsheet's serial dates", nil
 	}
-	dayFirst, monthFirst, example := says("d/m/y"), says("m/d/y"), ""
+	dayFirst := says("d/m/y")
+	monthFirst := says("m/d/y")
+	example := ""
 	for _, cell := range cells {
 		if m := localDate.FindStringSubmatch(cell); m != nil {
 			a, _ := strconv.Atoi(m[1])

@@ -54,7 +54,8 @@ func (s *Scanner) text() (string, error) {
 		if err != nil {
 			return "", err // names its line
 		}
-		if text = strings.TrimSpace(text); text != "" && text[0] != '#' && !strings.HasPrefix(text, "sep=") {
+		text = strings.TrimSpace(text)
+		if text != "" && text[0] != '#' && !strings.HasPrefix(text, "sep=") {
 			return text, nil
 		}
 	}

@@ -1,5 +1,6 @@
-// Package table reads tables as spreadsheets save them: xlsx, or delimited text in
-// UTF-8, UTF-16 or Windows-1252. What the columns mean is up to the caller.
+// Package table reads tables as spreadsheets save them: xlsx, or delimited text in UTF-8,
+// UTF-16 or Windows-1252. What the columns mean is up to the caller. Start with [Read] for a
+// whole file, or [NewScanner] for a stream.
 package table
 
 import (
@@ -98,7 +99,8 @@ func (t *Table) decode(raw []byte) (string, error) {
 	run := 0
 	for _, b := range raw {
 		r := charmap.Windows1252.DecodeByte(b)
-		if run++; b < 0xc0 {
+		run++
+		if b < 0xc0 {
 			run = 0
 		}
 		if run > 3 || r == utf8.RuneError {
@@ -112,7 +114,10 @@ func (t *Table) decode(raw []byte) (string, error) {
 
 func (t *Table) split(text string, comma rune) error {
 	r := csv.NewReader(strings.NewReader(text))
-	r.Comma, r.FieldsPerRecord, r.LazyQuotes, r.TrimLeadingSpace = comma, -1, true, comma != '\t'
+	r.Comma = comma
+	r.FieldsPerRecord = -1
+	r.LazyQuotes = true
+	r.TrimLeadingSpace = comma != '\t'
 	for {
 		record, err := r.Read()
 		if errors.Is(err, io.EOF) {
@@ -131,14 +136,16 @@ func (t *Table) split(text string, comma rune) error {
 func (t *Table) add(line int, cells []string) error {
 	end := 0
 	for i := range cells {
-		if cells[i] = tidy(cells[i]); cells[i] != "" {
+		cells[i] = tidy(cells[i])
+		if cells[i] != "" {
 			end = i + 1
 		}
 	}
 	if end == 0 {
 		return nil
 	}
-	if t.cells += end; t.cells > maxCells || len(t.Rows) == maxRows {
+	t.cells += end
+	if t.cells > maxCells || len(t.Rows) == maxRows {
 		return fmt.Errorf("it has more than %d rows or %d cells", maxRows, maxCells)
 	}
 	t.Rows = append(t.Rows, Row{line, slices.Clone(cells[:end])})
@@ -162,13 +169,17 @@ func tidy(cell string) string {
 // separator is the one that shows the most headings. Without any it is the first
 // outside quotes, since later cells may hold lists.
 func separator(text string, headings func([]string) int) rune {
-	best, most, widest := ',', 0, 0
+	best := ','
+	most := 0
+	widest := 0
 	for _, comma := range Separators {
 		var top Table
 		_ = top.split(text[:min(len(text), 8<<10)], comma) // the whole file's reading reports it
 		for _, r := range top.Rows {
 			if n := headings(r.Cells); n > most || n > 0 && n == most && len(r.Cells) > widest {
-				best, most, widest = comma, n, len(r.Cells)
+				best = comma
+				most = n
+				widest = len(r.Cells)
 			}
 		}
 	}

@@ -28,7 +28,8 @@ func (t *tokens) Token() (xml.Token, error) {
 	token, err := t.raw.RawToken()
 	switch e := token.(type) {
 	case xml.StartElement:
-		if t.depth++; t.depth > maxDepth || len(e.Attr) > maxAttrs {
+		t.depth++
+		if t.depth > maxDepth || len(e.Attr) > maxAttrs {
 			return nil, errWorkbook
 		}
 	case xml.EndElement:

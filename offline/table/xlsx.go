@@ -69,7 +69,8 @@ func (w *workbook) walk(name string, on map[string]handler) error {
 	if err != nil || info.Size() < 0 {
 		return errWorkbook
 	}
-	if w.left -= info.Size(); w.left < 0 { // package zip holds a part to its stated size
+	w.left -= info.Size()
+	if w.left < 0 { // package zip holds a part to its stated size
 		return errUnpacked
 	}
 	source, seen := newTokens(f), 0
@@ -82,7 +83,8 @@ func (w *workbook) walk(name string, on map[string]handler) error {
 			return errWorkbook
 		}
 		if e, ok := token.(xml.StartElement); ok && on[e.Name.Local] != nil {
-			if seen++; seen > maxCells+maxRows {
+			seen++
+			if seen > maxCells+maxRows {
 				return errUnpacked
 			}
 			if err := on[e.Name.Local](d, &e); err != nil {
@@ -141,7 +143,8 @@ func readWorkbook(raw []byte) (*Table, error) {
 	}), w.walk("xl/_rels/workbook.xml.rels", map[string]handler{"Relationship": attributes(func(a map[string]string) {
 		parts[a["Id"]] = path.Join("xl", strings.TrimPrefix(a["Target"], "/xl/"))
 	})}), w.walk("xl/sharedStrings.xml", map[string]handler{"si": element(func(r richText) error {
-		if w.strings = append(w.strings, r.String()); len(w.strings) > maxCells {
+		w.strings = append(w.strings, r.String())
+		if len(w.strings) > maxCells {
 			return errUnpacked
 		}
 		return nil
@@ -186,10 +189,14 @@ func (w *workbook) readSheet(part string) (*Table, error) {
 	t := new(Table)
 	var cells []string
 	var merged []string
-	line, column, hidden := 0, -1, 0
+	line := 0
+	column := -1
+	hidden := 0
 	nextRow := attributes(func(a map[string]string) {
 		n, _ := strconv.Atoi(a["r"]) // optional
-		line, column, cells = max(min(n, 1<<30), line+1), -1, cells[:0]
+		line = max(min(n, 1<<30), line+1)
+		column = -1
+		cells = cells[:0]
 		if isSet(a["hidden"]) {
 			hidden++
 		}
@@ -239,7 +246,8 @@ func (t *Table) fillDown(ranges []string) error {
 		for i := first + 1; i < len(t.Rows) && t.Rows[i].Line <= bottom; i++ {
 			r := &t.Rows[i]
 			more := max(0, column+1-len(r.Cells))
-			if t.cells += 1 + more; t.cells > maxCells {
+			t.cells += 1 + more
+			if t.cells > maxCells {
 				return errUnpacked
 			}
 			r.Cells = append(r.Cells, make([]string, more)...)
@@ -273,7 +281,8 @@ func (w *workbook) text(c cell) (string, error) {
 		if err != nil || i < 0 || i >= len(w.strings) {
 			return "", errWorkbook
 		}
-		if w.left -= int64(len(w.strings[i])); w.left < 0 {
+		w.left -= int64(len(w.strings[i]))
+		if w.left < 0 {
 			return "", errUnpacked
 		}
 		return w.strings[i], nil
