@@ -16,10 +16,10 @@ type (
 
 // The layouts of connection packages, and the password of their key stores.
 const (
-	ForATAK  = pki.ForATAK
-	ForITAK  = pki.ForITAK
-	ForTool  = pki.ForTool
-	Password = pki.Password
+	ForATAK  = pki.ForATAK  // for ATAK and WinTAK: a data package with its files in a folder
+	ForITAK  = pki.ForITAK  // for iTAK: a plain zip file with its files at the root
+	ForTool  = pki.ForTool  // a plain zip file with ca.pem, client.pem and client.key
+	Password = pki.Password // the key store password that TAK tools expect; it protects nothing
 )
 
 // OpenCA loads the CA from dir, or creates it on first use.

@@ -1,6 +1,6 @@
-// Package relay is a standalone TAK bridge for load tests and for trying a client. It
-// forwards each client's events to the others with the bridge's reader, queues and
-// writer, but has no users, encryption, mesh or storage.
+// Package relay is a standalone TAK bridge for load tests and for trying a client. It forwards
+// each client's events to the others with the bridge's reader, queues and writer, but has no
+// users, encryption, mesh or storage. Start with [Relay].
 package relay
 
 import (

@@ -40,7 +40,7 @@ const (
 	CallSize   = 16
 	KeySize    = 65 // an uncompressed point of P-256: SEC 1, section 2.3.3
 	RandomSize = 32
-	CommitSize = sha256.Size
+	CommitSize = sha256.Size // a commitment to a public key
 	secretSize = 32
 	baseSize   = 32
 )

@@ -1,5 +1,6 @@
 // Package position provides the node's position from a GPS receiver, MGRS conversion, and
-// distance and bearing.
+// distance and bearing. Start with [New] for a receiver, and with [MGRS], [Parse] and [Between]
+// for coordinates.
 //
 // A Source reads a receiver, through gpsd or straight from its serial device (NMEA 0183),
 // for as long as it runs, and connects again whenever it must. A fix's age is measured

@@ -6,12 +6,13 @@ import (
 	"strings"
 )
 
-// Beyond 80 S and 84 N the grid is polar stereographic (UPS, NGA.STND.0037).
+// South of 80° S and north of 84° N, MGRS uses the Universal Polar Stereographic grid (UPS,
+// NGA.STND.0037).
 const (
 	upsScale = 0.994
-	upsFalse = 2_000_000.0
+	upsFalse = 2_000_000.0 // false easting and northing, in metres
 
-	// The letters of DMA TM 8358.1 for the poles.
+	// The letters of the 100 km squares at the poles, from DMA TM 8358.1.
 	polarColumnsWest = "JKLPQRSTUXYZ" // A and Y: eastings below 2,000 km
 	polarColumnsEast = "ABCFGHJKLPQR" // B and Z
 	polarRowsNorth   = "ABCDEFGHJKLMNP"
@@ -20,6 +21,7 @@ const (
 
 var upsRadius = 2 * axis / math.Sqrt(math.Pow(1+eccentricity, 1+eccentricity)*math.Pow(1-eccentricity, 1-eccentricity))
 
+// polarGrid converts degrees to a UPS easting and northing in metres.
 func polarGrid(lat, lon float64) (x, y float64) {
 	taup := conformal(math.Tan(math.Abs(lat) * math.Pi / 180))
 	t := 0.0 // tangent of half the angle from the pole
@@ -33,6 +35,7 @@ func polarGrid(lat, lon float64) (x, y float64) {
 	return upsFalse + rho*math.Sin(l), upsFalse + rho*math.Cos(l)
 }
 
+// fromPolarGrid is the inverse of polarGrid. north selects the pole.
 func fromPolarGrid(x, y float64, north bool) (lat, lon float64) {
 	dx, dy := x-upsFalse, y-upsFalse
 	t := math.Hypot(dx, dy) / (upsScale * upsRadius)
@@ -50,6 +53,7 @@ func fromPolarGrid(x, y float64, north bool) (lat, lon float64) {
 	return lat, lon
 }
 
+// polarMGRS returns the MGRS reference of a polar position, to one metre.
 func polarMGRS(lat, lon float64) string {
 	x, y := polarGrid(lat, lon)
 	x, y = x+onLine, y+onLine
@@ -67,8 +71,8 @@ func polarMGRS(lat, lon float64) string {
 		int(math.Mod(x, square)), int(math.Mod(y, square)))
 }
 
-// parsePolar reads the letters of a polar reference; dx and dy are the place
-// inside its square.
+// parsePolar converts a polar MGRS reference to degrees. letters are its three letters, and dx
+// and dy the offsets in metres within that square.
 func parsePolar(letters string, dx, dy float64) (lat, lon float64, ok bool) {
 	north, east := letters[0] >= 'Y', letters[0] == 'B' || letters[0] == 'Z'
 	columns, firstColumn := polarColumnsWest, 8

@@ -8,7 +8,8 @@ import (
 	"outrider/node/internal/httpd"
 )
 
-// Routes returns the routes for typing indicators.
+// Routes returns the route for typing indicators. It calls types when a user is typing in a
+// conversation.
 func Routes(types func(user identity.UserID, in identity.Conversation) error) (t httpd.Table) {
 	t.Handle("POST /v1/typing", httpd.Active, func(w http.ResponseWriter, r *httpd.Request) error {
 		var body wire.Types

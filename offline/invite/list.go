@@ -18,7 +18,7 @@ import (
 
 // Limits of a list.
 const (
-	MaxPeople  = policy.MaxMembers
+	MaxPeople  = policy.MaxMembers // people in one list: as many as a security group can have
 	MaxBytes   = 4 << 20
 	maxColumns = 256
 	maxNotes   = 200

@@ -1,5 +1,5 @@
-// Package mapstest writes small map files for tests: a made-up valley at 48° north,
-// 11° east, in the layers of Protomaps, or as pictures.
+// Package mapstest writes small map files for tests: a made-up valley at 48° north, 11° east,
+// in the layers of Protomaps, or as pictures. Start with [Vector] or [Raster].
 package mapstest
 
 import (

@@ -1,5 +1,5 @@
-// Package wardentest is a TOTP authenticator, for tests. It shares no code with package
-// warden.
+// Package wardentest is a TOTP authenticator, for tests. It shares no code with package warden.
+// [Code] returns the code for a given time.
 package wardentest
 
 import (

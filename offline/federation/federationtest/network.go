@@ -1,4 +1,5 @@
-// Package federationtest makes networks for tests: real keys, certificates and rosters, and no node.
+// Package federationtest makes networks for tests: real keys, certificates and rosters, and no
+// node. Start with [New] and [Agree].
 package federationtest
 
 import (

@@ -1,4 +1,4 @@
-// Package notetest makes networks and orders for tests.
+// Package notetest makes networks and orders for tests. Start with [New].
 package notetest
 
 import (
