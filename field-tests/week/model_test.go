@@ -97,7 +97,7 @@ const networkEnv = "MODEL_NETWORK"
 // playScript uses a child process, for the reasons of apartFrom. The empty script founds the network.
 func playScript(dir, text string) (string, error) {
 	cmd := exec.Command(os.Args[0], "-test.run=^TestModel$", "-test.timeout=5m")
-	cmd.Env = append(os.Environ(), "GOGC=100", "GOMAXPROCS=1", networkEnv+"="+dir, "MODEL_SCRIPT="+text)
+	cmd.Env = append(os.Environ(), "GOGC=300", "GOMAXPROCS=1", networkEnv+"="+dir, "MODEL_SCRIPT="+text)
 	out, err := cmd.CombinedOutput()
 	return string(out), err
 }
