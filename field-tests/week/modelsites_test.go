@@ -21,6 +21,7 @@ var siteFaults = map[string]string{
 	"archive in the middle":    "archive A - 0s; link A E 0s; split D E 20s; logout D - 0s; photo A D 60s; login D - 5m; expect A - 0s",
 	"damaged file":             "link A C 0s; send A B 2s; split A - 0s; cut A link 0s; photo A B 0s; corrupt A - 0s; mend A - 10s",
 	"full disk":                "fill B - 0s; photo A B 0s",
+	"restart with a full disk": "split B - 0s; core B D 20s; fill B - 0s; photo D B 20s; restart B - 20s; mend A - 0s",
 	"deaf to multicast":        "split A - 0s; split B - 0s; split C - 0s; channel A BC 70s; send A B 20s; deaf B - 0s; flash A B 10s; expect A - 0s",
 	"no multicast":             "split A - 0s; split B - 0s; split C - 0s; channel A BC 70s; send A B 20s; deaf A all 0s; flash A B 10s; expect A - 0s",
 }

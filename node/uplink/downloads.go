@@ -85,10 +85,11 @@ func (d *downloads) Want(desc blob.Descriptor) {
 	d.wake()
 }
 
-// Wants is Want for a file that the node lacks, as after a restart in the middle of
-// it, and tells whether it is being got.
+// Wants starts the download of a file unless the node is known to have all of it, and reports
+// whether the file is being downloaded. This resumes downloads after a restart. The node may not
+// have opened the file yet, for example because its disk is full; the download then waits for that.
 func (d *downloads) Wants(desc blob.Descriptor) bool {
-	if groups, known := d.lacks(desc.Root); known && len(groups) > 0 {
+	if groups, known := d.lacks(desc.Root); !known || len(groups) > 0 {
 		d.Want(desc)
 	}
 	d.mu.Lock()
