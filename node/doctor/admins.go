@@ -1,18 +1,18 @@
 package doctor
 
-// Admins is what is known of who may decide in the network.
+// Admins describes the network's admins and keys, as input to Advise.
 type Admins struct {
-	RootHere    bool // the root key lies in the folder
-	Here        bool // a running node says that an admin's key lies on it
-	Full        int  // admins who may do everything and are not removed
-	SecretStale bool
+	RootHere    bool // the network's root key is stored in this data directory
+	Here        bool // the running node reports that it holds an admin key
+	Full        int  // number of admins who have all roles and have not been removed
+	SecretStale bool // a revoked user or node may know the newest network secret
 }
 
-// Advice is the severity of what Advise tells.
+// Advice is the severity of the findings that Advise returns.
 const Advice Severity = "advice"
 
-// Advise tells what leaves the whole network open to one mishap. The box is sound all
-// the same, so none of it is a finding that a script has to act on.
+// Advise reports single points of failure in the network's administration. The node itself is
+// healthy, so these findings are only advice, and a script need not act on them.
 func Advise(a Admins) []Finding {
 	out := []Finding{}
 	advise := func(when bool, id, sentence, cure string) {

@@ -14,26 +14,27 @@ import (
 	"outrider/offline/compliance"
 )
 
-// Limits of what is looked at.
+// Thresholds of the archive checks.
 const (
-	archiveBehind   = time.Hour // a copy that waits longer has been forgotten
-	archiveFreeMin  = 64 << 20  // bytes: less, and the next files do not fit
-	archiveReadMost = 256 << 20 // bytes of journals; more is for `outrider archive verify`
+	archiveBehind    = time.Hour // how long copies may wait, with no archiver seen, before a finding
+	archiveFreeMin   = 64 << 20  // bytes of free disk space needed for the next files
+	archiveVerifyMax = 256 << 20 // bytes of journals to verify; larger archives need `outrider archive verify`
 )
 
-// Archive is what the node tells of one archive reader.
+// Archive is the running node's report on one archive user, who receives the compliance copy of
+// all messages.
 type Archive struct {
-	Reader  string
-	Keys    bool
-	Here    bool
-	Waiting int
-	Oldest  time.Time        // zero: not known
-	Folder  string           // where an archiver writes, empty: none was seen
-	Head    *compliance.Head // where the archive ends, nil: not known
-	Seen    time.Time
+	Reader  string           // name of the archive user
+	Keys    bool             // the archive user's keys have arrived at this node
+	Here    bool             // the archive user is hosted on this node
+	Waiting int              // number of copies not yet archived
+	Oldest  time.Time        // time of the oldest waiting copy; zero if unknown
+	Folder  string           // the archiver's output directory; empty if no archiver was seen
+	Head    *compliance.Head // the archive's last record; nil if unknown
+	Seen    time.Time        // when an archiver was last seen
 }
 
-// checkArchive looks at the archive that the network's configuration names.
+// checkArchive checks the archive of each archive user that the policies name.
 func checkArchive(_ context.Context, e Env) (out []Finding) {
 	for _, a := range e.Running.Archives {
 		if !a.Keys {
@@ -43,21 +44,22 @@ func checkArchive(_ context.Context, e Env) (out []Finding) {
 			out = append(out, found("archive-behind", "reader", a.Reader, "count", fmt.Sprint(a.Waiting)))
 		}
 		if a.Folder != "" {
-			out = append(out, archiveFolder(a.Folder, a.Head)...)
+			out = append(out, checkArchiveDir(a.Folder, a.Head)...)
 		}
 	}
 	return out
 }
 
-// archiveFolder looks at an archive's folder. Without the head that the node
-// knows nothing tells whether the last record is the one that was written.
-func archiveFolder(dir string, known *compliance.Head) []Finding {
+// checkArchiveDir checks that an archive directory is writable, has space and is unaltered.
+// known is the last record according to the node. If it is nil, a changed last record cannot be
+// detected.
+func checkArchiveDir(dir string, known *compliance.Head) []Finding {
 	st, err := os.Stat(dir)
 	switch {
 	case err == nil && !st.IsDir(), errors.Is(err, os.ErrNotExist):
 		return []Finding{found("archive-folder", "folder", dir, "why", "it is not there")}
 	case err != nil:
-		return nil // not for our eyes
+		return nil // this account may not inspect the directory
 	}
 	if err := unix.Access(dir, unix.W_OK|unix.X_OK); errors.Is(err, unix.EROFS) {
 		return []Finding{found("archive-folder", "folder", dir, "why", "its disk is mounted read-only")}
@@ -66,12 +68,12 @@ func archiveFolder(dir string, known *compliance.Head) []Finding {
 	if err := unix.Statfs(dir, &fs); err == nil && fs.Bavail*uint64(fs.Bsize) < archiveFreeMin {
 		return []Finding{found("archive-full", "folder", dir, "free", fmt.Sprintf("%d MB", fs.Bavail*uint64(fs.Bsize)/1e6))}
 	}
-	size, others, err := journals(dir)
-	if err != nil || size > archiveReadMost {
+	size, others, err := journalSize(dir)
+	if err != nil || size > archiveVerifyMax {
 		return nil
 	}
 	if size == 0 || others {
-		known = nil // the head may be that of journals with another name
+		known = nil // the head may belong to journals with another prefix
 	}
 	rep, err := compliance.Verify(compliance.Options{Dir: dir}, known, nil)
 	if err != nil || rep.Sound() {
@@ -89,8 +91,9 @@ func archiveFolder(dir string, known *compliance.Head) []Finding {
 	return nil
 }
 
-// journals sums up an archive's files. others: some do not have the usual name.
-func journals(dir string) (n int64, others bool, err error) {
+// journalSize returns the total size of an archive's journal files, and whether any of them
+// lacks the default prefix.
+func journalSize(dir string) (n int64, others bool, err error) {
 	files, err := filepath.Glob(filepath.Join(dir, "*.log"))
 	for _, f := range files {
 		st, serr := os.Stat(f)

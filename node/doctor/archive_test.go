@@ -79,14 +79,14 @@ func TestK08Archive(t *testing.T) {
 			t.Errorf("%s: %q, want %q", name, got, c.want)
 		}
 	}
-	if got := archiveFolder("/dev/full", nil); len(got) != 1 || got[0].ID != "archive-folder" {
+	if got := checkArchiveDir("/dev/full", nil); len(got) != 1 || got[0].ID != "archive-folder" {
 		t.Errorf("a file: %+v", got)
 	}
 }
 
 // TestK08ArchiveFull: /proc has no room at all.
 func TestK08ArchiveFull(t *testing.T) {
-	if got := archiveFolder("/proc", nil); len(got) != 1 || got[0].ID != "archive-full" {
+	if got := checkArchiveDir("/proc", nil); len(got) != 1 || got[0].ID != "archive-full" {
 		t.Errorf("%+v", got)
 	}
 }

@@ -11,14 +11,14 @@ import (
 	"outrider/atak/stream"
 )
 
-// checkATAK looks at the TAK bridge when the settings turn it on: its CA, its
-// clients, and whether it answers.
+// checkATAK checks the TAK bridge, if it is enabled: its CA, its clients and feeds, and whether
+// its listeners answer.
 func checkATAK(ctx context.Context, e Env) (out []Finding) {
 	if !e.Config.ATAK.Enabled || len(e.Mistakes) > 0 || e.Folder.State != Good {
 		return nil
 	}
 	dir := filepath.Join(e.Dir, "atak")
-	if _, err := os.Stat(filepath.Join(dir, "ca.crt")); err == nil { // else it has not run yet
+	if _, err := os.Stat(filepath.Join(dir, "ca.crt")); err == nil { // without a CA the bridge has never run
 		if _, err := tls.LoadX509KeyPair(filepath.Join(dir, "ca.crt"), filepath.Join(dir, "ca.key")); err != nil {
 			out = append(out, found("atak-ca-damaged", "dir", dir))
 		}
@@ -43,41 +43,43 @@ func checkATAK(ctx context.Context, e Env) (out []Finding) {
 			out = append(out, found("atak-feed", "name", f.Name, "why", f.Fault))
 		}
 	}
-	if what := lossesOf(e.Running.TAKLosses); what != "" {
+	if what := describeLosses(e.Running.TAKLosses); what != "" {
 		out = append(out, found("atak-losses", "what", what))
 	}
 	if e.Running.Answers && e.Running.Enrolled {
 		stream, https := e.Config.ATAKAddrs()
 		for _, at := range []netip.AddrPort{stream, https} {
-			out = append(out, knockATAK(ctx, at)...)
+			out = append(out, probeATAK(ctx, at)...)
 		}
 	}
 	return out
 }
 
-func knockATAK(ctx context.Context, at netip.AddrPort) []Finding {
+// probeATAK reports a listener of the TAK bridge that does not complete a TLS handshake.
+func probeATAK(ctx context.Context, at netip.AddrPort) []Finding {
 	to := at
 	if at.Addr().IsUnspecified() {
 		to = netip.AddrPortFrom(netip.MustParseAddr("127.0.0.1"), at.Port())
 	}
 	if _, err := handshake(ctx, to.String()); err != nil {
-		return []Finding{found("atak-silent", "address", at.String(), "why", reason(err))}
+		return []Finding{found("atak-silent", "address", at.String(), "why", errnoText(err))}
 	}
 	return nil
 }
 
-// A Feed is one of the TAK bridge.
+// A Feed is a CoT connection of the TAK bridge to a sensor, a multicast group or a TAK server.
+// Fault is empty if the feed works.
 type Feed struct{ Name, Fault string }
 
-// A Loss counts what the TAK bridge has refused or shed.
+// A Loss counts the events of one kind that the TAK bridge rejected or dropped for one reason.
 type Loss struct {
 	Kind, Reason string
 	Count        uint64
 }
 
-// lossesOf puts losses into words, but those that have a finding of their own or are
-// what the settings ask for.
-func lossesOf(list []Loss) string {
+// describeLosses formats losses for a finding. It omits those that have their own finding, and
+// those that the settings cause on purpose.
+func describeLosses(list []Loss) string {
 	var parts []string
 	for _, l := range list {
 		switch reason := stream.Reason(l.Reason); {

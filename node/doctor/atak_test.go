@@ -58,8 +58,8 @@ func TestL03ATAK(t *testing.T) {
 		t.Error("what the settings ask for, or what has its own finding, is a loss")
 	}
 	e.Running.TAKLosses = append(e.Running.TAKLosses, Loss{"chat", "forbidden", 2})
-	if !find("atak-losses") || lossesOf(e.Running.TAKLosses) != "2 chat (forbidden)" {
-		t.Errorf("a refused chat is not seen: %q", lossesOf(e.Running.TAKLosses))
+	if !find("atak-losses") || describeLosses(e.Running.TAKLosses) != "2 chat (forbidden)" {
+		t.Errorf("a refused chat is not seen: %q", describeLosses(e.Running.TAKLosses))
 	}
 	if e.Running.TAKFeeds = []Feed{{"planes", ""}}; find("atak-feed") {
 		t.Error("a feed that works is a finding")

@@ -2,25 +2,25 @@ package doctor
 
 import "context"
 
-// checkCalls looks at what calls need of the settings: browsers give their
-// microphone to a protected page only, and media must be reachable from where
-// the page is. That the port is free is checkPorts' matter.
+// checkCalls checks the settings that calls depend on. Browsers allow the microphone only on a
+// secure page, and the media address must be reachable from wherever the web app is. checkPorts
+// checks that the port is free.
 func checkCalls(_ context.Context, e Env) (out []Finding) {
 	if !e.Config.Calls.Enabled || len(e.Mistakes) > 0 {
 		return nil
 	}
-	outside := ""
+	tlsAddr := ""
 	for _, l := range e.Config.Page.Listeners() {
 		if l.TLS {
-			outside = l.Addr.String()
+			tlsAddr = l.Addr.String()
 			break
 		}
 	}
 	calls := e.Config.CallsAddr()
 	switch {
-	case outside != "" && calls.Addr().IsLoopback():
-		out = append(out, found("calls-unheard", "page", outside, "calls", calls.String(), "file", e.File))
-	case outside == "" && len(e.Config.Page.AllowedHosts) > 0:
+	case tlsAddr != "" && calls.Addr().IsLoopback():
+		out = append(out, found("calls-unheard", "page", tlsAddr, "calls", calls.String(), "file", e.File))
+	case tlsAddr == "" && len(e.Config.Page.AllowedHosts) > 0:
 		out = append(out, found("calls-page-unprotected", "names", join(e.Config.Page.AllowedHosts)))
 	}
 	return out

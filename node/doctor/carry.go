@@ -2,8 +2,8 @@ package doctor
 
 import "context"
 
-// checkCarry tells of the last stick: whoever carries it on may not have seen
-// what the command said.
+// checkCarry reports problems of the last sync with a USB drive, because the person who carries
+// the drive may have missed the command's output.
 func checkCarry(_ context.Context, e Env) (out []Finding) {
 	c := e.Running.Carry
 	when := c.Ended.Local().Format("2006-01-02 15:04")

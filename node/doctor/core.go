@@ -11,12 +11,14 @@ import (
 	"outrider/offline/coresync"
 )
 
-// coreSkewMax is how far apart the core's clock and ours may be. Ages are
-// counted by the core's clock alone, so this concerns people, not mail.
+// coreSkewMax is the largest difference between the core's clock and this node's that is not
+// reported. The core ages bundles by its own clock alone, so skew confuses people but does not
+// affect delivery.
 const coreSkewMax = 5 * time.Minute
 
-// checkCore looks at the way to the core when the settings name one: whether
-// its credentials can be used, and what the running node tells of it.
+// checkCore checks the connection to the core (the optional relay servers), if one is
+// configured: whether the credentials load, and the state that the running node reports. A node
+// that reaches the core through a gateway checks that gateway instead.
 func checkCore(_ context.Context, e Env) (out []Finding) {
 	if g := e.Running.Core.Gateway; g != nil {
 		return checkGateway(*g)
@@ -27,7 +29,7 @@ func checkCore(_ context.Context, e Env) (out []Finding) {
 	}
 	_, err := coresync.New(uplink.Edge(c, e.Dir), nil)
 	if err != nil {
-		return []Finding{found("core-credentials", "why", plain(err.Error()))}
+		return []Finding{found("core-credentials", "why", coreErrorText(err.Error()))}
 	}
 	r := e.Running.Core
 	if !r.Told {
@@ -44,13 +46,13 @@ func checkCore(_ context.Context, e Env) (out []Finding) {
 	}
 	switch r.Code {
 	case "pin":
-		return append(out, found("core-pin", "why", plain(r.Error)))
+		return append(out, found("core-pin", "why", coreErrorText(r.Error)))
 	case "credentials":
-		return append(out, found("core-credentials", "why", plain(r.Error)))
+		return append(out, found("core-credentials", "why", coreErrorText(r.Error)))
 	case "refused":
-		return append(out, found("core-refused", "why", plain(r.Error)))
+		return append(out, found("core-refused", "why", coreErrorText(r.Error)))
 	case "service":
-		return append(out, found("core-service", "why", plain(r.Error)))
+		return append(out, found("core-service", "why", coreErrorText(r.Error)))
 	case "opsec":
 		return append(out, found("core-opsec"))
 	}
@@ -58,10 +60,11 @@ func checkCore(_ context.Context, e Env) (out []Finding) {
 	if !r.Since.IsZero() {
 		since = r.Since.UTC().Format("2006-01-02 15:04 UTC")
 	}
-	return append(out, found("core-unreachable", "since", since, "why", plain(r.Error), "servers", strings.Join(c.Servers, ", ")))
+	return append(out, found("core-unreachable", "since", since, "why", coreErrorText(r.Error), "servers", strings.Join(c.Servers, ", ")))
 }
 
-// checkGateway names the gateway by its id, because findings go into support reports.
+// checkGateway reports a gateway that is silent or cannot use the core. It names the gateway by
+// ID, because findings go into support reports.
 func checkGateway(g wire.Gateway) []Finding {
 	const layout = "2006-01-02 15:04 UTC"
 	node, synced := g.Node[:min(len(g.Node), 8)], "never"
@@ -79,8 +82,9 @@ func checkGateway(g wire.Gateway) []Finding {
 	return nil
 }
 
-// plain is an error without the package it comes from.
-func plain(s string) string {
+// coreErrorText strips the package prefix from a core error. An empty error means that no
+// connection has been tried yet.
+func coreErrorText(s string) string {
 	s = strings.TrimPrefix(s, "coresync: ")
 	if s == "" {
 		return "it was not tried yet"

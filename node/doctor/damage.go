@@ -6,18 +6,20 @@ import (
 	"slices"
 )
 
-// lookAtDisk is how a person learns what a disk says of itself.
-const lookAtDisk = "`dmesg`, and `smartctl -a` where it has that"
+// diskCheckHint tells the operator how to read a disk's own error reports.
+const diskCheckHint = "`dmesg`, and `smartctl -a` where it has that"
 
+// checkDamage reports a failing disk, and files that are corrupt, were repaired, or were
+// missing from a restored backup.
 func checkDamage(_ context.Context, e Env) (out []Finding) {
 	if e.Running.Disk != "" {
 		out = append(out, found("disk-failing", "why", e.Running.Disk))
 	}
 	if list := e.Folder.Damaged; len(list) > 0 {
-		out = append(out, found("files-damaged", "dir", e.Dir, "files", filesOf(list), "disk", lookAtDisk))
+		out = append(out, found("files-damaged", "dir", e.Dir, "files", damagedFileNames(list), "disk", diskCheckHint))
 	}
 	if list := slices.DeleteFunc(slices.Clone(e.Folder.Repaired), func(d Damage) bool { return !d.InBackup }); len(list) > 0 {
-		out = append(out, found("restore-incomplete", "files", filesOf(list)))
+		out = append(out, found("restore-incomplete", "files", damagedFileNames(list)))
 	}
 	if list := slices.DeleteFunc(slices.Clone(e.Folder.Repaired), func(d Damage) bool { return d.InBackup }); len(list) > 0 {
 		copies, lost := 0, "nothing of them was lost"
@@ -29,24 +31,25 @@ func checkDamage(_ context.Context, e Env) (out []Finding) {
 				lost = "not all of them could be saved (missing messages are requested from neighbours)"
 			}
 		}
-		out = append(out, found("files-repaired", "dir", e.Dir, "files", filesOf(list), "when", list[len(list)-1].When.Local().Format("2006-01-02 15:04"),
-			"lost", lost, "disk", lookAtDisk, "copies", fmt.Sprintf("%d copies", copies)))
+		out = append(out, found("files-repaired", "dir", e.Dir, "files", damagedFileNames(list), "when", list[len(list)-1].When.Local().Format("2006-01-02 15:04"),
+			"lost", lost, "disk", diskCheckHint, "copies", fmt.Sprintf("%d copies", copies)))
 	}
 	return out
 }
 
-// filesMax is how many files a sentence names.
-const filesMax = 5
+// maxNamedFiles is the most file names that one finding lists.
+const maxNamedFiles = 5
 
-func filesOf(list []Damage) string {
+// damagedFileNames lists the distinct files in list, newest first.
+func damagedFileNames(list []Damage) string {
 	var names []string
 	for _, d := range slices.Backward(list) {
 		if !slices.Contains(names, d.File) {
 			names = append(names, d.File)
 		}
 	}
-	if more := len(names) - filesMax; more > 0 {
-		names = append(names[:filesMax], fmt.Sprintf("and %d more", more))
+	if more := len(names) - maxNamedFiles; more > 0 {
+		names = append(names[:maxNamedFiles], fmt.Sprintf("and %d more", more))
 	}
 	return join(names)
 }

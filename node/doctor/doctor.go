@@ -1,25 +1,27 @@
 // Package doctor diagnoses common faults of a machine and suggests fixes, whether or
 // not its node is running.
 //
-// Kinds (table.go) is the one list of findings; each has an id for programs, a severity, a
-// sentence and a fix. Every check asks the machine itself: it writes and syncs a file,
-// tries the ports, reads the firewall's rules, makes a TLS handshake with the web app.
-// Nothing is changed, and what was written is removed.
+// Start with [Examine], which runs all checks on an [Env]. [Kinds] lists every possible
+// finding, each with an ID for programs, a severity, a sentence and a fix. The checks probe the
+// machine directly: they write and sync a file, try the ports, read the firewall rules, and
+// make a TLS handshake with the web app. They change nothing, and remove the files that they
+// write.
 //
-// A check that cannot be made (a file of the kernel that is not there, rules
-// only root may read) finds nothing; where a second way exists it is taken.
+// A check that cannot be made, for example because a kernel file is missing or only root may
+// read the firewall rules, uses a fallback if it has one and otherwise reports nothing.
 //
 // Rationale:
 //
-//   - The command runs the checks, not the node: faults that keep a node from starting must
-//     be found too. What only a running node knows it tells over GET /v1/health.
-//   - The firewall is checked by tracing a packet through its rules. What a rule matches
-//     may be unknown (source addresses, limits); then nothing is claimed. Without root an
-//     own address is tried, whose silence is a finding and whose answer proves nothing.
-//   - Warnings exit with 10, as faults do, since a script asks whether anything is to be
-//     done. So a machine without AES instructions never exits with 0.
-//   - Everything is bounded: each port probe 2 s, each program that is asked 5 s, the node
-//     10 s; 16 jumps and 100,000 rules for a packet.
+//   - The command runs the checks, not the node, so that faults that keep a node from starting
+//     are found too. A running node supplies its own state through GET /v1/health.
+//   - The firewall is checked by tracing a packet through its rules. If a rule's outcome is
+//     unknown (source addresses, rate limits), nothing is reported. Without root, the check
+//     connects to one of the machine's own addresses: a failure is a finding, but success
+//     proves nothing.
+//   - Warnings exit with 10, as faults do, since a script asks whether anything needs doing. So
+//     a machine without AES instructions never exits with 0.
+//   - All work is bounded: 2 s for each port probe, 5 s for each external program, 10 s for the
+//     node, and 16 jumps and 100,000 rules for a packet.
 package doctor
 
 import (
@@ -34,10 +36,10 @@ import (
 	"outrider/node/position"
 )
 
-// A Condition says how a folder's state file is.
+// A Condition is the condition of a data directory's state file.
 type Condition int
 
-// The conditions.
+// The conditions of a state file.
 const (
 	Good Condition = iota
 	Absent
@@ -45,64 +47,65 @@ const (
 	Later // written by a later version
 )
 
-// Folder is what the node's folder tells without being opened.
+// Folder describes a node's data directory, as read without locking or changing it.
 type Folder struct {
 	State    Condition
-	Why      string // the state file cannot be used, or ""; if State is Good, its copy serves
-	Network  bool   // belongs to one
-	Enrolled bool   // has met it
-	Seeds    []string
-	Floor    time.Time // before this no clock is right
-	Crashed  time.Time // zero if it never did
+	Why      string    // why the state file is unusable, or ""; if State is Good, its redundant copy is in use
+	Network  bool      // the node belongs to a network
+	Enrolled bool      // the node has met its network
+	Seeds    []string  // peer addresses from the join link
+	Floor    time.Time // lower bound on the true time: an earlier clock is wrong
+	Crashed  time.Time // time of the last crash; zero if there was none
 
-	Policies     []Policy // in force, as far as the folder tells
-	PolicyDamage string   // why their file cannot be used; its copy may serve
+	Policies     []Policy // the policies in force, according to the stored files
+	PolicyDamage string   // why the policy file is unusable, or ""; its redundant copy may be in use
 
-	Damaged  []Damage // is damaged now
-	Repaired []Damage // was put right, oldest first
+	Damaged  []Damage // files that are corrupt now
+	Repaired []Damage // files that were repaired, oldest first
 }
 
-// Damage is what a disk did to a file of the folder.
+// Damage describes the corruption of one file in the data directory.
 type Damage struct {
 	File string
-	When time.Time // it was put right
-	Lost bool      // something could not be saved
-	Kept bool      // there is a copy of the damaged file
+	When time.Time // when the file was repaired
+	Lost bool      // some of its data could not be recovered
+	Kept bool      // a copy of the corrupt file was kept
 
-	InBackup bool // it was lost in the backup that the node was restored from, not on this disk
+	InBackup bool // the damage was in the backup that the node was restored from, not on this disk
 }
 
-// Running is what the node tells that has the folder, if one does.
+// Running is the state reported by the node that runs on the data directory. It is zero if no
+// node runs.
 type Running struct {
-	Locked   bool // a process has the folder
-	Refused  bool // its socket is not for us
-	Answers  bool
-	PID      int // 0 if not known
+	Locked   bool // a process holds the data directory's lock
+	Refused  bool // this account may not use the node's socket
+	Answers  bool // the node answered; the fields below come from its answer
+	PID      int  // 0 if not known
 	Version  string
 	Uptime   time.Duration
 	Enrolled bool
-	Peers    int       // ever heard of
-	Linked   int       // in contact now
-	Heard    time.Time // when any was heard last
-	Cloned   bool      // another machine has its key
-	Foreign  uint64
-	Last     time.Time // when something foreign came last
+	Peers    int       // number of peers ever known
+	Linked   int       // number of peers in contact now
+	Heard    time.Time // when any peer was last heard
+	Cloned   bool      // another machine uses this node's key
+	Foreign  uint64    // number of packets received from other networks
+	Last     time.Time // when the last such packet arrived
 	Core     Core
 	Position Position
 	Archives []Archive
-	Shares   []Share        // of the store that are full
-	Warnings []wire.Warning // of its status
+	Shares   []Share        // the store's quotas that are full
+	Warnings []wire.Warning // the warnings in the node's status
 	Carry    Carry
 	Endings  []Ending
-	Disk     string // why it takes nothing any more, or ""
-	// TAKRefused counts connections to the TAK bridge that were turned away.
+	Disk     string // why the node cannot write to its disk, or ""
+	// TAKRefused counts connections to the TAK bridge that had no valid client certificate.
 	TAKRefused uint64
-	// TAKOldTLS counts those that speak no TLS the bridge takes.
+	// TAKOldTLS counts connections that offered no TLS version that the bridge accepts.
 	TAKOldTLS uint64
-	// TAKLosses counts what the bridge has refused or shed.
+	// TAKLosses counts the events that the bridge rejected or dropped.
 	TAKLosses []Loss
 	TAKFeeds  []Feed
-	// ClockHidden: the node may not ask the kernel how the clock is kept.
+	// ClockHidden is set if the node is not permitted to read the kernel's clock status.
 	ClockHidden bool
 	Radio       Radio
 	// Disputed is a date ahead of the node's clock, signed by the admin DisputedBy; or zero.
@@ -110,56 +113,56 @@ type Running struct {
 	DisputedBy string
 }
 
-// Share is what content of one kind takes of the store.
+// Share is the usage and limit, in bytes, of the store's quota for one kind of content.
 type Share struct {
 	Kind        string // bundles, relayed, files
 	Used, Limit uint64
 }
 
-// Carry is how the last contact with a stick ended; zero if there was none.
+// Carry is the result of the last sync with a USB drive. It is zero if there was none.
 type Carry struct {
 	Ended         time.Time
 	Full, Damaged bool
 }
 
-// Position is what the node tells of its receiver.
+// Position is the state of the node's GPS receiver.
 type Position struct {
-	State position.State // empty: it was not asked
-	Fixed time.Duration  // since it told a position last, negative if it never did
+	State position.State // empty if the node was not asked
+	Fixed time.Duration  // time since the last fix; negative if there was none
 }
 
-// Core is what the node tells of the way to its core.
+// Core is the state of the node's connection to the core (the optional relay servers).
 type Core struct {
-	Told  bool // it was asked
+	Told  bool // the node reported this state
 	Up    bool
-	Code  string // why it is not up, as in the API
+	Code  string // why the connection is down, as an API code
 	Error string
-	Since time.Time // when it was up last; zero if it never was
-	Skew  time.Duration
-	Full  bool
+	Since time.Time     // when the connection was last up; zero if it never was
+	Skew  time.Duration // difference between the core's clock and the node's
+	Full  bool          // the core has no space left for this unit
 
-	Gateway *wire.Gateway // the best one, for a node without a backhaul
+	Gateway *wire.Gateway // the best gateway, for a node without a backhaul
 }
 
-// Env is what is examined.
+// Env is the input to the checks.
 type Env struct {
-	Dir      string
-	File     string // of the settings, for the cure
+	Dir      string // the data directory
+	File     string // path of the settings file, named in fixes
 	Config   config.Config
-	Mistakes []string // in the settings
-	Version  string   // of this command
+	Mistakes []string // errors in the settings
+	Version  string   // version of this command
 	Folder   Folder
 	Running  Running
 
-	// Now and Synced are the clock, and whether the kernel says that something
-	// disciplines it. Nil: the machine's.
+	// Now returns the time, and Synced whether the kernel reports a synchronised clock. If nil,
+	// they use the machine's clock.
 	Now    func() time.Time
 	Synced func() bool
-	// Proc and Sys are where the kernel's files are. Empty: /proc and /sys.
+	// Proc and Sys are the mount points of procfs and sysfs. If empty, they are /proc and /sys.
 	Proc, Sys string
 }
 
-// Examine makes all checks, the most basic first.
+// Examine runs all checks and returns their findings, the most basic first.
 func Examine(ctx context.Context, e Env) []Finding {
 	e = e.withDefaults()
 	out := []Finding{}
@@ -195,14 +198,14 @@ func checkConfig(_ context.Context, e Env) (out []Finding) {
 	return out
 }
 
-// firstClock is a time that had passed when this program was written.
-var firstClock = time.Date(2026, 11, 1, 0, 0, 0, 0, time.UTC)
+// earliestValidTime predates this program. A clock that shows an earlier time was never set.
+var earliestValidTime = time.Date(2026, 11, 1, 0, 0, 0, 0, time.UTC)
 
 func checkClock(_ context.Context, e Env) []Finding {
 	now := e.Now()
 	const form = "2006-01-02 15:04 MST"
 	switch {
-	case now.Before(firstClock):
+	case now.Before(earliestValidTime):
 		return []Finding{found("clock-unset", "now", now.Format(form))}
 	case now.Before(e.Folder.Floor):
 		return []Finding{found("clock-below-floor", "now", now.Format(form), "floor", e.Folder.Floor.Local().Format(form))}
@@ -216,6 +219,7 @@ func checkClock(_ context.Context, e Env) []Finding {
 	return nil
 }
 
+// checkNode reports a node that is unreachable, has another version than the command, or has crashed.
 func checkNode(_ context.Context, e Env) (out []Finding) {
 	switch {
 	case e.Running.Refused:
@@ -231,20 +235,22 @@ func checkNode(_ context.Context, e Env) (out []Finding) {
 	return out
 }
 
-// lonely is how long a node may run before hearing nobody is a finding.
-const lonely = time.Minute
+// noPeerGrace is how long a node may run without hearing a peer before that is reported.
+const noPeerGrace = time.Minute
 
-// silence is how long nobody may be heard: on thin links contacts are rare.
-func silence(c cla.Class) time.Duration {
+// peerSilenceLimit returns how long all known peers may be silent before that is reported. It
+// is longer on slow links, where contacts are rare.
+func peerSilenceLimit(c cla.Class) time.Duration {
 	switch c {
 	case cla.Radio:
-		return 20 * lonely
+		return 20 * noPeerGrace
 	case cla.WiFi:
-		return 10 * lonely
+		return 10 * noPeerGrace
 	}
-	return lonely
+	return noPeerGrace
 }
 
+// checkMesh reports a cloned node, packets from other networks, and a lack of peers.
 func checkMesh(_ context.Context, e Env) (out []Finding) {
 	if e.Folder.State != Good || !e.Folder.Network {
 		return nil
@@ -256,7 +262,7 @@ func checkMesh(_ context.Context, e Env) (out []Finding) {
 		out = append(out, found("wrong-network", "count", number(e.Running.Foreign), "last", e.Running.Last.Local().Format("15:04:05")))
 	}
 	never := !e.Folder.Enrolled && !e.Running.Answers ||
-		e.Running.Answers && e.Running.Uptime >= lonely && e.Running.Peers == 0
+		e.Running.Answers && e.Running.Uptime >= noPeerGrace && e.Running.Peers == 0
 	if never {
 		seeds := "no address is known, bring the nodes into one network or name gossip.seeds"
 		if all := append(append([]string{}, e.Folder.Seeds...), e.Config.Seeds()...); len(all) > 0 {
@@ -264,7 +270,7 @@ func checkMesh(_ context.Context, e Env) (out []Finding) {
 		}
 		out = append(out, found("no-peer-ever", "seeds", seeds))
 	}
-	if r, wait := e.Running, silence(e.Config.LinkClass()); r.Answers && r.Peers > 0 && r.Linked == 0 && r.Uptime >= wait && e.Now().Sub(r.Heard) >= wait {
+	if r, wait := e.Running, peerSilenceLimit(e.Config.LinkClass()); r.Answers && r.Peers > 0 && r.Linked == 0 && r.Uptime >= wait && e.Now().Sub(r.Heard) >= wait {
 		heard := "never"
 		if !r.Heard.IsZero() {
 			heard = r.Heard.Local().Format("2006-01-02 15:04")
@@ -274,11 +280,11 @@ func checkMesh(_ context.Context, e Env) (out []Finding) {
 	return out
 }
 
-// account names a user by id.
-func account(uid uint32) string {
+// accountName returns the login name for uid, or the number if it has none.
+func accountName(uid uint32) string {
 	raw, err := os.ReadFile("/etc/passwd")
 	if err != nil {
 		return number(uint64(uid))
 	}
-	return nameIn(string(raw), uid)
+	return nameInPasswd(string(raw), uid)
 }

@@ -27,7 +27,7 @@ import (
 var update = flag.Bool("update", false, "write FINDINGS.md anew")
 
 func TestMain(m *testing.M) {
-	knockTime = time.Minute // a busy machine takes long, and what answers here does answer
+	probeTimeout = time.Minute // a busy machine takes long, and what answers here does answer
 	goleak.VerifyTestMain(m)
 }
 
@@ -104,7 +104,7 @@ func quiet(t *testing.T) Env {
 	c := config.Default()
 	c.Gossip.Listen, c.Mesh.Listen, c.Page.Listen = "127.0.0.1:0", []string{"127.0.0.1:0"}, nil
 	return Env{Dir: t.TempDir(), Config: c, Folder: Folder{Network: true, Enrolled: true},
-		Now: func() time.Time { return firstClock.AddDate(1, 0, 0) }, Synced: func() bool { return true }}
+		Now: func() time.Time { return earliestValidTime.AddDate(1, 0, 0) }, Synced: func() bool { return true }}
 }
 
 func ids(list []Finding) (out []string) {
@@ -125,10 +125,10 @@ func TestClock(t *testing.T) {
 		want   string
 	}{
 		{"epoch", time.Unix(60, 0), time.Time{}, true, "clock-unset"},
-		{"just unset", firstClock.Add(-time.Second), time.Time{}, true, "clock-unset"},
-		{"below the floor", firstClock.Add(time.Hour), firstClock.Add(2 * time.Hour), true, "clock-below-floor"},
-		{"drifting", firstClock.Add(time.Hour), firstClock, false, "clock-unsynchronised"},
-		{"good", firstClock.Add(time.Hour), firstClock, true, ""},
+		{"just unset", earliestValidTime.Add(-time.Second), time.Time{}, true, "clock-unset"},
+		{"below the floor", earliestValidTime.Add(time.Hour), earliestValidTime.Add(2 * time.Hour), true, "clock-below-floor"},
+		{"drifting", earliestValidTime.Add(time.Hour), earliestValidTime, false, "clock-unsynchronised"},
+		{"good", earliestValidTime.Add(time.Hour), earliestValidTime, true, ""},
 	} {
 		e := quiet(t)
 		e.Now, e.Synced, e.Folder.Floor = func() time.Time { return c.now }, func() bool { return c.synced }, c.floor
@@ -143,7 +143,7 @@ func TestClock(t *testing.T) {
 	if got := ids(checkClock(t.Context(), e)); !slices.Equal(got, []string{"clock-hidden"}) {
 		t.Errorf("a node that may not ask: %v", got)
 	}
-	e.Running.Disputed, e.Running.DisputedBy = firstClock.AddDate(9, 0, 0), "0123456789abcdef"
+	e.Running.Disputed, e.Running.DisputedBy = earliestValidTime.AddDate(9, 0, 0), "0123456789abcdef"
 	if got := ids(checkClock(t.Context(), e)); !slices.Equal(got, []string{"clock-disputed"}) {
 		t.Errorf("a signed date ahead of the clock: %v", got)
 	}
@@ -235,7 +235,7 @@ func page(t *testing.T, until time.Time, ips ...net.IP) config.Config {
 
 func TestPage(t *testing.T) {
 	var own []net.IP
-	for _, a := range outsideAddrs() {
+	for _, a := range externalAddrs() {
 		own = append(own, a.AsSlice())
 	}
 	e := quiet(t)
@@ -278,11 +278,11 @@ func TestPage(t *testing.T) {
 
 func TestMesh(t *testing.T) {
 	e := quiet(t)
-	e.Running = Running{Answers: true, Uptime: lonely, Foreign: 3, Last: e.Now()}
+	e.Running = Running{Answers: true, Uptime: noPeerGrace, Foreign: 3, Last: e.Now()}
 	if got := ids(checkMesh(t.Context(), e)); !slices.Equal(got, []string{"wrong-network", "no-peer-ever"}) {
 		t.Errorf("%v", got)
 	}
-	e.Running.Uptime, e.Running.Foreign = lonely-time.Second, 0
+	e.Running.Uptime, e.Running.Foreign = noPeerGrace-time.Second, 0
 	if got := checkMesh(t.Context(), e); got != nil {
 		t.Errorf("a node that was just started: %v", got)
 	}
@@ -290,11 +290,11 @@ func TestMesh(t *testing.T) {
 	if got := checkMesh(t.Context(), e); got != nil {
 		t.Errorf("a node in contact: %v", got)
 	}
-	e.Running.Linked, e.Running.Heard = 0, e.Now().Add(-lonely+time.Second)
+	e.Running.Linked, e.Running.Heard = 0, e.Now().Add(-noPeerGrace+time.Second)
 	if got := checkMesh(t.Context(), e); got != nil {
 		t.Errorf("a node that heard one just now: %v", got)
 	}
-	e.Running.Heard = e.Now().Add(-5 * lonely)
+	e.Running.Heard = e.Now().Add(-5 * noPeerGrace)
 	if got := ids(checkMesh(t.Context(), e)); !slices.Equal(got, []string{"peers-silent"}) {
 		t.Errorf("nobody answers any more: %v", got)
 	}
@@ -318,14 +318,14 @@ func TestMistakesKeepPortsAlone(t *testing.T) {
 }
 
 func TestNames(t *testing.T) {
-	if got := nameIn("root:x:0:0::/:/bin/sh\nbroken\nbob:x:1000:1000::/:/bin/sh\n", 1000); got != "bob" {
+	if got := nameInPasswd("root:x:0:0::/:/bin/sh\nbroken\nbob:x:1000:1000::/:/bin/sh\n", 1000); got != "bob" {
 		t.Error(got)
 	}
-	if got := nameIn("root:x:0:0::/:/bin/sh\n", 7); got != "7" {
+	if got := nameInPasswd("root:x:0:0::/:/bin/sh\n", 7); got != "7" {
 		t.Error(got)
 	}
 	for n, want := range map[uint64]string{999: "0 kB", 5e6: "5 MB", 20e9: "20 GB"} {
-		if got := size(n); got != want {
+		if got := formatBytes(n); got != want {
 			t.Errorf("%d: %s", n, got)
 		}
 	}

@@ -6,24 +6,24 @@ import (
 	"time"
 )
 
-// An Ending is a certificate that ends and does not renew itself.
+// An Ending is an expiring or expired certificate that does not renew itself.
 type Ending struct {
-	Who  string // kind and name or id
+	Who  string // the holder: its kind, and its name or ID
 	Ends time.Time
-	Cure string
+	Cure string // how to renew the certificate
 }
 
-// mostEndings are told one by one; the others are counted.
-const mostEndings = 5
+// maxListedEndings is how many certificates get their own finding. One more finding counts the rest.
+const maxListedEndings = 5
 
-// checkEndings tells weeks ahead who will be cut off.
+// checkEndings warns, weeks ahead, of users and nodes whose certificates expire.
 func checkEndings(_ context.Context, e Env) (out []Finding) {
 	list, now := e.Running.Endings, e.Now()
-	if now.Before(e.Folder.Floor) { // the node judges certificates by the floor then
+	if now.Before(e.Folder.Floor) { // the node, too, never uses a time before the floor
 		now = e.Folder.Floor
 	}
 	for i, x := range list {
-		if i == mostEndings {
+		if i == maxListedEndings {
 			x.Who = fmt.Sprintf("%d further users and nodes", len(list)-i)
 		}
 		words := []string{"who", x.Who, "end", x.Ends.Local().Format("2006-01-02"), "cure", x.Cure}
@@ -32,7 +32,7 @@ func checkEndings(_ context.Context, e Env) (out []Finding) {
 		} else {
 			out = append(out, found("certificates-ended", words...))
 		}
-		if i == mostEndings {
+		if i == maxListedEndings {
 			break
 		}
 	}

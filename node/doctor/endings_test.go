@@ -18,7 +18,7 @@ func TestEndings(t *testing.T) {
 		got = append(got, string(f.Severity)+" "+f.Sentence+" "+f.Cure)
 	}
 	all := strings.Join(got, "\n")
-	if len(got) != mostEndings+1 || !strings.HasPrefix(got[0], "fault The certificate of user 0 expired on 2027-02-27") ||
+	if len(got) != maxListedEndings+1 || !strings.HasPrefix(got[0], "fault The certificate of user 0 expired on 2027-02-27") ||
 		!strings.HasPrefix(got[1], "warning The certificate of user 1 expires on 2027-03-04") || !strings.Contains(got[5], "4 further users and nodes") || strings.Contains(all, "{") {
 		t.Errorf("found:\n%s", all)
 	}

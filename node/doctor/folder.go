@@ -16,6 +16,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
+// checkFolder checks the data directory's state file, ownership and permissions.
 func checkFolder(_ context.Context, e Env) (out []Finding) {
 	switch e.Folder.State {
 	case Absent:
@@ -35,30 +36,31 @@ func checkFolder(_ context.Context, e Env) (out []Finding) {
 	return append(out, checkOwners(e.Dir)...)
 }
 
-// private is what must be of the folder's owner, and how it may be open at
-// most.
-var private = []struct {
+// privatePaths lists the entries that must belong to the data directory's owner, each with its
+// most permissive mode.
+var privatePaths = []struct {
 	name string
 	mode fs.FileMode
 }{{"state", 0o600}, {"lock", 0o640}, {"admin", 0o700}, {"users", 0o750}, {"db", 0o750}, {"page", 0o750}}
 
+// checkOwners reports private entries that have the wrong owner or that other accounts can reach.
 func checkOwners(dir string) (out []Finding) {
 	folder, err := os.Stat(dir)
 	if err != nil {
-		return nil // checkDisk tells
+		return nil // checkDisk reports this
 	}
 	if m := folder.Mode().Perm(); m&0o007 != 0 && m&0o002 != 0 {
 		out = append(out, found("folder-open", "path", dir, "mode", fmt.Sprintf("%04o", m), "want", "0750"))
 	}
 	owner := folder.Sys().(*syscall.Stat_t).Uid
-	for _, p := range private {
+	for _, p := range privatePaths {
 		path := filepath.Join(dir, p.name)
 		st, err := os.Lstat(path)
 		if err != nil {
 			continue
 		}
 		if uid := st.Sys().(*syscall.Stat_t).Uid; uid != owner {
-			out = append(out, found("folder-owner", "path", path, "owner", account(uid), "folder", account(owner), "dir", dir))
+			out = append(out, found("folder-owner", "path", path, "owner", accountName(uid), "folder", accountName(owner), "dir", dir))
 		}
 		if st.Mode().Perm()&0o007 != 0 && p.mode&0o007 == 0 && folder.Mode().Perm()&0o001 != 0 {
 			out = append(out, found("folder-open", "path", path, "mode", fmt.Sprintf("%04o", st.Mode().Perm()), "want", fmt.Sprintf("%04o", p.mode)))
@@ -67,8 +69,9 @@ func checkOwners(dir string) (out []Finding) {
 	return out
 }
 
-// nameIn finds a user's name in the text of passwd(5), else the number.
-func nameIn(passwd string, uid uint32) string {
+// nameInPasswd returns the name for uid in the text of a passwd(5) file, or the number if it
+// has none.
+func nameInPasswd(passwd string, uid uint32) string {
 	for line := range strings.Lines(passwd) {
 		f := strings.Split(line, ":")
 		if len(f) > 2 && f[2] == strconv.FormatUint(uint64(uid), 10) {
@@ -79,12 +82,14 @@ func nameIn(passwd string, uid uint32) string {
 }
 
 const (
-	probeBytes = 4096
-	probes     = 3
-	slowSync   = 200 * time.Millisecond // the middle of three: a spinning disk needs 20, a worn card seconds
-	emptyDisk  = 1 << 20                // bytes free below which a disk is full
+	probeBytes   = 4096
+	probes       = 3
+	slowSync     = 200 * time.Millisecond // median sync time that is reported: a spinning disk needs 20 ms, a worn card seconds
+	minFreeBytes = 1 << 20                // a disk with fewer free bytes counts as full
 )
 
+// checkDisk checks that the data directory's file system is persistent, writable, fast enough
+// and not full.
 func checkDisk(_ context.Context, e Env) (out []Finding) {
 	if e.Folder.State == Absent {
 		return nil
@@ -97,26 +102,27 @@ func checkDisk(_ context.Context, e Env) (out []Finding) {
 		out = append(out, found("disk-volatile", "dir", e.Dir, "kind", kind))
 	}
 	free, floor := st.Bavail*uint64(st.Bsize), uint64(e.Config.FreeFloor())
-	need := max(floor, emptyDisk)
-	missing := size(need - min(free, need) + 1e6)
-	took, err := probe(e.Dir)
+	need := max(floor, minFreeBytes)
+	missing := formatBytes(need - min(free, need) + 1e6)
+	took, err := measureSync(e.Dir)
 	switch {
 	case st.Files > 0 && st.Ffree == 0:
-		out = append(out, found("disk-inodes", "dir", e.Dir, "free", size(free)))
-	case errors.Is(err, unix.ENOSPC), errors.Is(err, unix.EDQUOT), free < emptyDisk:
-		out = append(out, found("disk-full", "dir", e.Dir, "free", size(free), "missing", missing))
+		out = append(out, found("disk-inodes", "dir", e.Dir, "free", formatBytes(free)))
+	case errors.Is(err, unix.ENOSPC), errors.Is(err, unix.EDQUOT), free < minFreeBytes:
+		out = append(out, found("disk-full", "dir", e.Dir, "free", formatBytes(free), "missing", missing))
 	case err != nil:
-		return append(out, found("folder-not-writable", "path", e.Dir, "why", reason(err), "dir", e.Dir))
+		return append(out, found("folder-not-writable", "path", e.Dir, "why", errnoText(err), "dir", e.Dir))
 	case free < floor:
-		out = append(out, found("disk-below-floor", "dir", e.Dir, "free", size(free), "floor", size(floor), "missing", missing))
+		out = append(out, found("disk-below-floor", "dir", e.Dir, "free", formatBytes(free), "floor", formatBytes(floor), "missing", missing))
 	}
 	if err == nil && took >= slowSync {
-		out = append(out, found("disk-slow", "dir", e.Dir, "time", took.Round(10*time.Millisecond).String(), "bytes", size(probeBytes)))
+		out = append(out, found("disk-slow", "dir", e.Dir, "time", took.Round(10*time.Millisecond).String(), "bytes", formatBytes(probeBytes)))
 	}
 	return out
 }
 
-// volatileKind names a file system that forgets (statfs(2)), else "".
+// volatileKind returns the name of a RAM-backed file system given its statfs(2) magic number,
+// or "" for any other.
 func volatileKind(magic int64) string {
 	switch magic {
 	case unix.TMPFS_MAGIC:
@@ -127,9 +133,9 @@ func volatileKind(magic int64) string {
 	return ""
 }
 
-// probe makes a small file durable some times, removes it, and returns the
-// middle of the times.
-func probe(dir string) (time.Duration, error) {
+// measureSync writes and syncs a small temporary file in dir several times, and returns the
+// median sync time.
+func measureSync(dir string) (time.Duration, error) {
 	f, err := os.CreateTemp(dir, "doctor-*")
 	if err != nil {
 		return 0, err
@@ -151,8 +157,9 @@ func probe(dir string) (time.Duration, error) {
 	return times[probes/2], nil
 }
 
-// reason is the last link of an error, without the path twice.
-func reason(err error) string {
+// errnoText returns only the errno's text if err wraps one, so that a finding does not repeat
+// the path.
+func errnoText(err error) string {
 	var errno syscall.Errno
 	if errors.As(err, &errno) {
 		return errno.Error()
@@ -160,8 +167,8 @@ func reason(err error) string {
 	return err.Error()
 }
 
-// size writes bytes for people.
-func size(n uint64) string {
+// formatBytes formats a byte count in decimal units.
+func formatBytes(n uint64) string {
 	switch {
 	case n >= 10e9:
 		return fmt.Sprintf("%d GB", n/1e9)

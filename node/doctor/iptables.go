@@ -8,20 +8,20 @@ import (
 	"strings"
 )
 
-// Rules of iptables-legacy lie in tables of their own, which nft does not show.
-// iptables-save prints them one a line, as iptables-extensions(8) has them; here
-// they become what nft would say, so that one judge does for all. An option that
-// is not understood makes a rule one that may match.
+// iptables-legacy keeps its rules in tables that nft does not show. iptables-save prints them
+// one per line, in the syntax of iptables-extensions(8). This file translates them to nft's
+// JSON form, so that the evaluator in rules.go handles both. A rule with an unknown option is
+// treated as one that may or may not match.
 
-// legacyFamilies are the two front ends: how nft calls their family, where the
-// kernel lists the tables in use, and what prints them.
+// legacyFamilies describes iptables and ip6tables: the nft family name, the file below /proc
+// that lists the tables in use, the program that prints the rules, and a fallback program.
 var legacyFamilies = []struct{ family, names, tool, other string }{
 	{"ip", "/net/ip_tables_names", "iptables-legacy-save", "iptables-save"},
 	{"ip6", "/net/ip6_tables_names", "ip6tables-legacy-save", "ip6tables-save"},
 }
 
-// readLegacy reads the rules of iptables-legacy and ip6tables-legacy. Where the
-// kernel has none of them nothing is started: their programs would load modules.
+// readLegacy reads the rules of iptables-legacy and ip6tables-legacy. It runs no program for a
+// family without tables, because that would load kernel modules.
 func readLegacy(ctx context.Context, proc string) (*ruleset, error) {
 	r := &ruleset{sets: map[string]json.RawMessage{}}
 	for _, f := range legacyFamilies {
@@ -48,11 +48,11 @@ func firstLine(raw []byte) string {
 	return line
 }
 
-// hooks are the chains that see packets for this machine.
-var hooks = map[string]string{"PREROUTING": "prerouting", "INPUT": "input"}
+// inboundHooks maps the iptables chains that see packets for this machine to their nft hooks.
+var inboundHooks = map[string]string{"PREROUTING": "prerouting", "INPUT": "input"}
 
-// addSaved adds the rules that iptables-save printed for a family. Those of nat
-// only choose where to; they are left out, as nft's are.
+// addSaved adds the rules that iptables-save printed for a family. It skips the nat table,
+// whose rules only redirect packets; nft's nat chains are ignored too.
 func (r *ruleset) addSaved(family, text string) {
 	table := ""
 	for line := range strings.Lines(text) {
@@ -64,7 +64,7 @@ func (r *ruleset) addSaved(family, text string) {
 		case strings.HasPrefix(line, ":"):
 			name, rest, _ := strings.Cut(line[1:], " ")
 			policy, _, _ := strings.Cut(rest, " ")
-			c := &chain{Family: family, Table: table, Name: name, Hook: hooks[name], Policy: strings.ToLower(policy), legacy: true}
+			c := &chain{Family: family, Table: table, Name: name, Hook: inboundHooks[name], Policy: strings.ToLower(policy), legacy: true}
 			if c.Hook != "" {
 				c.Type = "filter"
 			}
@@ -72,32 +72,33 @@ func (r *ruleset) addSaved(family, text string) {
 		case strings.HasPrefix(line, "-A "):
 			words := splitWords(line)
 			if c := r.chain(family, table, words[1]); c != nil {
-				c.rules = append(c.rules, rule{Family: family, Table: table, Chain: c.Name, Expr: r.saved(family, table, words[2:])})
+				c.rules = append(c.rules, rule{Family: family, Table: table, Chain: c.Name, Expr: r.translateRule(family, table, words[2:])})
 			}
 		}
 	}
 }
 
-// splitWords splits a line at spaces; what stands in double quotes is one word.
+// splitWords splits a line at spaces, keeping double-quoted text as one word. The result has at
+// least two elements.
 func splitWords(line string) (words []string) {
-	word, quoted, any := "", false, false
+	word, quoted, inWord := "", false, false
 	for i := 0; i < len(line); i++ {
 		switch c := line[i]; {
 		case c == '\\' && quoted && i+1 < len(line):
 			i++
 			word += line[i : i+1]
 		case c == '"':
-			quoted, any = !quoted, true
+			quoted, inWord = !quoted, true
 		case c == ' ' && !quoted:
-			if any {
+			if inWord {
 				words = append(words, word)
 			}
-			word, any = "", false
+			word, inWord = "", false
 		default:
-			word, any = word+string(c), true
+			word, inWord = word+string(c), true
 		}
 	}
-	if any {
+	if inWord {
 		words = append(words, word)
 	}
 	if len(words) < 2 {
@@ -106,10 +107,11 @@ func splitWords(line string) (words []string) {
 	return words
 }
 
+// An expr is one expression of a rule in nft's JSON form.
 type expr = map[string]json.RawMessage
 
-// saved says a rule in nft's words.
-func (r *ruleset) saved(family, table string, words []string) (out []expr) {
+// translateRule translates the options of an iptables rule to nft expressions.
+func (r *ruleset) translateRule(family, table string, words []string) (out []expr) {
 	proto := "th"
 	for i := 0; i < len(words); i++ {
 		negated := words[i] == "!"
@@ -126,32 +128,32 @@ func (r *ruleset) saved(family, table string, words []string) (out []expr) {
 		}
 		switch option {
 		case "-p":
-			if proto = protocol(value); negated {
+			if proto = protocolName(value); negated {
 				proto = "th"
 			}
-			out = append(out, matching(op, `{"meta":{"key":"l4proto"}}`, protocol(value)))
+			out = append(out, matchExpr(op, `{"meta":{"key":"l4proto"}}`, protocolName(value)))
 		case "--dport", "--destination-port":
-			out = append(out, matching(op, `{"payload":{"protocol":"`+clean(proto)+`","field":"dport"}}`, ports(value)))
+			out = append(out, matchExpr(op, `{"payload":{"protocol":"`+jsonSafeProtocol(proto)+`","field":"dport"}}`, parsePorts(value)))
 		case "--dports", "--destination-ports":
-			out = append(out, matching(op, `{"payload":{"protocol":"`+clean(proto)+`","field":"dport"}}`, list(value, ports)))
+			out = append(out, matchExpr(op, `{"payload":{"protocol":"`+jsonSafeProtocol(proto)+`","field":"dport"}}`, parseSet(value, parsePorts)))
 		case "-i":
-			out = append(out, matching(op, `{"meta":{"key":"iifname"}}`, value))
+			out = append(out, matchExpr(op, `{"meta":{"key":"iifname"}}`, value))
 		case "--state", "--ctstate":
-			out = append(out, matching(op, `{"ct":{"key":"state"}}`, list(strings.ToLower(value), func(s string) any { return s })))
+			out = append(out, matchExpr(op, `{"ct":{"key":"state"}}`, parseSet(strings.ToLower(value), func(s string) any { return s })))
 		case "-m", "--comment", "--reject-with", "--log-prefix", "--log-level", "--nflog-group":
 		case "-j", "-g":
-			return append(out, r.target(family, table, option, value)...)
+			return append(out, r.translateTarget(family, table, option, value)...)
 		default:
 			out = append(out, expr{"unknown": nil})
-			continue // what follows is its value, or another option: neither makes the rule certain
+			continue // the next word is a value or another option; the rule stays uncertain either way
 		}
 		i++
 	}
 	return out
 }
 
-// matching is a match in nft's words.
-func matching(op, left string, right any) expr {
+// matchExpr returns an nft match expression.
+func matchExpr(op, left string, right any) expr {
 	raw, err := json.Marshal(map[string]any{"op": op, "left": json.RawMessage(left), "right": right})
 	if err != nil {
 		return expr{"unknown": nil}
@@ -159,8 +161,8 @@ func matching(op, left string, right any) expr {
 	return expr{"match": raw}
 }
 
-// protocol is a protocol's name: some print its number.
-func protocol(word string) string {
+// protocolName returns the name of a protocol, which some versions print as a number.
+func protocolName(word string) string {
 	switch word {
 	case "6":
 		return "tcp"
@@ -170,8 +172,9 @@ func protocol(word string) string {
 	return word
 }
 
-// clean is a word that can stand in JSON as it is.
-func clean(word string) string {
+// jsonSafeProtocol returns word if it needs no escaping in JSON, and otherwise "th", nft's name
+// for any transport header.
+func jsonSafeProtocol(word string) string {
 	for _, c := range word {
 		if (c < 'a' || c > 'z') && (c < '0' || c > '9') {
 			return "th"
@@ -180,8 +183,8 @@ func clean(word string) string {
 	return word
 }
 
-// ports is a port, or a range such as 7000:7999.
-func ports(text string) any {
+// parsePorts converts a port, or a range such as 7000:7999, to its nft form.
+func parsePorts(text string) any {
 	var low, high int
 	if n, _ := fmt.Sscanf(text, "%d:%d", &low, &high); n == 2 {
 		return map[string]any{"range": []int{low, high}}
@@ -189,10 +192,11 @@ func ports(text string) any {
 	if n, _ := fmt.Sscanf(text, "%d", &low); n == 1 {
 		return low
 	}
-	return map[string]any{"prefix": text} // nothing that is known
+	return map[string]any{"prefix": text} // a form that the evaluator treats as unknown
 }
 
-func list(text string, of func(string) any) any {
+// parseSet converts a comma-separated list to an nft set, applying of to each element.
+func parseSet(text string, of func(string) any) any {
 	var out []any
 	for _, s := range strings.Split(text, ",") {
 		out = append(out, of(s))
@@ -200,15 +204,15 @@ func list(text string, of func(string) any) any {
 	return map[string]any{"set": out}
 }
 
-// target says what a rule does with what it matches.
-func (r *ruleset) target(family, table, option, name string) []expr {
+// translateTarget translates the target of a -j or -g option to nft expressions.
+func (r *ruleset) translateTarget(family, table, option, name string) []expr {
 	switch name {
 	case "ACCEPT", "DROP", "REJECT", "RETURN":
 		return []expr{{strings.ToLower(name): nil}}
 	case "LOG", "NFLOG", "MARK", "CONNMARK", "TRACE", "ULOG", "AUDIT":
 		return []expr{{"log": nil}}
 	}
-	if r.chain(family, table, name) == nil { // an extension that may take the packet
+	if r.chain(family, table, name) == nil { // an extension that may accept the packet
 		return []expr{{"unknown": nil}, {"accept": nil}}
 	}
 	raw, err := json.Marshal(map[string]string{"target": name})

@@ -70,7 +70,7 @@ func TestP04FirewallOfIptables(t *testing.T) {
 			}
 			r := saved(t, family, script)
 			got, in := r.drops(packet{proto: "tcp", port: 7411, v6: family == "ip6"})
-			if (got == "") != (c.want == "") || !strings.Contains(got, c.want) || got != "" && iptables(in) != tool {
+			if (got == "") != (c.want == "") || !strings.Contains(got, c.want) || got != "" && iptablesProgram(in) != tool {
 				t.Errorf("%s, %s: %q, want %q", tool, c.name, got, c.want)
 			}
 			if got, _ := r.drops(packet{proto: "tcp", port: 7411, v6: family != "ip6"}); got != "" {
@@ -99,7 +99,7 @@ func TestP04CureFitsTheChain(t *testing.T) {
 		{&chain{Family: "inet", Table: "filter", Name: "input"}, "nft 'add rule inet filter input tcp dport { 7411 } accept"},
 		{&chain{Family: "ip6", Table: "filter", Name: "input"}, "nft 'add rule inet filter input tcp dport { 7411 } accept"},
 	} {
-		if got := openCure(c.in, p); !strings.Contains(got, c.want) {
+		if got := openPortFix(c.in, p); !strings.Contains(got, c.want) {
 			t.Errorf("cure %q, want %q in it", got, c.want)
 		}
 	}

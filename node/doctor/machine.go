@@ -15,21 +15,23 @@ import (
 	"outrider/node/internal/machine"
 )
 
-// What a login needs: the derivation of a key (decisions 25), and room for
-// what goes on beside it. A node that does not run yet needs its own, too.
+// Memory that a login needs: deriveBytes for password hashing, and headroomBytes for other work
+// meanwhile. A node that is not running yet also needs nodeBytes.
 const (
-	deriveBytes = 64 << 20
-	besideBytes = 16 << 20
-	nodeBytes   = 48 << 20
+	deriveBytes   = 64 << 20
+	headroomBytes = 16 << 20
+	nodeBytes     = 48 << 20
 )
 
+// checkMemory checks that the machine and the node's control groups have enough memory for a
+// login, and then checks swap.
 func checkMemory(ctx context.Context, e Env) (out []Finding) {
-	need := uint64(deriveBytes + besideBytes)
+	need := uint64(deriveBytes + headroomBytes)
 	if !e.Running.Answers {
 		need += nodeBytes
 	}
-	if free, ok := available(filepath.Join(e.Proc, "meminfo")); ok && free < need {
-		out = append(out, found("memory-low", "free", size(free), "need", size(need)))
+	if free, ok := availableMemory(filepath.Join(e.Proc, "meminfo")); ok && free < need {
+		out = append(out, found("memory-low", "free", formatBytes(free), "need", formatBytes(need)))
 	}
 	pid := "self"
 	if e.Running.PID > 0 {
@@ -37,17 +39,17 @@ func checkMemory(ctx context.Context, e Env) (out []Finding) {
 	}
 	for _, g := range machine.Groups(e.Proc, e.Sys, pid) {
 		if free := g.Limit - min(g.Used, g.Limit); free < need {
-			out = append(out, found("memory-cgroup", "group", g.Name, "free", size(free), "need", size(need)))
+			out = append(out, found("memory-cgroup", "group", g.Name, "free", formatBytes(free), "need", formatBytes(need)))
 		}
 		if l := uint64(e.Config.MemoryLimit()); l > g.Limit {
-			out = append(out, found("memory-setting", "setting", size(l), "limit", size(g.Limit), "group", g.Name))
+			out = append(out, found("memory-setting", "setting", formatBytes(l), "limit", formatBytes(g.Limit), "group", g.Name))
 		}
 	}
 	return append(out, checkSwap(ctx, e)...)
 }
 
-// available reads how much memory can be had without swapping (proc_meminfo(5)).
-func available(path string) (bytes uint64, ok bool) {
+// availableMemory returns available memory plus free swap from a proc_meminfo(5) file.
+func availableMemory(path string) (bytes uint64, ok bool) {
 	f, err := os.Open(path)
 	if err != nil {
 		return 0, false
@@ -65,7 +67,7 @@ func available(path string) (bytes uint64, ok bool) {
 	return bytes, ok
 }
 
-// checkCPU asks what crypto/aes would ask.
+// checkCPU reports a processor on which crypto/aes cannot use hardware AES-GCM.
 func checkCPU(context.Context, Env) []Finding {
 	has := true
 	switch runtime.GOARCH {
@@ -74,7 +76,7 @@ func checkCPU(context.Context, Env) []Finding {
 	case "arm64":
 		has = cpu.ARM64.HasAES && cpu.ARM64.HasPMULL
 	case "arm":
-		has = false // Go has no AES of its own for it, whatever the processor has
+		has = false // Go has no hardware AES on 32-bit ARM, whatever the processor offers
 	}
 	if has {
 		return nil
@@ -82,13 +84,14 @@ func checkCPU(context.Context, Env) []Finding {
 	return []Finding{found("cpu-no-aes")}
 }
 
-// filesNeeded is what connections of page, links, gossip, store and socket may
+// filesNeeded is how many file descriptors the web app, links, gossip, store and API socket may
 // need at once.
 const filesNeeded = 1024
 
+// checkFiles checks the node's hard limit on open files.
 func checkFiles(_ context.Context, e Env) []Finding {
 	var lim unix.Rlimit
-	pid := e.Running.PID // 0: this process, which the node's will resemble
+	pid := e.Running.PID // 0 selects this process, whose limits the node's will resemble
 	if unix.Prlimit(pid, unix.RLIMIT_NOFILE, nil, &lim) != nil || lim.Max >= filesNeeded {
 		return nil
 	}

@@ -6,23 +6,23 @@ import (
 	"time"
 )
 
-// A Policy is that of one security group, as it is in force.
+// A Policy summarises the policy in force for one security group.
 type Policy struct {
 	Group    string
 	Version  uint64
 	Seen     uint64 // the highest version that was ever seen
 	Source   string // link, file or mesh
 	Expires  time.Time
-	Conflict bool // one number, two contents
-	Merged   bool // of versions that admins made concurrently
+	Conflict bool // two different policies have the same version number
+	Merged   bool // merged from versions that admins made concurrently
 
-	ReaderUnpinned bool // it names an archive user, but no key
-	ReaderIgnored  bool // an admin without all roles has named one
+	ReaderUnpinned bool // the policy names an archive user but does not pin that user's key
+	ReaderIgnored  bool // an admin without all roles named an archive user, which is ignored
 
-	AudienceIgnored bool // such an admin has added readers to its default rooms
+	AudienceIgnored bool // such an admin added readers to the default rooms, which is ignored
 }
 
-// checkPolicy looks at what admins decided for users.
+// checkPolicy reports policies that are corrupt, conflicting, outdated or partly ignored.
 func checkPolicy(_ context.Context, e Env) (out []Finding) {
 	if e.Folder.PolicyDamage != "" {
 		out = append(out, found("policy-damaged", "dir", e.Dir, "why", e.Folder.PolicyDamage))
@@ -45,7 +45,7 @@ func checkPolicy(_ context.Context, e Env) (out []Finding) {
 			out = append(out, found("audience-ignored", "group", p.Group))
 		}
 		if past := e.Now().Sub(p.Expires); !p.Expires.IsZero() && past > 0 {
-			out = append(out, found("policy-past-date", "group", p.Group, "version", version, "days", days(past)))
+			out = append(out, found("policy-past-date", "group", p.Group, "version", version, "days", formatDays(past)))
 		}
 		if p.Seen > p.Version {
 			out = append(out, found("policy-behind", "group", p.Group, "version", version, "seen", fmt.Sprint(p.Seen), "source", p.Source))
@@ -54,8 +54,8 @@ func checkPolicy(_ context.Context, e Env) (out []Finding) {
 	return out
 }
 
-// days counts a day that has begun.
-func days(d time.Duration) string {
+// formatDays formats d in days, counting a day that has begun.
+func formatDays(d time.Duration) string {
 	n := 1 + int(d/(24*time.Hour))
 	if n == 1 {
 		return "1 day"

@@ -15,14 +15,14 @@ import (
 	"outrider/node/config"
 )
 
-// checkPorts tries every port the settings open. Those the running node has
-// are as they should be.
+// checkPorts tries to bind every configured port. A port that the running node holds is not a
+// finding.
 func checkPorts(_ context.Context, e Env) (out []Finding) {
 	if len(e.Mistakes) > 0 {
 		return nil
 	}
 	own := localAddrs()
-	var told []netip.Addr
+	var reported []netip.Addr
 	for _, f := range e.Config.Check() {
 		p := f.Port
 		switch {
@@ -34,8 +34,8 @@ func checkPorts(_ context.Context, e Env) (out []Finding) {
 			}
 			out = append(out, found("port-busy", "port", portName(p), "use", p.Use, "owner", owner, "key", p.Key))
 		case len(own) > 0 && !p.Addr.IsUnspecified() && !slices.Contains(own, p.Addr.Unmap()):
-			if !slices.Contains(told, p.Addr) { // once for udp and tcp
-				told = append(told, p.Addr)
+			if !slices.Contains(reported, p.Addr) { // once for udp and tcp
+				reported = append(reported, p.Addr)
 				out = append(out, found("address-missing", "address", p.Addr.String(), "use", p.Name, "key", p.Key))
 			}
 		default:
@@ -63,8 +63,8 @@ func localAddrs() (out []netip.Addr) {
 	return out
 }
 
-// outsideAddrs are those others may reach this machine by.
-func outsideAddrs() (out []netip.Addr) {
+// externalAddrs lists the addresses at which other machines may reach this one.
+func externalAddrs() (out []netip.Addr) {
 	for _, a := range localAddrs() {
 		if !a.IsLoopback() && !a.IsLinkLocalUnicast() {
 			out = append(out, a)
@@ -73,10 +73,10 @@ func outsideAddrs() (out []netip.Addr) {
 	return out
 }
 
-// knockTime is how long somebody at a port of this machine may take to answer.
-var knockTime = 2 * time.Second
+// probeTimeout bounds each connection to a port of this machine.
+var probeTimeout = 2 * time.Second
 
-// checkPage shakes hands with the page where it is served with TLS.
+// checkPage checks the certificate of each TLS listener of the web app.
 func checkPage(ctx context.Context, e Env) (out []Finding) {
 	if !e.Running.Answers || len(e.Mistakes) > 0 {
 		return nil
@@ -89,6 +89,8 @@ func checkPage(ctx context.Context, e Env) (out []Finding) {
 	return out
 }
 
+// checkCertificate checks that the listener at at answers, and that its certificate has not
+// expired and names the machine's addresses.
 func checkCertificate(ctx context.Context, e Env, at netip.AddrPort) (out []Finding) {
 	to := at
 	if at.Addr().IsUnspecified() {
@@ -96,14 +98,14 @@ func checkCertificate(ctx context.Context, e Env, at netip.AddrPort) (out []Find
 	}
 	cert, err := handshake(ctx, to.String())
 	if err != nil {
-		return []Finding{found("page-silent", "address", at.String(), "why", reason(err))}
+		return []Finding{found("page-silent", "address", at.String(), "why", errnoText(err))}
 	}
 	if e.Now().After(cert.NotAfter) {
 		out = append(out, found("page-certificate-expired", "address", at.String(), "end", cert.NotAfter.Local().Format("2006-01-02 15:04")))
 	}
 	want := []netip.Addr{at.Addr()}
 	if at.Addr().IsUnspecified() {
-		want = slices.DeleteFunc(outsideAddrs(), func(a netip.Addr) bool { return a.Is4() != at.Addr().Is4() })
+		want = slices.DeleteFunc(externalAddrs(), func(a netip.Addr) bool { return a.Is4() != at.Addr().Is4() })
 	}
 	var missing []string
 	for _, a := range want {
@@ -117,10 +119,10 @@ func checkCertificate(ctx context.Context, e Env, at netip.AddrPort) (out []Find
 	return out
 }
 
-// handshake returns the certificate of whoever listens at addr. It is looked
-// at, not believed: nothing is said over the connection.
+// handshake returns the certificate of the TLS server at addr. It does not verify the
+// certificate, which is safe because no data is sent.
 func handshake(ctx context.Context, addr string) (*x509.Certificate, error) {
-	ctx, cancel := context.WithTimeout(ctx, knockTime)
+	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
 	d := tls.Dialer{Config: &tls.Config{InsecureSkipVerify: true, MinVersion: tls.VersionTLS12}}
 	c, err := d.DialContext(ctx, "tcp", addr)
@@ -135,8 +137,8 @@ func handshake(ctx context.Context, addr string) (*x509.Certificate, error) {
 	return certs[0], nil
 }
 
-// checkFirewall asks the kernel's rules what becomes of a packet to each port
-// that others must reach; where they cannot be read, it tries a connection.
+// checkFirewall traces a packet to each externally needed port through the firewall rules. If
+// the rules cannot be read, it tries connections instead.
 func checkFirewall(ctx context.Context, e Env) (out []Finding) {
 	if len(e.Mistakes) > 0 {
 		return nil
@@ -152,20 +154,21 @@ func checkFirewall(ctx context.Context, e Env) (out []Finding) {
 	}
 	rules, err := readRules(ctx, e.Proc)
 	if err != nil {
-		return loopTest(ctx, e, ports)
+		return probeOwnPorts(ctx, e, ports)
 	}
 	for _, p := range ports {
 		if rule, in := rules.drops(packet{proto: p.Proto, port: p.Port, v6: p.Addr.Is6()}); rule != "" {
-			out = append(out, found("firewall-drops", "port", portName(p), "use", p.Use, "rule", rule+whose(in, p), "cure", openCure(in, p)))
+			out = append(out, found("firewall-drops", "port", portName(p), "use", p.Use, "rule", rule+ruleOrigin(in, p), "cure", openPortFix(in, p)))
 		}
 	}
 	return out
 }
 
-// whose says what the rule belongs to, where that is not plain.
-func whose(in *chain, p config.Port) (out string) {
+// ruleOrigin returns a suffix that says that a rule belongs to iptables-legacy or applies to
+// IPv6, or "" if neither is so.
+func ruleOrigin(in *chain, p config.Port) (out string) {
 	if in.legacy {
-		out = " of " + iptables(in)
+		out = " of " + iptablesProgram(in)
 	}
 	if p.Addr.Is6() {
 		out += ", for IPv6"
@@ -173,8 +176,8 @@ func whose(in *chain, p config.Port) (out string) {
 	return out
 }
 
-// iptables is the program that changes a chain's rules.
-func iptables(in *chain) string {
+// iptablesProgram returns the name of the program that changes a chain's rules.
+func iptablesProgram(in *chain) string {
 	name := "iptables"
 	if in.Family == "ip6" {
 		name = "ip6tables"
@@ -185,11 +188,11 @@ func iptables(in *chain) string {
 	return name
 }
 
-// openCure lets a port in with the program that made the chain which drops: a
-// packet that one chain lets pass, another still drops.
-func openCure(in *chain, p config.Port) string {
-	if in.legacy || in.Family != "inet" && hooks[in.Name] != "" { // chains in capitals are those of iptables, also in nftables
-		line := fmt.Sprintf("%s -I %s -p %s --dport %d -j ACCEPT", iptables(in), in.Name, p.Proto, p.Port)
+// openPortFix returns the command that opens port p in the chain that drops it. It must be that
+// chain: a packet that one chain accepts can still be dropped by another.
+func openPortFix(in *chain, p config.Port) string {
+	if in.legacy || in.Family != "inet" && inboundHooks[in.Name] != "" { // upper-case chain names belong to iptables, even under nftables
+		line := fmt.Sprintf("%s -I %s -p %s --dport %d -j ACCEPT", iptablesProgram(in), in.Name, p.Proto, p.Port)
 		if in.Table != "filter" {
 			line = strings.Replace(line, " -I", " -t "+in.Table+" -I", 1)
 		}
@@ -198,11 +201,11 @@ func openCure(in *chain, p config.Port) string {
 	return "Let it in: " + strings.Join(config.Firewall([]config.Port{p}), "; ") + " (with your own table and chain; before the rule that drops)."
 }
 
-// loopTest connects to the machine's own tcp ports by an address that others
-// use. Rules that look at the interface may judge such a connection otherwise,
-// so that silence is a finding and an answer proves nothing.
-func loopTest(ctx context.Context, e Env, ports []config.Port) (out []Finding) {
-	addrs := outsideAddrs()
+// probeOwnPorts connects to this machine's TCP ports at an external address. Rules that match
+// on the interface may treat such a connection differently, so a failure is a finding but
+// success proves nothing.
+func probeOwnPorts(ctx context.Context, e Env, ports []config.Port) (out []Finding) {
+	addrs := externalAddrs()
 	for _, p := range ports {
 		to := p.Addr
 		if to.IsUnspecified() {
@@ -215,23 +218,23 @@ func loopTest(ctx context.Context, e Env, ports []config.Port) (out []Finding) {
 		if p.Proto != "tcp" {
 			continue
 		}
-		if !arrives(ctx, e, netip.AddrPortFrom(to, p.Port)) {
+		if !canConnect(ctx, e, netip.AddrPortFrom(to, p.Port)) {
 			out = append(out, found("firewall-loop", "port", portName(p), "use", p.Use))
 		}
 	}
 	return out
 }
 
-// arrives reports whether a connection to one of our addresses does, or could
-// not be tried. Where nobody listens, as at the port of calls while nobody
-// calls, it listens itself for the moment.
-func arrives(ctx context.Context, e Env, at netip.AddrPort) bool {
+// canConnect reports whether a connection to the local address at succeeds, or cannot be
+// tested. If the port has no listener, as the call port has between calls, it listens there
+// briefly itself.
+func canConnect(ctx context.Context, e Env, at netip.AddrPort) bool {
 	if l, err := net.ListenTCP("tcp", net.TCPAddrFromAddrPort(at)); err == nil {
 		defer l.Close()
 	} else if !e.Running.Answers {
-		return true // checkPorts tells
+		return true // checkPorts reports this
 	}
-	ctx, cancel := context.WithTimeout(ctx, knockTime)
+	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
 	c, err := (&net.Dialer{}).DialContext(ctx, "tcp", at.String())
 	if err == nil {

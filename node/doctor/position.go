@@ -7,12 +7,11 @@ import (
 	"outrider/node/position"
 )
 
-// receiverSilent is how long a receiver may tell no position before that is a
-// finding. A cold start under open sky is over by then.
+// receiverSilent is how long a GPS receiver may lack a fix before that is reported. A cold
+// start under open sky has finished by then.
 const receiverSilent = 15 * time.Minute
 
-// checkPosition looks at the receiver, if the settings name one, with the eyes
-// of the node that reads it.
+// checkPosition checks the configured GPS receiver, using the state that the running node reports.
 func checkPosition(_ context.Context, e Env) []Finding {
 	gpsd, device := e.Config.PositionSource()
 	p := e.Running.Position

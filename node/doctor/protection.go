@@ -23,7 +23,7 @@ func unconfined(gaps []string) []Finding {
 
 // checkFlash tells where overwriting a key does not erase it.
 func checkFlash(_ context.Context, e Env) []Finding {
-	if device, ok := deviceOf(e.Sys, e.Dir); ok && !sealedDevice(device, 0) && isFlash(device, 0) {
+	if device, ok := deviceOf(e.Sys, e.Dir); ok && !isEncryptedDevice(device, 0) && isFlash(device, 0) {
 		return []Finding{found("flash-unencrypted", "dir", e.Dir)}
 	}
 	return nil

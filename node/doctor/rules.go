@@ -12,23 +12,26 @@ import (
 	"time"
 )
 
-// The kernel's packet filter, as `nft -j list ruleset` prints it
-// (libnftables-json(5)); iptables of today is a front of the same, and that of
-// yesterday is read by iptables.go. A packet that begins a connection from another machine is led through the chains
-// that see incoming packets. What is not understood counts as "may match":
-// then nothing is claimed of the rules behind it.
+// This file evaluates the kernel's packet filter, as printed by `nft -j list ruleset`
+// (libnftables-json(5)). That covers current iptables, which is a front end to nftables;
+// iptables.go adds the rules of iptables-legacy.
+//
+// The first packet of an inbound connection is traced through the input and prerouting chains.
+// An expression that is not understood counts as "may match". If such a rule may accept the
+// packet, no later drop is reported.
 
-// A ruleset is what filters incoming packets.
+// A ruleset holds the firewall's chains and sets, and the state of tracing one packet.
 type ruleset struct {
-	chains []*chain
-	sets   map[string]json.RawMessage // family/table/name to elements
-	steps  int                        // rules looked at for one packet
-	fates  map[*chain]outcome         // of that packet, in the chains that it has entered
+	chains   []*chain
+	sets     map[string]json.RawMessage // family/table/name to elements
+	steps    int                        // rules evaluated for the current packet
+	outcomes map[*chain]outcome         // cached outcome of each chain that the current packet has entered
 }
 
+// An outcome is a chain's verdict and, for a drop, a description of the rule responsible.
 type outcome struct {
-	fate fate
-	why  string
+	verdict ruleVerdict
+	why     string
 }
 
 type chain struct {
@@ -36,7 +39,7 @@ type chain struct {
 	Prio                                    json.RawMessage
 
 	rules  []rule
-	legacy bool // of iptables-legacy
+	legacy bool // the chain belongs to iptables-legacy
 }
 
 type rule struct {
@@ -45,14 +48,15 @@ type rule struct {
 	Comment              string
 }
 
-// A packet begins a connection to a port of ours, from another machine.
+// A packet is the first packet of a connection from another machine to a local port.
 type packet struct {
 	proto string // tcp, udp
 	port  uint16
 	v6    bool
 }
 
-// family is the packet's in the words of nft: of chains, and of nfproto.
+// family returns nft's names for the packet's address family: as a chain family, and as a value
+// of nfproto.
 func (p packet) family() (chains, nfproto string) {
 	if p.v6 {
 		return "ip6", "ipv6"
@@ -60,27 +64,27 @@ func (p packet) family() (chains, nfproto string) {
 	return "ip", "ipv4"
 }
 
-// A fate is what becomes of a packet in a chain.
-type fate int
+// A ruleVerdict is the result of running a packet through a rule or a chain.
+type ruleVerdict int
 
 const (
-	goesOn  fate = iota // the chain's end, or return
-	let                 // accepted
-	dropped             // for certain
-	unsure              // a rule that may match may let it in
+	verdictContinue ruleVerdict = iota // no decision: evaluation continues
+	verdictAccept                      // accepted
+	verdictDrop                        // dropped or rejected
+	verdictUnknown                     // a rule that may match may have accepted the packet
 )
 
 const (
-	rulesTime = 5 * time.Second
-	rulesMax  = 16 << 20 // bytes of a ruleset
-	jumpsMax  = 16       // nf_tables allows as many
-	stepsMax  = 100_000  // rules looked at for one packet
+	rulesTimeout = 5 * time.Second // timeout for a program that prints rules
+	rulesMax     = 16 << 20        // bytes of a ruleset
+	jumpsMax     = 16              // the limit of nf_tables
+	stepsMax     = 100_000         // rules evaluated for one packet
 )
 
 var errNoRules = errors.New("doctor: the firewall's rules cannot be read")
 
-// readRules asks nft, and iptables-legacy for what is still in its own tables.
-// It fails where neither tells: the program is not there, or we may not.
+// readRules reads the rules of nft and of iptables-legacy. It fails if neither yields any,
+// because the programs are missing or permission is denied.
 func readRules(ctx context.Context, proc string) (*ruleset, error) {
 	old, oldErr := readLegacy(ctx, proc)
 	var r *ruleset
@@ -99,7 +103,7 @@ func readRules(ctx context.Context, proc string) (*ruleset, error) {
 	return r, nil
 }
 
-// printRules runs a program that prints rules.
+// printRules runs a program that prints rules, and returns its output.
 func printRules(ctx context.Context, name string, args ...string) ([]byte, error) {
 	path := name
 	for _, dir := range []string{"/usr/sbin", "/sbin", "/usr/bin"} {
@@ -108,7 +112,7 @@ func printRules(ctx context.Context, name string, args ...string) ([]byte, error
 			break
 		}
 	}
-	ctx, cancel := context.WithTimeout(ctx, rulesTime)
+	ctx, cancel := context.WithTimeout(ctx, rulesTimeout)
 	defer cancel()
 	raw, err := exec.CommandContext(ctx, path, args...).Output()
 	if err != nil || len(raw) == 0 || len(raw) > rulesMax {
@@ -162,278 +166,283 @@ func (r *ruleset) chain(family, table, name string) *chain {
 	return nil
 }
 
-// drops says which rule or policy certainly drops a packet, and in which base
-// chain; "" if none does.
+// drops describes the rule or policy that certainly drops p, and returns its base chain. why is
+// "" if there is none.
 func (r *ruleset) drops(p packet) (why string, in *chain) {
-	r.steps, r.fates = 0, map[*chain]outcome{}
+	r.steps, r.outcomes = 0, map[*chain]outcome{}
 	family, _ := p.family()
 	for _, c := range r.chains {
 		if c.Hook != "input" && c.Hook != "prerouting" || c.Type != "filter" || c.Family != "inet" && c.Family != family {
 			continue
 		}
-		f, why := r.run(c, p, 0)
-		if f == goesOn && c.Policy == "drop" {
-			f, why = dropped, "the policy of chain "+c.Name+" in table "+c.Table
+		f, why := r.evalChain(c, p, 0)
+		if f == verdictContinue && c.Policy == "drop" {
+			f, why = verdictDrop, "the policy of chain "+c.Name+" in table "+c.Table
 		}
-		if f == dropped {
+		if f == verdictDrop {
 			return why, c
 		}
 	}
 	return "", nil
 }
 
-// run leads a packet through a chain, once however many jumps lead there.
-func (r *ruleset) run(c *chain, p packet, depth int) (fate, string) {
-	o, entered := r.fates[c]
+// evalChain returns a chain's verdict on p. It evaluates each chain only once, however many
+// jumps lead to it.
+func (r *ruleset) evalChain(c *chain, p packet, depth int) (ruleVerdict, string) {
+	o, entered := r.outcomes[c]
 	if !entered {
-		r.fates[c] = outcome{fate: unsure} // for a jump back into it
-		o.fate, o.why = r.walk(c, p, depth)
-		r.fates[c] = o
+		r.outcomes[c] = outcome{verdict: verdictUnknown} // the result if the chain jumps back to itself
+		o.verdict, o.why = r.evalRules(c, p, depth)
+		r.outcomes[c] = o
 	}
-	return o.fate, o.why
+	return o.verdict, o.why
 }
 
-func (r *ruleset) walk(c *chain, p packet, depth int) (fate, string) {
+// evalRules runs p through the rules of c in order.
+func (r *ruleset) evalRules(c *chain, p packet, depth int) (ruleVerdict, string) {
 	if depth > jumpsMax {
-		return unsure, ""
+		return verdictUnknown, ""
 	}
-	maybe := false
+	maybeAccepted := false
 	for i, u := range c.rules {
 		if r.steps++; r.steps > stepsMax {
-			return unsure, ""
+			return verdictUnknown, ""
 		}
-		f, why, certain := r.apply(u, p, depth)
-		if f == dropped && certain && why == "" {
+		f, why, certain := r.evalRule(u, p, depth)
+		if f == verdictDrop && certain && why == "" {
 			why = fmt.Sprintf("rule %d of chain %s in table %s", i+1, c.Name, c.Table)
 		}
 		switch {
-		case f == goesOn:
-		case f == unsure, !certain && f == let:
-			maybe = true // it may have been let in already
+		case f == verdictContinue:
+		case f == verdictUnknown, !certain && f == verdictAccept:
+			maybeAccepted = true
 		case !certain:
 			// a rule that may drop proves nothing
-		case maybe && f == dropped:
-			return unsure, ""
-		case f == returned:
-			return end(maybe)
+		case maybeAccepted && f == verdictDrop:
+			return verdictUnknown, ""
+		case f == verdictReturn:
+			return endOfChain(maybeAccepted)
 		default:
 			return f, why
 		}
 	}
-	return end(maybe)
+	return endOfChain(maybeAccepted)
 }
 
-func end(maybe bool) (fate, string) {
-	if maybe {
-		return unsure, ""
+// endOfChain returns the verdict for a packet that leaves a chain without a decision.
+func endOfChain(maybeAccepted bool) (ruleVerdict, string) {
+	if maybeAccepted {
+		return verdictUnknown, ""
 	}
-	return goesOn, ""
+	return verdictContinue, ""
 }
 
-// returned is goesOn with the rest of the chain left out.
-const returned fate = 100
+// verdictReturn is like verdictContinue, but skips the rest of the current chain.
+const verdictReturn ruleVerdict = 100
 
-// apply says what a rule does with a packet, and whether it matches for
-// certain.
-func (r *ruleset) apply(u rule, p packet, depth int) (f fate, why string, certain bool) {
+// evalRule returns a rule's verdict on p, and whether the rule certainly matches.
+func (r *ruleset) evalRule(u rule, p packet, depth int) (f ruleVerdict, why string, certain bool) {
 	certain = true
 	for _, x := range u.Expr {
 		for key, raw := range x {
 			switch key {
 			case "match":
 				switch r.match(u, raw, p) {
-				case no:
-					return goesOn, "", true
-				case perhaps:
+				case noMatch:
+					return verdictContinue, "", true
+				case maybeMatch:
 					certain = false
 				}
 			case "accept":
-				return let, "", certain
+				return verdictAccept, "", certain
 			case "drop", "reject":
-				return dropped, "", certain
+				return verdictDrop, "", certain
 			case "return":
-				return returned, "", certain
+				return verdictReturn, "", certain
 			case "jump", "goto":
 				var to struct{ Target string }
 				if json.Unmarshal(raw, &to) != nil {
-					return unsure, "", false
+					return verdictUnknown, "", false
 				}
-				return r.enter(u, to.Target, key == "goto", p, depth, certain)
+				return r.evalJump(u, to.Target, key == "goto", p, depth, certain)
 			case "vmap":
-				return r.verdictMap(u, raw, p, depth, certain)
+				return r.evalVerdictMap(u, raw, p, depth, certain)
 			case "counter", "log", "comment", "mangle", "notrack", "meta":
 			default: // limits, quotas, extensions of iptables
 				certain = false
 			}
 		}
 	}
-	return goesOn, "", certain
+	return verdictContinue, "", certain
 }
 
-// enter follows a jump. What a goto's chain lets pass leaves this one, too.
-func (r *ruleset) enter(u rule, target string, final bool, p packet, depth int, certain bool) (fate, string, bool) {
+// evalJump follows a jump, or a goto if isGoto is set. After a goto, a packet that leaves the
+// target chain also leaves the current one.
+func (r *ruleset) evalJump(u rule, target string, isGoto bool, p packet, depth int, certain bool) (ruleVerdict, string, bool) {
 	c := r.chain(u.Family, u.Table, target)
 	if c == nil {
-		return unsure, "", false
+		return verdictUnknown, "", false
 	}
-	f, why := r.run(c, p, depth+1)
-	if f == goesOn && final {
-		f = returned
+	f, why := r.evalChain(c, p, depth+1)
+	if f == verdictContinue && isGoto {
+		f = verdictReturn
 	}
 	return f, why, certain
 }
 
-// verdictMap is a rule such as `ct state vmap { established : accept }`.
-func (r *ruleset) verdictMap(u rule, raw json.RawMessage, p packet, depth int, certain bool) (fate, string, bool) {
+// evalVerdictMap evaluates a rule such as `ct state vmap { established : accept }`.
+func (r *ruleset) evalVerdictMap(u rule, raw json.RawMessage, p packet, depth int, certain bool) (ruleVerdict, string, bool) {
 	var m struct {
 		Key  json.RawMessage
 		Data struct{ Set [][2]json.RawMessage }
 	}
 	if json.Unmarshal(raw, &m) != nil || m.Data.Set == nil {
-		return unsure, "", false
+		return verdictUnknown, "", false
 	}
 	maybe := false
 	for _, pair := range m.Data.Set {
 		match, err := json.Marshal(map[string]json.RawMessage{"op": json.RawMessage(`"=="`), "left": m.Key, "right": pair[0]})
 		var verdict map[string]json.RawMessage
 		if err != nil || json.Unmarshal(pair[1], &verdict) != nil {
-			return unsure, "", false
+			return verdictUnknown, "", false
 		}
 		switch r.match(u, match, p) {
-		case perhaps:
+		case maybeMatch:
 			maybe = true
-		case yes:
-			return r.apply(rule{Family: u.Family, Table: u.Table, Expr: []map[string]json.RawMessage{verdict}}, p, depth)
+		case matches:
+			return r.evalRule(rule{Family: u.Family, Table: u.Table, Expr: []map[string]json.RawMessage{verdict}}, p, depth)
 		}
 	}
 	if maybe {
-		return unsure, "", false
+		return verdictUnknown, "", false
 	}
-	return goesOn, "", certain
+	return verdictContinue, "", certain
 }
 
-// An answer says whether a match fits a packet.
-type answer int
+// A matchResult is the three-valued result of matching a packet.
+type matchResult int
 
 const (
-	no answer = iota
-	yes
-	perhaps
+	noMatch matchResult = iota
+	matches
+	maybeMatch
 )
 
-func not(a answer) answer {
+func negate(a matchResult) matchResult {
 	switch a {
-	case no:
-		return yes
-	case yes:
-		return no
+	case noMatch:
+		return matches
+	case matches:
+		return noMatch
 	}
-	return perhaps
+	return maybeMatch
 }
 
-func is(b bool) answer {
+func resultOf(b bool) matchResult {
 	if b {
-		return yes
+		return matches
 	}
-	return no
+	return noMatch
 }
 
-func (r *ruleset) match(u rule, raw json.RawMessage, p packet) answer {
+// match evaluates one match expression of rule u against p.
+func (r *ruleset) match(u rule, raw json.RawMessage, p packet) matchResult {
 	var m struct {
 		Op          string
 		Left, Right json.RawMessage
 	}
 	if json.Unmarshal(raw, &m) != nil {
-		return perhaps
+		return maybeMatch
 	}
-	value, a := fieldOf(m.Left, p)
+	value, a := packetField(m.Left, p)
 	if value == nil {
 		return a
 	}
-	switch fits := r.in(u, m.Right, value); m.Op {
+	switch fits := r.matchRight(u, m.Right, value); m.Op {
 	case "==", "in":
 		return fits
 	case "!=":
-		return not(fits)
+		return negate(fits)
 	}
-	return perhaps
+	return maybeMatch
 }
 
-// fieldOf returns what a packet has in the field that a match looks at; nil
-// and an answer where the field decides by itself.
-func fieldOf(raw json.RawMessage, p packet) (any, answer) {
+// packetField returns p's value of the field on the left of a match. If the field alone decides
+// the match, it returns nil and the result.
+func packetField(raw json.RawMessage, p packet) (any, matchResult) {
 	var left struct {
 		Payload *struct{ Protocol, Field string }
 		Meta    *struct{ Key string }
 		Ct      *struct{ Key string }
 	}
 	if json.Unmarshal(raw, &left) != nil {
-		return nil, perhaps
+		return nil, maybeMatch
 	}
 	_, nfproto := p.family()
-	other := map[bool]string{false: "ip6", true: "ip"}[p.v6] // a header that this packet has not
+	other := map[bool]string{false: "ip6", true: "ip"}[p.v6] // the IP header that p lacks
 	switch {
 	case left.Payload != nil && left.Payload.Field == "dport":
 		if left.Payload.Protocol != "th" && left.Payload.Protocol != p.proto {
-			return nil, no
+			return nil, noMatch
 		}
-		return float64(p.port), yes
+		return float64(p.port), matches
 	case left.Payload != nil && left.Payload.Protocol == other:
-		return nil, no
+		return nil, noMatch
 	case left.Payload != nil && left.Payload.Protocol == "ip" && left.Payload.Field == "protocol",
 		left.Payload != nil && left.Payload.Protocol == "ip6" && left.Payload.Field == "nexthdr",
 		left.Meta != nil && left.Meta.Key == "l4proto":
-		return p.proto, yes
+		return p.proto, matches
 	case left.Payload != nil && slices.Contains([]string{"icmp", "icmpv6", "sctp", "dccp"}, left.Payload.Protocol),
 		left.Payload != nil && (left.Payload.Protocol == "tcp" || left.Payload.Protocol == "udp") && left.Payload.Protocol != p.proto:
-		return nil, no
+		return nil, noMatch
 	case left.Meta != nil && left.Meta.Key == "nfproto":
-		return nfproto, yes
+		return nfproto, matches
 	case left.Meta != nil && (left.Meta.Key == "iifname" || left.Meta.Key == "iif"):
-		return elsewhere, yes
+		return externalInterface, matches
 	case left.Ct != nil && left.Ct.Key == "state":
-		return "new", yes
+		return "new", matches
 	}
-	return nil, perhaps
+	return nil, maybeMatch
 }
 
-// elsewhere stands for any interface but loopback.
+// anyInterface is the type of externalInterface, which stands for any interface but loopback.
 type anyInterface struct{}
 
-var elsewhere = anyInterface{}
+var externalInterface = anyInterface{}
 
-// in says whether a value is what stands on the right of a match: a value, a
-// range, a list, or a set by name.
-func (r *ruleset) in(u rule, raw json.RawMessage, value any) answer {
+// matchRight matches value against the right side of a match: a value, a range, a list or a
+// named set.
+func (r *ruleset) matchRight(u rule, raw json.RawMessage, value any) matchResult {
 	var right any
 	if json.Unmarshal(raw, &right) != nil {
-		return perhaps
+		return maybeMatch
 	}
-	return r.fits(u, right, value, 0)
+	return r.matchValue(u, right, value, 0)
 }
 
-func (r *ruleset) fits(u rule, right, value any, depth int) answer {
+// matchValue is matchRight for a decoded right side. depth counts the named sets entered.
+func (r *ruleset) matchValue(u rule, right, value any, depth int) matchResult {
 	switch v := right.(type) {
 	case string:
 		if name, ok := strings.CutPrefix(v, "@"); ok {
 			elem, known := r.sets[u.Family+"/"+u.Table+"/"+name]
 			var list any
 			if !known || depth > 0 || json.Unmarshal(elem, &list) != nil && len(elem) > 0 {
-				return perhaps
+				return maybeMatch
 			}
-			return r.fits(u, list, value, depth+1)
+			return r.matchValue(u, list, value, depth+1)
 		}
-		if value == elsewhere {
+		if value == externalInterface {
 			if v == "lo" {
-				return no
+				return noMatch
 			}
-			return perhaps
+			return maybeMatch
 		}
-		return is(v == value)
+		return resultOf(v == value)
 	case float64:
-		return is(v == value)
+		return resultOf(v == value)
 	case nil:
-		return no // an empty set
+		return noMatch // an empty set
 	case []any:
 		return r.anyOf(u, v, value, depth)
 	case map[string]any:
@@ -441,28 +450,28 @@ func (r *ruleset) fits(u rule, right, value any, depth int) answer {
 			return r.anyOf(u, set, value, depth)
 		}
 		if elem, ok := v["elem"].(map[string]any); ok {
-			return r.fits(u, elem["val"], value, depth)
+			return r.matchValue(u, elem["val"], value, depth)
 		}
 		port, isPort := value.(float64)
 		if ends, ok := v["range"].([]any); ok && len(ends) == 2 && isPort {
 			low, ok1 := ends[0].(float64)
 			high, ok2 := ends[1].(float64)
 			if ok1 && ok2 {
-				return is(low <= port && port <= high)
+				return resultOf(low <= port && port <= high)
 			}
 		}
 	}
-	return perhaps
+	return maybeMatch
 }
 
-func (r *ruleset) anyOf(u rule, list []any, value any, depth int) answer {
-	out := no
+func (r *ruleset) anyOf(u rule, list []any, value any, depth int) matchResult {
+	out := noMatch
 	for _, v := range list {
-		switch r.fits(u, v, value, depth) {
-		case yes:
-			return yes
-		case perhaps:
-			out = perhaps
+		switch r.matchValue(u, v, value, depth) {
+		case matches:
+			return matches
+		case maybeMatch:
+			out = maybeMatch
 		}
 	}
 	return out

@@ -6,7 +6,7 @@ import (
 	"outrider/node/api/wire"
 )
 
-// checkStore names the shares of the running node's store that are full.
+// checkStore reports the quotas of the running node's store that are full.
 func checkStore(_ context.Context, e Env) (out []Finding) {
 	for _, s := range e.Running.Shares {
 		what, key := "Messages", "store.limit_mb"
@@ -16,16 +16,16 @@ func checkStore(_ context.Context, e Env) (out []Finding) {
 		case "files":
 			what, key = "Files", "store.files_limit_mb"
 		}
-		out = append(out, found("store-full", "what", what, "used", size(s.Used), "limit", size(s.Limit), "key", key))
+		out = append(out, found("store-full", "what", what, "used", formatBytes(s.Used), "limit", formatBytes(s.Limit), "key", key))
 	}
 	return out
 }
 
-// checkFileSpace tells of the files that wait for space. It names no user, because findings
+// checkFileSpace reports file transfers that wait for space. It names no user, because findings
 // go into support reports.
 func checkFileSpace(_ context.Context, e Env) (out []Finding) {
 	for _, w := range e.Running.Warnings {
-		missing := size(w.Bytes + 999_999)
+		missing := formatBytes(w.Bytes + 999_999)
 		switch w.Code {
 		case wire.FilesWaitDisk:
 			out = append(out, found("files-wait-disk", "missing", missing, "dir", e.Dir))

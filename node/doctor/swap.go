@@ -13,7 +13,7 @@ import (
 	"outrider/node/internal/machine"
 )
 
-// checkSwap names swap that can take the open keys of a node.
+// checkSwap reports swap through which users' unlocked keys could reach a disk.
 func checkSwap(_ context.Context, e Env) []Finding {
 	open := OpenSwap(e.Proc, e.Sys, e.Running.PID)
 	if len(open) == 0 {
@@ -22,27 +22,28 @@ func checkSwap(_ context.Context, e Env) []Finding {
 	return []Finding{found("swap-open", "swap", join(open))}
 }
 
-// OpenSwap names swap that writes what is in a process's memory to a disk as it is.
-// The packaged service uses no swap at all, and a process that has locked its memory
-// (mlockall(2)) none either. pid may be 0. proc and sys are where /proc and /sys lie.
+// OpenSwap lists the swap areas that could write the memory of process pid to a disk
+// unencrypted. It returns none if the process cannot swap, because its control group forbids it
+// (as in the packaged service) or it has locked its memory (mlockall(2)). pid is 0 if there is
+// no process. proc and sys are the mount points of procfs and sysfs.
 func OpenSwap(proc, sys string, pid int) (open []string) {
-	if pid > 0 && (swapless(proc, sys, strconv.Itoa(pid)) || Locked(proc, strconv.Itoa(pid))) {
+	if pid > 0 && (cgroupForbidsSwap(proc, sys, strconv.Itoa(pid)) || Locked(proc, strconv.Itoa(pid))) {
 		return nil
 	}
 	raw, err := os.ReadFile(filepath.Join(proc, "swaps"))
 	if err != nil {
 		return nil
 	}
-	for _, name := range swaps(string(raw)) {
-		if !sealedSwap(sys, name) {
+	for _, name := range parseSwaps(string(raw)) {
+		if !isSafeSwap(sys, name) {
 			open = append(open, name)
 		}
 	}
 	return open
 }
 
-// Locked reports whether all of a process's memory stays where it is. What is locked
-// is counted by address, so it is never less than what is there.
+// Locked reports whether a process has locked all its memory. VmLck counts address space, so in
+// that case it is at least the resident size.
 func Locked(proc, pid string) bool {
 	raw, err := os.ReadFile(filepath.Join(proc, pid, "status"))
 	if err != nil {
@@ -57,8 +58,8 @@ func Locked(proc, pid string) bool {
 	return kB["VmLck:"] > 0 && kB["VmLck:"] >= kB["VmRSS:"]
 }
 
-// swaps lists files and devices in the form of proc_swaps(5).
-func swaps(text string) (out []string) {
+// parseSwaps returns the files and devices listed in the text of proc_swaps(5).
+func parseSwaps(text string) (out []string) {
 	for line := range strings.Lines(text) {
 		name, _, _ := strings.Cut(strings.TrimSpace(line), " ")
 		if name, _, _ = strings.Cut(name, "\t"); strings.HasPrefix(name, "/") {
@@ -68,22 +69,22 @@ func swaps(text string) (out []string) {
 	return out
 }
 
-// sealedSwap reports whether what goes there is compressed in memory, or
-// encrypted on its way to the disk.
-func sealedSwap(sys, name string) bool {
+// isSafeSwap reports whether a swap area stays in RAM (zram) or is encrypted before it reaches
+// a disk.
+func isSafeSwap(sys, name string) bool {
 	if base := filepath.Base(name); strings.HasPrefix(name, "/dev/zram") {
 		back, err := os.ReadFile(filepath.Join(sys, "block", base, "backing_dev"))
 		to := strings.TrimSpace(string(back))
-		return err != nil || to == "none" || to == "" || sealedSwap(sys, to)
+		return err != nil || to == "none" || to == "" || isSafeSwap(sys, to)
 	}
 	if real, err := filepath.EvalSymlinks(name); err == nil {
 		name = real
 	}
 	if strings.HasPrefix(name, "/dev/") {
-		return sealedDevice(filepath.Join(sys, "class/block", filepath.Base(name)), 0)
+		return isEncryptedDevice(filepath.Join(sys, "class/block", filepath.Base(name)), 0)
 	}
 	device, ok := deviceOf(sys, name)
-	return ok && sealedDevice(device, 0)
+	return ok && isEncryptedDevice(device, 0)
 }
 
 // deviceOf returns the sysfs directory of the block device that holds a file.
@@ -93,8 +94,9 @@ func deviceOf(sys, name string) (string, bool) {
 	return filepath.Join(sys, "dev/block", fmt.Sprintf("%d:%d", unix.Major(uint64(st.Dev)), unix.Minor(uint64(st.Dev)))), err == nil
 }
 
-// sealedDevice looks for dm-crypt in a block device, or below each part of it.
-func sealedDevice(at string, depth int) bool {
+// isEncryptedDevice reports whether the block device with sysfs directory at is a dm-crypt
+// device, or is built only from such devices.
+func isEncryptedDevice(at string, depth int) bool {
 	if uuid, err := os.ReadFile(filepath.Join(at, "dm/uuid")); err == nil && strings.HasPrefix(string(uuid), "CRYPT-") {
 		return true
 	}
@@ -103,15 +105,16 @@ func sealedDevice(at string, depth int) bool {
 		return false
 	}
 	for _, d := range below {
-		if !sealedDevice(filepath.Join(at, "slaves", d.Name()), depth+1) {
+		if !isEncryptedDevice(filepath.Join(at, "slaves", d.Name()), depth+1) {
 			return false
 		}
 	}
 	return true
 }
 
-// swapless reports whether a process may not be swapped out (MemorySwapMax=0).
-func swapless(proc, sys, pid string) bool {
+// cgroupForbidsSwap reports whether a control group of the process has a swap limit of zero
+// (MemorySwapMax=0).
+func cgroupForbidsSwap(proc, sys, pid string) bool {
 	raw, err := os.ReadFile(filepath.Join(proc, pid, "cgroup"))
 	if err != nil {
 		return false

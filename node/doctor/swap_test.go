@@ -85,7 +85,7 @@ func TestSwap(t *testing.T) {
 func FuzzSwaps(f *testing.F) {
 	f.Add("Filename\tType\n/dev/dm-1  partition 1 0 -2\n/a\\040b file")
 	f.Fuzz(func(t *testing.T, text string) {
-		for _, name := range swaps(text) {
+		for _, name := range parseSwaps(text) {
 			if name == "" || name[0] != '/' {
 				t.Errorf("%q", name)
 			}

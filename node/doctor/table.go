@@ -8,14 +8,14 @@ import (
 // A Severity says how bad a finding is.
 type Severity string
 
-// The severities. Both make `outrider doctor` end with a code of its own.
+// The severities of Examine's findings. Either makes `outrider doctor` exit with a non-zero code.
 const (
-	Fault   Severity = "fault"   // something does not work, or mail is in danger
+	Fault   Severity = "fault"   // something does not work, or messages are at risk
 	Warning Severity = "warning" // works for now, or works badly
 )
 
-// A Kind is something that can be wrong. Words in braces stand for what was
-// found.
+// A Kind is the template for one type of finding. Sentence describes the problem and Cure the
+// fix. Words in braces are placeholders.
 type Kind struct {
 	ID       string
 	Severity Severity
@@ -23,8 +23,8 @@ type Kind struct {
 	Cure     string
 }
 
-// Kinds is the one table of findings; FINDINGS.md is written from it. An id
-// stays what it is once released.
+// Kinds lists all types of finding, and FINDINGS.md is generated from it. A released ID never
+// changes.
 var Kinds = []Kind{
 	{"not-initialised", Fault, "There is no node in {dir}.", "Run `outrider init`, or name the data directory with --dir."},
 	{"no-network", Warning, "This node belongs to no network.", "Run `outrider network create NAME` for a new one, or `outrider join LINK`."},
@@ -139,7 +139,7 @@ var Kinds = []Kind{
 	{"atak-old-tls", Warning, "The TAK bridge takes TLS 1.2, which shows client certificates to whoever listens.", "Run `outrider config set atak.tls12 false`, unless a client does not support TLS 1.3."},
 }
 
-// A Finding is a Kind that was found here and now.
+// A Finding is a problem found on this machine: a Kind with its placeholders filled in.
 type Finding struct {
 	ID       string   `json:"id"`
 	Severity Severity `json:"severity"`
@@ -147,8 +147,8 @@ type Finding struct {
 	Cure     string   `json:"cure"`
 }
 
-// found makes a finding; pairs are the words in braces and what they stand
-// for. An id or word that the table does not have is a mistake of ours.
+// found returns the finding with the given ID. pairs alternates placeholder names and their
+// values. It panics if Kinds lacks the ID.
 func found(id string, pairs ...string) Finding {
 	for _, k := range Kinds {
 		if k.ID != id {
@@ -163,7 +163,7 @@ func found(id string, pairs ...string) Finding {
 	panic("doctor: no finding is called " + id)
 }
 
-// Markdown writes the table as FINDINGS.md has it.
+// Markdown renders Kinds for FINDINGS.md.
 func Markdown() string {
 	var b strings.Builder
 	for _, k := range Kinds {
