@@ -18,46 +18,48 @@ import (
 	"outrider/store/vault"
 )
 
-// atFloor is set by tests, which seal hundreds of keys.
-var atFloor atomic.Bool
+// useMinimumCost is set by tests, which encrypt hundreds of keys.
+var useMinimumCost atomic.Bool
 
-// SealAtFloor makes passwords cost as little as a node still opens, in this
-// process and from now on. It is for tests.
-func SealAtFloor() { atFloor.Store(true) }
+// SealAtFloor makes KeyCost return the lowest password-hashing cost that a node accepts, for
+// the rest of this process. It is for tests.
+func SealAtFloor() { useMinimumCost.Store(true) }
 
-// KeyCost is what a password costs to try, wherever a node seals under one.
+// KeyCost returns the password-hashing parameters for everything that a node encrypts with a
+// password.
 func KeyCost() kdf.Params {
-	if atFloor.Load() {
+	if useMinimumCost.Load() {
 		return kdf.Floor()
 	}
 	return kdf.Default()
 }
 
-// Accounts are the files of the users who live on this node: their keys, as their
-// passwords sealed them, and their vaults.
+// Accounts manages the files of the users hosted on this node. Each user has a keystore (their
+// keys, encrypted with their password) and a vault (the erasable secrets that decrypt their
+// messages). It implements chat.Accounts.
 type Accounts struct {
-	dir     string // of all users
-	shelf   *keep.Shelf
+	dir     string      // the parent of all users' directories
+	shelf   *keep.Shelf // the quarantine for corrupt files
 	folders *folders
-	state   hosts
-	rule    atomic.Pointer[func(identity.UserID, []byte) error]
+	state   hostedState
+	rule    atomic.Pointer[func(identity.UserID, []byte) error] // optional check of new passwords
 }
 
-// hosts is what the state file says of the users.
-type hosts interface {
+// hostedState gives access to the list of hosted users in the state file.
+type hostedState interface {
 	hostedUsers() []hosted
-	// countAside notes that a user's keys are replaced once more. Before that is
-	// written it has the next ones prepared.
+	// countAside increments the number of times that a user's keys were replaced, and returns
+	// the new count. Before it saves the count, it calls prepare to write the new keys.
 	countAside(user identity.UserID, prepare func(aside uint32) error) (aside uint32, err error)
 }
 
-func newAccounts(dir string, shelf *keep.Shelf, state hosts) *Accounts {
+func newAccounts(dir string, shelf *keep.Shelf, state hostedState) *Accounts {
 	return &Accounts{dir: dir, shelf: shelf, folders: newFolders(shelf), state: state}
 }
 
 var _ chat.Accounts = (*Accounts)(nil)
 
-// folder is where a user's files lie.
+// folder returns the directory of a user's files.
 func (a *Accounts) folder(user identity.UserID) string { return filepath.Join(a.dir, user.String()) }
 
 // Users returns the users hosted on this node.
@@ -70,7 +72,8 @@ func (a *Accounts) Users() ([]identity.UserID, error) {
 	return ids, nil
 }
 
-// Keystore returns a hosted user's keys as their password sealed them.
+// Keystore returns a hosted user's keys, encrypted with their password. It first completes any
+// key or password change that a crash interrupted.
 func (a *Accounts) Keystore(user identity.UserID) ([]byte, error) {
 	if err := a.settle(user); err != nil {
 		return nil, err
@@ -84,8 +87,8 @@ func (a *Accounts) Keystore(user identity.UserID) ([]byte, error) {
 	return a.readKeystore(user)
 }
 
-// dropRuinedVault sets a vault aside of which nothing can be read, with all it
-// opened: the user goes on with a new one.
+// dropRuinedVault sets aside a vault that is wholly unreadable, and with it the messages that
+// it decrypted. The user continues with a new vault.
 func (a *Accounts) dropRuinedVault(user identity.UserID) error {
 	dir := filepath.Join(a.folder(user), Vault)
 	if !vault.Ruined(dir, vault.Options{}) {
@@ -111,8 +114,8 @@ func (a *Accounts) readKeystore(user identity.UserID) ([]byte, error) {
 	return sealed, nil
 }
 
-// SaveKeystore replaces a keystore, all or nothing, and overwrites the one before:
-// its password may be somebody else's one day.
+// SaveKeystore replaces a keystore atomically. It overwrites the old one, whose password may
+// leak one day.
 func (a *Accounts) SaveKeystore(user identity.UserID, sealed []byte) error {
 	dir := a.folder(user)
 	if err := os.MkdirAll(dir, 0o700); err != nil {
@@ -124,11 +127,11 @@ func (a *Accounts) SaveKeystore(user identity.UserID, sealed []byte) error {
 	return errors.Join(keep.SyncDir(a.dir), keep.SyncDir(filepath.Dir(a.dir)))
 }
 
-// OpenVault opens the vault of a hosted user, empty at first. What the disk has
-// damaged costs the keys in it, not the user's way in.
+// OpenVault opens a hosted user's vault with its key kek, creating it if necessary. Partial
+// corruption loses the affected secrets, but does not prevent a login.
 func (a *Accounts) OpenVault(user identity.UserID, kek [32]byte) (chat.Vault, error) {
 	v, err := a.folders.Open(a.folder(user), kek)
-	if errors.Is(err, vault.ErrLost) { // the root of its pages is gone, which only the key could show; the next login finds a new vault
+	if errors.Is(err, vault.ErrLost) { // the root page is lost, which only the key can reveal; the next login gets a new vault
 		err = errors.Join(err, a.renewVault(user))
 	}
 	if errors.Is(err, vault.ErrWrongKey) { // the password was changed while this one was being checked
@@ -140,7 +143,7 @@ func (a *Accounts) OpenVault(user identity.UserID, kek [32]byte) (chat.Vault, er
 	return Secrets{v}, nil
 }
 
-// Secrets is a user's vault with the errors chat knows.
+// Secrets adapts an open vault to chat.Vault, translating its errors.
 type Secrets struct{ OpenVault }
 
 // Get returns one secret; secret.ErrNone means that there is none.
@@ -152,7 +155,7 @@ func (v Secrets) Get(id [16]byte) ([]byte, error) {
 	return value, err
 }
 
-// OpenKeys opens a user's keys by their password.
+// OpenKeys decrypts a user's keys with their password.
 func (a *Accounts) OpenKeys(ctx context.Context, user identity.UserID, password []byte) (chat.Keys, error) {
 	sealed, err := a.Keystore(user)
 	if err != nil {
@@ -161,9 +164,9 @@ func (a *Accounts) OpenKeys(ctx context.Context, user identity.UserID, password 
 	return chat.OpenKeys(ctx, user, password, sealed)
 }
 
-// Lock puts a user's keys under a new password, also those that were set aside under
-// the earlier one. old is nil where a recovery sheet stands for it. The error wraps
-// ErrLater when the new password counts all the same.
+// Lock changes a user's password. It also re-encrypts keys that were set aside under the old
+// password. old is nil if the user gave a recovery phrase instead. If the error wraps ErrLater,
+// the new password is in effect nevertheless.
 func (a *Accounts) Lock(ctx context.Context, user identity.UserID, name string, keys chat.Keys, old, password []byte) error {
 	if err := a.checkPassword(user, name, password); err != nil {
 		return fmt.Errorf("home: seal keys: %w", err)
@@ -176,22 +179,23 @@ func (a *Accounts) Lock(ctx context.Context, user identity.UserID, name string, 
 	return a.folders.Lock(ctx, a.folder(user), user, keys, password, KeyCost())
 }
 
-// SaveRecovery keeps a copy of the user's keys that their recovery sheet opens.
+// SaveRecovery stores the recovery copy: the user's keys, encrypted with their recovery phrase.
 func (a *Accounts) SaveRecovery(user identity.UserID, sealed []byte) error {
 	return writeError(Recovery, a.folders.Save(a.folder(user), Recovery, sealed))
 }
 
-// HasRecovery reports whether there is such a copy.
+// HasRecovery reports whether a user has a recovery copy.
 func (a *Accounts) HasRecovery(user identity.UserID) bool {
 	return keep.Exists(filepath.Join(a.folder(user), Recovery))
 }
 
-// EndRecovery removes that copy.
+// EndRecovery erases a user's recovery copy.
 func (a *Accounts) EndRecovery(user identity.UserID) error {
 	return writeError(Recovery, a.folders.Erase(a.folder(user), Recovery))
 }
 
-// Recover finds the user whose keys a recovery sheet opens here.
+// Recover returns the hosted user whose recovery copy decrypts with seed, the secret that a
+// recovery phrase encodes.
 func (a *Accounts) Recover(seed [32]byte) (user identity.UserID, keys chat.Keys, ok bool) {
 	own := identity.PrivateKeyFromSeed(seed).Public()
 	for _, u := range a.state.hostedUsers() {
@@ -209,7 +213,7 @@ func (a *Accounts) Recover(seed [32]byte) (user identity.UserID, keys chat.Keys,
 	return user, keys, false
 }
 
-// asideOf returns how often a user's keys were replaced here.
+// asideOf returns how many times a user's keys have been replaced on this node.
 func (a *Accounts) asideOf(id identity.UserID) uint32 {
 	list := a.state.hostedUsers()
 	if at := slices.IndexFunc(list, func(u hosted) bool { return u.ID == id }); at >= 0 {

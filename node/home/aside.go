@@ -14,10 +14,10 @@ import (
 	"outrider/store/keep"
 )
 
-// Keys of a user that were replaced are set aside with the vault they open, as
-// sealed as they were. The state file decides: it counts how often that happened.
-// Before the count is written the old keys are the user's, from then on the new
-// ones, which lie ready; the files follow in settle, after a crash too.
+// When a user's keys are replaced, the old keystore and its vault are "set aside": moved, still
+// encrypted, to the directory aside-N. N is a counter in the state file, and saving it commits
+// the replacement. The new keystore is written beforehand as next-N. Afterwards settle moves
+// the files into place, also after a crash.
 
 func (a *Accounts) nextKeystore(id identity.UserID, aside uint32) string {
 	return filepath.Join(a.folder(id), "next-"+strconv.FormatUint(uint64(aside), 10))
@@ -27,14 +27,13 @@ func (a *Accounts) asideDir(id identity.UserID, aside uint32) string {
 	return filepath.Join(a.folder(id), "aside-"+strconv.FormatUint(uint64(aside), 10))
 }
 
-// prepare lays a user's next keystore ready.
+// prepare writes a user's next keystore, which takes effect once the counter reaches aside.
 func (a *Accounts) prepare(id identity.UserID, aside uint32, sealed []byte) error {
-	return replaceTwice(a.nextKeystore(id, aside), sealed)
+	return writeRedundant(a.nextKeystore(id, aside), sealed)
 }
 
-// renewVault sets a vault aside that cannot be read any more: the same keystore
-// becomes the next one. Nothing of the keys stays with the vault, which they do not
-// open either.
+// renewVault sets an unreadable vault aside, and keeps the user's keystore and recovery copy in
+// use. It erases their copies beside the old vault, which they cannot decrypt anyway.
 func (a *Accounts) renewVault(id identity.UserID) error {
 	sealed, err := a.readKeystore(id)
 	if err != nil {
@@ -45,21 +44,21 @@ func (a *Accounts) renewVault(id identity.UserID) error {
 		return err
 	}
 	sheet := filepath.Join(a.folder(id), Recovery)
-	recovery, _, noSheet := keep.Look(sheet, nil)
+	recovery, _, lookErr := keep.Look(sheet, nil)
 	if err := a.settle(id); err != nil {
 		return err
 	}
-	if noSheet == nil { // the sheet is as good as before
-		if err := replaceTwice(sheet, recovery); err != nil {
+	if lookErr == nil { // the recovery phrase stays valid
+		if err := writeRedundant(sheet, recovery); err != nil {
 			return err
 		}
 	}
 	return a.folders.Bare(a.asideDir(id, aside))
 }
 
-// settle brings a user's files to what the state says: old keystore, recovery
-// copy and vault into a folder of their own, the new keystore into its place.
-// Each step is done or not; doing all again after a crash ends the same.
+// settle completes a committed key replacement: it moves the old keystore, recovery copy and
+// vault aside, and installs the new keystore. It is idempotent, so it can be repeated after a
+// crash.
 func (a *Accounts) settle(id identity.UserID) error {
 	aside := a.asideOf(id)
 	next := a.nextKeystore(id, aside)
@@ -95,7 +94,7 @@ func (a *Accounts) setFilesAside(id identity.UserID, aside uint32, next string) 
 	return errors.Join(keep.Erase(next, a.shelf), keep.SyncDir(a.folder(id)))
 }
 
-// moveOnce moves a file with its copy, or a folder, unless that was done.
+// moveOnce moves a directory, or a file and its redundant copy, unless to exists already.
 func moveOnce(from, to string) error {
 	if _, err := os.Lstat(to); err == nil {
 		return nil
@@ -108,7 +107,9 @@ func moveOnce(from, to string) error {
 	return nil
 }
 
-// Outgrown is chat.Outgrown.
+// Outgrown implements chat.Outgrown. If the user's keys were replaced and the messages stored
+// under the old keys have yet to be set aside, it returns the replacement's number, and a
+// function that records that they have been. Otherwise it returns 0.
 func (a *Accounts) Outgrown(id identity.UserID) (uint32, func() error, error) {
 	aside := a.asideOf(id)
 	if aside == 0 {
@@ -124,7 +125,7 @@ func (a *Accounts) Outgrown(id identity.UserID) (uint32, func() error, error) {
 	return aside, func() error { return writeError(mark, keep.Replace(mark, nil)) }, nil
 }
 
-// Aside lists what the content of replaced keys is called.
+// Aside returns the IDs under which the messages of replaced keys are stored.
 func (a *Accounts) Aside() (out []identity.UserID) {
 	for _, u := range a.state.hostedUsers() {
 		for n := range u.Aside {

@@ -10,19 +10,21 @@ import (
 	"outrider/mesh/identity"
 )
 
-// clients is a folder with the keys that TAK certificates or API tokens open.
-type clients string
+// A clientKeyDir is a directory with one file for each TAK certificate or API token. Each file
+// starts with a user's ID, and holds that user's keys encrypted for the client.
+type clientKeyDir string
 
-// serialLength tells a client's file from what lies beside it.
+// serialLength is the length of a client file's name, which distinguishes it from its companion
+// files.
 const serialLength = 32
 
-// tell gives the TAK clients of the user in folder dir the new key of the vault.
-// One that has not come since they can be told must be enrolled again, and is told
-// so when it comes.
-func (c clients) tell(dir string, kek [32]byte) error {
+// distributeKey gives the new vault key kek to each client of the user whose directory is dir.
+// A client that has no public key on record (ErrStranger) is skipped. It must be enrolled
+// again, and is told so when it connects.
+func (c clientKeyDir) distributeKey(dir string, kek [32]byte) error {
 	user, err := identity.ParseUserID(filepath.Base(dir))
 	if err != nil {
-		return nil // keys that were set aside
+		return nil // dir holds keys that were set aside, which have no clients
 	}
 	list, err := os.ReadDir(string(c))
 	if errors.Is(err, fs.ErrNotExist) {

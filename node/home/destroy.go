@@ -21,42 +21,42 @@ import (
 	"outrider/store/keep"
 )
 
-// A Destruction is what ended a node, and what it did not reach.
+// A Destruction reports what Destroy erased, and what it could not.
 type Destruction struct {
-	Keys     time.Duration // until no key was left
-	Killed   []int         // processes that had the folder open
-	Backups  []string      // that were found and made worthless
-	Away     []string      // backups that lie where nothing reaches them now
-	Left     []string      // files that may still hold keys, with the reason
-	Remained string        // why sealed files of the node are still there
-	Others   []string      // what lies in the folder and is not the node's: it was not touched
+	Keys     time.Duration // time taken until all keys were erased
+	Killed   []int         // processes that had the data directory open
+	Backups  []string      // backups that were found and made undecryptable
+	Away     []string      // known backups that were not found, such as those on an unplugged drive
+	Left     []string      // errors for files that may still hold keys
+	Remained string        // why encrypted files could not be removed, or ""
+	Others   []string      // entries in the directory that are not the node's, and were left alone
 }
 
-// An Order is what Destroy is to end.
+// An Order holds the arguments of Destroy.
 type Order struct {
-	Dir   string            // the node's folder
-	Files []string          // keys of the node that lie elsewhere
-	Node  int               // the process that answers on the folder's socket; 0: none
-	Told  func(Destruction) // is called when the keys are gone, before the sealed mail is removed
+	Dir   string            // the data directory
+	Files []string          // further key files, which may be outside Dir
+	Node  int               // PID of the process that answers on the node's socket, or 0
+	Told  func(Destruction) // called when the keys are erased, before the encrypted data is removed
 }
 
-// Destroy ends a node for good: it ends the process that has the folder open,
-// overwrites every file that may hold a key, and then removes all there is. It
-// needs no password, no room on the disk and no whole file.
+// Destroy erases a node permanently. It kills the processes that have the data directory open,
+// overwrites every file that may hold a key, and then removes the node's other files. It needs
+// no password and no free disk space, and works on corrupt files.
 func Destroy(ctx context.Context, o Order) (d Destruction, err error) {
 	begin, dir := time.Now(), o.Dir
-	root, err := os.OpenRoot(dir) // nothing in the folder can lead out of it
+	root, err := os.OpenRoot(dir) // symbolic links cannot lead out of the root
 	if err != nil {
 		return d, fmt.Errorf("home: destroy: %w", err)
 	}
 	defer root.Close()
-	// The guard goes first: it would answer the end of a node on trial with a new start.
+	// Kill the update supervisor first, or it would restart a node that is on trial.
 	for _, held := range []struct {
 		name string
 		mode int
 		pid  int
 	}{{guardLock, os.O_RDONLY, 0}, {"lock", os.O_RDWR, o.Node}} {
-		lock, killed, err := end(ctx, filepath.Join(dir, held.name), held.mode, held.pid)
+		lock, killed, err := killLockHolders(ctx, filepath.Join(dir, held.name), held.mode, held.pid)
 		if err != nil {
 			d.Left = append(d.Left, err.Error())
 		}
@@ -65,7 +65,7 @@ func Destroy(ctx context.Context, o Order) (d Destruction, err error) {
 	}
 	var left []string
 	backups := board.Backups(dir)
-	own, others := contents(root, dir, o.Files)
+	own, others := classifyEntries(root, dir, o.Files)
 	files, unread := keyFiles(root, own)
 	d.Others, d.Left = others, append(d.Left, unread...)
 	d.Left = append(d.Left, wipeAll(root, files)...)
@@ -84,33 +84,34 @@ func Destroy(ctx context.Context, o Order) (d Destruction, err error) {
 	return d, nil
 }
 
-// names are what a node makes in its folder, beside copies (keep.Ext) and what is
-// half written; prefixes are those of what restore and backup leave.
+// ownNames lists the entries that a node creates in its data directory, without the suffixes of
+// redundant copies and temporary files. ownPrefixes matches those that restore and backup leave
+// behind.
 var (
-	names = []string{
+	ownNames = []string{
 		"state", "lock", "page-ca", "setup", "wifi", "users", "admin", "atak", "tokens", "core", "db", "known", "cameras", "policy", "policy-groups", "damaged", "place", "restored", "backups", "crash", "log", "log.old", "maps", "uploads", "signouts", "lockouts", guardLock, "outrider.toml", "outrider.sock",
 		"activity", "archivers", "radios", "silence",
 	}
-	prefixes = []string{"replaced-", "restore.part-", "backup.part-"}
+	ownPrefixes = []string{"replaced-", "restore.part-", "backup.part-"}
 )
 
-// contents parts what lies in a folder into the node's own and what somebody else
-// put there. files are keys of the node under names of their owner's choice.
-func contents(root *os.Root, dir string, files []string) (own, others []string) {
-	list, _ := fs.ReadDir(root.FS(), ".") // what cannot be listed is not found by anybody
+// classifyEntries splits the entries of a data directory into the node's own and all others.
+// files are the node's key files whose names the operator chose.
+func classifyEntries(root *os.Root, dir string, files []string) (own, others []string) {
+	list, _ := fs.ReadDir(root.FS(), ".") // entries that cannot be listed cannot be found by others either
 	for _, e := range list {
 		name := e.Name()
 		for _, ext := range []string{".new", lastExt, keep.Ext} {
 			name = strings.TrimSuffix(name, ext)
 		}
 		begins := func(p string) bool { return strings.HasPrefix(name, p) }
-		if slices.Contains(names, name) || slices.ContainsFunc(prefixes, begins) || slices.Contains(files, filepath.Join(dir, e.Name())) {
+		if slices.Contains(ownNames, name) || slices.ContainsFunc(ownPrefixes, begins) || slices.Contains(files, filepath.Join(dir, e.Name())) {
 			own = append(own, e.Name())
 		} else {
 			others = append(others, e.Name())
 		}
 	}
-	for _, file := range files { // deeper ones
+	for _, file := range files { // key files in subdirectories
 		if in, err := filepath.Rel(dir, file); err == nil && filepath.IsLocal(in) && strings.Contains(in, "/") {
 			own = append(own, in)
 		}
@@ -118,28 +119,29 @@ func contents(root *os.Root, dir string, files []string) (own, others []string) 
 	return own, others
 }
 
-const lastExt = ".last" // of a file that is about to be overwritten (keep.Supersede)
+const lastExt = ".last" // suffix of a file that is about to be overwritten (keep.Supersede)
 
-// bulk names what holds nothing but sealed bytes, under keys that lie elsewhere:
-// the store, a vault's pages, files on their way to TAK clients, and damaged ones
-// of these. It is removed, not overwritten.
-func bulk(name string) bool {
+// isBulkData reports whether name holds only ciphertext whose keys are stored elsewhere: the
+// store, a vault's pages, files in transit, and quarantined copies of these. Such data is
+// removed without being overwritten.
+func isBulkData(name string) bool {
 	base := filepath.Base(name)
 	return base == "db" || base == "spool" || base == "uploads" || base == "pages" || base == "pages.copy" || strings.Contains(base, "+db+") || strings.Contains(base, "+vault+pages")
 }
 
-// first are the files that are overwritten before all others, should the power
-// go meanwhile: what opens the vaults, then what a password opens, then the rest.
-var first = []string{"anchor", Keystore, "state", "keys", Recovery}
+// wipeOrder lists the file names to overwrite first, in case power fails meanwhile: the vaults'
+// anchors, which hold their keys, then the keystores, then the other keys.
+var wipeOrder = []string{"anchor", Keystore, "state", "keys", Recovery}
 
 type keyFile struct {
 	name string
-	rank int
+	rank int // index in wipeOrder; lower is wiped earlier
 	size int64
 }
 
-// keyFiles lists all files of a folder that may hold keys, also in folders that
-// were set aside, and in what repair, restore and backup have left.
+// keyFiles lists the files below the entries own that may hold keys, in the order in which to
+// wipe them. That includes keys that were set aside, and files left by repair, restore and
+// backup. unread has the errors of entries that could not be read.
 func keyFiles(root *os.Root, own []string) (out []keyFile, unread []string) {
 	look := func(name string, e fs.DirEntry, err error) error {
 		switch {
@@ -151,13 +153,13 @@ func keyFiles(root *os.Root, own []string) (out []keyFile, unread []string) {
 				return fs.SkipDir
 			}
 			return nil
-		case bulk(name) && e.IsDir():
+		case isBulkData(name) && e.IsDir():
 			return fs.SkipDir
-		case bulk(name) || name == "lock" || !e.Type().IsRegular():
+		case isBulkData(name) || name == "lock" || !e.Type().IsRegular():
 			return nil
 		}
-		f := keyFile{name: name, rank: len(first)}
-		if i := slices.IndexFunc(first, func(s string) bool { return strings.Contains(filepath.Base(name), s) }); i >= 0 {
+		f := keyFile{name: name, rank: len(wipeOrder)}
+		if i := slices.IndexFunc(wipeOrder, func(s string) bool { return strings.Contains(filepath.Base(name), s) }); i >= 0 {
 			f.rank = i
 		}
 		if info, err := e.Info(); err == nil {
@@ -167,26 +169,25 @@ func keyFiles(root *os.Root, own []string) (out []keyFile, unread []string) {
 		return nil
 	}
 	for _, name := range own {
-		_ = fs.WalkDir(root.FS(), name, look) // look returns no error that ends it
+		_ = fs.WalkDir(root.FS(), name, look) // look never stops the walk
 	}
 	slices.SortStableFunc(out, func(a, b keyFile) int { return cmp.Or(cmp.Compare(a.rank, b.rank), cmp.Compare(a.size, b.size)) })
 	return out, unread
 }
 
-// wipers is how many files are made durable at once: a card does that for all of
-// them in the time it needs for one.
-const wipers = 16
+// concurrentWipes is how many files are overwritten and synced at once. A flash card syncs them
+// all in about the time that it takes for one.
+const concurrentWipes = 16
 
-// wipeAll overwrites and removes files, and returns those that it could not
-// overwrite.
+// wipeAll overwrites and removes files, and returns the errors of those that failed.
 func wipeAll(root *os.Root, files []keyFile) (left []string) {
 	var mu sync.Mutex
 	var work sync.WaitGroup
-	places := make(chan struct{}, wipers)
+	slots := make(chan struct{}, concurrentWipes)
 	for _, f := range files {
-		places <- struct{}{}
+		slots <- struct{}{}
 		work.Go(func() {
-			defer func() { <-places }()
+			defer func() { <-slots }()
 			if err := wipeIn(root, f.name); err != nil {
 				mu.Lock()
 				defer mu.Unlock()
@@ -198,14 +199,14 @@ func wipeAll(root *os.Root, files []keyFile) (left []string) {
 	return left
 }
 
-// wipeIn overwrites a file and removes it, whatever of the two can be done.
+// wipeIn overwrites a file and removes it. It attempts the removal even if overwriting fails.
 func wipeIn(root *os.Root, name string) error {
 	f, err := root.OpenFile(name, os.O_WRONLY|unix.O_NONBLOCK, 0)
 	if errors.Is(err, fs.ErrPermission) && root.Chmod(name, 0o600) == nil {
 		f, err = root.OpenFile(name, os.O_WRONLY|unix.O_NONBLOCK, 0)
 	}
 	if err == nil {
-		err = errors.Join(blank(f), f.Close())
+		err = errors.Join(zeroFile(f), f.Close())
 	}
 	if rerr := root.Remove(name); !errors.Is(rerr, fs.ErrNotExist) {
 		err = errors.Join(err, rerr)
@@ -213,7 +214,8 @@ func wipeIn(root *os.Root, name string) error {
 	return err
 }
 
-func blank(f *os.File) error {
+// zeroFile overwrites a file with zeros and syncs it.
+func zeroFile(f *os.File) error {
 	info, err := f.Stat()
 	if err != nil {
 		return err
@@ -228,9 +230,9 @@ func blank(f *os.File) error {
 	return errors.Join(err, f.Sync())
 }
 
-// wipeOutside overwrites keys that the settings name outside the folder, if they
-// belong to the account that owns the folder: who may write the settings may not
-// have others' files destroyed by root.
+// wipeOutside overwrites and removes the key files that are outside the data directory, but
+// only those with the same owner as the directory. Otherwise, anyone who can edit the settings
+// could make root destroy other accounts' files.
 func wipeOutside(dir string, files []string) (left []string) {
 	owner, err := ownerOf(os.Stat(dir))
 	for _, name := range files {
@@ -247,7 +249,7 @@ func wipeOutside(dir string, files []string) (left []string) {
 				ferr = fmt.Errorf("%s belongs to another account than the data directory: delete it yourself", name)
 			}
 			if ferr == nil {
-				ferr = errors.Join(blank(f), os.Remove(name))
+				ferr = errors.Join(zeroFile(f), os.Remove(name))
 			}
 			ferr = errors.Join(ferr, f.Close())
 		}
@@ -269,18 +271,19 @@ func ownerOf(info fs.FileInfo, err error) (uint32, error) {
 	return st.Uid, nil
 }
 
-// endTime is how long a killed process may take to be gone. One that a failing
-// disk holds stays longer, and writes nothing.
-const endTime = 300 * time.Millisecond
+// killTimeout is how long to wait for a killed process to exit. One that is blocked on a
+// failing disk takes longer, but writes nothing more.
+const killTimeout = 300 * time.Millisecond
 
-// guardLock is the folder that the guard of an update or of pushed settings locks
+// guardLock is the directory that the supervisor of an update or a remote settings change locks
 // (package boot).
 const guardLock = "fleet"
 
-// end kills whatever holds a lock of the folder: a node that hangs has to go too, and
-// one that stopped in order would write its files once more. Nobody starts a node
-// while the lock it returns is open; it is nil where there is none.
-func end(ctx context.Context, name string, mode, node int) (lock *os.File, killed []int, err error) {
+// killLockHolders kills the processes that hold the lock file name, and process node if it is
+// not 0, and takes the lock. It uses SIGKILL because the node may hang, and because an orderly
+// shutdown would write its files again. No node can start while the returned file is open. The
+// file is nil if name does not exist.
+func killLockHolders(ctx context.Context, name string, mode, node int) (lock *os.File, killed []int, err error) {
 	lock, err = os.OpenFile(name, mode|unix.O_NOFOLLOW|unix.O_NONBLOCK, 0)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, nil, nil
@@ -303,7 +306,7 @@ func end(ctx context.Context, name string, mode, node int) (lock *os.File, kille
 		}
 		killed = append(killed, pid)
 	}
-	for deadline := time.Now().Add(endTime); !free(); time.Sleep(time.Millisecond) {
+	for deadline := time.Now().Add(killTimeout); !free(); time.Sleep(time.Millisecond) {
 		if time.Now().After(deadline) || ctx.Err() != nil {
 			return lock, killed, errors.Join(err, errors.New("a process still has the data directory open: switch the machine off"))
 		}
@@ -321,7 +324,8 @@ func holders(f *os.File) (pids []int) {
 	return holdersIn(string(raw), fmt.Sprintf("%02x:%02x:%d", unix.Major(uint64(st.Dev)), unix.Minor(uint64(st.Dev)), st.Ino))
 }
 
-// holdersIn reads lines such as "1: FLOCK  ADVISORY  WRITE 4711 08:01:1234 0 EOF".
+// holdersIn returns the other processes that lock file, given the text of /proc/locks. Its
+// lines look like "1: FLOCK  ADVISORY  WRITE 4711 08:01:1234 0 EOF".
 func holdersIn(locks, file string) (pids []int) {
 	for line := range strings.Lines(locks) {
 		w := strings.Fields(line)

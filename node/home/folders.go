@@ -16,7 +16,7 @@ import (
 	"outrider/store/vault"
 )
 
-// Names in a user's folder.
+// Names of the entries in a user's directory.
 const (
 	Keystore = "keystore"
 	Recovery = "recovery"
@@ -24,45 +24,44 @@ const (
 	former   = "former"
 )
 
-// folders keeps what lies in the folders of hosted users:
+// folders manages the key files in the directories of hosted users:
 //
-//	keystore  the user's keys under the password, the vault's key among them
-//	recovery  the same for the recovery sheet, if there is one
-//	vault/    the secrets that open the user's mail, under the vault's key
-//	former    the vault's earlier key under its next one, while it changes
+//	keystore  the user's keys, including the vault key, encrypted with the password
+//	recovery  the same, encrypted with the recovery phrase, if there is one
+//	vault/    the secrets that decrypt the user's messages, encrypted with the vault key
+//	former    during a password change, the old vault key encrypted with the new one
 //
-// A new password gives the vault a new key. Who has an old copy of the keystore
-// and the old password then opens nothing of what is here now. Its methods may be
-// called from any goroutine.
+// A password change also changes the vault key, so that an old copy of the keystore and the old
+// password no longer decrypt the vault. The methods are safe for concurrent use.
 type folders struct {
-	shelf *keep.Shelf
-	// heirs gives a vault's new key to those who open the user in folder dir
-	// without the password; nil: there are none.
-	heirs func(dir string, kek [32]byte) error
+	shelf *keep.Shelf // the quarantine for corrupt files
+	// updateClients gives a new vault key to the clients (TAK certificates, API tokens) that
+	// unlock the user of directory dir without the password. It may be nil.
+	updateClients func(dir string, kek [32]byte) error
 
-	mu   sync.Mutex // held while a vault is opened or gets another key
-	open map[string]*vault.Vault
+	mu   sync.Mutex              // held while a vault is opened or rekeyed
+	open map[string]*vault.Vault // by user directory
 
-	// files is held while a keystore or recovery copy is read, replaced or erased.
-	// Within a write the file and its copy differ for a moment: a login that reads
-	// them then would put the earlier keys back.
+	// files is held while a keystore or recovery copy is read, replaced or erased. During a
+	// write, a file and its redundant copy briefly differ, and a concurrent login would
+	// "repair" that by restoring the old keys.
 	files sync.Mutex
 }
 
-// newFolders returns the folders of a node whose damaged files are kept on shelf,
-// which may be nil.
+// newFolders returns a folders that quarantines corrupt files on shelf, which may be nil.
 func newFolders(shelf *keep.Shelf) *folders {
 	return &folders{shelf: shelf, open: make(map[string]*vault.Vault)}
 }
 
-// An OpenVault is a user's vault until it is closed.
+// An OpenVault is a user's open vault. It is tracked until Close, so that a password change can
+// rekey it.
 type OpenVault struct {
 	*vault.Vault
 	of  *folders
 	dir string
 }
 
-// Close forgets the vault's keys.
+// Close closes the vault and erases its keys from memory.
 func (v OpenVault) Close() error {
 	v.of.mu.Lock()
 	defer v.of.mu.Unlock()
@@ -70,9 +69,9 @@ func (v OpenVault) Close() error {
 	return v.Vault.Close()
 }
 
-// Open opens the vault in a user's folder, empty at first. Where a crash came
-// between a new password and the vault's new key, it ends the change. The error
-// wraps vault.ErrWrongKey when the keys are of before a change of password.
+// Open opens the vault in a user's directory with the vault key kek, creating it if necessary.
+// It completes a password change that a crash interrupted. The error wraps vault.ErrWrongKey if
+// kek predates a password change.
 func (u *folders) Open(dir string, kek [32]byte) (OpenVault, error) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
@@ -81,22 +80,25 @@ func (u *folders) Open(dir string, kek [32]byte) (OpenVault, error) {
 		return OpenVault{}, err
 	}
 	u.open[dir] = v
-	if u.heirs != nil && keep.Exists(filepath.Join(dir, former)) { // a change was cut off, perhaps before they heard
-		_ = u.heirs(dir, kek) // the next login tries again
+	if u.updateClients != nil && keep.Exists(filepath.Join(dir, former)) { // an interrupted change may not have reached the clients
+		_ = u.updateClients(dir, kek) // the next login tries again
 	}
 	return OpenVault{v, u, dir}, nil
 }
 
-// settled ends a change, when all that holds the vault's key has the new one.
-func (u *folders) settled(dir string, kek [32]byte) error {
-	if u.heirs != nil {
-		if err := u.heirs(dir, kek); err != nil {
+// finishRekey completes a change of the vault key: it gives the new key to the clients, and
+// then erases the old one.
+func (u *folders) finishRekey(dir string, kek [32]byte) error {
+	if u.updateClients != nil {
+		if err := u.updateClients(dir, kek); err != nil {
 			return err
 		}
 	}
 	return keep.Erase(filepath.Join(dir, former), nil)
 }
 
+// unlock opens or creates the vault. If it is still encrypted with a former key, unlock rekeys
+// it to kek. The caller holds mu.
 func (u *folders) unlock(dir string, kek [32]byte) (*vault.Vault, error) {
 	o, at := vault.Options{Salvage: true, Shelf: u.shelf}, filepath.Join(dir, Vault)
 	v, err := o.Open(at, kek)
@@ -118,23 +120,21 @@ func (u *folders) unlock(dir string, kek [32]byte) (*vault.Vault, error) {
 		if ferr != nil {
 			return nil, ferr
 		}
-		if v.Rekey(kek) == nil { // else, as on a full disk, the next login tries again
-			_ = u.settled(dir, kek)
+		if v.Rekey(kek) == nil { // on failure, such as a full disk, the next login tries again
+			_ = u.finishRekey(dir, kek)
 		}
 		return v, nil
 	}
 	return nil, fmt.Errorf("home: the keystore was restored from before a password change, but the vault was not: restore both: %w", err)
 }
 
-// ErrLater means that the new password counts, and the vault keeps its earlier
-// key until the next login.
+// ErrLater means that the new password is in effect, but the vault keeps its old key until the
+// next login.
 var ErrLater = errors.New("home: the vault gets its new key at the next login")
 
-// Lock puts a user's keys under a new password, and the vault under a new key.
-// Before the keystore is written the earlier password counts, from then on the
-// new one; a crash at any moment loses neither keys nor secrets. Files with the
-// earlier keys are overwritten. keys are those the earlier keystore or recovery
-// copy held.
+// Lock encrypts a user's keys with a new password, and the vault with a new key. Writing the
+// keystore commits the change, and a crash at any point loses neither keys nor secrets. Files
+// with the old keys are overwritten. keys come from the old keystore or recovery copy.
 func (u *folders) Lock(ctx context.Context, dir string, user identity.UserID, keys chat.Keys, password []byte, cost kdf.Params) error {
 	next := keys
 	rand.Read(next.KEK[:])
@@ -145,12 +145,12 @@ func (u *folders) Lock(ctx context.Context, dir string, user identity.UserID, ke
 	return u.replace(dir, user, keys.KEK, next, sealed)
 }
 
-// replace puts the vault under the key of next, and sealed, which holds next, in
-// the place of the keystore. The order is what a crash survives: former leads
-// from the next key to the one of now, so the next one opens the vault from then
-// on. After the keystore only the next key is left to anybody.
-func (u *folders) replace(dir string, user identity.UserID, now [32]byte, next chat.Keys, sealed []byte) error {
-	if err := u.addFormer(dir, next.KEK, now); err != nil {
+// replace changes the vault key from current to next.KEK, and installs sealed, the encrypted
+// form of next, as the keystore. The order makes it crash-safe. The file former is written
+// first, so that the new key always leads to the current one. The keystore follows, after which
+// only the new key can be obtained. The vault is rekeyed last.
+func (u *folders) replace(dir string, user identity.UserID, current [32]byte, next chat.Keys, sealed []byte) error {
+	if err := u.addFormer(dir, next.KEK, current); err != nil {
 		return fmt.Errorf("home: change password: %w", err)
 	}
 	if err := u.relockRecovery(dir, user, next); err != nil {
@@ -165,8 +165,8 @@ func (u *folders) replace(dir string, user identity.UserID, now [32]byte, next c
 	return nil
 }
 
-// LockAside is Lock for keys that were set aside with their vault, if they are
-// under the password old. Those of a vault that nothing opens go.
+// LockAside is Lock for keys that were set aside with their vault. It does nothing unless the
+// password old decrypts them. If their vault is unreadable, it erases them instead.
 func (u *folders) LockAside(ctx context.Context, dir string, user identity.UserID, old, password []byte, cost kdf.Params) error {
 	if vault.Ruined(filepath.Join(dir, Vault), vault.Options{}) {
 		return u.Bare(dir)
@@ -188,12 +188,12 @@ func (u *folders) LockAside(ctx context.Context, dir string, user identity.UserI
 	return err
 }
 
-// Bare overwrites and removes the keys in a user's folder, and leaves the vault.
+// Bare overwrites and removes the keystore and recovery copy in dir, and leaves the vault.
 func (u *folders) Bare(dir string) error {
 	return errors.Join(u.Erase(dir, Keystore), u.Erase(dir, Recovery))
 }
 
-// Read reads the Keystore or Recovery in a user's folder, as keep.Read does.
+// Read reads the Keystore or Recovery file in a user's directory, as keep.Read does.
 func (u *folders) Read(dir, name string, check func([]byte) error) ([]byte, error) {
 	u.files.Lock()
 	defer u.files.Unlock()
@@ -201,28 +201,28 @@ func (u *folders) Read(dir, name string, check func([]byte) error) ([]byte, erro
 	return sealed, err
 }
 
-// Save replaces one of them, as keep.Supersede does.
+// Save replaces the Keystore or Recovery file and overwrites the old one, as keep.Supersede does.
 func (u *folders) Save(dir, name string, sealed []byte) error {
 	u.files.Lock()
 	defer u.files.Unlock()
 	return keep.Supersede(filepath.Join(dir, name), sealed, u.shelf)
 }
 
-// Erase removes one of them, as keep.Erase does.
+// Erase overwrites and removes the Keystore or Recovery file, as keep.Erase does.
 func (u *folders) Erase(dir, name string) error {
 	u.files.Lock()
 	defer u.files.Unlock()
 	return keep.Erase(filepath.Join(dir, name), u.shelf)
 }
 
-// Finish overwrites what a change of password has left that was cut off.
+// Finish overwrites the old key files that an interrupted Save left behind.
 func (u *folders) Finish(dir string) error {
 	u.files.Lock()
 	defer u.files.Unlock()
 	return errors.Join(keep.Finish(filepath.Join(dir, Keystore)), keep.Finish(filepath.Join(dir, Recovery)))
 }
 
-// relockRecovery gives the copy for the recovery sheet the vault's next key.
+// relockRecovery rewrites the recovery copy, if there is one, with the new vault key.
 func (u *folders) relockRecovery(dir string, user identity.UserID, next chat.Keys) error {
 	if !keep.Exists(filepath.Join(dir, Recovery)) {
 		return nil
@@ -234,7 +234,7 @@ func (u *folders) relockRecovery(dir string, user identity.UserID, next chat.Key
 	return u.Save(dir, Recovery, sealed)
 }
 
-// rekey gives the vault the key that the keystore has by now.
+// rekey re-encrypts the vault with kek, the key that the keystore now holds.
 func (u *folders) rekey(dir string, kek [32]byte) error {
 	u.mu.Lock()
 	defer u.mu.Unlock()
@@ -242,12 +242,12 @@ func (u *folders) rekey(dir string, kek [32]byte) error {
 		if err := v.Rekey(kek); err != nil {
 			return err
 		}
-		return u.settled(dir, kek)
+		return u.finishRekey(dir, kek)
 	}
 	v, err := vault.Options{Salvage: true, Shelf: u.shelf}.Open(filepath.Join(dir, Vault), kek)
 	switch {
-	case errors.Is(err, vault.ErrNotFound): // nobody has logged in yet
-		return u.settled(dir, kek)
+	case errors.Is(err, vault.ErrNotFound): // the user has never logged in
+		return u.finishRekey(dir, kek)
 	case errors.Is(err, vault.ErrWrongKey):
 		v, err = u.unlock(dir, kek)
 	}
@@ -257,16 +257,17 @@ func (u *folders) rekey(dir string, kek [32]byte) error {
 	return v.Close()
 }
 
-// What is in the file former: entries of a fixed size, each a key of the vault
-// under the key that follows it. Several stand there when a change was cut off
-// and begun again. Who has an earlier key learns no later one.
+// The file former is a list of fixed-size entries, each a vault key encrypted with its
+// successor. It has several if a change was interrupted and started again. An old key reveals
+// no later one.
 const (
-	entrySize  = 12 + 32 + 16
+	entrySize  = 12 + 32 + 16 // nonce, key and authentication tag
 	maxEntries = 64
 )
 
 var formerAAD = append(identity.LabelKeystoreVault.Prefix(), "former key"...)
 
+// formerKey derives the key that encrypts the predecessor of the vault key next.
 func formerKey(next [32]byte) [32]byte {
 	return identity.Derive(next, identity.LabelKeystoreVault, []byte("former key"))
 }
@@ -279,23 +280,26 @@ func (u *folders) readFormer(dir string) ([]byte, error) {
 	return raw, err
 }
 
-func (u *folders) addFormer(dir string, next, now [32]byte) error {
+// addFormer appends the vault key current, encrypted with its successor next, to the file former.
+func (u *folders) addFormer(dir string, next, current [32]byte) error {
 	raw, err := u.readFormer(dir)
-	if err != nil && !errors.Is(err, keep.ErrDamaged) { // damaged entries open nothing that could be missed: the vault is under now
+	if err != nil && !errors.Is(err, keep.ErrDamaged) { // corrupt entries are not needed: the vault is encrypted with current
 		return err
 	}
 	raw = raw[:len(raw)/entrySize*entrySize]
 	raw = raw[max(0, len(raw)-(maxEntries-1)*entrySize):]
-	return keep.Write(filepath.Join(dir, former), append(raw, identity.Seal(formerKey(next), now[:], formerAAD)...))
+	return keep.Write(filepath.Join(dir, former), append(raw, identity.Seal(formerKey(next), current[:], formerAAD)...))
 }
 
-// formerKeys returns the keys that the vault had before it was to get kek.
+// formerKeys returns the vault keys that preceded kek.
 func (u *folders) formerKeys(dir string, kek [32]byte) ([][32]byte, error) {
 	raw, err := u.readFormer(dir)
-	return earlier(raw, kek), err
+	return decryptFormerKeys(raw, kek), err
 }
 
-func earlier(raw []byte, kek [32]byte) (out [][32]byte) {
+// decryptFormerKeys follows the chain of entries in raw backwards from kek, and returns every
+// key that it reaches.
+func decryptFormerKeys(raw []byte, kek [32]byte) (out [][32]byte) {
 	known := [][32]byte{kek}
 	for at := 0; at < len(known) && at <= maxEntries; at++ {
 		key := formerKey(known[at])

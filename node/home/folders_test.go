@@ -307,7 +307,7 @@ func TestHeirs(t *testing.T) {
 func FuzzFormer(f *testing.F) {
 	f.Add(identity.Seal(formerKey([32]byte{2}), make([]byte, 32), formerAAD))
 	f.Fuzz(func(t *testing.T, raw []byte) {
-		if n := len(earlier(raw, [32]byte{2})); n > len(raw)/entrySize {
+		if n := len(decryptFormerKeys(raw, [32]byte{2})); n > len(raw)/entrySize {
 			t.Errorf("%d keys of %d bytes", n, len(raw))
 		}
 		for _, e := range splitLater(raw) {

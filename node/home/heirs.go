@@ -12,22 +12,21 @@ import (
 	"outrider/store/keep"
 )
 
-// An heir opens a user's keys with a random secret of 32 bytes that the node
-// does not keep: a TAK client, or a recovery sheet. The file with the keys
-// (chat.WrapKeys) is written once and has the vault's key of that day. Beside it
-// lie
+// An heir is a credential that unlocks a user's keys without the password, such as a TAK client
+// or a recovery sheet. It holds a random 32-byte secret that the node does not store. The
+// heir's key file (chat.WrapKeys) is written once, with the vault key of that time. Two
+// companion files let the heir survive a password change, which changes the vault key:
 //
-//	FILE.heir  the public half of the secret
-//	FILE.next  later keys of the vault, each sealed for that half, newest last
+//	FILE.heir  the HPKE public key derived from the secret
+//	FILE.next  later vault keys, each encrypted to that public key, newest last
 //
-// so that a new password shuts no heir out. Entries have a fixed size: 16 bytes
-// of the key's hash, then the HPKE ciphertext.
+// Each entry of FILE.next has a fixed size: 16 bytes of the key's hash, then the HPKE ciphertext.
 const (
 	heirExt = ".heir"
 	nextExt = ".next"
 
 	tagSize   = 16
-	laterSize = tagSize + 1120 + 32 + 16 // what is sealed has 1,120 bytes of X-Wing's before it, 16 behind
+	laterSize = tagSize + 1120 + 32 + 16 // hash prefix, X-Wing encapsulation, key, authentication tag
 	maxLater  = 16
 )
 
@@ -37,11 +36,12 @@ var (
 	heirKEM, heirKDF, heirAEAD = hpke.MLKEM768X25519(), hpke.HKDFSHA256(), hpke.AES256GCM()
 )
 
-// ErrStranger means that nothing can be sealed for an heir, since it has not come
-// since this node knows of public halves.
+// ErrStranger means that an heir has no public key on record, because it has not connected
+// since the node began to record them. It cannot be given a new vault key.
 var ErrStranger = errors.New("home: this client must connect once before it can be given a new key")
 
-// Introduce notes the public half of an heir's secret, once.
+// Introduce records the public key of the heir whose key file is path, unless that has been
+// done. secret is the heir's secret.
 func Introduce(path string, secret [32]byte) error {
 	if _, err := os.Lstat(path + heirExt); !errors.Is(err, fs.ErrNotExist) {
 		return err
@@ -53,7 +53,8 @@ func Introduce(path string, secret [32]byte) error {
 	return keep.Replace(path+heirExt, key.PublicKey().Bytes())
 }
 
-// Tell gives an heir the vault's key of now.
+// Tell gives the current vault key kek to the heir whose key file is path, by encrypting it to
+// the heir's public key. It does nothing if the heir has that key already.
 func Tell(path string, kek [32]byte) error {
 	public, err := os.ReadFile(path + heirExt)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -82,8 +83,7 @@ func Tell(path string, kek [32]byte) error {
 	return keep.Replace(path+nextExt, bytes.Join(list[max(0, len(list)-maxLater):], nil))
 }
 
-// Inherit returns the keys that the vault has had since an heir's file was
-// written, the newest last.
+// Inherit decrypts the vault keys that Tell has stored for an heir, and returns them newest last.
 func Inherit(path string, secret [32]byte) (later [][32]byte, err error) {
 	list, err := readLater(path)
 	if err != nil || len(list) == 0 {
@@ -95,14 +95,14 @@ func Inherit(path string, secret [32]byte) (later [][32]byte, err error) {
 	}
 	for _, sealed := range list {
 		kek, err := hpke.Open(key, heirKDF, heirAEAD, heirInfo, sealed[tagSize:])
-		if err == nil && len(kek) == 32 { // a damaged one is one of several
+		if err == nil && len(kek) == 32 { // skip a corrupt entry; another may serve
 			later = append(later, [32]byte(kek))
 		}
 	}
 	return later, nil
 }
 
-// Disinherit removes an heir's file and what lies beside it.
+// Disinherit overwrites and removes an heir's key file and its companion files.
 func Disinherit(path string) error {
 	return errors.Join(keep.Wipe(path), keep.Wipe(path+nextExt), keep.Wipe(path+heirExt))
 }
@@ -115,7 +115,7 @@ func readLater(path string) ([][]byte, error) {
 	return splitLater(raw), nil
 }
 
-// splitLater parts the file into entries; a torn end is left out.
+// splitLater splits FILE.next into entries, ignoring an incomplete last one.
 func splitLater(raw []byte) (list [][]byte) {
 	for ; len(raw) >= laterSize && len(list) < maxLater; raw = raw[laterSize:] {
 		list = append(list, raw[:laterSize:laterSize])

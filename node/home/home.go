@@ -1,19 +1,20 @@
-// Package home manages a node's data directory: the state file, the node's keys, its
-// users' keystores and the process lock. It depends on neither the API nor the
+// Package home manages a node's data directory: the state file, the node's key, its users'
+// keystores and the process lock. Start with [Init] or [Open], which return a [Home]; [Look]
+// inspects a directory without locking it. The package depends on neither the API nor the
 // running node.
 //
 // Invariants:
 //
-//   - A new password gives the user's vault a new key. The earlier key is written under
-//     the new one, then the keystore is replaced, then the vault changes its key: after
-//     any crash the password that counts opens the vault. TAK clients get the new key
-//     encrypted for them. Cost: a login that began before the change is repeated.
-//   - New keys after a forgotten password are decided by the state file. The old
-//     keystore and vault are set aside, still encrypted.
-//   - A recovery sheet is the user key's seed in 24 words, so it works on any node of
+//   - A password change also changes the key of the user's vault. First the old key is stored
+//     encrypted with the new one, then the keystore is replaced, and then the vault is rekeyed.
+//     So after any crash, the valid password opens the vault. TAK clients get the new key
+//     encrypted for them. A login that began before the change must be repeated.
+//   - Replacing a user's keys after a forgotten password is committed by the state file. The
+//     old keystore and vault are set aside, still encrypted.
+//   - A recovery sheet is the seed of the user's key in 24 words, so it works on any node of
 //     the network.
-//   - A setup code is never written here. It ends when it is spent, with its time,
-//     or with the node.
+//   - A setup code is never stored here. It is valid until it is used, it expires or the node
+//     stops.
 package home
 
 import (
@@ -30,61 +31,61 @@ import (
 	"outrider/store/keep"
 )
 
-// Errors of a node's folder. Each has a message that says what to type next.
+// Errors of a data directory. Each message tells the user what to do.
 var (
-	// ErrNotInitialised means that the folder holds no node.
+	// ErrNotInitialised means that the directory holds no node.
 	ErrNotInitialised = errors.New("no node in this data directory; run `outrider init` first")
-	// ErrStateLost means that the folder holds what only its state file opens.
+	// ErrStateLost means that the state file is missing, but data that depends on it is present.
 	ErrStateLost = errors.New("this data directory holds keys or messages of a node, but its state file is missing; restore it from a backup, or use another --dir")
-	// ErrInitialised means that the folder already holds a node.
+	// ErrInitialised means that the directory already holds a node.
 	ErrInitialised = errors.New("this data directory already holds a node; `outrider up` starts it")
 	// ErrNoNetwork means that the node belongs to no network yet.
 	ErrNoNetwork = errors.New("this node belongs to no network yet; run `outrider network create NAME` or `outrider join`")
 	// ErrHasNetwork means that the node already belongs to a network.
 	ErrHasNetwork = errors.New("this node already belongs to a network")
-	// ErrRunning means that a running node has the folder open.
+	// ErrRunning means that a running node has the directory open.
 	ErrRunning = errors.New("a node is already running on this data directory; stop it, or use another --dir")
-	// ErrAtWork means that another process has the folder open, which answers
-	// nobody.
+	// ErrAtWork means that another process has the directory open, but does not answer on the
+	// node's socket.
 	ErrAtWork = errors.New("another outrider command is using this data directory, or a node is starting or stopping; try again in a moment")
 )
 
-// A Home is a node's folder, opened by this process alone.
+// A Home is a node's data directory, locked for this process. It contains:
 //
-//	state        what the node is: keys, network, addresses (0600, replaced atomically)
-//	lock         held while a process has the folder open
+//	state        the node's key, network and addresses (0600, replaced atomically)
+//	lock         locked while a process has the directory open
 //	outrider.sock, outrider.toml
-//	admin/       an administrator's keys, sealed under a password
+//	admin/       an admin's keys, encrypted with a password
 //	users/ID/    a user's keystore and key vault
 //	db/ blobs/   the store
-//	known        what the network has said of people, as sealed as in the store
-//	page-ca      the key of the page's certificates, sealed under the node's
-//	damaged/     what damaged files held before they were put right
+//	known        a copy of the users' certificates and names, encrypted as in the store
+//	page-ca      the key of the web app's CA, encrypted with the node's key
+//	damaged/     the quarantine: copies of corrupt files from before their repair
 //
-// Files that nothing can bring back lie there twice: see store/keep.
+// Irreplaceable files are stored twice: see store/keep.
 type Home struct {
 	dir   string
-	open  *os.File // the folder itself
-	place string   // leads into open
+	open  *os.File // the directory itself
+	place string   // a path that resolves through open; see Place
 	lock  *os.File
 	key   identity.PrivateKey
-	shelf *keep.Shelf
+	shelf *keep.Shelf // the quarantine
 
-	// Accounts has the files of the users who live here.
+	// Accounts manages the files of the users hosted on this node.
 	Accounts *Accounts
 
-	// ops is held through an operator's whole action, which derives keys from
-	// passwords for seconds on a small board. It is taken before mu.
+	// ops is held for the whole of an operator's action (see Act), which may spend seconds on
+	// password hashing on a small machine. It is taken before mu.
 	ops   sync.Mutex
 	mu    sync.Mutex // guards the state and its file; never held while a key is derived
 	state state
 
-	// named is what users issued since the folder was opened are called, until
-	// the roster has heard of them (FreeName). ops guards it.
-	named map[identity.UserID]string
+	// pendingNames holds the names of users added since the directory was opened, until the
+	// roster knows them (see FreeName). ops guards it.
+	pendingNames map[identity.UserID]string
 }
 
-// Init makes a new node in dir, which may exist but must hold no node.
+// Init creates a new node in dir, which may exist but must not hold a node.
 func Init(dir string) (*Home, error) {
 	if err := os.MkdirAll(dir, 0o750); err != nil {
 		return nil, fmt.Errorf("home: init %s: %v", dir, err)
@@ -100,8 +101,8 @@ func Init(dir string) (*Home, error) {
 	return h, nil
 }
 
-// create makes a node where there is none. A state file that cannot be looked
-// at is left alone: it may be somebody's only key.
+// create generates the node's key and writes the state file. It fails if a state file exists or
+// cannot be examined, since that may hold the only copy of a key.
 func (h *Home) create() (err error) {
 	switch err := Find(h.dir); {
 	case err == nil:
@@ -116,9 +117,8 @@ func (h *Home) create() (err error) {
 	return h.save()
 }
 
-// Find says whether a folder holds a node, without opening it: if not, the
-// error is ErrNotInitialised, or ErrStateLost where a new node would make
-// worthless what is there.
+// Find returns nil if dir holds a node, without opening it. Otherwise it returns
+// ErrNotInitialised, or ErrStateLost if dir has data that a new node would make unusable.
 func Find(dir string) error {
 	path := filepath.Join(dir, "state")
 	_, err := os.Stat(path)
@@ -133,8 +133,8 @@ func Find(dir string) error {
 	return ErrNotInitialised
 }
 
-// Open opens the node in dir for this process alone. It fails with
-// ErrRunning or ErrAtWork when another process has it.
+// Open opens and locks the node in dir. It fails with ErrRunning or ErrAtWork if another
+// process holds the lock.
 func Open(dir string) (*Home, error) {
 	if err := Find(dir); errors.Is(err, ErrNotInitialised) || errors.Is(err, ErrStateLost) {
 		return nil, fmt.Errorf("home: open %s: %w", dir, err)
@@ -150,10 +150,11 @@ func Open(dir string) (*Home, error) {
 	return h, nil
 }
 
+// lockHome locks dir and returns a Home whose state is not loaded yet.
 func lockHome(dir string) (*Home, error) {
 	f, err := keep.CreateLocked(filepath.Join(dir, "lock"), 0o640, keep.Try)
 	if errors.Is(err, keep.ErrLocked) {
-		if err = ErrAtWork; answers(dir) {
+		if err = ErrAtWork; socketAnswers(dir) {
 			err = ErrRunning
 		}
 		return nil, fmt.Errorf("home: open %s: %w", dir, err)
@@ -162,22 +163,22 @@ func lockHome(dir string) (*Home, error) {
 		return nil, fmt.Errorf("home: open %s: %v", dir, err)
 	}
 	h := &Home{dir: dir, lock: f}
-	if h.open, h.place, err = hold(dir); err != nil {
+	if h.open, h.place, err = pinDir(dir); err != nil {
 		f.Close()
 		return nil, fmt.Errorf("home: open %s: %v", dir, err)
 	}
 	h.shelf = shelfOf(h.place)
 	h.Accounts = newAccounts(h.Place("users"), h.shelf, h)
-	h.Accounts.folders.heirs = func(dir string, kek [32]byte) error {
-		return errors.Join(clients(h.Place("atak", "clients")).tell(dir, kek), clients(h.Place("tokens")).tell(dir, kek))
+	h.Accounts.folders.updateClients = func(dir string, kek [32]byte) error {
+		return errors.Join(clientKeyDir(h.Place("atak", "clients")).distributeKey(dir, kek), clientKeyDir(h.Place("tokens")).distributeKey(dir, kek))
 	}
 	return h, nil
 }
 
-// Socket is the name of the API's unix socket in the folder.
+// Socket is the name of the API's Unix socket in the data directory.
 const Socket = "outrider.sock"
 
-// shelfOf is where the damaged files of a folder are kept.
+// shelfOf returns the quarantine of a data directory.
 func shelfOf(dir string) *keep.Shelf { return keep.NewShelf(dir, filepath.Join(dir, "damaged")) }
 
 func ignoreGone(err error) error {
@@ -187,9 +188,9 @@ func ignoreGone(err error) error {
 	return err
 }
 
-// answers reports whether a node takes requests on a folder. Its path may be
-// longer than an address can be (unix(7)), so it is reached through a short one.
-func answers(dir string) bool {
+// socketAnswers reports whether a node accepts connections on the socket in dir. It dials
+// through /proc/self/fd, because the real path may be too long for a socket address (unix(7)).
+func socketAnswers(dir string) bool {
 	d, err := os.Open(dir)
 	if err != nil {
 		return false
@@ -199,10 +200,10 @@ func answers(dir string) bool {
 	return err == nil && c.Close() == nil
 }
 
-// Close gives the folder back.
+// Close releases the data directory and its lock.
 func (h *Home) Close() error { return errors.Join(h.open.Close(), h.lock.Close()) }
 
-// Dir returns the folder.
+// Dir returns the path of the data directory.
 func (h *Home) Dir() string { return h.dir }
 
 // Key returns the node's own key.
@@ -211,18 +212,18 @@ func (h *Home) Key() identity.PrivateKey { return h.key }
 // ID returns the node's identifier.
 func (h *Home) ID() identity.NodeID { return h.key.Public().NodeID() }
 
-// Shelf keeps what damaged files of the folder held.
+// Shelf returns the quarantine, which keeps copies of corrupt files.
 func (h *Home) Shelf() *keep.Shelf { return h.shelf }
 
-// Act begins an operator's action, which nobody else's may cross, and returns what
-// ends it. The state can be read and changed meanwhile.
+// Act starts an operator's action, waiting for any other to finish, and returns the function
+// that ends it. The state can still be read and changed meanwhile.
 func (h *Home) Act() (done func()) {
 	h.ops.Lock()
 	return h.ops.Unlock
 }
 
-// Path is the path of something in the folder, for people and other programs. This
-// process uses Place.
+// Path returns the path of an entry in the data directory, for users and other programs. To
+// access the entry from this process, use Place.
 func (h *Home) Path(elem ...string) string {
 	return filepath.Join(append([]string{h.dir}, elem...)...)
 }
@@ -245,10 +246,10 @@ func (h *Home) load() error {
 	return nil
 }
 
-// attempt changes the state and saves it. When either fails the state is what
-// it was: a full disk must not leave in memory what is not in the file. The
-// caller holds mu.
-func (h *Home) attempt(change func() error) error {
+// changeLocked calls change and saves the state. If either fails it restores the previous
+// state, so that memory never differs from the file, for example on a full disk. The caller
+// holds mu.
+func (h *Home) changeLocked(change func() error) error {
 	before := h.state.clone()
 	err := change()
 	if err == nil {
@@ -260,16 +261,16 @@ func (h *Home) attempt(change func() error) error {
 	return err
 }
 
-// change is attempt for a caller that does not hold mu.
+// change is changeLocked for a caller that does not hold mu.
 func (h *Home) change(f func() error) error {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	return h.attempt(f)
+	return h.changeLocked(f)
 }
 
-// save replaces the state file: after it returns nil the new state survives a
-// power cut, before that the old one does. What could not be read back, such
-// as thousands of objects that wait for a node that never ran, is refused.
+// save replaces the state file atomically and durably. It refuses a state that could not be
+// decoded again, such as one with thousands of unpublished objects on a node that has never
+// run.
 func (h *Home) save() error {
 	raw, err := identity.Marshal(h.state)
 	if err != nil {
@@ -278,12 +279,11 @@ func (h *Home) save() error {
 	if err := identity.Unmarshal(raw, new(state)); err != nil {
 		return fmt.Errorf("home: write state: %v; if much waits to be told to the network, run `outrider up` first", err)
 	}
-	return replaceTwice(h.Place("state"), raw)
+	return writeRedundant(h.Place("state"), raw)
 }
 
-// replaceTwice replaces a file that nothing can bring back, which is kept twice
-// (keep.Read).
-func replaceTwice(path string, data []byte) error { return writeError(path, keep.Write(path, data)) }
+// writeRedundant replaces an irreplaceable file and its redundant copy (see keep.Read).
+func writeRedundant(path string, data []byte) error { return writeError(path, keep.Write(path, data)) }
 
 func writeError(path string, err error) error {
 	if err != nil {
@@ -292,9 +292,9 @@ func writeError(path string, err error) error {
 	return nil
 }
 
-// Keep replaces a file of the folder that nothing can bring back, and its copy
-// (store/keep). Its name is a path in the folder.
-func (h *Home) Keep(name string, data []byte) error { return replaceTwice(h.Place(name), data) }
+// Keep replaces an irreplaceable file and its redundant copy (see store/keep). name is relative
+// to the data directory.
+func (h *Home) Keep(name string, data []byte) error { return writeRedundant(h.Place(name), data) }
 
-// IsAdmin reports whether an admin key lies on this node.
+// IsAdmin reports whether this node holds an admin key.
 func (h *Home) IsAdmin() bool { return keep.Exists(h.Place("admin", "keys")) }

@@ -291,7 +291,7 @@ func TestStateTooLarge(t *testing.T) {
 	h := member(t)
 	before := readState(t, h.Dir())
 	h.mu.Lock()
-	err := h.attempt(func() error {
+	err := h.changeLocked(func() error {
 		for range 2000 {
 			h.state.Publish = append(h.state.Publish, Publication{Payload: randomBytes(600)})
 		}

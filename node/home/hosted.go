@@ -12,11 +12,12 @@ import (
 	"outrider/offline/roster"
 )
 
-// DeviceLease is how long a device lasts without its user's password or API token. It ends a
-// lost one where no revocation gets through.
+// DeviceLease is how long a device certificate is valid unless it is renewed with its user's
+// password or API token. It cuts off a lost device even where no revocation arrives.
 const DeviceLease = 90 * 24 * time.Hour
 
-// DeviceEnd is when a device ends that is certified now: never after its user.
+// DeviceEnd returns the expiry of a device certificate issued at now. It is never later than
+// that of the user's certificate.
 func DeviceEnd(now time.Time, user identity.Certificate) time.Time {
 	if end := now.Add(DeviceLease); end.Before(user.NotAfter) {
 		return end
@@ -24,18 +25,19 @@ func DeviceEnd(now time.Time, user identity.Certificate) time.Time {
 	return user.NotAfter
 }
 
-// A NewUser comes to live on this node.
+// A NewUser describes a user whose keys are to be stored on this node.
 type NewUser struct {
 	ID       identity.UserID
 	Key      identity.PrivateKey
-	Chain    identity.Chain // the user's certificate, and whoever gave it
+	Chain    identity.Chain // the user's certificate, followed by its issuers'
 	Name     string
 	Password []byte
-	Roster   *roster.Roster       // tells which names are taken; nil: every name is free
-	NamedBy  *identity.PrivateKey // signs the name; nil: the user's new device
+	Roster   *roster.Roster       // for checking that the name is free; nil skips the check
+	NamedBy  *identity.PrivateKey // signs the name; if nil, the user's new device does
 }
 
-// Host makes a user who was certified live on this node. The caller holds Act.
+// Host adds a certified user to this node: it creates a device key, stores the keystore, and
+// queues the certificates and the name for publication. The caller holds Act.
 func (h *Home) Host(ctx context.Context, u NewUser) error {
 	if h.Hosts(u.ID) {
 		return fmt.Errorf("home: host user: %w", ErrExists)
@@ -58,21 +60,21 @@ func (h *Home) Host(ctx context.Context, u NewUser) error {
 	return err
 }
 
-// Invited notes what the network must know of a user whose link was made here. The
-// caller holds Act.
+// Invited queues for publication the certificate chain and name of a user whose join link was
+// created here. The caller holds Act.
 func (h *Home) Invited(by identity.PrivateKey, user identity.UserID, name string, chain identity.Chain) error {
 	return h.InvitedMany(by, []Invitee{{user, name, chain}})
 }
 
-// A device is a user's new device on this node, whose keys lie on the disk.
+// A device is a user's newly created key on this node, with its certificates.
 type device struct {
 	user  identity.UserID
 	key   identity.PrivateKey
-	chain identity.Chain // device, user, and whoever certified the user
+	chain identity.Chain // the certificates of the device, the user, and the user's issuers
 }
 
-// newDevice makes a device of the user on this node and seals the keys under
-// the password, which takes seconds on a small board.
+// newDevice creates a device for the user and saves the keystore. Hashing the password takes
+// seconds on a small machine.
 func (a *Accounts) newDevice(ctx context.Context, network identity.NetworkID, u NewUser) (device, error) {
 	if err := a.checkPassword(u.ID, u.Name, u.Password); err != nil {
 		return device{}, fmt.Errorf("home: seal keys: %w", err)
@@ -85,7 +87,8 @@ func (a *Accounts) newDevice(ctx context.Context, network identity.NetworkID, u 
 	return d, a.SaveKeystore(u.ID, sealed)
 }
 
-// certifyDevice makes a device that lasts until end, and the keystore with its key.
+// certifyDevice creates a device whose certificate expires at end, and returns it with the
+// encrypted keystore.
 func certifyDevice(ctx context.Context, network identity.NetworkID, u NewUser, end time.Time) (d device, sealed []byte, err error) {
 	key, err := identity.NewPrivateKey()
 	if err != nil {
@@ -103,15 +106,15 @@ func certifyDevice(ctx context.Context, network identity.NetworkID, u NewUser, e
 	return d, sealed, err
 }
 
-// addHosted makes this node a host of a user, and notes what has to be
-// published. The caller holds mu.
+// addHosted records that this node hosts the device's user, and queues the certificates for
+// publication. The caller holds mu.
 func (h *Home) addHosted(d device) error {
 	h.state.Users = append(h.state.Users, hosted{ID: d.user, Key: d.chain[1].Key})
 	return h.publish(roster.Certificate(d.chain[1:]), roster.Certificate(d.chain))
 }
 
-// ReplaceKeys gives a user who lives here new keys of a later generation, and sets
-// aside what the old ones sealed. The caller holds Act.
+// ReplaceKeys gives a hosted user new keys of a later generation, and sets the old keystore and
+// vault aside. The caller holds Act.
 func (h *Home) ReplaceKeys(ctx context.Context, u NewUser) error {
 	if err := h.Accounts.checkPassword(u.ID, u.Name, u.Password); err != nil {
 		return fmt.Errorf("home: replace keys: %w", err)
@@ -128,7 +131,7 @@ func (h *Home) ReplaceKeys(ctx context.Context, u NewUser) error {
 		return err
 	}
 	err = h.change(func() error {
-		at := h.hosted(u.ID)
+		at := h.hostedIndex(u.ID)
 		h.state.Users[at].Key, h.state.Users[at].Aside = u.Key.Public(), aside
 		return errors.Join(h.publish(roster.Certificate(u.Chain[1:]), roster.Certificate(u.Chain), roster.Certificate(dev.chain)), h.publishName(dev.key, u.ID, u.Name))
 	})
@@ -138,11 +141,11 @@ func (h *Home) ReplaceKeys(ctx context.Context, u NewUser) error {
 	return h.Accounts.settle(u.ID)
 }
 
-// countAside implements hosts.
+// countAside implements hostedState.
 func (h *Home) countAside(user identity.UserID, prepare func(aside uint32) error) (aside uint32, err error) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	at := h.hosted(user)
+	at := h.hostedIndex(user)
 	if at < 0 {
 		return 0, chat.ErrNotFound
 	}
@@ -150,27 +153,30 @@ func (h *Home) countAside(user identity.UserID, prepare func(aside uint32) error
 	if err := prepare(aside); err != nil {
 		return 0, err
 	}
-	return aside, h.attempt(func() error { h.state.Users[at].Aside = aside; return nil })
+	return aside, h.changeLocked(func() error {
+		h.state.Users[at].Aside = aside
+		return nil
+	})
 }
 
-// hosted is the place of a user in the state, or -1. The caller holds mu.
-func (h *Home) hosted(user identity.UserID) int {
+// hostedIndex returns a user's index in h.state.Users, or -1. The caller holds mu.
+func (h *Home) hostedIndex(user identity.UserID) int {
 	return slices.IndexFunc(h.state.Users, func(u hosted) bool { return u.ID == user })
 }
 
-// hostedUsers implements hosts.
+// hostedUsers implements hostedState.
 func (h *Home) hostedUsers() []hosted {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	return slices.Clone(h.state.Users)
 }
 
-// Hosts reports whether a user lives here.
+// Hosts reports whether a user's keys are stored on this node.
 func (h *Home) Hosts(user identity.UserID) bool {
 	return slices.ContainsFunc(h.hostedUsers(), func(u hosted) bool { return u.ID == user })
 }
 
-// HostedKeys returns the public keys of the users whose keys lie here.
+// HostedKeys returns the public keys of the users hosted on this node.
 func (h *Home) HostedKeys() (keys []identity.PublicKey) {
 	for _, u := range h.hostedUsers() {
 		keys = append(keys, u.Key)

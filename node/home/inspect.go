@@ -11,25 +11,24 @@ import (
 	"outrider/store/keep"
 )
 
-// A Glance is what a node's folder tells to somebody who does not open it: no
-// key is in it, and a node may be running there.
+// A Glance summarises a data directory, as read by Look without locking it. It contains no keys.
 type Glance struct {
-	Absent   bool   // no node in the folder
-	Unread   bool   // not for this account; what follows is then unknown
-	Later    bool   // written by a later version
-	Damage   string // why the state cannot be used, or ""
-	Spoilt   string // why its file cannot be used, or ""; its copy serves
-	Network  bool   // belongs to one
-	Enrolled bool   // has met it
-	Seeds    []string
-	Floor    time.Time // before this no clock is right
+	Absent   bool      // the directory holds no node
+	Unread   bool      // this account may not read it; the other fields are then unknown
+	Later    bool      // written by a later version
+	Damage   string    // why the state is unusable, or ""
+	Spoilt   string    // why the state file is corrupt while its redundant copy is usable, or ""
+	Network  bool      // the node belongs to a network
+	Enrolled bool      // the node has met its network
+	Seeds    []string  // peer addresses from the join link
+	Floor    time.Time // lower bound on the true time: an earlier clock is wrong
 
-	Repairs []Repair // what was put right, oldest first, as far as it is listed
-	Damaged []Repair // what is damaged now and can be put right; nil while a node runs
+	Repairs []Repair // the recorded repairs, oldest first
+	Damaged []Repair // files that are corrupt now; nil while a node runs
 }
 
-// Look takes a glance at the folder. others are files of it that other parts of the
-// node keep twice.
+// Look inspects a data directory without changing it, even while a node runs there. others are
+// the redundant files that other packages keep in it.
 func Look(dir string, others Files) (g Glance) {
 	path := filepath.Join(dir, "state")
 	raw, _, err := keep.Look(path, checkState)
@@ -48,7 +47,7 @@ func Look(dir string, others Files) (g Glance) {
 	}
 	g.Repairs = shelfOf(dir).Notes()
 	if !g.Absent && !g.Unread && !Locked(dir) {
-		g.Damaged = damage(dir, others)
+		g.Damaged = findDamage(dir, others)
 	}
 	return g
 }
@@ -65,7 +64,7 @@ func (g *Glance) read(raw []byte) {
 	}
 }
 
-// Spoilt says why a file cannot be used for which its copy serves, else "".
+// Spoilt returns why a file is corrupt if its redundant copy makes up for that, and otherwise "".
 func Spoilt(path string, check func([]byte) error) string {
 	if _, v, _ := keep.Look(path, check); v != keep.Damaged && v != keep.Merged {
 		return ""
@@ -80,7 +79,7 @@ func Spoilt(path string, check func([]byte) error) string {
 	return ""
 }
 
-// Locked reports whether a process has the folder open as a node.
+// Locked reports whether a process holds the data directory's lock.
 func Locked(dir string) bool {
 	f, err := keep.OpenLocked(filepath.Join(dir, "lock"), keep.TryShared)
 	if err == nil {

@@ -35,9 +35,9 @@ func (h *Home) InvitedMany(by identity.PrivateKey, all []Invitee) error {
 // FreeNames is FreeName for several names, and lists the network's names only once.
 func (h *Home) FreeNames(names []string, r *roster.Roster) error {
 	used := map[string]bool{}
-	for id, name := range h.named {
+	for id, name := range h.pendingNames {
 		if used[typed.NameKey(name)] = true; r.Met(id) {
-			delete(h.named, id)
+			delete(h.pendingNames, id)
 		}
 	}
 	for _, p := range h.Unpublished() {

@@ -11,16 +11,16 @@ import (
 	"outrider/offline/roster"
 )
 
-// A JoinRequest applies a join link on this node.
+// A JoinRequest holds the arguments of Join.
 type JoinRequest struct {
 	Link         string
 	LinkPassword []byte
-	Password     []byte // of the user's keys on this node
+	Password     []byte // encrypts the user's keys on this node
 }
 
-// Join enters the network that a link is for, or adds the link's user to this
-// node if it is in that network already. Nobody needs to be in reach. It
-// returns the user and the name in the link, which may be empty.
+// Join applies a join link: it makes this node a member of the link's network, unless it is one
+// already, and adds the link's user. No peer needs to be reachable. It returns the user and the
+// name from the link, which may be empty.
 func (h *Home) Join(ctx context.Context, q JoinRequest, clock identity.Clock) (user identity.UserID, name string, err error) {
 	defer h.Act()()
 	j, _, err := deeplink.OpenJoin(ctx, q.Link, q.LinkPassword, clock)
@@ -39,11 +39,11 @@ func (h *Home) Join(ctx context.Context, q JoinRequest, clock identity.Clock) (u
 	return identity.UserID(j.Delegate.Subject), j.User, nil
 }
 
-// redeem spends a ticket on what it is good for: this node, if it is in no
-// network yet, and the ticket's user.
+// redeem uses the link's delegate key to certify this node, if it has no network yet, and the
+// link's user, if there is one. mark is nil if a trusted clock checked the link's expiry.
 func (h *Home) redeem(ctx context.Context, j deeplink.Join, password []byte, mark *Unverified) error {
 	if j.Delegate.Roles&identity.RoleUser == 0 {
-		return h.change(func() error { return h.enter(j, mark) })
+		return h.change(func() error { return h.enterNetwork(j, mark) })
 	}
 	key, err := identity.NewPrivateKey()
 	if err != nil {
@@ -59,7 +59,7 @@ func (h *Home) redeem(ctx context.Context, j deeplink.Join, password []byte, mar
 		return err
 	}
 	return h.change(func() error {
-		if err := h.enter(j, mark); err != nil {
+		if err := h.enterNetwork(j, mark); err != nil {
 			return err
 		}
 		if err := h.addHosted(dev); err != nil || j.User == "" {
@@ -69,7 +69,7 @@ func (h *Home) redeem(ctx context.Context, j deeplink.Join, password []byte, mar
 	})
 }
 
-// CheckJoin says why a link cannot be used here.
+// CheckJoin returns an error if the link is for another network, or its user is already on this node.
 func (h *Home) CheckJoin(j deeplink.Join) error {
 	if m := h.Network(); m != nil && m.ID != j.Network {
 		return fmt.Errorf("home: join: %w (%s), and the link is for another (%s); use another --dir for that one", ErrHasNetwork, m.Name, j.Name)
@@ -80,10 +80,10 @@ func (h *Home) CheckJoin(j deeplink.Join) error {
 	return nil
 }
 
-// enter makes this node a member: provisional, by the ticket's delegate. One
-// that is a member already stays what it is, unless its last join was void.
-// The caller holds mu.
-func (h *Home) enter(j deeplink.Join, mark *Unverified) error {
+// enterNetwork makes this node a member, with a provisional certificate signed by the link's
+// delegate key. It leaves an existing membership unchanged, unless that is void. The caller
+// holds mu.
+func (h *Home) enterNetwork(j deeplink.Join, mark *Unverified) error {
 	old := h.state.Network
 	if old != nil && !old.Void {
 		return nil
@@ -102,5 +102,5 @@ func (h *Home) enter(j deeplink.Join, mark *Unverified) error {
 	return h.publish(roster.Certificate(identity.Chain{j.Admin}), roster.Certificate(j.Chain()), roster.Certificate(chain))
 }
 
-// ErrJoinVoid means that the link this node joined with had ended.
+// ErrJoinVoid means that the link with which this node joined had already expired.
 var ErrJoinVoid = errors.New("the join link of this node had expired when it was used, according to the corrected clock; ask the admin for a new link and run outrider join")

@@ -6,17 +6,17 @@ import (
 	"outrider/mesh/identity"
 )
 
-// Unverified is what is kept of a link that an unconfirmed clock has accepted: a
-// board without a battery must be able to join in the field. When the clock can be
-// trusted the link is judged again.
+// Unverified records that a join link was accepted by a clock that is not trusted yet. That is
+// allowed so that a machine without a clock battery can join in the field. The link's expiry is
+// checked again once the clock is trusted.
 type Unverified struct {
-	Expiry int64 `cbor:"1,keyasint"` // Unix seconds, of the link
-	At     int64 `cbor:"2,keyasint"` // Unix seconds by that clock
-	From   int64 `cbor:"3,keyasint"` // Unix seconds, when the link was made by its admin's clock
+	Expiry int64 `cbor:"1,keyasint"` // when the link expires, in Unix seconds
+	At     int64 `cbor:"2,keyasint"` // when it was used, in Unix seconds by the untrusted clock
+	From   int64 `cbor:"3,keyasint"` // when it was created, in Unix seconds by the admin's clock
 }
 
-// Accepted returns the mark for a link that a clock has accepted, nil if that clock
-// is right.
+// Accepted returns the record for a link, valid from from until expiry, that clock accepts now.
+// It returns nil if the clock is certainly right.
 func Accepted(clock identity.Clock, from, expiry time.Time) *Unverified {
 	certain := clock.Trusted()
 	if c, ok := clock.(interface{ Certain() bool }); ok {
@@ -28,11 +28,12 @@ func Accepted(clock identity.Clock, from, expiry time.Time) *Unverified {
 	return &Unverified{Expiry: expiry.Unix(), At: clock.Now().Unix(), From: from.Unix()}
 }
 
-// Late reports whether a link was used after its end; ran is how long this node has
-// been up. If the clock has run on since without being set, and did not stand before
-// the link was made, its date then was right.
-// Otherwise the latest moment is taken that it can have been, since this node
-// has been up: a link whose validity nobody can show is refused.
+// Late reports whether the link was used after it expired. now is the trusted time, ran is the
+// node's uptime, and stepped says whether the clock has been set since.
+//
+// The recorded time is believed if the clock was not set, and that time lies between the link's
+// creation and the node's start. Otherwise the latest possible time is assumed, the node's
+// start, so that a link is rejected unless it was provably valid.
 func (u Unverified) Late(now time.Time, ran time.Duration, stepped bool) bool {
 	at := time.Unix(u.At, 0)
 	if stepped || at.Before(time.Unix(u.From, 0)) || at.After(now.Add(-ran).Add(time.Minute)) {
@@ -41,13 +42,13 @@ func (u Unverified) Late(now time.Time, ran time.Duration, stepped bool) bool {
 	return at.After(time.Unix(u.Expiry, 0))
 }
 
-// JoinVoid reports whether this node's enrolment does not count.
+// JoinVoid reports whether this node's membership is void, because its join link had expired.
 func (h *Home) JoinVoid() bool {
 	m := h.Network()
 	return m != nil && m.Void
 }
 
-// SettleJoin ends the wait for a verdict.
+// SettleJoin records the result of checking an unverified join link again: void if it had expired.
 func (h *Home) SettleJoin(void bool) error {
 	return h.change(func() error {
 		m := *h.state.Network

@@ -16,12 +16,12 @@ import (
 // ErrExists means that the thing exists already.
 var ErrExists = errors.New("exists already")
 
-// A TakenName is why a user cannot be called so. Two nodes that are cut off
-// from each other can still make namesakes: then an id tells them apart.
+// A TakenName is the error for a user name that is already in use. Partitioned nodes can still
+// give two users the same name, and IDs then tell them apart.
 type TakenName struct {
-	here, open bool // the bearer lives on this node; their link was not used yet
-	revoked    bool
-	ended      time.Time // when their certificate ended, if it has
+	here, open bool      // the name's holder is hosted on this node; the holder's join link is unused
+	revoked    bool      // the name belonged to a revoked user
+	ended      time.Time // when the holder's certificate expired, if it has
 }
 
 func (e *TakenName) Error() string {
@@ -38,7 +38,7 @@ func (e *TakenName) Error() string {
 	return "home: a user of that name is in the network already; nothing was changed"
 }
 
-// Hint names the commands that may have been meant.
+// Hint suggests the commands that the user may have meant.
 func (e *TakenName) Hint() string {
 	switch {
 	case e.here:
@@ -49,12 +49,12 @@ func (e *TakenName) Hint() string {
 	return "a new link for the same person: outrider user add NAME --again; for another person choose another name"
 }
 
-// Is sorts it into its class.
+// Is makes the error match ErrExists.
 func (e *TakenName) Is(err error) bool { return err == ErrExists }
 
-// FreeName refuses a name that somebody bears, whose link is open, or whom the
-// roster has not heard of yet. A nil roster lets any name through. The caller
-// holds Act, so that a name is not given twice at once.
+// FreeName returns a *TakenName if name belongs to a current, invited or revoked user,
+// including one added here whom the roster r does not know yet. A nil r accepts any name. The
+// caller holds Act, so that two actions cannot take the same name.
 func (h *Home) FreeName(name string, r *roster.Roster) error {
 	if r == nil {
 		return nil
@@ -65,10 +65,10 @@ func (h *Home) FreeName(name string, r *roster.Roster) error {
 			taken = append(taken, id)
 		}
 	}
-	for id, given := range h.named {
+	for id, given := range h.pendingNames {
 		switch {
 		case r.Met(id):
-			delete(h.named, id) // the roster knows better from now on
+			delete(h.pendingNames, id) // the roster knows the user now
 		case typed.SameName(given, name):
 			taken = append(taken, id)
 		}
@@ -88,17 +88,15 @@ func (h *Home) FreeName(name string, r *roster.Roster) error {
 	return e
 }
 
-// nameGiven notes a name that the roster will hear of later. The caller holds
-// Act.
+// nameGiven reserves a name until the roster knows its user. The caller holds Act.
 func (h *Home) nameGiven(id identity.UserID, name string) {
-	if h.named == nil {
-		h.named = map[identity.UserID]string{}
+	if h.pendingNames == nil {
+		h.pendingNames = map[identity.UserID]string{}
 	}
-	h.named[id] = name
+	h.pendingNames[id] = name
 }
 
-// CheckName refuses names of users that could not be told apart on a screen or
-// typed on a command line.
+// CheckName rejects user names that could not be told apart on a screen or typed on a command line.
 func CheckName(name string) error {
 	switch {
 	case name == "" || strings.TrimSpace(name) != name:

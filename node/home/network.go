@@ -9,7 +9,7 @@ import (
 	"outrider/offline/roster"
 )
 
-// SetBlocked shuts or opens the operator's gate towards another node.
+// SetBlocked adds a node to the operator's block list, or removes it.
 func (h *Home) SetBlocked(id identity.NodeID, blocked bool) error {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -20,7 +20,7 @@ func (h *Home) SetBlocked(id identity.NodeID, blocked bool) error {
 	case blocked && len(h.state.Blocked) >= maxBlocked:
 		return fmt.Errorf("home: at most %d nodes can be blocked; revoke those that must never be heard again", maxBlocked)
 	}
-	return h.attempt(func() error {
+	return h.changeLocked(func() error {
 		if blocked {
 			h.state.Blocked = append(h.state.Blocked, id)
 		} else {
@@ -32,25 +32,25 @@ func (h *Home) SetBlocked(id identity.NodeID, blocked bool) error {
 
 const maxBlocked = 1024
 
-// Blocked lists the nodes that the operator's gate is shut for.
+// Blocked returns the nodes that the operator has blocked.
 func (h *Home) Blocked() []identity.NodeID {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	return slices.Clone(h.state.Blocked)
 }
 
-// FloorStep is how far the clock's floor moves before it is written again:
-// every write wears the flash.
+// FloorStep is how far the clock floor, the stored lower bound on the true time, must advance
+// before it is written again. Every write wears the flash.
 const FloorStep = time.Hour
 
-// RaiseFloor keeps the lowest time that can be right.
+// RaiseFloor stores t as the clock floor if it is at least FloorStep later than the stored one.
 func (h *Home) RaiseFloor(t time.Time) error {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	return h.raiseFloor(t)
 }
 
-// KeepFloor is RaiseFloor for a floor that may also have been taken back.
+// KeepFloor is like RaiseFloor, but also stores a floor that is earlier than the stored one.
 func (h *Home) KeepFloor(t time.Time) error {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -68,20 +68,21 @@ func (h *Home) raiseFloor(t time.Time) error {
 }
 
 func (h *Home) writeFloor(t time.Time) error {
-	return h.attempt(func() error {
+	return h.changeLocked(func() error {
 		h.state.Clock.Floor = t.Unix()
 		return nil
 	})
 }
 
-// Clock returns the clock certificates are judged by, over one that shows the time.
+// Clock returns the clock against which certificates are checked: now, with the stored floor as
+// its lower bound.
 func (h *Home) Clock(now func() time.Time) *roster.Clock {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	return roster.NewClock(now, time.Unix(h.state.Clock.Floor, 0))
 }
 
-// Network returns what the node knows of its network, nil before it has one.
+// Network returns a copy of the node's membership, or nil if it has no network.
 func (h *Home) Network() *Membership {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -92,18 +93,18 @@ func (h *Home) Network() *Membership {
 	return &m
 }
 
-// SetRoot keeps the root record that a neighbour gave. Its hash is the
-// network's id, which the join link fixed.
+// SetRoot stores the root record received from a neighbour. Its hash is the network's ID, which
+// the join link fixed.
 func (h *Home) SetRoot(root *identity.RootRecord) error {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	return h.attempt(func() error {
+	return h.changeLocked(func() error {
 		h.state.Network.Root = root.Raw()
 		return nil
 	})
 }
 
-// Found makes the node the first of a network, with what the others must know of it.
+// Found makes this node the first member of a new network, and queues objects for publication.
 func (h *Home) Found(m Membership, objects ...roster.Object) error {
 	return h.change(func() error {
 		h.state.Network = &m
@@ -111,15 +112,15 @@ func (h *Home) Found(m Membership, objects ...roster.Object) error {
 	})
 }
 
-// Unpublished returns the control objects that are still to be brought into the
-// mesh.
+// Unpublished returns the queued control objects (signed certificates, revocations and the
+// like) that have yet to be handed to the mesh.
 func (h *Home) Unpublished() []Publication {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	return slices.Clone(h.state.Publish)
 }
 
-// Published forgets the first n of them.
+// Published removes the first n objects from the queue that Unpublished returns.
 func (h *Home) Published(n int) error {
 	return h.change(func() error {
 		h.state.Publish = slices.Delete(h.state.Publish, 0, n)
@@ -127,7 +128,7 @@ func (h *Home) Published(n int) error {
 	})
 }
 
-// Publish notes control objects that this node must bring into the mesh.
+// Publish durably queues control objects to be handed to the mesh.
 func (h *Home) Publish(objects ...roster.Object) error {
 	return h.change(func() error { return h.publish(objects...) })
 }
@@ -145,7 +146,7 @@ func (h *Home) publish(objects ...roster.Object) error {
 	return nil
 }
 
-// publishName tells the network what a user is called. The caller holds mu.
+// publishName queues a signed profile with a user's name. The caller holds mu.
 func (h *Home) publishName(signer identity.PrivateKey, user identity.UserID, name string) error {
 	o, err := roster.Profile(h.state.Network.ID, user, name, uint64(time.Now().Unix()), signer)
 	if err != nil {

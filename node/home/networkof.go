@@ -7,8 +7,8 @@ import (
 	"outrider/store/keep"
 )
 
-// NetworkOf tells the network of a folder without opening it, if this version can
-// read that.
+// NetworkOf returns the network of a data directory without locking it. known is false if there
+// is none, or this version cannot read the state file.
 func NetworkOf(dir string) (id identity.NetworkID, known bool) {
 	raw, _, err := keep.Look(filepath.Join(dir, "state"), checkState)
 	var s state

@@ -10,14 +10,13 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// A folder can be moved away and a copy be put in its place while a process still
-// runs on it. What the process writes must then not get into the copy, which another
-// process may have opened. So a Home holds its folder open and reaches all files
-// through that.
+// A data directory can be moved away and replaced by a copy while a process still runs on it.
+// That process must not write to the copy, which another process may have opened. So a Home
+// keeps its directory open, and reaches all files through that descriptor.
 
-// hold opens a folder and returns a path that leads into it whatever it is called by
-// then. Without /proc that is its name.
-func hold(dir string) (f *os.File, place string, err error) {
+// pinDir opens dir, and returns a path that keeps leading to it even if it is renamed. Without
+// /proc, that path is dir itself.
+func pinDir(dir string) (f *os.File, place string, err error) {
 	if f, err = os.OpenFile(dir, unix.O_PATH|unix.O_DIRECTORY, 0); err != nil {
 		return nil, "", err
 	}
@@ -29,33 +28,34 @@ func hold(dir string) (f *os.File, place string, err error) {
 	return f, place, nil
 }
 
-// Place is the path by which this process reaches something in the folder that it has
-// opened. It serves until Close.
+// Place returns the path by which this process must access an entry in the data directory. It
+// is valid until Close.
 func (h *Home) Place(elem ...string) string {
 	return filepath.Join(append([]string{h.place}, elem...)...)
 }
 
-// Named puts the folder's name where an error says Place.
+// Named replaces paths from Place in an error's text with the data directory's real name.
 func (h *Home) Named(err error) error {
 	if err == nil || h.place == h.dir || !strings.Contains(err.Error(), h.place+"/") {
 		return err
 	}
-	return named{err, strings.ReplaceAll(err.Error(), h.place+"/", filepath.Clean(h.dir)+"/")}
+	return renamedError{err, strings.ReplaceAll(err.Error(), h.place+"/", filepath.Clean(h.dir)+"/")}
 }
 
-type named struct {
+// A renamedError wraps an error and replaces its text.
+type renamedError struct {
 	error
 	text string
 }
 
-func (n named) Error() string { return n.text }
-func (n named) Unwrap() error { return n.error }
+func (n renamedError) Error() string { return n.text }
+func (n renamedError) Unwrap() error { return n.error }
 
-// ErrReplaced is wrapped by Present when another folder is where the opened one was.
+// ErrReplaced is returned by Present when another directory has taken the place of the open one.
 var ErrReplaced = errors.New("the data directory has changed since the node started: its disk was taken away, or it was replaced")
 
-// Present reports whether the folder is still where it was opened: its disk can be
-// taken away, and it can be moved, removed or replaced.
+// Present returns an error if the data directory is no longer at its path, because its disk was
+// removed or it was moved, deleted or replaced.
 func (h *Home) Present() error {
 	is, err := os.Stat(h.Path("lock"))
 	if err != nil {

@@ -14,16 +14,15 @@ import (
 	"outrider/store/keep"
 )
 
-// A Repair is something that was found damaged in a node's folder, and what was
-// done about it.
+// A Repair describes a corrupt file in the data directory, and what was done about it.
 type Repair = keep.Note
 
-// Files are files of the folder that are kept twice, by their path in it, with what
-// tells theirs from other bytes.
+// Files lists files that are stored with a redundant copy. It maps each path, relative to the
+// data directory, to a function that validates the content, or to nil.
 type Files map[string]func([]byte) error
 
-// twice lists all of them: the folder's own, and others.
-func twice(dir string, others Files) Files {
+// redundantFiles returns this package's redundant files in dir, together with others.
+func redundantFiles(dir string, others Files) Files {
 	files := Files{"state": checkState, filepath.Join("admin", "keys"): kdf.Check}
 	maps.Copy(files, others)
 	users, _ := filepath.Glob(filepath.Join(dir, "users", "*"))
@@ -35,46 +34,46 @@ func twice(dir string, others Files) Files {
 	return files
 }
 
-// damage lists what Repair would put right in a folder that no node has open.
-func damage(dir string, others Files) (found []Repair) {
-	tell := func(file, done string, lost bool) { found = append(found, Repair{File: file, Done: done, Lost: lost}) }
-	for file, check := range twice(dir, others) {
+// findDamage lists the corrupt files of a data directory that no node has open. It changes nothing.
+func findDamage(dir string, others Files) (found []Repair) {
+	report := func(file, done string, lost bool) { found = append(found, Repair{File: file, Done: done, Lost: lost}) }
+	for file, check := range redundantFiles(dir, others) {
 		switch _, v, err := keep.Look(filepath.Join(dir, file), check); {
 		case errors.Is(err, keep.ErrDamaged):
-			tell(file, "is damaged, and so is its copy", true)
+			report(file, "is damaged, and so is its copy", true)
 		case v == keep.Merged:
-			tell(file, "is damaged, and its copy in other places", false)
+			report(file, "is damaged, and its copy in other places", false)
 		case v == keep.Damaged:
-			tell(file, "is damaged; its copy is right", false)
+			report(file, "is damaged; its copy is right", false)
 		case v == keep.Mirror:
-			tell(file+keep.Ext, "is damaged; the file itself is right", false)
+			report(file+keep.Ext, "is damaged; the file itself is right", false)
 		}
 	}
-	below := func(path, done string, lost bool) {
+	reportStore := func(path, done string, lost bool) {
 		if rel, err := filepath.Rel(dir, path); err == nil {
 			path = rel
 		}
-		tell(path, done, lost)
+		report(path, done, lost)
 	}
-	if err := store.Examine(filepath.Join(dir, "db"), below); err != nil {
-		tell("db", "cannot be read: "+err.Error(), true)
+	if err := store.Examine(filepath.Join(dir, "db"), reportStore); err != nil {
+		report("db", "cannot be read: "+err.Error(), true)
 	}
 	slices.SortFunc(found, func(a, b Repair) int { return cmp.Compare(a.File, b.File) })
 	return found
 }
 
-// ClearRepairs removes the copies of damaged files that a folder keeps, and the
-// list of what was done. It returns how many copies there were.
+// ClearRepairs empties the quarantine of corrupt files and the list of repairs. It returns the
+// number of files removed.
 func ClearRepairs(dir string) (int, error) { return shelfOf(dir).Clear() }
 
-// Repair looks through all files of a node that does not run and puts right
-// what can be, as the node itself does at its start and at each login. It
-// returns what it found. The store is opened with o.
+// Repair checks the redundant files and the store of a stopped node, and repairs what it can,
+// as the node does at start-up and at each login. It returns the damage that it found. The
+// store is opened with o.
 func (h *Home) Repair(others Files, o store.Options) ([]Repair, error) {
 	var found []Repair
 	h.shelf.Tell(func(n Repair) { found = append(found, n) })
 	var err error
-	for file, check := range twice(h.dir, others) {
+	for file, check := range redundantFiles(h.dir, others) {
 		if _, _, rerr := keep.Read(h.Place(file), check, h.shelf); rerr != nil && !errors.Is(rerr, fs.ErrNotExist) {
 			err = errors.Join(err, fmt.Errorf("home: repair %s: %w", file, rerr))
 		}
@@ -87,5 +86,5 @@ func (h *Home) Repair(others Files, o store.Options) ([]Repair, error) {
 	return found, errors.Join(err, serr)
 }
 
-// Kept is the folder with the copies of damaged files.
+// Kept returns the path of the quarantine, which holds copies of corrupt files.
 func (h *Home) Kept() string { return h.Path("damaged") }

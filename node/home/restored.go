@@ -9,8 +9,9 @@ import (
 	"outrider/node/board"
 )
 
-// Restored tells when this folder was put back from a copy, zero for never. Where
-// that cannot be found out, what others say of this node shows it.
+// Restored returns when the data directory was restored from a backup or copy, or zero if it
+// never was. It also returns zero on an error; the node then learns of a restore from its
+// peers.
 func (h *Home) Restored() time.Time {
 	at, err := board.Restored(h.dir, time.Now())
 	if err != nil {
@@ -19,8 +20,8 @@ func (h *Home) Restored() time.Time {
 	return at
 }
 
-// NameOf tells which node a folder holds, and the name of its network, without
-// opening it; both are empty where that cannot be read.
+// NameOf returns the node's ID and its network's name, without locking the data directory. Both
+// are empty if the state file cannot be read.
 func NameOf(dir string) (id, network string) {
 	raw, err := os.ReadFile(filepath.Join(dir, "state"))
 	var s state

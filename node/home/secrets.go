@@ -9,11 +9,11 @@ import (
 	"outrider/offline/roster"
 )
 
-// maxGenerations is how many network secrets are kept: control objects were
-// sealed under them.
+// maxGenerations is how many network secrets are kept. Old ones are needed to decrypt control
+// objects that were encrypted with them.
 const maxGenerations = 16
 
-// A Signer is an admin's open key: it certifies.
+// A Signer is an unlocked admin key with its certificate.
 type Signer struct {
 	Key  identity.PrivateKey
 	Cert identity.Certificate
@@ -27,9 +27,8 @@ func (s Secret) generation() roster.Generation {
 	return roster.Generation{Secret: s.plain(), Voucher: s.Voucher, Admin: s.Admin}
 }
 
-// revokesNobody reports whether a secret followed older ones for its age alone.
-// Its voucher then names no revocation, or one that an older secret followed
-// already.
+// revokesNobody reports whether s replaced the secrets older only because of their age. Its
+// voucher then names no revocation, or one that an older secret's voucher already covers.
 func (s Secret) revokesNobody(older []Secret) bool {
 	v, err := identity.ParseVoucher(s.Voucher)
 	return err == nil && (v.After == 0 || slices.ContainsFunc(older, func(o Secret) bool {
@@ -38,10 +37,10 @@ func (s Secret) revokesNobody(older []Secret) bool {
 	}))
 }
 
-// Newest is the secret that everything is sealed under.
+// Newest returns the current network secret, with which new control objects are encrypted.
 func (m *Membership) Newest() identity.NetworkSecret { return m.Secrets[0].plain() }
 
-// All returns every secret that is kept, newest first.
+// All returns all stored network secrets, newest first.
 func (m *Membership) All() (out []identity.NetworkSecret) {
 	for _, s := range m.Secrets {
 		out = append(out, s.plain())
@@ -49,7 +48,7 @@ func (m *Membership) All() (out []identity.NetworkSecret) {
 	return out
 }
 
-// Generations returns all secrets that are kept, newest first, in the roster's words.
+// Generations returns all stored network secrets with their vouchers, newest first.
 func (m *Membership) Generations() (out []roster.Generation) {
 	for _, s := range m.Secrets {
 		out = append(out, s.generation())
@@ -57,8 +56,8 @@ func (m *Membership) Generations() (out []roster.Generation) {
 	return out
 }
 
-// Live returns the secrets that count at a time: the newest, and each older one
-// for a while after it was replaced.
+// Live returns the network secrets that are valid at now: the newest, and those that were
+// replaced less than grace ago.
 func (m *Membership) Live(now time.Time, grace time.Duration) (out []identity.NetworkSecret) {
 	for i, s := range m.Secrets {
 		if i == 0 || s.Retired == 0 || now.Before(time.Unix(s.Retired, 0).Add(grace)) {
@@ -68,8 +67,8 @@ func (m *Membership) Live(now time.Time, grace time.Duration) (out []identity.Ne
 	return out
 }
 
-// withGenerations returns secrets with others added, newest first. What is
-// replaced by a newer one is marked with the time; it never begins anew.
+// withGenerations merges news into have, and returns at most maxGenerations secrets, newest
+// first. It marks each newly replaced secret as retired at now, and never resets that time.
 func withGenerations(have []Secret, news []roster.Generation, now time.Time) []Secret {
 	out := slices.Clone(have)
 	for _, g := range news {
@@ -79,7 +78,7 @@ func withGenerations(have []Secret, news []roster.Generation, now time.Time) []S
 			out = append(out, s)
 			continue
 		}
-		if len(s.Voucher) > 0 { // a join link brings none
+		if len(s.Voucher) > 0 { // a secret from a join link has no voucher
 			s.Retired = out[at].Retired
 			out[at] = s
 		}
@@ -93,7 +92,7 @@ func withGenerations(have []Secret, news []roster.Generation, now time.Time) []S
 	return out[:min(len(out), maxGenerations)]
 }
 
-// AddGenerations keeps secrets that a neighbour has handed over.
+// AddGenerations stores network secrets received from a neighbour.
 func (h *Home) AddGenerations(news []roster.Generation, now time.Time) error {
 	return h.change(func() error {
 		h.state.Network.Secrets = withGenerations(h.state.Network.Secrets, news, now)
@@ -101,9 +100,9 @@ func (h *Home) AddGenerations(news []roster.Generation, now time.Time) error {
 	})
 }
 
-// StartGeneration keeps objects to be published and the network secret that
-// follows a revocation. The objects are sealed under the secret that all have
-// now: whoever was away must be able to read the revocation first.
+// StartGeneration creates and stores the network secret that follows a revocation, and queues
+// objects for publication in the same write. The objects are encrypted with the previous
+// secret, because a node that was away must be able to read the revocation first.
 func (h *Home) StartGeneration(by Signer, revocation roster.Object, objects []roster.Object, r *roster.Roster, now time.Time) (g roster.Generation, err error) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -117,7 +116,7 @@ func (h *Home) StartGeneration(by Signer, revocation roster.Object, objects []ro
 		return g, fmt.Errorf("home: new network secret: %w", err)
 	}
 	g = roster.Generation{Secret: secret, Voucher: v.Raw(), Admin: by.Cert.Raw()}
-	return g, h.attempt(func() error {
+	return g, h.changeLocked(func() error {
 		if err := h.publish(objects...); err != nil {
 			return err
 		}
@@ -126,9 +125,9 @@ func (h *Home) StartGeneration(by Signer, revocation roster.Object, objects []ro
 	})
 }
 
-// PageSecret returns the network and the secret that its page authority is made
-// from: the first since somebody was revoked. One that followed for its age alone
-// must not cost every phone the certificate that it has installed.
+// PageSecret returns the network's ID and the secret from which the network CA of the web app
+// is derived: the first secret since the last revocation. A routine rotation must not
+// invalidate the CA that every phone has installed.
 func (h *Home) PageSecret() (id identity.NetworkID, secret identity.NetworkSecret, ok bool) {
 	m := h.Network()
 	if m == nil {

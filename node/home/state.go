@@ -7,9 +7,9 @@ import (
 	"outrider/mesh/identity"
 )
 
-// state is the content of the state file. The node's own key and the network
-// secret lie in it unencrypted: a relay that must come back alone after a
-// power cut has no password to ask for. It opens links, never envelopes.
+// state is the content of the state file. The node's key and the network secrets are stored
+// unencrypted, because a relay must restart unattended after a power cut. They give access to
+// links, but cannot decrypt messages.
 type state struct {
 	Version  uint64            `cbor:"1,keyasint"`
 	NodeSeed [32]byte          `cbor:"2,keyasint"`
@@ -24,35 +24,35 @@ type state struct {
 type Membership struct {
 	ID      identity.NetworkID `cbor:"1,keyasint"`
 	Name    string             `cbor:"2,keyasint"`
-	Root    []byte             `cbor:"3,keyasint,omitempty"` // absent until a neighbour has given it
+	Root    []byte             `cbor:"3,keyasint,omitempty"` // the root record; absent until a neighbour has sent it
 	Secrets []Secret           `cbor:"4,keyasint"`           // newest first
 	Chain   []byte             `cbor:"5,keyasint"`           // this node's certificate chain
 	Seeds   []string           `cbor:"6,keyasint,omitempty"` // addresses from the join link
-	// Unverified is set while the clock that accepted the join link has not
-	// been confirmed, Void once it is certain that the link had ended.
+	// Unverified is set while the clock that accepted the join link is not trusted. Void is set
+	// once it is certain that the link had expired.
 	Unverified *Unverified `cbor:"7,keyasint,omitempty"`
 	Void       bool        `cbor:"8,keyasint,omitempty"`
 }
 
-// Secret is how a network secret is written; identity.NetworkSecret has no
-// encoding of its own.
+// Secret is the stored form of a network secret, the shared key that protects discovery and
+// control objects. identity.NetworkSecret has no encoding of its own.
 type Secret struct {
 	Generation uint32   `cbor:"1,keyasint"`
 	Secret     [32]byte `cbor:"2,keyasint"`
-	Voucher    []byte   `cbor:"3,keyasint,omitempty"` // an admin's word for it, absent until a neighbour has given it
+	Voucher    []byte   `cbor:"3,keyasint,omitempty"` // an admin's signature over the secret; absent until a neighbour has sent it
 	Admin      []byte   `cbor:"4,keyasint,omitempty"` // that admin's certificate
-	Retired    int64    `cbor:"5,keyasint,omitempty"` // Unix seconds when a newer one was learnt, 0 for the newest
+	Retired    int64    `cbor:"5,keyasint,omitempty"` // when a newer secret arrived, in Unix seconds; 0 for the newest
 }
 
-// Publication is a control object this node must bring into the mesh, sealed
-// as it will travel. It is kept until the store has it.
+// A Publication is an encrypted control object that this node must hand to the mesh. It stays
+// in the state file until the store has it.
 type Publication struct {
 	Payload []byte `cbor:"1,keyasint"`
 	Urgent  bool   `cbor:"2,keyasint,omitempty"`
 }
 
-// hosted is a user whose keys lie on this node. Names are not written here:
-// they travel and lie sealed, in profiles.
+// hosted is a user whose keys are stored on this node. Names are not stored here: they are kept
+// only in encrypted profiles.
 type hosted struct {
 	ID  identity.UserID    `cbor:"1,keyasint"`
 	Key identity.PublicKey `cbor:"2,keyasint,omitempty"` // the user's public key
@@ -61,12 +61,13 @@ type hosted struct {
 }
 
 type clockState struct {
-	Floor int64 `cbor:"1,keyasint"` // Unix seconds; no time below it is believed
+	Floor int64 `cbor:"1,keyasint"` // lower bound on the true time, in Unix seconds
 }
 
 const stateVersion = 1
 
-// checkState says why bytes are no state, of this version or a later one.
+// checkState returns an error unless raw is a valid state of this version, or any state of a
+// later one.
 func checkState(raw []byte) error {
 	if laterVersion(raw) != 0 {
 		return nil
@@ -79,9 +80,9 @@ func checkState(raw []byte) error {
 	return err
 }
 
-// laterVersion returns the version of a state that this program is too old to
-// read, else 0. It looks before the strict decoding, to which whatever a later
-// version has added would be damage.
+// laterVersion returns the version of a state that is too new for this program, and otherwise
+// 0. It decodes leniently, because strict decoding would report a later version's new fields as
+// corruption.
 func laterVersion(raw []byte) uint64 {
 	var head struct {
 		Version uint64 `cbor:"1,keyasint"`
