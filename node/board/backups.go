@@ -15,14 +15,14 @@ import (
 	"outrider/offline/backup"
 )
 
-// backupsName lists where backups of the folder were written, so that they can
-// be found when it is destroyed. It is one path a line; the newest is last.
+// backupsName is the file that lists where backups were written, so that they can be found when
+// the node is destroyed. It has one path per line, newest last.
 const (
 	backupsName = "backups"
 	maxBackups  = 256
 )
 
-// Backups returns where backups of a folder were written.
+// Backups returns the paths to which backups of a data directory were written.
 func Backups(dir string) []string {
 	raw, err := os.ReadFile(filepath.Join(dir, backupsName))
 	if err != nil {
@@ -40,7 +40,7 @@ func parseBackups(raw []byte) (list []string) {
 	return list[max(0, len(list)-maxBackups):]
 }
 
-// noteBackup adds a file to the list before it is written.
+// noteBackup adds a path to the list of backups. Call it before writing the backup.
 func noteBackup(dir, file string) error {
 	file, err := filepath.Abs(file)
 	if err != nil || strings.Contains(file, "\n") {
@@ -51,7 +51,7 @@ func noteBackup(dir, file string) error {
 	if err := write(path, []byte(strings.Join(list[max(0, len(list)-maxBackups):], "\n")+"\n")); err != nil {
 		return err
 	}
-	if st, err := os.Stat(dir); err == nil && os.Geteuid() == 0 { // root saves, the node's account owns
+	if st, err := os.Stat(dir); err == nil && os.Geteuid() == 0 { // root may make the backup, but the node's account must own the list
 		if owner, ok := st.Sys().(*syscall.Stat_t); ok {
 			return os.Lchown(path, int(owner.Uid), int(owner.Gid))
 		}
@@ -59,8 +59,8 @@ func noteBackup(dir, file string) error {
 	return nil
 }
 
-// SpoilBackup makes a backup worthless: it overwrites each copy of its sealed key,
-// and removes the file. It touches nothing but backups.
+// SpoilBackup makes a backup undecryptable, by overwriting each copy of its encrypted key, and
+// removes the file. It refuses a file that is not a backup.
 func SpoilBackup(file string) error {
 	f, err := os.OpenFile(file, os.O_RDWR|unix.O_NOFOLLOW|unix.O_NONBLOCK, 0)
 	if err != nil {
@@ -76,9 +76,9 @@ func SpoilBackup(file string) error {
 	return errors.Join(f.Sync(), os.Remove(file))
 }
 
-// SpoilBackups is SpoilBackup for all backups of a list. It returns what became
-// of each: away are those where nobody reaches them now, such as on a stick that
-// was pulled out, left says why others could not be spoilt.
+// SpoilBackups calls SpoilBackup for each path and its unfinished ".part" file. It returns the
+// files destroyed, the backups not found (such as those on an unplugged drive), and the errors
+// of the rest.
 func SpoilBackups(list []string) (spoilt, away, left []string) {
 	for _, file := range list {
 		for _, name := range []string{file, file + ".part"} {

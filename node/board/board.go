@@ -1,6 +1,7 @@
-// Package board backs up and restores a node's data directory. It takes a snapshot
-// while the node runs, writes it to an encrypted file, restores it, and detects a
-// directory that is a copy. It knows the relevant file names, but not their formats.
+// Package board backs up and restores a node's data directory; "board" means the machine that a
+// node runs on. [Save] takes a snapshot while the node runs and writes it to an encrypted file,
+// [Restore] unpacks such a file, and [Restored] detects a directory that is a copy. The package
+// knows the relevant file names, but not their formats.
 package board
 
 import (
@@ -19,44 +20,45 @@ import (
 	"outrider/store/keep"
 )
 
-// Files of a node's folder that belong to a board and not to the node.
+// Entries of a data directory that belong to the machine, and do not move with the node.
 const (
 	lockName  = "lock"
-	placeName = "place"    // where the folder was when the node started last
-	markName  = "restored" // when it was put back from a copy
-	asideName = "replaced-"
+	placeName = "place"     // identifies the disk and machine at the node's last start
+	markName  = "restored"  // records when the directory was restored
+	asideName = "replaced-" // prefix of the directories that hold replaced data
 )
 
-// stays tells whether a file or folder is left where it is when the node moves.
-func stays(name string) bool {
+// isMachineLocal reports whether an entry of the data directory is left out of backups, and
+// left in place by a restore.
+func isMachineLocal(name string) bool {
 	return name == lockName || name == placeName || name == markName || name == backupsName || name == "maps" || name == "setup" || name == "wifi" || name == "outrider.sock" || strings.HasPrefix(name, asideName) ||
 		strings.HasPrefix(name, spoolPattern) || strings.HasPrefix(name, stagePattern) || strings.HasSuffix(name, ".new")
 }
 
-// A mark says that a folder was put back from a copy.
-type mark struct {
+// A restoreMark records that a data directory was restored from a backup or copy.
+type restoreMark struct {
 	Restored time.Time `json:"restored"`
-	Taken    time.Time `json:"taken,omitzero"` // zero where nobody knows
+	Taken    time.Time `json:"taken,omitzero"` // when the backup was made; zero if unknown
 }
 
-// Restored tells when the folder was put back from a copy, zero for never. It
-// is called when a node starts, with the folder's lock held, and notices a
-// folder that was copied by hand: the file lock, which a node makes once, is
-// another one then, or lies on another card or in another board.
+// Restored returns when the data directory was restored, or zero if it never was. Call it when
+// a node starts, with the directory's lock held. It also detects a directory that was copied by
+// hand: the lock file, which is created only once, then has another inode, or is on another
+// card or machine.
 func Restored(dir string, now time.Time) (time.Time, error) {
-	at, err := placeOf(dir)
+	at, err := locationID(dir)
 	if err != nil {
 		return time.Time{}, fmt.Errorf("board: %w", err)
 	}
 	was, err := os.ReadFile(filepath.Join(dir, placeName))
 	switch {
-	case errors.Is(err, fs.ErrNotExist): // a new folder, one from before there was this file, or just restored
+	case errors.Is(err, fs.ErrNotExist): // the directory is new, was just restored, or predates this file
 	case err != nil:
 		return time.Time{}, fmt.Errorf("board: %w", err)
 	case string(was) == at:
 		return readMark(dir)
 	default:
-		if err := writeMark(dir, mark{Restored: now}); err != nil {
+		if err := writeMark(dir, restoreMark{Restored: now}); err != nil {
 			return time.Time{}, err
 		}
 	}
@@ -66,18 +68,18 @@ func Restored(dir string, now time.Time) (time.Time, error) {
 	return readMark(dir)
 }
 
-// hardware names what tells one card or board from another, as far as Linux
-// says it to everybody.
-var hardware = []string{"/proc/device-tree/serial-number", "/sys/block/mmcblk0/device/cid"}
+// hardwareIDFiles are the world-readable files that identify the machine and its SD card.
+var hardwareIDFiles = []string{"/proc/device-tree/serial-number", "/sys/block/mmcblk0/device/cid"}
 
-// placeOf describes where a folder is.
-func placeOf(dir string) (string, error) {
+// locationID returns a text that identifies this copy of a data directory: its lock file's
+// inode and creation time, and the hardware's IDs.
+func locationID(dir string) (string, error) {
 	var st unix.Statx_t
 	if err := unix.Statx(unix.AT_FDCWD, filepath.Join(dir, lockName), 0, unix.STATX_INO|unix.STATX_BTIME, &st); err != nil {
 		return "", fmt.Errorf("look at %s: %w", filepath.Join(dir, lockName), err)
 	}
 	at := []string{fmt.Sprintf("file %d %d.%09d", st.Ino, st.Btime.Sec, st.Btime.Nsec)}
-	for _, name := range hardware {
+	for _, name := range hardwareIDFiles {
 		if b, err := os.ReadFile(name); err == nil {
 			at = append(at, strings.Trim(string(b), "\x00\n "))
 		}
@@ -93,15 +95,15 @@ func readMark(dir string) (time.Time, error) {
 	if err != nil {
 		return time.Time{}, fmt.Errorf("board: %w", err)
 	}
-	var m mark
-	if json.Unmarshal(b, &m) != nil { // damaged: to start over once more loses nothing
-		m = mark{Restored: time.Now()}
+	var m restoreMark
+	if json.Unmarshal(b, &m) != nil { // corrupt: assuming a new restore loses nothing
+		m = restoreMark{Restored: time.Now()}
 		err = writeMark(dir, m)
 	}
 	return m.Restored, err
 }
 
-func writeMark(dir string, m mark) error {
+func writeMark(dir string, m restoreMark) error {
 	b, err := json.Marshal(m)
 	if err != nil {
 		return fmt.Errorf("board: %w", err)
@@ -109,7 +111,7 @@ func writeMark(dir string, m mark) error {
 	return write(filepath.Join(dir, markName), append(b, '\n'))
 }
 
-// write replaces a file, durably and all or nothing.
+// write replaces a file atomically and durably.
 func write(path string, data []byte) error {
 	if err := keep.Replace(path, data); err != nil {
 		return fmt.Errorf("board: %w", err)
@@ -117,10 +119,10 @@ func write(path string, data []byte) error {
 	return nil
 }
 
-// ErrInUse means that a node or a command has the folder open.
+// ErrInUse means that a node or a command has the data directory open.
 var ErrInUse = errors.New("a node is running on this data directory")
 
-// lock takes the folder's lock, as a node does.
+// lock takes the data directory's lock, as a node does.
 func lock(dir string) (*os.File, error) {
 	f, err := keep.CreateLocked(filepath.Join(dir, lockName), 0o640, keep.Try)
 	if errors.Is(err, keep.ErrLocked) {
@@ -132,7 +134,7 @@ func lock(dir string) (*os.File, error) {
 	return f, nil
 }
 
-// contents lists what is in a folder and moves with the node, in order.
+// contents returns the sorted entries of a data directory that move with the node.
 func contents(dir string) ([]string, error) {
 	list, err := os.ReadDir(dir)
 	if err != nil {
@@ -140,7 +142,7 @@ func contents(dir string) ([]string, error) {
 	}
 	var names []string
 	for _, e := range list {
-		if !stays(e.Name()) {
+		if !isMachineLocal(e.Name()) {
 			names = append(names, e.Name())
 		}
 	}

@@ -16,34 +16,34 @@ import (
 	"outrider/store/keep"
 )
 
-// ErrNotEmpty means that a folder holds something that a restore would replace.
+// ErrNotEmpty means that the data directory holds files that a restore would replace.
 var ErrNotEmpty = errors.New("the data directory holds a node already")
 
 const (
-	stagePattern = "restore.part-"
-	stateName    = "state" // without it nothing in a folder counts
+	stagePattern = "restore.part-" // prefix of the staging directory
+	stateName    = "state"         // a directory without this file holds no node
 	settingsName = "outrider.toml"
 )
 
-// A Restoring is what a folder is made from again.
+// A Restoring holds the arguments of Restore, Verify and Check.
 type Restoring struct {
-	Dir      string
+	Dir      string    // the data directory
 	File     io.Reader // bad sectors can be skipped only if it is an io.Seeker
 	Password []byte
-	Replace  bool // what is there is moved into a folder beside
+	Replace  bool // move existing data into a subdirectory instead of failing
 	Now      time.Time
 	Progress Progress
-	// Salvage restores what verifies of a damaged backup, and has Result.Damage list the
-	// rest. Without it, any damage is an error and nothing changes.
+	// Salvage restores the intact parts of a damaged backup, and lists the rest in
+	// Result.Damage. Without it, any damage is an error and nothing changes.
 	Salvage bool
 	Room    func(bytes int64) error // may refuse each write; nil allows all
 }
 
-// A Result is what became of a folder.
+// A Result describes a restored or verified backup.
 type Result struct {
 	backup.Info
-	Aside    string  // where the folder's earlier content is, if there was any
-	Settings bool    // the settings of this board were kept
+	Aside    string  // the directory to which existing data was moved, if any
+	Settings bool    // this machine's settings file was kept
 	Damage   *Damage // nil if the backup was intact
 }
 
@@ -59,7 +59,7 @@ func Verify(ctx context.Context, r Restoring) (Result, error) {
 	return res, err
 }
 
-// scan passes all that verifies of the backup to put. The salvage is nil if that was everything.
+// scan passes each intact piece of the backup to put. The salvage is nil if there was no damage.
 func (r Restoring) scan(ctx context.Context, put func(backup.Piece) error) (res Result, s *salvage, err error) {
 	in, err := backup.Scan(ctx, r.File, r.Password)
 	if err != nil {
@@ -90,8 +90,8 @@ func (r Restoring) scan(ctx context.Context, put func(backup.Piece) error) (res 
 	return res, s, err
 }
 
-// Restore makes a folder from a backup. Nothing that is there changes before
-// all of the backup was read and is on the disk.
+// Restore unpacks a backup into a data directory. Existing data is not touched until the whole
+// backup has been read and synced to a staging directory.
 func Restore(ctx context.Context, r Restoring) (res Result, err error) {
 	if err := os.MkdirAll(r.Dir, 0o750); err != nil {
 		return res, fmt.Errorf("board: %w", err)
@@ -101,7 +101,7 @@ func Restore(ctx context.Context, r Restoring) (res Result, err error) {
 		return res, err
 	}
 	defer held.Close()
-	old, err := r.clear()
+	old, err := r.prepareDir()
 	if err != nil {
 		return res, err
 	}
@@ -116,16 +116,16 @@ func Restore(ctx context.Context, r Restoring) (res Result, err error) {
 	if res, err = r.unpack(ctx, stage); err != nil {
 		return res, err
 	}
-	if res.Aside, err = r.aside(old); err != nil {
+	if res.Aside, err = r.moveAside(old); err != nil {
 		return res, err
 	}
-	res.Settings, err = r.move(stage, res.Info)
+	res.Settings, err = r.install(stage, res.Info)
 	return res, err
 }
 
-// clear removes what an interrupted restore left, and lists what is there. The
-// settings of a new board are its own.
-func (r Restoring) clear() ([]string, error) {
+// prepareDir removes the remains of an interrupted restore, and lists the entries that a
+// restore would replace. The settings file is not among them: a machine keeps its own.
+func (r Restoring) prepareDir() ([]string, error) {
 	left, err := filepath.Glob(filepath.Join(r.Dir, stagePattern+"*"))
 	for _, path := range left {
 		err = errors.Join(err, os.RemoveAll(path))
@@ -137,6 +137,7 @@ func (r Restoring) clear() ([]string, error) {
 	return slices.DeleteFunc(names, func(n string) bool { return n == settingsName }), err
 }
 
+// unpack writes the backup's files to the directory stage, and syncs them.
 func (r Restoring) unpack(ctx context.Context, stage string) (Result, error) {
 	out := &unpacker{dir: stage, room: r.Room}
 	res, s, err := r.scan(ctx, out.put)
@@ -154,9 +155,9 @@ func (r Restoring) unpack(ctx context.Context, stage string) (Result, error) {
 	return res, syncFolders(stage)
 }
 
-// aside moves what was in the folder into one beside, from where it can be
-// moved back.
-func (r Restoring) aside(old []string) (string, error) {
+// moveAside moves the entries old to a new subdirectory, from which they can be moved back, and
+// returns its path.
+func (r Restoring) moveAside(old []string) (string, error) {
 	if len(old) == 0 {
 		return "", nil
 	}
@@ -164,8 +165,8 @@ func (r Restoring) aside(old []string) (string, error) {
 	if err := os.Mkdir(to, 0o700); err != nil {
 		return "", fmt.Errorf("board: %w", err)
 	}
-	// The state goes first: from then on the folder holds no node.
-	slices.SortStableFunc(old, func(a, b string) int { return strings.Compare(order(a), order(b)) })
+	// Move the state file first: from then on the directory holds no node.
+	slices.SortStableFunc(old, func(a, b string) int { return strings.Compare(stateFirstKey(a), stateFirstKey(b)) })
 	for _, name := range old {
 		if err := os.Rename(filepath.Join(r.Dir, name), filepath.Join(to, name)); err != nil {
 			return to, fmt.Errorf("board: %w", err)
@@ -174,16 +175,18 @@ func (r Restoring) aside(old []string) (string, error) {
 	return to, errors.Join(keep.SyncDir(to), keep.SyncDir(r.Dir))
 }
 
-func order(name string) string {
+// stateFirstKey is a sort key that puts the state file before all other names.
+func stateFirstKey(name string) string {
 	if name == stateName {
 		return ""
 	}
 	return name
 }
 
-// move puts what was unpacked into its place. The state comes last: without it
-// the folder is no node's.
-func (r Restoring) move(stage string, info backup.Info) (settings bool, err error) {
+// install moves the unpacked files from stage into the data directory, and reports whether it
+// kept existing settings. The state file moves last, because the directory holds no node until
+// then.
+func (r Restoring) install(stage string, info backup.Info) (settings bool, err error) {
 	names, err := contents(stage)
 	if err != nil {
 		return false, err
@@ -191,10 +194,10 @@ func (r Restoring) move(stage string, info backup.Info) (settings bool, err erro
 	if err := os.Remove(filepath.Join(r.Dir, placeName)); err != nil && !errors.Is(err, os.ErrNotExist) {
 		return false, fmt.Errorf("board: %w", err)
 	}
-	if err := writeMark(r.Dir, mark{Restored: r.Now, Taken: info.Taken}); err != nil {
+	if err := writeMark(r.Dir, restoreMark{Restored: r.Now, Taken: info.Taken}); err != nil {
 		return false, err
 	}
-	slices.SortStableFunc(names, func(a, b string) int { return strings.Compare(order(b), order(a)) })
+	slices.SortStableFunc(names, func(a, b string) int { return strings.Compare(stateFirstKey(b), stateFirstKey(a)) })
 	for _, name := range names {
 		to := filepath.Join(r.Dir, name)
 		if name == settingsName {
@@ -210,13 +213,13 @@ func (r Restoring) move(stage string, info backup.Info) (settings bool, err erro
 	return settings, keep.SyncDir(r.Dir)
 }
 
-// GoOn says that a folder is to go on as the node although another board was
-// restored from its copy: that one retires then.
+// GoOn makes this data directory the active node again, although another machine was restored
+// from its backup. It records a newer restore, which makes the other copy retire.
 func GoOn(dir string, now time.Time) error {
 	held, err := lock(dir)
 	if err != nil {
 		return err
 	}
 	defer held.Close()
-	return writeMark(dir, mark{Restored: now})
+	return writeMark(dir, restoreMark{Restored: now})
 }

@@ -16,31 +16,32 @@ import (
 	"outrider/store/keep"
 )
 
-// A Progress hears how many bytes of how many are done.
+// A Progress function is called with the number of bytes processed so far, and the total.
 type Progress func(done, total int64)
 
-// A Saving is what a backup is made of.
+// A Saving holds the arguments of Save.
 type Saving struct {
-	Dir      string // the node's folder
-	File     string // the backup to be; an earlier one is replaced at the end
+	Dir      string // the data directory
+	File     string // the backup's path; an existing backup is replaced at the end
 	Password []byte
-	Cost     kdf.Params
+	Cost     kdf.Params  // password-hashing parameters
 	Info     backup.Info // Taken, Files and Bytes are filled in
 	Progress Progress
 	Room     func(bytes int64) error // may refuse the size of the backup; nil allows any
 }
 
-// ErrInside means that a backup was to lie in the folder it saves.
+// ErrInside means that the backup's path is inside the data directory.
 var ErrInside = errors.New("a backup inside the data directory would be lost with it: choose another location, such as a USB drive")
 
-// ErrOccupied means that a file that is no backup has the name.
+// ErrOccupied means that the backup's path names an existing file that is not a backup.
 var ErrOccupied = errors.New("there is a file of that name which is not a backup: choose another name")
 
-// Save makes a backup of a folder, whether a node runs on it or not. The file has
-// its name only when it is whole and on the disk.
+// Save backs up a data directory, whether or not a node runs on it. The file gets its final
+// name only when it is complete and synced.
 func Save(ctx context.Context, s Saving) (info backup.Info, err error) {
 	for range saveTries {
-		// The index truncates a table that it has merged, even while the snapshot holds it open.
+		// Retry if a file was cut short: the store's index truncates a table that it has
+		// merged, even while the snapshot holds it open.
 		if info, err = s.save(ctx); !errors.Is(err, io.ErrUnexpectedEOF) {
 			return info, err
 		}
@@ -55,7 +56,7 @@ func (s Saving) save(ctx context.Context) (info backup.Info, err error) {
 		return info, err
 	}
 	if held, err := lock(s.Dir); err == nil {
-		defer held.Close() // nobody starts a node meanwhile
+		defer held.Close() // keep a node from starting meanwhile
 	} else if !errors.Is(err, ErrInUse) {
 		return info, err
 	}
@@ -84,6 +85,7 @@ func (s Saving) save(ctx context.Context) (info backup.Info, err error) {
 	return s.Info, f.Commit(s.File)
 }
 
+// check rejects a path inside the data directory, or one that names a file other than a backup.
 func (s Saving) check() error {
 	dir, err1 := filepath.EvalSymlinks(s.Dir)
 	at, err2 := filepath.EvalSymlinks(filepath.Dir(s.File))
@@ -107,7 +109,7 @@ func (s Saving) check() error {
 	return nil
 }
 
-func (s Saving) write(ctx context.Context, f io.Writer, l *look) error {
+func (s Saving) write(ctx context.Context, f io.Writer, l *dirScan) error {
 	return backup.Write(ctx, f, s.Password, s.Cost, s.Info, s.sources(l))
 }
 
@@ -115,22 +117,23 @@ func (s Saving) write(ctx context.Context, f io.Writer, l *look) error {
 // but no second copy.
 var bulkFolders = []string{blobsDir, payloadDir, "uploads", "atak/spool", "damaged"}
 
-// sources lists the parts for a backup. Payloads come before attachments, because a
-// backup that is cut off loses its end.
-func (s Saving) sources(l *look) []backup.Source {
+// sources returns the snapshot's parts in backup order. Payloads come before attachments,
+// because a truncated backup loses its end.
+func (s Saving) sources(l *dirScan) []backup.Source {
 	var sources, attachments []backup.Source
 	count := &counter{progress: s.Progress}
 	for _, p := range l.parts {
 		source := backup.Source{Entry: p.Entry, Open: func() (io.ReadCloser, error) {
 			in, err := l.open(p)
-			return counted{in, count}, err
+			return countingReader{in, count}, err
 		}}
 		source.Essential = !slices.ContainsFunc(bulkFolders, func(dir string) bool { return within(p.Name, dir) })
 		count.total += p.Size
 		if source.Essential {
+			// essential files are written twice
 			count.total += p.Size
 		}
-		if late(p.Name) {
+		if isOpenedLate(p.Name) {
 			attachments = append(attachments, source)
 		} else {
 			sources = append(sources, source)
@@ -145,12 +148,13 @@ type counter struct {
 	done, total int64
 }
 
-type counted struct {
+// A countingReader reports the bytes read to a counter.
+type countingReader struct {
 	io.ReadCloser
 	*counter
 }
 
-func (c counted) Read(p []byte) (int, error) {
+func (c countingReader) Read(p []byte) (int, error) {
 	n, err := c.ReadCloser.Read(p)
 	c.done += int64(n)
 	if c.progress != nil {

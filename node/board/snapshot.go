@@ -17,62 +17,62 @@ import (
 	"outrider/offline/backup"
 )
 
-// A running node goes on writing while its folder is read, and files that do not
-// fit each other are no copy. So everything that is written in place is read
-// twice: if nothing differs, all of it was so at the moment between the two.
-// The node is not stopped for it, and need not know.
+// A running node keeps writing while its data directory is read, and files from different
+// moments would be inconsistent. So every file that is modified in place is read twice. If
+// nothing differs, the first pass is the state at a moment between the two. The node is not
+// stopped, and is unaware of the backup.
 //
-// Files of the store that only ever grow are opened in that moment and read
-// later, up to the length they had. They keep what they held, also when the
-// store deletes them meanwhile. If it truncates one, Save starts again.
+// The store's append-only files are opened during the first pass and read later, up to the
+// length that they had. The open descriptor keeps their content even if the store deletes them.
+// If it truncates one, Save starts again.
 
-// ErrBusy means that the folder never stood still for as long as it takes.
+// ErrBusy means that the data directory kept changing, so that no consistent snapshot could be taken.
 var ErrBusy = errors.New("the node is writing all the time: try again when less is going on, or stop it first")
 
 const (
-	spoolPattern = "backup.part-"
-	patience     = 2 * time.Minute
-	lookAgain    = 20 * time.Millisecond
+	spoolPattern       = "backup.part-"
+	snapshotTimeout    = 2 * time.Minute       // how long to keep trying for a consistent snapshot
+	snapshotRetryDelay = 20 * time.Millisecond // pause between attempts
 )
 
-// grows tells whether a file's bytes never change once they are written. Of
-// blobs that holds for what counts: each leaf is checked when it is read.
-func grows(name string) bool {
+// isAppendOnly reports whether a file's bytes never change once they are written. For blobs
+// this holds for the valid parts, and each leaf is verified when it is read.
+func isAppendOnly(name string) bool {
 	return strings.HasPrefix(name, "db/") && slices.Contains([]string{".sst", ".seg", ".leaves", ".proofs"}, filepath.Ext(name))
 }
 
-// late tells whether a file is opened only when its turn comes. There can be
-// thousands; one that is gone by then was deleted, with the message it was for.
-func late(name string) bool { return strings.HasPrefix(name, "db/blobs/") }
+// isOpenedLate reports whether a file is opened only when it is written to the backup, because
+// there can be thousands of its kind. If it is gone by then, it was deleted with its message.
+func isOpenedLate(name string) bool { return strings.HasPrefix(name, "db/blobs/") }
 
-// A part is one file or folder as it was.
+// A part is one file or directory in a snapshot.
 type part struct {
 	backup.Entry
-	sum  uint64   // of a file that is written in place
-	at   int64    // where its copy lies in the spool
-	file *os.File // open, of one that grows
+	sum  uint64   // hash of a file that is modified in place
+	at   int64    // offset of that file's copy in the spool
+	file *os.File // the open file, if it is append-only
 }
 
-// A look is a folder as it was read once.
-type look struct {
+// A dirScan is one pass over a data directory.
+type dirScan struct {
 	dir   string
-	spool *os.File // copies of what is written in place; nil: a second look
+	spool *os.File // copies of the files that are modified in place; nil in the second pass
 	parts []part
-	bytes int64
+	bytes int64 // total size of the parts
 	buf   []byte
 }
 
-// seed makes the sums of two looks comparable.
+// seed is shared by all passes, so that their hashes can be compared.
 var seed = maphash.MakeSeed()
 
-func (l *look) buffer() []byte {
+func (l *dirScan) buffer() []byte {
 	if l.buf == nil {
 		l.buf = make([]byte, 256<<10)
 	}
 	return l.buf
 }
 
-func (l *look) close() {
+func (l *dirScan) close() {
 	for _, p := range l.parts {
 		if p.file != nil {
 			p.file.Close()
@@ -83,14 +83,14 @@ func (l *look) close() {
 	}
 }
 
-// snapshot reads a folder as it was at one moment.
-func snapshot(ctx context.Context, dir string) (*look, error) {
-	for limit := time.Now().Add(patience); ; {
-		l, err := lookAt(dir)
+// snapshot returns a consistent view of a data directory. It repeats both passes until they agree.
+func snapshot(ctx context.Context, dir string) (*dirScan, error) {
+	for limit := time.Now().Add(snapshotTimeout); ; {
+		l, err := firstPass(dir)
 		if err != nil {
 			return nil, err
 		}
-		again := &look{dir: dir}
+		again := &dirScan{dir: dir}
 		err = again.read()
 		if err == nil && slices.EqualFunc(l.parts, again.parts, func(a, b part) bool { return a.Entry == b.Entry && a.sum == b.sum }) {
 			return l, nil
@@ -105,14 +105,15 @@ func snapshot(ctx context.Context, dir string) (*look, error) {
 		select {
 		case <-ctx.Done():
 			return nil, ctx.Err()
-		case <-time.After(lookAgain):
+		case <-time.After(snapshotRetryDelay):
 		}
 	}
 }
 
-func lookAt(dir string) (*look, error) {
-	// The spool holds the node's key: it lies where that lies anyway, and has
-	// no name, so that nothing of it is left, whatever happens.
+// firstPass scans dir, copying the files that are modified in place to a spool file.
+func firstPass(dir string) (*dirScan, error) {
+	// The spool will hold the node's key. So it is created on the disk that holds the key
+	// anyway, and unlinked at once, so that no crash leaves it behind.
 	spool, err := os.CreateTemp(dir, spoolPattern)
 	if err == nil {
 		err = os.Remove(spool.Name())
@@ -120,7 +121,7 @@ func lookAt(dir string) (*look, error) {
 	if err != nil {
 		return nil, fmt.Errorf("board: %w", err)
 	}
-	l := &look{dir: dir, spool: spool}
+	l := &dirScan{dir: dir, spool: spool}
 	if err := l.read(); err != nil {
 		l.close()
 		return nil, err
@@ -128,7 +129,8 @@ func lookAt(dir string) (*look, error) {
 	return l, nil
 }
 
-func (l *look) read() error {
+// read walks the directory and fills l.parts.
+func (l *dirScan) read() error {
 	names, err := contents(l.dir)
 	if err != nil {
 		return err
@@ -140,12 +142,12 @@ func (l *look) read() error {
 	for _, name := range names {
 		err := filepath.WalkDir(filepath.Join(l.dir, name), func(path string, d fs.DirEntry, err error) error {
 			if errors.Is(err, fs.ErrNotExist) {
-				return nil // deleted while we look: the second look differs
+				return nil // deleted during the walk; the second pass will differ
 			}
 			if err != nil {
 				return err
 			}
-			p, err := l.take(path, d, out, &at)
+			p, err := l.readPart(path, d, out, &at)
 			if errors.Is(err, fs.ErrNotExist) {
 				return nil
 			}
@@ -165,8 +167,9 @@ func (l *look) read() error {
 	return nil
 }
 
-// take reads one file or folder, nil for what is neither.
-func (l *look) take(path string, d fs.DirEntry, out io.Writer, at *int64) (*part, error) {
+// readPart records one file or directory, and returns nil for any other kind of entry. A file
+// that is modified in place is copied to out, and *at is advanced by its size.
+func (l *dirScan) readPart(path string, d fs.DirEntry, out io.Writer, at *int64) (*part, error) {
 	rel, err := filepath.Rel(l.dir, path)
 	if err != nil {
 		return nil, err
@@ -179,11 +182,11 @@ func (l *look) take(path string, d fs.DirEntry, out io.Writer, at *int64) (*part
 	switch {
 	case p.Dir:
 		return p, nil
-	case late(p.Name):
+	case isOpenedLate(p.Name):
 		p.Size = info.Size()
 		return p, nil
 	}
-	if grows(p.Name) && l.spool == nil {
+	if isAppendOnly(p.Name) && l.spool == nil {
 		p.Size = info.Size()
 		return p, nil
 	}
@@ -191,7 +194,7 @@ func (l *look) take(path string, d fs.DirEntry, out io.Writer, at *int64) (*part
 	if err != nil {
 		return nil, err
 	}
-	if grows(p.Name) {
+	if isAppendOnly(p.Name) {
 		if info, err = f.Stat(); err != nil {
 			f.Close()
 			return nil, err
@@ -210,10 +213,10 @@ func (l *look) take(path string, d fs.DirEntry, out io.Writer, at *int64) (*part
 	return p, nil
 }
 
-// open gives the content of a part; fs.ErrNotExist means that it was deleted.
-func (l *look) open(p part) (io.ReadCloser, error) {
+// open returns a part's content. fs.ErrNotExist means that the file has been deleted.
+func (l *dirScan) open(p part) (io.ReadCloser, error) {
 	switch {
-	case late(p.Name):
+	case isOpenedLate(p.Name):
 		return os.Open(filepath.Join(l.dir, filepath.FromSlash(p.Name)))
 	case p.file != nil:
 		return io.NopCloser(io.NewSectionReader(p.file, 0, p.Size)), nil
