@@ -1,5 +1,5 @@
-// Package admincmd has the commands that administer a network: network, admin, admit, revoke
-// and federation.
+// Package admincmd implements the commands that administer a network: network, admin, admit,
+// revoke and federation. Each exported function, such as [AdminCmd], returns one command.
 package admincmd
 
 import (
@@ -16,6 +16,7 @@ import (
 	"outrider/node/outrider/internal/provision"
 )
 
+// AdminCmd returns "outrider admin", which manages admins, 2FA and the root key.
 func AdminCmd(a *cli.App) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "admin",
@@ -55,6 +56,7 @@ func adminListCmd(a *cli.App) *cobra.Command {
 	}
 }
 
+// wordsFlag adds --words-file, the source of the network's recovery phrase.
 func wordsFlag(c *cobra.Command, file *string) {
 	c.Flags().StringVar(file, "words-file", "", "read the network's recovery phrase from this file; - is standard input (default: prompt)")
 }
@@ -139,6 +141,9 @@ Users with keys on that node are not revoked; use "outrider revoke user".`,
 	return c
 }
 
+// removeAdmin asks the node to remove an admin, and prints which of that admin's signed
+// decisions stay valid. Unless q.DryRun is set, it first asks for the recovery phrase and the
+// admin password.
 func removeAdmin(ctx context.Context, a *cli.App, q wire.AdminRemoval, wordsFile, passwordFile string) error {
 	const path = "/v1/network/admins/remove"
 	var out wire.RemovedAdmin
@@ -147,9 +152,9 @@ func removeAdmin(ctx context.Context, a *cli.App, q wire.AdminRemoval, wordsFile
 		if err != nil {
 			return err
 		}
-		try := q
-		try.DryRun = true // a mistyped name is found before 24 words are typed
-		if _, err := c.Call(ctx, http.MethodPost, path, try, nil); err != nil {
+		trial := q
+		trial.DryRun = true // catch a mistyped name before the user types 24 words
+		if _, err := c.Call(ctx, http.MethodPost, path, trial, nil); err != nil {
 			return err
 		}
 		if err := provision.MustAdmin(ctx, a); err != nil {
@@ -179,13 +184,14 @@ func removeAdmin(ctx context.Context, a *cli.App, q wire.AdminRemoval, wordsFile
 	})
 }
 
-// showDecisions prints a line for each kind; they come sorted by it.
-func showDecisions(a *cli.App, fate string, list []wire.Decision) {
+// showDecisions prints one line for each kind of decision, prefixed with label. list must be
+// sorted by kind.
+func showDecisions(a *cli.App, label string, list []wire.Decision) {
 	var names []string
 	for i, d := range list {
 		names = append(names, cmp.Or(d.Name, d.ID))
 		if i+1 == len(list) || list[i+1].Kind != d.Kind {
-			a.Printf("%s %s: %s\n", fate, cli.Clean(d.Kind), cli.Clean(strings.Join(slices.Compact(names), ", ")))
+			a.Printf("%s %s: %s\n", label, cli.Clean(d.Kind), cli.Clean(strings.Join(slices.Compact(names), ", ")))
 			names = nil
 		}
 	}

@@ -13,6 +13,7 @@ import (
 	"outrider/offline/typed"
 )
 
+// AdmitCmd returns "outrider admit", which confirms or refuses new users and renews certificates.
 func AdmitCmd(a *cli.App) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "admit",
@@ -47,7 +48,7 @@ renewal.`,
 			return a.Do(cmd.Context(), http.MethodGet, "/v1/network/enrolments", nil, &out, func() {
 				rows := [][]string{}
 				for _, e := range out.Enrolments {
-					rows = append(rows, []string{e.Name, e.ID, e.State, names(e.Users), names(e.Nodes), cli.When(e.Ends.Time)})
+					rows = append(rows, []string{e.Name, e.ID, e.State, enrolledIDs(e.Users), enrolledIDs(e.Nodes), cli.When(e.Ends.Time)})
 				}
 				a.TableOr("nothing is pending", []string{"NAME", "ID", "STATE", "USER KEYS", "NODES", "EXPIRES"}, rows)
 				showEndings(a, out.Endings)
@@ -56,6 +57,7 @@ renewal.`,
 	}
 }
 
+// showEndings prints a table of expiring certificates, if there are any.
 func showEndings(a *cli.App, list []wire.Ending) {
 	if len(list) == 0 {
 		return
@@ -68,8 +70,8 @@ func showEndings(a *cli.App, list []wire.Ending) {
 	a.TableOr("", []string{"CERTIFICATE OF", "KIND", "ID", "EXPIRES", "WHY"}, rows)
 }
 
-// names lists ids, a star after those of this node.
-func names(list []wire.Enrolled) string {
+// enrolledIDs joins the IDs in list, marking those of this node with a star.
+func enrolledIDs(list []wire.Enrolled) string {
 	var out []string
 	for _, e := range list {
 		if e.Here {
@@ -189,6 +191,7 @@ Anyone who captures the running node then has the admin key.`,
 	return c
 }
 
+// dryRefuse lists, for --dry-run, the join links that "admit refuse" would revoke.
 func dryRefuse(ctx context.Context, a *cli.App, args []string) (items []string, err error) {
 	all, err := cli.LookUp[wire.Enrolments](ctx, a, "/v1/network/enrolments")
 	for _, e := range all.Enrolments {

@@ -18,6 +18,8 @@ import (
 	"outrider/offline/typed"
 )
 
+// FederationCmd returns "outrider federation", which manages agreements that let the users of
+// two networks talk.
 func FederationCmd(a *cli.App) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "federation",
@@ -33,11 +35,14 @@ NAME@NETWORK and share a room. All other users stay invisible.`,
 	return c
 }
 
+// termsFlags holds the flags that "federation offer" and "federation accept" share.
 type termsFlags struct {
 	wire.AgreementTerms
+	// span is the text of --for, out the output file, and adminFile the admin password's file.
 	span, out, adminFile string
 }
 
+// add registers the flags on c. out is the default output file.
 func (f *termsFlags) add(c *cobra.Command, out string) {
 	c.Flags().StringSliceVar(&f.Groups, "group", nil, "a security `GROUP` that takes part; the group default is everyone in no other")
 	c.Flags().StringVar(&f.span, "for", "", "the `TIME` for which it is valid, such as 12h or 3d; at most 366d")
@@ -46,6 +51,7 @@ func (f *termsFlags) add(c *cobra.Command, out string) {
 	cli.PasswordFlag(c, &f.adminFile, "admin-password-file", "the admin password")
 }
 
+// readSpan parses --for into ForS.
 func (f *termsFlags) readSpan() error {
 	if f.span == "" {
 		return nil
@@ -57,9 +63,10 @@ func (f *termsFlags) readSpan() error {
 	return nil
 }
 
-// sign makes a call with the admin password, and writes the paper that comes of it.
+// sign asks for the admin password and posts the terms to path, where the node signs them. If
+// writes is set, it saves the resulting offer or answer to the output file.
 func (f *termsFlags) sign(ctx context.Context, a *cli.App, path string, writes bool, show func(wire.AgreementPaper)) error {
-	if _, err := os.Lstat(f.out); writes && err == nil { // found out before anything is signed
+	if _, err := os.Lstat(f.out); writes && err == nil { // check before anything is signed
 		return &cli.Failure{Exit: cli.ExitConflict, Code: "exists", Message: cli.Clean(f.out) + " already exists", Hint: "name a new file with --out"}
 	}
 	password, err := a.Password(ctx, f.adminFile, "Admin password")
@@ -82,7 +89,8 @@ func (f *termsFlags) sign(ctx context.Context, a *cli.App, path string, writes b
 	return a.Answer(raw, func() { show(v) })
 }
 
-func (f *termsFlags) handOver(a *cli.App, v wire.AgreementPaper) {
+// printHandOver tells the admin to pass the output file and its verification code to the other admin.
+func (f *termsFlags) printHandOver(a *cli.App, v wire.AgreementPaper) {
 	a.Printf("give %s to the other admin, and tell them its code by voice: %s\n", cli.Clean(f.out), v.PaperCode)
 }
 
@@ -107,7 +115,7 @@ same network; conversations continue.`,
 			}
 			return f.sign(cmd.Context(), a, "/v1/federation/offer", true, func(v wire.AgreementPaper) {
 				a.Printf("%s", sideText("we", v.Ours, true))
-				f.handOver(a, v)
+				f.printHandOver(a, v)
 				a.Next("outrider federation accept ANSWER")
 			})
 		},
@@ -143,8 +151,9 @@ accepted and the gateways can reach each other.`,
 	return c
 }
 
-// paperIn returns the offer or answer in a file, without what editors and mail have added.
-func paperIn(path string) (string, error) {
+// readAgreementFile returns the offer or answer in a file in canonical form, without anything
+// that editors or email have added.
+func readAgreementFile(path string) (string, error) {
 	file, err := os.Open(path)
 	if err != nil {
 		return "", &cli.Failure{Exit: cli.ExitMissing, Code: "no_file", Message: err.Error()}
@@ -164,17 +173,19 @@ func paperIn(path string) (string, error) {
 	return federation.Paper(paper.Offer, paper.Answer), nil
 }
 
+// acceptPaper shows the terms of the offer or answer in the file at path, asks for the other
+// admin's verification code, and signs.
 func acceptPaper(ctx context.Context, a *cli.App, path string, f *termsFlags) (err error) {
-	if f.Paper, err = paperIn(path); err != nil {
+	if f.Paper, err = readAgreementFile(path); err != nil {
 		return err
 	}
 	c, err := a.Client()
 	if err != nil {
 		return err
 	}
-	look, v := f.AgreementTerms, wire.AgreementPaper{}
-	look.DryRun = true
-	raw, err := c.Call(ctx, http.MethodPost, "/v1/federation/accept", look, &v)
+	preview, v := f.AgreementTerms, wire.AgreementPaper{}
+	preview.DryRun = true
+	raw, err := c.Call(ctx, http.MethodPost, "/v1/federation/accept", preview, &v)
 	if err != nil {
 		return err
 	}
@@ -195,12 +206,14 @@ func acceptPaper(ctx context.Context, a *cli.App, path string, f *termsFlags) (e
 	return f.sign(ctx, a, "/v1/federation/accept", v.Answers, func(v wire.AgreementPaper) {
 		a.Printf("signed: their people are NAME@%s here\n", cli.Clean(v.Name))
 		if v.Answers {
-			f.handOver(a, v)
+			f.printHandOver(a, v)
 		}
 		a.Next("outrider federation list")
 	})
 }
 
+// sideText describes one network's side of an agreement. If counted is set, it includes the
+// number of users.
 func sideText(who string, s wire.AgreementSide, counted bool) string {
 	text := fmt.Sprintf("%-5s %s (%.8s), until %s\n      groups %s", who, cli.Clean(s.Name), s.Network, cli.When(s.Until.Time), cli.Clean(strings.Join(s.Groups, ", ")))
 	if counted {
@@ -213,6 +226,7 @@ func sideText(who string, s wire.AgreementSide, counted bool) string {
 	return text
 }
 
+// agreementStates maps the API's agreement states to display texts.
 var agreementStates = map[string]string{
 	"in_force":         "active",
 	"ended":            "expired",
@@ -226,6 +240,7 @@ var agreementStates = map[string]string{
 	"policies_lost":    "suspended until this node has its policies again",
 }
 
+// agreementText describes an agreement and the contact between its gateways.
 func agreementText(g wire.Agreement) string {
 	text := fmt.Sprintf("%s: %s\n", cli.Clean(g.Name), cmp.Or(agreementStates[g.State], cli.Clean(g.State)))
 	switch {
@@ -271,6 +286,7 @@ func federationListCmd(a *cli.App) *cobra.Command {
 	}
 }
 
+// federationPartCmd returns "federation end".
 func federationPartCmd(a *cli.App) *cobra.Command {
 	var adminFile string
 	c := &cobra.Command{
@@ -297,6 +313,7 @@ networks again.`,
 	return c
 }
 
+// dryFederation lists, for --dry-run, the agreements that "federation end" would end.
 func dryFederation(ctx context.Context, a *cli.App, args []string) (items []string, err error) {
 	all, err := cli.LookUp[wire.Agreements](ctx, a, "/v1/federation")
 	for _, v := range all.Agreements {

@@ -67,7 +67,7 @@ It then shows the network's recovery phrase on the terminal, or writes it to
 				a.Printf("network %s (%s), preset %s\n", cli.Clean(info.Name), cli.Clean(cli.ShortID(info.Network)), cli.Clean(info.Preset))
 				a.Printf("fingerprint: %s\n", cli.Clean(info.Fingerprint))
 			}
-			if err := sheetOfNew(cmd.Context(), a, dir, password, sheet); err != nil {
+			if err := sheetOfNewNetwork(cmd.Context(), a, dir, password, sheet); err != nil {
 				return err
 			}
 			if a.JSON {

@@ -54,7 +54,7 @@ contain the key.`,
 			case out != "":
 				err = s.save(ctx, out)
 			case confirm:
-				err = s.ask(ctx, wordsFile)
+				err = s.confirm(ctx, wordsFile)
 			default:
 				err = s.show(ctx, passwordFile == "" && cli.OnScreen(a))
 			}
@@ -71,23 +71,26 @@ contain the key.`,
 	return c
 }
 
-// A networkSheet is one way of the root key from a node to paper.
+// A networkSheet moves the network's root key from a node to a recovery sheet: it fetches the
+// key as a 24-word phrase, and has the node erase the key once the phrase is confirmed. Its
+// exported fields are the command's JSON output.
 type networkSheet struct {
 	a        *cli.App
-	dir      string
-	password []byte
+	dir      string // the data directory
+	password []byte // the admin password
 
 	Words  string `json:"words,omitempty"`
 	File   string `json:"file,omitempty"`
 	Erased bool   `json:"erased"`
 }
 
-// do asks the running node, or opens the folder when none runs.
-func (s *networkSheet) do(ctx context.Context, path, words string, atRest func(admin.Keys) (string, error)) (string, error) {
+// call posts words to path on the running node. If no node runs, it calls offline on the data
+// directory instead. It returns the phrase in the response, if any.
+func (s *networkSheet) call(ctx context.Context, path, words string, offline func(admin.Keys) (string, error)) (string, error) {
 	var out wire.NetworkSheet
 	if !cli.Running(ctx, s.dir) {
 		err := provision.WithHome(s.dir, func(h *home.Home) (err error) {
-			out.Words, err = atRest(admin.Of(h))
+			out.Words, err = offline(admin.Of(h))
 			return err
 		})
 		return out.Words, err
@@ -99,9 +102,9 @@ func (s *networkSheet) do(ctx context.Context, path, words string, atRest func(a
 	return out.Words, err
 }
 
-// text fetches the words and sets them as a page.
-func (s *networkSheet) text(ctx context.Context) (words, page string, err error) {
-	words, err = s.do(ctx, "/v1/network/sheet", "", func(k admin.Keys) (string, error) { return k.Sheet(ctx, s.password) })
+// fetchPage returns the recovery phrase, and the printable sheet that contains it.
+func (s *networkSheet) fetchPage(ctx context.Context) (words, page string, err error) {
+	words, err = s.call(ctx, "/v1/network/sheet", "", func(k admin.Keys) (string, error) { return k.Sheet(ctx, s.password) })
 	_, network := home.NameOf(s.dir)
 	page = "Recovery sheet of the Outrider network " + cli.Clean(network) + "\n\n"
 	for i, w := range strings.Fields(words) {
@@ -112,14 +115,16 @@ func (s *networkSheet) text(ctx context.Context) (words, page string, err error)
 	return words, page + "\nAnyone with these words owns the network. Keep them on paper, away from every node.\n", err
 }
 
+// say prints text unless the output is JSON.
 func (s *networkSheet) say(format string, args ...any) {
 	if !s.a.JSON {
 		s.a.Printf(format, args...)
 	}
 }
 
+// show prints the sheet. If ask is set, it then has the user confirm the phrase.
 func (s *networkSheet) show(ctx context.Context, ask bool) error {
-	words, page, err := s.text(ctx)
+	words, page, err := s.fetchPage(ctx)
 	if err != nil {
 		return err
 	}
@@ -130,15 +135,17 @@ func (s *networkSheet) show(ctx context.Context, ask bool) error {
 		return nil
 	}
 	s.say("Write them down, then type them from your paper. Ctrl-C leaves the root key here.\n")
-	return s.ask(ctx, "")
+	return s.confirm(ctx, "")
 }
 
-func (s *networkSheet) ask(ctx context.Context, file string) error {
+// confirm reads the phrase from file, or from a prompt if file is empty. The node erases the
+// root key if the phrase is correct.
+func (s *networkSheet) confirm(ctx context.Context, file string) error {
 	words, err := s.a.SheetWords(ctx, file)
 	if err != nil {
 		return err
 	}
-	_, err = s.do(ctx, "/v1/network/sheet/confirm", words, func(k admin.Keys) (string, error) { return "", k.ConfirmSheet(ctx, s.password, words) })
+	_, err = s.call(ctx, "/v1/network/sheet/confirm", words, func(k admin.Keys) (string, error) { return "", k.ConfirmSheet(ctx, s.password, words) })
 	if s.Erased = err == nil; s.Erased {
 		s.say("the recovery phrase is correct, and the root key is no longer on this node\n")
 	}
@@ -153,7 +160,8 @@ func (s *networkSheet) save(ctx context.Context, file string) error {
 	return s.saveTo(ctx, f)
 }
 
-// newSheetFile never writes over a file: that may be the only sheet of another network.
+// newSheetFile creates the file for a sheet. It never overwrites a file, which might be another
+// network's only sheet.
 func newSheetFile(file string) (*os.File, error) {
 	f, err := cli.CreateSheet(file)
 	if err != nil {
@@ -162,15 +170,17 @@ func newSheetFile(file string) (*os.File, error) {
 	return f, nil
 }
 
+// saveTo writes the sheet to f, syncs and closes it, and confirms the phrase by reading the
+// file back.
 func (s *networkSheet) saveTo(ctx context.Context, f *os.File) error {
-	_, page, err := s.text(ctx)
+	_, page, err := s.fetchPage(ctx)
 	if err == nil {
 		_, err = f.WriteString(page)
 	}
 	if err == nil {
 		err = f.Sync()
 	}
-	_ = keep.SyncDir(filepath.Dir(f.Name())) // the folder may not be readable
+	_ = keep.SyncDir(filepath.Dir(f.Name())) // the directory may not be readable
 	if cerr := f.Close(); err == nil {
 		err = cerr
 	}
@@ -180,16 +190,17 @@ func (s *networkSheet) saveTo(ctx context.Context, f *os.File) error {
 	}
 	s.File = f.Name()
 	s.say("the network's recovery sheet is in %s: print it, then delete the file\n", cli.Clean(s.File))
-	return s.ask(ctx, filepath.Clean(s.File))
+	return s.confirm(ctx, filepath.Clean(s.File))
 }
 
-// sheetOfNew ends network create. It asks nothing, and shows the words to a person only.
-func sheetOfNew(ctx context.Context, a *cli.App, dir string, password []byte, file *os.File) error {
+// sheetOfNewNetwork is the last step of "network create". It saves the sheet to file if that is
+// not nil, and otherwise shows it, but only on a terminal. It never prompts.
+func sheetOfNewNetwork(ctx context.Context, a *cli.App, dir string, password []byte, file *os.File) error {
 	s := networkSheet{a: a, dir: dir, password: password}
 	if file != nil {
 		return s.saveTo(ctx, file)
 	}
-	if cli.OnScreen(a) && s.show(ctx, false) == nil { // else the network is founded all the same
+	if cli.OnScreen(a) && s.show(ctx, false) == nil { // a failure here does not undo the new network
 		return nil
 	}
 	s.say("the root key stays on this node until you make its recovery sheet: %s\n", a.InDir("outrider admin sheet"))

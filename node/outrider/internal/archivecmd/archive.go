@@ -1,4 +1,9 @@
-// Package archivecmd implements "outrider archive", including the archiver.
+// Package archivecmd implements "outrider archive": the commands that run, search, verify,
+// export and prune the compliance archive. Start with [ArchiveCmd]. The archiver, which copies
+// messages from the node to the archive directory, is in archive.go.
+//
+// The archive user, called the reader in code, receives a copy of every message and signs the
+// archive. The logbook is the archive's audit log.
 package archivecmd
 
 import (
@@ -22,6 +27,7 @@ import (
 	"outrider/offline/compliance"
 )
 
+// ArchiveCmd returns "outrider archive" with all its subcommands.
 func ArchiveCmd(a *cli.App) *cobra.Command {
 	c := &cobra.Command{
 		Use:     "archive",
@@ -46,9 +52,10 @@ run on the archive.`,
 	return c
 }
 
+// archiveRun holds the options of "archive run".
 type archiveRun struct {
 	name, passwordFile, credential string
-	password                       []byte // nil: ask, or read passwordFile
+	password                       []byte // if nil, it is read from passwordFile or a prompt
 	once, fresh                    bool
 	keepDays                       uint
 	compliance.Options
@@ -99,6 +106,8 @@ or a systemd credential (--credential).`,
 	return c
 }
 
+// runArchiver opens the archive, logs in as the archive user, and archives messages until ctx
+// ends or, with --once, until none is waiting.
 func runArchiver(ctx context.Context, a *cli.App, o archiveRun) error {
 	if o.Dir == "" {
 		return cli.UsageError("--out must name the archive directory")
@@ -117,7 +126,7 @@ func runArchiver(ctx context.Context, a *cli.App, o archiveRun) error {
 	if err != nil {
 		return archiveError(err)
 	}
-	defer func() { _ = j.Close() }() // everything in it is on disk
+	defer func() { _ = j.Close() }() // all appends have been synced
 	c, err := a.Client()
 	if err != nil {
 		return err
@@ -143,10 +152,11 @@ func runArchiver(ctx context.Context, a *cli.App, o archiveRun) error {
 	return r.run(ctx, o.once)
 }
 
-// archiveError gives a fault of the folder its exit code and its cure.
+// archiveError converts an error of the archive directory to a cli.Failure with an exit code
+// and a hint.
 func archiveError(err error) error {
 	var f *cli.Failure
-	if errors.As(err, &f) { // a call to the node has named its cure
+	if errors.As(err, &f) { // already has its exit code and hint
 		return f
 	}
 	f = &cli.Failure{Exit: cli.ExitSetup, Code: "archive", Message: err.Error()}
@@ -163,25 +173,27 @@ func archiveError(err error) error {
 	return f
 }
 
-// An archiver brings what waits at the node into a journal.
+// An archiver moves message copies from the node's queue to the archive's journal, a
+// hash-chained log file.
 type archiver struct {
-	a        *cli.App
-	c        *cli.Client
-	j        *compliance.Journal
-	o        compliance.Options
-	log      *archiveLog // nil: the node has no logbook for this user
-	keepDays int
-	pruned   time.Time // when retention was tried last
-	indexed  uint64    // records and reads when the index was written last
-	name     string
-	password []byte
-	folder   string
-	signed   time.Time // when it was signed last, by this program's clock: the node's may be another
-	unsigned time.Time // since when nothing can be signed
-	again    time.Time // not before that it is tried again
+	a            *cli.App
+	c            *cli.Client
+	j            *compliance.Journal // the journal of messages
+	o            compliance.Options
+	log          *archiveLog // the audit log; nil if the node provides none for this user
+	keepDays     int         // retention period; 0 keeps everything
+	lastPruned   time.Time   // when pruning was last attempted
+	indexed      uint64      // number of records and read receipts when the index was last written
+	name         string      // the archive user
+	password     []byte
+	folder       string    // absolute path of the archive directory
+	lastSigned   time.Time // time of the last signature by this process's clock, which may differ from the node's
+	failingSince time.Time // when signing began to fail; zero if it works
+	retryAt      time.Time // earliest time of the next attempt to sign
 }
 
-// recordsOf reads an entry's records, one or more. A file is of the last.
+// recordsOf parses the one or more records of a queue entry. The entry's file, if any, belongs
+// to the last record.
 func recordsOf(e wire.ArchiveEntry) (out []*compliance.Record, err error) {
 	bad := func(why string) error { return &cli.Failure{Exit: cli.ExitFailed, Code: "bad_answer", Message: why} }
 	if out, err = parseRecords(e.Records); err != nil {
@@ -207,7 +219,8 @@ func parseRecords(lines []json.RawMessage) (out []*compliance.Record, err error)
 	return out, nil
 }
 
-func endOf(q wire.ArchiveQueue) (compliance.Head, error) {
+// headOf returns the archive's head (its last record's number and hash) as the node knows it.
+func headOf(q wire.ArchiveQueue) (compliance.Head, error) {
 	h := compliance.Head{N: q.Head.N, Hash: compliance.Genesis}
 	if q.Head.N == 0 {
 		return h, nil
@@ -228,19 +241,21 @@ func (r *archiver) login(ctx context.Context) error {
 	return err
 }
 
-// logout gives the session back, also when the command was told to stop.
+// logout ends the session, even if ctx is already cancelled.
 func (r *archiver) logout(ctx context.Context) {
 	ctx, end := context.WithTimeout(context.WithoutCancel(ctx), 5*time.Second)
 	defer end()
-	_, _ = r.c.Call(ctx, http.MethodDelete, "/v1/session", nil, nil) // it ends by itself else
+	_, _ = r.c.Call(ctx, http.MethodDelete, "/v1/session", nil, nil) // on failure the session expires by itself
 }
 
+// queue fetches the state of the node's archive queue and up to n of its entries.
 func (r *archiver) queue(ctx context.Context, n int) (q wire.ArchiveQueue, err error) {
 	_, err = r.c.Call(ctx, http.MethodGet, fmt.Sprintf("/v1/archive/queue?limit=%d&folder=%s", n, url.QueryEscape(r.folder)), nil, &q)
 	return q, err
 }
 
-// begin checks that the folder is the archive that the node knows of.
+// begin logs in and, unless fresh is set, checks that the directory holds the archive that the
+// node knows of.
 func (r *archiver) begin(ctx context.Context, fresh bool) error {
 	if err := r.login(ctx); err != nil {
 		return err
@@ -253,7 +268,7 @@ func (r *archiver) begin(ctx context.Context, fresh bool) error {
 		return &cli.Failure{Exit: cli.ExitConflict, Code: "no_reader", Message: r.name + " is not named as archive user by any policy on this node",
 			Hint: "an admin names it with: outrider policy set GROUP --compliance NAME"}
 	}
-	known, err := endOf(q)
+	known, err := headOf(q)
 	if err != nil || fresh {
 		return err
 	}
@@ -273,27 +288,27 @@ func (r *archiver) begin(ctx context.Context, fresh bool) error {
 }
 
 const (
-	archiveBatch   = 100 // entries asked for at once
-	archivePause   = time.Second
-	archiveBackoff = 30 * time.Second
+	archiveBatch   = 100              // entries fetched per request
+	archivePause   = time.Second      // polling interval when the queue is empty
+	archiveBackoff = 30 * time.Second // longest wait between retries
 )
 
-// run drains the queue until ctx ends. A node that is restarted, and a disk
-// that is full, are waited for.
+// run drains the queue until ctx ends or, if once is set, until it is empty. It retries after
+// temporary faults, such as a node restart or a full disk.
 func (r *archiver) run(ctx context.Context, once bool) error {
 	pause := archivePause
 	for ctx.Err() == nil {
 		n, err := r.batch(ctx)
 		if err == nil {
-			r.seal(ctx, false)
+			r.signIfDue(ctx, false)
 		}
 		if err == nil && n == 0 {
-			r.tidy(ctx)
+			r.maintain(ctx)
 		}
 		switch {
 		case ctx.Err() != nil:
 			return nil
-		case err != nil && (once || !r.passes(ctx, err)):
+		case err != nil && (once || !r.shouldRetry(ctx, err)):
 			return err
 		case err != nil:
 			pause = min(2*pause, archiveBackoff)
@@ -317,8 +332,9 @@ func (r *archiver) run(ctx context.Context, once bool) error {
 	return nil
 }
 
-// passes tells whether a fault may pass by itself.
-func (r *archiver) passes(ctx context.Context, err error) bool {
+// shouldRetry reports whether err may be temporary. It prints the error of a failed command,
+// and logs in again if the session has ended.
+func (r *archiver) shouldRetry(ctx context.Context, err error) bool {
 	var f *cli.Failure
 	if !errors.As(err, &f) {
 		return false
@@ -334,9 +350,9 @@ func (r *archiver) passes(ctx context.Context, err error) bool {
 	return false
 }
 
-// batch writes some of what waits, and tells how many entries that were.
+// batch archives one batch of messages and one of read receipts, and returns the number of entries.
 func (r *archiver) batch(ctx context.Context) (int, error) {
-	messages, err := r.messages(ctx)
+	messages, err := r.archiveMessages(ctx)
 	if err != nil || r.log == nil {
 		return messages, err
 	}
@@ -344,14 +360,14 @@ func (r *archiver) batch(ctx context.Context) (int, error) {
 	return messages + reads, err
 }
 
-// messages writes what is ready: files first, then the records, then the node is
-// told that they are on disk.
-func (r *archiver) messages(ctx context.Context) (int, error) {
+// archiveMessages archives one batch of messages and returns its size. It writes the
+// attachments, then the records, and only then acknowledges them to the node.
+func (r *archiver) archiveMessages(ctx context.Context) (int, error) {
 	q, err := r.queue(ctx, archiveBatch)
 	if err != nil || len(q.Entries) == 0 {
 		return 0, err
 	}
-	if err := archiveRoom(r.a, r.o.Dir, 0); err != nil {
+	if err := checkArchiveSpace(r.a, r.o.Dir, 0); err != nil {
 		return 0, err
 	}
 	ids, files := []string{}, 0
@@ -377,15 +393,15 @@ func (r *archiver) messages(ctx context.Context) (int, error) {
 	if err := r.j.Append(records...); err != nil {
 		return 0, archiveError(err)
 	}
-	if err := r.done(ctx, ids); err != nil {
+	if err := r.acknowledge(ctx, ids); err != nil {
 		return 0, err
 	}
-	return len(ids), r.said(len(ids), files)
+	return len(ids), r.printProgress(len(ids), files)
 }
 
-// attach writes the copy of a file.
+// attach copies an entry's file into the archive, and stores its path and hash in rec.
 func (r *archiver) attach(ctx context.Context, e wire.ArchiveEntry, rec *compliance.Record) error {
-	if err := archiveRoom(r.a, cmp.Or(r.o.Attachments, r.o.Dir), int64(e.File.Size)); err != nil {
+	if err := checkArchiveSpace(r.a, cmp.Or(r.o.Attachments, r.o.Dir), int64(e.File.Size)); err != nil {
 		return err
 	}
 	resp, err := r.c.Request(ctx, http.MethodGet, "/v1/files/"+e.ID, "", nil, 0)
@@ -393,7 +409,7 @@ func (r *archiver) attach(ctx context.Context, e wire.ArchiveEntry, rec *complia
 		return err
 	}
 	defer resp.Body.Close()
-	// What breaks off in the middle is an error of the reader, not the end.
+	// A truncated body makes Read fail; it is not mistaken for the end of the file.
 	at, err := r.j.Attach(e.At.Time, e.File.Name, resp.Body)
 	if err != nil {
 		return archiveError(err)
@@ -405,7 +421,9 @@ func (r *archiver) attach(ctx context.Context, e wire.ArchiveEntry, rec *complia
 	return nil
 }
 
-func (r *archiver) done(ctx context.Context, ids []string) error {
+// acknowledge tells the node that the given entries are on disk, so that it may release them.
+// It does so even if ctx is cancelled.
+func (r *archiver) acknowledge(ctx context.Context, ids []string) error {
 	head := r.j.Head()
 	ctx, end := context.WithTimeout(context.WithoutCancel(ctx), 30*time.Second)
 	defer end()
@@ -414,7 +432,8 @@ func (r *archiver) done(ctx context.Context, ids []string) error {
 	return err
 }
 
-func (r *archiver) said(n, files int) error {
+// printProgress reports that n entries were archived, of which files had an attachment.
+func (r *archiver) printProgress(n, files int) error {
 	if r.a.JSON {
 		return r.a.Emit(map[string]any{"archived": n, "files": files, "records": r.j.Head().N})
 	}
@@ -464,9 +483,9 @@ func archiveStatus(ctx context.Context, a *cli.App) error {
 	return a.WriteErr
 }
 
-// A statusQueue is what compliance status --json prints of a reader's queue. Programs
-// read it in this form, which is not the interface's: every field is there, and times
-// have no more digits than they need.
+// A statusQueue is the archive user's queue in the output of "archive status --json". Programs
+// depend on this form, which differs from the API's: every field is present, and times have no
+// trailing zeros.
 type statusQueue struct {
 	Head    statusHead `json:"head"`
 	Oldest  *time.Time `json:"oldest"`
@@ -522,8 +541,9 @@ func showArchive(a *cli.App, v wire.Archive, q wire.ArchiveQueue) {
 	}
 }
 
-// archiveRoom makes the archiver wait rather than fill the disk on which its messages arrive.
-func archiveRoom(a *cli.App, dir string, n int64) error {
+// checkArchiveSpace returns an error if n more bytes in dir would exceed the disk budget. The
+// archiver then waits, instead of filling the disk on which the node receives messages.
+func checkArchiveSpace(a *cli.App, dir string, n int64) error {
 	if err := datadir.DiskBudget(a, dir).Ask(n); err != nil {
 		return archiveError(fmt.Errorf("%w: %w", compliance.ErrFull, err))
 	}

@@ -19,24 +19,28 @@ import (
 	"outrider/offline/compliance"
 )
 
-// An act is something done with an archive.
-type act struct {
+// An action is an operation on an archive, such as a search or an export, to be recorded in the
+// audit log.
+type action struct {
+	// kind is one of the compliance.Act constants, subject is the user or conversation
+	// concerned, and words is a readable description.
 	kind, subject, words string
-	facts                map[string]string
+	facts                map[string]string // further details, by name
 }
 
-// An auditLog is where acts are written down. No other command writes there while it is open.
+// An auditLog is the open journal of actions in an archive's audit log. No other command can
+// write to that journal until it is closed.
 type auditLog struct {
 	j        *compliance.Journal
 	c        *cli.Client
-	reader   compliance.Person // who is logged in at the node
-	noReader error             // why nothing can be signed
+	reader   compliance.Person // the archive user, if logged in at the node
+	noReader error             // why no archive user is available to sign; nil if one is
 }
 
-// openActs opens the book; c is nil where there is no node.
-func openActs(ctx context.Context, c *cli.Client, o compliance.Options) (b *auditLog, err error) {
+// openAuditLog opens the journal of actions. c is nil if this machine has no node.
+func openAuditLog(ctx context.Context, c *cli.Client, o compliance.Options) (b *auditLog, err error) {
 	b = &auditLog{c: c}
-	b.reader, b.noReader = readerAt(ctx, c)
+	b.reader, b.noReader = loggedInReader(ctx, c)
 	b.j, err = compliance.OpenBook(o, compliance.Acts)
 	if errors.Is(err, compliance.ErrBusy) {
 		return nil, &cli.Failure{Exit: cli.ExitConflict, Code: "busy", Message: "another command is writing the audit log, and every action must be logged", Hint: "try again when pruning has ended"}
@@ -44,8 +48,9 @@ func openActs(ctx context.Context, c *cli.Client, o compliance.Options) (b *audi
 	return b, err
 }
 
-// readerAt tells who is logged in at the node, if that is a reader.
-func readerAt(ctx context.Context, c *cli.Client) (compliance.Person, error) {
+// loggedInReader returns the user who is logged in at the node. It fails if that is not an
+// archive user.
+func loggedInReader(ctx context.Context, c *cli.Client) (compliance.Person, error) {
 	if c == nil {
 		return compliance.Person{}, errors.New("there is no node")
 	}
@@ -63,11 +68,11 @@ func readerAt(ctx context.Context, c *cli.Client) (compliance.Person, error) {
 	return compliance.Person{}, err
 }
 
-func (b *auditLog) close() { _ = b.j.Close() } // everything in it is on disk
+func (b *auditLog) close() { _ = b.j.Close() } // all appends have been synced
 
-// write notes an act with the account and the machine that did it.
-func (b *auditLog) write(what act) error {
-	host, _ := os.Hostname() // the account says more
+// write appends an action, with the account and the machine that performed it.
+func (b *auditLog) write(what action) error {
+	host, _ := os.Hostname() // optional: the account matters more
 	account := strconv.Itoa(os.Getuid())
 	if u, err := user.Current(); err == nil {
 		account = u.Username
@@ -84,8 +89,9 @@ func (b *auditLog) write(what act) error {
 	return b.j.Append(r)
 }
 
-// signed writes an act that counts only with the reader's signature.
-func (b *auditLog) signed(ctx context.Context, what act) (compliance.Proof, error) {
+// writeSigned appends an action that is valid only with the archive user's signature, and has
+// it signed.
+func (b *auditLog) writeSigned(ctx context.Context, what action) (compliance.Proof, error) {
 	if b.noReader != nil {
 		return compliance.Proof{}, b.noReader
 	}
@@ -95,6 +101,7 @@ func (b *auditLog) signed(ctx context.Context, what act) (compliance.Proof, erro
 	return b.sign(ctx)
 }
 
+// sign has the node sign the journal's end with the archive user's key.
 func (b *auditLog) sign(ctx context.Context) (compliance.Proof, error) {
 	ctx, cancel := context.WithTimeout(ctx, cli.AnswerTime)
 	defer cancel()
@@ -108,27 +115,28 @@ func (b *auditLog) sign(ctx context.Context) (compliance.Proof, error) {
 	return compliance.ReadProof(line)
 }
 
-// noteAct writes an act down, signed if the reader is logged in. Else the next signature covers it.
-func noteAct(ctx context.Context, c *cli.Client, o compliance.Options, what act) error {
-	b, err := openActs(ctx, c, o)
+// logAction appends an action to the audit log, and signs it if the archive user is logged in.
+// Otherwise the next signature covers it.
+func logAction(ctx context.Context, c *cli.Client, o compliance.Options, what action) error {
+	b, err := openAuditLog(ctx, c, o)
 	if err != nil {
 		return err
 	}
 	defer b.close()
 	if err = b.write(what); err == nil && b.noReader == nil {
-		_, _ = b.sign(ctx) // as without a reader
+		_, _ = b.sign(ctx) // on failure the next signature covers it
 	}
 	return err
 }
 
-// witness notes a look at an archive, before anything is shown. An archive without a logbook
-// and one on a medium that cannot be written stay as they are.
-func witness(ctx context.Context, a *cli.App, o compliance.Options, what act) error {
+// logAccess records an access to an archive; call it before showing any content. It does
+// nothing if the archive has no audit log, and only warns if the log is read-only or corrupt.
+func logAccess(ctx context.Context, a *cli.App, o compliance.Options, what action) error {
 	if !o.HasLogbook() {
 		return nil
 	}
-	c, _ := a.Client() // nil: this machine has no node
-	switch err := noteAct(ctx, c, o, what); {
+	c, _ := a.Client() // nil if this machine has no node
+	switch err := logAction(ctx, c, o, what); {
 	case errors.Is(err, fs.ErrPermission), errors.Is(err, syscall.EROFS):
 		_, _ = fmt.Fprintln(a.Err, "outrider: the archive cannot be written, so this is not in its audit log")
 	case errors.Is(err, compliance.ErrDamaged):

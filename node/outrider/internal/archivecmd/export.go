@@ -24,9 +24,10 @@ import (
 	"outrider/offline/compliance/inquiry"
 )
 
+// archiveExport holds the options of "archive export".
 type archiveExport struct {
 	compliance.Options
-	question
+	queryFlags
 	to, format string
 	all, bom   bool
 }
@@ -59,16 +60,16 @@ FILE.participants.json maps them to users.`,
 		Annotations: cli.Exits(cli.ExitMissing, cli.ExitConflict, cli.ExitFault),
 		RunE: func(cmd *cobra.Command, args []string) (err error) {
 			o.Dir = args[0]
-			if err := o.read(); err != nil {
+			if err := o.parse(); err != nil {
 				return err
 			}
-			if o.Trust, err = trusted(key); err != nil {
+			if o.Trust, err = parseTrustedKey(key); err != nil {
 				return err
 			}
 			switch {
-			case !o.folder() && o.format != "jsonl" && o.format != "csv":
+			case !o.writesDirectory() && o.format != "jsonl" && o.format != "csv":
 				return cli.UsageError("--format is eml, html, jsonl or csv, not %q", o.format)
-			case o.folder() && o.to == "":
+			case o.writesDirectory() && o.to == "":
 				return cli.UsageError("--format %s writes a directory: name it with --to", o.format)
 			case o.bom && o.format != "csv":
 				return cli.UsageError("--bom is for --format csv")
@@ -77,7 +78,7 @@ FILE.participants.json maps them to users.`,
 		},
 	}
 	f := c.Flags()
-	o.flags(c)
+	o.register(c)
 	f.StringVar(&o.to, "to", "", "file or directory to write, which must not exist (default standard output)")
 	f.StringVar(&o.format, "format", "jsonl", "jsonl, csv, eml or html")
 	f.BoolVar(&o.bom, "bom", false, "start CSV with a UTF-8 byte order mark, for Excel")
@@ -87,9 +88,11 @@ FILE.participants.json maps them to users.`,
 	return c
 }
 
-func (o archiveExport) folder() bool { return o.format == "eml" || o.format == "html" }
+// writesDirectory reports whether the format produces a directory and not a single file.
+func (o archiveExport) writesDirectory() bool { return o.format == "eml" || o.format == "html" }
 
-func day(s string, none time.Time) (time.Time, error) {
+// parseDay parses a date such as 2026-01-02. It returns none for an empty string.
+func parseDay(s string, none time.Time) (time.Time, error) {
 	if s == "" {
 		return none, nil
 	}
@@ -100,12 +103,16 @@ func day(s string, none time.Time) (time.Time, error) {
 	return t, nil
 }
 
-// participantsFile is where the map of participants stands beside an export.
+// participantsFile returns the name of the file beside an export that maps participant hashes
+// to users.
 func participantsFile(to string) string { return to + ".participants.json" }
 
-// findingsFile says beside an export what is wrong with its archive.
+// findingsFile returns the name of the file beside an export that lists the archive's
+// verification failures.
 func findingsFile(to string) string { return to + ".findings.json" }
 
+// exportArchive verifies and exports an archive. If verification fails it still exports, and
+// then returns a failure.
 func exportArchive(ctx context.Context, a *cli.App, o archiveExport) error {
 	rep, err := verifyAll(ctx, a, o.Options)
 	if err != nil {
@@ -125,6 +132,8 @@ func exportArchive(ctx context.Context, a *cli.App, o archiveExport) error {
 	return &cli.Failure{Exit: cli.ExitFault, Code: "not_sound", Message: "the archive failed verification" + left, Next: "outrider archive verify " + cli.OneWord(o.Dir)}
 }
 
+// exportTo writes the export and its companion files, none of which may exist yet. rep is the
+// archive's verification report.
 func exportTo(ctx context.Context, a *cli.App, o archiveExport, rep compliance.Report) error {
 	taken := []string{participantsFile(o.to)}
 	if !rep.Sound() {
@@ -135,7 +144,7 @@ func exportTo(ctx context.Context, a *cli.App, o archiveExport, rep compliance.R
 			return cli.ExistsFailure(path)
 		}
 	}
-	x := &exporting{archiveExport: o, rep: rep, names: map[string]string{}}
+	x := &exporter{archiveExport: o, rep: rep, names: map[string]string{}}
 	var err error
 	if x.cast, err = inquiry.ReadCast(o.Options, x.each); err != nil {
 		return archiveError(err)
@@ -145,48 +154,49 @@ func exportTo(ctx context.Context, a *cli.App, o archiveExport, rep compliance.R
 			return cli.CannotWrite(o.to, err)
 		}
 	}
-	words := fmt.Sprintf("exported %v as %s to %s", o.question, o.format, cmp.Or(o.to, "standard output"))
-	if err := witness(ctx, a, o.Options, act{kind: compliance.ActExport, words: words}); err != nil {
+	words := fmt.Sprintf("exported %v as %s to %s", o.queryFlags, o.format, cmp.Or(o.to, "standard output"))
+	if err := logAccess(ctx, a, o.Options, action{kind: compliance.ActExport, words: words}); err != nil {
 		return err
 	}
 	switch {
 	case o.to == "":
 		return x.toStream(a.Out)
-	case o.folder():
+	case o.writesDirectory():
 		err = x.toFolder()
 	default:
 		err = cli.NewFile(o.to, x.toStream)
 	}
-	if err == nil && len(x.names) > 0 && !o.folder() {
-		err = newJSON(participantsFile(o.to), x.names)
+	if err == nil && len(x.names) > 0 && !o.writesDirectory() {
+		err = writeNewJSON(participantsFile(o.to), x.names)
 	}
 	if err == nil && !rep.Sound() {
-		err = newJSON(findingsFile(o.to), rep)
+		err = writeNewJSON(findingsFile(o.to), rep)
 	}
-	if err == nil && o.folder() && !a.JSON {
+	if err == nil && o.writesDirectory() && !a.JSON {
 		a.Printf("%s in %s\n", cli.Plural(x.count, "record", "records"), cli.Clean(o.to))
 	}
 	return err
 }
 
-// exporting is an export of an archive that was checked.
-type exporting struct {
+// An exporter writes the export of a verified archive.
+type exporter struct {
 	archiveExport
-	rep   compliance.Report
-	cast  *inquiry.Cast
-	names map[string]string // behind the hashes of participants
-	count int
+	rep   compliance.Report // the result of verification
+	cast  *inquiry.Cast     // the archive's users and conversations
+	names map[string]string // maps the hashes of call participants to users
+	count int               // records written
 }
 
-func (x *exporting) each(each func([]byte, *compliance.Record) error) error {
+// each calls each for every record that passed verification or, with --all, for every record.
+func (x *exporter) each(each func([]byte, *compliance.Record) error) error {
 	if x.all {
 		return x.Options.Each(each)
 	}
 	return x.rep.Each(x.Options, each)
 }
 
-// fits asks the disk budget for an estimate of the export's size, before anything is written.
-func (x *exporting) fits(disk space.Budget) error {
+// fits estimates the export's size and checks it against the disk budget, before anything is written.
+func (x *exporter) fits(disk space.Budget) error {
 	if disk.Free == nil {
 		return nil
 	}
@@ -198,9 +208,9 @@ func (x *exporting) fits(disk space.Budget) error {
 		}
 		size += 2 * int64(len(line))
 		if x.format == "eml" {
-			size += 4096 // a file for each
+			size += 4096 // one file per record
 		}
-		if !x.folder() || r.File == nil {
+		if !x.writesDirectory() || r.File == nil {
 			return nil
 		}
 		if attached, err := x.OpenCopy(r); err == nil { // the export reports a missing one
@@ -213,7 +223,8 @@ func (x *exporting) fits(disk space.Budget) error {
 	return cmp.Or(err, disk.Ask(size))
 }
 
-func (x *exporting) toStream(out io.Writer) error {
+// toStream writes the export as JSON lines or CSV.
+func (x *exporter) toStream(out io.Writer) error {
 	if x.format == "jsonl" {
 		return x.write(export.Lines(out))
 	}
@@ -229,8 +240,9 @@ func (x *exporting) toStream(out io.Writer) error {
 	return x.write(w)
 }
 
-// toFolder leaves no half of an export: it could be taken for the whole.
-func (x *exporting) toFolder() (err error) {
+// toFolder writes the export to a new directory. On failure it removes the directory, because a
+// partial export could be mistaken for a complete one.
+func (x *exporter) toFolder() (err error) {
 	if err := os.Mkdir(x.to, 0o700); err != nil {
 		return cli.UsageError("%v", err)
 	}
@@ -257,12 +269,12 @@ func (x *exporting) toFolder() (err error) {
 	if err != nil {
 		return err
 	}
-	return errors.Join(unix.Syncfs(int(f.Fd())), f.Close()) // a drive may be pulled now
+	return errors.Join(unix.Syncfs(int(f.Fd())), f.Close()) // the user may unplug the drive next
 }
 
-// note says on the first page what these are.
-func (x *exporting) note() []string {
-	note := []string{fmt.Sprintf("Exported on %s UTC: %v.", time.Now().UTC().Format(time.DateTime), x.question),
+// note returns the lines on the first HTML page that describe the export and the archive's signature.
+func (x *exporter) note() []string {
+	note := []string{fmt.Sprintf("Exported on %s UTC: %v.", time.Now().UTC().Format(time.DateTime), x.queryFlags),
 		fmt.Sprintf("The archive has %d records and is %s.", x.rep.Records, verdict(x.rep))}
 	if p := x.rep.Proof; p != nil {
 		return append(note, fmt.Sprintf("The key %s signed it up to record %d on %s.", chat.Fingerprint(p.By.User, p.By.Key), p.N, signedAt(p)))
@@ -270,7 +282,8 @@ func (x *exporting) note() []string {
 	return append(note, "It has no valid signature.")
 }
 
-func (x *exporting) write(w export.Writer) error {
+// write passes the matching records to w, and closes it.
+func (x *exporter) write(w export.Writer) error {
 	f := x.cast.Filter(x.Query)
 	err := x.each(func(line []byte, r *compliance.Record) error {
 		if !f.Wants(r) {
@@ -283,8 +296,8 @@ func (x *exporting) write(w export.Writer) error {
 	return errors.Join(err, w.Close())
 }
 
-// newJSON writes a value into a file that must not exist.
-func newJSON(path string, v any) error {
+// writeNewJSON writes v as JSON to a file that must not exist yet.
+func writeNewJSON(path string, v any) error {
 	return cli.NewFile(path, func(w io.Writer) error {
 		e := json.NewEncoder(w)
 		e.SetIndent("", "  ")

@@ -15,7 +15,7 @@ import (
 )
 
 func TestAnExportAsksTheDiskBudget(t *testing.T) {
-	x := &exporting{}
+	x := &exporter{}
 	x.Dir, x.all, x.format = t.TempDir(), true, "eml"
 	r := compliance.Record{MsgType: compliance.TypeText, MessageID: "1", Sender: "alice", VGroupID: "g", Message: "hello"}
 	r.SetTime(time.Unix(1e9, 0))

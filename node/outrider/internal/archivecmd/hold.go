@@ -13,8 +13,11 @@ import (
 	"outrider/offline/typed"
 )
 
+// archiveHold holds the options of "archive hold" and "archive release". A legal hold exempts
+// records from pruning.
 type archiveHold struct {
 	compliance.Options
+	// of names the user or conversation, and why the matter that the hold is for.
 	of, why string
 }
 
@@ -34,7 +37,7 @@ The archive user must be logged in on this node. The archiver can keep running.`
 }
 
 func archiveReleaseCmd(a *cli.App) *cobra.Command {
-	return holdCmd(a, archiveRelease, &cobra.Command{
+	return holdCmd(a, releaseHold, &cobra.Command{
 		Use:   "release DIR NAME",
 		Short: "Release a legal hold",
 		Long: `Release ends the legal hold on NAME, so that retention applies to its records
@@ -45,8 +48,9 @@ the release and must be logged in on this node.`,
 	})
 }
 
-// holdCmd makes a command that changes the holds and then lists them.
-func holdCmd(a *cli.App, change func(context.Context, *auditLog, archiveHold, []inquiry.Hold) (*act, error), c *cobra.Command) *cobra.Command {
+// holdCmd completes c as a command that changes the legal holds and then lists them. change
+// returns the action to record, or nil if nothing is to change.
+func holdCmd(a *cli.App, change func(context.Context, *auditLog, archiveHold, []inquiry.Hold) (*action, error), c *cobra.Command) *cobra.Command {
 	var o archiveHold
 	c.Annotations = cli.Exits(cli.ExitNotRunning, cli.ExitLogin, cli.ExitMissing, cli.ExitConflict, cli.ExitBusy, cli.ExitSetup, cli.ExitFault)
 	c.RunE = func(cmd *cobra.Command, args []string) error {
@@ -55,7 +59,7 @@ func holdCmd(a *cli.App, change func(context.Context, *auditLog, archiveHold, []
 				return cli.UsageError("NAME is empty")
 			}
 		}
-		if err := isArchive(o.Options); err != nil {
+		if err := checkIsArchive(o.Options); err != nil {
 			return err
 		}
 		holds, err := changeHolds(cmd.Context(), a, o, change)
@@ -77,20 +81,22 @@ func holdCmd(a *cli.App, change func(context.Context, *auditLog, archiveHold, []
 	return c
 }
 
-func changeHolds(ctx context.Context, a *cli.App, o archiveHold, change func(context.Context, *auditLog, archiveHold, []inquiry.Hold) (*act, error)) ([]inquiry.Hold, error) {
+// changeHolds records the action that change returns, if o names a user or conversation, and
+// returns the holds in force. Holds are stored as signed actions in the audit log.
+func changeHolds(ctx context.Context, a *cli.App, o archiveHold, change func(context.Context, *auditLog, archiveHold, []inquiry.Hold) (*action, error)) ([]inquiry.Hold, error) {
 	c, err := a.Client()
 	if err != nil {
 		return nil, err
 	}
-	if _, err := readerAt(ctx, c); err != nil { // before a logbook is begun
+	if _, err := loggedInReader(ctx, c); err != nil { // check before an audit log is created
 		return nil, err
 	}
-	acts, err := openActs(ctx, c, o.Options)
+	acts, err := openAuditLog(ctx, c, o.Options)
 	if err != nil {
 		return nil, err
 	}
 	defer acts.close()
-	proof, err := acts.signed(ctx, act{kind: compliance.ActLook, words: "looked at the holds"})
+	proof, err := acts.writeSigned(ctx, action{kind: compliance.ActLook, words: "looked at the holds"})
 	if err != nil {
 		return nil, err
 	}
@@ -102,41 +108,44 @@ func changeHolds(ctx context.Context, a *cli.App, o archiveHold, change func(con
 	if err != nil || what == nil {
 		return holds, err
 	}
-	if _, err := acts.signed(ctx, *what); err != nil {
+	if _, err := acts.writeSigned(ctx, *what); err != nil {
 		return nil, err
 	}
 	return inquiry.Holds(o.Options, proof.By)
 }
 
-func (o archiveHold) act(kind, verb string) *act {
+// newAction returns the audit log entry for placing or releasing this hold.
+func (o archiveHold) newAction(kind, verb string) *action {
 	words := verb + " " + o.of
 	if o.why != "" {
 		words += ": " + o.why
 	}
-	return &act{kind: kind, subject: o.of, words: words, facts: map[string]string{"why": o.why}}
+	return &action{kind: kind, subject: o.of, words: words, facts: map[string]string{"why": o.why}}
 }
 
-func placeHold(ctx context.Context, acts *auditLog, o archiveHold, holds []inquiry.Hold) (*act, error) {
+// placeHold returns the action that places a hold, or nil if the hold exists already.
+func placeHold(ctx context.Context, acts *auditLog, o archiveHold, holds []inquiry.Hold) (*action, error) {
 	if slices.ContainsFunc(holds, func(h inquiry.Hold) bool { return h.EndsBy(o.of, o.why) }) {
 		return nil, nil
 	}
-	return o.act(compliance.ActHold, "held"), allKnown(ctx, acts.c, o.Options, []string{o.of}, "no hold was placed")
+	return o.newAction(compliance.ActHold, "held"), checkNamesKnown(ctx, acts.c, o.Options, []string{o.of}, "no hold was placed")
 }
 
-func archiveRelease(_ context.Context, _ *auditLog, o archiveHold, holds []inquiry.Hold) (*act, error) {
-	meant := slices.DeleteFunc(slices.Clone(holds), func(h inquiry.Hold) bool { return !typed.SameName(h.Of, o.of) })
-	if i := slices.IndexFunc(meant, func(h inquiry.Hold) bool { return h.EndsBy(o.of, o.why) }); i >= 0 {
-		meant = meant[i : i+1]
+// releaseHold returns the action that releases the one hold that o identifies.
+func releaseHold(_ context.Context, _ *auditLog, o archiveHold, holds []inquiry.Hold) (*action, error) {
+	matching := slices.DeleteFunc(slices.Clone(holds), func(h inquiry.Hold) bool { return !typed.SameName(h.Of, o.of) })
+	if i := slices.IndexFunc(matching, func(h inquiry.Hold) bool { return h.EndsBy(o.of, o.why) }); i >= 0 {
+		matching = matching[i : i+1]
 	} else if o.why != "" {
-		meant = nil
+		matching = nil
 	}
 	list := "outrider archive hold " + cli.OneWord(o.Dir)
-	switch len(meant) {
+	switch len(matching) {
 	case 0:
 		return nil, &cli.Failure{Exit: cli.ExitMissing, Code: "not_found", Message: "there is no such hold of " + cli.Shorten(o.of), Next: list}
 	case 1:
-		o.why = meant[0].Why
-		return o.act(compliance.ActRelease, "released"), nil
+		o.why = matching[0].Why
+		return o.newAction(compliance.ActRelease, "released"), nil
 	}
 	return nil, &cli.Failure{Exit: cli.ExitConflict, Code: "ambiguous", Message: cli.Shorten(o.of) + " is held for several matters; name one with --why", Next: list}
 }

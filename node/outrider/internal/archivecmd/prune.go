@@ -18,14 +18,15 @@ import (
 	"outrider/offline/typed"
 )
 
+// archivePrune holds the options for removing old records from an archive.
 type archivePrune struct {
 	compliance.Options
-	before   time.Time
-	hold     []string
-	holdFile string
-	try      bool
-	despite  bool // faults of the logbook
-	byClock  bool // before follows from this machine's clock
+	before          time.Time // records of earlier messages are removed
+	hold            []string  // users and conversations to keep, besides those on legal hold
+	holdFile        string
+	dryRun          bool
+	ignoreLogFaults bool // prune even if the audit log fails verification
+	byClock         bool // before was derived from this machine's clock, which must therefore be trusted
 }
 
 func archivePruneCmd(a *cli.App) *cobra.Command {
@@ -60,7 +61,7 @@ stopped; new messages wait meanwhile.`,
 			if before == "" {
 				return cli.UsageError("--before needs a date such as 2026-01-02; earlier messages are removed")
 			}
-			if o.before, err = day(before, time.Time{}); err != nil {
+			if o.before, err = parseDay(before, time.Time{}); err != nil {
 				return err
 			}
 			if o.before.After(time.Now().AddDate(0, 0, 2)) { // tomorrow, in any time zone, means all records
@@ -73,8 +74,8 @@ stopped; new messages wait meanwhile.`,
 	f.StringVar(&before, "before", "", "the first day to keep, as 2026-01-02 (required)")
 	f.StringArrayVar(&o.hold, "hold", nil, "a user or conversation whose records to keep (repeatable)")
 	f.StringVar(&o.holdFile, "hold-file", "", "a file of users and conversations to keep, one per line")
-	f.BoolVar(&o.try, "dry-run", false, "show what would be removed")
-	f.BoolVar(&o.despite, "despite-logbook", false, "prune even if the audit log fails verification and may be missing holds")
+	f.BoolVar(&o.dryRun, "dry-run", false, "show what would be removed")
+	f.BoolVar(&o.ignoreLogFaults, "despite-logbook", false, "prune even if the audit log fails verification and may be missing holds")
 	archiveFlags(c, &o.Options)
 	return c
 }
@@ -88,31 +89,31 @@ func pruneArchive(ctx context.Context, a *cli.App, o archivePrune) error {
 	if err != nil {
 		return archiveError(err)
 	}
-	defer func() { _ = j.Close() }() // everything in it is on disk
+	defer func() { _ = j.Close() }() // all appends have been synced
 	c, err := a.Client()
 	if err != nil {
 		return err
 	}
-	if err := ownArchive(ctx, c, j); err != nil {
+	if err := checkOwnArchive(ctx, c, j); err != nil {
 		return err
 	}
-	if err := allKnown(ctx, c, o.Options, o.hold, "nothing was removed"); err != nil {
+	if err := checkNamesKnown(ctx, c, o.Options, o.hold, "nothing was removed"); err != nil {
 		return err
 	}
 	reads, err := compliance.OpenBook(o.Options, compliance.Reads)
 	if err != nil {
 		return archiveError(err)
 	}
-	defer func() { _ = reads.Close() }() // everything in it is on disk
+	defer func() { _ = reads.Close() }() // all appends have been synced
 	done, err := o.prune(ctx, c, j, reads)
 	if err != nil {
 		return archiveError(err)
 	}
 	if a.JSON {
-		return a.Emit(map[string]any{"dry_run": o.try, "before": o.before.Format(time.DateOnly), "pruned": done})
+		return a.Emit(map[string]any{"dry_run": o.dryRun, "before": o.before.Format(time.DateOnly), "pruned": done})
 	}
 	what := "removed"
-	if o.try {
+	if o.dryRun {
 		what = "would be removed"
 	}
 	a.Printf("%s %s, with %s; %d stay\n", cli.Plural(int(done.Removed), "record", "records"), what, cli.Plural(done.Attachments, "file", "files"), done.Left)
@@ -129,23 +130,24 @@ func pruneArchive(ctx context.Context, a *cli.App, o archivePrune) error {
 	return a.WriteErr
 }
 
-// prune removes messages and reads. The book of acts stays open meanwhile, so that nobody
-// is told of a hold that came too late.
+// prune removes old records from the journals of messages and of read receipts. It keeps the
+// journal of actions locked throughout, so that no hold can be confirmed that is too late to
+// protect its records.
 func (o archivePrune) prune(ctx context.Context, c *cli.Client, messages, reads *compliance.Journal) (done compliance.Pruned, err error) {
-	acts, err := openActs(ctx, c, o.Options)
+	acts, err := openAuditLog(ctx, c, o.Options)
 	if err != nil {
 		return done, err
 	}
 	defer acts.close()
 	day := o.before.Format(time.DateOnly)
-	asked := act{kind: compliance.ActPrune, words: "asked to remove what is older than " + day}
-	if o.try {
-		asked = act{kind: compliance.ActLook, words: "asked what is older than " + day}
+	asked := action{kind: compliance.ActPrune, words: "asked to remove what is older than " + day}
+	if o.dryRun {
+		asked = action{kind: compliance.ActLook, words: "asked what is older than " + day}
 	}
-	if o.despite {
+	if o.ignoreLogFaults {
 		asked.words += ", whatever is wrong with the logbook"
 	}
-	proof, err := acts.signed(ctx, asked)
+	proof, err := acts.writeSigned(ctx, asked)
 	if err != nil {
 		return done, err
 	}
@@ -157,19 +159,20 @@ func (o archivePrune) prune(ctx context.Context, c *cli.Client, messages, reads 
 		return done, err
 	}
 	sign := func(s compliance.Statement) ([]byte, error) { return signStatement(ctx, c, s) }
-	if done, err = messages.Prune(p, sign); err != nil || o.try {
+	if done, err = messages.Prune(p, sign); err != nil || o.dryRun {
 		return done, err
 	}
 	ofReads, err := reads.Prune(p, sign)
 	if err != nil {
 		return done, err
 	}
-	_, err = acts.signed(ctx, act{kind: compliance.ActPrune, words: fmt.Sprintf("removed %d records, %d files and %d reads older than %s; %d records are held",
+	_, err = acts.writeSigned(ctx, action{kind: compliance.ActPrune, words: fmt.Sprintf("removed %d records, %d files and %d reads older than %s; %d records are held",
 		done.Removed, done.Attachments, ofReads.Removed, day, done.Held)})
 	return done, err
 }
 
-// plan works out what stays, from what is sound.
+// plan decides which records to keep, using only records that pass verification. reader is the
+// archive user, whose signature makes a hold valid.
 func (o archivePrune) plan(reader compliance.Signer) (p compliance.Pruning, err error) {
 	rep, err := compliance.Verify(o.Options, nil, nil)
 	if err != nil {
@@ -180,7 +183,7 @@ func (o archivePrune) plan(reader compliance.Signer) (p compliance.Pruning, err 
 	if err := books.VerifyLogbook(o.Options, compliance.Acts, compliance.Network); err != nil {
 		return p, err
 	}
-	if !books.Sound() && !o.despite {
+	if !books.Sound() && !o.ignoreLogFaults {
 		return p, &cli.Failure{Exit: cli.ExitFault, Code: "not_sound", Message: "the audit log failed verification, so holds may be missing from it; nothing was removed",
 			Hint: "restore the directory logbook from a copy, or give every hold with --hold and add --despite-logbook", Next: "outrider archive verify " + cli.OneWord(o.Dir)}
 	}
@@ -197,18 +200,18 @@ func (o archivePrune) plan(reader compliance.Signer) (p compliance.Pruning, err 
 		return p, err
 	}
 	p, err = cast.Retention(sound, o.before, o.hold)
-	p.Try = o.try
+	p.Try = o.dryRun
 	return p, err
 }
 
-// ownArchive checks that the node's user is the reader of this archive: another
-// key could sign too, and who verifies would not know it.
-func ownArchive(ctx context.Context, c *cli.Client, j *compliance.Journal) error {
+// checkOwnArchive checks that the logged-in user is the archive user of j. Another user's key
+// could sign the removal too, but verifiers would not recognise it.
+func checkOwnArchive(ctx context.Context, c *cli.Client, j *compliance.Journal) error {
 	var q wire.ArchiveQueue
 	if _, err := c.Call(ctx, "GET", "/v1/archive/queue", nil, &q); err != nil {
 		return err
 	}
-	known, err := endOf(q)
+	known, err := headOf(q)
 	if err != nil {
 		return err
 	}
@@ -219,7 +222,7 @@ func ownArchive(ctx context.Context, c *cli.Client, j *compliance.Journal) error
 	return nil
 }
 
-// holds are the persons and conversations to be held back.
+// holds returns the users and conversations given with --hold and --hold-file.
 func (o archivePrune) holds() (out []string, err error) {
 	out = append(out, o.hold...)
 	if o.holdFile != "" {
@@ -253,9 +256,10 @@ func (o archivePrune) holds() (out []string, err error) {
 	return out[:n], nil
 }
 
-// allKnown refuses a name that is neither in the archive nor known to the node: it
-// is mistyped, and what was to be held back would go.
-func allKnown(ctx context.Context, c *cli.Client, o compliance.Options, names []string, outcome string) error {
+// checkNamesKnown rejects a name that neither the archive nor the node knows. Such a name is a
+// typo, and would leave the intended records unprotected. outcome is appended to the error
+// message.
+func checkNamesKnown(ctx context.Context, c *cli.Client, o compliance.Options, names []string, outcome string) error {
 	if len(names) == 0 {
 		return nil
 	}

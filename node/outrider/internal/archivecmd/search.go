@@ -17,13 +17,14 @@ import (
 	"outrider/offline/compliance/inquiry"
 )
 
-// A question is a query as flags give it.
-type question struct {
+// A queryFlags is an archive query as given by the filter flags.
+type queryFlags struct {
 	inquiry.Query
-	since, until string
+	since, until string // the unparsed values of --since and --until
 }
 
-func (q *question) flags(c *cobra.Command) {
+// register adds the filter flags to c.
+func (q *queryFlags) register(c *cobra.Command) {
 	f := c.Flags()
 	f.StringVar(&q.since, "since", "", "first date or time (UTC), as 2026-01-02 or \"2026-01-02 14:30\"")
 	f.StringVar(&q.until, "until", "", "the day after the last, as 2026-01-03, or the end time")
@@ -32,13 +33,14 @@ func (q *question) flags(c *cobra.Command) {
 	f.StringArrayVar(&q.Words, "find", nil, "only records with this word")
 }
 
-func (q *question) read() (err error) {
-	if q.From, err = dayOrMoment(q.since); err == nil {
-		q.Until, err = dayOrMoment(q.until)
+// parse sets From and Until from the flags.
+func (q *queryFlags) parse() (err error) {
+	if q.From, err = parseDayOrTime(q.since); err == nil {
+		q.Until, err = parseDayOrTime(q.until)
 	}
 	switch {
 	case err != nil || q.Until.IsZero() || q.Until.After(q.From):
-	case q.since == q.until && len(q.until) == len(time.DateOnly): // that one day
+	case q.since == q.until && len(q.until) == len(time.DateOnly): // equal dates select that day
 		q.Until = q.Until.AddDate(0, 0, 1)
 	default:
 		return cli.UsageError("--until must be later than --since")
@@ -46,17 +48,18 @@ func (q *question) read() (err error) {
 	return err
 }
 
-func dayOrMoment(s string) (time.Time, error) {
+// parseDayOrTime parses a date with an optional time. It returns the zero time for an empty string.
+func parseDayOrTime(s string) (time.Time, error) {
 	for _, layout := range []string{"2006-01-02 15:04", time.DateTime, time.RFC3339} {
 		if t, err := time.Parse(layout, s); err == nil {
 			return t, nil
 		}
 	}
-	return day(s, time.Time{})
+	return parseDay(s, time.Time{})
 }
 
-// String says in words what is asked for.
-func (q question) String() string {
+// String describes the query in words, for the audit log.
+func (q queryFlags) String() string {
 	words := "records"
 	for _, part := range [][2]string{
 		{"of", strings.Join(q.People, " or ")}, {"in", strings.Join(q.Conversations, " or ")}, {"with", strings.Join(q.Words, " and ")}, {"since", q.since}, {"until", q.until},
@@ -73,23 +76,24 @@ func (q question) String() string {
 
 func utc(t time.Time) string { return t.UTC().Format(time.DateTime) }
 
-// isArchive refuses a folder without a journal: that nothing is found there would mean nothing.
-func isArchive(o compliance.Options) error {
+// checkIsArchive rejects a directory without a journal, where an empty result would be misleading.
+func checkIsArchive(o compliance.Options) error {
 	if !o.Exists() {
 		return &cli.Failure{Exit: cli.ExitMissing, Code: "no_folder", Message: "there is no archive in " + o.Dir, Hint: "is its disk mounted? --prefix names journal files of another name"}
 	}
 	return nil
 }
 
-// inquire notes a look, and reads who there was.
-func inquire(ctx context.Context, a *cli.App, o compliance.Options, words string) (*inquiry.Cast, error) {
-	if err := isArchive(o); err != nil {
+// beginQuery records an access in the audit log, described by words, updates the search index,
+// and returns the archive's users and conversations.
+func beginQuery(ctx context.Context, a *cli.App, o compliance.Options, words string) (*inquiry.Cast, error) {
+	if err := checkIsArchive(o); err != nil {
 		return nil, err
 	}
-	if err := witness(ctx, a, o, act{kind: compliance.ActLook, words: words}); err != nil {
+	if err := logAccess(ctx, a, o, action{kind: compliance.ActLook, words: words}); err != nil {
 		return nil, err
 	}
-	if o.HasLogbook() { // as in witness
+	if o.HasLogbook() { // an archive without an audit log is never modified
 		if err := errors.Join(o.Index(), o.Book(compliance.Reads).Index()); err != nil {
 			_, _ = fmt.Fprintf(a.Err, "outrider: this may take long: %s\n", cli.Clean(err.Error()))
 		}
@@ -101,7 +105,8 @@ func inquire(ctx context.Context, a *cli.App, o compliance.Options, words string
 	return cast, nil
 }
 
-// inquiryCmd makes a command that asks the archive DIR.
+// inquiryCmd completes c as a command whose first argument is an archive directory. run
+// receives the remaining arguments.
 func inquiryCmd(c *cobra.Command, run func(ctx context.Context, o compliance.Options, args []string) error) *cobra.Command {
 	var o compliance.Options
 	if c.Args == nil {
@@ -117,7 +122,7 @@ func inquiryCmd(c *cobra.Command, run func(ctx context.Context, o compliance.Opt
 }
 
 func archiveSearchCmd(a *cli.App) *cobra.Command {
-	var q question
+	var q queryFlags
 	var limit uint16
 	c := inquiryCmd(&cobra.Command{
 		Use:   "search DIR",
@@ -132,20 +137,20 @@ It needs no node and verifies no signature; "export" takes the same filters and
 verifies.`,
 		Example: "  outrider archive search /srv/archive --find fuel --since 2026-01-02\n  outrider archive search /srv/archive --conversation mora+haas",
 	}, func(ctx context.Context, o compliance.Options, _ []string) error {
-		if err := q.read(); err != nil {
+		if err := q.parse(); err != nil {
 			return err
 		}
 		return archiveSearch(ctx, a, o, q, int(limit))
 	})
-	q.flags(c)
+	q.register(c)
 	c.Flags().Uint16Var(&limit, "limit", 100, "maximum number of records; 0 for all")
 	return c
 }
 
-// tableMost is how many rows are aligned with each other: more are not kept in memory.
-const tableMost = 1000
+// maxTableRows is how many rows are buffered and aligned as one table.
+const maxTableRows = 1000
 
-// A recordList prints records as they stand, or rows.
+// A recordList prints records: unchanged with --json, and otherwise as rows of a table.
 type recordList struct {
 	a    *cli.App
 	head []string
@@ -157,7 +162,7 @@ func (l *recordList) add(line []byte, row ...string) error {
 		l.a.Printf("%s\n", cli.CleanJSON(line))
 		return l.a.WriteErr
 	}
-	if len(l.rows) == tableMost {
+	if len(l.rows) == maxTableRows {
 		l.a.Table(l.head, l.rows)
 		l.rows = nil
 	}
@@ -172,8 +177,8 @@ func (l *recordList) end() error {
 	return l.a.WriteErr
 }
 
-func archiveSearch(ctx context.Context, a *cli.App, o compliance.Options, q question, limit int) error {
-	cast, err := inquire(ctx, a, o, "searched for "+q.String())
+func archiveSearch(ctx context.Context, a *cli.App, o compliance.Options, q queryFlags, limit int) error {
+	cast, err := beginQuery(ctx, a, o, "searched for "+q.String())
 	if err != nil {
 		return err
 	}
@@ -203,7 +208,7 @@ sender.`,
 		Example: "  outrider archive show /srv/archive 812",
 		Args:    cobra.ExactArgs(2),
 	}, func(ctx context.Context, o compliance.Options, args []string) error {
-		cast, err := inquire(ctx, a, o, "looked at record "+args[0])
+		cast, err := beginQuery(ctx, a, o, "looked at record "+args[0])
 		if err != nil {
 			return err
 		}
@@ -221,6 +226,8 @@ sender.`,
 	})
 }
 
+// showStory prints a record, the users who could see it, its read receipts, and the later
+// records that refer to it.
 func showStory(a *cli.App, s inquiry.Story) {
 	r := s.Record
 	a.Printf("record %d, %s from %s in %s, %s UTC\n  %s\n", r.X().N, cli.Clean(export.Kind(r)), cli.Clean(r.Sender), cli.Clean(s.Where), utc(inquiry.Time(r)), cli.Clean(export.Body(r)))
@@ -244,7 +251,7 @@ func showStory(a *cli.App, s inquiry.Story) {
 }
 
 func archiveLogCmd(a *cli.App) *cobra.Command {
-	var q question
+	var q queryFlags
 	c := inquiryCmd(&cobra.Command{
 		Use:   "log DIR [network|reads|acts]",
 		Short: "Show the archive's audit log",
@@ -266,24 +273,25 @@ It takes the filters of "search". With --json the records are printed unchanged.
 				return cli.UsageError("choose network, reads or acts, not %q", args[0])
 			}
 		}
-		if err := q.read(); err != nil {
+		if err := q.parse(); err != nil {
 			return err
 		}
 		return showAuditLog(ctx, a, o, q, books)
 	})
-	q.flags(c)
+	q.register(c)
 	return c
 }
 
-func showAuditLog(ctx context.Context, a *cli.App, o compliance.Options, q question, books []compliance.Book) error {
-	cast, err := inquire(ctx, a, o, fmt.Sprintf("looked in the logbook %v for %v", books, q))
+// showAuditLog lists the matching records of the given parts of the audit log.
+func showAuditLog(ctx context.Context, a *cli.App, o compliance.Options, q queryFlags, books []compliance.Book) error {
+	cast, err := beginQuery(ctx, a, o, fmt.Sprintf("looked in the logbook %v for %v", books, q))
 	if err != nil {
 		return err
 	}
 	list, f := recordList{a: a, head: []string{"TIME (UTC)", "TYPE", "WHO", "WHAT"}}, cast.Filter(q.Query)
 	for _, b := range books {
 		err := o.Book(b).Each(func(line []byte, r *compliance.Record) error {
-			if !f.Wants(r) || len(books) > 1 && r.Event().Kind == compliance.EventNode { // they would bury the rest
+			if !f.Wants(r) || len(books) > 1 && r.Event().Kind == compliance.EventNode { // node events would swamp the others
 				return nil
 			}
 			e, who := r.Event(), r.Sender
@@ -299,6 +307,7 @@ func showAuditLog(ctx context.Context, a *cli.App, o compliance.Options, q quest
 	return list.end()
 }
 
+// archiveLacksCmd returns "archive gaps".
 func archiveLacksCmd(a *cli.App) *cobra.Command {
 	return inquiryCmd(&cobra.Command{
 		Use:     "gaps DIR",
@@ -315,7 +324,7 @@ It also notes when archiving began, when the archiver moved or stopped, and
 missing sequence numbers. To detect changed or deleted records, use "verify".`,
 		Example: "  outrider archive gaps /srv/archive",
 	}, func(ctx context.Context, o compliance.Options, _ []string) error {
-		cast, err := inquire(ctx, a, o, "asked what the archive lacks")
+		cast, err := beginQuery(ctx, a, o, "asked what the archive lacks")
 		if err != nil {
 			return err
 		}

@@ -13,48 +13,48 @@ import (
 	"outrider/offline/compliance"
 )
 
-// signAgain is how long after a failure the reader's key is asked again.
-const signAgain = time.Minute
+// signRetryDelay is how long the archiver waits after a failed attempt to sign.
+const signRetryDelay = time.Minute
 
-// seal lets the reader's key sign where the archive ends: once in every hour,
-// when as many records wait as a signature can name, and at the end. That it
-// cannot be done keeps nothing from the archive.
-func (r *archiver) seal(ctx context.Context, last bool) {
-	now, signed := time.Now(), r.signed
+// signIfDue has the archive user's key sign the end of the archive: once in each hour, when a
+// journal has as many unsigned records as one signature can cover, and on exit (last is true).
+// A failure is reported once and retried, and does not stop archiving.
+func (r *archiver) signIfDue(ctx context.Context, last bool) {
+	now, signed := time.Now(), r.lastSigned
 	if signed.IsZero() {
 		signed = r.j.Signed()
 	}
 	due := !now.Truncate(time.Hour).Equal(signed.Truncate(time.Hour)) || last && (r.j.Waiting() > 0 || r.log != nil) ||
 		slices.ContainsFunc(r.journals(), (*compliance.Journal).Full)
-	if !due || !last && now.Before(r.again) {
+	if !due || !last && now.Before(r.retryAt) {
 		return
 	}
 	ctx, end := context.WithTimeout(context.WithoutCancel(ctx), 30*time.Second)
 	defer end()
 	err := r.signAll(ctx)
-	if err == nil && r.j.Head().N == 0 { // the first message is signed at once
+	if err == nil && r.j.Head().N == 0 { // leave lastSigned unset, so that the first message is signed at once
 		return
 	}
 	if err == nil {
-		r.signed, r.unsigned = now, time.Time{}
+		r.lastSigned, r.failingSince = now, time.Time{}
 		return
 	}
 	var f *cli.Failure
 	if errors.As(err, &f) && f.Exit == cli.ExitLogin {
-		err = r.login(ctx) // the key that signs is made at a login
+		err = r.login(ctx) // the signing key is created at login
 		if err == nil {
-			r.again = time.Time{}
+			r.retryAt = time.Time{}
 			return
 		}
 	}
-	r.again = now.Add(signAgain)
-	if r.unsigned.IsZero() { // once
-		r.unsigned = now
+	r.retryAt = now.Add(signRetryDelay)
+	if r.failingSince.IsZero() { // report only the first failure
+		r.failingSince = now
 		_, _ = fmt.Fprintf(r.a.Err, "outrider: cannot sign the archive: %s; trying again\n", cli.Clean(err.Error()))
 	}
 }
 
-// journals are those that the archiver writes, the messages last.
+// journals returns the journals that the archiver writes, with that of messages last.
 func (r *archiver) journals() []*compliance.Journal {
 	if r.log == nil {
 		return []*compliance.Journal{r.j}
@@ -62,6 +62,8 @@ func (r *archiver) journals() []*compliance.Journal {
 	return []*compliance.Journal{r.log.network, r.log.reads, r.j}
 }
 
+// signAll signs the audit log's journals that have new records, and then the journal of
+// messages, whose signature also covers the ends of the audit log.
 func (r *archiver) signAll(ctx context.Context) error {
 	for _, j := range r.journals() {
 		s := j.Unsigned()
@@ -82,7 +84,7 @@ func (r *archiver) signAll(ctx context.Context) error {
 	return nil
 }
 
-// signStatement asks the node for the reader's signature.
+// signStatement asks the node to sign s with the archive user's key, and returns the signed line.
 func signStatement(ctx context.Context, c *cli.Client, s compliance.Statement) ([]byte, error) {
 	var out wire.Signature
 	if s.Book != "" {

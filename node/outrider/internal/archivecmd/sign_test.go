@@ -45,7 +45,7 @@ func TestArchiveIsSignedHourlyWhateverTheClocksSay(t *testing.T) {
 		}
 		r := &archiver{a: &cli.App{Err: io.Discard}, c: cli.InProcessClient("", node), j: j}
 		for range 3 * 60 {
-			r.seal(t.Context(), false)
+			r.signIfDue(t.Context(), false)
 			time.Sleep(time.Minute)
 		}
 		if signed != 3 {

@@ -18,18 +18,20 @@ import (
 
 const (
 	logbookPath  = "/v1/archive/logbook"
-	networkEvery = 10 * time.Second // how often people and policies are compared
+	networkEvery = 10 * time.Second // how often users and policies are compared with the audit log
 	maxKeepDays  = 36500
 )
 
-// An archiveLog is the books that the archiver writes beside the messages.
+// An archiveLog holds the two journals of the audit log (the logbook) that the archiver writes
+// besides the messages: changes in the network, and read receipts.
 type archiveLog struct {
 	network, reads *compliance.Journal
-	stands         map[[2]string]*compliance.Record // the newest event, by kind and subject
-	compared       time.Time
+	latest         map[[2]string]*compliance.Record // the newest network event for each kind and subject
+	compared       time.Time                        // when the node's network state was last compared with latest
 }
 
-// openLogbook notes that the archiver starts.
+// openLogbook opens the audit log and records that the archiver has started. If the node
+// provides no audit log, it warns and leaves r.log nil.
 func (r *archiver) openLogbook(ctx context.Context) error {
 	var at wire.Logbook
 	var f *cli.Failure
@@ -39,10 +41,10 @@ func (r *archiver) openLogbook(ctx context.Context) error {
 	} else if err != nil {
 		return err
 	}
-	l := &archiveLog{stands: map[[2]string]*compliance.Record{}}
+	l := &archiveLog{latest: map[[2]string]*compliance.Record{}}
 	err := l.open(r.o)
 	if err == nil {
-		err = noteAct(ctx, r.c, r.o, act{kind: compliance.ActStart, words: fmt.Sprintf("started the archiver at node %s in %s", at.Node, r.folder),
+		err = logAction(ctx, r.c, r.o, action{kind: compliance.ActStart, words: fmt.Sprintf("started the archiver at node %s in %s", at.Node, r.folder),
 			facts: map[string]string{"node": at.Node, "folder": r.folder, "records": fmt.Sprint(r.j.Head().N)}})
 	}
 	if errors.Is(err, compliance.ErrDamaged) {
@@ -54,6 +56,7 @@ func (r *archiver) openLogbook(ctx context.Context) error {
 	return nil
 }
 
+// open opens both journals, and loads the latest network events.
 func (l *archiveLog) open(o compliance.Options) (err error) {
 	if l.network, err = compliance.OpenBook(o, compliance.Network); err != nil {
 		return err
@@ -62,33 +65,36 @@ func (l *archiveLog) open(o compliance.Options) (err error) {
 		return err
 	}
 	return o.Book(compliance.Network).Each(func(_ []byte, r *compliance.Record) error {
-		l.note(r)
+		l.remember(r)
 		return nil
 	})
 }
 
-func (l *archiveLog) note(r *compliance.Record) {
+// remember records r as the latest event for its subject. Audience events and closed gaps are
+// not kept.
+func (l *archiveLog) remember(r *compliance.Record) {
 	e := r.Event()
 	if key := [2]string{e.Kind, e.Subject}; e.Kind == compliance.EventAudience || e.Facts["missing"] == "0" {
-		delete(l.stands, key)
+		delete(l.latest, key)
 	} else {
-		l.stands[key] = r
+		l.latest[key] = r
 	}
 }
 
-// end notes that the archiver stops, and has all of it signed.
+// end records that the archiver has stopped, signs the archive and closes the audit log.
 func (r *archiver) end(ctx context.Context) {
 	if r.log != nil {
-		if err := noteAct(context.WithoutCancel(ctx), r.c, r.o, act{kind: compliance.ActStop, words: fmt.Sprintf("stopped the archiver after record %d", r.j.Head().N)}); err != nil {
+		if err := logAction(context.WithoutCancel(ctx), r.c, r.o, action{kind: compliance.ActStop, words: fmt.Sprintf("stopped the archiver after record %d", r.j.Head().N)}); err != nil {
 			_, _ = fmt.Fprintf(r.a.Err, "outrider: the stop is not in the audit log: %s\n", cli.Clean(err.Error()))
 		}
-		defer r.log.network.Close() // everything in them is on disk
+		defer r.log.network.Close() // all appends have been synced
 		defer r.log.reads.Close()
 	}
-	r.seal(ctx, true)
+	r.signIfDue(ctx, true)
 }
 
-// batch writes reads that wait and what has changed in the network, and tells of how many entries.
+// batch writes the waiting read receipts and, every networkEvery, the changes in the network.
+// It returns the number of receipt entries.
 func (l *archiveLog) batch(ctx context.Context, c *cli.Client) (int, error) {
 	path, due := logbookPath, time.Since(l.compared) >= networkEvery
 	if due {
@@ -99,7 +105,7 @@ func (l *archiveLog) batch(ctx context.Context, c *cli.Client) (int, error) {
 		return 0, err
 	}
 	if due {
-		if err := l.compare(got); err != nil {
+		if err := l.appendChanges(got); err != nil {
 			return 0, err
 		}
 		l.compared = time.Now()
@@ -114,8 +120,9 @@ func (l *archiveLog) batch(ctx context.Context, c *cli.Client) (int, error) {
 	return len(got.IDs), err
 }
 
-// finish records how the network stands after the last message was written. Only then does the
-// node report the proofs that depend on it. It reports whether the node has opened more messages meanwhile.
+// finish records the network's state after the last message was written, since only then does
+// the node report the completeness proofs that depend on it. It reports whether the node has
+// decrypted more messages meanwhile.
 func (r *archiver) finish(ctx context.Context) (more bool, err error) {
 	if r.log == nil {
 		return false, nil
@@ -124,48 +131,50 @@ func (r *archiver) finish(ctx context.Context) (more bool, err error) {
 	if _, err := r.log.batch(ctx, r.c); err != nil {
 		return false, err
 	}
-	n, err := r.messages(ctx)
+	n, err := r.archiveMessages(ctx)
 	return n > 0, err
 }
 
-// compare writes what stands otherwise than the book says.
-func (l *archiveLog) compare(got wire.Logbook) error {
+// appendChanges appends the network events in got that differ from the latest recorded ones,
+// and a closing event for each gap in sequence numbers that has been filled.
+func (l *archiveLog) appendChanges(got wire.Logbook) error {
 	all, err := parseRecords(got.Network)
 	if err != nil {
 		return err
 	}
-	var news []*compliance.Record
-	told := map[[2]string]bool{}
+	var changes []*compliance.Record
+	reported := map[[2]string]bool{}
 	for _, r := range all {
 		key := [2]string{r.Event().Kind, r.Event().Subject}
-		if told[key] = true; l.stands[key] == nil || !reflect.DeepEqual(l.stands[key].Event(), r.Event()) {
-			news = append(news, r)
+		if reported[key] = true; l.latest[key] == nil || !reflect.DeepEqual(l.latest[key].Event(), r.Event()) {
+			changes = append(changes, r)
 		}
 	}
-	for key, r := range l.stands {
-		if epoch, _, _ := strings.Cut(key[1], "/"); key[0] == compliance.EventGap && !told[key] && slices.Contains(got.Epochs, epoch) {
-			news = append(news, closed(r))
+	for key, r := range l.latest {
+		if epoch, _, _ := strings.Cut(key[1], "/"); key[0] == compliance.EventGap && !reported[key] && slices.Contains(got.Epochs, epoch) {
+			changes = append(changes, gapClosedEvent(r))
 		}
 	}
-	if len(news) == 0 {
+	if len(changes) == 0 {
 		return nil
 	}
-	if err := l.network.Append(news...); err != nil {
+	if err := l.network.Append(changes...); err != nil {
 		return archiveError(err)
 	}
-	for _, r := range news {
-		l.note(r)
+	for _, r := range changes {
+		l.remember(r)
 	}
 	return nil
 }
 
-// closed tells that what a gap lacked has come.
-func closed(gap *compliance.Record) *compliance.Record {
+// gapClosedEvent returns the event that says that all messages missing in gap have arrived.
+func gapClosedEvent(gap *compliance.Record) *compliance.Record {
 	r := compliance.NewEvent(time.Now(), "all numbers have come", compliance.Event{Kind: compliance.EventGap, Subject: gap.Event().Subject, Facts: map[string]string{"missing": "0"}}, gap.MessageID)
 	r.VGroupID, r.Sender, r.Receiver = gap.VGroupID, gap.Sender, gap.Receiver
 	return r
 }
 
+// appendRaw parses records in JSON form and appends them to j.
 func appendRaw(j *compliance.Journal, lines []json.RawMessage) error {
 	records, err := parseRecords(lines)
 	if err == nil {
@@ -177,13 +186,14 @@ func appendRaw(j *compliance.Journal, lines []json.RawMessage) error {
 	return nil
 }
 
-// tidy does what can wait until nothing else does. What fails keeps nothing from the archive.
-func (r *archiver) tidy(ctx context.Context) {
+// maintain runs when the queue is empty: it prunes once a day and updates the search index. A
+// failure does not stop archiving.
+func (r *archiver) maintain(ctx context.Context) {
 	if r.log == nil {
 		return
 	}
-	if r.keepDays > 0 && time.Since(r.pruned) >= 24*time.Hour && r.j.Head().N > 0 {
-		r.pruned, r.indexed = time.Now(), 0
+	if r.keepDays > 0 && time.Since(r.lastPruned) >= 24*time.Hour && r.j.Head().N > 0 {
+		r.lastPruned, r.indexed = time.Now(), 0
 		p := archivePrune{Options: r.o, before: time.Now().UTC().Truncate(24*time.Hour).AddDate(0, 0, -r.keepDays), byClock: true}
 		if _, err := p.prune(ctx, r.c, r.j, r.log.reads); err != nil {
 			_, _ = fmt.Fprintf(r.a.Err, "outrider: pruning is postponed until tomorrow: %s\n", cli.Clean(err.Error()))
@@ -191,6 +201,6 @@ func (r *archiver) tidy(ctx context.Context) {
 	}
 	if n := r.j.Head().N + r.log.reads.Head().N; n != r.indexed {
 		r.indexed = n
-		_ = errors.Join(r.o.Index(), r.o.Book(compliance.Reads).Index()) // a search is slow without, and says so
+		_ = errors.Join(r.o.Index(), r.o.Book(compliance.Reads).Index()) // without an index, a search is slow and warns of it
 	}
 }

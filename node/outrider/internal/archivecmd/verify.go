@@ -43,7 +43,7 @@ off by a power failure and pruned records are reported but do not fail it.`,
 		Annotations: cli.Exits(cli.ExitMissing, cli.ExitFault),
 		RunE: func(cmd *cobra.Command, args []string) (err error) {
 			o.Dir = args[0]
-			if o.Trust, err = trusted(key); err != nil {
+			if o.Trust, err = parseTrustedKey(key); err != nil {
 				return err
 			}
 			return archiveVerify(cmd.Context(), a, o)
@@ -54,7 +54,7 @@ off by a power failure and pruned records are reported but do not fail it.`,
 	return c
 }
 
-// archiveFlags say where the parts of an archive lie.
+// archiveFlags adds the flags that locate an archive's attachments and journal files.
 func archiveFlags(c *cobra.Command, o *compliance.Options) {
 	c.Flags().StringVar(&o.Attachments, "attachments", "", "directory of attachments (default: \"attachments\" in the archive)")
 	c.Flags().StringVar(&o.Prefix, "prefix", compliance.DefaultPrefix, "prefix of the journal file names")
@@ -64,23 +64,23 @@ func keyFlag(c *cobra.Command, key *string) {
 	c.Flags().StringVar(key, "key", "", "accept only signatures by this public key or fingerprint")
 }
 
-// trusted reads a key as people have it: whole, or as the digits by which it is
-// compared.
-func trusted(key string) (func(compliance.Signer) bool, error) {
+// parseTrustedKey parses --key, a public key or its 30-digit fingerprint, and returns a
+// function that recognises that signer. It returns nil for an empty key.
+func parseTrustedKey(key string) (func(compliance.Signer) bool, error) {
 	if key == "" {
 		return nil, nil
 	}
 	if digits := cli.OnlyDigits(key); len(digits) == 30 {
 		return func(s compliance.Signer) bool { return cli.OnlyDigits(chat.Fingerprint(s.User, s.Key)) == digits }, nil
 	}
-	id, err := identity.ParseNodeID(strings.TrimSpace(typed.Plain(key))) // as all public keys are written
+	id, err := identity.ParseNodeID(strings.TrimSpace(typed.Plain(key))) // all public keys have the text form of a node ID
 	if err != nil {
 		return nil, cli.UsageError("--key takes six groups of five digits, as `outrider user key NAME` shows them, or the whole key")
 	}
 	return func(s compliance.Signer) bool { return s.Key == id.PublicKey() }, nil
 }
 
-// knownHead asks the node where the archive ends; nil if it cannot say.
+// knownHead asks the node for the archive's last record. It returns nil if the node cannot say.
 func knownHead(ctx context.Context, a *cli.App) *compliance.Head {
 	c, err := a.Client()
 	if err != nil {
@@ -90,14 +90,14 @@ func knownHead(ctx context.Context, a *cli.App) *compliance.Head {
 	if _, err := c.Call(ctx, http.MethodGet, "/v1/archive/queue", nil, &q); err != nil || q.Head.N == 0 {
 		return nil
 	}
-	h, err := endOf(q)
+	h, err := headOf(q)
 	if err != nil {
 		return nil
 	}
 	return &h
 }
 
-// verifyAll checks the messages and the logbook.
+// verifyAll verifies the messages and the audit log.
 func verifyAll(ctx context.Context, a *cli.App, o compliance.Options) (compliance.Report, error) {
 	rep, err := compliance.Verify(o, knownHead(ctx, a), nil)
 	if err == nil {
@@ -121,7 +121,7 @@ func archiveVerify(ctx context.Context, a *cli.App, o compliance.Options) error 
 	if err != nil {
 		return err
 	}
-	if err := witness(ctx, a, o, act{kind: compliance.ActVerify, words: fmt.Sprintf("verified %d records: %s", rep.Records, verdict(rep))}); err != nil {
+	if err := logAccess(ctx, a, o, action{kind: compliance.ActVerify, words: fmt.Sprintf("verified %d records: %s", rep.Records, verdict(rep))}); err != nil {
 		_, _ = fmt.Fprintf(a.Err, "outrider: this check is not in the audit log: %s\n", cli.Clean(err.Error()))
 	}
 	if a.JSON {
@@ -151,6 +151,7 @@ func archiveVerify(ctx context.Context, a *cli.App, o compliance.Options) error 
 	return err
 }
 
+// showFaults prints the findings of a verification with say.
 func showFaults(say func(string, ...any), rep compliance.Report) {
 	for _, f := range rep.Findings {
 		say("%s:%d: %s: %s\n", cli.Clean(f.File), f.Line, f.Code, cli.Clean(f.Text))
@@ -160,7 +161,8 @@ func showFaults(say func(string, ...any), rep compliance.Report) {
 	}
 }
 
-// showProof says what vouches for the archive's end.
+// showProof prints the evidence that no records are missing at the archive's end. named is set
+// if the user gave --key.
 func showProof(ctx context.Context, a *cli.App, rep compliance.Report, named bool) {
 	switch p := rep.Proof; {
 	case rep.Records == 0:
@@ -182,7 +184,7 @@ func showProof(ctx context.Context, a *cli.App, rep compliance.Report, named boo
 	}
 }
 
-// signedAt is when the end was signed, and how far its clock can be believed.
+// signedAt formats the time of a signature, and notes if the signer's clock was untrusted.
 func signedAt(p *compliance.Proof) string {
 	at := p.At.UTC().Format("2006-01-02 15:04 UTC")
 	if p.Clock == "unsynced" {
@@ -191,8 +193,8 @@ func signedAt(p *compliance.Proof) string {
 	return at
 }
 
-// keyOwner asks the node whose key that is; "" if it does not know, or nobody is
-// logged in.
+// keyOwner asks the node for the name of the user with the given key. It returns "" if the node
+// does not know, or nobody is logged in.
 func keyOwner(ctx context.Context, a *cli.App, by compliance.Signer) string {
 	c, err := a.Client()
 	if err != nil {

@@ -20,6 +20,7 @@ type restoreFlags struct {
 	check, replace, here bool
 }
 
+// RestoreCmd returns "outrider restore", which restores a node from a backup.
 func RestoreCmd(a *cli.App) *cobra.Command {
 	var f restoreFlags
 	c := &cobra.Command{
@@ -45,7 +46,7 @@ restored copy then retires.`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			switch {
 			case f.here && len(args) == 0 && !f.check && !f.replace:
-				return goOn(a)
+				return keepThisNode(a)
 			case f.here || len(args) == 0:
 				return cli.UsageError("name the backup, or give --here alone")
 			}
@@ -59,12 +60,13 @@ restored copy then retires.`,
 	return c
 }
 
+// restoreNode unpacks a backup into the data directory or, with --check, only verifies it.
 func restoreNode(ctx context.Context, a *cli.App, file string, f restoreFlags) error {
 	dir, err := a.Dir()
 	if err != nil {
 		return err
 	}
-	in, err := os.Open(file) // before root becomes the folder's owner
+	in, err := os.Open(file) // before root switches to the data directory's owner
 	if err != nil {
 		return backupFailure(file, err)
 	}
@@ -84,9 +86,9 @@ func restoreNode(ctx context.Context, a *cli.App, file string, f restoreFlags) e
 	if err != nil {
 		return backupFailure(file, err)
 	}
-	out := saved{File: file, Info: res.Info, Dir: dir, Replaced: res.Aside, Damage: res.Damage}
+	out := backupResult{File: file, Info: res.Info, Dir: dir, Replaced: res.Aside, Damage: res.Damage}
 	if a.JSON {
-		_ = a.Emit(out) // a lost line is kept in a.WriteErr
+		_ = a.Emit(out) // a write error is kept in a.WriteErr
 		return Incomplete(a, res.Damage)
 	}
 	a.Printf("%s holds node %s of network %s as it was at %s\n", cli.Clean(dir), cli.Clean(cli.ShortID(out.Node)), cli.Clean(out.Network), cli.When(out.Taken))
@@ -108,7 +110,7 @@ func checkRestore(ctx context.Context, a *cli.App, file string, r board.Restorin
 		return backupFailure(file, err)
 	}
 	if a.JSON {
-		_ = a.Emit(saved{File: file, Info: res.Info, Checked: true, Damage: res.Damage}) // a lost line is kept in a.WriteErr
+		_ = a.Emit(backupResult{File: file, Info: res.Info, Checked: true, Damage: res.Damage}) // a write error is kept in a.WriteErr
 		return failedCheck(a, file, res.Damage)
 	}
 	state := "intact"
@@ -120,8 +122,9 @@ func checkRestore(ctx context.Context, a *cli.App, file string, r board.Restorin
 	return failedCheck(a, file, res.Damage)
 }
 
-// goOn lets this folder go on as the node.
-func goOn(a *cli.App) error {
+// keepThisNode implements --here: this data directory stays the active node, and any copy
+// restored from its backup retires.
+func keepThisNode(a *cli.App) error {
 	dir, err := a.Dir()
 	if err != nil {
 		return err
@@ -136,7 +139,7 @@ func goOn(a *cli.App) error {
 		return backupFailure(dir, err)
 	}
 	if a.JSON {
-		return a.Emit(saved{Dir: dir})
+		return a.Emit(backupResult{Dir: dir})
 	}
 	a.Printf("this machine stays active; any other copy of the node retires when it learns of this\n")
 	a.Next("%s, then outrider login NAME", cli.StartCommand(dir))

@@ -1,4 +1,5 @@
-// Package cameracmd implements "outrider camera".
+// Package cameracmd implements "outrider camera" ([CameraCmd]), which manages the IP cameras
+// and drones that send video to the node.
 package cameracmd
 
 import (
@@ -13,6 +14,7 @@ import (
 	"outrider/node/outrider/internal/cli"
 )
 
+// CameraCmd returns "outrider camera" with its subcommands add, list and remove.
 func CameraCmd(a *cli.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "camera",
@@ -83,6 +85,7 @@ func camerasText(list wire.Cameras) (text string) {
 	return text
 }
 
+// dryCamera lists, for --dry-run, the camera that "camera remove" would remove.
 func dryCamera(ctx context.Context, a *cli.App, args []string) (items []string, err error) {
 	all, err := cli.LookUp[wire.Cameras](ctx, a, "/v1/cameras")
 	for _, c := range all.Cameras {

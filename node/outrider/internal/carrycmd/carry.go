@@ -1,4 +1,5 @@
-// Package carrycmd implements "outrider carry", which syncs with a USB drive.
+// Package carrycmd implements "outrider carry" ([CarryCmd]), which syncs the node with a USB
+// drive. The command opens the drive and acts as a mesh peer for it, over the node's socket.
 package carrycmd
 
 import (
@@ -28,6 +29,7 @@ import (
 	"outrider/offline/carry"
 )
 
+// CarryCmd returns "outrider carry".
 func CarryCmd(a *cli.App) *cobra.Command {
 	var known, watch, local bool
 	c := &cobra.Command{
@@ -48,7 +50,7 @@ this network has used before.`,
 		Annotations: cli.Exits(cli.ExitNotRunning, cli.ExitMissing, cli.ExitConflict, cli.ExitBusy, cli.ExitSetup),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if watch {
-				return carryPlugged(cmd.Context(), a, args[0])
+				return watchDrives(cmd.Context(), a, args[0])
 			}
 			return syncDrive(cmd.Context(), a, args[0], known, local)
 		},
@@ -59,8 +61,9 @@ this network has used before.`,
 	return c
 }
 
-// carryPlugged carries once with each drive. One that fails is told, and the watch goes on.
-func carryPlugged(ctx context.Context, a *cli.App, folder string) error {
+// watchDrives syncs once with each known drive that is mounted below folder, until ctx ends. It
+// reports a failed sync and keeps watching.
+func watchDrives(ctx context.Context, a *cli.App, folder string) error {
 	dir, err := a.Dir()
 	if err != nil {
 		return err
@@ -79,20 +82,23 @@ func carryPlugged(ctx context.Context, a *cli.App, folder string) error {
 	}))
 }
 
-// carried is what the verb prints as JSON.
-type carried struct {
-	Medium   string `json:"medium"`
-	Took     uint64 `json:"took"` // onto the drive
-	Gave     uint64 `json:"gave"` // from it
-	Held     int    `json:"held"`
-	Bytes    int64  `json:"bytes"`
+// syncResult is the command's JSON output.
+type syncResult struct {
+	Medium   string `json:"medium"` // the drive's ID
+	Took     uint64 `json:"took"`   // bundles copied to the drive
+	Gave     uint64 `json:"gave"`   // bundles copied to the node
+	Held     int    `json:"held"`   // bundles on the drive now
+	Bytes    int64  `json:"bytes"`  // their total size
 	Complete bool   `json:"complete"`
-	Damaged  int    `json:"damaged"`        // transactions lost on the drive since last time
-	Lack     string `json:"lack,omitempty"` // what found no room: bytes, count, share or file
+	Damaged  int    `json:"damaged"`        // transactions lost on the drive since its last use
+	Lack     string `json:"lack,omitempty"` // the limit that was reached: bytes, count, share or file
 	Free     int64  `json:"free"`           // bytes
 	OwnDisk  bool   `json:"own_disk,omitempty"`
 }
 
+// syncDrive exchanges bundles (the mesh's encrypted units) between the node and the drive at
+// folder, and prints the result. With onlyKnown, it skips a drive that this network has not
+// used. local permits a directory on this machine's own disk.
 func syncDrive(ctx context.Context, a *cli.App, folder string, onlyKnown, local bool) error {
 	c, err := a.Client()
 	if err != nil {
@@ -102,7 +108,7 @@ func syncDrive(ctx context.Context, a *cli.App, folder string, onlyKnown, local 
 	if err != nil {
 		return err
 	}
-	if terms.Root == nil || onlyKnown { // a drive that knows nothing either is left as it is
+	if terms.Root == nil || onlyKnown { // do not initialise a new drive in either case
 		made, err := carry.Made(folder, terms.Network)
 		if err != nil {
 			return carryFailure(folder, err)
@@ -126,14 +132,14 @@ func syncDrive(ctx context.Context, a *cli.App, folder string, onlyKnown, local 
 		return errors.Join(carryFailure(folder, err), m.Close())
 	}
 	result, err := carryContact(ctx, c, datadir.DiskBudget(a, m.Dir()), m, terms, carryProgress(a))
-	out := carried{
+	out := syncResult{
 		Medium: m.ID().String(), Took: result.Took, Gave: result.Gave, Held: result.Held, Bytes: result.Bytes, Complete: result.Complete,
 		Damaged: m.Damage().Frames, Lack: string(result.Lack), Free: result.Room.Free, OwnDisk: ownDisk,
 	}
 	if err := errors.Join(err, m.Close()); err != nil {
 		return carryFailure(folder, err)
 	}
-	// For the doctor. The carry is over and good without it.
+	// Record the result for "outrider doctor". The sync has succeeded even if this fails.
 	_, _ = c.Call(ctx, http.MethodPost, "/v1/carry/result", wire.CarryResult{Full: result.Full, Damaged: m.Damage() != (carry.Damage{})}, nil)
 	if a.JSON {
 		return a.Emit(out)
@@ -143,7 +149,7 @@ func syncDrive(ctx context.Context, a *cli.App, folder string, onlyKnown, local 
 		a.Printf("The drive lost %d entries and %s since its last use. Check it, and sync a second drive too.\n", d.Frames, cli.BytesText(d.Bytes))
 	}
 	if result.Full {
-		return noRoom(folder, result)
+		return driveFullFailure(folder, result)
 	}
 	if result.Failed {
 		return &cli.Failure{Exit: cli.ExitBusy, Code: "incomplete", Message: "sync incomplete: reading or writing the drive failed, though it does not report being full",
@@ -161,8 +167,9 @@ func syncDrive(ctx context.Context, a *cli.App, folder string, onlyKnown, local 
 	return nil
 }
 
-// noRoom says which limit was met, and what helps against that one.
-func noRoom(folder string, r stick.Result) error {
+// driveFullFailure returns a failure that says which of the drive's limits was reached, and how
+// to get past it.
+func driveFullFailure(folder string, r stick.Result) error {
 	f := &cli.Failure{Exit: cli.ExitBusy, Code: "medium_full", Next: "outrider carry " + cli.OneWord(folder), Hint: "what was copied is safe; "}
 	room, others := r.Room, max(0, r.Room.Size-r.Room.Free-r.Room.Ours)
 	shares := fmt.Sprintf("of its %s, %s are free, %s are carried and %s are other files or the file system's", cli.BytesText(room.Size), cli.BytesText(room.Free), cli.BytesText(room.Ours), cli.BytesText(others))
@@ -189,6 +196,8 @@ func noRoom(folder string, r stick.Result) error {
 	return f
 }
 
+// carryProgress returns a function that shows a sync's progress, or nil if the output is JSON
+// or not a terminal.
 func carryProgress(a *cli.App) func(stick.Progress) {
 	f, ok := a.Err.(*os.File)
 	if a.JSON || !ok || !term.IsTerminal(int(f.Fd())) {
@@ -199,7 +208,7 @@ func carryProgress(a *cli.App) func(stick.Progress) {
 	}
 }
 
-// carryFailures are what a person can mend.
+// carryFailures maps the drive errors that a user can fix to exit codes and hints.
 var carryFailures = []struct {
 	is         error
 	exit       cli.ExitCode
@@ -216,7 +225,7 @@ var carryFailures = []struct {
 	{carry.ErrBroken, cli.ExitSetup, "medium_failed", "unplug it, plug it in and try again; nothing that was acknowledged is lost"},
 }
 
-// carryFailure says what to do about an error of the drive.
+// carryFailure converts a known error of the drive to a cli.Failure.
 func carryFailure(folder string, err error) error {
 	for _, f := range carryFailures {
 		if errors.Is(err, f.is) {
@@ -226,7 +235,7 @@ func carryFailure(folder string, err error) error {
 	return err
 }
 
-// carryTerms asks the node what a drive must know.
+// carryTerms asks the node for the network parameters that a sync needs.
 func carryTerms(ctx context.Context, c *cli.Client) (t api.CarryTerms, err error) {
 	var in wire.CarryTerms
 	if _, err := c.Call(ctx, http.MethodGet, "/v1/carry", nil, &in); err != nil {
@@ -238,8 +247,9 @@ func carryTerms(ctx context.Context, c *cli.Client) (t api.CarryTerms, err error
 var errNoRoot error = &cli.Failure{Exit: cli.ExitConflict, Code: "no_root", Message: "the node has not contacted its network yet, and the drive has no record of it",
 	Hint: "use a drive that was synced at another node of the network, or connect to such a node"}
 
-// exchangeRoot lets the network's root record travel: a node that has joined
-// and met nobody learns it from the drive, and is then asked again.
+// exchangeRoot copies the network's root record from the node to the drive. If the node has
+// joined but has met no peer, and so lacks the record, it copies the record from the drive
+// instead, waits for the node to start with it, and returns the updated terms.
 func exchangeRoot(ctx context.Context, c *cli.Client, m *carry.Medium, t api.CarryTerms) (api.CarryTerms, error) {
 	if t.Root != nil {
 		return t, m.SetRoot(t.Root)
@@ -253,7 +263,7 @@ func exchangeRoot(ctx context.Context, c *cli.Client, m *carry.Medium, t api.Car
 		return t, err
 	}
 	resp.Body.Close()
-	for tick := time.NewTicker(rootLook); ; {
+	for tick := time.NewTicker(rootPollInterval); ; {
 		if t, err = carryTerms(ctx, c); err != nil || t.Root != nil {
 			tick.Stop()
 			return t, err
@@ -266,12 +276,11 @@ func exchangeRoot(ctx context.Context, c *cli.Client, m *carry.Medium, t api.Car
 	}
 }
 
-// rootLook is how often a node that was given the root record is asked
-// whether it has started with it.
-const rootLook = 100 * time.Millisecond
+// rootPollInterval is how often exchangeRoot asks whether the node has started with the root record.
+const rootPollInterval = 100 * time.Millisecond
 
-// carryContact makes a connection a link of the mesh and serves the drive on
-// it.
+// carryContact upgrades a connection to the node's socket to a mesh link, and runs the drive's
+// side of the contact over it.
 func carryContact(ctx context.Context, c *cli.Client, disk space.Budget, m *carry.Medium, t api.CarryTerms, progress func(stick.Progress)) (r stick.Result, err error) {
 	conn, err := cli.DialSocket(ctx, c.Dir)
 	if err != nil {

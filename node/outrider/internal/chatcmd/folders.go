@@ -13,9 +13,10 @@ import (
 	"outrider/node/outrider/internal/cli"
 )
 
+// isFolder reports whether an attachment is a packed folder.
 func isFolder(f *wire.File) bool { return f != nil && f.MediaType == folder.MediaType }
 
-// shownName is the name of a file, or of a folder with a slash.
+// shownName returns an attachment's display name. That of a folder ends with a slash.
 func shownName(f wire.File) string {
 	if isFolder(&f) {
 		return folder.Name(f.Name) + "/"
@@ -23,26 +24,29 @@ func shownName(f wire.File) string {
 	return f.Name
 }
 
+// folderSource scans the folder at path for sending. name defaults to the folder's own.
 func folderSource(path, name string) (*source, error) {
-	abs, err := filepath.Abs(path) // "." has a name too
+	abs, err := filepath.Abs(path) // so that "." has a name
 	if err != nil {
 		return nil, err
 	}
 	plan, err := folder.Scan(path)
 	if err != nil {
-		return nil, unreadFolder(err)
+		return nil, folderReadFailure(err)
 	}
 	return &source{name: cmp.Or(name, filepath.Base(abs)), plan: plan}, nil
 }
 
-func unreadFolder(err error) error {
+// folderReadFailure converts an error from reading a folder to a cli.Failure.
+func folderReadFailure(err error) error {
 	if why, ok := errors.AsType[folder.Refusal](err); ok {
 		return &cli.Failure{Exit: cli.ExitUsage, Code: "bad_folder", Message: why.Error()}
 	}
 	return &cli.Failure{Exit: cli.ExitFailed, Code: "read", Message: "cannot read the whole folder: " + err.Error(), Hint: "nothing was sent; fix that and try again"}
 }
 
-// sendFolder packs while it sends. If packing fails the body ends early, and the node sends nothing.
+// sendFolder packs a folder and streams it to send. If packing fails, the request body ends
+// early and the node sends nothing.
 func sendFolder(plan *folder.Plan, send func(kind string, body io.Reader, size int64) error) error {
 	r, w := io.Pipe()
 	packed := make(chan error, 1)
@@ -54,12 +58,13 @@ func sendFolder(plan *folder.Plan, send func(kind string, body io.Reader, size i
 	err := send(folder.MediaType, r, plan.Size)
 	r.Close()
 	if fault := <-packed; fault != nil && !errors.Is(fault, io.ErrClosedPipe) {
-		return unreadFolder(fault)
+		return folderReadFailure(fault)
 	}
 	return err
 }
 
-// withReport puts into the node's answer what never reached the node.
+// withReport adds the report on packing a folder, which the node never sees, to the node's JSON
+// response.
 func withReport(raw []byte, report folder.Report) ([]byte, error) {
 	var answer map[string]json.RawMessage
 	err := cli.DecodeRaw(raw, &answer)
@@ -72,6 +77,7 @@ func withReport(raw []byte, report folder.Report) ([]byte, error) {
 	return json.Marshal(answer)
 }
 
+// writeFolder unpacks a folder from r to got.Path, and records the result in got.
 func writeFolder(got *written, r io.Reader, force bool) error {
 	got.Path = filepath.Clean(got.Path)
 	report, kept, err := folder.Unpack(r, got.Path, force)
@@ -92,7 +98,7 @@ func folderText(r folder.Report) string {
 	return fmt.Sprintf("a folder of %d files, %s", r.Files, cli.BytesText(r.Bytes))
 }
 
-// showOddEntries names every entry that is not as it was.
+// showOddEntries lists the entries of a folder that were left out or renamed.
 func showOddEntries(a *cli.App, r folder.Report) {
 	for _, o := range r.LeftOut {
 		a.Printf("left out: %s: %s\n", cli.Clean(o.Path), o.Why.Text())

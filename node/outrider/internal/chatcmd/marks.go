@@ -10,6 +10,8 @@ import (
 	"outrider/node/outrider/internal/cli"
 )
 
+// markCmds returns the inbox commands that set and list a conversation's flags, called marks in
+// the API.
 func markCmds(a *cli.App) []*cobra.Command {
 	return []*cobra.Command{
 		markCmd(a, "mute WHOM", "bravo", "Mute a conversation", `Mute hides a user, group:TITLE or room:TITLE from "outrider inbox watch" and the
@@ -25,6 +27,7 @@ again. With --undo and its id it is listed again, but you do not rejoin.`, func(
 	}
 }
 
+// markCmd returns a command that sets one flag, or clears it with --undo. set selects the flag.
 func markCmd(a *cli.App, use, example, short, long string, set func(*wire.MarkChange, *bool)) *cobra.Command {
 	var undo bool
 	c := &cobra.Command{Use: use, Short: short, Long: long, Args: cobra.ExactArgs(1), Annotations: cli.Exits(cli.ExitNotRunning, cli.ExitLogin, cli.ExitRefused, cli.ExitMissing, cli.ExitConflict, cli.ExitBusy)}

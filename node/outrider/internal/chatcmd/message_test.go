@@ -10,7 +10,7 @@ import (
 
 func TestMediaTypes(t *testing.T) {
 	for name, want := range map[string]string{
-		"photo.jpg": "image/jpeg", "PHOTO.JPEG": "image/jpeg", "map.pdf": "application/pdf", "route.gpx": "application/gpx+xml", "a.unknownending": plainBytes, "maps.tar.xyzzy": plainBytes,
+		"photo.jpg": "image/jpeg", "PHOTO.JPEG": "image/jpeg", "map.pdf": "application/pdf", "route.gpx": "application/gpx+xml", "a.unknownending": octetStream, "maps.tar.xyzzy": octetStream,
 	} {
 		if got := mediaTypeOf(name, []byte{0, 1, 2, 0xff}); got != want {
 			t.Errorf("%s is %s, want %s", name, got, want)

@@ -13,16 +13,20 @@ import (
 	"outrider/node/outrider/internal/cli"
 )
 
-const someMessage = "k3v7x2ma5qhd6yw2nfzj4tbe4u"
+// exampleMessageID is the message ID shown in help examples.
+const exampleMessageID = "k3v7x2ma5qhd6yw2nfzj4tbe4u"
 
+// messageActionCmds returns the subcommands of "outrider message" that act on an existing message.
 func messageActionCmds(a *cli.App) []*cobra.Command {
 	return []*cobra.Command{messageReplyCmd(a), messageForwardCmd(a), messageEditCmd(a), messageReactCmd(a), messageAcknowledgeCmd(a), messageAgainCmd(a), messageStarCmd(a), messageStarredCmd(a), a.WithDryRun(dryMessage, messageRemoveCmd(a))}
 }
 
-// messageAction completes a command whose first argument is a message. Each example is what follows that.
+// messageAction completes c as a command whose first argument is a message. run receives the
+// message's API path and the remaining arguments. Each example is the text that follows the
+// message ID.
 func messageAction(a *cli.App, c *cobra.Command, run func(ctx context.Context, path string, args []string) error, examples ...string) *cobra.Command {
 	for i, e := range examples {
-		examples[i] = strings.TrimRight("  outrider message "+c.Name()+" "+someMessage+" "+e, " ")
+		examples[i] = strings.TrimRight("  outrider message "+c.Name()+" "+exampleMessageID+" "+e, " ")
 	}
 	c.Example, c.Annotations = strings.Join(examples, "\n"), cli.Exits(cli.ExitNotRunning, cli.ExitLogin, cli.ExitRefused, cli.ExitMissing, cli.ExitConflict, cli.ExitBusy)
 	c.RunE = func(cmd *cobra.Command, args []string) error {
@@ -35,7 +39,7 @@ func messageAction(a *cli.App, c *cobra.Command, run func(ctx context.Context, p
 	return c
 }
 
-// changeMessage calls the node and prints the message as it is then.
+// changeMessage posts body to path and prints the updated message.
 func changeMessage(ctx context.Context, a *cli.App, path string, body any) error {
 	var m wire.Message
 	return a.Do(ctx, http.MethodPost, path, body, &m, func() { showLine(a, m) })
@@ -134,6 +138,7 @@ those recipients.`,
 	return c
 }
 
+// showMessageLines prints one line for each message, or none if the list is empty.
 func showMessageLines(a *cli.App, list wire.Messages, none string) {
 	if len(list.Messages) == 0 {
 		a.Printf("%s\n", none)
@@ -176,7 +181,7 @@ own message for everyone, use "outrider message recall".`,
 	}, "")
 }
 
-// quoteText is the message that a reply answers, in one line.
+// quoteText summarises, in one line, the message that a reply quotes.
 func quoteText(q wire.Quote) string {
 	switch {
 	case q.Gone || q.From == nil:
@@ -187,7 +192,8 @@ func quoteText(q wire.Quote) string {
 	return q.From.Label() + ": " + cli.Shorten(q.Text)
 }
 
-func labels(all []wire.Person) string {
+// joinLabels returns the users' display names, separated by commas.
+func joinLabels(all []wire.Person) string {
 	var names []string
 	for _, p := range all {
 		names = append(names, p.Label())
@@ -195,7 +201,8 @@ func labels(all []wire.Person) string {
 	return strings.Join(names, ", ")
 }
 
-// saidText is what stands after a message's gist in a list.
+// saidText returns the notes that follow a message's text in a list: the quoted message,
+// edits, reactions, acknowledgements and the star.
 func saidText(m wire.Message) (s string) {
 	add := func(when bool, text string) {
 		if when {
@@ -222,19 +229,19 @@ func saidText(m wire.Message) (s string) {
 	return s
 }
 
-// saidRows are the rows of "outrider message show" for what was said about a message.
+// saidRows calls row for the same details, for "outrider message show".
 func saidRows(m wire.Message, row func(name, value string)) {
 	if m.ReplyTo != nil {
 		row("reply to", quoteText(*m.ReplyTo))
 	}
-	row("mentions", labels(m.Mentions))
+	row("mentions", joinLabels(m.Mentions))
 	edited := cli.When(m.Edited.Time)
 	if m.EditPending {
 		edited += "; not all recipients have the edit yet"
 	}
 	row("edited", edited)
 	for _, r := range m.Reactions {
-		row("reaction", r.Reaction+" "+labels(r.By))
+		row("reaction", r.Reaction+" "+joinLabels(r.By))
 	}
 	for _, a := range m.Acks {
 		switch {

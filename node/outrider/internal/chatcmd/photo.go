@@ -21,6 +21,7 @@ type photoFlags struct {
 	size, name string
 }
 
+// PhotoCmd returns "outrider photo", which sends a photo or video without its location metadata.
 func PhotoCmd(a *cli.App) *cobra.Command {
 	var f photoFlags
 	c := &cobra.Command{
@@ -46,7 +47,8 @@ Previews and smaller sizes need ffmpeg, except for JPEG and PNG.`,
 	return c
 }
 
-// send makes the file fit here, where it lies: the node could hold a long video only in memory.
+// send strips and scales the file in this process, and uploads the result. The node does not do
+// that work, because it would have to hold a long video in memory.
 func (f photoFlags) send(ctx context.Context, a *cli.App, to, path string) error {
 	precedence, ttl, err := f.parse()
 	burn, burnErr := f.burn.seconds()
@@ -74,7 +76,7 @@ func (f photoFlags) send(ctx context.Context, a *cli.App, to, path string) error
 		return err
 	}
 	defer made.Close()
-	q := whomQuery(to)
+	q := recipientQuery(to)
 	for name, v := range map[string]string{
 		"name": made.Name, "size": wire.PhotoReady, "preview": base64.RawURLEncoding.EncodeToString(made.Preview), "precedence": precedence, "burn_s": strconv.FormatInt(burn, 10),
 	} {

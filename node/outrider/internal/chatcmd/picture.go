@@ -12,6 +12,8 @@ import (
 	"outrider/node/outrider/internal/cli"
 )
 
+// pictureFlags holds the flags of "location export", which writes the situational picture:
+// positions, tracks and map objects.
 type pictureFlags struct {
 	format, since, until, output string
 	force                        bool
@@ -38,6 +40,7 @@ export is unencrypted and does not expire.`,
 	return c
 }
 
+// query validates the flags and returns the query for GET /v1/picture.
 func (f pictureFlags) query(asJSON bool) (url.Values, error) {
 	switch {
 	case f.format == "" && asJSON:

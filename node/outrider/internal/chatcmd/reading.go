@@ -12,7 +12,8 @@ import (
 	"outrider/node/outrider/internal/cli"
 )
 
-// reading marks received messages as read when a person has seen them.
+// reading holds the flags --read and --keep-unread, which decide whether printing a received message
+// marks it as read.
 type reading struct{ mark, keep bool }
 
 func (r *reading) add(c *cobra.Command) {
@@ -20,7 +21,8 @@ func (r *reading) add(c *cobra.Command) {
 	c.Flags().BoolVar(&r.keep, "keep-unread", false, "mark nothing as read")
 }
 
-// seen tells whether somebody reads what is printed.
+// seen reports whether printed messages count as read. By default they do only on a
+// terminal, without --json.
 func (r reading) seen(a *cli.App) (bool, error) {
 	if r.mark && r.keep {
 		return false, cli.UsageError("--read and --keep-unread exclude each other")
@@ -29,23 +31,24 @@ func (r reading) seen(a *cli.App) (bool, error) {
 	return r.mark || !r.keep && !a.JSON && ok && term.IsTerminal(int(f.Fd())), nil
 }
 
-// tell says to the node, and so to their authors, that messages were read, and
-// starts their burn times. What was shown in part only stays unread.
+// tell marks received messages as read, which notifies their senders and starts their
+// burn-after-reading timers. Unless whole is set, a message whose text was truncated on screen
+// stays unread.
 func (r reading) tell(ctx context.Context, a *cli.App, c *cli.Client, ms []wire.Message, whole bool) error {
-	cut := 0
+	truncated := 0
 	for _, m := range ms {
 		switch {
 		case m.Outgoing || !m.Unread || m.Withheld != "":
 		case !whole && !a.JSON && cli.Shorten(m.Words()) != m.Words():
-			cut++
+			truncated++
 		default:
 			if _, err := c.Call(ctx, http.MethodPost, "/v1/messages/"+m.ID+"/read", nil, nil); err != nil {
 				return err
 			}
 		}
 	}
-	if cut > 0 && !a.JSON {
-		a.Printf("%s truncated and still unread: outrider message show MESSAGE\n", cli.Plural(cut, "message is", "messages are"))
+	if truncated > 0 && !a.JSON {
+		a.Printf("%s truncated and still unread: outrider message show MESSAGE\n", cli.Plural(truncated, "message is", "messages are"))
 	}
 	return a.WriteErr
 }

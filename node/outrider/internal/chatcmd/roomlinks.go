@@ -16,7 +16,8 @@ import (
 	"outrider/offline/typed"
 )
 
-func (v roomVerbs) link() *cobra.Command {
+// link returns the subcommand that creates an invite link.
+func (v roomCommands) link() *cobra.Command {
 	var ttl, qrFile string
 	c := &cobra.Command{
 		Use:   "link TITLE",
@@ -37,7 +38,7 @@ reach the others only while you are logged in on this node.`,
 			}
 			var l wire.RoomLink
 			err = v.a.Do(cmd.Context(), http.MethodPost, roomPath(args[0], "/link"), wire.NewRoomLink{TTLS: uint32(life / time.Second)}, &l, func() {
-				v.showLink("with this link others ask to join: outrider "+v.word+" join LINK", l.Link)
+				v.showLink("with this link others ask to join: outrider "+v.kind+" join LINK", l.Link)
 				v.a.Printf("id    %s\nends  %s\n", cli.Clean(l.ID), cli.When(l.Ends.Time))
 			})
 			if err != nil || qrFile == "" {
@@ -51,13 +52,15 @@ reach the others only while you are logged in on this node.`,
 	return c
 }
 
-func (v roomVerbs) showLink(what, link string) {
+// showLink prints the text what, followed by a link and its QR code.
+func (v roomCommands) showLink(what, link string) {
 	v.a.Printf("%s\n\n%s\n\n", what, cli.Clean(link))
 	v.a.ShowQR(link)
 }
 
-func (v roomVerbs) revoke() *cobra.Command {
-	return v.changing(&cobra.Command{
+// revoke returns the subcommand that invalidates invite links.
+func (v roomCommands) revoke() *cobra.Command {
+	return v.changeCommand(&cobra.Command{
 		Use:     "revoke TITLE [ID]",
 		Short:   "Revoke your invite links",
 		Long:    "Revoke invalidates one invite link, or all that you created on this node.\nPending join requests stay.",
@@ -66,18 +69,20 @@ func (v roomVerbs) revoke() *cobra.Command {
 	}, func(args []string) (any, error) { return wire.RevokedRoomLink{ID: cmp.Or(args...)}, nil })
 }
 
-func (v roomVerbs) refuse() *cobra.Command {
-	return v.changing(&cobra.Command{
+// refuse returns the subcommand that rejects join requests.
+func (v roomCommands) refuse() *cobra.Command {
+	return v.changeCommand(&cobra.Command{
 		Use:     "refuse TITLE USER...",
 		Short:   "Refuse join requests",
 		Long:    "Refuse rejects join requests. To ask again, those users need a new invite link.",
 		Example: v.example("refuse Convoy delta"),
 		Args:    cobra.MinimumNArgs(2),
-	}, people)
+	}, membersBody)
 }
 
-// byLink is a verb whose link says which room is meant.
-func (v roomVerbs) byLink(c *cobra.Command) *cobra.Command {
+// linkCommand completes c as a command whose only argument is a link, which identifies the
+// room. It posts the link to the route named after the command.
+func (v roomCommands) linkCommand(c *cobra.Command) *cobra.Command {
 	c.Args, c.Annotations = cobra.ExactArgs(1), cli.Exits(roomExits...)
 	c.RunE = func(cmd *cobra.Command, args []string) error {
 		link, err := v.linkText(args[0])
@@ -90,8 +95,9 @@ func (v roomVerbs) byLink(c *cobra.Command) *cobra.Command {
 	return c
 }
 
-// linkText is the argument itself, or what a file, a picture or standard input holds.
-func (v roomVerbs) linkText(arg string) (string, error) {
+// linkText returns arg if it is a link. Otherwise it reads the link from standard input ("-"),
+// a file, or a picture of a QR code.
+func (v roomCommands) linkText(arg string) (string, error) {
 	var raw []byte
 	var err error
 	switch {
@@ -108,36 +114,39 @@ func (v roomVerbs) linkText(arg string) (string, error) {
 	return typed.Loose(raw), err
 }
 
-func (v roomVerbs) join() *cobra.Command {
-	return v.byLink(&cobra.Command{
+func (v roomCommands) join() *cobra.Command {
+	return v.linkCommand(&cobra.Command{
 		Use:   "join LINK|FILE|-",
 		Short: "Ask to join with an invite link",
 		Long: `Join sends a join request. It takes the link, a file that holds it, or a picture (PNG or
-JPEG) of its QR code. The answer shows in "outrider ` + v.word + ` list".`,
+JPEG) of its QR code. The answer shows in "outrider ` + v.kind + ` list".`,
 		Example: v.example("join 'outrider://r/#...'", "join photo.jpg"),
 	})
 }
 
-func (v roomVerbs) petition() *cobra.Command {
+// petition returns the subcommand that creates a petition: a link that asks a network admin to
+// replace a lost owner.
+func (v roomCommands) petition() *cobra.Command {
 	return &cobra.Command{
 		Use:   "petition TITLE USER",
 		Short: "Ask an admin to name a new owner",
-		Long: `Petition is for a ` + v.word + ` whose owner is lost or revoked. It prints a link that asks
+		Long: `Petition is for a ` + v.kind + ` whose owner is lost or revoked. It prints a link that asks
 an admin of the network to make the member USER the owner. The admin answers with
-"outrider ` + v.word + ` sign", and you apply that with "outrider ` + v.word + ` accept".`,
+"outrider ` + v.kind + ` sign", and you apply that with "outrider ` + v.kind + ` accept".`,
 		Example:     v.example("petition Convoy bravo"),
 		Args:        cobra.ExactArgs(2),
 		Annotations: cli.Exits(roomExits...),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			var out wire.GivenRoomLink
 			return v.a.Do(cmd.Context(), http.MethodPost, roomPath(args[0], "/petition"), wire.RoomPeople{Members: args[1:]}, &out, func() {
-				v.showLink("give this to an admin of the network: outrider "+v.word+" sign LINK", out.Link)
+				v.showLink("give this to an admin of the network: outrider "+v.kind+" sign LINK", out.Link)
 			})
 		},
 	}
 }
 
-func (v roomVerbs) sign() *cobra.Command {
+// sign returns the subcommand with which an admin grants a petition.
+func (v roomCommands) sign() *cobra.Command {
 	var adminFile string
 	var dry bool
 	c := &cobra.Command{
@@ -174,7 +183,7 @@ past member can write a petition, so confirm that the owner is really lost.`,
 				return err
 			}
 			return v.a.Do(cmd.Context(), http.MethodPost, "/v1/petitions/sign", wire.GivenPetition{Link: link, AdminPassword: string(admin)}, &p, func() {
-				v.showLink("\nreturn this to the petitioner: outrider "+v.word+" accept LINK", p.Link)
+				v.showLink("\nreturn this to the petitioner: outrider "+v.kind+" accept LINK", p.Link)
 			})
 		},
 	}
@@ -183,8 +192,9 @@ past member can write a petition, so confirm that the owner is really lost.`,
 	return c
 }
 
-func (v roomVerbs) accept() *cobra.Command {
-	return v.byLink(&cobra.Command{
+// accept returns the subcommand that applies a granted petition.
+func (v roomCommands) accept() *cobra.Command {
+	return v.linkCommand(&cobra.Command{
 		Use:     "accept LINK|FILE|-",
 		Short:   "Apply an admin's answer to a petition",
 		Long:    "Accept tells all members whom the admin has made the owner. A former owner stays as a\nmoderator, in a group as a member, and can be removed.",

@@ -17,43 +17,47 @@ import (
 	"outrider/node/outrider/internal/cli"
 )
 
-// roomVerbs builds "outrider group" and "outrider room", which differ in what create makes
-// and in what only a room has.
-type roomVerbs struct {
+// roomCommands builds the subcommands of "outrider group" and "outrider room", one in each
+// method. The two differ in what "create" creates, and in the roles and settings that only
+// rooms have.
+type roomCommands struct {
 	a    *cli.App
-	word string
+	kind string // "group" or "room"
 }
 
-func (v roomVerbs) group() bool { return v.word == "group" }
+func (v roomCommands) isGroup() bool { return v.kind == "group" }
 
-// example puts the command in front of each line.
-func (v roomVerbs) example(lines ...string) string {
-	return "  outrider " + v.word + " " + strings.Join(lines, "\n  outrider "+v.word+" ")
+// example formats help examples, prefixing each line with the command.
+func (v roomCommands) example(lines ...string) string {
+	return "  outrider " + v.kind + " " + strings.Join(lines, "\n  outrider "+v.kind+" ")
 }
 
+// GroupCmd returns "outrider group", which manages conversations whose members all have the
+// same rights.
 func GroupCmd(a *cli.App) *cobra.Command {
-	return roomVerbs{a, "group"}.command("Create and manage group chats", `A group is a conversation of up to `+strconv.Itoa(chat.MaxInRoom)+` users.
+	return roomCommands{a, "group"}.command("Create and manage group chats", `A group is a conversation of up to `+strconv.Itoa(chat.MaxInRoom)+` users.
 Any member can add and remove members or rename it, even during a partition. For
 a moderated conversation, see "outrider room".
 
 Use group:TITLE wherever a command takes a recipient.`)
 }
 
+// RoomCmd returns "outrider room", which manages conversations with an owner and moderators.
 func RoomCmd(a *cli.App) *cobra.Command {
-	return roomVerbs{a, "room"}.command("Create and manage moderated rooms", `A room is a group in which only moderators change members and settings. It can
+	return roomCommands{a, "room"}.command("Create and manage moderated rooms", `A room is a group in which only moderators change members and settings. It can
 set timers for all messages and be read-only for members.
 
 Use room:TITLE wherever a command takes a recipient.`)
 }
 
-func (v roomVerbs) command(short, long string) *cobra.Command {
+func (v roomCommands) command(short, long string) *cobra.Command {
 	c := &cobra.Command{
-		Use: v.word, Short: short, Long: long,
-		Example: v.example("create Convoy bravo charlie") + "\n  outrider send " + v.word + ":Convoy \"we leave at six\"\n  outrider inbox list " + v.word + ":Convoy",
+		Use: v.kind, Short: short, Long: long,
+		Example: v.example("create Convoy bravo charlie") + "\n  outrider send " + v.kind + ":Convoy \"we leave at six\"\n  outrider inbox list " + v.kind + ":Convoy",
 	}
 	c.AddCommand(v.create(), v.list(), v.show(), v.add(), v.remove(), v.leave(), v.set(), v.a.WithDryRun(dryRoom, v.delete()))
 	c.AddCommand(v.link(), v.revoke(), v.join(), v.refuse(), v.petition(), v.sign(), v.accept())
-	if !v.group() {
+	if !v.isGroup() {
 		c.AddCommand(v.role())
 	}
 	return c
@@ -61,14 +65,14 @@ func (v roomVerbs) command(short, long string) *cobra.Command {
 
 var roomExits = []cli.ExitCode{cli.ExitNotRunning, cli.ExitLogin, cli.ExitRefused, cli.ExitMissing, cli.ExitConflict, cli.ExitBusy}
 
-func (v roomVerbs) create() *cobra.Command {
+func (v roomCommands) create() *cobra.Command {
 	var f roomFlags
 	var once string
 	var groups []string
 	c := &cobra.Command{
 		Use:   "create TITLE [USER...]",
-		Short: "Create a " + v.word,
-		Long: "Create makes a " + v.word + ` with you and the given users.
+		Short: "Create a " + v.kind,
+		Long: "Create makes a " + v.kind + ` with you and the given users.
 It returns once that is saved on this node; the others learn of it at the next
 contact.`,
 		Example:     v.example("create Convoy bravo charlie", `create "2nd section" bravo --description "callsign 21"`, "create Convoy --security-group convoy"),
@@ -83,12 +87,12 @@ contact.`,
 				return cli.UsageError("--once: at most %d characters", onceMax)
 			}
 			settings.Title = &args[0]
-			return v.make(cmd.Context(), wire.NewRoom{RoomSettings: settings, Group: v.group(), Members: args[1:], SecurityGroups: groups}, once)
+			return v.createRoom(cmd.Context(), wire.NewRoom{RoomSettings: settings, Group: v.isGroup(), Members: args[1:], SecurityGroups: groups}, once)
 		},
 	}
-	f.add(c, v.group())
+	f.add(c, v.isGroup())
 	securityGroupFlag(c, &groups)
-	c.Flags().StringVar(&once, "once", "", "idempotency key: repeating the command with it creates no second "+v.word)
+	c.Flags().StringVar(&once, "once", "", "idempotency key: repeating the command with it creates no second "+v.kind)
 	return c
 }
 
@@ -96,7 +100,9 @@ func securityGroupFlag(c *cobra.Command, groups *[]string) {
 	c.Flags().StringSliceVar(groups, "security-group", nil, "add everybody who is in this security group now")
 }
 
-func (v roomVerbs) make(ctx context.Context, in wire.NewRoom, once string) error {
+// createRoom creates a group or room and prints it. once is the idempotency key; a random one
+// is used if it is empty.
+func (v roomCommands) createRoom(ctx context.Context, in wire.NewRoom, once string) error {
 	c, err := v.a.Client()
 	if err != nil {
 		return err
@@ -119,7 +125,7 @@ func (v roomVerbs) make(ctx context.Context, in wire.NewRoom, once string) error
 	})
 }
 
-func (v roomVerbs) list() *cobra.Command {
+func (v roomCommands) list() *cobra.Command {
 	return &cobra.Command{
 		Use:         "list",
 		Short:       "List your groups and rooms",
@@ -132,19 +138,19 @@ func (v roomVerbs) list() *cobra.Command {
 			return v.a.Do(cmd.Context(), http.MethodGet, "/v1/rooms", nil, &out, func() {
 				rows := [][]string{}
 				for _, r := range out.Rooms {
-					rows = append(rows, []string{r.Title, roomWord(r), strconv.Itoa(len(r.Members)), standing(r), r.In})
+					rows = append(rows, []string{r.Title, roomKind(r), strconv.Itoa(len(r.Members)), membershipText(r), r.In})
 				}
-				v.a.TableOr("no groups or rooms yet; outrider "+v.word+" create TITLE USER... makes one", []string{"TITLE", "KIND", "PEOPLE", "YOU", "ID"}, rows)
+				v.a.TableOr("no groups or rooms yet; outrider "+v.kind+" create TITLE USER... makes one", []string{"TITLE", "KIND", "PEOPLE", "YOU", "ID"}, rows)
 			})
 		},
 	}
 }
 
-func (v roomVerbs) show() *cobra.Command {
+func (v roomCommands) show() *cobra.Command {
 	return &cobra.Command{
 		Use:         "show TITLE",
 		Short:       "Show members, settings and change history",
-		Long:        "Show prints a " + v.word + ", named by its title or its id, as this node knows it.",
+		Long:        "Show prints a " + v.kind + ", named by its title or its id, as this node knows it.",
 		Example:     v.example("show Convoy"),
 		Args:        cobra.ExactArgs(1),
 		Annotations: cli.Exits(cli.ExitNotRunning, cli.ExitLogin, cli.ExitMissing, cli.ExitConflict),
@@ -161,8 +167,10 @@ func (v roomVerbs) show() *cobra.Command {
 	}
 }
 
-// changing is a verb that changes a room by one call.
-func (v roomVerbs) changing(c *cobra.Command, body func(args []string) (any, error)) *cobra.Command {
+// changeCommand completes c as a command that changes the room named by its first argument. It
+// posts the result of body, which receives the other arguments, to the route named after the
+// command.
+func (v roomCommands) changeCommand(c *cobra.Command, body func(args []string) (any, error)) *cobra.Command {
 	c.Annotations = cli.Exits(roomExits...)
 	c.RunE = func(cmd *cobra.Command, args []string) error {
 		in, err := body(args[1:])
@@ -176,9 +184,10 @@ func (v roomVerbs) changing(c *cobra.Command, body func(args []string) (any, err
 	return c
 }
 
-func people(names []string) (any, error) { return wire.RoomPeople{Members: names}, nil }
+// membersBody returns the request body for a command whose arguments are users.
+func membersBody(names []string) (any, error) { return wire.RoomPeople{Members: names}, nil }
 
-func (v roomVerbs) add() *cobra.Command {
+func (v roomCommands) add() *cobra.Command {
 	var groups []string
 	c := &cobra.Command{
 		Use:     "add TITLE [USER...]",
@@ -189,7 +198,7 @@ func (v roomVerbs) add() *cobra.Command {
 		Args:    cobra.MinimumNArgs(1),
 	}
 	securityGroupFlag(c, &groups)
-	return v.changing(c, func(names []string) (any, error) {
+	return v.changeCommand(c, func(names []string) (any, error) {
 		if len(names)+len(groups) == 0 {
 			return nil, &cli.Failure{Exit: cli.ExitUsage, Code: "usage", Message: "nobody to add: give users or --security-group", Next: c.CommandPath() + " --help"}
 		}
@@ -197,8 +206,8 @@ func (v roomVerbs) add() *cobra.Command {
 	})
 }
 
-func (v roomVerbs) remove() *cobra.Command {
-	return v.changing(&cobra.Command{
+func (v roomCommands) remove() *cobra.Command {
+	return v.changeCommand(&cobra.Command{
 		Use:   "remove TITLE USER...",
 		Short: "Remove members",
 		Long: `Remove removes members. They cannot decrypt messages from senders who know of
@@ -206,11 +215,11 @@ the removal. Members who are offline keep sending to them until they learn of
 it.`,
 		Example: v.example("remove Convoy delta"),
 		Args:    cobra.MinimumNArgs(2),
-	}, people)
+	}, membersBody)
 }
 
-func (v roomVerbs) leave() *cobra.Command {
-	return v.changing(&cobra.Command{
+func (v roomCommands) leave() *cobra.Command {
+	return v.changeCommand(&cobra.Command{
 		Use:   "leave TITLE",
 		Short: "Leave the conversation",
 		Long: `Leave removes you and notifies the others. Your messages stay until they expire.
@@ -221,8 +230,8 @@ A room's owner must first transfer it with
 	}, func([]string) (any, error) { return nil, nil })
 }
 
-func (v roomVerbs) delete() *cobra.Command {
-	return v.changing(&cobra.Command{
+func (v roomCommands) delete() *cobra.Command {
+	return v.changeCommand(&cobra.Command{
 		Use:   "delete TITLE",
 		Short: "Delete the conversation for everyone",
 		Long: `Delete closes the conversation permanently for all members. Only its owner can
@@ -233,8 +242,8 @@ expire.`,
 	}, func([]string) (any, error) { return nil, nil })
 }
 
-func (v roomVerbs) role() *cobra.Command {
-	return v.changing(&cobra.Command{
+func (v roomCommands) role() *cobra.Command {
+	return v.changeCommand(&cobra.Command{
 		Use:   "role TITLE ROLE USER...",
 		Short: "Change members' roles or transfer ownership",
 		Long: `Role makes users members or moderators, or one user the owner. The owner cannot
@@ -246,7 +255,7 @@ be removed. The previous owner becomes a moderator.`,
 	})
 }
 
-func (v roomVerbs) set() *cobra.Command {
+func (v roomCommands) set() *cobra.Command {
 	var f roomFlags
 	var title string
 	c := &cobra.Command{
@@ -256,9 +265,9 @@ func (v roomVerbs) set() *cobra.Command {
 		Example: v.example(`set Convoy --title "Convoy north"`),
 		Args:    cobra.ExactArgs(1),
 	}
-	f.add(c, v.group())
+	f.add(c, v.isGroup())
 	c.Flags().StringVar(&title, "title", "", "the new title")
-	return v.changing(c, func([]string) (any, error) {
+	return v.changeCommand(c, func([]string) (any, error) {
 		s, err := f.settings(c)
 		if c.Flags().Changed("title") {
 			s.Title = &title
@@ -270,7 +279,7 @@ func (v roomVerbs) set() *cobra.Command {
 	})
 }
 
-// roomFlags are the settings beside the title.
+// roomFlags holds the flags for a room's settings other than its title.
 type roomFlags struct {
 	description, ttl, burn string
 	moderatorsOnly         bool
@@ -286,6 +295,7 @@ func (f *roomFlags) add(c *cobra.Command, group bool) {
 	c.Flags().BoolVar(&f.moderatorsOnly, "moderators-only", false, "only moderators write; =false lets all write again")
 }
 
+// settings returns only the settings whose flags were given.
 func (f *roomFlags) settings(c *cobra.Command) (s wire.RoomSettings, err error) {
 	if c.Flags().Changed("description") {
 		s.Description = &f.description
@@ -293,14 +303,15 @@ func (f *roomFlags) settings(c *cobra.Command) (s wire.RoomSettings, err error) 
 	if c.Flags().Changed("moderators-only") {
 		s.ModeratorsOnly = &f.moderatorsOnly
 	}
-	if s.TTLS, err = timerOf("--ttl", f.ttl, time.Minute); err != nil {
+	if s.TTLS, err = parseTimer("--ttl", f.ttl, time.Minute); err != nil {
 		return s, err
 	}
-	s.BurnS, err = timerOf("--burn", f.burn, time.Second)
+	s.BurnS, err = parseTimer("--burn", f.burn, time.Second)
 	return s, err
 }
 
-func timerOf(flag, value string, least time.Duration) (*uint32, error) {
+// parseTimer parses a timer flag into seconds: nil if the flag is absent, and 0 for "off".
+func parseTimer(flag, value string, least time.Duration) (*uint32, error) {
 	switch strings.ToLower(value) {
 	case "":
 		return nil, nil
@@ -314,8 +325,8 @@ func timerOf(flag, value string, least time.Duration) (*uint32, error) {
 	return new(uint32(d / time.Second)), nil
 }
 
-// roomPath is the path of a room that is named by its id, or by its title with or without
-// "room:" in front.
+// roomPath returns the API path of a room, followed by call. name is the room's ID, or its
+// title with or without the prefix "room:".
 func roomPath(name, call string) string {
 	if _, ok := wire.RoomTitle(name); !ok {
 		name = "room:" + name
@@ -323,14 +334,15 @@ func roomPath(name, call string) string {
 	return "/v1/rooms/" + url.PathEscape(name) + call
 }
 
-func roomWord(r wire.Room) string {
+func roomKind(r wire.Room) string {
 	if r.Group {
 		return "group"
 	}
 	return "room"
 }
 
-// roleText leaves out that a group has an owner: only its removal is refused.
+// roleText returns a role for display. A group's owner is shown as a member, since the role
+// matters there only in that the owner cannot be removed.
 func roleText(r wire.Room, role string) string {
 	if r.Group && role == "owner" {
 		return "member"
@@ -338,8 +350,8 @@ func roleText(r wire.Room, role string) string {
 	return role
 }
 
-// standing is where the user stands with a room, in a word or two.
-func standing(r wire.Room) string {
+// membershipText summarises the user's role or join request, or the room's state, in a word or two.
+func membershipText(r wire.Room) string {
 	switch {
 	case r.Deleted:
 		return "deleted"
@@ -353,6 +365,7 @@ func standing(r wire.Room) string {
 	return roleText(r, r.Role)
 }
 
+// requestTexts describes the states of the user's own join request.
 var requestTexts = map[string]string{
 	"waiting":    "have asked to join, and wait for an answer",
 	"refused":    "have asked to join, and were refused",
@@ -368,7 +381,7 @@ func timerText(s uint32) string {
 
 func showRoom(a *cli.App, r wire.Room) {
 	row := func(name, value string) { a.Printf("%-11s %s\n", name, cli.Clean(value)) }
-	row(roomWord(r), r.Title)
+	row(roomKind(r), r.Title)
 	row("id", r.In)
 	for line := range strings.Lines(r.Description) {
 		row("", strings.TrimSuffix(line, "\n"))
@@ -398,9 +411,9 @@ func showRoom(a *cli.App, r wire.Room) {
 		row("newcomers", "can read only messages sent after they joined")
 	}
 	if gone := r.Removal; gone != nil {
-		row("removal", fmt.Sprintf("of %s: known to %d of %d", labels(gone.Of), gone.Known, len(r.Members)))
+		row("removal", fmt.Sprintf("of %s: known to %d of %d", joinLabels(gone.Of), gone.Known, len(r.Members)))
 		if len(gone.Unaware) > 0 {
-			row("unconfirmed", labels(gone.Unaware))
+			row("unconfirmed", joinLabels(gone.Unaware))
 			row("", "until these learn of it, removed members can read their messages")
 		}
 	}
@@ -414,13 +427,14 @@ func showRoom(a *cli.App, r wire.Room) {
 	}
 	a.TableOr("no members", []string{"MEMBER", "ROLE", "ADDED BY", ""}, rows)
 	for _, p := range r.Asking {
-		row("asks", fmt.Sprintf("%s, by a link of %s: outrider %s approve %s %s, or refuse", p.Label(), p.Via.Label(), roomWord(r), r.In, p.ID))
+		row("asks", fmt.Sprintf("%s, by a link of %s: outrider %s approve %s %s, or refuse", p.Label(), p.Via.Label(), roomKind(r), r.In, p.ID))
 	}
 	for _, l := range r.Links {
 		row("link", fmt.Sprintf("%s, until %s: %s", l.ID, cli.When(l.Ends.Time), l.Link))
 	}
 }
 
+// defaultText describes a default room, whose members are set by a policy.
 func defaultText(d wire.DefaultRoom) string {
 	text := "for everybody of the network"
 	if d.Group != "" {
@@ -449,8 +463,9 @@ func memberNote(m wire.RoomMember) string {
 	return ""
 }
 
+// stepText describes one entry in a room's change history.
 func stepText(s wire.RoomStep) string {
-	whom := labels(s.People)
+	whom := joinLabels(s.People)
 	by := s.By.Label()
 	if s.Admin {
 		by = "an admin of the network"
@@ -485,7 +500,8 @@ func settingsText(s wire.RoomSettings) string {
 	return strings.Join(set, ", ")
 }
 
+// dryRoom describes, for --dry-run, the room that "delete" would delete.
 func dryRoom(ctx context.Context, a *cli.App, args []string) ([]string, error) {
 	r, err := cli.LookUp[wire.Room](ctx, a, roomPath(args[0], ""))
-	return []string{fmt.Sprintf("the %s %s, for %s", roomWord(r), r.Title, cli.Plural(len(r.Members), "member", "members"))}, err
+	return []string{fmt.Sprintf("the %s %s, for %s", roomKind(r), r.Title, cli.Plural(len(r.Members), "member", "members"))}, err
 }

@@ -23,6 +23,8 @@ import (
 	"outrider/node/outrider/internal/cli"
 )
 
+// SavedCmd returns "outrider saved", which manages the files and texts that a conversation
+// keeps after their messages expire. The API calls this collection the drawer.
 func SavedCmd(a *cli.App) *cobra.Command {
 	c := &cobra.Command{
 		Use: "saved", Aliases: []string{"drawer"}, Short: "Manage a conversation's saved files",
@@ -36,7 +38,8 @@ maps/north.pdf.`,
 	return c
 }
 
-func savedVerb(use, short, long, example string, args cobra.PositionalArgs, run func(context.Context, []string) error) *cobra.Command {
+// savedSubcommand returns a subcommand of "outrider saved".
+func savedSubcommand(use, short, long, example string, args cobra.PositionalArgs, run func(context.Context, []string) error) *cobra.Command {
 	return &cobra.Command{
 		Use: use, Short: short, Long: long, Example: "  outrider saved " + example, Args: args,
 		Annotations: cli.Exits(cli.ExitNotRunning, cli.ExitLogin, cli.ExitRefused, cli.ExitMissing, cli.ExitConflict, cli.ExitBusy),
@@ -57,10 +60,10 @@ func entryRow(e wire.Entry) []string {
 }
 
 func savedListCmd(a *cli.App) *cobra.Command {
-	return savedVerb("list WITH", "List saved files", "List shows a conversation's saved files and folders, and how long they are kept.",
+	return savedSubcommand("list WITH", "List saved files", "List shows a conversation's saved files and folders, and how long they are kept.",
 		"list group:Convoy", cobra.ExactArgs(1), func(ctx context.Context, args []string) error {
 			var d wire.Drawer
-			return a.Do(ctx, http.MethodGet, "/v1/drawer?"+whomQuery(args[0]).Encode(), nil, &d, func() {
+			return a.Do(ctx, http.MethodGet, "/v1/drawer?"+recipientQuery(args[0]).Encode(), nil, &d, func() {
 				var rows [][]string
 				for _, f := range d.Folders {
 					rows = append(rows, []string{f + "/", "", "", ""})
@@ -80,7 +83,7 @@ func savedListCmd(a *cli.App) *cobra.Command {
 }
 
 func savedSearchCmd(a *cli.App) *cobra.Command {
-	return savedVerb("search WORD...", "Find saved files in all conversations", "Search lists the entries whose path contains all the words, ignoring case and accents.",
+	return savedSubcommand("search WORD...", "Find saved files in all conversations", "Search lists the entries whose path contains all the words, ignoring case and accents.",
 		"search north pdf", cobra.MinimumNArgs(1), func(ctx context.Context, args []string) error {
 			var found wire.Entries
 			return a.Do(ctx, http.MethodGet, "/v1/drawer/search?"+url.Values{"q": {strings.Join(args, " ")}}.Encode(), nil, &found, func() {
@@ -97,6 +100,7 @@ func showSaved(a *cli.App, e *wire.Entry) func() {
 	return func() { a.Printf("%s is saved\n", cli.Clean(entryPath(*e))) }
 }
 
+// placeFlags adds to c the flags that choose an entry's folder and name.
 func placeFlags(c *cobra.Command, to *wire.DrawerChange) *cobra.Command {
 	c.Flags().StringVar(&to.Folder, "folder", "", "put it into this folder, which need not exist")
 	c.Flags().StringVar(&to.Name, "name", "", "give it this name")
@@ -105,7 +109,7 @@ func placeFlags(c *cobra.Command, to *wire.DrawerChange) *cobra.Command {
 
 func savedSaveCmd(a *cli.App) *cobra.Command {
 	var to wire.DrawerChange
-	return placeFlags(savedVerb("save MESSAGE", "Save a message's text or file", `Save adds a message's text or file to its conversation's saved files. Members
+	return placeFlags(savedSubcommand("save MESSAGE", "Save a message's text or file", `Save adds a message's text or file to its conversation's saved files. Members
 who have the file do not download it again. Burn-after-reading messages cannot
 be saved.`,
 		"save k3v7x2ma5qhd6yw2nfzj4tbe4u --folder maps", cobra.ExactArgs(1), func(ctx context.Context, args []string) (err error) {
@@ -119,7 +123,7 @@ be saved.`,
 
 func savedPutCmd(a *cli.App) *cobra.Command {
 	var to wire.DrawerChange
-	return placeFlags(savedVerb("put WITH FILE", "Add a file from disk", `Put adds a file to the saved files without posting a message. It never
+	return placeFlags(savedSubcommand("put WITH FILE", "Add a file from disk", `Put adds a file to the saved files without posting a message. It never
 overwrites: a second north.pdf appears as north (2).pdf.`,
 		"put group:Convoy north.pdf --folder maps", cobra.ExactArgs(2), func(ctx context.Context, args []string) error {
 			f, size, err := cli.OpenPlainFile(args[1])
@@ -132,8 +136,8 @@ overwrites: a second north.pdf appears as north (2).pdf.`,
 				return err
 			}
 			archiveNotice(ctx, a, c)
-			name, head, q := cmp.Or(to.Name, filepath.Base(args[1])), make([]byte, 512), whomQuery(args[0])
-			n, _ := f.ReadAt(head, 0) // a short file
+			name, head, q := cmp.Or(to.Name, filepath.Base(args[1])), make([]byte, 512), recipientQuery(args[0])
+			n, _ := f.ReadAt(head, 0) // the file may be shorter than head
 			q.Set("name", name)
 			q.Set("folder", to.Folder)
 			raw, err := upload(ctx, c, "/v1/drawer/files?"+q.Encode(), mediaTypeOf(name, head[:n]), cli.WatchFile(f, size).Body(f, size), size)
@@ -148,32 +152,34 @@ overwrites: a second north.pdf appears as north (2).pdf.`,
 		}), &to)
 }
 
-// A savedSpot is what a path or an id names among the saved files: an entry, or with no ID a folder.
-type savedSpot struct {
+// A savedTarget is the saved entry that a path or ID names. If ID is empty, it is the folder
+// named by Folder.
+type savedTarget struct {
 	wire.Entry
-	folders []string
+	folders []string // all folders of the conversation
 }
 
-func findSaved(ctx context.Context, a *cli.App, with, what string) (savedSpot, error) {
+// findSaved resolves what, a path or an ID, among the saved files of the conversation with.
+func findSaved(ctx context.Context, a *cli.App, with, what string) (savedTarget, error) {
 	c, err := a.Client()
 	var d wire.Drawer
 	if err == nil {
-		_, err = c.Call(ctx, http.MethodGet, "/v1/drawer?"+whomQuery(with).Encode(), nil, &d)
+		_, err = c.Call(ctx, http.MethodGet, "/v1/drawer?"+recipientQuery(with).Encode(), nil, &d)
 	}
 	what = strings.Trim(what, "/")
 	if i := slices.IndexFunc(d.Entries, func(e wire.Entry) bool { return entryPath(e) == what || e.ID == what }); i >= 0 {
-		return savedSpot{d.Entries[i], d.Folders}, nil
+		return savedTarget{d.Entries[i], d.Folders}, nil
 	}
 	if err == nil && !slices.Contains(d.Folders, what) {
 		err = &cli.Failure{Exit: cli.ExitMissing, Code: "not_found", Message: "there is no saved file " + cli.Clean(what), Next: "outrider saved list " + with}
 	}
-	return savedSpot{wire.Entry{In: d.In, Folder: what}, d.Folders}, err
+	return savedTarget{wire.Entry{In: d.In, Folder: what}, d.Folders}, err
 }
 
 func savedGetCmd(a *cli.App) *cobra.Command {
 	var output string
 	var force bool
-	c := savedVerb("get WITH ENTRY", "Write an entry to disk", `Get writes an entry to the current folder, or to --output: a file, a folder, or - for
+	c := savedSubcommand("get WITH ENTRY", "Write an entry to disk", `Get writes an entry to the current folder, or to --output: a file, a folder, or - for
 standard output. An existing file is kept unless --force is given.`,
 		"get group:Convoy maps/north.pdf", cobra.ExactArgs(2), func(ctx context.Context, args []string) error {
 			e, err := findSaved(ctx, a, args[0], args[1])
@@ -190,13 +196,15 @@ standard output. An existing file is kept unless --force is given.`,
 			if st, err := os.Stat(output); output == "" || output != "-" && err == nil && st.IsDir() {
 				output = filepath.Join(output, content.SafeName(e.Name))
 			}
-			return fetchSaved(ctx, a, "/v1/drawer/files/"+e.ID+"?"+whomQuery(args[0]).Encode(), output, packed, force)
+			return fetchSaved(ctx, a, "/v1/drawer/files/"+e.ID+"?"+recipientQuery(args[0]).Encode(), output, packed, force)
 		})
 	c.Flags().StringVarP(&output, "output", "o", "", "write here instead, a file or a folder; - is standard output")
 	c.Flags().BoolVar(&force, "force", false, "replace an existing file")
 	return c
 }
 
+// fetchSaved downloads the entry at the API path from to output. packed is set if the entry is
+// a packed folder.
 func fetchSaved(ctx context.Context, a *cli.App, from, output string, packed, force bool) error {
 	c, err := a.Client()
 	if err != nil {
@@ -229,21 +237,21 @@ func fetchSaved(ctx context.Context, a *cli.App, from, output string, packed, fo
 	return nil
 }
 
-// changeSaved makes a call that has no answer.
+// changeSaved posts a change of the saved files to the route call, and prints done.
 func changeSaved(ctx context.Context, a *cli.App, call, with string, c wire.DrawerChange, done string) error {
 	c.To, c.In = cli.Recipient(with)
 	return a.Do(ctx, http.MethodPost, "/v1/drawer/"+call, c, nil, func() { a.Printf("%s\n", cli.Clean(done)) })
 }
 
 func savedFolderCmd(a *cli.App) *cobra.Command {
-	return savedVerb("folder WITH PATH", "Create a folder", "Folder creates an empty folder. Folders with the same path are merged.",
+	return savedSubcommand("folder WITH PATH", "Create a folder", "Folder creates an empty folder. Folders with the same path are merged.",
 		"folder group:Convoy maps/north", cobra.ExactArgs(2), func(ctx context.Context, args []string) error {
 			return changeSaved(ctx, a, "folder", args[0], wire.DrawerChange{Folder: args[1]}, args[1]+" is a folder")
 		})
 }
 
 func savedMoveCmd(a *cli.App) *cobra.Command {
-	return savedVerb("move WITH ENTRY PATH", "Move or rename an entry or a folder", `Move changes the path of an entry or folder. If PATH is a folder or ends with a
+	return savedSubcommand("move WITH ENTRY PATH", "Move or rename an entry or a folder", `Move changes the path of an entry or folder. If PATH is a folder or ends with a
 slash, the entry moves into it. No file is transferred again.`,
 		"move group:Convoy north.pdf maps/", cobra.ExactArgs(3), func(ctx context.Context, args []string) error {
 			e, err := findSaved(ctx, a, args[0], args[1])
@@ -266,7 +274,7 @@ slash, the entry moves into it. No file is transferred again.`,
 }
 
 func savedRemoveCmd(a *cli.App) *cobra.Command {
-	return savedVerb("remove WITH ENTRY", "Remove an entry or an empty folder", "Remove erases an entry for everybody, or removes a folder without entries.",
+	return savedSubcommand("remove WITH ENTRY", "Remove an entry or an empty folder", "Remove erases an entry for everybody, or removes a folder without entries.",
 		"remove group:Convoy maps/north.pdf", cobra.ExactArgs(2), func(ctx context.Context, args []string) error {
 			e, err := findSaved(ctx, a, args[0], args[1])
 			if err != nil {
@@ -280,7 +288,7 @@ func savedRemoveCmd(a *cli.App) *cobra.Command {
 }
 
 func savedKeepCmd(a *cli.App) *cobra.Command {
-	return savedVerb("keep WITH DAYS", "Set how long saved files are kept", `Keep erases every entry, including existing ones, this many days after it was
+	return savedSubcommand("keep WITH DAYS", "Set how long saved files are kept", `Keep erases every entry, including existing ones, this many days after it was
 saved. With 0, entries stay until they are removed. A policy may set a lower
 limit.`,
 		"keep group:Convoy 90", cobra.ExactArgs(2), func(ctx context.Context, args []string) error {
@@ -296,17 +304,19 @@ limit.`,
 		})
 }
 
+// drySavedRemove describes, for --dry-run, what "saved remove" would remove.
 func drySavedRemove(ctx context.Context, a *cli.App, args []string) ([]string, error) {
 	e, err := findSaved(ctx, a, args[0], args[1])
 	return []string{entryPath(e.Entry) + ", for everybody"}, err
 }
 
+// drySavedKeep lists, for --dry-run, when each entry would be erased.
 func drySavedKeep(ctx context.Context, a *cli.App, args []string) (items []string, err error) {
 	days, err := strconv.ParseUint(strings.TrimSuffix(args[1], "d"), 10, 16)
 	if err != nil {
 		return nil, cli.UsageError("DAYS is a number, such as 90")
 	}
-	d, err := cli.LookUp[wire.Drawer](ctx, a, "/v1/drawer?"+whomQuery(args[0]).Encode())
+	d, err := cli.LookUp[wire.Drawer](ctx, a, "/v1/drawer?"+recipientQuery(args[0]).Encode())
 	for _, e := range d.Entries {
 		switch end := e.Saved.AddDate(0, 0, int(days)); {
 		case days == 0:

@@ -16,7 +16,8 @@ import (
 	"outrider/node/outrider/internal/cli"
 )
 
-// scheduleFlags say which ways a file may take, and when.
+// scheduleFlags holds the flags of a transfer schedule: which links a file may use, and at what
+// hours.
 type scheduleFlags struct {
 	notRadio, stick, anyWay bool
 	hours                   string
@@ -28,6 +29,7 @@ func (f *scheduleFlags) add(c *cobra.Command) {
 	c.Flags().StringVar(&f.hours, "hours", "", "time of day for the transfer, such as 22:00-06:00 (append Z for UTC), or always")
 }
 
+// parse converts the flags to the API's form. Fields whose flags were not given stay nil.
 func (f scheduleFlags) parse() (s wire.Steering, err error) {
 	for way, on := range []bool{steer.AnyWay: f.anyWay, steer.NotOverRadio: f.notRadio, steer.OnlyByStick: f.stick} {
 		if on && s.Way != nil {
@@ -37,7 +39,7 @@ func (f scheduleFlags) parse() (s wire.Steering, err error) {
 		}
 	}
 	if f.hours != "" {
-		h, err := steer.ParseHours(f.hours, time.Now()) // in the zone of who types them
+		h, err := steer.ParseHours(f.hours, time.Now()) // in the user's time zone
 		if err != nil {
 			return s, cli.UsageError("%v", err)
 		}
@@ -46,7 +48,7 @@ func (f scheduleFlags) parse() (s wire.Steering, err error) {
 	return s, nil
 }
 
-// into adds the flags to the query that sends a file.
+// into adds the schedule to the query of a request that sends a file.
 func (f scheduleFlags) into(q url.Values) error {
 	s, err := f.parse()
 	if s.Way != nil {
@@ -58,6 +60,8 @@ func (f scheduleFlags) into(q url.Values) error {
 	return err
 }
 
+// scheduleCmds returns the subcommands of "outrider file" that control a transfer: pause,
+// resume, cancel, schedule and confirm.
 func scheduleCmds(a *cli.App) []*cobra.Command {
 	verb := func(name, short, long string, change func() (wire.Steering, error)) *cobra.Command {
 		return &cobra.Command{
@@ -74,18 +78,18 @@ func scheduleCmds(a *cli.App) []*cobra.Command {
 			},
 		}
 	}
-	to := func(state string) func() (wire.Steering, error) {
+	setState := func(state string) func() (wire.Steering, error) {
 		return func() (wire.Steering, error) { return wire.Steering{State: &state}, nil }
 	}
 	var f scheduleFlags
-	ways := verb("schedule", "Set or show a file's transfer schedule",
+	schedule := verb("schedule", "Set or show a file's transfer schedule",
 		`Schedule sets which links a file may use from or to this node, and at what
 hours. Without flags it shows the transfer's state and estimated arrival.`,
 		func() (wire.Steering, error) { return f.parse() })
-	ways.Example += " --not-over-radio --hours 22:00-06:00"
-	f.add(ways)
-	ways.Flags().BoolVar(&f.anyWay, "any-way", false, "allow all links again")
-	ways.Aliases = []string{"steer"}
+	schedule.Example += " --not-over-radio --hours 22:00-06:00"
+	f.add(schedule)
+	schedule.Flags().BoolVar(&f.anyWay, "any-way", false, "allow all links again")
+	schedule.Aliases = []string{"steer"}
 	var withdraw bool
 	confirm := verb("confirm", "Allow a file that you sent on packet radios",
 		`Confirm lets a file use LoRa and other packet radios, where it can take hours.
@@ -96,17 +100,19 @@ that it would take.`,
 	return []*cobra.Command{
 		verb("pause", "Pause a transfer",
 			`Pause suspends sending or receiving a file at this node, even across restarts.
-Transferred chunks are kept. Other nodes keep forwarding their copies.`, to("paused")),
+Transferred chunks are kept. Other nodes keep forwarding their copies.`, setState("paused")),
 		verb("resume", "Resume a paused or cancelled transfer",
 			`Resume continues a transfer where it stopped, or restarts one that the recipient
-cancelled. Its schedule is unchanged.`, to("going")),
+cancelled. Its schedule is unchanged.`, setState("going")),
 		verb("cancel", "Cancel a transfer",
 			`Cancel recalls a file that you sent. For an incoming file it deletes the
-received chunks and stops the download; the message stays.`, to("cancelled")),
-		ways, confirm,
+received chunks and stops the download; the message stays.`, setState("cancelled")),
+		schedule, confirm,
 	}
 }
 
+// scheduleFile applies s to the transfer of the message named by word, and prints the
+// transfer's state. An empty s changes nothing.
 func scheduleFile(ctx context.Context, a *cli.App, word string, s wire.Steering) error {
 	id, err := messageID(ctx, a, word)
 	if err != nil {
@@ -125,7 +131,8 @@ func scheduleFile(ctx context.Context, a *cli.App, word string, s wire.Steering)
 	})
 }
 
-// radioNotice tells the sender of a new file that it would need their confirmation.
+// radioNotice tells the sender of a new file if it needs their confirmation to travel by packet
+// radio.
 func radioNotice(ctx context.Context, a *cli.App, id string) {
 	t, err := cli.LookUp[wire.Transfer](ctx, a, "/v1/files/"+id+"/transfer")
 	if err != nil || t.Radio == nil || t.Radio.Confirmed {

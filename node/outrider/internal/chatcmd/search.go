@@ -15,12 +15,13 @@ import (
 	"outrider/node/outrider/internal/cli"
 )
 
+// historyCmds returns the inbox commands that search, export and erase stored messages.
 func historyCmds(a *cli.App) []*cobra.Command {
 	return []*cobra.Command{inboxSearchCmd(a), inboxExportCmd(a), a.WithDryRun(dryEmpty, inboxEmptyCmd(a))}
 }
 
-// whomQuery names a person, group:TITLE or room:TITLE in a query.
-func whomQuery(word string) url.Values {
+// recipientQuery returns the URL query that selects a user, group:TITLE or room:TITLE.
+func recipientQuery(word string) url.Values {
 	to, in := cli.Recipient(word)
 	if in != "" {
 		return url.Values{"in": {in}}
@@ -47,7 +48,7 @@ nothing as read. With - for WORD it reads the words from standard input.`,
 			}
 			q := url.Values{}
 			if in != "" {
-				q = whomQuery(in)
+				q = recipientQuery(in)
 			}
 			q["q"], q["limit"], q["before"] = []string{words}, []string{strconv.Itoa(limit)}, []string{before}
 			var out wire.Found
@@ -84,7 +85,7 @@ Burn-after-reading messages are omitted. Files are listed but not included.`,
 			case a.JSON && output == "-" && format != "json":
 				return cli.UsageError("with --json, --format %s needs --output", format)
 			}
-			q := whomQuery(args[0])
+			q := recipientQuery(args[0])
 			_, east := time.Now().Zone()
 			q["format"], q["tz"] = []string{format}, []string{strconv.Itoa(east / 60)}
 			return downloadExport(cmd.Context(), a, "/v1/export?"+q.Encode(), output, force)
@@ -172,6 +173,7 @@ forwarded.`,
 	return c
 }
 
+// dryEmpty counts, for --dry-run, the messages that "inbox empty" would erase.
 func dryEmpty(ctx context.Context, a *cli.App, args []string) ([]string, error) {
 	c, err := a.Client()
 	if err != nil {

@@ -9,6 +9,8 @@ import (
 	"outrider/node/outrider/internal/cli"
 )
 
+// showWhy prints the node's explanation of a message's delivery state in the user's language: a
+// summary, the facts, what happens next, and what the user can do.
 func showWhy(a *cli.App, w wire.Why) {
 	l := lang.Of(language(a))
 	say := func(s *wire.Sentence) string {
@@ -29,8 +31,8 @@ func showWhy(a *cli.App, w wire.Why) {
 	}
 }
 
-// language is that of the user's locale if sentences can be said in it, else
-// English (POSIX.1-2024, 8.2: the first of these that is set counts).
+// language returns the language of the user's locale if there is a translation for it, and
+// otherwise "en". The first variable that is set decides (POSIX.1-2024, 8.2).
 func language(a *cli.App) string {
 	for _, name := range []string{"LC_ALL", "LC_MESSAGES", "LANG"} {
 		if v := a.Env(name); v != "" {

@@ -7,12 +7,12 @@ import (
 	"github.com/spf13/cobra"
 )
 
-// ProgramName finds the program's name where a command begins, not in a path or a
-// file's name.
+// ProgramName matches "outrider " at the start of a command in a text, but not inside a path or
+// a file name.
 var ProgramName = regexp.MustCompile(`(^|[\s('"` + "`" + `])outrider `)
 
-// VerbsEnd is how much of a text that follows the program's name are its verbs,
-// in bytes, and the command that they name.
+// VerbsEnd parses the subcommand names at the start of text, which follows the program's name.
+// It returns their length in bytes, and the command that they select.
 func VerbsEnd(root *cobra.Command, text string) (int, *cobra.Command) {
 	c, end := root, 0
 	for at := 0; at < len(text); {
@@ -26,7 +26,7 @@ func VerbsEnd(root *cobra.Command, text string) (int, *cobra.Command) {
 				sub = s
 			}
 		}
-		// A longer word that begins like a verb is none: admin1, unit-000.
+		// A longer word that only starts like a subcommand, such as admin1 or unit-000, is not one.
 		rest := text[at+len(word):]
 		if sub == nil || rest != "" && !strings.ContainsRune(" \n,.;:)'\"`", rune(rest[0])) {
 			break
@@ -40,7 +40,7 @@ func VerbsEnd(root *cobra.Command, text string) (int, *cobra.Command) {
 	return end, c
 }
 
-// withFlag puts a flag behind the verbs of each command in a text.
+// withFlag inserts flag after the subcommand names of every outrider command in text.
 func withFlag(root *cobra.Command, text, flag string) string {
 	var b strings.Builder
 	for {

@@ -15,12 +15,12 @@ import (
 	"outrider/offline/typed"
 )
 
-// linkMax bounds a join link with what stands around it, in bytes; a printed one
-// has under 1 kB.
+// linkMax is the most bytes read for a join link and the text around it. A printed link has
+// under 1 kB.
 const linkMax = 64 << 10
 
-// ReadLink takes a join link from the argument, standard input, a file or the
-// terminal. alone says that no password follows on standard input.
+// ReadLink reads a join link from the argument, standard input, a file or a prompt. alone is
+// set if the caller will not read a password from standard input afterwards.
 func (a *App) ReadLink(ctx context.Context, args []string, file string, alone bool) (found deeplink.Found, err error) {
 	switch {
 	case len(args) == 1 && file != "":
@@ -41,8 +41,8 @@ func (a *App) ReadLink(ctx context.Context, args []string, file string, alone bo
 	return found, BadLink(file != "", err)
 }
 
-// LinkPassword is the password that stood beside a link, or the one that is
-// given or asked for.
+// LinkPassword returns the password that was found next to a link. If there was none, or file
+// is given, it reads the password from file or a prompt.
 func (a *App) LinkPassword(ctx context.Context, found deeplink.Found, file, prompt string) ([]byte, error) {
 	if file == "" && found.Password != "" {
 		return []byte(found.Password), nil
@@ -50,7 +50,8 @@ func (a *App) LinkPassword(ctx context.Context, found deeplink.Found, file, prom
 	return a.Password(ctx, file, prompt)
 }
 
-// BadLink says why no link was found.
+// BadLink converts an error from searching for a link to a Failure with a hint. file is set if
+// the input was a file. It returns nil and existing Failures unchanged.
 func BadLink(file bool, err error) error {
 	if _, ok := errors.AsType[*Failure](err); ok || err == nil {
 		return err
@@ -69,7 +70,8 @@ func BadLink(file bool, err error) error {
 	return f
 }
 
-// LinkFromFile finds the link in a file, or in the QR code of a picture.
+// LinkFromFile finds the link in a file of at most most bytes, or in the QR code of a picture,
+// which pictured reports.
 func LinkFromFile(path string, most int64) (found deeplink.Found, pictured bool, err error) {
 	raw, pictured, err := ReadLinkFile(path, most)
 	if err != nil {
@@ -78,23 +80,25 @@ func LinkFromFile(path string, most int64) (found deeplink.Found, pictured bool,
 	if int64(len(raw)) > most {
 		return found, pictured, UsageError("%s is larger than any link or policy (%d KiB)", Shorten(path), most>>10)
 	}
-	found, err = findIn(raw)
+	found, err = findLink(raw)
 	return found, pictured, err
 }
 
-// findIn reads a file's bytes: a frame as it is, or text in any encoding.
-func findIn(raw []byte) (deeplink.Found, error) {
+// findLink finds the link in a file's bytes, which are either a binary link (magic "OR1") or
+// text in any encoding.
+func findLink(raw []byte) (deeplink.Found, error) {
 	if strings.HasPrefix(string(raw), "OR1") {
 		return deeplink.Find(string(raw))
 	}
 	return deeplink.Find(typed.Loose(raw))
 }
 
-// goesOn tells by the next letters whether a frame is not over yet.
-var goesOn = regexp.MustCompile(`^[A-Z2-7]{8}`)
+// linkContinues matches base32 text, which shows that a wrapped link continues on the next line.
+var linkContinues = regexp.MustCompile(`^[A-Z2-7]{8}`)
 
-// LinkFromInput finds the link on standard input. It reads to the end of the
-// link, so that passwords can follow, or if none do to the password beside it.
+// LinkFromInput finds the link in at most most bytes of standard input. It stops reading at the
+// end of the link, so that passwords can follow. If alone is set and the input is not a
+// terminal, it reads on until it finds the link's own password.
 func (a *App) LinkFromInput(most int, alone bool) (found deeplink.Found, err error) {
 	in, ok := a.In.(*os.File)
 	alone = alone && !(ok && term.IsTerminal(int(in.Fd())))
@@ -107,10 +111,10 @@ func (a *App) LinkFromInput(most int, alone bool) (found deeplink.Found, err err
 		if err != nil {
 			return found, err
 		}
-		return findIn(raw)
+		return findLink(raw)
 	}
 	var text strings.Builder
-	for before := 0; ; {
+	for prevLen := 0; ; {
 		line, lerr := lines.Next(most)
 		if errors.Is(lerr, io.EOF) {
 			return deeplink.Find(text.String())
@@ -123,16 +127,16 @@ func (a *App) LinkFromInput(most int, alone bool) (found deeplink.Found, err err
 		}
 		words := line.Loose()
 		text.WriteString(words + "\n")
-		if len(words) == before && text.Len() > linkMax {
-			continue // a long config: its last line is shorter than the others
+		if len(words) == prevLen && text.Len() > linkMax {
+			continue // still inside a long config link, whose last line is shorter than the others
 		}
 		found, err = deeplink.Find(text.String())
-		if next, _ := lines.Peek(8); err == nil && len(words) == before && goesOn.Match(next) {
-			err = deeplink.ErrDamaged // the check fits by chance
+		if next, _ := lines.Peek(8); err == nil && len(words) == prevLen && linkContinues.Match(next) {
+			err = deeplink.ErrDamaged // the checksum matched by chance
 		}
 		if err == nil && (!alone || found.Password != "") || errors.Is(err, deeplink.ErrTwoLinks) {
 			return found, err
 		}
-		before = len(words)
+		prevLen = len(words)
 	}
 }

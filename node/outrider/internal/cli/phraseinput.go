@@ -12,11 +12,11 @@ import (
 	"outrider/offline/typed"
 )
 
-// sheetMax bounds the file of a recovery sheet, in bytes.
+// sheetMax is the largest accepted file of a recovery sheet, in bytes.
 const sheetMax = 1 << 20
 
-// SheetWords takes the words of a recovery sheet from a file, standard input or
-// the terminal, on as many lines as they have there, and returns them in one.
+// SheetWords reads a 24-word recovery phrase from file, from standard input if file is "-", or
+// from a prompt if it is empty. The words may span several lines. It returns them as one line.
 func (a *App) SheetWords(ctx context.Context, file string) (string, error) {
 	next := func() (string, error) {
 		line, err := a.Lines().Next(sheetMax)
@@ -34,27 +34,28 @@ func (a *App) SheetWords(ctx context.Context, file string) (string, error) {
 		if err != nil {
 			return "", err
 		}
-		words, err := oneLine(typed.Loose(raw))
+		words, err := canonicalPhrase(typed.Loose(raw))
 		return words, badSheet(err)
 	}
 	var text strings.Builder
 	for {
 		line, err := next()
 		if errors.Is(err, io.EOF) || err == nil && file == "" && strings.TrimSpace(line) == "" {
-			words, err := oneLine(text.String())
+			words, err := canonicalPhrase(text.String())
 			return words, badSheet(err)
 		}
 		if err != nil {
 			return "", err
 		}
 		text.WriteString(line + "\n")
-		words, err := oneLine(text.String())
+		words, err := canonicalPhrase(text.String())
 		if e, ok := errors.AsType[*deeplink.SheetError](err); !ok || e.Count >= deeplink.SheetWords {
 			return words, badSheet(err)
 		}
 	}
 }
 
+// ReadWhole reads a file, and fails if it is larger than most bytes.
 func ReadWhole(file string, most int64) ([]byte, error) {
 	f, err := os.Open(file)
 	if err != nil {
@@ -68,7 +69,9 @@ func ReadWhole(file string, most int64) ([]byte, error) {
 	return raw, err
 }
 
-func oneLine(text string) (string, error) {
+// canonicalPhrase validates the recovery phrase in text, and returns it as one line of complete
+// words.
+func canonicalPhrase(text string) (string, error) {
 	secret, err := deeplink.ReadSheet(text)
 	if err != nil {
 		return "", err
@@ -76,7 +79,8 @@ func oneLine(text string) (string, error) {
 	return deeplink.SheetFrom(secret), nil
 }
 
-// badSheet names a wrong word to whoever typed it.
+// badSheet converts an error in a recovery phrase to a Failure, which names the wrong word if
+// there is one.
 func badSheet(err error) error {
 	if err == nil {
 		return nil

@@ -9,11 +9,12 @@ import (
 	"outrider/offline/deeplink"
 )
 
-// quietZone is the empty border a reader needs, in modules (ISO/IEC 18004,
-// 6.3.8).
+// quietZone is the width of the blank margin that a QR scanner needs, in modules (ISO/IEC
+// 18004, 6.3.8).
 const quietZone = 4
 
-// ShowQR draws a link on a terminal, and says why when it cannot.
+// ShowQR draws a link's QR code if the output is a terminal. If the link is too long or the
+// terminal too narrow, it prints the reason instead.
 func (a *App) ShowQR(link string) {
 	f, ok := a.Out.(*os.File)
 	if !ok || !term.IsTerminal(int(f.Fd())) {
@@ -32,8 +33,9 @@ func (a *App) ShowQR(link string) {
 	a.Printf("%s\n", DrawQR(code.Size, code.Black))
 }
 
-// DrawQR writes modules as half blocks, two rows in a line. The colours are
-// stated: a reader wants dark on light, whatever the terminal's own are.
+// DrawQR renders a QR code of size by size modules with half-block characters, two rows to a
+// line. It sets the colours explicitly, because scanners need dark on light whatever the
+// terminal's theme.
 func DrawQR(size int, black func(x, y int) bool) string {
 	const onWhite, plainAgain = "\x1b[38;5;16;48;5;231m", "\x1b[0m"
 	dark := func(x, y int) bool { return x >= 0 && y >= 0 && x < size && y < size && black(x, y) }

@@ -15,12 +15,11 @@ import (
 	"outrider/offline/invite"
 )
 
-// qrPixels is the side of a module in a picture, in pixels: at 300 dpi a code
-// of version 20 is then 71 mm wide.
+// qrPixels is the side of one module in a PNG, in pixels. At 300 dpi a version 20 code is then
+// 71 mm wide.
 const qrPixels = 8
 
-// QrWriter returns what writes a picture for a file's name, nil if its ending
-// is not known.
+// QrWriter returns the encoder for a file name's extension, .png or .svg, or nil for any other.
 func QrWriter(path string) func(io.Writer, deeplink.Code) error {
 	switch strings.ToLower(filepath.Ext(path)) {
 	case ".png":
@@ -31,7 +30,7 @@ func QrWriter(path string) func(io.Writer, deeplink.Code) error {
 	return nil
 }
 
-// WriteQR writes a link's QR code as a picture.
+// WriteQR writes a link's QR code to an image file. The caller must have checked path with QrWriter.
 func WriteQR(path, link string) error {
 	code, err := deeplink.QR(link)
 	if err != nil {

@@ -6,8 +6,8 @@ import (
 	"errors"
 	"fmt"
 	"image"
-	_ "image/jpeg" // what cameras write
-	_ "image/png"  // what we write
+	_ "image/jpeg" // for photos
+	_ "image/png"  // for our own QR files
 	"io"
 	"os"
 
@@ -17,15 +17,15 @@ import (
 	"outrider/node/photo"
 )
 
-// Bounds of a picture that is looked at for a QR code.
+// Limits on a picture that is searched for a QR code.
 const (
 	pictureMax = 32 << 20 // bytes of the file
-	pixelsMax  = 32 << 20 // of the picture; a camera's has 12 to 24 million
+	pixelsMax  = 32 << 20 // a camera's photo has 12 to 24 million
 )
 
 var errNoQR = errors.New("no QR code can be read in the picture")
 
-// isPicture tells by its first bytes whether a file is a PNG or JPEG.
+// isPicture reports whether a file's first bytes are those of a PNG or JPEG.
 func isPicture(head []byte) bool {
 	return bytes.HasPrefix(head, []byte("\x89PNG\r\n")) || bytes.HasPrefix(head, []byte("\xff\xd8\xff"))
 }
@@ -47,7 +47,7 @@ func readQR(r io.Reader) (text string, err error) {
 	if err != nil {
 		return "", fmt.Errorf("%w: %v", errNoQR, err)
 	}
-	defer func() { // the library is written for pictures of codes, not for whatever a file holds
+	defer func() { // the library may panic on arbitrary input
 		if p := recover(); p != nil {
 			text, err = "", errNoQR
 		}
@@ -56,8 +56,8 @@ func readQR(r io.Reader) (text string, err error) {
 	if err != nil {
 		return "", errNoQR
 	}
-	// Data that looks like a corner's square can mislead the search. A picture of
-	// nothing but the code needs none.
+	// Data that resembles a finder pattern can mislead the search, so also try decoding the
+	// picture as a bare code, which needs no search.
 	for _, hint := range []gozxing.DecodeHintType{gozxing.DecodeHintType_TRY_HARDER, gozxing.DecodeHintType_PURE_BARCODE} {
 		if code, err := qrcode.NewQRCodeReader().Decode(bits, map[gozxing.DecodeHintType]any{hint: true}); err == nil {
 			return code.GetText(), nil
@@ -66,8 +66,8 @@ func readQR(r io.Reader) (text string, err error) {
 	return "", errNoQR
 }
 
-// ReadLinkFile returns what a file holds, most bytes and one more, or if it is a
-// picture what the QR code in it says.
+// ReadLinkFile returns up to most+1 bytes of a file, so that the caller can detect an oversized
+// one. If the file is a picture, it returns the text of its QR code instead, and sets pictured.
 func ReadLinkFile(path string, most int64) (raw []byte, pictured bool, err error) {
 	f, err := os.Open(path)
 	if err != nil {

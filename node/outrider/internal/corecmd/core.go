@@ -1,4 +1,6 @@
-// Package corecmd implements "outrider core".
+// Package corecmd implements "outrider core" ([CoreCmd]). The core is an optional cluster of
+// NATS servers that relays encrypted bundles between distant sites. The subcommands show and
+// use a node's connection to it, and provision or run a core.
 package corecmd
 
 import (
@@ -14,6 +16,7 @@ import (
 	"outrider/node/outrider/internal/cli"
 )
 
+// CoreCmd returns "outrider core" with all its subcommands.
 func CoreCmd(a *cli.App) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "core",
@@ -48,6 +51,7 @@ gateways that serve this node, with their last sync and what waits there.`,
 	}
 }
 
+// showCore prints the state of the node's connection to the core, and its gateways.
 func showCore(a *cli.App, s wire.Core) {
 	defer showGateways(a, s.Gateways.List())
 	if !s.Configured && len(s.Gateways.List()) > 0 {
@@ -90,6 +94,7 @@ func showCore(a *cli.App, s wire.Core) {
 	}
 }
 
+// showCoreLink prints the backhaul's backlog, route and data budget.
 func showCoreLink(a *cli.App, s wire.Core) {
 	if s.Pending > 0 {
 		a.Printf("pending  %s at the core\n", cli.Plural(s.Pending, "item", "items"))
@@ -130,6 +135,7 @@ and short connection windows.`,
 	return c
 }
 
+// coreSync syncs with the core, and fails unless the sync completes within wait.
 func coreSync(ctx context.Context, a *cli.App, wait time.Duration) error {
 	if wait < time.Second || wait > 10*time.Minute {
 		return cli.UsageError("--wait must be 1s to 10m")

@@ -15,7 +15,8 @@ import (
 	"outrider/offline/coresync"
 )
 
-// devPort is the first of the six ports of a development core.
+// devPort is the default first of the six ports of a development core, which runs three NATS
+// servers on loopback.
 const devPort = 7431
 
 func coreDevCmd(a *cli.App) *cobra.Command {
@@ -52,7 +53,7 @@ runs.`,
 	return c
 }
 
-// coreDir is the folder of a development core.
+// coreDir returns the directory of the development core.
 func coreDir(a *cli.App) (string, error) {
 	if a.DirFlag != "" {
 		return filepath.Abs(a.DirFlag)
@@ -68,6 +69,8 @@ func coreDir(a *cli.App) (string, error) {
 	return filepath.Join(base, "outrider-core"), nil
 }
 
+// coreDev creates a development core if there is none, and runs it until ctx ends. server is
+// the path of nats-server, or empty to search for it.
 func coreDev(ctx context.Context, a *cli.App, server string, port int) error {
 	if port != 0 && (port < 1024 || port > 65530) {
 		return cli.UsageError("--port must be 0, or 1024 to 65530")
@@ -77,23 +80,24 @@ func coreDev(ctx context.Context, a *cli.App, server string, port int) error {
 		return err
 	}
 	if server, err = coresync.FindServer(server); err != nil {
-		return &cli.Failure{Exit: cli.ExitMissing, Code: "no_server", Message: trimmed(err)}
+		return &cli.Failure{Exit: cli.ExitMissing, Code: "no_server", Message: errorText(err)}
 	}
 	d, err := coresync.MakeDev(dir, port)
 	if err != nil {
-		return &cli.Failure{Exit: cli.ExitConflict, Code: "no_core", Message: trimmed(err), Hint: "choose other ports with --port, or another directory with --dir"}
+		return &cli.Failure{Exit: cli.ExitConflict, Code: "no_core", Message: errorText(err), Hint: "choose other ports with --port, or another directory with --dir"}
 	}
 	log := slog.New(slog.NewTextHandler(a.Err, nil))
 	err = d.Run(ctx, server, log, func() { devReady(a, dir, d) })
 	if err != nil {
-		return &cli.Failure{Exit: cli.ExitSetup, Code: "core_failed", Message: trimmed(err), Hint: "see core-n1.log in " + dir}
+		return &cli.Failure{Exit: cli.ExitSetup, Code: "core_failed", Message: errorText(err), Hint: "see core-n1.log in " + dir}
 	}
 	return a.WriteErr
 }
 
+// devReady announces that the development core is up.
 func devReady(a *cli.App, dir string, d *coresync.Dev) {
 	if a.JSON {
-		_ = a.Emit(map[string]any{"ready": true, "dir": dir, "servers": d.Servers(), "nodes": d.Nodes()}) // told by WriteErr
+		_ = a.Emit(map[string]any{"ready": true, "dir": dir, "servers": d.Servers(), "nodes": d.Nodes()}) // a write error is kept in a.WriteErr
 		return
 	}
 	a.Printf("the core is up: %s\n", strings.Join(d.Servers(), " "))
@@ -116,6 +120,7 @@ is any label; the core does not learn the node's own name or network.`,
 	}
 }
 
+// coreDevAdd creates a node's credentials and prints the [core] settings that use them.
 func coreDevAdd(a *cli.App, name string) error {
 	dir, err := coreDir(a)
 	if err != nil {
@@ -126,14 +131,14 @@ func coreDevAdd(a *cli.App, name string) error {
 		return &cli.Failure{Exit: cli.ExitMissing, Code: "no_core", Message: "there is no development core in " + dir, Next: "outrider core dev --dir " + dir}
 	}
 	if err != nil {
-		return &cli.Failure{Exit: cli.ExitSetup, Code: "bad_core", Message: trimmed(err)}
+		return &cli.Failure{Exit: cli.ExitSetup, Code: "bad_core", Message: errorText(err)}
 	}
 	c, err := d.Add(name)
 	if errors.Is(err, coresync.ErrNodeName) {
-		return cli.UsageError("%s", trimmed(err))
+		return cli.UsageError("%s", errorText(err))
 	}
 	if err != nil {
-		return &cli.Failure{Exit: cli.ExitSetup, Code: "bad_core", Message: trimmed(err)}
+		return &cli.Failure{Exit: cli.ExitSetup, Code: "bad_core", Message: errorText(err)}
 	}
 	if a.JSON {
 		return a.Emit(map[string]any{"servers": c.Servers, "seed_file": c.SeedFile, "cert_file": c.CertFile, "key_file": c.KeyFile, "ca_file": c.CAFile, "pins": c.Pins})
@@ -151,8 +156,10 @@ func quotedList(list []string) string {
 	return strings.Join(out, ", ")
 }
 
-func trimmed(err error) string { return strings.TrimPrefix(err.Error(), "coresync: ") }
+// errorText returns an error's text without the package prefix.
+func errorText(err error) string { return strings.TrimPrefix(err.Error(), "coresync: ") }
 
+// mailboxServiceCmd returns "core desk", which runs a core's mailbox service.
 func mailboxServiceCmd(a *cli.App) *cobra.Command {
 	var d coresync.MailboxConfig
 	replicas, box, files := 3, 10, 100
@@ -193,7 +200,7 @@ func runMailboxService(ctx context.Context, a *cli.App, c coresync.MailboxConfig
 	if a.DirFlag != "" && len(c.Servers) == 0 {
 		provisioned, err := coresync.ReadMailboxConfig(a.DirFlag)
 		if err != nil {
-			return &cli.Failure{Exit: cli.ExitSetup, Code: "no_core", Message: trimmed(err), Hint: "--dir must be the directory of a server that outrider core provision has written"}
+			return &cli.Failure{Exit: cli.ExitSetup, Code: "no_core", Message: errorText(err), Hint: "--dir must be the directory of a server that outrider core provision has written"}
 		}
 		provisioned.Recreate = c.Recreate
 		c = provisioned
@@ -206,7 +213,7 @@ func runMailboxService(ctx context.Context, a *cli.App, c coresync.MailboxConfig
 		err = d.Run(ctx, func() { a.Printf("the mailbox service is running\n") })
 	}
 	if err != nil {
-		return &cli.Failure{Exit: cli.ExitSetup, Code: "desk_failed", Message: trimmed(err)}
+		return &cli.Failure{Exit: cli.ExitSetup, Code: "desk_failed", Message: errorText(err)}
 	}
 	return a.WriteErr
 }

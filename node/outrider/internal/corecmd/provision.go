@@ -11,6 +11,8 @@ import (
 	"outrider/offline/coresync"
 )
 
+// coreProvisionCmd returns "core provision", which generates the settings and credentials of a
+// production core.
 func coreProvisionCmd(a *cli.App) *cobra.Command {
 	plan := coresync.Plan{BoxGB: 10, FilesGB: 100}
 	c := &cobra.Command{
@@ -62,16 +64,17 @@ func coreProvision(a *cli.App, plan coresync.Plan) error {
 
 func provisionDir(a *cli.App) string { return cmp.Or(a.DirFlag, "outrider-core") }
 
+// provisionFailed converts an error from provisioning to a cli.Failure.
 func provisionFailed(err error) error {
 	switch {
 	case errors.Is(err, coresync.ErrInTheWay):
-		return &cli.Failure{Exit: cli.ExitConflict, Code: "exists", Message: trimmed(err), Hint: "choose another directory with --dir"}
+		return &cli.Failure{Exit: cli.ExitConflict, Code: "exists", Message: errorText(err), Hint: "choose another directory with --dir"}
 	case errors.Is(err, coresync.ErrNoCore):
-		return &cli.Failure{Exit: cli.ExitSetup, Code: "no_core", Message: trimmed(err), Next: "outrider core provision --help"}
+		return &cli.Failure{Exit: cli.ExitSetup, Code: "no_core", Message: errorText(err), Next: "outrider core provision --help"}
 	case errors.Is(err, coresync.ErrPlan), errors.Is(err, coresync.ErrNodeName):
-		return cli.UsageError("%s", trimmed(err))
+		return cli.UsageError("%s", errorText(err))
 	}
-	return &cli.Failure{Exit: cli.ExitSetup, Code: "not_written", Message: trimmed(err)}
+	return &cli.Failure{Exit: cli.ExitSetup, Code: "not_written", Message: errorText(err)}
 }
 
 func coreProvisionAddCmd(a *cli.App) *cobra.Command {

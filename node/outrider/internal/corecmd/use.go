@@ -18,10 +18,10 @@ import (
 	"outrider/store/keep"
 )
 
-// Bounds of what a core's operator hands over.
+// Limits on the directory of credentials that a core's operator gives to a node.
 const (
-	coreLinesMost = 64 << 10 // bytes of a file
-	coreFilesMost = 8
+	maxCoreFileBytes = 64 << 10 // per file
+	maxCoreFiles     = 8
 )
 
 func coreUseCmd(a *cli.App) *cobra.Command {
@@ -41,12 +41,14 @@ standard input.`,
 	}
 }
 
+// coreUse installs a core's credentials and settings in the data directory. from is the
+// directory with them, or "-" for settings on standard input.
 func coreUse(a *cli.App, from string) error {
 	dir, err := a.Dir()
 	if err != nil {
 		return err
 	}
-	lines, files, err := coreFolder(a.In, from)
+	lines, files, err := readCoreDir(a.In, from)
 	if err != nil {
 		return &cli.Failure{Exit: cli.ExitMissing, Code: "no_core", Message: err.Error(), Hint: "name the directory nodes/NAME that outrider core provision has written"}
 	}
@@ -82,11 +84,10 @@ func coreUse(a *cli.App, from string) error {
 	return a.WriteErr
 }
 
-// coreFolder reads what was handed over: the lines for the settings, and the files
-// that they name.
-func coreFolder(in io.Reader, from string) (lines []byte, files map[string][]byte, err error) {
+// readCoreDir reads the [core] settings in from, and the credential files that they name.
+func readCoreDir(in io.Reader, from string) (lines []byte, files map[string][]byte, err error) {
 	if from == "-" {
-		lines, err = io.ReadAll(io.LimitReader(in, coreLinesMost))
+		lines, err = io.ReadAll(io.LimitReader(in, maxCoreFileBytes))
 		return lines, nil, err
 	}
 	if lines, err = readSmall(filepath.Join(from, "core.toml")); err != nil {
@@ -96,7 +97,7 @@ func coreFolder(in io.Reader, from string) (lines []byte, files map[string][]byt
 	if err != nil {
 		return nil, nil, err
 	}
-	if len(list) > coreFilesMost {
+	if len(list) > maxCoreFiles {
 		return nil, nil, fmt.Errorf("%s has %d files, more than a core needs", filepath.Join(from, "core"), len(list))
 	}
 	files = map[string][]byte{}
@@ -114,13 +115,14 @@ func readSmall(path string) ([]byte, error) {
 		return nil, err
 	}
 	defer f.Close()
-	raw, err := io.ReadAll(io.LimitReader(f, coreLinesMost+1))
-	if err == nil && len(raw) > coreLinesMost {
+	raw, err := io.ReadAll(io.LimitReader(f, maxCoreFileBytes+1))
+	if err == nil && len(raw) > maxCoreFileBytes {
 		err = fmt.Errorf("%s is larger than any file for a core", path)
 	}
 	return raw, err
 }
 
+// writeCore writes the credential files to the data directory, readable only by its owner.
 func writeCore(dir string, files map[string][]byte) error {
 	if err := os.MkdirAll(filepath.Join(dir, "core"), 0o700); err != nil {
 		return err
@@ -140,8 +142,8 @@ var (
 	coreServer = regexp.MustCompile(`(?m)^[ \t]*servers[ \t]*=[ \t]*\[[ \t]*["']`)
 )
 
-// withCore puts the lines of a core into settings, below the table [core] if it is
-// there. Another core that is named there stays.
+// withCore inserts lines, a [core] table, into the TOML text settings, merging it with an
+// existing table. It fails if that table already names another core.
 func withCore(settings, lines string) (string, error) {
 	lines = strings.TrimSpace(strings.ReplaceAll(lines, "\r\n", "\n"))
 	if !strings.HasPrefix(lines, "[core]") {

@@ -14,12 +14,11 @@ import (
 	"outrider/node/internal/machine"
 )
 
-// swapLook is the time between two looks whether there is swap: it can be turned on
-// at any time.
-const swapLook = time.Minute
+// swapCheckInterval is how often swap is checked, since it can be enabled at any time.
+const swapCheckInterval = time.Minute
 
-// KeepFromSwap keeps unlocked keys out of unencrypted swap until stop is called. Where there is
-// such swap, the process locks its memory, or logs that it may not.
+// KeepFromSwap keeps unlocked keys out of unencrypted swap until stop is called. If there is
+// such swap, the process locks its memory, or logs a warning if it is not permitted to.
 func KeepFromSwap(log *slog.Logger) (stop func()) {
 	ctx, cancel := context.WithCancel(context.Background())
 	var watch sync.WaitGroup
@@ -31,30 +30,31 @@ func KeepFromSwap(log *slog.Logger) (stop func()) {
 }
 
 func watchSwap(ctx context.Context, log *slog.Logger) {
-	told := ""
+	previous := ""
 	for {
 		swap := strings.Join(doctor.OpenSwap("/proc", "/sys", os.Getpid()), ", ")
-		if swap != "" && !lockMemory() && swap != told {
+		if swap != "" && !lockMemory() && swap != previous {
 			log.Warn("unlocked keys may be swapped to disk: memory cannot be locked, and swap is neither zram nor encrypted; see outrider doctor", "swap", swap)
 		}
-		told = swap
+		previous = swap
 		if doctor.Locked("/proc", "self") {
-			machine.UnlockFiles() // also those that the store has mapped since
+			machine.UnlockFiles() // including files that the store has mapped since the last check
 		}
 		select {
 		case <-ctx.Done():
 			return
-		case <-time.After(swapLook):
+		case <-time.After(swapCheckInterval):
 		}
 	}
 }
 
-// enoughLocked is a limit of locked memory, in bytes, that a node never comes near. It
-// counts addresses, of which Go reserves some gigabytes; above the limit the process
-// would get no memory at all.
+// enoughLocked is a limit on locked memory, in bytes, that a node never approaches. The limit
+// counts address space, of which Go reserves several gigabytes, and a locked process that
+// exceeds it can allocate nothing.
 const enoughLocked = 64 << 30
 
-// lockMemory keeps all memory of this process where it is, from its first use on.
+// lockMemory locks each page of this process into RAM from its first use, and reports whether
+// it succeeded.
 func lockMemory() bool {
 	var limit unix.Rlimit
 	if err := unix.Getrlimit(unix.RLIMIT_MEMLOCK, &limit); err != nil || limit.Cur < enoughLocked && !mayLock() {
@@ -63,7 +63,7 @@ func lockMemory() bool {
 	return unix.Mlockall(unix.MCL_CURRENT|unix.MCL_FUTURE|unix.MCL_ONFAULT) == nil
 }
 
-// mayLock reports whether no limit counts for this process.
+// mayLock reports whether the process has CAP_IPC_LOCK, which exempts it from the limit.
 func mayLock() bool {
 	head := unix.CapUserHeader{Version: unix.LINUX_CAPABILITY_VERSION_3}
 	var data [2]unix.CapUserData

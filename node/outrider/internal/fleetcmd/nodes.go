@@ -1,4 +1,5 @@
-// Package fleetcmd has the commands for the network's other nodes: node, update and ping.
+// Package fleetcmd implements the commands that manage the network's other nodes: node
+// ([NodesCmd]), update ([UpdateCmd]) and ping.
 package fleetcmd
 
 import (
@@ -19,6 +20,7 @@ import (
 	"outrider/node/outrider/internal/cli"
 )
 
+// NodesCmd returns "outrider node", which lists, configures and blocks the network's nodes.
 func NodesCmd(a *cli.App) *cobra.Command {
 	c := &cobra.Command{
 		Use:     "node",
@@ -48,7 +50,7 @@ NODE is a name from the list, or the first 8 characters of an id.`,
 		Example: "  outrider node show \"vehicle 3\"", Args: cobra.ExactArgs(1), Annotations: cli.Exits(cli.ExitNotRunning, cli.ExitMissing),
 		RunE: func(cmd *cobra.Command, args []string) error { return showNode(cmd.Context(), a, args[0]) },
 	}
-	ask := order(a, "/v1/nodes/ask", "reports requested; they arrive as links allow", "outrider node list", &cobra.Command{
+	ask := adminOrderCmd(a, "/v1/nodes/ask", "reports requested; they arrive as links allow", "outrider node list", &cobra.Command{
 		Use: "ask [NODE]", Short: "Request reports from all nodes or one",
 		Long: `Ask requests a report from all nodes. They then report daily and on changes, for
 the network's maximum message lifetime; less often in networks of more than 96
@@ -58,7 +60,7 @@ nodes. A node that is asked individually also sends doctor's full findings.`,
 		in.Node = strings.Join(args, "")
 		return nil
 	})
-	name := order(a, "/v1/nodes/name", "named", "outrider node list", &cobra.Command{
+	name := adminOrderCmd(a, "/v1/nodes/name", "named", "outrider node list", &cobra.Command{
 		Use: "name NODE NAME", Short: "Give a node a name",
 		Long:    "Name gives a node a name of up to 64 bytes. An empty one removes it.",
 		Example: "  outrider node name bravo \"vehicle 3\"", Args: cobra.ExactArgs(2),
@@ -71,6 +73,8 @@ nodes. A node that is asked individually also sends doctor's full findings.`,
 	return c
 }
 
+// showNode prints the last report of each node that has the name who, or whose ID starts with
+// those 8 or more characters.
 func showNode(ctx context.Context, a *cli.App, who string) error {
 	c, err := a.Client()
 	if err != nil {
@@ -99,7 +103,7 @@ func showNode(ctx context.Context, a *cli.App, who string) error {
 func nodesSetCmd(a *cli.App) *cobra.Command {
 	var reset []string
 	var times trialTimes
-	c := order(a, "/v1/nodes/settings", "sent; the node tries the settings, and rolls back if they disconnect it", "outrider node list", &cobra.Command{
+	c := adminOrderCmd(a, "/v1/nodes/settings", "sent; the node tries the settings, and rolls back if they disconnect it", "outrider node list", &cobra.Command{
 		Use: "set NODE KEY=VALUE...", Short: "Change a remote node's settings",
 		Long: `Set sends settings to a node, which restarts and so logs its users out. It rolls
 back if it cannot start, stops responding or cannot send a message. A later local
@@ -116,13 +120,14 @@ change takes precedence. These settings can be changed remotely:
 			}
 			in.Set[key] = value
 		}
-		return times.into(in)
+		return times.applyTo(in)
 	})
 	c.Flags().StringSliceVar(&reset, "reset", nil, "a `key` to reset to the node's local value")
 	times.flags(c)
 	return c
 }
 
+// UpdateCmd returns "outrider update", which distributes and rolls out a new version over the mesh.
 func UpdateCmd(a *cli.App) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "update",
@@ -149,7 +154,7 @@ the mesh and on USB drives. No node installs it until an admin runs
 		},
 	}
 	var way string
-	add := order(a, "/v1/updates", "signed; the package is being distributed, and is installed once you start the rollout", "outrider update", &cobra.Command{
+	add := adminOrderCmd(a, "/v1/updates", "signed; the package is being distributed, and is installed once you start the rollout", "outrider update", &cobra.Command{
 		Use: "add VERSION FILE...", Short: "Sign binaries as an update package and distribute it",
 		Long: `Add signs a release's binaries, one per architecture, and distributes them over
 the mesh. Each must be a complete Outrider binary of VERSION, and match the file
@@ -159,7 +164,7 @@ The package replaces the previous one. This needs a full admin.`,
 	}, func(ctx context.Context, in *wire.NodesCall, args []string) error {
 		in.Version, in.Way = args[0], way
 		for _, file := range args[1:] {
-			p, err := handIn(ctx, a, file)
+			p, err := uploadProgram(ctx, a, file)
 			if err != nil {
 				return err
 			}
@@ -178,7 +183,7 @@ The package replaces the previous one. This needs a full admin.`,
 	})
 	add.Flags().StringVar(&way, "way", "any", "allowed links: any, not-over-radio or only-by-stick (USB drive)")
 	var times trialTimes
-	start := order(a, "/v1/updates/start", "rollout started; nodes update one at a time", "outrider update", &cobra.Command{
+	start := adminOrderCmd(a, "/v1/updates/start", "rollout started; nodes update one at a time", "outrider update", &cobra.Command{
 		Use: "start VERSION [NODE...]", Short: "Start the rollout on all or some nodes",
 		Long: `Start installs the package on one node at a time, this one last. Each node
 restarts, which logs its users out. A node rolls back if the new version cannot
@@ -188,10 +193,10 @@ them.`,
 		Example: "  outrider update start 0.3.0 \"vehicle 3\"\n  outrider update start 0.3.0", Args: cobra.MinimumNArgs(1),
 	}, func(_ context.Context, in *wire.NodesCall, args []string) error {
 		in.Version, in.Nodes = args[0], args[1:]
-		return times.into(in)
+		return times.applyTo(in)
 	})
 	times.flags(start)
-	stop := order(a, "/v1/updates/stop", "rollout stopped; a node that has begun finishes its trial period", "outrider update", &cobra.Command{
+	stop := adminOrderCmd(a, "/v1/updates/stop", "rollout stopped; a node that has begun finishes its trial period", "outrider update", &cobra.Command{
 		Use: "stop", Short: "Stop the rollout",
 		Long:    "Stop keeps further nodes from installing the package. Updated nodes keep it.",
 		Example: "  outrider update stop", Args: cobra.NoArgs,
@@ -200,7 +205,8 @@ them.`,
 	return c
 }
 
-func handIn(ctx context.Context, a *cli.App, file string) (p wire.Program, err error) {
+// uploadProgram uploads a binary to the node, which returns its description and hash.
+func uploadProgram(ctx context.Context, a *cli.App, file string) (p wire.Program, err error) {
 	c, err := a.Client()
 	if err != nil {
 		return p, err
@@ -218,8 +224,10 @@ func handIn(ctx context.Context, a *cli.App, file string) (p wire.Program, err e
 	return p, json.NewDecoder(resp.Body).Decode(&p)
 }
 
-// order completes a verb that has an admin sign something about nodes.
-func order(a *cli.App, path, done, next string, c *cobra.Command, fill func(context.Context, *wire.NodesCall, []string) error) *cobra.Command {
+// adminOrderCmd completes c as a command that has an admin sign an order to nodes. fill builds
+// the request, which is posted to path with the admin password. On success the command prints
+// done, and suggests the command next.
+func adminOrderCmd(a *cli.App, path, done, next string, c *cobra.Command, fill func(context.Context, *wire.NodesCall, []string) error) *cobra.Command {
 	var file string
 	c.Annotations = cli.Exits(cli.ExitNotRunning, cli.ExitRefused, cli.ExitMissing, cli.ExitConflict, cli.ExitBusy)
 	c.RunE = func(cmd *cobra.Command, args []string) error {
@@ -241,6 +249,8 @@ func order(a *cli.App, path, done, next string, c *cobra.Command, fill func(cont
 	return c
 }
 
+// trialTimes holds the deadlines after which a node keeps or rolls back a change. It must
+// respond for watch, and must have a neighbour again before within has passed.
 type trialTimes struct{ watch, within time.Duration }
 
 func (t *trialTimes) flags(c *cobra.Command) {
@@ -248,7 +258,8 @@ func (t *trialTimes) flags(c *cobra.Command) {
 	c.Flags().DurationVar(&t.within, "within", 0, "how soon it must have a neighbour again (default by its profile: 5m, 15m, 45m)")
 }
 
-func (t *trialTimes) into(in *wire.NodesCall) error {
+// applyTo validates the times and stores them in the request, rounded up to seconds.
+func (t *trialTimes) applyTo(in *wire.NodesCall) error {
 	if min(t.watch, t.within) < 0 || max(t.watch, t.within) > 24*time.Hour {
 		return cli.UsageError("--watch and --within are between 1s and 24h")
 	}

@@ -20,7 +20,7 @@ import (
 
 func updateUndoCmd(a *cli.App) *cobra.Command {
 	var times trialTimes
-	c := order(a, "/v1/updates/undo", "rollback sent; nodes restart as it reaches them", "outrider update", &cobra.Command{
+	c := adminOrderCmd(a, "/v1/updates/undo", "rollback sent; nodes restart as it reaches them", "outrider update", &cobra.Command{
 		Use: "undo VERSION [NODE...]", Short: "Roll nodes back from a version", SuggestFor: []string{"back", "rollback"},
 		Long: `Undo stops the rollout. All nodes that run VERSION, or the named ones, return at
 once to the binary that they ran before. They keep their messages and settings.
@@ -28,14 +28,14 @@ A node stays on VERSION if the previous one fails its trial period.`,
 		Example: "  outrider update undo 0.3.0\n  outrider update undo 0.3.0 \"vehicle 3\"", Args: cobra.MinimumNArgs(1),
 	}, func(_ context.Context, in *wire.NodesCall, args []string) error {
 		in.Version, in.Nodes = args[0], args[1:]
-		return times.into(in)
+		return times.applyTo(in)
 	})
 	times.flags(c)
 	return c
 }
 
 func updateApproveCmd(a *cli.App) *cobra.Command {
-	return order(a, "/v1/updates/approve", "approved", "outrider update", &cobra.Command{
+	return adminOrderCmd(a, "/v1/updates/approve", "approved", "outrider update", &cobra.Command{
 		Use: "approve VERSION FILE...", Short: "Add a second signature to the update package",
 		Long: `Approve signs a package that another admin added. Give your own copies of the
 release's binaries: nothing is signed if the package holds any other. This needs
@@ -60,7 +60,7 @@ a full admin.`,
 }
 
 func updateSignaturesCmd(a *cli.App) *cobra.Command {
-	return order(a, "/v1/updates/signatures", "signed; raising the number takes one admin, lowering it takes two", "outrider update", &cobra.Command{
+	return adminOrderCmd(a, "/v1/updates/signatures", "signed; raising the number takes one admin, lowering it takes two", "outrider update", &cobra.Command{
 		Use: "signatures NUMBER", Short: "Require one or two admins to sign updates",
 		Long: `With 2, nodes install a package only after a second full admin has run
 "outrider update approve". Appoint that admin first: going back to 1 takes effect

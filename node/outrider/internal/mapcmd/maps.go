@@ -1,4 +1,5 @@
-// Package mapcmd implements "outrider map" and "outrider object".
+// Package mapcmd implements "outrider map" ([MapCmd]), which manages offline map files, and
+// "outrider object" ([ObjectCmd]), which manages shared markers and drawings.
 package mapcmd
 
 import (
@@ -21,6 +22,7 @@ import (
 	"outrider/node/outrider/internal/cli"
 )
 
+// MapCmd returns "outrider map" with its subcommands add, list and remove.
 func MapCmd(a *cli.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "map",
@@ -84,7 +86,8 @@ func showMaps(a *cli.App, list []wire.Map, none string) {
 	a.Table([]string{"NAME", "SIZE", "KIND", "ZOOM", "AREA"}, rows)
 }
 
-// mapFiles returns the file, or the maps of the folder.
+// mapFiles returns from if it is a file. For a directory, it returns the map files in it and in
+// its subdirectory "maps", and sets folder.
 func mapFiles(from string) (files []string, folder bool, err error) {
 	info, err := os.Stat(from)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -94,7 +97,7 @@ func mapFiles(from string) (files []string, folder bool, err error) {
 		return []string{from}, false, err
 	}
 	for _, dir := range []string{from, filepath.Join(from, "maps")} {
-		entries, _ := os.ReadDir(dir) // what cannot be listed has no maps, which is said below
+		entries, _ := os.ReadDir(dir) // an unreadable directory counts as empty
 		for _, e := range entries {
 			if maps.IsTiles(e.Name()) && e.Name()[0] != '.' && !e.IsDir() {
 				files = append(files, filepath.Join(dir, e.Name()))
@@ -107,6 +110,7 @@ func mapFiles(from string) (files []string, folder bool, err error) {
 	return files, true, err
 }
 
+// addMaps uploads the map files at from, and returns the first error after trying them all.
 func addMaps(ctx context.Context, a *cli.App, from string) error {
 	files, folder, err := mapFiles(from)
 	if err != nil {
@@ -116,7 +120,7 @@ func addMaps(ctx context.Context, a *cli.App, from string) error {
 	if err != nil {
 		return err
 	}
-	var first error // one bad file on a drive does not keep the others away
+	var first error // one bad file does not stop the others
 	added := wire.Maps{Maps: []wire.Map{}}
 	for _, file := range files {
 		m, err := addMap(ctx, c, file)
@@ -140,6 +144,7 @@ func addMaps(ctx context.Context, a *cli.App, from string) error {
 	return first
 }
 
+// addMap validates a map file, asks the node whether it has space, and uploads the file.
 func addMap(ctx context.Context, c *cli.Client, path string) (m wire.Map, err error) {
 	file, err := os.Open(path)
 	if err != nil {
@@ -165,6 +170,7 @@ func addMap(ctx context.Context, c *cli.Client, path string) (m wire.Map, err er
 	return m, json.NewDecoder(io.LimitReader(resp.Body, cli.AnswerMax)).Decode(&m)
 }
 
+// dryMap describes, for --dry-run, the map that "map remove" would remove.
 func dryMap(ctx context.Context, a *cli.App, args []string) (items []string, err error) {
 	all, err := cli.LookUp[wire.Maps](ctx, a, "/v1/maps")
 	for _, m := range all.Maps {

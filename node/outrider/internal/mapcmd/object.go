@@ -15,6 +15,8 @@ import (
 	"outrider/node/outrider/internal/cli"
 )
 
+// ObjectCmd returns "outrider object", which manages shared map objects: markers, drawings and
+// alerts.
 func ObjectCmd(a *cli.App) *cobra.Command {
 	c := &cobra.Command{
 		Use: "object", Short: "Manage markers, drawings and alerts on the map",
@@ -46,7 +48,7 @@ func objectListCmd(a *cli.App) *cobra.Command {
 }
 
 func objectPutCmd(a *cli.App) *cobra.Command {
-	var said wire.Object
+	var given wire.Object
 	c := &cobra.Command{
 		Use: "put ID [LAT,LON]...", Short: "Create or change a map object",
 		Long: `Put creates an object, or changes the given fields of an existing one. A new
@@ -58,16 +60,16 @@ most.`,
 		Args:    cobra.MinimumNArgs(1), Annotations: cli.Exits(cli.ExitNotRunning, cli.ExitLogin, cli.ExitRefused, cli.ExitMissing, cli.ExitConflict, cli.ExitBusy),
 	}
 	f := c.Flags()
-	f.StringVar(&said.To, "to", "", "who gets it: a person, group:TITLE or room:TITLE")
-	f.StringVar(&said.Kind, "kind", "", "marker (the default), line, area, circle, route or emergency")
-	f.StringVar(&said.Type, "type", "", "CoT type, such as a-h-G")
-	f.StringVar(&said.Label, "label", "", "label on the map")
-	f.StringVar(&said.Remarks, "remarks", "", "free-text remarks")
-	f.StringVar(&said.Colour, "colour", "", "#rrggbb")
-	f.StringVar(&said.Fill, "fill", "", "#rrggbb or #rrggbbaa")
-	f.Float64Var(&said.RadiusM, "radius", 0, "of a circle, in metres")
+	f.StringVar(&given.To, "to", "", "who gets it: a person, group:TITLE or room:TITLE")
+	f.StringVar(&given.Kind, "kind", "", "marker (the default), line, area, circle, route or emergency")
+	f.StringVar(&given.Type, "type", "", "CoT type, such as a-h-G")
+	f.StringVar(&given.Label, "label", "", "label on the map")
+	f.StringVar(&given.Remarks, "remarks", "", "free-text remarks")
+	f.StringVar(&given.Colour, "colour", "", "#rrggbb")
+	f.StringVar(&given.Fill, "fill", "", "#rrggbb or #rrggbbaa")
+	f.Float64Var(&given.RadiusM, "radius", 0, "of a circle, in metres")
 	c.RunE = func(cmd *cobra.Command, args []string) error {
-		points, err := pointsOf(args[1:])
+		points, err := parsePoints(args[1:])
 		if err != nil {
 			return err
 		}
@@ -76,20 +78,20 @@ most.`,
 			return err
 		}
 		for name, field := range map[string][2]*string{
-			"kind": {&o.Kind, &said.Kind}, "type": {&o.Type, &said.Type}, "label": {&o.Label, &said.Label},
-			"remarks": {&o.Remarks, &said.Remarks}, "colour": {&o.Colour, &said.Colour}, "fill": {&o.Fill, &said.Fill},
+			"kind": {&o.Kind, &given.Kind}, "type": {&o.Type, &given.Type}, "label": {&o.Label, &given.Label},
+			"remarks": {&o.Remarks, &given.Remarks}, "colour": {&o.Colour, &given.Colour}, "fill": {&o.Fill, &given.Fill},
 		} {
 			if f.Changed(name) {
 				*field[0] = *field[1]
 			}
 		}
 		if f.Changed("radius") {
-			o.RadiusM = said.RadiusM
+			o.RadiusM = given.RadiusM
 		}
 		if points != nil {
 			o.Points = points
 		}
-		o.To, o.In = cli.Recipient(said.To)
+		o.To, o.In = cli.Recipient(given.To)
 		o.Stale = wire.Time{}
 		var out wire.Object
 		return a.Do(cmd.Context(), http.MethodPut, objectPath(args[0]), o, &out, func() { a.Printf("%s %s is on the map\n", cli.Clean(out.Kind), cli.Clean(out.ID)) })
@@ -97,7 +99,7 @@ most.`,
 	return c
 }
 
-// findObject returns the object of an id, or a new marker.
+// findObject returns the object with the given ID, or a new marker if there is none.
 func findObject(a *cli.App, cmd *cobra.Command, id string) (wire.Object, error) {
 	c, err := a.Client()
 	var all wire.Objects
@@ -110,7 +112,8 @@ func findObject(a *cli.App, cmd *cobra.Command, id string) (wire.Object, error) 
 	return wire.Object{Kind: "marker"}, err
 }
 
-func pointsOf(args []string) (points [][]float64, err error) {
+// parsePoints parses arguments of the form LAT,LON, in degrees.
+func parsePoints(args []string) (points [][]float64, err error) {
 	for _, arg := range args {
 		first, second, _ := strings.Cut(arg, ",")
 		lat, err1 := strconv.ParseFloat(first, 64)
@@ -133,6 +136,7 @@ func objectRemoveCmd(a *cli.App) *cobra.Command {
 	}
 }
 
+// dryObject describes, for --dry-run, the object that "object delete" would delete.
 func dryObject(ctx context.Context, a *cli.App, args []string) (items []string, err error) {
 	all, err := cli.LookUp[wire.Objects](ctx, a, "/v1/objects")
 	for _, o := range all.Objects {

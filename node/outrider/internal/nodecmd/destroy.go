@@ -18,6 +18,7 @@ import (
 	"outrider/node/outrider/internal/datadir"
 )
 
+// DestroyCmd returns "outrider destroy", which erases the node's keys and data permanently.
 func DestroyCmd(a *cli.App) *cobra.Command {
 	var yes bool
 	c := &cobra.Command{
@@ -40,17 +41,17 @@ erase. An admin on another node should then revoke this one.`,
 	return a.WithDryRun(dryDestroy, c)
 }
 
-// destroyed is what the verb says as JSON.
-type destroyed struct {
+// destroyResult is the command's JSON output.
+type destroyResult struct {
 	Dir     string   `json:"dir"`
 	Node    string   `json:"node,omitempty"`
-	KeysMS  int64    `json:"keys_ms"` // until no key was left
+	KeysMS  int64    `json:"keys_ms"` // milliseconds until all keys were erased
 	Backups []string `json:"backups_destroyed,omitempty"`
 	Away    []string `json:"backups_out_of_reach,omitempty"`
-	Archive []string `json:"archive_folders,omitempty"`
-	Core    []string `json:"core,omitempty"`
+	Archive []string `json:"archive_folders,omitempty"` // unencrypted archives, which are not erased
+	Core    []string `json:"core,omitempty"`            // core servers that may still hold encrypted messages
 	Left    []string `json:"not_destroyed,omitempty"`
-	Others  []string `json:"other_files,omitempty"` // in the folder, and not the node's
+	Others  []string `json:"other_files,omitempty"` // files in the data directory that are not the node's
 }
 
 func destroy(ctx context.Context, a *cli.App, yes bool) error {
@@ -61,10 +62,10 @@ func destroy(ctx context.Context, a *cli.App, yes bool) error {
 	if _, err := os.Stat(dir); err != nil {
 		return &cli.Failure{Exit: cli.ExitMissing, Code: cli.CodeNoNode, Message: "there is no node in " + dir, Hint: "set the data directory with --dir"}
 	}
-	if !holdsNode(dir) { // a mistyped --dir must not cost somebody's files
+	if !holdsNode(dir) { // a mistyped --dir must not erase unrelated files
 		return &cli.Failure{Exit: cli.ExitMissing, Code: cli.CodeNoNode, Message: dir + " holds no node: nothing was touched", Hint: "set the data directory with --dir"}
 	}
-	out := destroyed{Dir: dir}
+	out := destroyResult{Dir: dir}
 	id, network := home.NameOf(dir)
 	out.Node = id
 	if !yes {
@@ -111,8 +112,7 @@ func destroy(ctx context.Context, a *cli.App, yes bool) error {
 	return err
 }
 
-// holdsNode reports whether a folder looks like a node's, also one that has lost
-// files.
+// holdsNode reports whether dir looks like a data directory, even one that has lost files.
 func holdsNode(dir string) bool {
 	if !errors.Is(home.Find(dir), home.ErrNotInitialised) {
 		return true
@@ -121,7 +121,8 @@ func holdsNode(dir string) bool {
 	return err == nil
 }
 
-// coreKeys are the node's keys at the core, which may lie outside its folder.
+// coreKeys returns the paths of the node's credentials for the core, which may be outside the
+// data directory.
 func coreKeys(dir string, c config.Core) (out []string) {
 	names := []string{c.SeedFile, c.KeyFile}
 	for _, w := range c.Ways() {
@@ -139,12 +140,13 @@ func coreKeys(dir string, c config.Core) (out []string) {
 	return out
 }
 
-// archiveTime is how long the node may take to say where archives are: a node
-// that hangs must not hold up its end.
-const archiveTime = 200 * time.Millisecond
+// archiveQueryTimeout bounds the request for the archive directories, so that a hung node
+// cannot delay its destruction.
+const archiveQueryTimeout = 200 * time.Millisecond
 
+// archiveFolders asks the running node where archives are written.
 func archiveFolders(ctx context.Context, a *cli.App) (out []string) {
-	ctx, cancel := context.WithTimeout(ctx, archiveTime)
+	ctx, cancel := context.WithTimeout(ctx, archiveQueryTimeout)
 	defer cancel()
 	h, err := healthOf(ctx, a)
 	if err != nil {
@@ -158,7 +160,8 @@ func archiveFolders(ctx context.Context, a *cli.App) (out []string) {
 	return out
 }
 
-func showDestroyed(a *cli.App, d destroyed) {
+// showDestroyed prints the result, including the data that the command could not erase.
+func showDestroyed(a *cli.App, d destroyResult) {
 	for _, b := range d.Backups {
 		a.Printf("destroyed the backup %s\n", cli.Clean(b))
 	}
@@ -185,6 +188,7 @@ func showDestroyed(a *cli.App, d destroyed) {
 	a.Printf("On a node with the admin key: outrider revoke node %s\n", cli.Clean(cmp.Or(d.Node, "NODE")))
 }
 
+// dryDestroy describes, for --dry-run, the node that would be destroyed.
 func dryDestroy(_ context.Context, a *cli.App, _ []string) ([]string, error) {
 	dir, err := a.Dir()
 	if err != nil || !holdsNode(dir) {

@@ -25,6 +25,8 @@ import (
 	"outrider/offline/compliance"
 )
 
+// DoctorCmd returns "outrider doctor", which diagnoses problems and repairs corrupt files. This
+// file gathers the input for the checks in package doctor.
 func DoctorCmd(a *cli.App) *cobra.Command {
 	var repair, forget bool
 	cmd := &cobra.Command{
@@ -77,26 +79,26 @@ func showDoctor(a *cli.App, found []doctor.Finding) {
 	}
 }
 
-// examine gathers what the doctor is to look at, and lets it look.
+// examine runs all checks on this node.
 func examine(ctx context.Context, a *cli.App) ([]doctor.Finding, error) {
-	e, err := surroundings(ctx, a)
+	e, err := doctorEnv(ctx, a)
 	if err != nil {
 		return nil, err
 	}
 	return doctor.Examine(ctx, e), nil
 }
 
-// surroundings are what the doctor is to look at.
-func surroundings(ctx context.Context, a *cli.App) (doctor.Env, error) {
+// doctorEnv gathers the checks' input from the data directory, the settings and the running node.
+func doctorEnv(ctx context.Context, a *cli.App) (doctor.Env, error) {
 	dir, err := a.Dir()
 	if err != nil {
 		return doctor.Env{}, err
 	}
-	e := doctor.Env{Dir: dir, File: filepath.Join(dir, config.FileName), Version: expectedVersion(dir, a.Version), Folder: folderOf(dir)}
+	e := doctor.Env{Dir: dir, File: filepath.Join(dir, config.FileName), Version: expectedVersion(dir, a.Version), Folder: inspectDataDir(dir)}
 	c, file, err := datadir.LoadSettings(a, "")
 	if err != nil {
 		c = config.Default()
-		if e.Mistakes = mistakesOf(err); file != "" {
+		if e.Mistakes = settingsErrors(err); file != "" {
 			e.File = file
 		}
 	}
@@ -105,7 +107,8 @@ func surroundings(ctx context.Context, a *cli.App) (doctor.Env, error) {
 	return e, nil
 }
 
-func mistakesOf(err error) (out []string) {
+// settingsErrors returns the messages of an error from loading the settings.
+func settingsErrors(err error) (out []string) {
 	var f *cli.Failure
 	if errors.As(err, &f) {
 		out = append(out, f.Message)
@@ -117,7 +120,8 @@ func mistakesOf(err error) (out []string) {
 	return []string{err.Error()}
 }
 
-func folderOf(dir string) doctor.Folder {
+// inspectDataDir describes the data directory without locking it.
+func inspectDataDir(dir string) doctor.Folder {
 	g := node.Look(dir)
 	f := doctor.Folder{Network: g.Network || g.Unread, Enrolled: g.Enrolled || g.Unread, Seeds: g.Seeds, Floor: g.Floor, Why: cmp.Or(g.Damage, g.Spoilt)}
 	f.PolicyDamage = g.PolicyDamage
@@ -138,7 +142,7 @@ func folderOf(dir string) doctor.Folder {
 	return f
 }
 
-// runningNode asks the node that has the folder, if one has.
+// runningNode collects the state of the node that runs on dir, if one does.
 func runningNode(ctx context.Context, a *cli.App, dir string) doctor.Running {
 	r := doctor.Running{Locked: home.Locked(dir), PID: cli.NodeProcess(ctx, dir)}
 	h, err := healthOf(ctx, a)
@@ -148,7 +152,7 @@ func runningNode(ctx context.Context, a *cli.App, dir string) doctor.Running {
 	case errors.As(err, &f) && f.Code == "no_permission":
 		r.Refused = true
 		return r
-	case errors.As(err, &f) && f.Exit == cli.ExitMissing: // a node from before this call
+	case errors.As(err, &f) && f.Exit == cli.ExitMissing: // an older node without /v1/health
 		h.Version = "too old to report its health"
 	default:
 		return r
@@ -186,7 +190,7 @@ func runningNode(ctx context.Context, a *cli.App, dir string) doctor.Running {
 	return r
 }
 
-// headOf is where the node says that an archive ends; nil if it does not.
+// headOf returns an archive's last record according to the node, or nil if the node does not know it.
 func headOf(h wire.HealthArchive) *compliance.Head {
 	hash, err := hex.DecodeString(h.Head)
 	if err != nil || len(hash) != 32 || h.Records == 0 {
@@ -195,7 +199,7 @@ func headOf(h wire.HealthArchive) *compliance.Head {
 	return &compliance.Head{N: h.Records, Hash: [32]byte(hash)}
 }
 
-// receiverOf asks the running node for its position receiver.
+// receiverOf asks the running node for the state of its GPS receiver.
 func receiverOf(ctx context.Context, a *cli.App) doctor.Position {
 	own := a.WhereHere(ctx)
 	p := doctor.Position{State: position.State(own.State), Fixed: -1}
@@ -205,8 +209,8 @@ func receiverOf(ctx context.Context, a *cli.App) doctor.Position {
 	return p
 }
 
-// endingsOf asks the running node whose certificates end. Guests and devices are
-// meant to.
+// endingsOf asks the running node for expiring certificates. It omits those of guests and
+// devices, which are meant to expire.
 func endingsOf(ctx context.Context, a *cli.App) (out []doctor.Ending) {
 	c, err := a.Client()
 	if err != nil {
@@ -216,7 +220,7 @@ func endingsOf(ctx context.Context, a *cli.App) (out []doctor.Ending) {
 	defer cancel()
 	var all wire.Enrolments
 	if _, err := c.Call(ctx, http.MethodGet, "/v1/network/enrolments", nil, &all); err != nil {
-		return nil // from before it could be asked, or in no network yet
+		return nil // an older node, or one without a network
 	}
 	for _, e := range all.Endings {
 		if e.Why != "guest" && e.Why != "login" {
@@ -226,7 +230,7 @@ func endingsOf(ctx context.Context, a *cli.App) (out []doctor.Ending) {
 	return out
 }
 
-// healthOf asks the running node for its figures.
+// healthOf fetches the running node's health data.
 func healthOf(ctx context.Context, a *cli.App) (h wire.Health, err error) {
 	c, err := a.Client()
 	if err != nil {
@@ -238,7 +242,7 @@ func healthOf(ctx context.Context, a *cli.App) (h wire.Health, err error) {
 	return h, err
 }
 
-// coreOf asks the running node for its way to the core.
+// coreOf asks the running node for the state of its connection to the core.
 func coreOf(ctx context.Context, a *cli.App) (out doctor.Core) {
 	c, err := a.Client()
 	if err != nil {
@@ -259,12 +263,12 @@ func coreOf(ctx context.Context, a *cli.App) (out doctor.Core) {
 	return doctor.Core{Told: true, Up: s.Up, Code: s.Code, Error: s.Error, Since: s.Reached.Time, Skew: time.Duration(s.SkewS) * time.Second, Full: s.Full}
 }
 
-// adminAdvice is what doctor has to say of the network's admins.
+// adminAdvice returns doctor's advice on the network's admins and root key.
 func adminAdvice(ctx context.Context, a *cli.App) []doctor.Finding {
 	ctx, cancel := context.WithTimeout(ctx, cli.AnswerTime)
 	defer cancel()
-	dir, _ := a.Dir()                                               // examine has found it
-	all, _ := cli.LookUp[wire.Admins](ctx, a, "/v1/network/admins") // of a node that does not answer the folder tells
+	dir, _ := a.Dir()                                               // examine has already checked this
+	all, _ := cli.LookUp[wire.Admins](ctx, a, "/v1/network/admins") // if the node does not answer, the data directory is used
 	known := doctor.Admins{RootHere: all.RootHere || admin.RootHere(dir), SecretStale: all.SecretStale}
 	for _, x := range all.Admins {
 		known.Here = known.Here || x.Here && !x.Removed

@@ -13,15 +13,15 @@ import (
 	"outrider/node/outrider/internal/cli"
 )
 
-// A notifier tells systemd how the node fares, by datagrams of the form
-// KEY=VALUE to the socket it names (sd_notify(3)). Without one it says nothing.
+// A notifier reports the node's state to systemd with KEY=VALUE datagrams (sd_notify(3)). It
+// does nothing if systemd has named no socket.
 type notifier struct {
 	socket string        // NOTIFY_SOCKET
-	period time.Duration // WATCHDOG_USEC; 0 when nobody watches
-	pid    string        // WATCHDOG_PID: whom the watchdog is for; empty is anybody
+	period time.Duration // WATCHDOG_USEC; 0 if there is no watchdog
+	pid    string        // WATCHDOG_PID, the process to be watched; empty means any
 }
 
-// watchdogMin keeps a mistaken setting from becoming a busy loop.
+// watchdogMin is the shortest period, so that a wrong setting cannot cause a busy loop.
 const watchdogMin = 100 * time.Millisecond
 
 func newNotifier(env func(string) string) notifier {
@@ -32,8 +32,8 @@ func newNotifier(env func(string) string) notifier {
 	return n
 }
 
-// tell sends a state. An abstract socket's name begins with @ here and with a
-// zero byte for the kernel; net knows that.
+// tell sends the given KEY=VALUE lines. Package net handles the leading @ of an abstract
+// socket's name.
 func (n notifier) tell(state ...string) error {
 	if n.socket == "" {
 		return nil
@@ -52,9 +52,8 @@ func (n notifier) tell(state ...string) error {
 	return nil
 }
 
-// watch tells the watchdog that the node lives, as long as alive says so, until
-// ctx ends. Each sign needs an answer of its own: a node whose agent hangs is
-// silent, and systemd starts it anew.
+// watch pings systemd's watchdog until ctx ends, each time only after alive has succeeded. If
+// the node hangs, the pings stop and systemd restarts it.
 func (n notifier) watch(ctx context.Context, pid int, alive func(context.Context) error, log *slog.Logger) {
 	if n.socket == "" || n.period == 0 || n.pid != "" && n.pid != strconv.Itoa(pid) {
 		return
@@ -82,8 +81,9 @@ func (n notifier) watch(ctx context.Context, pid int, alive func(context.Context
 	}
 }
 
-// alive asks the node on dir for its status through its own socket. The answer
-// has gone through the API and, once the node is whole, the agent's step.
+// alive returns a function that requests the status of the node on dir through its
+// socket. A response shows that the API works and, once the node has fully started, that the
+// mesh agent does too.
 func alive(dir string) func(context.Context) error {
 	c := cli.NewClient(dir)
 	return func(ctx context.Context) error {

@@ -12,6 +12,8 @@ import (
 	"outrider/node/outrider/internal/cli"
 )
 
+// PageCmd returns "outrider web", which shows the web app's addresses and manages its
+// certificate authority (CA).
 func PageCmd(a *cli.App) *cobra.Command {
 	var caFor, networkCA string
 	c := &cobra.Command{
@@ -44,6 +46,7 @@ that move between nodes.`,
 	return c
 }
 
+// describeWebApp applies --ca-for or --network-ca, if given, and prints how to reach the web app.
 func describeWebApp(ctx context.Context, a *cli.App, caFor, networkCA string) error {
 	var info wire.Page
 	show := func() { showPage(a, info) }
@@ -72,22 +75,24 @@ func describeWebApp(ctx context.Context, a *cli.App, caFor, networkCA string) er
 	return a.Do(ctx, http.MethodPost, "/v1/page/ca", wire.OpenCA{ForS: &seconds}, &info, show)
 }
 
+// showPage prints the web app's addresses and CAs, and a QR code of the CA download if that is
+// open, or else of the web app.
 func showPage(a *cli.App, p wire.Page) {
 	for _, u := range p.URLs {
 		a.Printf("web app      %s\n", cli.Clean(u))
 	}
 	showAuthority(a, "CA", p.CA)
-	to := ""
+	qrURL := ""
 	for _, u := range p.URLs {
 		if strings.HasPrefix(u, "https:") {
-			to = u
+			qrURL = u
 			break
 		}
 	}
 	for i, u := range p.CA.URLs {
 		a.Printf("CA download  %s until %s\n", cli.Clean(u), cli.When(p.CA.Until.Time))
 		if i == 0 {
-			to = u
+			qrURL = u
 		}
 	}
 	if len(p.Uncovered) > 0 {
@@ -105,7 +110,7 @@ func showPage(a *cli.App, p wire.Page) {
 		}
 		a.Printf("\n")
 	}
-	if to == "" {
+	if qrURL == "" {
 		where := "is off"
 		if len(p.URLs) > 0 {
 			where = "is for this machine only"
@@ -114,10 +119,10 @@ func showPage(a *cli.App, p wire.Page) {
 		a.Next("outrider config set page.listen 127.0.0.1 0.0.0.0")
 		return
 	}
-	a.ShowQR(to + "#") // QR codes of ours part at the #
+	a.ShowQR(qrURL + "#") // our QR encoder splits a link at its "#"
 }
 
-// showAuthority prints a CA with its fingerprints in the forms that devices show.
+// showAuthority prints a CA, labelled what, with its fingerprints in the forms that devices display.
 func showAuthority(a *cli.App, what string, ca wire.Authority) {
 	a.Printf("%-12s %s\n", what, cli.Clean(ca.Name))
 	pairs := strings.Split(ca.SHA256, ":")
@@ -127,6 +132,6 @@ func showAuthority(a *cli.App, what string, ca wire.Authority) {
 	}
 	a.Printf("SHA-256      %s\n", cli.Clean(strings.Join(pairs, ":")))
 	if ca.SHA1 != "" {
-		a.Printf("Windows      %s\n", cli.Clean(ca.SHA1)) // "Thumbprint" there
+		a.Printf("Windows      %s\n", cli.Clean(ca.SHA1)) // Windows calls this the thumbprint
 	}
 }

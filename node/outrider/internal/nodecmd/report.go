@@ -18,6 +18,7 @@ import (
 	"outrider/node/report"
 )
 
+// ReportCmd returns "outrider report", which collects redacted diagnostics in a zip file.
 func ReportCmd(a *cli.App) *cobra.Command {
 	var to string
 	var addresses bool
@@ -49,7 +50,7 @@ node need not be running. Review the file before sharing it.`,
 	return c
 }
 
-// writeReport makes the file in a folder and returns its path.
+// writeReport writes the report to a new file in the directory to, and returns its path.
 func writeReport(ctx context.Context, a *cli.App, to string, addresses bool) (string, error) {
 	dir, err := a.Dir()
 	if err != nil {
@@ -68,20 +69,20 @@ func writeReport(ctx context.Context, a *cli.App, to string, addresses bool) (st
 	if err != nil {
 		return "", &cli.Failure{Exit: cli.ExitSetup, Code: "not_written", Message: "report: " + err.Error()}
 	}
-	err = errors.Join(report.Write(f, now, parts), f.Sync(), f.Close()) // a drive is pulled out soon
+	err = errors.Join(report.Write(f, now, parts), f.Sync(), f.Close()) // sync, since the drive may be unplugged next
 	if err != nil {
 		err = errors.Join(&cli.Failure{Exit: cli.ExitSetup, Code: "not_written", Message: "report: " + err.Error(), Hint: "check the free space"}, os.Remove(path))
 	}
 	return path, err
 }
 
-// reportParts gathers the report. What cannot be had is told in its place.
+// reportParts gathers the report's files. A part that cannot be read contains the error instead.
 func reportParts(ctx context.Context, a *cli.App, dir string, now time.Time, addresses bool) ([]report.Part, error) {
-	e, err := surroundings(ctx, a)
+	e, err := doctorEnv(ctx, a)
 	if err != nil {
 		return nil, err
 	}
-	red := redactor(ctx, a, e, addresses)
+	red := newRedactor(ctx, a, e, addresses)
 	lines, err := report.Lines(dir)
 	if err != nil {
 		lines = append(lines, err.Error()...)
@@ -101,8 +102,7 @@ func reportParts(ctx context.Context, a *cli.App, dir string, now time.Time, add
 	}, nil
 }
 
-// reportSettings writes the settings anew: comments in the file are the
-// operator's own business.
+// reportSettings returns the settings re-encoded, which omits the operator's private comments.
 func reportSettings(a *cli.App) []byte {
 	c, _, err := datadir.LoadSettings(a, "")
 	if err != nil {

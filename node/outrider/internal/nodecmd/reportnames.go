@@ -16,9 +16,10 @@ import (
 	"outrider/node/report"
 )
 
-// redactor knows the names that may stand in a report: those of the settings, of
-// the machine, and of the people whom the node tells of without a password.
-func redactor(ctx context.Context, a *cli.App, e doctor.Env, addresses bool) *report.Redactor {
+// newRedactor returns a redactor for all the names that could appear in a report: those from
+// the settings and the machine, and those that the node reveals without a password. Host names
+// and addresses are kept if addresses is set.
+func newRedactor(ctx context.Context, a *cli.App, e doctor.Env, addresses bool) *report.Redactor {
 	r := &report.Redactor{Addresses: addresses}
 	r.Hide("folder", e.Dir)
 	r.Hide("node", e.Running.Radio.FailingDials...)
@@ -30,7 +31,7 @@ func redactor(ctx context.Context, a *cli.App, e doctor.Env, addresses bool) *re
 		r.Hide("folder", x.Folder)
 	}
 	for _, x := range e.Running.Endings {
-		_, name, _ := strings.Cut(x.Who, " ") // behind what it is
+		_, name, _ := strings.Cut(x.Who, " ") // Who is a kind followed by a name
 		r.Hide("user", name)
 	}
 	for _, g := range e.Folder.Policies {
@@ -51,7 +52,7 @@ func redactor(ctx context.Context, a *cli.App, e doctor.Env, addresses bool) *re
 	return r
 }
 
-// hidePeople asks the running node for names.
+// hidePeople adds the names of the running node, its network and its users to r.
 func hidePeople(ctx context.Context, a *cli.App, r *report.Redactor) {
 	c, err := a.Client()
 	if err != nil {
@@ -61,7 +62,7 @@ func hidePeople(ctx context.Context, a *cli.App, r *report.Redactor) {
 	defer cancel()
 	var s wire.Status
 	if _, err := c.Call(ctx, http.MethodGet, "/v1/status", nil, &s); err != nil {
-		return // it does not run: the log has no names all the same
+		return // the node is not running; its log contains no names anyway
 	}
 	r.Hide("node", s.Name)
 	if s.Network != nil {
@@ -79,6 +80,7 @@ func hidePeople(ctx context.Context, a *cli.App, r *report.Redactor) {
 	}
 }
 
+// hideHosts adds the machine's host name, and those in the settings, to r.
 func hideHosts(r *report.Redactor, e doctor.Env) {
 	c := e.Config
 	r.Hide("host", c.Page.AllowedHosts...)
@@ -95,7 +97,7 @@ func hideHosts(r *report.Redactor, e doctor.Env) {
 	}
 }
 
-// hostOf is the name in a URL or host:port, "" for an address.
+// hostOf returns the host name in a URL or host:port. It returns "" for an IP address or localhost.
 func hostOf(s string) string {
 	if !strings.Contains(s, "://") {
 		s = "any://" + s

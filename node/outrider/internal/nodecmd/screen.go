@@ -8,16 +8,15 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// A screen remembers what a terminal shows, so that only what differs is sent
-// again: a serial line of 9,600 baud carries 960 characters a second. It needs
-// three sequences of ECMA-48 (cursor position, erase display, erase line),
-// which every terminal since the VT100 knows.
+// A screen remembers what a terminal displays, so that only changes need to be sent: a 9,600
+// baud serial line carries 960 characters a second. It uses three ECMA-48 sequences (cursor
+// position, erase display, erase line), which every terminal since the VT100 supports.
 type screen struct {
 	lines         []string
 	width, height int
 }
 
-// paint returns what makes the terminal show lines.
+// paint returns the output that updates the terminal to show lines.
 func (s *screen) paint(lines []string, width, height int) string {
 	var b strings.Builder
 	if width != s.width || height != s.height {
@@ -32,15 +31,15 @@ func (s *screen) paint(lines []string, width, height int) string {
 		if i < len(lines) {
 			now = lines[i]
 		}
-		change(&b, i+1, []rune(was), []rune(now))
+		writeRowDiff(&b, i+1, []rune(was), []rune(now))
 	}
 	s.lines = append(s.lines[:0:0], lines...)
 	return b.String()
 }
 
-// change writes one row's difference: from the first character that differs
-// to the last, and an erasure if the row has become shorter.
-func change(b *strings.Builder, row int, was, now []rune) {
+// writeRowDiff writes the output that changes a row from was to now: the span that differs, and
+// an erase sequence if the row has become shorter.
+func writeRowDiff(b *strings.Builder, row int, was, now []rune) {
 	first := 0
 	for first < len(was) && first < len(now) && was[first] == now[first] {
 		first++
@@ -65,18 +64,19 @@ func isTerminal(f *os.File) bool {
 	return err == nil
 }
 
-// terminalSize returns columns and lines; a serial line knows neither.
+// terminalSize returns the terminal's columns and lines, or defaults if it reports none, as on
+// a serial line.
 func terminalSize(f *os.File) (width, height int) {
 	ws, err := unix.IoctlGetWinsize(int(f.Fd()), unix.TIOCGWINSZ)
 	if err != nil || ws.Col == 0 || ws.Row == 0 {
 		return serialWidth, serialHeight
 	}
-	return max(narrowest, int(ws.Col)), max(shortest, int(ws.Row))
+	return max(minWidth, int(ws.Col)), max(minHeight, int(ws.Row))
 }
 
-// rawMode takes keys one by one and unseen (termios(3)); back undoes it.
-// Signals stay with the terminal.
-func rawMode(f *os.File) (back func(), err error) {
+// rawMode turns off line buffering and echo (termios(3)), and returns a function that restores
+// them. Ctrl-C still sends a signal.
+func rawMode(f *os.File) (restore func(), err error) {
 	fd := int(f.Fd())
 	old, err := unix.IoctlGetTermios(fd, unix.TCGETS)
 	if err != nil {

@@ -20,14 +20,16 @@ import (
 	"outrider/node/outrider/internal/provision"
 )
 
-// newSupervisor makes the supervisor of the node on dir, without what it is to run here.
+// newSupervisor returns the supervisor of the node on dir, which runs updates on trial and
+// rolls them back. The caller supplies the function that runs the node in this process. file is
+// the settings file, if one was given.
 func newSupervisor(a *cli.App, dir, file string, log *slog.Logger) *boot.Guard {
 	g := &boot.Guard{
 		Dir: dir, Version: a.Version, Args: []string{"up", "--dir", dir}, Env: os.Environ(), Out: a.Out, Err: a.Err, Log: log,
 		Busy:    func() bool { return home.Locked(dir) },
 		Network: func() (identity.NetworkID, bool) { return home.NetworkOf(dir) },
 	}
-	g.Program, _ = os.Executable() // without it a trial cannot start, and says so
+	g.Program, _ = os.Executable() // on failure, a trial reports that it cannot start
 	if file != "" {
 		g.Args = append(g.Args, "--config", file)
 	}
@@ -43,7 +45,8 @@ func newSupervisor(a *cli.App, dir, file string, log *slog.Logger) *boot.Guard {
 	return g
 }
 
-// expectedVersion is that which the node on dir should have.
+// expectedVersion returns the version that the node on dir should run: that of an installed
+// update if it is newer than version.
 func expectedVersion(dir, version string) string {
 	s, _ := boot.Load(dir)
 	if updated := s.Setup().Version(); note.Newer(updated, version) {
@@ -52,7 +55,8 @@ func expectedVersion(dir, version string) string {
 	return version
 }
 
-// newBox is what the node needs of this program to report and to follow orders.
+// newBox returns the hooks through which the node restarts, reads and edits its settings, and
+// runs doctor, in order to report to admins and follow their orders.
 func newBox(a *cli.App, dir, file string, c config.Config, restart func()) fleet.Box {
 	return fleet.Box{
 		Restart: restart, Editor: provision.NewSettingsEditor(a, dir, file),
@@ -61,9 +65,9 @@ func newBox(a *cli.App, dir, file string, c config.Config, restart func()) fleet
 			return c, err
 		},
 		Examine: func(ctx context.Context) (out []note.Finding) {
-			e := doctor.Env{Dir: dir, File: filepath.Join(dir, config.FileName), Config: c, Version: a.Version, Folder: folderOf(dir), Running: runningNode(ctx, a, dir)}
+			e := doctor.Env{Dir: dir, File: filepath.Join(dir, config.FileName), Config: c, Version: a.Version, Folder: inspectDataDir(dir), Running: runningNode(ctx, a, dir)}
 			if _, _, err := datadir.LoadSettingsFile(a, file); err != nil {
-				e.Mistakes = mistakesOf(err)
+				e.Mistakes = settingsErrors(err)
 			}
 			for _, f := range doctor.Examine(ctx, e) {
 				out = append(out, note.Finding{ID: f.ID, Fault: f.Severity == doctor.Fault, Sentence: f.Sentence, Cure: f.Cure})

@@ -16,22 +16,24 @@ import (
 	"outrider/node/outrider/internal/cli"
 )
 
-// The screen when the terminal does not say its size: a serial line.
+// Screen sizes, in characters. serialWidth and serialHeight apply when the terminal reports no
+// size, as on a serial line.
 const (
 	serialWidth  = 80
 	serialHeight = 24
-	narrowest    = 40
-	shortest     = 16
-	roomy        = 20 // lines from which on groups are set apart
+	minWidth     = 40
+	minHeight    = 16
+	spacedHeight = 20 // height from which sections are separated by blank lines
 )
 
-// topSample is what one look at the node brought.
+// topSample is one snapshot of the node's statistics.
 type topSample struct {
 	at     time.Time
 	health wire.Health
 	links  []wire.Link
 }
 
+// TopCmd returns "outrider top", which shows live statistics.
 func TopCmd(a *cli.App) *cobra.Command {
 	var once bool
 	interval := 2
@@ -61,8 +63,8 @@ quit. --once prints one snapshot, with rates measured over one interval.`,
 	return c
 }
 
-// look asks the node.
-func lookTop(ctx context.Context, a *cli.App) (s topSample, err error) {
+// sampleTop fetches a snapshot from the node.
+func sampleTop(ctx context.Context, a *cli.App) (s topSample, err error) {
 	if s.health, err = healthOf(ctx, a); err != nil {
 		return s, err
 	}
@@ -78,9 +80,9 @@ func lookTop(ctx context.Context, a *cli.App) (s topSample, err error) {
 	return s, err
 }
 
-// topPlain writes pictures one after the other, for files and programs.
+// topPlain prints one snapshot after another without cursor control, for files and programs.
 func topPlain(ctx context.Context, a *cli.App, pause time.Duration, once bool) error {
-	before, err := lookTop(ctx, a)
+	before, err := sampleTop(ctx, a)
 	if err != nil {
 		return err
 	}
@@ -90,14 +92,14 @@ func topPlain(ctx context.Context, a *cli.App, pause time.Duration, once bool) e
 			return nil
 		case <-time.After(pause):
 		}
-		now, err := lookTop(ctx, a)
+		now, err := sampleTop(ctx, a)
 		if err != nil {
 			return err
 		}
 		if a.JSON {
 			err = a.Emit(now.health)
 		} else {
-			for _, line := range picture(before, now, serialWidth, 0) {
+			for _, line := range renderTop(before, now, serialWidth, 0) {
 				a.Printf("%s\n", strings.TrimRight(line, " "))
 			}
 			err = a.WriteErr
@@ -109,34 +111,34 @@ func topPlain(ctx context.Context, a *cli.App, pause time.Duration, once bool) e
 	}
 }
 
-// topScreen keeps a terminal up to date until q or an end of the node.
+// topScreen redraws the terminal until the user quits or the node stops answering.
 func topScreen(ctx context.Context, a *cli.App, pause time.Duration) error {
 	in, ok1 := a.In.(*os.File)
 	out, ok2 := a.Out.(*os.File)
 	if !ok1 || !ok2 || !isTerminal(in) || !isTerminal(out) {
 		return &cli.Failure{Exit: cli.ExitUsage, Code: "no_terminal", Message: "top needs a terminal", Next: "outrider top --once"}
 	}
-	before, err := lookTop(ctx, a)
+	before, err := sampleTop(ctx, a)
 	if err != nil {
 		return err
 	}
-	back, err := rawMode(in)
+	restore, err := rawMode(in)
 	if err != nil {
 		return fmt.Errorf("terminal: %w", err)
 	}
 	s := &screen{}
 	defer func() {
-		a.Printf("\x1b[%d;1H\r\n", max(1, s.height)) // below the picture
-		back()
+		a.Printf("\x1b[%d;1H\r\n", max(1, s.height)) // move the cursor below the display
+		restore()
 	}()
 	for now := before; ctx.Err() == nil; {
 		w, h := terminalSize(out)
-		a.Printf("%s", s.paint(picture(before, now, w, h), w, h))
-		if a.WriteErr != nil || quits(ctx, in, now.at.Add(pause)) {
+		a.Printf("%s", s.paint(renderTop(before, now, w, h), w, h))
+		if a.WriteErr != nil || waitForQuit(ctx, in, now.at.Add(pause)) {
 			return a.WriteErr
 		}
 		before = now
-		if now, err = lookTop(ctx, a); err != nil {
+		if now, err = sampleTop(ctx, a); err != nil {
 			if ctx.Err() != nil {
 				return nil
 			}
@@ -146,24 +148,24 @@ func topScreen(ctx context.Context, a *cli.App, pause time.Duration) error {
 	return nil
 }
 
-// quits waits for the next look, and tells whether q or Ctrl-C was typed
-// meanwhile.
-func quits(ctx context.Context, in *os.File, until time.Time) bool {
-	const glance = 200 * time.Millisecond // so that a signal is heeded at once
+// waitForQuit waits until the given time, and reports whether q or Ctrl-C was typed or ctx
+// ended meanwhile.
+func waitForQuit(ctx context.Context, in *os.File, until time.Time) bool {
+	const pollInterval = 200 * time.Millisecond // short, so that cancellation is noticed promptly
 	for ctx.Err() == nil {
 		left := time.Until(until)
 		if left <= 0 {
 			return false
 		}
 		fds := []unix.PollFd{{Fd: int32(in.Fd()), Events: unix.POLLIN}}
-		n, err := unix.Poll(fds, int(min(left, glance).Milliseconds())+1)
+		n, err := unix.Poll(fds, int(min(left, pollInterval).Milliseconds())+1)
 		if err != nil || n == 0 {
 			continue // interrupted, or nothing typed
 		}
 		var b [16]byte
 		got, err := in.Read(b[:])
 		if err != nil || got == 0 {
-			return true // the line is gone
+			return true // the terminal was disconnected
 		}
 		if strings.ContainsAny(string(b[:got]), "qQ\x03") {
 			return true
@@ -172,9 +174,9 @@ func quits(ctx context.Context, in *os.File, until time.Time) bool {
 	return true
 }
 
-// picture draws lines of at most width-1 characters; with a height it leaves
-// out neighbours that find no room.
-func picture(before, now topSample, width, height int) []string {
+// renderTop formats the display as lines of at most width-1 characters, with rates measured
+// from before to now. If height is not 0, it omits the neighbours that do not fit.
+func renderTop(before, now topSample, width, height int) []string {
 	h, took := now.health, now.at.Sub(before.at).Seconds()
 	lines := []string{
 		fmt.Sprintf("%s  up %s  outrider %s", contactText(h), duration(h.UptimeS), cli.Clean(h.Version)),
@@ -196,8 +198,8 @@ func picture(before, now topSample, width, height int) []string {
 	}
 	lines = append(lines, "", fmt.Sprintf("%-14s %-4s %9s %9s  %s", "NEIGHBOUR", "", "in/s", "out/s", "address"))
 	foot := fmt.Sprintf("q quits  refused %d  foreign %d  again %d", h.Refused+h.Crowded, h.Foreign, h.Counters.Duplicates)
-	rows := neighbours(before, now, took)
-	if height > 0 && height < roomy {
+	rows := neighbourRows(before, now, took)
+	if height > 0 && height < spacedHeight {
 		lines = slices.DeleteFunc(lines, func(l string) bool { return l == "" })
 	}
 	if room := height - len(lines) - 1; height > 0 && len(rows) > room {
@@ -213,8 +215,9 @@ func picture(before, now topSample, width, height int) []string {
 	return lines
 }
 
-// neighbours are the rows of single nodes, those in contact first.
-func neighbours(before, now topSample, took float64) (rows []string) {
+// neighbourRows returns one row for each neighbour, those in contact first. took is the seconds
+// between the samples.
+func neighbourRows(before, now topSample, took float64) (rows []string) {
 	was := map[string]wire.Link{}
 	for _, l := range before.links {
 		was[l.Node] = l
@@ -250,6 +253,7 @@ func contactText(h wire.Health) string {
 	return cli.Plural(n, "contact", "contacts")
 }
 
+// floorText returns a warning if the clock is earlier than a time that the node knows to have passed.
 func floorText(h wire.Health) string {
 	if h.Clock.BelowFloor {
 		return " WRONG"
@@ -257,7 +261,7 @@ func floorText(h wire.Health) string {
 	return ""
 }
 
-// rate is bytes per second since the look before.
+// rate formats the growth of a byte counter, per second.
 func rate(now, before uint64, seconds float64) string {
 	if seconds <= 0 || now <= before {
 		return "-"
@@ -265,7 +269,7 @@ func rate(now, before uint64, seconds float64) string {
 	return cli.BytesText(int64(float64(now-before) / seconds))
 }
 
-// duration writes seconds in at most seven characters.
+// duration formats seconds in at most seven characters.
 func duration(s int64) string {
 	switch {
 	case s < 60:

@@ -15,11 +15,11 @@ import (
 	"outrider/offline/deeplink"
 )
 
-// givenFlags are the flags of policy show and policy apply.
-type givenFlags struct{ passwordFile string }
+// linkInputFlags holds the flags that "policy show" and "policy apply" share.
+type linkInputFlags struct{ passwordFile string }
 
 func policyApplyCmd(a *cli.App) *cobra.Command {
-	var f givenFlags
+	var f linkInputFlags
 	c := &cobra.Command{
 		Use:   "apply LINK|FILE|-",
 		Short: "Apply an exported policy on this node",
@@ -35,15 +35,17 @@ those of one kind, the highest version applies.`,
 		Args:        cobra.ExactArgs(1),
 		Annotations: cli.Exits(cli.ExitRefused, cli.ExitMissing, cli.ExitConflict, cli.ExitBusy, cli.ExitSetup),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return policyGiven(cmd.Context(), a, args[0], f, "/v1/configs/apply", func(v wire.OpenedConfig) { showApplied(a, v) })
+			return submitPolicyLink(cmd.Context(), a, args[0], f, "/v1/configs/apply", func(v wire.OpenedConfig) { showApplied(a, v) })
 		},
 	}
 	cli.PasswordFlag(c, &f.passwordFile, "password-file", "the policy link's password")
 	return c
 }
 
-// policyGiven hands a link to the node, running or not.
-func policyGiven(ctx context.Context, a *cli.App, arg string, f givenFlags, path string, show func(wire.OpenedConfig)) error {
+// submitPolicyLink reads an exported policy from arg, posts it to the API route path, and
+// prints the result with show. It works whether or not the node is running. A config link (an
+// admin's signed change of another kind) is passed to openConfigLink.
+func submitPolicyLink(ctx context.Context, a *cli.App, arg string, f linkInputFlags, path string, show func(wire.OpenedConfig)) error {
 	given, file, err := readConfig(a, arg, f.passwordFile == "")
 	if err != nil {
 		return err
@@ -76,8 +78,9 @@ func policyGiven(ctx context.Context, a *cli.App, arg string, f givenFlags, path
 	return a.Answer(raw, func() { show(v) })
 }
 
-// readConfig takes a config from an argument: a link, - for standard input, or
-// the name of a file or picture.
+// readConfig reads an exported policy from arg: a link, "-" for standard input, or the name of
+// a file or picture. file reports whether it came as a file, which outranks a link. alone is
+// set if no password file was given.
 func readConfig(a *cli.App, arg string, alone bool) (found deeplink.Found, file bool, err error) {
 	switch {
 	case arg == "-":
@@ -96,6 +99,7 @@ func readConfig(a *cli.App, arg string, alone bool) (found deeplink.Found, file 
 	return found, file, err
 }
 
+// showOpened prints a verified policy, and what applying it would change.
 func showOpened(a *cli.App, v wire.OpenedConfig) {
 	a.Printf("group %s, version %d, of network %s\n", cli.Clean(v.Group), v.Sequence, cli.Clean(v.NetworkName))
 	a.Printf("signed by an admin of this network (%s)\n", cli.Clean(v.Issuer))
@@ -103,7 +107,7 @@ func showOpened(a *cli.App, v wire.OpenedConfig) {
 	if !v.Expires.IsZero() {
 		a.Printf("expires    %s\n", cli.When(v.Expires.Time))
 	}
-	showSwitches(a, v.Config)
+	showOptions(a, v.Config)
 	a.Printf("\nApplied here:\n")
 	showChanges(a, v)
 }
@@ -152,5 +156,5 @@ func policyShowCmd(a *cli.App) *cobra.Command {
 
 // Preview prints what an exported policy would change.
 func Preview(ctx context.Context, a *cli.App, source, passwordFile string) error {
-	return policyGiven(ctx, a, source, givenFlags{passwordFile: passwordFile}, "/v1/configs/read", func(v wire.OpenedConfig) { showOpened(a, v) })
+	return submitPolicyLink(ctx, a, source, linkInputFlags{passwordFile: passwordFile}, "/v1/configs/read", func(v wire.OpenedConfig) { showOpened(a, v) })
 }

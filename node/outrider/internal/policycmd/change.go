@@ -13,6 +13,7 @@ import (
 	"outrider/node/outrider/internal/cli"
 )
 
+// policyBackCmd returns "policy undo".
 func policyBackCmd(a *cli.App) *cobra.Command {
 	var f policyFlags
 	c := &cobra.Command{
@@ -32,7 +33,7 @@ last 400 versions, whichever admin issued them.`,
 					return cli.UsageError("VERSION %q: give a number from outrider policy list", cli.Shorten(args[1]))
 				}
 			}
-			f.isNew = true // only a group that has had versions can go back
+			f.isNew = true // skip the new-group question: only an existing group can be undone
 			return policyIssue(cmd.Context(), a, wire.NewConfig{Group: args[0], Back: &version, Push: true}, f)
 		},
 	}
@@ -40,27 +41,28 @@ last 400 versions, whichever admin issued them.`,
 	return c
 }
 
-// signFlags are those of every verb that signs a policy.
+// signFlags adds the flags of every command that signs a policy.
 func signFlags(c *cobra.Command, f *policyFlags) {
 	c.Flags().BoolVar(&f.dryRun, "dry-run", false, "show what would change and for whom, and change nothing")
 	cli.PasswordFlag(c, &f.adminFile, "admin-password-file", "the admin password")
 }
 
-// foresee says what a version will change, before the password is asked for. It asks
-// about a new group that has nearly the name of another, if a person is typing.
-func foresee(ctx context.Context, a *cli.App, c *cli.Client, q wire.NewConfig, f policyFlags) error {
+// previewChanges prints what the new policy version would change, before the admin password is
+// requested. In interactive use, it asks for confirmation before creating a group whose name
+// resembles another's.
+func previewChanges(ctx context.Context, a *cli.App, c *cli.Client, q wire.NewConfig, f policyFlags) error {
 	q.DryRun = true
 	var v wire.IssuedConfig
 	raw, err := c.Call(ctx, http.MethodPost, "/v1/configs", q, &v)
 	if err != nil {
 		return err
 	}
-	said := changesText(v)
+	changes := changesText(v)
 	if f.dryRun {
-		return a.Answer(raw, func() { a.Printf("%snothing was changed\n", said) })
+		return a.Answer(raw, func() { a.Printf("%snothing was changed\n", changes) })
 	}
 	if !a.JSON {
-		fmt.Fprint(a.Err, said)
+		fmt.Fprint(a.Err, changes)
 	}
 	if v.Like == "" || f.isNew || f.adminFile != "" {
 		return nil

@@ -13,7 +13,7 @@ import (
 	"outrider/offline/typed"
 )
 
-// blockedGuests is the security group that a block puts a guest into.
+// blockedGuests is the security group to which blocked guests are added.
 const blockedGuests = "blocked-guests"
 
 func policyGuestsCmd(a *cli.App) *cobra.Command {
@@ -45,18 +45,20 @@ whose policy has --guests off and is sent over the mesh like any other.`,
 		},
 	}
 	c.AddCommand(
-		guestVerb(a, "block", "Block a guest's messages and calls",
+		guestCommand(a, "block", "Block a guest's messages and calls",
 			"Block sends a policy that stops the guest's messages and calls. What they send\nmeanwhile is withheld. To remove a guest permanently: outrider revoke user.",
 			func(q *wire.NewConfig, id string) {
 				q.Add, q.Settings = []string{id}, map[string]string{"guests": policy.Off}
 			}),
-		guestVerb(a, "unblock", "Unblock a guest",
+		guestCommand(a, "unblock", "Unblock a guest",
 			"Unblock sends a policy that lets the guest write again. Withheld messages appear.",
 			func(q *wire.NewConfig, id string) { q.Remove = []string{id} }))
 	return c
 }
 
-func guestVerb(a *cli.App, name, short, long string, change func(q *wire.NewConfig, id string)) *cobra.Command {
+// guestCommand returns a command that issues a new policy for blockedGuests. change edits the
+// request, given the guest's user ID.
+func guestCommand(a *cli.App, name, short, long string, change func(q *wire.NewConfig, id string)) *cobra.Command {
 	f := policyFlags{isNew: true}
 	c := &cobra.Command{
 		Use: name + " GUEST", Short: short, Long: long,

@@ -1,4 +1,5 @@
-// Package policycmd implements "outrider policy".
+// Package policycmd implements "outrider policy" ([PolicyCmd]). A policy is a set of rules that
+// an admin signs for a security group; the API calls it a config.
 package policycmd
 
 import (
@@ -18,22 +19,23 @@ import (
 	"outrider/offline/deeplink"
 )
 
-// policyFileMax is the most read of a file or of standard input: the largest
-// frame there is, as text.
+// policyFileMax is the most bytes read from a file or standard input. It fits the largest
+// policy as text.
 const policyFileMax = 128 << 10
 
-// policyFlags are the flags of config new and config push.
+// policyFlags holds the flags of the commands that issue a policy.
 type policyFlags struct {
 	members, add, remove    []string
-	clear                   []string
+	clear                   []string // --in-the-clear
 	rooms, networkRooms     []string
 	compliance, ttl, maxAge string
 	adminFile, passwordFile string
 	out, qrFile             string
-	open, again, noQR       bool
+	open, again, noQR       bool // open is --no-password
 	dryRun, isNew           bool
 }
 
+// PolicyCmd returns "outrider policy" with all its subcommands.
 func PolicyCmd(a *cli.App) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "policy",
@@ -47,6 +49,7 @@ The node need not be running.`,
 	return c
 }
 
+// policyNewCmd returns "policy export".
 func policyNewCmd(a *cli.App) *cobra.Command {
 	var f policyFlags
 	c := &cobra.Command{
@@ -93,6 +96,7 @@ one day if it names an archive user. --again reprints the newest link.`,
 	return c
 }
 
+// policyPushCmd returns "policy set".
 func policyPushCmd(a *cli.App) *cobra.Command {
 	var f policyFlags
 	c := &cobra.Command{
@@ -121,6 +125,7 @@ It shows what will change, and for whom, before asking for the password.`,
 	return c
 }
 
+// policyExpireCmd returns "policy withdraw".
 func policyExpireCmd(a *cli.App) *cobra.Command {
 	var f policyFlags
 	c := &cobra.Command{
@@ -140,13 +145,14 @@ then follow their other groups, or "default". You can issue a new version later.
 	return c
 }
 
+// issueFlags adds the flags that "policy export" and "policy set" share.
 func issueFlags(c *cobra.Command, f *policyFlags) {
 	fl := c.Flags()
 	fl.StringSliceVar(&f.members, "member", nil, "a member's name or id (repeatable); replaces the member list")
 	fl.StringSliceVar(&f.add, "add", nil, "add a member, by name or id")
 	fl.StringSliceVar(&f.remove, "remove", nil, "remove a member, by name or id")
 	fl.BoolVar(&f.isNew, "new", false, "create the group without asking, even if another has a similar name")
-	switchFlags(c)
+	optionFlags(c)
 	fl.StringArrayVar(&f.rooms, "room", nil, "title of a room for all members (repeatable); rooms not listed are frozen; none for no room")
 	fl.StringArrayVar(&f.networkRooms, "network-room", nil, "like --room, for everyone in the network")
 	fl.StringArrayVar(&f.clear, "in-the-clear", nil, "title of such a room that feeds may forward unencrypted (repeatable); replaces the list; none for no room")
@@ -156,10 +162,10 @@ func issueFlags(c *cobra.Command, f *policyFlags) {
 	signFlags(c, f)
 }
 
-// request turns flags into what is asked of the API.
+// request converts the flags to the API request for a group's next policy version.
 func (f policyFlags) request(cmd *cobra.Command, group string) (q wire.NewConfig, err error) {
 	q = wire.NewConfig{Group: group, Members: f.members, Add: f.add, Remove: f.remove, Open: f.open, Again: f.again, Rooms: orNone(f.rooms), NetworkRooms: orNone(f.networkRooms), Clear: orNone(f.clear)}
-	if q.Settings, err = switchesAsked(cmd); err != nil {
+	if q.Settings, err = givenOptions(cmd); err != nil {
 		return q, err
 	}
 	if cmd.Flags().Changed("compliance") {
@@ -185,7 +191,8 @@ func (f policyFlags) request(cmd *cobra.Command, group string) (q wire.NewConfig
 	return q, nil
 }
 
-// orNone makes the word none an empty list, which unlike nil changes what was before.
+// orNone converts the single value "none" to an empty list, which clears the previous value. A
+// nil list keeps it.
 func orNone(titles []string) []string {
 	if len(titles) == 1 && titles[0] == "none" {
 		return []string{}
@@ -193,6 +200,7 @@ func orNone(titles []string) []string {
 	return titles
 }
 
+// policyNew checks the flags of "policy export" and issues the policy.
 func policyNew(a *cli.App, cmd *cobra.Command, group string, f policyFlags) error {
 	q, err := f.request(cmd, group)
 	switch {
@@ -208,7 +216,7 @@ func policyNew(a *cli.App, cmd *cobra.Command, group string, f policyFlags) erro
 	return policyIssue(cmd.Context(), a, q, f)
 }
 
-// policyIssue asks for the passwords, issues, and shows what came of it.
+// policyIssue previews a policy, asks for the passwords, has it signed, and prints the result.
 func policyIssue(ctx context.Context, a *cli.App, q wire.NewConfig, f policyFlags) error {
 	c, done, err := provision.PolicyClient(ctx, a)
 	if err != nil {
@@ -216,7 +224,7 @@ func policyIssue(ctx context.Context, a *cli.App, q wire.NewConfig, f policyFlag
 	}
 	defer done()
 	if !q.Again {
-		if err := foresee(ctx, a, c, q, f); err != nil || f.dryRun {
+		if err := previewChanges(ctx, a, c, q, f); err != nil || f.dryRun {
 			return err
 		}
 		admin, err := a.Password(ctx, f.adminFile, "Admin password")
@@ -237,14 +245,14 @@ func policyIssue(ctx context.Context, a *cli.App, q wire.NewConfig, f policyFlag
 	if err != nil {
 		return err
 	}
-	if err := writeCarriers(v, f); err != nil {
+	if err := writePolicyFiles(v, f); err != nil {
 		return err
 	}
 	return a.Answer(raw, func() { showIssued(a, v, f) })
 }
 
-// writeCarriers writes the file and the code that were asked for.
-func writeCarriers(v wire.IssuedConfig, f policyFlags) error {
+// writePolicyFiles writes the policy to the files named by --out and --qr-file, if any.
+func writePolicyFiles(v wire.IssuedConfig, f policyFlags) error {
 	if f.out == "" && f.qrFile == "" {
 		return nil
 	}
@@ -274,7 +282,7 @@ func showIssued(a *cli.App, v wire.IssuedConfig, f policyFlags) {
 		return
 	case v.Pushed:
 		a.Printf("version %d of group %s is sent to every node over the mesh\n", v.Sequence, cli.Clean(v.Group))
-		showSwitches(a, v.Config)
+		showOptions(a, v.Config)
 		return
 	}
 	a.Printf("version %d of group %s, to be used on a node of this network with: outrider policy apply\n\n%s\n\n", v.Sequence, cli.Clean(v.Group), cli.Clean(v.Link))
@@ -288,7 +296,7 @@ func showIssued(a *cli.App, v wire.IssuedConfig, f policyFlags) {
 		a.Printf("password   none: only nodes of this network can open it\n")
 	}
 	a.Printf("expires    %s\n", cli.When(v.Expires.Time))
-	showSwitches(a, v.Config)
+	showOptions(a, v.Config)
 	if f.out != "" {
 		a.Printf("file       %s\n", cli.Clean(f.out))
 	}
@@ -298,10 +306,11 @@ func showIssued(a *cli.App, v wire.IssuedConfig, f policyFlags) {
 	a.Printf("It has no effect until it is applied. To send it to all nodes: outrider policy set %s\n", cli.Clean(v.Group))
 }
 
-func showSwitches(a *cli.App, v wire.Config) {
+// showOptions prints a policy's options, members, rooms and archive user.
+func showOptions(a *cli.App, v wire.Config) {
 	word := map[bool]string{true: "on", false: "off"}
 	a.Printf("files      %s\nlocation   %s\n", word[v.Files], word[v.Location])
-	for _, says := range switchesSet(v) {
+	for _, says := range optionSentences(v) {
 		a.Printf("rule       %s\n", cli.Clean(says))
 	}
 	if v.Group == "default" {
@@ -365,7 +374,7 @@ func policyList(ctx context.Context, a *cli.App) error {
 		return err
 	}
 	defer done()
-	c.Token = "" // the operator's view, whoever is logged in
+	c.Token = "" // get the operator's view, even if a user is logged in
 	var p wire.Policy
 	var i wire.IssuedConfigs
 	all := map[string]json.RawMessage{}
@@ -398,7 +407,7 @@ func showPolicies(a *cli.App, list []wire.Config, readers []wire.ConfigUser) {
 		if c.Group != "default" {
 			who = memberNames(c.Members)
 		}
-		rows = append(rows, []string{c.Group, fmt.Sprint(c.Sequence), c.Source, onWord[c.Files], onWord[c.Location], dateText(c), who})
+		rows = append(rows, []string{c.Group, fmt.Sprint(c.Sequence), c.Source, onWord[c.Files], onWord[c.Location], expiryText(c), who})
 	}
 	a.TableOr("no policy applies here: everything is allowed", []string{"GROUP", "VERSION", "SOURCE", "FILES", "LOCATION", "DATE", "MEMBERS"}, rows)
 	for _, r := range readers {
@@ -406,7 +415,7 @@ func showPolicies(a *cli.App, list []wire.Config, readers []wire.ConfigUser) {
 	}
 	for _, c := range list {
 		showDefaultRooms(a, c)
-		for _, says := range switchesSet(c) {
+		for _, says := range optionSentences(c) {
 			a.Printf("%s in group %s\n", cli.Clean(says), cli.Clean(c.Group))
 		}
 		if c.Conflict {
@@ -421,8 +430,8 @@ func showPolicies(a *cli.App, list []wire.Config, readers []wire.ConfigUser) {
 	}
 }
 
-// dateText says how old a config in force is.
-func dateText(c wire.Config) string {
+// expiryText says when a policy expires, or how long ago it did.
+func expiryText(c wire.Config) string {
 	switch {
 	case c.Expires.IsZero():
 		return "no expiry"
@@ -449,7 +458,7 @@ func showIssuedList(a *cli.App, list []wire.IssuedConfig) {
 	a.Table([]string{"GROUP", "VERSION", "AS", "FILES", "LOCATION", "ISSUED", ""}, rows)
 }
 
-// FormerCommands are the released spellings of the policy commands.
+// FormerCommands returns the policy commands under the names that earlier releases gave them.
 func FormerCommands(a *cli.App) []*cobra.Command {
 	return []*cobra.Command{
 		cli.Former("new", policyNewCmd(a)), cli.Former("push", policyPushCmd(a)), cli.Former("back", policyBackCmd(a)), cli.Former("expire", policyExpireCmd(a)),

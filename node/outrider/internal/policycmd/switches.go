@@ -11,8 +11,8 @@ import (
 	"outrider/offline/policy"
 )
 
-// switchFlags gives a verb a flag for each switch.
-func switchFlags(c *cobra.Command) {
+// optionFlags adds a flag to c for each policy option in policy.Table.
+func optionFlags(c *cobra.Command) {
 	for _, s := range policy.Table {
 		if s.Kind() == policy.Lines {
 			c.Flags().StringArray(s.Name, nil, s.Help)
@@ -22,8 +22,9 @@ func switchFlags(c *cobra.Command) {
 	}
 }
 
-// switchesAsked are the values of the flags that were given, checked before any password is asked for.
-func switchesAsked(c *cobra.Command) (map[string]string, error) {
+// givenOptions returns the values of the option flags that were given, by name. It validates
+// them, so that a mistake is found before any password is requested.
+func givenOptions(c *cobra.Command) (map[string]string, error) {
 	asked := map[string]string{}
 	for _, s := range policy.Table {
 		value := c.Flag(s.Name).Value.String()
@@ -49,8 +50,9 @@ func switchesAsked(c *cobra.Command) (map[string]string, error) {
 	return asked, nil
 }
 
-// switchesSet says what a version sets, but for files and positions, which are always shown.
-func switchesSet(v wire.Config) (sentences []string) {
+// optionSentences describes each option that a policy sets, except files and location, which
+// callers always show.
+func optionSentences(v wire.Config) (sentences []string) {
 	for _, s := range policy.Table {
 		if value, set := v.Settings[s.Name]; set && s.Name != "files" && s.Name != "location" {
 			sentences = append(sentences, s.Sentence(value))

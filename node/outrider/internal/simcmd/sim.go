@@ -1,4 +1,5 @@
-// Package simcmd implements "outrider sim".
+// Package simcmd implements "outrider sim" ([SimCmd]), which replays a contact trace through
+// the routing code in virtual time. The simulator itself is package mesh/sim.
 package simcmd
 
 import (
@@ -17,7 +18,7 @@ import (
 	"outrider/node/outrider/internal/cli"
 )
 
-// simLong has an exercise of one's own as an example; a test plays it.
+// simLong is the help text. A test runs the example in it.
 const simLong = `Sim replays a contact trace through the real routing code, in virtual time, and
 reports what arrives, how long it takes and what it costs on the air. It needs
 no node and no network, and the same --seed gives the same result everywhere.
@@ -71,6 +72,7 @@ type simFlags struct {
 	every, rooms           int
 }
 
+// SimCmd returns "outrider sim".
 func SimCmd(a *cli.App) *cobra.Command {
 	var f simFlags
 	c := &cobra.Command{
@@ -118,7 +120,7 @@ func runSimulation(ctx context.Context, a *cli.App, f simFlags) error {
 	if err != nil {
 		return err
 	}
-	if o.From, o.Until, err = window(t, f.from, f.until); err != nil {
+	if o.From, o.Until, err = parseWindow(t, f.from, f.until); err != nil {
 		return err
 	}
 	o.Progress = simProgress(a, o.From, o.Until)
@@ -133,7 +135,7 @@ func runSimulation(ctx context.Context, a *cli.App, f simFlags) error {
 	return a.WriteErr
 }
 
-// simFiles reads the trace and the workload.
+// simFiles reads the trace and the workload. Without --load, it generates a workload from the seed.
 func simFiles(a *cli.App, f simFlags) (t *trace.Trace, load []trace.Message, err error) {
 	defer func() {
 		if err == nil {
@@ -150,7 +152,8 @@ func simFiles(a *cli.App, f simFlags) (t *trace.Trace, load []trace.Message, err
 	return t, load, err
 }
 
-// readFile reads a file or standard input; what is wrong in it gets its name.
+// readFile calls read on a file, or on standard input if path is "-". A parse error is prefixed
+// with path.
 func readFile(a *cli.App, path string, read func(io.Reader) error) error {
 	in := io.NopCloser(a.In)
 	if path != "-" {
@@ -169,8 +172,9 @@ func readFile(a *cli.App, path string, read func(io.Reader) error) error {
 	return nil
 }
 
-// window reads --from and --until.
-func window(t *trace.Trace, from, until string) (first, last time.Duration, err error) {
+// parseWindow returns the span of the trace to replay. from and until are each empty, an offset
+// from the trace's start, or a time in the trace's own format.
+func parseWindow(t *trace.Trace, from, until string) (first, last time.Duration, err error) {
 	first, last = t.Span()
 	begin := first
 	for _, f := range []struct {
@@ -195,7 +199,8 @@ func window(t *trace.Trace, from, until string) (first, last time.Duration, err 
 	return first, last, nil
 }
 
-// simProgress shows on a terminal how far a run is.
+// simProgress returns a function that shows the simulation's progress, or nil if the output is
+// JSON or not a terminal.
 func simProgress(a *cli.App, from, until time.Duration) func(time.Duration) {
 	f, ok := a.Err.(*os.File)
 	if a.JSON || !ok || !term.IsTerminal(int(f.Fd())) {
@@ -211,7 +216,7 @@ func simProgress(a *cli.App, from, until time.Duration) func(time.Duration) {
 	}
 }
 
-// clockText writes a time as hours and minutes.
+// clockText formats a duration as hours and minutes.
 func clockText(d time.Duration) string {
 	return fmt.Sprintf("%d:%02d h", d/time.Hour, d%time.Hour/time.Minute)
 }
@@ -240,7 +245,7 @@ func showSim(a *cli.App, r *sim.Report) {
 }
 
 func simRow(name string, o sim.Outcome) []string {
-	row := []string{name, fmt.Sprint(o.Messages), fmt.Sprint(o.Delivered), fmt.Sprint(o.Oracle), "", "", "", ""} // empty: there is none
+	row := []string{name, fmt.Sprint(o.Messages), fmt.Sprint(o.Delivered), fmt.Sprint(o.Oracle), "", "", "", ""} // cells without data stay empty
 	if o.Oracle > 0 {
 		row[4], row[7] = fmt.Sprintf("%.1f %%", o.OfOracle*100), tookText(o.Bound.MedianS)
 	}
@@ -252,7 +257,7 @@ func simRow(name string, o sim.Outcome) []string {
 
 func seconds(s float64) time.Duration { return time.Duration(s * float64(time.Second)) }
 
-// tookText writes how long something took, short times to a tenth of a second.
+// tookText formats a delay given in seconds, to a tenth of a second if it is short.
 func tookText(s float64) string {
 	if s < 10 {
 		return fmt.Sprintf("%.1fs", s)

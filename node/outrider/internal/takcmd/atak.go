@@ -1,4 +1,5 @@
-// Package takcmd implements "outrider atak".
+// Package takcmd implements "outrider atak" ([ATAKCmd]), which turns the node's TAK bridge on
+// and off and enrols ATAK, WinTAK and iTAK clients.
 package takcmd
 
 import (
@@ -23,9 +24,10 @@ import (
 	"outrider/node/outrider/internal/cli"
 )
 
-// packageBytesMax bounds a connection package, in bytes; one has about 8 kB.
+// packageBytesMax is the largest accepted connection package, in bytes. A typical one has 8 kB.
 const packageBytesMax = 1 << 20
 
+// ATAKCmd returns "outrider atak" with all its subcommands.
 func ATAKCmd(a *cli.App) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "atak",
@@ -44,6 +46,8 @@ receives.`,
 	return c
 }
 
+// atakEnrolment holds the flags of "atak enroll" and "atak invite". to is the output file, and
+// layout the kind of client (--for).
 type atakEnrolment struct{ to, address, layout, passwordFile string }
 
 func (e *atakEnrolment) flags(c *cobra.Command) {
@@ -76,6 +80,8 @@ import, and withdraw it if the device is lost.`,
 	return c
 }
 
+// atakEnroll writes a connection package for the user name to a new file, which it removes on
+// failure.
 func atakEnroll(ctx context.Context, a *cli.App, name string, e atakEnrolment) error {
 	c, err := a.Client()
 	if err != nil {
@@ -87,7 +93,7 @@ func atakEnroll(ctx context.Context, a *cli.App, name string, e atakEnrolment) e
 	if e.to == "" {
 		e.to = "outrider-" + filepath.Base(filepath.Clean("/"+name)) + ".zip"
 	}
-	f, err := os.OpenFile(e.to, os.O_CREATE|os.O_EXCL|os.O_WRONLY, 0o600) // before a certificate is made
+	f, err := os.OpenFile(e.to, os.O_CREATE|os.O_EXCL|os.O_WRONLY, 0o600) // fail before a certificate is issued
 	if errors.Is(err, fs.ErrExist) {
 		return &cli.Failure{Exit: cli.ExitConflict, Code: "exists", Message: e.to + " already exists and was not touched", Hint: "choose another file with --to"}
 	}
@@ -111,7 +117,7 @@ func atakEnroll(ctx context.Context, a *cli.App, name string, e atakEnrolment) e
 	}
 	how := cmp.Or(map[string]string{"itak": "Import it in iTAK as a server package", "pem": "Unpack it for the program"}[e.layout], "Import it in ATAK (Import Manager, Local SD)")
 	a.Printf("%s is %s's client %s. %s, then delete it.\n", cli.Clean(e.to), cli.Clean(name), cli.Clean(id[:min(8, len(id))]), how)
-	if host != "" { // a node of an earlier release does not say
+	if host != "" { // older nodes do not send it
 		a.Printf("The client connects to %s.\n", cli.Clean(host))
 	}
 	printOtherHosts(a, others)
@@ -124,7 +130,8 @@ func printOtherHosts(a *cli.App, others []string) {
 	}
 }
 
-// writeATAKPackage asks the node for a package and writes it, durable.
+// writeATAKPackage asks the node for a connection package, writes it to f and syncs it. It
+// returns the response's header.
 func writeATAKPackage(ctx context.Context, a *cli.App, c *cli.Client, f *os.File, name string, e atakEnrolment) (http.Header, error) {
 	password, err := a.Password(ctx, e.passwordFile, "Password of "+name)
 	if err != nil {
@@ -195,6 +202,7 @@ user's other clients reconnect automatically.`,
 	}
 }
 
+// dryWithdraw describes, for --dry-run, the certificate that would be withdrawn.
 func dryWithdraw(ctx context.Context, a *cli.App, args []string) (items []string, err error) {
 	all, err := cli.LookUp[wire.TAKClients](ctx, a, "/v1/atak/clients")
 	for _, c := range all.Clients {

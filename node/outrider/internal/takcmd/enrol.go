@@ -19,7 +19,7 @@ import (
 	"outrider/node/outrider/internal/cli"
 )
 
-// takPassword asks for a user's password, once it is known that the node runs.
+// takPassword checks that the node is running, and then asks for a user's password.
 func takPassword(ctx context.Context, a *cli.App, name, file string) (string, error) {
 	c, err := a.Client()
 	if err != nil {
@@ -54,6 +54,8 @@ also do this themselves in the web app, under More.`,
 	return c
 }
 
+// atakInvite creates a one-time enrolment password for the user name, prints it with its link
+// and QR code, and writes the trust package if one was requested.
 func atakInvite(ctx context.Context, a *cli.App, name string, e atakEnrolment) error {
 	if _, err := os.Lstat(e.to); err == nil {
 		return &cli.Failure{Exit: cli.ExitConflict, Code: "exists", Message: e.to + " already exists and was not touched", Hint: "choose another file with --trust"}
@@ -143,6 +145,8 @@ dropped.`,
 	return c
 }
 
+// atakServe runs a standalone relay for TAK clients until ctx ends, and then prints the events
+// that it dropped.
 func atakServe(ctx context.Context, a *cli.App, listen string) error {
 	l, err := stream.Listen(listen)
 	if err != nil {

@@ -14,6 +14,7 @@ import (
 	"outrider/offline/deeplink"
 )
 
+// openCmd returns "outrider open", the desktop's handler for outrider:// links.
 func openCmd(a *cli.App) *cobra.Command {
 	return &cobra.Command{
 		Use:   "open LINK",
@@ -26,7 +27,7 @@ run and changes nothing. Only "outrider join" uses a join link, and only
 		Annotations: cli.Exits(),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			err := openLink(a, args[0])
-			if err != nil && !a.JSON { // said before the window closes
+			if err != nil && !a.JSON { // print the error now, before the window closes
 				err = &cli.Failure{Exit: cli.ExitCode(a.Report(err)), Shown: true}
 			}
 			if !a.JSON {
@@ -37,7 +38,8 @@ run and changes nothing. Only "outrider join" uses a join link, and only
 	}
 }
 
-// openLink explains a link without opening it.
+// openLink prints what kind of link this is, and the command that uses it. It does not decrypt
+// the link.
 func openLink(a *cli.App, link string) error {
 	frame, err := deeplink.DecodeLink(link)
 	if err != nil {
@@ -47,13 +49,13 @@ func openLink(a *cli.App, link string) error {
 		}
 		return f
 	}
-	link = deeplink.Link(frame) // nothing in it can end a quoted word
+	link = deeplink.Link(frame) // the canonical form is safe inside shell quotes
 	dir, err := a.Dir()
 	if err != nil {
 		return err
 	}
 	if deeplink.IsUpdate(frame) {
-		return openUpdate(a, link, dir)
+		return explainPolicyLink(a, link, dir)
 	}
 	here := !errors.Is(home.Find(dir), home.ErrNotInitialised)
 	if a.JSON {
@@ -69,8 +71,8 @@ func openLink(a *cli.App, link string) error {
 	return a.WriteErr
 }
 
-// openUpdate explains a signed config.
-func openUpdate(a *cli.App, link, dir string) error {
+// explainPolicyLink prints the commands that preview and apply a policy link.
+func explainPolicyLink(a *cli.App, link, dir string) error {
 	if a.JSON {
 		return a.Emit(map[string]any{"link": link, "dir": dir, "next": "outrider policy apply"})
 	}
@@ -80,8 +82,8 @@ func openUpdate(a *cli.App, link, dir string) error {
 	return a.WriteErr
 }
 
-// holdWindow waits for Enter, or Ctrl-C, where a desktop opened a terminal only
-// for us.
+// holdWindow waits for Enter or Ctrl-C if it runs on a terminal, so that a window that the
+// desktop opened for this command stays readable.
 func holdWindow(ctx context.Context, a *cli.App) {
 	in, ok := a.In.(*os.File)
 	out, ok2 := a.Out.(*os.File)
@@ -90,8 +92,8 @@ func holdWindow(ctx context.Context, a *cli.App) {
 	}
 	a.Printf("Press Enter to close this.\n")
 	entered := make(chan struct{})
-	go func() { // ends with the process at the latest
-		_, _ = bufio.NewReader(in).ReadString('\n') // whatever ends it ends us
+	go func() { // may stay blocked until the process exits
+		_, _ = bufio.NewReader(in).ReadString('\n') // an error ends the wait too
 		close(entered)
 	}()
 	select {

@@ -22,16 +22,17 @@ import (
 	"outrider/offline/typed"
 )
 
-// An inviter is one run of user invite.
+// An inviter holds the flags and state of one run of "user invite", which creates join links
+// and printable invitations for a list of names.
 type inviter struct {
 	a                   *cli.App
 	out, ttl, adminFile string
 	addrs               []string
 	dryRun              bool
 
-	admin  string // the password
-	list   invite.List
-	people []wire.Listed // of the same index; without an id who has no link yet
+	adminPassword string        // set once it has been entered
+	list          invite.List   // the parsed spreadsheet
+	people        []wire.Listed // parallel to list.People; UserID is empty for a person who has no join link yet
 }
 
 func userInviteCmd(a *cli.App) *cobra.Command {
@@ -71,6 +72,8 @@ the command after an interruption or with more names: nobody gets a second link.
 	return c
 }
 
+// run invites everyone in file who has no join link yet, and adds all of them to their security
+// groups. It is safe to repeat.
 func (v *inviter) run(ctx context.Context, file string) error {
 	ttl, err := cli.ParseSpan(v.ttl, api.MinLinkTTL, api.MaxLinkTTL)
 	switch {
@@ -98,7 +101,7 @@ func (v *inviter) run(ctx context.Context, file string) error {
 	if !fresh && len(v.missing()) == 0 {
 		return v.show(resumed)
 	}
-	if err := v.foresee(ctx); err != nil {
+	if err := v.previewGroups(ctx); err != nil {
 		return err
 	}
 	if v.dryRun {
@@ -108,7 +111,7 @@ func (v *inviter) run(ctx context.Context, file string) error {
 	if err != nil {
 		return err
 	}
-	v.admin = string(password)
+	v.adminPassword = string(password)
 	if fresh {
 		if err := v.makeLinks(ctx, ttl); err != nil {
 			return err
@@ -120,6 +123,7 @@ func (v *inviter) run(ctx context.Context, file string) error {
 	return v.show(fresh || resumed)
 }
 
+// read parses the list of names from file, or from standard input if file is "-".
 func (v *inviter) read(file string) (err error) {
 	var raw []byte
 	if file == "-" {
@@ -142,7 +146,7 @@ func (v *inviter) read(file string) (err error) {
 	return nil
 }
 
-// lookUp finds those of the list whom the network knows.
+// lookUp fills v.people, matching each name in the list with a user of the network if there is one.
 func (v *inviter) lookUp(ctx context.Context) error {
 	all, _, err := provision.NetworkPeople(ctx, v.a)
 	if err != nil {
@@ -158,7 +162,7 @@ func (v *inviter) lookUp(ctx context.Context) error {
 			v.people = append(v.people, wire.Listed{Name: row.Name, State: "new", Guest: row.Guest})
 		case 1:
 			if row.Guest && !found[0].Guest {
-				v.tell("note: line %d: %s is a member already, and stays one", row.Line, row.Name)
+				v.progress("note: line %d: %s is a member already, and stays one", row.Line, row.Name)
 			}
 			v.people = append(v.people, found[0])
 		default:
@@ -169,7 +173,7 @@ func (v *inviter) lookUp(ctx context.Context) error {
 	return nil
 }
 
-// missing tells for each group who of the list is not in it yet.
+// missing maps each security group to the indexes of the people who should be in it and are not yet.
 func (v *inviter) missing() map[string][]int {
 	groups := map[string][]int{}
 	for i, row := range v.list.People {
@@ -182,9 +186,9 @@ func (v *inviter) missing() map[string][]int {
 	return groups
 }
 
-// foresee tells of groups that would be new, before the password is asked for. It
-// also finds that this node has no admin's key.
-func (v *inviter) foresee(ctx context.Context) error {
+// previewGroups reports the groups that would be created, before the password is requested. It
+// also fails early if this node has no admin key.
+func (v *inviter) previewGroups(ctx context.Context) error {
 	c, done, err := provision.PolicyClient(ctx, v.a)
 	if err != nil {
 		return err
@@ -198,21 +202,23 @@ func (v *inviter) foresee(ctx context.Context) error {
 		}
 		switch {
 		case seen.Like != "":
-			v.tell("group %s is new and starts with the options of default; did you mean %s?", g, seen.Like)
+			v.progress("group %s is new and starts with the options of default; did you mean %s?", g, seen.Like)
 		case seen.New:
-			v.tell("group %s is new and starts with the options of default", g)
+			v.progress("group %s is new and starts with the options of default", g)
 		}
 	}
 	return nil
 }
 
-// tell says how it goes, beside the result.
-func (v *inviter) tell(format string, args ...any) {
+// progress prints a line to standard error, unless the output is JSON.
+func (v *inviter) progress(format string, args ...any) {
 	if !v.a.JSON {
 		fmt.Fprintln(v.a.Err, cli.Clean(fmt.Sprintf(format, args...)))
 	}
 }
 
+// makeLinks creates join links, in batches, for the people who have none, and appends their
+// invitations to the output file.
 func (v *inviter) makeLinks(ctx context.Context, ttl time.Duration) (err error) {
 	dir, err := v.a.Dir()
 	if err != nil {
@@ -240,11 +246,12 @@ func (v *inviter) makeLinks(ctx context.Context, ttl time.Duration) (err error) 
 			if ctx.Err() != nil {
 				return &cli.Failure{Exit: cli.ExitFailed, Code: "interrupted", Message: "interrupted", Hint: "repeat the command to continue"}
 			}
-			q := wire.NewUsers{Addrs: v.addrs, TTLS: int64(ttl / time.Second), AdminPassword: v.admin}
+			q := wire.NewUsers{Addrs: v.addrs, TTLS: int64(ttl / time.Second), AdminPassword: v.adminPassword}
 			for _, p := range batch {
 				q.People = append(q.People, wire.Invitee{Name: p.Name, Guest: p.Guest})
 			}
-			// Links that were begun get their sheets, whatever is pressed.
+			// Finish the batch even after Ctrl-C, so that every link that is issued gets its
+			// invitation.
 			added, err := issue(context.WithoutCancel(ctx), q)
 			if err != nil {
 				return err
@@ -259,13 +266,14 @@ func (v *inviter) makeLinks(ctx context.Context, ttl time.Duration) (err error) 
 					Hint: "make room and repeat this command; outrider user add NAME --again creates another link"}
 			}
 			made += len(batch)
-			v.tell("%d of %d invitations", made, len(fresh))
+			v.progress("%d of %d invitations", made, len(fresh))
 		}
 		return nil
 	})
 }
 
-// withBatches uses the running node, or opens the data directory when none runs.
+// withBatches calls do with a function that issues join links: through the running node, or
+// directly on the data directory if no node runs.
 func withBatches(ctx context.Context, a *cli.App, dir string, do func(provision.IssueBatch) error) error {
 	if !cli.Running(ctx, dir) {
 		return provision.LocalBatches(dir, do)
@@ -280,6 +288,7 @@ func withBatches(ctx context.Context, a *cli.App, dir string, do func(provision.
 	})
 }
 
+// fillGroups issues a new policy for each security group that lacks some of the listed people.
 func (v *inviter) fillGroups(ctx context.Context) error {
 	c, done, err := provision.PolicyClient(ctx, v.a)
 	if err != nil {
@@ -288,10 +297,10 @@ func (v *inviter) fillGroups(ctx context.Context) error {
 	defer done()
 	groups := v.missing()
 	for _, g := range slices.Sorted(maps.Keys(groups)) {
-		q := wire.NewConfig{Group: g, Push: true, AdminPassword: v.admin}
+		q := wire.NewConfig{Group: g, Push: true, AdminPassword: v.adminPassword}
 		for _, i := range groups[g] {
 			q.Add = append(q.Add, v.people[i].UserID)
-			v.join(i, g)
+			v.recordMembership(i, g)
 		}
 		if _, err := c.Call(ctx, http.MethodPost, "/v1/configs", q, new(wire.IssuedConfig)); err != nil {
 			return err
@@ -300,16 +309,18 @@ func (v *inviter) fillGroups(ctx context.Context) error {
 	return nil
 }
 
-func (v *inviter) join(i int, group string) {
+// recordMembership notes, in v.people only, that person i is in group.
+func (v *inviter) recordMembership(i int, group string) {
 	p := &v.people[i]
 	p.Groups = append(slices.DeleteFunc(p.Groups, func(g string) bool { return g == "default" }), group)
 }
 
+// show prints the result. printed is set if the output file has invitations.
 func (v *inviter) show(printed bool) error {
-	groups := v.missing() // of a preview
+	groups := v.missing() // not empty only in a dry run
 	for _, g := range slices.Sorted(maps.Keys(groups)) {
 		for _, i := range groups[g] {
-			v.join(i, g)
+			v.recordMembership(i, g)
 		}
 	}
 	out := struct {
@@ -332,7 +343,7 @@ func (v *inviter) show(printed bool) error {
 		v.a.Printf("%s would be added to group %s\n", cli.Plural(len(groups[g]), "person", "people"), g)
 	}
 	if !printed {
-		if v.admin == "" {
+		if v.adminPassword == "" {
 			v.a.Printf("nothing was changed\n")
 		}
 		return v.a.WriteErr

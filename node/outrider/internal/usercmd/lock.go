@@ -11,6 +11,7 @@ import (
 	"outrider/node/outrider/internal/cli"
 )
 
+// LockCmd returns "outrider lock", which ends sessions and erases unlocked keys from memory.
 func LockCmd(a *cli.App) *cobra.Command {
 	var all bool
 	c := &cobra.Command{

@@ -18,7 +18,7 @@ import (
 	"outrider/offline/typed"
 )
 
-// codeFlags are the flags of user code.
+// codeFlags holds the flags of "user code".
 type codeFlags struct {
 	adminFile, link, linkPasswordFile, ttl string
 }
@@ -53,6 +53,7 @@ It needs an admin key on this node, or a join link from an admin.`,
 	return c
 }
 
+// userCode creates a setup code, authorised by a join link or by the admin password.
 func userCode(ctx context.Context, a *cli.App, args []string, f codeFlags) error {
 	d, err := cli.ParseSpan(f.ttl, time.Minute, 24*time.Hour)
 	switch {
@@ -81,6 +82,8 @@ func userCode(ctx context.Context, a *cli.App, args []string, f codeFlags) error
 	return a.Do(ctx, http.MethodPost, "/v1/codes", q, &out, func() { showCode(a, out) })
 }
 
+// codeLink reads the join link and its password into q. If name is not empty, the link must be
+// for that user.
 func codeLink(ctx context.Context, a *cli.App, f codeFlags, q *wire.NewCode, name []string) error {
 	var args []string
 	file := f.link
@@ -95,7 +98,7 @@ func codeLink(ctx context.Context, a *cli.App, f codeFlags, q *wire.NewCode, nam
 	if err != nil {
 		return err
 	}
-	if len(name) > 0 { // it must be the person that the link is for
+	if len(name) > 0 {
 		f, err := deeplink.Open(ctx, link.Frame, password)
 		if err != nil {
 			return provision.Explain(err)
@@ -196,6 +199,8 @@ phrase goes to standard output. Make a new sheet after a key change.`,
 	return c
 }
 
+// issueSheet fetches the logged-in user's recovery phrase, and writes it to file, or to
+// standard output if file is empty.
 func issueSheet(ctx context.Context, a *cli.App, password []byte, file string) error {
 	c, err := a.Client()
 	if err != nil {
@@ -219,7 +224,8 @@ func issueSheet(ctx context.Context, a *cli.App, password []byte, file string) e
 	return a.WriteErr
 }
 
-// writeSheet makes a file that was not there, so that none is overwritten.
+// writeSheet writes a recovery sheet to a new file: as text if the name ends in .txt, and
+// otherwise as HTML. It never overwrites a file.
 func writeSheet(file string, s wire.Sheet) (err error) {
 	f, err := cli.CreateSheet(file)
 	if err != nil {
@@ -293,7 +299,8 @@ with the same key.`,
 	return c
 }
 
-// restoreUser also logs in: the node's answer is a session.
+// restoreUser restores a user's key from the recovery phrase, and saves the session that the
+// node returns, which logs the user in.
 func restoreUser(ctx context.Context, a *cli.App, words string, password []byte) error {
 	c, err := a.Client()
 	if err != nil {

@@ -63,8 +63,8 @@ share it as a file, or print invitations with "outrider user invite".`,
 	return c
 }
 
-// ownLink returns the frame that is one person's: a seat of a team's link, or the link
-// itself.
+// ownLink returns the binary join link of one user. For a team link, which bundles one link for
+// each name, that is the link for the name as. Any other link is returned unchanged.
 func ownLink(ctx context.Context, frame, password []byte, as string) ([]byte, error) {
 	if as == "" && !deeplink.MayBeTeam(frame) {
 		return frame, nil
