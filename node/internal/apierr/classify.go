@@ -15,13 +15,13 @@ import (
 	"outrider/offline/deeplink"
 )
 
-// A Hinted error carries what a person can do about it.
+// A Hinted error has a hint that tells the user how to fix the problem.
 type Hinted interface {
 	error
 	Hint() string
 }
 
-// Write answers with err in the form every error has.
+// Write sends err as the API's standard JSON error response.
 func Write(w http.ResponseWriter, err error) {
 	f := Classify(err)
 	if f.RetryAfter > 0 {
@@ -31,8 +31,7 @@ func Write(w http.ResponseWriter, err error) {
 	httpd.WriteJSON(w, f.Status, wire.Failed{Error: f})
 }
 
-// classes maps the errors of the parts behind the API to answers. The first
-// that matches wins.
+// classes maps the services' errors to HTTP responses. The first match wins.
 var classes = []struct {
 	is     error
 	status int
@@ -70,7 +69,7 @@ var classes = []struct {
 	{ErrCode, http.StatusUnauthorized, "bad_code", "a setup code works once and for a short time: ask for a new one with `outrider user code NAME` on the node"},
 	{ErrNewKey, http.StatusConflict, "new_key", "send new_key: true if the person agrees: contacts see that the key has changed, and messages from before stay encrypted"},
 	{ErrWords, http.StatusUnauthorized, "bad_words", "check each of the 24 words and their order"},
-	{deeplink.ErrWeakPassword, http.StatusBadRequest, "weak_password", ""}, // the text says what to do
+	{deeplink.ErrWeakPassword, http.StatusBadRequest, "weak_password", ""}, // the error's text has the remedy
 	{ErrNoFix, http.StatusConflict, "no_fix", "wait under open sky, or give the position by hand"},
 	{ErrNoCore, http.StatusConflict, "no_core", "get this node's credentials from the core's operator, and install them with: outrider core use"},
 	{ErrNoReceiver, http.StatusConflict, "no_receiver", "set position.source in the node's settings, or give the position by hand"},
@@ -84,7 +83,8 @@ var classes = []struct {
 	{chat.ErrInvalid, http.StatusBadRequest, "bad_request", ""},
 }
 
-// Classify returns the response for an error. An unknown one is 500 and does not show its text.
+// Classify returns the API response for an error. An unknown error becomes a 500 that hides the
+// error's text.
 func Classify(err error) *wire.Error {
 	if f, ok := errors.AsType[*wire.Error](err); ok {
 		return f

@@ -12,8 +12,9 @@ import (
 	"outrider/offline/deeplink"
 )
 
-// FolderError sorts what goes wrong on a node's folder into the classes that the API
-// tells apart.
+// FolderError wraps an error from an operation on the data directory in the sentinel error that
+// selects its API response. System errors stay as they are, and any other unknown error counts
+// as an invalid request.
 func FolderError(err error) error {
 	switch {
 	case err == nil:
@@ -34,7 +35,7 @@ func FolderError(err error) error {
 		return fmt.Errorf("%w: %w", ErrLink, err)
 	}
 	if _, ok := errors.AsType[unix.Errno](err); ok {
-		return err // the disk's fault, not the asker's
+		return err // a fault of the disk, not of the request
 	}
 	return fmt.Errorf("%w: %w", err, chat.ErrInvalid)
 }

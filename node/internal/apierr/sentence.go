@@ -12,8 +12,8 @@ import (
 	"outrider/offline/deeplink"
 )
 
-// sentences are what people are told where the chain of causes would be a
-// programmer's. The first that matches wins.
+// sentences holds user-facing texts for errors whose chain of causes would make sense only to a
+// programmer. The first match wins.
 var sentences = []struct {
 	is   error
 	text string
@@ -32,14 +32,14 @@ var sentences = []struct {
 	{identity.ErrForeign, "it is signed by an admin of another network"},
 }
 
-// silent are classes whose text adds nothing to the cause they stand beside.
-var silent = []error{ErrConfig, ErrLink, ErrLoopback, ErrConflict, ErrNoNetwork, chat.ErrPassword, chat.ErrState, chat.ErrInvalid}
+// omittedClasses are sentinel errors whose text adds nothing to the cause that accompanies them.
+var omittedClasses = []error{ErrConfig, ErrLink, ErrLoopback, ErrConflict, ErrNoNetwork, chat.ErrPassword, chat.ErrState, chat.ErrInvalid}
 
-// packages are names of ours that begin errors and say nothing to a person.
-var packages = regexp.MustCompile(`(^|: )(?:(?:admin|api|atak|carry|chat|compliance|config|coresync|deeplink|home|identity|kdf|node|policy|roster|rules|store|uplink): )+`)
+// packagePrefixes matches the package names that prefix our errors, which mean nothing to a user.
+var packagePrefixes = regexp.MustCompile(`(^|: )(?:(?:admin|api|atak|carry|chat|compliance|config|coresync|deeplink|home|identity|kdf|node|policy|roster|rules|store|uplink): )+`)
 
-// Sentence is an error as people read it: one sentence for what everybody
-// meets, else the causes without the names of packages and classes.
+// Sentence returns the user-facing text of an error: a fixed sentence for a common error, and
+// otherwise the chain of causes without package names and uninformative sentinels.
 func Sentence(err error) string {
 	for _, s := range sentences {
 		if errors.Is(err, s.is) {
@@ -47,11 +47,11 @@ func Sentence(err error) string {
 		}
 	}
 	text := err.Error()
-	for _, class := range silent {
+	for _, class := range omittedClasses {
 		text = strings.TrimSuffix(strings.TrimPrefix(text, class.Error()+": "), ": "+class.Error())
 	}
 	return Plain(text)
 }
 
-// Plain leaves the names of packages out of an error's text.
-func Plain(text string) string { return packages.ReplaceAllString(text, "$1") }
+// Plain removes package prefixes such as "chat: " from an error's text.
+func Plain(text string) string { return packagePrefixes.ReplaceAllString(text, "$1") }

@@ -14,14 +14,15 @@ import (
 	"outrider/offline/roster"
 )
 
-// GatewayRules are the policies as the federation gateway needs them.
+// GatewayRules adapts this network's policies for the federation gateway.
 type GatewayRules struct {
 	*rules.Rules
 	Roster *roster.Roster
 }
 
-// Readers leaves out an archive user whose key is not the pinned one. That suspends the
-// agreements that name the user: other networks do not know the pin.
+// Readers returns the archive users, omitting any whose key differs from the key that the
+// policy pins. The omission suspends the federation agreements that name that user, which is
+// necessary because other networks do not know the pin.
 func (r GatewayRules) Readers() []chat.ArchiveReader {
 	return slices.DeleteFunc(archive.Named{Rules: r.Rules}.Readers(), func(a chat.ArchiveReader) bool {
 		u, ok := r.Roster.User(a.User)
@@ -29,18 +30,21 @@ func (r GatewayRules) Readers() []chat.ArchiveReader {
 	})
 }
 
+// Lost reports whether the stored policies were lost to corruption.
 func (r GatewayRules) Lost() bool { return r.State().Lost }
 
-// Federated also finds the people of other networks, by id.
+// Federated is a user directory that extends People with the users of federated networks. It
+// finds those only by ID.
 type Federated struct {
 	People
 	Border *border.Border
 	NameOf func(identity.NodeID) string
 }
 
-// NodeName names a node as the list of peers does.
+// NodeName returns the name under which a node appears in the list of peers.
 func (e Federated) NodeName(id identity.NodeID) string { return e.NameOf(id) }
 
+// User returns a user of this network or of a federated one.
 func (e Federated) User(id identity.UserID) (chat.User, bool) {
 	r, suffix, _ := e.Border.RosterOf(id)
 	if r == nil {
@@ -51,12 +55,15 @@ func (e Federated) User(id identity.UserID) (chat.User, bool) {
 	return u, ok
 }
 
-// foreignName always ends with the network's label, which its people cannot choose, nor
-// push out of sight by the length of their own.
+// foreignName returns the display name of a federated user. It always ends with suffix, the
+// label of the user's network. The name is cut to 32 characters, so that a user cannot push the
+// label out of sight.
 func foreignName(id identity.UserID, name, suffix string) string {
 	return fmt.Sprintf("%.32s%s", cmp.Or(strings.Join(strings.Fields(name), " "), id.String()[:8]), suffix)
 }
 
+// Heard returns the last known name of a user who has no valid certificate, and whether the
+// user is known at all.
 func (e Federated) Heard(id identity.UserID) (string, bool) {
 	r, suffix, _ := e.Border.RosterOf(id)
 	if r == nil {
@@ -66,6 +73,8 @@ func (e Federated) Heard(id identity.UserID) (string, bool) {
 	return foreignName(id, name, suffix), true
 }
 
+// Devices returns a user's devices. Those of a federated user are returned only if an agreement
+// covers the user.
 func (e Federated) Devices(id identity.UserID) []chat.Device {
 	if r, _, covered := e.Border.RosterOf(id); covered {
 		return People{Roster: r}.Devices(id)
@@ -73,6 +82,7 @@ func (e Federated) Devices(id identity.UserID) []chat.Device {
 	return e.People.Devices(id)
 }
 
+// Device returns a device of this network or of a federated one.
 func (e Federated) Device(id identity.DeviceID) (chat.Device, bool) {
 	if d, ok := e.People.Device(id); ok {
 		return d, true
@@ -81,6 +91,7 @@ func (e Federated) Device(id identity.DeviceID) (chat.Device, bool) {
 	return chatDevice(d), ok
 }
 
+// Understands reports whether all devices of a user support the given kind of content.
 func (e Federated) Understands(id identity.UserID, kind uint64) bool {
 	if r, _, covered := e.Border.RosterOf(id); covered {
 		return r.Understands(id, kind)
@@ -88,13 +99,15 @@ func (e Federated) Understands(id identity.UserID, kind uint64) bool {
 	return e.People.Understands(id, kind)
 }
 
-// OwnPolicies leaves the people of other networks to theirs. What they send is still
-// judged by the policy of who gets it.
+// OwnPolicies applies this network's policies only to its own users. Federated users are
+// subject to their own network's policies, but their messages are still checked against the
+// recipient's policy.
 type OwnPolicies struct {
 	*rules.Rules
 	Border *border.Border
 }
 
+// Policy returns a user's policy, or the empty policy for a federated user.
 func (p OwnPolicies) Policy(user identity.UserID) chat.Policy {
 	if p.Border.Of(user) != nil {
 		return chat.Policy{}

@@ -35,7 +35,7 @@ func TestJoinHint(t *testing.T) {
 }
 
 func TestJoinHintPrintsNoFirewallRulesAfterATimeout(t *testing.T) {
-	got := knockHint([]string{"192.0.2.7:7410"}, []error{os.ErrDeadlineExceeded})
+	got := probeHint([]string{"192.0.2.7:7410"}, []error{os.ErrDeadlineExceeded})
 	if strings.Contains(got, "ufw") || !strings.Contains(got, "slow or busy radio") || !strings.Contains(got, "outrider doctor") {
 		t.Error(got)
 	}

@@ -6,49 +6,52 @@ import (
 	"sync"
 )
 
-// A handlerSwitch holds requests while their handler is replaced, so that none fails:
-// first the node answers as one that is enrolling, then as a member.
+// A handlerSwitch is an http.Handler whose underlying handler can be replaced. Requests that
+// arrive between two handlers wait instead of failing. The node uses it to go from enrolling to
+// being a member of its network.
 type handlerSwitch struct {
-	mu   sync.Mutex
-	turn *turn
-	next chan struct{} // closed when the next turn begins
+	mu      sync.Mutex
+	current *activeHandler // nil between handlers
+	next    chan struct{}  // closed when the next handler is installed
 }
 
-type turn struct {
-	handler http.Handler
-	over    context.Context
-	inside  sync.WaitGroup
+// An activeHandler is an installed handler with its requests in flight.
+type activeHandler struct {
+	handler  http.Handler
+	ctx      context.Context // ends when the handler is to be removed
+	inFlight sync.WaitGroup
 }
 
 func newHandlerSwitch() *handlerSwitch { return &handlerSwitch{next: make(chan struct{})} }
 
-// serve gives h the turn until ctx ends, and returns when the last request is
-// out. The contexts of requests end with ctx.
+// serve installs h until ctx ends, which also cancels h's requests. It returns when the last of
+// them has finished.
 func (t *handlerSwitch) serve(ctx context.Context, h http.Handler) {
-	now := &turn{handler: h, over: ctx}
+	active := &activeHandler{handler: h, ctx: ctx}
 	t.mu.Lock()
-	t.turn = now
+	t.current = active
 	close(t.next)
 	t.next = make(chan struct{})
 	t.mu.Unlock()
 	<-ctx.Done()
 	t.mu.Lock()
-	t.turn = nil
+	t.current = nil
 	t.mu.Unlock()
-	now.inside.Wait()
+	active.inFlight.Wait()
 }
 
-// enter returns the turn, once there is one.
-func (t *handlerSwitch) enter(ctx context.Context) (*turn, error) {
+// acquire waits until a handler is installed, and counts one more request in flight on it. The
+// caller must call inFlight.Done.
+func (t *handlerSwitch) acquire(ctx context.Context) (*activeHandler, error) {
 	for {
 		t.mu.Lock()
-		now, next := t.turn, t.next
-		if now != nil {
-			now.inside.Add(1)
+		active, next := t.current, t.next
+		if active != nil {
+			active.inFlight.Add(1)
 		}
 		t.mu.Unlock()
-		if now != nil {
-			return now, nil
+		if active != nil {
+			return active, nil
 		}
 		select {
 		case <-next:
@@ -59,13 +62,13 @@ func (t *handlerSwitch) enter(ctx context.Context) (*turn, error) {
 }
 
 func (t *handlerSwitch) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	now, err := t.enter(r.Context())
+	active, err := t.acquire(r.Context())
 	if err != nil {
-		return // the caller is gone
+		return // the client has disconnected
 	}
-	defer now.inside.Done()
+	defer active.inFlight.Done()
 	ctx, cancel := context.WithCancel(r.Context())
 	defer cancel()
-	defer context.AfterFunc(now.over, cancel)()
-	now.handler.ServeHTTP(w, r.WithContext(ctx))
+	defer context.AfterFunc(active.ctx, cancel)()
+	active.handler.ServeHTTP(w, r.WithContext(ctx))
 }

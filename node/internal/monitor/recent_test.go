@@ -29,7 +29,7 @@ func TestRecentAnswersAreGivenAgain(t *testing.T) {
 		}
 		return 3
 	})
-	if d := r.until.Sub(begin); d < recentShare*time.Millisecond {
+	if d := r.until.Sub(begin); d < cacheTimeFactor*time.Millisecond {
 		t.Errorf("what took a millisecond is good for %v", d)
 	}
 }

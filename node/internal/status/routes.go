@@ -12,14 +12,15 @@ import (
 	"outrider/node/internal/httpd"
 )
 
-// nodeRoutes has the handlers for the node and its neighbours.
+// nodeRoutes has the handlers that report on the node, its peers and its links.
 type nodeRoutes struct {
 	node Node
 	chat httpd.Chat
 	old  func(*http.Request) bool
 }
 
-// Routes returns the routes for the node and its neighbours. old is api.Config.OldDevice.
+// Routes returns the routes that report on the node, its peers and its links, and that block or
+// unblock a link. old is api.Config.OldDevice, and may be nil.
 func Routes(node Node, chat httpd.Chat, old func(*http.Request) bool) (t httpd.Table) {
 	n := nodeRoutes{node, chat, old}
 	t.Handle("GET /v1/status", httpd.Monitors|httpd.Users|httpd.Loopback, n.status)
@@ -31,8 +32,8 @@ func Routes(node Node, chat httpd.Chat, old func(*http.Request) bool) (t httpd.T
 	return t
 }
 
-// status is GET /v1/status, for the operator, for logged-in users, and for
-// the login screen on the machine itself.
+// status handles GET /v1/status for the operator, for logged-in users, and for the login screen
+// on the machine itself. Each sees a different subset of the fields.
 func (n nodeRoutes) status(w http.ResponseWriter, r *httpd.Request) error {
 	operator, user := r.Kind.Has(httpd.Monitors), r.Kind.Has(httpd.Users)
 	st, banner := n.node.Status(r.Context()), n.chat.Banner()
@@ -47,7 +48,7 @@ func (n nodeRoutes) status(w http.ResponseWriter, r *httpd.Request) error {
 	if operator {
 		out.Users = hostedViews(n.chat.Hosted())
 	}
-	if operator || user { // whoever is in the room may be the one who can mend it
+	if operator || user { // any user may be the person who can fix a warning
 		if !operator && n.old != nil && n.old(r.Request) {
 			st.Warnings = append(st.Warnings, "page_shared")
 		}
@@ -73,11 +74,11 @@ func hostedViews(hosted []chat.Hosted) []wire.Hosted {
 	return out
 }
 
-// BannerView returns a banner as the API shows it.
+// BannerView converts the connectivity banner to its API form.
 func BannerView(b chat.Banner) wire.Banner {
 	v := wire.Banner{State: string(b.State), Contacts: b.Contacts, CoreLast: wire.AtOrNull(b.CoreLast)}
 	if !b.Silence.Ends.IsZero() {
-		v.SilentUntil, v.SilentAll = time.Now().Add(time.Until(b.Silence.Ends)).UTC().Truncate(time.Second), b.Silence.All // the clock may have been set
+		v.SilentUntil, v.SilentAll = time.Now().Add(time.Until(b.Silence.Ends)).UTC().Truncate(time.Second), b.Silence.All // recomputed from the time left, because the wall clock may have been set
 	}
 	return v
 }
@@ -113,7 +114,7 @@ func linkViews(ls []Link) []wire.Link {
 	return out
 }
 
-// LinkView returns a link as the API shows it.
+// LinkView converts a link to its API form.
 func LinkView(l Link) wire.Link {
 	return wire.Link{
 		Node: l.Peer.String(), Name: l.Name, Addr: l.Addr, Class: l.Class, Up: l.Up, Since: wire.AtOrNull(l.Since),
@@ -121,7 +122,7 @@ func LinkView(l Link) wire.Link {
 	}
 }
 
-// contacts is GET /v1/contacts.
+// contacts handles GET /v1/contacts, the history of contacts with neighbours.
 func (n nodeRoutes) contacts(w http.ResponseWriter, r *httpd.Request) error {
 	cs, err := n.node.Contacts(r.Context())
 	if err != nil {
@@ -138,7 +139,7 @@ func (n nodeRoutes) contacts(w http.ResponseWriter, r *httpd.Request) error {
 	return nil
 }
 
-// refusedCounts says how many were turned away at each listener.
+// refusedCounts returns the number of rejected connections for each listener.
 func refusedCounts(rs []crowd.Report) map[string]uint64 {
 	out := make(map[string]uint64, len(rs))
 	for _, r := range rs {
@@ -147,6 +148,7 @@ func refusedCounts(rs []crowd.Report) map[string]uint64 {
 	return out
 }
 
+// offenders lists the addresses that the listeners' rate limits rejected.
 func offenders(rs []crowd.Report) []wire.Offender {
 	out := []wire.Offender{}
 	for _, r := range rs {
@@ -157,7 +159,7 @@ func offenders(rs []crowd.Report) []wire.Offender {
 	return out
 }
 
-// setLink makes POST /v1/links/{node}/up and /down.
+// setLink returns the handler of POST /v1/links/{node}/up or /down, which unblocks or blocks a peer.
 func (n nodeRoutes) setLink(up bool) httpd.Handler {
 	return func(w http.ResponseWriter, r *httpd.Request) error {
 		id, err := identity.ParseNodeID(r.PathValue("node"))

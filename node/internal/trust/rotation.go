@@ -16,11 +16,12 @@ import (
 	"outrider/node/reach"
 )
 
-// gossipGrace is how long an older network secret still opens gossip datagrams, so
-// that neighbours that were away are found; none is sealed under it any more.
+// gossipGrace is how long a replaced network secret still decrypts gossip datagrams, so that
+// neighbours that missed the rotation are still discovered. It no longer encrypts any.
 const gossipGrace = 7 * 24 * time.Hour
 
-// A Rotation switches the node's components to each new network secret.
+// A Rotation switches the node's components to each new network secret, the shared key that
+// protects discovery and control objects.
 type Rotation struct {
 	Secrets *Secrets
 	Home    *home.Home
@@ -30,22 +31,24 @@ type Rotation struct {
 	Now     func() time.Time
 	Log     *slog.Logger
 
+	// TagKeys returns the current keys from which tags (opaque bundle addresses) are derived.
+	// SetTagKeys passes them to the components that use them.
 	TagKeys    func() [][32]byte
 	SetTagKeys func(context.Context, [][32]byte)
 
-	retagging sync.Mutex // so that SetTagKeys gets the keys in their order
-	sealed    []byte     // the key that encrypts gossip, or soon will; only Run uses it
+	retagging sync.Mutex // keeps calls of SetTagKeys in order
+	sendKey   []byte     // the key that encrypts gossip, or soon will; only Run uses it
 }
 
-// Retag passes the current tag keys on.
+// Retag calls SetTagKeys with the current tag keys.
 func (r *Rotation) Retag(ctx context.Context) {
 	r.retagging.Lock()
 	defer r.retagging.Unlock()
 	r.SetTagKeys(ctx, r.TagKeys())
 }
 
-// Run keeps gossip, tags, control objects and reconciliation on the
-// newest network secret while the node runs, and forgets older ones in time.
+// Run keeps gossip, tags, control objects and reconciliation on the newest network secret until
+// ctx ends. It also checks hourly, to retire older secrets.
 func (r *Rotation) Run(ctx context.Context) error {
 	tick := time.NewTicker(time.Hour)
 	defer tick.Stop()
@@ -62,8 +65,9 @@ func (r *Rotation) Run(ctx context.Context) error {
 	}
 }
 
+// useSecrets gives the current secrets to every component.
 func (r *Rotation) useSecrets(ctx context.Context) error {
-	r.Reach.Spread() // before all that takes time here
+	r.Reach.Spread() // first, because the steps below take time
 	m, now := r.Home.Network(), r.Now()
 	if err := r.rekeyGossip(GossipKeys(m, now)); err != nil {
 		return fmt.Errorf("node: use network secret: %w", err)
@@ -78,19 +82,20 @@ func (r *Rotation) useSecrets(ctx context.Context) error {
 	return nil
 }
 
-// sealAfter is how long gossip is sealed under the former secret when a new one has
-// come. Neighbours open it under both. Were it sealed under the new one at once, all
-// who get that a moment later would take each other for lost.
-const sealAfter = 3 * time.Second
+// gossipSwitchDelay is how long gossip is still encrypted with the previous secret after a new
+// one arrives. Neighbours decrypt with both. After an immediate switch, nodes that receive the
+// new secret a moment later would be taken for failed.
+const gossipSwitchDelay = 3 * time.Second
 
-// rekeyGossip has gossip opened under all keys now, and sealed under the first soon.
+// rekeyGossip makes gossip accept all of keys at once, and encrypt with the newest after
+// gossipSwitchDelay.
 func (r *Rotation) rekeyGossip(keys reach.Keys) error {
-	is := func(k []byte) bool { return bytes.Equal(k, r.sealed) }
-	at := slices.IndexFunc(keys.Now, is)
-	r.sealed = keys.Now[0]
+	isCurrent := func(k []byte) bool { return bytes.Equal(k, r.sendKey) }
+	at := slices.IndexFunc(keys.Now, isCurrent)
+	r.sendKey = keys.Now[0]
 	if at > 0 {
 		keys.Now[0], keys.Now[at] = keys.Now[at], keys.Now[0]
-		time.AfterFunc(sealAfter, func() {
+		time.AfterFunc(gossipSwitchDelay, func() {
 			if err := r.Reach.SetKeys(GossipKeys(r.Home.Network(), r.Now())); err != nil {
 				r.Log.Error("gossip stays under the former network secret", "err", err)
 			}
@@ -99,7 +104,8 @@ func (r *Rotation) rekeyGossip(keys reach.Keys) error {
 	return r.Reach.SetKeys(keys)
 }
 
-// GossipKeys returns the keys that encrypt gossip, the newest first.
+// GossipKeys returns the gossip keys, newest first: in Now those within gossipGrace, and in All
+// those of every known secret.
 func GossipKeys(m *home.Membership, now time.Time) (keys reach.Keys) {
 	for _, s := range m.Live(now, gossipGrace) {
 		k := s.GossipKey()
