@@ -19,21 +19,20 @@ import (
 	"outrider/store"
 )
 
-// Around is what a node stands in besides its folder: links, neighbours, the
-// clock, the disk. What is nil is that of the machine. Tests in virtual time
-// put others in.
+// Around holds a node's injectable dependencies: transports, discovery, clock and file system.
+// A nil field selects the real one. Tests that run in virtual time supply fakes.
 type Around struct {
-	Links  func(p2p.Config) (reach.Links, error)
-	Finder func(gossip.Config) (reach.Finder, error)
-	Listen func(socket string) (net.Listener, error) // for the API
+	Links  func(p2p.Config) (reach.Links, error)     // creates the transport
+	Finder func(gossip.Config) (reach.Finder, error) // creates peer discovery
+	Listen func(socket string) (net.Listener, error) // opens the API socket
 	Now    func() time.Time                          // the wall clock
-	Synced func() bool                               // something disciplines that clock
-	Disk   store.FS                                  // under store and vaults
-	Apart  func(func())                              // store.Options.Apart
-	Bus    func(*cascade.Bus)                        // is given the bus of live frames once the node has all its parts
+	Synced func() bool                               // reports whether that clock is synchronised
+	Disk   store.FS                                  // the file system of the store and the vaults
+	Apart  func(func())                              // passed on as store.Options.Apart
+	Bus    func(*cascade.Bus)                        // called with the bus of live media frames once all components exist
 
 	// Interfaces lists the network interfaces that are measured and may become broadcast
-	// channels. It is asked every few seconds. With Links set, nil means none.
+	// channels. It is called every few seconds. If Links is set, nil means no interfaces.
 	Interfaces func() []Interface
 
 	// Radio opens the device of a packet radio.
@@ -47,15 +46,16 @@ type Around struct {
 	DialGateway   func(ctx context.Context, addr string) (net.Conn, error)
 
 	// DialCore connects to a core server. StreamPair returns both ends of the stream between
-	// the node's agent and the agent that stands for the core.
+	// the node's mesh agent and the local agent that represents the core.
 	DialCore   func(ctx context.Context, addr string) (net.Conn, error)
 	StreamPair func() (a, b pipe.Conn, err error)
 
-	// Groups are kinds of conversation with more than two members, beside groups and rooms.
+	// Groups registers further kinds of multi-user conversation, besides groups and rooms.
 	Groups map[identity.ConversationKind]chat.Group
 }
 
-// An Interface has a Name, an Addr (IPv4 with its subnet), an MTU, and a function Open that returns its Socket.
+// An Interface is a network interface that may become a broadcast channel. It has a Name, an
+// Addr (IPv4 with its subnet), an MTU, and a function Open that returns its Socket.
 type Interface = radio.Interface
 
 // A Socket sends and receives the UDP datagrams of an Interface.

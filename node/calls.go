@@ -11,6 +11,7 @@ import (
 	"outrider/node/nets"
 )
 
+// newCalls creates the service for voice and video calls.
 func (n *member) newCalls() *calls.Calls {
 	return calls.New(calls.Deps{
 		Settings: n.cfg, Node: n.home.ID(), Hosted: n.home.Accounts.Users, Now: n.clock.Now, Changed: n.hub.Call, Log: n.log,
@@ -23,6 +24,7 @@ func (n *member) newCalls() *calls.Calls {
 	})
 }
 
+// newNets creates the push-to-talk service.
 func (n *member) newNets() *nets.Nets {
 	return nets.New(nets.Deps{
 		Bus: n.bus, Key: n.home.Key(), Rules: n.rules, Roster: n.people,
@@ -30,6 +32,7 @@ func (n *member) newNets() *nets.Nets {
 	})
 }
 
+// newCameras creates the service that manages IP cameras and access to them.
 func (n *member) newCameras() *cameras.Cameras {
 	var rtspPort uint16
 	if addr, on := n.cfg.RTSPAddr(); on {
@@ -40,10 +43,13 @@ func (n *member) newCameras() *cameras.Cameras {
 	})
 }
 
+// viewers returns the policy check for users who want to watch a camera.
 func (n *member) viewers() cameras.Viewers {
 	return cameras.Viewers{Roster: n.people, Policies: n.rules, Unlocked: n.unlocked}
 }
 
+// serveRTSP runs the RTSP server for cameras and players until ctx ends. It returns at once if
+// RTSP or calls are off.
 func (n *member) serveRTSP(ctx context.Context) error {
 	addr, on := n.cfg.RTSPAddr()
 	if !on || n.cameras == nil {

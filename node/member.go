@@ -50,38 +50,38 @@ import (
 	"outrider/store"
 )
 
-// A member is a node that knows its network's root record, and so can authenticate
-// peers. It holds the components and no state of its own.
+// A member is a node that knows its network's root record, and so can authenticate peers. It
+// holds the running components and has no state of its own.
 type member struct {
 	*Node
 
 	root    *identity.RootRecord
 	store   *store.Store
 	roster  *roster.Roster
-	agent   *mesh.Shell
-	reach   *reach.Reach
+	agent   *mesh.Shell  // the mesh agent: custody and forwarding
+	reach   *reach.Reach // known peers and dialling
 	radios  *packetradio.Service
 	texts   *textbridge.Service
 	chat    *users.Service
-	post    *mail.Post
-	control *control.Replicator
+	post    *mail.Post          // adapts chat to the mesh agent
+	control *control.Replicator // replicates certificates, revocations and policies
 	people  directory.People
-	where   *live.Shares
+	where   *live.Shares // live position sharing
 	unlocks *tak.Unlocks
 	tokens  *apitoken.Store
 	pocket  *pocket.Service
-	rules   *rules.Rules
-	border  *border.Border
+	rules   *rules.Rules   // the policies in force
+	border  *border.Border // the federation gateway
 	feed    *archivefeed.Service
 	seals   *archive.Notaries // sign archives
 	bridge  *tak.Service      // turns the TAK bridge on and off
-	core    *uplink.Uplink    // nil: the settings name none
-	unit    *gateway.Service
-	bus     *cascade.Bus // live frames between nodes
-	typing  *typing.Signs
-	nets    *nets.Nets
-	calls   *calls.Calls     // nil: the settings leave them off
-	cameras *cameras.Cameras // nil: the same
+	core    *uplink.Uplink    // the connection to the core; nil if none is configured
+	unit    *gateway.Service  // shares a backhaul with the nodes of the unit
+	bus     *cascade.Bus      // carries live media frames between nodes
+	typing  *typing.Signs     // typing indicators
+	nets    *nets.Nets        // push-to-talk
+	calls   *calls.Calls      // nil if calls are disabled
+	cameras *cameras.Cameras  // nil if calls are disabled
 
 	accounts *admin.Accounts
 	linking  *linking.Service
@@ -89,7 +89,7 @@ type member struct {
 	guard    *access.Guard
 	admin    *admin.Office
 	audit    *audit.Service
-	disk     *disk.Watch
+	disk     *disk.Watch // detects disk failure
 	activity activity.Observer
 	fleet    *fleet.Manager
 
@@ -98,29 +98,29 @@ type member struct {
 	rotation    *trust.Rotation
 	revocations *trust.Revocations
 	time        *timekeeper.Keeper
-	drives      *stick.Host
+	drives      *stick.Host // syncs with USB drives
 	monitor     *monitor.Member
 }
 
-// newMember opens the store and makes all parts. Nothing runs yet.
+// newMember opens the store and creates all components, but starts none.
 func (n *Node) newMember(m *home.Membership) (*member, error) {
 	root, err := identity.ParseRoot(m.Root)
 	if err != nil {
 		return nil, fmt.Errorf("node: up: %w", err)
 	}
-	whole := &member{Node: n, root: root}
-	if whole.store, err = store.Open(n.home.Place("db"), n.storeOptions()); err != nil {
+	mem := &member{Node: n, root: root}
+	if mem.store, err = store.Open(n.home.Place("db"), n.storeOptions()); err != nil {
 		return nil, fmt.Errorf("node: up: %w", err)
 	}
-	if err := whole.assemble(m); err != nil {
-		return nil, errors.Join(err, whole.store.Close())
+	if err := mem.assemble(m); err != nil {
+		return nil, errors.Join(err, mem.store.Close())
 	}
-	return whole, nil
+	return mem, nil
 }
 
-// run serves until ctx ends or a part fails.
+// run runs all components until ctx ends or one fails. It calls ready once the node serves requests.
 func (n *member) run(ctx context.Context, m *home.Membership, ready func(Ready)) error {
-	events, notes := n.agent.Events(), n.agent.Events() // before anything can happen
+	events, notes := n.agent.Events(), n.agent.Events() // subscribe before the agent runs, so that no event is missed
 	n.silence.Attach(n.silenceHooks())
 	outer := ctx
 	var agentErr error
@@ -128,8 +128,11 @@ func (n *member) run(ctx context.Context, m *home.Membership, ready func(Ready))
 	g.Go(func() error { return n.time.KeepFloor(ctx) })
 	g.Go(func() error { return n.disk.Run(ctx) })
 	g.Go(func() error { return n.activity.Run(ctx) })
-	g.Go(func() error { return settleDown(ctx) })
-	g.Go(func() error { agentErr = n.agent.Run(ctx); return agentErr })
+	g.Go(func() error { return releaseStartupMemory(ctx) })
+	g.Go(func() error {
+		agentErr = n.agent.Run(ctx)
+		return agentErr
+	})
 	g.Go(func() error { return n.post.Run(ctx, events) })
 	g.Go(func() error { return n.chat.Run(ctx) })
 	g.Go(func() error { return n.control.Run(ctx) })
@@ -170,8 +173,9 @@ func (n *member) run(ctx context.Context, m *home.Membership, ready func(Ready))
 	return stopCause(outer, first, agentErr)
 }
 
-// stopCause returns why the parts stopped. Cancellation reaches nested contexts one after
-// the other, so the first error may be of a part that found the agent already stopped.
+// stopCause returns the error that stopped the components, given the first error of any
+// component and the mesh agent's error. Cancellation reaches nested contexts one at a time, so
+// the first error may only say that the agent had already stopped.
 func stopCause(ctx context.Context, first, agent error) error {
 	if errors.Is(first, mesh.ErrClosed) && (agent != nil || ctx.Err() != nil) {
 		return agent
@@ -179,19 +183,19 @@ func stopCause(ctx context.Context, first, agent error) error {
 	return first
 }
 
-// settleDown gives back the memory that only starting took. It would stay with a
-// node that has nothing to do.
-func settleDown(ctx context.Context) error {
-	sleep(ctx, settleAfter)
+// releaseStartupMemory waits for start-up to finish and then returns freed memory to the
+// operating system. An idle node would otherwise keep it.
+func releaseStartupMemory(ctx context.Context) error {
+	sleep(ctx, startupDuration)
 	if ctx.Err() == nil {
 		debug.FreeOSMemory()
 	}
 	return nil
 }
 
-const settleAfter = 5 * time.Second
+const startupDuration = 5 * time.Second
 
-// sleep waits, or until ctx ends.
+// sleep waits for d, or until ctx ends.
 func sleep(ctx context.Context, d time.Duration) {
 	t := time.NewTimer(d)
 	defer t.Stop()

@@ -20,9 +20,10 @@ import (
 	"outrider/store"
 )
 
-// What can be done on the folder of a node that does not run.
+// This file has the operations on the data directory of a node that is not running.
 
-// AddUser issues a user.
+// AddUser creates a user and returns the user's join link. It refuses to issue a new link for
+// an existing user, which needs the running node.
 func AddUser(ctx context.Context, h *Home, c config.Config, u admin.NewUser) (admin.AddedUser, error) {
 	if u.Again {
 		return admin.AddedUser{}, fmt.Errorf("node: add user: a link for an existing user needs the running node; outrider up: %w", chat.ErrInvalid)
@@ -31,7 +32,7 @@ func AddUser(ctx context.Context, h *Home, c config.Config, u admin.NewUser) (ad
 	if err := keys.CanInvite(); err != nil {
 		return admin.AddedUser{}, err
 	}
-	r, st, err := atRest(h, c, slog.New(slog.DiscardHandler))
+	r, st, err := loadOfflineRoster(h, c, slog.New(slog.DiscardHandler))
 	if err != nil {
 		return admin.AddedUser{}, fmt.Errorf("node: add user: %w", err)
 	}
@@ -39,19 +40,21 @@ func AddUser(ctx context.Context, h *Home, c config.Config, u admin.NewUser) (ad
 	return out, errors.Join(err, st.Close())
 }
 
-// Inviter returns what issues users in batches. close gives back what it opened.
+// Inviter returns admin keys with a loaded roster, for adding users in batches. The caller must
+// call close, which closes the store.
 func Inviter(h *Home, c config.Config) (keys admin.Keys, close func() error, err error) {
 	if err := admin.Of(h).CanInvite(); err != nil {
 		return keys, nil, err
 	}
-	r, st, err := atRest(h, c, slog.New(slog.DiscardHandler))
+	r, st, err := loadOfflineRoster(h, c, slog.New(slog.DiscardHandler))
 	if err != nil {
 		return keys, nil, fmt.Errorf("node: add users: %w", err)
 	}
 	return admin.Keys{Home: h, Roster: r}, st.Close, nil
 }
 
-// OfflineConfigs opens the policy service. close gives back what it opened.
+// OfflineConfigs opens the policy service of a node that is not running. The caller must call
+// close, which closes the store.
 func OfflineConfigs(h *Home, c config.Config, log *slog.Logger) (service rules.Configs, close func() error, err error) {
 	m := h.Network()
 	if m == nil {
@@ -65,7 +68,7 @@ func OfflineConfigs(h *Home, c config.Config, log *slog.Logger) (service rules.C
 	close = func() error { return nil }
 	if m.Root != nil {
 		var st *store.Store
-		if d.Roster, st, err = atRest(h, c, log); err != nil {
+		if d.Roster, st, err = loadOfflineRoster(h, c, log); err != nil {
 			return nil, nil, fmt.Errorf("node: policies: %w", err)
 		}
 		close = st.Close
@@ -76,9 +79,9 @@ func OfflineConfigs(h *Home, c config.Config, log *slog.Logger) (service rules.C
 	return rules.Service{Deps: d}, close, nil
 }
 
-// atRest brings the roster of a node that does not run to where it will be when
-// it starts. The caller closes the store.
-func atRest(h *Home, c config.Config, log *slog.Logger) (*roster.Roster, *store.Store, error) {
+// loadOfflineRoster loads the roster (the known certificates and revocations) of a stopped
+// node, in the state that it will have once the node starts. The caller closes the store.
+func loadOfflineRoster(h *Home, c config.Config, log *slog.Logger) (*roster.Roster, *store.Store, error) {
 	m := h.Network()
 	root, err := identity.ParseRoot(m.Root)
 	if err != nil {
@@ -95,13 +98,13 @@ func atRest(h *Home, c config.Config, log *slog.Logger) (*roster.Roster, *store.
 	}
 	for _, o := range h.Unpublished() { // as the node does when it starts
 		if v := r.Judge(o.Payload); v.Code == roster.Accept {
-			_ = r.Apply(o.Payload) // judged good
+			_ = r.Apply(o.Payload) // cannot fail after Judge accepted it
 		}
 	}
 	return r, st, nil
 }
 
-// Join applies a join link, whether the node runs or not.
+// Join applies a join link, whether or not the node is running.
 func Join(ctx context.Context, h *Home, j admin.NewJoin) (admin.Joined, error) {
 	return joining.Join(ctx, h, j)
 }
