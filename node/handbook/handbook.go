@@ -20,21 +20,24 @@ var files embed.FS
 //go:embed pictures
 var Pictures embed.FS
 
-// aliases keep the topics of earlier releases working after pages were merged.
+// aliases maps a page's topic to the topics of former pages that were merged into it,
+// so that their help commands and web addresses keep working.
 var aliases = map[string][]string{
+	"accounts": {"passwords"},
 	"atak":     {"enrolment"},
 	"chats":    {"writing"},
-	"files":    {"transfers", "photos"},
+	"files":    {"transfers", "photos", "saved", "drawers"},
 	"groups":   {"joining"},
+	"lora":     {"meshtastic"},
 	"maps":     {"position"},
 	"members":  {"inviting"},
 	"policies": {"switches"},
-	"saved":    {"drawers"},
 	"usb":      {"stick"},
 }
 
-// pageLink matches a link to another page: its text and the page's topic.
-var pageLink = regexp.MustCompile(`\[([^\]]+)\]\(([a-z]+)\.md\)`)
+// pageLink matches a link to another page: its text, the page's topic, and the "#section"
+// that it points to, if any.
+var pageLink = regexp.MustCompile(`\[([^\]]+)\]\(([a-z]+)\.md(#[a-z0-9-]+)?\)`)
 
 // A Page is one topic of the handbook.
 type Page struct {

@@ -39,9 +39,47 @@ func TestPages(t *testing.T) {
 func TestReleasedTopicsAreFound(t *testing.T) {
 	for topic := range strings.FieldsSeq(`members inviting admins adminpage phones passwords messages files transfers
 		writing chats groups drawers photos joining calls cameras talk atak objects enrolment feeds missions position
-		maps stick policies switches federation archive core health nodes updates backup lost`) {
+		maps stick policies switches federation archive core health nodes updates backup lost
+		start watch moving saved profiles install unattended ports radios lora meshtastic silence accounts configlinks usb
+		activity api limits glossary`) {
 		if _, ok := Find(topic); !ok {
 			t.Errorf("no page on %q", topic)
+		}
+	}
+}
+
+func TestMergedTopicsLeadToTheirText(t *testing.T) {
+	for _, c := range []struct{ former, topic, command string }{
+		{"passwords", "accounts", "outrider user sheet"},
+		{"saved", "files", "outrider saved put"},
+		{"drawers", "files", "outrider saved put"},
+		{"meshtastic", "lora", "outrider radio bridge start"},
+	} {
+		p, _ := Find(c.former)
+		if p.Topic != c.topic {
+			t.Errorf("Find(%q) has the topic %q, want %q", c.former, p.Topic, c.topic)
+		}
+		if !strings.Contains(p.Text(), c.command) {
+			t.Errorf("the page on %q lacks %q, want the former page's commands", c.former, c.command)
+		}
+	}
+}
+
+func TestLinksLeadToSections(t *testing.T) {
+	for _, p := range Pages() {
+		for _, link := range pageLink.FindAllStringSubmatch(p.text, -1) {
+			target, ok := Find(link[2])
+			if !ok {
+				t.Errorf("%s: %s leads to no page", p.Topic, link[0])
+				continue
+			}
+			id, hasSection := strings.CutPrefix(link[3], "#")
+			if hasSection && !strings.Contains(target.HTML(), ` id="`+id+`"`) {
+				t.Errorf("%s: %s leads to no section, want a heading with the id %q", p.Topic, link[0], id)
+			}
+		}
+		if strings.Contains(p.HTML(), `.md"`) || strings.Contains(p.HTML(), ".md#") {
+			t.Errorf("%s: a link still leads to a Markdown file, want /handbook/TOPIC", p.Topic)
 		}
 	}
 }
@@ -67,9 +105,9 @@ func TestPicturesAreSmallAndUsed(t *testing.T) {
 }
 
 func TestRendering(t *testing.T) {
-	p := Page{Title: "A < B", text: "## Use\n\nSee [the core](core.md),\nor **ask**.\n\n![Map](pictures/map.png)\n\n" +
+	p := Page{Title: "A < B", text: "## Use\n\nSee [the core](core.md#set-up),\nor **ask**.\n\n![Map](pictures/map.png)\n\n" +
 		"1. " + strings.Repeat("word ", 13) + "`outrider core sync`\n\n| A | B | C |\n|---|---|---|\n| a | b | c |\n\n```sh first\noutrider up &\n```\n"}
-	for _, want := range []string{"<h1>A &lt; B</h1>", "<h2>Use</h2>", `href="/handbook/core"`, `src="/handbook/pictures/map.png"`, "<td>b</td>", "up &amp;"} {
+	for _, want := range []string{"<h1>A &lt; B</h1>", `<h2 id="use">Use</h2>`, `href="/handbook/core#set-up"`, `src="/handbook/pictures/map.png"`, "<td>b</td>", "up &amp;"} {
 		if !strings.Contains(p.HTML(), want) {
 			t.Errorf("no %s in %s", want, p.HTML())
 		}

@@ -8,12 +8,17 @@ import (
 	"github.com/yuin/goldmark"
 	"github.com/yuin/goldmark/ast"
 	"github.com/yuin/goldmark/extension"
+	"github.com/yuin/goldmark/parser"
 	markup "github.com/yuin/goldmark/renderer/html"
 	"github.com/yuin/goldmark/text"
 )
 
 var markdown = sync.OnceValue(func() goldmark.Markdown {
-	return goldmark.New(goldmark.WithExtensions(extension.Table), goldmark.WithRendererOptions(markup.WithXHTML()))
+	return goldmark.New(
+		goldmark.WithExtensions(extension.Table),
+		goldmark.WithParserOptions(parser.WithAutoHeadingID()), // for links to sections
+		goldmark.WithRendererOptions(markup.WithXHTML()),
+	)
 })
 
 func (p Page) parse() (ast.Node, source) {
@@ -41,7 +46,7 @@ func children(n ast.Node) (all []ast.Node) {
 
 // HTML is the page's body for a browser.
 func (p Page) HTML() string {
-	src := pageLink.ReplaceAllString(p.text, "[$1](/handbook/$2)")
+	src := pageLink.ReplaceAllString(p.text, "[$1](/handbook/$2$3)")
 	src = strings.ReplaceAll(src, "](pictures/", "](/handbook/pictures/")
 	var b strings.Builder
 	b.WriteString("<h1>" + html.EscapeString(p.Title) + "</h1>\n")

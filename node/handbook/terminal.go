@@ -83,7 +83,8 @@ func (s source) inline(parent ast.Node) string {
 		case *ast.CodeSpan:
 			b.WriteString("`" + s.inline(n) + "`")
 		case *ast.Link:
-			fmt.Fprintf(&b, "%s (`outrider help %s`)", s.inline(n), strings.TrimSuffix(string(n.Destination), ".md"))
+			topic, _, _ := strings.Cut(string(n.Destination), ".md")
+			fmt.Fprintf(&b, "%s (`outrider help %s`)", s.inline(n), topic)
 		default:
 			b.WriteString(s.inline(n))
 		}

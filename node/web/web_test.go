@@ -521,7 +521,8 @@ func TestHandbook(t *testing.T) {
 			t.Errorf("%s: %s", path, text)
 		}
 		for _, m := range link.FindAllStringSubmatch(text, -1) {
-			if code := get(t, Handler(), "GET", m[1], nil).StatusCode; code != 200 {
+			target, _, _ := strings.Cut(m[1], "#") // a browser does not send the fragment
+			if code := get(t, Handler(), "GET", target, nil).StatusCode; code != 200 {
 				t.Errorf("%s leads to %s: status %d", path, m[1], code)
 			}
 		}

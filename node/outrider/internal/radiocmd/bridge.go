@@ -19,7 +19,7 @@ func bridgeCmd(a *cli.App) *cobra.Command {
 		Short: "Join a plain Meshtastic channel to a room",
 		Long: `Bridge exchanges texts between a Meshtastic channel and the room "PUBLIC
 Meshtastic CHANNEL". Everybody on the channel can read them. An admin must allow
-it first: see "outrider help meshtastic".`,
+it first: see "outrider help lora".`,
 		Example: "  outrider radio bridge start LongFast",
 	}
 	c.AddCommand(bridgeStartCmd(a), bridgeListCmd(a), bridgeStopCmd(a))
