@@ -14,18 +14,18 @@ import (
 
 var errOnce = fmt.Errorf("chat: an idempotency key has at most %d bytes: %w", chat.MaxOnce, chat.ErrInvalid)
 
-// An Act is one wish to send something. Whoever loses the answer repeats the
-// act under the same name, and the message exists once: its row keeps a keyed
-// hash of the name, and what was asked, for as long as there is the row. That
-// holds over crashes, because row and name become durable together, and bounds
-// what is kept by the rows there are.
+// An Act identifies one send request by its idempotency key. A client that loses the response
+// repeats the request with the same key, and the message is created only once: the message's
+// row stores a keyed hash of the key and a hash of the request. Row and key are committed
+// together, so this holds across crashes, and a key is remembered only as long as its row
+// exists.
 type Act struct {
-	once string // as the client gave it; empty: every call is an act of its own
-	sum  [16]byte
+	once string   // the client's idempotency key; empty means that no call is a repeat
+	sum  [16]byte // hash of the request
 }
 
-// NewAct names an act. What is asked for is hashed field by field, so that the
-// same name with anything else is found out.
+// NewAct returns the Act for the idempotency key once. It hashes the request field by field, so
+// that reuse of the key for a different request is detected.
 func NewAct(once string, t chat.Type, to Address, fields ...[]byte) (Act, error) {
 	if once == "" {
 		return Act{}, nil
@@ -47,14 +47,13 @@ func NewAct(once string, t chat.Type, to Address, fields ...[]byte) (Act, error)
 	return Act{once: once, sum: [16]byte(h.Sum(nil))}, nil
 }
 
-// hashField adds a field with its length, so that no two lists of fields are
-// hashed alike.
+// hashField writes b with a length prefix, so that different field lists hash differently.
 func hashField(h hash.Hash, b []byte) {
 	h.Write(binary.BigEndian.AppendUint64(nil, uint64(len(b))))
 	h.Write(b)
 }
 
-// HashLocation hashes all of a location.
+// HashLocation hashes every field of l, for use with NewAct.
 func HashLocation(l chat.Location) []byte {
 	h := sha256.New()
 	for _, v := range []float64{l.Lat, l.Lon} {
@@ -69,7 +68,7 @@ func HashLocation(l chat.Location) []byte {
 	return h.Sum(nil)
 }
 
-// hashFix hashes all of a fix.
+// hashFix encodes every field of f as input for a hash.
 func hashFix(f *chat.Fix) []byte {
 	if f == nil {
 		return nil
@@ -81,8 +80,9 @@ func hashFix(f *chat.Fix) []byte {
 	return append(b, f.Callsign...)
 }
 
-// repeated returns the message that an act made before, nil when it is new.
-func (ob *outbox) repeated(a Act) (*history.Record, error) {
+// findRepeat returns the message that an earlier request with the same key created, or nil if
+// the key is new. It returns ErrRepeat if the key was used for a different request.
+func (ob *outbox) findRepeat(a Act) (*history.Record, error) {
 	if a.once == "" {
 		return nil, nil
 	}
@@ -96,14 +96,14 @@ func (ob *outbox) repeated(a Act) (*history.Record, error) {
 	return r, nil
 }
 
-// mark writes the act into a new row.
-func (ob *outbox) mark(r *history.Record, a Act) {
+// recordAct stores the idempotency key and request hash in a new row.
+func (ob *outbox) recordAct(r *history.Record, a Act) {
 	if a.once != "" {
 		r.Act = &history.ActRecord{Name: ob.hist.Name(history.NameAct, []byte(a.once)), Sum: a.sum}
 	}
 }
 
-// KnownAct tells whether a name was used, whatever for.
+// KnownAct reports whether an idempotency key was used for any request.
 func (ob *outbox) KnownAct(once string) (bool, error) {
 	if once == "" {
 		return false, nil
@@ -115,13 +115,14 @@ func (ob *outbox) KnownAct(once string) (bool, error) {
 	return r != nil, err
 }
 
+// FileAct returns the Act for sending a file. content holds the hash of the file's bytes.
 func FileAct(d chat.FileDraft, a Address, content hash.Hash) (Act, error) {
-	what := [][]byte{[]byte(d.Name), []byte(d.MediaType), content.Sum(nil)}
-	if d.Burn > 0 { // without one the act is the same as before there was any
-		what = append(what, history.Uint64Bytes(uint64(d.Burn)))
+	fields := [][]byte{[]byte(d.Name), []byte(d.MediaType), content.Sum(nil)}
+	if d.Burn > 0 { // omitted when zero, so the hash matches that of releases without Burn
+		fields = append(fields, history.Uint64Bytes(uint64(d.Burn)))
 	}
 	if d.Screenshot {
-		what = append(what, []byte("screenshot"))
+		fields = append(fields, []byte("screenshot"))
 	}
-	return NewAct(d.Once, chat.TypeFile, a, what...)
+	return NewAct(d.Once, chat.TypeFile, a, fields...)
 }

@@ -11,14 +11,17 @@ import (
 	"outrider/node/chat/internal/chat"
 )
 
-// Policies keep guests and bots from messages. The sender's node seals nothing for them. A
-// reader's node leaves unopened what comes all the same, so no screen, search or receipt tells of it.
+// Policies can keep messages from guests and bots. The sender's node does not encrypt for them.
+// If such a message arrives anyway, the reader's node leaves it unprocessed, so that it appears
+// in no client, search result or receipt.
 
-func (ru *Rules) apart(other identity.UserID) string {
+// separatingGroup returns the security group whose policy separates this user from other, or "".
+func (ru *Rules) separatingGroup(other identity.UserID) string {
 	return chat.Apart(ru.Cfg.Policies, ru.Cfg.Roster, ru.User, other)
 }
 
-// keptFrom says why what author says is not for reader; nil if it is.
+// keptFrom returns the policy error that keeps author's message r from reader, or nil if reader
+// may read it.
 func (ru *Rules) keptFrom(r *history.Record, author, reader identity.UserID) *chat.PolicyError {
 	if g := chat.Apart(ru.Cfg.Policies, ru.Cfg.Roster, author, reader); g != "" {
 		return &chat.PolicyError{Group: g, Type: r.Type, Switch: "guests"}
@@ -31,14 +34,16 @@ func (ru *Rules) keptFrom(r *history.Record, author, reader identity.UserID) *ch
 	return &chat.PolicyError{Group: g, Type: r.Type, Switch: "bots"}
 }
 
-// readers are the others of a message's conversation that it may be sealed for.
+// readers returns the other members of r's conversation for whom policy allows r to be encrypted.
 func (ru *Rules) readers(r *history.Record) []identity.UserID {
 	return slices.DeleteFunc(ru.people.Others(r.To()), func(u identity.UserID) bool { return ru.keptFrom(r, ru.User, u) != nil })
 }
 
-// refusal says why this user may not send a message: for what it is, or since it is kept from all its readers.
+// refusal returns why this user may not send r, or nil: policy forbids its type or size, or
+// keeps it from all of its readers.
 func (ru *Rules) refusal(r *history.Record) (why *chat.PolicyError) {
-	if why = ru.Cfg.Policies.Policy(ru.User).Refuses(parcelOf(r)); why != nil {
+	why = ru.Cfg.Policies.Policy(ru.User).Refuses(parcelOf(r))
+	if why != nil {
 		return why
 	}
 	if ru.people.All(r.To(), func(u identity.UserID) bool { why = ru.keptFrom(r, ru.User, u); return why != nil }) {
@@ -47,17 +52,18 @@ func (ru *Rules) refusal(r *history.Record) (why *chat.PolicyError) {
 	return nil
 }
 
-// mayReach refuses a conversation in which all others are kept apart from this user.
+// mayReach returns an error if policy separates this user from all other members of a conversation.
 func (ru *Rules) mayReach(in identity.Conversation) error {
 	var group string
-	if ru.people.All(in, func(u identity.UserID) bool { group = ru.apart(u); return group != "" }) {
+	if ru.people.All(in, func(u identity.UserID) bool { group = ru.separatingGroup(u); return group != "" }) {
 		return &chat.PolicyError{Group: group, Switch: "guests"}
 	}
 	return nil
 }
 
-// leaves tells whether a message stays unopened until a policy changes.
-func (ib *inbox) leaves(m *envelope.Opened) bool {
+// deferForPolicy reports whether m must stay unprocessed until a policy changes, and if so sets
+// policyWaits.
+func (ib *inbox) deferForPolicy(m *envelope.Opened) bool {
 	if !isVisible(m.Inner.Type) {
 		return false
 	}
@@ -70,10 +76,11 @@ func (ib *inbox) leaves(m *envelope.Opened) bool {
 	return left
 }
 
+// parcelOf returns the properties of a stored message that policies judge.
 func parcelOf(r *history.Record) chat.Parcel {
 	p := chat.Parcel{Type: r.Type, Personal: r.Item != nil && r.Item.Personal}
 	if r.File != nil {
-		f, _ := content.ParseFile(r.File.Body) // it was parsed when it came
+		f, _ := content.ParseFile(r.File.Body) // the body was validated on arrival
 		p.Size = f.Size()
 	}
 	return p
@@ -88,17 +95,19 @@ func parcelIn(m *envelope.Opened) chat.Parcel {
 	return parcelOf(&r)
 }
 
-// longest is how long a message of this user lives at most. Items and what is saved have rules of their own.
-func (ru *Rules) longest(a *Address) time.Duration {
+// maxLifetime returns the longest lifetime that this user may give a message to a. The policy
+// limit does not apply to items and saved files, which have their own rules.
+func (ru *Rules) maxLifetime(a *Address) time.Duration {
 	if most := ru.Cfg.Policies.Policy(ru.User).MaxLifetime; most > 0 && !a.Stays {
 		return min(max(most, chat.MinTTL), ru.Cfg.MaxTTL)
 	}
 	return ru.Cfg.MaxTTL
 }
 
-// shorten holds a message that has come to the lifetimes of its author and of this user. They
-// count from now: a message that took longer is not lost by a rule that its sender did not know.
-func (ru *Rules) shorten(r *history.Record, author identity.UserID) {
+// capLifetime limits a received message's lifetime to the policy maximums of its author and of
+// this user. The limits count from now, so that a slow message is not lost to a rule that its
+// sender did not know.
+func (ru *Rules) capLifetime(r *history.Record, author identity.UserID) {
 	if r.Item != nil {
 		return
 	}
@@ -110,11 +119,12 @@ func (ru *Rules) shorten(r *history.Record, author identity.UserID) {
 	}
 }
 
-// limited ends with the policy's refusal once more was read than the user may send.
+// A limited reader fails with a policy error once more bytes have been read than the user may
+// send as a file.
 type limited struct {
 	CtxReader
 	rule chat.Policy
-	n    uint64
+	n    uint64 // bytes read so far
 }
 
 func (l *limited) Read(b []byte) (int, error) {

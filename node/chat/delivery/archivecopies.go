@@ -89,7 +89,7 @@ func (qu *queue) CopyState(id chat.CopyID) (chat.CopyState, error) {
 
 // OldestUnwritten implements chat.ArchiveInbox.
 func (qu *queue) OldestUnwritten() (oldest time.Time, err error) {
-	err = qu.eachArchived(func(r *history.Record) bool {
+	err = qu.eachQueued(func(r *history.Record) bool {
 		got := time.UnixMilli(r.GotMS)
 		if !qu.awaitsFile(r) && (oldest.IsZero() || got.Before(oldest)) {
 			oldest = got
@@ -139,7 +139,9 @@ func (ib *inbox) openAndMark(ctx context.Context, o *Opening, ev chat.Arrived, b
 		ib.openMessage(ctx, o, ev, b)
 		return
 	}
-	done, accepted, rows := len(o.done), len(o.msgs)+o.joints, len(o.visible)
+	done := len(o.done)
+	accepted := len(o.msgs) + o.joints
+	rows := len(o.visible)
 	ib.openMessage(ctx, o, ev, b)
 	if len(o.done) > done {
 		ib.queue.markCopy(o.T, ev.ID, len(o.msgs)+o.joints > accepted, o.visible[rows:])

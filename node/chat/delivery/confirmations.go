@@ -44,7 +44,7 @@ func (cf *confirmations) takeTally(o *Opening, m *envelope.Opened) error {
 	if cf.epochs.OfEpoch(m.Epoch).Kind != chat.KindRoom {
 		return rooms.ErrElsewhere
 	}
-	o.T.Then(func() { cf.progress.heardIn(m) })
+	o.T.Then(func() { cf.progress.noteTallyEpoch(m) })
 	cf.rooms.TakeRemoval(o.T, m, tally.Removal)
 	chains := make([]envelope.ChainRanges, len(tally.Ticks))
 	for i, c := range tally.Ticks {
@@ -85,7 +85,8 @@ func (cf *confirmations) takeTicks(o *Opening, m *envelope.Opened, ticks []conte
 		receipt := *m
 		receipt.Inner.Type = c.Kind
 		for n := range epochs.News(c.Ranges, nil) {
-			if left--; left < 0 {
+			left--
+			if left < 0 {
 				return nil
 			}
 			if err := cf.takeReceived(o, &receipt, cf.hist.PlaceKey(c.Epoch, c.Slot, n)); err != nil {
@@ -107,7 +108,7 @@ func (cf *confirmations) takeReceipt(o *Opening, m *envelope.Opened) error {
 		return err
 	}
 	if m.User != cf.User && cf.epochs.Ring.Ahead(rec.Chains) {
-		o.T.Finally(func(ctx context.Context) { cf.copies.wentBack(ctx, false) })
+		o.T.Finally(func(ctx context.Context) { cf.copies.handleRollback(ctx, false) })
 	}
 	rooms.NoteWitness(cf.rooms, o.T, m, rec.Chains)
 	cf.fileWaits.take(o, m)

@@ -20,30 +20,33 @@ import (
 	"outrider/node/chat/receipts"
 )
 
-// A node's folder can be put back from a copy: by outrider restore, with cp, or
-// as the image of a card. The device then has forgotten what came and went
-// since, and its partners have not. It starts over (envelope.StartOver) and asks
-// everybody it writes with to give again what it does not have. Partners that
-// it has forgotten learn of it from its prekeys, and call.
+// A node's data directory can be restored from a copy: by outrider restore, with cp, or from a
+// disk image. The device has then forgotten everything sent and received since the copy, but
+// its partners have not. It starts over with new keys (envelope.StartOver) and asks all of its
+// partners to resend the messages that it lacks. Partners that it has forgotten learn of the
+// restore from its prekeys, and contact it first.
 //
-// A board that was thought lost may turn up. Of two boards with one device the
-// one restored last goes on. The other one learns that from the prekeys too,
-// and retires: what it holds stays readable, it sends and opens nothing more,
-// and has what it opened since sent to the other.
+// A machine that was thought lost may reappear. Of two machines with the same device, the one
+// restored last continues. The other also learns this from the prekeys, and retires: its
+// messages stay readable, it sends and decrypts nothing more, and it asks the authors to resend
+// the messages that it decrypted since the restore, for the new machine.
 
-// Open looks whether the folder was put back since the user was unlocked last.
+// Open checks whether the data directory was restored since the user was last unlocked, and
+// starts over if so.
 func (c *copies) Open() error {
 	c.recs.Read(epochs.RecBack, &c.board.Back)
 	if at := c.Cfg.Restored; !at.IsZero() && at.UnixMilli() != c.board.Back.Folder {
 		return c.startOver(at, at.UnixMilli())
 	}
-	if c.epochs.Ring.RolledBack() { // what came last was acknowledged, and its keys are gone
+	if c.epochs.Ring.RolledBack() { // the lost messages were acknowledged, and their keys are gone
 		return c.startOver(c.Cfg.Clock.Now(), 0)
 	}
 	return nil
 }
 
-// startOver makes sure that nothing is sealed under a key that is out already.
+// startOver resets the keyring after a restore at the given time, so that no message key is
+// used twice. folder is Config.Restored in Unix milliseconds, or 0 if the restore was detected
+// otherwise.
 func (c *copies) startOver(at time.Time, folder int64) error {
 	seen := uint32(0)
 	if d, ok := c.Cfg.Roster.Device(c.Device); ok {
@@ -53,18 +56,19 @@ func (c *copies) startOver(at time.Time, folder int64) error {
 		return fmt.Errorf("chat: start over: %w", err)
 	}
 	c.Cfg.Log.Warn("chat: this device was restored from a backup; requesting missing data from the others")
-	c.epochs.Unshown = true // the new prekeys go out, and questions to everybody
+	c.epochs.Unshown = true // publish the new prekeys, and send requests to all partners
 	c.progress.lookAgain()
 	return c.board.Save(func(b *epochs.BackRecord) {
 		*b = epochs.BackRecord{Folder: cmp.Or(folder, b.Folder), At: prekey.RestoredAt(c.epochs.Ring.NextPrekey()), Redo: true, Began: c.NowMS(), Elapsed: c.Elapsed()}
 	})
 }
 
-// wentBack acts on a sign that this device has forgotten what it sealed. What
-// others say is believed once a day: it costs them nothing to say it. A message
-// of its own that it does not know proves it once; after a restore it is one of
-// the old board.
-func (c *copies) wentBack(ctx context.Context, own bool) {
+// handleRollback starts over on evidence that this device has forgotten messages that it
+// encrypted. If own is set, the evidence is an unknown message from this device itself. That
+// counts only before a first restore: afterwards such a message comes from the old machine.
+// Otherwise the evidence is another device's claim, which costs nothing to make and is believed
+// once a day.
+func (c *copies) handleRollback(ctx context.Context, own bool) {
 	if c.board.Back.Retired > 0 || own && c.board.Back.At > 0 || !own && !c.epochs.RekeyDue("startover") {
 		return
 	}
@@ -83,12 +87,12 @@ func newestNumber(d chat.Device) (n uint32) {
 	return n
 }
 
-// another tells whether a restore is another one than one known before: a
-// year of prekeys moves the number by one.
-func another(at, before uint32) bool { return at > before+1 }
+// isLaterRestore reports whether the restore number at belongs to a later restore than before.
+// A difference of one does not count, because a year of prekeys also raises the number by one.
+func isLaterRestore(at, before uint32) bool { return at > before+1 }
 
-// Look does what is due for copies of this device and of others, whenever
-// somebody may have come or gone. What fails is tried again within a minute.
+// Look does the pending recovery work for restores of this device and of other devices. Call it
+// whenever the set of devices may have changed. Failed work is retried within a minute.
 func (c *copies) Look(ctx context.Context) {
 	if err := c.run(ctx); err != nil && !c.hist.Closed() {
 		c.progress.lookAgain()
@@ -103,11 +107,11 @@ func (c *copies) run(ctx context.Context) error {
 		n := newestNumber(d)
 		switch at := prekey.RestoredAt(n); {
 		case n < c.epochs.Ring.NextPrekey():
-		case another(at, prekey.RestoredAt(c.epochs.Ring.NextPrekey())):
+		case isLaterRestore(at, prekey.RestoredAt(c.epochs.Ring.NextPrekey())):
 			if err := c.retire(ctx, at); err != nil {
 				return err
 			}
-		case c.board.Back.Retired == 0: // prekeys of ours that we have forgotten
+		case c.board.Back.Retired == 0: // the roster has prekeys of this device that it has forgotten
 			if err := c.startOver(c.Cfg.Clock.Now(), 0); err != nil {
 				return err
 			}
@@ -116,19 +120,20 @@ func (c *copies) run(ctx context.Context) error {
 	if c.board.Back.Retired > 0 {
 		return nil
 	}
-	if err := errors.Join(c.redo(ctx), c.tellAllReused(ctx), c.lostRows.askAll(ctx)); err != nil {
+	if err := errors.Join(c.resealUndelivered(ctx), c.tellAllReused(ctx), c.lostRows.askAll(ctx)); err != nil {
 		return err
 	}
 	if c.board.Back.At > 0 {
-		if err := errors.Join(c.hearOld(), c.askAll(ctx)); err != nil {
+		if err := errors.Join(c.noteOldMachineRetired(), c.requestAllMissing(ctx)); err != nil {
 			return err
 		}
 	}
-	return c.callRestored(ctx)
+	return c.contactRestored(ctx)
 }
 
-// hearOld notes that the old board has turned up and retired.
-func (c *copies) hearOld() error {
+// noteOldMachineRetired records that the machine from which this node was restored has
+// reappeared and retired. That machine announces it with a prekey numbered 0.
+func (c *copies) noteOldMachineRetired() error {
 	d, _ := c.Cfg.Roster.Device(c.Device)
 	for _, p := range d.Prekeys {
 		if at := p.NotBefore.UnixMilli(); p.Number == 0 && !p.NotBefore.Before(prekey.RestoreTime(c.board.Back.At)) && at > c.board.Back.Old {
@@ -139,16 +144,17 @@ func (c *copies) hearOld() error {
 	return nil
 }
 
-// redo seals again what was on its way in epochs from before the restore. Some
-// of it has arrived and some was sealed under used keys: nobody here knows.
-func (c *copies) redo(ctx context.Context) error {
+// resealUndelivered re-encrypts the undelivered messages from epochs before the restore. This
+// device cannot tell which of them have arrived, and which were encrypted with keys that were
+// already used.
+func (c *copies) resealUndelivered(ctx context.Context) error {
 	if !c.board.Back.Redo {
 		return nil
 	}
 	for id := range c.undelivered.Ids {
 		r, err := c.hist.Get(id)
 		if err != nil || !r.Out || r.Synced || r.Gone || r.Sealed == nil || r.Settled() || c.Elapsed() >= r.Ends || !c.epochs.Ring.Spent(r.Sealed.Epoch) {
-			continue // a row that cannot be read is somebody else's to report
+			continue // unreadable rows are reported elsewhere
 		}
 		if err := c.outbox.reseal(ctx, r); err != nil {
 			return err
@@ -157,8 +163,9 @@ func (c *copies) redo(ctx context.Context) error {
 	return c.board.Save(func(b *epochs.BackRecord) { b.Redo = false })
 }
 
-// askAll asks everybody who may have something for this device.
-func (c *copies) askAll(ctx context.Context) error {
+// requestAllMissing sends a resend request to every conversation that may have messages for
+// this restored device.
+func (c *copies) requestAllMissing(ctx context.Context) error {
 	for _, v := range c.people.Acquainted() {
 		if c.hist.Closed() || ctx.Err() != nil {
 			return nil
@@ -168,34 +175,36 @@ func (c *copies) askAll(ctx context.Context) error {
 		if again && !c.requestLost(v) || c.arch.Archives() || c.outbox.mayWriteIn(v) != nil || !c.epochs.Reachable(v) {
 			continue
 		}
-		if again { // a new epoch, for their new prekeys
+		if again { // start a new epoch, with the partners' new prekeys
 			if err := c.epochs.Ring.Refresh(c.epochs.SealedAs(v)); err != nil {
 				return err
 			}
 		}
-		if err := c.ask(ctx, v); err != nil {
+		if err := c.requestMissing(ctx, v); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// recAskedAmong + conversation holds restores(conversation) as it was when this device asked last.
+// recAskedAmong + conversation is the record that holds restoreSum(conversation) as of this
+// device's last resend request.
 const recAskedAmong = "back/among/"
 
-// requestLost tells whether a device of a conversation has been restored while this
-// one's request may have been on its way. It may have lost the prekey that opens the request.
+// requestLost reports whether another member's device was restored while this device's resend
+// request may have been in transit. That device may have lost the prekey that decrypts the
+// request.
 func (c *copies) requestLost(in identity.Conversation) bool {
 	if c.Elapsed()-c.board.Back.Elapsed >= int64(epochs.ReceiptLife/time.Second) {
 		return false
 	}
 	var then uint32
 	c.recs.Read(recAskedAmong+history.RecordName(in), &then)
-	return then != c.restores(in)
+	return then != c.restoreSum(in)
 }
 
-// restores is a number that changes when a device of another member is restored.
-func (c *copies) restores(in identity.Conversation) (sum uint32) {
+// restoreSum returns a number that changes when a device of another member is restored.
+func (c *copies) restoreSum(in identity.Conversation) (sum uint32) {
 	for _, u := range c.people.Others(in) {
 		for _, d := range c.Cfg.Roster.Devices(u) {
 			sum += prekey.RestoredAt(newestNumber(d))
@@ -204,25 +213,25 @@ func (c *copies) restores(in identity.Conversation) (sum uint32) {
 	return sum
 }
 
-// ask tells the devices of one conversation, and the other ones of this user, what this
-// device holds of theirs.
-func (c *copies) ask(ctx context.Context, in identity.Conversation) error {
+// requestMissing tells the devices of a conversation, including this user's other devices,
+// which of their messages this device holds, so that they resend the rest.
+func (c *copies) requestMissing(ctx context.Context, in identity.Conversation) error {
 	n := content.NeedRekey{Reason: content.RekeyCloned, Restored: c.board.Back.At}
 	for _, e := range c.epochs.Ring.Epochs(c.epochs.SealedAs(in)) {
 		n.Have = append(n.Have, c.epochs.Ring.Received(e)...)
 	}
 	n.Have = epochs.Trim(n.Have)
-	among := c.restores(in) // read first: the roster may change while the request is encrypted
+	among := c.restoreSum(in) // read first: the roster may change while the request is encrypted
 	if err := c.epochs.SendRekey(ctx, n, in); err != nil {
 		return err
 	}
-	if err := c.note(recAskedAmong+history.RecordName(in), among); err != nil {
+	if err := c.putRecord(recAskedAmong+history.RecordName(in), among); err != nil {
 		return err
 	}
-	return c.note(epochs.RecBackAsked+history.RecordName(in), c.board.Back.At)
+	return c.putRecord(epochs.RecBackAsked+history.RecordName(in), c.board.Back.At)
 }
 
-func (c *copies) note(name string, at uint32) error {
+func (c *copies) putRecord(name string, at uint32) error {
 	b, err := identity.Marshal(at)
 	if err != nil {
 		return err
@@ -230,9 +239,9 @@ func (c *copies) note(name string, at uint32) error {
 	return c.recs.PutRecord(name, b)
 }
 
-// callRestored tells devices that were restored that this user has written to
-// them: they may have forgotten.
-func (c *copies) callRestored(ctx context.Context) error {
+// contactRestored tells restored devices that they share a conversation with this user, which
+// they may have forgotten.
+func (c *copies) contactRestored(ctx context.Context) error {
 	for _, v := range c.hist.Convs {
 		in := v.To()
 		for _, u := range c.people.Others(in) {
@@ -240,7 +249,7 @@ func (c *copies) callRestored(ctx context.Context) error {
 				if c.hist.Closed() || u == c.User {
 					continue
 				}
-				if err := c.callDevice(ctx, in, d); err != nil {
+				if err := c.contactIfRestored(ctx, in, d); err != nil {
 					return err
 				}
 			}
@@ -249,7 +258,7 @@ func (c *copies) callRestored(ctx context.Context) error {
 	return nil
 }
 
-func (c *copies) callDevice(ctx context.Context, in identity.Conversation, d chat.Device) error {
+func (c *copies) contactIfRestored(ctx context.Context, in identity.Conversation, d chat.Device) error {
 	name := history.DeviceIn(d.ID, in)
 	at := prekey.RestoredAt(newestNumber(d))
 	if at == 0 {
@@ -258,7 +267,7 @@ func (c *copies) callDevice(ctx context.Context, in identity.Conversation, d cha
 	var seen, given uint32
 	c.recs.Read(epochs.RecBackSeen+name, &seen)
 	c.recs.Read(epochs.RecBackGiven+name, &given)
-	if another(at, max(seen, given)) && !c.arch.Archives() && c.epochs.Reachable(in) && c.calls(in) {
+	if isLaterRestore(at, max(seen, given)) && !c.arch.Archives() && c.epochs.Reachable(in) && c.mustContact(in) {
 		if err := c.epochs.Ring.Refresh(c.epochs.SealedAs(in)); err != nil {
 			return err
 		}
@@ -267,52 +276,54 @@ func (c *copies) callDevice(ctx context.Context, in identity.Conversation, d cha
 		}
 	}
 	if at > seen {
-		return c.note(epochs.RecBackSeen+name, at)
+		return c.putRecord(epochs.RecBackSeen+name, at)
 	}
 	return nil
 }
 
-// calls tells whether it is for this user to call a restored device. In a large room two do
-// it for all: each call has a wrap for everybody.
-func (c *copies) calls(in identity.Conversation) bool {
+// mustContact reports whether this user is responsible for contacting a restored device. In a
+// large room only two members are, because each contact starts an epoch whose key is wrapped
+// for every member.
+func (c *copies) mustContact(in identity.Conversation) bool {
 	few := c.people.Removers(in)
 	return !c.epochs.InLarge(in) || slices.Contains(few[:min(2, len(few))], c.User)
 }
 
-// take answers a device that speaks of copies.
-func (c *copies) take(ctx context.Context, m *envelope.Opened, n content.NeedRekey) error {
+// handleRequest handles another device's NeedRekey message about a restore or about reused
+// message keys.
+func (c *copies) handleRequest(ctx context.Context, m *envelope.Opened, n content.NeedRekey) error {
 	in := c.epochs.OfEpoch(m.Epoch)
 	switch {
 	case c.board.Back.Retired > 0 || in.IsZero():
 		return nil
 	case n.Restored > 0:
-		return c.give(ctx, in, m.Device, n)
+		return c.resendToRestored(ctx, in, m.Device, n)
 	case m.User == c.User:
 		return nil
 	case c.epochs.Ring.Ahead(n.Have):
-		c.wentBack(ctx, false)
+		c.handleRollback(ctx, false)
 	}
 	if len(n.Epochs) > 0 {
 		if err := c.outbox.rekeyAll(ctx, in, m.Device, n); err != nil {
 			return err
 		}
-	} else if len(n.Missing) == 0 { // a call: they have written to a device that was restored
+	} else if len(n.Missing) == 0 { // an empty request: the sender is contacting a restored device, or has finished resending
 		var asked uint32
 		if c.board.Back.At == 0 {
 			return nil
 		}
-		if c.recs.Read(epochs.RecBackAsked+history.RecordName(in), &asked) && asked >= c.board.Back.At { // their answer is whole
+		if c.recs.Read(epochs.RecBackAsked+history.RecordName(in), &asked) && asked >= c.board.Back.At { // already asked, so the sender's answer is complete
 			defer c.screens.Tell(chat.Update{Kind: chat.UpdateContact})
-			return c.note(epochs.HeardName(in, m.User), c.board.Back.At)
+			return c.putRecord(epochs.HeardName(in, m.User), c.board.Back.At)
 		}
-		return c.ask(ctx, in)
+		return c.requestMissing(ctx, in)
 	}
-	return c.giveMissing(ctx, in, m.Device, n)
+	return c.resendMissing(ctx, in, m.Device, n)
 }
 
-// giveMissing seals again what a device says was not for it to read: another
-// message had taken the place.
-func (c *copies) giveMissing(ctx context.Context, in identity.Conversation, device identity.DeviceID, n content.NeedRekey) error {
+// resendMissing re-encrypts the messages that a device could not read because another message
+// had already used the same chain index.
+func (c *copies) resendMissing(ctx context.Context, in identity.Conversation, device identity.DeviceID, n content.NeedRekey) error {
 	var again []*history.Record
 	for _, chain := range n.Missing {
 		for i := range epochs.News(chain.Ranges, nil) {
@@ -320,7 +331,7 @@ func (c *copies) giveMissing(ctx context.Context, in identity.Conversation, devi
 			if err != nil {
 				return err
 			}
-			if r != nil && r.To() == in && c.outbox.canGive(r) && !r.BurnedOn(device) && r.Sealed.Epoch == chain.Epoch && r.Sealed.Index == i {
+			if r != nil && r.To() == in && c.outbox.canReseal(r) && !r.BurnedOn(device) && r.Sealed.Epoch == chain.Epoch && r.Sealed.Index == i {
 				again = append(again, r)
 			}
 		}
@@ -332,12 +343,12 @@ func (c *copies) giveMissing(ctx context.Context, in identity.Conversation, devi
 	if err := c.epochs.Renew(in); err != nil {
 		return err
 	}
-	return c.giveAgain(ctx, device, again)
+	return c.resend(ctx, device, again)
 }
 
-// giveAgain seals messages again, for all devices. One is not called delivered
-// to a device that has lost it.
-func (c *copies) giveAgain(ctx context.Context, device identity.DeviceID, again []*history.Record) error {
+// resend re-encrypts messages for all of their devices. It first clears the receipts of device,
+// which has lost the messages.
+func (c *copies) resend(ctx context.Context, device identity.DeviceID, again []*history.Record) error {
 	for _, r := range again {
 		for i, d := range r.Devices {
 			if d.ID == device {
@@ -355,9 +366,9 @@ func (c *copies) giveAgain(ctx context.Context, device identity.DeviceID, again 
 	return nil
 }
 
-// give gives a restored device what it does not have: messages that still
-// live, and recalls. What burned there stays gone.
-func (c *copies) give(ctx context.Context, in identity.Conversation, device identity.DeviceID, n content.NeedRekey) error {
+// resendToRestored sends a restored device the unexpired messages and the recalls that it
+// lacks. Messages that were burned after reading on that device are not resent.
+func (c *copies) resendToRestored(ctx context.Context, in identity.Conversation, device identity.DeviceID, n content.NeedRekey) error {
 	var given uint32
 	if c.recs.Read(epochs.RecBackGiven+history.DeviceIn(device, in), &given) && given >= n.Restored {
 		return nil
@@ -368,7 +379,7 @@ func (c *copies) give(ctx context.Context, in identity.Conversation, device iden
 	if err := c.epochs.Renew(in); err != nil {
 		return err
 	}
-	again, gone, err := c.lacking(in, device, n.Have)
+	again, gone, err := c.diffWithDevice(in, device, n.Have)
 	if err != nil {
 		return err
 	}
@@ -377,17 +388,18 @@ func (c *copies) give(ctx context.Context, in identity.Conversation, device iden
 			return err
 		}
 	}
-	if err := c.giveAgain(ctx, device, again); err != nil {
+	if err := c.resend(ctx, device, again); err != nil {
 		return err
 	}
 	if len(gone)+len(again) > 0 || !c.epochs.InLarge(in) {
-		if err := c.epochs.SendRekey(ctx, content.NeedRekey{Reason: content.RekeyCloned}, in); err != nil { // that was all
+		if err := c.epochs.SendRekey(ctx, content.NeedRekey{Reason: content.RekeyCloned}, in); err != nil { // marks the end of the answer
 			return err
 		}
 	}
-	return c.note(epochs.RecBackGiven+history.DeviceIn(device, in), n.Restored)
+	return c.putRecord(epochs.RecBackGiven+history.DeviceIn(device, in), n.Restored)
 }
 
+// refsOf returns the references under which r was encrypted, up to the limit of one recall.
 func refsOf(r *history.Record) (refs []envelope.Ref) {
 	for _, b := range r.Sealings() {
 		if !b.Epoch.IsZero() && len(refs) < content.MaxRecalls {
@@ -397,9 +409,10 @@ func refsOf(r *history.Record) (refs []envelope.Ref) {
 	return refs
 }
 
-// lacking goes through our messages in a conversation, the oldest first: again are
-// those that a device does not have, gone those that it has and should not.
-func (c *copies) lacking(in identity.Conversation, device identity.DeviceID, have []envelope.ChainRanges) (again, gone []*history.Record, err error) {
+// diffWithDevice compares this device's messages in a conversation with the ranges that device
+// has. It returns the messages that device lacks (again) and those that it has but must erase
+// (gone), oldest first.
+func (c *copies) diffWithDevice(in identity.Conversation, device identity.DeviceID, have []envelope.ChainRanges) (again, gone []*history.Record, err error) {
 	for r, err := range c.hist.Newest(c.hist.RemarksOf(in), c.hist.ConvOf(in)) {
 		if err != nil {
 			return nil, nil, err
@@ -407,31 +420,31 @@ func (c *copies) lacking(in identity.Conversation, device identity.DeviceID, hav
 		if !r.Out || r.Synced || c.Elapsed() >= r.Ends || !c.outbox.wasFor(r, device) {
 			continue
 		}
-		there := slices.ContainsFunc(r.Sealings(), func(b history.SealedRecord) bool { return holds(have, b) })
+		there := slices.ContainsFunc(r.Sealings(), func(b history.SealedRecord) bool { return rangesContain(have, b) })
 		burned := r.BurnedOn(device)
 		switch {
 		case there && (burned || r.State == chat.StateRecalled):
 			gone = append(gone, r)
-		case !there && !burned && c.outbox.canGive(r):
+		case !there && !burned && c.outbox.canReseal(r):
 			again = append(again, r)
 		}
 	}
 	return Reversed(again), Reversed(gone), nil
 }
 
-// holds tells whether ranges name a sealing.
-func holds(have []envelope.ChainRanges, b history.SealedRecord) bool {
+// rangesContain reports whether have includes the chain index of b.
+func rangesContain(have []envelope.ChainRanges, b history.SealedRecord) bool {
 	return slices.ContainsFunc(have, func(c envelope.ChainRanges) bool {
 		return c.Epoch == b.Epoch && c.Slot == b.Slot &&
 			slices.ContainsFunc(c.Ranges, func(r envelope.Range) bool { return r.From <= b.Index && b.Index <= r.To })
 	})
 }
 
-// reusedPause is how often authors are told, as long as it happens.
+// reusedPause is the minimum interval between reports of reused indexes in one epoch.
 const reusedPause = time.Minute
 
-// tellReused names the messages of an epoch that took a used place, and what
-// is held of it, by which the author sees that it went back.
+// tellReused tells the authors in epoch e which of their messages reused a chain index. It
+// includes the ranges received in e, from which an author sees that its device was rolled back.
 func (c *copies) tellReused(ctx context.Context, e envelope.EpochID) error {
 	now := c.Cfg.Clock.Elapsed()
 	missing := c.receipts.Noted(epochs.RecReused, e)
@@ -450,7 +463,7 @@ func (c *copies) tellReused(ctx context.Context, e envelope.EpochID) error {
 	return c.recs.PutRecord(epochs.RecReused+e.String(), nil)
 }
 
-// tellAllReused tells what had to wait.
+// tellAllReused sends the reports of reused indexes that were postponed.
 func (c *copies) tellAllReused(ctx context.Context) error {
 	for name := range c.recs.Records(epochs.RecReused) {
 		var id envelope.EpochID
@@ -464,7 +477,8 @@ func (c *copies) tellAllReused(ctx context.Context) error {
 	return nil
 }
 
-// retire ends this board's part: another one was restored from its copy.
+// retire takes this machine out of service, because another was restored from its backup. at is
+// the number of that restore.
 func (c *copies) retire(ctx context.Context, at uint32) error {
 	if c.board.Back.Retired >= at {
 		return nil
@@ -493,9 +507,9 @@ func (c *copies) retire(ctx context.Context, at uint32) error {
 	return err
 }
 
-// handOver has the other board given what this one has opened since: its
-// author was told that it arrived. What is written in epochs that this board
-// has started since is sealed again too: the other one does not know them.
+// handOver asks the authors in a conversation to resend, for the restored machine, the messages
+// that this machine decrypted after since: the authors believe them delivered. It also asks for
+// the messages of epochs started after since, which the restored machine does not know.
 func (c *copies) handOver(ctx context.Context, with identity.Conversation, since time.Time) error {
 	n := content.NeedRekey{Reason: content.RekeyCloned}
 	var in envelope.EpochID
@@ -514,7 +528,8 @@ func (c *copies) handOver(ctx context.Context, with identity.Conversation, since
 		}
 		more = len(rows) == chat.MaxPage
 		for _, r := range rows {
-			if before = r.Order; !r.Out && !r.Gone && r.Sealed != nil && r.GotMS >= since.UnixMilli() {
+			before = r.Order
+			if !r.Out && !r.Gone && r.Sealed != nil && r.GotMS >= since.UnixMilli() {
 				n.Missing = epochs.AddPlace(n.Missing, *r.Sealed)
 			}
 		}
@@ -530,7 +545,7 @@ func (c *copies) handOver(ctx context.Context, with identity.Conversation, since
 	return err
 }
 
-// copies sees to copies of one session's device.
+// copies handles recovery after a restore from a backup, of this device or of a partner's.
 type copies struct {
 	history.Owner
 	hist        *history.History
@@ -547,5 +562,5 @@ type copies struct {
 	progress    *progress
 	lostRows    *lostRows
 
-	told map[envelope.EpochID]time.Duration // when an author was told of indexes used twice
+	told map[envelope.EpochID]time.Duration // per epoch, Clock.Elapsed at the last report of reused indexes
 }

@@ -11,18 +11,18 @@ import (
 	"outrider/node/chat/internal/chat"
 )
 
-// A sender may take a message for alive when its reader does not any more: nobody
-// told the sender's board for how long it was off. If it then seals the message
-// again, for a device that was put back from a copy or has lost its keys, it must not be
-// shown a second time. So a message that was read, and of which no row is left, is known
-// by its name for as long as a message may live at most.
+// A sender may consider a message unexpired after its reader has erased it, because the
+// sender's machine does not know how long it was switched off. If the sender then re-encrypts
+// the message, for a device that was restored or lost its keys, it must not be shown a second
+// time. So a message that was read leaves a tombstone when its row is erased. The tombstone is
+// kept for the maximum message lifetime.
 
-// endedDay is how exactly an entry says when its message ended: whoever finds the
-// board learns no more.
+// endedDay is the resolution of a tombstone's time, in seconds. It is coarse so that a captured
+// machine reveals only the day.
 const endedDay = int64(24 * time.Hour / time.Second)
 
-// noteEnded remembers a message whose row goes, if it was read here or another device
-// of this user has sent it.
+// noteEnded writes a tombstone for a row that is being erased, if the message was read here or
+// was sent by another device of this user.
 func (lt *Lifetimes) noteEnded(t *history.Tx, r *history.Record) {
 	if r.Arch != nil || r.Out != r.Synced || !r.Out && !r.Read {
 		return
@@ -30,7 +30,7 @@ func (lt *Lifetimes) noteEnded(t *history.Tx, r *history.Record) {
 	t.Add(chat.PutKV{Bucket: history.BucketChat, Key: lt.hist.EndedKey(r), Value: history.Uint32Bytes(uint32(lt.Elapsed() / endedDay))})
 }
 
-// hasEnded tells whether a message was read here before its time was over.
+// hasEnded reports whether a message has a tombstone.
 func (lt *Lifetimes) hasEnded(r *history.Record) (bool, error) {
 	_, err := lt.Cfg.Store.Get(history.BucketChat, lt.hist.EndedKey(r))
 	if errors.Is(err, chat.ErrNotFound) {
@@ -39,7 +39,8 @@ func (lt *Lifetimes) hasEnded(r *history.Record) (bool, error) {
 	return err == nil, err
 }
 
-// ForgetEnded drops, once a day, what cannot come again.
+// ForgetEnded deletes the tombstones of messages that can no longer be resent. It does this at
+// most once a day.
 func (lt *Lifetimes) ForgetEnded(ctx context.Context) error {
 	today := lt.Elapsed()/endedDay + 1
 	if lt.forgot == today {

@@ -107,7 +107,7 @@ func (fw *FileWaits) hear(ctx context.Context, r *history.Record, h history.Hear
 	if r.File == nil || r.Type != chat.TypeFile || !heeds(r, h) || !r.File.Hear(h) {
 		return nil
 	}
-	repair := h.Wait.Cause == content.WaitDamaged && fw.outbox.canGive(r) && r.HasAll(h.Device) && r.File.Offers < maxOffers
+	repair := h.Wait.Cause == content.WaitDamaged && fw.outbox.canReseal(r) && r.HasAll(h.Device) && r.File.Offers < maxOffers
 	if repair {
 		r.File.Offers++
 	}

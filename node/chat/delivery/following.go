@@ -13,11 +13,12 @@ import (
 	"outrider/node/chat/internal/chat"
 )
 
-// lookAgain is how soon a follower notices the end of its message, its session or its
-// policy. Leaves that come wake it at once.
-const lookAgain = time.Second
+// followPollInterval is how soon a follower notices that its message or session has ended, or
+// that policy now withholds the file. Arriving leaves wake it at once.
+const followPollInterval = time.Second
 
-// followers are those who read a file while it comes.
+// followers is the set of readers that are streaming files while the files still arrive. It is
+// safe for concurrent use.
 type followers struct {
 	mu   sync.Mutex
 	all  map[*follower]bool
@@ -75,7 +76,8 @@ func (s *followers) wake() {
 	}
 }
 
-// opened is how many bytes of a file have been read already, and need no check.
+// opened returns how many bytes of a file a follower has already decrypted. They need no second
+// check.
 func (s *followers) opened(id chat.MessageID, seal fileseal.Seal) (n uint64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -87,29 +89,30 @@ func (s *followers) opened(id chat.MessageID, seal fileseal.Seal) (n uint64) {
 	return n
 }
 
-// A follower reads the leaves of one file, and waits for those that are not here.
+// A follower streams one file. It reads the file's leaves (the chunks of its encrypted blob)
+// and waits for those that have not arrived.
 type follower struct {
 	fs     *Files
 	id     chat.MessageID
-	locked func(func() error) error
-	news   chan struct{}
+	locked func(func() error) error // runs its argument under the session's lock
+	news   chan struct{}            // signalled when leaves arrive
 
 	ctx      context.Context
-	seal     fileseal.Seal // fixed before a byte has passed
-	complete bool          // and checked
-	passed   atomic.Uint64 // bytes of the file
+	seal     fileseal.Seal // fixed before the first byte is written
+	complete bool          // the file is complete and verified
+	passed   atomic.Uint64 // bytes of the file written so far
 }
 
-// FollowFile is OpenFile for a file that may be on its way: its bytes are read as they
-// come, the last one when the whole is checked. locked runs its argument under the
-// session's lock, which the caller does not hold.
+// FollowFile is like OpenFile for a file that may still be arriving. Bytes can be read as they
+// arrive, except the last, which is released once the whole file is verified. locked runs its
+// argument under the session's lock, which the caller must not hold.
 func (fs *Files) FollowFile(ctx context.Context, id chat.MessageID, locked func(func() error) error) (chat.File, io.ReadCloser, error) {
 	f := &follower{fs: fs, id: id, locked: locked, news: make(chan struct{}, 1), ctx: ctx}
 	defer fs.followers.add(f)()
-	view, err := f.look()
-	for err == nil && !f.complete && f.seal.Size == 0 { // changes, or no last byte to wait with
+	view, err := f.refresh()
+	for err == nil && !f.complete && f.seal.Size == 0 { // a delta or an empty file, which has no last byte to hold back
 		if err = f.wait(); err == nil {
-			view, err = f.look()
+			view, err = f.refresh()
 		}
 	}
 	if err != nil {
@@ -118,13 +121,16 @@ func (fs *Files) FollowFile(ctx context.Context, id chat.MessageID, locked func(
 	return view, newPlainFile(ctx, f.seal.Packed, f.copy), nil
 }
 
-func (f *follower) look() (view chat.File, err error) {
+// refresh reads the file's current state under the session's lock. An incomplete file is no
+// error, but one that was resent with another seal is.
+func (f *follower) refresh() (view chat.File, err error) {
 	var seal fileseal.Seal
 	err = f.locked(func() (err error) {
 		view, seal, err = f.fs.readable(f.id)
 		return err
 	})
-	if f.complete = err == nil; !f.complete && !errors.Is(err, chat.ErrNotComplete) {
+	f.complete = err == nil
+	if !f.complete && !errors.Is(err, chat.ErrNotComplete) {
 		return view, err
 	}
 	if f.seal.Size == 0 {
@@ -138,7 +144,7 @@ func (f *follower) look() (view chat.File, err error) {
 func (f *follower) wait() error {
 	select {
 	case <-f.news:
-	case <-time.After(lookAgain):
+	case <-time.After(followPollInterval):
 	case <-f.ctx.Done():
 	}
 	return f.ctx.Err()
@@ -147,7 +153,7 @@ func (f *follower) wait() error {
 func (f *follower) next() error {
 	err := f.wait()
 	if err == nil {
-		_, err = f.look()
+		_, err = f.refresh()
 	}
 	return err
 }
@@ -171,7 +177,8 @@ func (f *follower) copy(ctx context.Context, w io.Writer) error {
 
 func (f *follower) ReadLeaf(i int) ([]byte, error) { return f.AppendProven(nil, i) }
 
-// AppendProven leaves the root to the check of the whole, which the last byte waits for.
+// AppendProven appends leaf i to dst, waiting until it arrives. The blob's root is verified by
+// the check of the whole file, for which the last byte waits.
 func (f *follower) AppendProven(dst []byte, i int) ([]byte, error) {
 	for {
 		b, err := f.appendLeaf(dst, i)
@@ -192,7 +199,8 @@ func (f *follower) appendLeaf(dst []byte, i int) ([]byte, error) {
 	return append(dst, leaf...), err
 }
 
-// allButLast keeps the last byte of a file: who has them all takes it for good.
+// allButLast is a writer that holds back the last byte of a file, because a client that has
+// received every byte takes the file as valid.
 type allButLast struct {
 	w      io.Writer
 	size   uint64
@@ -206,7 +214,8 @@ func (a *allButLast) Write(b []byte) (int, error) {
 		a.last = b[len(head)]
 	}
 	n, err := a.w.Write(head)
-	if a.passed.Add(uint64(n)); err != nil {
+	a.passed.Add(uint64(n))
+	if err != nil {
 		return n, err
 	}
 	return len(b), nil

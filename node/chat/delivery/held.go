@@ -14,21 +14,22 @@ import (
 	"outrider/node/chat/receipts"
 )
 
-// recHeld + bundle id: a receipt that is held back.
+// recHeld + bundle ID is the record that stores a HeldReceipt.
 const recHeld = "held/"
 
-// MaxHeld bounds the receipts held back for one user. What comes beyond is
-// withheld all the same, and its author told that it has arrived.
+// MaxHeld limits the receipts held back for one user. Further messages are still withheld, but
+// their authors get a delivery receipt.
 const MaxHeld = 4096
 
-// heldReceipts keeps back the receipts of what a policy keeps from the user.
+// heldReceipts holds back the delivery receipts of messages that a policy withholds from the user.
 type heldReceipts struct {
 	history.Owner
 	recs  *history.Records
 	rules *Rules
 }
 
-// A HeldReceipt is what must be told when a message comes free.
+// A HeldReceipt stores the data needed to send a delivery receipt once its message is no longer
+// withheld.
 type HeldReceipt struct {
 	Bundle bundle.ID        `cbor:"1,keyasint"`
 	Epoch  envelope.EpochID `cbor:"2,keyasint"`
@@ -37,33 +38,33 @@ type HeldReceipt struct {
 	From   identity.UserID  `cbor:"5,keyasint"`
 	Type   chat.Type        `cbor:"6,keyasint"`
 	Barred bool             `cbor:"7,keyasint,omitempty"` // the sender was not allowed to send it
-	Sole   bool             `cbor:"8,keyasint,omitempty"` // a purge is the receipt
-	Ends   int64            `cbor:"9,keyasint"`           // s of Clock.Elapsed: after that there is nobody to tell
+	Sole   bool             `cbor:"8,keyasint,omitempty"` // the receipt is a purge of the bundle
+	Ends   int64            `cbor:"9,keyasint"`           // seconds of Clock.Elapsed; no receipt is sent after this
 
-	Size     uint64 `cbor:"10,keyasint,omitempty"` // these two as in chat.Parcel
+	Size     uint64 `cbor:"10,keyasint,omitempty"` // Size and Personal are as in chat.Parcel
 	Personal bool   `cbor:"11,keyasint,omitempty"`
 
-	Unverified bool `cbor:"12,keyasint,omitempty"` // never told: the other members would take it for a witness
+	Unverified bool `cbor:"12,keyasint,omitempty"` // never sent: other members would take the receipt as proof that the message came in time
 }
 
 var typesOf = map[envelope.Type]chat.Type{content.TypeFile: chat.TypeFile, content.TypeLocation: chat.TypeLocation, content.TypeItem: chat.TypeItem, content.TypeSaved: chat.TypeSaved}
 
-// holdBack notes the receipt of a message that is withheld, and reports
-// whether it is.
+// holdBack stores the receipt of a withheld message in t, and reports whether it did.
 func (hs *heldReceipts) holdBack(t *history.Tx, ev chat.Arrived, m *envelope.Opened, unverified bool) bool {
 	p := parcelIn(m)
 	h := HeldReceipt{
 		Bundle: ev.ID, Epoch: m.Epoch, Slot: m.Slot, Index: m.Index, From: m.User, Type: typesOf[m.Inner.Type], Sole: m.ReaderPurges,
-		Barred: hs.rules.rule(m.User, p) != "", Ends: hs.Elapsed() + int64(hs.Cfg.MaxTTL.Seconds()), Size: p.Size, Personal: p.Personal,
+		Barred: hs.rules.forbiddingGroup(m.User, p) != "", Ends: hs.Elapsed() + int64(hs.Cfg.MaxTTL.Seconds()), Size: p.Size, Personal: p.Personal,
 		Unverified: unverified,
 	}
-	if !hs.rules.holds(h) || hs.heldCount() >= MaxHeld {
+	if !hs.rules.stillWithheld(h) || hs.heldCount() >= MaxHeld {
 		return false
 	}
 	hs.recs.Set(t, HeldName(ev.ID), h)
 	return true
 }
 
+// HeldName returns the name of the record that stores a bundle's held receipt.
 func HeldName(id bundle.ID) string { return recHeld + hex.EncodeToString(id[:]) }
 
 func (hs *heldReceipts) heldCount() (n int) {
@@ -73,7 +74,7 @@ func (hs *heldReceipts) heldCount() (n int) {
 	return n
 }
 
-// held lists the receipts held back, by the names they are kept under.
+// held returns the held receipts by record name.
 func (hs *heldReceipts) held() map[string]HeldReceipt {
 	out := make(map[string]HeldReceipt)
 	for name, raw := range hs.recs.Records(recHeld) {
@@ -85,7 +86,7 @@ func (hs *heldReceipts) held() map[string]HeldReceipt {
 	return out
 }
 
-// withoutHeld takes from what was received what nobody was shown.
+// withoutHeld removes the withheld messages of epoch e from the received ranges in chains.
 func (hs *heldReceipts) withoutHeld(e envelope.EpochID, chains []envelope.ChainRanges) (out []envelope.ChainRanges) {
 	held := hs.held()
 	for _, c := range chains {
@@ -101,12 +102,13 @@ func (hs *heldReceipts) withoutHeld(e envelope.EpochID, chains []envelope.ChainR
 	return out
 }
 
-// Free tells the authors of what is not withheld any more that it has arrived,
-// and this user's screens too.
+// Free sends the held receipts of messages that are no longer withheld, and notifies the user's
+// clients of those messages. Call it after a policy change.
 func (ib *inbox) Free(ctx context.Context) {
 	if ib.policyWaits {
 		ib.policyWaits = false
-		if ib.retry(ctx); ib.hist.Closed() {
+		ib.retry(ctx)
+		if ib.hist.Closed() {
 			return
 		}
 	}
@@ -115,12 +117,12 @@ func (ib *inbox) Free(ctx context.Context) {
 	for name, h := range ib.holds.held() {
 		switch rec, ok := ib.hist.PurgeFor(h.Bundle); {
 		case ib.Elapsed() >= h.Ends:
-		case ib.rules.holds(h):
+		case ib.rules.stillWithheld(h):
 			continue
 		case !h.Sole:
 			ib.receipts.Confirm(o.T, receipts.Note{Kind: content.TypeReceipt, At: envelope.Ref{Epoch: h.Epoch, Slot: h.Slot, Index: h.Index}})
 		case ok:
-			o.purges = append(o.purges, release{chat.Arrived{ID: h.Bundle}, rec})
+			o.purges = append(o.purges, pendingPurge{chat.Arrived{ID: h.Bundle}, rec})
 		}
 		ib.recs.Set(o.T, name, nil)
 		shown = append(shown, ib.hist.PlaceKey(h.Epoch, h.Slot, h.Index))
@@ -128,11 +130,11 @@ func (ib *inbox) Free(ctx context.Context) {
 	if len(shown) == 0 {
 		return
 	}
-	ib.acknowledge(ctx, o) // first: after a crash it is done once more
+	ib.acknowledge(ctx, o) // before the commit, so that a crash repeats it
 	if ib.hist.Closed() {
 		return
 	}
-	for _, key := range shown { // a cursor may have passed them while they had no content
+	for _, key := range shown { // a client's cursor may have passed them while they were withheld
 		if r, err := ib.hist.At(o.T, key); err == nil && r != nil && r.Arrival != 0 && !r.Gone {
 			ib.recs.NoteArrival(o.T, r)
 			ib.hist.Change(o.T, r)

@@ -19,42 +19,47 @@ import (
 	"outrider/node/chat/talk"
 )
 
-// An Opening is a batch of arrived bundles on its way into rows. Order of
-// writing: rows with the purge records that may be released later; then, in
-// one commit of the vault, the rows' keys and the keyring's acceptance; then
-// purges and the agent's Consumed. A crash after the first leaves unreadable
-// rows and opens the bundles again; a crash after the second is caught up when
-// the keyring calls them duplicates.
+// An Opening is a batch of arrived bundles that are being decrypted and stored. It is written
+// in this order:
+//   - the rows, with the purge records that may be released later;
+//   - in one commit of the vault (the user's key store), the rows' keys and the keyring's
+//     acceptance of the messages;
+//   - the purges, and the calls that tell the mesh agent that bundles are consumed.
+//
+// A crash after the first step leaves unreadable rows, and the bundles are decrypted again.
+// After a crash after the second, the keyring reports the bundles as duplicates, and the third
+// step is done then.
 type Opening struct {
 	T        *history.Tx
-	msgs     []*envelope.Opened
-	joints   int  // joint messages that were taken; the keyring does not accept them
-	epochs   bool // the keyring has something to commit
-	purges   []release
-	done     []chat.Arrived
-	later    []chat.Arrived
-	visible  []*history.Record         // what users see, to be put in order of sending
-	deferred []func() error            // what speaks of other messages, done when those are put
-	tallies  []func() error            // done after those
+	msgs     []*envelope.Opened        // messages for the keyring to accept
+	joints   int                       // joint messages (combined receipts) processed; the keyring does not accept those
+	epochs   bool                      // the keyring has something to commit
+	purges   []pendingPurge            // to release after the commit
+	done     []chat.Arrived            // bundles to report as consumed
+	later    []chat.Arrived            // bundles to retry
+	visible  []*history.Record         // messages that users see, to be sorted by send time
+	deferred []func() error            // work that refers to other messages, run after visible is stored
+	tallies  []func() error            // receipt summaries, applied after deferred
 	tallied  map[chat.MessageID]bool   // rows that tallies have changed
-	shares   map[string]*shareRecord   // of live positions that are archived, as this batch leaves them
+	shares   map[string]*shareRecord   // archived live-location shares, as updated by this batch
 	seen     map[identity.UserID]int64 // the recLastSeen records that this batch writes
 
-	lateOf      identity.UserID   // whose ended key the current bundle has, if a user would miss it
-	keyless     identity.DeviceID // for want of whose key it waits
-	preview     rooms.Preview     // of the current bundle, if it is news of a room that is held back
-	unverified  bool              // it is opened only because the user asks for it
+	lateOf      identity.UserID   // sender of the current bundle, if it is user-visible and under a revoked or expired key
+	keyless     identity.DeviceID // the device whose unknown key the current bundle waits for
+	preview     rooms.Preview     // set if the current bundle is a room update that is held back
+	unverified  bool              // the current bundle is opened only at the user's request
 	unopened    int
 	heldChanged bool
 }
 
-// A release is a purge record that acknowledges a bundle.
-type release struct {
+// A pendingPurge is an arrived bundle with the purge record that acknowledges it.
+type pendingPurge struct {
 	ev  chat.Arrived
 	rec bundle.PurgeRecord
 }
 
-// An inbox opens what arrives.
+// An inbox decrypts the bundles that arrive for one user, stores their messages and
+// acknowledges them.
 type inbox struct {
 	history.Owner
 	watched       *epochs.Watched
@@ -87,25 +92,29 @@ type inbox struct {
 	presence      *Presence
 
 	pending     map[bundle.ID]chat.Arrived // arrived, cannot be opened yet
-	policyWaits bool                       // one of them waits for a policy to change
-	// stepWaits: among them is a step that needs another epoch, or this device's share of one.
+	policyWaits bool                       // a pending bundle waits for a policy change
+	// stepWaits is set when a pending epoch start depends on another epoch, or on this device's
+	// share of one. epochCame is set when the current batch opened an epoch.
 	stepWaits, epochCame bool
 }
 
-// OpenBatch opens what has arrived, and what has waited for the news of rooms among it.
+// OpenBatch processes arrived bundles, and then the pending bundles that waited for an epoch or
+// a room update among them.
 func (ib *inbox) OpenBatch(ctx context.Context, batch []chat.Arrived) {
 	ib.epochCame = false
-	if ib.openBatch(ctx, batch); ib.stepWaits && ib.epochCame && !ib.hist.Closed() {
+	ib.openBatch(ctx, batch)
+	if ib.stepWaits && ib.epochCame && !ib.hist.Closed() {
 		ib.stepWaits = false
 		ib.retry(ctx)
 	}
 	ib.FollowRooms(ctx)
 }
 
-// FollowRooms does what a change of a room makes possible or necessary.
+// FollowRooms does the work that follows from changes to rooms, such as retrying pending
+// bundles and re-encrypting for new devices.
 func (ib *inbox) FollowRooms(ctx context.Context) {
 	for !ib.hist.Closed() && ib.rooms.Changed() {
-		ib.announce(ctx)
+		ib.announceRemovals(ctx)
 		ib.marks.FollowRooms(ctx)
 		ib.shares.endOutside(ctx)
 		ib.retry(ctx)
@@ -116,13 +125,13 @@ func (ib *inbox) FollowRooms(ctx context.Context) {
 
 func (ib *inbox) openBatch(ctx context.Context, batch []chat.Arrived) {
 	if ib.board.MayWrite() != nil {
-		return // it is for the board that goes on, and would be acknowledged here
+		return // this machine has retired, and must not acknowledge its successor's bundles
 	}
 	o := &Opening{T: ib.hist.Begin()}
 	opened := make(map[bundle.ID]bool, len(batch))
 	for _, ev := range batch {
 		delete(ib.pending, ev.ID)
-		if !opened[ev.ID] { // the ring knows of duplicates only once the batch is settled
+		if !opened[ev.ID] { // the keyring detects duplicates only after the batch is committed
 			opened[ev.ID] = true
 			waiting := len(o.later)
 			ib.openOne(ctx, o, ev)
@@ -130,27 +139,27 @@ func (ib *inbox) openBatch(ctx context.Context, batch []chat.Arrived) {
 		}
 	}
 	for _, ev := range o.later {
-		ib.wait(ev)
+		ib.addPending(ev)
 	}
 	if err := ib.Settle(ctx, o); err != nil {
 		if !history.Quiet(err) {
 			ib.Cfg.Log.Warn("chat: processing of received bundles is delayed", "err", err)
 		}
 		for _, ev := range batch {
-			ib.wait(ev)
+			ib.addPending(ev)
 		}
 	}
 }
 
-// wait keeps a bundle for another try. The agent holds it in any case, so what
-// does not fit here comes back with the next unlocking.
-func (ib *inbox) wait(ev chat.Arrived) {
+// addPending keeps a bundle for a retry. The mesh agent holds it anyway, so a bundle beyond
+// MaxPending is delivered again at the next unlock.
+func (ib *inbox) addPending(ev chat.Arrived) {
 	if !ib.hist.Closed() && len(ib.pending) < chat.MaxPending {
 		ib.pending[ev.ID] = ev
 	}
 }
 
-// RetryPending tries what could not be opened again.
+// RetryPending retries the bundles that could not be processed earlier.
 func (ib *inbox) RetryPending(ctx context.Context) {
 	ib.retry(ctx)
 	ib.FollowRooms(ctx)
@@ -159,7 +168,8 @@ func (ib *inbox) RetryPending(ctx context.Context) {
 func (ib *inbox) retry(ctx context.Context) {
 	var batch []chat.Arrived
 	for _, ev := range ib.pending {
-		if batch = append(batch, ev); len(batch) == MaxBatch {
+		batch = append(batch, ev)
+		if len(batch) == MaxBatch {
 			ib.openBatch(ctx, batch)
 			batch = nil
 		}
@@ -187,7 +197,9 @@ func (ib *inbox) openOne(ctx context.Context, o *Opening, ev chat.Arrived) {
 	judge.Bundle, judge.Start = arrivedAs, b.Header.Kind == bundle.KindEpoch
 	waiting := len(o.later)
 	defer func() {
-		judge.Bundle, judge.Believed, o.unverified = bundle.ID{}, false, false
+		judge.Bundle = bundle.ID{}
+		judge.Believed = false
+		o.unverified = false
 		ib.oldKeys.noteStranger(o, ev)
 		ib.oldKeys.noteUnopened(o, ev, len(o.later) > waiting)
 	}()
@@ -217,17 +229,17 @@ func (ib *inbox) openMessage(ctx context.Context, o *Opening, ev chat.Arrived, b
 	case err == nil && m.Inner.Type == content.TypeStart:
 		ib.takeStart(ctx, o, ev, b, m)
 	case err == nil:
-		ib.take(ctx, o, ev, b, m)
+		ib.processMessage(ctx, o, ev, b, m)
 	case errors.As(err, &joint):
 		ib.takeJoint(ctx, o, ev, b, joint)
 	case errors.As(err, &twice):
-		ib.tookPlace(o, ev, twice.At)
+		ib.handleRepeatedIndex(o, ev, twice.At)
 	case errors.Is(err, envelope.ErrOwn):
 		o.done = append(o.done, ev)
 	case errors.Is(err, envelope.ErrCloned):
-		o.T.Finally(func(ctx context.Context) { ib.copies.wentBack(ctx, true) })
+		o.T.Finally(func(ctx context.Context) { ib.copies.handleRollback(ctx, true) })
 		o.done = append(o.done, ev)
-	case errors.Is(err, envelope.ErrKeyGone) && b.Header.Flags&bundle.FlagLive != 0: // a newer one has come
+	case errors.Is(err, envelope.ErrKeyGone) && b.Header.Flags&bundle.FlagLive != 0: // a newer live position has arrived
 		o.done = append(o.done, ev)
 	case errors.Is(err, envelope.ErrKeyGone):
 		o.T.Finally(func(ctx context.Context) { ib.epochs.AskRekey(ctx, ev.Tag, content.RekeyKeyGone) })
@@ -238,21 +250,21 @@ func (ib *inbox) openMessage(ctx context.Context, o *Opening, ev chat.Arrived, b
 	case errors.Is(err, envelope.ErrForged), errors.Is(err, envelope.ErrMalformed):
 		ib.Cfg.Log.Debug("chat: dropped a bundle that cannot be decrypted", "bundle", ev.ID, "err", err)
 		o.done = append(o.done, ev)
-	default: // unknown sender or epoch, a later version, too many at once, a fault of ours
+	default: // unknown sender or epoch, a later version, too many at once, or a local fault
 		ib.oldKeys.noteUnknown(o, err)
 		o.later = append(o.later, ev)
 	}
 }
 
-// tookPlace handles a message whose place was taken before. If another message
-// stands there, its author went back to an earlier copy: what it says now would
+// handleRepeatedIndex handles a message whose chain index was already used. If a different
+// message used it, the author's device was rolled back to a backup and its new messages would
 // be lost, so the author is told.
-func (ib *inbox) tookPlace(o *Opening, ev chat.Arrived, at envelope.Ref) {
+func (ib *inbox) handleRepeatedIndex(o *Opening, ev chat.Arrived, at envelope.Ref) {
 	if _, ok := ib.hist.PurgeFor(ev.ID); ok { // accepted just before a crash
-		ib.again(o, ev)
+		ib.ackDuplicate(o, ev)
 		return
 	}
-	if ib.watched.Had(ib.User, ev.ID) || ib.epochs.IsArchive(at.Epoch) { // an archive user tells nobody
+	if ib.watched.Had(ib.User, ev.ID) || ib.epochs.IsArchive(at.Epoch) { // an archive user never replies
 		o.done = append(o.done, ev)
 		return
 	}
@@ -273,11 +285,11 @@ func (ib *inbox) tookPlace(o *Opening, ev chat.Arrived, at envelope.Ref) {
 	})
 }
 
-// again handles what was accepted before, perhaps just before a crash: what was
-// to be released then is released now.
-func (ib *inbox) again(o *Opening, ev chat.Arrived) {
+// ackDuplicate acknowledges a bundle that was accepted earlier, perhaps just before a crash. If
+// its purge record is still stored and not held back, it is released now.
+func (ib *inbox) ackDuplicate(o *Opening, ev chat.Arrived) {
 	if rec, ok := ib.hist.PurgeFor(ev.ID); ok && !ib.recs.Has(HeldName(ev.ID)) {
-		o.purges = append(o.purges, release{ev, rec})
+		o.purges = append(o.purges, pendingPurge{ev, rec})
 		return
 	}
 	o.done = append(o.done, ev)
@@ -289,18 +301,18 @@ func (ib *inbox) openEpoch(ctx context.Context, o *Opening, ev chat.Arrived, b b
 	var wrong *envelope.WrongSecret
 	switch {
 	case err == nil:
-		ib.began(ctx, o, info)
-		if !info.Opening { // which stays unconsumed: who else on this node needs it is not known
+		ib.epochOpened(ctx, o, info)
+		if !info.Opening { // an opening stays unconsumed, because other users of this node may need it
 			ib.owePurge(o, ev, b, bundle.PurgeKey(info.PurgeKey))
-			if sealed.Header.Precedence != b.Header.Precedence { // the first sending need not travel any more
-				o.purges = append(o.purges, release{ev, bundle.NewPurgeRecord(sealed, bundle.PurgeKey(info.PurgeKey))})
+			if sealed.Header.Precedence != b.Header.Precedence { // the original, lower-precedence bundle is no longer needed
+				o.purges = append(o.purges, pendingPurge{ev, bundle.NewPurgeRecord(sealed, bundle.PurgeKey(info.PurgeKey))})
 			}
 		}
 	case errors.Is(err, envelope.ErrNotForUs): // the tag is watched no more
 	case errors.Is(err, envelope.ErrNoPrekey):
-		// Opened before a crash with a key that serves once, or made for a key
-		// destroyed on schedule: current ones are published all the time.
-		ib.again(o, ev)
+		// Either the start was opened before a crash with a one-time prekey, or its prekey was
+		// destroyed on schedule. No request is needed: current prekeys are always published.
+		ib.ackDuplicate(o, ev)
 	case errors.As(err, &wrong):
 		ib.oneSecret.Keep(o.T, wrong)
 		o.done = append(o.done, ev)
@@ -311,13 +323,13 @@ func (ib *inbox) openEpoch(ctx context.Context, o *Opening, ev chat.Arrived, b b
 		ib.Cfg.Log.Debug("chat: dropped an epoch start that cannot be decrypted", "bundle", ev.ID, "err", err)
 		o.done = append(o.done, ev)
 	default:
-		ib.startWaits(o, ev, err)
+		ib.deferEpochStart(o, ev, err)
 	}
 }
 
-// began sees to an epoch that was opened.
-func (ib *inbox) began(ctx context.Context, o *Opening, info envelope.EpochInfo) {
-	ib.oneSecret.PassOn(ctx, info) // before the epoch is kept: after a crash it is opened again
+// epochOpened records a newly opened epoch and starts watching its tags.
+func (ib *inbox) epochOpened(ctx context.Context, o *Opening, info envelope.EpochInfo) {
+	ib.oneSecret.PassOn(ctx, info) // before the epoch is committed, so that a crash repeats it
 	ib.arch.LetIn(info.Issuer)
 	o.epochs, ib.epochCame = true, true
 	if !info.Known || !ib.recs.Has(history.RecTags+info.ID.String()) {
@@ -327,23 +339,26 @@ func (ib *inbox) began(ctx context.Context, o *Opening, info envelope.EpochInfo)
 	if !info.Known {
 		ib.rooms.NoteEpoch(o.T, info)
 		late, err := epochs.CountLate(ib.epochs, info.Issuer)
-		if o.T.Err = errors.Join(o.T.Err, err); !late {
+		o.T.Err = errors.Join(o.T.Err, err)
+		if !late {
 			ib.replyKeys.Offer(o.T, info.ID, info.Issuer, epochs.OffersForStart)
 		}
 	}
 }
 
-// watch makes the agent deliver what came before its tag was known.
+// watch registers the current tags with the mesh agent, which then delivers the bundles that
+// arrived before their tag was known.
 func (ib *inbox) watch(ctx context.Context) {
 	if err := ib.epochs.Watch(ctx); err != nil {
 		ib.Cfg.Log.Warn("chat: watch a new epoch", "err", err)
 	}
 }
 
-// startWaits keeps the start of an epoch for later.
-func (ib *inbox) startWaits(o *Opening, ev chat.Arrived, why error) {
+// deferEpochStart keeps an epoch start for a retry. why is the error from opening it.
+func (ib *inbox) deferEpochStart(o *Opening, ev chat.Arrived, why error) {
 	ib.oldKeys.noteUnknown(o, why)
-	switch o.later = append(o.later, ev); {
+	o.later = append(o.later, ev)
+	switch {
 	case errors.Is(why, envelope.ErrUnknownEpoch):
 		ib.stepWaits = true
 	case errors.Is(why, envelope.ErrOpening):
@@ -357,11 +372,11 @@ func (ib *inbox) startWaits(o *Opening, ev chat.Arrived, why error) {
 // owePurge notes that a bundle is to be purged once everything is durable.
 func (ib *inbox) owePurge(o *Opening, ev chat.Arrived, b bundle.Bundle, key bundle.PurgeKey) {
 	rec := bundle.NewPurgeRecord(b, key)
-	o.purges = append(o.purges, release{ev, rec})
+	o.purges = append(o.purges, pendingPurge{ev, rec})
 	o.T.AddErr(ib.hist.SealValue(ib.hist.PurgeKey(ev.ID), history.PurgeValue{Bundle: ev.ID, Record: rec.Append(nil)}))
 }
 
-// Settle makes a batch durable and then tells the network.
+// Settle commits a batch, notifies the user's clients, and then acknowledges the bundles to the mesh.
 func (ib *inbox) Settle(ctx context.Context, o *Opening) error {
 	if err := ib.incoming.place(o); err != nil {
 		clear(ib.hist.Fresh)
@@ -377,7 +392,7 @@ func (ib *inbox) Settle(ctx context.Context, o *Opening) error {
 		return err
 	}
 	for _, r := range o.T.Rows {
-		if r.Gone { // taken back in the batch that it came with
+		if r.Gone { // recalled within the batch in which it arrived
 			ib.lifetimes.forgetKeys(r)
 		}
 	}
@@ -394,12 +409,12 @@ func (ib *inbox) Settle(ctx context.Context, o *Opening) error {
 	return nil
 }
 
-// acknowledge releases purges and tells the agent what needs no delivery any
-// more. Whatever fails is repeated when the agent delivers the bundle again.
+// acknowledge releases the batch's purges and tells the mesh agent which bundles are consumed.
+// A step that fails is repeated when the agent delivers the bundle again.
 func (ib *inbox) acknowledge(ctx context.Context, o *Opening) {
 	t := ib.hist.Begin()
 	errs := make([]error, len(o.purges))
-	var all sync.WaitGroup // at once, so that they share a sync of the disk
+	var all sync.WaitGroup // concurrently, so that the purges share one disk sync
 	for i, p := range o.purges {
 		all.Go(func() { errs[i] = ib.Cfg.Agent.Purge(ctx, p.rec) })
 	}
@@ -407,7 +422,7 @@ func (ib *inbox) acknowledge(ctx context.Context, o *Opening) {
 	for i, p := range o.purges {
 		if err := errs[i]; err != nil {
 			ib.Cfg.Log.Warn("chat: acknowledge", "bundle", p.ev.ID, "err", err)
-			ib.wait(p.ev)
+			ib.addPending(p.ev)
 			continue
 		}
 		t.Add(chat.DeleteKV{Bucket: history.BucketChat, Key: ib.hist.PurgeKey(p.ev.ID)})
@@ -444,7 +459,8 @@ func (ib *inbox) SweepPurges(ctx context.Context) {
 // their payloads to 2 MiB.
 const MaxBatch = 32
 
-// Release opens what is held back of a sender, as far as the standing of the key allows.
+// Release processes the held-back bundles of a sender whose key was revoked, as far as the
+// key's standing allows. It returns how many were opened and how many remain.
 func (ib *inbox) Release(ctx context.Context, from identity.UserID) (opened, left int) {
 	held := func() (all []chat.Arrived) {
 		for _, id := range ib.oldKeys.heldFrom(from) {
@@ -455,7 +471,7 @@ func (ib *inbox) Release(ctx context.Context, from identity.UserID) (opened, lef
 		return all
 	}
 	before := held()
-	for todo, last := before, -1; len(todo) != last; todo, last = held(), len(todo) { // one may need another
+	for todo, last := before, -1; len(todo) != last; todo, last = held(), len(todo) { // repeat while there is progress: one bundle may depend on another
 		for batch := range slices.Chunk(todo, MaxBatch) {
 			if !ib.hist.Closed() {
 				ib.oldKeys.whileReleasing(from, func() { ib.openBatch(ctx, batch) })

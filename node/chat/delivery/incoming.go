@@ -64,7 +64,7 @@ func (ic *incoming) TakeCopies(ctx context.Context, rows []*history.Record) (int
 			return 0, err
 		} else if lacks {
 			r.Msg = history.NewID()
-			ic.rules.shorten(r, ic.User)
+			ic.rules.capLifetime(r, ic.User)
 			o.visible = append(o.visible, r)
 		}
 	}
@@ -97,7 +97,8 @@ func (ic *incoming) place(o *Opening) error {
 			continue
 		}
 		if r.Item != nil {
-			if ic.items.Take(o.T, r); r.File != nil {
+			ic.items.Take(o.T, r)
+			if r.File != nil {
 				ic.files.PinOp(o.T, r)
 				o.T.Finally(func(context.Context) { ic.files.CheckFile(r.Msg) })
 			}
@@ -147,8 +148,10 @@ func (ic *incoming) takeVisible(o *Opening, ev chat.Arrived, b bundle.Bundle, m 
 	if err := ic.changes.Admit(r, m.Epoch); err != nil {
 		return err
 	}
-	r.Late, r.OldKey, r.Unverified = late && !r.Out, ic.oldKeys.oldKey(m), o.unverified
-	ic.rules.shorten(r, m.User)
+	r.Late = late && !r.Out
+	r.OldKey = ic.oldKeys.oldKey(m)
+	r.Unverified = o.unverified
+	ic.rules.capLifetime(r, m.User)
 	if ic.recalls.recalledBefore(m) || ic.marks.Deleted(r.To(), r.Name()) {
 		return nil
 	}
@@ -168,7 +171,7 @@ func (ic *incoming) takeVisible(o *Opening, ev chat.Arrived, b bundle.Bundle, m 
 		return err
 	}
 	if r.Item != nil && !ic.items.Admit(r) {
-		return errNoRoom
+		return errTooManyItems
 	}
 	o.visible = append(o.visible, r)
 	return nil
@@ -198,7 +201,9 @@ func (ic *incoming) newIncoming(ev chat.Arrived, b bundle.Bundle, m *envelope.Op
 	r.SetTo(c)
 	switch {
 	case m.User == ic.User: // from another device of this user
-		r.Out, r.Synced, r.State = true, true, chat.StateCarried
+		r.Out = true
+		r.Synced = true
+		r.State = chat.StateCarried
 	case c.Kind != identity.Direct:
 		r.Author = m.User
 	}

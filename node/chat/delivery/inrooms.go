@@ -12,20 +12,21 @@ import (
 	"outrider/node/chat/internal/chat"
 )
 
-// maySayIn is mayWriteIn for what people read: a member of a room who may not write
-// there still asks for keys.
+// maySayIn is like mayWriteIn for messages that people read. It is stricter, because a room
+// member who may not post must still be able to request keys.
 func (ob *outbox) maySayIn(c identity.Conversation) error {
 	if c.Kind == chat.KindRoom {
 		return cmp.Or(ob.mayWrite(), ob.rooms.MayWrite(c), ob.rules.mayReach(c))
 	}
 	if c == identity.With(ob.User) {
-		return nil // a note
+		return nil // a note to self
 	}
 	return cmp.Or(ob.mayWriteIn(c), ob.rules.mayReach(c))
 }
 
-// address fixes whom a new message to a room is for, and gives it the room's timers.
-func (ob *outbox) address(r *history.Record) {
+// applyRoom fixes the recipients of a new room message and applies the room's lifetime and burn
+// timers.
+func (ob *outbox) applyRoom(r *history.Record) {
 	if r.Kind != chat.KindRoom {
 		return
 	}
@@ -33,7 +34,7 @@ func (ob *outbox) address(r *history.Record) {
 		r.Devices = append(r.Devices, history.DeviceRecord{User: u})
 	}
 	if r.Saved() {
-		return // a drawer has its own rule
+		return // saved files have their own lifetime
 	}
 	ttl, burn := ob.rooms.Timers(r.To(), r.TTL, r.Burn)
 	r.TTL, r.Ends = ttl, r.Ends-r.TTL+ttl
@@ -42,9 +43,9 @@ func (ob *outbox) address(r *history.Record) {
 	}
 }
 
-// addressees are the others whom a message is sealed for now. In a room those were
-// members when it was written and still are: a newcomer never reads back, however
-// often it is sealed.
+// addressees returns the other users for whom r is to be encrypted now. In a room, they were
+// members when r was written and still are: a new member never reads earlier messages, however
+// often those are re-encrypted.
 func (ob *outbox) addressees(r *history.Record) []identity.UserID {
 	others := ob.people.Others(r.To())
 	if r.Kind != chat.KindRoom {
@@ -54,20 +55,20 @@ func (ob *outbox) addressees(r *history.Record) []identity.UserID {
 		return nil
 	}
 	meant := r.States()
-	return slices.DeleteFunc(others, func(u identity.UserID) bool { _, is := meant[u]; return !is || ob.rules.apart(u) != "" })
+	return slices.DeleteFunc(others, func(u identity.UserID) bool { _, is := meant[u]; return !is || ob.rules.separatingGroup(u) != "" })
 }
 
-// flashWaits is for how many seconds a FLASH waits for a room to catch up.
-const flashWaits = 60
+// flashWaitSeconds is how long a FLASH message waits for a restored node to learn its room's members.
+const flashWaitSeconds = 60
 
 // awaitsMembers tells whether a message waits until a restored node knows who is in its room.
 func (ob *outbox) awaitsMembers(r *history.Record) bool {
-	return ob.rooms.CatchingUp(r.To()) && (r.Prec < bundle.Flash || ob.Elapsed()-(r.Ends-r.TTL) < flashWaits)
+	return ob.rooms.CatchingUp(r.To()) && (r.Prec < bundle.Flash || ob.Elapsed()-(r.Ends-r.TTL) < flashWaitSeconds)
 }
 
-// excuse stops a message from waiting for those who are in its room no more, and fails one
-// whose sender turns out to have been removed.
-func (pr *progress) excuse(ctx context.Context, r *history.Record) error {
+// dropDepartedReaders stops a room message from waiting for receipts from users who have left.
+// It fails the message if its sender turns out to have been removed.
+func (pr *progress) dropDepartedReaders(ctx context.Context, r *history.Record) error {
 	if r.Kind != chat.KindRoom || !r.Out || r.Synced || r.Gone || r.Sealed == nil {
 		return nil
 	}
@@ -80,7 +81,7 @@ func (pr *progress) excuse(ctx context.Context, r *history.Record) error {
 	}
 	gone := func(d history.DeviceRecord) bool { return !d.Own && !still[d.User] && states[d.User] == "" }
 	left := slices.DeleteFunc(slices.Clone(r.Devices), gone)
-	if len(still) == 0 || len(left) == len(r.Devices) || r.Sole && gone(r.Devices[0]) { // a purge is the receipt of the first
+	if len(still) == 0 || len(left) == len(r.Devices) || r.Sole && gone(r.Devices[0]) { // with a sole reader, a purge is the receipt of Devices[0]
 		return nil
 	}
 	r.Devices = left
@@ -99,8 +100,8 @@ func (ob *outbox) wasFor(r *history.Record, device identity.DeviceID) bool {
 	return r.Kind != chat.KindRoom || d.User == ob.User || slices.Contains(r.People(), d.User)
 }
 
-// recallEpoch is where a recall is sealed. In a room that is where the message was, if it
-// can be: some of its readers may have left, or its author.
+// recallEpoch returns the epoch in which to encrypt the recall of r. In a room it prefers the
+// message's own epoch, because the author or some readers may have left since.
 func (ob *outbox) recallEpoch(ctx context.Context, r *history.Record) (envelope.EpochID, error) {
 	if r.Kind == chat.KindRoom && r.Sealed != nil {
 		if _, held := ob.epochs.Ring.Info(r.Sealed.Epoch); held && !ob.epochs.Ring.Spent(r.Sealed.Epoch) {
@@ -110,8 +111,8 @@ func (ob *outbox) recallEpoch(ctx context.Context, r *history.Record) (envelope.
 	return ob.epochAmong(ctx, r, ob.people.Others(r.To()))
 }
 
-// endOutside ends the live shares to rooms that the user is in no more. They would go on
-// unasked when somebody adds the user again.
+// endOutside stops the live-location shares to rooms that the user has left. Otherwise they
+// would resume unasked if the user were added again.
 func (sh *shares) endOutside(ctx context.Context) {
 	for to := range sh.LiveShares() {
 		if sh.hist.Closed() || to.Kind != chat.KindRoom || sh.rooms.Inside(to) {

@@ -9,6 +9,8 @@ import (
 	"outrider/node/chat/internal/chat"
 )
 
+// dropItems erases rows of items (replicated values, such as map objects) and purges their
+// undelivered bundles.
 func (ob *outbox) dropItems(ctx context.Context, rows []*history.Record) error {
 	t := ob.hist.Begin()
 	for _, r := range rows {
@@ -23,6 +25,7 @@ func (ob *outbox) dropItems(ctx context.Context, rows []*history.Record) error {
 	return ob.hist.Commit(ctx, t)
 }
 
+// giveItem adds recipients to an item's row and sends it to them.
 func (ob *outbox) giveItem(ctx context.Context, r *history.Record, to []identity.UserID) error {
 	for _, u := range to {
 		r.Devices = append(r.Devices, history.DeviceRecord{User: u})
@@ -36,8 +39,9 @@ func (ob *outbox) giveItem(ctx context.Context, r *history.Record, to []identity
 	return ob.advance(ctx, r)
 }
 
-// endItem shreds a version whose time is over. Its note stays for as long as an older
-// version can come, but no longer than a hundred lives: short ones are many.
+// endItem erases the content of an expired item version. The row stays as a tombstone while an
+// older version can still arrive, but for at most 100 times its TTL, because short-lived items
+// are numerous.
 func (lt *Lifetimes) endItem(t *history.Tx, r *history.Record) {
 	was := *r
 	t.Add(chat.DeleteKV{Bucket: history.BucketChat, Key: lt.hist.ExpiryKey(r)})
@@ -45,7 +49,7 @@ func (lt *Lifetimes) endItem(t *history.Tx, r *history.Record) {
 		t.Add(lt.undelivered.openDrops(r)...)
 	}
 	r.Ends, r.Run = lt.Elapsed()+min(100*r.TTL, int64(lt.Cfg.MaxTTL/time.Second)), lt.hist.Naps.Began()
-	lt.empty(t, r, chat.StateExpired)
+	lt.eraseContent(t, r, chat.StateExpired)
 	t.Add(lt.hist.ExpiryOp(r))
 	t.Then(func() {
 		lt.undelivered.forget(r.Msg)

@@ -5,13 +5,15 @@ import (
 	"sync"
 )
 
-// Jobs runs work that may take long beside the loop, while the loop runs.
+// Jobs runs long work in goroutines beside the chat service's event loop. It accepts work only
+// between Begin and End, and is safe for concurrent use.
 type Jobs struct {
-	mu   sync.Mutex
-	ctx  context.Context // nil while the loop does not run
-	left sync.WaitGroup
+	mu      sync.Mutex
+	ctx     context.Context // nil while the loop does not run
+	running sync.WaitGroup
 }
 
+// Begin starts accepting jobs, which run with ctx.
 func (j *Jobs) Begin(ctx context.Context) { j.set(ctx) }
 
 func (j *Jobs) set(ctx context.Context) {
@@ -20,26 +22,26 @@ func (j *Jobs) set(ctx context.Context) {
 	j.ctx = ctx
 }
 
-// End lets no more work begin and waits for what runs.
+// End stops accepting jobs and waits for the running ones.
 func (j *Jobs) End() {
 	var none context.Context
 	j.set(none)
-	j.left.Wait()
+	j.running.Wait()
 }
 
-// run runs do; false means that the loop does not run.
+// run starts do in a goroutine. It returns false, without running do, outside Begin and End.
 func (j *Jobs) run(do func(ctx context.Context)) bool {
 	j.mu.Lock()
 	ctx := j.ctx
 	if ctx != nil {
-		j.left.Add(1)
+		j.running.Add(1)
 	}
 	j.mu.Unlock()
 	if ctx == nil {
 		return false
 	}
 	go func() {
-		defer j.left.Done()
+		defer j.running.Done()
 		do(ctx)
 	}()
 	return true

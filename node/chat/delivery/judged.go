@@ -9,9 +9,9 @@ import (
 	"outrider/node/chat/internal/chat"
 )
 
-// JudgeOutgoing fails what is on its way to somebody who was revoked, or from
-// somebody who was: it would never be opened. If its recipient has come back
-// with new certificates it goes on.
+// JudgeOutgoing fails undelivered messages whose sender or recipient was revoked, because they
+// would never be decrypted. It queues them again if the recipient has returned with new
+// certificates.
 func (pr *progress) JudgeOutgoing(ctx context.Context) {
 	_, self := pr.people.Revoked()
 	for id := range pr.undelivered.Ids {
@@ -20,7 +20,7 @@ func (pr *progress) JudgeOutgoing(ctx context.Context) {
 		}
 		r, err := pr.hist.Get(id)
 		if err != nil || !r.Out || r.Synced || r.Gone || r.AnyGot() || pr.Elapsed() >= r.Ends {
-			continue // a row that cannot be read is somebody else's to report
+			continue // unreadable rows are reported elsewhere
 		}
 		state, fail := chat.StateFailed, ""
 		switch {
@@ -29,7 +29,7 @@ func (pr *progress) JudgeOutgoing(ctx context.Context) {
 		case pr.people.RevokedThere(r.To()):
 			fail = history.FailRevoked
 		case r.State == chat.StateFailed && r.Fail == history.FailRevoked:
-			state, pr.Regrouped = chat.StateQueued, true // sealed again if its devices are new
+			state, pr.Regrouped = chat.StateQueued, true // re-encrypted if the recipient's devices are new
 		default:
 			continue
 		}
@@ -42,22 +42,23 @@ func (pr *progress) JudgeOutgoing(ctx context.Context) {
 	}
 }
 
-// FreeStranded looks for such messages after devices may have come or gone.
+// FreeStranded re-encrypts undelivered messages that a recipient's current devices cannot
+// decrypt. Call it when the set of devices may have changed.
 func (pr *progress) FreeStranded(ctx context.Context) {
 	if !pr.items.Give(ctx) {
-		pr.Regrouped = true // goes on with the next round
+		pr.Regrouped = true // continue in the next round
 	}
 	for id := range pr.undelivered.Ids {
 		if pr.hist.Closed() || ctx.Err() != nil {
 			return
 		}
 		r, err := pr.hist.Get(id)
-		if err == nil && pr.excuse(ctx, r) != nil {
+		if err == nil && pr.dropDepartedReaders(ctx, r) != nil {
 			pr.Regrouped = true
 			continue
 		}
-		if err != nil || !pr.stranded(r) && !pr.overtaken(ctx, r) {
-			continue // a row that cannot be read is somebody else's to report
+		if err != nil || !pr.stranded(r) && !pr.readerMissedEpoch(ctx, r) {
+			continue // unreadable rows are reported elsewhere
 		}
 		if pr.people.Outgrown(r.To().User()) {
 			err = pr.outbox.setState(ctx, r, chat.StateFailed, history.FailKeyChanged)
@@ -71,8 +72,8 @@ func (pr *progress) FreeStranded(ctx context.Context) {
 	}
 }
 
-// stranded tells whether a message was sealed only for devices that are gone,
-// and could be sealed for others.
+// stranded reports whether r must be re-encrypted to reach a recipient, usually because it was
+// encrypted only for devices that no longer exist.
 func (pr *progress) stranded(r *history.Record) bool {
 	if pr.remarks.Updated(r) {
 		return true
@@ -88,7 +89,7 @@ func (pr *progress) stranded(r *history.Record) bool {
 		return !pr.hasDevice(r, identity.UserID{}, r.In) && pr.epochs.Reachable(r.To())
 	}
 	if r.Unreceipted() && pr.Cfg.OnThinChannel() && r.Location().Fix.Source != chat.SourceEntered {
-		return false // the next one follows by itself, and all who share would start an epoch at once
+		return false // the next position follows anyway, and all sharing users would start an epoch at once
 	}
 	states := r.States()
 	return slices.ContainsFunc(pr.outbox.addressees(r), func(u identity.UserID) bool {
@@ -97,8 +98,8 @@ func (pr *progress) stranded(r *history.Record) bool {
 	}) && pr.epochs.Reachable(r.To())
 }
 
-// hasDevice tells whether a message was sealed for a device that a person still
-// has; entry is the person among the message's people.
+// hasDevice reports whether r was encrypted for a device that user u still has. entry is the
+// User value of u's devices in r.Devices, which is zero in a direct chat.
 func (pr *progress) hasDevice(r *history.Record, entry, u identity.UserID) bool {
 	devices := pr.Cfg.Roster.Devices(u)
 	return slices.ContainsFunc(r.Devices, func(d history.DeviceRecord) bool {
@@ -106,12 +107,12 @@ func (pr *progress) hasDevice(r *history.Record, entry, u identity.UserID) bool 
 	})
 }
 
-// FailUnarchived marks what is on its way without a reader that it should have.
+// FailUnarchived fails undelivered messages that were encrypted without a required archive user.
 func (pr *progress) FailUnarchived(ctx context.Context) {
 	for id := range pr.undelivered.Ids {
 		r, err := pr.hist.Get(id)
 		if err != nil || pr.hist.Closed() || !pr.unarchived(r) {
-			continue // a row that cannot be read is somebody else's to report
+			continue // unreadable rows are reported elsewhere
 		}
 		if err := pr.outbox.setState(ctx, r, chat.StateFailed, history.FailUnarchived); err != nil && !history.Quiet(err) {
 			pr.Cfg.Log.Warn("chat: a message was encrypted before the archive was known", "err", err)
@@ -119,11 +120,12 @@ func (pr *progress) FailUnarchived(ctx context.Context) {
 	}
 }
 
-// unarchived tells whether an outgoing message lacks a reader, and nobody has it.
+// unarchived reports whether an outgoing message was encrypted without a required archive user
+// and has reached no recipient.
 func (pr *progress) unarchived(r *history.Record) bool {
 	if !r.Out || r.Synced || r.Gone || r.Sealed == nil || r.State == chat.StateRecalled || r.AnyGot() {
 		return false
 	}
 	info, ok := pr.epochs.Ring.Info(r.Sealed.Epoch)
-	return ok && pr.arch.LacksReader(info.Members, max(r.SentMS, int64(min(info.Sent, 1<<62)))) // either may be ahead, and others judge by both
+	return ok && pr.arch.LacksReader(info.Members, max(r.SentMS, int64(min(info.Sent, 1<<62)))) // either time may be the later, and recipients check both
 }

@@ -16,22 +16,24 @@ func (ib *inbox) takeStart(ctx context.Context, o *Opening, ev chat.Arrived, b b
 	ib.epochs.Standing.Start = true
 	switch info, err := ib.epochs.Ring.OpenStart(m); {
 	case err == nil:
-		ib.began(ctx, o, info)
+		ib.epochOpened(ctx, o, info)
 	case errors.Is(err, envelope.ErrNotForUs), errors.Is(err, envelope.ErrForged), errors.Is(err, envelope.ErrMalformed):
-	case errors.Is(err, envelope.ErrKeyGone), errors.Is(err, envelope.ErrTooFarAhead): // of the direct conversation that carries it
+	case errors.Is(err, envelope.ErrKeyGone), errors.Is(err, envelope.ErrTooFarAhead): // these concern the direct conversation that carries the start
 		o.T.Finally(func(ctx context.Context) { ib.epochs.AskRekey(ctx, ev.Tag, content.RekeyKeyGone) })
 	default:
 		ib.epochs.Ring.Refuse(m)
-		ib.startWaits(o, ev, err)
+		ib.deferEpochStart(o, ev, err)
 		return
 	}
-	o.msgs, o.done = append(o.msgs, m), append(o.done, ev)
+	o.msgs = append(o.msgs, m)
+	o.done = append(o.done, ev)
 	if m.ReaderPurges && !ib.epochs.IsArchive(m.Epoch) {
 		ib.owePurge(o, ev, b, bundle.PurgeKey(m.PurgeKey))
 	}
 }
 
-// takeJoint takes the tallies of several devices.
+// takeJoint processes a joint message, which combines the tallies (receipt summaries) of
+// several devices.
 func (ib *inbox) takeJoint(ctx context.Context, o *Opening, ev chat.Arrived, b bundle.Bundle, j *envelope.Joint) {
 	if ib.watched.Had(ib.User, ev.ID) || ib.epochs.IsArchive(j.Epoch) && ib.queue.marked(ev.ID) {
 		o.done = append(o.done, ev)
@@ -42,14 +44,14 @@ func (ib *inbox) takeJoint(ctx context.Context, o *Opening, ev chat.Arrived, b b
 			return false
 		}
 		if ib.epochs.IsArchive(j.Epoch) {
-			m.Inner.Sent = uint64(max(0, ib.NowMS()-b.Hop.AgeDuration().Milliseconds())) // a joint message bears no date
+			m.Inner.Sent = uint64(max(0, ib.NowMS()-b.Hop.AgeDuration().Milliseconds())) // a joint message has no timestamp
 			if err := ib.queue.takeArchive(ctx, o, ev, b, m); !errors.Is(err, envelope.ErrMalformed) {
 				o.T.Err = errors.Join(o.T.Err, err)
 			}
 			return true
 		}
 		if ib.admit(m) != nil {
-			return true // an archive reader says nothing
+			return true // tallies from an archive user are ignored
 		}
 		_, err := ib.rooms.Admit(m, false)
 		return err == nil && ib.confirmations.takeTally(o, m) == nil
@@ -65,8 +67,9 @@ func (ib *inbox) takeJoint(ctx context.Context, o *Opening, ev chat.Arrived, b b
 	}
 }
 
-// announce has the members of rooms told of which removals this device has learnt.
-func (ib *inbox) announce(ctx context.Context) {
+// announceRemovals schedules receipts that tell a room's members which removals this device has
+// learnt of.
+func (ib *inbox) announceRemovals(ctx context.Context) {
 	t := ib.hist.Begin()
 	ib.rooms.Announce(t, ib.receipts.NoteRemoval)
 	if err := ib.hist.CommitRows(ctx, t); err != nil && !history.Quiet(err) {

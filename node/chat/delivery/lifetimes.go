@@ -14,7 +14,7 @@ import (
 	"outrider/node/chat/talk"
 )
 
-// Lifetimes ends messages: when their time is over, and what is left of them.
+// Lifetimes expires, burns and erases one user's messages.
 type Lifetimes struct {
 	history.Owner
 	*visibility
@@ -26,7 +26,7 @@ type Lifetimes struct {
 	screens     *screens
 	undelivered *undelivered
 	files       *Files
-	forgot      int64 // the day, from 1, on which ForgetEnded was done
+	forgot      int64 // the day on which ForgetEnded last ran, counted from 1
 }
 
 // MarkRead notes that a message was shown and starts its burn time. The caller sends the receipts.
@@ -43,18 +43,18 @@ func (lt *Lifetimes) MarkRead(t *history.Tx, r *history.Record) {
 	lt.hist.Change(t, r)
 }
 
-// expire ends the time of a row. A message that was not delivered, or not read,
-// leaves a note without content, so that people learn of it.
+// expire handles a row whose lifetime is over. An undelivered or unread message leaves a
+// placeholder without content, so that the user learns of it.
 func (lt *Lifetimes) expire(t *history.Tx, r *history.Record) {
 	if r.Saved() && lt.Elapsed() >= r.Ends {
-		lt.rest(t, r)
+		lt.stopSendingSaved(t, r)
 	}
 	switch lt.Ending(r) {
 	case endsBurned:
-		lt.empty(t, r, r.State)
+		lt.eraseContent(t, r, r.State)
 		t.Then(func() { lt.screens.Changed(r) })
 	case endsUndelivered:
-		t.Add(lt.undelivered.outboxDrops(r)...) // it stays among the outgoing, for the list of failures
+		t.Add(lt.undelivered.outboxDrops(r)...) // it stays in the outgoing index, for the list of failures
 		lt.noteExpired(t, r)
 		t.Then(func() { lt.undelivered.track(r.Msg, false) })
 	case endsUnread:
@@ -70,12 +70,12 @@ func (lt *Lifetimes) expire(t *history.Tx, r *history.Record) {
 	}
 }
 
-// noteExpired shreds the content of a row whose time is over and leaves a note
-// for a while.
+// noteExpired erases the content of an expired row and keeps the row as a placeholder for
+// history.ExpiredNote.
 func (lt *Lifetimes) noteExpired(t *history.Tx, r *history.Record) {
 	t.Add(chat.DeleteKV{Bucket: history.BucketChat, Key: lt.hist.ExpiryKey(r)})
 	r.BurnEnds = 0
-	lt.empty(t, r, chat.StateExpired)
+	lt.eraseContent(t, r, chat.StateExpired)
 	ends := lt.Elapsed() + int64(history.ExpiredNote/time.Second)
 	r.Note, r.Ends = r.Note+ends-r.Ends, ends
 	lt.hist.Change(t, r)
@@ -83,8 +83,8 @@ func (lt *Lifetimes) noteExpired(t *history.Tx, r *history.Record) {
 	t.Then(func() { lt.screens.Changed(r) })
 }
 
-// erase adds the end of a row to a tx and shreds its key with the next commit
-// of the vault, which the caller asks for by commit.
+// erase adds the deletion of a row to t. The row's key is destroyed when the caller commits t
+// with History.Commit, which also commits the vault.
 func (lt *Lifetimes) erase(t *history.Tx, r *history.Record) {
 	t.Add(chat.DeleteRow{User: lt.User, Msg: r.Msg}, chat.DeleteKV{Bucket: history.BucketChat, Key: lt.hist.ExpiryKey(r)})
 	t.Add(lt.hist.NameDrops(r)...)
@@ -104,18 +104,27 @@ func (lt *Lifetimes) erase(t *history.Tx, r *history.Record) {
 	lt.hist.Shred(t, r.Msg)
 }
 
-// empty shreds the content of a row and leaves a note that it was there: a
-// late copy of the message is then still known. The note is durable before
-// the key is gone; a crash between the two is mended at the next unlocking.
-func (lt *Lifetimes) empty(t *history.Tx, r *history.Record, state chat.State) {
+// eraseContent destroys the content of a row and keeps the row as a placeholder, so that a late
+// copy of the message is still recognised. The placeholder is durable before the key is
+// destroyed. A crash between the two is repaired at the next unlock.
+func (lt *Lifetimes) eraseContent(t *history.Tx, r *history.Record, state chat.State) {
 	if !r.Out && !r.Read {
 		lt.hist.CountRead(t, r)
 		r.Read = true
 	}
 	lt.files.dropFile(t, r)
-	r.Text, r.Loc, r.Call, r.File, r.State, r.Gone, r.Fail = "", nil, nil, nil, state, true, ""
-	r.Talk, r.Item, r.Trail, r.Unit = r.Talk.Left(), r.Item.Left(), nil, nil
-	if r.BurnEnds > 0 { // the note stays until the message's own end
+	r.Text = ""
+	r.Loc = nil
+	r.Call = nil
+	r.File = nil
+	r.State = state
+	r.Gone = true
+	r.Fail = ""
+	r.Talk = r.Talk.Left()
+	r.Item = r.Item.Left()
+	r.Trail = nil
+	r.Unit = nil
+	if r.BurnEnds > 0 { // the placeholder stays until the message's own expiry
 		t.Add(chat.DeleteKV{Bucket: history.BucketChat, Key: lt.hist.ExpiryKey(r)})
 		r.BurnEnds = 0
 		t.Add(lt.hist.ExpiryOp(r))
@@ -125,18 +134,19 @@ func (lt *Lifetimes) empty(t *history.Tx, r *history.Record, state chat.State) {
 	t.Then(func() { lt.forgetKeys(r) })
 }
 
-// forgetKeys drops what memory still has to open a message with: the keyring keeps the
-// keys of the newest ones for a while.
+// forgetKeys drops a message's keys from the keyring, which caches the keys of recent messages
+// in memory.
 func (lt *Lifetimes) forgetKeys(r *history.Record) {
 	for _, b := range r.Sealings() {
 		lt.epochs.Ring.Forget(&envelope.Opened{Epoch: b.Epoch, Slot: b.Slot, Index: b.Index})
 	}
 }
 
+// maxSweep is the number of rows that a sweep handles in one transaction.
 const maxSweep = 200
 
-// Sweep removes rows whose time is over, and at unlocking also rows whose key
-// never became durable. It takes at most maxSweep at a time.
+// Sweep removes up to maxSweep expired rows. With all set, as at unlock, it checks every row,
+// and also removes those whose key never became durable.
 func (lt *Lifetimes) Sweep(ctx context.Context, all bool) error {
 	if err := lt.stamps.CountNaps(ctx); lt.hist.Closed() {
 		return chat.ErrLocked
@@ -146,7 +156,7 @@ func (lt *Lifetimes) Sweep(ctx context.Context, all bool) error {
 	var kept map[chat.MessageID]bool
 	if all {
 		var err error
-		if kept, err = lt.keepAll(ctx); err != nil {
+		if kept, err = lt.repairLiveRows(ctx); err != nil {
 			return err
 		}
 	}
@@ -170,7 +180,8 @@ func (lt *Lifetimes) Sweep(ctx context.Context, all bool) error {
 		if err := lt.sweepOne(t, p.Key, id, due); err != nil {
 			return err
 		}
-		if n++; n%maxSweep == 0 {
+		n++
+		if n%maxSweep == 0 {
 			if err := lt.hist.Commit(ctx, t); err != nil {
 				return err
 			}
@@ -196,14 +207,15 @@ func (lt *Lifetimes) sweepOne(t *history.Tx, key string, id chat.MessageID, due 
 	case err != nil:
 		return err
 	case !due:
-		return lt.keep(t, r)
+		return lt.repairLiveRow(t, r)
 	}
 	lt.expire(t, r)
 	return nil
 }
 
-// keep does what a login does with a row that stays.
-func (lt *Lifetimes) keep(t *history.Tx, r *history.Record) error {
+// repairLiveRow runs at unlock for each unexpired row. It reports the row to the history's
+// watcher and completes work that a crash interrupted.
+func (lt *Lifetimes) repairLiveRow(t *history.Tx, r *history.Record) error {
 	lt.hist.Watch.Stored(r)
 	lt.remarks.Mend(t, r)
 	if r.Gone { // a crash may have come before the key was shredded
@@ -212,9 +224,12 @@ func (lt *Lifetimes) keep(t *history.Tx, r *history.Record) error {
 	return nil
 }
 
-// keepAll takes the messages that stay by conversation, which is much faster than one by one.
-func (lt *Lifetimes) keepAll(ctx context.Context) (map[chat.MessageID]bool, error) {
-	kept, t, now := map[chat.MessageID]bool{}, lt.hist.Begin(), lt.Elapsed()
+// repairLiveRows calls repairLiveRow for all unexpired rows and returns their IDs. It reads by
+// conversation, which is much faster than by ID.
+func (lt *Lifetimes) repairLiveRows(ctx context.Context) (map[chat.MessageID]bool, error) {
+	kept := map[chat.MessageID]bool{}
+	t := lt.hist.Begin()
+	now := lt.Elapsed()
 	for r, err := range lt.hist.All() {
 		if err != nil {
 			return nil, fmt.Errorf("chat: sweep: %w", err)
@@ -222,10 +237,11 @@ func (lt *Lifetimes) keepAll(ctx context.Context) (map[chat.MessageID]bool, erro
 		if r.Over() <= now {
 			continue
 		}
-		if err := lt.keep(t, r); err != nil {
+		if err := lt.repairLiveRow(t, r); err != nil {
 			return nil, err
 		}
-		if kept[r.Msg] = true; len(kept)%maxSweep == 0 {
+		kept[r.Msg] = true
+		if len(kept)%maxSweep == 0 {
 			if err := lt.hist.Commit(ctx, t); err != nil {
 				return nil, err
 			}
@@ -235,7 +251,8 @@ func (lt *Lifetimes) keepAll(ctx context.Context) (map[chat.MessageID]bool, erro
 	return kept, lt.hist.Commit(ctx, t)
 }
 
-// Discard adds to a tx that a message is gone, and is not shown if it comes again.
+// Discard adds the deletion of a message to t, with a tombstone so that it is not shown if it
+// arrives again.
 func (lt *Lifetimes) Discard(t *history.Tx, r *history.Record) {
 	lt.erase(t, r)
 	r.Read = true

@@ -10,20 +10,21 @@ import (
 	"outrider/node/chat/internal/chat"
 )
 
-// Live shares hold positions, and a disk keeps remnants of records that were
-// deleted. So shares are sealed once more, under a key that goes for good with the
-// last of them.
+// LiveID names the vault entry that holds the key of the live-location shares. Shares contain
+// positions, and a disk keeps remnants of deleted records. So shares are encrypted a second
+// time with this key, which is destroyed when the last share ends.
 var LiveID = identity.Hash(identity.LabelKeystoreVault, []byte("live"))
 
-// sealedShare begins a share that is sealed so. Those of earlier versions are a
-// CBOR map, which begins otherwise.
+// sealedShare is the first byte of a share encrypted with that key. Shares of earlier versions
+// are a CBOR map, which starts with another byte.
 const sealedShare = 0
 
-// liveKey returns the key of the shares; the first share makes it, durably.
-func (sh *shares) liveKey(first bool) (key [32]byte, err error) {
+// liveKey returns the key of the shares. If create is set and there is none, it creates and
+// commits one.
+func (sh *shares) liveKey(create bool) (key [32]byte, err error) {
 	b, err := sh.hist.Vault.Get([16]byte(LiveID[:16]))
 	switch {
-	case first && errors.Is(err, secret.ErrNone):
+	case create && errors.Is(err, secret.ErrNone):
 		key = history.NewKey()
 		if err = sh.hist.Vault.Put([16]byte(LiveID[:16]), key[:]); err == nil {
 			err = sh.hist.Vault.Commit()
@@ -51,7 +52,7 @@ func (sh *shares) sealShare(name string, r liveRecord) ([]byte, error) {
 	return append([]byte{sealedShare}, identity.Seal(key, b, history.ValueAAD(name))...), nil
 }
 
-// OpenShare reads a share; nil if it cannot be read.
+// OpenShare decrypts and decodes a stored share. It returns nil if the share is unreadable.
 func (sh *shares) OpenShare(name string, value []byte) *liveRecord {
 	if len(value) > 0 && value[0] == sealedShare {
 		key, err := sh.liveKey(false)

@@ -15,18 +15,20 @@ import (
 	"outrider/node/chat/internal/chat"
 )
 
-// Damage to a store can cost messages that were acknowledged long ago. The
-// keyring still knows which places of each conversation were opened, so that
-// their authors can be asked to give again what lies in none of the rows.
+// Damage to the store can destroy messages that were acknowledged long ago. The keyring still
+// knows which chain indexes of each conversation were decrypted, so the authors can be asked to
+// resend those that have no row. Damage is detected by a change of the store's generation
+// number (chat.Numbered).
 
-// recStoreAsked + conversation is the store's number at which they were asked.
+// recStoreAsked + conversation is the record of the store generation for which the conversation
+// was last asked to resend.
 const recStoreAsked = "store/asked/"
 
-// storeSeen names the secret that holds the store's number when nothing was
-// missing: it must not be lost together with the rows.
+// storeSeen names the vault entry that holds the store's generation from before any damage. It
+// is in the vault so that it is not lost together with the rows.
 var storeSeen = identity.Hash(identity.LabelKeystoreVault, []byte("store"))
 
-// Open looks whether the store was damaged since the user was unlocked last.
+// Open checks whether the store's generation has changed, and if so schedules resend requests.
 func (l *lostRows) Open() error {
 	n, ok := l.Cfg.Store.(chat.Numbered)
 	if !ok {
@@ -38,23 +40,22 @@ func (l *lostRows) Open() error {
 		return errors.Join(l.hist.Vault.Put([16]byte(storeSeen[:16]), now[:]), l.hist.Vault.Commit())
 	}
 	if err == nil && !bytes.Equal(seen, now[:]) {
-		l.now = now[:]
+		l.generation = now[:]
 		l.progress.lookAgain()
 	}
 	return err
 }
 
-// askAll asks everybody who may have written what is lost, each once for each
-// damage.
+// askAll asks each conversation to resend the lost messages, once per store generation.
 func (l *lostRows) askAll(ctx context.Context) error {
-	if l.now == nil || l.arch.Archives() {
+	if l.generation == nil || l.arch.Archives() {
 		return nil
 	}
 	for _, c := range l.people.Acquainted() {
 		if l.hist.Closed() || ctx.Err() != nil {
 			return nil
 		}
-		if bytes.Equal(l.recs.Get(recStoreAsked+history.RecordName(c)), l.now) || l.outbox.mayWriteIn(c) != nil || !l.epochs.Reachable(c) {
+		if bytes.Equal(l.recs.Get(recStoreAsked+history.RecordName(c)), l.generation) || l.outbox.mayWriteIn(c) != nil || !l.epochs.Reachable(c) {
 			continue
 		}
 		missing, err := l.missing(c)
@@ -66,21 +67,21 @@ func (l *lostRows) askAll(ctx context.Context) error {
 				return err
 			}
 		}
-		if err := l.recs.PutRecord(recStoreAsked+history.RecordName(c), l.now); err != nil {
+		if err := l.recs.PutRecord(recStoreAsked+history.RecordName(c), l.generation); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// missing lists the places of a conversation that were opened and lead to no
-// row. Places of receipts and the like are among them: their author knows.
+// missing returns the chain indexes of a conversation that were decrypted but have no row. They
+// include receipts and other control messages, which their author skips.
 func (l *lostRows) missing(in identity.Conversation) (out []envelope.ChainRanges, err error) {
 	for _, e := range l.epochs.Ring.Epochs(l.epochs.SealedAs(in)) {
 		for _, c := range l.epochs.Ring.Received(e) {
 			var lost []envelope.Range
 			for _, r := range c.Ranges {
-				if lost, err = l.within(c, r, lost); err != nil {
+				if lost, err = l.appendMissing(c, r, lost); err != nil {
 					return nil, err
 				}
 			}
@@ -92,8 +93,8 @@ func (l *lostRows) missing(in identity.Conversation) (out []envelope.ChainRanges
 	return out, nil
 }
 
-// within adds the places of one range that lead to no row.
-func (l *lostRows) within(c envelope.ChainRanges, r envelope.Range, lost []envelope.Range) ([]envelope.Range, error) {
+// appendMissing appends to lost the indexes in r that have no row.
+func (l *lostRows) appendMissing(c envelope.ChainRanges, r envelope.Range, lost []envelope.Range) ([]envelope.Range, error) {
 	for i := uint64(r.From); i <= uint64(r.To); i++ {
 		row, err := l.hist.At(l.hist.Begin(), l.hist.PlaceKey(c.Epoch, c.Slot, uint32(i)))
 		switch last := len(lost) - 1; {
@@ -109,7 +110,7 @@ func (l *lostRows) within(c envelope.ChainRanges, r envelope.Range, lost []envel
 	return lost, nil
 }
 
-// lostRows sees to messages that the store of one session has lost.
+// lostRows recovers the messages that one user lost to store damage.
 type lostRows struct {
 	history.Owner
 	hist     *history.History
@@ -120,5 +121,5 @@ type lostRows struct {
 	outbox   *outbox
 	progress *progress
 
-	now []byte // the store's number; nil while nothing is missing
+	generation []byte // the store's current generation; nil if no damage was detected
 }

@@ -56,7 +56,8 @@ func (ks *oldKeys) holdsBack(o *Opening, m *envelope.Opened) bool {
 		return false
 	case t == content.TypeRoom:
 		p := rooms.PreviewOf(ks.rooms, m)
-		if o.preview = p; !p.More && len(p.Removes) == 0 {
+		o.preview = p
+		if !p.More && len(p.Removes) == 0 {
 			o.lateOf = identity.UserID{} // nobody misses it
 		}
 		ks.epochs.Standing.Believed = replaced && (asked || !p.More && len(p.Removes) > 0)
@@ -127,7 +128,7 @@ func (ks *oldKeys) noteHeld(o *Opening, ev chat.Arrived, waits bool) {
 	from, preview := o.lateOf, o.preview
 	o.lateOf, o.preview = identity.UserID{}, rooms.Preview{}
 	old, was := ks.heldBack[ev.ID]
-	is := waits && !from.IsZero() && ks.rules.apart(from) == "" && (was || len(ks.heldBack) < chat.MaxPending)
+	is := waits && !from.IsZero() && ks.rules.separatingGroup(from) == "" && (was || len(ks.heldBack) < chat.MaxPending)
 	if is == was && (!is || slices.Equal(old.Removes, preview.Removes)) {
 		return
 	}
@@ -177,7 +178,8 @@ const (
 // noteUnopened keeps an archive user's list up to date, after an attempt to open a bundle.
 func (ks *oldKeys) noteUnopened(o *Opening, ev chat.Arrived, waits bool) {
 	device := o.keyless
-	if o.keyless = (identity.DeviceID{}); !ks.arch.Archives() {
+	o.keyless = (identity.DeviceID{})
+	if !ks.arch.Archives() {
 		return
 	}
 	switch name := recUnopened + ev.ID.String(); {
@@ -216,7 +218,8 @@ func (ks *oldKeys) HeldBack() (out []chat.Refused) {
 	counts := map[identity.UserID]int{}
 	removed := map[identity.Conversation][]identity.UserID{}
 	for _, h := range ks.heldBack {
-		if counts[h.from]++; len(h.Removes) > 0 {
+		counts[h.from]++
+		if len(h.Removes) > 0 {
 			removed[h.In] = append(removed[h.In], h.Removes...)
 		}
 	}
@@ -235,7 +238,8 @@ func (ks *oldKeys) HeldBack() (out []chat.Refused) {
 	for _, in := range slices.SortedFunc(maps.Keys(removed), identity.Conversation.Compare) {
 		r := chat.Refused{Code: chat.RefusedRemoval, In: in, Title: ks.rooms.Name(in)}
 		for _, u := range slices.Compact(slices.SortedFunc(slices.Values(removed[in]), identity.UserID.Compare)) {
-			r.Count, r.From = r.Count+1, append(r.From, ks.people.Person(u))
+			r.Count = r.Count + 1
+			r.From = append(r.From, ks.people.Person(u))
 		}
 		out = append(out, r)
 	}

@@ -20,7 +20,7 @@ import (
 	"outrider/node/chat/talk"
 )
 
-// unknownKind is the ErrKind that users read.
+// unknownKind returns ErrKind with a text for users.
 func unknownKind(k identity.ConversationKind) error {
 	return &chat.Plain{Text: fmt.Sprintf("this node knows no conversations of kind %q: update it, or write to one person; nothing was sent", k), Is: chat.ErrKind}
 }
@@ -49,19 +49,22 @@ func (ob *outbox) mayWriteIn(c identity.Conversation) error {
 	return nil
 }
 
-const EnvelopeMax = (1<<32 - 1) * time.Second // what an envelope can say
+// EnvelopeMax is the longest duration that an envelope can encode.
+const EnvelopeMax = (1<<32 - 1) * time.Second
 
-// An Address is where a message goes and how.
+// An Address is a message's destination, precedence and lifetime.
 type Address struct {
 	To   identity.Conversation
 	Prec bundle.Precedence
 	Ttl  time.Duration
-	Ack  bool // an acknowledgement, which goes to somebody who is blocked too
-	// Stays: it is given to later members, so a room may have nobody else yet.
+	Ack  bool // the message is an acknowledgement, which may go to a blocked user
+	// Stays is set for content that later members also receive (items and saved files). Such
+	// content may be sent to a room that has no other member yet.
 	Stays bool
 }
 
-// An outbox sends: it writes a message down, seals it and gives it to the agent.
+// An outbox sends one user's messages: it stores each, encrypts ("seals") it, and hands the
+// bundle to the mesh agent.
 type outbox struct {
 	history.Owner
 	hist        *history.History
@@ -80,20 +83,20 @@ type outbox struct {
 	lifetimes   *Lifetimes
 }
 
-// Send is the way of every new message: row first, durable as queued; then
-// sealed, durable too; then into the agent's custody. A crash anywhere goes on
-// from what is durable. An act that was done before is answered with its
-// message as it is now.
+// Send creates and sends a message, whose content fill sets. It commits the row as queued, then
+// commits the encrypted bundle, then hands the bundle to the mesh agent. After a crash, sending
+// resumes from the last commit. If by repeats an earlier request, Send returns that message in
+// its current state, and fresh is false.
 func (ob *outbox) Send(ctx context.Context, a Address, by Act, fill func(r *history.Record, t *history.Tx) error) (r *history.Record, fresh bool, err error) {
-	if r, err := ob.repeated(by); err != nil || r != nil {
+	if r, err := ob.findRepeat(by); err != nil || r != nil {
 		return r, false, err
 	}
 	if err := ob.CheckAddress(&a); err != nil {
 		return nil, false, err
 	}
-	ctx = context.WithoutCancel(ctx) // the client's going away must not stop it half-way
+	ctx = context.WithoutCancel(ctx) // a client disconnect must not stop it half-way
 	r = ob.newOutgoing(a)
-	ob.mark(r, by)
+	ob.recordAct(r, by)
 	t := ob.hist.Begin()
 	if err := fill(r, t); err != nil {
 		return nil, false, err
@@ -107,7 +110,7 @@ func (ob *outbox) Send(ctx context.Context, a Address, by Act, fill func(r *hist
 	if err := ob.advance(ctx, r); errors.Is(err, chat.ErrFull) && !r.Taken() {
 		return nil, false, ob.withdraw(ctx, r, err) // a full origin refuses new mail, rather than lose what it has accepted
 	} else if err != nil && !history.Quiet(err) {
-		ob.Cfg.Log.Warn("chat: a message stays queued", "err", err) // it is durable, and goes on by itself
+		ob.Cfg.Log.Warn("chat: a message stays queued", "err", err) // it is durable, and is retried automatically
 	}
 	if ob.hist.Closed() {
 		return nil, false, chat.ErrLocked
@@ -115,8 +118,10 @@ func (ob *outbox) Send(ctx context.Context, a Address, by Act, fill func(r *hist
 	return r, true, nil
 }
 
+// CheckAddress returns an error if the user cannot send to a now. It sets a.Ttl to the maximum
+// if it is zero or too long.
 func (ob *outbox) CheckAddress(a *Address) error {
-	limit := ob.rules.longest(a)
+	limit := ob.rules.maxLifetime(a)
 	if a.Ttl == 0 || a.Ttl > limit {
 		a.Ttl = limit
 	}
@@ -147,9 +152,9 @@ func (ob *outbox) newOutgoing(a Address) *history.Record {
 	}
 }
 
-// putOutgoing writes the row of a new message, and that it is to be sent.
+// putOutgoing commits the row of a new message and marks it as unsent.
 func (ob *outbox) putOutgoing(ctx context.Context, t *history.Tx, r *history.Record) error {
-	ob.address(r)
+	ob.applyRoom(r)
 	r.Narrow()
 	if ob.isNote(r) {
 		r.Devices, r.Alone = ob.withWriter(r, nil), ob.alone()
@@ -180,8 +185,8 @@ func (ob *outbox) withdraw(ctx context.Context, r *history.Record, cause error) 
 	return cause
 }
 
-// advance takes an outgoing message as far as it can go now. Without the
-// recipient's keys it waits, which is no error.
+// advance encrypts and submits an outgoing message, as far as that is possible now. Without the
+// recipient's keys the message waits, which is no error.
 func (ob *outbox) advance(ctx context.Context, r *history.Record) error {
 	defer func() {
 		if _, ok := ob.undelivered.Ids[r.Msg]; ok {
@@ -196,7 +201,7 @@ func (ob *outbox) advance(ctx context.Context, r *history.Record) error {
 		return nil
 	}
 	if r.State != chat.StateRecalled && ob.rules.Stopped(r) != "" {
-		return nil // it waits for another policy, or its end
+		return nil // it waits for a policy change, or expires
 	}
 	if r.State == chat.StateRecalled {
 		return ob.tellRecall(ctx, r)
@@ -216,7 +221,7 @@ func (ob *outbox) advance(ctx context.Context, r *history.Record) error {
 	case ob.isNote(r):
 		return ob.settleNote(ctx, r)
 	case ob.people.All(r.To(), ob.hostedHere):
-		return ob.raise(ctx, r, chat.StateAtNode) // this is a node that serves the recipients
+		return ob.raise(ctx, r, chat.StateAtNode) // all recipients are users of this node
 	case r.State == chat.StateFailed || r.State == chat.StateWaiting:
 		return ob.setState(ctx, r, chat.StateQueued, "")
 	}
@@ -275,13 +280,17 @@ func (ob *outbox) sealMessage(ctx context.Context, r *history.Record) (ok bool, 
 	if err != nil {
 		return false, err
 	}
-	return true, ob.keepSealed(ctx, r, sealed)
+	return true, ob.storeSealed(ctx, r, sealed)
 }
 
-// keepSealed makes the sealed form of a message durable before it goes out,
-// so that whatever is sent again is the same bundle.
-func (ob *outbox) keepSealed(ctx context.Context, r *history.Record, b epochs.SealedBundle) error {
-	r.Sealed, r.Sole, r.Weak, r.Carriers, r.Form = &b.Rec, b.Sole, ob.epochs.IsWeak(b.Rec.Epoch), nil, b.Form
+// storeSealed commits the encrypted bundle of a message before it is submitted, so that a retry
+// submits the same bundle.
+func (ob *outbox) storeSealed(ctx context.Context, r *history.Record, b epochs.SealedBundle) error {
+	r.Sealed = &b.Rec
+	r.Sole = b.Sole
+	r.Weak = ob.epochs.IsWeak(b.Rec.Epoch)
+	r.Carriers = nil
+	r.Form = b.Form
 	r.Devices = ob.withWriter(r, ob.readers(b.Rec.Epoch, r))
 	t := ob.hist.Begin()
 	t.AddErr(ob.undelivered.outboxOp(r.Msg, partMessage, b.Bundle))
@@ -302,8 +311,8 @@ func (ob *outbox) keepSealed(ctx context.Context, r *history.Record, b epochs.Se
 	return ob.hist.Commit(ctx, t)
 }
 
-// readers lists the devices that are to read a message, keeping what is known
-// of them from an earlier sealing.
+// readers returns the devices that are to read r in epoch e. It keeps their receipts from an
+// earlier encryption.
 func (ob *outbox) readers(e envelope.EpochID, r *history.Record) (out []history.DeviceRecord) {
 	info, _ := ob.epochs.Ring.Info(e)
 	known, sealedFor := map[identity.DeviceID]history.DeviceRecord{}, map[identity.UserID]bool{}
@@ -318,7 +327,8 @@ func (ob *outbox) readers(e envelope.EpochID, r *history.Record) (out []history.
 		if !ok {
 			d = r.Device(m.User, m.Device, ob.User)
 		}
-		out, sealedFor[d.User] = append(out, d), true
+		out = append(out, d)
+		sealedFor[d.User] = true
 	}
 	if r.Kind == identity.Direct {
 		return out
@@ -331,7 +341,7 @@ func (ob *outbox) readers(e envelope.EpochID, r *history.Record) (out []history.
 	return out
 }
 
-// submitAll gives the agent what it does not have yet of a message.
+// submitAll hands the mesh agent those of a message's bundles that it does not have yet.
 func (ob *outbox) submitAll(ctx context.Context, r *history.Record) error {
 	for part, b := range []*history.SealedRecord{r.Sealed, r.Blob()} {
 		if b == nil || b.Taken {
@@ -341,7 +351,7 @@ func (ob *outbox) submitAll(ctx context.Context, r *history.Record) error {
 			return err
 		}
 	}
-	ob.epochs.RaiseWraps(ctx, r.Sealed.Epoch, r.Prec) // behind the message, which most readers can open
+	ob.epochs.RaiseWraps(ctx, r.Sealed.Epoch, r.Prec) // after the message, which most readers can already decrypt
 	return nil
 }
 
@@ -368,7 +378,7 @@ func (ob *outbox) submitPart(ctx context.Context, r *history.Record, b *history.
 	return ob.hist.Commit(ctx, t)
 }
 
-// setState changes the stored state and tells the screens.
+// setState changes the stored state and notifies the user's clients.
 func (ob *outbox) setState(ctx context.Context, r *history.Record, st chat.State, fail string) error {
 	if r.State == st && r.Fail == fail {
 		return nil
@@ -381,7 +391,8 @@ func (ob *outbox) setState(ctx context.Context, r *history.Record, st chat.State
 	return nil
 }
 
-// mayWrite refuses a message that nobody would open.
+// mayWrite returns an error if the user is revoked or this machine has retired, because no
+// recipient would accept the message.
 func (ob *outbox) mayWrite() error {
 	if since, is := ob.people.Revoked(); is {
 		return &chat.RevokedError{Since: since}
@@ -389,6 +400,8 @@ func (ob *outbox) mayWrite() error {
 	return ob.board.MayWrite()
 }
 
+// Retry tries again to send a queued or failed message. For a message that waits for a restored
+// room's members it ends the wait, and for an unconfirmed one it checks again.
 func (ob *outbox) Retry(ctx context.Context, r *history.Record) error {
 	st := ob.lifetimes.StateOf(r)
 	switch {
@@ -408,7 +421,7 @@ func (ob *outbox) Retry(ctx context.Context, r *history.Record) error {
 		return err
 	}
 	if r.SealedInVain() && r.Sealed != nil {
-		return ob.reseal(ctx, r) // anew, with the archive, or for the new key
+		return ob.reseal(ctx, r) // now including the archive user, or for the recipient's new key
 	}
 	if r.State == chat.StateFailed {
 		r.State, r.Fail = chat.StateQueued, ""
@@ -419,7 +432,7 @@ func (ob *outbox) Retry(ctx context.Context, r *history.Record) error {
 	return ob.hist.Save(ctx, r)
 }
 
-// raise moves the stored state forward.
+// raise sets the stored state to st if st has a higher Rank.
 func (ob *outbox) raise(ctx context.Context, r *history.Record, st chat.State) error {
 	if was, ok := Rank[r.State]; !ok || r.Gone || Rank[st] <= was || r.SealedInVain() {
 		return nil
@@ -427,12 +440,12 @@ func (ob *outbox) raise(ctx context.Context, r *history.Record, st chat.State) e
 	return ob.setState(ctx, r, st, "")
 }
 
-// Rank orders the stored states: a message never goes back.
+// Rank orders the delivery states by progress, so that a late event does not move a message back.
 var Rank = map[chat.State]int{chat.StateWaiting: 0, chat.StateFailed: 0, chat.StateQueued: 1, chat.StateCarried: 2, chat.StateAtCore: 3, chat.StateAtNode: 4}
 
-// blobBundle makes the bundle that tells relays which leaves to carry. It goes
-// where the message goes. Its purge key comes from the file's key, so author
-// and readers have it and nobody else.
+// blobBundle makes the bundle that tells relays which file chunks (leaves) to carry. It is
+// routed like the message, whose header is of. Its purge key is derived from the file's key, so
+// only the author and the readers have it.
 func (ob *outbox) blobBundle(r *history.Record, of bundle.Header) (epochs.SealedBundle, error) {
 	f, err := content.ParseFile(r.File.Body)
 	if err != nil {
@@ -457,17 +470,18 @@ func (ob *outbox) PurgeOwn(ctx context.Context, b history.SealedRecord) {
 		err = ob.Cfg.Agent.Purge(ctx, rec)
 	}
 	if err != nil && !errors.Is(err, chat.ErrNotFound) {
-		ob.Cfg.Log.Warn("chat: purge", "bundle", b.ID, "err", err) // its lifetime ends it
+		ob.Cfg.Log.Warn("chat: purge", "bundle", b.ID, "err", err) // the bundle will expire anyway
 	}
 }
 
-// PlaceLive makes a live position of a new message.
+// PlaceLive makes the new message r a live position with the given body, replacing the user's
+// previous one.
 func (ob *outbox) PlaceLive(ctx context.Context, t *history.Tx, r *history.Record, body []byte) {
 	r.Type, r.Loc = chat.TypeLocation, body
 	ob.supersede(ctx, t, r)
 }
 
-// supersede lets a new live position take the place of our earlier one.
+// supersede replaces the user's previous live position in r's conversation with r.
 func (ob *outbox) supersede(ctx context.Context, t *history.Tx, r *history.Record) {
 	conv := ob.hist.ConvOf(r.To())
 	old, err := ob.hist.FindOrNil(history.NameLive, liveKey(r, conv)...)
@@ -490,9 +504,10 @@ func (ob *outbox) supersede(ctx context.Context, t *history.Tx, r *history.Recor
 	t.Add(ob.hist.NameOp(r.Msg, history.NameLive, liveKey(r, conv)...))
 }
 
-// CallLife is how long a step of a call is worth anything.
+// CallLife is the lifetime of a call signalling message.
 const CallLife = time.Minute
 
+// SendCall sends a call signalling message to another user. It is not stored in the history.
 func (ob *outbox) SendCall(ctx context.Context, to identity.UserID, c chat.CallSignal) error {
 	body, err := c.Encode()
 	if err != nil {

@@ -1,5 +1,9 @@
-// Package delivery implements a message's life cycle: it is stored, encrypted, submitted to
-// the mesh, decrypted, acknowledged, and erased when it expires.
+// Package delivery implements a message's life cycle: it is stored, encrypted, submitted to the
+// mesh, decrypted, acknowledged, and erased when it expires.
+//
+// [Build] creates the components for one unlocked user. Sending starts at Send in outbox.go,
+// and receiving at OpenBatch in inbox.go. A "row" is a stored message (history.Record), to
+// "seal" is to encrypt and sign, and the "agent" is the mesh's bundle agent.
 package delivery
 
 import (
@@ -22,7 +26,8 @@ import (
 	"outrider/node/chat/talk"
 )
 
-// Parts send, receive and end the messages of one user. The session's lock guards them.
+// Parts holds the components that send, receive and expire one user's messages. The session's
+// lock guards them.
 type Parts struct {
 	epochs.Parts
 
@@ -56,20 +61,29 @@ type Parts struct {
 	Holds      *heldReceipts
 }
 
-// The parts that package users holds.
+// Exported names for the components that package users holds.
 type (
-	Screens       = screens
-	Undelivered   = undelivered
-	Outbox        = outbox
-	Shares        = shares
-	Queue         = queue
-	OldKeys       = oldKeys
+	// Screens notifies a user's clients of changes.
+	Screens = screens
+	// Undelivered tracks the outgoing messages that have not reached all recipients.
+	Undelivered = undelivered
+	// Outbox stores, encrypts and submits outgoing messages.
+	Outbox = outbox
+	// Shares manages the user's live-location shares.
+	Shares = shares
+	// Queue holds an archive user's decrypted messages until they are archived.
+	Queue = queue
+	// OldKeys handles messages sent under revoked or expired keys.
+	OldKeys = oldKeys
+	// Confirmations applies received receipts to outgoing messages.
 	Confirmations = confirmations
-	Incoming      = incoming
-	Inbox         = inbox
+	// Incoming stores received messages in the history.
+	Incoming = incoming
+	// Inbox decrypts and acknowledges arrived bundles.
+	Inbox = inbox
 )
 
-// Deps is what the parts need from their session and from the node.
+// Deps holds the components' dependencies on their session and on the node.
 type Deps struct {
 	Pins *Pins
 	Jobs *Jobs
@@ -90,8 +104,8 @@ func Build(own history.Owner, below epochs.Parts, d Deps) Parts {
 	return *u
 }
 
-// buildLower makes the parts from other packages. They call back to have rows shown, sent
-// and erased, which is real recursion: recalling a message recalls its edits.
+// buildLower makes the components of other packages. They get callbacks to show, send and erase
+// rows. The cycle is inherent: recalling a message recalls its edits.
 func (u *Parts) buildLower(own history.Owner, d Deps) {
 	tell := func(up chat.Update) { u.Screens.Tell(up) }
 	u.Rules = &Rules{Owner: own, people: u.People}
@@ -123,7 +137,9 @@ func (u *Parts) buildLower(own history.Owner, d Deps) {
 	})
 	u.Holds = &heldReceipts{Owner: own, recs: u.Recs, rules: u.Rules}
 	u.Receipts = receipts.New(own, u.Parts)
-	u.Receipts.WithoutHeld, u.Receipts.OwnEpoch, u.Receipts.Hidden = u.Holds.withoutHeld, u.Marks.OwnEpoch, u.Marks.Hides
+	u.Receipts.WithoutHeld = u.Holds.withoutHeld
+	u.Receipts.OwnEpoch = u.Marks.OwnEpoch
+	u.Receipts.Hidden = u.Marks.Hides
 }
 
 // buildRows makes the parts that show and erase rows and their files.

@@ -10,9 +10,11 @@ import (
 	"outrider/node/chat/internal/chat"
 )
 
+// PinKey returns the store key that records that message msg needs the blob root.
 func PinKey(root blob.Root, msg chat.MessageID) string { return string(root[:]) + string(msg[:]) }
 
-// Pins knows which blobs the messages of this node need, of all its users.
+// Pins records which blobs (encrypted files) are needed by which messages, for all users of
+// this node. A pinned blob must not be deleted. Its methods are safe for concurrent use.
 type Pins struct {
 	store chat.Store
 	mu    sync.Mutex
@@ -22,6 +24,7 @@ type Pins struct {
 	loaded  bool
 }
 
+// NewPins returns an empty Pins. Load reads the stored pins.
 func NewPins(store chat.Store) *Pins {
 	return &Pins{store: store, By: make(map[blob.Root][]chat.MessageID)}
 }
@@ -56,7 +59,7 @@ func (p *Pins) All() (ids []chat.MessageID) {
 		ids = append(ids, msgs...)
 	}
 	slices.SortFunc(ids, func(a, b chat.MessageID) int { return slices.Compare(a[:], b[:]) })
-	return slices.Compact(ids) // one may need changes and the whole
+	return slices.Compact(ids) // a message may pin both a delta and the whole file
 }
 
 // Of lists the blobs that a message needs.
@@ -71,7 +74,7 @@ func (p *Pins) Of(msg chat.MessageID) (roots []blob.Root) {
 	return roots
 }
 
-// Unpin reports whether it was the last pin of the blob.
+// Unpin removes a pin from memory and reports whether the blob has none left.
 func (p *Pins) Unpin(root blob.Root, msg chat.MessageID) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -84,8 +87,8 @@ func (p *Pins) Unpin(root blob.Root, msg chat.MessageID) bool {
 	return true
 }
 
-// Load reads the pins of earlier runs, once. It comes before any Unpin, which would else
-// take a blob's first pin for its last.
+// Load reads the stored pins, once. Call it before Unpin, which could otherwise report a blob
+// as unpinned while stored pins remain.
 func (p *Pins) Load() error {
 	p.loading.Lock()
 	defer p.loading.Unlock()

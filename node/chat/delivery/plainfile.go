@@ -9,7 +9,8 @@ import (
 	"outrider/mesh/memory"
 )
 
-// A provingStore is a chat.Blobs that has checked every leaf against its root.
+// A provingStore is a chat.Blobs that has verified every leaf (chunk of a blob) against the
+// blob's Merkle root.
 type provingStore interface {
 	// Holds reports whether a blob is here with that length.
 	Holds(blob.Descriptor) bool
@@ -17,8 +18,8 @@ type provingStore interface {
 	AppendLeaf(ctx context.Context, dst []byte, root blob.Root, leaf int) ([]byte, error)
 }
 
-// proven reads the leaves of a file, which need no second hashing if the store vouches
-// for them.
+// proven returns a reader of a blob's leaves. It skips hashing them again if the store has
+// verified them.
 func (fs *Files) proven(ctx context.Context, d blob.Descriptor) fileseal.LeafReader {
 	leaves := leafReader{ctx, fs.Cfg.Blobs, d.Root}
 	if store, ok := fs.Cfg.Blobs.(provingStore); ok && store.Holds(d) {
@@ -64,20 +65,21 @@ func checkSlots(s fileseal.Seal) memory.Slots {
 	return plainChecks
 }
 
-// A plainFile opens a file as it is read. Who copies it whole gets the bytes from where
-// they were opened.
+// A plainFile is an io.ReadCloser that decrypts a file as it is read. Read uses a pipe and a
+// goroutine; WriteTo decrypts directly into its writer.
 type plainFile struct {
-	write func(io.Writer) error // nil once it was begun
+	write func(io.Writer) error // decrypts the file; nil once started
 	stop  context.CancelFunc
 	r     *io.PipeReader
 	w     *io.PipeWriter
 }
 
-// newPlainFile ends the context of write when nobody reads any longer.
+// newPlainFile returns a plainFile whose content write produces. The context of write is
+// cancelled when the reader closes the file or fails.
 func newPlainFile(ctx context.Context, packed bool, write func(context.Context, io.Writer) error) *plainFile {
 	ctx, stop := context.WithCancel(ctx)
 	f := &plainFile{stop: stop, write: func(w io.Writer) error {
-		release, err := memory.Hold(ctx, readMemory(packed)) // not before: the file is opened under the user's lock
+		release, err := memory.Hold(ctx, readMemory(packed)) // not earlier: newPlainFile is called under the user's lock
 		if err != nil {
 			return err
 		}
@@ -113,7 +115,7 @@ func (f *plainFile) Close() error {
 	return f.r.Close()
 }
 
-// A ctxWriter ends with its context, and ends that when it fails.
+// A ctxWriter fails once its context is done, and cancels the context when a write fails.
 type ctxWriter struct {
 	ctx  context.Context
 	stop context.CancelFunc

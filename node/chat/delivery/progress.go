@@ -15,7 +15,7 @@ import (
 	"outrider/node/chat/talk"
 )
 
-// progress follows what was sent, until all its readers have it.
+// progress tracks the delivery state of sent messages until all recipients have them.
 type progress struct {
 	history.Owner
 	hist        *history.History
@@ -30,14 +30,15 @@ type progress struct {
 	undelivered *undelivered
 	outbox      *outbox
 
-	heard map[speaker]uint64 // the date of the newest epoch in which each has sent a tally
+	heard map[deviceInConversation]uint64 // start time (Unix ms) of the newest epoch in which each device sent a tally
 
-	Regrouped bool // devices may have come or gone since the last look for stranded messages
+	Regrouped bool // devices may have changed since the last search for stranded messages
 }
 
 // lookAgain schedules a search for stranded messages and restored devices.
 func (pr *progress) lookAgain() { pr.Regrouped = true }
 
+// Carried updates a message's state when a peer or the core has taken a copy of its bundle.
 func (pr *progress) Carried(ctx context.Context, ev chat.Carried) error {
 	if _, ok := pr.epochs.Wraps[ev.ID]; ok {
 		return pr.wrapCarried(ctx, ev)
@@ -47,16 +48,16 @@ func (pr *progress) Carried(ctx context.Context, ev chat.Carried) error {
 		return err
 	}
 	switch {
-	case ev.AtCore: // no node, so nobody's name is noted
+	case ev.AtCore: // the core is not a node, so no carrier is recorded
 		return pr.outbox.raise(ctx, r, chat.StateAtCore)
-	case ev.AtReader && pr.theirsAlone(r) || pr.epochs.AtHome(r.Sealed.Epoch, ev.Peer):
+	case ev.AtReader && pr.onlyRecipientReads(r) || pr.epochs.AtHome(r.Sealed.Epoch, ev.Peer):
 		return pr.raiseBy(ctx, r, chat.StateAtNode, ev.Peer)
 	}
 	return pr.raiseBy(ctx, r, chat.StateCarried, ev.Peer)
 }
 
-// raiseBy moves the stored state forward and notes who took a copy, so that
-// it is known after a restart too.
+// raiseBy advances the stored state and stores the peers that took a copy, so that they are
+// known after a restart.
 func (pr *progress) raiseBy(ctx context.Context, r *history.Record, st chat.State, peers ...identity.NodeID) error {
 	before, known := r.State, len(r.Carriers)
 	r.Carriers = Merged(r.Carriers, peers)
@@ -69,8 +70,9 @@ func (pr *progress) raiseBy(ctx context.Context, r *history.Record, st chat.Stat
 	return pr.hist.Save(ctx, r)
 }
 
-// wrapCarried notes a node that serves the recipient and took an epoch's start,
-// and that what it took before of the epoch is at the recipient's node.
+// wrapCarried handles a peer taking an epoch's start bundle. If the peer hosts the recipient,
+// it is recorded as a home of the epoch, and the epoch's messages that it took earlier advance
+// to StateAtNode.
 func (pr *progress) wrapCarried(ctx context.Context, ev chat.Carried) error {
 	w := pr.epochs.Wraps[ev.ID]
 	if !ev.AtReader || w.Own || pr.epochs.Crosses(w.Epoch) || len(w.Homes) >= epochs.MaxHomes || slices.Contains(w.Homes, ev.Peer) {
@@ -86,7 +88,7 @@ func (pr *progress) wrapCarried(ctx context.Context, ev chat.Carried) error {
 	for id := range pr.undelivered.Ids {
 		r, err := pr.hist.Get(id)
 		if err != nil || r.Kind != identity.Direct || r.Sealed == nil || r.Sealed.Epoch != w.Epoch || r.State != chat.StateCarried {
-			continue // a row that cannot be read is somebody else's to report
+			continue // unreadable rows are reported elsewhere
 		}
 		if slices.Contains(pr.Cfg.Agent.Explain(ctx, r.Sealed.ID).Carriers, ev.Peer) {
 			if err := pr.outbox.raise(ctx, r, chat.StateAtNode); err != nil {
@@ -97,14 +99,14 @@ func (pr *progress) wrapCarried(ctx context.Context, ev chat.Carried) error {
 	return nil
 }
 
-// theirsAlone tells whether only devices of the recipient read a message. Else a
-// node that serves its tag may be that of another device of the sender, or of
-// the archive.
-func (pr *progress) theirsAlone(r *history.Record) bool {
+// onlyRecipientReads reports whether only the recipient's devices read r. Otherwise a node that
+// watches r's tag may host another device of the sender, or the archive user.
+func (pr *progress) onlyRecipientReads(r *history.Record) bool {
 	return r.Kind == identity.Direct && !pr.epochs.Crosses(r.Sealed.Epoch) && !slices.ContainsFunc(r.Devices, func(d history.DeviceRecord) bool { return d.Own }) && pr.epochs.ArchiveFlags(r.Sealed.Epoch) == 0
 }
 
-// purged: where one device reads, its purge is the receipt.
+// Purged handles the purge of a bundle. For a message with a single reading device, the purge
+// is the delivery receipt.
 func (pr *progress) Purged(ctx context.Context, ev chat.Purged) error {
 	pr.epochs.WithdrawCopies(ctx, ev)
 	if pr.epochs.ConfirmWrap(ev.ID) {
@@ -135,7 +137,7 @@ func (pr *progress) purgedRecord(ctx context.Context, r *history.Record, id bund
 		return nil
 	default:
 		r.File.Arrived = true
-		r.Devices[0].Got, r.Devices[0].File = true, true // who knows the key has opened the message
+		r.Devices[0].Got, r.Devices[0].File = true, true // a device that knows the file's key has decrypted the message
 	}
 	t := pr.hist.Begin()
 	pr.delivered(t, r)
@@ -161,7 +163,7 @@ func (pr *progress) Damaged(ctx context.Context, ev chat.Damaged) error {
 // replaceable reports whether a message is still needed and may be encrypted once more. The
 // limit stops a disk that damages every copy.
 func (pr *progress) replaceable(r *history.Record) bool {
-	return pr.outbox.canGive(r) && !r.Settled() && !r.SealedInVain() && !r.Unreceipted() && len(r.Past) < maxPast
+	return pr.outbox.canReseal(r) && !r.Settled() && !r.SealedInVain() && !r.Unreceipted() && len(r.Past) < maxPast
 }
 
 // catchUp learns what happened to a message while the user was locked.
@@ -175,7 +177,7 @@ func (pr *progress) catchUp(ctx context.Context, r *history.Record) error {
 	}
 	st := r.State
 	switch {
-	case ex.AtReader && pr.theirsAlone(r) || pr.epochs.AtHome(r.Sealed.Epoch, ex.Carriers...):
+	case ex.AtReader && pr.onlyRecipientReads(r) || pr.epochs.AtHome(r.Sealed.Epoch, ex.Carriers...):
 		st = chat.StateAtNode
 	case len(ex.Carriers) > 0:
 		st = chat.StateCarried
@@ -194,7 +196,7 @@ func (pr *progress) catchUp(ctx context.Context, r *history.Record) error {
 	return nil
 }
 
-// ResumeOne looks after one outgoing message.
+// ResumeOne continues sending one message, and updates its state from the mesh agent.
 func (pr *progress) ResumeOne(ctx context.Context, id chat.MessageID) {
 	r, err := pr.hist.Get(id)
 	if errors.Is(err, chat.ErrNotFound) {
@@ -224,7 +226,7 @@ func (pr *progress) ResumeUnsent(ctx context.Context) {
 	}
 }
 
-// afterReceipt releases what all readers have.
+// afterReceipt purges a message's bundles if all readers have it, and notifies the user's clients.
 func (pr *progress) afterReceipt(ctx context.Context, r *history.Record) {
 	if !r.Synced && !r.Sole && r.Sealed != nil && r.Settled() {
 		for _, b := range []*history.SealedRecord{r.Sealed, r.Blob()} {
@@ -236,8 +238,7 @@ func (pr *progress) afterReceipt(ctx context.Context, r *history.Record) {
 	pr.screens.Changed(r)
 }
 
-// delivered writes what is known of a message's readers. A message that all of
-// them have is no longer looked after.
+// delivered adds r's updated receipts to t, and stops tracking r if all readers have it.
 func (pr *progress) delivered(t *history.Tx, r *history.Record) {
 	pr.hist.Change(t, r)
 	if r.Settled() && !r.Synced {
@@ -248,7 +249,7 @@ func (pr *progress) delivered(t *history.Tx, r *history.Record) {
 // maxCarriers is how many nodes that took a copy a row remembers.
 const maxCarriers = 16
 
-// Merged adds nodes to a list that has each once and no more than maxCarriers.
+// Merged appends to list the nodes of more that it lacks, up to maxCarriers in total.
 func Merged(list, more []identity.NodeID) []identity.NodeID {
 	for _, id := range more {
 		if len(list) < maxCarriers && !slices.Contains(list, id) {

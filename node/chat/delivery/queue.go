@@ -21,7 +21,8 @@ import (
 	"outrider/node/chat/talk"
 )
 
-// A queue holds what a compliance reader's device has opened until it is archived.
+// A queue holds the messages that an archive user's device has decrypted, until the archiver
+// has written them to the compliance archive.
 type queue struct {
 	history.Owner
 	naps      *history.Naps
@@ -37,25 +38,25 @@ type queue struct {
 	files     *Files
 	lifetimes *Lifetimes
 
-	queued map[identity.Conversation]*chat.RoomState // as the newest entry of this session has it
+	queued map[identity.Conversation]*chat.RoomState // each room's state in the newest entry of this session
 	batch  roomBatch
 
 	carried    map[bundle.ID]carriedCopy // while OpenCopies runs
 	marksSwept uint32                    // the day on which ForgetCopies ran
 }
 
-// recArchived names where the archive ended when the archiver last said so.
+// recArchived is the record of the archive's head, as the archiver last reported it.
 const recArchived = "archived"
 
-// archiveKeep is how long a row may wait to be archived: expiry binds members,
-// not the archive.
+// archiveKeep is how long a row may wait to be archived. Message lifetimes do not apply to the
+// archive.
 const archiveKeep = 50 * 365 * 24 * time.Hour
 
 // maxArchiveScan is how many entries of the queue one call looks at.
 const maxArchiveScan = 2000
 
-// takeArchive makes an entry of the queue of an opened message. Nothing of it
-// is acknowledged to anybody, and nothing is too late.
+// takeArchive turns a decrypted message into a queue entry. It sends no receipt, and accepts
+// expired messages.
 func (qu *queue) takeArchive(ctx context.Context, o *Opening, ev chat.Arrived, b bundle.Bundle, m *envelope.Opened) error {
 	r := &history.Record{
 		Msg: history.NewID(), In: qu.User, From: m.Device, Prec: b.Header.Precedence, SentMS: int64(min(m.Inner.Sent, math.MaxInt64)), GotMS: qu.NowMS(),
@@ -90,7 +91,7 @@ func (qu *queue) takeArchive(ctx context.Context, o *Opening, ev chat.Arrived, b
 		}
 	case content.TypeText, content.TypeFile, content.TypeLocation, content.TypeCallRecord, content.TypeEdit, content.TypeReaction, content.TypeAck, content.TypeItem, content.TypeSaved:
 	default:
-		return nil // other receipts and requests for keys say nothing
+		return nil // other receipts and key requests are not archived
 	}
 	if err := r.FillContent(m.Inner); err != nil {
 		return err
@@ -102,13 +103,14 @@ func (qu *queue) takeArchive(ctx context.Context, o *Opening, ev chat.Arrived, b
 	}
 	i := slices.IndexFunc(o.visible, func(o *history.Record) bool { return o.From == r.From && o.SentMS == r.SentMS && r.Repeats(o) })
 	if i >= 0 || old != nil && r.Repeats(old) {
-		return nil // sealed again for somebody else
+		return nil // a duplicate, re-encrypted for another reader
 	}
 	o.visible = append(o.visible, r)
 	return nil
 }
 
-// takeCopy is take for a message that came to this device as a reader.
+// takeCopy processes a message that this device received as the archive user. It corresponds to
+// inbox.processMessage.
 func (qu *queue) takeCopy(ctx context.Context, o *Opening, ev chat.Arrived, b bundle.Bundle, m *envelope.Opened) {
 	err := qu.takeArchive(ctx, o, ev, b, m)
 	switch {
@@ -122,7 +124,8 @@ func (qu *queue) takeCopy(ctx context.Context, o *Opening, ev chat.Arrived, b bu
 		o.T.Err = errors.Join(o.T.Err, err)
 		return
 	}
-	o.msgs, o.done = append(o.msgs, m), append(o.done, ev)
+	o.msgs = append(o.msgs, m)
+	o.done = append(o.done, ev)
 }
 
 // placeArchive writes an entry and puts it into the queue.
@@ -139,8 +142,8 @@ func (qu *queue) placeArchive(o *Opening, r *history.Record) {
 	}
 }
 
-// archiveRecall makes the entry of a recall. It names the first of the
-// message's sealings that was archived: the last in the list that is known.
+// archiveRecall queues the entry for a recall. A message may have been encrypted several times,
+// and rec lists the newest first. The entry refers to the oldest that is stored here.
 func (qu *queue) archiveRecall(o *Opening, m *envelope.Opened, r *history.Record, rec content.Recall) error {
 	for _, ref := range rec.Messages {
 		info, ok := qu.epochs.Ring.Info(ref.Epoch)
@@ -156,7 +159,7 @@ func (qu *queue) archiveRecall(o *Opening, m *envelope.Opened, r *history.Record
 			r.Arch.About = about
 		}
 		if old != nil && old.File != nil && !old.File.Done && !old.Gone && !qu.feedsArchive(m.User) {
-			old.Arch.Due = qu.Elapsed() // its leaves will not come any more
+			old.Arch.Due = qu.Elapsed() // stop waiting: the rest of the file will not arrive
 			qu.hist.Change(o.T, old)
 		}
 	}
@@ -166,16 +169,17 @@ func (qu *queue) archiveRecall(o *Opening, m *envelope.Opened, r *history.Record
 	return nil
 }
 
-// recShare + conversation, device: the share that live positions belong to.
+// recShare + conversation and device is the record that stores a shareRecord.
 const recShare = "share/"
 
 // shareIdle is how long after its last position a share without a known end is
 // over.
 const shareIdle = time.Hour
 
+// A shareRecord groups a device's live positions into one share for the archive.
 type shareRecord struct {
-	Opened chat.Ref `cbor:"1,keyasint"`
-	Until  int64    `cbor:"2,keyasint"` // ms
+	Opened chat.Ref `cbor:"1,keyasint"` // the share's first position
+	Until  int64    `cbor:"2,keyasint"` // end of the share, in Unix milliseconds
 }
 
 // joinShare finds the share that a live position belongs to, or opens one.
@@ -205,13 +209,14 @@ func (qu *queue) joinShare(o *Opening, r *history.Record) {
 	qu.recs.Set(o.T, name, *share)
 }
 
+// Next returns up to n entries that are ready to archive, oldest first. They stay queued until Done.
 func (qu *queue) Next(n int) ([]chat.ArchiveEntry, error) {
 	if n < 1 || n > chat.MaxArchiveBatch {
 		return nil, fmt.Errorf("chat: 1 to %d entries at a time: %w", chat.MaxArchiveBatch, chat.ErrInvalid)
 	}
 	var out []chat.ArchiveEntry
 	noted := roomsNoted{}
-	err := qu.eachArchived(func(r *history.Record) bool {
+	err := qu.eachQueued(func(r *history.Record) bool {
 		if !qu.awaitsFile(r) && !qu.remarks.Awaits(r) {
 			e := qu.archiveEntry(r)
 			e.Room = qu.roomEntry(noted, r)
@@ -223,8 +228,8 @@ func (qu *queue) Next(n int) ([]chat.ArchiveEntry, error) {
 	return out, err
 }
 
-// eachArchived goes through the queue.
-func (qu *queue) eachArchived(do func(r *history.Record) bool) error {
+// eachQueued calls do for up to maxArchiveScan queued rows, oldest first, until do returns false.
+func (qu *queue) eachQueued(do func(r *history.Record) bool) error {
 	left := maxArchiveScan
 	for p, err := range qu.Cfg.Store.List(history.BucketChat, qu.hist.Key(history.KindArchive)) {
 		if err != nil {
@@ -236,13 +241,14 @@ func (qu *queue) eachArchived(do func(r *history.Record) bool) error {
 		r, err := qu.hist.Get(chat.MessageID(p.Value))
 		switch {
 		case errors.Is(err, chat.ErrNotFound), errors.Is(err, history.ErrUnreadable):
-			continue // its key never became durable: it comes again
+			continue // its key never became durable, so the bundle is delivered again
 		case err != nil:
 			return err
 		case r.Arch == nil || r.Gone:
 			continue
 		}
-		if left--; left < 0 || !do(r) {
+		left--
+		if left < 0 || !do(r) {
 			return nil
 		}
 	}
@@ -274,7 +280,8 @@ func (qu *queue) archiveEntry(r *history.Record) chat.ArchiveEntry {
 	}
 	if r.Item != nil {
 		e.Item = &chat.Item{Space: r.Item.Space, Key: r.Item.Key, Body: r.Item.Body}
-		if e.Type = chat.TypeItem; r.File != nil { // what is saved is recorded as an item, or as its file
+		e.Type = chat.TypeItem
+		if r.File != nil { // a saved entry is archived as an item, or as its file
 			e.Type = chat.TypeFile
 		}
 	}
@@ -284,6 +291,8 @@ func (qu *queue) archiveEntry(r *history.Record) chat.ArchiveEntry {
 	return e
 }
 
+// Done removes archived entries from the queue, erases their content, and stores the archive's
+// new head.
 func (qu *queue) Done(ctx context.Context, ids []chat.MessageID, head chat.ArchiveHead) error {
 	if len(ids) > chat.MaxArchiveBatch {
 		return fmt.Errorf("chat: at most %d entries at a time: %w", chat.MaxArchiveBatch, chat.ErrInvalid)
@@ -317,15 +326,16 @@ func (qu *queue) archiveDone(t *history.Tx, r *history.Record) {
 		r.Arch.Room = nil
 	}
 	t.Add(chat.DeleteKV{Bucket: history.BucketChat, Key: qu.hist.ExpiryKey(r)})
-	r.Ends, r.Run = qu.Elapsed()+int64(qu.Cfg.MaxTTL/time.Second), qu.naps.Began() // for as long as a copy can come
-	qu.lifetimes.empty(t, r, chat.StateDelivered)
+	r.Ends, r.Run = qu.Elapsed()+int64(qu.Cfg.MaxTTL/time.Second), qu.naps.Began() // recognise duplicates for as long as they can arrive
+	qu.lifetimes.eraseContent(t, r, chat.StateDelivered)
 	t.Add(qu.hist.ExpiryOp(r))
 }
 
+// State summarises the queue.
 func (qu *queue) State() (chat.ArchiveState, error) {
 	st := chat.ArchiveState{Reader: qu.arch.Archives()}
 	qu.recs.Read(recArchived, &st.Head)
-	err := qu.eachArchived(func(r *history.Record) bool {
+	err := qu.eachQueued(func(r *history.Record) bool {
 		st.Waiting++
 		if qu.awaitsFile(r) {
 			st.Files++

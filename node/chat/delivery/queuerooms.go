@@ -15,22 +15,23 @@ import (
 	"outrider/node/chat/rooms"
 )
 
-// The archive notes states of a room, not operations: one that stood can become void when
-// a split ends, and the members at each moment must follow from the records alone.
+// The archive records a room's states, not its operations. An operation that was valid can
+// become void when a partition heals, and the members at each moment must follow from the
+// archive's records alone.
 
-// A roomBatch is what one transaction has entered of rooms. It ends with that, so
-// nothing counts of one that fails.
+// A roomBatch holds the room entries that one transaction has queued. It is discarded with the
+// transaction, so a failed one has no effect.
 type roomBatch struct {
 	tx     *history.Tx
-	states map[identity.Conversation]*chat.RoomState // of the newest entries
-	taken  map[identity.Conversation]int             // as in roomTakenName
+	states map[identity.Conversation]*chat.RoomState // each room's state in its newest entry
+	taken  map[identity.Conversation]int             // operations covered per room; see roomTakenName
 }
 
-// roomTakenName is the record of how many operations of a room its entries stand for.
+// roomTakenName names the record that counts the operations of a room that its entries cover.
 func roomTakenName(in identity.Conversation) string { return fmt.Sprintf("entered/%x", in.ID[:]) }
 
-// archiveRoom makes the entries of what news has changed in a room. Changes come together
-// after a split, and somebody may have come and gone in them, so each has an entry.
+// archiveRoom queues entries for a room update. After a partition one update can hold many
+// changes, within which a user may have joined and left, so each change gets an entry.
 func (qu *queue) archiveRoom(ctx context.Context, o *Opening, m *envelope.Opened, r *history.Record) error {
 	news, err := content.ParseRoomNews(m.Inner.Body)
 	if err != nil {
@@ -50,10 +51,12 @@ func (qu *queue) archiveRoom(ctx context.Context, o *Opening, m *envelope.Opened
 		return err
 	}
 	r.Type, r.TTL = chat.TypeRoom, 0
-	r.Arch.To, r.Arch.Kind, r.Arch.Conv = in.ID, in.Kind, qu.epochs.SealedAs(in)
+	r.Arch.To = in.ID
+	r.Arch.Kind = in.Kind
+	r.Arch.Conv = qu.epochs.SealedAs(in)
 	if now := rooms.Taken(qu.rooms, in); now != taken {
 		for _, p := range rooms.Since(qu.rooms, in, taken, news) {
-			qu.enterRoom(o, in, passedEntry(r, p))
+			qu.enterRoom(o, in, intermediateEntry(r, p))
 		}
 		qu.batch.taken[in] = now
 		qu.recs.Set(o.T, roomTakenName(in), now)
@@ -63,17 +66,26 @@ func (qu *queue) archiveRoom(ctx context.Context, o *Opening, m *envelope.Opened
 	return nil
 }
 
-// passedEntry is like the entry of the news that brought a change. The operation names
-// it, and no device does, so that it is taken for no message.
-func passedEntry(news *history.Record, p rooms.Passed) *history.Record {
-	r, arch, sealed := *news, *news.Arch, *news.Sealed
+// intermediateEntry returns the entry for one intermediate change, modelled on the entry of the
+// update that brought it. It is identified by the operation and has no device, so that it is
+// not mistaken for a message.
+func intermediateEntry(news *history.Record, p rooms.Passed) *history.Record {
+	r := *news
+	arch := *news.Arch
+	sealed := *news.Sealed
 	sealed.Epoch = envelope.EpochID(p.Op[:8])
-	arch.Room, arch.From, arch.Ref.Epoch = p.State, p.By, sealed.Epoch
-	r.Msg, r.From, r.SentMS, r.Sealed, r.Arch = history.NewID(), identity.DeviceID{}, p.At.UnixMilli(), &sealed, &arch
+	arch.Room = p.State
+	arch.From = p.By
+	arch.Ref.Epoch = sealed.Epoch
+	r.Msg = history.NewID()
+	r.From = identity.DeviceID{}
+	r.SentMS = p.At.UnixMilli()
+	r.Sealed = &sealed
+	r.Arch = &arch
 	return &r
 }
 
-// enterRoom puts the entry of a room into the queue, unless the one before says the same.
+// enterRoom queues a room entry, unless the previous entry has the same state.
 func (qu *queue) enterRoom(o *Opening, in identity.Conversation, r *history.Record) {
 	state := r.Arch.Room
 	if reflect.DeepEqual(cmp.Or(qu.batch.states[in], qu.queued[in]), state) {
@@ -93,13 +105,13 @@ func (qu *queue) enterRoom(o *Opening, in identity.Conversation, r *history.Reco
 	})
 }
 
-// roomNotedName is the record of a room as the archive has it.
+// roomNotedName names the record of a room's last archived state.
 func roomNotedName(r *history.Record) string { return fmt.Sprintf("noted/%x", r.Arch.To) }
 
-// roomsNoted are rooms as the entries so far leave them, by roomNotedName.
+// roomsNoted holds each room's state after the entries returned so far, by roomNotedName.
 type roomsNoted map[string]*chat.RoomState
 
-// roomEntry returns the change that an entry stands for, nil if it is of no room.
+// roomEntry returns the room change that r records, or nil if r is not a room entry.
 func (qu *queue) roomEntry(noted roomsNoted, r *history.Record) *chat.RoomEntry {
 	if r.Arch.Room == nil {
 		return nil

@@ -16,11 +16,13 @@ import (
 	"outrider/node/chat/internal/chat"
 )
 
+// Recall deletes a sent message for everyone. It erases the content here and, if the message
+// was already submitted to the mesh, purges its bundles and asks its readers to erase it.
 func (ob *outbox) Recall(ctx context.Context, r *history.Record) error {
 	if !r.Out || r.Synced || r.Gone || r.State == chat.StateRecalled || ob.lifetimes.StateOf(r) == chat.StateExpired {
 		return fmt.Errorf("chat: this message cannot be recalled: %w", chat.ErrState)
 	}
-	if err := ob.remarks.Withdraw(ctx, r); err != nil { // first: nothing would find them after a crash
+	if err := ob.remarks.Withdraw(ctx, r); err != nil { // first: after a crash, nothing would find the message's edits
 		return err
 	}
 	var fileBlob *history.SealedRecord
@@ -28,11 +30,12 @@ func (ob *outbox) Recall(ctx context.Context, r *history.Record) error {
 		c := *b
 		fileBlob = &c
 	}
-	told := r.Taken()
+	submitted := r.Taken()
 	t := ob.hist.Begin()
 	t.Add(ob.undelivered.openDrops(r)...)
-	ob.lifetimes.empty(t, r, chat.StateRecalled)
-	if r.Owed = told; told {
+	ob.lifetimes.eraseContent(t, r, chat.StateRecalled)
+	r.Owed = submitted
+	if submitted {
 		if fileBlob != nil && fileBlob.Taken {
 			r.Past = append(r.Past, *fileBlob) // to be purged too
 		}
@@ -43,18 +46,18 @@ func (ob *outbox) Recall(ctx context.Context, r *history.Record) error {
 		return err
 	}
 	ob.undelivered.forget(r.Msg)
-	if told {
+	if submitted {
 		ob.undelivered.track(r.Msg, true)
 	}
 	ob.screens.Changed(r)
 	if err := ob.tellRecall(ctx, r); err != nil && !history.Quiet(err) {
-		ob.Cfg.Log.Warn("chat: a recall is delayed", "err", err) // it is durable that it is owed
+		ob.Cfg.Log.Warn("chat: a recall is delayed", "err", err) // r.Owed is durable, so it is retried
 	}
 	return nil
 }
 
-// tellRecall purges a recalled message from the mesh and asks its readers to
-// shred it. It is repeated until it was done once.
+// tellRecall purges a recalled message from the mesh and asks its readers to erase it. It is
+// retried until it succeeds and clears r.Owed.
 func (ob *outbox) tellRecall(ctx context.Context, r *history.Record) error {
 	if !r.Owed {
 		return nil
@@ -93,7 +96,7 @@ func (ob *outbox) sendRecall(ctx context.Context, r *history.Record, refs []enve
 	}
 	epoch, err := ob.recallEpoch(ctx, r)
 	if errors.Is(err, epochs.ErrNoKeys) && (ob.people.RevokedThere(r.To()) || r.Kind == chat.KindRoom && len(ob.addressees(r)) == 0) {
-		return nil // nobody may be told any more
+		return nil // no reader is left to notify
 	}
 	if err != nil {
 		return err
@@ -109,7 +112,8 @@ func (ob *outbox) sendRecall(ctx context.Context, r *history.Record, refs []enve
 	return ob.repeatRecall(ctx, r, epoch, body, max(left, time.Minute))
 }
 
-// linkedSince tells whether a user has a device in an epoch, and another that is not.
+// linkedSince reports whether a user has one device that is a member of an epoch and another
+// that is not.
 func linkedSince(roster chat.Roster, info envelope.EpochInfo, user identity.UserID) bool {
 	return slices.ContainsFunc(info.Members, func(m envelope.Member) bool { return m.User == user }) &&
 		slices.ContainsFunc(roster.Devices(user), func(d chat.Device) bool { return !epochs.IsMember(info, d.ID) })

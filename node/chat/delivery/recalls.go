@@ -134,7 +134,7 @@ func (rs *recalls) takeRecallOf(o *Opening, ref envelope.Ref) error {
 	if r.Gone && r.State != chat.StateExpired { // recalled already, or it burned: what its note says stays true
 		return nil
 	}
-	rs.lifetimes.empty(o.T, r, chat.StateRecalled)
+	rs.lifetimes.eraseContent(o.T, r, chat.StateRecalled)
 	o.T.Finally(func(ctx context.Context) { rs.recalled(ctx, r) })
 	return nil
 }

@@ -15,10 +15,10 @@ import (
 // maxResealed bounds what one request to rekey can make us send again.
 const maxResealed = 500
 
-// rekey starts a new epoch with the next message and seals what the device
-// has not acknowledged again.
+// rekey answers a device that cannot decrypt. It renews the conversation's epoch and
+// re-encrypts the messages that the device has not acknowledged.
 func (ob *outbox) rekey(ctx context.Context, c identity.Conversation, device identity.DeviceID, n content.NeedRekey) error {
-	ob.epochs.Offered[device] = n.Prekeys // not believed: their signatures are checked when they are used
+	ob.epochs.Offered[device] = n.Prekeys // untrusted: their signatures are checked on use
 	if err := ob.epochs.Renew(c); err != nil {
 		return err
 	}
@@ -61,6 +61,7 @@ func (ob *outbox) unacknowledged(c identity.Conversation, device identity.Device
 	return Reversed(out), nil
 }
 
+// Reversed returns a reversed copy of in.
 func Reversed[T any](in []T) []T {
 	out := make([]T, len(in))
 	for i, v := range in {
@@ -69,16 +70,19 @@ func Reversed[T any](in []T) []T {
 	return out
 }
 
-// maxPast is how many sealings of a message are remembered.
+// maxPast is how many earlier encryptions of a message its row remembers.
 const maxPast = 8
 
-// reseal seals a message anew, in the epoch of now. A bundle that only the
-// asking device could read is withdrawn.
+// reseal re-encrypts a message in the current epoch and submits it. The old bundle is purged if
+// it had a single reading device.
 func (ob *outbox) reseal(ctx context.Context, r *history.Record) error {
 	if r.Kind == chat.KindRoom && len(ob.addressees(r)) == 0 {
-		return nil // nobody is left to seal it for, and the sealing there is may still arrive
+		return nil // no recipient is left, and the existing bundle may still arrive
 	}
-	old, oldBlob, sole, changes := *r.Sealed, r.Blob(), r.Sole, r.File.IsChanges()
+	old := *r.Sealed
+	oldBlob := r.Blob()
+	sole := r.Sole
+	changes := r.File.IsChanges()
 	r.Past = append([]history.SealedRecord{old}, r.Past[:min(len(r.Past), maxPast-1)]...)
 	r.Sealed, r.Doubt = nil, nil
 	t := ob.hist.Begin()
@@ -100,19 +104,19 @@ func (ob *outbox) reseal(ctx context.Context, r *history.Record) error {
 	if sole && r.Taken() {
 		ob.PurgeOwn(ctx, old)
 	}
-	if (sole || changes) && r.Taken() && oldBlob != nil { // the whole has taken the place of changes
+	if (sole || changes) && r.Taken() && oldBlob != nil { // the whole file has replaced the delta
 		ob.PurgeOwn(ctx, *oldBlob)
 	}
 	ob.screens.Changed(r)
 	return nil
 }
 
-// canGive tells whether a message of ours can still be sealed again.
-func (ob *outbox) canGive(r *history.Record) bool {
+// canReseal reports whether r was encrypted by this device and is neither erased nor expired.
+func (ob *outbox) canReseal(r *history.Record) bool {
 	return r.Out && !r.Synced && !r.Gone && r.Sealed != nil && ob.Elapsed() < r.Ends
 }
 
-// rekeyAll is rekey for messages and remarks.
+// rekeyAll is like rekey, but also covers remarks (edits, reactions and acknowledgements).
 func (ob *outbox) rekeyAll(ctx context.Context, c identity.Conversation, device identity.DeviceID, n content.NeedRekey) error {
 	if err := ob.rekey(ctx, c, device, n); err != nil {
 		return err

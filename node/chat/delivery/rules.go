@@ -11,14 +11,15 @@ import (
 	"outrider/node/chat/internal/chat"
 )
 
-// Rules tells what policies keep from this user, and from others.
+// Rules applies the network's policies to one user's messages: which the user may send, and
+// which are withheld from the user or from recipients.
 type Rules struct {
 	history.Owner
 	people *epochs.People
 }
 
-// rule is the group that forbids a user a parcel, or "".
-func (ru *Rules) rule(u identity.UserID, p chat.Parcel) string {
+// forbiddingGroup returns the security group whose policy forbids content p to user u, or "".
+func (ru *Rules) forbiddingGroup(u identity.UserID, p chat.Parcel) string {
 	return groupOf(ru.Cfg.Policies.Policy(u).Refuses(p))
 }
 
@@ -29,7 +30,7 @@ func groupOf(why *chat.PolicyError) string {
 	return why.Group
 }
 
-// MayShare refuses what this user may not send.
+// MayShare returns a policy error if this user may not send messages of type t.
 func (ru *Rules) MayShare(t chat.Type) error {
 	if g := ru.Cfg.Policies.Policy(ru.User).Forbids(t); g != "" {
 		return &chat.PolicyError{Group: g, Type: t}
@@ -44,21 +45,21 @@ func (ru *Rules) Withheld(r *history.Record) string {
 		return ""
 	}
 	p := parcelOf(r)
-	if g := ru.rule(ru.User, p); g != "" || !r.Barred {
+	if g := ru.forbiddingGroup(ru.User, p); g != "" || !r.Barred {
 		return g
 	}
-	return ru.rule(r.By(), p)
+	return ru.forbiddingGroup(r.By(), p)
 }
 
-// readUntold tells whether a policy may have kept the author of a message from hearing that it was read.
+// readUntold reports whether a policy may have suppressed the read receipts for outgoing message r.
 func (ru *Rules) readUntold(r *history.Record) bool {
 	off := func(u identity.UserID) bool { return ru.Cfg.Policies.Policy(u).NoReadReceipts != "" }
 	return r.Out && r.Burn == 0 && (off(ru.User) || r.Kind == identity.Direct && off(r.In) || r.Kind != identity.Direct && slices.ContainsFunc(r.People(), off))
 }
 
-// Stopped returns the group whose policy keeps an outgoing message from going
-// out, or "". What a neighbour has already cannot be stopped here; the
-// receiver's node does that.
+// Stopped returns the group whose policy keeps an outgoing message from being sent, or "". A
+// message already submitted to the mesh cannot be stopped here; the recipient's node withholds
+// it.
 func (ru *Rules) Stopped(r *history.Record) string {
 	if !r.Out || r.Synced || r.Taken() {
 		return ""
@@ -71,27 +72,27 @@ func (ru *Rules) Stopped(r *history.Record) string {
 func (ru *Rules) WithheldThere(r *history.Record) (group string) {
 	p := parcelOf(r)
 	forbidden := func(u identity.UserID) bool {
-		group = cmp.Or(ru.rule(u, p), groupOf(ru.keptFrom(r, ru.User, u)))
+		group = cmp.Or(ru.forbiddingGroup(u, p), groupOf(ru.keptFrom(r, ru.User, u)))
 		return group != ""
 	}
 	if ru.people.All(r.To(), forbidden) {
 		return group
 	}
-	return ru.rule(ru.User, p)
+	return ru.forbiddingGroup(ru.User, p)
 }
 
 // barred tells whether the author of a message may not send its type.
 func (ru *Rules) barred(m *envelope.Opened) bool {
-	return ru.rule(m.User, parcelIn(m)) != ""
+	return ru.forbiddingGroup(m.User, parcelIn(m)) != ""
 }
 
-// holds tells whether what a held receipt is for is withheld now.
-func (ru *Rules) holds(h HeldReceipt) bool {
+// stillWithheld reports whether the message of a held receipt is withheld now.
+func (ru *Rules) stillWithheld(h HeldReceipt) bool {
 	p := chat.Parcel{Type: h.Type, Size: h.Size, Personal: h.Personal}
-	return h.Unverified || ru.rule(ru.User, p) != "" || h.Barred && ru.rule(h.From, p) != ""
+	return h.Unverified || ru.forbiddingGroup(ru.User, p) != "" || h.Barred && ru.forbiddingGroup(h.From, p) != ""
 }
 
-// WithheldReason is told to a user whose message it is.
+// WithheldReason explains to a recipient that a message of type t is withheld by group's policy.
 func WithheldReason(t chat.Type, group string) chat.Reason {
 	what := "a file was"
 	if t == chat.TypeLocation {

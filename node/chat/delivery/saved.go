@@ -14,9 +14,14 @@ import (
 	"outrider/node/chat/items"
 )
 
-// newDrawers makes the drawers of a user, above the items.
+// newDrawers creates the user's drawers (each conversation's saved files) and connects them to
+// the outbox.
 func newDrawers(own history.Owner, u *Parts) *drawer.Drawers {
-	shelf, outbox, files, rules, remarks := u.Items, u.Outbox, u.Files, u.Rules, u.Remarks
+	shelf := u.Items
+	outbox := u.Outbox
+	files := u.Files
+	rules := u.Rules
+	remarks := u.Remarks
 	return drawer.New(own, u.Parts, u.Rooms, shelf, drawer.Rows{
 		Hidden: u.Marks.Hides,
 		File:   func(r *history.Record) chat.File { f, _ := files.FileView(r); return f },
@@ -31,7 +36,8 @@ func newDrawers(own history.Owner, u *Parts) *drawer.Drawers {
 		},
 		Send: func(ctx context.Context, in identity.Conversation, p items.Plan, file *history.FileRecord) error {
 			r, _, err := outbox.Send(ctx, Address{To: in, Stays: true}, Act{}, func(r *history.Record, t *history.Tx) error {
-				if shelf.Fill(r, p); file != nil {
+				shelf.Fill(r, p)
+				if file != nil {
 					r.File = &history.FileRecord{Body: file.Body, Root: file.Root, Done: true}
 					files.PinOp(t, r)
 				}
@@ -45,15 +51,17 @@ func newDrawers(own history.Owner, u *Parts) *drawer.Drawers {
 	})
 }
 
-// rest ends the travels of a saved row. Package drawer says when the row goes.
-func (lt *Lifetimes) rest(t *history.Tx, r *history.Record) {
+// stopSendingSaved stops tracking the delivery and expiry of a saved file's row. Package drawer
+// decides when the row is erased.
+func (lt *Lifetimes) stopSendingSaved(t *history.Tx, r *history.Record) {
 	t.Add(chat.DeleteKV{Bucket: history.BucketChat, Key: lt.hist.ExpiryKey(r)})
 	if r.Out {
 		lt.undelivered.finish(t, r)
 	}
 }
 
-// rowsOf returns the user's rows that have a blob: a message, and the entry that saves it.
+// rowsOf returns the user's rows that refer to a blob, such as a message and the entry that
+// saves its file.
 func (fs *Files) rowsOf(root blob.Root) (out []*history.Record) {
 	for _, id := range fs.pins.holders(root) {
 		if r, err := fs.hist.Get(id); err == nil && r.File != nil && r.File.Root == root { // else it is another user's
@@ -63,8 +71,8 @@ func (fs *Files) rowsOf(root blob.Root) (out []*history.Record) {
 	return out
 }
 
-// purgeKeyOf is the key that purges a row's blob bundle. Each saved row has its own: that
-// of the message may be known to all by now.
+// purgeKeyOf returns the key that purges a row's blob bundle. Each saved row has its own,
+// because the original message's key may already be public.
 func purgeKeyOf(r *history.Record, f content.File) bundle.PurgeKey {
 	if r.Type != chat.TypeSaved {
 		return blobPurgeKey(f.Seal.Key)
@@ -73,7 +81,7 @@ func purgeKeyOf(r *history.Record, f content.File) bundle.PurgeKey {
 	return bundle.PurgeKey(d[:16])
 }
 
-// announcer returns the row that a blob bundle belongs to; nil if that is not here.
+// announcer returns the row that a blob bundle belongs to, or nil if it is not here.
 func (fs *Files) announcer(b bundle.Bundle, root blob.Root) *history.Record {
 	for _, r := range fs.rowsOf(root) {
 		if f, err := content.ParseFile(r.File.Body); err == nil && bundle.NewPurgeRecord(b, purgeKeyOf(r, f)).Valid() {
@@ -83,7 +91,8 @@ func (fs *Files) announcer(b bundle.Bundle, root blob.Root) *history.Record {
 	return nil
 }
 
-// waitsBehind tells whether the bundle of another row is noted for a blob that is not complete.
+// waitsBehind reports whether blob bundle b must wait, because another row's bundle is already
+// registered for the same incomplete blob.
 func (fs *Files) waitsBehind(ctx context.Context, ev chat.Arrived, b bundle.Bundle, root blob.Root) bool {
 	noted := fs.blobs[root]
 	if len(noted) == 0 || slices.Contains(noted, ev.ID) {

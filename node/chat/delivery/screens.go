@@ -7,23 +7,24 @@ import (
 	"outrider/node/chat/talk"
 )
 
-// screens tells a user's screens what has changed.
+// screens notifies a user's clients, such as the web app, of changes.
 type screens struct {
 	history.Owner
 	hist    *history.History
 	remarks *talk.Remarks
 	items   *items.Shelf
 
-	View func(*history.Record) chat.Message
-	Row  func(chat.Update) *chat.Conversation
+	View func(*history.Record) chat.Message   // renders a message for an event
+	Row  func(chat.Update) *chat.Conversation // renders the conversation that an update concerns
 }
 
+// Tell sends an update, with the current summary of its conversation.
 func (sc *screens) Tell(u chat.Update) {
 	u.Row = sc.Row(u)
 	sc.Cfg.Notify(sc.User, u)
 }
 
-// show tells the screens of a message.
+// show sends an update about r. For an edit or reaction, it sends the message that r changes.
 func (sc *screens) show(kind chat.UpdateKind, r *history.Record) {
 	if r.Type == chat.TypeItem || r.Type == chat.TypeSaved {
 		if kind == chat.UpdateMessage {
@@ -32,14 +33,15 @@ func (sc *screens) show(kind chat.UpdateKind, r *history.Record) {
 		sc.items.Show(kind, r)
 		return
 	}
-	if r = sc.remarks.Shown(r); r == nil {
+	r = sc.remarks.Shown(r)
+	if r == nil {
 		return
 	}
 	m := sc.View(r)
 	sc.Tell(chat.Update{Kind: kind, Message: &m})
 }
 
-// Changed tells the screens that a message is not what it was.
+// Changed notifies the clients that a message's state has changed.
 func (sc *screens) Changed(r *history.Record) {
 	if sc.hist.Closed() {
 		return

@@ -33,7 +33,8 @@ func (s *followers) verify(ctx context.Context, id chat.MessageID, seal fileseal
 	for ctx.Err() == nil && seal.Size >= opened+earlyFrom && time.Now().Before(due) {
 		<-time.After(followerPoll)
 		passed := s.opened(id, seal)
-		if opened = max(opened, passed); passed >= mark+earlyFrom {
+		opened = max(opened, passed)
+		if passed >= mark+earlyFrom {
 			mark, due = passed, time.Now().Add(followerSpan)
 		}
 	}

@@ -17,24 +17,24 @@ import (
 	"outrider/node/chat/rooms"
 )
 
-// RecLive + conversation: a live share of this user's position.
+// RecLive + conversation is the record that stores a live share of this user's position.
 const RecLive = "live/"
 
-// A liveRecord is a share as it is kept. It ends by the clock and by the time
-// that has gone by, whichever is first: a clock that is set back does not make
-// a share longer than was asked for.
+// A liveRecord is a stored live-location share. It ends by wall clock or by elapsed time,
+// whichever is first, so that setting the clock back does not extend it.
 type liveRecord struct {
-	UntilMS int64           `cbor:"1,keyasint"`
-	Ends    int64           `cbor:"2,keyasint"` // seconds of Clock.Elapsed
-	EveryS  int64           `cbor:"3,keyasint"`
+	UntilMS int64           `cbor:"1,keyasint"` // end by wall clock, in Unix milliseconds
+	Ends    int64           `cbor:"2,keyasint"` // end in seconds of Clock.Elapsed
+	EveryS  int64           `cbor:"3,keyasint"` // seconds between positions
 	Source  chat.LiveSource `cbor:"4,keyasint,omitempty"`
 	Place   []byte          `cbor:"5,keyasint,omitempty"` // the body of a location message
 	ID      chat.MessageID  `cbor:"6,keyasint"`
 	Last    []byte          `cbor:"7,keyasint,omitempty"` // the body of the position that was sent last
-	Over    bool            `cbor:"8,keyasint,omitempty"` // it has ended, and its reader is still to be told
+	Over    bool            `cbor:"8,keyasint,omitempty"` // the share has ended, and its readers have yet to be told
 }
 
-// shares keeps the live shares of a user's position.
+// shares manages a user's live-location shares, which send the user's position to a
+// conversation at intervals.
 type shares struct {
 	history.Owner
 	hist    *history.History
@@ -47,8 +47,11 @@ type shares struct {
 	outbox  *outbox
 }
 
+// Start stores a new share, replacing any share to the same conversation.
 func (sh *shares) Start(ctx context.Context, d chat.LiveDraft) (chat.LiveShare, error) {
-	to, span, every := d.To, d.Span, d.Every
+	to := d.To
+	span := d.Span
+	every := d.Every
 	place, err := placeOf(d, sh.Cfg.Clock.Now())
 	if err != nil {
 		return chat.LiveShare{}, err
@@ -74,7 +77,7 @@ func (sh *shares) Start(ctx context.Context, d chat.LiveDraft) (chat.LiveShare, 
 		Source: d.Source, Place: place, ID: history.NewID(),
 	}
 	if old != nil {
-		r.Last = old.Last // its reader sees it until the first one of this share
+		r.Last = old.Last // readers see it until the new share's first position
 	}
 	t := sh.hist.Begin()
 	sh.LiveOp(t, to, &r)
@@ -97,6 +100,7 @@ func placeOf(d chat.LiveDraft, now time.Time) ([]byte, error) {
 	return chat.EncodeLocation(*d.Place, now)
 }
 
+// List returns the active shares, sorted by conversation.
 func (sh *shares) List(ctx context.Context) ([]chat.LiveShare, error) {
 	if err := sh.forgetEnded(ctx); err != nil {
 		return nil, err
@@ -109,6 +113,7 @@ func (sh *shares) List(ctx context.Context) ([]chat.LiveShare, error) {
 	return out, nil
 }
 
+// Stop ends the share to a conversation, or all shares if to is zero, and returns how many it ended.
 func (sh *shares) Stop(ctx context.Context, to identity.Conversation) (int, error) {
 	t, n := sh.hist.Begin(), 0
 	for id, r := range sh.LiveShares() {
@@ -128,28 +133,28 @@ func (sh *shares) Stop(ctx context.Context, to identity.Conversation) (int, erro
 	return n, nil
 }
 
-// endOp ends a share: it goes, or stays as a note that its reader is to be
-// told. A note goes the way of a removal in a full store too.
+// endOp adds the end of a share to t. It deletes the share, or marks it Over if its readers
+// must be told. Like a deletion, the mark can be committed to a full store.
 func (sh *shares) endOp(t *history.Tx, to identity.Conversation, r liveRecord) {
-	if sh.endOf(r.Last) == nil {
+	if sh.finalPosition(r.Last) == nil {
 		sh.LiveOp(t, to, nil)
 		return
 	}
 	sh.LiveOp(t, to, &liveRecord{EveryS: r.EveryS, Last: r.Last, Over: true})
 }
 
-// endOf is the last position of a share once more, with an end that has come;
-// nil when its reader knows already that it has ended.
-func (sh *shares) endOf(last []byte) []byte {
+// finalPosition returns the position last with its validity cut to end now. It returns nil if
+// readers already know that the position has ended.
+func (sh *shares) finalPosition(last []byte) []byte {
 	w, err := content.ParseLocation(last)
 	if err != nil {
 		return nil
 	}
-	gone := max(1, int64(sh.Cfg.Clock.Now().Sub(w.When())/time.Second))
-	if w.Valid > 0 && int64(w.Valid) <= gone {
+	age := max(1, int64(sh.Cfg.Clock.Now().Sub(w.When())/time.Second))
+	if w.Valid > 0 && int64(w.Valid) <= age {
 		return nil
 	}
-	w.Valid = uint32(min(gone, math.MaxUint32))
+	w.Valid = uint32(min(age, math.MaxUint32))
 	b, err := w.Encode()
 	if err != nil {
 		return nil
@@ -157,8 +162,8 @@ func (sh *shares) endOf(last []byte) []byte {
 	return b
 }
 
-// TellEnds tells the readers of shares that have ended before their time. What
-// cannot be told now is tried again, after a restart too.
+// TellEnds notifies the readers of shares that ended early. A notification that fails is
+// retried, also after a restart.
 func (sh *shares) TellEnds(ctx context.Context) {
 	for to, r := range sh.LiveRecords() {
 		if sh.hist.Closed() || ctx.Err() != nil {
@@ -204,9 +209,8 @@ func (sh *shares) tellEnd(ctx context.Context, to identity.Conversation, l liveR
 	return nil
 }
 
-// endToTell is what a reader must be told of a share's end; nil when nothing of
-// it is to be seen there: its last position was recalled, or another live
-// position has taken its place.
+// endToTell returns the message body that tells readers that a share has ended. It returns nil
+// if none is needed or allowed, for example because the last position was recalled or replaced.
 func (sh *shares) endToTell(to identity.Conversation, l liveRecord) ([]byte, error) {
 	conv := sh.hist.ConvOf(to)
 	newest, err := sh.hist.FindOrNil(history.NameLive, liveKey(&history.Record{From: sh.Device}, conv)...)
@@ -216,7 +220,7 @@ func (sh *shares) endToTell(to identity.Conversation, l liveRecord) ([]byte, err
 	if newest != nil && !bytes.Equal(newest.Loc, l.Last) || sh.arch.Archives() || sh.outbox.maySayIn(to) != nil {
 		return nil, nil
 	}
-	return sh.endOf(l.Last), nil
+	return sh.finalPosition(l.Last), nil
 }
 
 // LiveOp writes a share, or removes it.
@@ -234,7 +238,7 @@ func (sh *shares) LiveOp(t *history.Tx, to identity.Conversation, r *liveRecord)
 	sh.recs.Put(t, name, value)
 }
 
-// LiveShares reads those that have not ended.
+// LiveShares returns the shares that have not ended.
 func (sh *shares) LiveShares() map[identity.Conversation]liveRecord {
 	out := make(map[identity.Conversation]liveRecord)
 	for to, r := range sh.LiveRecords() {
@@ -245,7 +249,7 @@ func (sh *shares) LiveShares() map[identity.Conversation]liveRecord {
 	return out
 }
 
-// LiveRecords reads all; nil is one that cannot be read.
+// LiveRecords returns all stored shares. An unreadable share is nil.
 func (sh *shares) LiveRecords() map[identity.Conversation]*liveRecord {
 	out := make(map[identity.Conversation]*liveRecord)
 	for name, value := range sh.recs.Records(RecLive) {
@@ -262,8 +266,8 @@ func (sh *shares) liveEnded(r liveRecord) bool {
 	return sh.NowMS() >= r.UntilMS || sh.Elapsed() >= r.Ends
 }
 
-// forgetEnded ends the shares whose time is over. Their readers know, but when
-// a clock was set back, or the share took the place of a longer one.
+// forgetEnded ends the shares whose time is over. Their readers already know, unless a clock
+// was set back or the share replaced a longer one.
 func (sh *shares) forgetEnded(ctx context.Context) error {
 	t := sh.hist.Begin()
 	for to, r := range sh.LiveRecords() {

@@ -19,40 +19,42 @@ import (
 // version of this program.
 const maxUnknown = 64
 
-// take gives an opened message its place.
-func (ib *inbox) take(ctx context.Context, o *Opening, ev chat.Arrived, b bundle.Bundle, m *envelope.Opened) {
+// processMessage checks a decrypted message and adds it to the batch o: to be stored and
+// acknowledged, retried later, or dropped.
+func (ib *inbox) processMessage(ctx context.Context, o *Opening, ev chat.Arrived, b bundle.Bundle, m *envelope.Opened) {
 	if ib.epochs.IsArchive(m.Epoch) {
 		ib.queue.takeCopy(ctx, o, ev, b, m)
 		return
 	}
 	if err := ib.admit(m); err != nil {
-		ib.turnAway(o, ev, m, err)
+		ib.refuse(o, ev, m, err)
 		return
 	}
-	if ib.leaves(m) {
+	if ib.deferForPolicy(m) {
 		ib.epochs.Ring.Refuse(m)
 		o.later = append(o.later, ev)
 		return
 	}
 	visible := isVisible(m.Inner.Type)
 	switch err := ib.takeContent(ctx, o, ev, b, m); {
-	case errors.Is(err, rooms.ErrBehind), errors.Is(err, errNoRoom):
+	case errors.Is(err, rooms.ErrBehind), errors.Is(err, errTooManyItems):
 		ib.epochs.Ring.Refuse(m)
 		o.later = append(o.later, ev)
 		return
-	case errors.Is(err, errLate) && visible: // by our clock, which may be wrong: it waits for its end by age, and for a better clock
+	case errors.Is(err, errLate) && visible: // our clock may be wrong: keep the bundle until it expires by age or the clock is corrected
 		ib.epochs.Ring.Refuse(m)
 		o.later = append(o.later, ev)
 		return
 	case errors.Is(err, errLate):
-		o.msgs, o.done = append(o.msgs, m), append(o.done, ev)
+		o.msgs = append(o.msgs, m)
+		o.done = append(o.done, ev)
 		return
 	case errors.Is(err, envelope.ErrUnsupported):
 		o.later = append(o.later, ev)
 		return
 	case errors.Is(err, envelope.ErrMalformed):
 		ib.Cfg.Log.Debug("chat: dropped content that is malformed", "bundle", ev.ID)
-		ib.epochs.Ring.Refuse(m) // or a receipt for others would name it too
+		ib.epochs.Ring.Refuse(m) // otherwise a receipt for other messages would cover it too
 		o.done = append(o.done, ev)
 		return
 	case err != nil:
@@ -73,7 +75,7 @@ func (ib *inbox) take(ctx context.Context, o *Opening, ev chat.Arrived, b bundle
 		if !held {
 			return
 		}
-		o.purges = o.purges[:len(o.purges)-1] // written down, not told
+		o.purges = o.purges[:len(o.purges)-1] // the purge record is stored, but not released
 	}
 	o.done = append(o.done, ev)
 	if visible && !held {
@@ -81,11 +83,12 @@ func (ib *inbox) take(ctx context.Context, o *Opening, ev chat.Arrived, b bundle
 	}
 }
 
-// isVisible tells whether people see content of a type, or what it does to a message.
+// isVisible reports whether users see content of type t, or its effect on another message.
 func isVisible(t envelope.Type) bool {
 	return t == content.TypeText || t == content.TypeFile || t == content.TypeLocation || t == content.TypeCallRecord || history.IsRemark(t)
 }
 
+// takeContent dispatches a decrypted message by its type.
 func (ib *inbox) takeContent(ctx context.Context, o *Opening, ev chat.Arrived, b bundle.Bundle, m *envelope.Opened) error {
 	late, err := ib.rooms.Admit(m, isVisible(m.Inner.Type))
 	if err != nil {
@@ -122,19 +125,20 @@ func (ib *inbox) takeContent(ctx context.Context, o *Opening, ev chat.Arrived, b
 	return nil
 }
 
-// errLate means that a message's own time was over when it came.
+// errLate means that a message had expired when it arrived.
 var errLate = errors.New("chat: message expired before it arrived")
 
-// errNoRoom means that the author of an item has too many here.
-var errNoRoom = errors.New("chat: too many items of one author")
+// errTooManyItems means that an author has reached the limit of items stored here.
+var errTooManyItems = errors.New("chat: too many items of one author")
 
-// admit judges a message that was opened in an epoch that was permitted.
+// admit applies the archive rules to a decrypted message: an archive user may not send, and
+// visible content must also be encrypted for the required archive users.
 func (ib *inbox) admit(m *envelope.Opened) error {
 	if ib.arch.Reader(m.User) != nil && m.User != ib.User {
 		return epochs.ErrReaderSends
 	}
 	if !isVisible(m.Inner.Type) {
-		return nil // says nothing that could be archived
+		return nil // control messages are not archived
 	}
 	info, _ := ib.epochs.Ring.Info(m.Epoch)
 	if ib.arch.LacksReader(info.Members, int64(min(m.Inner.Written(), 1<<62))) {
@@ -143,12 +147,13 @@ func (ib *inbox) admit(m *envelope.Opened) error {
 	return nil
 }
 
-// turnAway keeps what may not be shown for later, unopened; what can never be
-// shown is dropped.
-func (ib *inbox) turnAway(o *Opening, ev chat.Arrived, m *envelope.Opened, why error) {
+// refuse handles a message that admit rejected. It drops one from an archive user, and keeps
+// any other for a retry.
+func (ib *inbox) refuse(o *Opening, ev chat.Arrived, m *envelope.Opened, why error) {
 	if errors.Is(why, epochs.ErrReaderSends) {
 		ib.Cfg.Log.Warn("chat: dropped a message of an archive user, who may not send", "bundle", ev.ID)
-		o.msgs, o.done = append(o.msgs, m), append(o.done, ev)
+		o.msgs = append(o.msgs, m)
+		o.done = append(o.done, ev)
 		return
 	}
 	ib.Cfg.Log.Info("chat: a message is delayed", "bundle", ev.ID, "err", why)
@@ -157,18 +162,18 @@ func (ib *inbox) turnAway(o *Opening, ev chat.Arrived, m *envelope.Opened, why e
 	o.later = append(o.later, ev)
 }
 
-// takeCall hands a step of a call on, once it is durable that it was taken.
+// takeCall passes a call signalling message to Config.Calls after the batch is committed.
 func (ib *inbox) takeCall(o *Opening, b bundle.Bundle, m *envelope.Opened) error {
 	c, err := content.ParseCall(m.Inner.Body)
 	switch {
 	case err != nil:
 		return err
 	case m.User == ib.User:
-		return nil // said by another device of this user
-	case ib.marks.Hides(identity.With(m.User)), ib.rules.apart(m.User) != "":
+		return nil // sent by another device of this user
+	case ib.marks.Hides(identity.With(m.User)), ib.rules.separatingGroup(m.User) != "":
 		return nil
 	case ib.epochs.OfEpoch(m.Epoch).Kind != identity.Direct:
-		return nil // calls of many are for a later version
+		return nil // group call signalling is not supported here
 	case ib.stamps.Remaining(m.Inner, b.Hop) <= 0 || m.Inner.TTL > CallLife:
 		return errLate
 	}
@@ -186,7 +191,7 @@ func (ib *inbox) takeNeedRekey(o *Opening, m *envelope.Opened) error {
 	}
 	if n.Reason == content.RekeyCloned || n.Restored > 0 {
 		o.T.Finally(func(ctx context.Context) {
-			if err := ib.copies.take(ctx, m, n); err != nil && !history.Quiet(err) {
+			if err := ib.copies.handleRequest(ctx, m, n); err != nil && !history.Quiet(err) {
 				ib.Cfg.Log.Warn("chat: cannot answer a device that was restored from a backup", "err", err)
 			}
 		})

@@ -8,15 +8,16 @@ import (
 	"outrider/node/chat/internal/chat"
 )
 
-// undelivered knows the messages of this user that have not arrived yet, and keeps
-// those that are sealed until the agent has them.
+// undelivered tracks the user's outgoing messages that have not reached all recipients. It also
+// stores their encrypted bundles until the mesh agent has accepted them.
 type undelivered struct {
 	history.Owner
 	hist *history.History
 
-	Ids map[chat.MessageID]bool // true: something is to be handed over
+	Ids map[chat.MessageID]bool // true if a bundle still has to be submitted
 }
 
+// Load reads the stored index of undelivered messages, and marks each for a submission attempt.
 func (un *undelivered) Load() error {
 	for p, err := range un.Cfg.Store.List(history.BucketChat, un.hist.Key(history.KindOpen)) {
 		if err != nil {
@@ -41,7 +42,8 @@ func (un *undelivered) finish(t *history.Tx, r *history.Record) {
 	t.Then(func() { un.forget(r.Msg) })
 }
 
-// The outbox: sealed bundles between the sealing and the agent's custody.
+// The bundles of one message in the outbox, where they are stored from encryption until the
+// mesh agent accepts them.
 const (
 	partMessage = 0
 	partBlob    = 1
@@ -59,10 +61,12 @@ func (un *undelivered) outboxOp(id chat.MessageID, part byte, b bundle.Bundle) (
 	return un.hist.SealValue(un.outboxKey(id, part), outboxValue{b.Append(nil)})
 }
 
+// openOp returns the write that lists r in the index of undelivered messages.
 func (un *undelivered) openOp(r *history.Record, state byte) chat.Op {
 	return chat.PutKV{Bucket: history.BucketChat, Key: un.hist.Key(history.KindOpen, r.Msg[:]), Value: []byte{state}}
 }
 
+// openDrops returns the deletions that remove r from that index and from the outbox.
 func (un *undelivered) openDrops(r *history.Record) []chat.Op {
 	return append(un.outboxDrops(r), chat.DeleteKV{Bucket: history.BucketChat, Key: un.hist.Key(history.KindOpen, r.Msg[:])})
 }
