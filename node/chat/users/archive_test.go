@@ -218,7 +218,7 @@ func TestNothingHidesBehindWhatIsArchived(t *testing.T) {
 		p.settle()
 		say := func(text string) []chat.ArchiveEntry {
 			s := p.da.session()
-			if err := s.enter(); err != nil {
+			if err := s.lock(); err != nil {
 				t.Fatal(err)
 			}
 			r := must(s.parts.Hist.Get(m.ID))

@@ -11,13 +11,13 @@ import (
 	"outrider/node/chat/internal/chat"
 )
 
-// An archiver is a program that drains a reader's queue.
+// An archiver is a program that empties an archive user's queue and writes the messages to disk.
 type archiver struct {
-	folder string
-	seen   time.Time
+	folder string    // the directory that it writes to
+	seen   time.Time // when it last called
 }
 
-// archivers records who drains the queue of each archive user.
+// archivers records the archiver of each archive user. It is safe for concurrent use.
 type archivers struct {
 	mu sync.Mutex
 	by map[identity.UserID]archiver
@@ -35,7 +35,7 @@ func (a *archivers) of(user identity.UserID) archiver {
 	return a.by[user]
 }
 
-// ArchiveHealth lists the readers that the configuration names.
+// ArchiveHealth returns the status of each archive user that the policy names.
 func (s *Service) ArchiveHealth() (out []chat.ArchiveHealth) {
 	if s.cfg.Archive == nil {
 		return nil
@@ -54,7 +54,10 @@ func (s *Service) ArchiveHealth() (out []chat.ArchiveHealth) {
 		h.Folder, h.Seen = a.folder, a.seen
 		if u, ok := s.Session(r.User); ok {
 			if st, err := u.ArchiveState(context.Background()); err == nil {
-				h.Waiting, h.Oldest, h.Head, h.Records = st.Waiting, st.Oldest, st.Head, st.Head.N
+				h.Waiting = st.Waiting
+				h.Oldest = st.Oldest
+				h.Head = st.Head
+				h.Records = st.Head.N
 			}
 		}
 		out = append(out, h)

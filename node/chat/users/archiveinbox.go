@@ -32,7 +32,7 @@ func (a *archiveInbox) holdKey(key identity.PrivateKey) {
 func (a *archiveInbox) Device() identity.PublicKey { return a.public }
 
 func (a *archiveInbox) SharedSecret(node identity.NodeID) ([32]byte, error) {
-	if err := a.enter(); err != nil {
+	if err := a.lock(); err != nil {
 		return [32]byte{}, err
 	}
 	defer a.mu.Unlock()
@@ -40,7 +40,7 @@ func (a *archiveInbox) SharedSecret(node identity.NodeID) ([32]byte, error) {
 }
 
 func (a *archiveInbox) Open(ctx context.Context, carrier bundle.ID, messages []bundle.Bundle) error {
-	if err := a.enter(); err != nil {
+	if err := a.lock(); err != nil {
 		return err
 	}
 	defer a.mu.Unlock()
@@ -49,7 +49,7 @@ func (a *archiveInbox) Open(ctx context.Context, carrier bundle.ID, messages []b
 }
 
 func (a *archiveInbox) States(ids []chat.CopyID) ([]chat.CopyState, error) {
-	if err := a.enter(); err != nil {
+	if err := a.lock(); err != nil {
 		return nil, err
 	}
 	defer a.mu.Unlock()
@@ -65,7 +65,7 @@ func (a *archiveInbox) States(ids []chat.CopyID) ([]chat.CopyState, error) {
 }
 
 func (a *archiveInbox) OldestUnwritten() (time.Time, error) {
-	if err := a.enter(); err != nil {
+	if err := a.lock(); err != nil {
 		return time.Time{}, err
 	}
 	defer a.mu.Unlock()

@@ -25,7 +25,7 @@ func (aq *archiveQueue) Archiving(folder string) {
 // ArchiveNext returns what waits to be archived and is ready, oldest first: at
 // most n entries. A file that is still on its way keeps nothing else up.
 func (aq *archiveQueue) ArchiveNext(_ context.Context, n int) ([]chat.ArchiveEntry, error) {
-	if err := aq.enter(); err != nil {
+	if err := aq.lock(); err != nil {
 		return nil, err
 	}
 	defer aq.mu.Unlock()
@@ -41,7 +41,7 @@ func (aq *archiveQueue) ArchiveFile(ctx context.Context, id chat.MessageID) (cha
 // ends now. Their content is shredded here. What is done already is passed
 // over.
 func (aq *archiveQueue) ArchiveDone(ctx context.Context, ids []chat.MessageID, head chat.ArchiveHead) error {
-	if err := aq.enter(); err != nil {
+	if err := aq.lock(); err != nil {
 		return err
 	}
 	defer aq.mu.Unlock()
@@ -50,7 +50,7 @@ func (aq *archiveQueue) ArchiveDone(ctx context.Context, ids []chat.MessageID, h
 
 // ArchiveState tells how the queue stands.
 func (aq *archiveQueue) ArchiveState(context.Context) (chat.ArchiveState, error) {
-	if err := aq.enter(); err != nil {
+	if err := aq.lock(); err != nil {
 		return chat.ArchiveState{}, err
 	}
 	defer aq.mu.Unlock()

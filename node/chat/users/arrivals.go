@@ -17,7 +17,8 @@ func (tl *timeline) Arrivals(ctx context.Context, after uint64, limit int) (out 
 		return nil, 0, err
 	}
 	err = tl.finder.step(ctx, func() error {
-		if next = tl.recs.LastArrival(); next <= after {
+		next = tl.recs.LastArrival()
+		if next <= after {
 			return nil
 		}
 		for _, e := range tl.finder.arrivedAfter(after) {
@@ -27,7 +28,8 @@ func (tl *timeline) Arrivals(ctx context.Context, after uint64, limit int) (out 
 			} else if r == nil {
 				continue
 			}
-			if out = append(out, tl.views.view(r)); len(out) == limit {
+			out = append(out, tl.views.view(r))
+			if len(out) == limit {
 				next = e.Arrival
 				break
 			}

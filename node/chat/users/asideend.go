@@ -11,13 +11,13 @@ import (
 	"outrider/node/chat/internal/chat"
 )
 
-// asideEvery is how often content that was set aside is looked at. Nobody
-// reads it, so nobody is misled by what is an hour too old.
+// asideEvery is how often set-aside content is checked for expiry. Content is set aside when a
+// user's keys are replaced (see setAside). Nobody reads it, so an hour's delay does no harm.
 const asideEvery = time.Hour
 
-// endAside deletes what was set aside and has expired since, and with the last
-// message all else of it. That no key of it is here changes nothing: a
-// lifetime is a promise, also about what only the old password opens.
+// endAside deletes the set-aside messages that have expired, and with a user's last one all
+// other set-aside values. Lifetimes apply even though only the old password could decrypt this
+// content.
 func (s *Service) endAside(ctx context.Context) error {
 	if s.cfg.Aside == nil {
 		return nil
@@ -35,7 +35,7 @@ func (s *Service) endAside(ctx context.Context) error {
 }
 
 func (s *Service) endOneAside(ctx context.Context, aside identity.UserID, naps []history.Nap) error {
-	now, left := int64(s.cfg.Clock.Elapsed()/time.Second), false
+	now, unexpired := int64(s.cfg.Clock.Elapsed()/time.Second), false
 	var ops []chat.Op
 	for p, err := range s.cfg.Store.List(history.BucketChat, string(aside[:])+string(rune(history.KindExpiry))) {
 		if err != nil {
@@ -47,9 +47,9 @@ func (s *Service) endOneAside(ctx context.Context, aside identity.UserID, naps [
 		}
 		ends := int64(minute) * 60
 		if ends-history.Lacking(naps, p.Value) > now {
-			left = true
+			unexpired = true
 			if ends-history.Lacking(naps, nil) > now {
-				break // and so do those behind it
+				break // all later entries are unexpired too
 			}
 			continue
 		}
@@ -61,7 +61,7 @@ func (s *Service) endOneAside(ctx context.Context, aside identity.UserID, naps [
 			return err
 		}
 	}
-	if left {
+	if unexpired {
 		return nil
 	}
 	return s.move(ctx, string(aside[:]), func(p chat.Pair) ([]chat.Op, error) {
@@ -69,8 +69,8 @@ func (s *Service) endOneAside(ctx context.Context, aside identity.UserID, naps [
 	})
 }
 
-// unpinAll lets go of the files of a message, and drops those that no other
-// message needs.
+// unpinAll releases the files of a message and deletes those that no other message needs. It
+// returns the store operations that remove the pins.
 func (s *Service) unpinAll(ctx context.Context, msg chat.MessageID) (ops []chat.Op) {
 	for _, root := range s.pins.Of(msg) {
 		ops = append(ops, chat.DeleteKV{Bucket: chat.BucketPin, Key: delivery.PinKey(root, msg)})

@@ -24,14 +24,15 @@ type base struct {
 
 // ifUnlocked runs do under the lock, unless the user has been locked.
 func (b base) ifUnlocked(do func()) {
-	if b.enter() == nil {
+	if b.lock() == nil {
 		defer b.mu.Unlock()
 		do()
 	}
 }
 
-// enter locks the session for one call.
-func (b base) enter() error {
+// lock takes the session's mutex, which the caller releases with b.mu.Unlock. If the user has
+// been logged out, it returns chat.ErrLocked and the mutex is not held.
+func (b base) lock() error {
 	b.mu.Lock()
 	if b.hist.Closed() {
 		b.mu.Unlock()
@@ -40,9 +41,12 @@ func (b base) enter() error {
 	return nil
 }
 
+// enter is another name for lock, used by why.go.
+func (b base) enter() error { return b.lock() }
+
 // locked runs do under the lock.
 func (b base) locked(do func() error) error {
-	if err := b.enter(); err != nil {
+	if err := b.lock(); err != nil {
 		return err
 	}
 	defer b.mu.Unlock()

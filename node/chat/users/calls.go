@@ -16,20 +16,21 @@ import (
 // ProofSize is the length of what Vouch returns: the device's id and its signature.
 const ProofSize = len(identity.DeviceID{}) + 64
 
-// A Caller is what calls and nets ask of a user who is unlocked.
+// A Caller gives calls and push-to-talk channels access to an unlocked user's signing key and
+// conversations.
 type Caller struct {
 	base
 	epochs *epochs.Epochs
 	sender *sender
 }
 
-// CallerOf returns a session's part in calls.
+// CallerOf returns the Caller of a session.
 func CallerOf(s *Session) Caller { return s.caller }
 
-// Vouch signs a statement with the user's device. A statement begins with words
-// that no other kind of statement begins with.
+// Vouch signs a statement with the user's device key, and returns the device ID followed by the
+// signature. Each kind of statement must begin with its own prefix, for domain separation.
 func (c Caller) Vouch(statement []byte) (proof []byte, err error) {
-	if err := c.enter(); err != nil {
+	if err := c.lock(); err != nil {
 		return nil, err
 	}
 	defer c.mu.Unlock()
@@ -37,8 +38,8 @@ func (c Caller) Vouch(statement []byte) (proof []byte, err error) {
 	return slices.Concat(c.Device[:], sig[:]), nil
 }
 
-// Voucher tells whose device has vouched for a statement. ok is false unless
-// that device is valid now and its user may speak. It takes no lock.
+// Voucher verifies a proof from Vouch and returns the signing device's user. ok is false unless
+// the signature is correct, the device is valid now and its user may send. It takes no lock.
 func (c Caller) Voucher(statement, proof []byte) (user identity.UserID, ok bool) {
 	if user, ok = c.Owner(proof); !ok {
 		return user, false
@@ -47,7 +48,7 @@ func (c Caller) Voucher(statement, proof []byte) (user identity.UserID, ok bool)
 	return user, ok && d.Key.Verify(identity.DomainLive, slices.Concat(c.Cfg.Network[:], statement), proof[len(identity.DeviceID{}):])
 }
 
-// Owner is Voucher without the signature: for a proof that was checked before.
+// Owner is like Voucher but skips the signature check. Use it for a proof that was verified before.
 func (c Caller) Owner(proof []byte) (user identity.UserID, ok bool) {
 	if len(proof) != ProofSize {
 		return user, false
@@ -56,8 +57,8 @@ func (c Caller) Owner(proof []byte) (user identity.UserID, ok bool) {
 	return d.User, ok
 }
 
-// Keep puts a record of a conference into a conversation. Repeated, it makes no
-// second message.
+// Keep posts the record of a conference to a conversation. Posting the same record again
+// creates no second message.
 func (c Caller) Keep(ctx context.Context, in identity.Conversation, record content.CallRecord) (chat.Message, error) {
 	body, err := record.Encode()
 	if err != nil {

@@ -56,7 +56,7 @@ func (ct *contacts) Trust(ctx context.Context, id identity.UserID, fingerprint s
 
 // trust records what the user says of a key. With archive, a mark tells the archive.
 func (ct *contacts) trust(ctx context.Context, id identity.UserID, fingerprint string, verified, archive bool) (chat.Person, error) {
-	if err := ct.enter(); err != nil {
+	if err := ct.lock(); err != nil {
 		return chat.Person{}, err
 	}
 	defer ct.mu.Unlock()
@@ -93,13 +93,15 @@ func (ct *contacts) Self() chat.Person {
 	if ms := ct.people.RevokedMS.Load(); ms != 0 {
 		p.Revoked = time.UnixMilli(ms)
 	}
-	p.Here, p.HasKeys, p.Devices = true, true, len(ct.Cfg.Roster.Devices(ct.User))
+	p.Here = true
+	p.HasKeys = true
+	p.Devices = len(ct.Cfg.Roster.Devices(ct.User))
 	return p
 }
 
 // People lists those in the roster whom the user may know of.
 func (ct *contacts) People(context.Context) ([]chat.Person, error) {
-	if err := ct.enter(); err != nil {
+	if err := ct.lock(); err != nil {
 		return nil, err
 	}
 	defer ct.mu.Unlock()

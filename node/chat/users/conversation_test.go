@@ -218,7 +218,7 @@ func TestNoConversationHidesAnother(t *testing.T) {
 		m := p.da.say("go")
 		p.settle()
 		s := p.da.session()
-		if err := s.enter(); err != nil {
+		if err := s.lock(); err != nil {
 			t.Fatal(err)
 		}
 		r := must(s.parts.Hist.Get(m.ID))

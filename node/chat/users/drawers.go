@@ -15,7 +15,8 @@ import (
 	"outrider/node/chat/internal/chat"
 )
 
-// savedFiles implements chat.Drawers.
+// savedFiles implements chat.Drawers: the files and texts that a conversation keeps after their
+// messages expire.
 type savedFiles struct {
 	base
 	drawers   *drawer.Drawers
@@ -73,7 +74,7 @@ func (sf *savedFiles) Put(ctx context.Context, f chat.FileDraft, folder string, 
 		e, err = sf.drawers.Put(ctx, f, folder, &history.FileRecord{Body: body, Root: root})
 		return err
 	})
-	if !sf.pins.Pinned(root) { // refused, or a repetition
+	if !sf.pins.Pinned(root) { // the file was refused, or the request was a repeat
 		err = errors.Join(err, sf.Cfg.Blobs.Drop(context.WithoutCancel(ctx), root))
 	}
 	return e, err

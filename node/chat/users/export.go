@@ -94,12 +94,14 @@ func (e *Export) NextInAES(ctx context.Context) ([]byte, error) {
 }
 
 func (e *Export) next(files bool) (b historyBatch, err error) {
-	if err := e.enter(); err != nil {
+	if err := e.lock(); err != nil {
 		return b, err
 	}
 	defer e.mu.Unlock()
 	if e.listed == nil {
-		e.listed, e.flags, b.Trust = map[chat.MessageID]bool{}, talk.ExportMarks(e.marks), epochs.ExportTrust(e.people)
+		e.listed = map[chat.MessageID]bool{}
+		e.flags = talk.ExportMarks(e.marks)
+		b.Trust = epochs.ExportTrust(e.people)
 		if e.lone, err = rooms.ExportLone(e.rooms); err != nil {
 			return b, err
 		}
@@ -138,7 +140,8 @@ func (e *Export) list() error {
 				return err
 			}
 			if !e.listed[r.Msg] && e.goes(r) {
-				e.listed[r.Msg], found = true, append(found, entry{r.Msg, int64(value(r.File != nil)), r.At})
+				e.listed[r.Msg] = true
+				found = append(found, entry{r.Msg, int64(markValue(r.File != nil)), r.At})
 			}
 		}
 	}
@@ -173,7 +176,8 @@ func (e *Export) add(b *historyBatch, id chat.MessageID, files bool) error {
 		e.file = c.File.Root
 	}
 	raw, err := identity.Marshal(c)
-	b.Rows, b.size = append(b.Rows, c), b.size+len(raw)
+	b.Rows = append(b.Rows, c)
+	b.size = b.size + len(raw)
 	return err
 }
 

@@ -99,8 +99,11 @@ func (fb *fallback) reading(r *history.Record) []identity.UserID {
 
 // direct sends one person a text about an own message.
 func (fb *fallback) direct(ctx context.Context, of *history.Record, to identity.UserID, p bundle.Precedence, by delivery.Act, text string, ask bool) (chat.Message, error) {
-	r, fresh, err := fb.outbox.Send(ctx, fb.beside(of, identity.With(to), p), by, func(r *history.Record, _ *history.Tx) error {
-		r.Type, r.Text, r.Burn, r.Talk = chat.TypeText, text, of.Burn, history.Talk{About: new(talk.Asked(of)), Ask: ask}
+	r, fresh, err := fb.outbox.Send(ctx, fb.remarkAddress(of, identity.With(to), p), by, func(r *history.Record, _ *history.Tx) error {
+		r.Type = chat.TypeText
+		r.Text = text
+		r.Burn = of.Burn
+		r.Talk = history.Talk{About: new(talk.Asked(of)), Ask: ask}
 		return nil
 	})
 	if err != nil {

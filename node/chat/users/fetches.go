@@ -34,7 +34,7 @@ func (fe *fetches) Fetched(ctx context.Context, ids []chat.MessageID) error {
 			case err != nil:
 				return err
 			case r.Read && r.Item == nil && readsTold:
-			case r.AwaitsFetch() && fe.finder.open(r) && !fe.marks.Hides(r.To()):
+			case r.AwaitsFetch() && fe.finder.contentVisible(r) && !fe.marks.Hides(r.To()):
 				rows = append(rows, r)
 			}
 		}

@@ -7,12 +7,12 @@ import (
 	"hash/crc32"
 )
 
-// summedWhole is how much of a file goes into the SHA-256 of its act.
-const summedWhole = 1 << 20
+// sha256Prefix is how many leading bytes of a file fileSum hashes with SHA-256.
+const sha256Prefix = 1 << 20
 
-// A fileSum tells whether an act is repeated with the same file. It catches a mistake of
-// the sender, who has nobody to deceive: so what follows the first mebibyte counts by its
-// length and two CRCs, which cost a tenth of SHA-256.
+// A fileSum is the hash that checks whether a request with a repeated idempotency key has the
+// same file. It only has to catch a client's mistake, not an attack. So bytes after the first
+// mebibyte count only by their length and two CRCs, which cost a tenth of SHA-256.
 type fileSum struct {
 	hash.Hash
 	length           uint64
@@ -22,7 +22,7 @@ type fileSum struct {
 func newFileSum() *fileSum { return &fileSum{Hash: sha256.New()} }
 
 func (s *fileSum) Write(b []byte) (int, error) {
-	head := min(uint64(len(b)), summedWhole-min(s.length, summedWhole))
+	head := min(uint64(len(b)), sha256Prefix-min(s.length, sha256Prefix))
 	s.Hash.Write(b[:head])
 	if rest := b[head:]; len(rest) > 0 {
 		s.ieee = crc32.Update(s.ieee, crc32.IEEETable, rest)
@@ -33,7 +33,8 @@ func (s *fileSum) Write(b []byte) (int, error) {
 }
 
 func (s *fileSum) Sum(b []byte) []byte {
-	if b = s.Hash.Sum(b); s.length <= summedWhole {
+	b = s.Hash.Sum(b)
+	if s.length <= sha256Prefix {
 		return b
 	}
 	b = binary.BigEndian.AppendUint64(b, s.length)

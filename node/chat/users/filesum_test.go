@@ -20,8 +20,8 @@ func TestFileSumTellsFilesApart(t *testing.T) {
 		}
 		return s.Sum(nil)
 	}
-	file := make([]byte, summedWhole+5000)
-	if first := sha256.Sum256(file[:summedWhole]); !bytes.Equal(sum(file[:summedWhole], 777), first[:]) {
+	file := make([]byte, sha256Prefix+5000)
+	if first := sha256.Sum256(file[:sha256Prefix]); !bytes.Equal(sum(file[:sha256Prefix], 777), first[:]) {
 		t.Error("a small file is not summed up as the first version did")
 	}
 	want := sum(file, len(file))
@@ -31,7 +31,7 @@ func TestFileSumTellsFilesApart(t *testing.T) {
 	if bytes.Equal(sum(file[1:], 777), want) {
 		t.Error("a shorter file has the same sum")
 	}
-	for _, at := range []int{0, summedWhole - 1, summedWhole, len(file) - 1} {
+	for _, at := range []int{0, sha256Prefix - 1, sha256Prefix, len(file) - 1} {
 		file[at]++
 		if bytes.Equal(sum(file, 777), want) {
 			t.Errorf("byte %d does not count", at)
@@ -42,7 +42,7 @@ func TestFileSumTellsFilesApart(t *testing.T) {
 
 func TestALargeFileIsRepeatedWhicheverVersionSentIt(t *testing.T) {
 	scene(t, func(t *testing.T, p *pair) {
-		s, file := p.da.session(), make([]byte, summedWhole+5000)
+		s, file := p.da.session(), make([]byte, sha256Prefix+5000)
 		for once, sum := range map[string]hash.Hash{"now": newFileSum(), "first version": sha256.New()} {
 			d := chat.FileDraft{To: with(p.bob.id), Name: once, Once: once}
 			a := delivery.Address{To: d.To}

@@ -20,13 +20,14 @@ import (
 	"outrider/node/chat/talk"
 )
 
-// How much is done at a time under the user's lock: some milliseconds of a small board.
+// Limits on the work done in one hold of the session's lock. Each takes a few milliseconds on a
+// small board.
 const (
 	entriesAtOnce = 4096
 	rowsAtOnce    = 64
 )
 
-// A finder implements chat.Finder on the search index.
+// A finder implements chat.Finder (search, paging and bulk actions) on the in-memory search index.
 type finder struct {
 	base
 	stamps    *history.Stamps
@@ -50,8 +51,8 @@ func (f *finder) step(ctx context.Context, do func() error) error {
 	return f.locked(do)
 }
 
-// listed refuses a conversation that the user does not see.
-func (f *finder) listed(conv chat.ConversationID) error {
+// checkListed returns ErrNotFound for a conversation that is not in the user's list.
+func (f *finder) checkListed(conv chat.ConversationID) error {
 	if c := f.hist.Convs[conv]; c == nil || f.views.unlisted(c) {
 		return chat.ErrNotFound
 	}
@@ -61,12 +62,12 @@ func (f *finder) listed(conv chat.ConversationID) error {
 func (f *finder) convOf(ctx context.Context, c identity.Conversation) (conv chat.ConversationID, err error) {
 	err = f.step(ctx, func() error {
 		conv = f.hist.ConvOf(c)
-		return f.listed(conv)
+		return f.checkListed(conv)
 	})
 	return conv, err
 }
 
-// shown reads a message for the user's eyes; nil if it is not there for them.
+// shown returns a message, or nil if it does not exist or is hidden from the user.
 func (f *finder) shown(id chat.MessageID) (*history.Record, error) {
 	r, err := f.lifetimes.Shown(id)
 	if errors.Is(history.NotFound(err), chat.ErrNotFound) || err == nil && f.marks.Hides(r.To()) {
@@ -75,7 +76,8 @@ func (f *finder) shown(id chat.MessageID) (*history.Record, error) {
 	return r, err
 }
 
-// eachEntry goes through a conversation in its order, and lets others have the lock in between.
+// eachEntry calls do for a conversation's index entries in order. It releases the lock between
+// batches.
 func (f *finder) eachEntry(ctx context.Context, conv chat.ConversationID, do func(*search.Entry)) (err error) {
 	var at search.Place
 	for more := true; more && err == nil; {
@@ -92,7 +94,7 @@ func (f *finder) eachEntry(ctx context.Context, conv chat.ConversationID, do fun
 	return err
 }
 
-// idsOf lists the messages of a conversation that keep wants.
+// idsOf returns the IDs of a conversation's messages for which keep returns true.
 func (f *finder) idsOf(ctx context.Context, conv chat.ConversationID, keep func(*search.Entry) bool) (ids []chat.MessageID, err error) {
 	err = f.eachEntry(ctx, conv, func(e *search.Entry) {
 		if keep(e) {
@@ -104,7 +106,8 @@ func (f *finder) idsOf(ctx context.Context, conv chat.ConversationID, keep func(
 
 func every(*search.Entry) bool { return true }
 
-// eachRow reads those of some messages that are there, a few under each lock.
+// eachRow calls do under the lock for batches of the messages in ids. It skips missing and
+// hidden ones.
 func (f *finder) eachRow(ctx context.Context, ids []chat.MessageID, do func([]*history.Record) error) error {
 	for some := range slices.Chunk(ids, rowsAtOnce) {
 		err := f.step(ctx, func() error {
@@ -125,15 +128,18 @@ func (f *finder) eachRow(ctx context.Context, ids []chat.MessageID, do func([]*h
 	return nil
 }
 
-// redate gives the entries of a conversation their times anew if the clock was set since.
+// redate recomputes the times of a conversation's index entries if the clock was set since they
+// were computed.
 func (f *finder) redate(ctx context.Context, conv chat.ConversationID) error {
-	ix, base, set := f.index, clockBase(f.Cfg.Clock), false
+	ix := f.index
+	base := clockBase(f.Cfg.Clock)
+	clockWasSet := false
 	err := f.step(ctx, func() error {
 		f.stamps.Look()
-		set = base.Sub(cmp.Or(ix.dated[conv], ix.loaded)).Abs() > time.Minute
+		clockWasSet = base.Sub(cmp.Or(ix.dated[conv], ix.loaded)).Abs() > time.Minute
 		return nil
 	})
-	if err != nil || !set {
+	if err != nil || !clockWasSet {
 		return err
 	}
 	ids, err := f.idsOf(ctx, conv, every)
@@ -162,7 +168,7 @@ func checkLimit(limit int) error {
 func (f *finder) Conversation(ctx context.Context, c identity.Conversation) (row chat.Conversation, err error) {
 	err = f.step(ctx, func() error {
 		conv := f.hist.ConvOf(c)
-		if err := f.listed(conv); err != nil {
+		if err := f.checkListed(conv); err != nil {
 			return err
 		}
 		row, err = f.views.row(conv, nil)
@@ -181,7 +187,7 @@ func (f *finder) Window(ctx context.Context, conv chat.ConversationID, w chat.Wh
 		}
 	}
 	err = f.step(ctx, func() error {
-		if err := f.listed(conv); err != nil {
+		if err := f.checkListed(conv); err != nil {
 			return err
 		}
 		out, err = f.window(conv, w)
@@ -192,11 +198,11 @@ func (f *finder) Window(ctx context.Context, conv chat.ConversationID, w chat.Wh
 
 func (f *finder) window(conv chat.ConversationID, w chat.Where) (out chat.Window, err error) {
 	l := f.index.Of(conv)
-	cut, err := f.cut(conv, l, w)
+	cut, err := f.splitIndex(conv, l, w)
 	if err != nil {
 		return out, err
 	}
-	ahead, behind := w.Limit-w.Limit/2, true // around something
+	ahead, behind := w.Limit-w.Limit/2, true // by default, centre the window
 	switch {
 	case !w.Before.IsZero():
 		ahead = 0
@@ -217,12 +223,14 @@ func (f *finder) window(conv chat.ConversationID, w chat.Where) (out chat.Window
 		}
 		slices.Reverse(out.Messages)
 	}
-	out.Messages, out.Older, out.Newer = append(out.Messages, later...), start >= 0, end < len(l)
+	out.Messages = append(out.Messages, later...)
+	out.Older = start >= 0
+	out.Newer = end < len(l)
 	return out, nil
 }
 
-// cut is where in a conversation a window's later half begins.
-func (f *finder) cut(conv chat.ConversationID, l search.List, w chat.Where) (int, error) {
+// splitIndex returns the index in l at which the later half of window w begins.
+func (f *finder) splitIndex(conv chat.ConversationID, l search.List, w chat.Where) (int, error) {
 	i := -1
 	switch id := cmp.Or(w.Before, w.After, w.Around); {
 	case !id.IsZero():
@@ -231,7 +239,8 @@ func (f *finder) cut(conv chat.ConversationID, l search.List, w chat.Where) (int
 			return 0, cmp.Or(history.NotFound(err), chat.ErrNotFound)
 		}
 		at := search.Place{Order: row.Order, ID: id}
-		if i, _ = l.Find(at); id == w.After {
+		i, _ = l.Find(at)
+		if id == w.After {
 			i = len(l) - len(l.After(at))
 		}
 	case w.Start:
@@ -242,7 +251,7 @@ func (f *finder) cut(conv chat.ConversationID, l search.List, w chat.Where) (int
 				i, left = j, left-1
 			}
 		}
-	case !w.At.IsZero(): // places do not rise with times everywhere, so halving would miss some
+	case !w.At.IsZero(): // times are not always in list order, so a binary search could miss entries
 		ms := w.At.UnixMilli()
 		i = slices.IndexFunc(l, func(e *search.Entry) bool { return e.Sent >= ms })
 	}
@@ -252,7 +261,8 @@ func (f *finder) cut(conv chat.ConversationID, l search.List, w chat.Where) (int
 	return i, nil
 }
 
-// walk reads up to n messages from i on in one direction, and returns where it would go on.
+// walk reads up to n messages from index i, in the direction step (1 or -1). It also returns
+// the next index.
 func (f *finder) walk(l search.List, i, step, n int) (out []chat.Message, next int, err error) {
 	for ; i >= 0 && i < len(l) && len(out) < n; i += step {
 		if r, err := f.shown(l[i].ID); err != nil {
@@ -271,7 +281,7 @@ func (f *finder) Alerts(ctx context.Context) (out []chat.Message, err error) {
 	}
 	err = f.eachRow(ctx, ids, func(rows []*history.Record) error {
 		for _, r := range rows {
-			if !r.Read && f.open(r) {
+			if !r.Read && f.contentVisible(r) {
 				out = append(out, f.views.view(r))
 			}
 		}
@@ -284,8 +294,8 @@ func (f *finder) Alerts(ctx context.Context) (out []chat.Message, err error) {
 	return out, err
 }
 
-// open tells whether the user may see the content of a message now.
-func (f *finder) open(r *history.Record) bool {
+// contentVisible reports whether the user may see the content of a message now.
+func (f *finder) contentVisible(r *history.Record) bool {
 	return f.views.readable(r) && f.rules.Withheld(r) == ""
 }
 
@@ -300,7 +310,7 @@ func (f *finder) Days(ctx context.Context, c identity.Conversation, zone *time.L
 	const day = 24 * 60 * 60
 	days, now := map[int64]*chat.Day{}, f.Elapsed()
 	err = f.eachEntry(ctx, conv, func(e *search.Entry) {
-		if e.Ends <= now && !e.Unread { // the sweep has not come by yet
+		if e.Ends <= now && !e.Unread { // expired, but not yet swept
 			return
 		}
 		at := time.UnixMilli(e.Sent).In(zone)
@@ -318,7 +328,8 @@ func (f *finder) Days(ctx context.Context, c identity.Conversation, zone *time.L
 	return out, err
 }
 
-// A hit is a message that may match. As a text it says where a search goes on, also when that message has gone.
+// A hit is a message that may match a search. Its string form is the paging cursor, which stays
+// valid after the message is erased.
 type hit struct {
 	sent int64
 	search.Place
@@ -363,9 +374,9 @@ func (f *finder) Search(ctx context.Context, s chat.Search) (found []chat.Messag
 	}
 	err = f.eachRow(ctx, ids, func(rows []*history.Record) error {
 		for _, r := range rows {
-			unopened := r.Burn > 0 && !r.Out && !r.Read // to find it would be to read it without burning
+			unopened := r.Burn > 0 && !r.Out && !r.Read // finding it would reveal its content without starting the burn timer
 			switch {
-			case unopened || !f.open(r) || !q.Matches(wordsOf(r)):
+			case unopened || !f.contentVisible(r) || !q.Matches(searchText(r)):
 			case len(found) == s.Limit:
 				next = hits[slices.Index(ids, found[len(found)-1].ID)].String()
 				return errEnough
@@ -392,7 +403,7 @@ func (f *finder) hits(ctx context.Context, s chat.Search, q search.Query) (hits 
 	var convs []chat.ConversationID
 	err = f.step(ctx, func() error {
 		for id, c := range f.hist.Convs {
-			if (s.In == c.To() || s.In.IsZero() && (s.Except == nil || !s.Except(c.To()))) && f.listed(id) == nil {
+			if (s.In == c.To() || s.In.IsZero() && (s.Except == nil || !s.Except(c.To()))) && f.checkListed(id) == nil {
 				convs = append(convs, id)
 			}
 		}

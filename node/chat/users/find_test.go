@@ -143,7 +143,7 @@ func TestWindowsAndDays(t *testing.T) {
 		} {
 			w.Limit = 3
 			part := must(p.db.finder().Window(ctx, ms[0].Conversation, w))
-			got := strings.Repeat("<", int(value(part.Older))) + strings.Join(texts(part.Messages), "") + strings.Repeat(">", int(value(part.Newer)))
+			got := strings.Repeat("<", int(markValue(part.Older))) + strings.Join(texts(part.Messages), "") + strings.Repeat(">", int(markValue(part.Newer)))
 			if !part.At.IsZero() {
 				got += " @" + p.db.message(part.At).Text
 			}

@@ -13,14 +13,15 @@ import (
 	"outrider/node/chat/talk"
 )
 
-func value(on bool) uint32 {
+// markValue encodes a boolean as the value of a mark.
+func markValue(on bool) uint32 {
 	if on {
 		return 1
 	}
 	return 0
 }
 
-// flags sets and lists stars, mutes, pins and blocks.
+// flags sets and lists a user's private marks: stars, mutes, pins and blocks.
 type flags struct {
 	base
 	people   *epochs.People
@@ -37,12 +38,12 @@ func (fl *flags) Star(ctx context.Context, id chat.MessageID, on bool) (chat.Mes
 		if err := fl.messages.alive(r); err != nil && on {
 			return err
 		}
-		return fl.marks.Set(ctx, content.Mark{Kind: content.MarkStar, In: r.To(), Of: new(r.Name()), Value: value(on)})
+		return fl.marks.Set(ctx, content.Mark{Kind: content.MarkStar, In: r.To(), Of: new(r.Name()), Value: markValue(on)})
 	})
 }
 
 func (fl *flags) Starred(context.Context) (out []chat.Message, err error) {
-	if err := fl.enter(); err != nil {
+	if err := fl.lock(); err != nil {
 		return nil, err
 	}
 	defer fl.mu.Unlock()
@@ -56,7 +57,7 @@ func (fl *flags) Starred(context.Context) (out []chat.Message, err error) {
 			found = append(found, r)
 		}
 	}
-	slices.SortFunc(found, func(a, b *history.Record) int { return fl.views.newer(b, a) })
+	slices.SortFunc(found, func(a, b *history.Record) int { return fl.views.compareByLocalTime(b, a) })
 	for _, r := range found[:min(len(found), chat.MaxPage)] {
 		out = append(out, fl.views.view(r))
 	}
@@ -73,7 +74,7 @@ func (fl *flags) Delete(ctx context.Context, id chat.MessageID) error {
 	return err
 }
 
-// mayMark refuses a change as a whole.
+// mayMark validates all of a change before any of it is applied.
 func (fl *flags) mayMark(c identity.Conversation, ch chat.MarkChange) error {
 	invalid := func(text string) error { return &chat.Plain{Text: text, Is: chat.ErrInvalid} }
 	switch {
@@ -90,7 +91,7 @@ func (fl *flags) mayMark(c identity.Conversation, ch chat.MarkChange) error {
 }
 
 func (fl *flags) Mark(ctx context.Context, c identity.Conversation, ch chat.MarkChange) (chat.Marked, error) {
-	if err := fl.enter(); err != nil {
+	if err := fl.lock(); err != nil {
 		return chat.Marked{}, err
 	}
 	defer fl.mu.Unlock()
@@ -105,7 +106,8 @@ func (fl *flags) Mark(ctx context.Context, c identity.Conversation, ch chat.Mark
 		if err := fl.set(ctx, content.MarkMute+content.MarkKind(i), c, *on); err != nil {
 			return chat.Marked{}, err
 		}
-		if fl.inbox.FollowRooms(ctx); fl.hist.Closed() {
+		fl.inbox.FollowRooms(ctx)
+		if fl.hist.Closed() {
 			return chat.Marked{}, chat.ErrLocked
 		}
 	}
@@ -130,7 +132,7 @@ func (fl *flags) set(ctx context.Context, k content.MarkKind, c identity.Convers
 	case k == content.MarkDecline && on:
 		return fl.marks.Decline(ctx, c)
 	}
-	return fl.marks.Set(ctx, content.Mark{Kind: k, In: c, Value: value(on)})
+	return fl.marks.Set(ctx, content.Mark{Kind: k, In: c, Value: markValue(on)})
 }
 
 func (fl *flags) marked(c identity.Conversation) chat.Marked {
@@ -138,13 +140,13 @@ func (fl *flags) marked(c identity.Conversation) chat.Marked {
 }
 
 func (fl *flags) Marked(context.Context) (out []chat.Marked, err error) {
-	if err := fl.enter(); err != nil {
+	if err := fl.lock(); err != nil {
 		return nil, err
 	}
 	defer fl.mu.Unlock()
 	var all []identity.Conversation
 	for _, m := range fl.marks.All(content.MarkMute, content.MarkPin, content.MarkBlock, content.MarkDecline) {
-		if h := fl.hist; m.In.Kind == identity.Direct || h.Convs[h.ConvOf(m.In)] != nil { // not of a room that is forgotten
+		if h := fl.hist; m.In.Kind == identity.Direct || h.Convs[h.ConvOf(m.In)] != nil { // skip rooms that were deleted here
 			all = append(all, m.In)
 		}
 	}

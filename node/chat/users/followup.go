@@ -31,17 +31,17 @@ func (b *backoff) ran(now, longest time.Duration) {
 func (s *Session) followUp(ctx context.Context) {
 	p, now := s.parts, s.Cfg.Clock.Elapsed()
 	flagged := func() bool { return p.Progress.Regrouped || p.Epochs.Unshown }
-	if flagged() && now >= s.tickets.regroup.next {
-		s.each(ctx, p.Epochs.ShowAgain, s.regroup, p.Marks.TellOwed, p.Changes.Ask)
+	if flagged() && now >= s.schedule.regroup.next {
+		s.runSteps(ctx, p.Epochs.ShowAgain, s.regroup, p.Marks.TellOwed, p.Changes.Ask)
 		if flagged() {
-			s.tickets.regroup.ran(now, failurePause)
+			s.schedule.regroup.ran(now, failurePause)
 		} else {
-			s.tickets.regroup.ran(now, crowdPause)
+			s.schedule.regroup.ran(now, crowdPause)
 		}
 	}
-	if now >= s.tickets.drawers { // it reads all that is saved, which may be much
+	if now >= s.schedule.drawers { // it reads all that is saved, which may be much
 		began := s.Cfg.Clock.Elapsed()
-		s.each(ctx, p.Drawers.Tend)
-		s.tickets.drawers = began + min(rosterShare*(s.Cfg.Clock.Elapsed()-began), failurePause)
+		s.runSteps(ctx, p.Drawers.Tend)
+		s.schedule.drawers = began + min(rosterShare*(s.Cfg.Clock.Elapsed()-began), failurePause)
 	}
 }

@@ -15,7 +15,7 @@ import (
 func (q *squad) withoutSweep() {
 	for _, d := range q.all {
 		locked(q.t, d.session(), func(s *Session) error {
-			s.tickets.minute = s.Cfg.Clock.Elapsed() + time.Hour
+			s.schedule.minute = s.Cfg.Clock.Elapsed() + time.Hour
 			return nil
 		})
 	}

@@ -31,28 +31,29 @@ func (f *finder) Forward(ctx context.Context, id chat.MessageID, to identity.Con
 	switch {
 	case err != nil:
 		return chat.Message{}, err
-	case of == nil: // a repetition, which needs the original no more
+	case of == nil: // a repeated request, which does not need the original
 		return f.sender.post(ctx, a, by, func(*history.Record, *history.Tx) error { return errEnded })
 	case of.File != nil:
 		return f.forwardFile(ctx, id, a, by)
 	}
 	return f.sender.post(ctx, a, by, func(r *history.Record, _ *history.Tx) error {
-		of, err := f.forwardable(id) // the lock was free meanwhile
+		of, err := f.forwardable(id) // check again: the lock was released
 		if err != nil {
 			return err
 		}
-		if r.Type = of.Type; of.Loc == nil {
+		r.Type = of.Type
+		if of.Loc == nil {
 			r.Text = of.Words()
 			return nil
 		}
-		// A bare place: with its fix it would say that the user was there.
+		// Send only the coordinates. With its fix, the position would claim that this user was there.
 		l := chat.LocationView(of.Loc)
 		r.Loc, err = chat.EncodeLocation(chat.Location{Lat: l.Lat, Lon: l.Lon, AccuracyM: l.AccuracyM, Note: l.Note}, f.Cfg.Clock.Now())
 		return err
 	})
 }
 
-// forwardable reads a message that may be passed on.
+// forwardable returns a message if the user may forward it.
 func (f *finder) forwardable(id chat.MessageID) (*history.Record, error) {
 	r, err := f.shown(id)
 	switch {
@@ -75,7 +76,8 @@ func (f *finder) forwardable(id chat.MessageID) (*history.Record, error) {
 	return r, f.rules.MayShare(r.Type)
 }
 
-// forwardFile seals a file anew: under its old key, whoever had it could follow the copy and purge it.
+// forwardFile encrypts a file again under a new key. With the old key, the original's readers
+// could trace the copy and purge it.
 func (f *finder) forwardFile(ctx context.Context, id chat.MessageID, a delivery.Address, by delivery.Act) (chat.Message, error) {
 	file, plain, err := f.messages.OpenFile(ctx, id)
 	if err != nil {

@@ -62,7 +62,7 @@ func TestRestoredGroupWaitsForTheAuthor(t *testing.T) {
 // locked does something with the parts of a session.
 func locked(t testing.TB, s *Session, do func(*Session) error) {
 	t.Helper()
-	if err := s.enter(); err != nil {
+	if err := s.lock(); err != nil {
 		t.Fatal(err)
 	}
 	defer s.mu.Unlock()

@@ -62,7 +62,7 @@ type importer struct {
 
 // store writes a batch, and adds its new rows to copied.
 func (ip *importer) store(ctx context.Context, b historyBatch, copied *int) (last bool, err error) {
-	if err := ip.enter(); err != nil {
+	if err := ip.lock(); err != nil {
 		return false, err
 	}
 	defer ip.mu.Unlock()
@@ -102,7 +102,7 @@ func parseBatch(raw []byte, elapsed int64) (b historyBatch, err error) {
 }
 
 func (ip *importer) fetchFile(ctx context.Context, r *history.Record, fetch func(n int) ([]byte, error)) error {
-	if err := ip.enter(); err != nil {
+	if err := ip.lock(); err != nil {
 		return err
 	}
 	lacks, err := ip.incoming.Lacks(r)

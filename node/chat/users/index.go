@@ -10,11 +10,13 @@ import (
 	"outrider/node/chat/search"
 )
 
-// An index follows the rows of a user. The sweep of a login fills it, since that opens every row anyway.
+// An index keeps a user's in-memory search index in step with the stored messages. The expiry
+// sweep at login fills it, since that decrypts every row anyway.
 type index struct {
 	*search.Index
 	stamps *history.Stamps
-	// dated is how the clock stood, by clockBase, when the entries of a conversation got their times; loaded where it has none.
+	// dated holds, per conversation, the clockBase at which its entries' times were computed.
+	// For a conversation that is not in dated, that value is loaded.
 	dated  map[chat.ConversationID]time.Time
 	loaded time.Time
 }
@@ -27,14 +29,15 @@ func (ix *index) Stored(r *history.Record) {
 		return
 	}
 	e := search.Entry{Place: placeOf(r), Sent: sentOf(ix.stamps, r).UnixMilli(), Ends: r.Ends, Arrival: r.Arrival, Unread: !r.Out && !r.Read}
-	e.Alert, e.Unkept = e.Unread && r.Prec >= bundle.Immediate, r.Burn > 0 && !r.Gone // what burns has no second copy
-	ix.Put(r.Conv, e, wordsOf(r))
+	e.Alert = e.Unread && r.Prec >= bundle.Immediate
+	e.Unkept = r.Burn > 0 && !r.Gone // the index keeps no copy of a text that burns after reading
+	ix.Put(r.Conv, e, searchText(r))
 }
 
 // Erased is part of history.Watcher.
 func (ix *index) Erased(r *history.Record) { ix.Drop(r.Conv, placeOf(r)) }
 
-// load ends the filling. After a sweep that was cut short it reads the rows itself.
+// load finishes building the index. If the login sweep did not complete, it reads all rows itself.
 func (ix *index) load(h *history.History, swept bool) error {
 	if !swept {
 		for r, err := range h.All() {
@@ -49,10 +52,11 @@ func (ix *index) load(h *history.History, swept bool) error {
 	return nil
 }
 
-// clockBase moves only when the clock is set.
+// clockBase returns wall time minus elapsed time, which changes only when the clock is set.
 func clockBase(c chat.Clock) time.Time { return c.Now().Round(0).Add(-c.Elapsed()) }
 
-// sentOf is the time that a message shows. A sender's clock may be a little ahead; nothing comes before it was sent.
+// sentOf returns the send time to display. It is capped at the time of receipt, because the
+// sender's clock may be ahead.
 func sentOf(st *history.Stamps, r *history.Record) time.Time {
 	sent := st.Wrote(r)
 	if !r.Out {
@@ -63,11 +67,11 @@ func sentOf(st *history.Stamps, r *history.Record) time.Time {
 	return sent
 }
 
-// wordsOf is what a message is found by.
-func wordsOf(r *history.Record) string {
+// searchText returns the text by which a message can be found.
+func searchText(r *history.Record) string {
 	switch {
 	case r.File != nil:
-		f, _ := content.ParseFile(r.File.Body) // it was parsed when it came
+		f, _ := content.ParseFile(r.File.Body) // the body was validated on arrival
 		return f.Name
 	case r.Loc != nil:
 		l, _ := content.ParseLocation(r.Loc)

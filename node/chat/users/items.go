@@ -14,7 +14,8 @@ import (
 	"outrider/node/chat/talk"
 )
 
-// sharedItems implements chat.Items.
+// sharedItems implements chat.Items: replicated values, such as map objects, that a
+// conversation shares.
 type sharedItems struct {
 	base
 	rooms   *rooms.Rooms
@@ -38,7 +39,7 @@ func (si *sharedItems) Put(ctx context.Context, d chat.ItemDraft) (chat.Item, er
 	if err := checkItem(d); err != nil {
 		return chat.Item{}, err
 	}
-	if err := si.enter(); err != nil {
+	if err := si.lock(); err != nil {
 		return chat.Item{}, err
 	}
 	defer si.mu.Unlock()
@@ -72,7 +73,7 @@ func (si *sharedItems) Put(ctx context.Context, d chat.ItemDraft) (chat.Item, er
 }
 
 func (si *sharedItems) List(_ context.Context, space, key string) ([]chat.Item, error) {
-	if err := si.enter(); err != nil {
+	if err := si.lock(); err != nil {
 		return nil, err
 	}
 	defer si.mu.Unlock()
@@ -80,7 +81,7 @@ func (si *sharedItems) List(_ context.Context, space, key string) ([]chat.Item, 
 }
 
 func (si *sharedItems) Everybody(context.Context) (identity.Conversation, error) {
-	if err := si.enter(); err != nil {
+	if err := si.lock(); err != nil {
 		return identity.Conversation{}, err
 	}
 	defer si.mu.Unlock()

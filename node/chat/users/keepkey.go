@@ -5,14 +5,14 @@ import (
 	"outrider/node/chat/internal/chat"
 )
 
-// KeepKey returns the key of what a user has not sent yet and keeps outside the vault:
-// drafts in a browser, parts of an upload. It is there only while the user is unlocked.
+// KeepKey returns the key for a user's unsent content that is stored outside the vault, such as
+// drafts in a browser and parts of an upload. It returns ErrLocked unless the user is unlocked.
 func (s *Service) KeepKey(user identity.UserID) ([32]byte, error) {
 	u, ok := s.Session(user)
 	if !ok {
 		return [32]byte{}, chat.ErrLocked
 	}
-	if err := u.enter(); err != nil {
+	if err := u.lock(); err != nil {
 		return [32]byte{}, err
 	}
 	defer u.mu.Unlock()

@@ -23,7 +23,7 @@ func (l *linkedDevices) DeviceKey() identity.PublicKey { return l.key }
 
 // Revocations returns the revocations that linked devices have signed in advance.
 func (l *linkedDevices) Revocations() (map[identity.DeviceID][]byte, error) {
-	if err := l.enter(); err != nil {
+	if err := l.lock(); err != nil {
 		return nil, err
 	}
 	defer l.mu.Unlock()
@@ -39,7 +39,7 @@ func (l *linkedDevices) revocations() map[identity.DeviceID][]byte {
 // AddRevocations stores more of them. Once there are many, those of devices that have ended go.
 func (l *linkedDevices) AddRevocations(more map[identity.DeviceID][]byte) error {
 	const many = 16
-	if err := l.enter(); err != nil {
+	if err := l.lock(); err != nil {
 		return err
 	}
 	defer l.mu.Unlock()

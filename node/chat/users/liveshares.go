@@ -48,7 +48,7 @@ func (ls *liveShares) SendLive(ctx context.Context, l chat.LiveShare, at chat.Lo
 // ShareLive begins a live share, in place of the one there may be with that
 // user. It is durable when this returns.
 func (ls *liveShares) ShareLive(ctx context.Context, d chat.LiveDraft) (chat.LiveShare, error) {
-	if err := ls.enter(); err != nil {
+	if err := ls.lock(); err != nil {
 		return chat.LiveShare{}, err
 	}
 	defer ls.mu.Unlock()
@@ -63,7 +63,7 @@ func (ls *liveShares) ShareLive(ctx context.Context, d chat.LiveDraft) (chat.Liv
 
 // LiveShares returns the shares that have not ended, by name.
 func (ls *liveShares) LiveShares(ctx context.Context) ([]chat.LiveShare, error) {
-	if err := ls.enter(); err != nil {
+	if err := ls.lock(); err != nil {
 		return nil, err
 	}
 	defer ls.mu.Unlock()
@@ -73,7 +73,7 @@ func (ls *liveShares) LiveShares(ctx context.Context) ([]chat.LiveShare, error) 
 // StopLive ends the share with a conversation, or all with the zero one, and says
 // how many there were. That their readers are to be told is durable with it.
 func (ls *liveShares) StopLive(ctx context.Context, to identity.Conversation) (int, error) {
-	if err := ls.enter(); err != nil {
+	if err := ls.lock(); err != nil {
 		return 0, err
 	}
 	defer ls.mu.Unlock()

@@ -11,7 +11,8 @@ import (
 	"outrider/node/chat/talk"
 )
 
-// Logbook returns what a reader's session knows beside the messages.
+// Logbook returns an archive user's records other than messages: read receipts, and gaps in the
+// archive.
 func Logbook(s *Session) chat.Logbook { return s.logbook }
 
 // logbook implements chat.Logbook.
@@ -23,7 +24,7 @@ type logbook struct {
 }
 
 func (l *logbook) Reads(context.Context) ([]chat.ArchiveEntry, error) {
-	if err := l.enter(); err != nil {
+	if err := l.lock(); err != nil {
 		return nil, err
 	}
 	defer l.mu.Unlock()
@@ -31,7 +32,7 @@ func (l *logbook) Reads(context.Context) ([]chat.ArchiveEntry, error) {
 }
 
 func (l *logbook) Done(ctx context.Context, ids []chat.MessageID) error {
-	if err := l.enter(); err != nil {
+	if err := l.lock(); err != nil {
 		return err
 	}
 	defer l.mu.Unlock()
@@ -39,7 +40,7 @@ func (l *logbook) Done(ctx context.Context, ids []chat.MessageID) error {
 }
 
 func (l *logbook) Gaps() ([]chat.ArchiveGap, []envelope.EpochID, error) {
-	if err := l.enter(); err != nil {
+	if err := l.lock(); err != nil {
 		return nil, nil, err
 	}
 	defer l.mu.Unlock()
@@ -48,7 +49,7 @@ func (l *logbook) Gaps() ([]chat.ArchiveGap, []envelope.EpochID, error) {
 }
 
 func (l *logbook) Reader(context.Context) (now, ever bool, err error) {
-	if err := l.enter(); err != nil {
+	if err := l.lock(); err != nil {
 		return false, false, err
 	}
 	defer l.mu.Unlock()

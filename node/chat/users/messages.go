@@ -31,7 +31,7 @@ func (ms *messages) underway(r *history.Record) bool {
 // CopyKey returns the key for a copy of a message's file that is kept outside chat. Once the
 // message has ended, the error wraps ErrGone or ErrNotFound and the key cannot be derived again.
 func (ms *messages) CopyKey(id chat.MessageID) ([32]byte, error) {
-	if err := ms.enter(); err != nil {
+	if err := ms.lock(); err != nil {
 		return [32]byte{}, err
 	}
 	defer ms.mu.Unlock()
@@ -40,7 +40,7 @@ func (ms *messages) CopyKey(id chat.MessageID) ([32]byte, error) {
 
 // act runs one action on one message.
 func (ms *messages) act(ctx context.Context, id chat.MessageID, do func(ctx context.Context, r *history.Record) error) (chat.Message, error) {
-	if err := ms.enter(); err != nil {
+	if err := ms.lock(); err != nil {
 		return chat.Message{}, err
 	}
 	defer ms.mu.Unlock()
@@ -106,7 +106,7 @@ func (ms *messages) Dismiss(ctx context.Context, id chat.MessageID) (chat.Messag
 // Without all leaves the error is ErrNotComplete, and File has the progress.
 // The caller closes the reader.
 func (ms *messages) OpenFile(ctx context.Context, id chat.MessageID) (chat.File, io.ReadCloser, error) {
-	if err := ms.enter(); err != nil {
+	if err := ms.lock(); err != nil {
 		return chat.File{}, nil, err
 	}
 	defer ms.mu.Unlock()

@@ -100,11 +100,12 @@ func (nt *notices) losses() (out []chat.Refused, err error) {
 // only replaced, all takes effect. Of any other, texts, files and single positions are shown as
 // unverified, on this device alone, and the rest is left.
 func (nt *notices) Release(ctx context.Context, from identity.UserID) (opened, left int, err error) {
-	if err := nt.enter(); err != nil {
+	if err := nt.lock(); err != nil {
 		return 0, 0, err
 	}
 	defer nt.mu.Unlock()
-	if opened, left = nt.inbox.Release(context.WithoutCancel(ctx), from); nt.hist.Closed() {
+	opened, left = nt.inbox.Release(context.WithoutCancel(ctx), from)
+	if nt.hist.Closed() {
 		return 0, 0, chat.ErrLocked
 	}
 	return opened, left, nil
@@ -113,7 +114,7 @@ func (nt *notices) Release(ctx context.Context, from identity.UserID) (opened, l
 // Archived lists who archives what this user says and is told, to be shown
 // before the next message.
 func (nt *notices) Archived(context.Context) ([]chat.Archived, error) {
-	if err := nt.enter(); err != nil {
+	if err := nt.lock(); err != nil {
 		return nil, err
 	}
 	defer nt.mu.Unlock()
@@ -136,7 +137,7 @@ func (nt *notices) Archived(context.Context) ([]chat.Archived, error) {
 // Refused lists what was not let in since the user unlocked, because of the
 // archive or of its sender's key, and what new keys or a restore have cost.
 func (nt *notices) Refused(context.Context) ([]chat.Refused, error) {
-	if err := nt.enter(); err != nil {
+	if err := nt.lock(); err != nil {
 		return nil, err
 	}
 	defer nt.mu.Unlock()

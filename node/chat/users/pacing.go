@@ -9,7 +9,7 @@ import (
 
 // withReceipts is the receipts.User of a session.
 func (s *Session) withReceipts(do func(*receipts.Receipts)) {
-	if s.enter() == nil {
+	if s.lock() == nil {
 		defer s.mu.Unlock()
 		do(s.parts.Receipts)
 	}
@@ -27,7 +27,9 @@ func sendReceipts(ctx context.Context, sessions []*Session) {
 
 // paceReceipts sends the receipts that are due if the channel has room for them.
 func (s *Service) paceReceipts(ctx context.Context) {
-	sessions, now, channel := s.unlocked(), s.cfg.Clock.Elapsed(), s.cfg.Channel()
+	sessions := s.unlocked()
+	now := s.cfg.Clock.Elapsed()
+	channel := s.cfg.Channel()
 	devices, urgent := 0, false
 	for _, u := range sessions {
 		u.withReceipts(func(rc *receipts.Receipts) {

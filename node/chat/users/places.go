@@ -14,16 +14,16 @@ import (
 )
 
 const (
-	placesPage = 100            // messages that are looked through at a time
-	placesAge  = 24 * time.Hour // for how long a position is a place
+	placesPage = 100            // messages read at a time
+	placesAge  = 24 * time.Hour // how long a position stays on the map
 	maxPlaces  = 200            // in one answer
 )
 
-// Places returns the positions of others that can be shown on a map, the newest
-// first: those of the last day, of live ones the newest. The first call looks
-// through the messages of a day, later ones read positions alone.
+// Places returns other users' positions from the last day for display on a map, newest first.
+// Of a live share it returns only the latest. The first call scans a day's messages; later
+// calls read only the positions.
 func (tl *timeline) Places(ctx context.Context) ([]chat.Message, error) {
-	if err := tl.enter(); err != nil {
+	if err := tl.lock(); err != nil {
 		return nil, err
 	}
 	defer tl.mu.Unlock()
@@ -56,8 +56,8 @@ func (tl *timeline) Places(ctx context.Context) ([]chat.Message, error) {
 	return out[:min(len(out), maxPlaces)], nil
 }
 
-// positions adds those of a conversation that another has sent since a time. Of
-// live ones only the newest of each device is kept in the first place.
+// positions adds to found the positions that others sent to a conversation, reading back as far
+// as since. Only the latest live position of each device is stored anyway.
 func (vw *views) positions(ctx context.Context, conv chat.ConversationID, since time.Time, found map[chat.MessageID]bool) error {
 	for before := uint64(math.MaxUint64); ctx.Err() == nil; {
 		rows, err := vw.lifetimes.Page(conv, before, placesPage)
@@ -65,7 +65,8 @@ func (vw *views) positions(ctx context.Context, conv chat.ConversationID, since 
 			return err
 		}
 		for _, r := range rows {
-			if before = r.Order; r.IsPosition() {
+			before = r.Order
+			if r.IsPosition() {
 				found[r.Msg] = true
 			}
 		}

@@ -20,7 +20,7 @@ type roomAccess struct {
 }
 
 func (ra *roomAccess) SecurityGroups(context.Context) ([]chat.SecurityGroup, error) {
-	if err := ra.enter(); err != nil {
+	if err := ra.lock(); err != nil {
 		return nil, err
 	}
 	defer ra.mu.Unlock()
@@ -28,7 +28,7 @@ func (ra *roomAccess) SecurityGroups(context.Context) ([]chat.SecurityGroup, err
 }
 
 func (ra *roomAccess) MakeLink(_ context.Context, c identity.Conversation, life time.Duration) (chat.RoomLink, error) {
-	if err := ra.enter(); err != nil {
+	if err := ra.lock(); err != nil {
 		return chat.RoomLink{}, err
 	}
 	defer ra.mu.Unlock()
@@ -54,7 +54,7 @@ func (ra *roomAccess) Refuse(ctx context.Context, c identity.Conversation, users
 }
 
 func (ra *roomAccess) Petition(_ context.Context, c identity.Conversation, owner identity.UserID) (string, error) {
-	if err := ra.enter(); err != nil {
+	if err := ra.lock(); err != nil {
 		return "", err
 	}
 	defer ra.mu.Unlock()
@@ -67,9 +67,9 @@ func (ra *roomAccess) Accept(ctx context.Context, text string) (chat.Room, error
 	})
 }
 
-// change does something to a room, sends what follows from it, and returns the room.
+// change runs do on a room, sends the messages that result, and returns the updated room.
 func (ra *roomAccess) change(ctx context.Context, do func(context.Context, *rooms.Rooms) (identity.Conversation, error)) (chat.Room, error) {
-	if err := ra.enter(); err != nil {
+	if err := ra.lock(); err != nil {
 		return chat.Room{}, err
 	}
 	defer ra.mu.Unlock()

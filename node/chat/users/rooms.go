@@ -21,9 +21,9 @@ type memberships struct {
 	fallback *fallback
 }
 
-// Rooms lists the user's groups and rooms, those too that the user has left.
+// Rooms lists the user's groups and rooms, including those that the user has left.
 func (mb *memberships) Rooms(context.Context) ([]chat.Room, error) {
-	if err := mb.enter(); err != nil {
+	if err := mb.lock(); err != nil {
 		return nil, err
 	}
 	defer mb.mu.Unlock()
@@ -32,16 +32,16 @@ func (mb *memberships) Rooms(context.Context) ([]chat.Room, error) {
 
 // Room returns a group or room with all its changes.
 func (mb *memberships) Room(_ context.Context, c identity.Conversation) (chat.Room, error) {
-	if err := mb.enter(); err != nil {
+	if err := mb.lock(); err != nil {
 		return chat.Room{}, err
 	}
 	defer mb.mu.Unlock()
 	return mb.rooms.Room(c)
 }
 
-// CreateRoom makes a group or room. When it returns, that is durable.
+// CreateRoom creates a group or room. The room is durable when it returns.
 func (mb *memberships) CreateRoom(ctx context.Context, d chat.RoomDraft) (chat.Room, error) {
-	if err := mb.enter(); err != nil {
+	if err := mb.lock(); err != nil {
 		return chat.Room{}, err
 	}
 	defer mb.mu.Unlock()
@@ -56,9 +56,9 @@ func (mb *memberships) CreateRoom(ctx context.Context, d chat.RoomDraft) (chat.R
 	return mb.roomChanged(ctx, c, d.Members)
 }
 
-// ChangeRoom changes members, roles or settings. When it returns, that is durable.
+// ChangeRoom changes members, roles or settings. The change is durable when it returns.
 func (mb *memberships) ChangeRoom(ctx context.Context, c identity.Conversation, change room.Change) (chat.Room, error) {
-	if err := mb.enter(); err != nil {
+	if err := mb.lock(); err != nil {
 		return chat.Room{}, err
 	}
 	defer mb.mu.Unlock()
@@ -70,6 +70,8 @@ func (mb *memberships) ChangeRoom(ctx context.Context, c identity.Conversation, 
 	return mb.roomChanged(ctx, c, added)
 }
 
+// roomChanged completes a change to a room and returns the room. Added users whose release
+// predates rooms are told in a direct text.
 func (mb *memberships) roomChanged(ctx context.Context, c identity.Conversation, added []identity.UserID) (chat.Room, error) {
 	for _, u := range added {
 		if !mb.hist.Closed() && mb.rooms.Old(u) {

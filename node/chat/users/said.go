@@ -13,11 +13,13 @@ import (
 	"outrider/node/chat/internal/chat"
 )
 
-// view makes what a user sees of a record.
+// view converts a stored row to the message that clients see, with its edits, reactions and flags.
 func (vw *views) view(r *history.Record) chat.Message {
-	m := vw.bare(r)
+	m := vw.baseView(r)
 	m.Synced = r.Synced
-	m.Ask, m.Again, m.Answers = r.Talk.Ask, r.Again(), vw.answers(r, m)
+	m.Ask = r.Talk.Ask
+	m.Again = r.Again()
+	m.Answers = vw.answers(r, m)
 	m.Muted = !r.Out && !r.Loud && r.Prec < bundle.Immediate && vw.marks.Is(content.MarkMute, r.To())
 	if !vw.readable(r) {
 		return m
@@ -31,7 +33,7 @@ func (vw *views) view(r *history.Record) chat.Message {
 		m.Mentions = append(m.Mentions, vw.people.Person(u))
 	}
 	if e := r.Talk.Edit; e != nil {
-		m.Edited, m.EditPending = vw.since(m, e.AtMS), vw.editPending(r)
+		m.Edited, m.EditPending = vw.clampRemarkTime(m, e.AtMS), vw.editPending(r)
 	}
 	if r.Talk.Reply != nil {
 		m.Quote = vw.quote(r)
@@ -39,32 +41,37 @@ func (vw *views) view(r *history.Record) chat.Message {
 	return m
 }
 
+// readable reports whether a row's content exists, has not expired, and is not in doubt after a
+// restore.
 func (vw *views) readable(r *history.Record) bool {
 	return !r.Gone && vw.lifetimes.Ending(r) == delivery.EndsLater && !vw.board.Doubts(r)
 }
 
-// since believes somebody's clock about what followed a message.
-func (vw *views) since(m chat.Message, ms int64) time.Time {
+// clampRemarkTime limits another device's timestamp of an edit or acknowledgement to between
+// m's send time and now.
+func (vw *views) clampRemarkTime(m chat.Message, ms int64) time.Time {
 	return time.UnixMilli(max(min(ms, vw.NowMS()), m.Sent.UnixMilli()))
 }
 
-// quote looks the original up each time, so that nothing of it outlives its row.
+// quote returns the excerpt of the message that r replies to. It reads the original each time,
+// so that no copy of its text outlives it.
 func (vw *views) quote(r *history.Record) *chat.Quote {
-	of, _ := vw.hist.Named(nil, *r.Talk.Reply) // one that cannot be read is gone
+	of, _ := vw.hist.Named(nil, *r.Talk.Reply) // an unreadable original counts as gone
 	if of == nil || of.To() != r.To() || vw.lifetimes.Over(of) {
 		return &chat.Quote{Gone: true}
 	}
-	m := vw.bare(of)
+	m := vw.baseView(of)
 	q := &chat.Quote{ID: m.ID, From: m.From, Type: m.Type, Gone: !vw.readable(of), Expires: m.Expires}
 	if m.File != nil {
 		m.Text = m.File.Name
 	}
 	if m.Unread && m.BurnAfter > 0 {
-		return q // it would be read and not burn
+		return q // quoting would reveal it without starting the burn timer
 	}
 	n := 0
 	for at := range m.Text {
-		if n++; n > chat.MaxQuote {
+		n++
+		if n > chat.MaxQuote {
 			m.Text = m.Text[:at] + "…"
 			break
 		}
@@ -81,7 +88,7 @@ func (vw *views) editPending(r *history.Record) bool {
 	return err == nil && !e.Gone && e.Fail != history.FailOutside && (!e.AllGot() || len(e.Talk.Old) > 0)
 }
 
-// reactions are in one order everywhere: the most frequent first.
+// reactions groups a message's reactions, the most frequent first, in the same order on every device.
 func (vw *views) reactions(r *history.Record) (out []chat.Reaction) {
 	for _, s := range r.Talk.Reactions {
 		if s.Text == "" {
@@ -89,7 +96,8 @@ func (vw *views) reactions(r *history.Record) (out []chat.Reaction) {
 		}
 		i := slices.IndexFunc(out, func(o chat.Reaction) bool { return o.Sign == s.Text })
 		if i < 0 {
-			i, out = len(out), append(out, chat.Reaction{Sign: s.Text})
+			i = len(out)
+			out = append(out, chat.Reaction{Sign: s.Text})
 		}
 		out[i].By = append(out[i].By, vw.people.Person(s.By))
 	}
@@ -97,7 +105,7 @@ func (vw *views) reactions(r *history.Record) (out []chat.Reaction) {
 	return out
 }
 
-// answers lists who is asked, those first who have not answered.
+// answers lists the users asked to acknowledge r, starting with those who have not.
 func (vw *views) answers(r *history.Record, m chat.Message) (out []chat.Answer) {
 	if !r.Talk.Ask || r.State == chat.StateRecalled {
 		return nil
@@ -106,18 +114,18 @@ func (vw *views) answers(r *history.Record, m chat.Message) (out []chat.Answer) 
 	if r.Out {
 		asked = vw.remarks.Readers(r)
 	}
-	acks, _ := vw.remarks.Acks(r) // what cannot be read is no answer
+	acks, _ := vw.remarks.Acks(r) // unreadable acknowledgements count as missing
 	for _, u := range asked {
 		a := chat.Answer{Person: vw.people.Person(u)}
 		if i, found := history.SaidBy(acks, u); found && (r.Out || vw.remarks.FailedAck(r) == nil) {
-			a.At = vw.since(m, acks[i].AtMS)
+			a.At = vw.clampRemarkTime(m, acks[i].AtMS)
 		} else if r.Out {
 			a.Old = vw.remarks.Old(u, content.TypeAck)
 		}
 		out = append(out, a)
 	}
 	slices.SortFunc(out, func(a, b chat.Answer) int {
-		return cmp.Or(cmp.Compare(value(!a.At.IsZero()), value(!b.At.IsZero())), cmp.Compare(a.Name, b.Name), a.ID.Compare(b.ID))
+		return cmp.Or(cmp.Compare(markValue(!a.At.IsZero()), markValue(!b.At.IsZero())), cmp.Compare(a.Name, b.Name), a.ID.Compare(b.ID))
 	})
 	return out
 }

@@ -41,7 +41,7 @@ type sender struct {
 
 // post locks, sends and shows a new message.
 func (sn *sender) post(ctx context.Context, a delivery.Address, by delivery.Act, fill func(r *history.Record, t *history.Tx) error) (chat.Message, error) {
-	if err := sn.enter(); err != nil {
+	if err := sn.lock(); err != nil {
 		return chat.Message{}, err
 	}
 	defer sn.mu.Unlock()
@@ -72,7 +72,7 @@ func (sn *sender) Send(ctx context.Context, d chat.Draft) (chat.Message, error) 
 	to := delivery.Address{To: d.To, Prec: d.Precedence, Ttl: d.TTL}
 	what := [][]byte{[]byte(d.Text), history.Uint64Bytes(uint64(d.Burn))}
 	if d.Ask || !d.ReplyTo.IsZero() { // without these the act is the same as before there were any
-		what = append(what, d.ReplyTo[:], history.Uint32Bytes(value(d.Ask)))
+		what = append(what, d.ReplyTo[:], history.Uint32Bytes(markValue(d.Ask)))
 	}
 	a, err := delivery.NewAct(d.Once, chat.TypeText, to, what...)
 	if err != nil {
@@ -141,7 +141,7 @@ func (sn *sender) postFile(ctx context.Context, d chat.FileDraft, a delivery.Add
 	file := sn.changes.Prepare(ctx, d, body, root)
 	by, err := act()
 	if err == nil {
-		err = steerFirst(ctx, sn.Cfg.Agent, file, d.Rule)
+		err = setInitialSchedule(ctx, sn.Cfg.Agent, file, d.Rule)
 	}
 	var m chat.Message
 	if err == nil {
@@ -149,7 +149,9 @@ func (sn *sender) postFile(ctx context.Context, d chat.FileDraft, a delivery.Add
 			if err := sn.rules.MayShare(chat.TypeFile); err != nil {
 				return err // the policy came while the file was read
 			}
-			r.Type, r.Burn, r.File = chat.TypeFile, int64(d.Burn/time.Second), file
+			r.Type = chat.TypeFile
+			r.Burn = int64(d.Burn / time.Second)
+			r.File = file
 			sn.changes.Keep(t, r)
 			sn.files.PinOp(t, r)
 			return nil
@@ -165,7 +167,7 @@ func (sn *sender) postFile(ctx context.Context, d chat.FileDraft, a delivery.Add
 // mayPost checks an address before anything is read, and tells whether the
 // act was done before.
 func (sn *sender) mayPost(a delivery.Address, once string) (known bool, err error) {
-	if err := sn.enter(); err != nil {
+	if err := sn.lock(); err != nil {
 		return false, err
 	}
 	defer sn.mu.Unlock()
@@ -203,7 +205,7 @@ func (sn *sender) repeatFile(ctx context.Context, d chat.FileDraft, a delivery.A
 // SendCall tells a user one step of a call. It leaves no row: a step that does
 // not arrive within a minute is as good as never said.
 func (sn *sender) SendCall(ctx context.Context, to identity.UserID, c chat.CallSignal) error {
-	if err := sn.enter(); err != nil {
+	if err := sn.lock(); err != nil {
 		return err
 	}
 	defer sn.mu.Unlock()
@@ -252,7 +254,9 @@ func (sn *sender) PositionInterval() time.Duration {
 
 // fillText makes a new row the text of a draft.
 func (sn *sender) fillText(r *history.Record, d chat.Draft) error {
-	r.Type, r.Text, r.Burn = chat.TypeText, d.Text, int64(d.Burn/time.Second)
+	r.Type = chat.TypeText
+	r.Text = d.Text
+	r.Burn = int64(d.Burn / time.Second)
 	r.Talk = history.Talk{Ask: d.Ask, ClientID: append([]byte(nil), d.ClientID...)}
 	if !d.Relayed {
 		r.Talk.Mentions, r.Talk.Public = sn.remarks.Mentions(d.To, d.Text), r.Burn == 0 && rooms.IsPublic(sn.views.rooms, d.To)

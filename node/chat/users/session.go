@@ -1,5 +1,8 @@
-// Package users serves the users of a node: it logs them in, dispatches the mesh agent's
-// events to them, and handles their requests. Unlocking a user gives a Session.
+// Package users serves the users of a node: it logs them in, dispatches the mesh agent's events
+// to them, and handles their requests.
+//
+// Start with [Service], of which a node has one. Unlocking a user gives a [Session], which
+// offers that user's operations under one lock.
 package users
 
 import (
@@ -43,19 +46,19 @@ type Session struct {
 	typing       *typing
 	caller       Caller
 
-	parts   delivery.Parts
-	views   *views
-	index   *index
-	pins    *delivery.Pins
-	banner  *banner
-	tickets ticks
+	parts    delivery.Parts
+	views    *views
+	index    *index
+	pins     *delivery.Pins
+	banner   *banner
+	schedule schedule
 }
 
-// ticks is when periodic work was done last, by Elapsed.
-type ticks struct {
-	minute, hour time.Duration
+// schedule records when a session's periodic work last ran or is next due, by Clock.Elapsed.
+type schedule struct {
+	minute, hour time.Duration // last run of the work done each minute and each hour
 	regroup      backoff
-	drawers      time.Duration // not before this
+	drawers      time.Duration // earliest next upkeep of the saved files
 }
 
 // open makes the session of a user whose keystore was opened.
@@ -115,8 +118,8 @@ func (s *Session) load(ctx context.Context, keys chat.Keys, tagKeys func() [][32
 		s.unlessFull(s.parts.LostRows.Open()), s.unlessFull(s.parts.Epochs.Watch(ctx)))
 }
 
-// unlessFull drops an error that only says that the disk is full, after work that is
-// done again: it keeps nobody from reading.
+// unlessFull logs and drops a disk-full error. It is for work that is repeated later, so that a
+// full disk does not prevent login.
 func (s *Session) unlessFull(err error) error {
 	if errors.Is(err, chat.ErrFull) {
 		s.Cfg.Log.Warn("chat: some tidying waits for space on the disk", "err", err)
@@ -132,16 +135,15 @@ func (s *Session) close() {
 	s.parts.Hist.Shut()
 }
 
-// resume goes on with what was begun before the last lock or crash: sends what
-// is still queued, learns what happened meanwhile, and lets everything that
-// waited at the node be delivered.
+// resume continues the work that the last lock or crash interrupted. It sends queued messages,
+// updates their delivery states, and has the bundles that waited at the node delivered.
 func (s *Session) resume(ctx context.Context) {
-	if s.enter() != nil {
+	if s.lock() != nil {
 		return
 	}
 	defer s.mu.Unlock()
 	s.parts.Progress.Regrouped = true
-	s.each(ctx, s.meetPeople, s.parts.Epochs.PublishPrekeys, s.parts.Epochs.ResumeStart, s.parts.Inbox.SweepPurges, s.parts.Rooms.Look, s.parts.Marks.Resume, s.parts.Progress.JudgeOutgoing)
+	s.runSteps(ctx, s.meetPeople, s.parts.Epochs.PublishPrekeys, s.parts.Epochs.ResumeStart, s.parts.Inbox.SweepPurges, s.parts.Rooms.Look, s.parts.Marks.Resume, s.parts.Progress.JudgeOutgoing)
 	s.parts.FileWaits.Resume()
 	for id := range s.parts.Undelivered.Ids {
 		if s.parts.Hist.Closed() || ctx.Err() != nil {
@@ -149,15 +151,15 @@ func (s *Session) resume(ctx context.Context) {
 		}
 		s.parts.Progress.ResumeOne(ctx, id)
 	}
-	s.each(ctx, s.parts.Shares.TellEnds, s.parts.Inbox.Free, func(context.Context) { // the policy may have changed meanwhile
+	s.runSteps(ctx, s.parts.Shares.TellEnds, s.parts.Inbox.Free, func(context.Context) { // the policy may have changed meanwhile
 		s.parts.Epochs.Redeliver()
 		s.banner.refresh()
 	})
 }
 
-// each does one thing after the other, as long as the keys are here: any of them may
-// find that the vault has failed.
-func (s *Session) each(ctx context.Context, do ...func(context.Context)) {
+// runSteps runs the steps in order. It stops once the session is closed, which any step can
+// cause by finding that the vault has failed.
+func (s *Session) runSteps(ctx context.Context, do ...func(context.Context)) {
 	for _, step := range do {
 		if s.parts.Hist.Closed() {
 			return
@@ -166,29 +168,30 @@ func (s *Session) each(ctx context.Context, do ...func(context.Context)) {
 	}
 }
 
-// tick does what is due.
+// tick runs the periodic work that is due.
 func (s *Session) tick(ctx context.Context) {
-	if s.enter() != nil {
+	if s.lock() != nil {
 		return
 	}
 	defer s.mu.Unlock()
 	s.parts.Stamps.Look()
-	s.each(ctx, s.parts.Epochs.FollowRadio, s.parts.FileWaits.Review, s.followUp)
+	s.runSteps(ctx, s.parts.Epochs.FollowRadio, s.parts.FileWaits.Review, s.followUp)
 	now := s.Cfg.Clock.Elapsed()
-	if !s.parts.Hist.Closed() && now-s.tickets.minute >= time.Minute {
-		s.tickets.minute = now
-		s.minute(ctx)
+	if !s.parts.Hist.Closed() && now-s.schedule.minute >= time.Minute {
+		s.schedule.minute = now
+		s.everyMinute(ctx)
 	}
-	if !s.parts.Hist.Closed() && now-s.tickets.hour >= time.Hour {
-		if s.tickets.hour > 0 { // the first time resume has just done it
+	if !s.parts.Hist.Closed() && now-s.schedule.hour >= time.Hour {
+		if s.schedule.hour > 0 { // on the first tick, resume has just done this
 			s.parts.Epochs.PublishPrekeys(ctx)
 			s.parts.Progress.Ripen()
 		}
-		s.tickets.hour = now
+		s.schedule.hour = now
 	}
 }
 
-func (s *Session) minute(ctx context.Context) {
+// everyMinute erases expired data and retries pending work.
+func (s *Session) everyMinute(ctx context.Context) {
 	if err := s.parts.Lifetimes.Sweep(ctx, false); err != nil && !history.Quiet(err) {
 		s.Cfg.Log.Warn("chat: sweep", "err", err)
 	}
@@ -209,24 +212,24 @@ func (s *Session) minute(ctx context.Context) {
 	if err := errors.Join(s.parts.Epochs.Watch(ctx), s.parts.Epochs.ForgetEpochs(), s.parts.Recalls.ForgetRecalls(), s.parts.Presence.Forget(), s.parts.Lifetimes.ForgetEnded(ctx), s.parts.Queue.ForgetCopies(ctx)); err != nil && !history.Quiet(err) {
 		s.Cfg.Log.Warn("chat: tidy up", "err", err)
 	}
-	s.each(ctx, s.parts.Epochs.ResumeStart, s.parts.Rooms.Minute, s.parts.Inbox.RetryPending, s.parts.Rooms.Ask, s.parts.Progress.ResumeUnsent, s.parts.Shares.TellEnds, s.parts.Marks.TellOwed, s.parts.Changes.Ask)
+	s.runSteps(ctx, s.parts.Epochs.ResumeStart, s.parts.Rooms.Minute, s.parts.Inbox.RetryPending, s.parts.Rooms.Ask, s.parts.Progress.ResumeUnsent, s.parts.Shares.TellEnds, s.parts.Marks.TellOwed, s.parts.Changes.Ask)
 }
 
-// rosterChanged sends what waited for keys and opens what waited for
+// rosterChanged sends the messages that waited for keys, and opens the bundles that waited for
 // certificates.
 func (s *Session) rosterChanged(ctx context.Context) {
-	if s.enter() != nil {
+	if s.lock() != nil {
 		return
 	}
 	defer s.mu.Unlock()
 	s.parts.Progress.Regrouped = true
-	s.each(ctx, s.parts.Rooms.Look, s.parts.Progress.JudgeOutgoing, s.parts.Epochs.ShowAgain, s.parts.Progress.ResumeUnsent, s.meetPeople, s.parts.Inbox.RetryPending)
+	s.runSteps(ctx, s.parts.Rooms.Look, s.parts.Progress.JudgeOutgoing, s.parts.Epochs.ShowAgain, s.parts.Progress.ResumeUnsent, s.meetPeople, s.parts.Inbox.RetryPending)
 	s.parts.Screens.Tell(chat.Update{Kind: chat.UpdateContact})
 }
 
-// handle acts on what the agent tells about our own bundles and about blobs.
+// handle applies an event from the mesh agent about a bundle that this user sent, or about a blob.
 func (s *Session) handle(ctx context.Context, ev any) {
-	if s.enter() != nil {
+	if s.lock() != nil {
 		return
 	}
 	defer s.mu.Unlock()
@@ -237,7 +240,7 @@ func (s *Session) handle(ctx context.Context, ev any) {
 	case chat.Purged:
 		err = s.parts.Progress.Purged(ctx, ev)
 	case chat.Expired:
-		s.parts.Epochs.ConfirmWrap(ev.ID) // messages expire by our own records
+		s.parts.Epochs.ConfirmWrap(ev.ID) // messages expire by their rows, not by this event
 	case chat.Damaged:
 		err = s.parts.Progress.Damaged(ctx, ev)
 	case chat.BlobProgress:
@@ -252,14 +255,14 @@ func (s *Session) handle(ctx context.Context, ev any) {
 
 // receive opens a batch of arrived bundles.
 func (s *Session) receive(ctx context.Context, batch []chat.Arrived) {
-	if s.enter() != nil {
+	if s.lock() != nil {
 		return
 	}
 	defer s.mu.Unlock()
 	s.parts.Inbox.OpenBatch(ctx, batch)
 }
 
-// regroup does what is due after devices may have come or gone.
+// regroup checks for restored devices and stranded messages, if the set of devices may have changed.
 func (s *Session) regroup(ctx context.Context) {
 	if !s.parts.Progress.Regrouped {
 		return
@@ -271,9 +274,8 @@ func (s *Session) regroup(ctx context.Context) {
 	}
 }
 
-// meetPeople takes the keys of people who were never seen before for theirs, and
-// looks for devices that were restored. What cannot be written now is met again
-// with the next change.
+// meetPeople records the keys of users seen for the first time (trust on first use), and checks
+// for restored devices. If that cannot be stored now, it is repeated at the next roster change.
 func (s *Session) meetPeople(ctx context.Context) {
 	if err := s.parts.People.MeetNew(ctx); err != nil && !history.Quiet(err) {
 		s.Cfg.Log.Warn("chat: cannot record people's keys", "err", err)
@@ -283,12 +285,11 @@ func (s *Session) meetPeople(ctx context.Context) {
 	}
 }
 
-// archiveChanged takes in a new policy. It never applies backwards: what was
-// written before this device knew of a reader is sent to nobody more by
-// itself. What others would refuse now is shown as failed, and trying again
-// seals it with the reader.
+// archiveChanged applies a change of the archive users. It is not retroactive: earlier messages
+// are never sent to a new archive user automatically. Undelivered messages that recipients
+// would now refuse are marked as failed, and retrying one encrypts it for the archive user too.
 func (s *Session) archiveChanged(ctx context.Context) {
-	if s.enter() != nil {
+	if s.lock() != nil {
 		return
 	}
 	defer s.mu.Unlock()
@@ -304,18 +305,17 @@ func (s *Session) archiveChanged(ctx context.Context) {
 		return
 	}
 	s.parts.Screens.Tell(chat.Update{Kind: chat.UpdateArchive})
-	s.each(ctx, s.parts.Progress.FailUnarchived, s.parts.Inbox.RetryPending, s.parts.Progress.ResumeUnsent, s.parts.Marks.TellOwed)
+	s.runSteps(ctx, s.parts.Progress.FailUnarchived, s.parts.Inbox.RetryPending, s.parts.Progress.ResumeUnsent, s.parts.Marks.TellOwed)
 }
 
-// policyChanged does what a new policy makes possible, and tells the screens
-// to look again.
+// policyChanged releases the messages that a new policy allows, and tells the clients to reload.
 func (s *Session) policyChanged(ctx context.Context) {
-	if s.enter() != nil {
+	if s.lock() != nil {
 		return
 	}
 	defer s.mu.Unlock()
 	s.parts.Drawers.PolicyChanged()
-	s.each(ctx, s.parts.Rooms.Look, s.parts.Inbox.FollowRooms, s.parts.Inbox.Free)
+	s.runSteps(ctx, s.parts.Rooms.Look, s.parts.Inbox.FollowRooms, s.parts.Inbox.Free)
 	if s.parts.Hist.Closed() {
 		return
 	}
@@ -323,14 +323,14 @@ func (s *Session) policyChanged(ctx context.Context) {
 	if s.parts.Hist.Closed() {
 		return
 	}
-	for _, id := range s.pins.All() { // files that were not looked at while they were withheld
+	for _, id := range s.pins.All() { // files are not checked while they are withheld
 		s.parts.Files.CheckFile(id)
 	}
 	s.parts.Screens.Tell(chat.Update{Kind: chat.UpdatePolicy})
 }
 
 func (s *Session) setTagKeys(ctx context.Context, keys [][32]byte) {
-	if s.enter() != nil {
+	if s.lock() != nil {
 		return
 	}
 	defer s.mu.Unlock()

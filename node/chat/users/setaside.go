@@ -12,14 +12,14 @@ import (
 	"outrider/node/chat/internal/chat"
 )
 
-// asideBatch bounds what one commit moves: a row has up to 32 KiB, a bundle
-// that was never handed over up to 64 KiB.
+// asideBatch limits how many values one commit moves. A row has up to 32 KiB, and an
+// unsubmitted bundle up to 64 KiB.
 const asideBatch = 64
 
-// setAside moves what a user's old keys sealed out of the way of the new
-// ones, before these see any of it: they would take it for rubbish. It stays
-// on the disk, under a name of its own, as sealed as it was. A crash in
-// between leaves the rest to the next unlocking.
+// setAside runs after a user's keys were replaced. It moves the content encrypted under the old
+// keys to a separate ID (chat.AsideID), where it stays encrypted. This must happen before the
+// new session loads, which would delete that content as unreadable. After a crash, the next
+// unlock moves the rest.
 func (s *Service) setAside(ctx context.Context, user identity.UserID) error {
 	if s.cfg.Outgrown == nil {
 		return nil
@@ -69,14 +69,14 @@ func (s *Service) moveValues(ctx context.Context, user, aside identity.UserID) e
 	return s.move(ctx, string(user[:]), func(p chat.Pair) ([]chat.Op, error) { return rename(p, aside), nil })
 }
 
-// rename gives a value of BucketChat to another user.
+// rename returns the operations that move a value of BucketChat to another user ID.
 func rename(p chat.Pair, to identity.UserID) []chat.Op {
 	key := string(to[:]) + p.Key[len(to):]
 	return []chat.Op{chat.PutKV{Bucket: history.BucketChat, Key: key, Value: slices.Clone(p.Value)}, chat.DeleteKV{Bucket: history.BucketChat, Key: p.Key}}
 }
 
-// move commits what each makes of the values below prefix, batch by batch,
-// until none is left there.
+// move calls each for every value under prefix and commits the returned operations in batches.
+// The operations must remove the value: move repeats until none is left.
 func (s *Service) move(ctx context.Context, prefix string, each func(chat.Pair) ([]chat.Op, error)) error {
 	for {
 		var ops []chat.Op
@@ -90,7 +90,8 @@ func (s *Service) move(ctx context.Context, prefix string, each func(chat.Pair) 
 				return err
 			}
 			ops = append(ops, more...)
-			if n++; n == asideBatch {
+			n++
+			if n == asideBatch {
 				break
 			}
 		}
@@ -105,7 +106,7 @@ func (s *Service) move(ctx context.Context, prefix string, each func(chat.Pair) 
 	}
 }
 
-// unwatch forgets the tags of keys that nobody can open mail for any more.
+// unwatch stops watching the tags of a user's old keys, whose bundles can no longer be decrypted.
 func (s *Service) unwatch(ctx context.Context, user identity.UserID) error {
 	var tags []identity.Tag
 	var ops []chat.Op

@@ -31,8 +31,8 @@ func (f *finder) Read(ctx context.Context, c identity.Conversation, ids []chat.M
 	})
 }
 
-// unread tells whether a message can be read, and was not.
-func (f *finder) unread(r *history.Record) bool { return !r.Out && !r.Read && f.open(r) }
+// unread reports whether r is a received message that is visible and not yet read.
+func (f *finder) unread(r *history.Record) bool { return !r.Out && !r.Read && f.contentVisible(r) }
 
 func (f *finder) Skip(ctx context.Context, c identity.Conversation, upTo chat.MessageID) error {
 	conv, err := f.convOf(ctx, c)
@@ -50,7 +50,7 @@ func (f *finder) Skip(ctx context.Context, c identity.Conversation, upTo chat.Me
 	if err != nil {
 		return err
 	}
-	ctx = context.WithoutCancel(ctx) // screens hear of it only at the end
+	ctx = context.WithoutCancel(ctx) // clients are notified only at the end
 	err = f.eachRow(ctx, ids, func(rows []*history.Record) error {
 		rows = slices.DeleteFunc(rows, func(r *history.Record) bool { return r.Burn > 0 || !f.unread(r) })
 		return f.change(ctx, rows, func(t *history.Tx, r *history.Record) {
@@ -61,8 +61,8 @@ func (f *finder) Skip(ctx context.Context, c identity.Conversation, upTo chat.Me
 	return f.finish(ctx, chat.Update{Kind: chat.UpdateRead, Room: c, UpTo: upTo}, err)
 }
 
-// finish ends a change of a whole conversation: the user has dealt with it, and screens are told once.
-// After an error they are only told to look again.
+// finish ends a bulk change of a conversation. It clears the conversation's unread mark and
+// sends clients the one update u. After an error it only tells them to reload.
 func (f *finder) finish(ctx context.Context, u chat.Update, failed error) error {
 	return f.step(ctx, func() error {
 		if failed != nil {
@@ -84,7 +84,7 @@ func (f *finder) Empty(ctx context.Context, c identity.Conversation) (removed, k
 	if err != nil {
 		return 0, 0, err
 	}
-	slices.Reverse(ids) // the index gives up its end at no cost
+	slices.Reverse(ids) // removing from the end of the index is cheap
 	ctx = context.WithoutCancel(ctx)
 	err = f.eachRow(ctx, ids, func(rows []*history.Record) error {
 		all := len(rows)
@@ -99,8 +99,8 @@ func (f *finder) Empty(ctx context.Context, c identity.Conversation) (removed, k
 	return removed, kept, f.finish(ctx, chat.Update{Kind: chat.UpdateMarks, Room: c, Emptied: true}, err)
 }
 
-// change does something to each of some rows, in few commits. Each is one commit of the store too,
-// so that rows and the count of unread ones stay in step whenever the power goes.
+// change applies do to each row, in few transactions. Each transaction fits in one store
+// commit, so that the rows and the unread count stay consistent after a power cut.
 func (f *finder) change(ctx context.Context, rows []*history.Record, do func(*history.Tx, *history.Record)) error {
 	h := f.hist
 	for len(rows) > 0 {
@@ -116,7 +116,7 @@ func (f *finder) change(ctx context.Context, rows []*history.Record, do func(*hi
 	return nil
 }
 
-// halfEmpty tells whether a tx would fit into one commit twice.
+// halfEmpty reports whether t uses at most half of one store commit.
 func halfEmpty(t *history.Tx) bool {
 	for first := range history.Commits(slices.Concat(t.Ops, t.Ops)) {
 		return len(first) == 2*len(t.Ops)
@@ -124,7 +124,7 @@ func halfEmpty(t *history.Tx) bool {
 	return true
 }
 
-// lastPuts drops values that a later op writes again.
+// lastPuts removes each PutKV whose key a later one overwrites.
 func lastPuts(ops []chat.Op) []chat.Op {
 	last := map[string]int{}
 	for i, op := range ops {

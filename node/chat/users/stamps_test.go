@@ -89,7 +89,7 @@ func TestMalformedContentIsNotAcknowledged(t *testing.T) {
 		p.settle()
 		bad := p.da.text(p.bob, "good")
 		s := p.da.session()
-		if err := s.enter(); err != nil {
+		if err := s.lock(); err != nil {
 			t.Fatal(err)
 		}
 		r := must(s.parts.Hist.Get(bad.ID))
@@ -165,7 +165,7 @@ func TestStampsOfAnEarlierVersion(t *testing.T) {
 		p.rest(time.Hour)
 		for d, id := range map[*device]chat.MessageID{p.da: sent.ID, p.db: p.db.with(p.alice)[0].ID} {
 			s := d.session()
-			if err := s.enter(); err != nil {
+			if err := s.lock(); err != nil {
 				t.Fatal(err)
 			}
 			r, err := s.parts.Hist.Get(id)

@@ -5,9 +5,9 @@ import (
 	"slices"
 )
 
-// SetTagKeys replaces the tag keys of the network's generations, newest first:
-// open sessions watch the tags that follow at once, the others when they are
-// opened.
+// SetTagKeys replaces the keys from which routing tags are derived: one per generation of the
+// network secret, newest first. Open sessions watch the resulting tags at once, and others when
+// they are opened.
 func (s *Service) SetTagKeys(ctx context.Context, keys [][32]byte) {
 	s.mu.Lock()
 	s.cfg.TagKeys = slices.Clone(keys)

@@ -15,7 +15,7 @@ import (
 	"outrider/node/chat/talk"
 )
 
-// Talk returns what the user does with messages and conversations that exist.
+// Talk returns the user's operations on existing messages and conversations.
 func (s *Session) Talk() chat.Talk { return s.talk }
 
 // talkParts combines the parts that chat.Talk names.
@@ -34,6 +34,7 @@ func (t *talkParts) Items() chat.Items         { return t.items }
 func (t *talkParts) Drawers() chat.Drawers     { return t.saved }
 func (t *talkParts) Transfers() chat.Transfers { return t.transfers }
 
+// notNow returns an ErrState with a text for the user.
 func notNow(text string) error { return &chat.Plain{Text: text, Is: chat.ErrState} }
 
 var errEnded = notNow("that message has expired, was erased after reading, or was recalled")
@@ -45,8 +46,9 @@ func checkText(text string) error {
 	return nil
 }
 
-// beside is the address of what is sent about a message, and ends with it.
-func (b base) beside(of *history.Record, to identity.Conversation, p bundle.Precedence) delivery.Address {
+// remarkAddress returns the address for a remark (edit, reaction or acknowledgement) about the
+// message of. The remark expires with that message.
+func (b base) remarkAddress(of *history.Record, to identity.Conversation, p bundle.Precedence) delivery.Address {
 	return delivery.Address{To: to, Prec: p, Ttl: max(of.Left(b.Elapsed()), chat.MinTTL)}
 }
 
@@ -63,14 +65,18 @@ type responder struct {
 	messages      *messages
 }
 
-// remark sends the type, text and timers of say. The message changes only when that
-// is durable; after a crash in between the next login catches up.
-func (rp *responder) remark(ctx context.Context, a delivery.Address, of *history.Record, say history.Record) error {
-	if say.Type != chat.TypeAck && rp.remarks.OldArchive(history.RemarkKinds[say.Type]) {
+// remark sends a remark with the type, text and timers of draft, and then applies it to the
+// message of. After a crash between the two steps, the next login applies it.
+func (rp *responder) remark(ctx context.Context, a delivery.Address, of *history.Record, draft history.Record) error {
+	if draft.Type != chat.TypeAck && rp.remarks.OldArchive(history.RemarkKinds[draft.Type]) {
 		return notNow("the archive's node needs an update before it can record that; nothing was sent")
 	}
 	r, _, err := rp.outbox.Send(ctx, a, delivery.Act{}, func(r *history.Record, _ *history.Tx) error {
-		r.Type, r.Text, r.Talk, r.Burn, r.Ends = say.Type, say.Text, say.Talk, say.Burn, min(r.Ends, of.Ends)
+		r.Type = draft.Type
+		r.Text = draft.Text
+		r.Talk = draft.Talk
+		r.Burn = draft.Burn
+		r.Ends = min(r.Ends, of.Ends)
 		return nil
 	})
 	if err != nil || !rp.remarks.Fold(of, r) {
@@ -103,7 +109,7 @@ func (rp *responder) Edit(ctx context.Context, id chat.MessageID, text string) (
 		if r.Talk.Edit != nil {
 			say.Talk.Turn = talk.NextTurn(r.Talk.Edit.Turn)
 		}
-		if err := rp.remark(ctx, rp.beside(r, r.To(), r.Prec), r, say); err != nil {
+		if err := rp.remark(ctx, rp.remarkAddress(r, r.To(), r.Prec), r, say); err != nil {
 			return err
 		}
 		line := "Correction of " + rp.fallback.which(r) + ": " + text
@@ -128,7 +134,7 @@ func (rp *responder) React(ctx context.Context, id chat.MessageID, sign string) 
 			return err
 		}
 		say := history.Record{Type: chat.TypeReaction, Text: sign, Talk: history.Talk{About: new(r.Name()), Turn: talk.NextTurn(old.Turn)}}
-		return rp.remark(ctx, rp.beside(r, r.To(), bundle.Routine), r, say)
+		return rp.remark(ctx, rp.remarkAddress(r, r.To(), bundle.Routine), r, say)
 	})
 }
 
@@ -137,7 +143,7 @@ func (rp *responder) Acknowledge(ctx context.Context, id chat.MessageID) (chat.M
 		switch st := rp.lifetimes.StateOf(r); {
 		case r.Out || !r.Talk.Ask || r.Arch != nil:
 			return notNow("that message does not ask you for an acknowledgement")
-		case st == chat.StateRecalled || st == chat.StateExpired: // one that has burnt was read
+		case st == chat.StateRecalled || st == chat.StateExpired: // a burned message was read, so it can be acknowledged
 			return errEnded
 		}
 		if failed := rp.remarks.FailedAck(r); failed != nil {
@@ -157,7 +163,7 @@ func (rp *responder) Acknowledge(ctx context.Context, id chat.MessageID) (chat.M
 		if first == nil || !first.Talk.Ask || !r.Again() {
 			first = r
 		}
-		a := rp.beside(r, identity.With(r.By()), r.Prec)
+		a := rp.remarkAddress(r, identity.With(r.By()), r.Prec)
 		a.Ack = true
 		if err := rp.remark(ctx, a, first, history.Record{Type: chat.TypeAck, Talk: history.Talk{About: new(talk.Asked(r))}}); err != nil {
 			return err
@@ -200,7 +206,8 @@ func (rp *responder) AskAgain(ctx context.Context, id chat.MessageID, prec bundl
 	return sent, err
 }
 
-// againAct names one of the messages that an act makes.
+// againAct derives the idempotency key for one recipient's message from the key of an AskAgain
+// request.
 func againAct(once string, id chat.MessageID, to identity.UserID, p bundle.Precedence) (delivery.Act, error) {
 	if once != "" {
 		once = fmt.Sprintf("again/%x/%v", sha256.Sum256([]byte(once)), to)

@@ -28,7 +28,7 @@ type timeline struct {
 
 // Conversations lists all conversations: the pinned ones, then the others, each the newest first.
 func (tl *timeline) Conversations(context.Context) ([]chat.Conversation, error) {
-	if err := tl.enter(); err != nil {
+	if err := tl.lock(); err != nil {
 		return nil, err
 	}
 	defer tl.mu.Unlock()
@@ -45,7 +45,7 @@ func (tl *timeline) Conversations(context.Context) ([]chat.Conversation, error) 
 	}
 	slices.SortFunc(out, func(a, b chat.Conversation) int {
 		ca, cb := tl.hist.Convs[a.ID], tl.hist.Convs[b.ID] // by lived time: a clock that stood ahead holds none on top
-		return cmp.Or(cmp.Compare(value(b.Pinned), value(a.Pinned)), cmp.Compare(cb.At, ca.At), cmp.Compare(cb.AtMS, ca.AtMS), a.To.Compare(b.To))
+		return cmp.Or(cmp.Compare(markValue(b.Pinned), markValue(a.Pinned)), cmp.Compare(cb.At, ca.At), cmp.Compare(cb.AtMS, ca.AtMS), a.To.Compare(b.To))
 	})
 	return out, nil
 }
@@ -61,7 +61,7 @@ func (tl *timeline) Messages(ctx context.Context, conv chat.ConversationID, befo
 // have failed, have expired undelivered, or wait for keys; oldest first. What
 // the user dismissed stays out while it is in the same state.
 func (tl *timeline) Failures(context.Context) ([]chat.Message, error) {
-	if err := tl.enter(); err != nil {
+	if err := tl.lock(); err != nil {
 		return nil, err
 	}
 	defer tl.mu.Unlock()
@@ -89,7 +89,7 @@ func (tl *timeline) Files(_ context.Context, before chat.MessageID, limit int) (
 	if err := checkLimit(limit); err != nil {
 		return nil, err
 	}
-	if err := tl.enter(); err != nil {
+	if err := tl.lock(); err != nil {
 		return nil, err
 	}
 	defer tl.mu.Unlock()
@@ -110,12 +110,12 @@ func (tl *timeline) Files(_ context.Context, before chat.MessageID, limit int) (
 		case err != nil:
 			return nil, fmt.Errorf("chat: list files: %w", err)
 		}
-		if r.File == nil || r.Arch != nil || r.Saved() || tl.marks.Hides(r.To()) || tl.rules.Withheld(r) != "" || tl.lifetimes.Ending(r) != delivery.EndsLater || end != nil && tl.views.newer(r, end) >= 0 {
+		if r.File == nil || r.Arch != nil || r.Saved() || tl.marks.Hides(r.To()) || tl.rules.Withheld(r) != "" || tl.lifetimes.Ending(r) != delivery.EndsLater || end != nil && tl.views.compareByLocalTime(r, end) >= 0 {
 			continue
 		}
 		found = append(found, r)
 	}
-	slices.SortFunc(found, func(a, b *history.Record) int { return tl.views.newer(b, a) })
+	slices.SortFunc(found, func(a, b *history.Record) int { return tl.views.compareByLocalTime(b, a) })
 	out := make([]chat.Message, 0, min(limit, len(found)))
 	for _, r := range found[:min(limit, len(found))] {
 		out = append(out, tl.views.view(r))

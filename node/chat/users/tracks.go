@@ -22,10 +22,10 @@ type tracker struct {
 	views *views
 }
 
-// Tracks implements chat.Tracker. Of a device that shares in several conversations
-// the track that has the newest position counts, and of those the longest.
+// Tracks implements chat.Tracker. If a device shares its position in several conversations, the
+// track with the newest position is used, and among those the longest.
 func (tr *tracker) Tracks(ctx context.Context, since, until time.Time) ([]chat.Track, error) {
-	if err := tr.enter(); err != nil {
+	if err := tr.lock(); err != nil {
 		return nil, err
 	}
 	defer tr.mu.Unlock()
@@ -47,7 +47,7 @@ func (tr *tracker) Tracks(ctx context.Context, since, until time.Time) ([]chat.T
 	}
 	for id, c := range tr.hist.Convs {
 		if c.To() == identity.With(tr.User) || tr.marks.Hides(c.To()) {
-			continue // the first is the archive's queue
+			continue // the conversation with oneself holds the archive queue
 		}
 		if err := ctx.Err(); err != nil {
 			return nil, err
@@ -55,7 +55,7 @@ func (tr *tracker) Tracks(ctx context.Context, since, until time.Time) ([]chat.T
 		err := tr.views.eachLive(id, func(r *history.Record) {
 			t := tr.views.track(r)
 			t.Points = slices.DeleteFunc(t.Points, func(p chat.TrackPoint) bool { return p.Time.Before(since) || !until.IsZero() && p.Time.After(until) })
-			t.Points = around(kept[tr.hist.WayOf(r)], t.Points)
+			t.Points = mergeTrackPoints(kept[tr.hist.WayOf(r)], t.Points)
 			offer(t)
 		})
 		if err != nil {
@@ -67,9 +67,10 @@ func (tr *tracker) Tracks(ctx context.Context, since, until time.Time) ([]chat.T
 	}), nil
 }
 
-// around adds to the points that a policy keeps those of a live position from before and after them.
-// The two say of one point times that differ by less than two seconds.
-func around(kept, live []chat.TrackPoint) []chat.TrackPoint {
+// mergeTrackPoints extends the points kept by policy with the earlier and later points of a
+// live position's trail. The two sources' times for the same point differ by less than two
+// seconds.
+func mergeTrackPoints(kept, live []chat.TrackPoint) []chat.TrackPoint {
 	if len(kept) == 0 || len(live) == 0 {
 		return slices.Concat(kept, live)
 	}
@@ -77,7 +78,7 @@ func around(kept, live []chat.TrackPoint) []chat.TrackPoint {
 	before := slices.DeleteFunc(slices.Clone(live), func(p chat.TrackPoint) bool { return kept[0].Time.Sub(p.Time) < 2*time.Second })
 	after := slices.DeleteFunc(live, func(p chat.TrackPoint) bool { return p.Time.Sub(last.Time) < 2*time.Second })
 	moved := max(math.Abs(newest.Lat-last.Lat), math.Abs(newest.Lon-last.Lon)) > history.StepDegrees
-	if len(after) == 0 && moved && !newest.Time.Before(last.Time) { // a track ends where its device is
+	if len(after) == 0 && moved && !newest.Time.Before(last.Time) { // a track ends at the device's latest position
 		after = append(after, newest)
 	}
 	return slices.Concat(before, kept, after)
@@ -88,14 +89,15 @@ func compareTracks(a, b chat.Track) int {
 	return cmp.Or(cmp.Compare(end(a), end(b)), cmp.Compare(len(a.Points), len(b.Points)))
 }
 
-// eachLive goes through the live positions among a conversation's newest messages.
+// eachLive calls do for the live positions among a conversation's newest 1000 messages.
 func (vw *views) eachLive(conv chat.ConversationID, do func(*history.Record)) error {
 	const scan, page = 1000, 100
 	before := uint64(math.MaxUint64)
 	for range scan / page {
 		rows, err := vw.lifetimes.Page(conv, before, page)
 		for _, r := range rows {
-			if before = r.Order; r.Live() {
+			before = r.Order
+			if r.Live() {
 				do(r)
 			}
 		}
@@ -106,9 +108,10 @@ func (vw *views) eachLive(conv chat.ConversationID, do func(*history.Record)) er
 	return nil
 }
 
-// track has no points when the user may not see the position.
+// track returns a live position with its trail. It has no points if the user may not see the
+// position.
 func (vw *views) track(r *history.Record) chat.Track {
-	m := vw.bare(r)
+	m := vw.baseView(r)
 	t := chat.Track{Who: m.From, Device: r.From, Number: content.ParseUnit(r.Unit).Track, In: m.In}
 	l := m.Location
 	if l == nil {
@@ -116,7 +119,8 @@ func (vw *views) track(r *history.Record) chat.Track {
 	}
 	at := m.Sent
 	if l.Fix != nil {
-		if t.Callsign = l.Fix.Callsign; !l.Fix.At.IsZero() && l.Fix.At.Before(at) {
+		t.Callsign = l.Fix.Callsign
+		if !l.Fix.At.IsZero() && l.Fix.At.Before(at) {
 			at = l.Fix.At
 		}
 	}

@@ -26,39 +26,40 @@ type transfers struct {
 	messages *messages
 }
 
-var errNoHelm = errors.New("chat: the agent does not support transfer schedules")
+var errNoSchedules = errors.New("chat: the agent does not support transfer schedules")
 
-// steerFirst gives a new file its rule before any part of it can leave.
-func steerFirst(ctx context.Context, agent chat.Agent, f *history.FileRecord, r steer.Rule) error {
+// setInitialSchedule sets a new file's transfer schedule before any part of it can be sent.
+func setInitialSchedule(ctx context.Context, agent chat.Agent, f *history.FileRecord, r steer.Rule) error {
 	if r == (steer.Rule{}) {
 		return nil
 	}
 	helm, ok := agent.(chat.Helm)
 	if !ok {
-		return errNoHelm
+		return errNoSchedules
 	}
-	return steerBoth(ctx, helm, f, r.Change())
+	return scheduleFileAndWhole(ctx, helm, f, r.Change())
 }
 
-// steerBoth steers a file, and the whole of it that may take the place of its changes.
-func steerBoth(ctx context.Context, helm chat.Helm, f *history.FileRecord, c steer.Change) error {
+// scheduleFileAndWhole changes a file's transfer schedule. If the file is sent as a delta, it
+// also changes that of the whole file, which may replace the delta.
+func scheduleFileAndWhole(ctx context.Context, helm chat.Helm, f *history.FileRecord, c steer.Change) error {
 	err := helm.Steer(ctx, f.Root, c)
 	if err == nil && f.Done && !f.WholeRoot.IsZero() {
-		c.Radio = nil // the sender was told the time for the changes only
+		c.Radio = nil // the sender approved radio time only for the delta
 		err = helm.Steer(ctx, f.WholeRoot, c)
 	}
 	return err
 }
 
 func (tr *transfers) Transfer(ctx context.Context, id chat.MessageID) (chat.Transfer, error) {
-	return tr.with(ctx, id, func(context.Context, chat.Helm, *history.Record) error { return nil })
+	return tr.withFile(ctx, id, func(context.Context, chat.Helm, *history.Record) error { return nil })
 }
 
-// with does something with a message that has a file, and tells how that stands then.
-func (tr *transfers) with(ctx context.Context, id chat.MessageID, do func(context.Context, chat.Helm, *history.Record) error) (t chat.Transfer, err error) {
+// withFile runs do on a message that has a file, and returns the transfer's resulting status.
+func (tr *transfers) withFile(ctx context.Context, id chat.MessageID, do func(context.Context, chat.Helm, *history.Record) error) (t chat.Transfer, err error) {
 	helm, ok := tr.Cfg.Agent.(chat.Helm)
 	if !ok {
-		return t, errNoHelm
+		return t, errNoSchedules
 	}
 	_, err = tr.messages.act(ctx, id, func(ctx context.Context, r *history.Record) error {
 		if err := tr.messages.alive(r); err != nil {
@@ -77,7 +78,7 @@ func (tr *transfers) with(ctx context.Context, id chat.MessageID, do func(contex
 }
 
 func (tr *transfers) Steer(ctx context.Context, id chat.MessageID, c steer.Change) (chat.Transfer, error) {
-	return tr.with(ctx, id, func(ctx context.Context, helm chat.Helm, r *history.Record) error {
+	return tr.withFile(ctx, id, func(ctx context.Context, helm chat.Helm, r *history.Record) error {
 		cancel := c.State != nil && *c.State == steer.Cancelled
 		if tr.views.transfer(ctx, helm, r).Done {
 			return notNow("the file has arrived; there is nothing left to schedule")
@@ -89,7 +90,7 @@ func (tr *transfers) Steer(ctx context.Context, id chat.MessageID, c steer.Chang
 			return tr.outbox.Recall(ctx, r)
 		}
 		root := r.File.Root
-		if err := steerBoth(ctx, helm, r.File, c); err != nil {
+		if err := scheduleFileAndWhole(ctx, helm, r.File, c); err != nil {
 			return err
 		}
 		defer tr.screens.Changed(r)
@@ -97,7 +98,7 @@ func (tr *transfers) Steer(ctx context.Context, id chat.MessageID, c steer.Chang
 		switch {
 		case !cancel:
 			return nil
-		case tr.views.whole(root): // just now, and perhaps for another user too
+		case tr.views.blobComplete(root): // it has just completed, and another user may need it
 			return helm.Steer(ctx, root, steer.Change{State: new(steer.Going)})
 		}
 		return tr.Cfg.Blobs.Drop(ctx, root)
@@ -106,25 +107,29 @@ func (tr *transfers) Steer(ctx context.Context, id chat.MessageID, c steer.Chang
 
 func sentHere(r *history.Record) bool { return r.Out && !r.Synced }
 
-func (vw *views) whole(root blob.Root) bool {
+// blobComplete reports whether all of a blob is on this node.
+func (vw *views) blobComplete(root blob.Root) bool {
 	have, total, err := vw.Cfg.Blobs.Progress(root)
 	return err == nil && have >= total
 }
 
-// lacking lists the nodes of each reader who has not said to have an own file.
-func (vw *views) lacking(r *history.Record) (nodes [][]identity.NodeID) {
+// nodesLackingFile returns, for each recipient who has not confirmed an outgoing file, that
+// recipient's nodes.
+func (vw *views) nodesLackingFile(r *history.Record) (nodes [][]identity.NodeID) {
 	users, states := vw.people.Others(r.To()), r.States()
-	if len(states) > 0 { // it is sealed, for these
+	if len(states) > 0 { // once encrypted, only its actual recipients count
 		users = slices.DeleteFunc(r.People(), func(u identity.UserID) bool { return states[u] != "" })
 	}
 	for _, user := range users {
-		if user = cmp.Or(user, r.In); user != vw.User {
+		user = cmp.Or(user, r.In)
+		if user != vw.User {
 			nodes = append(nodes, vw.Cfg.Roster.NodesOf(user))
 		}
 	}
 	return nodes
 }
 
+// transfer returns the status of a file's transfer, with the sentences that explain it.
 func (vw *views) transfer(ctx context.Context, helm chat.Helm, r *history.Record) chat.Transfer {
 	t := chat.Transfer{NodeName: vw.Cfg.Roster.NodeName}
 	if r.File == nil { // recalled
@@ -133,25 +138,27 @@ func (vw *views) transfer(ctx context.Context, helm chat.Helm, r *history.Record
 	}
 	f, _ := content.ParseFile(r.File.Body) // it parsed when it was stored
 	if sentHere(r) {
-		to := vw.lacking(r)
+		to := vw.nodesLackingFile(r)
 		t.Course, t.Done = helm.Going(ctx, f.Seal.Blob, to), len(to) == 0
 	} else {
 		author := r.By()
 		if r.Synced {
 			author = vw.User
 		}
-		t.Course, t.Done = helm.Coming(ctx, f.Seal.Blob, vw.Cfg.Roster.NodesOf(author)), vw.whole(r.File.Root) && !r.File.Lacks
+		t.Course, t.Done = helm.Coming(ctx, f.Seal.Blob, vw.Cfg.Roster.NodesOf(author)), vw.blobComplete(r.File.Root) && !r.File.Lacks
 	}
 	nodes := func(code string, ids []identity.NodeID) {
 		var names []string
 		for _, id := range ids {
 			names = append(names, t.NodeName(id))
 		}
-		if slices.Sort(names); len(names) > 0 {
+		slices.Sort(names)
+		if len(names) > 0 {
 			t.Facts = append(t.Facts, toldWith(code, args{"nodes": names}))
 		}
 	}
-	if nodes("file_liars", t.Liars); t.Done {
+	nodes("file_liars", t.Liars)
+	if t.Done {
 		t.Course = chat.Course{Rule: t.Rule, Liars: t.Liars}
 		return t
 	}
@@ -165,7 +172,7 @@ func (vw *views) transfer(ctx context.Context, helm chat.Helm, r *history.Record
 	if sentHere(r) {
 		t.Facts = append(t.Facts, vw.relayFacts(r)...)
 	}
-	obstacle, _, held := waitSentences(vw.bare(r).Reason)
+	obstacle, _, held := waitSentences(vw.baseView(r).Reason)
 	if held {
 		t.Forecast = nil
 	}
@@ -180,7 +187,8 @@ func (vw *views) transfer(ctx context.Context, helm chat.Helm, r *history.Record
 		t.Due = obstacle
 	case t.ByRadio > 0 && !t.Confirmed:
 		left := args{"left_s": int64(t.ByRadio / time.Second)}
-		if t.Due = toldWith("file_unconfirmed", left); t.ByRadio > r.Left(vw.Elapsed()) {
+		t.Due = toldWith("file_unconfirmed", left)
+		if t.ByRadio > r.Left(vw.Elapsed()) {
 			t.Facts = append(t.Facts, toldWith("file_too_late", left))
 		}
 	case f != nil && f.In > r.Left(vw.Elapsed()):
@@ -201,7 +209,7 @@ func (vw *views) transfer(ctx context.Context, helm chat.Helm, r *history.Record
 	return t
 }
 
-// fileFacts adds when a file will be there, and what holds it up.
+// fileFacts adds to w when a file is expected to arrive, and what delays it.
 func (vw *views) fileFacts(ctx context.Context, w *chat.Why, r *history.Record) {
 	obstacle, todo, held := waitSentences(w.Message.Reason)
 	if held {
@@ -224,6 +232,6 @@ func (vw *views) fileFacts(ctx context.Context, w *chat.Why, r *history.Record) 
 	case t.Due.Code != "":
 		w.Next = t.Due
 	case !held && w.Message.State == chat.StateAtNode && (t.Left > 0 || w.Message.Reason.Code == "file_underway"):
-		w.Next = told("file_next") // it is not the reader who is waited for
+		w.Next = told("file_next") // the wait is for the file, not for the reader to log in
 	}
 }

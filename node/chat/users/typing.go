@@ -10,8 +10,9 @@ import (
 	"outrider/node/chat/talk"
 )
 
-// Sign returns a user's typing indicator, which is never stored. It is nil where nobody is to be told,
-// and before the first message: no keys are exchanged for it.
+// Sign returns a user's typing indicator for a conversation. Indicators are never stored. It
+// returns nil if a member of the current epoch must not see it, and before the first message,
+// because no keys are exchanged just for an indicator.
 func (s *Service) Sign(user identity.UserID, in identity.Conversation) ([]byte, error) {
 	u, ok := s.Session(user)
 	if !ok {
@@ -29,7 +30,7 @@ type typing struct {
 }
 
 func (tp *typing) sign(in identity.Conversation) ([]byte, error) {
-	if err := tp.enter(); err != nil {
+	if err := tp.lock(); err != nil {
 		return nil, err
 	}
 	defer tp.mu.Unlock()
@@ -49,7 +50,8 @@ func (tp *typing) sign(in identity.Conversation) ([]byte, error) {
 	return sign, nil
 }
 
-// Hear tells each unlocked user whom a typing indicator is for who types, and where.
+// Hear decodes a typing indicator. For each unlocked user that it is for, it calls tell with
+// the conversation and the user who is typing.
 func (s *Service) Hear(sign []byte, tell func(user identity.UserID, in identity.Conversation, who identity.UserID)) {
 	for _, u := range s.unlocked() {
 		if in, who, ok := u.typing.whoTypes(sign); ok {
@@ -59,7 +61,7 @@ func (s *Service) Hear(sign []byte, tell func(user identity.UserID, in identity.
 }
 
 func (tp *typing) whoTypes(sign []byte) (in identity.Conversation, who identity.UserID, ok bool) {
-	if tp.enter() != nil {
+	if tp.lock() != nil {
 		return in, who, false
 	}
 	defer tp.mu.Unlock()
@@ -72,7 +74,7 @@ func (tp *typing) whoTypes(sign []byte) (in identity.Conversation, who identity.
 	return in, m.User, allowed && tp.typesWith(in, tp.people.Others(in), m.User)
 }
 
-// typesWith tells whether the user and another may still write with each other in a conversation.
+// typesWith reports whether the user and other may still exchange messages in a conversation.
 func (tp *typing) typesWith(in identity.Conversation, others []identity.UserID, other identity.UserID) bool {
 	return slices.Contains(others, other) && !tp.marks.Hides(in) && !tp.Cfg.Roster.Revoked(other) &&
 		chat.Apart(tp.Cfg.Policies, tp.Cfg.Roster, tp.User, other) == ""

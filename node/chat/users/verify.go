@@ -41,7 +41,7 @@ func (ct *contacts) verify(ctx context.Context, id identity.UserID, step content
 	to, v := delivery.Address{To: identity.With(id)}, content.Verification{Step: step}
 	act, err := delivery.NewAct(once, chat.TypeText, to, []byte{byte(step)}, u.Key[:])
 	if err == nil {
-		err = ct.enter()
+		err = ct.lock()
 	}
 	if err != nil {
 		return chat.Message{}, err
@@ -59,7 +59,9 @@ func (ct *contacts) verify(ctx context.Context, id identity.UserID, step content
 		return chat.Message{}, err
 	}
 	return ct.sender.post(ctx, to, act, func(r *history.Record, _ *history.Tx) error {
-		r.Type, r.Text, r.Talk.Verify = chat.TypeText, verifyTexts[step], v
+		r.Type = chat.TypeText
+		r.Text = verifyTexts[step]
+		r.Talk.Verify = v
 		return nil
 	})
 }

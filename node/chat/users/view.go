@@ -15,8 +15,8 @@ import (
 	"outrider/node/chat/talk"
 )
 
-// bare is a message without what was said about it.
-func (vw *views) bare(r *history.Record) chat.Message {
+// baseView converts a row to a message, without reactions, quotes or flags. view adds those.
+func (vw *views) baseView(r *history.Record) chat.Message {
 	now, elapsed := vw.Cfg.Clock.Now(), vw.Elapsed()
 	m := chat.Message{
 		ID: r.Msg, Conversation: r.Conv, In: r.To(), Out: r.Out, Type: r.Type, Text: r.Words(), Precedence: r.Prec,
@@ -46,7 +46,7 @@ func (vw *views) bare(r *history.Record) chat.Message {
 		m.Call = chat.CallView(r.Call)
 	}
 	if vw.lifetimes.Ending(r) != delivery.EndsLater {
-		m.Text, m.File, m.Location, m.Call = "", nil, nil, nil // the sweep has not come by yet
+		m.Text, m.File, m.Location, m.Call = "", nil, nil, nil // expired, but not yet swept
 	}
 	if vw.board.Doubts(r) {
 		m.Text = ""
@@ -59,7 +59,7 @@ func (vw *views) bare(r *history.Record) chat.Message {
 	return m
 }
 
-// reason says why a message does not go on, or what is special about it.
+// reason explains why a message is delayed or has failed, or what else the user should know about it.
 func (vw *views) reason(r *history.Record, m chat.Message) chat.Reason {
 	if m.Withheld != "" && r.State != chat.StateRecalled {
 		return delivery.WithheldReason(r.Type, m.Withheld)
@@ -133,7 +133,8 @@ func (vw *views) reason(r *history.Record, m chat.Message) chat.Reason {
 	return chat.Reason{}
 }
 
-// burned reports whether what was read has burned. The sweep may not have come by yet.
+// burned reports whether a row's content is erased, or its burn time has passed and it awaits
+// the sweep.
 func (vw *views) burned(r *history.Record) bool {
 	return r.Gone || r.BurnEnds > 0 && vw.Elapsed() >= r.BurnEnds
 }
@@ -188,12 +189,14 @@ func failReason(code, name string) chat.Reason {
 	return chat.Reason{Code: code, Text: "it cannot go on", Hint: "retry, or recall it"}
 }
 
-// unlisted tells whether a conversation is hidden, or is one with oneself without a note, as the archive's queue is.
+// unlisted reports whether a conversation is left out of the user's list: it is hidden, or it
+// is the conversation with oneself and has no notes, as for an archive user's queue.
 func (vw *views) unlisted(c *history.ConvRecord) bool {
 	return c.To() == identity.With(vw.User) && len(vw.index.Of(vw.hist.ConvOf(c.To()))) == 0 || vw.marks.Hides(c.To())
 }
 
-// row is a conversation as the list has it. A message that is at hand is not read again.
+// row returns a conversation's entry in the conversation list. If atHand is its last message,
+// that is not read again.
 func (vw *views) row(id chat.ConversationID, atHand *chat.Message) (chat.Conversation, error) {
 	c := vw.hist.Convs[id]
 	conv := chat.Conversation{ID: id, To: c.To(), With: vw.people.Partner(c.To()), Unread: c.Unread, Loud: min(c.Loud, c.Unread), Marks: vw.marks.Of(c.To())}
@@ -211,7 +214,7 @@ func (vw *views) row(id chat.ConversationID, atHand *chat.Message) (chat.Convers
 	return conv, err
 }
 
-// rowAfter is the row that an update may have changed, or nil.
+// rowAfter returns the conversation list entry that update u may have changed, or nil.
 func (vw *views) rowAfter(u chat.Update) *chat.Conversation {
 	var id chat.ConversationID
 	switch m := u.Message; {
@@ -220,7 +223,7 @@ func (vw *views) rowAfter(u chat.Update) *chat.Conversation {
 	case m != nil:
 		id = m.Conversation
 		if l := vw.index.Of(id); (u.Kind == chat.UpdateFile || u.Kind == chat.UpdateState && m.Out) && len(l) > 0 && l[len(l)-1].Order > m.Place {
-			return nil // a tick or a part of an earlier message
+			return nil // a receipt or file progress for an earlier message
 		}
 	case u.Kind == chat.UpdateMarks || u.Kind == chat.UpdateRead || u.Kind == chat.UpdateRoom:
 		id = vw.hist.ConvOf(u.Room)
@@ -230,7 +233,7 @@ func (vw *views) rowAfter(u chat.Update) *chat.Conversation {
 	}
 	row, err := vw.row(id, u.Message)
 	if err != nil {
-		return nil // who asks for the list is told why
+		return nil // a request for the list reports the error
 	}
 	return &row
 }
@@ -248,13 +251,13 @@ func (vw *views) newest(id chat.ConversationID, c *history.ConvRecord) (*history
 	return rows[0], nil
 }
 
-// stuck tells whether a message in that state is one of the failures.
+// stuck reports whether a message in state st belongs in the list of failures.
 func stuck(st chat.State) bool {
 	return st == chat.StateFailed || st == chat.StateExpired || st == chat.StateWaiting
 }
 
-// newer orders messages by when they came to be here.
-func (vw *views) newer(r, o *history.Record) int {
+// compareByLocalTime orders messages by when they were received or written here, oldest first.
+func (vw *views) compareByLocalTime(r, o *history.Record) int {
 	at := func(r *history.Record) time.Time {
 		if r.GotMS > 0 {
 			return vw.stamps.Got(r)
@@ -264,7 +267,7 @@ func (vw *views) newer(r, o *history.Record) int {
 	return cmp.Or(at(r).Compare(at(o)), slices.Compare(r.Msg[:], o.Msg[:]))
 }
 
-// views makes what a user sees of a record.
+// views converts stored rows to the messages and conversations that clients see.
 type views struct {
 	history.Owner
 	rooms     *rooms.Rooms
@@ -284,7 +287,7 @@ type views struct {
 	fileWaits *delivery.FileWaits
 }
 
-// readersOf lists the people of a group and how far a message has come with them.
+// readersOf returns the delivery state of an outgoing group message for each recipient.
 func (vw *views) readersOf(r *history.Record) (out []chat.Reader) {
 	if r.Kind == identity.Direct || !r.Out {
 		return nil

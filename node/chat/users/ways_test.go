@@ -102,10 +102,10 @@ func TestAKeptTrackEndsWithTheNewestPosition(t *testing.T) {
 		return chat.TrackPoint{Lat: lat, Time: time.UnixMilli(ms)}
 	}
 	kept := []chat.TrackPoint{at(1, 5000)}
-	if got := around(kept, []chat.TrackPoint{at(1, 5300), at(2, 5900)}); !slices.Equal(got, []chat.TrackPoint{at(1, 5000), at(2, 5900)}) {
+	if got := mergeTrackPoints(kept, []chat.TrackPoint{at(1, 5300), at(2, 5900)}); !slices.Equal(got, []chat.TrackPoint{at(1, 5000), at(2, 5900)}) {
 		t.Errorf("%v", got)
 	}
-	if got := around(kept, []chat.TrackPoint{at(1, 5300)}); !slices.Equal(got, kept) {
+	if got := mergeTrackPoints(kept, []chat.TrackPoint{at(1, 5300)}); !slices.Equal(got, kept) {
 		t.Errorf("one point stands twice: %v", got)
 	}
 }

@@ -64,7 +64,8 @@ func (r *Receipts) Ready(now time.Duration, c chat.Channel, devices int, urgent 
 
 // Sent charges the bundles that went after Ready, with so many bytes of payload in all.
 func (r *Receipts) Sent(now time.Duration, c chat.Channel, devices, bundles, bytes int) {
-	if r.gathered = 0; !c.Thin() {
+	r.gathered = 0
+	if !c.Thin() {
 		r.paid = 0
 		return
 	}
