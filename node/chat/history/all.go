@@ -11,12 +11,12 @@ import (
 	"outrider/node/chat/internal/chat"
 )
 
-// allAtOnce is how many rows All holds open.
+// allAtOnce is how many rows All decrypts in one batch.
 const allAtOnce = 1000
 
-// All yields the readable rows of all conversations, without the remarks. It is for a login, which
-// somebody waits for: rows are read as they lie in the store, and opened on all processors.
-// An error ends the sequence.
+// All yields the readable rows of all conversations, without remarks (edits, reactions and the
+// like). It runs during login, so it is optimised for speed: rows are read in store order and
+// decrypted on all processors. An error ends the sequence.
 func (h *History) All() iter.Seq2[*Record, error] {
 	return func(yield func(*Record, error) bool) {
 		for _, conv := range slices.Collect(maps.Keys(h.Convs)) {
@@ -31,7 +31,8 @@ func (h *History) All() iter.Seq2[*Record, error] {
 						return
 					}
 				}
-				if more = len(rows) >= allAtOnce; more {
+				more = len(rows) >= allAtOnce
+				if more {
 					before = rows[len(rows)-1].Order
 				}
 			}
@@ -39,9 +40,10 @@ func (h *History) All() iter.Seq2[*Record, error] {
 	}
 }
 
-// readAll has nil for a row that does not open. Read changes nothing, and nothing else runs meanwhile.
+// readAll decrypts rows in parallel, with nil for an unreadable row. That is safe because Read
+// changes nothing and the caller holds the session's lock.
 func (h *History) readAll(rows []chat.Row) []*Record {
-	const few = 50 // not worth a processor of their own
+	const few = 50 // minimum rows per additional goroutine
 	out := make([]*Record, len(rows))
 	readers := min(runtime.GOMAXPROCS(0), 1+len(rows)/few)
 	var all sync.WaitGroup

@@ -7,17 +7,17 @@ import (
 	"outrider/mesh/envelope/content"
 )
 
-// NameVersion is the name of a conversation with the name of a file: the newest own
-// message with such a file.
+// NameVersion is the index kind that maps a conversation and a file name to the user's newest
+// sent message with such a file.
 const NameVersion = 'v'
 
-// IsChanges tells whether Body and Root are of changes to an earlier file. f may be nil.
+// IsChanges reports whether Body and Root describe a delta against an earlier file. f may be nil.
 func (f *FileRecord) IsChanges() bool { return f != nil && f.Of != blob.Root{} }
 
-// Unbuilt tells whether there are changes, and no whole file here. f may be nil.
+// Unbuilt reports whether f is a delta from which the whole file has not been rebuilt. f may be nil.
 func (f *FileRecord) Unbuilt() bool { return f.IsChanges() && f.Whole == nil }
 
-// Readable is the content.File that opens the file itself, once it is Done.
+// Readable returns the encoded content.File that decrypts the whole file, once f is Done.
 func (f *FileRecord) Readable() []byte {
 	if f.Whole != nil {
 		return f.Whole
@@ -25,11 +25,12 @@ func (f *FileRecord) Readable() []byte {
 	return f.Body
 }
 
-// stands is the root that a message stands for, whether it has changes, the whole or a conversion.
-func (f *FileRecord) stands() blob.Root {
-	file, _ := content.ParseFile(f.Body) // it was parsed when it came
+// originalRoot returns the root that identifies the file, whether it was sent as a delta,
+// whole, or converted to another cipher.
+func (f *FileRecord) originalRoot() blob.Root {
+	file, _ := content.ParseFile(f.Body) // the body was validated on arrival
 	return cmp.Or(f.Of, file.Original, f.Root)
 }
 
-// SameAs tells whether two records are of one file, as far as their senders say.
-func (f *FileRecord) SameAs(o *FileRecord) bool { return f.stands() == o.stands() }
+// SameAs reports whether two records describe the same file, according to their senders.
+func (f *FileRecord) SameAs(o *FileRecord) bool { return f.originalRoot() == o.originalRoot() }

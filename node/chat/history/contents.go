@@ -12,8 +12,8 @@ import (
 	"outrider/node/chat/internal/chat"
 )
 
-// FillContent reads the body of a message that came into its record, by how
-// much its stamp is ahead, and where it stands.
+// FillContent parses a received message into r: its body, its clock offset (Ahead) and its
+// position in the conversation (Moment).
 func (r *Record) FillContent(in envelope.Inner) error {
 	r.Ahead, r.Moment = int64(min(in.Ahead, in.Sent, math.MaxInt64)), in.Moment
 	switch in.Type {
@@ -45,15 +45,17 @@ func (r *Record) FillContent(in envelope.Inner) error {
 		if _, err := content.ParseLocation(in.Body); err != nil {
 			return err
 		}
-		r.Type, r.Loc, r.Unit = chat.TypeLocation, in.Body, content.ParseUnit(in.Beside).Encode()
+		r.Type = chat.TypeLocation
+		r.Loc = in.Body
+		r.Unit = content.ParseUnit(in.Beside).Encode()
 	case content.TypeCallRecord:
 		return r.fillCall(in.Body)
 	}
 	return nil
 }
 
-// Inner makes what is inside the seal of an outgoing message. Time of
-// sending and TTL stay those of the first sealing.
+// Inner returns the plaintext of an outgoing message, ready to be encrypted. Send time and TTL
+// stay the same when a message is encrypted again.
 func (r *Record) Inner() (envelope.Inner, error) {
 	in := envelope.Inner{
 		Sent: uint64(r.SentMS), Ahead: uint64(r.Ahead), Moment: r.Moment, Unsure: r.Unsure, TTL: time.Duration(r.TTL) * time.Second, Burn: time.Duration(r.Burn) * time.Second,
@@ -75,7 +77,9 @@ func (r *Record) Inner() (envelope.Inner, error) {
 	case chat.TypeFile:
 		in.Type, in.Body = content.TypeFile, r.File.Body
 	case chat.TypeLocation:
-		in.Type, in.Body, in.Beside = content.TypeLocation, r.Loc, r.Unit
+		in.Type = content.TypeLocation
+		in.Body = r.Loc
+		in.Beside = r.Unit
 	case chat.TypeCall:
 		in.Type, in.Body = content.TypeCallRecord, r.Call
 	default:
@@ -84,15 +88,16 @@ func (r *Record) Inner() (envelope.Inner, error) {
 	return in, err
 }
 
-// Same tells whether two records of one sender and time have one content.
+// Same reports whether two records have the same content.
 func (r *Record) Same(o *Record) bool {
 	return r.Type == o.Type && r.Text == o.Text && bytes.Equal(r.Loc, o.Loc) && bytes.Equal(r.Call, o.Call) && (r.File == nil) == (o.File == nil) &&
 		(r.File == nil || r.File.SameAs(o.File)) && r.Item.same(o.Item)
 }
 
-// Repeats tells whether a record says again what another one of its sender and time
-// said in the same conversation, or may have said, if that is gone. What was archived
-// has left its Sum: nobody keeps a message from the archive by dating it as another.
+// Repeats reports whether r duplicates o, which has the same sender and send time. It does if
+// conversation and content match, or o's content was erased. Archived rows keep a hash of their
+// content, which is compared too, so that a sender cannot evade the archive by reusing a
+// timestamp.
 func (r *Record) Repeats(o *Record) bool {
 	if r.Arch != nil && o.Arch != nil && o.Arch.Sum != [16]byte{} && r.Arch.Sum != o.Arch.Sum {
 		return false
@@ -109,12 +114,10 @@ func (r *Record) Live() bool {
 	return err == nil && l.Kind == content.LocationLive
 }
 
-// Unreceipted tells whether a message is a live position that has gone out to several devices.
-// None of them confirms it.
+// Unreceipted reports whether r is a live position sent to several devices. Those get no receipts.
 func (r *Record) Unreceipted() bool { return r.Out && r.Taken() && !r.Sole && r.Live() }
 
-// fillCall reads a record of a call. Only what was not answered is news to
-// whoever was called.
+// fillCall parses a call record. It counts as unread only for a call that the recipient missed.
 func (r *Record) fillCall(body []byte) error {
 	c, err := content.ParseCallRecord(body)
 	if err != nil {

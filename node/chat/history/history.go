@@ -1,6 +1,9 @@
 // Package history stores one user's sent and received messages. Each is an encrypted row
-// whose key is in the user's vault. Other encrypted values are stored under opaque names.
-// It holds no lock: the session that it belongs to has one.
+// ([Record]) with its own key in the user's vault (key store), so destroying that key erases
+// ("shreds") the message. Other encrypted values are stored under opaque names.
+//
+// Start with [History], and with [Tx] for writes. The package has no lock of its own: the
+// caller holds the session's.
 package history
 
 import (
@@ -15,21 +18,22 @@ import (
 	"outrider/node/chat/internal/chat"
 )
 
-// Parts are what a user has, and the node knows nothing of.
+// Parts holds the storage components of one unlocked user.
 type Parts struct {
 	Hist   *History
 	Recs   *Records
 	Stamps *Stamps
 }
 
-// Build is New with a watcher, which may need the stamps to date the rows.
+// Build is like New, and also sets Hist.Watch. The watcher gets the Stamps, which it may need
+// to date rows.
 func Build(own Owner, vault chat.Vault, naps *Naps, watcher func(*Stamps) Watcher) Parts {
 	u := New(own, vault, naps)
 	u.Hist.Watch = watcher(u.Stamps)
 	return u
 }
 
-// New leaves Hist.Watch for the caller to set.
+// New returns a user's storage components. The caller must set Hist.Watch.
 func New(own Owner, vault chat.Vault, naps *Naps) Parts {
 	var u Parts
 	u.Hist = &History{Owner: own, Fresh: make(map[chat.MessageID][32]byte), Vault: vault, Naps: naps, Drop: func() {}}
@@ -38,7 +42,8 @@ func New(own Owner, vault chat.Vault, naps *Naps) Parts {
 	return u
 }
 
-// An Owner is whose things these are, and what the node gives for them.
+// An Owner identifies the user and device that a component works for, and gives it the node's
+// configuration.
 type Owner struct {
 	Cfg    *chat.Config
 	User   identity.UserID
@@ -48,41 +53,42 @@ type Owner struct {
 // Elapsed is Clock.Elapsed in seconds.
 func (o Owner) Elapsed() int64 { return int64(o.Cfg.Clock.Elapsed() / time.Second) }
 
+// NowMS returns the node's time in Unix milliseconds.
 func (o Owner) NowMS() int64 { return o.Cfg.Clock.Now().UnixMilli() }
 
-// A History is what one user has written and received: rows that the user's vault has
-// the keys of, values beside them, and names that tell the store nothing.
+// A History is one user's encrypted message store. It has rows, whose keys are in the user's
+// vault; other values, under a master key; and indexes whose keys are keyed hashes that reveal
+// nothing.
 type History struct {
 	Owner
 	Naps *Naps
 
-	Vault    chat.Vault
-	Master   [32]byte // seals values
-	Names    [32]byte // makes names
-	Convs    map[chat.ConversationID]*ConvRecord
-	Fresh    map[chat.MessageID][32]byte // keys of rows that are not in the vault yet
-	shredded bool                        // the vault has something to commit
-	dead     atomic.Bool                 // closed
-	Drop     func()                      // runs the subscribers of OnShut
-	Watch    Watcher
-	// OnSaved, if set, hears of each durable change or erasure of a saved item's row.
+	Vault      chat.Vault
+	Master     [32]byte // encrypts values, and rows without content
+	Names      [32]byte // MAC key for index names
+	Convs      map[chat.ConversationID]*ConvRecord
+	Fresh      map[chat.MessageID][32]byte // keys of rows that are not in the vault yet
+	vaultDirty bool                        // the vault has something to commit
+	closed     atomic.Bool                 // closed
+	Drop       func()                      // runs the subscribers of OnShut
+	Watch      Watcher
+	// OnSaved, if set, is called after each committed change or deletion of a saved item's row.
 	OnSaved func(*Record)
 	ways    waySweep
 
-	// Positions are the rows that may be on a map; nil until somebody has looked for
-	// them. They are in memory alone: the store must not tell which rows are positions.
+	// Positions is the set of rows that may appear on a map, or nil until first requested. It
+	// is kept only in memory, because the store must not reveal which rows are positions.
 	Positions map[chat.MessageID]bool
 }
 
-// A Watcher hears of every row at a login, and of each change when it is durable.
+// A Watcher is told of every row at login, and of each later change once it is durable.
 type Watcher interface {
 	Stored(*Record)
 	Erased(*Record)
 	Close()
 }
 
-// LoadKeys reads the two keys that everything outside the vault is sealed and
-// named by, and makes them at first.
+// LoadKeys reads Master and Names from the vault, and creates them on first use.
 func (h *History) LoadKeys() error {
 	for id, key := range map[[16]byte]*[32]byte{[16]byte(masterID[:16]): &h.Master, [16]byte(namesID[:16]): &h.Names} {
 		b, err := h.Vault.Get(id)
@@ -92,7 +98,7 @@ func (h *History) LoadKeys() error {
 			if err := h.Vault.Put(id, key[:]); err != nil {
 				return fmt.Errorf("make keys: %w", err)
 			}
-			h.shredded = true
+			h.vaultDirty = true
 		case err != nil:
 			return fmt.Errorf("read keys: %w", err)
 		case len(b) != 32:
@@ -101,23 +107,23 @@ func (h *History) LoadKeys() error {
 			*key = [32]byte(b)
 		}
 	}
-	if !h.shredded {
+	if !h.vaultDirty {
 		return nil
 	}
-	h.shredded = false
+	h.vaultDirty = false
 	if err := h.Vault.Commit(); err != nil {
 		return fmt.Errorf("make keys: %w", err)
 	}
 	return nil
 }
 
-// Names of secrets and records. The vault's ids are fixed for what there is
-// one of; all others are random.
+// The vault IDs of Master and Names. Singleton secrets have fixed IDs; those of row keys are random.
 var (
 	masterID = identity.Hash(identity.LabelKeystoreVault, []byte("master"))
 	namesID  = identity.Hash(identity.LabelKeystoreVault, []byte("names"))
 )
 
+// LoadConvs reads the conversation records into Convs.
 func (h *History) LoadConvs() error {
 	h.Convs = make(map[chat.ConversationID]*ConvRecord)
 	return errors.Join(h.loadConvsOf(kindConv), h.loadConvsOf(kindGroup))
@@ -137,11 +143,11 @@ func (h *History) loadConvsOf(kind byte) error {
 	return nil
 }
 
-// Closed tells whether the keys are gone.
-func (h *History) Closed() bool { return h.dead.Load() }
+// Closed reports whether Shut was called. It needs no lock.
+func (h *History) Closed() bool { return h.closed.Load() }
 
-// OnShut subscribes a part that holds keys or plaintext, which drop must forget. Subscribers run
-// in order, within Shut.
+// OnShut registers drop, which must erase a component's keys or plaintext. Shut calls the
+// functions in order of registration.
 func (h *History) OnShut(drop func()) {
 	earlier := h.Drop
 	h.Drop = func() {
@@ -152,11 +158,12 @@ func (h *History) OnShut(drop func()) {
 	}
 }
 
+// Shut closes the vault and erases all keys from memory. Further calls do nothing.
 func (h *History) Shut() {
 	if h.Closed() {
 		return
 	}
-	h.dead.Store(true)
+	h.closed.Store(true)
 	if err := h.Vault.Close(); err != nil {
 		h.Cfg.Log.Warn("chat: close vault", "err", err)
 	}
@@ -168,15 +175,15 @@ func (h *History) Shut() {
 	h.Drop()
 }
 
-// Broken ends the session after an error of the vault, when nobody knows what
-// is durable: opening it again finds out.
+// Broken shuts the history after a vault error, because it is then unknown which writes are
+// durable. The next login finds out. It returns err wrapped in ErrLocked.
 func (h *History) Broken(err error) error {
 	h.Cfg.Log.Error("chat: a user's vault failed; the user must log in again", "err", err)
 	h.Shut()
 	return fmt.Errorf("%w: %w", chat.ErrLocked, err)
 }
 
-// Get reads a row. A row whose key is not in the vault is not there.
+// Get reads a row. It returns ErrNotFound if the row or its key is missing.
 func (h *History) Get(id chat.MessageID) (*Record, error) {
 	row, err := h.Cfg.Store.Row(h.User, id)
 	if err != nil {
@@ -185,6 +192,7 @@ func (h *History) Get(id chat.MessageID) (*Record, error) {
 	return h.Read(row)
 }
 
+// Read decrypts a row that the caller has fetched from the store.
 func (h *History) Read(row chat.Row) (*Record, error) {
 	switch {
 	case len(row.Data) == 0:
@@ -199,7 +207,7 @@ func (h *History) Read(row chat.Row) (*Record, error) {
 	return openRow(h.User, key, row)
 }
 
-// find is lookup and get: the message with a name, if it is really there.
+// find returns the message that an index entry refers to.
 func (h *History) find(kind byte, parts ...[]byte) (*Record, error) {
 	id, err := h.lookup(kind, parts...)
 	if err != nil {
@@ -208,7 +216,7 @@ func (h *History) find(kind byte, parts ...[]byte) (*Record, error) {
 	return h.Get(id)
 }
 
-// FindOrNil is find with nil for what is not there.
+// FindOrNil returns the message that an index entry refers to, or nil if it is missing or unreadable.
 func (h *History) FindOrNil(kind byte, parts ...[]byte) (*Record, error) {
 	r, err := h.find(kind, parts...)
 	if errors.Is(err, chat.ErrNotFound) || errors.Is(err, ErrUnreadable) {
@@ -217,8 +225,8 @@ func (h *History) FindOrNil(kind byte, parts ...[]byte) (*Record, error) {
 	return r, err
 }
 
-// At finds the message at a place, as this batch leaves it; nil if there is
-// none.
+// At returns the message with the given PlaceKey, including the uncommitted changes of t, or
+// nil if there is none.
 func (h *History) At(t *Tx, key string) (*Record, error) {
 	if r := t.places[key]; r != nil {
 		return r, nil
@@ -244,12 +252,14 @@ func (h *History) At(t *Tx, key string) (*Record, error) {
 	return r, err
 }
 
-// Known returns a message that is here already, also if only a note
-// of it is left, nil if it is new.
+// Known returns the stored message with the given sender and send time, even if its content was
+// erased. It returns nil for a new message.
 func (h *History) Known(from identity.DeviceID, sentMS uint64) (*Record, error) {
 	return h.FindOrNil(nameSender, from[:], Uint64Bytes(sentMS))
 }
 
+// RowKey returns the key of a row. kind is the row's first byte; a row without content uses the
+// master key.
 func (h *History) RowKey(kind byte, id chat.MessageID) ([32]byte, error) {
 	if kind == rowNote {
 		return h.Master, nil
@@ -269,7 +279,7 @@ func (h *History) RowKey(kind byte, id chat.MessageID) ([32]byte, error) {
 	return [32]byte(b), nil
 }
 
-// NotFound makes one error of all that mean a row is not there.
+// NotFound maps the errors for a missing or unreadable row to chat.ErrNotFound.
 func NotFound(err error) error {
 	if errors.Is(err, chat.ErrNotFound) || errors.Is(err, ErrUnreadable) {
 		return chat.ErrNotFound
@@ -277,7 +287,8 @@ func NotFound(err error) error {
 	return err
 }
 
-// Quiet tells whether an error only says that the node is stopping.
+// Quiet reports whether err only means that the node is stopping or the user was locked, and so
+// needs no log entry.
 func Quiet(err error) bool {
 	return errors.Is(err, context.Canceled) || errors.Is(err, chat.ErrLocked)
 }

@@ -6,14 +6,16 @@ import (
 	"outrider/mesh/identity"
 )
 
-// Each node that forwards a bundle counts one link more. If its author began at
-// zero, the first neighbour would read from the count who wrote it. So it begins at
-// 0 to 3, alike for all that goes to one tag, as the lowest of many would tell
-// after all; the seal has the number, and the reader takes it off again.
+// Each node that forwards a bundle increments its hop count. If counts started at zero, the
+// first neighbour could tell who wrote the bundle. So a count starts at a secret offset. The
+// offset is the same for all bundles to one tag, because otherwise the minimum over many
+// bundles would reveal it. It travels inside the encrypted message, and the reader subtracts
+// it.
 
+// MaxFirstHops is the highest initial hop count.
 const MaxFirstHops = 3
 
-// FirstHops is where the count of what this user sends to a tag begins.
+// FirstHops returns the initial hop count of this user's bundles to a tag.
 func (h *History) FirstHops(t identity.Tag) uint8 {
 	n := h.Name(nameHops, t[:])
 	return n[0] % (MaxFirstHops + 1)

@@ -13,29 +13,31 @@ import (
 	"outrider/node/chat/internal/chat"
 )
 
-// kindItem + place, message: the message's id. A row is one version of an item.
+// kindItem + ItemPlace + message ID is the key that lists one version of an item (a replicated
+// value, such as a map object). The value is the message ID.
 const kindItem = 'j'
 
-// nameItem names the parts of a place: no entry.
+// nameItem is the kind of the keyed hashes that make up an ItemPlace. They have no index entry
+// of their own.
 const nameItem = 'j'
 
-// An ItemRecord is what a row has of an item. Of a version that has ended only Place and
-// Lead stay, so that an older one that comes late is known as that.
+// An ItemRecord is the item data in a row. When a version expires, only Place and Lead remain,
+// so that an older version that arrives late is recognised as older.
 type ItemRecord struct {
 	content.Item
-	// Place is three keyed names: of the space up to its first slash, of space and key,
-	// and of the conversation with the author of a personal item.
+	// Place is the ItemPlace, made of three keyed hashes: of the space up to its first slash,
+	// of space and key, and of the conversation (with the author, for a personal item).
 	Place []byte `cbor:"20,keyasint,omitempty"`
 
-	// Only of saved items.
+	// The remaining fields are only for saved files and texts.
 	Lasting content.Lasting `cbor:"21,keyasint,omitzero"`
-	Met     [][4]byte       `cbor:"22,keyasint,omitempty"` // the others in its room when the row was made, and the keys of those who have new ones
-	// Copy: a member who may not change saved files has sent it for this user's new key. It
-	// loses against any other version, and is not passed on.
+	Met     [][4]byte       `cbor:"22,keyasint,omitempty"` // the room's other members when the row was made, or the new key of one who has changed keys; see Short
+	// Copy is set if a member without the right to change saved files sent this version for
+	// this user's new key. Any other version takes precedence, and a copy is not passed on.
 	Copy bool `cbor:"23,keyasint,omitempty"`
 }
 
-// Left is what stays when the content is shredded.
+// Left returns the part of i that remains when the row's content is erased.
 func (i *ItemRecord) Left() *ItemRecord {
 	if i == nil || i.Place == nil {
 		return nil
@@ -50,21 +52,24 @@ func (i *ItemRecord) same(o *ItemRecord) bool {
 	return i.Space == o.Space && i.Key == o.Key && i.Lead == o.Lead && i.Lasting == o.Lasting && i.Personal == o.Personal && bytes.Equal(i.Body, o.Body)
 }
 
-// Version orders the rows of an item.
+// Version returns the version number of an item's row. Higher is newer.
 func (r *Record) Version() uint64 {
 	return cmp.Or(r.Item.Lasting.Repeats, min(uint64(r.SentMS)+r.Item.Lead, content.MaxItemVersion))
 }
 
 func (r *Record) fillItem(body []byte) error {
 	i, err := content.ParseItem(body)
-	r.Type, r.Read, r.Item = chat.TypeItem, true, &ItemRecord{Item: i}
+	r.Type = chat.TypeItem
+	r.Read = true
+	r.Item = &ItemRecord{Item: i}
 	if content.IsSavedSpace(i.Space) {
 		return envelope.ErrMalformed
 	}
 	return err
 }
 
-// ItemPrefix is how the places begin of a space's items, or of those with one key.
+// ItemPrefix returns the common prefix of the ItemPlaces in a space or, if key is not empty, of
+// those with that key.
 func (h *History) ItemPrefix(space, key string) []byte {
 	root, _, _ := strings.Cut(space, "/")
 	a := h.Name(nameItem, []byte{0}, []byte(root))
@@ -75,7 +80,7 @@ func (h *History) ItemPrefix(space, key string) []byte {
 	return append(a[:], b[:]...)
 }
 
-// ItemPlace is where all versions of an item lie.
+// ItemPlace returns the opaque index name under which all versions of an item are stored.
 func (h *History) ItemPlace(in identity.Conversation, by identity.UserID, i content.Item) []byte {
 	if !i.Personal {
 		by = identity.UserID{}
@@ -85,8 +90,8 @@ func (h *History) ItemPlace(in identity.Conversation, by identity.UserID, i cont
 	return append(h.ItemPrefix(i.Space, i.Key), c[:]...)
 }
 
-// Items yields the durable rows whose places begin so, those of one place together. An
-// error ends the sequence.
+// Items yields the committed rows whose ItemPlace starts with prefix, grouped by item. An error
+// ends the sequence.
 func (h *History) Items(prefix []byte) iter.Seq2[*Record, error] {
 	return func(yield func(*Record, error) bool) {
 		var ids []chat.MessageID

@@ -7,16 +7,17 @@ import (
 	"outrider/mesh/identity"
 )
 
-// A lane keeps in their order the messages of a device that say no moment, as those of the
-// first release, or one that is not believed. The newest goes to the end of the
-// conversation, and one that comes late is placed by the sender's own count (SentMS).
+// A lane orders one device's messages that have no usable moment (a position in the
+// conversation, see order.go), such as those from release 1. The device's newest message goes
+// to the end of the conversation, and one that arrives late is placed by its SentMS.
 type lane struct {
 	From    identity.DeviceID `cbor:"1,keyasint"`
-	Newest  int64             `cbor:"2,keyasint"` // SentMS of the newest message that came
-	Anchors []anchor          `cbor:"3,keyasint"` // ascending in both
+	Newest  int64             `cbor:"2,keyasint"` // SentMS of the newest message received
+	Anchors []anchor          `cbor:"3,keyasint"` // ascending in both Sent and Moment
 }
 
-// An anchor says where a message stands; those after it follow as they were sent.
+// An anchor maps one message's SentMS to its moment. Later messages keep their distance in
+// SentMS from it.
 type anchor struct {
 	_      struct{} `cbor:",toarray"`
 	Sent   int64
@@ -30,10 +31,10 @@ const (
 
 func span(from, to int64) uint64 { return min(uint64(to)-uint64(from), lastMoment) }
 
-// before is the moment of what was sent before an anchor.
+// before returns the moment of a message sent before the anchor.
 func (a anchor) before(sent int64) uint64 { return a.Moment - min(span(sent, a.Sent), a.Moment-1) }
 
-// at is the moment of a message among those of its device.
+// at returns the moment of the lane's message with the given SentMS.
 func (l lane) at(sent int64) uint64 {
 	i := sort.Search(len(l.Anchors), func(i int) bool { return l.Anchors[i].Sent > sent })
 	if i == 0 {
@@ -54,9 +55,11 @@ func (c *ConvRecord) laneOf(from identity.DeviceID) lane {
 	return lane{From: from}
 }
 
-// follow notes where the newest message of a lane stands. It changes copies: the tx may fail.
-func (c *ConvRecord) follow(l lane, sent int64, moment uint64) {
-	if l.Newest = sent; l.Anchors == nil || l.at(sent) != moment {
+// extendLane records the moment of a lane's newest message. It copies the slices that it
+// changes, because the transaction may fail.
+func (c *ConvRecord) extendLane(l lane, sent int64, moment uint64) {
+	l.Newest = sent
+	if l.Anchors == nil || l.at(sent) != moment {
 		l.Anchors = append(slices.Clip(l.Anchors[max(0, len(l.Anchors)-maxAnchors+1):]), anchor{Sent: sent, Moment: moment})
 	}
 	others := slices.DeleteFunc(slices.Clone(c.Lanes), func(o lane) bool { return o.From == l.From })

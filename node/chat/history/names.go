@@ -11,14 +11,15 @@ import (
 	"outrider/node/chat/internal/chat"
 )
 
-// BucketChat holds everything of a user that is no row. A key is the user, a
-// kind and a random or keyed name; a value is sealed but where noted.
+// BucketChat is the store bucket for all of a user's data other than rows. A key is the user
+// ID, a kind byte, and a random name or keyed hash. Values are encrypted unless noted.
 const BucketChat = "chat"
 
+// The kinds of keys in BucketChat. Each comment gives the rest of the key, then the value.
 const (
 	KindRecord  = 'k' // keyed name: a named record, see Records
 	kindConv    = 'c' // conversation: ConvRecord
-	kindGroup   = 'g' // the same of a group, which the first release must not list as a person
+	kindGroup   = 'g' // as kindConv, for a group; separate so that release 1 does not list it as a person
 	kindIndex   = 'i' // keyed name: message id, in the clear, since it is random
 	KindExpiry  = 'x' // minute of Elapsed (4 B), message: empty; in the clear
 	KindOutbox  = 'o' // message, part: a sealed bundle the agent does not have yet
@@ -33,16 +34,18 @@ const (
 	kindAbout   = 'm' // keyed name of a message, another message: the other's id; see About
 )
 
-// Values of KindOpen. They can be counted when the keys are gone. Releases 1 and 2 write only the first, and read neither.
+// Values of KindOpen. They are unencrypted, so they can be counted after the user's keys are
+// lost. Releases 1 and 2 write only the first, and read neither.
 const (
 	OpenUnsent = 1
 	OpenSent   = 2 // the agent has it for every recipient
 )
 
-// KindArchive + order (8 B): message id; what waits to be archived.
+// KindArchive + order (8 B) is an entry of the archive queue. The value is the message ID.
 const KindArchive = 'a'
 
-// KindCopy + keyed name of a bundle: that an archive user has opened it, and on which day; in the clear.
+// KindCopy + keyed hash of a bundle records, unencrypted, the day on which an archive user
+// decrypted the bundle.
 const KindCopy = 'v'
 
 // CopyKey returns the key of a message under KindCopy.
@@ -51,8 +54,9 @@ func (h *History) CopyKey(id chat.CopyID) string {
 	return h.Key(KindCopy, name[:])
 }
 
-// What an entry of the index is a name of. Together with the names key they
-// make kindIndex keys.
+// The kinds of keyed hashes (see Name). Each comment gives the hashed parts, then the message
+// that its kindIndex entry refers to. "No entry" marks a hash that is used elsewhere. "hlc" is
+// the sender's hybrid logical clock, Record.SentMS.
 const (
 	nameConv    = 'c' // user; or group, kind
 	nameRecord  = 'k' // record name
@@ -62,7 +66,7 @@ const (
 	nameSender  = 's' // device, hlc: a message
 	namePurge   = 'd' // bundle id
 	NameLive    = 'l' // sender's device, conversation: the newest live location
-	NameAct     = 'a' // name of an act of sending: the message it made
+	NameAct     = 'a' // idempotency key: the message that the request created
 	nameHops    = 'h' // tag: no entry, see FirstHops
 	nameSum     = 'm' // content: no entry, see Sum
 	nameEnded   = 'e' // device, hlc, conversation: no entry, see EndedKey
@@ -72,15 +76,15 @@ const (
 	nameRemarks = 't' // conversation: no entry, see RemarksOf
 )
 
-// Name returns a keyed hash: the same for the same thing, and nothing to
-// whoever lacks the key.
+// Name returns a keyed hash of parts. It is deterministic, and reveals nothing without the
+// user's key.
 func (h *History) Name(kind byte, parts ...[]byte) (n [16]byte) {
 	m := identity.MAC(h.Names, identity.LabelVaultRow, append([][]byte{{kind}}, parts...)...)
 	copy(n[:], m[:])
 	return n
 }
 
-// Sum returns a keyed hash of what a message says.
+// Sum returns a keyed hash of a message's content.
 func (h *History) Sum(r *Record) [16]byte {
 	file := []byte{}
 	if r.File != nil {
@@ -115,9 +119,10 @@ func (h *History) indexKey(kind byte, parts ...[]byte) string {
 	return h.Key(kindIndex, n[:])
 }
 
+// ValueAAD returns the additional authenticated data that binds a value to its store key.
 func ValueAAD(key string) []byte { return append(append(identity.LabelVaultRow.Prefix(), 'v'), key...) }
 
-// SealValue encrypts a value for its key.
+// SealValue encodes and encrypts v, and returns the operation that stores it under key.
 func (h *History) SealValue(key string, v any) (chat.PutKV, error) {
 	b, err := identity.Marshal(v)
 	if err != nil {
@@ -126,6 +131,7 @@ func (h *History) SealValue(key string, v any) (chat.PutKV, error) {
 	return chat.PutKV{Bucket: BucketChat, Key: key, Value: identity.Seal(h.Master, Pad(b), ValueAAD(key))}, nil
 }
 
+// OpenValue decrypts and decodes the value stored under key into v.
 func (h *History) OpenValue(key string, sealed []byte, v any) error {
 	b, err := identity.Open(h.Master, sealed, ValueAAD(key))
 	if err != nil {
@@ -155,16 +161,18 @@ func (h *History) lookup(kind byte, parts ...[]byte) (id chat.MessageID, err err
 	return chat.MessageID(b), nil
 }
 
+// NameOp returns the operation that makes an index entry refer to message id.
 func (h *History) NameOp(id chat.MessageID, kind byte, parts ...[]byte) chat.Op {
 	return chat.PutKV{Bucket: BucketChat, Key: h.indexKey(kind, parts...), Value: id[:]}
 }
 
+// DropName returns the operation that deletes an index entry.
 func (h *History) DropName(kind byte, parts ...[]byte) chat.Op {
 	return chat.DeleteKV{Bucket: BucketChat, Key: h.indexKey(kind, parts...)}
 }
 
-// RecordName is how a conversation is called in the names of records. Direct
-// ones are called by the person alone, as the first release does.
+// RecordName returns a conversation's identifier within record names. For a direct chat it is
+// just the other user's ID, as in release 1.
 func RecordName(c identity.Conversation) string {
 	if c.Kind == identity.Direct {
 		return c.User().String()
@@ -180,8 +188,8 @@ func ParseRecordName(s string) (identity.Conversation, error) {
 	return identity.ParseConversation(s)
 }
 
-// DeviceIn is how a device of a conversation's member is called in the names of
-// records: in groups with the group, as it may be in several conversations.
+// DeviceIn returns a member device's identifier within record names. For a group it includes
+// the group, because a device can be in several.
 func DeviceIn(d identity.DeviceID, c identity.Conversation) string {
 	if c.Kind == identity.Direct {
 		return d.String()
@@ -189,8 +197,10 @@ func DeviceIn(d identity.DeviceID, c identity.Conversation) string {
 	return d.String() + "/" + c.String()
 }
 
+// Uint32Bytes returns v in big-endian order.
 func Uint32Bytes(v uint32) []byte { return binary.BigEndian.AppendUint32(nil, v) }
 
+// Uint64Bytes returns v in big-endian order.
 func Uint64Bytes(v uint64) []byte { return binary.BigEndian.AppendUint64(nil, v) }
 
 func uintOf(b []byte) (v uint64) {
@@ -200,7 +210,7 @@ func uintOf(b []byte) (v uint64) {
 	return v
 }
 
-// ConvOf is the name that the store has for a conversation.
+// ConvOf returns the opaque ID under which the store keeps a conversation.
 func (h *History) ConvOf(c identity.Conversation) chat.ConversationID {
 	if c.Kind == identity.Direct {
 		return chat.ConversationID(h.Name(nameConv, c.ID[:]))
@@ -215,24 +225,25 @@ func (h *History) convKey(id chat.ConversationID, c *ConvRecord) string {
 	return h.Key(kindConv, id[:])
 }
 
-// EndedKey names a message of others, or of another device, of which no row is left.
+// EndedKey returns the key of the tombstone of a received message whose row was erased.
 func (h *History) EndedKey(r *Record) string {
 	conv := h.ConvOf(r.To())
 	n := h.Name(nameEnded, r.From[:], Uint64Bytes(uint64(r.SentMS)), conv[:])
 	return h.Key(KindEnded, n[:])
 }
 
-// RoomKey names an operation of a room, or with none the room's state.
+// RoomKey returns the key of a room's operation or, if op is empty, of the room's state.
 func (h *History) RoomKey(room envelope.ConversationID, op []byte) string {
 	n := h.Name(nameRoom, room[:], op)
 	return h.Key(KindRoom, n[:])
 }
 
+// PlaceKey returns the index key of the message with the given epoch, sender slot and chain index.
 func (h *History) PlaceKey(e envelope.EpochID, slot uint16, index uint32) string {
 	return h.indexKey(namePlace, e[:], Uint32Bytes(uint32(slot)), Uint32Bytes(index))
 }
 
-// allNames are all names of a row, to be put or dropped.
+// allNames returns the keys of all index entries of a row.
 func (h *History) allNames(r *Record) (keys []string) {
 	keys = append(keys, h.indexKey(nameSender, r.From[:], Uint64Bytes(uint64(r.SentMS))))
 	if r.Talk.About != nil {
@@ -258,6 +269,7 @@ func (h *History) allNames(r *Record) (keys []string) {
 	return keys
 }
 
+// NameOps returns the operations that write a row's index entries.
 func (h *History) NameOps(r *Record) (ops []chat.Op) {
 	for _, k := range h.allNames(r) {
 		ops = append(ops, chat.PutKV{Bucket: BucketChat, Key: k, Value: r.Msg[:]})
@@ -265,6 +277,7 @@ func (h *History) NameOps(r *Record) (ops []chat.Op) {
 	return ops
 }
 
+// NameDrops returns the operations that delete a row's index entries.
 func (h *History) NameDrops(r *Record) (ops []chat.Op) {
 	for _, k := range h.allNames(r) {
 		ops = append(ops, chat.DeleteKV{Bucket: BucketChat, Key: k})
@@ -272,14 +285,15 @@ func (h *History) NameDrops(r *Record) (ops []chat.Op) {
 	return ops
 }
 
-// The expiry index is in the clear, to the minute, so that rows can be found
-// when their time is over. It tells no more than the lifetimes of bundles do.
+// ExpiryKey returns a row's key in the expiry index. The index is unencrypted, to the minute,
+// so that expired rows can be found without the user's keys. It reveals no more than the
+// lifetimes of bundles do.
 func (h *History) ExpiryKey(r *Record) string {
 	return h.Key(KindExpiry, Uint32Bytes(minuteAfter(r.Over())), r.Msg[:])
 }
 
-// ExpiryOp enters a row in the expiry index, with the run it was written in:
-// that tells, also of content whose keys are gone, which naps it lacks.
+// ExpiryOp enters a row in the expiry index. The value is Record.Run, which shows, even without
+// the row's key, which downtimes (see Nap) the row has not accounted for.
 func (h *History) ExpiryOp(r *Record) chat.Op {
 	return chat.PutKV{Bucket: BucketChat, Key: h.ExpiryKey(r), Value: Uint64Bytes(uint64(r.Run))}
 }
@@ -289,6 +303,7 @@ func minuteAfter(sec int64) uint32 {
 	return uint32(min(max(0, (sec+59)/60), math.MaxUint32))
 }
 
+// ParseExpiry parses an expiry index key whose user and kind prefix was removed.
 func ParseExpiry(key string) (minute uint32, id chat.MessageID, ok bool) {
 	if len(key) != 4+len(id) {
 		return 0, id, false
@@ -304,12 +319,13 @@ type PurgeValue struct {
 	Record []byte    `cbor:"2,keyasint"`
 }
 
+// PurgeKey returns the store key of a bundle's PurgeValue.
 func (h *History) PurgeKey(id bundle.ID) string {
 	n := h.Name(namePurge, id[:])
 	return h.Key(KindPurge, n[:])
 }
 
-// PurgeFor is the purge record that is owed for a bundle.
+// PurgeFor returns the stored purge record that is still to be released for a bundle.
 func (h *History) PurgeFor(id bundle.ID) (rec bundle.PurgeRecord, ok bool) {
 	var v PurgeValue
 	if h.GetValue(h.PurgeKey(id), &v) != nil {

@@ -12,46 +12,44 @@ import (
 	"outrider/node/chat/internal/chat"
 )
 
-// bucketNaps holds, in the clear, for how long the node was off before runs
-// that learnt of it only later. The key is a nap's began, the value its off, of
-// 8 B each.
+// bucketNaps stores the naps, unencrypted. The key is Nap.began and the value Nap.off, 8 bytes each.
 const bucketNaps = "chat-naps"
 
-// maxNaps is how many naps are kept; content of users who have not logged in
-// since lasts longer by those before.
+// maxNaps is how many naps are kept. If a user has not logged in for more, that user's content
+// outlives its lifetime by the dropped ones.
 const maxNaps = 4096
 
-// recNaps is the record of the last nap that a user's rows have counted: its
-// began.
+// recNaps is the record of Nap.began of the last nap applied to a user's rows.
 const recNaps = "naps"
 
-// A Nap is time switched off that Clock.Elapsed lacks, since it became known in
-// the middle of a run. What was written before that run is older by it; what was
-// written since is not.
+// A Nap is a period for which the node was switched off and that Clock.Elapsed does not
+// include, because its length became known only during the following run of the program. Rows
+// written before that run are older by this period than Clock.Elapsed suggests.
 type Nap struct {
 	began int64 // ms of Clock.Elapsed at which the run began
-	off   int64 // s
+	off   int64 // length in seconds
 }
 
-// Naps counts them, for each user at the next sweep or login.
+// Naps stores the node's naps. They are applied to each user's rows at the next sweep or login.
 type Naps struct {
 	store chat.Store
-	Began func() int64 // of this run; every row says in which run it was written
+	Began func() int64 // when this run began, in ms of Clock.Elapsed; stored in Record.Run
 }
 
+// NewNaps returns the naps kept in store.
 func NewNaps(store chat.Store, clock chat.Clock) *Naps {
 	n := &Naps{store: store}
 	n.Began = sync.OnceValue(func() int64 {
 		began := max(2, clock.Elapsed().Milliseconds())
 		if list, err := n.After(began - 1); err == nil && len(list) > 0 {
-			began = list[len(list)-1].began + 1 // a crash took back some of the time lived through
+			began = list[len(list)-1].began + 1 // a crash has set Clock.Elapsed back
 		}
 		return began
 	})
 	return n
 }
 
-// Add notes a nap before this run.
+// Add records that the node was off for the given time before this run.
 func (n *Naps) Add(ctx context.Context, off time.Duration) error {
 	if off < time.Second {
 		return nil
@@ -73,7 +71,8 @@ func (n *Naps) Add(ctx context.Context, off time.Duration) error {
 
 func (n Nap) key() string { return string(Uint64Bytes(uint64(n.began))) }
 
-// After lists the naps before runs that began later than a moment, in order.
+// After returns, in order, the naps whose following run began after the given time, in ms of
+// Clock.Elapsed.
 func (n *Naps) After(began int64) (list []Nap, err error) {
 	for p, err := range n.store.List(bucketNaps, "") {
 		if err != nil {
@@ -89,8 +88,8 @@ func (n *Naps) After(began int64) (list []Nap, err error) {
 	return list, nil
 }
 
-// CountNaps takes from a user's rows the naps that they have not counted. Every row
-// remembers the last one, so it may be cut short and begin again.
+// CountNaps ages the user's rows by the naps not yet applied to them. Each row records the last
+// nap applied, so an interrupted call can safely be repeated.
 func (st *Stamps) CountNaps(ctx context.Context) error {
 	n := st.naps
 	n.Began()
@@ -109,14 +108,15 @@ func (st *Stamps) CountNaps(ctx context.Context) error {
 		if err := st.countNapsOf(t, p.Key, list); err != nil {
 			return err
 		}
-		if rows++; rows%atOnce == 0 {
+		rows++
+		if rows%atOnce == 0 {
 			if err := st.hist.Commit(ctx, t); err != nil {
 				return err
 			}
 			t = st.hist.Begin()
 		}
 	}
-	set := st.set
+	set := st.clockLog
 	set.Settings = slices.Clone(set.Settings)
 	for i := range set.Settings {
 		for _, x := range list {
@@ -125,12 +125,12 @@ func (st *Stamps) CountNaps(ctx context.Context) error {
 	}
 	st.recs.Set(t, recClock, set)
 	st.recs.Set(t, recNaps, list[len(list)-1].began)
-	t.Then(func() { st.set = set })
+	t.Then(func() { st.clockLog = set })
 	return st.hist.Commit(ctx, t)
 }
 
-// countNapsOf looks at one row of the expiry index. Its new entry is written before
-// it and the old one goes after it, as a crash may come in between.
+// countNapsOf applies naps to the row of one expiry index entry. To survive a crash, it writes
+// the new entry first, then the row, and deletes the old entry last.
 func (st *Stamps) countNapsOf(t *Tx, key string, list []Nap) error {
 	_, id, ok := ParseExpiry(key[len(st.User)+1:])
 	if !ok {
@@ -138,7 +138,7 @@ func (st *Stamps) countNapsOf(t *Tx, key string, list []Nap) error {
 	}
 	r, err := st.hist.Get(id)
 	if errors.Is(err, chat.ErrNotFound) || errors.Is(err, ErrUnreadable) {
-		return nil // for the sweep
+		return nil // the sweep removes it
 	}
 	if err != nil {
 		return err
@@ -157,9 +157,8 @@ func (st *Stamps) countNapsOf(t *Tx, key string, list []Nap) error {
 	return nil
 }
 
-// age makes a row older by a nap, if it was written before. What began since,
-// as the burn time of a message that was read or the note of one that ended,
-// goes on as it is.
+// age applies the nap to a row written before it. Timers that started after the nap, such as a
+// burn timer or an expired message's placeholder, are not changed.
 func (n Nap) age(r *Record) {
 	if r.Run >= n.began {
 		return
@@ -167,7 +166,7 @@ func (n Nap) age(r *Record) {
 	r.Run = n.began
 	n.move(&r.At, time.Millisecond)
 	if r.Note > 0 && r.Ends-int64(ExpiredNote/time.Second) >= n.began/1000 {
-		r.Note += n.off // the message's own end is before the note's
+		r.Note += n.off // only the message's own expiry moves, not the placeholder's
 	} else {
 		r.Ends -= n.off
 	}
@@ -184,16 +183,17 @@ func (n Nap) age(r *Record) {
 	}
 }
 
-// move puts a moment of Clock.Elapsed, if there is one and it was before the
-// nap, as far back as it is now. It may be before the store was made.
+// move sets a Clock.Elapsed value back by the nap, if it is not zero and precedes the nap. The
+// result may be negative.
 func (n Nap) move(at *int64, unit time.Duration) {
 	if *at != 0 && *at < n.began/int64(unit/time.Millisecond) {
 		*at -= n.off * int64(time.Second/unit)
 	}
 }
 
-// Lacking is how many seconds an entry of the expiry index is too late. Earlier
-// versions wrote one byte, and counted all naps themselves.
+// Lacking returns the total seconds of the naps that an expiry index entry has not accounted
+// for, given the entry's value. Earlier versions wrote a one-byte value, for which all naps
+// count.
 func Lacking(list []Nap, entry []byte) (off int64) {
 	var run uint64
 	if len(entry) == 8 {

@@ -6,19 +6,20 @@ import (
 	"time"
 )
 
-// Everybody sees a conversation in one order, as each writer says where a message
-// stands: at the time of writing, and after all that the writer had. So an answer follows
-// its question whatever the clocks say, and what was written apart is woven by time.
-// These moments count milliseconds. Who says none, or one that cannot be, gets it from a lane.
+// All members see a conversation in the same order, because each author assigns its message a
+// moment: a logical timestamp in milliseconds. It is the time of writing, or later if necessary
+// to follow every message that the author has. So a reply follows its question whatever the
+// clocks say, and messages written during a partition are interleaved by time. A message
+// without a plausible moment gets one from its device's lane (lanes.go).
 
 const (
-	// A row's Order is byMoment, its moment, and a slot among the rows of that moment.
-	// Rows of earlier versions lie below byMoment, and stay there.
+	// A row's Order consists of the flag byMoment, the moment, and a slot that orders the rows
+	// of one moment. Rows from earlier versions lack the flag, and sort first.
 	byMoment  = uint64(1) << 63
 	slotBits  = 18
 	firstSlot = 1 << (slotBits - 1)
 
-	lastMoment = uint64(1) << 44 // the year 2527; as much again is left for what follows a writer who came so far
+	lastMoment = uint64(1) << 44 // the year 2527; the upper half of the range is for messages that follow such a moment
 )
 
 // end is the latest moment of the conversation.
@@ -29,29 +30,30 @@ func (c *ConvRecord) end() uint64 {
 	return (c.Order - byMoment) >> slotBits
 }
 
-// A reading is what this node's clocks say, and how long a message can live. All are ms.
-type reading struct{ now, elapsed, longest int64 }
+// A clockReading holds the wall clock, Clock.Elapsed and the maximum message lifetime, all in
+// milliseconds.
+type clockReading struct{ now, elapsed, longest int64 }
 
-// say returns the moment of a message that is written here.
-func (c *ConvRecord) say(r *Record, at reading) uint64 {
+// newMoment returns the moment for a message written on this device.
+func (c *ConvRecord) newMoment(r *Record, at clockReading) uint64 {
 	if written := uint64(max(1, r.SentMS-r.Ahead)); written > c.end() {
 		return written
 	}
-	// The conversation is ahead of this clock, and goes on at its pace.
+	// The conversation is ahead of this clock, so advance it by the time elapsed since its last row.
 	return c.end() + uint64(min(max(1, at.elapsed-c.At), at.longest))
 }
 
-// moment returns where a message stands.
-func (c *ConvRecord) moment(r *Record, at reading) uint64 {
+// moment returns the moment at which r is placed, and updates the sender's lane.
+func (c *ConvRecord) moment(r *Record, at clockReading) uint64 {
 	if c.Order < byMoment {
-		c.Lanes = nil // they count in the places of an earlier version
+		c.Lanes = nil // their anchors use an earlier version's ordering
 	}
 	last := max(c.end()+1, min(uint64(max(0, min(r.SentMS, at.now))), lastMoment))
-	if r.Live() { // in a lane it would push its sender's next message, at each reader differently
+	if r.Live() { // in a lane it would shift its sender's next message, differently at each reader
 		return last
 	}
-	// Nothing that still lives is so much older than the end. One of the clocks is wrong,
-	// and the message would stand where nobody looks.
+	// A moment more than the maximum lifetime before the conversation's end means that a clock
+	// is wrong. Using it would bury the message where the user does not look.
 	believed := r.Moment != 0 && r.Moment < lastMoment && r.Moment+uint64(at.longest) >= c.end()
 	l := c.laneOf(r.From)
 	if l.Anchors != nil && r.SentMS <= l.Newest {
@@ -71,7 +73,7 @@ func (c *ConvRecord) moment(r *Record, at reading) uint64 {
 	default:
 		m = max(c.end()+1, l.at(r.SentMS))
 	}
-	c.follow(l, r.SentMS, m)
+	c.extendLane(l, r.SentMS, m)
 	return m
 }
 
@@ -84,21 +86,21 @@ func (h *History) order(t *Tx, c *ConvRecord, r *Record) uint64 {
 	if r.Copied {
 		return h.copiedOrder(t, c, r)
 	}
-	at := reading{h.NowMS(), h.Cfg.Clock.Elapsed().Milliseconds(), int64(h.Cfg.MaxTTL / time.Millisecond)}
-	if r.Out && !r.Synced && !r.Live() { // a live position soon gives way, and is not worth the bytes
-		r.Moment = c.say(r, at)
+	at := clockReading{h.NowMS(), h.Cfg.Clock.Elapsed().Milliseconds(), int64(h.Cfg.MaxTTL / time.Millisecond)}
+	if r.Out && !r.Synced && !r.Live() { // a live position is soon replaced, and a moment would waste bytes
+		r.Moment = c.newMoment(r, at)
 	}
 	order := byMoment | c.moment(r, at)<<slotBits | firstSlot
 	if order>>slotBits <= c.Order>>slotBits {
 		if first := h.rowAt(t, r, order); first != nil {
-			order = beside(order, r, first)
+			order = breakTie(order, r, first)
 		}
 	}
 	c.Order = max(c.Order, order)
 	return order
 }
 
-// rowAt returns the row that has an order in the conversation of r, if it can be read.
+// rowAt returns the readable row with the given Order in r's conversation, or nil.
 func (h *History) rowAt(t *Tx, r *Record, order uint64) *Record {
 	for _, o := range t.Rows {
 		if o.Conv == r.Conv && o.Order == order {
@@ -113,17 +115,19 @@ func (h *History) rowAt(t *Tx, r *Record, order uint64) *Record {
 	return first
 }
 
-// beside places r by lot around the first row of its moment, alike on every node. The first
-// has no lot in its order: that lies on the disk in the clear, and would tell its writer.
-func beside(order uint64, r, first *Record) uint64 {
-	mine := r.lot()
-	if mine < first.lot() {
+// breakTie returns the Order of r when the row first has the same moment. It compares their
+// hashes, so every node gets the same sequence. The first row's Order contains no hash, because
+// Order is stored unencrypted and a hash would reveal the author.
+func breakTie(order uint64, r, first *Record) uint64 {
+	mine := r.tieHash()
+	if mine < first.tieHash() {
 		return order - firstSlot + mine
 	}
 	return order + max(1, mine)
 }
 
-func (r *Record) lot() uint64 {
+// tieHash returns a hash of r's sender and send time that is less than firstSlot.
+func (r *Record) tieHash() uint64 {
 	sum := sha256.Sum256(binary.BigEndian.AppendUint64(r.From[:], uint64(r.SentMS)))
 	return binary.BigEndian.Uint64(sum[:]) >> (64 - slotBits + 1)
 }

@@ -12,12 +12,12 @@ import (
 
 const day = 24 * 3600_000
 
-var noon = reading{now: 1e12, longest: 30 * day}
+var noon = clockReading{now: 1e12, longest: 30 * day}
 
 // put places a record as order does, but for rows of one moment.
-func put(c *ConvRecord, r *Record, at reading) uint64 {
+func put(c *ConvRecord, r *Record, at clockReading) uint64 {
 	if r.Out {
-		r.Moment = c.say(r, at)
+		r.Moment = c.newMoment(r, at)
 	}
 	m := c.moment(r, at)
 	c.Order, c.At = max(c.Order, byMoment|m<<slotBits), at.elapsed
@@ -44,7 +44,7 @@ func TestAllSeeOneOrder(t *testing.T) {
 			elapsed += rnd.Int64N(3000)
 			i := rnd.IntN(len(ws))
 			w := &ws[i]
-			at := reading{noon.now + elapsed + w.off, elapsed, noon.longest}
+			at := clockReading{noon.now + elapsed + w.off, elapsed, noon.longest}
 			if n := rnd.IntN(len(all) + 1); n < len(all) && rnd.IntN(10) > 0 {
 				if r := all[n]; !w.has[n] {
 					if w.has[n] = true; put(&w.conv, &r, at) != r.Moment {
@@ -74,7 +74,7 @@ func TestRowsOfOneMomentStandAlike(t *testing.T) {
 	for _, first := range rows {
 		for _, r := range rows {
 			if r.Order = order; r != first {
-				r.Order = beside(order, r, first)
+				r.Order = breakTie(order, r, first)
 			}
 			if r.Order>>slotBits != order>>slotBits {
 				t.Fatalf("%x has left its moment", r.Order)

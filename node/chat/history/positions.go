@@ -2,14 +2,15 @@ package history
 
 import "outrider/node/chat/internal/chat"
 
-// maxPositions bounds what is noted while nobody looks at a map: each step of a live
-// position is a row of its own.
+// maxPositions limits the size of History.Positions, which grows with each live position while
+// no client requests the map.
 const maxPositions = 20000
 
-// IsPosition tells whether a row is a position that another has sent.
+// IsPosition reports whether r is a position that another user sent.
 func (r *Record) IsPosition() bool { return r.Type == chat.TypeLocation && !r.Out && r.Arch == nil }
 
-// notePosition keeps Positions true for a new row.
+// notePosition adds a new row to Positions. If the set is full it is dropped, and rebuilt on
+// the next request.
 func (h *History) notePosition(r *Record) {
 	switch {
 	case h.Positions == nil || !r.IsPosition():

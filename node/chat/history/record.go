@@ -14,63 +14,63 @@ import (
 	"outrider/node/chat/internal/chat"
 )
 
-// A Record is one message as it lies in a row: CBOR, padded, sealed under the
-// message's own key from the vault. Fields are numbered for ever.
+// A Record is one stored message, called a row. It is encoded as CBOR, padded, and encrypted
+// under the message's own key from the vault. The CBOR field numbers must never change.
 type Record struct {
 	Msg      chat.MessageID      `cbor:"1,keyasint"`
 	Conv     chat.ConversationID `cbor:"2,keyasint"`
-	Order    uint64              `cbor:"3,keyasint"`
-	Out      bool                `cbor:"4,keyasint,omitempty"`
-	In       [16]byte            `cbor:"5,keyasint"` // of the conversation: see To
-	From     identity.DeviceID   `cbor:"6,keyasint"` // the sending device; with SentMS the message's identity however often it is sealed
+	Order    uint64              `cbor:"3,keyasint"`           // sort key within the conversation; see order.go
+	Out      bool                `cbor:"4,keyasint,omitempty"` // sent by this user
+	In       [16]byte            `cbor:"5,keyasint"`           // the conversation's ID; see To
+	From     identity.DeviceID   `cbor:"6,keyasint"`           // the sending device; with SentMS it identifies the message across re-encryptions
 	Type     chat.Type           `cbor:"7,keyasint"`
 	Text     string              `cbor:"8,keyasint,omitempty"`
 	File     *FileRecord         `cbor:"9,keyasint,omitempty"`
 	Loc      []byte              `cbor:"10,keyasint,omitempty"` // content.Location
 	Prec     bundle.Precedence   `cbor:"11,keyasint,omitempty"`
-	SentMS   int64               `cbor:"12,keyasint"`
-	GotMS    int64               `cbor:"13,keyasint,omitempty"`
-	TTL      int64               `cbor:"14,keyasint"`           // s
-	Ends     int64               `cbor:"15,keyasint"`           // s of Clock.Elapsed
-	Burn     int64               `cbor:"16,keyasint,omitempty"` // s
+	SentMS   int64               `cbor:"12,keyasint"`           // send time in Unix ms; strictly increasing per device
+	GotMS    int64               `cbor:"13,keyasint,omitempty"` // time of receipt in Unix ms
+	TTL      int64               `cbor:"14,keyasint"`           // lifetime in seconds
+	Ends     int64               `cbor:"15,keyasint"`           // expiry in seconds of Clock.Elapsed
+	Burn     int64               `cbor:"16,keyasint,omitempty"` // seconds from reading to erasure; 0 for none
 	Read     bool                `cbor:"17,keyasint,omitempty"`
 	Hops     int                 `cbor:"18,keyasint,omitempty"`
 	State    chat.State          `cbor:"19,keyasint,omitempty"` // stored part of the state, see Lifetimes.StateOf in delivery
 	Fail     string              `cbor:"20,keyasint,omitempty"` // reason code
-	Sealed   *SealedRecord       `cbor:"21,keyasint,omitempty"`
-	Devices  []DeviceRecord      `cbor:"22,keyasint,omitempty"`
-	Gone     bool                `cbor:"23,keyasint,omitempty"` // content was shredded, only the fact remains
-	BurnEnds int64               `cbor:"24,keyasint,omitempty"` // s of Clock.Elapsed
-	Past     []SealedRecord      `cbor:"25,keyasint,omitempty"` // earlier sealings
-	Owed     bool                `cbor:"26,keyasint,omitempty"` // the recall has not been told yet
+	Sealed   *SealedRecord       `cbor:"21,keyasint,omitempty"` // the current bundle; nil until encrypted
+	Devices  []DeviceRecord      `cbor:"22,keyasint,omitempty"` // outgoing: the reading devices and their receipts
+	Gone     bool                `cbor:"23,keyasint,omitempty"` // the content was erased; the row is a placeholder
+	BurnEnds int64               `cbor:"24,keyasint,omitempty"` // end of the running burn timer, in seconds of Clock.Elapsed
+	Past     []SealedRecord      `cbor:"25,keyasint,omitempty"` // earlier bundles, newest first
+	Owed     bool                `cbor:"26,keyasint,omitempty"` // the recall has not been sent yet
 	Weak     bool                `cbor:"27,keyasint,omitempty"` // sealed without forward secrecy
 	Clone    bool                `cbor:"28,keyasint,omitempty"` // another message had its identity
 	Sole     bool                `cbor:"29,keyasint,omitempty"` // one reader device: its purge is the receipt
 	Synced   bool                `cbor:"30,keyasint,omitempty"` // sent by another device of this user
-	Act      *ActRecord          `cbor:"31,keyasint,omitempty"` // the act of sending that made it, see Act in delivery
+	Act      *ActRecord          `cbor:"31,keyasint,omitempty"` // the idempotency key of the request that created it
 	Aside    chat.State          `cbor:"32,keyasint,omitempty"` // the user dismissed it in this state
-	Carriers []identity.NodeID   `cbor:"33,keyasint,omitempty"` // who took copies, the oldest first; at most 16
-	Arch     *ArchRecord         `cbor:"40,keyasint,omitempty"` // it came to this device as a compliance reader
-	Barred   bool                `cbor:"34,keyasint,omitempty"` // its sender was not allowed to send it when it came
+	Carriers []identity.NodeID   `cbor:"33,keyasint,omitempty"` // nodes that took copies, oldest first; at most 16
+	Arch     *ArchRecord         `cbor:"40,keyasint,omitempty"` // set if this device received it as an archive user
+	Barred   bool                `cbor:"34,keyasint,omitempty"` // policy forbade its sender to send it when it arrived
 	Call     []byte              `cbor:"36,keyasint,omitempty"` // content.CallRecord
 	Ahead    int64               `cbor:"41,keyasint,omitempty"` // ms by which SentMS was ahead of the sender's clock
-	Note     int64               `cbor:"42,keyasint,omitempty"` // s that what is left of it stays beyond the message's own end
-	Unsure   bool                `cbor:"44,keyasint,omitempty"` // of ours: nothing vouched for the clock that dated it
+	Note     int64               `cbor:"42,keyasint,omitempty"` // seconds by which the placeholder outlasts the message's own expiry
+	Unsure   bool                `cbor:"44,keyasint,omitempty"` // outgoing: the clock was not trusted at sending
 	At       int64               `cbor:"43,keyasint,omitempty"` // ms of Clock.Elapsed when the row was made
-	Run      int64               `cbor:"45,keyasint,omitempty"` // when the run began that made it, or the last nap it has counted: see Nap
+	Run      int64               `cbor:"45,keyasint,omitempty"` // start of the program run that wrote it, or of the last Nap applied
 
-	// Only in groups. The first release takes such a row for one of a person it does
-	// not know, lists no conversation with it, and keeps it.
+	// The next four fields are only for groups and rooms. Release 1 takes such a row for a
+	// message from an unknown user: it keeps the row but lists no conversation for it.
 	Kind   identity.ConversationKind `cbor:"46,keyasint,omitempty"`
-	Author identity.UserID           `cbor:"47,keyasint,omitzero"`  // who wrote it, if another user did
-	Late   bool                      `cbor:"48,keyasint,omitempty"` // it came when its author might write in the room no more
+	Author identity.UserID           `cbor:"47,keyasint,omitzero"`  // the author, if another user
+	Late   bool                      `cbor:"48,keyasint,omitempty"` // it arrived after its author lost the right to post
 	Doubt  *Doubt                    `cbor:"49,keyasint,omitempty"`
 
 	Talk Talk `cbor:"60,keyasint,omitzero"`
-	Loud bool `cbor:"61,keyasint,omitempty"` // it came unread and is never muted
+	Loud bool `cbor:"61,keyasint,omitempty"` // it arrived unread and is never muted: urgent, or it mentions the user
 
-	OldKey     bool `cbor:"83,keyasint,omitempty"` // its sender's key had ended when it was opened
-	Unverified bool `cbor:"90,keyasint,omitempty"` // it was held back for that, and the user asked for it
+	OldKey     bool `cbor:"83,keyasint,omitempty"` // its sender's key was revoked or expired when it was decrypted
+	Unverified bool `cbor:"90,keyasint,omitempty"` // it was held back for that reason, and the user released it
 
 	Fetched bool `cbor:"110,keyasint,omitempty"` // a client of this user has confirmed that it holds it
 
@@ -85,18 +85,19 @@ type Record struct {
 	Trail  Trail       `cbor:"75,keyasint,omitempty"` // of a live position
 	Item   *ItemRecord `cbor:"70,keyasint,omitempty"`
 	Unit   []byte      `cbor:"71,keyasint,omitempty"` // content.Unit, of a live position
-	Moment uint64      `cbor:"62,keyasint,omitempty"` // where its writer says it stands: see order.go
+	Moment uint64      `cbor:"62,keyasint,omitempty"` // logical timestamp from the author; see order.go
 
-	Replaces *SealedRecord `cbor:"-"` // our live position before this one, until this one is first sent
+	Replaces *SealedRecord `cbor:"-"` // the user's previous live position, until this one is first sent
 }
 
-// A Doubt is a device that has gone on to a later epoch without confirming a message.
+// A Doubt records that a device has used a later epoch without confirming a message, and so may
+// have missed the message's epoch.
 type Doubt struct {
 	Device identity.DeviceID `cbor:"1,keyasint"`
 	Since  int64             `cbor:"2,keyasint"` // s of Clock.Elapsed
 }
 
-// FileRecord is what a reader needs to open a file whose leaves are here.
+// A FileRecord holds the key and the transfer state of a message's file.
 type FileRecord struct {
 	Body    []byte        `cbor:"1,keyasint"` // content.File, with the file's key
 	Root    blob.Root     `cbor:"2,keyasint"`
@@ -105,21 +106,21 @@ type FileRecord struct {
 	Blob    *SealedRecord `cbor:"5,keyasint,omitempty"` // outgoing: the blob bundle
 	Arrived bool          `cbor:"6,keyasint,omitempty"` // outgoing: the recipient has all of it
 
-	// Of a file that travels as changes, or was converted to AES: see package changes.
+	// For a file that is sent as a delta, or was converted to AES; see package changes.
 	Of        blob.Root      `cbor:"20,keyasint,omitzero"`  // the sender's root of the whole
-	Whole     []byte         `cbor:"21,keyasint,omitempty"` // content.File of the whole as it lies here
-	WholeRoot blob.Root      `cbor:"22,keyasint,omitzero"`  // of that
-	Lacks     bool           `cbor:"23,keyasint,omitempty"` // they were of no use, and the whole is asked for
+	Whole     []byte         `cbor:"21,keyasint,omitempty"` // content.File of the whole file as stored here
+	WholeRoot blob.Root      `cbor:"22,keyasint,omitzero"`  // root of Whole
+	Lacks     bool           `cbor:"23,keyasint,omitempty"` // the delta could not be applied, and the whole file is requested
 	Before    chat.MessageID `cbor:"24,keyasint,omitzero"`  // outgoing: the last file of its name in the conversation
 
-	// Of a file that does not move: see delivery.FileWaits.
-	Heard  []HeardWait `cbor:"30,keyasint,omitempty"` // from the other end
-	Told   ToldWait    `cbor:"31,keyasint,omitzero"`  // to the other end
+	// For a stalled transfer; see delivery.FileWaits.
+	Heard  []HeardWait `cbor:"30,keyasint,omitempty"` // reasons reported by the other end
+	Told   ToldWait    `cbor:"31,keyasint,omitzero"`  // the reason last reported to the other end
 	Lost   bool        `cbor:"32,keyasint,omitempty"` // outgoing: part of it is damaged here, and no other copy was found
 	Offers int         `cbor:"33,keyasint,omitempty"` // outgoing: how often it was offered again for a repair
 }
 
-// SealedRecord names a bundle made from a message.
+// A SealedRecord identifies a bundle into which a message was encrypted.
 type SealedRecord struct {
 	ID     bundle.ID        `cbor:"1,keyasint"`
 	Header []byte           `cbor:"2,keyasint"`
@@ -132,40 +133,41 @@ type SealedRecord struct {
 	At     int64            `cbor:"9,keyasint,omitempty"` // s of Clock.Elapsed when it was made
 }
 
+// A DeviceRecord holds one reading device's receipts for an outgoing message.
 type DeviceRecord struct {
 	ID   identity.DeviceID `cbor:"1,keyasint"`
 	Own  bool              `cbor:"5,keyasint,omitempty"` // another device of the sender
-	Got  bool              `cbor:"2,keyasint,omitempty"`
+	Got  bool              `cbor:"2,keyasint,omitempty"` // it has the message
 	Read bool              `cbor:"3,keyasint,omitempty"`
-	File bool              `cbor:"4,keyasint,omitempty"`
-	User identity.UserID   `cbor:"6,keyasint,omitzero"`  // in groups; without ID: nobody could seal it for the user yet
+	File bool              `cbor:"4,keyasint,omitempty"` // it has the complete file
+	User identity.UserID   `cbor:"6,keyasint,omitzero"`  // set in groups; a zero ID means that the user's keys were unknown
 	Lost bool              `cbor:"7,keyasint,omitempty"` // in rooms: it has asked for the message again
 
-	Fetched bool `cbor:"8,keyasint,omitempty"` // a client behind the device has it
+	Fetched bool `cbor:"8,keyasint,omitempty"` // a client of the device has fetched it
 }
 
-// rowPad is the step to which rows are padded, so that their length tells
-// little of what was said.
+// rowPad is the multiple to which rows are padded, in bytes, so that their length reveals little.
 const rowPad = 128
 
-// ErrUnreadable means that a row or value does not open with the key there is.
+// ErrUnreadable means that a row or value cannot be decrypted.
 var ErrUnreadable = errors.New("chat: row cannot be read")
 
-// ErrLaterRow means that a later version wrote a row in a form of its own. The row
-// stays until its time is over: this program may only be here for a while.
+// ErrLaterRow means that a later version wrote a row in a format that this one does not know.
+// The row is kept until it expires, because the node may be upgraded again.
 var ErrLaterRow = fmt.Errorf("%w: a later version wrote it", ErrUnreadable)
 
-// ErrShape means that something this package wrote has another form now.
+// ErrShape means that a stored key or value has an unexpected format.
 var ErrShape = errors.New("chat: record has the wrong shape")
 
-// A row begins with the kind of its key: the message's own, or, once the
-// content was shredded, the user's master key. What is left then names a
-// conversation and a time and no content.
+// A row's first byte says which key encrypts it: the message's own (RowContent) or, once the
+// content was erased, the user's master key (rowNote). Such a row keeps the conversation and
+// times, but no content.
 const (
 	RowContent = 'c'
 	rowNote    = 'n'
 )
 
+// RowAAD returns the additional authenticated data that binds a row to its kind, user and ID.
 func RowAAD(kind byte, user identity.UserID, msg chat.MessageID) []byte {
 	b := append(identity.LabelVaultRow.Prefix(), 'r', kind)
 	return append(append(b, user[:]...), msg[:]...)
@@ -199,7 +201,7 @@ func openRow(user identity.UserID, key [32]byte, row chat.Row) (*Record, error) 
 		return nil, ErrUnreadable
 	}
 	r := new(Record)
-	if decodePadded(b, r) != nil { // it is whole, or it would not have opened
+	if decodePadded(b, r) != nil { // it was authenticated, so only the format can be unknown
 		return nil, ErrLaterRow
 	}
 	if r.Msg != row.Msg || r.Conv != row.Conv || r.Order != row.Order || r.rowKind() != row.Data[0] {
@@ -249,6 +251,7 @@ func NewID() (id chat.MessageID) {
 	return id
 }
 
+// NewKey returns a random key.
 func NewKey() (k [32]byte) {
 	rand.Read(k[:])
 	return k
@@ -257,9 +260,10 @@ func NewKey() (k [32]byte) {
 // To is the conversation that a message belongs to.
 func (r *Record) To() identity.Conversation { return identity.Conversation{Kind: r.Kind, ID: r.In} }
 
+// SetTo sets the conversation that a message belongs to.
 func (r *Record) SetTo(c identity.Conversation) { r.Kind, r.In = c.Kind, c.ID }
 
-// By is who wrote a message that another user has sent.
+// By returns the author of a message received from another user.
 func (r *Record) By() identity.UserID {
 	if r.Kind == identity.Direct {
 		return r.In
@@ -267,24 +271,25 @@ func (r *Record) By() identity.UserID {
 	return r.Author
 }
 
+// To returns the conversation that c describes.
 func (c *ConvRecord) To() identity.Conversation {
 	return identity.Conversation{Kind: c.Kind, ID: c.In}
 }
 
-// People are those whom a message is for. In a direct conversation that is one,
-// with the zero id.
+// People returns the recipients of an outgoing message. In a direct chat that is a single zero ID.
 func (r *Record) People() (out []identity.UserID) {
 	listed := make(map[identity.UserID]bool, len(r.Devices))
 	for _, d := range r.Devices {
 		if !d.Own && !listed[d.User] {
-			out, listed[d.User] = append(out, d.User), true
+			out = append(out, d.User)
+			listed[d.User] = true
 		}
 	}
 	return out
 }
 
-// States is how far a message has come with each of its people: StateRead,
-// StateDelivered, or "" for neither. One device is enough.
+// States returns each recipient's delivery state: StateRead, StateDelivered, or "" for neither.
+// A receipt from any of the recipient's devices counts.
 func (r *Record) States() map[identity.UserID]chat.State {
 	states, read := make(map[identity.UserID]chat.State, len(r.Devices)), map[identity.UserID]bool{}
 	for _, d := range r.Devices {
@@ -292,7 +297,7 @@ func (r *Record) States() map[identity.UserID]chat.State {
 			continue
 		}
 		st := states[d.User]
-		if r.has(d) {
+		if r.completeOn(d) {
 			st = chat.StateDelivered
 		}
 		if d.Read {
@@ -306,8 +311,8 @@ func (r *Record) States() map[identity.UserID]chat.State {
 	return states
 }
 
-// all tells whether a message has people, and has come as far with each as one of some states.
-func (r *Record) all(in ...chat.State) bool {
+// allRecipientsIn reports whether r has recipients and each is in one of the given states.
+func (r *Record) allRecipientsIn(in ...chat.State) bool {
 	states := r.States()
 	for _, st := range states {
 		if !slices.Contains(in, st) {
@@ -317,12 +322,12 @@ func (r *Record) all(in ...chat.State) bool {
 	return len(states) > 0
 }
 
-// has tells whether a device has all of a message.
-func (r *Record) has(d DeviceRecord) bool {
+// completeOn reports whether a device has the message, including its file.
+func (r *Record) completeOn(d DeviceRecord) bool {
 	return d.Got && (r.File == nil || d.File || r.Sole && r.File.Arrived)
 }
 
-// Device is a new entry of a message's readers.
+// Device returns a new entry for r.Devices. self is the sending user.
 func (r *Record) Device(u identity.UserID, id identity.DeviceID, self identity.UserID) DeviceRecord {
 	d := DeviceRecord{ID: id, Own: u == self}
 	if r.Kind != identity.Direct {
@@ -331,14 +336,14 @@ func (r *Record) Device(u identity.UserID, id identity.DeviceID, self identity.U
 	return d
 }
 
-// AllGot tells whether everybody whom a message is for has it on a device.
-func (r *Record) AllGot() bool { return r.all(chat.StateDelivered, chat.StateRead) }
+// AllGot reports whether every recipient has the message on some device.
+func (r *Record) AllGot() bool { return r.allRecipientsIn(chat.StateDelivered, chat.StateRead) }
 
-// AllRead tells whether everybody whom a message is for has looked at it.
-func (r *Record) AllRead() bool { return r.all(chat.StateRead) }
+// AllRead reports whether every recipient has read the message.
+func (r *Record) AllRead() bool { return r.allRecipientsIn(chat.StateRead) }
 
-// Unsent tells whether something of the message must still be given to the
-// agent.
+// Unsent reports whether the message, its file's bundle or its recall has yet to be submitted
+// to the mesh agent.
 func (r *Record) Unsent() bool {
 	if r.State == chat.StateRecalled {
 		return r.Owed
@@ -350,6 +355,8 @@ func (r *Record) Unsent() bool {
 	return r.Sealed == nil || !r.Sealed.Taken || r.File != nil && (b == nil || !b.Taken)
 }
 
+// Wanted reports whether r was sent from here in one of the given epochs, and device has not
+// confirmed it.
 func (r *Record) Wanted(device identity.DeviceID, in map[envelope.EpochID]bool) bool {
 	if !r.Out || r.Synced || r.Gone || r.Sealed == nil || !in[r.Sealed.Epoch] {
 		return false
@@ -362,7 +369,7 @@ func (r *Record) Wanted(device identity.DeviceID, in map[envelope.EpochID]bool) 
 	return true // it was not among the readers
 }
 
-// Reader finds the entry of a receipt's device.
+// Reader returns the entry in r.Devices for the device that sent receipt m, adding one if necessary.
 func (r *Record) Reader(m *envelope.Opened, self identity.UserID) *DeviceRecord {
 	i := slices.IndexFunc(r.Devices, func(d DeviceRecord) bool { return d.ID == m.Device })
 	if i < 0 {
@@ -372,12 +379,12 @@ func (r *Record) Reader(m *envelope.Opened, self identity.UserID) *DeviceRecord 
 	return &r.Devices[i]
 }
 
-// BurnedOn tells whether a message of ours burned on a device: it was read there.
+// BurnedOn reports whether an outgoing burn-after-reading message was read on a device.
 func (r *Record) BurnedOn(device identity.DeviceID) bool {
 	return r.Burn > 0 && slices.ContainsFunc(r.Devices, func(d DeviceRecord) bool { return d.ID == device && d.Read })
 }
 
-// Over is when a row is to be shredded, in seconds of Elapsed.
+// Over returns when the row expires or burns, in seconds of Clock.Elapsed.
 func (r *Record) Over() int64 {
 	if r.BurnEnds > 0 {
 		return min(r.Ends, r.BurnEnds)
@@ -385,7 +392,7 @@ func (r *Record) Over() int64 {
 	return r.Ends
 }
 
-// Sealings are all sealings of a message, the newest first.
+// Sealings returns all bundles into which the message was encrypted, newest first.
 func (r *Record) Sealings() (all []SealedRecord) {
 	if r.Sealed != nil {
 		all = append(all, *r.Sealed)
@@ -401,15 +408,16 @@ func (r *Record) Blob() *SealedRecord {
 	return r.File.Blob
 }
 
+// Taken reports whether the mesh agent has custody of the message's bundle.
 func (r *Record) Taken() bool { return r.Sealed != nil && r.Sealed.Taken }
 
-// Left is what is left of a message's time.
+// Left returns the message's remaining lifetime at elapsed seconds of Clock.Elapsed.
 func (r *Record) Left(elapsed int64) time.Duration {
 	return time.Duration(max(0, r.Ends-elapsed)) * time.Second
 }
 
-// SealedInVain tells whether a message failed for how, or for whom, it is sealed,
-// wherever its bundle goes.
+// SealedInVain reports whether the message has failed in a way that delivering its current
+// bundle cannot fix.
 func (r *Record) SealedInVain() bool {
 	return r.State == chat.StateFailed && (r.Fail == FailUnarchived || r.Fail == FailKeyChanged || r.Fail == FailRevoked || r.Fail == FailSelfRevoked || r.Fail == FailRemoved)
 }
@@ -429,15 +437,15 @@ const (
 	FailOutside    = "not_in_room"
 )
 
-// Count is how many devices of the recipients have the message, of how many.
-// A file counts when all of it is there.
+// Count returns how many of the recipients' devices have the message, and how many there are. A
+// file counts once it is complete.
 func (r *Record) Count() (n, of int) {
 	for _, d := range r.Devices {
 		if d.Own || d.ID.IsZero() {
 			continue
 		}
 		of++
-		if r.has(d) {
+		if r.completeOn(d) {
 			n++
 		}
 	}
@@ -463,13 +471,14 @@ func (r *Record) Settled() bool {
 	})
 }
 
-// Partial tells whether a message still waits for somebody in the group, who had no keys yet or needs an update.
+// Partial reports whether the message still waits for a group member whose keys were unknown or
+// whose node needs an update.
 func (r *Record) Partial() bool {
 	return len(r.Talk.Old) > 0 || slices.ContainsFunc(r.Devices, func(d DeviceRecord) bool { return d.ID.IsZero() })
 }
 
-// Unread tells whether a message was delivered and, as far as is known here,
-// not looked at. Live positions and records of calls are not missed.
+// Unread reports whether a message was delivered but, as far as this node knows, not read. Live
+// positions and call records never count as unread.
 func (r *Record) Unread() bool {
 	switch {
 	case r.Gone || r.Synced || r.Arch != nil || r.Live() || r.Type == chat.TypeCall:
@@ -480,34 +489,33 @@ func (r *Record) Unread() bool {
 	return !r.Read
 }
 
-// ActRecord is an act as it lies in a row.
+// An ActRecord stores the idempotency key of the request that created a row.
 type ActRecord struct {
-	Name [16]byte `cbor:"1,keyasint"` // keyed hash
-	Sum  [16]byte `cbor:"2,keyasint"` // hash of what was asked
+	Name [16]byte `cbor:"1,keyasint"` // keyed hash of the idempotency key
+	Sum  [16]byte `cbor:"2,keyasint"` // hash of the request
 }
 
-// ArchRecord is what a row of the queue knows besides.
+// An ArchRecord holds the additional fields of a row in an archive user's queue.
 type ArchRecord struct {
 	Ref   chat.Ref                `cbor:"1,keyasint"`
 	Conv  envelope.ConversationID `cbor:"2,keyasint"`
 	From  identity.UserID         `cbor:"3,keyasint"`
 	To    [16]byte                `cbor:"4,keyasint"`           // the other user's id, or a group's
-	About *chat.Ref               `cbor:"5,keyasint,omitempty"` // recall: of what; live position: what opened the share
+	About *chat.Ref               `cbor:"5,keyasint,omitempty"` // for a recall, the recalled message; for a live position, the share's first
 	AgeMS int64                   `cbor:"6,keyasint,omitempty"`
-	Due   int64                   `cbor:"8,keyasint,omitempty"` // s of Clock.Elapsed: when a file that is not here never comes
-	Clock chat.ClockSource        `cbor:"9,keyasint,omitempty"` // when it came; 7 said only that it was trusted
+	Due   int64                   `cbor:"8,keyasint,omitempty"` // when to stop waiting for the file, in seconds of Clock.Elapsed
+	Clock chat.ClockSource        `cbor:"9,keyasint,omitempty"` // the clock's source on arrival; field 7 said only whether it was trusted
 
 	Kind identity.ConversationKind `cbor:"10,keyasint,omitempty"` // of a group
-	// Sum tells what was said when that has gone to the archive (History.Sum). The
-	// first release writes none.
+	// Sum is a keyed hash of the content (History.Sum), which remains after the content is
+	// archived. Release 1 writes none.
 	Sum [16]byte `cbor:"11,keyasint,omitzero"`
 
-	Room *chat.RoomState `cbor:"12,keyasint,omitempty"` // as a change has left it
-	Read []Place         `cbor:"13,keyasint,omitempty"` // what From has read
+	Room *chat.RoomState `cbor:"12,keyasint,omitempty"` // the room's state after this change
+	Read []Place         `cbor:"13,keyasint,omitempty"` // the messages that From has read
 
-	LateKey bool `cbor:"14,keyasint,omitempty"` // its sender's key had ended when it arrived
+	LateKey bool `cbor:"14,keyasint,omitempty"` // its sender's key was revoked or expired when it arrived
 }
 
-// ExpiredNote is how long a note stays of a message that was not delivered, or
-// not read, in time.
+// ExpiredNote is how long the placeholder of a message that expired undelivered or unread is kept.
 const ExpiredNote = 7 * 24 * time.Hour

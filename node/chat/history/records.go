@@ -13,12 +13,13 @@ import (
 	"outrider/node/chat/internal/chat"
 )
 
-// A namedValue is what lies in the store: the name is sealed too.
+// A namedValue is the stored form of a record. Its name is encrypted too.
 type namedValue struct {
 	Name  string `cbor:"1,keyasint"`
 	Value []byte `cbor:"2,keyasint"`
 }
 
+// Load reads all records into memory.
 func (r *Records) Load() error {
 	r.Vals = make(map[string][]byte)
 	for p, err := range r.Cfg.Store.List(BucketChat, r.hist.Key(KindRecord)) {
@@ -34,6 +35,7 @@ func (r *Records) Load() error {
 	return nil
 }
 
+// Get returns a record's bytes, or nil. The caller must not modify them.
 func (r *Records) Get(name string) []byte { return r.Vals[name] }
 
 // Put adds a change of a named value to a tx; nil deletes it.
@@ -66,6 +68,7 @@ func (r *Records) op(name string, value []byte) (chat.Op, error) {
 	return r.hist.SealValue(key, namedValue{Name: name, Value: value})
 }
 
+// Note updates the in-memory copy of a record after a commit. A nil value deletes it.
 func (r *Records) Note(name string, value []byte) {
 	if value == nil {
 		delete(r.Vals, name)
@@ -85,15 +88,16 @@ func (r *Records) Records(prefix string) iter.Seq2[string, []byte] {
 	}
 }
 
+// Names and name prefixes of records.
 const (
-	recSent    = "sent"     // hlc of the newest message sent
+	recSent    = "sent"     // SentMS of the newest message sent
 	RecWrap    = "wrap/"    // + bundle id: wrapRecord
 	RecTags    = "tags/"    // + epoch: its tags
 	RecAsked   = "asked/"   // + device: when it was last asked to rekey, or asked us
 	RecAcked   = "acked/"   // + epoch, kind, slot, device: ranges that were acted on
-	RecShown   = "shown/"   // + epoch: what was read here
+	RecShown   = "shown/"   // + epoch: the messages read here
 	RecSeen    = "seen/"    // + epoch: the same, while read receipts were off
-	RecFetched = "fetched/" // + epoch: what a client has fetched and no read receipt names
+	RecFetched = "fetched/" // + epoch: messages that a client has fetched and no read receipt covers
 	RecFiles   = "files/"   // + epoch: files that are complete here
 	RecWeak    = "weak/"    // + epoch: without forward secrecy
 	RecNewest  = "receipt/" // + epoch, kind: purge record of our newest receipt
@@ -102,18 +106,18 @@ const (
 	recClock   = "clock"    // when the clock was set: clockLog
 )
 
-// Records keeps small named values: the keyring's, and chat's own. All are in
-// memory while the user is unlocked. It is secret.Records.
+// Records stores a user's small named values, encrypted: those of the keyring and of chat
+// itself. All are in memory while the user is unlocked. It implements secret.Records.
 type Records struct {
 	Owner
 	hist *History
 
 	Vals map[string][]byte
 
-	arrival uint64 // the last number given, which may not be durable yet
+	arrival uint64 // the last arrival number assigned, which may not be durable yet
 }
 
-// Set adds a change of a named record to a tx; nil deletes it.
+// Set is like Put, but encodes v as CBOR. A nil v deletes the record.
 func (r *Records) Set(t *Tx, name string, v any) {
 	var b []byte
 	if v != nil {
@@ -126,14 +130,16 @@ func (r *Records) Set(t *Tx, name string, v any) {
 	r.Put(t, name, b)
 }
 
+// Has reports whether a record exists.
 func (r *Records) Has(name string) bool { return r.Get(name) != nil }
 
-// Read reads a named record; false when there is none.
+// Read decodes a record into v. It returns false if the record is missing or cannot be decoded.
 func (r *Records) Read(name string, v any) bool {
 	b := r.Get(name)
 	return b != nil && identity.UnmarshalOpen(b, v) == nil
 }
 
+// Forget deletes all records whose names start with prefix.
 func (r *Records) Forget(prefix string) error {
 	for n := range r.Records(prefix) {
 		if err := r.PutRecord(n, nil); err != nil {

@@ -10,9 +10,9 @@ import (
 	"outrider/node/chat/internal/chat"
 )
 
-// Put adds a new row to a tx: the row, its names, its expiry, and its place in
-// the conversation. The row's key goes into the vault with putKeys, after the
-// tx is durable: a row without a key was never there.
+// Put adds a new row to t, with its position in the conversation and its expiry entry. The
+// caller adds NameOps. The row's key enters the vault only after t is durable, and a row
+// without a key counts as nonexistent.
 func (h *History) Put(t *Tx, r *Record) {
 	if r.Remark() {
 		h.placeRemark(r)
@@ -48,7 +48,8 @@ func (h *History) placeMessage(t *Tx, r *Record) {
 	}
 	if !r.Out && !r.Read {
 		c.Unread++
-		if r.Loud = r.Prec >= bundle.Immediate || slices.Contains(r.Talk.Mentions, h.User); r.Loud {
+		r.Loud = r.Prec >= bundle.Immediate || slices.Contains(r.Talk.Mentions, h.User)
+		if r.Loud {
 			c.Loud++
 		}
 	}
@@ -62,8 +63,8 @@ func (h *History) rowOp(key [32]byte, r *Record) (chat.Op, error) {
 	return chat.PutRow{Row: row}, nil
 }
 
-// Change adds the new content of a row to a tx. The key stays, but for a row
-// that has become a note.
+// Change adds an update of a row to t. The row keeps its key, unless its content was erased:
+// then the master key is used.
 func (h *History) Change(t *Tx, r *Record) {
 	key, err := h.RowKey(r.rowKind(), r.Msg)
 	if err != nil {
@@ -97,17 +98,16 @@ func (h *History) Save(ctx context.Context, r *Record) error {
 	return h.Commit(ctx, t)
 }
 
-// A ConvRecord is what the list of conversations shows, but for the newest
-// message itself, which is in its row.
+// A ConvRecord is a conversation's stored summary, from which the conversation list is built.
 type ConvRecord struct {
 	In     [16]byte       `cbor:"1,keyasint"` // see To
 	Order  uint64         `cbor:"2,keyasint"` // the highest so far
-	Last   chat.MessageID `cbor:"3,keyasint"`
+	Last   chat.MessageID `cbor:"3,keyasint"` // the newest message
 	Unread int            `cbor:"4,keyasint"`
 	AtMS   int64          `cbor:"5,keyasint"`           // when a row was written last
-	Lanes  []lane         `cbor:"6,keyasint,omitempty"` // of the devices that were heard last, at most maxLanes
+	Lanes  []lane         `cbor:"6,keyasint,omitempty"` // of the devices that sent most recently; at most maxLanes
 	At     int64          `cbor:"7,keyasint,omitempty"` // AtMS in ms of Clock.Elapsed; 0: an earlier version wrote it
 
 	Kind identity.ConversationKind `cbor:"8,keyasint,omitempty"`
-	Loud int                       `cbor:"20,keyasint,omitempty"` // of Unread, see Record.Loud
+	Loud int                       `cbor:"20,keyasint,omitempty"` // how many of Unread have Record.Loud set
 }

@@ -8,51 +8,52 @@ import (
 	"outrider/mesh/identity"
 )
 
-// A clock that stood wrong once has left its mark in rows: in SentMS, which
-// never goes back because it orders what a device sends, and in GotMS. What
-// people see is corrected in two ways. A clock that is set while a user is
-// logged in is noticed, and what was stamped before moves along. And nothing
-// was written later than as long ago as this node has lived through since.
+// A wrong clock leaves wrong times in rows: in GotMS, and in SentMS, which never decreases
+// because it orders a device's messages. Displayed times are corrected in two ways. If the
+// clock is set while the user is logged in, earlier timestamps are shifted by the same amount.
+// And a timestamp is capped at the current time minus the time that has elapsed on this node
+// since.
 
-// stampSlack is by how much a stamp may be off before it is corrected: rows
-// count their time in whole seconds.
+// stampSlack is the error tolerated before a timestamp is corrected. Rows count time in whole
+// seconds.
 const stampSlack = 2 * time.Second
 
-// maxSettings is how many settings of the clock are remembered.
-const maxSettings = 32
+// maxClockSteps is how many clock adjustments are remembered.
+const maxClockSteps = 32
 
-// A clockLog notices when the clock is set, by the time that runs regardless.
+// A clockLog detects adjustments of the node's clock by comparing it with the monotonic clock.
 type clockLog struct {
-	opened   time.Time     // with its monotonic reading
+	opened   time.Time     // start of the session, with its monotonic reading
 	wall     time.Time     // the node's clock then
-	off      time.Duration // by how much it has been set since
-	Settings []setting     `cbor:"1,keyasint"`
+	off      time.Duration // total adjustment since then
+	Settings []clockStep   `cbor:"1,keyasint"`
 }
 
-// A setting is one moment at which the clock was set.
-type setting struct {
+// A clockStep is one adjustment of the clock.
+type clockStep struct {
 	_  struct{} `cbor:",toarray"`
 	At int64    // ms of Clock.Elapsed
 	By int64    // ms, negative if it was set back
 }
 
+// Open loads the recorded clock adjustments and the last timestamp sent.
 func (st *Stamps) Open() {
-	st.recs.Read(recClock, &st.set)
-	st.set.opened, st.set.wall = time.Now(), st.Cfg.Clock.Now()
+	st.recs.Read(recClock, &st.clockLog)
+	st.clockLog.opened, st.clockLog.wall = time.Now(), st.Cfg.Clock.Now()
 	for _, v := range st.recs.Records(recSent) {
 		st.lastSent = int64(uintOf(v))
 	}
 }
 
-// Look notes a setting of the clock. It is called before anything is stamped.
+// Look records an adjustment of the clock, if one has happened. Call it before assigning a timestamp.
 func (st *Stamps) Look() {
-	c := &st.set
+	c := &st.clockLog
 	off := st.Cfg.Clock.Now().Sub(c.wall) - time.Since(c.opened)
 	if (off - c.off).Abs() <= stampSlack {
 		return
 	}
-	c.Settings = append(c.Settings, setting{At: st.Cfg.Clock.Elapsed().Milliseconds(), By: (off - c.off).Milliseconds()})
-	c.Settings = c.Settings[max(0, len(c.Settings)-maxSettings):]
+	c.Settings = append(c.Settings, clockStep{At: st.Cfg.Clock.Elapsed().Milliseconds(), By: (off - c.off).Milliseconds()})
+	c.Settings = c.Settings[max(0, len(c.Settings)-maxClockSteps):]
 	c.off = off
 	b, err := identity.Marshal(*c)
 	if err == nil {
@@ -63,9 +64,9 @@ func (st *Stamps) Look() {
 	}
 }
 
-// moved is a stamp that this node's clock gave at a moment, in ms of
-// Clock.Elapsed, as the clock would give it now.
-func (c *clockLog) moved(stampMS, at int64) time.Time {
+// adjusted returns a local timestamp corrected by all later clock adjustments. at is when it
+// was taken, in ms of Clock.Elapsed.
+func (c *clockLog) adjusted(stampMS, at int64) time.Time {
 	for _, x := range c.Settings {
 		if at != 0 && x.At >= at {
 			stampMS += x.By
@@ -74,85 +75,84 @@ func (c *clockLog) moved(stampMS, at int64) time.Time {
 	return time.UnixMilli(stampMS)
 }
 
-// since is the moment when this node had lived through so much time, by the
-// clock as it is now.
-func (st *Stamps) since(elapsed time.Duration) time.Time {
+// wallTimeAt converts a past Clock.Elapsed value to wall time, by the clock as it is now.
+func (st *Stamps) wallTimeAt(elapsed time.Duration) time.Time {
 	clock := st.Cfg.Clock
 	now := clock.Elapsed()
 	return clock.Now().Add(min(elapsed, now) - now)
 }
 
-// believed is a stamp, unless it is later than can be.
-func believed(stamp, latest time.Time) time.Time {
+// capStamp returns stamp, or latest if stamp exceeds it by more than stampSlack.
+func capStamp(stamp, latest time.Time) time.Time {
 	if stamp.Sub(latest) > stampSlack {
 		return latest
 	}
 	return stamp
 }
 
-// Wrote is when a message was written.
+// Wrote returns when a message was written, corrected for wrong clocks.
 func (st *Stamps) Wrote(r *Record) time.Time {
 	stamp, ttl := time.UnixMilli(r.SentMS-r.Ahead), int64(st.Cfg.MaxTTL/time.Second)
 	switch {
 	case r.Arch != nil:
-		return stamp // the archive has what its author said, beside what it knows itself
+		return stamp // the archive records the author's time unchanged, next to its own
 	case r.Out && !r.Synced:
-		stamp = st.set.moved(r.SentMS-r.Ahead, r.At)
+		stamp = st.clockLog.adjusted(r.SentMS-r.Ahead, r.At)
 	}
 	if r.TTL > 0 && r.TTL < ttl {
 		ttl = r.TTL
 	}
-	at := r.Ends - r.Note - ttl // the message's time counts from then, by this node's own time
-	return believed(stamp, st.since(time.Duration(at)*time.Second))
+	at := r.Ends - r.Note - ttl // start of the message's lifetime, in seconds of Clock.Elapsed
+	return capStamp(stamp, st.wallTimeAt(time.Duration(at)*time.Second))
 }
 
-// Got is when a message came here.
+// Got returns when a message arrived, corrected for wrong clocks.
 func (st *Stamps) Got(r *Record) time.Time {
 	at := time.Duration(r.At) * time.Millisecond
 	if at == 0 { // of an earlier version, which did not keep it
 		at = st.Cfg.Clock.Elapsed()
 	}
-	return believed(st.set.moved(r.GotMS, r.At), st.since(at))
+	return capStamp(st.clockLog.adjusted(r.GotMS, r.At), st.wallTimeAt(at))
 }
 
-// Next counts one more thing that this device says.
+// Next returns the next value of this device's hybrid logical clock, in Unix milliseconds.
 func (st *Stamps) Next() int64 {
 	st.lastSent = max(st.lastSent+1, st.NowMS())
 	return st.lastSent
 }
 
-// KeepCount makes durable how far the count is.
+// KeepCount adds the logical clock's current value to t.
 func (st *Stamps) KeepCount(t *Tx) { t.AddErr(st.recs.op(recSent, Uint64Bytes(uint64(st.lastSent)))) }
 
-// Stamp dates what is sent now. Stamps never go back, nor come twice: they
-// order what this device sends, and name it. Where a clock stood ahead before,
-// ahead says by how many milliseconds the stamp is.
+// Stamp returns the timestamp for a message sent now. Timestamps strictly increase, because
+// they order and identify this device's messages. If the clock was ahead earlier, ahead is the
+// number of milliseconds by which sent exceeds the current time.
 func (st *Stamps) Stamp() (sent, ahead int64) {
 	st.Look()
 	now := st.NowMS()
 	st.lastSent = max(st.lastSent+1, now)
-	if ahead = st.lastSent - now; ahead < time.Second.Milliseconds() {
-		ahead = 0 // many at once, and not worth a word on the air
+	ahead = st.lastSent - now
+	if ahead < time.Second.Milliseconds() {
+		ahead = 0 // only a burst of messages; not worth transmitting
 	}
 	return st.lastSent, ahead
 }
 
-// Stamps dates what is sent, and corrects what a wrong clock has dated.
+// Stamps assigns timestamps to outgoing messages, and corrects stored times for wrong clocks.
 type Stamps struct {
 	Owner
 	naps *Naps
 	hist *History
 	recs *Records
 
-	set      clockLog
-	lastSent int64 // hlc of the newest message sent, ms
+	clockLog clockLog
+	lastSent int64 // hybrid logical clock: the last timestamp assigned, in Unix ms
 }
 
-// Remaining is how long a received message may still live. Its time counts
-// from sending, by the clocks of both ends if they can be trusted, else by the
-// age the bundle came with. That age is only a hint: a relay could overstate
-// it, so it shortens a message's life and never ends it. A sender's clock that
-// is ahead gains nothing: no message lives longer than its TTL from now.
+// Remaining returns the remaining lifetime of a received message. The lifetime counts from
+// sending: by both ends' clocks if they are trusted, otherwise by the bundle's age. A relay
+// could overstate that age, so it may shorten the lifetime but never end it. A sender's fast
+// clock gains nothing, because the result never exceeds the TTL.
 func (st *Stamps) Remaining(in envelope.Inner, hop bundle.Hop) time.Duration {
 	ttl := in.TTL
 	if ttl <= 0 || ttl > st.Cfg.MaxTTL {
@@ -165,8 +165,7 @@ func (st *Stamps) Remaining(in envelope.Inner, hop bundle.Hop) time.Duration {
 	return ttl - passed
 }
 
-// Passed is how long ago a message was sent by the clocks of both ends, 0 if
-// they do not tell.
+// Passed returns how long ago a message was sent, or 0 if either end's clock is not trusted.
 func (st *Stamps) Passed(in envelope.Inner) time.Duration {
 	if !st.Cfg.Clock.Trusted() || in.Unsure {
 		return 0
@@ -174,7 +173,7 @@ func (st *Stamps) Passed(in envelope.Inner) time.Duration {
 	return max(0, st.Cfg.Clock.Now().Sub(time.UnixMilli(int64(min(in.Written(), 1<<62)))))
 }
 
-// Age is how long ago something was, in seconds.
+// Age returns the seconds since t, or 0 if t is in the future.
 func (st *Stamps) Age(t time.Time) int64 {
 	return max(0, int64(st.Cfg.Clock.Now().Sub(t)/time.Second))
 }

@@ -14,30 +14,30 @@ import (
 	"outrider/node/chat/internal/chat"
 )
 
-// Talk is what a row says about other messages, and what was said about it. It lies
-// under the row's key, and so ends with the message.
+// Talk holds a row's references to other messages, and the remarks on it: edits, reactions and
+// acknowledgements. It is encrypted under the row's key, and so is erased with the message.
 type Talk struct {
 	Reply    *content.MessageName `cbor:"1,keyasint,omitempty"`
 	Mentions []identity.UserID    `cbor:"2,keyasint,omitempty"`
-	Ask      bool                 `cbor:"3,keyasint,omitempty"`
+	Ask      bool                 `cbor:"3,keyasint,omitempty"` // the author asks for an acknowledgement
 	ClientID []byte               `cbor:"13,keyasint,omitempty"`
 	Verify   content.Verification `cbor:"14,keyasint,omitzero"`
 	Public   bool                 `cbor:"15,keyasint,omitempty"`
 
-	Edit      *Said          `cbor:"4,keyasint,omitempty"` // Record.Text stays: by that a second sealing is known
-	EditRow   chat.MessageID `cbor:"5,keyasint,omitzero"`  // of Edit, if this device has made it
-	Reactions []Said         `cbor:"6,keyasint,omitempty"` // by user, those taken back too
-	Acks      []Said         `cbor:"7,keyasint,omitempty"` // by user
+	Edit      *Said          `cbor:"4,keyasint,omitempty"` // the latest edit; Record.Text is kept, to recognise duplicates
+	EditRow   chat.MessageID `cbor:"5,keyasint,omitzero"`  // the edit's own row, if this device made it
+	Reactions []Said         `cbor:"6,keyasint,omitempty"` // sorted by user; includes withdrawn ones
+	Acks      []Said         `cbor:"7,keyasint,omitempty"` // sorted by user
 
-	// About is what a remark is about, or what a text repeats or corrects.
+	// About is the message that a remark refers to, or that a text repeats or corrects.
 	About *content.MessageName `cbor:"8,keyasint,omitempty"`
-	Turn  uint32               `cbor:"9,keyasint,omitempty"`
-	For   []identity.UserID    `cbor:"10,keyasint,omitempty"` // an edit in a room: who got the message; a saved copy: who lacks it
-	Old   []identity.UserID    `cbor:"11,keyasint,omitempty"` // readers who did not understand a remark when it was sealed
-	On    bool                 `cbor:"12,keyasint,omitempty"` // a mark in the archive's queue
+	Turn  uint32               `cbor:"9,keyasint,omitempty"`  // sequence number among one user's remarks on that message
+	For   []identity.UserID    `cbor:"10,keyasint,omitempty"` // recipients: of an edit in a room, those of the message; of a saved copy, those who lack it
+	Old   []identity.UserID    `cbor:"11,keyasint,omitempty"` // readers whose release did not support the remark when it was encrypted
+	On    bool                 `cbor:"12,keyasint,omitempty"` // the value of a mark, in the archive queue
 }
 
-// Said is one user's remark as it lies in the row of its message.
+// Said is one user's edit, reaction or acknowledgement, as stored in the row of its message.
 type Said struct {
 	By   identity.UserID `cbor:"1,keyasint"`
 	Turn uint32          `cbor:"2,keyasint,omitempty"`
@@ -46,34 +46,35 @@ type Said struct {
 	Late bool            `cbor:"5,keyasint,omitempty"` // as Record.Late
 }
 
-// After orders the remarks of one user alike everywhere.
+// After reports whether s supersedes the same user's remark o. The order is the same on every device.
 func (s Said) After(o Said) bool {
 	return cmp.Or(cmp.Compare(s.Turn, o.Turn), cmp.Compare(s.AtMS, o.AtMS), cmp.Compare(s.Text, o.Text)) > 0
 }
 
-// SaidBy finds a user in a list that is in the order of users.
+// SaidBy finds a user's remark in a list sorted by user, like slices.BinarySearch.
 func SaidBy(list []Said, u identity.UserID) (int, bool) {
 	return slices.BinarySearchFunc(list, u, func(s Said, u identity.UserID) int { return s.By.Compare(u) })
 }
 
-// RemarkKinds are the types of remarks with their content. Items travel as they do.
+// RemarkKinds maps each type of remark to its content type on the wire. It includes items and
+// saved files, which travel as remarks do.
 var RemarkKinds = map[chat.Type]envelope.Type{chat.TypeEdit: content.TypeEdit, chat.TypeReaction: content.TypeReaction, chat.TypeAck: content.TypeAck, chat.TypeItem: content.TypeItem, chat.TypeSaved: content.TypeSaved}
 
-// IsRemark tells whether content of a type is about a message.
+// IsRemark reports whether t is one of the content types in RemarkKinds.
 func IsRemark(t envelope.Type) bool {
 	return t == content.TypeEdit || t == content.TypeReaction || t == content.TypeAck || t == content.TypeItem || t == content.TypeSaved
 }
 
-// Remark tells whether a row is a remark: one of ours, or one that waits for its
-// message. It stands in no conversation that users see.
+// Remark reports whether r has a type in RemarkKinds and is not in the archive queue. Such a
+// row appears in no conversation that users see.
 func (r *Record) Remark() bool { return r.Arch == nil && RemarkKinds[r.Type] != 0 }
 
-// Name is what other messages call this one.
+// Name returns the identifier by which other messages refer to r.
 func (r *Record) Name() content.MessageName {
 	return content.MessageName{Device: r.From, Sent: r.SentMS}
 }
 
-// Words is the text as its author has left it.
+// Words returns the message's text after any edit.
 func (r *Record) Words() string {
 	if r.Talk.Edit != nil {
 		return r.Talk.Edit.Text
@@ -84,10 +85,10 @@ func (r *Record) Words() string {
 // Again tells whether a text repeats one that was not acknowledged.
 func (r *Record) Again() bool { return r.Talk.Ask && r.Talk.About != nil }
 
-// Left is what stays when the content is shredded: who has acknowledged it.
+// Left returns the part of t that remains when the content is erased, including the acknowledgements.
 func (t Talk) Left() Talk { return Talk{Ask: t.Ask, Acks: t.Acks, About: t.About} }
 
-// Narrow takes from the readers of a new message those whom it is not for.
+// Narrow limits the recipients of a new edit or saved copy to Talk.For.
 func (r *Record) Narrow() {
 	if r.Type == chat.TypeEdit || r.Type == chat.TypeSaved && r.Talk.For != nil {
 		r.Devices = slices.DeleteFunc(r.Devices, func(d DeviceRecord) bool { return !slices.Contains(r.Talk.For, d.User) })
@@ -96,7 +97,9 @@ func (r *Record) Narrow() {
 }
 
 func (r *Record) fillText(t content.Text) {
-	r.Type, r.Text, r.Talk = chat.TypeText, t.Text, Talk{Reply: t.Reply, Mentions: t.Mentions, Ask: t.Ask, ClientID: append([]byte(nil), t.ClientID...), Verify: t.Verify, Public: t.Public}
+	r.Type = chat.TypeText
+	r.Text = t.Text
+	r.Talk = Talk{Reply: t.Reply, Mentions: t.Mentions, Ask: t.Ask, ClientID: append([]byte(nil), t.ClientID...), Verify: t.Verify, Public: t.Public}
 	if t.Ask && t.Again > 0 {
 		r.Talk.About = &content.MessageName{Device: r.From, Sent: t.Again}
 	}
@@ -112,7 +115,10 @@ func (r *Record) textBody() ([]byte, error) {
 
 func (r *Record) fillRemark(in envelope.Inner) error {
 	keep := func(t chat.Type, m content.Remark) {
-		r.Type, r.Text, r.Read, r.Talk = t, m.Text, true, Talk{About: &m.Of, Turn: m.Turn}
+		r.Type = t
+		r.Text = m.Text
+		r.Read = true
+		r.Talk = Talk{About: &m.Of, Turn: m.Turn}
 	}
 	switch in.Type {
 	case content.TypeEdit:
@@ -143,16 +149,19 @@ func (r *Record) remarkBody() ([]byte, error) {
 	return content.Ack(m).Encode()
 }
 
-// RemarksOf is the name that the store has for the remarks of a conversation.
-// Versions from before remarks never look there.
+// RemarksOf returns the opaque conversation ID under which the store keeps a conversation's
+// remarks. Versions that predate remarks never read it.
 func (h *History) RemarksOf(c identity.Conversation) chat.ConversationID {
 	conv := h.ConvOf(c)
 	return chat.ConversationID(h.Name(nameRemarks, conv[:]))
 }
 
-// placeRemark keeps those of this device in order. That of others does not matter.
+// placeRemark sets a remark's Conv and Order. This device's remarks are ordered by send time;
+// others get a random Order.
 func (h *History) placeRemark(r *Record) {
-	r.Conv, r.Order, r.At = h.RemarksOf(r.To()), uint64(r.SentMS), h.Cfg.Clock.Elapsed().Milliseconds()
+	r.Conv = h.RemarksOf(r.To())
+	r.Order = uint64(r.SentMS)
+	r.At = h.Cfg.Clock.Elapsed().Milliseconds()
 	if !r.Out || r.Synced {
 		r.Order = 1 + rand.Uint64N(1<<62)
 	}
@@ -182,8 +191,7 @@ func (h *History) About(of content.MessageName) (out []*Record, err error) {
 	return out, nil
 }
 
-// Named finds a message by its name, as a tx leaves it if there is one; nil if it is
-// not here.
+// Named returns the message with name n, or nil. If t is not nil, its uncommitted rows are included.
 func (h *History) Named(t *Tx, n content.MessageName) (*Record, error) {
 	if t != nil {
 		for _, r := range t.Rows {
@@ -199,7 +207,7 @@ func (h *History) Named(t *Tx, n content.MessageName) (*Record, error) {
 	return r, nil
 }
 
-// GiveName lets an own message be found that was written before there were replies.
+// GiveName adds the index entry for Named to a sent message from a version that predates replies.
 func (h *History) GiveName(t *Tx, r *Record) {
 	if !r.Out || r.Synced {
 		return
@@ -209,8 +217,8 @@ func (h *History) GiveName(t *Tx, r *Record) {
 	}
 }
 
-// Newest yields the readable rows under some names of the store, each from its end.
-// An error ends the sequence.
+// Newest yields the readable rows of each conversation in turn, newest first. An error ends the
+// sequence.
 func (h *History) Newest(convs ...chat.ConversationID) iter.Seq2[*Record, error] {
 	return func(yield func(*Record, error) bool) {
 		for before := uint64(math.MaxUint64); len(convs) > 0; {
@@ -232,7 +240,7 @@ func (h *History) Newest(convs ...chat.ConversationID) iter.Seq2[*Record, error]
 	}
 }
 
-// CountRead takes a message from the unread ones of its conversation.
+// CountRead subtracts r from its conversation's unread counts.
 func (h *History) CountRead(t *Tx, r *Record) {
 	_, c := h.Conv(t, r.To())
 	c.Unread = max(0, c.Unread-1)

@@ -9,17 +9,17 @@ import (
 	"outrider/node/chat/internal/chat"
 )
 
-// A Trail is the way that led to a live position. It lies in that position's row, so
-// it is sealed, withheld and shredded with it. Each step, the newest first, is four
-// varints: the differences of a Step's fields to the step before.
+// A Trail is the encoded list of positions that preceded a live position. It is stored in that
+// position's row, so it is encrypted, withheld and erased with it. Each step, newest first, is
+// four varints: the differences between its Step fields and the previous step's.
 type Trail []byte
 
-// A Step is an earlier position. Its times count back from those of its row, so that
-// whatever corrects the row's times corrects them too.
+// A Step is an earlier position. Its times are relative to its row's, so that a correction of
+// the row's times applies to them too.
 type Step struct {
 	Lat, Lon int64 // in units of StepDegrees
 	Before   int64 // s before the row's fix, by the sender's clock
-	Sooner   int64 // s by which it ends before the row
+	Sooner   int64 // seconds by which it expires before the row
 }
 
 // StepDegrees is about a metre.
@@ -27,7 +27,7 @@ const StepDegrees = 1e-5
 
 func (s *Step) fields() [4]*int64 { return [4]*int64{&s.Lat, &s.Lon, &s.Before, &s.Sooner} }
 
-// Steps reads a trail, as far as it is whole.
+// Steps decodes a trail. It ignores a truncated last step.
 func (t Trail) Steps() (out []Step) {
 	var s Step
 	for len(t) > 0 && len(out) < chat.MaxTrackPoints {
@@ -36,7 +36,8 @@ func (t Trail) Steps() (out []Step) {
 			if n <= 0 {
 				return out
 			}
-			*f, t = *f+d, t[n:]
+			*f += d
+			t = t[n:]
 		}
 		out = append(out, s)
 	}
@@ -58,9 +59,9 @@ func stepAt(l content.Location) Step {
 	return Step{Lat: int64(math.Round(float64(l.Latitude) / 100)), Lon: int64(math.Round(float64(l.Longitude) / 100))}
 }
 
-// Follow gives a live position the trail of the one that it replaces, and that one as
-// its newest step. Steps whose own time is over at elapsed are left behind. The
-// position that ends a share has no trail: who stops sharing takes the way back.
+// Follow sets the trail of live position r to the position old that it replaces, followed by
+// old's trail. Steps that have expired at elapsed are dropped. The position that ends a share
+// gets no trail, so stopping a share also withdraws its history.
 func (r *Record) Follow(old *Record, sentMS, elapsed int64) {
 	now, err1 := content.ParseLocation(r.Loc)
 	was, err2 := content.ParseLocation(old.Loc)
@@ -72,15 +73,17 @@ func (r *Record) Follow(old *Record, sentMS, elapsed int64) {
 	steps := []Step{stepAt(now)}
 	for _, s := range append([]Step{stepAt(was)}, old.Trail.Steps()...) {
 		ends := old.Ends - s.Sooner
-		if s.Before, s.Sooner = s.Before+later, r.Ends-ends; ends > elapsed && s.Before > 0 {
+		s.Before += later
+		s.Sooner = r.Ends - ends
+		if ends > elapsed && s.Before > 0 {
 			steps = append(steps, s)
 		}
 	}
 	r.Trail = trailOf(thin(steps)[1:])
 }
 
-// thin drops the steps that say least, never the first or the last: the middle of a
-// halt always, others while there are too many.
+// thin drops the least informative steps, never the first or last. It always drops the second
+// of three equal newest positions, and others while there are too many.
 func thin(steps []Step) []Step {
 	same := func(a, b Step) bool { return a.Lat == b.Lat && a.Lon == b.Lon }
 	if len(steps) > 2 && same(steps[0], steps[1]) && same(steps[1], steps[2]) {
@@ -98,8 +101,8 @@ func thin(steps []Step) []Step {
 	return steps
 }
 
-// weight is how far b lies from where one would guess it by a, c and the time, times
-// the time for which that guess would be wrong. So turns and halts stay.
+// weight is the error caused by dropping b: its distance from the position interpolated between
+// a and c, times the time between them. So turns and halts are kept.
 func weight(a, b, c Step) float64 {
 	span := float64(max(1, c.Before-a.Before))
 	part := float64(b.Before-a.Before) / span

@@ -11,25 +11,27 @@ import (
 	"outrider/node/chat/internal/chat"
 )
 
-// A Tx gathers what is to become durable together, and what to do when it is.
+// A Tx collects store operations that are committed together, and callbacks to run afterwards.
 type Tx struct {
 	Ops    []chat.Op
 	after  []func()
-	Last   []func(ctx context.Context)         // once the vault has committed too
+	Last   []func(ctx context.Context)         // callbacks for after the vault's commit; see Finally
 	convs  map[chat.ConversationID]*ConvRecord // changed copies
 	Rows   map[chat.MessageID]*Record          // rows written, as this tx leaves them
-	places map[string]*Record                  // new rows by the key of their place
+	places map[string]*Record                  // new rows by PlaceKey
 	shreds []chat.MessageID                    // keys to be shredded once the rows are durable
-	Err    error
+	Err    error                               // errors while building the Tx; if set, nothing is committed
 }
 
+// Begin returns an empty transaction. One that is never committed needs no cleanup.
 func (h *History) Begin() *Tx {
 	return &Tx{convs: make(map[chat.ConversationID]*ConvRecord), Rows: make(map[chat.MessageID]*Record), places: make(map[string]*Record)}
 }
 
+// Add appends store operations.
 func (t *Tx) Add(ops ...chat.Op) { t.Ops = append(t.Ops, ops...) }
 
-// AddErr is add for calls that also return an error.
+// AddErr appends op, or records err so that the commit fails.
 func (t *Tx) AddErr(op chat.Op, err error) {
 	if err != nil {
 		t.Err = errors.Join(t.Err, err)
@@ -41,11 +43,12 @@ func (t *Tx) AddErr(op chat.Op, err error) {
 // Then runs do when the tx is durable.
 func (t *Tx) Then(do func()) { t.after = append(t.after, do) }
 
-// Finally runs do when the keys of its rows are durable too. Only the inbox does that,
-// for what has arrived; with any other tx do would never run.
+// Finally runs do once the keys of the new rows are durable too. Only the inbox runs these
+// callbacks, so do never runs in any other transaction.
 func (t *Tx) Finally(do func(ctx context.Context)) { t.Last = append(t.Last, do) }
 
-// Conv returns the record of a conversation, to be changed.
+// Conv returns t's copy of a conversation's record, creating it if necessary. Changes to it are
+// committed with t.
 func (h *History) Conv(t *Tx, to identity.Conversation) (chat.ConversationID, *ConvRecord) {
 	id := h.ConvOf(to)
 	if c, ok := t.convs[id]; ok {
@@ -66,17 +69,16 @@ func (h *History) DropConv(t *Tx, to identity.Conversation) {
 	t.Then(func() { delete(h.Convs, id) })
 }
 
-// What goes into one commit of the store, whose own limits are 1,024 ops and
-// 256 KiB of index.
+// Limits for one store commit: half of the store's own limits of 1,024 operations and 256 KiB
+// of index.
 const (
 	CommitOps   = 512
 	commitBytes = 128 << 10
 )
 
-// Commits cuts what is to be written into commits, in order. What concerns one
-// message fits in one; of more, some may be written and the rest not, and is
-// then done again: arrived bundles are opened once more, receipts are taken once
-// more, a sweep goes on where it was.
+// Commits splits ops into batches that each fit in one store commit, in order. One message's
+// operations fit in one batch. A larger transaction may be written only in part, and its work
+// is then repeated: arrived bundles and receipts are processed again, and a sweep continues.
 func Commits(ops []chat.Op) iter.Seq[[]chat.Op] {
 	return func(yield func([]chat.Op) bool) {
 		for len(ops) > 0 {
@@ -96,20 +98,20 @@ func Commits(ops []chat.Op) iter.Seq[[]chat.Op] {
 	}
 }
 
-// opBytes is about what an op takes in the store's index.
+// opBytes estimates an operation's size in the store's index.
 func opBytes(op chat.Op) int {
-	const around = 128 // keys of a row, and the store's own words
+	const overhead = 128 // a row's keys, and the store's own framing
 	switch op := op.(type) {
 	case chat.PutRow:
-		return around + len(op.Row.Data)
+		return overhead + len(op.Row.Data)
 	case chat.PutKV:
-		return around + len(op.Bucket) + len(op.Key) + len(op.Value)
+		return overhead + len(op.Bucket) + len(op.Key) + len(op.Value)
 	}
-	return around
+	return overhead
 }
 
-// CommitRows makes a tx durable in the store. The vault learns what is to be
-// shredded, and is not committed.
+// CommitRows commits t to the store and runs its Then callbacks. It marks t's erased keys in
+// the vault, but does not commit the vault.
 func (h *History) CommitRows(ctx context.Context, t *Tx) error {
 	for id, c := range t.convs {
 		t.AddErr(h.SealValue(h.convKey(id, c), c))
@@ -129,7 +131,7 @@ func (h *History) CommitRows(ctx context.Context, t *Tx) error {
 		if err := h.Vault.Shred(id); err != nil {
 			return h.Broken(fmt.Errorf("chat: erase: %w", err))
 		}
-		h.shredded = true
+		h.vaultDirty = true
 	}
 	for _, do := range t.after {
 		do()
@@ -142,8 +144,8 @@ func (h *History) Commit(ctx context.Context, t *Tx) error {
 	return h.CommitWith(ctx, t, false, h.Vault.Commit)
 }
 
-// CommitWith is commit for who has secrets of their own to go with the keys: last
-// commits the vault, if there is anything in it to commit.
+// CommitWith is like Commit for a caller that has its own secrets to commit with the row keys.
+// last must commit the vault. It is called if more is set or the vault has changes.
 func (h *History) CommitWith(ctx context.Context, t *Tx, more bool, last func() error) error {
 	if err := h.CommitRows(ctx, t); err != nil {
 		clear(h.Fresh)
@@ -152,7 +154,7 @@ func (h *History) CommitWith(ctx context.Context, t *Tx, more bool, last func() 
 	if h.Closed() {
 		return chat.ErrLocked
 	}
-	if !more && len(h.Fresh) == 0 && !h.shredded {
+	if !more && len(h.Fresh) == 0 && !h.vaultDirty {
 		return nil
 	}
 	if err := h.putKeys(); err != nil {
@@ -161,7 +163,7 @@ func (h *History) CommitWith(ctx context.Context, t *Tx, more bool, last func() 
 	if err := last(); err != nil {
 		return h.Broken(fmt.Errorf("chat: commit vault: %w", err))
 	}
-	h.shredded = false
+	h.vaultDirty = false
 	return nil
 }
 
@@ -176,22 +178,22 @@ func (h *History) putKeys() error {
 	return nil
 }
 
-// Shred destroys the key of a row with the next commit of the vault. The row may
-// have come in this very batch.
+// Shred destroys a row's key at the vault's next commit. The row may be new in t.
 func (h *History) Shred(t *Tx, id chat.MessageID) {
 	delete(h.Fresh, id)
 	t.shreds = append(t.shreds, id)
 }
 
-// ShredSecret destroys another secret in the same way.
+// ShredSecret destroys another secret at the vault's next commit.
 func (h *History) ShredSecret(id [16]byte) error {
 	if err := h.Vault.Shred(id); err != nil {
 		return err
 	}
-	h.shredded = true
+	h.vaultDirty = true
 	return nil
 }
 
+// ShredLeft is like Shred, but does nothing if the vault no longer has the key.
 func (h *History) ShredLeft(t *Tx, id chat.MessageID) error {
 	_, err := h.Vault.Get(id)
 	switch {

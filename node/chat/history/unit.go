@@ -7,7 +7,8 @@ import (
 	"outrider/node/chat/internal/chat"
 )
 
-// Track tells apart the live positions of one device: none for its first, else one byte.
+// Track distinguishes the live tracks of one device. It returns nil for the first track,
+// otherwise the track's number as one byte.
 func (r *Record) Track() []byte {
 	if len(r.Unit) == 0 || r.Unit[0] == 0 {
 		return nil
@@ -19,7 +20,8 @@ func (r *Record) Track() []byte {
 func (r *Record) Location() *chat.Location {
 	l := chat.LocationView(r.Loc)
 	if l != nil && l.Live {
-		l.Unit, l.Device = content.ParseUnit(r.Unit), hex.EncodeToString(append(r.From[:4:4], r.Track()...))
+		l.Unit = content.ParseUnit(r.Unit)
+		l.Device = hex.EncodeToString(append(r.From[:4:4], r.Track()...))
 	}
 	return l
 }

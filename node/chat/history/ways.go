@@ -13,14 +13,16 @@ import (
 	"outrider/node/chat/internal/chat"
 )
 
-// A policy can have the tracks of its members kept for longer than their positions live. Those
-// points lie beside the rows, an hour of one track in one value: the id of a key in the
-// vault, then a stretch sealed under that key. So each hour is shredded by itself.
+// A policy can keep its members' tracks for longer than their positions live. Such a track is
+// called a way, and is stored apart from the rows, one value per hour. A value is the ID of a
+// key in the vault, followed by a trackHour encrypted under that key, so each hour can be
+// erased separately.
 
-// wayStep is the least time between two points, in seconds: an hour's fit into a Trail.
-const wayStep = 20
+// minPointSeconds is the minimum time between two kept points, so that an hour's points fit in
+// a Trail.
+const minPointSeconds = 20
 
-// A Way names the track of one device in one conversation.
+// A Way identifies the kept track of one device in one conversation.
 type Way struct {
 	Who    identity.UserID           `cbor:"1,keyasint"`
 	Device identity.DeviceID         `cbor:"2,keyasint"`
@@ -29,27 +31,30 @@ type Way struct {
 	Kind   identity.ConversationKind `cbor:"5,keyasint,omitempty"`
 }
 
-// To is where it was shared. For the user's own it is the conversation with the user.
+// To returns the conversation in which the track was shared. For the user's own track it is the
+// conversation with oneself.
 func (w Way) To() identity.Conversation { return identity.Conversation{Kind: w.Kind, ID: w.In} }
 
-// A stretch is an hour of a way, the oldest point first. In its steps Before is the time of
-// the fix in seconds since 1970, and Sooner when it was sent, in seconds of Elapsed.
-type stretch struct {
+// A trackHour is one hour of a kept track, oldest point first. It reuses Step: Before is the
+// time of the fix in Unix seconds, and Sooner is the send time in seconds of Clock.Elapsed.
+type trackHour struct {
 	Way    Way   `cbor:"1,keyasint"`
 	Run    int64 `cbor:"2,keyasint"` // see Nap
 	Points Trail `cbor:"3,keyasint"`
 }
 
-// WayOf returns that of a live position.
+// WayOf returns the track that a live position belongs to.
 func (h *History) WayOf(r *Record) Way {
 	w := Way{Who: r.By(), Device: r.From, Track: content.ParseUnit(r.Unit).Track, In: r.In, Kind: r.Kind}
-	if r.Out { // one way, to how many it may go
-		w.Who, w.In, w.Kind = h.User, h.User, identity.Direct
+	if r.Out { // one track, however many conversations it is shared in
+		w.Who = h.User
+		w.In = h.User
+		w.Kind = identity.Direct
 	}
 	return w
 }
 
-// KeepWay adds a new live position to its way, if its author's policy says so.
+// KeepWay adds a new live position to its kept track, if the author's policy keeps tracks.
 func (h *History) KeepWay(t *Tx, r *Record) {
 	w := h.WayOf(r)
 	l, err := content.ParseLocation(r.Loc)
@@ -60,16 +65,16 @@ func (h *History) KeepWay(t *Tx, r *Record) {
 	name := h.Name(nameWay, w.Device[:], []byte{w.Track}, w.In[:], Uint64Bytes(uint64(run)), Uint64Bytes(uint64(h.Elapsed()/3600)))
 	at := h.Key(kindWay, name[:])
 	value, err := h.Cfg.Store.Get(BucketChat, at)
-	var s stretch
+	var s trackHour
 	if err == nil {
-		s, err = h.openStretch(at, value)
+		s, err = h.openTrackHour(at, value)
 	}
 	var id chat.MessageID
 	switch {
 	case err == nil:
 		id = chat.MessageID(value)
 	case errors.Is(NotFound(err), chat.ErrNotFound):
-		id, s = NewID(), stretch{Way: w, Run: run}
+		id, s = NewID(), trackHour{Way: w, Run: run}
 		h.Fresh[id] = NewKey()
 	default:
 		t.AddErr(nil, err)
@@ -77,14 +82,14 @@ func (h *History) KeepWay(t *Tx, r *Record) {
 	}
 	points, p := s.Points.Steps(), stepAt(l)
 	p.Before, p.Sooner = min(int64(l.Time), h.NowMS())/1000, r.Ends-r.TTL
-	if n := len(points); n == chat.MaxTrackPoints || n > 0 && max(p.Before-points[n-1].Before, points[n-1].Before-p.Before) < wayStep {
+	if n := len(points); n == chat.MaxTrackPoints || n > 0 && max(p.Before-points[n-1].Before, points[n-1].Before-p.Before) < minPointSeconds {
 		return
 	}
 	s.Points = trailOf(append(points, p))
-	t.AddErr(h.sealStretch(at, id, s))
+	t.AddErr(h.sealTrackHour(at, id, s))
 }
 
-func (h *History) sealStretch(at string, id chat.MessageID, s stretch) (chat.Op, error) {
+func (h *History) sealTrackHour(at string, id chat.MessageID, s trackHour) (chat.Op, error) {
 	key, err := h.RowKey(RowContent, id)
 	if err != nil {
 		return nil, err
@@ -96,7 +101,7 @@ func (h *History) sealStretch(at string, id chat.MessageID, s stretch) (chat.Op,
 	return chat.PutKV{Bucket: BucketChat, Key: at, Value: identity.AppendSeal(id[:], key, Pad(b), ValueAAD(at))}, nil
 }
 
-func (h *History) openStretch(at string, value []byte) (s stretch, err error) {
+func (h *History) openTrackHour(at string, value []byte) (s trackHour, err error) {
 	const head = len(chat.MessageID{})
 	if len(value) < head {
 		return s, ErrUnreadable
@@ -107,14 +112,14 @@ func (h *History) openStretch(at string, value []byte) (s stretch, err error) {
 	}
 	b, err := identity.Open(key, value[head:], ValueAAD(at))
 	if err != nil || decodePadded(b, &s) != nil {
-		return stretch{}, ErrUnreadable
+		return trackHour{}, ErrUnreadable
 	}
 	return s, nil
 }
 
-// eachStretch goes through all values, each with the points that its policy keeps now. One
-// that does not open has none.
-func (h *History) eachStretch(ctx context.Context, do func(at string, value []byte, w Way, kept []Step)) error {
+// eachTrackHour calls do for every stored hour, with the points that policy still keeps. An
+// unreadable hour has none.
+func (h *History) eachTrackHour(ctx context.Context, do func(at string, value []byte, w Way, kept []Step)) error {
 	naps, err := h.Naps.After(0)
 	if err != nil {
 		return err
@@ -123,7 +128,7 @@ func (h *History) eachStretch(ctx context.Context, do func(at string, value []by
 		if err = cmp.Or(err, ctx.Err()); err != nil {
 			return fmt.Errorf("chat: read tracks: %w", err)
 		}
-		s, err := h.openStretch(p.Key, p.Value)
+		s, err := h.openTrackHour(p.Key, p.Value)
 		if err != nil && !errors.Is(NotFound(err), chat.ErrNotFound) {
 			return err
 		}
@@ -134,18 +139,19 @@ func (h *History) eachStretch(ctx context.Context, do func(at string, value []by
 	return nil
 }
 
-// Ways returns what is kept from since to until, the oldest point first. A zero time is no limit.
-// A way of more than chat.MaxKeptPoints is thinned evenly.
+// Ways returns the kept tracks between since and until, oldest point first. A zero time is no
+// limit. A track with more than chat.MaxKeptPoints is thinned evenly.
 func (h *History) Ways(ctx context.Context, since, until time.Time) (map[Way][]chat.TrackPoint, error) {
 	type part struct {
 		first  int64
 		points Trail // a sixth of the size of steps
 	}
 	parts, counts := map[Way][]part{}, map[Way]int{}
-	err := h.eachStretch(ctx, func(_ string, _ []byte, w Way, kept []Step) {
+	err := h.eachTrackHour(ctx, func(_ string, _ []byte, w Way, kept []Step) {
 		kept = slices.DeleteFunc(kept, func(p Step) bool { return p.Before < since.Unix() || !until.IsZero() && p.Before > until.Unix() })
 		if len(kept) > 0 {
-			parts[w], counts[w] = append(parts[w], part{kept[0].Before, trailOf(kept)}), counts[w]+len(kept)
+			parts[w] = append(parts[w], part{kept[0].Before, trailOf(kept)})
+			counts[w] += len(kept)
 		}
 	})
 	out := make(map[Way][]chat.TrackPoint, len(parts))
@@ -155,7 +161,8 @@ func (h *History) Ways(ctx context.Context, since, until time.Time) (map[Way][]c
 		var points []chat.TrackPoint
 		for _, part := range list {
 			for _, p := range part.points.Steps() {
-				if left--; left%every == 0 { // the newest is among them
+				left--
+				if left%every == 0 { // the newest is among them
 					points = append(points, p.Point(time.Unix(p.Before, 0)))
 				}
 			}
@@ -166,7 +173,7 @@ func (h *History) Ways(ctx context.Context, since, until time.Time) (map[Way][]c
 	return out, err
 }
 
-// Point is the place of a step, at a time.
+// Point returns the step's position as a track point at the given time.
 func (s Step) Point(at time.Time) chat.TrackPoint {
 	const perDegree = 1 / StepDegrees
 	return chat.TrackPoint{Lat: float64(s.Lat) / perDegree, Lon: float64(s.Lon) / perDegree, Time: at}
@@ -178,8 +185,8 @@ type waySweep struct {
 	changed <-chan struct{}
 }
 
-// SweepWays shreds the hours of which no policy keeps a point. It looks once an hour, and
-// when a policy has changed; not while a damaged disk has lost the policies.
+// SweepWays erases the hours of tracks in which policy keeps no point. It runs once an hour and
+// after a policy change, but not while the policies are lost to disk damage.
 func (h *History) SweepWays(ctx context.Context) error {
 	select {
 	case <-h.ways.changed:
@@ -190,11 +197,12 @@ func (h *History) SweepWays(ctx context.Context) error {
 		return nil
 	}
 	done, t := waySweep{h.Elapsed() + 3600, h.Cfg.Policies.Changed()}, h.Begin()
-	err := h.eachStretch(ctx, func(at string, value []byte, _ Way, kept []Step) {
+	err := h.eachTrackHour(ctx, func(at string, value []byte, _ Way, kept []Step) {
 		if len(kept) > 0 {
 			return
 		}
-		if t.Add(chat.DeleteKV{Bucket: BucketChat, Key: at}); len(value) >= len(chat.MessageID{}) {
+		t.Add(chat.DeleteKV{Bucket: BucketChat, Key: at})
+		if len(value) >= len(chat.MessageID{}) {
 			t.Err = errors.Join(t.Err, h.ShredLeft(t, chat.MessageID(value)))
 		}
 	})
