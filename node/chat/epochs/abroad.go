@@ -11,7 +11,7 @@ import (
 	"outrider/node/chat/internal/chat"
 )
 
-// PartnerIn returns the other network of a conversation, nil if it has none.
+// PartnerIn returns the federated network that a conversation is shared with, or nil.
 func (pp *People) PartnerIn(c identity.Conversation) *chat.Partner {
 	if c.Kind == identity.Direct {
 		return pp.Cfg.Partners.Of(c.ID)
@@ -27,7 +27,8 @@ func (pp *People) partner(is func(*chat.Partner) bool) *chat.Partner {
 	return nil
 }
 
-// borderOf is zero for a conversation within this network.
+// borderOf returns the ID of the federation that a conversation crosses, or zero for a
+// conversation within this network.
 func (pp *People) borderOf(c identity.Conversation) (border identity.NetworkID) {
 	if p := pp.PartnerIn(c); p != nil {
 		border = p.Border
@@ -35,13 +36,15 @@ func (pp *People) borderOf(c identity.Conversation) (border identity.NetworkID) 
 	return border
 }
 
-// Apart tells whether somebody is of another network, and no agreement lets this user write with them.
+// Apart reports whether other belongs to another network and no federation agreement lets this
+// user write to them.
 func (pp *People) Apart(other identity.UserID) bool {
 	p := pp.Cfg.Partners.Of(other)
 	return p != nil && !(p.Lets(pp.User) && p.Writes(other))
 }
 
-// Directory lists whom this user can write to: everybody here, and who was chosen in other networks.
+// Directory lists the users that user can write to: all of this network, and those that
+// federation agreements name.
 func Directory(cfg *chat.Config, user identity.UserID) []chat.User {
 	users := cfg.Roster.Users()
 	for _, p := range cfg.Partners.All() {
@@ -54,8 +57,9 @@ func Directory(cfg *chat.Config, user identity.UserID) []chat.User {
 	return users
 }
 
-// JudgeBorder is the keyring's question about the networks in an epoch. What it refuses
-// waits: the agreement, or who is in it, may be on its way.
+// JudgeBorder is the keyring's callback that checks an epoch's members against the federation
+// agreements. A refused epoch is retried, because the agreement or an update to it may still
+// arrive.
 func (pp *People) JudgeBorder(border identity.NetworkID, group identity.Conversation, members []envelope.Member) error {
 	want := pp.PartnerIn(group)
 	for _, m := range members {
@@ -73,7 +77,7 @@ func (pp *People) JudgeBorder(border identity.NetworkID, group identity.Conversa
 	return nil
 }
 
-// Recipient makes one of a device, if it has a usable prekey.
+// Recipient returns device d as the recipient of an epoch. ok is false if it has no usable prekey.
 func (ep *Epochs) Recipient(d chat.Device, flags envelope.MemberFlags) (r envelope.Recipient, ok bool) {
 	r = envelope.Recipient{User: d.User, Device: d.ID, DeviceKey: d.Key, Prekey: ep.PrekeyOf(d), Flags: flags}
 	if p := ep.Cfg.Partners.Of(d.User); p != nil {
@@ -82,9 +86,9 @@ func (ep *Epochs) Recipient(d chat.Device, flags envelope.MemberFlags) (r envelo
 	return r, r.Prekey != nil
 }
 
-// readersAbroad adds who archives in the network of any recipient. ok is false when one
-// of them cannot be reached: that network would refuse the epoch.
-func (ep *Epochs) readersAbroad(to []envelope.Recipient) (_ []envelope.Recipient, ok bool) {
+// addFederatedArchive adds the archive users of the recipients' federated network. ok is false
+// if one of them has no usable prekey, because that network would then refuse the epoch.
+func (ep *Epochs) addFederatedArchive(to []envelope.Recipient) (_ []envelope.Recipient, ok bool) {
 	i := slices.IndexFunc(to, func(r envelope.Recipient) bool { return !r.Abroad.Network.IsZero() })
 	if i < 0 {
 		return to, true
@@ -107,14 +111,14 @@ func (ep *Epochs) readersAbroad(to []envelope.Recipient) (_ []envelope.Recipient
 	return to, true
 }
 
-// readsAbroad tells whether an agreement names somebody as its other network's reader.
-func (ar *Archive) readsAbroad(u identity.UserID) bool {
+// isFederatedArchive reports whether an agreement names u as an archive user of the other network.
+func (ar *Archive) isFederatedArchive(u identity.UserID) bool {
 	p := ar.Cfg.Partners.Of(u)
 	return p != nil && slices.Contains(p.Readers, u)
 }
 
-// Crosses tells whether an epoch is with another network. The node that takes its bundles
-// there serves their tags, and is no reader's.
+// Crosses reports whether an epoch includes a federated network. The federation gateway watches
+// such an epoch's tags, although it hosts no reader.
 func (ep *Epochs) Crosses(e envelope.EpochID) bool {
 	if len(ep.Cfg.Partners.All()) == 0 {
 		return false
@@ -123,7 +127,8 @@ func (ep *Epochs) Crosses(e envelope.EpochID) bool {
 	return !info.Border.IsZero()
 }
 
-// Hand gives a bundle of an epoch to the agent, as Agent.Submit.
+// Hand submits a bundle of an epoch to the mesh agent, like Agent.Submit. Where needed, it
+// first keeps a copy for the archive and notifies the federation gateway.
 func (ep *Epochs) Hand(ctx context.Context, e envelope.EpochID, b bundle.Bundle, readers []identity.NodeID) error {
 	return ep.HandWithFile(ctx, e, b, readers, nil)
 }

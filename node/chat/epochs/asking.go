@@ -11,10 +11,11 @@ import (
 	"outrider/node/chat/history"
 )
 
-// rekeyPause is how often a device is asked for a new epoch, or may ask us.
+// rekeyPause is the minimum interval between rekey requests to, or answered for, one party.
 const rekeyPause = 24 * time.Hour
 
-// RekeyDue tells whether a pause is over and begins the next one.
+// RekeyDue is a persistent rate limit. It returns true at most once per rekeyPause for each
+// value of who.
 func (ep *Epochs) RekeyDue(who string) bool {
 	name := history.RecAsked + who
 	var last int64
@@ -28,11 +29,11 @@ func (ep *Epochs) RekeyDue(who string) bool {
 	return err == nil
 }
 
-// AskRekey asks the authors of an epoch to start a new one and to seal again
-// what cannot be opened here any more.
+// AskRekey asks the authors of the epoch with tag t to start a new epoch, and to resend the
+// messages that this device can no longer decrypt.
 func (ep *Epochs) AskRekey(ctx context.Context, t identity.Tag, why content.RekeyReason) {
 	old, ok := ep.EpochOf(t)
-	if !ok || ep.IsArchive(old) { // a reader asks nobody
+	if !ok || ep.IsArchive(old) { // an archive user never sends
 		return
 	}
 	c := ep.OfEpoch(old)
@@ -51,8 +52,7 @@ func (ep *Epochs) sendNeedRekey(ctx context.Context, old envelope.EpochID, c ide
 	return ep.SendRekey(ctx, content.NeedRekey{Reason: why, Epochs: []envelope.EpochID{old}, Missing: Trim(ep.Ring.Missing(old))}, c)
 }
 
-// SendRekey sends a request to a conversation's devices, with the prekeys of this one
-// that are good now.
+// SendRekey sends request n to a conversation's devices, together with this device's current prekeys.
 func (ep *Epochs) SendRekey(ctx context.Context, n content.NeedRekey, c identity.Conversation) error {
 	raw, err := ep.Ring.Prekeys()
 	if err != nil {

@@ -9,8 +9,9 @@ import (
 	"outrider/node/chat/internal/chat"
 )
 
-// A Board says whether this device may still write: another board may have been
-// restored from its copy.
+// A Board holds the restore state of the machine that this device runs on. It decides whether
+// the device may still send, which it may not once another machine was restored from its
+// backup.
 type Board struct {
 	history.Owner
 	recs *history.Records
@@ -18,26 +19,28 @@ type Board struct {
 	Back BackRecord
 }
 
-// A BackRecord is what a device knows of copies of itself.
+// A BackRecord is a device's stored state about restores from backups.
 type BackRecord struct {
-	Folder  int64  `cbor:"1,keyasint,omitempty"` // ms: the restore of the folder that was seen to
-	At      uint32 `cbor:"2,keyasint,omitempty"` // this device's last start, as prekey.RestoredAt has it
-	Retired uint32 `cbor:"3,keyasint,omitempty"` // the restore of the board that goes on for this one
-	Redo    bool   `cbor:"4,keyasint,omitempty"` // what is on its way is still to be sealed again
-	Old     int64  `cbor:"5,keyasint,omitempty"` // ms: when the board that this one goes on for turned up
-	Began   int64  `cbor:"6,keyasint,omitempty"` // ms: when this device started over last
-	Elapsed int64  `cbor:"7,keyasint,omitempty"` // the same in s of Clock.Elapsed
+	Folder  int64  `cbor:"1,keyasint,omitempty"` // time of the last handled restore of the data directory, in Unix ms
+	At      uint32 `cbor:"2,keyasint,omitempty"` // number of this device's last restore, as prekey.RestoredAt returns it
+	Retired uint32 `cbor:"3,keyasint,omitempty"` // number of the restore that replaced this machine; 0 if none
+	Redo    bool   `cbor:"4,keyasint,omitempty"` // undelivered messages have yet to be re-encrypted
+	Old     int64  `cbor:"5,keyasint,omitempty"` // when the machine that this one replaced reappeared, in Unix ms
+	Began   int64  `cbor:"6,keyasint,omitempty"` // when this device last started over, in Unix ms
+	Elapsed int64  `cbor:"7,keyasint,omitempty"` // the same in seconds of Clock.Elapsed
 }
 
+// Names and name prefixes of the records about restores.
 const (
-	RecBack      = "back/self"   // backRecord
-	RecBackAsked = "back/asked/" // + conversation: at which restore they were asked to give again
-	recBackHeard = "back/heard/" // + conversation, in groups with the person: at which restore they had told all they knew
-	RecBackGiven = "back/given/" // + device, in groups with the group: which restore of theirs was seen to
-	RecBackSeen  = "back/seen/"  // + the same: which restore of theirs was noticed
-	RecReused    = "back/reused/"
+	RecBack      = "back/self"    // the BackRecord
+	RecBackAsked = "back/asked/"  // + conversation: our restore for which it was asked to resend
+	recBackHeard = "back/heard/"  // + conversation (and user, in groups): our restore for which resending is complete
+	RecBackGiven = "back/given/"  // + device (and group): its last restore that we have answered
+	RecBackSeen  = "back/seen/"   // + device (and group): its last restore that we have noticed
+	RecReused    = "back/reused/" // + epoch: reused chain indexes that have yet to be reported
 )
 
+// Save applies change to a copy of Back, stores the copy, and on success makes it current.
 func (bd *Board) Save(change func(*BackRecord)) error {
 	next := bd.Back
 	change(&next)
@@ -51,8 +54,8 @@ func (bd *Board) Save(change func(*BackRecord)) error {
 	return err
 }
 
-// HeardName is the name of the record that somebody has told this device all there was
-// to give again in a conversation.
+// HeardName names the record that a user has finished resending a conversation's messages to
+// this restored device.
 func HeardName(in identity.Conversation, by identity.UserID) string {
 	if in.Kind == identity.Direct {
 		return recBackHeard + history.RecordName(in)
@@ -60,7 +63,7 @@ func HeardName(in identity.Conversation, by identity.UserID) string {
 	return recBackHeard + history.RecordName(in) + "/" + by.String()
 }
 
-// MayWrite refuses what only the board that goes on may do.
+// MayWrite returns a ReplacedError if this machine was replaced by a restored one.
 func (bd *Board) MayWrite() error {
 	if bd.Back.Retired > 0 {
 		return &chat.ReplacedError{Since: prekey.RestoreTime(bd.Back.Retired)}
@@ -68,18 +71,19 @@ func (bd *Board) MayWrite() error {
 	return nil
 }
 
-// doubtful is how long a message that burns waits for its author's word.
-const doubtful = 24 * time.Hour
+// doubtTimeout is how long a restored burn-after-reading message stays hidden without an answer
+// from its author.
+const doubtTimeout = 24 * time.Hour
 
-// Doubts tells whether a message that came with a copy may have burned since:
-// it burns once read, and was not when the copy was made. It is not shown before
-// its author has said so. One who does not answer, because the board is gone or
-// runs the first release, holds it back for a day: it may never have been read.
+// Doubts reports whether r must stay hidden because it may have burned since the backup was
+// made: it burns after reading, and was unread in the backup. It is shown once its author has
+// answered the resend request without recalling it. An author whose machine is gone or runs
+// release 1 never answers, so it is also shown after a day, since it may never have been read.
 func (bd *Board) Doubts(r *history.Record) bool {
 	if bd.Back.Began == 0 || r.Out || r.Read || r.Gone || r.Burn == 0 || r.GotMS >= bd.Back.Began {
 		return false
 	}
 	var heard uint32
 	bd.recs.Read(HeardName(r.To(), r.By()), &heard)
-	return heard < bd.Back.At && bd.Elapsed()-bd.Back.Elapsed < int64(doubtful/time.Second)
+	return heard < bd.Back.At && bd.Elapsed()-bd.Back.Elapsed < int64(doubtTimeout/time.Second)
 }

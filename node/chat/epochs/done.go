@@ -13,17 +13,17 @@ import (
 	"outrider/node/chat/internal/chat"
 )
 
-// A bundle for several users of a node is delivered to all of them again and again, until the
-// last has opened it. The others must know that they had it: a message whose place is taken
-// otherwise means that its author was put back from a copy.
+// The mesh agent redelivers a bundle for several users of one node to all of them, until the
+// last has processed it. Each user must recognise such a redelivery. Otherwise the repeated
+// chain index would look like proof that the author was restored from a backup.
 
-// bucketDone has, in the clear, who is done with such a bundle: user ids by the bundle's id.
+// bucketDone maps such a bundle's ID to the IDs of the users who have processed it. It is not
+// encrypted.
 const bucketDone = "chat-done"
 
-// Finished notes that a user is done with bundles, and tells the agent about
-// those that nobody else here waits for. Two users of one conversation on one
-// node watch the same tags, and one of them may not know the epoch yet: others
-// names the users of this node that a bundle is for besides those who watch.
+// Finished records that a user has processed bundles, and reports to the mesh agent those that
+// no other user here still needs. A user may not watch a tag yet because the epoch is still
+// unknown to them, so others must return all users of this node that a tag's bundles are for.
 func (w *Watched) Finished(ctx context.Context, user identity.UserID, evs []chat.Arrived, others func(identity.Tag) []identity.UserID) error {
 	var ids []bundle.ID
 	readers := map[identity.Tag][]identity.UserID{}
@@ -31,7 +31,7 @@ func (w *Watched) Finished(ctx context.Context, user identity.UserID, evs []chat
 		if _, known := readers[ev.Tag]; !known {
 			readers[ev.Tag] = append(w.By(ev.Tag), others(ev.Tag)...)
 		}
-		if w.doneWith(user, ev.ID, readers[ev.Tag]) {
+		if w.markDone(user, ev.ID, readers[ev.Tag]) {
 			ids = append(ids, ev.ID)
 		}
 	}
@@ -41,7 +41,8 @@ func (w *Watched) Finished(ctx context.Context, user identity.UserID, evs []chat
 	return w.cfg.Agent.Consumed(ctx, ids)
 }
 
-func (w *Watched) doneWith(user identity.UserID, id bundle.ID, readers []identity.UserID) (all bool) {
+// markDone records that user has processed a bundle, and reports whether all readers have.
+func (w *Watched) markDone(user identity.UserID, id bundle.ID, readers []identity.UserID) (all bool) {
 	if !slices.ContainsFunc(readers, func(u identity.UserID) bool { return u != user }) {
 		return true
 	}
@@ -53,7 +54,8 @@ func (w *Watched) doneWith(user identity.UserID, id bundle.ID, readers []identit
 	done := w.done(id)
 	again := slices.Contains(done, user)
 	done = append(slices.Clip(done), user)
-	switch all = !slices.ContainsFunc(readers, func(u identity.UserID) bool { return !slices.Contains(done, u) }); {
+	all = !slices.ContainsFunc(readers, func(u identity.UserID) bool { return !slices.Contains(done, u) })
+	switch {
 	case all && len(w.doneBy[id]) > 0 && w.stored(id) == nil:
 		delete(w.doneBy, id)
 	case all:
@@ -75,21 +77,22 @@ func (w *Watched) done(id bundle.ID) []identity.UserID {
 }
 
 func (w *Watched) stored(id bundle.ID) (users []identity.UserID) {
-	value, _ := w.cfg.Store.Get(bucketDone, string(id[:])) // what cannot be read is opened again
+	value, _ := w.cfg.Store.Get(bucketDone, string(id[:])) // if unreadable, the bundle is processed again
 	for ; len(value) >= len(identity.UserID{}); value = value[len(identity.UserID{}):] {
 		users = append(users, identity.UserID(value))
 	}
 	return users
 }
 
-// Had tells whether a user was done with a bundle that was for others too.
+// Had reports whether a user has already processed a bundle that was also for other users.
 func (w *Watched) Had(user identity.UserID, id bundle.ID) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return w.consumed[0][id] || w.consumed[1][id] || slices.Contains(w.done(id), user)
 }
 
-// Flush writes down who is done with what. Most bundles need not be: all have had them by then.
+// Flush stores which users have processed which bundles. Most bundles need no entry, because
+// all their readers have processed them by then.
 func (w *Watched) Flush(ctx context.Context) error {
 	w.mu.Lock()
 	news := maps.Clone(w.doneBy)
@@ -123,7 +126,8 @@ func (w *Watched) Flush(ctx context.Context) error {
 	return err
 }
 
-// sweep finds the entries of bundles that are gone: an hour after the start, and then daily.
+// sweep returns deletions for the entries of bundles that the agent no longer holds. It runs an
+// hour after startup, and then daily.
 func (w *Watched) sweep(ctx context.Context) (ops []chat.Op, err error) {
 	now := w.cfg.Clock.Elapsed()
 	if w.swept == 0 {

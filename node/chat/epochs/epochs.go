@@ -1,5 +1,10 @@
-// Package epochs manages a user's sending keys: a conversation's members and archive user,
-// the epoch in which a message is encrypted, and the start of new epochs.
+// Package epochs manages a user's sending keys: a conversation's members and archive user, the
+// epoch in which a message is encrypted, and the start of new epochs.
+//
+// An epoch is the period for which a conversation uses one shared secret. It starts with
+// "wraps": bundles that carry the secret, encrypted to one device's prekey each. A "reader",
+// where the archive is concerned, is the archive user who gets a copy of every message. [Build]
+// creates the components; start with [Epochs.EpochFor] and [Epochs.Seal].
 package epochs
 
 import (
@@ -24,24 +29,27 @@ import (
 // ErrNoKeys means that no device of the recipient has a usable prekey here.
 var ErrNoKeys = errors.New("chat: no keys of the recipient")
 
-// wrapPatience is how long an epoch is written in although its start was not
-// acknowledged. The start dies with the network's longest lifetime; messages
-// written much later would outlive what opens them.
+// wrapPatience is how long an epoch stays in use while its start is unacknowledged. The start
+// expires after the network's maximum lifetime, so messages written much later would outlive
+// the key that decrypts them.
 const wrapPatience = 24 * time.Hour
 
-// A wrapRecord is one of our epoch starts that its reader has not confirmed.
+// A wrapRecord is a wrap that this device sent and that its recipient has not confirmed. A wrap
+// is a bundle that carries a new epoch's secret to one device.
 type wrapRecord struct {
 	Epoch envelope.EpochID `cbor:"1,keyasint"`
-	At    int64            `cbor:"2,keyasint"` // s of Clock.Elapsed
-	Own   bool             `cbor:"3,keyasint,omitempty"`
-	// Homes are nodes that serve the reader and have taken it. A locked reader's
-	// node cannot know the epoch's own tags yet, so whatever else of the epoch
-	// they take is at the reader's node too. At most maxHomes.
+	At    int64            `cbor:"2,keyasint"`           // s of Clock.Elapsed
+	Own   bool             `cbor:"3,keyasint,omitempty"` // it is for another device of this user
+	// Homes are up to MaxHomes nodes that host the recipient and have taken the wrap. A locked
+	// user's node cannot watch the epoch's own tags yet, so any other bundle of the epoch that
+	// these nodes take counts as being at the recipient's node.
 	Homes []identity.NodeID `cbor:"4,keyasint,omitempty"`
 }
 
+// MaxHomes limits how many of a recipient's nodes are remembered for one wrap.
 const MaxHomes = 4
 
+// LoadWraps reads the unconfirmed wraps, and deletes those that have expired.
 func (ep *Epochs) LoadWraps() error {
 	old := ep.Elapsed() - int64(ep.Cfg.MaxTTL/time.Second)
 	for name, v := range ep.recs.Records(history.RecWrap) {
@@ -51,7 +59,7 @@ func (ep *Epochs) LoadWraps() error {
 		}
 		var w wrapRecord
 		if identity.UnmarshalOpen(v, &w) != nil {
-			continue // of a later version, which will know it again
+			continue // written by a later version, and kept for it
 		}
 		if w.At < old {
 			if err := ep.recs.PutRecord(name, nil); err != nil && !errors.Is(err, chat.ErrFull) {
@@ -65,10 +73,10 @@ func (ep *Epochs) LoadWraps() error {
 	return nil
 }
 
-// Recipients lists the devices a message in a conversation is sealed for: all
-// of the others, and the other ones of our own, as far as they have usable
-// prekeys, and the compliance readers'. ok is false when none of the others'
-// has, or none of a reader's.
+// Recipients lists the devices for which a conversation's messages are encrypted: those of the
+// other members, this user's other devices, and those of the archive users. Devices without a
+// usable prekey are left out. ok is false if that leaves no other member, or leaves an archive
+// user without a device.
 func (ep *Epochs) Recipients(c identity.Conversation) (out []envelope.Recipient, ok bool) {
 	return ep.recipients(ep.people.Others(c))
 }
@@ -85,7 +93,7 @@ func (ep *Epochs) recipients(others []identity.UserID) (out []envelope.Recipient
 		}
 	}
 	if ok {
-		out, ok = ep.readersAbroad(out)
+		out, ok = ep.addFederatedArchive(out)
 	}
 	if !ok {
 		return out, false
@@ -93,7 +101,7 @@ func (ep *Epochs) recipients(others []identity.UserID) (out []envelope.Recipient
 	return ep.ReaderRecipients(out)
 }
 
-// Reachable tells whether a message in a conversation could be sealed now.
+// Reachable reports whether the keys needed to encrypt a message to a conversation are known.
 func (ep *Epochs) Reachable(c identity.Conversation) bool {
 	usable := func(d chat.Device) bool { return ep.PrekeyOf(d) != nil }
 	_, archived := ep.ReaderRecipients(nil)
@@ -102,8 +110,8 @@ func (ep *Epochs) Reachable(c identity.Conversation) bool {
 	})
 }
 
-// EpochFor returns the epoch to write to a conversation in, starting one if
-// there is none for exactly the devices of now.
+// EpochFor returns the epoch in which to write to a conversation. It starts one if none has
+// exactly the conversation's current devices.
 func (ep *Epochs) EpochFor(ctx context.Context, c identity.Conversation, p bundle.Precedence) (envelope.EpochID, error) {
 	return ep.EpochAmong(ctx, c, ep.people.Others(c), p)
 }
@@ -113,13 +121,13 @@ func (ep *Epochs) EpochAmong(ctx context.Context, c identity.Conversation, other
 	return ep.epochAmong(ctx, c, others, p, false)
 }
 
-// EpochOfMessage is EpochAmong for a row. What is sealed again goes in the newest epoch, since
-// a reader could not open an earlier one.
+// EpochOfMessage is EpochAmong for a stored message. A message that is re-encrypted always uses
+// the newest epoch, because a reader could not open an earlier one.
 func (ep *Epochs) EpochOfMessage(ctx context.Context, r *history.Record, others []identity.UserID) (envelope.EpochID, error) {
 	return ep.epochAmong(ctx, r.To(), others, r.Prec, len(r.Sealings()) == 0)
 }
 
-func (ep *Epochs) epochAmong(ctx context.Context, c identity.Conversation, others []identity.UserID, p bundle.Precedence, earlier bool) (envelope.EpochID, error) {
+func (ep *Epochs) epochAmong(ctx context.Context, c identity.Conversation, others []identity.UserID, p bundle.Precedence, mayReuseEarlier bool) (envelope.EpochID, error) {
 	if ep.arch.Archives() {
 		return envelope.EpochID{}, chat.ErrReceiveOnly
 	}
@@ -134,14 +142,14 @@ func (ep *Epochs) epochAmong(ctx context.Context, c identity.Conversation, other
 	if id, ok := ep.Ring.EpochFor(ep.SealedAs(c), members); ok && !ep.unconfirmed(id) && !(ep.usesReplyKeys() && ep.Ring.Outdone(id)) {
 		return id, nil
 	}
-	if id, ok := ep.reuse(c, members, others, earlier); ok {
+	if id, ok := ep.reuse(c, members, others, mayReuseEarlier); ok {
 		return id, nil
 	}
 	return ep.startEpoch(ctx, c, to, p)
 }
 
-// unconfirmed tells whether the start of an epoch has been under way for too
-// long.
+// unconfirmed reports whether a wrap of an epoch has been unacknowledged for longer than
+// wrapPatience.
 func (ep *Epochs) unconfirmed(id envelope.EpochID) bool {
 	limit := ep.Elapsed() - int64(wrapPatience/time.Second)
 	for _, w := range ep.Wraps {
@@ -152,23 +160,22 @@ func (ep *Epochs) unconfirmed(id envelope.EpochID) bool {
 	return false
 }
 
-// startEpoch starts an epoch: its tags are watched, its wraps are in the
-// agent's custody when it returns nil. After an error or a crash the keyring
-// does not use it.
+// startEpoch starts an epoch. If it succeeds, the epoch's tags are watched and the mesh agent
+// has its wraps. After an error or a crash the keyring does not use the epoch.
 func (ep *Epochs) startEpoch(ctx context.Context, c identity.Conversation, to []envelope.Recipient, p bundle.Precedence) (envelope.EpochID, error) {
 	if err := ep.board.MayWrite(); err != nil {
-		return envelope.EpochID{}, err // the other board could not read it, and would be written to in it
+		return envelope.EpochID{}, err // partners would reply in an epoch that the restored machine cannot read
 	}
 	opts := envelope.EpochOptions{
 		Group: c, Border: ep.people.borderOf(c),
 		Header: func(tag identity.Tag, purge envelope.PurgeKey) ([]byte, error) {
-			// Nothing of the epoch can be read without it, so it goes ahead of
-			// routine mail and lives as long as the network permits.
+			// No message of the epoch is readable without the wrap, so it precedes routine
+			// traffic and has the maximum lifetime.
 			h, err := ep.Header(tag, max(p, bundle.Priority), ep.Cfg.MaxTTL, bundle.PurgeKey(purge), bundle.KindEpoch, 0)
 			return h.Raw(), err
 		},
 	}
-	if opts.Border.IsZero() && ep.large(c, to) {
+	if opts.Border.IsZero() && ep.needsLargeEpoch(c, to) {
 		return ep.startLarge(ctx, to, opts, max(p, bundle.Priority))
 	}
 	id, wraps, err := ep.Ring.StartEpoch(to, opts)
@@ -193,8 +200,8 @@ func (ep *Epochs) startEpoch(ctx context.Context, c identity.Conversation, to []
 	return id, nil
 }
 
-// noteWraps makes the bundles of the wraps and remembers them until they are
-// confirmed, and the tags of their epoch.
+// noteWraps builds the bundles of the wraps. It stores the epoch's tags, and a record of each
+// wrap until that is confirmed.
 func (ep *Epochs) noteWraps(ctx context.Context, id envelope.EpochID, wraps []envelope.Wrap) ([]bundle.Bundle, error) {
 	t := ep.hist.Begin()
 	ep.NoteTags(t, id)
@@ -216,7 +223,8 @@ func (ep *Epochs) noteWraps(ctx context.Context, id envelope.EpochID, wraps []en
 	return bundles, ep.hist.Commit(ctx, t)
 }
 
-// noteWeak marks a large epoch whose secret goes under a last resort, or under keys that did.
+// noteWeak marks a large epoch as lacking forward secrecy if its secret is sent under a
+// last-resort prekey, or within an epoch that lacks it.
 func (ep *Epochs) noteWeak(t *history.Tx, s envelope.Start, direct map[identity.DeviceID]envelope.EpochID) {
 	pairs := s.Transport == envelope.TransportPairs
 	if s.Step != nil && !pairs && ep.IsWeak(s.In) || pairs && slices.ContainsFunc(slices.Collect(maps.Values(direct)), ep.IsWeak) ||
@@ -226,6 +234,7 @@ func (ep *Epochs) noteWeak(t *history.Tx, s envelope.Start, direct map[identity.
 	}
 }
 
+// IsWeak reports whether an epoch was started without forward secrecy.
 func (ep *Epochs) IsWeak(id envelope.EpochID) bool { return ep.recs.Has(history.RecWeak + id.String()) }
 
 // isOwn tells whether a device is one of this user's.
@@ -234,8 +243,8 @@ func (ep *Epochs) isOwn(d identity.DeviceID) bool {
 	return ok && dev.User == ep.User
 }
 
-// AtHome tells whether one of nodes serves the recipient of an epoch. No single
-// node stands for all recipients in a group.
+// AtHome reports whether one of nodes hosts the recipient of a direct epoch. It is false for
+// groups, where no single node stands for all recipients.
 func (ep *Epochs) AtHome(id envelope.EpochID, nodes ...identity.NodeID) bool {
 	if ep.OfEpoch(id).Kind != identity.Direct {
 		return false
@@ -250,7 +259,8 @@ func (ep *Epochs) AtHome(id envelope.EpochID, nodes ...identity.NodeID) bool {
 	return slices.ContainsFunc(nodes, func(n identity.NodeID) bool { return slices.Contains(homes, n) })
 }
 
-// ConfirmWrap forgets a wrap that its reader has purged, or that has expired.
+// ConfirmWrap forgets a wrap that its recipient has purged, or that has expired. It reports
+// whether id was such a wrap.
 func (ep *Epochs) ConfirmWrap(id bundle.ID) bool {
 	w, ok := ep.Wraps[id]
 	if !ok {
@@ -283,7 +293,7 @@ func (ep *Epochs) ForgetEpochs() error {
 		if _, ok := ep.Ring.Info(id); ok || ep.Ring.Later(id) {
 			continue
 		}
-		for _, prefix := range []string{history.RecWeak, history.RecHomes, history.RecShown, history.RecSeen, history.RecFetched, history.RecFiles, history.RecNewest, history.RecAcked, history.RecTags} { // what finds them last
+		for _, prefix := range []string{history.RecWeak, history.RecHomes, history.RecShown, history.RecSeen, history.RecFetched, history.RecFiles, history.RecNewest, history.RecAcked, history.RecTags} { // RecTags last: this loop finds the epoch by it
 			if err := ep.recs.Forget(prefix + id.String()); err != nil {
 				return err
 			}
@@ -292,7 +302,7 @@ func (ep *Epochs) ForgetEpochs() error {
 	return nil
 }
 
-// Parts are whom a user writes with, and the keys for it.
+// Parts holds one user's components for contacts and keys, together with the storage below them.
 type Parts struct {
 	history.Parts
 
@@ -304,7 +314,7 @@ type Parts struct {
 	OneSecret *OneSecret
 }
 
-// Deps is what the parts need from their session and from the node.
+// Deps holds the components' dependencies on their session and on the node.
 type Deps struct {
 	Watched *Watched
 	// Rooms returns the user's rooms, which are built on these parts. Build does not call it.
@@ -323,14 +333,14 @@ func Build(own history.Owner, below history.Parts, d Deps) Parts {
 		hist: u.Hist, recs: u.Recs, stamps: u.Stamps, people: u.People, board: u.Board, arch: u.Arch, Watched: d.Watched,
 		verified: make(map[identity.DeviceID][32]byte), sent: make(map[bundle.ID]*sentWrap),
 	}
-	u.ReplyKeys = &ReplyKeys{Owner: own, offered: make(map[identity.DeviceID]*offers), arch: u.Arch, epochs: u.Epochs}
+	u.ReplyKeys = &ReplyKeys{Owner: own, offered: make(map[identity.DeviceID]*offerCount), arch: u.Arch, epochs: u.Epochs}
 	u.OneSecret = &OneSecret{Owner: own, hist: u.Hist, recs: u.Recs, people: u.People, epochs: u.Epochs}
 	u.Hist.OnShut(func() { u.Epochs.Ring, u.Recs.Vals = nil, nil })
 	return u
 }
 
-// Epochs has the keys of conversations: for whom something is sealed, in which epoch,
-// and how a new one begins.
+// Epochs manages the keys of a user's conversations. It determines a message's recipient
+// devices, selects or starts its epoch, and encrypts it.
 type Epochs struct {
 	history.Owner
 	Watched *Watched
@@ -342,19 +352,19 @@ type Epochs struct {
 	arch    *Archive
 
 	Ring    *envelope.Keyring                             // nil once the user is locked
-	Offered map[identity.DeviceID][]identity.PrekeyBundle // prekeys that came inside a seal
+	Offered map[identity.DeviceID][]identity.PrekeyBundle // prekeys received within rekey requests
 	Wraps   map[bundle.ID]wrapRecord                      // own wraps that are not acknowledged
-	Unshown bool                                          // the prekeys could not be published; tried again soon
+	Unshown bool                                          // publishing the prekeys is pending; see ShowAgain
 
-	Standing standing.Judge // of former devices, in the bundle that is being opened
+	Standing standing.Judge // judges revoked and expired devices, for the bundle being opened
 
 	verified map[identity.DeviceID][32]byte // hash of the prekey whose signature was checked last
-	sent     map[bundle.ID]*sentWrap
-	series   map[bundle.ID]series // by its newest position
+	sent     map[bundle.ID]*sentWrap        // wraps that this device has submitted
+	series   map[bundle.ID]series           // series of live positions, by the bundle of the newest
 }
 
-// OfEpoch is the conversation that an epoch belongs to; zero if the epoch is
-// not known, or this user alone is in it.
+// OfEpoch returns the conversation that an epoch belongs to. It returns zero if the epoch is
+// unknown or has only this user.
 func (ep *Epochs) OfEpoch(e envelope.EpochID) identity.Conversation {
 	info, _ := ep.Ring.Info(e)
 	if !info.Group.IsZero() {
@@ -368,7 +378,7 @@ func (ep *Epochs) OfEpoch(e envelope.EpochID) identity.Conversation {
 	return identity.Conversation{}
 }
 
-// SealedAs is the name that the keyring has for a conversation.
+// SealedAs returns the ID by which the keyring knows a conversation.
 func (ep *Epochs) SealedAs(c identity.Conversation) envelope.ConversationID {
 	realm := cmp.Or(ep.people.borderOf(c), ep.Cfg.Network)
 	if c.Kind == identity.Direct {
@@ -377,8 +387,8 @@ func (ep *Epochs) SealedAs(c identity.Conversation) envelope.ConversationID {
 	return envelope.GroupConversation(realm, c)
 }
 
-// ReaderRecipients adds the readers' devices to the recipients of an epoch. ok
-// is false when a reader cannot be reached: then nothing may be sent.
+// ReaderRecipients appends the archive users' devices to out. It returns false if an archive
+// user has no usable prekey, in which case nothing may be sent.
 func (ep *Epochs) ReaderRecipients(out []envelope.Recipient) ([]envelope.Recipient, bool) {
 	for _, r := range ep.arch.State.Readers {
 		usable := r.User == ep.User
@@ -397,11 +407,12 @@ func (ep *Epochs) ReaderRecipients(out []envelope.Recipient) ([]envelope.Recipie
 	return out, true
 }
 
-// PrekeyOf is the prekey to seal to a device with, nil if none is usable.
+// PrekeyOf returns the verified prekey with which to encrypt to a device, or nil if none is usable.
 func (ep *Epochs) PrekeyOf(d chat.Device) *identity.PrekeyBundle {
 	network := ep.Cfg.Network
 	if other := ep.Cfg.Partners.Of(d.User); other != nil {
-		if network = other.Abroad.Network; !other.Lets(ep.User) {
+		network = other.Abroad.Network
+		if !other.Lets(ep.User) {
 			return nil
 		}
 	}
@@ -422,8 +433,8 @@ func (ep *Epochs) PrekeyOf(d chat.Device) *identity.PrekeyBundle {
 	return p
 }
 
-// ArchiveFlags are the header's flags of what is sealed in an epoch: relays keep for
-// a compliance reader what the others have purged.
+// ArchiveFlags returns FlagArchive if an epoch includes an archive user, otherwise 0. Relays
+// keep bundles with this flag for the archive even after other readers have purged them.
 func (ep *Epochs) ArchiveFlags(e envelope.EpochID) bundle.Flags {
 	info, _ := ep.Ring.Info(e)
 	if slices.ContainsFunc(info.Members, func(m envelope.Member) bool { return m.Flags&envelope.MemberCompliance != 0 }) {
@@ -432,13 +443,13 @@ func (ep *Epochs) ArchiveFlags(e envelope.EpochID) bundle.Flags {
 	return 0
 }
 
-// IsArchive tells whether a message came to this device as a compliance reader.
+// IsArchive reports whether this device is in epoch e as an archive user.
 func (ep *Epochs) IsArchive(e envelope.EpochID) bool {
 	info, ok := ep.Ring.Info(e)
 	return ok && info.Members[info.Slot].Flags&envelope.MemberCompliance != 0
 }
 
-// archiveTags are the tags of epochs in which this device is a reader.
+// archiveTags returns the tags of the epochs in which this device is an archive user.
 func (ep *Epochs) archiveTags() map[identity.Tag]bool {
 	out := make(map[identity.Tag]bool)
 	for _, t := range ep.Ring.ReaderTags() {
@@ -447,7 +458,8 @@ func (ep *Epochs) archiveTags() map[identity.Tag]bool {
 	return out
 }
 
-// OtherThan is the other user of a direct conversation, or the group.
+// OtherThan returns the ID and kind of epoch e's conversation as user u sees it: the other user
+// of a direct chat, or the group.
 func (ep *Epochs) OtherThan(e envelope.EpochID, u identity.UserID) ([16]byte, identity.ConversationKind) {
 	info, _ := ep.Ring.Info(e)
 	if !info.Group.IsZero() {
@@ -461,8 +473,9 @@ func (ep *Epochs) OtherThan(e envelope.EpochID, u identity.UserID) ([16]byte, id
 	return u, identity.Direct // notes to oneself
 }
 
-// LookupSigner is the keyring's view of the roster. It has former devices too, so the
-// inbox judges each message by its standing. An epoch is judged here: to open it is to keep it.
+// LookupSigner is the keyring's lookup of a signing device. It also finds revoked and expired
+// devices, so the inbox must check each message's standing. Epoch starts are checked here,
+// because the keyring keeps every epoch that it opens.
 func (ep *Epochs) LookupSigner(id identity.DeviceID) (envelope.Device, bool) {
 	if d, ok := ep.LookupDevice(id); ok {
 		return d, true
@@ -474,7 +487,7 @@ func (ep *Epochs) LookupSigner(id identity.DeviceID) (envelope.Device, bool) {
 	return envelope.Device{User: chain.Leaf().UserID(), Key: chain.Leaf().Key}, true
 }
 
-// LookupDevice finds a device whose messages are believed now.
+// LookupDevice finds a device whose messages are currently accepted.
 func (ep *Epochs) LookupDevice(id identity.DeviceID) (envelope.Device, bool) {
 	d, ok := ep.Cfg.Roster.Device(id)
 	if !ok {
@@ -486,9 +499,9 @@ func (ep *Epochs) LookupDevice(id identity.DeviceID) (envelope.Device, bool) {
 	return envelope.Device{User: d.User, Key: d.Key}, true
 }
 
-// PublishPrekeys lets others seal to this device. The network takes prekeys of a
-// device only once it has the device's certificate: after a first login that may
-// be a moment away.
+// PublishPrekeys publishes this device's prekeys, so that others can encrypt to it. The network
+// accepts them only once it has the device's certificate, which can take a moment after a first
+// login. A failure sets Unshown.
 func (ep *Epochs) PublishPrekeys(ctx context.Context) {
 	if d, ok := ep.Cfg.Roster.Device(ep.Device); ok && ep.board.MayWrite() == nil {
 		ep.Ring.Known(d.Ends, d.LastResort())

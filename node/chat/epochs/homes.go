@@ -8,9 +8,9 @@ import (
 	"outrider/node/chat/history"
 )
 
-// Certificates do not say on which node a device is. It is known of somebody for whom as
-// many nodes were issued as there are devices, and of a device whose node has handed over
-// something of it straight. A wrong guess costs some seconds: see mesh/internal/router.
+// Certificates do not say which node hosts a device. That is inferred in two cases: a user has
+// as many node certificates as devices, or a node has delivered a device's bundle directly, as
+// its origin. A wrong guess delays delivery by some seconds; see mesh/internal/router.
 
 // Readers lists the nodes of all devices that read in an epoch, nil if one is not known.
 func (ep *Epochs) Readers(id envelope.EpochID) (nodes []identity.NodeID) {
@@ -37,12 +37,12 @@ func (ep *Epochs) Readers(id envelope.EpochID) (nodes []identity.NodeID) {
 		}
 	}
 	if archives > 1 {
-		return nil // the mesh can see that one of them is reached
+		return nil // the mesh can track delivery to only one archive device
 	}
 	return nodes
 }
 
-// nodesOf lists the nodes on one of which a device is, nil if they are not known.
+// nodesOf returns the nodes of which one hosts the device, or nil if they are unknown.
 func (ep *Epochs) nodesOf(user identity.UserID, device identity.DeviceID) []identity.NodeID {
 	if nodes := ep.Cfg.Roster.NodesOf(user); len(nodes) > 0 && len(nodes) == len(ep.Cfg.Roster.Devices(user)) {
 		return nodes
@@ -54,7 +54,8 @@ func (ep *Epochs) nodesOf(user identity.UserID, device identity.DeviceID) []iden
 	return nil
 }
 
-// NoteHome notes the node that has handed over something of a device as its author's.
+// NoteHome records node as the host of device, after node delivered one of the device's bundles
+// as its origin. A zero node is ignored.
 func (ep *Epochs) NoteHome(t *history.Tx, device identity.DeviceID, node identity.NodeID) {
 	var home identity.NodeID
 	if name := history.RecHome + device.String(); !node.IsZero() && !(ep.recs.Read(name, &home) && home == node) {

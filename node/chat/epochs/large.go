@@ -13,37 +13,39 @@ import (
 )
 
 const (
-	// smallRoom is up to how many devices a room has epochs as two people have: a wrap for
-	// each, and receipts at once.
+	// smallRoom is the most devices for which a room's epochs work as in a direct chat, with
+	// one wrap per device and immediate receipts. Larger rooms use the cheaper large-group
+	// epochs.
 	smallRoom = 8
-	// thinRoom takes its place on a thin channel, where each wrap takes up to seconds.
+	// thinRoom replaces smallRoom on a slow channel, where each wrap can take seconds.
 	thinRoom = 3
-	// plainRoom is up to how many it has them while a device knows no others.
+	// plainRoom replaces smallRoom while a member's release does not support large-group epochs.
 	plainRoom = 64
-	// warmBytes is about the size of a start in a direct conversation.
+	// warmBytes is the approximate size of an epoch's secret when sent within a direct chat.
 	warmBytes = 230
 )
 
-// large tells whether an epoch for some recipients is to be one of a large group.
-func (ep *Epochs) large(c identity.Conversation, to []envelope.Recipient) bool {
+// needsLargeEpoch reports whether a new epoch for these recipients is to be a large-group epoch.
+func (ep *Epochs) needsLargeEpoch(c identity.Conversation, to []envelope.Recipient) bool {
 	byRadio := func(r envelope.Recipient) bool { return ep.behindRadio(r.User, r.Device) }
 	if c.Kind != chat.KindRoom || len(to) < thinRoom || len(to) < smallRoom && !ep.Cfg.OnThinChannel() && !slices.ContainsFunc(to, byRadio) {
 		return false
 	}
-	return len(to) >= plainRoom || !slices.ContainsFunc(to, func(r envelope.Recipient) bool { return !ep.starts(r.User) })
+	return len(to) >= plainRoom || !slices.ContainsFunc(to, func(r envelope.Recipient) bool { return !ep.supportsLargeEpochs(r.User) })
 }
 
-// Few tells whether so many devices make a small room.
+// Few reports whether a room with that many devices counts as small.
 func Few(devices int) bool { return devices <= smallRoom }
 
-func (ep *Epochs) starts(u identity.UserID) bool {
+func (ep *Epochs) supportsLargeEpochs(u identity.UserID) bool {
 	return ep.Cfg.Roster.Understands(u, uint64(envelope.TypeStart))
 }
 
-// warm finds the direct conversations that are there with some recipients: the epoch of each by
-// its devices. All of those are among the recipients.
-func (ep *Epochs) warm(to []envelope.Recipient) map[identity.DeviceID]envelope.EpochID {
-	all := []envelope.Member{{User: ep.User, Device: ep.Device}} // who are in each of them
+// directEpochs maps recipient devices to the existing direct-chat epochs in which a large
+// epoch's secret can be sent, which is cheaper than a wrap. It uses only epochs whose members
+// are all recipients.
+func (ep *Epochs) directEpochs(to []envelope.Recipient) map[identity.DeviceID]envelope.EpochID {
+	all := []envelope.Member{{User: ep.User, Device: ep.Device}} // members of every such epoch
 	of := map[identity.UserID][]envelope.Member{}
 	for _, r := range to {
 		if m := (envelope.Member{User: r.User, Device: r.Device, Flags: r.Flags}); r.User == ep.User || r.Flags != 0 {
@@ -54,7 +56,7 @@ func (ep *Epochs) warm(to []envelope.Recipient) map[identity.DeviceID]envelope.E
 	}
 	out := map[identity.DeviceID]envelope.EpochID{}
 	for u, devices := range of {
-		if e, ok := ep.Ring.EpochFor(ep.SealedAs(identity.With(u)), slices.Concat(all, devices)); ok && ep.starts(u) && !ep.unconfirmed(e) {
+		if e, ok := ep.Ring.EpochFor(ep.SealedAs(identity.With(u)), slices.Concat(all, devices)); ok && ep.supportsLargeEpochs(u) && !ep.unconfirmed(e) {
 			for _, m := range devices {
 				out[m.Device] = e
 			}
@@ -65,10 +67,10 @@ func (ep *Epochs) warm(to []envelope.Recipient) map[identity.DeviceID]envelope.E
 
 // startLarge is startEpoch for a large room.
 func (ep *Epochs) startLarge(ctx context.Context, to []envelope.Recipient, opts envelope.EpochOptions, p bundle.Precedence) (envelope.EpochID, error) {
-	if err := ep.HandOver(ctx); err != nil { // there is room for the bundles of one
+	if err := ep.HandOver(ctx); err != nil { // only one start's bundles can be stored at a time
 		return envelope.EpochID{}, err
 	}
-	direct := ep.warm(to)
+	direct := ep.directEpochs(to)
 	s, err := ep.Ring.StartLarge(to, envelope.LargeOptions{EpochOptions: opts, Holders: ep.people.Removers(opts.Group), Warm: direct})
 	if err != nil {
 		return s.ID, fmt.Errorf("chat: start epoch: %w", err)
@@ -97,8 +99,9 @@ func (ep *Epochs) startLarge(ctx context.Context, to []envelope.Recipient, opts 
 	return s.ID, nil
 }
 
-// sealStart makes the bundles of a start. Nobody waits for its wraps to be confirmed: among
-// many somebody is always away. See overtaken in delivery for who misses one.
+// sealStart builds the bundles that start a large epoch. Its wraps are not tracked for
+// confirmation, because in a large room some member is always away. delivery/overtaken.go
+// handles devices that miss a start.
 func (ep *Epochs) sealStart(s envelope.Start, direct map[identity.DeviceID]envelope.EpochID, p bundle.Precedence) (out []parcel, err error) {
 	message := func(e envelope.EpochID, body []byte, p bundle.Precedence) {
 		b, failed := ep.sealControl(e, envelope.TypeStart, body, p, ep.Cfg.MaxTTL)
@@ -138,8 +141,9 @@ func (ep *Epochs) sealStart(s envelope.Start, direct map[identity.DeviceID]envel
 	return out, err
 }
 
-// Renew makes the next message of a conversation start an epoch, because a device has asked
-// for one. In a large room all would; there the asker has started one to ask in.
+// Renew makes a conversation's next message start a new epoch, at a device's request. It does
+// nothing in a large room, where every member would otherwise start one, and the requester has
+// already done so.
 func (ep *Epochs) Renew(c identity.Conversation) error {
 	if ep.InLarge(c) {
 		return nil
@@ -147,14 +151,14 @@ func (ep *Epochs) Renew(c identity.Conversation) error {
 	return ep.Ring.Refresh(ep.SealedAs(c))
 }
 
-// InLarge tells whether a conversation is in an epoch of a large group.
+// InLarge reports whether a conversation's newest epoch is a large-group epoch.
 func (ep *Epochs) InLarge(c identity.Conversation) bool {
 	e, _ := ep.Ring.Newest(ep.SealedAs(c))
 	info, _ := ep.Ring.Info(e)
 	return info.Large
 }
 
-// Current returns the newest epoch of a conversation, and whether that has exactly the devices of now.
+// Current returns a conversation's newest epoch, and whether it has exactly the current devices.
 func (ep *Epochs) Current(c identity.Conversation) (envelope.EpochID, bool) {
 	e, _ := ep.Ring.Newest(ep.SealedAs(c))
 	info, _ := ep.Ring.Info(e)

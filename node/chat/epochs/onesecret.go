@@ -12,25 +12,28 @@ import (
 	"outrider/node/chat/internal/chat"
 )
 
-// All members of an epoch must hold the same secret, the archive's reader among them.
-// A changed program could give the reader another one, or none. The first is proven by
-// what its device has signed; against both, each member passes the secret on.
+// All members of an epoch, including the archive user, must hold the same secret. A modified
+// client could give the archive user a different secret, or none. A different one is proven by
+// the start that its device signed. As a defence against both, every member forwards the secret
+// to the archive user.
 
-// recWrong + device: a wrongRecord, what it signed last.
+// recWrong + device is the record that stores a wrongRecord.
 const recWrong = "wrong/"
 
-// maxWrong is how many devices are remembered for it.
+// maxWrong limits the number of wrongRecords.
 const maxWrong = 64
 
+// A wrongRecord counts the epoch starts in which a device sent a wrong secret, and keeps one as
+// proof.
 type wrongRecord struct {
 	User  identity.UserID `cbor:"1,keyasint"`
 	Count int             `cbor:"2,keyasint"`
 	Proof []byte          `cbor:"3,keyasint"` // for envelope.CheckWrongSecret
 }
 
-// PassOn gives the readers the secret of an epoch that another device has started and
-// this one has just opened. That a reader cannot be reached keeps nobody from reading:
-// in the rule the reader has its own wrap.
+// PassOn forwards to the archive users the secret of an epoch that another device started and
+// this one has just opened. A failure is only logged, because the archive user normally has its
+// own wrap.
 func (x *OneSecret) PassOn(ctx context.Context, info envelope.EpochInfo) {
 	if info.Secret == nil {
 		return
@@ -41,7 +44,7 @@ func (x *OneSecret) PassOn(ctx context.Context, info envelope.EpochInfo) {
 			continue
 		}
 		if d, ok := x.Cfg.Roster.Device(m.Device); ok {
-			if r, ok := x.epochs.Recipient(d, 0); ok && r.Abroad.Network.IsZero() { // the people of each network see to its own
+			if r, ok := x.epochs.Recipient(d, 0); ok && r.Abroad.Network.IsZero() { // each network's members serve its own archive
 				to = append(to, r)
 			}
 		}
@@ -62,6 +65,7 @@ func (x *OneSecret) PassOn(ctx context.Context, info envelope.EpochInfo) {
 	}
 }
 
+// Submit hands a wrap to the mesh agent.
 func (x *OneSecret) Submit(ctx context.Context, w envelope.Wrap) error {
 	b, err := x.epochs.bundleOf(w)
 	if err != nil {
@@ -70,7 +74,7 @@ func (x *OneSecret) Submit(ctx context.Context, w envelope.Wrap) error {
 	return x.Cfg.Agent.Submit(ctx, b, nil)
 }
 
-// Keep remembers the proof that a device gave this one another secret.
+// Keep stores the proof that a device sent this one a different secret from the other members'.
 func (x *OneSecret) Keep(t *history.Tx, wrong *envelope.WrongSecret) {
 	x.Cfg.Log.Warn("chat: a conversation was begun with another secret for this device than for the others; the proof is kept")
 	name := recWrong + wrong.Issuer.String()
@@ -88,15 +92,15 @@ func (x *OneSecret) Keep(t *history.Tx, wrong *envelope.WrongSecret) {
 		rec.User = d.User
 	}
 	rec.Count++
-	if !x.convinces(wrong.Issuer.String(), rec.Proof) { // else one more start that proves nothing to others would undo it
+	if !x.proofVerifies(wrong.Issuer.String(), rec.Proof) { // never replace a verifiable proof, which a later start could otherwise displace
 		rec.Proof = wrong.Proof
 	}
 	x.recs.Set(t, name, rec)
 }
 
-// convinces tells whether a proof would convince anybody else. What did not open at all
-// is known to be wrong here only.
-func (x *OneSecret) convinces(device string, proof []byte) bool {
+// proofVerifies reports whether a third party could verify proof. A start that did not decrypt
+// at all is known to be wrong only here.
+func (x *OneSecret) proofVerifies(device string, proof []byte) bool {
 	id, err := identity.ParseDeviceID(device)
 	if err != nil {
 		return false
@@ -109,7 +113,7 @@ func (x *OneSecret) convinces(device string, proof []byte) bool {
 	return err == nil
 }
 
-// Refused lists them for people.
+// Refused summarises the epoch starts with a wrong secret, for display.
 func (x *OneSecret) Refused() (out []chat.Refused) {
 	r := chat.Refused{Code: chat.RefusedSecret}
 	for name := range x.recs.Records(recWrong) {
@@ -118,7 +122,7 @@ func (x *OneSecret) Refused() (out []chat.Refused) {
 			continue
 		}
 		r.Count += rec.Count
-		if x.convinces(strings.TrimPrefix(name, recWrong), rec.Proof) {
+		if x.proofVerifies(strings.TrimPrefix(name, recWrong), rec.Proof) {
 			r.Proofs = append(r.Proofs, rec.Proof)
 		}
 		if p := x.people.Person(rec.User); !slices.ContainsFunc(r.From, func(q chat.Person) bool { return q.ID == p.ID }) {
@@ -131,7 +135,7 @@ func (x *OneSecret) Refused() (out []chat.Refused) {
 	return []chat.Refused{r}
 }
 
-// OneSecret sees to it that all members of an epoch hold one secret.
+// OneSecret ensures that all members of an epoch, including the archive user, hold the same secret.
 type OneSecret struct {
 	history.Owner
 	hist   *history.History

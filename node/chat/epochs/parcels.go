@@ -11,16 +11,17 @@ import (
 	"outrider/node/chat/internal/chat"
 )
 
-// Members write in an epoch as soon as they hold it, so a start that has reached some must
-// reach all. Its bundles are stored first, and handed over until the agent has every one.
+// Members write in an epoch as soon as they hold it, so a start that has reached some members
+// must reach all. The bundles of a large epoch's start are therefore stored first, and
+// submitted until the mesh agent has accepted every one.
 
-// A parcel is a bundle, and the nodes of its readers.
+// A parcel is a stored bundle of an epoch's start, with the nodes of its readers.
 type parcel struct {
 	Bundle []byte            `cbor:"1,keyasint"`
 	To     []identity.NodeID `cbor:"2,keyasint,omitempty"`
 }
 
-// recParcels is how many parcels are stored, once all of them are.
+// recParcels is the record of the number of stored parcels. It is written last.
 const recParcels = "parcels"
 
 func (ep *Epochs) storeParcels(ctx context.Context, parcels []parcel) error {
@@ -32,12 +33,13 @@ func (ep *Epochs) storeParcels(ctx context.Context, parcels []parcel) error {
 	return ep.hist.CommitRows(ctx, t)
 }
 
-// parcelKey is used again by each start, which so replaces what a crash has left of another.
+// parcelKey returns the store key of parcel i. Every start uses the same keys, and so
+// overwrites any parcels left by a crash.
 func (ep *Epochs) parcelKey(i int) string {
 	return ep.hist.Key(history.KindParcel, binary.BigEndian.AppendUint16(nil, uint16(i)))
 }
 
-// HandOver gives the agent the bundles of a start that it may not have.
+// HandOver submits the stored parcels, if there are any, and then deletes them.
 func (ep *Epochs) HandOver(ctx context.Context) error {
 	var n int
 	if !ep.recs.Read(recParcels, &n) {
@@ -49,7 +51,7 @@ func (ep *Epochs) HandOver(ctx context.Context) error {
 		t.Add(chat.DeleteKV{Bucket: history.BucketChat, Key: ep.parcelKey(i)})
 		var p parcel
 		if ep.hist.GetValue(ep.parcelKey(i), &p) != nil {
-			continue // the disk has lost it: as if the mesh had
+			continue // lost on disk: recover as from a loss in the mesh
 		}
 		b, err := bundle.Parse(p.Bundle)
 		if err == nil && b.Header.Flags&bundle.FlagArchive != 0 {
@@ -66,7 +68,7 @@ func (ep *Epochs) HandOver(ctx context.Context) error {
 	return ep.hist.CommitRows(ctx, t)
 }
 
-// ResumeStart is HandOver for after a crash, or a full node.
+// ResumeStart retries HandOver after a crash or a full store, and logs a failure.
 func (ep *Epochs) ResumeStart(ctx context.Context) {
 	if err := ep.HandOver(ctx); err != nil && !history.Quiet(err) {
 		ep.Cfg.Log.Warn("chat: the start of an epoch is delayed", "err", err)

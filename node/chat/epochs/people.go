@@ -15,7 +15,8 @@ import (
 	"outrider/node/chat/internal/chat"
 )
 
-// People is what a user knows of others: their names, and which key is whose.
+// People is a user's view of other users: their names, the trust in their keys, and the
+// conversations that they are in.
 type People struct {
 	history.Owner
 	hist *history.History
@@ -24,22 +25,23 @@ type People struct {
 	deps *Deps
 
 	Rooms     Rooms        // Deprecated: use Deps.Rooms.
-	RevokedMS atomic.Int64 // since when this user is revoked, 0: not; see Revoked
+	RevokedMS atomic.Int64 // when this user was revoked, in Unix ms, or 0; see Revoked
 }
 
-// Rooms are the conversations of chat.KindRoom, which each user knows for themselves.
+// Rooms provides the membership of conversations of chat.KindRoom, which each user tracks
+// separately. Package rooms implements it.
 type Rooms interface {
 	chat.Group
 	// JudgeEpoch says whether an epoch may be opened. It must not call the keyring.
 	JudgeEpoch(c identity.Conversation, issuer identity.UserID) error
-	// Removers are those who are likely to remove others.
+	// Removers returns the members who are likely to remove others.
 	Removers(c identity.Conversation) []identity.UserID
 }
 
 // Removers returns the members of a room who are likely to remove others.
 func (pp *People) Removers(c identity.Conversation) []identity.UserID { return pp.rooms().Removers(c) }
 
-// Group returns who knows the conversations of a kind, nil if nobody does.
+// Group returns the membership provider for a kind of conversation, or nil if the kind is unknown.
 func (pp *People) Group(k identity.ConversationKind) chat.Group {
 	if k == chat.KindRoom {
 		return pp.rooms()
@@ -47,12 +49,11 @@ func (pp *People) Group(k identity.ConversationKind) chat.Group {
 	return pp.Cfg.Groups[k]
 }
 
-// A Trust is what a user knows of another's key: the first one that was seen
-// is taken, as long as nobody says otherwise; a later one is told about until
-// the user has taken note of it.
+// A Trust is the key that a user has accepted for another user. The first key seen is accepted
+// (trust on first use). A later one is reported as a key change until the user accepts it.
 type Trust struct {
 	Key      identity.PublicKey
-	Verified bool // compared by another way
+	Verified bool // the user compared the fingerprint out of band
 }
 
 func (t Trust) encode() []byte {
@@ -72,19 +73,21 @@ func parseTrust(b []byte) (t Trust, ok bool) {
 	return t, true
 }
 
-// recTrust + user id: what this user knows of another's key.
+// recTrust + user ID is the record that stores a Trust.
 const recTrust = "trust/"
 
-// trusted returns what is known of a person's key.
+// trusted returns the stored Trust for a user.
 func (pp *People) trusted(user identity.UserID) (Trust, bool) {
 	return parseTrust(pp.recs.Get(recTrust + user.String()))
 }
 
+// TrustOp adds the storing of a user's Trust to t.
 func (pp *People) TrustOp(t *history.Tx, user identity.UserID, tr Trust) {
 	name, value := recTrust+user.String(), tr.encode()
 	pp.recs.Put(t, name, value)
 }
 
+// MeetNew accepts the current key of every user who has no stored Trust yet.
 func (pp *People) MeetNew(ctx context.Context) error {
 	t := pp.hist.Begin()
 	for _, u := range Directory(pp.Cfg, pp.User) {
@@ -96,9 +99,8 @@ func (pp *People) MeetNew(ctx context.Context) error {
 	return pp.hist.CommitRows(ctx, t)
 }
 
-// Unknown tells whether nothing here names a person: neither the roster, nor
-// what this user knows of keys. The id may be mistyped, or of somebody who was
-// enrolled where this node has not been since.
+// Unknown reports whether a user ID is in neither the roster nor the stored keys. It may be
+// mistyped, or belong to a user whose enrolment has not reached this node.
 func (pp *People) Unknown(id identity.UserID) bool {
 	r := pp.Cfg.Roster
 	if _, met := pp.trusted(id); met || r.Revoked(id) {
@@ -111,15 +113,14 @@ func (pp *People) Unknown(id identity.UserID) bool {
 	return !heard
 }
 
-// Outgrown tells whether a key that the user had compared is the person's no
-// more.
+// Outgrown reports whether a person's key has changed since this user verified it.
 func (pp *People) Outgrown(id identity.UserID) bool {
 	tr, known := pp.trusted(id)
 	u, ok := pp.Cfg.Roster.User(id)
 	return known && ok && tr.Verified && tr.Key != u.Key
 }
 
-// WithKey adds to a person what is known of the key.
+// WithKey returns p with its fingerprint, trust state and policy attributes filled in.
 func (pp *People) WithKey(p chat.Person) chat.Person {
 	u, ok := pp.Cfg.Roster.User(p.ID)
 	if !ok {
@@ -127,7 +128,9 @@ func (pp *People) WithKey(p chat.Person) chat.Person {
 	}
 	p.Fingerprint, p.Frozen = chat.Fingerprint(u.ID, u.Key), u.Frozen
 	rule := pp.Cfg.Policies.Policy(u.ID)
-	p.Guest, p.Bot, p.Tag = u.Guest, rule.Bot != "", rule.Tag
+	p.Guest = u.Guest
+	p.Bot = rule.Bot != ""
+	p.Tag = rule.Tag
 	if tr, known := pp.trusted(u.ID); known && !p.Self {
 		p.KeyChanged = tr.Key != u.Key
 		p.Verified = tr.Verified && !p.KeyChanged
@@ -151,12 +154,10 @@ func NameOf(r chat.Roster, id identity.UserID) string {
 	return "user " + id.String()[:8]
 }
 
-// recRevoked is when this user was revoked, ms since 1970, as the network told
-// it first.
+// recRevoked is the record of when this user was revoked, in Unix ms, as first reported.
 const recRevoked = "revoked"
 
-// Revoked tells whether this user was revoked, and since when, by the clock of
-// who did it.
+// Revoked reports whether this user was revoked, and when, by the revoker's clock.
 func (pp *People) Revoked() (since time.Time, is bool) {
 	if !pp.Cfg.Roster.Revoked(pp.User) {
 		pp.RevokedMS.Store(0)
@@ -178,17 +179,18 @@ func (pp *People) Revoked() (since time.Time, is bool) {
 	return since, true
 }
 
-// greeted is up to how many people a restored device also asks those whom it
-// has never written with: programs that cannot notice a restore by themselves
-// learn the new keys that way.
-const greeted = 64
+// maxUsersToAskAll is the largest network in which a restored device also sends requests to
+// users it has never written to. That is how releases that cannot detect a restore learn its
+// new keys.
+const maxUsersToAskAll = 64
 
-// Acquainted lists the conversations in which this user may have written.
+// Acquainted lists the user's conversations and, in a small network, a direct chat with every
+// user. It may contain duplicates.
 func (pp *People) Acquainted() (in []identity.Conversation) {
 	for _, v := range pp.hist.Convs {
 		in = append(in, v.To())
 	}
-	if users := pp.Cfg.Roster.Users(); len(users) <= greeted {
+	if users := pp.Cfg.Roster.Users(); len(users) <= maxUsersToAskAll {
 		for _, u := range users {
 			in = append(in, identity.With(u.ID))
 		}
@@ -196,13 +198,14 @@ func (pp *People) Acquainted() (in []identity.Conversation) {
 	return in
 }
 
+// CertificateEnded reports whether a user's certificate has expired.
 func (pp *People) CertificateEnded(id identity.UserID) bool {
 	u, ok := pp.Cfg.Roster.User(id)
 	return ok && u.Ended
 }
 
-// Others are the members of a conversation but this user. Who archives is none of
-// them in a group: a reader gets a copy of everything, and could not be a member beside.
+// Others returns a conversation's members other than this user. In a group it leaves out
+// archive users, who get a copy of everything and cannot also be members.
 func (pp *People) Others(c identity.Conversation) []identity.UserID {
 	if c.Kind == identity.Direct {
 		return []identity.UserID{c.ID}
@@ -214,19 +217,18 @@ func (pp *People) Others(c identity.Conversation) []identity.UserID {
 	return slices.DeleteFunc(slices.Clone(g.Members(c)), func(u identity.UserID) bool { return u == pp.User || pp.arch.Reader(u) != nil })
 }
 
-// All tells whether a conversation has other members and something holds for
-// each of them.
+// All reports whether a conversation has other members and holds is true for each.
 func (pp *People) All(c identity.Conversation, holds func(identity.UserID) bool) bool {
 	others := pp.Others(c)
 	return len(others) > 0 && !slices.ContainsFunc(others, func(u identity.UserID) bool { return !holds(u) })
 }
 
-// RevokedThere tells whether nobody in a conversation may be written to any more.
+// RevokedThere reports whether all other members of a conversation are revoked.
 func (pp *People) RevokedThere(c identity.Conversation) bool {
 	return pp.All(c, pp.Cfg.Roster.Revoked)
 }
 
-// JudgeGroup is the keyring's question about an epoch of a group.
+// JudgeGroup is the keyring's callback that decides whether a group's epoch may be opened.
 func (pp *People) JudgeGroup(c identity.Conversation, issuer identity.UserID, members []identity.UserID) error {
 	if c.Kind == chat.KindRoom {
 		return pp.rooms().JudgeEpoch(c, issuer)
@@ -244,8 +246,7 @@ func (pp *People) JudgeGroup(c identity.Conversation, issuer identity.UserID, me
 	return nil
 }
 
-// Partner is who is at the other end of a conversation as users see it: of a
-// group only the name.
+// Partner returns the other side of a conversation for display. For a group only Name is set.
 func (pp *People) Partner(c identity.Conversation) chat.Person {
 	if c.Kind == identity.Direct {
 		return pp.Person(c.ID)

@@ -84,7 +84,8 @@ func (ep *Epochs) raise(ctx context.Context, id bundle.ID, w *sentWrap, p bundle
 	if err := ep.Hand(ctx, w.epoch, b, w.readers); err != nil {
 		return err
 	}
-	w.raised, w.copies = p, append(w.copies, b.ID())
+	w.raised = p
+	w.copies = append(w.copies, b.ID())
 	return nil
 }
 

@@ -9,8 +9,8 @@ import (
 	"outrider/node/chat/history"
 )
 
-// Trim keeps a receipt within its limits. Live positions go first, then the
-// oldest ranges: they have been told before.
+// Trim cuts chains to the size limits of a receipt, modifying them in place. It drops the
+// ranges of live positions first, then the oldest, which earlier receipts have covered.
 func Trim(chains []envelope.ChainRanges) []envelope.ChainRanges {
 	chains = chains[max(0, len(chains)-content.MaxChains):]
 	for i, c := range chains {
@@ -68,7 +68,7 @@ func WithoutIndex(rs []envelope.Range, n uint32) (out []envelope.Range) {
 // MaxNews bounds the work that one receipt can cause.
 const MaxNews = 4096
 
-// News yields the indexes in told that are not in seen, at most maxNews.
+// News yields up to MaxNews indexes that are in told but not in seen.
 func News(told, seen []envelope.Range) func(yield func(uint32) bool) {
 	return func(yield func(uint32) bool) {
 		left := MaxNews
@@ -78,7 +78,8 @@ func News(told, seen []envelope.Range) func(yield func(uint32) bool) {
 					n = uint64(seen[i].To)
 					continue
 				}
-				if left--; left < 0 || !yield(uint32(n)) {
+				left--
+				if left < 0 || !yield(uint32(n)) {
 					return
 				}
 			}
@@ -86,7 +87,7 @@ func News(told, seen []envelope.Range) func(yield func(uint32) bool) {
 	}
 }
 
-// AddPlace adds the place of one sealing to ranges.
+// AddPlace adds the chain index of bundle b to chains.
 func AddPlace(chains []envelope.ChainRanges, b history.SealedRecord) []envelope.ChainRanges {
 	i := slices.IndexFunc(chains, func(c envelope.ChainRanges) bool { return c.Epoch == b.Epoch && c.Slot == b.Slot })
 	if i < 0 {
@@ -97,6 +98,7 @@ func AddPlace(chains []envelope.ChainRanges, b history.SealedRecord) []envelope.
 	return chains
 }
 
+// IsMember reports whether a device is a member of an epoch.
 func IsMember(info envelope.EpochInfo, d identity.DeviceID) bool {
 	return slices.ContainsFunc(info.Members, func(m envelope.Member) bool { return m.Device == d })
 }

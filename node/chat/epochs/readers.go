@@ -14,42 +14,44 @@ import (
 	"outrider/node/chat/internal/chat"
 )
 
-// An Archive is who archives, as far as is known here, and what was refused for it.
+// An Archive tracks the network's archive users ("readers"), who must get a copy of every
+// message. It also lists the bundles that were refused under the archive rules.
 type Archive struct {
 	history.Owner
 	recs *history.Records
 
 	State      archiveState
-	refusing   []identity.UserID     // who else is in what was refused last
-	TurnedAway map[bundle.ID]refusal // what was not let in because of the archive
+	refusing   []identity.UserID     // the other members of the most recently refused epoch
+	TurnedAway map[bundle.ID]refusal // bundles refused under the archive rules
 }
 
-// RecArchive names what this user's device knows of the readers.
+// RecArchive is the record that stores Archive.State.
 const RecArchive = "archive"
 
-// archiveState is who archives, as far as this device has heard. The moment of
-// a designation is the earliest that was ever heard.
+// archiveState lists the archive users known to this device. Each has the earliest designation
+// time that any policy gave.
 type archiveState struct {
 	Readers []readerRecord    `cbor:"1,keyasint,omitempty"`
-	Past    []identity.UserID `cbor:"2,keyasint,omitempty"` // were readers; at most maxPastReaders
+	Past    []identity.UserID `cbor:"2,keyasint,omitempty"` // former archive users; at most maxPastReaders
 }
 
 type readerRecord struct {
 	User  identity.UserID `cbor:"1,keyasint"`
-	Since int64           `cbor:"2,keyasint"` // ms since 1970
-	At    int64           `cbor:"3,keyasint"` // s of Clock.Elapsed when it was heard here
+	Since int64           `cbor:"2,keyasint"` // when the user was designated, in Unix ms
+	At    int64           `cbor:"3,keyasint"` // when this device learnt of it, in seconds of Clock.Elapsed
 }
 
 const maxPastReaders = 64
 
-// Errors of judgement. What they refuse waits.
+// Reasons for refusing an epoch or message under the archive rules. A refused bundle is
+// normally kept and retried.
 var (
 	ErrUnarchived    = errors.New("chat: encrypted without the archive user that the network's policy names")
 	ErrUnknownReader = errors.New("chat: encrypted for an archive user that no policy known here names")
 	ErrReaderSends   = errors.New("chat: from an archive user, who may not send")
 )
 
-// Load reads what was known and takes in what is known now.
+// Load reads the stored state and updates it from the current policy.
 func (ar *Archive) Load() error {
 	ar.recs.Read(RecArchive, &ar.State)
 	next := ar.Hear()
@@ -60,14 +62,15 @@ func (ar *Archive) Load() error {
 	if err == nil {
 		err = ar.recs.PutRecord(RecArchive, b)
 	}
-	if err != nil && !errors.Is(err, chat.ErrFull) { // what a full disk does not take is heard again
+	if err != nil && !errors.Is(err, chat.ErrFull) { // on a full disk, the policy is read again next time
 		return fmt.Errorf("note who archives: %w", err)
 	}
 	ar.State = *next
 	return nil
 }
 
-// Hear compares with the policy; nil if nothing has changed.
+// Hear returns the state that follows from the current policy, or nil if it equals State. The
+// caller stores it.
 func (ar *Archive) Hear() *archiveState {
 	if ar.Cfg.Archive == nil {
 		return nil
@@ -100,6 +103,7 @@ func (ar *Archive) Hear() *archiveState {
 	return &next
 }
 
+// Reader returns u's entry if u is an archive user, otherwise nil.
 func (ar *Archive) Reader(u identity.UserID) *readerRecord {
 	for i := range ar.State.Readers {
 		if ar.State.Readers[i].User == u {
@@ -109,19 +113,18 @@ func (ar *Archive) Reader(u identity.UserID) *readerRecord {
 	return nil
 }
 
-// Archives tells whether this session's user is a reader.
+// Archives reports whether this session's user is an archive user.
 func (ar *Archive) Archives() bool { return ar.Reader(ar.User) != nil }
 
-// LacksReader tells whether a roster lacks a reader whom something said at a
-// moment needs.
+// LacksReader reports whether members lacks an archive user who was already designated at sentMS.
 func (ar *Archive) LacksReader(members []envelope.Member, sentMS int64) bool {
 	return slices.ContainsFunc(ar.State.Readers, func(r readerRecord) bool {
 		return sentMS >= r.Since && !ar.hasReader(members, r.User)
 	})
 }
 
-// hasReader tells whether a device of the reader is a flagged member. The
-// device must be known as the reader's: a made-up one reads nothing.
+// hasReader reports whether members includes a device of the archive user, flagged as such. The
+// device must be known to belong to that user, so that an invented one does not count.
 func (ar *Archive) hasReader(members []envelope.Member, reader identity.UserID) bool {
 	return slices.ContainsFunc(members, func(m envelope.Member) bool {
 		if m.User != reader || m.Flags&envelope.MemberCompliance == 0 {
@@ -135,10 +138,10 @@ func (ar *Archive) hasReader(members []envelope.Member, reader identity.UserID) 
 	})
 }
 
-// Permit judges the roster of an epoch that somebody else started; sent is by
-// its issuer's clock. An epoch may lack a reader if it began before the reader
-// was named; a claim to that is believed for as long as honest mail of that
-// time can be on its way.
+// Permit checks the members of an epoch that another device started against the archive rules.
+// sent is the start time by the issuer's clock. An epoch may lack an archive user if it began
+// before the designation. That claim is believed only for Config.MaxDelay, the time for which
+// honest bundles can be in transit.
 func (ar *Archive) Permit(members []envelope.Member, sent uint64) error {
 	sentMS := int64(min(sent, 1<<62))
 	for _, r := range ar.State.Readers {
@@ -152,7 +155,7 @@ func (ar *Archive) Permit(members []envelope.Member, sent uint64) error {
 	}
 	before := len(ar.State.Readers) > 0 && !slices.ContainsFunc(ar.State.Readers, func(r readerRecord) bool { return sentMS >= r.Since })
 	for _, m := range members {
-		known := m.Flags&envelope.MemberCompliance == 0 || m.User == ar.User || ar.Reader(m.User) != nil || slices.Contains(ar.State.Past, m.User) || ar.readsAbroad(m.User)
+		known := m.Flags&envelope.MemberCompliance == 0 || m.User == ar.User || ar.Reader(m.User) != nil || slices.Contains(ar.State.Past, m.User) || ar.isFederatedArchive(m.User)
 		if !known && !before {
 			return ar.Refused(ErrUnknownReader, members)
 		}
@@ -160,13 +163,13 @@ func (ar *Archive) Permit(members []envelope.Member, sent uint64) error {
 	return nil
 }
 
-// A refusal is a bundle that waits because of the archive.
+// A refusal is the reason why a bundle waits under the archive rules.
 type refusal struct {
 	Why  error
-	From []identity.UserID // who else is in it
+	From []identity.UserID // the other members of its epoch
 }
 
-// Refused keeps in mind who the others are, for NoteRefused.
+// Refused remembers the other users among members for the next NoteRefused, and returns err.
 func (ar *Archive) Refused(err error, members []envelope.Member) error {
 	ar.refusing = nil
 	for _, m := range members {
@@ -177,15 +180,15 @@ func (ar *Archive) Refused(err error, members []envelope.Member) error {
 	return err
 }
 
-// NoteRefused remembers for people what was just refused.
+// NoteRefused records the bundle that was just refused, for display.
 func (ar *Archive) NoteRefused(id bundle.ID, why error) {
 	if len(ar.TurnedAway) < chat.MaxPending {
 		ar.TurnedAway[id] = refusal{why, ar.refusing}
 	}
 }
 
-// LetIn forgets the refusals of a user who has begun an epoch as it should be:
-// what counts comes in that.
+// LetIn forgets the refusals that involve the user of issuer, who has now started a valid
+// epoch. Messages that still matter are resent in that.
 func (ar *Archive) LetIn(issuer identity.DeviceID) {
 	d, ok := ar.Cfg.Roster.Device(issuer)
 	if !ok {

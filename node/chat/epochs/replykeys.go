@@ -13,37 +13,40 @@ import (
 	"outrider/node/chat/internal/chat"
 )
 
-// An epoch started with reply keys leaves no secret behind that opens a recording
-// of its start, so what burned in it is gone at once. Where links are fat,
-// conversations go over to such epochs by themselves: whoever opened one that was
-// started with a prekey sends its issuer a reply key, and the issuer starts another
-// at once. The same happens when something is said in an epoch that is half-way to
-// its end, or still stands on a prekey. A key goes out in a receipt for nothing, which
-// the first release passes over.
+// A reply key is a one-time key that a device offers for the start of the next epoch. An epoch
+// started with reply keys leaves no secret that could decrypt a recording of its start, so
+// erased messages are unrecoverable at once.
+//
+// On fast links, conversations move to such epochs automatically. A device that opens an epoch
+// started with a prekey sends the issuer a reply key, and the issuer starts a new epoch. The
+// same happens when a message arrives in an epoch that is half-way to its end or still depends
+// on a prekey. Keys travel in an otherwise empty receipt, which release 1 ignores.
 
-// How many reply keys a device may have got in a day for another to be sent.
+// Daily limits on the reply keys sent to one device, when prompted by an epoch start and by a
+// message.
 const (
 	OffersForStart   = 8
 	OffersForMessage = 1
 )
 
-// usesReplyKeys tells whether the links can afford them: a key and the epoch that follows take 3 kB.
+// usesReplyKeys reports whether reply keys are enabled and the links can afford them. A key and
+// the epoch that follows take 3 kB.
 func (ep *Epochs) usesReplyKeys() bool { return ep.Cfg.ReplyKeys && !ep.Cfg.OnThinChannel() }
 
-// An offers counts the reply keys of a day for one device.
-type offers struct {
+// An offerCount counts the reply keys sent to one device within a day.
+type offerCount struct {
 	since time.Duration
 	count int
 }
 
-// Offer has a reply key sent to a device that speaks in an epoch, once what
-// is being opened is durable.
+// Offer schedules a reply key for a device that has sent in epoch e, to go out once t is
+// durable. most is the daily limit for that device.
 func (rk *ReplyKeys) Offer(t *history.Tx, e envelope.EpochID, to identity.DeviceID, most int) {
 	if !rk.epochs.usesReplyKeys() || rk.arch.Archives() || !rk.epochs.Ring.Wanting(e) || rk.epochs.EpochByRadio(e) {
 		return
 	}
 	if rk.epochs.OfEpoch(e).Kind == chat.KindRoom {
-		return // each key would travel to all members, and be of use only if none of them is away
+		return // each key would travel to all members, and help only if none is offline
 	}
 	t.Finally(func(ctx context.Context) {
 		if err := rk.send(ctx, e, to, most); err != nil && !history.Quiet(err) {
@@ -55,7 +58,7 @@ func (rk *ReplyKeys) Offer(t *history.Tx, e envelope.EpochID, to identity.Device
 func (rk *ReplyKeys) send(ctx context.Context, e envelope.EpochID, to identity.DeviceID, most int) error {
 	now, n := rk.Cfg.Clock.Elapsed(), rk.offered[to]
 	if n == nil || now-n.since >= 24*time.Hour {
-		n = &offers{since: now}
+		n = &offerCount{since: now}
 		rk.offered[to] = n
 	}
 	if n.count >= most || rk.epochs.Ring.Spent(e) || !rk.epochs.Ring.Wanting(e) {
@@ -81,8 +84,8 @@ func (rk *ReplyKeys) sendKeys(ctx context.Context, e envelope.EpochID, keys cont
 	return err
 }
 
-// Take keeps the reply keys that came for this device, and starts the epoch
-// that they are for when there is one of every device.
+// Take stores the reply keys in receipt m. Once there is one from every device, it starts a new
+// epoch with them.
 func (rk *ReplyKeys) Take(t *history.Tx, m *envelope.Opened) error {
 	keys, err := content.ParseReplyKeys(m.Inner.Body)
 	if err != nil || len(keys) == 0 {
@@ -94,16 +97,16 @@ func (rk *ReplyKeys) Take(t *history.Tx, m *envelope.Opened) error {
 		return nil
 	}
 	t.Finally(func(ctx context.Context) {
-		if err := rk.goOver(ctx, c); err != nil && !history.Quiet(err) {
+		if err := rk.startWithReplyKeys(ctx, c); err != nil && !history.Quiet(err) {
 			rk.Cfg.Log.Warn("chat: start an epoch with reply keys", "err", err) // the next message tries again
 		}
 	})
 	return nil
 }
 
-// goOver starts an epoch with reply keys if there is a reason to. It is in use once
-// something was sealed in it, so that what is said next needs no new one.
-func (rk *ReplyKeys) goOver(ctx context.Context, c identity.Conversation) error {
+// startWithReplyKeys starts an epoch with reply keys if that improves on the current one. It
+// sends an empty receipt in it, because the keyring reuses an epoch only after a first message.
+func (rk *ReplyKeys) startWithReplyKeys(ctx context.Context, c identity.Conversation) error {
 	ids := rk.epochs.Ring.Epochs(rk.epochs.SealedAs(c))
 	if len(ids) == 0 || !rk.epochs.Ring.Outdone(ids[len(ids)-1]) {
 		return nil
@@ -115,11 +118,11 @@ func (rk *ReplyKeys) goOver(ctx context.Context, c identity.Conversation) error 
 	return rk.sendKeys(ctx, e, nil)
 }
 
-// ReplyKeys hands out reply keys, and begins epochs with those of others.
+// ReplyKeys offers one-time reply keys to other devices, and starts epochs with theirs.
 type ReplyKeys struct {
 	history.Owner
 	arch   *Archive
 	epochs *Epochs
 
-	offered map[identity.DeviceID]*offers
+	offered map[identity.DeviceID]*offerCount
 }

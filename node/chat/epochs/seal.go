@@ -14,20 +14,21 @@ import (
 	"outrider/node/chat/history"
 )
 
-// A SealedBundle is a bundle of ours with what must be remembered of it.
+// A SealedBundle is a bundle that this device has encrypted, with the data to store about it.
 type SealedBundle struct {
 	Bundle bundle.Bundle
 	Rec    history.SealedRecord
-	Sole   bool
+	Sole   bool // it has one reading device, whose purge is the receipt
 	Form   envelope.Form
 }
 
-// Seal drafts and seals one message in an epoch.
+// Seal encrypts and signs one message in epoch e. live is set for a live position.
 func (ep *Epochs) Seal(e envelope.EpochID, p bundle.Precedence, life time.Duration, in envelope.Inner, live bool) (SealedBundle, error) {
 	return ep.SealAfter(bundle.ID{}, e, p, life, in, live)
 }
 
-// SealAfter is Seal for a message that may be a live position and replace the one before.
+// SealAfter is like Seal. For a live position, before is the bundle of the previous position,
+// which this one replaces in the mesh.
 func (ep *Epochs) SealAfter(before bundle.ID, e envelope.EpochID, p bundle.Precedence, life time.Duration, in envelope.Inner, live bool) (SealedBundle, error) {
 	if ep.arch.Archives() {
 		return SealedBundle{}, fmt.Errorf("chat: seal: %w", envelope.ErrReceiveOnly)
@@ -56,18 +57,23 @@ func (ep *Epochs) SealAfter(before bundle.ID, e envelope.EpochID, p bundle.Prece
 		return SealedBundle{}, fmt.Errorf("chat: seal: %w", err)
 	}
 	b, err := ep.Made(h, payload, key)
-	b.Rec.Epoch, b.Rec.Slot, b.Rec.Index, b.Sole, b.Form = e, d.Slot(), d.Index(), d.ReaderPurges(), form
+	b.Rec.Epoch = e
+	b.Rec.Slot = d.Slot()
+	b.Rec.Index = d.Index()
+	b.Sole = d.ReaderPurges()
+	b.Form = form
 	if err == nil && s.number > 0 {
 		ep.keepSeries(b.Rec.ID, s)
 	}
 	return b, err
 }
 
-// flags are those of a message's header. By them a shared channel sends what people wrote first.
+// flags returns the header flags of a message. They mark live positions and receipts, so that a
+// shared channel can send users' messages first.
 func (ep *Epochs) flags(e envelope.EpochID, kind envelope.Type, live bool) bundle.Flags {
 	flags := ep.ArchiveFlags(e)
 	switch {
-	case ep.Cfg.Unmarked || ep.Crosses(e): // the other network may be one that marks nothing
+	case ep.Cfg.Unmarked || ep.Crosses(e): // the other network may be configured not to mark bundles
 	case live:
 		flags |= bundle.FlagLive
 	case kind == content.TypeReceipt, kind == content.TypeRead, kind == content.TypeComplete, kind == content.TypeTally, kind == content.TypeMark:
@@ -76,6 +82,8 @@ func (ep *Epochs) flags(e envelope.EpochID, kind envelope.Type, live bool) bundl
 	return flags
 }
 
+// Header returns an encoded bundle header. The lifetime is rounded up to whole minutes and
+// capped at MaxTTL.
 func (ep *Epochs) Header(t identity.Tag, p bundle.Precedence, life time.Duration, key bundle.PurgeKey, kind bundle.Kind, flags bundle.Flags) (bundle.Header, error) {
 	return ep.header(bundle.Header{Tag: t, Precedence: p, Lifetime: life, Kind: kind, Flags: flags}, key)
 }
@@ -90,6 +98,7 @@ func (ep *Epochs) header(h bundle.Header, key bundle.PurgeKey) (bundle.Header, e
 	return h, nil
 }
 
+// Made builds a bundle from its header and encrypted payload. key is its purge key.
 func (ep *Epochs) Made(h bundle.Header, payload []byte, key bundle.PurgeKey) (SealedBundle, error) {
 	b, err := bundle.New(h, payload, 0)
 	if err != nil {
@@ -101,7 +110,7 @@ func (ep *Epochs) Made(h bundle.Header, payload []byte, key bundle.PurgeKey) (Se
 	}}, nil
 }
 
-// PurgeRecord is what removes one of our own bundles everywhere.
+// PurgeRecord returns the record that removes one of this device's bundles from all nodes.
 func (ep *Epochs) PurgeRecord(b history.SealedRecord) (bundle.PurgeRecord, error) {
 	h, err := bundle.ParseHeader(b.Header)
 	if err != nil {
@@ -111,8 +120,8 @@ func (ep *Epochs) PurgeRecord(b history.SealedRecord) (bundle.PurgeRecord, error
 	return bundle.PurgeRecord{Hop: bundle.Hop{Count: ep.hist.FirstHops(h.Tag)}.Older(time.Duration(age) * time.Second), Header: h, PayloadHash: b.Sum, Key: b.Key}, nil
 }
 
-// SendControl seals and submits a message that users do not see. It is not
-// kept: whoever calls keeps what makes it be sent again.
+// SendControl encrypts and submits a message that users do not see. It is not stored, so the
+// caller must keep whatever it needs to send it again.
 func (ep *Epochs) SendControl(ctx context.Context, e envelope.EpochID, kind envelope.Type, body []byte, p bundle.Precedence, life time.Duration) (SealedBundle, error) {
 	b, err := ep.sealControl(e, kind, body, p, life)
 	if err != nil {
@@ -124,13 +133,13 @@ func (ep *Epochs) SendControl(ctx context.Context, e envelope.EpochID, kind enve
 	return b, nil
 }
 
-// SendJoint is SendControl for a joint message.
+// SendJoint is like SendControl for a joint message, which carries the signatures of several devices.
 func (ep *Epochs) SendJoint(ctx context.Context, e envelope.EpochID, kind envelope.Type, body []byte, signatures []envelope.Signature, p bundle.Precedence, life time.Duration) error {
 	s, err := ep.Ring.Signer(e, kind)
 	if err != nil {
 		return fmt.Errorf("chat: seal: %w", err)
 	}
-	var key bundle.PurgeKey // nobody purges it
+	var key bundle.PurgeKey // random and discarded: the bundle is never purged
 	rand.Read(key[:])
 	h, err := ep.Header(s.Tag, p, life, key, bundle.KindMessage, ep.flags(e, kind, false))
 	if err != nil {
@@ -155,5 +164,6 @@ func (ep *Epochs) sealControl(e envelope.EpochID, kind envelope.Type, body []byt
 	return ep.Seal(e, p, life, envelope.Inner{Type: kind, Sent: uint64(ep.stamps.Next()), TTL: life.Truncate(time.Second), Body: body}, false)
 }
 
-// ReceiptLife is how long receipts live. Newer ones say all that older ones do.
+// ReceiptLife is the lifetime of a receipt. Receipts are cumulative, so a newer one replaces an
+// expired one.
 const ReceiptLife = 7 * 24 * time.Hour

@@ -11,7 +11,8 @@ import (
 	"outrider/node/chat/internal/chat"
 )
 
-// Watch brings the clear index of tags, and the agent, up to the keyring.
+// Watch updates the stored index of watched tags, and the mesh agent, to match the keyring. A
+// tag is the opaque address of a bundle, and the agent delivers those with watched tags.
 func (ep *Epochs) Watch(ctx context.Context) error {
 	want := append(ep.Ring.Tags(), ep.laterTags()...)
 	have := make(map[identity.Tag]string)
@@ -50,13 +51,13 @@ func (ep *Epochs) Watch(ctx context.Context) error {
 			return fmt.Errorf("write watched tags: %w", err)
 		}
 	}
-	ep.Watched.keep(keep) // before neighbours are told what is served here
+	ep.Watched.watchForArchive(keep) // before the tags are announced to neighbours
 	ep.Watched.Change(ep.User, add, remove)
 	return nil
 }
 
-// NoteTags remembers the tags of a new epoch. By them EpochOf finds whom to ask for
-// what does not open, so they are durable before the epoch is used.
+// NoteTags adds the tags of a new epoch to t. They must be durable before the epoch is used,
+// because EpochOf needs them to request a resend of an undecryptable bundle.
 func (ep *Epochs) NoteTags(t *history.Tx, id envelope.EpochID) {
 	name, tags := history.RecTags+id.String(), []byte{}
 	for _, tag := range ep.Ring.EpochTags(id) {
@@ -65,8 +66,8 @@ func (ep *Epochs) NoteTags(t *history.Tx, id envelope.EpochID) {
 	ep.recs.Put(t, name, tags)
 }
 
-// laterTags are those of epochs that only a later version can read: their mail goes on
-// coming to this node.
+// laterTags returns the tags of epochs that only a later version can read, so that their
+// bundles keep arriving at this node.
 func (ep *Epochs) laterTags() (tags []identity.Tag) {
 	for name, value := range ep.recs.Records(history.RecTags) {
 		var id envelope.EpochID
@@ -117,7 +118,7 @@ func (ep *Epochs) HostedReaders(t identity.Tag) (out []identity.UserID) {
 	return out
 }
 
-// Retag watches the tags that other tag keys make.
+// Retag switches to new tag keys and watches the tags derived from them.
 func (ep *Epochs) Retag(ctx context.Context, keys [][32]byte) {
 	ep.Ring.SetTagKeys(keys)
 	if err := ep.Watch(ctx); err != nil {
@@ -125,7 +126,7 @@ func (ep *Epochs) Retag(ctx context.Context, keys [][32]byte) {
 	}
 }
 
-// Redeliver makes the agent deliver again what was not consumed.
+// Redeliver makes the mesh agent deliver all unconsumed bundles again.
 func (ep *Epochs) Redeliver() {
 	tags := ep.Ring.Tags()
 	ep.Cfg.Agent.Watch(nil, tags)

@@ -12,39 +12,43 @@ import (
 	"outrider/node/chat/internal/chat"
 )
 
-// The clear index of watched tags: user || tag. It tells whoever takes the
-// disk which tags are served here, and lets mail arrive for locked users.
+// BucketWatch is the store's index of watched tags (bundle addresses), keyed by user ID and
+// tag. It is unencrypted so that bundles can arrive for locked users. A captured disk therefore
+// reveals which tags this node watches.
 const BucketWatch = "chat-watch"
 
+// WatchKey returns a key in BucketWatch.
 func WatchKey(user identity.UserID, t identity.Tag) string {
 	return string(user[:]) + string(t[:])
 }
 
-// What stands at a tag in BucketWatch: that it is watched, or that what comes there is also
-// kept when it was purged, for a compliance reader.
+// Values in BucketWatch. watchedToKeep marks an archive user's tag, whose bundles are kept even
+// after other readers purge them.
 const (
 	watchedTag    = "\x01"
 	watchedToKeep = "\x02"
 )
 
-// Watched knows for which users which tags are watched, also for locked ones, and which
-// of them have opened what came there.
+// Watched tracks which tags the node watches for which users, including locked ones, and which
+// users have processed each bundle. One is shared by all sessions.
 type Watched struct {
 	cfg    *chat.Config
 	mu     sync.Mutex
 	tags   map[identity.Tag][]identity.UserID
-	doneBy map[bundle.ID][]identity.UserID // what bucketDone is to have; nil: nothing
-	swept  time.Duration                   // when that was looked through last, by Clock.Elapsed
-	// consumed are such bundles of this minute and the one before: word of them may be under way.
+	doneBy map[bundle.ID][]identity.UserID // pending writes to bucketDone; nil deletes
+	swept  time.Duration                   // last sweep of bucketDone, by Clock.Elapsed
+	// consumed holds the multi-user bundles that were completed in this minute and the previous
+	// one. Events about them may still be queued.
 	consumed [2]map[bundle.ID]bool
-	turned   time.Duration
+	turned   time.Duration // when consumed was last rotated
 }
 
+// NewWatched returns an empty Watched. Load fills it.
 func NewWatched(cfg *chat.Config) *Watched {
 	return &Watched{cfg: cfg, tags: make(map[identity.Tag][]identity.UserID), doneBy: make(map[bundle.ID][]identity.UserID), consumed: [2]map[bundle.ID]bool{{}}}
 }
 
-// Load reads the clear index and watches for everybody.
+// Load reads BucketWatch and watches the tags of all users of this node.
 func (w *Watched) Load() error {
 	users, err := w.cfg.Accounts.Users()
 	if err != nil {
@@ -65,21 +69,21 @@ func (w *Watched) Load() error {
 				kept = append(kept, tag)
 			}
 		}
-		w.keep(kept) // before neighbours are told what is served here
+		w.watchForArchive(kept) // before the tags are announced to neighbours
 		w.Change(user, tags, nil)
 	}
 	return nil
 }
 
-// keep tells the agent at which tags this node is a compliance reader's: there it
-// keeps what others have purged.
-func (w *Watched) keep(tags []identity.Tag) {
+// watchForArchive tells the mesh agent that tags belong to an archive user here, so that it
+// keeps their bundles after other readers purge them.
+func (w *Watched) watchForArchive(tags []identity.Tag) {
 	if a, ok := w.cfg.Agent.(interface{ WatchArchive([]identity.Tag) }); ok && len(tags) > 0 {
 		a.WatchArchive(tags)
 	}
 }
 
-// Change changes what is watched for a user.
+// Change adds and removes watched tags for a user, and updates the mesh agent.
 func (w *Watched) Change(user identity.UserID, add, remove []identity.Tag) {
 	w.mu.Lock()
 	for _, t := range add {
