@@ -14,50 +14,57 @@ import (
 // archivedMarks are the marks that the archive's format has records for.
 var archivedMarks = map[content.MarkKind]chat.Type{content.MarkPin: chat.TypePin, content.MarkStar: chat.TypeStar, content.MarkDelete: chat.TypeDelete, content.MarkCompared: chat.TypeCompared}
 
-// Archive makes a row of the archive's queue say what a mark says; false if the
-// archive has no record of it.
+// Archive fills r, a row of the archive queue, from the mark in from. It returns false if marks
+// of that kind are not archived.
 func (mk *Marks) Archive(r *history.Record, from *envelope.Opened) (bool, error) {
 	m, err := content.ParseMark(from.Inner.Body)
 	if err != nil || archivedMarks[m.Kind] == "" {
 		return false, err
 	}
-	r.Type, r.TTL, r.Talk = archivedMarks[m.Kind], 0, history.Talk{About: m.Of, On: m.Value > 0}
+	r.Type = archivedMarks[m.Kind]
+	r.TTL = 0
+	r.Talk = history.Talk{About: m.Of, On: m.Value > 0}
 	if m.Kind == content.MarkCompared {
 		r.Text = hex.EncodeToString(m.Key[:])
 	}
-	r.Arch.To, r.Arch.Kind, r.Arch.Conv = m.In.ID, m.In.Kind, mk.epochs.SealedAs(m.In)
+	r.Arch.To = m.In.ID
+	r.Arch.Kind = m.In.Kind
+	r.Arch.Conv = mk.epochs.SealedAs(m.In)
 	if m.In.Kind == identity.Direct {
 		r.Arch.Conv = envelope.DirectConversation(mk.Cfg.Network, from.User, m.In.ID)
 	}
 	return true, nil
 }
 
-// patience is how long an entry waits for the message that it is about.
-const patience = time.Hour
+// originalWait is how long an archive entry waits for the message that it refers to.
+const originalWait = time.Hour
 
-// original is the archived message that an entry is about, nil if none counts as that.
+// original returns the archived message that entry r refers to by the name of. It returns nil
+// if that is missing, or if r may not refer to it.
 func (rm *Remarks) original(r *history.Record, of content.MessageName) *chat.Ref {
-	o, _ := rm.hist.Named(nil, of) // one that cannot be read is missing
+	o, _ := rm.hist.Named(nil, of) // an unreadable message counts as missing
 	switch {
 	case o == nil || o.Arch == nil:
 		return nil
 	case r.Type == chat.TypeEdit && o.Arch.From != r.Arch.From:
 		return nil
-	case r.Type != chat.TypeAck && !r.Again() && o.Arch.Conv != r.Arch.Conv: // those two are direct, whatever the message was
+	case r.Type != chat.TypeAck && !r.Again() && o.Arch.Conv != r.Arch.Conv: // acknowledgements and repetitions always travel in a direct chat
 		return nil
 	}
 	return &o.Arch.Ref
 }
 
-// Awaits tells whether an entry waits for the message that it is about.
+// Awaits reports whether archive entry r still waits for the message that it refers to.
 func (rm *Remarks) Awaits(r *history.Record) bool {
-	return r.Talk.About != nil && r.Type != chat.TypeText && rm.Cfg.Clock.Elapsed()-time.Duration(r.At)*time.Millisecond < patience &&
+	return r.Talk.About != nil && r.Type != chat.TypeText && rm.Cfg.Clock.Elapsed()-time.Duration(r.At)*time.Millisecond < originalWait &&
 		rm.original(r, *r.Talk.About) == nil
 }
 
-// Describe adds to an entry what it says about other messages.
+// Describe adds r's mentions, audience and references to other messages to archive entry e.
 func (rm *Remarks) Describe(e *chat.ArchiveEntry, r *history.Record) {
-	e.Talk.Ask, e.Talk.On, e.Audience = r.Talk.Ask, r.Talk.On, rm.audience(r)
+	e.Talk.Ask = r.Talk.Ask
+	e.Talk.On = r.Talk.On
+	e.Audience = rm.audience(r)
 	if r.Arch.Kind == identity.Direct {
 		e.Talk.Verify = r.Talk.Verify
 	}
@@ -68,7 +75,8 @@ func (rm *Remarks) Describe(e *chat.ArchiveEntry, r *history.Record) {
 		e.Talk.Reply = rm.original(r, *r.Talk.Reply)
 	}
 	if of := r.Talk.About; of != nil {
-		if e.About = rm.original(r, *of); e.About == nil {
+		e.About = rm.original(r, *of)
+		if e.About == nil {
 			e.About, e.Talk.Missing = &chat.Ref{Device: of.Device, Index: uint32(of.Sent)}, true
 		}
 	}

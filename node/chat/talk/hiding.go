@@ -12,67 +12,69 @@ import (
 	"outrider/node/chat/internal/chat"
 )
 
-// What is hidden is kept and receipted as anything else. So its sender learns nothing of
-// a block, and all is there when the block is lifted.
+// Messages in hidden (blocked or declined) conversations are stored and acknowledged like any
+// others. So a sender cannot detect a block, and all messages appear when it is lifted.
 
-// An entry is how the user came into a room.
-type entry struct {
-	times  uint32
-	by     identity.UserID // the last time
+// A membership records how the user joined a room.
+type membership struct {
+	times  uint32          // how often the user has joined
+	by     identity.UserID // who added the user the last time
 	inside bool
 }
 
-func (mk *Marks) entry(in identity.Conversation) entry {
-	e, known := mk.entries[in]
-	if known && e.inside == mk.rooms.Inside(in) { // else the batch that is being opened has changed it
+func (mk *Marks) membership(in identity.Conversation) membership {
+	e, known := mk.memberships[in]
+	if known && e.inside == mk.rooms.Inside(in) { // otherwise the current batch has changed it
 		return e
 	}
-	e = entry{inside: mk.rooms.Inside(in)}
+	e = membership{inside: mk.rooms.Inside(in)}
 	r, err := mk.rooms.Room(in)
 	if err != nil {
-		return e // no room of this user, so far
+		return e // the user does not know this room yet
 	}
 	for _, s := range r.Steps {
 		if !s.Void && (s.Kind == envelope.OpCreate && s.By.Self || s.Kind == envelope.OpAdd && slices.Contains(s.Users, mk.User)) {
 			e.times, e.by = e.times+1, s.By.ID
 		}
 	}
-	mk.entries[in] = e
+	mk.memberships[in] = e
 	return e
 }
 
-// Hides tells whether a conversation is kept from the user's eyes.
+// Hides reports whether a conversation is hidden from the user, by a block or by declining it.
 func (mk *Marks) Hides(in identity.Conversation) bool {
 	if in.Kind == identity.Direct {
 		return mk.Is(content.MarkBlock, in)
 	}
-	return mk.declined(in) || mk.unwanted(in)
+	return mk.declined(in) || mk.addedByBlocked(in)
 }
 
 // declined tells whether the user has declined a room, and was not added again since.
 func (mk *Marks) declined(in identity.Conversation) bool {
 	n := mk.get(content.MarkDecline, in, nil).Value
-	return n > 0 && n >= mk.entry(in).times
+	return n > 0 && n >= mk.membership(in).times
 }
 
-// unwanted tells whether the user is in a room that somebody has brought while blocked.
-func (mk *Marks) unwanted(in identity.Conversation) bool {
-	if !mk.blocks() || !mk.rooms.Inside(in) {
+// addedByBlocked reports whether the user is in a room because a blocked person added them
+// after the block.
+func (mk *Marks) addedByBlocked(in identity.Conversation) bool {
+	if !mk.blocksAnyone() || !mk.rooms.Inside(in) {
 		return false
 	}
-	block := mk.get(content.MarkBlock, identity.With(mk.entry(in).by), nil)
+	block := mk.get(content.MarkBlock, identity.With(mk.membership(in).by), nil)
 	return block.Value > 0 && !slices.Contains(block.Kept, in.ID)
 }
 
-// blocks tells whether anybody is blocked. Most users are spared a look at their rooms by it.
-func (mk *Marks) blocks() bool {
+// blocksAnyone reports whether the user has blocked anybody. For most users it saves examining
+// their rooms.
+func (mk *Marks) blocksAnyone() bool {
 	if mk.blocking == nil {
 		mk.blocking = new(len(mk.All(content.MarkBlock)) > 0)
 	}
 	return *mk.blocking
 }
 
-// MayWriteTo refuses somebody whose answer would not be shown.
+// MayWriteTo returns an error for a blocked person, whose reply would not be shown.
 func (mk *Marks) MayWriteTo(in identity.Conversation) error {
 	if in.Kind == identity.Direct && !in.IsZero() && mk.Hides(in) {
 		return &chat.Plain{Text: "you have blocked this person; unblock them first", Is: chat.ErrState}
@@ -80,18 +82,19 @@ func (mk *Marks) MayWriteTo(in identity.Conversation) error {
 	return nil
 }
 
-// Block hides a person's direct mail. Rooms that they have brought so far stay.
+// Block hides a person's direct messages. Rooms to which that person has already added the user
+// stay visible.
 func (mk *Marks) Block(ctx context.Context, in identity.Conversation) error {
 	m := content.Mark{Kind: content.MarkBlock, In: in, Value: 1}
-	for _, c := range mk.inside() {
-		if mk.entry(c).by == in.User() && len(m.Kept) < content.MaxKept {
+	for _, c := range mk.joinedRooms() {
+		if mk.membership(c).by == in.User() && len(m.Kept) < content.MaxKept {
 			m.Kept = append(m.Kept, c.ID)
 		}
 	}
 	return mk.Set(ctx, m)
 }
 
-// Decline leaves a room and takes it from the list.
+// Decline leaves a room and hides it from the list.
 func (mk *Marks) Decline(ctx context.Context, in identity.Conversation) error {
 	if mk.rooms.Inside(in) {
 		if _, err := mk.rooms.Change(ctx, in, room.Change{Kind: envelope.OpLeave}); err != nil {
@@ -101,10 +104,10 @@ func (mk *Marks) Decline(ctx context.Context, in identity.Conversation) error {
 	if mk.hist.Closed() {
 		return chat.ErrLocked
 	}
-	return mk.Set(ctx, content.Mark{Kind: content.MarkDecline, In: in, Value: max(1, mk.entry(in).times)})
+	return mk.Set(ctx, content.Mark{Kind: content.MarkDecline, In: in, Value: max(1, mk.membership(in).times)})
 }
 
-func (mk *Marks) inside() (out []identity.Conversation) {
+func (mk *Marks) joinedRooms() (out []identity.Conversation) {
 	for _, c := range mk.hist.Convs {
 		if mk.rooms.Inside(c.To()) {
 			out = append(out, c.To())
@@ -114,15 +117,15 @@ func (mk *Marks) inside() (out []identity.Conversation) {
 	return out
 }
 
-// FollowRooms is called when rooms have changed. It declines those that blocked people
-// have brought.
+// FollowRooms must be called when rooms have changed. It declines those to which a blocked
+// person has added the user.
 func (mk *Marks) FollowRooms(ctx context.Context) {
-	clear(mk.entries)
-	if !mk.blocks() {
+	clear(mk.memberships)
+	if !mk.blocksAnyone() {
 		return
 	}
-	for _, in := range mk.inside() {
-		if mk.hist.Closed() || !mk.unwanted(in) {
+	for _, in := range mk.joinedRooms() {
+		if mk.hist.Closed() || !mk.addedByBlocked(in) {
 			continue
 		}
 		if err := mk.Decline(ctx, in); err != nil && !history.Quiet(err) {

@@ -15,22 +15,25 @@ import (
 	"outrider/node/chat/internal/chat"
 )
 
-// A reader of the archive opens receipts as it opens messages. What they say waits in a
-// queue of its own, since a program that archives messages need not know of it.
+// An archive user decrypts read receipts as well as messages. They wait in a separate queue for
+// the logbook, because an archiver need not support them.
 
-// readsInRow is how many messages one row names, and about how many Reads returns.
+// readsInRow is the most messages that one row of that queue lists, and about how many entries
+// Reads returns.
 const readsInRow = 500
 
-// TakeReads puts what a receipt or a tally newly calls read into the queue, in rows like r.
+// TakeReads queues the messages that receipt or tally m newly reports as read. The new rows are
+// copies of r.
 func (rm *Remarks) TakeReads(t *history.Tx, m *envelope.Opened, r *history.Record) error {
-	chains, err := readIn(m)
+	chains, err := readRanges(m)
 	if err != nil {
 		return err
 	}
 	var places []history.Place
 	for _, c := range chains {
 		info, ok := rm.epochs.Ring.Info(c.Epoch)
-		// What users tell only their own devices goes in another conversation, and stays theirs.
+		// Receipts that users send only to their own devices travel in another conversation,
+		// and are not logged.
 		if !ok || info.Conversation != m.Conversation || int(c.Slot) >= len(info.Members) || !epochs.IsMember(info, m.Device) ||
 			info.Members[c.Slot].User == m.User || len(places) >= epochs.MaxNews {
 			continue
@@ -43,7 +46,9 @@ func (rm *Remarks) TakeReads(t *history.Tx, m *envelope.Opened, r *history.Recor
 		}
 		before := len(places)
 		for n := range epochs.News(c.Ranges, slices.Clone(seen)) {
-			places, seen = append(places, history.Place{Ref: chat.Ref{Epoch: c.Epoch, Device: info.Members[c.Slot].Device, Index: n}, Slot: c.Slot}), epochs.AddIndex(seen, n)
+			ref := chat.Ref{Epoch: c.Epoch, Device: info.Members[c.Slot].Device, Index: n}
+			places = append(places, history.Place{Ref: ref, Slot: c.Slot})
+			seen = epochs.AddIndex(seen, n)
 		}
 		if cumulative && len(places) > before {
 			rm.recs.Set(t, name, seen[max(0, len(seen)-content.MaxRanges):])
@@ -51,14 +56,19 @@ func (rm *Remarks) TakeReads(t *history.Tx, m *envelope.Opened, r *history.Recor
 	}
 	for some := range slices.Chunk(places, readsInRow) {
 		row, arch := *r, *r.Arch
-		row.Msg, row.Type, row.TTL, row.Arch, arch.Read = history.NewID(), chat.TypeRead, 0, &arch, some
+		row.Msg = history.NewID()
+		row.Type = chat.TypeRead
+		row.TTL = 0
+		row.Arch = &arch
+		arch.Read = some
 		rm.hist.Put(t, &row)
 		t.Add(chat.PutKV{Bucket: history.BucketChat, Key: rm.readKey(&row), Value: row.Msg[:]})
 	}
 	return nil
 }
 
-func readIn(m *envelope.Opened) (chains []envelope.ChainRanges, err error) {
+// readRanges returns the ranges that a read receipt or a tally reports as read.
+func readRanges(m *envelope.Opened) (chains []envelope.ChainRanges, err error) {
 	if m.Inner.Type == content.TypeRead {
 		receipt, err := content.ParseReceipt(m.Inner.Body)
 		return receipt.Chains, err
@@ -76,7 +86,8 @@ func (rm *Remarks) readKey(r *history.Record) string {
 	return rm.hist.Key(history.KindRead, history.Uint64Bytes(r.Order))
 }
 
-// readRow returns a row of the queue; nil if its key never became durable, and it comes again.
+// readRow returns a row of the queue, or nil if its key never became durable. Its bundle is
+// then delivered again.
 func (rm *Remarks) readRow(id chat.MessageID) (*history.Record, error) {
 	r, err := rm.hist.Get(id)
 	switch {
@@ -106,14 +117,22 @@ func (rm *Remarks) Reads() (out []chat.ArchiveEntry, err error) {
 			continue
 		}
 		e := rm.entryIn(r.Arch.Conv, r.Arch.From, identity.Conversation{Kind: r.Arch.Kind, ID: r.Arch.To})
-		e.ID, e.Ref, e.Type, e.Bundle, e.Hops, e.Clock = r.Msg, r.Arch.Ref, r.Type, r.Sealed.ID, r.Hops, r.Arch.Clock
-		e.Sent, e.Received, e.Age = time.UnixMilli(r.SentMS), time.UnixMilli(r.GotMS), time.Duration(r.Arch.AgeMS)*time.Millisecond
+		e.ID = r.Msg
+		e.Ref = r.Arch.Ref
+		e.Type = r.Type
+		e.Bundle = r.Sealed.ID
+		e.Hops = r.Hops
+		e.Clock = r.Arch.Clock
+		e.Sent = time.UnixMilli(r.SentMS)
+		e.Received = time.UnixMilli(r.GotMS)
+		e.Age = time.Duration(r.Arch.AgeMS) * time.Millisecond
 		for _, at := range r.Arch.Read {
 			came := rm.epochs.Ring.Accepted(envelope.ChainRanges{Epoch: at.Ref.Epoch, Slot: at.Slot, Ranges: []envelope.Range{{From: at.Ref.Index, To: at.Ref.Index}}})
 			e.About, e.Talk.Missing = &at.Ref, len(came) == 0
 			out = append(out, e)
 		}
-		if rows++; len(out) >= readsInRow || rows == chat.MaxArchiveBatch {
+		rows++
+		if len(out) >= readsInRow || rows == chat.MaxArchiveBatch {
 			break
 		}
 	}
@@ -165,7 +184,7 @@ func (rm *Remarks) Gaps() (gaps []chat.ArchiveGap, known []envelope.EpochID) {
 	return gaps, known
 }
 
-// audience lists whom an entry of a group was sealed for, by id.
+// audience returns the users for whom a group's archive entry was encrypted, sorted by ID.
 func (rm *Remarks) audience(r *history.Record) (users []identity.UserID) {
 	info, ok := rm.epochs.Ring.Info(r.Arch.Ref.Epoch)
 	if !ok || info.Group.IsZero() {

@@ -17,20 +17,21 @@ import (
 	"outrider/node/chat/internal/chat"
 )
 
-// Marks are what a user notes for themselves, alike on all their devices.
+// Marks manages a user's private flags on conversations and messages (mute, pin, block,
+// decline, star, delete), and synchronises them between the user's devices.
 type Marks struct {
 	base
-	entries  map[identity.Conversation]entry // as the rooms are now
-	blocking *bool                           // see blocks; nil: not known
+	memberships map[identity.Conversation]membership // cache, cleared when rooms change
+	blocking    *bool                                // cached result of blocksAnyone; nil if unknown
 }
 
-// recMark + kind, subject: a markRecord.
+// recMark + kind and subject is the record that stores a markRecord.
 const recMark = "mark/"
 
 type markRecord struct {
 	Body  []byte `cbor:"1,keyasint"`           // content.Mark
-	Owed  bool   `cbor:"2,keyasint,omitempty"` // the other devices were not told yet
-	Until int64  `cbor:"3,keyasint,omitempty"` // s of Clock.Elapsed; of a message: when that is gone for certain
+	Owed  bool   `cbor:"2,keyasint,omitempty"` // not yet sent to the user's other devices
+	Until int64  `cbor:"3,keyasint,omitempty"` // for a mark on a message, when to forget it, in seconds of Clock.Elapsed
 }
 
 func kindName(k content.MarkKind) string { return recMark + string('0'+rune(k)) }
@@ -41,7 +42,7 @@ func markName(m content.Mark) string {
 
 func (mk *Marks) read(name string) (rec markRecord, m content.Mark) {
 	if mk.recs.Read(name, &rec) {
-		m, _ = content.ParseMark(rec.Body) // one of a later version is as good as none
+		m, _ = content.ParseMark(rec.Body) // a mark from a later version counts as unset
 	}
 	return rec, m
 }
@@ -83,7 +84,8 @@ func (mk *Marks) Of(in identity.Conversation) chat.Marks {
 	return chat.Marks{Muted: mk.Is(content.MarkMute, in), Pinned: mk.Is(content.MarkPin, in), Blocked: mk.Is(content.MarkBlock, in), Declined: mk.declined(in), MarkedUnread: mk.markedUnread(in)}
 }
 
-// Set makes a mark of the user's own durable, and tells the other devices and the archive.
+// Set stores a mark made on this device, applies it, and sends it to the user's other devices
+// and the archive.
 func (mk *Marks) Set(ctx context.Context, m content.Mark) error {
 	if mk.arch.Archives() {
 		return chat.ErrReceiveOnly
@@ -100,10 +102,11 @@ func (mk *Marks) Set(ctx context.Context, m content.Mark) error {
 		return err
 	}
 	defer mk.TellOwed(ctx)
-	return mk.follow(ctx, m)
+	return mk.apply(ctx, m)
 }
 
-// NextTurn outranks a turn. At the end of the count the other fields decide.
+// NextTurn returns the sequence number that supersedes turn. It saturates at the maximum, where
+// other fields break the tie.
 func NextTurn(turn uint32) uint32 { return min(turn, math.MaxUint32-1) + 1 }
 
 func (mk *Marks) fits(m content.Mark) bool {
@@ -119,11 +122,12 @@ func (mk *Marks) fits(m content.Mark) bool {
 	return n < chat.MaxMarks
 }
 
-// Take takes a mark from another device. It is durable when Take returns nil.
+// Take applies a mark from another of the user's devices, if it is newer than the stored one.
+// The mark is durable when Take returns nil.
 func (mk *Marks) Take(ctx context.Context, t *history.Tx, from *envelope.Opened) error {
 	m, err := content.ParseMark(from.Inner.Body)
 	if err != nil || from.User != mk.User {
-		return err // nobody marks for another
+		return err // marks from other users are ignored
 	}
 	rec, old := mk.read(markName(m))
 	order := cmp.Or(cmp.Compare(m.Turn, old.Turn), cmp.Compare(m.Value, old.Value), slices.Compare(from.Inner.Body, rec.Body))
@@ -133,8 +137,8 @@ func (mk *Marks) Take(ctx context.Context, t *history.Tx, from *envelope.Opened)
 	if err := mk.write(m, false); err != nil {
 		return err
 	}
-	t.Finally(func(ctx context.Context) { // the batch may bring the message, or the room
-		if err := mk.follow(ctx, m); err != nil && !history.Quiet(err) {
+	t.Finally(func(ctx context.Context) { // the message or room may be in the same batch
+		if err := mk.apply(ctx, m); err != nil && !history.Quiet(err) {
 			mk.Cfg.Log.Warn("chat: a mark of another device takes effect later", "err", err)
 		}
 	})
@@ -162,8 +166,8 @@ func (mk *Marks) save(name string, rec markRecord) error {
 	return mk.recs.PutRecord(name, b)
 }
 
-// follow does what a mark means, and tells the screens.
-func (mk *Marks) follow(ctx context.Context, m content.Mark) error {
+// apply carries out a mark's effect and notifies the user's clients.
+func (mk *Marks) apply(ctx context.Context, m content.Mark) error {
 	if m.Of == nil {
 		mk.FollowRooms(ctx)
 		mk.rows.Tell(chat.Update{Kind: chat.UpdateMarks, Room: m.In})
@@ -181,7 +185,7 @@ func (mk *Marks) follow(ctx context.Context, m content.Mark) error {
 	return nil
 }
 
-// erase shreds a message that was deleted, with the edits that have its words.
+// erase destroys a deleted message, and its edits, which also contain its text.
 func (mk *Marks) erase(ctx context.Context, m content.Mark, r *history.Record) error {
 	t := mk.hist.Begin()
 	mk.EraseEdits(t, m.In, *m.Of)
@@ -192,7 +196,7 @@ func (mk *Marks) erase(ctx context.Context, m content.Mark, r *history.Record) e
 	return mk.hist.Commit(ctx, t)
 }
 
-// EraseEdits adds the end of a message's edits to a tx.
+// EraseEdits adds the erasure of a message's edits to t.
 func (mk *Marks) EraseEdits(t *history.Tx, in identity.Conversation, of content.MessageName) {
 	about, err := mk.hist.About(of)
 	t.Err = errors.Join(t.Err, err)
@@ -203,10 +207,10 @@ func (mk *Marks) EraseEdits(t *history.Tx, in identity.Conversation, of content.
 	}
 }
 
-// Resume finishes what a crash may have cut short.
+// Resume completes deletions and declines that a crash may have interrupted.
 func (mk *Marks) Resume(ctx context.Context) {
 	for _, m := range mk.All(content.MarkDelete) {
-		if err := mk.follow(ctx, m); err != nil || mk.hist.Closed() {
+		if err := mk.apply(ctx, m); err != nil || mk.hist.Closed() {
 			return // the next login tries again
 		}
 	}

@@ -10,7 +10,7 @@ import (
 	"outrider/mesh/identity"
 )
 
-// Mentions finds the members of a conversation whose names stand in a text after an @.
+// Mentions returns the other members of a conversation whose names follow an @ in text.
 func (rm *Remarks) Mentions(c identity.Conversation, text string) (out []identity.UserID) {
 	if !strings.Contains(text, "@") {
 		return nil
@@ -22,7 +22,8 @@ func (rm *Remarks) Mentions(c identity.Conversation, text string) (out []identit
 	return mentioned(strings.ToLower(text), names)
 }
 
-// mentioned takes the longest name at each @ that begins a word; namesakes are all meant.
+// mentioned matches the longest name at each @ that begins a word. All users with that name are
+// included.
 func mentioned(text string, names map[identity.UserID]string) (out []identity.UserID) {
 	inWord := func(r rune, _ int) bool { return unicode.IsLetter(r) || unicode.IsDigit(r) }
 	for at := range len(text) {

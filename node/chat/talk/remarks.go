@@ -11,14 +11,15 @@ import (
 	"outrider/node/chat/internal/chat"
 )
 
-// Remarks folds remarks into the rows of their messages. One that comes first waits as
-// a row of its own.
+// Remarks applies remarks (edits, reactions and acknowledgements) to the rows of their
+// messages. A remark that arrives before its message waits in a row of its own.
 type Remarks struct {
 	base
 	marks *Marks
 }
 
-// Take gives a remark that has arrived its place, once the messages of its batch have theirs.
+// Take applies a received remark, or stores it until its message arrives. Call it after the
+// messages of the same batch were added to t.
 func (rm *Remarks) Take(t *history.Tx, r *history.Record) error {
 	of, err := rm.hist.Named(t, *r.Talk.About)
 	switch {
@@ -37,18 +38,19 @@ func (rm *Remarks) Take(t *history.Tx, r *history.Record) error {
 	return nil
 }
 
-// Mend does for a row at a login what a crash, or an earlier version, has left undone.
+// Mend repairs a row at login. It adds an index entry that earlier versions did not write, and
+// applies a remark that a crash left unapplied.
 func (rm *Remarks) Mend(t *history.Tx, r *history.Record) {
 	rm.hist.GiveName(t, r)
 	if !r.Remark() || r.Talk.About == nil {
 		return
 	}
-	if of, _ := rm.hist.Named(t, *r.Talk.About); of != nil && rm.Elapsed() < of.Ends && rm.Fold(of, r) { // the sweep reports what cannot be read
+	if of, _ := rm.hist.Named(t, *r.Talk.About); of != nil && rm.Elapsed() < of.Ends && rm.Fold(of, r) { // the sweep reports unreadable rows
 		rm.hist.Change(t, of)
 	}
 }
 
-// Adopt folds into a message that has just come what has waited for it.
+// Adopt applies to a newly arrived message the remarks that were waiting for it.
 func (rm *Remarks) Adopt(t *history.Tx, of *history.Record) error {
 	waiting, err := rm.hist.About(of.Name())
 	for _, r := range waiting {
@@ -63,27 +65,29 @@ func (rm *Remarks) Adopt(t *history.Tx, of *history.Record) error {
 	return err
 }
 
-// drop erases a remark only when its message is durable: else a crash would lose it.
+// drop erases an applied remark. Call it only once its message is durable, or a crash would
+// lose the remark.
 func (rm *Remarks) drop(ctx context.Context, r *history.Record) {
 	t := rm.hist.Begin()
 	rm.rows.Erase(t, r)
 	if err := rm.hist.Commit(ctx, t); err != nil && !history.Quiet(err) {
-		rm.Cfg.Log.Warn("chat: cannot erase the record of an edit or reaction", "err", err) // until both end
+		rm.Cfg.Log.Warn("chat: cannot erase the record of an edit or reaction", "err", err) // it then expires with its message
 	}
 }
 
-// Fold changes a message by a remark, if that counts, and reports whether it did.
+// Fold applies remark r to the message of, if r is valid and not superseded. It reports whether
+// of changed.
 func (rm *Remarks) Fold(of, r *history.Record) bool {
 	s := history.Said{By: rm.Author(r), Turn: r.Talk.Turn, AtMS: r.SentMS - r.Ahead, Text: r.Text, Late: r.Late}
 	switch {
 	case r.Gone || of.Arch != nil || of.State == chat.StateRecalled:
 		return false
 	case r.Type == chat.TypeAck:
-		return of.Talk.Ask && rm.answers(of, r) && put(&of.Talk.Acks, s, func(old history.Said) bool { return old.After(s) })
+		return of.Talk.Ask && rm.isValidAck(of, r) && putRemark(&of.Talk.Acks, s, func(old history.Said) bool { return old.After(s) })
 	case of.Gone || of.Live() || of.To() != r.To():
 		return false
 	case r.Type == chat.TypeReaction:
-		return put(&of.Talk.Reactions, s, s.After)
+		return putRemark(&of.Talk.Reactions, s, s.After)
 	case s.By != rm.Author(of) || of.Type != chat.TypeText || of.Talk.Ask || of.Talk.Edit != nil && !s.After(*of.Talk.Edit):
 		return false
 	}
@@ -94,8 +98,9 @@ func (rm *Remarks) Fold(of, r *history.Record) bool {
 	return true
 }
 
-// put enters what a user said, unless something of theirs stands there that it does not replace.
-func put(list *[]history.Said, s history.Said, replaces func(old history.Said) bool) bool {
+// putRemark inserts s into a list sorted by user, or overwrites that user's entry if replaces
+// allows it. It reports whether the list changed.
+func putRemark(list *[]history.Said, s history.Said, replaces func(old history.Said) bool) bool {
 	switch i, found := history.SaidBy(*list, s.By); {
 	case !found && len(*list) < envelope.MaxMembers:
 		*list = slices.Insert(*list, i, s)
@@ -107,15 +112,15 @@ func put(list *[]history.Said, s history.Said, replaces func(old history.Said) b
 	return true
 }
 
-// answers tells whether an acknowledgement goes from a reader of a message to its author.
-func (rm *Remarks) answers(of, ack *history.Record) bool {
+// isValidAck reports whether an acknowledgement goes from a recipient of a message to its author.
+func (rm *Remarks) isValidAck(of, ack *history.Record) bool {
 	if of.Out {
 		return !ack.Out && ack.Kind == identity.Direct && slices.Contains(rm.Readers(of), ack.By())
 	}
 	return ack.Out && ack.To() == identity.With(of.By())
 }
 
-// Readers are the people whom a message of this user was for.
+// Readers returns the recipients of a message that this user sent.
 func (rm *Remarks) Readers(r *history.Record) (out []identity.UserID) {
 	switch {
 	case r.Kind == identity.Direct:
@@ -132,7 +137,8 @@ func (rm *Remarks) Readers(r *history.Record) (out []identity.UserID) {
 	return out
 }
 
-// Asked is the message that an acknowledgement of r names: for a repetition the first.
+// Asked returns the message that an acknowledgement of r refers to: r itself or, if r is a
+// repetition, the original.
 func Asked(r *history.Record) content.MessageName {
 	if r.Again() {
 		return *r.Talk.About
@@ -140,7 +146,7 @@ func Asked(r *history.Record) content.MessageName {
 	return r.Name()
 }
 
-// Acks are the acknowledgements that count for a message.
+// Acks returns the acknowledgements of a message. A repetition shares those of its original.
 func (rm *Remarks) Acks(r *history.Record) ([]history.Said, error) {
 	if !r.Again() {
 		return r.Talk.Acks, nil
@@ -152,7 +158,7 @@ func (rm *Remarks) Acks(r *history.Record) ([]history.Said, error) {
 	if first != nil && first.Talk.Ask {
 		return first.Talk.Acks, nil
 	}
-	own := *r // the first never came, or to a version that did not know what it asked
+	own := *r // the original never arrived, or was stored by a version without acknowledgements
 	own.Talk.Acks = slices.Clone(r.Talk.Acks)
 	waiting, err := rm.hist.About(Asked(r))
 	for _, ack := range waiting {
@@ -163,9 +169,10 @@ func (rm *Remarks) Acks(r *history.Record) ([]history.Said, error) {
 	return own.Talk.Acks, err
 }
 
-// FailedAck is this device's acknowledgement of a message if that cannot go on, else nil.
+// FailedAck returns this device's acknowledgement of a message if sending it has failed,
+// otherwise nil.
 func (rm *Remarks) FailedAck(of *history.Record) *history.Record {
-	rows, _ := rm.hist.About(Asked(of)) // what cannot be read cannot be tried again
+	rows, _ := rm.hist.About(Asked(of)) // an unreadable row cannot be retried
 	for _, r := range rows {
 		if r.Type == chat.TypeAck && r.State == chat.StateFailed {
 			return r
@@ -174,8 +181,8 @@ func (rm *Remarks) FailedAck(of *history.Record) *history.Record {
 	return nil
 }
 
-// Withdraw recalls what this device has sent of a message's words beside the message
-// itself: edits, repetitions, and corrections for old devices.
+// Withdraw recalls the other messages from this device that contain a message's text: edits,
+// repetitions, and plain-text corrections for older releases.
 func (rm *Remarks) Withdraw(ctx context.Context, of *history.Record) error {
 	if !of.Out || of.Remark() {
 		return nil
@@ -192,43 +199,47 @@ func (rm *Remarks) Withdraw(ctx context.Context, of *history.Record) error {
 	return err
 }
 
-// Holds notes which readers do not understand a remark, and reports whether that is all
-// of them. It then waits. Else it is sealed for all, since leaving some out of a room's
-// epoch costs a wrap for each of the others, and is sealed again when Updated says so.
+// Holds records in r.Talk.Old the readers whose release does not support remark r. It reports
+// whether that is all of them, in which case r must wait. Otherwise r is encrypted for all
+// readers, because leaving some out of a room's epoch would cost a new wrap for each of the
+// others. It is sent again when Updated reports an upgrade.
 func (rm *Remarks) Holds(r *history.Record, readers []identity.UserID) bool {
 	if !r.Remark() {
 		return false
 	}
 	for i, d := range r.Devices {
 		if slices.Contains(r.Talk.Old, d.User) {
-			r.Devices[i].Got = false // it may have receipted what it dropped
+			r.Devices[i].Got = false // an old device may have acknowledged the remark and dropped it
 		}
 	}
 	r.Talk.Old = slices.DeleteFunc(slices.Clone(readers), func(u identity.UserID) bool { return !rm.Old(u, history.RemarkKinds[r.Type]) })
 	return len(r.Talk.Old) == len(readers)
 }
 
-// Updated tells whether a reader understands a remark now who did not when it was
-// sealed. An old device keeps only the first few that it cannot read.
+// Updated reports whether a reader who did not support remark r when it was encrypted does so
+// now. r must then be resent, because an old device keeps only the first few messages that it
+// cannot read.
 func (rm *Remarks) Updated(r *history.Record) bool {
 	return r.Sealed != nil && !r.Gone && rm.Elapsed() < r.Ends && slices.ContainsFunc(r.Talk.Old, func(u identity.UserID) bool {
 		return rm.Cfg.Roster.Understands(u, uint64(history.RemarkKinds[r.Type]))
 	})
 }
 
-// Outdated tells whether a place is that of an earlier sealing of a remark: a receipt
-// for it may come from a device that has dropped it.
+// Outdated reports whether place, a History.PlaceKey, belongs to an earlier encryption of
+// remark r. A receipt for it may come from a device that dropped the remark.
 func (rm *Remarks) Outdated(r *history.Record, place string) bool {
 	return r.Remark() && (r.Sealed == nil || place != rm.hist.PlaceKey(r.Sealed.Epoch, r.Sealed.Slot, r.Sealed.Index))
 }
 
-// Shown is the message whose screens a change of a row concerns, nil for none.
+// Shown returns the message to send to clients when row r changes, or nil for none. For a fully
+// delivered edit that is the edited message.
 func (rm *Remarks) Shown(r *history.Record) *history.Record {
 	if r.Remark() {
 		if r.Type != chat.TypeEdit || !r.AllGot() || r.Talk.About == nil {
 			return nil
 		}
-		if r, _ = rm.hist.Named(nil, *r.Talk.About); r == nil { // a row that cannot be read is somebody else's to report
+		r, _ = rm.hist.Named(nil, *r.Talk.About)
+		if r == nil { // unreadable rows are reported elsewhere
 			return nil
 		}
 	}
@@ -238,7 +249,8 @@ func (rm *Remarks) Shown(r *history.Record) *history.Record {
 	return r
 }
 
-// Lacking lists our remarks in a conversation that a device asks for, the oldest first.
+// Lacking returns this device's remarks in a conversation that rekey request n asks for, oldest
+// first.
 func (rm *Remarks) Lacking(c identity.Conversation, device identity.DeviceID, n content.NeedRekey) (out []*history.Record, err error) {
 	in := map[envelope.EpochID]bool{}
 	for _, e := range n.Epochs {
@@ -247,7 +259,7 @@ func (rm *Remarks) Lacking(c identity.Conversation, device identity.DeviceID, n 
 	for _, chain := range n.Missing {
 		in[chain.Epoch] = true
 	}
-	const most = 500 // as of messages: a request costs its sender nothing
+	const most = 500 // the same limit as for messages: a request costs its sender nothing
 	for r, err := range rm.hist.Newest(rm.hist.RemarksOf(c)) {
 		if err != nil {
 			return nil, err
@@ -260,13 +272,12 @@ func (rm *Remarks) Lacking(c identity.Conversation, device identity.DeviceID, n 
 	return out, nil
 }
 
-// ShowRepetitions tells the screens of the messages that repeat one: its
-// acknowledgements are theirs too.
+// ShowRepetitions notifies clients of the repetitions of a message, which share its acknowledgements.
 func (rm *Remarks) ShowRepetitions(of *history.Record) {
 	if !of.Talk.Ask || rm.hist.Closed() {
 		return
 	}
-	rows, _ := rm.hist.About(of.Name()) // screens ask again by themselves
+	rows, _ := rm.hist.About(of.Name()) // on an error, clients catch up when they reload
 	for _, r := range rows {
 		if r.Again() {
 			rm.rows.Show(r)

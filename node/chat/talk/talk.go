@@ -2,7 +2,8 @@
 // acknowledgements) go to other users, and marks (mute, pin, block, decline, star,
 // delete) to the user's own devices. Both converge in any order of arrival.
 //
-// mesh/envelope/ENVELOPE.md, section 14, has the rules.
+// Start with [Remarks] and [Marks], which [New] creates. mesh/envelope/ENVELOPE.md, section 14,
+// has the rules.
 package talk
 
 import (
@@ -16,15 +17,15 @@ import (
 	"outrider/node/chat/rooms"
 )
 
-// Rows is what only package delivery can do with a row.
+// Rows holds callbacks into package delivery, which imports this package.
 type Rows struct {
-	Show   func(*history.Record)
-	Tell   func(chat.Update)
+	Show   func(*history.Record) // notifies clients that a message has changed
+	Tell   func(chat.Update)     // sends clients any other update
 	Erase  func(*history.Tx, *history.Record)
 	Recall func(context.Context, *history.Record) error
 }
 
-// base is what remarks and marks stand on. The session's lock guards it.
+// base holds the dependencies that Remarks and Marks share. The session's lock guards it.
 type base struct {
 	history.Owner
 	hist   *history.History
@@ -37,20 +38,19 @@ type base struct {
 	rows   *Rows
 }
 
-// New returns the remarks and marks of a user. rows is filled before they are used.
+// New returns the remarks and marks of a user. rows must be filled in before they are used.
 func New(own history.Owner, below epochs.Parts, rs *rooms.Rooms, rows *Rows) (*Remarks, *Marks) {
 	b := base{Owner: own, hist: below.Hist, recs: below.Recs, people: below.People, board: below.Board, arch: below.Arch, epochs: below.Epochs, rooms: rs, rows: rows}
-	marks := &Marks{base: b, entries: map[identity.Conversation]entry{}}
+	marks := &Marks{base: b, memberships: map[identity.Conversation]membership{}}
 	return &Remarks{base: b, marks: marks}, marks
 }
 
-// Old tells whether somebody can be written to, and has a device that does not
-// understand a kind of content.
+// Old reports whether u can be written to but has a device that does not support a content type.
 func (b base) Old(u identity.UserID, kind envelope.Type) bool {
 	return !b.Cfg.Roster.Understands(u, uint64(kind)) && b.epochs.Reachable(identity.With(u))
 }
 
-// OldArchive tells whether a reader of the archive would pass over a kind of content.
+// OldArchive reports whether an archive user's release would ignore a content type.
 func (b base) OldArchive(kind envelope.Type) bool {
 	for _, r := range b.arch.State.Readers {
 		if b.Old(r.User, kind) {
@@ -60,7 +60,7 @@ func (b base) OldArchive(kind envelope.Type) bool {
 	return false
 }
 
-// Author is who wrote a message.
+// Author returns the user who wrote a message.
 func (b base) Author(r *history.Record) identity.UserID {
 	if r.Out {
 		return b.User

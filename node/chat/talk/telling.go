@@ -13,8 +13,9 @@ import (
 	"outrider/node/chat/history"
 )
 
-// TellOwed sends the marks that the user's other devices and the archive were not told
-// yet, and forgets those of messages that are gone. What fails is tried again in a minute.
+// TellOwed sends the marks that the user's other devices and the archive do not have yet, and
+// forgets the marks of expired messages. The session calls it every minute, which retries
+// failures.
 func (mk *Marks) TellOwed(ctx context.Context) {
 	for name := range mk.recs.Records(recMark) {
 		var err error
@@ -51,7 +52,8 @@ func (mk *Marks) tell(ctx context.Context, name string, rec markRecord) error {
 	return mk.save(name, rec)
 }
 
-// recipients are the user's other devices and the archive's, once all of them understand marks.
+// recipients returns the user's other devices and the archive users' devices. It returns
+// ErrNoKeys until all of them support marks.
 func (mk *Marks) recipients() (to []envelope.Recipient, err error) {
 	for _, d := range mk.Cfg.Roster.Devices(mk.User) {
 		if p := mk.epochs.PrekeyOf(d); p != nil && d.ID != mk.Device {
@@ -65,8 +67,8 @@ func (mk *Marks) recipients() (to []envelope.Recipient, err error) {
 	return to, mk.board.MayWrite()
 }
 
-// OwnEpoch returns the epoch in which the user's other devices are told something; it is
-// epochs.ErrNoKeys if there are none.
+// OwnEpoch returns the epoch for messages to the user's other devices, or epochs.ErrNoKeys if
+// there are none.
 func (mk *Marks) OwnEpoch(ctx context.Context) (envelope.EpochID, error) {
 	to, err := mk.recipients()
 	if err == nil && !slices.ContainsFunc(to, func(r envelope.Recipient) bool { return r.User == mk.User }) {
@@ -78,8 +80,9 @@ func (mk *Marks) OwnEpoch(ctx context.Context) (envelope.EpochID, error) {
 	return mk.ownEpoch(ctx, to)
 }
 
-// NotesEpoch returns the epoch for notes to oneself; it is epochs.ErrNoKeys until the user's
-// other devices or the archive can be written to, and the user's all understand notes.
+// NotesEpoch returns the epoch for notes to oneself. It returns epochs.ErrNoKeys until another
+// device of the user or the archive can be written to, and all of the user's devices support
+// notes.
 func (mk *Marks) NotesEpoch(ctx context.Context) (envelope.EpochID, error) {
 	to, err := mk.recipients()
 	if err == nil && (len(to) == 0 || !mk.Cfg.Roster.Understands(mk.User, uint64(content.KindNotes))) {
@@ -91,9 +94,9 @@ func (mk *Marks) NotesEpoch(ctx context.Context) (envelope.EpochID, error) {
 	return mk.ownEpoch(ctx, to)
 }
 
-// ownLife is how long an epoch of the user's own devices is written in. Nobody follows
-// whether its start has arrived, and marks must not long outlive what opens them.
-const ownLife = 24 * time.Hour
+// ownEpochLife is how long an epoch among the user's own devices is used. Its start is not
+// tracked for confirmation, and marks must not long outlive the start that decrypts them.
+const ownEpochLife = 24 * time.Hour
 
 // ownEpoch returns an epoch of the direct conversation of the user with themselves.
 func (mk *Marks) ownEpoch(ctx context.Context, to []envelope.Recipient) (envelope.EpochID, error) {
@@ -102,7 +105,7 @@ func (mk *Marks) ownEpoch(ctx context.Context, to []envelope.Recipient) (envelop
 		members = append(members, envelope.Member{User: r.User, Device: r.Device, Flags: r.Flags})
 	}
 	if id, ok := mk.epochs.Ring.EpochFor(mk.epochs.SealedAs(identity.With(mk.User)), members); ok {
-		if info, _ := mk.epochs.Ring.Info(id); info.Age < ownLife {
+		if info, _ := mk.epochs.Ring.Info(id); info.Age < ownEpochLife {
 			return id, nil
 		}
 	}

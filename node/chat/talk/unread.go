@@ -5,15 +5,15 @@ import (
 	"outrider/node/chat/history"
 )
 
-// recUnread + conversation: the user wants to come back to it. That stays on this device,
-// since a device that does not know the kind of a mark would hold it unopened.
+// recUnread + conversation is the record that marks a conversation as unread. It is not
+// synchronised, because an older device would keep a mark of an unknown kind pending.
 const recUnread = "unread/"
 
 func (mk *Marks) markedUnread(in identity.Conversation) bool {
 	return mk.recs.Has(recUnread + history.RecordName(in))
 }
 
-// SetUnread marks a conversation as unread, or takes that back. No message changes by it.
+// SetUnread sets or clears a conversation's unread mark. It changes no message.
 func (mk *Marks) SetUnread(in identity.Conversation, on bool) error {
 	switch name := recUnread + history.RecordName(in); {
 	case on == mk.recs.Has(name):
