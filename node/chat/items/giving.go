@@ -9,19 +9,19 @@ import (
 	"outrider/node/chat/internal/chat"
 )
 
-// maxGiven bounds what one call seals again while the session is locked.
+// maxGiven limits how many items one call of Give re-encrypts while it holds the session's lock.
 const maxGiven = 200
 
-// Give sends the items that this device wrote last in rooms to members who have come
-// since, deletions too. Only their author can: nobody else could prove whose they are.
-// It reports whether all is done.
+// Give sends new room members the items, including deletions, whose current version this device
+// wrote. Only the author can do so, because no other member could prove authorship. It returns
+// false if work remains.
 func (sh *Shelf) Give(ctx context.Context) (done bool) {
-	sh.calm = false // package drawer gives what is saved
-	if sh.given == nil && !sh.findRooms() {
+	sh.noRescanNeeded = false // package drawer does the same for saved items
+	if sh.membersServed == nil && !sh.findRooms() {
 		return false
 	}
 	left := maxGiven
-	for in, had := range sh.given {
+	for in, had := range sh.membersServed {
 		members := slices.DeleteFunc(sh.people.Others(in), func(u identity.UserID) bool { return !sh.epochs.Reachable(identity.With(u)) })
 		if slices.Equal(members, had) || sh.rooms.MayWrite(in) != nil {
 			continue
@@ -29,12 +29,12 @@ func (sh *Shelf) Give(ctx context.Context) (done bool) {
 		if !sh.giveIn(ctx, in, members, &left) {
 			return false
 		}
-		sh.given[in] = members
+		sh.membersServed[in] = members
 	}
 	return true
 }
 
-// findRooms notes the rooms in which this device has items.
+// findRooms initialises membersServed with the rooms in which this device has written items.
 func (sh *Shelf) findRooms() bool {
 	found := map[identity.Conversation][]identity.UserID{}
 	for r, err := range sh.hist.Items(nil) {
@@ -45,16 +45,17 @@ func (sh *Shelf) findRooms() bool {
 			found[r.To()] = nil
 		}
 	}
-	sh.given = found
+	sh.membersServed = found
 	return true
 }
 
+// giveIn does Give's work for one room, and counts each item against *left.
 func (sh *Shelf) giveIn(ctx context.Context, in identity.Conversation, members []identity.UserID, left *int) bool {
 	for r, err := range sh.hist.Newest(sh.hist.RemarksOf(in)) {
 		if err != nil {
 			return false
 		}
-		if r.Item == nil || !r.Out || r.Synced || r.Saved() || sh.over(r) {
+		if r.Item == nil || !r.Out || r.Synced || r.Saved() || sh.expired(r) {
 			continue
 		}
 		meant := r.States()
@@ -62,7 +63,8 @@ func (sh *Shelf) giveIn(ctx context.Context, in identity.Conversation, members [
 		if len(lacking) == 0 {
 			continue
 		}
-		if *left--; *left < 0 {
+		*left--
+		if *left < 0 {
 			return false
 		}
 		if err := sh.rows.Give(ctx, r, lacking); err != nil || sh.hist.Closed() {

@@ -1,8 +1,8 @@
-// Package items implements named items that a conversation's members share. Each version is
-// a hidden row that is sent and expires like a text. The same version wins on every device,
-// in any order of arrival, and the others are erased.
+// Package items implements replicated values, such as map objects, that a conversation's
+// members share. Each version is a hidden row that is sent and expires like a text. The same
+// version wins on every device, in any order of arrival, and the others are erased.
 //
-// mesh/envelope/ENVELOPE.md, section 15, has the rules.
+// Start with [Shelf]. mesh/envelope/ENVELOPE.md, section 15, has the rules.
 package items
 
 import (
@@ -22,17 +22,18 @@ import (
 	"outrider/node/chat/rooms"
 )
 
-// Rows is what only package delivery knows of a row, or can do with it.
+// Rows holds callbacks into package delivery, which imports this package.
 type Rows struct {
-	Withheld func(*history.Record) string
-	Hidden   func(identity.Conversation) bool
-	// Drop shreds rows, and takes those of this device off the mesh.
+	Withheld func(*history.Record) string     // the group whose policy withholds a row, or ""
+	Hidden   func(identity.Conversation) bool // whether the user has blocked or declined it
+	// Drop erases rows, and purges from the mesh those that this device sent.
 	Drop func(context.Context, []*history.Record) error
 	// Give sends a row of this device again, for more people.
 	Give func(context.Context, *history.Record, []identity.UserID) error
 }
 
-// A Shelf holds the items of one user. The session's lock guards it.
+// A Shelf is the store of one user's items. It selects each item's winning version and enforces
+// the authors' quotas. The session's lock guards it.
 type Shelf struct {
 	history.Owner
 	hist   *history.History
@@ -42,11 +43,11 @@ type Shelf struct {
 	rooms  *rooms.Rooms
 	rows   Rows
 
-	usage   map[account]usage
-	counted int64                                       // when usage was, s of Clock.Elapsed
-	given   map[identity.Conversation][]identity.UserID // see Give
-	calm    bool                                        // see Stirred
-	written []Ref                                       // see Written
+	usage          map[account]usage
+	counted        int64                                       // when usage was counted, in seconds of Clock.Elapsed
+	membersServed  map[identity.Conversation][]identity.UserID // per room, the members at the last Give
+	noRescanNeeded bool                                        // the inverse of Stirred's next result
+	written        []Ref                                       // see Written
 }
 
 // New returns the shelf of a user.
@@ -61,8 +62,8 @@ func (sh *Shelf) author(r *history.Record) identity.UserID {
 	return r.By()
 }
 
-// compare orders the versions of an item. At the same version a deletion wins: nobody
-// makes an item stay by giving it the highest.
+// compare orders the versions of an item; the greater wins. At equal version numbers a deletion
+// wins, so that an item with the maximum number can still be deleted.
 func compare(a, b *history.Record) int {
 	if a.Item.Copy != b.Item.Copy {
 		if a.Item.Copy {
@@ -75,12 +76,14 @@ func compare(a, b *history.Record) int {
 		bytes.Compare(a.From[:], b.From[:]), bytes.Compare(a.Item.Body, b.Item.Body))
 }
 
-func (sh *Shelf) over(r *history.Record) bool { return r.Gone || sh.Elapsed() >= r.Ends && !r.Saved() }
+func (sh *Shelf) expired(r *history.Record) bool {
+	return r.Gone || sh.Elapsed() >= r.Ends && !r.Saved()
+}
 
-func (sh *Shelf) stands(r *history.Record) bool { return !sh.over(r) && len(r.Item.Body) > 0 }
+func (sh *Shelf) live(r *history.Record) bool { return !sh.expired(r) && len(r.Item.Body) > 0 }
 
-// current returns the row that counts at each place that begins so. One that a policy
-// withholds replaces nothing meanwhile.
+// current returns the winning row of each item whose ItemPlace starts with prefix. Rows that a
+// policy withholds are ignored.
 func (sh *Shelf) current(prefix []byte) (out []*history.Record, err error) {
 	for r, err := range sh.hist.Items(prefix) {
 		switch last := len(out) - 1; {
@@ -101,17 +104,17 @@ func (sh *Shelf) List(space, key string) (out []chat.Item, err error) {
 	rows, err := sh.current(sh.hist.ItemPrefix(space, key))
 	slices.SortFunc(rows, compare)
 	for _, r := range rows {
-		if !sh.over(r) && !sh.rows.Hidden(r.To()) && strings.HasPrefix(r.Item.Space+"/", space+"/") {
+		if !sh.expired(r) && !sh.rows.Hidden(r.To()) && strings.HasPrefix(r.Item.Space+"/", space+"/") {
 			out = append(out, sh.View(r))
 		}
 	}
 	return out, err
 }
 
-// View is what a user sees of a row that has its content.
+// View converts a row that has its content to the item that clients see.
 func (sh *Shelf) View(r *history.Record) chat.Item {
 	v := chat.Item{
-		In: r.To(), Everybody: rooms.OfEverybody(sh.rooms, r.To()), Space: r.Item.Space, Key: r.Item.Key, Deleted: !sh.stands(r), Personal: r.Item.Personal,
+		In: r.To(), Everybody: rooms.OfEverybody(sh.rooms, r.To()), Space: r.Item.Space, Key: r.Item.Key, Deleted: !sh.live(r), Personal: r.Item.Personal,
 		Version: r.Version(), Author: sh.people.Person(sh.author(r)), Precedence: r.Prec,
 		Changed: sh.stamps.Wrote(r), Came: sh.stamps.Wrote(r), Expires: sh.Cfg.Clock.Now().Add(r.Left(sh.Elapsed())),
 	}
@@ -141,60 +144,60 @@ func (sh *Shelf) View(r *history.Record) chat.Item {
 	return v
 }
 
-// Show tells the screens of a row, if it is the one that counts.
+// Show notifies the user's clients of r, if it is its item's winning version.
 func (sh *Shelf) Show(kind chat.UpdateKind, r *history.Record) {
 	if r.Gone || sh.hist.Closed() || sh.rows.Hidden(r.To()) || sh.rows.Withheld(r) != "" {
 		return
 	}
 	rows, err := sh.current(sh.hist.ItemPrefix(r.Item.Space, r.Item.Key))
 	if err != nil {
-		return // screens ask again by themselves
+		return // clients catch up when they reload
 	}
 	change := chat.ItemChange{Item: sh.View(r)}
 	for _, o := range rows {
 		switch here := bytes.Equal(o.Item.Place, r.Item.Place); {
 		case here && o.Msg != r.Msg:
 			return
-		case !here && !sh.over(o) && !sh.rows.Hidden(o.To()):
+		case !here && !sh.expired(o) && !sh.rows.Hidden(o.To()):
 			change.Beside = append(change.Beside, sh.View(o))
 		}
 	}
 	sh.Cfg.Notify(sh.User, chat.Update{Kind: kind, Item: &change})
 }
 
-// Take gives a version that has arrived its row. What it replaces goes only when it is
-// durable, so that no crash leaves neither.
+// Take adds a received version to t. The versions that it replaces are erased only once it is
+// durable, so that a crash cannot lose both.
 func (sh *Shelf) Take(t *history.Tx, r *history.Record) {
 	r.Item.Place = sh.hist.ItemPlace(r.To(), sh.author(r), r.Item.Item)
 	if r.Saved() {
-		sh.meet(r)
+		sh.noteSavedVersion(r)
 	}
 	if r.File != nil {
-		sh.inherit(r)
+		sh.inheritVerifiedFile(r)
 	}
 	sh.hist.Put(t, r)
 	t.Add(sh.hist.NameOps(r)...)
 	t.Finally(func(ctx context.Context) { sh.Settle(ctx, r) })
 }
 
-// Settle shreds the versions that do not count beside a new one, and tells the screens.
-// Of those that are withheld the newest stays, for when a policy allows it.
+// Settle erases the losing versions of r's item, and notifies clients if r remains. If the
+// newest version is withheld it is kept too, in case a later policy allows it.
 func (sh *Shelf) Settle(ctx context.Context, r *history.Record) {
 	var all, lost []*history.Record
 	for o, err := range sh.hist.Items(r.Item.Place) {
-		if err == nil { // what cannot be read now loses when it can
+		if err == nil { // an unreadable version loses once it can be read
 			all = append(all, o)
 		}
 	}
 	slices.SortFunc(all, compare)
-	counts := false
+	haveWinner := false
 	for i, o := range slices.Backward(all) {
 		withheld := sh.rows.Withheld(o) != ""
-		if counts || withheld && i < len(all)-1 {
+		if haveWinner || withheld && i < len(all)-1 {
 			lost = append(lost, o)
-			sh.use(o, -1)
+			sh.addUsage(o, -1)
 		}
-		counts = counts || !withheld
+		haveWinner = haveWinner || !withheld
 	}
 	if len(lost) > 0 {
 		if err := sh.rows.Drop(ctx, lost); err != nil && !history.Quiet(err) {
@@ -206,18 +209,22 @@ func (sh *Shelf) Settle(ctx context.Context, r *history.Record) {
 	}
 }
 
-// A Plan says how a draft is to be sent.
+// A Plan describes the version of an item that is about to be sent.
 type Plan struct {
-	Same  *history.Record // it says nothing that this row does not: nothing is sent
+	Same  *history.Record // an existing row with the same content; if set, nothing needs sending
 	TTL   time.Duration
 	only  []identity.UserID // the recipients, if not all
-	after uint64            // the version that it has to pass
+	after uint64            // the version number to exceed
 	item  history.ItemRecord
 }
 
-// Plan looks at what a draft replaces.
+// Plan compares a draft with the item's current versions, checks the quota, and returns the
+// version to send.
 func (sh *Shelf) Plan(d chat.ItemDraft) (p Plan, err error) {
-	p.item.Space, p.item.Key, p.item.Body, p.item.Personal = d.Space, d.Key, d.Body, d.Personal
+	p.item.Space = d.Space
+	p.item.Key = d.Key
+	p.item.Body = d.Body
+	p.item.Personal = d.Personal
 	p.item.Place, p.TTL = sh.hist.ItemPlace(d.To, sh.User, p.item.Item), cmp.Or(d.TTL, sh.Cfg.MaxTTL)
 	rows, err := sh.current(sh.hist.ItemPrefix(d.Space, d.Key))
 	more := usage{min(len(d.Body), 1), len(d.Body)}
@@ -226,14 +233,15 @@ func (sh *Shelf) Plan(d chat.ItemDraft) (p Plan, err error) {
 		if here || !d.Personal {
 			p.after = max(p.after, r.Version())
 		}
-		if !here || sh.over(r) {
+		if !here || sh.expired(r) {
 			continue
 		}
 		left := r.Left(sh.Elapsed())
 		if r.Out && bytes.Equal(r.Item.Body, d.Body) && r.Prec >= d.Precedence && 2*left > min(p.TTL, sh.Cfg.MaxTTL) {
 			p.Same = r
 		}
-		if p.TTL = max(p.TTL, left); r.Out {
+		p.TTL = max(p.TTL, left)
+		if r.Out {
 			more = more.plus(r, -1)
 		}
 	}
@@ -246,7 +254,7 @@ func (sh *Shelf) Plan(d chat.ItemDraft) (p Plan, err error) {
 	return p, err
 }
 
-// Fill makes a new row of this device what was planned.
+// Fill turns the new outgoing row r into the version that p describes.
 func (sh *Shelf) Fill(r *history.Record, p Plan) {
 	if sent := uint64(r.SentMS); p.after >= sent {
 		p.item.Lead = p.after + 1 - sent
@@ -254,10 +262,10 @@ func (sh *Shelf) Fill(r *history.Record, p Plan) {
 	r.Type, r.Item = chat.TypeItem, &p.item
 	if content.IsSavedSpace(p.item.Space) {
 		r.Type, r.Talk.For = chat.TypeSaved, p.only
-		sh.meet(r)
+		sh.noteSavedVersion(r)
 	}
-	sh.use(r, 1)
-	if _, known := sh.given[r.To()]; sh.given != nil && r.Kind == chat.KindRoom && (!known || len(sh.people.Others(r.To())) != len(sh.given[r.To()])) {
-		sh.given[r.To()] = nil
+	sh.addUsage(r, 1)
+	if _, known := sh.membersServed[r.To()]; sh.membersServed != nil && r.Kind == chat.KindRoom && (!known || len(sh.people.Others(r.To())) != len(sh.membersServed[r.To()])) {
+		sh.membersServed[r.To()] = nil
 	}
 }

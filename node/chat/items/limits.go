@@ -10,7 +10,8 @@ import (
 	"outrider/node/chat/internal/chat"
 )
 
-// An account is an author's items, or saved ones: a full drawer keeps nothing off the map.
+// An account identifies a quota. Each author has one for items and one for saved items, so that
+// many saved files do not block map objects.
 type account struct {
 	by    identity.UserID
 	saved bool
@@ -18,7 +19,7 @@ type account struct {
 
 func (sh *Shelf) account(r *history.Record) account { return account{sh.author(r), r.Saved()} }
 
-// usage is what one author has standing.
+// usage is the number and total size of an account's live items.
 type usage struct{ items, bytes int }
 
 func (u usage) plus(r *history.Record, sign int) usage {
@@ -26,7 +27,7 @@ func (u usage) plus(r *history.Record, sign int) usage {
 	return usage{u.items + sign*min(n, 1), u.bytes + sign*n}
 }
 
-// maxSaved takes the place of chat.MaxItems for saved items: an entry that was moved is two.
+// maxSaved replaces chat.MaxItems for saved items. An entry that was moved takes two items.
 const maxSaved = 2 * chat.MaxInDrawer
 
 func (a account) limit() usage {
@@ -36,7 +37,8 @@ func (a account) limit() usage {
 	return usage{chat.MaxItems, chat.MaxItemBytes}
 }
 
-// mayAdd refuses a draft that the user, or one of its readers, has no room for.
+// mayAdd returns an error if a draft exceeds the user's quota, or the lower one of a recipient
+// on release 2.
 func (sh *Shelf) mayAdd(d chat.ItemDraft, more usage) error {
 	by := account{sh.User, content.IsSavedSpace(d.Space)}
 	limit, advice := by.limit(), "delete some"
@@ -55,14 +57,16 @@ func (sh *Shelf) mayAdd(d chat.ItemDraft, more usage) error {
 	}
 }
 
-func (sh *Shelf) use(r *history.Record, sign int) {
-	if sh.usage != nil && sh.stands(r) {
+// addUsage adds r to its account's usage, or subtracts it if sign is -1.
+func (sh *Shelf) addUsage(r *history.Record, sign int) {
+	if sh.usage != nil && sh.live(r) {
 		sh.usage[sh.account(r)] = sh.usage[sh.account(r)].plus(r, sign)
 	}
 }
 
-// fits tells whether an author stays within a limit. Ends are not
-// followed, so it counts anew before it says no, unless it has within patience seconds.
+// fits reports whether an account stays within limit after adding more. Expiry does not reduce
+// the cached usage, so it recounts before it refuses, unless it did so in the last patience
+// seconds.
 func (sh *Shelf) fits(by account, more, limit usage, patience int64) bool {
 	within := func() bool {
 		u := sh.usage[by]
@@ -71,22 +75,23 @@ func (sh *Shelf) fits(by account, more, limit usage, patience int64) bool {
 	if sh.usage == nil || !within() && sh.Elapsed()-sh.counted > patience {
 		sh.usage, sh.counted = map[account]usage{}, sh.Elapsed()
 		for r, err := range sh.hist.Items(nil) {
-			if err == nil { // what cannot be read is not listed either
-				sh.use(r, 1)
+			if err == nil { // unreadable items are not listed either
+				sh.addUsage(r, 1)
 			}
 		}
 	}
 	return within()
 }
 
-// Admit tells whether there is room for a version that has arrived; if not, it waits
-// unopened. Its author may have twice the limits: not all deletions are here yet. A saved
-// one waits too while its author is not known to keep the drawer.
+// Admit reports whether a received version fits its author's quota, and counts it if so.
+// Otherwise its bundle waits. The limits are doubled here, because deletions may still be in
+// transit. A saved item also waits until its author is known to have the right to change saved
+// files.
 func (sh *Shelf) Admit(r *history.Record) bool {
 	limit := sh.account(r).limit()
 	if r.Saved() && !sh.admitSaved(r) || !sh.fits(sh.account(r), usage{}.plus(r, 1), usage{2 * limit.items, 2 * limit.bytes}, 60) {
 		return false
 	}
-	sh.use(r, 1)
+	sh.addUsage(r, 1)
 	return true
 }

@@ -12,8 +12,8 @@ import (
 	"outrider/node/chat/internal/chat"
 )
 
-// Saved returns the saved versions that count, deletions too: of one conversation, or with
-// none of all.
+// Saved returns the winning versions of a conversation's saved items, including deletions. A
+// zero conversation means all.
 func (sh *Shelf) Saved(in identity.Conversation) ([]*history.Record, error) {
 	return sh.SavedAt(Ref{In: in, Space: content.SavedSpace})
 }
@@ -30,44 +30,45 @@ func (sh *Shelf) SavedAt(at Ref) ([]*history.Record, error) {
 	return slices.DeleteFunc(rows, func(r *history.Record) bool { return !r.Saved() || !at.In.IsZero() && r.To() != at.In }), err
 }
 
-// maxWritten bounds the list of Written. Beyond it the shelf is Stirred.
+// maxWritten limits the list that Written returns. Further changes are reported by Stirred.
 const maxWritten = 4096
 
-// Written returns the saved items that have got a version since it was last asked.
+// Written returns the saved items that have a new version since the last call.
 func (sh *Shelf) Written() (list []Ref) {
 	list, sh.written = sh.written, nil
 	return list
 }
 
-// Stirred tells whether more than Written tells may have changed since it was last asked,
-// such as who is to have the saved items.
+// Stirred reports whether, since the last call, something may have changed that Written does
+// not list, such as a room's members. The caller must then examine all saved items.
 func (sh *Shelf) Stirred() (stirred bool) {
-	stirred, sh.calm = !sh.calm, true
+	stirred, sh.noRescanNeeded = !sh.noRescanNeeded, true
 	return stirred
 }
 
-// Shred removes rows here, and tells nobody else.
+// Shred erases rows on this device without sending a deletion.
 func (sh *Shelf) Shred(ctx context.Context, rows []*history.Record) error {
 	for _, r := range rows {
-		sh.use(r, -1)
+		sh.addUsage(r, -1)
 	}
 	return sh.rows.Drop(ctx, rows)
 }
 
-// Repeat plans a message that says a saved version again. It replaces that one and no later
-// one, so what was changed beyond a split stays changed.
+// Repeat plans the resending of a saved version. The copy replaces that version but no later
+// one, so it does not undo a change made on the other side of a partition.
 func (sh *Shelf) Repeat(of *history.Record) Plan {
 	p := Plan{TTL: sh.Cfg.MaxTTL, item: history.ItemRecord{Item: of.Item.Item, Place: of.Item.Place}}
 	p.item.Lead, p.item.Lasting = 0, content.Lasting{Repeats: of.Version(), Age: uint32(min(of.Age(sh.Elapsed())+1, 1<<32-1))}
 	return p
 }
 
-// meet notes who is in a conversation when a saved version comes.
-func (sh *Shelf) meet(r *history.Record) {
+// noteSavedVersion lists a new saved version for Written, and records the conversation's
+// current members in r.Item.Met.
+func (sh *Shelf) noteSavedVersion(r *history.Record) {
 	if len(sh.written) < maxWritten {
 		sh.written = append(sh.written, Ref{r.To(), r.Item.Space, r.Item.Key})
 	} else {
-		sh.calm = false
+		sh.noRescanNeeded = false
 	}
 	for _, u := range sh.people.Others(r.To()) {
 		if r.Kind == chat.KindRoom {
@@ -79,9 +80,9 @@ func (sh *Shelf) meet(r *history.Record) {
 	}
 }
 
-// inherit spares a repetition the check of a file that was checked. If it brings the file in
-// another cipher, the copy that is here stays readable.
-func (sh *Shelf) inherit(r *history.Record) {
+// inheritVerifiedFile marks r's file as verified if another version has the same file. If r
+// brings it in another cipher, the existing copy stays the readable one.
+func (sh *Shelf) inheritVerifiedFile(r *history.Record) {
 	for o, err := range sh.hist.Items(r.Item.Place) {
 		if err != nil || o.File == nil || !o.File.Done || !o.File.SameAs(r.File) {
 			continue
@@ -92,7 +93,9 @@ func (sh *Shelf) inherit(r *history.Record) {
 		case bytes.Equal(o.File.Readable(), r.File.Body):
 			r.File.Done = true
 		case root != r.File.Root && o.Version() == r.Version():
-			r.File.Done, r.File.Whole, r.File.WholeRoot = true, o.File.Readable(), root
+			r.File.Done = true
+			r.File.Whole = o.File.Readable()
+			r.File.WholeRoot = root
 		}
 	}
 }
