@@ -16,7 +16,7 @@ import (
 	"outrider/node/chat/rooms"
 )
 
-// May refuses a drawer that the user may not change.
+// May returns an error if the user may not change a conversation's drawer (its saved files).
 func (d *Drawers) May(in identity.Conversation) error {
 	if err := d.rows.May(in); err != nil {
 		return err
@@ -34,8 +34,8 @@ func (d *Drawers) toChange(in identity.Conversation) (state, error) {
 	return d.state(in)
 }
 
-// write makes a new version of an item; with no body it deletes it.
-func (d *Drawers) write(ctx context.Context, in identity.Conversation, space, key string, b *body, file *history.FileRecord) error {
+// write sends a new version of an item. A nil body deletes the item.
+func (d *Drawers) write(ctx context.Context, in identity.Conversation, space, key string, b *itemBody, file *history.FileRecord) error {
 	var raw bytes.Buffer
 	if b != nil {
 		enc := json.NewEncoder(&raw)
@@ -54,14 +54,14 @@ func (d *Drawers) write(ctx context.Context, in identity.Conversation, space, ke
 	return d.rows.Send(ctx, in, p, file)
 }
 
-func (d *Drawers) entryToChange(in identity.Conversation, id string) (chat.Entry, held, error) {
+func (d *Drawers) entryToChange(in identity.Conversation, id string) (chat.Entry, drawerRows, error) {
 	if err := d.May(in); err != nil {
 		return chat.Entry{}, nil, err
 	}
 	return d.entry(in, id)
 }
 
-// MayAdd refuses a new entry before its bytes are read.
+// MayAdd checks whether an entry can be added, so that a file can be refused before it is read.
 func (d *Drawers) MayAdd(in identity.Conversation, folder string) error {
 	if err := d.May(in); err != nil {
 		return err
@@ -70,7 +70,7 @@ func (d *Drawers) MayAdd(in identity.Conversation, folder string) error {
 	return cmp.Or(err, d.hasRoom(in))
 }
 
-func (d *Drawers) add(ctx context.Context, in identity.Conversation, id string, b body, file *history.FileRecord) (chat.Entry, error) {
+func (d *Drawers) add(ctx context.Context, in identity.Conversation, id string, b itemBody, file *history.FileRecord) (chat.Entry, error) {
 	e, h, err := d.entryToChange(in, id)
 	if !errors.Is(err, errNoEntry) {
 		return e, err
@@ -79,10 +79,11 @@ func (d *Drawers) add(ctx context.Context, in identity.Conversation, id string, 
 	if err = cmp.Or(err, d.hasRoom(in)); err != nil {
 		return e, err
 	}
-	if _, moved := h.body(places, id); moved { // it was in the drawer before
+	if _, moved := h.body(places, id); moved { // left over from an earlier entry with this ID
 		err = d.write(ctx, in, places, id, nil, nil)
 	}
-	if b.By, b.Name = d.User, content.SafeName(b.Name); err == nil {
+	b.By, b.Name = d.User, content.SafeName(b.Name)
+	if err == nil {
 		err = d.write(ctx, in, entries, id, &b, file)
 	}
 	if err == nil {
@@ -91,10 +92,10 @@ func (d *Drawers) add(ctx context.Context, in identity.Conversation, id string, 
 	return e, err
 }
 
-// Save keeps a message that the user can read. Its file stays the blob that it is, so
-// nobody who has it gets it again.
+// Save adds a readable message to its conversation's drawer. A file keeps its blob, so members
+// who have it do not receive it again.
 func (d *Drawers) Save(ctx context.Context, of *history.Record, folder, name string) (chat.Entry, error) {
-	b := body{Folder: folder, Name: cmp.Or(name, nameOfText(of.Words())), Text: of.Words()}
+	b := itemBody{Folder: folder, Name: cmp.Or(name, nameOfText(of.Words())), Text: of.Words()}
 	var file *history.FileRecord
 	switch {
 	case of.File != nil:
@@ -109,14 +110,15 @@ func (d *Drawers) Save(ctx context.Context, of *history.Record, folder, name str
 	return d.add(ctx, of.To(), idOf(new(of.Name()).Bytes()), b, file)
 }
 
-// Put keeps a file that is sealed and in the store. The same once makes no second entry.
+// Put adds a file that is already encrypted and stored. A repeat with the same idempotency key
+// creates no second entry.
 func (d *Drawers) Put(ctx context.Context, f chat.FileDraft, folder string, file *history.FileRecord) (chat.Entry, error) {
-	what := file.Root[:]
+	idSource := file.Root[:]
 	if f.Once != "" {
 		once := d.hist.Name('d', []byte(f.Once), []byte(folder+"/"+f.Name))
-		what = once[:]
+		idSource = once[:]
 	}
-	return d.add(ctx, f.To, idOf(what), body{Folder: folder, Name: f.Name}, file)
+	return d.add(ctx, f.To, idOf(idSource), itemBody{Folder: folder, Name: f.Name}, file)
 }
 
 // Move is chat.Drawers.Move.
@@ -126,7 +128,7 @@ func (d *Drawers) Move(ctx context.Context, in identity.Conversation, id, folder
 		folder, err = checkFolder(folder)
 	}
 	if err == nil {
-		err = d.write(ctx, in, places, id, &body{Folder: folder, Name: content.SafeName(cmp.Or(name, e.Name))}, nil)
+		err = d.write(ctx, in, places, id, &itemBody{Folder: folder, Name: content.SafeName(cmp.Or(name, e.Name))}, nil)
 	}
 	if err == nil {
 		e, _, err = d.Entry(in, id)
@@ -146,8 +148,8 @@ func (d *Drawers) Remove(ctx context.Context, in identity.Conversation, id strin
 	return err
 }
 
-// MoveFolder is chat.Drawers.MoveFolder. After a crash in the middle both folders are there,
-// and the same call finishes it.
+// MoveFolder implements chat.Drawers.MoveFolder. After a crash part-way both folders exist, and
+// repeating the call completes the move.
 func (d *Drawers) MoveFolder(ctx context.Context, in identity.Conversation, from, to string) error {
 	s, err := d.toChange(in)
 	if err == nil {
@@ -166,7 +168,7 @@ func (d *Drawers) MoveFolder(ctx context.Context, in identity.Conversation, from
 		if err := d.hasRoom(in); err != nil {
 			return err
 		}
-		return d.write(ctx, in, folders, to, &body{}, nil)
+		return d.write(ctx, in, folders, to, &itemBody{}, nil)
 	case !slices.Contains(s.Folders, from):
 		return &chat.Plain{Text: "no such folder in the saved files", Is: chat.ErrNotFound}
 	case within(to, from):
@@ -185,7 +187,7 @@ func (d *Drawers) moveAll(ctx context.Context, s state, moved []chat.Entry, from
 		}
 	}
 	for _, e := range moved {
-		if err := d.write(ctx, s.In, places, e.ID, &body{Folder: to + e.Folder[len(from):], Name: e.Name}, nil); err != nil {
+		if err := d.write(ctx, s.In, places, e.ID, &itemBody{Folder: to + e.Folder[len(from):], Name: e.Name}, nil); err != nil {
 			return err
 		}
 	}
@@ -194,7 +196,7 @@ func (d *Drawers) moveAll(ctx context.Context, s state, moved []chat.Entry, from
 			continue
 		}
 		if to != "" {
-			if err := d.write(ctx, s.In, folders, to+p[len(from):], &body{}, nil); err != nil {
+			if err := d.write(ctx, s.In, folders, to+p[len(from):], &itemBody{}, nil); err != nil {
 				return err
 			}
 		}
@@ -213,5 +215,5 @@ func (d *Drawers) Keep(ctx context.Context, in identity.Conversation, days int) 
 	if err := d.May(in); err != nil {
 		return err
 	}
-	return d.write(ctx, in, rules, ruleKeep, &body{Days: days}, nil)
+	return d.write(ctx, in, rules, ruleKeep, &itemBody{Days: days}, nil)
 }

@@ -1,5 +1,6 @@
-// Package drawer implements a conversation's saved files: files and texts in folders. They
-// are stored as saved items, which converge to the same version on every device.
+// Package drawer implements a conversation's saved files, called its drawer: files and texts in
+// folders. They are stored as saved items (see package items), which converge to the same
+// version on every device. Start with [Drawers].
 //
 // An entry's content and its path are two items. So a move sends no file again, and never
 // undoes a removal. A folder is a path that entries name: no partition can create a cycle
@@ -29,7 +30,7 @@ import (
 	"outrider/node/chat/search"
 )
 
-// The spaces, each with what its keys are.
+// The item spaces (namespaces) of a drawer. Each comment says what the space's keys are.
 const (
 	entries = content.SavedSpace + "/entry"  // ids
 	places  = content.SavedSpace + "/place"  // the ids of entries that were moved
@@ -41,34 +42,34 @@ const (
 
 const day = int64(24 * time.Hour / time.Second)
 
-// A body is that of an item of any space.
-type body struct {
+// An itemBody is the JSON body of an item in any of the spaces.
+type itemBody struct {
 	Folder string          `json:"folder,omitempty"`
 	Name   string          `json:"name,omitempty"`
 	Text   string          `json:"text,omitempty"`
-	By     identity.UserID `json:"by,omitzero"`
-	Days   int             `json:"days,omitempty"`
+	By     identity.UserID `json:"by,omitzero"`    // who saved the entry
+	Days   int             `json:"days,omitempty"` // for ruleKeep: how long entries are kept
 }
 
-// read reads a body; false for a deletion and for what cannot be shown.
-func read(raw []byte) (b body, ok bool) {
+// parseBody decodes and sanitises a body. It returns false for a deletion or an invalid body.
+func parseBody(raw []byte) (b itemBody, ok bool) {
 	if json.Unmarshal(raw, &b) != nil || b.Days < 0 || b.Days > chat.MaxKeepDays {
-		return body{}, false
+		return itemBody{}, false
 	}
 	b.Folder, b.Name = safeFolder(b.Folder), content.SafeName(b.Name)
 	return b, true
 }
 
-// Rows is what only package delivery knows of a row, or can do with it.
+// Rows holds callbacks into package delivery, which imports this package.
 type Rows struct {
 	Hidden func(identity.Conversation) bool
 	File   func(*history.Record) chat.File
-	// May refuses a conversation that the user cannot send a saved item to.
+	// May returns an error if the user cannot send a saved item to a conversation.
 	May  func(identity.Conversation) error
 	Send func(context.Context, identity.Conversation, items.Plan, *history.FileRecord) error
 }
 
-// Drawers are those of one user. The session's lock guards them.
+// Drawers manages the saved files of all of one user's conversations. The session's lock guards it.
 type Drawers struct {
 	history.Owner
 	hist   *history.History
@@ -80,7 +81,7 @@ type Drawers struct {
 
 	indexes map[identity.Conversation]*index
 
-	due       int64 // when Tend looks again, s of Clock.Elapsed
+	due       int64 // when Tend next examines all items, in seconds of Clock.Elapsed
 	lacksFile bool  // see FileArrived
 }
 
@@ -93,25 +94,25 @@ func New(own history.Owner, below epochs.Parts, rs *rooms.Rooms, shelf *items.Sh
 	return d
 }
 
-// A held drawer is its rows by space and key.
-type held map[string]map[string]*history.Record
+// drawerRows holds a drawer's winning rows, by space and key.
+type drawerRows map[string]map[string]*history.Record
 
-// load reads one drawer, or with no conversation all.
-func (d *Drawers) load(in identity.Conversation) (map[identity.Conversation]held, error) {
+// load reads one drawer, or all if in is zero.
+func (d *Drawers) load(in identity.Conversation) (map[identity.Conversation]drawerRows, error) {
 	rows, err := d.shelf.Saved(in)
-	all := map[identity.Conversation]held{}
+	all := map[identity.Conversation]drawerRows{}
 	for _, r := range rows {
 		if all[r.To()] == nil {
-			all[r.To()] = held{}
+			all[r.To()] = drawerRows{}
 		}
 		all[r.To()].add(r)
 	}
 	return all, err
 }
 
-// loadItem adds to h what decides how one item is shown: its row, the other row of an entry,
-// and the drawer's rule.
-func (d *Drawers) loadItem(h held, at items.Ref) error {
+// loadItem adds to h the rows needed to show one item: its own, for an entry both content and
+// path, and the drawer's retention rule.
+func (d *Drawers) loadItem(h drawerRows, at items.Ref) error {
 	want := map[string]string{rules: ruleKeep, at.Space: at.Key}
 	if at.Space == entries || at.Space == places {
 		want[entries], want[places] = at.Key, at.Key
@@ -128,15 +129,16 @@ func (d *Drawers) loadItem(h held, at items.Ref) error {
 	return nil
 }
 
-func (h held) add(r *history.Record) {
+func (h drawerRows) add(r *history.Record) {
 	if h[r.Item.Space] == nil {
 		h[r.Item.Space] = map[string]*history.Record{}
 	}
 	h[r.Item.Space][r.Item.Key] = r
 }
 
-// shown returns an entry's body with its present path; false if it is not listed.
-func (d *Drawers) shown(h held, id string, own, policy int) (body, bool) {
+// shown returns an entry's body with its current path. It returns false if the entry is deleted
+// or expired. own and policy are as retentionDays returns them.
+func (d *Drawers) shown(h drawerRows, id string, own, policy int) (itemBody, bool) {
 	b, ok := h.body(entries, id)
 	if !ok || !isID(id) {
 		return b, false
@@ -144,39 +146,41 @@ func (d *Drawers) shown(h held, id string, own, policy int) (body, bool) {
 	if moved, ok := h.body(places, id); ok {
 		b.Folder, b.Name = moved.Folder, moved.Name
 	}
-	left, ends := d.left(h[entries][id], own, policy)
+	left, ends := d.secondsLeft(h[entries][id], own, policy)
 	return b, !ends || left > 0
 }
 
-// made tells whether a folder was made by itself, and so stays without entries.
-func (h held) made(folder string) bool {
+// createdExplicitly reports whether a folder has its own item, and so exists even when empty.
+func (h drawerRows) createdExplicitly(folder string) bool {
 	_, ok := h.body(folders, folder)
 	return ok && folder == safeFolder(folder)
 }
 
-func (h held) body(space, key string) (body, bool) {
+func (h drawerRows) body(space, key string) (itemBody, bool) {
 	if r := h[space][key]; r != nil {
-		return read(r.Item.Body)
+		return parseBody(r.Item.Body)
 	}
-	return body{}, false
+	return itemBody{}, false
 }
 
-// days returns the drawer's rule and the policy's.
-func (d *Drawers) days(h held) (own, policy int) {
+// retentionDays returns how long entries are kept by the drawer's own rule and by policy. Zero
+// means no limit.
+func (d *Drawers) retentionDays(h drawerRows) (own, policy int) {
 	rule, _ := h.body(rules, ruleKeep)
 	return rule.Days, d.Cfg.Policies.Policy(d.User).KeepDays
 }
 
-// left returns how many seconds an entry stays by the shorter rule; false if there is none.
-func (d *Drawers) left(r *history.Record, own, policy int) (int64, bool) {
+// secondsLeft returns an entry's remaining time under the shorter rule. It returns false if
+// neither sets a limit.
+func (d *Drawers) secondsLeft(r *history.Record, own, policy int) (int64, bool) {
 	days := min(cmp.Or(own, policy), cmp.Or(policy, own))
 	return int64(days)*day - r.Age(d.Elapsed()), days > 0
 }
 
-// A state is a drawer with the rows that it was made of.
+// A state is a drawer as clients see it, with the rows that it was built from.
 type state struct {
 	chat.Drawer
-	held
+	drawerRows
 }
 
 func (d *Drawers) state(in identity.Conversation) (state, error) {
@@ -194,9 +198,11 @@ func (d *Drawers) List(in identity.Conversation) (chat.Drawer, error) {
 	return s.Drawer, err
 }
 
-func (d *Drawers) view(in identity.Conversation, h held) chat.Drawer {
-	v, now, with := chat.Drawer{In: in}, d.Cfg.Clock.Now(), d.people.Partner(in)
-	v.KeepDays, v.PolicyDays = d.days(h)
+func (d *Drawers) view(in identity.Conversation, h drawerRows) chat.Drawer {
+	v := chat.Drawer{In: in}
+	now := d.Cfg.Clock.Now()
+	with := d.people.Partner(in)
+	v.KeepDays, v.PolicyDays = d.retentionDays(h)
 	paths := map[string]bool{}
 	add := func(p string) {
 		for ; p != "" && p != "."; p = path.Dir(p) {
@@ -204,11 +210,12 @@ func (d *Drawers) view(in identity.Conversation, h held) chat.Drawer {
 		}
 	}
 	for p := range h[folders] {
-		if h.made(p) {
+		if h.createdExplicitly(p) {
 			add(p)
 		}
 	}
-	// The oldest first, by what is the same on all devices: it keeps a name that two have.
+	// Sort oldest first, in an order that all devices share. Of two entries with one name, the
+	// older keeps it.
 	for _, r := range slices.SortedFunc(maps.Values(h[entries]), func(a, b *history.Record) int {
 		return cmp.Or(cmp.Compare(a.Version(), b.Version()), cmp.Compare(a.Item.Key, b.Item.Key))
 	}) {
@@ -223,7 +230,7 @@ func (d *Drawers) view(in identity.Conversation, h held) chat.Drawer {
 			ID: r.Item.Key, In: in, With: with, Folder: b.Folder, Name: b.Name, Text: b.Text, By: d.people.Person(b.By),
 			Saved: now.Add(-time.Duration(r.Age(d.Elapsed())) * time.Second),
 		}
-		if left, ends := d.left(r, v.KeepDays, v.PolicyDays); ends {
+		if left, ends := d.secondsLeft(r, v.KeepDays, v.PolicyDays); ends {
 			e.Ends = now.Add(time.Duration(left) * time.Second)
 		}
 		if r.File != nil {
@@ -233,7 +240,7 @@ func (d *Drawers) view(in identity.Conversation, h held) chat.Drawer {
 		v.Entries = append(v.Entries, e)
 	}
 	v.Folders = slices.Sorted(maps.Keys(paths))
-	tellApart(v.Entries, paths)
+	numberDuplicates(v.Entries, paths)
 	slices.SortFunc(v.Entries, byPath)
 	return v
 }
@@ -249,8 +256,9 @@ func byPath(a, b chat.Entry) int {
 	return cmp.Or(a.In.Compare(b.In), cmp.Compare(a.Folder, b.Folder), cmp.Compare(strings.ToLower(a.Name), strings.ToLower(b.Name)), cmp.Compare(a.Name, b.Name))
 }
 
-// tellApart numbers the entries whose path an earlier one has, or a folder.
-func tellApart(list []chat.Entry, taken map[string]bool) {
+// numberDuplicates adds a number to the name of each entry whose path is taken by a folder or
+// an earlier entry.
+func numberDuplicates(list []chat.Entry, taken map[string]bool) {
 	var later []*chat.Entry
 	for i, e := range list {
 		if p := path.Join(e.Folder, e.Name); taken[p] {
@@ -294,12 +302,12 @@ func (d *Drawers) Search(words string) (found []chat.Entry, err error) {
 var errNoEntry = &chat.Plain{Text: "no such entry in the saved files", Is: chat.ErrNotFound}
 
 // entry reads one entry, without the others. With errNoEntry its rows are returned too.
-func (d *Drawers) entry(in identity.Conversation, id string) (e chat.Entry, h held, err error) {
+func (d *Drawers) entry(in identity.Conversation, id string) (e chat.Entry, h drawerRows, err error) {
 	ix, err := d.index(in)
 	if err != nil || !isID(id) {
 		return e, nil, cmp.Or[error](err, errNoEntry)
 	}
-	h = held{}
+	h = drawerRows{}
 	if err := d.loadItem(h, items.Ref{In: in, Space: entries, Key: id}); err != nil {
 		return e, nil, err
 	}

@@ -12,7 +12,7 @@ import (
 func FuzzBody(f *testing.F) {
 	f.Add([]byte(`{"folder":"../../etc//a\u0000","name":"../passwd","days":3}`))
 	f.Fuzz(func(t *testing.T, raw []byte) {
-		b, ok := read(raw)
+		b, ok := parseBody(raw)
 		if ok && (b.Folder != "" && !fs.ValidPath(b.Folder) || !fs.ValidPath(b.Name) || strings.Contains(b.Name, "/") || len(b.Folder) > chat.MaxDrawerPath) {
 			t.Fatalf("%q in %q", b.Name, b.Folder)
 		}
@@ -21,7 +21,7 @@ func FuzzBody(f *testing.F) {
 
 func TestNoTwoEntriesHaveOnePath(t *testing.T) {
 	list := []chat.Entry{{Name: "a.pdf"}, {Name: "a.pdf"}, {Name: "a (2).pdf"}, {Name: "a.pdf", Folder: "maps"}, {Name: "maps"}}
-	tellApart(list, map[string]bool{"maps": true})
+	numberDuplicates(list, map[string]bool{"maps": true})
 	var got []string
 	for _, e := range list {
 		got = append(got, e.Name)

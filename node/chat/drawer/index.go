@@ -59,7 +59,7 @@ func (d *Drawers) index(in identity.Conversation) (*index, error) {
 		return d.reindex(in, all[in]), nil
 	}
 	for at := range ix.stale {
-		h := held{}
+		h := drawerRows{}
 		if err := d.loadItem(h, at); err != nil {
 			return nil, err
 		}
@@ -71,17 +71,18 @@ func (d *Drawers) index(in identity.Conversation) (*index, error) {
 }
 
 // reindex builds the index of a drawer from all its rows. That of an empty one is not kept.
-func (d *Drawers) reindex(in identity.Conversation, h held) *index {
+func (d *Drawers) reindex(in identity.Conversation, h drawerRows) *index {
 	ix := &index{map[string]listed{}, map[string][]listed{}, map[string]bool{}, map[string]int{}, map[items.Ref]bool{}}
 	d.enter(ix, h)
-	if d.indexes[in] = ix; len(h) == 0 {
+	d.indexes[in] = ix
+	if len(h) == 0 {
 		delete(d.indexes, in)
 	}
 	return ix
 }
 
-func (d *Drawers) enter(ix *index, h held) {
-	own, policy := d.days(h)
+func (d *Drawers) enter(ix *index, h drawerRows) {
+	own, policy := d.retentionDays(h)
 	for id, r := range h[entries] {
 		if b, ok := d.shown(h, id, own, policy); ok {
 			e := listed{id, path.Join(b.Folder, b.Name), r.Version()}
@@ -91,7 +92,7 @@ func (d *Drawers) enter(ix *index, h held) {
 		}
 	}
 	for p := range h[folders] {
-		if h.made(p) {
+		if h.createdExplicitly(p) {
 			ix.made[p] = true
 			ix.count(p, 1)
 		}
@@ -105,7 +106,8 @@ func (ix *index) remove(at items.Ref) {
 	}
 	if e, ok := ix.entries[at.Key]; ok && (at.Space == entries || at.Space == places) {
 		delete(ix.entries, e.id)
-		if ix.byPath[e.path] = slices.DeleteFunc(ix.byPath[e.path], func(o listed) bool { return o == e }); len(ix.byPath[e.path]) == 0 {
+		ix.byPath[e.path] = slices.DeleteFunc(ix.byPath[e.path], func(o listed) bool { return o == e })
+		if len(ix.byPath[e.path]) == 0 {
 			delete(ix.byPath, e.path)
 		}
 		ix.count(path.Dir(e.path), -1)
@@ -114,7 +116,8 @@ func (ix *index) remove(at items.Ref) {
 
 func (ix *index) count(folder string, by int) {
 	for p := folder; p != "" && p != "."; p = path.Dir(p) {
-		if ix.folders[p] += by; ix.folders[p] == 0 {
+		ix.folders[p] += by
+		if ix.folders[p] == 0 {
 			delete(ix.folders, p)
 		}
 	}

@@ -12,15 +12,17 @@ import (
 
 const idBytes = 8
 
-// idOf makes an entry's id of what it is: two who save one message make one entry.
-func idOf(what []byte) string {
-	sum := sha256.Sum256(what)
+// idOf derives an entry's ID from its source, so that two users who save the same message
+// create one entry.
+func idOf(source []byte) string {
+	sum := sha256.Sum256(source)
 	return hex.EncodeToString(sum[:idBytes])
 }
 
 func isID(s string) bool { return len(s) == 2*idBytes && strings.Trim(s, "0123456789abcdef") == "" }
 
-// safeFolder makes a path harmless as content.SafeName does a name, and cuts what is too deep.
+// safeFolder sanitises each element of a path with content.SafeName, and drops the elements
+// that would make it too long.
 func safeFolder(p string) (safe string) {
 	for name := range strings.FieldsFuncSeq(p, func(r rune) bool { return r == '/' }) {
 		longer := strings.TrimPrefix(safe+"/"+content.SafeName(name), "/")
@@ -32,9 +34,11 @@ func safeFolder(p string) (safe string) {
 	return safe
 }
 
-// checkFolder refuses a path that would be shown otherwise than it was typed.
+// checkFolder trims the slashes around a path, and returns an error if safeFolder would change
+// the rest.
 func checkFolder(p string) (string, error) {
-	if p = strings.Trim(p, "/"); p != safeFolder(p) {
+	p = strings.Trim(p, "/")
+	if p != safeFolder(p) {
 		return "", &chat.Plain{
 			Text: fmt.Sprintf("a folder's path has at most %d bytes, and its names are fit for any disk: no dot in front, none of \\ : * ? \" < > |", chat.MaxDrawerPath),
 			Is:   chat.ErrInvalid,
@@ -43,10 +47,10 @@ func checkFolder(p string) (string, error) {
 	return p, nil
 }
 
-// within tells whether a path is a folder or below it.
+// within reports whether p is folder or lies below it.
 func within(p, folder string) bool { return strings.HasPrefix(p+"/", folder+"/") }
 
-// nameOfText is the first words of a text, as the name of a file.
+// nameOfText makes a file name from the first words of a text.
 func nameOfText(text string) string {
 	const most = 40
 	words := []rune(strings.Join(strings.Fields(strings.NewReplacer("/", " ", `\`, " ").Replace(text)), " "))

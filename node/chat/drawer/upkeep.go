@@ -12,15 +12,16 @@ import (
 )
 
 const (
-	// A removal is remembered for so many seconds. Who was away for longer may bring an entry back.
+	// removalStays is how long a removal is remembered, in seconds. A member who is offline for
+	// longer may bring the entry back.
 	removalStays = 365 * day
-	maxRepeated  = 100  // by one call, which has the session's lock
-	lookEvery    = 3600 // s
-	retryAfter   = 60   // s
+	maxRepeated  = 100  // items resent per call of Tend, which holds the session's lock
+	lookEvery    = 3600 // seconds between examinations of all items
+	retryAfter   = 60   // seconds
 )
 
-// Tend shreds what has had its time, and sends again what somebody lacks. It returns at once
-// if there is nothing to do.
+// Tend erases expired saved items, and resends those that a member lacks. It returns at once if
+// there is nothing to do.
 func (d *Drawers) Tend(ctx context.Context) {
 	all, err := d.toTend()
 	budget := maxRepeated
@@ -33,16 +34,16 @@ func (d *Drawers) Tend(ctx context.Context) {
 		d.Cfg.Log.Warn("chat: maintenance of saved files is delayed", "err", err)
 	}
 	if err != nil {
-		d.shelf.Written() // by the attempt itself
+		d.shelf.Written() // discard the changes made by the failed attempt itself
 		d.due = d.Elapsed() + retryAfter
 	} else if budget == 0 {
 		d.due = 0
 	}
 }
 
-// toTend reads the items that were written, or all when their time has come or something has
-// changed for all of them.
-func (d *Drawers) toTend() (map[identity.Conversation]held, error) {
+// toTend reads the items that Tend must examine: those recently written, or all if a full pass
+// is due or a change affects all of them.
+func (d *Drawers) toTend() (map[identity.Conversation]drawerRows, error) {
 	written := d.shelf.Written()
 	if d.shelf.Stirred() || d.Elapsed() >= d.due || slices.ContainsFunc(written, func(at items.Ref) bool { return at.Space == rules }) {
 		d.due, d.lacksFile = d.Elapsed()+lookEvery, false
@@ -52,10 +53,10 @@ func (d *Drawers) toTend() (map[identity.Conversation]held, error) {
 		}
 		return all, err
 	}
-	some := map[identity.Conversation]held{}
+	some := map[identity.Conversation]drawerRows{}
 	for _, at := range written {
 		if some[at.In] == nil {
-			some[at.In] = held{}
+			some[at.In] = drawerRows{}
 		}
 		if err := d.loadItem(some[at.In], at); err != nil {
 			return nil, err
@@ -64,26 +65,28 @@ func (d *Drawers) toTend() (map[identity.Conversation]held, error) {
 	return some, nil
 }
 
-// canSend tells whether a row's file is here as it travels, which may differ from the readable copy.
+// canSend reports whether the blob in which a row's file is sent is complete here. That blob
+// may differ from the readable copy.
 func (d *Drawers) canSend(r *history.Record) bool {
 	have, total, err := d.Cfg.Blobs.Progress(r.File.Root)
 	return err == nil && have >= total && d.rows.File(r).Complete
 }
 
-// FileArrived has Tend look again if it could not send something for want of its content.
+// FileArrived schedules another Tend if the last could not resend an entry because its file was
+// incomplete.
 func (d *Drawers) FileArrived() {
 	if d.lacksFile {
 		d.due = 0
 	}
 }
 
-func (d *Drawers) tend(ctx context.Context, in identity.Conversation, h held, budget *int) error {
+func (d *Drawers) tend(ctx context.Context, in identity.Conversation, h drawerRows, budget *int) error {
 	var over, stay []*history.Record
-	own, policy := d.days(h)
+	own, policy := d.retentionDays(h)
 	outside := in.Kind == chat.KindRoom && !d.rooms.Inside(in)
 	for _, space := range h {
 		for _, r := range space {
-			if d.isOver(h, r, own, policy) || outside && d.rests(r) {
+			if d.isOver(h, r, own, policy) || outside && d.transitOver(r) {
 				over = append(over, r)
 			} else {
 				stay = append(stay, r)
@@ -122,18 +125,20 @@ func (d *Drawers) tend(ctx context.Context, in identity.Conversation, h held, bu
 	return nil
 }
 
-// rests tells whether the message of a row travels no more.
-func (d *Drawers) rests(r *history.Record) bool { return d.Elapsed() >= r.Ends }
+// transitOver reports whether the lifetime of the message that carried r is over.
+func (d *Drawers) transitOver(r *history.Record) bool { return d.Elapsed() >= r.Ends }
 
-func (d *Drawers) isOver(h held, r *history.Record, own, policy int) bool {
+// isOver reports whether r is due to be erased. For an entry that expires later, it moves d.due
+// forward to that time.
+func (d *Drawers) isOver(h drawerRows, r *history.Record, own, policy int) bool {
 	switch {
 	case len(r.Item.Body) == 0:
-		return d.rests(r) && r.Age(d.Elapsed()) > removalStays
+		return d.transitOver(r) && r.Age(d.Elapsed()) > removalStays
 	case r.Item.Space == places:
 		_, stands := h.body(entries, r.Item.Key)
-		return !stands && d.rests(r) // until then its entry may be on its way
+		return !stands && d.transitOver(r) // until then its entry may still arrive
 	case r.Item.Space == entries:
-		left, ends := d.left(r, own, policy)
+		left, ends := d.secondsLeft(r, own, policy)
 		if ends && left > 0 {
 			d.due = min(d.due, d.Elapsed()+left)
 		}
@@ -142,11 +147,11 @@ func (d *Drawers) isOver(h held, r *history.Record, own, policy int) bool {
 	return false
 }
 
-// isOwed tells whether it is for this device to send a version again: its own for who never
-// got it or came later, and anybody's for who was added by this user.
+// isOwed reports whether this device must resend a version. It resends its own versions to
+// members who never got them or joined later, and any version to members whom this user added.
 func (d *Drawers) isOwed(r *history.Record, others []identity.UserID, added map[identity.UserID]bool) bool {
 	own := r.Out && !r.Synced
-	if own && d.rests(r) && !r.Alone && !r.AllGot() && len(others) > 0 {
+	if own && d.transitOver(r) && !r.Alone && !r.AllGot() && len(others) > 0 {
 		return true
 	}
 	if r.Kind != chat.KindRoom || !own && len(added) == 0 {
