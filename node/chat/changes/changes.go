@@ -1,7 +1,9 @@
-// Package changes implements delta transfer: of a file that was sent to the same
-// conversation before, only the differences travel. The sender also keeps the full file,
-// and sends it to all recipients if one cannot apply the delta. A recipient rebuilds the
-// full file and stores it as its own blob, so no version depends on an earlier one.
+// Package changes implements delta transfer: of a file that was sent to the same conversation
+// before, only the differences ("changes") travel. The sender also keeps the whole file, and
+// sends it to all recipients if one cannot apply the delta. A recipient rebuilds the whole file
+// and stores it as its own blob, so no version depends on an earlier one.
+//
+// Sending starts at [Changes.Prepare], and receiving at [Changes.Build].
 // mesh/envelope/FOLDERS.md has the format.
 package changes
 
@@ -16,28 +18,29 @@ import (
 	"outrider/node/chat/internal/chat"
 )
 
-// Around is what the rest of a session does for changes.
+// Around holds callbacks into package delivery, which imports this package.
 type Around struct {
-	// Write seals a file into the store. It needs no lock.
+	// Write encrypts a file into the blob store. It needs no lock.
 	Write func(ctx context.Context, d chat.FileDraft, r io.Reader) (body []byte, root blob.Root, err error)
-	// Pin and Unpin keep the leaves of a row's Root, and let them go.
+	// Pin protects the blob of a row's File.Root from deletion, and Unpin releases it.
 	Pin, Unpin func(t *history.Tx, r *history.Record)
-	// Check looks whether a file is complete, and Checked notes that it is.
+	// Check starts verifying a message's file, and Checked records the result.
 	Check   func(id chat.MessageID)
 	Checked func(ctx context.Context, id chat.MessageID, fault error)
 	// Withheld names the group whose policy keeps a row from its user.
 	Withheld func(r *history.Record) string
-	// Reseal sends a message anew.
+	// Reseal re-encrypts a message and sends it.
 	Reseal func(ctx context.Context, r *history.Record) error
-	// Advance goes on with a message that has waited.
+	// Advance continues sending a message that was waiting.
 	Advance func(ctx context.Context, r *history.Record) error
-	// Run does work beside the session; false if it cannot now.
+	// Run runs do in the background, without the lock. It returns false if it cannot now.
 	Run func(do func(ctx context.Context)) bool
-	// Locked is how such work returns: see Changes.Locked.
+	// Locked lets background work take the session's lock; see Changes.Locked.
 	Locked func(do func())
 }
 
-// Changes are one user's. Methods need the session's lock unless they say otherwise.
+// Changes computes and applies the file deltas of one user. Its methods need the session's lock
+// unless they say otherwise.
 type Changes struct {
 	history.Owner
 	hist   *history.History
@@ -47,14 +50,14 @@ type Changes struct {
 	arch   *epochs.Archive
 	around Around
 
-	building   map[chat.MessageID]bool
+	building   map[chat.MessageID]bool // messages whose delta is being applied
 	converting map[chat.MessageID]bool // see FitSuite
 	converter  chan struct{}           // held by the conversion that runs
-	// Locked does something under the session's lock, unless the user is locked.
+	// Locked runs do under the session's lock, unless the user has been locked.
 	Locked func(do func())
 }
 
-// New makes the changes of a session.
+// New returns the Changes of a session.
 func New(own history.Owner, below epochs.Parts, around Around) *Changes {
 	return &Changes{
 		Owner: own, hist: below.Hist, recs: below.Recs, epochs: below.Epochs, people: below.People, arch: below.Arch,
@@ -63,9 +66,10 @@ func New(own history.Owner, below epochs.Parts, around Around) *Changes {
 	}
 }
 
-// earlier returns the version that changes of r refer to, if they may: a file that the same
-// device sent to the same conversation, and that the user could open now.
-func (c *Changes) earlier(r *history.Record, sent uint64) (*history.Record, content.File) {
+// baseVersion returns the message, sent at the given time, on which r's delta is based. It
+// returns nil unless that is a file from the same device to the same conversation, which the
+// user could open now.
+func (c *Changes) baseVersion(r *history.Record, sent uint64) (*history.Record, content.File) {
 	b, err := c.hist.Known(r.From, sent)
 	if err != nil || b == nil || b.To() != r.To() || !c.usable(b) {
 		return nil, content.File{}
@@ -81,13 +85,14 @@ func (c *Changes) usable(b *history.Record) bool {
 	return b.Type == chat.TypeFile && b.File != nil && b.File.Done && b.Burn == 0 && c.Elapsed() < b.Over() && c.around.Withheld(b) == ""
 }
 
-// View adds to the description of a row's file what its changes mean.
+// View adjusts v, the description of r's file, if the file is sent as a delta.
 func View(v chat.File, r *history.Record) chat.File {
 	if !r.File.IsChanges() || r.Arch != nil {
 		return v
 	}
-	f, _ := content.ParseFile(r.File.Body) // it was parsed when it came
-	if v.Size = f.Size(); r.File.Lacks {
+	f, _ := content.ParseFile(r.File.Body) // the body was validated on arrival
+	v.Size = f.Size()
+	if r.File.Lacks {
 		v.Total = v.Size // about that much is to come
 	} else {
 		v.Changes = f.Seal.Blob.Length
@@ -95,15 +100,15 @@ func View(v chat.File, r *history.Record) chat.File {
 	return v
 }
 
-// holding is a row as Pin and Unpin need it, for one of its blobs.
-func holding(r *history.Record, root blob.Root) *history.Record {
+// pinTarget returns a stand-in for r that makes Pin and Unpin act on the blob root.
+func pinTarget(r *history.Record, root blob.Root) *history.Record {
 	return &history.Record{Msg: r.Msg, File: &history.FileRecord{Root: root}}
 }
 
-// Drop adds to a tx the end of what was kept here for a row with a file.
+// Drop adds to t the removal of this package's pins and records for a row with a file.
 func (c *Changes) Drop(t *history.Tx, r *history.Record) {
 	if r.File.Whole != nil {
-		c.around.Unpin(t, holding(r, r.File.WholeRoot))
+		c.around.Unpin(t, pinTarget(r, r.File.WholeRoot))
 	}
 	if r.File.Lacks {
 		c.recs.Set(t, askName(r.Msg), nil)

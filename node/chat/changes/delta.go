@@ -13,19 +13,20 @@ import (
 	"math/rand/v2"
 )
 
-// A delta is a list of steps. Each begins with a number n<<1|copy: n new bytes follow,
-// or the place in the earlier version from which n are copied. A zero ends the list,
-// and the SHA-256 of the result follows.
+// A delta is a list of steps. Each begins with the varint n<<1|copy. If copy is 0, n literal
+// bytes follow. If it is 1, a varint follows: the offset in the earlier version from which n
+// bytes are copied. A zero ends the list, and the SHA-256 of the result follows.
 
-// leastCopy is the shortest copy, bytes. It bounds the reading that a delta can cause.
-const leastCopy = 256
+// minCopyBytes is the shortest copy. It limits the number of reads that a delta can cause.
+const minCopyBytes = 256
 
 var (
 	errDelta   = errors.New("chat: the changes do not fit the earlier version")
 	errTooMuch = errors.New("chat: too much has changed")
 )
 
-// gear has a number for each byte. Only senders cut, so it is no part of the format.
+// gear is the table of the rolling Gear hash. Only senders split files into chunks, so it is
+// not part of the format.
 var gear = func() (g [256]uint64) {
 	r := rand.NewPCG(1, 2)
 	for i := range g {
@@ -34,27 +35,30 @@ var gear = func() (g [256]uint64) {
 	return g
 }()
 
-// A cutter cuts where the last 64 bytes hash to a rare value, so the same content is cut
-// at the same places wherever it has moved.
-type cutter struct {
+// A chunker does content-defined chunking. It ends a chunk where the hash of the last 64 bytes
+// has no bit of mask set, so the same content is split at the same points wherever it has
+// moved.
+type chunker struct {
 	mask        uint64
-	least, most int
-	sum         uint64
+	least, most int    // limits of a chunk's size, in bytes
+	sum         uint64 // the rolling hash
 	chunk       []byte
 	each        func(chunk []byte) error
 }
 
-// newCutter cuts a file of so many bytes into about 2^18 chunks at most, which bounds their index.
-func newCutter(size uint64, each func([]byte) error) *cutter {
+// newChunker returns a chunker that splits a file of the given size into at most about 2^18
+// chunks, which limits the size of their index.
+func newChunker(size uint64, each func([]byte) error) *chunker {
 	rare := max(10, bits.Len64(size>>17))
-	return &cutter{mask: ^uint64(0) << (64 - rare), least: 1 << (rare - 2), most: 8 << rare, each: each}
+	return &chunker{mask: ^uint64(0) << (64 - rare), least: 1 << (rare - 2), most: 8 << rare, each: each}
 }
 
-func (c *cutter) Write(b []byte) (int, error) {
+func (c *chunker) Write(b []byte) (int, error) {
 	all := len(b)
 	for len(b) > 0 {
 		n, cut := c.next(b[:min(len(b), c.most-len(c.chunk))])
-		c.chunk, b = append(c.chunk, b[:n]...), b[n:]
+		c.chunk = append(c.chunk, b[:n]...)
+		b = b[n:]
 		if cut || len(c.chunk) == c.most {
 			if err := c.flush(); err != nil {
 				return 0, err
@@ -65,10 +69,13 @@ func (c *cutter) Write(b []byte) (int, error) {
 }
 
 // next returns how much of b belongs to the chunk, and whether it ends there.
-func (c *cutter) next(b []byte) (n int, cut bool) {
-	sum, mask, from := c.sum, c.mask, c.least-len(c.chunk)
+func (c *chunker) next(b []byte) (n int, cut bool) {
+	sum := c.sum
+	mask := c.mask
+	from := c.least - len(c.chunk)
 	for i, v := range b {
-		if sum = sum<<1 + gear[v]; sum&mask == 0 && i >= from {
+		sum = sum<<1 + gear[v]
+		if sum&mask == 0 && i >= from {
 			c.sum = sum
 			return i + 1, true
 		}
@@ -77,23 +84,25 @@ func (c *cutter) next(b []byte) (n int, cut bool) {
 	return len(b), false
 }
 
-func (c *cutter) flush() error {
+func (c *chunker) flush() error {
 	chunk := c.chunk
-	if c.chunk = c.chunk[:0]; len(chunk) == 0 {
+	c.chunk = c.chunk[:0]
+	if len(chunk) == 0 {
 		return nil
 	}
 	return c.each(chunk)
 }
 
-// A version is content that can be written out.
+// A version is one version of a file: its size, and a function that writes its content.
 type version struct {
 	size  uint64
 	write func(io.Writer) error
 }
 
-// cut gives each chunk of a version to each, as chunks of a file of so many bytes are cut.
-func (v version) cut(size uint64, each func([]byte) error) error {
-	c := newCutter(size, each)
+// eachChunk calls each for every chunk of v, with the chunk sizes chosen for a file of the
+// given size.
+func (v version) eachChunk(size uint64, each func([]byte) error) error {
+	c := newChunker(size, each)
 	if err := v.write(c); err != nil {
 		return err
 	}
@@ -104,21 +113,22 @@ func (v version) cut(size uint64, each func([]byte) error) error {
 type encoder struct {
 	out  *bufio.Writer
 	sum  hash.Hash
-	seed maphash.Seed // secret, so nobody makes two chunks alike; the sum of the whole finds a mishap
-	have map[uint64]uint64
+	seed maphash.Seed      // secret, so collisions cannot be crafted; the final SHA-256 catches accidental ones
+	have map[uint64]uint64 // offset in the earlier version, by chunk hash
 
-	at, run     uint64 // the copy that is not written yet
-	copies, new uint64 // bytes that may still be copied, and that may still be new
+	at, run                   uint64 // offset and length of the pending copy
+	copyBudget, literalBudget uint64 // remaining budgets, in bytes
 }
 
-// diff writes what makes now of before. It gives up when more than three quarters are new.
+// diff writes the delta that turns before into now. It returns errTooMuch if more than three
+// quarters are new.
 func diff(w io.Writer, before, now version) error {
 	e := &encoder{
 		out: bufio.NewWriterSize(w, 64<<10), sum: sha256.New(), seed: maphash.MakeSeed(), have: map[uint64]uint64{},
-		copies: before.size, new: now.size / 4 * 3,
+		copyBudget: before.size, literalBudget: now.size / 4 * 3,
 	}
 	var at uint64
-	err := before.cut(before.size, func(chunk []byte) error {
+	err := before.eachChunk(before.size, func(chunk []byte) error {
 		e.have[maphash.Bytes(e.seed, chunk)] = at
 		at += uint64(len(chunk))
 		return nil
@@ -126,30 +136,30 @@ func diff(w io.Writer, before, now version) error {
 	if err != nil {
 		return err
 	}
-	if err := now.cut(before.size, e.take); err != nil {
+	if err := now.eachChunk(before.size, e.take); err != nil {
 		return err
 	}
 	e.endRun()
 	e.number(0)
 	e.out.Write(e.sum.Sum(nil))
-	return e.out.Flush() // it has kept any error
+	return e.out.Flush() // bufio.Writer reports any earlier error here
 }
 
 func (e *encoder) take(chunk []byte) error {
 	e.sum.Write(chunk)
 	n := uint64(len(chunk))
-	if at, ok := e.have[maphash.Bytes(e.seed, chunk)]; ok && n >= leastCopy && n <= e.copies {
+	if at, ok := e.have[maphash.Bytes(e.seed, chunk)]; ok && n >= minCopyBytes && n <= e.copyBudget {
 		if at != e.at+e.run {
 			e.endRun()
 			e.at = at
 		}
-		e.run, e.copies = e.run+n, e.copies-n
+		e.run, e.copyBudget = e.run+n, e.copyBudget-n
 		return nil
 	}
-	if n > e.new {
+	if n > e.literalBudget {
 		return errTooMuch
 	}
-	e.new -= n
+	e.literalBudget -= n
 	e.endRun()
 	e.number(n << 1)
 	_, err := e.out.Write(chunk)
@@ -166,10 +176,12 @@ func (e *encoder) endRun() {
 
 func (e *encoder) number(n uint64) { e.out.Write(binary.AppendUvarint(e.out.AvailableBuffer(), n)) }
 
-// patch writes the size bytes that a delta makes of the earlier version. All copies
-// together are no longer than that version. Only nil means that the result is right.
+// patch applies a delta to the earlier version and writes the result, of size bytes. All copies
+// together may not exceed that version's length. The output is valid only if patch returns nil.
 func patch(w io.Writer, delta io.Reader, before *io.SectionReader, size uint64) error {
-	in, sum, buf := bufio.NewReaderSize(delta, 64<<10), sha256.New(), make([]byte, 64<<10)
+	in := bufio.NewReaderSize(delta, 64<<10)
+	sum := sha256.New()
+	buf := make([]byte, 64<<10)
 	out, copies := io.MultiWriter(w, sum), uint64(before.Size())
 	for {
 		step, err := binary.ReadUvarint(in)
@@ -182,7 +194,7 @@ func patch(w io.Writer, delta io.Reader, before *io.SectionReader, size uint64) 
 		}
 		if step&1 == 1 {
 			at, err := binary.ReadUvarint(in)
-			if err != nil || n < leastCopy || n > copies || at > uint64(before.Size())-n {
+			if err != nil || n < minCopyBytes || n > copies || at > uint64(before.Size())-n {
 				return errors.Join(errDelta, err)
 			}
 			from, copies = io.NewSectionReader(before, int64(at), int64(n)), copies-n

@@ -14,34 +14,34 @@ import (
 	"outrider/node/chat/internal/chat"
 )
 
-// leafPlain is the content of a full leaf, bytes.
+// leafPlain is the number of plaintext bytes in a full leaf (chunk of a blob).
 const leafPlain = blob.LeafSize - identity.SealOverhead
 
-// A stored file is one whose leaves are here. Reading it ends with the context.
-type stored struct {
+// A storedFile reads an encrypted file from the local blob store. Reads fail once ctx is done.
+type storedFile struct {
 	ctx   context.Context
 	blobs chat.Blobs
 	seal  fileseal.Seal
 }
 
-func (c *Changes) stored(ctx context.Context, f content.File) stored {
-	return stored{ctx, c.Cfg.Blobs, f.Seal}
+func (c *Changes) stored(ctx context.Context, f content.File) storedFile {
+	return storedFile{ctx, c.Cfg.Blobs, f.Seal}
 }
 
-func (s stored) ReadLeaf(i int) ([]byte, error) {
+func (s storedFile) ReadLeaf(i int) ([]byte, error) {
 	if err := s.ctx.Err(); err != nil {
 		return nil, err
 	}
 	return s.blobs.ReadLeaf(s.ctx, s.seal.Blob.Root, i)
 }
 
-func (s stored) write(w io.Writer) error { return fileseal.Decrypt(s.seal, s, w) }
+func (s storedFile) write(w io.Writer) error { return fileseal.Decrypt(s.seal, s, w) }
 
-func (s stored) version() version { return version{s.seal.Size, s.write} }
+func (s storedFile) version() version { return version{s.seal.Size, s.write} }
 
-// anywhere lets use read the file at any place. A packed one is laid out for that
-// in a blob of its own, under a key that is nowhere but in memory.
-func (s stored) anywhere(use func(*io.SectionReader) error) error {
+// withRandomAccess calls use with a random-access reader of the plaintext. A compressed file is
+// first unpacked into a temporary blob, under a key that exists only in memory.
+func (s storedFile) withRandomAccess(use func(*io.SectionReader) error) error {
 	open := s.seal.OpenLeaf
 	if s.seal.Packed {
 		w, err := s.blobs.NewWriter(s.ctx)
@@ -49,40 +49,42 @@ func (s stored) anywhere(use func(*io.SectionReader) error) error {
 			return err
 		}
 		cipher := identity.LocalSuites().Best().Cipher(history.NewKey())
-		out := &scratch{w: w, cipher: cipher}
+		out := &scratchWriter{w: w, cipher: cipher}
 		if err := errors.Join(s.write(out), out.flush()); err != nil {
 			return errors.Join(err, w.Abort())
 		}
 		if s.seal.Blob, err = w.Finish(s.ctx); err != nil {
 			return err
 		}
-		defer s.blobs.Drop(context.WithoutCancel(s.ctx), s.seal.Blob.Root) // else it goes at the next start, as nothing pins it
+		defer s.blobs.Drop(context.WithoutCancel(s.ctx), s.seal.Blob.Root) // if this fails, the unpinned blob is deleted at the next start
 		open = func(i int, leaf []byte) ([]byte, error) {
 			return cipher.AppendOpen(nil, leaf, history.Uint64Bytes(uint64(i)))
 		}
 	}
-	return use(io.NewSectionReader(&places{leaves: s, open: open, last: -1}, 0, int64(s.seal.Size)))
+	return use(io.NewSectionReader(&leafReaderAt{leaves: s, open: open, last: -1}, 0, int64(s.seal.Size)))
 }
 
-// A scratch seals what is written to it, leaf by leaf.
-type scratch struct {
+// A scratchWriter encrypts its input into the leaves of a temporary blob.
+type scratchWriter struct {
 	w      chat.BlobWriter
 	cipher identity.Cipher
 	piece  []byte
 	next   uint64
 }
 
-func (s *scratch) Write(b []byte) (n int, err error) {
+func (s *scratchWriter) Write(b []byte) (n int, err error) {
 	for n < len(b) && err == nil {
 		m := min(len(b)-n, leafPlain-len(s.piece))
-		if s.piece, n = append(s.piece, b[n:n+m]...), n+m; len(s.piece) == leafPlain {
+		s.piece = append(s.piece, b[n:n+m]...)
+		n += m
+		if len(s.piece) == leafPlain {
 			err = s.flush()
 		}
 	}
 	return n, err
 }
 
-func (s *scratch) flush() error {
+func (s *scratchWriter) flush() error {
 	if len(s.piece) == 0 {
 		return nil
 	}
@@ -91,15 +93,15 @@ func (s *scratch) flush() error {
 	return s.w.WriteLeaf(leaf)
 }
 
-// places reads leaves by the place of their content, and keeps the last.
-type places struct {
+// leafReaderAt is an io.ReaderAt over the plaintext of a blob's leaves. It caches the last leaf.
+type leafReaderAt struct {
 	leaves fileseal.LeafReader
 	open   func(i int, leaf []byte) ([]byte, error)
 	last   int
 	plain  []byte
 }
 
-func (p *places) ReadAt(b []byte, at int64) (n int, err error) {
+func (p *leafReaderAt) ReadAt(b []byte, at int64) (n int, err error) {
 	for n < len(b) {
 		i, skip := int((at+int64(n))/leafPlain), int((at+int64(n))%leafPlain)
 		if i != p.last {
@@ -139,8 +141,8 @@ const rewriteMemory = 20 << 20
 
 var rewrites = make(memory.Slots, 1)
 
-// rewrite is piped within a small memory cap. Without the slot, many deltas at once would
-// take the memory that each needs for encrypting its result.
+// rewrite is like piped, but runs one at a time and reserves memory on a small machine.
+// Otherwise many concurrent deltas could take the memory that each needs to encrypt its result.
 func rewrite(ctx context.Context, write func(io.Writer) error, use func(io.Reader) error) error {
 	return rewrites.Do(ctx, func() error {
 		if memory.Small() {
@@ -154,7 +156,8 @@ func rewrite(ctx context.Context, write func(io.Writer) error, use func(io.Reade
 	})
 }
 
-// seal stores what write writes as a file like another.
+// seal encrypts and stores the output of write. It returns a copy of like that describes the
+// new blob.
 func (c *Changes) seal(ctx context.Context, like content.File, suite identity.Suite, write func(io.Writer) error) (content.File, error) {
 	err := rewrite(ctx, write, func(r io.Reader) error {
 		body, _, err := c.around.Write(ctx, chat.FileDraft{Name: like.Name, MediaType: like.Type, Suite: suite}, r)
@@ -168,8 +171,8 @@ func (c *Changes) seal(ctx context.Context, like content.File, suite identity.Su
 	return like, err
 }
 
-// forget deletes a blob that no row has come to need.
-func (c *Changes) forget(ctx context.Context, root blob.Root) {
+// dropBlob deletes a blob that no row refers to.
+func (c *Changes) dropBlob(ctx context.Context, root blob.Root) {
 	if err := c.Cfg.Blobs.Drop(context.WithoutCancel(ctx), root); err != nil {
 		c.Cfg.Log.Warn("chat: cannot delete a file's chunks", "err", err)
 	}

@@ -18,15 +18,15 @@ import (
 )
 
 const (
-	// leastSize is the smallest sealed file that is worth comparing, bytes.
-	leastSize = 32 << 10
-	// maxBack is how many versions are looked through for one that all readers have.
+	// minDeltaFileBytes is the size of the smallest encrypted file for which a delta is tried.
+	minDeltaFileBytes = 32 << 10
+	// maxBack is how many earlier versions are searched for one that all readers have.
 	maxBack = 8
 )
 
-// versionName names the files of one name in a conversation.
+// versionName returns the history.NameVersion index name for a file's name in a conversation.
 func (c *Changes) versionName(to identity.Conversation, body []byte) [][]byte {
-	f, _ := content.ParseFile(body) // it is our own
+	f, _ := content.ParseFile(body) // this device encoded it
 	return c.versionsOf(to, f.Name)
 }
 
@@ -35,14 +35,15 @@ func (c *Changes) versionsOf(to identity.Conversation, name string) [][]byte {
 	return [][]byte{conv[:], []byte(name)}
 }
 
-// EarlyReaders returns the inbox tags of those to whom a file may go while it is written: none
-// if its transfer is restricted, or a delta may replace it. It takes the lock itself.
+// EarlyReaders returns the inbox tags of the devices to which a file may be sent while it is
+// still being written. It returns none if the transfer is restricted or a delta may replace the
+// file. It takes the lock itself.
 func (c *Changes) EarlyReaders(d chat.FileDraft) (tags []identity.Tag) {
 	if d.Rule != (steer.Rule{}) {
 		return nil
 	}
 	c.Locked(func() {
-		if base, _ := c.choose(d); base != nil && !d.Whole && d.Burn == 0 {
+		if base, _ := c.chooseBase(d); base != nil && !d.Whole && d.Burn == 0 {
 			return
 		}
 		for _, u := range c.people.Others(d.To) {
@@ -54,18 +55,19 @@ func (c *Changes) EarlyReaders(d chat.FileDraft) (tags []identity.Tag) {
 	return tags
 }
 
-// Prepare makes the record of a file that was just sealed, with its changes in the place
-// of the whole if that saves a quarter. It takes the lock itself, and reads without it.
-// Unless the record is kept, the caller drops the blobs of root and of the record's Root.
+// Prepare returns the record of a file that was just encrypted. It uses a delta instead of the
+// whole file if that saves at least a quarter. It takes the lock itself, and releases it while
+// reading. If the caller does not store the record, it must drop the blobs of root and of the
+// record's Root.
 func (c *Changes) Prepare(ctx context.Context, d chat.FileDraft, body []byte, root blob.Root) *history.FileRecord {
 	plain := &history.FileRecord{Body: body, Root: root, Done: true}
 	whole, err := content.ParseFile(body)
-	if err != nil || d.Whole || d.Burn > 0 || whole.Seal.Blob.Length < leastSize || d.To == identity.With(c.User) {
+	if err != nil || d.Whole || d.Burn > 0 || whole.Seal.Blob.Length < minDeltaFileBytes || d.To == identity.With(c.User) {
 		return plain
 	}
 	var base *history.Record
 	var before content.File
-	c.Locked(func() { base, before = c.choose(d) })
+	c.Locked(func() { base, before = c.chooseBase(d) })
 	if base == nil || before.Seal.Size < whole.Seal.Size/4 {
 		return plain
 	}
@@ -81,35 +83,36 @@ func (c *Changes) Prepare(ctx context.Context, d chat.FileDraft, body []byte, ro
 	f.Changes = &content.Changes{Base: uint64(base.SentMS), Size: whole.Seal.Size, Whole: root}
 	changed, err := f.Encode()
 	if err != nil || f.Seal.Blob.Length > whole.Seal.Blob.Length/4*3 {
-		c.forget(ctx, f.Seal.Blob.Root)
+		c.dropBlob(ctx, f.Seal.Blob.Root)
 		return plain
 	}
 	return &history.FileRecord{Body: changed, Root: f.Seal.Blob.Root, Done: true, Of: root, Whole: body, WholeRoot: root}
 }
 
-// choose finds the newest version that all its readers have, and will keep for half the
-// time that the new one may be under way.
-func (c *Changes) choose(d chat.FileDraft) (*history.Record, content.File) {
+// chooseBase returns the newest version of the file that all its readers have, and will keep
+// for at least half of the new one's lifetime (or of its own, if that is shorter).
+func (c *Changes) chooseBase(d chat.FileDraft) (*history.Record, content.File) {
 	life := int64(min(cmp.Or(d.TTL, c.Cfg.MaxTTL), c.Cfg.MaxTTL) / time.Second)
 	b, _ := c.hist.FindOrNil(history.NameVersion, c.versionsOf(d.To, d.Name)...)
 	for range maxBack {
 		if b == nil || b.File == nil {
 			break
 		}
-		if b.Settled() && b.Sealed != nil && c.epochs.ArchiveFlags(b.Sealed.Epoch) == 0 && b.Ends-c.Elapsed() >= min(life, b.TTL)/2 && c.understood(b) {
-			return c.earlier(b, uint64(b.SentMS))
+		if b.Settled() && b.Sealed != nil && c.epochs.ArchiveFlags(b.Sealed.Epoch) == 0 && b.Ends-c.Elapsed() >= min(life, b.TTL)/2 && c.mayAcceptDelta(b) {
+			return c.baseVersion(b, uint64(b.SentMS))
 		}
 		b, _ = c.hist.Get(b.File.Before)
 	}
 	return nil, content.File{}
 }
 
-// understood spares the comparing for a reader of an earlier release. Fit decides.
-func (c *Changes) understood(b *history.Record) bool {
+// mayAcceptDelta avoids computing a delta for a direct recipient whose release lacks them. Fit
+// makes the final decision.
+func (c *Changes) mayAcceptDelta(b *history.Record) bool {
 	return b.Kind != identity.Direct || c.Cfg.Roster.Understands(b.In, uint64(content.TypeWhole))
 }
 
-// Keep adds to the tx of a new own file what lets a later version find it.
+// Keep adds a new outgoing file to the index in which later versions find their base.
 func (c *Changes) Keep(t *history.Tx, r *history.Record) {
 	name := c.versionName(r.To(), r.File.Body)
 	if newest, _ := c.hist.FindOrNil(history.NameVersion, name...); newest != nil {
@@ -118,15 +121,15 @@ func (c *Changes) Keep(t *history.Tx, r *history.Record) {
 	t.Add(c.hist.NameOp(r.Msg, history.NameVersion, name...))
 }
 
-// Fit puts the whole in the place of changes, unless every reader of the epoch has said
-// that it has the earlier version. A message that is sealed again is whole: somebody
-// has lost something, or is new.
+// Fit replaces r's delta by the whole file, unless every reader of the epoch has confirmed the
+// base version. A re-encrypted message is always whole, because a reader has lost data or is
+// new.
 func (c *Changes) Fit(ctx context.Context, r *history.Record, epoch envelope.EpochID) error {
 	if !r.File.IsChanges() || len(r.Past) == 0 && r.Burn == 0 && c.allHave(r, epoch) {
 		return nil
 	}
 	t := c.hist.Begin()
-	c.around.Unpin(t, holding(r, r.File.Root))
+	c.around.Unpin(t, pinTarget(r, r.File.Root))
 	r.File = &history.FileRecord{Body: r.File.Whole, Root: r.File.WholeRoot, Done: true, Before: r.File.Before}
 	c.around.Pin(t, r)
 	t.Add(c.hist.NameOps(r)...)
@@ -139,7 +142,7 @@ func (c *Changes) allHave(r *history.Record, epoch envelope.EpochID) bool {
 	if err != nil {
 		return false
 	}
-	b, _ := c.earlier(r, f.Changes.Base)
+	b, _ := c.baseVersion(r, f.Changes.Base)
 	info, ok := c.epochs.Ring.Info(epoch)
 	if b == nil || !ok || !b.Settled() {
 		return false
@@ -153,8 +156,8 @@ func (c *Changes) allHave(r *history.Record, epoch envelope.EpochID) bool {
 	})
 }
 
-// TakeAsk gives the whole of a file that went as changes, when one of its readers asks.
-// After that it is no changes any more, so a message is given once.
+// TakeAsk handles a reader's request for the whole of a file that was sent as a delta. The
+// message is then no longer a delta, so it is resent only once.
 func (c *Changes) TakeAsk(t *history.Tx, m *envelope.Opened) error {
 	ask, err := content.ParseWhole(m.Inner.Body)
 	if err != nil || ask.Device != c.Device {

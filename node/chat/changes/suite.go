@@ -88,7 +88,7 @@ func (c *Changes) convert(ctx context.Context, id chat.MessageID, f content.File
 	kept := false
 	c.Locked(func() { kept, err = c.converted(ctx, id, aes) })
 	if !kept {
-		c.forget(ctx, aes.Seal.Blob.Root)
+		c.dropBlob(ctx, aes.Seal.Blob.Root)
 	}
 	return err
 }

@@ -15,7 +15,8 @@ import (
 	"outrider/node/chat/internal/chat"
 )
 
-// Admit refuses changes and ChaCha20 beside an archive, which could not tell what its readers saw.
+// Admit rejects a delta or a ChaCha20 file in an archived epoch, because the archive could not
+// tell what the recipients saw. It also rejects a delta in anything but a file message.
 func (c *Changes) Admit(r *history.Record, epoch envelope.EpochID) error {
 	if r.File.IsChanges() && (r.Type != chat.TypeFile || c.epochs.ArchiveFlags(epoch) != 0) {
 		return fmt.Errorf("chat: changes where only a whole file may be: %w", envelope.ErrMalformed)
@@ -26,14 +27,14 @@ func (c *Changes) Admit(r *history.Record, epoch envelope.EpochID) error {
 	return nil
 }
 
-// Build makes the whole of changes that came, once they are complete. If it cannot, it
-// asks for the whole.
+// Build applies a received delta in the background, once it is complete. If that is impossible,
+// it requests the whole file.
 func (c *Changes) Build(r *history.Record) {
 	f, err := content.ParseFile(r.File.Body)
 	if err != nil || c.building[r.Msg] || r.File.Lacks {
 		return
 	}
-	base, before := c.earlier(r, f.Changes.Base)
+	base, before := c.baseVersion(r, f.Changes.Base)
 	if have, total, err := c.Cfg.Blobs.Progress(r.File.Root); base != nil && (err != nil || have < total) {
 		return
 	}
@@ -44,35 +45,37 @@ func (c *Changes) Build(r *history.Record) {
 			whole, err = c.build(ctx, f, before)
 		}
 		kept := false
-		c.Locked(func() { kept = c.built(ctx, id, whole, err) })
+		c.Locked(func() { kept = c.finishBuild(ctx, id, whole, err) })
 		if err == nil && !kept {
-			c.forget(ctx, whole.Seal.Blob.Root)
+			c.dropBlob(ctx, whole.Seal.Blob.Root)
 		}
 	})
 }
 
 func (c *Changes) build(ctx context.Context, f, before content.File) (content.File, error) {
 	return c.seal(ctx, f, identity.LocalSuites().Best(), func(w io.Writer) error {
-		return c.stored(ctx, before).anywhere(func(base *io.SectionReader) error {
+		return c.stored(ctx, before).withRandomAccess(func(base *io.SectionReader) error {
 			return piped(c.stored(ctx, f).write, func(delta io.Reader) error { return patch(w, delta, base, f.Changes.Size) })
 		})
 	})
 }
 
-// built notes how building has ended, and tells whether the row keeps the whole.
-func (c *Changes) built(ctx context.Context, id chat.MessageID, whole content.File, fault error) bool {
+// finishBuild stores the outcome of applying a delta, and reports whether the row now refers to
+// the rebuilt file.
+func (c *Changes) finishBuild(ctx context.Context, id chat.MessageID, whole content.File, fault error) bool {
 	delete(c.building, id)
 	r, err := c.hist.Get(id)
 	if err != nil || !r.File.Unbuilt() || ctx.Err() != nil {
 		return false
 	}
 	t := c.hist.Begin()
-	if r.File.Lacks = fault != nil; r.File.Lacks {
-		c.recs.Set(t, askName(id), asking{})
+	r.File.Lacks = fault != nil
+	if r.File.Lacks {
+		c.recs.Set(t, askName(id), wholeRequest{})
 	} else {
 		r.File.WholeRoot = whole.Seal.Blob.Root
 		r.File.Whole, t.Err = whole.Encode()
-		c.around.Pin(t, holding(r, r.File.WholeRoot))
+		c.around.Pin(t, pinTarget(r, r.File.WholeRoot))
 	}
 	c.hist.Change(t, r)
 	if err := c.hist.Commit(ctx, t); err != nil {
@@ -88,9 +91,9 @@ func (c *Changes) built(ctx context.Context, id chat.MessageID, whole content.Fi
 	return true
 }
 
-// Again takes a message that repeats one that is here, or else one of its batch. If the
-// first had changes and this has the whole, or this was converted to AES, the row
-// goes over to that.
+// Again handles message r that duplicates first. stored is false if first is new in the same
+// batch. If r has the whole file where first had a delta, or has it converted to AES, first
+// switches to r's file.
 func (c *Changes) Again(t *history.Tx, first, r *history.Record, stored bool) {
 	if row := t.Rows[first.Msg]; row != nil { // as this batch has left it
 		first = row
@@ -103,15 +106,17 @@ func (c *Changes) Again(t *history.Tx, first, r *history.Record, stored bool) {
 		was.Whole, was.WholeRoot = was.Body, was.Root
 	}
 	if was.Whole != nil && !first.Sole && !r.Sole {
-		return // it is built, and a receipt has told that; a sole reader tells by the blob
+		return // already rebuilt and confirmed; only a sole reader needs the new blob, to purge it as its receipt
 	}
 	first.File, first.Sole = r.File, r.Sole
 	if !stored {
 		return
 	}
-	first.File.Whole, first.File.WholeRoot, first.File.Done = was.Whole, was.WholeRoot, was.Whole != nil
+	first.File.Whole = was.Whole
+	first.File.WholeRoot = was.WholeRoot
+	first.File.Done = was.Whole != nil
 	if was.Root != was.WholeRoot {
-		c.around.Unpin(t, holding(first, was.Root))
+		c.around.Unpin(t, pinTarget(first, was.Root))
 	}
 	c.around.Pin(t, first)
 	c.recs.Set(t, askName(first.Msg), nil)
@@ -125,23 +130,24 @@ func (c *Changes) Again(t *history.Tx, first, r *history.Record, stored bool) {
 	})
 }
 
-// recAsk + message: the whole of its file is wanted.
+// recAsk + message ID is the record that stores a wholeRequest.
 const recAsk = "whole/"
 
 func askName(id chat.MessageID) string { return recAsk + id.String() }
 
-type asking struct {
-	Next  int64 `cbor:"1,keyasint,omitempty"` // s of Clock.Elapsed
-	Pause int64 `cbor:"2,keyasint,omitempty"` // s
+// A wholeRequest is the retry state of a request for a whole file.
+type wholeRequest struct {
+	Next  int64 `cbor:"1,keyasint,omitempty"` // when to ask again, in seconds of Clock.Elapsed
+	Pause int64 `cbor:"2,keyasint,omitempty"` // the current interval, in seconds
 }
 
-// firstPause is how long an answer is waited for. Each pause is twice the last.
+// firstPause is the wait before the first repeat of a request. Each further wait is twice as long.
 const firstPause = time.Hour
 
-// Ask asks for the files whose changes were of no use, and again for those that have not come.
+// Ask sends the due requests for whole files whose deltas could not be applied.
 func (c *Changes) Ask(ctx context.Context) {
 	for name := range c.recs.Records(recAsk) {
-		var a asking
+		var a wholeRequest
 		if c.hist.Closed() || c.recs.Read(name, &a) && c.Elapsed() < a.Next {
 			continue
 		}
@@ -151,7 +157,7 @@ func (c *Changes) Ask(ctx context.Context) {
 	}
 }
 
-func (c *Changes) ask(ctx context.Context, name string, a asking) error {
+func (c *Changes) ask(ctx context.Context, name string, a wholeRequest) error {
 	id, err := chat.ParseMessageID(strings.TrimPrefix(name, recAsk))
 	if err != nil {
 		return err
