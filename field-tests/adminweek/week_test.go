@@ -1,5 +1,5 @@
-// Package adminweek tells an admin's week with the real program, one function a day,
-// and two conflicts between admins in virtual time.
+// Package adminweek tests a week of an admin's work with the real program, one function for
+// each day, and two conflicts between admins in virtual time.
 package adminweek
 
 import (

@@ -1,5 +1,5 @@
-// Package atak proves the TAK bridge from outside: two real nodes, and at each
-// a TAK client that we did not write, from the library @tak-ps/node-tak.
+// Package atak tests the TAK bridge end to end: two real nodes, each with a third-party TAK
+// client from the library @tak-ps/node-tak.
 package atak
 
 import (

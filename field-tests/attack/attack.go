@@ -1,18 +1,19 @@
-// Package attack is the product under attack from outside the network: real
-// nodes of the real binary, and attackers that have no key of the network but
-// everything else: many addresses, recordings of real traffic, patience.
+// Package attack tests that a node withstands denial of service by outsiders. It runs real
+// outrider binaries against simulated attackers, which have no key of the network but have many
+// source addresses and recordings of real traffic. The attacks are listed in the table
+// attackCases.
 //
-// Two nodes forward bundles and serve pages while a row's attack is switched
-// on and off in turns. A row fails when honest work falls below its share, when
-// the attack was weaker than the row says, when the node's memory grows beyond
-// its bound, when the node does not recover, when anything acknowledged is
-// lost, or when nobody was named.
+// Two nodes forward bundles and serve the web app while one attack is switched on and off in
+// turns. A case fails if legitimate throughput falls below its required share, if the attack
+// was weaker than the case specifies, if the node's memory exceeds its bound, if the node does
+// not recover, if acknowledged data is lost, or if the node does not report the attacker's
+// address.
 //
-// It all runs in one network namespace where every address of 10.66.0.0/16 is
-// this machine's own, so that attackers come from as many as they like. They
-// are a process of their own, which gets only idle time where throughput is judged:
-// what they cost the node counts, not what they cost the machine. Those on the
-// node's own machine are another, under another account.
+// Everything runs in one private network namespace in which all of 10.66.0.0/16 is local, so
+// attackers can use any number of addresses. The attackers run in a separate process, which
+// gets only idle CPU time where throughput is checked: the test measures their cost to the
+// node, not to the machine. Attackers on the node's own machine run in another process, under
+// another account.
 package attack
 
 import (
@@ -32,17 +33,17 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// The addresses of the stage.
+// Addresses in the test's private subnet.
 var (
-	nodeA   = netip.MustParseAddr("10.66.0.1") // attacked
-	nodeB   = netip.MustParseAddr("10.66.0.2")
-	visitor = netip.MustParseAddr("10.66.0.3") // an honest user's browser
-	villain = netip.MustParseAddr("10.66.9.9") // one attacker
+	nodeA        = netip.MustParseAddr("10.66.0.1") // the node under attack
+	nodeB        = netip.MustParseAddr("10.66.0.2")
+	visitor      = netip.MustParseAddr("10.66.0.3") // an honest user's browser
+	attackerAddr = netip.MustParseAddr("10.66.9.9") // the source of attacks from one address
 )
 
-// ownStage makes every address of the stage this machine's own. The caller
-// must be in a network namespace of its own.
-func ownStage() error {
+// claimTestSubnet makes every address of 10.66.0.0/16 local. The caller must be in its own
+// network namespace.
+func claimTestSubnet() error {
 	fd, err := unix.Socket(unix.AF_INET, unix.SOCK_DGRAM|unix.SOCK_CLOEXEC, 0)
 	if err != nil {
 		return fmt.Errorf("attack: stage: %w", err)
@@ -65,49 +66,50 @@ func ownStage() error {
 	return nil
 }
 
-// Where an attack comes from.
-type sources func() netip.Addr
+// A sourceFunc returns the source address for an attacker's next connection.
+type sourceFunc func() netip.Addr
 
-func one() netip.Addr { return villain }
+func oneAddr() netip.Addr { return attackerAddr }
 
-// many is any of 57,000 addresses.
-func many() netip.Addr {
+// manyAddrs returns a random one of about 57,000 addresses.
+func manyAddrs() netip.Addr {
 	b := nodeA.As4()
 	b[2], b[3] = byte(16+rand.N(224)), byte(1+rand.N(254))
 	return netip.AddrFrom4(b)
 }
 
-// neighbour is another account of the attacked machine, one of the node's group.
-func neighbour() netip.Addr { return netip.MustParseAddr("127.0.0.9") }
+// localAccount marks an attack by another account on the node's machine, which is in the node's
+// Unix group.
+func localAccount() netip.Addr { return netip.MustParseAddr("127.0.0.9") }
 
-// neighbourUID is that account: nobody's, on every Linux.
-const neighbourUID = 65534
+// localAccountUID is the user ID of that account: "nobody" on Linux.
+const localAccountUID = 65534
 
-// A targets says what attackers know of the node: its addresses, its
-// certificate's absence, and what passed on the air.
+// targets holds the attackers' knowledge of the node: the addresses of its listeners, and
+// recorded traffic.
 type targets struct {
 	Mesh, Gossip, Page, CA, Metrics string
 	MDNS                            string
 	Socket                          string
-	Datagrams                       map[string][][]byte // recorded, by the address they went to
-	Streams                         map[string][][]byte // beginnings of recorded TCP streams, the dialler's side
+	Datagrams                       map[string][][]byte // recorded datagrams, by destination address
+	Streams                         map[string][][]byte // the first bytes that clients sent on recorded TCP streams, by destination address
 }
 
-// An assault is one attack at work. It counts what it does.
-type assault struct {
+// An attackRun is one attack in progress.
+type attackRun struct {
 	targets
-	from sources
-	rate int // per second; 0 is as fast as it goes
-	hold int // connections kept open at most
+	from sourceFunc
+	rate int // operations a second; 0 for no limit
+	hold int // most connections to keep open
 
-	done atomic.Int64
+	done atomic.Int64 // connections, datagrams or requests so far
 
 	mu   sync.Mutex
 	open map[net.Conn]struct{}
 }
 
-// keep notes an open connection, so that the attack can end.
-func (a *assault) keep(c net.Conn) {
+// track records an open connection, so that closeAll can close it.
+func (a *attackRun) track(c net.Conn) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if a.open == nil {
@@ -116,17 +118,17 @@ func (a *assault) keep(c net.Conn) {
 	a.open[c] = struct{}{}
 }
 
-func (a *assault) forget(c net.Conn) {
+func (a *attackRun) closeConn(c net.Conn) {
 	a.mu.Lock()
 	delete(a.open, c)
 	a.mu.Unlock()
 	if t, ok := c.(*net.TCPConn); ok {
-		_ = t.SetLinger(0) // no time-wait: ports would run out
+		_ = t.SetLinger(0) // avoid TIME_WAIT, which would exhaust the ports
 	}
 	_ = c.Close()
 }
 
-func (a *assault) end() {
+func (a *attackRun) closeAll() {
 	a.mu.Lock()
 	var all []net.Conn
 	for c := range a.open {
@@ -134,12 +136,12 @@ func (a *assault) end() {
 	}
 	a.mu.Unlock()
 	for _, c := range all {
-		a.forget(c)
+		a.closeConn(c)
 	}
 }
 
 // dial connects from one of the attack's addresses.
-func (a *assault) dial(ctx context.Context, to string) (net.Conn, error) {
+func (a *attackRun) dial(ctx context.Context, to string) (net.Conn, error) {
 	if to == "" {
 		return nil, errors.New("attack: no target")
 	}
@@ -153,13 +155,13 @@ func (a *assault) dial(ctx context.Context, to string) (net.Conn, error) {
 	if err != nil {
 		return nil, err
 	}
-	a.keep(c)
+	a.track(c)
 	return c, nil
 }
 
-// paced calls do in turns from so many goroutines until ctx ends, at most at
-// the attack's rate.
-func (a *assault) paced(ctx context.Context, workers int, do func()) {
+// paced calls do repeatedly from the given number of goroutines until ctx ends. Together they
+// keep to a.rate.
+func (a *attackRun) paced(ctx context.Context, workers int, do func()) {
 	var wg sync.WaitGroup
 	begin := time.Now()
 	var turns atomic.Int64
@@ -195,12 +197,12 @@ func wait(ctx context.Context, d time.Duration) bool {
 	}
 }
 
-// connections floods a target with connections that say something and hold
-// on until the node has had enough of them, or the attack ends.
-func (a *assault) connections(ctx context.Context, to string, say func(context.Context, net.Conn)) {
+// connections floods a target with connections and calls say on each. Up to a.hold of them stay
+// open until the node answers or closes them, or the attack ends.
+func (a *attackRun) connections(ctx context.Context, to string, say func(context.Context, net.Conn)) {
 	var held atomic.Int64
 	var holders sync.WaitGroup
-	stop := context.AfterFunc(ctx, a.end)
+	stop := context.AfterFunc(ctx, a.closeAll)
 	defer stop()
 	a.paced(ctx, 16, func() {
 		c, err := a.dial(ctx, to)
@@ -210,31 +212,31 @@ func (a *assault) connections(ctx context.Context, to string, say func(context.C
 		a.done.Add(1)
 		if held.Load() >= int64(a.hold) {
 			say(ctx, c)
-			a.forget(c)
+			a.closeConn(c)
 			return
 		}
 		held.Add(1)
 		holders.Go(func() {
 			defer held.Add(-1)
-			defer a.forget(c)
+			defer a.closeConn(c)
 			say(ctx, c)
-			_, _ = c.Read(make([]byte, 1)) // until it is put out
+			_, _ = c.Read(make([]byte, 1)) // until the node answers or closes it
 		})
 	})
-	a.end()
+	a.closeAll()
 	holders.Wait()
 }
 
-// says sends one thing and no more.
-func says(b []byte) func(context.Context, net.Conn) {
+// sendOnce returns a function that writes b to a connection.
+func sendOnce(b []byte) func(context.Context, net.Conn) {
 	return func(_ context.Context, c net.Conn) {
 		_ = c.SetWriteDeadline(time.Now().Add(time.Second))
 		_, _ = c.Write(b)
 	}
 }
 
-// slowly sends a byte at a time.
-func slowly(b []byte) func(context.Context, net.Conn) {
+// sendSlowly returns a function that writes one byte of b every 50 ms.
+func sendSlowly(b []byte) func(context.Context, net.Conn) {
 	return func(ctx context.Context, c net.Conn) {
 		for i := range b {
 			if _, err := c.Write(b[i : i+1]); err != nil || !wait(ctx, 50*time.Millisecond) {
@@ -244,18 +246,18 @@ func slowly(b []byte) func(context.Context, net.Conn) {
 	}
 }
 
-// datagrams floods a target with what next makes, from a changing set of
-// sockets.
-func (a *assault) datagrams(ctx context.Context, to string, next func() []byte) {
+// datagrams floods a target with the UDP datagrams that next returns. It changes its socket
+// every 64 datagrams.
+func (a *attackRun) datagrams(ctx context.Context, to string, next func() []byte) {
 	at := netip.MustParseAddrPort(to)
-	const sockets = 64
+	const perSocket = 64
 	a.paced(ctx, 2, func() {
 		c, err := net.DialUDP("udp", &net.UDPAddr{IP: a.from().AsSlice()}, net.UDPAddrFromAddrPort(at))
 		if err != nil {
 			return
 		}
 		defer c.Close()
-		for range sockets {
+		for range perSocket {
 			if _, err := c.Write(next()); err == nil || errors.Is(err, syscall.ECONNREFUSED) {
 				a.done.Add(1)
 			}
@@ -266,7 +268,7 @@ func (a *assault) datagrams(ctx context.Context, to string, next func() []byte) 
 	})
 }
 
-// random makes datagrams of noise.
+// random returns a generator of meaningless datagrams of the given size.
 func random(size int) func() []byte {
 	seed := rand.Uint64()
 	return func() []byte {
@@ -279,8 +281,8 @@ func random(size int) func() []byte {
 	}
 }
 
-// initials makes datagrams that look like the first of a QUIC connection.
-func initials() []byte {
+// quicInitial returns a datagram that looks like a QUIC Initial packet.
+func quicInitial() []byte {
 	b := make([]byte, 1200)
 	b[0] = 0xc3
 	binary.BigEndian.PutUint32(b[1:], 1) // version
@@ -291,7 +293,7 @@ func initials() []byte {
 	return b
 }
 
-// replayed repeats recordings.
+// replayed returns a generator that cycles through the recordings.
 func replayed(all [][]byte) func() []byte {
 	var n atomic.Int64
 	return func() []byte {
@@ -302,11 +304,11 @@ func replayed(all [][]byte) func() []byte {
 	}
 }
 
-// strangerKey is an attacker's own identity, which any may have.
+// strangerKey returns a new identity key that belongs to no network.
 func strangerKey() ed25519.PrivateKey {
 	_, key, err := ed25519.GenerateKey(nil)
 	if err != nil {
-		panic(err) // no randomness: nothing works
+		panic(err) // the system's random source has failed
 	}
 	return key
 }

@@ -30,7 +30,7 @@ var allowed = map[string]float64{
 	"socket": 500, "socket/requests": 500, "metrics": 100, "metrics/requests": 100,
 }
 
-// form is how long the rows last: the short one is part of make test-all, the
+// form is how long the attack cases last: the short one is part of make test-all, the
 // long one is asked for by ATTACK=long. Only the long one judges throughput, which
 // needs a quiet machine.
 type form struct {
@@ -94,7 +94,7 @@ func (r *result) judge() bool {
 	return min(r.kept.forward, r.kept.page, r.kept.scrapes) >= share
 }
 
-// TestAttacks runs all rows against one pair of nodes, which live through
+// TestAttacks runs all attackCases against one pair of nodes, which live through
 // them all.
 func TestAttacks(t *testing.T) {
 	f := formOf()
@@ -103,7 +103,7 @@ func TestAttacks(t *testing.T) {
 		s.settle(t)
 	}
 	t.Logf("%-34s %9s %4s %8s %4s %8s %8s %8s %9s %8s %4s %6s", "attack", "times/s", "/s", "forward", "/s", "page", "scrapes", "worst ms", "refused", "cpu", "rss", "grown")
-	for i, r := range rows {
+	for i, r := range attackCases {
 		t.Run(r.name, func(t *testing.T) { s.play(t, i, r, f) })
 	}
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
@@ -122,7 +122,7 @@ func TestAttacks(t *testing.T) {
 }
 
 // play runs one row.
-func (s *stage) play(t *testing.T, i int, r row, f form) {
+func (s *stage) play(t *testing.T, i int, r attackCase, f form) {
 	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
 	defer cancel()
 	before, err := s.refused(ctx, r.listener)
@@ -131,9 +131,9 @@ func (s *stage) play(t *testing.T, i int, r row, f form) {
 	wait(ctx, f.window)
 	res := &result{rssCalm: s.peak(t)}
 	must(t, resetPeak(s.a.Pid()))
-	if r.warm > 0 {
+	if r.warmUp > 0 {
 		must(t, s.crewOf(i).on(i))
-		wait(ctx, r.warm)
+		wait(ctx, r.warmUp)
 		_, err := s.crewOf(i).off()
 		must(t, err)
 	}
@@ -148,7 +148,7 @@ func (s *stage) play(t *testing.T, i int, r row, f form) {
 		return now > before || r.listener == "" || float64(times)/took.Seconds() <= 3*allowed[r.listener]
 	}
 	// A slow machine needs more windows for the same number of attacks.
-	volume := float64(r.least) * float64(f.pairs) * f.window.Seconds()
+	volume := float64(r.minRate) * float64(f.pairs) * f.window.Seconds()
 	for len(res.calm) < f.pairs || float64(times) < volume || !counted() {
 		must(t, ctx.Err())
 		times, took = s.pair(t, ctx, i, f, res, times, took)
@@ -165,8 +165,8 @@ func (s *stage) play(t *testing.T, i int, r row, f form) {
 	if !f.pace && !keptShare {
 		t.Errorf("honest work kept %.0f %% of forwarding, %.0f %% of the page and %.0f %% of scrapes, want %.0f", 100*res.kept.forward, 100*res.kept.page, 100*res.kept.scrapes, 100*share)
 	}
-	if !f.pace && res.attacks < float64(r.least) {
-		t.Errorf("only %.0f attacks a second: the row means nothing below %d", res.attacks, r.least)
+	if !f.pace && res.attacks < float64(r.minRate) {
+		t.Errorf("only %.0f attacks a second: the row means nothing below %d", res.attacks, r.minRate)
 	}
 	s.check(t, ctx, r, res)
 }
@@ -219,9 +219,9 @@ func (s *stage) settle(t *testing.T) {
 }
 
 // check is what must be true of every row.
-func (s *stage) check(t *testing.T, ctx context.Context, r row, res *result) {
+func (s *stage) check(t *testing.T, ctx context.Context, r attackCase, res *result) {
 	t.Helper()
-	if grown, most := res.rss-res.rssCalm, growthMiB+r.grow; grown > most { // one password's derivation takes 64 MiB
+	if grown, most := res.rss-res.rssCalm, growthMiB+r.extraMiB; grown > most { // one password's derivation takes 64 MiB
 		t.Errorf("the node grew by %.0f MiB, at most %.0f are allowed", grown, most)
 	}
 	if r.listener != "" && res.refused == 0 && res.attacks > 3*allowed[r.listener] {
@@ -247,7 +247,7 @@ func (s *stage) check(t *testing.T, ctx context.Context, r row, res *result) {
 func (s *stage) comesBack(t *testing.T, name string) {
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 	defer cancel()
-	must(t, s.outside.on(slices.IndexFunc(rows, func(r row) bool { return r.name == name })))
+	must(t, s.outside.on(slices.IndexFunc(attackCases, func(r attackCase) bool { return r.name == name })))
 	defer func() {
 		if _, err := s.outside.off(); err != nil {
 			t.Error(err)
@@ -282,9 +282,9 @@ func (s *stage) namesOffenders(t *testing.T) {
 		Refused []struct{ Listener, Addr string }
 	}
 	must(t, s.a.API.Do(t.Context(), "GET", "/v1/peers", nil, &peers))
-	nextDoor := fmt.Sprintf("uid %d", neighbourUID)
+	nextDoor := fmt.Sprintf("uid %d", localAccountUID)
 	for listener, who := range map[string]string{
-		"mesh": villain.String(), "gossip/tcp": villain.String(), "page": villain.String(), "page-ca": "10.66.", "socket": nextDoor, "metrics": nextDoor,
+		"mesh": attackerAddr.String(), "gossip/tcp": attackerAddr.String(), "page": attackerAddr.String(), "page-ca": "10.66.", "socket": nextDoor, "metrics": nextDoor,
 	} {
 		if !slices.ContainsFunc(peers.Refused, func(o struct{ Listener, Addr string }) bool {
 			return o.Listener == listener && strings.HasPrefix(o.Addr, who)

@@ -11,15 +11,15 @@ import (
 	"github.com/flynn/noise"
 )
 
-// secured is a connection behind libp2p's Noise XX, made by hand so that it
-// can stop anywhere.
-type secured struct {
+// A noiseConn is the sending side of a libp2p Noise XX connection. It is written by hand so
+// that a test can stop at any point of the protocol.
+type noiseConn struct {
 	net.Conn
 	enc *noise.CipherState
 }
 
-// token is a message of multistream-select.
-func token(protos ...string) (b []byte) {
+// multistreamMessage encodes protocol names for libp2p's multistream-select negotiation.
+func multistreamMessage(protos ...string) (b []byte) {
 	for _, p := range protos {
 		b = append(binary.AppendUvarint(b, uint64(len(p)+1)), p...)
 		b = append(b, '\n')
@@ -27,10 +27,10 @@ func token(protos ...string) (b []byte) {
 	return b
 }
 
-var noiseOpening = token("/multistream/1.0.0", "/noise")
+var noiseOpening = multistreamMessage("/multistream/1.0.0", "/noise")
 
-// secure runs the handshake as a stranger with a key of its own.
-func secure(c net.Conn, key ed25519.PrivateKey) (*secured, error) {
+// noiseHandshake runs the initiator's side of the handshake with the identity key.
+func noiseHandshake(c net.Conn, key ed25519.PrivateKey) (*noiseConn, error) {
 	if _, err := c.Write(noiseOpening); err != nil {
 		return nil, err
 	}
@@ -62,16 +62,16 @@ func secure(c net.Conn, key ed25519.PrivateKey) (*secured, error) {
 	if _, _, _, err := h.ReadMessage(nil, answer); err != nil {
 		return nil, fmt.Errorf("attack: noise: %v", err)
 	}
-	last, enc, _, err := h.WriteMessage(nil, payload(key, static.Public))
+	last, enc, _, err := h.WriteMessage(nil, handshakePayload(key, static.Public))
 	if err != nil {
 		return nil, err
 	}
-	return &secured{c, enc}, writeFramed(c, last)
+	return &noiseConn{c, enc}, writeFramed(c, last)
 }
 
-// payload is libp2p's NoiseHandshakePayload: the identity and its signature
+// handshakePayload encodes libp2p's NoiseHandshakePayload: the identity key and its signature
 // over the static key.
-func payload(key ed25519.PrivateKey, static []byte) []byte {
+func handshakePayload(key ed25519.PrivateKey, static []byte) []byte {
 	pub := append([]byte{0x08, 1, 0x12, 32}, key.Public().(ed25519.PublicKey)...) // protobuf: type Ed25519, data
 	sig := ed25519.Sign(key, append([]byte("noise-libp2p-static-key:"), static...))
 	b := append([]byte{0x0a, byte(len(pub))}, pub...)
@@ -93,8 +93,8 @@ func readFramed(r io.Reader) ([]byte, error) {
 	return b, err
 }
 
-// say sends one sealed message.
-func (s *secured) say(b []byte) error {
+// send encrypts and writes one message.
+func (s *noiseConn) send(b []byte) error {
 	sealed, err := s.enc.Encrypt(nil, nil, b)
 	if err != nil {
 		return err
@@ -102,8 +102,8 @@ func (s *secured) say(b []byte) error {
 	return writeFramed(s.Conn, sealed)
 }
 
-// frame is a yamux frame; length may promise more than body has.
-func frame(kind byte, flags uint16, stream, length uint32, body []byte) []byte {
+// yamuxFrame encodes a frame of the yamux multiplexer. length may exceed the length of body.
+func yamuxFrame(kind byte, flags uint16, stream, length uint32, body []byte) []byte {
 	b := []byte{0, kind}
 	b = binary.BigEndian.AppendUint16(b, flags)
 	b = binary.BigEndian.AppendUint32(b, stream)

@@ -52,7 +52,7 @@ func attackers(file string) int {
 		err = json.Unmarshal(raw, &at)
 	}
 	if err == nil && os.Getenv(neighbourEnv) != "" { // the group stays: it is the socket's
-		err = errors.Join(syscall.Setgroups(nil), syscall.Setuid(neighbourUID))
+		err = errors.Join(syscall.Setgroups(nil), syscall.Setuid(localAccountUID))
 	}
 	if err != nil {
 		fmt.Println(err)
@@ -66,8 +66,8 @@ func attackers(file string) int {
 			fmt.Println(off())
 			continue
 		}
-		r := rows[n]
-		a := &assault{targets: at, from: r.from, rate: r.rate, hold: r.hold}
+		r := attackCases[n]
+		a := &attackRun{targets: at, from: r.from, rate: r.rate, hold: r.hold}
 		ctx, cancel := context.WithCancel(context.Background())
 		ended := make(chan struct{})
 		go func() {
@@ -101,7 +101,7 @@ type crew struct {
 
 // crewOf says who plays a row.
 func (s *stage) crewOf(n int) *crew {
-	if rows[n].from().IsLoopback() {
+	if attackCases[n].from().IsLoopback() {
 		return &s.next
 	}
 	return &s.outside
@@ -111,7 +111,7 @@ func newStage(t *testing.T, f form) *stage {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
 	defer cancel()
-	if err := ownStage(); err != nil {
+	if err := claimTestSubnet(); err != nil {
 		t.Fatal(err)
 	}
 	r := scenario.NewRig(t).Patient(5 * time.Minute)

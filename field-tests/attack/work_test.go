@@ -271,7 +271,7 @@ func (w *work) scrape(ctx context.Context) {
 // newcomer loads the page's first file from an address that nobody knows.
 func (w *work) newcomer(ctx context.Context) error {
 	c := &http.Client{Timeout: 5 * time.Second, Transport: &http.Transport{
-		DialContext: from(many()), TLSClientConfig: &tls.Config{InsecureSkipVerify: true}, DisableKeepAlives: true,
+		DialContext: from(manyAddrs()), TLSClientConfig: &tls.Config{InsecureSkipVerify: true}, DisableKeepAlives: true,
 	}}
 	r, err := http.NewRequest("GET", page+"/", nil)
 	if err == nil {

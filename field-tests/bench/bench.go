@@ -1,30 +1,30 @@
-// Package bench measures the whole node: real processes of the shipped binary,
-// driven through their socket as any program on the node would.
+// Package bench measures the whole node. It runs the release build as real processes and drives
+// them through their API sockets. Start with Pair, which is two nodes, and Load, which sends
+// bundles (the mesh's units of data) between them.
 //
-// Every benchmark fails when something was lost or did not work; a figure that
-// is printed is a figure of work that was done. What they print, beside Go's
-// own columns:
+// A benchmark fails if anything was lost or did not work, so every figure is for completed
+// work. The benchmarks report these metrics beside Go's own:
 //
 //	bundles/s    durable at the sender, then durable and seen at the receiver
 //	lost         acknowledged and not seen at the receiver; anything but 0 fails
-//	rss-MB       resident memory in MiB: a peak under load, the present when idle
-//	fsyncs       syncs of the disk by the stores of both nodes
+//	rss-MB       resident memory in MiB: the peak under load, the current value when idle
+//	fsyncs       disk syncs by the stores of both nodes
 //	cpu-us       processor time of both nodes for one bundle, in microseconds
 //	header-B     header and hop part of one bundle
 //	sealed-B     its payload
 //	wire-B       Ethernet bytes in both directions, see BenchmarkMessageWire
 //	s            from a kill to the first message read, see BenchmarkRecovery
-//	s/4-logins   until four users who log in at once all are, in seconds
+//	s/4-logins   seconds until four simultaneous logins have all finished
 //	start-ms     from exec to the first answer of the socket
 //	binary-MB    size of the binary in 10^6 bytes
 //	idle-B/h     Ethernet bytes of two idle nodes in contact, see BenchmarkIdle
-//	p99-s        of FLASH over a radio, see BenchmarkFlashBehindBulk
-//	contact-ms   from the contact (both nodes have said so) to the first bundle
-//	goodput-%    bytes of a photo of all that crossed the line to the core, see
+//	p99-s        latency of FLASH messages over a radio, see BenchmarkFlashBehindBulk
+//	contact-ms   from the contact (both nodes have reported it) to the first bundle
+//	goodput-%    a photo's share of all bytes on the link to the core, see
 //	             BenchmarkCoreLine; flash-s and photo-s are from sender to reader
 //
-// The nodes' folders lie below the system's folder for temporary files, or
-// below OUTRIDER_BENCH_DIR; a file system in memory is refused.
+// The nodes' data directories are below OUTRIDER_BENCH_DIR, or else the system's
+// temporary directory. A file system in memory is refused.
 package bench
 
 import (
@@ -46,14 +46,14 @@ import (
 	"outrider/field-tests/scenario"
 )
 
-// tmpfsMagic and ramfsMagic are file systems in memory; statfs(2).
+// The statfs(2) types of file systems in memory.
 const (
 	tmpfsMagic = 0x01021994
 	ramfsMagic = 0x858458f6
 )
 
-// OnDisk refuses folders on a file system in memory: a sync costs nothing
-// there, and whoever measured it would measure something else.
+// OnDisk returns an error if dir is on a file system in memory. A sync costs nothing there, so
+// the results would be misleading.
 func OnDisk(dir string) error {
 	var st syscall.Statfs_t
 	if err := syscall.Statfs(dir, &st); err != nil {
@@ -66,8 +66,8 @@ func OnDisk(dir string) error {
 	return nil
 }
 
-// Dir makes a folder on a disk that is removed at the benchmark's end. Its
-// name is short, since sockets lie in it.
+// Dir creates a temporary directory on a disk and removes it when the benchmark ends. Its name
+// is short, because socket paths have a length limit.
 func Dir(tb testing.TB) string {
 	tb.Helper()
 	dir, err := os.MkdirTemp(os.Getenv("OUTRIDER_BENCH_DIR"), "outrider-bench-")
@@ -90,15 +90,15 @@ func WithoutCrypto(tb testing.TB) {
 	}[runtime.GOARCH])
 }
 
-// shipped is the binary as make release builds it, made once.
+// shipped caches the result of build.
 var shipped struct {
 	once sync.Once
 	path string
 	err  error
 }
 
-// Binary builds outrider as it is shipped for this machine. With OUTRIDER_BIN
-// set it returns that.
+// Binary builds outrider with the flags of a release, once, and returns its path. If
+// OUTRIDER_BIN is set, it returns that path instead.
 func Binary(tb testing.TB) string {
 	tb.Helper()
 	if bin := os.Getenv("OUTRIDER_BIN"); bin != "" {
@@ -118,7 +118,8 @@ func build() (string, error) {
 	}
 	path := filepath.Join(root, "bin", "_test", fmt.Sprintf("outrider-bench-%d", os.Getpid()))
 	cmd := exec.Command("go", "build", "-trimpath", "-buildvcs=false", "-ldflags", "-s -w -buildid=", "-o", path, "./node/outrider")
-	cmd.Dir, cmd.Env = root, append(os.Environ(), "CGO_ENABLED=0")
+	cmd.Dir = root
+	cmd.Env = append(os.Environ(), "CGO_ENABLED=0")
 	if out, err := cmd.CombinedOutput(); err != nil {
 		return "", fmt.Errorf("bench: build outrider: %w: %s", err, out)
 	}
@@ -132,15 +133,13 @@ func Clean() {
 	}
 }
 
-// A Pair is two nodes of one network: A with alice, and B, which A enrolled,
-// with bob.
+// A Pair is two nodes of one network. A has the admin key and the user alice; B has the user bob.
 type Pair struct {
 	A, B     *scenario.Box
 	AID, BID string
 }
 
-// NewPair makes the two nodes, A first, with the settings of a profile.
-// Nothing runs when it returns.
+// NewPair creates both nodes, A first, with the given link profile. It does not start them.
 func NewPair(ctx context.Context, profile string, newBox func(name string) (*scenario.Box, error)) (*Pair, error) {
 	p := &Pair{}
 	for _, x := range []struct {
@@ -173,13 +172,13 @@ func NewPair(ctx context.Context, profile string, newBox func(name string) (*sce
 	return p, p.B.Join(ctx, inv)
 }
 
-// Loopback makes boxes below dir for NewPair.
+// Loopback returns a newBox function for NewPair whose nodes are below dir and listen on 127.0.0.1.
 func Loopback(dir, bin string) func(name string) (*scenario.Box, error) {
 	return func(name string) (*scenario.Box, error) { return scenario.NewBox(dir, name, bin, "127.0.0.1") }
 }
 
-// Profile lets both nodes write profiles when they stop, if
-// OUTRIDER_BENCH_PROFILE names a folder for them; call it before Up.
+// Profile makes both nodes write CPU and heap profiles to the directory OUTRIDER_BENCH_PROFILE,
+// if that is set. Call it before Up.
 func (p *Pair) Profile(tb testing.TB) {
 	tb.Helper()
 	to := os.Getenv("OUTRIDER_BENCH_PROFILE")
@@ -192,12 +191,13 @@ func (p *Pair) Profile(tb testing.TB) {
 		tb.Fatal(err)
 	}
 	cmd := exec.Command("go", "build", "-o", bin, "./field-tests/bench/profiled")
-	cmd.Dir, cmd.Env = root, append(os.Environ(), "CGO_ENABLED=0")
+	cmd.Dir = root
+	cmd.Env = append(os.Environ(), "CGO_ENABLED=0")
 	if out, err := cmd.CombinedOutput(); err != nil {
 		tb.Fatalf("build the profiled node: %v: %s", err, out)
 	}
 	p.A.Bin, p.B.Bin = bin, bin
-	tb.Cleanup(func() { // before the folders go, which were registered earlier
+	tb.Cleanup(func() { // runs before the earlier cleanup that removes the directories
 		for _, b := range []*scenario.Box{p.A, p.B} {
 			for _, name := range []string{"cpu", "heap"} {
 				raw, err := os.ReadFile(filepath.Join(b.Dir, name+".pprof"))
@@ -222,12 +222,12 @@ func (p *Pair) Up(ctx context.Context) error {
 	return p.Meet(ctx)
 }
 
-// Meet waits until both nodes count the other as a contact.
+// Meet waits until both nodes report a link to the other.
 func (p *Pair) Meet(ctx context.Context) error {
 	return p.await(ctx, "the nodes to meet", 1)
 }
 
-// Part waits until neither has a contact.
+// Part waits until neither node has a link.
 func (p *Pair) Part(ctx context.Context) error {
 	return p.await(ctx, "the nodes to part", 0)
 }
@@ -244,16 +244,16 @@ func (p *Pair) await(ctx context.Context, what string, contacts int) error {
 	})
 }
 
-// Stop ends both in good order.
+// Stop stops both nodes cleanly.
 func (p *Pair) Stop() error { return errors.Join(p.A.Stop(), p.B.Stop()) }
 
-// Kill ends what still runs.
+// Kill kills the nodes that still run.
 func (p *Pair) Kill() {
 	p.A.Kill()
 	p.B.Kill()
 }
 
-// Syncs is how often the store of a running node has synced the disk.
+// Syncs returns how often the store of a running node has synced the disk.
 func Syncs(ctx context.Context, b *scenario.Box) (uint64, error) {
 	var st struct {
 		Store struct{ Syncs *uint64 }
@@ -267,10 +267,11 @@ func Syncs(ctx context.Context, b *scenario.Box) (uint64, error) {
 	return *st.Store.Syncs, nil
 }
 
-// PeakRSS and RSS are the resident memory of a process in MiB, its highest and
-// its present; proc_pid_status(5).
+// PeakRSS returns the highest resident memory of a process in MiB; see proc_pid_status(5).
 func PeakRSS(pid int) (float64, error) { return statusMiB(pid, "VmHWM:") }
-func RSS(pid int) (float64, error)     { return statusMiB(pid, "VmRSS:") }
+
+// RSS returns the current resident memory of a process in MiB.
+func RSS(pid int) (float64, error) { return statusMiB(pid, "VmRSS:") }
 
 func statusMiB(pid int, field string) (float64, error) {
 	raw, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", pid))

@@ -17,25 +17,27 @@ import (
 	"outrider/field-tests/scenario"
 )
 
-// Clients is how many programs submit at once (decisions 27).
+// Clients is the number of connections that submit concurrently.
 const Clients = 16
 
-// tag is what the bundles are addressed to; any will do.
+// tag is the bundles' destination address. Its value is arbitrary.
 const tag = "eaaaaaaaaaaaa"
 
-// A Load is payloads to submit, with what became of each.
+// A Load is a set of random payloads to submit to one node as bundles, the mesh's units of
+// data. It tracks by SHA-256 which were acknowledged, and which arrived at another node. Call
+// Watch, then Submit, then Await.
 type Load struct {
 	payloads [][]byte
 
 	mu    sync.Mutex
 	acked map[[32]byte]bool
 	seen  map[[32]byte]bool
-	last  time.Time     // when the last new one was seen
-	done  chan struct{} // closed when n were seen
+	last  time.Time     // when the latest new bundle arrived
+	done  chan struct{} // closed when n bundles have arrived
 	n     int
 }
 
-// NewLoad makes n random payloads of size bytes; a seed gives the same again.
+// NewLoad generates n payloads of size bytes. The same seed gives the same payloads.
 func NewLoad(n, size int, seed uint64) *Load {
 	l := &Load{acked: make(map[[32]byte]bool, n), seen: make(map[[32]byte]bool, n), done: make(chan struct{}), n: n}
 	r := rand.NewChaCha8([32]byte{byte(seed), byte(seed >> 8), byte(seed >> 16), byte(seed >> 24)})
@@ -54,8 +56,8 @@ func (l *Load) ack(payload []byte) {
 	l.acked[h] = true
 }
 
-// saw notes the hash of a bundle that arrived.
-func (l *Load) saw(text string) {
+// recordArrival records the hexadecimal SHA-256 of a bundle that arrived.
+func (l *Load) recordArrival(text string) {
 	raw, err := hex.DecodeString(text)
 	if err != nil || len(raw) != 32 {
 		return
@@ -70,7 +72,7 @@ func (l *Load) saw(text string) {
 	}
 }
 
-// Lost counts what was acknowledged and not seen.
+// Lost returns the number of bundles that were acknowledged but have not arrived.
 func (l *Load) Lost() (n int) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -82,15 +84,15 @@ func (l *Load) Lost() (n int) {
 	return n
 }
 
-// Last is when the last bundle was seen for the first time.
+// Last returns when the latest new bundle arrived.
 func (l *Load) Last() time.Time {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.last
 }
 
-// Await waits until as many different bundles were seen as the load has, and
-// nothing was lost.
+// Await waits until as many distinct bundles have arrived as the load has. It fails if an
+// acknowledged bundle is missing or ctx ends.
 func (l *Load) Await(ctx context.Context) error {
 	select {
 	case <-l.done:
@@ -104,8 +106,8 @@ func (l *Load) Await(ctx context.Context) error {
 
 var errLost = errors.New("bundles lost")
 
-// Submit sends every payload alone, in a call of its own, by Clients programs
-// at once, and returns when all are acknowledged as durable.
+// Submit sends each payload in its own request, over Clients connections, and returns when all
+// are acknowledged as durable.
 func (l *Load) Submit(ctx context.Context, b *scenario.Box) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
@@ -131,8 +133,8 @@ feed:
 	return context.Cause(ctx)
 }
 
-// client submits over one connection of its own, in plain HTTP/1.1: on two
-// processors a heavier client would take from the nodes what is measured.
+// client submits payloads over one connection. It writes HTTP/1.1 by hand, because on two
+// processors a heavier client would take CPU time from the nodes.
 func (l *Load) client(ctx context.Context, socket string, next <-chan []byte) error {
 	var d net.Dialer
 	c, err := d.DialContext(ctx, "unix", socket)
@@ -166,10 +168,10 @@ func (l *Load) client(ctx context.Context, socket string, next <-chan []byte) er
 	return nil
 }
 
-// Watch notes what arrives at b until ctx ends. It returns when the node has
-// the watch; the stream's end is sent on the channel.
+// Watch records the bundles that arrive at b until ctx ends. It returns at once; the result of
+// the event stream is sent on the channel.
 func (l *Load) Watch(ctx context.Context, b *scenario.Box) <-chan error {
 	end := make(chan error, 1)
-	go func() { end <- b.API.Arrived(ctx, tag, l.saw) }()
+	go func() { end <- b.API.Arrived(ctx, tag, l.recordArrival) }()
 	return end
 }

@@ -10,8 +10,7 @@ import (
 	"outrider/field-tests/scenario"
 )
 
-// reopen opens B's gate to A and returns the moment of their contact, as B
-// tells it.
+// reopen unblocks B's link to A, and returns the time at which B reports that the link is up.
 func (p *Pair) reopen(ctx context.Context) (time.Time, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()

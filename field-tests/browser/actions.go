@@ -24,15 +24,14 @@ func quote(s string) string {
 	return string(b)
 }
 
-// plainText is the JavaScript that reads an element's words as a person sees
-// them: without the marks that isolate names from the sentence around them, a
-// no-break space as a space.
+// plainText returns JavaScript for an element's visible text. It removes the bidi isolation
+// marks around names, and turns no-break spaces into spaces.
 func plainText(element string) string {
 	return `((` + element + `)?.innerText ?? '').replace(/[\u2066-\u2069]/g, '').replace(/\u00a0/g, ' ')`
 }
 
-// Login logs in on the login screen and waits for the screens behind it. When
-// the node refuses, the error carries the words the person sees.
+// Login fills in the login screen and waits for the app. If the node refuses, the error
+// contains the message on the screen.
 func (p *Page) Login(name, password string) error {
 	if err := p.Wait("the login", `document.querySelector('#login-submit:not([disabled])')`); err != nil {
 		return err
@@ -57,8 +56,8 @@ func (p *Page) Login(name, password string) error {
 	return err
 }
 
-// OpenChat opens the conversation with the person of that exact name, by the
-// search, and waits until it is on the screen.
+// OpenChat searches for the user with exactly that name, opens the conversation, and waits
+// until it is shown.
 func (p *Page) OpenChat(name string) error {
 	if err := p.Go("#/chats"); err != nil {
 		return err
@@ -79,14 +78,13 @@ func (p *Page) OpenChat(name string) error {
 	return p.Fill("#search", "")
 }
 
-// Go shows the screen of an address fragment, as "#/mesh".
+// Go navigates to a URL fragment, such as "#/mesh".
 func (p *Page) Go(fragment string) error {
 	_, err := Eval[bool](p, `location.hash = `+quote(fragment)+`, true`)
 	return err
 }
 
-// Send types text into the open conversation, sends it with Enter, and waits
-// until the node has taken it and the message stands in the list.
+// Send types text into the open conversation, presses Enter, and waits until the message is listed.
 func (p *Page) Send(text string) error {
 	if err := p.Fill("#compose", text); err != nil {
 		return err
@@ -97,12 +95,12 @@ func (p *Page) Send(text string) error {
 	if err := p.Press(kb.Enter); err != nil {
 		return err
 	}
-	return p.Wait("the sent message", `document.querySelector('#compose').value === '' && `+bubble(text, true))
+	return p.Wait("the sent message", `document.querySelector('#compose').value === '' && `+messageElement(text, true))
 }
 
-// bubble is the JavaScript for the last message with exactly that text; the
-// page shows only the beginning of a very long one.
-func bubble(text string, own bool) string {
+// messageElement returns JavaScript that finds the last message with exactly that text, or with
+// its beginning if the page has shortened it. If own is set, only the user's messages count.
+func messageElement(text string, own bool) string {
 	kind := ".message"
 	if own {
 		kind = ".message.own"
@@ -110,10 +108,10 @@ func bubble(text string, own bool) string {
 	return `[...document.querySelectorAll('#messages ` + kind + `')].findLast((m) => [...m.querySelectorAll('.text, .file-name, .mgrs, .note')].some((t) => t.textContent === ` + quote(text) + ` || (t.textContent.length > 1000 && t.textContent.endsWith('…') && ` + quote(text) + `.startsWith(t.textContent.slice(0, -1)))))`
 }
 
-// Attach sends a file of this machine through the open conversation's picker.
+// Attach sends local files through the open conversation's file picker.
 func (p *Page) Attach(paths ...string) error { return p.Choose("#compose-files", paths...) }
 
-// Choose gives files of this machine to a picker.
+// Choose selects local files in a file input.
 func (p *Page) Choose(selector string, paths ...string) error {
 	err := chromedp.Do(p.ctx, chromedp.SetUploadFiles(chromedp.CSS(selector), paths))
 	if err != nil {
@@ -122,32 +120,32 @@ func (p *Page) Choose(selector string, paths ...string) error {
 	return nil
 }
 
-// WaitText waits until the words are somewhere on the screen.
+// WaitText waits until text is anywhere on the screen.
 func (p *Page) WaitText(text string) error {
 	return p.Wait("the words "+quote(text), plainText(`document.body`)+`.includes(`+quote(text)+`)`)
 }
 
-// WaitMessage waits until a message with exactly that text (or file name, or
-// MGRS reference) stands in the open conversation.
+// WaitMessage waits until the open conversation shows a message with exactly that text, file
+// name or MGRS grid reference.
 func (p *Page) WaitMessage(text string) error {
-	return p.Wait("the message "+quote(text), bubble(text, false))
+	return p.Wait("the message "+quote(text), messageElement(text, false))
 }
 
-// WaitState waits until the last message with that text is in a state, one of the
-// API's words ("delivered"), or shows exactly those words ("at their node 1/2").
+// WaitState waits until the last message with that text is in a state. state is either the
+// API's name ("delivered") or the exact label shown ("at their node 1/2").
 func (p *Page) WaitState(text, state string) error {
-	m := bubble(text, false)
+	m := messageElement(text, false)
 	return p.Wait("the state "+state+" of "+quote(text), `(() => { const s = `+m+`?.querySelector('.state'); return s && (s.dataset.state === `+quote(state)+` || `+plainText(`s.querySelector('.word')`)+` === `+quote(state)+`); })()`)
 }
 
-// State returns the state of the last message with that text, in the API's word.
+// State returns the API's name for the state of the last message with that text.
 func (p *Page) State(text string) (string, error) {
-	return Eval[string](p, bubble(text, false)+`?.querySelector('.state')?.dataset.state ?? ''`)
+	return Eval[string](p, messageElement(text, false)+`?.querySelector('.state')?.dataset.state ?? ''`)
 }
 
-// click is the JavaScript that clicks an element, if a pointer could: it is
-// there, not disabled, and nothing else lies over its middle. Looking and
-// clicking are one task, so the page cannot draw the element anew in between.
+// click is a JavaScript function that clicks an element if a pointer could: the element exists,
+// is enabled, and nothing covers its centre. The check and the click run in one task, so the
+// page cannot replace the element in between.
 const click = `((e) => {
 	if (!e || e.matches(':disabled')) return false;
 	e.scrollIntoViewIfNeeded();
@@ -163,21 +161,21 @@ const click = `((e) => {
 	return true;
 })`
 
-// Click clicks the first element that the selector finds, once a pointer could.
+// Click waits until a pointer could click the first element that matches the selector, and clicks it.
 func (p *Page) Click(selector string) error {
 	return p.wait(selector+" to click on", click+`(document.querySelector(`+quote(selector)+`))`, asUser)
 }
 
-// asUser makes an evaluation count as an act of the user, as sound needs.
+// asUser makes an evaluation count as a user gesture, which audio playback requires.
 func asUser(e *runtime.EvaluateParams) { yes := true; e.UserGesture = &yes }
 
-// ClickText clicks the first button, link or choice with exactly those words.
+// ClickText clicks the first button, link or choice with exactly that text or aria-label.
 func (p *Page) ClickText(words string) error {
 	find := `[...document.querySelectorAll('dialog[open] button, button, a, .choice-key')].find((b) => b.getClientRects().length && !b.disabled && (` + plainText(`b`) + `.trim() === ` + quote(words) + ` || b.getAttribute('aria-label') === ` + quote(words) + `))`
 	return p.wait("the button "+quote(words), `((b) => b && ((b.querySelector('input') ?? b).click(), true))(`+find+`)`, asUser)
 }
 
-// Focus puts the keyboard on the first element that the selector finds.
+// Focus gives the keyboard focus to the first element that matches the selector.
 func (p *Page) Focus(selector string) error {
 	ok, err := Eval[bool](p, `(() => { const e = document.querySelector(`+quote(selector)+`); e?.focus(); return document.activeElement === e && e !== null; })()`)
 	if err == nil && !ok {
@@ -195,10 +193,9 @@ func (p *Page) Fill(selector, value string) error {
 	return err
 }
 
-// Press presses the keys one after the other; kb has the names of those that
-// are not characters. As with a real keyboard, a key whose keydown the page
-// takes for itself types nothing (chromedp.KeyEvent types it all the same).
-// However long it takes to hand them over, the keys bear one time.
+// Press presses the keys in order; package kb names those that are not characters. As with a
+// real keyboard, a key types nothing if the page cancels its keydown event (unlike
+// chromedp.KeyEvent). All events carry the same timestamp, however long they take to dispatch.
 func (p *Page) Press(keys string, modifiers ...chromedp.Modifier) error {
 	var held int64
 	for _, m := range modifiers {
@@ -238,7 +235,7 @@ func (p *Page) SetTheme(theme string) error {
 // SetPosition lets the page read this position (latitude, longitude, accuracy
 // in metres); nil denies it.
 func (p *Page) SetPosition(at *[3]float64) error {
-	p.plain = false
+	p.reusable = false
 	params := emulation.SetGeolocationOverrideParams{}
 	setting := browser.PermissionSettingDenied
 	if at != nil {
@@ -255,7 +252,7 @@ func (p *Page) SetPosition(at *[3]float64) error {
 	return chromedp.Do(p.ctx, do(emulation.SetGeolocationOverride, params))
 }
 
-// Resize changes the window.
+// Resize sets the viewport's size in CSS pixels.
 func (p *Page) Resize(width, height int, mobile bool) error {
 	return chromedp.Do(p.ctx, do(emulation.SetDeviceMetricsOverride, emulation.SetDeviceMetricsOverrideParams{Width: int64(width), Height: int64(height), DeviceScaleFactor: 1, Mobile: mobile}))
 }

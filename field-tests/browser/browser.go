@@ -1,13 +1,11 @@
-// Package browser drives a real headless Chromium against a node's page.
+// Package browser drives a real headless Chromium against a node's web app.
 //
-// A Browser is one Chromium process; each Page is a window of its own with its
-// own cookies, as another person's browser would be. A Page records whatever
-// no good page does: exceptions, errors on the console, violations of the
-// content policy, dialogs, and requests to any other origin. Tests ask for that
-// record with Problems.
+// Start returns a Browser, which is one Chromium process. Each Page is a window with its own
+// cookies, like another user's browser. A Page records signs of a faulty app: exceptions,
+// console errors, violations of the Content Security Policy, dialogs, and requests to another
+// origin. Page.Problems returns that record.
 //
-// Helpers return errors and poll with a deadline, since a real process answers
-// when it pleases.
+// The methods return errors, and those that wait poll with a deadline.
 package browser
 
 import (
@@ -26,9 +24,8 @@ import (
 // ErrMissing means that there is no Chromium on this machine.
 var ErrMissing = errors.New("browser: Chromium is missing; install it with: apt-get install chromium-headless-shell")
 
-// names are the programs that will do, best first. The headless shell is the same
-// engine without the windows that a desktop browser draws for itself, which take
-// as much of the processor as the page.
+// names are the executables to look for, best first. The headless shell is the same engine
+// without a desktop browser's own user interface, which costs as much CPU time as the page.
 var names = []string{"chromium-headless-shell", "chromium", "chromium-browser", "google-chrome-stable", "google-chrome"}
 
 // Find returns the path of Chromium, or ErrMissing.
@@ -43,21 +40,23 @@ func find(names []string, missing error) (string, error) {
 	return "", missing
 }
 
-// Options alter how Chromium is started. The zero value is good.
+// Options alter how Chromium is started. The zero value is ready to use.
 type Options struct {
 	// IgnoreCertificates accepts any TLS certificate; for tests of everything
 	// but certificates.
 	IgnoreCertificates bool
 	// Flags are further command-line flags without the leading dashes.
 	Flags map[string]any
-	// Reuse hands a closed window on to the next who asks for one, with nothing
-	// in it. A new one costs as much time as the page itself.
+	// Reuse clears a closed window and keeps it for the next Page. Opening a new window takes
+	// as long as loading the app.
 	Reuse bool
-	// Whole starts the browser that people have, which alone shows notifications.
-	// Its windows share one profile: a private one shows none either.
+	// Whole starts the full browser instead of the headless shell; only the full browser shows
+	// notifications. Its windows share one profile, because private windows show no
+	// notifications either.
 	Whole bool
-	// NoServiceWorker keeps pages from installing theirs. It copies all files of the
-	// page for each window, and takes over at a moment that depends on the machine's load.
+	// NoServiceWorker prevents pages from installing their service worker. The worker caches
+	// all files of the app for each window, and takes control at a moment that depends on the
+	// machine's load.
 	NoServiceWorker bool
 	// Font is the system font. The default is DejaVu.
 	Font Font
@@ -73,7 +72,7 @@ type Browser struct {
 	script string // runs first in every document
 
 	mu   sync.Mutex
-	free []*window
+	free []*window // cleared windows, kept for Options.Reuse
 }
 
 // startTimeout bounds the start; a loaded machine with two cores needs a while.
@@ -92,7 +91,7 @@ func Start(ctx context.Context, o Options) (*Browser, error) {
 	if err != nil {
 		return nil, fmt.Errorf("browser: start: %w", err)
 	}
-	b := &Browser{dir: dir, reuse: o.Reuse, whole: o.Whole, script: watcher}
+	b := &Browser{dir: dir, reuse: o.Reuse, whole: o.Whole, script: cspRecorder}
 	if o.NoServiceWorker {
 		b.script += `if (navigator.serviceWorker) navigator.serviceWorker.register = () => Promise.reject(new Error('turned off'));`
 	}
@@ -126,7 +125,7 @@ func flags(path, dir string, o Options) []chromedp.ExecAllocatorOption {
 		"disable-sync": true, "disable-extensions": true, "disable-default-apps": true, "disable-breakpad": true, "no-pings": true,
 		"disable-dev-shm-usage": true, "force-color-profile": "srgb", "disable-domain-reliability": true, "metrics-recording-only": true,
 		"disable-features": "Translate,OptimizationHints,MediaRouter,DialMediaRouteProvider,AutofillServerCommunication,CertificateTransparencyComponentUpdater," +
-			"WebUIOmniboxPopup,WebUIOmniboxAimPopup,PreloadTopChromeWebUI", // unseen parts of the window, which take seconds to load
+			"WebUIOmniboxPopup,WebUIOmniboxAimPopup,PreloadTopChromeWebUI", // unused browser UI that takes seconds to load
 		"password-store": "basic", "use-mock-keychain": true, "mute-audio": true, "hide-scrollbars": true, "lang": "en-GB",
 		"ignore-certificate-errors": o.IgnoreCertificates, "disable-background-timer-throttling": true, "disable-renderer-backgrounding": true,
 	}

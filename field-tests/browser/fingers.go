@@ -8,27 +8,27 @@ import (
 	"github.com/chromedp/chromedp"
 )
 
-// A Point is a place in the window, in CSS pixels.
+// A Point is a position in the window, in CSS pixels.
 type Point struct{ X, Y float64 }
 
 // Touchscreen makes a finger the window's primary pointer, as on a phone.
 func (p *Page) Touchscreen() error {
-	p.plain = false
+	p.reusable = false
 	return chromedp.Do(p.ctx, do(emulation.SetTouchEmulationEnabled, emulation.SetTouchEmulationEnabledParams{Enabled: true}))
 }
 
-// Touch puts fingers on the screen, moves them along their ways together, and
-// lifts them. A way of one point is a tap.
-func (p *Page) Touch(ways ...[]Point) error {
+// Touch performs a gesture with one finger for each path. The paths must have equal lengths,
+// and the fingers move along them together. A path of one point is a tap.
+func (p *Page) Touch(paths ...[]Point) error {
 	var steps []chromedp.Action[chromedp.Void]
-	kind := input.DispatchTouchEventParams{Type: "touchStart"}
-	for i := range ways[0] {
-		kind.TouchPoints = nil
-		for finger, way := range ways {
-			kind.TouchPoints = append(kind.TouchPoints, &input.TouchPoint{X: way[i].X, Y: way[i].Y, ID: new(float64(finger + 1))})
+	event := input.DispatchTouchEventParams{Type: "touchStart"}
+	for i := range paths[0] {
+		event.TouchPoints = nil
+		for finger, path := range paths {
+			event.TouchPoints = append(event.TouchPoints, &input.TouchPoint{X: path[i].X, Y: path[i].Y, ID: new(float64(finger + 1))})
 		}
-		steps = append(steps, do(input.DispatchTouchEvent, kind))
-		kind.Type = "touchMove"
+		steps = append(steps, do(input.DispatchTouchEvent, event))
+		event.Type = "touchMove"
 	}
 	steps = append(steps, do(input.DispatchTouchEvent, input.DispatchTouchEventParams{Type: "touchEnd", TouchPoints: []*input.TouchPoint{}}))
 	if err := chromedp.Do(p.ctx, steps...); err != nil {
@@ -37,7 +37,7 @@ func (p *Page) Touch(ways ...[]Point) error {
 	return nil
 }
 
-// Pick chooses files of this machine in a file field.
+// Pick selects local files in a file input.
 func (p *Page) Pick(selector string, paths ...string) error {
 	if err := chromedp.Do(p.ctx, chromedp.SetUploadFiles(chromedp.CSS(selector), paths)); err != nil {
 		return fmt.Errorf("browser: pick: %w", err)

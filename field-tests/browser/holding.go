@@ -9,7 +9,7 @@ import (
 	"github.com/chromedp/chromedp"
 )
 
-// HoldFinger puts a finger on the middle of an element, until lift is called.
+// HoldFinger touches the centre of an element until the returned function is called.
 func (p *Page) HoldFinger(selector string) (lift func() error, err error) {
 	at, err := Eval[Point](p, `((r) => ({ X: r.x + r.width / 2, Y: r.y + r.height / 2 }))(document.querySelector(`+strconv.Quote(selector)+`).getBoundingClientRect())`)
 	if err != nil {
@@ -44,7 +44,7 @@ func (p *Page) HoldUntil(selector, condition string) error {
 	return fmt.Errorf("browser: something covers %s", selector)
 }
 
-// HoldKey puts down the key with a code such as "Space", until lift is called.
+// HoldKey presses the key with a code such as "Space" until the returned function is called.
 func (p *Page) HoldKey(code string) (lift func() error, err error) {
 	return p.hold(
 		do(input.DispatchKeyEvent, input.DispatchKeyEventParams{Type: "keyDown", Code: code}),

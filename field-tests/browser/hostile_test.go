@@ -203,7 +203,7 @@ func TestHostileStringsAreShownAsText(t *testing.T) {
 			continue // shown by the number of their characters, or folded; modules_test.go
 		}
 		// A chat opens at its first unread message, and loads the rest by scrolling.
-		st.must(st.Wait("the message "+quote(evil), bubble(evil, false)+` ?? [...document.querySelectorAll('#messages .message')].at(-1)?.scrollIntoView()`))
+		st.must(st.Wait("the message "+quote(evil), messageElement(evil, false)+` ?? [...document.querySelectorAll('#messages .message')].at(-1)?.scrollIntoView()`))
 	}
 }
 

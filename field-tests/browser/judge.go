@@ -14,9 +14,9 @@ import (
 	"outrider/field-tests/scenario"
 )
 
-// Window opens a window for the length of a test. Whatever it does that no good
-// page does fails the test: an exception, a violation of the content policy, a
-// request to another origin.
+// Window opens a window and closes it when the test ends. Each of the page's Problems then
+// fails the test, such as an exception, a violation of the Content Security Policy or a request
+// to another origin.
 func (b *Browser) Window(tb testing.TB, o PageOptions) *Page {
 	tb.Helper()
 	p, err := b.Page(o)
@@ -54,8 +54,8 @@ var axeSource = sync.OnceValues(func() (string, error) {
 // state of the document.
 const withoutYielding = `(f, ms, ...more) => ms === 0 ? queueMicrotask(() => f(...more)) : setTimeout(f, ms, ...more)`
 
-// Axe holds what the window shows to the rules of axe-core, WCAG 2.2 AA and its
-// best practices, and returns a line for each element that breaks one.
+// Axe checks the page's accessibility with axe-core (WCAG 2.2 AA and best practices), and
+// returns a line for each element that violates a rule.
 func (p *Page) Axe() ([]string, error) {
 	source, err := axeSource()
 	if err != nil {
@@ -66,16 +66,16 @@ func (p *Page) Axe() ([]string, error) {
 			return nil, err
 		}
 	}
-	// Without preload axe fetches no style sheets, which the page's policy would count against the page.
+	// preload is off, because fetching style sheets would violate the page's Content Security Policy.
 	return Eval[[]string](p, `axe.run(document, { preload: false, resultTypes: ['violations'], rules: { 'target-size': { enabled: true }, 'label-content-name-mismatch': { enabled: true } } })
 		.then((r) => r.violations.flatMap((v) => v.nodes.map((n) => v.id + ' at ' + n.target.join(' ') + ': ' + n.failureSummary.replace(/\s+/g, ' '))))`)
 }
 
-// Throttle makes the window a cheap phone at the edge of the Wi-Fi: a processor
-// six times slower, and a line of 256 kb/s each way that answers after 50 ms.
+// Throttle emulates a cheap phone on weak Wi-Fi: a CPU six times slower, 256 kbit/s each way,
+// and 50 ms of latency.
 func (p *Page) Throttle() error {
 	const bytesPerSecond = 256_000 / 8
-	p.plain = false
+	p.reusable = false
 	return chromedp.Do(p.ctx,
 		do(emulation.SetCPUThrottlingRate, emulation.SetCPUThrottlingRateParams{Rate: 6}),
 		do(network.EmulateNetworkConditionsByRule, network.EmulateNetworkConditionsByRuleParams{

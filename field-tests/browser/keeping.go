@@ -12,7 +12,8 @@ import (
 	"github.com/chromedp/chromedp"
 )
 
-// WaitKept waits until the open conversation has what the browser kept for it.
+// WaitKept waits until the open conversation's composer has access to the browser storage
+// that keeps drafts.
 func (p *Page) WaitKept() error {
 	return p.Wait("what the browser keeps", `document.querySelector('#app:not([hidden]) .composer[data-kept]')`)
 }
@@ -21,8 +22,8 @@ func (p *Page) WaitKept() error {
 const cachedFiles = `new Promise((r) => setTimeout(r, 200)).then(() => caches.keys())
 	.then(async (names) => names.length && (await (await caches.open(names.at(-1))).keys()).length)`
 
-// WaitInstalled is Wait for a condition that holds once the service worker has cached the page.
-// That takes hundreds of requests, so the deadline is for each 50 files.
+// WaitInstalled is like Wait, for a condition that holds once the service worker has cached the
+// app. That takes hundreds of requests, so the deadline restarts after every 50 files.
 func (p *Page) WaitInstalled(what, condition string) error {
 	for files := 50; ; files += 50 {
 		if err := p.Wait(what, fmt.Sprintf(`await (%s) || await %s >= %d`, condition, cachedFiles, files)); err != nil {
@@ -38,8 +39,8 @@ func (p *Page) WaitInstalled(what, condition string) error {
 func (p *Page) Tab() (*Page, error) {
 	tab := &Page{window: &window{browser: p.window.browser}}
 	w := tab.window
-	w.user.Store(tab)
-	w.ctx, w.cancel = chromedp.NewContext(p.ctx, chromedp.WithListener(w.heard))
+	w.page.Store(tab)
+	w.ctx, w.cancel = chromedp.NewContext(p.ctx, chromedp.WithListener(w.handleEvent))
 	tab.ctx = w.ctx
 	err := chromedp.Do(w.ctx,
 		do(network.Enable, network.EnableParams{}), do(log.Enable, cdp.Empty{}), do(page.Enable, page.EnableParams{}),
@@ -52,8 +53,8 @@ func (p *Page) Tab() (*Page, error) {
 	return tab, nil
 }
 
-// ClickNotification tells the page's service worker that a notification was clicked
-// which points to hash. A headless browser shows none that could be.
+// ClickNotification simulates, in the page's service worker, a click on a notification that
+// links to the URL fragment hash. A headless browser shows no notification to click.
 func (p *Page) ClickNotification(hash string) error {
 	script, err := Eval[string](p, `navigator.serviceWorker.controller.scriptURL`)
 	if err != nil {
@@ -65,7 +66,7 @@ func (p *Page) ClickNotification(hash string) error {
 	}
 	click := `dispatchEvent(Object.assign(new ExtendableEvent('notificationclick'), {notification: {data: {hash: ` + quote(hash) + `}, close() {}}, waitUntil: (p) => p.catch(() => {})}))`
 	err = errors.New("browser: the service worker does not run")
-	for _, t := range targets { // those of earlier versions may still be listed
+	for _, t := range targets { // workers of earlier versions may still be listed
 		if t.Type == "service_worker" && t.URL == script {
 			ctx, cancel := chromedp.NewContext(p.ctx, chromedp.WithTargetID(t.TargetID))
 			defer cancel()

@@ -187,7 +187,7 @@ func TestListOnItsWayHidesNoNewerMessage(t *testing.T) {
 	release()
 	st.must(st.Wait("the list", `document.querySelectorAll('#messages .message').length >= 1`))
 	for range 20 { // the old list is here by now, and for some time
-		if !eval[bool](st, bubble("second", false)+` !== undefined`) {
+		if !eval[bool](st, messageElement("second", false)+` !== undefined`) {
 			t.Fatal("the older list took the newer message off the screen")
 		}
 	}

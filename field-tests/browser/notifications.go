@@ -10,14 +10,14 @@ import (
 	"github.com/chromedp/chromedp"
 )
 
-// AllowNotifications answers the browser's question with yes. It needs Options.Whole.
+// AllowNotifications grants the page the permission to show notifications. It needs Options.Whole.
 func (p *Page) AllowNotifications() error {
 	return chromedp.Do(p.ctx, do(cdpbrowser.SetPermission, cdpbrowser.SetPermissionParams{
 		Permission: &cdpbrowser.PermissionDescriptor{Name: "notifications"}, Setting: cdpbrowser.PermissionSettingGranted, Origin: p.origin,
 	}))
 }
 
-// Minimize takes the window off the screen, or brings it back. It needs Options.Whole.
+// Minimize minimizes the window if away is true, and otherwise restores it. It needs Options.Whole.
 func (p *Page) Minimize(away bool) error {
 	state := cdpbrowser.WindowStateNormal
 	if away {
@@ -36,5 +36,6 @@ func (p *Page) Minimize(away bool) error {
 	return p.Wait("the window", fmt.Sprint(`document.hidden === `, away))
 }
 
-// Notifications is JavaScript for those that the browser shows for the page's service worker: "title|text", sorted.
+// Notifications is a JavaScript expression for the notifications that the page's service worker
+// currently shows, as a sorted list of "title|text".
 const Notifications = `navigator.serviceWorker.ready.then((r) => navigator.locks.request('notifications', () => r.getNotifications())).then((all) => all.map((n) => (n.title + '|' + n.body).replace(/[\u2068\u2069]/g, '')).sort())`

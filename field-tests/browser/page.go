@@ -22,40 +22,40 @@ import (
 	"outrider/field-tests/wait"
 )
 
-// Patience is how long waiting helpers wait before they give up. It is long:
-// nodes seal keys for seconds, and other windows share the processors.
+// Patience is the deadline of the methods that wait. It is long, because nodes spend seconds on
+// password hashing and other windows share the processors.
 const Patience = 60 * time.Second
 
-// A Request is one that the page made.
+// A Request is a network request that the page made.
 type Request struct {
 	ID, Method, URL string
-	Bytes           int64 // over the wire, headers and body, when it is known
+	Bytes           int64 // transferred size of headers and body; 0 until known
 
-	ended bool // also by a failure, or from a cache without a byte
+	ended bool // finished or failed; a cached response ends with no bytes
 }
 
 // A Page is one window with its own cookies and storage.
 type Page struct {
-	ctx    context.Context
-	window *window
-	plain  bool // nothing was set in the window that would stay
-	origin string
+	ctx      context.Context
+	window   *window
+	reusable bool // no lasting override was set, so the window can be reused
+	origin   string
 
 	mu       sync.Mutex
 	problems []string
 	requests []Request
-	failed   []string // addresses with the browser's reason
+	failed   []string // URLs of failed requests, with the browser's reason
 	frames   [][]byte // screencast
 }
 
 // PageOptions describe a window.
 type PageOptions struct {
-	Width, Height int  // CSS pixels; default 1280 x 800
-	Mobile        bool // touch, and a phone's viewport rules
-	Light         bool // the system prefers a light scheme
-	StillMotion   bool // the system prefers reduced motion
-	Lang          string
-	Script        string // runs in every document before anything of the page
+	Width, Height int    // CSS pixels; default 1280 x 800
+	Mobile        bool   // touch, and a phone's viewport rules
+	Light         bool   // the system prefers a light scheme
+	StillMotion   bool   // the system prefers reduced motion
+	Lang          string // Accept-Language; empty for the default
+	Script        string // JavaScript to run in every document before the page's own
 }
 
 // Page opens a window.
@@ -63,7 +63,7 @@ func (b *Browser) Page(o PageOptions) (*Page, error) {
 	if o.Width == 0 {
 		o.Width, o.Height = 1280, 800
 	}
-	p := &Page{plain: o.Script == "" && o.Lang == ""}
+	p := &Page{reusable: o.Script == "" && o.Lang == ""}
 	w, err := b.window(p)
 	if err != nil {
 		return nil, fmt.Errorf("browser: open a window: %w", err)
@@ -95,7 +95,7 @@ func (b *Browser) Page(o PageOptions) (*Page, error) {
 	return p, nil
 }
 
-// do makes an action of a protocol command whose answer does not matter.
+// do wraps a DevTools protocol command as an action that discards the result.
 func do[P, R any](c cdp.Command[P, R], params P) chromedp.Action[chromedp.Void] {
 	return func(ctx context.Context, t *chromedp.Target) (chromedp.Void, error) {
 		_, err := cdp.Call(ctx, t, c, params)
@@ -103,8 +103,9 @@ func do[P, R any](c cdp.Command[P, R], params P) chromedp.Action[chromedp.Void] 
 	}
 }
 
-// heard records events. It runs on the reader's goroutine and must not wait.
-func (p *Page) heard(ev any) {
+// handleEvent records a DevTools event. It runs on the goroutine that reads from the browser,
+// and must not block.
+func (p *Page) handleEvent(ev any) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	switch e := ev.(type) {
@@ -115,13 +116,13 @@ func (p *Page) heard(ev any) {
 			p.problem("console error", describeAll(e.Args))
 		}
 	case *log.EventEntryAdded:
-		// A call that the node refuses or does not answer is logged as a network
-		// error; the page deals with those. Everything else is not expected.
+		// A request that the node refuses or does not answer is logged as a network error,
+		// which the page handles. All other errors are unexpected.
 		if e.Entry.Level == "error" && e.Entry.Source != "network" {
 			p.problem("log", string(e.Entry.Source)+": "+e.Entry.Text)
 		}
 	case *page.EventJavascriptDialogOpening:
-		leaving := e.Type == page.DialogTypeBeforeunload // the page asks while something is not kept yet
+		leaving := e.Type == page.DialogTypeBeforeunload // the page asks for confirmation while it has unsaved data
 		if !leaving {
 			p.problem("dialog", e.Message)
 		}
@@ -170,8 +171,8 @@ func describeAll(os []*runtime.RemoteObject) string {
 	return strings.Join(parts, " ")
 }
 
-// sameOrigin allows what never leaves the page: blob: of the origin, data: and
-// about: documents.
+// sameOrigin reports whether the URL raw belongs to origin. The origin's blob: URLs and all
+// data: and about: URLs count, since they cause no network request.
 func sameOrigin(origin, raw string) bool {
 	if strings.HasPrefix(raw, "blob:"+origin+"/") || strings.HasPrefix(raw, "about:") || strings.HasPrefix(raw, "data:") {
 		return true
@@ -181,10 +182,10 @@ func sameOrigin(origin, raw string) bool {
 }
 
 // Close closes the window.
-func (p *Page) Close() { p.window.leave(p) }
+func (p *Page) Close() { p.window.release(p) }
 
-// Open loads an address and waits until the page shows its login or its
-// screens. From then on requests to any other origin are problems.
+// Open loads a URL and waits until the login screen or the app is shown. From then on, a
+// request to another origin is recorded as a problem.
 func (p *Page) Open(address string) error {
 	u, err := url.Parse(address)
 	if err != nil {
@@ -199,8 +200,9 @@ func (p *Page) Open(address string) error {
 	return p.Wait("the page", `document.querySelector('#login-submit, #shell') !== null`)
 }
 
-// navigate loads an address and returns when its document, if there is a new
-// one, has taken the place of the old: what is asked next, the new one answers.
+// navigate loads a URL and waits until the new document, if any, has replaced the old one, so
+// that later evaluations run in it. refused is the browser's error code if it did not load the
+// URL.
 func (p *Page) navigate(address string) (refused string, err error) {
 	load := func(ctx context.Context, t *chromedp.Target) (page.NavigateResult, error) {
 		return cdp.Call(ctx, t, page.Navigate, page.NavigateParams{URL: address})
@@ -218,7 +220,8 @@ func (p *Page) navigate(address string) (refused string, err error) {
 	return "", wait.Poll(ctx, "the document", func() (bool, error) { return chromedp.Run(p.ctx, there) })
 }
 
-// Problems returns everything the page did that no good page does.
+// Problems returns the page's exceptions, console errors, dialogs, requests to other origins
+// and violations of the Content Security Policy.
 func (p *Page) Problems() []string {
 	violations, err := Eval[[]string](p, `window.__violations ?? []`)
 	p.mu.Lock()
@@ -240,7 +243,7 @@ func (p *Page) Requests() []Request {
 	return slices.Clone(p.requests)
 }
 
-// pending are the addresses that the page still waits for.
+// pending returns the method and URL of each unfinished request.
 func (p *Page) pending() (out []string) {
 	for _, r := range p.Requests() {
 		if !r.ended {
@@ -261,8 +264,8 @@ func evaluate[T any](p *Page, expression string, how ...chromedp.EvaluateOption)
 	return v, nil
 }
 
-// Wait waits until a JavaScript condition holds. what names it in the error,
-// together with the words on the screen.
+// Wait waits until a JavaScript condition is true, for at most Patience. The error names the
+// condition as what, and includes the text on the screen.
 func (p *Page) Wait(what, condition string) error { return p.wait(what, condition) }
 
 func (p *Page) wait(what, condition string, how ...chromedp.EvaluateOption) error {
@@ -282,7 +285,7 @@ func (p *Page) wait(what, condition string, how ...chromedp.EvaluateOption) erro
 	return fmt.Errorf("browser: %w; still loading: %v; failed last: %v; the page shows:\n%s", err, p.pending(), failed, shown)
 }
 
-// Screenshot returns what the window shows, as PNG.
+// Screenshot returns a PNG image of the window.
 func (p *Page) Screenshot() ([]byte, error) {
 	data, err := chromedp.Run(p.ctx, chromedp.CaptureScreenshot())
 	if err != nil {
@@ -291,7 +294,7 @@ func (p *Page) Screenshot() ([]byte, error) {
 	return data, nil
 }
 
-// SaveScreenshot writes what the window shows to a PNG file.
+// SaveScreenshot writes a PNG image of the window to a file.
 func (p *Page) SaveScreenshot(path string) error {
 	data, err := p.Screenshot()
 	if err != nil {

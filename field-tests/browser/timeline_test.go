@@ -35,8 +35,8 @@ func longChat(t *testing.T, n int) (*stage, fakeapi.Person) {
 func TestNewMessageDoesNotMoveReader(t *testing.T) {
 	t.Parallel()
 	st, c := longChat(t, 45)
-	top := bubble("message 20", false) + `.getBoundingClientRect().top`
-	was := eval[float64](st, bubble("message 20", false)+`.scrollIntoView(), `+top)
+	top := messageElement("message 20", false) + `.getBoundingClientRect().top`
+	was := eval[float64](st, messageElement("message 20", false)+`.scrollIntoView(), `+top)
 	st.s.Receive(c, "the newest", nil)
 	st.s.Receive(c, "a late one", func(m *fakeapi.Message) { m.Place = afterFirst })
 	st.must(st.WaitText("1 new message"))

@@ -5,9 +5,9 @@ import (
 	"net/url"
 )
 
-// Visit loads an address and waits for nothing. refused is the browser's own
-// word for why it did not load it, such as net::ERR_CERT_AUTHORITY_INVALID;
-// empty when it did. From then on requests to any other origin are problems.
+// Visit loads a URL without waiting for the app. If the browser does not load it, refused is
+// its error code, such as net::ERR_CERT_AUTHORITY_INVALID. From then on, a request to another
+// origin is recorded as a problem.
 func (p *Page) Visit(address string) (refused string, err error) {
 	u, err := url.Parse(address)
 	if err != nil {
@@ -22,11 +22,11 @@ func (p *Page) Visit(address string) (refused string, err error) {
 	return refused, nil
 }
 
-// Show loads an address and waits for a condition on its page. A warning of
-// the browser's in its place is an error.
+// Show loads a URL and waits for a JavaScript condition, which the error names as what. It
+// fails if the browser refuses the URL, as for a bad certificate.
 func (p *Page) Show(address, what, condition string) error {
 	refused, err := p.Visit(address)
-	// Chromium ends what it is loading when it hears that an address has come or gone.
+	// Chromium aborts its loads when the machine gains or loses an IP address.
 	for again := 0; again < 5 && refused == "net::ERR_NETWORK_CHANGED"; again++ {
 		refused, err = p.Visit(address)
 	}

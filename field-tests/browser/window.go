@@ -13,33 +13,34 @@ import (
 	"github.com/chromedp/chromedp"
 )
 
-// A window has cookies and storage of its own. One Page after the other may use it.
+// A window is a Chromium tab with its own cookies and storage. With Options.Reuse, several
+// Pages use it one after another.
 type window struct {
 	browser *Browser
 	ctx     context.Context
 	cancel  context.CancelFunc
-	user    atomic.Pointer[Page]
+	page    atomic.Pointer[Page] // receives the events; nil while the window is free
 }
 
-// watcher runs before anything of the page in every document: it notes what
-// the content policy refused. Scripts of the test itself are not under it.
-const watcher = `window.__violations = [];
+// cspRecorder runs first in every document and records violations of the Content Security
+// Policy. The test's own scripts are exempt from that policy.
+const cspRecorder = `window.__violations = [];
 document.addEventListener('securitypolicyviolation', (e) => window.__violations.push(e.violatedDirective + ' ' + e.blockedURI + ' ' + e.sourceFile + ':' + e.lineNumber + ' ' + e.sample));`
 
-// window returns a free window, or a new one.
+// window assigns a free window, or a new one, to p.
 func (b *Browser) window(p *Page) (*window, error) {
 	b.mu.Lock()
 	if last := len(b.free) - 1; last >= 0 {
 		w := b.free[last]
 		b.free = b.free[:last]
 		b.mu.Unlock()
-		w.user.Store(p)
+		w.page.Store(p)
 		return w, nil
 	}
 	b.mu.Unlock()
 	w := &window{browser: b}
-	w.user.Store(p)
-	how := []chromedp.ContextOption{chromedp.WithListener(w.heard)}
+	w.page.Store(p)
+	how := []chromedp.ContextOption{chromedp.WithListener(w.handleEvent)}
 	if !b.whole {
 		how = append(how, chromedp.WithNewBrowserContext())
 	}
@@ -55,18 +56,18 @@ func (b *Browser) window(p *Page) (*window, error) {
 	return w, nil
 }
 
-func (w *window) heard(ev any) {
-	if p := w.user.Load(); p != nil {
-		p.heard(ev)
+func (w *window) handleEvent(ev any) {
+	if p := w.page.Load(); p != nil {
+		p.handleEvent(ev)
 	}
 }
 
-// leave empties the window for the next page, or closes it.
-func (w *window) leave(p *Page) {
-	if !w.user.CompareAndSwap(p, nil) {
+// release detaches p, and either clears the window for reuse or closes it.
+func (w *window) release(p *Page) {
+	if !w.page.CompareAndSwap(p, nil) {
 		return // closed already
 	}
-	if !w.browser.reuse || !p.plain || p.clear() != nil {
+	if !w.browser.reuse || !p.reusable || p.clear() != nil {
 		w.cancel()
 		return
 	}
@@ -75,7 +76,7 @@ func (w *window) leave(p *Page) {
 	w.browser.free = append(w.browser.free, w)
 }
 
-// clear leaves an empty document without a past, and nothing stored.
+// clear loads an empty document and deletes the storage, cookies and history.
 func (p *Page) clear() error {
 	if _, err := p.navigate("about:blank"); err != nil {
 		return err

@@ -1,4 +1,4 @@
-// Package calls proves calls from outside: one real node, two Chromiums whose
-// microphones are the browser's own test tone, and somebody at the node who
-// sees everything that is forwarded and wants to hear it.
+// Package calls tests calls end to end, with one real node and two Chromiums that send the
+// browser's test tone. It also checks that an eavesdropper on the node, who sees all forwarded
+// packets, cannot recover the audio.
 package calls

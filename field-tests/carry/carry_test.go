@@ -1,5 +1,5 @@
-// Package carry tests the stick with real nodes: two that never hear each
-// other, and a folder that is carried between them.
+// Package carry tests delivery by USB drive between two real nodes that have no link. A
+// directory stands in for the drive.
 package carry
 
 import (

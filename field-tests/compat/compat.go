@@ -1,9 +1,9 @@
-// Package compat holds the promise to nodes that are out there: they and those
-// built from this tree are members of one network, exchange mail over links and
-// sticks, and a node that is updated goes on with the folder that it has.
+// Package compat tests compatibility with released versions. Released nodes and nodes built
+// from this tree must work in one network and exchange messages over links and USB drives, and
+// an updated node must keep working with its existing data directory.
 //
-// Its tests run real processes of both versions. The old ones are built from
-// the repository's own history.
+// The tests run real processes of both versions. The old ones are built from the repository's
+// history.
 package compat
 
 import (
@@ -34,13 +34,14 @@ var (
 	releases = []release{release1, release2, release3}
 )
 
-// Old returns the program of release 1.
+// Old returns the path of the executable of release 1.
 func Old(tb testing.TB) string {
 	tb.Helper()
 	return release1.program(tb)
 }
 
-// program is built once and kept in the user's cache, for all checkouts.
+// program returns the path of the release's executable. It is built once and kept in the user's
+// cache directory, for all checkouts.
 func (r release) program(tb testing.TB) string {
 	tb.Helper()
 	bin, err := r.cached()
@@ -63,7 +64,7 @@ func (r release) cached() (string, error) {
 	if err := os.MkdirAll(filepath.Dir(bin), 0o755); err != nil {
 		return "", err
 	}
-	// Several test programs ask at once.
+	// Several test processes may get here at once.
 	lock, err := keep.CreateLocked(bin+".lock", 0o666, keep.Wait)
 	if err != nil {
 		return "", err
@@ -79,14 +80,14 @@ func (r release) cached() (string, error) {
 var errNoHistory = errors.New("the history here does not reach that commit: get the whole of it with `git fetch --unshallow`; " +
 	"sources without a history cannot run this test, a clone can")
 
-// build compiles the tree of the release, beside bin so that whoever is stopped in
-// the middle leaves nothing elsewhere.
+// build compiles the release to bin. It works in a directory beside bin, so that an interrupted
+// build leaves no files elsewhere.
 func (r release) build(root, bin string) error {
 	top := filepath.Dir(bin)
 	if err := os.MkdirAll(top, 0o755); err != nil {
 		return err
 	}
-	work, err := os.MkdirTemp(top, "_build-") // the go command looks into no folder with such a name
+	work, err := os.MkdirTemp(top, "_build-") // the go command ignores directories that begin with _
 	if err != nil {
 		return err
 	}
@@ -96,11 +97,12 @@ func (r release) build(root, bin string) error {
 	}
 	made := filepath.Join(work, "outrider")
 	cmd := exec.Command("go", "build", "-trimpath", "-buildvcs=false", "-ldflags", "-s -w -X main.version="+r.version, "-o", made, "./node/outrider")
-	cmd.Dir, cmd.Env = filepath.Join(work, "src"), append(os.Environ(), "CGO_ENABLED=0")
+	cmd.Dir = filepath.Join(work, "src")
+	cmd.Env = append(os.Environ(), "CGO_ENABLED=0")
 	if out, err := cmd.CombinedOutput(); err != nil {
 		return fmt.Errorf("%w: %s", err, out)
 	}
-	return os.Rename(made, bin) // whole or not there, whoever else builds it
+	return os.Rename(made, bin) // atomic, so that bin is never incomplete
 }
 
 // checkOut unpacks the sources of the release into work/src.

@@ -1,5 +1,5 @@
-// Package compliance tests the archive with real nodes: what two people say is
-// in the archive of a third, in the records of package offline/compliance.
+// Package compliance tests the compliance archive with real nodes. Messages between two users
+// must appear in the archive of a third, as records of package offline/compliance.
 package compliance
 
 import (
@@ -12,19 +12,18 @@ import (
 	"strings"
 )
 
-// Normalise makes a journal of one run comparable with the golden file. It
-// puts in place of what differs between runs:
+// Normalise makes an archive journal (lines of JSON) comparable with the golden file, by
+// removing the differences between runs:
 //
-//   - the order of the lines, which is that of arrival: that of msg_ts;
-//   - ids (message_id, vgroupid, guid, user, bundle and node ids): the kind of id
-//     and, in the order in which they first appear, a number. So two that are
-//     the same stay the same, and two that differ stay different;
-//   - moments: the letters of their form, where they have it;
-//   - what vouched for the clock, which is the machine's affair, where something did;
-//   - the archive's folder, age_ms, hops, and the chain (n, prev), which the
-//     test checks by itself.
+//   - Lines are sorted by msg_ts instead of by arrival.
+//   - Each ID (message_id, vgroupid, guid, user, bundle and node) becomes its kind and a
+//     number, in order of first appearance. Equal IDs stay equal, and different ones different.
+//   - A timestamp in the expected format becomes the name of that format.
+//   - A trusted clock source, which depends on the machine, becomes TRUSTED.
+//   - The archive's directory dir, age_ms, hops and the hash chain (n, prev) become constants.
+//     The test checks them separately.
 //
-// Nothing else is touched, and the order of the keys stays.
+// Nothing else changes, including the order of the keys.
 func Normalise(journal []byte, dir string) ([]byte, error) {
 	n := &normaliser{seen: map[string]map[string]string{}}
 	var out bytes.Buffer
@@ -42,13 +41,13 @@ func Normalise(journal []byte, dir string) ([]byte, error) {
 	slices.SortStableFunc(lines, func(a, b []byte) int { return strings.Compare(at[string(a)], at[string(b)]) })
 	for _, line := range lines {
 		s := strings.ReplaceAll(string(line), filepath.Clean(dir), "DIR")
-		for _, r := range ids {
+		for _, r := range idPatterns {
 			s = r.form.ReplaceAllStringFunc(s, func(m string) string {
 				parts := r.form.FindStringSubmatch(m)
 				return parts[1] + n.name(r.kind, parts[2]) + parts[3]
 			})
 		}
-		for _, r := range others {
+		for _, r := range constantReplacements {
 			s = r.form.ReplaceAllString(s, "${1}"+r.by+"${2}")
 		}
 		out.WriteString(s + "\n")
@@ -56,6 +55,7 @@ func Normalise(journal []byte, dir string) ([]byte, error) {
 	return out.Bytes(), nil
 }
 
+// A normaliser numbers IDs. seen maps a kind and an ID to its replacement, such as "user-2".
 type normaliser struct{ seen map[string]map[string]string }
 
 func (n *normaliser) name(kind, id string) string {
@@ -68,7 +68,7 @@ func (n *normaliser) name(kind, id string) string {
 	return n.seen[kind][id]
 }
 
-var ids = []struct {
+var idPatterns = []struct {
 	kind string
 	form *regexp.Regexp
 }{
@@ -80,8 +80,8 @@ var ids = []struct {
 	{"node", regexp.MustCompile(`("node":")([a-z2-7]+)(")`)},
 }
 
-// others are replaced where they have the form that the records give them.
-var others = []struct {
+// constantReplacements replace values that have the expected format with a fixed text.
+var constantReplacements = []struct {
 	form *regexp.Regexp
 	by   string
 }{

@@ -1,6 +1,6 @@
-// Package config tests signed configs with whole nodes: an admin's whose network
-// is cut or whose node does not run, and another that applies what it issued
-// from each carrier, enforces it, and hears of newer versions by the mesh.
+// Package config tests signed policies with whole nodes. An admin's node, offline or not
+// running, issues them. Another node applies them from each kind of carrier, enforces them,
+// and receives newer versions over the mesh.
 package config
 
 import (

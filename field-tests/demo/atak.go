@@ -17,7 +17,7 @@ import (
 	"outrider/field-tests/takclient"
 )
 
-// Where the two TAK clients say they are, and what they say.
+// The positions that the two TAK clients report, and the content that they send.
 const (
 	takLatCarol, takLonCarol = 48.21912, 16.38004
 	takLatAlice, takLonAlice = 48.20655, 16.36012
@@ -27,9 +27,9 @@ const (
 	takBytes                 = 60_000
 )
 
-// takDevices: a TAK client of Alpha that speaks protobuf and one of Charlie that
-// speaks XML exchange positions, a chat with its receipt and a data package.
-// Nobody is logged in for it: each client's certificate opens its user.
+// takDevices is the demo step for TAK (Team Awareness Kit) clients. One on Alpha, which speaks
+// protobuf, and one on Charlie, which speaks XML, exchange positions, a chat message with its
+// receipt, and a data package. No login is needed: each client's certificate unlocks its user.
 func takDevices() step {
 	t := &takStep{ports: map[string][2]string{}}
 	return step{
@@ -40,7 +40,7 @@ func takDevices() step {
 }
 
 type takStep struct {
-	ports        map[string][2]string // stream and https address of each bridge
+	ports        map[string][2]string // by node name: the addresses of its TAK stream and HTTPS listeners
 	alice, carol *takclient.Client
 }
 
@@ -68,7 +68,7 @@ func (t *takStep) play(ctx context.Context, s *scenario.Story) (err error) {
 		return err
 	}
 	defer t.carol.Close()
-	contact, err := t.carolIsSeen(ctx, s)
+	contact, err := t.sendCarolsPosition(ctx, s)
 	if err != nil {
 		return err
 	}
@@ -76,7 +76,7 @@ func (t *takStep) play(ctx context.Context, s *scenario.Story) (err error) {
 	if err != nil {
 		return err
 	}
-	if err := t.aliceSays(ctx, s, contact, pkg); err != nil {
+	if err := t.aliceSends(ctx, s, contact, pkg); err != nil {
 		return err
 	}
 	return t.carolAnswers(ctx, s, pkg)
@@ -108,10 +108,10 @@ func (t *takStep) connect(ctx context.Context, s *scenario.Story, b *scenario.Bo
 	return c, nil
 }
 
-// carolIsSeen shows carol's position to alice's client, which so has a contact
-// to write to.
-func (t *takStep) carolIsSeen(ctx context.Context, s *scenario.Story) (contact takclient.Somebody, err error) {
-	sent, err := underWay(ctx, s.Charlie, s.People[2], 1)
+// sendCarolsPosition relays Carol's position to Alice's client, and returns the contact to
+// which that client can then write.
+func (t *takStep) sendCarolsPosition(ctx context.Context, s *scenario.Story) (contact takclient.Somebody, err error) {
+	sent, err := handedOver(ctx, s.Charlie, s.People[2], 1)
 	if err != nil {
 		return contact, err
 	}
@@ -124,20 +124,20 @@ func (t *takStep) carolIsSeen(ctx context.Context, s *scenario.Story) (contact t
 	}
 	var e takclient.Received
 	err = s.Ferry(ctx, s.AlphaID, func() (bool, error) {
-		e, err = t.alice.Wait(short(ctx), "carol's position", positionAt(takLatCarol, takLonCarol))
+		e, err = t.alice.Wait(pollContext(ctx), "carol's position", positionAt(takLatCarol, takLonCarol))
 		return err == nil, nil
 	})
 	if err != nil {
 		return contact, err
 	}
 	s.Count(scenario.Tally{Delivered: 1, Equal: 1})
-	tellPosition(s, "alpha", e)
+	printPosition(s, "alpha", e)
 	return takclient.Somebody{UID: e.UID, Callsign: e.Callsign()}, nil
 }
 
-// aliceSays sends a position, a chat and a package, and sees them on Bravo.
-func (t *takStep) aliceSays(ctx context.Context, s *scenario.Story, to takclient.Somebody, pkg []byte) error {
-	sent, err := underWay(ctx, s.Alpha, s.People[0], 3)
+// aliceSends sends a position, a chat message and a data package, and waits until Bravo has them.
+func (t *takStep) aliceSends(ctx context.Context, s *scenario.Story, to takclient.Somebody, pkg []byte) error {
+	sent, err := handedOver(ctx, s.Alpha, s.People[0], 3)
 	if err != nil {
 		return err
 	}
@@ -164,12 +164,12 @@ func (t *takStep) aliceSays(ctx context.Context, s *scenario.Story, to takclient
 	})
 }
 
-// carolAnswers sees all three, fetches the package, and answers; alice sees
-// the receipt and the answer.
+// carolAnswers waits until Carol's client has all three, fetches the package and replies. It
+// then waits until Alice's client has the receipt and the reply.
 func (t *takStep) carolAnswers(ctx context.Context, s *scenario.Story, pkg []byte) error {
 	var at, chat, offer takclient.Received
 	err := s.Ferry(ctx, s.CharlieID, func() (bool, error) {
-		soon := short(ctx)
+		soon := pollContext(ctx)
 		var err1, err2, err3 error
 		at, err1 = t.carol.Wait(soon, "alice's position", positionAt(takLatAlice, takLonAlice))
 		chat, err2 = t.carol.Wait(soon, "the chat", takclient.Text(takText))
@@ -179,7 +179,7 @@ func (t *takStep) carolAnswers(ctx context.Context, s *scenario.Story, pkg []byt
 	if err != nil {
 		return err
 	}
-	tellPosition(s, "charlie", at)
+	printPosition(s, "charlie", at)
 	s.Say("charlie", "TAK client: chat from %s: %q", chat.Find("__chat").Attr("senderCallsign"), chat.Find("remarks").Text)
 	got, err := t.carol.Fetch(ctx, offer)
 	if err != nil {
@@ -191,7 +191,7 @@ func (t *takStep) carolAnswers(ctx context.Context, s *scenario.Story, pkg []byt
 	s.Say("charlie", "TAK client: data package %s fetched, %d bytes, SHA-256 as offered", offer.Find("fileshare").Attr("filename"), len(got))
 	s.Count(scenario.Tally{Delivered: 3, Equal: 3})
 
-	sent, err := underWay(ctx, s.Charlie, s.People[2], 1)
+	sent, err := handedOver(ctx, s.Charlie, s.People[2], 1)
 	if err != nil {
 		return err
 	}
@@ -203,7 +203,7 @@ func (t *takStep) carolAnswers(ctx context.Context, s *scenario.Story, pkg []byt
 		return err
 	}
 	err = s.Ferry(ctx, s.AlphaID, func() (bool, error) {
-		soon := short(ctx)
+		soon := pollContext(ctx)
 		_, err1 := t.alice.Wait(soon, "the receipt", takclient.Is("b-t-f-d"))
 		_, err2 := t.alice.Wait(soon, "the answer", takclient.Text(takAnswer))
 		return err1 == nil && err2 == nil, nil
@@ -216,8 +216,8 @@ func (t *takStep) carolAnswers(ctx context.Context, s *scenario.Story, pkg []byt
 	return nil
 }
 
-// tellPosition prints a position as a TAK client got it.
-func tellPosition(s *scenario.Story, box string, e takclient.Received) {
+// printPosition prints a position that a TAK client received.
+func printPosition(s *scenario.Story, box string, e takclient.Received) {
 	s.Say(box, "TAK client: %s is at %.5f %.5f, %.0f s ago, how %s, stale in %.0f s",
 		e.Callsign(), e.Point.Lat, e.Point.Lon, time.Since(e.Time).Seconds(), e.How, time.Until(e.Stale).Seconds())
 }
@@ -228,16 +228,16 @@ func positionAt(lat, lon float64) func(takclient.Received) bool {
 	}
 }
 
-// short is a context for one look; what is not here is looked for again.
-func short(ctx context.Context) context.Context {
+// pollContext returns a context that ends after 50 ms, for one attempt of a polling loop.
+func pollContext(ctx context.Context) context.Context {
 	ctx, cancel := context.WithTimeout(ctx, 50*time.Millisecond)
 	context.AfterFunc(ctx, cancel)
 	return ctx
 }
 
-// underWay returns a condition: a user has sent n more messages than now, and
-// none of them is on its node alone.
-func underWay(ctx context.Context, b *scenario.Box, user string, n int) (func() (bool, error), error) {
+// handedOver returns a condition that holds once user has sent n more messages than now, and
+// none of the user's messages is still waiting on node b.
+func handedOver(ctx context.Context, b *scenario.Box, user string, n int) (func() (bool, error), error) {
 	count := func() (all, waiting int, err error) {
 		inbox, err := b.API.Inbox(ctx)
 		for _, m := range inbox {
@@ -257,7 +257,7 @@ func underWay(ctx context.Context, b *scenario.Box, user string, n int) (func() 
 	}, err
 }
 
-// overlay makes a data package whose content no compression makes smaller.
+// overlay returns a data package with random, incompressible content.
 func overlay() ([]byte, error) {
 	data := make([]byte, takBytes)
 	rand.Read(data)

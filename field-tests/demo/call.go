@@ -19,16 +19,15 @@ import (
 	"outrider/node/api/wire"
 )
 
-// callee is a second user of Alpha: calls are within one node so far.
+// callee is a second user on Alpha, so that the call stays within one node.
 const callee = "dave"
 
-// callFrames is how many frames each end must open: more than a second of
-// speech.
+// callFrames is how many audio frames each end must decrypt: more than a second of speech.
 const callFrames = 60
 
-// sealedCall: alice calls dave, both at Alpha. Two clients in Go stand for
-// their browsers, which a newcomer may not have: they agree on keys, seal and
-// open as the page does.
+// sealedCall is the demo step for an end-to-end encrypted call from Alice to Dave, both on
+// Alpha. Two Go clients replace their browsers, so that the demo needs none. They agree on keys
+// and encrypt frames as the web app does.
 func sealedCall() step {
 	return step{title: "A call: rings, is accepted, sealed between its two ends", prepare: prepareCall, play: playCall}
 }
@@ -49,7 +48,7 @@ type party struct {
 	name   string
 	api    *scenario.Client
 	key    agree.Key
-	sender int
+	sender int // agree.Caller or agree.Callee
 	*rtctest.Client
 }
 
@@ -75,10 +74,10 @@ func playCall(ctx context.Context, s *scenario.Story) error {
 		s.Say("alpha", "%s by %s: %d frames sealed, %d opened, %d failed", p.name, p.Transport(), c.Sealed, c.Opened, c.Failed)
 		err = errors.Join(err, failedFrames(c))
 	}
-	if err = errors.Join(err, tellForwarded(ctx, s), a.step(ctx, id, "/end", wire.CallEnd{}, nil), a.Close(), b.Close()); err != nil {
+	if err = errors.Join(err, printForwarded(ctx, s), a.post(ctx, id, "/end", wire.CallEnd{}, nil), a.Close(), b.Close()); err != nil {
 		return err
 	}
-	return tellRecord(ctx, s, b)
+	return printCallRecord(ctx, s, b)
 }
 
 func failedFrames(c rtctest.Counts) error {
@@ -88,7 +87,7 @@ func failedFrames(c rtctest.Counts) error {
 	return nil
 }
 
-// parties are alice, who is logged in, and dave, who logs in now.
+// parties returns Alice, who is already logged in, and Dave, whom it logs in.
 func parties(ctx context.Context, s *scenario.Story) (a, b *party, err error) {
 	a, b = &party{name: s.People[0], api: s.Alpha.API, sender: agree.Caller}, &party{name: callee, api: scenario.NewClient(s.Alpha.Socket()), sender: agree.Callee}
 	if _, err := b.api.Login(ctx, callee, scenario.UserPassword); err != nil {
@@ -105,13 +104,13 @@ func parties(ctx context.Context, s *scenario.Story) (a, b *party, err error) {
 	})
 }
 
-// step says one step of the call to the node.
-func (p *party) step(ctx context.Context, id agree.Call, path string, body, out any) error {
+// post sends a request to the call's endpoint at path.
+func (p *party) post(ctx context.Context, id agree.Call, path string, body, out any) error {
 	return p.api.Do(ctx, "POST", "/v1/calls/"+media.CallID(id).String()+path, body, out)
 }
 
-// sees waits until the node shows the party its call like that.
-func (p *party) sees(ctx context.Context, what string, like func(wire.Call) bool) (c wire.Call, err error) {
+// awaitCall waits until the party has exactly one call and like accepts it.
+func (p *party) awaitCall(ctx context.Context, what string, like func(wire.Call) bool) (c wire.Call, err error) {
 	err = scenario.Poll(ctx, p.name+" to see "+what, func() (bool, error) {
 		var out wire.Calls
 		if err := p.api.Do(ctx, "GET", "/v1/calls", nil, &out); err != nil || len(out.Calls) != 1 {
@@ -123,8 +122,8 @@ func (p *party) sees(ctx context.Context, what string, like func(wire.Call) bool
 	return c, err
 }
 
-// ringAndAgree goes from the invitation to the keys: commitment, answer,
-// reveal.
+// ringAndAgree starts the call and runs the key agreement: the caller commits to a key, the
+// callee answers with its own, and the caller reveals the committed key.
 func ringAndAgree(ctx context.Context, s *scenario.Story, a, b *party) (id agree.Call, secrets agree.Secrets, err error) {
 	rand.Read(id[:])
 	commit := agree.Commit(id, a.key.Public())
@@ -133,29 +132,29 @@ func ringAndAgree(ctx context.Context, s *scenario.Story, a, b *party) (id agree
 	if err = a.api.Do(ctx, "POST", "/v1/calls", body, nil); err != nil {
 		return id, secrets, err
 	}
-	if _, err = b.sees(ctx, "it ring", func(c wire.Call) bool { return c.State == "ringing" }); err != nil {
+	if _, err = b.awaitCall(ctx, "it ring", func(c wire.Call) bool { return c.State == "ringing" }); err != nil {
 		return id, secrets, err
 	}
 	s.Say("alpha", "it rings at %s, %d ms after %s called", callee, time.Since(start).Milliseconds(), a.name)
-	if err = b.step(ctx, id, "/answer", wire.CallAnswer{Key: keyText.EncodeToString(b.key.Public())}, nil); err != nil {
+	if err = b.post(ctx, id, "/answer", wire.CallAnswer{Key: keyText.EncodeToString(b.key.Public())}, nil); err != nil {
 		return id, secrets, err
 	}
-	if _, err = a.sees(ctx, "the answer", func(c wire.Call) bool { return c.PeerKey != "" }); err != nil {
+	if _, err = a.awaitCall(ctx, "the answer", func(c wire.Call) bool { return c.PeerKey != "" }); err != nil {
 		return id, secrets, err
 	}
-	if err = a.step(ctx, id, "/key", map[string]string{"key": keyText.EncodeToString(a.key.Public())}, nil); err != nil {
+	if err = a.post(ctx, id, "/key", map[string]string{"key": keyText.EncodeToString(a.key.Public())}, nil); err != nil {
 		return id, secrets, err
 	}
-	c, err := b.sees(ctx, "the caller's key", func(c wire.Call) bool { return c.PeerKey != "" })
+	c, err := b.awaitCall(ctx, "the caller's key", func(c wire.Call) bool { return c.PeerKey != "" })
 	if err != nil {
 		return id, secrets, err
 	}
-	return id, secrets, agreed(s, id, a, b, c, &secrets)
+	return id, secrets, deriveSecrets(s, id, a, b, c, &secrets)
 }
 
-// agreed lets both ends derive their keys and compares what people would read
-// to each other.
-func agreed(s *scenario.Story, id agree.Call, a, b *party, c wire.Call, out *agree.Secrets) error {
+// deriveSecrets checks the caller's commitment, derives the secrets at both ends, and stores
+// them in out if they are equal. It prints the code that users would compare.
+func deriveSecrets(s *scenario.Story, id agree.Call, a, b *party, c wire.Call, out *agree.Secrets) error {
 	shown, err1 := keyText.DecodeString(c.PeerKey)
 	commit, err2 := keyText.DecodeString(c.Commit)
 	if err := errors.Join(err1, err2); err != nil || len(commit) != agree.CommitSize {
@@ -177,7 +176,7 @@ func agreed(s *scenario.Story, id agree.Call, a, b *party, c wire.Call, out *agr
 	return nil
 }
 
-// connect lets a party's media reach the node.
+// connect opens the party's WebRTC connection to the node.
 func (p *party) connect(ctx context.Context, id agree.Call, secrets agree.Secrets) error {
 	other := agree.Callee - p.sender
 	sealer, err := sframe.NewSealer(secrets.Base(p.sender), uint64(p.sender))
@@ -193,13 +192,13 @@ func (p *party) connect(ctx context.Context, id agree.Call, secrets agree.Secret
 		return err
 	}
 	var answer struct{ SDP string }
-	if err := p.step(ctx, id, "/media", map[string]string{"sdp": offer}, &answer); err != nil {
+	if err := p.post(ctx, id, "/media", map[string]string{"sdp": offer}, &answer); err != nil {
 		return err
 	}
 	return p.Accept(ctx, answer.SDP)
 }
 
-// speak lets both talk until both have heard enough.
+// speak sends audio from both ends until each has decrypted callFrames frames.
 func speak(ctx context.Context, ends ...*party) error {
 	talk, stop := context.WithCancel(ctx)
 	var wg sync.WaitGroup
@@ -213,7 +212,7 @@ func speak(ctx context.Context, ends ...*party) error {
 	})
 }
 
-func tellForwarded(ctx context.Context, s *scenario.Story) error {
+func printForwarded(ctx context.Context, s *scenario.Story) error {
 	var h wire.Health
 	if err := s.Alpha.API.Do(ctx, "GET", "/v1/health", nil, &h); err != nil {
 		return err
@@ -222,8 +221,8 @@ func tellForwarded(ctx context.Context, s *scenario.Story) error {
 	return nil
 }
 
-// tellRecord waits for what stays of the call at the callee.
-func tellRecord(ctx context.Context, s *scenario.Story, p *party) error {
+// printCallRecord waits until the party's history has an entry for the call, and prints it.
+func printCallRecord(ctx context.Context, s *scenario.Story, p *party) error {
 	return scenario.Poll(ctx, "the record of the call", func() (bool, error) {
 		inbox, err := p.api.Inbox(ctx)
 		for _, m := range inbox {

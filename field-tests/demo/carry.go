@@ -13,8 +13,8 @@ import (
 
 const stickText = "No radio here. This came in somebody's pocket."
 
-// stick: no link is up. A folder, as a stick would be, is carried from Alpha to
-// Charlie and back: a message goes, its receipt returns.
+// stick is the demo step for delivery by USB drive while no link is up. A directory that stands
+// in for the drive carries a message from Alpha to Charlie, and the receipt back.
 func stick() step {
 	return step{title: "a stick: a message goes by a folder, where no link comes", play: playStick}
 }
@@ -50,7 +50,7 @@ func playStick(ctx context.Context, s *scenario.Story) error {
 		return err
 	}
 	s.Count(scenario.Tally{Delivered: 1, Equal: 1})
-	// Charlie mostly gave its receipt to the stick in the same contact.
+	// Usually Charlie has already written its receipt during the same sync.
 	for _, b := range []*scenario.Box{s.Alpha, s.Charlie, s.Alpha} {
 		if err := carry(ctx, s, b, folder); err != nil {
 			return err
@@ -62,7 +62,7 @@ func playStick(ctx context.Context, s *scenario.Story) error {
 	return errors.New("the receipt did not come by the stick")
 }
 
-// carry puts the stick into a node and tells what the node answers.
+// carry syncs a node with the drive's directory and prints the counts.
 func carry(ctx context.Context, s *scenario.Story, b *scenario.Box, folder string) error {
 	out, err := b.CLI(ctx, "", "--json", "carry", folder)
 	if err != nil {

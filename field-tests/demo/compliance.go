@@ -14,8 +14,9 @@ import (
 	archive "outrider/offline/compliance"
 )
 
-// compliance names bob an archive reader, lets alice say three things to
-// carol, and writes bob's copies into a folder; then bob is taken back.
+// compliance is the demo step for the compliance archive. The admin makes Bob the archive user,
+// who receives a copy of all messages. Alice sends three messages to Carol, Bob's copies are
+// written to a directory, and archiving is then switched off.
 func compliance() step {
 	return step{title: "compliance: an archive that everybody sees gets a text, a file and a position", play: playCompliance}
 }
@@ -27,16 +28,16 @@ func playCompliance(ctx context.Context, s *scenario.Story) error {
 	if err != nil {
 		return err
 	}
-	if err := nameReader(ctx, s, bob); err != nil {
+	if err := setArchiveUser(ctx, s, bob); err != nil {
 		return err
 	}
-	if err := sayForTheRecord(ctx, s, bob); err != nil {
+	if err := sendArchivedMessages(ctx, s, bob); err != nil {
 		return err
 	}
 	if err := writeArchive(ctx, s); err != nil {
 		return err
 	}
-	return nameReader(ctx, s, "")
+	return setArchiveUser(ctx, s, "")
 }
 
 func userID(ctx context.Context, s *scenario.Story, name string) (string, error) {
@@ -49,9 +50,9 @@ func userID(ctx context.Context, s *scenario.Story, name string) (string, error)
 	return "", fmt.Errorf("alpha does not know %s: %w", name, err)
 }
 
-// nameReader pushes a config and waits until alice is told; carol is with the
-// next contact.
-func nameReader(ctx context.Context, s *scenario.Story, reader string) error {
+// setArchiveUser pushes a policy that names reader as the archive user, or none if reader is
+// empty. It waits until Alpha shows the change; Charlie learns of it at its next contact.
+func setArchiveUser(ctx context.Context, s *scenario.Story, reader string) error {
 	who := reader
 	if who == "" {
 		who = "none"
@@ -59,16 +60,17 @@ func nameReader(ctx context.Context, s *scenario.Story, reader string) error {
 	if _, err := s.Alpha.CLI(ctx, scenario.AdminPassword+"\n", "config", "push", "default", "--compliance", who, "--admin-password-file", "-"); err != nil {
 		return err
 	}
-	return toldAt(ctx, s, s.Alpha, reader)
+	return awaitArchiveUser(ctx, s, s.Alpha, reader)
 }
 
-// toldAt waits until a node shows its user who archives.
-func toldAt(ctx context.Context, s *scenario.Story, b *scenario.Box, reader string) error {
-	return scenario.Poll(ctx, "who archives, at "+b.Name, func() (bool, error) { return tellReaders(ctx, s, b, reader) })
+// awaitArchiveUser waits until node b shows reader as the archive user.
+func awaitArchiveUser(ctx context.Context, s *scenario.Story, b *scenario.Box, reader string) error {
+	return scenario.Poll(ctx, "who archives, at "+b.Name, func() (bool, error) { return showsArchiveUser(ctx, s, b, reader) })
 }
 
-// tellReaders says what a node shows its user above the next message.
-func tellReaders(ctx context.Context, s *scenario.Story, b *scenario.Box, want string) (bool, error) {
+// showsArchiveUser reports whether node b shows want as the only archive user, or none if want
+// is empty. If so, it prints that.
+func showsArchiveUser(ctx context.Context, s *scenario.Story, b *scenario.Box, want string) (bool, error) {
 	var v wire.Archive
 	if err := b.API.Do(ctx, "GET", "/v1/archive", nil, &v); err != nil {
 		return false, err
@@ -84,8 +86,9 @@ func tellReaders(ctx context.Context, s *scenario.Story, b *scenario.Box, want s
 	return true, nil
 }
 
-// sayForTheRecord sends three things and waits until carol has them.
-func sayForTheRecord(ctx context.Context, s *scenario.Story, bob string) error {
+// sendArchivedMessages sends a text, a file and a position from Alice to Carol, and relays them
+// until they are delivered.
+func sendArchivedMessages(ctx context.Context, s *scenario.Story, bob string) error {
 	carol, api := s.People[2], s.Alpha.API
 	s.Count(scenario.Tally{Sent: 3})
 	text, err := api.Send(ctx, carol, archivedText)
@@ -114,21 +117,21 @@ func sayForTheRecord(ctx context.Context, s *scenario.Story, bob string) error {
 	if err := s.Meet(ctx, s.AlphaID, all(s.Alpha, func(st string) bool { return st != "queued" && st != "waiting-for-keys" })); err != nil {
 		return err
 	}
-	if err := s.Ferry(ctx, s.CharlieID, func() (bool, error) { return hasFile(ctx, s) }); err != nil {
+	if err := s.Ferry(ctx, s.CharlieID, func() (bool, error) { return carolHasAll(ctx, s) }); err != nil {
 		return err
 	}
-	if err := toldAt(ctx, s, s.Charlie, bob); err != nil {
+	if err := awaitArchiveUser(ctx, s, s.Charlie, bob); err != nil {
 		return err
 	}
 	if err := s.Ferry(ctx, s.AlphaID, all(s.Alpha, func(st string) bool { return st == "delivered" })); err != nil {
 		return err
 	}
 	s.Count(scenario.Tally{Delivered: 3})
-	return sameAtCarol(ctx, s, content)
+	return compareAtCarol(ctx, s, content)
 }
 
-// hasFile tells whether all three are with carol, the file with all its bytes.
-func hasFile(ctx context.Context, s *scenario.Story) (bool, error) {
+// carolHasAll reports whether Carol has all three messages, including the whole file.
+func carolHasAll(ctx context.Context, s *scenario.Story) (bool, error) {
 	inbox, err := s.Charlie.API.Inbox(ctx)
 	n := 0
 	for _, m := range inbox {
@@ -140,8 +143,8 @@ func hasFile(ctx context.Context, s *scenario.Story) (bool, error) {
 	return n == 3, err
 }
 
-// sameAtCarol compares what carol has.
-func sameAtCarol(ctx context.Context, s *scenario.Story, content []byte) error {
+// compareAtCarol counts those of Carol's three messages that equal what was sent.
+func compareAtCarol(ctx context.Context, s *scenario.Story, content []byte) error {
 	inbox, err := s.Charlie.API.Inbox(ctx)
 	if err != nil {
 		return err
@@ -163,8 +166,8 @@ func sameAtCarol(ctx context.Context, s *scenario.Story, content []byte) error {
 	return nil
 }
 
-// writeArchive runs the archiver on Bravo until it has three records, and
-// checks what it wrote.
+// writeArchive runs the archiver on Bravo until it has written three records, prints them, and
+// verifies the archive.
 func writeArchive(ctx context.Context, s *scenario.Story) error {
 	out := filepath.Join(filepath.Dir(s.Alpha.Dir), "archive")
 	if err := os.Mkdir(out, 0o700); err != nil {

@@ -13,8 +13,9 @@ import (
 	"outrider/node/api/wire"
 )
 
-// rules: an admin's decision reaches Charlie twice, first as a link that nobody
-// sent, then as a newer version by the mesh, which supersedes the link.
+// rules is the demo step for policies. The admin's policy first reaches Charlie as a config
+// link, with no network connection. A newer version then arrives over the mesh and supersedes
+// it.
 func rules() step {
 	return step{title: "a signed config: by link with no network, then superseded by the mesh", play: playRules}
 }
@@ -59,7 +60,7 @@ func playRules(ctx context.Context, s *scenario.Story) error {
 	return nil
 }
 
-// issueConfig runs one of the admin's verbs on Alpha.
+// issueConfig runs `outrider config` with args on Alpha, as the admin.
 func issueConfig(ctx context.Context, s *scenario.Story, args ...string) (c wire.IssuedConfig, err error) {
 	out, err := s.Alpha.CLI(ctx, scenario.AdminPassword+"\n", append([]string{"--json", "config"}, append(args, "--admin-password-file", "-")...)...)
 	if err != nil {
@@ -68,8 +69,8 @@ func issueConfig(ctx context.Context, s *scenario.Story, args ...string) (c wire
 	return c, json.Unmarshal([]byte(out), &c)
 }
 
-// applyConfig puts a link in force on Charlie, and tells what it answers. The
-// password goes by file: argv is visible to everybody on the machine.
+// applyConfig applies a config link on Charlie and prints the changes. The password is passed
+// in a file, because all local users can read the arguments.
 func applyConfig(ctx context.Context, s *scenario.Story, c wire.IssuedConfig) error {
 	file := filepath.Join(filepath.Dir(s.Charlie.Dir), "config.pw")
 	if err := os.WriteFile(file, []byte(c.Password+"\n"), 0o600); err != nil {

@@ -19,14 +19,15 @@ const (
 	coreBytes = 2 << 20
 )
 
-// throughCore: Alpha and Charlie, with no node between them, find a backhaul:
-// what Alpha sends lies at a core of three servers until Charlie takes it.
+// throughCore is the demo step for the core, three servers that relay between distant sites.
+// Alpha and Charlie have no path through the mesh, but each gets a long-range link (backhaul)
+// to the core. The core stores Alpha's messages until Charlie fetches them.
 func throughCore() step {
 	c := &coreStep{}
 	return step{title: "a backhaul appears: a message and a file cross by the core's three servers", prepare: c.prepare, play: c.play}
 }
 
-// coreStep's backhauls are cut until the step is played.
+// A coreStep holds the two nodes' links to the core, which are cut except during this step.
 type coreStep struct{ alpha, charlie *core.Backhaul }
 
 func (c *coreStep) prepare(ctx context.Context, s *scenario.Story) error {
@@ -71,10 +72,10 @@ func (c *coreStep) play(ctx context.Context, s *scenario.Story) error {
 		return err
 	}
 	c.alpha.Restore()
-	if err := reached(ctx, s, s.Alpha, text.ID, "at-core"); err != nil {
+	if err := awaitState(ctx, s, s.Alpha, text.ID, "at-core"); err != nil {
 		return err
 	}
-	c.alpha.Cut() // the two are never there at the same time
+	c.alpha.Cut() // the text crosses without both being connected at once
 	c.charlie.Restore()
 	err = scenario.Poll(ctx, "the message from the core", func() (bool, error) {
 		_, ok, err := fromAlice(ctx, s, func(m scenario.Message) bool { return m.Words() == coreText })
@@ -89,7 +90,7 @@ func (c *coreStep) play(ctx context.Context, s *scenario.Story) error {
 	if err := c.fileArrives(ctx, s, sha256.Sum256(body)); err != nil {
 		return err
 	}
-	if err := reached(ctx, s, s.Alpha, text.ID, "delivered"); err != nil {
+	if err := awaitState(ctx, s, s.Alpha, text.ID, "delivered"); err != nil {
 		return err
 	}
 	s.Count(scenario.Tally{Sent: 1})
@@ -97,7 +98,7 @@ func (c *coreStep) play(ctx context.Context, s *scenario.Story) error {
 	if err != nil {
 		return err
 	}
-	if err := reached(ctx, s, s.Charlie, reply.ID, "delivered"); err != nil {
+	if err := awaitState(ctx, s, s.Charlie, reply.ID, "delivered"); err != nil {
 		return err
 	}
 	s.Count(scenario.Tally{Delivered: 1, Equal: 1})
@@ -130,8 +131,8 @@ func (c *coreStep) fileArrives(ctx context.Context, s *scenario.Story, want [32]
 	return nil
 }
 
-// reached waits until a message is in a state, and tells.
-func reached(ctx context.Context, s *scenario.Story, b *scenario.Box, id, state string) error {
+// awaitState waits until a message on node b is in the given state, and prints that.
+func awaitState(ctx context.Context, s *scenario.Story, b *scenario.Box, id, state string) error {
 	err := scenario.Poll(ctx, "the state "+state, func() (bool, error) {
 		m, err := b.API.Message(ctx, id)
 		return m.State == state, err
@@ -142,6 +143,7 @@ func reached(ctx context.Context, s *scenario.Story, b *scenario.Box, id, state 
 	return err
 }
 
+// fromAlice returns the first message from Alice on Charlie for which is returns true.
 func fromAlice(ctx context.Context, s *scenario.Story, is func(scenario.Message) bool) (m scenario.Message, ok bool, err error) {
 	inbox, err := s.Charlie.API.Inbox(ctx)
 	for _, m := range inbox {

@@ -10,8 +10,8 @@ import (
 	"outrider/node/api/wire"
 )
 
-// group is a unit's day in short: three people talk as a group across the broken mesh,
-// and one is removed while cut off.
+// group is the demo step for group chat. Three users form a group across the partitioned mesh.
+// Carol is then removed while she is unreachable, and must not get later messages.
 func group() step {
 	return step{title: "a group: one text for all, and a member removed while cut off", play: playGroup}
 }
@@ -26,11 +26,12 @@ func playGroup(ctx context.Context, s *scenario.Story) error {
 	if _, err := s.Bravo.API.Login(ctx, s.People[1], scenario.UserPassword); err != nil {
 		return err
 	}
-	// A node that takes bob for the archive's reader opens no group that he is in.
-	if err := s.Ferry(ctx, s.AlphaID, func() (bool, error) { return tellReaders(ctx, s, s.Bravo, "") }); err != nil {
+	// Wait until the nodes know that Bob is no longer the archive user. Before that they would
+	// not open a group that includes him.
+	if err := s.Ferry(ctx, s.AlphaID, func() (bool, error) { return showsArchiveUser(ctx, s, s.Bravo, "") }); err != nil {
 		return err
 	}
-	if err := s.Ferry(ctx, s.CharlieID, func() (bool, error) { return tellReaders(ctx, s, s.Charlie, "") }); err != nil {
+	if err := s.Ferry(ctx, s.CharlieID, func() (bool, error) { return showsArchiveUser(ctx, s, s.Charlie, "") }); err != nil {
 		return err
 	}
 	var g wire.Room
@@ -53,10 +54,10 @@ func playGroup(ctx context.Context, s *scenario.Story) error {
 	if err := sayInGroup(ctx, s, g, groupSecret, s.Bravo); err != nil {
 		return err
 	}
-	if err := s.Meet(ctx, s.AlphaID, func() (bool, error) { return false, nil }); err != nil { // until Bravo has the news for carol
+	if err := s.Meet(ctx, s.AlphaID, func() (bool, error) { return false, nil }); err != nil { // until Bravo has the removal for Carol
 		return err
 	}
-	return shutOut(ctx, s, g)
+	return checkRemoved(ctx, s, g)
 }
 
 func membersOf(g wire.Room) string {
@@ -80,7 +81,8 @@ func viewOf(ctx context.Context, b *scenario.Box, in string) (g wire.Room, texts
 	return g, texts, err
 }
 
-// sayInGroup has alice write, and Bravo carry until the readers have it.
+// sayInGroup sends a text from Alice to the group, and relays it through Bravo until all
+// readers have it.
 func sayInGroup(ctx context.Context, s *scenario.Story, g wire.Room, text string, readers ...*scenario.Box) error {
 	if err := s.Alpha.API.Do(ctx, "POST", "/v1/messages", wire.NewText{Draft: wire.Draft{In: g.In}, Text: text}, nil); err != nil {
 		return err
@@ -102,8 +104,9 @@ func sayInGroup(ctx context.Context, s *scenario.Story, g wire.Room, text string
 	return nil
 }
 
-// shutOut brings carol the news, and with it all that Bravo holds of the group.
-func shutOut(ctx context.Context, s *scenario.Story, g wire.Room) error {
+// checkRemoved relays the removal to Carol, along with all of the group's messages that Bravo
+// holds. It checks that she can read only the earlier text.
+func checkRemoved(ctx context.Context, s *scenario.Story, g wire.Room) error {
 	var texts []string
 	err := s.Ferry(ctx, s.CharlieID, func() (bool, error) {
 		seen, all, err := viewOf(ctx, s.Charlie, g.In)

@@ -11,22 +11,22 @@ import (
 	"outrider/node/position"
 )
 
-// Where Alpha's receiver is when the share begins, and where it is carried.
+// The positions of Alpha's simulated GPS receiver at the start of the share and after it has moved.
 const (
 	liveLatFrom, liveLonFrom = 48.21050, 16.36340
 	liveLatTo, liveLonTo     = 48.21570, 16.36920
 )
 
-// Alice shares for liveForS seconds, a position each liveEveryS: in between other steps
-// are played, so nobody waits for it.
+// Alice shares her position for liveForS seconds, with an update every liveEveryS seconds.
+// Other steps run meanwhile, so the demo does not wait.
 const (
 	liveForS   = 15
 	liveEveryS = 10
 )
 
-// A liveStep is a live share of a position from Alpha's receiver, behind a
-// gpsd: it begins in one step, and in a later one it has moved and ends by
-// itself.
+// A liveStep demonstrates live location sharing from a simulated GPS receiver (gpsd) on Alpha.
+// It provides two demo steps: the first starts the share, and a later one sees the new position
+// and the share's expiry.
 type liveStep struct {
 	receiver *gpsd.Server
 }
@@ -48,9 +48,9 @@ func (l *liveStep) prepare(_ context.Context, s *scenario.Story) (err error) {
 	return s.Alpha.Append(fmt.Sprintf("[position]\nsource = %q\n", l.receiver.Source()))
 }
 
-// place returns the newest live position that a user's node has of somebody,
-// and false when it has none.
-func place(ctx context.Context, b *scenario.Box, of string) (p scenario.Message, ok bool, err error) {
+// latestPosition returns the newest live position on node b from the user named of. ok is false
+// if there is none.
+func latestPosition(ctx context.Context, b *scenario.Box, of string) (p scenario.Message, ok bool, err error) {
 	all, err := b.API.Inbox(ctx)
 	for _, m := range all {
 		if m.From.Name == of && m.Location != nil && m.Location.Live && (!ok || m.Location.Time.After(p.Location.Time.Time)) {
@@ -69,16 +69,16 @@ func (l *liveStep) begin(ctx context.Context, s *scenario.Story) error {
 	}
 	s.Say("alpha", "%s gets the receiver's position until %s", share.To.Name, share.Until.Local().Format(time.TimeOnly))
 	err := s.Meet(ctx, s.AlphaID, func() (bool, error) {
-		p, ok, err := place(ctx, s.Alpha, s.People[0])
+		p, ok, err := latestPosition(ctx, s.Alpha, s.People[0])
 		return ok && l.at(p, liveLatFrom, liveLonFrom) && p.State == "carried", err
 	})
 	if err != nil {
 		return err
 	}
-	if err := l.seen(ctx, s, s.CharlieID, liveLatFrom, liveLonFrom); err != nil {
+	if err := l.awaitPosition(ctx, s, s.CharlieID, liveLatFrom, liveLonFrom); err != nil {
 		return err
 	}
-	l.receiver.Move(liveLatTo, liveLonTo) // the position that is due next goes from here
+	l.receiver.Move(liveLatTo, liveLonTo) // the next update reports the new position
 	return nil
 }
 
@@ -86,20 +86,20 @@ func (l *liveStep) at(p scenario.Message, lat, lon float64) bool {
 	return scenario.Near(p.Location.Lat, lat) && scenario.Near(p.Location.Lon, lon)
 }
 
-// end sees the share at its new place, and that none follows once it is over.
+// end waits until Carol has the new position, and until the share has expired on both nodes.
 func (l *liveStep) end(ctx context.Context, s *scenario.Story) error {
 	s.Count(scenario.Tally{Sent: 1})
 	if err := s.Hears(ctx, s.AlphaID); err != nil {
 		return err
 	}
 	err := scenario.Poll(ctx, "the next live position to be on its way", func() (bool, error) {
-		p, ok, err := place(ctx, s.Alpha, s.People[0])
+		p, ok, err := latestPosition(ctx, s.Alpha, s.People[0])
 		return ok && l.at(p, liveLatTo, liveLonTo) && p.State != "queued", err
 	})
 	if err != nil {
 		return err
 	}
-	if err := l.seen(ctx, s, s.CharlieID, liveLatTo, liveLonTo); err != nil {
+	if err := l.awaitPosition(ctx, s, s.CharlieID, liveLatTo, liveLonTo); err != nil {
 		return err
 	}
 	err = scenario.Poll(ctx, "the live share to end", func() (bool, error) {
@@ -114,7 +114,7 @@ func (l *liveStep) end(ctx context.Context, s *scenario.Story) error {
 	var p scenario.Message
 	err = scenario.Poll(ctx, "charlie to see that it has ended", func() (bool, error) {
 		var ok bool
-		p, ok, err = place(ctx, s.Charlie, s.People[0])
+		p, ok, err = latestPosition(ctx, s.Charlie, s.People[0])
 		return ok && !time.Now().Before(p.Location.LiveUntil.Time), err
 	})
 	if err != nil {
@@ -125,14 +125,15 @@ func (l *liveStep) end(ctx context.Context, s *scenario.Story) error {
 	return nil
 }
 
-// seen waits until carol has alice's live position at a place, and tells it as
-// her page does: age, MGRS, distance and bearing from her own.
-func (l *liveStep) seen(ctx context.Context, s *scenario.Story, first string, lat, lon float64) error {
+// awaitPosition relays, starting at the node first, until Carol has Alice's live position at
+// lat, lon. It prints it as the web app does: MGRS reference, age, and distance and bearing
+// from Carol.
+func (l *liveStep) awaitPosition(ctx context.Context, s *scenario.Story, first string, lat, lon float64) error {
 	var p scenario.Message
 	err := s.Ferry(ctx, first, func() (bool, error) {
 		var ok bool
 		var err error
-		p, ok, err = place(ctx, s.Charlie, s.People[0])
+		p, ok, err = latestPosition(ctx, s.Charlie, s.People[0])
 		return ok && l.at(p, lat, lon), err
 	})
 	if err != nil {
@@ -140,7 +141,7 @@ func (l *liveStep) seen(ctx context.Context, s *scenario.Story, first string, la
 	}
 	s.Count(scenario.Tally{Delivered: 1, Equal: 1})
 	from := ""
-	if own, ok, err := place(ctx, s.Charlie, s.People[2]); err == nil && ok {
+	if own, ok, err := latestPosition(ctx, s.Charlie, s.People[2]); err == nil && ok {
 		metres, bearing := position.Between(own.Location.Lat, own.Location.Lon, p.Location.Lat, p.Location.Lon)
 		from = fmt.Sprintf(", %.0f m at %03.0f° from where she is", metres, bearing)
 	}

@@ -1,11 +1,11 @@
-// Demo shows Outrider at work: three nodes on this machine, Alpha, Bravo and
-// Charlie. Alpha and Charlie never hear each other; Bravo hears one of them at
-// a time, and is killed hard once on the way. A message, a file of 5 MB and a
-// position go from Alpha to Charlie, and an answer comes back. At the end a squad
-// of eight shares an emulated radio channel.
+// Demo shows Outrider at work with three nodes on this machine: Alpha, Bravo and Charlie. Alpha
+// and Charlie never connect directly. Bravo relays, connected to one of them at a time, and is
+// killed once during the transfer. A text, a 5 MB file and a position go from Alpha to Charlie,
+// and a reply comes back. More features follow (see steps), and finally a squad of eight shares
+// an emulated radio channel.
 //
-// Every line of the story is an event of a node. The nodes stay up until
-// Ctrl-C, so that a browser can join in.
+// Each printed line is an event that a node reported. The nodes stay up until Ctrl-C, so that
+// they can be used with a browser.
 package main
 
 import (
@@ -78,7 +78,8 @@ func complain(err error) int {
 	return 1
 }
 
-// folder makes the parent of the nodes' folders.
+// folder creates the parent of the nodes' data directories: dir, or if that is empty a
+// temporary directory, which remove deletes.
 func folder(dir string) (parent string, remove func(), err error) {
 	if dir != "" {
 		return dir, func() {}, os.MkdirAll(dir, 0o750)

@@ -6,9 +6,9 @@ import (
 	"outrider/field-tests/scenario"
 )
 
-// messages is the story itself: a message, a file of 5 MB and a position go
-// from Alpha to Charlie, by way of Bravo, which hears one of them at a time and
-// is killed hard once; and an answer comes back.
+// messages is the first demo step. A text, a 5 MB file and a position go from Alpha to Charlie,
+// and a reply comes back. Bravo relays them, connected to one node at a time, and is killed
+// once.
 func messages() step {
 	return step{
 		title: "messages, a file and a position across a broken mesh",

@@ -8,21 +8,19 @@ import (
 	"outrider/field-tests/scenario"
 )
 
-// A step of the demonstration shows one thing that Outrider does, in a few
-// seconds, with the three nodes as the steps before have left them: all up,
-// alice, bob and carol known to each other, alice logged in at Alpha and carol
-// at Charlie.
+// A step of the demo shows one feature in a few seconds. After the first step, each finds the
+// three nodes running and their users known to each other, with Alice logged in on Alpha and
+// Carol on Charlie.
 type step struct {
 	title string
-	// prepare, unless nil, runs when the nodes are provisioned and none is up:
-	// here settings are appended and servers started that the nodes will use. Its
-	// context lasts until the demonstration ends.
+	// prepare, unless nil, runs before any node starts. It appends settings and starts servers
+	// that the nodes will use. Its context lasts until the demo ends.
 	prepare func(ctx context.Context, s *scenario.Story) error
-	// play does the step and returns once all of it has been seen to happen.
+	// play runs the step and returns once all of its effects have been observed.
 	play func(ctx context.Context, s *scenario.Story) error
 }
 
-// live goes on while the steps between its two parts are played.
+// live is the location share, which continues during the steps between its two parts.
 var live liveStep
 
 // steps are played in this order; the first that fails ends the demonstration.
@@ -53,7 +51,7 @@ func prepare(ctx context.Context, s *scenario.Story) error {
 	return nil
 }
 
-// play plays all steps, each below its title.
+// play runs all steps, printing each title, and checks that every message was delivered.
 func play(ctx context.Context, s *scenario.Story) error {
 	for _, st := range steps {
 		start := time.Now()

@@ -129,7 +129,8 @@ func (p *Port) Send(b []byte, to netip.AddrPort) error {
 	if len(p.queue) > 0 && queued > queueLimit {
 		return nil
 	}
-	if p.queue = append(p.queue, d); len(p.queue) == 1 {
+	p.queue = append(p.queue, d)
+	if len(p.queue) == 1 {
 		c.waiting = append(c.waiting, p)
 		c.contend()
 	}
@@ -166,15 +167,18 @@ func (c *Channel) contend() {
 func (c *Channel) transmit(p *Port) {
 	d, b := p.queue[0], &burst{from: p, start: time.Now()}
 	for _, o := range c.onAir {
-		o.overlaps, b.overlaps = append(o.overlaps, p), append(b.overlaps, o.from)
+		o.overlaps = append(o.overlaps, p)
+		b.overlaps = append(b.overlaps, o.from)
 	}
-	c.onAir, c.air = append(c.onAir, b), c.air+c.airtime(d)
+	c.onAir = append(c.onAir, b)
+	c.air += c.airtime(d)
 	c.later(c.airtime(d), func() {
 		c.onAir = slices.DeleteFunc(c.onAir, func(o *burst) bool { return o == b })
 		for _, to := range c.ports {
 			c.land(d, b, to)
 		}
-		if p.queue = p.queue[1:]; len(p.queue) > 0 {
+		p.queue = p.queue[1:]
+		if len(p.queue) > 0 {
 			c.waiting = append(c.waiting, p)
 		}
 		c.contend()
@@ -193,7 +197,8 @@ func (c *Channel) land(d datagram, b *burst, to *Port) {
 		c.collisions++
 		return
 	}
-	if d.at = time.Now(); c.radio.Bps > 0 {
+	d.at = time.Now()
+	if c.radio.Bps > 0 {
 		d.at = d.at.Add(latency + time.Duration(c.rand.Int64N(int64(latency/4))))
 	}
 	if d.at.Before(to.arrives) {

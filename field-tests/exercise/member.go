@@ -137,7 +137,8 @@ func (m *member) saw(msg wire.Message) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if key != "" && !msg.Outgoing && m.got[key].IsZero() {
-		m.got[key], m.unread = time.Now(), append(m.unread, msg.ID)
+		m.got[key] = time.Now()
+		m.unread = append(m.unread, msg.ID)
 	}
 }
 

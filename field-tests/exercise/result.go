@@ -128,6 +128,7 @@ func (r *run) result(air time.Duration) Result {
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	res.PositionAge, r.errs = slices.Sorted(slices.Values(r.ages)), append(r.errs, errs...)
+	res.PositionAge = slices.Sorted(slices.Values(r.ages))
+	r.errs = append(r.errs, errs...)
 	return res
 }

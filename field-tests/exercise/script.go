@@ -55,7 +55,8 @@ func (r *run) garrison() error {
 	}
 	return each(r.unit(), func(m *member) error {
 		m.read(r.ctx)
-		if pause(r.ctx, r.Idle/5); r.StayOn {
+		pause(r.ctx, r.Idle/5)
+		if r.StayOn {
 			return nil
 		}
 		return m.stop(false)

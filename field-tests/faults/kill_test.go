@@ -1,6 +1,5 @@
-// Package faults does to running nodes what the field does: it kills them at
-// any moment, fills their disk, and sends them rubbish. What must hold
-// afterwards is always the same: what was acknowledged is there.
+// Package faults kills running nodes at arbitrary moments, fills their disks and sends them
+// invalid data. In every case, acknowledged data must survive.
 package faults
 
 import (

@@ -1,4 +1,5 @@
-// Package find tests search, export and their kin on real nodes, and gives other tests a long chat.
+// Package find tests search, export and related features on real nodes. Seed gives other tests
+// a long conversation.
 package find
 
 import (
@@ -18,12 +19,12 @@ import (
 	"outrider/store"
 )
 
-// Span is over how long a seeded chat was written. Its messages live 30 days.
+// Span is the period over which the messages of Seed are dated. Their lifetime is 30 days.
 const Span = 20 * 24 * time.Hour
 
 var words = strings.Fields("bridge ford north south convoy fuel water medic route clear hold move dusk dawn Brücke relay ridge checkpoint radio battery village road")
 
-// Text is the text of a seeded message, from 0 on: "#17" and eight words.
+// Text returns the text of seeded message i, counted from 0: a number such as "#17", and eight words.
 func Text(i int) string {
 	text := fmt.Sprintf("#%d", i)
 	for x, n := uint32(i), 0; n < 8; n++ {
@@ -33,9 +34,10 @@ func Text(i int) string {
 	return text
 }
 
-// Seed writes n texts of a direct conversation into the folder of a box that is down, as the node itself
-// writes them, but without sending any. user is hosted there with scenario.UserPassword; user and peer are ids.
-// Every third message is the user's own. Of the newest unread, the peer's are unread. The peer has none of them.
+// Seed writes a direct conversation of n texts into the history of a stopped node, in the
+// node's own format. Nothing is sent, so the peer has none of them. user and peer are user IDs,
+// and user must be hosted on the node with scenario.UserPassword. Every third message is
+// outgoing. Among the newest unread messages, the incoming ones are marked unread.
 func Seed(ctx context.Context, box *scenario.Box, user, peer string, n, unread int) (err error) {
 	self, err := identity.ParseUserID(user)
 	if err != nil {
@@ -69,7 +71,7 @@ func Seed(ctx context.Context, box *scenario.Box, user, peer string, n, unread i
 	cfg := &chat.Config{Clock: at, Log: slog.New(slog.DiscardHandler), MaxTTL: 30 * 24 * time.Hour}
 	cfg.Store, _ = mail.ForChat(db)
 	h := history.New(history.Owner{Cfg: cfg, User: self, Device: keys.Device.Public().DeviceID()}, vault, history.NewNaps(cfg.Store, at)).Hist
-	h.Watch, h.Drop = nobody{}, func() {}
+	h.Watch, h.Drop = noopWatcher{}, func() {}
 	if err := errors.Join(h.LoadKeys(), h.LoadConvs()); err != nil {
 		return err
 	}
@@ -79,7 +81,8 @@ func Seed(ctx context.Context, box *scenario.Box, user, peer string, n, unread i
 		r := record(h, other, i, now.Sub(at.now))
 		r.Read = !r.Out && i < n-unread
 		h.Put(t, r)
-		if t.Add(h.NameOps(r)...); i%10_000 == 9_999 || i == n-1 {
+		t.Add(h.NameOps(r)...)
+		if i%10_000 == 9_999 || i == n-1 {
 			if err := h.Commit(ctx, t); err != nil {
 				return err
 			}
@@ -96,12 +99,15 @@ func record(h *history.History, peer identity.UserID, i int, age time.Duration) 
 		TTL: int64(h.Cfg.MaxTTL / time.Second), Ends: int64((h.Cfg.MaxTTL - age) / time.Second), Sealed: &history.SealedRecord{Index: uint32(i), Taken: true},
 	}
 	if i%3 == 0 {
-		r.Out, r.From, r.GotMS, r.Devices = true, h.Device, 0, []history.DeviceRecord{{ID: theirs, Got: true, Read: true}}
+		r.Out = true
+		r.From = h.Device
+		r.GotMS = 0
+		r.Devices = []history.DeviceRecord{{ID: theirs, Got: true, Read: true}}
 	}
 	return r
 }
 
-// A clock stands at the time of each message, in a node that has just been made.
+// A clock is set to the time of each message in turn. Its elapsed time is always 0, as on a new node.
 type clock struct{ now time.Time }
 
 func (c *clock) Now() time.Time         { return c.now }
@@ -109,8 +115,9 @@ func (*clock) Trusted() bool            { return true }
 func (*clock) Source() chat.ClockSource { return chat.ClockTime }
 func (*clock) Elapsed() time.Duration   { return 0 }
 
-type nobody struct{}
+// noopWatcher ignores the history's change notifications.
+type noopWatcher struct{}
 
-func (nobody) Stored(*history.Record) {}
-func (nobody) Erased(*history.Record) {}
-func (nobody) Close()                 {}
+func (noopWatcher) Stored(*history.Record) {}
+func (noopWatcher) Erased(*history.Record) {}
+func (noopWatcher) Close()                 {}

@@ -1,4 +1,4 @@
-// Package freeports gives tests the ports on which their nodes listen.
+// Package freeports allocates the ports on which tests' nodes listen. See Find.
 package freeports
 
 import (
@@ -13,30 +13,30 @@ import (
 	"outrider/store/keep"
 )
 
-// Ports are chosen long before a node listens on them, and while a node is down
-// nobody else may have them. So they lie below those that the kernel gives to
-// connections, each process has a range of its own, and gives each port once
-// before it gives one twice. Ports from 30,000 on are the stranger's, which imports
-// nothing of ours.
+// A port is chosen long before a node listens on it, and must stay free while the node is down.
+// So the ports are below the kernel's ephemeral range, each process locks its own range, and it
+// hands out every port once before reusing any. Ports from 30,000 up are for package stranger,
+// which cannot import this package.
 const (
 	firstPort  = 10_100 // 10,080 is the highest port that browsers refuse
 	rangePorts = 500
 	ranges     = 39
 )
 
+// own is this process's range of ports.
 var own struct {
 	mu    sync.Mutex
 	lock  *os.File // held until the process ends
 	first int
-	next  int
+	next  int // offset of the next port to try
 }
 
-// Find finds ports that are free for tcp and udp alike.
+// Find returns n ports on ip that are free for both TCP and UDP.
 func Find(ip string, n int) ([]int, error) {
 	own.mu.Lock()
 	defer own.mu.Unlock()
 	if own.lock == nil {
-		if err := ownRange(); err != nil {
+		if err := lockRange(); err != nil {
 			return nil, err
 		}
 	}
@@ -45,22 +45,24 @@ func Find(ip string, n int) ([]int, error) {
 	for range rangePorts {
 		port := own.first + own.next
 		own.next = (own.next + 1) % rangePorts
-		if last = probe(ip, port); last != nil {
+		last = probe(ip, port)
+		if last != nil {
 			continue
 		}
-		if out = append(out, port); len(out) == n {
+		out = append(out, port)
+		if len(out) == n {
 			return out, nil
 		}
 	}
 	return nil, fmt.Errorf("freeports: find %d free ones: %w", n, last)
 }
 
-// ownRange takes a range that no other process has.
-func ownRange() error {
+// lockRange claims a range that no other process has, by locking a file for it.
+func lockRange() error {
 	for i := range ranges {
 		f, err := os.OpenFile(filepath.Join(os.TempDir(), fmt.Sprintf("outrider-ports-%d.lock", i)), os.O_CREATE|os.O_RDWR, 0o666)
 		if errors.Is(err, os.ErrPermission) {
-			continue // another account's
+			continue // the file belongs to another account
 		}
 		if err != nil {
 			return fmt.Errorf("freeports: find a range: %w", err)

@@ -1,8 +1,9 @@
-// Package gpsd is a gpsd for scenarios: a receiver that stands where the
-// scenario puts it, behind the protocol that gpsd speaks (gpsd_json(5)). It
-// greets with VERSION, says nothing of places before a client has asked with
-// ?WATCH, answers that with DEVICES and WATCH, and reports TPV and SKY as a
-// receiver does, several times a second.
+// Package gpsd is a fake gpsd server (gpsd_json(5)) with one GPS receiver, whose position the
+// test sets. Start with Listen.
+//
+// The server greets a client with VERSION, and reports no position until the client sends
+// ?WATCH. It answers that with DEVICES and WATCH, and then sends TPV and SKY several times a
+// second.
 package gpsd
 
 import (
@@ -17,8 +18,8 @@ import (
 	"time"
 )
 
-// interval between two reports. Receivers report once a second; more often
-// spares scenarios the wait.
+// interval is the time between reports. Real receivers report once a second; this is shorter to
+// speed up tests.
 const interval = 100 * time.Millisecond
 
 // A Server is a gpsd with one receiver.
@@ -46,14 +47,16 @@ func Listen() (*Server, error) {
 	return s, nil
 }
 
-// Source is the server as position.source names it.
+// Source returns the server's URL for the node's setting position.source.
 func (s *Server) Source() string { return "gpsd://" + s.l.Addr().String() }
 
-// Move puts the receiver at a place, in degrees.
+// Move sets the receiver's position, in degrees, and gives it a fix.
 func (s *Server) Move(lat, lon float64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.fix, s.lat, s.lon = true, lat, lon
+	s.fix = true
+	s.lat = lat
+	s.lon = lon
 }
 
 // Close ends the server and its connections.
@@ -86,7 +89,7 @@ func (s *Server) accept() {
 	}
 }
 
-// serve talks to one client until it goes.
+// serve handles one client until it disconnects.
 func (s *Server) serve(c net.Conn) {
 	ctx, cancel := context.WithCancel(context.Background())
 	defer func() {
@@ -115,7 +118,7 @@ func (s *Server) serve(c net.Conn) {
 	}
 }
 
-// report writes what the receiver says until the client goes.
+// report answers ?WATCH and then writes reports until the client disconnects.
 func (s *Server) report(ctx context.Context, w io.Writer) {
 	hello := `{"class":"DEVICES","devices":[{"class":"DEVICE","path":"/dev/ttyACM0","driver":"u-blox","activated":"2026-03-04T05:06:07.000Z"}]}` + "\n" +
 		`{"class":"WATCH","enable":true,"json":true,"nmea":false,"raw":0,"scaled":false,"timing":false,"split24":false,"pps":false}` + "\n"
@@ -136,7 +139,7 @@ func (s *Server) report(ctx context.Context, w io.Writer) {
 	}
 }
 
-// reports is one round: SKY, and TPV with or without a fix.
+// reports returns one SKY line and one TPV line, with or without a fix.
 func (s *Server) reports(now time.Time) string {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -1,11 +1,10 @@
-// Package install tries the Debian package where it will live: on Debian, with
-// systemd as process 1. A Machine is a Debian root file system that boots in
-// namespaces of its own (processes, mounts, cgroup, host name) and, when it is
-// placed in a node of field-tests/netns, on an emulated network. Its disk
-// outlasts a power cut, which is SIGKILL for everything on it at once.
+// Package install tests the Debian package on Debian, with systemd as process 1. Start with
+// Machine: a Debian root file system that boots in its own namespaces (processes, mounts,
+// cgroup, host name) and, if launched in a node of field-tests/netns, on an emulated network.
+// Its disk survives a simulated power cut, which kills all of its processes at once.
 //
-// It needs root, a cgroup2 hierarchy and mmdebstrap; what is missing is named
-// and fails the test.
+// The tests need root, a cgroup2 hierarchy and mmdebstrap. They fail with a message that names
+// a missing one.
 package install
 
 import (
@@ -23,8 +22,8 @@ import (
 	"outrider/field-tests/scenario"
 )
 
-// packages are what the root holds beside Debian's minimum: an init that can
-// be PID 1, and what reads the files that our package brings.
+// packages are installed on top of minimal Debian: systemd, and the programs that read files
+// from Outrider's package.
 var packages = []string{"systemd", "systemd-sysv", "dbus", "desktop-file-utils", "bash-completion", "zsh", "fish"}
 
 var root struct {
@@ -33,8 +32,8 @@ var root struct {
 	err  error
 }
 
-// Root returns a Debian root file system that must not be written to. It is
-// made once and kept in the user's cache folder.
+// Root returns the path of a Debian root file system, which must not be modified. It is built
+// once and kept in the user's cache directory.
 func Root(ctx context.Context) (string, error) {
 	root.once.Do(func() { root.dir, root.err = makeRoot(ctx, packages) })
 	return root.dir, root.err
@@ -52,7 +51,7 @@ func makeRoot(ctx context.Context, packages []string) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	dir := filepath.Join(cache, "outrider", "debian", fmt.Sprintf("%s-%.4x", suite, sha256.Sum256([]byte(strings.Join(packages, " "))))) // another list, another root
+	dir := filepath.Join(cache, "outrider", "debian", fmt.Sprintf("%s-%.4x", suite, sha256.Sum256([]byte(strings.Join(packages, " "))))) // each package list has its own root
 	if _, err := os.Stat(filepath.Join(dir, "usr/lib/systemd/systemd")); err == nil {
 		return dir, nil
 	}
@@ -74,7 +73,7 @@ func makeRoot(ctx context.Context, packages []string) (string, error) {
 	return dir, nil
 }
 
-// codename is the release of this machine, whose packages it can fetch.
+// codename returns the host's Debian release, whose packages it can fetch.
 func codename() (string, error) {
 	raw, err := os.ReadFile("/etc/os-release")
 	if err != nil {
@@ -88,8 +87,8 @@ func codename() (string, error) {
 	return "", errors.New("install: this machine is no Debian, so there is no Debian root to be made of its packages")
 }
 
-// Prepare fetches what machines and packages are made of. It needs the network
-// of this machine, so it goes before any namespace is entered.
+// Prepare downloads the root file system and the packaging tool. It needs the host's network,
+// so call it before entering a namespace.
 func Prepare(ctx context.Context) error {
 	if _, err := Root(ctx); err != nil {
 		return err
@@ -106,8 +105,8 @@ func Prepare(ctx context.Context) error {
 	return nil
 }
 
-// Package builds the program as it is in the tree, stamped with a version, and
-// packs it as `make release` does. It returns the package's path.
+// Package builds the program from the working tree with the given version, and packs it into a
+// .deb as `make release` does. It returns the package's path.
 func Package(ctx context.Context, dir, version string) (string, error) {
 	top, err := scenario.Root()
 	if err != nil {

@@ -19,26 +19,26 @@ import (
 	"outrider/field-tests/scenario"
 )
 
-// A Machine is a computer with Debian on its disk.
+// A Machine is a Debian system that boots systemd in a container, on the host's kernel.
 type Machine struct {
 	Name string
-	// Launch starts the machine's first process; nil gives it a network of its
-	// own with nothing in it.
+	// Launch starts the machine's first process. If nil, the machine gets its own empty network
+	// namespace.
 	Launch func(*exec.Cmd) error
 
-	lower, dir string // what all machines share, what this one has written
+	lower, dir string // the shared read-only root; this machine's overlay and console log
 	cgroup     string
 	cmd        *exec.Cmd
 	exited     chan struct{}
 }
 
-// console is what came out of the machine before it had a journal.
+// console returns the end of the machine's early output, from before it had a journal.
 func (m *Machine) console() string {
 	raw, _ := os.ReadFile(filepath.Join(m.dir, "console"))
 	return strings.TrimSpace(string(raw[max(0, len(raw)-4000):]))
 }
 
-// New describes a machine with a fresh disk below dir.
+// New creates a machine with a fresh disk below dir. It does not boot it.
 func New(ctx context.Context, dir, name string) (*Machine, error) {
 	lower, err := Root(ctx)
 	if err != nil {
@@ -53,8 +53,8 @@ func New(ctx context.Context, dir, name string) (*Machine, error) {
 	return m, nil
 }
 
-// boot makes the root file system of the machine and becomes its init. The
-// first part enters the machine's cgroup, the second sees it as the root one.
+// boot is the script that mounts the machine's root file system and executes systemd. The outer
+// shell joins the machine's cgroup, and the inner one sees that cgroup as the root.
 const boot = `set -e
 echo 0 >"$CGROUP/cgroup.procs"
 exec unshare --cgroup sh -e -c '
@@ -141,14 +141,13 @@ func (m *Machine) PowerCut() error {
 	if m.cmd == nil {
 		return nil
 	}
-	err := m.cmd.Process.Kill() // the first process takes all others with it
+	err := m.cmd.Process.Kill() // killing PID 1 kills the whole namespace
 	<-m.exited
 	m.cmd = nil
 	return errors.Join(err, removeCgroups(m.cgroup))
 }
 
-// removeCgroups removes a tree of cgroups that nobody is in any more, the
-// innermost first.
+// removeCgroups removes a tree of empty cgroups, the innermost first.
 func removeCgroups(top string) error {
 	var dirs []string
 	err := filepath.WalkDir(top, func(path string, d fs.DirEntry, err error) error {
@@ -164,8 +163,8 @@ func removeCgroups(top string) error {
 	return err
 }
 
-// Run runs a command on the machine as root and returns what it printed; an
-// error carries that too.
+// Run runs a command on the machine as root and returns its combined output. An error also
+// includes that output.
 func (m *Machine) Run(ctx context.Context, stdin string, argv ...string) (string, error) {
 	cmd := m.Command(ctx, argv...)
 	cmd.Stdin = strings.NewReader(stdin)
@@ -176,14 +175,14 @@ func (m *Machine) Run(ctx context.Context, stdin string, argv ...string) (string
 	return string(out), err
 }
 
-// Command is a command that runs on the machine as root, as from a console.
+// Command returns a command that runs on the machine as root, with a console's environment.
 func (m *Machine) Command(ctx context.Context, argv ...string) *exec.Cmd {
 	args := []string{"--target", fmt.Sprint(m.cmd.Process.Pid), "--mount", "--uts", "--ipc", "--net", "--pid", "--root", "--wd", "--",
 		"env", "-i", "PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin", "HOME=/root", "LANG=C.UTF-8", "TERM=xterm", "DEBIAN_FRONTEND=noninteractive"}
 	return exec.CommandContext(ctx, "nsenter", append(args, argv...)...)
 }
 
-// Put copies a file onto the machine, into /root.
+// Put copies a local file into /root on the machine, and returns its path there.
 func (m *Machine) Put(ctx context.Context, path string) (string, error) {
 	f, err := os.Open(path)
 	if err != nil {

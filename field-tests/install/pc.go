@@ -21,15 +21,15 @@ import (
 	"outrider/field-tests/scenario"
 )
 
-// A PC is an emulated computer with Debian's own kernel, udev, USB sockets and no
-// network. A Machine has the kernel of its host, and no devices.
+// A PC is a QEMU virtual machine with Debian's own kernel, udev and USB ports, and no network.
+// It is for tests that need devices, which a Machine (a container) lacks.
 type PC struct {
-	dir     string
-	qemu    *exec.Cmd
-	shell   net.Conn
-	said    *bufio.Reader
-	monitor net.Conn
-	answers *json.Decoder
+	dir         string
+	qemu        *exec.Cmd
+	shell       net.Conn // root shell on a virtio serial port
+	shellOutput *bufio.Reader
+	monitor     net.Conn // QEMU's control socket (QMP)
+	answers     *json.Decoder
 }
 
 var pcPackages = []string{"systemd", "systemd-sysv", "udev", "linux-image-amd64", "fdisk", "dosfstools", "exfatprogs", "ntfs-3g"}
@@ -46,7 +46,8 @@ func PreparePC(ctx context.Context) error {
 	return err
 }
 
-// pcDisk makes the disk, with a package in /srv and root's shell on a port of its own.
+// pcDisk is the script that builds the disk image, with the package in /srv and a root shell on
+// a virtio port.
 const pcDisk = `cp -al "$LOWER" "$ROOT"
 trap 'rm -rf "$ROOT"' EXIT
 cp "$DEB" "$ROOT/srv/outrider.deb"
@@ -60,14 +61,15 @@ Environment=HOME=/root
 END
 mkfs.ext4 -q -d "$ROOT" disk 3G`
 
-// BootPC switches on a PC whose disk is in dir and has the package as /srv/outrider.deb.
+// BootPC boots a PC whose disk image is in dir and contains deb as /srv/outrider.deb.
 func BootPC(ctx context.Context, dir, deb string) (_ *PC, err error) {
 	lower, err := makeRoot(ctx, pcPackages)
 	if err != nil {
 		return nil, err
 	}
 	disk := exec.CommandContext(ctx, "sh", "-ec", pcDisk)
-	disk.Dir, disk.Env = dir, append(os.Environ(), "LOWER="+lower, fmt.Sprintf("ROOT=%s.%d", lower, os.Getpid()), "DEB="+deb)
+	disk.Dir = dir
+	disk.Env = append(os.Environ(), "LOWER="+lower, fmt.Sprintf("ROOT=%s.%d", lower, os.Getpid()), "DEB="+deb)
 	if out, err := disk.CombinedOutput(); err != nil {
 		return nil, fmt.Errorf("install: make a disk: %w: %s", err, bytes.TrimSpace(out))
 	}
@@ -78,7 +80,9 @@ func BootPC(ctx context.Context, dir, deb string) (_ *PC, err error) {
 		"-drive", "file=disk,format=raw,if=virtio,cache=unsafe", "-device", "qemu-xhci", "-device", "virtio-rng",
 		"-device", "virtio-serial", "-chardev", "socket,id=shell,path=shell,server=on", "-device", "virtserialport,chardev=shell,name=shell",
 		"-serial", "file:console", "-qmp", "unix:monitor,server=on,wait=off")
-	p.qemu.Dir, p.qemu.Stderr, p.qemu.SysProcAttr = dir, os.Stderr, &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
+	p.qemu.Dir = dir
+	p.qemu.Stderr = os.Stderr
+	p.qemu.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
 	if err := p.qemu.Start(); err != nil {
 		return nil, fmt.Errorf("install: boot a PC: %w", err)
 	}
@@ -92,15 +96,15 @@ func BootPC(ctx context.Context, dir, deb string) (_ *PC, err error) {
 	if p.shell, err = p.dial(ctx, "shell"); err != nil {
 		return nil, err
 	}
-	p.said = bufio.NewReader(p.shell)
-	if _, err = p.said.ReadString('\n'); err != nil {
+	p.shellOutput = bufio.NewReader(p.shell)
+	if _, err = p.shellOutput.ReadString('\n'); err != nil {
 		return nil, err
 	}
 	if p.monitor, err = p.dial(ctx, "monitor"); err != nil {
 		return nil, err
 	}
 	p.answers = json.NewDecoder(p.monitor)
-	return p, p.order("qmp_capabilities", map[string]any{})
+	return p, p.qmp("qmp_capabilities", map[string]any{})
 }
 
 func (p *PC) dial(ctx context.Context, socket string) (c net.Conn, err error) {
@@ -111,7 +115,7 @@ func (p *PC) dial(ctx context.Context, socket string) (c net.Conn, err error) {
 	return c, err
 }
 
-// PowerCut ends the PC.
+// PowerCut kills the virtual machine.
 func (p *PC) PowerCut() {
 	_ = p.qemu.Process.Kill()
 	_ = p.qemu.Wait() // it ends by the signal
@@ -122,45 +126,46 @@ func (p *PC) PowerCut() {
 	}
 }
 
-// Run runs a script as root until a command of it fails, and returns what it printed.
+// Run runs a shell script as root with set -e, and returns its output.
 func (p *PC) Run(script string) (string, error) {
 	const end = "\x1e"
 	if _, err := fmt.Fprintf(p.shell, "(set -e\n%s\n) </dev/null; echo \"%s$?\"\n", script, end); err != nil {
 		return "", fmt.Errorf("install: the PC's shell: %w", err)
 	}
-	out, err := p.said.ReadString(end[0])
+	out, err := p.shellOutput.ReadString(end[0])
 	out = strings.TrimSpace(strings.TrimSuffix(out, end))
-	if code, _ := p.said.ReadString('\n'); err != nil || code != "0\n" {
+	if code, _ := p.shellOutput.ReadString('\n'); err != nil || code != "0\n" {
 		return out, errors.Join(fmt.Errorf("install: %s: exit %s%s", script, code, out), err)
 	}
 	return out, nil
 }
 
-// Plug puts the image of a stick into a USB socket. There is one stick at a time.
+// Plug attaches a disk image as a USB drive. Only one can be attached at a time.
 func (p *PC) Plug(image string) error {
-	if err := p.order("blockdev-add", map[string]any{"driver": "file", "node-name": "flash", "filename": image}); err != nil {
+	if err := p.qmp("blockdev-add", map[string]any{"driver": "file", "node-name": "flash", "filename": image}); err != nil {
 		return err
 	}
-	return p.order("device_add", map[string]any{"driver": "usb-storage", "id": "stick", "drive": "flash", "removable": true})
+	return p.qmp("device_add", map[string]any{"driver": "usb-storage", "id": "stick", "drive": "flash", "removable": true})
 }
 
-// Pull takes the stick out, whatever is being done with it.
+// Pull detaches the USB drive, even while it is in use.
 func (p *PC) Pull(ctx context.Context) error {
-	if err := p.order("device_del", map[string]any{"id": "stick"}); err != nil {
+	if err := p.qmp("device_del", map[string]any{"id": "stick"}); err != nil {
 		return err
 	}
 	return scenario.Poll(ctx, "the stick to be out", func() (bool, error) {
-		err := p.order("blockdev-del", map[string]any{"node-name": "flash"})
+		err := p.qmp("blockdev-del", map[string]any{"node-name": "flash"})
 		return err == nil, err
 	})
 }
 
-// order has the emulator do something, in its protocol QMP.
-func (p *PC) order(what string, arguments map[string]any) error {
+// qmp sends a command to QEMU's monitor and waits for its result.
+func (p *PC) qmp(what string, arguments map[string]any) error {
 	err := json.NewEncoder(p.monitor).Encode(map[string]any{"execute": what, "arguments": arguments})
 	for err == nil {
 		var answer struct{ Return, Error json.RawMessage } // greeting and events have neither
-		if err = p.answers.Decode(&answer); answer.Error != nil {
+		err = p.answers.Decode(&answer)
+		if answer.Error != nil {
 			err = errors.New(string(answer.Error))
 		} else if answer.Return != nil {
 			return nil

@@ -52,12 +52,12 @@ func measure(b *testing.B, n int, bin string) {
 		c.kill(c.members)
 		c.must(c.links.await(ctx, "the end of all nodes", func() bool { return len(c.links.running) == 0 }))
 		b.ReportMetric(c.meet(ctx, c.members, n).Seconds(), "power-s")
-		cpu, _ := c.processor(c.members)
+		cpu, _ := c.cpuTime(c.members)
 		b.ReportMetric(cpu.Seconds(), "cpu-s")
 
 		from, to := c.login(ctx, c.members[0]), c.login(ctx, c.members[n-1])
-		c.must(from.knows(ctx, to))
-		_, err = from.tell(ctx, to, "the first, with which they begin")
+		c.must(from.awaitKeys(ctx, to))
+		_, err = from.sendAndTime(ctx, to, "the first, with which they begin")
 		c.must(err)
 		_, err = c.settle(ctx)
 		c.must(err)
@@ -69,7 +69,7 @@ func measure(b *testing.B, n int, bin string) {
 		began, before := time.Now(), c.sent()
 		for i := range texts {
 			next := time.After(textTime)
-			t, err := from.tell(ctx, to, fmt.Sprintf("text %d, all is well", i))
+			t, err := from.sendAndTime(ctx, to, fmt.Sprintf("text %d, all is well", i))
 			c.must(err)
 			took = append(took, t)
 			<-next

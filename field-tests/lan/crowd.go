@@ -1,9 +1,9 @@
-// Package lan puts a crowd of real nodes on one wire, each in a network namespace
-// of its own with the settings that a new node has, and measures what their number
-// costs.
+// Package lan measures how a network scales with the number of nodes. It runs many
+// real nodes with default settings on one Ethernet segment, each in its own network
+// namespace.
 //
-// OUTRIDER_LAN is how many there are in the tests (30). OUTRIDER_BINARY names
-// another program to measure beside the one of this tree:
+// OUTRIDER_LAN sets the number of nodes in the tests (default 30). OUTRIDER_BINARY
+// names another executable to measure beside the one built from this tree:
 //
 //	OUTRIDER_BINARY=/path/to/outrider make bench BENCH=LAN/nodes=30
 package lan
@@ -25,29 +25,29 @@ import (
 	"outrider/field-tests/scenario"
 )
 
-// A crowd is nodes of one network on one wire, the first of them an admin's.
+// A crowd is a test's set of nodes, all in one network and on one Ethernet segment. The first
+// node has the admin key.
 type crowd struct {
 	testing.TB
 	wire    *netns.Wire
 	members []*member
-	links   *links
+	links   *linkGraph
 
-	watches sync.WaitGroup
-	faults  chan error // of watches
+	watches sync.WaitGroup // goroutines that follow event streams
+	faults  chan error     // errors of those goroutines
 }
 
 // A member is a node with its user.
 type member struct {
-	recruit
+	enrolledNode
 	*scenario.Box
 	index int
 }
 
-// newCrowd makes n nodes. Which program each runs is for bin to say. Nothing runs
-// when it returns.
+// newCrowd creates n nodes without starting them. bin returns the executable of node i.
 func newCrowd(tb testing.TB, ctx context.Context, n int, bin func(i int) string) *crowd {
 	tb.Helper()
-	c := &crowd{TB: tb, wire: netns.NewWire(tb, n), links: newLinks(), faults: make(chan error, n)}
+	c := &crowd{TB: tb, wire: netns.NewWire(tb, n), links: newLinkGraph(), faults: make(chan error, n)}
 	tb.Cleanup(func() {
 		for _, m := range c.members {
 			m.Kill()
@@ -55,7 +55,7 @@ func newCrowd(tb testing.TB, ctx context.Context, n int, bin func(i int) string)
 		c.watches.Wait()
 	})
 	top := folder(tb)
-	recruits, err := muster(ctx, top, n, c.wire.Addr(0).String()+":7410")
+	recruits, err := enrolNodes(ctx, top, n, c.wire.Addr(0).String()+":7410")
 	c.must(err)
 	for i, r := range recruits {
 		box := scenario.NewBoxAlone(top, fmt.Sprint(i), bin(i), c.wire.Addr(i).String())
@@ -65,8 +65,8 @@ func newCrowd(tb testing.TB, ctx context.Context, n int, bin func(i int) string)
 	return c
 }
 
-// folder is in memory where that is possible: nodes have disks of their own, these
-// would all wait for one.
+// folder returns a temporary directory, in memory if possible. Real nodes each have their own
+// disk, whereas these would all wait for the same one.
 func folder(tb testing.TB) string {
 	dir, err := os.MkdirTemp("/dev/shm", "outrider-lan-")
 	if err != nil {
@@ -81,7 +81,7 @@ func (c *crowd) must(err error) {
 	if err == nil {
 		return
 	}
-	select { // it may be why
+	select { // a watcher's error may be the cause
 	case fault := <-c.faults:
 		err = errors.Join(err, fault)
 	default:
@@ -124,23 +124,23 @@ func (c *crowd) watch(ctx context.Context, m *member) {
 	}
 }
 
-// whole waits until links join all of n nodes, and no others run.
-func (c *crowd) whole(ctx context.Context, n int) error {
-	return c.links.await(ctx, fmt.Sprintf("contact among %d nodes", n), func() bool { return c.links.whole(n) })
+// awaitConnected waits until exactly n nodes run and their links form a connected graph.
+func (c *crowd) awaitConnected(ctx context.Context, n int) error {
+	return c.links.await(ctx, fmt.Sprintf("contact among %d nodes", n), func() bool { return c.links.connected(n) })
 }
 
-// meet starts nodes at once, and returns how long it took until all n that run
-// then are in contact.
+// meet starts members concurrently, and returns how long it took until all n running nodes were
+// connected.
 func (c *crowd) meet(ctx context.Context, members []*member, n int) time.Duration {
 	c.Helper()
 	began := time.Now()
 	c.must(c.up(ctx, members))
-	c.must(c.whole(ctx, n))
+	c.must(c.awaitConnected(ctx, n))
 	return time.Since(began)
 }
 
-// kill ends nodes at once as a power cut does: their neighbours hear no goodbye,
-// not even from the kernel.
+// kill ends nodes as a power cut does. It unplugs them first, so that their peers do not even
+// see the kernel close the connections.
 func (c *crowd) kill(members []*member) {
 	c.Helper()
 	var ports []int
@@ -156,9 +156,8 @@ func (c *crowd) kill(members []*member) {
 	c.must(c.wire.Plug(ports...))
 }
 
-// processor is the processor time that nodes have used since they were started, on
-// average and at most.
-func (c *crowd) processor(members []*member) (mean, most time.Duration) {
+// cpuTime returns the mean and the maximum of the CPU time that members have used since they started.
+func (c *crowd) cpuTime(members []*member) (mean, most time.Duration) {
 	c.Helper()
 	var sum time.Duration
 	for _, m := range members {
@@ -169,7 +168,7 @@ func (c *crowd) processor(members []*member) (mean, most time.Duration) {
 	return sum / time.Duration(len(members)), most
 }
 
-// sent is what all nodes together have sent so far, in bytes.
+// sent returns the total bytes that all nodes have sent so far.
 func (c *crowd) sent() (sum uint64) {
 	c.Helper()
 	each, err := c.wire.Sent()
@@ -180,13 +179,14 @@ func (c *crowd) sent() (sum uint64) {
 	return sum
 }
 
-// Traffic is looked at over so long to see whether it has settled.
-const look = 5 * time.Second
+// sampleInterval is the period over which settle measures the traffic.
+const sampleInterval = 5 * time.Second
 
-// settle waits until what came with the last event is over: the nodes send as
-// little as before, or next to nothing. It returns bytes a second of a node.
+// settle waits until the traffic from the last event has died down: a node sends under 1,000
+// bytes a second on average, and that rate has stopped falling or is under 50. It returns the
+// rate.
 func (c *crowd) settle(ctx context.Context) (rate float64, err error) {
-	tick := time.NewTicker(look)
+	tick := time.NewTicker(sampleInterval)
 	defer tick.Stop()
 	last, before := -1.0, c.sent()
 	for {
@@ -196,7 +196,7 @@ func (c *crowd) settle(ctx context.Context) (rate float64, err error) {
 			return last, fmt.Errorf("lan: the nodes never come to rest, each sends %.0f B/s: %w", last, ctx.Err())
 		}
 		now := c.sent()
-		rate = float64(now-before) / look.Seconds() / float64(len(c.members))
+		rate = float64(now-before) / sampleInterval.Seconds() / float64(len(c.members))
 		if last >= 0 && rate < 1000 && (rate >= 0.8*last || rate < 50) {
 			return rate, nil
 		}

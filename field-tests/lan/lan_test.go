@@ -51,7 +51,7 @@ func TestCrowd(t *testing.T) {
 	step("%d nodes have joined", n)
 
 	took := c.meet(ctx, c.members, n)
-	cpu, _ := c.processor(c.members)
+	cpu, _ := c.cpuTime(c.members)
 	mean, most := c.links.perNode()
 	step("all are in contact after %.1f s and %.2f s of processor each, with %.1f links, at most %d", took.Seconds(), cpu.Seconds(), mean, most)
 
@@ -63,10 +63,10 @@ func TestCrowd(t *testing.T) {
 		people = append(people, c.login(ctx, stay[i]))
 	}
 	c.talk(ctx, step, people, "good morning")
-	c.must(people[1].straight(ctx, people[2]))
+	c.must(people[1].checkDirectDelivery(ctx, people[2]))
 	var linked int
 	c.must(scenario.Poll(ctx, "the first node to have all others in reach", func() (bool, error) {
-		l, near, err := c.members[0].around(ctx)
+		l, near, err := c.members[0].countPeers(ctx)
 		linked = l
 		return near == n-1, err
 	}))
@@ -103,7 +103,7 @@ func TestCrowd(t *testing.T) {
 	killed := time.Now()
 	step("%d nodes are dead", n-1-2*n/3)
 	c.talk(ctx, step, people, "still there?")
-	c.must(c.whole(ctx, len(stay)))
+	c.must(c.awaitConnected(ctx, len(stay)))
 	step("the other %d are in contact %.1f s after it", len(stay), time.Since(killed).Seconds())
 }
 
@@ -121,8 +121,8 @@ func (c *crowd) talk(ctx context.Context, step func(string, ...any), people []*t
 	var slowest time.Duration
 	for i, p := range people {
 		next := people[(i+1)%len(people)]
-		c.must(p.knows(ctx, next))
-		took, err := p.tell(ctx, next, fmt.Sprintf("%s (%d)", text, i))
+		c.must(p.awaitKeys(ctx, next))
+		took, err := p.sendAndTime(ctx, next, fmt.Sprintf("%s (%d)", text, i))
 		c.must(err)
 		slowest = max(slowest, took)
 	}

@@ -11,27 +11,28 @@ import (
 	"outrider/field-tests/scenario"
 )
 
-// links is which links stand, as the nodes themselves tell by their events.
-type links struct {
+// A linkGraph tracks which links between the test's nodes are up, as reported by the nodes'
+// event streams.
+type linkGraph struct {
 	mu      sync.Mutex
 	running map[string]bool            // nodes, by id
 	up      map[string]map[string]bool // by node, then peer
 	changed chan struct{}              // closed at the next change
 }
 
-func newLinks() *links {
-	return &links{running: map[string]bool{}, up: map[string]map[string]bool{}, changed: make(chan struct{})}
+func newLinkGraph() *linkGraph {
+	return &linkGraph{running: map[string]bool{}, up: map[string]map[string]bool{}, changed: make(chan struct{})}
 }
 
-// watch follows a node's events until ctx ends, which is when its process does. The
-// stream ends and begins anew when a node has met its network for the first time.
-func (l *links) watch(ctx context.Context, id string, api *scenario.Client) error {
+// watch follows a node's events until ctx ends, which is when its process does. It reconnects,
+// because a node closes the stream at its first contact with its network.
+func (l *linkGraph) watch(ctx context.Context, id string, api *scenario.Client) error {
 	l.edit(func() { l.running[id], l.up[id] = true, map[string]bool{} })
 	defer l.edit(func() { delete(l.running, id); delete(l.up, id) })
 	for {
 		var fault error
 		err := api.Events(ctx, func(e scenario.Event) {
-			if err := l.hear(ctx, id, api, e); err != nil {
+			if err := l.handleEvent(ctx, id, api, e); err != nil {
 				fault = err
 			}
 		})
@@ -42,7 +43,7 @@ func (l *links) watch(ctx context.Context, id string, api *scenario.Client) erro
 		if err = errors.Join(fault, err); errors.As(err, &refused) {
 			return err
 		}
-		select { // while it changes its doors, or has just died
+		select { // the node is reopening its listeners, or has just died
 		case <-time.After(10 * time.Millisecond):
 		case <-ctx.Done():
 			return nil
@@ -50,10 +51,10 @@ func (l *links) watch(ctx context.Context, id string, api *scenario.Client) erro
 	}
 }
 
-func (l *links) hear(ctx context.Context, id string, api *scenario.Client, e scenario.Event) error {
+func (l *linkGraph) handleEvent(ctx context.Context, id string, api *scenario.Client, e scenario.Event) error {
 	var these []scenario.Link
 	switch e.Name {
-	case "hello", "reset": // the list first, then what changes
+	case "hello", "reset": // load the full list; later events report changes
 		var err error
 		if these, err = api.Links(ctx); err != nil {
 			return err
@@ -75,7 +76,8 @@ func (l *links) hear(ctx context.Context, id string, api *scenario.Client, e sce
 	return nil
 }
 
-func (l *links) edit(f func()) {
+// edit runs f under the lock and wakes the callers of await.
+func (l *linkGraph) edit(f func()) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	f()
@@ -83,8 +85,8 @@ func (l *links) edit(f func()) {
 	l.changed = make(chan struct{})
 }
 
-// await waits until the links are as good says, which is asked at every change.
-func (l *links) await(ctx context.Context, what string, good func() bool) error {
+// await waits until good returns true. It calls good with l.mu held, after every change.
+func (l *linkGraph) await(ctx context.Context, what string, good func() bool) error {
 	for {
 		l.mu.Lock()
 		ok, changed := good(), l.changed
@@ -102,12 +104,12 @@ func (l *links) await(ctx context.Context, what string, good func() bool) error 
 	}
 }
 
-// whole reports whether links join n nodes, all that there are. l.mu is held.
-func (l *links) whole(n int) bool { return len(l.running) == n && l.largest() == n }
+// connected reports whether exactly n nodes run and form a connected graph. l.mu must be held.
+func (l *linkGraph) connected(n int) bool { return len(l.running) == n && l.largest() == n }
 
-// largest is how many nodes the largest part has that is in contact. A link
-// counts once both ends have told of it. l.mu is held.
-func (l *links) largest() (most int) {
+// largest returns the number of nodes in the largest connected component. A link counts once
+// both ends have reported it. l.mu must be held.
+func (l *linkGraph) largest() (most int) {
 	seen := map[string]bool{}
 	for id := range l.running {
 		if seen[id] {
@@ -129,7 +131,7 @@ func (l *links) largest() (most int) {
 }
 
 // perNode returns how many links a node has: on average, and at most.
-func (l *links) perNode() (mean float64, most int) {
+func (l *linkGraph) perNode() (mean float64, most int) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	sum := 0
@@ -146,7 +148,7 @@ func (l *links) perNode() (mean float64, most int) {
 }
 
 // alone reports whether a node runs and has no link. l.mu is held.
-func (l *links) alone(id string) bool {
+func (l *linkGraph) alone(id string) bool {
 	if !l.running[id] {
 		return false
 	}

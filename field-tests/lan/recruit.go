@@ -13,28 +13,27 @@ import (
 	"outrider/offline/deeplink"
 )
 
-// Passwords of these people. They protect folders that live as long as the test.
+// The test's passwords. They protect only temporary directories.
 const (
 	adminPassword = "admin password of the crowd"
 	userPassword  = "correct horse battery"
 )
 
-// A recruit is a member of the network before its node first runs: a node with the
-// keys of one user.
-type recruit struct {
+// An enrolledNode describes a node that has joined the network with one user, but has not run yet.
+type enrolledNode struct {
 	dir  string
 	name string // of the user
 	user identity.UserID
 	node identity.NodeID
 }
 
-// muster founds a network and has n nodes join it, as outrider init, user add and
-// join do. It is done by the product's packages in this process: a hundred nodes
-// would wait minutes for commands, each of which spends its time on passwords.
-// The first node holds the admin's key and is named in every join link.
-func muster(ctx context.Context, top string, n int, seed string) ([]recruit, error) {
+// enrolNodes creates a network of n nodes below top, as `outrider init`, `user add` and `join`
+// do. It calls the product's packages directly, because for a hundred nodes the commands would
+// spend minutes on password hashing. The first node has the admin key, and its address, seed,
+// is in every join link.
+func enrolNodes(ctx context.Context, top string, n int, seed string) ([]enrolledNode, error) {
 	home.SealAtFloor()
-	first := recruit{dir: filepath.Join(top, "0"), name: person(0)}
+	first := enrolledNode{dir: filepath.Join(top, "0"), name: person(0)}
 	h, err := node.Init(first.dir)
 	if err != nil {
 		return nil, err
@@ -48,9 +47,9 @@ func muster(ctx context.Context, top string, n int, seed string) ([]recruit, err
 	if first.user, err = keys.HostUser(ctx, admin.UserRequest{Name: first.name, AdminPassword: []byte(adminPassword)}, []byte(userPassword)); err != nil {
 		return nil, err
 	}
-	all := []recruit{first}
+	all := []enrolledNode{first}
 	for i := 1; i < n; i++ {
-		r, err := enlist(ctx, keys, filepath.Join(top, fmt.Sprint(i)), person(i), seed)
+		r, err := enrolNode(ctx, keys, filepath.Join(top, fmt.Sprint(i)), person(i), seed)
 		if err != nil {
 			return nil, fmt.Errorf("%s joins: %w", person(i), err)
 		}
@@ -61,22 +60,22 @@ func muster(ctx context.Context, top string, n int, seed string) ([]recruit, err
 
 func person(i int) string { return fmt.Sprintf("soldier %d", i) }
 
-// enlist issues a link and applies it on a new node.
-func enlist(ctx context.Context, keys admin.Keys, dir, name, seed string) (recruit, error) {
+// enrolNode issues a join link and applies it on a new node.
+func enrolNode(ctx context.Context, keys admin.Keys, dir, name, seed string) (enrolledNode, error) {
 	link, err := keys.InviteUser(ctx, admin.UserRequest{Name: name, AdminPassword: []byte(adminPassword), Addrs: []string{seed}})
 	if err != nil {
-		return recruit{}, err
+		return enrolledNode{}, err
 	}
 	h, err := node.Init(dir)
 	if err != nil {
-		return recruit{}, err
+		return enrolledNode{}, err
 	}
 	defer h.Close()
 	_, _, err = h.Join(ctx, home.JoinRequest{Link: deeplink.Link(link.Frame), LinkPassword: []byte(link.Password), Password: []byte(userPassword)}, clock{})
-	return recruit{dir, name, link.User, h.ID()}, err
+	return enrolledNode{dir, name, link.User, h.ID()}, err
 }
 
-// clock is right.
+// clock reports the current time and declares it correct.
 type clock struct{}
 
 func (clock) Now() time.Time { return time.Now() }

@@ -9,17 +9,18 @@ import (
 	"outrider/node/api/wire"
 )
 
-// straight sends texts until one went to its reader only, which each does that arrives
-// within two seconds, and has the node say so.
-func (t *talker) straight(ctx context.Context, to *talker) error {
+// checkDirectDelivery checks that a text goes only to its recipient's node, with no copies on
+// relays, by asking the sender's node for the message's explanation. That holds only for a text
+// that arrives within two seconds, so it tries up to ten.
+func (t *talker) checkDirectDelivery(ctx context.Context, to *talker) error {
 	for i := range 10 {
 		text := fmt.Sprintf("straight to you (%d)", i)
 		m, err := t.api.Send(ctx, to.ID, text)
 		if err == nil {
-			err = await(ctx, to.heard, text)
+			err = await(ctx, to.received, text)
 		}
 		if err == nil {
-			err = await(ctx, t.said, m.ID)
+			err = await(ctx, t.delivered, m.ID)
 		}
 		var why wire.Why
 		if err == nil {
@@ -35,8 +36,8 @@ func (t *talker) straight(ctx context.Context, to *talker) error {
 	return fmt.Errorf("lan: ten texts from %s to %s, and others carry each", t.Name, to.Name)
 }
 
-// around counts the nodes that a member has links with, and those in reach.
-func (m *member) around(ctx context.Context) (linked, inReach int, err error) {
+// countPeers returns how many peers the node has a link to, and how many are in reach.
+func (m *member) countPeers(ctx context.Context) (linked, inReach int, err error) {
 	var peers wire.Peers
 	err = m.API.Do(ctx, "GET", "/v1/peers", nil, &peers)
 	for _, p := range peers.Peers {

@@ -1,4 +1,5 @@
-// Package live sends a voice between whole nodes over emulated radios. Each story takes
-// up to five minutes: it is a test with the tag field, which checks its delays against limits,
-// and a benchmark, which reports them. The tests of media/cascade and mesh check delays in virtual time.
+// Package live tests live voice between whole nodes over emulated radios. Each scenario takes
+// up to five minutes. It exists as a test with the build tag field, which checks delays against
+// limits, and as a benchmark, which reports them. The tests of media/cascade and mesh check
+// delays in virtual time.
 package live

@@ -1,5 +1,5 @@
-// Package meet starts real nodes on wires of their own and watches how they
-// find each other when what they know of each other is out of date.
+// Package meet tests that real nodes on separate networks find each other when their
+// information about each other is out of date.
 package meet
 
 import (

@@ -39,7 +39,9 @@ type Device struct {
 
 func (a *Air) add(d *Device, f firmware, r air.Radio) *Device {
 	a.do(func() {
-		d.air, d.firmware, d.radio = a, f, a.channel.Join(r)
+		d.air = a
+		d.firmware = f
+		d.radio = a.channel.Join(r)
 		d.Station = d.radio.ID
 		a.devices = append(a.devices, d)
 	})
@@ -109,7 +111,8 @@ func (d *Device) openPTY() error {
 }
 
 func (d *Device) attach(host io.ReadWriteCloser) {
-	if d.detach(); d.unplugged {
+	d.detach()
+	if d.unplugged {
 		host.Close()
 		return
 	}
@@ -164,7 +167,8 @@ func (d *Device) unplug() {
 // Plug lets a host connect again.
 func (d *Device) Plug() {
 	d.air.do(func() {
-		if d.unplugged = false; d.link != "" && d.slave == nil {
+		d.unplugged = false
+		if d.link != "" && d.slave == nil {
 			if err := d.openPTY(); err != nil {
 				d.air.tb.Fatal(err)
 			}

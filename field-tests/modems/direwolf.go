@@ -74,7 +74,10 @@ func startDirewolf(tb testing.TB, bps, port int) *Direwolf {
 	}
 	var log bytes.Buffer
 	cmd := exec.CommandContext(tb.Context(), "direwolf", "-t", "0", "-q", "hd", "-c", "direwolf.conf")
-	cmd.Dir, cmd.Env, cmd.Stdout, cmd.Stderr = d.dir, []string{"HOME=" + d.dir}, &log, &log
+	cmd.Dir = d.dir
+	cmd.Env = []string{"HOME=" + d.dir}
+	cmd.Stdout = &log
+	cmd.Stderr = &log
 	var err error
 	d.microphone, err = cmd.StdinPipe()
 	must(err)
@@ -83,7 +86,8 @@ func startDirewolf(tb testing.TB, bps, port int) *Direwolf {
 	must(cmd.Start())
 	tb.Cleanup(func() {
 		_ = cmd.Wait() // it was killed
-		if d.speaker.Close(); tb.Failed() {
+		d.speaker.Close()
+		if tb.Failed() {
 			tb.Logf("Direwolf at %s: %.2000q", d.Addr, log.Bytes())
 		}
 	})

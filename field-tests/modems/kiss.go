@@ -56,7 +56,10 @@ func (t *tnc) connected() { t.in = nil }
 
 func (t *tnc) reboot() {
 	t.write([]byte("\xc0\x00\x9e\xaa\xdbTNC ready\r\n"))
-	t.in, t.txDelay, t.persistence, t.tail = nil, 30, 63, 10
+	t.in = nil
+	t.txDelay = 30
+	t.persistence = 63
+	t.tail = 10
 }
 
 func (t *tnc) input(b []byte) {

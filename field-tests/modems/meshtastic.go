@@ -34,8 +34,12 @@ var presetNumbers = map[string]int{"long-fast": 0, "medium-fast": 4, "short-fast
 
 // Results and routing errors.
 const (
-	noChannel, tooLarge, overDuty        = 6, 7, 9
-	queueFull, transmitOff, rateExceeded = 32, 34, 38
+	noChannel    = 6
+	tooLarge     = 7
+	overDuty     = 9
+	queueFull    = 32
+	transmitOff  = 34
+	rateExceeded = 38
 )
 
 type meshtastic struct {
@@ -104,7 +108,8 @@ func streamFrame(message pb) []byte {
 func (m *meshtastic) say(message pb) { m.write(streamFrame(message)) }
 
 func (m *meshtastic) toHost(packet pb) {
-	if m.serving = m.serving && m.now()-m.lastInput < 15*time.Minute; m.serving {
+	m.serving = m.serving && m.now()-m.lastInput < 15*time.Minute
+	if m.serving {
 		m.say(pb{2: packet})
 	}
 }
@@ -190,7 +195,8 @@ func (m *meshtastic) fromHost(p pb) {
 	}
 	m.hostIDs = append(m.hostIDs[max(0, len(m.hostIDs)-19):], id)
 	if p.fixed(2) == m.number() {
-		if m.queueStatus(0, id); data.int(1) == 6 && !m.config.Managed {
+		m.queueStatus(0, id)
+		if data.int(1) == 6 && !m.config.Managed {
 			m.admin(id, data.sub(2))
 		}
 		return
@@ -203,7 +209,9 @@ func (m *meshtastic) fromHost(p pb) {
 		m.nextText = m.now() + 2*time.Second
 	}
 	data[9] = 0
-	p[1], p[4], p[15] = m.number(), string(data.encode()), p[9]
+	p[1] = m.number()
+	p[4] = string(data.encode())
+	p[15] = p[9]
 	result := m.transmit(p, air.Packet{})
 	switch result {
 	case 0:
@@ -216,7 +224,8 @@ func (m *meshtastic) fromHost(p pb) {
 	case noChannel, tooLarge:
 		m.answer(id, 5, pb{3: result})
 	}
-	if m.packets++; m.packets%16 != 0 || result != 0 { // now and then the answer is lost
+	m.packets++
+	if m.packets%16 != 0 || result != 0 { // now and then the answer is lost
 		m.queueStatus(result, id)
 	}
 }
@@ -228,7 +237,8 @@ func (m *meshtastic) admin(id uint32, request pb) {
 	}
 	m.answer(id, 5, pb{3: 0})
 	if config := request.sub(34); config[6] != nil {
-		if m.lora = config.sub(6); m.lora.int(9) == 0 {
+		m.lora = config.sub(6)
+		if m.lora.int(9) == 0 {
 			m.dropQueue()
 		}
 		if strings.HasPrefix(m.config.Firmware, "2.3") {

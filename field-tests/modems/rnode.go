@@ -38,7 +38,9 @@ func (r *rnode) connected() { r.in = nil }
 
 func (r *rnode) reboot() {
 	r.write([]byte("\xc0\x00cut\xdbrst:0xc (SW_CPU_RESET)\r\n"))
-	r.in, r.lora, r.on = nil, air.LoRa{}, false
+	r.in = nil
+	r.lora = air.LoRa{}
+	r.on = false
 }
 
 func (r *rnode) input(b []byte) {

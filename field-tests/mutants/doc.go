@@ -1,6 +1,6 @@
-// Package mutants shows that tests bite: it takes one guard at a time out of the
-// product, and demands that the named test fails.
+// Package mutants does mutation testing: it removes one safety check at a time from the
+// product, and requires that a named test then fails.
 //
-// MUTANTS=all builds and runs each (make field). Without it only the table is held
-// against the code.
+// With MUTANTS=all (make field) it builds and runs every mutant. Otherwise it only checks that
+// the table of mutations still matches the source.
 package mutants

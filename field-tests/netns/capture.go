@@ -13,19 +13,19 @@ import (
 	"outrider/field-tests/pcap"
 )
 
-// captureBuffer is the kernel's room for frames not yet written, in bytes.
+// captureBuffer is the size of the kernel's buffer for frames not yet written, in bytes.
 const captureBuffer = 32 << 20
 
 // A Capture writes every frame of one interface to a pcap file.
 type Capture struct {
 	node *Node
-	fd   int      // the packet socket's own number, for options
+	fd   int      // descriptor of the packet socket, for socket options
 	sock *os.File // the same socket, for reading
 	file *os.File
 	w    *pcap.Writer
 	done chan struct{}
 
-	packets int64 // by the reading goroutine; afterwards by Close
+	packets int64 // packets and err belong to the reading goroutine, and afterwards to Close
 	err     error
 
 	once   sync.Once
@@ -35,15 +35,15 @@ type Capture struct {
 // A CaptureResult says how complete a capture is.
 type CaptureResult struct {
 	Packets int64 // in the file
-	Dropped int64 // by the kernel, which had no more room
+	Dropped int64 // by the kernel, because its buffer was full
 }
 
-// ErrDropped is returned by Close when frames are missing from the file: what
-// a search does not find in it may have been in them.
+// ErrDropped is returned by Close when frames are missing from the file. A search of such a
+// capture cannot prove that something was never sent.
 var ErrDropped = errors.New("netns: the capture is not complete")
 
-// Capture starts to write all frames that a node sends and receives on a net.
-// Loopback, where a user's own page may speak plainly, is not captured.
+// Capture starts writing all frames that the node sends and receives on a net to a new file at
+// path. Loopback, where the web app may use plain HTTP, is not captured.
 func (n *Node) Capture(netName, path string) (*Capture, error) {
 	file, err := os.OpenFile(path, os.O_CREATE|os.O_EXCL|os.O_RDWR, 0o600)
 	if err != nil {
@@ -83,7 +83,7 @@ func packetSocket(name string) (int, error) {
 		return -1, err
 	}
 	if err := unix.SetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_RCVBUFFORCE, captureBuffer); err != nil {
-		err = unix.SetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_RCVBUF, captureBuffer) // without privilege, what there is
+		err = unix.SetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_RCVBUF, captureBuffer) // unprivileged: capped by the system's limit
 		if err != nil {
 			return -1, errors.Join(err, unix.Close(fd))
 		}
@@ -106,11 +106,11 @@ func (c *Capture) read() {
 			}
 			return
 		}
-		c.keep(buf[:n])
+		c.writeFrame(buf[:n])
 	}
 }
 
-func (c *Capture) keep(frame []byte) {
+func (c *Capture) writeFrame(frame []byte) {
 	if err := c.w.Write(time.Now(), frame); err != nil {
 		c.err = err
 		return
@@ -118,8 +118,8 @@ func (c *Capture) keep(frame []byte) {
 	c.packets++
 }
 
-// Close writes what is still in the kernel and ends the capture. The error
-// wraps ErrDropped when frames are missing. Further calls return the same.
+// Close writes the frames that the kernel still buffers and ends the capture. The error wraps
+// ErrDropped if frames are missing. Further calls return the same result.
 func (c *Capture) Close() (CaptureResult, error) {
 	c.once.Do(c.finish)
 	return c.result, c.err
@@ -144,7 +144,7 @@ func (c *Capture) finish() {
 	c.node.mu.Unlock()
 }
 
-// drain takes the frames that are in the socket already.
+// drain writes the frames that are already queued in the socket.
 func (c *Capture) drain() {
 	buf := make([]byte, pcap.MaxPacket)
 	for c.err == nil {
@@ -152,6 +152,6 @@ func (c *Capture) drain() {
 		if err != nil {
 			return // EAGAIN: empty
 		}
-		c.keep(buf[:n])
+		c.writeFrame(buf[:n])
 	}
 }

@@ -1,15 +1,13 @@
-// Package netns runs real programs in network namespaces joined by emulated
-// links, for tests that must not know more of the network than a node does.
+// Package netns runs real programs in network namespaces joined by emulated links, for
+// black-box tests of networking.
 //
-// A test package calls Main from TestMain: the test binary then runs in
-// namespaces of its own (network, mounts, processes, and users when it is not
-// root). Everything below lives in those, so that the kernel removes nodes,
-// interfaces, mounts and processes when the test ends, in whatever way it
-// ends: passed, failed, panicked or killed.
+// A test package calls Main from TestMain. The test binary then runs in its own namespaces
+// (network, mounts, processes, and users if it is not root). The kernel therefore removes all
+// nodes, interfaces, mounts and processes when the test ends, even after a panic or a kill.
 //
-// Build makes one network namespace per node of a linkemu.Scenario and joins
-// them; links are cut and healed by name, frames captured to pcap files,
-// programs started in a node, killed and awaited.
+// Build creates one network namespace for each node of a linkemu.Scenario and joins them. A
+// test can then cut and restore links by name, capture frames to pcap files, and start, kill
+// and wait for programs in a node.
 //
 // It needs Linux, /dev/net/tun, and root or unprivileged user namespaces.
 package netns
@@ -34,7 +32,7 @@ const insideEnv = "OUTRIDER_NETNS_INSIDE"
 //	func TestMain(m *testing.M) { os.Exit(netns.Main(m.Run)) }
 func Main(run func() int) int {
 	if os.Getenv(insideEnv) == "1" {
-		if err := settle(); err != nil {
+		if err := initNamespaces(); err != nil {
 			fmt.Fprintln(os.Stderr, err)
 			return 1
 		}
@@ -54,7 +52,9 @@ func reexec() (int, error) {
 	defer runtime.UnlockOSThread()
 	cmd := exec.Command("/proc/self/exe", os.Args[1:]...)
 	cmd.Args[0] = os.Args[0]
-	cmd.Stdin, cmd.Stdout, cmd.Stderr = os.Stdin, os.Stdout, os.Stderr
+	cmd.Stdin = os.Stdin
+	cmd.Stdout = os.Stdout
+	cmd.Stderr = os.Stderr
 	cmd.Env = append(os.Environ(), insideEnv+"=1")
 	attr := &syscall.SysProcAttr{
 		Cloneflags: unix.CLONE_NEWNET | unix.CLONE_NEWNS | unix.CLONE_NEWPID,
@@ -69,7 +69,7 @@ func reexec() (int, error) {
 	if err := cmd.Start(); err != nil {
 		return 1, fmt.Errorf("netns: make namespaces: %w (run as root, or allow unprivileged user namespaces)", err)
 	}
-	// What is meant for the test goes to it: SIGQUIT makes it print its stacks.
+	// Forward signals to the test process; SIGQUIT makes it print its stacks.
 	sigs := make(chan os.Signal, 8)
 	signal.Notify(sigs, syscall.SIGINT, syscall.SIGTERM, syscall.SIGQUIT, syscall.SIGHUP)
 	go func() {
@@ -90,9 +90,9 @@ func reexec() (int, error) {
 	return 0, err
 }
 
-// settle makes the fresh namespaces livable: mounts do not leak out, /proc
-// shows the processes there are.
-func settle() error {
+// initNamespaces prepares the new namespaces: it makes mounts private, mounts a /proc for the
+// new PID namespace, and brings loopback up.
+func initNamespaces() error {
 	if err := os.Unsetenv(insideEnv); err != nil {
 		return fmt.Errorf("netns: %w", err)
 	}
@@ -126,8 +126,8 @@ func loopbackUp() error {
 // A namespace is a network namespace held open by a file.
 type namespace struct{ f *os.File }
 
-// newNamespace makes a network namespace with loopback up and IPv6 off: its
-// neighbour discovery would put frames on the air that no program sent.
+// newNamespace creates a network namespace with loopback up. IPv6 is off, because its neighbour
+// discovery would add frames that no program sent.
 func newNamespace() (*namespace, error) {
 	var ns *namespace
 	err := onOwnThread(func() error {
@@ -159,8 +159,8 @@ func sysctl(key, value string) error {
 	return nil
 }
 
-// do runs f on a thread inside the namespace. Sockets and processes made by f
-// belong to it; f must not start goroutines that make some.
+// do runs f on a thread inside the namespace. Sockets and processes that f creates belong to
+// the namespace; those created by goroutines that f starts do not.
 func (ns *namespace) do(f func() error) error {
 	return onOwnThread(func() error {
 		if err := unix.Setns(int(ns.f.Fd()), unix.CLONE_NEWNET); err != nil {
@@ -170,9 +170,9 @@ func (ns *namespace) do(f func() error) error {
 	})
 }
 
-// onOwnThread runs f on a thread that serves nothing else meanwhile, and brings the thread
-// back to its namespace. Letting it end would kill every process that any test has
-// started on it with Pdeathsig.
+// onOwnThread runs f on a locked OS thread, and then returns the thread to its original network
+// namespace. Letting the thread exit instead would kill every process that any test has started
+// on it with Pdeathsig.
 func onOwnThread(f func() error) error {
 	done := make(chan error, 1)
 	go func() {
@@ -185,7 +185,8 @@ func onOwnThread(f func() error) error {
 		}
 		err = f()
 		back := unix.Setns(int(home.Fd()), unix.CLONE_NEWNET)
-		if home.Close(); back != nil {
+		home.Close()
+		if back != nil {
 			done <- errors.Join(err, fmt.Errorf("netns: leave: %w", back))
 			return // locked, so that the runtime ends the thread
 		}

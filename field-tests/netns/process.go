@@ -9,8 +9,8 @@ import (
 	"syscall"
 )
 
-// A Process is a program that runs in a node, with its children: they form a
-// group that is signalled as one.
+// A Process is a program that runs in a node's network namespace. It and its children form a
+// process group, which Kill ends together.
 type Process struct {
 	Cmd    *exec.Cmd
 	node   *Node
@@ -18,8 +18,8 @@ type Process struct {
 	err    error         // of Wait; read after exited
 }
 
-// Start starts a command inside the node. Its streams are as the command says;
-// it is killed when the World closes, at the latest.
+// Start starts cmd in the node's network namespace, with cmd's own standard streams. The
+// process is killed when the World closes, at the latest.
 func (n *Node) Start(cmd *exec.Cmd) (*Process, error) {
 	p := &Process{Cmd: cmd, node: n, exited: make(chan struct{})}
 	if cmd.SysProcAttr == nil {
@@ -71,9 +71,9 @@ func (p *Process) Signal(s os.Signal) error { return p.Cmd.Process.Signal(s) }
 // Kill ends the process and its children at once, as a power cut would.
 func (p *Process) Kill() {
 	select {
-	case <-p.exited: // its number may belong to another by now
+	case <-p.exited: // its PID may have been reused
 	default:
-		_ = syscall.Kill(-p.PID(), syscall.SIGKILL) // ended in this moment: nothing to kill
+		_ = syscall.Kill(-p.PID(), syscall.SIGKILL) // fails only if it has just exited
 	}
 }
 
@@ -90,8 +90,8 @@ func (p *Process) Wait(ctx context.Context) error {
 	}
 }
 
-// Stop asks the process to end, as systemd does, and waits; its own error is
-// returned. When ctx ends first it is killed.
+// Stop sends SIGTERM, as systemd does, and returns the result of Wait. If ctx ends first, the
+// process is killed.
 func (p *Process) Stop(ctx context.Context) error {
 	if err := p.Signal(syscall.SIGTERM); err != nil && !errors.Is(err, os.ErrProcessDone) {
 		return fmt.Errorf("netns: stop: %w", err)

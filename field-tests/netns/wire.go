@@ -16,11 +16,11 @@ import (
 // WireNet is the name of every node's interface on a Wire.
 const WireNet = "lan"
 
-// A Wire is one segment of Ethernet with many nodes on it. The kernel switches its
-// frames: nothing is shaped, and a hundred nodes cost little, where a World's links
-// are emulated frame by frame. IPv6 is on, as on most machines.
+// A Wire is one Ethernet segment with many nodes, each a network namespace. A kernel bridge
+// switches its frames, without rate limits or loss. A hundred nodes therefore cost little,
+// unlike in a World, whose links are emulated frame by frame. IPv6 is on, as on most machines.
 type Wire struct {
-	hub   *namespace
+	hub   *namespace // holds the bridge
 	nodes []*Node
 }
 
@@ -44,7 +44,7 @@ func (w *Wire) build(n int) (err error) {
 	if n < 1 || n > 60000 {
 		return fmt.Errorf("netns: a wire with %d nodes", n)
 	}
-	if err := roomForNeighbours(n); err != nil {
+	if err := checkNeighbourTable(n); err != nil {
 		return err
 	}
 	if w.hub, err = newNamespace(); err != nil {
@@ -74,7 +74,7 @@ func (w *Wire) build(n int) (err error) {
 	return nil
 }
 
-// withIPv6 turns on what newNamespace has turned off, where the kernel has it.
+// withIPv6 enables IPv6, which newNamespace has disabled, if the kernel supports it.
 func withIPv6() error {
 	for _, key := range []string{"all", "default"} {
 		if err := sysctl("net/ipv6/conf/"+key+"/disable_ipv6", "0"); err != nil && !errors.Is(err, os.ErrNotExist) {
@@ -84,12 +84,12 @@ func withIPv6() error {
 	return nil
 }
 
-// roomForNeighbours looks whether the kernel can remember who is on the wire: all
-// namespaces share one table, and what finds no room in it cannot be sent.
-func roomForNeighbours(n int) error {
+// checkNeighbourTable checks that the kernel's ARP table can hold all pairs of n nodes. All
+// namespaces share one table, and a packet whose destination does not fit cannot be sent.
+func checkNeighbourTable(n int) error {
 	const path = "/proc/sys/net/ipv4/neigh/default/gc_thresh3"
 	raw, err := os.ReadFile(path)
-	if err != nil { // told to root only
+	if err != nil { // visible only to root
 		return nil
 	}
 	room, err := strconv.Atoi(strings.TrimSpace(string(raw)))
@@ -99,7 +99,7 @@ func roomForNeighbours(n int) error {
 	return err
 }
 
-// ip has the command ip work off a script in the switch.
+// ip runs a batch of ip(8) commands in the bridge's namespace.
 func (w *Wire) ip(script string) error {
 	cmd := exec.Command("ip", "-batch", "-")
 	cmd.Stdin = strings.NewReader(script)
@@ -117,7 +117,7 @@ func (w *Wire) ip(script string) error {
 	return nil
 }
 
-// Node returns a node of the wire, from 0 on.
+// Node returns node i, counted from 0.
 func (w *Wire) Node(i int) *Node { return w.nodes[i] }
 
 // Addr returns a node's address.
@@ -125,10 +125,10 @@ func (w *Wire) Addr(i int) netip.Addr {
 	return netip.AddrFrom4([4]byte{10, 78, byte((i + 1) >> 8), byte(i + 1)})
 }
 
-// Unplug pulls the cables of nodes, all at once; Plug puts them in again.
+// Unplug takes the nodes' bridge ports down, as if their cables were pulled.
 func (w *Wire) Unplug(nodes ...int) error { return w.set("down", nodes) }
 
-// Plug puts in the cables of nodes.
+// Plug reverses Unplug.
 func (w *Wire) Plug(nodes ...int) error { return w.set("up", nodes) }
 
 func (w *Wire) set(state string, nodes []int) error {
@@ -152,8 +152,8 @@ func (w *Wire) Sent() ([]uint64, error) {
 	return parseSent(string(raw), len(w.nodes))
 }
 
-// parseSent reads proc_pid_net_dev(5) of the switch: what a port received is what
-// its node sent.
+// parseSent parses the bridge namespace's proc_pid_net_dev(5). The bytes that a port received
+// are those that its node sent.
 func parseSent(dev string, n int) ([]uint64, error) {
 	out, found := make([]uint64, n), 0
 	for line := range strings.Lines(dev) {
@@ -178,7 +178,7 @@ func parseSent(dev string, n int) ([]uint64, error) {
 	return out, nil
 }
 
-// close ends what runs in the nodes and gives the namespaces back.
+// close ends the nodes' processes and releases the namespaces.
 func (w *Wire) close() error {
 	var errs []error
 	for _, n := range w.nodes {

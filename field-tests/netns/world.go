@@ -13,14 +13,14 @@ import (
 	"outrider/field-tests/linkemu"
 )
 
-// A World is a scenario that stands: its nodes, joined by its nets.
+// A World is a running linkemu.Scenario: a network namespace for each node, joined by emulated links.
 type World struct {
 	s     *linkemu.Scenario
 	ether *linkemu.Ether
 	nodes map[string]*Node
 	addrs map[[2]string]netip.Addr // node, net
 
-	taps   []*os.File // the ether's once it runs
+	taps   []*os.File // closed by the emulator once it runs
 	cancel context.CancelFunc
 	ended  chan error
 
@@ -29,7 +29,7 @@ type World struct {
 	closeErr error
 }
 
-// New builds a scenario for a test and takes it down at the test's end.
+// New is like Build, but fails the test on an error and closes the World when the test ends.
 func New(t testing.TB, s linkemu.Scenario) *World {
 	t.Helper()
 	w, err := Build(s)
@@ -44,9 +44,8 @@ func New(t testing.TB, s linkemu.Scenario) *World {
 	return w
 }
 
-// Build makes the nodes and nets of a scenario and starts to carry frames. The
-// scenario's Run list and Duration are the linkemu command's business and are
-// not looked at.
+// Build creates the nodes and nets of a scenario and starts carrying frames. It ignores the
+// scenario's Run and Duration, which only the linkemu command uses.
 func Build(s linkemu.Scenario) (*World, error) {
 	if err := s.Check(); err != nil {
 		return nil, err
@@ -102,8 +101,8 @@ func (w *World) build() error {
 	return nil
 }
 
-// Close kills what runs in the nodes and takes everything down. Further calls
-// return the same.
+// Close kills the nodes' processes and removes all namespaces and links. Further calls return
+// the same result.
 func (w *World) Close() error {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -126,8 +125,7 @@ func (w *World) Close() error {
 	return w.closeErr
 }
 
-// Node returns a node by its name in the scenario; an unknown name is a bug of
-// the test and panics.
+// Node returns the node with that name in the scenario. It panics if there is none.
 func (w *World) Node(name string) *Node {
 	n := w.nodes[name]
 	if n == nil {
@@ -148,8 +146,7 @@ func (w *World) Addr(node, net string) netip.Addr {
 // Apply changes links now.
 func (w *World) Apply(c linkemu.Change) error { return w.ether.Apply(c) }
 
-// Cut takes the links between two nodes down, on a net or ("") on all; "" for
-// a node means every one.
+// Cut takes down the links between nodes a and b on a net. An empty net or node name matches all.
 func (w *World) Cut(net, a, b string) error { return w.setUp(net, a, b, false) }
 
 // Heal brings the links between two nodes up again.
@@ -162,8 +159,8 @@ func (w *World) setUp(net, a, b string, up bool) error {
 // Report reads the links' counters.
 func (w *World) Report() linkemu.Report { return w.ether.Report() }
 
-// Bytes returns the Ethernet bytes that a node's interface on a net took from
-// the others (rx) and left the air from it (tx, once per receiver).
+// Bytes returns the Ethernet bytes that a node's interface on a net has sent (tx, counted once
+// for each receiver) and received (rx).
 func (w *World) Bytes(node, net string) (tx, rx int64) {
 	for _, l := range w.Report().Links {
 		if l.Net != net {
@@ -179,7 +176,7 @@ func (w *World) Bytes(node, net string) (tx, rx int64) {
 	return tx, rx
 }
 
-// A Node is one network namespace of a World.
+// A Node is one network namespace of a World or a Wire.
 type Node struct {
 	Name  string
 	ns    *namespace
@@ -191,8 +188,8 @@ type Node struct {
 	captures map[*Capture]bool
 }
 
-// Do runs f on a thread inside the node: sockets it opens and processes it
-// starts belong to the node, also afterwards. Goroutines that f starts do not.
+// Do runs f on a thread inside the node's namespace. Sockets that f opens and processes that it
+// starts stay in the namespace. Goroutines that f starts run outside it.
 func (n *Node) Do(f func() error) error { return n.ns.do(f) }
 
 // Dial connects from inside the node, by IP address.
@@ -202,7 +199,7 @@ func (n *Node) Dial(ctx context.Context, network, addr string) (c net.Conn, err 
 	}
 	err = n.Do(func() error {
 		var d net.Dialer
-		d.FallbackDelay = -1 // no second goroutine, which would be outside
+		d.FallbackDelay = -1 // a second dialling goroutine would be outside the namespace
 		c, err = d.DialContext(ctx, network, addr)
 		return err
 	})
@@ -227,7 +224,7 @@ func (n *Node) ListenPacket(network, addr string) (c net.PacketConn, err error) 
 	return c, err
 }
 
-// close ends what runs in the node and its captures.
+// close kills the node's processes and ends its captures.
 func (n *Node) close() error {
 	n.mu.Lock()
 	n.closed = true

@@ -1,5 +1,5 @@
-// Package operate tests what an operator has in hand: doctor, top, figures for
-// Prometheus and the report, with the real binary and real faults.
+// Package operate tests the operator's tools, with the real binary and real faults: doctor,
+// top, the Prometheus metrics and the diagnostic report.
 package operate
 
 import (

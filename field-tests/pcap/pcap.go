@@ -2,9 +2,9 @@
 // (draft-ietf-opsawg-pcap), which tcpdump and Wireshark read: microsecond or
 // nanosecond stamps, either byte order, Ethernet frames.
 //
-// A Writer keeps whole frames and nothing but them. A Reader takes any file:
-// what is no capture, or is cut off or damaged, is an error that wraps
-// ErrMalformed, after all packets that came before it.
+// A Writer stores whole frames. A Reader accepts any input: if it is not a capture, or is
+// truncated or damaged, the Reader returns all packets before the damage and then an error that
+// wraps ErrMalformed.
 package pcap
 
 import (
@@ -25,7 +25,7 @@ const (
 	MaxPacket = 256 << 10
 )
 
-// ErrMalformed is wrapped by errors about bytes that are no capture.
+// ErrMalformed is wrapped by errors about input that is not a valid capture.
 var ErrMalformed = errors.New("malformed capture")
 
 // A Writer writes a capture. It is not safe for concurrent use.
@@ -47,7 +47,7 @@ func NewWriter(w io.Writer) (*Writer, error) {
 	return &Writer{b}, nil
 }
 
-// Write adds one frame, whole; longer ones than MaxPacket are an error.
+// Write appends one whole frame. A frame longer than MaxPacket is an error.
 func (w *Writer) Write(at time.Time, frame []byte) error {
 	if len(frame) > MaxPacket {
 		return fmt.Errorf("pcap: write: a frame of %d bytes", len(frame))
@@ -68,7 +68,7 @@ func (w *Writer) Write(at time.Time, frame []byte) error {
 	return nil
 }
 
-// Flush hands everything written to the underlying writer.
+// Flush writes buffered data to the underlying writer.
 func (w *Writer) Flush() error { return w.w.Flush() }
 
 // A Packet is one captured frame.
@@ -86,7 +86,7 @@ type Reader struct {
 	buf   []byte
 }
 
-// IsCapture says whether a file that begins with these bytes is a capture.
+// IsCapture reports whether head, the start of a file, has a pcap magic number.
 func IsCapture(head []byte) bool {
 	_, _, ok := magicOf(head)
 	return ok
@@ -124,7 +124,7 @@ func NewReader(r io.Reader) (*Reader, error) {
 	return &Reader{r: b, order: order, nano: nano}, nil
 }
 
-// malformed turns an early end into ErrMalformed and leaves other errors.
+// malformed wraps a read error, turning an early end of file into ErrMalformed.
 func malformed(what string, err error) error {
 	if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
 		return fmt.Errorf("pcap: %s is cut off: %w", what, ErrMalformed)

@@ -1,12 +1,11 @@
 package plainsearch
 
-// automaton finds many byte strings at once (Aho and Corasick, CACM 18(6),
-// 1975) with one table look-up per byte. A state is a row of 256 next states;
-// the scan's whole memory of the past is the state's number, so input can come
-// in pieces of any size.
+// An automaton searches for many byte strings at once (Aho and Corasick, CACM 18(6), 1975),
+// with one table look-up per byte. Each state has a row of 256 next states. The state's number
+// is all that a scan remembers, so input can come in pieces of any size.
 type automaton struct {
-	next []int32 // state*256 + byte
-	hits [][]int // by state: forms that end here
+	next []int32 // next state, indexed by state*256 + byte
+	hits [][]int // by state: indexes of the search strings that end there
 }
 
 func newAutomaton(forms []form) *automaton {
@@ -32,8 +31,8 @@ func (a *automaton) addState() int32 {
 	return int32(len(a.hits) - 1)
 }
 
-// link fills in, breadth first, where a state goes on a byte that continues
-// none of its strings: where its longest proper suffix goes.
+// link adds the failure transitions, breadth first. On a byte that continues none of its
+// strings, a state goes where its longest proper suffix goes.
 func (a *automaton) link() {
 	fail := make([]int32, len(a.hits))
 	var queue []int32
@@ -59,8 +58,8 @@ func (a *automaton) link() {
 	}
 }
 
-// scan runs over b from a state, calls found for every hit with the offset
-// behind it, and returns the state afterwards.
+// scan runs over b from state and returns the final state. For each match it calls found with
+// the string's index and the offset in b just past the match.
 func (a *automaton) scan(state int32, b []byte, found func(form, end int)) int32 {
 	next := a.next
 	for i, c := range b {

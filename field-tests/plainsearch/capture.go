@@ -11,24 +11,25 @@ import (
 )
 
 const (
-	// earlyMax bounds the TCP segments of one stream held back until the ones
-	// before them come, in bytes. Beyond it the gap is given up.
-	earlyMax   = 1 << 20
+	// earlyMax limits the bytes of out-of-order TCP segments that one stream
+	// buffers. Beyond it, the missing data is skipped.
+	earlyMax = 1 << 20
+	// streamsMax limits the flows that are reassembled at once.
 	streamsMax = 4096
 )
 
-// capture searches a capture stream by stream: what one side of a TCP
-// connection sent, in order, without headers; and all that one UDP socket sent
-// to another, packet after packet.
+// capture searches the payload of each flow in a pcap capture, so that it finds text that spans
+// packets. A flow is one direction of a TCP connection, reassembled in order, or the
+// concatenated datagrams from one UDP socket to another.
 func (s *Searcher) capture(where string, r io.Reader) ([]Hit, error) {
 	p, err := pcap.NewReader(r)
 	if errors.Is(err, pcap.ErrMalformed) {
-		return nil, nil // it was searched as a file
+		return nil, nil // the caller has already searched the raw file
 	}
 	if err != nil {
 		return nil, fmt.Errorf("plainsearch: %w", err)
 	}
-	c := &streams{s: s, sink: newSink(where), open: map[flow]*stream{}}
+	c := &flowTable{s: s, sink: newSink(where), open: map[flow]*stream{}}
 	for {
 		pkt, err := p.Next()
 		if errors.Is(err, io.EOF) || errors.Is(err, pcap.ErrMalformed) {
@@ -45,7 +46,7 @@ func (s *Searcher) capture(where string, r io.Reader) ([]Hit, error) {
 	return c.sink.hits, nil
 }
 
-// flow names one direction of a conversation.
+// A flow identifies one direction of a TCP connection or UDP exchange.
 type flow struct {
 	src, dst netip.AddrPort
 	tcp      bool
@@ -59,15 +60,16 @@ func (f flow) String() string {
 	return fmt.Sprintf("stream %s->%s/%s", f.src, f.dst, proto)
 }
 
-type streams struct {
+// A flowTable sorts the packets of one capture into their flows.
+type flowTable struct {
 	s    *Searcher
 	sink *sink
 	open map[flow]*stream
 }
 
-// packet takes one Ethernet frame apart; what is no TCP or UDP over IP has
-// been searched as part of the file.
-func (c *streams) packet(b []byte) {
+// packet adds the payload of one Ethernet frame to its flow. It ignores all but TCP and UDP
+// over IP; the search of the raw file covers the rest.
+func (c *flowTable) packet(b []byte) {
 	src, dst, proto, rest, ok := ipPacket(b)
 	if !ok {
 		return
@@ -110,7 +112,7 @@ func (c *streams) packet(b []byte) {
 	st.segment(seq, rest)
 }
 
-func (c *streams) closeOne() {
+func (c *flowTable) closeOne() {
 	for f, st := range c.open {
 		st.close()
 		delete(c.open, f)
@@ -122,7 +124,7 @@ func ports(src, dst netip.Addr, b []byte) (netip.AddrPort, netip.AddrPort) {
 	return netip.AddrPortFrom(src, binary.BigEndian.Uint16(b)), netip.AddrPortFrom(dst, binary.BigEndian.Uint16(b[2:]))
 }
 
-// ipPacket finds the IP packet in an Ethernet frame and what it carries.
+// ipPacket parses the IP packet in an Ethernet frame. rest is its payload.
 func ipPacket(b []byte) (src, dst netip.Addr, proto byte, rest []byte, ok bool) {
 	if len(b) < 14 {
 		return
@@ -146,16 +148,16 @@ func ipPacket(b []byte) (src, dst netip.Addr, proto byte, rest []byte, ok bool) 
 	return
 }
 
-// stream puts one direction of a TCP connection in order.
+// A stream reassembles one direction of a TCP connection and passes it to a scanner.
 type stream struct {
 	sc      *scanner
-	next    uint32 // sequence number expected
-	known   bool
-	early   map[uint32][]byte
+	next    uint32            // sequence number expected
+	known   bool              // next has been set
+	early   map[uint32][]byte // out-of-order segments, by sequence number
 	earlySz int
 }
 
-// segment takes a segment, whatever its place; sequence numbers wrap.
+// segment adds a segment, in order or not. Sequence numbers wrap around.
 func (st *stream) segment(seq uint32, data []byte) {
 	if !st.known {
 		st.next, st.known = seq, true
@@ -174,7 +176,7 @@ func (st *stream) segment(seq uint32, data []byte) {
 	st.drain()
 }
 
-// take writes what is new of a segment that begins at or before next.
+// take scans the new part of a segment that begins at or before next.
 func (st *stream) take(seq uint32, data []byte) {
 	if old := int(int32(st.next - seq)); old < len(data) {
 		st.sc.write(data[old:])
@@ -182,7 +184,7 @@ func (st *stream) take(seq uint32, data []byte) {
 	}
 }
 
-// drain takes the early segments whose turn has come.
+// drain scans the buffered segments that are now in order.
 func (st *stream) drain() {
 	for again := true; again; {
 		again = false
@@ -197,7 +199,7 @@ func (st *stream) drain() {
 	}
 }
 
-// skip gives up a gap: the stream goes on at the nearest early segment.
+// skip gives up on missing data and continues at the nearest buffered segment.
 func (st *stream) skip() {
 	best, found := uint32(0), false
 	for seq := range st.early {

@@ -6,15 +6,16 @@ import (
 	"io"
 )
 
-// errFrame means that a zstd frame's structure makes no sense.
+// errFrame means that a zstd frame is malformed.
 var errFrame = errors.New("plainsearch: not a zstd frame")
 
-// frameReader gives exactly one zstd frame (RFC 8878, section 3.1.1) out of a
-// longer stream, by walking its blocks: what follows is not this frame's.
+// A frameReader reads exactly one zstd frame (RFC 8878, section 3.1.1) from the start of a
+// longer stream. It follows the block headers to find the frame's end, and returns io.EOF
+// there.
 type frameReader struct {
 	r        *bufio.Reader
-	pending  []byte // header bytes to hand out
-	left     int    // bytes of the current block to hand out
+	pending  []byte // header bytes that Read has yet to return
+	left     int    // bytes of the current block that Read has yet to return
 	started  bool
 	last     bool // the last block has begun
 	checksum bool
@@ -92,7 +93,7 @@ func (f *frameReader) header() error {
 	return err
 }
 
-// take reads n bytes, hands them out later, and returns them.
+// take reads and returns n header bytes, and also queues them for Read.
 func (f *frameReader) take(n int) ([]byte, error) {
 	b := make([]byte, n)
 	if _, err := io.ReadFull(f.r, b); err != nil {

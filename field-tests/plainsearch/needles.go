@@ -11,21 +11,21 @@ import (
 	"unicode/utf8"
 )
 
-// A Needle is something that must not be found.
+// A Needle is a piece of plaintext to search for, which must not occur.
 type Needle struct {
-	Name  string // how a hit is reported; never the needle itself
+	Name  string // label for reports, which never show the bytes
 	Bytes []byte
 }
 
-// Text is a needle of text: a message, a file's name, somebody's name.
+// Text returns a needle for a text, such as a message, a file name or a user's name.
 func Text(name, text string) Needle { return Needle{name, []byte(text)} }
 
-// Block is a needle of bytes, such as a part of a file.
+// Block returns a needle for binary data, such as part of a file.
 func Block(name string, b []byte) Needle { return Needle{name, b} }
 
-// Coordinates returns the forms in which a position would be stored: both
-// numbers as decimal text with five and more digits, as IEEE doubles in both
-// byte orders, and as integers of 1e-7 degrees side by side.
+// Coordinates returns needles for the forms in which a position might be stored: each number as
+// text with five or more decimals and as an IEEE double, and both as adjacent integers of 1e-7
+// degrees. Binary forms come in both byte orders.
 func Coordinates(name string, lat, lon float64) []Needle {
 	var out []Needle
 	add := func(form string, b []byte) { out = append(out, Needle{name + " " + form, b}) }
@@ -33,7 +33,7 @@ func Coordinates(name string, lat, lon float64) []Needle {
 		what string
 		deg  float64
 	}{{"latitude", lat}, {"longitude", lon}} {
-		// The first five decimals (about a metre) begin every longer form too.
+		// The first five decimals (about a metre) are also a prefix of every longer form.
 		text := strconv.FormatFloat(v.deg, 'f', 9, 64)
 		add(v.what+" text", []byte(text[:len(text)-4]))
 		bits := math.Float64bits(v.deg)
@@ -47,24 +47,24 @@ func Coordinates(name string, lat, lon float64) []Needle {
 }
 
 const (
-	// needleMin is the shortest needle, in bytes: shorter ones would be found
-	// in random bytes now and then.
+	// needleMin is the length of the shortest needle, in bytes. Shorter ones would sometimes
+	// occur in random data.
 	needleMin = 5
-	// Needles longer than windowLen are cut into windows of that length, so
-	// that parts are found too: any part of 2*windowLen-1 bytes holds a whole
-	// window. Of a very long needle windowMax windows are taken, evenly.
+	// A needle of at least 2*windowLen bytes is cut into windows of windowLen bytes, so that
+	// parts of it are found too: any part of 2*windowLen-1 bytes contains a whole window. Of a
+	// very long needle, windowMax evenly spaced windows are used.
 	windowLen = 16
 	windowMax = 64
 )
 
-// A form is one spelling of a needle.
+// A form is one encoding of a needle, or of a window of it.
 type form struct {
-	needle int    // index
+	needle int    // index in Searcher.needles
 	how    string // "hex", "base64" ...
 	bytes  []byte
 }
 
-// forms spells a needle, or a window of it, in every way.
+// forms returns all encodings of the needle's windows.
 func (n Needle) forms(index int) ([]form, error) {
 	if len(n.Bytes) < needleMin {
 		return nil, fmt.Errorf("plainsearch: needle %q has %d bytes, fewer than %d", n.Name, len(n.Bytes), needleMin)
@@ -76,7 +76,7 @@ func (n Needle) forms(index int) ([]form, error) {
 		out = append(out, form{index, "hex", []byte(lower)}, form{index, "hex", []byte(fmt.Sprintf("%X", w))})
 		out = append(out, base64Forms(index, w)...)
 	}
-	// UTF-16 spells characters, not bytes: the text is spelt whole, then cut.
+	// UTF-16 encodes characters, not bytes, so the whole text is encoded before it is cut.
 	if utf8.Valid(n.Bytes) {
 		units := utf16.Encode([]rune(string(n.Bytes)))
 		var le, be []byte
@@ -109,9 +109,8 @@ func windows(b []byte) [][]byte {
 	return out
 }
 
-// base64Forms spells w in base64 (RFC 4648) at the three places it can have
-// within the groups of three bytes, in both alphabets. Characters that depend
-// on the neighbours are left out.
+// base64Forms encodes w in base64 (RFC 4648) at each of its three possible alignments, in both
+// alphabets. Characters that depend on the surrounding bytes are left out.
 func base64Forms(index int, w []byte) []form {
 	var out []form
 	for shift := range 3 {

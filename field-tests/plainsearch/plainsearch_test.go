@@ -310,7 +310,7 @@ func FuzzCapture(f *testing.F) {
 		if len(frame) > pcap.MaxPacket {
 			return
 		}
-		c := &streams{s: s, sink: newSink("f"), open: map[flow]*stream{}}
+		c := &flowTable{s: s, sink: newSink("f"), open: map[flow]*stream{}}
 		for range 3 {
 			c.packet(frame)
 		}

@@ -1,15 +1,14 @@
-// Package plainsearch looks for plaintext where none may be: on the disks of
-// nodes and in captures of what went over the air.
+// Package plainsearch searches for plaintext that must not exist, on the disks of nodes and in
+// captures of their network traffic. Start with New.
 //
-// A Searcher is given needles: texts, parts of files, names, coordinates. It
-// finds each raw, in hexadecimal (both cases), in base64 (every alignment,
-// both alphabets), in UTF-16 (both byte orders), and any of these inside zstd
-// frames. Of needles of 32 bytes and more it finds parts. Captures are
-// searched as files and once more stream by stream, so that what two packets
-// share is found too. Names of files and folders are searched like contents.
+// A Searcher is given needles: texts, parts of files, names and coordinates. It finds each one
+// raw, in hexadecimal (both cases), in base64 (every alignment, both alphabets), in UTF-16
+// (both byte orders), and any of these inside zstd frames. For needles of 32 bytes or more it
+// also finds parts. A capture is searched as a file and again flow by flow, which finds text
+// that spans packets. File and directory names are searched too.
 //
-// Input is read as a stream; memory does not grow with it. What the search
-// cannot look into, such as a damaged zstd frame, is still searched raw.
+// Input is streamed, so memory does not grow with its size. Data that cannot be decoded, such
+// as a damaged zstd frame, is still searched raw.
 package plainsearch
 
 import (
@@ -28,20 +27,20 @@ import (
 
 const (
 	chunk = 256 << 10
-	// hitsMax bounds the hits reported for one needle in one file.
+	// hitsMax limits the hits reported for one form of a needle in one file or stream.
 	hitsMax = 8
 )
 
-// A Hit is a needle found. It names the needle, never shows it.
+// A Hit is one occurrence of a needle. It has the needle's name, never its content.
 type Hit struct {
 	Needle string
 	Form   string // raw, hex, base64, UTF-16LE, UTF-16BE
-	Where  string // file, as given or found
-	Inside string // "" or what it was unpacked from: "zstd", "stream 10.0.0.1:1->10.0.0.2:2/tcp"
+	Where  string // path of the file
+	Inside string // enclosing container, if any: "zstd", "stream 10.0.0.1:1->10.0.0.2:2/tcp"
 	Offset int64  // of the hit's first byte, within Inside if that is set
 }
 
-// String is one line for a test's failure.
+// String describes the hit in one line.
 func (h Hit) String() string {
 	s := fmt.Sprintf("%s (%s) in %s", h.Needle, h.Form, h.Where)
 	if h.Inside != "" {
@@ -50,8 +49,8 @@ func (h Hit) String() string {
 	return fmt.Sprintf("%s at %d", s, h.Offset)
 }
 
-// A Searcher holds the needles in all their forms. It may be used by several
-// goroutines at once.
+// A Searcher searches for a fixed set of needles in all their encodings. It is safe for
+// concurrent use.
 type Searcher struct {
 	needles []Needle
 	forms   []form
@@ -59,8 +58,8 @@ type Searcher struct {
 	dicts   [][]byte
 }
 
-// New prepares a search. It fails for needles that are too short to tell from
-// chance. Dictionaries are those of zstd that frames may have been made with.
+// New prepares a search. It rejects needles so short that they could occur by chance. dicts are
+// zstd dictionaries with which frames may have been compressed.
 func New(needles []Needle, dicts ...[]byte) (*Searcher, error) {
 	if len(needles) == 0 {
 		return nil, errors.New("plainsearch: nothing to look for")
@@ -77,8 +76,8 @@ func New(needles []Needle, dicts ...[]byte) (*Searcher, error) {
 	return s, nil
 }
 
-// Tree searches files and folders, to the last file. What it cannot read is an
-// error; sockets, pipes and devices are searched by name only.
+// Tree searches files and directories recursively. An unreadable file is an error, but does not
+// stop the search. Of sockets, pipes and devices only the name is searched.
 func (s *Searcher) Tree(paths ...string) ([]Hit, error) {
 	var hits []Hit
 	var errs []error
@@ -122,7 +121,7 @@ func (s *Searcher) name(path, name string) []Hit {
 	return sink.hits
 }
 
-// File searches one file; a capture also stream by stream.
+// File searches one file. A pcap capture is also searched flow by flow.
 func (s *Searcher) File(path string) ([]Hit, error) {
 	f, err := os.Open(path)
 	if err != nil {
@@ -144,7 +143,7 @@ func (s *Searcher) File(path string) ([]Hit, error) {
 	return append(hits, more...), err
 }
 
-// Reader searches what r gives, as one string of bytes.
+// Reader searches all bytes of r. where labels the hits.
 func (s *Searcher) Reader(where string, r io.Reader) ([]Hit, error) {
 	sink := newSink(where)
 	sc := s.newScanner(sink, "", 0)
@@ -174,19 +173,20 @@ func newSink(where string) *sink { return &sink{where: where, count: map[string]
 
 func (k *sink) add(h Hit) {
 	key := h.Needle + "\x00" + h.Form + "\x00" + h.Inside
-	if k.count[key]++; k.count[key] > hitsMax {
+	k.count[key]++
+	if k.count[key] > hitsMax {
 		return
 	}
 	h.Where = k.where
 	k.hits = append(k.hits, h)
 }
 
-// scanner searches one stream of bytes that comes in pieces.
+// A scanner searches one byte stream that is written to it in pieces.
 type scanner struct {
 	s      *Searcher
 	sink   *sink
 	inside string
-	depth  int
+	depth  int // number of enclosing zstd frames
 	state  int32
 	offset int64
 	zstd   *zstdFinder
@@ -203,7 +203,7 @@ func (s *Searcher) newScanner(k *sink, inside string, depth int) *scanner {
 var zeros = make([]byte, chunk)
 
 func (sc *scanner) write(b []byte) {
-	// Long runs of zeros, of which sparse files are full, hold no needle.
+	// Skip long runs of zeros, which fill sparse files and contain no needle.
 	if len(b) > 4096 && bytes.Equal(b, zeros[:min(len(b), chunk)]) {
 		sc.state = sc.s.auto.scan(sc.state, b[:64], sc.found)
 		sc.state = 0
@@ -231,7 +231,7 @@ func (sc *scanner) close() {
 	}
 }
 
-// Summary counts hits by needle, one line each, for a failure message.
+// Summary lists the distinct hits, one on each line, for a failure message.
 func Summary(hits []Hit) string {
 	var lines []string
 	for _, h := range hits {

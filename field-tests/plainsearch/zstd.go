@@ -8,18 +8,18 @@ import (
 )
 
 const (
-	depthMax    = 3        // frames within frames
-	unpackedMax = 64 << 20 // bytes unpacked from one frame; the rest is not looked at
-	windowBytes = 32 << 20 // memory one frame may ask for
-	openMax     = 16       // frames being unpacked at once
-	packedMax   = 256 << 20
+	depthMax    = 3         // deepest nesting of frames
+	unpackedMax = 64 << 20  // most bytes decompressed from one frame; the rest is not searched
+	windowBytes = 32 << 20  // largest window that a frame may require
+	openMax     = 16        // most frames being decompressed at once
+	packedMax   = 256 << 20 // most compressed bytes of one frame
 )
 
 // zstdMagic opens every zstd frame (RFC 8878, section 3.1.1).
 var zstdMagic = []byte{0x28, 0xb5, 0x2f, 0xfd}
 
-// zstdFinder watches a stream for zstd frames and unpacks them beside it. A
-// frame that is damaged or cut off is unpacked as far as it goes.
+// A zstdFinder looks for zstd frames in a scanner's stream, and decompresses and searches each
+// one. A damaged or truncated frame is decompressed as far as possible.
 type zstdFinder struct {
 	parent *scanner
 	tail   []byte // up to three bytes before the current piece
@@ -30,13 +30,13 @@ func (z *zstdFinder) write(b []byte) {
 	for _, u := range z.open {
 		u.write(b)
 	}
-	z.open = kept(z.open)
+	z.open = removeEnded(z.open)
 	z.find(b)
 	keep := append(z.tail, b[max(0, len(b)-3):]...)
 	z.tail = append(z.tail[:0], keep[max(0, len(keep)-3):]...)
 }
 
-// find starts an unpacker at every magic that ends in b.
+// find starts an unpacker at every magic number that ends in b.
 func (z *zstdFinder) find(b []byte) {
 	if head := append(append([]byte{}, z.tail...), b[:min(3, len(b))]...); len(z.tail) > 0 {
 		for i := 0; i+4 <= len(head); i++ {
@@ -73,8 +73,8 @@ func (z *zstdFinder) close() {
 	z.open = nil
 }
 
-// kept drops the unpackers that have ended.
-func kept(us []*unpacker) []*unpacker {
+// removeEnded closes the unpackers that have ended and returns the others.
+func removeEnded(us []*unpacker) []*unpacker {
 	out := us[:0]
 	for _, u := range us {
 		if u.ended {
@@ -86,15 +86,15 @@ func kept(us []*unpacker) []*unpacker {
 	return out
 }
 
-// unpacker feeds the bytes from one magic on to a decoder, which runs in a
-// goroutine and reports its hits when it has ended.
+// An unpacker decompresses and searches one zstd frame in a goroutine. It is given the stream's
+// bytes from the frame's magic number on, and close reports its hits.
 type unpacker struct {
 	w     *io.PipeWriter
 	sent  int
 	ended bool // the decoder takes no more
 	done  chan struct{}
-	sink  *sink // the goroutine's until done is closed
-	to    *sink
+	sink  *sink // owned by the goroutine until done is closed
+	to    *sink // receives the hits; nil after close
 }
 
 func newUnpacker(parent *scanner) *unpacker {
@@ -114,7 +114,7 @@ func newUnpacker(parent *scanner) *unpacker {
 	return u
 }
 
-// unpack decodes one frame as far as it is sound.
+// unpack decompresses one frame into sc, up to its end or the first error.
 func unpack(r io.Reader, sc *scanner) {
 	opts := []zstd.DOption{zstd.WithDecoderConcurrency(1), zstd.WithDecoderMaxMemory(unpackedMax),
 		zstd.WithDecoderMaxWindow(windowBytes), zstd.IgnoreChecksum(true), zstd.WithDecoderLowmem(true)}
@@ -132,7 +132,7 @@ func unpack(r io.Reader, sc *scanner) {
 		sc.write(buf[:n])
 		total += n
 		if err != nil {
-			return // the end, or where the frame stops making sense
+			return // the end of the frame, or damage
 		}
 	}
 }
@@ -147,7 +147,7 @@ func (u *unpacker) write(b []byte) {
 	}
 }
 
-// close waits for the decoder and hands its hits on.
+// close waits for the decoder and passes its hits to the parent scanner's sink.
 func (u *unpacker) close() {
 	if u.to == nil {
 		return

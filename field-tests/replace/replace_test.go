@@ -1,5 +1,4 @@
-// Package replace tells the story of a board that is lost and replaced, with the
-// real program.
+// Package replace tests replacing a lost machine, with the real program.
 package replace
 
 import (

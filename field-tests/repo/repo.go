@@ -1,10 +1,9 @@
-// Package repo holds the tests over the repository itself: who may import
-// whom and why, that every package says what it promises, that nothing of a
-// developer's machine is in the files, that only free licences are linked,
-// that documents repeat the code's own tables, and that a source bundle builds
-// with the network unplugged.
+// Package repo holds the tests of the repository itself. They check which packages may import
+// which, that every package has a package comment, that no file contains details of a
+// developer's machine, that all linked code has a free licence, that tables in documents match
+// the code, and that a source archive builds offline.
 //
-// It has no code of its own but the readers of `go list` that the tests share.
+// Its only non-test code is the wrapper for `go list` that the tests share.
 package repo
 
 import (
@@ -19,10 +18,10 @@ import (
 	"strings"
 )
 
-// module is the path all our packages begin with.
+// module is the module path, with which all of Outrider's import paths begin.
 const module = "outrider"
 
-// A Package is what `go list -json` says of one, as far as the tests ask.
+// A Package holds the fields of `go list -json` that the tests use.
 type Package struct {
 	ImportPath   string
 	Dir          string
@@ -39,13 +38,14 @@ type Package struct {
 	Module       *Module
 }
 
-// A Module is where a package comes from.
+// A Module is the Go module that provides a package.
 type Module struct {
 	Path, Version, Dir string
 	Main               bool
 }
 
-// Root finds the repository from the working directory up.
+// Root returns the repository's root: the nearest directory with a go.mod, from the working
+// directory up.
 func Root() (string, error) {
 	dir, err := os.Getwd()
 	if err != nil {
@@ -66,7 +66,7 @@ func Root() (string, error) {
 // List runs go list in the repository.
 func List(root string, args ...string) ([]Package, error) { return ListFor("", root, args...) }
 
-// ListFor is List for a processor of Linux; "" is this machine.
+// ListFor is like List, for Linux on the architecture arch. An empty arch means the host.
 func ListFor(arch, root string, args ...string) ([]Package, error) {
 	cmd := exec.Command("go", append([]string{"list", "-json"}, args...)...)
 	cmd.Dir = root
@@ -92,7 +92,7 @@ func ListFor(arch, root string, args ...string) ([]Package, error) {
 	}
 }
 
-// short is an import path without the module, "" for others.
+// short returns an import path relative to the module, or "" for a package of another module.
 func short(path string) string {
 	s, ok := strings.CutPrefix(path, module+"/")
 	if !ok {
@@ -101,7 +101,7 @@ func short(path string) string {
 	return s
 }
 
-// inTree says whether path is prefix or lies below it.
+// inTree reports whether path is prefix or is below it.
 func inTree(path, prefix string) bool {
 	return path == prefix || strings.HasPrefix(path, prefix+"/")
 }

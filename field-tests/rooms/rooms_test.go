@@ -1,5 +1,5 @@
-// Package rooms holds the tests of groups and rooms among real nodes: by the command,
-// on the page, and in the archive.
+// Package rooms tests groups and rooms between real nodes: on the command line, in the web
+// app, and as recorded in the archive.
 package rooms
 
 import (

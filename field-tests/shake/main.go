@@ -1,9 +1,8 @@
-// Shake makes tests that fail once in a hundred runs fail in a few.
+// Shake makes timing-dependent test failures more likely, by injecting random pauses.
 //
-// A busy machine stops a goroutine between any two steps for some milliseconds, and
-// code or a test that counts on the second step following at once fails there and
-// nowhere else. Shake writes a copy of the sources in which such stops are frequent,
-// as an overlay for the go command, and prints the overlay's path:
+// On a busy machine a goroutine can pause for milliseconds between any two statements, which
+// breaks code or tests that assume otherwise. Shake writes a copy of the sources with frequent
+// pauses, as an overlay for the go command, and prints the overlay's path:
 //
 //	GOFLAGS=-overlay=$(go run ./field-tests/shake bin/shake) go test -count 10 ./mesh/cla/p2p
 //
@@ -32,8 +31,8 @@ func main() {
 	fmt.Println(path)
 }
 
-// overlay writes shaken copies of the sources under root into out, and returns the
-// path of the file that lists them.
+// overlay writes copies of the sources under root, with pauses added, into out. It returns the
+// path of the overlay file that lists them.
 func overlay(root, out string) (string, error) {
 	root, err := filepath.Abs(root)
 	if err != nil {

@@ -13,12 +13,11 @@ import (
 
 const stopPackage = "outrider/field-tests/shake/stop"
 
-// meetings are the calls by which goroutines learn of each other.
-var meetings = []string{"close", "cancel", "Lock", "RLock", "Unlock", "RUnlock", "Go", "Wait", "Done", "Store", "Swap", "CompareAndSwap", "Close", "Broadcast", "Signal"}
+// syncCalls are the names of the functions and methods that synchronize goroutines.
+var syncCalls = []string{"close", "cancel", "Lock", "RLock", "Unlock", "RUnlock", "Go", "Wait", "Done", "Store", "Swap", "CompareAndSwap", "Close", "Broadcast", "Signal"}
 
-// shake returns src with stops before and after each statement in which goroutines
-// meet, or nil if it has none. A test can be late anywhere, so it has one before
-// every statement.
+// shake returns src with a possible pause before and after each statement that synchronizes
+// goroutines, or nil if it has none. In a test file it adds one before every statement.
 func shake(path string, src []byte) ([]byte, error) {
 	fset := token.NewFileSet()
 	file, err := parser.ParseFile(fset, path, src, parser.SkipObjectResolution)
@@ -31,21 +30,21 @@ func shake(path string, src []byte) ([]byte, error) {
 		offset := fset.Position(at).Offset
 		put[offset] += fmt.Sprintf("%s_stop.Maybe(%d);", how, uint16(crc32.ChecksumIEEE(fmt.Append(nil, path, offset))))
 	}
-	block := func(list []ast.Stmt, met bool) {
+	block := func(list []ast.Stmt, afterSync bool) {
 		for _, s := range list {
 			switch s := s.(type) {
 			case *ast.CaseClause, *ast.CommClause:
 				continue
 			case *ast.DeferStmt:
-				if meets(s) {
+				if synchronizes(s) {
 					stop(s.Pos(), "defer ")
 				}
 			}
-			now := meets(s)
-			if test || met || now {
+			isSync := synchronizes(s)
+			if test || afterSync || isSync {
 				stop(s.Pos(), "")
 			}
-			met = now
+			afterSync = isSync
 		}
 	}
 	ast.Inspect(file, func(n ast.Node) bool {
@@ -71,8 +70,9 @@ func shake(path string, src []byte) ([]byte, error) {
 	return out.Bytes(), nil
 }
 
-// meets reports whether s itself, not a block within it, deals with another goroutine.
-func meets(s ast.Stmt) (found bool) {
+// synchronizes reports whether s itself, not a block within it, starts or communicates with
+// another goroutine.
+func synchronizes(s ast.Stmt) (found bool) {
 	ast.Inspect(s, func(n ast.Node) bool {
 		switch n := n.(type) {
 		case *ast.BlockStmt:
@@ -86,7 +86,7 @@ func meets(s ast.Stmt) (found bool) {
 			if sel, ok := n.Fun.(*ast.SelectorExpr); ok {
 				name = sel.Sel
 			}
-			found = found || name != nil && slices.Contains(meetings, name.Name)
+			found = found || name != nil && slices.Contains(syncCalls, name.Name)
 		}
 		return !found
 	})

@@ -15,19 +15,19 @@ import (
 	"outrider/mesh/sim"
 )
 
-// slack is by how much ages may be off at honest nodes with honest clocks:
-// each hop rounds to seconds, and clocks drift by a thousandth.
+// slack is the largest error in the age of a bundle (the mesh's unit of data) on honest nodes.
+// Each hop rounds to seconds, and clocks drift by a thousandth.
 const slack = time.Minute
 
 func (w *World) age(m *message) time.Duration { return w.Now() - m.at }
 
-// alive reports whether a message has so much of its lifetime left that no
-// node can think it expired.
+// alive reports whether a message was accepted and has so much lifetime left that no node can
+// consider it expired.
 func (w *World) alive(m *message) bool {
 	return m.accepted && w.age(m)+slack+m.lifetime/500 < m.lifetime
 }
 
-// checkAccepted: accepted means on disk.
+// checkAccepted checks that an accepted message is on its sender's disk.
 func (w *World) checkAccepted(m *message) {
 	n := w.nodes[m.from]
 	if !n.Store.Holds(m.id) && !n.Store.Tombed(m.id) && !m.control {
@@ -35,7 +35,7 @@ func (w *World) checkAccepted(m *message) {
 	}
 }
 
-// checkBoot: a crash loses nothing that was accepted here.
+// checkBoot checks that a restarted node still has the messages that it accepted.
 func (w *World) checkBoot(n *node) {
 	for _, m := range w.sent {
 		if m.from == n.Index && w.alive(m) && !m.control && !n.Store.Holds(m.id) && !w.purged[m.id] {
@@ -44,7 +44,8 @@ func (w *World) checkBoot(n *node) {
 	}
 }
 
-// checkAck: custody is acknowledged only for what is on disk.
+// checkAck checks that a node acknowledges custody, its promise to keep a bundle, only for
+// bundles that are on its disk.
 func (w *World) checkAck(e *sim.End, o mesh.Send) {
 	if o.Load != nil {
 		return
@@ -59,15 +60,15 @@ func (w *World) checkAck(e *sim.End, o mesh.Send) {
 		return
 	}
 	for _, num := range mesh.Describe(f).Durable {
-		id, ok := c.came[e][num]
+		id, ok := c.receivedBundles[e][num]
 		if ok && !e.Node.Store.Holds(id) && !e.Node.Store.Tombed(id) && !w.faults.Flip {
 			w.fail("node %d acknowledged custody of %v, which is not on its disk", e.Node.Index, id)
 		}
 	}
 }
 
-// checkArrived: handed over at most once, never after its time, never to
-// somebody else.
+// checkArrived checks that a bundle is handed to the application at most once, not after it has
+// expired, and only on its recipient's node.
 func (w *World) checkArrived(n *node, ev mesh.Arrived) {
 	m := w.sent[ev.ID]
 	if m == nil {
@@ -80,14 +81,14 @@ func (w *World) checkArrived(n *node, ev mesh.Arrived) {
 	switch {
 	case w.age(m) > m.lifetime+slack+m.understated && !w.faults.Forgetful && !w.faults.Flip:
 		w.fail("node %d was handed %v %v after its end", n.Index, ev.ID, w.age(m)-m.lifetime)
-	case n.consumed[ev.ID] && !late && !(n.small() && n.Boots > 1): // a reader's bundle that made room for higher precedence is known until a restart only
+	case n.consumed[ev.ID] && !late && !(n.small() && n.Boots > 1): // a bundle evicted for one of higher precedence is remembered only until a restart
 		w.fail("node %d was handed %v again", n.Index, ev.ID)
 	case !m.control && m.to != n.Index:
 		w.fail("node %d was handed mail of node %d", n.Index, m.to)
 	}
 }
 
-// delivered is called when the reader opens a message.
+// delivered checks a message's payload when its recipient reads it, and counts the delivery.
 func (w *World) delivered(m *message, payload []byte) {
 	if !bytes.Equal(payload, m.payload) {
 		w.fail("message %v arrived altered", m.id)
@@ -95,15 +96,16 @@ func (w *World) delivered(m *message, payload []byte) {
 	if !m.arrived {
 		m.arrived = true
 		w.count.Delivered++
-		w.say("delivered %v from %d to %d after %v", m.id, m.from, m.to, w.age(m))
+		w.trace("delivered %v from %d to %d after %v", m.id, m.from, m.to, w.age(m))
 	}
 }
 
-// checkPurged: nothing is purged but what its reader released.
+// checkPurged checks that a node deletes a bundle as delivered only after its recipient has
+// released the purge key.
 func (w *World) checkPurged(n *node, ev mesh.Purged) {
 	m := w.sent[ev.ID]
 	if m == nil && w.faults.Flip {
-		return // a flipped bit made the record of a bundle that never was
+		return // a flipped bit created a record for a bundle that never existed
 	}
 	if m == nil || !w.purged[ev.ID] || m.key != ev.Key || !m.arrived {
 		w.fail("node %d purged %v, which its reader did not release", n.Index, ev.ID)
@@ -111,7 +113,7 @@ func (w *World) checkPurged(n *node, ev mesh.Purged) {
 	w.count.Purged++
 }
 
-// checkBlob: a complete file is the file.
+// checkBlob checks that a completely received file equals the sender's.
 func (w *World) checkBlob(n *node, root blob.Root) {
 	for _, m := range w.files {
 		if m.blob.Root != root {
@@ -129,7 +131,7 @@ func (w *World) checkBlob(n *node, root blob.Root) {
 	}
 }
 
-// messages lists what was sent, in a fixed order.
+// messages returns all sent messages, sorted by ID.
 func (w *World) messages() []*message {
 	list := make([]*message, 0, len(w.sent))
 	for _, m := range w.sent {
@@ -139,7 +141,8 @@ func (w *World) messages() []*message {
 	return list
 }
 
-// checkNow: budgets and quotas hold at every moment.
+// checkNow checks the invariants that always hold: stores keep to their quotas, and a bundle
+// has no more replicas than its budget.
 func (w *World) checkNow() {
 	budgets := map[bundle.ID]int{}
 	for _, n := range w.nodes {
@@ -147,8 +150,8 @@ func (w *World) checkNow() {
 			continue
 		}
 		st := n.Machine.Status(n.Time())
-		w.strike(clockDrifts, n.Drift != 0)
-		w.strike(storeRefuses, w.faults.Small && !w.faults.DiskFull && st.Counters.Dropped[mesh.DropNoSpace]+st.Counters.Dropped[mesh.DropShare] > 0)
+		w.countFault(clockDrifts, n.Drift != 0)
+		w.countFault(storeRefuses, w.faults.Small && !w.faults.DiskFull && st.Counters.Dropped[mesh.DropNoSpace]+st.Counters.Dropped[mesh.DropShare] > 0)
 		if st.Bytes > st.MaxByte || st.BlobBytes > st.MaxBlobBytes {
 			w.fail("node %d: %d of %d bytes, %d of %d blob bytes", n.Index, st.Bytes, st.MaxByte, st.BlobBytes, st.MaxBlobBytes)
 		}
@@ -165,8 +168,8 @@ func (w *World) checkNow() {
 	}
 }
 
-// readersReplica is 1 if the reader's node has passed its replica on, as it would
-// for the other readers of a room. That one cost no budget.
+// readersReplica returns 1 if the recipient's node has passed its replica on, as it would for
+// the other members of a room. That replica does not count against the budget.
 func (w *World) readersReplica(m *message) int {
 	if !m.passedOn {
 		return 0
@@ -177,7 +180,7 @@ func (w *World) readersReplica(m *message) int {
 	return 1
 }
 
-// checkWaiting: a full store delays a message, but its author keeps it.
+// checkWaiting checks that senders still hold the messages that full stores have delayed.
 func (w *World) checkWaiting() {
 	for _, m := range w.messages() {
 		if !w.alive(m) || m.control || m.arrived {
@@ -193,7 +196,8 @@ func (w *World) checkWaiting() {
 	}
 }
 
-// checkEnd: after the network healed, everything alive is where it belongs.
+// checkEnd checks that after the network has healed, every unexpired message is delivered and
+// every node has all control objects.
 func (w *World) checkEnd() {
 	w.checkNow()
 	for _, m := range w.messages() {
@@ -212,7 +216,7 @@ func (w *World) checkEnd() {
 	}
 }
 
-// where tells, for a message that did not arrive, how it stands at each node.
+// where describes an undelivered message's state on each node.
 func (w *World) where(m *message) string {
 	var b strings.Builder
 	for _, n := range w.nodes {
@@ -224,8 +228,9 @@ func (w *World) where(m *message) string {
 	return b.String()
 }
 
-// checkPlaces: what one node has in its sets is at every node. What none has there went
-// straight to its reader, whose receipt its author has, and nobody keeps a copy.
+// checkPlaces checks where a small, delivered message is. If any node includes it in set
+// reconciliation, every node must know it. Otherwise it went directly to its recipient: the
+// sender must have the receipt, and no node may keep a copy.
 func (w *World) checkPlaces(m *message) {
 	for _, n := range w.nodes {
 		if x := n.Machine.Explain(n.Time(), m.id); x.State != mesh.StateUnknown && !x.Back {
@@ -243,7 +248,7 @@ func (w *World) checkPlaces(m *message) {
 	}
 }
 
-// checkEverywhere: what floods is, or is known to be purged, at every node.
+// checkEverywhere checks that every node holds a flooded message or knows that it was purged.
 func (w *World) checkEverywhere(m *message) {
 	for _, n := range w.nodes {
 		if n.Store.Tombed(m.id) || n.Store.Holds(m.id) && !w.purged[m.id] {
@@ -257,7 +262,7 @@ func (w *World) checkEverywhere(m *message) {
 	}
 }
 
-// checkControl: every node knows the newest of every control object.
+// checkControl checks that n has the newest version of every control object.
 func (w *World) checkControl(n *node) {
 	for _, m := range w.messages() {
 		if !m.control || !m.accepted {
@@ -271,8 +276,8 @@ func (w *World) checkControl(n *node) {
 	}
 }
 
-// checkTokens: every payload handed to the machine was given back or is
-// still needed.
+// checkTokens checks for leaks: every payload given to the mesh state machine was released or
+// is still needed.
 func (w *World) checkTokens(n *node) {
 	if kept, needed := n.Tokens(); kept != needed {
 		w.fail("node %d: %d payloads kept, %d needed", n.Index, kept, needed)

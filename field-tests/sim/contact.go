@@ -10,8 +10,8 @@ import (
 	"outrider/mesh/sim"
 )
 
-// The kinds of links. The first two are fit for the healed network.
-var kinds = []sim.Medium{
+// linkKinds are the kinds of links. The healed network uses only the first two.
+var linkKinds = []sim.Medium{
 	{Class: cla.LAN, Rate: 5_000_000, Delay: time.Millisecond},
 	{Class: cla.WiFi, Rate: 250_000, Delay: 5 * time.Millisecond},
 	{Class: cla.WiFi, Rate: 25_000, Delay: 30 * time.Millisecond},
@@ -19,41 +19,41 @@ var kinds = []sim.Medium{
 	{Class: cla.Radio, Rate: 1_200, Delay: 300 * time.Millisecond},
 }
 
-// A contact is a link between two nodes while it lasts, with what goes wrong
-// on it.
+// A contact is a link between two nodes for as long as it is up, with the state for injecting
+// faults on it.
 type contact struct {
-	w    *World
-	key  [2]int
-	link *sim.Link
-	rand *rand.Rand
-	past map[*sim.End][]pastFrame          // frames that a replaying neighbour repeats
-	came map[*sim.End]map[uint64]bundle.ID // transfers that came to an end, by number
+	w               *World
+	key             [2]int // the nodes' indexes, the smaller first
+	link            *sim.Link
+	rand            *rand.Rand
+	past            map[*sim.End][]pastFrame          // recorded frames, for the replay fault
+	receivedBundles map[*sim.End]map[uint64]bundle.ID // bundles that each end has received, by transfer number
 }
 
-// meet opens a contact, for a length or (0) for good. Nodes that are off,
-// apart or already in contact do not meet.
+// meet opens a link between nodes a and b for the given length, or permanently if that is 0. It
+// does nothing if they are off, partitioned or already linked.
 func (w *World) meet(a, b int, k sim.Medium, length time.Duration, seed uint64) {
 	key := [2]int{min(a, b), max(a, b)}
 	x, y := w.nodes[key[0]], w.nodes[key[1]]
-	w.strike(partitionParts, w.apart(a, b))
+	w.countFault(partitionParts, w.apart(a, b))
 	if w.pairs[key] != nil || x.Machine == nil || y.Machine == nil || w.apart(a, b) {
 		return
 	}
 	c := &contact{
 		w: w, key: key, link: w.Connect(x.Node, y.Node, k), rand: rand.New(rand.NewPCG(seed, 1)),
-		past: map[*sim.End][]pastFrame{}, came: map[*sim.End]map[uint64]bundle.ID{},
+		past: map[*sim.End][]pastFrame{}, receivedBundles: map[*sim.End]map[uint64]bundle.ID{},
 	}
 	for _, e := range c.link.Ends {
-		c.came[e] = map[uint64]bundle.ID{}
+		c.receivedBundles[e] = map[uint64]bundle.ID{}
 	}
 	w.pairs[key], w.contacts[c.link] = c, c
-	c.handOver(rand.New(rand.NewPCG(seed, 2)))
+	c.exchangeSecrets(rand.New(rand.NewPCG(seed, 2)))
 	if length > 0 {
 		w.After(length, func() { c.cut(5 * time.Second) })
 	}
 }
 
-// cut ends a contact. Each side learns of it within late.
+// cut ends a contact. Each side notices after a random delay of less than late.
 func (c *contact) cut(late time.Duration) {
 	if c.link.Ended {
 		return
@@ -64,28 +64,29 @@ func (c *contact) cut(late time.Duration) {
 			when[i] = time.Duration(c.rand.Int64N(int64(late)))
 		}
 	}
-	c.gone()
+	c.unregister()
 	c.link.Cut(when[0], when[1])
 }
 
-func (c *contact) gone() {
+func (c *contact) unregister() {
 	delete(c.w.pairs, c.key)
 	delete(c.w.contacts, c.link)
 }
 
-// hangup is told when an agent has had enough of a link.
+// hangup is the hook for a node that closes a link.
 func (w *World) hangup(e *sim.End, reason string) {
-	w.say("node %d hangs up: %s", e.Node.Index, reason)
+	w.trace("node %d hangs up: %s", e.Node.Index, reason)
 	if c := w.contacts[e.Link]; c != nil {
-		c.gone()
+		c.unregister()
 	}
 }
 
-// aired puts what goes on the air into the event log.
-func (w *World) aired(e *sim.End, o mesh.Send, frame []byte) {
-	w.note(e.Node.Index, 's', frame)
+// onSent is the hook for each sent frame. It adds the frame to the event log, and notes when a
+// recipient's node forwards a message.
+func (w *World) onSent(e *sim.End, o mesh.Send, frame []byte) {
+	w.hashEvent(e.Node.Index, 's', frame)
 	load, ok := o.Load.(mesh.LoadBundle)
-	const carry = 0x19 // a file's replicas move by this frame: id, then their number
+	const carry = 0x19 // frame type that moves a file's replicas: the ID, then their number
 	if len(frame) == 18 && frame[0] == carry && frame[17] >= 1 && frame[17] <= 32 {
 		load.ID, ok = [16]byte(frame[1:]), true
 	}
@@ -97,8 +98,9 @@ func (w *World) aired(e *sim.End, o mesh.Send, frame []byte) {
 	}
 }
 
-// heard delivers a frame, and what a hostile neighbour makes of it.
-func (w *World) heard(e *sim.End, frame []byte, take func([]byte)) {
+// onReceived is the hook for each arriving frame. It passes the frame to take, and injects the
+// faults of a hostile neighbour: replays, flipped bits and truncation.
+func (w *World) onReceived(e *sim.End, frame []byte, take func([]byte)) {
 	c := w.contacts[e.Link]
 	if c == nil {
 		return
@@ -107,7 +109,7 @@ func (w *World) heard(e *sim.End, frame []byte, take func([]byte)) {
 	if w.faults.Replay && !w.healed && r.IntN(200) == 0 {
 		take(frame)
 		if past := c.past[e]; len(past) > 0 {
-			w.strike(frameReplayed, true)
+			w.countFault(frameReplayed, true)
 			take(w.replay(past[r.IntN(len(past))]))
 		}
 	}
@@ -117,23 +119,23 @@ func (w *World) heard(e *sim.End, frame []byte, take func([]byte)) {
 	if w.faults.Flip && !w.healed && r.IntN(300) == 0 {
 		frame = append([]byte(nil), frame...)
 		frame[r.IntN(len(frame))] ^= 1 << r.IntN(8)
-		w.strike(frameFlipped, true)
+		w.countFault(frameFlipped, true)
 		if r.IntN(4) == 0 {
-			w.strike(frameCut, true)
+			w.countFault(frameCut, true)
 			frame = frame[:r.IntN(len(frame))+1]
 		}
 	}
 	take(frame)
 }
 
-// A pastFrame is one that was heard, and when.
+// A pastFrame is a recorded frame and the time at which it arrived.
 type pastFrame struct {
 	frame []byte
 	at    time.Duration
 }
 
-// replay returns a frame that is said again. The age in it is too small by now, and
-// nodes take the smallest that a neighbour states.
+// replay returns a recorded frame for delivery again. The bundle age in it is now too low, and
+// nodes accept the lowest age that a neighbour states, so replay records the difference.
 func (w *World) replay(p pastFrame) []byte {
 	if f, err := mesh.ParseFrame(p.frame); err == nil {
 		if m := w.sent[mesh.Describe(f).ID]; m != nil {
@@ -143,8 +145,8 @@ func (w *World) replay(p pastFrame) []byte {
 	return p.frame
 }
 
-// parsed remembers which transfer brought which bundle.
-func (w *World) parsed(e *sim.End, f mesh.Frame) {
+// onParsed is the hook for each parsed frame. It records which transfer brought which bundle.
+func (w *World) onParsed(e *sim.End, f mesh.Frame) {
 	d := mesh.Describe(f)
 	if d.ID == (bundle.ID{}) || d.Kind == bundle.KindControl {
 		return
@@ -153,6 +155,6 @@ func (w *World) parsed(e *sim.End, f mesh.Frame) {
 		m.purgeAged = true
 	}
 	if c := w.contacts[e.Link]; c != nil {
-		c.came[e][d.Num] = d.ID
+		c.receivedBundles[e][d.Num] = d.ID
 	}
 }

@@ -1,12 +1,11 @@
-// Package sim drives the product's own agent through networks that do not exist
-// (package mesh/sim), with all that can go wrong: contacts that come and go,
-// thin links, crashes that lose what was not synced, wrong clocks, full disks
-// and neighbours that lie. Everything is drawn from one seed, and the same seed
-// gives the same event log on every machine.
+// Package sim is a deterministic simulation test of the mesh. It runs the product's own mesh
+// agent on the simulated networks of package mesh/sim, with intermittent contacts, slow links,
+// crashes that lose unsynced data, wrong clocks, full disks and hostile neighbours. Everything
+// derives from one seed, which gives the same event log on every machine. Start with Run.
 //
-// A run has two parts. In the first, faults happen and safety is checked at
-// every step: nothing acknowledged is lost, nothing is handed over twice or
-// after its time, nothing is purged but what its reader released, budgets and
-// quotas hold. Then the faults end, the links heal, and within bounded time
-// everything that is still alive must have arrived and all sets must be equal.
+// A run has two phases. In the first, faults occur and safety is checked at every step: no
+// acknowledged bundle (the mesh's unit of data) is lost, delivered twice or delivered after it
+// expired, a bundle is purged only after its recipient released it, and replica budgets and
+// quotas hold. Then the faults end and the links heal. Within a bounded time, every unexpired
+// message must arrive and the nodes' sets of bundles must be equal.
 package sim

@@ -13,19 +13,20 @@ import (
 	"outrider/mesh/sim"
 )
 
-// A node is a box with faults, and somebody who reads.
+// A node is a simulated mesh node, with its injected faults and an application that reads its
+// messages.
 type node struct {
 	*sim.Node
 	w    *World
-	tag  identity.Tag
+	tag  identity.Tag // its address for messages
 	rand *rand.Rand
 
 	generation uint64 // of the network secret
 
-	diskFull bool
-	doom     time.Duration      // if not 0, the power goes for so long amid the next write
-	consumed map[bundle.ID]bool // durably
-	applied  map[[16]byte]uint64
+	diskFull     bool
+	pendingCrash time.Duration       // if not 0, the node loses power for this long during its next write
+	consumed     map[bundle.ID]bool  // bundles durably marked as read
+	applied      map[[16]byte]uint64 // newest version of each control object, by key
 }
 
 var background = context.Background()
@@ -40,7 +41,7 @@ func (w *World) newNode(i int) *node {
 	n.WriteTime = n.writeTime
 	n.Store.Fail = func([]mesh.Op) error {
 		if n.diskFull {
-			w.strike(diskRefuses, true)
+			w.countFault(diskRefuses, true)
 			return mesh.ErrStoreFull
 		}
 		return nil
@@ -48,11 +49,12 @@ func (w *World) newNode(i int) *node {
 	return n
 }
 
-// writeTime is asked when a write begins.
+// writeTime returns the duration of a write that begins now. If a crash is pending, it
+// schedules that for the middle of the write.
 func (n *node) writeTime() time.Duration {
 	d := time.Duration(1+n.rand.IntN(20)) * time.Millisecond
-	if off := n.doom; off > 0 {
-		n.doom = 0
+	if off := n.pendingCrash; off > 0 {
+		n.pendingCrash = 0
 		n.Later(d/2, func() { n.kill(off) })
 	}
 	return d
@@ -61,7 +63,7 @@ func (n *node) writeTime() time.Duration {
 // small reports whether the node begins with a store that holds only a few messages.
 func (n *node) small() bool { return n.w.faults.Small && n.Index%3 == 0 }
 
-// boot starts the agent from what is on disk.
+// boot starts the mesh agent from the contents of the node's disk.
 func (n *node) boot() {
 	c := n.Config()
 	c.Generation, c.Salt = n.generation, saltOf(n.generation)
@@ -78,29 +80,29 @@ func (n *node) boot() {
 	n.Step(mesh.Watched{Add: []identity.Tag{n.tag, controlTag}})
 	n.SaveTime()
 	if n.Boots > 1 {
-		n.w.strike(clockForgets, n.Forgetful)
+		n.w.countFault(clockForgets, n.Forgetful)
 		n.w.checkBoot(n)
 	}
 }
 
-// kill takes the power away for a while. Commits under way are lost or done,
-// but nobody hears.
+// kill cuts the node's power for the duration off. A commit in progress either reaches the disk
+// or not, at random, and is never acknowledged.
 func (n *node) kill(off time.Duration) {
 	if n.Machine == nil || n.w.healed {
 		return
 	}
-	n.w.say("kill %d for %v", n.Index, off)
+	n.w.trace("kill %d for %v", n.Index, off)
 	n.w.count.Kills++
 	written := n.rand.IntN(2) == 0
 	commit, leaves := n.Writing()
-	n.w.strike(killAtRest, !commit && !leaves)
-	n.w.strike(killBeforeSync, commit && !written)
-	n.w.strike(killAfterSync, commit && written)
-	n.w.strike(killAmidLeaves, leaves)
+	n.w.countFault(killAtRest, !commit && !leaves)
+	n.w.countFault(killBeforeSync, commit && !written)
+	n.w.countFault(killAfterSync, commit && written)
+	n.w.countFault(killAmidLeaves, leaves)
 	n.Off(written)
 	for _, c := range sortedContacts(n.w.pairs) {
 		if c.link.Ends[0].Node == n.Node || c.link.Ends[1].Node == n.Node {
-			n.w.strike(killInContact, true)
+			n.w.countFault(killInContact, true)
 			c.cut(20 * time.Second)
 		}
 	}
@@ -114,6 +116,6 @@ func (n *node) kill(off time.Duration) {
 // committed puts the outcome of a transaction into the event log.
 func (w *World) committed(n *sim.Node, c mesh.Commit, err error) {
 	if !w.cfg.NoHash {
-		w.note(n.Index, 'c', fmt.Append(nil, c.Commit, err))
+		w.hashEvent(n.Index, 'c', fmt.Append(nil, c.Commit, err))
 	}
 }

@@ -13,33 +13,33 @@ import (
 	"outrider/mesh/identity"
 )
 
-// A message is a bundle that somebody sent and the agent accepted.
+// A message is the simulation's record of one bundle (the mesh's unit of data) that a user
+// submitted: a text, a file or a control object.
 type message struct {
 	id       bundle.ID
-	from, to int
-	at       time.Duration
+	from, to int           // node indexes; to is -1 for a control object
+	at       time.Duration // when it was submitted
 	lifetime time.Duration
 	payload  []byte
-	key      bundle.PurgeKey
+	key      bundle.PurgeKey // releasing it lets all nodes delete the bundle
 	header   bundle.Header
 	accepted bool
-	arrived  bool // at its reader
+	arrived  bool // at its recipient
 	blob     *blob.Descriptor
 	control  bool
-	budget   int  // of replicas, as its author has set it
-	passedOn bool // its reader's node has sent it to a neighbour
-	stuck    bool // a node has said so: it goes to everybody
+	budget   int  // most replicas, as set by its sender's node
+	passedOn bool // its recipient's node has forwarded it
+	stuck    bool // a node reported it as stuck, so it is flooded
 
-	understated time.Duration // by how much neighbours have made it younger
-	purgeAged   bool          // a flipped bit has made its purge record older
+	understated time.Duration // by how much replayed frames may have lowered its age
+	purgeAged   bool          // a flipped bit has raised the age of its purge record
 }
 
 var controlTag = identity.Tag{0xc0, 1}
 
 func hashOf(b []byte) [32]byte { return sha256.Sum256(b) }
 
-// planMessages lets people write to each other, send files, and the admin
-// issue control objects of which some depend on others.
+// planMessages schedules texts and files between random nodes, and the admin's control objects.
 func (w *World) planMessages() {
 	r := w.Rand("messages", 0)
 	for i := range w.cfg.Messages {
@@ -63,14 +63,16 @@ func (w *World) planMessages() {
 	}
 	for i := range w.cfg.Messages / 40 {
 		m := &message{from: r.IntN(len(w.nodes)), to: r.IntN(len(w.nodes)), lifetime: 24 * time.Hour}
-		at, size, seed := time.Duration(r.Int64N(int64(w.cfg.Faulty/2))), 20_000+r.IntN(600_000), r.Uint64()
+		at := time.Duration(r.Int64N(int64(w.cfg.Faulty / 2)))
+		size := 20_000 + r.IntN(600_000)
+		seed := r.Uint64()
 		w.After(at, func() { w.writeFile(m, i, size, seed) })
 	}
 	w.planControl(r)
 }
 
-// planControl issues objects in pairs: of the second the judge says Later
-// until it knows the first; both get newer versions.
+// planControl schedules control objects (signed records that every node must get) in pairs. The
+// second of a pair cannot be accepted until the first is known. Each is issued in two versions.
 func (w *World) planControl(r *rand.Rand) {
 	for i := range w.cfg.Messages / 20 {
 		at := time.Duration(r.Int64N(int64(w.cfg.Faulty / 2)))
@@ -91,7 +93,7 @@ func (w *World) newPayload(seed uint64, i, size int, key bundle.PurgeKey) []byte
 	}
 	copy(p, key[:])
 	sum := hashOf(p[:size-8])
-	copy(p[size-8:], sum[:8]) // stands for the seal: the reader knows a forgery
+	copy(p[size-8:], sum[:8]) // a checksum in place of encryption, so that a forgery is detectable
 	return p
 }
 
@@ -127,8 +129,8 @@ func (w *World) writeControl(from int, key, parent [16]byte, number uint64) {
 	w.submit(m, bundle.Header{Version: 1, Tag: controlTag, Precedence: bundle.Priority, Lifetime: m.lifetime, Kind: bundle.KindControl}, append(p, sum[:8]...), 0)
 }
 
-// submit hands a bundle to its writer's agent; a node that is off writes
-// nothing. A refusal is no loss: the writer was told.
+// submit gives a bundle to the sender's mesh agent, unless that node is off. A refusal does not
+// count as a loss, since the sender is told.
 func (w *World) submit(m *message, h bundle.Header, payload []byte, budget uint8) {
 	n := w.nodes[m.from]
 	if n.Machine == nil {
@@ -140,7 +142,10 @@ func (w *World) submit(m *message, h bundle.Header, payload []byte, budget uint8
 		w.fail("bundle: %v", err)
 		return
 	}
-	m.id, m.header, m.payload, m.at = b.ID(), b.Header, payload, w.Now()
+	m.id = b.ID()
+	m.header = b.Header
+	m.payload = payload
+	m.at = w.Now()
 	if w.sent[m.id] == nil {
 		w.sent[m.id] = m
 		if m.blob != nil {
@@ -156,7 +161,7 @@ func (w *World) submit(m *message, h bundle.Header, payload []byte, budget uint8
 }
 
 func (w *World) submitted(m *message, err error) {
-	w.note(m.from, 'm', m.id[:])
+	w.hashEvent(m.from, 'm', m.id[:])
 	if err != nil {
 		w.count.Refused++
 		return
@@ -166,8 +171,8 @@ func (w *World) submitted(m *message, err error) {
 	w.checkAccepted(m)
 }
 
-// judge stands for the roster: a checksum for the signature, a parent for the
-// chain.
+// judge validates a control object in place of the roster. A checksum replaces the signature,
+// and a parent object replaces the certificate chain.
 func (n *node) judge(payload []byte) mesh.Judgement {
 	if len(payload) != 48 || !bytes.Equal(payload[40:], hash8(payload[:40])) {
 		return mesh.Judgement{Code: mesh.VerdictForged}
@@ -191,12 +196,12 @@ func (n *node) apply(payload []byte) {
 	}
 }
 
-// happened is the part of the application: it reads what arrives, marks it as
+// handleEvent plays the application on a node. It reads each bundle that arrives, marks it as
 // read, and releases the receipt.
-func (n *node) happened(ev mesh.Event) {
+func (n *node) handleEvent(ev mesh.Event) {
 	switch ev := ev.(type) {
 	case mesh.Arrived:
-		n.w.note(n.Index, 'a', ev.ID[:])
+		n.w.hashEvent(n.Index, 'a', ev.ID[:])
 		n.w.checkArrived(n, ev)
 		n.Later(time.Duration(1+n.rand.IntN(500))*time.Millisecond, func() { n.read(ev.ID) })
 	case mesh.Stuck:
@@ -204,13 +209,13 @@ func (n *node) happened(ev mesh.Event) {
 			m.stuck = true
 		}
 	case mesh.Purged:
-		n.w.note(n.Index, 'p', ev.ID[:])
+		n.w.hashEvent(n.Index, 'p', ev.ID[:])
 		n.w.checkPurged(n, ev)
 	case mesh.BlobComplete:
-		n.w.note(n.Index, 'b', ev.Root[:])
+		n.w.hashEvent(n.Index, 'b', ev.Root[:])
 		n.w.checkBlob(n, ev.Root)
 	case mesh.Expired:
-		n.w.note(n.Index, 'e', ev.ID[:])
+		n.w.hashEvent(n.Index, 'e', ev.ID[:])
 		n.w.count.Expired++
 	}
 }
@@ -221,10 +226,10 @@ func (n *node) read(id bundle.ID) {
 		return // purged or expired meanwhile
 	}
 	m := n.w.sent[id]
-	switch n.judge(payload).Code { // whatever header it came in
+	switch n.judge(payload).Code { // regardless of the kind in its header
 	case mesh.VerdictAccept:
 		n.apply(payload)
-	case mesh.VerdictLater: // after a kill its parent may be read later; the roster waits, too
+	case mesh.VerdictLater: // after a crash its parent may be read later; the real roster also waits
 		n.Later(30*time.Second, func() { n.read(id) })
 		return
 	}
@@ -236,23 +241,25 @@ func (n *node) read(id bundle.ID) {
 			n.Later(30*time.Second, func() { n.read(id) })
 			return
 		}
-		// What made room for higher precedence while it was read is fetched and handed over again.
+		// A bundle that was evicted for one of higher precedence while it was read is fetched
+		// and delivered again.
 		x := n.Machine.Explain(n.Time(), id)
 		n.consumed[id] = n.consumed[id] || x.Consumed || x.State != mesh.StateRefused
 		if m != nil && m.to == n.Index && m.blob == nil && m.id[0]%4 != 0 {
-			n.release1(m)
+			n.releasePurgeKey(m)
 		}
 	})
 }
 
-// release1 gives the purge key out: the receipt of the only reader.
-func (n *node) release1(m *message) {
+// releasePurgeKey publishes a message's purge key, which is the receipt of its only recipient.
+// It retries on failure.
+func (n *node) releasePurgeKey(m *message) {
 	n.w.purged[m.id] = true
 	rec := bundle.PurgeRecord{Header: m.header, PayloadHash: hashOf(m.payload), Key: m.key}
 	rec.Hop.Age = uint32(max(0, n.w.Now()-m.at) / time.Second)
 	n.Call(func(req uint64) mesh.Input { return mesh.PurgeAsked{Req: req, Record: rec} }, func(err error) {
 		if err != nil {
-			n.Later(time.Minute, func() { n.release1(m) })
+			n.Later(time.Minute, func() { n.releasePurgeKey(m) })
 		}
 	})
 }

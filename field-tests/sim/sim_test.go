@@ -10,7 +10,7 @@ import (
 	"time"
 )
 
-var pointNames = [points]string{
+var pointNames = [numFaultPoints]string{
 	killAtRest: "kill at rest", killInContact: "kill in a contact", killBeforeSync: "kill before a sync",
 	killAfterSync: "kill between a sync and its answer", killAmidLeaves: "kill amid the leaves of a file",
 	clockForgets: "clock stood still while off", clockDrifts: "clock drifts", diskRefuses: "disk full", storeRefuses: "store at its limit",

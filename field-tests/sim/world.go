@@ -14,36 +14,36 @@ import (
 	"outrider/mesh/sim"
 )
 
-// A Config is what a seed is run with.
+// A Config holds the parameters of one run.
 type Config struct {
 	Seed     uint64
 	Nodes    int
-	Faulty   time.Duration // how long faults and contacts go on
-	Heal     time.Duration // how long the healed network has
+	Faulty   time.Duration // length of the phase with faults and changing contacts
+	Heal     time.Duration // time allowed for delivery after the network heals
 	Messages int
-	Small    bool                 // small stores, whatever the seed draws
-	NoHash   bool                 // nobody compares the event log, so it is not hashed
-	Verbose  func(string, ...any) // nil for silence
+	Small    bool                 // use small stores, whichever faults the seed selects
+	NoHash   bool                 // skip hashing the event log, if no caller compares it
+	Verbose  func(string, ...any) // receives a trace; may be nil
 }
 
-// A World is one run.
+// A World is the state of one simulation run.
 type World struct {
 	*sim.World
-	cfg      Config
-	nodes    []*node
-	pairs    map[[2]int]*contact
-	contacts map[*sim.Link]*contact
-	faults   faults
-	sent     map[bundle.ID]*message
-	files    []*message         // those of sent that name a blob
-	purged   map[bundle.ID]bool // purge keys that were released
-	log      hash.Hash
-	count    Stats
-	broken   []string
-	healed   bool
-	enlarged bool // the small stores have their usual size
+	cfg        Config
+	nodes      []*node
+	pairs      map[[2]int]*contact // open contacts, by node indexes
+	contacts   map[*sim.Link]*contact
+	faults     faults
+	sent       map[bundle.ID]*message
+	files      []*message         // the messages in sent that carry a file
+	purged     map[bundle.ID]bool // purge keys that were released
+	log        hash.Hash          // hash of the event log
+	count      Stats
+	violations []string
+	healed     bool
+	enlarged   bool // the small stores have their usual size
 
-	generation uint64 // newest of the network secret
+	generation uint64 // newest generation of the network secret
 }
 
 // Stats sum up a run.
@@ -55,10 +55,10 @@ type Stats struct {
 	Waited                               int // undelivered until the small stores were enlarged
 	Blobs, BlobsDone                     int
 	Faults                               string
-	Struck                               [points]int
+	Struck                               [numFaultPoints]int // how often each kind of fault took effect
 }
 
-// faults are the kinds of trouble a seed draws.
+// faults says which kinds of faults are on in a run. The seed selects them.
 type faults struct {
 	Kills, Partition, Drift, Forgetful, DiskFull, Replay, Flip, Small, Secrets bool
 }
@@ -78,23 +78,23 @@ func (f faults) String() string {
 }
 
 func (w *World) until(end time.Duration) {
-	for len(w.broken) == 0 && w.Next(end) {
+	for len(w.violations) == 0 && w.Next(end) {
 	}
 }
 
-// fail notes a violation; the run ends.
+// fail records a violation, which ends the run.
 func (w *World) fail(format string, args ...any) {
-	w.broken = append(w.broken, fmt.Sprintf("at %v: ", w.Now())+fmt.Sprintf(format, args...))
+	w.violations = append(w.violations, fmt.Sprintf("at %v: ", w.Now())+fmt.Sprintf(format, args...))
 }
 
-func (w *World) say(format string, args ...any) {
+func (w *World) trace(format string, args ...any) {
 	if w.cfg.Verbose != nil {
 		w.cfg.Verbose("%12v  %s", w.Now(), fmt.Sprintf(format, args...))
 	}
 }
 
-// note puts something that happened into the event log's hash.
-func (w *World) note(node int, what byte, data []byte) {
+// hashEvent adds an event to the hash of the event log.
+func (w *World) hashEvent(node int, what byte, data []byte) {
 	if w.cfg.NoHash {
 		return
 	}
@@ -107,16 +107,16 @@ func (w *World) note(node int, what byte, data []byte) {
 	w.log.Write(data)
 }
 
-// Run plays one seed to its end. It returns the hash of the event log and
-// what was violated.
+// Run simulates one seed. It returns the hash of the event log, the run's statistics and the
+// violated invariants.
 func Run(c Config) (logHash string, stats Stats, violations []string) {
 	w := &World{
 		World: sim.NewWorld(c.Seed), cfg: c, pairs: map[[2]int]*contact{}, contacts: map[*sim.Link]*contact{}, generation: 1, sent: map[bundle.ID]*message{}, purged: map[bundle.ID]bool{}, log: sha256.New(),
 	}
 	w.Hooks = sim.Hooks{
-		Event:     func(n *sim.Node, ev mesh.Event) { w.nodes[n.Index].happened(ev) },
+		Event:     func(n *sim.Node, ev mesh.Event) { w.nodes[n.Index].handleEvent(ev) },
 		Judge:     func(n *sim.Node, payload []byte) mesh.Judgement { return w.nodes[n.Index].judge(payload) },
-		Committed: w.committed, Deciding: w.checkAck, Sent: w.aired, Heard: w.heard, Parsed: w.parsed, Hangup: w.hangup, Wrong: w.fail,
+		Committed: w.committed, Deciding: w.checkAck, Sent: w.onSent, Heard: w.onReceived, Parsed: w.onParsed, Hangup: w.hangup, Wrong: w.fail,
 	}
 	w.drawFaults()
 	for i := range c.Nodes {
@@ -131,22 +131,22 @@ func Run(c Config) (logHash string, stats Stats, violations []string) {
 	w.planMessages()
 	w.everyMinute()
 	w.until(c.Faulty)
-	if len(w.broken) == 0 {
+	if len(w.violations) == 0 {
 		w.heal()
 		w.until(c.Faulty + c.Heal)
 	}
-	if len(w.broken) == 0 && w.faults.Small {
+	if len(w.violations) == 0 && w.faults.Small {
 		w.checkWaiting()
 		w.enlargeStores()
 		w.until(c.Faulty + 2*c.Heal)
 	}
-	if len(w.broken) == 0 {
+	if len(w.violations) == 0 {
 		w.checkEnd()
 		w.checkSecrets()
 	}
 	w.count.Faults = w.faults.String()
 	w.count.Count = w.World.Count
-	return hex.EncodeToString(w.log.Sum(nil)[:16]), w.count, w.broken
+	return hex.EncodeToString(w.log.Sum(nil)[:16]), w.count, w.violations
 }
 
 func (w *World) drawFaults() {
@@ -155,8 +155,8 @@ func (w *World) drawFaults() {
 	w.faults = faults{coin(), coin(), coin(), coin(), r.IntN(4) == 0, coin(), r.IntN(3) == 0, r.IntN(4) == 0 || w.cfg.Small, coin()}
 }
 
-// planContacts lets nodes meet: mostly within units of five or six, sometimes
-// across, a few seconds to a few minutes, over all kinds of links.
+// planContacts schedules contacts over all kinds of links, each lasting from seconds to
+// minutes. Most are within a unit of about six nodes.
 func (w *World) planContacts() {
 	r := w.Rand("contacts", 0)
 	units := max(1, len(w.nodes)/6)
@@ -171,13 +171,13 @@ func (w *World) planContacts() {
 			continue
 		}
 		length := time.Duration(2000+r.IntN(240_000)) * time.Millisecond
-		k := kinds[r.IntN(len(kinds))]
+		k := linkKinds[r.IntN(len(linkKinds))]
 		seed := r.Uint64()
 		w.After(at, func() { w.meet(a, b, k, length, seed) })
 	}
 }
 
-// planFaults draws kills, partitions and full disks.
+// planFaults schedules crashes and full disks.
 func (w *World) planFaults() {
 	if w.faults.Kills {
 		r := w.Rand("kills", 0)
@@ -186,10 +186,10 @@ func (w *World) planFaults() {
 			n, off := w.nodes[r.IntN(len(w.nodes))], time.Duration(1+r.IntN(900))*time.Second
 			w.After(at, func() { n.kill(off) })
 		}
-		for range len(w.nodes) / 2 { // chance alone seldom hits a write
+		for range len(w.nodes) / 2 { // crashes at random times seldom hit a write
 			at := time.Duration(r.Int64N(int64(w.cfg.Faulty)))
 			n, off := w.nodes[r.IntN(len(w.nodes))], time.Duration(1+r.IntN(900))*time.Second
-			w.After(at, func() { n.doom = off })
+			w.After(at, func() { n.pendingCrash = off })
 		}
 	}
 	if w.faults.DiskFull {
@@ -203,16 +203,17 @@ func (w *World) planFaults() {
 	}
 }
 
-// sides splits the network into two halves for the middle of the run.
+// apart reports whether the partition separates nodes a and b now. It splits odd from even
+// nodes for the middle half of the faulty phase.
 func (w *World) apart(a, b int) bool {
 	return w.faults.Partition && !w.healed && w.Now() > w.cfg.Faulty/4 && w.Now() < w.cfg.Faulty*3/4 && a%2 != b%2
 }
 
-// heal ends all faults, brings every node up and joins them by a random tree
-// and some more links that stay.
+// heal ends all faults, boots every node, and connects them permanently by a random tree and
+// some extra links.
 func (w *World) heal() {
 	w.healed = true
-	w.say("heal")
+	w.trace("heal")
 	for _, c := range sortedContacts(w.pairs) {
 		c.cut(0)
 	}
@@ -225,7 +226,7 @@ func (w *World) heal() {
 	r := w.Rand("heal", 0)
 	order := r.Perm(len(w.nodes))
 	stay := func(a, b int) {
-		k, seed := kinds[r.IntN(2)], r.Uint64()
+		k, seed := linkKinds[r.IntN(2)], r.Uint64()
 		w.After(time.Duration(r.IntN(5000))*time.Millisecond, func() { w.meet(a, b, k, 0, seed) })
 	}
 	for i := 1; i < len(order); i++ {

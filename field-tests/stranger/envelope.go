@@ -13,37 +13,42 @@ import (
 	"github.com/fxamacker/cbor/v2"
 )
 
-// ENVELOPE.md: a device that reads.
+// This file decrypts end-to-end encrypted messages as mesh/envelope/ENVELOPE.md specifies.
+// Section numbers refer to that document.
 
+// A device holds one user's keys on one node, and decrypts the messages addressed to it.
 type device struct {
 	network, tagKey []byte
 	user, id        []byte
-	prekeys         map[uint32][]byte // number to KEM seed
-	keys            map[string][]byte // known devices: id to public key
-	epochs          map[string]*epoch // by day tag
+	prekeys         map[uint32][]byte // seed of each published KEM key, by number
+	keys            map[string][]byte // public keys of known devices, by device ID
+	epochs          map[string]*epoch // by tag, the opaque address of a message, which changes daily
 }
 
 func deviceID(public []byte) []byte { h := hash("device-id", public); return h[:16] }
 
+// An epoch holds the keys that a conversation uses for one period.
 type epoch struct {
-	op     []byte // hash
-	room   []byte // id; nil in a conversation of two
-	slots  [][]byte
-	users  []ID // by slot
-	header []byte
-	chains map[uint32]*chain // slot<<1 | live
+	op     []byte            // hash of the operation that started it
+	room   []byte            // room ID; nil in a direct chat
+	slots  [][]byte          // device IDs; the index is the device's slot
+	users  []ID              // by slot
+	header []byte            // key that masks a message's slot and index
+	chains map[uint32]*chain // by slot<<1 | live
 }
 
+// A chain is one sender's hash ratchet, which yields a key for each message.
 type chain struct {
 	key  []byte
 	next uint32
-	gaps map[uint32][]byte
+	gaps map[uint32][]byte // keys of skipped messages, by counter
 }
 
 var errEnvelope = errors.New("stranger: envelope does not open")
 
-// openWrap opens the bundle that delivers an epoch (section 5) and returns the
-// wrap's purge key.
+// openWrap decrypts a wrap, the bundle that delivers an epoch's secret to one device (section
+// 5), and starts the epoch. It returns the purge key, with which the wrap can be deleted from
+// the mesh.
 func (d *device) openWrap(tag, head, payload []byte) (purge []byte, err error) {
 	number, seed := uint32(0), []byte(nil)
 	for j, s := range d.prekeys {
@@ -109,7 +114,7 @@ func (d *device) openWrap(tag, head, payload []byte) (purge []byte, err error) {
 	opHash, rosterHash := hash("epoch-id", d.network, f.Op), hash("roster-hash", f.Roster)
 	issuer, known := d.keys[string(op.Issuer)]
 	leaf := hash("wrap-tree", []byte{0}, d.id, u32(number), u16(len(head)), head, enc, f.Wrapped, f.Reply)
-	top, ok := climb(leaf[:], f.Place, f.Leaves, f.Path)
+	top, ok := merkleRoot(leaf[:], f.Place, f.Leaves, f.Path)
 	if !known || !ok || !bytes.Equal(rosterHash[:], op.RosterHash) || !verify(issuer, "epoch", f.Signature, opHash[:], top) {
 		return nil, errEnvelope
 	}
@@ -125,7 +130,8 @@ func (d *device) openWrap(tag, head, payload []byte) (purge []byte, err error) {
 	return purge[:16], d.begin(w, opHash[:], rosterHash[:], f.Roster, room)
 }
 
-// roomOf returns the room that an epoch's operation is of, nil for a conversation of two (section 4).
+// roomOf returns the ID of the room to which an epoch's operation belongs, or nil for a direct
+// chat (section 4).
 func (d *device) roomOf(kind uint64, conversation, body []byte) ([]byte, error) {
 	if kind == 9 {
 		return nil, nil
@@ -136,14 +142,15 @@ func (d *device) roomOf(kind uint64, conversation, body []byte) ([]byte, error) 
 	return body[:16], nil
 }
 
-// climb computes the root of RFC 9162's tree from a leaf and its path.
-func climb(node []byte, place, size uint64, path []byte) ([]byte, bool) {
+// merkleRoot computes the root of an RFC 9162 Merkle tree from a leaf's hash, its index, the
+// number of leaves and the inclusion path.
+func merkleRoot(node []byte, place, size uint64, path []byte) ([]byte, bool) {
 	if place >= size || len(path)%32 != 0 {
 		return nil, false
 	}
 	for last := size - 1; last > 0; place, last = place/2, last/2 {
 		if place == last && place%2 == 0 {
-			continue // nobody beside it on this level
+			continue // no sibling on this level
 		}
 		if len(path) == 0 {
 			return nil, false
@@ -158,7 +165,7 @@ func climb(node []byte, place, size uint64, path []byte) ([]byte, bool) {
 	return node, len(path) == 0
 }
 
-// begin derives an epoch's keys (section 6).
+// begin derives an epoch's keys from its secret w (section 6).
 func (d *device) begin(w, op, rosterHash, roster, room []byte) error {
 	s := derive(w, nil, "epoch-child", op, rosterHash)
 	root, tagKey := derive(s, nil, "epoch-expand"), derive(s, nil, "epoch-tag")
@@ -168,7 +175,8 @@ func (d *device) begin(w, op, rosterHash, roster, room []byte) error {
 	}
 	for r := roster[2:]; len(r) > 0; r = r[33:] {
 		slot := uint32(len(e.slots))
-		e.slots, e.users = append(e.slots, r[16:32]), append(e.users, ID(r[:16]))
+		e.slots = append(e.slots, r[16:32])
+		e.users = append(e.users, ID(r[:16]))
 		for live := range byte(2) {
 			e.chains[slot<<1|uint32(live)] = &chain{key: derive(root, nil, "epoch-chain", r[16:32], []byte{live}), gaps: map[uint32][]byte{}}
 		}
@@ -179,7 +187,7 @@ func (d *device) begin(w, op, rosterHash, roster, room []byte) error {
 	return nil
 }
 
-// A content is what was sealed.
+// A content is a decrypted message, with its sender and its position in the epoch.
 type content struct {
 	Type    uint64 `cbor:"1,keyasint"`
 	Sent    uint64 `cbor:"2,keyasint"`
@@ -192,7 +200,7 @@ type content struct {
 	purge  []byte
 }
 
-// openMessage opens a message (section 7).
+// openMessage decrypts a message and verifies its signature (section 7).
 func (d *device) openMessage(tag, head, payload []byte) (*content, error) {
 	e := d.epochs[string(tag)]
 	if e == nil || len(payload) < 6+12+16+66 {
@@ -232,15 +240,15 @@ func (d *device) openMessage(tag, head, payload []byte) (*content, error) {
 	return out, nil
 }
 
-// mac6 masks a message's prefix: the one MAC here without a label.
+// mac6 returns the mask for a message's 6-byte prefix. It is the only MAC without a label.
 func mac6(key, data []byte) []byte {
 	m := hmac.New(sha256.New, key)
 	m.Write(data)
 	return m.Sum(nil)[:6]
 }
 
-// seek finds a message key; advance moves the chain, once the message proved
-// authentic.
+// seek returns the key of message number counter without changing the chain. Call advance once
+// the message is authenticated, to use the key up.
 func (c *chain) seek(counter uint32) (mk []byte, advance func(), err error) {
 	if counter < c.next {
 		mk, ok := c.gaps[counter]
@@ -269,7 +277,7 @@ func (c *chain) seek(counter uint32) (mk []byte, advance func(), err error) {
 	}, nil
 }
 
-// newDevice makes a reader of its seed.
+// newDevice returns a device whose signing key derives from seed.
 func newDevice(network, tagKey, user, seed []byte) *device {
 	key := ed25519.NewKeyFromSeed(seed).Public().(ed25519.PublicKey)
 	return &device{

@@ -10,9 +10,13 @@ import (
 	"github.com/fxamacker/cbor/v2"
 )
 
-// LARGE.md: steps by pairs, and joint messages.
+// This file implements two parts of LARGE.md, the specification of encryption in large rooms:
+// key changes by pairs, and joint messages, which combine the receipts of several members. An
+// epoch is the period of one shared secret, W. Section numbers refer to LARGE.md.
 
-// pair finds W among the pairs of a step (section 4).
+// pair recovers a new epoch's secret W from the entry in pairs that is encrypted with a key of
+// this device's direct chat with sender (section 4). Call useUp once W is verified, to consume
+// that key.
 func (d *largeDevice) pair(pairs, id, sender []byte) (w []byte, useUp func(), err error) {
 	for _, e := range d.epochs {
 		slot := slices.IndexFunc(e.slots, func(device []byte) bool { return bytes.Equal(device, sender) })
@@ -36,15 +40,16 @@ func (d *largeDevice) pair(pairs, id, sender []byte) (w []byte, useUp func(), er
 	return nil, nil, largeNoEpoch
 }
 
-// A jointVoice is what one signer says, and why it is not believed.
-type jointVoice struct {
+// A jointStatement is one signer's part of a joint message. err says why it is not authentic,
+// or is nil.
+type jointStatement struct {
 	slot int
 	says []byte
 	err  error
 }
 
-// joint opens a joint message (section 7).
-func (d *largeDevice) joint(tag, head, payload []byte) (voices []jointVoice, err error) {
+// joint decrypts a joint message and verifies each signer's statement (section 7).
+func (d *largeDevice) joint(tag, head, payload []byte) (voices []jointStatement, err error) {
 	in := d.epochs[string(tag)]
 	if in == nil {
 		return nil, largeNoEpoch
@@ -64,8 +69,8 @@ func (d *largeDevice) joint(tag, head, payload []byte) (voices []jointVoice, err
 		return nil, largeMalformed
 	}
 	for s := range slices.Chunk(f.Signers, 66) {
-		v := jointVoice{slot: int(binary.BigEndian.Uint16(s))}
-		if v.slot >= len(e.members) || slices.ContainsFunc(voices, func(o jointVoice) bool { return o.slot == v.slot }) {
+		v := jointStatement{slot: int(binary.BigEndian.Uint16(s))}
+		if v.slot >= len(e.members) || slices.ContainsFunc(voices, func(o jointStatement) bool { return o.slot == v.slot }) {
 			return nil, largeMalformed
 		}
 		if v.says, err = jointSays(f.Body, len(voices)); err != nil {
@@ -82,7 +87,8 @@ func (d *largeDevice) joint(tag, head, payload []byte) (voices []jointVoice, err
 	return voices, nil
 }
 
-// jointSays makes the tally of one signer of the body of a joint message.
+// jointSays reconstructs, from the body of a joint message, the list of receipts (tally) that
+// signer number signer has signed.
 func jointSays(body []byte, signer int) ([]byte, error) {
 	var b struct {
 		Parts []struct {
@@ -125,7 +131,7 @@ func jointSays(body []byte, signer int) ([]byte, error) {
 	return encode(says), nil
 }
 
-// jointLists writes ranges as section 6 has them.
+// jointLists sorts, merges and encodes ranges of messages as section 6 specifies.
 func jointLists(ranges []largeRange) (lists [][]any, err error) {
 	chain := func(a, b largeRange) int {
 		return cmp.Or(cmp.Compare(a.kind, b.kind), cmp.Compare(a.epoch, b.epoch), cmp.Compare(a.slot, b.slot))
@@ -144,7 +150,8 @@ func jointLists(ranges []largeRange) (lists [][]any, err error) {
 		if chain(r, before) == 0 {
 			end = before.last + 1
 		} else if r.kind != before.kind || r.epoch != before.epoch {
-			lists, before.slot = append(lists, []any{r.kind, []byte(r.epoch), []byte{}}), 0
+			lists = append(lists, []any{r.kind, []byte(r.epoch), []byte{}})
+			before.slot = 0
 		}
 		list := lists[len(lists)-1]
 		for _, n := range []uint64{r.slot - before.slot, r.first - end, r.last - r.first} {

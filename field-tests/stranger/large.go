@@ -13,9 +13,13 @@ import (
 	"github.com/fxamacker/cbor/v2"
 )
 
-// LARGE.md: a device that reads in large rooms.
+// This file decrypts messages in large rooms, as LARGE.md specifies. Section numbers refer to
+// that document. An epoch is the period of one shared secret, W. An opening is the signed
+// description of an epoch and its members, encrypted with W. A step is a message that moves the
+// room to a new epoch.
 
-// A largeClass is a failure class of ENVELOPE.md 10, or LARGE.md's "opening".
+// A largeClass is an error that names a failure class of ENVELOPE.md section 10, or LARGE.md's
+// class "opening".
 type largeClass string
 
 func (c largeClass) Error() string { return "stranger: " + string(c) }
@@ -31,18 +35,20 @@ const (
 	largeNoOpening   largeClass = "opening"
 )
 
+// A largeDevice is a device that can also read large rooms.
 type largeDevice struct {
 	*device
 	held    map[string]*largeEpoch // by epoch id
-	watched map[string][]byte      // tag of an opening to its W
+	watched map[string][]byte      // W of each epoch whose opening is still missing, by the opening's tag
 }
 
+// A largeEpoch holds an epoch's members, and the keys that only large rooms have.
 type largeEpoch struct {
-	op      []byte   // hash
-	members [][]byte // user, device, flags
-	slot    int      // ours
-	share   []byte
-	control []byte // nil unless it is large
+	op      []byte   // hash of the operation that started it
+	members [][]byte // 33 bytes each: user ID, device ID, flags
+	slot    int      // this device's index in members
+	share   []byte   // this device's keys in the key tree
+	control []byte   // key for joint messages; nil unless the epoch is large
 }
 
 type largeOp struct {
@@ -59,8 +65,8 @@ type largeOp struct {
 
 func largeHash(l string, parts ...[]byte) []byte { h := hash(l, parts...); return h[:] }
 
-// largePath lists the branch of a slot and those above it, without the top
-// (section 2).
+// largePath returns the nodes of the key tree from a slot's leaf upwards, without the root, for
+// n members (section 2).
 func largePath(slot, n int) (path []int) {
 	for b := 1<<bits.Len(uint(n-1)) + slot; b > 1; b /= 2 {
 		path = append(path, b)
@@ -68,7 +74,7 @@ func largePath(slot, n int) (path []int) {
 	return path
 }
 
-// largeMembers takes a roster apart; an absent one has nobody.
+// largeMembers splits an encoded member list into its entries. An empty roster has none.
 func largeMembers(roster []byte) ([][]byte, error) {
 	if len(roster) == 0 {
 		return nil, nil
@@ -79,7 +85,7 @@ func largeMembers(roster []byte) ([][]byte, error) {
 	return slices.Collect(slices.Chunk(roster[2:], 33)), nil
 }
 
-// largeUnpad reads pad(length (2) || map).
+// largeUnpad decodes a 2-byte length, a CBOR map and zero padding.
 func largeUnpad(padded []byte, into any) error {
 	if len(padded) < 2 {
 		return largeMalformed
@@ -91,8 +97,8 @@ func largeUnpad(padded []byte, into any) error {
 	return nil
 }
 
-// operation reads an operation and checks the issuer's signature over it and
-// the root of its wraps.
+// operation parses the operation that starts an epoch, and verifies the issuer's signature over
+// it and root, the Merkle root of its wraps.
 func (d *largeDevice) operation(raw, root, signature []byte) (*largeOp, error) {
 	op := &largeOp{hash: largeHash("epoch-id", d.network, raw)}
 	if cbor.Unmarshal(raw, op) != nil {
@@ -114,8 +120,9 @@ func (d *largeDevice) operation(raw, root, signature []byte) (*largeOp, error) {
 	return op, nil
 }
 
-// hold checks a roster against its operation and makes the epoch's chains.
-func (d *largeDevice) hold(op *largeOp, w []byte, members [][]byte) (*largeEpoch, error) {
+// addEpoch checks the members against the operation's roster hash, and derives and stores the
+// epoch's keys.
+func (d *largeDevice) addEpoch(op *largeOp, w []byte, members [][]byte) (*largeEpoch, error) {
 	roster := join(u16(len(members)), join(members...))
 	slot := slices.IndexFunc(members, func(m []byte) bool { return bytes.Equal(m[:32], join(d.user, d.id)) })
 	maySend := func(m []byte) bool { return bytes.Equal(m[16:32], op.Issuer) && m[32]&1 == 0 }
@@ -151,7 +158,7 @@ func (d *largeDevice) hold(op *largeOp, w []byte, members [][]byte) (*largeEpoch
 
 func largeOpeningTag(w []byte) string { return string(mac(w, "opening-tag")[:8]) }
 
-// watch is what a device does that has W and no opening.
+// watch remembers W until its opening arrives, and returns largeNoOpening.
 func (d *largeDevice) watch(w []byte) error {
 	d.watched[largeOpeningTag(w)] = w
 	return largeNoOpening
@@ -164,9 +171,9 @@ type largeOpening struct {
 	Others    []byte `cbor:"4,keyasint"`
 }
 
-// enter starts the epoch of an opening (section 3). before is the roster of a
-// step's epoch.
-func (d *largeDevice) enter(o largeOpening, w []byte, before [][]byte) (*largeEpoch, error) {
+// applyOpening starts the epoch that an opening describes (section 3). For a step, before lists
+// the members of the previous epoch.
+func (d *largeDevice) applyOpening(o largeOpening, w []byte, before [][]byte) (*largeEpoch, error) {
 	op, err := d.operation(o.Op, make([]byte, 32), o.Signature)
 	if err != nil {
 		return nil, err
@@ -190,11 +197,11 @@ func (d *largeDevice) enter(o largeOpening, w []byte, before [][]byte) (*largeEp
 		return nil, largeMalformed
 	}
 	slices.SortFunc(members, func(a, b []byte) int { return bytes.Compare(a[16:32], b[16:32]) })
-	return d.hold(op, w, members)
+	return d.addEpoch(op, w, members)
 }
 
-// openEpoch opens a bundle of kind 2: an opening, which has no purge key, or a
-// wrap.
+// openEpoch decrypts a bundle of kind 2. That is either an opening, which has no purge key, or
+// a wrap, which delivers W to one device.
 func (d *largeDevice) openEpoch(tag, head, payload []byte) (e *largeEpoch, purge []byte, err error) {
 	if w := d.watched[string(tag)]; w != nil {
 		padded, err := unseal(derive(w, nil, "opening"), payload, join(label("opening"), head))
@@ -205,7 +212,7 @@ func (d *largeDevice) openEpoch(tag, head, payload []byte) (e *largeEpoch, purge
 		if err := largeUnpad(padded, &o); err != nil {
 			return nil, nil, err
 		}
-		e, err = d.enter(o, w, nil)
+		e, err = d.applyOpening(o, w, nil)
 		return e, nil, err
 	}
 	for number := range d.prekeys {
@@ -216,7 +223,8 @@ func (d *largeDevice) openEpoch(tag, head, payload []byte) (e *largeEpoch, purge
 	return nil, nil, largeNotForUs
 }
 
-// wrap opens a wrap that may lack the roster and may have a share (section 4).
+// wrap decrypts a wrap for the prekey with the given number. The wrap may lack the member list,
+// and may include keys of the key tree (section 4).
 func (d *largeDevice) wrap(number uint32, head, payload []byte) (e *largeEpoch, purge []byte, err error) {
 	key, err := hpke.MLKEM768X25519().NewPrivateKey(d.prekeys[number])
 	if err != nil {
@@ -259,7 +267,7 @@ func (d *largeDevice) wrap(number uint32, head, payload []byte) (e *largeEpoch, 
 	if f.Share != nil {
 		leaf = join(leaf, largeHash("tree-share", f.Share))
 	}
-	root, ok := climb(largeHash("wrap-tree", leaf), f.Place, f.Leaves, f.Path)
+	root, ok := merkleRoot(largeHash("wrap-tree", leaf), f.Place, f.Leaves, f.Path)
 	if !ok {
 		return nil, nil, largeForged
 	}
@@ -278,7 +286,7 @@ func (d *largeDevice) wrap(number uint32, head, payload []byte) (e *largeEpoch, 
 	}
 	switch e = d.held[string(op.hash[:8])]; {
 	case members != nil:
-		if e, err = d.hold(op, w, members); err != nil {
+		if e, err = d.addEpoch(op, w, members); err != nil {
 			return nil, nil, err
 		}
 	case op.Kind != 11:
@@ -292,7 +300,7 @@ func (d *largeDevice) wrap(number uint32, head, payload []byte) (e *largeEpoch, 
 	return e, export(label("wrap-purge"))[:16], nil
 }
 
-// read opens a message and uses nothing up until accept is called.
+// read decrypts a message. Its key is not used up until accept is called.
 func (d *largeDevice) read(tag, head, payload []byte) (c *content, in *largeEpoch, accept func(), err error) {
 	e := d.epochs[string(tag)]
 	if e == nil {
@@ -311,8 +319,8 @@ func (d *largeDevice) read(tag, head, payload []byte) (c *content, in *largeEpoc
 	return c, d.held[string(e.op[:8])], func() { e.chains = trial.chains }, nil
 }
 
-// start opens the body of a message of type 20 that was sealed in the epoch in
-// (section 4).
+// start processes the body of a step (message type 20) that was encrypted in the epoch in, and
+// returns the next epoch (section 4).
 func (d *largeDevice) start(body, sender []byte, in *largeEpoch) (next *largeEpoch, err error) {
 	var s struct {
 		ID      []byte `cbor:"1,keyasint"`
@@ -363,10 +371,11 @@ func (d *largeDevice) start(body, sender []byte, in *largeEpoch) (next *largeEpo
 	if !bytes.Equal(largeHash("epoch-id", d.network, o.Op)[:8], s.ID) {
 		return nil, largeForged
 	}
-	return d.enter(o, w, in.members)
+	return d.applyOpening(o, w, in.members)
 }
 
-// secret finds W among the seals of a subtree step (section 5).
+// secret decrypts W from the one of a subtree step's seals that is for a key on this device's
+// path (section 5).
 func (e *largeEpoch) secret(seals, id []byte) ([]byte, error) {
 	path := largePath(e.slot, len(e.members))
 	for seal := range slices.Chunk(seals, 62) {
@@ -374,7 +383,7 @@ func (e *largeEpoch) secret(seals, id []byte) ([]byte, error) {
 		switch i := slices.Index(path, int(binary.BigEndian.Uint16(seal))); {
 		case i < 0:
 			continue
-		case len(e.share) == 32: // a holder's: a path here has four keys or more
+		case len(e.share) == 32: // a single key for the whole tree; a path here has four keys or more
 			key = derive(e.share, nil, "tree-branch", seal[:2])
 		case len(e.share) == 32*len(path):
 			key = e.share[32*i:][:32]
@@ -390,14 +399,14 @@ func (e *largeEpoch) secret(seals, id []byte) ([]byte, error) {
 	return nil, largeNotForUs
 }
 
-// A largeRange is what a tally says of some messages of one slot.
+// A largeRange is a receipt of one kind for the messages first to last of one sender's slot.
 type largeRange struct {
 	kind              uint64
 	epoch             string
 	slot, first, last uint64
 }
 
-// largeTally reads the body of a message of type 21 (section 6).
+// largeTally parses a tally (message type 21), which lists receipts as ranges (section 6).
 func largeTally(body []byte) (ranges []largeRange, removal []byte, err error) {
 	var t struct {
 		Lists []struct {
@@ -416,7 +425,9 @@ func largeTally(body []byte) (ranges []largeRange, removal []byte, err error) {
 		}
 		var slot, end uint64
 		for r := (reader{b: list.Ranges}); len(r.b) > 0; {
-			further, skip, more := r.uvarint(), r.uvarint(), r.uvarint()
+			further := r.uvarint()
+			skip := r.uvarint()
+			more := r.uvarint()
 			if further > 0 {
 				slot, end = slot+further, 0
 			}

@@ -10,33 +10,33 @@ import (
 	"github.com/fxamacker/cbor/v2"
 )
 
-// ENVELOPE.md 13: a member of rooms reads its mail.
+// This file decrypts the room messages that a node holds for a device (ENVELOPE.md, section 13).
 
-// Types of content.
+// Content types. News carries operations that change a room's members or settings.
 const (
 	typeText = 1
 	typeNews = 12
 )
 
-// A post is a text that was said in a room.
+// A post is a text message in a room.
 type post struct {
 	text    string
 	author  ID
 	sent    uint64
-	readers []ID // the users of its epoch's roster, in order, each once
+	readers []ID // the users who had its key, sorted and without duplicates
 	counts  bool // its author is a member who may write
 }
 
-// A heard room is what a device knows of one.
-type heard struct {
+// A receivedRoom is a device's view of one room: its state, its operations and its posts.
+type receivedRoom struct {
 	*Room
 	log   *RoomLog
 	posts []post // by the time they were sent
 }
 
-// readMail opens all that a node holds for a device, anew each time, and
-// returns its rooms. What does not open is for others.
-func (n *node) readMail(d device) (map[ID]*heard, error) {
+// readMail decrypts, from scratch, all bundles that the node holds for a device, and returns
+// the device's rooms. Bundles that do not decrypt are for other devices and are ignored.
+func (n *node) readMail(d device) (map[ID]*receivedRoom, error) {
 	d.keys, d.epochs = map[string][]byte{}, map[string]*epoch{}
 	var signers []Signer
 	users := map[string]ID{} // by device
@@ -44,12 +44,14 @@ func (n *node) readMail(d device) (map[ID]*heard, error) {
 		o, err := n.openObject(b.payload)
 		if s, ok := n.signerOf(o); err == nil && ok {
 			id := string(deviceID(s.Key[:]))
-			signers, d.keys[id], users[id] = append(signers, s), s.Key[:], s.User
+			signers = append(signers, s)
+			d.keys[id] = s.Key[:]
+			users[id] = s.User
 		}
 	})
 	n.each(2, func(h header, b bundle) { _, _ = d.openWrap(h.Tag, b.header, b.payload) })
 
-	rooms := map[ID]*heard{}
+	rooms := map[ID]*receivedRoom{}
 	var faults error
 	n.each(1, func(h header, b bundle) {
 		c, err := d.openMessage(h.Tag, b.header, b.payload)
@@ -58,13 +60,14 @@ func (n *node) readMail(d device) (map[ID]*heard, error) {
 		}
 		id := ID(c.epoch.room)
 		if rooms[id] == nil {
-			rooms[id] = &heard{log: NewRoomLog([32]byte(d.network), id, signers)}
+			rooms[id] = &receivedRoom{log: NewRoomLog([32]byte(d.network), id, signers)}
 		}
-		faults = errors.Join(faults, rooms[id].take(c, users[string(c.device)]))
+		faults = errors.Join(faults, rooms[id].add(c, users[string(c.device)]))
 	})
 	for id, r := range rooms {
-		if r.Room = r.log.Judge(Facts{}); r.Room == nil {
-			delete(rooms, id) // its messages wait for its first operation
+		r.Room = r.log.Judge(Facts{})
+		if r.Room == nil {
+			delete(rooms, id) // the operation that created it has not arrived
 			continue
 		}
 		for i, p := range r.posts {
@@ -76,7 +79,7 @@ func (n *node) readMail(d device) (map[ID]*heard, error) {
 	return rooms, faults
 }
 
-// each goes through the bundles of a kind that are held.
+// each calls do for every held bundle of a kind: 1 for messages, 2 for keys, 3 for control objects.
 func (n *node) each(kind uint64, do func(header, bundle)) {
 	for _, b := range n.held {
 		var h header
@@ -86,8 +89,8 @@ func (n *node) each(kind uint64, do func(header, bundle)) {
 	}
 }
 
-// take notes a message of one of the room's epochs.
-func (r *heard) take(c *content, author ID) error {
+// add records a decrypted text or news message.
+func (r *receivedRoom) add(c *content, author ID) error {
 	switch {
 	case c.Packing != 0:
 		return fmt.Errorf("%w: a packed body", errUnsupported)

@@ -44,7 +44,7 @@ func TestStrangerInARoom(t *testing.T) {
 	n := newNode(m, t.TempDir())
 	contact := func(done func() bool) {
 		t.Helper()
-		l, err := meet(ctx, real.addr, m, real.id)
+		l, err := connect(ctx, real.addr, m, real.id)
 		if err == nil {
 			err = n.contact(l, done)
 		}
@@ -57,7 +57,7 @@ func TestStrangerInARoom(t *testing.T) {
 		t.Fatal(err)
 	}
 	for i, b := range objects {
-		if err := n.keep(b); err != nil {
+		if err := n.store(b); err != nil {
 			t.Fatal(err)
 		}
 		contact(func() bool { _, answered := n.accepted[string(b.id())]; return answered })
@@ -85,7 +85,7 @@ func TestStrangerInARoom(t *testing.T) {
 	}
 
 	var id ID
-	var r *heard
+	var r *receivedRoom
 	contact(func() bool {
 		rooms, err := n.readMail(*sam)
 		if err != nil || len(rooms) > 1 {

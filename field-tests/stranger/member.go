@@ -13,15 +13,15 @@ import (
 	"golang.org/x/crypto/argon2"
 )
 
-// A member is a node with a certificate: what comes of a join link.
+// A member holds the credentials that a node gets by redeeming a join link.
 type member struct {
 	network []byte
 	key     ed25519.PrivateKey
 	chain   []byte // CBOR array: node, delegate, admin
 	salt    [16]byte
-	gen     uint64
+	gen     uint64 // generation of the network secret
 
-	// What a user of the node needs.
+	// The fields below are needed to create the node's user.
 	secret          []byte // of the network
 	ticket          ed25519.PrivateKey
 	delegate, admin certificate
@@ -30,8 +30,10 @@ type member struct {
 
 func (m *member) id() []byte { return m.key.Public().(ed25519.PublicKey) }
 
-// DEEPLINK.md: the frame.
+// The encrypted frame of a join link, as DEEPLINK.md specifies.
 
+// openFrame decrypts a join link. It returns the content, the issuer's key ID, the signed bytes
+// and their signature, which it does not verify.
 func openFrame(link, password string) (content, issuer, signed, signature []byte, err error) {
 	_, text, ok := strings.Cut(link, "#")
 	frame, berr := base32.StdEncoding.WithPadding(base32.NoPadding).DecodeString(text)
@@ -42,7 +44,9 @@ func openFrame(link, password string) (content, issuer, signed, signature []byte
 	if sum := sha256.Sum256(body); !bytes.Equal(sum[:2], check) {
 		return nil, nil, nil, nil, errors.New("stranger: damaged link")
 	}
-	memory, passes, lanes := uint32(body[4]), uint32(body[5]), body[6]
+	memory := uint32(body[4])
+	passes := uint32(body[5])
+	lanes := body[6]
 	if memory < 19 || memory > 64 || passes < 2 || passes > 6 || lanes < 1 || lanes > 4 {
 		return nil, nil, nil, nil, errors.New("stranger: parameters out of bounds")
 	}
@@ -102,8 +106,8 @@ func split(raw []byte) (body, signature []byte, err error) {
 	return raw[:len(raw)-64], raw[len(raw)-64:], nil
 }
 
-// redeem spends a link on a node of our own making: the node key is drawn
-// until fits says yes to the NodeID.
+// redeem verifies a join link and uses it to certify a new node. It generates node keys until
+// fits accepts the node's ID.
 func redeem(link, password string, fits func(id []byte) bool) (*member, error) {
 	content, issuer, signed, signature, err := openFrame(link, password)
 	if err != nil {
@@ -148,7 +152,8 @@ func redeem(link, password string, fits func(id []byte) bool) (*member, error) {
 	return m, nil
 }
 
-// expand makes the delegate's whole certificate of the compact one.
+// expand rebuilds the delegate's full certificate from its compact form in the link, and
+// verifies it. The delegate is the link's key, which may certify the new node and user.
 func expand(j joinObject, admin certificate, public []byte) ([]byte, certificate, error) {
 	body, signature, err := split(j.Delegate)
 	if err != nil {

@@ -1,14 +1,14 @@
-// Package stranger is a second, minimal peer, written from the documents alone:
-// mesh/PROTOCOL.md, mesh/cla/p2p/STREAMS.md, mesh/identity/IDENTITY.md,
-// offline/deeplink/DEEPLINK.md, mesh/envelope/ENVELOPE.md and
-// mesh/envelope/room/ROOMS.md. It shares no line with the product and imports
-// nothing of it, so what it can do a stranger can; where it could not be
-// written, the documents were mended.
+// Package stranger is an independent, minimal implementation of an Outrider peer, which tests
+// that the specifications are complete. It is written only from mesh/PROTOCOL.md,
+// mesh/cla/p2p/STREAMS.md, mesh/identity/IDENTITY.md, offline/deeplink/DEEPLINK.md,
+// mesh/envelope/ENVELOPE.md and mesh/envelope/room/ROOMS.md. It shares no code with the product
+// and imports none of it. If something cannot be implemented from the documents, they need
+// correcting.
 //
-// It redeems a join link, connects to a real node, is admitted, finds out by
-// coded symbols what each lacks, takes bundles into custody and hands one over;
-// it opens the envelopes of the vectors, and judges who is in a room. As a user
-// it publishes its keys, is added to a room, and reads what is said there.
+// It redeems a join link, connects to a real node, reconciles their sets of bundles (the mesh's
+// units of data), and receives and sends bundles. It decrypts the test vectors and computes a
+// room's membership. As a user it publishes its keys, is added to a room, and reads the
+// messages there. The tests are the entry points.
 package stranger
 
 import (
@@ -52,7 +52,7 @@ func derive(secret, salt []byte, l string, context ...[]byte) []byte {
 	return k
 }
 
-// unseal opens nonce 12, ciphertext, tag 16.
+// unseal decrypts AES-GCM data: a 12-byte nonce, the ciphertext and a 16-byte tag.
 func unseal(key, sealed, aad []byte) ([]byte, error) {
 	if len(sealed) < 12+16 {
 		return nil, errors.New("stranger: sealed bytes too short")
@@ -86,7 +86,7 @@ var encoding = func() cbor.EncMode {
 func encode(v any) []byte {
 	b, err := encoding.Marshal(v)
 	if err != nil {
-		panic(err) // only what this package makes is encoded
+		panic(err) // only this package's own values are encoded
 	}
 	return b
 }
@@ -99,9 +99,10 @@ func u64(n uint64) []byte { return binary.BigEndian.AppendUint64(nil, n) }
 
 func uvarint(n uint64) []byte { return binary.AppendUvarint(nil, n) }
 
+// part prefixes b with its length as a varint.
 func part(b []byte) []byte { return append(uvarint(uint64(len(b))), b...) }
 
-// A reader takes a frame apart; the first fault stays.
+// A reader parses the fields of a frame. After an error it returns zeros, and err stays set.
 type reader struct {
 	b   []byte
 	err error

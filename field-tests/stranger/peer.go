@@ -30,20 +30,24 @@ const (
 	tData    = 0x44
 )
 
-// A node is the second peer: what it holds, and a contact of it.
+// A node is this package's own mesh peer, following mesh/PROTOCOL.md. It stores bundles (the
+// mesh's units of data) and synchronizes them with a real node. Bundles are grouped into sets
+// called scopes. For each scope one side streams coded symbols, from which the other decodes
+// the difference.
 type node struct {
 	*member
-	dir  string // bundles in custody, one file each
-	held map[uint64]bundle
+	dir  string            // stored bundles, one file each
+	held map[uint64]bundle // by short ID
 
+	// State of the current contact.
 	l         *link
-	counted   uint64
-	transfers uint64
-	giving    map[uint64][]byte // transfer number to id
-	accepted  map[string]byte   // id to code
-	pieces    map[uint64]*bundle
-	their     [16]byte // root told last
-	got       map[int][]symbol
+	counted   uint64             // frames received whose type is tCounted or above
+	transfers uint64             // number of the latest outgoing transfer
+	giving    map[uint64][]byte  // bundle ID by transfer number
+	accepted  map[string]byte    // the peer's acknowledgement code, by bundle ID
+	pieces    map[uint64]*bundle // incomplete incoming bundles, by transfer number
+	theirRoot [16]byte           // hash of the peer's sets in its latest STATE
+	got       map[int][]symbol   // symbols received, by scope
 	theirSize map[int]uint64
 	open      map[int]bool // scopes being decoded
 }
@@ -54,8 +58,8 @@ func newNode(m *member, dir string) *node {
 
 func (n *node) short(id []byte) uint64 { return sipHash(n.salt, append(bytes.Clone(id), 0)) }
 
-// keep makes a bundle durable; only then it counts as held.
-func (n *node) keep(b bundle) error {
+// store writes a bundle to disk and syncs it. Only then does it count as held.
+func (n *node) store(b bundle) error {
 	f, err := os.Create(filepath.Join(n.dir, hex.EncodeToString(b.id())))
 	if err != nil {
 		return err
@@ -89,7 +93,7 @@ func (n *node) set(scope int) (shorts []uint64) {
 	return shorts
 }
 
-func (n *node) prints() (p [scopes]print) {
+func (n *node) summaries() (p [scopes]setSummary) {
 	for i := range p {
 		for _, short := range n.set(i) {
 			p[i].count++
@@ -99,15 +103,19 @@ func (n *node) prints() (p [scopes]print) {
 	return p
 }
 
-// contact speaks with a node over a link until done says that it was enough.
+// contact runs the mesh protocol over l until done returns true.
 func (n *node) contact(l *link, done func() bool) error {
-	n.l, n.counted, n.transfers = l, 0, 0
+	n.l = l
+	n.counted = 0
+	n.transfers = 0
 	n.giving, n.pieces = map[uint64][]byte{}, map[uint64]*bundle{}
-	n.got, n.theirSize, n.open = map[int][]symbol{}, map[int]uint64{}, map[int]bool{}
+	n.got = map[int][]symbol{}
+	n.theirSize = map[int]uint64{}
+	n.open = map[int]bool{}
 	var epoch [8]byte
 	rand.Read(epoch[:])
 	state := join([]byte{tState, 1, 1}, part(nil), uvarint(0), uvarint(n.gen), epoch[:], uvarint(0),
-		make([]byte, 8), uvarint(0), uvarint(0), root(n.prints()), uvarint(1<<20), uvarint(1))
+		make([]byte, 8), uvarint(0), uvarint(0), root(n.summaries()), uvarint(1<<20), uvarint(1))
 	if err := l.send(state); err != nil {
 		return err
 	}
@@ -120,14 +128,14 @@ func (n *node) contact(l *link, done func() bool) error {
 			n.counted++
 		}
 		r := &reader{b: f[1:]}
-		if err := errors.Join(n.take(f[0], r), r.err); err != nil {
+		if err := errors.Join(n.handleFrame(f[0], r), r.err); err != nil {
 			return fmt.Errorf("stranger: frame %#x: %w", f[0], err)
 		}
 	}
 	return l.end()
 }
 
-func (n *node) take(kind byte, r *reader) error {
+func (n *node) handleFrame(kind byte, r *reader) error {
 	switch kind {
 	case tState:
 		return n.state(r)
@@ -161,11 +169,11 @@ func (n *node) take(kind byte, r *reader) error {
 	case tAck:
 		return n.acked(r)
 	}
-	return nil // what a peer need not know, it ignores
+	return nil // unknown frame types are ignored
 }
 
-// state reads the peer's STATE. With cursors that know nothing, the sets are
-// reconciled unless the roots are equal; who decodes, begins.
+// state handles the peer's STATE frame. This peer keeps no cursors, so it reconciles whenever
+// the hashes of the sets differ. The decoding side begins, by sending SCOPES.
 func (n *node) state(r *reader) error {
 	low, high := r.byte(), r.byte()
 	r.part()
@@ -178,22 +186,23 @@ func (n *node) state(r *reader) error {
 	r.u64()
 	r.uvarint()
 	r.uvarint()
-	copy(n.their[:], r.bytes(16))
-	if n.l.lead || bytes.Equal(n.their[:], root(n.prints())) {
+	copy(n.theirRoot[:], r.bytes(16))
+	if n.l.lead || bytes.Equal(n.theirRoot[:], root(n.summaries())) {
 		return nil
 	}
 	f := []byte{tScopes}
-	for _, p := range n.prints() {
+	for _, p := range n.summaries() {
 		f = append(f, join(uvarint(p.count), u64(p.sum))...)
 	}
 	return n.l.send(f)
 }
 
-// answerScopes is the streamer's beginning.
+// answerScopes handles SCOPES on the streaming side. It reports which scopes differ and sends
+// the first symbols of each.
 func (n *node) answerScopes(r *reader) error {
 	var mask byte
-	for i, ours := range n.prints() {
-		if (print{r.uvarint(), r.u64()}) != ours {
+	for i, ours := range n.summaries() {
+		if (setSummary{r.uvarint(), r.u64()}) != ours {
 			mask |= 1 << i
 		}
 	}
@@ -221,7 +230,9 @@ func (n *node) stream(scope int, from, count uint64) error {
 	return n.l.send(f)
 }
 
-// symbols is the decoder's part: peel, or ask for more.
+// symbols handles SYMBOLS on the decoding side. If the difference decodes, it requests the
+// bundles that it lacks and sends those that the peer lacks. Otherwise it asks for more
+// symbols.
 func (n *node) symbols(r *reader) error {
 	scope, from := int(r.byte()), r.uvarint()
 	n.theirSize[scope] = r.uvarint()
@@ -232,7 +243,7 @@ func (n *node) symbols(r *reader) error {
 		n.got[scope] = append(n.got[scope], readSymbol(r, uint64(len(n.got[scope])), n.theirSize[scope]))
 	}
 	have := uint64(len(n.got[scope]))
-	diff := bytesOf(n.got[scope])
+	diff := cloneSymbols(n.got[scope])
 	for i, s := range symbols(n.set(scope), have) {
 		diff[i].shorts ^= s.shorts
 		diff[i].checks ^= s.checks
@@ -261,9 +272,9 @@ func (n *node) symbols(r *reader) error {
 	return nil
 }
 
-func bytesOf(s []symbol) []symbol { return append([]symbol(nil), s...) }
+func cloneSymbols(s []symbol) []symbol { return append([]symbol(nil), s...) }
 
-// wanted sends what the peer asks for.
+// wanted handles WANT: it sends the requested bundles, and GONE for those that it lacks.
 func (n *node) wanted(r *reader) error {
 	gone := []byte{tGone}
 	for len(r.b) > 0 {
@@ -283,7 +294,7 @@ func (n *node) wanted(r *reader) error {
 	return n.l.send(gone)
 }
 
-// give sends a bundle with its hop part written anew: one link further.
+// give sends a bundle with a new hop part, whose hop count is 1.
 func (n *node) give(b bundle) error {
 	n.transfers++
 	n.giving[n.transfers] = b.id()
@@ -291,7 +302,7 @@ func (n *node) give(b bundle) error {
 	return n.l.send([]byte{tBundle}, uvarint(n.transfers), part(hop), part(b.header), part(b.payload))
 }
 
-// offer picks what is not here.
+// offer handles OFFER: it answers with a bitmap of the offered bundles that it lacks.
 func (n *node) offer(r *reader) error {
 	num, flags := r.uvarint(), r.byte()
 	r.byte()
@@ -314,7 +325,8 @@ func (n *node) offer(r *reader) error {
 	return n.l.send([]byte{tPick}, uvarint(num), bitmap)
 }
 
-// piece takes part of a bundle; size is told by BEGIN only.
+// piece adds a fragment to an incoming bundle. size is the payload's total length, which only
+// BEGIN carries.
 func (n *node) piece(num uint64, b *bundle, size uint64, r *reader) error {
 	if b == nil {
 		return errors.New("bytes of a transfer that did not begin")
@@ -336,7 +348,7 @@ func (n *node) piece(num uint64, b *bundle, size uint64, r *reader) error {
 	return n.arrived(num, *b, r)
 }
 
-// arrived takes custody: durable first, then the acknowledgement.
+// arrived stores a complete bundle durably and then acknowledges it.
 func (n *node) arrived(num uint64, b bundle, r *reader) error {
 	if r.err != nil {
 		return r.err
@@ -344,13 +356,13 @@ func (n *node) arrived(num uint64, b bundle, r *reader) error {
 	code := byte(0)
 	if _, ok := n.held[n.short(b.id())]; ok {
 		code = 1
-	} else if err := n.keep(b); err != nil {
+	} else if err := n.store(b); err != nil {
 		return err
 	}
 	return n.l.send([]byte{tAck}, uvarint(n.counted), uvarint(num), uvarint(1), []byte{code})
 }
 
-// acked notes what became of what we gave.
+// acked handles ACK: it records the peer's result code for each bundle sent.
 func (n *node) acked(r *reader) error {
 	r.uvarint()
 	next := uint64(0)

@@ -5,13 +5,18 @@ import (
 	"math/bits"
 )
 
-// PROTOCOL.md 4 and 7: sets and coded symbols.
+// This file implements set reconciliation with coded symbols, a rateless invertible Bloom
+// lookup table (PROTOCOL.md, sections 4 and 7). The elements are 64-bit short IDs of bundles,
+// the mesh's units of data.
 
+// scopes is the number of separately reconciled sets.
 const scopes = 5
 
-type print struct{ count, sum uint64 }
+// A setSummary is the number and the sum of a set's short IDs.
+type setSummary struct{ count, sum uint64 }
 
-func root(prints [scopes]print) []byte {
+// root returns the hash of all scopes' summaries.
+func root(prints [scopes]setSummary) []byte {
 	var b []byte
 	for _, p := range prints {
 		b = append(b, join(u64(p.count), u64(p.sum))...)
@@ -20,8 +25,8 @@ func root(prints [scopes]print) []byte {
 	return h[:16]
 }
 
-// mapping calls f for the index of each symbol that holds a short id, until f
-// says no.
+// mapping calls f with the index of each symbol that includes the short ID, in ascending order,
+// until f returns false.
 func mapping(short uint64, f func(i uint64) bool) {
 	s, i := short, uint64(0)
 	for i <= 65_535 && f(i) {
@@ -47,6 +52,8 @@ func checkOf(x uint64) uint32 {
 	return uint32(x)
 }
 
+// A symbol combines a subset of the short IDs: their XOR, the XOR of their checksums, and their
+// count.
 type symbol struct {
 	shorts uint64
 	checks uint32
@@ -59,7 +66,7 @@ func (s *symbol) toggle(short uint64, n int64) {
 	s.number += n
 }
 
-// symbols are the first n of a set.
+// symbols returns the first n coded symbols of a set.
 func symbols(set []uint64, n uint64) []symbol {
 	out := make([]symbol, n)
 	for _, short := range set {
@@ -73,8 +80,8 @@ func symbols(set []uint64, n uint64) []symbol {
 	return out
 }
 
-// peel finds the difference in the streamer's symbols less our own: what only
-// the streamer has, what only we have; done is false if more are needed.
+// peel decodes diff, the peer's symbols minus the local ones, into the IDs that only the peer
+// has and those that only this side has. done is false if more symbols are needed.
 func peel(diff []symbol) (theirs, ours []uint64, done bool) {
 	for again := true; again; {
 		again = false
@@ -105,7 +112,7 @@ func peel(diff []symbol) (theirs, ours []uint64, done bool) {
 	return theirs, ours, true
 }
 
-// appendSymbol writes the symbol of index i of a set of n.
+// appendSymbol encodes the symbol with index i of a set of n elements.
 func appendSymbol(b []byte, s symbol, i, n uint64) []byte {
 	return append(b, join(u64(s.shorts), u32(s.checks), zigzag(s.number-int64(2*n/(2+i))))...)
 }
@@ -128,7 +135,7 @@ func (b bundle) id() []byte {
 	return h[:16]
 }
 
-// header keys that matter to a peer
+// A header holds the fields of a bundle's header that this peer uses.
 type header struct {
 	Version    uint64 `cbor:"1,keyasint"`
 	Tag        []byte `cbor:"2,keyasint"`
@@ -138,7 +145,8 @@ type header struct {
 	Kind       uint64 `cbor:"6,keyasint"`
 }
 
-// scope is the set that a bundle belongs to; false for one that is sprayed.
+// scope returns the set to which a bundle with a payload of size bytes belongs. It returns
+// false for a large bundle, which is copied to a few nodes instead of being reconciled.
 func (h header) scope(size int) (int, bool) {
 	switch {
 	case h.Kind == 3:

@@ -5,12 +5,15 @@ import (
 	"slices"
 )
 
-// ROOMS.md, "Which operations stand": all rules but that of knots.
+// This file decides which of a room's concurrent membership operations are valid ("stand") and
+// which are void. It implements the numbered rules of ROOMS.md, "Which operations stand",
+// except rule 6, which is in roomknots.go. An operation's grant is the earlier operation that
+// gave its issuer the necessary role.
 
-// Facts are what the network says.
+// Facts are the network-wide revocations that affect a room.
 type Facts struct {
-	Revoked map[ID]bool // devices and admins' keys
-	Ended   map[ID]bool // users
+	Revoked map[ID]bool // revoked devices and admin keys
+	Ended   map[ID]bool // users who have been removed from the network
 }
 
 type verdict int
@@ -21,25 +24,25 @@ const (
 	void
 )
 
-// A judgement decides every operation of a log.
+// A judgement holds the verdict on every operation of a log, and the intermediate results.
 type judgement struct {
 	ops      []*operation // by depth, then by hash
 	verdicts map[*operation]verdict
-	passed   map[*operation]bool // rule 1
-	asOwner  map[*operation]bool // stands by rule 3
-	threats  map[*operation][]*operation
-	narrowed map[*operation]map[ID]bool // rule 6c: the only users whom a removal hits
-	witness  func(o *operation, removers map[ID]bool) bool
-	met      map[string]int
+	passed   map[*operation]bool                           // not void under rule 1
+	asOwner  map[*operation]bool                           // stands by rule 3
+	threats  map[*operation][]*operation                   // removals that would take away the issuer's role
+	narrowed map[*operation]map[ID]bool                    // rule 6c: the only users whom a removal hits
+	witness  func(o *operation, removers map[ID]bool) bool // for rule 6b: whether o may confirm a removal
+	met      map[string]int                                // how often each rule applied
 }
 
-// judge applies the rules in their order. Without a witness rule 6b never applies.
+// judge applies the rules in order. If witness is nil, rules 6b and 7 are skipped.
 func judge(ops []*operation, f Facts, witness func(*operation, map[ID]bool) bool) *judgement {
 	j := &judgement{
 		ops: ops, witness: witness, verdicts: map[*operation]verdict{}, passed: map[*operation]bool{}, asOwner: map[*operation]bool{},
 		threats: map[*operation][]*operation{}, narrowed: map[*operation]map[ID]bool{}, met: map[string]int{},
 	}
-	j.networkFirst(f)
+	j.applyRevocations(f)
 	j.adminsAndOwners()
 	j.findThreats()
 	j.decide(ops, 0)
@@ -49,7 +52,8 @@ func judge(ops []*operation, f Facts, witness func(*operation, map[ID]bool) bool
 	return j
 }
 
-// Judge returns the room that the operations add up to, nil while its create is missing.
+// Judge returns the room's state after all valid operations, or nil if its create operation is
+// missing.
 func (l *RoomLog) Judge(f Facts) *Room {
 	ops := slices.SortedFunc(maps.Values(l.taken), byDepthAndHash)
 	if len(ops) == 0 {
@@ -58,8 +62,9 @@ func (l *RoomLog) Judge(f Facts) *Room {
 	return judge(ops, f, judge(ops, f, nil).mayWitness).room(f, l.group)
 }
 
-// networkFirst is rule 1.
-func (j *judgement) networkFirst(f Facts) {
+// applyRevocations is rule 1: an operation by a revoked key is void, unless it is the create or
+// an operation by an unrevoked key follows it.
+func (j *judgement) applyRevocations(f Facts) {
 	sound := func(o *operation) bool { return !f.Revoked[ID(o.Issuer)] }
 	for _, o := range j.ops {
 		j.passed[o] = o.Kind == kindCreate || sound(o) || slices.ContainsFunc(j.ops, func(p *operation) bool { return sound(p) && p.follows(o) })
@@ -70,7 +75,7 @@ func (j *judgement) networkFirst(f Facts) {
 	}
 }
 
-// adminsAndOwners is rules 2 and 3.
+// adminsAndOwners applies rules 2 and 3, which decide the operations of admins and owners.
 func (j *judgement) adminsAndOwners() {
 	for _, o := range j.ops {
 		switch {
@@ -89,7 +94,7 @@ func (j *judgement) adminsAndOwners() {
 	}
 }
 
-// tooLate says whether end keeps o from counting as the owner's.
+// tooLate reports whether end, which ends an ownership, prevents o from counting as the owner's.
 func (j *judgement) tooLate(o, end *operation) bool {
 	if end == o || !j.passed[end] || !end.endsOwnership(o.grant) || end.follows(o) {
 		return false
@@ -101,7 +106,7 @@ func (j *judgement) tooLate(o, end *operation) bool {
 	return !overruled && (!o.handsOver() || o.follows(end))
 }
 
-// endsOwnership says whether o, if it counts, ends the ownership that a grant gave.
+// endsOwnership reports whether o, if valid, ends the ownership that grant gave.
 func (o *operation) endsOwnership(grant *operation) bool {
 	if !o.by.Admin {
 		return o.handsOver() && o.grant == grant
@@ -112,7 +117,8 @@ func (o *operation) endsOwnership(grant *operation) bool {
 	return o.follows(grant)
 }
 
-// findThreats is the first half of rule 4.
+// findThreats is the first half of rule 4. For each operation it finds the removals of its
+// issuer that neither precede its grant nor follow the operation.
 func (j *judgement) findThreats() {
 	for _, o := range j.ops {
 		for _, r := range j.ops {
@@ -123,26 +129,28 @@ func (j *judgement) findThreats() {
 	}
 }
 
-// hits says whether a removal stands and has its effect on a user whom it names.
+// hits reports whether the removal r is valid and takes effect on u, a user whom it names.
 func (j *judgement) hits(r *operation, u ID) bool {
 	only, narrow := j.narrowed[r]
 	return j.verdicts[r] == stands && (!narrow || only[u])
 }
 
-// fallen says whether rule 4 makes o void by what is decided so far.
-func (j *judgement) fallen(o *operation) bool {
+// invalidated reports whether the verdicts so far make o void under rule 4: its grant is void,
+// or a threat to it takes effect.
+func (j *judgement) invalidated(o *operation) bool {
 	return j.verdicts[o.grant] == void || slices.ContainsFunc(j.threats[o], func(r *operation) bool { return j.hits(r, o.by.User) })
 }
 
-// settle is the second half of rule 4.
+// settle is the second half of rule 4: o stands unless it is invalidated.
 func (j *judgement) settle(o *operation) {
 	j.verdicts[o] = stands
-	if j.fallen(o) {
+	if j.invalidated(o) {
 		j.verdicts[o] = void
 	}
 }
 
-// seen says whether an operation that counts has seen a removal (rule 5).
+// seen reports whether another user issued an operation, accepted by counts, that builds on the
+// removal r (rule 5).
 func (j *judgement) seen(r *operation, counts func(*operation) bool) bool {
 	run := map[*operation]bool{r: true} // r and its issuer's next operations
 	for _, o := range j.ops {
@@ -158,22 +166,24 @@ func (j *judgement) seen(r *operation, counts func(*operation) bool) bool {
 	return false
 }
 
-// knowsMore says whether o is or follows a removal of r's issuer that r does not know of.
+// knowsMore reports whether o is or follows a removal of r's issuer that r does not follow.
 func (j *judgement) knowsMore(o, r *operation) bool {
 	return slices.ContainsFunc(j.ops, func(x *operation) bool {
 		return x.takes(r.by.User, roleModerator) && (x == o || o.follows(x)) && x != r && !r.follows(x)
 	})
 }
 
-// barred is the end of rule 5.
+// barred reports whether the removal r cannot stand at all, because its grant is void or it
+// follows a valid removal of its own issuer (the end of rule 5).
 func (j *judgement) barred(r *operation) bool {
 	return j.verdicts[r.grant] == void ||
 		slices.ContainsFunc(j.threats[r], func(t *operation) bool { return r.follows(t) && j.hits(t, r.by.User) })
 }
 
-// confirmSeen is rule 7.
+// confirmSeen is rule 7: a removal that a valid operation has seen stands in full, unless it is
+// barred.
 func (j *judgement) confirmSeen() {
-	// All are picked before any is changed: one that comes to stand here bars no other.
+	// Select all before changing any, so that one confirmed here does not bar another.
 	confirmed := slices.DeleteFunc(slices.Clone(j.ops), func(r *operation) bool {
 		return !r.isRemoval() || j.verdicts[r] == stands && j.narrowed[r] == nil || j.barred(r) ||
 			!j.seen(r, func(o *operation) bool { return j.verdicts[o] == stands })

@@ -2,10 +2,13 @@ package stranger
 
 import "slices"
 
-// ROOMS.md, rule 6: operations that hang on each other.
+// This file implements rule 6 of ROOMS.md, which resolves knots. A knot is a set of room
+// operations whose validity depends on each other in a cycle, as when two moderators
+// concurrently remove each other. An operation depends on its grant, which gave its issuer a
+// role, and on the removals that threaten that role.
 
-// decide judges what is undecided of ops, each after all that it hangs on.
-// again counts how often these have been judged anew.
+// decide gives a verdict to each undecided operation in ops, after those on which it depends.
+// again counts how often these operations have been reconsidered.
 func (j *judgement) decide(ops []*operation, again int) {
 	for _, set := range j.components(j.open(ops)) {
 		if len(set) == 1 {
@@ -20,8 +23,8 @@ func (j *judgement) open(ops []*operation) []*operation {
 	return slices.DeleteFunc(slices.Clone(ops), func(o *operation) bool { return j.verdicts[o] != undecided })
 }
 
-// components returns the strongly connected sets of ops, each after those that
-// it hangs on (Tarjan).
+// components returns the strongly connected components of the dependency graph of ops, each
+// after those on which it depends (Tarjan's algorithm).
 func (j *judgement) components(ops []*operation) (sets [][]*operation) {
 	var stack []*operation
 	place, done := map[*operation]int{}, map[*operation]bool{}
@@ -34,7 +37,8 @@ func (j *judgement) components(ops []*operation) (sets [][]*operation) {
 			return at
 		}
 		at := len(stack)
-		place[o], stack = at, append(stack, o)
+		place[o] = at
+		stack = append(stack, o)
 		lowest := min(at, visit(o.grant))
 		for _, r := range j.threats[o] {
 			lowest = min(lowest, visit(r))
@@ -43,7 +47,8 @@ func (j *judgement) components(ops []*operation) (sets [][]*operation) {
 			for _, p := range stack[at:] {
 				done[p] = true
 			}
-			sets, stack = append(sets, slices.SortedFunc(slices.Values(stack[at:]), byDepthAndHash)), stack[:at]
+			sets = append(sets, slices.SortedFunc(slices.Values(stack[at:]), byDepthAndHash))
+			stack = stack[:at]
 		}
 		return lowest
 	}
@@ -53,7 +58,8 @@ func (j *judgement) components(ops []*operation) (sets [][]*operation) {
 	return sets
 }
 
-// untie decides a knot, or a part of it and then the rest anew.
+// untie decides a knot. If step a or b decides part of it, the rest is reconsidered, at most
+// four times. Otherwise step c decides all of it.
 func (j *judgement) untie(knot []*operation, again int) {
 	removers := map[ID]bool{}
 	for _, o := range knot {
@@ -64,7 +70,7 @@ func (j *judgement) untie(knot []*operation, again int) {
 	witnessed := func(r *operation) bool {
 		return j.witness != nil && j.seen(r, func(o *operation) bool { return j.witness(o, removers) })
 	}
-	dropped := j.dropFallen(knot)
+	dropped := j.voidInvalidated(knot)
 	if again < 4 && (dropped || j.upholdWitnessed(knot, witnessed)) {
 		j.decide(knot, again+1)
 		return
@@ -72,10 +78,10 @@ func (j *judgement) untie(knot []*operation, again int) {
 	j.upholdAll(j.open(knot), witnessed)
 }
 
-// dropFallen is step a.
-func (j *judgement) dropFallen(knot []*operation) (applied bool) {
+// voidInvalidated is step a: it voids the operations that earlier verdicts already invalidate.
+func (j *judgement) voidInvalidated(knot []*operation) (applied bool) {
 	for _, o := range knot {
-		if j.fallen(o) {
+		if j.invalidated(o) {
 			j.verdicts[o], applied = void, true
 			j.met["6a"]++
 		}
@@ -83,7 +89,8 @@ func (j *judgement) dropFallen(knot []*operation) (applied bool) {
 	return applied
 }
 
-// upholdWitnessed is step b.
+// upholdWitnessed is step b: a removal stands if it is not barred and an independent user has
+// built on it.
 func (j *judgement) upholdWitnessed(knot []*operation, witnessed func(*operation) bool) (applied bool) {
 	for _, r := range knot {
 		if r.isRemoval() && !j.barred(r) && witnessed(r) {
@@ -94,7 +101,8 @@ func (j *judgement) upholdWitnessed(knot []*operation, witnessed func(*operation
 	return applied
 }
 
-// upholdAll is step c.
+// upholdAll is step c: every removal that is not barred stands. One without a witness affects
+// only the issuers of the knot's operations.
 func (j *judgement) upholdAll(knot []*operation, witnessed func(*operation) bool) {
 	issuers := map[ID]bool{}
 	for _, o := range knot {
@@ -118,8 +126,8 @@ func (j *judgement) upholdAll(knot []*operation, witnessed func(*operation) bool
 	}
 }
 
-// mayWitness is asked of the judgement without step b. removers are the users
-// who issued a removal of the knot.
+// mayWitness reports whether o can serve as a witness in step b. Call it on a judgement made
+// without that step. removers are the users who issued a removal in the knot.
 func (j *judgement) mayWitness(o *operation, removers map[ID]bool) bool {
 	if j.asOwner[o] && !o.handsOver() {
 		return !removers[o.by.User]

@@ -8,26 +8,26 @@ import (
 	"slices"
 )
 
-// ROOMS.md, "Terms" and "Which operations are taken". Weights are left out:
-// here nobody floods, and a room holds any number of operations.
+// This file keeps a room's log: the graph of signed operations that change its members and
+// settings (ROOMS.md, "Terms" and "Which operations are taken"). It omits the weights that
+// limit flooding, so a room can have any number of operations.
 
-// A Signer is a key of the network: a device of a user, or an admin.
+// A Signer is a public key that may sign operations: a user's device, or an admin.
 type Signer struct {
 	Key   [32]byte
 	User  ID
 	Admin bool
 }
 
-// A RoomLog holds the operations of one room. It is exported, with what it
-// takes and gives, because the test that sets it against the product must
-// import both and so cannot be in this package.
+// A RoomLog holds the operations of one room. It and its argument types are exported for
+// package compare, which checks it against the product.
 type RoomLog struct {
 	network []byte
 	id      ID
-	signers map[ID]Signer // by device id
-	taken   map[Hash]*operation
-	waiting map[Hash]*operation
-	group   bool
+	signers map[ID]Signer       // by device id
+	taken   map[Hash]*operation // accepted operations
+	waiting map[Hash]*operation // operations whose parents are missing
+	group   bool                // the room is a group, whose members have equal rights
 }
 
 // NewRoomLog returns the empty log of a room.
@@ -39,8 +39,8 @@ func NewRoomLog(network [32]byte, room ID, signers []Signer) *RoomLog {
 	return l
 }
 
-// Add takes a signed operation, or lets it wait for its parents. The text of
-// an error begins with its class.
+// Add verifies a signed operation and adds it to the log, or holds it until its parents arrive.
+// An error's text begins with its failure class, such as "forged".
 func (l *RoomLog) Add(raw []byte) error {
 	o, err := parseOperation(l.network, raw)
 	if err != nil {
@@ -50,7 +50,8 @@ func (l *RoomLog) Add(raw []byte) error {
 		return fmt.Errorf("%w: of another room", errMalformed)
 	}
 	var known bool
-	if o.by, known = l.signers[ID(o.Issuer)]; !known {
+	o.by, known = l.signers[ID(o.Issuer)]
+	if !known {
 		return errUnknownSender
 	}
 	if !verify(o.by.Key[:], "epoch", o.signature, o.hash[:], o.root) {
@@ -70,29 +71,32 @@ func (l *RoomLog) hasParents(o *operation) bool {
 	return !slices.ContainsFunc(o.Parents, func(p []byte) bool { return l.taken[Hash(p)] == nil })
 }
 
-// take places an operation whose parents are there, and those that waited for it.
+// take adds an operation whose parents are present, and then those that waited for it.
 func (l *RoomLog) take(o *operation) error {
 	o.past = map[*operation]bool{}
 	for _, h := range o.Parents {
 		p := l.taken[Hash(h)]
-		o.parents, o.depth, o.past[p] = append(o.parents, p), max(o.depth, p.depth+1), true
+		o.parents = append(o.parents, p)
+		o.depth = max(o.depth, p.depth+1)
+		o.past[p] = true
 		maps.Copy(o.past, p.past)
 	}
-	if err := l.entitle(o); err != nil {
+	if err := l.authorize(o); err != nil {
 		return err
 	}
 	l.taken[o.hash] = o
 	for h, w := range l.waiting {
 		if l.hasParents(w) {
 			delete(l.waiting, h)
-			_ = l.take(w) // a refusal drops it; whoever brought it is not here to be told
+			_ = l.take(w) // an invalid one is dropped; its Add call has already returned
 		}
 	}
 	return nil
 }
 
-// entitle finds the grant of o and the role that o needs, and checks both.
-func (l *RoomLog) entitle(o *operation) error {
+// authorize finds the role that o needs and o's grant, the earlier operation that gave the
+// issuer a role. It checks that the grant suffices.
+func (l *RoomLog) authorize(o *operation) error {
 	if (o.Grant == nil) != (o.by.Admin || o.Kind == kindCreate) {
 		return fmt.Errorf("%w: all name a grant but a create and an admin's operation", errMalformed)
 	}
@@ -131,15 +135,17 @@ func (o *operation) room() ID {
 	return ID(o.Conversation)
 }
 
+// follows reports whether p is an ancestor of o.
 func (o *operation) follows(p *operation) bool { return o.past[p] }
 
+// handsOver reports whether o transfers the room's ownership.
 func (o *operation) handsOver() bool { return o.Kind == kindSetRole && o.Role == roleOwner }
 
 func (o *operation) isRemoval() bool {
 	return o.Kind == kindRemove || o.Kind == kindLeave || o.Kind == kindSetRole && o.Role == roleMember
 }
 
-// gives is the role that o grants a user, 0 if none.
+// gives returns the role that o grants to a user, or 0.
 func (o *operation) gives(u ID) int {
 	switch {
 	case o.Kind == kindCreate && u == o.by.User:
@@ -152,7 +158,7 @@ func (o *operation) gives(u ID) int {
 	return 0
 }
 
-// takes says whether o is a removal that takes a role from a user.
+// takes reports whether o is a removal that takes the role from u.
 func (o *operation) takes(u ID, role int) bool {
 	if o.Kind == kindLeave {
 		return u == o.by.User

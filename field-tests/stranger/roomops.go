@@ -10,9 +10,11 @@ import (
 	"github.com/fxamacker/cbor/v2"
 )
 
-// ROOMS.md, "Format", and ENVELOPE.md 4: one signed operation, read by itself.
+// This file parses and validates one signed operation, a change to a room's members or
+// settings, without regard to the room's history (ROOMS.md, "Format", and ENVELOPE.md, section
+// 4).
 
-// The classes of refusal (ENVELOPE.md 10). Each reads as the vectors spell it.
+// The failure classes of ENVELOPE.md, section 10. Their texts match the test vectors.
 var (
 	errMalformed     = errors.New("malformed")
 	errForged        = errors.New("forged")
@@ -37,10 +39,10 @@ const (
 	roleOwner
 )
 
-// An ID names a user, a device or a room.
+// An ID identifies a user, a device or a room.
 type ID = [16]byte
 
-// A Hash names an operation.
+// A Hash identifies an operation.
 type Hash = [32]byte
 
 type opFields struct {
@@ -67,25 +69,25 @@ type opBody struct {
 	Delete         cbor.RawMessage `cbor:"10,keyasint"`
 }
 
-// An operation is one step of a room's history.
+// An operation is one signed change in a room's history.
 type operation struct {
 	opFields
 	opBody
 	hash            Hash
 	root, signature []byte
-	named           []ID
+	named           []ID // Users, split into IDs
 
-	// What the log adds when it takes the operation.
+	// Set when the RoomLog accepts the operation.
 	by      Signer
 	parents []*operation
-	grant   *operation // nil for a create and for an admin's operation
-	past    map[*operation]bool
+	grant   *operation          // gave the issuer its role; nil for a create and for an admin's operation
+	past    map[*operation]bool // all ancestors
 	depth   int
-	needs   int // the role
+	needs   int // the role that the issuer needs
 }
 
-// strict reads CBOR as ENVELOPE.md 2 asks: two judges must not read one
-// operation in two ways.
+// strict decodes CBOR as ENVELOPE.md section 2 requires, so that no operation can be read in
+// two ways.
 var strict = func() cbor.DecMode {
 	m, err := cbor.DecOptions{
 		DupMapKey: cbor.DupMapKeyEnforcedAPF, IndefLength: cbor.IndefLengthForbidden, TagsMd: cbor.TagsForbidden,
@@ -139,7 +141,7 @@ func (o *operation) fieldsFit() bool {
 	return len(o.Parents) > 0
 }
 
-// valuesFit holds the body against the table of keys.
+// valuesFit checks the body's values against the limits in the specification's table of keys.
 func (o *operation) valuesFit() bool {
 	for i := 1; i < len(o.named); i++ {
 		if compareIDs(o.named[i-1], o.named[i]) >= 0 {
@@ -151,9 +153,11 @@ func (o *operation) valuesFit() bool {
 		(o.Description == nil || plainText(strings.ReplaceAll(*o.Description, "\n", " "), 1024))
 }
 
-// keysFit holds the body against the table of kinds.
+// keysFit checks that the body has the fields that its kind requires, and no others.
 func (o *operation) keysFit() bool {
-	users, role, sets := len(o.named) > 0, o.Role != 0, o.Title != nil || o.Description != nil || o.setsRoomOnly()
+	users := len(o.named) > 0
+	role := o.Role != 0
+	sets := o.Title != nil || o.Description != nil || o.setsRoomOnly()
 	if o.Kind == kindCreate {
 		return o.Grant == nil && !users && !role && o.Title != nil && !(o.Group && o.setsRoomOnly())
 	}
@@ -175,7 +179,7 @@ func (o *operation) keysFit() bool {
 	return false
 }
 
-// setsRoomOnly says whether o has a setting that groups lack.
+// setsRoomOnly reports whether o has a setting that rooms have and groups lack.
 func (o *operation) setsRoomOnly() bool {
 	return o.Lifetime != nil || o.Burn != nil || o.ModeratorsOnly != nil
 }

@@ -7,20 +7,21 @@ import (
 	"slices"
 )
 
-// ROOMS.md, "What the room is".
+// This file computes a room's members and settings from its valid operations (ROOMS.md, "What
+// the room is").
 
-// A Room is what the operations add up to.
+// A Room is the state that results from a room's signed operations.
 type Room struct {
 	Settings
-	Members map[ID]int // to the role
-	Void    map[Hash]bool
+	Members map[ID]int    // each member's role
+	Void    map[Hash]bool // operations that have no effect
 	Deleted bool
-	// Met counts by the number of a rule how often it decided something, so that
-	// a test can tell whether its histories reach the hard ones.
+	// Met counts, by rule number, how often each rule decided something. A test uses it to
+	// check that its histories reach the difficult rules.
 	Met map[string]int
 }
 
-// Settings are keys 4 to 8 of the body.
+// Settings are a room's settings: keys 4 to 8 of an operation's body.
 type Settings struct {
 	Title, Description string
 	Lifetime, Burn     uint32
@@ -49,7 +50,7 @@ func (j *judgement) members(f Facts, group bool) map[ID]int {
 	roles, oldest := map[ID]int{}, map[ID]*operation{}
 	for _, g := range j.ops {
 		for _, u := range append([]ID{g.by.User}, g.named...) {
-			role := j.leaves(g, u)
+			role := j.remainingRole(g, u)
 			if role == 0 || f.Ended[u] {
 				continue
 			}
@@ -68,8 +69,8 @@ func (j *judgement) members(f Facts, group bool) map[ID]int {
 	return roles
 }
 
-// leaves is the role that a user still has by one grant.
-func (j *judgement) leaves(g *operation, u ID) int {
+// remainingRole returns the role that u still has from the grant g, after all removals and demotions.
+func (j *judgement) remainingRole(g *operation, u ID) int {
 	role := g.gives(u)
 	if role == 0 || j.verdicts[g] != stands {
 		return 0
@@ -88,7 +89,9 @@ func (j *judgement) leaves(g *operation, u ID) int {
 	return role
 }
 
-// setting finds the value of one setting; of gives it for one operation.
+// setting returns the current value of one setting. of returns an operation's value for it, or
+// nil. Among concurrent changes the owner's wins, then the one sent last, then the one with the
+// higher hash.
 func setting[T any](j *judgement, of func(*operation) *T) (value T) {
 	var last []*operation
 	for _, o := range j.ops {

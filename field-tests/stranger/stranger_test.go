@@ -254,7 +254,7 @@ func TestStranger(t *testing.T) {
 			n := newNode(m, t.TempDir())
 			tag := append([]byte("strange"), byte(len(name)))
 			gift := ours(tag, []byte("a gift of "+name))
-			if err := n.keep(gift); err != nil {
+			if err := n.store(gift); err != nil {
 				t.Fatal(err)
 			}
 			payload := []byte("something for " + name)
@@ -262,7 +262,7 @@ func TestStranger(t *testing.T) {
 
 			ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 			defer cancel()
-			l, err := meet(ctx, real.addr, m, real.id)
+			l, err := connect(ctx, real.addr, m, real.id)
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -308,7 +308,7 @@ func TestStrangerOfAnotherNetwork(t *testing.T) {
 	m.chain[len(m.chain)-1] ^= 1 // the admin's signature
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
-	_, err = meet(ctx, real.addr, m, real.id)
+	_, err = connect(ctx, real.addr, m, real.id)
 	if code := errRefused(0); !errors.As(err, &code) || code != 1 {
 		t.Errorf("admitted with a forged chain: %v", err)
 	}

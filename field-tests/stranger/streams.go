@@ -17,15 +17,16 @@ import (
 	"github.com/libp2p/go-yamux/v5"
 )
 
-// STREAMS.md 1: connection and streams.
+// This file connects to a real node with libp2p's Noise and yamux. Connection and streams are
+// specified in STREAMS.md, section 1.
 
 const multistream = "/multistream/1.0.0"
 
 func proposal(s string) []byte { return part([]byte(s + "\n")) }
 
-// agree opens a multistream-select negotiation for a protocol, with what
-// follows behind it, and checks the answer.
-func agree(rw io.ReadWriter, protocol string, behind []byte) error {
+// proposeProtocol starts a multistream-select negotiation and checks the answer. It sends
+// behind along with the proposal.
+func proposeProtocol(rw io.ReadWriter, protocol string, behind []byte) error {
 	if _, err := rw.Write(join(proposal(multistream), proposal(protocol), behind)); err != nil {
 		return err
 	}
@@ -41,8 +42,8 @@ func agree(rw io.ReadWriter, protocol string, behind []byte) error {
 	return nil
 }
 
-// serve answers a negotiation for the one protocol we serve.
-func serve(rw io.ReadWriter, protocol string) error {
+// acceptProtocol answers a multistream-select negotiation, which must propose protocol.
+func acceptProtocol(rw io.ReadWriter, protocol string) error {
 	for _, want := range []string{multistream, protocol} {
 		got, err := readBlock(rw, 64)
 		if err != nil {
@@ -90,14 +91,14 @@ func secure(ctx context.Context, raw net.Conn, m *member, node []byte) (*yamux.S
 	if err != nil {
 		return nil, err
 	}
-	if err := agree(raw, noise.ID, nil); err != nil {
+	if err := proposeProtocol(raw, noise.ID, nil); err != nil {
 		return nil, err
 	}
-	conn, err := transport.SecureOutbound(ctx, raw, id) // refuses another key than the one dialled
+	conn, err := transport.SecureOutbound(ctx, raw, id) // fails if the node has another key than the one dialled
 	if err != nil {
 		return nil, err
 	}
-	if err := agree(conn, "/yamux/1.0.0", nil); err != nil {
+	if err := proposeProtocol(conn, "/yamux/1.0.0", nil); err != nil {
 		return nil, err
 	}
 	c := yamux.DefaultConfig()
@@ -129,15 +130,15 @@ func readMessage(r io.Reader) (h hello, err error) {
 	return h, cbor.Unmarshal(b, &h)
 }
 
-// errRefused is how the node says no.
+// errRefused is the code with which the node refused the connection.
 type errRefused uint64
 
 func (e errRefused) Error() string { return fmt.Sprintf("stranger: refused with code %d", uint64(e)) }
 
 const classLAN = 3
 
-// knock is the dialler's part of the hello.
-func knock(ctx context.Context, s *yamux.Session, m *member) error {
+// sendHello runs the dialler's side of the hello exchange, in which it presents its certificates.
+func sendHello(ctx context.Context, s *yamux.Session, m *member) error {
 	stream, err := s.OpenStream(ctx)
 	if err != nil {
 		return err
@@ -146,7 +147,7 @@ func knock(ctx context.Context, s *yamux.Session, m *member) error {
 	var instance [8]byte
 	rand.Read(instance[:])
 	us := message(hello{Min: 1, Max: 1, Class: classLAN, Instance: instance[:], Chain: m.chain})
-	if err := agree(stream, "/outrider/hello/1", us); err != nil {
+	if err := proposeProtocol(stream, "/outrider/hello/1", us); err != nil {
 		return err
 	}
 	them, err := readMessage(stream)
@@ -162,14 +163,15 @@ func knock(ctx context.Context, s *yamux.Session, m *member) error {
 	return err
 }
 
-// meshStream is the stream of frames: the leader opens it (STREAMS.md 4).
+// meshStream sets up the stream that carries mesh frames. The side with lead set opens it
+// (STREAMS.md 4).
 func meshStream(ctx context.Context, s *yamux.Session, lead bool) (*yamux.Stream, error) {
 	if lead {
 		stream, err := s.OpenStream(ctx)
 		if err != nil {
 			return nil, err
 		}
-		if err := agree(stream, "/outrider/mesh/1", message(hello{Serial: 1})); err != nil {
+		if err := proposeProtocol(stream, "/outrider/mesh/1", message(hello{Serial: 1})); err != nil {
 			return nil, err
 		}
 		answer, err := readMessage(stream)
@@ -182,7 +184,7 @@ func meshStream(ctx context.Context, s *yamux.Session, lead bool) (*yamux.Stream
 	if err != nil {
 		return nil, err
 	}
-	if err := serve(stream, "/outrider/mesh/1"); err != nil {
+	if err := acceptProtocol(stream, "/outrider/mesh/1"); err != nil {
 		return nil, err
 	}
 	if _, err := readMessage(stream); err != nil {
@@ -192,21 +194,21 @@ func meshStream(ctx context.Context, s *yamux.Session, lead bool) (*yamux.Stream
 	return stream, err
 }
 
-// A link is a contact with a node.
+// A link is an established mesh connection to a real node.
 type link struct {
 	session *yamux.Session
 	stream  *yamux.Stream
-	lead    bool // our NodeID is smaller: we opened the stream, and we stream symbols
+	lead    bool // our node ID is the smaller: we opened the stream, and we send the reconciliation symbols
 }
 
-// meet dials a node, is admitted, and has a stream of frames when it returns.
-func meet(ctx context.Context, addr string, m *member, node []byte) (*link, error) {
+// connect dials the node with the given ID, completes the hello, and opens the mesh stream.
+func connect(ctx context.Context, addr string, m *member, node []byte) (*link, error) {
 	s, err := dial(ctx, addr, m, node)
 	if err != nil {
 		return nil, err
 	}
 	l := &link{session: s, lead: bytes.Compare(m.id(), node) < 0}
-	if err := knock(ctx, s, m); err != nil {
+	if err := sendHello(ctx, s, m); err != nil {
 		return nil, errors.Join(err, s.Close())
 	}
 	if l.stream, err = meshStream(ctx, s, l.lead); err != nil {

@@ -11,7 +11,9 @@ import (
 	"github.com/fxamacker/cbor/v2"
 )
 
-// IDENTITY.md 3 to 6: a user with one device, and control objects.
+// This file creates a user with one device, and encrypts and decrypts control objects: the
+// signed certificates and public keys that the mesh gives to every node (IDENTITY.md, sections
+// 3 to 6).
 
 // Kinds of control objects.
 const (
@@ -27,8 +29,8 @@ type object struct {
 	Parents [][]byte
 }
 
-// ofGeneration derives a key of the network's secret.
-func (m *member) ofGeneration(name string) []byte {
+// networkKey derives the named key from the current generation of the network secret.
+func (m *member) networkKey(name string) []byte {
 	return derive(m.secret, nil, name, u32(uint32(m.gen)))
 }
 
@@ -42,9 +44,9 @@ func (m *member) sealObject(o object) bundle {
 	return bundle{
 		hop: encode([]uint64{0, 0, 0}),
 		header: encode(header{
-			Version: 1, Tag: mac(m.ofGeneration("tag-key"), "control-tag")[:8], Precedence: 1, Lifetime: 43_200, Commitment: make([]byte, 8), Kind: 3,
+			Version: 1, Tag: mac(m.networkKey("tag-key"), "control-tag")[:8], Precedence: 1, Lifetime: 43_200, Commitment: make([]byte, 8), Kind: 3,
 		}),
-		payload: join(u32(uint32(m.gen)), gcm(m.ofGeneration("control-key")).Seal(nonce, nonce, encode(o), m.objectAAD())),
+		payload: join(u32(uint32(m.gen)), gcm(m.networkKey("control-key")).Seal(nonce, nonce, encode(o), m.objectAAD())),
 	}
 }
 
@@ -53,21 +55,21 @@ func (m *member) openObject(payload []byte) (o object, err error) {
 	if !ours {
 		return o, errors.New("stranger: an object of another generation")
 	}
-	plain, err := unseal(m.ofGeneration("control-key"), sealed, m.objectAAD())
+	plain, err := unseal(m.networkKey("control-key"), sealed, m.objectAAD())
 	if err != nil {
 		return o, err
 	}
 	return o, cbor.Unmarshal(plain, &o)
 }
 
-// newUser spends the ticket on its user, and returns that one's device with the objects
-// that make it known, each to be published after the one before.
+// newUser certifies a new user with the join link's key. It returns the user's device, and the
+// control objects that announce them, to be published in order.
 func (m *member) newUser(now time.Time) (*device, []bundle, error) {
 	seeds := make([]byte, 3*32)
 	rand.Read(seeds)
 	userKey, deviceKey := ed25519.NewKeyFromSeed(seeds[:32]), ed25519.NewKeyFromSeed(seeds[32:64])
 	userPublic, devicePublic := userKey[32:], deviceKey[32:]
-	d := newDevice(m.network, m.ofGeneration("tag-key"), m.delegate.Subject, seeds[32:64])
+	d := newDevice(m.network, m.networkKey("tag-key"), m.delegate.Subject, seeds[32:64])
 	d.prekeys[1] = seeds[64:]
 	kem, err := hpke.MLKEM768X25519().NewPrivateKey(d.prekeys[1])
 	if err != nil {
@@ -75,10 +77,16 @@ func (m *member) newUser(now time.Time) (*device, []bundle, error) {
 	}
 
 	c := m.delegate
-	c.Class, c.Key, c.Issuer, c.Roles = 2, userPublic, keyID(m.delegate.Key), c.Roles&(64|128)
+	c.Class = 2
+	c.Key = userPublic
+	c.Issuer = keyID(m.delegate.Key)
+	c.Roles &= 64 | 128
 	user := encode(c)
 	user = append(user, sign(m.ticket, "certificate", m.network, user)...)
-	c.Class, c.Key, c.Issuer, c.Roles = 3, devicePublic, keyID(userPublic), 0
+	c.Class = 3
+	c.Key = devicePublic
+	c.Issuer = keyID(userPublic)
+	c.Roles = 0
 	device := encode(c)
 	device = join(device, sign(userKey, "certificate", m.network, device), sign(deviceKey, "possession", m.network, device))
 
@@ -99,14 +107,16 @@ func (m *member) newUser(now time.Time) (*device, []bundle, error) {
 	}, nil
 }
 
-// signerOf checks the signatures of a device's chain up to the admin of our own link,
-// and its classes. Dates, revocations and renewals are left out.
+// signerOf returns the device key in a control object, if the signatures and classes of its
+// certificate chain are valid up to the admin who issued our join link. It does not check
+// dates, revocations or renewals.
 func (m *member) signerOf(o object) (Signer, bool) {
 	if o.Kind != objectDevice || len(o.Body) < 128 || len(o.Parents) < 1 || len(o.Parents) > 2 {
 		return Signer{}, false
 	}
 	leaf, possession := o.Body[:len(o.Body)-64], o.Body[len(o.Body)-64:]
-	chain, issuer := append([][]byte{leaf}, o.Parents...), m.admin
+	chain := append([][]byte{leaf}, o.Parents...)
+	issuer := m.admin
 	for i := len(chain) - 1; i >= 0; i-- {
 		var c certificate
 		body, signature, err := split(chain[i])

@@ -19,7 +19,7 @@ import (
 
 const viaServer = "*:-1:stcp"
 
-// Position says where the device is, in degrees.
+// Position reports the device's position, in degrees.
 func (c *Client) Position(lat, lon float64) error {
 	e := Event(c.o.UID, "a-f-G-U-C", "m-g", 75*time.Second, cot.E("contact", "callsign", c.o.Callsign, "endpoint", viaServer),
 		cot.E("takv", "device", "scenario", "platform", "takclient", "os", "linux", "version", "1"), cot.E("track", "speed", "1.5", "course", "90"))
@@ -27,16 +27,16 @@ func (c *Client) Position(lat, lon float64) error {
 	return c.Send(e)
 }
 
-// Somebody is a contact as events name one.
+// Somebody identifies a TAK contact, as events refer to one.
 type Somebody struct{ UID, Callsign string }
 
-// Chat writes a text to one person. id names the message: sent again under it,
-// it is the same message.
+// Chat sends a text to one contact. id identifies the message: sending it again with the same
+// id is a retransmission.
 func (c *Client) Chat(to Somebody, id, text string) error {
 	return c.chat("RootContactGroup", to, id, text)
 }
 
-// Answer writes a text in the group in which a chat came.
+// Answer sends a text to the chat room from which the chat event in came.
 func (c *Client) Answer(in Received, id, text string) error {
 	chat := in.Find("__chat")
 	return c.chat(chat.Attr("parent"), Somebody{chat.Attr("id"), chat.Attr("chatroom")}, id, text)
@@ -53,7 +53,7 @@ func (c *Client) chat(folder string, to Somebody, id, text string) error {
 	return c.Send(e)
 }
 
-// Read tells that a chat that came was read.
+// Read sends a read receipt for a chat event, and waits until the node has processed it.
 func (c *Client) Read(ctx context.Context, chat Received) error {
 	id := chat.Find("__chat").Attr("messageId")
 	if err := c.Send(Event(id, "b-t-f-r", "m-g", 24*time.Hour)); err != nil {
@@ -62,15 +62,15 @@ func (c *Client) Read(ctx context.Context, chat Received) error {
 	return c.Ping(ctx)
 }
 
-// Text fits chats with a text.
+// Text returns a filter that matches chat events with exactly that text.
 func Text(text string) func(Received) bool {
 	return func(e Received) bool {
 		return e.Type == "b-t-f" && e.Find("remarks") != nil && e.Find("remarks").Text == text
 	}
 }
 
-// Ping returns when the node has answered, and so has done all that was said
-// before: a node takes what a client says in order.
+// Ping waits for the node's answer to a ping. The node processes a client's events in order, so
+// it has then handled all earlier ones.
 func (c *Client) Ping(ctx context.Context) error {
 	pong := Is("t-x-c-t-r")
 	before := len(c.All(pong))
@@ -87,8 +87,8 @@ func (c *Client) Ping(ctx context.Context) error {
 	return err
 }
 
-// Share uploads a data package and offers it to somebody by callsign, in the
-// order in which ATAK does.
+// Share uploads a data package and then offers it to the contact with the callsign, as ATAK
+// does. It returns the package's SHA-256 in hexadecimal.
 func (c *Client) Share(ctx context.Context, name string, data []byte, callsign string) (hash string, err error) {
 	sum := sha256.Sum256(data)
 	hash = hex.EncodeToString(sum[:])
@@ -112,7 +112,7 @@ func (c *Client) Share(ctx context.Context, name string, data []byte, callsign s
 		cot.E("ackrequest", "uid", NewID(), "ackrequested", "true", "tag", name), cot.E("marti").With(cot.E("dest", "callsign", callsign))))
 }
 
-// Fetch downloads what an offer offers, checks it, and tells that it is here.
+// Fetch downloads the data package of an offer, verifies its hash, and acknowledges it.
 func (c *Client) Fetch(ctx context.Context, offer Received) ([]byte, error) {
 	share := offer.Find("fileshare")
 	data, err := c.call(ctx, "GET", share.Attr("senderUrl"), "", nil)
@@ -127,7 +127,7 @@ func (c *Client) Fetch(ctx context.Context, offer Received) ([]byte, error) {
 		"success", "true", "tag", ask.Attr("tag"), "reason", "", "sha256", share.Attr("sha256"), "sizeInBytes", fmt.Sprint(len(data)))))
 }
 
-// call makes one call of the file interface.
+// call makes one request to the node's HTTPS interface for data packages. kind is the Content-Type.
 func (c *Client) call(ctx context.Context, method, where, kind string, body io.Reader) ([]byte, error) {
 	tr := &http.Transport{DialTLSContext: c.o.dial}
 	defer tr.CloseIdleConnections()

@@ -1,11 +1,10 @@
-// Package takclient is a TAK client for scenarios, as a device of the field
-// would be at a node: it imports a connection package, connects with the
-// certificate in it, speaks XML or asks for protobuf, says where it is, chats
-// with one person or in a group, and exchanges data packages.
+// Package takclient is a TAK (Team Awareness Kit) client for tests. It behaves like an ATAK
+// device at a node: it imports a connection package, connects with the certificate from it,
+// speaks XML or protobuf, reports its position, chats and exchanges data packages. Start with
+// Import and Dial.
 //
-// It reads and writes events with the product's own codecs. That these are
-// right is proven elsewhere, with a library that others wrote (field-tests/atak);
-// here the subject is what the nodes do.
+// It uses the product's own Cursor-on-Target codecs, because its purpose is to test the nodes.
+// field-tests/atak checks those codecs against a third-party library.
 package takclient
 
 import (
@@ -31,7 +30,7 @@ import (
 	"outrider/atak/tak"
 )
 
-// An Identity is what a connection package gives to a client.
+// An Identity is the client certificate and the trusted CA from a connection package.
 type Identity struct {
 	Cert tls.Certificate
 	CA   *x509.CertPool
@@ -55,7 +54,7 @@ func Import(pkg []byte) (id Identity, err error) {
 		if err = errors.Join(err, r.Close()); err != nil {
 			return id, err
 		}
-		if err := id.take(store, strings.HasSuffix(f.Name, "-ca.p12")); err != nil {
+		if err := id.loadKeyStore(store, strings.HasSuffix(f.Name, "-ca.p12")); err != nil {
 			return id, fmt.Errorf("takclient: read %s: %w", f.Name, err)
 		}
 	}
@@ -65,8 +64,8 @@ func Import(pkg []byte) (id Identity, err error) {
 	return id, nil
 }
 
-// take reads one key store: the CA's, or the client's own.
-func (id *Identity) take(store []byte, ca bool) error {
+// loadKeyStore reads one PKCS #12 store: the CA's if ca is set, and otherwise the client's.
+func (id *Identity) loadKeyStore(store []byte, ca bool) error {
 	if ca {
 		certs, err := pkcs12.DecodeTrustStore(store, atak.Password)
 		if err != nil {
@@ -86,43 +85,44 @@ func (id *Identity) take(store []byte, ca bool) error {
 	return nil
 }
 
-// Options is who a client is and where its node is.
+// Options give a client's identity and its node's addresses.
 type Options struct {
 	Identity      Identity
-	Stream, HTTPS string // addresses of the node's bridge
+	Stream, HTTPS string // addresses of the node's event stream and HTTPS listener
 	UID, Callsign string // of the device
-	Proto         bool   // go over to protobuf (version 1)
-	// Dial connects in place of net.Dialer, for nodes that are elsewhere.
+	Proto         bool   // switch to protobuf (TAK protocol version 1)
+	// Dial, if set, replaces net.Dialer, for example to reach a node in another network namespace.
 	Dial func(ctx context.Context, network, addr string) (net.Conn, error)
 }
 
-// A Client is connected until Close, or until the node ends the stream.
+// A Client is a connection to a node's TAK bridge. It keeps all events that it receives, until
+// Close or until the node ends the stream.
 type Client struct {
 	o     Options
 	conn  net.Conn
 	write sync.Mutex
-	v1    bool
+	v1    bool // protobuf was negotiated; guarded by write
 
-	mu    sync.Mutex
-	got   []Received
-	news  chan struct{} // closed and made anew with every event
-	ended bool
-	done  chan struct{}
+	mu      sync.Mutex
+	got     []Received
+	changed chan struct{} // closed and replaced at every event
+	ended   bool
+	done    chan struct{}
 }
 
-// A Received is one event that came, and whether it came as a protobuf frame.
+// A Received is an event from the node. Proto says whether it came as protobuf.
 type Received struct {
 	cot.Event
 	Proto bool
 }
 
-// Dial connects, and with Proto negotiates version 1.
+// Dial connects to the node and, if o.Proto is set, negotiates protobuf.
 func Dial(ctx context.Context, o Options) (*Client, error) {
 	conn, err := o.dial(ctx, "tcp", o.Stream)
 	if err != nil {
 		return nil, fmt.Errorf("takclient: connect: %w", err)
 	}
-	c := &Client{o: o, conn: conn, news: make(chan struct{}), done: make(chan struct{})}
+	c := &Client{o: o, conn: conn, changed: make(chan struct{}), done: make(chan struct{})}
 	go c.read()
 	if o.Proto {
 		if err := c.negotiate(ctx); err != nil {
@@ -133,7 +133,7 @@ func Dial(ctx context.Context, o Options) (*Client, error) {
 	return c, nil
 }
 
-// dial connects and shakes hands.
+// dial connects and completes the TLS handshake.
 func (o Options) dial(ctx context.Context, network, addr string) (net.Conn, error) {
 	dial := o.Dial
 	if dial == nil {
@@ -157,11 +157,11 @@ func (o Options) tls() *tls.Config {
 
 // Close ends the connection.
 func (c *Client) Close() {
-	_ = c.conn.Close() // what a connection that is given up has to say is of no use
+	_ = c.conn.Close() // the connection is being discarded
 	<-c.done
 }
 
-// read takes events until the connection ends.
+// read receives events until the connection ends.
 func (c *Client) read() {
 	defer close(c.done)
 	r := tak.NewReader(c.conn)
@@ -177,13 +177,13 @@ func (c *Client) read() {
 		}
 		e, err := parse(m.Data)
 		if err != nil {
-			e = cot.Event{Type: "unreadable", UID: err.Error()} // whoever waits will say so
+			e = cot.Event{Type: "unreadable", UID: err.Error()} // recorded, so that a test can see it
 		}
 		c.add(&Received{e, m.Proto})
 	}
 }
 
-// add notes an event, or with nil the end, and wakes who waits.
+// add records an event, or the end of the stream if e is nil, and wakes the callers of Wait.
 func (c *Client) add(e *Received) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -192,15 +192,15 @@ func (c *Client) add(e *Received) {
 	} else {
 		c.got = append(c.got, *e)
 	}
-	close(c.news)
-	c.news = make(chan struct{})
+	close(c.changed)
+	c.changed = make(chan struct{})
 }
 
 // ErrEnded means that the node has ended the stream.
 var ErrEnded = errors.New("takclient: the stream has ended")
 
-// Wait returns the first event that fits, of those that came and those that
-// will.
+// Wait returns the first event, past or future, for which fits returns true. what names the
+// event in errors.
 func (c *Client) Wait(ctx context.Context, what string, fits func(Received) bool) (Received, error) {
 	for seen := 0; ; {
 		c.mu.Lock()
@@ -210,7 +210,7 @@ func (c *Client) Wait(ctx context.Context, what string, fits func(Received) bool
 				return c.got[seen], nil
 			}
 		}
-		news, ended := c.news, c.ended
+		news, ended := c.changed, c.ended
 		c.mu.Unlock()
 		if ended {
 			return Received{}, fmt.Errorf("waiting for %s: %w", what, ErrEnded)
@@ -223,7 +223,7 @@ func (c *Client) Wait(ctx context.Context, what string, fits func(Received) bool
 	}
 }
 
-// All returns the events that fit and have come.
+// All returns the events so far for which fits returns true.
 func (c *Client) All(fits func(Received) bool) (out []Received) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -235,7 +235,7 @@ func (c *Client) All(fits func(Received) bool) (out []Received) {
 	return out
 }
 
-// Send writes an event in the form that was agreed on.
+// Send writes an event as XML, or as protobuf if that was negotiated.
 func (c *Client) Send(e cot.Event) error {
 	c.write.Lock()
 	defer c.write.Unlock()
@@ -249,7 +249,7 @@ func (c *Client) Send(e cot.Event) error {
 	return nil
 }
 
-// negotiate goes over to version 1 as ATAK does.
+// negotiate switches to protobuf (TAK protocol version 1), as ATAK does.
 func (c *Client) negotiate(ctx context.Context) error {
 	offer, err := c.Wait(ctx, "the offer of version 1", Is("t-x-takp-v"))
 	if err != nil {
@@ -271,23 +271,23 @@ func (c *Client) negotiate(ctx context.Context) error {
 	return nil
 }
 
-// Is fits events of a type.
+// Is returns a filter that matches events of a type.
 func Is(kind string) func(Received) bool {
 	return func(e Received) bool { return e.Type == kind }
 }
 
-// Located fits the track of a person. A contact without a position is none.
+// Located reports whether e is a person's track with a position.
 func Located(e Received) bool { return e.Type == "a-f-G-U-C" && e.Point != cot.NoPoint }
 
-// Event makes an event of now that is nowhere.
+// Event returns an event with the current time and no position, which goes stale after holds.
 func Event(uid, kind, how string, holds time.Duration, detail ...cot.Element) cot.Event {
 	now := time.Now().UTC().Truncate(time.Millisecond)
 	return cot.Event{UID: uid, Type: kind, How: how, Time: now, Start: now, Stale: now.Add(holds), Point: cot.NoPoint, Detail: detail}
 }
 
-// NewID is a name for an act of sending.
+// NewID returns a random ID for a message or an event.
 func NewID() string {
 	b := make([]byte, 8)
-	rand.Read(b) // never fails, says its documentation
+	rand.Read(b) // documented never to fail
 	return hex.EncodeToString(b)
 }

@@ -1,6 +1,6 @@
-// Package twomachines carries out the README's "Two machines in five minutes"
-// as a reader would: each line as it stands there, in a shell on a terminal, on
-// machines that are network namespaces; prompts are answered by typing.
+// Package twomachines tests the README's section "Two machines in five minutes". It runs each
+// line verbatim in a shell on a pseudo-terminal, on machines that are network namespaces, and
+// types the answers to prompts. Start with Blocks and Machine.
 package twomachines
 
 import (
@@ -20,15 +20,15 @@ import (
 	"outrider/field-tests/scenario"
 )
 
-// A Machine is a person's shell on one machine.
+// A Machine describes a user's shell environment in one network namespace.
 type Machine struct {
 	Node    *netns.Node
 	Env     []string
-	Answers map[string]string // what to type, by the beginning of the prompt
+	Answers map[string]string // text to type, by the prefix of the prompt
 	Columns uint16            // of the terminal
 }
 
-// A Terminal is one line of shell at work.
+// A Terminal is one shell command line that runs on its own pseudo-terminal.
 type Terminal struct {
 	cmd    *exec.Cmd
 	master *os.File
@@ -38,11 +38,11 @@ type Terminal struct {
 	mu     sync.Mutex
 	out    strings.Builder
 	asked  int    // bytes of out whose prompts were answered
-	last   string // what was typed last
+	last   string // the last answer typed
 	answer map[string]string
 }
 
-// Start runs a line in a shell of its own, on a new terminal.
+// Start runs a command line with bash on a new pseudo-terminal.
 func (m *Machine) Start(line string) (*Terminal, error) {
 	master, slave, err := openTerminal(m.Columns)
 	if err != nil {
@@ -51,7 +51,9 @@ func (m *Machine) Start(line string) (*Terminal, error) {
 	defer slave.Close()
 	cmd := exec.Command("bash", "-c", line)
 	cmd.Env = m.Env
-	cmd.Stdin, cmd.Stdout, cmd.Stderr = slave, slave, slave
+	cmd.Stdin = slave
+	cmd.Stdout = slave
+	cmd.Stderr = slave
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true, Setctty: true}
 	if err := m.Node.Do(cmd.Start); err != nil {
 		return nil, errors.Join(err, master.Close())
@@ -85,14 +87,13 @@ func openTerminal(columns uint16) (master, slave *os.File, err error) {
 	return master, slave, err
 }
 
-// read collects what is printed and answers prompts, until nobody has the
-// terminal open any more.
+// read collects the output and answers prompts, until no process has the terminal open.
 func (t *Terminal) read() {
 	defer close(t.ended)
 	buf := make([]byte, 4096)
 	for {
 		n, err := t.master.Read(buf)
-		t.take(string(buf[:n]))
+		t.handleOutput(string(buf[:n]))
 		if err != nil { // EIO: the last program has ended
 			break
 		}
@@ -101,10 +102,10 @@ func (t *Terminal) read() {
 	t.master.Close()
 }
 
-// promptEnd is how a question ends: a colon and a space, and then nothing.
+// promptEnd matches a prompt: a last line that ends with a colon and a space.
 var promptEnd = regexp.MustCompile(`(?:^|\n)([A-Z][^\n:]*): $`)
 
-func (t *Terminal) take(text string) {
+func (t *Terminal) handleOutput(text string) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.out.WriteString(strings.ReplaceAll(text, "\r\n", "\n"))
@@ -118,7 +119,7 @@ func (t *Terminal) take(text string) {
 		fmt.Fprintf(t.master, "%s\n", t.last)
 		return
 	}
-	known := "" // the longest beginning: "Password" is that of others too
+	known := "" // the longest matching prefix, since "Password" also begins other prompts
 	for begins := range t.answer {
 		if strings.HasPrefix(ask[1], begins) && len(begins) > len(known) {
 			known = begins
@@ -129,7 +130,7 @@ func (t *Terminal) take(text string) {
 		fmt.Fprintf(t.master, "%s\n", t.last)
 		return
 	}
-	fmt.Fprintf(t.master, "\x04") // nobody knows the answer: end of input
+	fmt.Fprintf(t.master, "\x04") // unknown prompt: send end of input
 }
 
 // Output is what the screen has shown so far.
@@ -148,7 +149,7 @@ func (t *Terminal) Await(ctx context.Context, text string) error {
 	return nil
 }
 
-// Wait waits for the end of the line and returns what it printed.
+// Wait waits until the command has ended and returns its output.
 func (t *Terminal) Wait(ctx context.Context) (string, error) {
 	select {
 	case <-t.ended:
@@ -161,10 +162,10 @@ func (t *Terminal) Wait(ctx context.Context) (string, error) {
 	return t.Output(), nil
 }
 
-// Interrupt is Ctrl-C.
+// Interrupt sends SIGINT, as Ctrl-C does.
 func (t *Terminal) Interrupt() error { return syscall.Kill(-t.cmd.Process.Pid, syscall.SIGINT) }
 
-// Kill ends everything the line started.
+// Kill kills the command's process group and waits for it.
 func (t *Terminal) Kill() {
 	_ = syscall.Kill(-t.cmd.Process.Pid, syscall.SIGKILL)
 	<-t.ended
@@ -172,7 +173,7 @@ func (t *Terminal) Kill() {
 
 // A Block is a fenced block of the README.
 type Block struct {
-	Where string // the word after "sh": on which machine
+	Where string // the word after "sh", which names the machine
 	Lines []string
 }
 

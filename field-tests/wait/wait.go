@@ -1,4 +1,5 @@
-// Package wait is how tests wait for a condition, in real or virtual time.
+// Package wait provides helpers with which tests wait for a condition, in real or virtual
+// time. Start with Until, or with Poll where a context sets the deadline.
 //
 // A deadline only ends a test that would hang. A wait that succeeds after more than
 // half of it is reported: it will fail on a slower machine, and often a periodic

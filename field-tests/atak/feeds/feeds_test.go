@@ -1,5 +1,5 @@
-// Package feeds proves feeds and multicast from outside: two real nodes and a phone on one
-// LAN, each in a network namespace of its own.
+// Package feeds tests Cursor-on-Target feeds and multicast end to end: two real nodes and a
+// phone on one LAN, each in its own network namespace.
 package feeds
 
 import (

@@ -1,6 +1,5 @@
-// Command find prints the packages below the working folder that have a
-// benchmark whose name matches a pattern of go test -bench, so that make bench
-// compiles these and no others.
+// Command find prints the packages below the working directory that have a benchmark whose name
+// matches a pattern of go test -bench, so that make bench compiles only those.
 //
 //	find 'Idle/lan'
 package main
@@ -58,8 +57,8 @@ func find(dir, pattern string) ([]string, error) {
 	return pkgs, nil
 }
 
-// matcher says whether a benchmark can match a pattern. What follows a slash
-// is about sub-benchmarks, whose names only a run can tell.
+// matcher returns a function that reports whether a top-level benchmark can match pattern. It
+// ignores what follows a slash, because the names of sub-benchmarks are known only at run time.
 func matcher(pattern string) (func(name string) bool, error) {
 	var tops []*regexp.Regexp
 	for _, p := range alternatives(pattern) {
@@ -109,8 +108,8 @@ func cut(s string, sep byte) (before, after string, found bool) {
 	return s, "", false
 }
 
-// benchmarks maps each package below dir, as go test takes it, to the names of
-// its benchmarks.
+// benchmarks maps the path of each package below dir, such as "./mesh", to the names of its
+// benchmarks.
 func benchmarks(dir string) (map[string][]string, error) {
 	has := map[string][]string{}
 	err := filepath.WalkDir(dir, func(path string, d fs.DirEntry, err error) error {

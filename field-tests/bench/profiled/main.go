@@ -1,7 +1,6 @@
-// Profiled runs a node as `outrider up` does and writes profiles when it ends:
-// cpu.pprof and heap.pprof in the node's folder. The benchmarks start it in
-// place of the shipped binary, which has no such thing, when
-// OUTRIDER_BENCH_PROFILE names a folder to copy the profiles to.
+// Profiled runs a node as `outrider up` does, and on exit writes cpu.pprof and heap.pprof to
+// the node's data directory. The release binary cannot write profiles, so the benchmarks start
+// this program instead when OUTRIDER_BENCH_PROFILE is set.
 package main
 
 import (

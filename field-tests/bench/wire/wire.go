@@ -1,8 +1,8 @@
-// Package wire measures what one message costs on the wire: real nodes in
-// network namespaces, every Ethernet frame between them counted.
+// Package wire measures how many bytes one message costs on the network. It runs real nodes in
+// network namespaces and counts every Ethernet frame between them.
 //
-// It stands apart from the other benchmarks because it needs root, or
-// unprivileged user namespaces, and /dev/net/tun.
+// It is separate from the other benchmarks because it needs /dev/net/tun, and root or
+// unprivileged user namespaces.
 package wire
 
 import (
@@ -15,18 +15,16 @@ import (
 	"outrider/field-tests/pcap"
 )
 
-// AnyPort stands for all frames.
+// AnyPort makes Count include all frames.
 const AnyPort = 0
 
-// A Window is the time of one message.
+// A Window is the interval [From, To) in which one message was transferred.
 type Window struct{ From, To time.Time }
 
-// Count returns for each window the bytes and frames of a capture that
-// belonged to a link between two nodes: those with the mesh port at either
-// end, TCP or UDP. What finds neighbours has a port of its own and is not
-// counted, nor is ARP. A frame counts as it was captured: with its Ethernet
-// header, without preamble, padding and check sequence. With AnyPort all
-// frames count.
+// Count reads the pcap file at path and returns, for each window, the bytes and the number of
+// TCP and UDP frames from or to meshPort. That excludes ARP, and neighbour discovery, which has
+// its own port. A frame's size includes the Ethernet header, but not the preamble, padding or
+// check sequence.
 func Count(path string, meshPort uint16, windows []Window) (sizes, frames []int, err error) {
 	f, err := os.Open(path)
 	if err != nil {

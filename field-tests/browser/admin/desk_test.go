@@ -1,4 +1,4 @@
-// Package admin works the admin page in Chromium, on real nodes.
+// Package admin tests the admin page in Chromium, on real nodes.
 package admin
 
 import (

@@ -1,3 +1,3 @@
-// Package cameras tests WHIP and WHEP at a real node: Chromium and ffmpeg send,
-// and the page shows.
+// Package cameras tests video ingest (WHIP) and playback (WHEP) on a real node. Chromium and
+// ffmpeg send the video, and the web app shows it.
 package cameras

@@ -1,6 +1,5 @@
-// Package door holds the tests of how phones and laptops come to a node's
-// page: the real binary and a real browser in a network namespace, where
-// addresses come and go as on a vehicle.
+// Package door tests how phones and laptops reach a node's web app. It runs the real binary
+// and a real browser in a network namespace whose addresses change, as on a vehicle.
 package door
 
 import (

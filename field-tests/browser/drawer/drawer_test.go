@@ -1,5 +1,5 @@
-// Package drawer tests a conversation's drawer with two nodes: one user types commands, and
-// the other has the page.
+// Package drawer tests a conversation's saved files with two nodes. One user works on the
+// command line, and the other in the web app.
 package drawer
 
 import (

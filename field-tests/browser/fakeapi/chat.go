@@ -78,9 +78,17 @@ func (s *Server) put(with Person, outgoing bool, text string, change func(*Messa
 		Sent: wire.At(now), Expires: wire.At(now.Add(30 * 24 * time.Hour)),
 	}
 	if outgoing {
-		v.From, v.To, v.State, v.Delivered = s.Me(), with, "queued", &Delivered{M: 1}
+		v.From = s.Me()
+		v.To = with
+		v.State = "queued"
+		v.Delivered = &Delivered{M: 1}
 	} else {
-		v.From, v.To, v.State, v.Received, v.Unread, v.Hops = with, s.Me(), "delivered", wire.At(now), true, new(2)
+		v.From = with
+		v.To = s.Me()
+		v.State = "delivered"
+		v.Received = wire.At(now)
+		v.Unread = true
+		v.Hops = new(2)
 	}
 	if change != nil {
 		change(&v)

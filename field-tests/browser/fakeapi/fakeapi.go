@@ -1,7 +1,7 @@
-// Package fakeapi serves the web app from the real API server, with the in-memory node
-// of package apitest behind it. A test changes the node while a browser looks at it, in
-// the JSON forms that the browser sees. A layer in front of the server injects faults:
-// see faults.go.
+// Package fakeapi serves the web app from the real API server, backed by the in-memory node of
+// package apitest. A test changes that node, using the JSON types that the browser sees, while
+// a browser shows it. Start with New. Middleware in front of the server injects faults: see
+// faults.go.
 package fakeapi
 
 import (
@@ -26,7 +26,7 @@ import (
 	"outrider/node/position"
 )
 
-// A Server is a node with one account. All its methods may be called at any time.
+// A Server is a fake node with one user account. It is safe for concurrent use.
 type Server struct {
 	faults
 	http     *httptest.Server
@@ -44,7 +44,7 @@ type process struct {
 	handler  http.Handler
 	hub      *api.Hub
 	pageLock time.Duration
-	ahead    atomic.Int64 // of its clock, in nanoseconds
+	ahead    atomic.Int64 // how far its clock is ahead, in nanoseconds
 }
 
 // New starts a node that serves page and has one account.
@@ -74,7 +74,8 @@ func (s *Server) start(pageLock time.Duration) {
 	s.running.Store(p)
 }
 
-// serve lets the node's clock follow when a test has moved the browser's beyond the lock time.
+// serve handles a request. If the browser reports an idle time of at least pageLock, because
+// the test has moved its clock, the node's clock advances too.
 func (p *process) serve(w http.ResponseWriter, r *http.Request) {
 	if idle, err := time.ParseDuration(r.Header.Get("Outrider-Idle") + "s"); err == nil && idle >= p.pageLock {
 		p.ahead.Add(int64(p.pageLock))
@@ -82,7 +83,7 @@ func (p *process) serve(w http.ResponseWriter, r *http.Request) {
 	p.handler.ServeHTTP(w, r)
 }
 
-// noCalls has only the list of calls; field-tests/calls makes real ones.
+// noCalls is a call service with an empty list of calls. field-tests/calls tests real ones.
 type noCalls struct{ api.Calls }
 
 func (noCalls) Of(identity.UserID) ([]api.Call, error) { return nil, nil }
@@ -97,14 +98,14 @@ func (s *Server) Close() {
 	os.RemoveAll(s.uploads)
 }
 
-// Stop closes every connection and answers nothing until Start.
+// Stop closes every connection, and the server answers nothing until Start.
 func (s *Server) Stop() {
 	s.set(func() { s.down = true })
 	s.CutStreams()
 	s.http.CloseClientConnections()
 }
 
-// Restart forgets sessions and events, as a node does that was killed.
+// Restart discards sessions and events, like a node that was killed.
 func (s *Server) Restart() { s.LockPages(s.running.Load().pageLock) }
 
 // LockPages restarts the node with the setting page.lock_after.
@@ -127,7 +128,7 @@ type account struct {
 
 func (s *Server) user() *apitest.User { return s.account.Load().user }
 
-// Rename gives the node another account, with nobody known and no messages.
+// Rename replaces the account with a new one that has no contacts and no messages.
 func (s *Server) Rename(name, password string) {
 	id := NewID()
 	a := &account{user: apitest.NewUser(apitest.UserState{
@@ -141,13 +142,14 @@ func (s *Server) Rename(name, password string) {
 	s.account.Store(a)
 }
 
-// get asks the API as the account.
+// get makes a GET request in the account's test session and decodes the response.
 func get[T any](s *Server, path string) T {
 	a := s.account.Load()
 	return call[T](a.reader, "GET", path, a.token, "")
 }
 
-// call makes a request as the operator's programs do.
+// call makes a request with the rights of the node's operator and decodes the response. It
+// panics on failure.
 func call[T any](h http.Handler, method, path, token, body string) (out T) {
 	r := httptest.NewRequestWithContext(listen.Visitor{Operator: true}.With(context.Background()), method, path, strings.NewReader(body))
 	r.Header.Set("Content-Type", "application/json")
@@ -160,7 +162,7 @@ func call[T any](h http.Handler, method, path, token, body string) (out T) {
 	return out
 }
 
-// must is for errors that mean a mistake in the test.
+// must panics on an error, which means a mistake in the test.
 func must[T any](v T, err error) T {
 	if err != nil {
 		panic("fakeapi: " + err.Error())

@@ -80,7 +80,8 @@ func (f *faults) DropEvents() {
 
 // RefuseStreams refuses event streams, as a proxy may.
 func (f *faults) RefuseStreams(refuse bool) {
-	if f.set(func() { f.noEvents = refuse }); refuse {
+	f.set(func() { f.noEvents = refuse })
+	if refuse {
 		f.CutStreams()
 	}
 }
@@ -152,12 +153,15 @@ func (f *faults) wrap(next http.HandlerFunc) http.HandlerFunc {
 
 		f.mu.Lock()
 		f.requests = append(f.requests, Request{r.Method, r.URL.Path, r.Header.Get("Last-Event-ID")})
-		down, noEvents, slowCSS := f.down, f.noEvents, f.slowCSS
+		down := f.down
+		noEvents := f.noEvents
+		slowCSS := f.slowCSS
 		if events && !down && !noEvents {
 			if f.gap {
 				r.Header.Set("Last-Event-ID", "unknown")
 			}
-			f.gap, f.streams = false, append(f.streams, cancel)
+			f.gap = false
+			f.streams = append(f.streams, cancel)
 		}
 		f.mu.Unlock()
 

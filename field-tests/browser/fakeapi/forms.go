@@ -15,20 +15,32 @@ import (
 	"outrider/node/chat"
 )
 
-// What answers say.
+// The types in which tests describe and inspect the node.
 type (
-	Person    = wire.Person
-	User      = chat.Person
-	File      = wire.File
-	Location  = wire.Location
+	// Person is a user's ID and name, as messages refer to them.
+	Person = wire.Person
+	// User is a known user, with the state of their keys.
+	User = chat.Person
+	// File describes a message's file and how much of it the node has.
+	File = wire.File
+	// Location is a shared position.
+	Location = wire.Location
+	// Delivered says that N of M devices have a message.
 	Delivered = wire.Delivered
-	Message   = wire.Message
-	Why       = wire.Why
-	Sentence  = wire.Sentence
-	Contact   = wire.Contact
-	Link      = wire.Link
-	Banner    = wire.Banner
-	Warning   = wire.Warning
+	// Message is one entry of a conversation.
+	Message = wire.Message
+	// Why explains where a message is and what it waits for.
+	Why = wire.Why
+	// Sentence is a translatable sentence, as a code and arguments.
+	Sentence = wire.Sentence
+	// Contact is a period in which a link to another node was up.
+	Contact = wire.Contact
+	// Link is the state and the traffic counters of the link to one peer.
+	Link = wire.Link
+	// Banner summarises the node's connectivity for the web app's status line.
+	Banner = wire.Banner
+	// Warning is a condition of the node that an operator must know about.
+	Warning = wire.Warning
 )
 
 // A Share is a live share of the account's position, with what was asked for.

@@ -40,7 +40,10 @@ func (s *Server) SetGateway(g wire.Gateway) {
 // SetBanner changes the node's situation.
 func (s *Server) SetBanner(b Banner) {
 	s.node.Edit(func(n *apitest.NodeState) {
-		n.Banner.State, n.Banner.Contacts, n.Banner.CoreLast, n.Status.Contacts = chat.BannerState(b.State), b.Contacts, b.CoreLast.Time, b.Contacts
+		n.Banner.State = chat.BannerState(b.State)
+		n.Banner.Contacts = b.Contacts
+		n.Banner.CoreLast = b.CoreLast.Time
+		n.Status.Contacts = b.Contacts
 	})
 	s.user().Publish(chat.Update{Kind: chat.UpdateBanner, Banner: new(s.node.Banner())})
 }

@@ -1,5 +1,5 @@
-// Package folders tests that a folder goes from a page to a command and back, the second
-// time as its changes: in a real Chromium, on two linked nodes.
+// Package folders tests sending a folder from the web app to the command line, and sending
+// its changes back. It uses a real Chromium and two linked nodes.
 package folders
 
 import (

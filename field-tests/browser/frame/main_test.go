@@ -1,5 +1,5 @@
-// Package frame holds the tests of what surrounds the page's screens, among real
-// nodes: alerts, codes for a camera, the looks, and the cost of a page.
+// Package frame tests the parts of the web app that all screens share, on real nodes:
+// alerts, QR codes, appearance, and the cost of loading the app.
 package frame
 
 import (

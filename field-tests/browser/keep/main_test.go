@@ -1,5 +1,5 @@
-// Package keep tests that nothing typed or chosen is lost, and photos and voice notes:
-// in a real Chromium, on two linked nodes.
+// Package keep tests that the web app loses no typed text or chosen file, and tests photos
+// and voice notes. It uses a real Chromium and two linked nodes.
 package keep
 
 import (

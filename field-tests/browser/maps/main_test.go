@@ -1,5 +1,5 @@
-// Package maps holds the tests of the map among real nodes: its files by every way
-// that they come, and the page in a Chromium that draws WebGL2 in software.
+// Package maps tests the map on real nodes: each way of delivering map files, and the map
+// screen in a Chromium that renders WebGL2 in software.
 package maps
 
 import (

@@ -1,3 +1,3 @@
-// Package ptt tests push-to-talk on real nodes: espeak-ng speaks into Chromium's
-// microphone, and the words are recognised in what the pages play.
+// Package ptt tests push-to-talk on real nodes. Speech from espeak-ng is fed to Chromium's
+// microphone, and speech recognition checks the audio that the receiving pages play.
 package ptt

@@ -1,5 +1,5 @@
-// Package rig gives a test real nodes that are linked, a person logged in at
-// each by the command, and their pages in a real Chromium.
+// Package rig sets up end-to-end tests: real, linked nodes, each with a user logged in on the
+// command line, and their web apps in a real Chromium.
 //
 //	func TestMain(m *testing.M) { rig.Main(m) }
 //
@@ -37,16 +37,16 @@ var chromium struct {
 	err error
 }
 
-// Main runs the tests of a package and clears up after them.
+// Main runs a package's tests, cleans up and exits.
 func Main(m *testing.M) { os.Exit(Run(m)) }
 
-// Run is Main for a package that has more to clear up.
+// Run is like Main but returns the exit code, for a package that has more to clean up.
 func Run(m *testing.M) int {
 	sessions, err := os.MkdirTemp("", "outrider-rig-")
 	if err != nil {
 		panic(err)
 	}
-	os.Setenv("XDG_RUNTIME_DIR", sessions) // where the command keeps its logins
+	os.Setenv("XDG_RUNTIME_DIR", sessions) // the command line stores its sessions here
 	code := m.Run()
 	if chromium.Browser != nil {
 		chromium.Close()
@@ -64,7 +64,8 @@ func Must(tb testing.TB, err error) {
 	}
 }
 
-// A Person is logged in at their own node by the command.
+// A Person is a user who is logged in on the command line of their own node. Its methods fail
+// the test on an error.
 type Person struct {
 	*scenario.Box
 	User string
@@ -74,7 +75,8 @@ type Person struct {
 
 const patience = 5 * time.Minute
 
-// Two returns alice at alpha, who is the network's admin, and bob at bravo. Each has the other's keys.
+// Two starts two nodes: alpha with alice, the network's admin, and bravo with bob. Each user
+// has the other's keys.
 func Two(tb testing.TB) (alice, bob Person) {
 	tb.Helper()
 	ctx, r := begin(tb)
@@ -86,36 +88,37 @@ func Two(tb testing.TB) (alice, bob Person) {
 	alice, bob = Person{box("alpha"), "alice", tb, ctx}, Person{box("bravo"), "bob", tb, ctx}
 	r.Found(alice.Box, "eagle", alice.User)
 	r.Join(alice.Box, bob.Box, bob.User)
-	raise(alice, bob)
+	startAndLogin(alice, bob)
 	return alice, bob
 }
 
-// Three returns alice, bob and carol on three nodes in a row.
+// Three starts three nodes in a chain, with the users alice, bob and carol.
 func Three(tb testing.TB) (alice, bob, carol Person) {
 	tb.Helper()
 	_, all := Trio(tb)
 	return all[0], all[1], all[2]
 }
 
-// Trio is Three for tests that need the ids of the nodes too.
+// Trio is like Three, for tests that also need the nodes' IDs.
 func Trio(tb testing.TB) (*scenario.Trio, []Person) {
 	tb.Helper()
 	ctx, r := begin(tb)
 	trio := r.ThreeNodes([3]string{"alice", "bob", "carol"})
 	all := []Person{{trio.Alpha, "alice", tb, ctx}, {trio.Bravo, "bob", tb, ctx}, {trio.Charlie, "carol", tb, ctx}}
-	raise(all...)
+	startAndLogin(all...)
 	return trio, all
 }
 
 func begin(tb testing.TB) (context.Context, *scenario.Rig) {
 	tb.Helper()
-	scenario.Binary(tb) // building it is not on the test's time
+	scenario.Binary(tb) // build first, so that the build does not count against the deadline
 	ctx, cancel := context.WithTimeout(tb.Context(), patience)
 	tb.Cleanup(cancel)
 	return ctx, scenario.NewRig(tb).Patient(patience)
 }
 
-func raise(all ...Person) {
+// startAndLogin starts the nodes, logs the users in, and waits until each has everyone's keys.
+func startAndLogin(all ...Person) {
 	for _, p := range all {
 		Must(p.TB, p.Up(p.Ctx))
 	}
@@ -130,7 +133,7 @@ func raise(all ...Person) {
 	}
 }
 
-// Login logs the command in, as is needed again after a restart of the node.
+// Login logs the user in on the command line. Call it again after a restart of the node.
 func (p Person) Login() {
 	p.TB.Helper()
 	p.Poll("a login", func() (bool, error) {
@@ -139,7 +142,7 @@ func (p Person) Login() {
 	})
 }
 
-// Poll asks until something holds.
+// Poll calls done until it returns true, and fails the test at the deadline.
 func (p Person) Poll(what string, done func() (bool, error)) {
 	p.TB.Helper()
 	Must(p.TB, scenario.Poll(p.Ctx, what+" at "+p.Name, done))
@@ -153,7 +156,7 @@ func (p Person) Run(args ...string) string {
 	return out
 }
 
-// Admin runs a command that needs the admin's key, which alice's node has.
+// Admin runs a command with the admin password. Only alice's node has the admin key.
 func (p Person) Admin(args ...string) string {
 	p.TB.Helper()
 	out, err := p.CLI(p.Ctx, scenario.AdminPassword+"\n", append(args, "--admin-password-file", "-")...)
@@ -161,7 +164,7 @@ func (p Person) Admin(args ...string) string {
 	return out
 }
 
-// Until repeats a command until it prints something.
+// Until repeats a command until its output contains want, and returns that output.
 func (p Person) Until(want string, args ...string) (out string) {
 	p.TB.Helper()
 	err := scenario.Poll(p.Ctx, want+" at "+p.Name, func() (_ bool, err error) {
@@ -174,7 +177,7 @@ func (p Person) Until(want string, args ...string) (out string) {
 	return out
 }
 
-// Has waits for a text in a conversation, and returns its id.
+// Has waits until the conversation in has a message with the text, and returns the message's ID.
 func (p Person) Has(in, text string) string {
 	p.TB.Helper()
 	var list wire.Messages
@@ -191,7 +194,7 @@ func (p Person) Has(in, text string) string {
 	return list.Messages[at].ID
 }
 
-// Refused runs a command that must fail with these words.
+// Refused runs a command that must fail with an error that contains want.
 func (p Person) Refused(want string, args ...string) {
 	p.TB.Helper()
 	if _, err := p.CLI(p.Ctx, "", args...); err == nil || !strings.Contains(err.Error(), want) {

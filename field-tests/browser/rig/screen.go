@@ -11,8 +11,8 @@ import (
 	"outrider/field-tests/scenario"
 )
 
-// A Screen is a window in a test. An exception, a violation of the content
-// policy or a request to another origin fails the test.
+// A Screen is a browser window whose methods fail the test on an error. An exception, a
+// violation of the Content Security Policy or a request to another origin also fails the test.
 type Screen struct {
 	*browser.Page
 	TB testing.TB
@@ -23,7 +23,7 @@ func Window(tb testing.TB, o browser.PageOptions) Screen {
 	tb.Helper()
 	chromium.once.Do(func() {
 		if _, measures := tb.(*testing.B); measures {
-			Options.NoServiceWorker = false // figures are of the page as users have it
+			Options.NoServiceWorker = false // measure the app as users have it
 		}
 		chromium.Browser, chromium.err = browser.Start(context.Background(), Options)
 	})
@@ -31,7 +31,7 @@ func Window(tb testing.TB, o browser.PageOptions) Screen {
 	return Screen{chromium.Window(tb, o), tb}
 }
 
-// Page opens the person's page and logs in.
+// Page opens the web app of the person's node and logs in.
 func (p Person) Page(o browser.PageOptions) Screen {
 	p.TB.Helper()
 	s := Window(p.TB, o)
@@ -40,7 +40,7 @@ func (p Person) Page(o browser.PageOptions) Screen {
 	return s
 }
 
-// Phone is Page on a small phone.
+// Phone is like Page, with the screen of a small phone.
 func (p Person) Phone() Screen {
 	p.TB.Helper()
 	return p.Page(browser.PageOptions{Width: 360, Height: 740, Mobile: true})
@@ -60,38 +60,40 @@ func Eval[T any](s Screen, expression string) T {
 	return v
 }
 
-// Visible is the JavaScript for the first element of a selector that is shown and holds a text.
+// Visible returns JavaScript that finds the first visible element that matches selector and
+// contains text.
 func Visible(selector, text string) string {
 	return `[...document.querySelectorAll(` + strconv.Quote(selector) + `)].find((e) => e.getClientRects().length && e.textContent.replace(/[\u2068\u2069]/g, '').includes(` + strconv.Quote(text) + `))`
 }
 
-// Shows waits for an element that holds a text.
+// Shows waits for a visible element that matches selector and contains text.
 func (s Screen) Shows(selector, text string) {
 	s.TB.Helper()
 	s.Must(s.Wait(selector+" with "+text, "!!"+Visible(selector, text)))
 }
 
-// Lacks waits until no such element is shown.
+// Lacks waits until no visible element matches selector and contains text.
 func (s Screen) Lacks(selector, text string) {
 	s.TB.Helper()
 	s.Must(s.Wait("no "+selector+" with "+text, "!"+Visible(selector, text)))
 }
 
-// Tap finds and presses in one step, so the page cannot paint the element anew in between.
+// Tap waits for a visible, enabled element with the text and clicks it. Both happen in one
+// step, so the page cannot replace the element in between.
 func (s Screen) Tap(selector, text string) {
 	s.TB.Helper()
 	s.Must(s.Wait(selector+" with "+text+" to press", `((e) => !!e && !e.disabled && (e.click(), true))(`+Visible(selector, text)+`)`))
 }
 
-// Reload loads the page anew and waits for its screens or its login.
+// Reload reloads the page and waits for the app or the login screen.
 func (s Screen) Reload() {
 	s.TB.Helper()
 	Eval[bool](s, `window.__old = true, setTimeout(() => location.reload()), true`)
 	s.Must(s.Wait("the page again", `!window.__old && document.querySelector('#login-submit, #app:not([hidden]) #shell')`))
 }
 
-// Fits waits until nothing is wider than the window. PAGE_PICTURES names a folder
-// for a picture of the screen.
+// Fits waits until nothing overflows horizontally. If PAGE_PICTURES names a directory, it saves
+// a screenshot there as name.png.
 func (s Screen) Fits(name string) {
 	s.TB.Helper()
 	s.Must(s.Wait(name+" to fit", `[document.documentElement, ...document.querySelectorAll('.main, .dialog-body, .scroller')].every((e) => e.scrollWidth <= e.clientWidth)`))
@@ -100,7 +102,8 @@ func (s Screen) Fits(name string) {
 	}
 }
 
-// Judge is Fits, and fails the test for each rule of axe-core that the screen breaks.
+// Judge calls Fits, and then fails the test for each accessibility rule of axe-core that the
+// screen violates.
 func (s Screen) Judge(name string) {
 	s.TB.Helper()
 	s.Fits(name)

@@ -1,4 +1,4 @@
-// Package rules tests what policies put on the page, with two nodes.
+// Package rules tests how policies affect the web app, with two nodes.
 package rules
 
 import (

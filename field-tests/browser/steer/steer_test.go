@@ -1,5 +1,5 @@
-// Package steer holds the tests of files that are steered among real nodes: by the
-// command and on the page.
+// Package steer tests transfer schedules, which say when and over which links a file may
+// travel, on real nodes, from the command line and in the web app.
 package steer
 
 import (

@@ -1,4 +1,4 @@
-// Package tak proves the page's way of connecting a TAK client, with a real node.
+// Package tak tests connecting a TAK client through the web app, with a real node.
 package tak
 
 import (

@@ -1,5 +1,5 @@
-// Package talk holds the tests of what people do with messages among real nodes: by the
-// command, on the page, and in the archive.
+// Package talk tests users' actions on messages between real nodes: on the command line, in
+// the web app, and as recorded in the archive.
 package talk
 
 import (

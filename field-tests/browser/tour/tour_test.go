@@ -1,4 +1,4 @@
-// Package tour walks through the page's screens and sheets among real nodes.
+// Package tour visits the web app's screens and dialogs on real nodes.
 package tour
 
 import (

@@ -1,6 +1,6 @@
-// Command notices prints what must go with the program: the licence of Outrider,
-// and the notices of every library in it, from go.mod and the files of the
-// modules themselves. A module without a licence text is an error.
+// Command notices prints the licence texts that must be distributed with the program: that of
+// Outrider, and those of every linked library, taken from the modules' own files. A module
+// without a licence text is an error.
 //
 //	notices >copyright
 //	notices github.com/nats-io/nats-server/v2 >copyright   # of another program in go.mod
@@ -38,50 +38,51 @@ func main() {
 	}
 }
 
-// processors are those that packages are made for: not all link the same.
-var processors = []string{"amd64", "arm64", "arm"}
+// architectures are those for which releases are built. They link different libraries.
+var architectures = []string{"amd64", "arm64", "arm"}
 
-// names are how files with licences and notices begin.
-var names = []string{"LICENSE", "LICENCE", "COPYING", "UNLICENSE", "COPYRIGHT", "NOTICE", "PATENTS"}
+// noticePrefixes are the prefixes of the names of licence and notice files.
+var noticePrefixes = []string{"LICENSE", "LICENCE", "COPYING", "UNLICENSE", "COPYRIGHT", "NOTICE", "PATENTS"}
 
-// ours is this module, as its notices are listed.
+// ours is the key of Outrider's own module: its path, a space and an empty version.
 const ours = "outrider "
 
-// A text is one notice, and all that it is for.
+// A text is one licence or notice, with the modules to which it applies.
 type text struct {
 	of   []string
 	body string
 }
 
-// collect reads the notices of all that is linked: ours first, then those of Go,
-// then by module. A text that several have stands there once.
+// collect reads the notices of everything that program links: Outrider's first, then Go's, then
+// the other modules' by name. A text that several modules share appears once.
 func collect(root, program string) ([]text, error) {
 	files := map[string][]string{} // of each module
-	for _, arch := range processors {
+	for _, arch := range architectures {
 		linked, err := repo.ListFor(arch, root, "-deps", program)
 		if err != nil {
 			return nil, err
 		}
 		for _, p := range linked {
 			if p.Module == nil {
-				continue // of Go itself
+				continue // standard library
 			}
 			name, top := p.Module.Path+" "+p.Module.Version, p.Module.Dir
 			if top == "" { // vendored
 				top = filepath.Join(root, "vendor", p.Module.Path)
 			}
-			found, err := above(p.Dir, top)
+			found, err := noticesUpTo(p.Dir, top)
 			if err != nil {
 				return nil, err
 			}
 			files[name] = append(files[name], found...)
 		}
 	}
-	if files[ours] == nil { // a program of others, given on with ours
+	if files[ours] == nil { // a third-party program that is distributed with Outrider
 		files[ours] = []string{filepath.Join(root, "LICENSE")}
 	}
 	order := append([]string{ours, "go"}, slices.DeleteFunc(slices.Sorted(maps.Keys(files)), func(n string) bool { return n == ours })...)
-	if files["go"] = goFiles(files); len(files) < 3 {
+	files["go"] = goFiles(files)
+	if len(files) < 3 {
 		return nil, fmt.Errorf("notices: go list names %d modules only", len(files))
 	}
 	var out []text
@@ -101,7 +102,8 @@ func collect(root, program string) ([]text, error) {
 			i, known := at[body]
 			if !known {
 				i = len(out)
-				at[body], out = i, append(out, text{body: body})
+				at[body] = i
+				out = append(out, text{body: body})
 			}
 			if of := strings.TrimSpace(name); !slices.Contains(out[i].of, of) {
 				out[i].of = append(out[i].of, of)
@@ -111,13 +113,13 @@ func collect(root, program string) ([]text, error) {
 	if program != ourProgram {
 		return out, nil
 	}
-	page, err := ofThePage(root)
+	page, err := webAppNotices(root)
 	return append(out, page...), err
 }
 
-// above finds the notices in a package's folder and those above it, up to the
-// module's: what was taken from others has its own there.
-func above(dir, top string) (out []string, err error) {
+// noticesUpTo finds the notice files in a package's directory dir and its parents, up to the
+// module's root top. Third-party code inside a module has its own notices there.
+func noticesUpTo(dir, top string) (out []string, err error) {
 	for {
 		entries, err := os.ReadDir(dir)
 		if err != nil {
@@ -137,21 +139,21 @@ func above(dir, top string) (out []string, err error) {
 
 func isNotice(name string) bool {
 	upper := strings.ToUpper(name)
-	return !strings.HasSuffix(upper, ".GO") && slices.ContainsFunc(names, func(n string) bool { return strings.HasPrefix(upper, n) })
+	return !strings.HasSuffix(upper, ".GO") && slices.ContainsFunc(noticePrefixes, func(n string) bool { return strings.HasPrefix(upper, n) })
 }
 
-// isLicence tells whether a file is more than a notice.
+// isLicence reports whether a file is a licence, and not just a NOTICE or PATENTS file.
 func isLicence(path string) bool {
 	upper := strings.ToUpper(filepath.Base(path))
 	return isNotice(upper) && !strings.HasPrefix(upper, "NOTICE") && !strings.HasPrefix(upper, "PATENTS")
 }
 
-// goFiles are the notices of Go's own library. Where a distribution has put them
-// elsewhere, its authors' other modules have the same.
+// goFiles returns the notice files of Go's standard library. If a Linux distribution has
+// removed them from GOROOT, it uses the identical ones of golang.org/x/sys.
 func goFiles(files map[string][]string) []string {
 	if out, err := exec.Command("go", "env", "GOROOT").Output(); err == nil {
 		dir := strings.TrimSpace(string(out))
-		if found, err := above(dir, dir); err == nil && slices.ContainsFunc(found, isLicence) {
+		if found, err := noticesUpTo(dir, dir); err == nil && slices.ContainsFunc(found, isLicence) {
 			return found
 		}
 	}

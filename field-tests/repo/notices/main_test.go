@@ -71,11 +71,11 @@ func TestModuleWithoutLicence(t *testing.T) {
 	write("NOTICE")
 	write("license.go")
 	write("a/PATENTS")
-	if got, err := above(inner, top); err != nil || len(got) != 2 || slices.ContainsFunc(got, isLicence) {
+	if got, err := noticesUpTo(inner, top); err != nil || len(got) != 2 || slices.ContainsFunc(got, isLicence) {
 		t.Errorf("%v, %v", got, err)
 	}
 	write("a/License.txt")
-	if got, err := above(inner, top); err != nil || len(got) != 3 || !slices.ContainsFunc(got, isLicence) {
+	if got, err := noticesUpTo(inner, top); err != nil || len(got) != 3 || !slices.ContainsFunc(got, isLicence) {
 		t.Errorf("%v, %v", got, err)
 	}
 }

@@ -9,11 +9,11 @@ import (
 	"strings"
 )
 
-// ourProgram has the web page in it.
+// ourProgram is the main package of Outrider, which embeds the web app.
 const ourProgram = "./node/outrider"
 
-// ofThePage reads the notices of the libraries that the page's list names.
-func ofThePage(root string) (out []text, err error) {
+// webAppNotices reads the licences of the JavaScript libraries in the web app's vendor/LIST.
+func webAppNotices(root string) (out []text, err error) {
 	dir := filepath.Join(root, "node", "web", "static", "vendor")
 	list, err := os.ReadFile(filepath.Join(dir, "LIST"))
 	if err != nil {

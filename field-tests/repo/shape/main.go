@@ -1,12 +1,12 @@
-// Command shape measures what makes code hard to take over: types with many
-// methods, packages with many lines, and files of one package that need each
-// other. Run it before and after a change of the layout:
+// Command shape reports measures of code complexity: the types with the most methods, the
+// packages with the most lines, and cyclic dependencies between the files of a package. Run it
+// before and after a change of the layout:
 //
 //	go run ./field-tests/repo/shape [-n 5] [package ...]
 //
-// An arrow leads from a file to a file of the same package that declares what it
-// uses. Files can be put into an order in which most arrows lead one way; those that
-// lead back in the best order found are counted.
+// An arrow is a dependency from one file to another of the same package that declares a name it
+// uses. The command orders the files so that most arrows point forward, and counts those that
+// still point back.
 package main
 
 import (
@@ -38,7 +38,7 @@ func main() {
 	}
 }
 
-// listed is what go list says of a package.
+// A listed holds the output of go list for one package.
 type listed struct {
 	ImportPath, Dir, Export string
 	GoFiles                 []string
@@ -69,7 +69,7 @@ func run(out io.Writer, most int, packages []string) error {
 		if p.DepOnly {
 			continue
 		}
-		s, err := look(p, exports)
+		s, err := measurePackage(p, exports)
 		if err != nil {
 			return fmt.Errorf("%s: %w", p.ImportPath, err)
 		}
@@ -104,14 +104,14 @@ func goList(packages []string) (list []listed, err error) {
 	}
 }
 
-// A shape is what one package looks like.
+// A shape holds the measures of one package.
 type shape struct {
 	methods map[string]int
 	lines   int
 	arrows  arrows
 }
 
-func look(p listed, exports map[string]string) (s shape, err error) {
+func measurePackage(p listed, exports map[string]string) (s shape, err error) {
 	fset := token.NewFileSet()
 	var files []*ast.File
 	s.methods, s.arrows = map[string]int{}, arrows{}
@@ -152,7 +152,8 @@ func isMethod(o types.Object) bool {
 	return ok && f.Signature().Recv() != nil
 }
 
-// arrows lead from a file to those that declare what it uses.
+// arrows is a package's file dependency graph: a[x][y] is true if file x uses a name that file
+// y declares.
 type arrows map[string]map[string]bool
 
 func (a arrows) add(from, to string) {
@@ -165,9 +166,9 @@ func (a arrows) add(from, to string) {
 	a[from][to] = true
 }
 
-// back counts the arrows, and those that lead back in a good order of the files:
-// what nobody uses first, what uses nobody last, and between them whoever uses the
-// most others while few use it (Eades, Lin and Smyth).
+// back returns the number of arrows that point backwards in a good order of the files, and the
+// number of all arrows. It orders greedily (Eades, Lin and Smyth): a file that uses no other
+// goes to the end, and otherwise the file with the highest netDegree goes next.
 func (a arrows) back() (against, all int) {
 	left := map[string]bool{}
 	for from, tos := range a {
@@ -180,10 +181,11 @@ func (a arrows) back() (against, all int) {
 	var first, last []string
 	for len(left) > 0 {
 		names := slices.Sorted(maps.Keys(left))
-		slices.SortStableFunc(names, func(x, y string) int { return cmp.Compare(a.lean(y, left), a.lean(x, left)) })
+		slices.SortStableFunc(names, func(x, y string) int { return cmp.Compare(a.netDegree(y, left), a.netDegree(x, left)) })
 		pick, end := names[0], names[len(names)-1]
-		if a.uses(end, left) == 0 {
-			last, pick = append(last, end), end
+		if a.outDegree(end, left) == 0 {
+			last = append(last, end)
+			pick = end
 		} else {
 			first = append(first, pick)
 		}
@@ -204,7 +206,7 @@ func (a arrows) back() (against, all int) {
 	return against, all
 }
 
-func (a arrows) uses(name string, left map[string]bool) (n int) {
+func (a arrows) outDegree(name string, left map[string]bool) (n int) {
 	for to := range a[name] {
 		if left[to] {
 			n++
@@ -213,9 +215,9 @@ func (a arrows) uses(name string, left map[string]bool) (n int) {
 	return n
 }
 
-// lean is how many files one uses, less those that use it.
-func (a arrows) lean(name string, left map[string]bool) int {
-	n := a.uses(name, left)
+// netDegree returns how many of the files in left a file uses, minus how many of them use it.
+func (a arrows) netDegree(name string, left map[string]bool) int {
+	n := a.outDegree(name, left)
 	for from := range left {
 		if a[from][name] {
 			n--

@@ -1,4 +1,4 @@
-// Package stop is what shaken sources call: see field-tests/shake.
+// Package stop provides the random pause that field-tests/shake inserts into source code.
 package stop
 
 import (
@@ -6,15 +6,17 @@ import (
 	"syscall"
 )
 
-// Until when there is no stop, in ns of the wall clock: at each place, and anywhere. So
-// one in a hot loop costs no more than a rare one, and a program runs half of the time.
+// The wall-clock times, in ns, before which Maybe does not pause: for each call site, and for
+// all. A call site in a hot loop thus costs no more than a rare one, and the program runs at
+// least half of the time.
 var (
-	rests [1 << 16]int64
-	rest  int64
+	nextPauseAtPlace [1 << 16]int64
+	nextPause        int64
 )
 
-// Maybe now and then stops the thread for 0.2 to 26 ms. time.Sleep would move the clock of
-// a test in virtual time, and a lock would hide races from the detector.
+// Maybe sometimes blocks the thread for 0.2 to 26 ms. place identifies the call site.
+// It avoids time.Sleep, which would advance a test's virtual clock, and locks, which
+// would hide races from the detector.
 //
 //go:norace
 func Maybe(place uint16) {
@@ -22,11 +24,11 @@ func Maybe(place uint16) {
 		return
 	}
 	var now syscall.Timeval
-	if syscall.Gettimeofday(&now) != nil || now.Nano() < max(rests[place], rest) {
+	if syscall.Gettimeofday(&now) != nil || now.Nano() < max(nextPauseAtPlace[place], nextPause) {
 		return
 	}
 	ns := int64(200_000) << rand.N(8)
-	rests[place], rest = now.Nano()+200*ns, now.Nano()+2*ns
+	nextPauseAtPlace[place], nextPause = now.Nano()+200*ns, now.Nano()+2*ns
 	d := syscall.NsecToTimespec(ns)
 	_ = syscall.Nanosleep(&d, nil)
 }

@@ -1,4 +1,4 @@
-// Package compare sets the stranger's judge of rooms against the product's. It
-// is a package of its own because not even the stranger's tests may import
-// the product.
+// Package compare checks that the independent implementation in package stranger computes the
+// same room state as the product. It is a separate package because not even the stranger's
+// tests may import the product.
 package compare
