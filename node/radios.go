@@ -14,7 +14,8 @@ import (
 
 func (n *Node) openSilence() *silence.Service {
 	d := silence.For(n.home, n.log)
-	if d.Interfaces = n.interfaceNames; n.around.Interfaces == nil {
+	d.Interfaces = n.interfaceNames
+	if n.around.Interfaces == nil {
 		d.Block = egress.Block
 	}
 	return silence.Open(d)

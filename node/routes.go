@@ -55,8 +55,13 @@ func (n *Node) apiConfig() api.Config {
 // server returns the API of a member.
 func (n *member) server() *api.Server {
 	c := n.apiConfig()
-	c.Chat, c.Node, c.Position = n.calls.Chat(n.unlocks.Chat(api.ChatService(n.chat))), n.monitor, n.where
-	c.PageLock, c.Shut, c.CatchUp, c.Standing = n.cfg.Page.Lock(), n.unlocks.Shut, n.control.Await, n.hosted.Standing
+	c.Chat = n.calls.Chat(n.unlocks.Chat(api.ChatService(n.chat)))
+	c.Node = n.monitor
+	c.Position = n.where
+	c.PageLock = n.cfg.Page.Lock()
+	c.Shut = n.unlocks.Shut
+	c.CatchUp = n.control.Await
+	c.Standing = n.hosted.Standing
 	c.Guard, c.Tokens = n.guard, &api.Tokens{Store: n.tokens, Unlock: n.unlockByToken}
 	c.Features = append(c.Features,
 		api.Mount(n.routes()),

@@ -143,7 +143,8 @@ func assess(report backup.Report) (*salvage, error) {
 	for _, f := range report.Files {
 		lost := f.Missing
 		if indexLost && within(f.Name, indexDir) {
-			s.drop, lost = append(s.drop, f.Name), f.Size
+			s.drop = append(s.drop, f.Name)
+			lost = f.Size
 		} else if lost > 0 {
 			lost = s.salvageFile(f, whole(twinOf(f.Name)))
 		}

@@ -65,7 +65,9 @@ func (s Saving) save(ctx context.Context) (info backup.Info, err error) {
 		return info, err
 	}
 	defer l.close()
-	s.Info.Taken, s.Info.Files, s.Info.Bytes = time.Now().Truncate(time.Millisecond), len(l.parts), l.bytes
+	s.Info.Taken = time.Now().Truncate(time.Millisecond)
+	s.Info.Files = len(l.parts)
+	s.Info.Bytes = l.bytes
 	if s.Room != nil {
 		if err := s.Room(backup.MaxSize(s.sources(l))); err != nil {
 			return info, fmt.Errorf("board: %w", err)

@@ -81,7 +81,9 @@ func (r *ruleset) addSaved(family, text string) {
 // splitWords splits a line at spaces, keeping double-quoted text as one word. The result has at
 // least two elements.
 func splitWords(line string) (words []string) {
-	word, quoted, inWord := "", false, false
+	word := ""
+	quoted := false
+	inWord := false
 	for i := 0; i < len(line); i++ {
 		switch c := line[i]; {
 		case c == '\\' && quoted && i+1 < len(line):
@@ -128,7 +130,8 @@ func (r *ruleset) translateRule(family, table string, words []string) (out []exp
 		}
 		switch option {
 		case "-p":
-			if proto = protocolName(value); negated {
+			proto = protocolName(value)
+			if negated {
 				proto = "th"
 			}
 			out = append(out, matchExpr(op, `{"meta":{"key":"l4proto"}}`, protocolName(value)))

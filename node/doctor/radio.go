@@ -83,7 +83,9 @@ func checkChannel(c wire.Channel, inCall bool) (out []Finding) {
 // checkBlocked names the kinds of broadcast that do not pass. Subnet broadcast alone is missed
 // only where another node needs it.
 func checkBlocked(c wire.Channel) (out []Finding) {
-	multicast, subnet, both := c.BlockedText("multicast"), c.BlockedText("subnet"), c.BlockedText("both")
+	multicast := c.BlockedText("multicast")
+	subnet := c.BlockedText("subnet")
+	both := c.BlockedText("both")
 	if multicast != "" {
 		out = append(out, found("multicast-lost", "interface", c.Interface, "paths", multicast))
 	}

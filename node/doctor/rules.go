@@ -205,7 +205,8 @@ func (r *ruleset) evalRules(c *chain, p packet, depth int) (ruleVerdict, string)
 	}
 	maybeAccepted := false
 	for i, u := range c.rules {
-		if r.steps++; r.steps > stepsMax {
+		r.steps++
+		if r.steps > stepsMax {
 			return verdictUnknown, ""
 		}
 		f, why, certain := r.evalRule(u, p, depth)

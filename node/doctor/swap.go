@@ -62,7 +62,8 @@ func Locked(proc, pid string) bool {
 func parseSwaps(text string) (out []string) {
 	for line := range strings.Lines(text) {
 		name, _, _ := strings.Cut(strings.TrimSpace(line), " ")
-		if name, _, _ = strings.Cut(name, "\t"); strings.HasPrefix(name, "/") {
+		name, _, _ = strings.Cut(name, "\t")
+		if strings.HasPrefix(name, "/") {
 			out = append(out, strings.NewReplacer(`\040`, " ", `\011`, "\t", `\012`, "\n", `\134`, `\`).Replace(name))
 		}
 	}

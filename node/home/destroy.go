@@ -67,7 +67,8 @@ func Destroy(ctx context.Context, o Order) (d Destruction, err error) {
 	backups := board.Backups(dir)
 	own, others := classifyEntries(root, dir, o.Files)
 	files, unread := keyFiles(root, own)
-	d.Others, d.Left = others, append(d.Left, unread...)
+	d.Others = others
+	d.Left = append(d.Left, unread...)
 	d.Left = append(d.Left, wipeAll(root, files)...)
 	d.Left = append(d.Left, wipeOutside(dir, o.Files)...)
 	d.Backups, d.Away, left = board.SpoilBackups(backups)

@@ -33,7 +33,9 @@ const (
 var (
 	heirInfo = append(identity.LabelKeystoreVault.Prefix(), "heir"...)
 
-	heirKEM, heirKDF, heirAEAD = hpke.MLKEM768X25519(), hpke.HKDFSHA256(), hpke.AES256GCM()
+	heirKEM  = hpke.MLKEM768X25519()
+	heirKDF  = hpke.HKDFSHA256()
+	heirAEAD = hpke.AES256GCM()
 )
 
 // ErrStranger means that an heir has no public key on record, because it has not connected

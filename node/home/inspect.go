@@ -60,7 +60,9 @@ func (g *Glance) read(raw []byte) {
 	}
 	g.Floor = time.Unix(s.Clock.Floor, 0)
 	if m := s.Network; m != nil {
-		g.Network, g.Enrolled, g.Seeds = true, m.Root != nil, m.Seeds
+		g.Network = true
+		g.Enrolled = m.Root != nil
+		g.Seeds = m.Seeds
 	}
 }
 

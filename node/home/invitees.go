@@ -36,7 +36,8 @@ func (h *Home) InvitedMany(by identity.PrivateKey, all []Invitee) error {
 func (h *Home) FreeNames(names []string, r *roster.Roster) error {
 	used := map[string]bool{}
 	for id, name := range h.pendingNames {
-		if used[typed.NameKey(name)] = true; r.Met(id) {
+		used[typed.NameKey(name)] = true
+		if r.Met(id) {
 			delete(h.pendingNames, id)
 		}
 	}

@@ -98,6 +98,8 @@ func (s state) clone() state {
 		m := *s.Network
 		s.Network = &m
 	}
-	s.Publish, s.Users, s.Blocked = slices.Clone(s.Publish), slices.Clone(s.Users), slices.Clone(s.Blocked)
+	s.Publish = slices.Clone(s.Publish)
+	s.Users = slices.Clone(s.Users)
+	s.Blocked = slices.Clone(s.Blocked)
 	return s
 }

@@ -75,7 +75,8 @@ func (c *Counters) today() *day {
 		return &c.counts.Days[i]
 	}
 	maps.DeleteFunc(c.counts.Last, func(_ string, last int32) bool { return date-last >= month })
-	c.counts.Days, c.dirty = append(c.counts.Days[max(0, len(c.counts.Days)+1-keptDays):], day{Date: date}), true
+	c.counts.Days = append(c.counts.Days[max(0, len(c.counts.Days)+1-keptDays):], day{Date: date})
+	c.dirty = true
 	return &c.counts.Days[len(c.counts.Days)-1]
 }
 
@@ -90,7 +91,9 @@ func (c *Counters) Add(user, platform string, sent chat.Type) {
 	if last, ok := c.counts.Last[user+"/"]; !ok || last != d.Date {
 		d.Active++
 	}
-	c.counts.Last[user+"/"], c.counts.Last[user+"/"+platform], c.dirty = d.Date, d.Date, true
+	c.counts.Last[user+"/"] = d.Date
+	c.counts.Last[user+"/"+platform] = d.Date
+	c.dirty = true
 	switch sent {
 	case chat.TypeText, chat.TypeLocation:
 		d.Messages++

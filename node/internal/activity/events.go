@@ -69,7 +69,9 @@ func (l *Events) line(e wire.LoggedEvent) []byte {
 		return nil
 	}
 	if l.level < levelMessaging {
-		e.Client, e.Platform, e.Recipients = "", "", nil
+		e.Client = ""
+		e.Platform = ""
+		e.Recipients = nil
 	}
 	if l.level < levelAddresses {
 		e.Address = ""

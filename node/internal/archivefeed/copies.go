@@ -77,7 +77,8 @@ func (c *copier) add(ctx context.Context, i int) error {
 			return err
 		}
 	}
-	c.copies, c.indexes = append(c.copies, encoded), append(c.indexes, i)
+	c.copies = append(c.copies, encoded)
+	c.indexes = append(c.indexes, i)
 	c.size += len(encoded) + cborHead
 	return nil
 }
@@ -97,7 +98,10 @@ func (c *copier) flush(ctx context.Context) error {
 	for _, i := range c.indexes {
 		c.page.Carriers[i] = id
 	}
-	c.copies, c.indexes, c.size, c.sent = nil, nil, 0, true
+	c.copies = nil
+	c.indexes = nil
+	c.size = 0
+	c.sent = true
 	return nil
 }
 

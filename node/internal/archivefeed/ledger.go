@@ -139,7 +139,10 @@ func (l *ledger) start(ctx context.Context, d chat.Device) error {
 		s = fresh
 	}
 	r := s.record
-	r.Series, r.History, r.From, r.Stopped = rand.Uint32(), l.history(), l.d.Agent.Elapsed(), false
+	r.Series = rand.Uint32()
+	r.History = l.history()
+	r.From = l.d.Agent.Elapsed()
+	r.Stopped = false
 	if err := l.write(ctx, s, r); err != nil {
 		return err
 	}

@@ -195,11 +195,13 @@ func (rc *receiver) updatePeers(ctx context.Context, now time.Duration, a *accou
 		case p.Gone > 0 && now-p.Gone > 2*rc.d.MaxLife:
 			delete(a.peers, id)
 			delete(a.byTag, tag)
-			ops, remove = append(ops, del(peerKey(a.user, id))), append(remove, tag)
+			ops = append(ops, del(peerKey(a.user, id)))
+			remove = append(remove, tag)
 		case p.Tag != tag:
 			delete(a.byTag, tag)
 			a.byTag[p.Tag] = p
-			add, remove = append(add, p.Tag), append(remove, tag)
+			add = append(add, p.Tag)
+			remove = append(remove, tag)
 			fallthrough
 		case p.Gone != gone:
 			ops = append(ops, put(peerKey(a.user, id), p.peerRecord))
@@ -278,7 +280,8 @@ func openCopies(ctx context.Context, inbox chat.ArchiveInbox, carrier bundle.Bun
 		}
 		b.Hop = b.Hop.Older(carrier.Hop.AgeDuration())
 		id := b.ID()
-		messages, ids = append(messages, b), append(ids, chat.CopyID(id[:]))
+		messages = append(messages, b)
+		ids = append(ids, chat.CopyID(id[:]))
 	}
 	if err := inbox.Open(ctx, carrier.ID(), messages); err != nil {
 		return false, err

@@ -108,7 +108,9 @@ func (s *Service) Run(ctx context.Context) error {
 	changed, failing := true, false
 	for ctx.Err() == nil {
 		if changed || isClosed(people) || isClosed(named) {
-			changed, people, named = true, s.d.People.Changed(), s.d.Named.Changed()
+			changed = true
+			people = s.d.People.Changed()
+			named = s.d.Named.Changed()
 		}
 		var next <-chan time.Time
 		var err error

@@ -131,7 +131,8 @@ func (s *Service) collect() (arrived []mesh.Arrived) {
 	s.inbox.Lock()
 	for _, secret := range secrets {
 		if _, known := s.secrets[tagOf(secret)]; !known {
-			s.secrets[tagOf(secret)], tags = secret, append(tags, tagOf(secret))
+			s.secrets[tagOf(secret)] = secret
+			tags = append(tags, tagOf(secret))
 		}
 	}
 	arrived, s.arrived = s.arrived, nil
@@ -152,7 +153,9 @@ func (s *Service) tick(ctx context.Context) error {
 	changed := !maps.Equal(now, s.admins)
 	if changed {
 		s.replica.meet(now)
-		s.admins, arrived, s.early = now, append(s.early, arrived...), nil
+		s.admins = now
+		arrived = append(s.early, arrived...)
+		s.early = nil
 	}
 	var failures error
 	for _, a := range arrived {

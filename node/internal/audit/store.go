@@ -164,8 +164,10 @@ func (s *store) extend(entries []entry, policies [][]byte) (made [][]byte, err e
 	var parts []*content
 	size := 0
 	part := func(n int) *content {
-		if size += n; parts == nil || size > segmentText {
-			parts, size = append(parts, new(content)), n
+		size += n
+		if parts == nil || size > segmentText {
+			parts = append(parts, new(content))
+			size = n
 		}
 		return parts[len(parts)-1]
 	}

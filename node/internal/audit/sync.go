@@ -49,7 +49,8 @@ type replica struct {
 func (r *replica) meet(a admins) {
 	next := map[identity.NodeID]*peer{}
 	for _, id := range a.others(r.home.ID()) {
-		if next[id] = r.peers[id]; next[id] == nil {
+		next[id] = r.peers[id]
+		if next[id] == nil {
 			next[id], r.announced = new(peer), time.Time{}
 		}
 	}
@@ -87,8 +88,10 @@ func (r *replica) messages(segments [][]byte) (out []message) {
 		if total >= maxBurst {
 			break
 		}
-		if size += len(s); out == nil || size > floodable {
-			out, size = append(out, message{}), len(s)
+		size += len(s)
+		if out == nil || size > floodable {
+			out = append(out, message{})
+			size = len(s)
 		}
 		out[len(out)-1].Segments, total = append(out[len(out)-1].Segments, s), total+len(s)
 	}
@@ -123,7 +126,8 @@ func (r *replica) receive(now time.Time, a admins, from identity.NodeID, m messa
 			}
 			return err
 		})
-		policies, err = append(policies, more...), errors.Join(err, failed)
+		policies = append(policies, more...)
+		err = errors.Join(err, failed)
 	}
 	if self := r.home.ID(); bytes.Equal(m.Ask, self[:]) {
 		out = r.answer(now, p, m.Have)
@@ -140,7 +144,9 @@ func (r *replica) answer(now time.Time, p *peer, theirs vector) []message {
 	total := 0
 	for id, n := range r.have() {
 		for i := max(theirs[id], p.sent[id]); i < n && total < maxBurst; i++ {
-			segments, total, p.sent[id] = append(segments, r.streams[id][i]), total+len(r.streams[id][i]), i+1
+			segments = append(segments, r.streams[id][i])
+			total = total + len(r.streams[id][i])
+			p.sent[id] = i + 1
 		}
 	}
 	return r.messages(segments)

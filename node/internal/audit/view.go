@@ -42,7 +42,8 @@ func (s *Service) Page(before int64, limit int) (*wire.AdminRecord, error) {
 	for _, p := range s.replica.peers {
 		out.Incomplete = out.Incomplete || p.have == nil
 	}
-	if keys = slices.Compact(keys); before <= 0 || before > int64(len(keys)) {
+	keys = slices.Compact(keys)
+	if before <= 0 || before > int64(len(keys)) {
 		before, out.Damaged = int64(len(keys)), damaged
 	}
 	out.Before = max(0, before-int64(limit))

@@ -35,7 +35,8 @@ func (s Service) Open(ctx context.Context, q rules.GivenConfig, apply bool) (out
 	if err != nil {
 		return wire.OpenedLink{}, refusal(err)
 	}
-	out.Network, out.Changes = s.Roster.Root().Name(), append([]wire.LinkChange{}, out.Changes...)
+	out.Network = s.Roster.Root().Name()
+	out.Changes = append([]wire.LinkChange{}, out.Changes...)
 	out.Signer, out.SignerKey = s.Admin.Describe(signer)
 	return out, nil
 }

@@ -30,7 +30,8 @@ type Sources []Source
 func (s Sources) Credentials(user identity.UserID) (all []Credential, err error) {
 	for _, source := range s {
 		list, e := source.Credentials(user)
-		all, err = append(all, list...), errors.Join(err, e)
+		all = append(all, list...)
+		err = errors.Join(err, e)
 	}
 	return all, err
 }

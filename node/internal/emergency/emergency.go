@@ -101,7 +101,8 @@ func move(ctx context.Context, items chat.Items, item chat.Item, to chat.Locatio
 	}
 	o := object.Of(&old)
 	var was time.Time
-	if o.Remarks, was = Unstamp(o.Remarks); was.IsZero() && !unplaced(o) {
+	o.Remarks, was = Unstamp(o.Remarks)
+	if was.IsZero() && !unplaced(o) {
 		return chat.ErrNotFound
 	}
 	if !due(o.Points[0], was, to) {
@@ -117,7 +118,9 @@ func move(ctx context.Context, items chat.Items, item chat.Item, to chat.Locatio
 }
 
 func put(ctx context.Context, items chat.Items, d chat.ItemDraft, e cot.Event) (err error) {
-	d.Space, d.Personal, d.TTL = object.Space, true, object.Life(&e)
+	d.Space = object.Space
+	d.Personal = true
+	d.TTL = object.Life(&e)
 	if d.Body, err = object.Pack(e); err == nil {
 		_, err = items.Put(ctx, d)
 	}

@@ -75,7 +75,8 @@ func WriteCompressed(w http.ResponseWriter, r *Request, v any) {
 	if len(b) > 1024 && len(b) < 1<<20 && !listen.From(r.Request).Operator && squeeze.Accepted(r.Header.Get("Accept-Encoding")) {
 		release := memory.Job(8 * int64(len(b)))
 		short := squeeze.JSON(b)
-		if release(); len(short) < len(b) {
+		release()
+		if len(short) < len(b) {
 			w.Header().Set("Content-Encoding", "gzip")
 			b = short
 		}

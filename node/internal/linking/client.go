@@ -122,7 +122,8 @@ func (c *client) call(ctx context.Context, m message) (result []byte, err error)
 		case <-time.After(time.Duration(8*len(reply.Data))*time.Second/time.Duration(min(rate/4+1, maxRate)) - time.Since(began)):
 		case <-ctx.Done():
 		}
-		if result = append(result, reply.Data...); uint32(len(result)) >= reply.Size {
+		result = append(result, reply.Data...)
+		if uint32(len(result)) >= reply.Size {
 			return result, nil
 		}
 		if reply.Size > maxResult || len(reply.Data) == 0 {

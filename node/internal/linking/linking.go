@@ -184,7 +184,8 @@ func (s *Service) Redeem(ctx context.Context, text string, password []byte, logi
 		return err
 	}
 	user, revocation, err := s.node.host(ctx, grant, password)
-	if clear(grant.Seed[:]); err == nil {
+	clear(grant.Seed[:])
+	if err == nil {
 		err = login(user)
 	}
 	if err == nil {

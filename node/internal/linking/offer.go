@@ -143,7 +143,8 @@ func (o *offer) redeem(ctx context.Context, m message) []byte {
 	}
 	switch grant, err := o.source.grant(ctx, password.Data[:password.Size]); {
 	case errors.Is(err, chat.ErrPassword):
-		if o.verdicts[key] = refuse(refusedPassword); len(o.verdicts) >= maxGuesses {
+		o.verdicts[key] = refuse(refusedPassword)
+		if len(o.verdicts) >= maxGuesses {
 			o.advance(wire.LinkFailed)
 		}
 	case errors.Is(err, chat.ErrBusy):

@@ -23,7 +23,8 @@ func Trim(ctx context.Context) {
 			return
 		case <-time.After(time.Minute):
 		}
-		if metrics.Read(allocated); first || allocated[0].Value.Uint64()-before < idleBytes {
+		metrics.Read(allocated)
+		if first || allocated[0].Value.Uint64()-before < idleBytes {
 			debug.FreeOSMemory()
 		}
 	}

@@ -46,7 +46,8 @@ func (a *account) wait(now time.Time, cost, budget time.Duration) time.Duration 
 		return 0
 	}
 	for n := 1; n <= accountMinutes; n++ {
-		if excess -= a.minutes[accountMinutes-n]; excess <= 0 {
+		excess -= a.minutes[accountMinutes-n]
+		if excess <= 0 {
 			return a.begun.Add(time.Duration(n) * time.Minute).Sub(now)
 		}
 	}
@@ -58,7 +59,8 @@ func (a *account) wait(now time.Time, cost, budget time.Duration) time.Duration 
 func (a *account) charge(now time.Time, cost, ahead time.Duration) (save bool) {
 	a.advance(now)
 	a.minutes[0] += cost
-	if a.prepaid -= cost; a.prepaid >= 0 {
+	a.prepaid -= cost
+	if a.prepaid >= 0 {
 		return false
 	}
 	a.prepaid = ahead

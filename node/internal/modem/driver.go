@@ -107,7 +107,8 @@ func (s *splitter) split(b []byte, delimiter byte) (frames [][]byte) {
 		case c != delimiter && len(s.partial) < maxEncoded:
 			s.partial = append(s.partial, c)
 		case c == delimiter && len(s.partial) > 0:
-			frames, s.partial = append(frames, s.partial), nil
+			frames = append(frames, s.partial)
+			s.partial = nil
 		}
 	}
 	return frames

@@ -47,7 +47,8 @@ func unescapeKISS(frame []byte) []byte {
 	for i := 0; i < len(frame); i++ {
 		c := frame[i]
 		if c == fesc {
-			if i++; i == len(frame) || frame[i] != tfend && frame[i] != tfesc {
+			i++
+			if i == len(frame) || frame[i] != tfend && frame[i] != tfesc {
 				return nil
 			}
 			if frame[i] == tfend {

@@ -162,13 +162,17 @@ func (m *meshtastic) switchTransmitter(now time.Time) {
 		lora = lora.withUint(loraTransmit, 1)
 	}
 	m.admin(message{}.withBytes(adminSetConfig, message{}.withBytes(configLoRa, lora)).withBytes(adminPasskey, m.passkey))
-	m.muted, m.switched, m.switchedOn, m.switching = s.node, now, on, true
+	m.muted = s.node
+	m.switched = now
+	m.switchedOn = on
+	m.switching = true
 	m.askSettings(now)
 	m.autonomous, m.up = true, m.up && !on
 }
 
 func (m *meshtastic) input(now time.Time, b []byte) error {
-	m.in, m.lastByte = append(m.in, b...), now
+	m.in = append(m.in, b...)
+	m.lastByte = now
 	m.scan(now, false)
 	return nil
 }
@@ -191,7 +195,8 @@ func (m *meshtastic) handle(now time.Time, msg message) {
 		case fromMyInfo:
 			m.settings.node = body.uint(nodeNumber)
 		case fromNodeInfo:
-			if m.names.learn(body.uint(nodeNumber), body.bytes(nodeUser)); body.uint(nodeNumber) == m.settings.node {
+			m.names.learn(body.uint(nodeNumber), body.bytes(nodeUser))
+			if body.uint(nodeNumber) == m.settings.node {
 				m.settings.amateur = body.bytes(nodeUser).uint(userLicensed) != 0
 			}
 		case fromMetadata:
@@ -221,7 +226,10 @@ func (m *meshtastic) setFirmware(version string) {
 }
 
 func (m *meshtastic) answered(now time.Time) {
-	m.complete, m.switching, m.unanswered, m.poll = true, false, 0, now.Add(meshtasticPoll)
+	m.complete = true
+	m.switching = false
+	m.unanswered = 0
+	m.poll = now.Add(meshtasticPoll)
 	m.review()
 }
 
@@ -230,10 +238,13 @@ func (m *meshtastic) answered(now time.Time) {
 func (m *meshtastic) review() {
 	s := &m.settings
 	m.preset, m.lora = s.modulation()
-	m.region, m.channels, m.access = s.region(m.configured), s.channelNames(m.preset), 8*m.lora.Slot()
+	m.region = s.region(m.configured)
+	m.channels = s.channelNames(m.preset)
+	m.access = 8 * m.lora.Slot()
 	wanted := cmp.Or(m.wantChannel, s.defaultChannel())
 	m.channel = findChannel(m.channels, wanted)
-	if m.problem = s.problem(m.silent); m.problem == nil && m.channel < 0 {
+	m.problem = s.problem(m.silent)
+	if m.problem == nil && m.channel < 0 {
 		m.problem = noChannel(wanted)
 	}
 	m.warnings = append(s.warnings(m.channel, m.hops), dwellWarning(m.region, m.lora)...)
@@ -241,7 +252,9 @@ func (m *meshtastic) review() {
 }
 
 func (m *meshtastic) receive(now time.Time, p message) {
-	data, from, channel := p.bytes(packetData), p.uint(packetFrom), p.uint(packetChannel)
+	data := p.bytes(packetData)
+	from := p.uint(packetFrom)
+	channel := p.uint(packetChannel)
 	payload := data.bytes(dataPayload)
 	switch port := data.uint(dataPort); {
 	case !m.complete || len(payload) == 0:
@@ -276,7 +289,8 @@ func (m *meshtastic) fromDevice(now time.Time, port, request uint32, payload mes
 	case port == portRouting && request == m.lastID:
 		m.refusal(now, payload.uint(routingError))
 	case port == portTelemetry && payload.bytes(telemetryDevice) != nil:
-		if m.lowUntil = now; payload.bytes(telemetryDevice).float(metricsAirtime) > 0.9*m.region.DutyPercent {
+		m.lowUntil = now
+		if payload.bytes(telemetryDevice).float(metricsAirtime) > 0.9*m.region.DutyPercent {
 			m.lowUntil = now.Add(2 * time.Minute) // it reports every minute
 		}
 	}
@@ -290,7 +304,8 @@ func (m *meshtastic) refusal(now time.Time, reason uint32) {
 	if reason == errorDutyCycle && !m.spentUntil.After(now) {
 		m.spentUntil = now.Add(5 * time.Minute)
 	}
-	m.refused, m.lastID = append(m.refused, m.last), 0
+	m.refused = append(m.refused, m.last)
+	m.lastID = 0
 	m.pause = now.Add(textPause)
 	m.busyUntil = later(m.busyUntil, m.pause)
 }
@@ -310,21 +325,28 @@ func (m *meshtastic) queueStatus(now time.Time, q message) {
 	if result := q.uint(queueResult); q.uint(queuePacket) == m.lastID && (free == 0 || result == errorDutyCycle || result == errorRateLimit) {
 		m.refusal(now, result)
 	}
-	if m.busyUntil = m.pause; free+maxDeviceQueue <= q.uint(queueSize) {
+	m.busyUntil = m.pause
+	if free+maxDeviceQueue <= q.uint(queueSize) {
 		m.askQueue = now.Add(max(m.airtime(m.frameSize)/2, 200*time.Millisecond))
 		m.busyUntil = later(m.pause, m.askQueue.Add(queueAnswer))
 	}
 }
 
 func (m *meshtastic) transmit(now time.Time, p packet) {
-	data, channel, hops := appData(portFrame, p.data), m.channel, m.hops
+	data := appData(portFrame, p.data)
+	channel := m.channel
+	hops := m.hops
 	if p.text { // no node relays it, so it travels as far as a phone's would
-		data, channel, hops = appData(portText, p.data), p.channel, int(min(m.settings.lora.uint(loraHops), 7))
+		data = appData(portText, p.data)
+		channel = p.channel
+		hops = int(min(m.settings.lora.uint(loraHops), 7))
 		m.pause = now.Add(textPause)
 	} else if n := m.padding(len(p.data)); n > 0 {
 		data = appData(portPadded, append(bytes.Clone(p.data), bytes.Repeat([]byte{byte(n)}, n)...))
 	}
-	m.last, m.lastID, m.busyUntil = p, newPacketID(), later(m.pause, now.Add(queueAnswer))
+	m.last = p
+	m.lastID = newPacketID()
+	m.busyUntil = later(m.pause, now.Add(queueAnswer))
 	m.write(meshPacket(everybody, m.lastID, channel, hops, data))
 }
 
@@ -337,7 +359,8 @@ func (m *meshtastic) padding(size int) int {
 }
 
 func (m *meshtastic) airtime(size int) time.Duration {
-	if size += m.padding(size); m.signs && size < minUnsigned {
+	size += m.padding(size)
+	if m.signs && size < minUnsigned {
 		size += signatureSize
 	}
 	return m.lora.Airtime(size + m.overhead)

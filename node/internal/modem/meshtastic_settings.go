@@ -60,7 +60,9 @@ func (s *meshtasticSettings) transmits() bool { return s.lora.uint(loraTransmit)
 
 // modulation assumes a very slow one if it is unknown, which keeps the duty cycle.
 func (s *meshtasticSettings) modulation() (name string, l air.LoRa) {
-	sf, kHz, rate := s.lora.uint(loraSF), s.lora.uint(loraBandwidth), s.lora.uint(loraCodingRate)
+	sf := s.lora.uint(loraSF)
+	kHz := s.lora.uint(loraBandwidth)
+	rate := s.lora.uint(loraCodingRate)
 	if s.lora.uint(loraUsePreset) != 0 {
 		name = meshtasticPresets[s.lora.uint(loraPreset)]
 		l, _ = air.Preset(name)

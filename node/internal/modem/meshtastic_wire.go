@@ -12,30 +12,70 @@ import (
 // The field numbers of Meshtastic's client API, prefixed by their message. The official
 // definitions are under the GPL, so no code is generated from them.
 const (
-	toPacket, toWantConfig, toHeartbeat = 1, 3, 7
+	toPacket     = 1
+	toWantConfig = 3
+	toHeartbeat  = 7
 
-	fromPacket, fromMyInfo, fromNodeInfo, fromConfig, fromComplete = 2, 3, 4, 5, 7
-	fromRebooted, fromChannel, fromQueue, fromMetadata, fromNotice = 8, 10, 11, 13, 16
+	fromPacket   = 2
+	fromMyInfo   = 3
+	fromNodeInfo = 4
+	fromConfig   = 5
+	fromComplete = 7
+	fromRebooted = 8
+	fromChannel  = 10
+	fromQueue    = 11
+	fromMetadata = 13
+	fromNotice   = 16
 
-	packetFrom, packetTo, packetChannel, packetData = 1, 2, 3, 4
-	packetID, packetSNR, packetHops, packetRSSI     = 6, 8, 9, 12
+	packetFrom    = 1
+	packetTo      = 2
+	packetChannel = 3
+	packetData    = 4
+	packetID      = 6
+	packetSNR     = 8
+	packetHops    = 9
+	packetRSSI    = 12
 
-	dataPort, dataPayload, dataWantResponse, dataRequest = 1, 2, 3, 6
-	queueResult, queueFree, queueSize, queuePacket       = 1, 2, 3, 4
+	dataPort         = 1
+	dataPayload      = 2
+	dataWantResponse = 3
+	dataRequest      = 6
+	queueResult      = 1
+	queueFree        = 2
+	queueSize        = 3
+	queuePacket      = 4
 
-	channelIndex, channelSettings, channelRole = 1, 2, 3
-	settingsKey, settingsName                  = 2, 3
+	channelIndex              = 1
+	channelSettings           = 2
+	channelRole               = 3
+	settingsKey, settingsName = 2, 3
 
-	configDevice, configLoRa, deviceRebroadcast = 1, 6, 6
+	configDevice      = 1
+	configLoRa        = 6
+	deviceRebroadcast = 6
 
-	loraUsePreset, loraPreset, loraBandwidth, loraSF   = 1, 2, 3, 4
-	loraCodingRate, loraRegion, loraHops, loraTransmit = 5, 7, 8, 9
+	loraUsePreset  = 1
+	loraPreset     = 2
+	loraBandwidth  = 3
+	loraSF         = 4
+	loraCodingRate = 5
+	loraRegion     = 7
+	loraHops       = 8
+	loraTransmit   = 9
 
-	adminGetConfig, adminConfig, adminSetConfig, adminPasskey = 5, 6, 34, 101
+	adminGetConfig = 5
+	adminConfig    = 6
+	adminSetConfig = 34
+	adminPasskey   = 101
 
-	nodeNumber, nodeUser, userLongName, userLicensed = 1, 2, 2, 6
-	telemetryDevice, metricsAirtime                  = 2, 4
-	metadataFirmware, routingError, noticeText       = 1, 3, 4
+	nodeNumber                      = 1
+	nodeUser                        = 2
+	userLongName                    = 2
+	userLicensed                    = 6
+	telemetryDevice, metricsAirtime = 2, 4
+	metadataFirmware                = 1
+	routingError                    = 3
+	noticeText                      = 4
 )
 
 // Application ports.
@@ -170,7 +210,8 @@ func scanStream(b []byte, flush bool) (found []message, rest []byte, damaged uin
 		case end > len(b) || !message(b[4:end]).valid():
 			damaged++
 		default:
-			found, b = append(found, bytes.Clone(b[4:end])), b[end-1:]
+			found = append(found, bytes.Clone(b[4:end]))
+			b = b[end-1:]
 		}
 	}
 	if flush {

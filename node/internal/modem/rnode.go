@@ -82,7 +82,9 @@ func newRNode(c Config, d *device) *rnode {
 	l, _ := air.Preset(c.Preset)                                // Check has accepted it
 	l.Preamble = max(18, int(24*time.Millisecond/l.Symbol())+1) // as the firmware chooses it
 	d.frameSize, d.overhead = 254, 1                            // more would take two frames, which must both arrive
-	d.preset, d.access, d.defers = c.Preset, 8*l.Slot(), true
+	d.preset = c.Preset
+	d.access = 8 * l.Slot()
+	d.defers = true
 	r := &rnode{device: d, lora: l, period: 30 * time.Second, settings: []rnodeSetting{
 		{"frequency", rnodeFrequency, 4, c.FrequencyHz, 200, 200},
 		{"bandwidth", rnodeBandwidth, 4, int64(l.BandwidthHz), 0, 0},
@@ -97,8 +99,13 @@ func newRNode(c Config, d *device) *rnode {
 }
 
 func (r *rnode) start(now time.Time) {
-	r.in, r.up, r.detected, r.echoed = splitter{}, false, false, nil
-	r.poll, r.deadline, r.askReady = now.Add(bootTime), now.Add(bootTime+5*rnodeRetry), time.Time{}
+	r.in = splitter{}
+	r.up = false
+	r.detected = false
+	r.echoed = nil
+	r.poll = now.Add(bootTime)
+	r.deadline = now.Add(bootTime + 5*rnodeRetry)
+	r.askReady = time.Time{}
 }
 
 func (r *rnode) tick(now time.Time) (time.Time, error) {
@@ -126,7 +133,8 @@ func (r *rnode) input(now time.Time, b []byte) error {
 		case len(f) < 2 || len(f) > 1+2*r.frameSize:
 			r.damaged++
 		case f[0] == rnodeData:
-			r.frames, r.noise = append(r.frames, f[1:]), 0
+			r.frames = append(r.frames, f[1:])
+			r.noise = 0
 		case len(f) <= 5:
 			var value int64
 			for _, c := range f[1:] {
@@ -151,7 +159,8 @@ func (r *rnode) report(now time.Time, command byte, value int64) error {
 	case rnodeState:
 		return r.radioState(now, value == 1)
 	case rnodeReady:
-		if r.busyUntil = now; value == 0 {
+		r.busyUntil = now
+		if value == 0 {
 			r.awaitReady(now.Add(time.Second))
 		}
 	case rnodeRSSI:
@@ -174,7 +183,8 @@ func (r *rnode) report(now time.Time, command byte, value int64) error {
 }
 
 func (r *rnode) configure(version int64) error {
-	if r.firmware = fmt.Sprintf("%d.%d", version>>8, version&0xFF); version < rnodeMinVersion {
+	r.firmware = fmt.Sprintf("%d.%d", version>>8, version&0xFF)
+	if version < rnodeMinVersion {
 		return &Problem{"firmware", "RNode firmware " + r.firmware + " is too old", "Update it to 1.52 or later with rnodeconf."}
 	}
 	r.echoed = map[byte]int64{}
@@ -210,7 +220,10 @@ func (r *rnode) radioState(now time.Time, on bool) error {
 			r.warnings = append(r.warnings, Problem{"power", what, "Expect less range, or use a stronger device."})
 		}
 	}
-	r.up, r.problem, r.noise, r.deadline = true, nil, 0, now.Add(rnodeTimeout)
+	r.up = true
+	r.problem = nil
+	r.noise = 0
+	r.deadline = now.Add(rnodeTimeout)
 	return nil
 }
 

@@ -56,7 +56,10 @@ func (m *Modem) fail(err error) *Problem {
 	}
 	m.mu.Lock()
 	d := &m.device
-	d.up, d.problem, d.out, d.busyUntil = false, p, nil, time.Time{}
+	d.up = false
+	d.problem = p
+	d.out = nil
+	d.busyUntil = time.Time{}
 	d.autonomous = m.config.Kind == Meshtastic // it may run on its battery
 	if p == errDisconnected {
 		m.health.disconnected(time.Now())
@@ -132,7 +135,8 @@ func (m *Modem) step(now time.Time) (s step, err error) {
 	if s.next, err = m.driver.tick(now); err != nil {
 		return s, err
 	}
-	if s.airtime = m.transmit(now); s.airtime > 0 {
+	s.airtime = m.transmit(now)
+	if s.airtime > 0 {
 		s.next = now // the driver may have a new timer
 		m.health.writing = true
 		m.pacer.sent(now, d.access+s.airtime)
@@ -151,7 +155,8 @@ func (m *Modem) step(now time.Time) (s step, err error) {
 // written ends a step. It also delivers the frames that a tick found behind a broken one.
 func (m *Modem) written(s step) {
 	m.mu.Lock()
-	if m.health.writing = false; s.airtime > 0 && !m.config.KeyRTS { // the save may have been slow
+	m.health.writing = false
+	if s.airtime > 0 && !m.config.KeyRTS { // the save may have been slow
 		m.pacer.free = later(m.pacer.free, time.Now().Add(s.airtime))
 	}
 	m.mu.Unlock()
@@ -172,7 +177,8 @@ func (m *Modem) headWait(now time.Time, uncharged time.Duration) time.Duration {
 func (m *Modem) transmit(now time.Time) (airtime time.Duration) {
 	for size := 0; len(m.queue) > 0 && m.headWait(now, airtime) <= 0; {
 		p := m.queue[0]
-		if size += len(p.data); airtime > 0 && size > m.device.burst {
+		size += len(p.data)
+		if airtime > 0 && size > m.device.burst {
 			break
 		}
 		m.queue = slices.Delete(m.queue, 0, 1)
@@ -234,14 +240,17 @@ func (m *Modem) deliver() {
 	}
 	for _, p := range d.refused {
 		m.health.sent--
-		if p.tries++; p.tries < maxTries && !d.silent {
+		p.tries++
+		if p.tries < maxTries && !d.silent {
 			m.queue = slices.Insert(m.queue, 0, p)
 		} else {
 			m.health.dropped++
 		}
 	}
 	texts := d.texts
-	d.frames, d.refused, d.texts = nil, nil, nil
+	d.frames = nil
+	d.refused = nil
+	d.texts = nil
 	m.mu.Unlock()
 	if m.config.OnText != nil {
 		for _, t := range texts {

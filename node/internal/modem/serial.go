@@ -42,7 +42,10 @@ func newSerial(c Config, d *device) *serial {
 }
 
 func (s *serial) start(now time.Time) {
-	s.in, s.up, s.problem, s.deferred = splitter{}, true, nil, now
+	s.in = splitter{}
+	s.up = true
+	s.problem = nil
+	s.deferred = now
 	s.backOff(now)
 }
 
@@ -52,7 +55,8 @@ func (s *serial) input(now time.Time, b []byte) error {
 	for _, raw := range s.in.split(b, 0) {
 		frame := decodeCOBS(raw)
 		if n := len(frame) - 2; n > 0 && n <= maxFrame && binary.LittleEndian.Uint16(frame[n:]) == crc16(frame[:n]) {
-			s.frames, s.noise = append(s.frames, frame[:n]), 0
+			s.frames = append(s.frames, frame[:n])
+			s.noise = 0
 		} else {
 			s.damaged++
 		}
@@ -108,7 +112,9 @@ func decodeCOBS(b []byte) (data []byte) {
 		if n == 0 || n > len(b) {
 			return nil
 		}
-		if data, b = append(data, b[1:n]...), b[n:]; n < 255 && len(b) > 0 {
+		data = append(data, b[1:n]...)
+		b = b[n:]
+		if n < 255 && len(b) > 0 {
 			data = append(data, 0)
 		}
 	}

@@ -61,7 +61,9 @@ func (h *health) disconnected(now time.Time) {
 func (m *Modem) Status() Status {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	d, h, now := &m.device, &m.health, time.Now()
+	d := &m.device
+	h := &m.health
+	now := time.Now()
 	return Status{
 		Up: d.up, Problem: d.problem, Warnings: m.warnings(now),
 		Firmware: d.firmware, Region: d.region.Name, Preset: d.preset,

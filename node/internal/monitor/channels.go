@@ -75,8 +75,13 @@ func Thinnest(channels []mesh.ChannelStatus) (out chat.Channel) {
 		nodes := len(c.Neighbours) + 1
 		if nodes > 1 && (out.Nodes == 0 || c.RateBps/uint64(nodes) < out.RateBps/uint64(out.Nodes)) {
 			out = chat.Channel{RateBps: c.RateBps, Nodes: nodes, Mail: c.Airtime["urgent"] + c.Airtime["messages"], BacklogAge: c.BacklogAge}
-			out.Backlog, out.Overloaded, out.Load, out.Loss = c.Backlog, overloaded(c), c.LoadPercent, c.LossPercent
-			out.MessageLoad, out.FileLoad, out.PositionLoad = c.LoadByKind["urgent"]+c.LoadByKind["messages"], c.LoadByKind["files"], c.LoadByKind["positions"]
+			out.Backlog = c.Backlog
+			out.Overloaded = overloaded(c)
+			out.Load = c.LoadPercent
+			out.Loss = c.LossPercent
+			out.MessageLoad = c.LoadByKind["urgent"] + c.LoadByKind["messages"]
+			out.FileLoad = c.LoadByKind["files"]
+			out.PositionLoad = c.LoadByKind["positions"]
 		}
 	}
 	return out

@@ -77,7 +77,9 @@ func (s *Service) newRadio(in wire.RadioSettings) (r *radio, err error) {
 		return nil, err
 	}
 	c := r.driver()
-	c.State, c.Silent, c.Changed = load[modem.State](s.storage, dutyFile(r.Device)), s.d.Silent(r.Name), s.changed
+	c.State = load[modem.State](s.storage, dutyFile(r.Device))
+	c.Silent = s.d.Silent(r.Name)
+	c.Changed = s.changed
 	c.Save = func(state modem.State) error { return s.storage.save(dutyFile(r.Device), state) }
 	c.OnText = func(t modem.Text) { s.onText(r.Name, t) }
 	if s.d.Open != nil {
@@ -174,7 +176,9 @@ func (s *Service) List() []wire.Radio {
 func (s *Service) Overview() (list []wire.Radio) {
 	for _, r := range s.List() {
 		r.RadioSettings = wire.RadioSettings{Name: r.Name, Kind: r.Kind, Hours: r.Hours, Classes: r.Classes}
-		r.Firmware, r.DeviceChannels, r.Problems = "", nil, nil
+		r.Firmware = ""
+		r.DeviceChannels = nil
+		r.Problems = nil
 		list = append(list, r)
 	}
 	return list

@@ -43,7 +43,8 @@ func check(in wire.RadioSettings) (s settings, err error) {
 	if s.hours, err = steer.ParseHours(in.Hours, time.Now()); err != nil {
 		return s, err
 	}
-	if in.Hours = ""; !s.hours.Always() {
+	in.Hours = ""
+	if !s.hours.Always() {
 		in.Hours = s.hours.String()
 	}
 	in.Classes = slices.Compact(slices.Sorted(slices.Values(in.Classes)))

@@ -54,7 +54,8 @@ func (s *Service) topics(r *httpd.Request) (list []*topic, refusal error) {
 	}
 	for _, token := range tokens {
 		c, err := s.admit(r, "ntfy", token)
-		if refusal = err; c.id != "" {
+		refusal = err
+		if c.id != "" {
 			list = append(list, &topic{token: token, id: c.id, language: c.argument})
 		}
 	}
@@ -166,7 +167,8 @@ func (s *Service) unsent(r *httpd.Request, t *topic) (list []alert) {
 	}
 	if err != nil {
 		told := t.notice
-		if t.notice = "PAUSED"; c.id == "" {
+		t.notice = "PAUSED"
+		if c.id == "" {
 			t.notice = "ENDED"
 		}
 		if t.notice == told {
@@ -175,7 +177,8 @@ func (s *Service) unsent(r *httpd.Request, t *topic) (list []alert) {
 		return []alert{{wire.Alert{ID: randomID(), Kind: t.notice}, s.alerts.now()}}
 	}
 	t.notice = ""
-	if list = slices.DeleteFunc(list, func(a alert) bool { return a.ID <= t.after }); len(list) > 0 {
+	list = slices.DeleteFunc(list, func(a alert) bool { return a.ID <= t.after })
+	if len(list) > 0 {
 		t.after = list[len(list)-1].ID
 	}
 	return list
@@ -194,14 +197,16 @@ func (s *streams) add(id string, cancel context.CancelFunc) (remove func()) {
 	if s.open == nil {
 		s.open = map[string][]*context.CancelFunc{}
 	}
-	if s.open[id] = append(s.open[id], &cancel); len(s.open[id]) > streamsPerTopic {
+	s.open[id] = append(s.open[id], &cancel)
+	if len(s.open[id]) > streamsPerTopic {
 		(*s.open[id][0])()
 		s.open[id] = s.open[id][1:]
 	}
 	return func() {
 		s.mu.Lock()
 		defer s.mu.Unlock()
-		if s.open[id] = slices.DeleteFunc(s.open[id], func(c *context.CancelFunc) bool { return c == &cancel }); len(s.open[id]) == 0 {
+		s.open[id] = slices.DeleteFunc(s.open[id], func(c *context.CancelFunc) bool { return c == &cancel })
+		if len(s.open[id]) == 0 {
 			delete(s.open, id)
 		}
 	}

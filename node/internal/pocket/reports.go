@@ -79,7 +79,8 @@ func parseOwnTracks(_ string, body []byte) (*chat.Location, error) {
 
 // parseTraccar reads both forms of the OsmAnd protocol: JSON, and parameters in the query or body.
 func parseTraccar(query string, body []byte) (*chat.Location, error) {
-	if body = bytes.TrimSpace(body); !bytes.HasPrefix(body, []byte("{")) {
+	body = bytes.TrimSpace(body)
+	if !bytes.HasPrefix(body, []byte("{")) {
 		return parseTraccarForm(query + "&" + string(body))
 	}
 	var m struct {

@@ -60,7 +60,8 @@ func (s *station) sendBeacons(now time.Time) {
 		b.hello = now.Add(s.helloPause())
 	}
 	if news {
-		if b.news = (time.Time{}); b.repeats > 0 {
+		b.news = (time.Time{})
+		if b.repeats > 0 {
 			b.repeats--
 			b.news = now.Add(jitter(500*time.Millisecond + 8*s.airtime(beaconSize)))
 		}
@@ -95,7 +96,8 @@ func (s *station) sendBeacon(key []byte, asks bool, now time.Time) {
 		waits := p.owed || b.measured && p.Verdict == unmeasured && now.Sub(p.beacon) < recently ||
 			b.measured && s.survey.verdict == thin && p.Verdict == fast && now.Sub(s.survey.changed) < recently
 		if waits && bytes.Equal(p.key, key) && len(out.echoes) < maxEchoes {
-			out.echoes, p.owed = append(out.echoes, p.Session), false
+			out.echoes = append(out.echoes, p.Session)
+			p.owed = false
 		}
 	}
 	var flags uint8
@@ -108,7 +110,8 @@ func (s *station) sendBeacon(key []byte, asks bool, now time.Time) {
 	// Until multicast is known to work, both ways are tried.
 	all := s.addresses(s.methods)
 	to := all[len(all)-1]
-	if b.sent++; to != group && (b.sent%4 == 1 || !b.subnet && b.sent%2 == 1) {
+	b.sent++
+	if to != group && (b.sent%4 == 1 || !b.subnet && b.sent%2 == 1) {
 		to = group
 	}
 	if to != group {
@@ -151,7 +154,8 @@ func (s *station) hearBeacon(p *peer, h header, body []byte, now time.Time) {
 		}
 	}
 	if b.answer.IsZero() && s.peers.count(func(p *peer) bool { return p.owed }) > 0 {
-		if b.answer = s.turn(now); s.survey.verdict == unmeasured {
+		b.answer = s.turn(now)
+		if s.survey.verdict == unmeasured {
 			b.answer = now.Add(s.lull() - startLull/3 + time.Duration(s.rank(p))*s.rankSlot()/4)
 		}
 	}

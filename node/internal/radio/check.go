@@ -56,7 +56,12 @@ func (r *route) doubt(at time.Time, mutual bool) {
 		advance(&c.due, at)
 		return
 	}
-	c.due, c.running, c.mutual, c.silent, c.worked, c.pause = at, true, mutual, 0, 0, 0
+	c.due = at
+	c.running = true
+	c.mutual = mutual
+	c.silent = 0
+	c.worked = 0
+	c.pause = 0
 }
 
 // checkStart is when a check begins that an urgent message has caused. The message and its
@@ -77,7 +82,9 @@ func (s *station) checkLost(r *route, now time.Time) {
 // cancelOptional drops a check that has become needless.
 func (r *route) cancelOptional(now time.Time) {
 	if c := &r.check; c.optional {
-		c.running, c.optional, c.due = false, false, now.Add(firstRecheck)
+		c.running = false
+		c.optional = false
+		c.due = now.Add(firstRecheck)
 	}
 }
 
@@ -146,7 +153,10 @@ func (s *station) beginRound(now time.Time) {
 	list = list[:min(len(list), maxChecked)]
 	for _, r := range list {
 		c := &r.check
-		c.asked, c.answered, c.telling, c.optional = s.methodsToAsk(r, now), 0, r.blocked(), false
+		c.asked = s.methodsToAsk(r, now)
+		c.answered = 0
+		c.telling = r.blocked()
+		c.optional = false
 	}
 	datagrams := 0
 	for _, m := range broadcastMethods {
@@ -190,7 +200,11 @@ func (s *station) endRound(r *route, now time.Time) {
 		s.endCheck(r, now)
 		return
 	}
-	c.silent, c.failures, c.mutual, c.told, c.toldAt = 0, 0, false, c.telling, now
+	c.silent = 0
+	c.failures = 0
+	c.mutual = false
+	c.told = c.telling
+	c.toldAt = now
 	for i, m := range broadcastMethods {
 		if c.running && asked&m != 0 && c.worked&m == 0 {
 			r.misses[i] = min(r.misses[i]+1, blockedMisses)
@@ -211,7 +225,9 @@ func (s *station) endCheck(r *route, now time.Time) {
 			c.failures = min(c.failures+1, 6)
 		}
 	}
-	c.running, c.mutual, c.worked = false, false, 0
+	c.running = false
+	c.mutual = false
+	c.worked = 0
 	s.planRecheck(r, now)
 }
 

@@ -65,14 +65,17 @@ func (t *train) add(p trainPart, at time.Time, heard int) {
 		gap, bytes := at.Sub(t.arrived), int(p.Index-t.last.Index)*(t.size+Overhead)
 		senderStalled := time.Duration(p.Micros-t.last.Micros)*time.Microsecond > gap/2
 		if rate := rateOf(bytes, gap); !senderStalled || rate >= thin.limit() {
-			t.own, t.shared = append(t.own, rate), append(t.shared, rateOf(max(bytes, heard-t.heard), gap))
+			t.own = append(t.own, rate)
+			t.shared = append(t.shared, rateOf(max(bytes, heard-t.heard), gap))
 		}
 		t.ends = at.Add(2*gap*time.Duration(trainLength-1-p.Index) + 100*time.Millisecond)
 	}
 	if p.Index == trainLength-1 {
 		t.ends = at
 	}
-	t.last, t.arrived, t.heard = p, at, heard
+	t.last = p
+	t.arrived = at
+	t.heard = heard
 }
 
 func median(v []uint64) uint64 { return slices.Sorted(slices.Values(v))[len(v)/2] }
@@ -95,7 +98,9 @@ func (m *meter) add(t *train, limit uint64, seconded bool) (done bool) {
 	m.size = int(min(max(own/8/40, smallProbe), uint64(m.largest))) // gaps of 25 ms
 	says, certain := fast, t.size >= m.largest
 	if own < limit {
-		says, certain, rate = thin, certain || airtime(t.size, own) >= clearGap, min(rate, limit)
+		says = thin
+		certain = certain || airtime(t.size, own) >= clearGap
+		rate = min(rate, limit)
 		if !certain {
 			return false
 		}
@@ -118,7 +123,9 @@ func (m *meter) add(t *train, limit uint64, seconded bool) (done bool) {
 	if says != m.verdict && (!certain || len(m.streak) < needed) {
 		return false
 	}
-	m.verdict, m.rate, m.streak = says, median(m.streak), nil
+	m.verdict = says
+	m.rate = median(m.streak)
+	m.streak = nil
 	if says == fast {
 		m.size = smallProbe
 	}

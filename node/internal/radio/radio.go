@@ -163,7 +163,8 @@ func (r *Radios) scan() {
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.stations = now; !slices.Equal(before, now) {
+	r.stations = now
+	if !slices.Equal(before, now) {
 		signal(r.shared.changed)
 	}
 }
@@ -243,7 +244,8 @@ func (r *Radios) Wake() {
 // because it would jam the channel if the rate has fallen.
 func (r *Radios) Carried(ip netip.Addr, bytes uint64) {
 	r.at(ip.Unmap(), func(s *station) {
-		if s.survey.carried += bytes; s.survey.carried >= checkBytes && s.mode == Links {
+		s.survey.carried += bytes
+		if s.survey.carried >= checkBytes && s.mode == Links {
 			s.survey.carried, s.survey.byTraffic = 0, true
 			s.recheck(time.Now())
 			signal(s.kick)

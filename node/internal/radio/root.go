@@ -54,7 +54,8 @@ func (s *station) askRoot(now time.Time) {
 		f.cursor = 0
 	}
 	i, pause := f.missing(f.cursor), (300*time.Millisecond+2*s.airtime(rootPartSize))<<min(f.silent/3, 5)
-	if f.cursor = i + 1; f.missing(f.cursor) < 0 {
+	f.cursor = i + 1
+	if f.missing(f.cursor) < 0 {
 		pause *= 2
 	}
 	f.next = now.Add(jitter(pause))

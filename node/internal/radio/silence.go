@@ -20,7 +20,8 @@ func (s *station) transmit(b []byte, to netip.AddrPort) error {
 // pause freezes the verdict and the mode during silence, when missing answers mean nothing.
 func (s *station) pause(now time.Time) bool {
 	was := s.paused
-	if s.paused = s.silent(); was && !s.paused {
+	s.paused = s.silent()
+	if was && !s.paused {
 		s.company, s.hold = now, later(s.hold, now.Add(silenceHold))
 	}
 	return s.paused

@@ -139,7 +139,9 @@ func (s *station) chooseMode(now time.Time) {
 		broadcast = s.channel != nil || s.survey.verdict != unmeasured || !now.Before(s.hold)
 	}
 	if broadcast != (s.channel != nil) {
-		s.channel, s.company, s.observed = nil, now, 0
+		s.channel = nil
+		s.company = now
+		s.observed = 0
 		clear(s.neighbours)
 		clear(s.routes)
 		if broadcast {

@@ -177,7 +177,8 @@ func (s *station) measure(now time.Time) {
 	}
 	v.next = now.Add(s.requestPause(now))
 	s.warn(now)
-	if v.silent++; !s.draining(now) || !s.pinging && s.mode != Measuring { // those are limited by time
+	v.silent++
+	if !s.draining(now) || !s.pinging && s.mode != Measuring { // those are limited by time
 		v.requests++
 	}
 	s.request(p.addr, p.key, now)
@@ -197,7 +198,9 @@ func (s *station) search(now time.Time) {
 	if len(near) > 0 && (!s.overheard || !now.Before(s.hold)) {
 		s.request(near[rand.N(len(near))], s.cfg.Keys()[0], now)
 	}
-	v.requests, v.silent, v.ended = 0, 0, now
+	v.requests = 0
+	v.silent = 0
+	v.ended = now
 	v.suspicion = suspicion{}
 	v.next = now.Add(jitter(min(silenceHold<<min(v.searches, 12), fastCheck)))
 	v.searches++
@@ -257,7 +260,8 @@ func (s *station) hearTrain(p *peer, h header, body []byte, at time.Time) {
 		s.concluded(fast, at)
 		return
 	}
-	if s.survey.late = t.waited > longQueue; t.size == pingSize && !s.survey.late {
+	s.survey.late = t.waited > longQueue
+	if t.size == pingSize && !s.survey.late {
 		s.survey.silent, s.survey.next = 0, at
 		p.asked = time.Time{} // it is asked for the train
 		return
@@ -278,14 +282,16 @@ func (s *station) evaluate(t *train, now time.Time) {
 		guide = p.Verdict
 	}
 	if len(t.own) == 0 || !v.add(t, guide.limit(), s.saying(thin+fast-was, now) > 0) {
-		if v.next = now; was != unmeasured { // let a burst of other traffic pass
+		v.next = now
+		if was != unmeasured { // let a burst of other traffic pass
 			v.next = now.Add(300 * time.Millisecond)
 		}
 		return
 	}
 	s.concluded(was, now)
 	s.beacons.measured = true
-	if s.publish(now, 0); v.verdict != was && (v.verdict == thin || was == thin) {
+	s.publish(now, 0)
+	if v.verdict != was && (v.verdict == thin || was == thin) {
 		s.publish(now, 2)
 	}
 }
@@ -295,7 +301,8 @@ func (s *station) concluded(was verdict, now time.Time) {
 	v := &s.survey
 	if v.verdict != was {
 		if was == thin {
-			if v.flaps = min(v.flaps+1, 6); now.Sub(v.changed) > time.Minute {
+			v.flaps = min(v.flaps+1, 6)
+			if now.Sub(v.changed) > time.Minute {
 				v.flaps = 0
 			}
 		}
@@ -311,6 +318,9 @@ func (s *station) concluded(was verdict, now time.Time) {
 	}
 	clear(v.trains)
 	v.suspicion, v.byTraffic = suspicion{}, false
-	v.requests, v.silent, v.streak, v.largest = 0, 0, nil, s.frameSize()
+	v.requests = 0
+	v.silent = 0
+	v.streak = nil
+	v.largest = s.frameSize()
 	v.ended, v.next = now, now.Add(s.checkInterval(now))
 }

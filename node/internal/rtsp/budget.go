@@ -74,7 +74,8 @@ func (g *congestion) shed(clients []*client, now time.Time) []*client {
 			continue
 		}
 		c.stalls++
-		stalled, due = append(stalled, c), due || c.stalls >= maxStalls
+		stalled = append(stalled, c)
+		due = due || c.stalls >= maxStalls
 	}
 	if !due {
 		return nil

@@ -63,7 +63,8 @@ func newConn(c net.Conn) *conn {
 }
 
 func (c *conn) streaming(on bool) {
-	if c.unlimited.Store(on); on {
+	c.unlimited.Store(on)
+	if on {
 		c.timeout.Stop()
 	} else {
 		c.timeout.Reset(setupTime)

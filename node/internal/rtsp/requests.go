@@ -95,7 +95,8 @@ func (s *server) OnPlay(ctx *gortsplib.ServerHandlerOnPlayCtx) (*base.Response, 
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if c.relay = s.live(c.login.Camera); c.relay == nil || c.relay.stream != ctx.Session.Stream() {
+	c.relay = s.live(c.login.Camera)
+	if c.relay == nil || c.relay.stream != ctx.Session.Stream() {
 		return status(base.StatusNotFound), errRefused
 	}
 	if !s.fits(c) {

@@ -47,8 +47,11 @@ func (all orders) without(links []string) (out orders) {
 	for _, o := range all {
 		if len(o.Links) == 0 {
 			o.Except = set(slices.Concat(o.Except, links))
-		} else if o.Links = slices.DeleteFunc(slices.Clone(o.Links), func(l string) bool { return slices.Contains(links, l) }); len(o.Links) == 0 {
-			continue
+		} else {
+			o.Links = slices.DeleteFunc(slices.Clone(o.Links), func(l string) bool { return slices.Contains(links, l) })
+			if len(o.Links) == 0 {
+				continue
+			}
 		}
 		out = append(out, o)
 	}

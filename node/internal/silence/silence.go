@@ -100,7 +100,8 @@ func (s *Service) List() []wire.Silence {
 // Summary returns when the last order ends, zero if there is none, and whether one is for all links.
 func (s *Service) Summary() (ends time.Time, general bool) {
 	for _, o := range s.all() {
-		if general = general || len(o.Links) == 0; o.ends.After(ends) {
+		general = general || len(o.Links) == 0
+		if o.ends.After(ends) {
 			ends = o.ends
 		}
 	}
@@ -210,7 +211,8 @@ func (s *Service) block() {
 }
 
 func (s *Service) save() {
-	if s.saved, s.saveErr = time.Now(), s.all().save(s.d.Path); s.saveErr != nil {
+	s.saved, s.saveErr = time.Now(), s.all().save(s.d.Path)
+	if s.saveErr != nil {
 		s.d.Log.Warn("radio silence not stored", "err", s.saveErr)
 	}
 }
@@ -247,7 +249,8 @@ func (s *Service) step() <-chan time.Time {
 		s.save()
 	}
 	next := checkpoint - time.Since(s.saved)
-	if s.block(); s.blocking {
+	s.block()
+	if s.blocking {
 		next = review
 	}
 	for _, o := range s.all() {

@@ -53,13 +53,18 @@ func (n nodeRoutes) status(w http.ResponseWriter, r *httpd.Request) error {
 			st.Warnings = append(st.Warnings, "page_shared")
 		}
 		out.Warnings = append(wire.Warned(st.Warnings, st.Missing), spaceWarnings(st, r)...)
-		out.Channels, out.FailingDials, out.Gateway = st.Channels, st.FailingDials, gatewayView(banner.Gateway)
+		out.Channels = st.Channels
+		out.FailingDials = st.FailingDials
+		out.Gateway = gatewayView(banner.Gateway)
 	}
 	if operator || r.Kind.Has(httpd.Insiders) {
 		out.Radios, out.Silences = st.Radios, st.Silences
 	}
 	if user && !r.Kind.Has(httpd.Insiders) {
-		out.Links, out.Channels, out.FailingDials, out.Gateway = []wire.Link{}, nil, nil, nil
+		out.Links = []wire.Link{}
+		out.Channels = nil
+		out.FailingDials = nil
+		out.Gateway = nil
 	}
 	httpd.WriteJSON(w, http.StatusOK, out)
 	return nil

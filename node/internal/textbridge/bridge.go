@@ -55,7 +55,8 @@ func (b *bridge) hold(t modem.Text) {
 	case len(b.held) >= maxHeld || !b.inRate.Allow():
 		b.dropped++
 	default:
-		b.held, b.seen = append(b.held, t), append(b.seen[max(0, len(b.seen)-maxHeld):], id)
+		b.held = append(b.held, t)
+		b.seen = append(b.seen[max(0, len(b.seen)-maxHeld):], id)
 	}
 }
 
@@ -102,7 +103,8 @@ func (b *bridge) unsent(ctx context.Context, user Session, room chat.Room) ([]ch
 		if err != nil {
 			return nil, err
 		}
-		if all = append(older, all...); len(older) < page || older[0].Place <= b.After {
+		all = append(older, all...)
+		if len(older) < page || older[0].Place <= b.After {
 			break
 		}
 	}
@@ -116,7 +118,8 @@ func (b *bridge) noteSent(m chat.Message) {
 	b.outRate.Allow()
 	b.sent++
 	b.Sent = append(b.Sent, m.Place)
-	if slices.Sort(b.Sent); len(b.Sent) > page {
+	slices.Sort(b.Sent)
+	if len(b.Sent) > page {
 		b.After, b.Sent = b.Sent[0], b.Sent[1:]
 	}
 }

@@ -73,7 +73,9 @@ func readAuditLog(ctx context.Context, a *cli.App, last int) (all wire.AdminReco
 			return all, err
 		}
 		all.Incomplete = p.Incomplete
-		all.Acts, all.Damaged, all.Before = append(all.Acts, p.Acts...), all.Damaged+p.Damaged, p.Before
+		all.Acts = append(all.Acts, p.Acts...)
+		all.Damaged = all.Damaged + p.Damaged
+		all.Before = p.Before
 	}
 	return all, err
 }

@@ -57,7 +57,8 @@ func (f *termsFlags) readSpan() error {
 		return nil
 	}
 	d, err := cli.ParseSpan(f.span, time.Minute, federation.MaxSpan)
-	if f.ForS = int64(d / time.Second); err != nil {
+	f.ForS = int64(d / time.Second)
+	if err != nil {
 		return cli.UsageError("--for: %v", err)
 	}
 	return nil

@@ -37,7 +37,8 @@ contain the key.`,
 		Args:        cobra.NoArgs,
 		Annotations: cli.Exits(cli.ExitRefused, cli.ExitMissing, cli.ExitConflict, cli.ExitBusy, cli.ExitSetup),
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			if confirm = confirm || wordsFile != ""; confirm && out != "" {
+			confirm = confirm || wordsFile != ""
+			if confirm && out != "" {
 				return cli.UsageError("--out cannot be combined with --confirm or --words-file")
 			}
 			ctx := cmd.Context()
@@ -108,7 +109,8 @@ func (s *networkSheet) fetchPage(ctx context.Context) (words, page string, err e
 	_, network := home.NameOf(s.dir)
 	page = "Recovery sheet of the Outrider network " + cli.Clean(network) + "\n\n"
 	for i, w := range strings.Fields(words) {
-		if page += fmt.Sprintf("%4d %-9s", i+1, cli.Clean(w)); i%4 == 3 {
+		page += fmt.Sprintf("%4d %-9s", i+1, cli.Clean(w))
+		if i%4 == 3 {
 			page = strings.TrimRight(page, " ") + "\n"
 		}
 	}
@@ -146,7 +148,8 @@ func (s *networkSheet) confirm(ctx context.Context, file string) error {
 		return err
 	}
 	_, err = s.call(ctx, "/v1/network/sheet/confirm", words, func(k admin.Keys) (string, error) { return "", k.ConfirmSheet(ctx, s.password, words) })
-	if s.Erased = err == nil; s.Erased {
+	s.Erased = err == nil
+	if s.Erased {
 		s.say("the recovery phrase is correct, and the root key is no longer on this node\n")
 	}
 	return err

@@ -164,11 +164,17 @@ func archiveError(err error) error {
 	case errors.Is(err, compliance.ErrNoFolder):
 		f.Exit, f.Code = cli.ExitMissing, "no_folder"
 	case errors.Is(err, compliance.ErrBusy):
-		f.Exit, f.Code, f.Hint = cli.ExitConflict, "busy", "stop the other `outrider archive run` first"
+		f.Exit = cli.ExitConflict
+		f.Code = "busy"
+		f.Hint = "stop the other `outrider archive run` first"
 	case errors.Is(err, compliance.ErrDamaged):
-		f.Exit, f.Code, f.Hint = cli.ExitFault, "damaged", "move the directory aside unchanged, and continue in a new one with --fresh"
+		f.Exit = cli.ExitFault
+		f.Code = "damaged"
+		f.Hint = "move the directory aside unchanged, and continue in a new one with --fresh"
 	case errors.Is(err, compliance.ErrFull):
-		f.Exit, f.Code, f.Hint = cli.ExitBusy, "full", "free some disk space; the node keeps waiting messages meanwhile"
+		f.Exit = cli.ExitBusy
+		f.Code = "full"
+		f.Hint = "free some disk space; the node keeps waiting messages meanwhile"
 	}
 	return f
 }
@@ -388,7 +394,8 @@ func (r *archiver) archiveMessages(ctx context.Context) (int, error) {
 			}
 			files++
 		}
-		ids, records = append(ids, e.ID), append(records, recs...)
+		ids = append(ids, e.ID)
+		records = append(records, recs...)
 	}
 	if err := r.j.Append(records...); err != nil {
 		return 0, archiveError(err)

@@ -164,7 +164,9 @@ func listArchivers(ctx context.Context, a *cli.App) error {
 	}
 	var health wire.Health
 	_, _ = cli.NewClient(dir).Call(ctx, http.MethodGet, "/v1/health", nil, &health) // without a node none runs
-	out, rows, stopped := []map[string]any{}, [][]string{}, false
+	out := []map[string]any{}
+	rows := [][]string{}
+	stopped := false
 	for i, e := range list {
 		var h wire.HealthArchive
 		if at := slices.IndexFunc(health.Archives, func(h wire.HealthArchive) bool { return h.Reader == e.UserName }); at >= 0 {
@@ -185,7 +187,8 @@ func listArchivers(ctx context.Context, a *cli.App) error {
 	if len(rows) == 0 {
 		return a.Text("no archivers\n")
 	}
-	if a.Table([]string{"NO", "NAME", "USER", "STATE", "WAITING", "DIRECTORY"}, rows); stopped {
+	a.Table([]string{"NO", "NAME", "USER", "STATE", "WAITING", "DIRECTORY"}, rows)
+	if stopped {
 		a.Printf("archivers run while `outrider archive serve` or the service outrider-archive does\n")
 	}
 	return a.WriteErr

@@ -54,8 +54,10 @@ func holdCmd(a *cli.App, change func(context.Context, *auditLog, archiveHold, []
 	var o archiveHold
 	c.Annotations = cli.Exits(cli.ExitNotRunning, cli.ExitLogin, cli.ExitMissing, cli.ExitConflict, cli.ExitBusy, cli.ExitSetup, cli.ExitFault)
 	c.RunE = func(cmd *cobra.Command, args []string) error {
-		if o.Dir = args[0]; len(args) == 2 {
-			if o.of = strings.TrimSpace(args[1]); typed.NameKey(o.of) == "" {
+		o.Dir = args[0]
+		if len(args) == 2 {
+			o.of = strings.TrimSpace(args[1])
+			if typed.NameKey(o.of) == "" {
 				return cli.UsageError("NAME is empty")
 			}
 		}

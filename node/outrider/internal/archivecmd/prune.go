@@ -248,7 +248,8 @@ func (o archivePrune) holds() (out []string, err error) {
 	}
 	n := 0
 	for _, h := range out {
-		if h = strings.TrimSpace(h); h != "" {
+		h = strings.TrimSpace(h)
+		if h != "" {
 			out[n] = h
 			n++
 		}

@@ -269,7 +269,8 @@ It takes the filters of "search". With --json the records are printed unchanged.
 	}, func(ctx context.Context, o compliance.Options, args []string) error {
 		books := []compliance.Book{compliance.Network, compliance.Acts}
 		if len(args) > 0 {
-			if books = []compliance.Book{compliance.Book(args[0])}; !slices.Contains(compliance.Books, books[0]) {
+			books = []compliance.Book{compliance.Book(args[0])}
+			if !slices.Contains(compliance.Books, books[0]) {
 				return cli.UsageError("choose network, reads or acts, not %q", args[0])
 			}
 		}

@@ -146,7 +146,8 @@ func (l *archiveLog) appendChanges(got wire.Logbook) error {
 	reported := map[[2]string]bool{}
 	for _, r := range all {
 		key := [2]string{r.Event().Kind, r.Event().Subject}
-		if reported[key] = true; l.latest[key] == nil || !reflect.DeepEqual(l.latest[key].Event(), r.Event()) {
+		reported[key] = true
+		if l.latest[key] == nil || !reflect.DeepEqual(l.latest[key].Event(), r.Event()) {
 			changes = append(changes, r)
 		}
 	}
@@ -170,7 +171,9 @@ func (l *archiveLog) appendChanges(got wire.Logbook) error {
 // gapClosedEvent returns the event that says that all messages missing in gap have arrived.
 func gapClosedEvent(gap *compliance.Record) *compliance.Record {
 	r := compliance.NewEvent(time.Now(), "all numbers have come", compliance.Event{Kind: compliance.EventGap, Subject: gap.Event().Subject, Facts: map[string]string{"missing": "0"}}, gap.MessageID)
-	r.VGroupID, r.Sender, r.Receiver = gap.VGroupID, gap.Sender, gap.Receiver
+	r.VGroupID = gap.VGroupID
+	r.Sender = gap.Sender
+	r.Receiver = gap.Receiver
 	return r
 }
 

@@ -87,7 +87,9 @@ func writeFolder(got *written, r io.Reader, force bool) error {
 	if err != nil {
 		return cli.CannotWrite(got.Path, err)
 	}
-	got.Folder, got.Bytes, got.Kept = &report, report.Bytes, kept
+	got.Folder = &report
+	got.Bytes = report.Bytes
+	got.Kept = kept
 	return nil
 }
 

@@ -101,7 +101,8 @@ func (f photoFlags) send(ctx context.Context, a *cli.App, to, path string) error
 	if err != nil {
 		return err
 	}
-	if sent.Notes = append(sent.Notes, made.Notes...); a.JSON {
+	sent.Notes = append(sent.Notes, made.Notes...)
+	if a.JSON {
 		return a.Emit(sent)
 	}
 	ShowSent(a, sent.Message)

@@ -52,7 +52,8 @@ func entryPath(e wire.Entry) string { return path.Join(e.Folder, e.Name) }
 func entryRow(e wire.Entry) []string {
 	size := cli.BytesText(int64(len(e.Text)))
 	if f := e.File; f != nil {
-		if size = cli.BytesText(int64(f.Size)); !f.Complete {
+		size = cli.BytesText(int64(f.Size))
+		if !f.Complete {
 			size += fmt.Sprintf(", %d %% received", f.Have*100/max(1, f.Total))
 		}
 	}
@@ -136,7 +137,9 @@ overwrites: a second north.pdf appears as north (2).pdf.`,
 				return err
 			}
 			archiveNotice(ctx, a, c)
-			name, head, q := cmp.Or(to.Name, filepath.Base(args[1])), make([]byte, 512), recipientQuery(args[0])
+			name := cmp.Or(to.Name, filepath.Base(args[1]))
+			head := make([]byte, 512)
+			q := recipientQuery(args[0])
 			n, _ := f.ReadAt(head, 0) // the file may be shorter than head
 			q.Set("name", name)
 			q.Set("folder", to.Folder)

@@ -50,7 +50,9 @@ nothing as read. With - for WORD it reads the words from standard input.`,
 			if in != "" {
 				q = recipientQuery(in)
 			}
-			q["q"], q["limit"], q["before"] = []string{words}, []string{strconv.Itoa(limit)}, []string{before}
+			q.Set("q", words)
+			q.Set("limit", strconv.Itoa(limit))
+			q.Set("before", before)
 			var out wire.Found
 			return a.Do(cmd.Context(), http.MethodGet, "/v1/search?"+q.Encode(), nil, &out, func() {
 				showMessageLines(a, wire.Messages{Messages: out.Messages}, "no matching messages")
@@ -188,7 +190,8 @@ func dryEmpty(ctx context.Context, a *cli.App, args []string) ([]string, error) 
 		if _, err := c.Call(ctx, http.MethodGet, "/v1/conversations/"+url.PathEscape(with.ID)+"/messages?"+q.Encode(), nil, &page); err != nil {
 			return nil, err
 		}
-		if count += len(page.Messages); len(page.Messages) == 0 {
+		count += len(page.Messages)
+		if len(page.Messages) == 0 {
 			return []string{fmt.Sprintf("%s with %s, except yours that are still on the way", cli.Plural(count, "message", "messages"), with.With.Name)}, nil
 		}
 		q.Set("before", page.Messages[0].ID)

@@ -154,7 +154,9 @@ func (c *Client) TransportError(ctx context.Context, err error) error {
 func NotRunning(dir, hint string) *Failure {
 	f := &Failure{Exit: ExitNotRunning, Code: "not_running", Message: "no node is running on " + dir, Hint: hint, Next: StartCommand(dir)}
 	if _, err := os.Stat(filepath.Join(dir, "state")); errors.Is(err, fs.ErrNotExist) {
-		f.Message, f.Hint, f.Next = "there is no node in "+dir+" yet", "create one, or choose another directory with --dir", "outrider init"
+		f.Message = "there is no node in " + dir + " yet"
+		f.Hint = "create one, or choose another directory with --dir"
+		f.Next = "outrider init"
 	}
 	return f
 }

@@ -162,7 +162,9 @@ func errorText(err error) string { return strings.TrimPrefix(err.Error(), "cores
 // mailboxServiceCmd returns "core desk", which runs a core's mailbox service.
 func mailboxServiceCmd(a *cli.App) *cobra.Command {
 	var d coresync.MailboxConfig
-	replicas, box, files := 3, 10, 100
+	replicas := 3
+	box := 10
+	files := 100
 	c := &cobra.Command{
 		Use:   "desk",
 		Short: "Run a core's mailbox service",
@@ -178,7 +180,9 @@ With --dir it reads its settings from a server directory written by
 		Args:        cobra.NoArgs,
 		Annotations: cli.Exits(cli.ExitSetup),
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			d.Replicas, d.BoxBytes, d.FilesBytes = replicas, int64(box)*1e9, int64(files)*1e9
+			d.Replicas = replicas
+			d.BoxBytes = int64(box) * 1e9
+			d.FilesBytes = int64(files) * 1e9
 			return runMailboxService(cmd.Context(), a, d)
 		},
 	}

@@ -112,7 +112,9 @@ change takes precedence. These settings can be changed remotely:
 ` + tell.Keys(config.Pushable()),
 		Example: "  outrider node set \"vehicle 3\" profile=wifi gossip.seeds=10.0.0.1,10.0.0.2\n  outrider node set \"vehicle 3\" --reset profile", Args: cobra.MinimumNArgs(1),
 	}, func(_ context.Context, in *wire.NodesCall, args []string) error {
-		in.Node, in.Reset, in.Set = args[0], reset, map[string]string{}
+		in.Node = args[0]
+		in.Reset = reset
+		in.Set = map[string]string{}
 		for _, arg := range args[1:] {
 			key, value, ok := strings.Cut(arg, "=")
 			if !ok {
@@ -172,7 +174,8 @@ The package replaces the previous one. This needs a full admin.`,
 			if err != nil {
 				return err
 			}
-			if in.Programs = append(in.Programs, p.SHA256); !a.JSON {
+			in.Programs = append(in.Programs, p.SHA256)
+			if !a.JSON {
 				a.Printf("%s\n", cli.Clean(tell.Program(p)))
 				if !listed {
 					a.Printf("       no SHA256SUMS beside it: compare this hash with the release's\n")

@@ -67,7 +67,8 @@ func updateSignaturesCmd(a *cli.App) *cobra.Command {
 only when two full admins have asked for it.`,
 		Example: "  outrider update signatures 2", Args: cobra.ExactArgs(1),
 	}, func(_ context.Context, in *wire.NodesCall, args []string) error {
-		if in.Signatures, _ = strconv.Atoi(args[0]); in.Signatures != 1 && in.Signatures != 2 {
+		in.Signatures, _ = strconv.Atoi(args[0])
+		if in.Signatures != 1 && in.Signatures != 2 {
 			return cli.UsageError("NUMBER is 1 or 2")
 		}
 		return nil

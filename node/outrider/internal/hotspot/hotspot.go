@@ -93,7 +93,8 @@ func (m Manager) look(ctx context.Context) (h Hotspot, all, free []string, err e
 		if len(f) != 4 || f[1] != "wifi" {
 			continue
 		}
-		all, h.On = append(all, f[0]), h.On || f[3] == profileUUID
+		all = append(all, f[0])
+		h.On = h.On || f[3] == profileUUID
 		if f[3] == profileUUID || f[2] == "disconnected" || f[2] == "unavailable" {
 			free = append(free, f[0])
 		}
@@ -109,7 +110,9 @@ func (m Manager) On(ctx context.Context, h Hotspot) (Hotspot, error) {
 		return h, err
 	}
 	random := strings.ToLower(rand.Text())
-	h.On, h.SSID, h.Password = true, cmp.Or(h.SSID, old.SSID, "outrider-"+random[:4]), cmp.Or(h.Password, old.Password, random[4:20])
+	h.On = true
+	h.SSID = cmp.Or(h.SSID, old.SSID, "outrider-"+random[:4])
+	h.Password = cmp.Or(h.Password, old.Password, random[4:20])
 	if h.Interface == "" && len(free) > 0 {
 		h.Interface = free[max(0, slices.Index(free, old.Interface))]
 	}
@@ -122,9 +125,13 @@ func (m Manager) On(ctx context.Context, h Hotspot) (Hotspot, error) {
 	if err = m.start(ctx, h); err == nil {
 		return h, nil
 	}
-	if ctx = context.WithoutCancel(ctx); old.On {
+	ctx = context.WithoutCancel(ctx)
+	if old.On {
 		_ = m.start(ctx, old) // the first error is the one to report
-	} else if h.On = false; old.valid() {
+		return h, err
+	}
+	h.On = false
+	if old.valid() {
 		_ = m.save(ctx, old)
 	} else {
 		_ = m.save(ctx, h)

@@ -130,7 +130,8 @@ func addMaps(ctx context.Context, a *cli.App, from string) error {
 			added.Maps = append(added.Maps, m)
 		case refused && folder && f.Code == "exists":
 		case first == nil:
-			if first = err; refused && folder {
+			first = err
+			if refused && folder {
 				f.Message = filepath.Base(file) + ": " + f.Message
 			}
 		}

@@ -124,7 +124,8 @@ func assignments(args []string) (keys []string, values [][]string, err error) {
 		if _, list := config.Default().Items(key); list && slices.Equal(items, []string{value}) {
 			items = strings.Split(value, ",")
 		}
-		keys, values = append(keys, key), append(values, items)
+		keys = append(keys, key)
+		values = append(values, items)
 	}
 	return keys, values, nil
 }

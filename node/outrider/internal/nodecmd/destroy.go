@@ -96,7 +96,10 @@ func destroy(ctx context.Context, a *cli.App, yes bool) error {
 	if err != nil {
 		return &cli.Failure{Exit: cli.ExitRefused, Code: "no_permission", Message: err.Error(), Hint: "run this as root, or as the account that runs the node"}
 	}
-	out.KeysMS, out.Backups, out.Away, out.Left = d.Keys.Milliseconds(), d.Backups, d.Away, d.Left
+	out.KeysMS = d.Keys.Milliseconds()
+	out.Backups = d.Backups
+	out.Away = d.Away
+	out.Left = d.Left
 	out.Others = d.Others
 	if d.Remained != "" {
 		out.Left = append(out.Left, d.Remained)

@@ -98,7 +98,8 @@ func doctorEnv(ctx context.Context, a *cli.App) (doctor.Env, error) {
 	c, file, err := datadir.LoadSettings(a, "")
 	if err != nil {
 		c = config.Default()
-		if e.Mistakes = settingsErrors(err); file != "" {
+		e.Mistakes = settingsErrors(err)
+		if file != "" {
 			e.File = file
 		}
 	}
@@ -157,13 +158,21 @@ func runningNode(ctx context.Context, a *cli.App, dir string) doctor.Running {
 	default:
 		return r
 	}
-	r.Answers, r.Version, r.Uptime, r.Enrolled = true, h.Version, time.Duration(h.UptimeS)*time.Second, h.Enrolled
+	r.Answers = true
+	r.Version = h.Version
+	r.Uptime = time.Duration(h.UptimeS) * time.Second
+	r.Enrolled = h.Enrolled
 	r.Cloned = h.Cloned
-	r.Peers, r.Heard, r.Foreign, r.Last = h.PeersKnown, h.LastHeard, h.Foreign, h.ForeignLast
+	r.Peers = h.PeersKnown
+	r.Heard = h.LastHeard
+	r.Foreign = h.Foreign
+	r.Last = h.ForeignLast
 	for _, l := range h.Links {
 		r.Linked += l.Contacts
 	}
-	r.Core, r.TAKRefused, r.Disk = coreOf(ctx, a), h.TAKRefused, h.Store.Failing
+	r.Core = coreOf(ctx, a)
+	r.TAKRefused = h.TAKRefused
+	r.Disk = h.Store.Failing
 	r.TAKOldTLS, r.ClockHidden = h.TAKOldTLS, h.Clock.Hidden
 	r.Disputed, r.DisputedBy = h.Clock.Disputed, h.Clock.DisputedBy
 	r.Radio = radioOf(ctx, a, h)

@@ -21,7 +21,9 @@ func (s *screen) paint(lines []string, width, height int) string {
 	var b strings.Builder
 	if width != s.width || height != s.height {
 		b.WriteString("\x1b[2J")
-		s.lines, s.width, s.height = nil, width, height
+		s.lines = nil
+		s.width = width
+		s.height = height
 	}
 	for i := range max(len(lines), len(s.lines)) {
 		var was, now string

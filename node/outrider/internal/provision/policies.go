@@ -52,7 +52,9 @@ func PolicyClient(ctx context.Context, a *cli.App) (c *cli.Client, done func(), 
 		c, err = a.Client()
 		return c, func() {}, err
 	}
-	ready, over, failed := make(chan http.Handler, 1), make(chan struct{}), make(chan error, 1)
+	ready := make(chan http.Handler, 1)
+	over := make(chan struct{})
+	failed := make(chan error, 1)
 	go func() {
 		failed <- withPolicies(dir, func(policies api.Configs) error {
 			ready <- api.ConfigsHandler(policies)

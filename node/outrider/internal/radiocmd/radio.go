@@ -133,7 +133,8 @@ func store(ctx context.Context, a *cli.App, method, path string, in wire.RadioSe
 	}
 	return answer(a, r, func() {
 		a.Printf("radio %s at %s: %s\n", cli.Clean(r.Name), cli.Clean(r.Device), cli.Clean(r.State))
-		if showProblems(a, r); !r.Up {
+		showProblems(a, r)
+		if !r.Up {
 			a.Printf("The settings are stored, and the node keeps trying.\n")
 		}
 		if method == http.MethodPost && r.Kind != string(modem.Meshtastic) && !r.Cable {

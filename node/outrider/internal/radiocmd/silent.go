@@ -94,7 +94,8 @@ func (r silenceRequest) onStoppedNode(dir string) (out wire.Silences, err error)
 		} else if r.ForS > 0 {
 			refused = s.Begin(r.Silence)
 		}
-		if out = s.Status(); len(out.Silences) > 0 {
+		out = s.Status()
+		if len(out.Silences) > 0 {
 			out.Warnings = append(out.Warnings, "The node is stopped. The time runs, and devices are told, once it starts.")
 		}
 		return nil

@@ -117,7 +117,9 @@ func (d Device) choose(folder *os.Root, claim string) (name string, p plan, err 
 			rank = 1
 		}
 		if rank > best || rank == best && n < name {
-			name, p, best = n, candidate, rank
+			name = n
+			p = candidate
+			best = rank
 		}
 	}
 	if best == 0 {

@@ -115,7 +115,9 @@ func (d Device) fromBlank(ctx context.Context, f func(context.Context, *home.Hom
 }
 
 func (p plan) create(ctx context.Context, h *home.Home) (r Result, err error) {
-	keys, secret, name := admin.Of(h), []byte(p.AdminPassword), typed.Name(p.Name)
+	keys := admin.Of(h)
+	secret := []byte(p.AdminPassword)
+	name := typed.Name(p.Name)
 	if err := home.CheckName(name); err != nil {
 		return r, err
 	}

@@ -185,7 +185,8 @@ func parseWindow(t *trace.Trace, from, until string) (first, last time.Duration,
 			continue
 		}
 		d, err := time.ParseDuration(f.value)
-		if d += begin; err != nil {
+		d += begin
+		if err != nil {
 			d, err = t.Times.Parse(f.value)
 		}
 		if err != nil {

@@ -111,7 +111,9 @@ func atakEnroll(ctx context.Context, a *cli.App, name string, e atakEnrolment) e
 		}
 		return err
 	}
-	id, host, others := header.Get("X-Outrider-Client"), header.Get("X-Outrider-Host"), strings.Fields(header.Get("X-Outrider-Other-Hosts"))
+	id := header.Get("X-Outrider-Client")
+	host := header.Get("X-Outrider-Host")
+	others := strings.Fields(header.Get("X-Outrider-Other-Hosts"))
 	if a.JSON {
 		return a.Emit(map[string]string{"id": id, "file": e.to, "address": host, "other_addresses": strings.Join(others, " ")})
 	}

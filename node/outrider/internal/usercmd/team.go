@@ -43,7 +43,9 @@ share it as a file, or print invitations with "outrider user invite".`,
 			if err := a.AdminPassword(cmd.Context(), &in, file); err != nil {
 				return err
 			}
-			q.Name, q.TTLS, q.AdminPassword = args[0], int64(span/time.Second), in.AdminPassword
+			q.Name = args[0]
+			q.TTLS = int64(span / time.Second)
+			q.AdminPassword = in.AdminPassword
 			var out wire.TeamLink
 			return a.Do(cmd.Context(), http.MethodPost, "/v1/network/teams", q, &out, func() {
 				a.Printf("link for %s, to be used on their machines with: outrider join --file FILE --as NAME\n\n%s\n\n", cli.Plural(len(out.Names), "person", "people"), cli.Clean(out.Link))
