@@ -1,5 +1,6 @@
 // Package access decides who may use their account on this node. It enforces suspensions,
-// password rules, the limits on wrong passwords, and the grace period of single sign-on.
+// password rules, the limits on wrong passwords, and the grace period of single sign-on. Start
+// with [New], which returns the [Guard].
 //
 // A refused user's keys stay closed. Every client needs them, and mail for closed keys
 // waits in the store.

@@ -1,6 +1,7 @@
 // Package activity records how a node is used: an event log at the level that the settings
-// choose, and usage statistics. Neither holds names, contents or positions, and nothing
-// of them reaches the ordinary log or the metrics.
+// choose, and usage statistics. Neither holds names, contents or positions, and nothing of them
+// reaches the ordinary log or the metrics. Start with [Events] for the log and [Counters] for
+// the statistics.
 package activity
 
 import (

@@ -1,5 +1,6 @@
-// Package apierr has the errors that features share, and turns any error into a response
-// with a stable code, a sentence and a hint. node/api/API.md lists the codes.
+// Package apierr has the errors that features share, and turns any error into a response with a
+// stable code, a sentence and a hint. node/api/API.md lists the codes. Start with [Write] and
+// [Classify].
 package apierr
 
 import "errors"

@@ -1,5 +1,6 @@
-// Package apitoken stores the API tokens of users, which work across restarts without a password.
-// Phone apps and remembered browsers have tokens of their own kinds.
+// Package apitoken stores the API tokens of users, which work across restarts without a
+// password. Phone apps and remembered browsers have tokens of their own kinds. Start with
+// [Open], which returns the [Store].
 //
 // A token is a random secret that the node does not keep. Its file holds the user's id and a
 // JSON record with the user's keys, encrypted under the secret and bound to the scope. As for

@@ -1,5 +1,6 @@
 // Package archivefeed brings the archive the messages that did not reach it before their
-// recipients purged them, and proves up to when it has all messages of each node.
+// recipients purged them, and proves up to when it has all messages of each node. Start with
+// [New], which returns the [Service].
 //
 // A node lists the messages that it has sent. The archive confirms a list when it has all
 // of them, and otherwise requests copies. Lists, requests and copies are ordinary bundles, so

@@ -1,5 +1,6 @@
-// Package audit replicates the audit log and the policy history between admins' nodes.
-// A network with one admin sends nothing. PROTOCOL.md has the formats and limits.
+// Package audit replicates the audit log and the policy history between admins' nodes. A
+// network with one admin sends nothing. PROTOCOL.md has the formats and limits. Start with
+// [New], which returns the [Service].
 package audit
 
 import (

@@ -1,5 +1,5 @@
-// Package configlink makes and applies config links, which carry a policy, node settings,
-// core access or a revocation to any node of a network.
+// Package configlink makes and applies config links, which carry a policy, node settings, core
+// access or a revocation to any node of a network. Start with [Service] and [Routes].
 //
 // A link holds the same signed objects that the admin's node would send. The node that
 // applies it only puts them into the mesh, and every other node verifies them as usual.

@@ -1,6 +1,6 @@
-// Package credentials lists and ends everything that gives access to a user's account on
-// this node, apart from logins, which package api adds. Whatever issues a credential is a
-// Source, so that the list and a sign-out cannot disagree.
+// Package credentials lists and ends everything that gives access to a user's account on this
+// node, apart from logins, which package api adds. Whatever issues a credential is a Source, so
+// that the list and a sign-out cannot disagree. Start with [Source] and [SignOut].
 package credentials
 
 import (

@@ -1,4 +1,5 @@
 // Package emergency raises an emergency, dates its position, and moves it with its sender.
+// Start with [Raise] and [Follow].
 //
 // The time of the fix travels as the last line of the remarks, so TAK clients and nodes
 // of earlier releases show it too.

@@ -1,5 +1,6 @@
-// Package fetched has the route by which a client confirms that it holds messages. Writing
-// an event to a socket proves nothing: the phone may have left the Wi-Fi minutes ago.
+// Package fetched has the route by which a client confirms that it holds messages. Writing an
+// event to a socket proves nothing: the phone may have left the Wi-Fi minutes ago. Start with
+// [Routes].
 package fetched
 
 import (

@@ -1,5 +1,5 @@
-// Package invitation opens a join link that a person presents to a node's web app,
-// and names each reason to refuse it with a code that the app can translate.
+// Package invitation opens a join link that a person presents to a node's web app, and names
+// each reason to refuse it with a code that the app can translate. Start with [Routes].
 package invitation
 
 import (

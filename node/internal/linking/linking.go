@@ -1,6 +1,7 @@
 // Package linking sets up a user's account on another node, without an admin. The old node
-// shows a one-time code. With that and the password, the new node fetches the user key and
-// the history from it over the live bus, so that no relay stores either. See PROTOCOL.md.
+// shows a one-time code. With that and the password, the new node fetches the user key and the
+// history from it over the live bus, so that no relay stores either. See PROTOCOL.md. Start
+// with [New], which returns the [Service].
 package linking
 
 import (

@@ -1,4 +1,5 @@
-// Package machine asks Linux how much memory this process may have, and gives back what it does not need.
+// Package machine asks Linux how much memory this process may have, and gives back what it does
+// not need. Start with [MemoryCap] and [Trim].
 package machine
 
 import (

@@ -1,5 +1,5 @@
-// Package modem drives radios without IP: Meshtastic devices, KISS TNCs, RNodes and
-// transparent serial radios, on a serial port or over TCP.
+// Package modem drives radios without IP: Meshtastic devices, KISS TNCs, RNodes and transparent
+// serial radios, on a serial port or over TCP. Start with [New] and [Config].
 //
 // A Modem is a mesh.Medium that outlives its connection. It paces frames by computed
 // airtime, because devices overflow without notice, and it never exceeds the duty cycle,

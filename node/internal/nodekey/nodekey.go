@@ -1,5 +1,6 @@
-// Package nodekey encrypts to a node with HPKE, and agrees on secrets with one.
-// An offline admin knows only that node's Ed25519 key, which is mapped to X25519 (RFC 7748, 4.1).
+// Package nodekey encrypts to a node with HPKE, and agrees on secrets with one. An offline
+// admin knows only that node's Ed25519 key, which is mapped to X25519 (RFC 7748, 4.1). Start
+// with [Encrypt] and [Shared].
 package nodekey
 
 import (

@@ -1,5 +1,6 @@
 // Package packetradio runs a node's radios without IP. It stores their settings, joins each
 // driver of package modem to the mesh's broadcast link, and applies hours, classes and silence.
+// Start with [Open], which returns the [Service].
 package packetradio
 
 import (

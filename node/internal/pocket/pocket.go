@@ -1,5 +1,6 @@
 // Package pocket serves phones that nobody is looking at: a web app on watch, which may be
-// locked, and the apps ntfy, OwnTracks and Traccar Client, which run with the screen off.
+// locked, and the apps ntfy, OwnTracks and Traccar Client, which run with the screen off. Start
+// with [New], which returns the [Service].
 //
 // None of them is given a name or a text. Each app has a token that is valid for its own
 // protocol only. The token is in the path, because an address is all that every app can be given.

@@ -1,7 +1,7 @@
-// Package radio measures each IPv4 interface and decides how the node uses it: with
-// unicast links, or as one shared broadcast channel. For a channel it provides the
-// medium, hands the root record to enrolling nodes, elects who serves nodes that
-// cannot broadcast, and finds the links that a call needs.
+// Package radio measures each IPv4 interface and decides how the node uses it: with unicast
+// links, or as one shared broadcast channel. For a channel it provides the medium, hands the
+// root record to enrolling nodes, elects who serves nodes that cannot broadcast, and finds the
+// links that a call needs. Start with [Open], which returns the [Radios].
 //
 // Its packets are authenticated with a network secret only, so what they say is a
 // hint and admits nobody. PROTOCOL.md has the format and the rules.

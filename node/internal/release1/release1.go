@@ -1,5 +1,6 @@
-// Package release1 lets a home.Home keep the admin methods that it had in release 1.
-// Their code is in package admin, which imports home, so home cannot call it directly.
+// Package release1 lets a home.Home keep the admin methods that it had in release 1. Their code
+// is in package admin, which imports home, so home cannot call it directly. Package node sets
+// [AdminOf], through which home reaches it.
 package release1
 
 import (

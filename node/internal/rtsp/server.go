@@ -1,6 +1,6 @@
 // Package rtsp lets cameras publish and players watch by RTSP, and joins their streams to the
 // WebRTC feeds of the same names. Media travels only inside the RTSP connection, so TCP's
-// congestion control applies and one port is enough.
+// congestion control applies and one port is enough. Start with [Run] and [Config].
 package rtsp
 
 import (

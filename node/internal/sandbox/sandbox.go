@@ -1,6 +1,7 @@
 // Package sandbox runs a program that parses untrusted files: with resource limits, without
 // sockets or child processes (seccomp), and with no files but its libraries, its input and its
 // output (Landlock). It needs neither privileges nor namespaces, which the systemd unit denies.
+// Start with [Run]; [Gaps] reports which restrictions this machine cannot apply.
 //
 // Go runs no code between fork and exec. So the calling binary starts itself under another
 // name, and this package's init restricts that process and replaces it with the program.

@@ -1,4 +1,5 @@
-// Package silence keeps the operator's orders of radio silence, and applies them to the node's links.
+// Package silence keeps the operator's orders of radio silence, and applies them to the node's
+// links. Start with [Open], which returns the [Service].
 //
 // The time that is left is counted on the monotonic clock and stored as a duration. So no
 // wrong date can end a silence, and it is extended by the time for which the node was off.

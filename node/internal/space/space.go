@@ -7,6 +7,8 @@
 //
 // Below the floor only keys, bookkeeping and logs are written. The budget counts nothing
 // itself: it asks the file system, which also sees what other processes write.
+//
+// Start with [On], which returns a [Budget].
 package space
 
 import (

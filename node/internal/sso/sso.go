@@ -1,4 +1,5 @@
-// Package sso has an OpenID Connect provider confirm who a person is.
+// Package sso has an OpenID Connect provider confirm who a person is. Start with [New], which
+// returns the [Client].
 //
 // It uses the device authorization grant (RFC 8628) as a public client: nodes have no stable
 // address to redirect to, and a client secret would be on every one of them. No token is kept.

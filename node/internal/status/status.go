@@ -1,4 +1,5 @@
 // Package status reports the state of a node: its store, warnings, peers, links and contacts.
+// [Routes] serves it from a [Node].
 package status
 
 import (

@@ -1,4 +1,5 @@
-// Package textbridge joins a plain Meshtastic channel to a room, for people who have only Meshtastic.
+// Package textbridge joins a plain Meshtastic channel to a room, for people who have only
+// Meshtastic. Start with [New], which returns the [Service].
 //
 // A policy names the channel, the room and the one node that may do it. There a member lends their
 // account: the bridge reads the room and posts the channel's texts while that member is logged in.

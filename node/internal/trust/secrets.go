@@ -1,5 +1,6 @@
 // Package trust applies the roster and the network secret to the mesh: it admits neighbours,
 // judges control objects, hands over and rotates secrets, and drops the links of revoked nodes.
+// Start with [Admission], [Secrets] and [Rotation].
 package trust
 
 import (

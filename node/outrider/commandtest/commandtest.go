@@ -1,5 +1,6 @@
-// Package commandtest runs outrider commands inside a test's process, on sockets and links
-// that the test provides. Unlike child processes, they can run in virtual time.
+// Package commandtest runs outrider commands inside a test's process, on sockets and links that
+// the test provides. Unlike child processes, they can run in virtual time. Call [Redirect]
+// once, and then [Run] for each command line.
 package commandtest
 
 import (

@@ -1,5 +1,5 @@
-// Package archivers keeps the list of a node's archivers, supervises those that should
-// run, and protects their passwords with a TPM.
+// Package archivers keeps the list of a node's archivers, supervises those that should run, and
+// protects their passwords with a TPM. Start with [Load] and [Serve].
 package archivers
 
 import (

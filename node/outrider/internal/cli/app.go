@@ -1,6 +1,6 @@
-// Package cli is what all commands share: the streams and global flags of a run, the client
-// for the node's socket, prompts, output formats, errors and exit codes. It defines no
-// command.
+// Package cli is what all commands share: the streams and global flags of a run, the client for
+// the node's socket, prompts, output formats, errors and exit codes. It defines no command.
+// Start with [App], [Client] and [Failure].
 package cli
 
 import (

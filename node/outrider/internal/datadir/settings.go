@@ -1,5 +1,5 @@
 // Package datadir tells commands the settings, owner and disk budget of a data directory,
-// without opening the node in it.
+// without opening the node in it. Start with [LoadSettings].
 package datadir
 
 import (

@@ -1,4 +1,5 @@
-// Package hotspot turns a Wi-Fi access point on and off through NetworkManager.
+// Package hotspot turns a Wi-Fi access point on and off through NetworkManager. Start with
+// [Manager].
 //
 // The profile is written as a key file (nm-settings-keyfile(5)), because a password
 // among the arguments of nmcli would be visible to every account.

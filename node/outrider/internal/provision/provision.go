@@ -1,5 +1,5 @@
 // Package provision changes a data directory directly, rather than through a running node's
-// socket, and starts the node in it.
+// socket, and starts the node in it. Start with [Provisioner] and [WithHome].
 package provision
 
 import (

@@ -1,4 +1,5 @@
-// Package radiocmd has the commands for packet radios and radio silence.
+// Package radiocmd has the commands for packet radios and radio silence. Start with [RadioCmd]
+// and [SilentCmd].
 package radiocmd
 
 import (

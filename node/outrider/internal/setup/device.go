@@ -1,4 +1,5 @@
 // Package setup turns an empty data directory into a node, from a web page or a USB drive.
+// Start with [Device].
 //
 // All work happens in the subdirectory setup, so the commands init, join and restore
 // still find the data directory empty:

@@ -1,4 +1,5 @@
-// Package tree builds the command tree and its help, and runs one command line on it.
+// Package tree builds the command tree and its help, and runs one command line on it. Start
+// with [Run].
 package tree
 
 import (
