@@ -352,7 +352,9 @@ func (c *copies) resend(ctx context.Context, device identity.DeviceID, again []*
 	for _, r := range again {
 		for i, d := range r.Devices {
 			if d.ID == device {
-				r.Devices[i].Got, r.Devices[i].Read, r.Devices[i].File = false, false, false
+				r.Devices[i].Got = false
+				r.Devices[i].Read = false
+				r.Devices[i].File = false
 				r.Devices[i].Lost = r.Kind == chat.KindRoom
 			}
 		}

@@ -123,7 +123,7 @@ func (ix *index) count(folder string, by int) {
 	}
 }
 
-// nameOf returns the name that tellApart gives an entry in the whole list.
+// nameOf returns the name that numberDuplicates gives an entry in the whole list.
 func (ix *index) nameOf(e chat.Entry) string {
 	own := ix.entries[e.ID]
 	before, _ := slices.BinarySearchFunc(ix.byPath[own.path], own, byAge)

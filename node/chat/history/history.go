@@ -69,7 +69,7 @@ type History struct {
 	Convs      map[chat.ConversationID]*ConvRecord
 	Fresh      map[chat.MessageID][32]byte // keys of rows that are not in the vault yet
 	vaultDirty bool                        // the vault has something to commit
-	closed     atomic.Bool                 // closed
+	closed     atomic.Bool                 // set by Shut
 	Drop       func()                      // runs the subscribers of OnShut
 	Watch      Watcher
 	// OnSaved, if set, is called after each committed change or deletion of a saved item's row.

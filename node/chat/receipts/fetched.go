@@ -87,7 +87,7 @@ func (ts *tallies) adapt(tally *content.Tally, info envelope.EpochInfo, alone bo
 	case !slices.ContainsFunc(info.Members, old):
 		for _, m := range slices.Clone(tally.Ticks[first:]) {
 			for n := range epochs.News(m.Ranges, nil) {
-				tick(tally, content.TypeReceipt, envelope.Ref{Epoch: m.Epoch, Slot: m.Slot, Index: n}, epochs.WithoutIndex)
+				updateTick(tally, content.TypeReceipt, envelope.Ref{Epoch: m.Epoch, Slot: m.Slot, Index: n}, epochs.WithoutIndex)
 			}
 		}
 	case !alone:

@@ -37,7 +37,8 @@ func rolled(bodies ...[]byte) []byte {
 		}
 		for _, m := range t.Ticks {
 			for n := range epochs.News(m.Ranges, nil) {
-				if left--; left < 0 {
+				left--
+				if left < 0 {
 					return nil
 				}
 				add(&sum, m.Kind, envelope.Ref{Epoch: m.Epoch, Slot: m.Slot, Index: n})
@@ -71,7 +72,8 @@ func (ts *tallies) sendAlone(ctx context.Context, e envelope.EpochID, body []byt
 	if err != nil {
 		return err
 	}
-	if ts.cost.add(len(reported)); b.Sole || len(body) > rollingBytes {
+	ts.cost.add(len(reported))
+	if b.Sole || len(body) > rollingBytes {
 		return nil
 	}
 	if both != nil {

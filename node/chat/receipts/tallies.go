@@ -14,35 +14,37 @@ import (
 	"outrider/node/chat/internal/chat"
 )
 
-// A receipt travels to all members, so in a large room those of one text would cost as much
-// as a text from each. A tally names everything since the last one, and waits until the
-// messages that it confirms have cost as much as a tally from everybody does. It waits for
-// Patience at most, and not at all with something urgent in it.
+// A receipt travels to all members, so in a large room the receipts for one text would cost as
+// much as a text from every member. A tally is a batched receipt: it confirms everything since
+// the previous one. It is delayed until the messages that it confirms have cost as much as one
+// tally from every member, but for at most Patience, and not at all for an urgent message.
 
-// Patience is how long a tally waits at most among so many devices. Its cost grows with
-// their square, and so does this: 17 s among 10, 11 minutes among 64, 12 hours among 500.
+// Patience returns the longest delay of a tally in a room with that many devices. Like the cost
+// of tallies, it grows with the square: 17 s for 10, 11 minutes for 64, 12 hours for 500.
 func Patience(devices int) time.Duration {
 	return min(time.Duration(devices*devices)*time.Second/6, 12*time.Hour)
 }
 
-// tallyBytes is about what a tally takes on air beside its ranges, and rangeBytes what each of those adds.
+// tallyBytes is a tally's approximate size on air without its ranges, and rangeBytes the size
+// of each range.
 const tallyBytes, rangeBytes = 220, 4
 
-// manyRanges is with how many a tally goes at once: those of a node then still fit maxJoint.
+// manyRanges is the number of ranges above which a tally is sent at once, so that a node's
+// tallies still fit in maxJoint.
 const manyRanges = 768
 
-// recOwed + room: an owed.
+// recOwed + room is the record that stores a pendingTally.
 const recOwed = "tally/"
 
-// owed is the next tally of a room.
-type owed struct {
+// A pendingTally is the next tally that this device will send to a room.
+type pendingTally struct {
 	Body   []byte   `cbor:"1,keyasint"`           // content.Tally
 	Due    int64    `cbor:"2,keyasint"`           // ms of Clock.Elapsed
-	Earned int64    `cbor:"3,keyasint,omitempty"` // bytes of the messages in it
+	Earned int64    `cbor:"3,keyasint,omitempty"` // bytes of the messages that it confirms
 	Room   [16]byte `cbor:"4,keyasint"`
 }
 
-// tallies are those that one device owes. The session's lock guards them.
+// tallies collects and sends one device's batched receipts. The session's lock guards it.
 type tallies struct {
 	history.Owner
 	below    epochs.Parts
@@ -51,41 +53,42 @@ type tallies struct {
 
 	due map[identity.Conversation]time.Duration
 	// staged are the records as the transaction tx leaves them.
-	staged map[identity.Conversation]owed
+	staged map[identity.Conversation]pendingTally
 	tx     *history.Tx
 }
 
 func owedName(c identity.Conversation) string { return recOwed + history.RecordName(c) }
 
-// load finds what was owed before the last lock or crash.
+// load reads the due times of the tallies that were pending at the last lock or crash.
 func (ts *tallies) load() {
 	for name := range ts.below.Recs.Records(recOwed) {
-		if o := new(owed); ts.below.Recs.Read(name, o) {
+		if o := new(pendingTally); ts.below.Recs.Read(name, o) {
 			ts.due[identity.Conversation{Kind: chat.KindRoom, ID: o.Room}] = time.Duration(o.Due) * time.Millisecond
 		}
 	}
 }
 
-// A Note is something to be confirmed of one message.
+// A Note is a confirmation of one message that is to be sent.
 type Note struct {
 	Kind envelope.Type // as in content.Tick
 	At   envelope.Ref
 	Prec bundle.Precedence
-	Size int64 // bytes that it brought
+	Size int64 // the message's size in bytes
 }
 
-// serve tells whether the messages of an epoch are confirmed by tallies. On a thin channel those
-// of small rooms are too: one tally does for all kinds of receipt and all epochs, and stays short.
-func (ts *tallies) serve(info envelope.EpochInfo) bool {
+// usedIn reports whether an epoch's messages are confirmed by tallies. On a slow channel small
+// rooms use them too, because one short tally covers all kinds of receipt and all epochs.
+func (ts *tallies) usedIn(info envelope.EpochInfo) bool {
 	old := func(m envelope.Member) bool { return !ts.Cfg.Roster.Understands(m.User, uint64(content.TypeTally)) }
 	return info.Large || info.Group.Kind == chat.KindRoom && info.Border.IsZero() &&
 		(ts.Cfg.OnThinChannel() || ts.below.Epochs.ByRadio(info.Members)) && !slices.ContainsFunc(info.Members, old)
 }
 
-// note adds to a tx that something is to be confirmed. It is false if the message's epoch has receipts.
+// note adds a confirmation to the room's pending tally, within t. It returns false if the
+// message's epoch uses ordinary receipts.
 func (ts *tallies) note(t *history.Tx, n Note) bool {
 	info, _ := ts.below.Epochs.Ring.Info(n.At.Epoch)
-	if !ts.serve(info) {
+	if !ts.usedIn(info) {
 		return false
 	}
 	wait := Patience(len(info.Members))
@@ -99,7 +102,7 @@ func (ts *tallies) note(t *history.Tx, n Note) bool {
 		wait = max(wait, rideTime(ts.Cfg, n.Prec))
 	}
 	least := ts.Cfg.ReceiptDelay
-	if n.Prec >= bundle.Immediate && ts.Cfg.OnThinChannel() { // the author's channel waits for it, and pacing gathers anyway
+	if n.Prec >= bundle.Immediate && ts.Cfg.OnThinChannel() { // the author's channel waits for it, and pacing batches anyway
 		least = 0
 	}
 	ts.change(t, info.Group, len(info.Members), least, wait, n.Size, func(tally *content.Tally) { add(tally, n.Kind, n.At) })
@@ -107,39 +110,45 @@ func (ts *tallies) note(t *history.Tx, n Note) bool {
 }
 
 func add(tally *content.Tally, kind envelope.Type, at envelope.Ref) {
-	if kind == content.TypeRead { // which says that too
-		tick(tally, content.TypeReceipt, at, epochs.WithoutIndex)
-		tick(tally, content.KindFetched, at, epochs.WithoutIndex)
+	if kind == content.TypeRead { // a read receipt implies the other two
+		updateTick(tally, content.TypeReceipt, at, epochs.WithoutIndex)
+		updateTick(tally, content.KindFetched, at, epochs.WithoutIndex)
 	}
-	tick(tally, kind, at, epochs.AddIndex)
+	updateTick(tally, kind, at, epochs.AddIndex)
 }
 
-// NoteRemoval adds to a tx that the members of a room are to hear of which removal this device knows.
+// NoteRemoval adds to a room's pending tally, within t, that this device knows of a removal of
+// members.
 func (rc *Receipts) NoteRemoval(t *history.Tx, c identity.Conversation, members int, removal [8]byte) {
 	rc.tallies.change(t, c, members, rc.Cfg.ReceiptDelay, Patience(members), 0, func(tally *content.Tally) { tally.Removal = removal })
 }
 
-func tick(t *content.Tally, kind envelope.Type, at envelope.Ref, change func([]envelope.Range, uint32) []envelope.Range) {
+// updateTick applies change to the ranges of one kind of receipt in t, for the message at.
+func updateTick(t *content.Tally, kind envelope.Type, at envelope.Ref, change func([]envelope.Range, uint32) []envelope.Range) {
 	m := content.Tick{Kind: kind, ChainRanges: envelope.ChainRanges{Epoch: at.Epoch, Slot: at.Slot}}
-	if t.Ranges() >= content.MaxTallied { // none could be sent for long
+	if t.Ranges() >= content.MaxTallied { // the tally is full: none could be sent for a long time
 		return
 	}
 	i, found := slices.BinarySearchFunc(t.Ticks, m, content.Tick.Compare)
 	if !found {
 		t.Ticks = slices.Insert(t.Ticks, i, m)
 	}
-	if t.Ticks[i].Ranges = change(t.Ticks[i].Ranges, at.Index); len(t.Ticks[i].Ranges) == 0 {
+	t.Ticks[i].Ranges = change(t.Ticks[i].Ranges, at.Index)
+	if len(t.Ticks[i].Ranges) == 0 {
 		t.Ticks = slices.Delete(t.Ticks, i, i+1)
 	}
 }
 
+// change applies do to a room's pending tally within t. It makes the tally due after wait at
+// the latest, but never brings it forward to less than least from now. earned is the size of
+// the newly confirmed message.
 func (ts *tallies) change(t *history.Tx, c identity.Conversation, devices int, least, wait time.Duration, earned int64, do func(*content.Tally)) {
 	if ts.tx != t {
-		ts.tx, ts.staged = t, map[identity.Conversation]owed{}
+		ts.tx, ts.staged = t, map[identity.Conversation]pendingTally{}
 	}
 	o, begun := ts.staged[c]
 	begun = begun || ts.below.Recs.Read(owedName(c), &o)
-	tally, _ := content.ParseTally(o.Body) // none yet, or of a later version
+	tally, _ := content.ParseTally(o.Body) // start empty if there is none, or it is from a later version
 	do(&tally)
 	o.Room, o.Earned = c.ID, o.Earned+earned
 	if ranges := tally.Ranges(); o.Earned >= int64(devices*(tallyBytes+ranges*rangeBytes)) || ranges > manyRanges {
@@ -156,12 +165,12 @@ func (ts *tallies) change(t *history.Tx, c identity.Conversation, devices int, l
 	t.Then(func() { ts.due[c] = time.Duration(o.Due) * time.Millisecond })
 }
 
-// byEpoch says in which epochs a tally goes.
+// byEpoch splits a tally by the epoch in which each part is to be sent.
 func (ts *tallies) byEpoch(c identity.Conversation, tally content.Tally) map[envelope.EpochID]content.Tally {
 	parts := map[envelope.EpochID]content.Tally{}
 	if e, right := ts.below.Epochs.Current(c); right {
 		parts[e] = tally
-	} else { // authors may not be in it, and who was removed may
+	} else { // the newest epoch may lack some authors, and include removed members
 		if tally.Removal != [8]byte{} {
 			parts[e] = content.Tally{Removal: tally.Removal}
 		}
@@ -174,7 +183,8 @@ func (ts *tallies) byEpoch(c identity.Conversation, tally content.Tally) map[env
 	return parts
 }
 
-// accepted leaves out what a crash has kept from becoming durable. It is noted anew when it is opened again.
+// accepted drops the receipts for messages that a crash kept from becoming durable. They are
+// added again when the messages are redelivered.
 func (ts *tallies) accepted(t content.Tally) content.Tally {
 	for i, m := range t.Ticks {
 		if m.Kind == content.TypeReceipt {

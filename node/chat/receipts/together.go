@@ -16,32 +16,34 @@ import (
 	"outrider/node/chat/internal/chat"
 )
 
-// When the tally of one user of a node is due, those of the others in that room go with it, in
-// one joint message. Each user signs their own, and owes it until the bundle is in custody.
+// When one user's tally (batched receipt) is due, those of the node's other users in that room
+// are sent with it in one joint message. Each user signs their own, and keeps it pending until
+// the mesh agent has the bundle.
 
-// maxJoint is the size of body and signatures up to which a joint message is still flooded.
+// maxJoint is the largest size of body and signatures, in bytes, at which a joint message is
+// still flooded.
 const maxJoint = 3800
 
-// A User runs a function with the receipts of a user, under that session's lock. It does not if
-// the user has been locked.
+// A User runs a function with one user's Receipts, under that session's lock. It does nothing
+// if the user has been locked.
 type User func(func(*Receipts))
 
-// A round is the tally of one user while it is being sent.
+// A round is one attempt to send one user's tally.
 type round struct {
 	user User
-	body []byte // as it was owed
+	body []byte // the pending tally at the start of the attempt
 	err  error
-	left int // parts that are not in custody
+	left int // parts that the mesh agent does not have yet
 }
 
-// A part is what a user has signed for one epoch.
+// A part is the signed share of a user's tally for one epoch.
 type part struct {
 	of        *round
 	tally     content.Tally
 	signature envelope.Signature
 }
 
-// SendTallies sends the tallies of a node's users whose time has come. It holds one lock at a time.
+// SendTallies sends the due tallies of a node's users. It holds only one session's lock at a time.
 func SendTallies(ctx context.Context, users []User) {
 	rooms := map[identity.Conversation]bool{}
 	for _, user := range users {
@@ -74,9 +76,10 @@ func SendTallies(ctx context.Context, users []User) {
 	}
 }
 
-// sign adds the parts of a tally for large epochs, and sends the others.
+// sign splits the user's pending tally by epoch. It adds the shares for joint messages to
+// parts, and sends the others at once.
 func (ts *tallies) sign(ctx context.Context, c identity.Conversation, r *round, parts map[envelope.EpochID][]part) error {
-	var o owed
+	var o pendingTally
 	ts.below.Recs.Read(owedName(c), &o)
 	r.body = o.Body
 	tally, _ := content.ParseTally(o.Body)
@@ -84,14 +87,15 @@ func (ts *tallies) sign(ctx context.Context, c identity.Conversation, r *round, 
 		if ts.below.Hist.Closed() {
 			return chat.ErrLocked
 		}
-		if err := ts.signIn(ctx, c, e, part{of: r, tally: tally}, parts); err != nil && !errors.Is(err, epochs.ErrNoKeys) && !errors.Is(err, envelope.ErrUnknownEpoch) { // else nobody is left to be told
+		if err := ts.signIn(ctx, c, e, part{of: r, tally: tally}, parts); err != nil && !errors.Is(err, epochs.ErrNoKeys) && !errors.Is(err, envelope.ErrUnknownEpoch) { // those errors mean that no recipient is left
 			return err
 		}
 	}
 	return nil
 }
 
-// signIn starts no epoch if it can be helped: all members would.
+// signIn signs or sends the share for epoch e. It starts a new epoch only if e is spent,
+// because every member would do the same.
 func (ts *tallies) signIn(ctx context.Context, c identity.Conversation, e envelope.EpochID, p part, parts map[envelope.EpochID][]part) error {
 	ep := ts.below.Epochs
 	if ep.Ring.Spent(e) {
@@ -128,7 +132,8 @@ func sendJoint(ctx context.Context, e envelope.EpochID, parts []part) {
 	var signatures []envelope.Signature
 	twice := false // a restored device may have two parts for one epoch
 	for i, p := range parts {
-		tallies, signatures = append(tallies, p.tally), append(signatures, p.signature)
+		tallies = append(tallies, p.tally)
+		signatures = append(signatures, p.signature)
 		twice = twice || i > 0 && parts[i-1].of == p.of
 	}
 	body, err := content.JoinTallies(tallies)
@@ -147,18 +152,20 @@ func sendJoint(ctx context.Context, e envelope.EpochID, parts []part) {
 	for _, p := range parts {
 		if err == nil {
 			p.of.left--
-		} else if !errors.Is(err, chat.ErrLocked) { // else another sends it with the next tick
+		} else if !errors.Is(err, chat.ErrLocked) { // on ErrLocked, another user sends it at the next tick
 			p.of.err = err
 		}
 	}
 }
 
-// settle forgets a tally that is sent. If the user has read on meanwhile, all of it goes once more.
+// settle deletes a pending tally that was sent completely. If it has grown meanwhile, all of it
+// is sent again. After an error it is retried in a minute.
 func (ts *tallies) settle(c identity.Conversation, r *round) {
-	var o owed
+	var o pendingTally
 	ts.below.Recs.Read(owedName(c), &o)
 	if r.err == nil && r.left == 0 && bytes.Equal(o.Body, r.body) {
-		if r.err = ts.below.Recs.PutRecord(owedName(c), nil); r.err == nil {
+		r.err = ts.below.Recs.PutRecord(owedName(c), nil)
+		if r.err == nil {
 			delete(ts.due, c)
 		}
 	}
@@ -170,8 +177,9 @@ func (ts *tallies) settle(c identity.Conversation, r *round) {
 	}
 }
 
-// TakeJoint gives take each tally of a joint message as a message of its signer. One for which take
-// says false, or whose signer is not known or revoked, waits and holds up no other.
+// TakeJoint calls take for each tally in a joint message, as a message from its signer. A tally
+// waits for a retry if take returns false, or if its signer is unknown or revoked; that does
+// not delay the others. waits reports whether any does.
 func (rc *Receipts) TakeJoint(t *history.Tx, id bundle.ID, j *envelope.Joint, take func(*envelope.Opened) bool) (waits bool, err error) {
 	if j.Type != content.TypeTally {
 		return true, nil // of a later version
@@ -185,16 +193,17 @@ func (rc *Receipts) TakeJoint(t *history.Tx, id bundle.ID, j *envelope.Joint, ta
 		if slices.Contains(taken, i) {
 			continue
 		}
-		if m, err := j.Said(i, body); !errors.Is(err, envelope.ErrUnknownSender) && (err != nil || take(m)) { // own and forged ones are passed over
+		if m, err := j.Said(i, body); !errors.Is(err, envelope.ErrUnknownSender) && (err != nil || take(m)) { // own and forged tallies are skipped
 			taken = append(taken, i)
 		}
 	}
 	waits = len(taken) < len(said)
 	t.Then(func() {
-		if len(rc.taken) >= chat.MaxPending { // most have expired; the others are taken once more
+		if len(rc.taken) >= chat.MaxPending { // most have expired; the others are merely processed again
 			clear(rc.taken)
 		}
-		if delete(rc.taken, id); waits {
+		delete(rc.taken, id)
+		if waits {
 			rc.taken[id] = taken
 		}
 	})

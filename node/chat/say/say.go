@@ -1,4 +1,6 @@
-// Package say holds the node's status messages for users, in each language.
+// Package say holds the node's status messages for users, such as why a message is delayed.
+// Each is a [Sentence]: a stable code with arguments, which [Sentence.In] renders in a
+// language.
 package say
 
 import (
@@ -10,27 +12,27 @@ import (
 	"outrider/node/lang"
 )
 
-// A Sentence is something the node tells a person, as a stable code with its
-// arguments, so that every screen can say it in its user's language. The
-// arguments are strings (names), lists of names, and integers; a name ending
-// in _s is seconds, one ending in _bytes bytes, and n chooses the plural form.
-// Only kbps may be a fraction.
+// A Sentence is a status message for a user, as a stable code with arguments, so that every
+// client can render it in its user's language. Arguments are strings, lists of strings, and
+// integers; only kbps may be a fraction. An argument whose name ends in _s is in seconds, one
+// ending in _bytes is in bytes, and n selects the plural form.
 type Sentence struct {
 	Code string
 	Args map[string]any
 }
 
-// A say is one sentence in English; package lang has the others. A brace holds
-// an argument's name; one is used when n is 1.
-type say struct{ one, other string }
+// A template is the English text of a sentence; package lang has the other languages. Arguments
+// are named in braces. one, if set, is used when n is 1.
+type template struct{ one, other string }
 
-// Languages are those sentences can be said in.
+// Languages lists the codes of the languages that In supports.
 var Languages = lang.Codes()
 
-// String says it in English.
+// String renders the sentence in English.
 func (s Sentence) String() string { return s.In("en") }
 
-// In says it in a language; English when there is no such language.
+// In renders the sentence in a language, or in English if there is no translation. For an
+// unknown code it returns the code.
 func (s Sentence) In(language string) string {
 	en, ok := sayEN[s.Code]
 	if !ok {
@@ -54,7 +56,7 @@ func Known(code string) bool {
 	return ok
 }
 
-// argument writes one argument as people of a language read it.
+// argument formats one argument for language l.
 func argument(l *lang.Language, name string, v any) string {
 	n, number := count(v)
 	switch {
@@ -93,7 +95,7 @@ func count(v any) (n int64, ok bool) {
 	return 0, false
 }
 
-// spanIn writes a duration as people say it, in one unit.
+// spanIn formats a duration in language l, in a single unit.
 func spanIn(l *lang.Language, d time.Duration) string {
 	key, unit := "span.d", 24*time.Hour
 	switch {
@@ -107,10 +109,11 @@ func spanIn(l *lang.Language, d time.Duration) string {
 	return l.Count(l.Node[key], int64(max(0, d/unit)))
 }
 
-func all(s string) say { return say{other: s} }
+// all returns a template that has no separate singular form.
+func all(s string) template { return template{other: s} }
 
-// The sentences of Why. A code never changes its meaning; API.md lists them.
-var sayEN = map[string]say{
+// sayEN holds the English sentences by code. A code never changes its meaning; API.md lists them.
+var sayEN = map[string]template{
 	"here":           all("The message is here."),
 	"synced":         all("Another of your devices sent the message; that device knows more."),
 	"taken_back":     all("The sender recalled the message; its content was erased."),

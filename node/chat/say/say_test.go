@@ -10,7 +10,7 @@ import (
 
 // Every sentence exists in every language, with the same arguments.
 func TestSentencesAreWhole(t *testing.T) {
-	holes := func(s say) string {
+	holes := func(s template) string {
 		seen := map[string]bool{}
 		for _, f := range []string{s.one, s.other} {
 			for part := range strings.SplitSeq(f, "{") {
@@ -35,7 +35,7 @@ func TestSentencesAreWhole(t *testing.T) {
 		want := holes(en)
 		for _, language := range Languages[1:] {
 			text := lang.Of(language).Page["why."+code]
-			if text["other"] == "" || holes(say{text["one"], text["other"]}) != want {
+			if text["other"] == "" || holes(template{text["one"], text["other"]}) != want {
 				t.Errorf("%s in %s: %+v against %+v", code, language, en, text)
 			}
 		}

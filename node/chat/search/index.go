@@ -1,7 +1,8 @@
 // Package search is an in-memory index of one unlocked user's messages, by order and by
 // word. It is never written to disk.
 //
-// The index returns candidates only. The caller reads each row to confirm the match.
+// Start with [Index] and [Parse]. The index returns candidates only: the caller reads each row
+// to confirm the match.
 package search
 
 import (
@@ -15,11 +16,12 @@ import (
 	"outrider/node/chat/internal/chat"
 )
 
-// MaxWords is how many bytes of words the indexes of a node keep together. A small
-// memory cap lowers it, to 4 MiB at 256 MB.
+// MaxWords is the most bytes of message text that all indexes of a node keep together. A small
+// memory limit lowers it, to 4 MiB at 256 MB.
 const MaxWords = 32 << 20
 
-// A Budget counts those bytes. The zero one is ready.
+// A Budget counts the bytes of text that the indexes hold. The zero value is ready, and it is
+// safe for concurrent use.
 type Budget struct{ used atomic.Int64 }
 
 func (b *Budget) take(n int) bool {
@@ -30,13 +32,13 @@ func (b *Budget) take(n int) bool {
 	return true
 }
 
-// A Place is where a message stands in its conversation.
+// A Place is a message's sort key in its conversation.
 type Place struct {
 	Order uint64
 	ID    chat.MessageID
 }
 
-// Compare orders places. Ids count as the texts that clients have of them.
+// Compare orders places. IDs are compared as strings, as clients compare them.
 func (p Place) Compare(o Place) int {
 	if p.Order != o.Order || p.ID == o.ID {
 		return cmp.Compare(p.Order, o.Order)
@@ -44,33 +46,34 @@ func (p Place) Compare(o Place) int {
 	return strings.Compare(p.ID.String(), o.ID.String())
 }
 
-// An Entry is one message.
+// An Entry is the index's data about one message.
 type Entry struct {
 	Place
 	Sent   int64 // ms since 1970
 	Ends   int64 // s of Clock.Elapsed
 	Unread bool
 	Alert  bool // unread, and FLASH or IMMEDIATE
-	// Unkept: it has words that only its row tells. So it is with all beyond the budget.
+	// Unkept means that the index does not hold the message's text, for example because the
+	// budget is used up. The entry is then a candidate for every query.
 	Unkept bool
 
 	Arrival uint64 // rises with each received message; 0 for others
 
-	words []byte // folded
+	words []byte // the text, normalised by Fold
 }
 
-// May tells whether a query could match the message.
+// May reports whether a query could match the message.
 func (e *Entry) May(q Query) bool { return e.Unkept || q.matches(e.words) }
 
-// A List is a conversation in its order. It holds until the index changes.
+// A List is a conversation's entries in order. It is valid until the index changes.
 type List []*Entry
 
-// Find returns where a place is, or would be.
+// Find returns the index at which p is or would be, and whether it is present.
 func (l List) Find(p Place) (int, bool) {
 	return slices.BinarySearchFunc(l, p, func(e *Entry, p Place) int { return e.Compare(p) })
 }
 
-// After is the part that follows a place; all of it for the zero one.
+// After returns the entries that follow p, or all for the zero Place.
 func (l List) After(p Place) List {
 	i, found := l.Find(p)
 	if found {
@@ -79,12 +82,12 @@ func (l List) After(p Place) List {
 	return l[i:]
 }
 
-// An Index has the messages of one user. It has no lock of its own.
+// An Index holds the entries of one user's messages. It is not safe for concurrent use.
 type Index struct {
 	budget *Budget
 	convs  map[chat.ConversationID]List
 	alerts map[chat.MessageID]bool
-	loose  map[chat.MessageID]looseEntry // until Sort
+	loose  map[chat.MessageID]looseEntry // entries added before Sort; nil afterwards
 }
 
 type looseEntry struct {
@@ -92,12 +95,13 @@ type looseEntry struct {
 	conv chat.ConversationID
 }
 
-// New returns an index that takes messages in any order, and answers after Sort.
+// New returns an empty index in loading mode. Add messages in any order, then call Sort before
+// querying.
 func New(b *Budget) *Index {
 	return &Index{budget: b, convs: map[chat.ConversationID]List{}, alerts: map[chat.MessageID]bool{}, loose: map[chat.MessageID]looseEntry{}}
 }
 
-// Sort ends the loading.
+// Sort ends loading mode and puts the entries in order.
 func (ix *Index) Sort() {
 	for _, e := range ix.loose {
 		ix.convs[e.conv] = append(ix.convs[e.conv], e.Entry)
@@ -108,7 +112,7 @@ func (ix *Index) Sort() {
 	ix.loose = nil
 }
 
-// Put enters a message with its text, or enters it anew.
+// Put adds or replaces a message's entry and text.
 func (ix *Index) Put(conv chat.ConversationID, e Entry, text string) {
 	at := ix.slot(conv, e.Place)
 	ix.release(at)
@@ -119,7 +123,8 @@ func (ix *Index) Put(conv chat.ConversationID, e Entry, text string) {
 			e.Unkept = true
 		}
 	}
-	if *at = e; e.Alert {
+	*at = e
+	if e.Alert {
 		ix.alerts[e.ID] = true
 	}
 }
@@ -148,7 +153,8 @@ func (ix *Index) Drop(conv chat.ConversationID, p Place) {
 	l := ix.convs[conv]
 	if i, found := l.Find(p); found {
 		ix.release(l[i])
-		if ix.convs[conv] = slices.Delete(l, i, i+1); len(l) == 1 {
+		ix.convs[conv] = slices.Delete(l, i, i+1)
+		if len(l) == 1 {
 			delete(ix.convs, conv)
 		}
 	}
@@ -161,7 +167,7 @@ func (ix *Index) release(e *Entry) {
 	delete(ix.alerts, e.ID)
 }
 
-// Close overwrites all words, and gives their bytes back to the budget.
+// Close overwrites all text with zeros, and returns its bytes to the budget.
 func (ix *Index) Close() {
 	for _, e := range ix.loose {
 		ix.release(e.Entry)
@@ -175,7 +181,7 @@ func (ix *Index) Close() {
 	clear(ix.convs)
 }
 
-// Of returns a conversation.
+// Of returns a conversation's entries.
 func (ix *Index) Of(conv chat.ConversationID) List { return ix.convs[conv] }
 
 // Alerts returns the messages with Entry.Alert, in no order.

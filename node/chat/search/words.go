@@ -12,11 +12,11 @@ import (
 // MaxQuery is the longest query, in bytes.
 const MaxQuery = 200
 
-// A Query is words that a message must all have, anywhere in it. So it needs no
-// blanks between words, which some scripts do not write.
+// A Query is a list of words that must all occur in a message, as substrings. So it also works
+// for scripts that put no spaces between words.
 type Query [][]byte
 
-// Parse reads what a user has typed.
+// Parse converts a user's input to a Query.
 func Parse(typed string) (Query, error) {
 	if len(typed) <= MaxQuery && utf8.ValidString(typed) {
 		if q := bytes.Fields(Fold(typed)); len(q) > 0 {
@@ -61,7 +61,8 @@ func containsSpaced(text, word []byte) bool {
 		rest := word[1:]
 		for _, c := range text {
 			if c == rest[0] {
-				if rest = rest[1:]; len(rest) == 0 {
+				rest = rest[1:]
+				if len(rest) == 0 {
 					return true
 				}
 			} else if c != ' ' {
@@ -71,5 +72,5 @@ func containsSpaced(text, word []byte) bool {
 	}
 }
 
-// Fold makes texts equal that differ in case, accents or width.
+// Fold normalises text so that differences in case, accents and width disappear.
 func Fold(text string) []byte { return typed.Fold(text) }

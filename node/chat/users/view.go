@@ -46,7 +46,11 @@ func (vw *views) baseView(r *history.Record) chat.Message {
 		m.Call = chat.CallView(r.Call)
 	}
 	if vw.lifetimes.Ending(r) != delivery.EndsLater {
-		m.Text, m.File, m.Location, m.Call = "", nil, nil, nil // expired, but not yet swept
+		// It has expired, but is not yet swept.
+		m.Text = ""
+		m.File = nil
+		m.Location = nil
+		m.Call = nil
 	}
 	if vw.board.Doubts(r) {
 		m.Text = ""

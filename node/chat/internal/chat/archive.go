@@ -9,42 +9,42 @@ import (
 	"outrider/mesh/identity"
 )
 
-// An Archive tells who archives what the network says: compliance readers,
-// named by the signed configuration. A reader is a visible member of every epoch and
+// An Archive reports the network's archive users ("readers"), whom the signed policy names to
+// receive a compliance copy of every message. A reader is a visible member of every epoch, and
 // sends nothing.
 type Archive interface {
-	// Readers returns the readers that are named now, by id.
+	// Readers returns the current archive users, sorted by ID.
 	Readers() []ArchiveReader
-	// Lost reports whether the configuration was damaged on the disk: whoever was
-	// named before archives on.
+	// Lost reports whether the policy was damaged on disk. The archive users known earlier then
+	// stay in force.
 	Lost() bool
 	// Changed returns a channel that is closed at the next change.
 	Changed() <-chan struct{}
 }
 
-// An ArchiveReader is a user who archives, from a moment on.
+// An ArchiveReader is an archive user and the time of its designation.
 type ArchiveReader struct {
 	User  identity.UserID
 	Since time.Time
 }
 
-// Archived says to a user who archives.
+// Archived describes an archive user to a user whose messages it receives.
 type Archived struct {
 	By    Person
 	Since time.Time
-	Keys  bool // a message could be sealed to the reader now; without, none is sent
-	Self  bool // the asking user is the reader
-	// Partner is the label of the reader's network, if that is another: it gets only what is said with its people.
+	Keys  bool // its keys are known; without them no message is sent
+	Self  bool // the asking user is this archive user
+	// Partner is the label of the archive user's network, if that is a federated one. It then
+	// gets only the conversations with that network's users.
 	Partner string
 }
 
-// A Refused is a kind of thing that was not let in.
+// A Refused summarises the messages that were refused, or are missing, for one reason.
 type Refused struct {
 	Code  string // one of the constants Refused…
 	Count int    // bundles that wait here, or that were dropped
 	From  []Person
-	// Proofs are what their devices signed, for envelope.CheckWrongSecret
-	// (RefusedSecret only).
+	// Proofs are the senders' signed statements, for envelope.CheckWrongSecret (RefusedSecret only).
 	Proofs [][]byte
 
 	// The room of a RefusedRemoval.
@@ -52,102 +52,107 @@ type Refused struct {
 	Title string
 }
 
-// Why something is not let in because of the archive.
+// Values of Refused.Code for the archive rules.
 const (
-	// RefusedUnarchived: sealed without the reader that the policy names. It
-	// is kept, and opens when the sender has sent it again with the reader.
+	// RefusedUnarchived means that a message was encrypted without the archive user that the
+	// policy names. It is kept, and is shown once the sender resends it with the archive user.
 	RefusedUnarchived = "unarchived"
-	// RefusedReader: sealed for a reader that no policy known here names. It
-	// is kept until a configuration that does comes.
+	// RefusedReader means that a message was encrypted for an archive user that no policy known
+	// here names. It is kept until such a policy arrives.
 	RefusedReader = "unknown_reader"
 )
 
-// ErrReceiveOnly means that the user archives what others say.
+// ErrReceiveOnly means that the user is an archive user, who may not send.
 var ErrReceiveOnly = errors.New("chat: this user archives what others say, and sends nothing")
 
-// RefusedSecret: a device began a conversation with another secret for this user than
-// for the others. Proofs has what it signed.
+// RefusedSecret means that a device started an epoch with a different secret for this user than
+// for the other members. Refused.Proofs has the evidence.
 const RefusedSecret = "wrong_secret"
 
-// RefusedOldKey: it came after this node had learnt that its sender's key is revoked,
-// replaced or expired. It is kept until it expires.
+// RefusedOldKey means that a message arrived after this node learnt that its sender's key is
+// revoked, replaced or expired. It is kept until it expires.
 const RefusedOldKey = "old_key"
 
-// RefusedUnknownKey: for ten minutes no valid certificate of its sender has been known. From is empty.
+// RefusedUnknownKey means that no valid certificate of a message's sender has been known for
+// ten minutes. From is empty.
 const RefusedUnknownKey = "unknown_key"
 
-// RefusedRemoval: such a key has removed the users From from the room In. They are members
-// until a moderator repeats it.
+// RefusedRemoval means that a revoked, replaced or expired key removed the users From from the
+// room In. They stay members until a moderator repeats the removal.
 const RefusedRemoval = "old_key_removal"
 
-// RefusedUnsent: the user's own messages, which had not been sent to every recipient when the user took new keys. From is empty.
+// RefusedUnsent counts the user's own messages that had not been sent to every recipient when
+// the user's keys were replaced. From is empty.
 const RefusedUnsent = "unsent"
 
-// RefusedIncomplete: the user has new keys or was restored, so earlier messages may be missing. It has neither Count nor From.
+// RefusedIncomplete means that the user has new keys or was restored, so earlier messages may
+// be missing. It has neither Count nor From.
 const RefusedIncomplete = "incomplete"
 
-// A Ref names a message for the archive, the same at every device.
+// A Ref identifies a message in the archive by its epoch, sending device and chain index. It is
+// the same on every device.
 type Ref struct {
 	Epoch  envelope.EpochID  `cbor:"1,keyasint"`
 	Device identity.DeviceID `cbor:"2,keyasint"`
 	Index  uint32            `cbor:"3,keyasint"`
 }
 
-// An ArchiveEntry is one thing to be archived.
+// An ArchiveEntry is one message or event to be written to the archive.
 type ArchiveEntry struct {
 	ID           MessageID // names the entry on this node only
 	Ref          Ref
 	Conversation envelope.ConversationID
-	Group        identity.Conversation // zero: a conversation of two
-	From, To     Person                // of a group To has only the name
+	Group        identity.Conversation // zero for a direct chat
+	From, To     Person                // for a group, To has only a name
 	Type         Type
 	Text         string
-	File         *File // not Complete: it never came
+	File         *File // if not Complete, the file never arrived
 	Location     *Location
 	Call         *Call
 	Room         *RoomEntry
 	Talk         ArchiveTalk
-	Item         *Item // only its names and body
-	About        *Ref  // recall, remark, mark: of what; live position: what opened the share
+	Item         *Item // only Space, Key and Body are set
+	About        *Ref  // the message that a recall, remark or mark refers to; for a live position, the share's first
 	Sent         time.Time
 	Received     time.Time
-	Age          time.Duration // the bundle's, carried
-	Clock        ClockSource   // what vouched for it
+	Age          time.Duration // the bundle's age on arrival
+	Clock        ClockSource   // the source of the clock that gave Received
 	TTL, Burn    time.Duration
 	Bundle       bundle.ID
 	Hops         int
-	Audience     []identity.UserID // in a group: whom it was sealed for, if that is still known
-	// OldKey: the sender's key had ended when it was opened. LateKey: already when it arrived.
+	Audience     []identity.UserID // in a group, the users it was encrypted for, if still known
+	// OldKey is set if the sender's key was revoked or expired when the message was decrypted,
+	// and LateKey if it already was on arrival.
 	OldKey, LateKey bool
 }
 
-// An ArchiveHead is where the archive ended.
+// An ArchiveHead identifies the last record written to the archive.
 type ArchiveHead struct {
-	N    uint64    `cbor:"1,keyasint"`
+	N    uint64    `cbor:"1,keyasint"` // number of records
 	Hash [32]byte  `cbor:"2,keyasint"`
 	At   time.Time `cbor:"3,keyasint"`
 }
 
-// An ArchiveState is how a reader's queue stands.
+// An ArchiveState is the status of an archive user's queue.
 type ArchiveState struct {
-	Reader  bool // the policy names this user
-	Waiting int  // entries, at most maxArchiveScan counted
-	Files   int  // of these wait for their file
+	Reader  bool // the policy names this user as an archive user
+	Waiting int  // queued entries; counting stops at 2000
+	Files   int  // how many of them wait for their file
 	Oldest  time.Time
 	Head    ArchiveHead
 }
 
-// An ArchiveHealth tells an operator how the archive of the network stands at
-// this node. It names no member but the reader.
+// An ArchiveHealth is the archive's status at this node, for its operator. It names no user
+// other than the archive user.
 type ArchiveHealth struct {
 	Reader  Person
-	Keys    bool // a message could be sealed to the reader, or the reader lives here
-	Here    bool // the reader's keys lie on this node
+	Keys    bool // the archive user's keys are known, or it is hosted here
+	Here    bool // the archive user is hosted on this node
 	Waiting int  // copies that wait here to be archived
 	Oldest  time.Time
-	Head    ArchiveHead // where the archive ends, as told last; zero while the reader is locked
-	Folder  string      // where an archiver last said that it writes
-	Seen    time.Time
+	Head    ArchiveHead // as last reported by the archiver; zero while the archive user is locked
+	Folder  string      // the directory that the archiver last reported
+	Seen    time.Time   // when the archiver last called
 
 	// Deprecated: use Head.N.
 	Records uint64
@@ -156,8 +161,8 @@ type ArchiveHealth struct {
 // MaxArchiveBatch is how many entries ArchiveNext returns at most.
 const MaxArchiveBatch = 100
 
-// Entries of the archive that are no messages. Members never see one.
+// Types of archive entries that are not messages. Users never see them.
 const (
-	TypeRecall Type = "recall" // about another message
+	TypeRecall Type = "recall" // a message was recalled; see ArchiveEntry.About
 	TypeRoom   Type = "room"   // a change of a group or room
 )

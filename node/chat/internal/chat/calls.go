@@ -7,13 +7,13 @@ import (
 	"outrider/mesh/envelope/content"
 )
 
-// CallSignal is one step of a call, as it travels between two users.
+// CallSignal is a signalling message between the two users of a call.
 type CallSignal = content.CallSignal
 
-// CallStatus says how a call went.
+// CallStatus is the outcome of a call.
 type CallStatus = content.CallStatus
 
-// A Call is what a message of TypeCall tells: a call that was.
+// A Call is the record of a past call, carried by a message of TypeCall.
 type Call struct {
 	ID       [16]byte
 	Status   CallStatus
@@ -24,10 +24,11 @@ type Call struct {
 	Address    netip.AddrPort      // see content.CallRecord; not for sending
 }
 
+// CallView decodes a stored call record. It returns nil if body is malformed.
 func CallView(body []byte) *Call {
 	c, err := content.ParseCallRecord(body)
 	if err != nil {
-		return nil // it was read when it came
+		return nil
 	}
 	return &Call{ID: c.Call, Status: c.Status, Began: time.UnixMilli(int64(c.Began)), Duration: time.Duration(c.Duration) * time.Second, Conference: c.Conference, Address: c.Address}
 }

@@ -6,24 +6,24 @@ import (
 	"outrider/mesh/identity"
 )
 
-// A Group knows the conversations of one kind that has more than two members.
-// It is called with a session locked and must not call back.
+// A Group provides the membership of one kind of conversation with more than two members. Its
+// methods are called under a session's lock and must not call back into chat.
 type Group interface {
-	// Name is what people call a conversation.
+	// Name returns a conversation's display name.
 	Name(identity.Conversation) string
-	// Members are all who belong to a conversation now, the asking user too; none
-	// when this node does not know it. What is sealed again is sealed for all of
-	// them: who has joined since can read it then. Who has left can still write to
-	// the others in the epochs of before.
+	// Members returns a conversation's current members, including the asking user, or none if
+	// it is unknown here. A message that is re-encrypted goes to all of them, so members who
+	// joined since can then read it. A former member can still write to the others in earlier
+	// epochs.
 	Members(identity.Conversation) []identity.UserID
 }
 
 // ErrKind means that a node does not know a kind of conversation.
 var ErrKind = fmt.Errorf("chat: unknown kind of conversation: %w", ErrInvalid)
 
-// A Reader is one of the people whom a message in a group is for.
+// A Reader is one recipient of a group message, with the delivery state for that recipient.
 type Reader struct {
 	Person
-	State   State // how far the message has come with this person
-	Fetched bool  // a client of theirs has it
+	State   State
+	Fetched bool // one of the recipient's clients has fetched it
 }

@@ -8,7 +8,8 @@ import (
 	"outrider/offline/policy"
 )
 
-// A Plain error says in its text all there is to say; is sorts it.
+// A Plain is an error whose text is a complete explanation for the user. It wraps Is, a
+// sentinel error that classifies it.
 type Plain struct {
 	Text string
 	Is   error
@@ -18,8 +19,8 @@ func (e *Plain) Error() string { return "chat: " + e.Text }
 
 func (e *Plain) Unwrap() error { return e.Is }
 
-// A RevokedError means that the user's certificates were revoked: nobody accepts
-// what the user sends.
+// A RevokedError means that the user's certificates were revoked, so no recipient would accept
+// the user's messages.
 type RevokedError struct{ Since time.Time }
 
 func (e *RevokedError) Error() string {
@@ -27,7 +28,8 @@ func (e *RevokedError) Error() string {
 		": nobody accepts what you write; nothing was sent"
 }
 
-// A ReplacedError means that this board has retired.
+// A ReplacedError means that this machine no longer sends, because another was restored from
+// its backup.
 type ReplacedError struct{ Since time.Time }
 
 func (e *ReplacedError) Error() string {
@@ -35,7 +37,7 @@ func (e *ReplacedError) Error() string {
 		", which is now the active one: send from there. Messages here can still be read; nothing was sent"
 }
 
-// Hint says what to do if it is the other board that is gone.
+// Hint says what to do if this machine is to be used after all.
 func (e *ReplacedError) Hint() string {
 	return "to keep using this machine: stop the node, outrider restore --here, outrider up"
 }
@@ -43,13 +45,13 @@ func (e *ReplacedError) Hint() string {
 // ErrPolicy is wrapped by every PolicyError.
 var ErrPolicy = errors.New("chat: forbidden by policy")
 
-// A PolicyError says which group's policy forbids what.
+// A PolicyError says that a security group's policy forbids an action.
 type PolicyError struct {
 	Group string
-	Type  Type // what it forbids
+	Type  Type // the forbidden type of content
 
-	Switch string // its name, where the type does not tell it
-	Limit  uint64 // bytes of the largest file, if that is what forbids
+	Switch string // the policy option, if Type does not imply it
+	Limit  uint64 // the maximum file size in bytes, if that was exceeded
 }
 
 func (e *PolicyError) Error() string {

@@ -8,11 +8,12 @@ import (
 	"outrider/mesh/identity"
 )
 
-// A Finder is how a user finds their way in many messages, and deals with many at once.
+// A Finder searches and pages through a user's messages, and acts on many at once.
 type Finder interface {
 	// Window returns a part of a conversation.
 	Window(ctx context.Context, conv ConversationID, w Where) (Window, error)
-	// Conversation returns one row of the list; ErrNotFound if it is hidden or has never had a message.
+	// Conversation returns one entry of the conversation list, or ErrNotFound if the
+	// conversation is hidden or has never had a message.
 	Conversation(ctx context.Context, c identity.Conversation) (Conversation, error)
 	// Search returns messages that have all words of a query, the newest first.
 	Search(ctx context.Context, s Search) (found []Message, next string, err error)
@@ -21,19 +22,22 @@ type Finder interface {
 	// Alerts lists the unread FLASH and IMMEDIATE messages, FLASH first, then the newest first; at most MaxPage.
 	Alerts(ctx context.Context) ([]Message, error)
 
-	// Read notes that messages stood on a screen, and tells their authors. Those that are gone are passed over.
+	// Read records that messages were displayed, and sends read receipts. It skips messages
+	// that no longer exist.
 	Read(ctx context.Context, c identity.Conversation, ids []MessageID) error
-	// Skip takes a message and all before it from the unread ones, on the user's own devices. Nobody has seen
-	// them: so authors are not told, and alerts and what burns stay unread.
+	// Skip marks a message and all before it as read on the user's own devices. The user has
+	// not seen them, so no read receipts are sent, and alerts and burn-after-reading messages
+	// stay unread.
 	Skip(ctx context.Context, c identity.Conversation, upTo MessageID) error
-	// Empty shreds a conversation's messages on this device. It keeps own ones that are on their way.
+	// Empty erases a conversation's messages on this device, except the user's undelivered ones.
 	Empty(ctx context.Context, c identity.Conversation) (removed, kept int, err error)
-	// Forward sends the text, file or place of a message as a new one of the user's.
+	// Forward sends the text, file or position of a message as a new message. once is an
+	// idempotency key.
 	Forward(ctx context.Context, id MessageID, to identity.Conversation, p bundle.Precedence, once string) (Message, error)
 }
 
-// Where says which part of a conversation is wanted. At most one field beside Limit is set;
-// with none it is the end.
+// Where selects a part of a conversation. At most one field besides Limit is set. With none, it
+// selects the newest messages.
 type Where struct {
 	Limit                 int
 	Before, After, Around MessageID
@@ -42,19 +46,19 @@ type Where struct {
 	Start                 bool
 }
 
-// A Window is a part of a conversation, the newest last.
+// A Window is a run of consecutive messages of a conversation, oldest first.
 type Window struct {
 	Messages     []Message
 	Older, Newer bool      // there are more on that side
-	At           MessageID // what it is around; zero: nothing
+	At           MessageID // the message that it is centred on, if any
 }
 
-// A Search asks for words.
+// A Search is a request to search messages.
 type Search struct {
 	Query  string
 	In     identity.Conversation            // zero: everywhere
-	Except func(identity.Conversation) bool // may be nil
-	Before string                           // what the search before gave as next
+	Except func(identity.Conversation) bool // conversations to leave out; may be nil
+	Before string                           // the next value of the previous page
 	Limit  int
 }
 

@@ -10,10 +10,10 @@ import (
 	"outrider/mesh/envelope/content"
 )
 
-// A Fix is what a receiver or a device says of a position beyond the place.
+// A Fix holds the details of a position beyond its coordinates, such as time, altitude and speed.
 type Fix struct {
 	At        time.Time     // of the fix; zero: of sending
-	Holds     time.Duration // for how long it is good, 0 unknown; travels rounded up to a step (content.HoldSteps)
+	Holds     time.Duration // how long it stays valid, 0 if unknown; sent rounded up to one of content.HoldSteps
 	Until     time.Time     // of a live share: when it ends, zero unknown
 	AltitudeM float64       // above the WGS 84 ellipsoid, NaN unknown
 	CourseDeg float64       // from true north, NaN unknown
@@ -22,22 +22,26 @@ type Fix struct {
 	Callsign  string // what the device calls itself, in one line
 }
 
-// A Source tells where a position comes from.
+// A Source is the origin of a position, such as GPS or manual entry.
 type Source = content.LocationSource
 
-// The sources.
+// The values of Source.
 const (
+	// SourceUnknown means that the origin of a position is not known.
 	SourceUnknown = content.SourceUnknown
-	SourceGPS     = content.SourceGPS
+	// SourceGPS means that a position comes from a satellite receiver.
+	SourceGPS = content.SourceGPS
+	// SourceEntered means that a person entered a position.
 	SourceEntered = content.SourceEntered
+	// SourceMachine means that a program reported a position.
 	SourceMachine = content.SourceMachine
 )
 
 // MaxCallsign is the longest callsign, in bytes.
 const MaxCallsign = 64
 
-// put writes the fix into the body to be.
-func (f *Fix) put(w *content.Location) error {
+// encodeInto copies the fix into w, the wire form of a position.
+func (f *Fix) encodeInto(w *content.Location) error {
 	if len(f.Callsign) > MaxCallsign || strings.ContainsAny(f.Callsign, "\r\n") || !utf8.ValidString(f.Callsign) {
 		return fmt.Errorf("chat: a callsign is one line of at most %d bytes of UTF-8: %w", MaxCallsign, ErrInvalid)
 	}
@@ -64,7 +68,7 @@ func (f *Fix) put(w *content.Location) error {
 	return nil
 }
 
-// fixOf reads what a body says beyond the place, and its note.
+// fixOf extracts the fix and the note from the wire form of a position.
 func fixOf(w content.Location) (*Fix, string) {
 	f := &Fix{
 		At: w.When(), Holds: time.Duration(w.Holds) * time.Second, AltitudeM: math.NaN(), CourseDeg: math.NaN(), SpeedMS: math.NaN(), Source: w.Source,

@@ -11,14 +11,14 @@ import (
 	"outrider/mesh/identity"
 )
 
-// A wrap holds a user's keys for a program that acts for the user, such as a
-// bridge, sealed under a random secret of 32 bytes that the node does not
-// keep: whoever has the secret, and the node, together open the user. Unlike a
-// password the secret cannot be guessed, so no work is put before it.
+// Wrapped keys let a program, such as a bridge, act for a user without the password. They are
+// encrypted under a random 32-byte secret that the node does not store, so unlocking the user
+// takes both the secret and the node. Unlike a password the secret cannot be guessed, so no key
+// stretching is needed.
 
 const wrapInfo = "outrider/v1/service-wrap"
 
-// WrapKeys seals keys under a random secret.
+// WrapKeys encrypts a user's keys under a random secret.
 func WrapKeys(user identity.UserID, secret [32]byte, k Keys) ([]byte, error) {
 	b, err := identity.Marshal(keystoreWire{
 		Version: keystoreVersion, User: k.User.Seed(), Device: k.Device.Seed(), Chain: k.Chain.Marshal(), KEK: k.KEK,
@@ -38,8 +38,7 @@ func WrapKeys(user identity.UserID, secret [32]byte, k Keys) ([]byte, error) {
 	return aead.Seal(nonce, nonce, b, keystoreAAD(user)), nil
 }
 
-// UnwrapKeys undoes WrapKeys. The error wraps ErrPassword when the secret is
-// not the one.
+// UnwrapKeys decrypts the result of WrapKeys. The error wraps ErrPassword if the secret is wrong.
 func UnwrapKeys(user identity.UserID, secret [32]byte, sealed []byte) (Keys, error) {
 	aead, err := wrapCipher(secret)
 	if err != nil {

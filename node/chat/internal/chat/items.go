@@ -9,21 +9,22 @@ import (
 	"outrider/mesh/identity"
 )
 
-// TypeItem is a version of a shared item. Users see the item, the archive each version.
+// TypeItem is the type of a version of a shared item. Users see only the current version; the
+// archive gets each.
 const TypeItem Type = "item"
 
-// Limits of items. Deleted and ended ones do not count.
+// Limits of items. Deleted and expired items do not count.
 const (
 	MaxItemBody  = content.MaxItemBody
-	MaxItems     = 2000    // that stand and were last written by one user
-	MaxItemBytes = 8 << 20 // of these together
+	MaxItems     = 2000    // live items last written by one user
+	MaxItemBytes = 8 << 20 // their total size
 )
 
-// Items are what the people of a conversation keep together: the objects of a map, the
-// parts of a mission. A version is delivered as a text is, and stands in no chat.
+// Items manages the replicated values that a conversation's members share, such as map objects
+// and the parts of a mission. Each version is delivered like a text, but appears in no chat.
 type Items interface {
-	// Put writes or deletes an item. It is durable when Put returns. What the user has
-	// written before, and has most of its time left, is not sent again.
+	// Put writes or deletes an item, durably. It sends nothing if the user has already written
+	// the same content and more than half of its lifetime remains.
 	Put(ctx context.Context, d ItemDraft) (Item, error)
 	// List returns the items of a space and of those below it ("a" has "a/b") in all
 	// conversations, deleted ones too, by rising Version. With a key, only the items of
@@ -46,35 +47,36 @@ type ItemDraft struct {
 	IfVersion uint64 // if not 0, it replaces only this version
 }
 
-// An Item is the version that counts.
+// An Item is the current version of a replicated value.
 type Item struct {
 	In         identity.Conversation
-	Everybody  bool // all people of the network are in that
+	Everybody  bool // In is the room of all users of the network
 	Space, Key string
 	Body       []byte
-	Deleted    bool // also when its time is over
+	Deleted    bool // also set when it has expired
 	Personal   bool
-	Version    uint64 // the higher one is the later, also between conversations
+	Version    uint64 // higher is later, also across conversations
 	Author     Person // of this version
 	Precedence bundle.Precedence
 	Changed    time.Time
-	Came       time.Time // to this node
+	Came       time.Time // when it arrived at this node
 	Expires    time.Time
 
-	// Of what this device has sent: whom it is for, who of them has it, and whether it
-	// is stuck here.
+	// For a version sent from this device: the number of recipients, those who have it, and
+	// whether sending has failed.
 	Readers int
 	Reached []Person
 	Failed  bool
 	Fetched []Person // those of Reached who have a personal item on a client
 
-	// FetchID is what a client confirms a received personal item with; zero once one has.
+	// FetchID is the ID with which a client confirms a received personal item. It is zero once
+	// one has.
 	FetchID MessageID
 }
 
-// An ItemChange tells of an item that is new, replaced, deleted or over, or with
-// UpdateState that it has come further.
+// An ItemChange reports that an item was created, replaced or deleted, or has expired. With
+// UpdateState it reports delivery progress.
 type ItemChange struct {
 	Item
-	Beside []Item // the others of its space and key
+	Beside []Item // other items with the same space and key
 }

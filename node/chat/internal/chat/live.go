@@ -20,29 +20,29 @@ type LiveSource uint8
 
 // The sources of live shares.
 const (
-	LiveReceiver LiveSource = 0 // the node's receiver
-	LiveDevice   LiveSource = 1 // a device of the user, which tells the node again and again
-	LiveEntered  LiveSource = 2 // the user typed it, once
+	LiveReceiver LiveSource = 0 // the node's position receiver
+	LiveDevice   LiveSource = 1 // a device of the user, which reports to the node repeatedly
+	LiveEntered  LiveSource = 2 // a fixed position that the user entered
 )
 
-// A LiveDraft asks for a live share.
+// A LiveDraft is a request to start a live-location share.
 type LiveDraft struct {
 	To     identity.Conversation
-	Span   time.Duration // from now
+	Span   time.Duration // duration, from now
 	Every  time.Duration // between two positions
 	Source LiveSource
-	Place  *Location // of LiveEntered: where; else nil
+	Place  *Location // the position for LiveEntered; otherwise nil
 }
 
-// A LiveShare is the user's wish that another gets the position again and
-// again, until a time. It is kept until then, over restarts; whoever knows
-// positions sends them with SendLive.
+// A LiveShare is a standing request to send the user's position to a conversation at intervals,
+// until a set time. It survives restarts. The component that has the positions sends them with
+// SendLive.
 type LiveShare struct {
-	ID     MessageID // of this wish; the next one with the same person has another
+	ID     MessageID // a later share to the same conversation gets a new ID
 	In     identity.Conversation
 	To     Person // of a group only the name
 	Until  time.Time
 	Every  time.Duration
 	Source LiveSource
-	Place  *Location // of LiveEntered: where; else nil
+	Place  *Location // the position for LiveEntered; otherwise nil
 }

@@ -9,6 +9,8 @@ import (
 	"outrider/mesh/envelope/content"
 )
 
+// EncodeLocation validates l and returns it as a message body. now is its time, unless its Fix
+// has one.
 func EncodeLocation(l Location, now time.Time) ([]byte, error) {
 	if !(math.Abs(l.Lat) <= 90 && math.Abs(l.Lon) <= 180) {
 		return nil, fmt.Errorf("chat: position is not on Earth: %w", ErrInvalid)
@@ -28,7 +30,7 @@ func EncodeLocation(l Location, now time.Time) ([]byte, error) {
 		w.Accuracy = uint32(min(uint64(l.AccuracyM)*100, content.AccuracyUnknown-1))
 	}
 	if l.Fix != nil {
-		if err := l.Fix.put(&w); err != nil {
+		if err := l.Fix.encodeInto(&w); err != nil {
 			return nil, err
 		}
 	}
@@ -39,6 +41,7 @@ func EncodeLocation(l Location, now time.Time) ([]byte, error) {
 	return b, nil
 }
 
+// LocationView decodes a message body as a position. It returns nil if body is malformed.
 func LocationView(body []byte) *Location {
 	w, err := content.ParseLocation(body)
 	if err != nil {

@@ -6,29 +6,31 @@ import (
 	"outrider/mesh/envelope"
 )
 
-// More entries of the archive that are no messages.
+// Further types of archive entries that are not messages.
 const (
-	TypeCompared Type = "compared" // Text is the key of To, in hex
-	TypeRead     Type = "read"     // About is what From has read
+	TypeCompared Type = "compared" // From verified the key of To; Text is that key in hex
+	TypeRead     Type = "read"     // From has read the message About
 )
 
-// A Logbook is what a reader's device knows beside the messages.
+// A Logbook gives an archive user the records other than messages: read receipts, and gaps in
+// the archive.
 type Logbook interface {
-	// Reads returns the oldest that wait, an entry for each message. Those that came together have one ID.
+	// Reads returns the oldest queued read receipts, one entry per message read. Entries from
+	// one receipt can share an ID.
 	Reads(ctx context.Context) ([]ArchiveEntry, error)
-	// Done forgets reads that are in the archive, on its disk.
+	// Done removes read receipts from the queue once the archive has them on disk.
 	Done(ctx context.Context, ids []MessageID) error
-	// Gaps lists all in the epochs that are still known, and those.
+	// Gaps returns the gaps in all epochs that the keyring still holds, and those epochs.
 	Gaps() ([]ArchiveGap, []envelope.EpochID, error)
-	// Reader tells whether the user is named as one, and whether they were or are.
+	// Reader reports whether the user is an archive user now, and whether they ever were.
 	Reader(ctx context.Context) (now, ever bool, err error)
 }
 
-// An ArchiveGap is numbers that one device has used in an epoch, and that have not come.
+// An ArchiveGap counts the messages of one device in one epoch that have not reached the archive.
 type ArchiveGap struct {
-	ArchiveEntry // the conversation, who wrote, and in Ref the epoch and the device
+	ArchiveEntry // the conversation, the author, and in Ref the epoch and device
 	Missing      int
-	// Unopened: Missing counts copies that have come and are not opened, for want of a valid key
-	// of the device in Ref. Nothing else is known of them.
+	// Unopened means that the messages have arrived but cannot be decrypted, because the device
+	// in Ref has no valid key. Nothing else is known of them.
 	Unopened bool
 }

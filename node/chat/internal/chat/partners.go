@@ -10,39 +10,41 @@ import (
 	"outrider/mesh/identity"
 )
 
-// Partners tells of other networks with which admins have made an agreement. Their
-// people are found by Roster.User and Roster.Devices, and are not among Roster.Users.
-// Roster.Changed tells of changes.
+// Partners describes the networks with which this one has a federation agreement. Roster.User
+// and Roster.Devices find their users, but Roster.Users does not list them. Roster.Changed
+// signals changes.
 type Partners interface {
-	// All returns those of ended agreements too. Nothing in it may be changed.
+	// All returns all partners, including those whose agreement has ended. The caller must not
+	// modify them.
 	All() []*Partner
-	// Of returns nil for somebody of this network, and for who is not known.
+	// Of returns a user's network, or nil if the user is local or unknown.
 	Of(user identity.UserID) *Partner
-	// Cross has the bundles of a tag taken to a partner. Durable when nil.
+	// Cross asks the federation gateway to forward a tag's bundles to p. The request is durable
+	// if it returns nil.
 	Cross(ctx context.Context, p *Partner, tag identity.Tag) error
 }
 
-// A Partner is another network.
+// A Partner is another network with which this one has a federation agreement.
 type Partner struct {
 	Label   string
-	Border  identity.NetworkID // envelope.Border of both
+	Border  identity.NetworkID // identifies the pair of networks; see envelope.Border
 	Abroad  envelope.Abroad
-	Room    envelope.ConversationID // of all who were chosen
-	Title   string                  // of that
+	Room    envelope.ConversationID // the room of all users that the agreement names
+	Title   string                  // the title of Room
 	Signed  time.Time
-	Changed time.Time // when Ours or Theirs last may have
-	// All by id, and empty while the agreement is not in force.
-	Ours, Theirs []identity.UserID // who may write with each other
-	OurReaders   []identity.UserID // who archives it here
-	Readers      []identity.UserID // and there
+	Changed time.Time // when Ours or Theirs may last have changed
+	// The remaining lists are sorted by ID, and empty while the agreement is not in force.
+	Ours, Theirs []identity.UserID // each network's users who may write to the other's
+	OurReaders   []identity.UserID // this network's archive users
+	Readers      []identity.UserID // the partner's archive users
 }
 
-// Lets tells whether a user of this network has to do with the partner's people.
+// Lets reports whether the agreement covers a local user, as a member or as an archive user.
 func (p *Partner) Lets(user identity.UserID) bool {
 	return among(p.Ours, user) || among(p.OurReaders, user)
 }
 
-// Writes tells whether one of the partner's people may write and be written to.
+// Writes reports whether the agreement covers a user of the partner network.
 func (p *Partner) Writes(user identity.UserID) bool { return among(p.Theirs, user) }
 
 func among(users []identity.UserID, u identity.UserID) bool {
@@ -53,7 +55,7 @@ func among(users []identity.UserID, u identity.UserID) bool {
 // ErrAbroad means that no agreement lets a user write with somebody of another network.
 var ErrAbroad = errors.New("chat: no agreement between the networks covers both")
 
-// NoPartners is Partners for a network that stands alone.
+// NoPartners implements Partners for a network without federation agreements.
 type NoPartners struct{}
 
 func (NoPartners) All() []*Partner                                     { return nil }

@@ -6,29 +6,27 @@ import (
 	"outrider/mesh/identity"
 )
 
-// What a policy forbids is enforced on both ends. The sender's node sends nothing of
-// the kind. The receiver's node withholds it,
-// both when the receiver may not have it and when the sender was not allowed
-// to send it: a sender's node may not have heard the newest policy.
+// Policies are enforced at both ends. The sender's node does not send forbidden content. The
+// receiver's node withholds it, both if the receiver may not have it and if the sender was not
+// allowed to send it, because the sender's node may lack the newest policy.
 //
-// Withheld is not lost. The message is durable here as any other; nobody gets
-// to see it, no file is opened, and its receipt is held back, so that its
-// author is not told that it was delivered. What is withheld comes free when a
-// newer policy allows it; only a message's own lifetime ends it.
+// A withheld message is not lost. It is stored like any other, but it is not shown, its file is
+// not opened, and its delivery receipt is held back. It is released when a newer policy allows
+// it, unless it has expired by then.
 
-// A Policy tells what a user may not do: the group that forbids it, empty
-// where it is allowed. The group is UnknownGroup while the node does not know the
-// policies, since its disk has damaged them.
+// A Policy holds the restrictions that apply to one user. Each No… field names the security
+// group that forbids the feature, and is empty if it is allowed. The name is UnknownGroup while
+// the node's policies are lost to disk damage.
 type Policy struct {
 	NoFiles    string
 	NoLocation string
-	// NoReadReceipts: the user tells nobody what they have read, and is told by nobody.
+	// NoReadReceipts: the user neither sends nor gets read receipts.
 	NoReadReceipts string
-	// NoATAK: the user has no TAK client, and is on the map of none.
+	// NoATAK: the user may not use a TAK client, and appears on no TAK client's map.
 	NoATAK string
-	// KeepDays is for how long after saving the user's drawers keep an entry at most; 0: no limit.
+	// KeepDays is the most days for which the user's saved files are kept; 0: no limit.
 	KeepDays int
-	// KeepTracks is for how long others keep the way of the user's live positions.
+	// KeepTracks is how long other users keep the track of this user's live positions.
 	KeepTracks time.Duration
 
 	// NoAudio: the user is in no call, and neither speaks nor listens by push-to-talk.
@@ -36,45 +34,47 @@ type Policy struct {
 	NoAudio, NoVideo, TCPOnly string
 	// NoOtherNetworks: no message to or from another network, whatever admins have agreed.
 	NoOtherNetworks string
-	// NoGuests: see Apart. NoMap: no items but personal ones.
+	// NoGuests: see Apart. NoMap: only personal items are allowed.
 	NoGuests, NoMap string
-	// NoTyping: nobody is told that the user types, and the user of nobody.
+	// NoTyping: the user neither sends nor sees typing indicators.
 	NoTyping string
 	// NoLastSeen: nobody is shown when the user was last active, and the user is shown nobody's time.
 	NoLastSeen string
-	// Bot is the group by which the user is a program: of a room it gets what mentions it,
-	// and what people with BotsRead say.
+	// Bot names the group that makes the user a bot. In a room, a bot gets only messages that
+	// mention it or whose author has BotsRead.
 	Bot      string
 	BotsRead bool
 	// Compact treats the user as behind a packet radio. NoCompact keeps the user's conversations in the standard form.
 	Compact, NoCompact bool
 
-	MaxFile      uint64 // bytes; 0: no limit
-	MaxFileBy    string
+	MaxFile      uint64        // bytes; 0: no limit
+	MaxFileBy    string        // the group that sets MaxFile
 	MaxLifetime  time.Duration // of a message; 0: the network's
 	PreviewTypes string        // see policy.ShowsInline
 	Tag          string        // see policy.ReadTag
 }
 
-// UnknownGroup is the name of no group.
+// UnknownGroup stands for the forbidding group while the node's policies are lost to disk damage.
 const UnknownGroup = "?"
 
-// A SecurityGroup is the people whom one policy is for.
+// A SecurityGroup is the set of users to whom one policy applies.
 type SecurityGroup struct {
 	Name    string
 	Members []identity.UserID // by id
-	// Rest is true of the group of all who are in no other. It has everybody but Except.
+	// Rest is set for the group of all users who are in no other. Its members are everybody but
+	// Except.
 	Rest   bool
 	Except []identity.UserID // by id
-	Issued time.Time         // of the newest policy that says who is in it, to the minute
+	Issued time.Time         // of the newest policy that defines its members, to the minute
 
-	// Rooms and NetworkRooms are the titles of default rooms: for its people, and for everybody.
+	// Rooms and NetworkRooms are the titles of the default rooms for the group's members and
+	// for all users.
 	Rooms, NetworkRooms []string
 	// PublicRooms are those of Rooms that may be joined to a plain Meshtastic channel.
 	PublicRooms []string
 }
 
-// Policies is what chat needs to know of the network's policies.
+// Policies gives chat access to the network's policies.
 type Policies interface {
 	Policy(user identity.UserID) Policy
 	// Groups returns the security groups by name; none while policies are lost.
@@ -88,7 +88,7 @@ func (p Policy) Forbids(t Type) string {
 	switch t {
 	case TypeFile, TypeSaved:
 		return p.NoFiles
-	case TypeLocation, TypeItem: // items say where things are
+	case TypeLocation, TypeItem: // items such as map objects reveal positions
 		return p.NoLocation
 	}
 	return ""

@@ -6,14 +6,13 @@ import (
 	"outrider/mesh/identity"
 )
 
-// recoveryKey seals a copy of a user's keystore under the user key's seed,
-// which is what a recovery sheet holds.
+// recoveryKey derives the key of a keystore's recovery copy from the seed of the user key,
+// which the recovery sheet holds.
 func recoveryKey(user identity.UserID, seed [32]byte) [32]byte {
 	return identity.Derive(seed, identity.LabelRecovery, user[:])
 }
 
-// SealRecovery seals keys so that a recovery sheet opens them: everything but
-// the seed on the sheet.
+// SealRecovery encrypts a user's keys so that the seed on the recovery sheet decrypts them.
 func SealRecovery(user identity.UserID, k Keys) ([]byte, error) {
 	b, err := k.marshal()
 	if err != nil {

@@ -15,23 +15,23 @@ const KindRoom identity.ConversationKind = "room"
 
 // Limits of groups and rooms.
 const (
-	// MaxInRoom is how many people are in one at most.
+	// MaxInRoom is the most members that a group or room can have.
 	MaxInRoom = room.MaxMembers
-	// MaxRooms is how many a user keeps, and MaxRoomsOfOne how many of them may have
-	// come from one other person.
-	MaxRooms      = 1024
+	// MaxRooms is the most groups and rooms that a user keeps.
+	MaxRooms = 1024
+	// MaxRoomsOfOne is the most of a user's rooms that can come from one other person.
 	MaxRoomsOfOne = 128
-	// MaxRoomLinks is how many links to one room a device has out at once, and MaxLinkLife
-	// how long one holds at most.
+	// MaxRoomLinks is the most valid invite links that a device can have for one room.
 	MaxRoomLinks = 16
-	MaxLinkLife  = 30 * 24 * time.Hour
+	// MaxLinkLife is the longest lifetime of an invite link.
+	MaxLinkLife = 30 * 24 * time.Hour
 )
 
-// Why something is not done in a room.
+// Errors for refused actions in a room.
 var (
-	// ErrRole means that the user's role does not allow it.
+	// ErrRole means that the user's role does not allow an action.
 	ErrRole = errors.New("chat: not allowed in this room")
-	// ErrRoomState means that nobody could do it as the room is.
+	// ErrRoomState means that the room's current state allows an action to nobody.
 	ErrRoomState = errors.New("chat: not possible in this room now")
 )
 
@@ -49,18 +49,19 @@ type Room struct {
 	Default  *DefaultRoom // nil unless a policy names it
 	Deleted  bool         // by its owner, for all
 
-	Links   []RoomLink   // that this device has made, and that hold
-	Asking  []RoomAsker  // whom the user may approve or refuse
-	Request RequestState // the user's own, while outside
+	Links   []RoomLink   // the valid invite links that this device has made
+	Asking  []RoomAsker  // join requests that the user may approve or refuse
+	Request RequestState // the user's own join request, while not a member
 }
 
-// A Removal is known to all members but some. Those who were removed read what these write.
+// A Removal describes the latest removal of members from a room. The removed users can still
+// read messages from members who do not know of it yet.
 type Removal struct {
 	Of      []Person
-	Unaware []Person // members with a device that has not said that it knows
+	Unaware []Person // members with a device that has not confirmed the removal
 }
 
-// A RoomLink lets outsiders ask to join.
+// A RoomLink is an invite link, with which a user asks to join a group or room.
 type RoomLink struct {
 	ID   string
 	Link string
@@ -74,7 +75,7 @@ type RoomAsker struct {
 	At  time.Time
 }
 
-// A RequestState is what has come of the user's wish to join.
+// A RequestState is the status of the user's request to join a room.
 type RequestState string
 
 // The states. A request that was approved is gone: the user is a member.
@@ -84,11 +85,11 @@ const (
 	RequestLinkEnded RequestState = "link_ended"
 )
 
-// A DefaultRoom says why a room is there that nobody has made.
+// A DefaultRoom describes a room that a policy defines, and no user created.
 type DefaultRoom struct {
 	Group  string // the security group; empty: everybody of the network
-	Frozen bool   // nobody writes: no policy names it any more, or it has a Crowd
-	Crowd  int    // the number of its people, if that is above MaxInRoom
+	Frozen bool   // read-only, because no policy names it any more or Crowd is set
+	Crowd  int    // the number of members, if that exceeds MaxInRoom
 	Public bool   // outsiders can read its texts: see SecurityGroup.PublicRooms
 }
 
@@ -105,12 +106,12 @@ type RoomStep struct {
 	room.Change
 	By     Person
 	People []Person  // the Users of the change
-	At     time.Time // by the clock of who made it
-	Admin  bool      // made it; By is empty
-	Void   bool      // its maker had lost the right to it meanwhile
+	At     time.Time // by its author's clock
+	Admin  bool      // an admin made it; By is empty
+	Void   bool      // it has no effect, because its author had lost the right to make it
 }
 
-// A RoomDraft is a group or room to be made. Its maker is the owner.
+// A RoomDraft is a request to create a group or room. Its creator becomes the owner.
 type RoomDraft struct {
 	Group   bool
 	Edit    room.Edit // with a title
@@ -118,14 +119,16 @@ type RoomDraft struct {
 	Once    string // as in Draft
 }
 
-// RoomAccess is how people get into rooms: invite links, join requests and appointments by an admin.
+// RoomAccess manages how users get into rooms: invite links, join requests and appointments by
+// an admin.
 type RoomAccess interface {
-	// SecurityGroups returns each with the Members who can be in a room.
+	// SecurityGroups returns the security groups, each with the Members who can be in a room.
 	SecurityGroups(ctx context.Context) ([]SecurityGroup, error)
-	// MakeLink makes a link that holds for a time. RevokeLink ends one by its ID, or all for "".
+	// MakeLink creates an invite link with the given lifetime. RevokeLink revokes one by its
+	// ID, or all if id is "".
 	MakeLink(ctx context.Context, c identity.Conversation, life time.Duration) (RoomLink, error)
 	RevokeLink(ctx context.Context, c identity.Conversation, id string) (Room, error)
-	// Join asks to be let in by the link in a text. Whoever adds the user approves.
+	// Join sends a join request for the invite link in text. Adding the user to the room approves it.
 	Join(ctx context.Context, text string) (Room, error)
 	Refuse(ctx context.Context, c identity.Conversation, users []identity.UserID) (Room, error)
 	// Petition returns the link by which an admin is asked to make a member the owner.
@@ -134,7 +137,7 @@ type RoomAccess interface {
 	Accept(ctx context.Context, text string) (Room, error)
 }
 
-// A RoomState is what the archive notes of a room.
+// A RoomState is a room's settings and members as the archive records them.
 type RoomState struct {
 	Title       string            `cbor:"2,keyasint"`
 	Description string            `cbor:"3,keyasint,omitempty"`

@@ -6,14 +6,14 @@ import (
 	"outrider/mesh/identity"
 )
 
-// A Parcel is what policies look at in a message.
+// A Parcel holds the properties of a message that policies judge.
 type Parcel struct {
 	Type     Type
 	Size     uint64 // of its file
 	Personal bool   // an item that is its author's alone, as an alert is
 }
 
-// Refuses says why the user may neither send nor get a parcel; nil if they may.
+// Refuses returns why the user may neither send nor receive content x, or nil if it is allowed.
 func (p Policy) Refuses(x Parcel) *PolicyError {
 	switch g := p.Forbids(x.Type); {
 	case g != "":
@@ -26,8 +26,8 @@ func (p Policy) Refuses(x Parcel) *PolicyError {
 	return nil
 }
 
-// Apart returns the group that keeps two people from writing and calling with each
-// other, or "": one of them is a guest, and guests are off for one of them.
+// Apart returns the security group that forbids messages and calls between two users, or "".
+// They are forbidden if one is a guest and either one's policy disables guests.
 func Apart(rules Policies, people Roster, a, b identity.UserID) string {
 	g := cmp.Or(rules.Policy(a).NoGuests, rules.Policy(b).NoGuests)
 	guest := func(id identity.UserID) bool { u, _ := people.User(id); return u.Guest }
@@ -37,7 +37,7 @@ func Apart(rules Policies, people Roster, a, b identity.UserID) string {
 	return g
 }
 
-// switchWords is what a switch forbids, by its name.
+// switchWords describes, for error messages, what each policy option forbids.
 var switchWords = map[string]string{
 	"map":            "map objects",
 	"guests":         "messages between these two users, one of whom is a guest",

@@ -9,44 +9,46 @@ import (
 	"outrider/mesh/identity"
 )
 
-// Remarks are about a message. Users see what they do to it, the archive each of them.
+// Types of remarks, which are messages about another message. Users see only their effect; the
+// archive gets each one.
 const (
 	TypeEdit     Type = "edit"
 	TypeReaction Type = "reaction"
 	TypeAck      Type = "acknowledgement"
 )
 
-// Marks that the archive has entries of.
+// Types of archive entries for a user's private marks.
 const (
 	TypePin    Type = "pin"
 	TypeStar   Type = "star"
 	TypeDelete Type = "delete"
 )
 
-// Limits of what a user does with messages.
+// Limits of quotes and marks.
 const (
 	MaxQuote = 200    // characters of a message that a reply shows
 	MaxMarks = 10_000 // of one user: stars, deleted messages, and marks of conversations
 )
 
-// Talk is what a user does with messages and conversations that exist. Each call is
-// durable when it returns, and does nothing when it is repeated.
+// Talk offers a user's actions on existing messages and conversations. Each change is durable
+// when its method returns, and repeating it has no effect.
 type Talk interface {
-	// Items are what conversations keep beside their messages.
+	// Items returns the replicated values that conversations share.
 	Items() Items
-	// Edit gives an own text other words, for all who got it.
+	// Edit replaces the text of the user's own message, for all its recipients.
 	Edit(ctx context.Context, id MessageID, text string) (Message, error)
 	// React sets the user's reaction to a message; "" takes it back.
 	React(ctx context.Context, id MessageID, sign string) (Message, error)
 	// Acknowledge answers a message that asks for it.
 	Acknowledge(ctx context.Context, id MessageID) (Message, error)
-	// AskAgain sends an own message to each who has not acknowledged it, as a direct
-	// one, with at least the precedence p. Only under the same once it is a repetition.
+	// AskAgain resends the user's own message, as a direct message with at least precedence p,
+	// to each recipient who has not acknowledged it. A call counts as a repeat only if it has
+	// the same idempotency key once.
 	AskAgain(ctx context.Context, id MessageID, p bundle.Precedence, once string) ([]Message, error)
 	Star(ctx context.Context, id MessageID, on bool) (Message, error)
 	// Starred lists the messages with a star, the newest first.
 	Starred(ctx context.Context) ([]Message, error)
-	// Delete shreds a message on the user's own devices.
+	// Delete erases a message on the user's own devices.
 	Delete(ctx context.Context, id MessageID) error
 	Mark(ctx context.Context, c identity.Conversation, change MarkChange) (Marked, error)
 	// Marked lists the conversations that have a mark.
@@ -55,7 +57,8 @@ type Talk interface {
 	Transfers() Transfers
 }
 
-// Said is what people have said about a message, and what it says about others.
+// Said holds a message's annotations: its quote, mentions, edits, reactions, acknowledgements
+// and marks.
 type Said struct {
 	Quote       *Quote // of a reply
 	Mentions    []Person
@@ -64,7 +67,7 @@ type Said struct {
 	Reactions   []Reaction
 	Ask         bool     // readers are asked to acknowledge it
 	Again       bool     // it repeats one that was not acknowledged
-	Answers     []Answer // with Ask: of an own message each reader's, else the user's own
+	Answers     []Answer // with Ask: each recipient's for a sent message, otherwise the user's own
 	Starred     bool
 	Muted       bool   // it should not call for the user's attention
 	ClientID    string // see Draft
@@ -77,12 +80,12 @@ type Quote struct {
 	ID      MessageID // zero if it is not here
 	From    Person
 	Type    Type
-	Text    string // its beginning, or the name of its file
-	Gone    bool   // it has ended, or never came here
+	Text    string // the start of its text, or the name of its file
+	Gone    bool   // it was erased, or never arrived
 	Expires time.Time
 }
 
-// A Reaction is a sign with those who have given it.
+// A Reaction is an emoji or word with the users who reacted with it.
 type Reaction struct {
 	Sign string
 	By   []Person
@@ -95,7 +98,7 @@ type Answer struct {
 	Old bool      // their node needs an update for it
 }
 
-// Marks are what a user has noted of a conversation.
+// Marks are a user's private flags on a conversation.
 type Marks struct {
 	Muted, Pinned bool
 	Blocked       bool // of a direct one
@@ -113,14 +116,14 @@ type Marked struct {
 // A MarkChange sets the marks that are not nil.
 type MarkChange struct{ Muted, Pinned, Blocked, Declined, Unread *bool }
 
-// ArchiveTalk is what an entry of the archive says about messages.
+// ArchiveTalk holds an archive entry's references to other messages and users.
 type ArchiveTalk struct {
 	Reply    *Ref
 	Mentions []Person
 	Ask      bool
 	On       bool // of a pin or a star
 	Verify   content.Verification
-	// Missing: the archive has no message that About could name, so About is made of
-	// the name that was given.
+	// Missing is set if the archive lacks the message that the entry refers to. About is then
+	// built from the sender's own reference.
 	Missing bool
 }

@@ -8,30 +8,30 @@ import (
 	"outrider/mesh/identity"
 )
 
-// MaxTrackPoints is how many points a track has. A longer way is thinned.
+// MaxTrackPoints is the most points in the trail of a live position. A longer trail is thinned.
 const MaxTrackPoints = 200
 
-// MaxKeptPoints is how many more one answer has of a track that a policy keeps.
+// MaxKeptPoints is the most additional points returned for a track that a policy keeps.
 const MaxKeptPoints = 2000
 
-// A Tracker knows the ways that live positions have taken.
+// A Tracker returns the tracks of live positions.
 type Tracker interface {
 	// Tracks returns one track for each device whose live position the user has or keeps,
 	// the user's own among them, with its points from since to until. A zero time is no limit.
 	Tracks(ctx context.Context, since, until time.Time) ([]Track, error)
 }
 
-// A Track is the way of one device.
+// A Track is the path of one device.
 type Track struct {
 	Who      Person
 	Device   identity.DeviceID
 	Number   uint8                 // tells apart the TAK clients behind one Device
 	In       identity.Conversation // where it was shared
 	Callsign string
-	Points   []TrackPoint // the oldest first; never none
+	Points   []TrackPoint // oldest first; never empty
 }
 
-// Source names what has made the track.
+// Source returns an identifier for the device or TAK client that made the track.
 func (t Track) Source() string {
 	if t.Number == 0 {
 		return t.Device.String()

@@ -10,37 +10,37 @@ import (
 	"outrider/mesh/steer"
 )
 
-// Transfers are a user's files on their way.
+// Transfers reports and schedules a user's file transfers.
 type Transfers interface {
 	Transfer(ctx context.Context, id MessageID) (Transfer, error)
-	// Steer changes the rule of a file on this node. To cancel one's own is to recall it.
+	// Steer changes a file's transfer schedule on this node. Cancelling a sent file recalls it.
 	Steer(ctx context.Context, id MessageID, c steer.Change) (Transfer, error)
 }
 
-// A Transfer says how a file stands.
+// A Transfer is the status of a file's transfer.
 type Transfer struct {
 	Course
-	Done     bool       // it is here; of an own one: all readers have it
-	Due      Sentence   // when it will be there; zero if that cannot be told
-	Facts    []Sentence // what holds it up
+	Done     bool       // it is complete here or, for a sent file, at all recipients
+	Due      Sentence   // when it will arrive; zero if unknown
+	Facts    []Sentence // what delays it
 	NodeName func(identity.NodeID) string
 }
 
-// A Course is what the agent knows about the parts of a file.
+// A Course is the mesh agent's view of a file's transfer.
 type Course struct {
-	Rule     steer.Rule
-	Left     uint64          // sealed bytes; of an own file for the reader that lacks most
-	Forecast *steer.Forecast // for the last of the readers; nil if there is none
-	Holding  []identity.NodeID
-	Liars    []identity.NodeID
+	Rule     steer.Rule        // the transfer schedule
+	Left     uint64            // encrypted bytes left; for a sent file, for the recipient that lacks most
+	Forecast *steer.Forecast   // for the last of the readers; nil if there is none
+	Holding  []identity.NodeID // nodes whose schedule holds the file back
+	Liars    []identity.NodeID // nodes that sent a corrupt chunk
 
 	Stalled time.Duration // without progress, though the other end was in contact; else 0
 
-	ByRadio   time.Duration // what an own file needs by packet radio, if that is the only link to a reader
+	ByRadio   time.Duration // time that a sent file needs by packet radio, if that is the only link to a recipient
 	Confirmed bool          // its sender has allowed that
 }
 
-// PassRule gives the blob that takes the place of another that one's rule.
+// PassRule copies the transfer schedule of blob from to the blob to, which replaces it.
 func PassRule(ctx context.Context, a Agent, from, to blob.Root) error {
 	if helm, ok := a.(Helm); ok {
 		if r := helm.Coming(ctx, blob.Descriptor{Root: from}, nil).Rule; r != (steer.Rule{}) {
@@ -64,29 +64,29 @@ type EarlySender interface {
 	SendEarly(w BlobWriter, readers func() []identity.Tag) BlobWriter
 }
 
-// A Helm is an Agent that steers files.
+// A Helm is an Agent that supports transfer schedules for files.
 type Helm interface {
-	// Steer is durable when it returns nil. The file need not be announced yet.
+	// Steer changes a blob's transfer schedule, durably. The blob need not be announced yet.
 	Steer(ctx context.Context, root blob.Root, c steer.Change) error
-	// Coming tells how a file stands that comes from one of some nodes.
+	// Coming returns the status of a file that is arriving from one of the given nodes.
 	Coming(ctx context.Context, d blob.Descriptor, from []identity.NodeID) Course
-	// Going tells how an own file stands, given the nodes of each reader who lacks it.
+	// Going returns the status of a sent file, given the nodes of each recipient who lacks it.
 	Going(ctx context.Context, d blob.Descriptor, to [][]identity.NodeID) Course
 }
 
-// An Inspector is an Agent that knows what keeps a file from moving.
+// An Inspector is an Agent that can tell why a file's transfer is stalled.
 type Inspector interface {
 	Obstacle(root blob.Root) Obstacle
 }
 
-// An Obstacle is what keeps a file from moving, as far as this node and its neighbours know.
+// An Obstacle is the cause of a stalled file transfer, as far as this node and its neighbours know.
 type Obstacle struct {
 	Here       content.Wait
 	Neighbours map[identity.NodeID]content.Wait // those in contact that lack space for it
 	Offered    bool                             // a neighbour in contact has parts that are missing here
 }
 
-// A FileWait is why a file does not move, and on whose node.
+// A FileWait is the reason why a file's transfer is stalled, and the user on whose node it is.
 type FileWait struct {
 	content.Wait
 	User identity.UserID
