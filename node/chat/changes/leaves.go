@@ -122,7 +122,7 @@ func (p *leafReaderAt) ReadAt(b []byte, at int64) (n int, err error) {
 	return n, nil
 }
 
-// piped lets use read what write writes, and returns when both have ended.
+// piped connects write to use through a pipe, and returns when both have finished.
 func piped(write func(io.Writer) error, use func(io.Reader) error) error {
 	r, w := io.Pipe()
 	ended := make(chan struct{})

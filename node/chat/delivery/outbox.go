@@ -108,7 +108,7 @@ func (ob *outbox) Send(ctx context.Context, a Address, by Act, fill func(r *hist
 		return nil, false, err
 	}
 	if err := ob.advance(ctx, r); errors.Is(err, chat.ErrFull) && !r.Taken() {
-		return nil, false, ob.withdraw(ctx, r, err) // a full origin refuses new mail, rather than lose what it has accepted
+		return nil, false, ob.withdraw(ctx, r, err) // a full node refuses new messages rather than lose accepted ones
 	} else if err != nil && !history.Quiet(err) {
 		ob.Cfg.Log.Warn("chat: a message stays queued", "err", err) // it is durable, and is retried automatically
 	}

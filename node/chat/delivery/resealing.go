@@ -12,7 +12,7 @@ import (
 	"outrider/node/chat/internal/chat"
 )
 
-// maxResealed bounds what one request to rekey can make us send again.
+// maxResealed limits how many messages one rekey request can cause to be resent.
 const maxResealed = 500
 
 // rekey answers a device that cannot decrypt. It renews the conversation's epoch and

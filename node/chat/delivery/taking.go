@@ -183,7 +183,7 @@ func (ib *inbox) takeCall(o *Opening, b bundle.Bundle, m *envelope.Opened) error
 	return nil
 }
 
-// takeNeedRekey answers a device that cannot read what we sent.
+// takeNeedRekey answers a device that cannot decrypt this device's messages.
 func (ib *inbox) takeNeedRekey(o *Opening, m *envelope.Opened) error {
 	n, err := content.ParseNeedRekey(m.Inner.Body)
 	if err != nil {
