@@ -24,7 +24,9 @@ func (b *Blobs) giveUp(f *blobFile, first, end int) bool {
 	}
 	root := f.desc.Root
 	b.mu.Lock()
-	info, report, known := b.known[root], b.onDamage, true
+	info := b.known[root]
+	report := b.onDamage
+	known := true
 	if info != nil && info.file == f {
 		b.giveBack(info, lost)
 		known, info.damaged = info.damaged, true

@@ -5,15 +5,15 @@ import (
 	"crypto/sha256"
 )
 
-// mendMax is the longest payload in which a flipped bit is looked for: each bit
-// costs one hash.
-const mendMax = 4 << 10
+// maxRepairPayload is the size in bytes of the longest payload that is searched for a flipped
+// bit. Each bit costs one hash.
+const maxRepairPayload = 4 << 10
 
-// mendPayload puts a single flipped bit right in the payload of a bundle that
-// was submitted here, of which this may be the only copy. All others come again
-// from neighbours, for less.
+// mendPayload corrects a single flipped bit in payload, stores the result, and reports
+// whether it found such a bit. It does so only for bundles submitted on this node, which may
+// hold the only copy. Other bundles are cheaper to fetch again from neighbours.
 func (s *Store) mendPayload(r Record, payload []byte) bool {
-	if !r.Meta.Own || len(payload) > mendMax {
+	if !r.Meta.Own || len(payload) > maxRepairPayload {
 		return false
 	}
 	for at := range payload {

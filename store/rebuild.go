@@ -14,29 +14,29 @@ import (
 	"outrider/store/internal/segment"
 )
 
-// When the disk has damaged the index, keys are missing, and older values of
-// others are back. Bundles, purge records, values and rows stand for
-// themselves; everything else in the index follows from them and from the
-// payload segments, and a rebuild makes it so.
+// A rebuild makes the index consistent after disk damage, which can remove keys and bring back
+// older values of others. Bundle records, purge records, values and history rows are primary
+// data. Everything else in the index is derived again from them and from the payload segments.
 //
-// The store gets a new epoch, so that neighbours compare anew what is here, and
-// what was lost comes again from those who have it.
+// The store also gets a new epoch, the random identifier of its contents. Neighbours then
+// reconcile from scratch, and send the lost bundles again.
 type rebuild struct {
 	s     *Store
 	batch kv.Batch
 	state state
-	convs map[[32]byte]uint64 // user and conversation: order of the newest row
-	err   error
+	convs map[[32]byte]uint64 // by user and conversation: the order of the newest row
+	err   error               // once set, the rebuild stops
 }
 
-// rebuildIndex does that and notes that it is done.
+// rebuildIndex runs a rebuild and then marks the index as consistent.
 func (s *Store) rebuildIndex() error {
 	if err := s.kv.Unsettle(); err != nil {
 		return fmt.Errorf("store: rebuild the index: %w", translate(err))
 	}
 	r := &rebuild{s: s, state: newState(), convs: map[[32]byte]uint64{}}
-	for _, step := range []func(){r.purges, r.bundles, r.indexes, r.rows, r.places, r.newest, r.segments, r.self, r.flush} {
-		if step(); r.err != nil {
+	for _, step := range []func(){r.checkPurges, r.checkBundles, r.dropStaleIndexKeys, r.checkRows, r.dropStaleLocators, r.rebuildConversations, r.checkSegments, r.writeMetadata, r.flush} {
+		step()
+		if r.err != nil {
 			return fmt.Errorf("store: rebuild the index: %w", translate(r.err))
 		}
 	}
@@ -45,11 +45,18 @@ func (s *Store) rebuildIndex() error {
 	return s.kv.Settled()
 }
 
-func (r *rebuild) set(key, value []byte) { r.batch.Set(bytes.Clone(key), value); r.spill() }
-func (r *rebuild) delete(key []byte)     { r.batch.Delete(bytes.Clone(key)); r.spill() }
+func (r *rebuild) set(key, value []byte) {
+	r.batch.Set(bytes.Clone(key), value)
+	r.flushIfLarge()
+}
 
-// spill writes what has gathered once it is much.
-func (r *rebuild) spill() {
+func (r *rebuild) delete(key []byte) {
+	r.batch.Delete(bytes.Clone(key))
+	r.flushIfLarge()
+}
+
+// flushIfLarge writes the batch once it reaches half of a batch's limits.
+func (r *rebuild) flushIfLarge() {
 	if r.batch.Len() >= kv.MaxBatchOps/2 || r.batch.Size() >= kv.MaxBatch/2 {
 		r.flush()
 	}
@@ -62,7 +69,7 @@ func (r *rebuild) flush() {
 	r.batch = kv.Batch{}
 }
 
-// each visits all keys of a kind.
+// each visits all keys with the given prefix byte.
 func (r *rebuild) each(kind byte, visit func(p kv.Pair)) {
 	for p, err := range r.s.kv.Scan(kv.Range{Prefix: []byte{kind}}) {
 		if err != nil {
@@ -75,7 +82,7 @@ func (r *rebuild) each(kind byte, visit func(p kv.Pair)) {
 	}
 }
 
-// get returns a value as it was written last, nil if there is none.
+// get returns the stored value of key, or nil. It does not see the unflushed batch.
 func (r *rebuild) get(key []byte) []byte {
 	v, err := r.s.kv.Get(key)
 	if err != nil && !errors.Is(err, ErrNotFound) {
@@ -92,29 +99,30 @@ func (r *rebuild) has(key []byte) bool {
 	return err == nil
 }
 
-// need sets a key without value that must be there.
-func (r *rebuild) need(key []byte) {
+// ensureKey adds key, with an empty value, if it is missing.
+func (r *rebuild) ensureKey(key []byte) {
 	if !r.has(key) {
 		r.set(key, nil)
 	}
 }
 
-func (r *rebuild) purges() {
+// checkPurges deletes unreadable purge records, and indexes and counts the others.
+func (r *rebuild) checkPurges() {
 	r.each(prefixPurge, func(p kv.Pair) {
 		purge, err := parsePurge(indexID(p.Key), p.Value)
 		if err != nil {
 			r.delete(p.Key)
 			return
 		}
-		r.need(keyDue(purge.Meta.Due, duePurge, purge.ID()))
+		r.ensureKey(keyDue(purge.Meta.Due, duePurge, purge.ID()))
 		r.state.count.purges++
 		r.state.count.lastSeq = max(r.state.count.lastSeq, purge.Meta.Seq)
 	})
 }
 
-// bundles drops records that cannot be read or were purged: an older value of
-// their key is back.
-func (r *rebuild) bundles() {
+// checkBundles deletes bundle records that are unreadable, or that were purged and have
+// reappeared. It indexes and counts the others.
+func (r *rebuild) checkBundles() {
 	r.each(prefixBundle, func(p kv.Pair) {
 		rec, err := parseRecord(indexID(p.Key), p.Value)
 		if err != nil || r.has(keyPurge(rec.ID)) {
@@ -122,7 +130,7 @@ func (r *rebuild) bundles() {
 			return
 		}
 		for _, key := range indexKeys(rec) {
-			r.need(key)
+			r.ensureKey(key)
 		}
 		c := &r.state.count
 		c.bundles++
@@ -137,18 +145,19 @@ func (r *rebuild) bundles() {
 	})
 }
 
-// indexes drops the keys that lead to nothing.
-func (r *rebuild) indexes() {
+// dropStaleIndexKeys deletes secondary index keys that match no record.
+func (r *rebuild) dropStaleIndexKeys() {
 	for _, kind := range []byte{prefixDue, prefixPrecedence, prefixTag} {
 		r.each(kind, func(p kv.Pair) {
-			if len(p.Key) < 1+len(bundle.ID{}) || !r.leads(p.Key) {
+			if len(p.Key) < 1+len(bundle.ID{}) || !r.matchesRecord(p.Key) {
 				r.delete(p.Key)
 			}
 		})
 	}
 }
 
-func (r *rebuild) leads(key []byte) bool {
+// matchesRecord reports whether a secondary index key belongs to a stored bundle or purge record.
+func (r *rebuild) matchesRecord(key []byte) bool {
 	id := indexID(key)
 	if key[0] == prefixDue && len(key) == 1+8+1+16 && key[9] == duePurge {
 		purge, err := parsePurge(id, r.get(keyPurge(id)))
@@ -166,28 +175,30 @@ func (r *rebuild) leads(key []byte) bool {
 	return false
 }
 
-const rowKey = 1 + 16 + 16 + 8 + 16
+// rowKeyLen is the length of a row's key: prefix, user, conversation, order and message ID.
+const rowKeyLen = 1 + 16 + 16 + 8 + 16
 
-// rows keeps one row for each message: the one its place names, if both are
-// there.
-func (r *rebuild) rows() {
+// checkRows keeps one history row for each message. A message's locator, stored under
+// keyMessage, points to its row. If a message has two rows, the locator decides. A missing or
+// stale locator is rewritten.
+func (r *rebuild) checkRows() {
 	r.each(prefixRow, func(p kv.Pair) {
-		if len(p.Key) != rowKey {
+		if len(p.Key) != rowKeyLen {
 			r.delete(p.Key)
 			return
 		}
 		user, conv := identity.UserID(p.Key[1:17]), [16]byte(p.Key[17:33])
 		order, msg := rowOrder(p.Key), [16]byte(p.Key[len(p.Key)-16:])
-		place := keyMessage(user, msg)
-		if c, o, err := parseWhere(r.get(place)); err != nil {
-			r.set(place, encodeWhere(conv, order))
+		locator := keyMessage(user, msg)
+		if c, o, err := parseWhere(r.get(locator)); err != nil {
+			r.set(locator, encodeWhere(conv, order))
 			r.flush() // a second row of the message must see it
 		} else if other := keyRow(user, c, o, msg); !bytes.Equal(other, p.Key) {
 			if r.has(other) {
 				r.delete(p.Key)
 				return
 			}
-			r.set(place, encodeWhere(conv, order))
+			r.set(locator, encodeWhere(conv, order))
 			r.flush()
 		}
 		r.state.count.rows++
@@ -196,8 +207,8 @@ func (r *rebuild) rows() {
 	})
 }
 
-// places drops those that name no row.
-func (r *rebuild) places() {
+// dropStaleLocators deletes message locators that point to no row.
+func (r *rebuild) dropStaleLocators() {
 	r.each(prefixMessage, func(p kv.Pair) {
 		if len(p.Key) == 1+16+16 {
 			user, msg := identity.UserID(p.Key[1:17]), [16]byte(p.Key[17:])
@@ -209,7 +220,9 @@ func (r *rebuild) places() {
 	})
 }
 
-func (r *rebuild) newest() {
+// rebuildConversations rewrites each conversation's entry with the order of its newest row, and
+// deletes the entries of conversations without rows.
+func (r *rebuild) rebuildConversations() {
 	r.each(prefixConv, func(p kv.Pair) {
 		if len(p.Key) != 33 {
 			r.delete(p.Key)
@@ -222,9 +235,10 @@ func (r *rebuild) newest() {
 	}
 }
 
-// segments counts what is on the disk. One that no record names any more is
-// kept on the shelf: without its records nobody can tell what it was.
-func (r *rebuild) segments() {
+// checkSegments updates the accounting of payload segments from the files on disk. A segment to
+// which no record refers is quarantined, because its payloads cannot be identified without
+// their records.
+func (r *rebuild) checkSegments() {
 	sizes, err := segment.Sizes(r.s.o.FS, r.s.payloadDir())
 	if err != nil {
 		r.err = err
@@ -236,7 +250,7 @@ func (r *rebuild) segments() {
 			r.s.o.Shelf.Lose(filepath.Join(r.s.payloadDir(), segment.Name(n)), "holds payloads of mail whose records were lost: set aside")
 			continue
 		}
-		seg.end = max(seg.end, size) // nothing is written over what may be a payload
+		seg.end = max(seg.end, size) // never overwrite bytes that may be a payload
 		r.state.segments[n] = seg
 	}
 	for n, seg := range r.state.segments {
@@ -252,11 +266,12 @@ func (r *rebuild) segments() {
 	})
 }
 
-// seqGap is more than the agent hands out between two commits of the index:
-// numbers that were lost with their bundles are not given again.
+// seqGap exceeds the number of sequence numbers that the agent assigns between two commits.
+// Skipping that many ensures that the numbers of lost bundles are not reused.
 const seqGap = 1 << 20
 
-func (r *rebuild) self() {
+// writeMetadata writes the format version, a new epoch and the counters.
+func (r *rebuild) writeMetadata() {
 	var epoch [8]byte
 	rand.Read(epoch[:])
 	r.set(keyVersion, []byte{formatVersion})

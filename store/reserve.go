@@ -9,30 +9,30 @@ import (
 	"outrider/store/internal/vfs"
 )
 
-// A store keeps some of its disk back for itself, in a file without content:
-// when something else has filled the disk, the file goes, and there is room to
-// open the index, to log in, and to delete.
+// The store reserves disk space in a preallocated file. When another program has filled the
+// disk, the store deletes that file, which leaves room to open the index, log in and delete
+// data.
 const (
 	reserveName  = "reserve"
 	reserveBytes = 32 << 20
 
-	// bookkeepingFloor is the free space, in bytes, down to which what is known of
-	// bundles is written. The index may need as much for a moment, to put itself
-	// in order, and a disk that fills up then kills the process. smallFloor is the
-	// same for values and deletion, of which it takes long to fill a table.
+	// bookkeepingFloor is the free space, in bytes, below which bundle metadata is no longer
+	// written. A compaction of the index may briefly need that much, and a disk that fills up
+	// during one kills the process. smallFloor is the same limit for values and deletions,
+	// which take long to fill a table.
 	bookkeepingFloor = 24 << 20
 	smallFloor       = 8 << 20
 
-	// minFree is what opening the index to write may write, in bytes.
+	// minFree is the most that opening the index for writing may write, in bytes.
 	minFree = 16 << 20
 )
 
-// needed is the free space, in bytes, without which the index is read only.
+// needed returns the free space, in bytes, below which the index is opened read-only.
 func (o Options) needed() uint64 { return min(minFree, o.FreeFloor/4) }
 
-// makeRoom makes the folder, and gives the reserve up if the index needs it. full
-// says that the disk has no room all the same: the index writes through mapped
-// files, and would kill the process.
+// makeRoom creates the store's directory, and releases the reserve if the index needs the
+// space. full is non-nil if space is still short. The index must then not be written: it uses
+// memory-mapped files, so a full disk would kill the process.
 func (s *Store) makeRoom() (full, err error) {
 	if err := s.o.FS.MkdirAll(s.dir); err != nil {
 		return nil, fmt.Errorf("store: open %s: %w", s.dir, translate(err))
@@ -44,23 +44,23 @@ func (s *Store) makeRoom() (full, err error) {
 	if err != nil {
 		return nil, fmt.Errorf("store: open %s: %w", s.dir, err)
 	}
-	return s.o.enough(free), nil
+	return s.o.checkFree(free), nil
 }
 
-// enough returns an error unless so many free bytes do for writing the index.
-func (o Options) enough(free uint64) error {
+// checkFree returns an error that wraps ErrFull if free bytes are too few to write the index.
+func (o Options) checkFree(free uint64) error {
 	if need := o.needed(); free < need {
 		return fmt.Errorf("store: %d kB free, %d needed: free some space on this disk: %w", free/1000, need/1000, ErrFull)
 	}
 	return nil
 }
 
-// ReadOnly reports whether the disk had no room for the index when the store was
-// opened: what is there can be read, and nothing is written until Resume.
+// ReadOnly reports whether the store was opened read-only because the disk had no room for the
+// index. Nothing is written until Resume succeeds.
 func (s *Store) ReadOnly() bool { return s.kv.ReadOnly() }
 
-// Resume goes on with writing when there is room again. It returns an error that
-// wraps ErrFull while there is none.
+// Resume makes a read-only store writable again. It returns an error that wraps ErrFull while
+// the disk is still full.
 func (s *Store) Resume() error {
 	if !s.ReadOnly() {
 		return nil
@@ -71,7 +71,7 @@ func (s *Store) Resume() error {
 func (s *Store) resume() error {
 	free, err := s.o.FS.Free(s.dir)
 	if err == nil {
-		err = s.o.enough(free)
+		err = s.o.checkFree(free)
 	}
 	if err == nil {
 		err = s.kv.Resume()
@@ -86,12 +86,12 @@ func (s *Store) resume() error {
 	return nil
 }
 
-// KeepReserve makes the reserve if there is none and plenty of room. A file
-// system that cannot set space aside has none.
+// KeepReserve creates the reserve file if it is missing and the disk has ample space. It does
+// nothing on a file system that cannot preallocate.
 func (s *Store) KeepReserve() error {
 	disk, ok := s.o.FS.(vfs.Allocator)
 	if !ok {
-		return nil // a test's
+		return nil // a test file system
 	}
 	name := filepath.Join(s.dir, reserveName)
 	if _, err := os.Lstat(name); err == nil {
@@ -107,7 +107,7 @@ func (s *Store) KeepReserve() error {
 	return nil
 }
 
-// release gives the reserve up and reports whether there was one.
+// release deletes the reserve file and reports whether it did.
 func (s *Store) release() bool {
 	if os.Remove(filepath.Join(s.dir, reserveName)) != nil {
 		return false

@@ -1,17 +1,18 @@
 // Package keep writes files atomically (Replace, Pending) and locks them (Lock). It also
 // stores small, essential files redundantly and repairs them.
 //
-// Write keeps a file twice: as it is, and in a copy beside it that knows its own hash. Read
-// finds out which of the two is right, repairs the other, and reports it. A file that was
-// stored without a copy gets one when it is read.
+// Write stores a file together with a checksummed copy. Read determines which of the two is
+// intact, repairs the other, and reports the repair. A file that was stored without a copy gets
+// one when it is read. Sizes are in bytes:
 //
 //	NAME       the bytes that were written
 //	NAME.copy  "outrider copy 1\n", time of NAME 8, SHA-256 32, the same bytes
 //
-// The hash covers time and bytes. The time tells damage from a program that knows of no
-// copies: such a program gives NAME a new time, and then NAME wins.
+// The SHA-256 covers the modification time and the bytes. The time distinguishes damage from an
+// edit by a program that does not update the copy: an edit gives NAME a new time, and then NAME
+// wins.
 //
-// A Shelf is the quarantine, where the bytes of damaged files are kept, see shelf.go.
+// A Shelf is the quarantine, the directory that keeps the contents of damaged files.
 package keep
 
 import (
@@ -26,67 +27,67 @@ import (
 	"time"
 )
 
-// Ext is what the name of a copy ends in.
+// Ext is the suffix of a copy's file name.
 const Ext = ".copy"
 
 const copyMagic = "outrider copy 1\n"
 
-// ErrDamaged is wrapped by errors about a file of which no copy is right.
+// ErrDamaged is wrapped by the error for a file that neither it nor its copy can restore.
 var ErrDamaged = errors.New("damaged")
 
-// Write replaces a file and its copy. Until it returns nil the file may be the
-// old one.
+// Write atomically replaces a file and its copy. Unless it returns nil, the file may still have
+// its old contents.
 func Write(path string, data []byte) error {
 	p, err := writeBeside(path, data, 0o600)
 	if err != nil {
 		return err
 	}
 	defer p.Discard()
-	if err := writeTwin(path, p.Name(), data); err != nil {
+	if err := writeCopy(path, p.Name(), data); err != nil {
 		return err
 	}
 	return p.Commit(path)
 }
 
-// writeTwin replaces the copy of path by one of the file at tmp, which is about
-// to be renamed: both names become durable together.
-func writeTwin(path, tmp string, data []byte) error {
+// writeCopy replaces the copy of path with a copy of the file at tmp. The caller then renames
+// tmp to path, and its directory sync makes both names durable.
+func writeCopy(path, tmp string, data []byte) error {
 	info, err := os.Stat(tmp)
 	if err != nil {
 		return err
 	}
-	twin, err := writeBeside(path+Ext, seal(info.ModTime(), data), 0o600)
+	pending, err := writeBeside(path+Ext, encodeCopy(info.ModTime(), data), 0o600)
 	if err != nil {
 		return err
 	}
-	defer twin.Discard()
-	if info, err := os.Lstat(path + Ext); err == nil && info.IsDir() { // what a disk made of it
+	defer pending.Discard()
+	if info, err := os.Lstat(path + Ext); err == nil && info.IsDir() { // file system damage can turn a file into a directory
 		if err := os.RemoveAll(path + Ext); err != nil {
 			return err
 		}
 	}
-	return twin.move(path+Ext, os.Rename)
+	return pending.move(path+Ext, os.Rename)
 }
 
-// Witness keeps a copy of a file that is somebody else's to write, as it is now.
-// Look then tells what they wrote from what the disk did.
+// Witness updates the copy of a file that another program or a person writes. Look can then
+// distinguish their edits from disk damage.
 func Witness(path string) error {
 	data, err := os.ReadFile(path)
 	if err != nil {
 		return err
 	}
-	t := readTwin(path)
-	if t.right && bytes.Equal(t.data, data) && t.of(path) {
+	t := readCopy(path)
+	if t.intact && bytes.Equal(t.data, data) && t.matchesModTime(path) {
 		return nil
 	}
 	info, err := os.Stat(path)
 	if err != nil {
 		return err
 	}
-	return Replace(path+Ext, seal(info.ModTime(), data))
+	return Replace(path+Ext, encodeCopy(info.ModTime(), data))
 }
 
-// Remove removes a file with its copy. It is no error if there is none.
+// Remove removes a file and its copy. A missing file is not an error.
 func Remove(path string) error {
 	for _, name := range []string{path + Ext, path} { // a copy alone would bring the file back
 		if err := os.Remove(name); err != nil && !errors.Is(err, fs.ErrNotExist) {
@@ -96,7 +97,7 @@ func Remove(path string) error {
 	return nil
 }
 
-// Exists reports whether there is a file or its copy.
+// Exists reports whether the file or its copy exists.
 func Exists(path string) bool {
 	for _, name := range []string{path, path + Ext} {
 		if _, err := os.Lstat(name); err == nil {
@@ -106,115 +107,120 @@ func Exists(path string) bool {
 	return false
 }
 
-func seal(t time.Time, data []byte) []byte {
+// encodeCopy returns the contents of the copy of a file with modification time t.
+func encodeCopy(t time.Time, data []byte) []byte {
 	body := append(binary.BigEndian.AppendUint64(nil, uint64(t.UnixNano())), data...)
 	sum := sha256.Sum256(body)
 	out := append([]byte(copyMagic), body[:8]...)
 	return append(append(out, sum[:]...), data...)
 }
 
-// A twin is what a copy holds.
-type twin struct {
-	there bool // there is a copy, right or wrong
-	right bool // its hash fits its bytes
-	stamp []byte
-	sum   []byte
-	data  []byte
+// A fileCopy is the parsed contents of NAME.copy.
+type fileCopy struct {
+	exists  bool   // the copy exists, intact or not
+	intact  bool   // sum matches modTime and data
+	modTime []byte // the original's, in big-endian Unix nanoseconds
+	sum     []byte
+	data    []byte
 }
 
-func readTwin(path string) (t twin) {
+func readCopy(path string) (t fileCopy) {
 	raw, err := os.ReadFile(path + Ext)
-	t.there = !errors.Is(err, fs.ErrNotExist)
+	t.exists = !errors.Is(err, fs.ErrNotExist)
 	rest, ok := bytes.CutPrefix(raw, []byte(copyMagic))
 	if err != nil || !ok || len(rest) < 8+sha256.Size {
 		return t
 	}
-	t.stamp, t.sum, t.data = rest[:8], rest[8:8+sha256.Size], rest[8+sha256.Size:]
-	t.right = t.fits(t.data)
+	t.modTime = rest[:8]
+	t.sum = rest[8 : 8+sha256.Size]
+	t.data = rest[8+sha256.Size:]
+	t.intact = t.hashMatches(t.data)
 	return t
 }
 
-func (t twin) fits(data []byte) bool {
-	sum := sha256.Sum256(append(bytes.Clone(t.stamp), data...))
+func (t fileCopy) hashMatches(data []byte) bool {
+	sum := sha256.Sum256(append(bytes.Clone(t.modTime), data...))
 	return bytes.Equal(sum[:], t.sum)
 }
 
-// vouches reports whether a damaged copy still shows that the file beside it
-// is whole: by its hash, or because two equal texts have no damage in common.
-func (t twin) vouches(data []byte) bool {
-	return t.data != nil && (bytes.Equal(t.data, data) || t.fits(data))
+// confirms reports whether a damaged copy still proves that data, the original's contents, is
+// intact. Either the hash matches data, or both hold the same bytes, which independent damage
+// would not produce.
+func (t fileCopy) confirms(data []byte) bool {
+	return t.data != nil && (bytes.Equal(t.data, data) || t.hashMatches(data))
 }
 
-// of reports whether the copy was made of the file that lies there now. Some
-// file systems keep hundredths, whole or even seconds only.
-func (t twin) of(path string) bool {
+// matchesModTime reports whether the copy was made from the current version of the file at
+// path. Some file systems truncate times to 10 ms, 1 s or 2 s.
+func (t fileCopy) matchesModTime(path string) bool {
 	info, err := os.Stat(path)
-	if err != nil || t.stamp == nil {
+	if err != nil || t.modTime == nil {
 		return false
 	}
-	is, was := info.ModTime(), time.Unix(0, int64(binary.BigEndian.Uint64(t.stamp)))
+	actual, recorded := info.ModTime(), time.Unix(0, int64(binary.BigEndian.Uint64(t.modTime)))
 	for _, grain := range []time.Duration{1, 10 * time.Millisecond, time.Second, 2 * time.Second} {
-		if is.Equal(was.Truncate(grain)) {
+		if actual.Equal(recorded.Truncate(grain)) {
 			return true
 		}
 	}
 	return false
 }
 
-// A Verdict says how a file and its copy were found.
+// A Verdict is the condition in which a file and its copy were found.
 type Verdict int
 
-// The verdicts. But for Lost the bytes are right.
+// The verdicts. With all but Lost, the returned bytes are correct.
 const (
-	Sound   Verdict = iota
-	Single          // there was no copy, or it was made of another file
-	Mirror          // the copy was damaged
-	Damaged         // the file was damaged, or gone; the copy was right
-	Merged          // both were damaged, in different places
-	Lost            // neither is right
+	Sound   Verdict = iota // both are intact
+	Single                 // there was no copy, or it was made from another version of the file
+	Mirror                 // the copy was damaged
+	Damaged                // the file was damaged or missing; the copy was intact
+	Merged                 // both were damaged, in different places
+	Lost                   // the contents cannot be restored
 )
 
-// Look reads a file without changing anything. check says whether bytes can be
-// the file's; it may be nil. Without a file the error wraps fs.ErrNotExist.
-// With Lost it wraps ErrDamaged, and the bytes are those of the file, if it
-// can be read: some of them are wrong.
+// Look returns a file's contents, using its copy if necessary, and changes nothing on disk.
+// check, which may be nil, validates the contents.
+//
+// If neither file nor copy exists, the error wraps fs.ErrNotExist. If the contents cannot be
+// restored, it wraps ErrDamaged, and Look returns the file's damaged bytes if they are
+// readable.
 func Look(path string, check func([]byte) error) ([]byte, Verdict, error) {
-	data, wrong := os.ReadFile(path)
-	t := readTwin(path)
+	data, fileErr := os.ReadFile(path)
+	t := readCopy(path)
 	switch {
-	case errors.Is(wrong, fs.ErrNotExist) && !t.there, errors.Is(wrong, fs.ErrPermission):
-		return nil, Lost, wrong
-	case wrong == nil && t.right && bytes.Equal(data, t.data):
-		if !t.of(path) { // the folder was copied, and its files have new times
+	case errors.Is(fileErr, fs.ErrNotExist) && !t.exists, errors.Is(fileErr, fs.ErrPermission):
+		return nil, Lost, fileErr
+	case fileErr == nil && t.intact && bytes.Equal(data, t.data):
+		if !t.matchesModTime(path) { // the directory was copied, which gave its files new times
 			return data, Single, nil
 		}
 		return data, Sound, nil
-	case wrong == nil && check != nil:
-		wrong = check(data)
+	case fileErr == nil && check != nil:
+		fileErr = check(data)
 	}
 	switch {
-	case t.right && (wrong != nil || t.of(path)):
+	case t.intact && (fileErr != nil || t.matchesModTime(path)):
 		return t.data, Damaged, nil
-	case wrong == nil && (!t.there || t.right):
+	case fileErr == nil && (!t.exists || t.intact):
 		return data, Single, nil
-	case wrong == nil && (t.vouches(data) || !t.of(path)):
+	case fileErr == nil && (t.confirms(data) || !t.matchesModTime(path)):
 		return data, Mirror, nil
-	case wrong == nil:
-		wrong = errors.New("it differs from its copy, and both have changed since they were written")
-	case errors.Is(wrong, fs.ErrNotExist):
-		wrong = errors.New("it is gone, and its copy is not whole")
+	case fileErr == nil:
+		fileErr = errors.New("it differs from its copy, and both have changed since they were written")
+	case errors.Is(fileErr, fs.ErrNotExist):
+		fileErr = errors.New("it is gone, and its copy is not whole")
 	}
-	if t.of(path) {
+	if t.matchesModTime(path) {
 		if whole := t.merge(data); whole != nil {
 			return whole, Merged, nil
 		}
 	}
-	return data, Lost, fmt.Errorf("%s is %w: %w", filepath.Base(path), ErrDamaged, wrong)
+	return data, Lost, fmt.Errorf("%s is %w: %w", filepath.Base(path), ErrDamaged, fileErr)
 }
 
-// Read reads a file as Look does and puts right what was wrong: the damaged
-// bytes go to the shelf, which may be nil, and the file is written anew, twice.
-// A disk that takes no writes does not keep it from being read.
+// Read is like Look, but also repairs: it quarantines damaged bytes in shelf, which may be nil,
+// and rewrites the file and its copy. A failure to write does not fail the read.
 func Read(path string, check func([]byte) error, shelf *Shelf) ([]byte, Verdict, error) {
 	data, v, err := Look(path, check)
 	if err != nil || v == Sound {
@@ -224,7 +230,7 @@ func Read(path string, check func([]byte) error, shelf *Shelf) ([]byte, Verdict,
 	case Damaged:
 		shelf.Keep(path, "was damaged, and was written anew from its copy")
 		if info, err := os.Lstat(path); err == nil && info.IsDir() {
-			_ = os.RemoveAll(path) // nothing that was written as a file is one
+			_ = os.RemoveAll(path) // file system damage turned the file into a directory
 		}
 	case Merged:
 		shelf.Keep(path+Ext, "was damaged")
@@ -232,6 +238,6 @@ func Read(path string, check func([]byte) error, shelf *Shelf) ([]byte, Verdict,
 	case Mirror:
 		shelf.Note(path+Ext, "was damaged, and was written anew from the file beside it")
 	}
-	_ = Write(path, data) // if not now, the next start tries again
+	_ = Write(path, data) // after a failure, the next Read tries again
 	return data, v, nil
 }

@@ -17,61 +17,62 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Limits of a shelf. When there is more, the oldest go; the newest stays, how
-// large it ever is.
+// Limits of a Shelf. Beyond them the oldest copies and notes are deleted. The newest copy
+// always stays, however large it is.
 const (
-	MaxKept  = 64       // copies
+	MaxKept  = 64       // number of copies
 	MaxBytes = 64 << 20 // bytes of all copies
-	maxNotes = 256      // lines of the list
+	maxNotes = 256      // number of notes
 )
 
-// A Shelf is a folder with what damaged files held before they were put right,
-// and a list of what was done. The files keep their content, sealed or not,
-// and so belong to the node's owner alone.
+// A Shelf is the quarantine: a directory that keeps the contents of damaged files from before
+// their repair, and a log of the repairs. The copies may hold secrets, so only the node's owner
+// may read them.
 //
-// Nothing on a shelf is read again by a program: it is for people. A nil Shelf
-// keeps nothing. Its methods may be called from any goroutine.
+// The copies are for people to inspect; no program reads them back. A nil Shelf keeps nothing.
+// A Shelf is safe for concurrent use.
 type Shelf struct {
 	root, dir string
 
-	mu     sync.Mutex
-	tell   func(Note)
-	untold []Note // while nobody listens
+	mu          sync.Mutex
+	onNote      func(Note)
+	undelivered []Note // notes made before Tell was called
 }
 
+// listName is the file that holds the notes, as JSON lines.
 const listName = "list"
 
-// A Note says what was found damaged and what was done.
+// A Note records one damaged file and its repair.
 type Note struct {
 	Time time.Time `json:"time"`
-	File string    `json:"file"`           // below the node's folder
-	Done string    `json:"done"`           // in words
-	Lost bool      `json:"lost,omitempty"` // something of it could not be saved
-	Kept string    `json:"kept,omitempty"` // name of the copy on the shelf
-	Size int64     `json:"size,omitempty"` // of the copy, while it is there
+	File string    `json:"file"`           // relative to the data directory
+	Done string    `json:"done"`           // a description of the damage and the repair
+	Lost bool      `json:"lost,omitempty"` // some data could not be saved
+	Kept string    `json:"kept,omitempty"` // name of the quarantined copy
+	Size int64     `json:"size,omitempty"` // bytes of the copy, while it exists
 }
 
-// NewShelf returns the shelf in a folder for damaged files below root. The
-// folder appears with the first of them.
+// NewShelf returns a Shelf in dir for damaged files below root. The directory is created on
+// first use.
 func NewShelf(root, dir string) *Shelf { return &Shelf{root: root, dir: dir} }
 
-// Tell has f called with each note from now on, and now with those that were
-// made since NewShelf.
+// Tell registers f to receive every note. It first calls f with the notes made while no
+// receiver was registered.
 func (s *Shelf) Tell(f func(Note)) {
 	s.mu.Lock()
-	untold := s.untold
-	s.tell, s.untold = f, nil
+	untold := s.undelivered
+	s.onNote, s.undelivered = f, nil
 	s.mu.Unlock()
 	for _, n := range untold {
 		f(n)
 	}
 }
 
-// Keep keeps the bytes of a file that is about to be replaced or removed, and
-// notes what is done about it.
+// Keep quarantines a file that is about to be replaced or removed, and records done as the
+// description of the repair.
 func (s *Shelf) Keep(path, done string) { s.add(path, Note{Done: done}, linkOrCopy) }
 
-// Lose is Keep where something could not be saved.
+// Lose is like Keep, and also records that data was lost.
 func (s *Shelf) Lose(path, done string) { s.add(path, Note{Done: done, Lost: true}, linkOrCopy) }
 
 // KeepOpen is Keep for a file that will be written in place.
@@ -85,34 +86,34 @@ func (s *Shelf) add(path string, n Note, copy func(from, to string) error) {
 		return
 	}
 	s.mu.Lock()
-	n.File = s.below(path)
+	n.File = s.relativePath(path)
 	n.Kept, n.Size = s.put(path, n.File, copy)
 	s.mu.Unlock()
 	s.note(n)
 }
 
-// Note notes what was done where there is nothing to keep.
+// Note records a repair without quarantining a file.
 func (s *Shelf) Note(path, done string) {
 	if s != nil {
-		s.note(Note{File: s.below(path), Done: done})
+		s.note(Note{File: s.relativePath(path), Done: done})
 	}
 }
 
-// LoseNote is Note where something is lost.
+// LoseNote is like Note, and also records that data was lost.
 func (s *Shelf) LoseNote(path, done string) {
 	if s != nil {
-		s.note(Note{File: s.below(path), Done: done, Lost: true})
+		s.note(Note{File: s.relativePath(path), Done: done, Lost: true})
 	}
 }
 
-func (s *Shelf) below(path string) string {
+func (s *Shelf) relativePath(path string) string {
 	if rel, err := filepath.Rel(s.root, path); err == nil && !strings.HasPrefix(rel, "..") {
 		return filepath.ToSlash(rel)
 	}
 	return filepath.Base(path)
 }
 
-// put puts a file on the shelf.
+// put copies a file into the quarantine. It returns the copy's name and size, or "" if it failed.
 func (s *Shelf) put(path, rel string, copy func(from, to string) error) (name string, size int64) {
 	info, err := os.Lstat(path)
 	if err != nil || os.MkdirAll(s.dir, 0o700) != nil {
@@ -125,7 +126,7 @@ func (s *Shelf) put(path, rel string, copy func(from, to string) error) (name st
 	}
 	to := filepath.Join(s.dir, name)
 	if info.IsDir() {
-		copy = os.Rename // nothing that was written as a file is one
+		copy = os.Rename // file system damage turned the file into a directory
 	}
 	if copy(path, to) != nil {
 		return "", 0
@@ -134,8 +135,7 @@ func (s *Shelf) put(path, rel string, copy func(from, to string) error) (name st
 	return name, info.Size()
 }
 
-// linkOrCopy gives a file a second name, which costs no room, or copies it
-// where the file system has no second names.
+// linkOrCopy hard-links a file, which needs no space, or copies it if linking fails.
 func linkOrCopy(from, to string) error {
 	if os.Link(from, to) == nil {
 		return nil
@@ -143,8 +143,8 @@ func linkOrCopy(from, to string) error {
 	return copyBytes(from, to)
 }
 
-// copyBytes copies a file, with zeros in place of what cannot be read. A disk
-// that is nearly full gets no copy: saving the file itself comes first.
+// copyBytes copies a file, with zeros for unreadable sectors. It refuses if the disk is nearly
+// full, because the repair itself needs the space.
 func copyBytes(from, to string) error {
 	raw, _, err := ReadRotten(from)
 	if err != nil {
@@ -165,14 +165,14 @@ func copyBytes(from, to string) error {
 	return nil
 }
 
-// sector is the least that a disk fails to read.
+// sector is the smallest unit, in bytes, that a disk fails to read.
 const sector = 4096
 
-// ReadRotten reads a file and leaves zeros where the disk gives an error; holes
-// counts those places.
+// ReadRotten reads a file that may have bad sectors. It returns zeros for each unreadable
+// sector, and their number in holes.
 func ReadRotten(path string) (raw []byte, holes int, err error) { return ReadRottenInto(nil, path) }
 
-// ReadRottenInto is ReadRotten into a buffer, if that is long enough.
+// ReadRottenInto is like ReadRotten, but reuses buf if its capacity suffices.
 func ReadRottenInto(buf []byte, path string) (raw []byte, holes int, err error) {
 	f, err := os.Open(path)
 	if err != nil {
@@ -186,7 +186,8 @@ func ReadRottenInto(buf []byte, path string) (raw []byte, holes int, err error) 
 	if info.IsDir() {
 		return nil, 0, fmt.Errorf("%s is a directory", filepath.Base(path))
 	}
-	if raw = buf[:cap(buf)]; int64(len(raw)) < info.Size() {
+	raw = buf[:cap(buf)]
+	if int64(len(raw)) < info.Size() {
 		raw = make([]byte, info.Size())
 	}
 	raw = raw[:info.Size()]
@@ -219,13 +220,13 @@ func (s *Shelf) trim() {
 	}
 }
 
-type kept struct {
+type quarantinedFile struct {
 	name string
 	size int64
 }
 
-// copies lists what lies on the shelf, oldest first: names begin with a time.
-func (s *Shelf) copies() (out []kept) {
+// copies lists the quarantined files, oldest first, since their names begin with a time.
+func (s *Shelf) copies() (out []quarantinedFile) {
 	entries, err := os.ReadDir(s.dir)
 	if err != nil {
 		return nil
@@ -233,7 +234,7 @@ func (s *Shelf) copies() (out []kept) {
 	for _, e := range entries {
 		info, err := e.Info()
 		if err == nil && strings.Contains(e.Name(), "+") {
-			out = append(out, kept{e.Name(), info.Size()})
+			out = append(out, quarantinedFile{e.Name(), info.Size()})
 		}
 	}
 	return out
@@ -242,9 +243,9 @@ func (s *Shelf) copies() (out []kept) {
 func (s *Shelf) note(n Note) {
 	n.Time = time.Now().UTC().Truncate(time.Second)
 	s.mu.Lock()
-	tell := s.tell
+	tell := s.onNote
 	if tell == nil {
-		s.untold = append(s.untold, n)
+		s.undelivered = append(s.undelivered, n)
 	}
 	s.save(n)
 	s.mu.Unlock()
@@ -253,7 +254,7 @@ func (s *Shelf) note(n Note) {
 	}
 }
 
-// save adds a note to the list. What the disk does not take, the log has.
+// save appends a note to the list file. It ignores errors, because the note also reaches the log.
 func (s *Shelf) save(n Note) {
 	if os.MkdirAll(s.dir, 0o700) != nil {
 		return
@@ -288,25 +289,25 @@ func (s *Shelf) read() (notes []Note) {
 	return notes
 }
 
-// Notes returns what was done, oldest first. Kept names only copies that are
-// there.
+// Notes returns the recorded repairs, oldest first. Kept is set only if the copy still exists.
 func (s *Shelf) Notes() []Note {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	there := map[string]int64{}
+	sizes := map[string]int64{}
 	for _, c := range s.copies() {
-		there[c.name] = c.size
+		sizes[c.name] = c.size
 	}
 	notes := s.read()
 	for i, n := range notes {
-		size, ok := there[n.Kept]
-		if notes[i].Size = size; !ok {
+		size, ok := sizes[n.Kept]
+		notes[i].Size = size
+		if !ok {
 			notes[i].Kept = ""
 		}
-		delete(there, n.Kept)
+		delete(sizes, n.Kept)
 	}
-	for _, c := range s.copies() { // whose line was lost
-		if _, ok := there[c.name]; ok {
+	for _, c := range s.copies() { // copies whose note was lost
+		if _, ok := sizes[c.name]; ok {
 			_, file, _ := strings.Cut(c.name, "+")
 			notes = append(notes, Note{File: strings.ReplaceAll(file, "+", "/"), Kept: c.name, Size: c.size})
 		}
@@ -314,8 +315,7 @@ func (s *Shelf) Notes() []Note {
 	return notes
 }
 
-// Clear removes all copies and the list, and returns how many copies there
-// were.
+// Clear removes all copies and notes, and returns the number of copies.
 func (s *Shelf) Clear() (int, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

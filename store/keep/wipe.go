@@ -10,24 +10,24 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// lastExt is what the name of a file ends in that was replaced and is about to
-// be overwritten.
+// lastExt is the suffix of a hard link that keeps a replaced file reachable until it has been
+// overwritten.
 const lastExt = ".last"
 
-// Supersede is Write for a file whose old bytes must not be found again, such
-// as keys under a password that was changed. It overwrites the old file and its
-// copy, and copies of both on the shelf, which may be nil. A crash leaves what
-// Finish ends.
+// Supersede is like Write for a file whose old contents must be unrecoverable, such as keys
+// encrypted with a previous password. It overwrites the old file, its copy, and their
+// quarantined copies in shelf, which may be nil. After a crash, Finish completes the
+// overwriting.
 //
-// Flash keeps old blocks for a while whatever is written: the old bytes should
-// open nothing either.
+// Flash memory keeps old blocks for a while despite overwriting, so the caller should also make
+// the old contents useless.
 func Supersede(path string, data []byte, shelf *Shelf) error {
 	if err := Finish(path); err != nil {
 		return err
 	}
-	var unnamed []*os.File
+	var heldOpen []*os.File
 	defer func() {
-		for _, f := range unnamed {
+		for _, f := range heldOpen {
 			f.Close()
 		}
 	}()
@@ -36,29 +36,29 @@ func Supersede(path string, data []byte, shelf *Shelf) error {
 		if err == nil || errors.Is(err, fs.ErrNotExist) {
 			continue
 		}
-		f, err := os.OpenFile(name, os.O_WRONLY, 0) // a file system without second names
+		f, err := os.OpenFile(name, os.O_WRONLY, 0) // the file system has no hard links
 		if err != nil {
 			return err
 		}
-		unnamed = append(unnamed, f)
+		heldOpen = append(heldOpen, f)
 	}
 	if err := Write(path, data); err != nil {
 		return errors.Join(err, Finish(path))
 	}
 	var err error
-	for _, f := range unnamed {
-		err = errors.Join(err, blank(f))
+	for _, f := range heldOpen {
+		err = errors.Join(err, overwriteWithZeros(f))
 	}
 	return errors.Join(err, Finish(path), shelf.Wipe(path))
 }
 
-// Finish overwrites what an interrupted Supersede has left.
+// Finish overwrites the old files that an interrupted Supersede left behind.
 func Finish(path string) error {
 	return errors.Join(wipeUnless(path+lastExt, path), wipeUnless(path+Ext+lastExt, path+Ext))
 }
 
-// Erase overwrites a file and its copy, and copies of both on the shelf, and
-// removes them. It is no error if there is none.
+// Erase overwrites and removes a file, its copy, and their quarantined copies. A missing file
+// is not an error.
 func Erase(path string, shelf *Shelf) error {
 	err := Finish(path)
 	for _, name := range []string{path + Ext, path} { // a copy alone would bring the file back
@@ -67,9 +67,8 @@ func Erase(path string, shelf *Shelf) error {
 	return errors.Join(err, shelf.Wipe(path))
 }
 
-// Wipe overwrites a file in place, so that it takes no room on a full disk, and
-// removes it. One that cannot be overwritten is removed all the same, and the
-// error says so. It is no error if there is none.
+// Wipe overwrites a file in place, which works on a full disk, and removes it. If overwriting
+// fails, Wipe still removes the file and returns the error. A missing file is not an error.
 func Wipe(name string) error {
 	info, err := os.Lstat(name)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -78,7 +77,7 @@ func Wipe(name string) error {
 	if err == nil && info.Mode().IsRegular() {
 		var f *os.File
 		if f, err = openToWipe(name); err == nil {
-			err = errors.Join(blank(f), f.Close())
+			err = errors.Join(overwriteWithZeros(f), f.Close())
 		}
 	}
 	if rerr := os.Remove(name); !errors.Is(rerr, fs.ErrNotExist) {
@@ -96,21 +95,20 @@ func openToWipe(name string) (*os.File, error) {
 	return f, err
 }
 
-// wipeUnless is Wipe, but only takes the name away from a file that has another
-// one, which counts.
-func wipeUnless(name, counts string) error {
-	is, err := os.Lstat(name)
+// wipeUnless wipes name, unless it is a hard link to the file live. Then it only removes the link.
+func wipeUnless(name, live string) error {
+	info, err := os.Lstat(name)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
-	if other, oerr := os.Lstat(counts); err == nil && oerr == nil && os.SameFile(is, other) {
+	if other, oerr := os.Lstat(live); err == nil && oerr == nil && os.SameFile(info, other) {
 		return os.Remove(name)
 	}
 	return Wipe(name)
 }
 
-// blank overwrites an open file with zeros, durably.
-func blank(f *os.File) error {
+// overwriteWithZeros overwrites an open file with zeros and syncs it.
+func overwriteWithZeros(f *os.File) error {
 	info, err := f.Stat()
 	if err != nil {
 		return err
@@ -124,8 +122,8 @@ func blank(f *os.File) error {
 	return f.Sync()
 }
 
-// Wipe overwrites and removes the copies of a file, and of its copy, that lie on
-// the shelf. The list still says that the file was damaged.
+// Wipe overwrites and removes the quarantined copies of a file and of its redundant copy. The
+// notes about them remain.
 func (s *Shelf) Wipe(path string) (err error) {
 	if s == nil {
 		return nil
@@ -133,10 +131,10 @@ func (s *Shelf) Wipe(path string) (err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, name := range []string{path, path + Ext} {
-		rel := strings.ReplaceAll(s.below(name), "/", "+")
+		rel := strings.ReplaceAll(s.relativePath(name), "/", "+")
 		for _, c := range s.copies() {
-			_, of, _ := strings.Cut(c.name, "+")
-			if of == rel || numbered(of, rel) {
+			_, original, _ := strings.Cut(c.name, "+")
+			if original == rel || isNumberedCopy(original, rel) {
 				err = errors.Join(err, wipeUnless(filepath.Join(s.dir, c.name), name))
 			}
 		}
@@ -144,9 +142,9 @@ func (s *Shelf) Wipe(path string) (err error) {
 	return err
 }
 
-// numbered reports whether a name is rel with the number that tells copies of
-// one second apart.
-func numbered(of, rel string) bool {
-	n, ok := strings.CutPrefix(of, rel+"+")
+// isNumberedCopy reports whether original is rel plus the numeric suffix that distinguishes
+// copies made within one second.
+func isNumberedCopy(original, rel string) bool {
+	n, ok := strings.CutPrefix(original, rel+"+")
 	return ok && n != "" && strings.Trim(n, "0123456789") == ""
 }

@@ -2,13 +2,14 @@ package storetest
 
 import "outrider/store/internal/vfs"
 
-// Moody is the machine's file system with somebody who is asked before each
-// change: tests let it fill up, or end a node in the middle of a write.
+// Moody is the real file system with hooks for fault injection. Tests use it to simulate a full
+// disk, or to stop a node in the middle of a write.
 type Moody struct {
 	vfs.OS
-	// OnOp is asked before a change is made; its error is the change's.
+	// OnOp is called before each write, truncation, creation, rename and allocation. If it
+	// returns an error, the operation fails with that error.
 	OnOp func() error
-	// Room, if it answers, is what is still free.
+	// Room overrides the free space whenever it returns known.
 	Room func() (bytes uint64, known bool)
 }
 
@@ -16,12 +17,12 @@ var _ vfs.FS = Moody{}
 
 type moodyFile struct {
 	vfs.File
-	ask func() error
+	onOp func() error
 }
 
 // WriteAt implements io.WriterAt.
 func (f moodyFile) WriteAt(b []byte, off int64) (int, error) {
-	if err := f.ask(); err != nil {
+	if err := f.onOp(); err != nil {
 		return 0, err
 	}
 	return f.File.WriteAt(b, off)
@@ -29,7 +30,7 @@ func (f moodyFile) WriteAt(b []byte, off int64) (int, error) {
 
 // Truncate implements vfs.File.
 func (f moodyFile) Truncate(size int64) error {
-	if err := f.ask(); err != nil {
+	if err := f.onOp(); err != nil {
 		return err
 	}
 	return f.File.Truncate(size)
@@ -61,8 +62,8 @@ func (m Moody) Rename(from, to string) error {
 	return m.OS.Rename(from, to)
 }
 
-// Allocate implements vfs.Allocator. The file takes no space: Room knows that it
-// was made.
+// Allocate implements vfs.Allocator. It allocates only one byte, and leaves the accounting of
+// space to Room.
 func (m Moody) Allocate(name string, _ int64) error {
 	if err := m.OnOp(); err != nil {
 		return err

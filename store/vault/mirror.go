@@ -11,16 +11,16 @@ import (
 	"outrider/store/internal/vfs"
 )
 
-// The pages of a vault lie in two files. A page of the second stands in for one
-// that the disk has damaged. It says nothing that the first does not: both hold
-// the same sealed bytes, which are noise once the anchor has moved on.
+// A vault stores its encrypted pages in two files, so that a page of the second can replace a
+// damaged page of the first. The second file reveals nothing more. Both hold the same
+// ciphertext, which becomes undecryptable once the anchor, the file with the key of the page
+// tree's root, has been overwritten.
 //
-// A commit does not wait for the second file, so a power cut can leave old
-// pages in it. These open with no key of the tree, and the next Open writes them
-// anew.
+// A commit does not sync the second file, so a power cut can leave old pages in it. No key of
+// the current tree decrypts them, and the next Open rewrites them.
 
-// A mirror is the second file. Without one (nil), or after it failed, there
-// simply is no second copy.
+// A mirror is the second file of pages. It is optional: on a nil or closed mirror every
+// operation reports false.
 type mirror struct {
 	mu   sync.Mutex
 	file vfs.File
@@ -38,6 +38,7 @@ func (v *Vault) openMirror() *mirror {
 	return &mirror{file: f}
 }
 
+// with calls do with the file under the lock, and reports whether it succeeded.
 func (m *mirror) with(do func(vfs.File) error) bool {
 	if m == nil {
 		return false
@@ -51,7 +52,7 @@ func (m *mirror) read(page []byte, at int64) bool {
 	return m.with(func(f vfs.File) error { _, err := f.ReadAt(page, at); return err })
 }
 
-// write is best effort: a page that is not there is written by the next Open.
+// write is best effort: the next Open writes any page that is missing.
 func (m *mirror) write(page []byte, at int64) bool {
 	return m.with(func(f vfs.File) error { _, err := f.WriteAt(page, at); return err })
 }
@@ -60,7 +61,8 @@ func (m *mirror) close() {
 	m.with(func(f vfs.File) error { m.file = nil; return f.Close() })
 }
 
-// openPages opens the file of pages, or makes it of its copy.
+// openPages opens the first file of pages. If it cannot, it creates an empty one, whose pages
+// are then restored from the mirror as they are read.
 func (v *Vault) openPages() (vfs.File, error) {
 	f, err := v.fs.Open(v.path(pagesName))
 	if err == nil {
@@ -73,8 +75,8 @@ func (v *Vault) openPages() (vfs.File, error) {
 	return v.fs.Create(v.path(pagesName))
 }
 
-// absent says what a folder without an anchor is: no vault, or one that has
-// lost it.
+// absent returns the error for a directory without an anchor: ErrNotFound if it
+// never held a vault, and ErrLost if a vault has lost its anchor.
 func (v *Vault) absent() error {
 	f, err := v.fs.Open(v.path(pagesName))
 	if fault.Gone(err) {
@@ -93,7 +95,7 @@ func (v *Vault) absent() error {
 	return fmt.Errorf("the file %s is gone, which opens all others: %w: %w", anchorName, ErrLost, ErrCorrupt)
 }
 
-// mendPage writes a page again that was damaged.
+// mendPage rewrites a damaged page of the first file with its copy from the mirror.
 func (v *Vault) mendPage(sealed []byte, at int64) {
 	v.mended.Do(func() {
 		v.shelf.KeepOpen(v.path(pagesName), "had damaged pages, which were put right from their copy")
@@ -107,11 +109,11 @@ func (v *Vault) mendPage(sealed []byte, at int64) {
 	}
 }
 
-// evenPages makes the second file equal the first where pages are in use.
+// evenPages copies every page in use to the mirror, if it differs there.
 func (v *Vault) evenPages() {
 	page, copied := make([]byte, pageSize), make([]byte, pageSize)
 	wrote := false
-	for c := range v.tree.used() {
+	for c := range v.tree.usedPages() {
 		at := int64(c.page-1) * pageSize
 		if _, err := v.pages.ReadAt(page, at); err != nil && !errors.Is(err, io.EOF) {
 			continue
@@ -125,8 +127,8 @@ func (v *Vault) evenPages() {
 	}
 }
 
-// used visits all pages of the tree.
-func (t *tree) used() func(yield func(child) bool) {
+// usedPages iterates over all pages of the tree.
+func (t *tree) usedPages() func(yield func(child) bool) {
 	return func(yield func(child) bool) {
 		if !yield(t.root) {
 			return

@@ -10,9 +10,9 @@ import (
 	"outrider/store/internal/vfs"
 )
 
-// Ruined reports whether nothing in the vault in dir can be read any more,
-// whatever the key: its anchor is gone, or none of its copies is whole. It needs
-// no key, and says false of a folder that never held a vault.
+// Ruined reports whether the vault in dir is unreadable with any key, because its anchor (the
+// file with the root key) is missing or has no intact slot. It needs no key, and returns false
+// for a directory that never held a vault.
 func Ruined(dir string, o Options) bool {
 	v := newVault(dir, [32]byte{}, o.withDefaults())
 	f, err := v.fs.Open(v.path(anchorName))

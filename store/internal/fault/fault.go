@@ -1,5 +1,5 @@
-// Package fault has the errors that the store and its vaults share, so that
-// errors.Is finds the same one whichever of them a caller asked.
+// Package fault defines the errors that the store and its vaults share, so that errors.Is
+// matches the same value whichever of them returned it.
 package fault
 
 import (
@@ -9,6 +9,7 @@ import (
 	"syscall"
 )
 
+// The shared errors. Packages store and vault export them.
 var (
 	ErrNotFound = errors.New("not found")
 	ErrFull     = errors.New("store is full")
@@ -18,11 +19,10 @@ var (
 	ErrBroken   = errors.New("a write to the disk failed earlier; nothing more is accepted until the node is restarted")
 )
 
-// Gone reports whether err says that there is no such file.
+// Gone reports whether err means that a file does not exist.
 func Gone(err error) bool { return errors.Is(err, fs.ErrNotExist) }
 
-// Full wraps what a disk or a quota without space answers in ErrFull, and
-// returns other errors as they are.
+// Full wraps ENOSPC and EDQUOT in ErrFull. It returns other errors unchanged.
 func Full(err error) error {
 	if !errors.Is(err, ErrFull) && (errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT)) {
 		return fmt.Errorf("%w: %v", ErrFull, err)

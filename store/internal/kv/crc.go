@@ -6,42 +6,42 @@ import (
 	"math/bits"
 )
 
-// Badger guards its log entries, table blocks and manifest with CRC-32C. That
-// sum finds damage, and it also says where a single changed byte is: the
-// difference between the sum that is and the one that should be is the change
-// itself, carried through the bytes behind it. Going back byte by byte there is
-// one place, for texts as short as badger's, where a change of one bit explains
-// it (the code's distance is 4 up to 256 MiB).
+// This file corrects single-byte errors with the CRC-32C that Badger puts on its log entries,
+// table blocks and manifest.
+//
+// The XOR of the actual and the expected CRC depends only on the error and on the number of
+// bytes after it. Running the CRC backwards byte by byte therefore finds the position at which
+// a one-byte error explains the difference. For a one-bit error that position is unique,
+// because the code's Hamming distance is 4 up to 256 MiB.
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// byTop finds an entry of the table by its highest byte, which is different in
-// each.
-var byTop = func() (t [256]byte) {
+// crcIndexByTopByte maps the highest byte of a CRC table entry, which is unique, to the entry's
+// index.
+var crcIndexByTopByte = func() (t [256]byte) {
 	for i, v := range castagnoli {
 		t[v>>24] = byte(i)
 	}
 	return t
 }()
 
-func sumOf(data []byte) uint32 { return crc32.Checksum(data, castagnoli) }
+func crcOf(data []byte) uint32 { return crc32.Checksum(data, castagnoli) }
 
-// byteMend is the longest text, in bytes, in which a change of several bits in
-// one byte is looked for: in longer ones too many damages look like one.
-const byteMend = 8 << 10
+// maxByteRepair is the longest input, in bytes, that is searched for an error of several bits
+// in one byte. In longer inputs too many other errors look like one.
+const maxByteRepair = 8 << 10
 
-// mend changes the one byte of data whose change explains why its sum is
-// wrong. It reports false, and changes nothing, when no single byte does or
-// several do.
-func mend(data []byte, sum uint32) bool {
+// repairByCRC corrects the one byte of data that explains why its CRC differs from sum. It
+// reports false, and changes nothing, if no byte or several bytes explain it.
+func repairByCRC(data []byte, sum uint32) bool {
 	type change struct {
 		at int
 		by byte
 	}
 	var flips, changes []change
-	diff := sumOf(data) ^ sum
+	diff := crcOf(data) ^ sum
 	for at := len(data) - 1; at >= 0; at-- {
-		by := byTop[diff>>24]
+		by := crcIndexByTopByte[diff>>24]
 		if castagnoli[by] == diff {
 			changes = append(changes, change{at, by})
 			if bits.OnesCount8(by) == 1 {
@@ -50,7 +50,7 @@ func mend(data []byte, sum uint32) bool {
 		}
 		diff = (diff^castagnoli[by])<<8 | uint32(by)
 	}
-	if len(flips) == 1 || len(data) > byteMend {
+	if len(flips) == 1 || len(data) > maxByteRepair {
 		changes = flips
 	}
 	if len(changes) != 1 {
@@ -60,32 +60,32 @@ func mend(data []byte, sum uint32) bool {
 	return true
 }
 
-// mendSum puts right a sum of 4 bytes, big-endian, in which one byte was
-// changed.
-func mendSum(data, sum []byte) bool {
-	is := sumOf(data)
-	diff := is ^ binary.BigEndian.Uint32(sum)
-	for _, one := range []uint32{0xff, 0xff00, 0xff0000, 0xff000000} {
-		if diff&^one == 0 {
-			binary.BigEndian.PutUint32(sum, is)
+// repairStoredCRC corrects sum, a big-endian CRC of 4 bytes, if it differs from the CRC of data
+// in at most one byte. It reports whether sum is now correct.
+func repairStoredCRC(data, sum []byte) bool {
+	actual := crcOf(data)
+	diff := actual ^ binary.BigEndian.Uint32(sum)
+	for _, mask := range []uint32{0xff, 0xff00, 0xff0000, 0xff000000} {
+		if diff&^mask == 0 {
+			binary.BigEndian.PutUint32(sum, actual)
 			return true
 		}
 	}
 	return false
 }
 
-// mendBytes tries other values for each byte of a short text until it is
-// right, and leaves the first that is.
-func mendBytes(b []byte, right func() bool) bool {
+// repairByTrial tries every other value for each byte of b, which must be short, and keeps the
+// first change for which valid returns true. It reports whether it found one.
+func repairByTrial(b []byte, valid func() bool) bool {
 	for at := range b {
-		was := b[at]
+		original := b[at]
 		for by := 1; by < 256; by++ {
-			b[at] = was ^ byte(by)
-			if right() {
+			b[at] = original ^ byte(by)
+			if valid() {
 				return true
 			}
 		}
-		b[at] = was
+		b[at] = original
 	}
 	return false
 }

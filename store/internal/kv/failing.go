@@ -11,30 +11,30 @@ import (
 	"time"
 )
 
-// What a disk does to badger while the map is open: a mapped page that cannot
-// be read is a signal, a table that cannot be written is tried again each
-// second for ever, and Close waits for it.
+// This file handles disk failures while the database is open. Badger does not: an unreadable
+// mapped page raises a signal, and a failed table write is retried every second for ever, while
+// Close waits for it.
 
-// quietFor is how long a line of badger's is not logged again.
-const quietFor = time.Hour
+// logRepeatInterval is how long repeats of a Badger warning or error are suppressed.
+const logRepeatInterval = time.Hour
 
 // closeGrace is how long Close waits for badger once the disk has failed.
 // Everything that was acknowledged is in the log by then.
 const closeGrace = 3 * time.Second
 
-// A watcher hears badger's log, and passes on what is new in it. Badger's debug
-// lines may contain keys and are dropped.
+// A watcher forwards Badger's log to slog, suppresses repeats, and detects failed flushes.
+// Badger's debug lines may contain keys and are dropped.
 type watcher struct {
 	log    *slog.Logger
-	failed func(error) // badger cannot write
+	failed func(error) // called when Badger cannot write
 
 	mu   sync.Mutex
-	said map[string]time.Time // by format
+	said map[string]time.Time // when each format string was last logged
 }
 
-func (w *watcher) say(level slog.Level, format string, args []any) {
+func (w *watcher) logf(level slog.Level, format string, args []any) {
 	w.mu.Lock()
-	again := level >= slog.LevelWarn && time.Since(w.said[format]) < quietFor
+	again := level >= slog.LevelWarn && time.Since(w.said[format]) < logRepeatInterval
 	if !again {
 		w.said[format] = time.Now()
 	}
@@ -45,35 +45,36 @@ func (w *watcher) say(level slog.Level, format string, args []any) {
 }
 
 func (w *watcher) Errorf(f string, a ...any) {
-	w.say(slog.LevelError, f, a)
+	w.logf(slog.LevelError, f, a)
 	if strings.Contains(f, "flush") {
 		w.failed(errors.New(strings.TrimSpace(fmt.Sprintf(f, a...))))
 	}
 }
-func (w *watcher) Warningf(f string, a ...any) { w.say(slog.LevelWarn, f, a) }
-func (w *watcher) Infof(f string, a ...any)    { w.say(slog.LevelDebug, f, a) }
+func (w *watcher) Warningf(f string, a ...any) { w.logf(slog.LevelWarn, f, a) }
+func (w *watcher) Infof(f string, a ...any)    { w.logf(slog.LevelDebug, f, a) }
 func (w *watcher) Debugf(string, ...any)       {}
 
-// Failing returns what the disk does not do any more, nil while all is well.
+// Failing returns the read and write failures that the disk has shown, or nil if there are none.
 func (d *DB) Failing() error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	return errors.Join(d.broken, d.unreadable)
 }
 
-// guard turns a page that cannot be read, and what badger makes of one that was
-// changed since Open, into an error. Use: defer d.guard(&err)().
+// guard converts a memory fault on an unreadable page, or a panic of Badger's over data that
+// was corrupted since Open, into an error. Use: defer d.guard(&err)().
 func (d *DB) guard(err *error) func() {
 	before := debug.SetPanicOnFault(true)
 	return func() {
 		debug.SetPanicOnFault(before)
 		if r := recover(); r != nil {
-			*err = d.fault()
+			*err = d.markUnreadable()
 		}
 	}
 }
 
-func (d *DB) fault() error {
+// markUnreadable records for Failing that part of the index is unreadable, and returns that error.
+func (d *DB) markUnreadable() error {
 	err := fmt.Errorf("kv: a part of the index cannot be read; start the node again, and it saves the rest: %w", ErrCorrupt)
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -81,7 +82,8 @@ func (d *DB) fault() error {
 	return err
 }
 
-// closeBadger closes badger, or leaves it behind when the disk fails it.
+// closeBadger closes Badger. Once the disk has failed, it waits only for closeGrace and then
+// abandons Badger.
 func (d *DB) closeBadger() error {
 	done := make(chan error, 1)
 	go func() { done <- d.db.Close() }()

@@ -8,16 +8,16 @@ import (
 	"github.com/dgraph-io/badger/v4"
 )
 
-// Badger writes to its files when it opens them, through mappings: on a disk
-// without room that kills the process. There the map is opened to be read alone,
-// and opened anew when somebody has made room. Looking through the files
-// (heal.go) then has to leave logs that end where their last entry does, which
-// badger otherwise sees to itself.
+// This file handles a full disk. Badger writes to its files through memory mappings when it
+// opens them, which kills the process if the disk is full. The database is then opened
+// read-only, and reopened for writing once there is space. For a read-only open, the repair
+// pass (heal.go) must truncate each log after its last entry, which Badger otherwise does
+// itself.
 
-// ErrBusy is returned by Resume while somebody reads.
+// ErrBusy is returned by Resume while a read is in progress.
 var ErrBusy = errors.New("is being read")
 
-// ReadOnly reports whether the map was opened with Options.ReadOnly, and not
+// ReadOnly reports whether the database was opened with Options.ReadOnly and has not been
 // resumed since.
 func (d *DB) ReadOnly() bool {
 	d.mu.Lock()
@@ -25,8 +25,8 @@ func (d *DB) ReadOnly() bool {
 	return d.readOnly
 }
 
-// Resume opens a map for writing that was opened to be read alone. Readers wait
-// meanwhile; if there are any, it returns ErrBusy.
+// Resume reopens a read-only database for writing. It returns ErrBusy if a read is in progress.
+// New reads wait until it has finished.
 func (d *DB) Resume() error {
 	if !d.ReadOnly() {
 		return nil
@@ -39,7 +39,7 @@ func (d *DB) Resume() error {
 func (d *DB) reopen() error {
 	open := d.reopenFiles
 	if d.standIn != nil {
-		open = d.relieve
+		open = d.leaveStandIn
 	}
 	db, err := open()
 	if err != nil {
@@ -53,29 +53,29 @@ func (d *DB) reopen() error {
 	return d.syncDir()
 }
 
-// reopenFiles returns the files open for writing. After an error they are read on.
+// reopenFiles reopens the files for writing. If that fails, it reopens them read-only.
 func (d *DB) reopenFiles() (*badger.DB, error) {
 	d.o.Apart(func() { _ = d.db.Close() }) // it has written nothing that could fail
 	db, err := d.openBadger(false)
 	if err == nil {
 		return db, nil
 	}
-	again := d.openToRead()
-	if again != nil {
+	readErr := d.openToRead()
+	if readErr != nil {
 		d.users.bar()
-		d.breakDown(again)
+		d.breakDown(readErr)
 	}
-	return nil, errors.Join(err, again)
+	return nil, errors.Join(err, readErr)
 }
 
-// openToRead opens the map without taking any room. Badger reads its files where they
-// are sound and all there; else a stand-in serves.
+// openToRead opens the database without using disk space. Badger reads the files itself if they
+// are intact and complete. Otherwise an in-memory copy, the standIn, serves reads.
 func (d *DB) openToRead() error {
 	found, err := examine(d.dir)
 	if err != nil {
 		return fmt.Errorf("kv: look through %s: %v", d.dir, err)
 	}
-	if len(found.what) == 0 && exists(filepath.Join(d.dir, manifestName)) {
+	if len(found.repairs) == 0 && exists(filepath.Join(d.dir, manifestName)) {
 		h := d.healer()
 		h.full = true
 		if h.heal() == nil {

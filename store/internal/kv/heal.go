@@ -17,14 +17,15 @@ import (
 	"outrider/store/keep"
 )
 
-// Badger takes its files as they are: it maps them, so that a sector that
-// cannot be read ends the process; it takes damage in the middle of a log for
-// the end that a crash tore off, and cuts off what lies behind; it reads tables
-// without their sums. So all files are looked through before badger sees them,
-// with read(2), and what is damaged is put right, or replaced by what is left of
-// it. The damaged files go to the shelf.
+// This file repairs Badger's files before Badger opens them, because Badger trusts them. It
+// maps them into memory, so an unreadable sector kills the process. It mistakes damage in the
+// middle of a log for a torn write, and discards everything after it. It reads tables without
+// verifying their checksums.
+//
+// All files are therefore first read with read(2). A damaged file is corrected, or replaced by
+// its readable parts, and the original goes to the quarantine (keep.Shelf).
 
-// Names in badger's folder.
+// File names in Badger's directory.
 const (
 	logName      = "%05d" + logExt
 	logExt       = ".mem"
@@ -34,41 +35,42 @@ const (
 	keysName     = "KEYREGISTRY"
 	discardName  = "DISCARD"
 
-	// unsettledName is there from before something was left out until the
-	// owner of the map has made up for it.
+	// unsettledName is a marker file. It is created before a repair drops any data, and removed
+	// once the database's owner has made the remaining data consistent.
 	unsettledName = "unsettled"
 )
 
-// A healer looks through a map's folder.
+// A healer checks and repairs the files in a database's directory.
 type healer struct {
 	dir   string
 	shelf *keep.Shelf
 	log   *slog.Logger
-	full  bool // the disk has no room, and the map will only be read
+	full  bool // the disk is full, and the database will be opened read-only
 
-	// only, if set, is told what would be done, and nothing is.
-	only func(path, done string, lost bool)
+	// If dryRun is set, it is called for each repair that is needed, and no file is changed.
+	dryRun func(path, done string, lost bool)
 }
 
-// Examine says what Open would put right in dir. It changes nothing, and means
-// nothing while the map is open.
+// Examine calls tell for each repair that Open would make in dir, with the file, a description,
+// and whether data would be lost. It changes nothing. Its result is meaningless while the
+// database is open.
 func Examine(dir string, tell func(path, done string, lost bool)) error {
 	if _, err := os.Stat(dir); errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
-	return examiner(dir, tell).files()
+	return dryRunHealer(dir, tell).checkFiles()
 }
 
-func examiner(dir string, tell func(path, done string, lost bool)) healer {
-	return healer{dir: dir, log: slog.New(slog.DiscardHandler), only: tell}
+func dryRunHealer(dir string, tell func(path, done string, lost bool)) healer {
+	return healer{dir: dir, log: slog.New(slog.DiscardHandler), dryRun: tell}
 }
 
-// keep puts a file on the shelf before it is changed, and reports whether it
-// may be.
-func (h healer) keep(path, done string, lost bool) bool {
+// quarantine saves a file before a repair changes it, and reports whether the repair may
+// proceed. In a dry run it only reports the repair and returns false.
+func (h healer) quarantine(path, done string, lost bool) bool {
 	switch {
-	case h.only != nil:
-		h.only(path, done, lost)
+	case h.dryRun != nil:
+		h.dryRun(path, done, lost)
 		return false
 	case lost:
 		h.shelf.Lose(path, done)
@@ -78,31 +80,31 @@ func (h healer) keep(path, done string, lost bool) bool {
 	return true
 }
 
-// tidy removes a file that holds nothing.
-func (h healer) tidy(path string) error {
-	if h.only != nil {
+// removeEmpty removes a file that holds no data, without quarantining it.
+func (h healer) removeEmpty(path string) error {
+	if h.dryRun != nil {
 		return nil
 	}
 	h.log.Debug("kv: removed an empty file left by a crash", "file", filepath.Base(path))
 	return os.RemoveAll(path)
 }
 
-// heal does so under badger's own lock (flock on the folder), so that it never
-// touches the files of a running process. The lock is given back before badger
-// takes it; a process that slips in between heals just the same.
+// heal repairs the files under Badger's own lock (flock on the directory), so that it never
+// touches the files of a running process. It releases the lock before Badger takes it. A
+// process that gets the lock in between runs the same repair.
 func (h healer) heal() error {
 	f, err := lockDir(h.dir)
 	if err != nil {
 		return err
 	}
 	defer f.Close()
-	if err := h.files(); err != nil {
+	if err := h.checkFiles(); err != nil {
 		return fmt.Errorf("kv: put right %s: %w", h.dir, translate(err))
 	}
 	return nil
 }
 
-// lockDir holds badger's lock until the file is closed.
+// lockDir takes Badger's directory lock, which is held until the returned file is closed.
 func lockDir(dir string) (*os.File, error) {
 	f, err := keep.OpenLocked(dir, keep.Try)
 	if errors.Is(err, keep.ErrLocked) {
@@ -114,7 +116,7 @@ func lockDir(dir string) (*os.File, error) {
 	return f, nil
 }
 
-func (h healer) files() error {
+func (h healer) checkFiles() error {
 	if err := h.checkLock(); err != nil {
 		return err
 	}
@@ -125,11 +127,11 @@ func (h healer) files() error {
 	tables := map[uint64]bool{}
 	for _, e := range list {
 		path, ext := h.path(e.Name()), filepath.Ext(e.Name())
-		n, numbered := strconv.ParseUint(strings.TrimSuffix(e.Name(), ext), 10, 32)
+		n, parseErr := strconv.ParseUint(strings.TrimSuffix(e.Name(), ext), 10, 32)
 		switch {
 		case !slices.Contains([]string{logExt, valueLogExt, tableExt}, ext):
 			continue
-		case numbered != nil:
+		case parseErr != nil:
 			err = h.remove(path, "is none of the index's files: set aside")
 		case ext == logExt:
 			err = h.checkLog(path)
@@ -142,28 +144,28 @@ func (h healer) files() error {
 			return err
 		}
 	}
-	for name, from := range map[string]int{keysName: 28, discardName: 1 << 20} {
-		if err := h.checkUnused(h.path(name), from, from); err != nil {
+	for name, size := range map[string]int{keysName: 28, discardName: 1 << 20} {
+		if err := h.checkUnused(h.path(name), size, size); err != nil {
 			return err
 		}
 	}
 	return h.checkTables(tables)
 }
 
-// checkLock removes what is in the way of badger's file with its process
-// number.
+// checkLock removes anything but a regular file at the name of Badger's PID file.
 func (h healer) checkLock() error {
 	if info, err := os.Lstat(h.path("LOCK")); err != nil || info.Mode().IsRegular() {
 		return nil
 	}
-	return h.tidy(h.path("LOCK"))
+	return h.removeEmpty(h.path("LOCK"))
 }
 
 func (h healer) path(name string) string { return filepath.Join(h.dir, name) }
 
-// checkUnused removes a file of badger's that holds nothing for us but the
-// wrong bytes: badger makes it anew. What it may hold is zeros, up to zeros,
-// in size bytes; of the list of keys, its text.
+// checkUnused checks a file that Badger needs but that holds none of our data, and removes it
+// if it is damaged, so that Badger recreates it. An intact file has at least size bytes, of
+// which the first zeros bytes are zero. An intact key registry has exactly size bytes and ends
+// in Badger's fixed text.
 func (h healer) checkUnused(path string, size, zeros int) error {
 	raw, holes, err := keep.ReadRotten(path)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -177,7 +179,7 @@ func (h healer) checkUnused(path string, size, zeros int) error {
 		if len(raw) > 0 {
 			return nil
 		}
-		return h.tidy(path)
+		return h.removeEmpty(path)
 	}
 	return h.remove(path, "holds nothing that counts: made anew")
 }
@@ -191,29 +193,29 @@ func allZero(b []byte) bool {
 	return true
 }
 
-// remove puts a file on the shelf and removes it.
+// remove quarantines a file and removes it.
 func (h healer) remove(path, done string) error {
-	if !h.keep(path, done, false) {
+	if !h.quarantine(path, done, false) {
 		return nil
 	}
 	return os.RemoveAll(path)
 }
 
-// checkLog looks through a log.
+// checkLog checks and repairs a write-ahead log.
 func (h healer) checkLog(path string) error {
 	raw, holes, err := keep.ReadRotten(path)
 	if err != nil {
 		return h.replace(path, nil, true, "cannot be read: set aside")
 	}
 	if len(raw) == 0 {
-		return h.tidy(path)
+		return h.removeEmpty(path)
 	}
-	out, s := saveLog(raw)
+	out, s := salvageLog(raw)
 	switch {
 	case s.lost:
 		return h.replace(path, out, true, "was damaged in the middle: what can be read before and behind the damage was saved")
-	case s.mended > 0:
-		return h.replace(path, out, false, fmt.Sprintf("had %d changed bytes, which were put right", s.mended))
+	case s.repaired > 0:
+		return h.replace(path, out, false, fmt.Sprintf("had %d changed bytes, which were put right", s.repaired))
 	case holes > 0:
 		return h.replace(path, out, false, "could not be read in parts that count for nothing: written anew")
 	case s.torn:
@@ -223,20 +225,19 @@ func (h healer) checkLog(path string) error {
 	case !h.full || len(out) == len(raw):
 		return nil
 	case len(out) == logHeader:
-		return h.tidy(path)
+		return h.removeEmpty(path)
 	}
 	return os.Truncate(path, int64(len(out)))
 }
 
-// replace puts a file on the shelf and writes it anew, or removes it if data
-// is empty.
+// replace quarantines a file and replaces it with data, or removes it if data is empty.
 func (h healer) replace(path string, data []byte, lost bool, done string) error {
 	if lost {
 		if err := h.unsettle(); err != nil {
 			return err
 		}
 	}
-	if !h.keep(path, done, lost) {
+	if !h.quarantine(path, done, lost) {
 		return nil
 	}
 	if info, err := os.Lstat(path); err == nil && info.IsDir() {
@@ -253,24 +254,24 @@ func (h healer) replace(path string, data []byte, lost bool, done string) error 
 	return keep.Replace(path, data)
 }
 
-// unsettle notes, before anything is left out, that something will be.
+// unsettle creates the marker file unsettledName. Call it before dropping any data.
 func (h healer) unsettle() error {
-	if h.only != nil || exists(h.path(unsettledName)) {
+	if h.dryRun != nil || exists(h.path(unsettledName)) {
 		return nil
 	}
 	return keep.Replace(h.path(unsettledName), nil)
 }
 
-// checkTables looks through all tables that count. Those that the manifest
-// does not name are left over from a crash, and badger removes them unread.
-func (h healer) checkTables(there map[uint64]bool) error {
-	listed, changed, err := h.readManifest(there)
+// checkTables checks and repairs the tables that the manifest lists. onDisk holds the IDs of
+// all table files. Unlisted tables are left over from a crash, and Badger removes them unread.
+func (h healer) checkTables(onDisk map[uint64]bool) error {
+	listed, changed, err := h.readManifest(onDisk)
 	if err != nil {
 		return err
 	}
-	var buf []byte // the tables are of about one size
+	var buf []byte // reused, since the tables are of similar size
 	for id := range listed {
-		kept, err := h.checkTable(h.table(id), &buf)
+		kept, err := h.checkTable(h.tablePath(id), &buf)
 		if err != nil {
 			return err
 		}
@@ -279,18 +280,18 @@ func (h healer) checkTables(there map[uint64]bool) error {
 			changed = true
 		}
 	}
-	if !changed || h.only != nil {
+	if !changed || h.dryRun != nil {
 		return nil
 	}
-	if h.full { // and badger must not see it so: even to read, it removes the tables that are not listed
+	if h.full { // Badger must not see the old manifest: even read-only, it removes unlisted tables
 		return unix.ENOSPC
 	}
 	return keep.Replace(h.path(manifestName), listed.encode())
 }
 
-func (h healer) table(id uint64) string { return h.path(fmt.Sprintf("%06d%s", id, tableExt)) }
+func (h healer) tablePath(id uint64) string { return h.path(fmt.Sprintf("%06d%s", id, tableExt)) }
 
-// checkTable looks through a table and reports whether there still is one.
+// checkTable checks and repairs a table, and reports whether the table still exists.
 func (h healer) checkTable(path string, buf *[]byte) (kept bool, err error) {
 	raw, holes, err := keep.ReadRottenInto(*buf, path)
 	*buf = raw
@@ -298,77 +299,78 @@ func (h healer) checkTable(path string, buf *[]byte) (kept bool, err error) {
 		if err := h.unsettle(); err != nil {
 			return false, err
 		}
-		h.keep(path, "is gone; the node goes on without what was in it", true)
+		h.quarantine(path, "is gone; the node goes on without what was in it", true)
 		return false, nil
 	}
 	if err != nil {
 		return false, h.replace(path, nil, true, "cannot be read: set aside; the node goes on without what was in it")
 	}
-	out, s := saveTable(raw)
+	out, s := salvageTable(raw)
 	switch {
-	case s.sound() && holes == 0:
+	case s.intact() && holes == 0:
 		return true, nil
 	case len(out) == 0:
 		return false, h.replace(path, nil, true, "has nothing in it that can be read: set aside")
 	case s.lost > 0:
 		return true, h.replace(path, out, true, fmt.Sprintf("was damaged: %d blocks are lost, the rest was saved", s.lost))
-	case s.index:
+	case s.indexLost:
 		return true, h.replace(path, out, true, "was damaged at its end: what can be found of its blocks was saved")
 	}
 	return true, h.replace(path, out, false, "had a changed byte, which was put right")
 }
 
-// readManifest returns the tables that count. When their list is damaged or
-// gone, all that are there do: each key's newest value wins, wherever it lies.
-func (h healer) readManifest(there map[uint64]bool) (m manifest, changed bool, err error) {
+// readManifest returns the live tables, and whether the manifest must be rewritten. If the
+// manifest is damaged or missing, all tables on disk count as live. That is safe because each
+// key's newest version wins, whichever table holds it.
+func (h healer) readManifest(onDisk map[uint64]bool) (m manifest, changed bool, err error) {
 	path := h.path(manifestName)
 	raw, holes, err := keep.ReadRotten(path)
-	if errors.Is(err, fs.ErrNotExist) && len(there) == 0 {
-		return manifest{}, false, nil // a new map
+	if errors.Is(err, fs.ErrNotExist) && len(onDisk) == 0 {
+		return manifest{}, false, nil // a new database
 	}
-	found := broken
+	found := manifestBroken
 	if err == nil && holes == 0 {
 		m, found = parseManifest(raw)
 	}
-	if found == whole {
-		// A list that was cut between two changes looks whole.
-		later := m.later(there)
-		if len(later) == 0 || m.within(there) {
+	if found == manifestIntact {
+		// A manifest that was truncated between two change sets looks intact.
+		later := m.newerTables(onDisk)
+		if len(later) == 0 || m.allOnDisk(onDisk) {
 			return m, h.adopt(m, later), nil
 		}
-		found = broken
+		found = manifestBroken
 	}
 	switch found {
-	case mended:
-		h.keep(path, "had a changed byte, which was put right", false)
+	case manifestRepaired:
+		h.quarantine(path, "had a changed byte, which was put right", false)
 		return m, true, nil
-	case broken:
+	case manifestBroken:
 		if err := h.unsettle(); err != nil {
 			return nil, false, err
 		}
-		h.keep(path, "was damaged or gone: all tables that are there count again", false)
+		h.quarantine(path, "was damaged or gone: all tables that are there count again", false)
 	}
-	// A crash during its last change leaves what this change was made of, so
-	// counting all tables is right then, too; half a table is none.
+	// A crash during the manifest's last change leaves that change's input tables on disk, so
+	// listing all tables is correct then too. Partly written tables are skipped.
 	m = manifest{}
-	for id := range there {
-		raw, holes, err := keep.ReadRotten(h.table(id))
-		if found == torn && err == nil && holes == 0 {
-			if _, s := saveTable(raw); s.lost > 0 || s.index {
+	for id := range onDisk {
+		raw, holes, err := keep.ReadRotten(h.tablePath(id))
+		if found == manifestTorn && err == nil && holes == 0 {
+			if _, s := salvageTable(raw); s.lost > 0 || s.indexLost {
 				continue
 			}
 		}
 		m[id] = 0
 	}
 	if info, err := os.Lstat(path); err == nil && info.IsDir() {
-		return m, true, h.tidy(path)
+		return m, true, h.removeEmpty(path)
 	}
 	return m, true, nil
 }
 
-// adopt lists those of the later tables that hold newer changes than all listed ones,
-// and reports whether there are any. The log that such a table was made from may be
-// gone. The others are what a crash left of a compaction.
+// adopt adds to m those of the later, unlisted tables that hold newer versions than all listed
+// ones, and reports whether it added any. The log from which such a table was made may be gone.
+// The other unlisted tables are left over from an interrupted compaction.
 func (h healer) adopt(m manifest, later []uint64) (changed bool) {
 	if len(later) == 0 {
 		return false
@@ -386,15 +388,15 @@ func (h healer) adopt(m manifest, later []uint64) (changed bool) {
 	return changed
 }
 
-// newestIn returns the number of the last change in a table.
+// newestIn returns the highest version in a table, and whether the table is complete.
 func (h healer) newestIn(id uint64) (version uint64, whole bool) {
-	raw, _, _ := keep.ReadRotten(h.table(id)) // what cannot be read is not whole
+	raw, _, _ := keep.ReadRotten(h.tablePath(id)) // an unreadable table is reported as incomplete
 	blocks, s := goodBlocks(raw)
 	walkBlocks(blocks, func(key []byte, _ y.ValueStruct) { version = max(version, y.ParseTs(key)) })
-	return version, s.lost == 0 && !s.index
+	return version, s.lost == 0 && !s.indexLost
 }
 
-// newestLog returns the highest number of a log in dir, 0 if there is none.
+// newestLog returns the highest log number in dir, or 0 if there is no log.
 func newestLog(dir string) (newest int) {
 	list, err := os.ReadDir(dir)
 	if err != nil {

@@ -8,14 +8,14 @@ import (
 	"github.com/dgraph-io/badger/v4/y"
 )
 
-// A badger log holds what its memory table does: a header of 20 bytes, then
-// entries, then zeros.
+// This file parses and repairs Badger's write-ahead log, which backs a memory table. A log is a
+// header of 20 bytes, then entries, then zeros. Sizes are in bytes:
 //
 //	entry: meta 1, user meta 1, lengths of key and value and expiry as varints, key, value, CRC-32C 4
 //
-// The entries of a transaction carry bitTxn and its number, which ends their
-// keys; an entry with bitFin, whose value is that number in digits, ends it.
-// Each transaction is synced before the next is written.
+// The entries of a transaction have bitTxn set, and their keys end in its number. An entry with
+// bitFin, whose value is that number in decimal, commits the transaction. Each transaction is
+// synced before the next is written.
 const (
 	logHeader = 20
 	bitDelete = 1 << 0
@@ -24,31 +24,30 @@ const (
 	finKey    = "!badger!txn"
 )
 
-// A logEntry is one that was found whole. Its bytes lie at from to to.
+// A logEntry describes an intact entry of a log.
 type logEntry struct {
-	from, to int
-	txn      uint64
-	fin      bool
+	from, to int    // its byte range in the log
+	txn      uint64 // transaction number
+	fin      bool   // the entry commits the transaction
 }
 
-// parseEntry reads the entry at the beginning of b; ok is false if there is
-// none or its sum is wrong.
+// parseEntry parses the entry at the start of b. ok is false if there is none or its CRC is wrong.
 func parseEntry(b []byte) (e logEntry, ok bool) {
 	body, ok := entryBody(b)
-	if !ok || sumOf(b[:body]) != binary.BigEndian.Uint32(b[body:]) {
+	if !ok || crcOf(b[:body]) != binary.BigEndian.Uint32(b[body:]) {
 		return e, false
 	}
-	return describe(b, body)
+	return decodeEntry(b, body)
 }
 
-// entryBody returns the length of an entry without its sum, if its header can
-// be one.
+// entryBody returns the length, without the CRC, of the entry at the start of b. It reports
+// false if the header is implausible or b is too short.
 func entryBody(b []byte) (int, bool) {
 	if len(b) < 2 || b[0]&^(bitDelete|bitTxn|bitFin) != 0 || b[0]&(bitTxn|bitFin) == 0 || b[1] != 0 {
 		return 0, false
 	}
 	at := 2
-	var n [3]uint64
+	var n [3]uint64 // key length, value length, expiry
 	for i := range n {
 		v, used := binary.Uvarint(b[at:])
 		if used <= 0 {
@@ -64,7 +63,7 @@ func entryBody(b []byte) (int, bool) {
 	return at, at+4 <= len(b)
 }
 
-// splitEntry returns the parts of an entry without its sum.
+// splitEntry returns the key and value of an entry, which is given without its CRC.
 func splitEntry(b []byte) (key, value []byte) {
 	at := 2
 	klen, n := binary.Uvarint(b[at:])
@@ -76,7 +75,7 @@ func splitEntry(b []byte) (key, value []byte) {
 	return b[at : at+int(klen)], b[at+int(klen):]
 }
 
-// walkLog visits the entries of a log that saveLog has returned.
+// walkLog visits the entries of a log that salvageLog has returned.
 func walkLog(raw []byte, visit func(key []byte, v y.ValueStruct)) {
 	for b := raw[min(logHeader, len(raw)):]; ; {
 		body, ok := entryBody(b)
@@ -89,22 +88,27 @@ func walkLog(raw []byte, visit func(key []byte, v y.ValueStruct)) {
 	}
 }
 
-func describe(b []byte, body int) (e logEntry, ok bool) {
+// decodeEntry decodes an entry whose CRC is correct. body is its length without the CRC.
+func decodeEntry(b []byte, body int) (e logEntry, ok bool) {
 	key, value := splitEntry(b[:body])
 	// Badger writes a version as its complement, so that the newest comes first.
 	e = logEntry{to: body + 4, txn: ^binary.BigEndian.Uint64(key[len(key)-8:]), fin: b[0]&bitFin != 0}
 	if e.fin {
-		said, err := strconv.ParseUint(string(value), 10, 64)
-		return e, err == nil && said == e.txn
+		committed, err := strconv.ParseUint(string(value), 10, 64)
+		return e, err == nil && committed == e.txn
 	}
 	return e, true
 }
 
-// mendEntry puts right a single changed byte in the entry at the beginning of
-// b. If it was in the lengths, the sum fits with another header.
-func mendEntry(b []byte) bool {
-	whole := func() bool { _, ok := parseEntry(b); return ok }
-	if mendBytes(b[:min(len(b), 6)], whole) {
+// repairEntry corrects a single changed byte in the entry at the start of b, and reports
+// whether it succeeded. It tries the header first, because a wrong length hides where the CRC
+// is.
+func repairEntry(b []byte) bool {
+	intact := func() bool {
+		_, ok := parseEntry(b)
+		return ok
+	}
+	if repairByTrial(b[:min(len(b), 6)], intact) {
 		return true
 	}
 	body, ok := entryBody(b)
@@ -112,36 +116,36 @@ func mendEntry(b []byte) bool {
 		return false
 	}
 	old := bytes.Clone(b[:body+4])
-	if (mendSum(b[:body], b[body:body+4]) || mend(b[:body], binary.BigEndian.Uint32(b[body:]))) && whole() {
+	if (repairStoredCRC(b[:body], b[body:body+4]) || repairByCRC(b[:body], binary.BigEndian.Uint32(b[body:]))) && intact() {
 		return true
 	}
 	copy(b, old)
 	return false
 }
 
-// A logState is what became of a damaged log.
+// A logState describes the damage found in a log.
 type logState struct {
-	mended int  // entries put right
-	lost   bool // something is missing from the middle
-	torn   bool // the last transaction is not whole: a power cut, nobody heard of it
+	repaired int  // number of corrections
+	lost     bool // entries are missing from the middle
+	torn     bool // a power cut left the last transaction incomplete; it was never acknowledged
 }
 
-// saveLog looks through a log, in which it puts right what it can. It returns
-// the log without what is lost, and without the zeros at its end.
-func saveLog(raw []byte) (out []byte, s logState) {
+// salvageLog repairs a log in place as far as possible. It returns the log without its
+// unreadable entries and trailing zeros.
+func salvageLog(raw []byte) (out []byte, s logState) {
 	if len(raw) < logHeader {
 		return nil, logState{}
 	}
-	if binary.BigEndian.Uint64(raw) != 0 { // the key the log is encrypted with: none
+	if binary.BigEndian.Uint64(raw) != 0 { // the ID of the encryption key, which is always 0
 		clear(raw[:8])
-		s.mended++
+		s.repaired++
 	}
 	var list []logEntry
 	gaps := map[int]bool{} // something is missing before list[i]
 	for at := logHeader; at < len(raw); {
 		e, ok := parseEntry(raw[at:])
-		if !ok && !blank(raw[at:]) && mendEntry(raw[at:]) {
-			s.mended++
+		if !ok && !looksLikeLogEnd(raw[at:]) && repairEntry(raw[at:]) {
+			s.repaired++
 			e, ok = parseEntry(raw[at:])
 		}
 		if !ok {
@@ -160,8 +164,8 @@ func saveLog(raw []byte) (out []byte, s logState) {
 	return s.rewrite(raw, list, gaps)
 }
 
-// blank reports whether a log ends here, for all badger knows.
-func blank(b []byte) bool {
+// looksLikeLogEnd reports whether b starts with the zeros that Badger takes for the end of a log.
+func looksLikeLogEnd(b []byte) bool {
 	for _, c := range b[:min(len(b), 22)] {
 		if c != 0 {
 			return false
@@ -170,7 +174,7 @@ func blank(b []byte) bool {
 	return true
 }
 
-// nextEntry finds the next whole entry, -1 if there is none.
+// nextEntry returns the offset of the first intact entry at or after at, or -1.
 func nextEntry(raw []byte, at int) int {
 	for ; at < len(raw); at++ {
 		if raw[at] == 0 {
@@ -183,23 +187,23 @@ func nextEntry(raw []byte, at int) int {
 	return -1
 }
 
-// rewrite decides what the gaps mean. Only the last transaction can have been
-// written without being synced, so a gap in it alone is a torn end, and none of
-// it counts.
+// rewrite classifies the gaps between the intact entries in list, and returns the log to keep.
+// Only the last transaction can have been written without a sync. A gap in that transaction is
+// therefore a torn write, and the whole transaction is dropped. Any other gap is lost data.
 func (s logState) rewrite(raw []byte, list []logEntry, gaps map[int]bool) ([]byte, logState) {
-	first := len(list) // of the last transaction
+	first := len(list) // index of the last transaction's first entry
 	for first > 0 && list[first-1].txn == list[len(list)-1].txn {
 		first--
 	}
-	whole := len(list) > 0 && list[len(list)-1].fin
+	committed := len(list) > 0 && list[len(list)-1].fin
 	for i := range gaps {
 		if i > first || i == first && first > 0 && list[first-1].fin || i == 0 && first == 0 {
-			whole = false
+			committed = false
 		} else {
 			s.lost = true
 		}
 	}
-	if !whole && first < len(list) {
+	if !committed && first < len(list) {
 		s.torn = true
 		list = list[:first]
 	}
@@ -210,23 +214,25 @@ func (s logState) rewrite(raw []byte, list []logEntry, gaps map[int]bool) ([]byt
 		}
 		return raw[:end], s
 	}
-	out, open := bytes.Clone(raw[:logHeader]), false
+	out, inTxn := bytes.Clone(raw[:logHeader]), false
 	for i, e := range list {
-		if e.fin && !open {
-			continue // all that it ended is lost
+		if e.fin && !inTxn {
+			continue // all entries of this transaction are lost
 		}
-		out, open = append(out, raw[e.from:e.to]...), !e.fin
-		if open && (i+1 == len(list) || list[i+1].txn != e.txn) { // its end is lost
-			out, open = appendFin(out, e.txn), false
+		out = append(out, raw[e.from:e.to]...)
+		inTxn = !e.fin
+		if inTxn && (i+1 == len(list) || list[i+1].txn != e.txn) { // the transaction's commit entry is lost
+			out, inTxn = appendFin(out, e.txn), false
 		}
 	}
 	return out, s
 }
 
+// appendFin appends the entry that commits transaction txn.
 func appendFin(out []byte, txn uint64) []byte {
 	from, value := len(out), strconv.FormatUint(txn, 10)
 	out = append(out, bitFin, 0, byte(len(finKey)+8), byte(len(value)), 0)
 	out = binary.BigEndian.AppendUint64(append(out, finKey...), ^txn)
 	out = append(out, value...)
-	return binary.BigEndian.AppendUint32(out, sumOf(out[from:]))
+	return binary.BigEndian.AppendUint32(out, crcOf(out[from:]))
 }

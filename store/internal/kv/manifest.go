@@ -7,59 +7,58 @@ import (
 	"slices"
 )
 
-// Badger's MANIFEST lists its tables:
+// manifestHead starts Badger's MANIFEST file, which lists the live tables. Sizes are in bytes:
 //
-//	"Bdgr" 0 0, version 2
-//	sets of changes: length 4, CRC-32C 4, a protobuf list of changes
+//	head: "Bdgr" 0 0, version 2
+//	each change set: length 4, CRC-32C 4, a protobuf list of changes
 //
-// A change makes or deletes a table: number, operation, level.
+// A change creates or deletes a table. Its fields are table ID, operation and level.
 const manifestHead = "Bdgr\x00\x00\x00\x08"
 
-// A manifest says which tables there are, and on which level.
+// A manifest maps the ID of each live table to its level in the LSM tree.
 type manifest map[uint64]uint64
 
-// A listing says how a manifest was found.
-type listing int
+// A manifestState is the condition in which a manifest was found.
+type manifestState int
 
 const (
-	whole  listing = iota
-	mended         // a changed byte was put right, in raw
-	torn           // it ends in the middle of a set: by a crash, or because it was cut
-	broken         // a set cannot be read
+	manifestIntact   manifestState = iota
+	manifestRepaired               // a changed byte was corrected in the parsed buffer
+	manifestTorn                   // it ends inside a change set, after a crash or a truncation
+	manifestBroken                 // a change set is unreadable
 )
 
-// parseManifest reads a manifest.
-func parseManifest(raw []byte) (manifest, listing) {
-	m, found := manifest{}, whole
+// parseManifest parses a manifest, correcting single changed bytes in raw.
+func parseManifest(raw []byte) (manifest, manifestState) {
+	m, found := manifest{}, manifestIntact
 	if !bytes.HasPrefix(raw, []byte(manifestHead)) {
-		if len(raw) < len(manifestHead) || !mendHead(raw[:len(manifestHead)]) {
-			return m, broken
+		if len(raw) < len(manifestHead) || !repairHead(raw[:len(manifestHead)]) {
+			return m, manifestBroken
 		}
-		found = mended
+		found = manifestRepaired
 	}
 	first := len(manifestHead)
 	for at := first; at < len(raw); {
 		if at+8 > len(raw) {
-			return m, torn
+			return m, manifestTorn
 		}
 		set, changed, fits := manifestSet(raw[at:])
-		if !fits || len(set) == 0 && set != nil && at > first || !m.apply(set) { // only a new one begins with no changes
-			return m, broken
+		if !fits || len(set) == 0 && set != nil && at > first || !m.apply(set) { // only the first set of a new manifest is empty
+			return m, manifestBroken
 		}
 		if set == nil {
-			return m, torn
+			return m, manifestTorn
 		}
 		if changed {
-			found = mended
+			found = manifestRepaired
 		}
 		at += 8 + len(set)
 	}
 	return m, found
 }
 
-// mendHead puts right a head, the same in all manifests, that has one changed
-// byte.
-func mendHead(b []byte) bool {
+// repairHead overwrites b with manifestHead, and reports whether exactly one byte differed.
+func repairHead(b []byte) bool {
 	wrong := 0
 	for i := range b {
 		if b[i] != manifestHead[i] {
@@ -70,22 +69,22 @@ func mendHead(b []byte) bool {
 	return wrong == 1
 }
 
-// manifestSet returns the changes at the beginning of b, nil if b ends before
-// they do.
+// manifestSet returns the change set at the start of b, or nil if b ends before the set does.
+// changed reports that a byte was corrected. ok is false if the set is damaged beyond repair.
 func manifestSet(b []byte) (set []byte, changed, ok bool) {
 	n, sum := int64(binary.BigEndian.Uint32(b)), binary.BigEndian.Uint32(b[4:])
 	rest := b[8:]
 	if n <= int64(len(rest)) {
-		if sumOf(rest[:n]) == sum {
+		if crcOf(rest[:n]) == sum {
 			return rest[:n:n], false, true
 		}
-		if mendSum(rest[:n], b[4:8]) || mend(rest[:n], sum) {
+		if repairStoredCRC(rest[:n], b[4:8]) || repairByCRC(rest[:n], sum) {
 			return rest[:n:n], true, true
 		}
 	}
 	for bit := range 32 { // the length may be what changed
 		other := n ^ 1<<bit
-		if other <= int64(len(rest)) && sumOf(rest[:other]) == sum {
+		if other <= int64(len(rest)) && crcOf(rest[:other]) == sum {
 			binary.BigEndian.PutUint32(b, uint32(other))
 			return rest[:other:other], true, true
 		}
@@ -93,6 +92,7 @@ func manifestSet(b []byte) (set []byte, changed, ok bool) {
 	return nil, false, n > int64(len(rest))
 }
 
+// apply applies a protobuf change set to m, and reports whether it was well-formed.
 func (m manifest) apply(set []byte) bool {
 	for len(set) > 0 {
 		n, used := binary.Uvarint(set[1:])
@@ -110,7 +110,10 @@ func (m manifest) apply(set []byte) bool {
 			field[change[0]>>3] = v
 			change = change[1+used:]
 		}
-		if id, deleted, level := field[1], field[2] == 1, field[3]; deleted {
+		id := field[1]
+		deleted := field[2] == 1
+		level := field[3]
+		if deleted {
 			delete(m, id)
 		} else {
 			m[id] = level
@@ -119,6 +122,7 @@ func (m manifest) apply(set []byte) bool {
 	return true
 }
 
+// encode returns a MANIFEST file that lists the tables of m in one change set.
 func (m manifest) encode() []byte {
 	var set []byte
 	for _, id := range slices.Sorted(maps.Keys(m)) {
@@ -129,16 +133,16 @@ func (m manifest) encode() []byte {
 		set = append(binary.AppendUvarint(append(set, 1<<3|2), uint64(len(change))), change...)
 	}
 	out := binary.BigEndian.AppendUint32([]byte(manifestHead), uint32(len(set)))
-	return append(binary.BigEndian.AppendUint32(out, sumOf(set)), set...)
+	return append(binary.BigEndian.AppendUint32(out, crcOf(set)), set...)
 }
 
-// later returns the tables that were made after all listed ones.
-func (m manifest) later(there map[uint64]bool) (ids []uint64) {
+// newerTables returns the tables on disk that were created after all listed ones.
+func (m manifest) newerTables(onDisk map[uint64]bool) (ids []uint64) {
 	var last uint64
 	for id := range m {
 		last = max(last, id)
 	}
-	for id := range there {
+	for id := range onDisk {
 		if id > last {
 			ids = append(ids, id)
 		}
@@ -146,10 +150,10 @@ func (m manifest) later(there map[uint64]bool) (ids []uint64) {
 	return ids
 }
 
-// within reports whether all listed tables are there.
-func (m manifest) within(there map[uint64]bool) bool {
+// allOnDisk reports whether all listed tables exist.
+func (m manifest) allOnDisk(onDisk map[uint64]bool) bool {
 	for id := range m {
-		if !there[id] {
+		if !onDisk[id] {
 			return false
 		}
 	}

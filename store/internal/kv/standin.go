@@ -16,35 +16,36 @@ import (
 	"outrider/store/keep"
 )
 
-// maxStandIn is the most bytes of keys and values that are held in memory: a quarter
-// of the smallest board.
+// maxStandIn is the most bytes of keys and values that a standIn holds: a quarter of the
+// smallest supported machine's memory.
 const maxStandIn = 128 << 20
 
-// A standIn takes the place of files that badger cannot read as they are, on a disk
-// that has no room to put them right. It is a map in memory with all that can be
-// saved of them. The files stay as they are until Resume.
+// A standIn is the state of an in-memory database that replaces damaged files while the disk is
+// too full to repair them. That database holds all data that can be salvaged. The files are not
+// changed until Resume.
 type standIn struct {
-	lock      *os.File // of the folder, which badger does not hold meanwhile
-	found     damage
-	unsettled bool     // the owner may write, to make up for what is missing...
-	mends     []*Batch // ...and the files get the same later
+	lock          *os.File // the directory lock, which Badger does not hold meanwhile
+	found         damage
+	unsettled     bool     // the database's owner may write, to restore consistency after a loss
+	pendingWrites []*Batch // those writes, which Resume replays on the files
 }
 
-// damage is what looking through the files would do.
+// damage lists the repairs that the files need.
 type damage struct {
-	what []string
-	lost bool
+	repairs []string // file name and description of each, sorted
+	lost    bool     // some repair loses data
 }
 
 func examine(dir string) (d damage, err error) {
 	err = Examine(dir, func(path, done string, lost bool) {
-		d.what, d.lost = append(d.what, filepath.Base(path)+" "+done), d.lost || lost
+		d.repairs = append(d.repairs, filepath.Base(path)+" "+done)
+		d.lost = d.lost || lost
 	})
-	slices.Sort(d.what)
+	slices.Sort(d.repairs)
 	return d, err
 }
 
-// openStandIn makes the map one in memory. No badger has the folder.
+// openStandIn loads the files into an in-memory database. Badger must not have the directory open.
 func (d *DB) openStandIn(found damage) error {
 	lock, err := lockDir(d.dir)
 	if err != nil {
@@ -55,23 +56,23 @@ func (d *DB) openStandIn(found damage) error {
 		if db, err = badger.Open(small("").WithInMemory(true).WithLogger(d.watcher)); err != nil {
 			return
 		}
-		if err = load(db, d.dir); err != nil {
+		if err = loadNewest(db, d.dir); err != nil {
 			_ = db.Close() // it is in memory
 		}
 	})
 	if err != nil {
 		return errors.Join(fmt.Errorf("kv: read %s into memory: %w", d.dir, err), lock.Close())
 	}
-	if len(found.what) > 0 {
-		d.o.Log.Warn("kv: the index is damaged and its disk is full: what can be saved is read from memory, and is written when there is room", "files", len(found.what))
+	if len(found.repairs) > 0 {
+		d.o.Log.Warn("kv: the index is damaged and its disk is full: what can be saved is read from memory, and is written when there is room", "files", len(found.repairs))
 	}
 	d.db, d.standIn = db, &standIn{lock: lock, found: found, unsettled: found.lost || d.Unsettled()}
 	return nil
 }
 
-// load gives db the newest value of each key in dir. It reads the files twice, so that
-// only one of them is in memory at a time.
-func load(db *badger.DB, dir string) error {
+// loadNewest copies the newest value of each key in dir into db. It reads the files twice, so
+// that only one of them is in memory at a time.
+func loadNewest(db *badger.DB, dir string) error {
 	newest := map[string]uint64{}
 	if err := walkFiles(dir, func(key []byte, _ y.ValueStruct) {
 		name := string(y.ParseKey(key))
@@ -88,7 +89,8 @@ func load(db *badger.DB, dir string) error {
 		if refused != nil || v.Meta&bitDelete != 0 || string(name) == finKey || y.ParseTs(key) != newest[string(name)] {
 			return
 		}
-		if size += len(key) + len(v.Value); size > maxStandIn {
+		size += len(key) + len(v.Value)
+		if size > maxStandIn {
 			refused = fmt.Errorf("it has more than %d MiB: %w", maxStandIn>>20, ErrFull)
 			return
 		}
@@ -97,10 +99,10 @@ func load(db *badger.DB, dir string) error {
 	return errors.Join(err, refused, out.Flush())
 }
 
-// walkFiles visits every version of every key that the healer would leave in dir. What
-// cannot be read is passed over: examine has told of it.
+// walkFiles visits every version of every key that a repair would leave in dir. It skips
+// unreadable data, which examine has already reported.
 func walkFiles(dir string, visit func(key []byte, v y.ValueStruct)) error {
-	h := examiner(dir, func(string, string, bool) {})
+	h := dryRunHealer(dir, func(string, string, bool) {})
 	list, err := os.ReadDir(dir)
 	if err != nil {
 		return err
@@ -114,22 +116,22 @@ func walkFiles(dir string, visit func(key []byte, v y.ValueStruct)) error {
 			tables[n] = true
 		case ext == logExt:
 			raw, _, _ := keep.ReadRotten(h.path(e.Name()))
-			saved, _ := saveLog(raw)
+			saved, _ := salvageLog(raw)
 			walkLog(saved, visit)
 		}
 	}
 	listed, _, err := h.readManifest(tables)
 	for id := range listed {
-		raw, _, _ := keep.ReadRotten(h.table(id))
+		raw, _, _ := keep.ReadRotten(h.tablePath(id))
 		blocks, _ := goodBlocks(raw)
 		walkBlocks(blocks, visit)
 	}
 	return err
 }
 
-// Unsettle says that the owner of the map has found keys missing, and is about to make
-// up for them. That is the one thing that Write takes on a full disk, until Settled.
-// Nobody else may use the map yet.
+// Unsettle announces that the database's owner has found keys missing and is about to restore
+// consistency. From then until Settled, Write accepts batches even on a full disk. No other
+// goroutine may be using the database yet.
 func (d *DB) Unsettle() error {
 	if !d.ReadOnly() {
 		return nil
@@ -144,7 +146,8 @@ func (d *DB) Unsettle() error {
 	return nil
 }
 
-// mend is Write on a full disk.
+// mend implements Write on a full disk. It accepts only writes that restore
+// consistency, and keeps them for replay.
 func (d *DB) mend(b *Batch) error {
 	s := d.standIn
 	if s == nil || !s.unsettled {
@@ -155,26 +158,26 @@ func (d *DB) mend(b *Batch) error {
 	}
 	kept := new(Batch)
 	kept.Merge(b)
-	s.mends = append(s.mends, kept)
+	s.pendingWrites = append(s.pendingWrites, kept)
 	return nil
 }
 
-// relieve puts the files right, and returns them open, with what the stand-in holds.
-// After an error the stand-in serves on.
-func (d *DB) relieve() (db *badger.DB, err error) {
+// leaveStandIn repairs the files, opens them for writing, and replays the stand-in's writes.
+// After an error the stand-in stays in use.
+func (d *DB) leaveStandIn() (db *badger.DB, err error) {
 	s, h := d.standIn, d.healer()
 	_ = s.lock.Close() // nothing was written to it
 	defer func() {
 		if err != nil {
-			s.lock, _ = lockDir(d.dir) // who has slipped in keeps the next try out
+			s.lock, _ = lockDir(d.dir) // if another process took the lock, the next attempt fails
 		}
 	}()
 	found, err := examine(d.dir)
 	if err == nil {
 		err = h.heal()
 	}
-	if err == nil && len(s.mends) > 0 {
-		err = h.unsettle() // a kill between two of them
+	if err == nil && len(s.pendingWrites) > 0 {
+		err = h.unsettle() // in case the process is killed between two batches
 	}
 	if err != nil {
 		return nil, err
@@ -182,13 +185,14 @@ func (d *DB) relieve() (db *badger.DB, err error) {
 	if db, err = d.openBadger(false); err != nil {
 		return nil, err
 	}
-	for _, b := range s.mends {
+	for _, b := range s.pendingWrites {
 		if err = errors.Join(d.commit(db, b)); err != nil {
 			break
 		}
 	}
-	// What the disk has lost since is made up for at the next start.
-	if err == nil && !s.unsettled && slices.Equal(found.what, s.found.what) {
+	// If the files were damaged further in the meantime, the marker stays, and the next start
+	// restores consistency.
+	if err == nil && !s.unsettled && slices.Equal(found.repairs, s.found.repairs) {
 		err = d.settleFiles()
 	}
 	if err != nil {

@@ -9,50 +9,49 @@ import (
 	"github.com/dgraph-io/badger/v4/y"
 )
 
-// A table of badger's is
+// This file parses and repairs Badger's tables (SSTables). With sizes in bytes, a table is
 //
 //	blocks | index | its length 4 | its sum | length of the sum 4
 //
-// and a block
+// and a block is
 //
 //	entries | offset of each 4, little-endian | their number 4 | sum | length of the sum 4
 //
-// A sum is a small protobuf message. Badger trusts the lengths, and what it
-// finds in a block, without looking at the sums: a changed byte is a wrong
-// value, or a panic in a goroutine of its own.
+// A sum is a CRC-32C in a small protobuf message. Badger trusts the lengths and the contents of
+// blocks without verifying the sums, so a changed byte yields a wrong value, or a panic in one
+// of Badger's goroutines.
 
-// A tableState is what became of a damaged table.
+// A tableState describes the damage found in a table.
 type tableState struct {
-	mended int  // blocks put right
-	lost   int  // blocks that are missing
-	index  bool // the list of blocks was unreadable
+	repaired  int  // number of corrections
+	lost      int  // number of missing blocks
+	indexLost bool // the index of blocks was unreadable
 }
 
-func (s tableState) sound() bool { return s == tableState{} }
+func (s tableState) intact() bool { return s == tableState{} }
 
-// saveTable looks through a table and puts right what it can, in raw. If
-// blocks are lost or their list was, the result is a new table of the rest; it
-// is nil if nothing is left.
-func saveTable(raw []byte) ([]byte, tableState) {
+// salvageTable repairs a table in place as far as possible. If blocks or the index are lost, it
+// returns a new table of the remaining blocks, or nil if none remain.
+func salvageTable(raw []byte) ([]byte, tableState) {
 	good, s := goodBlocks(raw)
-	if s.lost == 0 && !s.index {
+	if s.lost == 0 && !s.indexLost {
 		return raw, s
 	}
 	return buildTable(good), s
 }
 
-// goodBlocks returns the blocks of a table that are right, or were put right.
+// goodBlocks returns the blocks of a table that are intact or could be corrected.
 func goodBlocks(raw []byte) (good [][]byte, s tableState) {
 	spans, mended := tableIndex(raw)
-	s.mended += mended
+	s.repaired += mended
 	if spans == nil {
-		s.index = true
+		s.indexLost = true
 		spans = findBlocks(raw)
 	}
 	end := uint64(0)
 	for _, sp := range spans {
 		if sp.from != end {
-			s.lost++ // something between two blocks that were found
+			s.lost++ // a gap between two blocks that were found
 		}
 		end = sp.from + sp.size
 		block := raw[sp.from:end]
@@ -60,7 +59,7 @@ func goodBlocks(raw []byte) (good [][]byte, s tableState) {
 		case !ok:
 			s.lost++
 		case changed:
-			s.mended++
+			s.repaired++
 			fallthrough
 		default:
 			good = append(good, block)
@@ -71,7 +70,7 @@ func goodBlocks(raw []byte) (good [][]byte, s tableState) {
 
 type span struct{ from, size uint64 }
 
-// tableIndex returns where the blocks are, nil if the table does not say.
+// tableIndex returns the byte ranges of a table's blocks, or nil if its index is unreadable.
 func tableIndex(raw []byte) (spans []span, mended int) {
 	index, changed, ok := checkSum(raw, indexOf)
 	if !ok {
@@ -80,7 +79,7 @@ func tableIndex(raw []byte) (spans []span, mended int) {
 	if changed {
 		mended = 1
 	}
-	defer func() { // the sum fits, so this would be a fault of badger's
+	defer func() { // the checksum is correct, so a panic would be a bug in Badger
 		if recover() != nil {
 			spans, mended = nil, 0
 		}
@@ -100,7 +99,7 @@ func tableIndex(raw []byte) (spans []span, mended int) {
 	return spans, mended
 }
 
-// indexOf returns the index at the end of a table without its sum.
+// indexOf returns the index at the end of b, a table whose sum was cut off.
 func indexOf(b []byte) ([]byte, bool) {
 	if len(b) < 4 {
 		return nil, false
@@ -113,41 +112,40 @@ func indexOf(b []byte) ([]byte, bool) {
 	return b[end-n : end], true
 }
 
-// textOf is indexOf for a block, of which everything counts.
-func textOf(b []byte) ([]byte, bool) { return b, len(b) >= 8 }
+// blockBody is the counterpart of indexOf for a block, whose sum covers all of b.
+func blockBody(b []byte) ([]byte, bool) { return b, len(b) >= 8 }
 
-// checkSum finds the text that the sum at b's end is of, and puts a single
-// changed byte right, in the text or behind it.
-func checkSum(b []byte, find func([]byte) ([]byte, bool)) (text []byte, changed, ok bool) {
+// checkSum verifies the checksum at the end of b, and returns the bytes that it covers, which
+// find locates. It corrects a single changed byte in those bytes or in the trailer.
+func checkSum(b []byte, find func([]byte) ([]byte, bool)) (covered []byte, changed, ok bool) {
 	var sum uint32
-	look := func() bool {
+	locate := func() bool {
 		var rest []byte
 		if sum, rest, ok = cutSum(b); ok {
-			text, ok = find(rest)
+			covered, ok = find(rest)
 		}
 		return ok
 	}
-	right := func() bool { return look() && sumOf(text) == sum }
+	valid := func() bool { return locate() && crcOf(covered) == sum }
 	switch {
-	case right():
-		return text, false, true
-	case look() && mend(text, sum), mendBytes(b[max(0, len(b)-16):], right):
-		return text, true, true
+	case valid():
+		return covered, false, true
+	case locate() && repairByCRC(covered, sum), repairByTrial(b[max(0, len(b)-16):], valid):
+		return covered, true, true
 	}
 	return nil, false, false
 }
 
-// checkBlock reports whether a block is right, after a single changed byte was
-// put right.
+// checkBlock reports whether a block is valid, and whether a byte had to be corrected.
 func checkBlock(b []byte) (ok, changed bool) {
-	text, changed, ok := checkSum(b, textOf)
-	if ok && changed { // another change than the one that was made could fit the sum
+	text, changed, ok := checkSum(b, blockBody)
+	if ok && changed { // a wrong correction could also match the checksum
 		ok = walkBlock(text, func([]byte, y.ValueStruct) {})
 	}
 	return ok, changed
 }
 
-// cutSum takes the sum off the end of b.
+// cutSum splits b into its trailing checksum and the bytes before it.
 func cutSum(b []byte) (sum uint32, rest []byte, ok bool) {
 	if len(b) < 4 {
 		return 0, nil, false
@@ -161,8 +159,8 @@ func cutSum(b []byte) (sum uint32, rest []byte, ok bool) {
 	return sum, rest, ok
 }
 
-// sumTag begins the sum in its message: field 2, a varint. Field 1, which
-// algorithm, is left out for CRC-32C, and so is a sum of 0.
+// sumTag is the protobuf tag of the checksum: field 2, a varint. Field 1, the algorithm, is
+// omitted for CRC-32C, and a checksum of 0 is omitted too.
 const sumTag = 2 << 3
 
 func decodeSum(msg []byte) (uint32, bool) {
@@ -173,8 +171,8 @@ func decodeSum(msg []byte) (uint32, bool) {
 	return uint32(v), msg[0] == sumTag && n == len(msg)-1 && v <= 1<<32-1
 }
 
-// walkBlock visits the entries of a block without its sum. It reports false if
-// they do not add up.
+// walkBlock visits the entries of a block, which is given without its checksum. It reports
+// false if the block is malformed.
 func walkBlock(b []byte, visit func(key []byte, v y.ValueStruct)) bool {
 	n := int64(binary.BigEndian.Uint32(b[len(b)-4:]))
 	data := int64(len(b)) - 4 - 4*n
@@ -192,14 +190,16 @@ func walkBlock(b []byte, visit func(key []byte, v y.ValueStruct)) bool {
 		}
 		e := b[from:to]
 		overlap, diff := int(binary.LittleEndian.Uint16(e)), int(binary.LittleEndian.Uint16(e[2:]))
-		if e = e[4:]; diff > len(e) || overlap > len(base) {
+		e = e[4:]
+		if diff > len(e) || overlap > len(base) {
 			return false
 		}
 		key := append(append([]byte{}, base[:overlap]...), e[:diff]...)
 		if i == 0 {
 			base = key
 		}
-		if e = e[diff:]; len(e) < 3 || len(key) <= 8 {
+		e = e[diff:]
+		if len(e) < 3 || len(key) <= 8 {
 			return false
 		}
 		v := y.ValueStruct{Meta: e[0], UserMeta: e[1]}
@@ -213,8 +213,8 @@ func walkBlock(b []byte, visit func(key []byte, v y.ValueStruct)) bool {
 	return true
 }
 
-// findBlocks finds the blocks of a table whose index cannot be read: each ends
-// in its sum, and the next begins there.
+// findBlocks scans for the blocks of a table whose index is unreadable. Each block ends in its
+// checksum, and the next starts there.
 func findBlocks(raw []byte) (spans []span) {
 	for from := 0; from < len(raw); {
 		size, ends := blockAt(raw[from:])
@@ -231,11 +231,11 @@ func findBlocks(raw []byte) (spans []span) {
 	return spans
 }
 
-// longestBlock is a block of one entry with the longest key and value.
+// longestBlock is the size of a block that holds one entry with the longest key and value.
 const longestBlock = MaxKey + MaxValue + 4<<10
 
-// blockAt returns the size of the block that begins b, 0 if none does, and
-// then the first place where one can have ended.
+// blockAt returns the size of the intact block at the start of b. If there is none, size is 0,
+// and end is the first offset at which a damaged block may end, or 0.
 func blockAt(b []byte) (size, end int) {
 	for at := 16; at <= min(len(b), longestBlock); at++ {
 		if n := b[at-1]; n < 2 || n > 6 || b[at-2]|b[at-3]|b[at-4] != 0 || b[at-4-int(n)] != sumTag {
@@ -245,7 +245,7 @@ func blockAt(b []byte) (size, end int) {
 		if !ok {
 			continue
 		}
-		if sumOf(rest) == sum && walkBlock(rest, func([]byte, y.ValueStruct) {}) {
+		if crcOf(rest) == sum && walkBlock(rest, func([]byte, y.ValueStruct) {}) {
 			return at, 0
 		}
 		if end == 0 {
@@ -255,7 +255,7 @@ func blockAt(b []byte) (size, end int) {
 	return 0, end
 }
 
-// buildTable makes a table of whole blocks.
+// buildTable builds a table from intact blocks.
 func buildTable(blocks [][]byte) []byte {
 	if len(blocks) == 0 {
 		return nil
@@ -268,7 +268,7 @@ func buildTable(blocks [][]byte) []byte {
 	return b.Finish()
 }
 
-// walkBlocks visits the entries of whole blocks.
+// walkBlocks visits the entries of intact blocks.
 func walkBlocks(blocks [][]byte, visit func(key []byte, v y.ValueStruct)) {
 	for _, block := range blocks {
 		_, rest, _ := cutSum(block)

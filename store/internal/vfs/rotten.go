@@ -6,8 +6,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Rotten reports whether err says that the disk cannot give back what a file
-// held: bad sectors, a damaged file system, or something else in its place.
+// Rotten reports whether err means that a file's contents are unreadable because of damage: bad
+// sectors, a corrupt file system, or another kind of object at the file's path.
 func Rotten(err error) bool {
 	for _, e := range []error{unix.EIO, unix.EUCLEAN, unix.EBADMSG, unix.EISDIR, unix.ENOTDIR, unix.ENXIO} {
 		if errors.Is(err, e) {
