@@ -1,6 +1,7 @@
 package envelope
 
-// ReaderEpochs returns the epochs in which this device is a compliance reader.
+// ReaderEpochs returns the epochs (key periods of conversations) in which this device is a
+// compliance reader: a receive-only member that feeds the archive.
 func (k *Keyring) ReaderEpochs() (ids []EpochID) {
 	k.lock()
 	defer k.mu.Unlock()

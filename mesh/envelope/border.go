@@ -8,23 +8,26 @@ import (
 	"outrider/mesh/identity"
 )
 
-// An epoch with devices of two networks names their border in its operation. The border
-// stands in the place of the network's id wherever all members must come to the same
-// hash. A wrap and a prekey stay bound to the network of their own device.
+// An epoch (a conversation's key period) whose members belong to two federated networks carries
+// a border in its operation: an ID derived from both networks' IDs. The border replaces the
+// network ID in every hash on which all members must agree. A wrap (the epoch's secret,
+// encrypted for one device) and a prekey stay bound to their own device's network.
 
-// BorderFunc says whether an epoch with these members may be of that border, or with a
-// zero border of none. It is asked once, of an epoch that is authentic; the error is
-// OpenEpoch's, and nothing has changed then. It is called with the keyring locked and
-// must not call back.
+// A BorderFunc decides whether an epoch with these members is allowed for the given border. A
+// zero border means an epoch within one network.
+//
+// It is called once, after the epoch has been authenticated. OpenEpoch returns its error and
+// changes nothing. It runs with the keyring locked and must not call the keyring.
 type BorderFunc func(border identity.NetworkID, group identity.Conversation, members []Member) error
 
-// Abroad is where a recipient of another network is reached.
+// Abroad holds the addressing of a recipient in a federated network.
 type Abroad struct {
 	Network identity.NetworkID
-	TagKey  [32]byte // that both networks have
+	TagKey  [32]byte // shared by both networks, to derive recipient tags
 }
 
-// Border names what two networks have together; the order does not matter.
+// Border returns the ID that two federated networks share. The order of the arguments does not
+// matter.
 func Border(a, b identity.NetworkID) identity.NetworkID {
 	if slices.Compare(a[:], b[:]) > 0 {
 		a, b = b, a
@@ -32,13 +35,14 @@ func Border(a, b identity.NetworkID) identity.NetworkID {
 	return identity.NetworkID(identity.Hash(identity.LabelBorder, a[:], b[:]))
 }
 
-// realm is what the names of an operation are made with.
+// realm returns the ID under which an operation is hashed: its border, or else this device's network.
 func (s *Self) realm(o Op) identity.NetworkID { return cmp.Or(o.Border, s.Network) }
 
-// networkOf is the network that has certified a recipient.
+// networkOf returns the network that certified a recipient.
 func (s *Self) networkOf(r Recipient) identity.NetworkID { return cmp.Or(r.Abroad.Network, s.Network) }
 
-// checkAbroad keeps devices of another network out of all epochs but those of their border.
+// checkAbroad returns an error if a recipient belongs to another network whose border with this
+// one is not the epoch's.
 func (s *Self) checkAbroad(to []Recipient, border identity.NetworkID) error {
 	for _, r := range to {
 		if n := r.Abroad.Network; !n.IsZero() && Border(s.Network, n) != border {
@@ -48,9 +52,10 @@ func (s *Self) checkAbroad(to []Recipient, border identity.NetworkID) error {
 	return nil
 }
 
+// permitBorder asks Self.Border whether the epoch is allowed.
 func (s *Self) permitBorder(e *epoch) error {
 	if s.Border == nil {
-		return nil // readable has refused every border
+		return nil // readable has already refused every epoch with a border
 	}
 	group, err := e.op.group()
 	if err == nil {

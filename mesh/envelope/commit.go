@@ -7,18 +7,19 @@ import (
 	"outrider/mesh/identity"
 )
 
-// Whoever starts an epoch seals its secret for each member apart. A changed
-// program could seal another one for the archive's reader, who would then be a
-// member by name and read nothing. So the operation, which all members get and
-// the issuer signs, has a hash of the secret: who opens a wrap with another one
-// holds the issuer's signature under both.
+// The issuer of an epoch (a conversation's key period) encrypts its secret separately for each
+// member, in a wrap. A modified program could give the archive's reader a different secret, so
+// that the reader is listed as a member but can decrypt nothing. To prevent that, the epoch's
+// operation, which the issuer signs and all members receive, contains a hash of the secret. A
+// device whose wrap holds another secret then has the issuer's signature on both, as proof.
 
+// commitment returns the hash of an epoch's secret, for Op.Commit.
 func commitment(wrapped key) [32]byte { return identity.Hash(identity.LabelEpochCommit, wrapped[:]) }
 
 func (o Op) committed() bool { return o.Commit != [32]byte{} }
 
-// unwrap opens the secret that one device sealed for another. ok is false if it is
-// not the one that the operation has the hash of, or does not open at all.
+// unwrap decrypts the epoch secret that one device sealed for another. ok is false if
+// decryption fails or the secret does not match the operation's commitment.
 func (o Op) unwrap(hash opHash, from, to identity.DeviceID, opener key, sealed []byte) (wrapped key, ok bool) {
 	plain, err := opener.open(sealed, secretAAD(hash, from, to, o.RosterHash))
 	if err != nil || len(plain) != len(wrapped) {
@@ -29,8 +30,8 @@ func (o Op) unwrap(hash opHash, from, to identity.DeviceID, opener key, sealed [
 	return wrapped, !o.committed() || o.Commit == commitment(wrapped)
 }
 
-// A WrongSecret is the ErrWrongSecret that says who gave this device another
-// secret than the others, and proves it.
+// WrongSecret is the error, matching ErrWrongSecret, for an issuer that gave this device a
+// different secret from the one it committed to. It carries the proof.
 type WrongSecret struct {
 	Issuer  identity.DeviceID
 	Members []Member
@@ -44,9 +45,9 @@ func (e *WrongSecret) Error() string {
 // Is makes the error an ErrWrongSecret.
 func (e *WrongSecret) Is(target error) bool { return target == ErrWrongSecret }
 
-// wrongProof is everything that the issuer signed about one wrap, and the key
-// that opens the secret in it: good for that and nothing else.
-type wrongProof struct {
+// wrongSecretProof holds everything that the issuer signed about one wrap, and the key that
+// decrypts the secret in that wrap. The key decrypts nothing else.
+type wrongSecretProof struct {
 	_         struct{} `cbor:",toarray"`
 	Op        []byte
 	Device    []byte
@@ -63,7 +64,7 @@ type wrongProof struct {
 }
 
 func wrongSecret(e *epoch, device identity.DeviceID, number uint32, header, enc []byte, f frame, opener key) error {
-	proof, err := identity.Marshal(wrongProof{
+	proof, err := identity.Marshal(wrongSecretProof{
 		Op: f.Op, Device: device[:], Number: number, Header: header, Enc: enc, Leaf: f.Leaf, Leaves: f.Leaves, Path: f.Path,
 		Signature: f.Signature, Secret: f.Secret, Reply: f.rest(), Opener: opener[:],
 	})
@@ -73,12 +74,13 @@ func wrongSecret(e *epoch, device identity.DeviceID, number uint32, header, enc 
 	return &WrongSecret{Issuer: e.op.Issuer, Members: e.roster, Proof: proof}
 }
 
-// CheckWrongSecret lets anybody judge the proof of a WrongSecret: nil means that
-// the device with the given key signed one secret for all and gave another one
-// to the member returned. A wrap whose secret does not open at all proves that to
-// its reader alone, who could have named a wrong key for it: that is ErrForged.
+// CheckWrongSecret verifies a WrongSecret's proof, and needs no secrets. A nil error means that
+// issuer committed to one secret and gave another to the returned member.
+//
+// A secret that does not decrypt at all proves nothing to a third party, because the member
+// could have supplied a wrong key. That case returns ErrForged.
 func CheckWrongSecret(network identity.NetworkID, issuer identity.PublicKey, proof []byte) (to identity.DeviceID, err error) {
-	var p wrongProof
+	var p wrongSecretProof
 	if identity.Unmarshal(proof, &p) != nil || len(p.Device) != len(to) || len(p.Opener) != len(key{}) || len(p.Header) > MaxHeader || p.Leaves > MaxMembers {
 		return to, malformed("proof of a wrong secret")
 	}

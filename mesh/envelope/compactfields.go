@@ -99,10 +99,12 @@ func (e *epoch) compactText(in Inner) (t content.Text, ok bool) {
 
 // encodeCompact makes the fields of a message for which fitsCompact holds.
 func (e *epoch) encodeCompact(in Inner, form Form) []byte {
-	flags, body := byte(bodyOpaque), append(binary.AppendUvarint(nil, uint64(in.Type)), in.Body...)
+	flags := byte(bodyOpaque)
+	body := append(binary.AppendUvarint(nil, uint64(in.Type)), in.Body...)
 	t, isText := e.compactText(in)
 	if isText {
-		if flags, body = bodyModelled, textmodel.Compress(t.Text); len(body) >= len(t.Text) {
+		flags, body = bodyModelled, textmodel.Compress(t.Text)
+		if len(body) >= len(t.Text) {
 			flags, body = bodyText, []byte(t.Text)
 		}
 	}
@@ -123,7 +125,8 @@ func (e *epoch) encodeOptions(in Inner, t content.Text, flags byte) []byte {
 	var values []byte
 	add := func(option uint64, set bool, value []byte) {
 		if set {
-			present, values = present|option, append(values, value...)
+			present |= option
+			values = append(values, value...)
 		}
 	}
 	var reply, mentions []byte
@@ -195,7 +198,9 @@ func (e *epoch) parseCompact(fields []byte) (Inner, error) {
 	if len(fields) < minCompactFields || len(fields) > MaxBody {
 		return Inner{}, malformed("compact message: length")
 	}
-	flags, r, ok := fields[0], &fieldReader{rest: fields[1:]}, true
+	flags := fields[0]
+	r := &fieldReader{rest: fields[1:]}
+	ok := true
 	if n := fields[len(fields)-1]; flags&flagPadded != 0 {
 		if r.rest, ok = bytes.CutSuffix(r.rest, bytes.Repeat([]byte{n}, int(n))); !ok || n == 0 {
 			return Inner{}, malformed("compact message: padding")
@@ -215,7 +220,8 @@ func (e *epoch) parseCompact(fields []byte) (Inner, error) {
 		in.Type = Type(r.number())
 		in.Body = r.rest
 	} else {
-		if t.Text = string(r.rest); flags&bodyMask == bodyModelled {
+		t.Text = string(r.rest)
+		if flags&bodyMask == bodyModelled {
 			t.Text, ok = textmodel.Decompress(r.rest)
 		}
 		in.Body, err = t.Encode()

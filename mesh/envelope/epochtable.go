@@ -13,43 +13,43 @@ import (
 	"outrider/mesh/identity"
 )
 
-// An epochTable has the epochs that a keyring holds, their order in each
-// conversation, and what is known of how they began.
+// An epochTable holds a keyring's epochs, indexed by ID, by tag and by conversation. An epoch
+// is the period for which a conversation uses one shared secret.
 type epochTable struct {
 	*base
 	gaps          *gapTable
 	byID          map[EpochID]*epoch
-	later         map[EpochID]bool // of a later version, see passOver
-	tags          map[identity.Tag]*epoch
+	later         map[EpochID]bool            // stored by a later release and not loaded; see skipUnsupported
+	tags          map[identity.Tag]*epoch     // by the address of each day's bundles
 	conversations map[ConversationID][]*epoch // oldest first
-	once          map[EpochID]bool            // started with reply keys alone
-	rolledBack    bool                        // see RolledBack
-	backAge       int64                       // StartOver was called at this age; 0: never
+	once          map[EpochID]bool            // started with single-use reply keys only
+	rolledBack    bool                        // see Keyring.RolledBack
+	startOverAge  int64                       // the keyring's age at the last StartOver; 0 if never
 }
 
 func (t *epochTable) load() error {
-	return errors.Join(t.loadOnce(), t.loadEpochs(), t.loadGaps(), t.loadBack(), t.loadWitness())
+	return errors.Join(t.loadOnce(), t.loadEpochs(), t.loadGaps(), t.loadStartOver(), t.loadUsed())
 }
 
-// An epoch as its keyring holds it.
+// An epoch is the in-memory state of one epoch.
 type epoch struct {
 	id         EpochID
-	op         Op
+	op         Op // the operation that started it
 	opRaw      []byte
 	hash       opHash
-	roster     roster
-	slot       int    // this device's
-	proof      []byte // root of all wraps and the issuer's signature
-	learned    int64  // by the keyring's age
-	superseded int64  // 0: newest of its conversation
-	pending    bool   // started here, nothing drafted in it yet
-	refresh    bool   // to be replaced whatever its age
+	roster     roster // the member devices; a member's index is its slot
+	slot       int    // this device's index in roster
+	proof      []byte // Merkle root of all wraps, and the issuer's signature
+	learned    int64  // the keyring's age when it learned of the epoch
+	superseded int64  // the keyring's age when a newer epoch replaced it; 0 if none has
+	pending    bool   // started on this device, and not yet used for a message
+	refresh    bool   // must be replaced regardless of its age
 
-	most        int // messages of one device, as far as they came or went since the start
-	tag, header key
-	members     map[int]*chains
-	out         [2]block // indexes set aside for mail and for live positions
-	used        [2]used
+	most        int             // the most messages that any one device has sent or received in it since loading
+	tag, header key             // keys for bundle tags and for message headers
+	members     map[int]*chains // each member's key chains, by slot; filled on demand
+	out         [2]block        // reserved indexes of the message chain and the live-position chain
+	used        [2]used         // the recorded high-water marks of the same chains
 }
 
 func (e *epoch) binding() binding { return binding{e.hash, e.header} }
@@ -66,8 +66,9 @@ func (e *epoch) member(slot int) *chains {
 	return c
 }
 
-// order tells which of two epochs of a conversation is newer. No date comes after
-// the last one there is: there it is the one that was learnt of later.
+// order compares two epochs of a conversation, oldest first, by their issuers' timestamps. The
+// maximum timestamp cannot be exceeded, so among epochs that have it the one learned later is
+// newer.
 func (e *epoch) order(o *epoch) int {
 	if e.op.Sent == math.MaxUint64 && o.op.Sent == math.MaxUint64 && e.learned != o.learned {
 		return cmp.Compare(e.learned, o.learned)
@@ -75,7 +76,7 @@ func (e *epoch) order(o *epoch) int {
 	return cmp.Or(cmp.Compare(e.op.Sent, o.op.Sent), strings.Compare(string(e.id[:]), string(o.id[:])))
 }
 
-// wireEpoch is the record of an epoch.
+// wireEpoch is the stored record of an epoch.
 type wireEpoch struct {
 	_          struct{} `cbor:",toarray"`
 	Version    uint64
@@ -113,7 +114,7 @@ func (t *epochTable) loadEpochs() error {
 		e, err := t.read(value)
 		switch {
 		case errors.Is(err, ErrUnsupported):
-			if err := t.passOver(name); err != nil {
+			if err := t.skipUnsupported(name); err != nil {
 				return err
 			}
 		case errors.Is(err, secret.ErrNone):
@@ -147,6 +148,7 @@ func (t *epochTable) records() iter.Seq2[string, []byte] {
 	}
 }
 
+// read decodes an epoch's record and fetches its keys from the vault.
 func (t *epochTable) read(value []byte) (*epoch, error) {
 	if v := recordVersion(value); v > epochVersion {
 		return nil, fmt.Errorf("envelope: record of epoch of version %d: %w", v, ErrUnsupported)
@@ -185,7 +187,7 @@ func (t *epochTable) read(value []byte) (*epoch, error) {
 // header key and control key.
 const epochSecretSize = 96
 
-// add puts an epoch into the indexes of the keyring.
+// add puts an epoch into the table's indexes.
 func (t *epochTable) add(e *epoch) {
 	t.byID[e.id] = e
 	for j := range uint32(Days) {
@@ -212,7 +214,7 @@ func (t *epochTable) remove(e *epoch) {
 	}
 }
 
-// chains yields the chains of all epochs.
+// chains yields the key chains of all members of all epochs.
 func (t *epochTable) chains() iter.Seq[*chains] {
 	return func(yield func(*chains) bool) {
 		for _, e := range t.byID {
@@ -225,10 +227,11 @@ func (t *epochTable) chains() iter.Seq[*chains] {
 	}
 }
 
+// loadGaps loads the records of skipped message keys, and deletes those whose epoch is gone.
 func (t *epochTable) loadGaps() error {
 	var gone []string
 	for name, value := range t.rec.Records(gapsPrefix) {
-		if t.ofLater(gapsPrefix, name) {
+		if t.ofSkippedEpoch(gapsPrefix, name) {
 			continue
 		}
 		id, slot, err := parseGapsKey(name)

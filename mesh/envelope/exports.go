@@ -7,31 +7,31 @@ import "outrider/mesh/envelope/internal/format"
 // device's epoch.
 type EpochID = format.EpochID
 
-// A ConversationID names a direct conversation or a room. It never leaves the seal.
+// ConversationID identifies a direct conversation or a room. It is sent only in encrypted form.
 type ConversationID = format.ConversationID
 
-// A Ref names one message.
+// Ref identifies one message by its epoch, its sender's slot and its index.
 type Ref = format.Ref
 
-// A Range is a stretch of indexes, both ends included.
+// Range is an inclusive range of message indexes.
 type Range = format.Range
 
-// A ChainRanges names messages of one member of an epoch by their indexes.
+// ChainRanges lists messages of one member of an epoch by their indexes.
 type ChainRanges = format.ChainRanges
 
-// A Type says what the body of an Inner is; package content has the types and
-// their bodies. Unknown types are handed on as they are.
+// Type identifies the kind of an Inner's body. Package content defines the types and their bodies.
+// Unknown types are passed to the caller unchanged.
 type Type = format.Type
 
-// A MessageHash is the first 8 bytes of the hash of what a message's sender
-// signed. Messages name the ones they follow by it.
+// MessageHash is the first 8 bytes of the hash of a message's signed contents. A message refers to
+// its predecessors by it.
 type MessageHash = format.MessageHash
 
-// A RevocationHead says up to where a sender knows the revocations: sequence
-// number and the first bytes of the newest hash. Zero means none.
+// RevocationHead identifies the newest revocation that a sender knows, by its sequence number and
+// the start of its hash. Zero means none.
 type RevocationHead = format.RevocationHead
 
-// An Inner is what is inside a seal.
+// Inner is the plaintext of a message: its type, timestamps and body.
 type Inner = format.Inner
 
 // Padding is a network's policy for hiding lengths.
@@ -41,5 +41,5 @@ type Padding = format.Padding
 const (
 	PadBucket = format.PadBucket // 64-byte steps up to 512 bytes, then steps of an eighth
 	Pad64     = format.Pad64     // 64-byte steps
-	PadOff    = format.PadOff
+	PadOff    = format.PadOff    // no padding
 )

@@ -7,23 +7,22 @@ import (
 	"outrider/mesh/identity"
 )
 
-// An epoch of a group differs from one of a direct conversation in two points:
-// its operation names the group, and the keyring asks Self.Group who belongs to
-// it. Its records have a prefix of their own, because versions that know no
-// groups would take it for a direct one.
+// An epoch (key period) of a group differs from that of a direct conversation in two ways: its
+// operation names the group, and the keyring checks its members with Self.Group. Its records
+// have their own prefix, because releases without groups would mistake it for a direct epoch.
 
-// GroupFunc says whether the issuer of an epoch may start it for a group, and
-// whether all its members belong to the group. Compliance readers are not among
-// them. An ErrUnsupported stands for a kind of group that is not known here.
-// It is asked once, of an epoch that is authentic; the error is OpenEpoch's, and
-// nothing has changed then. It is called with the keyring locked and must not call
-// back.
+// A GroupFunc decides whether issuer may start an epoch for a group, and whether all members
+// belong to the group. members excludes compliance readers. It returns ErrUnsupported for an
+// unknown kind of group.
+//
+// It is called once, after the epoch has been authenticated. OpenEpoch returns its error and
+// changes nothing. It runs with the keyring locked and must not call the keyring.
 type GroupFunc func(group identity.Conversation, issuer identity.UserID, members []identity.UserID) error
 
 const groupPrefix = "group/"
 
-// GroupConversation is the conversation of a group. No direct conversation has
-// the same: a kind has at most 15 bytes, so the input is shorter.
+// GroupConversation returns the conversation ID of a group. It cannot collide with that of a
+// direct conversation: a kind has at most 15 bytes, so the hash input is shorter.
 func GroupConversation(network identity.NetworkID, group identity.Conversation) ConversationID {
 	h := identity.Hash(identity.LabelConversation, network[:], group.ID[:], []byte(group.Kind))
 	return ConversationID(h[:16])
@@ -35,7 +34,7 @@ func groupBody(group identity.Conversation) []byte {
 
 func (o Op) ofGroup() bool { return o.Kind == OpGroup || o.Kind == OpLarge }
 
-// group reads the group that an operation names; zero for a direct one.
+// group returns the group that an operation names, or zero for a direct conversation.
 func (o Op) group() (g identity.Conversation, err error) {
 	if !o.ofGroup() {
 		return g, nil
@@ -50,8 +49,7 @@ func (o Op) group() (g identity.Conversation, err error) {
 	return g, nil
 }
 
-// readable tells whether this keyring knows what to do with an operation that
-// starts an epoch.
+// readable reports whether this keyring supports an operation that starts an epoch.
 func (s *Self) readable(o Op) bool {
 	if !o.Border.IsZero() && (s.Border == nil || o.Kind == OpLarge) {
 		return false
@@ -59,8 +57,8 @@ func (s *Self) readable(o Op) bool {
 	return o.Kind == OpDirect || o.ofGroup() && s.Group != nil
 }
 
-// named checks that an epoch names the conversation that it belongs to: that of
-// its group, or of its members.
+// named checks that an epoch's conversation ID is the one derived from its group or, for a
+// direct conversation, from its members.
 func (s *Self) named(e *epoch) error {
 	group, err := e.op.group()
 	if err != nil {
@@ -78,7 +76,7 @@ func (s *Self) named(e *epoch) error {
 	return nil
 }
 
-// permitGroup asks whether an epoch of a group is for its members, by one of them.
+// permitGroup asks Self.Group whether a group epoch's issuer and members are allowed.
 func (s *Self) permitGroup(e *epoch) error {
 	group, err := e.op.group()
 	if err != nil || group.IsZero() {
@@ -90,7 +88,7 @@ func (s *Self) permitGroup(e *epoch) error {
 	return nil
 }
 
-// conversationOf names the conversation of a new epoch in its operation.
+// conversationOf returns the operation of a new epoch, with its kind and conversation set.
 func (s *Self) conversationOf(r roster, opts EpochOptions) (op Op, err error) {
 	group := opts.Group
 	op.Border = opts.Border
@@ -105,7 +103,7 @@ func (s *Self) conversationOf(r roster, opts EpochOptions) (op Op, err error) {
 	return Op{Kind: OpGroup, Conversation: GroupConversation(s.realm(op), group), Body: groupBody(group), Border: op.Border}, nil
 }
 
-// recordKey is the name of an epoch's record.
+// recordKey returns the key of an epoch's stored record.
 func (e *epoch) recordKey() string {
 	if e.op.ofGroup() {
 		return groupPrefix + e.id.String()

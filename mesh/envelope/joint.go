@@ -10,17 +10,19 @@ import (
 	"outrider/mesh/identity"
 )
 
-// A joint message is one bundle in which several devices of a large epoch speak, each under its
-// own signature. It has no sender and no place in a chain, so it opens as often as it comes: it
-// is for what stays true when it is repeated. See LARGE.md.
+// A joint message is one bundle that carries statements of several devices in a large group's
+// epoch (key period), each with its own signature. It has no single sender and uses no key
+// chain, so it has no replay protection. Use it only for idempotent statements such as
+// receipts. See LARGE.md.
 
-// MaxSigners is how many devices a joint message has at most.
+// MaxSigners is the most devices that sign one joint message.
 const MaxSigners = format.MaxSigners
 
-// jointAt stands where a message has its slot and index.
+// jointAt is the reserved sender slot and index that mark a joint message.
 var jointAt = position{slot: 0xffff}
 
-// A Signature is a member's slot (2 B), and its signature of what it says in a joint message.
+// A Signature is a member's roster slot (2 bytes), followed by its signature of its statement
+// in a joint message.
 type Signature [2 + sigSize]byte
 
 func (s Signature) slot() uint16 { return binary.BigEndian.Uint16(s[:]) }
@@ -31,10 +33,12 @@ type jointFields struct {
 	Signatures []byte `cbor:"3,keyasint"`
 }
 
+// jointSigned returns the bytes that a device signs for its statement.
 func (e *epoch) jointSigned(by identity.DeviceID, t Type, said []byte) []byte {
 	return slices.Concat(e.hash[:], by[:], binary.BigEndian.AppendUint64(nil, uint64(t)), said)
 }
 
+// controlKey derives the key that encrypts an epoch's joint messages.
 func (t *epochTable) controlKey(e *epoch) (key, error) {
 	secret, err := t.box.Get(t.box.epochID(e.id), epochSecretSize)
 	if err != nil {
@@ -44,16 +48,17 @@ func (t *epochTable) controlKey(e *epoch) (key, error) {
 	return key(secret[64:]).derive(identity.LabelJointSeal), nil
 }
 
-// A Signer makes joint messages of one type in one epoch.
+// A Signer creates joint messages of one type in one epoch.
 type Signer struct {
-	Tag identity.Tag // where the bundle goes
+	Tag identity.Tag // the address of the bundle
 
 	keyring *Keyring
 	epoch   *epoch
 	kind    Type
 }
 
-// Signer is ErrUnsupported in an epoch that is not large.
+// Signer returns a Signer for messages of type t. It returns ErrUnsupported unless the epoch is
+// a large group's.
 func (k *Keyring) Signer(id EpochID, t Type) (*Signer, error) {
 	k.lock()
 	defer k.mu.Unlock()
@@ -69,7 +74,7 @@ func (k *Keyring) Signer(id EpochID, t Type) (*Signer, error) {
 	}
 }
 
-// Sign signs what this device says: the body of a message that it would else send alone.
+// Sign signs this device's statement: the message body that it would otherwise send alone.
 func (s *Signer) Sign(said []byte) (out Signature) {
 	self := &s.keyring.self
 	sig := self.Key.Sign(identity.DomainJoint, s.epoch.jointSigned(self.Device, s.kind, said))
@@ -78,7 +83,8 @@ func (s *Signer) Sign(said []byte) (out Signature) {
 	return out
 }
 
-// Seal makes the payload of the bundle with this header. What each has signed follows from body.
+// Seal returns the encrypted payload for the bundle with this header. Readers must be able to
+// derive each signer's statement from body.
 func (s *Signer) Seal(header, body []byte, signatures []Signature) ([]byte, error) {
 	if len(signatures) == 0 || len(signatures) > MaxSigners || len(header) == 0 || len(header) > MaxHeader {
 		return nil, fmt.Errorf("envelope: seal: %d signers, header of %d bytes: %w", len(signatures), len(header), ErrTooLarge)
@@ -105,10 +111,11 @@ func (s *Signer) Seal(header, body []byte, signatures []Signature) ([]byte, erro
 	return s.epoch.binding().seal(control, jointAt, header, plain), nil
 }
 
-// ErrJoint is what Open says of a joint message whose seal holds. See Joint.
+// ErrJoint matches the error that Open returns for a joint message that it has decrypted. See Joint.
 var ErrJoint = errors.New("a joint message")
 
-// A Joint is the ErrJoint that has the message. Nothing in it is believed before Said.
+// A Joint is a decrypted joint message, which Open returns as an error that matches ErrJoint.
+// Its contents are unverified until Said has checked them.
 type Joint struct {
 	Epoch      EpochID
 	Type       Type
@@ -162,8 +169,8 @@ func (e *epoch) parseJoint(fields []byte) (*Joint, error) {
 	return j, nil
 }
 
-// Said checks that the i-th signer has signed a body, and returns it as a message of that
-// device, which is not to be accepted. The classes are ErrOwn, ErrUnknownSender and ErrForged.
+// Said verifies that the i-th signer signed body, and returns body as a message from that
+// device. Do not pass the result to Accept. Errors match ErrOwn, ErrUnknownSender or ErrForged.
 func (j *Joint) Said(i int, body []byte) (*Opened, error) {
 	e, s := j.epoch, j.Signatures[i]
 	m := e.roster[s.slot()]

@@ -7,23 +7,29 @@ import (
 	"outrider/mesh/identity"
 )
 
-// The complete subtree method of Naor, Naor and Lotspiech. Who starts a large epoch cold
-// deals a key for each branch over its roster, and a device gets those on its way to the
-// top. A secret that is sealed under the branches beside the ways of some devices reaches
-// all the others: nine seals for one of 500. The dealer, and the holders whom it names,
-// have the key of the whole tree. It is of no use once one of them is to be left out.
+// This file implements broadcast encryption by the complete subtree method of Naor, Naor and
+// Lotspiech, so that a large group can remove members cheaply.
+//
+// The device that starts a large epoch (key period) from prekeys alone deals a key for each
+// branch (node) of a binary tree over the roster. Each device gets the keys on the path from
+// its leaf to the root. A secret that is encrypted under the siblings of some devices' paths
+// reaches all other devices: excluding one of 500 takes nine encryptions.
+//
+// The dealer and the holders that it names have the master key of the whole tree. The tree
+// cannot exclude any of them.
 
-// MaxHolders is how many devices get a whole tree beside its dealer.
+// MaxHolders is the most devices, other than the dealer, that get a key tree's master key.
 const MaxHolders = 32
 
-// wholeTree stands for the key from which those of all branches are derived.
+// wholeTree is the branch number of the master key, from which all branch keys are derived.
 const wholeTree branch = 0
 
 func (b branch) bytes() []byte { return binary.BigEndian.AppendUint16(nil, uint16(b)) }
 
 func (k key) ofBranch(b branch) key { return k.derive(identity.LabelTreeBranch, b.bytes()) }
 
-// pathOf lists the branches whose keys a slot gets, from its leaf up. The top is left out.
+// pathOf lists the branches whose keys a slot gets in a roster of n, from its leaf upwards. It
+// omits the root.
 func pathOf(slot, n int) (path []branch) {
 	for b := leafOf(slot, n); b > top; b /= 2 {
 		path = append(path, b)
@@ -31,10 +37,11 @@ func pathOf(slot, n int) (path []branch) {
 	return path
 }
 
-// dealt tells whether an epoch has a tree.
+// dealt reports whether the epoch has a key tree.
 func (o Op) dealt() bool { return o.Kind == OpLarge && o.Transport == TransportCold }
 
-// share is what the wrap of a slot has of a tree.
+// share returns the tree keys that a slot receives: the master key for a holder, and otherwise
+// the keys on its path.
 func (e *epoch) share(tree key, slot int) (keys []byte) {
 	if slices.Contains(e.op.Holders, uint16(slot)) {
 		return tree[:]
@@ -46,11 +53,10 @@ func (e *epoch) share(tree key, slot int) (keys []byte) {
 	return keys
 }
 
-// keepShare stores this device's share. One of another length was not dealt by the rules,
-// and is as good as none.
+// keepShare stores this device's tree keys in the vault. It ignores a share of the wrong length.
 func (t *epochTable) keepShare(e *epoch, keys []byte) error {
 	path := pathOf(e.slot, len(e.roster))
-	if e.holds() {
+	if e.holdsWholeTree() {
 		path = []branch{wholeTree}
 	}
 	if !e.op.dealt() || len(keys) != len(path)*len(key{}) {
@@ -64,17 +70,18 @@ func (t *epochTable) keepShare(e *epoch, keys []byte) error {
 	return nil
 }
 
-// holds tells whether this device is meant to have the whole tree of an epoch.
-func (e *epoch) holds() bool {
+// holdsWholeTree reports whether this device is the epoch's dealer or one of its holders.
+func (e *epoch) holdsWholeTree() bool {
 	return e.op.Issuer == e.roster[e.slot].Device || slices.Contains(e.op.Holders, uint16(e.slot))
 }
 
-// cover returns the fewest branches below the top that have all slots that are in, and no other.
-func cover(in []bool) (out []branch) {
-	first := int(leafOf(0, len(in)))
+// cover returns the fewest branches below the root that together contain exactly the slots for
+// which included is true.
+func cover(included []bool) (out []branch) {
+	first := int(leafOf(0, len(included)))
 	var walk func(b branch, from, to int)
 	walk = func(b branch, from, to int) {
-		switch slots := in[min(from, len(in)):min(to, len(in))]; {
+		switch slots := included[min(from, len(included)):min(to, len(included))]; {
 		case !slices.Contains(slots, true):
 		case b != top && !slices.Contains(slots, false):
 			out = append(out, b)
@@ -87,23 +94,23 @@ func cover(in []bool) (out []branch) {
 	return out
 }
 
-// branchSealSize is that of a branch with the secret sealed under its key.
+// branchSealSize is the size of a branch number plus the secret encrypted under that branch's key.
 const branchSealSize = 2 + wrappedSize
 
 func branchAAD(dealt opHash, next EpochID) []byte {
 	return slices.Concat(identity.LabelTreeBranch.Prefix(), dealt[:], next[:])
 }
 
-// sealUnder seals the secret of the next epoch for the slots of e that are in.
-func (e *epoch) sealUnder(tree key, in []bool, next EpochID, wrapped key) (seals []byte) {
-	for _, b := range cover(in) {
+// sealUnder encrypts the next epoch's secret for the included slots of e.
+func (e *epoch) sealUnder(tree key, included []bool, next EpochID, wrapped key) (seals []byte) {
+	for _, b := range cover(included) {
 		seals = tree.ofBranch(b).seal(append(seals, b.bytes()...), wrapped[:], branchAAD(e.hash, next))
 	}
 	return seals
 }
 
-// openUnder undoes sealUnder. It is ErrNotForUs if this device was left out, and
-// ErrUnknownEpoch while its share has not come.
+// openUnder decrypts the result of sealUnder. It returns ErrNotForUs if this device was
+// excluded, and ErrUnknownEpoch if its tree keys have not arrived yet.
 func (t *epochTable) openUnder(e *epoch, seals []byte, next EpochID) (key, error) {
 	path := pathOf(e.slot, len(e.roster))
 	for seal := range slices.Chunk(seals, branchSealSize) {
@@ -126,7 +133,7 @@ func (t *epochTable) openUnder(e *epoch, seals []byte, next EpochID) (key, error
 }
 
 func (t *epochTable) branchKey(e *epoch, b branch) (key, error) {
-	if !e.holds() {
+	if !e.holdsWholeTree() {
 		return t.treeKey(e, b)
 	}
 	tree, err := t.treeKey(e, wholeTree)

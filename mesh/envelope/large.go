@@ -9,45 +9,52 @@ import (
 	"outrider/mesh/identity"
 )
 
-// An epoch of a large group does not send its roster to each device, and its secret
-// takes the cheapest way to each. See LARGE.md.
+// This file starts an epoch (key period) of a large group. To save bytes, the roster is not
+// sent to each device separately, and the secret reaches each device by the cheapest transport:
+//   - in a step, a single message in an earlier epoch of the group;
+//   - warm, as a message in an existing direct conversation;
+//   - cold, in a wrap, which encrypts the secret to the device's prekey.
+//
+// See LARGE.md.
 
-// LargeOptions say how to start an epoch of a large group.
+// LargeOptions configures the start of a large group's epoch.
 type LargeOptions struct {
 	EpochOptions
-	// Holders are the users who remove others. Their devices get the whole tree, if one is dealt.
+	// Holders are the users who may remove members. If a key tree is dealt, their devices get
+	// its master key.
 	Holders []identity.UserID
-	// Warm has for some devices the epoch of a direct conversation in which the caller writes to them.
-	// All who are in that are among the recipients.
+	// Warm maps devices to the epoch in which the caller currently writes to them directly. All
+	// members of such an epoch must be among the recipients.
 	Warm map[identity.DeviceID]EpochID
 }
 
-// A Start is all that must be sent for an epoch of a large group, before the first Draft.
+// A Start holds everything that must be sent for a large group's epoch before the first Draft.
 type Start struct {
 	ID        EpochID
 	Transport Transport
 	Wraps     []Wrap
-	// Step is the body of a message of TypeStart to be sealed in epoch In; nil if there is none.
+	// Step is the body of a TypeStart message to seal in the earlier epoch In, or nil.
 	Step []byte
 	In   EpochID
-	// Secret is the body of a message of TypeStart to each of Warm.
+	// Secret is the body of a TypeStart message to send directly to each device in Warm.
 	Secret []byte
 	Warm   []identity.DeviceID
-	// Opening is a bundle for all of Warm and Wraps; nil if those have the roster in them.
+	// Opening is one bundle with the operation and roster, for the recipients of Secret and
+	// Wraps. It is nil if the wraps contain the roster.
 	Opening *Wrap
 }
 
-// rosterInline is up to how many wraps have the roster in them, in place of an opening.
-const rosterInline = 2
+// maxWrapsWithRoster is the most wraps that carry the roster themselves, without an opening.
+const maxWrapsWithRoster = 2
 
-// A plan is by which ways the secret of an epoch goes.
+// A plan records how an epoch's secret reaches each device.
 type plan struct {
 	transport Transport
-	from      *epoch // in which the step is sealed
-	tree      key    // of from, or the one that is dealt
-	aged      time.Duration
-	direct    []*epoch // whose chains carry the secret in the step
-	pairs     []byte
+	from      *epoch        // the earlier epoch in which the step is sealed, or nil
+	tree      key           // master key of from's key tree, or of the newly dealt one
+	aged      time.Duration // age of the key material that the new epoch inherits
+	direct    []*epoch      // direct epochs whose chain keys encrypt the secret in the step
+	pairs     []byte        // the result of sealPairs for direct
 	warm      []identity.DeviceID
 	cold      []Recipient
 }
@@ -77,8 +84,8 @@ func (k *Keyring) StartLarge(to []Recipient, opts LargeOptions) (Start, error) {
 			return Start{}, err
 		}
 	}
-	apart := len(p.warm) > 0 || len(p.cold) > rosterInline
-	if apart {
+	separateOpening := len(p.warm) > 0 || len(p.cold) > maxWrapsWithRoster
+	if separateOpening {
 		if out.Opening, err = s.opening(k.self.Padding, opts.EpochOptions); err != nil {
 			return Start{}, err
 		}
@@ -86,7 +93,7 @@ func (k *Keyring) StartLarge(to []Recipient, opts LargeOptions) (Start, error) {
 	if err := s.exchange(k, opts.EpochOptions); err != nil {
 		return Start{}, err
 	}
-	if out.Wraps, err = s.wrapEach(k, p.tree, apart); err != nil {
+	if out.Wraps, err = s.wrapEach(k, p.tree, separateOpening); err != nil {
 		return Start{}, err
 	}
 	return out, k.begin(s, p.tree[:])
@@ -123,8 +130,8 @@ func (k *Keyring) prepareLarge(to []Recipient, opts LargeOptions) (*starting, *p
 	return s, p, err
 }
 
-// plan chooses the cheapest ways. An epoch that is due is followed by a cold one, so that
-// keys which have got out are worth nothing for longer than RefreshAge.
+// plan chooses the cheapest transports. An epoch that is due for refresh is followed by a cold
+// start, so that leaked keys are useless after RefreshAge.
 func (t *epochTable) plan(c ConversationID, ros roster, to []Recipient, warm map[identity.DeviceID]EpochID) *plan {
 	cold := &plan{transport: TransportCold, cold: to}
 	newest := t.newest(c)
@@ -154,7 +161,7 @@ func (t *epochTable) plan(c ConversationID, ros roster, to []Recipient, warm map
 			p.direct = append(p.direct, direct)
 		}
 	}
-	if 2*len(p.cold) > len(to) { // for little more all get a new tree
+	if 2*len(p.cold) > len(to) { // a cold start costs little more, and deals a new tree to all
 		return cold
 	}
 	if p.transport == TransportPairs && p.direct == nil {
@@ -163,15 +170,15 @@ func (t *epochTable) plan(c ConversationID, ros roster, to []Recipient, warm map
 	return p
 }
 
-// usableTree returns the newest epoch with a tree, if this device has the whole of it
-// and nobody else does who is not in ros.
+// usableTree returns the newest epoch with a key tree, and the tree's master key. It returns
+// nil unless this device has that key and every other device that has it is still in ros.
 func (t *epochTable) usableTree(c ConversationID, ros roster) (*epoch, key) {
 	for _, e := range slices.Backward(t.conversations[c]) {
 		if e.pending || !e.op.dealt() {
 			continue
 		}
-		out := func(slot uint16) bool { return int(slot) >= len(e.roster) || !ros.has(e.roster[slot]) }
-		if e.refresh || t.spent(e) || t.aged(e) >= RefreshAge || out(uint16(e.roster.slot(e.op.Issuer))) || slices.ContainsFunc(e.op.Holders, out) {
+		removed := func(slot uint16) bool { return int(slot) >= len(e.roster) || !ros.has(e.roster[slot]) }
+		if e.refresh || t.spent(e) || t.aged(e) >= RefreshAge || removed(uint16(e.roster.slot(e.op.Issuer))) || slices.ContainsFunc(e.op.Holders, removed) {
 			break
 		}
 		if tree, err := t.treeKey(e, wholeTree); err == nil {
@@ -182,7 +189,7 @@ func (t *epochTable) usableTree(c ConversationID, ros roster) (*epoch, key) {
 	return nil, key{}
 }
 
-// step makes the body that starts the epoch for the members of an earlier one.
+// step returns the message body that starts the epoch for the members of an earlier one.
 func (s *starting) step(p *plan) ([]byte, error) {
 	o := opening{Op: s.opRaw, Signature: s.proof[len(treeHash{}):]}
 	o.Gone, o.Come = s.roster.since(p.from.roster)
@@ -199,15 +206,15 @@ func (s *starting) step(p *plan) ([]byte, error) {
 		body.Pairs, body.Gone = p.pairs, o.Gone
 		return identity.Marshal(body)
 	}
-	in := make([]bool, len(p.from.roster))
+	included := make([]bool, len(p.from.roster))
 	for slot, m := range p.from.roster {
-		in[slot] = s.roster.has(m)
+		included[slot] = s.roster.has(m)
 	}
-	body.Seals = p.from.sealUnder(p.tree, in, s.id, s.wrapped)
+	body.Seals = p.from.sealUnder(p.tree, included, s.id, s.wrapped)
 	return identity.Marshal(body)
 }
 
-// opening makes the bundle in which those who get the secret alone find the rest.
+// opening returns the bundle with the operation and roster, for devices that receive only the secret.
 func (s *starting) opening(padding Padding, opts EpochOptions) (w *Wrap, err error) {
 	w = &Wrap{Tag: s.wrapped.openingTag()}
 	rand.Read(w.PurgeKey[:])
@@ -223,14 +230,15 @@ func (s *starting) opening(padding Padding, opts EpochOptions) (w *Wrap, err err
 	return w, err
 }
 
-// wrapEach signs each wrap by itself: that is shorter than a path.
-func (s *starting) wrapEach(k *Keyring, tree key, apart bool) (wraps []Wrap, err error) {
+// wrapEach seals the wraps and signs each separately, which is shorter than adding a Merkle path.
+func (s *starting) wrapEach(k *Keyring, tree key, separateOpening bool) (wraps []Wrap, err error) {
 	f := frame{Op: s.opRaw, Leaves: 1}
-	if !apart {
+	if !separateOpening {
 		f.Roster = s.roster.encode()
 	}
 	for _, o := range s.outgoing {
-		if f.Secret = o.secret; s.op.dealt() {
+		f.Secret = o.secret
+		if s.op.dealt() {
 			f.Share = s.share(tree, s.roster.slot(o.to.Device))
 		}
 		sig := k.self.Key.Sign(identity.DomainEpoch, epochSigned(s.hash, wrapLeaf(o.to.Device, o.number, o.wrap.Header, o.enc, o.secret, f.rest())))

@@ -6,11 +6,11 @@ import (
 	"outrider/mesh/identity"
 )
 
-// A user may have to go back to this version from a later one, which may have
-// stored epochs of a kind that this one does not know. They are passed over, with
-// all that belongs to them, and are there again when the later version is.
+// After a downgrade, the records may hold epochs (key periods) of a kind that only a later
+// release knows. Those epochs and their related records are left untouched, so that they work
+// again after the next upgrade.
 
-// recordVersion is the version that a record begins with, 0 if it has none.
+// recordVersion returns the version at the start of a record, or 0 if it has none.
 func recordVersion(value []byte) uint64 {
 	var w []any
 	if identity.UnmarshalOpen(value, &w) != nil || len(w) == 0 {
@@ -20,8 +20,8 @@ func recordVersion(value []byte) uint64 {
 	return v
 }
 
-// passOver notes an epoch that is not loaded, by the name of its record.
-func (t *epochTable) passOver(name string) error {
+// skipUnsupported notes that the epoch with this record name was not loaded.
+func (t *epochTable) skipUnsupported(name string) error {
 	var id EpochID
 	if err := id.UnmarshalText([]byte(name[strings.Index(name, "/")+1:])); err != nil {
 		return err
@@ -30,15 +30,15 @@ func (t *epochTable) passOver(name string) error {
 	return nil
 }
 
-// ofLater tells whether a record belongs to an epoch that was passed over: its
-// name begins with the epoch's.
-func (t *epochTable) ofLater(prefix, name string) bool {
+// ofSkippedEpoch reports whether a record belongs to a skipped epoch. After prefix, such a
+// record's name starts with the epoch's ID.
+func (t *epochTable) ofSkippedEpoch(prefix, name string) bool {
 	var id EpochID
 	rest := strings.TrimPrefix(name, prefix)
 	return len(rest) >= 2*len(id) && id.UnmarshalText([]byte(rest[:2*len(id)])) == nil && t.later[id]
 }
 
-// Later tells whether an epoch is held that only a later version can read.
+// Later reports whether the epoch is stored, but readable only by a later release.
 func (k *Keyring) Later(id EpochID) bool {
 	k.lock()
 	defer k.mu.Unlock()

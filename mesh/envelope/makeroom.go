@@ -6,8 +6,9 @@ import (
 	"outrider/mesh/identity"
 )
 
-// weight is how many of a conversation's maxGroupEpochs places an epoch takes: one that
-// has all its chains in the vault counts as much as a direct one if they are many.
+// weight returns how much of a conversation's quota of maxGroupEpochs an epoch (key period)
+// uses. Epochs of large groups and of small rosters cost 1. Other group epochs keep many key
+// chains in the vault, and cost as much as a direct epoch.
 func weight(op Op, ros roster) int {
 	if op.Kind == OpLarge || op.Kind == OpGroup && len(ros) <= maxDirect {
 		return 1
@@ -15,8 +16,9 @@ func weight(op Op, ros roster) int {
 	return maxGroupEpochs / maxConversationEpochs
 }
 
-// makeRoom sees to it that one more epoch fits. Whoever floods a conversation has only
-// that to flood, and a full keyring takes from a group that has more than any two people.
+// makeRoom destroys old epochs until one more fits. The quota is per conversation, so a flood
+// of epochs affects only that conversation. If the whole keyring is full, it evicts from the
+// conversation with the most epochs, provided that one has more than a direct conversation may.
 func (t *epochTable) makeRoom(op Op, ros roster) error {
 	for {
 		es, taken := t.conversations[op.Conversation], weight(op, ros)
@@ -26,7 +28,7 @@ func (t *epochTable) makeRoom(op Op, ros roster) error {
 		if taken <= maxGroupEpochs {
 			break
 		}
-		if err := t.destroy(t.spare(op.Conversation)); err != nil {
+		if err := t.destroy(t.evictionCandidate(op.Conversation)); err != nil {
 			return err
 		}
 	}
@@ -42,13 +44,13 @@ func (t *epochTable) makeRoom(op Op, ros roster) error {
 	if len(t.conversations[largest]) <= maxConversationEpochs {
 		return fmt.Errorf("envelope: %d epochs held: %w", len(t.byID), ErrFull)
 	}
-	return t.destroy(t.spare(largest))
+	return t.destroy(t.evictionCandidate(largest))
 }
 
-// spare returns the epoch that a conversation of many gives up: the one that has been here
-// longest, in a group of the issuer who takes the most places. The issuers' dates have no say
-// in it, nor is it the epoch that is written in.
-func (t *epochTable) spare(c ConversationID) (oldest *epoch) {
+// evictionCandidate returns the epoch that a conversation over its quota gives up: the one held
+// longest, and in a group the one held longest of the issuer that uses most of the quota. It
+// ignores the issuers' timestamps, and never returns the current epoch.
+func (t *epochTable) evictionCandidate(c ConversationID) (oldest *epoch) {
 	newest, taken := t.newest(c), map[identity.DeviceID]int{}
 	for _, e := range t.conversations[c] {
 		if e.op.ofGroup() {

@@ -10,17 +10,19 @@ import (
 	"outrider/mesh/identity"
 )
 
-// TypeStart is the type of a message that starts an epoch of a large group: see OpenStart.
+// TypeStart is the type of a message that starts an epoch (key period) of a large group. See
+// OpenStart.
 const TypeStart = format.TypeStart
 
-// A startBody is the body of TypeStart. It has Secret, Seals or Pairs.
+// A startBody is the body of TypeStart. It carries the new epoch's secret in exactly one of
+// Secret, Seals and Pairs.
 type startBody struct {
 	Epoch   []byte `cbor:"1,keyasint"`
 	Secret  []byte `cbor:"2,keyasint,omitempty"`
 	Seals   []byte `cbor:"3,keyasint,omitempty"` // see sealUnder
-	Opening []byte `cbor:"4,keyasint,omitempty"` // sealed; absent: it is a bundle of its own
+	Opening []byte `cbor:"4,keyasint,omitempty"` // encrypted; absent if the opening is a separate bundle
 	Pairs   []byte `cbor:"5,keyasint,omitempty"` // see sealPairs
-	Gone    []byte `cbor:"6,keyasint,omitempty"` // with Pairs: the slots that need not wait for theirs
+	Gone    []byte `cbor:"6,keyasint,omitempty"` // with Pairs: the slots of removed members, which need not wait for a pair
 }
 
 func parseStartBody(body []byte) (b startBody, err error) {
@@ -32,12 +34,13 @@ func parseStartBody(body []byte) (b startBody, err error) {
 	return b, nil
 }
 
-// An opening is what the secret of a large epoch opens: its operation and its roster.
+// An opening holds a large epoch's operation and roster. It is encrypted with a key derived
+// from the epoch's secret.
 type opening struct {
 	Op        []byte `cbor:"1,keyasint"`
-	Signature []byte `cbor:"2,keyasint"`           // the issuer's, with a root of zeros
-	Gone      []byte `cbor:"3,keyasint,omitempty"` // slots of the epoch that the step is sealed in
-	Come      []byte `cbor:"4,keyasint,omitempty"` // a roster of those who are not in that
+	Signature []byte `cbor:"2,keyasint"`           // the issuer's, over a Merkle root of zeros
+	Gone      []byte `cbor:"3,keyasint,omitempty"` // removed members, as slots in the earlier epoch that carries this message
+	Come      []byte `cbor:"4,keyasint,omitempty"` // an encoded roster of the added members
 }
 
 func (k key) openingKey() key { return k.derive(identity.LabelOpening) }
@@ -49,23 +52,25 @@ func (k key) openingTag() identity.Tag {
 
 func openingAAD(header []byte) []byte { return append(identity.LabelOpening.Prefix(), header...) }
 
-// An expected secret waits for its opening, in memory: what brought it is not used up.
+// An expected is an epoch secret that waits for its opening. It is kept only in memory, because
+// the message that brought it has not been accepted and can be opened again.
 type expected struct {
-	wrapped key
-	by      identity.DeviceID
-	asked   int64 // by the keyring's age
+	wrapped  key               // the secret
+	by       identity.DeviceID // its sender
+	openedAt int64             // the keyring's age when it was last opened
 }
 
 const (
-	// maxExpected is how many are watched for, and maxExpectedOfOne how many of one sender.
+	// maxExpected limits the secrets that wait, and maxExpectedOfOne those from one sender.
 	maxExpected, maxExpectedOfOne = 256, 16
-	// expectFor is how long an opening is watched for after its secret was opened last.
+	// expectFor is how long a secret waits after it was last opened.
 	expectFor = time.Hour
 )
 
-// expect has the tag of a secret's opening watched.
+// expect makes the keyring watch the tag of a secret's opening. It returns ErrOpening, or
+// ErrBusy if the sender has too many secrets waiting.
 func (k *Keyring) expect(wrapped key, by identity.DeviceID) error {
-	maps.DeleteFunc(k.expected, func(_ identity.Tag, x expected) bool { return k.age.Since(x.asked) > expectFor })
+	maps.DeleteFunc(k.expected, func(_ identity.Tag, x expected) bool { return k.age.Since(x.openedAt) > expectFor })
 	tag := wrapped.openingTag()
 	_, have := k.expected[tag]
 	others := 0
@@ -78,7 +83,7 @@ func (k *Keyring) expect(wrapped key, by identity.DeviceID) error {
 		return fmt.Errorf("envelope: open epoch: %w", ErrBusy)
 	}
 	if !have && len(k.expected) >= maxExpected {
-		for other := range k.expected { // any: so nobody can keep all places
+		for other := range k.expected { // evict an arbitrary entry, so that nobody can occupy all of them
 			delete(k.expected, other)
 			break
 		}
@@ -87,12 +92,11 @@ func (k *Keyring) expect(wrapped key, by identity.DeviceID) error {
 	return fmt.Errorf("envelope: open epoch: %w", ErrOpening)
 }
 
-// OpenStart takes an opened message of TypeStart, as OpenEpoch takes a wrap. The message is
-// to be accepted only if the error is nil or one that drops it.
-//
-// ErrOpening, ErrUnknownEpoch, ErrBusy: refuse it, and open it again later.
-// ErrNotForUs: this device is not in the epoch, or gets it another way.
-// ErrKeyGone, ErrTooFarAhead: only a new epoch helps.
+// OpenStart processes a decrypted TypeStart message, as OpenEpoch does a wrap. Accept the
+// message only if the error is nil or permanent.
+//   - ErrOpening, ErrUnknownEpoch, ErrBusy: refuse the message, and open it again later.
+//   - ErrNotForUs: this device is not in the epoch, or receives it by another transport.
+//   - ErrKeyGone, ErrTooFarAhead: only a new epoch helps.
 func (k *Keyring) OpenStart(m *Opened) (EpochInfo, error) {
 	body, err := parseStartBody(m.Inner.Body)
 	if err != nil {
@@ -106,7 +110,7 @@ func (k *Keyring) OpenStart(m *Opened) (EpochInfo, error) {
 		if len(body.Pairs) == 0 {
 			return info, nil
 		}
-		pairs, _ := openPairs(k, m.Device, body) // their keys would open the step for whoever takes this device
+		pairs, _ := openPairs(k, m.Device, body) // consume the keys, or a thief of this device could decrypt the message
 		defer clear(pairs)
 		return info, usePairs(pairs)
 	}
@@ -137,6 +141,8 @@ func (k *Keyring) OpenStart(m *Opened) (EpochInfo, error) {
 	return joinByStep(k, wrapped, body, from)
 }
 
+// joinByStep joins an epoch whose opening is inside the TypeStart message, which arrived in the
+// epoch from.
 func joinByStep(k *Keyring, wrapped key, body startBody, from *epoch) (EpochInfo, error) {
 	fields, err := wrapped.openingKey().open(body.Opening, identity.LabelOpening.Prefix())
 	if err != nil {
@@ -145,12 +151,13 @@ func joinByStep(k *Keyring, wrapped key, body startBody, from *epoch) (EpochInfo
 	return k.joinBy(wrapped, fields, from.roster)
 }
 
+// startedBy reports whether a held epoch has this secret.
 func (t *epochTable) startedBy(wrapped key) bool {
 	commit := commitment(wrapped)
 	return slices.ContainsFunc(slices.Collect(maps.Values(t.byID)), func(e *epoch) bool { return e.op.Commit == commit })
 }
 
-// openOpening opens the bundle that an expected secret has waited for.
+// openOpening decrypts the bundle for which an expected secret was waiting, and joins its epoch.
 func (k *Keyring) openOpening(tag identity.Tag, header, payload []byte) (EpochInfo, error) {
 	wrapped := k.expected[tag].wrapped
 	defer clear(wrapped[:])
@@ -163,13 +170,14 @@ func (k *Keyring) openOpening(tag identity.Tag, header, payload []byte) (EpochIn
 		return EpochInfo{}, err
 	}
 	info, err := k.joinBy(wrapped, fields, nil)
-	if info.Opening = err == nil; err == nil {
+	info.Opening = err == nil
+	if err == nil {
 		delete(k.expected, tag)
 	}
 	return info, err
 }
 
-// joinBy keeps the epoch of an opening.
+// joinBy verifies a decrypted opening and adds its epoch to the keyring.
 func (k *Keyring) joinBy(wrapped key, fields []byte, before roster) (EpochInfo, error) {
 	e, err := k.self.readOpening(wrapped, fields, before)
 	if err != nil {
@@ -180,8 +188,8 @@ func (k *Keyring) joinBy(wrapped key, fields []byte, before roster) (EpochInfo, 
 	return k.adopt(in)
 }
 
-// readOpening believes an opening when signature and authorisation hold, and the secret
-// is the one that it names. It changes nothing.
+// readOpening returns the epoch of an opening, after checking its signature, its issuer's
+// authorisation and its commitment to the secret. It changes nothing.
 func (s *Self) readOpening(wrapped key, fields []byte, before roster) (*epoch, error) {
 	var o opening
 	if identity.UnmarshalOpen(fields, &o) != nil || len(o.Signature) != sigSize {

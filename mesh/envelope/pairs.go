@@ -11,11 +11,14 @@ import (
 	"outrider/mesh/identity"
 )
 
-// A step by pairs has the secret once for each direct conversation of its issuer, under the next
-// key of the issuer's chain there. That key is used up on both sides as a message's is, so the
-// step keeps what a message in each conversation would, at a sixth of the bytes.
+// This file implements the pairs transport, which starts a large group's epoch (key period)
+// with one group message. The message holds a pair for each of the issuer's direct
+// conversations: the new secret, encrypted with the next key of the issuer's chain in that
+// conversation. Both sides consume that key as for a normal message. This gives the same
+// forward secrecy as a separate message in each conversation, at a sixth of the bytes.
 
-// A pair is a check (4 B) and an index (4 B) under a mask, and the secret under another.
+// pairSize is the size of a pair: a check value (4 bytes) and a chain index (4 bytes), both
+// masked with pairMask, then the masked secret.
 const pairSize = 8 + len(key{})
 
 func (e *epoch) pairMask(next EpochID) uint64 {
@@ -23,15 +26,16 @@ func (e *epoch) pairMask(next EpochID) uint64 {
 	return binary.BigEndian.Uint64(m[:])
 }
 
-// masked hides the secret of an epoch, or shows it. The id makes the mask a new one even if a
-// copy of the issuer uses the message key again.
+// masked encrypts or decrypts an epoch's secret by XOR with a mask derived from the message key
+// k. The epoch ID keeps the mask unique even if a clone of the issuer reuses k.
 func (k key) masked(next EpochID, secret []byte) key {
 	out := k.derive(identity.LabelPairSecret, next[:])
 	subtle.XORBytes(out[:], out[:], secret)
 	return out
 }
 
-// sealPairs sorts them, so that their order says nothing.
+// sealPairs returns one pair for each direct epoch. The pairs are sorted, so that their order
+// reveals nothing.
 func (t *epochTable) sealPairs(direct []*epoch, next EpochID, wrapped key) ([]byte, error) {
 	var pairs [][]byte
 	for _, e := range direct {
@@ -46,20 +50,20 @@ func (t *epochTable) sealPairs(direct []*epoch, next EpochID, wrapped key) ([]by
 	return slices.Concat(pairs...), nil
 }
 
-// A pair is one that this device can open.
+// A pair is a pair that this device has decrypted.
 type pair struct {
-	wrapped key
-	useUp   func() error
+	wrapped    key          // the new epoch's secret
+	consumeKey func() error // consumes the message key
 }
 
-// openPairs returns the pairs of a step that are for this device: one, or for the issuer's other
-// devices and the archive many. It changes nothing.
+// openPairs decrypts the pairs that are addressed to this device. There is usually one, but
+// many for the issuer's other devices and for the archive. It changes nothing.
 func openPairs(k *Keyring, issuer identity.DeviceID, body startBody) (found []pair, err error) {
 	next, byCheck := EpochID(body.Epoch), map[uint32][]byte{}
 	for p := range slices.Chunk(body.Pairs, pairSize) {
 		byCheck[binary.BigEndian.Uint32(p)] = p
 	}
-	err = ErrUnknownEpoch // the start of the direct conversation may be under way
+	err = ErrUnknownEpoch // the direct conversation's epoch may still be in transit
 	for _, e := range k.epochs.byID {
 		if e.op.Kind != OpDirect {
 			continue
@@ -70,7 +74,7 @@ func openPairs(k *Keyring, issuer identity.DeviceID, body startBody) (found []pa
 			continue
 		}
 		a := &attempt{keyring: k, epoch: e, at: position{uint16(slot), binary.BigEndian.Uint32(p[4:]) ^ uint32(mask)}}
-		if message, useUp, failed := a.lend(); failed != nil {
+		if message, useUp, failed := a.peekKey(); failed != nil {
 			err = failed
 		} else {
 			found = append(found, pair{message.masked(next, p[8:]), useUp})
@@ -82,12 +86,14 @@ func openPairs(k *Keyring, issuer identity.DeviceID, body startBody) (found []pa
 	return found, nil
 }
 
-// lend returns the message key of a place, and what uses it up.
-func (a *attempt) lend() (message key, useUp func() error, err error) {
+// peekKey returns the message key at the attempt's position, and a function that consumes it.
+func (a *attempt) peekKey() (message key, useUp func() error, err error) {
 	if err := a.locateChain(); err != nil {
 		return key{}, nil, err
 	}
-	k, r, c := a.keyring, a.ratchet, a.at.counter()
+	k := a.keyring
+	r := a.ratchet
+	c := a.at.counter()
 	store := func(err error) error {
 		defer k.gaps.note(a.chains)
 		return errors.Join(err, a.chains.store(k.box, k.rec))
@@ -119,7 +125,8 @@ func (a *attempt) lend() (message key, useUp func() error, err error) {
 	}, nil
 }
 
-// joinByPairs opens a step by pairs. The keys go with the commit that keeps the epoch.
+// joinByPairs joins an epoch that was started with pairs. The commit that stores the epoch also
+// erases the message keys.
 func joinByPairs(k *Keyring, from *epoch, issuer identity.DeviceID, body startBody) (info EpochInfo, err error) {
 	for slot := range slices.Chunk(body.Gone, 2) {
 		if int(binary.BigEndian.Uint16(slot)) == from.slot {
@@ -131,7 +138,7 @@ func joinByPairs(k *Keyring, from *epoch, issuer identity.DeviceID, body startBo
 		return info, err
 	}
 	defer clear(pairs)
-	for _, p := range pairs { // a check of 4 B fits another's pair now and then
+	for _, p := range pairs { // a check of 4 bytes occasionally matches another device's pair
 		if info, err = joinByStep(k, p.wrapped, body, from); !errors.Is(err, ErrForged) {
 			break
 		}
@@ -144,7 +151,7 @@ func joinByPairs(k *Keyring, from *epoch, issuer identity.DeviceID, body startBo
 
 func usePairs(pairs []pair) (err error) {
 	for _, p := range pairs {
-		err = errors.Join(err, p.useUp())
+		err = errors.Join(err, p.consumeKey())
 	}
 	return err
 }

@@ -7,16 +7,18 @@ import (
 	"outrider/mesh/identity"
 )
 
-// Whoever starts an epoch could name the archive's reader in it and never send
-// the reader its wrap. So the others pass the secret on: each device that opens
-// an epoch with a reader in it makes a wrap for the reader too. The operation has
-// the hash of the secret, so nobody can pass a wrong one.
+// The issuer of an epoch (key period) could list the archive's reader as a member and never
+// send the reader its wrap, the encrypted secret. So members pass the secret on: a device that
+// opens an epoch with such a reader also makes a wrap for it. The operation contains the
+// secret's hash, so nobody can pass on a wrong secret.
 
-// Up to allPass devices each passes an epoch on; of more, passers do on average.
+// In an epoch of up to allPass devices, every device passes the secret on. In a larger one,
+// passers devices do so on average.
 const allPass, passers = 64, 8
 
-// passes tells whether this device is among them. It throws a die of its own, so that the
-// issuer cannot tell who is, and counts no device that the issuer may have made up.
+// passes decides whether this device passes the secret on. The choice is local and random, so
+// that the issuer cannot predict it. Only known devices are counted, because the issuer may
+// have invented the others.
 func (s *Self) passes(e *epoch) bool {
 	if e.op.Kind != OpLarge || len(e.roster) <= allPass {
 		return true
@@ -30,16 +32,15 @@ func (s *Self) passes(e *epoch) bool {
 	return known <= allPass || rand.N(known) < passers
 }
 
-// An EpochSecret is what was in the wrap of an epoch that a device has just
-// opened. PassOn uses it up.
+// An EpochSecret is the secret of an epoch that this device has just opened. PassOn consumes it.
 type EpochSecret struct {
 	epoch   epoch
 	wrapped key
 }
 
-// toPass returns the secret of an epoch that its readers should get from this
-// device as well. What an earlier version started has no hash of it, and could
-// not be told from a wrong one.
+// toPass returns the secret to pass on, or nil if the epoch has no compliance reader or this
+// device is one. It also returns nil for an epoch from an earlier release, which has no hash by
+// which the reader could verify the secret.
 func (e *epoch) toPass(wrapped key) *EpochSecret {
 	if !e.op.committed() || e.roster[e.slot].Flags&MemberCompliance != 0 ||
 		!slices.ContainsFunc(e.roster, func(m Member) bool { return m.Flags&MemberCompliance != 0 }) {
@@ -48,8 +49,8 @@ func (e *epoch) toPass(wrapped key) *EpochSecret {
 	return &EpochSecret{epoch{id: e.id, op: e.op, opRaw: e.opRaw, hash: e.hash, roster: e.roster, slot: e.slot, proof: e.proof}, wrapped}
 }
 
-// PassOn makes wraps with which members of an epoch can open it that may not
-// have got one from its issuer. For a member that has one they change nothing.
+// PassOn makes wraps for members that may not have received one from the epoch's issuer. A
+// member that already has the epoch is not affected by them.
 func (k *Keyring) PassOn(secret *EpochSecret, to []Recipient, opts EpochOptions) ([]Wrap, error) {
 	defer func() { secret.wrapped = key{} }()
 	s := &starting{epoch: &secret.epoch, wrapped: secret.wrapped, issued: secret.epoch.proof}
@@ -67,12 +68,11 @@ func (k *Keyring) PassOn(secret *EpochSecret, to []Recipient, opts EpochOptions)
 	return s.wrapAll(k)
 }
 
-// issuedSize is the length of what the issuer of an epoch has signed: the root of
-// the tree over all wraps, and the signature.
+// issuedSize is the length of the issuer's proof: the Merkle root over all wraps, and its signature.
 const issuedSize = 32 + sigSize
 
-// passer checks that a wrap comes from a member who may pass an epoch on, and that
-// the epoch is its issuer's.
+// passer verifies a wrap that was passed on. The sender must be a member that may send, and the
+// epoch must carry its issuer's signature. passer returns the sender and its key.
 func (s *Self) passer(e *epoch, issuer identity.PublicKey, f frame) (from identity.DeviceID, signer identity.PublicKey, err error) {
 	from = identity.DeviceID(f.Passer)
 	slot := e.roster.slot(from)

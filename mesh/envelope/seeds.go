@@ -6,22 +6,24 @@ import (
 	"outrider/mesh/identity"
 )
 
-// Most members of a large group say nothing in most epochs. So their chains are the
-// leaves of a binary tree, and the vault has only the seeds from which the unused ones
-// grow: one at first. A seed above a chain is shredded when that chain first moves.
+// Most members of a large group send nothing in most epochs (key periods). Their key chains are
+// therefore derived on demand from the leaves of a binary tree of seeds. The vault holds only
+// the seeds from which the unused chains derive, which at first is just the root. When a chain
+// first advances, the seed above it is erased, for forward secrecy.
 
-// A branch is a node of a binary tree over the slots of a roster. The top is 1, and
-// 2n and 2n+1 are below n.
+// A branch is a node of a binary tree over the slots (member indexes) of a roster. The root,
+// top, is 1, and the children of n are 2n and 2n+1.
 type branch uint16
 
 const top branch = 1
 
-// leafOf is the branch of one of n slots.
+// leafOf returns the leaf of a slot in a roster of n.
 func leafOf(slot, n int) branch { return branch(1<<bits.Len(uint(n-1)) + slot) }
 
-func (k key) toward(b branch) key { return k.derive(identity.LabelEpochBranch, []byte{byte(b & 1)}) }
+// childSeed derives the seed of b from k, the seed of b's parent.
+func (k key) childSeed(b branch) key { return k.derive(identity.LabelEpochBranch, []byte{byte(b & 1)}) }
 
-// seed returns the lowest seed at or above a leaf.
+// seed returns the lowest stored seed at or above the chains' leaf.
 func (c *chains) seed(box strongbox) (at branch, seed key, err error) {
 	for at = c.leaf; at >= top; at /= 2 {
 		if seed, err = box.Key(box.seedID(c.epoch, at)); !isNone(err) {
@@ -31,21 +33,22 @@ func (c *chains) seed(box strongbox) (at branch, seed key, err error) {
 	return at, seed, err
 }
 
-// descend goes down from a seed to the leaf, and hands what lies beside the way to keep.
+// descend derives the leaf's seed from the seed at branch at. If keep is not nil, it is called
+// with the seed of each sibling on the path.
 func (c *chains) descend(at branch, seed key, keep func(branch, key) error) (key, error) {
 	for below := bits.Len16(uint16(c.leaf)) - bits.Len16(uint16(at)); below > 0; below-- {
 		at = c.leaf >> (below - 1)
 		if keep != nil {
-			if err := keep(at^1, seed.toward(at^1)); err != nil {
+			if err := keep(at^1, seed.childSeed(at^1)); err != nil {
 				return key{}, err
 			}
 		}
-		seed = seed.toward(at)
+		seed = seed.childSeed(at)
 	}
 	return seed, nil
 }
 
-// sprout derives the starts of chains that the vault has nothing of yet.
+// sprout derives the first keys of chains that are not in the vault yet.
 func (c *chains) sprout(box strongbox) error {
 	at, seed, err := c.seed(box)
 	if err != nil {
@@ -57,10 +60,11 @@ func (c *chains) sprout(box strongbox) error {
 	return nil
 }
 
-// prune replaces the seed of chains whose frontier is in the vault by those of all others.
+// prune replaces the seed above the chains' leaf with the seeds of the siblings on its path.
+// Call it once the chains' own state is in the vault.
 func (c *chains) prune(box strongbox) error {
 	at, seed, err := c.seed(box)
-	if isNone(err) { // done before, by a commit that failed later
+	if isNone(err) { // already pruned, by an attempt whose commit failed
 		return nil
 	}
 	if err == nil {
@@ -72,7 +76,7 @@ func (c *chains) prune(box strongbox) error {
 	return box.Shred(box.seedID(c.epoch, at))
 }
 
-// shredTrees forgets the seeds of a large epoch's chains, and what this device has of its tree of keys.
+// shredTrees erases a large epoch's chain seeds, and this device's keys of its key tree.
 func (t *epochTable) shredTrees(e *epoch) error {
 	last := leafOf(len(e.roster)-1, len(e.roster))
 	for b := top; b < 1<<bits.Len16(uint16(last)); b++ {

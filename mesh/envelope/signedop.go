@@ -6,19 +6,20 @@ import (
 	"outrider/mesh/identity"
 )
 
-// proofSize is that of a tree root with the issuer's signature.
+// proofSize is the size of a Merkle root plus the issuer's signature.
 const proofSize = len(treeHash{}) + sigSize
 
-// A SignedOp is an operation that travels by itself, outside any wrap. Encoded it is
-// the operation, the root of the tree of its wraps (zeros if it has none) and the
-// signature that those wraps carry, so that one signature serves both.
+// A SignedOp is an operation that is sent on its own, not inside a wrap (an epoch's secret,
+// encrypted for one device). Its encoding is the operation, the Merkle root of its wraps (zeros
+// if it has none) and the issuer's signature. The wraps carry the same signature, so one serves
+// both.
 type SignedOp struct {
 	Op
 	Hash [32]byte
 	Raw  []byte // the encoding, as received
 }
 
-// SignOp makes the device of key the issuer of an operation that has no wraps.
+// SignOp signs an operation that has no wraps, and sets its issuer to the device of key.
 func SignOp(network identity.NetworkID, key identity.PrivateKey, op Op) (SignedOp, error) {
 	op.Issuer = key.Public().DeviceID()
 	raw, err := op.encode()
@@ -30,10 +31,10 @@ func SignOp(network identity.NetworkID, key identity.PrivateKey, op Op) (SignedO
 	return SignedOp{op, hash, slices.Concat(raw, root[:], sig[:])}, nil
 }
 
-// SignOp makes this device the issuer of an operation that has no wraps.
+// SignOp signs an operation that has no wraps, with this device as its issuer.
 func (k *Keyring) SignOp(op Op) (SignedOp, error) { return SignOp(k.self.Network, k.self.Key, op) }
 
-// ParseSignedOp decodes an operation. It is authentic only after SignedBy.
+// ParseSignedOp decodes an operation without verifying it. Use SignedBy for that.
 func ParseSignedOp(network identity.NetworkID, raw []byte) (SignedOp, error) {
 	if len(raw) <= proofSize {
 		return SignedOp{}, malformed("signed operation")
@@ -46,7 +47,7 @@ func ParseSignedOp(network identity.NetworkID, raw []byte) (SignedOp, error) {
 	return SignedOp{op, hashOp(network, body), slices.Clone(raw)}, nil
 }
 
-// SignedBy reports whether key is the issuer's, and has signed the operation.
+// SignedBy reports whether key belongs to the issuer and has signed the operation.
 func (s SignedOp) SignedBy(key identity.PublicKey) bool {
 	proof := s.Raw[len(s.Raw)-proofSize:]
 	return key.DeviceID() == s.Issuer && key.Verify(identity.DomainEpoch, epochSigned(s.Hash, treeHash(proof)), proof[len(treeHash{}):])

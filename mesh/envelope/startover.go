@@ -6,22 +6,21 @@ import (
 	"time"
 )
 
-// A keyring that was put back from a copy has forgotten what it sealed since:
-// its chains and its prekeys would be used a second time. So it starts over. It
-// seals nothing more in the epochs it knows, which it goes on reading, and makes
-// prekeys with numbers from which others read that the device went back, and when
-// (prekey.RestoredAt).
+// A keyring that was restored from a backup has forgotten which keys it used since, and would
+// reuse its chain keys and prekeys. It must therefore start over. It encrypts nothing more in
+// the epochs (key periods) that it knows, but still decrypts in them. Its new prekeys have
+// numbers that tell other devices that it was restored, and when; see prekey.RestoredAt.
 
-// backRecord holds the age at which the keyring started over last, 8 B.
-const backRecord = "startover"
+// startOverRecord is the record that holds the keyring's age at the last StartOver, in 8 bytes.
+const startOverRecord = "startover"
 
-// StartOver tells the keyring that it was put back from a copy at a time. seen
-// is the highest number of this device's prekeys that anybody knows. New
-// prekeys are durable when it returns, and are to be published.
+// StartOver tells the keyring that it was restored from a backup at the given time. seen is the
+// highest number of this device's prekeys known to any node. When it returns, the new prekeys
+// are durable, and the caller must publish them.
 func (k *Keyring) StartOver(at time.Time, seen uint32) error {
 	k.lock()
 	defer k.mu.Unlock()
-	// First what keeps the keyring from sealing anything under a used key.
+	// Retire the epochs first, so that nothing is encrypted with a used key.
 	if err := k.epochs.startOver(); err != nil {
 		return err
 	}
@@ -30,15 +29,15 @@ func (k *Keyring) StartOver(at time.Time, seen uint32) error {
 }
 
 func (t *epochTable) startOver() error {
-	t.age.Now++ // whatever it learns from now on is younger
+	t.age.Now++ // epochs learned from now on count as later
 	value := binary.BigEndian.AppendUint64(nil, uint64(t.age.Now-1))
 	if err := t.age.Save(t.rec); err != nil {
 		return err
 	}
-	if err := t.rec.PutRecord(backRecord, value); err != nil {
+	if err := t.rec.PutRecord(startOverRecord, value); err != nil {
 		return fmt.Errorf("envelope: store that the keyring started over: %w", err)
 	}
-	t.backAge = t.age.Now - 1
+	t.startOverAge = t.age.Now - 1
 	for _, e := range t.byID {
 		if err := t.markRefresh(e); err != nil {
 			return err
@@ -47,11 +46,11 @@ func (t *epochTable) startOver() error {
 	return nil
 }
 
-// spent tells whether the keyring started over since it learnt of an epoch.
-func (t *epochTable) spent(e *epoch) bool { return t.backAge > 0 && e.learned <= t.backAge }
+// spent reports whether the keyring has started over since it learned of an epoch.
+func (t *epochTable) spent(e *epoch) bool { return t.startOverAge > 0 && e.learned <= t.startOverAge }
 
-// Spent tells whether nothing more can be sealed in an epoch, because the
-// keyring started over since.
+// Spent reports whether an epoch can no longer be used for sending, because the keyring has
+// started over since it learned of the epoch.
 func (k *Keyring) Spent(id EpochID) bool {
 	k.lock()
 	defer k.mu.Unlock()
@@ -59,27 +58,27 @@ func (k *Keyring) Spent(id EpochID) bool {
 	return e != nil && k.epochs.spent(e)
 }
 
-func (t *epochTable) loadBack() error {
-	for name, value := range t.rec.Records(backRecord) {
-		if name != backRecord {
+func (t *epochTable) loadStartOver() error {
+	for name, value := range t.rec.Records(startOverRecord) {
+		if name != startOverRecord {
 			continue
 		}
 		if len(value) != 8 {
 			return malformed("record of starting over")
 		}
-		t.backAge = int64(binary.BigEndian.Uint64(value))
+		t.startOverAge = int64(binary.BigEndian.Uint64(value))
 	}
-	// The stored age may be an hour behind. From there new epochs would count as spent,
-	// and known ones would outlive the next StartOver.
-	t.age.Now = max(t.age.Now, t.backAge+1)
+	// The stored age may be an hour behind. Without this correction new epochs would count as
+	// spent, and known ones would survive the next StartOver.
+	t.age.Now = max(t.age.Now, t.startOverAge+1)
 	for _, e := range t.byID {
 		t.age.Now = max(t.age.Now, e.learned)
 	}
 	return nil
 }
 
-// Ahead tells whether ranges name messages of this device's own chain that it
-// has not come to: it was put back from a copy, or another one is at work.
+// Ahead reports whether chains name messages from this device that it has not sent yet. That
+// means that the device was restored from a backup, or that a clone of it is running.
 func (k *Keyring) Ahead(chains []ChainRanges) bool {
 	k.lock()
 	defer k.mu.Unlock()
@@ -98,7 +97,7 @@ func (k *Keyring) Ahead(chains []ChainRanges) bool {
 	return false
 }
 
-// Epochs lists the epochs of a conversation, the oldest first.
+// Epochs lists the epochs of a conversation, oldest first.
 func (k *Keyring) Epochs(c ConversationID) (ids []EpochID) {
 	k.lock()
 	defer k.mu.Unlock()

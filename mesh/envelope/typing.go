@@ -8,13 +8,15 @@ import (
 	"outrider/mesh/identity"
 )
 
-// TypingSize is the length of a sign of typing: nonce (8), slot (2), MAC (14).
+// TypingSize is the length in bytes of a typing indicator: nonce (8), sender's slot (2), MAC (14).
 const TypingSize = 24
 
+// typingHead is the length of the nonce and slot.
 const typingHead = 10
 
-// Typing makes a sign by which the members of an epoch, and nobody else, can tell that this
-// device is being typed on. It names no epoch, changes nothing, and is not signed: any member could have made it.
+// Typing returns a typing indicator that only the members of an epoch (a conversation's key
+// period) can recognise. It does not reveal the epoch and changes no state. It is not signed,
+// so any member could forge it. ok is false if the epoch is unknown.
 func (k *Keyring) Typing(id EpochID) (sign []byte, ok bool) {
 	k.lock()
 	defer k.mu.Unlock()
@@ -28,7 +30,8 @@ func (k *Keyring) Typing(id EpochID) (sign []byte, ok bool) {
 	return append(sign, e.typingMAC(sign)...), true
 }
 
-// WhoTypes finds the epoch and the member of a sign, at one MAC for each epoch held.
+// WhoTypes returns the epoch and the member of a typing indicator. It computes up to one MAC
+// for each epoch held.
 func (k *Keyring) WhoTypes(sign []byte) (in EpochID, who Member, ok bool) {
 	if len(sign) != TypingSize {
 		return in, who, false

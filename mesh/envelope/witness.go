@@ -10,22 +10,23 @@ import (
 	"outrider/mesh/identity"
 )
 
-// A vault can go back: its newest commit is damaged, or somebody put a copy of
-// yesterday into its place. Chains that went back with it would seal a second
-// message under a key that is out already. So how far this device's chains
-// were handed out stands in a record too, written before the vault's commit,
-// and a chain behind its record skips ahead to it. A crash between the two
-// costs a block of indexes, and nothing else; a chain further behind makes its
-// epoch one to be replaced.
+// usedPrefix starts the keys of the records that guard against key reuse after a vault
+// rollback, which happens when its newest commit is damaged or an old copy is restored. Key
+// chains that rolled back would encrypt a second message with a used key.
 //
-// Record: "used/" + epoch; counter of the mail chain (4 B), of the live chain
-// (4 B), both exclusive.
+// So the high-water mark of this device's chains is also kept in a record, written before the
+// vault's commit. A chain that is behind its record skips ahead to it. A crash between the two
+// writes costs only one block of indexes. If a chain is further behind, its epoch (key period)
+// is replaced.
+//
+// The key is "used/" and the epoch ID. The value is the counters of the message chain and of
+// the live-position chain, 4 bytes each, both exclusive.
 const usedPrefix = "used/"
 
-// used is how far one chain of this device was handed out by the record.
+// used is the recorded high-water mark of one of this device's chains.
 type used struct {
-	until   uint32
-	checked bool // the chain in the vault was compared with it
+	until   uint32 // counters below this may have been used
+	checked bool   // the chain in the vault was compared with until
 }
 
 func chainNumber(live bool) int {
@@ -35,7 +36,7 @@ func chainNumber(live bool) int {
 	return 0
 }
 
-// skipUsed moves a chain that is behind its record ahead, once after loading.
+// skipUsed advances a chain that is behind its record. It acts once after loading.
 func (e *epoch) skipUsed(live bool, r *ratchet) {
 	u := &e.used[chainNumber(live)]
 	if !u.checked && r.next < u.until {
@@ -45,8 +46,8 @@ func (e *epoch) skipUsed(live bool, r *ratchet) {
 	u.checked = true
 }
 
-// wentBack reports whether the own chains of an epoch are further behind their
-// record than a crash explains.
+// wentBack reports whether this device's chains in an epoch are further behind their record
+// than a crash explains.
 func (t *epochTable) wentBack(e *epoch) (bool, error) {
 	c := e.member(e.slot)
 	switch err := c.load(t.box); {
@@ -59,11 +60,11 @@ func (t *epochTable) wentBack(e *epoch) (bool, error) {
 	return behind(&c.mail, e.used[0]) || behind(&c.live, e.used[1]), nil
 }
 
-// witness records that a chain is handed out up to a counter.
+// witness records that a chain's counters below until are reserved for use.
 func (t *epochTable) witness(e *epoch, live bool, until uint32) error {
 	u := &e.used[chainNumber(live)]
 	if until <= u.until {
-		return nil // a commit that failed is tried again
+		return nil // a retry after a failed commit
 	}
 	before := u.until
 	u.until = until
@@ -75,10 +76,11 @@ func (t *epochTable) witness(e *epoch, live bool, until uint32) error {
 	return nil
 }
 
-func (t *epochTable) loadWitness() error {
+// loadUsed loads the high-water marks, and marks for replacement each epoch whose chains rolled back.
+func (t *epochTable) loadUsed() error {
 	var gone []string
 	for name, value := range t.rec.Records(usedPrefix) {
-		if t.ofLater(usedPrefix, name) {
+		if t.ofSkippedEpoch(usedPrefix, name) {
 			continue
 		}
 		raw, err := hex.DecodeString(name[len(usedPrefix):])
@@ -111,20 +113,20 @@ func (t *epochTable) loadWitness() error {
 	return nil
 }
 
-// RolledBack reports whether the vault was found to have lost what was
-// committed last. Messages may not open that came since; every conversation
-// starts a new epoch before the next one is sent.
+// RolledBack reports whether the vault was found to have lost its latest commits. Messages
+// received since then may fail to decrypt. Each conversation starts a new epoch before its next
+// message is sent.
 func (k *Keyring) RolledBack() bool {
 	k.lock()
 	defer k.mu.Unlock()
 	return k.epochs.rolledBack
 }
 
-// recoveryMark is put into a vault that went back, so that it commits and
-// does not say so again.
+// recoveryMark is the ID of a dummy secret. Storing it forces a commit, after which the vault
+// stops reporting the rollback.
 var recoveryMark = identity.Hash(identity.LabelEnvelopeID, []byte("recovered"))
 
-// recover takes a vault that says it went back: all epochs are to be replaced.
+// recover handles a vault that reports a rollback: it marks all epochs for replacement.
 func (t *epochTable) recover() error {
 	t.rolledBack = true
 	var errs []error
@@ -141,5 +143,5 @@ func (t *epochTable) recover() error {
 	if err := t.box.Commit(); err != nil {
 		return err
 	}
-	return t.box.Shred(id) // with the next commit
+	return t.box.Shred(id) // takes effect with the next commit
 }

@@ -2,43 +2,45 @@ package identity
 
 import "encoding/binary"
 
-// The first version refuses an admin's certificate with a subject or a role that it
-// does not know. So what tells admins and their boards apart stands in the generation.
+// Release 1 refuses an admin certificate with an unknown subject or role. Additional admins and
+// their nodes are therefore encoded in the certificate's Generation. In these names, a board is
+// the node that holds an admin's key.
 const (
-	// Appointed is the generation of an admin whom the root key added after the founder.
+	// Appointed is the Generation of an admin whom the root key added after the founder.
 	Appointed = 17
-	// boardBit is set in the generation of such an admin's board. Seven bits count how
-	// often the board was an admin's, and 24 begin the id of that admin's key.
-	boardBit = 1 << 31
-	// MaxTurns is how often one board can become an admin's.
+	// adminNodeBit is set in the Generation of such an admin's node. The next 7 bits count how
+	// often the node has become an admin's, and the low 24 are the start of the admin's key ID.
+	adminNodeBit = 1 << 31
+	// MaxTurns is how often one node can become an admin's node.
 	MaxTurns = 127
 )
 
-// BoardGeneration returns the generation of the certificates that the root key gives
-// to the board of an appointed admin. turn counts from 1 to MaxTurns.
+// BoardGeneration returns the Generation of the certificates that the root key issues to an
+// appointed admin's node. turn counts from 1 to MaxTurns.
 func BoardGeneration(admin PublicKey, turn uint32) uint32 {
 	id := admin.ID()
-	return boardBit | turn<<24 | binary.BigEndian.Uint32(id[:])>>8
+	return adminNodeBit | turn<<24 | binary.BigEndian.Uint32(id[:])>>8
 }
 
-// Turn tells how often the board of a certificate has become an appointed admin's.
+// Turn returns how often the certificate's node has become an appointed admin's node, or 0 for
+// other certificates.
 func (c Certificate) Turn() uint32 {
-	if c.Class != ClassAdmin || c.Generation&boardBit == 0 {
+	if c.Class != ClassAdmin || c.Generation&adminNodeBit == 0 {
 		return 0
 	}
 	return c.Generation >> 24 & MaxTurns
 }
 
-// Appointed tells the certificates of an admin who came after the founder, and those
-// of that admin's board.
+// Appointed reports whether c belongs to an admin added after the founder, or to such an
+// admin's node.
 func (c Certificate) Appointed() bool {
 	return c.Class == ClassAdmin && c.Generation == Appointed || c.Turn() > 0
 }
 
-// Board tells a certificate that the root key gave to the node key of an admin's board.
+// Board reports whether the root key issued c to the node key of an admin's node.
 func (c Certificate) Board() bool { return c.Renews() || c.Turn() > 0 }
 
-// BoardOf reports whether c is for a board on which the key of an admin lies.
+// BoardOf reports whether c belongs to a node that holds the given admin's key.
 func (c Certificate) BoardOf(admin Certificate) bool {
 	if admin.Appointed() {
 		return c.Turn() > 0 && c.Generation == BoardGeneration(admin.Key, c.Turn())

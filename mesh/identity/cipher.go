@@ -2,11 +2,11 @@ package identity
 
 import "crypto/cipher"
 
-// A Cipher is Seal and Open for many pieces under one key: the key is prepared once,
-// and buffers are used again. It may be used by several goroutines.
+// A Cipher performs Seal and Open (authenticated encryption) many times under one key. It
+// expands the key once, and lets the caller reuse buffers. It is safe for concurrent use.
 type Cipher struct{ aead cipher.AEAD }
 
-// NewCipher prepares a key.
+// NewCipher returns a Cipher for key.
 func NewCipher(key [32]byte) Cipher { return Cipher{gcm(key, []byte(labelRoot))} }
 
 // AppendSeal appends to dst what Seal returns.
@@ -23,6 +23,8 @@ func (c Cipher) AppendOpen(dst, sealed, aad []byte) ([]byte, error) {
 	return out, nil
 }
 
+// bound returns the AEAD. It panics if aad is empty, because every ciphertext must be bound to
+// a context.
 func (c Cipher) bound(aad []byte) cipher.AEAD {
 	if len(aad) == 0 {
 		panic("identity: sealing without additional data")

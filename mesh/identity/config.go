@@ -8,35 +8,35 @@ import (
 
 // Limits of a signed config, fixed by the format.
 const (
-	// MaxConfig is the most a signed config may have, in bytes: with its
-	// issuer's chain it fits a control object, whatever its group.
+	// MaxConfig is the largest signed config, in bytes. Together with its issuer's certificate
+	// chain it fits into a control object, for any security group.
 	MaxConfig = 48 << 10
 	// MaxScope is the longest scope, in bytes.
 	MaxScope = 32
 )
 
-// A Handout says how an issuer brings a config out. It is signed, so that
-// nobody can make a link pass for a push, which would outrank newer links.
+// A Handout is the way in which a config is distributed. It is signed, so that nobody can pass
+// off a link as a push, which would outrank newer links.
 type Handout uint8
 
-// The ways.
+// The ways of distribution.
 const (
-	HandedOut Handout = 1 // as a link, a code or a file
-	Pushed    Handout = 2 // by the mesh
+	HandedOut Handout = 1 // as a link, a QR code or a file
+	Pushed    Handout = 2 // through the mesh
 )
 
-// A SignedConfig is one version of what an admin says about a scope of the
-// network's configuration. This package and the roster know who said it and in
-// which order; what Body means is package policy's.
+// A SignedConfig is one admin-signed version of a part of the network's configuration, such as
+// a policy. This package and the roster check its issuer and order. Package policy interprets
+// Body.
 type SignedConfig struct {
 	Issuer     KeyID
-	Scope      string // what it is about: 1 to 32 bytes
-	Sequence   uint64 // from 1; the higher one replaces the lower
-	Supersedes [32]byte
+	Scope      string   // the part that it configures: 1 to 32 bytes
+	Sequence   uint64   // starts at 1; a higher one replaces a lower
+	Supersedes [32]byte // Hash of the previous version, or zero
 	Handout    Handout
-	NotBefore  time.Time     // whole minutes: when it was made
-	Expires    time.Time     // whole minutes: until when it may be applied; zero: no end
-	MaxAge     time.Duration // whole minutes after NotBefore, by times that admins have signed; 0: none
+	NotBefore  time.Time     // when it was made, in whole minutes
+	Expires    time.Time     // until when it may be applied, in whole minutes; zero for no limit
+	MaxAge     time.Duration // whole minutes after NotBefore, measured by admin-signed times; 0 for no limit
 	Body       []byte
 
 	raw []byte
@@ -139,9 +139,8 @@ func (c SignedConfig) check(w configBody) error {
 	return nil
 }
 
-// Verify checks that an admin who may configure the network signed c while
-// the certificate was valid. The certificate's own chain is the caller's
-// matter.
+// Verify checks that c was signed by admin, with RoleConfig, while that certificate was valid.
+// The caller must verify the certificate's chain.
 func (c SignedConfig) Verify(network NetworkID, admin Certificate) error {
 	switch {
 	case admin.Class != ClassAdmin || admin.Roles&RoleConfig == 0:
@@ -158,20 +157,21 @@ func (c SignedConfig) Verify(network NetworkID, admin Certificate) error {
 	return nil
 }
 
-// Hash names this version: it is what the next one's Supersedes holds.
+// Hash identifies this version. The next version holds it in Supersedes.
 func (c SignedConfig) Hash() [32]byte { return Hash(LabelVersionHash, c.raw) }
 
 // Raw returns the config's bytes. The caller must not change them.
 func (c SignedConfig) Raw() []byte { return c.raw }
 
-// CheckTime judges whether a config that was handed out may still be applied.
-// A clock that is trusted is obeyed. One that is not never refuses by the date
-// it shows: unverified then tells the caller to keep a mark and to judge again
-// when the time is known. What such a clock cannot be earlier than is certain:
-// a config older than its maximum age by that is refused by any clock.
+// CheckTime reports whether a config that was handed out may still be applied.
+//
+// Only a trusted clock can refuse a config by the current date. With an untrusted one,
+// unverified is true, and the caller should check again once the time is known. A clock's lower
+// bound, if it has a Lowest method, is always reliable: a config that exceeds MaxAge by that
+// bound is refused.
 func (c SignedConfig) CheckTime(clock Clock) (unverified bool, err error) {
 	if c.Handout == Pushed {
-		return false, nil // state of the network, in force until the next one
+		return false, nil // a pushed config is in force until the next one
 	}
 	now := clock.Now()
 	if floor, ok := clock.(interface{ Lowest() time.Time }); ok && c.MaxAge > 0 && floor.Lowest().Sub(c.NotBefore) > c.MaxAge {

@@ -7,19 +7,19 @@ import (
 	"strings"
 )
 
-// A Conversation is what one writes to: one other person, or a group of people.
-// It compares with ==, and its zero value is none.
+// A Conversation identifies a chat from one user's point of view: another person, or a group.
+// It is comparable, and its zero value means none.
 type Conversation struct {
 	Kind ConversationKind
-	ID   [16]byte // of a direct conversation the other person's UserID
+	ID   [16]byte // for a direct conversation, the other person's UserID
 }
 
-// A ConversationKind says how it is known who belongs to a conversation. It is
-// a word of 1 to 15 small letters and digits that begins with a letter.
+// A ConversationKind says how a conversation's membership is determined. Other than Direct, it
+// has 1 to 15 lower-case letters and digits, and starts with a letter.
 type ConversationKind string
 
-// Direct is the kind of a conversation with one other person. Stored rows and
-// sealed messages name every kind but this one.
+// Direct is the kind of a conversation with one other person. It is empty because stored rows
+// and encrypted messages omit it.
 const Direct ConversationKind = ""
 
 const (
@@ -27,10 +27,10 @@ const (
 	maxKindText = 15 // envelope.GroupConversation relies on it
 )
 
-// With is the direct conversation with a person.
+// With returns the direct conversation with u.
 func With(u UserID) Conversation { return Conversation{ID: u} }
 
-// User is the other person of a direct conversation, zero of any other.
+// User returns the other person in a direct conversation, and zero for any other kind.
 func (c Conversation) User() UserID {
 	if c.Kind != Direct {
 		return UserID{}
@@ -58,7 +58,7 @@ func (k ConversationKind) String() string {
 	return string(k)
 }
 
-// Valid tells whether k is Direct or a word as a kind has to be.
+// Valid reports whether k is Direct or a well-formed kind.
 func (k ConversationKind) Valid() bool {
 	if k == directText || len(k) > maxKindText {
 		return false
@@ -71,8 +71,8 @@ func (k ConversationKind) Valid() bool {
 	return true
 }
 
-// ParseConversation reads the text form of a conversation of any kind, known
-// here or not.
+// ParseConversation parses the result of String. It accepts any well-formed kind, including
+// unknown ones.
 func ParseConversation(s string) (c Conversation, err error) {
 	kind, id, ok := strings.Cut(s, ":")
 	kind = strings.ToLower(kind)

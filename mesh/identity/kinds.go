@@ -1,17 +1,17 @@
 package identity
 
-// MaxKind is the highest number of a kind of content that a list can name.
+// MaxKind is the highest number that Kinds can hold.
 const MaxKind = 127
 
-// Kinds is a set of kinds of content, by their numbers of 1 to MaxKind: what a
-// device understands. mesh/envelope has the numbers.
+// Kinds is a bitset of the content kinds that a device supports, numbered 1 to MaxKind. Package
+// mesh/envelope/content defines the numbers.
 type Kinds [SubjectSize]byte
 
-// FirstKinds are what a device understands that publishes no list: version
-// 0.1.0-dev.e654c43 knows the kinds up to 11 and has no lists.
+// FirstKinds is the set assumed for a device that publishes none. Version 0.1.0-dev.e654c43
+// supports the kinds up to 11 and publishes no set.
 var FirstKinds = KindsOf(1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11)
 
-// KindsOf makes a set; numbers that cannot be named are left out.
+// KindsOf returns the set of the given kinds. It ignores numbers that are out of range.
 func KindsOf(kinds ...uint64) Kinds { return Kinds{}.With(kinds...) }
 
 // With returns the set with further kinds.
@@ -29,13 +29,14 @@ func (k Kinds) Has(kind uint64) bool {
 	return kind > 0 && kind <= MaxKind && k[kind/8]&(1<<(kind%8)) != 0
 }
 
-// SignKinds makes the list that a device publishes with one of its prekey bundles.
+// SignKinds signs the set that a device publishes with one of its prekey bundles. The result
+// has the format of a certificate, so that older nodes forward it.
 func SignKinds(network NetworkID, device PrivateKey, p PrekeyBundle, kinds Kinds) (Certificate, error) {
 	return signNote(network, device, DomainKinds, kinds, Hash(LabelKindsOf, p.Raw()))
 }
 
-// ReadKinds reads the list that came beside a prekey bundle; ok is false if c is
-// no such list of the device.
+// ReadKinds returns the set that came with a prekey bundle. ok is false unless the device
+// signed c for that bundle.
 func ReadKinds(network NetworkID, device PublicKey, p PrekeyBundle, c Certificate) (kinds Kinds, ok bool) {
 	if !c.verifyNote(network, device, DomainKinds) || c.Key != Hash(LabelKindsOf, p.Raw()) {
 		return kinds, false

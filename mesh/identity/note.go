@@ -5,16 +5,18 @@ import (
 	"time"
 )
 
-// A note is signed and travels beside a control object. Control objects have a fixed
-// form, and version 0.1.0-dev.e654c43 refuses a longer one; but it carries up to
-// three certificates beside each, and reads of them only those above the signer. So a
-// note has the form of a certificate: 16 bytes where that has its subject, 32 where
-// it has its key. It is none, because it is signed in a domain of its own.
+// A note is a small signed extension of a control object (a signed record that the mesh gives
+// to every node). Version 0.1.0-dev.e654c43 refuses control objects with extra fields. It does
+// forward up to three certificates with each, and reads only those in the signer's chain.
+//
+// A note is therefore encoded as a certificate, with 16 bytes of data as the subject and 32 as
+// the key. It cannot be mistaken for a real certificate, because it is signed in a different
+// domain.
 
 func signNote(network NetworkID, by PrivateKey, d Domain, subject [SubjectSize]byte, key PublicKey) (Certificate, error) {
 	c := Certificate{
 		Class: ClassFederation, Subject: subject[:], Key: key, Issuer: by.Public().ID(),
-		NotBefore: time.Unix(0, 0), NotAfter: time.Unix(60, 0), // it holds as long as the object
+		NotBefore: time.Unix(0, 0), NotAfter: time.Unix(60, 0), // unused: a note is valid as long as its object
 	}
 	body, err := c.body()
 	if err != nil {
@@ -29,14 +31,14 @@ func (c Certificate) verifyNote(network NetworkID, by PublicKey, d Domain) bool 
 	return c.Class == ClassFederation && split > 0 && by.Verify(d, certMessage(network, c.raw[:split]), c.raw[split:])
 }
 
-// SignSpared says that a revocation does not mean a key although it names the id of
-// that key: another one has the same. body is the revocation's.
+// SignSpared signs a note that exempts key from a revocation. It is needed when key has the
+// same ID as the revoked key. body is the revocation's body.
 func SignSpared(network NetworkID, admin PrivateKey, body []byte, key PublicKey) (Certificate, error) {
 	return signNote(network, admin, DomainSpared, sparedBy(body), key)
 }
 
-// ReadSpared returns the key that a revocation does not mean; ok is false if c is no
-// note of its signer beside it.
+// ReadSpared returns the key that a revocation exempts. ok is false unless c is admin's note
+// for the revocation with this body.
 func ReadSpared(network NetworkID, admin PublicKey, body []byte, c Certificate) (key PublicKey, ok bool) {
 	if !c.verifyNote(network, admin, DomainSpared) || [SubjectSize]byte(c.Subject) != sparedBy(body) {
 		return key, false

@@ -7,19 +7,19 @@ import (
 	"time"
 )
 
-// MaxVoucher is the most a voucher may have, in bytes.
+// MaxVoucher is the largest encoded Voucher, in bytes.
 const MaxVoucher = 256
 
-// A Voucher is an admin's word for one generation of the network secret: it
-// names the secret by its hash. The secret itself is handed from node to node and
-// is in no signed object, which revoked nodes would get too.
+// A Voucher is an admin's signed statement that authenticates one generation of the network
+// secret by its hash. The secret itself is passed from node to node. It is in no signed object,
+// because revoked nodes would receive that too.
 type Voucher struct {
 	Generation uint32
-	Hash       [32]byte // of the secret, see Hash
+	Hash       [32]byte // see NetworkSecret.Hash
 	Signer     KeyID
-	// After is the number of the signer's set of revocations that led to this
-	// generation, 0 for none. Who has not heard that set hands the secret to
-	// nobody: it might be one of the revoked.
+	// After is the number of the signer's revocation set that caused this generation, or 0. A
+	// node that has not received that set must not pass the secret on, because the recipient
+	// might be revoked.
 	After uint64
 	At    time.Time // whole minutes, by the signer's clock
 
@@ -36,12 +36,12 @@ type voucherBody struct {
 	At         uint32
 }
 
-// Hash is what a voucher names the secret by.
+// Hash returns the hash by which a Voucher identifies the secret.
 func (s NetworkSecret) Hash() [32]byte {
 	return Hash(LabelSecretHash, binary.BigEndian.AppendUint32(nil, s.Generation), s.Secret[:])
 }
 
-// Vouch signs for s as admin.
+// Vouch returns a Voucher for s, signed by admin.
 func (s NetworkSecret) Vouch(network NetworkID, admin PrivateKey, after uint64, at time.Time) (Voucher, error) {
 	m, ok := minutes(at)
 	if !ok || s.Generation == 0 {
@@ -81,9 +81,8 @@ func (v Voucher) Raw() []byte { return v.raw }
 // For reports whether v is about exactly this secret.
 func (v Voucher) For(s NetworkSecret) bool { return v.Generation == s.Generation && v.Hash == s.Hash() }
 
-// Verify checks that an admin who may configure the network signed v while
-// the certificate was valid. The certificate's own chain is the caller's
-// matter.
+// Verify checks that v was signed by admin, with RoleConfig, while that certificate was valid.
+// The caller must verify the certificate's chain.
 func (v Voucher) Verify(network NetworkID, admin Certificate) error {
 	switch {
 	case admin.Class != ClassAdmin || admin.Roles&RoleConfig == 0:

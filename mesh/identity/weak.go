@@ -2,11 +2,12 @@ package identity
 
 import "encoding/hex"
 
-// A public key is a point of the curve. Eight points have so small an order that
-// signatures can be made under them that hold for every message, or for one in a
-// few, by anybody: whoever has such a key certified can deny all it ever signed.
-// Without the sign of x, which is the last byte's top bit, these are all encodings
-// of the eight, those that RFC 8032 forbids and crypto/ed25519 accepts among them.
+// weakPoints holds the eight Ed25519 points of small order. Under such a public key anybody can
+// make signatures that verify for all or many messages, so its owner could deny every
+// signature.
+//
+// The keys of the map omit the sign of x, the top bit of the last byte. They cover all
+// encodings, including those that RFC 8032 forbids but crypto/ed25519 accepts.
 var weakPoints = func() map[PublicKey]bool {
 	all := map[PublicKey]bool{}
 	for _, y := range []string{

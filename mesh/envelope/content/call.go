@@ -9,7 +9,7 @@ import (
 	"outrider/mesh/identity"
 )
 
-// Sizes in calls, in bytes.
+// Sizes of the fields of call signals, in bytes.
 const (
 	callIDSize     = 16
 	callCommitSize = 32 // SHA-256
@@ -17,29 +17,29 @@ const (
 	callRandomSize = 32
 )
 
-// A CallKind says what a call signal is.
+// A CallKind is the kind of a CallSignal.
 type CallKind uint8
 
 // The kinds of call signals.
 const (
-	CallInvite CallKind = 1 // from the caller: it should ring
-	CallRing   CallKind = 2 // from the callee: it rings
+	CallInvite CallKind = 1 // from the caller: asks the callee's device to ring
+	CallRing   CallKind = 2 // from the callee: the device is ringing
 	CallAnswer CallKind = 3 // from the callee, with its key
-	CallReveal CallKind = 4 // from the caller, with the key it announced
-	CallEnd    CallKind = 5 // from either
+	CallReveal CallKind = 4 // from the caller, with the key to which it committed
+	CallEnd    CallKind = 5 // from either side
 	maxCall             = CallEnd
 )
 
-// A CallSignal is the body of TypeCall: one step of two devices towards a
-// call, or its end. Signals are lived through, not kept.
+// A CallSignal is the body of TypeCall: one step in setting up or ending a call between two
+// devices. Signals are not stored in the history.
 type CallSignal struct {
 	Call   [callIDSize]byte
 	Kind   CallKind
-	Node   identity.NodeID // invite: where the call's media meets
+	Node   identity.NodeID // invite: the node that forwards the call's media
 	Commit []byte          // invite: commitment to the caller's key, 32 B
 	Key    []byte          // answer and reveal: public key for this call, 65 B
-	Random []byte          `json:",omitempty"` // invite and answer: 32 random bytes for the call's keys; clients of before send none
-	Reason uint8           // end: media.Reason; unknown ones are kept
+	Random []byte          `json:",omitempty"` // invite and answer: 32 random bytes for the call's keys; older clients send none
+	Reason uint8           // end: a media.Reason; unknown values are preserved
 }
 
 type wireCall struct {
@@ -52,8 +52,8 @@ type wireCall struct {
 	Random []byte `cbor:"7,keyasint,omitempty"`
 }
 
-// fits tells whether a signal has the fields of its kind and no others.
-func (w wireCall) fits() bool {
+// valid reports whether a signal has the fields of its kind and no others.
+func (w wireCall) valid() bool {
 	want := struct{ node, commit, key int }{}
 	random := len(w.Random) == 0
 	switch CallKind(w.Kind) {
@@ -76,7 +76,7 @@ func (c CallSignal) Encode() ([]byte, error) {
 	if !c.Node.IsZero() {
 		w.Node = slices.Clone(c.Node[:])
 	}
-	if !w.fits() {
+	if !w.valid() {
 		return nil, fmt.Errorf("envelope: encode call signal of kind %d: its fields do not fit: %w", c.Kind, format.ErrTooLarge)
 	}
 	return identity.Marshal(w)
@@ -85,24 +85,25 @@ func (c CallSignal) Encode() ([]byte, error) {
 // ParseCall reads the body of TypeCall.
 func ParseCall(body []byte) (CallSignal, error) {
 	var w wireCall
-	if identity.UnmarshalOpen(body, &w) != nil || !w.fits() {
+	if identity.UnmarshalOpen(body, &w) != nil || !w.valid() {
 		return CallSignal{}, malformed("call signal")
 	}
 	c := CallSignal{Call: [callIDSize]byte(w.Call), Kind: CallKind(w.Kind), Commit: w.Commit, Key: w.Key, Random: w.Random, Reason: uint8(w.Reason)}
 	if w.Node != nil {
-		if c.Node = identity.NodeID(w.Node); c.Node.IsZero() {
+		c.Node = identity.NodeID(w.Node)
+		if c.Node.IsZero() {
 			return CallSignal{}, malformed("call signal: node")
 		}
 	}
 	return c, nil
 }
 
-// A CallStatus says how a call went.
+// A CallStatus is the outcome of a call.
 type CallStatus uint8
 
 // The statuses.
 const (
-	CallStarting  CallStatus = 0 // it still runs
+	CallStarting  CallStatus = 0 // the call is still running
 	CallCompleted CallStatus = 1
 	CallMissed    CallStatus = 2
 	CallCancelled CallStatus = 3
@@ -110,17 +111,18 @@ const (
 	maxCallStatus            = CallDeclined
 )
 
-// A CallRecord is the body of TypeCallRecord: what stays of a call. The caller
-// sends it when the call is over.
+// A CallRecord is the body of TypeCallRecord: a call's entry in the history. The caller sends
+// it when the call is over.
 type CallRecord struct {
 	Call     [callIDSize]byte
 	Status   CallStatus
-	Began    uint64 // hlc, milliseconds since 1970
+	Began    uint64 // hybrid logical clock, milliseconds since 1970
 	Duration uint32 // seconds from the answer to the end
 
-	Conference *Conference `json:",omitempty"` // nil: a call of two
+	Conference *Conference `json:",omitempty"` // nil for a two-party call
 
-	// Address is where the author's node takes media. It is sent only while an archive is named.
+	// Address is where the author's node receives media. It is sent only while the policy names
+	// an archive.
 	Address netip.AddrPort `json:",omitzero"`
 }
 
@@ -136,7 +138,7 @@ type wireCallRecord struct {
 
 // Encode makes the body.
 func (c CallRecord) Encode() ([]byte, error) {
-	if c.Status > maxCallStatus || c.Began > maxFix || !c.Conference.fits(c.Status) {
+	if c.Status > maxCallStatus || c.Began > maxFix || !c.Conference.valid(c.Status) {
 		return nil, fmt.Errorf("envelope: encode call record: %w", format.ErrTooLarge)
 	}
 	return identity.Marshal(wireCallRecord{c.Call[:], uint64(c.Status), c.Began, uint64(c.Duration), c.Conference, string(c.Address.AppendTo(nil))})
@@ -146,11 +148,11 @@ func (c CallRecord) Encode() ([]byte, error) {
 func ParseCallRecord(body []byte) (CallRecord, error) {
 	var w wireCallRecord
 	if identity.UnmarshalOpen(body, &w) != nil || len(w.Call) != callIDSize || w.Status > uint64(maxCallStatus) || w.Began > maxFix || w.Duration > maxSeconds ||
-		!w.Conference.fits(CallStatus(w.Status)) {
+		!w.Conference.valid(CallStatus(w.Status)) {
 		return CallRecord{}, malformed("call record")
 	}
 	address, err := netip.ParseAddrPort(w.Address)
-	if err != nil || address.Addr().Zone() != "" { // a zone is free text; the record counts without an address
+	if err != nil || address.Addr().Zone() != "" { // a zone is free text; the record is valid without an address
 		address = netip.AddrPort{}
 	}
 	return CallRecord{[callIDSize]byte(w.Call), CallStatus(w.Status), w.Began, uint32(w.Duration), w.Conference, address}, nil

@@ -7,12 +7,12 @@ import (
 	"outrider/mesh/identity"
 )
 
-// Changes says that the leaves of a File have only what differs from an earlier one.
+// Changes marks a File as a delta: its blob holds only the differences from an earlier file.
 // FOLDERS.md has the format.
 type Changes struct {
-	Base  uint64    // when the same device sent the earlier one to the same conversation
-	Size  uint64    // of the whole, bytes
-	Whole blob.Root // of the whole as its sender keeps it, which a later sealing may bring
+	Base  uint64    // Sent time of the earlier file's message, from the same device in the same conversation
+	Size  uint64    // bytes of the complete file
+	Whole blob.Root // root of the sender's complete file, which a later message may deliver
 }
 
 type wireChanges struct {
@@ -29,11 +29,11 @@ func (w *wireChanges) parse() (*Changes, error) {
 	return &Changes{Base: w.Base, Size: w.Size, Whole: blob.Root(w.Whole)}, nil
 }
 
-// Whole is the body of TypeWhole: a reader cannot use the changes in a message, and
-// asks for the whole file.
+// Whole is the body of TypeWhole: a request for the complete file, from a reader that cannot
+// apply the delta in a message.
 type Whole struct {
-	Device identity.DeviceID // that sent the message
-	Sent   uint64
+	Device identity.DeviceID // the sender of that message
+	Sent   uint64            // that message's timestamp
 }
 
 type wireWhole struct {

@@ -6,17 +6,18 @@ const (
 	conferencePassSize   = 80
 )
 
-// A Conference is what a CallRecord says of a call of many. A record with the status
-// CallStarting lets its readers join; its author is the host. Readers of before see a call.
+// A Conference holds the fields that a CallRecord has for a multi-party call. A record with the
+// status CallStarting lets its readers join, and its author is the host. Older readers see an
+// ordinary call.
 type Conference struct {
-	Secret    []byte `cbor:"1,keyasint,omitempty"` // with CallStarting alone. It is no key of speech.
-	Pass      []byte `cbor:"2,keyasint,omitempty"` // between two: the host's signature for the reader
-	Invite    bool   `cbor:"3,keyasint,omitempty"` // to one that has begun before
+	Secret    []byte `cbor:"1,keyasint,omitempty"` // only with CallStarting; not a media key
+	Pass      []byte `cbor:"2,keyasint,omitempty"` // in a direct conversation: the host's signature that admits the reader
+	Invite    bool   `cbor:"3,keyasint,omitempty"` // an invitation to a conference that is already running
 	Broadcast bool   `cbor:"4,keyasint,omitempty"`
 	Video     bool   `cbor:"5,keyasint,omitempty"`
 }
 
-func (c *Conference) fits(status CallStatus) bool {
+func (c *Conference) valid(status CallStatus) bool {
 	switch {
 	case c == nil:
 		return true

@@ -11,37 +11,40 @@ import (
 	"outrider/mesh/identity"
 )
 
-// A File is the body of TypeFile.
+// A File is the body of TypeFile: the name, key and address of an encrypted attachment, whose
+// contents travel separately as a blob.
 type File struct {
 	Name string // as the sender wrote it; see SafeName
-	Type string // media type, as the sender says
+	Type string // media type, as claimed by the sender
 	Seal fileseal.Seal
 
-	Changes *Changes `json:",omitempty"` // nil: the leaves are the file
-	Preview string   `json:",omitempty"` // a JPEG of at most MaxPreview bytes, as the sender says
+	Changes *Changes `json:",omitempty"` // set if the blob is a delta, not the file itself
+	Preview string   `json:",omitempty"` // a JPEG of at most MaxPreview bytes; not validated
 
-	// Original is the root of the same file in ChaCha20-Poly1305, if it was converted to AES.
+	// Original is the root of the blob's ChaCha20-Poly1305 version, if the file was converted to AES.
 	Original blob.Root `json:",omitzero"`
 
-	Screenshot bool `json:",omitempty"` // as the sender says
+	Screenshot bool `json:",omitempty"` // as claimed by the sender
 }
 
 const (
 	maxMediaType = 127 // bytes
 
-	packZstd    = 1  // packing of a file: one zstd frame
-	packChanges = 8  // added to that: changes. So who does not know them takes them for no file
-	packChaCha  = 16 // added likewise: the leaves are in ChaCha20-Poly1305
+	// Bits of wireFile.Packed. A reader rejects a file with a bit that it does not know.
+	packZstd    = 1  // the file is compressed as one zstd frame
+	packChanges = 8  // the blob is a delta
+	packChaCha  = 16 // the blob is encrypted with ChaCha20-Poly1305
 )
 
-// These kinds have no body. They tell a sender which files a device takes.
+// These kinds have no body. They are capability flags that tell a sender which files a device
+// accepts.
 const (
 	KindChaCha    format.Type = 50 // identity.Suites.ChaCha
 	KindFastAES   format.Type = 51 // identity.Suites.FastAES
-	KindManySaved format.Type = 52 // more saved items of one author than release 2 takes
+	KindManySaved format.Type = 52 // accepts more saved items from one author than release 2 does
 )
 
-// withFileKinds makes a set of some kinds and those above that hold on this machine.
+// withFileKinds returns the set of kinds, plus the file capabilities of this machine.
 func withFileKinds(kinds ...uint64) identity.Kinds {
 	local := identity.LocalSuites()
 	if local.ChaCha {
@@ -53,10 +56,10 @@ func withFileKinds(kinds ...uint64) identity.Kinds {
 	return identity.KindsOf(append(kinds, uint64(KindManySaved))...)
 }
 
-// SafeName is the name under which the file may be stored here.
+// SafeName returns a name under which the file can safely be stored.
 func (f File) SafeName() string { return SafeName(f.Name) }
 
-// Size is the bytes of the file itself, also where only its changes travel.
+// Size returns the size of the complete file in bytes, even if only a delta is sent.
 func (f File) Size() uint64 {
 	if f.Changes != nil {
 		return f.Changes.Size

@@ -1,11 +1,12 @@
 // Package content defines the message bodies that package envelope encrypts, one file for
 // each kind.
 //
-// Most bodies are CBOR maps with integer keys, and readers skip keys they do
-// not know. A location has a fixed layout. Each Parse function checks every
-// bound; what it returns can be shown once text is treated as text.
+// Most bodies are CBOR maps with integer keys, and readers skip keys that they do not know. A
+// location has a fixed layout. Each body type has an Encode method and a Parse function; start
+// with Text and ParseText. Parse functions check every bound, so their results are safe to
+// display if strings are escaped as plain text.
 //
-// A new kind gets a number here, a place in Understood and a file of its own.
+// To add a kind, give it a number in kinds.go, an entry in Understood and a file of its own.
 package content
 
 import (
@@ -14,56 +15,57 @@ import (
 	"outrider/mesh/envelope/internal/format"
 )
 
-// The kinds of content, each with the type that reads and writes its body.
+// The kinds of content. A Type constant is a message type, and its comment names the Go type of
+// its body. A Kind constant has no body: it is a capability flag that a device advertises.
 const (
-	TypeText       format.Type = 1  // Text, the only one that is packed
+	TypeText       format.Type = 1  // Text, the only kind that is compressed
 	TypeFile       format.Type = 2  // File
 	TypeLocation   format.Type = 3  // Location
-	TypeReceipt    format.Type = 4  // Receipt: opened and durable; or ReplyKeys
+	TypeReceipt    format.Type = 4  // Receipt: decrypted and stored; or ReplyKeys
 	TypeRecall     format.Type = 5  // Recall
-	TypeRead       format.Type = 6  // Receipt: shown
+	TypeRead       format.Type = 6  // Receipt: displayed to the user
 	TypeNeedRekey  format.Type = 7  // NeedRekey
 	TypeProfile    format.Type = 8  // Profile
-	TypeComplete   format.Type = 9  // Receipt: all leaves of these files are here
+	TypeComplete   format.Type = 9  // Receipt: these files have arrived completely
 	TypeCall       format.Type = 10 // CallSignal: a step of a call
-	TypeCallRecord format.Type = 11 // CallRecord: how a call went
+	TypeCallRecord format.Type = 11 // CallRecord: the outcome of a call
 	TypeRoom       format.Type = 12 // RoomNews: operations of a room
 	TypeEdit       format.Type = 13 // Edit
 	TypeReaction   format.Type = 14 // Reaction
 	TypeAck        format.Type = 15 // Ack: a person acknowledges a message
-	TypeMark       format.Type = 16 // Mark: among the devices of one user
-	TypeItem       format.Type = 17 // Item: a version of something shared
+	TypeMark       format.Type = 16 // Mark: synchronises one user's devices
+	TypeItem       format.Type = 17 // Item: a version of a shared entry
 
 	TypeStart             = format.TypeStart // see envelope.Keyring.OpenStart
 	TypeTally format.Type = 21               // Tally: receipts of a large room
 
-	TypeWhole format.Type = 26 // Whole; who understands it understands a File with Changes
+	TypeWhole format.Type = 26 // Whole; support implies support for File.Changes
 
-	// KindNotes has no body. It says that messages are taken in an epoch of one user's devices alone.
+	// KindNotes means that the device accepts messages in an epoch of one user's own devices.
 	KindNotes format.Type = 22
-	// KindBorder has no body. It says that epochs with another network are understood.
+	// KindBorder means that the device supports epochs shared with a federated network.
 	KindBorder format.Type = 60
-	// KindArchiveFeed has no body. It says that the device's node lists its messages for the archive, and takes such lists.
+	// KindArchiveFeed means that the device's node lists its messages for the archive, and
+	// accepts such lists.
 	KindArchiveFeed format.Type = 61
 
-	// KindFetched has no body. It is the Tick of messages that a client has fetched: see ClientReport.
+	// KindFetched is the Tick.Kind for messages that a client has fetched. See ClientReport.
 	KindFetched format.Type = 28
 
-	// KindCalls has no body. It says that calls are taken from other nodes, and conferences.
+	// KindCalls means that the device accepts conferences, and calls from other nodes.
 	KindCalls format.Type = 40
 
-	// KindCompact has no body. It says that messages are read in the compact form.
+	// KindCompact means that the device reads messages in the compact encoding.
 	KindCompact format.Type = 29
-	// KindPacketRadio has no body, and is not among Understood. It says that the device's node has a packet radio.
+	// KindPacketRadio means that the device's node has a packet radio. It is not in Understood.
 	KindPacketRadio format.Type = 30
 
 	TypeShortFix format.Type = 23 // a live Location in fewer bytes: see Shorten
-	TypeSaved    format.Type = 27 // Saved: a version of something in a drawer
+	TypeSaved    format.Type = 27 // Saved: a version of a saved file or text
 )
 
-// Understood are the kinds that this version understands. A device tells
-// everybody with its prekeys, so that nothing is begun with a person whose
-// devices could not follow.
+// Understood is the set of kinds that this release supports. A device publishes it with its
+// prekeys, so that senders do not use a feature that a recipient's devices lack.
 var Understood = withFileKinds(
 	uint64(TypeText), uint64(TypeFile), uint64(TypeLocation), uint64(TypeReceipt), uint64(TypeRecall), uint64(TypeRead),
 	uint64(TypeNeedRekey), uint64(TypeProfile), uint64(TypeComplete), uint64(TypeCall), uint64(TypeCallRecord), uint64(TypeRoom),
@@ -74,7 +76,7 @@ var Understood = withFileKinds(
 	uint64(TypeWhole), uint64(KindFetched), uint64(KindCompact),
 )
 
-// maxSeconds is the longest span that a body can name, in seconds.
+// maxSeconds is the longest duration that a body can hold, in seconds.
 const maxSeconds = 1<<32 - 1
 
 func malformed(what string) error { return fmt.Errorf("envelope: %s: %w", what, format.ErrMalformed) }

@@ -8,10 +8,10 @@ import (
 	"outrider/mesh/identity"
 )
 
-// A MarkKind is what a user can note of a conversation or a message.
+// A MarkKind is a kind of private flag that a user sets on a conversation or a message.
 type MarkKind uint8
 
-// The kinds of marks. MarkStar and MarkDelete are of a message.
+// The kinds of marks. MarkStar and MarkDelete apply to a message, the others to a conversation.
 const (
 	MarkMute MarkKind = iota + 1
 	MarkPin
@@ -19,26 +19,26 @@ const (
 	MarkDecline
 	MarkStar
 	MarkDelete
-	_            // the vectors have it as a kind of a later version
-	MarkCompared // the person's key, by another way
+	_            // reserved: the test vectors use it as an unknown kind
+	MarkCompared // the user has verified the other person's key out of band
 )
 
-// MaxKept is how many rooms a block names.
+// MaxKept is the most rooms in Mark.Kept.
 const MaxKept = 1024
 
-// A Mark is the body of TypeMark: what a user tells their other devices. Of two
-// marks of one kind and subject, that of the higher Turn counts, then that of the
-// higher Value.
+// A Mark is the body of TypeMark, which synchronises a flag among one user's devices. Of two
+// marks with the same kind and subject, the higher Turn wins, and then the higher Value.
 type Mark struct {
 	Kind MarkKind
 	In   identity.Conversation
-	Of   *MessageName
-	Turn uint32
-	// Value is 0 for off and 1 for on. Of MarkDecline it is how often the user had been added.
+	Of   *MessageName // the message, for MarkStar and MarkDelete
+	Turn uint32       // version counter
+	// Value is 0 for off and 1 for on. For MarkDecline it is the number of times that the user
+	// had been added.
 	Value uint32
-	// Kept are the rooms that the blocked person had brought before.
+	// Kept lists, for MarkBlock, the rooms to which the blocked person had already added the user.
 	Kept [][16]byte
-	// Key is that of MarkCompared.
+	// Key is the verified key, for MarkCompared.
 	Key identity.PublicKey `json:",omitzero"`
 }
 
@@ -53,7 +53,7 @@ type wireMark struct {
 	Key    []byte   `cbor:"8,keyasint,omitempty"`
 }
 
-func (m Mark) fits() bool {
+func (m Mark) valid() bool {
 	in, err := identity.ParseConversation(m.In.String())
 	return err == nil && in == m.In && m.Kind > 0 && (m.Of != nil) == (m.Kind == MarkStar || m.Kind == MarkDelete) && len(m.Kept) <= MaxKept &&
 		(m.Kind != MarkBlock && m.Kind != MarkCompared || in.Kind == identity.Direct) && (m.Key != identity.PublicKey{}) == (m.Kind == MarkCompared)
@@ -61,7 +61,7 @@ func (m Mark) fits() bool {
 
 // Encode makes the body.
 func (m Mark) Encode() ([]byte, error) {
-	if !m.fits() {
+	if !m.valid() {
 		return nil, fmt.Errorf("envelope: encode mark: %w", format.ErrMalformed)
 	}
 	w := wireMark{Kind: m.Kind, In: m.In.ID[:], InKind: string(m.In.Kind), Of: m.Of.Bytes(), Turn: m.Turn, Value: m.Value}
@@ -92,7 +92,7 @@ func ParseMark(body []byte) (m Mark, err error) {
 	if len(w.Key) == len(m.Key) {
 		m.Key = identity.PublicKey(w.Key)
 	}
-	if !ok || !m.fits() {
+	if !ok || !m.valid() {
 		return Mark{}, malformed("mark")
 	}
 	return m, nil

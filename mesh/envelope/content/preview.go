@@ -1,9 +1,10 @@
 package content
 
-// MaxPreview is the most bytes of a file's preview. It is in the message, which comes before the file.
+// MaxPreview is the largest preview of a file, in bytes. The preview is part of the message, so
+// it arrives before the file.
 const MaxPreview = 4 << 10
 
-// previewOf leaves out a preview that is too large: the file is good without.
+// previewOf returns jpeg, or "" if it is too large. The file is valid without a preview.
 func previewOf(jpeg []byte) string {
 	if len(jpeg) > MaxPreview {
 		return ""

@@ -8,11 +8,11 @@ import (
 	"outrider/mesh/identity"
 )
 
-// MaxRecalls is the number of messages that one recall names.
+// MaxRecalls is the most messages in one Recall.
 const MaxRecalls = 64
 
-// A Recall is the body of TypeRecall: readers drop these messages of the
-// recall's own sender.
+// A Recall is the body of TypeRecall. It asks readers to delete messages that the recall's
+// sender sent earlier.
 type Recall struct {
 	Messages []format.Ref
 }
@@ -40,8 +40,8 @@ func (r Recall) Encode() ([]byte, error) {
 	return identity.Marshal(w)
 }
 
-// ParseRecall reads the body of TypeRecall. That the messages are the
-// sender's own is for the caller to check.
+// ParseRecall reads the body of TypeRecall. The caller must check that the messages are the
+// sender's own.
 func ParseRecall(body []byte) (Recall, error) {
 	var w wireRecall
 	if identity.UnmarshalOpen(body, &w) != nil || len(w.Messages) > MaxRecalls {

@@ -8,14 +8,15 @@ import (
 	"outrider/mesh/identity"
 )
 
-// Limits of lists of ranges.
+// Limits of lists of ranges. A chain is the numbered sequence of one sender's messages in one
+// epoch (key period).
 const (
-	MaxChains = 32  // chains one receipt or request speaks of
+	MaxChains = 32  // chains in one receipt or request
 	MaxRanges = 128 // ranges per chain
 )
 
-// A Receipt is the body of TypeReceipt (opened and durable) and of TypeRead
-// (shown): cumulative ranges, so that the newest one says all.
+// A Receipt is the body of TypeReceipt (decrypted and stored) and of TypeRead (displayed). Its
+// ranges are cumulative, so the newest receipt replaces earlier ones.
 type Receipt struct {
 	Chains []format.ChainRanges
 }
@@ -24,8 +25,8 @@ type wireReceipt struct {
 	Chains []wireChain `cbor:"1,keyasint"`
 }
 
-// wireChain has its ranges as first index and length minus one, the first
-// index counted from the end of the range before.
+// wireChain encodes each range as two numbers: its distance from the end of the previous range,
+// and its length minus one.
 type wireChain struct {
 	_      struct{} `cbor:",toarray"`
 	Epoch  []byte

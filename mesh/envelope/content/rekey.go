@@ -8,35 +8,35 @@ import (
 	"outrider/mesh/identity"
 )
 
-// Limits of a request.
+// Limits of a NeedRekey.
 const (
-	MaxRekeys   = 16 // epochs one request names
+	MaxRekeys   = 16 // epochs in one request
 	maxBundles  = 4  // prekey bundles in a request
 	maxReasonID = 255
 )
 
-// A RekeyReason says why a device cannot read what was sent to it.
+// A RekeyReason is the reason why a device cannot decrypt messages sent to it.
 type RekeyReason uint8
 
 // Reasons.
 const (
-	RekeyPrekeyGone  RekeyReason = 1 // the wrap was made for a destroyed prekey
-	RekeyKeyGone     RekeyReason = 2 // messages came after their keys were given up
+	RekeyPrekeyGone  RekeyReason = 1 // the epoch's secret was encrypted to a destroyed prekey
+	RekeyKeyGone     RekeyReason = 2 // messages arrived after their keys were erased
 	RekeyTooFarAhead RekeyReason = 3 // more than envelope.MaxJump messages are missing
-	RekeyCloned      RekeyReason = 4 // two messages with one identity
+	RekeyCloned      RekeyReason = 4 // two different messages had the same position in a chain
 )
 
-// NeedRekey is the body of TypeNeedRekey: start a new epoch, and seal what is
-// unexpired of the named messages again.
+// NeedRekey is the body of TypeNeedRekey. It asks the recipient to start a new epoch (key
+// period), and to send the listed messages again unless they have expired.
 type NeedRekey struct {
 	Reason  RekeyReason
-	Epochs  []format.EpochID        // that are of no more use
-	Missing []format.ChainRanges    // of the addressee's chains
-	Prekeys []identity.PrekeyBundle // fresh ones of the asking device
-	// Have is what the asking device holds of the addressee's chains. With
-	// Restored it asks for everything else that is still wanted: the device
-	// was put back from a copy then (prekey.RestoredAt). Programs that know neither
-	// do what the other fields say.
+	Epochs  []format.EpochID        // epochs that the requester cannot use
+	Missing []format.ChainRanges    // the recipient's messages to send again
+	Prekeys []identity.PrekeyBundle // fresh prekeys of the requester
+	// Have lists the recipient's messages that the requester holds. Restored is non-zero if the
+	// requester was restored from a backup, and gives the time (see prekey.RestoredAt).
+	// Together they ask for all other messages that are still wanted. Older releases ignore
+	// both and act on the other fields.
 	Have     []format.ChainRanges `json:",omitempty"`
 	Restored uint32               `json:",omitempty"`
 }

@@ -12,13 +12,14 @@ import (
 	"outrider/mesh/identity"
 )
 
-// A MessageName names a message at every device, however often it is sealed.
+// A MessageName identifies a message by sender and timestamp. It is the same on every device,
+// and does not change when the message is encrypted again.
 type MessageName struct {
 	Device identity.DeviceID `cbor:"1,keyasint"`
 	Sent   int64             `cbor:"2,keyasint"` // as in envelope.Inner
 }
 
-// Bytes is the name as it travels; nil for no name.
+// Bytes returns the wire encoding of n, or nil if n is nil.
 func (n *MessageName) Bytes() []byte {
 	if n == nil {
 		return nil
@@ -26,7 +27,7 @@ func (n *MessageName) Bytes() []byte {
 	return binary.BigEndian.AppendUint64(append([]byte(nil), n.Device[:]...), uint64(n.Sent))
 }
 
-// parseName undoes Bytes.
+// parseName decodes the result of Bytes. Empty input is valid and yields nil.
 func parseName(b []byte) (n *MessageName, ok bool) {
 	const size = len(identity.DeviceID{})
 	if len(b) != size+8 || b[size] > math.MaxInt8 {
@@ -35,18 +36,18 @@ func parseName(b []byte) (n *MessageName, ok bool) {
 	return &MessageName{identity.DeviceID(b[:size]), int64(binary.BigEndian.Uint64(b[size:]))}, true
 }
 
-// A Remark is what somebody says about a message. Of two remarks of one kind by one
-// user, that of the higher Turn counts.
+// A Remark holds the fields common to edits, reactions and acknowledgements. Of two remarks of
+// one kind by one user about one message, the higher Turn wins.
 type Remark struct {
-	Of   MessageName
-	Turn uint32
+	Of   MessageName // the message that the remark is about
+	Turn uint32      // version counter
 	Text string
 }
 
 type (
-	// Edit is the body of TypeEdit: Text takes the place of the message's.
+	// Edit is the body of TypeEdit. Its Text replaces the message's text.
 	Edit Remark
-	// Reaction is the body of TypeReaction; an empty Text takes the user's reaction back.
+	// Reaction is the body of TypeReaction. An empty Text withdraws the user's reaction.
 	Reaction Remark
 	// Ack is the body of TypeAck. It has neither Turn nor Text.
 	Ack Remark
@@ -55,20 +56,20 @@ type (
 // MaxReaction is the longest reaction, in bytes: the longest emoji has 35.
 const MaxReaction = 40
 
-// IsReaction tells whether a text may be a reaction: a sign or a short word, with
-// nothing that hides or reorders what stands beside it.
+// IsReaction reports whether s is a valid reaction: an emoji or a short word, without spaces or
+// characters that hide or reorder adjacent text.
 func IsReaction(s string) bool {
-	const joiner, firstTag, lastTag = 0x200d, 0xe0020, 0xe007f // emoji are made with these
+	const joiner, firstTag, lastTag = 0x200d, 0xe0020, 0xe007f // used in emoji sequences
 	return len(s) <= MaxReaction && utf8.ValidString(s) && !strings.ContainsFunc(s, func(r rune) bool {
 		return unicode.In(r, unicode.Cc, unicode.Cf, unicode.Z) && r != joiner && (r < firstTag || r > lastTag)
 	})
 }
 
-func (e Edit) fits() bool { return e.Text != "" && len(e.Text) <= MaxText && utf8.ValidString(e.Text) }
+func (e Edit) valid() bool { return e.Text != "" && len(e.Text) <= MaxText && utf8.ValidString(e.Text) }
 
-func (r Reaction) fits() bool { return IsReaction(r.Text) }
+func (r Reaction) valid() bool { return IsReaction(r.Text) }
 
-func (a Ack) fits() bool { return a.Turn == 0 && a.Text == "" }
+func (a Ack) valid() bool { return a.Turn == 0 && a.Text == "" }
 
 type wireRemark struct {
 	Of   []byte `cbor:"1,keyasint"`
@@ -78,12 +79,12 @@ type wireRemark struct {
 
 type remark interface {
 	Edit | Reaction | Ack
-	fits() bool
+	valid() bool
 }
 
 func encodeRemark[R remark](v R) ([]byte, error) {
 	r := Remark(v)
-	if !v.fits() || r.Of.Sent < 0 {
+	if !v.valid() || r.Of.Sent < 0 {
 		return nil, fmt.Errorf("envelope: encode %T: %w", v, format.ErrMalformed)
 	}
 	return identity.Marshal(wireRemark{r.Of.Bytes(), r.Turn, r.Text})
@@ -95,7 +96,7 @@ func parseRemark[R remark](body []byte, what string) (none R, err error) {
 		return none, malformed(what)
 	}
 	of, _ := parseName(w.Of)
-	if of == nil || !R(Remark{Turn: w.Turn, Text: w.Text}).fits() {
+	if of == nil || !R(Remark{Turn: w.Turn, Text: w.Text}).valid() {
 		return none, malformed(what)
 	}
 	return R(Remark{*of, w.Turn, w.Text}), nil
@@ -110,7 +111,7 @@ func (r Reaction) Encode() ([]byte, error) { return encodeRemark(r) }
 // Encode makes the body.
 func (a Ack) Encode() ([]byte, error) { return encodeRemark(a) }
 
-// ParseEdit reads the body of TypeEdit. Who may edit is for the caller to check.
+// ParseEdit reads the body of TypeEdit. The caller must check that the sender may edit the message.
 func ParseEdit(body []byte) (Edit, error) { return parseRemark[Edit](body, "edit") }
 
 // ParseReaction reads the body of TypeReaction.

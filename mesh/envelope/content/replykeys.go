@@ -9,11 +9,12 @@ import (
 	"outrider/mesh/identity"
 )
 
-// MaxReplyKeys is the number of reply keys that one receipt brings.
+// MaxReplyKeys is the most reply keys in one receipt.
 const MaxReplyKeys = 8
 
-// ReplyKeys are keys of their sender for one epoch each. They travel as a receipt
-// for nothing, with a key that programs pass over that do not know it.
+// ReplyKeys are single-use public keys of their sender. With each, another device can start one
+// epoch (key period). They are sent as an empty receipt with an extra CBOR field, which older
+// releases ignore.
 type ReplyKeys []prekey.ReplyKey
 
 type wireReplyKeys struct {
@@ -27,7 +28,7 @@ type wireReplyKey struct {
 	Public []byte `cbor:"3,keyasint"`
 }
 
-// Encode makes the body, of TypeReceipt.
+// Encode makes the body of a TypeReceipt.
 func (r ReplyKeys) Encode() ([]byte, error) {
 	if len(r) > MaxReplyKeys {
 		return nil, fmt.Errorf("envelope: encode %d reply keys, at most %d: %w", len(r), MaxReplyKeys, format.ErrTooLarge)
@@ -39,8 +40,8 @@ func (r ReplyKeys) Encode() ([]byte, error) {
 	return identity.Marshal(w)
 }
 
-// ParseReplyKeys reads the reply keys in the body of a TypeReceipt, nil if it has
-// none. Keys of a later suite are left out.
+// ParseReplyKeys returns the reply keys in the body of a TypeReceipt, or nil if it has none. It
+// skips keys of an unknown cipher suite.
 func ParseReplyKeys(body []byte) (ReplyKeys, error) {
 	var w wireReplyKeys
 	if identity.UnmarshalOpen(body, &w) != nil || len(w.Keys) > MaxReplyKeys {

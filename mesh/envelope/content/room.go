@@ -16,38 +16,40 @@ const (
 	MaxRoomRequests = 64
 )
 
-// RoomNews is the body of TypeRoom: operations of a room, for devices that may lack them.
+// RoomNews is the body of TypeRoom. It synchronises a room's log of signed membership
+// operations between devices, and carries requests to join.
 type RoomNews struct {
 	Room format.ConversationID
 	Ops  [][]byte // each an envelope.SignedOp, parents first
-	// Signers are the chains of issuers whose certificates the network hands out no more.
+	// Signers are the certificate chains of issuers whose certificates the network no longer
+	// distributes.
 	Signers [][]byte
-	// Tips are the newest operations that the sender has. Who lacks one asks.
+	// Tips are the hashes of the sender's newest operations. A reader that lacks one asks for it.
 	Tips [][32]byte
-	// Ask is a request for what lies beyond Tips.
+	// Ask requests the operations that the sender lacks, judging by Tips.
 	Ask bool
-	// Knock is the token of a link by which the sender asks to join; zero: none.
+	// Knock is the token of the invite link with which the sender asks to join, or zero.
 	Knock [24]byte `json:",omitzero"`
-	// Requests tell who asks to join, or what has come of it.
+	// Requests lists pending requests to join, or their outcomes.
 	Requests []RoomRequest `json:",omitzero"`
 }
 
-// A RoomRequest is somebody's wish to join a room.
+// A RoomRequest is a user's request to join a room.
 type RoomRequest struct {
 	User   identity.UserID `cbor:"1,keyasint"`
-	Link   [8]byte         `cbor:"2,keyasint"` // the beginning of its token
-	At     uint64          `cbor:"3,keyasint"` // when the link's maker took it, ms since 1970
+	Link   [8]byte         `cbor:"2,keyasint"` // the first bytes of the invite link's token
+	At     uint64          `cbor:"3,keyasint"` // when the link's creator received the request, ms since 1970
 	Answer RoomAnswer      `cbor:"4,keyasint,omitempty"`
 }
 
-// A RoomAnswer is what has come of a request.
+// A RoomAnswer is the state of a RoomRequest.
 type RoomAnswer uint8
 
 // The answers.
 const (
 	RoomWaits     RoomAnswer = 0
 	RoomRefused   RoomAnswer = 1
-	RoomLinkEnded RoomAnswer = 2 // its time is over, it was revoked, or it has served this user
+	RoomLinkEnded RoomAnswer = 2 // the link expired, was revoked, or was already used by this user
 )
 
 type wireRoomNews struct {
@@ -63,7 +65,7 @@ type wireRoomNews struct {
 
 const tipSize = 32
 
-func (w wireRoomNews) fits() bool {
+func (w wireRoomNews) withinLimits() bool {
 	return len(w.Ops) <= MaxRoomOps && len(w.Signers) <= MaxRoomSigners && len(w.Tips) <= MaxRoomTips*tipSize && len(w.Requests) <= MaxRoomRequests
 }
 
@@ -73,7 +75,7 @@ func (n RoomNews) Encode() ([]byte, error) {
 	for _, h := range n.Tips {
 		w.Tips = append(w.Tips, h[:]...)
 	}
-	if !w.fits() {
+	if !w.withinLimits() {
 		return nil, fmt.Errorf("envelope: encode news of a room: %w", format.ErrTooLarge)
 	}
 	return identity.Marshal(w)
@@ -82,11 +84,12 @@ func (n RoomNews) Encode() ([]byte, error) {
 // ParseRoomNews reads the body of TypeRoom. Operations and chains are not checked.
 func ParseRoomNews(body []byte) (n RoomNews, err error) {
 	var w wireRoomNews
-	if identity.UnmarshalOpen(body, &w) != nil || len(w.Room) != len(n.Room) || len(w.Tips)%tipSize != 0 || !w.fits() {
+	if identity.UnmarshalOpen(body, &w) != nil || len(w.Room) != len(n.Room) || len(w.Tips)%tipSize != 0 || !w.withinLimits() {
 		return n, malformed("news of a room")
 	}
 	n = RoomNews{Room: format.ConversationID(w.Room), Ask: w.Ask, Ops: append(n.Ops, w.Ops...), Signers: append(n.Signers, w.Signers...)}
-	n.Knock, n.Requests = w.Knock, append(n.Requests, w.Requests...)
+	n.Knock = w.Knock
+	n.Requests = append(n.Requests, w.Requests...)
 	for h := range slices.Chunk(w.Tips, tipSize) {
 		n.Tips = append(n.Tips, [32]byte(h))
 	}

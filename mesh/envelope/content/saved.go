@@ -8,33 +8,34 @@ import (
 	"outrider/mesh/identity"
 )
 
-// SavedSpace is the space of saved items, which no other item has. Those below it are theirs too.
+// SavedSpace is the Item.Space reserved for saved items, together with all spaces below it.
 const SavedSpace = "saved"
 
-// IsSavedSpace tells whether the items of a space are saved ones.
+// IsSavedSpace reports whether space is SavedSpace or below it.
 func IsSavedSpace(space string) bool { return strings.HasPrefix(space+"/", SavedSpace+"/") }
 
-// A Saved is the body of TypeSaved: an item that stays when its message has ended, and
-// that any device which has it may send again.
+// A Saved is the body of TypeSaved: an Item that a conversation keeps after its message has
+// expired. Any device that holds it may send it again.
 type Saved struct {
 	Item
 	Lasting
 	File []byte `cbor:"8,keyasint,omitempty"` // the body of a TypeFile
 }
 
-// Lasting is what a repetition says of the version that it repeats. It is zero in a new one.
+// Lasting describes the original version of a Saved that is being sent again. It is zero in a
+// new version.
 type Lasting struct {
-	Repeats uint64 `cbor:"6,keyasint,omitempty"` // that version, which is this message's too
-	Age     uint32 `cbor:"7,keyasint,omitempty"` // seconds since it was written
+	Repeats uint64 `cbor:"6,keyasint,omitempty"` // the original's version, which this message keeps
+	Age     uint32 `cbor:"7,keyasint,omitempty"` // seconds since the original was written
 }
 
-func (s Saved) fits() bool {
-	return s.Item.fits() && IsSavedSpace(s.Space) && !s.Personal && s.Repeats <= MaxItemVersion && (s.File == nil || len(s.Body) > 0)
+func (s Saved) valid() bool {
+	return s.Item.valid() && IsSavedSpace(s.Space) && !s.Personal && s.Repeats <= MaxItemVersion && (s.File == nil || len(s.Body) > 0)
 }
 
 // Encode makes the body.
 func (s Saved) Encode() ([]byte, error) {
-	if !s.fits() {
+	if !s.valid() {
 		return nil, fmt.Errorf("envelope: encode saved item: %w", format.ErrMalformed)
 	}
 	return identity.Marshal(s)
@@ -42,7 +43,7 @@ func (s Saved) Encode() ([]byte, error) {
 
 // ParseSaved reads the body of TypeSaved. ParseFile reads its File.
 func ParseSaved(body []byte) (s Saved, err error) {
-	if identity.UnmarshalOpen(body, &s) != nil || !s.fits() {
+	if identity.UnmarshalOpen(body, &s) != nil || !s.valid() {
 		return Saved{}, malformed("saved item")
 	}
 	return s, nil

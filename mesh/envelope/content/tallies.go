@@ -10,18 +10,21 @@ import (
 	"outrider/mesh/identity"
 )
 
-// The devices of one node confirm nearly the same messages. So their tallies go in one joint
-// message, which names each message once, with who has opened it, read it, and has its file.
+// The devices on one node confirm nearly the same messages. Their tallies (batched receipts)
+// therefore share one joint message, a bundle with several signers. It lists each confirmed
+// message once, with bitmasks of the signers that have opened it, read it, received its file or
+// fetched it.
 
 var tickKinds = [...]format.Type{TypeReceipt, TypeRead, TypeComplete, KindFetched}
 
-// A who has for each of tickKinds a bit for each signer.
-type who [len(tickKinds)]uint32
+// signerMasks holds one bitmask of signers for each of tickKinds.
+type signerMasks [len(tickKinds)]uint32
 
 type wireTallies struct {
 	Parts    []wirePart    `cbor:"1,keyasint,omitempty"`
 	Removals []wireRemoval `cbor:"2,keyasint,omitempty"`
-	// Fetched is the fourth mask of each part, or absent. Parts are arrays, which cannot grow.
+	// Fetched holds the fourth mask of each part, or is absent. It is separate because a part
+	// is a CBOR array, which cannot gain fields.
 	Fetched []uint32 `cbor:"3,keyasint,omitempty"`
 }
 
@@ -37,14 +40,15 @@ type wireRemoval struct {
 	Removal []byte
 }
 
-// Signed is what a device signs of its tally in a joint message: the body, with ranges that touch made one.
+// Signed returns the bytes that a device signs for its tally in a joint message: the encoded
+// tally, with adjacent ranges merged.
 func (t Tally) Signed() ([]byte, error) {
-	t.Ticks = joined(slices.Clone(t.Ticks))
+	t.Ticks = mergeTicks(slices.Clone(t.Ticks))
 	return t.Encode()
 }
 
-// joined puts ticks in order, and makes one of those of a chain and of ranges that touch.
-func joined(ticks []Tick) (out []Tick) {
+// mergeTicks sorts ticks, merges those of the same kind and chain, and merges adjacent ranges.
+func mergeTicks(ticks []Tick) (out []Tick) {
 	slices.SortFunc(ticks, Tick.Compare)
 	for _, m := range ticks {
 		if n := len(out) - 1; n >= 0 && out[n].Compare(m) == 0 {
@@ -69,40 +73,43 @@ func joined(ticks []Tick) (out []Tick) {
 	return out
 }
 
-// JoinTallies makes the body of a joint message of TypeTally. The tallies are in the order of its signatures.
+// JoinTallies returns the body of a joint message of TypeTally. tallies must be in the order of
+// the message's signatures.
 func JoinTallies(tallies []Tally) ([]byte, error) {
 	if len(tallies) > format.MaxSigners {
 		return nil, format.ErrTooLarge
 	}
-	var shared, apart wireTallies
-	all := map[format.Ref]who{}
+	var shared, separate wireTallies
+	all := map[format.Ref]signerMasks{}
 	for i, t := range tallies {
-		own := map[format.Ref]who{}
+		own := map[format.Ref]signerMasks{}
 		t.mark(i, all)
 		t.mark(i, own)
-		apart.addParts(own)
+		separate.addParts(own)
 		if t.Removal == [8]byte{} {
 			continue
 		}
 		at := slices.IndexFunc(shared.Removals, func(r wireRemoval) bool { return [8]byte(r.Removal) == t.Removal })
 		if at < 0 {
-			at, shared.Removals = len(shared.Removals), append(shared.Removals, wireRemoval{Removal: t.Removal[:]})
+			at = len(shared.Removals)
+			shared.Removals = append(shared.Removals, wireRemoval{Removal: t.Removal[:]})
 		}
 		shared.Removals[at].Who |= 1 << i
 	}
 	shared.addParts(all)
-	apart.Removals = shared.Removals
+	separate.Removals = shared.Removals
 	if !slices.ContainsFunc(shared.Fetched, func(mask uint32) bool { return mask != 0 }) {
-		shared.Fetched, apart.Fetched = nil, nil
+		shared.Fetched, separate.Fetched = nil, nil
 	}
 	body, err := identity.Marshal(shared)
-	if other, failed := identity.Marshal(apart); failed == nil && len(other) < len(body) { // they have little in common
+	if other, failed := identity.Marshal(separate); failed == nil && len(other) < len(body) { // the tallies have little in common
 		return other, nil
 	}
 	return body, err
 }
 
-func (t Tally) mark(signer int, marks map[format.Ref]who) {
+// mark sets the signer's bit for every message that t confirms.
+func (t Tally) mark(signer int, marks map[format.Ref]signerMasks) {
 	for _, m := range t.Ticks {
 		kind := slices.Index(tickKinds[:], m.Kind)
 		for _, r := range m.Ranges {
@@ -116,13 +123,14 @@ func (t Tally) mark(signer int, marks map[format.Ref]who) {
 	}
 }
 
-func (ts *wireTallies) addParts(marks map[format.Ref]who) {
-	by := map[who][]Tick{}
+// addParts appends parts that group the messages with equal masks.
+func (ts *wireTallies) addParts(marks map[format.Ref]signerMasks) {
+	by := map[signerMasks][]Tick{}
 	for at, w := range marks {
 		by[w] = append(by[w], Tick{TypeReceipt, format.ChainRanges{Epoch: at.Epoch, Slot: at.Slot, Ranges: []format.Range{{From: at.Index, To: at.Index}}}})
 	}
-	for _, w := range slices.SortedFunc(maps.Keys(by), func(a, b who) int { return slices.Compare(a[:], b[:]) }) {
-		lists, _ := listsOf(joined(by[w])) // they are in order
+	for _, w := range slices.SortedFunc(maps.Keys(by), func(a, b signerMasks) int { return slices.Compare(a[:], b[:]) }) {
+		lists, _ := encodeTicks(mergeTicks(by[w])) // cannot fail: the ticks are sorted
 		for _, l := range lists {
 			ts.Fetched = append(ts.Fetched, w[3])
 			ts.Parts = append(ts.Parts, wirePart{Opened: w[0], Read: w[1], Complete: w[2], Epoch: l.Epoch, Ranges: l.Ranges})
@@ -130,7 +138,8 @@ func (ts *wireTallies) addParts(marks map[format.Ref]who) {
 	}
 }
 
-// SplitTallies reads the body of a joint message of TypeTally, and returns what each signer must have signed.
+// SplitTallies reads the body of a joint message of TypeTally, and returns the bytes that each
+// signer must have signed.
 func SplitTallies(body []byte, signers int) ([][]byte, error) {
 	var w wireTallies
 	if identity.UnmarshalOpen(body, &w) != nil || signers > format.MaxSigners || len(w.Fetched) > 0 && len(w.Fetched) != len(w.Parts) {
@@ -146,7 +155,7 @@ func SplitTallies(body []byte, signers int) ([][]byte, error) {
 		if !ok || bits.Len32(p.Opened|p.Read|p.Complete|fetched) > signers {
 			return nil, malformed("tallies: ranges")
 		}
-		for kind, mask := range (who{p.Opened, p.Read, p.Complete, fetched}) {
+		for kind, mask := range (signerMasks{p.Opened, p.Read, p.Complete, fetched}) {
 			for ; mask != 0; mask &= mask - 1 {
 				t := &tallies[bits.TrailingZeros32(mask)]
 				for _, m := range ticks {
@@ -155,22 +164,22 @@ func SplitTallies(body []byte, signers int) ([][]byte, error) {
 			}
 		}
 	}
-	var told uint32
+	var withRemoval uint32
 	for _, r := range w.Removals {
-		if len(r.Removal) != 8 || bits.Len32(r.Who) > signers || r.Who&told != 0 {
+		if len(r.Removal) != 8 || bits.Len32(r.Who) > signers || r.Who&withRemoval != 0 {
 			return nil, malformed("tallies: removal")
 		}
-		told |= r.Who
+		withRemoval |= r.Who
 		for mask := r.Who; mask != 0; mask &= mask - 1 {
 			tallies[bits.TrailingZeros32(mask)].Removal = [8]byte(r.Removal)
 		}
 	}
-	said := make([][]byte, signers)
+	signed := make([][]byte, signers)
 	for i, t := range tallies {
 		var err error
-		if said[i], err = t.Signed(); err != nil {
+		if signed[i], err = t.Signed(); err != nil {
 			return nil, malformed("tallies: too many ranges, or one twice")
 		}
 	}
-	return said, nil
+	return signed, nil
 }

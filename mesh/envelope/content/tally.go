@@ -10,25 +10,25 @@ import (
 	"outrider/mesh/identity"
 )
 
-// MaxTallied is how many ranges a tally has at most.
+// MaxTallied is the most ranges in a Tally.
 const MaxTallied = 4096
 
-// A Tally is the body of TypeTally: all that a device has to confirm in one room since its
-// last one. A range takes about three bytes.
+// A Tally is the body of TypeTally: a batch of all receipts that a device owes in one large
+// room since its previous tally. A range takes about three bytes.
 type Tally struct {
-	// Ticks are in the order of kind, epoch and slot, each once.
+	// Ticks are sorted by kind, epoch and slot, without duplicates.
 	Ticks []Tick
-	// Removal is how the hash of the last removal begins that the device knows; zero says nothing.
+	// Removal is the start of the hash of the latest member removal that the device knows, or zero.
 	Removal [8]byte
 }
 
-// A Tick says of some messages what a receipt of its kind would.
+// A Tick is one receipt in a Tally. It confirms ranges of one sender's messages.
 type Tick struct {
 	Kind format.Type // TypeReceipt, TypeRead, TypeComplete or KindFetched
 	format.ChainRanges
 }
 
-// Compare orders ticks.
+// Compare orders ticks by kind, epoch and slot.
 func (m Tick) Compare(o Tick) int {
 	return cmp.Or(cmp.Compare(m.Kind, o.Kind), slices.Compare(m.Epoch[:], o.Epoch[:]), cmp.Compare(m.Slot, o.Slot))
 }
@@ -46,8 +46,9 @@ type wireTally struct {
 	Removal []byte      `cbor:"2,keyasint,omitempty"`
 }
 
-// wireTicks has three uvarints for each range: by how much its slot is above that of the range
-// before, its first index counted from the end of the range before in that slot, its length minus one.
+// wireTicks holds the ticks of one kind and epoch. Each range is three uvarints: the increase
+// in slot over the previous range, the distance from the end of the previous range in that
+// slot, and the length minus one.
 type wireTicks struct {
 	_      struct{} `cbor:",toarray"`
 	Kind   format.Type
@@ -60,7 +61,7 @@ func (t Tally) Encode() ([]byte, error) {
 	if t.Ranges() > MaxTallied {
 		return nil, fmt.Errorf("envelope: encode a tally: %w", format.ErrTooLarge)
 	}
-	lists, err := listsOf(t.Ticks)
+	lists, err := encodeTicks(t.Ticks)
 	if err != nil {
 		return nil, err
 	}
@@ -71,14 +72,15 @@ func (t Tally) Encode() ([]byte, error) {
 	return identity.Marshal(w)
 }
 
-func listsOf(ticks []Tick) (lists []wireTicks, err error) {
+func encodeTicks(ticks []Tick) (lists []wireTicks, err error) {
 	var slot uint16
 	for i, m := range ticks {
 		if len(m.Ranges) == 0 || i > 0 && ticks[i-1].Compare(m) >= 0 {
 			return nil, malformed("encode a tally: not in order")
 		}
 		if i == 0 || m.Kind != ticks[i-1].Kind || m.Epoch != ticks[i-1].Epoch {
-			lists, slot = append(lists, wireTicks{Kind: m.Kind, Epoch: ticks[i].Epoch[:]}), 0
+			lists = append(lists, wireTicks{Kind: m.Kind, Epoch: ticks[i].Epoch[:]})
+			slot = 0
 		}
 		list, next := &lists[len(lists)-1], uint64(0)
 		for _, r := range m.Ranges {
@@ -94,7 +96,7 @@ func listsOf(ticks []Tick) (lists []wireTicks, err error) {
 	return lists, nil
 }
 
-// ParseTally reads the body of TypeTally. Ticks of kinds that it does not know are passed over.
+// ParseTally reads the body of TypeTally. It skips ticks of unknown kinds.
 func ParseTally(body []byte) (t Tally, err error) {
 	var w wireTally
 	if identity.UnmarshalOpen(body, &w) != nil || w.Removal != nil && len(w.Removal) != len(t.Removal) {
@@ -115,6 +117,7 @@ func ParseTally(body []byte) (t Tally, err error) {
 	return t, nil
 }
 
+// ticks decodes the list. left is the number of ranges still allowed, and is decremented.
 func (w wireTicks) ticks(left *int) (out []Tick, ok bool) {
 	if len(w.Epoch) != len(format.EpochID{}) {
 		return nil, false
@@ -129,12 +132,15 @@ func (w wireTicks) ticks(left *int) (out []Tick, ok bool) {
 			}
 			n[i], b = v, b[size:]
 		}
-		if slot += n[0]; n[0] > 0 || out == nil {
-			out, next = append(out, Tick{w.Kind, format.ChainRanges{Epoch: format.EpochID(w.Epoch), Slot: uint16(slot)}}), 0
+		slot += n[0]
+		if n[0] > 0 || out == nil {
+			out = append(out, Tick{w.Kind, format.ChainRanges{Epoch: format.EpochID(w.Epoch), Slot: uint16(slot)}})
+			next = 0
 		}
 		from := next + n[1]
 		next = from + n[2] + 1
-		if *left--; *left < 0 || slot >= format.MaxMembers || next > 1<<32 {
+		*left--
+		if *left < 0 || slot >= format.MaxMembers || next > 1<<32 {
 			return nil, false
 		}
 		m := &out[len(out)-1]

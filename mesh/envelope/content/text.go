@@ -13,22 +13,22 @@ import (
 // MaxText is the longest text, in bytes.
 const MaxText = 32 << 10
 
-// MaxMentions is how many people a text mentions.
+// MaxMentions is the most users that a text can mention.
 const MaxMentions = 64
 
 // maxClientID is the longest Text.ClientID that a reader keeps.
 const maxClientID = 32
 
-// Text is the body of TypeText. Readers from before replies see only the text.
+// Text is the body of TypeText. Older readers ignore all fields but Text.
 type Text struct {
 	Text     string
-	Reply    *MessageName      `json:",omitempty"` // what it answers; none of that is repeated here
+	Reply    *MessageName      `json:",omitempty"` // the message that this one answers, which is not quoted
 	Mentions []identity.UserID `json:",omitempty"`
 	Ask      bool              `json:",omitempty"` // readers are asked to acknowledge it
-	Again    int64             `json:",omitempty"` // Sent of the message of this device that it repeats
+	Again    int64             `json:",omitempty"` // Sent time of this device's earlier message that this one repeats
 	ClientID string            `json:",omitempty"` // opaque bytes: the id that the author's TAK client gave it
 	Verify   Verification      `json:",omitzero"`
-	Public   bool              `json:",omitempty"` // its author's node knew that the room is forwarded unencrypted
+	Public   bool              `json:",omitempty"` // the author's node knew that the room is forwarded unencrypted
 }
 
 type wireText struct {

@@ -7,24 +7,24 @@ import (
 	"unicode/utf8"
 )
 
-// A Unit is what a device says of itself beside a live position. It travels in
-// envelope.Inner.Beside, since readers from before take all that follows a location's fixed
-// layout for its note:
+// A Unit holds the TAK attributes that a device sends with a live position. It travels in
+// envelope.Inner.Beside, because older readers treat everything after a location's fixed layout
+// as its note. The encoding, with sizes in bytes, is:
 //
 //	track (1) battery (1) team and role (1: 4 bits each) then, if needed: type \n team \n role \n uid
 type Unit struct {
-	Track   uint8  // tells apart what one device reports of: a position replaces that of its track
-	Battery uint8  // percent, 0 unknown
+	Track   uint8  // distinguishes the objects that one device reports; a position replaces the last of its track
+	Battery uint8  // percent; 0 if unknown
 	Team    string // a colour
 	Role    string
-	Type    string // of CoT; empty is a friend on the ground
-	UID     string `json:",omitempty"` // that a TAK client gives itself
+	Type    string // Cursor-on-Target type; empty means a friendly ground unit
+	UID     string `json:",omitempty"` // the TAK client's own identifier
 }
 
 // MaxUnitWord is the longest team, role and type, in bytes.
 const MaxUnitWord = 40
 
-// maxUID is the longest uid, in bytes. A Windows security identifier is longer than a word.
+// maxUID is the longest UID, in bytes. A Windows security identifier exceeds MaxUnitWord.
 const maxUID = 64
 
 // The teams and roles that have a number; others are spelt out.
@@ -33,7 +33,7 @@ var (
 	unitRoles = []string{"", "Team Member", "Team Lead", "HQ", "Sniper", "Medic", "Forward Observer", "RTO", "K9"}
 )
 
-// unitWord drops what is no word.
+// unitWord returns s, or "" if s is too long, is not UTF-8 or contains control characters.
 func unitWord(s string) string { return wordUpTo(s, MaxUnitWord) }
 
 func wordUpTo(s string, limit int) string {
@@ -43,8 +43,8 @@ func wordUpTo(s string, limit int) string {
 	return s
 }
 
-// Encode makes the bytes; none for the zero Unit. What does not fit is left out: a position
-// goes in any case.
+// Encode returns the encoding, or nil for the zero Unit. It omits invalid fields, so that the
+// position can always be sent.
 func (u Unit) Encode() []byte {
 	if u == (Unit{}) {
 		return nil
@@ -60,7 +60,7 @@ func (u Unit) Encode() []byte {
 	return append([]byte{u.Track, min(u.Battery, 100), team<<4 | role}, strings.TrimRight(unitWord(u.Type)+"\n"+teamWord+"\n"+roleWord+"\n"+wordUpTo(u.UID, maxUID), "\n")...)
 }
 
-// ParseUnit reads what it can, and takes the rest for unknown.
+// ParseUnit decodes a Unit. Fields that are missing or invalid stay zero.
 func ParseUnit(b []byte) (u Unit) {
 	if len(b) < 3 {
 		return u

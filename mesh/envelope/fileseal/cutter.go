@@ -40,7 +40,8 @@ func (c *leafCutter) Write(b []byte) (int, error) {
 			}
 		}
 		n := min(len(b), runPlain-len(c.run.plain))
-		c.run.plain, b = append(c.run.plain, b[:n]...), b[n:]
+		c.run.plain = append(c.run.plain, b[:n]...)
+		b = b[n:]
 		c.length += uint64(n)
 	}
 	return written, nil
@@ -69,8 +70,12 @@ func (c *leafCutter) begin(last bool) {
 	r := c.run
 	leaves := max(1, (len(r.plain)+leafPlain-1)/leafPlain)
 	size := len(r.plain) + leaves*identity.SealOverhead
-	r.first, r.sealed, r.done = c.next, slices.Grow(r.sealed[:0], size)[:size], make(chan struct{})
-	c.run, c.busy, c.next = sealing{}, append(c.busy, r), c.next+leaves
+	r.first = c.next
+	r.sealed = slices.Grow(r.sealed[:0], size)[:size]
+	r.done = make(chan struct{})
+	c.run = sealing{}
+	c.busy = append(c.busy, r)
+	c.next += leaves
 	go func() {
 		defer close(r.done)
 		for i := range leaves {

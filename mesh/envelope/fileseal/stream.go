@@ -18,20 +18,22 @@ import (
 // errLeaf marks errors of the LeafReader.
 var errLeaf = errors.New("read leaf")
 
-// runLeaves are opened in one go: a quarter of a mebibyte.
+// runLeaves is the number of leaves (chunks of an encrypted file) in a run, the batch that is
+// decrypted at once: 256 KiB.
 const runLeaves = 16
 
-// An opener opens runs of leaves.
-type opener struct {
+// A runDecrypter decrypts runs of leaves.
+type runDecrypter struct {
 	seal   Seal
 	cipher identity.Cipher
 	leaves LeafReader
-	leaf   []byte
-	tree   blob.Builder // of leaves that are not Proven
+	leaf   []byte       // reused buffer
+	tree   blob.Builder // rebuilds the Merkle root, unless leaves is Proven
 }
 
-// appendRun appends the plaintext of the run that begins at a leaf, as far as it opens.
-func (o *opener) appendRun(dst []byte, first int) (_ []byte, err error) {
+// appendRun appends the plaintext of the run that starts at leaf first. On error it returns the
+// plaintext up to the failing leaf.
+func (o *runDecrypter) appendRun(dst []byte, first int) (_ []byte, err error) {
 	end := min(first+runLeaves, o.seal.Blob.Geometry().Leaves())
 	dst = slices.Grow(dst, (end-first)*leafPlain)
 	store, proven := o.leaves.(Proven)
@@ -54,47 +56,49 @@ func (o *opener) appendRun(dst []byte, first int) (_ []byte, err error) {
 	return dst, nil
 }
 
-// A leafStream reads the plaintext of all leaves. It opens the next run while one is used.
+// A leafStream reads the plaintext of all leaves in order. It decrypts the next run in the
+// background while the current one is consumed.
 type leafStream struct {
-	opener
-	next  int         // the first leaf that no run has
-	ahead chan opened // nil unless a run is at work
-	run   opened
-	rest  []byte // of the run
+	runDecrypter
+	next  int               // the first leaf of the next run to start
+	ahead chan decryptedRun // delivers the background run; nil if none is running
+	run   decryptedRun
+	rest  []byte // the unread part of run
 }
 
-// opened is the plaintext of a run, and why nothing follows it.
-type opened struct {
+// A decryptedRun is the plaintext of a run, and the error or io.EOF that ends the stream after it.
+type decryptedRun struct {
 	plain []byte
 	err   error
 }
 
 func newLeafStream(s Seal, leaves LeafReader) *leafStream {
-	in := &leafStream{opener: opener{seal: s, cipher: s.cipher(), leaves: leaves}}
+	in := &leafStream{runDecrypter: runDecrypter{seal: s, cipher: s.cipher(), leaves: leaves}}
 	in.begin(nil)
 	return in
 }
 
+// begin starts decrypting the next run into buf, in the background.
 func (s *leafStream) begin(buf []byte) {
-	first, ahead := s.next, make(chan opened, 1)
+	first, ahead := s.next, make(chan decryptedRun, 1)
 	s.next, s.ahead = first+runLeaves, ahead
 	go func() {
 		plain, err := s.appendRun(buf[:0], first)
 		if err == nil && first+runLeaves >= s.seal.Blob.Geometry().Leaves() {
 			err = io.EOF
 		}
-		ahead <- opened{plain, err}
+		ahead <- decryptedRun{plain, err}
 	}()
 }
 
-// wait returns when the leaves are no longer read.
+// wait waits for the background run, if any, and makes it the current one.
 func (s *leafStream) wait() {
 	if s.ahead != nil {
 		s.run, s.ahead = <-s.ahead, nil
 	}
 }
 
-// take returns up to n bytes, which are good until the next call.
+// take returns up to n bytes, which are valid until the next call.
 func (s *leafStream) take(n uint64) ([]byte, error) {
 	for len(s.rest) == 0 {
 		if s.run.err != nil {
@@ -102,7 +106,8 @@ func (s *leafStream) take(n uint64) ([]byte, error) {
 		}
 		used := s.run.plain
 		s.wait()
-		if s.rest = s.run.plain; s.run.err == nil {
+		s.rest = s.run.plain
+		if s.run.err == nil {
 			s.begin(used)
 		}
 	}
@@ -116,7 +121,7 @@ func (s *leafStream) Read(b []byte) (int, error) {
 	return copy(b, plain), err
 }
 
-// copyN writes the next n bytes from where they were opened.
+// copyN writes the next n bytes to w, without an intermediate copy.
 func (s *leafStream) copyN(w io.Writer, n uint64) error {
 	for n > 0 {
 		b, err := s.take(n)
@@ -131,8 +136,8 @@ func (s *leafStream) copyN(w io.Writer, n uint64) error {
 	return nil
 }
 
-// finish checks that what follows the stream is zeros and that the leaves are
-// those of the root.
+// finish checks that the remaining plaintext is zero padding, and that the leaves match the
+// blob's root.
 func (s *leafStream) finish() error {
 	for {
 		b, err := s.take(runLeaves * leafPlain)
@@ -162,11 +167,12 @@ func checkPadding(b []byte) error {
 	return nil
 }
 
-// maxWorkers bounds the processors that one file takes.
+// maxWorkers is the most goroutines that verify one file.
 const maxWorkers = 4
 
-// Verify reports what Decrypt would, and writes nothing. A file that is not packed is
-// opened by several processors, from behind the bytes that a Decrypt has opened already.
+// Verify returns the error that Decrypt would, without producing output. If leaves is Proven
+// and the file is not compressed, it decrypts in parallel, and skips the first opened bytes,
+// which an earlier Decrypt has already checked.
 func Verify(s Seal, leaves LeafReader, opened uint64) error {
 	if _, proven := leaves.(Proven); !proven || s.Packed {
 		return Decrypt(s, leaves, io.Discard)
@@ -180,8 +186,8 @@ func Verify(s Seal, leaves LeafReader, opened uint64) error {
 	var g errgroup.Group
 	for range min(runtime.GOMAXPROCS(0), maxWorkers) {
 		g.Go(func() (err error) {
-			defer next.Add(total) // a fault ends the others too
-			o := opener{seal: s, cipher: s.cipher(), leaves: leaves}
+			defer next.Add(total) // stops the other workers after an error
+			o := runDecrypter{seal: s, cipher: s.cipher(), leaves: leaves}
 			var plain []byte
 			for err == nil {
 				first := next.Add(runLeaves) - runLeaves

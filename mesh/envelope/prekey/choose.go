@@ -6,16 +6,16 @@ import (
 	"outrider/mesh/identity"
 )
 
-// Choose picks the prekey to start an epoch with from what is known of
-// a device: the newest that is good now; else the one to come or the newest
-// one past, as long as its owner keeps the secret; else the last resort if the
-// network's policy permits it. nil means: wait for keys.
+// Choose picks the prekey with which to start an epoch (key period) with a device. It prefers
+// the newest prekey that is valid now. Next comes the newest future or expired one whose secret
+// the owner still keeps, and then the last-resort prekey, if allowed. If it returns nil, the
+// caller must wait for keys.
 func Choose(known []identity.PrekeyBundle, now time.Time, maxDelay time.Duration, allowLastResort bool) *identity.PrekeyBundle {
 	var best, last *identity.PrekeyBundle
 	for i, p := range known {
 		switch {
 		case p.Number == 0:
-			if p.KEM == KEMID { // else a mark: see Farewell
+			if p.KEM == KEMID { // otherwise it is only a marker; see Farewell
 				last = &known[i]
 			}
 		case !p.NotAfter.Add(maxDelay).After(now):
@@ -29,7 +29,8 @@ func Choose(known []identity.PrekeyBundle, now time.Time, maxDelay time.Duration
 	return best
 }
 
-// preferPrekey: good now before not good now, then the higher number.
+// preferPrekey reports whether a is better than b. A prekey that is valid now wins, and then
+// the higher number.
 func preferPrekey(a, b identity.PrekeyBundle, now time.Time) bool {
 	good := func(p identity.PrekeyBundle) bool { return !p.NotBefore.After(now) && p.NotAfter.After(now) }
 	if good(a) != good(b) {

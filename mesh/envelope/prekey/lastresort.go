@@ -12,25 +12,27 @@ import (
 	"outrider/mesh/identity"
 )
 
-// The last resort is the prekey with number 0, for whoever has heard of no other
-// for weeks. It lives as long as the device certificate, and each renewal of that
-// brings a new one: the secret of the one before stays D longer than the
-// certificate that it was published under, since others go by that. In a network
-// that has none (Device.NoLastResort) an earlier one ends the same way.
+// lastResorts manages a device's last-resort prekey. That prekey has number 0, and serves
+// senders that have received no other prekey for weeks.
+//
+// It lasts as long as the device certificate, and each renewal of the certificate replaces it.
+// Senders go by the old certificate, so the old secret is kept for Device.MaxDelay beyond that
+// certificate's end. If the network forbids last resorts (Device.NoLastResort), an existing one
+// is retired in the same way.
 type lastResorts struct {
 	*base
-	number   uint32                 // of the current one among those there were; its place in the vault
-	notAfter int64                  // end of the certificate it was made under, s since 1970; 0: there is none
-	former   []formerResort         // the oldest first
-	heard    *identity.PrekeyBundle // what others have, see Known
+	number   uint32                 // generation of the current one, which selects its vault ID
+	notAfter int64                  // end of its certificate, in Unix seconds; 0 if there is no current one
+	former   []formerResort         // retired ones, oldest first
+	heard    *identity.PrekeyBundle // the one that other nodes hold; see Own.Known
 }
 
 type formerResort struct {
 	number uint32
-	until  int64 // by the keyring's age
+	until  int64 // the keyring's age at which its secret is erased
 }
 
-// Record of the last resorts.
+// resortRecord is the key of the record that stores lastResorts.
 const resortRecord = "lastresort"
 
 type wireResorts struct {
@@ -41,8 +43,8 @@ type wireResorts struct {
 	Former   [][2]int64 // number, until
 }
 
-// maxFormerResorts bounds what a device whose certificate is renewed again and
-// again keeps. Certificates last for months.
+// maxFormerResorts limits the retired last resorts of a device whose certificate is renewed
+// repeatedly. Certificates normally last for months.
 const maxFormerResorts = 8
 
 func (l *lastResorts) load() error {
@@ -62,6 +64,7 @@ func (l *lastResorts) load() error {
 	return nil
 }
 
+// put stores next and, if that succeeds, makes it the current state.
 func (l *lastResorts) put(next lastResorts) error {
 	w := wireResorts{Version: 1, Number: next.number, NotAfter: next.notAfter, Former: [][2]int64{}}
 	for _, f := range next.former {
@@ -78,22 +81,22 @@ func (l *lastResorts) put(next lastResorts) error {
 	return nil
 }
 
-// resort is where the secret of a last resort is. The first one has the place
-// that earlier versions give to the only one.
-func (l *lastResorts) resort(number uint32) secret.ID {
+// secretID returns the vault ID of a last resort's secret. Generation 0 has the ID that earlier
+// releases use for their only last resort.
+func (l *lastResorts) secretID(number uint32) secret.ID {
 	if number == 0 {
 		return l.place(0)
 	}
 	return l.box.ID(secret.LastResort, binary.BigEndian.AppendUint32(nil, number))
 }
 
-// renew sees to it that there is a last resort for the certificate of now,
-// or none where the network has none.
+// renew ensures that there is a last resort for the current certificate, or none if the network
+// forbids them.
 func (l *lastResorts) renew(now time.Time) error {
 	r := *l
 	end := l.device.NotAfter.Unix()
-	if r.notAfter == 0 { // at first, or an earlier version made it
-		_, err := l.box.Key(l.resort(r.number))
+	if r.notAfter == 0 { // first use, or an earlier release created it
+		_, err := l.box.Key(l.secretID(r.number))
 		switch {
 		case err == nil:
 			r.notAfter = end
@@ -102,51 +105,50 @@ func (l *lastResorts) renew(now time.Time) error {
 		case l.device.NoLastResort:
 			return nil
 		default:
-			return l.make(r, end)
+			return l.create(r, end)
 		}
 		if err := l.put(r); err != nil {
 			return err
 		}
 	}
 	if !l.device.NoLastResort && end <= r.notAfter {
-		_, err := l.box.Key(l.resort(r.number))
+		_, err := l.box.Key(l.secretID(r.number))
 		if !errors.Is(err, secret.ErrNone) {
 			return err
 		}
-		return l.make(r, end) // the vault went back
+		return l.create(r, end) // the vault was rolled back
 	}
-	// Others use it until its end, and what they sealed then travels for D.
+	// Senders use the old one until it ends, and their messages then travel for up to MaxDelay.
 	left := min(max(time.Unix(r.notAfter, 0).Sub(now), Life), maxResortLeft)
 	r.former = append(slices.Clone(r.former), formerResort{r.number, l.age.After(left + l.device.MaxDelay)})
 	r.number, r.notAfter = r.number+1, 0
 	if l.device.NoLastResort {
 		return l.put(r)
 	}
-	return l.make(r, end)
+	return l.create(r, end)
 }
 
-// maxResortLeft is the most that a certificate can have left when it is renewed,
-// whatever the clock says.
+// maxResortLeft caps the remaining validity of a renewed certificate, in case the clock is wrong.
 const maxResortLeft = 90 * 24 * time.Hour
 
-// make makes the secret first: a number without one must not get out.
-func (l *lastResorts) make(r lastResorts, end int64) error {
-	if err := errors.Join(l.makeSeed(l.resort(r.number)), l.box.Commit()); err != nil {
+// create commits a new secret before it stores the record, so that no prekey without a secret
+// is published.
+func (l *lastResorts) create(r lastResorts, end int64) error {
+	if err := errors.Join(l.makeSeed(l.secretID(r.number)), l.box.Commit()); err != nil {
 		return err
 	}
 	r.notAfter = end
 	return l.put(r)
 }
 
-// sweep destroys the secrets of former last resorts that no wrap in
-// transit can need any more.
+// sweep destroys the secrets of retired last resorts that no message in transit can still need.
 func (l *lastResorts) sweep() error {
 	r := *l
 	r.former = nil
 	for i, f := range l.former {
 		if f.until > l.age.Now && len(l.former)-i <= maxFormerResorts {
 			r.former = append(r.former, f)
-		} else if err := l.box.Shred(l.resort(f.number)); err != nil {
+		} else if err := l.box.Shred(l.secretID(f.number)); err != nil {
 			return err
 		}
 	}
@@ -159,14 +161,14 @@ func (l *lastResorts) sweep() error {
 	return l.put(r)
 }
 
-// current returns the prekey with number 0 to publish, nil if there is none.
+// current returns the encoded last-resort prekey to publish, or nil if there is none.
 func (l *lastResorts) current(now time.Time) ([]byte, error) {
 	if err := l.renew(now); err != nil || l.notAfter == 0 {
 		return nil, err
 	}
 	end := l.device.NotAfter
 	if !end.After(now) {
-		end = now.Add(Life) // the certificate is in doubt; the roster judges that
+		end = now.Add(Life) // the certificate seems expired; the roster decides whether it is
 	}
 	begin := end.Add(-lastResortSpan)
 	raw, err := l.bundle(begin, end)
@@ -174,23 +176,24 @@ func (l *lastResorts) current(now time.Time) ([]byte, error) {
 	if err != nil || h == nil || h.NotBefore.Before(begin) || string(h.Raw()) == string(raw) {
 		return raw, err
 	}
-	// Others have one that counts as newer: of a board that this one was copied from.
+	// Other nodes hold one that counts as newer, from the machine that this device was copied
+	// from. Publish a still newer one.
 	if raw, err = l.bundle(h.NotBefore, end); err != nil || string(h.Raw()) == string(raw) {
-		return raw, err // this one's own answer to that
+		return raw, err // the one they hold is this device's own replacement
 	}
 	return l.bundle(h.NotBefore.Add(time.Minute), end)
 }
 
 func (l *lastResorts) bundle(notBefore, notAfter time.Time) ([]byte, error) {
-	return l.publish(l.resort(l.number), 0, notBefore, notAfter)
+	return l.publish(l.secretID(l.number), 0, notBefore, notAfter)
 }
 
-// lastResortSpan dates a last-resort bundle back from its end, so that its
-// bytes do not change from call to call.
+// lastResortSpan is the validity of a last-resort bundle. Its start is computed from its end,
+// so that its bytes are the same on every call.
 const lastResortSpan = 10 * 365 * 24 * time.Hour
 
-// Known tells what others know of the device: the end of its certificate, and the
-// last resort that they have, if any.
+// Known records the network's view of this device: the end of its certificate, and the
+// last-resort prekey that other nodes hold, if any.
 func (ps *Own) Known(notAfter time.Time, last *identity.PrekeyBundle) {
 	if notAfter.After(ps.device.NotAfter) {
 		ps.device.NotAfter = notAfter
@@ -198,9 +201,9 @@ func (ps *Own) Known(notAfter time.Time, last *identity.PrekeyBundle) {
 	ps.last.heard = last
 }
 
-// Farewell is what a device publishes when it finds that another one goes on for
-// it: its last resort, said to begin now. The other one learns by it that this one
-// was there. Without a last resort it is a mark that nobody can seal to.
+// Farewell returns the prekey bundle that a device publishes when it finds that a copy of
+// itself has taken over: its last resort, dated from now. The bundle tells the copy that this
+// device was still running. Without a last resort, it is a marker that has no usable key.
 func (ps *Own) Farewell() ([]byte, error) {
 	now := ps.now()
 	raw, err := ps.last.bundle(now, now.Add(lastResortSpan))
@@ -214,15 +217,15 @@ func (ps *Own) Farewell() ([]byte, error) {
 	return mark.Raw(), nil
 }
 
-// Seeds yields the secrets that may open what came for a prekey, and errors of the
-// vault. Of the last resort there may be former ones: all have one number, and with
-// it one tag.
+// Seeds yields the secrets that may decrypt data sent to a prekey number, and any vault errors.
+// Number 0 can yield several, because the current and retired last resorts share that number
+// and its tag. Each secret is cleared after it was yielded.
 func (ps *Own) Seeds(number uint32) iter.Seq2[[32]byte, error] {
 	ids := []secret.ID{ps.place(number)}
 	if number == 0 {
-		ids[0] = ps.last.resort(ps.last.number)
+		ids[0] = ps.last.secretID(ps.last.number)
 		for _, f := range ps.last.former {
-			ids = append(ids, ps.last.resort(f.number))
+			ids = append(ids, ps.last.secretID(f.number))
 		}
 	}
 	return func(yield func([32]byte, error) bool) {

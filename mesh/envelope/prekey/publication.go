@@ -6,15 +6,15 @@ import (
 	"outrider/mesh/identity"
 )
 
-// A Publication is a prekey bundle as it goes out to everybody, with the list of
-// what its device understands.
+// A Publication is a prekey bundle as it is published, with the signed list of the content
+// kinds that its device supports.
 type Publication struct {
 	Prekey identity.PrekeyBundle
 	Kinds  identity.Certificate
 }
 
-// Publications returns what Current returns, with the lists. After a change of
-// version, when the prekeys that are out tell another list, there is a new one.
+// Publications returns the bundles of Current, each with its list of kinds. If the list has
+// changed since the last publication, as after an upgrade, it first creates a new prekey.
 func (ps *Own) Publications() ([]Publication, error) {
 	if err := ps.renewKinds(); err != nil {
 		return nil, err
@@ -34,7 +34,7 @@ func (ps *Own) Publications() ([]Publication, error) {
 	return out, nil
 }
 
-// Publication adds the list to one of this device's prekey bundles.
+// Publication adds the list of kinds to one of this device's prekey bundles.
 func (ps *Own) Publication(bundle []byte) (p Publication, err error) {
 	if p.Prekey, err = identity.ParsePrekey(bundle); err != nil {
 		return p, fmt.Errorf("envelope: publish prekey: %w", err)
@@ -45,17 +45,18 @@ func (ps *Own) Publication(bundle []byte) (p Publication, err error) {
 	return p, nil
 }
 
-// SetKinds replaces the list, and reports whether it was another.
+// SetKinds replaces the list of kinds, and reports whether it changed.
 func (ps *Own) SetKinds(kinds identity.Kinds) (changed bool) {
-	changed, ps.device.Kinds = kinds != ps.device.Kinds, kinds
+	changed = kinds != ps.device.Kinds
+	ps.device.Kinds = kinds
 	return changed
 }
 
-// kindsRecord holds the list that this device told last.
+// kindsRecord is the record that holds the list of kinds last published.
 const kindsRecord = "kinds"
 
-// renewKinds makes a prekey for the time of the newest one if that went out with
-// another list: the network keeps what it has of a number.
+// renewKinds creates a prekey with the same validity as the newest one, if the list of kinds
+// has changed. A new number is needed because nodes keep the first publication of each number.
 func (ps *Own) renewKinds() error {
 	for name, value := range ps.rec.Records(kindsRecord) {
 		if name == kindsRecord && string(value) == string(ps.device.Kinds[:]) {

@@ -9,22 +9,23 @@ import (
 	"outrider/mesh/identity"
 )
 
-// A ReplyKey is a reply key as it goes to the device that may use it.
+// A ReplyKey is a single-use public key, given to one device so that it can start an epoch (key
+// period) with this one.
 type ReplyKey struct {
-	To     identity.DeviceID
+	To     identity.DeviceID // the device that may use it
 	Number uint32
 	Public []byte
 }
 
-// ReplyLife is how long a reply key is on its way, and how long its holder waits
-// for those of the other members.
+// ReplyLife is how long a reply key may be in transit, and also how long its recipient waits
+// for the reply keys of the other members.
 const ReplyLife = 24 * time.Hour
 
-// maxReplies is the number of reply keys handed out and not used.
+// maxReplies is the most reply keys that may be outstanding.
 const maxReplies = 256
 
-// Offer makes a reply key for a device, nil if too many are out. It is durable,
-// and its tag is among Tags, when Offer returns.
+// Offer creates a reply key for a device, or returns nil if too many are outstanding. When
+// Offer returns, the key is durable and its tag is among Tags.
 func (ps *Own) Offer(to identity.DeviceID) ([]ReplyKey, error) {
 	if len(ps.replies) >= maxReplies {
 		return nil, nil
@@ -49,8 +50,8 @@ func (ps *Own) Offer(to identity.DeviceID) ([]ReplyKey, error) {
 	return []ReplyKey{{To: to, Number: number, Public: public}}, nil
 }
 
-// Spend destroys a reply key that was used. Its tag stays watched for a while:
-// after a crash the start comes again. The secret goes last, with the next commit.
+// Spend destroys a used reply key. Its tag stays watched for a while, because the epoch's start
+// is delivered again after a crash. The secret is erased last, with the next commit.
 func (ps *Own) Spend(number uint32) error {
 	if i := slices.IndexFunc(ps.replies, func(p ownPrekey) bool { return p.number == number }); i >= 0 {
 		p := &ps.replies[i]

@@ -2,24 +2,23 @@ package prekey
 
 import "time"
 
-// A device that was put back from a copy would use its prekeys a second time. So
-// its next ones go on from a number that nobody can have seen: the minutes since
-// 2020 when it started over, times 64. Others read from the number that the
-// device went back, and when.
+// A device that was restored from a backup would reuse prekey numbers. Its numbering therefore
+// jumps to a value that nobody can have seen: the time of the restore in minutes since 2020,
+// times 64. Other devices can tell from the number that it was restored, and when.
 
 const (
-	// restoreShift leaves room for a year of prekeys behind each start.
+	// restoreShift leaves room for a year of weekly prekeys after each restore.
 	restoreShift = 6
-	// firstRestore is the lowest start there can be. It is far above what
-	// counting a prekey a week from 1 comes to.
+	// firstRestore is the lowest restore time. The numbers that it yields are far above those
+	// reached by counting weekly prekeys from 1.
 	firstRestore = 1 << 18
 )
 
 var restoreEra = time.Date(2020, 1, 1, 0, 0, 0, 0, time.UTC)
 
-// RestoredAt tells from the number of a device's newest prekey when the device
-// was last put back from a copy, in minutes since 2020; 0 is never. After a
-// year of prekeys it grows by one: only a larger step is another restore.
+// RestoredAt returns when a device was last restored from a backup, in minutes since 2020,
+// given the number of its newest prekey. 0 means never. The result also grows by one after a
+// year of prekeys, so only a larger increase indicates another restore.
 func RestoredAt(number uint32) uint32 {
 	if r := number &^ ReplyBit >> restoreShift; r >= firstRestore {
 		return r
@@ -27,12 +26,12 @@ func RestoredAt(number uint32) uint32 {
 	return 0
 }
 
-// RestoreTime is the time that RestoredAt means.
+// RestoreTime converts a result of RestoredAt to a time.
 func RestoreTime(at uint32) time.Time { return restoreEra.Add(time.Duration(at) * time.Minute) }
 
-// StartOver makes new prekeys after the device was put back from a copy at a time.
-// seen is the highest number of its prekeys that anybody knows. They are durable
-// when it returns.
+// StartOver creates new prekeys after the device was restored from a backup at the given time.
+// seen is the highest number of its prekeys known to any node. The prekeys are durable when it
+// returns.
 func (ps *Own) StartOver(at time.Time, seen uint32) error {
 	start := max(
 		int64(at.Sub(restoreEra)/time.Minute), firstRestore, int64(seen>>restoreShift)+2,
@@ -44,5 +43,5 @@ func (ps *Own) StartOver(at time.Time, seen uint32) error {
 	return ps.add(now, now, now.Add(Life))
 }
 
-// Next is the number that the next prekey gets.
+// Next returns the number of the next prekey.
 func (ps *Own) Next() uint32 { return ps.next }

@@ -10,33 +10,33 @@ import (
 	"outrider/mesh/identity"
 )
 
-// A Role is what a user may do. A higher one includes the lower ones.
+// A Role is a user's level of rights in a room. A higher role includes the lower ones.
 type Role uint8
 
 // The roles.
 const (
-	Outside Role = iota
+	Outside Role = iota // not a member
 	Member
 	Moderator
 	Owner
 )
 
-// A Hash names an operation.
+// A Hash identifies an operation.
 type Hash = [32]byte
 
-// A Change is what an operation does.
+// A Change is the effect of one operation in a room's log.
 type Change struct {
 	Kind envelope.OpKind // OpCreate to OpLeave
-	// Users are those whom OpAdd, OpRemove and OpSetRole are about.
+	// Users are the targets of OpAdd, OpRemove and OpSetRole.
 	Users []identity.UserID
-	// Role is what they become by OpAdd and OpSetRole.
+	// Role is the role that OpAdd and OpSetRole give them.
 	Role Role
-	// Edit is what OpCreate and OpSetPolicy set.
+	// Edit holds the settings that OpCreate and OpSetPolicy set.
 	Edit Edit
-	// Group makes OpCreate start a group: every member may add, remove and rename,
-	// and there are neither moderators nor timers for all.
+	// Group makes OpCreate start a group instead of a room. In a group every member may add,
+	// remove and rename, and there are no moderators and no room-wide timers.
 	Group bool
-	// Delete makes an OpSetPolicy of the owner end the room for all.
+	// Delete makes an owner's OpSetPolicy delete the room for everyone.
 	Delete bool
 }
 
@@ -49,10 +49,11 @@ func (c Change) demotes() bool { return c.Kind == envelope.OpSetRole && c.Role =
 
 func (c Change) handsOver() bool { return c.Kind == envelope.OpSetRole && c.Role == Owner }
 
-// idle reports whether a change leaves members and settings alone.
+// idle reports whether a change affects neither members nor settings.
 func (c Change) idle() bool { return c.Kind == envelope.OpRekey || c.Kind == envelope.OpMerge }
 
-// needs returns the role that may make a change; ok is false if none may.
+// needs returns the lowest role that may make a change. ok is false if the change is impossible
+// in a group.
 func (c Change) needs(group bool) (r Role, ok bool) {
 	switch {
 	case c.idle() || c.Kind == envelope.OpLeave:
@@ -62,10 +63,10 @@ func (c Change) needs(group bool) (r Role, ok bool) {
 	case !group:
 		return Moderator, true
 	}
-	return Member, c.Kind != envelope.OpSetRole && c.Role != Moderator && !c.Edit.binds()
+	return Member, c.Kind != envelope.OpSetRole && c.Role != Moderator && !c.Edit.roomOnly()
 }
 
-// check holds a change against what its kind may have.
+// check verifies that a change has exactly the fields that its kind allows.
 func (c Change) check() error {
 	var users, edit bool
 	roles := []Role{Outside}
@@ -89,7 +90,7 @@ func (c Change) check() error {
 		return refuse(envelope.ErrTooLarge, "%d users in one change, at most %d", len(c.Users), MaxNamed)
 	case users != (len(c.Users) > 0) || !slices.Contains(roles, c.Role) || c.handsOver() && len(c.Users) > 1:
 		return malformed("users or role do not fit kind %d", c.Kind)
-	case !edit && c.Edit != Edit{} || c.Delete && c.Kind != envelope.OpSetPolicy || c.Group && (c.Kind != envelope.OpCreate || c.Edit.binds()):
+	case !edit && c.Edit != Edit{} || c.Delete && c.Kind != envelope.OpSetPolicy || c.Group && (c.Kind != envelope.OpCreate || c.Edit.roomOnly()):
 		return malformed("settings do not fit kind %d", c.Kind)
 	case c.Kind == envelope.OpCreate && c.Edit.Title == nil:
 		return malformed("a title is needed")
@@ -112,13 +113,15 @@ type wireBody struct {
 	Burn           *uint32 `cbor:"7,keyasint,omitempty"`
 	ModeratorsOnly *bool   `cbor:"8,keyasint,omitempty"`
 	Group          bool    `cbor:"9,keyasint,omitempty"`
-	// Delete may be anything: nodes that do not know the key take the operation, so all must.
+	// Delete accepts any CBOR value. Older nodes ignore this key and accept the operation, so
+	// newer ones must accept it too.
 	Delete cbor.RawMessage `cbor:"10,keyasint,omitempty"`
 }
 
 var cborTrue = cbor.RawMessage{0xf5}
 
-// encode makes the body of an operation whose issuer acts by a grant, or by none.
+// encode returns the body of an operation. grant is the operation that gave the issuer its
+// role, or zero if none is needed.
 func (c Change) encode(grant Hash) ([]byte, error) {
 	e := c.Edit
 	w := wireBody{

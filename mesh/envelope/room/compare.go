@@ -8,16 +8,17 @@ import (
 	"outrider/mesh/identity"
 )
 
-// What replicas need to bring each other up to date.
+// This file holds the queries with which two replicas of a room's log find the operations that
+// the other lacks.
 
-// A Held is an operation of a log.
+// A Held is an encoded operation in a Log.
 type Held struct {
 	Hash   Hash
 	Raw    []byte
 	Issuer identity.DeviceID
 }
 
-// After returns the operations that were taken after the first n, parents first.
+// After returns all operations but the first n that the log accepted, parents first.
 func (l *Log) After(n int) (out []Held) {
 	for _, o := range l.ops[n:] {
 		out = append(out, Held{o.hash, o.raw, o.device})
@@ -25,7 +26,8 @@ func (l *Log) After(n int) (out []Held) {
 	return out
 }
 
-// Tips returns at most n operations that no other follows, void ones too, the deepest first.
+// Tips returns at most n operations that have no children, deepest first. It includes void
+// operations.
 func (l *Log) Tips(n int) (out []Hash) {
 	tips := slices.DeleteFunc(slices.Clone(l.ops), func(o *op) bool { return len(o.children) > 0 })
 	slices.SortFunc(tips, func(a, b *op) int { return older(b, a) })
@@ -35,8 +37,8 @@ func (l *Log) Tips(n int) (out []Hash) {
 	return out
 }
 
-// Known returns a test for what a replica with these tips holds. Tips that the log
-// lacks tell it nothing.
+// Known returns a function that reports whether a replica with these tips holds an operation.
+// Tips that this log lacks are ignored.
 func (l *Log) Known(tips []Hash) func(Hash) bool {
 	var held []*op
 	for _, h := range tips {
@@ -51,5 +53,5 @@ func (l *Log) Known(tips []Hash) func(Hash) bool {
 	}
 }
 
-// Users yields all to whom an operation gives a role, whether it stands or not.
+// Users yields every user to whom an operation gives a role, even a void operation.
 func (l *Log) Users() iter.Seq[identity.UserID] { return maps.Keys(l.grants) }

@@ -5,14 +5,14 @@ import (
 	"outrider/mesh/identity"
 )
 
-// Default returns the id of the room that a policy names: for one security group, or
-// with an empty group for the whole network. It has no operations.
+// Default returns the ID of a default room, which a policy defines for one security group or,
+// if group is empty, for the whole network. Such a room has no operations.
 func Default(network identity.NetworkID, group, title string) envelope.ConversationID {
 	h := identity.Hash(identity.LabelDefaultRoom, network[:], []byte{byte(len(group))}, []byte(group), []byte(title))
 	return envelope.ConversationID(h[:16])
 }
 
-// Title returns a title as a room would have it, or why none can.
+// Title returns s normalised as a room title, and an error if it is not a valid title.
 func Title(s string) (string, error) {
 	e := Edit{Title: &s}.tidy()
 	return *e.Title, e.check()

@@ -15,39 +15,41 @@ import (
 	"outrider/mesh/envelope"
 )
 
-// Limits. All replicas must have the same.
+// Limits. They must be the same on all replicas.
 const (
-	// MaxMembers is the number of users in a room.
+	// MaxMembers is the most users in a room.
 	MaxMembers = 500
-	// MaxNamed is the number of users whom one operation names.
+	// MaxNamed is the most users that one operation names.
 	MaxNamed = 120
 	// MaxTitle and MaxDescription are in bytes.
 	MaxTitle       = 128
 	MaxDescription = 1024
 
-	// An operation weighs 1, and 1 more for each weightUnit bytes.
+	// weightUnit sets an operation's cost against the quotas: its weight is 1, plus 1 for each
+	// weightUnit bytes.
 	weightUnit = 512
-	// userWeight is what the operations of one user may weigh.
+	// userWeight is the quota of one user's operations.
 	userWeight = 2000
-	// roomWeight is what all may weigh, and what may wait for its parents.
+	// roomWeight is the quota of all operations, and separately of those that wait for their parents.
 	roomWeight = 20_000
 )
 
-// Why an operation is not made or not taken, beside the classes of package envelope.
+// Errors for operations that cannot be drafted or accepted. Errors of package envelope are
+// returned too.
 var (
-	// ErrFlood: the user has made more operations than anybody may.
+	// ErrFlood means that the user has exceeded the quota of operations.
 	ErrFlood = errors.New("too many changes by one user; another member must make this one")
-	// ErrWorn: the room holds as many operations as it can.
+	// ErrWorn means that the room has reached its quota of operations.
 	ErrWorn = errors.New("too many changes in this room; make a new one")
-	// ErrNotMember: the user who acts, or one who is named, is not in the room.
+	// ErrNotMember means that the acting user, or a named one, is not in the room.
 	ErrNotMember = errors.New("not a member")
-	// ErrNotAllowed: the role of the user is too low, or a group has no such thing.
+	// ErrNotAllowed means that the user's role is too low, or that groups do not support the change.
 	ErrNotAllowed = errors.New("not allowed")
-	// ErrOwner: the change would take the owner out, or the owner's rights.
+	// ErrOwner means that the change would remove or demote the owner.
 	ErrOwner = errors.New("the owner stays; hand the room over first")
-	// ErrDeleted: the owner has ended the room.
+	// ErrDeleted means that the owner has deleted the room.
 	ErrDeleted = errors.New("its owner has deleted it")
-	// ErrFull: the room would have more than MaxMembers.
+	// ErrFull means that the room would exceed MaxMembers.
 	ErrFull = errors.New("too many members")
 )
 

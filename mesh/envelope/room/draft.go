@@ -7,12 +7,13 @@ import (
 	"outrider/mesh/identity"
 )
 
-// Operations are drafted without issuer, nonce and time: who signs them sets those.
+// This file drafts the operations of a room's log. A draft has no issuer, nonce or time; the
+// signer sets those.
 
 // Create drafts the first operation of a room or group. Its issuer is the owner.
 func Create(e Edit, group bool) (envelope.Op, error) {
 	c := Change{Kind: envelope.OpCreate, Edit: e.tidy(), Group: group}
-	if group && e.binds() {
+	if group && e.roomOnly() {
 		return envelope.Op{}, errGroup
 	}
 	if err := c.check(); err != nil {
@@ -24,9 +25,11 @@ func Create(e Edit, group bool) (envelope.Op, error) {
 
 var errGroup = refuse(ErrNotAllowed, "a group has neither moderators nor timers for all; make a room")
 
-// Draft makes the operation by which a user changes the room, or says why it would not stand.
+// Draft returns the operation with which user by makes a change, or an error if the change is
+// not allowed.
 func (r *Room) Draft(by identity.UserID, c Change) (envelope.Op, error) {
-	c.Users, c.Edit = slices.Compact(slices.SortedFunc(slices.Values(c.Users), identity.UserID.Compare)), c.Edit.tidy()
+	c.Users = slices.Compact(slices.SortedFunc(slices.Values(c.Users), identity.UserID.Compare))
+	c.Edit = c.Edit.tidy()
 	if err := c.check(); err != nil {
 		return envelope.Op{}, err
 	}
@@ -36,8 +39,8 @@ func (r *Room) Draft(by identity.UserID, c Change) (envelope.Op, error) {
 	return r.draft(c, r.seats[by].grant)
 }
 
-// Appoint drafts the operation by which an admin of the network makes a member the
-// only owner: when the owner is lost, or two are.
+// Appoint drafts the operation with which a network admin makes a member the sole owner. Use it
+// when the owner is lost, or when the room has two owners.
 func (r *Room) Appoint(owner identity.UserID) (envelope.Op, error) {
 	if r.Role(owner) == Outside {
 		return envelope.Op{}, refuse(ErrNotMember, "the new owner")
@@ -45,14 +48,15 @@ func (r *Room) Appoint(owner identity.UserID) (envelope.Op, error) {
 	return r.draft(Change{Kind: envelope.OpSetRole, Users: []identity.UserID{owner}, Role: Owner}, nil)
 }
 
-// A Petition is what an admin is asked to sign, read without the room.
+// A Petition is an Appoint operation for an admin to sign, who need not have the room's log.
 type Petition struct {
-	Title string // that the room had at first
+	Title string // the room's original title
 	Op    envelope.Op
 }
 
-// ReadPetition drafts what Appoint did from its parts, so that an admin signs nothing
-// else. The room's id is the hash of create, which vouches for the title.
+// ReadPetition rebuilds the operation of Appoint from its parts, so that the admin cannot be
+// tricked into signing anything else. create is the room's first operation. The room's ID is
+// its hash, which authenticates the title.
 func ReadPetition(network identity.NetworkID, create []byte, owner identity.UserID, parents []Hash) (p Petition, err error) {
 	s, err := envelope.ParseSignedOp(network, create)
 	if err != nil {
@@ -70,7 +74,7 @@ func ReadPetition(network identity.NetworkID, create []byte, owner identity.User
 	return p, err
 }
 
-// Appointed returns whom an admin's operation makes the owner.
+// Appointed returns the user whom an admin's operation makes the owner.
 func Appointed(s envelope.SignedOp) (identity.UserID, error) {
 	o, err := newOp(s, Signer{Admin: true})
 	if err != nil {
@@ -79,9 +83,10 @@ func Appointed(s envelope.SignedOp) (identity.UserID, error) {
 	return o.Users[0], nil
 }
 
-// heaviest is the most that an operation weighs.
-const heaviest = 6
+// maxOpWeight is the highest weight of an operation, its cost against the quotas.
+const maxOpWeight = 6
 
+// permits returns an error unless user by may make the change.
 func (r *Room) permits(by identity.UserID, c Change) error {
 	need, possible := c.needs(r.Group)
 	switch {
@@ -99,7 +104,7 @@ func (r *Room) permits(by identity.UserID, c Change) error {
 		return refuse(ErrNotAllowed, "only the owner hands a room over")
 	case r.Role(by) < need:
 		return refuse(ErrNotAllowed, "only moderators change a room")
-	case r.spent[by]+heaviest > userWeight:
+	case r.userWeights[by]+maxOpWeight > userWeight:
 		return errFlood
 	case c.Kind == envelope.OpLeave && r.Role(by) == Owner:
 		return refuse(ErrOwner, "leave")
@@ -109,6 +114,7 @@ func (r *Room) permits(by identity.UserID, c Change) error {
 	return r.permitsNamed(c)
 }
 
+// permitsNamed checks the change against each user that it names.
 func (r *Room) permitsNamed(c Change) error {
 	size := len(r.Members) + len(r.Over)
 	for _, u := range c.Users {
@@ -118,7 +124,8 @@ func (r *Room) permitsNamed(c Change) error {
 			return refuse(ErrOwner, "remove")
 		case role != Outside, c.Kind == envelope.OpRemove && slices.Contains(r.Unsettled, u):
 		case c.Kind == envelope.OpAdd && !over:
-			if size++; size > MaxMembers {
+			size++
+			if size > MaxMembers {
 				return refuse(ErrFull, "at most %d", MaxMembers)
 			}
 		case !over || c.Kind == envelope.OpSetRole:
@@ -128,8 +135,10 @@ func (r *Room) permitsNamed(c Change) error {
 	return nil
 }
 
+// draft builds an operation on the room's current heads. grant, the operation that gave the
+// author its role, is always among its ancestors.
 func (r *Room) draft(c Change, grant *op) (envelope.Op, error) {
-	if r.worn+heaviest > roomWeight {
+	if r.totalWeight+maxOpWeight > roomWeight {
 		return envelope.Op{}, refuse(ErrWorn, "over %d operations", roomWeight)
 	}
 	parents := slices.Clone(r.heads[:min(len(r.heads), envelope.MaxOpParents)])

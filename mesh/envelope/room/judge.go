@@ -8,19 +8,21 @@ import (
 	"outrider/mesh/identity"
 )
 
-// Facts are what the network says. They override what a room says.
+// Facts are network-wide revocations, which override a room's own operations.
 type Facts struct {
-	Ended   map[identity.UserID]bool   // users who are in the network no more
-	Revoked map[identity.DeviceID]bool // keys, those of admins too
-	// Timely are operations of revoked keys that this device had before it learnt of the
-	// revocation. They count here at once, and elsewhere when a member follows them: see Room.Fragile.
+	Ended   map[identity.UserID]bool   // users who are no longer in the network
+	Revoked map[identity.DeviceID]bool // revoked keys, including those of admins
+	// Timely lists operations of revoked keys that this device received before it learned of
+	// the revocation. They are valid here at once, and on other replicas once a member builds
+	// on them. See Room.Fragile.
 	Timely map[Hash]bool
 }
 
+// A verdict says whether an operation takes effect (stands) or not (is void).
 type verdict uint8
 
 const (
-	open verdict = iota
+	undecided verdict = iota
 	stands
 	void
 )
@@ -32,42 +34,47 @@ func standsIf(ok bool) verdict {
 	return void
 }
 
-// An outcome says which operations stand.
+// An outcome holds the verdicts on all operations.
 type outcome struct {
-	verdicts []verdict // by index
-	// only has the removals that stand against some of those they name: see cut.
+	verdicts []verdict // by op.index
+	// only restricts a removal to some of the users that it names; see breakCycle.
 	only map[*op]map[identity.UserID]bool
 }
 
 func (c *outcome) of(o *op) verdict { return c.verdicts[o.index] }
 
-// hits reports whether a removal stands against a user whom it is about.
+// hits reports whether removal r takes effect against u, a user that it names.
 func (c *outcome) hits(r *op, u identity.UserID) bool {
 	return c.of(r) == stands && (c.only[r] == nil || c.only[r][u])
 }
 
 func (c *outcome) clone() outcome { return outcome{slices.Clone(c.verdicts), maps.Clone(c.only)} }
 
-// A judge decides which operations stand. Nothing that it decides may depend on their
-// indexes, but that parents come first.
+// A judge decides which operations of a room's log stand. An operation is void if its grant,
+// the operation that gave its author the needed role, is void, or if a removal of its author
+// overrides it.
+//
+// Indexes differ between replicas, so no decision may depend on them, except that parents come
+// before children.
 type judge struct {
 	*Log
 	facts Facts
 	owners
 
 	outcome
-	// blind is the outcome without witnesses. It is made if there is a knot, and says who
-	// may be one.
-	blind   *outcome
-	knotted bool
-	kept    map[*op]bool // removals that stand only because they were seen in time
+	// firstPass is the outcome of a pass that ignores witnesses. It is computed only if
+	// removals form a cycle, and decides who may be a witness in the second pass.
+	firstPass *outcome
+	hasCycle  bool         // some removals depend on each other
+	kept      map[*op]bool // removals that stand only because they were witnessed in time
 
-	// By index.
-	vouched []bool
-	byOwner []bool
+	// By op.index.
+	vouched []bool // not voided by a revocation or a flood
+	byOwner []bool // made by the owner or an admin
 }
 
-// Judge returns the room that the operations add up to, nil while its first one is missing.
+// Judge computes the room from the log's operations. It returns nil while the first operation
+// is missing.
 func (l *Log) Judge(f Facts) *Room {
 	n := len(l.ops)
 	if n == 0 {
@@ -77,11 +84,12 @@ func (l *Log) Judge(f Facts) *Room {
 	j.outcome = outcome{make([]verdict, n), map[*op]map[identity.UserID]bool{}}
 	j.vouch()
 	j.judgeOwners()
-	rest := slices.DeleteFunc(slices.Clone(l.ops), func(o *op) bool { return j.of(o) != open })
+	rest := slices.DeleteFunc(slices.Clone(l.ops), func(o *op) bool { return j.of(o) != undecided })
 	start := j.clone()
-	if j.untangle(rest, 0); j.knotted {
-		j.blind, j.outcome = new(j.outcome), start
-		j.untangle(rest, 0)
+	j.decideInOrder(rest, 0)
+	if j.hasCycle {
+		j.firstPass, j.outcome = new(j.outcome), start
+		j.decideInOrder(rest, 0)
 	}
 	j.keepWitnessed(rest)
 	for _, o := range rest {
@@ -92,8 +100,9 @@ func (l *Log) Judge(f Facts) *Room {
 	return j.room()
 }
 
-// vouch voids what a revoked key or a flooding user did, unless somebody else has
-// built on it or it is timely: that was before.
+// vouch voids the operations of revoked keys and of users over their quota. It exempts an
+// operation that is in Facts.Timely, or on which a valid one builds, because that operation
+// came first.
 func (j *judge) vouch() {
 	j.vouched[0] = true
 	for i, o := range slices.Backward(j.ops) {
@@ -108,7 +117,8 @@ func (j *judge) vouch() {
 	}
 }
 
-// fragile returns the operations that stand only because they, or later ones, are timely.
+// fragile returns the operations that stand only because they, or their descendants, are in
+// Facts.Timely.
 func (j *judge) fragile() (out []Hash) {
 	followed := make([]bool, len(j.ops))
 	for i, o := range slices.Backward(j.ops[1:]) {
@@ -123,8 +133,8 @@ func (j *judge) fragile() (out []Hash) {
 	return out
 }
 
-// threats are the removals that void an operation if they stand: those of its author
-// that came neither before its grant nor after itself.
+// threats yields the removals that void o if they stand: those that take the needed role from
+// o's author, and are neither ancestors of o's grant nor descendants of o.
 func (j *judge) threats(o *op) iter.Seq[*op] {
 	return func(yield func(*op) bool) {
 		for _, r := range j.removals[o.author] {
@@ -135,8 +145,8 @@ func (j *judge) threats(o *op) iter.Seq[*op] {
 	}
 }
 
-// fallen reports whether an operation is void by what has been decided.
-func (j *judge) fallen(o *op) bool {
+// overridden reports whether the verdicts so far make an operation void.
+func (j *judge) overridden(o *op) bool {
 	for r := range j.threats(o) {
 		if j.hits(r, o.author) {
 			return true
@@ -146,10 +156,10 @@ func (j *judge) fallen(o *op) bool {
 }
 
 // settle decides an operation whose grant and threats are decided.
-func (j *judge) settle(o *op) { j.verdicts[o.index] = standsIf(!j.fallen(o)) }
+func (j *judge) settle(o *op) { j.verdicts[o.index] = standsIf(!j.overridden(o)) }
 
-// barred reports whether an operation is void whatever happened beside it: its grant
-// is, or its author knew of a threat that stands.
+// barred reports whether an operation is void regardless of concurrent operations: its grant is
+// void, or its author already knew of a threat that stands.
 func (j *judge) barred(o *op) bool {
 	for r := range j.threats(o) {
 		if o.follows(r) && j.hits(r, o.author) {
@@ -159,10 +169,10 @@ func (j *judge) barred(o *op) bool {
 	return j.of(o.grant) == void
 }
 
-// keepWitnessed lets the removals stand that somebody made before hearing of their
-// own, if another member saw them in time. Keeping somebody out by mistake is cheaper
-// to mend than letting them in. But without the witness, whoever was removed could
-// put members out for ever, by naming old parents.
+// keepWitnessed validates removals whose authors had not yet heard of their own removal,
+// provided that another member witnessed them in time. Excluding somebody by mistake is easier
+// to correct than admitting somebody. Without the witness, however, a removed user could keep
+// removing members by naming old parents.
 func (j *judge) keepWitnessed(ops []*op) {
 	w := j.witnesses(func(c *op) bool { return j.of(c) == stands })
 	j.kept = map[*op]bool{}
@@ -177,19 +187,19 @@ func (j *judge) keepWitnessed(ops []*op) {
 	}
 }
 
-// witnesses tell whether others have seen an operation in time.
+// witnesses determines whether other users have seen an operation in time.
 type witnesses struct {
 	*judge
-	counts func(*op) bool
-	known  map[*op]bool
+	counts func(*op) bool // reports whether an operation may serve as a witness
+	known  map[*op]bool   // cached results of saw
 }
 
 func (j *judge) witnesses(counts func(*op) bool) witnesses {
 	return witnesses{j, counts, map[*op]bool{}}
 }
 
-// saw reports whether another user has built on an operation, or on its author's next
-// ones, who had not heard of any removal of its author that the author had not.
+// saw reports whether another user built on o, or on its author's following operations, before
+// learning of any removal of that author that o did not know of.
 func (w witnesses) saw(o *op) bool {
 	saw, ok := w.known[o]
 	if ok {
@@ -206,12 +216,12 @@ func (w witnesses) saw(o *op) bool {
 	return saw
 }
 
-// tips returns the standing operations of a sort that no other such follows.
-func (j *judge) tips(sort func(*op) bool) (tips []*op) {
+// tips returns the standing operations that match, and that no other such operation follows.
+func (j *judge) tips(match func(*op) bool) (tips []*op) {
 	followed := make([]bool, len(j.ops))
 	for i, o := range slices.Backward(j.ops) {
 		if !followed[i] {
-			if j.of(o) != stands || !sort(o) {
+			if j.of(o) != stands || !match(o) {
 				continue
 			}
 			tips = append(tips, o)

@@ -6,16 +6,17 @@ import (
 	"outrider/mesh/identity"
 )
 
-// A knot is a set of operations whose verdicts hang on each other, as when two
-// moderators remove each other.
+// This file resolves cycles: sets of operations whose verdicts depend on each other, as when
+// two moderators concurrently remove each other. A witness is a third user who built on a
+// removal before learning of the opposing one.
 
-// maxRounds is how often a knot is loosened before it is cut. It bounds the work.
+// maxRounds limits the attempts to shrink a cycle before breakCycle decides it. It bounds the work.
 const maxRounds = 4
 
-// untangle decides the open ones of some operations, each after those that it hangs
-// on (Tarjan's search for strongly connected components).
-func (j *judge) untangle(ops []*op, round int) {
-	reached := map[*op]int{} // its place on the stack
+// decideInOrder decides the undecided operations among ops, each after those on which it
+// depends. It finds cycles with Tarjan's algorithm for strongly connected components.
+func (j *judge) decideInOrder(ops []*op, round int) {
+	reached := map[*op]int{} // position on the stack
 	var stack []*op
 	var visit func(o *op) int
 	visit = func(o *op) (lowest int) {
@@ -23,67 +24,71 @@ func (j *judge) untangle(ops []*op, round int) {
 			return at
 		}
 		at := len(stack)
-		reached[o], stack, lowest = at, append(stack, o), at
-		if j.of(o.grant) == open {
+		reached[o] = at
+		stack = append(stack, o)
+		lowest = at
+		if j.of(o.grant) == undecided {
 			lowest = min(lowest, visit(o.grant))
 		}
 		for r := range j.threats(o) {
-			if j.of(r) == open {
+			if j.of(r) == undecided {
 				lowest = min(lowest, visit(r))
 			}
 		}
 		if lowest == at {
-			j.undo(slices.Clone(stack[at:]), round)
+			j.decideComponent(slices.Clone(stack[at:]), round)
 			stack = stack[:at]
 		}
 		return lowest
 	}
 	for _, o := range ops {
-		if j.of(o) == open {
+		if j.of(o) == undecided {
 			visit(o)
 		}
 	}
 }
 
-// undo decides a knot. All that it hangs on outside is decided.
-func (j *judge) undo(knot []*op, round int) {
-	if len(knot) == 1 {
-		j.settle(knot[0])
+// decideComponent decides a strongly connected component. Its dependencies outside the
+// component are already decided.
+func (j *judge) decideComponent(cycle []*op, round int) {
+	if len(cycle) == 1 {
+		j.settle(cycle[0])
 		return
 	}
-	slices.SortFunc(knot, older)
-	if j.dropFallen(knot) && round < maxRounds {
-		j.untangle(knot, round+1)
+	slices.SortFunc(cycle, older)
+	if j.voidOverridden(cycle) && round < maxRounds {
+		j.decideInOrder(cycle, round+1)
 		return
 	}
-	j.knotted = true
-	knot = slices.DeleteFunc(knot, func(o *op) bool { return j.of(o) != open })
-	seen, unseen := j.witnessed(knot)
+	j.hasCycle = true
+	cycle = slices.DeleteFunc(cycle, func(o *op) bool { return j.of(o) != undecided })
+	seen, unseen := j.witnessed(cycle)
 	if len(seen) == 0 || round == maxRounds {
-		j.cut(knot, unseen)
+		j.breakCycle(cycle, unseen)
 		return
 	}
-	// These come first, so that nobody strikes back from outside by naming old parents.
+	// Witnessed removals win, so that a removed user cannot retaliate by naming old parents.
 	for _, o := range seen {
 		j.verdicts[o.index] = standsIf(!j.barred(o))
 	}
-	j.untangle(knot, round+1)
+	j.decideInOrder(cycle, round+1)
 }
 
-// dropFallen voids what falls by something outside a knot, and reports whether there was any.
-func (j *judge) dropFallen(knot []*op) (some bool) {
-	for _, o := range knot {
-		if j.fallen(o) {
+// voidOverridden voids the operations of a cycle that decided operations override, and reports
+// whether there were any.
+func (j *judge) voidOverridden(cycle []*op) (some bool) {
+	for _, o := range cycle {
+		if j.overridden(o) {
 			j.verdicts[o.index], some = void, true
 		}
 	}
 	return some
 }
 
-// witnessed parts the removals of a knot by whether a third user has seen them in time.
-func (j *judge) witnessed(knot []*op) (seen, unseen []*op) {
-	removals := slices.DeleteFunc(slices.Clone(knot), func(o *op) bool { return !o.removes() })
-	if j.blind == nil {
+// witnessed splits the removals of a cycle by whether a third user saw them in time.
+func (j *judge) witnessed(cycle []*op) (seen, unseen []*op) {
+	removals := slices.DeleteFunc(slices.Clone(cycle), func(o *op) bool { return !o.removes() })
+	if j.firstPass == nil {
 		return nil, removals
 	}
 	parties := authors(removals)
@@ -98,34 +103,34 @@ func (j *judge) witnessed(knot []*op) (seen, unseen []*op) {
 	return seen, unseen
 }
 
-// removedBeside reports whether others than the parties have voided an operation. The
-// parties' removals are left out, but for an owner's, or each would remove the other's
-// witnesses.
+// removedBeside reports whether o is voided by a removal from outside parties, the users in the
+// dispute. Their own removals are ignored, except an owner's, because otherwise each party
+// would remove the other's witnesses.
 func (j *judge) removedBeside(o *op, parties map[identity.UserID]bool) bool {
 	if j.byOwner[o.index] {
 		return false
 	}
 	for r := range j.threats(o) {
-		if (j.byOwner[r.index] || !parties[r.author]) && j.blind.hits(r, o.author) {
+		if (j.byOwner[r.index] || !parties[r.author]) && j.firstPass.hits(r, o.author) {
 			return true
 		}
 	}
 	return false
 }
 
-// cut decides a knot in which nothing tells who was first: all its removals stand. Those
-// that nobody has seen hit nobody outside the knot.
-func (j *judge) cut(knot, unseen []*op) {
-	inside := authors(knot)
+// breakCycle decides a cycle whose order cannot be determined: all its removals stand. Those
+// without a witness affect only the authors in the cycle.
+func (j *judge) breakCycle(cycle, unseen []*op) {
+	inside := authors(cycle)
 	for _, o := range unseen {
 		j.only[o] = inside
 	}
-	for _, o := range knot {
+	for _, o := range cycle {
 		if o.removes() {
 			j.verdicts[o.index] = standsIf(!j.barred(o))
 		}
 	}
-	for _, o := range knot {
+	for _, o := range cycle {
 		if !o.removes() {
 			j.settle(o)
 		}

@@ -8,30 +8,31 @@ import (
 	"outrider/mesh/identity"
 )
 
-// A Signer is whose key has signed an operation.
+// A Signer identifies the owner of the key that signed an operation.
 type Signer struct {
 	Key   identity.PublicKey
 	User  identity.UserID
-	Admin bool // the key is that of an admin of the network, and of no user
+	Admin bool // the key belongs to a network admin, not to a user
 }
 
-// A Log holds the operations of one room. It is not safe for concurrent use.
+// A Log holds the signed operations of one room, as a graph in which each operation names its
+// parents. It is not safe for concurrent use.
 type Log struct {
 	network identity.NetworkID
 	id      envelope.ConversationID
 	signer  func(identity.DeviceID) (Signer, bool)
 
-	ops      []*op // by index
+	ops      []*op // in the order accepted, parents first
 	held     map[Hash]*op
-	grants   map[identity.UserID][]*op // that give a user a role
-	removals map[identity.UserID][]*op // that take one
-	weights  map[identity.UserID]int
-	weight   int
+	grants   map[identity.UserID][]*op // the operations that give each user a role
+	removals map[identity.UserID][]*op // the operations that take a role from each user
+	weights  map[identity.UserID]int   // quota used by each author
+	weight   int                       // quota used in total
 	waiting  waiting
 }
 
-// NewLog returns the empty log of a room. signer tells whose key has an id. It must
-// know keys that have ended or were revoked, too: what they did before still counts.
+// NewLog returns an empty log for a room. signer looks up the owner of a device's key. It must
+// also know expired and revoked keys, because their earlier operations still count.
 func NewLog(network identity.NetworkID, id envelope.ConversationID, signer func(identity.DeviceID) (Signer, bool)) *Log {
 	return &Log{
 		network: network, id: id, signer: signer, held: map[Hash]*op{}, grants: map[identity.UserID][]*op{},
@@ -39,8 +40,8 @@ func NewLog(network identity.NetworkID, id envelope.ConversationID, signer func(
 	}
 }
 
-// Of returns the room that an operation belongs to. A room is named by the hash of
-// its first operation, so that it cannot have two.
+// Of returns the ID of the room to which an operation belongs. The ID is the hash of the room's
+// first operation, so a room cannot have two.
 func Of(s envelope.SignedOp) envelope.ConversationID {
 	if s.Kind == envelope.OpCreate {
 		return envelope.ConversationID(s.Hash[:16])
@@ -48,17 +49,18 @@ func Of(s envelope.SignedOp) envelope.ConversationID {
 	return s.Conversation
 }
 
-// ChangeOf returns what an operation says. Nothing of it is verified.
+// ChangeOf decodes an operation's change, without verifying its signature or authorisation.
 func ChangeOf(s envelope.SignedOp) (Change, error) {
 	c, _, err := parseBody(s.Kind, s.Body)
 	return c, err
 }
 
-// Add takes an encoded envelope.SignedOp. One that it has already changes nothing.
-// One whose parents are not all here waits for them: see Missing.
+// Add adds an encoded envelope.SignedOp. A duplicate changes nothing. An operation with missing
+// parents waits for them; see Missing.
 //
-// ErrUnknownSender and ErrUnsupported of package envelope: keep it, and try again.
-// ErrFlood: drop it; it is taken when Missing names it. All others: drop it.
+// After envelope.ErrUnknownSender or envelope.ErrUnsupported, keep the operation and retry
+// later. After any other error, drop it. One that was refused with ErrFlood is accepted later
+// if Missing lists it.
 func (l *Log) Add(raw []byte) error {
 	s, err := envelope.ParseSignedOp(l.network, raw)
 	if err != nil {
@@ -78,20 +80,20 @@ func (l *Log) Add(raw []byte) error {
 	if err != nil {
 		return err
 	}
-	if l.unwanted(o) { // before the signature, which costs more
+	if l.unwanted(o) { // checked before the signature, which is more expensive
 		return errFlood
 	}
 	if !s.SignedBy(who.Key) {
 		return refuse(envelope.ErrForged, "signature of an operation")
 	}
-	if missing := l.lacks(o); len(missing) > 0 {
+	if missing := l.missingParents(o); len(missing) > 0 {
 		l.waiting.add(o, missing)
 		return nil
 	}
 	if err := l.link(o); err != nil {
 		return err
 	}
-	l.wake(o)
+	l.linkWaiting(o)
 	return nil
 }
 
@@ -102,15 +104,15 @@ func newOp(s envelope.SignedOp, who Signer) (*op, error) {
 	if err != nil {
 		return nil, err
 	}
-	o := &op{Change: c, hash: s.Hash, raw: s.Raw, sent: s.Sent, device: s.Issuer, author: who.User, admin: who.Admin, after: s.Parents, by: grant}
+	o := &op{Change: c, hash: s.Hash, raw: s.Raw, sent: s.Sent, device: s.Issuer, author: who.User, admin: who.Admin, parentHashes: s.Parents, grantHash: grant}
 	if o.admin {
 		o.author = identity.UserID(s.Issuer)
 	}
 	first := c.Kind == envelope.OpCreate
 	switch {
-	case first != (len(o.after) == 0) || first != s.Conversation.IsZero() || (first || o.admin) != (grant == Hash{}):
+	case first != (len(o.parentHashes) == 0) || first != s.Conversation.IsZero() || (first || o.admin) != (grant == Hash{}):
 		return nil, malformed("parents, room or grant do not fit kind %d", c.Kind)
-	case len(slices.Compact(sorted(o.after))) != len(o.after):
+	case len(slices.Compact(sorted(o.parentHashes))) != len(o.parentHashes):
 		return nil, malformed("a parent twice")
 	case c.handsOver() && c.Users[0] == o.author:
 		return nil, malformed("a room handed to its owner")
@@ -124,41 +126,47 @@ func sorted(hs []Hash) []Hash {
 	return slices.SortedFunc(slices.Values(hs), func(a, b Hash) int { return bytes.Compare(a[:], b[:]) })
 }
 
-// floods reports whether a user has made more operations than anybody may. The log
-// holds the one that went over, so all who were given them know.
+// floods reports whether a user has exceeded the quota of operations. The log keeps the
+// operation that crossed the limit, so that every replica that receives it agrees.
 func (l *Log) floods(u identity.UserID) bool { return l.weights[u] > userWeight }
 
-// unwanted reports whether an operation is part of a flood, and nobody else's builds
-// on it. Replicas hold different parts of a flood, and each may have built on its own.
+// unwanted reports whether an operation is over its author's quota and no other user's
+// operation builds on it. That exception is needed because replicas hold different parts of a
+// flood, and each may have built on its part.
 func (l *Log) unwanted(o *op) bool {
 	return l.floods(o.author) && !l.waiting.awaits(o.hash, func(w *op) bool { return !l.floods(w.author) })
 }
 
-func (l *Log) lacks(o *op) []Hash {
-	return slices.DeleteFunc(slices.Clone(o.after), func(h Hash) bool { return l.held[h] != nil })
+// missingParents returns the parents of o that the log lacks.
+func (l *Log) missingParents(o *op) []Hash {
+	return slices.DeleteFunc(slices.Clone(o.parentHashes), func(h Hash) bool { return l.held[h] != nil })
 }
 
-// link takes an operation whose parents are here, if its author ever had the right to
-// make it. Whether the right had been taken away by then, Judge says.
+// link accepts an operation whose parents are present, if its grant gave its author the needed
+// role. Judge decides whether that role had been taken away by then.
 func (l *Log) link(o *op) error {
 	if l.weight+o.weight() > roomWeight {
 		return refuse(ErrWorn, "over %d operations", roomWeight)
 	}
-	for _, h := range o.after {
+	for _, h := range o.parentHashes {
 		p := l.held[h]
-		o.parents, o.depth = append(o.parents, p), max(o.depth, p.depth+1)
+		o.parents = append(o.parents, p)
+		o.depth = max(o.depth, p.depth+1)
 	}
 	o.past, o.origin = pastOf(o.parents), o
-	if o.by != (Hash{}) {
+	if o.grantHash != (Hash{}) {
 		need, possible := o.needs(l.ops[0].Group)
-		g := l.held[o.by]
+		g := l.held[o.grantHash]
 		if !possible || g == nil || !o.follows(g) || g.gives(o.author) < need {
 			return refuse(envelope.ErrForged, "an operation that its issuer has no right to")
 		}
-		o.grant, o.need, o.origin = g, need, g.origin
+		o.grant = g
+		o.need = need
+		o.origin = g.origin
 	}
 	o.index = len(l.ops)
-	l.ops, l.held[o.hash] = append(l.ops, o), o
+	l.ops = append(l.ops, o)
+	l.held[o.hash] = o
 	l.weights[o.author] += o.weight()
 	l.weight += o.weight()
 	for _, p := range o.parents {
@@ -168,16 +176,16 @@ func (l *Log) link(o *op) error {
 	if o.removes() {
 		list = l.removals
 	}
-	for _, u := range o.about() {
+	for _, u := range o.targets() {
 		list[u] = append(list[u], o)
 	}
 	return nil
 }
 
-// wake links what has waited for an operation, and what has waited for that.
-func (l *Log) wake(o *op) {
+// linkWaiting links the operations that were waiting for o, transitively.
+func (l *Log) linkWaiting(o *op) {
 	for next := []*op{o}; len(next) > 0; next = next[1:] {
-		for _, w := range l.waiting.release(next[0].hash, func(w *op) bool { return len(l.lacks(w)) == 0 }) {
+		for _, w := range l.waiting.release(next[0].hash, func(w *op) bool { return len(l.missingParents(w)) == 0 }) {
 			if !l.unwanted(w) && l.link(w) == nil {
 				next = append(next, w)
 			}
@@ -185,10 +193,10 @@ func (l *Log) wake(o *op) {
 	}
 }
 
-// Missing lists the operations that others wait for, to be asked for.
+// Missing lists the absent operations for which others wait. The caller should request them.
 func (l *Log) Missing() []Hash { return sorted(l.waiting.missing()) }
 
-// Get returns an operation as it was added, nil if the log does not hold it.
+// Get returns an operation's encoding, or nil if the log does not hold it.
 func (l *Log) Get(h Hash) []byte {
 	if o := l.held[h]; o != nil {
 		return o.raw
@@ -196,8 +204,9 @@ func (l *Log) Get(h Hash) []byte {
 	return nil
 }
 
-// All returns what makes a new log equal to this one when it is added in this order.
-// The newest comes first, so that a flood's part that others built on is waited for.
+// All returns the encoded operations, which reproduce this log when added in this order. The
+// newest comes first, so that over-quota operations on which others built are already awaited
+// when they are added.
 func (l *Log) All() (raws [][]byte) {
 	for _, o := range slices.Backward(l.ops) {
 		raws = append(raws, o.raw)

@@ -9,33 +9,34 @@ import (
 	"outrider/mesh/identity"
 )
 
-// An op is an operation as a Log holds it.
+// An op is an operation in a Log: a node in the graph of a room's changes.
 type op struct {
 	Change
 	hash   Hash
 	raw    []byte
 	sent   uint64
 	device identity.DeviceID
-	author identity.UserID // an admin is no user, and goes by the id of the key
+	author identity.UserID // for an admin, who is not a user, the ID of the key
 	admin  bool
 
-	after []Hash // its parents
-	by    Hash   // its grant
+	parentHashes []Hash
+	grantHash    Hash // zero if it has no grant
 
-	// Set when all its parents are there.
-	index    int // parents have lower ones; differs between replicas
-	depth    int // steps on the longest way from the first; the same everywhere
+	// The remaining fields are set once all parents are present.
+	index    int // position in Log.ops, higher than its parents'; differs between replicas
+	depth    int // length of the longest path from the first operation; equal on all replicas
 	parents  []*op
 	children []*op
 	past     past
-	grant    *op  // by which its author acts; nil for the first and for an admin's
-	need     Role // what the grant must give
-	origin   *op  // of a handing over: the first or the admin's operation that its line began with
+	grant    *op  // the operation that gave the author its role; nil for the first and for an admin's
+	need     Role // the role that the grant must give
+	origin   *op  // the first or admin operation at which the chain of grants starts
 }
 
+// weight returns the operation's cost against the quotas.
 func (o *op) weight() int { return 1 + len(o.raw)/weightUnit }
 
-// follows reports whether the issuer of o knew p.
+// follows reports whether p is an ancestor of o, which means that o's issuer knew p.
 func (o *op) follows(p *op) bool { return o.past.has(p.index) }
 
 // gives returns the role that an operation grants a user.
@@ -51,25 +52,25 @@ func (o *op) gives(u identity.UserID) Role {
 	return Outside
 }
 
-// about returns the users whose role an operation gives or takes.
-func (o *op) about() []identity.UserID {
+// targets returns the users whose role an operation gives or takes.
+func (o *op) targets() []identity.UserID {
 	if o.Kind == envelope.OpCreate || o.Kind == envelope.OpLeave || o.handsOver() && !o.admin {
 		return append(slices.Clip(o.Users), o.author)
 	}
 	return o.Users
 }
 
-// takes reports whether a removal takes a role from those it is about.
+// takes reports whether the removal o takes role r from its targets.
 func (o *op) takes(r Role) bool { return !o.demotes() || r > Member }
 
-// older orders operations alike on all replicas, each after those that it follows.
+// older is a total order that is equal on all replicas and puts ancestors first.
 func older(a, b *op) int {
 	return cmp.Or(cmp.Compare(a.depth, b.depth), bytes.Compare(a.hash[:], b.hash[:]))
 }
 
-// A past is the set of the indexes of all that an operation follows. Blocks are never
-// changed, and shared with the parents, so that a long history costs each operation
-// some hundred bytes.
+// A past is a bitset of the indexes of an operation's ancestors. Its blocks are immutable and
+// shared with the parents, so that even a long history costs each operation only a few hundred
+// bytes.
 type past []*block
 
 type block [blockBits / 64]uint64
@@ -81,22 +82,24 @@ func (p past) has(i int) bool {
 	return n < len(p) && p[n] != nil && p[n][i%blockBits/64]&(1<<(i%64)) != 0
 }
 
+// pastOf returns the set of parents and all their ancestors.
 func pastOf(parents []*op) (p past) {
 	for _, parent := range parents {
 		for len(p) <= parent.index/blockBits {
 			p = append(p, nil)
 		}
 		for n, b := range parent.past {
-			p[n] = join(p[n], b)
+			p[n] = union(p[n], b)
 		}
 		var itself block
 		itself[parent.index%blockBits/64] = 1 << (parent.index % 64)
-		p[parent.index/blockBits] = join(p[parent.index/blockBits], &itself)
+		p[parent.index/blockBits] = union(p[parent.index/blockBits], &itself)
 	}
 	return p
 }
 
-func join(a, b *block) *block {
+// union returns the union of two blocks, reusing one of them if possible.
+func union(a, b *block) *block {
 	if a == nil || b == nil || a == b {
 		return cmp.Or(a, b)
 	}

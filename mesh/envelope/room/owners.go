@@ -2,18 +2,19 @@ package room
 
 import "slices"
 
-// owners is who owns a room. That hangs on no removal, so it is decided first.
+// owners is the judge's record of who owns a room. Ownership depends on no removal, so it is
+// decided first.
 type owners struct {
-	appointments []*op         // admins' operations that stand
-	handed       map[*op][]*op // handings over that stand, by their grant
+	appointments []*op         // valid operations in which an admin names an owner
+	transfers    map[*op][]*op // valid transfers of ownership, by the grant that made their author the owner
 }
 
-// judgeOwners decides the first operation, the admins', every handing over, and all
-// that an owner did as the owner.
+// judgeOwners decides the first operation, the admins' operations, all transfers of ownership,
+// and all operations that an owner made as owner.
 func (j *judge) judgeOwners() {
-	j.handed = map[*op][]*op{}
+	j.transfers = map[*op][]*op{}
 	for i, o := range j.ops {
-		if o.grant == nil && j.of(o) == open {
+		if o.grant == nil && j.of(o) == undecided {
 			j.verdicts[i], j.byOwner[i] = stands, true
 			if o.admin {
 				j.appointments = append(j.appointments, o)
@@ -21,30 +22,32 @@ func (j *judge) judgeOwners() {
 		}
 	}
 	for i, o := range j.ops {
-		if o.handsOver() && j.of(o) == open {
-			if j.verdicts[i] = standsIf(j.asOwner(o)); j.of(o) == stands {
-				j.handed[o.grant] = append(j.handed[o.grant], o)
+		if o.handsOver() && j.of(o) == undecided {
+			j.verdicts[i] = standsIf(j.asOwner(o))
+			if j.of(o) == stands {
+				j.transfers[o.grant] = append(j.transfers[o.grant], o)
 			}
 		}
 	}
 	for i, o := range j.ops {
-		if j.of(o) == open && j.asOwner(o) {
+		if j.of(o) == undecided && j.asOwner(o) {
 			j.verdicts[i], j.byOwner[i] = stands, true
 		}
 	}
 }
 
-// asOwner reports whether the author of an operation owned the room when making it.
-// Two handings over that do not know of each other both stand: nothing tells which
-// was backdated, and a draw could lock the true owner out.
+// asOwner reports whether an operation's author owned the room when making it. Two concurrent
+// transfers are both valid: nothing shows which was backdated, and an arbitrary choice could
+// lock out the true owner.
 func (j *judge) asOwner(o *op) bool {
 	g := o.grant
 	return g.gives(o.author) == Owner && j.of(g) == stands &&
 		!slices.ContainsFunc(j.appointments, func(a *op) bool { return a.follows(g.origin) && !a.follows(o) }) &&
-		!slices.ContainsFunc(j.handed[g], func(h *op) bool { return o.follows(h) || !o.handsOver() && !h.follows(o) })
+		!slices.ContainsFunc(j.transfers[g], func(h *op) bool { return o.follows(h) || !o.handsOver() && !h.follows(o) })
 }
 
-// stillOwns reports whether a standing grant of ownership has not ended.
+// stillOwns reports whether a valid grant of ownership has not been ended by a transfer or an
+// appointment.
 func (j *judge) stillOwns(g *op) bool {
-	return len(j.handed[g]) == 0 && !slices.ContainsFunc(j.appointments, func(a *op) bool { return a.follows(g.origin) })
+	return len(j.transfers[g]) == 0 && !slices.ContainsFunc(j.appointments, func(a *op) bool { return a.follows(g.origin) })
 }

@@ -161,7 +161,7 @@ func (h *history) isSound(s side, r *Room) {
 	}
 	for _, m := range r.Members {
 		since := s.held[m.Since]
-		if !stood[m.Since] || !slices.Contains(since.about(), m.User) {
+		if !stood[m.Since] || !slices.Contains(since.targets(), m.User) {
 			h.t.Errorf("nothing that stands has let %s in", h.names[m.User])
 		}
 		for _, step := range r.Steps {

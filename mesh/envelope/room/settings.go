@@ -10,23 +10,23 @@ import (
 	"outrider/mesh/envelope"
 )
 
-// Settings are what holds for a whole room.
+// Settings are the options that apply to a whole room.
 type Settings struct {
 	Title, Description string
-	Lifetime           uint32 // of a message, in seconds; 0: the writer's choice
-	Burn               uint32 // seconds after reading; 0: the writer's choice
-	ModeratorsOnly     bool   // nobody else writes
+	Lifetime           uint32 // message lifetime in seconds; 0 leaves it to the sender
+	Burn               uint32 // burn-after-reading time in seconds; 0 leaves it to the sender
+	ModeratorsOnly     bool   // only moderators and the owner may write
 }
 
-// An Edit sets those Settings that are not nil.
+// An Edit changes the Settings whose fields are not nil.
 type Edit struct {
 	Title, Description *string
 	Lifetime, Burn     *uint32
 	ModeratorsOnly     *bool
 }
 
-// binds reports whether an edit has what only rooms have.
-func (e Edit) binds() bool { return e.Lifetime != nil || e.Burn != nil || e.ModeratorsOnly != nil }
+// roomOnly reports whether an edit has settings that groups lack.
+func (e Edit) roomOnly() bool { return e.Lifetime != nil || e.Burn != nil || e.ModeratorsOnly != nil }
 
 func (e Edit) check() error {
 	if e.Title != nil && *e.Title == "" {
@@ -43,20 +43,21 @@ func checkText(what string, s *string, most int, lines bool) error {
 		return refuse(envelope.ErrTooLarge, "a %s of %d bytes, at most %d", what, len(*s), most)
 	case !utf8.ValidString(*s):
 		return malformed("the %s is not UTF-8", what)
-	case strings.ContainsFunc(*s, func(r rune) bool { return steers(r) && (r != '\n' || !lines) }):
+	case strings.ContainsFunc(*s, func(r rune) bool { return affectsLayout(r) && (r != '\n' || !lines) }):
 		return malformed("the %s has control characters", what)
 	}
 	return nil
 }
 
-// steers reports whether a character acts on what stands around a text: controls,
-// ends of lines, and what sets the direction of writing until further notice. The
-// ranges are spelt out, since the tables of Unicode differ between versions.
-func steers(r rune) bool {
+// affectsLayout reports whether a character affects the surrounding text: a control character,
+// a line separator, or a bidirectional override or isolate. The ranges are explicit because
+// Unicode tables differ between Go versions, and all replicas must agree.
+func affectsLayout(r rune) bool {
 	return r < 0x20 || r >= 0x7f && r <= 0x9f || r >= 0x2028 && r <= 0x202e || r >= 0x2066 && r <= 0x2069
 }
 
-// tidy returns an edit without what pasting leaves in a text.
+// tidy returns the edit with its texts cleaned of the control characters and outer spaces that
+// pasting leaves.
 func (e Edit) tidy() Edit {
 	e.Title, e.Description = tidy(e.Title, " "), tidy(e.Description, "\n")
 	return e
@@ -73,7 +74,7 @@ func tidy(s *string, lineEnd string) *string {
 			b.WriteString(lineEnd)
 		case r == '\t':
 			b.WriteByte(' ')
-		case !steers(r) && r != 0xfeff:
+		case !affectsLayout(r) && r != 0xfeff:
 			b.WriteRune(r)
 		}
 	}
@@ -91,8 +92,8 @@ func (j *judge) settings() Settings {
 	}
 }
 
-// latest returns the value of the edit that no other follows. Of several the owner's
-// wins, then the later by its issuer's clock.
+// latest returns a setting's value from the edit that no other edit of it follows. Among
+// concurrent edits the owner's wins, and then the latest by its issuer's clock.
 func latest[T any](j *judge, of func(Edit) *T) (value T) {
 	last := j.tips(func(o *op) bool { return of(o.Edit) != nil })
 	if len(last) == 0 {

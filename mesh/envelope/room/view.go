@@ -8,80 +8,82 @@ import (
 	"outrider/mesh/identity"
 )
 
-// A View is what people see of a room. It is the same wherever the same operations
-// and facts are known.
+// A View is the user-visible state of a room. It is equal on all replicas that know the same
+// operations and Facts.
 type View struct {
 	ID    envelope.ConversationID
 	Group bool
 	Settings
-	// Deleted is true when the owner has ended the room. Nobody writes; the Members
-	// still pass that on, and confirm it.
+	// Deleted is true once the owner has deleted the room. Nobody may write, but the Members
+	// still forward and confirm the deletion.
 	Deleted bool
-	// Members are in the order of their ids. More than one is the owner only after the
-	// room was handed to two at once.
+	// Members is sorted by user ID. It has several owners only after concurrent transfers of
+	// ownership.
 	Members []Seat
-	// Over are those who were added to a room that others were filling at the same
-	// time. They come in as places get free, the first first.
+	// Over lists users whom concurrent additions put beyond MaxMembers. They become members in
+	// this order as others leave.
 	Over []Seat
-	// Steps are all changes, each after those that its issuer knew.
+	// Steps is the history of changes, each after those that its issuer knew.
 	Steps []Step
-	// Flooders are the users whose operations count no more, in the order of their ids.
+	// Flooders lists, sorted by ID, the users who exceeded their quota of operations.
 	Flooders []identity.UserID
-	// Unconfirmed are the users on whose last change nobody else has built, in the order
-	// of their ids. Another member should, with an OpMerge: a change that is confirmed
-	// outlasts a revocation of its key, and a removal outlasts that of its issuer.
+	// Unconfirmed lists, sorted by ID, the users on whose latest change no other user has
+	// built. Another member should confirm it with an OpMerge. A confirmed change survives the
+	// revocation of its key, and a confirmed removal survives its issuer's own removal.
 	Unconfirmed []identity.UserID
-	// Unsettled are the users who lost a role only to somebody who was losing their own, in
-	// the order of their ids. A moderator should remove or demote them again: until then
-	// they can remove others by backdating.
+	// Unsettled lists, sorted by ID, the users who lost a role only through somebody who was
+	// concurrently losing their own. A moderator should remove or demote them again, because
+	// until then they can remove others by backdating.
 	Unsettled []identity.UserID
-	// Branches is the number of standing operations that no other follows. One
-	// operation joins envelope.MaxOpParents of them.
+	// Branches is the number of valid operations that no other follows. One operation can merge
+	// envelope.MaxOpParents of them.
 	Branches int
 }
 
-// A Seat is a user's place in a room.
+// A Seat is a user's membership in a room.
 type Seat struct {
 	User  identity.UserID
 	Role  Role
-	Since Hash // the step that brought them in
+	Since Hash // the operation that added the user
 }
 
-// A Step is a change, and who made it.
+// A Step is one change in a room's history, with its author.
 type Step struct {
 	Change
 	Hash  Hash
 	By    identity.UserID // zero for an admin
 	Sent  uint64          // by the issuer's clock, ms since 1970
-	Stood bool            // false: its issuer had lost the right to it meanwhile
+	Stood bool            // false if the change is void, because its issuer had lost the right to make it
 }
 
-// A Room is a View, and what it takes to change it. Later operations do not alter it.
+// A Room is a View plus the state needed to draft further operations. It is a snapshot, which
+// later operations do not alter.
 type Room struct {
 	View
-	// Fragile are the operations that stand here by Facts.Timely alone. A member should
-	// follow them with an OpMerge, which makes them stand everywhere.
+	// Fragile lists the operations that are valid here only through Facts.Timely. A member
+	// should follow them with an OpMerge, which makes them valid everywhere.
 	Fragile []Hash
 
-	seats map[identity.UserID]seat // of the members
-	ended map[identity.UserID]Role // that users would have had whom the network has ended
-	heads []*op                    // those that matter most come first
-	spent map[identity.UserID]int  // weight of the members' operations
-	worn  int                      // of all
+	seats       map[identity.UserID]seat // the members
+	ended       map[identity.UserID]Role // the roles that users who left the network would have had
+	heads       []*op                    // parents for the next operation, most important first
+	userWeights map[identity.UserID]int  // quota used by each member
+	totalWeight int                      // quota used in total
 }
 
+// A seat is a Seat with its grants, the operations that gave the user a role.
 type seat struct {
 	Seat
-	since, grant *op // the oldest grant that holds, and the one of the role
+	since, grant *op // the oldest valid grant, and the grant of the current role
 }
 
-// Role returns that of a user.
+// Role returns a user's role, which is Outside for a non-member.
 func (r *Room) Role(u identity.UserID) Role { return r.seats[u].Role }
 
 // MayWrite reports whether a user may send messages.
 func (r *Room) MayWrite(u identity.UserID) bool { return r.writes(r.Role(u)) }
 
-// CouldWrite reports whether a user may not send messages only because the network has ended them.
+// CouldWrite reports whether a user who is no longer in the network could otherwise send messages.
 func (r *Room) CouldWrite(u identity.UserID) bool { return r.writes(r.ended[u]) }
 
 func (r *Room) writes(role Role) bool {
@@ -91,7 +93,7 @@ func (r *Room) writes(role Role) bool {
 func (j *judge) room() *Room {
 	r := &Room{
 		View:  View{ID: j.id, Group: j.ops[0].Group, Settings: j.settings(), Steps: j.steps()},
-		seats: map[identity.UserID]seat{}, heads: j.heads(), spent: map[identity.UserID]int{}, worn: j.weight,
+		seats: map[identity.UserID]seat{}, heads: j.heads(), userWeights: map[identity.UserID]int{}, totalWeight: j.weight,
 	}
 	r.Branches, r.Unconfirmed = len(r.heads), j.unconfirmed()
 	r.Unsettled, r.Fragile = j.unsettled(), j.fragile()
@@ -101,12 +103,14 @@ func (j *judge) room() *Room {
 			r.Over = append(r.Over, s.Seat)
 			continue
 		}
-		r.Members, r.seats[s.User], r.spent[s.User] = append(r.Members, s.Seat), s, j.weights[s.User]
+		r.Members = append(r.Members, s.Seat)
+		r.seats[s.User] = s
+		r.userWeights[s.User] = j.weights[s.User]
 	}
 	slices.SortFunc(r.Members, func(a, b Seat) int { return a.User.Compare(b.User) })
 	r.ended = map[identity.UserID]Role{}
-	for u, is := range j.facts.Ended {
-		if is {
+	for u, ended := range j.facts.Ended {
+		if ended {
 			r.ended[u] = j.seatOf(u, nil).Role
 		}
 	}
@@ -119,7 +123,7 @@ func (j *judge) room() *Room {
 	return r
 }
 
-// seats returns all who have one: owners first, then those who came first.
+// seats returns the memberships of all users with a role: owners first, then in the order of joining.
 func (j *judge) seats() (all []seat) {
 	for u := range j.grants {
 		if s := j.seatOf(u, nil); s.Role != Outside && !j.facts.Ended[u] {
@@ -127,13 +131,13 @@ func (j *judge) seats() (all []seat) {
 		}
 	}
 	slices.SortFunc(all, func(a, b seat) int {
-		return cmp.Or(first(a.Role == Owner, b.Role == Owner), older(a.since, b.since), a.User.Compare(b.User))
+		return cmp.Or(trueFirst(a.Role == Owner, b.Role == Owner), older(a.since, b.since), a.User.Compare(b.User))
 	})
 	return all
 }
 
-// first orders what is true before what is not.
-func first(a, b bool) int {
+// trueFirst is a comparison that sorts true before false.
+func trueFirst(a, b bool) int {
 	switch {
 	case a == b:
 		return 0
@@ -143,10 +147,10 @@ func first(a, b bool) int {
 	return 1
 }
 
-// seatOf returns a user's seat as it would be without some removals.
+// seatOf returns a user's membership, ignoring the removals in without.
 func (j *judge) seatOf(u identity.UserID, without map[*op]bool) (s seat) {
 	for _, g := range j.grants[u] {
-		role := j.left(g, u, without)
+		role := j.remainingRole(g, u, without)
 		if role == Outside {
 			continue
 		}
@@ -161,9 +165,9 @@ func (j *judge) seatOf(u identity.UserID, without map[*op]bool) (s seat) {
 	return s
 }
 
-// left returns what is left of the role that a grant gives a user. A removal wins over
-// every grant that does not follow it.
-func (j *judge) left(g *op, u identity.UserID, without map[*op]bool) Role {
+// remainingRole returns the role that grant g still gives a user after removals. A removal
+// overrides every grant that does not follow it.
+func (j *judge) remainingRole(g *op, u identity.UserID, without map[*op]bool) Role {
 	if j.of(g) != stands {
 		return Outside
 	}
@@ -223,15 +227,15 @@ func (j *judge) unconfirmed() (users []identity.UserID) {
 
 func (j *judge) unsettled() (users []identity.UserID) {
 	for r := range j.kept {
-		users = append(users, r.about()...)
+		users = append(users, r.targets()...)
 	}
 	slices.SortFunc(users, identity.UserID.Compare)
 	return slices.DeleteFunc(slices.Compact(users), func(u identity.UserID) bool { return j.seatOf(u, j.kept).Role == j.seatOf(u, nil).Role })
 }
 
-// heads returns the standing operations that no other follows. Those that end a branch
-// with changes come first, so that a member who only forks crowds none of them out.
-// Void ones are not among them: to follow one is to witness it.
+// heads returns the valid operations that no other valid one follows. Heads of branches with
+// real changes come first, so that a member who creates empty forks cannot displace them. Void
+// operations are excluded, because building on one would witness it.
 func (j *judge) heads() []*op {
 	heads := j.tips(func(*op) bool { return true })
 	slices.SortFunc(heads, func(a, b *op) int { return older(b, a) })

@@ -7,45 +7,48 @@ import (
 	"outrider/mesh/identity"
 )
 
-// waiting holds operations that came before their parents. Nothing is known of their
-// authors' rights yet, so anybody of the network can fill it.
+// waiting holds operations that arrived before their parents. Their authors' rights cannot be
+// checked yet, so any user in the network can fill it.
 type waiting struct {
-	ops     map[Hash]*op
-	on      map[Hash][]*op // by the parent that they lack
-	weights map[identity.UserID]int
-	weight  int
+	ops      map[Hash]*op
+	byParent map[Hash][]*op          // by each parent that they lack
+	weights  map[identity.UserID]int // quota used by each author
+	weight   int                     // quota used in total
 }
 
 func newWaiting() waiting {
-	return waiting{ops: map[Hash]*op{}, on: map[Hash][]*op{}, weights: map[identity.UserID]int{}}
+	return waiting{ops: map[Hash]*op{}, byParent: map[Hash][]*op{}, weights: map[identity.UserID]int{}}
 }
 
-// add keeps an operation. When too many wait, those of the user with the most go.
+// add stores an operation. If that exceeds the quota, it drops all waiting operations of the
+// author who uses most.
 func (w *waiting) add(o *op, missing []Hash) {
 	w.ops[o.hash] = o
 	w.count(o, 1)
 	for _, h := range missing {
-		w.on[h] = append(w.on[h], o)
+		w.byParent[h] = append(w.byParent[h], o)
 	}
 	if w.weight <= roomWeight {
 		return
 	}
-	most := slices.MaxFunc(slices.Collect(maps.Keys(w.weights)), func(a, b identity.UserID) int { return w.weights[a] - w.weights[b] })
-	for h, list := range w.on {
+	heaviestAuthor := slices.MaxFunc(slices.Collect(maps.Keys(w.weights)), func(a, b identity.UserID) int { return w.weights[a] - w.weights[b] })
+	for h, list := range w.byParent {
 		for _, o := range list {
-			if o.author == most {
+			if o.author == heaviestAuthor {
 				w.forget(o)
 			}
 		}
-		if w.on[h] = slices.DeleteFunc(list, func(o *op) bool { return o.author == most }); len(w.on[h]) == 0 {
-			delete(w.on, h)
+		w.byParent[h] = slices.DeleteFunc(list, func(o *op) bool { return o.author == heaviestAuthor })
+		if len(w.byParent[h]) == 0 {
+			delete(w.byParent, h)
 		}
 	}
 }
 
 func (w *waiting) count(o *op, sign int) {
 	w.weight += sign * o.weight()
-	if w.weights[o.author] += sign * o.weight(); w.weights[o.author] == 0 {
+	w.weights[o.author] += sign * o.weight()
+	if w.weights[o.author] == 0 {
 		delete(w.weights, o.author)
 	}
 }
@@ -57,28 +60,30 @@ func (w *waiting) forget(o *op) {
 	}
 }
 
-// release gives up those that have waited for a parent and are ready now.
+// release removes and returns the operations that waited for parent and are now ready.
 func (w *waiting) release(parent Hash, ready func(*op) bool) (out []*op) {
-	for _, o := range w.on[parent] {
+	for _, o := range w.byParent[parent] {
 		if w.ops[o.hash] != nil && ready(o) {
 			w.forget(o)
 			out = append(out, o)
 		}
 	}
-	delete(w.on, parent)
+	delete(w.byParent, parent)
 	return out
 }
 
-// awaits reports whether an operation that counts waits for h, or for one that does.
+// awaits reports whether an operation that satisfies counts waits for h, directly or through
+// other waiting operations.
 func (w *waiting) awaits(h Hash, counts func(*op) bool) bool {
 	seen := map[*op]bool{}
 	for next := []Hash{h}; len(next) > 0; next = next[1:] {
-		for _, o := range w.on[next[0]] {
+		for _, o := range w.byParent[next[0]] {
 			if counts(o) {
 				return true
 			}
 			if !seen[o] {
-				seen[o], next = true, append(next, o.hash)
+				seen[o] = true
+				next = append(next, o.hash)
 			}
 		}
 	}
@@ -86,7 +91,7 @@ func (w *waiting) awaits(h Hash, counts func(*op) bool) bool {
 }
 
 func (w *waiting) missing() (hs []Hash) {
-	for h := range w.on {
+	for h := range w.byParent {
 		if w.ops[h] == nil {
 			hs = append(hs, h)
 		}

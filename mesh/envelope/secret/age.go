@@ -8,32 +8,32 @@ import (
 	"outrider/mesh/identity"
 )
 
-// An Age is a device's own count of seconds, by which secrets are kept and
-// destroyed. It follows the time that the device has lived through, which no
-// clock can turn back or ahead. Time that was not seen to pass, because the
-// keyring was not open or the device was off, counts as Step at most. Time off
-// that becomes known only while the device runs is not in what it has lived
-// through and does not count at all: secrets stay longer.
+// An Age is a device's monotonic count of seconds, which decides when secrets are destroyed. It
+// follows the device's lived time, an elapsed-time counter that setting the clock cannot move.
+//
+// A period that the keyring did not observe, because it was closed or the device was off,
+// counts as at most Step. Downtime that is discovered only after the start is not part of the
+// lived time and does not count at all, so secrets are then kept longer.
 type Age struct {
-	Now   int64         // seconds, 1 at first
-	Step  time.Duration // the most that unseen time may cost at once
-	lived int64         // time lived through at that moment, seconds
-	saved int64         // Now, as the record has it
+	Now   int64         // seconds, starting at 1
+	Step  time.Duration // the most that one Tick adds
+	lived int64         // the lived time at the last Tick, in seconds
+	saved int64         // the value of Now in the stored record
 }
 
-// The record of the age: the count and the time lived through at that moment,
-// in seconds, 8 B each. Earlier versions wrote the date in the second place: it
-// is beyond what any device has lived through, and is replaced.
+// ageRecord is the record that stores Now and the lived time, in seconds, 8 bytes each. Earlier
+// releases stored the date in the second field. A date exceeds any lived time, so LoadAge
+// replaces it.
 const ageRecord = "age"
 
 const (
-	// ageStep is the part of the maximum delay that unseen time may cost at once.
+	// ageStep divides the maximum delivery delay to give Age.Step.
 	ageStep = 4
-	// ageSave is how far the record may be behind: nothing is lost by it.
+	// ageSave is how many seconds the record may lag behind Now. The lag loses nothing.
 	ageSave = 3600
 )
 
-// LoadAge returns the age of a device that has lived so long by now.
+// LoadAge loads the stored age and advances it to the device's current lived time.
 func LoadAge(r Records, lived, maxDelay time.Duration) (*Age, error) {
 	a := &Age{Now: 1, lived: int64(lived / time.Second), Step: maxDelay / ageStep}
 	for name, value := range r.Records(ageRecord) {
@@ -51,7 +51,7 @@ func LoadAge(r Records, lived, maxDelay time.Duration) (*Age, error) {
 	return a, nil
 }
 
-// Tick lets the device age to what it has lived through.
+// Tick advances the age to the given lived time, by at most Step.
 func (a *Age) Tick(lived time.Duration) {
 	step := int64(lived/time.Second) - a.lived
 	if step <= 0 {
@@ -61,13 +61,13 @@ func (a *Age) Tick(lived time.Duration) {
 	a.lived += step
 }
 
-// After is the age that the device will have in d.
+// After returns the age that the device will have after d.
 func (a *Age) After(d time.Duration) int64 { return a.Now + int64(d/time.Second) }
 
-// Since is how long ago the device had age then.
+// Since returns the time that has passed since the device had the age then.
 func (a *Age) Since(then int64) time.Duration { return time.Duration(a.Now-then) * time.Second }
 
-// Save stores the age if the record is far behind.
+// Save stores the age, unless the stored record is recent.
 func (a *Age) Save(r Records) error {
 	if a.Now-a.saved < ageSave && a.saved > 1 {
 		return nil

@@ -6,12 +6,13 @@ import (
 	"unicode/utf8"
 )
 
-// maxForms bounds the derivations that one password can cost.
+// maxForms limits the key derivations that one password can cost.
 const maxForms = 6
 
-// AnyOf joins the forms that a password from a file can have, the likeliest
-// first, into one that Lock takes as its first form and Unlock as any of them.
-// What does not fit into MaxPassword is left out from the end.
+// AnyOf packs several candidate forms of a password into one value. A password read from a file
+// is ambiguous, for example in its line ending. Pass the likeliest form first: Lock uses only
+// that one, and Unlock tries all. Forms that do not fit into MaxPassword are dropped from the
+// end.
 func AnyOf(forms ...[]byte) []byte {
 	out := bytes.Clone(forms[0])
 	for _, f := range forms[1:] {
@@ -24,7 +25,7 @@ func AnyOf(forms ...[]byte) []byte {
 	return out
 }
 
-// Forms undoes AnyOf. Any other password is its own only form.
+// Forms returns the forms that AnyOf packed. For any other password it returns just that password.
 func Forms(password []byte) [][]byte {
 	parts := bytes.Split(password, []byte{0})
 	forms := parts[:1:1]
@@ -34,7 +35,7 @@ func Forms(password []byte) [][]byte {
 			return [][]byte{password}
 		}
 		forms = append(forms, f)
-		if !utf8.Valid(f) && len(forms) < maxForms { // what JSON made of these bytes on their way to a node of version 0.1.0
+		if !utf8.Valid(f) && len(forms) < maxForms { // version 0.1.0 received invalid UTF-8 with JSON's replacement characters
 			forms = append(forms, []byte(string([]rune(string(f)))))
 		}
 	}

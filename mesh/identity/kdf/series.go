@@ -45,7 +45,8 @@ func Series(ctx context.Context, n int, do func(ctx context.Context, i int) erro
 		}
 		err := g.Wait()
 		release()
-		if <-running; err != nil {
+		<-running
+		if err != nil {
 			return err
 		}
 	}

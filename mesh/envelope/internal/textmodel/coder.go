@@ -50,7 +50,8 @@ func Compress(text string) (out []byte) {
 func Decompress(data []byte) (text string, ok bool) {
 	var value uint32
 	read := func(byte) {
-		if value <<= 8; len(data) > 0 {
+		value <<= 8
+		if len(data) > 0 {
 			value, data = value|uint32(data[0]), data[1:]
 		}
 	}

@@ -45,7 +45,9 @@ func learn(weights []float64, text []byte, rate float64) {
 	for _, b := range append(bytes.Clone(text), textmodel.End) {
 		partial := uint64(1)
 		for _, shift := range textmodel.BitOrder {
-			at, bit, sum := c.Indexes(partial), b>>shift&1, 0.0
+			at := c.Indexes(partial)
+			bit := b >> shift & 1
+			sum := 0.0
 			for _, i := range at {
 				sum += weights[i]
 			}
