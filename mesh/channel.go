@@ -71,7 +71,8 @@ func channelItem(idx *index.Index, slot uint32) (broadcast.Item, bool) {
 		Key: broadcast.Key(idx.Short(e.ID)), Size: e.Size + link.FrameOverhead, Class: channelClass(idx, slot, e),
 		Rank: 2 * uint8(e.Served()), Own: idx.Originates(e) && e.Replicas == 0,
 	}
-	if it.Queue = it.Class; e.Is(index.FlagDemoted) {
+	it.Queue = it.Class
+	if e.Is(index.FlagDemoted) {
 		it.Queue = max(it.Queue, broadcast.Mail)
 	}
 	it.Confirm = it.Class == broadcast.Urgent && e.Kind != uint8(bundle.KindControl) && !idx.Flagged(slot, bundle.FlagLive)
@@ -94,7 +95,8 @@ func channelUpdate(idx *index.Index, in Input, resalted bool) (n step.ChannelUpd
 	case Received:
 		n.Pieces = frame.TypeOf(in.Frame) == frame.TypeBlobAsk || frame.TypeOf(in.Frame) == frame.TypeCarry
 	}
-	if n.Reset = resalted; n.Reset {
+	n.Reset = resalted
+	if n.Reset {
 		for slot := range idx.All() {
 			if it, offered := channelItem(idx, slot); offered {
 				n.All = append(n.All, it)
@@ -145,7 +147,8 @@ func (m *Machine) fromChannel(in Input) {
 		m.files.StorePiece(in.Piece, in.from, in.sole, in.token)
 	case channelCustody:
 		if e := byKey(m.idx, in.key); e != nil && e.State == index.Held && e.Is(index.FlagOwn) {
-			if e.Replicas = min(e.Replicas, 254) + 1; e.Replicas == 1 {
+			e.Replicas = min(e.Replicas, 254) + 1
+			if e.Replicas == 1 {
 				m.env.Count.Sent++
 				m.env.Count.Payload[cla.Radio].SentBytes += uint64(e.Size)
 			}

@@ -12,32 +12,33 @@ import (
 	"outrider/mesh/internal/step"
 )
 
-// A sync costs the same for one leaf as for hundreds. While leaves keep coming it waits
-// for more of them, but not for long: a crash has them fetched again.
+// Limits for batching the syncs of leaves, the chunks of a blob (an attached file). One fsync
+// costs the same for one leaf as for hundreds, so the syncer waits for more while leaves keep
+// arriving. The wait is short, because unsynced leaves must be fetched again after a crash.
 const (
-	syncLeaves = 256
-	syncQuiet  = 2 * time.Millisecond
-	syncMost   = 40 * time.Millisecond
+	syncLeaves  = 256                   // most queued writes in one sync
+	syncQuiet   = 2 * time.Millisecond  // a pause this long ends the batch
+	syncMaxWait = 40 * time.Millisecond // longest wait for a batch
 )
 
-// A LeafAppender is a Store that can read a leaf into a buffer that is used again.
+// A LeafAppender is a Store that can read a leaf into a reusable buffer.
 type LeafAppender interface {
 	// AppendLeaf appends to dst what ReadLeaf returns.
 	AppendLeaf(ctx context.Context, dst []byte, root blob.Root, leaf int) ([]byte, error)
 }
 
-// blobLoop writes leaves, which count as had when they are synced. A far store is
-// asked what it has while others are written.
+// blobLoop executes the state machine's blob operations in order. A leaf counts as stored only
+// once it is synced. A FarStore opens blobs concurrently with the writes.
 func (s *Shell) blobLoop() {
 	ctx := context.Background()
 	_, far := s.cfg.Store.(FarStore)
-	var beside sync.WaitGroup
-	defer beside.Wait()
-	y := &blobSyncer{s: s}
-	y.queue.init()
-	defer y.queue.close()
-	beside.Go(y.run)
-	w := blobWriter{s: s, syncer: y, far: far}
+	var background sync.WaitGroup
+	defer background.Wait()
+	syncer := &blobSyncer{s: s}
+	syncer.queue.init()
+	defer syncer.queue.close()
+	background.Go(syncer.run)
+	w := blobWriter{s: s, syncer: syncer, far: far}
 	for {
 		list := s.blobs.take()
 		if list == nil {
@@ -47,7 +48,7 @@ func (s *Shell) blobLoop() {
 			switch o := out.(type) {
 			case OpenBlob:
 				if far {
-					beside.Go(func() { s.openBlob(o) })
+					background.Go(func() { s.openBlob(o) })
 					continue
 				}
 				w.settle() // operations keep their order
@@ -64,28 +65,29 @@ func (s *Shell) blobLoop() {
 				w.leaf(o)
 			}
 		}
-		if w.flush(); far {
+		w.flush()
+		if far {
 			w.settle()
 		}
 	}
 }
 
-// written is a proof or a leaf that is not synced yet.
-type written struct {
+// An unsyncedWrite is a proof or a leaf that was written but is not synced yet.
+type unsyncedWrite struct {
 	BlobResult
-	faults uint64 // of the syncer, before it was written
+	failedSyncs uint64 // blobSyncer.failedSyncs before the write
 }
 
-// A blobSyncer syncs what was written, while more is, and tells the machine in the
-// order of writing.
+// A blobSyncer syncs written proofs and leaves while further ones are being written. It reports
+// the results to the state machine in the order of writing.
 type blobSyncer struct {
-	s        *Shell
-	queue    queue[[]written]
-	unsynced sync.WaitGroup
-	faults   atomic.Uint64 // syncs that failed
+	s           *Shell
+	queue       queue[[]unsyncedWrite]
+	unsynced    sync.WaitGroup
+	failedSyncs atomic.Uint64
 }
 
-func (y *blobSyncer) put(list ...written) {
+func (y *blobSyncer) put(list ...unsyncedWrite) {
 	if len(list) > 0 {
 		y.unsynced.Add(1)
 		y.queue.put(list)
@@ -96,7 +98,7 @@ var errSyncFailed = errors.New("mesh: written while a sync failed")
 
 func (y *blobSyncer) run() {
 	for {
-		lists := y.queue.gather(syncLeaves, syncQuiet, syncMost)
+		lists := y.queue.gather(syncLeaves, syncQuiet, syncMaxWait)
 		if lists == nil {
 			return
 		}
@@ -105,7 +107,7 @@ func (y *blobSyncer) run() {
 	}
 }
 
-func (y *blobSyncer) sync(list []written) {
+func (y *blobSyncer) sync(list []unsyncedWrite) {
 	var roots []blob.Root
 	for _, w := range list {
 		if !slices.Contains(roots, w.Root) {
@@ -115,7 +117,7 @@ func (y *blobSyncer) sync(list []written) {
 	err := y.s.cfg.Store.SyncBlobs(context.Background(), roots)
 	if err != nil {
 		y.s.log.Error("cannot sync blobs", "err", err)
-		y.faults.Add(1)
+		y.failedSyncs.Add(1)
 	}
 	done := make([]BlobResult, len(list))
 	for i, w := range list {
@@ -123,7 +125,7 @@ func (y *blobSyncer) sync(list []written) {
 		switch {
 		case err != nil:
 			done[i].Err = errors.Join(w.Err, err)
-		case w.faults != y.faults.Load(): // the store may have given it up then
+		case w.failedSyncs != y.failedSyncs.Load(): // the failed sync may have discarded this write
 			done[i].Err = errors.Join(w.Err, errSyncFailed)
 		}
 	}
@@ -141,31 +143,32 @@ func loadsLeaf(o Send) bool {
 	return false
 }
 
-// leafFrame completes the frame of a leaf in the link's buffer, where it is good until
-// the next call.
-func (l *shellLink) leafFrame(ctx context.Context, store LeafAppender, head []byte, of LoadLeaf) ([]byte, error) {
-	b, err := store.AppendLeaf(ctx, append(l.scratch[:0], head...), of.Root, of.Leaf)
+// leafFrame builds a leaf's frame in the link's scratch buffer: head, then the requested range
+// of the leaf. The result is valid until the next call.
+func (l *shellLink) leafFrame(ctx context.Context, store LeafAppender, head []byte, load LoadLeaf) ([]byte, error) {
+	b, err := store.AppendLeaf(ctx, append(l.scratch[:0], head...), load.Root, load.Leaf)
 	if err != nil {
 		return nil, err
 	}
 	l.scratch = b
 	leaf := b[len(head):]
-	if of.Offset > of.End || of.End > len(leaf) {
+	if load.Offset > load.End || load.End > len(leaf) {
 		return nil, ErrNotStored
 	}
-	if of.Offset > 0 {
-		copy(leaf, leaf[of.Offset:of.End])
+	if load.Offset > 0 {
+		copy(leaf, leaf[load.Offset:load.End])
 	}
-	return b[:len(head)+of.End-of.Offset], nil
+	return b[:len(head)+load.End-load.Offset], nil
 }
 
-// LeafWork says what is under way of files.
+// LeafWork describes the file transfers in progress.
 type LeafWork struct {
-	Writing bool // leaves wait for the disk
-	Asked   bool // leaves were asked for, here or by a neighbour, and have not gone yet
+	Writing bool // leaves are waiting to be written
+	Asked   bool // leaves requested by this node or a neighbour have not been transferred yet
 }
 
-// LeafWork tells a pause from the end, for whoever would close a link then.
+// LeafWork reports whether file transfers are in progress. A caller that closes idle links uses
+// it to tell a pause from the end of a transfer.
 func (s *Shell) LeafWork() (w LeafWork) {
 	s.look(func(m *Machine, _ Time) {
 		w.Writing = m.files.LeavesWriting() > 0

@@ -22,17 +22,17 @@ type blobWriter struct {
 	syncer *blobSyncer
 	far    bool
 
-	run   []WriteLeaf      // being gathered
-	busy  []chan []written // the oldest first
-	round []written        // of a far store, which is written and synced by turns
+	run   []WriteLeaf            // being gathered
+	busy  []chan []unsyncedWrite // the oldest first
+	round []unsyncedWrite        // of a far store, which is written and synced by turns
 }
 
 func (w *blobWriter) proof(o WriteProof) {
 	w.begin()
-	faults := w.syncer.faults.Load()
+	faults := w.syncer.failedSyncs.Load()
 	err := w.s.cfg.Store.WriteProof(context.Background(), o.Root, o.Group, w.s.payloads.get(o.Token))
 	w.s.payloads.free(o.Token)
-	w.next() <- []written{{BlobResult{Root: o.Root, Group: o.Group, Leaf: -1, Err: err}, faults}}
+	w.next() <- []unsyncedWrite{{BlobResult{Root: o.Root, Group: o.Group, Leaf: -1, Err: err}, faults}}
 }
 
 func (w *blobWriter) leaf(o WriteLeaf) {
@@ -57,15 +57,17 @@ func (w *blobWriter) begin() {
 	w.run = nil
 }
 
-func (w *blobWriter) write(run []WriteLeaf) []written {
-	ctx, store, faults := context.Background(), w.s.cfg.Store, w.syncer.faults.Load()
-	leaves, results := make([][]byte, len(run)), make([]written, len(run))
+func (w *blobWriter) write(run []WriteLeaf) []unsyncedWrite {
+	ctx := context.Background()
+	store := w.s.cfg.Store
+	faults := w.syncer.failedSyncs.Load()
+	leaves, results := make([][]byte, len(run)), make([]unsyncedWrite, len(run))
 	for i, o := range run {
 		leaves[i] = w.s.payloads.get(o.Token)
 	}
 	together := len(run) > 1 && store.(RunWriter).WriteLeaves(ctx, run[0].Root, run[0].Leaf, leaves) == nil
 	for i, o := range run {
-		results[i] = written{BlobResult{Root: o.Root, Group: o.Leaf / blob.GroupLeaves, Leaf: o.Leaf}, faults}
+		results[i] = unsyncedWrite{BlobResult{Root: o.Root, Group: o.Leaf / blob.GroupLeaves, Leaf: o.Leaf}, faults}
 		if !together { // so only the sender of a false leaf is blamed
 			results[i].Err = store.WriteLeaf(ctx, o.Root, o.Leaf, leaves[i])
 		}
@@ -75,9 +77,9 @@ func (w *blobWriter) write(run []WriteLeaf) []written {
 }
 
 // next returns the place for the next results.
-func (w *blobWriter) next() chan<- []written {
+func (w *blobWriter) next() chan<- []unsyncedWrite {
 	w.collect(maxWrites - 1)
-	done := make(chan []written, 1)
+	done := make(chan []unsyncedWrite, 1)
 	w.busy = append(w.busy, done)
 	return done
 }

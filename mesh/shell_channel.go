@@ -67,8 +67,13 @@ func (s *Shell) Channels() (list []ChannelStatus) {
 		p.mu.Lock()
 		c, st := p.status, p.stats
 		p.mu.Unlock()
-		c.RateBps, c.LoadPercent, c.LossPercent, c.QueueDelay = uint64(st.Rate)*8, st.Load, st.Loss, st.QueueDelay
-		c.Backlog, c.BacklogBytes, c.BacklogAge = st.Backlog, st.BacklogBytes, st.BacklogAge
+		c.RateBps = uint64(st.Rate) * 8
+		c.LoadPercent = st.Load
+		c.LossPercent = st.Loss
+		c.QueueDelay = st.QueueDelay
+		c.Backlog = st.Backlog
+		c.BacklogBytes = st.BacklogBytes
+		c.BacklogAge = st.BacklogAge
 		c.Airtime, c.Neighbours = map[string]time.Duration{}, slices.Clone(c.Neighbours)
 		c.LoadByKind, c.MessageAge = map[string]int{}, st.MessageAge
 		for class, d := range st.Airtime {
@@ -130,7 +135,8 @@ func (s *Shell) ServeChannel(ctx context.Context, c ChannelConfig) error {
 	s.post(channelsChanged{+1})
 	frames := make(chan heardFrame, 64)
 	reader.Go(func() { readMedium(ctx, c, frames) })
-	if d.run(ctx, s.done, frames); d.err != nil && ctx.Err() == nil {
+	d.run(ctx, s.done, frames)
+	if d.err != nil && ctx.Err() == nil {
 		return fmt.Errorf("mesh: channel %s: %w", c.Name, d.err)
 	}
 	return nil

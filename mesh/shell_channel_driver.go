@@ -51,7 +51,8 @@ func newChannelDriver(ctx context.Context, s *Shell, c ChannelConfig) *channelDr
 	}
 	d.host = &channelHost{ctx: ctx, shell: s, notify: c.Contact, contacts: map[identity.NodeID]broadcast.Name{}}
 	engine := broadcast.Config{Rate: int64(c.RateBps / 8), Rand: chance, Host: d.host}
-	if d.overhead = frameauth.Overhead; c.Packet != nil {
+	d.overhead = frameauth.Overhead
+	if c.Packet != nil {
 		d.overhead, d.packet = frameauth.PacketOverhead, &packetHost{channelHost: d.host, radio: c.Packet}
 		engine.Host, engine.Packet = d.packet, d.packet.engineConfig()
 		auth.Packet = &frameauth.Packet{
@@ -64,7 +65,9 @@ func newChannelDriver(ctx context.Context, s *Shell, c ChannelConfig) *channelDr
 		engine.Gate = func(size int, urgent bool) time.Duration { return c.Gate(size+d.overhead, urgent) }
 	}
 	d.auth = frameauth.New(auth)
-	engine.Self, engine.FrameSize, engine.Overhead = broadcast.Name(d.auth.Name()), c.FrameSize-d.overhead, c.Overhead+d.overhead
+	engine.Self = broadcast.Name(d.auth.Name())
+	engine.FrameSize = c.FrameSize - d.overhead
+	engine.Overhead = c.Overhead + d.overhead
 	d.host.nodeOf, d.engine = d.auth.Node, broadcast.New(0, engine)
 	d.publish()
 	return d
@@ -88,7 +91,8 @@ func (d *channelDriver) run(ctx context.Context, done <-chan struct{}, frames <-
 			d.runTasks() // a revocation holds from the next frame on
 			d.receive(f)
 		}
-		if d.runTasks(); d.started && d.err == nil {
+		d.runTasks()
+		if d.started && d.err == nil {
 			for range len(frames) { // they may make our requests needless
 				d.receive(<-frames)
 			}
@@ -157,14 +161,16 @@ func (d *channelDriver) ranked(it broadcast.Item) broadcast.Item {
 }
 
 func (d *channelDriver) receive(f heardFrame) {
-	if d.fail(f.err); d.err != nil {
+	d.fail(f.err)
+	if d.err != nil {
 		return
 	}
 	now := d.now()
 	at := now - min(max(time.Since(f.at), 0), 10*time.Second) // a kernel timestamp follows the wall clock
 	payloads, member := d.auth.Open(now, at, f.raw)
 	if member {
-		if d.rx += uint64(len(f.raw)); len(payloads) == 0 {
+		d.rx += uint64(len(f.raw))
+		if len(payloads) == 0 {
 			d.engine.Foreign(at, len(f.raw)-d.overhead, false)
 		}
 	}
@@ -188,7 +194,8 @@ func (d *channelDriver) receive(f heardFrame) {
 // refresh tells the engine what to fetch, and on a packet radio what to offer and to whom.
 func (d *channelDriver) refresh() {
 	var only map[broadcast.Key]bool
-	if d.refetch = d.now() + refetchPeriod; d.packet != nil {
+	d.refetch = d.now() + refetchPeriod
+	if d.packet != nil {
 		d.cover()
 		d.engine.SetOffers(d.now(), d.packet.offers(d.engine.Large()))
 		only = d.packet.confirmed
@@ -255,10 +262,12 @@ func (d *channelDriver) sendRedundant(frame []byte, c broadcast.Copies) {
 // pollPacket returns one frame at most, since the gate has to be asked for each.
 func (d *channelDriver) pollPacket() (frames [][]byte, next time.Duration) {
 	now := d.now()
-	if next = d.engine.Open(now); next <= now && len(d.pending) == 0 {
+	next = d.engine.Open(now)
+	if next <= now && len(d.pending) == 0 {
 		var err error
 		d.pending, next, err = d.auth.Poll(now)
-		if d.fail(err); len(d.pending) > 0 {
+		d.fail(err)
+		if len(d.pending) > 0 {
 			next = now
 		}
 	}
@@ -292,7 +301,8 @@ func (d *channelDriver) pollIP() ([][]byte, time.Duration) {
 			break
 		}
 		payload, again := d.engine.Poll(d.now())
-		if next = min(next, again); payload == nil {
+		next = min(next, again)
+		if payload == nil {
 			break
 		}
 		frame := d.auth.Seal(payload)
@@ -321,5 +331,8 @@ func (d *channelDriver) publish() {
 	d.port.stats, d.port.answering = stats, answering
 	c := &d.port.status
 	c.Held = d.engine.Held()
-	c.Tx, c.Rx, c.Rejected, c.Neighbours = d.tx, d.rx, d.malformed+d.auth.Rejected(), d.host.neighbours
+	c.Tx = d.tx
+	c.Rx = d.rx
+	c.Rejected = d.malformed + d.auth.Rejected()
+	c.Neighbours = d.host.neighbours
 }

@@ -58,7 +58,8 @@ func (h *channelHost) Contact(name broadcast.Name, up bool) {
 	old, known := h.contacts[id]
 	switch {
 	case up && known:
-		h.contacts[id], h.replaced = name, append(h.replaced, old)
+		h.contacts[id] = name
+		h.replaced = append(h.replaced, old)
 		return
 	case up:
 		h.contacts[id] = name
@@ -101,7 +102,9 @@ func (h *channelHost) missing(only map[broadcast.Key]bool) (pieces, kept []broad
 		h.deliverPiece(l)
 	}
 	h.shell.look(func(m *Machine, now Time) {
-		pieces, kept, archive = m.files.MissingPieces(now, only), m.missingKept(), m.tags.HasArchive()
+		pieces = m.files.MissingPieces(now, only)
+		kept = m.missingKept()
+		archive = m.tags.HasArchive()
 	})
 	return slices.DeleteFunc(pieces, h.isEarly), kept, archive
 }
@@ -172,7 +175,8 @@ func (h *channelHost) deliverBundle(from broadcast.Name, key broadcast.Key, b bu
 	head := frame.Head{Hop: b.Hop, Header: b.Header, PayloadHash: sha256.Sum256(b.Payload), Size: len(b.Payload), Blob: frame.Descriptor(b.Header, b.Payload)}
 	head.ID = bundle.HashOf(b.Header.Raw(), head.PayloadHash).ID()
 	var matches bool
-	if h.shell.look(func(m *Machine, _ Time) { matches = m.idx.Short(head.ID) == uint64(key) }); !matches {
+	h.shell.look(func(m *Machine, _ Time) { matches = m.idx.Short(head.ID) == uint64(key) })
+	if !matches {
 		return false
 	}
 	in := channelBundle{from: h.node(from), head: head, cheap: head.Blob != nil && head.Blob.Length <= uint64(h.rate)*cheapFile}

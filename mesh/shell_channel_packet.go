@@ -48,7 +48,8 @@ func (h *packetHost) engineConfig() *broadcast.Packet {
 
 // shortFirst lets a text overtake the keys of another conversation, which take minutes.
 func shortFirst(it broadcast.Item) broadcast.Item {
-	if it.Rank *= 2; it.Size <= shortItem {
+	it.Rank *= 2
+	if it.Size <= shortItem {
 		it.Rank++
 	}
 	return it

@@ -15,7 +15,7 @@ type (
 	PrefixStore interface {
 		NewPrefix() (PrefixWriter, error)
 	}
-	// A PrefixWriter stores one such start.
+	// PrefixWriter stores the start of a blob that its sender is still writing.
 	PrefixWriter = early.Writer
 	// A LeafSource reads the leaves of a blob while it is being written, and afterwards.
 	LeafSource = step.LeafSource
@@ -61,7 +61,9 @@ func (s *Shell) initEarly() {
 	if !ok {
 		return
 	}
-	s.early.Create, s.early.Send, s.early.Log = store.NewPrefix, s.sendFrame, s.log
+	s.early.Create = store.NewPrefix
+	s.early.Send = s.sendFrame
+	s.early.Log = s.log
 	s.early.Free = func() (n int) {
 		s.look(func(m *Machine, _ Time) { n = m.files.FreeLeaves() })
 		return n

@@ -6,35 +6,35 @@ import (
 	"sync"
 )
 
-// A FarStore answers long after it was asked, as one behind a thin line does. It
-// is given more meanwhile, so that what is urgent does not wait for the rest.
+// A FarStore is a Store with high latency, such as one behind a slow network link. The Shell
+// keeps several transactions outstanding, so that urgent ones do not wait for the others.
 type FarStore interface {
 	Store
-	// CommitLater applies one transaction. It returns at once, and done is
-	// called once with the outcome; those of one bundle keep their order.
+	// CommitLater applies one transaction asynchronously and calls done once with the result.
+	// Transactions for the same bundle are applied in order.
 	CommitLater(ops []Op, done func(error))
 }
 
-// commitFar is commitLoop for a store that is far away.
+// commitFar replaces commitLoop for a FarStore.
 func (s *Shell) commitFar(far FarStore) {
-	var under sync.WaitGroup
-	defer under.Wait()
+	var outstanding sync.WaitGroup
+	defer outstanding.Wait()
 	for list := s.commits.take(); list != nil; list = s.commits.take() {
 		for _, c := range list {
-			answer := func(err error) {
-				defer under.Done()
+			finish := func(err error) {
+				defer outstanding.Done()
 				if err != nil && !errors.Is(err, ErrStoreFull) && !s.ended() {
 					s.log.Error("store refused a transaction", "err", err)
 				}
 				s.written(c.Ops, err)
 				s.post(Committed{[]CommitResult{{Commit: c.Commit, Err: err}}})
 			}
-			under.Add(1)
+			outstanding.Add(1)
 			if err := s.fill(c.Ops); err != nil {
-				answer(err)
+				finish(err)
 				continue
 			}
-			far.CommitLater(c.Ops, answer)
+			far.CommitLater(c.Ops, finish)
 		}
 	}
 }
@@ -48,7 +48,7 @@ func (s *Shell) ended() bool {
 	}
 }
 
-// openBlob asks the store which leaves it has.
+// openBlob asks the store which leaves of a blob it holds, and posts the result to the state machine.
 func (s *Shell) openBlob(o OpenBlob) {
 	have, err := s.cfg.Store.OpenBlob(context.Background(), o.Blob)
 	s.checkSpace(err)

@@ -7,18 +7,19 @@ import (
 	"outrider/mesh/internal/index"
 )
 
-// What the keeper of a gateway asks of an agent: a place that is reached now
-// and then, where bundles are left for others and others' bundles are found.
+// This file holds the queries that a gateway needs. A gateway synchronises the agent with a
+// remote store that is reachable only at times, such as the core: it uploads bundles for other
+// nodes and downloads theirs.
 
-// A Standing is how a bundle stands here.
+// A Standing is the state and origin of a bundle on this node.
 type Standing struct {
 	State State
-	Own   bool            // submitted here
-	From  identity.NodeID // the neighbour that gave it, else this node
+	Own   bool            // submitted on this node
+	From  identity.NodeID // the neighbour that sent the bundle, or else this node
 }
 
-// Settled reports that the bundle need not be offered here again: it is on
-// disk, or it never will be.
+// Settled reports whether the bundle need not be offered to this node again: it is stored, or
+// it will never be.
 func (s Standing) Settled() bool {
 	switch s.State {
 	case StateHeld, StatePurging, StatePurged, StateSuperseded, StateExpired:
@@ -27,17 +28,17 @@ func (s Standing) Settled() bool {
 	return false
 }
 
-// Gone reports that the bundle is not wanted here any more, and that this is on
-// disk: a purge record need not be offered.
+// Gone reports whether the bundle is durably purged, superseded or expired, so that its purge
+// record need not be offered to this node.
 func (s Standing) Gone() bool {
 	return s.Settled() && s.State != StateHeld && s.State != StatePurging
 }
 
-// Refused reports that there was no room for it.
+// Refused reports whether the bundle was refused for lack of space.
 func (s Standing) Refused() bool { return s.State == StateRefused }
 
-// Standings tells how bundles stand, in the order asked. It is nil when the
-// agent has ended.
+// Standings returns the Standing of each bundle, in the order of ids. It returns nil if the
+// agent has stopped.
 func (s *Shell) Standings(ids []bundle.ID) []Standing {
 	list := make([]Standing, len(ids))
 	ok := s.look(func(m *Machine, _ Time) {
@@ -54,18 +55,19 @@ func (s *Shell) Standings(ids []bundle.ID) []Standing {
 	return list
 }
 
-// Served lists the tags that are delivered here, those too that neighbours are
-// not told of.
+// Served lists the tags (opaque recipient addresses) that this node delivers locally, including
+// those that it does not advertise to neighbours.
 func (s *Shell) Served() (tags []identity.Tag) {
 	s.look(func(m *Machine, _ Time) { tags = m.tags.Tags() })
 	return tags
 }
 
-// ServedChanged signals to one receiver that Watch was called.
+// ServedChanged returns a channel that signals a call of Watch. It supports one receiver.
 func (s *Shell) ServedChanged() <-chan struct{} { return s.retagged }
 
-// Each calls f for the bundles in a state, except those that go directly to their recipients.
-// The agent waits meanwhile, so f must be quick and must not call it.
+// Each calls f for every bundle in the given state, except those that are sent only directly to
+// their recipients. The agent is blocked meanwhile, so f must be quick and must not call the
+// Shell.
 func (s *Shell) Each(state State, f func(bundle.ID, identity.Tag)) {
 	s.look(func(m *Machine, _ Time) {
 		for _, e := range m.idx.All() {
@@ -76,8 +78,8 @@ func (s *Shell) Each(state State, f func(bundle.ID, identity.Tag)) {
 	})
 }
 
-// LeavesHere tells the agent of leaves that its store has without having been
-// given them.
+// LeavesHere tells the agent about leaves (file chunks) that reached its store without passing
+// through the agent.
 func (s *Shell) LeavesHere(root blob.Root, leaves []int) {
 	var in BlobsWritten
 	for _, leaf := range leaves {
@@ -86,9 +88,9 @@ func (s *Shell) LeavesHere(root blob.Root, leaves []int) {
 	s.post(in)
 }
 
-// Lacks returns the groups of a blob of which leaves are not here, in order. It is
-// not known for a blob that no bundle here names, or whose leaves are being looked
-// for.
+// Lacks returns, in order, the groups of a blob in which leaves are missing. known is false if
+// no stored bundle refers to the blob, or while the store is still being asked which leaves it
+// holds.
 func (s *Shell) Lacks(root blob.Root) (groups []int, known bool) {
 	s.look(func(m *Machine, _ Time) { groups, known = m.files.MissingGroups(root) })
 	return groups, known

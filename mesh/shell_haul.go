@@ -5,7 +5,8 @@ import (
 	"outrider/mesh/internal/frame"
 )
 
-// hauler returns the link if it hauls now, and keeps the machine informed.
+// hauler returns the link as a cla.Hauler if it currently has a separate lane for bulk data,
+// and otherwise nil. It reports each change to the state machine.
 func (s *Shell) hauler(l *shellLink) cla.Hauler {
 	h, ok := l.cla.(cla.Hauler)
 	if on := ok && h.Hauling(); on != l.hauled {
@@ -18,7 +19,8 @@ func (s *Shell) hauler(l *shellLink) cla.Hauler {
 	return h
 }
 
-// servesLeaves says whether a frame must keep its place among leaves. No other does.
+// servesLeaves reports whether frames of this type belong to a file transfer, and so must stay
+// in order with its leaves (chunks). Frames of other types may overtake leaves.
 func servesLeaves(kind byte) bool {
 	switch kind {
 	case frame.TypeLeaf, frame.TypeProof, frame.TypeBlobEnd, frame.TypeBlobElse, frame.TypeBlobHave, frame.TypeBlobRule:

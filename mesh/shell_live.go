@@ -11,21 +11,22 @@ import (
 	"outrider/mesh/internal/link"
 )
 
-// liveQueue is how many bytes may wait for a link before a live packet is refused.
-const liveQueue = 256 << 10
+// liveQueueBytes is the length of a link's send queue above which live packets, the real-time
+// packets of calls, are dropped.
+const liveQueueBytes = 256 << 10
 
-// A side lends a link to live packets. They pass the machine by.
-type side struct {
+// A sideChannel sends live packets over a mesh link. The packets bypass the state machine.
+type sideChannel struct {
 	s *Shell
 	l *shellLink
 }
 
-func (d side) Peer() identity.NodeID { return d.l.cla.Peer() }
-func (d side) Info() cla.Info        { return d.l.cla.Info() }
+func (d sideChannel) Peer() identity.NodeID { return d.l.cla.Peer() }
+func (d sideChannel) Info() cla.Info        { return d.l.cla.Info() }
 
-func (d side) Send(packet []byte) bool {
+func (d sideChannel) Send(packet []byte) bool {
 	d.l.mu.Lock()
-	full := d.l.bytes > liveQueue || len(d.l.queue) > linkFrames/2
+	full := d.l.bytes > liveQueueBytes || len(d.l.queue) > linkFrames/2
 	d.l.mu.Unlock()
 	if !full {
 		d.s.sendOn(Send{Link: d.l.id, Head: append([]byte{frame.TypeLive}, packet...)})
@@ -33,28 +34,30 @@ func (d side) Send(packet []byte) bool {
 	return !full
 }
 
-func (d side) Yield(rate int) {
+func (d sideChannel) Yield(rate int) {
 	select {
 	case d.s.in <- Yield{Link: d.l.id, RateBps: uint64(rate)}:
-	default: // it is said again in a second
+	default: // the caller repeats the request within a second
 	}
 }
 
-// lend attaches a link whose peer takes live packets. Our own STATE is in the
-// queue by then, so that it stays the first frame.
+// lend attaches a link to Config.Live if its peer supports live packets. It first waits
+// for the state machine, so that this node's STATE frame is already queued and stays the link's
+// first frame.
 func (s *Shell) lend(l *shellLink, theirs frame.State) {
 	if s.cfg.Live == nil || l.hear != nil || theirs.Features&frame.FeatureLive == 0 {
 		return
 	}
 	if s.look(func(*Machine, Time) {}) {
-		l.hear, l.detach = s.cfg.Live.Attach(side{s, l})
+		l.hear, l.detach = s.cfg.Live.Attach(sideChannel{s, l})
 	}
 }
 
-// A liveSide is a link that carries calls beside a broadcast channel.
-type liveSide struct{ side }
+// A liveOnlyChannel is a link that carries only calls, to a neighbour that also shares a
+// broadcast channel. Its Yield slows down that channel.
+type liveOnlyChannel struct{ sideChannel }
 
-func (d liveSide) Yield(rate int) {
+func (d liveOnlyChannel) Yield(rate int) {
 	d.s.onChannels(func(c *channelDriver) {
 		if _, shared := c.host.contacts[d.Peer()]; shared {
 			c.engine.Yield(c.now()+link.YieldFor, int64(rate/8))
@@ -62,8 +65,9 @@ func (d liveSide) Yield(rate int) {
 	})
 }
 
-// ServeLive serves a link for the packets of calls alone until it closes or ctx ends, and
-// closes it. It is for a neighbour whose mail goes by broadcast, and who does the same.
+// ServeLive serves a link that carries only the packets of calls, until the link closes or ctx
+// ends, and then closes it. Use it for a neighbour with which bundles are exchanged by
+// broadcast. The neighbour must call ServeLive too.
 func (s *Shell) ServeLive(ctx context.Context, link cla.Link) error {
 	defer link.Close()
 	ctx, cancel := context.WithCancel(ctx)
@@ -81,7 +85,7 @@ func (s *Shell) ServeLive(ctx context.Context, link cla.Link) error {
 	defer writer.Wait()
 	defer cancel()
 	writer.Go(func() { s.writeLoop(ctx, l) })
-	hear, detach := s.cfg.Live.Attach(liveSide{side{s, l}})
+	hear, detach := s.cfg.Live.Attach(liveOnlyChannel{sideChannel{s, l}})
 	defer detach()
 	for {
 		switch raw, err := link.Recv(ctx); {

@@ -13,10 +13,14 @@ import (
 
 // What keeps files from moving.
 type (
-	Obstacle     = files.Obstacle     // of one file
-	Shortage     = files.Shortage     // the space that a node lacks for a file
-	PeerShortage = files.PeerShortage // the same of a neighbour
-	Space        = files.Space        // how many more bytes of leaves a store takes
+	// Obstacle describes why one file's transfer does not progress.
+	Obstacle = files.Obstacle
+	// Shortage is the space that a node lacks for a file.
+	Shortage = files.Shortage
+	// PeerShortage is the space that a neighbour lacks for a file.
+	PeerShortage = files.PeerShortage
+	// Space is how many more bytes of leaves (file chunks) a store accepts.
+	Space = files.Space
 )
 
 // A SpaceReporter is a Store that can measure its space for leaves. After it has refused a

@@ -9,13 +9,15 @@ import (
 	"outrider/mesh/bundle"
 )
 
-// CountOff counts the time that the node was switched off, once that has
-// become known after the start: what was held before gets older by it. Node
-// time goes on as it was. It counts once, and only if it was not counted yet;
-// counted tells whether this call did it. After an error it may be tried again.
+// CountOff adds the time for which the node was switched off to the age of the bundles that it
+// held before this start. Call it when that time becomes known only after the start. Node time
+// is not changed.
+//
+// The downtime is counted at most once, and counted reports whether this call counted it. After
+// an error the call may be retried.
 func (s *Shell) CountOff(ctx context.Context, off time.Duration) (counted bool, err error) {
 	select {
-	case <-s.ready: // before, it is not known whether it was counted
+	case <-s.ready: // until then it is unknown whether the downtime was counted
 	case <-s.done:
 		return false, ErrClosed
 	case <-ctx.Done():
@@ -35,8 +37,8 @@ func (s *Shell) CountOff(ctx context.Context, off time.Duration) (counted bool, 
 	return false, fmt.Errorf("mesh: count time switched off: %w", err)
 }
 
-// Unaged reports whether the age of a bundle lacks time switched off that
-// CountOff may tell: it was here before this run. Ask after Load.
+// Unaged reports whether a bundle was stored before this start, and its age still lacks the
+// downtime that CountOff would add. Call it after Load.
 func (s *Shell) Unaged(id bundle.ID) (lacks bool) {
 	if s.uncertain.Load() {
 		s.look(func(m *Machine, _ Time) {
@@ -47,7 +49,8 @@ func (s *Shell) Unaged(id bundle.ID) (lacks bool) {
 	return lacks
 }
 
-// age completes the new times of a purge record by what the store has of it.
+// age reads a stored purge record and returns the operation that rewrites it with
+// the new times in op.
 func (s *Shell) age(op SetTombstone) (Op, error) {
 	t, err := s.cfg.Store.Tombstone(context.Background(), op.ID)
 	if err != nil {

@@ -23,7 +23,8 @@ func (s *Shell) trimLinks() {
 	for id, l := range s.links {
 		l.mu.Lock()
 		if n := l.backlog() + l.writing; l.why == "" {
-			if total += n; n > most {
+			total += n
+			if n > most {
 				longest, most = id, n
 			}
 		}

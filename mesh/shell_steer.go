@@ -9,13 +9,14 @@ import (
 	"outrider/mesh/steer"
 )
 
-// Steer changes the rule of a blob, which need not be known yet. Nil when that is on disk.
+// Steer changes the transfer rule (schedule and pause) of a blob, which need not be known yet.
+// It returns nil once the change is durable.
 func (s *Shell) Steer(ctx context.Context, root blob.Root, c steer.Change) error {
 	s.post(s.daytime())
 	return s.call(ctx, func(req uint64) Input { return Steered{req, root, c} })
 }
 
-// Transfer tells how a blob stands here.
+// Transfer returns the state of a blob's transfer on this node.
 func (s *Shell) Transfer(root blob.Root) (t Transfer) {
 	s.look(func(m *Machine, now Time) { t = TransferOf(m, now, root) })
 	return t
@@ -35,8 +36,8 @@ func (s *Shell) toNextMinute() time.Duration {
 	return time.Duration(60-s.wallTime().Second()) * time.Second
 }
 
-// restoreRules gives a new machine its rules. Those that cannot be read are no reason
-// to keep mail from going.
+// restoreRules loads the stored transfer rules into a new Machine. Rules that cannot be parsed
+// are logged and dropped, so that messages still flow.
 func (s *Shell) restoreRules(m *Machine) error {
 	raw, err := s.cfg.Store.Value(SteeringKey)
 	if err != nil {

@@ -15,16 +15,26 @@ import (
 
 // Configuration and basic types.
 type (
-	Config        = step.Config           // of a Machine
-	Limits        = step.Limits           // on storage and on neighbours' rates
-	Rate          = step.Rate             // of a token bucket, per minute
-	Time          = step.Time             // monotonic node time in nanoseconds; not a date
-	LinkID        = step.LinkID           // identifies a link, and is never reused
-	Token         = step.Token            // identifies payload bytes that the driver holds for the machine
-	SubmitOptions = custody.SubmitOptions // local choices for a submitted bundle
-	VerdictCode   = custody.VerdictCode   // a Judge's answer
-	Judgement     = custody.Judgement     // a Verdict with a duration in place of its date
-	BlobResult    = files.BlobResult      // the outcome of WriteProof or WriteLeaf
+	// Config configures a Machine.
+	Config = step.Config
+	// Limits bounds a node's storage and its neighbours' rates.
+	Limits = step.Limits
+	// Rate is a token bucket's allowance per minute.
+	Rate = step.Rate
+	// Time is monotonic node time in nanoseconds. It is not a date.
+	Time = step.Time
+	// LinkID identifies a link, and is never reused.
+	LinkID = step.LinkID
+	// Token identifies payload bytes that the driver holds for the machine.
+	Token = step.Token
+	// SubmitOptions holds the local choices for a submitted bundle.
+	SubmitOptions = custody.SubmitOptions
+	// VerdictCode is a Judge's answer about a control object.
+	VerdictCode = custody.VerdictCode
+	// Judgement is a Verdict with a duration in place of its date.
+	Judgement = custody.Judgement
+	// BlobResult is the outcome of a WriteProof or WriteLeaf.
+	BlobResult = files.BlobResult
 )
 
 // Errors of the agent.
@@ -41,10 +51,10 @@ var (
 
 // The verdicts on a control object.
 const (
-	VerdictForged     = custody.VerdictForged
-	VerdictAccept     = custody.VerdictAccept
-	VerdictSuperseded = custody.VerdictSuperseded
-	VerdictLater      = custody.VerdictLater
+	VerdictForged     = custody.VerdictForged     // its certificate chain or signature is invalid
+	VerdictAccept     = custody.VerdictAccept     // it is valid, and the newest for its key
+	VerdictSuperseded = custody.VerdictSuperseded // a newer one is known
+	VerdictLater      = custody.VerdictLater      // an object on which it depends has not arrived
 )
 
 // An Event reports what happened to a bundle, a file or a link.
@@ -52,32 +62,48 @@ type Event = step.Event
 
 // The events.
 type (
-	Arrived      = step.Arrived      // a bundle of a watched tag is on disk; repeated until it is consumed
-	Carried      = step.Carried      // a neighbour accepted custody of this node's bundle
-	Stuck        = step.Stuck        // a bundle fails to reach a reachable recipient, and now goes to all nodes
-	Purged       = step.Purged       // a bundle was removed by its purge key
-	Expired      = step.Expired      // a bundle's lifetime ended
-	BlobProgress = step.BlobProgress // more leaves of a file are on disk
-	BlobComplete = step.BlobComplete // all of them are
-	FalsePart    = step.FalsePart    // a neighbour sent a corrupt leaf or proof
-	OwnDamaged   = step.OwnDamaged   // the disk has damaged a bundle of this node
-	LinkUp       = step.LinkUp       // a contact began
-	LinkDown     = step.LinkDown     // a contact ended
-	PeerHeads    = step.PeerHeads    // a neighbour sent its revocation heads
-	Recheck      = step.Recheck      // acknowledgements of unconfirmed bundles must be verified
+	// Arrived reports that a bundle with a watched tag is stored. It is repeated until the bundle
+	// is consumed.
+	Arrived = step.Arrived
+	// Carried reports that a neighbour accepted custody of this node's bundle.
+	Carried = step.Carried
+	// Stuck reports that a bundle fails to reach a reachable recipient, and now goes to all nodes.
+	Stuck = step.Stuck
+	// Purged reports that a bundle was removed by its purge key.
+	Purged = step.Purged
+	// Expired reports that a bundle's lifetime ended.
+	Expired = step.Expired
+	// BlobProgress reports that more leaves (chunks) of a file are stored.
+	BlobProgress = step.BlobProgress
+	// BlobComplete reports that all leaves of a file are stored.
+	BlobComplete = step.BlobComplete
+	// FalsePart reports that a neighbour sent a corrupt leaf or proof.
+	FalsePart = step.FalsePart
+	// OwnDamaged reports that the disk has damaged a bundle submitted on this node.
+	OwnDamaged = step.OwnDamaged
+	// LinkUp reports that a link to a neighbour came up.
+	LinkUp = step.LinkUp
+	// LinkDown reports that a link to a neighbour ended.
+	LinkDown = step.LinkDown
+	// PeerHeads reports the newest revocations that a neighbour knows.
+	PeerHeads = step.PeerHeads
+	// Recheck reports that the acknowledgements of unconfirmed bundles must be verified.
+	Recheck = step.Recheck
 )
 
 // The contents of a Recheck.
 type (
-	OpenBundle   = step.OpenBundle   // a message or file that its recipients have not confirmed
-	RecheckCause = step.RecheckCause // why it is checked
+	// OpenBundle is a message or file that its recipients have not confirmed.
+	OpenBundle = step.OpenBundle
+	// RecheckCause is the reason for a Recheck.
+	RecheckCause = step.RecheckCause
 )
 
 // The causes.
 const (
-	RecheckDue         = step.RecheckDue
-	RecheckReconnected = step.RecheckReconnected
-	RecheckForced      = step.RecheckForced
+	RecheckDue         = step.RecheckDue         // the scheduled time has come
+	RecheckReconnected = step.RecheckReconnected // a contact began, and only that route needs checking
+	RecheckForced      = step.RecheckForced      // a user requested the check
 )
 
 // An Output is an action for the driver. Outputs for one link, commits and blob writes must
@@ -86,19 +112,33 @@ type Output = step.Output
 
 // The outputs.
 type (
-	Send         = step.Send         // send a frame; see Fill
-	Commit       = step.Commit       // run a durable transaction, and answer with Committed
-	JudgeControl = step.JudgeControl // verify a control object, and answer with Judged
-	Free         = step.Free         // release a token
-	Join         = step.Join         // append one token's bytes to another's
-	Alarm        = step.Alarm        // send Wake at a time; replaces the previous alarm
-	Reply        = step.Reply        // finish a request
-	Hangup       = step.Hangup       // close a link, and answer with PeerDown
-	Emit         = step.Emit         // publish an event
-	OpenBlob     = step.OpenBlob     // answer with BlobOpened
-	WriteProof   = step.WriteProof   // answer with BlobsWritten
-	WriteLeaf    = step.WriteLeaf    // answer with BlobsWritten
-	DropBlob     = step.DropBlob     // delete a file's leaves and proofs
+	// Send asks the driver to send a frame. See Fill.
+	Send = step.Send
+	// Commit asks the driver to run a durable transaction, and to answer with Committed.
+	Commit = step.Commit
+	// JudgeControl asks the driver to verify a control object, and to answer with Judged.
+	JudgeControl = step.JudgeControl
+	// Free asks the driver to release a token.
+	Free = step.Free
+	// Join asks the driver to append one token's bytes to another's.
+	Join = step.Join
+	// Alarm asks the driver to send Wake at a given time. It replaces the previous alarm.
+	Alarm = step.Alarm
+	// Reply asks the driver to finish a request.
+	Reply = step.Reply
+	// Hangup asks the driver to close a link, and to answer with PeerDown.
+	Hangup = step.Hangup
+	// Emit asks the driver to publish an event.
+	Emit = step.Emit
+	// OpenBlob asks the driver which leaves of a file are stored. The answer is BlobOpened.
+	OpenBlob = step.OpenBlob
+	// WriteProof asks the driver to store the Merkle proof of a group of leaves. The answer is
+	// BlobsWritten.
+	WriteProof = step.WriteProof
+	// WriteLeaf asks the driver to store one leaf of a file. The answer is BlobsWritten.
+	WriteLeaf = step.WriteLeaf
+	// DropBlob asks the driver to delete a file's leaves and proofs.
+	DropBlob = step.DropBlob
 )
 
 // A Load names what a driver reads from the store to complete a frame.
@@ -106,18 +146,26 @@ type Load = step.Load
 
 // The loads.
 type (
-	LoadBundle    = step.LoadBundle
-	LoadPayload   = step.LoadPayload
+	// LoadBundle reads a bundle's header and a range of its payload, for a BUNDLE or BEGIN frame.
+	LoadBundle = step.LoadBundle
+	// LoadPayload reads a range of a bundle's payload.
+	LoadPayload = step.LoadPayload
+	// LoadTombstone reads a purge record.
 	LoadTombstone = step.LoadTombstone
-	LoadProof     = step.LoadProof
-	LoadLeaf      = step.LoadLeaf
+	// LoadProof reads the Merkle proof of a group of leaves.
+	LoadProof = step.LoadProof
+	// LoadLeaf reads a range of one leaf of a file.
+	LoadLeaf = step.LoadLeaf
 )
 
-// What a Store keeps.
+// The records of a Store.
 type (
-	Record    = step.Record    // a bundle without its payload
-	Meta      = step.Meta      // the agent's state of a bundle
-	Tombstone = step.Tombstone // a purge record with the agent's state of it
+	// Record is a stored bundle without its payload.
+	Record = step.Record
+	// Meta is the agent's stored state for a bundle.
+	Meta = step.Meta
+	// Tombstone is a purge record with the agent's state for it.
+	Tombstone = step.Tombstone
 )
 
 // An Op is one operation of a commit.
@@ -125,13 +173,20 @@ type Op = step.Op
 
 // The operations. The driver turns SetTombstone into PutTombstone, so a Store never sees it.
 type (
-	PutBundle    = step.PutBundle
-	SetMeta      = step.SetMeta
+	// PutBundle stores a bundle.
+	PutBundle = step.PutBundle
+	// SetMeta replaces a stored bundle's Meta.
+	SetMeta = step.SetMeta
+	// DeleteBundle deletes a stored bundle.
 	DeleteBundle = step.DeleteBundle
+	// PutTombstone stores a purge record.
 	PutTombstone = step.PutTombstone
+	// SetTombstone changes the times of a stored purge record.
 	SetTombstone = step.SetTombstone
-	DropTomb     = step.DropTomb
-	PutValue     = step.PutValue
+	// DropTomb deletes a purge record.
+	DropTomb = step.DropTomb
+	// PutValue stores a value under a key.
+	PutValue = step.PutValue
 )
 
 // Errors that a Store returns or wraps.
@@ -156,12 +211,18 @@ func CursorKey(id identity.NodeID) string { return link.CursorKey(id) }
 
 // Statistics.
 type (
-	Counters = step.Counters  // totals since the machine was made
-	Traffic  = step.Traffic   // accepted payload bytes
-	Delays   = step.Delays    // a histogram of bundles' ages on delivery
-	Reason   = step.Reason    // why a bundle or frame was dropped
-	Transfer = files.Transfer // the progress of a file on a node
-	Flow     = files.Flow     // the progress of a file towards one node
+	// Counters holds a machine's totals since it was created.
+	Counters = step.Counters
+	// Traffic counts accepted payload bytes.
+	Traffic = step.Traffic
+	// Delays is a histogram of bundles' ages on delivery.
+	Delays = step.Delays
+	// Reason is the reason why a bundle or frame was dropped.
+	Reason = step.Reason
+	// Transfer is the progress of a file on a node.
+	Transfer = files.Transfer
+	// Flow is the progress of a file towards one node.
+	Flow = files.Flow
 )
 
 // DelayBounds are the upper bounds of the buckets of Delays, in seconds.
@@ -172,49 +233,52 @@ var Reasons = step.Reasons
 
 // The reasons.
 const (
-	DropExpired    = step.DropExpired
-	DropOld        = step.DropOld
-	DropPurged     = step.DropPurged
-	DropDuplicate  = step.DropDuplicate
-	DropNoSpace    = step.DropNoSpace
-	DropShare      = step.DropShare
-	DropEvicted    = step.DropEvicted
-	DropSuperseded = step.DropSuperseded
-	DropForged     = step.DropForged
-	DropLater      = step.DropLater
-	DropCollision  = step.DropCollision
-	DropHash       = step.DropHash
-	DropPartial    = step.DropPartial
-	DropStore      = step.DropStore
-	DropDamaged    = step.DropDamaged
-	DropMalformed  = step.DropMalformed
-	DropUnknown    = step.DropUnknown
-	DropUnexpected = step.DropUnexpected
-	DropLeaf       = step.DropLeaf
-	DropBlobSpace  = step.DropBlobSpace
-	DropQuery      = step.DropQuery
+	DropExpired    = step.DropExpired    // its lifetime ended in the store
+	DropOld        = step.DropOld        // it was older than its lifetime on arrival
+	DropPurged     = step.DropPurged     // it was removed by its purge key
+	DropDuplicate  = step.DropDuplicate  // it was already known
+	DropNoSpace    = step.DropNoSpace    // the store or the index is full
+	DropShare      = step.DropShare      // the neighbour's share of the store is used up
+	DropEvicted    = step.DropEvicted    // it made room for a higher precedence
+	DropSuperseded = step.DropSuperseded // a newer control object or live position is stored
+	DropForged     = step.DropForged     // a control object or purge key failed verification
+	DropLater      = step.DropLater      // too many control objects are deferred
+	DropCollision  = step.DropCollision  // another bundle has the same short ID
+	DropHash       = step.DropHash       // the reassembled bytes do not match the announced hash
+	DropPartial    = step.DropPartial    // an interrupted transfer was discarded for lack of space
+	DropStore      = step.DropStore      // the store failed
+	DropDamaged    = step.DropDamaged    // the disk corrupted its payload, which is requested again
+	DropMalformed  = step.DropMalformed  // a frame could not be parsed
+	DropUnknown    = step.DropUnknown    // a frame had an unknown type
+	DropUnexpected = step.DropUnexpected // a frame answered no request
+	DropLeaf       = step.DropLeaf       // a leaf failed verification
+	DropBlobSpace  = step.DropBlobSpace  // there is no space for more leaves
+	DropQuery      = step.DropQuery      // a path query exceeded the neighbour's rate limit
 )
 
 // The wire protocol, as far as drivers and tools need it.
 type (
-	Frame       = frame.Frame       // one parsed message between neighbours
-	Description = frame.Description // a summary of a frame
-	Code        = frame.Code        // the outcome of a transfer, in an ACK
+	// Frame is one parsed message between neighbours.
+	Frame = frame.Frame
+	// Description is a summary of a frame.
+	Description = frame.Description
+	// Code is the outcome of a transfer, as reported in an ACK frame.
+	Code = frame.Code
 )
 
 // The codes. Only CodeDurable accepts custody.
 const (
-	CodeDurable    = frame.CodeDurable
-	CodeDuplicate  = frame.CodeDuplicate
-	CodeLater      = frame.CodeLater
-	CodeNoSpace    = frame.CodeNoSpace
-	CodeExpired    = frame.CodeExpired
-	CodeBad        = frame.CodeBad
-	CodeSuperseded = frame.CodeSuperseded
-	CodePurged     = frame.CodePurged
-	CodeRestart    = frame.CodeRestart
-	CodeBusy       = frame.CodeBusy
-	CodeFailed     = frame.CodeFailed
+	CodeDurable    = frame.CodeDurable    // stored and synced
+	CodeDuplicate  = frame.CodeDuplicate  // already held
+	CodeLater      = frame.CodeLater      // not stored: a control object whose parents have not arrived
+	CodeNoSpace    = frame.CodeNoSpace    // refused for lack of space; it is requested when there is some
+	CodeExpired    = frame.CodeExpired    // older than its lifetime
+	CodeBad        = frame.CodeBad        // its hash, key or signature is invalid
+	CodeSuperseded = frame.CodeSuperseded // a newer control object or live position is stored
+	CodePurged     = frame.CodePurged     // removed by a purge record
+	CodeRestart    = frame.CodeRestart    // the offset does not continue the received part; send from 0
+	CodeBusy       = frame.CodeBusy       // arriving from another neighbour, or too many transfers at once
+	CodeFailed     = frame.CodeFailed     // the receiver could not store it; retry in a later contact
 )
 
 // ErrMalformed is wrapped by every error of ParseFrame.

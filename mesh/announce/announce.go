@@ -1,45 +1,44 @@
-// Package announce implements LAN discovery: nodes of one network find each other
-// through periodic encrypted multicast announcements.
+// Package announce implements LAN discovery: nodes of one network find each other through
+// periodic encrypted multicast announcements. Call Open, then Announcer.Run.
 //
-// Guarantees. Outsiders learn nothing: an announcement is 108 random bytes to them, never
-// twice the same, and says neither node nor network. Nodes that have only an older secret
-// of the network are understood and answered. A replay gets no reaction: a node accepts
-// only announcements that echo a number it sent in the last minutes, and its timing does
-// not depend on what it receives. What is found is a hint: whoever has a secret of the
-// network, also an old one, can announce anything, and only a certificate makes a neighbour
-// (mesh/cla/p2p).
+// An outsider sees 108 random bytes that never repeat and identify neither node nor network.
+// Nodes that have only an older network secret are still discovered. A replayed packet causes
+// no reaction: a node reports a peer only if the peer echoes a number that the node sent in the
+// last minutes, and its timing does not depend on received packets. A discovery is only a hint.
+// Any holder of a network secret, even an old one, can announce anything, and only a
+// certificate makes a peer a neighbour (see mesh/cla/p2p).
 //
 // # Format
 //
-// UDP to port 7410 of 224.0.0.254 or ff05::114, one hop far:
+// UDP to port 7410 of 224.0.0.254 or ff05::114, with a hop limit of 1:
 //
 //	nonce      12 random bytes; the first 8 are the announcement's number
 //	sealed     AES-256-GCM with the gossip key of a network secret, additional
 //	           data "outrider/v1/announcement\x00", of 80 bytes:
-//	             version    1; later ones keep what follows
+//	             version    1; later versions keep the following fields
 //	             NodeID     32 bytes
 //	             mesh port  2 bytes, big endian, TCP and UDP
 //	             gossip port  2 bytes
-//	             numbers    4 × 8 bytes, of announcements heard lately that were
+//	             numbers    4 × 8 bytes, of recently received announcements that were
 //	                        encrypted with the same key; zero for none
 //	             reserved   11 bytes, zero, not read
 //	tag        16 bytes
 //
-// The address is that which the packet comes from. A node encrypts with its newest key, and
+// The node's address is the packet's source address. A node encrypts with its newest key, and
 // every second time with an older one while a peer still uses that key.
 //
 // # Rationale
 //
-//   - Nobody answers: a reply would tell a replaying attacker that a node of the network is
-//     here, and clocks are too wrong to tell old packets by their time. Cost: two nodes
-//     find each other a second or two later.
-//   - Multicast, since broadcast would reach the gossip sockets of earlier versions. Port
-//     7410, since firewalls that let gossip in let this in.
-//   - Ten neighbours put as much on the LAN as two, 54 kB an hour. With more, each sends
-//     4.5 kB an hour: its neighbours may be on other LANs, and a newcomer to this one must
-//     be found quickly.
-//   - Any holder of an old secret, including a revoked node, sees who is on its LAN. How
-//     often a node speaks tells whether it is alone.
+//   - There are no replies. A reply would tell a replaying attacker that a node of the
+//     network is here, and clocks are too unreliable to detect old packets by timestamp.
+//     The cost is that discovery takes a second or two longer.
+//   - It uses multicast, because a broadcast would reach the gossip sockets of earlier
+//     releases. It uses port 7410, which firewalls already open for gossip.
+//   - Ten neighbours together send as much as two, 54 kB an hour. With more, each sends
+//     4.5 kB an hour, because its neighbours may be on other LANs and a newcomer to this
+//     one must be found quickly.
+//   - Any holder of an old secret, including a revoked node, sees who is on its LAN. A
+//     node's announcement rate reveals whether it is alone.
 package announce
 
 import (
@@ -57,79 +56,78 @@ import (
 	"outrider/mesh/identity"
 )
 
-// Port is where announcements are heard, whatever port gossip has.
+// Port is the UDP port of announcements, regardless of gossip's port.
 const Port = 7410
 
-// wireTime is how often the interfaces are looked at.
-const wireTime = 5 * time.Second
+// interfacePoll is the interval at which the interfaces are checked for changes.
+const interfacePoll = 5 * time.Second
 
-// What is opened at all. A packet costs some microseconds for each key.
+// limits bounds the rate of packets that are decrypted. Each costs a few microseconds per key.
 var limits = crowd.Limits{
 	Stranger: crowd.Rate{Burst: 32, Every: 100 * time.Millisecond},
 	All:      crowd.Rate{Burst: 256, Every: 4 * time.Millisecond},
 }
 
-// A Config says what an Announcer needs. The functions may be called at any
-// time from Run's goroutines.
+// Config configures an Announcer. Its functions may be called at any time from Run's goroutines.
 type Config struct {
 	Self       identity.NodeID
 	MeshPort   uint16
 	GossipPort uint16
-	// Pace is the time between two announcements on a wire, of all neighbours
-	// together: with more of them each speaks less often.
+	// Pace is the target interval between announcements on a LAN, from all neighbours together.
+	// With more neighbours, each announces less often.
 	Pace time.Duration
-	// On says which addresses of this machine are announced, each on its wire.
+	// On selects the local addresses on whose interfaces the node announces itself.
 	On func(here.Addr) bool
-	// Quiet, where set, names the interfaces on which nothing is sent for now.
+	// Quiet, if set, reports whether sending on an interface is currently forbidden.
 	Quiet func(iface string) bool
-	// Keys returns the gossip keys of all network secrets, newest first. There is one at least.
+	// Keys returns the gossip keys of all network secrets, newest first. It must return at least one.
 	Keys func() [][]byte
-	// Known reports whether a node is in contact already, Around how many are.
+	// Known reports whether this node already has contact with a peer. Around returns the
+	// number of such peers.
 	Known  func(identity.NodeID) bool
 	Around func() int
-	// Found is told of nodes that are on a wire now and not known. It must not
-	// wait.
+	// Found is called for each discovered node that is not Known. It must not block.
 	Found func(Found)
-	// Clone, where set, is called when another machine on a wire is this node too.
+	// Clone, if set, is called when another machine on a LAN uses this node's identity.
 	Clone func()
 	Log   *slog.Logger
 }
 
-// Found is a node that is on a wire of ours now.
+// Found describes a node that is currently on one of this machine's LANs.
 type Found struct {
 	Node   identity.NodeID
-	Mesh   netip.AddrPort // where it listens for links
-	Gossip netip.AddrPort // where its gossip socket is
+	Mesh   netip.AddrPort // its address for mesh links
+	Gossip netip.AddrPort // its gossip address
 }
 
-// An Announcer speaks and hears.
+// An Announcer sends this node's announcements and receives those of others.
 type Announcer struct {
-	c     Config
-	wires []*wire
-	crowd *crowd.Crowd
+	c       Config
+	sockets []*groupSocket
+	crowd   *crowd.Crowd
 
 	mu    sync.Mutex
 	talk  *talker
-	quiet map[string]bool // by interface, as last asked
+	quiet map[string]bool // by interface name, as of the last check
 }
 
-// Open opens the sockets; nothing is said or heard before Run. It must come
-// before gossip's socket on the same port is opened.
+// Open opens the sockets. Nothing is sent or received before Run. Call Open before opening a
+// gossip socket on the same port.
 func Open(c Config) (*Announcer, error) {
 	if c.Self.IsZero() || c.MeshPort == 0 || c.Pace <= 0 || c.Log == nil {
 		return nil, errors.New("announce: open: self, mesh port, pace and log are needed")
 	}
 	a := &Announcer{c: c, crowd: crowd.New("announcements", limits, c.Log), talk: newTalker(c)}
 	var errs []error
-	for _, open := range []func() (*wire, error){wire4, wire6} {
+	for _, open := range []func() (*groupSocket, error){openIPv4, openIPv6} {
 		w, err := open()
-		if err != nil { // a kernel without IPv6, say
+		if err != nil { // for example, a kernel without IPv6
 			errs = append(errs, err)
 			continue
 		}
-		a.wires = append(a.wires, w)
+		a.sockets = append(a.sockets, w)
 	}
-	if len(a.wires) == 0 {
+	if len(a.sockets) == 0 {
 		return nil, fmt.Errorf("announce: open: %w", errors.Join(errs...))
 	}
 	return a, nil
@@ -137,34 +135,35 @@ func Open(c Config) (*Announcer, error) {
 
 // Run announces this node and listens until ctx ends. It closes the sockets.
 func (a *Announcer) Run(ctx context.Context) error {
-	var hearing sync.WaitGroup
-	defer hearing.Wait()
-	for _, w := range a.wires {
+	var receivers sync.WaitGroup
+	defer receivers.Wait()
+	for _, w := range a.sockets {
 		defer w.close()
-		hearing.Go(func() { a.hear(ctx, w) })
+		receivers.Go(func() { a.receive(ctx, w) })
 	}
-	turn := time.NewTimer(0)
-	defer turn.Stop()
-	var looked time.Time
+	timer := time.NewTimer(0)
+	defer timer.Stop()
+	var lastPoll time.Time
 	for {
 		select {
-		case <-turn.C:
+		case <-timer.C:
 		case <-ctx.Done():
 			return nil
 		}
 		now := time.Now()
-		if now.Sub(looked) >= wireTime {
-			looked = now
-			a.look(now)
+		if now.Sub(lastPoll) >= interfacePoll {
+			lastPoll = now
+			a.pollInterfaces(now)
 		}
-		turn.Reset(min(lookTime, a.speak(now)))
+		timer.Reset(min(lookTime, a.announceIfDue(now)))
 	}
 }
 
-// look follows the interfaces, and begins anew when there is another address.
-func (a *Announcer) look(now time.Time) {
+// pollInterfaces updates the sockets' interfaces, and restarts the fast announcements if an
+// address has appeared.
+func (a *Announcer) pollInterfaces(now time.Time) {
 	addrs, fresh := here.Addrs(), false
-	for _, w := range a.wires {
+	for _, w := range a.sockets {
 		fresh = w.follow(addrs, a.c.On) || fresh
 	}
 	if fresh {
@@ -174,10 +173,10 @@ func (a *Announcer) look(now time.Time) {
 	}
 }
 
-// speak announces this node on every wire if it is time to, and returns how long
-// it is until the next time. No two packets are alike, so that nobody can tell
-// that two wires have one node in common.
-func (a *Announcer) speak(now time.Time) time.Duration {
+// announceIfDue sends an announcement on every interface if one is due, and returns the time
+// until the next. Each packet is encrypted separately, so that an observer cannot tell that two
+// LANs share a node.
+func (a *Announcer) announceIfDue(now time.Time) time.Duration {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	a.followQuiet(now)
@@ -185,12 +184,12 @@ func (a *Announcer) speak(now time.Time) time.Duration {
 		return a.talk.next.Sub(now)
 	}
 	key := a.talk.key(now)
-	for _, w := range a.wires {
+	for _, w := range a.sockets {
 		for _, on := range w.on {
 			if a.quiet[on.Iface] {
 				continue
 			}
-			packet, err := a.talk.say(now, key)
+			packet, err := a.talk.nextPacket(now, key)
 			if err == nil {
 				err = w.send(packet, on.Index)
 			}
@@ -202,11 +201,12 @@ func (a *Announcer) speak(now time.Time) time.Duration {
 	return a.talk.next.Sub(now)
 }
 
-// followQuiet begins anew when an interface is no longer quiet. a.mu is held.
+// followQuiet updates a.quiet, and restarts the fast announcements when an interface may send
+// again. The caller holds a.mu.
 func (a *Announcer) followQuiet(now time.Time) {
 	was := a.quiet
 	a.quiet = map[string]bool{}
-	for _, w := range a.wires {
+	for _, w := range a.sockets {
 		for _, on := range w.on {
 			a.quiet[on.Iface] = !egress.Open(on.Index) || a.c.Quiet != nil && a.c.Quiet(on.Iface)
 			if was[on.Iface] && !a.quiet[on.Iface] {
@@ -216,8 +216,8 @@ func (a *Announcer) followQuiet(now time.Time) {
 	}
 }
 
-// hear listens until the socket is closed.
-func (a *Announcer) hear(ctx context.Context, w *wire) {
+// receive processes announcements until the socket is closed.
+func (a *Announcer) receive(ctx context.Context, w *groupSocket) {
 	stop := context.AfterFunc(ctx, w.close)
 	defer stop()
 	b := make([]byte, packetSize+1)
@@ -249,5 +249,5 @@ func (a *Announcer) hear(ctx context.Context, w *wire) {
 	}
 }
 
-// Refused reports what was not opened, because it was too much.
+// Refused reports the packets that the rate limit dropped before decryption.
 func (a *Announcer) Refused() crowd.Report { return a.crowd.Report() }

@@ -9,7 +9,8 @@ import (
 	"outrider/mesh/identity"
 )
 
-// The form of an announcement; the package comment describes it.
+// The layout of an announcement, as described in the package comment. The "at" constants are
+// offsets in the plaintext.
 const (
 	version    = 1
 	nonceSize  = 12
@@ -27,16 +28,16 @@ const (
 
 var aad = []byte("outrider/v1/announcement\x00")
 
-// A number names an announcement: the beginning of its nonce.
+// A number identifies an announcement. It is the start of its nonce.
 type number [numberSize]byte
 
 func numberOf(packet []byte) number { return number(packet[:numberSize]) }
 
-// A text is what an announcement says to those who can open it.
-type text struct {
+// An announcement is the plaintext of a packet.
+type announcement struct {
 	node         identity.NodeID
-	mesh, gossip uint16 // ports
-	echoes       [maxEchoes]number
+	mesh, gossip uint16            // ports
+	echoes       [maxEchoes]number // numbers of announcements that the sender has received
 }
 
 func sealer(key []byte) (cipher.AEAD, error) {
@@ -47,8 +48,8 @@ func sealer(key []byte) (cipher.AEAD, error) {
 	return cipher.NewGCM(block)
 }
 
-// seal makes a packet: all of it looks random, and all are of one length.
-func seal(key []byte, t text) ([]byte, error) {
+// seal encrypts an announcement. All packets look random and have the same length.
+func seal(key []byte, t announcement) ([]byte, error) {
 	aead, err := sealer(key)
 	if err != nil {
 		return nil, err
@@ -68,9 +69,9 @@ func seal(key []byte, t text) ([]byte, error) {
 	return aead.Seal(b, b, plain[:], aad), nil
 }
 
-// open tries the keys in turn and returns which one it was. Later versions keep
-// what this one reads.
-func open(keys [][]byte, packet []byte) (t text, key int, ok bool) {
+// open decrypts a packet with the first key that fits, and returns that key's index. It accepts
+// later versions, which keep the fields that it reads.
+func open(keys [][]byte, packet []byte) (t announcement, key int, ok bool) {
 	if len(packet) != packetSize {
 		return t, 0, false
 	}

@@ -9,46 +9,45 @@ import (
 	"outrider/mesh/identity"
 )
 
-// What we chose.
+// Timing and memory limits. They are not part of the protocol.
 const (
-	slowest   = 2 * time.Minute // a node speaks at least so often on average: those around may all be on other wires
-	heardIn   = 2 * time.Minute // how long who was heard is answered
-	lookTime  = time.Second     // between looks at how many are around
-	numbersIn = 3 * time.Minute // how long our own numbers are believed when they come back
-	maxSent   = 64              // of them
-	maxHeard  = 64              // nodes that are answered
-	maxPast   = 1024            // packets that do not count twice
+	maxPause   = 2 * time.Minute // longest average pause; the known peers may all be on other LANs
+	echoFor    = 2 * time.Minute // how long a received announcement is echoed
+	lookTime   = time.Second     // interval between checks of the number of known peers
+	numberLife = 3 * time.Minute // how long an echo of this node's own number is accepted
+	maxSent    = 64              // own numbers remembered
+	maxHeard   = 64              // nodes whose announcements are echoed
+	maxPast    = 1024            // packets remembered to detect replays
 )
 
-// After something has changed, a node announces itself after these pauses; then
-// the profile's pace begins.
-var eager = []time.Duration{0, time.Second, time.Second, 2 * time.Second, 2 * time.Second, 4 * time.Second, 4 * time.Second}
+// fastPauses are the pauses between the first announcements after a change. The configured pace
+// follows.
+var fastPauses = []time.Duration{0, time.Second, time.Second, 2 * time.Second, 2 * time.Second, 4 * time.Second, 4 * time.Second}
 
-// A talker decides when this node announces itself and what it says, and whom
-// it believes. It does no I/O and reads no clock.
+// A talker holds the protocol logic: when to announce, what to send, and which announcements
+// prove that their sender is present. It does no I/O and reads no clock.
 //
-// When it speaks depends on nothing that it has heard: whoever plays back a
-// recording sees no more than silence would show.
+// Its timing does not depend on received packets, so replaying a recording reveals nothing.
 type talker struct {
 	self         identity.NodeID
-	mesh, gossip uint16
-	pace         time.Duration // between the announcements on a wire, of all neighbours together
+	mesh, gossip uint16        // this node's ports
+	pace         time.Duration // see Config.Pace
 	keys         func() [][]byte
-	known        func(identity.NodeID) bool // in contact, so no need to find it
-	around       func() int                 // how many are
+	known        func(identity.NodeID) bool // see Config.Known
+	around       func() int                 // see Config.Around
 
-	next   time.Time
-	said   time.Time     // when it spoke last
-	chance time.Duration // percent of the pause that follows, so that not all speak at once
-	looked time.Time     // when around was asked last
-	step   int           // in eager
-	alone  bool
+	next     time.Time     // when the next announcement is due
+	lastSent time.Time     // when the last was sent
+	jitter   time.Duration // random percentage applied to the next pause, to avoid collisions
+	looked   time.Time     // when around was last called
+	step     int           // announcements since begin; indexes fastPauses
+	alone    bool
 
-	sent   []sent
-	heard  map[identity.NodeID]voice
-	past   map[number]struct{}
-	oldest []number // of past, in order
-	older  bool     // the last announcement was under an older key
+	sent   []sent // this node's recent announcements
+	heard  map[identity.NodeID]lastHeard
+	past   map[number]struct{} // numbers of received packets
+	oldest []number            // the keys of past, oldest first
+	older  bool                // alternates; true when an older key may be used
 }
 
 type sent struct {
@@ -56,26 +55,26 @@ type sent struct {
 	at     time.Time
 }
 
-// A voice is the last that was heard of a node, which may be a recording.
-type voice struct {
+// A lastHeard is the latest announcement received from a node. It may be a replay.
+type lastHeard struct {
 	number number
 	key    []byte
 	at     time.Time
 }
 
-// A Sighting is a node that is on this wire now.
+// A sighting is a node that has proved that it is on the LAN now.
 type sighting struct {
 	node         identity.NodeID
 	mesh, gossip uint16
 }
 
-// begin speaks anew from the start: a wire has come, or everybody has gone.
+// begin restarts the fast announcements, after an interface has appeared or all peers have gone.
 func (t *talker) begin(now time.Time) {
 	t.step = 0
-	t.next = now.Add(rand.N(300 * time.Millisecond)) // machines start together when the power comes back
+	t.next = now.Add(rand.N(300 * time.Millisecond)) // machines start simultaneously after a power cut
 }
 
-// due reports whether it is time to speak, and sets the time after that.
+// due reports whether it is time to announce and, if so, schedules the next announcement.
 func (t *talker) due(now time.Time) bool {
 	if now.Before(t.next) && now.Sub(t.looked) < lookTime {
 		return false
@@ -83,37 +82,38 @@ func (t *talker) due(now time.Time) bool {
 	around := t.around()
 	t.looked = now
 	if alone := around == 0; alone != t.alone {
-		if t.alone = alone; alone {
+		t.alone = alone
+		if alone {
 			t.begin(now)
 		}
 	}
-	if t.step > 0 { // who has gone since leaves more for the others to say
-		t.next = t.said.Add(t.pause(around))
+	if t.step > 0 { // the pause shrinks when peers have left
+		t.next = t.lastSent.Add(t.pause(around))
 	}
 	if now.Before(t.next) {
 		return false
 	}
 	t.step++
-	t.said, t.chance = now, 75+rand.N(time.Duration(50))
-	if t.step >= len(eager) { // those who started together drift apart
-		t.chance = rand.N(time.Duration(200))
+	t.lastSent, t.jitter = now, 75+rand.N(time.Duration(50))
+	if t.step >= len(fastPauses) { // nodes that started together drift apart
+		t.jitter = rand.N(time.Duration(200))
 	}
 	t.next = now.Add(t.pause(around))
 	return true
 }
 
-// pause is the time until the next announcement. All who are around share the pace.
+// pause returns the time until the next announcement. This node and its around peers share the pace.
 func (t *talker) pause(around int) time.Duration {
-	pause := min(t.pace*time.Duration(1+around), max(slowest, t.pace))
-	if t.step < len(eager) {
-		pause = min(pause, eager[t.step])
+	pause := min(t.pace*time.Duration(1+around), max(maxPause, t.pace))
+	if t.step < len(fastPauses) {
+		pause = min(pause, fastPauses[t.step])
 	}
-	return pause * t.chance / 100
+	return pause * t.jitter / 100
 }
 
-// say makes an announcement for one wire.
-func (t *talker) say(now time.Time, key []byte) ([]byte, error) {
-	packet, err := seal(key, text{node: t.self, mesh: t.mesh, gossip: t.gossip, echoes: t.echoes(now, key)})
+// nextPacket builds an announcement for one interface, and remembers its number.
+func (t *talker) nextPacket(now time.Time, key []byte) ([]byte, error) {
+	packet, err := seal(key, announcement{node: t.self, mesh: t.mesh, gossip: t.gossip, echoes: t.echoes(now, key)})
 	if err != nil {
 		return nil, err
 	}
@@ -124,32 +124,33 @@ func (t *talker) say(now time.Time, key []byte) ([]byte, error) {
 	return packet, nil
 }
 
-// key chooses the key for what is said next: the newest, and every second time
-// an older one while somebody calls who has no newer.
+// key chooses the key for the next announcement. It is the newest, but every second time an
+// older one while an unknown node announces with that key.
 func (t *talker) key(now time.Time) []byte {
 	keys := t.keys()
-	if t.older = !t.older; !t.older {
+	t.older = !t.older
+	if !t.older {
 		return keys[0]
 	}
-	var calls [][]byte
+	var olderKeys [][]byte
 	for id, v := range t.heard {
-		if !t.known(id) && now.Sub(v.at) < heardIn && !bytes.Equal(v.key, keys[0]) {
-			calls = append(calls, v.key)
+		if !t.known(id) && now.Sub(v.at) < echoFor && !bytes.Equal(v.key, keys[0]) {
+			olderKeys = append(olderKeys, v.key)
 		}
 	}
-	if len(calls) == 0 {
+	if len(olderKeys) == 0 {
 		return keys[0]
 	}
-	return calls[rand.N(len(calls))]
+	return olderKeys[rand.N(len(olderKeys))]
 }
 
-// echoes repeats the numbers of those who are not found yet and open key, so
-// that they know that this is no recording. With more of them than room, chance
-// decides, and the next announcement tells others.
+// echoes returns the latest numbers of the unknown nodes that use key. Seeing its number proves
+// to such a node that this announcement is no replay. If there are too many, a random subset is
+// chosen each time.
 func (t *talker) echoes(now time.Time, key []byte) (out [maxEchoes]number) {
 	var all []number
 	for id, v := range t.heard {
-		if now.Sub(v.at) >= heardIn {
+		if now.Sub(v.at) >= echoFor {
 			delete(t.heard, id)
 			continue
 		}
@@ -162,31 +163,32 @@ func (t *talker) echoes(now time.Time, key []byte) (out [maxEchoes]number) {
 	return out
 }
 
-// hear takes a packet in. It reports a sighting only of a node that has heard
-// us lately, which no recording has. A sighting of this node itself is of a clone.
+// hear processes a received packet. It reports a sighting only if the packet echoes a recent
+// number of this node, which a replay cannot. A sighting of this node's own ID means that a
+// clone is running.
 func (t *talker) hear(now time.Time, packet []byte) (s sighting, ok bool) {
 	keys := t.keys()
 	said, key, ok := open(keys, packet)
 	own := func(s sent) bool { return s.number == numberOf(packet) }
-	if !ok || slices.ContainsFunc(t.sent, own) || t.again(numberOf(packet)) {
+	if !ok || slices.ContainsFunc(t.sent, own) || t.isReplay(numberOf(packet)) {
 		return s, false
 	}
 	if _, there := t.heard[said.node]; there || len(t.heard) < maxHeard {
-		t.heard[said.node] = voice{numberOf(packet), keys[key], now}
+		t.heard[said.node] = lastHeard{numberOf(packet), keys[key], now}
 	}
-	return sighting{said.node, said.mesh, said.gossip}, t.answers(now, said.echoes)
+	return sighting{said.node, said.mesh, said.gossip}, t.echoesOwn(now, said.echoes)
 }
 
-// answers reports whether one of the echoes is a number of ours.
-func (t *talker) answers(now time.Time, echoes [maxEchoes]number) bool {
+// echoesOwn reports whether one of the echoes is a recent number of this node.
+func (t *talker) echoesOwn(now time.Time, echoes [maxEchoes]number) bool {
 	return slices.ContainsFunc(t.sent, func(s sent) bool {
-		return now.Sub(s.at) < numbersIn && slices.Contains(echoes[:], s.number)
+		return now.Sub(s.at) < numberLife && slices.Contains(echoes[:], s.number)
 	})
 }
 
-// again notes a packet and reports whether it came before. Only members get
-// this far, so that strangers cannot make it forget.
-func (t *talker) again(n number) bool {
+// isReplay records a packet's number and reports whether it was seen before. Only authenticated
+// packets get here, so outsiders cannot flush the record.
+func (t *talker) isReplay(n number) bool {
 	if _, ok := t.past[n]; ok {
 		return true
 	}
@@ -202,6 +204,6 @@ func (t *talker) again(n number) bool {
 func newTalker(c Config) *talker {
 	return &talker{
 		self: c.Self, mesh: c.MeshPort, gossip: c.GossipPort, pace: c.Pace, keys: c.Keys, known: c.Known, around: c.Around,
-		heard: map[identity.NodeID]voice{}, past: map[number]struct{}{},
+		heard: map[identity.NodeID]lastHeard{}, past: map[number]struct{}{},
 	}
 }

@@ -49,7 +49,7 @@ func (p *party) run(t *testing.T, d time.Duration) {
 				continue
 			}
 			g.spoke = append(g.spoke, p.now)
-			packet, err := g.say(p.now, g.key(p.now))
+			packet, err := g.nextPacket(p.now, g.key(p.now))
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -243,7 +243,7 @@ func TestFewOnTheWire(t *testing.T) {
 }
 
 func FuzzHear(f *testing.F) {
-	b, err := seal(secret(1), text{node: identity.NodeID{7}, mesh: 7411})
+	b, err := seal(secret(1), announcement{node: identity.NodeID{7}, mesh: 7411})
 	if err != nil {
 		f.Fatal(err)
 	}

@@ -17,42 +17,41 @@ import (
 	"outrider/mesh/here"
 )
 
-// The groups. Switches pass 224.0.0.0/24 on without being asked for it (RFC
-// 4541, 2.1.2), unlike all other groups; these two are for uses without a
-// registration of their own (RFC 4727). ff05 is bound without naming an
-// interface; the hop limit keeps it on the wire all the same.
+// The multicast groups, both reserved for experiments (RFC 4727). Switches forward 224.0.0.0/24
+// without an IGMP subscription (RFC 4541, 2.1.2), unlike all other groups. A socket can bind to
+// ff05:: without naming an interface, and the hop limit still keeps packets on the LAN.
 var (
 	group4 = netip.AddrFrom4([4]byte{224, 0, 0, 254})
 	group6 = netip.MustParseAddr("ff05::114")
 )
 
-// A wire is the group in one version of IP, on some interfaces.
-type wire struct {
+// A groupSocket is the multicast socket for one IP version, with the interfaces on which it is used.
+type groupSocket struct {
 	conn  *net.UDPConn
 	group netip.Addr
 	write func(b []byte, index int, to net.Addr) error
-	enter func(*net.Interface) error
+	join  func(*net.Interface) error // joins the group on an interface
 	close func()
 
-	on    []here.Addr // one for each interface where we announce ourselves
-	addrs []netip.Addr
+	on    []here.Addr  // one address for each interface in use
+	addrs []netip.Addr // all addresses of those interfaces
 }
 
-func wire4() (*wire, error) {
+func openIPv4() (*groupSocket, error) {
 	conn, err := bind(group4, unix.AF_INET)
 	if err != nil {
 		return nil, err
 	}
 	p := ipv4.NewPacketConn(conn)
 	_ = p.SetMulticastTTL(1)
-	_ = p.SetMulticastLoopback(true) // for other nodes of this machine
-	return newWire(conn, group4, func(b []byte, index int, to net.Addr) error {
+	_ = p.SetMulticastLoopback(true) // for other nodes on this machine
+	return newGroupSocket(conn, group4, func(b []byte, index int, to net.Addr) error {
 		_, err := p.WriteTo(b, &ipv4.ControlMessage{IfIndex: index}, to)
 		return err
 	}, func(i *net.Interface) error { return p.JoinGroup(i, &net.UDPAddr{IP: group4.AsSlice()}) }), nil
 }
 
-func wire6() (*wire, error) {
+func openIPv6() (*groupSocket, error) {
 	conn, err := bind(group6, unix.AF_INET6)
 	if err != nil {
 		return nil, err
@@ -60,18 +59,18 @@ func wire6() (*wire, error) {
 	p := ipv6.NewPacketConn(conn)
 	_ = p.SetMulticastHopLimit(1)
 	_ = p.SetMulticastLoopback(true)
-	return newWire(conn, group6, func(b []byte, index int, to net.Addr) error {
+	return newGroupSocket(conn, group6, func(b []byte, index int, to net.Addr) error {
 		_, err := p.WriteTo(b, &ipv6.ControlMessage{IfIndex: index}, to)
 		return err
 	}, func(i *net.Interface) error { return p.JoinGroup(i, &net.UDPAddr{IP: group6.AsSlice()}) }), nil
 }
 
-func newWire(conn *net.UDPConn, group netip.Addr, write func([]byte, int, net.Addr) error, enter func(*net.Interface) error) *wire {
-	return &wire{conn: conn, group: group, write: write, enter: enter, close: sync.OnceFunc(func() { _ = conn.Close() })}
+func newGroupSocket(conn *net.UDPConn, group netip.Addr, write func([]byte, int, net.Addr) error, enter func(*net.Interface) error) *groupSocket {
+	return &groupSocket{conn: conn, group: group, write: write, join: enter, close: sync.OnceFunc(func() { _ = conn.Close() })}
 }
 
-// bind opens a socket that hears the group and nothing else, beside gossip's on
-// the same port. Package net would bind to all addresses.
+// bind opens a socket that receives only the group's packets, and shares its port with gossip.
+// Package net would bind to all addresses.
 func bind(group netip.Addr, family int) (*net.UDPConn, error) {
 	fd, err := unix.Socket(family, unix.SOCK_DGRAM|unix.SOCK_CLOEXEC|unix.SOCK_NONBLOCK, 0)
 	if err != nil {
@@ -87,7 +86,7 @@ func bind(group netip.Addr, family int) (*net.UDPConn, error) {
 		err = unix.Bind(fd, to)
 	}
 	f := os.NewFile(uintptr(fd), "announcements")
-	defer f.Close() // the connection has a descriptor of its own
+	defer f.Close() // the connection has its own descriptor
 	if err != nil {
 		return nil, fmt.Errorf("bind to %s, port %d: %w", group, Port, err)
 	}
@@ -98,9 +97,8 @@ func bind(group netip.Addr, family int) (*net.UDPConn, error) {
 	return conn.(*net.UDPConn), nil
 }
 
-// follow brings the interfaces up to date and reports whether there is an
-// address that was not there before.
-func (w *wire) follow(all []here.Addr, on func(here.Addr) bool) (fresh bool) {
+// follow updates the socket's interfaces from all, and reports whether a new address has appeared.
+func (w *groupSocket) follow(all []here.Addr, on func(here.Addr) bool) (fresh bool) {
 	was := w.addrs
 	w.on, w.addrs = nil, nil
 	for _, a := range all {
@@ -113,13 +111,13 @@ func (w *wire) follow(all []here.Addr, on func(here.Addr) bool) (fresh bool) {
 			continue
 		}
 		w.on = append(w.on, a)
-		// An interface that is entered already refuses; one that came back is entered anew.
-		_ = w.enter(&net.Interface{Index: a.Index, Name: a.Iface})
+		// Joining again fails harmlessly, and is needed for an interface that has come back.
+		_ = w.join(&net.Interface{Index: a.Index, Name: a.Iface})
 	}
 	return fresh
 }
 
-func (w *wire) send(b []byte, index int) error {
+func (w *groupSocket) send(b []byte, index int) error {
 	if !egress.Open(index) {
 		return egress.ErrSilent
 	}

@@ -2,7 +2,7 @@ package blob
 
 import "slices"
 
-// Clone returns a bitmap of its own with the same leaves.
+// Clone returns an independent copy of b.
 func (b *Bitmap) Clone() *Bitmap {
 	c := *b
 	c.words = slices.Clone(b.words)

@@ -27,7 +27,8 @@ func (b *Builder) ProvePrefix(d Descriptor, last GroupProof) (proof func(group i
 			}
 			uncles = uncles[1:]
 		}
-		h.levels, level = append(h.levels, level), pairUp(level)
+		h.levels = append(h.levels, level)
+		level = pairUp(level)
 	}
 	if NewRoot(d.Length, level[0]) != d.Root {
 		return nil, fmt.Errorf("blob: verify prefix: %w", ErrMismatch)

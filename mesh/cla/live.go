@@ -2,22 +2,22 @@ package cla
 
 import "outrider/mesh/identity"
 
-// A Side is the part of a link that is for live packets, which the agent
-// neither reads nor stores. None of its methods waits.
+// A Side is a link's channel for live packets, the real-time packets of calls, which the mesh
+// agent neither reads nor stores. Its methods do not block.
 type Side interface {
 	Peer() identity.NodeID
 	Info() Info
-	// Send queues a packet, or says that too much waits. Those that were queued
-	// arrive in order while the link lasts. The slice is the caller's again.
+	// Send queues a packet, or returns false if the queue is full. Queued packets arrive in
+	// order while the link lasts. Send does not retain the slice.
 	Send(packet []byte) bool
-	// Yield keeps files on this link under so many bit/s for some seconds.
+	// Yield limits file transfers on this link to rate bit/s for a few seconds.
 	Yield(rate int)
 }
 
-// Live is who takes the sides of links.
+// Live is the consumer of live packets.
 type Live interface {
-	// Attach is called when a neighbour has said that it takes live packets.
-	// hear gets its packets, may keep them, and must not wait. detach is called
-	// once, after the last.
+	// Attach is called when a neighbour has advertised support for live packets. hear receives
+	// its packets. It may retain them and must not block. detach is called once, after the last
+	// packet.
 	Attach(Side) (hear func(packet []byte), detach func())
 }

@@ -1,13 +1,14 @@
-// Package crowd rate-limits unauthenticated peers at a listener, so that a connection
-// flood does not starve authenticated ones.
+// Package crowd rate-limits unauthenticated peers at a listener, so that a connection flood
+// does not starve authenticated ones. Create a Crowd with New, call Admit for each connection,
+// and Vouch once it has authenticated.
 //
 // A source is an IPv4 address or an IPv6 /64. Each source has its own rate limit, and all
 // unknown sources also share one, so that a thousand addresses cause no more work than a
 // few. After a peer has authenticated, its source is known for an hour: it gets a higher
 // limit and is exempt from the shared one.
 //
-// On listeners that only this machine reaches, a source is one of its accounts,
-// since all of them have the same address.
+// On listeners that only this machine can reach, a source is a local user account, since all
+// accounts have the same address.
 //
 // Rejected sources are counted, and logged at most once a minute. Memory is bounded: 4,096
 // unknown and 1,024 known sources, some 200 bytes each.
@@ -25,19 +26,19 @@ import (
 	"golang.org/x/time/rate"
 )
 
-// What we chose.
+// Limits of memory and logging.
 const (
-	maxStrangers = 2048        // households remembered in each of two generations
-	maxKnown     = 1024        // households vouched for
-	knownTime    = time.Hour   // how long a vouching holds
-	tellEvery    = time.Minute // between two lines in the log
-	tellFrom     = 8           // refusals that are worth a line
-	maxOffenders = 8           // households named in a report
+	maxStrangers = 2048        // unknown sources in each of two generations
+	maxKnown     = 1024        // authenticated sources
+	knownTime    = time.Hour   // how long a source stays known after Vouch
+	logEvery     = time.Minute // minimum interval between log lines
+	logFrom      = 8           // minimum refusals for a log line
+	maxOffenders = 8           // sources listed in a report
 	paceSlot     = 100 * time.Millisecond
-	pacePerSlot  = 500 // refusals in a slot, after which a listener rests; each costs some 20 µs
+	pacePerSlot  = 500 // refusals in one slot after which the listener pauses; each costs about 20 µs
 )
 
-// A Rate allows Burst at once and one more in every Every.
+// A Rate is a token bucket that holds Burst tokens and gains one every Every.
 type Rate struct {
 	Burst int
 	Every time.Duration
@@ -45,22 +46,22 @@ type Rate struct {
 
 func (r Rate) limiter() *rate.Limiter { return rate.NewLimiter(rate.Every(r.Every), r.Burst) }
 
-// Limits say what a listener can afford.
+// Limits are the rates that a listener accepts.
 type Limits struct {
-	Stranger Rate // one household nobody vouches for
-	All      Rate // all of those together
-	Known    Rate // one household that somebody vouched for
-	Account  Rate // one account of this machine
+	Stranger Rate // one unknown source
+	All      Rate // all unknown sources together
+	Known    Rate // one source from which a peer has authenticated
+	Account  Rate // one local account
 }
 
-// A source is who counts as one.
+// A source is the unit of rate limiting: an address or a local account.
 type source struct {
-	at      netip.Addr // a household; invalid for an account
-	account uint32     // of this machine
+	at      netip.Addr // a result of Household; invalid for an account
+	account uint32     // user ID, if local
 	local   bool
 }
 
-func household(a netip.Addr) source { return source{at: Household(a)} }
+func addrSource(a netip.Addr) source { return source{at: Household(a)} }
 
 func account(uid uint32) source { return source{account: uid, local: true} }
 
@@ -71,46 +72,45 @@ func (s source) String() string {
 	return s.at.String()
 }
 
-// A Crowd is who knocks at one listener. Its methods may be called from
-// several goroutines.
+// A Crowd is the rate limiter of one listener. It is safe for concurrent use.
 type Crowd struct {
 	name   string
 	limits Limits
 	log    *slog.Logger
 	now    func() time.Time
 
-	mu       sync.Mutex
-	all      *rate.Limiter // shared by all unknown sources
-	young    map[source]*guest
-	old      map[source]*guest // the generation before
-	known    map[source]*guest
-	refused  uint64
-	slot     time.Time // begin of the slot in which refusals are counted
-	inSlot   int
-	told     time.Time
-	untold   uint64            // refusals since told
-	untoldBy map[source]uint64 // at most maxOffenders of them
+	mu         sync.Mutex
+	all        *rate.Limiter           // shared by all unknown sources
+	young      map[source]*sourceState // the current generation of unknown sources
+	old        map[source]*sourceState // the previous generation
+	known      map[source]*sourceState
+	refused    uint64
+	slot       time.Time         // start of the current paceSlot
+	inSlot     int               // refusals in that slot
+	loggedAt   time.Time         // time of the last log line
+	unlogged   uint64            // refusals since then
+	unloggedBy map[source]uint64 // the same by source, for at most maxOffenders
 }
 
-// A guest is a household or an account.
-type guest struct {
+// A sourceState holds one source's limiter and counters.
+type sourceState struct {
 	limiter *rate.Limiter
-	vouched time.Time // zero for a stranger
+	vouched time.Time // time of the last Vouch; zero if unknown
 	refused uint64
-	last    time.Time // when it was refused last
+	last    time.Time // time of the last refusal
 }
 
-// New returns a crowd for the listener called name in log and reports.
+// New returns a Crowd. name identifies the listener in logs and reports.
 func New(name string, l Limits, log *slog.Logger) *Crowd {
 	return &Crowd{
 		name: name, limits: l, log: log, now: time.Now, all: l.All.limiter(),
-		young: map[source]*guest{}, old: map[source]*guest{}, known: map[source]*guest{},
-		untoldBy: map[source]uint64{},
+		young: map[source]*sourceState{}, old: map[source]*sourceState{}, known: map[source]*sourceState{},
+		unloggedBy: map[source]uint64{},
 	}
 }
 
-// Household is what counts as one source. Link-local addresses are the hosts'
-// own.
+// Household returns the source to which an address belongs: the /64 of an IPv6 address, and the
+// address itself if it is IPv4 or link-local.
 func Household(a netip.Addr) netip.Addr {
 	a = a.Unmap().WithZone("")
 	if a.Is6() && !a.IsLinkLocalUnicast() {
@@ -121,7 +121,7 @@ func Household(a netip.Addr) netip.Addr {
 	return a
 }
 
-// Of returns the address in "ip:port", zero if there is none.
+// Of returns the IP address in "ip:port", or the zero Addr if addr is invalid.
 func Of(addr string) netip.Addr {
 	ap, err := netip.ParseAddrPort(addr)
 	if err != nil {
@@ -130,54 +130,54 @@ func Of(addr string) netip.Addr {
 	return ap.Addr()
 }
 
-// Admit counts a knock and reports whether it may be heard. A refusal is
-// counted and, at times, logged.
-func (c *Crowd) Admit(from netip.Addr) bool { return c.admit(household(from)) }
+// Admit reports whether a connection or packet from this address is within the limits. Refusals
+// are counted, and logged at intervals.
+func (c *Crowd) Admit(from netip.Addr) bool { return c.admit(addrSource(from)) }
 
-// AdmitAccount is Admit for an account of this machine.
+// AdmitAccount is like Admit for a local account.
 func (c *Crowd) AdmitAccount(uid uint32) bool { return c.admit(account(uid)) }
 
 func (c *Crowd) admit(from source) bool {
 	c.mu.Lock()
 	now := c.now()
-	g := c.guest(from, now)
+	g := c.stateOf(from, now)
 	own := g.limiter.ReserveN(now, 1)
 	exempt := from.local || !g.vouched.IsZero()
 	ok := own.DelayFrom(now) == 0 && (exempt || c.all.AllowN(now, 1))
-	var tell func()
+	var logRefusals func()
 	if !ok {
-		own.CancelAt(now) // a refusal costs the source nothing
-		tell = c.refuse(g, from, now)
+		own.CancelAt(now) // a refusal does not use up the source's tokens
+		logRefusals = c.refuse(g, from, now)
 	}
 	c.mu.Unlock()
-	if tell != nil {
-		tell()
+	if logRefusals != nil {
+		logRefusals()
 	}
 	return ok
 }
 
 // Refuse counts a refusal that was decided elsewhere.
-func (c *Crowd) Refuse(from netip.Addr) { c.countRefusal(household(from)) }
+func (c *Crowd) Refuse(from netip.Addr) { c.countRefusal(addrSource(from)) }
 
-// RefuseAccount is Refuse for an account of this machine.
+// RefuseAccount is like Refuse for a local account.
 func (c *Crowd) RefuseAccount(uid uint32) { c.countRefusal(account(uid)) }
 
 func (c *Crowd) countRefusal(from source) {
 	c.mu.Lock()
 	now := c.now()
-	tell := c.refuse(c.guest(from, now), from, now)
+	logRefusals := c.refuse(c.stateOf(from, now), from, now)
 	c.mu.Unlock()
-	if tell != nil {
-		tell()
+	if logRefusals != nil {
+		logRefusals()
 	}
 }
 
-// Vouch makes a household known: somebody in it has proved who they are.
+// Vouch marks a source as known. Call it when a peer at this address has authenticated.
 func (c *Crowd) Vouch(from netip.Addr) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	now, at := c.now(), household(from)
-	g := c.guest(at, now)
+	now, at := c.now(), addrSource(from)
+	g := c.stateOf(at, now)
 	if g.vouched.IsZero() {
 		if len(c.known) >= maxKnown {
 			c.forgetKnown()
@@ -189,16 +189,16 @@ func (c *Crowd) Vouch(from netip.Addr) {
 	g.vouched = now
 }
 
-// Known reports whether somebody vouched for a household lately.
+// Known reports whether a peer from this source has authenticated within the last hour.
 func (c *Crowd) Known(from netip.Addr) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	g := c.known[household(from)]
+	g := c.known[addrSource(from)]
 	return g != nil && c.now().Sub(g.vouched) < knownTime
 }
 
-// Rest returns for how long the listener should accept nothing, so that
-// refusing costs little as well. It is mostly 0.
+// Rest returns how long the listener should pause accepting, to bound the cost of refusals. It
+// is 0 except during a flood.
 func (c *Crowd) Rest() time.Duration {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -208,8 +208,8 @@ func (c *Crowd) Rest() time.Duration {
 	return max(0, c.slot.Add(paceSlot).Sub(c.now()))
 }
 
-// guest returns the record of a source, making it if need be. c.mu is held.
-func (c *Crowd) guest(at source, now time.Time) *guest {
+// stateOf returns the state of a source, creating it if necessary. The caller holds c.mu.
+func (c *Crowd) stateOf(at source, now time.Time) *sourceState {
 	if g := c.known[at]; g != nil {
 		if now.Sub(g.vouched) < knownTime {
 			return g
@@ -228,21 +228,21 @@ func (c *Crowd) guest(at source, now time.Time) *guest {
 		if at.local {
 			limit = c.limits.Account
 		}
-		g = &guest{limiter: limit.limiter()}
+		g = &sourceState{limiter: limit.limiter()}
 	}
 	delete(c.old, at)
 	c.remember(at, g)
 	return g
 }
 
-// remember puts a stranger into the young generation. When that is full the
-// old one is forgotten, all at once, so that a flood of addresses pays for it
-// rarely; but the worst offenders stay, for the reports. c.mu is held.
-func (c *Crowd) remember(at source, g *guest) {
+// remember puts an unknown source into the current generation. When that is full, the previous
+// generation is dropped as a whole, which keeps a flood of addresses cheap. Its worst offenders
+// are kept for reports. The caller holds c.mu.
+func (c *Crowd) remember(at source, g *sourceState) {
 	if len(c.young) >= maxStrangers {
 		worst := offenders(c.old)
 		forgotten := c.old
-		c.old, c.young = c.young, make(map[source]*guest, maxStrangers)
+		c.old, c.young = c.young, make(map[source]*sourceState, maxStrangers)
 		for _, o := range worst {
 			c.young[o.source] = forgotten[o.source]
 		}
@@ -250,8 +250,7 @@ func (c *Crowd) remember(at source, g *guest) {
 	c.young[at] = g
 }
 
-// forgetKnown drops the household that was vouched for longest ago. c.mu is
-// held.
+// forgetKnown drops the known source that authenticated least recently. The caller holds c.mu.
 func (c *Crowd) forgetKnown() {
 	var oldest source
 	for at, g := range c.known {
@@ -262,9 +261,9 @@ func (c *Crowd) forgetKnown() {
 	delete(c.known, oldest)
 }
 
-// refuse notes a refusal and returns what logs it, nil if nothing does. c.mu
-// is held.
-func (c *Crowd) refuse(g *guest, at source, now time.Time) (tell func()) {
+// refuse counts a refusal. If a log line is due, it returns a function that writes it, to be
+// called after unlocking. The caller holds c.mu.
+func (c *Crowd) refuse(g *sourceState, at source, now time.Time) (logRefusals func()) {
 	c.refused++
 	g.refused++
 	g.last = now
@@ -272,29 +271,29 @@ func (c *Crowd) refuse(g *guest, at source, now time.Time) (tell func()) {
 		c.slot, c.inSlot = now, 0
 	}
 	c.inSlot++
-	c.untold++
-	if _, ok := c.untoldBy[at]; ok || len(c.untoldBy) < maxOffenders {
-		c.untoldBy[at]++
+	c.unlogged++
+	if _, ok := c.unloggedBy[at]; ok || len(c.unloggedBy) < maxOffenders {
+		c.unloggedBy[at]++
 	}
-	if c.untold < tellFrom || (!c.told.IsZero() && now.Sub(c.told) < tellEvery) {
+	if c.unlogged < logFrom || (!c.loggedAt.IsZero() && now.Sub(c.loggedAt) < logEvery) {
 		return nil
 	}
 	var worst source
-	for a, n := range c.untoldBy {
-		if n > c.untoldBy[worst] {
+	for a, n := range c.unloggedBy {
+		if n > c.unloggedBy[worst] {
 			worst = a
 		}
 	}
-	n, of := c.untold, c.untoldBy[worst]
-	c.told, c.untold = now, 0
-	clear(c.untoldBy)
+	n, of := c.unlogged, c.unloggedBy[worst]
+	c.loggedAt, c.unlogged = now, 0
+	clear(c.unloggedBy)
 	return func() {
 		c.log.Warn("rate limit reached: too many connections from one address, or from unauthenticated peers in total",
 			"listener", c.name, "refused", n, "addr", worst.String(), "of_addr", of)
 	}
 }
 
-// An Offender is a household, or an account of this machine, that was refused.
+// An Offender is a source that was refused.
 type Offender struct {
 	Who     string     // the address, or "uid 1000"
 	Addr    netip.Addr // invalid for an account
@@ -304,11 +303,11 @@ type Offender struct {
 	source source
 }
 
-// A Report says who was refused since the start.
+// A Report summarises the refusals since New.
 type Report struct {
 	Listener  string
-	Refused   uint64     // in all
-	Offenders []Offender // the worst that are remembered, at most 8
+	Refused   uint64     // total
+	Offenders []Offender // the remembered sources with the most refusals, at most 8
 }
 
 // Report returns the counts.
@@ -318,8 +317,8 @@ func (c *Crowd) Report() Report {
 	return Report{Listener: c.name, Refused: c.refused, Offenders: offenders(c.known, c.young, c.old)}
 }
 
-// offenders returns the worst of some sources, at most maxOffenders.
-func offenders(of ...map[source]*guest) (out []Offender) {
+// offenders returns the sources with the most refusals, at most maxOffenders.
+func offenders(of ...map[source]*sourceState) (out []Offender) {
 	for _, m := range of {
 		for at, g := range m {
 			if g.refused > 0 {

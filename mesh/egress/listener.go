@@ -21,7 +21,8 @@ func Listen(ctx context.Context, c net.ListenConfig, address string) (net.Listen
 	}
 	var socket syscall.RawConn
 	c.Control = func(network, address string, raw syscall.RawConn) error {
-		if socket = raw; first != nil {
+		socket = raw
+		if first != nil {
 			if err := first(network, address, raw); err != nil {
 				return err
 			}

@@ -26,7 +26,8 @@ func addSink(like int, local unix.Sockaddr, index int) error {
 	case *unix.SockaddrInet4:
 		s.at = netip.AddrPortFrom(netip.AddrFrom4(a.Addr), uint16(a.Port))
 	case *unix.SockaddrInet6:
-		if s.at = netip.AddrPortFrom(netip.AddrFrom16(a.Addr), uint16(a.Port)); a.ZoneId != 0 && int(a.ZoneId) != index {
+		s.at = netip.AddrPortFrom(netip.AddrFrom16(a.Addr), uint16(a.Port))
+		if a.ZoneId != 0 && int(a.ZoneId) != index {
 			return nil
 		}
 	}

@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-// foreign counts what came to our sockets and is sealed with no key of ours.
+// foreign counts the packets and streams that no key of this node decrypts.
 type foreign struct {
 	mu   sync.Mutex
 	n    uint64
@@ -19,9 +19,9 @@ func (f *foreign) note(now time.Time) {
 	f.last = now
 }
 
-// Foreign returns how many packets and streams came that no key of this
-// network opens since the start, and when the last did: another network uses
-// the port, this node or a neighbour has an old key, or somebody makes noise.
+// Foreign returns the number of packets and streams since the start that no key of this network
+// decrypts, and the time of the last. They mean that another network uses the port, that this
+// node or a neighbour has an old key, or that somebody sends junk.
 func (g *Gossip) Foreign() (n uint64, last time.Time) {
 	g.foreign.mu.Lock()
 	defer g.foreign.mu.Unlock()

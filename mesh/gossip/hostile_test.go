@@ -422,12 +422,12 @@ func TestPacketsPassOnce(t *testing.T) {
 func TestRecorderForgetsTheOldest(t *testing.T) {
 	var r recorder
 	nonce := func(i int) (n [nonceSize]byte) { binary.BigEndian.PutUint32(n[:], uint32(i)); return n }
-	for i := range memoryOfPackets + 1 {
+	for i := range replayCacheSize + 1 {
 		if r.again(nonce(i)) {
 			t.Fatalf("packet %d was never there", i)
 		}
 	}
-	if r.again(nonce(0)) || !r.again(nonce(memoryOfPackets)) || len(r.seen) != memoryOfPackets || len(r.ring) != memoryOfPackets {
+	if r.again(nonce(0)) || !r.again(nonce(replayCacheSize)) || len(r.seen) != replayCacheSize || len(r.ring) != replayCacheSize {
 		t.Errorf("%d and %d remembered", len(r.seen), len(r.ring))
 	}
 }

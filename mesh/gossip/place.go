@@ -7,13 +7,14 @@ import (
 	"outrider/mesh/here"
 )
 
-// A place is where we are.
+// A place is the set of addresses at which this node's gossip can be reached.
 type place struct {
-	at   netip.AddrPort // advertised
-	more [][]byte       // further addresses
+	at   netip.AddrPort // the advertised address
+	more [][]byte       // further IP addresses
 }
 
-// equal does not mind the order: a cable that is pulled changes it.
+// equal compares two places, ignoring the order of addresses, which changes when a cable is
+// unplugged.
 func (p place) equal(o place) bool {
 	has := func(p place, ip []byte) bool {
 		return string(p.at.Addr().AsSlice()) == string(ip) || slices.ContainsFunc(p.more, func(b []byte) bool { return string(b) == string(ip) })
@@ -24,8 +25,8 @@ func (p place) equal(o place) bool {
 	return !slices.ContainsFunc(p.more, func(ip []byte) bool { return !has(o, ip) })
 }
 
-// here finds out where we are: at the address we are bound to or, if that is
-// unspecified, at those of the interfaces.
+// here returns this node's addresses: the bound one or, if that is unspecified, those of the
+// interfaces.
 func (g *Gossip) here(port uint16) place {
 	if ip := g.bind.Addr(); !ip.IsUnspecified() {
 		return place{at: netip.AddrPortFrom(ip.Unmap(), port)}

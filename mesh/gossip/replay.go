@@ -1,52 +1,51 @@
 package gossip
 
-// memoryOfPackets is how many packets are remembered, so that they do not
-// pass twice. Members send a few a second; the flood of one who replays what
-// it recorded passes once.
-const memoryOfPackets = 4096
+// replayCacheSize is the number of packets remembered to reject replays. Members send a few a
+// second, so each packet of a replayed flood passes at most once.
+const replayCacheSize = 4096
 
-// A recorder remembers the newest packets by their nonces, 12 random bytes
-// each. Only packets that a key of ours opens get that far, so outsiders
-// cannot make it forget. It is not safe for concurrent use.
+// A recorder is a replay cache that holds the random nonces of the newest packets. Only
+// authenticated packets reach it, so outsiders cannot flush it. It is not safe for concurrent
+// use.
 type recorder struct {
 	seen map[[nonceSize]byte]struct{}
-	ring [][nonceSize]byte // oldest at next once it is full
+	ring [][nonceSize]byte // once it is full, the oldest is at next
 	next int
 }
 
-// again notes a nonce and reports whether it was there.
+// again records a nonce and reports whether it was already there.
 func (r *recorder) again(nonce [nonceSize]byte) bool {
 	if _, ok := r.seen[nonce]; ok {
 		return true
 	}
 	if r.seen == nil {
-		r.seen = make(map[[nonceSize]byte]struct{}, memoryOfPackets)
+		r.seen = make(map[[nonceSize]byte]struct{}, replayCacheSize)
 	}
-	if len(r.ring) < memoryOfPackets {
+	if len(r.ring) < replayCacheSize {
 		r.ring = append(r.ring, nonce)
 	} else {
 		delete(r.seen, r.ring[r.next])
 		r.ring[r.next] = nonce
-		r.next = (r.next + 1) % memoryOfPackets
+		r.next = (r.next + 1) % replayCacheSize
 	}
 	r.seen[nonce] = struct{}{}
 	return false
 }
 
-// ofGroup reports whether a key of the group opens a packet of memberlist's:
-// its version, a nonce, then what is sealed. memberlist will open it again;
-// twice is what a packet costs that is honest, once one that is not.
+// ofGroup reports whether one of keys decrypts a memberlist packet, which is a version byte, a
+// nonce and the ciphertext. memberlist decrypts it again, so a genuine packet costs two
+// decryptions and a forged one costs one.
 func ofGroup(keys [][]byte, b []byte) bool {
 	if len(b) < minPacket || b[0] != wireVersion {
 		return false
 	}
-	var room [maxPacket]byte
+	var buf [maxPacket]byte
 	for _, key := range keys {
 		aead, err := sealer(key)
 		if err != nil {
 			return false
 		}
-		if _, err := aead.Open(room[:0], b[1:1+nonceSize], b[1+nonceSize:], nil); err == nil {
+		if _, err := aead.Open(buf[:0], b[1:1+nonceSize], b[1+nonceSize:], nil); err == nil {
 			return true
 		}
 	}

@@ -8,10 +8,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// listenUDP opens the packet socket. Announcements to everybody on the wire come
-// to the same port (mesh/announce): that socket may be bound beside this one,
-// which does not get copies of them. Afterwards nobody else of this machine can
-// bind to the port.
+// listenUDP opens gossip's UDP socket. It may share its port with the multicast socket of
+// mesh/announce, which must already be open, and it receives no copies of that socket's
+// packets. Afterwards no other socket on this machine can bind to the port.
 func listenUDP(at *net.TCPAddr) (*net.UDPConn, error) {
 	share := func(c syscall.RawConn, on int) error {
 		return c.Control(func(fd uintptr) {

@@ -11,40 +11,37 @@ import (
 	"outrider/mesh/identity"
 )
 
-// Who sees whom.
+// This file detects when two nodes' member lists differ, which happens when gossip is lost.
 //
-// Gossip gets lost, and two lists of members then differ until somebody compares
-// them. memberlist does so by sending the whole of both, every minute, to one
-// member or another: with a hundred members that is 40 KB each time. Here an
-// answer to a probe carries a number for what its sender sees, 8 bytes. Lists are
-// exchanged only when the numbers differ twice running, and less and less often
-// when that does not help, as between two nodes whose gates differ.
+// memberlist repairs that by exchanging the full lists with a random member every minute: 40 KB
+// each time for a hundred members. Here, each probe acknowledgement instead carries an 8-byte
+// digest of its sender's list. Lists are exchanged only after two consecutive mismatches. If
+// that does not help, as between nodes that admit different members, the exchanges back off.
 //
-// Earlier versions send no number, and exchange lists by themselves.
+// Earlier releases send no digest, and start exchanges themselves.
 
-// views is how those of others compare with ours. Gossip.mu guards it.
+// views tracks how other nodes' digests compare with this node's. Gossip.mu guards it.
 type views struct {
-	own     uint64 // our mark
-	differ  int    // answers running that did not match
-	pause   time.Duration
-	swapped time.Time
+	own        uint64        // the mark of this node's own entry
+	mismatches int           // consecutive mismatches
+	pause      time.Duration // minimum time until the next exchange
+	exchanged  time.Time     // time of the last exchange
 }
 
-// differing is how many answers running have to differ: news takes some moments to
-// reach everybody.
-const differing = 2
+// minMismatches is the number of consecutive mismatches that triggers an exchange. One is not
+// enough, because a change takes a moment to reach every node.
+const minMismatches = 2
 
-// maxPause is the longest pause between two exchanges, in times of SyncInterval.
+// maxPause is the longest pause between exchanges, as a multiple of SyncInterval.
 const maxPause = 64
 
-// mark is a number for what a member says of itself.
+// mark returns a hash of one member's entry: its ID, address and metadata.
 func mark(id identity.NodeID, at netip.AddrPort, meta []byte) uint64 {
 	sum := sha256.Sum256(signedPart(id, at, meta))
 	return binary.BigEndian.Uint64(sum[:])
 }
 
-// view is a number for the live members and what they say of themselves, in any
-// order. All who see the same have the same. g.mu is held.
+// view returns an order-independent digest of the live members' entries. The caller holds g.mu.
 func (g *Gossip) view() uint64 {
 	v := g.views.own
 	for _, m := range g.members {
@@ -65,7 +62,7 @@ func (d *delegate) AckPayload() []byte {
 // NotifyPingComplete implements memberlist.PingDelegate.
 func (d *delegate) NotifyPingComplete(n *memberlist.Node, _ time.Duration, payload []byte) {
 	if len(payload) != 8 {
-		return // an earlier version
+		return // an earlier release
 	}
 	if d.g.differs(binary.BigEndian.Uint64(payload), time.Now()) {
 		select {
@@ -75,21 +72,21 @@ func (d *delegate) NotifyPingComplete(n *memberlist.Node, _ time.Duration, paylo
 	}
 }
 
-// differs compares what a member sees with what we do, and reports whether it is
-// time to exchange lists with it.
+// differs compares a member's digest with this node's, and reports whether to exchange lists
+// with that member now.
 func (g *Gossip) differs(theirs uint64, now time.Time) bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	v := &g.views
 	if theirs == g.view() {
-		v.differ, v.pause = 0, 0
+		v.mismatches, v.pause = 0, 0
 		return false
 	}
-	v.differ++
-	if v.differ < differing || now.Sub(v.swapped) < v.pause {
+	v.mismatches++
+	if v.mismatches < minMismatches || now.Sub(v.exchanged) < v.pause {
 		return false
 	}
-	v.differ, v.swapped = 0, now
+	v.mismatches, v.exchanged = 0, now
 	v.pause = min(max(2*v.pause, g.c.Profile.SyncInterval), maxPause*g.c.Profile.SyncInterval)
 	return true
 }

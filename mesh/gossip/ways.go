@@ -8,19 +8,19 @@ import (
 	"outrider/mesh/identity"
 )
 
-// Where members are reached.
+// This file chooses the address at which a member is reached.
 //
-// memberlist knows one address of a member, the one it advertises. On a machine
-// with several networks that may be one which nobody else sees, or which every
-// machine has for its containers. So memberlist's address is taken for a name:
-// what it sends goes where the member was last heard, and, when nothing comes
-// back, by turns to the other addresses that the member has signed.
+// memberlist knows only a member's advertised address. On a machine with several networks, that
+// address may be unreachable, or one that every machine uses for its containers. So
+// memberlist's address serves only as a name. Packets go to the address from which the member
+// was last heard and, if no reply comes, in turn to the other addresses that the member has
+// signed.
 
-// trusted is how many packets go to where a member was last heard before others
-// are tried, too.
-const trusted = 2
+// triesBeforeFallback is the number of unanswered packets to a member's last working address
+// before its other addresses are tried too.
+const triesBeforeFallback = 2
 
-// route returns the address to use for a member that memberlist believes at.
+// route returns the address to use for the member that memberlist addresses as at.
 func (g *Gossip) route(name string, at netip.AddrPort) netip.AddrPort {
 	id, err := identity.ParseNodeID(name)
 	if err != nil {
@@ -32,22 +32,22 @@ func (g *Gossip) route(name string, at netip.AddrPort) netip.AddrPort {
 	if m == nil {
 		return at
 	}
-	ways := slices.DeleteFunc(m.ways(), func(w netip.AddrPort) bool {
-		return w == g.at || !permits(g.c.Permit).to(w.Addr()) // ours cannot be theirs
+	addrs := slices.DeleteFunc(m.ways(), func(w netip.AddrPort) bool {
+		return w == g.at || !permits(g.c.Permit).to(w.Addr()) // this node's own address cannot be the member's
 	})
-	if len(ways) == 0 {
+	if len(addrs) == 0 {
 		return at
 	}
-	turn := m.mute
+	unanswered := m.mute
 	m.mute++
-	if turn < trusted || turn%2 == 0 {
-		return ways[0]
+	if unanswered < triesBeforeFallback || unanswered%2 == 0 {
+		return addrs[0]
 	}
-	return ways[turn/2%len(ways)]
+	return addrs[unanswered/2%len(addrs)]
 }
 
-// ways returns the member's gossip addresses, best first. There is one at least
-// if it has said where it is.
+// ways returns the member's gossip addresses, best first. There is at least one if the
+// member has advertised an address.
 func (m *member) ways() (all []netip.AddrPort) {
 	if m.via.IsValid() {
 		all = append(all, m.via)
@@ -62,7 +62,7 @@ func (m *member) ways() (all []netip.AddrPort) {
 	return all
 }
 
-// meshAddrs returns where the member listens for links, best first.
+// meshAddrs returns the addresses at which the member accepts links, best first.
 func (m *member) meshAddrs() []string {
 	var addrs []string
 	for _, w := range m.ways() {
@@ -73,7 +73,7 @@ func (m *member) meshAddrs() []string {
 	return addrs[:min(len(addrs), 1+maxMoreAddrs)]
 }
 
-// heard notes that something came from an address.
+// heard records that a packet came from an address.
 func (g *Gossip) heard(at netip.AddrPort) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -89,8 +89,8 @@ func (g *Gossip) heard(at netip.AddrPort) {
 	}
 }
 
-// hearAt notes where a member is heard. One that is heard at two addresses by
-// turns stays at the first. g.mu is held.
+// hearAt records the address from which a member was heard. A member that alternates between
+// two addresses keeps the first. The caller holds g.mu.
 func (g *Gossip) hearAt(id identity.NodeID, m *member, at netip.AddrPort) {
 	switch now := time.Now(); {
 	case at == m.via:
@@ -101,9 +101,9 @@ func (g *Gossip) hearAt(id identity.NodeID, m *member, at netip.AddrPort) {
 	}
 }
 
-// met notes that a member answers at an address, before it has said more. A live
-// one is believed only where it has signed to be: whoever has the group key can
-// greet in its name.
+// met records that a member answers at an address, before its metadata is known. For a live
+// member only its signed addresses are accepted, because any holder of the group key can greet
+// in its name.
 func (g *Gossip) met(id identity.NodeID, at netip.AddrPort) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -120,13 +120,15 @@ func (g *Gossip) met(id identity.NodeID, at netip.AddrPort) {
 	if len(g.owners) < 4*maxPeers {
 		g.own(id, at)
 	}
-	if m = g.know(id); m != nil {
-		m.via, m.since, m.mute = at, time.Now(), 0
+	m = g.know(id)
+	if m != nil {
+		m.via = at
+		m.since = time.Now()
+		m.mute = 0
 	}
 }
 
-// Sighted tells of a node that is at a gossip address now, as an announcement
-// says: it is joined soon.
+// Sighted reports that LAN discovery has found a node at a gossip address. The node is joined soon.
 func (g *Gossip) Sighted(id identity.NodeID, at netip.AddrPort) {
 	g.mu.Lock()
 	m := g.know(id)
@@ -141,8 +143,8 @@ func (g *Gossip) Sighted(id identity.NodeID, at netip.AddrPort) {
 	g.poke()
 }
 
-// know returns the record of a node, a new one if there is room, else nil. g.mu
-// is held.
+// know returns a node's record, creating it if there is room, and otherwise nil. The caller
+// holds g.mu.
 func (g *Gossip) know(id identity.NodeID) *member {
 	m := g.members[id]
 	if m == nil {
@@ -155,7 +157,7 @@ func (g *Gossip) know(id identity.NodeID) *member {
 	return m
 }
 
-// directed passes on where a member with a newer secret takes links.
+// directed passes to Config.Directed the link address of a member that has a newer network secret.
 func (g *Gossip) directed(id identity.NodeID, at netip.AddrPort) {
 	if g.c.Directed != nil && id != g.self {
 		g.c.Directed(id, at)

@@ -1,5 +1,5 @@
-// Package here lists this machine's addresses and ranks them by how well other
-// machines can reach them.
+// Package here lists this machine's addresses (Addrs) and ranks them by how well other machines
+// can reach them (Best).
 package here
 
 import (
@@ -13,12 +13,12 @@ import (
 	"strings"
 )
 
-// An Addr is an address of this machine, with what is known of its interface.
+// An Addr is an IP address of this machine, with the properties of its interface.
 type Addr struct {
 	IP        netip.Addr
 	Iface     string
-	Index     int  // of the interface
-	Carrier   bool // a cable or a radio is there
+	Index     int  // the interface's index
+	Carrier   bool // the interface has a cable plugged in or a radio associated
 	Bridge    bool
 	Multicast bool
 	Bits      int // length of the subnet prefix
@@ -61,9 +61,9 @@ func bridge(iface string) bool {
 	return err == nil
 }
 
-// Best returns the addresses that fit, in the order in which a stranger should
-// try them: what a cable or radio carries first, link-local ones, which one
-// wire knows, last.
+// Best returns the addresses that satisfy fits, in the order in which another machine should
+// try them. It prefers IPv4, then addresses that are not link-local, then interfaces with a
+// carrier, then private addresses. It omits Inner interfaces unless there are no others.
 func Best(all []Addr, fits func(netip.Addr) bool) []netip.Addr {
 	fit := slices.DeleteFunc(slices.Clone(all), func(a Addr) bool { return !reachable(a.IP) || !fits(a.IP) })
 	if outer := slices.DeleteFunc(slices.Clone(fit), Addr.Inner); len(outer) > 0 {
@@ -79,15 +79,16 @@ func Best(all []Addr, fits func(netip.Addr) bool) []netip.Addr {
 	return out
 }
 
-// reachable leaves out what means nothing to another machine, as IPv6's
-// link-local addresses do without the reader's own interface.
+// reachable reports whether another machine can use ip. An IPv6 link-local address does not
+// qualify, because it needs that machine's interface name.
 func reachable(ip netip.Addr) bool {
 	return !ip.IsLoopback() && !ip.IsUnspecified() && !ip.IsMulticast() && !(ip.Is6() && ip.IsLinkLocalUnicast())
 }
 
-// hotspot is the address that every machine has on a hotspot of NetworkManager.
+// hotspot is the address of every machine that runs a NetworkManager hotspot.
 var hotspot = netip.AddrFrom4([4]byte{10, 42, 0, 1})
 
+// rank returns an address's sort key. Lower is better.
 func rank(a Addr) (n int) {
 	if a.IP.Is6() {
 		n += 8
@@ -104,9 +105,9 @@ func rank(a Addr) (n int) {
 	return n
 }
 
-// Inner reports whether only containers or virtual machines of this machine are
-// behind the interface: many machines have the same addresses there. A bridge
-// with nothing plugged in is taken for one.
+// Inner reports whether the interface leads only to this machine's containers or virtual
+// machines, where many machines use the same addresses. A bridge without a carrier counts as
+// such.
 func (a Addr) Inner() bool {
 	if a.Bridge && !a.Carrier || dockerNet.MatchString(a.Iface) {
 		return true
@@ -114,8 +115,8 @@ func (a Addr) Inner() bool {
 	return slices.ContainsFunc(innerNames, func(p string) bool { return strings.HasPrefix(a.Iface, p) })
 }
 
-// The names that programs for containers and virtual machines give to their
-// interfaces. A bridge called br-lan is somebody's LAN.
+// The interface names that container and virtual machine software uses. A bridge such as br-lan
+// is a real LAN, and does not match.
 var (
 	innerNames = []string{"docker", "veth", "virbr", "lxc", "lxd", "cni", "podman"}
 	dockerNet  = regexp.MustCompile(`^br-[0-9a-f]{12}$`)

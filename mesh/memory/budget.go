@@ -108,7 +108,8 @@ func (b *budget) releaser(account *int64, n int64) func() {
 		b.collectFor(n)
 		b.mu.Lock()
 		defer b.mu.Unlock()
-		if *account -= n; b.released != nil {
+		*account -= n
+		if b.released != nil {
 			close(b.released)
 			b.released = nil
 		}

@@ -5,10 +5,11 @@ import (
 	"unsafe"
 )
 
-// SetWrong returns the time that a program reads whose machine's clock was set
-// wrong by off: the date is another one, and what has passed since start is
-// not. Programs see that in what package time calls the monotonic reading, which
-// times in a bubble of testing/synctest do not have and nothing public can make.
+// SetWrong returns now as a program would read it on a machine whose wall clock is wrong by
+// off. The date is shifted, but the monotonic reading still gives the true time since start.
+//
+// It uses unsafe, because times in a testing/synctest bubble have no monotonic reading, and
+// package time cannot create one.
 func SetWrong(now, start time.Time, off time.Duration) time.Time {
 	shown := now.Add(off).Round(0)
 	const hasMonotonic, secondsAt = 1 << 63, 30
@@ -21,5 +22,6 @@ func SetWrong(now, start time.Time, off time.Duration) time.Time {
 	return shown
 }
 
-// since1885 is where times with a monotonic reading count from.
+// since1885 is the origin, in Unix seconds, of the wall time in a time.Time that has a
+// monotonic reading.
 var since1885 = time.Date(1885, 1, 1, 0, 0, 0, 0, time.UTC).Unix()

@@ -1,10 +1,10 @@
-// Package meshtest has what tests of the agent need: a store in memory, and
-// clocks that are set wrong.
+// Package meshtest provides helpers for tests of the mesh agent: an in-memory store (NewStore),
+// and times from a wrongly set clock (SetWrong).
 package meshtest
 
 import "outrider/mesh/memstore"
 
-// A Store is a mesh.Store in memory that can crash.
+// A Store is an in-memory mesh.Store that can simulate a crash.
 type Store = memstore.Store
 
 // NewStore returns an empty store of the given epoch.

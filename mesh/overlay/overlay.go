@@ -1,6 +1,6 @@
-// Package overlay selects the few neighbours with which a node keeps links, so that the
-// network stays connected at any size. It does no I/O, reads no clock and uses integers
-// only; the same peers give the same answer on every machine.
+// Package overlay selects the few neighbours with which a node keeps links, so that the network
+// stays connected at any size. The entry point is Choose. It does no I/O, reads no clock and
+// uses integers only, so the same peers give the same answer on every machine.
 //
 // All nodes of one LAN are placed on a few rings, each in a different order, which follows
 // from their ids. A node asks for a link with the next one on each ring, and has one from
@@ -29,66 +29,65 @@ import (
 	"outrider/mesh/identity"
 )
 
-// Rings is how many rings there are where links cost little. A node has about
-// twice as many links.
+// Rings is the number of rings where links are cheap. A node has about twice as many links.
 const Rings = 4
 
-// A Place is a network that nodes are on: a wire, or where others are. It has the
-// same number at all calls of one node, not on all nodes.
+// A Place identifies a LAN or a remote site. A node must use the same number for it in all its
+// calls, but different nodes may use different numbers.
 type Place uint64
 
 // A Peer is a node that may be linked.
 type Peer struct {
 	ID identity.NodeID
-	// On are the places where both nodes are, so that all nodes there reach each
-	// other. There is none for a peer that is elsewhere: then At says where.
+	// On lists the LANs that this node shares with the peer, on which all nodes reach each
+	// other. If it is empty, the peer is at the remote site At.
 	On []Place
 	At Place
-	// Doubt says not to rely on the peer: it does not answer, its links do not
-	// last, or nobody knows a certificate of it. It is asked for a link all the
-	// same, and the next one too.
+	// Doubt marks an unreliable peer: it does not answer, its links do not last, or its
+	// certificate is unknown. It is still asked for a link, but so is the next peer on the
+	// ring.
 	Doubt bool
 }
 
-// A Choice says whom a node is to be linked with.
+// A Choice lists the peers with which a node should have links.
 type Choice struct {
-	Ask    []identity.NodeID // this node asks for the link; the first ones suffice for a start
-	Expect []identity.NodeID // they will ask for it
+	Ask    []identity.NodeID // peers that this node dials; the first few suffice at the start
+	Expect []identity.NodeID // peers that will dial this node
 }
 
 // Choose returns the links of self. The order of peers does not matter.
 func Choose(self identity.NodeID, peers []Peer, rings int) Choice {
-	c := chooser{self: newSpot(self), rings: min(rings, Rings), taken: map[identity.NodeID]bool{self: true}, expected: map[identity.NodeID]bool{}}
-	wires := map[Place][]stander{}
-	var elsewhere []stander
+	c := chooser{self: positionsOf(self), rings: min(rings, Rings), asked: map[identity.NodeID]bool{self: true}, expected: map[identity.NodeID]bool{}}
+	lans := map[Place][]candidate{}
+	var elsewhere []candidate
 	for i := range peers {
-		s := stander{Peer: &peers[i], spot: newSpot(peers[i].ID)}
+		s := candidate{Peer: &peers[i], positions: positionsOf(peers[i].ID)}
 		for _, place := range s.On {
-			wires[place] = append(wires[place], s)
+			lans[place] = append(lans[place], s)
 		}
 		if len(s.On) == 0 {
 			elsewhere = append(elsewhere, s)
 		}
 	}
-	places := make([]Place, 0, len(wires))
-	for place := range wires {
+	places := make([]Place, 0, len(lans))
+	for place := range lans {
 		places = append(places, place)
 	}
 	slices.Sort(places)
 	for _, place := range places {
-		c.wire(wires[place])
+		c.chooseOnLAN(lans[place])
 	}
-	if len(wires) == 0 { // as good as a wire, and there is no other
-		c.wire(elsewhere)
+	if len(lans) == 0 { // without a LAN, treat all remote peers as one
+		c.chooseOnLAN(elsewhere)
 	}
-	c.beyond(elsewhere)
+	c.chooseRemote(elsewhere)
 	return c.Choice
 }
 
-// A spot is where a node stands on each ring.
-type spot [Rings]uint64
+// ringPositions holds a node's position on each ring.
+type ringPositions [Rings]uint64
 
-func newSpot(id identity.NodeID) (s spot) {
+func positionsOf(id identity.NodeID) (s ringPositions) {
 	h := uint64(0)
 	for i := 0; i < len(id); i += 8 {
 		h = mix(h ^ binary.BigEndian.Uint64(id[i:]))
@@ -99,37 +98,38 @@ func newSpot(id identity.NodeID) (s spot) {
 	return s
 }
 
-// mix is the last step of SplitMix64: each bit of x changes half of the result.
+// mix is the finaliser of SplitMix64: each bit of x changes half of the result's bits.
 func mix(x uint64) uint64 {
 	x = (x ^ x>>30) * 0xbf58476d1ce4e5b9
 	x = (x ^ x>>27) * 0x94d049bb133111eb
 	return x ^ x>>31
 }
 
-type stander struct {
+// A candidate is a peer with its ring positions.
+type candidate struct {
 	*Peer
-	spot spot
+	positions ringPositions
 }
 
 type chooser struct {
 	Choice
-	self     spot
+	self     ringPositions
 	rings    int
-	taken    map[identity.NodeID]bool // asked for
-	expected map[identity.NodeID]bool
+	asked    map[identity.NodeID]bool // already in Ask
+	expected map[identity.NodeID]bool // already in Expect
 }
 
-func (c *chooser) ask(s *stander) {
-	if s != nil && !c.taken[s.ID] {
-		c.taken[s.ID] = true
+func (c *chooser) ask(s *candidate) {
+	if s != nil && !c.asked[s.ID] {
+		c.asked[s.ID] = true
 		c.Ask = append(c.Ask, s.ID)
 	}
 }
 
-// wire chooses among the nodes of one wire.
-func (c *chooser) wire(all []stander) {
-	here := map[identity.NodeID]bool{} // chosen on this wire, so that no ring spends its link on them
-	var sure, doubtful []*stander
+// chooseOnLAN chooses among the peers on one LAN. On a small LAN it asks all of them.
+func (c *chooser) chooseOnLAN(all []candidate) {
+	chosen := map[identity.NodeID]bool{} // so that each ring picks a different peer
+	var sure, doubtful []*candidate
 	for i := range all {
 		if all[i].Doubt {
 			doubtful = append(doubtful, &all[i])
@@ -138,48 +138,49 @@ func (c *chooser) wire(all []stander) {
 		}
 	}
 	for ring := range c.rings {
-		if s := c.next(all, ring, func(s *stander) bool { return !here[s.ID] }); s != nil {
-			here[s.ID] = true
+		if s := c.next(all, ring, func(s *candidate) bool { return !chosen[s.ID] }); s != nil {
+			chosen[s.ID] = true
 		}
-		if s := c.before(all, ring); s != nil && !c.expected[s.ID] {
+		if s := c.predecessor(all, ring); s != nil && !c.expected[s.ID] {
 			c.expected[s.ID] = true
 			c.Expect = append(c.Expect, s.ID)
 		}
 	}
-	most := 2 * c.rings // as many as a node has anyway
-	if len(sure) <= most {
-		c.all(sure)
+	usualLinks := 2 * c.rings
+	if len(sure) <= usualLinks {
+		c.askAll(sure)
 	}
-	if len(all) <= most {
-		c.all(doubtful)
+	if len(all) <= usualLinks {
+		c.askAll(doubtful)
 	}
 }
 
-func (c *chooser) all(some []*stander) {
-	slices.SortFunc(some, func(a, b *stander) int { return a.ID.Compare(b.ID) })
+func (c *chooser) askAll(some []*candidate) {
+	slices.SortFunc(some, func(a, b *candidate) int { return a.ID.Compare(b.ID) })
 	for _, s := range some {
 		c.ask(s)
 	}
 }
 
-// beyond chooses among the nodes that are on no wire of ours: one of each place.
-func (c *chooser) beyond(all []stander) {
+// chooseRemote chooses among the peers outside this node's LANs, at most one reliable peer for
+// each site.
+func (c *chooser) chooseRemote(all []candidate) {
 	covered := map[Place]bool{}
 	for ring := range c.rings {
-		if s := c.next(all, ring, func(s *stander) bool { return !covered[s.At] }); s != nil {
+		if s := c.next(all, ring, func(s *candidate) bool { return !covered[s.At] }); s != nil {
 			covered[s.At] = true
 		}
 	}
 }
 
-// next asks for the next one on a ring that fits, and returns it. If one in doubt
-// stands before it, that one is asked, too.
-func (c *chooser) next(all []stander, ring int, fits func(*stander) bool) *stander {
-	var sure, doubtful *stander
-	ahead := func(s *stander) uint64 { return s.spot[ring] - c.self[ring] }
+// next asks for a link with the first reliable successor on a ring that fits, and returns it.
+// If a doubtful peer comes before it, that peer is asked too.
+func (c *chooser) next(all []candidate, ring int, fits func(*candidate) bool) *candidate {
+	var sure, doubtful *candidate
+	ahead := func(s *candidate) uint64 { return s.positions[ring] - c.self[ring] }
 	for i := range all {
 		s := &all[i]
-		if !fits(s) || s.Doubt && c.taken[s.ID] {
+		if !fits(s) || s.Doubt && c.asked[s.ID] {
 			continue
 		}
 		best := &sure
@@ -191,15 +192,15 @@ func (c *chooser) next(all []stander, ring int, fits func(*stander) bool) *stand
 		}
 	}
 	if doubtful != nil && (sure == nil || ahead(doubtful) < ahead(sure)) {
-		defer c.ask(doubtful) // behind the one to rely on
+		defer c.ask(doubtful) // listed after the reliable peer
 	}
 	c.ask(sure)
 	return sure
 }
 
-// before returns the one that has self as its next on a ring, nil if there is none.
-func (c *chooser) before(all []stander, ring int) (best *stander) {
-	behind := func(s *stander) uint64 { return c.self[ring] - s.spot[ring] }
+// predecessor returns the reliable peer whose successor on a ring is this node, or nil.
+func (c *chooser) predecessor(all []candidate, ring int) (best *candidate) {
+	behind := func(s *candidate) uint64 { return c.self[ring] - s.positions[ring] }
 	for i := range all {
 		if s := &all[i]; !s.Doubt && (best == nil || behind(s) < behind(best)) {
 			best = s

@@ -2,9 +2,11 @@ package reconcile
 
 import "math/bits"
 
-// GF(2^64): polynomials over bits modulo x^64 + x^4 + x^3 + x + 1.
+// This file implements arithmetic in GF(2^64), the binary polynomials modulo x^64 + x^4 + x^3 +
+// x + 1, and finds the roots of polynomials over that field. Solve uses it to decode power
+// sums.
 
-// A table multiplies by one element, four bits at a time.
+// A table holds the multiples of one field element, to multiply by it four bits at a time.
 type table [16]uint64
 
 func newTable(a uint64) table {
@@ -17,7 +19,8 @@ func newTable(a uint64) table {
 // double returns a times x.
 func double(a uint64) uint64 { return a<<1 ^ -(a>>63)&0x1b }
 
-// times shifts the partial products into 128 bits, and reduces once.
+// times multiplies the table's element by b. It accumulates the partial products in 128 bits,
+// and reduces once.
 func (t *table) times(b uint64) uint64 {
 	var high, low uint64
 	for range 4 {
@@ -32,10 +35,11 @@ func shiftIn(high, low, p, q, r, s uint64) (uint64, uint64) {
 	return high<<16 ^ low>>48 ^ p>>52 ^ q>>56 ^ r>>60, low<<16 ^ p<<12 ^ q<<8 ^ r<<4 ^ s
 }
 
-// reduce folds the upper 64 bits into the lower. What the top four carry over is left to the caller.
+// reduce folds the upper 64 bits into the lower. The caller must handle any overflow from the
+// top four bits.
 func reduce(high, low uint64) uint64 { return low ^ high ^ high<<1 ^ high<<3 ^ high<<4 }
 
-// dot returns the sum of all products by[i] * v[i]. They share the shifts.
+// dot returns the sum of all products by[i] * v[i], sharing the shifts between them.
 func dot(by []table, v []uint64) uint64 {
 	var high, low uint64
 	by = by[:len(v)]
@@ -43,7 +47,10 @@ func dot(by []table, v []uint64) uint64 {
 		var p, q, r, s uint64
 		for i, b := range v {
 			t, b := &by[i], bits.RotateLeft64(b, turn)
-			p, q, r, s = p^t[b>>12&15], q^t[b>>8&15], r^t[b>>4&15], s^t[b&15]
+			p = p ^ t[b>>12&15]
+			q = q ^ t[b>>8&15]
+			r = r ^ t[b>>4&15]
+			s = s ^ t[b&15]
 		}
 		high, low = shiftIn(high, low, p, q, r, s)
 	}
@@ -55,7 +62,7 @@ func mul(a, b uint64) uint64 {
 	return t.times(b)
 }
 
-// square puts a zero between any two bits of a and reduces.
+// square returns a squared: it inserts a zero after each bit, and reduces.
 func square(a uint64) uint64 {
 	low, high := spread(uint32(a)), spread(uint32(a>>32))
 	return reduce(high^high>>61^high>>60, low)
@@ -79,7 +86,10 @@ func inverse(a uint64) uint64 {
 	}
 	// Throughout, u = f*a and v = g*a. The first step cancels the modulus' 65th bit.
 	first := bits.LeadingZeros64(a) + 1
-	u, f, v, g := a<<first^0x1b, uint64(1)<<first, a, uint64(1)
+	u := a<<first ^ 0x1b
+	f := uint64(1) << first
+	v := a
+	g := uint64(1)
 	for u != 1 {
 		if u < v {
 			u, f, v, g = v, g, u, f
@@ -90,8 +100,7 @@ func inverse(a uint64) uint64 {
 	return f
 }
 
-// A poly is a polynomial over GF(2^64), the constant first. The last
-// coefficient is not 0.
+// A poly is a polynomial over GF(2^64), constant term first. The last coefficient is not 0.
 type poly []uint64
 
 func (p poly) degree() int { return len(p) - 1 }
@@ -103,7 +112,7 @@ func (p poly) trim() poly {
 	return p
 }
 
-// monic divides by the last coefficient.
+// monic divides p in place by its leading coefficient.
 func (p poly) monic() poly {
 	by := newTable(inverse(p[len(p)-1]))
 	for i := range p {
@@ -112,8 +121,7 @@ func (p poly) monic() poly {
 	return p
 }
 
-// divide leaves the remainder of p by a monic m in p and returns it with the
-// quotient.
+// divide divides p by a monic m. It overwrites p, and both results alias it.
 func (p poly) divide(m poly) (quotient, rest poly) {
 	n := m.degree()
 	if len(p) <= n {
@@ -131,9 +139,10 @@ func (p poly) divide(m poly) (quotient, rest poly) {
 	return p[n:], p[:n].trim()
 }
 
-// common returns the greatest common divisor, monic.
-func common(a, b poly) poly {
-	a, b = append(poly(nil), a...), append(poly(nil), b...)
+// gcd returns the monic greatest common divisor of a and b.
+func gcd(a, b poly) poly {
+	a = append(poly(nil), a...)
+	b = append(poly(nil), b...)
 	for len(b) > 0 {
 		b = b.monic()
 		_, rest := a.divide(b)
@@ -142,8 +151,8 @@ func common(a, b poly) poly {
 	return a
 }
 
-// roots returns the roots of a monic polynomial, and whether it is the product
-// of as many different factors z - x.
+// roots returns the roots of a monic polynomial. ok is false unless it is a product of distinct
+// factors z - x.
 func (p poly) roots() (list []uint64, ok bool) {
 	if p.degree() <= 0 {
 		return nil, true
@@ -158,18 +167,19 @@ func (p poly) roots() (list []uint64, ok bool) {
 	return p.split(t, 0, nil), true
 }
 
-// traces are those of z times 2^bit, modulo one polynomial. They serve all its factors,
-// and come of the squarings that its test took.
+// traces caches the trace polynomials Tr(2^bit * z) modulo one polynomial. They serve for all
+// its factors, and are built from the squarings that newTraces computes anyway.
 type traces struct {
 	powers [][64]uint64 // [j][i] is coefficient j of z^(2^i)
 	byBit  []poly
 }
 
-// newTraces squares z 64 times modulo m. That gives z again only if m is a product of
-// different factors z - x, because z^(2^64) - z is the product of all there are.
+// newTraces squares z 64 times modulo m. The result is z only if m is a product of distinct
+// factors z - x, because z^(2^64) - z is the product of all such factors. ok reports whether it
+// is.
 func newTraces(m poly) (t *traces, ok bool) {
 	n := m.degree()
-	low, high := (n+1)/2, n/2         // how many terms have a square below z^n, and how many not
+	low, high := (n+1)/2, n/2         // the numbers of terms whose squares are below z^n, and are not
 	reduced := make([]uint64, n*high) // [j*high+i] is coefficient j of the square of z^(low+i)
 	power := make(poly, 2*low+1)
 	power[2*low] = 1
@@ -213,12 +223,12 @@ func (t *traces) of(bit int) poly {
 	return t.byBit[bit]
 }
 
-// split takes a product of different factors apart. The trace of x times 2^bit
-// is 0 for half of all x, 1 for the others, and of two different ones it tells
-// some bit apart (Berlekamp).
+// split appends the roots of p, a product of distinct linear factors, to list. It uses
+// Berlekamp's trace algorithm: the trace of x times 2^bit is 0 for half of all x and 1 for the
+// others, and any two different roots differ in it for some bit.
 func (p poly) split(t *traces, bit int, list []uint64) []uint64 {
 	for ; p.degree() > 1; bit++ {
-		half := common(t.of(bit), p)
+		half := gcd(t.of(bit), p)
 		if half.degree() == 0 || half.degree() == p.degree() {
 			continue
 		}

@@ -1,24 +1,22 @@
 package reconcile
 
-// MaxSums is how many power sums a sketch keeps. Fewer than that many
-// differences can be found with them.
+// MaxSums is the number of power sums in Sums. They can decode a difference of fewer items than that.
 const MaxSums = 32
 
-// Sums are the power sums of a set of short ids in GF(2^64): x, x^3, x^5 and so
-// on, each added up over the set. Addition is XOR, so the sums of two sets
-// make, added, those of their difference, and an item goes out as it came in.
+// Sums is a sketch of a set of short IDs: the odd power sums x, x^3, x^5 and so on in GF(2^64),
+// each added over the set. Addition is XOR, so adding the sums of two sets gives the sums of
+// their symmetric difference, and removing an item is the same as adding it.
 //
-// The sums of d items tell these d items: 8 bytes for each, where coded
-// symbols take 18 (Minsky, Trachtenberg, Zippel 2003; PinSketch of Dodis et
-// al.). Finding them takes time with the square of d, so that symbols are
-// better for many.
+// A difference of d items can be decoded from about d sums. That is 8 bytes for each item,
+// where coded symbols need 18 (Minsky, Trachtenberg and Zippel 2003; PinSketch, by Dodis et
+// al.). Decoding takes time quadratic in d, so coded symbols are better for large differences.
 type Sums [MaxSums]uint64
 
-// Toggle adds an item, or takes it out if it is in the set.
+// Toggle adds an item to the set, or removes it if it is present.
 func (s *Sums) Toggle(short uint64) {
 	x2 := square(short)
 	by := newTable(square(x2))
-	// Two rows of powers at a time: none waits for the other.
+	// Compute two independent sequences of powers, which the processor can overlap.
 	x1, x3 := short, mul(short, x2)
 	for i := 0; i < MaxSums; i += 2 {
 		s[i] ^= x1
@@ -27,15 +25,16 @@ func (s *Sums) Toggle(short uint64) {
 	}
 }
 
-// Add makes s the sums of what is in one of two sets only.
+// Add sets s to the sums of the symmetric difference of the two sets.
 func (s *Sums) Add(o *Sums) {
 	for i := range s {
 		s[i] ^= o[i]
 	}
 }
 
-// Solve finds the items whose power sums these are, if they are fewer than the
-// sums: the last sum must fit, and by chance it does once in 2^64.
+// Solve returns the items that have the given power sums. It succeeds only if there are fewer
+// items than sums. The spare sum is a check, which a wrong result passes with probability
+// 2^-64.
 func Solve(sums []uint64) (items []uint64, ok bool) {
 	p := locator(sums)
 	if p.degree() >= len(sums) {
@@ -56,8 +55,8 @@ func Solve(sums []uint64) (items []uint64, ok bool) {
 	return items, true
 }
 
-// locator returns the polynomial of least degree whose roots have these power
-// sums (Berlekamp and Massey).
+// locator returns the polynomial of least degree whose roots have these odd power sums, by the
+// Berlekamp-Massey algorithm.
 func locator(odd []uint64) poly {
 	all := make([]uint64, 2*len(odd)) // all[i] is the sum of the powers i+1
 	for i := range all {
@@ -68,7 +67,7 @@ func locator(odd []uint64) poly {
 		}
 	}
 	cur, prev := poly{1}, poly{1}
-	over := uint64(1) // 1 / the discrepancy at which prev was given up
+	prevInverse := uint64(1) // inverse of the discrepancy at which prev was replaced
 	for n := 0; n < len(all); n += 2 {
 		// The even sums follow from the odd ones and never disagree.
 		d := all[n]
@@ -81,16 +80,16 @@ func locator(odd []uint64) poly {
 		shift := n + 1 - (len(cur) - 1) - (len(prev) - 1)
 		next := make(poly, max(len(cur), len(prev)+shift))
 		copy(next, cur)
-		by := newTable(mul(d, over))
+		by := newTable(mul(d, prevInverse))
 		for i, c := range prev {
 			next[i+shift] ^= by.times(c)
 		}
 		if 2*(len(cur)-1) <= n {
-			prev, over = cur, inverse(d)
+			prev, prevInverse = cur, inverse(d)
 		}
 		cur = next
 	}
-	// cur is the product of 1 - x_i z: backwards, that of z - x_i.
+	// cur is the product of all 1 - x_i z. Reversing it gives the product of all z - x_i.
 	out := make(poly, len(cur))
 	for i, c := range cur {
 		out[len(cur)-1-i] = c

@@ -1,44 +1,46 @@
 package routing
 
-// A Lead is how much of the recent time two nodes were linked: 0 for not at
-// all, 255 for all of it. It goes over links, so it is one byte.
+// A Lead rates a node as a carrier towards a recipient: the share of recent time for which the
+// two were linked, from 0 (never) to 255 (always). It is one byte because it is sent over
+// links.
 type Lead uint8
 
 // Linked is the lead of two nodes that are linked all the time.
 const Linked Lead = 255
 
 const (
-	// leadHalf is in how many seconds what was is worth half: long enough for
-	// those who move to come round again, short enough for a march to count.
+	// leadHalf is the half-life of a lead, in seconds. It is long enough for mobile nodes to
+	// come round again, and short enough to follow a unit that relocates.
 	leadHalf = 6144
-	// gain is by how much a carrier must be better for a copy to be worth its way.
+	// gain is the margin by which a carrier must be better to justify sending it a copy.
 	gain Lead = 8
-	// company is the lead from which on two nodes belong together: where one
-	// goes, the other goes, so a second copy there is worth little.
+	// company is the lead from which two nodes count as travelling together, so that a copy on
+	// both adds little.
 	company Lead = 77
 )
 
-// Better reports whether a node with lead l is so much nearer to a reader than
-// one with lead than that a copy should go to it.
+// Better reports whether lead l exceeds than by enough to justify sending a copy to l's node.
 func (l Lead) Better(than Lead) bool { return int(l) >= int(than)+int(gain) }
 
-// Together is the record of two nodes that meet: an average over time, of which
-// the past counts less and less.
+// Together tracks the Lead of two nodes, as an exponentially weighted moving average of whether
+// they are linked.
 type Together struct {
-	share  uint32 // of 1<<24
-	at     uint32 // in seconds of node time
+	share  uint32 // the average at the time at, in units of 2^-24
+	at     uint32 // the last change, in seconds of node time
 	linked bool
 }
 
-// Turn notes that a link began or ended.
+// Turn records that the link came up or went down.
 func (t *Together) Turn(now uint32, linked bool) {
-	t.share, t.at, t.linked = t.until(now), now, linked
+	t.share = t.shareAt(now)
+	t.at = now
+	t.linked = linked
 }
 
-// Lead is the share of the recent time, as of now.
-func (t Together) Lead(now uint32) Lead { return Lead(min(t.until(now)>>16, 255)) }
+// Lead returns the lead at the time now.
+func (t Together) Lead(now uint32) Lead { return Lead(min(t.shareAt(now)>>16, 255)) }
 
-func (t Together) until(now uint32) uint32 {
+func (t Together) shareAt(now uint32) uint32 {
 	left := fade(max(now, t.at) - t.at)
 	share := uint32(uint64(t.share) * uint64(left) >> 24)
 	if t.linked {
@@ -47,10 +49,10 @@ func (t Together) until(now uint32) uint32 {
 	return share
 }
 
-// halves are 2^(-i/8) of 1<<24.
+// halves[i] is 2^(-i/8), in units of 2^-24.
 var halves = [...]uint32{16777216, 15384774, 14107901, 12937002, 11863283, 10878678, 9975792, 9147841, 8388608}
 
-// fade returns 2^(-seconds/leadHalf) of 1<<24, straight between eighths.
+// fade returns 2^(-seconds/leadHalf) in units of 2^-24, interpolating linearly in halves.
 func fade(seconds uint32) uint32 {
 	whole, rest := seconds/leadHalf, seconds%leadHalf
 	if whole > 24 {

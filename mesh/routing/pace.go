@@ -2,27 +2,30 @@ package routing
 
 import "time"
 
-// What keeps a mesh whole is said on every link and to every node. Where there are few of
-// them it is said at once and often. Where there are many, they share one pace.
+// Maintenance traffic, such as set comparisons, offers and path queries, grows with the number
+// of links and nodes. The functions here keep it frequent in a small mesh, and slow it down in
+// a large one.
 
-// few is how many links a node has on the air when all hear each other.
-const few = 6
+// fewLinks is the number of wireless links up to which a node does not slow down.
+const fewLinks = 6
 
-// Rest is how long a link on the air tells no new root after the last, at a node with so
-// many links. Some link of the node is then compared every few settling times.
+// Rest returns the minimum interval between announcements of a new root (the digest of the
+// bundle set) on one wireless link, for a node with the given number of links. Across all its
+// links, the node then compares once every few settle times.
 func Rest(links int, settle time.Duration) time.Duration {
-	return min(time.Duration(max(links-few, 0))*4*settle, 4*time.Minute)
+	return min(time.Duration(max(links-fewLinks, 0))*4*settle, 4*time.Minute)
 }
 
-// OffersOffTree reports whether a routine bundle is offered on a useless link of a node
-// with so many: on two of them on average. The others are left to the comparison.
+// OffersOffTree decides whether to offer a routine bundle on a link outside the broadcast tree.
+// A node with many links offers on two of them on average, and leaves the others to set
+// comparison. chance returns a random number.
 func OffersOffTree(links int, chance func() uint64) bool {
-	return links <= few || chance()%uint64(links) < 2
+	return links <= fewLinks || chance()%uint64(links) < 2
 }
 
 // MaxQueryTurns is the most that QueryTurns returns.
 const MaxQueryTurns = 10
 
-// QueryTurns is how many turns go from one query for a reader who is away to the next,
-// where so many bundles are being looked for.
+// QueryTurns returns the number of query intervals between two path queries for an absent
+// recipient, given the number of open queries.
 func QueryTurns(open int) int { return min(2+open/4, MaxQueryTurns) }

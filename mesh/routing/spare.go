@@ -23,7 +23,7 @@ func (t Together) Recent(now uint32) bool {
 // Sparse reports whether a node's contacts are so rare that a missed one may be the only way to
 // a recipient. Away counts its recent neighbours without a link; around is as for Lonely.
 func Sparse(links, away, around int) bool {
-	return links <= few && away > links && around < 3*int(Linked)
+	return links <= fewLinks && away > links && around < 3*int(Linked)
 }
 
 // SpareFile reports whether a node fetches a spare copy of a file. Acquainted tells whether it

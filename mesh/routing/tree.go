@@ -2,47 +2,49 @@ package routing
 
 import "outrider/mesh/bundle"
 
-// A Worth is what pushing over a link was good for: the last thing that went
-// over it, in either direction, says.
+// A Worth says whether pushing bundles over a link pays off, judged by the last bundle that
+// crossed it in either direction. The Useful links form the broadcast tree.
 type Worth uint8
 
-// The worths.
+// The values of Worth.
 const (
 	Unproven Worth = iota
-	Useful         // it was new to whoever got it
-	Useless        // it came twice
+	Useful         // the bundle was new to its receiver
+	Useless        // the bundle was a duplicate
 )
 
-// A Way is how a bundle that has just arrived goes to a neighbour.
+// A Way is the method by which a new bundle is forwarded to a neighbour.
 type Way uint8
 
-// The ways.
+// The values of Way.
 const (
-	WayPush    Way = iota // at once
-	WayOffer              // as an offer that the neighbour may decline
-	WayCompare            // not at all: the next comparison of the sets finds it, if it is lacking
+	WayPush    Way = iota // send it at once
+	WayOffer              // offer it; the neighbour may decline
+	WayCompare            // send nothing; the next set comparison finds it if it is missing
 )
 
-// A Hop is what decides the way of a bundle over one link.
+// A Hop holds the inputs of Spread for one bundle and one link.
 type Hop struct {
-	Served     bundle.Precedence
-	Urgent     bool // a revocation or configuration
-	Purge      bool
-	Reads      bool // the neighbour serves the bundle's tag
+	Served     bundle.Precedence // the precedence with which the bundle is handled
+	Urgent     bool              // a revocation or configuration
+	Purge      bool              // a purge record, which deletes a bundle
+	Reads      bool              // the neighbour serves the bundle's tag
 	Size       int
 	Neighbours int
 	Full       bool // the neighbour has no room for others' bundles
 	Worth      Worth
-	Compared   bool // the sets are compared as often as the link's class has it
-	Fat        bool // that is within a second
-	Spared     bool // offers go over other links of the node
+	Compared   bool // the sets are compared at the normal interval for the link's class
+	Fat        bool // that interval is at most a second
+	Spared     bool // the node makes its offers on other links
 }
 
-// Spread finds, without a word of control, a tree in whatever links there are:
-// what comes twice over a link makes it useless, what is missed makes it useful
-// again (Leitão, Pereira, Rodrigues: Epidemic Broadcast Trees, 2007). So each
-// node gets one copy, and the useless links are what the tree is mended with.
-// Purge records are most of what floods, and can wait for a comparison on any link.
+// Spread decides how to forward a bundle over a link. Its decisions build a broadcast tree
+// without control messages: a duplicate marks a link Useless, and a missed bundle marks it
+// Useful again (Leitão, Pereira, Rodrigues: Epidemic Broadcast Trees, 2007). Each node thus
+// gets one copy, and the Useless links serve to repair the tree.
+//
+// Purge records make up most flooded traffic, and can wait for a set comparison on a link of
+// any speed.
 func Spread(h Hop) Way {
 	switch {
 	case h.Reads:
@@ -61,11 +63,11 @@ func Spread(h Hop) Way {
 	return WayOffer
 }
 
-// sumsSteps are how many power sums of a set are told, step by step: a handful
-// of differences is the rule.
+// sumsSteps are the cumulative numbers of power sums (a set sketch) sent in each round of a
+// comparison. The first is small because most differences are.
 var sumsSteps = [...]int{6, 16, 32}
 
-// NextSums returns up to which power sum to tell when so many did not suffice.
+// NextSums returns the total number of power sums to send after have did not suffice.
 func NextSums(have int) int {
 	for _, n := range sumsSteps {
 		if n > have {

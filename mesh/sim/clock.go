@@ -2,29 +2,30 @@ package sim
 
 import "time"
 
-// A Clock is virtual time, with what is due in it.
+// A Clock is a discrete-event scheduler in virtual time.
 type Clock struct {
 	now   time.Duration
-	order uint64
-	heap  []due
+	order uint64 // number of events scheduled so far
+	heap  []event
 }
 
-// What is due at the same moment keeps the order in which it was asked for.
-type due struct {
+// An event is a scheduled function. Simultaneous events run in the order in which they were
+// scheduled.
+type event struct {
 	at    time.Duration
 	order uint64
 	run   func()
 }
 
-func (d *due) before(e *due) bool { return d.at < e.at || d.at == e.at && d.order < e.order }
+func (d *event) before(e *event) bool { return d.at < e.at || d.at == e.at && d.order < e.order }
 
-// Now is the time since the beginning.
+// Now returns the virtual time since the start.
 func (c *Clock) Now() time.Duration { return c.now }
 
-// After runs something when d has passed.
+// After schedules run for when d has passed.
 func (c *Clock) After(d time.Duration, run func()) {
 	c.order++
-	c.heap = append(c.heap, due{c.now + max(d, 0), c.order, run})
+	c.heap = append(c.heap, event{c.now + max(d, 0), c.order, run})
 	h, i := c.heap, len(c.heap)-1
 	for i > 0 {
 		up := (i - 1) / heapArity
@@ -36,11 +37,11 @@ func (c *Clock) After(d time.Duration, run func()) {
 	}
 }
 
-// heapArity makes the heap flat: fewer cache lines for each thing that is due.
+// heapArity keeps the heap shallow, so that each event touches fewer cache lines.
 const heapArity = 4
 
-// Next runs what is due next and returns true. When nothing is due up to end,
-// the time is end and it returns false.
+// Next runs the next event and returns true. If no event is due by end, it advances the time to
+// end and returns false.
 func (c *Clock) Next(end time.Duration) bool {
 	if len(c.heap) == 0 || c.heap[0].at > end {
 		c.now = max(c.now, end)
@@ -56,7 +57,7 @@ func (c *Clock) Next(end time.Duration) bool {
 func (c *Clock) pop() {
 	n := len(c.heap) - 1
 	last := c.heap[n]
-	c.heap[n] = due{}
+	c.heap[n] = event{}
 	c.heap = c.heap[:n]
 	if n == 0 {
 		return

@@ -8,7 +8,7 @@ import (
 	"outrider/mesh/blob"
 )
 
-// write starts a commit: everything that waits goes with one sync.
+// write starts a simulated disk write, which commits all waiting transactions with one sync.
 func (n *Node) write() {
 	if n.writing || len(n.commits) == 0 {
 		return
@@ -29,6 +29,7 @@ func (n *Node) writeTime() time.Duration {
 	return n.WriteTime()
 }
 
+// apply commits the waiting transactions to the store.
 func (n *Node) apply() (results []mesh.CommitResult) {
 	list := n.commits
 	n.commits = nil
@@ -50,13 +51,14 @@ func (n *Node) apply() (results []mesh.CommitResult) {
 	return results
 }
 
-// complete puts into operations what the machine named only.
+// complete fills in the data to which the machine's operations only refer: payloads and stored
+// purge records.
 func (n *Node) complete(ops []mesh.Op) error {
 	for i, op := range ops {
 		switch op := op.(type) {
 		case mesh.PutBundle:
 			op.Payload = n.payloads[op.Token]
-			if op.Check && !n.World.shared.is(op.Payload, op.Record.PayloadHash) {
+			if op.Check && !n.World.shared.hasHash(op.Payload, op.Record.PayloadHash) {
 				return mesh.ErrVerify
 			}
 			ops[i] = op
@@ -71,14 +73,15 @@ func (n *Node) complete(ops []mesh.Op) error {
 	return nil
 }
 
+// writeBlobs starts a simulated disk write for the waiting file operations.
 func (n *Node) writeBlobs() {
-	if n.blobbing || len(n.blobOps) == 0 {
+	if n.writingBlobs || len(n.blobOps) == 0 {
 		return
 	}
-	n.blobbing = true
+	n.writingBlobs = true
 	n.Later(n.writeTime(), func() {
 		list := n.blobOps
-		n.blobOps, n.blobbing = nil, false
+		n.blobOps, n.writingBlobs = nil, false
 		for _, out := range list {
 			n.blobOp(out)
 		}
@@ -110,8 +113,8 @@ func (n *Node) blobOp(out mesh.Output) {
 	}
 }
 
-// Tokens returns how many payloads are kept for the agent, and how many it still
-// needs. They differ only if the agent has lost one.
+// Tokens returns the number of payloads held for the agent, and the number that it still needs.
+// They differ only if the agent has leaked one.
 func (n *Node) Tokens() (kept, needed int) {
 	st := n.Machine.Status(n.Time())
 	needed = st.Partials + st.LeafParts + st.Put + st.Judging

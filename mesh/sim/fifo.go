@@ -1,6 +1,6 @@
 package sim
 
-// A fifo is a queue that uses its memory again.
+// A fifo is a queue that reuses its memory.
 type fifo[T any] struct {
 	list []T
 	head int
@@ -21,7 +21,8 @@ func (q *fifo[T]) pop() T {
 	var none T
 	v := q.list[q.head]
 	q.list[q.head] = none
-	if q.head++; q.head == len(q.list) {
+	q.head++
+	if q.head == len(q.list) {
 		q.list, q.head = q.list[:0], 0
 	}
 	return v

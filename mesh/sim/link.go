@@ -7,49 +7,48 @@ import (
 	"outrider/mesh/cla"
 )
 
-// A Medium is what a link runs over.
+// A Medium describes a simulated link's carrier.
 type Medium struct {
 	Class cla.Class
 	Rate  int64         // bytes a second, each way
-	Delay time.Duration // of a frame besides the time it is on the air
+	Delay time.Duration // latency of a frame, in addition to its transmission time
 }
 
-// frameOverhead is what a frame costs on the air besides its own bytes: the
-// headers of IP, TCP and the session below.
+// frameOverhead is the bytes that IP, TCP and the session layer add to each frame.
 const frameOverhead = 40
 
-// air is for how long a frame occupies the medium.
+// air returns how long a frame occupies the medium.
 func (m Medium) air(bytes int) time.Duration {
 	return time.Duration(int64(bytes+frameOverhead) * int64(time.Second) / m.Rate)
 }
 
-// A Link is a contact of two nodes, while it lasts.
+// A Link is a simulated connection between two nodes.
 type Link struct {
 	Ends   [2]*End
 	Medium Medium
 	Ended  bool
 
-	contact int // of a trace
+	contact int // index of its contact in the trace
 }
 
-// An End is one node's side of a link, with what it is sending.
+// An End is one node's side of a Link, with its send queue.
 type End struct {
 	Link *Link
 	Node *Node
 	Peer *End
 	ID   mesh.LinkID
 
-	boot   int // of the node, when the link began
+	boot   int // Node.Boots when the link began
 	radio  *radio
 	queue  fifo[mesh.Send]
-	flying fifo[[]byte] // frames on their way to this end, in order
-	land   func()       // hear and take, bound once
-	taker  func([]byte)
+	flying fifo[[]byte] // frames in transit to this end, in order
+	land   func()       // hear, bound once to avoid allocations
+	taker  func([]byte) // take, likewise
 	opened bool
 	down   bool // the node knows that the link has ended
 }
 
-// Connect makes a link between two nodes that are on.
+// Connect creates a link between two running nodes.
 func (w *World) Connect(a, b *Node, m Medium) *Link {
 	l := &Link{Medium: m}
 	w.Count.Links++
@@ -59,7 +58,8 @@ func (w *World) Connect(a, b *Node, m Medium) *Link {
 			e.radio = newRadio(w)
 		}
 		e.land, e.taker = e.hear, e.take
-		l.Ends[i], n.ends = e, append(n.ends, e)
+		l.Ends[i] = e
+		n.ends = append(n.ends, e)
 	}
 	l.Ends[0].Peer, l.Ends[1].Peer = l.Ends[1], l.Ends[0]
 	for i, e := range l.Ends {
@@ -68,7 +68,7 @@ func (w *World) Connect(a, b *Node, m Medium) *Link {
 	return l
 }
 
-// On reports whether the node still is as it was when the link began.
+// On reports whether the node is running and has not restarted since the link began.
 func (e *End) On() bool { return e.Node.Machine != nil && e.Node.Boots == e.boot }
 
 func (e *End) open() {
@@ -84,8 +84,8 @@ func (e *End) open() {
 	})
 }
 
-// Cut ends a link with all that is on its way. The two nodes learn of it after
-// these times.
+// Cut ends a link and drops the frames in transit. Its two nodes notice after the delays first
+// and second.
 func (l *Link) Cut(first, second time.Duration) {
 	if l.Ended {
 		return
@@ -116,7 +116,7 @@ func (e *End) close() {
 	}
 }
 
-// send lets a frame wait for the radio.
+// send queues a frame for the radio.
 func (e *End) send(o mesh.Send) {
 	if e.Link.Ended {
 		return
@@ -130,8 +130,7 @@ func (e *End) send(o mesh.Send) {
 	}
 }
 
-// transmit completes the next frame and puts it on the air. It returns for how
-// long the air is taken.
+// transmit loads the next frame's data and sends the frame. It returns how long the medium is busy.
 func (e *End) transmit() time.Duration {
 	w := e.Node.World
 	o := e.queue.pop()
@@ -158,7 +157,7 @@ func (e *End) transmit() time.Duration {
 	return air
 }
 
-// hear takes the next frame that arrives.
+// hear receives the next frame in transit.
 func (e *End) hear() {
 	frame := e.flying.pop()
 	if e.Link.Ended || e.down || !e.opened {
@@ -171,6 +170,7 @@ func (e *End) hear() {
 	e.take(frame)
 }
 
+// take parses a frame and passes it to the agent.
 func (e *End) take(frame []byte) {
 	if e.down || !e.On() || len(frame) == 0 {
 		return
@@ -186,19 +186,18 @@ func (e *End) take(frame []byte) {
 	e.Node.Step(mesh.Received{Link: e.ID, Frame: f, Token: e.Node.Keep(mesh.Body(f))})
 }
 
-// A radio sends one frame at a time, of each link with something to send in
-// turn.
+// A radio sends one frame at a time, serving its links in round-robin order.
 type radio struct {
-	w     *World
-	ring  fifo[*End]
-	free  time.Duration // when the last frame has left
-	armed bool
-	turn  func()
+	w      *World
+	ring   fifo[*End]    // the links that have frames queued
+	free   time.Duration // when the current frame ends
+	armed  bool          // a call of resume is scheduled
+	resume func()
 }
 
 func newRadio(w *World) *radio {
 	r := &radio{w: w}
-	r.turn = func() {
+	r.resume = func() {
 		r.armed = false
 		r.next()
 	}
@@ -210,12 +209,12 @@ func (r *radio) add(e *End) {
 	r.next()
 }
 
-// next sends as long as the air is free, and comes back when it will be.
+// next sends while the medium is free, and schedules itself for when it is free again.
 func (r *radio) next() {
 	for !r.armed && r.ring.len() > 0 {
 		if r.w.now < r.free {
 			r.armed = true
-			r.w.After(r.free-r.w.now, r.turn)
+			r.w.After(r.free-r.w.now, r.resume)
 			return
 		}
 		e := r.ring.pop()

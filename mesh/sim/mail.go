@@ -14,15 +14,15 @@ import (
 )
 
 const (
-	// longestText is the longest text that users can send (chat.MaxText); what is
-	// larger goes as a file.
+	// longestText is the longest text that users can send (chat.MaxText). A larger message is
+	// sent as a file.
 	longestText = 32 << 10
-	// readTime is what a node takes to open a message.
+	// readTime is how long a node takes to decrypt a message.
 	readTime = 10 * time.Millisecond
 )
 
-// Mail is the users of a world: they write to each other, and release the
-// receipt of what they have read.
+// Mail simulates the users of a World. They send each other messages, and confirm those that
+// they have read.
 type Mail struct {
 	w      *World
 	rand   *rand.Rand
@@ -30,30 +30,30 @@ type Mail struct {
 	byID   map[bundle.ID]*Letter
 	byRoot map[blob.Root]*Letter
 
-	rooms    map[int]*room           // by their first node
-	receipts map[bundle.ID][]*Letter // of rooms: what each tells of
+	rooms    map[int]*room           // by the index of their first node
+	receipts map[bundle.ID][]*Letter // the room letters that each receipt bundle confirms
 }
 
-// A Letter is a message on its way.
+// A Letter is a simulated message for one reader.
 type Letter struct {
 	trace.Message
-	ID      bundle.ID     // once it is sent
-	Refused bool          // by the sender's node
-	Arrived time.Duration // trace.Never until it has
+	ID      bundle.ID     // set by Send
+	Refused bool          // the sender's node refused it
+	Arrived time.Duration // trace.Never until it arrives
 
 	tag  identity.Tag
 	seed uint64
 	parcel
 
-	// of a letter to a room
+	// A message to a room has one Letter for each reader.
 	room       *room
-	first      *Letter   // the one that is sent
-	others     []*Letter // of the first: the same for each further reader
-	unanswered int       // of the first: readers whose receipt the author lacks
+	first      *Letter   // the one that is actually sent
+	others     []*Letter // in the first: the letters of the other readers
+	unanswered int       // in the first: readers whose receipt the author lacks
 	answered   bool
 }
 
-// A parcel is a bundle with what purges it.
+// A parcel is a bundle with the key that purges it, which deletes it from all nodes.
 type parcel struct {
 	bundle bundle.Bundle
 	key    bundle.PurgeKey
@@ -64,7 +64,7 @@ func (p *parcel) wrap(h bundle.Header, payload []byte) {
 	h.Version, h.Commitment = bundle.Version, p.key.Commit(h.Tag)
 	var err error
 	if p.bundle, err = bundle.New(h, payload, 0); err != nil {
-		panic(err) // sizes and lifetimes are bounded when they are read
+		panic(err) // sizes and lifetimes were validated when the workload was read
 	}
 }
 
@@ -74,7 +74,7 @@ func (p *parcel) purge(n *Node) {
 	n.Call(func(req uint64) mesh.Input { return mesh.PurgeAsked{Req: req, Record: rec} }, func(error) {})
 }
 
-// NewMail lets users live in a world. It takes the hook for events.
+// NewMail adds users to a world. It sets w.Hooks.Event.
 func NewMail(w *World) *Mail {
 	m := &Mail{
 		w: w, rand: w.Rand("mail", 0), served: map[identity.Tag]bool{}, byID: map[bundle.ID]*Letter{}, byRoot: map[blob.Root]*Letter{},
@@ -84,13 +84,13 @@ func NewMail(w *World) *Mail {
 	return m
 }
 
-// tagOf is that of the conversation between two users. Both of their nodes serve it.
+// tagOf returns the tag (address) of the conversation between two users. Both their nodes serve it.
 func tagOf(a, b int) (t identity.Tag) {
 	binary.BigEndian.PutUint64(t[:], uint64(min(a, b)+1)<<32|uint64(max(a, b)+1))
 	return t
 }
 
-// Letter prepares a message, and its conversation if it is the first.
+// Letter prepares a message. For a conversation's first message, it makes both nodes serve its tag.
 func (m *Mail) Letter(msg trace.Message) *Letter {
 	tag := tagOf(msg.From, msg.To)
 	if !m.served[tag] {
@@ -102,14 +102,14 @@ func (m *Mail) Letter(msg trace.Message) *Letter {
 	return &Letter{Message: msg, Arrived: trace.Never, tag: tag, seed: m.rand.Uint64()}
 }
 
-// Send hands a letter to its sender's node as a program does: as one bundle, or
-// as a file and the bundle that names it.
+// Send submits a letter to its sender's node as an application would: as one bundle, or as a
+// file and the bundle that refers to it.
 func (m *Mail) Send(l *Letter) {
 	n := m.w.Nodes[l.From]
 	r := rand.New(rand.NewPCG(l.seed, 0))
 	binary.BigEndian.PutUint64(l.key[:], r.Uint64())
 	payload := make([]byte, l.Size)
-	for i := 0; i < len(payload); i += blob.LeafSize { // leaves that differ
+	for i := 0; i < len(payload); i += blob.LeafSize { // make the leaves differ
 		for j := i; j < min(i+32, len(payload)); j++ {
 			payload[j] = byte(r.Uint32())
 		}
@@ -119,9 +119,11 @@ func (m *Mail) Send(l *Letter) {
 		d := n.PutFile(payload)
 		raw, err := d.MarshalBinary()
 		if err != nil {
-			panic(err) // sizes are bounded when they are read
+			panic(err) // sizes were validated when the workload was read
 		}
-		file, payload, kind = &d, raw, bundle.KindBlob
+		file = &d
+		payload = raw
+		kind = bundle.KindBlob
 		m.byRoot[d.Root] = l
 	}
 	l.wrap(bundle.Header{Tag: l.tag, Kind: kind, Lifetime: (l.TTL + time.Minute - 1).Truncate(time.Minute)}, payload)
@@ -131,18 +133,19 @@ func (m *Mail) Send(l *Letter) {
 	}
 	near := []identity.NodeID{m.w.Nodes[l.To].ID}
 	for _, o := range l.others {
-		o.ID, near = l.ID, append(near, m.w.Nodes[o.To].ID)
+		o.ID = l.ID
+		near = append(near, m.w.Nodes[o.To].ID)
 	}
 	n.Submit(l.bundle, file, mesh.SubmitOptions{Near: near}, func(err error) { l.Refused = err != nil })
 }
 
-// event is the part of the reader.
+// event handles an agent's event as the reading user would.
 func (m *Mail) event(n *Node, ev mesh.Event) {
 	var l *Letter
 	switch ev := ev.(type) {
 	case mesh.Arrived:
 		if letters, ok := m.receipts[ev.ID]; ok {
-			n.Later(readTime, func() { m.answered(n, ev.ID, letters) })
+			n.Later(readTime, func() { m.receivedReceipt(n, ev.ID, letters) })
 		}
 		l = m.byID[ev.ID]
 	case mesh.BlobComplete:
@@ -160,11 +163,12 @@ func (m *Mail) event(n *Node, ev mesh.Event) {
 	n.Later(readTime, func() { m.read(n, l) })
 }
 
-// read marks a message as read and answers. A sole reader's receipt is the purge record.
+// read marks a message as read and confirms it. For a single reader, the purge record serves as
+// the receipt.
 func (m *Mail) read(n *Node, l *Letter) {
 	consume(n, l.ID)
 	if l.room != nil {
-		m.owe(n, l)
+		m.queueReceipt(n, l)
 		return
 	}
 	l.purge(n)

@@ -15,7 +15,7 @@ import (
 	"outrider/mesh/reconcile"
 )
 
-// A Node is a box with a disk, a clock and an agent.
+// A Node is a simulated machine with a disk, a clock and a mesh agent.
 type Node struct {
 	World   *World
 	Index   int
@@ -24,31 +24,31 @@ type Node struct {
 	Machine *mesh.Machine // nil while the node is off
 
 	Boots     int
-	Drift     int64                // of its clock, parts per million
-	Forgetful bool                 // its clock does not count while it is off
-	WriteTime func() time.Duration // of the disk; 0 without it
+	Drift     int64                // error of its clock, in parts per million
+	Forgetful bool                 // its clock stops while it is off
+	WriteTime func() time.Duration // latency of a disk write; nil means 0
 
-	base     mesh.Time
-	bootedAt time.Duration
-	radio    *radio // of all its links, or nil if each has one of its own
-	payloads map[mesh.Token][]byte
-	tokens   mesh.Token
-	ends     []*End // by LinkID; nil for those that are down
-	outs     []mesh.Output
-	commits  []mesh.Commit
-	writing  bool
-	blobOps  []mesh.Output
-	blobbing bool
-	alarm    mesh.Time     // when the agent wants to be woken
-	armed    time.Duration // when it is looked at next; 0 if it is not
-	ring     func()
-	replies  map[uint64]func(error)
-	reqs     uint64
+	base         mesh.Time // node time at the last boot
+	bootedAt     time.Duration
+	radio        *radio // shared by all its links, or nil if each link has its own
+	payloads     map[mesh.Token][]byte
+	tokens       mesh.Token
+	ends         []*End // by LinkID; nil for those that are down
+	outs         []mesh.Output
+	commits      []mesh.Commit // transactions waiting for the disk
+	writing      bool
+	blobOps      []mesh.Output
+	writingBlobs bool
+	alarm        mesh.Time     // when the agent wants to be woken
+	armed        time.Duration // world time of the scheduled call of wake; 0 if none
+	ring         func()        // wake, bound once
+	replies      map[uint64]func(error)
+	reqs         uint64
 }
 
 var background = context.Background()
 
-// AddNode adds a box that is off, with an empty disk.
+// AddNode adds a node that is switched off and has an empty disk.
 func (w *World) AddNode() *Node {
 	n := &Node{World: w, Index: len(w.Nodes), Store: memstore.New(w.Seed<<16 | uint64(len(w.Nodes)))}
 	r := w.Rand("id", n.Index)
@@ -61,11 +61,10 @@ func (w *World) AddNode() *Node {
 	return n
 }
 
-// OneRadio makes a node send on one link at a time. Without it each link has a way
-// of its own.
+// OneRadio makes the node's links share one transmitter. By default each link sends independently.
 func (n *Node) OneRadio() { n.radio = newRadio(n.World) }
 
-// Config is what all nodes of a world have in common.
+// Config returns the node's default agent configuration.
 func (n *Node) Config() mesh.Config {
 	return mesh.Config{
 		Self: n.ID, Salt: reconcile.Salt{1, 2, 3}, Generation: 1, Epoch: n.Store.Epoch(),
@@ -73,13 +72,20 @@ func (n *Node) Config() mesh.Config {
 	}
 }
 
-// Boot starts the agent from what is on disk.
+// Boot starts the agent from the node's stored state.
 func (n *Node) Boot(c mesh.Config) {
 	n.Boots++
 	n.Machine = mesh.NewMachine(c)
-	n.payloads, n.ends, n.replies = map[mesh.Token][]byte{}, make([]*End, 1), map[uint64]func(error){}
-	n.commits, n.blobOps, n.writing, n.blobbing = nil, nil, false, false
-	n.base, n.bootedAt, n.alarm = n.restoreTime(), n.World.now, noAlarm
+	n.payloads = map[mesh.Token][]byte{}
+	n.ends = make([]*End, 1)
+	n.replies = map[uint64]func(error){}
+	n.commits = nil
+	n.blobOps = nil
+	n.writing = false
+	n.writingBlobs = false
+	n.base = n.restoreTime()
+	n.bootedAt = n.World.now
+	n.alarm = noAlarm
 	for r, err := range n.Store.Records() {
 		n.must(err)
 		n.carryOut(n.Machine.Step(0, mesh.RestoredBundle{Record: r}))
@@ -97,8 +103,8 @@ func (n *Node) must(err error) {
 	}
 }
 
-// restoreTime is what mesh.Shell does: node time goes on from the latest
-// moment on disk, and from the time off if the clock is to be trusted.
+// restoreTime does as mesh.Shell does: node time resumes from the latest stored time, plus the
+// downtime unless the clock is Forgetful.
 func (n *Node) restoreTime() mesh.Time {
 	var base mesh.Time
 	for r := range n.Store.Records() {
@@ -118,8 +124,7 @@ func (n *Node) restoreTime() mesh.Time {
 	return base
 }
 
-// SaveTime writes node time now and each minute, for a node that will be
-// started again.
+// SaveTime stores the node time now and every minute. Use it for a node that will be restarted.
 func (n *Node) SaveTime() {
 	b := binary.BigEndian.AppendUint64(nil, uint64(n.Time()))
 	b = binary.BigEndian.AppendUint64(b, uint64(n.World.now))
@@ -128,14 +133,14 @@ func (n *Node) SaveTime() {
 	n.Later(time.Minute, n.SaveTime)
 }
 
-// Time is node time; it runs fast or slow by the drift.
+// Time returns the node's own time, which includes its drift.
 func (n *Node) Time() mesh.Time {
 	up := int64(n.World.now - n.bootedAt)
 	return n.base + mesh.Time(up+up/1_000_000*n.Drift)
 }
 
-// Off takes the power away. Commits under way are written, if written is true,
-// or lost; nobody hears of either. Its links have to be cut by the caller.
+// Off cuts the node's power. Commits in progress are stored if written is true, and lost
+// otherwise. The agent learns of neither. The caller must cut the node's links.
 func (n *Node) Off(written bool) {
 	if n.writing && written {
 		n.apply()
@@ -144,17 +149,16 @@ func (n *Node) Off(written bool) {
 	n.Store.Crash()
 }
 
-// Writing tells what the disk is busy with.
-func (n *Node) Writing() (commit, leaves bool) { return n.writing, n.blobbing }
+// Writing reports whether the disk is writing a commit, and whether it is writing file chunks.
+func (n *Node) Writing() (commit, leaves bool) { return n.writing, n.writingBlobs }
 
-// Step gives the agent an input and does what it decides.
+// Step gives the agent an input and executes its outputs.
 func (n *Node) Step(in mesh.Input) {
 	if n.Machine == nil {
 		return
 	}
 	n.World.Count.Steps++
-	// What is carried out may lead to the next step, which uses the machine's
-	// list again.
+	// Copy the outputs: executing one may cause a nested step, which reuses the machine's slice.
 	outs := append(n.outs[:0], n.Machine.Step(n.Time(), in)...)
 	n.outs = nil
 	n.carryOut(outs)
@@ -169,8 +173,8 @@ func (n *Node) Call(in func(req uint64) mesh.Input, done func(error)) {
 	n.Step(in(n.reqs))
 }
 
-// Submit hands the agent a bundle made here; file is the blob that it names, if
-// it names one. Done hears whether the agent has accepted it.
+// Submit submits a local bundle to the agent. file is the blob to which the bundle refers, or
+// nil. done receives the result.
 func (n *Node) Submit(b bundle.Bundle, file *blob.Descriptor, o mesh.SubmitOptions, done func(error)) bundle.ID {
 	hash := n.World.shared.payload(b.Payload)
 	id, want := b.ID(), n.World.Hooks.Want
@@ -184,14 +188,14 @@ func (n *Node) Submit(b bundle.Bundle, file *blob.Descriptor, o mesh.SubmitOptio
 	return id
 }
 
-// PutFile stores a file as the sender's node does before it submits the bundle
-// that names it.
+// PutFile stores a file, as a sender's node does before it submits the bundle that refers to
+// the file.
 func (n *Node) PutFile(data []byte) blob.Descriptor {
 	n.World.shared.leaves(data)
 	return n.Store.PutBlob(data)
 }
 
-// Later runs something unless the node goes off before.
+// Later calls run after d, unless the node has been switched off by then.
 func (n *Node) Later(d time.Duration, run func()) {
 	boot := n.Boots
 	n.World.After(d, func() {
@@ -201,7 +205,7 @@ func (n *Node) Later(d time.Duration, run func()) {
 	})
 }
 
-// Keep holds bytes for the agent under a token.
+// Keep holds data for the agent, and returns the token by which the agent refers to it.
 func (n *Node) Keep(data []byte) mesh.Token {
 	if len(data) == 0 {
 		return 0
@@ -262,13 +266,13 @@ func (n *Node) judge(payload []byte) mesh.Judgement {
 	return n.World.Hooks.Judge(n, payload)
 }
 
-// setAlarm notes when to wake the agent. What is due already comes first and
-// looks again.
+// setAlarm records when to wake the agent. If an earlier wake is already scheduled, that one
+// reschedules itself.
 func (n *Node) setAlarm(at mesh.Time) {
 	n.alarm = at
 	wait := time.Duration(max(0, at-n.Time()))
 	if n.Drift != 0 {
-		wait += wait/1000 + time.Microsecond // its clock may be slow
+		wait += wait/1000 + time.Microsecond // the node's clock may be slow
 	}
 	if due := n.World.now + wait; n.armed == 0 || due < n.armed {
 		n.armed = due
@@ -278,7 +282,7 @@ func (n *Node) setAlarm(at mesh.Time) {
 
 func (n *Node) wake() {
 	if n.World.now != n.armed {
-		return // an earlier one has taken its place
+		return // superseded by an earlier alarm
 	}
 	n.armed = 0
 	switch {

@@ -11,17 +11,17 @@ import (
 	"outrider/mesh/sim/trace"
 )
 
-// Options say how a trace is played.
+// Options configures Play.
 type Options struct {
-	Rate     int64         // of each node, in bytes a second
-	TTL      time.Duration // of messages for which the workload says none
+	Rate     int64         // each node's bytes a second
+	TTL      time.Duration // lifetime of messages for which the workload gives none
 	Seed     uint64
-	From     time.Duration // the window of the trace that is played
-	Until    time.Duration // 0 for the end of the trace
-	Every    int           // only every so-many-th message is sent; 0 and 1 for all
-	Rooms    int           // if above 1, nodes are drawn into rooms of so many, and each message is for its sender's
+	From     time.Duration // start of the part of the trace to play
+	Until    time.Duration // its end; 0 for the end of the trace
+	Every    int           // send only one message in this many; 0 and 1 send all
+	Rooms    int           // if above 1, nodes form random rooms of this size, and each message goes to its sender's room
 	Limits   mesh.Limits
-	Progress func(now time.Duration) // called now and then, may be nil
+	Progress func(now time.Duration) // called periodically; may be nil
 }
 
 // sends reports whether the i-th message of a workload is played.
@@ -30,13 +30,13 @@ func (o Options) sends(i int, m trace.Message) bool {
 }
 
 const (
-	// diskTime is what a node takes to write.
+	// diskTime is the latency of a node's disk write.
 	diskTime = 5 * time.Millisecond
-	// redial is how long two nodes in reach do without a link that an agent gave up.
+	// redial is how long two nodes in range wait to reconnect after an agent has closed their link.
 	redial = 30 * time.Second
 )
 
-// MediumOf is what a link of so many bytes a second usually is.
+// MediumOf returns the typical class and delay for a link of rate bytes a second.
 func MediumOf(rate int64) Medium {
 	m := Medium{Class: cla.Radio, Rate: rate, Delay: 2*time.Millisecond + time.Duration(400*int64(time.Second)/rate)}
 	switch {
@@ -48,28 +48,28 @@ func MediumOf(rate int64) Medium {
 	return m
 }
 
-// A player moves a world through a trace.
+// A player drives a World through a trace.
 type player struct {
 	*World
 	o       Options
 	medium  Medium
 	trace   *trace.Trace
-	turns   []turn
-	links   []*Link // of each contact
+	events  []contactEvent
+	links   []*Link // by contact index
 	mail    *Mail
 	letters []*Letter
 	tally   tally
 }
 
-// A turn is the beginning or the end of a contact.
-type turn struct {
+// A contactEvent is the start or the end of a contact.
+type contactEvent struct {
 	at      time.Duration
 	up      bool
 	contact int
 }
 
-// Play runs the product's agent on every node of a trace. When ctx ends, it
-// reports what has happened until then.
+// Play simulates the production agent on every node of a trace, with the given messages. If ctx
+// ends early, the report covers the time until then.
 func Play(ctx context.Context, t *trace.Trace, load []trace.Message, o Options) *Report {
 	first, last := t.Span()
 	if len(load) > 0 {
@@ -112,12 +112,13 @@ func (p *player) boot() {
 	n.Boot(c)
 }
 
-// planContacts keeps one thing due: the next contact that begins or ends.
+// planContacts schedules the contacts' starts and ends, with only the next one on the clock at
+// any time.
 func (p *player) planContacts() {
 	for i, c := range p.trace.Contacts {
-		p.turns = append(p.turns, turn{c.Up, true, i}, turn{c.Down, false, i})
+		p.events = append(p.events, contactEvent{c.Up, true, i}, contactEvent{c.Down, false, i})
 	}
-	slices.SortFunc(p.turns, func(a, b turn) int {
+	slices.SortFunc(p.events, func(a, b contactEvent) int {
 		if a.at == b.at && a.up != b.up {
 			if b.up {
 				return -1
@@ -129,17 +130,17 @@ func (p *player) planContacts() {
 	p.links = make([]*Link, len(p.trace.Contacts))
 	var next func()
 	next = func() {
-		for ; len(p.turns) > 0 && p.turns[0].at <= p.now; p.turns = p.turns[1:] {
-			p.turn(p.turns[0])
+		for ; len(p.events) > 0 && p.events[0].at <= p.now; p.events = p.events[1:] {
+			p.applyEvent(p.events[0])
 		}
-		if len(p.turns) > 0 {
-			p.After(p.turns[0].at-p.now, next)
+		if len(p.events) > 0 {
+			p.After(p.events[0].at-p.now, next)
 		}
 	}
 	next()
 }
 
-func (p *player) turn(t turn) {
+func (p *player) applyEvent(t contactEvent) {
 	if !t.up {
 		p.links[t.contact].Cut(0, 0)
 		p.links[t.contact] = nil
@@ -151,12 +152,12 @@ func (p *player) turn(t turn) {
 	p.links[t.contact] = l
 }
 
-// hangup dials again while the contact stands.
+// hangup reconnects after redial, if the contact still lasts.
 func (p *player) hangup(e *End, _ string) {
 	l := e.Link
 	p.After(redial, func() {
 		if p.links[l.contact] == l {
-			p.turn(turn{p.now, true, l.contact})
+			p.applyEvent(contactEvent{p.now, true, l.contact})
 		}
 	})
 }
@@ -181,8 +182,8 @@ func (p *player) planLetters(load []trace.Message) {
 	}
 }
 
-// drawRooms returns the room of each node, nil without rooms. Nodes that are left over
-// join the last.
+// drawRooms assigns the nodes to random rooms, and returns the members of each node's room, or
+// nil without rooms. Leftover nodes join the last room.
 func (p *player) drawRooms() [][]int {
 	size := p.o.Rooms
 	if size < 2 || len(p.Nodes) < 2 {

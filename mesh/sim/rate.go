@@ -9,17 +9,18 @@ import (
 	"outrider/offline/typed"
 )
 
-// The rates that can be simulated, in bytes a second.
+// The range of rates that can be simulated, in bytes a second.
 const (
 	MinRate = 64
 	MaxRate = 1_250_000_000
 )
 
-// rateForm is a number, a prefix, bits (b, bit) or bytes (B, byte), and "a second".
+// rateForm matches a number, an SI prefix, bits (b, bit) or bytes (B, byte), and an optional
+// "per second".
 var rateForm = regexp.MustCompile(`^([0-9]{1,12}(?:[.,][0-9]{1,6})?) ?([kKmMgG]?)(b|[bB]its?|B|[bB]ytes?)(?:/s|/sec|ps|)$`)
 
-// ParseRate reads a rate as people write it, such as 64kbit, 9.6 kbit/s, 8kB/s
-// or 2Mbps, and returns bytes a second. A small b is a bit, a large B a byte.
+// ParseRate parses a rate such as 64kbit, 9.6 kbit/s, 8kB/s or 2Mbps, and returns bytes a
+// second. A lower-case b means bits, and an upper-case B bytes.
 func ParseRate(s string) (int64, error) {
 	m := rateForm.FindStringSubmatch(strings.TrimSpace(typed.Plain(s)))
 	if m == nil {

@@ -8,36 +8,37 @@ import (
 	"outrider/mesh/sim/trace"
 )
 
-// A Report is what became of a workload. Its bytes are those of the frames that
-// nodes sent, without what links below add.
+// A Report is the result of Play. Its byte counts cover mesh frames, without the overhead of
+// lower layers.
 type Report struct {
 	Nodes    int     `json:"nodes"`
 	Contacts int     `json:"contacts"`
-	FromS    float64 `json:"from_s"` // as the trace counts
+	FromS    float64 `json:"from_s"` // in the trace's own time
 	UntilS   float64 `json:"until_s"`
 	Rate     int64   `json:"rate_bytes_s"`
 	Seed     uint64  `json:"seed"`
 
 	Outcome
 	Refused int       `json:"refused"` // not accepted by the sender's node, which was full
-	Sizes   []Outcome `json:"sizes"`   // the same by size
+	Sizes   []Outcome `json:"sizes"`   // the outcome by size class
 
 	Bytes struct {
 		Payload int64 `json:"payload"` // of messages and files
-		Purge   int64 `json:"purge"`   // purge records, which are receipts
+		Purge   int64 `json:"purge"`   // purge records, which also serve as receipts
 		Control int64 `json:"control"` // everything else
 		Total   int64 `json:"total"`
 	} `json:"bytes"`
 	Frames map[string]FrameCount `json:"frames"` // by type, as in mesh/PROTOCOL.md
 
-	FloodBytes int64   `json:"flood_bytes"`       // what a copy for everybody in reach would take
+	FloodBytes int64   `json:"flood_bytes"`       // the bytes that flooding to every reachable node would need
 	OfFlood    float64 `json:"of_flood"`          // Bytes.Total / FloodBytes
-	Stopped    bool    `json:"stopped,omitempty"` // before the end of the window
+	Stopped    bool    `json:"stopped,omitempty"` // the run was cancelled before its end
 }
 
-// An Outcome is what arrived of some messages, and what an oracle delivers.
+// An Outcome compares the delivery of some messages with an oracle, which knows all contacts in
+// advance and has the network to itself.
 type Outcome struct {
-	UptoBytes int     `json:"upto_bytes,omitempty"` // size of the largest
+	UptoBytes int     `json:"upto_bytes,omitempty"` // upper limit of the size class
 	Messages  int     `json:"messages"`
 	Delivered int     `json:"delivered"`
 	Oracle    int     `json:"oracle_delivered"`
@@ -46,20 +47,20 @@ type Outcome struct {
 	Bound     Delay   `json:"oracle_delay,omitzero"`
 }
 
-// A Delay sums up how long messages took that arrived.
+// A Delay summarises the latency of the delivered messages, in seconds.
 type Delay struct {
 	MedianS float64 `json:"median_s"`
 	P90S    float64 `json:"p90_s"`
 	MaxS    float64 `json:"max_s"`
 }
 
-// A FrameCount is what nodes sent of one type of frame.
+// A FrameCount is the traffic of one frame type.
 type FrameCount struct {
 	Count int64 `json:"count"`
 	Bytes int64 `json:"bytes"`
 }
 
-// tally counts what is sent.
+// tally counts the frames and bytes sent.
 type tally struct {
 	frames  [256]FrameCount
 	payload int64
@@ -82,7 +83,7 @@ func (t *tally) sent(_ *End, o mesh.Send, frame []byte) {
 	}
 }
 
-// sizeClasses are the upper ends of the sizes that a report tells apart.
+// sizeClasses are the upper limits of a report's size classes, in bytes.
 var sizeClasses = []int{4 << 10, longestText, trace.MaxSize}
 
 func (p *player) report() *Report {
@@ -91,18 +92,20 @@ func (p *player) report() *Report {
 		Nodes: len(p.Nodes), Contacts: len(played.Contacts), FromS: secondsOf(p.o.From), UntilS: secondsOf(p.now),
 		Rate: p.o.Rate, Seed: p.o.Seed, Stopped: p.now < p.o.Until, Frames: map[string]FrameCount{},
 	}
-	r.Bytes.Payload, r.Bytes.Purge, r.Bytes.Total = p.tally.payload, p.tally.purge, p.Count.Bytes
+	r.Bytes.Payload = p.tally.payload
+	r.Bytes.Purge = p.tally.purge
+	r.Bytes.Total = p.Count.Bytes
 	r.Bytes.Control = r.Bytes.Total - r.Bytes.Payload - r.Bytes.Purge
 	for kind, c := range p.tally.frames {
 		if c.Count > 0 {
 			r.Frames[mesh.FrameName(byte(kind))] = c
 		}
 	}
-	all, by := sums{}, make([]sums, len(sizeClasses))
+	all, by := latencies{}, make([]latencies, len(sizeClasses))
 	paths := trace.NewPaths(played)
 	for _, l := range p.letters {
 		if l.At > p.now {
-			continue // stopped before
+			continue // the run stopped before it was sent
 		}
 		bound, copies := paths.Reach(l.Message, l.TTL, p.o.Rate)
 		if l.room == nil || l == l.first { // once for all readers of a room
@@ -127,13 +130,13 @@ func (p *player) report() *Report {
 	return r
 }
 
-// sums gather how long messages took.
-type sums struct {
+// latencies collects the actual and the oracle's delivery times of n messages.
+type latencies struct {
 	n            int
 	took, oracle []time.Duration
 }
 
-func (s *sums) add(l *Letter, bound time.Duration) {
+func (s *latencies) add(l *Letter, bound time.Duration) {
 	s.n++
 	if l.Arrived != trace.Never && l.Arrived <= l.At+l.TTL {
 		s.took = append(s.took, l.Arrived-l.At)
@@ -143,7 +146,7 @@ func (s *sums) add(l *Letter, bound time.Duration) {
 	}
 }
 
-func (s *sums) outcome() Outcome {
+func (s *latencies) outcome() Outcome {
 	return Outcome{
 		Messages: s.n, Delivered: len(s.took), Oracle: len(s.oracle), OfOracle: ratio(int64(len(s.took)), int64(len(s.oracle))),
 		Delay: delayOf(s.took), Bound: delayOf(s.oracle),
@@ -159,7 +162,7 @@ func delayOf(list []time.Duration) (d Delay) {
 	return Delay{at(50), at(90), at(100)}
 }
 
-// ratio has four digits, so that it reads alike everywhere.
+// ratio returns a/b rounded to four decimals, so that it prints the same on every machine.
 func ratio(a, b int64) float64 {
 	if b == 0 {
 		return 0

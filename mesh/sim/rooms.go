@@ -11,35 +11,35 @@ import (
 	"outrider/mesh/sim/trace"
 )
 
-// A room hands the agent what node/chat does. A message is one bundle under a tag that
-// all members' nodes serve. Each reader answers with a receipt to the room, which says
-// all that its last one did, and purges that one. The author purges the message when all
-// have answered.
+// Simulated rooms generate the same traffic as node/chat. A message is one bundle, addressed to
+// a tag that all members' nodes serve. Each reader sends the room a cumulative receipt, and
+// purges (deletes from all nodes) its previous one. The author purges the message once all
+// readers have confirmed it.
 const (
-	roomTags     = 9 // one for each day of an epoch, the last for all days after
+	roomTags     = 9 // one for each day of a key epoch; the last serves all later days
 	receiptDelay = 2 * time.Second
 	receiptLife  = 7 * 24 * time.Hour
-	receiptBytes = 150 // sealed, and
-	receiptChain = 14  // for each author that it names
+	receiptBytes = 150 // size of an encrypted receipt
+	receiptChain = 14  // additional bytes for each author that it names
 )
 
-// A room is nodes that read each other's messages.
+// A room is a set of nodes that read each other's messages.
 type room struct {
-	near    []identity.NodeID
+	near    []identity.NodeID // the members' IDs
 	tags    []identity.Tag
-	readers map[int]*[2]reading // of each node: texts and files
+	readers map[int]*[2]readerState // by node index: one for texts and one for files
 }
 
-// A reading is what one member has of a room, and has told.
-type reading struct {
+// A readerState holds the letters that one member has read in a room.
+type readerState struct {
 	has     []*Letter
 	authors map[int]bool
-	owes    bool
-	last    *parcel
+	owes    bool    // a receipt is scheduled
+	last    *parcel // the previous receipt
 }
 
-// LetterToRoom prepares a message to all others of a room of the sender. It returns a
-// letter for each; to send the first is to send all.
+// LetterToRoom prepares a message to the other members of a room. It returns one letter for
+// each reader. Sending the first letter sends all of them.
 func (m *Mail) LetterToRoom(msg trace.Message, nodes []int) (each []*Letter) {
 	r := m.roomOf(nodes)
 	for _, msg.To = range nodes {
@@ -50,7 +50,9 @@ func (m *Mail) LetterToRoom(msg trace.Message, nodes []int) (each []*Letter) {
 	for _, l := range each {
 		l.first = each[0]
 	}
-	each[0].others, each[0].unanswered, each[0].seed = each[1:], len(each), m.rand.Uint64()
+	each[0].others = each[1:]
+	each[0].unanswered = len(each)
+	each[0].seed = m.rand.Uint64()
 	return each
 }
 
@@ -58,7 +60,7 @@ func (m *Mail) roomOf(nodes []int) *room {
 	if r := m.rooms[nodes[0]]; r != nil {
 		return r
 	}
-	r := &room{readers: map[int]*[2]reading{}}
+	r := &room{readers: map[int]*[2]readerState{}}
 	for day := range roomTags {
 		tag := tagOf(-1, nodes[0])
 		tag[0] = byte(0x80 + day)
@@ -66,7 +68,8 @@ func (m *Mail) roomOf(nodes []int) *room {
 	}
 	for _, i := range nodes {
 		n := m.w.Nodes[i]
-		r.near, r.readers[i] = append(r.near, n.ID), &[2]reading{{authors: map[int]bool{}}, {authors: map[int]bool{}}}
+		r.near = append(r.near, n.ID)
+		r.readers[i] = &[2]readerState{{authors: map[int]bool{}}, {authors: map[int]bool{}}}
 		n.Step(mesh.Watched{Add: r.tags})
 	}
 	m.rooms[nodes[0]] = r
@@ -77,26 +80,27 @@ func (r *room) tagAt(at time.Duration) identity.Tag {
 	return r.tags[min(max(at/(24*time.Hour), 0), roomTags-1)]
 }
 
-// others are the nodes of all members but one.
+// others returns the IDs of all members but n.
 func (r *room) others(n *Node) []identity.NodeID {
 	return slices.DeleteFunc(slices.Clone(r.near), func(id identity.NodeID) bool { return id == n.ID })
 }
 
-// owe notes a letter for its reader's next receipt.
-func (m *Mail) owe(n *Node, l *Letter) {
+// queueReceipt adds a letter to its reader's next receipt.
+func (m *Mail) queueReceipt(n *Node, l *Letter) {
 	rd := &l.room.readers[n.Index][0]
 	if l.Size > longestText {
 		rd = &l.room.readers[n.Index][1]
 	}
-	rd.has, rd.authors[l.From] = append(rd.has, l), true
+	rd.has = append(rd.has, l)
+	rd.authors[l.From] = true
 	if !rd.owes {
 		rd.owes = true
-		n.Later(receiptDelay, func() { m.answer(n, l.room, rd) })
+		n.Later(receiptDelay, func() { m.sendReceipt(n, l.room, rd) })
 	}
 }
 
-// answer sends a receipt and withdraws the one before.
-func (m *Mail) answer(n *Node, r *room, rd *reading) {
+// sendReceipt sends a receipt and purges the previous one.
+func (m *Mail) sendReceipt(n *Node, r *room, rd *readerState) {
 	p := &parcel{at: m.w.now}
 	binary.BigEndian.PutUint64(p.key[:], m.rand.Uint64())
 	payload := make([]byte, receiptBytes+receiptChain*len(rd.authors))
@@ -110,15 +114,17 @@ func (m *Mail) answer(n *Node, r *room, rd *reading) {
 	rd.owes, rd.last = false, p
 }
 
-// answered takes a receipt: a member purges those of its messages that all have now.
-func (m *Mail) answered(n *Node, id bundle.ID, letters []*Letter) {
+// receivedReceipt processes a receipt at node n, and purges n's messages that all readers have
+// now confirmed.
+func (m *Mail) receivedReceipt(n *Node, id bundle.ID, letters []*Letter) {
 	consume(n, id)
 	for _, l := range letters {
 		if l.From != n.Index || l.answered {
 			continue
 		}
 		l.answered = true
-		if l.first.unanswered--; l.first.unanswered == 0 {
+		l.first.unanswered--
+		if l.first.unanswered == 0 {
 			l.first.purge(n)
 		}
 	}

@@ -8,15 +8,15 @@ import (
 	"outrider/mesh/blob"
 )
 
-// shared holds the payloads and leaves that the nodes of a world have made:
-// hundreds of stores keep each of them once, and hash it once.
+// shared interns the payloads and leaves (file chunks) created in a World, so that hundreds of
+// simulated stores hold and hash each only once.
 type shared struct {
 	byHash  map[[32]byte][]byte
 	byHead  map[sharedHead][]byte
-	byStart map[[24]byte][]byte // for pieces, which do not tell the size
+	byStart map[[24]byte][]byte // for join, whose partial data does not give the size
 }
 
-// A sharedHead finds bytes that were made without hashing them.
+// A sharedHead is a cheap lookup key: the length and the first bytes of some data.
 type sharedHead struct {
 	size int
 	head [24]byte
@@ -32,7 +32,7 @@ func newShared() shared {
 	return shared{byHash: map[[32]byte][]byte{}, byHead: map[sharedHead][]byte{}, byStart: map[[24]byte][]byte{}}
 }
 
-// payload makes a payload known and returns its hash.
+// payload interns a payload and returns its hash.
 func (s *shared) payload(data []byte) [32]byte {
 	hash := sha256.Sum256(data)
 	s.byHash[hash] = data
@@ -40,7 +40,7 @@ func (s *shared) payload(data []byte) [32]byte {
 	return hash
 }
 
-// leaves makes the leaves of a file known.
+// leaves interns the leaves of a file.
 func (s *shared) leaves(data []byte) {
 	for leaf := range slices.Chunk(data, blob.LeafSize) {
 		s.add(leaf)
@@ -52,7 +52,7 @@ func (s *shared) add(data []byte) {
 	s.byHead[h], s.byStart[h.head] = data, data
 }
 
-// join appends a piece, without copying while the result is the start of known bytes.
+// join appends piece to start. It avoids copying if the result is a prefix of interned data.
 func (s *shared) join(start, piece []byte) []byte {
 	known, n := s.byStart[headOf(start).head], len(start)+len(piece)
 	if bytes.HasPrefix(known, start) && bytes.HasPrefix(known[len(start):], piece) {
@@ -61,15 +61,15 @@ func (s *shared) join(start, piece []byte) []byte {
 	return append(start, piece...)
 }
 
-// is tells whether data has this hash.
-func (s *shared) is(data []byte, hash [32]byte) bool {
+// hasHash reports whether data has this SHA-256.
+func (s *shared) hasHash(data []byte, hash [32]byte) bool {
 	if known, ok := s.byHash[hash]; ok {
 		return bytes.Equal(known, data)
 	}
 	return sha256.Sum256(data) == hash
 }
 
-// keep returns the known bytes that equal data, or a copy.
+// keep returns the interned bytes that equal data, or else a copy.
 func (s *shared) keep(data []byte) []byte {
 	if known, ok := s.byHead[headOf(data)]; ok && bytes.Equal(known, data) {
 		return known

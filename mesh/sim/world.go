@@ -9,10 +9,10 @@ import (
 	"outrider/mesh/identity"
 )
 
-// A World is a network in virtual time.
+// A World is a simulated network in virtual time.
 type World struct {
 	Clock
-	Seed  uint64 // all chance there is
+	Seed  uint64 // the source of all randomness
 	Hooks Hooks
 	Nodes []*Node
 	Count Count
@@ -20,36 +20,34 @@ type World struct {
 	shared shared
 }
 
-// A Count is what a world has done.
+// A Count holds a World's totals.
 type Count struct {
 	Steps, Frames, Links int
 	Bytes                int64 // of all frames
 }
 
-// Hooks are what a simulation adds to the network. Each may be nil.
+// Hooks let a simulation observe and alter the network. Each may be nil.
 type Hooks struct {
-	// Event takes what an agent tells: it is the application.
+	// Event receives an agent's events, in the role of the application.
 	Event func(n *Node, ev mesh.Event)
-	// Judge checks control objects; without it all of them are forged.
+	// Judge verifies control objects. If it is nil, all count as forged.
 	Judge func(n *Node, payload []byte) mesh.Judgement
-	// Committed sees the outcome of each transaction.
+	// Committed is called with the result of each transaction.
 	Committed func(n *Node, c mesh.Commit, err error)
-	// Deciding sees a frame when the agent decides on it, Sent when it goes on
-	// the air.
+	// Deciding is called when the agent queues a frame, and Sent when it is transmitted.
 	Deciding func(e *End, o mesh.Send)
 	Sent     func(e *End, o mesh.Send, frame []byte)
-	// Alter may replace a frame before it goes on the air: what a node sends that
-	// lies.
+	// Alter may replace a frame before transmission, to simulate a malicious node.
 	Alter func(e *End, o mesh.Send, frame []byte) []byte
-	// Heard stands for the medium: it hands what arrives to take, altered or
-	// more than once if it likes. Without it a frame arrives as it was sent.
+	// Heard simulates the medium. It passes an arriving frame to take, and may alter, drop or
+	// repeat it. If it is nil, frames arrive as sent.
 	Heard func(e *End, frame []byte, take func([]byte))
-	// Parsed sees each well-formed frame before the agent does.
+	// Parsed is called with each well-formed frame before the agent gets it.
 	Parsed func(e *End, f mesh.Frame)
-	// Want asks for a link to a node that something is for. It is true if there is
-	// one, or will be in a moment.
+	// Want requests a link to a bundle's recipient. It returns true if there is one, or will be
+	// shortly.
 	Want func(n *Node, peer identity.NodeID) bool
-	// Hangup is told when an agent ends a link, before it is cut.
+	// Hangup is called when an agent closes a link, before the link is cut.
 	Hangup func(e *End, reason string)
 	// Wrong reports that a machine broke its contract with its driver.
 	Wrong func(format string, args ...any)
@@ -58,8 +56,8 @@ type Hooks struct {
 // NewWorld returns a network without nodes.
 func NewWorld(seed uint64) *World { return &World{Seed: seed, shared: newShared()} }
 
-// Rand returns the stream of one purpose: removing a node or a fault does not
-// change what the others draw.
+// Rand returns an independent random stream for one purpose and number, so that removing a node
+// or a fault does not change the other streams.
 func (w *World) Rand(purpose string, n int) *rand.Rand {
 	h := fnv.New64a()
 	fmt.Fprintf(h, "%s/%d", purpose, n)

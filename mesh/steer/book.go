@@ -10,25 +10,26 @@ import (
 	"outrider/mesh/blob"
 )
 
-// MaxEntries is how many files of a node can have a rule.
+// MaxEntries is the most files on a node that can have a rule.
 const MaxEntries = 1024
 
-// ErrFull says that the book has no room for another file.
+// ErrFull is returned by Book.Put when the book has no room for another file.
 var ErrFull = errors.New("1,024 files on this node have a rule already: resume or recall some")
 
-// An Entry is what holds for one file on a node.
+// An Entry holds the transfer restrictions of one file on a node.
 type Entry struct {
-	Rule   Rule
-	Passed Way     // what the neighbour said that gave the file; it holds for giving it on
-	By     [8]byte // the beginning of that neighbour's id
-	Until  uint32  // node time in seconds after which it goes, if its file is not there
+	Rule   Rule    // set on this node
+	Passed Way     // the restriction received with the file, which applies when passing it on
+	By     [8]byte // start of the ID of the neighbour that sent Passed
+	Until  uint32  // node time in seconds after which the entry is dropped if its file is absent
 }
 
-// A Book has the entries of a node.
+// A Book holds a node's entries, by the Merkle root of each file.
 type Book map[blob.Root]Entry
 
-// Put changes an entry, and lets go of those whose file has ended. It is asked whether
-// a file lives. Others' wishes take half of the book at most.
+// Put sets a file's entry, or deletes it if e restricts nothing. Adding an entry also drops
+// stale ones, for which lives reports that the file is gone. Restrictions from neighbours may
+// fill at most half of the book.
 func (b Book) Put(root blob.Root, e Entry, now uint32, lives func(blob.Root) bool) error {
 	if e.Rule == (Rule{}) && e.Passed == AnyWay {
 		delete(b, root)
@@ -56,7 +57,7 @@ type row struct {
 	Entry Entry
 }
 
-// Bytes is the book as it is stored: a version, then the entries in the order of their roots.
+// Bytes returns the stored form: a version byte, then the entries sorted by root.
 func (b Book) Bytes() []byte {
 	rows := make([]row, 0, len(b))
 	for root, e := range b {
@@ -70,7 +71,7 @@ func (b Book) Bytes() []byte {
 	return out
 }
 
-// ParseBook reads what Bytes wrote; nothing is an empty book.
+// ParseBook parses the result of Bytes. Empty input is an empty book.
 func ParseBook(raw []byte) (Book, error) {
 	b, size := Book{}, binary.Size(row{})
 	if len(raw) == 0 {

@@ -5,34 +5,36 @@ import (
 	"time"
 )
 
-// maxDays is the longest forecast; no file lives longer.
+// maxDays is the longest forecast. No file lives longer.
 const maxDays = 366
 
-// A Contact is a time in which parts could cross. One that lasts has no end.
+// A Contact is a period in which a file's chunks could be transferred. End is zero while it lasts.
 type Contact struct {
 	Start, End time.Time
 	Rate       uint64 // bytes a second
 }
 
-// A Case is a file on its way.
+// A Case holds the inputs for forecasting one file's arrival.
 type Case struct {
-	Left     uint64 // bytes, with those of files that go before it
-	Rate     uint64 // bytes a second when it moved last, 0 if that is not known
-	Hours    Hours
-	Contacts []Contact // with the nodes at the other end
+	Left     uint64    // bytes to transfer, including those of files ahead of it
+	Rate     uint64    // bytes a second when it last progressed; 0 if unknown
+	Hours    Hours     // the daily window in which it may be transferred
+	Contacts []Contact // past and present contacts with the nodes at the other end
 }
 
-// A Forecast says when a file will be there, if contacts go on as they were.
+// A Forecast estimates when a file will arrive, if contacts continue as before.
 type Forecast struct {
-	In       time.Duration
-	Rate     uint64 // that was assumed
-	Contacts int    // that it takes after the present one
-	Seen     int    // past contacts that it rests on
+	In       time.Duration // time until it is complete
+	Rate     uint64        // assumed bytes a second
+	Contacts int           // contacts needed after the present one
+	Seen     int           // past contacts on which the estimate rests
 }
 
-// Forecast is false if there was no contact to go by. Contacts are taken to come as
-// often and to last as long as those before did on average. The present one lasts for
-// ever if it is the first, or longer than all before.
+// Forecast estimates the arrival. ok is false if there is no contact or rate to go by.
+//
+// Future contacts are assumed to have the average length and spacing of past ones. The present
+// contact is assumed to last indefinitely if it is the first, or already longer than all
+// before.
 func (c Case) Forecast(now time.Time) (f Forecast, ok bool) {
 	past, present := merge(c.Contacts)
 	f = Forecast{Rate: c.Rate, Seen: len(past)}
@@ -59,7 +61,7 @@ func (c Case) Forecast(now time.Time) (f Forecast, ok bool) {
 		until = now
 	}
 	gap := max(until.Sub(past[0].Start)-linked, 0) / time.Duration(len(past))
-	wait := max(gap-now.Sub(last), gap/2) // one that is overdue is not the more certain for it
+	wait := max(gap-now.Sub(last), gap/2) // an overdue contact is no more likely to come soon
 	if !present.IsZero() {
 		rest := min(need, max(length-now.Sub(present), length/2))
 		need, wait = need-rest, rest
@@ -76,8 +78,8 @@ func (c Case) Forecast(now time.Time) (f Forecast, ok bool) {
 	return f, true
 }
 
-// merge joins contacts that overlap. It returns those that have ended, in their
-// order, and when the present one began.
+// merge joins overlapping contacts. It returns those that have ended, in order, and the start
+// of the present one, if any.
 func merge(list []Contact) (past []Contact, present time.Time) {
 	for _, k := range slices.SortedFunc(slices.Values(list), func(a, b Contact) int { return a.Start.Compare(b.Start) }) {
 		if n := len(past) - 1; n >= 0 && !k.Start.After(past[n].End) {

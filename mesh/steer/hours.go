@@ -12,13 +12,13 @@ const (
 	maxOffset  = 14 * 60
 )
 
-// Hours are a time of each day, in minutes: from From until To, over midnight if
-// need be, in a zone Offset ahead of UTC. The zero value is the whole day.
+// Hours is a daily time window, from From until To, in minutes after midnight. It may span
+// midnight. Offset is the zone's minutes ahead of UTC. The zero value is the whole day.
 type Hours struct{ From, To, Offset int16 }
 
 var errHours = errors.New("hours are two different times of day, such as 22:00-06:00, 22:00-06:00Z or 22:00-06:00+02:00, or the word always")
 
-// ParseHours reads what String writes. Hours without a zone are in that of now.
+// ParseHours parses the result of String. Hours without a zone are in now's zone.
 func ParseHours(s string, now time.Time) (Hours, error) {
 	if s == "" || s == "always" {
 		return Hours{}, nil
@@ -27,15 +27,15 @@ func ParseHours(s string, now time.Time) (Hours, error) {
 		return Hours{}, errHours
 	}
 	_, seconds := now.Zone()
-	h := Hours{From: clock(s[:5]), To: clock(s[6:11]), Offset: int16(seconds / 60)}
+	h := Hours{From: parseClock(s[:5]), To: parseClock(s[6:11]), Offset: int16(seconds / 60)}
 	switch zone := s[11:]; {
 	case zone == "":
 	case zone == "Z":
 		h.Offset = 0
-	case zone[0] == '+' && clock(zone[1:]) >= 0:
-		h.Offset = clock(zone[1:])
-	case zone[0] == '-' && clock(zone[1:]) >= 0:
-		h.Offset = -clock(zone[1:])
+	case zone[0] == '+' && parseClock(zone[1:]) >= 0:
+		h.Offset = parseClock(zone[1:])
+	case zone[0] == '-' && parseClock(zone[1:]) >= 0:
+		h.Offset = -parseClock(zone[1:])
 	default:
 		return Hours{}, errHours
 	}
@@ -48,8 +48,8 @@ func ParseHours(s string, now time.Time) (Hours, error) {
 	return h, nil
 }
 
-// clock reads HH:MM; -1 if it is not that.
-func clock(s string) int16 {
+// parseClock parses HH:MM as minutes, or returns -1.
+func parseClock(s string) int16 {
 	if s == "24:00" {
 		return dayMinutes
 	}
@@ -81,26 +81,27 @@ func (h Hours) String() string {
 	return hhmm(h.From) + "-" + hhmm(h.To) + zone
 }
 
-// Minute is the minute of the day in UTC.
+// Minute returns t's minute of the day in UTC.
 func Minute(t time.Time) int { return t.UTC().Hour()*60 + t.UTC().Minute() }
 
 func inDay(minutes int) int { return (minutes%dayMinutes + dayMinutes) % dayMinutes }
 
-// since is how many minutes ago the hours began, and length how many they have.
+// since returns the minutes since the window last opened, and length the minutes for which it
+// is open.
 func (h Hours) since(minute int) int { return inDay(minute + int(h.Offset) - int(h.From)) }
 func (h Hours) length() int          { return inDay(int(h.To) - int(h.From)) }
 
 // Open reports whether a minute of the day in UTC is within the hours.
 func (h Hours) Open(minute int) bool { return h.Always() || h.since(minute) < h.length() }
 
-// Span is how long it takes from now until so much time within the hours has passed.
+// Span returns how long it takes, from now, until the window has been open for a total of need.
 func (h Hours) Span(now time.Time, need time.Duration) time.Duration {
 	if h.Always() || need <= 0 {
 		return need
 	}
 	since := time.Duration(h.since(Minute(now)))*time.Minute + time.Duration(now.Second())*time.Second
 	open := time.Duration(h.length()) * time.Minute
-	need += min(since, open) // counted from when they began last
+	need += min(since, open) // count from when the window last opened
 	days := (need - 1) / open
 	return min(days, maxDays)*day + need - days*open - since
 }

@@ -3,28 +3,31 @@ package swarm
 import "time"
 
 const (
-	meterSpan  = 10 * time.Second // a rate is taken over this to twice this
-	meterLeast = time.Second / 2
-	meterPause = time.Minute // without progress, after which nothing moves
+	meterSpan  = 10 * time.Second // a rate is measured over one to two times this
+	meterLeast = time.Second / 2  // shortest interval for a rate
+	meterPause = time.Minute      // a transfer without progress for this long has stopped
 )
 
-// A Meter follows how far a file has come, and how fast. Times count from any moment.
+// A Meter measures the progress and rate of one file transfer. Times may count from any origin.
+// The zero value is ready to use.
 type Meter struct {
-	old, mid, last mark
+	old, mid, last sample // start of the measured interval, its next start, and the latest sample
 	on             bool
 	rate           uint64
 }
 
-type mark struct {
+type sample struct {
 	at    time.Duration
 	bytes uint64
 }
 
-// Note says that the file has come so far.
+// Note records that the transfer has reached a total of bytes.
 func (m *Meter) Note(now time.Duration, bytes uint64) {
-	at := mark{now, max(bytes, m.last.bytes)}
+	at := sample{now, max(bytes, m.last.bytes)}
 	if !m.Moving(now) {
-		m.old, m.mid, m.on = at, at, true
+		m.old = at
+		m.mid = at
+		m.on = true
 	}
 	if now-m.mid.at >= meterSpan {
 		m.old, m.mid = m.mid, at
@@ -35,17 +38,17 @@ func (m *Meter) Note(now time.Duration, bytes uint64) {
 	m.last = at
 }
 
-// Stop says that the time until the next note is no measure of the link.
+// Stop excludes the time until the next Note from the rate.
 func (m *Meter) Stop() { m.on = false }
 
-// Moving reports whether there was progress a short time ago.
+// Moving reports whether there was progress in the last minute.
 func (m *Meter) Moving(now time.Duration) bool { return m.on && now-m.last.at < meterPause }
 
-// Last is the time of the latest progress, 0 if there was none.
+// Last returns the time of the latest progress, or 0.
 func (m *Meter) Last() time.Duration { return m.last.at }
 
-// Bytes is how far the file has come.
+// Bytes returns the total transferred.
 func (m *Meter) Bytes() uint64 { return m.last.bytes }
 
-// Rate is the bytes a second when it moved last, 0 if that is not known.
+// Rate returns the latest measured rate in bytes a second, or 0 if it is unknown.
 func (m *Meter) Rate() uint64 { return m.rate }

@@ -1,6 +1,7 @@
-// Package swarm schedules the exchange of file chunks with several neighbours: which
-// file first, which chunks from whom, and how many at once. It does no I/O and uses
-// integers only.
+// Package swarm schedules the exchange of file chunks with several neighbours: which file first
+// (Rank), which chunks from whom (Run, Given), and how many at once (Fast, Wide). A chunk is
+// called a leaf, and consecutive leaves form groups. The package does no I/O and uses integers
+// only.
 package swarm
 
 import (
@@ -10,19 +11,20 @@ import (
 	"outrider/mesh/blob"
 )
 
-// A Rank orders files: the higher precedence first, and within one the smallest.
+// A Rank orders files for transfer: higher precedence first, then smaller size.
 type Rank struct {
 	Precedence uint8
 	Length     uint64
 }
 
-// Compare is below 0 if r goes before other.
+// Compare returns a negative number if r comes before other.
 func (r Rank) Compare(other Rank) int {
 	return cmp.Or(cmp.Compare(other.Precedence, r.Precedence), cmp.Compare(r.Length, other.Length))
 }
 
-// Run finds the first leaves of one group that are there and not here. It passes
-// over groups that are taken and leaves that are coming; first == end if none is left.
+// Run returns the first range of leaves, within one group, that the neighbour has (there) and
+// this node lacks (here). It skips groups that are taken and leaves that are coming. first ==
+// end if none is left.
 func Run(here, there *blob.Bitmap, taken func(group int) bool, coming func(leaf int) bool) (first, end int) {
 	for i := here.NextOnlyIn(there, 0); i < here.Len(); i = here.NextOnlyIn(there, i) {
 		group := i / blob.GroupLeaves
@@ -42,34 +44,35 @@ func Run(here, there *blob.Bitmap, taken func(group int) bool, coming func(leaf 
 	return 0, 0
 }
 
-// MaxNamed is how many takers of a group are remembered and named.
+// MaxNamed is the most recipients of a group that Given remembers.
 const MaxNamed = 3
 
-// A Name is the beginning of a node's id: enough to find it among neighbours.
+// A Name is the start of a node's ID, enough to identify it among neighbours.
 type Name [8]byte
 
-// Given remembers who was given which group of a file.
-type Given map[int]gift
+// Given records, for each group of a file, the neighbours to which it was sent, so that later
+// requesters can be referred to them.
+type Given map[int]groupTakers
 
-type gift struct {
-	takers []Name // the latest last
-	told   []Name // who has heard of all of them
+type groupTakers struct {
+	takers []Name // the latest comes last
+	told   []Name // requesters that were already referred to these takers
 }
 
-// Refer names who was given a group, unless the asker is one of them and goes on, or
-// has heard of them and comes back.
+// Refer returns the neighbours from which asker can get a group. It returns nil, so that this
+// node serves the request, if asker is itself one of them or was already referred once.
 func (g Given) Refer(group int, asker Name) []Name {
 	x, ok := g[group]
 	if !ok || slices.Contains(x.takers, asker) || slices.Contains(x.told, asker) {
 		return nil
 	}
-	g[group] = gift{x.takers, append(x.told, asker)}
+	g[group] = groupTakers{x.takers, append(x.told, asker)}
 	return x.takers
 }
 
-// Note remembers a taker.
+// Note records that a group was sent to taker.
 func (g Given) Note(group int, taker Name) {
 	if list := g[group].takers; !slices.Contains(list, taker) {
-		g[group] = gift{takers: append(list[max(0, len(list)+1-MaxNamed):], taker)}
+		g[group] = groupTakers{takers: append(list[max(0, len(list)+1-MaxNamed):], taker)}
 	}
 }

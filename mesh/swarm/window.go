@@ -6,22 +6,22 @@ import (
 	"outrider/mesh/blob"
 )
 
-// What may be in flight on a LAN.
+// Limits of the Fast window in bytes, and the acknowledgement time below which it grows.
 const (
 	minFast = 1 << 20
 	maxFast = 8 << 20
 	quick   = 50 * time.Millisecond
 )
 
-// Fast is the window of a LAN: it opens while acknowledgements are quick and closes
-// when they are not, so that what is urgent waits behind little on a slow one.
+// Fast is the flow-control window for file chunks on a LAN. It grows while acknowledgements are
+// quick and shrinks when they are slow, so that urgent messages never wait behind much data.
 type Fast struct{ more int }
 
-// Bytes is what may be in flight.
+// Bytes returns the number of bytes that may be in flight.
 func (f Fast) Bytes() int { return minFast + f.more }
 
-// Acknowledged takes bytes that were received after some time. Only a window that
-// is used shows that a larger one would be.
+// Acknowledged adjusts the window for bytes that were acknowledged after took. The window grows
+// only if at least half of it is in use.
 func (f *Fast) Acknowledged(bytes, inFlight int, took time.Duration) {
 	switch {
 	case took > 2*quick:
@@ -31,13 +31,16 @@ func (f *Fast) Acknowledged(bytes, inFlight int, took time.Duration) {
 	}
 }
 
-// MinWide is the rate, in bytes a second, from which leaves go in wide pieces.
+// MinWide is the lowest rate, in bytes a second, at which leaves (file chunks) are sent in the
+// pieces that Wide computes.
 const MinWide = 4500
 
-// Wide returns the pieces in which leaves go over a thin link, and how many bytes of
-// them may be in flight. A piece and its framing nearly fill a whole number of TCP
-// segments of 1,448 bytes, a leaf is a whole number of pieces, and the next piece
-// waits at the radio while one is acknowledged. Below 1 Mb/s a cut loses one leaf at most.
+// Wide returns, for a slow link of rate bytes a second, the size of the pieces in which leaves
+// are sent, and how many bytes may be in flight.
+//
+// A piece with its framing nearly fills a whole number of TCP segments of 1,448 bytes, and a
+// leaf is a whole number of pieces. The window lets the next piece wait at the radio while one
+// is acknowledged. Below 1 Mb/s, a broken link loses at most one leaf.
 func Wide(rate uint64, roundTrip time.Duration) (piece, window int) {
 	const megabit = 125_000
 	piece = blob.LeafSize / 2

@@ -15,25 +15,27 @@ const (
 	SealOverhead = 2 + tagSize
 )
 
-// slack is room behind a datagram. Go's GCM on amd64 reads and writes the last block
-// whole, and counts on a tag of 16 bytes behind it: with ours it goes 3 bytes too far.
+// slack is the spare capacity kept after a datagram. Go's GCM on amd64 reads and writes the
+// last block whole, and assumes that a tag of 16 bytes follows. With the shorter tag it
+// overruns by 3 bytes.
 const slack = 16
 
-// A Seal has a key for each direction. Each is drawn for one link by who opens
-// with it, and told over that link. The packet's number is the nonce.
+// A Seal encrypts and decrypts one link's datagrams with AES-GCM, with a key for each
+// direction. The receiver generates the key and sends it over the link. The packet number is
+// the nonce. A Seal is not safe for concurrent use.
 type Seal struct {
-	key     []byte
+	key     []byte // the key for incoming datagrams
 	in, out cipher.AEAD
 	nonce   [12]byte
 }
 
 func newAEAD(key []byte) cipher.AEAD {
-	block, _ := aes.NewCipher(key)                      // the size is right
-	aead, _ := cipher.NewGCMWithTagSize(block, tagSize) // nil in strict FIPS mode: all goes over the link then
+	block, _ := aes.NewCipher(key)                      // the key size is valid
+	aead, _ := cipher.NewGCMWithTagSize(block, tagSize) // nil in strict FIPS mode; all traffic then uses the link
 	return aead
 }
 
-// Offer returns the key that the neighbour is to seal with.
+// Offer returns the key with which the neighbour must encrypt.
 func (s *Seal) Offer() []byte {
 	if s.key == nil {
 		s.key = make([]byte, KeySize)
@@ -43,25 +45,26 @@ func (s *Seal) Offer() []byte {
 	return s.key
 }
 
-// Accept takes the neighbour's key, unless it is ours: our own datagrams would
-// then open here.
+// Accept sets the key that the neighbour offered. It ignores a key equal to this side's own,
+// which would let reflected datagrams decrypt.
 func (s *Seal) Accept(key []byte) {
 	if [KeySize]byte(key) != [KeySize]byte(s.Offer()) {
 		s.out = newAEAD(key)
 	}
 }
 
-// Ready says whether datagrams can be sealed.
+// Ready reports whether the neighbour's key is set, so that Seal may be called.
 func (s *Seal) Ready() bool { return s.out != nil }
 
-// Seal appends a datagram. No number may be used twice.
+// Seal appends the encrypted datagram to dst. A number must never be used twice.
 func (s *Seal) Seal(dst []byte, number uint64, items []byte) []byte {
 	binary.BigEndian.PutUint64(s.nonce[4:], number)
 	dst = slices.Grow(dst, len(items)+SealOverhead+slack)
 	return s.out.Seal(binary.BigEndian.AppendUint16(dst, uint16(number)), s.nonce[:], items, nil)
 }
 
-// Open opens a datagram whose number is near the highest so far.
+// Open decrypts a datagram. It reconstructs the packet number from its low 16 bits and highest,
+// the highest number received so far.
 func (s *Seal) Open(highest uint64, sealed []byte) (number uint64, items []byte, ok bool) {
 	if s.in == nil || len(sealed) < SealOverhead {
 		return 0, nil, false

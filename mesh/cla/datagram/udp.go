@@ -15,37 +15,37 @@ import (
 	"outrider/mesh/egress"
 )
 
-// A Link is what a lane lies beside.
+// A Link is the mesh link to whose neighbour a Lane leads.
 type Link interface{ Info() cla.Info }
 
-// Lanes makes ways for datagrams beside links.
+// Lanes opens datagram paths alongside links.
 type Lanes interface {
-	// Open makes one to a link's neighbour. hear gets what comes by it, must not
-	// keep it, and says whether it was the neighbour's newest.
+	// Open opens a Lane to a link's neighbour. hear receives each datagram and must not retain
+	// it. It returns true if the datagram was authentic and the newest so far.
 	Open(to Link, hear func(sealed []byte) bool) (Lane, error)
 }
 
-// A Lane carries datagrams to one neighbour.
+// A Lane is an unreliable datagram path to one neighbour.
 type Lane interface {
-	// Here is the port and index that the neighbour is to send to.
+	// Here returns the local port, and the index that identifies this lane on it.
 	Here() (port, index uint16)
-	// There takes the neighbour's.
+	// There sets the neighbour's port and index.
 	There(port, index uint16)
-	// Send sends a datagram or loses it. It does not wait, and is called by one at a time.
+	// Send sends a datagram, or drops it rather than wait. It must not be called concurrently.
 	Send(sealed []byte)
 	Close()
 }
 
 var errNoAddress = errors.New("datagram: no address of ours leads to the neighbour")
 
-// UDP returns lanes that begin at these addresses. A socket is open while a
-// lane uses it. Where its port is taken the system chooses another.
+// UDP returns Lanes that send from the given local addresses. A socket is open only while a
+// lane uses it. If its port is taken, the system chooses another.
 func UDP(at []netip.AddrPort) Lanes { return &udp{at: at, sockets: map[netip.AddrPort]*socket{}} }
 
 type udp struct {
 	at []netip.AddrPort
 
-	mu      sync.Mutex // guards sockets, their lanes and where those lead
+	mu      sync.Mutex // guards sockets, their lanes, and the lanes' destinations
 	sockets map[netip.AddrPort]*socket
 }
 
@@ -61,9 +61,9 @@ type udpLane struct {
 	index  uint16
 	hear   func([]byte) bool
 
-	to    netip.AddrPort // the address is the link's, whatever a neighbour says
-	there uint16
-	buf   []byte
+	to          netip.AddrPort // the IP address is always the link's, whatever the neighbour claims
+	remoteIndex uint16         // the neighbour's index for this lane
+	buf         []byte
 }
 
 func (u *udp) Open(to Link, hear func([]byte) bool) (Lane, error) {
@@ -72,7 +72,7 @@ func (u *udp) Open(to Link, hear func([]byte) bool) (Lane, error) {
 		return nil, errNoAddress
 	}
 	remote = netip.AddrPortFrom(remote.Addr().Unmap(), remote.Port())
-	at, ok := u.towards(remote)
+	at, ok := u.localAddrFor(remote)
 	if !ok {
 		return nil, errNoAddress
 	}
@@ -87,7 +87,7 @@ func (u *udp) Open(to Link, hear func([]byte) bool) (Lane, error) {
 		if err != nil {
 			return nil, fmt.Errorf("datagram: open a port: %w", err)
 		}
-		_ = conn.SetReadBuffer(1 << 20) // a key frame comes at once
+		_ = conn.SetReadBuffer(1 << 20) // a video key frame arrives as a burst
 		s = &socket{at, conn, map[uint16]*udpLane{}}
 		u.sockets[at] = s
 		go u.read(s)
@@ -100,8 +100,8 @@ func (u *udp) Open(to Link, hear func([]byte) bool) (Lane, error) {
 	return l, nil
 }
 
-// towards finds the address of ours that the system sends from to a neighbour.
-func (u *udp) towards(remote netip.AddrPort) (netip.AddrPort, bool) {
+// localAddrFor returns the configured address from which the system routes to remote.
+func (u *udp) localAddrFor(remote netip.AddrPort) (netip.AddrPort, bool) {
 	for _, at := range u.at {
 		if at.Addr().IsUnspecified() {
 			return at, true
@@ -143,7 +143,7 @@ func (u *udp) read(s *socket) {
 			continue
 		}
 		u.mu.Lock()
-		if from.Addr().Unmap() == l.to.Addr() { // a router between may give it another port
+		if from.Addr().Unmap() == l.to.Addr() { // a NAT may have changed the port
 			l.to = netip.AddrPortFrom(l.to.Addr(), from.Port())
 		}
 		u.mu.Unlock()
@@ -157,7 +157,8 @@ func (l *udpLane) Here() (port, index uint16) {
 func (l *udpLane) There(port, index uint16) {
 	l.udp.mu.Lock()
 	defer l.udp.mu.Unlock()
-	if l.there = index; l.to.Port() == 0 {
+	l.remoteIndex = index
+	if l.to.Port() == 0 {
 		l.to = netip.AddrPortFrom(l.to.Addr(), port)
 	}
 }
@@ -165,12 +166,13 @@ func (l *udpLane) There(port, index uint16) {
 func (l *udpLane) Send(sealed []byte) {
 	l.udp.mu.Lock()
 	to := l.to
-	l.buf = append(binary.BigEndian.AppendUint16(l.buf[:0], l.there), sealed...)
+	l.buf = append(binary.BigEndian.AppendUint16(l.buf[:0], l.remoteIndex), sealed...)
 	l.udp.mu.Unlock()
 	if !egress.Allowed(to.Addr()) {
 		return
 	}
-	// A full socket loses it. On a busy processor the time may be over before the first try.
+	// A full socket drops the datagram. Try twice, because on a busy processor the deadline may
+	// pass before the first write.
 	for range 2 {
 		_ = l.socket.conn.SetWriteDeadline(time.Now().Add(20 * time.Millisecond))
 		if _, err := l.socket.conn.WriteToUDPAddrPort(l.buf, to); !errors.Is(err, os.ErrDeadlineExceeded) {
@@ -182,7 +184,8 @@ func (l *udpLane) Send(sealed []byte) {
 func (l *udpLane) Close() {
 	l.udp.mu.Lock()
 	defer l.udp.mu.Unlock()
-	if delete(l.socket.lanes, l.index); !egress.Restricted() {
+	delete(l.socket.lanes, l.index)
+	if !egress.Restricted() {
 		l.udp.closeUnused(l.socket)
 		return
 	}

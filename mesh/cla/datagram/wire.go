@@ -1,18 +1,18 @@
 // Package datagram provides a datagram channel beside a link: a UDP path to the link's
-// neighbour, encryption with keys exchanged over the link, and packet numbers for replay
-// detection.
+// neighbour (UDP, Lane), encryption with keys exchanged over the link (Seal), and replay
+// detection by packet number (Window).
 package datagram
 
 import "encoding/binary"
 
-// A Reader takes fields off a packet. After the first that is cut short or too
-// large it is Bad, and gives zeros.
+// A Reader parses the fields of a packet. After a truncated or oversized field, Bad is true and
+// all methods return zero values.
 type Reader struct {
 	Rest []byte
 	Bad  bool
 }
 
-// Bytes takes n bytes. They are nil if there are fewer.
+// Bytes reads n bytes, or returns nil if fewer remain.
 func (r *Reader) Bytes(n int) []byte {
 	if n > len(r.Rest) {
 		r.Rest, r.Bad = nil, true
@@ -23,7 +23,7 @@ func (r *Reader) Bytes(n int) []byte {
 	return b
 }
 
-// Fixed takes a big-endian number of n bytes.
+// Fixed reads a big-endian number of n bytes.
 func (r *Reader) Fixed(n int) (v uint64) {
 	for _, b := range r.Bytes(n) {
 		v = v<<8 | uint64(b)
@@ -31,7 +31,7 @@ func (r *Reader) Fixed(n int) (v uint64) {
 	return v
 }
 
-// Num takes a uvarint.
+// Num reads a uvarint that must not exceed most.
 func (r *Reader) Num(most uint64) uint64 {
 	v, n := binary.Uvarint(r.Rest)
 	if n <= 0 || v > most {
@@ -42,10 +42,10 @@ func (r *Reader) Num(most uint64) uint64 {
 	return v
 }
 
-// More says whether there is something left to read.
+// More reports whether unread bytes remain.
 func (r *Reader) More() bool { return len(r.Rest) > 0 }
 
-// Nearest returns the number with these low bits that is nearest to near.
+// Nearest returns the number closest to near whose low 16 bits are low.
 func Nearest(near uint64, low uint16) uint64 {
 	d := int64(int16(low - uint16(near)))
 	if int64(near)+d < 0 {
@@ -54,16 +54,17 @@ func Nearest(near uint64, low uint16) uint64 {
 	return near + uint64(d)
 }
 
-// Span is how far behind the highest number a Window remembers.
+// Span is the size of a Window, in packet numbers.
 const Span = 1024
 
-// A Window lets each number pass once, and none that is too old to tell.
+// A Window is a sliding anti-replay window. It accepts each packet number once, and rejects
+// numbers that are Span or more below the highest. The zero value is ready to use.
 type Window struct {
 	Highest uint64
 	bits    [Span / 64]uint64
 }
 
-// First notes a number and says whether it is new.
+// First records n and reports whether it is new.
 func (w *Window) First(n uint64) bool {
 	if n+Span <= w.Highest {
 		return false

@@ -111,7 +111,7 @@ func FuzzNeighbour(f *testing.F) {
 			_ = f.link.Send(ctx, make([]byte, 5000))
 			for _, content := range [][]byte{one, two, one, two} {
 				f.say(content)
-				_ = f.plain.Send(ctx, append([]byte{mark}, own...))
+				_ = f.plain.Send(ctx, append([]byte{controlMark}, own...))
 				time.Sleep(time.Duration(pause) * time.Millisecond)
 			}
 			for {

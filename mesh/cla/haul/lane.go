@@ -8,47 +8,49 @@ import (
 	"outrider/mesh/cla/datagram"
 )
 
-// What a packet holds.
+// Flags in the first byte of a datagram.
 const (
-	hasAnswer = 1 << iota
-	hasSegment
-	asksAnswer
+	hasAck     = 1 << iota // it carries an acknowledgement
+	hasSegment             // it carries a segment of the frame stream
+	asksAck                // it requests an acknowledgement
 )
 
 const (
-	leastLosses = 2  // repeated packets, and one in
-	lossyShare  = 66 // so many, make a link lossy
+	// A link is lossy if it has retransmitted at least leastLosses packets, and at least one in
+	// lossyShare.
+	leastLosses = 2
+	lossyShare  = 66
 
-	trialEvery = 150 * time.Millisecond
-	maxTrials  = 24 // in vain, before the lane is left alone for a minute
-	rideWait   = 250 * time.Millisecond
+	trialEvery = 150 * time.Millisecond // interval between probes, which test whether datagrams get through
+	maxTrials  = 24                     // unanswered probes before the lane is suspended for a minute
+	ackDelay   = 250 * time.Millisecond // how long an acknowledgement waits for a segment to share its packet
 )
 
-// A lane is the state of the datagrams of both directions.
+// A lane is the state of a Link's UDP path, in both directions. Times count from Link.start.
 type lane struct {
 	datagram.Lane
 	seal    datagram.Seal
-	offered bool // our HELLO is sent
-	greeted bool
+	offered bool // this side has sent its HELLO
+	greeted bool // the neighbour's HELLO has arrived
 
 	number uint64 // of the last packet sent
 	replay datagram.Window
-	owed   time.Duration // when an answer is to go; 0 if none is
+	ackDue time.Duration // when an acknowledgement is due; 0 if none is
 
-	proven  time.Duration // until when frames go by it
-	barred  time.Duration // until when they do not
-	trials  int
-	trial   uint64 // number of the last
-	trialAt time.Duration
+	workingUntil   time.Duration // frames use the lane until this time
+	suspendedUntil time.Duration // the lane is suspended until this time
+	trials         int           // probes left to send
+	trial          uint64        // packet number of the last probe
+	trialAt        time.Duration
 
 	buf, sealed []byte
 }
 
-// consider begins to try the lane if the link loses packets. It is called for
-// large frames only: a lane costs some packets to begin with.
-func (l *Link) consider(now time.Duration) {
+// probeIfLossy starts probing the lane if the underlying link loses packets. It is called only
+// for large frames, because setting up a lane costs some packets.
+func (l *Link) probeIfLossy(now time.Duration) {
 	link, ok := l.Link.(cla.Lossy)
-	if !ok || now < l.lane.barred || l.lane.trials > 0 {
+	if !ok || now < l.lane.suspendedUntil || l.lane.trials > 0 {
 		return
 	}
 	if !l.lane.offered {
@@ -61,6 +63,7 @@ func (l *Link) consider(now time.Duration) {
 	l.pump(now)
 }
 
+// offer opens the lane, and sends a HELLO with its port, index and key.
 func (l *Link) offer(now time.Duration) {
 	var port, index uint16
 	if lane, err := l.lanes.Open(l.Link, l.hear); err == nil {
@@ -73,15 +76,17 @@ func (l *Link) offer(now time.Duration) {
 		}
 	}
 	l.lane.offered = true
-	hello := binary.BigEndian.AppendUint16(binary.BigEndian.AppendUint16([]byte{mark, kindHello}, port), index)
+	hello := binary.BigEndian.AppendUint16(binary.BigEndian.AppendUint16([]byte{controlMark, kindHello}, port), index)
 	l.post(now, append(hello, l.lane.seal.Offer()...))
 }
 
-func (l *Link) greeted(now time.Duration, port, index uint16, key []byte) {
+// receivedHello handles the neighbour's HELLO.
+func (l *Link) receivedHello(now time.Duration, port, index uint16, key []byte) {
 	if l.lane.greeted || l.ctx.Err() != nil {
 		return
 	}
-	if l.lane.greeted = true; !l.lane.offered {
+	l.lane.greeted = true
+	if !l.lane.offered {
 		l.offer(now)
 	}
 	if l.lane.Lane != nil && port != 0 {
@@ -91,7 +96,7 @@ func (l *Link) greeted(now time.Duration, port, index uint16, key []byte) {
 	l.pump(now)
 }
 
-// hear takes a datagram, and says whether it is the neighbour's newest.
+// hear processes a datagram, and reports whether it is authentic and the newest so far.
 func (l *Link) hear(sealed []byte) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -103,28 +108,33 @@ func (l *Link) hear(sealed []byte) bool {
 	}
 	r := datagram.Reader{Rest: content}
 	flags := r.Fixed(1)
-	if flags&hasAnswer != 0 {
-		to, next, later := datagram.Nearest(n.number, uint16(r.Fixed(2))), uint16(r.Fixed(2)), r.Num(1<<63-1)
+	if flags&hasAck != 0 {
+		to := datagram.Nearest(n.number, uint16(r.Fixed(2)))
+		next := uint16(r.Fixed(2))
+		selective := r.Num(1<<63 - 1)
 		if !r.Bad && to <= n.number {
 			if to == n.trial && n.trials > 0 {
 				l.out.sample(max(now-n.trialAt, time.Microsecond))
 			}
-			l.out.answered(now, to, next, later)
-			l.prove(now)
+			l.out.acknowledged(now, to, next, selective)
+			l.markWorking(now)
 		}
 	}
 	seq := uint16(0)
 	if flags&hasSegment != 0 {
-		if seq = uint16(r.Fixed(2)); len(r.Rest) > maxSegment || l.in.full() {
+		seq = uint16(r.Fixed(2))
+		if len(r.Rest) > maxSegment || l.in.full() {
 			return false
 		}
 		l.in.take(seq, r.Rest)
-		l.prove(now) // the neighbour sends it because it has our answers
+		l.markWorking(now) // the neighbour sends segments only once it receives our acknowledgements
 	}
-	if flags&asksAnswer != 0 || flags&hasSegment != 0 && number != highest+1 {
-		// The answer to a few bytes rides with our next segment, if that goes soon.
-		if n.owed = now; len(r.Rest) < 256 && l.out.ready() {
-			n.owed += rideWait
+	if flags&asksAck != 0 || flags&hasSegment != 0 && number != highest+1 {
+		// For a small segment, delay the acknowledgement so that it can share a packet with our
+		// next segment.
+		n.ackDue = now
+		if len(r.Rest) < 256 && l.out.ready() {
+			n.ackDue += ackDelay
 		}
 	}
 	l.pump(now)
@@ -132,8 +142,8 @@ func (l *Link) hear(sealed []byte) bool {
 	return number > highest
 }
 
-// ended says whether the link itself is over, as when its neighbour was revoked.
-// No datagram keeps it alive.
+// ended reports whether the underlying link has ended, for example because the neighbour was
+// revoked. Datagrams must not keep it alive.
 func (l *Link) ended() bool {
 	if link, ok := l.Link.(interface{ Done() <-chan struct{} }); ok {
 		select {
@@ -145,13 +155,15 @@ func (l *Link) ended() bool {
 	return l.err != nil || l.ctx.Err() != nil
 }
 
-func (l *Link) prove(now time.Duration) {
-	if now >= l.lane.barred && l.lane.seal.Ready() {
-		l.lane.proven, l.lane.trials = now+provenFor, 0
+// markWorking records that datagrams get through, unless the lane is suspended.
+func (l *Link) markWorking(now time.Duration) {
+	if now >= l.lane.suspendedUntil && l.lane.seal.Ready() {
+		l.lane.workingUntil, l.lane.trials = now+provenFor, 0
 	}
 }
 
-// pump sends what is due, and sets the timer for the rest. l.mu is held.
+// pump sends the segments, probes and acknowledgements that are due, and sets the timer for the
+// next. The caller holds l.mu.
 func (l *Link) pump(now time.Duration) {
 	n, next := &l.lane, never
 	if !n.seal.Ready() || l.ctx.Err() != nil {
@@ -173,16 +185,18 @@ func (l *Link) pump(now time.Duration) {
 	if n.trials > 0 {
 		if now >= n.trialAt+trialEvery {
 			l.emit(0, nil, true)
-			if n.trial, n.trialAt, n.trials = n.number, now, n.trials-1; n.trials == 0 {
-				n.barred = now + time.Minute
+			n.trial, n.trialAt = n.number, now
+			n.trials--
+			if n.trials == 0 {
+				n.suspendedUntil = now + time.Minute
 			}
 		}
 		next = min(next, n.trialAt+trialEvery)
 	}
-	if n.owed != 0 && now >= n.owed {
+	if n.ackDue != 0 && now >= n.ackDue {
 		l.emit(0, nil, false)
-	} else if n.owed != 0 {
-		next = min(next, n.owed)
+	} else if n.ackDue != 0 {
+		next = min(next, n.ackDue)
 	}
 	switch {
 	case next == never:
@@ -197,13 +211,15 @@ func (l *Link) pump(now time.Duration) {
 	}
 }
 
-// emit sends a packet. It has an answer if one is owed, or there is room anyway.
+// emit sends one datagram. It includes an acknowledgement if one is due or the segment is
+// small, provided that it fits.
 func (l *Link) emit(seq uint16, data []byte, ask bool) {
 	n := &l.lane
 	p := append(n.buf[:0], 0)
-	if n.owed != 0 || data != nil && len(data) < l.out.size/2 {
-		if p = l.in.appendAnswer(binary.BigEndian.AppendUint16(p, uint16(n.replay.Highest))); len(p)+len(data) <= l.out.size+8 {
-			p[0], n.owed = hasAnswer, 0
+	if n.ackDue != 0 || data != nil && len(data) < l.out.size/2 {
+		p = l.in.appendAck(binary.BigEndian.AppendUint16(p, uint16(n.replay.Highest)))
+		if len(p)+len(data) <= l.out.size+8 {
+			p[0], n.ackDue = hasAck, 0
 		} else {
 			p = p[:1]
 		}
@@ -213,7 +229,7 @@ func (l *Link) emit(seq uint16, data []byte, ask bool) {
 		p[0] |= hasSegment
 	}
 	if ask {
-		p[0] |= asksAnswer
+		p[0] |= asksAck
 	}
 	n.number++
 	n.buf, n.sealed = p, n.seal.Seal(n.sealed[:0], n.number, p)

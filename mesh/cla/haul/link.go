@@ -1,7 +1,9 @@
-// Package haul implements ARQ over UDP. It carries a link's frames as datagrams while the
-// path loses packets, because TCP mistakes radio loss for congestion and slows down.
-// Frames keep their order, and return to the link if datagrams do not get through.
-// HAUL.md has the format.
+// Package haul implements ARQ (reliable delivery by retransmission) over UDP. It carries a
+// link's frames as datagrams while the path loses packets, because TCP mistakes radio loss for
+// congestion and slows down. Frames keep their order, and return to the underlying link if
+// datagrams do not get through.
+//
+// New wraps a link. HAUL.md has the format.
 package haul
 
 import (
@@ -16,57 +18,58 @@ import (
 	"outrider/mesh/cla/datagram"
 )
 
-// Frames of the link itself that begin with mark are ours. What follows is one
-// of the kinds.
+// A frame on the underlying link that starts with controlMark is a control frame of this
+// package. Its second byte is one of the kinds.
 const (
-	mark = 0x1e
+	controlMark = 0x1e
 
-	kindHello   = 0
-	kindSegment = 1
-	kindHold    = 2
+	kindHello   = 0 // offers the UDP port, index and key
+	kindSegment = 1 // a segment that the lane failed to deliver
+	kindHold    = 2 // keeps the underlying link open
 )
 
 const (
-	maxUnsent = 12 << 10 // bytes of the stream, before Send waits
-	maxLater  = 256 << 10
-	bulkFrame = 1000             // bytes of a frame that is worth a lane
-	provenFor = 10 * time.Second // that a lane is relied on after it has brought something
-	holdEvery = 20 * time.Second // a frame on the link itself, or it would close as idle
-	closeWait = 3 * time.Second  // for what has not arrived when the link is closed
+	maxUnsent = 12 << 10         // unsent bytes above which Send blocks
+	maxLater  = 256 << 10        // deferred bytes above which Later blocks
+	bulkFrame = 1000             // smallest frame, in bytes, that justifies a lane
+	provenFor = 10 * time.Second // how long a lane is used after it last worked
+	holdEvery = 20 * time.Second // keepalive interval, so that the underlying link does not close as idle
+	closeWait = 3 * time.Second  // how long Close lets undelivered data drain
 )
 
-// A Link is a link with a lane beside it. It implements cla.Link.
+// A Link wraps a cla.Link and adds a lane, a UDP path that carries its frames while the
+// underlying link is lossy. It implements cla.Link and cla.Hauler.
 type Link struct {
 	cla.Link
 	lanes datagram.Lanes
-	start time.Time
+	start time.Time       // origin of all times; in the past, so that 0 can mean never
 	ctx   context.Context // ends with Close
 	stop  context.CancelFunc
 	once  sync.Once
 
-	writing chan struct{} // has one place, taken while the link itself is written to
+	writing chan struct{} // a semaphore, held while writing to the underlying link
 
 	mu         sync.Mutex
-	changed    chan struct{}
+	changed    chan struct{} // closed and replaced by wake
 	timer      *time.Timer
 	lane       lane
 	out        sender
-	later      [][]byte
+	later      [][]byte // low-priority frames from Later that are not in the stream yet
 	laterBytes int
 	in         receiver
-	own        [][]byte // frames of ours that wait for the link itself, before any other
-	posting    bool
-	plain      uint64 // frames sent over the link itself since the last by the lane
-	written    time.Duration
-	waiting    []byte // a frame of the link itself, for Recv
-	err        error  // that it has ended with
-	tx, rx     uint64
+	control    [][]byte      // control frames queued for the underlying link, ahead of all others
+	posting    bool          // writeControl is running
+	plain      uint64        // frames sent on the underlying link since the last one in the stream
+	written    time.Duration // time of the last write to the underlying link
+	waiting    []byte        // a frame from the underlying link that Recv has not returned yet
+	err        error         // the error that ended the underlying link
+	tx, rx     uint64        // bytes of the frames that used the stream
 }
 
-// New takes over a link whose other end does the same.
+// New wraps link, which the caller must no longer use. The other end must do the same.
 func New(link cla.Link, lanes datagram.Lanes) *Link {
 	l := &Link{Link: link, lanes: lanes, start: time.Now().Add(-time.Hour), writing: make(chan struct{}, 1), changed: make(chan struct{})}
-	l.out.size, l.out.rate = maxSegment, max(int64(min(link.Info().RateBps, 1_000_000)/8/4), slowest) // it doubles until a queue shows
+	l.out.size, l.out.rate = maxSegment, max(int64(min(link.Info().RateBps, 1_000_000)/8/4), minRate) // the rate doubles until a queue builds
 	l.ctx, l.stop = context.WithCancel(context.Background())
 	go l.read()
 	return l
@@ -74,7 +77,8 @@ func New(link cla.Link, lanes datagram.Lanes) *Link {
 
 func (l *Link) now() time.Duration { return time.Since(l.start) }
 
-// wake and wait are called with l.mu held.
+// wake resumes all callers of wait. Both are called with l.mu held, which wait releases while
+// it blocks.
 func (l *Link) wake() {
 	close(l.changed)
 	l.changed = make(chan struct{})
@@ -109,18 +113,18 @@ func (l *Link) Hauling() bool {
 	return l.hauling(l.now())
 }
 
-// A frame takes the link itself only when all before it has arrived, or is ahead
-// of it there.
-func (l *Link) hauling(now time.Duration) bool { return !l.out.empty() || now < l.lane.proven }
+// hauling reports whether frames go into the lane's stream. To keep their order, frames return
+// to the underlying link only once the stream is empty.
+func (l *Link) hauling(now time.Duration) bool { return !l.out.empty() || now < l.lane.workingUntil }
 
-// Send implements cla.Link. A frame that begins with 0x1e is refused: the mesh has none.
+// Send implements cla.Link. It refuses a frame that starts with 0x1e, which no mesh frame does.
 func (l *Link) Send(ctx context.Context, frame []byte) error { return l.send(ctx, frame, false) }
 
 // Later implements cla.Hauler.
 func (l *Link) Later(ctx context.Context, frame []byte) error { return l.send(ctx, frame, true) }
 
 func (l *Link) send(ctx context.Context, frame []byte, later bool) error {
-	if len(frame) == 0 || len(frame) > cla.MaxFrame || frame[0] == mark {
+	if len(frame) == 0 || len(frame) > cla.MaxFrame || frame[0] == controlMark {
 		return cla.ErrFrameSize
 	}
 	l.mu.Lock()
@@ -139,13 +143,15 @@ func (l *Link) send(ctx context.Context, frame []byte, later bool) error {
 	if err != nil {
 		return err
 	}
-	if l.tx += framed(frame); later {
-		l.later, l.laterBytes = append(l.later, slices.Clone(frame)), l.laterBytes+len(frame)
+	l.tx += framed(frame)
+	if later {
+		l.later = append(l.later, slices.Clone(frame))
+		l.laterBytes += len(frame)
 	} else {
 		l.enqueue(frame)
 	}
 	if now > l.written+holdEvery {
-		l.post(now, []byte{mark, kindHold})
+		l.post(now, []byte{controlMark, kindHold})
 	}
 	l.pump(now)
 	return nil
@@ -165,13 +171,14 @@ func (l *Link) blocked(later bool) bool {
 	return len(l.out.unsent) > maxUnsent
 }
 
-// enqueue gives a frame its place in the stream.
+// enqueue appends a frame to the stream. It is prefixed with its length, and before that with
+// the number of frames on the underlying link that precede it.
 func (l *Link) enqueue(frame []byte) {
 	l.out.unsent = append(binary.AppendUvarint(binary.AppendUvarint(l.out.unsent, l.plain), uint64(len(frame))), frame...)
 	l.plain = 0
 }
 
-// refill enqueues frames that were left for later, until so many bytes are unsent.
+// refill enqueues deferred frames until at least the given number of bytes is unsent.
 func (l *Link) refill(bytes int) {
 	for len(l.later) > 0 && len(l.out.unsent) < bytes {
 		l.enqueue(l.later[0])
@@ -180,10 +187,10 @@ func (l *Link) refill(bytes int) {
 	}
 }
 
-// sendPlain gives up l.mu.
+// sendPlain sends a frame on the underlying link. It is called with l.mu held, and unlocks it.
 func (l *Link) sendPlain(ctx context.Context, now time.Duration, frame []byte) error {
 	if len(frame) >= bulkFrame {
-		l.consider(now)
+		l.probeIfLossy(now)
 	}
 	l.plain, l.written = l.plain+1, now
 	l.mu.Unlock()
@@ -192,7 +199,7 @@ func (l *Link) sendPlain(ctx context.Context, now time.Duration, frame []byte) e
 	err := l.Link.Send(ctx, frame)
 	after, _ := l.Link.Counters()
 	<-l.writing
-	if err != nil && after == before { // it has not begun, and nothing may wait for it
+	if err != nil && after == before { // nothing was sent, so the receiver must not wait for this frame
 		l.mu.Lock()
 		l.plain--
 		l.mu.Unlock()
@@ -200,42 +207,43 @@ func (l *Link) sendPlain(ctx context.Context, now time.Duration, frame []byte) e
 	return err
 }
 
-// post has a frame of ours sent over the link itself. l.mu is held.
+// post queues a control frame for the underlying link. The caller holds l.mu.
 func (l *Link) post(now time.Duration, frame []byte) {
-	l.own, l.written = append(l.own, frame), now
+	l.control = append(l.control, frame)
+	l.written = now
 	if !l.posting {
 		l.posting = true
-		go l.writeOwn()
+		go l.writeControl()
 	}
 }
 
-func (l *Link) writeOwn() {
+func (l *Link) writeControl() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	for len(l.own) > 0 {
-		frame := l.own[0]
-		l.own = l.own[1:]
+	for len(l.control) > 0 {
+		frame := l.control[0]
+		l.control = l.control[1:]
 		l.mu.Unlock()
 		l.writing <- struct{}{}
-		_ = l.Link.Send(context.Background(), frame) // the link ends, and the reader says so
+		_ = l.Link.Send(context.Background(), frame) // after an error the link ends, and read reports that
 		<-l.writing
 		l.mu.Lock()
 	}
-	l.posting, l.own = false, nil
+	l.posting, l.control = false, nil
 	l.wake()
 }
 
-// giveUp sends over the link itself what the lane has not brought through.
+// giveUp suspends the lane, and sends all undelivered segments on the underlying link.
 func (l *Link) giveUp(now time.Duration) {
 	l.refill(math.MaxInt)
 	l.out.drain(func(seq uint16, data []byte) {
-		l.post(now, append(binary.BigEndian.AppendUint16([]byte{mark, kindSegment}, seq), data...))
+		l.post(now, append(binary.BigEndian.AppendUint16([]byte{controlMark, kindSegment}, seq), data...))
 	})
-	l.lane.proven, l.lane.barred = 0, now+3*provenFor
+	l.lane.workingUntil, l.lane.suspendedUntil = 0, now+3*provenFor
 	l.wake()
 }
 
-// read takes the frames of the link itself.
+// read receives frames from the underlying link until it ends.
 func (l *Link) read() {
 	for {
 		frame, err := l.Link.Recv(context.Background())
@@ -252,20 +260,25 @@ func (l *Link) read() {
 	}
 }
 
+// take handles a frame from the underlying link. It blocks while the previous frame is unread,
+// or the stream's buffer is full.
 func (l *Link) take(frame []byte) error {
-	for l.waiting != nil || frame[0] == mark && l.in.full() {
+	for l.waiting != nil || frame[0] == controlMark && l.in.full() {
 		if err := l.wait(context.Background()); err != nil {
 			return err
 		}
 	}
-	if frame[0] != mark {
+	if frame[0] != controlMark {
 		l.waiting = frame
 		return nil
 	}
 	switch r := (datagram.Reader{Rest: frame[1:]}); r.Fixed(1) {
 	case kindHello:
-		if port, index, key := uint16(r.Fixed(2)), uint16(r.Fixed(2)), r.Bytes(datagram.KeySize); !r.Bad {
-			l.greeted(l.now(), port, index, key)
+		port := uint16(r.Fixed(2))
+		index := uint16(r.Fixed(2))
+		key := r.Bytes(datagram.KeySize)
+		if !r.Bad {
+			l.receivedHello(l.now(), port, index, key)
 		}
 	case kindSegment:
 		if seq := uint16(r.Fixed(2)); len(r.Rest) <= maxSegment {
@@ -312,13 +325,13 @@ func (l *Link) Close() (err error) {
 			l.timer.Stop()
 		}
 		l.giveUp(l.now())
-		lane, owed := l.lane.Lane, l.posting && l.err == nil
+		lane, draining := l.lane.Lane, l.posting && l.err == nil
 		changed := l.changed
 		l.mu.Unlock()
 		if lane != nil {
 			lane.Close()
 		}
-		if !owed {
+		if !draining {
 			err = l.Link.Close()
 			return
 		}
@@ -327,7 +340,8 @@ func (l *Link) Close() (err error) {
 	return err
 }
 
-// closeAfter closes the link itself when it has taken what the lane left.
+// closeAfter closes the underlying link once the undelivered segments have been written to it,
+// or after closeWait.
 func (l *Link) closeAfter(changed <-chan struct{}) {
 	defer l.Link.Close()
 	limit := time.NewTimer(closeWait)

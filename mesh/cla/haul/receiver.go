@@ -9,18 +9,18 @@ import (
 	"outrider/mesh/cla/datagram"
 )
 
-// maxHeld is how many bytes of the stream may wait for Recv. Datagrams beyond are lost.
+// maxHeld is the most bytes of the stream that may wait for Recv. Further datagrams are dropped.
 const maxHeld = 256 << 10
 
 var errStream = errors.New("haul: malformed stream")
 
-// A receiver puts segments in order and cuts the stream into frames.
+// A receiver reassembles segments into a byte stream, and splits the stream into frames.
 type receiver struct {
-	next   uint16
-	early  [window][]byte // by number
+	next   uint16         // sequence number of the first missing segment
+	early  [window][]byte // segments that arrived out of order, by sequence number modulo window
 	stream []byte
-	plain  uint64 // frames that came over the link itself and were handed on
-	placed uint64 // of these, those before the last frame of the stream
+	plain  uint64 // frames from the underlying link that Recv has returned
+	placed uint64 // how many of those precede the last frame taken from the stream
 }
 
 func (r *receiver) full() bool { return len(r.stream) >= maxHeld }
@@ -36,7 +36,9 @@ func (r *receiver) take(seq uint16, data []byte) {
 	}
 }
 
-func (r *receiver) appendAnswer(p []byte) []byte {
+// appendAck appends an acknowledgement: the first missing segment, and a bitmap of the later
+// ones that have arrived.
+func (r *receiver) appendAck(p []byte) []byte {
 	var later uint64
 	for i := range uint16(window - 1) {
 		if r.early[(r.next+1+i)%window] != nil {
@@ -46,8 +48,8 @@ func (r *receiver) appendAnswer(p []byte) []byte {
 	return binary.AppendUvarint(binary.BigEndian.AppendUint16(p, r.next), later)
 }
 
-// frame returns the next frame of the stream, or nil if it is not whole or one
-// over the link itself has to come first.
+// frame returns the stream's next frame. It returns nil if that frame is incomplete, or if a
+// frame on the underlying link must be delivered first.
 func (r *receiver) frame() ([]byte, error) {
 	in := datagram.Reader{Rest: r.stream}
 	after, size := in.Num(1<<56), in.Num(cla.MaxFrame)
@@ -58,7 +60,8 @@ func (r *receiver) frame() ([]byte, error) {
 	if in.Bad || r.placed+after > r.plain {
 		return nil, nil
 	}
-	if r.placed, r.stream = r.placed+after, in.Rest; len(r.stream) == 0 {
+	r.placed, r.stream = r.placed+after, in.Rest
+	if len(r.stream) == 0 {
 		r.stream = nil
 	}
 	return slices.Clone(frame), nil

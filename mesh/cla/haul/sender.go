@@ -6,90 +6,91 @@ import (
 )
 
 const (
-	window     = 64   // segments from the first that is missing
-	maxSegment = 1434 // bytes: with all headers a packet of 1,500
-	around     = 66   // bytes on the air beside a packet's content, about
+	window         = 64   // most segments in flight, counted from the first missing one
+	maxSegment     = 1434 // bytes; with all headers, a packet of 1,500
+	packetOverhead = 66   // approximate bytes of headers per packet
 
-	queued    = 3                     // packets that are kept before the bottleneck
-	queuedFor = 15 * time.Millisecond // at least
-	unheard   = 8                     // packets that go beyond those of a round trip, without an answer
-	slowest   = 150                   // bytes a second
-	never     = time.Duration(1<<63 - 1)
+	queued     = 3                     // packets to keep queued at the bottleneck
+	queuedFor  = 15 * time.Millisecond // minimum duration of that queue
+	maxUnacked = 8                     // unacknowledged packets allowed beyond one round trip's worth
+	minRate    = 150                   // lowest rate, in bytes a second
+	never      = time.Duration(1<<63 - 1)
 )
 
-// A sender cuts a stream into segments and repeats those that are lost. Loss
-// does not slow it down: it keeps a few packets in the queue before the medium,
-// by the rate at which they are seen to leave. Times count from the link's start.
+// A sender splits a byte stream into segments and retransmits lost ones. Moderate loss does not
+// slow it down. It measures the rate at which packets leave the bottleneck, and paces itself to
+// keep a few packets queued there. Times count from the link's start.
 type sender struct {
-	size   int    // of a segment
-	unsent []byte // of the stream
-	flying []segment
-	first  uint16 // number of flying[0]
+	size   int       // bytes in a full segment
+	unsent []byte    // the part of the stream that is not segmented yet
+	flying []segment // segments in flight
+	first  uint16    // sequence number of flying[0]
 
-	packets []packet // with segments, after the last that was answered
-	bytes   int64    // of all packets so far
-	unasked int      // packets since an answer was asked for
+	packets []packet // packets with segments, sent after the last acknowledged one
+	bytes   int64    // total bytes sent
+	unasked int      // packets since the last request for an acknowledgement
 
-	rate           int64 // bytes a second that leave, lost or not
-	busy           time.Duration
-	base           time.Duration // least round trip
-	smooth, spread time.Duration
-	span           span
-	filled         bool // a queue has been seen
+	rate                    int64         // estimated bytes a second through the bottleneck, including lost packets
+	busyUntil               time.Duration // when the bottleneck's queue is expected to be empty
+	minRTT                  time.Duration // minimum round-trip time
+	smoothRTT, rttDeviation time.Duration // smoothed round-trip time, and its mean deviation
+	span                    span
+	filled                  bool // queueing delay has been observed, which ends the rate's doubling
 
 	progress time.Duration // when a segment last arrived, or the first was sent
-	probes   int           // since the last answer
+	probes   int           // packets sent after a timeout since the last acknowledgement
 }
 
 type segment struct {
 	data    []byte
-	packet  uint64 // that it went in last
+	packet  uint64 // number of the packet that last carried it
 	lost    bool
 	arrived bool
 }
 
 type packet struct {
 	number uint64
-	at     time.Duration
-	bytes  int64 // up to and with it
-	idle   bool  // the queue had run dry for want of something to send
+	at     time.Duration // when it was sent
+	bytes  int64         // sender.bytes, including this packet
+	idle   bool          // the queue had emptied for lack of data
 }
 
-// A span is what a rate is taken over.
+// A span is the interval over which the rate and the losses are measured.
 type span struct {
-	at, sentAt   time.Duration // 0: none has begun
+	at, sentAt   time.Duration // acknowledgement and send time of its first packet; 0 if not started
 	bytes        int64
 	sent, missed int
 }
 
-func (s *sender) takes(bytes int64) time.Duration {
+// transmitTime returns how long bytes take at the estimated rate.
+func (s *sender) transmitTime(bytes int64) time.Duration {
 	return time.Duration(bytes * int64(time.Second) / s.rate)
 }
 
 func (s *sender) empty() bool { return len(s.unsent) == 0 && len(s.flying) == 0 }
 
-// ready says whether there is a segment to send.
+// ready reports whether there is a segment to send.
 func (s *sender) ready() bool {
 	return len(s.unsent) > 0 && len(s.flying) < window || slices.ContainsFunc(s.flying, func(g segment) bool { return g.lost })
 }
 
-// due is when the next segment is to go.
+// due returns when the next segment should be sent.
 func (s *sender) due() time.Duration {
-	full := int64(s.size + around)
-	lead := max((queued-1)*s.takes(full), queuedFor)
-	if s.ready() && (len(s.packets) < unheard || s.takes(int64(len(s.packets)-unheard)*full) < s.base+lead) {
-		return s.busy - lead
+	full := int64(s.size + packetOverhead)
+	lead := max((queued-1)*s.transmitTime(full), queuedFor)
+	if s.ready() && (len(s.packets) < maxUnacked || s.transmitTime(int64(len(s.packets)-maxUnacked)*full) < s.minRTT+lead) {
+		return s.busyUntil - lead
 	}
 	if len(s.packets) == 0 {
 		return never
 	}
-	// No answer has come: the last packets are lost, or it is.
-	wait := s.smooth + 2*s.spread + 20*time.Millisecond
-	return max(s.packets[len(s.packets)-1].at+wait<<min(s.probes/3, 3), s.busy+s.base)
+	// Retransmission timeout: the last packets or their acknowledgement were lost.
+	wait := s.smoothRTT + 2*s.rttDeviation + 20*time.Millisecond
+	return max(s.packets[len(s.packets)-1].at+wait<<min(s.probes/3, 3), s.busyUntil+s.minRTT)
 }
 
-// next takes the segment that goes in packet number, and says whether an answer
-// is wanted at once.
+// next picks the segment to send in the packet with the given number: a lost one, else a new
+// one, else the oldest in flight. ask reports whether to request an immediate acknowledgement.
 func (s *sender) next(now time.Duration, number uint64) (seq uint16, data []byte, ask bool) {
 	if len(s.flying) == 0 {
 		s.progress = now
@@ -99,27 +100,33 @@ func (s *sender) next(now time.Duration, number uint64) (seq uint16, data []byte
 	case i >= 0:
 	case s.ready():
 		n := min(len(s.unsent), s.size)
-		i, s.flying, s.unsent = len(s.flying), append(s.flying, segment{data: s.unsent[:n:n]}), s.unsent[n:]
+		i = len(s.flying)
+		s.flying = append(s.flying, segment{data: s.unsent[:n:n]})
+		s.unsent = s.unsent[n:]
 	default:
 		i = s.oldest()
 	}
-	if len(s.packets) > 0 && now > s.busy {
+	if len(s.packets) > 0 && now > s.busyUntil {
 		s.probes++
 	}
 	g := &s.flying[i]
 	g.packet, g.lost = number, false
-	n := int64(len(g.data) + around)
-	idle := now > s.busy
-	s.bytes, s.busy = s.bytes+n, max(s.busy, now)+s.takes(n)
+	n := int64(len(g.data) + packetOverhead)
+	idle := now > s.busyUntil
+	s.bytes, s.busyUntil = s.bytes+n, max(s.busyUntil, now)+s.transmitTime(n)
 	s.packets = append(s.packets, packet{number, now, s.bytes, idle})
 	s.unasked++
-	if ask = s.unasked >= queued && s.takes(int64(s.unasked)*n) >= queuedFor || s.unasked >= unheard || len(s.packets) > unheard/2+queued && s.base < s.takes(n) || !s.ready(); ask {
+	ask = s.unasked >= queued && s.transmitTime(int64(s.unasked)*n) >= queuedFor ||
+		s.unasked >= maxUnacked ||
+		len(s.packets) > maxUnacked/2+queued && s.minRTT < s.transmitTime(n) ||
+		!s.ready()
+	if ask {
 		s.unasked = 0
 	}
 	return s.first + uint16(i), g.data, ask
 }
 
-// oldest finds the segment that has been on its way for longest.
+// oldest returns the index of the unacknowledged segment that was sent longest ago.
 func (s *sender) oldest() (at int) {
 	for i, g := range s.flying {
 		if !g.arrived && g.packet < s.flying[at].packet {
@@ -129,9 +136,9 @@ func (s *sender) oldest() (at int) {
 	return at
 }
 
-// answered takes an answer to packet number: all segments before next have
-// arrived, and of those after it the ones in later.
-func (s *sender) answered(now time.Duration, number uint64, next uint16, later uint64) {
+// acknowledged processes the acknowledgement of packet number. All segments before next have
+// arrived, and the bitmap selective marks those that arrived after it.
+func (s *sender) acknowledged(now time.Duration, number uint64, next uint16, selective uint64) {
 	done := int(next - s.first)
 	if done > len(s.flying) {
 		return
@@ -139,8 +146,10 @@ func (s *sender) answered(now time.Duration, number uint64, next uint16, later u
 	for i := range s.flying {
 		switch g := &s.flying[i]; {
 		case g.arrived:
-		case i < done || i > done && later>>(i-done-1)&1 != 0:
-			g.arrived, g.lost, s.progress = true, false, now
+		case i < done || i > done && selective>>(i-done-1)&1 != 0:
+			g.arrived = true
+			g.lost = false
+			s.progress = now
 			s.span.sent++
 		case g.packet <= number && !g.lost:
 			g.lost = true
@@ -149,7 +158,7 @@ func (s *sender) answered(now time.Duration, number uint64, next uint16, later u
 		}
 	}
 	s.flying, s.first = slices.Delete(s.flying, 0, done), next
-	if len(s.flying) > 0 && s.flying[0].arrived { // it is not missing and is: the neighbour lies
+	if len(s.flying) > 0 && s.flying[0].arrived { // the neighbour reported it as both arrived and missing
 		s.flying[0].arrived, s.flying[0].lost = false, true
 	}
 	n, idle := 0, false
@@ -158,7 +167,8 @@ func (s *sender) answered(now time.Duration, number uint64, next uint16, later u
 	}
 	if n > 0 {
 		p := s.packets[n-1]
-		if s.packets, s.probes = s.packets[n:], 0; p.number == number {
+		s.packets, s.probes = s.packets[n:], 0
+		if p.number == number {
 			s.measure(now, p, idle)
 		}
 	}
@@ -167,49 +177,58 @@ func (s *sender) answered(now time.Duration, number uint64, next uint16, later u
 	}
 }
 
+// sample updates the round-trip estimates.
 func (s *sender) sample(took time.Duration) {
-	if s.smooth == 0 {
-		s.base, s.smooth, s.spread = took, took, took/2
+	if s.smoothRTT == 0 {
+		s.minRTT = took
+		s.smoothRTT = took
+		s.rttDeviation = took / 2
 	}
-	s.base = min(s.base, took)
-	s.spread += ((took - s.smooth).Abs() - s.spread) / 4
-	s.smooth += (took - s.smooth) / 4
+	s.minRTT = min(s.minRTT, took)
+	s.rttDeviation += ((took - s.smoothRTT).Abs() - s.rttDeviation) / 4
+	s.smoothRTT += (took - s.smoothRTT) / 4
 }
 
+// measure updates the estimates of round trip and rate from the acknowledgement of p.
 func (s *sender) measure(now time.Duration, p packet, idle bool) {
 	s.sample(max(now-p.at, time.Microsecond))
-	waited := now-p.at > s.base+2*s.takes(int64(s.size))+queuedFor
+	waited := now-p.at > s.minRTT+2*s.transmitTime(int64(s.size))+queuedFor
 	s.filled = s.filled || waited
-	// Answers come in bursts, so a rate is taken over a round trip at least. A pause
-	// for want of something to send spoils it, unless the medium was busy all the same.
+	// Acknowledgements come in bursts, so the rate is measured over at least one round trip. An
+	// idle period invalidates the measurement, unless the medium was busy anyway.
 	switch took := max(now-s.span.at, p.at-s.span.sentAt); {
 	case s.span.at == 0 || idle && !waited:
-		s.span.at, s.span.sentAt, s.span.bytes = now, p.at, p.bytes
-	case p.bytes-s.span.bytes >= 5*int64(s.size) && took >= max(s.smooth, 30*time.Millisecond):
-		// A quarter more than was seen, or a faster medium would never show.
+		s.span.at = now
+		s.span.sentAt = p.at
+		s.span.bytes = p.bytes
+	case p.bytes-s.span.bytes >= 5*int64(s.size) && took >= max(s.smoothRTT, 30*time.Millisecond):
+		// Aim a quarter above the measured rate, to discover a faster medium.
 		seen := (p.bytes - s.span.bytes) * int64(time.Second) / int64(took)
-		if s.rate = (s.rate + seen*5/4) / 2; !s.filled {
+		s.rate = (s.rate + seen*5/4) / 2
+		if !s.filled {
 			s.rate = 2 * seen
 		}
-		s.rate = max(min(s.rate, 2*seen), slowest)
-		s.span.at, s.span.sentAt, s.span.bytes = now, p.at, p.bytes
+		s.rate = max(min(s.rate, 2*seen), minRate)
+		s.span.at = now
+		s.span.sentAt = p.at
+		s.span.bytes = p.bytes
 	}
 	if s.span.sent >= window {
-		if 5*s.span.missed > 2*s.span.sent { // no radio is of use that loses so much: a queue overflows
-			s.rate, s.filled = max(s.rate/2, slowest), true
+		if 5*s.span.missed > 2*s.span.sent { // no usable radio loses this much, so a queue is overflowing
+			s.rate, s.filled = max(s.rate/2, minRate), true
 		}
 		s.span.sent, s.span.missed = 0, 0
 	}
-	// The packet has left a round trip ago, and those after it leave one by one.
-	s.busy = now - s.base + s.takes(s.bytes-p.bytes)
+	// The packet left the bottleneck one round trip ago, and later ones follow at the estimated rate.
+	s.busyUntil = now - s.minRTT + s.transmitTime(s.bytes-p.bytes)
 }
 
-// patience is how long the lane may bring nothing through before it is given up.
+// patience returns how long the lane may make no progress before it is abandoned.
 func (s *sender) patience() time.Duration {
-	return max(4*time.Second, 10*s.smooth, 20*s.takes(int64(s.size)))
+	return max(4*time.Second, 10*s.smoothRTT, 20*s.transmitTime(int64(s.size)))
 }
 
-// drain takes all that has not arrived, for another way.
+// drain passes all undelivered segments to each, and empties the sender.
 func (s *sender) drain(each func(seq uint16, data []byte)) {
 	for _, g := range s.flying {
 		if !g.arrived {
@@ -221,5 +240,8 @@ func (s *sender) drain(each func(seq uint16, data []byte)) {
 		each(s.first, data)
 		s.first++
 	}
-	s.flying, s.unsent, s.packets, s.probes = nil, nil, nil, 0
+	s.flying = nil
+	s.unsent = nil
+	s.packets = nil
+	s.probes = 0
 }

@@ -10,21 +10,21 @@ import (
 	"outrider/mesh/cla"
 )
 
-// outLanes is the sending side of a link's lanes. Whoever has the link's place in
-// sending may use it.
+// outLanes is the sending side of a link's lanes: extra TCP connections that carry fast bulk
+// data in place of QUIC (see lane.go). It is guarded by the semaphore link.sending.
 type outLanes struct {
-	lane    *lane // all frames take it while there is one
-	number  uint64
-	writing atomic.Pointer[lane] // for finish, which puts the writer out
-	busy    bool                 // a lane is being made or in use, or the last has just failed
-	broken  bool                 // a record was cut: the link is over
+	lane    *lane                // while it is set, all frames use it
+	number  uint64               // number of the latest lane
+	writing atomic.Pointer[lane] // the lane being written to, so that finish can interrupt the write
+	busy    bool                 // a lane is being opened, is in use, or has just failed
+	broken  bool                 // a record was written partly, which ends the link
 	since   time.Time
-	bytes   int // of bulk since then
+	bytes   int // bulk bytes sent since that time
 }
 
 var _ cla.Batcher = (*link)(nil)
 
-// Hold implements cla.Batcher. Without a lane it is Send.
+// Hold implements cla.Batcher. Without a lane it is the same as Send.
 func (k *link) Hold(ctx context.Context, frame []byte) error { return k.send(ctx, frame, true) }
 
 // Flush implements cla.Batcher.
@@ -39,7 +39,7 @@ func (k *link) Flush(ctx context.Context) error {
 	return k.flushLane(ctx)
 }
 
-// takeTurn waits for the place in sending; false if the link was closed.
+// takeTurn acquires the semaphore for sending. It returns false if the link was closed.
 func (k *link) takeTurn() bool {
 	select {
 	case k.sending <- struct{}{}:
@@ -51,20 +51,21 @@ func (k *link) takeTurn() bool {
 
 func (k *link) endTurn() { <-k.sending }
 
-// noteBulk has a lane made when bulk goes fast.
+// noteBulk counts n bytes of bulk data, and opens a lane once their rate is high enough.
 func (k *link) noteBulk(n int) {
 	o := &k.out
 	if !o.busy && time.Since(o.since) > laneSpan {
 		o.since, o.bytes = time.Now(), 0
 	}
-	if o.bytes = min(o.bytes+n, laneFrom); o.busy || o.bytes < laneFrom {
+	o.bytes = min(o.bytes+n, laneFrom)
+	if o.busy || o.bytes < laneFrom {
 		return
 	}
 	o.busy = true
 	o.number++
 	s, ok := k.laneSecrets(k.conn.layer.self, o.number)
 	if !ok {
-		return // never, on this link
+		return // this link cannot have lanes; busy stays set
 	}
 	ctx, leave, err := k.conn.layer.enter()
 	if err != nil {
@@ -72,7 +73,7 @@ func (k *link) noteBulk(n int) {
 	}
 	go func(number uint64) {
 		defer leave()
-		k.tendLane(ctx, s, number)
+		k.runLane(ctx, s, number)
 		if k.takeTurn() {
 			o.busy, o.bytes = false, 0
 			k.endTurn()
@@ -80,21 +81,21 @@ func (k *link) noteBulk(n int) {
 	}(o.number)
 }
 
-// tendLane makes a lane and ends it when no more bulk comes.
-func (k *link) tendLane(ctx context.Context, s laneSecrets, number uint64) {
+// runLane opens a lane, and closes it when the bulk data stops.
+func (k *link) runLane(ctx context.Context, s laneSecrets, number uint64) {
 	l := k.conn.layer
 	n, err := k.dialLane(ctx, s, number)
 	if err != nil {
 		l.log.Debug("no lane", "peer", k.Peer().Short(), "err", err)
-		k.stay(laneRest)
+		k.sleep(laneRest)
 		return
 	}
 	if !k.enterLane(ctx, n) {
 		n.close()
 		return
 	}
-	// The lane may be held up for long by a slow disk; whether the peer is
-	// there, its connection tells.
+	// A slow disk at the peer can stall the lane for long, so the main connection is probed to
+	// learn whether the peer is alive.
 	probes := time.NewTicker(laneSpan)
 	defer probes.Stop()
 	for {
@@ -112,8 +113,8 @@ func (k *link) tendLane(ctx context.Context, s laneSecrets, number uint64) {
 	}
 }
 
-// stay waits, but no longer than the link lasts.
-func (k *link) stay(d time.Duration) {
+// sleep waits for d, or until the link ends.
+func (k *link) sleep(d time.Duration) {
 	t := time.NewTimer(d)
 	defer t.Stop()
 	select {
@@ -123,7 +124,7 @@ func (k *link) stay(d time.Duration) {
 	}
 }
 
-// enterLane tells the peer where the next frames come.
+// enterLane tells the peer that the following frames use lane n, and switches to it.
 func (k *link) enterLane(ctx context.Context, n *lane) bool {
 	if !k.takeTurn() {
 		return false
@@ -139,7 +140,8 @@ func (k *link) enterLane(ctx context.Context, n *lane) bool {
 	return true
 }
 
-// leaveIdleLane ends the lane unless bulk has come since the last call.
+// leaveIdleLane closes the lane unless bulk data was sent since the last call, and reports
+// whether it did.
 func (k *link) leaveIdleLane() bool {
 	select {
 	case k.sending <- struct{}{}:
@@ -157,8 +159,8 @@ func (k *link) leaveIdleLane() bool {
 	return true
 }
 
-// leaveLane writes what is held and the last record, if there is a lane, and reports
-// whether all went.
+// leaveLane writes the buffered frames and the final record, and closes the lane, if there is
+// one. It reports whether everything was written.
 func (k *link) leaveLane(limit time.Duration) bool {
 	n := k.out.lane
 	if n == nil {
@@ -193,7 +195,7 @@ func (k *link) flushLane(ctx context.Context) error {
 	defer stop()
 	k.out.writing.Store(n)
 	defer k.out.writing.Store(nil)
-	if err := k.over(); err != nil { // only now, as in write
+	if err := k.over(); err != nil { // checked only after setting the deadline, as in write
 		return err
 	}
 	if !k.out.broken && n.writeRecord() == nil {
@@ -207,7 +209,7 @@ func (k *link) flushLane(ctx context.Context) error {
 	return cla.ErrClosed
 }
 
-// A frameReader reads a link's frames from where they come.
+// A frameReader reads a link's frames from its main stream, or from a lane while the peer uses one.
 type frameReader struct {
 	k    *link
 	lane *lane
@@ -222,7 +224,8 @@ func (r *frameReader) next() ([]byte, error) {
 				return frame, nil
 			}
 			r.lane.close()
-			if r.lane = nil; err != io.EOF {
+			r.lane = nil
+			if err != io.EOF {
 				return nil, err
 			}
 		}
@@ -232,7 +235,7 @@ func (r *frameReader) next() ([]byte, error) {
 			r.lane = r.k.inbound.take()
 		}
 		if r.lane == nil {
-			return readBlock(r.k.r, cla.MaxFrame) // which refuses a mark without a lane
+			return readBlock(r.k.r, cla.MaxFrame) // readBlock refuses a laneMark for which there is no lane
 		}
 		_, _ = r.k.r.Discard(1) // it is in the buffer
 	}

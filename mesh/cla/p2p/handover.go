@@ -13,30 +13,30 @@ import (
 	"outrider/mesh/identity"
 )
 
-// Secrets are what admitted neighbours hand to each other beside frames: the
-// generations of the network secret, opaque here. The methods may be called
-// at any time and from several goroutines.
+// Secrets is the source and sink of the network secret's generations, which authenticated
+// neighbours exchange outside the frame stream. This package treats them as opaque. Its methods
+// must be safe for concurrent use.
 type Secrets interface {
-	// Held says what this node has, at most 8 KiB, not empty.
+	// Held returns a description of the secrets that this node holds, of 1 byte to 8 KiB.
 	Held() []byte
-	// Give answers what a neighbour has said it holds with what it lacks, at
-	// most 8 KiB, not empty. The peer has just been judged again.
+	// Give returns the secrets that a neighbour lacks, given its description, in 1 byte to 8
+	// KiB. The peer's authorisation has just been checked again.
 	Give(peer identity.NodeID, held []byte) ([]byte, error)
-	// Take takes what a neighbour has given.
+	// Take stores the secrets that a neighbour has sent.
 	Take(peer identity.NodeID, given []byte) error
 }
 
-// A handover gives secrets to neighbours and takes theirs, on connections of a layer.
+// A handover exchanges network secrets with neighbours on a Layer's connections.
 type handover struct {
 	secrets  Secrets
-	unsealed bool
+	unsealed bool // do not use the post-quantum encryption of sealed.go
 	self     identity.NodeID
-	stays    func(*conn) bool // judges a peer again
+	stays    func(*conn) bool // checks again that a peer is authorised
 	log      *slog.Logger
 }
 
-// Spread offers our secrets to all linked neighbours again: there may be one
-// that could not be given before. It does not wait.
+// Spread offers this node's secrets to all linked neighbours again, since one may have become
+// available to give. It does not block.
 func (l *Layer) Spread() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -51,17 +51,16 @@ func (l *Layer) Spread() {
 	}
 }
 
-// A handing is how far the hand-over on a connection is. One at a time is opened:
-// a revocation gives several reasons for it at once, and whoever opens more streams
-// than a peer has room for loses the connection.
+// A handing serialises the exchanges on one connection. A revocation triggers several at
+// once, and a node that opens more streams than its peer allows loses the connection.
 type handing struct {
-	mu    sync.Mutex
-	busy  bool
-	again bool   // there was a reason while it was busy
-	even  string // what both ends held when they last held the same
+	mu     sync.Mutex
+	busy   bool
+	again  bool   // another exchange was requested while busy
+	common string // the description that both ends last had in common
 }
 
-// begin reports whether the caller is to hand over now.
+// begin reports whether the caller should run the exchange. If one is running, it requests another.
 func (h *handing) begin() bool {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -73,7 +72,7 @@ func (h *handing) begin() bool {
 	return true
 }
 
-// done reports whether that was all.
+// done ends an exchange. It returns false if another was requested, which the caller must run.
 func (h *handing) done() bool {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -81,37 +80,37 @@ func (h *handing) done() bool {
 	return !h.busy
 }
 
-// compare notes what both ends hold.
+// compare records whether both ends hold the same secrets.
 func (h *handing) compare(ours, theirs []byte) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if bytes.Equal(ours, theirs) {
-		h.even = string(ours)
+		h.common = string(ours)
 	}
 }
 
-// has reports whether the peer held the same as we do now, when it last said.
-func (h *handing) has(ours []byte) bool {
+// peerHolds reports whether the peer last described its secrets as ours.
+func (h *handing) peerHolds(ours []byte) bool {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	return h.even == string(ours)
+	return h.common == string(ours)
 }
 
-// with makes the secrets of two neighbours equal.
+// with synchronises the secrets with the peer on c.
 func (h *handover) with(c *conn) {
 	if !c.handing.begin() {
 		return
 	}
 	for over := false; !over; over = c.handing.done() {
-		if !c.handing.has(h.secrets.Held()) {
-			h.once(c)
+		if !c.handing.peerHolds(h.secrets.Held()) {
+			h.exchange(c)
 		}
 	}
 }
 
-// once opens the stream on which that happens. A peer of before this protocol
-// answers "na", which ends it.
-func (h *handover) once(c *conn) {
+// exchange runs one exchange on a new stream. An older peer refuses the protocol with "na",
+// which ends it.
+func (h *handover) exchange(c *conn) {
 	ctx, cancel := context.WithTimeout(context.Background(), c.profile.HelloTimeout)
 	defer cancel()
 	s, err := c.Open(ctx)
@@ -126,6 +125,7 @@ func (h *handover) once(c *conn) {
 	}
 }
 
+// offer runs the initiator's side of an exchange.
 func (h *handover) offer(c *conn, s stream) error {
 	proto := protoSecret
 	if h.seals(c) {
@@ -144,7 +144,7 @@ func (h *handover) offer(c *conn, s stream) error {
 		return err
 	}
 	c.handing.compare(ours, held)
-	given, err := h.takeGift(c, s, r, proto, ours)
+	given, err := h.receiveSecrets(c, s, r, proto, ours)
 	if err != nil {
 		return err
 	}
@@ -155,11 +155,11 @@ func (h *handover) offer(c *conn, s stream) error {
 	return h.secrets.Take(c.Peer(), given)
 }
 
-// seals tells whether both ends take secrets sealed. Peers of before that get
-// them as the connection has them.
+// seals reports whether both ends support the extra encryption of secrets. Otherwise only the
+// connection's encryption protects them.
 func (h *handover) seals(c *conn) bool { return !h.unsealed && c.theirs.Features&featureSealed != 0 }
 
-// answer is the other side of offer.
+// answer runs the responder's side of an exchange.
 func (h *handover) answer(c *conn, s stream, r *bufio.Reader, proto string) {
 	err := func() error {
 		held, err := readBlock(r, maxSecret)
@@ -174,7 +174,7 @@ func (h *handover) answer(c *conn, s stream, r *bufio.Reader, proto string) {
 		if err := h.give(c, s, r, proto, held); err != nil {
 			return err
 		}
-		given, err := h.takeGift(c, s, r, proto, ours)
+		given, err := h.receiveSecrets(c, s, r, proto, ours)
 		if err != nil {
 			return err
 		}
@@ -188,16 +188,16 @@ func (h *handover) answer(c *conn, s stream, r *bufio.Reader, proto string) {
 	_ = s.Close()
 }
 
-// takeGift takes what we lacked when we said what we hold.
-func (h *handover) takeGift(c *conn, s stream, r *bufio.Reader, proto string, held []byte) ([]byte, error) {
+// receiveSecrets reads the secrets that this node lacked when it sent the description held.
+func (h *handover) receiveSecrets(c *conn, s stream, r *bufio.Reader, proto string, held []byte) ([]byte, error) {
 	if proto == protoSealed {
-		return takeSealed(s, r, giftInfo(c.Peer(), h.self), func() bool { return bytes.Equal(held, h.secrets.Held()) })
+		return takeSealed(s, r, sealInfo(c.Peer(), h.self), func() bool { return bytes.Equal(held, h.secrets.Held()) })
 	}
 	return readBlock(r, maxSecret)
 }
 
-// give hands the peer what it lacks, if it may stay: a revocation may have
-// come a moment ago.
+// give sends the secrets that the peer lacks. It first checks the peer again, because a
+// revocation may just have arrived.
 func (h *handover) give(c *conn, s stream, r *bufio.Reader, proto string, held []byte) error {
 	stays := func() error {
 		if !h.stays(c) {
@@ -213,11 +213,11 @@ func (h *handover) give(c *conn, s stream, r *bufio.Reader, proto string, held [
 		return err
 	}
 	if proto == protoSealed {
-		return handSealed(s, r, given, giftInfo(h.self, c.Peer()), stays)
+		return handSealed(s, r, given, sealInfo(h.self, c.Peer()), stays)
 	}
 	_, err = s.Write(block(given))
 	return err
 }
 
-// block puts the length before b.
+// block prefixes b with its length.
 func block(b []byte) []byte { return append(binary.AppendUvarint(nil, uint64(len(b))), b...) }

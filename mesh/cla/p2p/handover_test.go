@@ -141,7 +141,7 @@ func TestHandOverToTheFirstRelease(t *testing.T) {
 // read the secret. A gift opens for its taker alone.
 func TestSecretsAreSealedInsideTheConnection(t *testing.T) {
 	secret := bytes.Repeat([]byte("network secret! "), 4)
-	info := giftInfo(identity.NodeID{1}, identity.NodeID{2})
+	info := sealInfo(identity.NodeID{1}, identity.NodeID{2})
 	for name, c := range map[string]struct {
 		given  []byte
 		theirs []byte
@@ -149,7 +149,7 @@ func TestSecretsAreSealedInsideTheConnection(t *testing.T) {
 	}{
 		"a secret":       {secret, info, true},
 		"nothing":        {[]byte{0x80}, info, true},
-		"to another one": {secret, giftInfo(identity.NodeID{1}, identity.NodeID{3}), false},
+		"to another one": {secret, sealInfo(identity.NodeID{1}, identity.NodeID{3}), false},
 	} {
 		t.Run(name, func(t *testing.T) {
 			giver, taker := net.Pipe()
@@ -187,10 +187,10 @@ func TestSecretsAreSealedInsideTheConnection(t *testing.T) {
 
 // Whatever a neighbour says in place of a key or a sealed gift, both sides end.
 func FuzzSealedGift(f *testing.F) {
-	f.Add(block([]byte{giftOpen, 0x80}))
-	f.Add(append(block([]byte{giftSealed}), block(make([]byte, 1200))...))
+	f.Add(block([]byte{payloadPlain, 0x80}))
+	f.Add(append(block([]byte{payloadSealed}), block(make([]byte, 1200))...))
 	f.Add(block(make([]byte, 1216)))
-	info := giftInfo(identity.NodeID{1}, identity.NodeID{2})
+	info := sealInfo(identity.NodeID{1}, identity.NodeID{2})
 	f.Fuzz(func(t *testing.T, said []byte) {
 		given, err := takeSealed(io.Discard, bufio.NewReader(bytes.NewReader(said)), info, always)
 		if err == nil && len(given) >= maxSecret {

@@ -16,14 +16,13 @@ import (
 	"outrider/mesh/identity"
 )
 
-// QUIC pays for every packet of 1,200 bytes by itself, at both ends: on a fast wire it
-// is the processor that sets the rate. So whoever sends bulk that fast opens a lane: a
-// TCP connection for the frames of its own direction, sealed under a key that the QUIC
-// connection exports. The link stays what it is, with its keys, its admission and its
-// way to notice silence; where no lane can be made it goes on without. STREAMS.md has
-// the form.
+// QUIC processes each packet of 1,200 bytes separately at both ends, so on a fast LAN the
+// processor limits the rate. A sender of such fast bulk data therefore opens a lane: a TCP
+// connection for its own direction of the link, encrypted with a key exported from the QUIC
+// session. The QUIC connection still authenticates the peer and detects its loss. If no lane
+// can be opened, the link continues without one. STREAMS.md has the format.
 
-// featureLane in a hello says that a node takes lanes.
+// featureLane in a hello means that the node accepts lanes.
 const featureLane = 1 << 18
 
 // These bits of a hello are its sender's identity.Suites, from which both ends choose the
@@ -48,34 +47,35 @@ func (k *link) laneSuite() identity.Suite {
 	return identity.Suites{ChaCha: both&featureChaCha != 0, FastAES: both&featureFastAES != 0}.Best()
 }
 
-// What the protocol fixes.
+// Constants of the lane protocol.
 const (
 	protoLane  = "/outrider/lane/1"
-	laneMark   = 0         // in place of a frame's length: the next frames come by lane
-	laneTrial  = 64 << 10  // bytes of the first record: a path may lose large packets only
-	laneRecord = 256 << 10 // bytes of plaintext in a record, at most
+	laneMark   = 0         // in place of a frame's length: the following frames use the lane
+	laneTrial  = 64 << 10  // bytes in the first record, which tests the path with large packets
+	laneRecord = 256 << 10 // most bytes of plaintext in a record
 )
 
-// What we chose.
+// Local tuning of lanes.
 const (
-	laneFrom  = 4 << 20          // bytes of bulk within laneSpan that are worth a lane
-	laneSpan  = time.Second      // and how long a lane stays without any
-	laneBatch = 128 << 10        // bytes that are held before they are written
-	laneRest  = 10 * time.Second // after a lane that could not be made
-	maxLanes  = 16               // of a node, both ways together: each has 400 kB of buffers
+	laneFrom  = 4 << 20          // bytes of bulk data within laneSpan that justify a lane
+	laneSpan  = time.Second      // also how long an idle lane stays open
+	laneBatch = 128 << 10        // bytes buffered before a write
+	laneRest  = 10 * time.Second // pause after a failure to open a lane
+	maxLanes  = 16               // per node, in both directions together; each has 400 kB of buffers
 )
 
-// errLane is how secure tells that a connection wants to be a lane.
+// errLane is returned by secure for an inbound connection that is a lane.
 var errLane = errors.New("a side channel, not a session")
 
-// laneSecrets are those of one lane.
+// laneSecrets holds the secrets of one lane.
 type laneSecrets struct {
-	ticket [32]byte // the opener says it: which link the lane is for
-	answer [32]byte // the other side says it: the lane works, and is taken
+	ticket [32]byte // sent by the opener; identifies the link
+	answer [32]byte // sent by the other side; confirms that the lane works and is accepted
 	key    [32]byte
 }
 
-// laneSecrets derives what both ends know of a sender's n-th lane.
+// laneSecrets derives the secrets of a sender's n-th lane from the QUIC session. ok is false if
+// the link cannot have lanes.
 func (k *link) laneSecrets(sender identity.NodeID, n uint64) (s laneSecrets, ok bool) {
 	q, ok := k.conn.session.(*quicSession)
 	if !ok || k.conn.layer.ownFeatures()&k.conn.theirs.Features&featureLane == 0 {
@@ -89,20 +89,20 @@ func (k *link) laneSecrets(sender identity.NodeID, n uint64) (s laneSecrets, ok 
 	return laneSecrets{[32]byte(raw), [32]byte(raw[32:]), [32]byte(raw[64:])}, true
 }
 
-// A lane is one end of the connection: records, each a length of 4 bytes and sealed
-// bytes of the link's stream. An empty one is the last.
+// A lane is one end of a lane's TCP connection. It carries records, each a length of 4 bytes
+// and an encrypted part of the link's frame stream. An empty record is the last.
 type lane struct {
 	conn   net.Conn
 	cipher identity.Cipher
 	count  uint64 // records so far
 	sealed []byte
-	plain  []byte // to be written, or read last
-	rest   []byte // of what was read
+	plain  []byte // plaintext to write, or of the last record read
+	rest   []byte // the unread part of plain
 	ended  bool
 	close  func()
 }
 
-// newLane takes one of the node's places. The lane ends with its link's connection.
+// newLane wraps c, unless the node already has maxLanes. The lane closes with its link's connection.
 func (k *link) newLane(c net.Conn, s laneSecrets) (*lane, error) {
 	l := k.conn.layer
 	if l.lanes.Add(1) > maxLanes {
@@ -117,8 +117,8 @@ func (k *link) newLane(c net.Conn, s laneSecrets) (*lane, error) {
 	return &lane{conn: c, cipher: k.laneSuite().Cipher(s.key), close: func() { stop(); free() }}, nil
 }
 
-// place makes each record fit one place only.
-func (n *lane) place() []byte {
+// nextAAD returns the additional data of the next record, which binds the record to its position.
+func (n *lane) nextAAD() []byte {
 	n.count++
 	return binary.BigEndian.AppendUint64([]byte(protoLane), n.count)
 }
@@ -126,7 +126,7 @@ func (n *lane) place() []byte {
 // writeRecord sends what is in plain.
 func (n *lane) writeRecord() error {
 	n.sealed = binary.BigEndian.AppendUint32(n.sealed[:0], uint32(len(n.plain)+identity.SealOverhead))
-	n.sealed = n.cipher.AppendSeal(n.sealed, n.plain, n.place())
+	n.sealed = n.cipher.AppendSeal(n.sealed, n.plain, n.nextAAD())
 	n.plain = n.plain[:0]
 	_, err := n.conn.Write(n.sealed)
 	return err
@@ -150,10 +150,12 @@ func (n *lane) readRecord() error {
 		return noEOF(err)
 	}
 	var err error
-	if n.plain, err = n.cipher.AppendOpen(n.plain[:0], n.sealed, n.place()); err != nil {
+	if n.plain, err = n.cipher.AppendOpen(n.plain[:0], n.sealed, n.nextAAD()); err != nil {
 		return err
 	}
-	if n.rest, n.ended = n.plain, len(n.plain) == 0; n.ended {
+	n.rest = n.plain
+	n.ended = len(n.plain) == 0
+	if n.ended {
 		return io.EOF
 	}
 	return nil
@@ -176,7 +178,7 @@ func (n *lane) ReadByte() (byte, error) {
 	return b[0], err
 }
 
-// dialLane opens the link's n-th lane, at the port that its QUIC packets come from.
+// dialLane opens a lane to the address and port from which the peer's QUIC packets come.
 func (k *link) dialLane(ctx context.Context, s laneSecrets, number uint64) (*lane, error) {
 	p := k.conn.profile
 	ctx, cancel := context.WithTimeout(ctx, p.DialTimeout)
@@ -202,6 +204,7 @@ func (k *link) dialLane(ctx context.Context, s laneSecrets, number uint64) (*lan
 	return n, nil
 }
 
+// introduce runs the opener's side of the lane's handshake.
 func (n *lane) introduce(s laneSecrets, number uint64) error {
 	if err := propose(n.conn, protoLane, append(binary.BigEndian.AppendUint64(nil, number), s.ticket[:]...)); err != nil {
 		return err
@@ -223,8 +226,8 @@ func (n *lane) introduce(s laneSecrets, number uint64) error {
 	return nil
 }
 
-// welcomeLane gives an inbound lane to its link. Until its ticket has shown one, it
-// is a stranger.
+// welcomeLane attaches an inbound lane to its link. The connection is unauthenticated until its
+// ticket matches a link.
 func (l *Layer) welcomeLane(ctx context.Context, w *wire) error {
 	stop := context.AfterFunc(ctx, w.drop)
 	defer stop()
@@ -245,14 +248,15 @@ func (l *Layer) welcomeLane(ctx context.Context, w *wire) error {
 		if err = n.readRecord(); err == nil && !stop() {
 			err = ctx.Err()
 		}
-		if n.rest = nil; err == nil {
+		n.rest = nil
+		if err == nil {
 			err = k.inbound.offer(n, number)
 		}
 		if err != nil {
 			n.close()
 			return err
 		}
-		_, _ = w.Write(s.answer[:]) // without it the peer does not use the lane
+		_, _ = w.Write(s.answer[:]) // without the answer, the peer does not use the lane
 		return nil
 	}
 	return errors.New("side channel belongs to no link")
@@ -269,10 +273,10 @@ func (l *Layer) liveLinks() (all []*link) {
 	return all
 }
 
-// inLanes keeps the lane that the peer has opened until its mark comes.
+// inLanes holds a lane that the peer has opened, until the laneMark arrives on the main stream.
 type inLanes struct {
 	mu      sync.Mutex
-	newest  uint64
+	newest  uint64 // highest lane number accepted
 	waiting *lane
 }
 

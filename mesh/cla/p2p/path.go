@@ -33,7 +33,9 @@ func (t *transport) profileOn(path Path) Profile {
 	p := ProfileOf(cla.Radio)
 	if path.RateBps >= 200_000 && t.profile.Class != cla.Radio {
 		p = ProfileOf(cla.WiFi)
-		p.DialTimeout, p.HelloTimeout, p.IdleClose = time.Minute, time.Minute, time.Minute
+		p.DialTimeout = time.Minute
+		p.HelloTimeout = time.Minute
+		p.IdleClose = time.Minute
 	}
 	if path.RateBps > 0 {
 		p.RateBps = path.RateBps
@@ -56,7 +58,9 @@ func (t *transport) dialProfile(addr string) Profile {
 	p.QUIC = p.QUIC && !t.stalls.jammed()
 	level := t.stalls.level(addr)
 	if level > 0 && p.Class != cla.Radio {
-		p.QUIC, p.DialTimeout, p.HelloTimeout = false, p.DialTimeout<<level, p.HelloTimeout<<level
+		p.QUIC = false
+		p.DialTimeout <<= level
+		p.HelloTimeout <<= level
 	}
 	return p
 }

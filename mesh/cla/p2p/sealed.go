@@ -10,41 +10,41 @@ import (
 	"outrider/mesh/identity"
 )
 
-// Noise agrees on its keys by an elliptic curve alone: who records a link today
-// could read it with a quantum computer one day. Network secrets outlast the link,
-// as whoever has one reads who writes to whom. So they are sealed once more,
-// under a hybrid key (X-Wing) that their taker makes for that and forgets. It takes
-// 2.4 kB, and only when there is a secret to give.
+// This file adds post-quantum encryption to the exchange of network secrets. Noise agrees its
+// keys by an elliptic curve alone, so a link that is recorded today could be decrypted by a
+// future quantum computer. A network secret outlasts the link, and reveals who writes to whom.
+// It is therefore encrypted again, to an ephemeral hybrid key (X-Wing) that the receiver
+// generates. That costs 2.4 kB, and only when there is a secret to send.
 
-// featureSealed in a hello says that a node takes network secrets sealed.
+// featureSealed in a hello means that the node supports this encryption.
 const featureSealed = 1 << 16
 
-// What a giver says first.
+// The first byte from the sender of secrets.
 const (
-	giftOpen   = 0 // nothing secret: it follows
-	giftSealed = 1 // send a key
+	payloadPlain  = 0 // the data holds no secret, and follows directly
+	payloadSealed = 1 // asks the receiver for a public key
 )
 
 const (
-	// secretSize is what a network secret has at least: less holds none.
+	// secretSize is the minimum size of a network secret. Shorter data cannot contain one.
 	secretSize = 32
-	// maxSealed is the largest sealed gift: exchange, ciphertext and tag.
+	// maxSealed is the largest encrypted payload: ciphertext, key encapsulation and tag.
 	maxSealed = maxSecret + 1120 + 16
 )
 
-// giftInfo binds a gift to giver and taker.
-func giftInfo(from, to identity.NodeID) []byte {
+// sealInfo returns the HPKE info that binds the payload to its sender and receiver.
+func sealInfo(from, to identity.NodeID) []byte {
 	return append(append(identity.LabelSecretSeal.Prefix(), from[:]...), to[:]...)
 }
 
-// handSealed gives what the taker lacks. still is asked right before a secret goes
-// out: the peer may have been revoked since.
-func handSealed(w io.Writer, r *bufio.Reader, given, info []byte, still func() error) error {
+// handSealed sends given, encrypted if it can contain a secret. It calls stillAllowed just
+// before it writes a secret, because the peer may have been revoked meanwhile.
+func handSealed(w io.Writer, r *bufio.Reader, given, info []byte, stillAllowed func() error) error {
 	if len(given) < secretSize {
-		_, err := w.Write(block(append([]byte{giftOpen}, given...)))
+		_, err := w.Write(block(append([]byte{payloadPlain}, given...)))
 		return err
 	}
-	if _, err := w.Write(block([]byte{giftSealed})); err != nil {
+	if _, err := w.Write(block([]byte{payloadSealed})); err != nil {
 		return err
 	}
 	raw, err := readBlock(r, maxSecret)
@@ -59,24 +59,24 @@ func handSealed(w io.Writer, r *bufio.Reader, given, info []byte, still func() e
 	if err != nil {
 		return fmt.Errorf("key for secrets: %v: %w", err, identity.ErrMalformed)
 	}
-	if err := still(); err != nil {
+	if err := stillAllowed(); err != nil {
 		return err
 	}
 	_, err = w.Write(block(sealed))
 	return err
 }
 
-// errTaken ends a hand-over when another neighbour has been quicker. What is left to
-// say goes with the next, which whoever has got a secret opens.
+// errTaken ends an exchange when another neighbour has already delivered the secret. Anything
+// that remains is sent in the next exchange, which a node starts whenever it receives a secret.
 var errTaken = errors.New("another neighbour has given it")
 
-// takeSealed is the other side of handSealed. wanted is asked before the key is made.
+// takeSealed is the receiving side of handSealed. It calls wanted before generating the key.
 func takeSealed(w io.Writer, r *bufio.Reader, info []byte, wanted func() bool) ([]byte, error) {
 	b, err := readBlock(r, maxSecret)
 	if err != nil {
 		return nil, err
 	}
-	if b[0] == giftOpen {
+	if b[0] == payloadPlain {
 		return b[1:], nil
 	}
 	if !wanted() {

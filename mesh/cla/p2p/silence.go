@@ -8,21 +8,21 @@ import (
 	"outrider/mesh/identity"
 )
 
-// A peer that has lost its power says nothing, and a quiet link may be quiet for long:
-// keeping it open costs one probe in minutes. So whoever sends listens for a while
-// whether anything comes back. Over TCP the kernel does that (endSilent).
+// A peer that loses power does not close its connection, and an idle link sends a keepalive
+// only every few minutes. To notice the loss sooner, a sender checks that some packet comes
+// back after it has sent. For TCP the kernel does this (see endSilent).
 
-// A listener notices that nothing has come from a peer since the last frame went
-// out to it.
+// A listener is a watchdog that detects when no packet has come from a peer since a frame was
+// sent to it.
 type listener struct {
 	mu    sync.Mutex
-	timer *time.Timer // nil while nobody waits
-	heard uint64      // packets when the last frame went out
-	at    time.Time
-	over  bool
+	timer *time.Timer // nil while no reply is awaited
+	heard uint64      // count of received packets at the time at
+	at    time.Time   // when the first unanswered frame was sent
+	over  bool        // the watchdog has fired or was stopped
 }
 
-// listen ends the connection if nothing at all comes back for the profile's time.
+// listen arms the watchdog, which closes the connection if nothing arrives within Profile.Silence.
 func (k *link) listen() {
 	limit := k.conn.profile.Silence
 	heard, known := k.conn.Heard()
@@ -32,7 +32,7 @@ func (k *link) listen() {
 	s := &k.silence
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.timer == nil || heard != s.heard { // else it counts from the first frame that was in vain
+	if s.timer == nil || heard != s.heard { // otherwise keep counting from the first unanswered frame
 		s.heard, s.at = heard, time.Now()
 	}
 	if s.timer == nil && !s.over {
@@ -49,8 +49,8 @@ func (k *link) judgeSilence() {
 	k.conn.layer.probeAll()
 }
 
-// silent reports whether the time is over and nothing has come; while there is time
-// left it waits on.
+// silent reports whether the timeout has passed without a packet. If time remains, it rearms
+// the timer.
 func (k *link) silent() bool {
 	heard, _ := k.conn.Heard()
 	s := &k.silence
@@ -79,22 +79,22 @@ func (s *listener) stop() {
 	}
 }
 
-// probeAll asks all linked peers: who loses its power is seldom alone.
+// probeAll probes all linked peers, because a power cut rarely hits only one node.
 func (l *Layer) probeAll() {
 	for _, k := range l.liveLinks() {
 		l.Probe(k.Peer())
 	}
 }
 
-// probePause is how long one probe does for all who ask. Many links that end at once ask
-// for many, and each takes a stream, of which a peer has few.
+// probePause is the minimum interval between probes of one peer. Many links that end at once
+// request many probes, and each uses one of the few streams that a peer allows.
 const probePause = time.Second
 
-// protoNone is served by nobody.
+// protoNone is a protocol that no node serves. Proposing it provokes a reply.
 const protoNone = "/outrider/none/1"
 
-// Probe has a linked peer say something, or the link ends: others believe that it
-// has gone. It does not wait.
+// Probe checks that a linked peer still responds, and ends the link if it does not. Call it
+// when other nodes report that the peer has gone. It does not block.
 func (l *Layer) Probe(peer identity.NodeID) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

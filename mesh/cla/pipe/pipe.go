@@ -1,6 +1,6 @@
-// Package pipe is a convergence layer over a byte stream that the caller has opened and
-// trusts, such as a unix socket to the node's operator: each frame is prefixed with its
-// length as a uvarint. It proves nobody's identity.
+// Package pipe is a convergence layer (a mesh transport) over a byte stream that the caller has
+// opened and trusts, such as a Unix socket to the node's operator. Each frame is prefixed with
+// its length as a uvarint. The package authenticates nobody. Start with New.
 package pipe
 
 import (
@@ -20,27 +20,26 @@ import (
 )
 
 const (
-	head = binary.MaxVarintLen32
-	// batch is how many bytes are held before they are written.
+	maxLengthSize = binary.MaxVarintLen32
+	// batch is the number of buffered bytes at which Hold flushes.
 	batch = 128 << 10
-	// linger is how long what was sent may take to get through after Close.
+	// linger is how long sent data may take to drain after Close.
 	linger = 3 * time.Second
 )
 
-// A Conn is a stream whose two directions end apart: *net.UnixConn,
-// *net.TCPConn.
+// A Conn is a stream that supports half-close, such as *net.UnixConn or *net.TCPConn.
 type Conn interface {
 	net.Conn
 	CloseWrite() error
 }
 
-// A Link is one end of the stream.
+// A Link is a cla.Link over one end of a Conn.
 type Link struct {
 	conn   Conn
 	peer   identity.NodeID
 	info   cla.Info
 	in     *bufio.Reader
-	out    []byte // frames that are held
+	out    []byte // frames buffered by Hold
 	tx, rx atomic.Uint64
 	closed chan struct{}
 	once   sync.Once
@@ -51,28 +50,28 @@ var (
 	_ cla.Batcher = (*Link)(nil)
 )
 
-// New makes a link of a stream. in holds what was already read of it, nil if
-// nothing.
+// New returns a Link over conn. If in is not nil, the Link reads from it instead of conn; pass
+// it when some of the stream is already buffered.
 func New(conn Conn, in io.Reader, peer identity.NodeID, info cla.Info) *Link {
 	if in == nil {
 		in = conn
 	}
 	if c, ok := conn.(*net.UnixConn); ok {
-		_ = c.SetWriteBuffer(8 * batch) // or as much as the system allows
+		_ = c.SetWriteBuffer(8 * batch) // the system may cap this
 	}
-	return &Link{conn: conn, peer: peer, info: info, in: bufio.NewReaderSize(in, max(batch, head+cla.MaxFrame)), closed: make(chan struct{})}
+	return &Link{conn: conn, peer: peer, info: info, in: bufio.NewReaderSize(in, max(batch, maxLengthSize+cla.MaxFrame)), closed: make(chan struct{})}
 }
 
-// Peer returns what New was told.
+// Peer returns the peer given to New.
 func (l *Link) Peer() identity.NodeID { return l.peer }
 
-// Info returns what New was told.
+// Info returns the info given to New.
 func (l *Link) Info() cla.Info { return l.info }
 
 // Counters implements cla.Link.
 func (l *Link) Counters() (tx, rx uint64) { return l.tx.Load(), l.rx.Load() }
 
-// Send implements cla.Link. If ctx ends meanwhile the link ends with it.
+// Send implements cla.Link. If ctx ends during the write, the link is closed.
 func (l *Link) Send(ctx context.Context, frame []byte) error {
 	if err := l.Hold(ctx, frame); err != nil {
 		return err
@@ -88,7 +87,8 @@ func (l *Link) Hold(ctx context.Context, frame []byte) error {
 	if err := ctx.Err(); err != nil {
 		return err
 	}
-	if l.out = append(binary.AppendUvarint(l.out, uint64(len(frame))), frame...); len(l.out) < batch {
+	l.out = append(binary.AppendUvarint(l.out, uint64(len(frame))), frame...)
+	if len(l.out) < batch {
 		return nil
 	}
 	return l.Flush(ctx)
@@ -111,7 +111,7 @@ func (l *Link) Flush(ctx context.Context) error {
 		l.Close()
 		return ctx.Err()
 	}
-	return l.over(err)
+	return l.fail(err)
 }
 
 // Recv implements cla.Link.
@@ -127,7 +127,7 @@ func (l *Link) Recv(ctx context.Context) ([]byte, error) {
 	frame, err := l.read()
 	if !stop() {
 		<-woken
-		_ = l.conn.SetReadDeadline(time.Time{}) // what was read of a frame waits for the next call
+		_ = l.conn.SetReadDeadline(time.Time{}) // a partly read frame stays buffered for the next call
 	}
 	switch {
 	case err == nil:
@@ -135,7 +135,7 @@ func (l *Link) Recv(ctx context.Context) ([]byte, error) {
 	case ctx.Err() != nil && isTimeout(err):
 		return nil, ctx.Err()
 	}
-	return nil, l.over(err)
+	return nil, l.fail(err)
 }
 
 func (l *Link) read() ([]byte, error) {
@@ -158,9 +158,9 @@ func (l *Link) read() ([]byte, error) {
 	return frame, nil
 }
 
-// length peeks at the length of the next frame.
+// length peeks at the next frame's length, and returns it with the size of its encoding.
 func (l *Link) length() (n, width int, err error) {
-	for width = 1; width <= head; width++ {
+	for width = 1; width <= maxLengthSize; width++ {
 		raw, err := l.in.Peek(width)
 		if err != nil {
 			return 0, 0, err
@@ -179,8 +179,8 @@ func isTimeout(err error) bool {
 	return errors.As(err, &t) && t.Timeout()
 }
 
-// over ends the link because of err.
-func (l *Link) over(err error) error {
+// fail closes the link because of err, and returns the error to report.
+func (l *Link) fail(err error) error {
 	l.Close()
 	if errors.Is(err, cla.ErrFrameSize) {
 		return err
@@ -188,12 +188,12 @@ func (l *Link) over(err error) error {
 	return cla.ErrClosed
 }
 
-// Close implements cla.Link: it ends the own direction and, when the other end
-// has done so too or after a few seconds, the stream.
+// Close implements cla.Link. It closes the sending direction at once, and the stream when the
+// other end has closed too, or after linger.
 func (l *Link) Close() error {
 	l.once.Do(func() {
 		close(l.closed)
-		_ = l.conn.SetDeadline(time.Unix(1, 0)) // whoever is blocked here
+		_ = l.conn.SetDeadline(time.Unix(1, 0)) // interrupts blocked calls
 		if l.conn.CloseWrite() != nil {
 			l.conn.Close()
 			return

@@ -67,7 +67,8 @@ type decoder struct {
 func newDecoder(size int) *decoder {
 	d := &decoder{size: size}
 	for b := range blocksOf(size) {
-		d.missing, d.blocks[b] = append(d.missing, byte(symbolsOf(size, b))), map[uint8][symbolSize]byte{}
+		d.missing = append(d.missing, byte(symbolsOf(size, b)))
+		d.blocks[b] = map[uint8][symbolSize]byte{}
 	}
 	return d
 }

@@ -65,7 +65,9 @@ func (c *comparer) open(now Time, diff uint32, flux basis, t timing) bool {
 		c.standings = append(c.standings[max(0, len(c.standings)-31):], s)
 	}
 	s.next, s.tries = now+min(t.rtt<<s.tries, t.rarely), min(s.tries+1, 14)
-	c.opened, c.last, c.quiet = now, now, now+t.rtt
+	c.opened = now
+	c.last = now
+	c.quiet = now + t.rtt
 	return s.tries <= 3
 }
 
@@ -74,7 +76,9 @@ func (c *comparer) overheard(now Time, t timing) {
 	until := now + 2*t.rtt
 	for i := range c.steps {
 		if s := &c.steps[i]; s.opening && s.ready < until && s.repeats > 0 {
-			s.ready, s.due, s.repeats = until, until+s.due-s.ready, s.repeats-1
+			s.due = until + s.due - s.ready
+			s.ready = until
+			s.repeats--
 		}
 	}
 	c.last, c.quiet = now, max(c.quiet, until)

@@ -121,7 +121,9 @@ func (e *Engine) Retry(now Time, key Key, missing bool) {
 	}
 	f.forced, f.missing = true, missing
 	if f.due == never {
-		f.attempts, f.due, f.late = questions-1, now, true
+		f.attempts = questions - 1
+		f.due = now
+		f.late = true
 	}
 }
 
@@ -224,7 +226,9 @@ func (e *Engine) nextAttempt(now Time) (first *followUp, at Time) {
 			f.due = max(f.due, now+e.attemptPause(min(f.attempts, 1)))
 		case f.due > now:
 		case !f.missing && len(e.awaited(now, f)) == 0, !f.forced && !e.out.hasSent(f.Key): // another holder has sent it in our place
-			f.due, f.forced, f.content = never, false, nil
+			f.due = never
+			f.forced = false
+			f.content = nil
 		}
 		if ready := max(f.due, e.attemptsReady(f.late)); ready < at {
 			first, at = f, ready

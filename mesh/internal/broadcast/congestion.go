@@ -51,7 +51,11 @@ func (e *Engine) measure(now, at Time, n *neighbour, h header, size int) {
 	if h.flags&flagPaired != 0 {
 		wait -= m.air(n.lastSize)
 	}
-	n.seq, n.lastSize, n.lastAt, n.rate, m.arrived = h.seq, size, at, unpackRate(h.rate), at
+	n.seq = h.seq
+	n.lastSize = size
+	n.lastAt = at
+	n.rate = unpackRate(h.rate)
+	m.arrived = at
 	e.pacer.heard(now, m.air(size)*time.Duration(1+lost), t.hold/4)
 	if !n.confirmed {
 		return

@@ -48,7 +48,8 @@ func (c *custody) confirm(class Class, key Key, n Name) bool {
 	if !ok || slices.Contains(holders, n) {
 		return false
 	}
-	if c.holders[class][key] = append(holders, n); len(holders) == 2 || class > Mail {
+	c.holders[class][key] = append(holders, n)
+	if len(holders) == 2 || class > Mail {
 		delete(c.holders[class], key)
 	}
 	return true
@@ -67,20 +68,23 @@ func (a *archiveFeed) wake(now Time) { a.due, a.tries = min(a.due, now+Kept.pati
 
 func (a *archiveFeed) confirm(key Key, n Name) {
 	if by, ok := a.known[key]; ok && !slices.Contains(by, n) {
-		a.known[key], a.tries = append(by[max(0, len(by)-7):], n), 0
+		a.known[key] = append(by[max(0, len(by)-7):], n)
+		a.tries = 0
 	}
 }
 
 // next returns the keys to offer now.
 func (a *archiveFeed) next(now Time, archives []Name, t timing) (keys []Key) {
-	if a.due = never; len(archives) == 0 {
+	a.due = never
+	if len(archives) == 0 {
 		return nil
 	}
 	all := slices.Sorted(maps.Keys(a.known))
 	i, _ := slices.BinarySearch(all, a.cursor+1)
 	for _, key := range slices.Concat(all[i:], all[:i]) {
 		if len(keys) < 32 && slices.ContainsFunc(archives, func(n Name) bool { return !slices.Contains(a.known[key], n) }) {
-			keys, a.cursor = append(keys, key), key
+			keys = append(keys, key)
+			a.cursor = key
 		}
 	}
 	if len(keys) > 0 {

@@ -68,7 +68,9 @@ func New(now Time, c Config) *Engine {
 		meter: newMeter(c.Rate, c.Overhead), pacer: pacer{share: maxShare}, near: neighbours{due: never},
 	}
 	if c.Packet != nil {
-		e.meter.known, e.meter.loss, e.meter.window = c.Packet.Airtime, 0, packetLoadWindow
+		e.meter.known = c.Packet.Airtime
+		e.meter.loss = 0
+		e.meter.window = packetLoadWindow
 		e.retune()
 	}
 	e.Reset(now, nil)
@@ -88,7 +90,8 @@ func (e *Engine) Reset(now Time, items []Item) {
 		e.hold(now, it)
 	}
 	e.requeue(now, items)
-	if e.beacon = now + e.within(e.timing().window); e.cfg.Packet != nil {
+	e.beacon = now + e.within(e.timing().window)
+	if e.cfg.Packet != nil {
 		e.active, e.beacon = now, now+3*e.Window()+e.within(4*e.Window())
 	}
 }
@@ -102,7 +105,8 @@ func (e *Engine) hold(now Time, it Item) bool {
 	if it.Class >= setCount || e.sets[it.Class].has(it.Key) {
 		return false
 	}
-	if e.sets[it.Class].add(it); it.Own {
+	e.sets[it.Class].add(it)
+	if it.Own {
 		e.custody.follow(it)
 	}
 	return true
@@ -123,12 +127,14 @@ func (e *Engine) Add(now Time, it Item) {
 		return
 	}
 	e.sets[it.Class].changed(now, it.Key)
-	if e.in.remove(it.Key); e.cfg.Packet != nil {
+	e.in.remove(it.Key)
+	if e.cfg.Packet != nil {
 		e.weighCover(now, it)
 		e.spread(now, it)
 		return
 	}
-	if e.active = now; e.gate.held && it.Own && it.Class <= Mail { // whoever is there afterwards
+	e.active = now
+	if e.gate.held && it.Own && it.Class <= Mail { // whoever is there afterwards
 		e.push(now, it, []Name{anybody}, 0)
 		return
 	}
@@ -231,7 +237,8 @@ func (e *Engine) Purged(now Time, key Key) {
 	if !held {
 		return
 	}
-	if e.Remove(now, key); len(e.near.all) == 0 {
+	e.Remove(now, key)
+	if len(e.near.all) == 0 {
 		return
 	}
 	secret, ok := e.host.PurgeKey(key)
@@ -359,7 +366,9 @@ func (e *Engine) Stats(now Time) Stats {
 		if class <= Mail {
 			s.MessageAge = max(s.MessageAge, now-since)
 		}
-		s.Backlog, s.BacklogBytes, s.BacklogAge = s.Backlog+1, s.BacklogBytes+int64(size), max(s.BacklogAge, now-since)
+		s.Backlog++
+		s.BacklogBytes += int64(size)
+		s.BacklogAge = max(s.BacklogAge, now-since)
 	}
 	for _, j := range e.out.jobs {
 		if j.sent == 0 || e.cfg.Packet == nil {

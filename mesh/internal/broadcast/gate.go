@@ -41,7 +41,8 @@ func (e *Engine) opens(now Time, urgent bool) Time {
 	}
 	if g.held {
 		window := max(e.QuietWindow(), time.Second)
-		if g.resume = now + e.within(window); !urgent {
+		g.resume = now + e.within(window)
+		if !urgent {
 			g.resume = now + window + e.within(3*window)
 			e.skip(now, now-g.since)
 		}

@@ -138,7 +138,9 @@ func (w *want) asked(now Time, t timing) {
 	if w.part != nil && (w.tries > 1 || len(w.holders) == 0) {
 		wait = max(wait, t.refill)
 	}
-	w.ready, w.latest, w.tries = now+wait, now+t.hold, min(w.tries+1, 12)
+	w.ready = now + wait
+	w.latest = now + t.hold
+	w.tries = min(w.tries+1, 12)
 }
 
 // readyAt holds a request back while the holder is still sending.
@@ -160,7 +162,8 @@ func (in *inbox) foremost() (list []*want) {
 			continue
 		}
 		queue := uint64(w.holder())<<8 | uint64(w.class)
-		if counts[queue]++; counts[queue] <= maxAsked || w.holder() == 0 || w.part != nil {
+		counts[queue]++
+		if counts[queue] <= maxAsked || w.holder() == 0 || w.part != nil {
 			list = append(list, w)
 		}
 	}
@@ -200,7 +203,9 @@ func (in *inbox) collect(now Time, w *want, from *neighbour, r *record, t timing
 	}
 	if w.part == nil || w.part.size != r.size || strict && w.source != from.name {
 		in.makeRoom(r.size)
-		w.part, w.source, w.known = newDecoder(r.size), from.name, 0
+		w.part = newDecoder(r.size)
+		w.source = from.name
+		w.known = 0
 	}
 	if !w.part.add(r.block, r.index, r.data) {
 		if w.tries > 0 && w.part.missing[r.block] > 0 {
@@ -215,7 +220,10 @@ func (in *inbox) collect(now Time, w *want, from *neighbour, r *record, t timing
 	if from.confirmed {
 		w.prefer(from.name)
 	}
-	if w.ready, w.latest, w.tries = now, now+t.hold, 0; w.part.lacks() > 0 {
+	w.ready = now
+	w.latest = now + t.hold
+	w.tries = 0
+	if w.part.lacks() > 0 {
 		return nil
 	}
 	return w.part.body()
@@ -238,7 +246,8 @@ func (in *inbox) stalled(now Time, w *want, t timing) bool {
 func (in *inbox) makeRoom(size int) {
 	for _, w := range in.wants {
 		if w.part != nil {
-			if size += w.part.size; size > maxPartial {
+			size += w.part.size
+			if size > maxPartial {
 				w.part = nil
 			}
 		}
@@ -249,10 +258,15 @@ func (in *inbox) makeRoom(size int) {
 func (in *inbox) arrived(now Time, w *want, from Name, good bool) {
 	a := in.arrivals.use(w.key)
 	if good {
-		a.from, a.retry, a.asked = from, now+5*time.Second<<a.count, w.named
+		a.from = from
+		a.retry = now + 5*time.Second<<a.count
+		a.asked = w.named
 		in.remove(w.key)
-	} else if w.part, w.begun = nil, 0; len(w.holders) > 1 {
-		w.holders = append(w.holders[1:], w.holders[0])
+	} else {
+		w.part, w.begun = nil, 0
+		if len(w.holders) > 1 {
+			w.holders = append(w.holders[1:], w.holders[0])
+		}
 	}
 	a.count = min(a.count+1, 8)
 }
@@ -265,7 +279,9 @@ func (in *inbox) review(now Time, near *neighbours, wanted func(Key, Class) bool
 			continue
 		}
 		for len(w.holders) > 0 && (w.tries >= maxTries || near.get(w.holder()) == nil) {
-			w.holders, w.tries, w.begun = w.holders[1:], 0, 0
+			w.holders = w.holders[1:]
+			w.tries = 0
+			w.begun = 0
 		}
 		abandoned := len(w.holders) == 0 && w.class < setCount && (w.part == nil || w.tries > 10)
 		if abandoned || !wanted(w.key, w.class) {
@@ -286,7 +302,8 @@ func (in *inbox) fill(now Time, b *builder, wants []*want, last Class, near *nei
 		}
 		for _, w := range wants[i:] {
 			if size := 9 + len(w.missing()); size <= room && w.class == r.class && w.holder() == r.to && w.readyAt(near) <= now {
-				r.requests, room = append(r.requests, request{w.key, w.missing()}), room-size
+				r.requests = append(r.requests, request{w.key, w.missing()})
+				room -= size
 				w.asked(now, t)
 			}
 		}

@@ -75,7 +75,9 @@ func (m *meter) sample(now Time, size int, gap time.Duration) {
 	}
 	sorted := m.samples
 	slices.Sort(sorted[:])
-	m.rate, m.sampled, m.fresh = sorted[4], now, m.fresh+1
+	m.rate = sorted[4]
+	m.sampled = now
+	m.fresh++
 }
 
 // sure reports whether the estimate is recent enough to correct a neighbour's.

@@ -180,7 +180,9 @@ func (t *neighbours) fill(now Time, b *builder, period time.Duration) {
 		}
 	}
 	if b.add(r) {
-		t.due, t.repeat, t.told = never, max(t.repeat-1, 0), now
+		t.due = never
+		t.repeat = max(t.repeat-1, 0)
+		t.told = now
 		t.turn = (t.turn + len(r.words)) % max(len(t.all), 1)
 	}
 }

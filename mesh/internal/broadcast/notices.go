@@ -23,7 +23,8 @@ func (q *notices) add(n notice) {
 	at := 0
 	for i, o := range q.list {
 		if o.key == n.key && o.kind == n.kind {
-			if o.left, o.due = max(o.left, n.left), min(o.due, n.due); n.target != 0 {
+			o.left, o.due = max(o.left, n.left), min(o.due, n.due)
+			if n.target != 0 {
 				o.target = n.target
 			}
 			return

@@ -144,7 +144,8 @@ func (o *outbox) request(now Time, it Item, by Name, missing []byte, heard uint1
 		j.need[b] = max(j.need[b], need[b])
 	}
 	j.requested, j.sent = true, 0
-	if j.ready, j.due = now, now; !slices.Contains(j.targets, by) && len(j.targets) < maxNeighbours {
+	j.ready, j.due = now, now
+	if !slices.Contains(j.targets, by) && len(j.targets) < maxNeighbours {
 		j.targets = append(j.targets, by)
 	}
 }
@@ -192,7 +193,8 @@ func (o *outbox) busy(now Time) (mask uint8) {
 // order lists the jobs for the next frame. Only urgent traffic may starve the rest.
 func (o *outbox) order(now Time, paced bool) []*job {
 	busy := o.busy(now)
-	if o.frames++; !paced || o.frames%fairTurn != 0 || busy&(1<<Urgent) != 0 || busy&(busy-1) == 0 {
+	o.frames++
+	if !paced || o.frames%fairTurn != 0 || busy&(1<<Urgent) != 0 || busy&(busy-1) == 0 {
 		return slices.Clone(o.jobs)
 	}
 	for o.turn = (o.turn + 1) % Classes; busy&(busy-1)&(1<<o.turn) == 0; {
@@ -208,7 +210,9 @@ func (o *outbox) contentOf(now Time, j *job) *Content {
 		if !ok {
 			return nil
 		}
-		o.current, o.key, o.loadedAt = &c, j.Key, now
+		o.current = &c
+		o.key = j.Key
+		o.loadedAt = now
 	}
 	return o.current
 }
@@ -236,7 +240,8 @@ func (o *outbox) fill(now Time, b *builder, j *job, seq uint16, gap time.Duratio
 		note(0, allSymbols)
 		j.ready, j.due = now+gap, now+gap+j.Queue.patience()
 		j.sent++
-		if j.copies--; j.copies < 0 || b.packet && j.requested {
+		j.copies--
+		if j.copies < 0 || b.packet && j.requested {
 			o.remove(j.Key)
 		}
 		return true

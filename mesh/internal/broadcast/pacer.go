@@ -58,7 +58,8 @@ const echoEvery = 12 << 10
 // sentBulk bounds what piles up in the radio when its rate falls: beyond the window, each
 // frame doubles the pause.
 func (p *pacer) sentBulk(size int, air time.Duration, window int) {
-	if p.flight += size; p.flight <= window {
+	p.flight += size
+	if p.flight <= window {
 		p.stalls = 0
 		return
 	}
@@ -71,7 +72,8 @@ func (p *pacer) echoed(last uint16, frames int) (bytes int) {
 	for i := range frames {
 		bytes += int(p.sizes[uint8(last)-uint8(i)])
 	}
-	if p.flight = min(p.flight, bytes); p.flight < 2*echoEvery {
+	p.flight = min(p.flight, bytes)
+	if p.flight < 2*echoEvery {
 		p.stalled = 0
 	}
 	return bytes
@@ -81,7 +83,9 @@ func (p *pacer) echoed(last uint16, frames int) (bytes int) {
 // to wait for it.
 func (p *pacer) heard(now Time, air, most time.Duration) {
 	if p.leaves > now-air && p.turns > 0 {
-		p.own, p.leaves, p.turns = p.own+air, p.leaves+air, p.turns-1
+		p.own += air
+		p.leaves += air
+		p.turns--
 	}
 	p.shared = min(max(p.shared, now-air)+air*100/p.share, now+most)
 }

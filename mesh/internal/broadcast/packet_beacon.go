@@ -146,7 +146,8 @@ func (e *Engine) onDifference(now Time, n *neighbour, class Class, moving bool) 
 		e.active, e.beacon = now, min(e.beacon, now+e.beaconPeriod())
 	}
 	moving = moving || (e.unsent()|e.in.fetching())&(1<<class) != 0
-	if n.yields[class]++; moving && n.yields[class] <= maxYields {
+	n.yields[class]++
+	if moving && n.yields[class] <= maxYields {
 		return
 	}
 	at := e.turnAfter(now, n, class)

@@ -96,14 +96,18 @@ func (b *budget) timing() timing {
 	t.window = t.slot * min(max(b.nodes-1, 2), 32)
 	t.rtt, t.busy = 8*t.slot, 16*t.slot
 	t.hold = max(20*b.nodes*t.slot, 12*b.paced(b.frame))
-	t.attempt, t.seek, t.refill = 50*t.hold, time.Hour, 4*b.paced(b.frame)
+	t.attempt = 50 * t.hold
+	t.seek = time.Hour
+	t.refill = 4 * b.paced(b.frame)
 	return t
 }
 
 // retune follows the modem, whose settings may be known late or change.
 func (e *Engine) retune() {
 	b, p := &e.budget, e.cfg.Packet
-	b.duty, b.nodes, b.frame = 1000, time.Duration(max(len(e.near.all)+1, 2)), max(e.meter.air(e.cfg.FrameSize), time.Millisecond)
+	b.duty = 1000
+	b.nodes = time.Duration(max(len(e.near.all)+1, 2))
+	b.frame = max(e.meter.air(e.cfg.FrameSize), time.Millisecond)
 	if p.Duty != nil {
 		if duty := p.Duty(); duty > 0 {
 			b.duty = time.Duration(min(duty, 1000))

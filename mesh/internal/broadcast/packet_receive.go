@@ -14,7 +14,9 @@ func (e *Engine) receivePacket(now Time, from Name, frame []byte) error {
 	if lost := int(h.seq-n.seq-1) & packetSeqMask; n.lastSize > 0 && lost <= 4 {
 		e.meter.received(lost, 0)
 	}
-	n.seq, n.lastSize, n.unproven = h.seq, len(frame), !Signed(frame)
+	n.seq = h.seq
+	n.lastSize = len(frame)
+	n.unproven = !Signed(frame)
 	var payload usage
 	var state *record
 	for i := range records {
@@ -38,7 +40,8 @@ func (e *Engine) receivePacket(now Time, from Name, frame []byte) error {
 func (e *Engine) greetPacket(now Time, from Name, h header) *neighbour {
 	n := e.near.get(from)
 	if n == nil {
-		if n = e.near.add(now, from); n == nil {
+		n = e.near.add(now, from)
+		if n == nil {
 			return nil
 		}
 		e.retune()
@@ -73,7 +76,8 @@ func (e *Engine) dispatchPacket(now Time, n *neighbour, r *record) {
 	case kindNeighbours:
 		n.listed(now, r)
 		if i := slices.Index(r.words, uint32(e.cfg.Self)); i >= 0 || !r.partial {
-			if e.confirm(n, i >= 0); i < int(r.unsure) && now-e.near.told > e.timing().rtt {
+			e.confirm(n, i >= 0)
+			if i < int(r.unsure) && now-e.near.told > e.timing().rtt {
 				e.hasten(now)
 			}
 		}

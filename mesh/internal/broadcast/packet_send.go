@@ -27,7 +27,9 @@ var feedbackTiers = [...]struct {
 // pollPacket sends alerts, then short messages, then feedback and beacons, then the rest.
 func (e *Engine) pollPacket(now Time) (frame []byte, next Time) {
 	e.retune()
-	open, reserve, bu := e.opens(now, false), e.opens(now, true), &e.budget
+	open := e.opens(now, false)
+	reserve := e.opens(now, true)
+	bu := &e.budget
 	o := openings{alert: max(min(open, reserve), bu.leaves), mail: max(open, bu.free)}
 	o.urgent = max(min(open, max(reserve, bu.ready(useReserve))), bu.free)
 	pressed, offset := e.pressed(), e.backoff(e.timing())/2
@@ -66,7 +68,8 @@ func (e *Engine) pollPacket(now Time) (frame []byte, next Time) {
 	if b.empty() { // what was due has turned out to be needless
 		return nil, now + 20*time.Millisecond
 	}
-	if frame = e.finishPacket(now, b); e.gate.closed && (j == nil || !j.alert()) {
+	frame = e.finishPacket(now, b)
+	if e.gate.closed && (j == nil || !j.alert()) {
 		bu.charge(now, useReserve, e.meter.air(len(frame)))
 	}
 	return frame, now
@@ -106,7 +109,8 @@ func (e *Engine) fillJob(now Time, b *builder, j *job, queue Class) {
 	if j.Queue != Urgent {
 		retry += t.busy
 	}
-	if e.out.fill(now, b, j, e.seq+1, retry<<min(j.sent, 4)); b.empty() {
+	e.out.fill(now, b, j, e.seq+1, retry<<min(j.sent, 4))
+	if b.empty() {
 		return
 	}
 	if !j.express() || e.notices.due(Mail) <= now+t.busy {
@@ -152,7 +156,8 @@ func (e *Engine) fillPacketFeedback(now Time, b *builder, last Class, u use) {
 	if b.acknowledges && now >= e.budget.own && e.meter.loadPercent(now) < 15 {
 		b.sign()
 	}
-	if e.budget.charge(now, u, e.meter.air(b.size())); last > Mail {
+	e.budget.charge(now, u, e.meter.air(b.size()))
+	if last > Mail {
 		e.budget.turns[Classes] = now
 	}
 }

@@ -34,7 +34,8 @@ func (b *builder) size() int {
 }
 
 func (b *builder) finishPacket(h header) []byte {
-	if copy(b.buf, []byte{byte(h.seq) & packetSeqMask, h.busy, h.fetching}); b.signed {
+	copy(b.buf, []byte{byte(h.seq) & packetSeqMask, h.busy, h.fetching})
+	if b.signed {
 		b.buf[0] |= packetSigned
 	}
 	return b.buf[:b.size()]

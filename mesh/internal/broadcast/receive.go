@@ -28,7 +28,8 @@ func (e *Engine) Receive(now, at Time, from Name, frame []byte) error {
 	var digest []uint32
 	for i := range records {
 		r := &records[i]
-		if payload.count(r); r.to == e.cfg.Self {
+		payload.count(r)
+		if r.to == e.cfg.Self {
 			e.confirm(n, true)
 		}
 		switch r.kind {
@@ -51,7 +52,8 @@ func (e *Engine) Receive(now, at Time, from Name, frame []byte) error {
 func (e *Engine) greet(now Time, from Name, h header) *neighbour {
 	n, t := e.near.get(from), e.timing()
 	if n == nil {
-		if n = e.near.add(now, from); n == nil {
+		n = e.near.add(now, from)
+		if n == nil {
 			return nil
 		}
 		e.listNeighbours(now + t.slot + e.within(2*e.Window()))
@@ -64,7 +66,9 @@ func (e *Engine) greet(now Time, from Name, h header) *neighbour {
 	if h.flags&flagArchive != 0 && !n.archive {
 		e.kept.wake(now)
 	}
-	n.heard, n.interval, n.archive = now, 2*time.Second*time.Duration(h.interval), h.flags&flagArchive != 0
+	n.heard = now
+	n.interval = 2 * time.Second * time.Duration(h.interval)
+	n.archive = h.flags&flagArchive != 0
 	n.fetching = h.fetching
 	for class := range Classes {
 		if h.busy&(1<<class) != 0 {
@@ -133,7 +137,8 @@ func (e *Engine) want(now Time, n *neighbour, key Key, class Class) *want {
 		if _, held := e.item(key); held || e.in.resting(now, key) || !e.host.Wants(key, class) {
 			return nil
 		}
-		if w = e.in.add(now, key, class, n.name); w == nil {
+		w = e.in.add(now, key, class, n.name)
+		if w == nil {
 			return nil
 		}
 		w.passive = e.cfg.Packet != nil
@@ -157,7 +162,8 @@ func (e *Engine) onContent(now Time, n *neighbour, r *record) {
 	}
 	body := r.data
 	if r.kind == kindSymbols {
-		if body = e.in.collect(now, w, n, r, e.timing()); body == nil {
+		body = e.in.collect(now, w, n, r, e.timing())
+		if body == nil {
 			return
 		}
 	}
@@ -212,7 +218,8 @@ func (e *Engine) onPurge(now Time, n *neighbour, key Key, secret Secret) {
 		e.host.Purge(key, secret)
 	} else if w := e.in.find(key); w != nil && w.class < setCount {
 		// Without the item the key cannot be checked, so it speaks for its sender only.
-		if w.holders = slices.DeleteFunc(w.holders, func(h Name) bool { return h == n.name }); len(w.holders) == 0 {
+		w.holders = slices.DeleteFunc(w.holders, func(h Name) bool { return h == n.name })
+		if len(w.holders) == 0 {
 			e.in.remove(key)
 		}
 	}
@@ -281,7 +288,8 @@ func (e *Engine) suppress(now Time, n *neighbour, to Name, q request) {
 		}
 	case holder != nil && holder.confirmed && (w.tries < 2 || len(w.holders) == 0):
 		w.heldBy(now, to)
-		if w.prefer(to); w.coveredBy(q) && w.ready <= now {
+		w.prefer(to)
+		if w.coveredBy(q) && w.ready <= now {
 			w.asked(now, e.timing())
 		}
 	}

@@ -8,8 +8,11 @@ import (
 // onDigest opens a comparison if the neighbour may have something that we have not heard
 // of. One that only lacks what came lately finds that out from our digest.
 func (e *Engine) onDigest(now Time, n *neighbour, class Class, theirs uint32) {
-	s, c, t := &e.sets[class], &e.comparers[class], e.timing()
-	if n.digest[class] = theirs; theirs == s.digest {
+	s := &e.sets[class]
+	c := &e.comparers[class]
+	t := e.timing()
+	n.digest[class] = theirs
+	if theirs == s.digest {
 		e.out.served(func(j *job) bool { return j.Class == class }, func(name Name) bool { return name == n.name })
 		for _, key := range e.custody.open(class, n.name) {
 			e.carried(n, class, key)
@@ -67,7 +70,9 @@ func (e *Engine) mostKeys() int {
 
 // fillComparisons adds the steps of a class that are ready.
 func (e *Engine) fillComparisons(now Time, b *builder, class Class) {
-	s, c, t := &e.sets[class], &e.comparers[class], e.timing()
+	s := &e.sets[class]
+	c := &e.comparers[class]
+	t := e.timing()
 	steps, full := c.steps, false
 	c.steps = nil
 	for _, st := range steps {
@@ -86,22 +91,28 @@ func (e *Engine) fillComparisons(now Time, b *builder, class Class) {
 		}
 		r := s.describe(st.span, st.sums, e.mostKeys())
 		r.to, r.class = st.to, class
-		if full = !b.add(r); full {
+		full = !b.add(r)
+		if full {
 			c.steps = append(c.steps, st)
 			continue
 		}
-		if c.quiet = now + t.rtt; !n.confirmed {
+		c.quiet = now + t.rtt
+		if !n.confirmed {
 			n.probes++
 		}
 		if st.opening && c.open(now, diff, flux, t) && class <= Mail && st.repeats > 0 {
-			st.ready, st.due, st.repeats = now+t.rtt, now+t.rtt+e.backoff(t), st.repeats-1
+			st.ready = now + t.rtt
+			st.due = now + t.rtt + e.backoff(t)
+			st.repeats--
 			c.steps = append(c.steps, st)
 		}
 	}
 }
 
 func (e *Engine) onComparison(now Time, n *neighbour, r *record) {
-	s, c, t := &e.sets[r.class], &e.comparers[r.class], e.timing()
+	s := &e.sets[r.class]
+	c := &e.comparers[r.class]
+	t := e.timing()
 	if r.to != e.cfg.Self {
 		if e.near.get(r.to) != nil {
 			c.overheard(now, t)

@@ -22,7 +22,8 @@ func (e *Engine) Poll(now Time) (frame []byte, next Time) {
 		return nil, min(next, open)
 	}
 	if e.paired {
-		if frame = e.secondOfPair(now); frame != nil {
+		frame = e.secondOfPair(now)
+		if frame != nil {
 			return frame, now
 		}
 	}
@@ -30,7 +31,9 @@ func (e *Engine) Poll(now Time) (frame []byte, next Time) {
 	if frame != nil {
 		return frame, now
 	}
-	data, feedback, beacon := e.dataDue(now), e.feedbackDue(), max(e.beacon, e.pacer.own)
+	data := e.dataDue(now)
+	feedback := e.feedbackDue()
+	beacon := max(e.beacon, e.pacer.own)
 	if at := min(data, feedback, beacon); at > now {
 		return nil, min(next, at, confirm)
 	}
@@ -110,9 +113,12 @@ func (e *Engine) secondOfPair(now Time) []byte {
 func (e *Engine) dataDue(now Time) Time {
 	var ready [Classes]Time
 	for class := range Classes {
-		rivals, senders, yield := 0, 0, Time(0)
+		rivals := 0
+		senders := 0
+		yield := Time(0)
 		for _, n := range e.near.all {
-			if yield = max(yield, n.busyUntil(class)); now < n.busy[class] {
+			yield = max(yield, n.busyUntil(class))
+			if now < n.busy[class] {
 				rivals++
 			}
 			if now < n.busyUntil(Classes) {
@@ -123,7 +129,8 @@ func (e *Engine) dataDue(now Time) Time {
 	}
 	at, express := never, max(e.pacer.express.Ready(e.expressCost(3*expressSize)), e.pacer.leaves-e.timing().frame/2)
 	for _, j := range e.out.jobs {
-		if at = min(at, max(j.due, ready[j.Queue])); j.express() {
+		at = min(at, max(j.due, ready[j.Queue]))
+		if j.express() {
 			at = min(at, max(j.due, express))
 		}
 	}
@@ -181,7 +188,9 @@ func (e *Engine) feedbackDue() Time {
 
 // fillData adds content. Unless it is this node's turn, only small items ride along.
 func (e *Engine) fillData(now Time, b *builder, turn bool) {
-	slot, small, rider := e.timing().slot, false, Receipt
+	slot := e.timing().slot
+	small := false
+	rider := Receipt
 	if now < e.pressed() {
 		rider = Mail
 	}
@@ -194,7 +203,8 @@ func (e *Engine) fillData(now Time, b *builder, turn bool) {
 		if n := e.near.get(j.asker); n != nil && j.Queue < File {
 			n.repair.Charge(now, 3*e.meter.air(len(b.buf)-before))
 		}
-		if small = small || j.express(); !more {
+		small = small || j.express()
+		if !more {
 			return
 		}
 	}
@@ -223,7 +233,8 @@ func (e *Engine) fillFeedback(now Time, b *builder) {
 	if b.empty() && e.feedbackDue() > now {
 		return // the rest does not deserve a frame
 	}
-	if e.notices.fill(b, last); last == Mail {
+	e.notices.fill(b, last)
+	if last == Mail {
 		return
 	}
 	if b.room() > e.frameSize()/4 || b.payload == (usage{}) {
@@ -265,7 +276,8 @@ func (e *Engine) finish(now Time, b *builder, flags uint8) []byte {
 	if busy != 0 && e.pacer.flight > echoEvery {
 		flags |= flagEchoWanted
 	}
-	if e.backlog = 0; busy&(1<<Urgent|1<<Mail) != 0 {
+	e.backlog = 0
+	if busy&(1<<Urgent|1<<Mail) != 0 {
 		e.backlog = now + e.timing().busy
 	}
 	e.seq++

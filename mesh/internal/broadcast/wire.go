@@ -125,13 +125,15 @@ func (r *record) appendBody(b []byte) []byte {
 	case kindBundle:
 		b = appendShort(b, r.note)
 	case kindState:
-		if b = append(binary.AppendUvarint(b, uint64(r.size)), r.classes); r.archive {
+		b = append(binary.AppendUvarint(b, uint64(r.size)), r.classes)
+		if r.archive {
 			b[len(b)-1] |= 0x80
 		}
 	case kindPurge, kindOffer, kindConfirm:
 		b = be.AppendUint64(b, uint64(r.key))
 	case kindWant:
-		if b = r.appendName(b, uint32(r.to)); !r.packet {
+		b = r.appendName(b, uint32(r.to))
+		if !r.packet {
 			b = be.AppendUint16(b, r.seq)
 		}
 		for _, q := range r.requests {
@@ -143,7 +145,8 @@ func (r *record) appendBody(b []byte) []byte {
 			b = binary.AppendUvarint(b, uint64(r.size))
 		}
 	case kindNeighbours:
-		if b = append(b, r.unsure); r.partial {
+		b = append(b, r.unsure)
+		if r.partial {
 			b[len(b)-1] |= 0x80
 		}
 		for _, name := range r.words {
@@ -243,7 +246,8 @@ func (r *reader) require(ok bool) {
 }
 
 func (r *reader) take(n int) (b []byte) {
-	if r.require(n <= len(r.data)); !r.bad {
+	r.require(n <= len(r.data))
+	if !r.bad {
 		b, r.data = r.data[:n:n], r.data[n:]
 	}
 	return b
@@ -258,7 +262,8 @@ func (r *reader) fixed(n int) (v uint64) {
 
 func (r *reader) number(most int) int {
 	v, n := binary.Uvarint(r.data)
-	if r.require(n > 0 && v <= uint64(most)); r.bad {
+	r.require(n > 0 && v <= uint64(most))
+	if r.bad {
 		return 0
 	}
 	r.take(n)
@@ -301,10 +306,16 @@ func (r *reader) records(packet bool) (records []record, err error) {
 func (r *record) read(in *reader) {
 	switch r.kind {
 	case kindWhole:
-		r.key, r.note, r.data = Key(in.fixed(8)), in.take(in.number(maxNote)), in.rest()
+		r.key = Key(in.fixed(8))
+		r.note = in.take(in.number(maxNote))
+		r.data = in.rest()
 	case kindSymbols:
-		r.key, r.note, r.size = Key(in.fixed(8)), in.take(in.number(maxNote)), in.number(maxBody)
-		r.block, r.index, r.data = uint8(in.fixed(1)), uint8(in.fixed(1)), in.rest()
+		r.key = Key(in.fixed(8))
+		r.note = in.take(in.number(maxNote))
+		r.size = in.number(maxBody)
+		r.block = uint8(in.fixed(1))
+		r.index = uint8(in.fixed(1))
+		r.data = in.rest()
 		in.require(int(r.block) < blocksOf(r.size) && len(r.data) > 0 && len(r.data)%symbolSize == 0)
 	case kindPurge:
 		r.key, r.data = Key(in.fixed(8)), in.take(len(Secret{}))
@@ -312,7 +323,9 @@ func (r *record) read(in *reader) {
 		r.note, r.data = in.take(in.number(maxNote)), in.rest()
 		in.require(r.class != File)
 	case kindState:
-		r.size, r.classes, r.words = in.number(maxInterval), uint8(in.fixed(1)), readAll[uint32](in, 4)
+		r.size = in.number(maxInterval)
+		r.classes = uint8(in.fixed(1))
+		r.words = readAll[uint32](in, 4)
 		r.archive, r.classes = r.classes&0x80 != 0, r.classes&0x7f
 		in.require(len(r.words) == bits.OnesCount8(r.classes))
 	case kindOffer:
@@ -324,7 +337,8 @@ func (r *record) read(in *reader) {
 	case kindHave, kindKnown:
 		r.keys = readAll[Key](in, 8)
 	case kindWant:
-		if r.to = Name(in.fixed(r.nameSize())); !r.packet {
+		r.to = Name(in.fixed(r.nameSize()))
+		if !r.packet {
 			r.seq = uint16(in.fixed(2))
 		}
 		for len(in.data) > 0 {
@@ -342,9 +356,14 @@ func (r *record) read(in *reader) {
 		in.require(len(r.words) == int(setCount))
 	case kindNeighbours:
 		first := uint8(in.fixed(1))
-		r.unsure, r.partial, r.words = first&0x7f, first&0x80 != 0, readAll[uint32](in, r.nameSize())
+		r.unsure = first & 0x7f
+		r.partial = first&0x80 != 0
+		r.words = readAll[uint32](in, r.nameSize())
 		in.require(len(r.words) <= maxNeighbours)
 	case kindEcho:
-		r.to, r.seq, r.size, r.rate = Name(in.fixed(4)), uint16(in.fixed(2)), int(in.fixed(2)), uint8(in.fixed(1))
+		r.to = Name(in.fixed(4))
+		r.seq = uint16(in.fixed(2))
+		r.size = int(in.fixed(2))
+		r.rate = uint8(in.fixed(1))
 	}
 }

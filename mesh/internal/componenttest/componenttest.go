@@ -66,7 +66,9 @@ func Head(n byte, size int) frame.Head {
 // Hold indexes a bundle as stored, and returns its slot.
 func (b *Base) Hold(h frame.Head) uint32 {
 	e := b.Index.NewEntry(h.ID, h.Header, h.Size, 0)
-	e.State, e.Seq, e.Budget = index.Held, b.Index.NextSeq(), h.Hop.Budget
+	e.State = index.Held
+	e.Seq = b.Index.NextSeq()
+	e.Budget = h.Hop.Budget
 	slot := b.Index.Add(e)
 	b.Index.Settle(e.Seq)
 	b.Index.AddToSet(slot)

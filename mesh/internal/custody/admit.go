@@ -267,7 +267,8 @@ func (cu *Custodian) stored(a *Arrival, at index.Ref, victims []eviction, err er
 	cu.confirmSupersede(at.Slot)
 	cu.idx.SetState(at.Slot, index.Held)
 	cu.idx.AddToSet(at.Slot)
-	if cu.joinSeries(at.Slot, a.Head.Unkeyed()); e.State != index.Held {
+	cu.joinSeries(at.Slot, a.Head.Unkeyed())
+	if e.State != index.Held {
 		return // a later position is here
 	}
 	if a.Head.Blob != nil {

@@ -223,7 +223,9 @@ func (cu *Custodian) supersede(slot uint32, v Judgement) (ops []step.Op) {
 	head := controlHead{slot: slot, number: v.Number, day: cu.env.Now, today: 1, at: cu.idx.Ref(slot)}
 	if old, ok := cu.control[v.Key]; ok {
 		if !dayOver(cu.env.Now, old) {
-			head.day, head.today, head.swaps = old.day, old.today, old.swaps
+			head.day = old.day
+			head.today = old.today
+			head.swaps = old.swaps
 			if v.Number == old.number {
 				head.swaps++
 			} else {

@@ -36,7 +36,8 @@ func (cu *Custodian) Submit(a *Arrival) {
 		}
 	}
 	if a.Head.Blob != nil {
-		if a.Head.Hop.Budget = 0; !cu.env.Config.Opsec {
+		a.Head.Hop.Budget = 0
+		if !cu.env.Config.Opsec {
 			a.Head.Hop.Budget = cu.router.Budget(a.Head.Blob.Length)
 		}
 	}

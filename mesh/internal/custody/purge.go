@@ -79,7 +79,8 @@ func (cu *Custodian) applyPurge(r bundle.PurgeRecord, id bundle.ID, from *link.L
 	}
 	var g grant
 	if e.Cost() == 0 {
-		if g = cu.admitTomb(); g.refusal != "" {
+		g = cu.admitTomb()
+		if g.refusal != "" {
 			cu.env.Drop(g.refusal)
 			return frame.CodeNoSpace
 		}

@@ -16,7 +16,9 @@ func (cu *Custodian) RestoreBundle(r step.Record) {
 	}
 	e := cu.idx.NewEntry(r.ID, r.Header, r.Size, 0)
 	meta := r.Meta
-	e.Stored, e.Deadline, e.Seq = meta.Stored, meta.Deadline, meta.Seq
+	e.Stored = meta.Stored
+	e.Deadline = meta.Deadline
+	e.Seq = meta.Seq
 	e.Budget, e.Replicas = meta.Budget, meta.Replicas
 	e.Set(index.FlagOwn, meta.Own)
 	e.Set(index.FlagConsumed, meta.Consumed)
@@ -97,7 +99,10 @@ func (cu *Custodian) RestoreTombstone(t step.Tombstone) {
 		return
 	}
 	e := cu.idx.NewEntry(t.ID, t.Record.Header, 0, 0)
-	e.Stored, e.Deadline, e.Seq, e.State = t.Stored, t.Deadline, t.Seq, index.Purged
+	e.Stored = t.Stored
+	e.Deadline = t.Deadline
+	e.Seq = t.Seq
+	e.State = index.Purged
 	e.Ingress = cu.restorePeer(t.Ingress)
 	e.Set(index.FlagDirect, t.Back)
 	slot = cu.addEntry(e)

@@ -62,7 +62,9 @@ func (t *seriesTable) add(slot uint32, r bundle.PurgeRecord) (outdated []uint32)
 	case serial.Number < s.newest.Number:
 		outdated = []uint32{slot}
 	case serial.Number > s.newest.Number:
-		outdated, s.newest, s.slots = s.slots, serial, []uint32{slot}
+		outdated = s.slots
+		s.newest = serial
+		s.slots = []uint32{slot}
 	case len(s.slots) < maxTwins:
 		s.slots = append(s.slots, slot)
 	default:
@@ -79,7 +81,8 @@ func (t *seriesTable) remove(slot uint32) {
 	}
 	delete(t.bySlot, slot)
 	if i := slices.Index(p.slots, slot); i >= 0 {
-		if p.slots = slices.Delete(p.slots, i, i+1); len(p.slots) == 0 {
+		p.slots = slices.Delete(p.slots, i, i+1)
+		if len(p.slots) == 0 {
 			delete(t.byID, p.id)
 		}
 	}

@@ -112,7 +112,8 @@ func (r *Receiver) Leaf(link step.LinkID, f frame.Early) {
 // End records which blob the leaves belong to.
 func (r *Receiver) End(link step.LinkID, f frame.EarlyEnd) {
 	r.arriving(link, func(t *transfer) {
-		if t.end = &f; f.Num != t.num || len(f.Proof) == 0 {
+		t.end = &f
+		if f.Num != t.num || len(f.Proof) == 0 {
 			t.close(false)
 		}
 	})

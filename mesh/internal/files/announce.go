@@ -159,7 +159,8 @@ func (fs *Table) announce(l *link.Link, st *file) {
 		delete(ls.subs, st.desc.Root)
 		delete(ls.needs, st.desc.Root)
 	}
-	if fs.sendSchedule(l, st); ls.ourSchedule[st.desc.Root].Held {
+	fs.sendSchedule(l, st)
+	if ls.ourSchedule[st.desc.Root].Held {
 		return // announced once the schedule allows it
 	}
 	for next := 0; next < st.have.Len(); {

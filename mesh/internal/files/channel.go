@@ -44,7 +44,8 @@ type onChannel struct {
 func (fs *Table) piece(key broadcast.Key) (Piece, *file) {
 	p := Piece{Index: int(key & (proofBit - 1)), Proof: key&proofBit != 0}
 	for _, st := range fs.order {
-		if p.Root = st.desc.Root; p.key(fs.env.Config.Salt) == key && fs.onRadio(st) && p.leaf() < st.have.Len() {
+		p.Root = st.desc.Root
+		if p.key(fs.env.Config.Salt) == key && fs.onRadio(st) && p.leaf() < st.have.Len() {
 			return p, st
 		}
 	}
@@ -145,7 +146,8 @@ func (fs *Table) Relay(key broadcast.Key) {
 		return
 	}
 	fetched := fs.wanted(st)
-	if st.channel.relay = fs.env.Now.Add(relayFor); !fetched {
+	st.channel.relay = fs.env.Now.Add(relayFor)
+	if !fetched {
 		fs.findSources(st)
 	}
 }
@@ -206,7 +208,8 @@ func (fs *Table) StorePiece(p Piece, sender identity.NodeID, sole bool, t step.T
 		return
 	}
 	var from *link.Peer
-	if st.channel.source = sender; sole {
+	st.channel.source = sender
+	if sole {
 		from = fs.links.PeerOf(sender)
 	}
 	if p.Proof {

@@ -202,7 +202,8 @@ func (fs *Table) receivedLeaf(l *link.Link, f frame.Leaf, t step.Token, obs Obse
 		fs.env.Emit(step.Join{Into: part.token, From: t})
 		part.from = l.ID
 	}
-	if part.have += len(f.Body); part.have == size {
+	part.have += len(f.Body)
+	if part.have == size {
 		fs.leafComplete(l, st, p, part, obs)
 	}
 }
@@ -232,7 +233,8 @@ func (fs *Table) leafComplete(l *link.Link, st *file, p *pull, part *leafPart, o
 		st.writing[leaf] = nil // nobody to blame
 	}
 	fs.env.Emit(step.WriteLeaf{Root: p.root, Leaf: leaf, Token: part.token})
-	if p.next++; p.next == p.end {
+	p.next++
+	if p.next == p.end {
 		fs.endPull(l, p)
 	}
 }

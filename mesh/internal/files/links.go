@@ -72,7 +72,8 @@ func (fs *Table) LinkReady(l *link.Link) {
 		if st.have == nil || st.have.Full() || !fs.wanted(st) {
 			continue
 		}
-		if f.Roots = append(f.Roots, st.desc.Root); len(f.Roots) == frame.MaxRoots {
+		f.Roots = append(f.Roots, st.desc.Root)
+		if len(f.Roots) == frame.MaxRoots {
 			l.Send(f)
 			f.Roots = nil
 		}

@@ -106,7 +106,8 @@ func (fs *Table) Progress(now step.Time, root blob.Root) Transfer {
 }
 
 func (f *Flow) behind(bytes uint64, m *swarm.Meter, at time.Duration) {
-	if f.Ahead += bytes; bytes > 0 && m.Moving(at) {
+	f.Ahead += bytes
+	if bytes > 0 && m.Moving(at) {
 		f.Rate, f.Idle = max(f.Rate, m.Rate()), min(f.Idle, at-m.Last())
 	}
 }

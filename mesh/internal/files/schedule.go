@@ -144,7 +144,8 @@ func (fs *Table) receivedRule(l *link.Link, f frame.BlobRule, obs Observer) {
 	if st == nil {
 		return
 	}
-	if fs.on(l).theirSchedule[f.Root] = f.Schedule; f.Held {
+	fs.on(l).theirSchedule[f.Root] = f.Schedule
+	if f.Held {
 		delete(fs.on(l).have, f.Root)
 		fs.next = min(fs.next, fs.env.Now.Add(announceFast))
 	}

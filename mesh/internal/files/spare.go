@@ -92,7 +92,10 @@ func (fs *Table) dropSpare(st *file) {
 func (fs *Table) dropLeaves(st *file) {
 	fs.abort(st)
 	next := newFile(st.desc)
-	next.refs, next.rivals, next.prec, next.badSources = st.refs, st.rivals, st.prec, st.badSources
+	next.refs = st.refs
+	next.rivals = st.rivals
+	next.prec = st.prec
+	next.badSources = st.badSources
 	*st = *next
 	fs.env.Emit(step.DropBlob{Root: st.desc.Root})
 }

@@ -23,7 +23,8 @@ func (fs *Table) Opened(d blob.Descriptor, have *blob.Bitmap, err error, obs Obs
 	if st == nil || st.desc != d || st.have != nil {
 		return // may answer an earlier claimed length
 	}
-	if st.dropped = fs.cancelled(st); st.dropped {
+	st.dropped = fs.cancelled(st)
+	if st.dropped {
 		return
 	}
 	if errors.Is(err, step.ErrVerify) {

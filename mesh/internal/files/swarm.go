@@ -125,7 +125,8 @@ func (fs *Table) expireRedirects(st *file) {
 			delete(st.referred, group)
 		} else if l != nil {
 			due := max(r.at, fs.on(l).activeAt).Add(redirectTimeout[l.Info.Class])
-			if fs.on(l).idle = fs.on(l).idle || fs.env.Now >= due; fs.on(l).idle ||
+			fs.on(l).idle = fs.on(l).idle || fs.env.Now >= due
+			if fs.on(l).idle ||
 				fs.on(l).theirSchedule[st.desc.Root].Held || !fs.mayDownload(l, st) {
 				st.referred[group] = redirect{times: swarm.MaxNamed}
 			} else {

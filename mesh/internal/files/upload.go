@@ -77,7 +77,8 @@ func (fs *Table) SendLeaf(l *link.Link) bool {
 		head := frame.Append(nil, frame.Leaf{Pull: s.id, Leaf: s.leaf, Offset: s.offset})
 		l.SendCounted(head, step.LoadLeaf{Root: s.root, Leaf: s.leaf, Offset: s.offset, End: end}, end-s.offset, link.Stream{Leaves: true, Num: s.id})
 		st.downloader(l.Peer.ID).meter.Note(time.Duration(fs.env.Now), uint64(st.desc.Geometry().Offset(s.leaf))+uint64(end))
-		if s.offset = end; end == size {
+		s.offset = end
+		if end == size {
 			s.leaf, s.offset = s.leaf+1, 0
 		}
 		if s.leaf == s.end {

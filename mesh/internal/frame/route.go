@@ -7,32 +7,34 @@ import (
 	"outrider/mesh/routing"
 )
 
-// maxLeads is how many destinations one LEADS names.
+// maxLeads is the most destinations in one LEADS frame.
 const maxLeads = 256
 
 type (
-	// Leads says how good a carrier the sender is for some destinations.
+	// Leads advertises how good a carrier the sender is for some destinations.
 	Leads struct {
-		Ask   bool // the receiver is to answer where it is better
+		Ask   bool // asks the receiver to reply with the destinations for which it is better
 		Items []LeadItem
 	}
+	// A LeadItem is the sender's rating as a carrier for one destination.
 	LeadItem struct {
-		Tag  uint32 // hash, as in TAGS
+		Tag  uint32 // hash of the destination's tag, as in the TAGS frame
 		Lead routing.Lead
 	}
-	// Carry hands the right to spread a bundle that the receiver knows.
+	// Carry negotiates the handover of replicas, the right to spread copies of a bundle that
+	// the receiver already knows.
 	Carry struct {
 		ID   bundle.ID
-		Word uint8
+		Word uint8 // a Carry constant, or a number of replicas
 	}
 )
 
 // The values of Carry.Word. 1 to bundle.MaxBudget transfer that many replicas.
 const (
-	CarryInvite  = 0    // would you carry this?
-	CarryHere    = 0x40 // answer: all of it is here
-	CarryNo      = 0x41 // answer: not now, or I carry it already
-	CarryUnknown = 0x42 // answer: I do not have the bundle that names it
+	CarryInvite  = 0    // asks whether the receiver would carry the bundle
+	CarryHere    = 0x40 // reply: the sender has all of the data
+	CarryNo      = 0x41 // reply: not now, or the sender carries it already
+	CarryUnknown = 0x42 // reply: the sender lacks the bundle that refers to the data
 )
 
 func (Leads) kind() byte { return TypeLeads }

@@ -111,7 +111,8 @@ func New(c Config) *Endpoint {
 	crand.Read(nonce)
 	claim := append(node[:], nonce...)
 	e := &Endpoint{cfg: c, rand: rand.New(c.Rand), claim: claim, sessions: sessions{}}
-	if e.id = e.sessionOf(claim); c.Packet != nil {
+	e.id = e.sessionOf(claim)
+	if c.Packet != nil {
 		e.sessions.restore(c.Packet.State)
 	}
 	return e
@@ -164,7 +165,8 @@ func (e *Endpoint) reload(now time.Duration) error {
 		return errors.New("this node has no network secret")
 	}
 	former := e.keys
-	if e.keys, e.checked = keys, now; len(former) > 0 && former[0].mark != keys[0].mark {
+	e.keys, e.checked = keys, now
+	if len(former) > 0 && former[0].mark != keys[0].mark {
 		e.handover.offers = limit.Bucket{}
 		e.offerNewer(now, former[0])
 	}
@@ -287,10 +289,13 @@ func (e *Endpoint) carryOut(now time.Duration, p plan) (frames [][]byte) {
 			frames = e.carryOut(now, plan{kind: kindHello, key: p.key})
 		}
 	case kindHello:
-		prefix, p.body, e.helloAt = e.claim, e.hello, now+e.cfg.Window()+e.cfg.Quiet()
+		prefix = e.claim
+		p.body = e.hello
+		e.helloAt = now + e.cfg.Window() + e.cfg.Quiet()
 		e.hellos.Charge(now, 4*e.period())
 	}
-	if e.cancel(p); p.repeats > 0 {
+	e.cancel(p)
+	if p.repeats > 0 {
 		p.repeats, p.due = p.repeats-1, now+4*e.cfg.Window()+e.spread()*e.jitter()
 		e.plan(p)
 	}
@@ -322,7 +327,8 @@ func (e *Endpoint) Open(now, at time.Duration, raw []byte) (payloads []Payload, 
 	f, ok := open(e.keys, raw)
 	switch {
 	case !ok:
-		if e.rejected++; packet || looksLikeFrame(raw) {
+		e.rejected++
+		if packet || looksLikeFrame(raw) {
 			e.unreadable(now)
 		}
 	case f.session == e.id: // our own, looped back
@@ -354,7 +360,8 @@ func (e *Endpoint) onWho(now time.Duration, f frame) {
 
 // awaitAnswers spaces questions, since an answer waits behind those to all others.
 func (e *Endpoint) awaitAnswers(now time.Duration) {
-	if e.whoAt = now + 3*e.cfg.Quiet(); len(e.sessions) > crowd {
+	e.whoAt = now + 3*e.cfg.Quiet()
+	if len(e.sessions) > crowd {
 		e.whoAt = now + max(2*e.cfg.Quiet(), 2*time.Second)
 	}
 }
@@ -435,7 +442,8 @@ func (e *Endpoint) onHello(now time.Duration, f frame) (payloads []Payload, memb
 // introduced takes the frames that have waited for a session's chain.
 func (e *Endpoint) introduced(now time.Duration, s *session, f frame) (payloads []Payload, member bool) {
 	if p := e.cfg.Packet; p != nil && s.admitted {
-		if p.Met(s.id.name()); p.Save != nil {
+		p.Met(s.id.name())
+		if p.Save != nil {
 			p.Save(e.sessions.marshal())
 		}
 	}
@@ -464,7 +472,8 @@ func (e *Endpoint) accept(now time.Duration, a arrival) (payloads []Payload, mem
 		return nil, false
 	}
 	if now-s.judged >= judgePeriod {
-		if e.judge(now, s); !s.admitted && s.asks.Allow(now, e.renewalPeriod(), 1) {
+		e.judge(now, s)
+		if !s.admitted && s.asks.Allow(now, e.renewalPeriod(), 1) {
 			e.askWho(now, a.frame) // it may have a new certificate
 		}
 	}

@@ -179,7 +179,9 @@ func (a *assembly) add(fragment []byte) []byte {
 	if len(fragment) <= fragmentHead || fragment[2] >= fragment[3] {
 		return nil
 	}
-	index, count, part := fragment[2], int(fragment[3]), fragment[fragmentHead:]
+	index := fragment[2]
+	count := int(fragment[3])
+	part := fragment[fragmentHead:]
 	if count == 1 {
 		return part
 	}

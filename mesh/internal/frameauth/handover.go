@@ -100,7 +100,8 @@ func (e *Endpoint) onRequest(now time.Duration, s *session, under *groupKey, req
 	}
 	given, err := e.cfg.Trust.Give(s.node, request[publicKeySize:])
 	// Judged after Give: the revocation that releases a secret may be this node's.
-	if e.judge(now, s); err != nil || !s.admitted {
+	e.judge(now, s)
+	if err != nil || !s.admitted {
 		return err
 	}
 	sealed, err := hpke.Seal(public, hpke.HKDFSHA256(), hpke.AES256GCM(), grantInfo(e.id, s.id), given)

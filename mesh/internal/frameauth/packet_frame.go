@@ -34,7 +34,8 @@ func (k *groupKey) cryptPacket(b []byte, sealing bool) {
 	k.block.Encrypt(mask[:], mask[:])
 	copy(iv[1:], b[:PacketOverhead])
 	head := b[packetMAC:PacketOverhead]
-	if subtle.XORBytes(head, head, mask[:]); sealing {
+	subtle.XORBytes(head, head, mask[:])
+	if sealing {
 		copy(iv[1:], b[:PacketOverhead])
 	}
 	cipher.NewCTR(k.block, iv[:]).XORKeyStream(b[PacketOverhead:], b[PacketOverhead:])
@@ -60,12 +61,14 @@ func decryptPacket(keys []*groupKey, raw []byte) (f frame, ok bool) {
 	}
 	for _, k := range keys {
 		b := slices.Clone(raw)
-		if k.cryptPacket(b, false); !hmac.Equal(k.sum(b[packetMAC:])[:packetMAC], b[:packetMAC]) {
+		k.cryptPacket(b, false)
+		if !hmac.Equal(k.sum(b[packetMAC:])[:packetMAC], b[:packetMAC]) {
 			continue
 		}
 		n := uint24(b[packetMAC+nameSize:])
 		f = frame{key: k, mac: [packetMAC]byte(b), counter: n & (1<<counterBits - 1), kind: kind(n >> counterBits), body: b[PacketOverhead:]}
-		if copy(f.session[1:1+nameSize], b[packetMAC:]); !f.kind.signed() {
+		copy(f.session[1:1+nameSize], b[packetMAC:])
+		if !f.kind.signed() {
 			return f, true
 		}
 		return f.cutSignature()

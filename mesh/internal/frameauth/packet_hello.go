@@ -102,7 +102,8 @@ func (e *Endpoint) introduce(now time.Duration, p plan) (frames [][]byte) {
 		again := max(now+6*e.cfg.Quiet(), e.whos.Ready(12*e.period())) + 3*e.jitter()
 		for i := range e.plans {
 			if o := &e.plans[i]; o.kind == kindWho && o.key.mark == p.key.mark {
-				if o.repeats, o.due = o.repeats-1, again; len(body) < 128 {
+				o.repeats, o.due = o.repeats-1, again
+				if len(body) < 128 {
 					body = binary.BigEndian.AppendUint32(body, uint32(e.lacking(o.name))<<24|o.name)
 				}
 			}
@@ -162,11 +163,13 @@ func (e *Endpoint) onChain(now time.Duration, f frame) ([]Payload, bool) {
 		return nil, true
 	}
 	chain := s.chain.add(f.body)
-	if e.postponeWho(now, s.id.name()); chain == nil || !e.strangers.Allow(now, 4*strangerCost, 256) {
+	e.postponeWho(now, s.id.name())
+	if chain == nil || !e.strangers.Allow(now, 4*strangerCost, 256) {
 		return nil, false
 	}
 	s.hello = chain
-	if e.judge(now, s); s.admitted {
+	e.judge(now, s)
+	if s.admitted {
 		s.asks = limit.Bucket{}
 	}
 	return e.introduced(now, s, f)

@@ -52,7 +52,8 @@ func (t sessions) victim(now time.Duration, node identity.NodeID) *session {
 			ofAll = s
 		}
 		if s.node == node {
-			if count++; ofNode == nil || s.heard < ofNode.heard {
+			count++
+			if ofNode == nil || s.heard < ofNode.heard {
 				ofNode = s
 			}
 			if youngest == nil || s.since > youngest.since {

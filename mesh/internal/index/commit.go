@@ -37,7 +37,8 @@ func (x *Index) BeginWrite(size int) { x.writing += int64(size) }
 
 // EndWrite uncounts them, and lifts the backpressure once the store has caught up.
 func (x *Index) EndWrite(size int) {
-	if x.writing -= int64(size); !x.Backlogged() {
+	x.writing -= int64(size)
+	if !x.Backlogged() {
 		x.links.ResumeCredit()
 	}
 }

@@ -87,7 +87,8 @@ func (x *Index) Release(n *Snapshot) {
 		return
 	}
 	open := slices.DeleteFunc(x.sets.open[n.scope], func(other *Snapshot) bool { return other == n })
-	if x.sets.open[n.scope] = open; len(open) == 0 {
+	x.sets.open[n.scope] = open
+	if len(open) == 0 {
 		x.sets.sketch[n.scope].Shrink()
 	}
 }

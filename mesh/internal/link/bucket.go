@@ -18,7 +18,9 @@ type Bucket struct {
 // Take charges one bundle of size bytes, and reports whether it was within the rate.
 func (b *Bucket) Take(now step.Time, r step.Rate, size int64) bool {
 	if !b.begun {
-		b.bundles, b.bytes, b.begun = r.Bundles*minuteTokens, r.Bytes*minuteTokens, true
+		b.bundles = r.Bundles * minuteTokens
+		b.bytes = r.Bytes * minuteTokens
+		b.begun = true
 	}
 	ms := min(now.Sub(b.at), time.Minute).Milliseconds()
 	if b.at == 0 || ms > 0 {

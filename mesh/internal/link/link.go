@@ -112,7 +112,9 @@ func (l *Link) Open(f frame.State) bool {
 	}
 	f.Heads = slices.Clone(f.Heads)
 	l.Remote, l.Generation = f, step.Generation{Number: f.Generation, Mark: f.Mark}
-	l.Ready, l.Dirty, l.progress = true, true, l.env.Now
+	l.Ready = true
+	l.Dirty = true
+	l.progress = l.env.Now
 	l.env.Event(step.LinkUp{Peer: l.Peer.ID, Class: l.Info.Class})
 	if len(f.Heads) > 0 {
 		l.env.Event(step.PeerHeads{Peer: l.Peer.ID, Heads: f.Heads})

@@ -36,7 +36,8 @@ func NewTable(e *step.Env) *Table {
 func (t *Table) Add(id step.LinkID, node identity.NodeID, info cla.Info) *Link {
 	slot := slices.Index(t.slots, nil)
 	if slot < 0 && len(t.slots) < Max {
-		slot, t.slots = len(t.slots), append(t.slots, nil)
+		slot = len(t.slots)
+		t.slots = append(t.slots, nil)
 	}
 	p := t.PeerOf(node)
 	if slot < 0 || p == nil || t.byID[id] != nil {
@@ -46,7 +47,8 @@ func (t *Table) Add(id step.LinkID, node identity.NodeID, info cla.Info) *Link {
 	l := newLink(t.env, id, slot, p, info)
 	t.byID[id], t.slots[slot] = l, l
 	t.density = density{}
-	if p.Links++; p.Links == 1 {
+	p.Links++
+	if p.Links == 1 {
 		p.Together.Turn(t.env.Now.Secs(), true)
 	}
 	return l
@@ -58,7 +60,8 @@ func (t *Table) Remove(l *Link) {
 	delete(t.byID, l.ID)
 	t.slots[l.Slot] = nil
 	t.density = density{}
-	if l.Peer.Links--; l.Peer.Links == 0 {
+	l.Peer.Links--
+	if l.Peer.Links == 0 {
 		l.Peer.Together.Turn(t.env.Now.Secs(), false)
 	}
 }
@@ -145,7 +148,8 @@ func (t *Table) ChannelContact(id identity.NodeID, up bool) {
 		t.env.Event(step.LinkUp{Peer: id, Class: cla.Radio})
 		return
 	}
-	if t.heard[id]--; t.heard[id] == 0 {
+	t.heard[id]--
+	if t.heard[id] == 0 {
 		delete(t.heard, id)
 	}
 	t.env.Event(step.LinkDown{Peer: id, Class: cla.Radio})

@@ -136,7 +136,8 @@ func (l *Link) Uncount(of Stream) {
 }
 
 func (l *Link) release(w inflight) {
-	if l.inflight -= w.bytes; w.wide {
+	l.inflight -= w.bytes
+	if w.wide {
 		l.wideBytes -= w.bytes
 	}
 }
@@ -160,7 +161,9 @@ func (l *Link) Credit(got uint64) {
 	for _, w := range list {
 		l.release(w)
 	}
-	l.creditedAt, l.progress, l.Dirty = l.env.Now, l.env.Now, true
+	l.creditedAt = l.env.Now
+	l.progress = l.env.Now
+	l.Dirty = true
 }
 
 // measure estimates the round trip from small frames on an idle link, and the rate from all others.

@@ -56,7 +56,8 @@ func (y *filePacer) wake(now step.Time) bool {
 	if now < y.alarm() {
 		return false
 	}
-	if y.next = 0; now < y.until && y.rate < MinRate {
+	y.next = 0
+	if now < y.until && y.rate < MinRate {
 		y.next = y.until
 	}
 	return true

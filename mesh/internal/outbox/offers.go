@@ -32,7 +32,8 @@ func (ob *Outbox) OfferLater(l *link.Link, slot uint32) {
 	if l.Worth == routing.Useless && e.Served() < bundle.Immediate && l.Timing.OfferDelay > 0 {
 		// An offer is smaller than a bundle and would overtake the tree. One end goes
 		// first, which spares the other its offer.
-		if wait = l.Timing.OfferDelay; l.IsDecoder() {
+		wait = l.Timing.OfferDelay
+		if l.IsDecoder() {
 			wait += wait / 2
 		}
 	}
@@ -49,7 +50,8 @@ func (ob *Outbox) NextOffers(l *link.Link) (refs []index.Ref) {
 			refs = append(refs, r)
 		}
 	}
-	if ls.offers = ls.offers[n:]; len(ls.offers) == 0 {
+	ls.offers = ls.offers[n:]
+	if len(ls.offers) == 0 {
 		ls.offers = nil
 	}
 	return refs
@@ -66,7 +68,9 @@ func (ob *Outbox) WakeLink(l *link.Link) {
 	ls := ob.on(l)
 	if ob.env.Now >= ls.offerAt {
 		ls.offers = append(ls.offers, ls.delayed...)
-		ls.delayed, ls.offerAt, l.Dirty = nil, step.Never, true
+		ls.delayed = nil
+		ls.offerAt = step.Never
+		l.Dirty = true
 	}
 }
 

@@ -115,7 +115,9 @@ func (rc *Reconciler) receivedGeneration(l *link.Link, f frame.Generation) {
 	}
 	rc.stopComparing(l) // as the neighbour has
 	l.Generation, rc.on(l).rotation.coming = next, f.Coming
-	l.Remote.Seq, l.Remote.Root, l.Remote.FreeKiB = f.Seq, f.Root, f.FreeKiB
+	l.Remote.Seq = f.Seq
+	l.Remote.Root = f.Root
+	l.Remote.FreeKiB = f.FreeKiB
 	if l.SameGeneration() {
 		rc.resume(l)
 		return

@@ -75,7 +75,7 @@ func (rc *Reconciler) ScheduleRoots() {
 	}
 	for l := range rc.links.Ready() {
 		if rc.on(l).syncAt == step.Never && rc.idx.CurrentRoot() != rc.on(l).sentRoot {
-			rc.on(l).syncAt = max(rc.env.Now.Add(l.Timing.Settle), rc.on(l).gather.rests).Add(rc.turnDelay(l))
+			rc.on(l).syncAt = max(rc.env.Now.Add(l.Timing.Settle), rc.on(l).gather.nextRootAt).Add(rc.turnDelay(l))
 		}
 	}
 }
@@ -120,7 +120,9 @@ func (rc *Reconciler) sendRoot(l *link.Link) {
 }
 
 func (rc *Reconciler) receivedSync(l *link.Link, f frame.Sync) {
-	l.Remote.Seq, l.Remote.Root, l.Remote.FreeKiB = f.Seq, f.Root, f.FreeKiB
+	l.Remote.Seq = f.Seq
+	l.Remote.Root = f.Root
+	l.Remote.FreeKiB = f.FreeKiB
 	if l.Supports(frame.FeatureGather) {
 		rc.receivedLevel(l, frame.Level{Seq: f.Seq, Root: levelRoot(f.Root)})
 		return

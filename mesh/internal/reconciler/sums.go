@@ -12,26 +12,27 @@ import (
 	"outrider/mesh/routing"
 )
 
-// How two nodes with FeatureGather keep their sets equal:
+// Two nodes with FeatureGather reconcile their bundle sets with power sums, a sketch from which
+// a small set difference can be solved. A root is the digest of a node's set.
 //
-//	one whose set moved         other
-//	LEVEL (its root)       ->                           silence: ours is the same
-//	                       <-   SUMS                    if not
-//	SUMS (asks for more)   ->                           if they do not suffice
+//	node whose set changed      neighbour
+//	LEVEL (its root)       ->                    no reply if the roots are equal
+//	                       <-   SUMS             if they differ
+//	SUMS (asks for more)   ->                    if the sums do not suffice
 //	                       <-   SUMS ...
-//	what the other lacks, WANT (what this one lacks) ->
+//	the bundles that the neighbour lacks, and WANT for those that this node lacks ->
 //
-// A difference of more than the sums can tell goes on with SCOPES.
+// If the difference is too large for the sums, a full session follows, starting with SCOPES.
 
 // sumsState is the state of reconciliation by power sums, which needs FeatureGather.
 type sumsState struct {
-	rests    step.Time  // no new root is sent before then
-	toldFull bool       // the neighbour was told that there is no space
-	turned   bool       // the ends have swapped their order; see turnDelay
-	sums     []uint64   // received so far
-	shown    int        // number of sums sent
-	solveAt  step.Time  // no new set of sums is solved before then
-	compared [2][8]byte // both roots at the last comparison
+	nextRootAt step.Time  // no new root is sent before this time
+	toldFull   bool       // the neighbour was told that there is no space
+	swapped    bool       // the two ends have swapped turns; see turnDelay
+	sums       []uint64   // received so far
+	numSent    int        // number of sums sent
+	solveAt    step.Time  // no new set of sums is solved before then
+	compared   [2][8]byte // both roots at the last comparison
 }
 
 // levelRoot returns the prefix of a root that LEVEL carries.
@@ -40,7 +41,8 @@ func levelRoot(root [16]byte) [8]byte { return [8]byte(root[:8]) }
 // listLimit is the number of new entries up to which listing them is cheaper than power sums.
 const listLimit = 16
 
-// usesCursor reports whether so little has arrived since the last contact that both ends list it.
+// usesCursor reports whether so few entries have arrived since the last contact that both ends
+// simply list them.
 func (rc *Reconciler) usesCursor(l *link.Link, arrivals uint64) bool {
 	if l.Supports(frame.FeatureGather) {
 		return arrivals <= listLimit
@@ -51,25 +53,25 @@ func (rc *Reconciler) usesCursor(l *link.Link, arrivals uint64) bool {
 // turnDelay returns how long this end lets the other go first, so that one LEVEL serves both.
 // They alternate, starting with the smaller id, because only the receiver can advance its cursor.
 func (rc *Reconciler) turnDelay(l *link.Link) time.Duration {
-	if l.Supports(frame.FeatureGather) && l.IsDecoder() != rc.on(l).gather.turned {
+	if l.Supports(frame.FeatureGather) && l.IsDecoder() != rc.on(l).gather.swapped {
 		return l.Timing.Settle / 2
 	}
 	return 0
 }
 
-// rest spaces out comparisons on a node with many wireless links. On a LAN they are cheap, and
-// they repair the spanning tree.
-func (rc *Reconciler) rest(l *link.Link) {
+// delayNextRoot spaces out comparisons on a node with many wireless links. LAN links are
+// exempt: there comparisons are cheap, and they repair the spanning tree.
+func (rc *Reconciler) delayNextRoot(l *link.Link) {
 	if l.Info.Class != cla.LAN {
-		rc.on(l).gather.rests = rc.env.Now.Add(routing.Rest(rc.links.NumReady(), l.Timing.Settle))
+		rc.on(l).gather.nextRootAt = rc.env.Now.Add(routing.Rest(rc.links.NumReady(), l.Timing.Settle))
 	}
 }
 
 // sendLevel sends this node's root, as SYNC if the store has become full or free again.
 func (rc *Reconciler) sendLevel(l *link.Link) {
 	ls := rc.on(l)
-	ls.sentRoot, ls.gather.turned = rc.idx.CurrentRoot(), !l.IsDecoder()
-	rc.rest(l)
+	ls.sentRoot, ls.gather.swapped = rc.idx.CurrentRoot(), !l.IsDecoder()
+	rc.delayNextRoot(l)
 	if full := rc.idx.FreeKiB() == 0; full != ls.gather.toldFull {
 		ls.gather.toldFull = full
 		l.Send(frame.Sync{Seq: rc.idx.SettledSeq(), Root: ls.sentRoot, FreeKiB: rc.idx.FreeKiB()})
@@ -91,9 +93,11 @@ func (rc *Reconciler) receivedLevel(l *link.Link, f frame.Level) {
 		rc.startSums(l)
 		return
 	}
-	crossed := ls.sentRoot == rc.idx.CurrentRoot() // both spoke at once: back to the first order
-	ls.sentRoot, ls.syncAt, ls.gather.turned = rc.idx.CurrentRoot(), step.Never, l.IsDecoder() && !crossed
-	rc.rest(l)
+	crossed := ls.sentRoot == rc.idx.CurrentRoot() // both ends sent at once: return to the initial order
+	ls.sentRoot = rc.idx.CurrentRoot()
+	ls.syncAt = step.Never
+	ls.gather.swapped = l.IsDecoder() && !crossed
+	rc.delayNextRoot(l)
 	// Silence tells the neighbour that the roots are equal.
 	rc.markInSync(l)
 }
@@ -104,7 +108,7 @@ func (rc *Reconciler) startSums(l *link.Link) {
 	if rc.inSession(l) {
 		return // the roots are compared again when it ends
 	}
-	if rc.roots(l) != ls.gather.compared { // there may be more now than what the last comparisons could not settle
+	if rc.roots(l) != ls.gather.compared { // the sets have changed since the comparisons that failed
 		l.EndBackoffIn(2 * l.Timing.Settle)
 	}
 	if !rc.quiet(l) || rc.env.Now < l.BackoffEnd() {
@@ -127,8 +131,8 @@ func (rc *Reconciler) roots(l *link.Link) [2][8]byte {
 // sendSums sends the next batch of power sums, starting at from.
 func (rc *Reconciler) sendSums(l *link.Link, from int) {
 	sums := rc.idx.Sums()
-	rc.on(l).gather.shown = routing.NextSums(from)
-	l.Send(frame.Sums{From: from, Sums: sums[from:rc.on(l).gather.shown]})
+	rc.on(l).gather.numSent = routing.NextSums(from)
+	l.Send(frame.Sums{From: from, Sums: sums[from:rc.on(l).gather.numSent]})
 }
 
 func (rc *Reconciler) receivedSums(l *link.Link, f frame.Sums) {
@@ -138,14 +142,14 @@ func (rc *Reconciler) receivedSums(l *link.Link, f frame.Sums) {
 		return
 	}
 	switch {
-	case len(f.Sums) == 0 && (f.From == 0 || f.From != ls.gather.shown):
+	case len(f.Sums) == 0 && (f.From == 0 || f.From != ls.gather.numSent):
 		rc.env.Drop(step.DropUnexpected)
 		return
 	case len(f.Sums) == 0 && f.From < reconcile.MaxSums:
 		rc.sendSums(l, f.From)
 		return
-	case len(f.Sums) == 0: // it could not tell the difference
-		ls.gather.shown = 0
+	case len(f.Sums) == 0: // the neighbour could not solve the difference
+		ls.gather.numSent = 0
 		rc.escalate(l)
 		return
 	case f.From == 0 && rc.env.Now < ls.gather.solveAt:
@@ -158,7 +162,7 @@ func (rc *Reconciler) receivedSums(l *link.Link, f frame.Sums) {
 		rc.env.Drop(step.DropUnexpected)
 		return
 	}
-	ls.sentRoot = [16]byte{} // it was not the neighbour's
+	ls.sentRoot = [16]byte{} // the neighbour's root differs from the one sent
 	ls.gather.sums = append(ls.gather.sums, f.Sums...)
 	mine := rc.idx.Sums()
 	diff := make([]uint64, len(ls.gather.sums))
@@ -186,7 +190,8 @@ func (rc *Reconciler) escalate(l *link.Link) {
 	}
 }
 
-// exchange sends what only this side has and asks for the rest.
+// exchange takes the short IDs of the set difference. It sends the entries that only this node
+// has and requests the others.
 func (rc *Reconciler) exchange(l *link.Link, items []uint64) {
 	var remote, local []uint64
 	for _, short := range items {
@@ -202,5 +207,5 @@ func (rc *Reconciler) exchange(l *link.Link, items []uint64) {
 		l.Send(frame.Want{Shorts: want})
 	}
 	rc.backOff(l)
-	rc.checkIn(l, 3*l.Timing.Settle) // both will have told their new root
+	rc.checkIn(l, 3*l.Timing.Settle) // by then both ends have sent their new roots
 }

@@ -178,7 +178,8 @@ func (rt *Router) invitationAnswered(l *link.Link, slot uint32, word uint8) {
 	inv.again = rt.env.Now.Add(inviteAgain)
 	switch {
 	case word == frame.CarryHere:
-		if rt.giveReplicas(l, at); slices.Contains(rt.upstream, l.Peer.ID) {
+		rt.giveReplicas(l, at)
+		if slices.Contains(rt.upstream, l.Peer.ID) {
 			inv.again = rt.env.Now.Add(refusedFor)
 		}
 	case word == frame.CarryUnknown && !inv.sent: // it gets the bundle first

@@ -240,7 +240,8 @@ func (rt *Router) Acknowledged(l *link.Link, at index.Ref, isPurge bool, code fr
 	}
 	switch code {
 	case frame.CodeDurable, frame.CodeDuplicate, frame.CodePurged:
-		if end.has = true; !gone && d.answered() {
+		end.has = true
+		if !gone && d.answered() {
 			rt.await(d, farWait) // for the readers' purge record
 		}
 		rt.closeDirect(at.Slot, d)

@@ -123,7 +123,7 @@ func (rt *Router) receivedLeads(l *link.Link, f frame.Leads) {
 		}
 		return
 	}
-	if !ls.queryTokens.Take(rt.env.Now, step.Rate{Bundles: queryMinute, Bytes: 1}, 0) {
+	if !ls.queryTokens.Take(rt.env.Now, step.Rate{Bundles: queriesPerMinute, Bytes: 1}, 0) {
 		rt.env.Drop(step.DropQuery)
 		return
 	}

@@ -16,40 +16,42 @@ import (
 	"outrider/mesh/routing"
 )
 
+// Limits of path discovery; see queryTable.
 const (
-	pathLife    = 10 * time.Minute // for which a path is trusted
-	stuckLife   = 2 * pathLife     // for which a bundle counts as stuck; renewed after half of it
-	queryEvery  = 2 * time.Minute  // between two queries for a flow
-	wideEvery   = 3                // one query of so many for a flow is wide
-	maxQueries  = 48               // sent at once; below the neighbours' rate limit
-	maxSeen     = 2048             // queries of others remembered
-	maxPaths    = 4096
-	queryDelay  = time.Second      // so that a contact's own tags come first
-	queryMinute = 60               // queries that one neighbour may send in a minute
-	queryAgain  = 30 * time.Second // in which a query for the same bundle is not passed on again
+	pathLife         = 10 * time.Minute // how long a path is trusted
+	stuckLife        = 2 * pathLife     // how long a bundle counts as stuck; renewed after half of this
+	queryEvery       = 2 * time.Minute  // interval between queries for one flow
+	wideEvery        = 3                // one in this many queries for a flow is a wideQuery
+	maxQueries       = 48               // most queries sent at once; below the neighbours' rate limit
+	maxSeen          = 2048             // most remembered queries of other nodes
+	maxPaths         = 4096
+	queryDelay       = time.Second      // lets a new contact's tags arrive first
+	queriesPerMinute = 60               // queries that one neighbour may send in a minute
+	queryAgain       = 30 * time.Second // a query for the same bundle is not forwarded again within this time
 
-	openLife = (routing.MaxQueryTurns + 1) * queryEvery // for which a query is remembered: until the next is due
+	openLife = (routing.MaxQueryTurns + 1) * queryEvery // how long a query is remembered: until the next is due
 )
 
-// A query's number has its target's mark in the upper half, these flags in the lowest bits,
-// and random bits between.
+// A query's number holds its target's idPrefix in the upper half, these flags in the lowest
+// bits, and random bits in between.
 const (
 	wideQuery  = 1 // also leaves the spanning tree, which may not contain the only path
-	stuckQuery = 2 // what was sent along the path has not arrived
+	stuckQuery = 2 // the bundle was sent along the path but has not arrived
 )
 
-// queryWaits is how long a replica waits for a path before it goes to a relay.
+// queryWaits is how long, by link class, a replica (a copy that this node may hand on) waits
+// for a path before it goes to a relay.
 var queryWaits = map[cla.Class]time.Duration{cla.LAN: time.Second, cla.WiFi: 3 * time.Second, cla.Radio: 20 * time.Second}
 
 // stuckAfter is how long a reachable recipient may lack a bundle. A millisecond per byte is
 // added, since the path may include a slow radio.
 var stuckAfter = map[cla.Class]time.Duration{cla.LAN: time.Minute, cla.WiFi: 10 * time.Minute, cla.Radio: time.Hour}
 
-// A target is what a query looks for: a node that serves a tag and lacks a bundle. The tag
-// alone would also match the author.
+// A target identifies the node that a query looks for: one that serves a tag (a recipient
+// address) and lacks a certain bundle. The tag alone would also match the author.
 type target struct {
-	tag  identity.Tag
-	mark uint32 // the beginning of the bundle's id
+	tag      identity.Tag
+	idPrefix uint32 // the first four bytes of the bundle's ID
 }
 
 func targetOf(e *index.Entry) target   { return target{e.Tag, binary.BigEndian.Uint32(e.ID[:])} }
@@ -67,24 +69,24 @@ func flowOf(e *index.Entry) flow { return flow{e.Tag, e.Ingress} }
 // queryTable is the state of path discovery. A query floods the partition, and its answer
 // returns along the reverse path and records the next hop.
 type queryTable struct {
-	next     step.Time
-	spread   step.Time // when waiting replicas are next offered to relays
-	spreadAt step.Time // when they last were
-	waits    step.Time // when the last awaited answer is due
-	asked    map[flow]flowAsked
-	heard    map[target]heardQuery // passed on for others
-	stuck    map[target]step.Time  // reported as stuck, by this node or another
-	seen     map[uint64]*seenQuery
-	paths    map[target]path
-	flows    map[flow]path     // the last one found for each
-	authors  map[uint32]author // by the hash of a tag
+	next       step.Time // when queries are next sent
+	spread     step.Time // when waiting replicas are next offered to relays
+	spreadAt   step.Time // when they were last offered
+	answersDue step.Time // when the last awaited answer is due
+	asked      map[flow]flowAsked
+	heard      map[target]heardQuery // queries forwarded for other nodes
+	stuck      map[target]step.Time  // reported as stuck, by this node or another
+	seen       map[uint64]*seenQuery // by query number
+	paths      map[target]path
+	flows      map[flow]path     // the latest path found for each flow
+	authors    map[uint32]author // by the hash of a tag
 }
 
 // flowAsked records the latest queries for a flow.
 type flowAsked struct {
-	at    step.Time
-	sent  int       // queries
-	since step.Time // the last of them; 0 while others ask
+	at       step.Time // when the flow was last considered for a query
+	sent     int       // number of queries sent
+	lastSent step.Time // when the last query was sent; 0 while other nodes are querying
 }
 
 // A heardQuery is the last query forwarded for a target. It stays open until answered, because
@@ -95,23 +97,25 @@ type heardQuery struct {
 	at     step.Time
 }
 
+// A seenQuery records a query, to suppress duplicates and to route its answer back.
 type seenQuery struct {
-	from     step.LinkID // 0: ours
+	from     step.LinkID // the link on which it arrived; 0 for this node's own
 	target   target
 	flow     flow
 	at       step.Time
 	answered bool
 }
 
+// A path is the next hop towards a target.
 type path struct {
-	link  step.LinkID
-	since step.Time // the first of the answers that came without a gap
-	found step.Time // the last
+	link  step.LinkID // 0 after the link went down
+	since step.Time   // time of the first answer in an unbroken series
+	found step.Time   // time of the latest answer
 	hops  uint8
 }
 
-func (p path) fresh(now step.Time) bool { return now < p.found.Add(pathLife) }
-func (p path) holds(now step.Time) bool { return p.link != 0 && p.fresh(now) }
+func (p path) fresh(now step.Time) bool  { return now < p.found.Add(pathLife) }
+func (p path) usable(now step.Time) bool { return p.link != 0 && p.fresh(now) }
 
 func newQueryTable() queryTable {
 	return queryTable{
@@ -122,17 +126,17 @@ func newQueryTable() queryTable {
 
 // nextHop returns the link towards a bundle's recipient, or 0 if none is known.
 func (q *queryTable) nextHop(now step.Time, e *index.Entry) step.LinkID {
-	if p := q.paths[targetOf(e)]; p.holds(now) {
+	if p := q.paths[targetOf(e)]; p.usable(now) {
 		return p.link
 	}
-	if p := q.flows[flowOf(e)]; p.holds(now) {
+	if p := q.flows[flowOf(e)]; p.usable(now) {
 		return p.link
 	}
 	return 0
 }
 
-// lately reports whether a target was recorded within d.
-func lately(noted map[target]step.Time, x target, now step.Time, d time.Duration) bool {
+// notedWithin reports whether a target was recorded within d.
+func notedWithin(noted map[target]step.Time, x target, now step.Time, d time.Duration) bool {
 	at, ok := noted[x]
 	return ok && now < at.Add(d)
 }
@@ -161,8 +165,7 @@ func (rt *Router) querySoon() {
 	}
 }
 
-// forget drops what is too old to matter, and the older half of the queries if there
-// are too many.
+// forget drops expired entries, and the older half of the seen queries if there are too many.
 func (q *queryTable) forget(now step.Time) {
 	maps.DeleteFunc(q.asked, func(_ flow, last flowAsked) bool { return now >= last.at.Add(pathLife) })
 	maps.DeleteFunc(q.heard, func(_ target, h heardQuery) bool { return now >= h.at.Add(openLife) })
@@ -196,7 +199,7 @@ func (rt *Router) sendQueries() {
 		if !rt.isRouted(e) || rt.tags.Watched(e.Tag) && !own { // an author watches the tag too
 			continue
 		}
-		if rt.neighbourIsRecipient(e) { // it may have declined what somebody else then did not give
+		if rt.neighbourIsRecipient(e) { // it may have declined the bundle in favour of a sender that then failed
 			q.next = rt.env.Now.Add(queryEvery)
 			q.spread = min(q.spread, q.next)
 		}
@@ -240,14 +243,14 @@ func (rt *Router) queryFlow(f flow, slots []uint32) {
 	lacked := i >= 0
 	switch {
 	case lacked:
-	case last.sent < 2 || last.sent%3 == 2: // old ones may have arrived, and wait there for a login
+	case last.sent < 2 || last.sent%3 == 2: // older bundles may have arrived and be waiting for a login
 		i = slices.Index(slots, newest)
 	default:
 		i = int(rt.env.Config.Rand.Uint64() % uint64(len(slots)))
 	}
 	e := rt.idx.Entry(slots[i])
 	pause := time.Duration(routing.QueryTurns(len(q.heard))) * queryEvery
-	if rt.queryWait() == queryWaits[cla.Radio] { // there a file needs all the time that a path lasts
+	if rt.queryWait() == queryWaits[cla.Radio] { // on a radio, a file needs a path's whole lifetime
 		pause = 2 * queryEvery
 	}
 	switch {
@@ -256,8 +259,8 @@ func (rt *Router) queryFlow(f flow, slots []uint32) {
 		rt.query(e, wideQuery)
 	case !e.Is(index.FlagOwn) && q.heardIn(targetOf(e), rt.env.Now, pause):
 		q.asked[f] = flowAsked{at: rt.env.Now, sent: max(last.sent, 2)} // resumes when the others stop querying
-	case last.sent > 1 && last.since != 0 && rt.env.Now < last.since.Add(pause) && rt.idx.Entry(newest).Stored <= last.since.Secs():
-		q.asked[f] = flowAsked{rt.env.Now, last.sent, last.since} // back off after two unanswered queries
+	case last.sent > 1 && last.lastSent != 0 && rt.env.Now < last.lastSent.Add(pause) && rt.idx.Entry(newest).Stored <= last.lastSent.Secs():
+		q.asked[f] = flowAsked{rt.env.Now, last.sent, last.lastSent} // back off after two unanswered queries
 	case last.sent%wideEvery == 1:
 		rt.query(e, wideQuery)
 	default:
@@ -265,9 +268,11 @@ func (rt *Router) queryFlow(f flow, slots []uint32) {
 	}
 }
 
-func (rt *Router) query(e *index.Entry, bits uint64) {
+// query floods a new query for the recipient of e. flags are wideQuery and stuckQuery.
+func (rt *Router) query(e *index.Entry, flags uint64) {
 	x := targetOf(e)
-	f := frame.Query{Query: uint64(x.mark)<<32 | rt.env.Config.Rand.Uint64()>>34<<2 | bits, Tag: x.tag, Hops: frame.MaxQueryHops}
+	random := rt.env.Config.Rand.Uint64() >> 34 << 2
+	f := frame.Query{Query: uint64(x.idPrefix)<<32 | random | flags, Tag: x.tag, Hops: frame.MaxQueryHops}
 	rt.queries.seen[f.Query] = &seenQuery{target: x, flow: flowOf(e), at: rt.env.Now}
 	rt.floodQuery(f, nil)
 }
@@ -322,7 +327,7 @@ func (rt *Router) receivedQuery(l *link.Link, f frame.Query) {
 	if rt.env.Config.Opsec || q.seen[f.Query] != nil {
 		return
 	}
-	if !rt.on(l).queryTokens.Take(rt.env.Now, step.Rate{Bundles: queryMinute, Bytes: 1}, 0) {
+	if !rt.on(l).queryTokens.Take(rt.env.Now, step.Rate{Bundles: queriesPerMinute, Bytes: 1}, 0) {
 		rt.env.Drop(step.DropQuery)
 		return
 	}
@@ -335,7 +340,7 @@ func (rt *Router) receivedQuery(l *link.Link, f frame.Query) {
 		l.Send(frame.Path{Query: f.Query, Tag: f.Tag})
 		return
 	case f.Query&stuckQuery != 0 && rt.noteStuck(x): // always forwarded
-	case p.link != 0 && p.link != l.ID && rt.env.Now < p.found.Add(queryAgain): // an older one might lead in a circle
+	case p.link != 0 && p.link != l.ID && rt.env.Now < p.found.Add(queryAgain): // an older path might contain a loop
 		l.Send(frame.Path{Query: f.Query, Tag: f.Tag, Hops: min(p.hops+1, frame.MaxQueryHops)})
 		return
 	case q.heardIn(x, rt.env.Now, queryAgain):
@@ -351,9 +356,9 @@ func (rt *Router) receivedQuery(l *link.Link, f frame.Query) {
 	rt.floodQuery(f, l)
 }
 
-// answersForChannel reports whether to answer a query from a link in place of the nodes on a
-// channel, whose tags are not known: for a file that one of them asked for, and for a large
-// bundle once its recipient was not found on the links.
+// answersForChannel reports whether this node answers a query on behalf of the nodes on a
+// broadcast channel, whose tags are unknown. It does so for a file that one of them requested,
+// and for a large bundle once its recipient was not found on the links.
 func (rt *Router) answersForChannel(f frame.Query) bool {
 	if !rt.links.AnyOnChannel() {
 		return false
@@ -379,10 +384,10 @@ func (q *queryTable) openFor(now step.Time, p *link.Peer) (list []frame.Query) {
 	slices.SortFunc(list, func(a, b frame.Query) int {
 		return cmp.Or(cmp.Compare(q.seen[b.Query].at, q.seen[a.Query].at), cmp.Compare(a.Query, b.Query))
 	})
-	return list[:min(len(list), queryMinute-maxQueries)]
+	return list[:min(len(list), queriesPerMinute-maxQueries)]
 }
 
-// receivedPath notes the first answer to a query and passes it back.
+// receivedPath records the first answer to a query and forwards it towards the query's origin.
 func (rt *Router) receivedPath(l *link.Link, f frame.Path) {
 	q := &rt.queries
 	s := q.seen[f.Query]
@@ -402,7 +407,7 @@ func (rt *Router) receivedPath(l *link.Link, f frame.Path) {
 		rt.detectStuck(l, s.target, p)
 	case back != nil && back.Ready:
 		back.Send(f)
-	default: // another neighbour that heard the query may still know the way back
+	default: // another neighbour that heard the query may still know the reverse path
 		for other := range rt.links.Ready() {
 			if other != l {
 				other.Send(f)
@@ -417,7 +422,7 @@ func (rt *Router) receivedPath(l *link.Link, f frame.Path) {
 // lacks it: a relay on the path is dropping it.
 func (rt *Router) detectStuck(l *link.Link, x target, p path) {
 	slot := rt.slotOf(x)
-	if slot == 0 || !rt.isRouted(rt.idx.Entry(slot)) || !l.Supports(frame.FeatureRoute) { // release 1 answers for what it has, too
+	if slot == 0 || !rt.isRouted(rt.idx.Entry(slot)) || !l.Supports(frame.FeatureRoute) { // release 1 also answers for bundles that it already has
 		return
 	}
 	e := rt.idx.Entry(slot)
@@ -431,10 +436,11 @@ func (rt *Router) detectStuck(l *link.Link, x target, p path) {
 	}
 }
 
-// noteStuck lifts a bundle's replica budget for a while, and reports whether that is new.
+// noteStuck marks a bundle as stuck, which lifts its replica limit for a while. It reports
+// whether the mark is new.
 func (rt *Router) noteStuck(x target) bool {
 	q := &rt.queries
-	if lately(q.stuck, x, rt.env.Now, pathLife) || len(q.stuck) >= maxSeen {
+	if notedWithin(q.stuck, x, rt.env.Now, pathLife) || len(q.stuck) >= maxSeen {
 		return false
 	}
 	q.stuck[x] = rt.env.Now

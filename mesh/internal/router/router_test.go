@@ -53,7 +53,7 @@ func TestDirectDeliveryFallsBackToRelays(t *testing.T) {
 func TestQueryIsForwardedOnceAndItsAnswerSetsThePath(t *testing.T) {
 	b, rt, origin, next := setup(t)
 	e := b.Index.Entry(b.Hold(componenttest.Head(1, 100)))
-	number := uint64(targetOf(e).mark) << 32
+	number := uint64(targetOf(e).idPrefix) << 32
 	for range 2 {
 		rt.Handle(origin, frame.Query{Query: number, Tag: e.Tag, Hops: 5})
 	}

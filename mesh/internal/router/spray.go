@@ -51,7 +51,7 @@ func (rt *Router) spray(slot uint32) {
 
 // await schedules an offer of waiting replicas that earlier offers do not cancel.
 func (q *queryTable) await(at step.Time) {
-	q.waits = max(q.waits, at)
+	q.answersDue = max(q.answersDue, at)
 	q.spread = min(q.spread, at)
 }
 
@@ -74,8 +74,8 @@ func (rt *Router) spraySoon() {
 func (rt *Router) sprayAll() {
 	q := &rt.queries
 	q.spread, q.spreadAt = step.Never, rt.env.Now
-	if rt.env.Now < q.waits {
-		q.spread = q.waits
+	if rt.env.Now < q.answersDue {
+		q.spread = q.answersDue
 	}
 	for l := range rt.links.All() {
 		rt.outbox.OfferRouted(l)
@@ -101,7 +101,8 @@ func (rt *Router) Standing(l *link.Link, e *index.Entry) routing.Standing {
 	s.Alone = rt.isOnlyCopy(e)
 	s.With = l.Peer.Together.Lead(rt.env.Now.Secs())
 	// Costly fields are computed only if they can change the outcome.
-	if s.Peer = rt.on(l).leads[hash]; s.Peer > 0 {
+	s.Peer = rt.on(l).leads[hash]
+	if s.Peer > 0 {
 		s.Own = rt.leadTo(hash)
 	}
 	if _, _, ok := routing.Split(e.Budget, s); ok {
@@ -149,7 +150,7 @@ func (rt *Router) inReach(e *index.Entry) bool {
 
 // stuck reports whether a bundle fails to reach a reachable recipient.
 func (rt *Router) stuck(e *index.Entry) bool {
-	return lately(rt.queries.stuck, targetOf(e), rt.env.Now, stuckLife)
+	return notedWithin(rt.queries.stuck, targetOf(e), rt.env.Now, stuckLife)
 }
 
 func (rt *Router) neighbourIsRecipient(e *index.Entry) bool {

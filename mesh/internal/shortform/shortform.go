@@ -52,7 +52,8 @@ func Body(b bundle.Bundle) []byte {
 	}
 	form, serial := byte(h.Precedence)|byte(h.Kind-1)&3<<2|byte(h.Flags)&7<<4, []byte(nil)
 	if h.Serial.Number != 0 {
-		form, serial = form|hasSerial, append([]byte{h.Serial.Number}, h.Serial.Key[:]...)
+		form |= hasSerial
+		serial = append([]byte{h.Serial.Number}, h.Serial.Key[:]...)
 	}
 	short := slices.Concat(binary.AppendUvarint(nil, life), []byte{form}, h.Tag[:], h.Commitment[:], serial)
 	if back, err := ParseBody(short); err != nil || !bytes.Equal(back.Header.Raw(), h.Raw()) {
@@ -67,7 +68,9 @@ func ParseBody(data []byte) (b bundle.Bundle, err error) {
 	if n <= 0 || n == len(data) || life>>1 > uint64(bundle.MaxLifetime/time.Minute) {
 		return b, errMalformed
 	}
-	form, data, size := data[n], data[n+1:], 16
+	form := data[n]
+	data = data[n+1:]
+	size := 16
 	if life == verbatim {
 		size = int(form) + 1
 	} else if form&hasSerial != 0 {
@@ -76,7 +79,8 @@ func ParseBody(data []byte) (b bundle.Bundle, err error) {
 	if len(data) < size || len(data)-size > bundle.MaxPayload {
 		return b, errMalformed
 	}
-	if b.Payload = data[size:]; life == verbatim {
+	b.Payload = data[size:]
+	if life == verbatim {
 		b.Header, err = bundle.ParseHeader(data[:size])
 		return b, err
 	}

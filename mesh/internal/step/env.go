@@ -95,5 +95,7 @@ func GenerationOf(generation uint64, salt reconcile.Salt) Generation {
 
 // SetGeneration switches to another generation of the network secret.
 func (env *Env) SetGeneration(number uint64, salt reconcile.Salt) {
-	env.Config.Salt, env.Config.Generation, env.Generation = salt, number, GenerationOf(number, salt)
+	env.Config.Salt = salt
+	env.Config.Generation = number
+	env.Generation = GenerationOf(number, salt)
 }

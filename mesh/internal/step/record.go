@@ -95,7 +95,9 @@ func (PutValue) op()     {}
 
 // On returns what takes the place of a purge record that the store has.
 func (op SetTombstone) On(t Tombstone) PutTombstone {
-	t.Stored, t.Deadline, t.Back = op.Stored, op.Deadline, t.Back && !op.Spread
+	t.Stored = op.Stored
+	t.Deadline = op.Deadline
+	t.Back = t.Back && !op.Spread
 	return PutTombstone{t}
 }
 

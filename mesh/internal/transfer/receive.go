@@ -91,7 +91,9 @@ func (tr *Manager) begin(l *link.Link, f frame.Begin, t step.Token) (frame.Code,
 		p = &partial{head: f.Head, token: t}
 		tr.partials = append(tr.partials, p)
 	}
-	p.link, p.num, p.begun = l.ID, f.Num, tr.env.Now
+	p.link = l.ID
+	p.num = f.Num
+	p.begun = tr.env.Now
 	tr.grow(l, p, len(f.Body))
 	return 0, false
 }

@@ -58,7 +58,8 @@ func (tr *Manager) Send(l *link.Link, level routing.Level) bool {
 			tr.sendBundle(l, o, e)
 			return true
 		case tr.idx.Scope(e) == routing.Spray:
-			if tr.reserve(l, o, e); tr.sendReserved(l, level) {
+			tr.reserve(l, o, e)
+			if tr.sendReserved(l, level) {
 				return true
 			}
 		default:
@@ -136,7 +137,8 @@ func (tr *Manager) sendMore(l *link.Link, o *outgoing) bool {
 	end := min(o.next+l.Chunk(), o.size)
 	head := frame.Append(nil, frame.Data{Num: o.num, Offset: o.next})
 	l.SendCounted(head, step.LoadPayload{ID: o.id, Offset: o.next, End: end}, end-o.next, link.Stream{Num: o.num})
-	if o.next = end; end == o.size {
+	o.next = end
+	if end == o.size {
 		ls.active[o.level] = nil
 	}
 	return true

@@ -91,7 +91,9 @@ func (w *List) AdvertiseTo(l *link.Link) {
 	add, remove := difference(ls.hashes, w.hashes)
 	f := frame.Tags{All: w.all, Archive: w.archive, Add: add, Remove: remove}
 	if ls.version == 0 || len(add)+len(remove) > len(w.hashes) {
-		f.Replace, f.Add, f.Remove = true, w.hashes, nil
+		f.Replace = true
+		f.Add = w.hashes
+		f.Remove = nil
 	}
 	ls.hashes, ls.version = w.hashes, w.version
 	l.Send(f)
@@ -103,9 +105,11 @@ func difference(old, new []uint32) (add, remove []uint32) {
 	for len(old) > 0 || len(new) > 0 {
 		switch {
 		case len(old) == 0 || len(new) > 0 && new[0] < old[0]:
-			add, new = append(add, new[0]), new[1:]
+			add = append(add, new[0])
+			new = new[1:]
 		case len(new) == 0 || old[0] < new[0]:
-			remove, old = append(remove, old[0]), old[1:]
+			remove = append(remove, old[0])
+			old = old[1:]
 		default:
 			old, new = old[1:], new[1:]
 		}
@@ -122,7 +126,8 @@ func (w *List) HandleTags(l *link.Link, f frame.Tags) {
 	merged := append(only(p.Tags, f.Remove), f.Add...)
 	slices.Sort(merged)
 	merged = slices.Compact(merged)
-	if p.AllTags = f.All; len(merged) > reconcile.MaxRice {
+	p.AllTags = f.All
+	if len(merged) > reconcile.MaxRice {
 		merged, p.AllTags = nil, true
 	}
 	p.SetTags(merged)

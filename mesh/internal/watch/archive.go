@@ -85,7 +85,8 @@ func (w *List) repeat(l *link.Link, tags ...identity.Tag) (sent bool) {
 		}
 	}
 	slices.Sort(f.Add)
-	if f.Add = slices.Compact(f.Add); !f.All && len(f.Add) == 0 {
+	f.Add = slices.Compact(f.Add)
+	if !f.All && len(f.Add) == 0 {
 		return false
 	}
 	l.Send(f)

@@ -59,7 +59,8 @@ func (w *List) Update(add, remove []identity.Tag, quiet bool) (first bool) {
 		mode = quietly
 	}
 	for _, t := range remove {
-		if w.modes[t] &^= mode | forArchive; w.modes[t] == 0 {
+		w.modes[t] &^= mode | forArchive
+		if w.modes[t] == 0 {
 			delete(w.modes, t)
 		}
 	}

@@ -48,7 +48,8 @@ func (c *Channel) Join(r Radio) *Station {
 
 // Send queues a packet. The caller enforces its device's limits.
 func (s *Station) Send(p Packet) {
-	if s.queue = append(s.queue, p); !s.active {
+	s.queue = append(s.queue, p)
+	if !s.active {
 		s.contend()
 	}
 }
@@ -73,7 +74,8 @@ func (s *Station) Load() int {
 }
 
 func (s *Station) contend() {
-	if s.active = len(s.queue) > 0; !s.active {
+	s.active = len(s.queue) > 0
+	if !s.active {
 		return
 	}
 	if s.radio.Window == nil {

@@ -65,7 +65,8 @@ func (f *flooder) attempt(id packetID, size, left int) {
 
 // send drops a packet over the duty cycle or behind a full queue, as the firmware does.
 func (f *flooder) send(id packetID, hops int, p air.Packet) {
-	if f.seen[id] = true; f.radio.Used() < air.Budget(f.world.duty) && f.radio.Queued() < deviceQueue {
+	f.seen[id] = true
+	if f.radio.Used() < air.Budget(f.world.duty) && f.radio.Queued() < deviceQueue {
 		p.Data = append(binary.BigEndian.AppendUint32(nil, uint32(id)), byte(hops))
 		f.radio.Send(p)
 	}
@@ -78,8 +79,12 @@ func (f *flooder) cancel(id packetID) bool {
 }
 
 func (f *flooder) receive(frame air.Frame, dB int) {
-	id, hops, self := idOf(frame.Data), int(frame.Data[4]), f.radio.ID
-	t, ack, known := f.world.texts[id/2], id%2 == 1, f.seen[id]
+	id := idOf(frame.Data)
+	hops := int(frame.Data[4])
+	self := f.radio.ID
+	t := f.world.texts[id/2]
+	ack := id%2 == 1
+	known := f.seen[id]
 	f.seen[id], f.confirmed[id&^1] = true, true
 	f.cancel(id)
 	f.cancel(id &^ 1) // an acknowledged text needs no repeat

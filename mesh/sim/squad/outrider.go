@@ -101,7 +101,8 @@ func (o *outrider) poll() {
 	for ; frame != nil; frame, next = o.engine.Poll(now) {
 		o.radio.Send(air.Packet{Data: frame, Size: len(frame) + frameOverhead})
 	}
-	if next = min(max(next, now+time.Millisecond), now+time.Hour); next < o.alarm || o.alarm <= now {
+	next = min(max(next, now+time.Millisecond), now+time.Hour)
+	if next < o.alarm || o.alarm <= now {
 		o.alarm = next
 		o.world.After(next-now, func() {
 			if o.alarm == next {
@@ -151,11 +152,13 @@ func (o *outrider) store(b *bundle) {
 
 // show confirms a direct text by purging it, and others by a later receipt.
 func (o *outrider) show(b *bundle) {
-	if b.text.arrived[o.radio.ID] = o.world.Now(); b.text.to != everybody {
+	b.text.arrived[o.radio.ID] = o.world.Now()
+	if b.text.to != everybody {
 		o.Purge(b.Key, broadcast.Secret{})
 		return
 	}
-	if o.read = append(o.read, b); !o.receiptDue {
+	o.read = append(o.read, b)
+	if !o.receiptDue {
 		o.receiptDue = true
 		o.world.After(receiptDelay-o.world.within(receiptDelay/3), o.sendReceipt)
 	}
@@ -173,7 +176,8 @@ func (o *outrider) sendReceipt() {
 func (o *outrider) countReceipt(r *bundle) {
 	for known := &o.confirmed[r.from]; *known < len(r.confirms); *known++ {
 		if b := r.confirms[*known]; b.from == o.radio.ID {
-			if b.receipts++; b.receipts == o.world.Nodes-1 {
+			b.receipts++
+			if b.receipts == o.world.Nodes-1 {
 				o.Purge(b.Key, broadcast.Secret{})
 			}
 		}

@@ -183,7 +183,8 @@ func (w *world) deliveries() Outcome {
 	for _, t := range w.texts {
 		var last time.Duration
 		for _, at := range t.arrived {
-			delays, last = append(delays, at-t.written), max(last, at)
+			delays = append(delays, at-t.written)
+			last = max(last, at)
 		}
 		if len(t.arrived) == readers && last <= w.end() {
 			complete++
@@ -191,7 +192,8 @@ func (w *world) deliveries() Outcome {
 	}
 	o := Outcome{Expected: readers * len(w.texts), Delivered: len(delays), CompletePerHour: round(float64(complete) / float64(w.Hours))}
 	o.DeliveredPercent = float64(1000*o.Delivered/o.Expected) / 10 // rounded down, so that 100 means all
-	if slices.Sort(delays); len(delays) > 0 {
+	slices.Sort(delays)
+	if len(delays) > 0 {
 		o.P50S, o.P95S = round(delays[len(delays)/2].Seconds()), round(delays[len(delays)*95/100].Seconds())
 	}
 	return o

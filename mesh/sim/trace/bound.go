@@ -6,18 +6,18 @@ import (
 	"time"
 )
 
-// Paths finds the earliest arrival of messages over the contacts of a trace,
-// when nothing else uses the network. Every hop takes size / rate inside one
-// contact. Nothing that sends cut transfers anew delivers more, or sooner.
+// Paths computes the earliest possible arrival of a message over the contacts of a trace, on an
+// otherwise idle network, by Dijkstra's algorithm. Each hop takes size / rate, within one
+// contact. This is an upper bound for any protocol that restarts interrupted transfers.
 type Paths struct {
-	next [][]neighbour // of each node, in the order of their numbers
+	next [][]neighbour // each node's neighbours, by number
 	heap []visit
-	seen []time.Duration
+	seen []time.Duration // earliest arrival at each node
 }
 
 type neighbour struct {
 	node     int
-	contacts []Contact // in the order of time
+	contacts []Contact // in time order
 }
 
 type visit struct {
@@ -25,10 +25,10 @@ type visit struct {
 	node int
 }
 
-// Never is the arrival of what does not arrive.
+// Never is the arrival time of a message that does not arrive.
 const Never = time.Duration(1<<63 - 1)
 
-// NewPaths prepares a trace.
+// NewPaths indexes a trace for Reach.
 func NewPaths(t *Trace) *Paths {
 	p := &Paths{next: make([][]neighbour, len(t.Names)), seen: make([]time.Duration, len(t.Names))}
 	by := slices.Clone(t.Contacts)
@@ -47,8 +47,8 @@ func NewPaths(t *Trace) *Paths {
 	return p
 }
 
-// Reach returns when a message is at its reader's at the earliest, or Never, and
-// to how many nodes plain flooding brings it before it ends.
+// Reach returns the earliest time at which a message can reach its recipient, or Never. copies
+// is the number of nodes that plain flooding reaches before the message expires.
 func (p *Paths) Reach(m Message, ttl time.Duration, rate int64) (arrival time.Duration, copies int) {
 	for i := range p.seen {
 		p.seen[i] = Never
@@ -60,13 +60,13 @@ func (p *Paths) Reach(m Message, ttl time.Duration, rate int64) (arrival time.Du
 	for len(p.heap) > 0 {
 		v := p.pop()
 		if v.at > p.seen[v.node] {
-			continue // came earlier another way
+			continue // already reached earlier by another path
 		}
 		for _, n := range p.next[v.node] {
 			if p.seen[n.node] <= v.at+air {
 				continue
 			}
-			at := first(n.contacts, v.at, air)
+			at := earliestFinish(n.contacts, v.at, air)
 			if at <= end && at < p.seen[n.node] {
 				if p.seen[n.node] == Never {
 					copies++
@@ -79,8 +79,9 @@ func (p *Paths) Reach(m Message, ttl time.Duration, rate int64) (arrival time.Du
 	return p.seen[m.To], copies
 }
 
-// first returns when something is over that takes air and may begin at from.
-func first(list []Contact, from, air time.Duration) time.Duration {
+// earliestFinish returns the earliest end of a transfer that lasts air, starts at or after
+// from, and fits into one contact.
+func earliestFinish(list []Contact, from, air time.Duration) time.Duration {
 	i, _ := slices.BinarySearchFunc(list, from+air, func(c Contact, t time.Duration) int { return cmp.Compare(c.Down, t) })
 	for ; i < len(list); i++ {
 		if at := max(list[i].Up, from) + air; at <= list[i].Down {

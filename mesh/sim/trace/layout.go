@@ -59,7 +59,8 @@ func (r *rows) contactPlaces() (places []int) {
 func (r *rows) readDates(column int) error {
 	for len(r.ahead) < lookAhead && r.end == nil {
 		var fields []string
-		if fields, r.end = r.row(); r.end == nil {
+		fields, r.end = r.row()
+		if r.end == nil {
 			r.ahead = append(r.ahead, table.Row{Line: r.line, Cells: fields})
 		}
 	}
@@ -68,7 +69,8 @@ func (r *rows) readDates(column int) error {
 		cells = append(cells, row.Cell(column))
 	}
 	convert, how, err := table.Dates(table.Row{Cells: r.header}.Cell(column), cells)
-	if r.date = convert; how != "" {
+	r.date = convert
+	if how != "" {
 		r.notes = append(r.notes, fmt.Sprintf("times are read as %s: %.40s is %.40s", how, table.Row{Cells: cells}.Cell(0), convert(table.Row{Cells: cells}.Cell(0))))
 	}
 	return err

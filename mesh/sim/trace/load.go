@@ -10,22 +10,22 @@ import (
 	"time"
 )
 
-// A Message is something that somebody sends.
+// A Message is one entry of a workload.
 type Message struct {
 	At       time.Duration
 	From, To int
 	Size     int           // bytes
-	TTL      time.Duration // after which it is worth nothing; 0 if the workload says none
+	TTL      time.Duration // lifetime; 0 if the workload gives none
 }
 
 // Limits of a message.
 const (
 	MaxSize = 100_000_000 // bytes
 	MinTTL  = time.Minute
-	MaxTTL  = 30 * 24 * time.Hour // longer ones no standard network carries
+	MaxTTL  = 30 * 24 * time.Hour // no standard network carries messages for longer
 )
 
-// A column of a workload, with the words that name it in a header.
+// A column is a field of a workload file. columnWords lists the header names of each.
 type column int
 
 const (
@@ -47,14 +47,14 @@ var columnWords = [columns][]string{
 	{"ttl_s", "ttl", "lifetime", "lifetime_s"},
 }
 
-// ReadLoad reads who writes to whom: id, time, from, to, size in bytes and, if
-// there is one, the lifetime. A header may put the columns in another order.
+// ReadLoad reads a workload for the trace t. Each line has an ID, a time, the sender, the
+// recipient, the size in bytes and optionally the lifetime. A header may reorder the columns.
 func ReadLoad(in io.Reader, t *Trace) ([]Message, error) {
 	r, err := newRows(in)
 	if err != nil {
 		return nil, err
 	}
-	place, err := places(r)
+	place, err := columnIndexes(r)
 	if err != nil {
 		return nil, err
 	}
@@ -75,10 +75,11 @@ func ReadLoad(in io.Reader, t *Trace) ([]Message, error) {
 		}
 		m, err := message(r, fields, place, t)
 		if err != nil {
-			return nil, r.wrong("%w", err)
+			return nil, r.lineError("%w", err)
 		}
-		if list = append(list, m); len(list) > MaxMessages {
-			return nil, r.wrong("more than %d messages", MaxMessages)
+		list = append(list, m)
+		if len(list) > MaxMessages {
+			return nil, r.lineError("more than %d messages", MaxMessages)
 		}
 	}
 	if len(list) == 0 {
@@ -88,8 +89,8 @@ func ReadLoad(in io.Reader, t *Trace) ([]Message, error) {
 	return list, nil
 }
 
-// places tells where each column is, -1 for those that are missing.
-func places(r *rows) (p [columns]int, err error) {
+// columnIndexes returns the position of each column, or -1 for a missing one.
+func columnIndexes(r *rows) (p [columns]int, err error) {
 	if r.header == nil {
 		for i := range p {
 			p[i] = i
@@ -99,7 +100,7 @@ func places(r *rows) (p [columns]int, err error) {
 	for c := range p {
 		p[c] = r.find(columnWords[c])
 		if p[c] < 0 && column(c) != colID && column(c) != colTTL {
-			return p, r.wrong("no column is called %q; the header names id, time_s, from, to, size_bytes and ttl_s", columnWords[c][0])
+			return p, r.lineError("no column is called %q; the header names id, time_s, from, to, size_bytes and ttl_s", columnWords[c][0])
 		}
 	}
 	return p, nil
@@ -141,7 +142,7 @@ func message(r *rows, fields []string, place [columns]int, t *Trace) (m Message,
 	return m, nil
 }
 
-// parseTTL takes seconds, or a number with its unit.
+// parseTTL parses a number of seconds, or a duration with a unit.
 func parseTTL(s string) (time.Duration, error) {
 	d, err := time.ParseDuration(s)
 	if n, nerr := strconv.ParseUint(s, 10, 32); nerr == nil {
@@ -153,11 +154,11 @@ func parseTTL(s string) (time.Duration, error) {
 	return d, nil
 }
 
-// drawnEvery is the time between two messages of a drawn workload.
+// drawnEvery is the interval between the messages that Draw generates.
 const drawnEvery = 30 * time.Second
 
-// Draw makes a workload: every 30 s one message between two nodes drawn at
-// random. 70 % have 1 kB, 22 % 5 to 20 kB, 6 % 50 to 150 kB and 2 % 500 kB.
+// Draw generates a workload with one message every 30 s, between two random nodes. 70 % have 1
+// kB, 22 % 5 to 20 kB, 6 % 50 to 150 kB and 2 % 500 kB.
 func (t *Trace) Draw(seed uint64) []Message {
 	r := rand.New(rand.NewPCG(seed, 0x6c6f6164))
 	from, until := t.Span()

@@ -10,24 +10,23 @@ import (
 	"outrider/offline/table"
 )
 
-// rows reads lines of fields, however they are separated: by commas,
-// semicolons, tabs, bars or spaces. Empty lines and those that begin with # are
-// no rows, nor is a first line that names the columns.
+// rows reads a table whose fields are separated by commas, semicolons, tabs, bars or spaces. It
+// skips empty lines, lines that start with #, and the header.
 type rows struct {
 	scan   *table.Scanner
-	line   int
+	line   int // number of the current line
 	header []string
-	ahead  []table.Row
-	end    error // what follows ahead, if known
-	date   func(string) string
-	notes  []string
+	ahead  []table.Row         // rows read ahead and not yet returned
+	end    error               // the error or io.EOF that follows ahead, if known
+	date   func(string) string // normalises a date field
+	notes  []string            // assumptions to report to the user
 }
 
-// newRows begins to read, unpacking what is packed.
+// newRows starts reading a table from text, gzipped text or a spreadsheet.
 func newRows(in io.Reader) (*rows, error) {
 	b := bufio.NewReader(in)
 	in = b
-	if head, _ := b.Peek(2); bytes.Equal(head, []byte{0x1f, 0x8b}) { // fewer bytes are no gzip
+	if head, _ := b.Peek(2); bytes.Equal(head, []byte{0x1f, 0x8b}) { // shorter input is not gzip
 		z, err := gzip.NewReader(b)
 		if err != nil {
 			return nil, fmt.Errorf("it is packed with gzip and damaged: %w", err)
@@ -46,15 +45,17 @@ func newRows(in io.Reader) (*rows, error) {
 	return r, nil
 }
 
-// maxTitle is how many rows may stand above the header.
+// maxTitle is the most title rows that may precede the header.
 const maxTitle = 5
 
-// findHeader takes a row that names the column of times, or else a first row without numbers.
+// findHeader looks for the header: a row that names the time column, or else a first row
+// without numbers.
 func (r *rows) findHeader() {
 	for len(r.ahead) <= maxTitle {
 		sep := r.scan.Separator
-		r.scan.Separator = 0 // a title has another
-		if r.header, r.end = r.row(); r.end != nil {
+		r.scan.Separator = 0 // detect it again, since a title may use another separator
+		r.header, r.end = r.row()
+		if r.end != nil {
 			r.scan.Separator = sep
 			break
 		}
@@ -67,12 +68,15 @@ func (r *rows) findHeader() {
 		}
 		r.ahead = append(r.ahead, table.Row{Line: r.line, Cells: r.header})
 	}
-	if r.header = nil; len(r.ahead) > 0 && isHeader(r.ahead[0].Cells) {
-		r.header, r.line, r.ahead = r.ahead[0].Cells, r.ahead[0].Line, r.ahead[1:]
+	r.header = nil
+	if len(r.ahead) > 0 && isHeader(r.ahead[0].Cells) {
+		r.header = r.ahead[0].Cells
+		r.line = r.ahead[0].Line
+		r.ahead = r.ahead[1:]
 	}
 }
 
-// isHeader tells the names of columns from a row: no field begins with a digit.
+// isHeader reports whether fields can be column names: none starts with a digit or a sign.
 func isHeader(fields []string) bool {
 	for _, f := range fields {
 		if f != "" && (f[0] >= '0' && f[0] <= '9' || f[0] == '-' || f[0] == '+') {
@@ -98,17 +102,18 @@ func (r *rows) next() ([]string, error) {
 func (r *rows) row() ([]string, error) {
 	for {
 		row, err := r.scan.Next()
-		if r.line = row.Line; err != nil || !isFiller(row.Cells) {
+		r.line = row.Line
+		if err != nil || !isFiller(row.Cells) {
 			return row.Cells, err
 		}
 	}
 }
 
-func (r *rows) wrong(format string, args ...any) error {
+func (r *rows) lineError(format string, args ...any) error {
 	return fmt.Errorf("line %d: "+format, append([]any{r.line}, args...)...)
 }
 
-// bounded ends with an error, not silently, when there is more than is read.
+// bounded is like io.LimitedReader, but returns an error at the limit instead of io.EOF.
 type bounded struct {
 	in   io.Reader
 	left int64

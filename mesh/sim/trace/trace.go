@@ -1,6 +1,6 @@
-// Package trace parses contact traces (who can reach whom, and when) and workloads (who
-// sends to whom). It also computes two baselines: the best possible delivery, and the
-// traffic of plain flooding.
+// Package trace parses contact traces (who can reach whom, and when) with Read, and workloads
+// (who sends to whom) with ReadLoad. Paths computes two baselines: the best possible delivery,
+// and the traffic of plain flooding.
 package trace
 
 import (
@@ -11,33 +11,33 @@ import (
 	"time"
 )
 
-// Limits of what is read. They are stated in the help of outrider sim.
+// Limits of input files. The help of outrider sim states them.
 const (
 	MaxNodes    = 4_000
 	MaxContacts = 5_000_000
 	MaxMessages = 1_000_000
 	maxLine     = 4_096   // bytes
-	maxFile     = 1 << 30 // bytes, unpacked
+	maxFile     = 1 << 30 // bytes, after decompression
 )
 
-// A Trace is a list of contacts. Times are as written: seconds count from
-// whatever the file's zero is, clock times from midnight, dates from 1970.
+// A Trace is a list of contacts. Times keep the file's origin: seconds count from its zero,
+// clock times from midnight, and dates from 1970.
 type Trace struct {
-	Names    []string  // of the nodes, which are numbers everywhere else
-	Contacts []Contact // in the order of their beginning; those of one pair do not overlap
+	Names    []string  // node names; elsewhere a node is its index here
+	Contacts []Contact // sorted by start; those of one pair do not overlap
 	Times    TimeForm
-	Notes    []string // what was assumed in reading it and its workload
+	Notes    []string // assumptions made while reading the trace and its workload
 
 	byKey map[string]int
 }
 
-// A Contact is a time in which two nodes can send to each other.
+// A Contact is a period in which two nodes can send to each other.
 type Contact struct {
 	A, B     int // A < B
 	Up, Down time.Duration
 }
 
-// Span is from the first contact's beginning to the last one's end.
+// Span returns the start of the first contact and the end of the last.
 func (t *Trace) Span() (from, until time.Duration) {
 	if len(t.Contacts) == 0 {
 		return 0, 0
@@ -49,12 +49,13 @@ func (t *Trace) Span() (from, until time.Duration) {
 	return from, until
 }
 
-// Window returns the contacts between two moments, cut there.
+// Window returns the trace with its contacts clipped to the given period.
 func (t *Trace) Window(from, until time.Duration) *Trace {
 	out := *t
 	out.Contacts = nil
 	for _, c := range t.Contacts {
-		if c.Up, c.Down = max(c.Up, from), min(c.Down, until); c.Up < c.Down {
+		c.Up, c.Down = max(c.Up, from), min(c.Down, until)
+		if c.Up < c.Down {
 			out.Contacts = append(out.Contacts, c)
 		}
 	}
@@ -68,7 +69,7 @@ func (t *Trace) order() {
 	})
 }
 
-// change is one line of a trace: a pair comes into reach or leaves it.
+// A change is one line of a trace: a pair of nodes comes into range or leaves it.
 type change struct {
 	a, b int
 	at   time.Duration
@@ -76,8 +77,7 @@ type change struct {
 	line int
 }
 
-// Read reads a trace. What cannot be read in one way only is an error that
-// names the line and the reason.
+// Read reads a trace. Malformed or ambiguous input yields an error with the line and the reason.
 func Read(in io.Reader) (*Trace, error) {
 	r, err := newRows(in)
 	if err != nil {
@@ -102,16 +102,17 @@ func Read(in io.Reader) (*Trace, error) {
 		}
 		c, err := t.change(r, fields, places)
 		if err != nil {
-			return nil, r.wrong("%w", err)
+			return nil, r.lineError("%w", err)
 		}
-		if list = append(list, c); len(list) > 2*MaxContacts {
-			return nil, r.wrong("more than %d contacts", MaxContacts)
+		list = append(list, c)
+		if len(list) > 2*MaxContacts {
+			return nil, r.lineError("more than %d contacts", MaxContacts)
 		}
 	}
 	if len(list) == 0 {
 		return nil, fmt.Errorf("there is no contact in it: each line has a time, two nodes, and up or down")
 	}
-	t.number(list)
+	t.renumber(list)
 	if err := t.join(list); err != nil {
 		return nil, err
 	}
@@ -146,7 +147,7 @@ func (t *Trace) change(r *rows, fields []string, places []int) (c change, err er
 	return c, nil
 }
 
-// node numbers a name in the order of first use.
+// node returns a name's number, assigning numbers in the order of first use.
 func (t *Trace) node(name string) (int, error) {
 	key := nodeKey(name)
 	if key == "" {
@@ -154,7 +155,8 @@ func (t *Trace) node(name string) (int, error) {
 	}
 	n, ok := t.byKey[key]
 	if !ok {
-		if n = len(t.Names); n == MaxNodes {
+		n = len(t.Names)
+		if n == MaxNodes {
 			return 0, fmt.Errorf("more than %d nodes", MaxNodes)
 		}
 		t.byKey[key] = n
@@ -169,30 +171,29 @@ func (t *Trace) Node(name string) (int, bool) {
 	return n, ok
 }
 
-// number gives the nodes numbers that depend on their names alone, so that the
-// order of lines makes no difference.
-func (t *Trace) number(list []change) {
+// renumber numbers the nodes by their sorted names, so that the order of lines does not matter.
+func (t *Trace) renumber(list []change) {
 	order := make([]int, len(t.Names))
 	for i := range order {
 		order[i] = i
 	}
 	slices.SortFunc(order, func(a, b int) int { return compareNames(nodeKey(t.Names[a]), nodeKey(t.Names[b])) })
-	names, now := make([]string, len(order)), make([]int, len(order))
-	for i, was := range order {
-		names[i], now[was] = t.Names[was], i
+	names, newIndex := make([]string, len(order)), make([]int, len(order))
+	for i, oldIndex := range order {
+		names[i], newIndex[oldIndex] = t.Names[oldIndex], i
 		t.byKey[nodeKey(names[i])] = i
 	}
 	t.Names = names
 	for i := range list {
 		c := &list[i]
-		c.a, c.b = now[c.a], now[c.b]
+		c.a, c.b = newIndex[c.a], newIndex[c.b]
 		if c.a > c.b {
 			c.a, c.b = c.b, c.a
 		}
 	}
 }
 
-// join makes contacts of the changes of each pair.
+// join turns the changes of each pair into contacts.
 func (t *Trace) join(list []change) error {
 	end := list[0].at
 	for _, c := range list {
@@ -215,13 +216,15 @@ func (t *Trace) join(list []change) error {
 	return nil
 }
 
-// joinPair counts how many contacts of a pair stand. Where several overlap, as
-// when the logs of both nodes are in one file, they are one.
+// joinPair turns one pair's changes into contacts. It merges overlapping contacts, which occur
+// when the file combines both nodes' logs.
 func (t *Trace) joinPair(list []change, end time.Duration) error {
-	stand, from := 0, time.Duration(0)
-	var up, down, twice change
+	open, from := 0, time.Duration(0)
+	var up, down, extraUp change
 	for i := 0; i < len(list); {
-		at, ups, downs := list[i].at, 0, 0
+		at := list[i].at
+		ups := 0
+		downs := 0
 		for ; i < len(list) && list[i].at == at; i++ {
 			if list[i].up {
 				ups, up = ups+1, list[i]
@@ -229,28 +232,30 @@ func (t *Trace) joinPair(list []change, end time.Duration) error {
 				downs, down = downs+1, list[i]
 			}
 		}
-		if downs > stand+ups {
+		if downs > open+ups {
 			return t.fault(down, "goes down and was not up; write an up at the beginning for what stands then")
 		}
-		if downs < stand {
-			stand += ups - downs
-		} else { // what stood has ended, whatever begins now
-			t.add(list[0], from, at, stand > 0)
-			stand, from, twice = stand+ups-downs, at, change{}
+		if downs < open {
+			open += ups - downs
+		} else { // the open contacts have ended, even if another begins now
+			t.add(list[0], from, at, open > 0)
+			open = open + ups - downs
+			from = at
+			extraUp = change{}
 		}
-		if ups > 0 && stand > 1 {
-			twice = up
+		if ups > 0 && open > 1 {
+			extraUp = up
 		}
 	}
-	if stand > 0 && twice.line > 0 {
-		return t.fault(twice, "comes up once more than it goes down; write one down for each up")
+	if open > 0 && extraUp.line > 0 {
+		return t.fault(extraUp, "comes up once more than it goes down; write one down for each up")
 	}
-	t.add(list[0], from, end, stand > 0) // the trace ends before the contact
+	t.add(list[0], from, end, open > 0) // the trace ends before the contact
 	return nil
 }
 
-func (t *Trace) add(pair change, from, until time.Duration, stood bool) {
-	if stood && from < until {
+func (t *Trace) add(pair change, from, until time.Duration, wasOpen bool) {
+	if wasOpen && from < until {
 		t.Contacts = append(t.Contacts, Contact{A: pair.a, B: pair.b, Up: from, Down: until})
 	}
 }

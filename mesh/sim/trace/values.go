@@ -11,8 +11,8 @@ import (
 	"outrider/offline/typed"
 )
 
-// A TimeForm is how a file writes its times. All of them must be of one form, and
-// those of a workload of its trace's.
+// A TimeForm is the notation of a file's times. All times in a trace and its workload must use
+// the same one.
 type TimeForm uint8
 
 // The forms.
@@ -27,19 +27,20 @@ func (f TimeForm) String() string {
 	return [...]string{"times", "seconds", "clock times", "dates with times"}[f]
 }
 
-// longest bounds times: what is larger was written in milliseconds.
+// longest is the largest time accepted. A larger one was probably written in milliseconds.
 const longest = 100 * 366 * 24 * time.Hour
 
-// dateLayouts are the ways a date is taken; others could be read in two ways.
+// dateLayouts are the accepted date formats. Others could be ambiguous.
 var dateLayouts = []string{
 	"2006-01-02T15:04:05Z07:00", "2006-01-02T15:04Z07:00", "2006-01-02T15:04:05", "2006-01-02T15:04",
 	"2006-01-02 15:04:05Z07:00", "2006-01-02 15:04:05", "2006-01-02 15:04",
 }
 
-// Parse reads a time in the form that f is, or becomes f's first.
+// Parse parses a time, which must be in form f. If f is AnyForm, Parse sets f to the time's form.
 func (f *TimeForm) Parse(s string) (time.Duration, error) { return f.parse(strings.TrimSpace(s), true) }
 
-// parse takes a comma for the decimal point where it separates no columns.
+// parse is like Parse. It accepts a decimal comma only if comma is true, which the caller sets
+// when commas do not separate columns.
 func (f *TimeForm) parse(s string, comma bool) (time.Duration, error) {
 	if comma {
 		s = strings.Replace(s, ",", ".", 1)
@@ -117,8 +118,7 @@ func parseState(s string) (up bool, err error) {
 	return false, fmt.Errorf("%q is neither up nor down; the fourth column says whether the contact begins or ends", s)
 }
 
-// nodeKey is the same for all ways to write one node's name: capitals make no
-// difference, nor do zeros in front of a number.
+// nodeKey normalises a node's name. It ignores case, and leading zeros in a number.
 func nodeKey(name string) string {
 	for i := range len(name) {
 		if name[i] < '0' || name[i] > '9' {
@@ -131,7 +131,7 @@ func nodeKey(name string) string {
 	return "0"
 }
 
-// compareNames puts numbers in the order of their value, before words.
+// compareNames sorts numeric names by value, before all other names.
 func compareNames(a, b string) int {
 	x, errA := strconv.ParseUint(a, 10, 64)
 	y, errB := strconv.ParseUint(b, 10, 64)
