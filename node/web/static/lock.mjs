@@ -1,68 +1,72 @@
 // @ts-check
-// A page that is left open locks itself. The node decides: another window of the
-// same session may be in use. Only when it cannot be asked does the page decide.
+// Locks the page when the user is idle. The node decides, because another window of the same
+// session may be in use. The page decides alone only when the node is unreachable.
 import * as api from './lib/api.mjs';
 import { idle, isTold } from './lib/idle.mjs';
 
-const SHORTEST_MS = 1000;
-const LONGEST_MS = 60000;
+const MIN_INTERVAL_MS = 1000;
+const MAX_INTERVAL_MS = 60000;
 
 /** @type {ReturnType<typeof setTimeout> | undefined} */
 let timer;
-let look = async () => {};
-let leave = () => {};
+let checkIdle = async () => {};
+let onVisibilityChange = () => {};
 let toAccount = false; // the account screen is another document, and needs the session
 
 /**
- * Watches over a session. onover is called when it is over; left says that the
- * node could not be asked.
- * @param {{lock_in_s?: number}} session as the node answered; without lock_in_s it is never locked
+ * Starts watching a session for idleness, and calls onover when it has ended. left is true if the
+ * node could not be asked, so the session may still be open there.
+ * @param {{lock_in_s?: number}} session the node's response; without lock_in_s the session never locks
  * @param {(how: {left: boolean}) => void} onover
  */
 export function watch({ lock_in_s: seconds }, onover) {
   unwatch();
   if (seconds === undefined) return;
-  const limit = seconds * 1000; // whoever loads the page has touched it: all of the time is left
-  const every = Math.min(LONGEST_MS, Math.max(SHORTEST_MS, limit / 10));
-  let elsewhere = 0; // until when another window keeps the session open
-  look = async () => {
+  const limit = seconds * 1000; // loading the page counts as input, so the full time remains
+  const interval = Math.min(MAX_INTERVAL_MS, Math.max(MIN_INTERVAL_MS, limit / 10));
+  let activeUntil = 0; // until then, another window keeps the session open
+  checkIdle = async () => {
     clearTimeout(timer);
-    if (!isTold() || (idle() >= limit && Date.now() >= elsewhere)) {
+    if (!isTold() || (idle() >= limit && Date.now() >= activeUntil)) {
       try {
-        elsewhere = Date.now() + (await api.session()).lock_in_s * 1000;
+        activeUntil = Date.now() + (await api.session()).lock_in_s * 1000;
       } catch (e) {
-        const gone = e instanceof api.ApiError && Reflect.get(e, 'status') === 401;
-        if (gone || idle() >= limit) {
-          onover({ left: !gone });
+        const sessionEnded = e instanceof api.ApiError && Reflect.get(e, 'status') === 401;
+        if (sessionEnded || idle() >= limit) {
+          onover({ left: !sessionEnded });
           return;
         }
       }
     }
-    timer = setTimeout(look, every);
+    timer = setTimeout(checkIdle, interval);
   };
-  timer = setTimeout(look, every);
+  timer = setTimeout(checkIdle, interval);
 }
 
-/** Locks the session at the node. If that is out of reach, the next load of the page does. */
+/** Locks the session at the node. If the node is unreachable, the next page load does so. */
 export const now = () => api.call('POST', '/session/lock', { quiet: true, last: true }).catch(() => {});
 
-/** Locks whenever the page is left or returned to, while a policy wants that. @type {(wanted: () => unknown, onlocked: () => void) => void} */
+/**
+ * Locks whenever the page is hidden or shown again, as long as wanted() reports that a policy
+ * requires it.
+ * @type {(wanted: () => unknown, onlocked: () => void) => void}
+ */
 export function onLeaving(wanted, onlocked) {
-  leave = () => {
+  onVisibilityChange = () => {
     if (!wanted() || (toAccount && document.hidden)) return;
     now();
     onlocked();
   };
 }
 
-/** Ends the watch. */
+/** Stops watching the session. */
 export function unwatch() {
   clearTimeout(timer);
-  look = async () => {};
-  leave = () => {};
+  checkIdle = async () => {};
+  onVisibilityChange = () => {};
 }
 
 document.addEventListener('click', (e) => { toAccount = e.target instanceof Element && e.target.closest('a[href$="#account"]') !== null; });
-document.addEventListener('visibilitychange', () => leave());
-// A device that slept wakes with its timers late.
-document.addEventListener('visibilitychange', () => { if (!document.hidden) look(); });
+document.addEventListener('visibilitychange', () => onVisibilityChange());
+// Timers are late after the device has slept, so check at once.
+document.addEventListener('visibilitychange', () => { if (!document.hidden) checkIdle(); });

@@ -1,19 +1,20 @@
 // @ts-check
-// The admin's calls (API.md, "The admin's session, second factor and record").
+// The admin page's API client and session state. See API.md, "The admin's session, second factor
+// and record".
 import { learnClock } from '../lib/i18n.mjs';
 import { idleSeconds } from '../lib/idle.mjs';
 
-// Half of the session's token stays with this tab, so that a reload asks for no password. It is
-// worth nothing without the other half, a cookie that no script reads.
-const KEPT = 'outrider.admin';
-const PATIENCE_MS = 120000; // a small board seals for seconds, others before us
+// Half of the session token is kept in this tab's sessionStorage, so that a reload needs no
+// password. That half is useless without the other, a cookie that scripts cannot read.
+const TOKEN_KEY = 'outrider.admin';
+const TIMEOUT_MS = 120000; // A small board takes seconds to encrypt, and other requests may be queued ahead.
 
-/** Why a call did not work. */
+/** The error of a failed API call. code is the API's error code, or 'unreachable'. */
 export class Refusal extends Error {
   /**
    * @param {string} code
    * @param {string} [message]
-   * @param {number} [wait] seconds
+   * @param {number} [wait] seconds until a retry is allowed
    */
   constructor(code, message = '', wait = 0) {
     super(message);
@@ -22,30 +23,39 @@ export class Refusal extends Error {
   }
 }
 
-/** @type {(cause: unknown, ...codes: string[]) => boolean} */
+/**
+ * Reports whether cause is a Refusal with one of the codes.
+ * @type {(cause: unknown, ...codes: string[]) => boolean}
+ */
 export const is = (cause, ...codes) => cause instanceof Refusal && codes.includes(cause.code);
 
-/** @typedef {{ password: string, code: string }} Proof */
+/**
+ * The admin password and, if required, the 2FA code.
+ * @typedef {{ password: string, code: string }} Proof
+ */
 
 export const session = {
   token: '',
   network: '',
   /** @type {string[]} */
   roles: [],
-  /** Is told that the node knows the session no more. */
+  /** Called when the node no longer knows the session. */
   ended: () => {},
 };
 
 try {
-  session.token = sessionStorage.getItem(KEPT) ?? '';
+  session.token = sessionStorage.getItem(TOKEN_KEY) ?? '';
 } catch { /* storage is off: a reload ends the session */ }
 
-/** @param {string} token */
+/**
+ * Stores the session token. An empty token clears it.
+ * @param {string} token
+ */
 export function keep(token) {
   session.token = token;
   try {
-    if (token) sessionStorage.setItem(KEPT, token);
-    else sessionStorage.removeItem(KEPT);
+    if (token) sessionStorage.setItem(TOKEN_KEY, token);
+    else sessionStorage.removeItem(TOKEN_KEY);
   } catch { /* as above */ }
 }
 
@@ -54,29 +64,30 @@ export const may = (/** @type {string[]} */ ...roles) => roles.every((r) => sess
 export const mayAll = () => may('issue', 'revoke', 'config', 'federate');
 
 /**
+ * Sends a request to /v1 and returns the JSON response. Throws a Refusal on failure.
  * @param {string} method
  * @param {string} path
  * @param {object | Blob} [body]
- * @param {string} [code] the second factor
+ * @param {string} [code] the 2FA code
  * @returns {Promise<any>}
  */
 export async function call(method, path, body, code = '') {
-  const raw = body instanceof Blob;
+  const isBlob = body instanceof Blob;
   const { token } = session;
   const headers = new Headers({ 'X-Outrider': '1', 'Outrider-Idle': String(idleSeconds()) });
   if (token) headers.set('Outrider-Admin', token);
   if (code) headers.set('Outrider-Second', code.replace(/[^ -~]/g, '?'));
-  if (body) headers.set('Content-Type', raw ? 'application/octet-stream' : 'application/json');
-  const asked = Date.now();
+  if (body) headers.set('Content-Type', isBlob ? 'application/octet-stream' : 'application/json');
+  const sentAt = Date.now();
   let response;
   try {
     response = await fetch(`/v1${path}`, {
-      method, headers, body: raw ? body : JSON.stringify(body), cache: 'no-store', redirect: 'error', signal: raw ? null : AbortSignal.timeout(PATIENCE_MS),
+      method, headers, body: isBlob ? body : JSON.stringify(body), cache: 'no-store', redirect: 'error', signal: isBlob ? null : AbortSignal.timeout(TIMEOUT_MS),
     });
   } catch {
     throw new Refusal('unreachable');
   }
-  learnClock(response.headers.get('Date'), asked);
+  learnClock(response.headers.get('Date'), sentAt);
   const answer = await response.json().catch(() => ({}));
   if (response.ok) return answer;
   const refusal = new Refusal(String(answer.error?.code ?? response.status), String(answer.error?.message ?? ''), Number(response.headers.get('Retry-After')) || 0);
@@ -86,11 +97,12 @@ export async function call(method, path, body, code = '') {
 
 export const get = (/** @type {string} */ path) => call('GET', path);
 
-/** Asks what an act would do. */
+/** Sends a POST as a dry run: the node reports what it would do and changes nothing. */
 export const rehearse = (/** @type {string} */ path, /** @type {object} */ body) => call('POST', path, { ...body, dry_run: true });
 
 /**
- * Makes a call that takes the admin password, for which the session stands in unless it was typed.
+ * Sends a POST that needs the admin password. Without proof, the session stands in for the
+ * password.
  * @param {string} path
  * @param {object} body
  * @param {Proof} [proof]

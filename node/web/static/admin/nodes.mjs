@@ -1,5 +1,5 @@
 // @ts-check
-// All nodes of the network, by what they have reported.
+// The Nodes screen: every node of the network, with the status that it last reported.
 import { h } from '../lib/dom.mjs';
 import { ago, bytes, fullTime, now, number, span, t } from '../lib/i18n.mjs';
 import { label } from '../lib/text.mjs';
@@ -17,72 +17,77 @@ import { act, actions, button, chip, confirm, done, english, facts, field, form,
  */
 /** @typedef {{ id: string, name: string, self: boolean, last_seen?: string, ends?: string, ended: boolean, report?: Report, settings?: Progress, update?: Progress }} ListedNode */
 
-const CLOCK_OFF_S = 120;
+const MAX_CLOCK_OFFSET_S = 120;
 const LOW_BATTERY = 20; // percent
 const SILENT_MS = 2 * 86400e3;
 
 const percent = (/** @type {number} */ n) => number(n / 100, { style: 'percent' });
-const clockOff = (/** @type {Report} */ r) => (Math.abs(r.clock_ahead_s) > CLOCK_OFF_S ? t('admin.node.clock_off', { span: span(Math.abs(r.clock_ahead_s)) }) : '');
+const clockOffsetText = (/** @type {Report} */ r) => (Math.abs(r.clock_ahead_s) > MAX_CLOCK_OFFSET_S ? t('admin.node.clock_off', { span: span(Math.abs(r.clock_ahead_s)) }) : '');
 const power = (/** @type {Report} */ r) => [word(`admin.power.${r.power}`, r.power), r.battery_percent === undefined ? null : ` ${percent(r.battery_percent)}`];
 
-/** What is wrong with a node. @param {ListedNode} n @returns {{ words: unknown, detail?: unknown, tone: string }[]} */
+/**
+ * Lists a node's problems for display.
+ * @param {ListedNode} n @returns {{ words: unknown, detail?: unknown, tone: string }[]}
+ */
 export function problems(n) {
   const r = n.report;
-  const when = (/** @type {unknown} */ words, tone = 'bad') => (words ? [{ words, tone }] : []);
-  const failed = (/** @type {string} */ what, /** @type {Progress | undefined} */ p) => when(p && ['back', 'refused'].includes(p.state) && !['undone', 'not_newer', 'installed'].includes(p.why ?? '') && `${what}: ${t(`admin.progress.${p.state}`)}`);
+  const problemIf = (/** @type {unknown} */ words, tone = 'bad') => (words ? [{ words, tone }] : []);
+  const failed = (/** @type {string} */ what, /** @type {Progress | undefined} */ p) => problemIf(p && ['back', 'refused'].includes(p.state) && !['undone', 'not_newer', 'installed'].includes(p.why ?? '') && `${what}: ${t(`admin.progress.${p.state}`)}`);
   return [
-    when(n.ended && t('admin.state.ended')),
-    when(r && clockOff(r)),
-    when(r && (r.power === 'undervoltage' || (r.power === 'battery' && (r.battery_percent ?? 100) <= LOW_BATTERY)) && power(r)),
+    problemIf(n.ended && t('admin.state.ended')),
+    problemIf(r && clockOffsetText(r)),
+    problemIf(r && (r.power === 'undervoltage' || (r.power === 'battery' && (r.battery_percent ?? 100) <= LOW_BATTERY)) && power(r)),
     failed(t('admin.node.settings'), n.settings), failed(t('admin.nav.updates'), n.update),
     (r?.findings ?? []).map((f) => ({ words: english(f.id.replaceAll('-', ' ')), detail: f.sentence && english(f.sentence), tone: f.severity === 'fault' ? 'bad' : 'wait' })),
-    when(n.last_seen && now() - Date.parse(n.last_seen) > SILENT_MS && `${t('admin.node.seen')}: ${fullTime(n.last_seen)}`, 'wait'),
+    problemIf(n.last_seen && now() - Date.parse(n.last_seen) > SILENT_MS && `${t('admin.node.seen')}: ${fullTime(n.last_seen)}`, 'wait'),
   ].flat();
 }
 
 /** @param {ListedNode} n */
-function marks(n) {
+function statusChips(n) {
   const r = n.report;
   return [n.self ? chip(t('admin.here'), 'good') : h('span', n.last_seen ? ago(n.last_seen) : t('admin.node.never')), chip(r ? label(r.version, 40) : t('admin.node.no_report')),
     r?.power === 'battery' && (r.battery_percent ?? 100) > LOW_BATTERY ? chip(power(r)) : null, problems(n).map((p) => chip(p.words, p.tone))];
 }
 
 /** @param {ListedNode} n */
-function about(n) {
+function nodeDetails(n) {
   const r = n.report;
   return [facts([[t('admin.id'), h('code', n.id)], [t('admin.node.seen'), n.last_seen && fullTime(n.last_seen)], [t('admin.node.ends'), n.ends && fullTime(n.ends)],
     [t('admin.node.reported'), r && fullTime(r.at)], [t('admin.version'), r && label(`${r.version} (${r.arch})`)],
     [t('admin.node.disk'), r && t('admin.node.disk.is', { free: bytes(r.free_bytes), used: percent(r.store_percent) })],
-    [t('admin.node.clock'), r && [word(`admin.clock.${r.clock}`, r.clock), ' ', clockOff(r)]], [t('admin.node.power'), r && power(r)],
+    [t('admin.node.clock'), r && [word(`admin.clock.${r.clock}`, r.clock), ' ', clockOffsetText(r)]], [t('admin.node.power'), r && power(r)],
     [t('admin.node.settings'), n.settings && progress(n.settings)]]),
   r?.findings.length ? points(r.findings.map((f) => [h('code', label(f.id)), ' ', english([f.sentence, f.cure].filter(Boolean).join(' '))])) : null];
 }
 
 /** @param {ListedNode} n */
-function rename(n) {
+function showRename(n) {
   const name = line('node-name', { value: n.name, maxlength: 64 });
   sheet(t('admin.node.rename')).show(form('rename', t('admin.node.rename'), [field(t('admin.name'), name)],
     () => act('/nodes/name', { node: n.id, name: name.value.trim() }).then(() => done(t('admin.sent')))));
 }
 
 /** @type {(n: ListedNode, keys: string[]) => void} */
-function settings(n, keys) {
+function showSettings(n, keys) {
   const lines = keys.map((key, i) => {
-    const was = (n.report?.pushed[key] ?? '').replace(/^"(.*)"$/, '$1'); // reported as the file has it, sent as it is typed
+    // The report has the value in TOML syntax, with quotes. It is sent as typed, without them.
+    const was = (n.report?.pushed[key] ?? '').replace(/^"(.*)"$/, '$1');
     return { key, was, input: line(`setting-${i}`, { name: key, value: was }) };
   });
   const headingOf = (/** @type {string} */ key) => key.slice(0, Math.max(0, key.indexOf('.')));
-  const sections = [...new Set(keys.map(headingOf))].map((heading) => { // as in the node's file
-    const its = lines.filter((l) => headingOf(l.key) === heading);
-    const fields = its.map((l) => field(english(l.key), l.input));
-    return heading ? h('details', { open: its.some((l) => l.was) }, h('summary', english(heading)), fields) : fields;
+  // grouped by section, as in outrider.toml
+  const sections = [...new Set(keys.map(headingOf))].map((heading) => {
+    const sectionLines = lines.filter((l) => headingOf(l.key) === heading);
+    const fields = sectionLines.map((l) => field(english(l.key), l.input));
+    return heading ? h('details', { open: sectionLines.some((l) => l.was) }, h('summary', english(heading)), fields) : fields;
   });
-  const how = delivery();
-  sheet(t('admin.node.settings')).show(form('settings', t('admin.node.push'), [h('p', t('admin.node.settings.about', { name: label(n.name) })), sections, how.el], async () => {
+  const deliveryChoice = delivery();
+  sheet(t('admin.node.settings')).show(form('settings', t('admin.node.push'), [h('p', t('admin.node.settings.about', { name: label(n.name) })), sections, deliveryChoice.el], async () => {
     const changed = lines.map((l) => ({ ...l, now: l.input.value.trim() })).filter((l) => l.now !== l.was);
     if (changed.length === 0) throw mend(t('admin.nothing'));
     const body = { node: n.id, set: Object.fromEntries(changed.filter((l) => l.now).map((l) => [l.key, l.now])), reset: changed.filter((l) => !l.now).map((l) => l.key) };
-    const words = await how.run({ kind: 'settings', ...body }, () => act('/nodes/settings', body).then(() => t('admin.sent')));
+    const words = await deliveryChoice.run({ kind: 'settings', ...body }, () => act('/nodes/settings', body).then(() => t('admin.sent')));
     if (words) done(words);
   }));
 }
@@ -91,15 +96,15 @@ function settings(n, keys) {
 export function showNode(first, keys) {
   let n = first;
   const name = label(n.name);
-  const how = delivery(true);
-  const revoke = async () => confirm(t('admin.revoke'), [h('p', t('admin.node.revoke.about', { name })), await preview({ node: n.id, keep_user: true }), how.el],
-    () => how.run({ kind: 'revocation', node: n.id }, () => act('/network/revocations', { kind: 'node', who: n.id }).then(() => t('admin.revoke.done', { name }))), true);
+  const deliveryChoice = delivery(true);
+  const revoke = async () => confirm(t('admin.revoke'), [h('p', t('admin.node.revoke.about', { name })), await preview({ node: n.id, keep_user: true }), deliveryChoice.el],
+    () => deliveryChoice.run({ kind: 'revocation', node: n.id }, () => act('/network/revocations', { kind: 'node', who: n.id }).then(() => t('admin.revoke.done', { name }))), true);
   const load = async () => {
     n = (await get('/nodes')).nodes.find((/** @type {ListedNode} */ x) => x.id === first.id) ?? n;
     return n;
   };
-  sheet(named(n.name)).show(live(load, about).el, form('ask-one', t('admin.node.ask_one'), [], () => act('/nodes/ask', { node: n.id }), ''), form('node-card', t('admin.card'), [], () => showCard(n), ''), actions(
-    mayAll() ? [button(t('admin.node.rename'), () => rename(n), { id: 'node-rename' }), button(t('admin.node.settings'), () => settings(n, keys), { id: 'node-settings', sign: 'settings' }),
+  sheet(named(n.name)).show(live(load, nodeDetails).el, form('ask-one', t('admin.node.ask_one'), [], () => act('/nodes/ask', { node: n.id }), ''), form('node-card', t('admin.card'), [], () => showCard(n), ''), actions(
+    mayAll() ? [button(t('admin.node.rename'), () => showRename(n), { id: 'node-rename' }), button(t('admin.node.settings'), () => showSettings(n, keys), { id: 'node-settings', sign: 'settings' }),
       button(t('admin.links.kind.core'), () => coreAccess(n), { id: 'node-core' })] : null,
     may('revoke') && !n.self ? button(t('admin.revoke'), revoke, { id: 'node-revoke', kind: 'danger', sign: 'blocked' }) : null),
   may('revoke') && !n.self ? lossForm('node-lost', t('admin.node.lost'), { node: n.id }) : null);
@@ -108,5 +113,6 @@ export function showNode(first, keys) {
 export const askAll = (kind = 'primary') => form('ask', t('admin.node.ask'), [quiet(t('admin.node.ask.about'))], () => act('/nodes/ask').then(() => done(t('admin.sent'))), kind);
 
 export const nodesScreen = () => screen(t('admin.nav.nodes'), askAll(),
-  live(async () => ({ ...await get('/nodes'), minute: new Date().getMinutes() }), // ages go on
-    (/** @type {{ nodes: ListedNode[], pushable: string[] }} */ all) => rows(all.nodes.map((n) => row(`node-${n.id}`, named(n.name), marks(n), () => showNode(n, all.pushable), 'node')))).el);
+  // the minute forces a repaint, which updates the ages
+  live(async () => ({ ...await get('/nodes'), minute: new Date().getMinutes() }),
+    (/** @type {{ nodes: ListedNode[], pushable: string[] }} */ all) => rows(all.nodes.map((n) => row(`node-${n.id}`, named(n.name), statusChips(n), () => showNode(n, all.pushable), 'node')))).el);

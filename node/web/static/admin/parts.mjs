@@ -1,5 +1,5 @@
 // @ts-check
-// What the admin's screens are made of.
+// UI components and helpers that the admin screens share.
 import { h, replace } from '../lib/dom.mjs';
 import { currentLanguage, has, t } from '../lib/i18n.mjs';
 import { icon } from '../lib/icons.mjs';
@@ -8,21 +8,24 @@ import { Refusal, is, signed } from './calls.mjs';
 
 /** @typedef {import('./calls.mjs').Proof} Proof */
 /** @typedef {Record<string, unknown>} Attributes */
-/** @typedef {{ el: HTMLDialogElement, show: (...parts: unknown[]) => void, close: () => void }} Sheet */
+/**
+ * A modal dialog. show replaces its content.
+ * @typedef {{ el: HTMLDialogElement, show: (...parts: unknown[]) => void, close: () => void }} Sheet
+ */
 
-/** A name that somebody chose, which cannot reorder what stands around it. */
+/** Renders a user-chosen name, isolated so that bidirectional text cannot reorder its surroundings. */
 export const named = (/** @type {string} */ text) => h('bdi', label(text, 80));
 
-/** A sentence that the node has in English alone. */
+/** Renders text that the node provides only in English. */
 export const english = (/** @type {string} */ text) => h('span', { lang: 'en' }, label(text, 2000));
 
-/** The word for a code of the node; one that this page does not know is shown as it is. */
-export const word = (/** @type {string} */ key, /** @type {string} */ code) => (has(key) ? t(key) : label(code, 80));
+/** Translates a code from the node. A code without a translation is shown as it is. */
+export const word = (/** @type {string} */ trigger, /** @type {string} */ code) => (has(trigger) ? t(trigger) : label(code, 80));
 
 /** @type {(text: string, onclick: () => unknown, attributes?: Attributes & { kind?: string, sign?: string }) => HTMLButtonElement} */
 export const button = (text, onclick, { kind = '', sign = '', ...attributes } = {}) => h('button', { type: 'button', class: `button ${kind}`.trim(), onclick, ...attributes }, sign ? icon(sign) : null, h('span', text));
 
-export const actions = (/** @type {unknown[]} */ ...keys) => h('div', { class: 'actions' }, keys);
+export const actions = (/** @type {unknown[]} */ ...buttons) => h('div', { class: 'actions' }, buttons);
 export const quiet = (/** @type {unknown[]} */ ...text) => h('p', { class: 'quiet' }, text);
 export const notice = (/** @type {unknown[]} */ ...text) => h('p', { class: 'notice' }, icon('warn'), h('span', text));
 export const points = (/** @type {unknown[]} */ list) => h('ul', { class: 'points' }, list.map((x) => h('li', x)));
@@ -33,7 +36,7 @@ export const chip = (text, tone = '') => h('span', { class: `chip ${tone}`.trim(
 /** @type {Record<string, string>} */
 const TONES = { done: 'good', back: 'bad', refused: 'bad' };
 
-/** How far a node is with a command. */
+/** Renders a node's progress with an admin command, such as an update. */
 export const progress = (/** @type {{ state: string, why?: string }} */ p) => [chip(word(`admin.progress.${p.state}`, p.state), TONES[p.state] ?? 'wait'), p.why ? [' ', word(`admin.why.${p.why}`, p.why)] : null];
 
 /** @type {(title: string, ...parts: unknown[]) => HTMLElement} */
@@ -48,20 +51,26 @@ export function field(text, input, hint) {
   return h('div', { class: 'field' }, h('label', { for: input.id }, text), input, hint ? h('p', { class: 'quiet', id: `${input.id}-hint` }, hint) : null);
 }
 
-/** @type {(id: string, attributes?: Attributes) => HTMLInputElement} */
+/**
+ * A single-line text input.
+ * @type {(id: string, attributes?: Attributes) => HTMLInputElement}
+ */
 export const line = (id, attributes = {}) => h('input', { id, type: 'text', autocomplete: 'off', autocapitalize: 'none', spellcheck: 'false', maxlength: 256, ...attributes });
 
-/** @type {(id: string, text: unknown, checked?: boolean) => { el: HTMLElement, input: HTMLInputElement }} */
+/**
+ * A checkbox with its label.
+ * @type {(id: string, text: unknown, checked?: boolean) => { el: HTMLElement, input: HTMLInputElement }}
+ */
 export function check(id, text, checked = false) {
   const input = h('input', { id, type: 'checkbox', checked });
   return { input, el: h('label', { class: 'check' }, input, h('span', text)) };
 }
 
 /**
- * Keys of which one is down; the first is unless another is named.
+ * A radio group. The first option is selected unless current names another.
  * @param {string} name
  * @param {string} legend
- * @param {[string, string][]} options value and words
+ * @param {[string, string][]} options pairs of value and label
  * @param {string} [current]
  */
 export function choice(name, legend, options, current = options[0]?.[0]) {
@@ -72,85 +81,97 @@ export function choice(name, legend, options, current = options[0]?.[0]) {
 }
 
 /**
- * A key that opens the device's chooser of files.
+ * A button that opens the file picker and shows the errors of onChosen.
  * @param {string} id
  * @param {string} text
- * @param {(files: File[]) => Promise<unknown>} chosen
+ * @param {(files: File[]) => Promise<unknown>} onChosen
  * @param {Attributes} [attributes]
  */
-export function chooser(id, text, chosen, attributes = {}) {
+export function chooser(id, text, onChosen, attributes = {}) {
   const error = h('p', { class: 'error', role: 'alert' });
   const input = h('input', { id, type: 'file', hidden: true, ...attributes });
-  const key = button(text, () => input.click(), { kind: 'primary wide', sign: 'files' });
+  const trigger = button(text, () => input.click(), { kind: 'primary wide', sign: 'files' });
   input.addEventListener('change', () => {
     const files = [...input.files];
-    input.value = ''; // the same file may be chosen again once it is mended
-    if (files.length) working(key, error, () => chosen(files));
+    input.value = ''; // lets the same file be chosen again after it is corrected
+    if (files.length) runAction(trigger, error, () => onChosen(files));
   });
-  return [input, error, actions(key)];
+  return [input, error, actions(trigger)];
 }
 
-/** @type {(id: string, title: unknown, below: unknown, open: (() => unknown) | string, sign: string | HTMLElement) => HTMLElement} */
-export function row(id, title, below, open, sign) {
-  const inside = [typeof sign === 'string' ? h('span', { class: 'avatar' }, icon(sign)) : sign, h('span', { class: 'row-main' }, h('span', { class: 'row-name' }, title), h('span', { class: 'row-bottom wrap' }, below))];
+/**
+ * A list row. open is a click handler or a link target; sign is an icon name or an element.
+ * @type {(id: string, title: unknown, below: unknown, open: (() => unknown) | string, sign: string | HTMLElement) => HTMLElement}
+ */
+export function row(id, title, subtitle, open, sign) {
+  const inside = [typeof sign === 'string' ? h('span', { class: 'avatar' }, icon(sign)) : sign, h('span', { class: 'row-main' }, h('span', { class: 'row-name' }, title), h('span', { class: 'row-bottom wrap' }, subtitle))];
   return h('li', typeof open === 'string' ? h('a', { class: 'row', id, href: open }, inside) : h('button', { type: 'button', class: 'row', id, onclick: open }, inside));
 }
 
 export const rows = (/** @type {unknown[]} */ list) => h('ul', { class: 'tiles' }, list);
 
-/** What a person has to mend before anything is sent. */
+/** Returns a validation error: input that the admin must correct before anything is sent. */
 export const mend = (/** @type {string} */ words) => new Refusal('mend', words);
 
-// For these the page's own words say all. For others the node's sentence names what is wrong.
-const PLAIN = ['unreachable', 'too_many_attempts', 'too_many_requests', 'tls_required', 'busy', 'internal', 'too_large', 'too_slow',
+// Error codes that the page's translations fully explain. For other codes, the node's message has
+// the details.
+const TRANSLATED_CODES = ['unreachable', 'too_many_attempts', 'too_many_requests', 'tls_required', 'busy', 'internal', 'too_large', 'too_slow',
   'no_admin_session', 'second_needed', 'bad_second', 'paper_only', 'type_password', 'admin_locked'];
 
-/** @param {unknown} cause */
+/**
+ * Returns the message to show for a Refusal. Any other error is rethrown.
+ * @param {unknown} cause
+ */
 export function explain(cause) {
   if (!(cause instanceof Refusal)) throw cause;
   const { code, message, wait } = cause;
   if (code === 'mend') return message;
   if (has(`admin.error.${code}`)) return t(`admin.error.${code}`);
-  if (PLAIN.includes(code)) return t(`error.${code}`, { n: Math.max(1, wait) });
+  if (TRANSLATED_CODES.includes(code)) return t(`error.${code}`, { n: Math.max(1, wait) });
   const sentence = english(`${message.replace(/^[a-z]+ /, (first) => first[0].toUpperCase() + first.slice(1))}.`);
   return currentLanguage() === 'en' ? sentence : [t(code === 'exists' ? 'error.exists' : 'admin.refused'), ' ', sentence];
 }
 
 /**
- * Runs an action with its key held down, and shows what it throws. The key keeps the focus.
- * @param {HTMLElement} key
+ * Runs an action with its button disabled, and shows a failure in the error element. It uses
+ * aria-disabled, so that the button keeps the focus.
+ * @param {HTMLElement} trigger
  * @param {HTMLElement} error
  * @param {() => unknown} action
  */
-async function working(key, error, action) {
-  if (key.hasAttribute('aria-disabled')) return;
+async function runAction(trigger, error, action) {
+  if (trigger.hasAttribute('aria-disabled')) return;
   replace(error);
-  key.setAttribute('aria-disabled', 'true');
+  trigger.setAttribute('aria-disabled', 'true');
   try {
     await action();
   } catch (cause) {
     replace(error, icon('warn'), h('span', explain(cause)));
   } finally {
-    key.removeAttribute('aria-disabled');
+    trigger.removeAttribute('aria-disabled');
   }
 }
 
 /** @type {(id: string, text: string, fields: unknown[], action: () => unknown, kind?: string) => HTMLFormElement} */
 export function form(id, text, fields, action, kind = 'primary') {
   const error = h('p', { class: 'error', role: 'alert' });
-  const key = h('button', { type: 'submit', class: `button ${kind} wide`, id: `${id}-submit` }, h('span', text));
+  const trigger = h('button', { type: 'submit', class: `button ${kind} wide`, id: `${id}-submit` }, h('span', text));
   const onsubmit = (/** @type {Event} */ e) => {
     e.preventDefault();
-    working(key, error, action);
+    runAction(trigger, error, action);
   };
-  return h('form', { id, novalidate: true, onsubmit }, fields, error, actions(key));
+  return h('form', { id, novalidate: true, onsubmit }, fields, error, actions(trigger));
 }
 
-let sheets = 0;
+let dialogCount = 0;
 
-/** Opens a dialog. The browser keeps the focus inside it, and gives it back. @type {(title: unknown) => Sheet} */
+/**
+ * Opens a modal dialog. The browser traps the focus in it and restores the focus on close.
+ * @type {(title: unknown) => Sheet}
+ */
 export function sheet(title) {
-  const id = `sheet-${++sheets}`;
+  dialogCount++;
+  const id = `sheet-${dialogCount}`;
   const body = h('div', { class: 'dialog-body', tabindex: '0', role: 'group', 'aria-labelledby': id });
   /** @type {HTMLDialogElement} */
   const el = h('dialog', { class: 'dialog', 'aria-labelledby': id, onclose: () => el.remove() }, h('div', { class: 'dialog-head' }, h('h2', { id }, title),
@@ -169,30 +190,31 @@ export function sheet(title) {
 
 export const closeSheets = () => document.querySelectorAll('dialog').forEach((d) => d.close());
 
-/** Says that something is done, closes what asked for it, and has the screen looked at again. */
+/** Reports success: closes all dialogs, shows words as a toast, and makes live elements reload. */
 export function done(/** @type {string} */ words) {
   closeSheets();
   dispatchEvent(new CustomEvent('admin:done', { detail: words }));
 }
 
 /**
- * Asks before an act. What cannot be undone needs a tick too.
+ * Asks for confirmation before an action. With final, which marks an irreversible action, the admin
+ * must also tick a checkbox.
  * @param {string} title
  * @param {unknown[]} parts
- * @param {() => Promise<string>} action gives the words for when it is done, or none if it shows its own result
+ * @param {() => Promise<string>} action returns the success message, or nothing if it shows its own result
  * @param {boolean} [final]
  */
 export function confirm(title, parts, action, final = false) {
-  const sure = check('sure', t('admin.final'));
-  sheet(title).show(form('confirm', title, [parts, final ? sure.el : null], async () => {
-    if (final && !sure.input.checked) throw mend(t('admin.final.missing'));
+  const acknowledgement = check('sure', t('admin.final'));
+  sheet(title).show(form('confirm', title, [parts, final ? acknowledgement.el : null], async () => {
+    if (final && !acknowledgement.input.checked) throw mend(t('admin.final.missing'));
     const words = await action();
     if (words) done(words);
   }, final ? 'danger' : 'primary'));
 }
 
 /**
- * A form for the admin password. It asks for the second factor when the node does.
+ * A form for the admin password. The 2FA code field appears once the node asks for a code.
  * @param {string} id
  * @param {string} text
  * @param {(proof: Proof) => Promise<unknown>} action
@@ -200,24 +222,25 @@ export function confirm(title, parts, action, final = false) {
 export function proofForm(id, text, action) {
   const password = line(`${id}-password`, { type: 'password', autocomplete: 'current-password', maxlength: 1000 });
   const code = line(`${id}-code`, { autocomplete: 'one-time-code', class: 'code', maxlength: 40 });
-  const second = field(t('admin.code'), code, t('admin.code.hint'));
-  second.hidden = true;
-  return form(id, text, [field(t('admin.password'), password), second], async () => {
+  const codeField = field(t('admin.code'), code, t('admin.code.hint'));
+  codeField.hidden = true;
+  return form(id, text, [field(t('admin.password'), password), codeField], async () => {
     if (!password.value) throw mend(t('error.type_password'));
     try {
       await action({ password: password.value, code: code.value.trim() });
       password.value = '';
     } catch (cause) {
-      const first = second.hidden;
-      if (is(cause, 'second_needed', 'bad_second', 'paper_only', 'admin_locked')) second.hidden = false;
-      (is(cause, 'bad_password') || second.hidden ? password : code).focus();
-      if (!first || !is(cause, 'second_needed')) throw cause;
+      const codeWasHidden = codeField.hidden;
+      if (is(cause, 'second_needed', 'bad_second', 'paper_only', 'admin_locked')) codeField.hidden = false;
+      (is(cause, 'bad_password') || codeField.hidden ? password : code).focus();
+      if (!codeWasHidden || !is(cause, 'second_needed')) throw cause;
     }
   });
 }
 
 /**
- * Makes a call with the admin's key. Where the session is not enough, the password is asked for.
+ * Sends a POST that uses the admin key. If the session is not enough, it prompts for the password
+ * and retries.
  * @param {string} path
  * @param {object} [body]
  * @returns {Promise<any>}
@@ -238,11 +261,11 @@ export async function act(path, body = {}) {
   }
 }
 
-const LOOK_MS = 3000;
+const POLL_MS = 3000;
 
 /**
- * An element that shows what load gives, and follows it for as long as it is on the page. It is
- * painted anew only when that has changed, or by its repaint().
+ * Returns an element that renders the result of load, and polls load while the element is in the
+ * document. It repaints only when the result has changed or repaint() is called.
  * @template T
  * @param {() => Promise<T>} load
  * @param {(value: T) => unknown} paint
@@ -254,18 +277,19 @@ export function live(load, paint) {
   const el = h('div', error, content);
   /** @type {T | undefined} */
   let value;
-  let asked = 0;
+  let latestRequest = 0;
   const repaint = () => {
     if (value === undefined) return;
     const focus = content.contains(document.activeElement) ? document.activeElement?.id : '';
     replace(content, paint(value));
     if (focus) document.getElementById(focus)?.focus({ preventScroll: true });
   };
-  const look = async () => {
-    const turn = ++asked;
+  const poll = async () => {
+    latestRequest++;
+    const request = latestRequest;
     try {
       const next = await load();
-      if (turn !== asked) return;
+      if (request !== latestRequest) return;
       replace(error);
       if (JSON.stringify(next) !== JSON.stringify(value)) {
         value = next;
@@ -274,11 +298,11 @@ export function live(load, paint) {
     } catch (cause) {
       if (!error.firstChild) replace(error, icon('warn'), h('span', explain(cause)));
     }
-    setTimeout(() => turn === asked && again(), LOOK_MS);
+    setTimeout(() => request === latestRequest && pollIfAttached(), POLL_MS);
   };
-  const again = () => (el.isConnected ? look() : removeEventListener('admin:done', again));
-  addEventListener('admin:done', again);
-  look();
+  const pollIfAttached = () => (el.isConnected ? poll() : removeEventListener('admin:done', pollIfAttached));
+  addEventListener('admin:done', pollIfAttached);
+  poll();
   return { el, repaint };
 }
 

@@ -1,5 +1,6 @@
 // @ts-check
-// Who belongs to the network, who waits for a decision, and what an admin does about them.
+// The People screen: the network's users, enrolments that await a decision, and the admin's actions
+// on both.
 import { h } from '../lib/dom.mjs';
 import { fullTime, t } from '../lib/i18n.mjs';
 import { fold, label } from '../lib/text.mjs';
@@ -15,16 +16,19 @@ import { suspendButtons, suspendList } from './suspend.mjs';
 /** @typedef {{ id: string, name: string, state: string, users: { id: string, here: boolean }[], nodes: { id: string, here: boolean }[] }} Enrolment */
 /** @typedef {{ name: string, id: string, ends: string, why: string }} Ending */
 
-const FEW = 2;
-const SHOWN = 200; // the search finds the others
+const MAX_UNFOLDED = 2;
+const MAX_ROWS = 200; // the rest are found by searching
 /** @type {Record<string, string>} */
 const TONES = { joined: 'good', invited: 'wait', ended: 'bad' };
 
 /** @param {Person} p */
-const marks = (p) => [chip(word(`admin.state.${p.state}`, p.state), TONES[p.state]), p.guest ? chip(t('admin.guest')) : null, p.suspended ? chip(t('admin.state.suspended'), 'bad') : null,
+const statusChips = (p) => [chip(word(`admin.state.${p.state}`, p.state), TONES[p.state]), p.guest ? chip(t('admin.guest')) : null, p.suspended ? chip(t('admin.state.suspended'), 'bad') : null,
   (p.groups ?? []).filter((g) => g !== 'default').map((g) => chip(named(g)))];
 
-/** Letters and a colour help to find a row, and prove nothing. @param {Person} p */
+/**
+ * Initials and a colour help to find a row. They are no proof of identity.
+ * @param {Person} p
+ */
 const avatar = (p) => h('span', { class: `avatar tone-${p.user_id.charCodeAt(0) % 8}`, 'aria-hidden': 'true' }, (p.name.match(/(?<![\p{L}\p{M}\p{N}])[\p{L}\p{N}]/gu) ?? []).slice(0, 2).join('').toUpperCase());
 
 /** @param {Person} p */
@@ -32,10 +36,10 @@ function showPerson(p) {
   const name = label(p.name);
   const signOut = () => confirm(t('admin.signout'), [h('p', t('admin.signout.about', { name }), ' ', t('admin.signout.tak'))],
     () => act('/admin/signout', { who: p.user_id }).then(() => t('admin.sent')));
-  const how = delivery(true);
-  const revoke = async () => confirm(t('admin.revoke'), [h('p', t('admin.revoke.about', { name })), await preview({ users: [p.user_id] }), how.el],
-    () => how.run({ kind: 'revocation', user: p.user_id }, () => act('/network/revocations', { kind: 'user', who: p.user_id }).then(() => t('admin.revoke.done', { name }))), true);
-  sheet(named(p.name)).show(h('p', { class: 'row-bottom wrap' }, marks(p)), facts([[t('admin.id'), h('code', p.user_id)]]), actions(
+  const deliveryChoice = delivery(true);
+  const revoke = async () => confirm(t('admin.revoke'), [h('p', t('admin.revoke.about', { name })), await preview({ users: [p.user_id] }), deliveryChoice.el],
+    () => deliveryChoice.run({ kind: 'revocation', user: p.user_id }, () => act('/network/revocations', { kind: 'user', who: p.user_id }).then(() => t('admin.revoke.done', { name }))), true);
+  sheet(named(p.name)).show(h('p', { class: 'row-bottom wrap' }, statusChips(p)), facts([[t('admin.id'), h('code', p.user_id)]]), actions(
     may('revoke') && p.state !== 'invited' ? button(t('admin.signout'), signOut, { id: 'signout', sign: 'logout' }) : null,
     may('revoke') && p.state === 'joined' ? button(t('admin.devices'), () => showDevices(p.user_id), { id: 'devices', sign: 'node' }) : null,
     mayAll() && p.state === 'joined' ? button(t('admin.reset'), () => resetPassword(p), { id: 'reset-password', sign: 'key' }) : null,
@@ -55,7 +59,11 @@ function revokeList() {
   }));
 }
 
-/** Of a link that was used twice, the admin chooses who is real. @param {Enrolment} e */
+/**
+ * Confirms an enrolment. If its join link was used twice, the admin picks the genuine user key and
+ * node.
+ * @param {Enrolment} e
+ */
 function admit(e) {
   const pick = (/** @type {string} */ id, /** @type {string} */ legend, /** @type {Enrolment['users']} */ list) => (list.length > 1 ? choice(id, legend, list.map((x) => [x.id, x.id])) : null);
   const user = pick('admit-user', t('admin.admit.key'), e.users);
@@ -64,22 +72,26 @@ function admit(e) {
     () => act('/network/enrolments/accept', { who: e.id, user_key: user?.value(), node: node?.value() }).then(() => t('admin.sent')));
 }
 
-/** @type {(enrolments: Enrolment[], endings: Ending[]) => unknown} */
-function waiting(enrolments, endings) {
-  const open = enrolments.filter((e) => e.state !== 'unused');
-  if (open.length + endings.length === 0) return null;
+/**
+ * Renders the undecided enrolments and the certificates that expire soon.
+ * @type {(enrolments: Enrolment[], endings: Ending[]) => unknown}
+ */
+function pendingCard(enrolments, endings) {
+  const undecided = enrolments.filter((e) => e.state !== 'unused');
+  if (undecided.length + endings.length === 0) return null;
   const refuse = (/** @type {Enrolment} */ e) => confirm(t('admin.refuse'), [h('p', t('admin.refuse.about', { name: label(e.name) }))],
     () => act('/network/enrolments/refuse', { who: e.id }).then(() => t('admin.sent')), true);
   const renew = () => confirm(t('admin.renew'), [h('p', t('admin.renew.about'))], () => act('/network/renew').then((n) => t('admin.renew.done', n)));
-  const decide = (/** @type {Enrolment[]} */ list) => h('ul', { class: 'lines' }, list.map((e) => h('li',
+  const decisionList = (/** @type {Enrolment[]} */ list) => h('ul', { class: 'lines' }, list.map((e) => h('li',
     h('span', { id: `waits-${e.id}` }, h('span', { class: 'strong' }, named(e.name)), ' ', chip(t(`admin.state.${e.state}`), e.state === 'conflict' ? 'bad' : 'wait')),
     actions(may('issue') ? button(t('admin.admit'), () => admit(e), { id: `admit-${e.id}`, 'aria-describedby': `waits-${e.id}` }) : null,
       may('revoke') ? button(t('admin.refuse'), () => refuse(e), { id: `refuse-${e.id}`, kind: 'danger', 'aria-describedby': `waits-${e.id}` }) : null))));
-  // Thirty who have just joined must not bury the one whose link was used twice, nor the list below.
-  const plain = open.filter((e) => e.state !== 'conflict');
+  // Ordinary enrolments are folded when there are many, so that they do not bury a link that was
+  // used twice, or the list below.
+  const uncontested = undecided.filter((e) => e.state !== 'conflict');
   const unfolded = document.querySelector('#waiting details[open]') !== null;
-  return card(t('admin.waiting'), h('div', { id: 'waiting' }, plain.length > 0 ? quiet(t('admin.waiting.about')) : null, decide(open.filter((e) => e.state === 'conflict')),
-    plain.length > FEW ? h('details', { open: unfolded }, h('summary', t('admin.waiting.many', { n: plain.length })), decide(plain)) : decide(plain),
+  return card(t('admin.waiting'), h('div', { id: 'waiting' }, uncontested.length > 0 ? quiet(t('admin.waiting.about')) : null, decisionList(undecided.filter((e) => e.state === 'conflict')),
+    uncontested.length > MAX_UNFOLDED ? h('details', { open: unfolded }, h('summary', t('admin.waiting.many', { n: uncontested.length })), decisionList(uncontested)) : decisionList(uncontested),
     points(endings.map((e) => [h('span', { class: 'strong' }, named(e.name || e.id)), ' ', t('admin.ending', { when: fullTime(e.ends) })]))),
   may('issue') ? actions(button(t('admin.renew'), renew, { id: 'renew' })) : null);
 }
@@ -88,20 +100,20 @@ export function peopleScreen() {
   /** @type {Person[]} */
   let all = [];
   const search = line('people-search', { type: 'search', 'aria-label': t('admin.search'), placeholder: t('admin.search') });
-  const which = choice('people-which', t('admin.people.which'), [['', t('admin.people.all')], ['joined', t('admin.state.joined')], ['invited', t('admin.state.invited')], ['suspended', t('admin.state.suspended')]]);
+  const stateFilter = choice('people-which', t('admin.people.which'), [['', t('admin.people.all')], ['joined', t('admin.state.joined')], ['invited', t('admin.state.invited')], ['suspended', t('admin.state.suspended')]]);
   const list = live(() => get('/network/people'), (/** @type {{ people: Person[] }} */ { people }) => {
     all = people;
-    const found = people.filter((p) => (!which.value() || (p.suspended ? 'suspended' : p.state) === which.value()) && fold([p.name, ...p.groups ?? []].join(' ')).includes(fold(search.value.trim())));
+    const found = people.filter((p) => (!stateFilter.value() || (p.suspended ? 'suspended' : p.state) === stateFilter.value()) && fold([p.name, ...p.groups ?? []].join(' ')).includes(fold(search.value.trim())));
     return [h('p', { class: 'quiet', id: 'people-count' }, t('admin.people.count', { n: people.filter((p) => p.state === 'joined').length, all: people.length })),
-      rows(found.slice(0, SHOWN).map((p) => row(`person-${p.user_id}`, named(p.name), marks(p), () => showPerson(p), avatar(p)))),
-      found.length === 0 ? quiet(t('admin.nobody')) : null, found.length > SHOWN ? quiet(t('admin.more_by_search')) : null];
+      rows(found.slice(0, MAX_ROWS).map((p) => row(`person-${p.user_id}`, named(p.name), statusChips(p), () => showPerson(p), avatar(p)))),
+      found.length === 0 ? quiet(t('admin.nobody')) : null, found.length > MAX_ROWS ? quiet(t('admin.more_by_search')) : null];
   });
   search.addEventListener('input', list.repaint);
-  which.el.addEventListener('change', list.repaint);
+  stateFilter.el.addEventListener('change', list.repaint);
   return screen(t('admin.nav.people'),
     may('issue') ? actions(button(t('admin.invite'), () => inviteOne(all), { id: 'invite-one', kind: 'primary', sign: 'plus' }),
       button(t('admin.list'), inviteList, { id: 'invite-list', sign: 'files' }), button(t('admin.team'), inviteTeam, { id: 'invite-team', sign: 'qr' })) : null,
-    live(() => get('/network/enrolments'), (w) => waiting(w.enrolments, w.endings)).el,
-    h('div', { class: 'filters' }, search, which.el), list.el,
+    live(() => get('/network/enrolments'), (w) => pendingCard(w.enrolments, w.endings)).el,
+    h('div', { class: 'filters' }, search, stateFilter.el), list.el,
     may('revoke') ? actions(button(t('admin.suspend.list'), suspendList, { id: 'suspend-list', kind: 'quiet' }), button(t('admin.revoke.list'), revokeList, { id: 'revoke-list', kind: 'quiet' })) : null);
 }

@@ -1,5 +1,6 @@
 // @ts-check
-// A new version: signed here, spread by the mesh, and started by the admin's word.
+// The Updates screen. An admin uploads and signs a new version here, the mesh distributes it, and
+// the rollout begins when the admin starts it.
 import { h } from '../lib/dom.mjs';
 import { bytes, fullTime, t } from '../lib/i18n.mjs';
 import { touched } from '../lib/idle.mjs';
@@ -10,11 +11,11 @@ import { act, actions, button, card, chip, chooser, confirm, done, facts, field,
 /** @typedef {{ arch: string, sha256: string, size: number }} Program */
 /** @typedef {{ version: string, signed: string, state: string, programs: Program[] }} Update */
 
-const programs = (/** @type {Program[]} */ list) => facts(list.map((p) => [label(p.arch), [bytes(p.size), ' ', h('code', p.sha256)]]));
+const programList = (/** @type {Program[]} */ list) => facts(list.map((p) => [label(p.arch), [bytes(p.size), ' ', h('code', p.sha256)]]));
 
-function offer() {
-  const s = sheet(t('admin.update.new'));
-  s.show(h('p', t('admin.update.new.about')), chooser('update-files', t('admin.update.choose'), async (files) => {
+function showUploadDialog() {
+  const dialog = sheet(t('admin.update.new'));
+  dialog.show(h('p', t('admin.update.new.about')), chooser('update-files', t('admin.update.choose'), async (files) => {
     /** @type {Program[]} */
     const list = [];
     for (const file of files) {
@@ -22,7 +23,7 @@ function offer() {
       list.push(await call('POST', '/updates/programs', file));
     }
     const version = line('update-version', { maxlength: 64 });
-    s.show(form('update', t('admin.update.sign'), [h('p', t('admin.update.compare')), programs(list), field(t('admin.version'), version, t('admin.update.version'))], async () => {
+    dialog.show(form('update', t('admin.update.sign'), [h('p', t('admin.update.compare')), programList(list), field(t('admin.version'), version, t('admin.update.version'))], async () => {
       if (!version.value.trim()) throw mend(t('admin.update.version'));
       await act('/updates', { version: version.value.trim(), programs: list.map((p) => p.sha256) });
       done(t('admin.sent'));
@@ -31,17 +32,17 @@ function offer() {
 }
 
 /** @param {{ update?: Update, nodes: import('./nodes.mjs').ListedNode[] }} all */
-function paint({ update, nodes }) {
+function renderRollout({ update, nodes }) {
   if (!update) return quiet(t('admin.update.none'));
   const version = label(update.version);
   const start = () => confirm(t('admin.update.start'), [h('p', t('admin.update.start.about', { version }))], () => act('/updates/start', { version: update.version }).then(() => t('admin.sent')));
   const stop = () => confirm(t('admin.update.stop'), [h('p', t('admin.update.stop.about'))], () => act('/updates/stop').then(() => t('admin.sent')));
-  const key = update.state === 'running' ? button(t('admin.update.stop'), stop, { id: 'update-stop', kind: 'danger', sign: 'stop' }) : button(t('admin.update.start'), start, { id: 'update-start', kind: 'primary' });
+  const rolloutButton = update.state === 'running' ? button(t('admin.update.stop'), stop, { id: 'update-stop', kind: 'danger', sign: 'stop' }) : button(t('admin.update.start'), start, { id: 'update-start', kind: 'primary' });
   return [card(`${t('admin.version')} ${version}`, h('p', { class: 'row-bottom wrap', id: 'update-state' }, chip(word(`admin.rollout.${update.state}`, update.state), update.state === 'done' ? 'good' : 'wait'), fullTime(update.signed)),
-    programs(update.programs), mayAll() && update.state !== 'done' ? actions(key) : null),
+    programList(update.programs), mayAll() && update.state !== 'done' ? actions(rolloutButton) : null),
   card(t('admin.nav.nodes'), h('ul', { class: 'lines', id: 'update-nodes' }, nodes.map((n) => h('li',
     h('span', h('span', { class: 'strong' }, named(n.name)), ' ', h('span', { class: 'quiet' }, label(n.report?.version, 40))), h('div', n.update ? progress(n.update) : chip(t('admin.node.no_report')))))))];
 }
 
 export const updatesScreen = () => screen(t('admin.nav.updates'),
-  mayAll() ? actions(button(t('admin.update.new'), offer, { id: 'update-new', sign: 'plus' })) : null, live(() => get('/nodes'), paint).el);
+  mayAll() ? actions(button(t('admin.update.new'), showUploadDialog, { id: 'update-new', sign: 'plus' })) : null, live(() => get('/nodes'), renderRollout).el);

@@ -1,5 +1,6 @@
 // @ts-check
-// Making what is urgent noticed: a bar on every screen, a signal, the window's title, a notification.
+// Alerts the user to urgent messages, emergencies and incoming calls: with a bar on every screen, a
+// tone or vibration, the window title and a system notification.
 import { h, replace } from '../lib/dom.mjs';
 import { icon } from '../lib/icons.mjs';
 import * as text from '../lib/text.mjs';
@@ -16,48 +17,55 @@ import { askForSound, repeat, signal, soundWithheld } from './signal.mjs';
 /** @typedef {import('./pending.mjs').Message} Message */
 /** @typedef {{id: string, with: {id: string, name?: string}, outgoing: boolean, state: string}} Call */
 
-const RING_MS = 50000; // a little longer than the node lets it ring: the news of the end may be lost
-const LOOK_MS = 5000; // for what ends by the clock
+// A little longer than the node lets a call ring, in case the event that ends the call is lost.
+const RING_MS = 50000;
+const REFRESH_MS = 5000; // catches alerts that expire without an event
 
-/** Loads the words in the user's language, and the looks. */
+/** Loads this module's translations and style sheet. */
 export const prepare = () => Promise.all([
   addWords(async (/** @type {string} */ code) => (await import(`./lang/${code}.mjs`)).default),
   styles('alerts-styles', new URL('./alerts.css', import.meta.url).pathname),
 ]);
 
-/** @type {Map<string, number>} when each alert and call that stands was signalled first */
-const told = new Map();
+/**
+ * When each active alert or call was first signalled, by key.
+ * @type {Map<string, number>}
+ */
+const firstSignalled = new Map();
 /** @type {Set<string>} the alerts whose signal the user has stopped */
 const silenced = new Set();
 
 /**
- * Shows alerts in bar, and in hint that the browser withholds sound. Returns a function that ends it.
+ * Starts showing alerts in bar. hint shows a notice while the browser blocks sound. Returns a
+ * function that stops both.
  * @param {HTMLElement} bar
  * @param {HTMLElement} hint
  */
 export function watch(bar, hint) {
-  const home = bar.parentElement;
+  const defaultParent = bar.parentElement;
   let painted = '';
   const update = () => {
     const list = pending();
-    const signature = JSON.stringify(list.length ? [list[0].key, words(list[0]), list.length, list.every(isSilenced)] : '');
-    if (signature !== painted) paint(bar, list); // what is made anew under a finger is not pressed
+    const signature = JSON.stringify(list.length ? [list[0].key, describe(list[0]), list.length, list.every(isSilenced)] : '');
+    // Repaint only on change: a button that is replaced during a press loses the click.
+    if (signature !== painted) paint(bar, list);
     painted = signature;
-    const place = (list.length && [...document.querySelectorAll('dialog[open]')].at(-1)) || home; // nothing beside a dialog can be seen or pressed
-    if (bar.parentElement !== place) place?.prepend(bar);
-    tell(list);
+    // A modal dialog hides and disables everything outside it, so the bar moves into the top one.
+    const parent = (list.length && [...document.querySelectorAll('dialog[open]')].at(-1)) || defaultParent;
+    if (bar.parentElement !== parent) parent?.prepend(bar);
+    signalAlerts(list);
   };
   const paintHint = () => replace(hint, soundWithheld() ? [icon('muted'), t('alert.touch')] : null);
-  const touches = new AbortController();
-  for (const type of ['click', 'keyup']) addEventListener(type, askForSound, { capture: true, signal: touches.signal });
-  const timer = setInterval(update, LOOK_MS);
+  const gestureListeners = new AbortController();
+  for (const type of ['click', 'keyup']) addEventListener(type, askForSound, { capture: true, signal: gestureListeners.signal });
+  const timer = setInterval(update, REFRESH_MS);
   const stops = [follow(), on(['alerts', 'calls', 'conversations', 'dialogs'], update), on('sound', paintHint), on('policy', followPolicy), listen(notifyOfOrdinary)];
   askForSound();
   paintHint();
   update();
   return () => {
     stops.forEach((stop) => stop());
-    touches.abort();
+    gestureListeners.abort();
     clearInterval(timer);
     repeat(undefined);
     withdrawAll();
@@ -65,7 +73,7 @@ export function watch(bar, hint) {
   };
 }
 
-/** Takes all notifications off the device: its user is leaving. */
+/** Removes all system notifications, for when the user logs out. */
 export const withdrawAll = () => withdraw(() => false);
 
 const isSilenced = (/** @type {Alert} */ a) => silenced.has(a.key);
@@ -74,14 +82,15 @@ const isSilenced = (/** @type {Alert} */ a) => silenced.has(a.key);
 const sender = (m) => (isRoom(m.in) ? t('alert.in', { name: nameText(m.from), room: nameText(m.to) }) : nameText(m.from));
 
 /**
- * What burns is shown in its chat only, where reading it starts the clock.
+ * Returns a message's preview. A burn-after-reading message is shown only in its chat, where
+ * reading it starts the timer.
  * @param {Message} m
  */
-const said = (m) => (m.burn_s ? t('alert.burns') : preview(m));
+const previewText = (m) => (m.burn_s ? t('alert.burns') : preview(m));
 
 /** @param {Alert} alert */
-function words({ level, message, thing }) {
-  if (message) return { what: t(`precedence.${level}`), who: sender(message), text: said(message), hash: messageLink(message) };
+function describe({ level, message, thing }) {
+  if (message) return { what: t(`precedence.${level}`), who: sender(message), text: previewText(message), hash: messageLink(message) };
   return { what: t('alert.emergency'), who: nameText({ name: thing?.author_name, id: thing?.author }), text: text.label(thing?.label, 160), hash: '#/map' };
 }
 
@@ -97,7 +106,7 @@ function paint(bar, list) {
     replace(bar);
     return;
   }
-  const { what, who, text: line, hash } = words(first);
+  const { what, who, text: line, hash } = describe(first);
   const open = () => {
     document.querySelectorAll('dialog').forEach((d) => d.close());
     markOpened(first);
@@ -115,51 +124,55 @@ function paint(bar, list) {
         h('bdi', { class: 'alert-text' }, line)), ' ',
       h('span', { class: 'alert-go' }, t('alert.open'), ' ', list.length > 1 ? h('small', t('alert.more', { n: list.length - 1 })) : null)),
     list.every(isSilenced) ? null : iconButton('muted', t('alert.silence'), silence, { id: 'alert-silence' }));
-  bar.querySelector('time')?.setAttribute('aria-hidden', 'true'); // else the alert is read out anew as it ages
+  // Otherwise a screen reader announces the alert again whenever its age changes.
+  bar.querySelector('time')?.setAttribute('aria-hidden', 'true');
   if (focused) bar.querySelector('button')?.focus();
 }
 
 /**
- * Signals what is new, and keeps signalling what is the most urgent.
+ * Signals and notifies new alerts and calls, repeats the signal of the most urgent one, withdraws
+ * obsolete notifications, and sets state.alarm for the window title.
  * @param {Alert[]} list
  */
-function tell(list) {
+function signalAlerts(list) {
   /** @type {Call[]} */
   const calls = [...state.calls ?? [], ...state.rings ?? []].filter((/** @type {Call} */ c) => !c.outgoing && c.state === 'ringing');
-  const standing = new Set([...list.map((a) => a.key), ...calls.map((c) => c.id)]);
-  for (const key of told.keys()) {
-    if (standing.has(key)) continue;
-    told.delete(key);
+  const activeKeys = new Set([...list.map((a) => a.key), ...calls.map((c) => c.id)]);
+  for (const key of firstSignalled.keys()) {
+    if (activeKeys.has(key)) continue;
+    firstSignalled.delete(key);
     silenced.delete(key);
   }
-  const [alert, call] = [list.find((a) => !told.has(a.key)), calls.find((c) => !told.has(c.id))];
-  for (const key of standing) if (!told.has(key)) told.set(key, Date.now());
-  if (alert) notify({ ...words(alert), tag: alert.key, kind: alert.level });
+  const alert = list.find((a) => !firstSignalled.has(a.key));
+  const call = calls.find((c) => !firstSignalled.has(c.id));
+  for (const key of activeKeys) if (!firstSignalled.has(key)) firstSignalled.set(key, Date.now());
+  if (alert) notify({ ...describe(alert), tag: alert.key, kind: alert.level });
   if (call) notify({ what: t('alert.call'), who: nameText(call.with), text: '', hash: location.hash || '#/chats', tag: call.id, kind: 'CALL' });
   if (alert || call) signalOnce(alert?.level ?? 'CALL');
-  const rings = calls.some((c) => Date.now() - (told.get(c.id) ?? 0) < RING_MS);
+  const rings = calls.some((c) => Date.now() - (firstSignalled.get(c.id) ?? 0) < RING_MS);
   repeat(rings ? 'CALL' : list.find((a) => !isSilenced(a))?.level);
-  if (complete() && state.conversations) withdraw((tag) => tag === WATCH_TAG || standing.has(tag) || Boolean(state.conversations?.some((c) => c.id === tag && c.unread > 0)));
-  const alarm = list.length ? words(list[0]).what : rings ? t('alert.call') : '';
+  if (complete() && state.conversations) withdraw((tag) => tag === WATCH_TAG || activeKeys.has(tag) || Boolean(state.conversations?.some((c) => c.id === tag && c.unread > 0)));
+  const alarm = list.length ? describe(list[0]).what : rings ? t('alert.call') : '';
   if (alarm === (state.alarm ?? '')) return;
   state.alarm = alarm;
   changed('alarm');
 }
 
 const BURST_MS = 1500; // as long as the longest signal
-let last = { kind: '', at: 0 };
+let lastSignal = { kind: '', at: 0 };
 
 /**
- * Many that come together sound as one.
+ * Plays a signal, unless the same kind was played within BURST_MS.
  * @param {import('./signal.mjs').Kind} kind
  */
 function signalOnce(kind) {
-  if (kind === last.kind && Date.now() - last.at < BURST_MS) return;
-  last = { kind, at: Date.now() };
+  if (kind === lastSignal.kind && Date.now() - lastSignal.at < BURST_MS) return;
+  lastSignal = { kind, at: Date.now() };
   signal(kind);
 }
 
 /**
+ * Handles a node event: notifies of a new unread message that is not urgent.
  * @param {string} type
  * @param {any} data
  */
@@ -167,5 +180,5 @@ function notifyOfOrdinary(type, data) {
   const m = data.message ?? data;
   if (type !== 'message' || !m.unread || m.outgoing || m.muted || levelOf(m)) return;
   if (m.ask_ack || m.mentions?.some((/** @type {{id: string}} */ p) => p.id === state.me?.id)) signalOnce('MESSAGE');
-  notify({ tag: m.conversation, what: t('alert.message'), who: sender(m), text: said(m), hash: messageLink(m) });
+  notify({ tag: m.conversation, what: t('alert.message'), who: sender(m), text: previewText(m), hash: messageLink(m) });
 }

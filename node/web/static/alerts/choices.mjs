@@ -1,29 +1,33 @@
 // @ts-check
-// How this device alerts. It is kept in the browser, since it is about the device and says nothing of its user.
+// This device's alert preferences. They are kept in localStorage, because they describe the device
+// and reveal nothing about the user.
 
 const KEY = 'outrider.alerts';
 
-/** The first of each holds until another is chosen. */
+/** The allowed values of each preference. The first is the default. */
 export const CHOICES = { signal: ['tone', 'vibration', 'none'], preview: ['name', 'nothing', 'text'] };
 
-/** @type {Record<string, string>} for a browser that stores nothing */
-let held = {};
+/**
+ * In-memory copy, for browsers without storage.
+ * @type {Record<string, string>}
+ */
+let preferences = {};
 
-/** @param {keyof typeof CHOICES} what */
-export function chosen(what) {
+/** @param {keyof typeof CHOICES} name */
+export function chosen(name) {
   try {
-    held = { ...held, ...JSON.parse(localStorage.getItem(KEY) ?? '{}') };
-  } catch { /* what was chosen on this page holds */ }
-  return CHOICES[what].includes(held[what]) ? held[what] : CHOICES[what][0];
+    preferences = { ...preferences, ...JSON.parse(localStorage.getItem(KEY) ?? '{}') };
+  } catch { /* use the in-memory copy */ }
+  return CHOICES[name].includes(preferences[name]) ? preferences[name] : CHOICES[name][0];
 }
 
 /**
- * @param {keyof typeof CHOICES} what
+ * @param {keyof typeof CHOICES} name
  * @param {string} value
  */
-export function choose(what, value) {
-  held[what] = value;
+export function choose(name, value) {
+  preferences[name] = value;
   try {
-    localStorage.setItem(KEY, JSON.stringify(held));
-  } catch { /* it lasts until the page is closed */ }
+    localStorage.setItem(KEY, JSON.stringify(preferences));
+  } catch { /* the choice lasts until the page is closed */ }
 }

@@ -1,4 +1,4 @@
-// @ts-check
+ // Tracks the alerts that the user has not opened yet: unread urgent messages and active emergencies.
 // What must be noticed and has not been opened: urgent messages that are unread, and emergencies that stand.
 import { call } from '../lib/api.mjs';
 import { until } from '../lib/i18n.mjs';
@@ -7,29 +7,42 @@ import { answered, changed, happen } from '../model/state.mjs';
 import { confirmFetched } from './fetched.mjs';
 
 /** @typedef {import('../model/state.mjs').Message} Message */
-/** @typedef {{id: string, in: string, kind: string, author: string, author_name: string, mine: boolean, label: string, points: number[][], changed: string, stale?: string, deleted?: boolean}} Thing */
+/**
+ * A map object.
+ * @typedef {{id: string, in: string, kind: string, author: string, author_name: string, mine: boolean, label: string, points: number[][], changed: string, stale?: string, deleted?: boolean}} Thing
+ */
 /** @typedef {'EMERGENCY' | 'FLASH' | 'IMMEDIATE'} Level */
 /** @typedef {{key: string, level: Level, time: string, message?: Message, thing?: Thing}} Alert */
 
 /** @type {Level[]} the most urgent first */
 const LEVELS = ['EMERGENCY', 'FLASH', 'IMMEDIATE'];
-const AGAIN_MS = 5000; // after a question that got no answer
-const BURST_MS = 200;
+const RETRY_MS = 5000; // after a failed request
+const DEBOUNCE_MS = 200;
 
 /** @type {Map<string, Alert>} */
 const alerts = new Map();
-/** @type {Set<string>} those opened on this page; of a message the node hears once it has stood on the screen */
+/**
+ * Keys of the alerts opened on this page. The node learns that a message is read only once it has
+ * been on screen.
+ * @type {Set<string>}
+ */
 const opened = new Set();
 
-/** @type {Set<string>} the kinds of which the node has answered */
-const known = new Set();
+/**
+ * The kinds ('message', 'thing') that have been loaded from the node.
+ * @type {Set<string>}
+ */
+const loadedKinds = new Set();
 
-on('forgotten', () => { alerts.clear(); opened.clear(); known.clear(); });
+on('forgotten', () => { alerts.clear(); opened.clear(); loadedKinds.clear(); });
 
-/** Whether what is not pending is really over. */
-export const complete = () => known.has('message') && known.has('thing');
+/**
+ * Reports whether both kinds of alert are loaded, so that an alert missing from pending() is really
+ * over.
+ */
+export const complete = () => loadedKinds.has('message') && loadedKinds.has('thing');
 
-/** The most urgent first, and the newest of those. */
+/** Returns the unopened alerts, most urgent first and then newest first. */
 export const pending = () => [...alerts.values()]
   .filter((a) => !opened.has(a.key) && !(until(a.thing?.stale) <= 0))
   .sort((a, b) => LEVELS.indexOf(a.level) - LEVELS.indexOf(b.level) || Date.parse(b.time) - Date.parse(a.time));
@@ -44,7 +57,7 @@ export function markOpened(alert) {
 export const levelOf = (m) => LEVELS.find((level) => level === String(m.precedence).toUpperCase());
 
 /** @param {Message} m */
-function takeMessage(m) {
+function applyMessage(m) {
   const level = levelOf(m);
   if (level && m.unread && !m.outgoing && m.state !== 'recalled' && m.state !== 'expired') alerts.set(m.id, { key: m.id, level, time: m.sent, message: m });
   else if (!alerts.delete(m.id)) return;
@@ -52,51 +65,54 @@ function takeMessage(m) {
 }
 
 /** @param {Thing} o */
-function takeThing(o) {
+function applyMapObject(o) {
   const key = `${o.author}/${o.id}`;
   if (o.kind === 'emergency' && !o.deleted && !o.mine) alerts.set(key, { key, level: 'EMERGENCY', time: o.changed, thing: o });
-  else if (alerts.delete(key)) opened.delete(key); // raised again, it is a new one
+  else if (alerts.delete(key)) opened.delete(key); // an emergency that is raised again alerts again
   else return;
   changed('alerts');
 }
 
 /**
- * One kind of alerts as the node has them now. Returns a function that asks, and one that ends the asking.
+ * Loads one kind of alert from the node, replacing the known ones. In the result, soon schedules a
+ * reload and stop cancels loading.
  * @param {'message' | 'thing'} kind
- * @param {() => Promise<any[]>} ask
- * @param {(item: any) => void} take
+ * @param {() => Promise<any[]>} fetchItems
+ * @param {(item: any) => void} apply
  */
-function snapshot(kind, ask, take) {
+function startLoader(kind, fetchItems, apply) {
   let timer = 0;
-  let asked = 0;
+  let latestRequest = 0;
   const load = () => {
-    const mine = ++asked;
+    latestRequest++;
+    const request = latestRequest;
     timer = 0;
-    answered(ask, (items) => {
-      if (mine !== asked) return;
+    answered(fetchItems, (items) => {
+      if (request !== latestRequest) return;
       for (const [key, a] of alerts) if (a[kind]) alerts.delete(key);
-      items.forEach(take);
-      known.add(kind);
+      items.forEach(apply);
+      loadedKinds.add(kind);
       changed('alerts');
-    }).catch((e) => { if (mine === asked && (e.code === 'unreachable' || e.status >= 500)) timer ||= setTimeout(load, AGAIN_MS); });
+    }).catch((e) => { if (request === latestRequest && (e.code === 'unreachable' || e.status >= 500)) timer ||= setTimeout(load, RETRY_MS); });
   };
   load();
-  return { soon: () => { timer ||= setTimeout(load, BURST_MS); }, stop: () => { asked++; clearTimeout(timer); } };
+  return { soon: () => { timer ||= setTimeout(load, DEBOUNCE_MS); }, stop: () => { latestRequest++; clearTimeout(timer); } };
 }
 
-/** Keeps the list true until the function that it returns is called. */
+/** Keeps the alerts up to date until the returned function is called. */
 export function follow() {
-  const messages = snapshot('message', async () => (await call('GET', '/alerts')).messages, takeMessage);
-  const things = snapshot('thing', async () => (await call('GET', '/objects?kind=emergency')).objects, takeThing);
-  const both = () => { messages.soon(); things.soon(); };
-  const stops = [messages.stop, things.stop, confirmFetched(pending),
-    on('conversations', () => { if (state.connection === 'polling') both(); }), // no events come then
+  const messages = startLoader('message', async () => (await call('GET', '/alerts')).messages, applyMessage);
+  const emergencies = startLoader('thing', async () => (await call('GET', '/objects?kind=emergency')).objects, applyMapObject);
+  const reloadAll = () => { messages.soon(); emergencies.soon(); };
+  const stops = [messages.stop, emergencies.stop, confirmFetched(pending),
+    // polling delivers no events
+    on('conversations', () => { if (state.connection === 'polling') reloadAll(); }),
     listen((type, data) => {
-      if (type === 'reset' || type === 'policy' || type === 'marks') both();
-      else if (type === 'object') happen(() => takeThing(data.object ?? data));
+      if (type === 'reset' || type === 'policy' || type === 'marks') reloadAll();
+      else if (type === 'object') happen(() => applyMapObject(data.object ?? data));
       else if (type === 'message' || type === 'state') {
         const m = data.message ?? data;
-        if (m.type) happen(() => takeMessage(m));
+        if (m.type) happen(() => applyMessage(m));
         else if (alerts.has(m.id)) messages.soon();
       }
     })];

@@ -1,12 +1,16 @@
 // @ts-check
-// Tones and vibration. Each kind has a rhythm of its own, to be told apart in a pocket.
+// Alert tones and vibration. Each kind has its own rhythm, so that it can be recognised from a
+// pocket.
 import { claimAudio } from '../lib/audiosession.mjs';
 import { changed } from '../model.mjs';
 import { chosen } from './choices.mjs';
 
 /** @typedef {keyof typeof SIGNALS} Kind */
 
-/** rhythm: milliseconds on and off in turn. pitches: hertz, in turn. every: milliseconds until it is given again. */
+/**
+ * rhythm: alternating on and off times in ms. pitches: the tones' frequencies in Hz, cycled. every:
+ * the repeat interval in ms.
+ */
 const SIGNALS = {
   EMERGENCY: { rhythm: [400, 30, 400, 30, 400, 30, 400], pitches: [960, 720], every: 10000 },
   FLASH: { rhythm: [140, 70, 140, 70, 140, 70, 420], pitches: [1320], every: 10000 },
@@ -16,28 +20,28 @@ const SIGNALS = {
   MESSAGE: { rhythm: [160], pitches: [990], every: 0 }, // never repeated
 };
 const LOUDNESS = 0.4;
-const EDGE_S = 0.01; // a tone that begins at once clicks
-const VERDICT_MS = 1000; // a browser that withholds sound does not say so: it never answers
+const RAMP_S = 0.01; // a tone without a ramp clicks
+const RESUME_TIMEOUT_MS = 1000; // A browser that blocks sound reports no error: resume() just never settles.
 
 /** @type {AudioContext | null} */
 let audio = null;
 let allowed = false;
-let asked = false;
+let resumeTimedOut = false;
 let playing = 0;
 
-/** Whether a tone is wanted and the browser waits for a touch before it plays one. */
-export const soundWithheld = () => asked && !allowed && chosen('signal') === 'tone';
+/** Reports whether the user wants tones but the browser blocks them until a user gesture. */
+export const soundWithheld = () => resumeTimedOut && !allowed && chosen('signal') === 'tone';
 
-/** Asks the browser for sound. It gives it during or after a touch. */
+/** Tries to enable audio. Browsers allow that during or after a user gesture. */
 export function askForSound() {
   if (allowed || !globalThis.AudioContext) return;
   audio ??= new AudioContext();
-  setTimeout(() => { asked = true; changed('sound'); }, VERDICT_MS);
-  audio.resume().then(() => { allowed = true; rest(); changed('sound'); }, () => {});
+  setTimeout(() => { resumeTimedOut = true; changed('sound'); }, RESUME_TIMEOUT_MS);
+  audio.resume().then(() => { allowed = true; suspendIfIdle(); changed('sound'); }, () => {});
 }
 
-/** An open output costs battery. */
-function rest() {
+/** Suspends the audio output when nothing plays, to save battery. */
+function suspendIfIdle() {
   if (playing === 0) audio?.suspend().catch(() => {});
 }
 
@@ -45,29 +49,29 @@ function rest() {
 export const rhythmOf = (kind) => SIGNALS[kind].rhythm;
 
 /**
- * Gives a signal once, as far as the user wants it and the browser lets it.
+ * Plays a signal once, as far as the user's preference and the browser allow.
  * @param {Kind} kind
  */
 export function signal(kind) {
   const { rhythm, pitches } = SIGNALS[kind];
-  const how = chosen('signal');
-  if (how !== 'none' && navigator.userActivation?.hasBeenActive !== false) navigator.vibrate?.(rhythm);
-  if (how !== 'tone' || !audio || !allowed) return;
+  const signalChoice = chosen('signal');
+  if (signalChoice !== 'none' && navigator.userActivation?.hasBeenActive !== false) navigator.vibrate?.(rhythm);
+  if (signalChoice !== 'tone' || !audio || !allowed) return;
   claimAudio();
   audio.resume().catch(() => {});
   const [tone, level] = [new OscillatorNode(audio, { type: 'triangle' }), new GainNode(audio, { gain: 0 })];
-  let at = audio.currentTime + EDGE_S;
+  let at = audio.currentTime + RAMP_S;
   rhythm.forEach((ms, i) => {
     if (i % 2 === 0) tone.frequency.setValueAtTime(pitches[(i / 2) % pitches.length], at);
-    level.gain.setTargetAtTime(i % 2 === 0 ? LOUDNESS : 0, at, EDGE_S / 3);
+    level.gain.setTargetAtTime(i % 2 === 0 ? LOUDNESS : 0, at, RAMP_S / 3);
     at += ms / 1000;
   });
-  level.gain.setTargetAtTime(0, at, EDGE_S / 3);
+  level.gain.setTargetAtTime(0, at, RAMP_S / 3);
   tone.connect(level).connect(audio.destination);
-  tone.addEventListener('ended', () => { level.disconnect(); playing--; rest(); });
+  tone.addEventListener('ended', () => { level.disconnect(); playing--; suspendIfIdle(); });
   playing++;
   tone.start();
-  tone.stop(at + 3 * EDGE_S);
+  tone.stop(at + 3 * RAMP_S);
 }
 
 /** @type {Kind | undefined} */
@@ -75,7 +79,7 @@ let repeating;
 let timer = 0;
 
 /**
- * Gives a signal again and again, until this is called with another kind or none.
+ * Repeats a signal until this function is called with another kind or undefined.
  * @param {Kind | undefined} kind
  */
 export function repeat(kind) {

@@ -1,6 +1,6 @@
 // @ts-check
-// Being in a conference: how one begins and ends, and the bar that stays while one
-// looks at chats or the map. stage.mjs shows the people.
+// Starts, joins and ends conferences, and shows the call bar that stays visible over chats and the
+// map. seat.mjs holds the participation itself, and stage.mjs shows the participants.
 import { h, replace } from '../lib/dom.mjs';
 import { icon } from '../lib/icons.mjs';
 import { isRoom, personIn } from '../lib/conversation.mjs';
@@ -20,10 +20,13 @@ import { Stage, microphoneKey, statusOf, titleOf } from './stage.mjs';
 
 const NOTE_MS = 8000;
 
-/** @type {{seat: Seat, stage: Stage | null, timer: number} | null} */
-let own = null;
+/**
+ * The conference that this page is in.
+ * @type {{seat: Seat, stage: Stage | null, timer: number} | null}
+ */
+let active = null;
 let starting = false;
-let ended = ''; // why the last seat is no more
+let lastEndReason = '';
 let painted = '';
 let noteTimer = 0;
 const reportJob = jobReporter('call');
@@ -31,147 +34,158 @@ const bar = h('div', { class: 'call-bar', id: 'conference', role: 'region' });
 
 on('session', () => {
   if (state.me) return;
-  own?.seat.end('left');
+  active?.seat.end('left');
   bar.remove();
 });
-listen((type, m) => { // a listener has nothing to wait for once the last speaker has gone
-  const seat = own?.seat;
+listen((type, m) => { // a listen-only participant leaves once the last speaker has gone
+  const seat = active?.seat;
   if (type === 'message' && seat && !seat.speaks && m.call?.id === seat.invitation.call.id && m.call.status !== 'starting' && ![...seat.people.values()].some((p) => p.speaks)) seat.leave('ended');
 });
-addEventListener('pagehide', () => own?.seat.leave());
-document.addEventListener('visibilitychange', () => look());
+addEventListener('pagehide', () => active?.seat.leave());
+document.addEventListener('visibilitychange', () => syncVisibility());
 
-/** Offers the ways to call a conversation. @param {string} to @param {Invitation | null} running */
+/**
+ * Shows the dialog that offers a voice, video or broadcast call to a conversation, or joining the
+ * running one.
+ * @param {string} to @param {Invitation | null} running
+ */
 export function choose(to, running) {
-  if (own) {
-    open();
+  if (active) {
+    openStage();
     return;
   }
   const sheet = dialog(t('conf.title'), { cls: 'sheet' });
   /** @type {(name: string, sign: string, act: () => void) => HTMLElement} */
-  const way = (name, sign, act) => h('li', h('button', { type: 'button', class: 'conf-way', id: `conference-${name}`, onclick: () => { sheet.close(); act(); } },
+  const option = (name, sign, onChoose) => h('li', h('button', { type: 'button', class: 'conf-way', id: `conference-${name}`, onclick: () => { sheet.close(); onChoose(); } },
     glyph(sign), h('span', h('span', { class: 'strong' }, t(`conf.way.${name}`)), h('span', { class: 'quiet' }, t(`conf.way.${name}.what`)))));
   const video = state.policy?.switches?.settings?.video === undefined;
   replace(sheet.body, h('ul', { class: 'conf-ways' },
-    running ? way('running', 'enter', () => join(running, false)) : null,
-    way('voice', 'microphone', () => start(to, {})),
-    video ? way('video', 'camera', () => start(to, { video: true })) : null,
-    isRoom(to) ? way('broadcast', 'broadcast', () => start(to, { broadcast: true })) : null));
+    running ? option('running', 'enter', () => join(running, false)) : null,
+    option('voice', 'microphone', () => start(to, {})),
+    video ? option('video', 'camera', () => start(to, { video: true })) : null,
+    isRoom(to) ? option('broadcast', 'broadcast', () => start(to, { broadcast: true })) : null));
 }
 
-/** @param {string} to @param {{video?: boolean, broadcast?: boolean}} how */
-async function start(to, how) {
-  if (own || starting || cannot()) return;
+/** @param {string} to @param {{video?: boolean, broadcast?: boolean}} options */
+async function start(to, options) {
+  if (active || starting || reportUnsupported()) return;
   starting = true;
-  say(t('conf.starting'));
+  showNote(t('conf.starting'));
   try {
-    await join(await call('POST', '/conferences', { body: { in: to, ...how } }), how.video === true);
+    await join(await call('POST', '/conferences', { body: { in: to, ...options } }), options.video === true);
   } catch (e) {
-    refused(e, to);
+    showFailure(e, to);
   }
   starting = false;
 }
 
 /** @param {Invitation} m @param {boolean} video */
 export async function join(m, video) {
-  if (own?.seat.invitation.call.id === m.call.id) {
-    open();
+  if (active?.seat.invitation.call.id === m.call.id) {
+    openStage();
     return;
   }
-  if (own) announce(t('error.in_call'));
-  if (own || cannot()) return;
+  if (active) announce(t('error.in_call'));
+  if (active || reportUnsupported()) return;
   const seat = new Seat(m, state.me?.id ?? '', () => paint(seat));
-  own = { seat, stage: null, timer: setInterval(look, 1000) };
+  active = { seat, stage: null, timer: setInterval(syncVisibility, 1000) };
   clearTimeout(noteTimer);
-  open();
+  openStage();
   try {
     await seat.join();
   } catch (e) {
     seat.leave();
-    refused(e, m.in);
+    showFailure(e, m.in);
     return;
   }
-  if (seat.speaks) await own?.stage?.use('microphone', true, seat.muted);
-  if (seat.speaks && video && !seat.noVideo && !seat.over) await own?.stage?.use('camera', true);
+  if (seat.speaks) await active?.stage?.use('microphone', true, seat.muted);
+  if (seat.speaks && video && !seat.noVideo && !seat.over) await active?.stage?.use('camera', true);
 }
 
-function cannot() {
+function reportUnsupported() {
   const why = missing();
-  if (why) say(t(`call.${why}`));
+  if (why) showNote(t(`call.${why}`));
   return why;
 }
 
 /** @param {any} e @param {string} to */
-function refused(e, to) {
+function showFailure(e, to) {
   const memo = e?.code === 'no_link' || e?.code === 'elsewhere';
-  say(e?.code === 'not_found' ? t('call.over.ended') : errorText(e), memo ? memoKey(personIn(to), () => bar.remove()) : null);
+  showNote(e?.code === 'not_found' ? t('call.over.ended') : errorText(e), memo ? memoKey(personIn(to), () => bar.remove()) : null);
 }
 
-function open() {
-  const mine = own;
-  if (!mine || mine.stage?.open) return;
-  mine.stage = new Stage(mine.seat, look);
-  look();
+function openStage() {
+  const current = active;
+  if (!current || current.stage?.open) return;
+  current.stage = new Stage(current.seat, syncVisibility);
+  syncVisibility();
 }
 
-/** Keeps the page from locking, and tells whether pictures are looked at. */
-function look() {
-  const mine = own;
-  if (!mine) return;
+/** Prevents the idle lock, and tells the seat whether video is visible. */
+function syncVisibility() {
+  const current = active;
+  if (!current) return;
   const visible = document.visibilityState === 'visible';
   touched();
-  mine.seat.hide(!visible || !mine.stage?.open);
+  current.seat.hide(!visible || !current.stage?.open);
 }
 
-/** @param {string} words @param {HTMLElement | null} [offer] stays until it is answered */
-function say(words, offer) {
+/**
+ * Shows a note in the call bar for NOTE_MS.
+ * @param {string} words
+ * @param {HTMLElement | null} [offer] a button; a note with one stays until the user responds
+ */
+function showNote(words, offer) {
   painted = '';
   clearTimeout(noteTimer);
   if (!offer) noteTimer = setTimeout(() => bar.remove(), NOTE_MS);
-  show('note', words, offer, key(t('close'), () => bar.remove(), { kind: 'quiet' }));
+  showBar('note', words, offer, key(t('close'), () => bar.remove(), { kind: 'quiet' }));
   announce(words);
 }
 
-/** @param {string} kind @param {unknown} words @param {unknown[]} keys */
-function show(kind, words, ...keys) {
+/** @param {string} kind @param {unknown} words @param {unknown[]} buttons */
+function showBar(kind, words, ...buttons) {
   const focus = bar.contains(document.activeElement) ? document.activeElement?.id : '';
   bar.className = `call-bar ${kind}`;
   bar.setAttribute('aria-label', t('call.title'));
-  replace(bar, h('p', { class: 'call-words' }, icon('call'), h('span', words)), h('div', { class: 'call-actions' }, keys));
+  replace(bar, h('p', { class: 'call-words' }, icon('call'), h('span', words)), h('div', { class: 'call-actions' }, buttons));
   if (!bar.isConnected) document.getElementById('call')?.after(bar);
   if (focus) document.getElementById(focus)?.focus();
 }
 
 /** @param {Seat} seat */
 function paint(seat) {
-  const mine = own;
-  if (mine?.seat !== seat) return;
+  const current = active;
+  if (current?.seat !== seat) return;
   reportJob(seat.over ? 'ended' : seat.microphone.lost ? 'lost' : 'running');
   if (seat.over) {
-    own = null;
-    ended = seat.over;
-    clearInterval(mine.timer);
-    mine.stage?.close();
+    active = null;
+    lastEndReason = seat.over;
+    clearInterval(current.timer);
+    current.stage?.close();
     if (seat.over === 'left') bar.remove();
-    else say(t(['unsealed', 'old'].includes(seat.over) ? `call.${seat.over}` : `conf.over.${seat.over}`));
+    else showNote(t(['unsealed', 'old'].includes(seat.over) ? `call.${seat.over}` : `conf.over.${seat.over}`));
     return;
   }
-  mine.stage?.paint();
+  current.stage?.paint();
   const words = [titleOf(seat), statusOf(seat)];
   const signature = JSON.stringify([words, seat.muted, seat.speaks, seat.self?.hushed, Boolean(seat.connection?.tracks.microphone)]);
   if (signature === painted && bar.isConnected) return;
   painted = signature;
-  show('own', [h('bdi', words[0]), h('span', { class: 'quiet conf-bar-status' }, words[1])],
+  showBar('own', [h('bdi', words[0]), h('span', { class: 'quiet conf-bar-status' }, words[1])],
     seat.speaks ? microphoneKey(seat, 'conference-bar-mute', (wanted) => seat.use('microphone', wanted).catch(() => announce(t('call.no_microphone')))) : null,
-    key(t('conf.show'), open, { sign: 'grid', id: 'conference-show' }),
+    key(t('conf.show'), openStage, { sign: 'grid', id: 'conference-show' }),
     key(t('conf.leave'), () => seat.leave(), { sign: 'leave', kind: 'danger', id: 'conference-bar-leave' }));
 }
 
-/** How the own seat is, null without one: for tests and the curious. */
+/**
+ * Returns diagnostics for tests and debugging: the current conference's figures, or why the last
+ * one ended, or null.
+ */
 export function report() {
-  const { seat } = own ?? {};
+  const { seat } = active ?? {};
   const c = seat?.connection;
-  if (!seat || !c) return ended ? { over: ended } : null;
+  if (!seat || !c) return lastEndReason ? { over: lastEndReason } : null;
   const sum = (/** @type {RegExp} */ which, /** @type {'done' | 'failed'} */ what) => Object.entries(c.report.counts).reduce((n, [name, count]) => n + (which.test(name) ? count[what] : 0), 0);
   return {
     stage: c.stage, connections: c.connections, long: c.report.long, people: seat.people.size, listeners: seat.listeners, ...c.figures, silent: c.voices.every((v) => v.el.muted),
@@ -179,5 +193,5 @@ export function report() {
   };
 }
 
-/** The elements that play the others' voices: for tests that listen. */
-export const voices = () => own?.seat.connection?.voices.map((v) => v.el) ?? [];
+/** Returns the audio elements that play the other participants, for tests. */
+export const voices = () => active?.seat.connection?.voices.map((v) => v.el) ?? [];

@@ -1,37 +1,41 @@
 // @ts-check
-// The keys of many pages that speak to each other, over any transport.
-// media/DESIGN.md says what holds and what does not.
+// Sender keys for end-to-end encrypted conferences and push-to-talk, independent of the transport.
+// media/DESIGN.md states the guarantees and their limits.
 //
-// Each page has a key pair for as long as it takes part. Whoever speaks draws a
-// key and hands it to every other page in a box, under the secret of the two.
-// For somebody who joins, the key takes a one-way step, which the others follow
-// without a word. When somebody leaves, a new one is drawn. A page that is
-// silent hands out nothing.
+// Each participating page has an ECDH key pair for as long as it takes part. A speaker generates a
+// random sender key and sends it to every other page in a "box": the key, encrypted under the two
+// pages' shared secret. When a member joins, the sender key is ratcheted one step, which the
+// existing members follow without any message. When a member leaves, a new key is generated. A
+// silent page distributes no keys.
+//
+// A key's index, called at, is generation * STEPS + step. A lane is one of a sender's streams.
 import { Opener, Refused, Sealer, parseHeader } from './sframe.mjs';
 
-/** Bytes of a box with a key. A box that asks for one has a single byte. */
+/** The size in bytes of a box that holds a key. A one-byte box is a request for the key. */
 export const BOX = 52;
-/** Pages that one page has keys with. */
+/** The most pages in one group. */
 export const MAX_MEMBERS = 1024;
 
-const STEPS = 256; // of one drawn key
-const DRAWN = 8; // keys that a frame's header tells apart
-const WORN = 1n << 15n; // frames of one step and lane: whoever was not sent any for long stays within SFrame's jump
-const IDLE_MS = 2000; // without a frame for so long, a page is silent
-const STEP_MS = 200; // between two steps, so that many who join share one
-const PACE_MS = 20; // for each member, between two drawn keys: 21 kb/s of boxes at most
-const ASK_MS = 1000; // between two questions to one page, and two answers
-const MAX_HELD = 4; // drawn keys that a late joiner is handed
-const STRETCH = 1 << 16; // rounds of PBKDF2 in the code
+const STEPS = 256; // ratchet steps per generated key
+const GENERATIONS = 8; // key generations that a frame header can distinguish
+// Per lane. The limit keeps a receiver that got no frames for a long time within the counter jump
+// that SFrame accepts.
+const MAX_FRAMES_PER_STEP = 1n << 15n;
+const IDLE_MS = 2000; // a page that seals no frame for this long is silent
+const STEP_MS = 200; // minimum time between steps, so that a burst of joins shares one
+const PACE_MS = 20; // Minimum time between generated keys, per member. It limits boxes to 21 kb/s.
+const ASK_MS = 1000; // minimum time between key requests to one page
+const MAX_HELD = 4; // key generations that a late joiner receives
+const PBKDF2_ROUNDS = 1 << 16; // for the verification code
 
 const CURVE = { name: 'ECDH', namedCurve: 'P-256' };
 const NONE = new Uint8Array(0);
 
 /**
  * @typedef {Uint8Array<ArrayBuffer>} Bytes
- * @typedef {{id: string, user: string, key: Bytes, speaks?: boolean}} Member a page as the own node vouches for it; speaks: false for one that only listens
+ * @typedef {{id: string, user: string, key: Bytes, speaks?: boolean}} Member a page, as the local node vouches for it; speaks is false for a listener
  * @typedef {{to: string, box: Bytes}} Post
- * @typedef {{at: number, raw: Bytes, told: Set<Peer>, sealers: Map<number, Promise<any>>}} OwnKey at: drawn * STEPS + step; told: who was handed this drawn key
+ * @typedef {{at: number, raw: Bytes, told: Set<Peer>, sealers: Map<number, Promise<any>>}} OwnKey told: the peers that were sent this key generation
  * @typedef {{raw: Bytes, lanes: Map<number, Promise<Opener>>, until: number}} TheirKey
  * @typedef {Member & {pair?: Promise<CryptoKey[]>, keys: Map<number, TheirKey>, floor: number, newest: number, swept: number, asked: number, answered: number, turn: Promise<unknown>, waiting: Set<() => void>}} Peer
  */
@@ -39,9 +43,9 @@ const NONE = new Uint8Array(0);
 const utf8 = (/** @type {string} */ s) => new TextEncoder().encode(s);
 const hex = (/** @type {Bytes} */ b) => Array.from(b, (v) => v.toString(16).padStart(2, '0')).join('');
 const label = (/** @type {string} */ name, /** @type {unknown[]} */ ...parts) => utf8(`outrider/v1/${name}\0${JSON.stringify(parts)}`);
-const named = (/** @type {{user: string, key: Bytes}} */ m) => `${hex(m.key)} ${m.user}`;
-const drawnOf = (/** @type {number} */ at) => Math.floor(at / STEPS);
-const kidOf = (/** @type {number} */ at) => BigInt((at % STEPS) * DRAWN + (drawnOf(at) % DRAWN));
+const memberName = (/** @type {{user: string, key: Bytes}} */ m) => `${hex(m.key)} ${m.user}`;
+const generationOf = (/** @type {number} */ at) => Math.floor(at / STEPS);
+const kidOf = (/** @type {number} */ at) => BigInt((at % STEPS) * GENERATIONS + (generationOf(at) % GENERATIONS));
 const forHKDF = (/** @type {BufferSource} */ raw) => crypto.subtle.importKey('raw', raw, 'HKDF', false, ['deriveBits', 'deriveKey']);
 
 /** @param {Bytes} raw @param {Bytes} info */
@@ -49,17 +53,21 @@ async function derive(raw, info) {
   return new Uint8Array(await crypto.subtle.deriveBits({ name: 'HKDF', hash: 'SHA-512', salt: NONE, info }, await forHKDF(raw), 256));
 }
 
-const stepped = (/** @type {Bytes} */ raw) => derive(raw, label('group-step'));
-const laneOf = async (/** @type {Bytes} */ raw, /** @type {number} */ lane) => forHKDF(await derive(raw, label('group-lane', lane)));
+const ratchet = (/** @type {Bytes} */ raw) => derive(raw, label('group-step'));
+const laneKey = async (/** @type {Bytes} */ raw, /** @type {number} */ lane) => forHKDF(await derive(raw, label('group-lane', lane)));
 
-/** The nonce of a box is the place of its key: the same nonce seals the same key again, and nothing else. @param {number} at */
+/**
+ * Returns a box's nonce, which is the key's index. A repeated nonce therefore only ever encrypts
+ * the same key again.
+ * @param {number} at
+ */
 function nonce(at) {
   const iv = new Uint8Array(12);
   new DataView(iv.buffer).setUint32(0, at);
   return iv;
 }
 
-/** A page's key pair. Its private half cannot be read out. */
+/** Generates a page's key pair. The private key is not extractable. */
 export async function newPair() {
   const pair = await crypto.subtle.generateKey(CURVE, false, ['deriveKey']);
   return { secret: pair.privateKey, key: new Uint8Array(await crypto.subtle.exportKey('raw', pair.publicKey)) };
@@ -67,42 +75,59 @@ export async function newPair() {
 
 /**
  * @typedef {object} Options
- * @property {Bytes} context names the call or net, the same in all pages; a secret in it is mixed into every box's key
- * @property {string} user the own user's id, as the others' nodes tell it
+ * @property {Bytes} context identifies the call or channel, the same in all pages; a secret in it is mixed into every box's key
+ * @property {string} user the local user's ID, as the other members' nodes report it
  * @property {(posts: Post[]) => unknown} send carries boxes to pages; it may lose, repeat and reorder them
  * @property {boolean} [speaks] false: this page only listens
- * @property {number} [switchMs] how long a page that is speaking lets its new key travel before it uses it
- * @property {number} [keepMs] how long frames of a key open once a newer one is in use
+ * @property {number} [switchMs] how long a speaking page waits for a new key to arrive before using it
+ * @property {number} [keepMs] how long an old key still decrypts once a newer one is in use
  * @property {() => number} [clock] milliseconds
  */
 
+/** One page's sender key and the keys that it has received from the other members. */
 export class GroupKeys {
-  /** @type {Map<string, Peer>} by id: who is in */
+  /**
+   * The current members, by ID.
+   * @type {Map<string, Peer>}
+   */
   #peers = new Map();
-  /** @type {Map<string, Peer>} by key and user: also who was, so that nothing of theirs is taken twice after a return */
-  #known = new Map();
+  /**
+   * Current and former members, by key and user. Keeping former members prevents replays after they
+   * rejoin.
+   * @type {Map<string, Peer>}
+   */
+  #everSeen = new Map();
   /** @type {Set<Peer>} */
-  #asking = new Set();
+  #requesters = new Set();
   /** @type {OwnKey | null} */
   #own = null;
-  /** @type {OwnKey | null} on its way, not in use yet */
+  /**
+   * A key that is being distributed and is not in use yet.
+   * @type {OwnKey | null}
+   */
   #next = null;
-  /** @type {OwnKey[] | null} */
+  /**
+   * Between hold and release, the keys that joiners receive.
+   * @type {OwnKey[] | null}
+   */
   #held = null;
   /** @type {Promise<unknown>} */
-  #turn = Promise.resolve();
+  #queue = Promise.resolve();
   /** @type {ReturnType<typeof setTimeout> | undefined} */
   #timer;
   #last = { sealed: -Infinity, drawn: -Infinity, step: -Infinity };
-  #drawn = 0;
+  #generation = 0;
   #switchAt = 0;
   #unsettled = true;
-  #worn = false;
+  #stepExhausted = false;
   #closed = false;
   #private;
-  #o;
+  #options;
 
-  /** With a new key pair. @param {Options} options */
+  /**
+   * Creates an instance with a new key pair.
+   * @param {Options} options
+   */
   static async make(options) {
     const { secret, key } = await newPair();
     return new GroupKeys(secret, key, options);
@@ -111,72 +136,80 @@ export class GroupKeys {
   /** @param {CryptoKey} secret @param {Bytes} key @param {Options} options */
   constructor(secret, key, options) {
     this.#private = secret;
-    this.#o = { speaks: true, switchMs: 500, keepMs: 5000, clock: () => performance.now(), ...options };
-    /** The public key, 65 bytes, for the own node to vouch for. */
+    this.#options = { speaks: true, switchMs: 500, keepMs: 5000, clock: () => performance.now(), ...options };
+    /** The public key, 65 bytes, for the local node to vouch for. */
     this.key = key;
     this.user = options.user;
   }
 
-  /** Says who is in now. This page may be among them. @param {Member[]} list */
+  /**
+   * Sets the current members. The list may include this page.
+   * @param {Member[]} list
+   */
   members(list) {
     if (list.length > MAX_MEMBERS) throw new RangeError(`group: more than ${MAX_MEMBERS} pages`);
-    const self = named(this);
+    const self = memberName(this);
     this.#peers = new Map();
     for (const m of list) {
-      const name = named(m);
+      const name = memberName(m);
       if (name === self) continue;
-      const peer = this.#known.get(name) ?? { ...m, keys: new Map(), floor: 0, newest: -1, swept: 0, asked: -Infinity, answered: -Infinity, turn: Promise.resolve(), waiting: new Set() };
-      this.#known.delete(name); // the longest absent come first
-      this.#known.set(name, Object.assign(peer, { id: m.id, speaks: m.speaks !== false }));
+      const peer = this.#everSeen.get(name) ?? { ...m, keys: new Map(), floor: 0, newest: -1, swept: 0, asked: -Infinity, answered: -Infinity, turn: Promise.resolve(), waiting: new Set() };
+      this.#everSeen.delete(name); // reinsert, so that the longest absent members are evicted first
+      this.#everSeen.set(name, Object.assign(peer, { id: m.id, speaks: m.speaks !== false }));
       this.#peers.set(m.id, peer);
     }
-    for (const name of [...this.#known.keys()].slice(0, -2 * MAX_MEMBERS)) this.#known.delete(name);
+    for (const name of [...this.#everSeen.keys()].slice(0, -2 * MAX_MEMBERS)) this.#everSeen.delete(name);
     this.#unsettled = true;
     if (this.#speaking()) this.prepare();
   }
 
-  /** Hands out the own key now, as seal would: for who is about to speak. */
+  /**
+   * Distributes the sender key now instead of at the first seal. Call it when the user is about to
+   * speak.
+   */
   prepare() {
-    return this.#inTurn(() => this.#settle());
+    return this.#enqueue(() => this.#reconcileKey());
   }
 
-  /** From now until release, whoever joins can open all that is sealed from now on, and nothing earlier. */
+  /** Until release, lets every joiner decrypt all frames sealed since this call, but no earlier ones. */
   hold() {
-    return this.#inTurn(async () => {
+    return this.#enqueue(async () => {
       this.#held = null;
       if (this.#own?.sealers.size) await this.#step();
-      await this.#settle();
+      await this.#reconcileKey();
       this.#held = this.#current();
     });
   }
 
   release() {
-    return this.#inTurn(async () => { this.#held = null; });
+    return this.#enqueue(async () => { this.#held = null; });
   }
 
   /**
-   * Seals a frame: 17 to 22 bytes more. Each lane (speech, a layer of a picture) counts for itself.
+   * Encrypts a frame, which grows by 17 to 22 bytes. Each lane (speech, or a video layer) has its
+   * own counter.
    * @param {Uint8Array} frame @param {{lane?: number, metadata?: Bytes}} [how] metadata is not sent, and must be the same at open
    * @returns {Promise<Bytes>}
    */
   async seal(frame, { lane = 0, metadata = NONE } = {}) {
     if (!this.#own || (this.#unsettled && this.#idle())) await this.prepare();
-    this.#switch();
+    this.#switchIfDue();
     const own = this.#own;
     if (!own) throw new Error('group: this page does not speak');
-    this.#last.sealed = this.#o.clock();
-    if (!own.sealers.has(lane)) own.sealers.set(lane, laneOf(own.raw, lane).then((base) => Sealer.from(base, kidOf(own.at))));
+    this.#last.sealed = this.#options.clock();
+    if (!own.sealers.has(lane)) own.sealers.set(lane, laneKey(own.raw, lane).then((base) => Sealer.from(base, kidOf(own.at))));
     const sealer = await own.sealers.get(lane);
-    if (sealer.next === WORN) {
-      this.#worn = true;
+    if (sealer.next === MAX_FRAMES_PER_STEP) {
+      this.#stepExhausted = true;
       this.prepare();
     }
     return sealer.seal(frame, metadata);
   }
 
   /**
-   * Opens a frame of the page from, or rejects with Refused. A key that is missing is asked for.
-   * @param {string} from @param {Uint8Array} frame @param {{lane?: number, metadata?: Bytes, waitMs?: number}} [how] waitMs: for a key that is on its way
+   * Decrypts a frame from the member with the ID from, or rejects with Refused. A missing key is
+   * requested.
+   * @param {string} from @param {Uint8Array} frame @param {{lane?: number, metadata?: Bytes, waitMs?: number}} [how] waitMs: how long to wait for a missing key
    * @returns {Promise<Bytes>}
    */
   async open(from, frame, { lane = 0, metadata = NONE, waitMs = 0 } = {}) {
@@ -190,37 +223,44 @@ export class GroupKeys {
         return await opening;
       } catch (e) {
         const code = e instanceof Refused ? e.code : '';
-        if (code === 'unknown_key' || code === 'forged') this.#ask(peer); // forged: it may be a later key of the same number
+        // 'forged' can mean that a later key generation has the same key ID.
+        if (code === 'unknown_key' || code === 'forged') this.#requestKey(peer);
         const left = until - performance.now();
         if (code !== 'unknown_key' || left <= 0 || this.#closed) throw e;
-        if (peer.keys.size === had) await news(peer, Math.min(left, ASK_MS));
+        if (peer.keys.size === had) await waitForKey(peer, Math.min(left, ASK_MS));
       }
     }
   }
 
-  /** Takes a box that the page from has sent. What is none changes nothing. @param {string} from @param {Bytes} box */
+  /**
+   * Handles a box from the member with the ID from. An invalid box is ignored.
+   * @param {string} from @param {Bytes} box
+   */
   async receive(from, box) {
     const peer = this.#peers.get(from);
-    if (peer && box.length === 1) await this.#answer(peer);
+    if (peer && box.length === 1) await this.#answerKeyRequest(peer);
     if (!peer?.speaks || box.length !== BOX) return;
     const at = new DataView(box.buffer, box.byteOffset).getUint32(0);
     let raw;
     try {
-      raw = new Uint8Array(await crypto.subtle.decrypt({ name: 'AES-GCM', iv: nonce(at) }, (await this.#pair(peer))[1], box.subarray(4)));
+      raw = new Uint8Array(await crypto.subtle.decrypt({ name: 'AES-GCM', iv: nonce(at) }, (await this.#pairwiseKeys(peer))[1], box.subarray(4)));
     } catch {
       return;
     }
     if (at < peer.floor || peer.keys.has(at)) return;
     peer.keys.set(at, { raw, lanes: new Map(), until: Infinity });
-    forget(peer, (drawnOf(at) - DRAWN + 1) * STEPS);
+    dropKeysBefore(peer, (generationOf(at) - GENERATIONS + 1) * STEPS);
     for (const wake of peer.waiting) wake();
   }
 
-  /** Twenty-five digits, the same in all pages that have the same speakers with the same keys. It is slow on purpose. */
+  /**
+   * Returns the 25-digit verification code, which is equal in all pages that see the same speakers
+   * with the same keys. It is deliberately slow to compute.
+   */
   async code() {
-    const speakers = [...this.#peers.values(), { ...this, speaks: this.#o.speaks }].filter((m) => m.speaks).map(named).sort();
+    const speakers = [...this.#peers.values(), { ...this, speaks: this.#options.speaks }].filter((m) => m.speaks).map(memberName).sort();
     const all = await crypto.subtle.importKey('raw', label('group-code', ...speakers), 'PBKDF2', false, ['deriveBits']);
-    const bits = await crypto.subtle.deriveBits({ name: 'PBKDF2', hash: 'SHA-256', salt: this.#o.context, iterations: STRETCH }, all, 256);
+    const bits = await crypto.subtle.deriveBits({ name: 'PBKDF2', hash: 'SHA-256', salt: this.#options.context, iterations: PBKDF2_ROUNDS }, all, 256);
     return String(BigInt(`0x${hex(new Uint8Array(bits))}`) % 10n ** 25n).padStart(25, '0').replace(/(.{5})(?!$)/g, '$1 ');
   }
 
@@ -228,103 +268,116 @@ export class GroupKeys {
   close() {
     this.#closed = true;
     clearTimeout(this.#timer);
-    this.#own = this.#next = this.#held = null;
+    this.#held = null;
+    this.#next = null;
+    this.#own = null;
     this.#peers.clear();
-    this.#known.clear();
+    this.#everSeen.clear();
   }
 
-  // ---- the own key -----------------------------------------------------------
+  // ---- sender key - -----------------------------------------------------------
 
-  #idle() { return this.#o.clock() - this.#last.sealed > IDLE_MS; }
+  #idle() { return this.#options.clock() - this.#last.sealed > IDLE_MS; }
 
   #speaking() { return this.#held !== null || !this.#idle(); }
 
   #current() { return [this.#own, this.#next].filter((k) => k !== null); }
 
   /** @param {() => Promise<void>} work */
-  #inTurn(work) {
-    const done = this.#turn.then(() => (this.#closed || !this.#o.speaks ? undefined : work()));
-    this.#turn = done.catch(() => {});
+  #enqueue(work) {
+    const done = this.#queue.then(() => (this.#closed || !this.#options.speaks ? undefined : work()));
+    this.#queue = done.catch(() => {});
     return done;
   }
 
-  #switch() {
-    if (this.#next && (this.#o.clock() >= this.#switchAt || this.#idle())) [this.#own, this.#next] = [this.#next, null];
+  #switchIfDue() {
+    if (this.#next && (this.#options.clock() >= this.#switchAt || this.#idle())) {
+      this.#own = this.#next;
+      this.#next = null;
+    }
   }
 
-  /** Brings the own key in line with who is in, or sets a time at which it will be. */
-  async #settle() {
-    this.#switch();
-    const now = this.#o.clock();
+  /**
+   * Replaces, ratchets and distributes the sender key as the membership requires. If a rate limit
+   * prevents that now, it schedules a retry.
+   */
+  async #reconcileKey() {
+    this.#switchIfDue();
+    const now = this.#options.clock();
     const peers = this.#peers;
     const idle = this.#idle();
     const newest = this.#next ?? this.#own;
-    let again = Infinity;
+    let retryAt = Infinity;
     if (!newest || newest.at % STEPS >= STEPS - 2 || [...newest.told].some((p) => peers.get(p.id) !== p)) {
-      const due = this.#last.drawn + Math.max(this.#o.switchMs, peers.size * PACE_MS);
-      if (idle || now >= due) this.#draw(idle);
-      else again = due;
+      const due = this.#last.drawn + Math.max(this.#options.switchMs, peers.size * PACE_MS);
+      if (idle || now >= due) this.#generateKey(idle);
+      else retryAt = due;
     }
-    const lacks = (/** @type {OwnKey} */ k) => [...peers.values()].filter((p) => !k.told.has(p));
-    let waits = false;
-    if (this.#own && (this.#worn || (this.#own.sealers.size > 0 && !this.#held && lacks(this.#own).length > 0))) {
-      waits = (!idle && now < this.#last.step + STEP_MS) || !await this.#step();
-      if (waits) again = Math.min(again, now + STEP_MS);
+    const peersWithout = (/** @type {OwnKey} */ k) => [...peers.values()].filter((p) => !k.told.has(p));
+    let stepPending = false;
+    if (this.#own && (this.#stepExhausted || (this.#own.sealers.size > 0 && !this.#held && peersWithout(this.#own).length > 0))) {
+      stepPending = (!idle && now < this.#last.step + STEP_MS) || !await this.#step();
+      if (stepPending) retryAt = Math.min(retryAt, now + STEP_MS);
     }
-    const asking = [...this.#asking].filter((p) => peers.get(p.id) === p);
-    this.#asking.clear();
+    const asking = [...this.#requesters].filter((p) => peers.get(p.id) === p);
+    this.#requesters.clear();
     const boxes = (this.#held ?? this.#current()).flatMap((k) => {
-      const to = new Set([...(waits && k === this.#own ? [] : lacks(k)), ...asking.filter((p) => k.told.has(p))]);
+      const to = new Set([...(stepPending && k === this.#own ? [] : peersWithout(k)), ...asking.filter((p) => k.told.has(p))]);
       return [...to].map((p) => this.#box(k, p));
     });
     this.#post((await Promise.all(boxes)).filter((b) => b !== null));
-    this.#unsettled = peers !== this.#peers || again < Infinity;
+    this.#unsettled = peers !== this.#peers || retryAt < Infinity;
     clearTimeout(this.#timer);
-    if (again < Infinity && !this.#closed) this.#timer = setTimeout(() => { if (this.#speaking()) this.prepare(); }, again - this.#o.clock());
+    if (retryAt < Infinity && !this.#closed) this.#timer = setTimeout(() => { if (this.#speaking()) this.prepare(); }, retryAt - this.#options.clock());
   }
 
   /** @param {boolean} atOnce */
-  #draw(atOnce) {
-    const key = { at: this.#drawn++ * STEPS, raw: crypto.getRandomValues(new Uint8Array(32)), told: new Set(), sealers: new Map() };
-    this.#last.drawn = this.#o.clock();
-    this.#switchAt = this.#last.drawn + this.#o.switchMs;
+  #generateKey(atOnce) {
+    const key = { at: this.#generation * STEPS, raw: crypto.getRandomValues(new Uint8Array(32)), told: new Set(), sealers: new Map() };
+    this.#generation++;
+    this.#last.drawn = this.#options.clock();
+    this.#switchAt = this.#last.drawn + this.#options.switchMs;
     [this.#own, this.#next] = atOnce ? [key, null] : [this.#next ?? this.#own, key];
     this.#held &&= [...this.#held, key].slice(-MAX_HELD);
   }
 
-  /** Takes the key in use one step on; false when it has no step left. */
+  /** Ratchets the key in use by one step. Returns false if it has no step left. */
   async #step() {
     const own = this.#own;
     if (!own || own.at % STEPS === STEPS - 1) return false;
-    const raw = await stepped(own.raw);
+    const raw = await ratchet(own.raw);
     if (this.#own === own) this.#own = { at: own.at + 1, raw, told: own.told, sealers: new Map() };
-    this.#last.step = this.#o.clock();
-    this.#worn = false;
+    this.#last.step = this.#options.clock();
+    this.#stepExhausted = false;
     return true;
   }
 
-  /** @param {OwnKey} k @param {Peer} peer @returns {Promise<Post | null>} null: its public key is none */
+  /** @param {OwnKey} k @param {Peer} peer @returns {Promise<Post | null>} null if the peer's public key is invalid */
   async #box(k, peer) {
     k.told.add(peer);
     try {
       const iv = nonce(k.at);
       const box = new Uint8Array(BOX);
       box.set(iv.subarray(0, 4));
-      box.set(new Uint8Array(await crypto.subtle.encrypt({ name: 'AES-GCM', iv }, (await this.#pair(peer))[0], k.raw)), 4);
+      box.set(new Uint8Array(await crypto.subtle.encrypt({ name: 'AES-GCM', iv }, (await this.#pairwiseKeys(peer))[0], k.raw)), 4);
       return { to: peer.id, box };
     } catch {
       return null;
     }
   }
 
-  /** The keys of the boxes to a page and from it. They name both users, so that nobody gains by showing another's public key. @param {Peer} peer */
-  #pair(peer) {
+  /**
+   * Derives the keys for boxes to and from a peer. The derivation includes both user IDs, so that
+   * presenting another user's public key gains nothing.
+   * @param {Peer} peer
+   */
+  #pairwiseKeys(peer) {
     peer.pair ??= (async () => {
       const theirs = await crypto.subtle.importKey('raw', peer.key, CURVE, false, []);
       const shared = await crypto.subtle.deriveKey({ name: 'ECDH', public: theirs }, this.#private, { name: 'HKDF' }, false, ['deriveKey']);
-      const ends = [named(this), named(peer)];
-      return Promise.all([ends, ends.toReversed()].map((way) => crypto.subtle.deriveKey(
-        { name: 'HKDF', hash: 'SHA-512', salt: this.#o.context, info: label('group-box', ...way) }, shared, { name: 'AES-GCM', length: 256 }, false, ['encrypt', 'decrypt'])));
+      const ends = [memberName(this), memberName(peer)];
+      return Promise.all([ends, ends.toReversed()].map((direction) => crypto.subtle.deriveKey(
+        { name: 'HKDF', hash: 'SHA-512', salt: this.#options.context, info: label('group-box', ...direction) }, shared, { name: 'AES-GCM', length: 256 }, false, ['encrypt', 'decrypt'])));
     })();
     return peer.pair;
   }
@@ -332,23 +385,23 @@ export class GroupKeys {
   /** @param {Post[]} posts */
   #post(posts) {
     if (posts.length === 0 || this.#closed) return;
-    (async () => this.#o.send(posts))().catch(() => {}); // what is lost is asked for
+    (async () => this.#options.send(posts))().catch(() => {}); // a receiver requests a lost key again
   }
 
   /** @param {Peer} peer */
-  async #answer(peer) {
-    const now = this.#o.clock();
+  async #answerKeyRequest(peer) {
+    const now = this.#options.clock();
     if (!this.#own || now - peer.answered < ASK_MS / 2) return;
     peer.answered = now;
-    this.#asking.add(peer);
+    this.#requesters.add(peer);
     await this.prepare();
   }
 
-  // ---- the others' keys ------------------------------------------------------
+  // ---- received keys --- ------------------------------------------------------
 
   /** @param {Peer} peer */
-  #ask(peer) {
-    const now = this.#o.clock();
+  #requestKey(peer) {
+    const now = this.#options.clock();
     if (now - peer.asked < ASK_MS) return;
     peer.asked = now;
     this.#post([{ to: peer.id, box: new Uint8Array(1) }]);
@@ -357,15 +410,15 @@ export class GroupKeys {
   /** @param {Peer} peer @param {Uint8Array} frame @param {number} lane @param {Bytes} metadata */
   async #open(peer, frame, lane, metadata) {
     const { kid } = parseHeader(frame);
-    if (kid >= STEPS * DRAWN) throw new Refused('malformed');
-    const now = this.#o.clock();
+    if (kid >= STEPS * GENERATIONS) throw new Refused('malformed');
+    const now = this.#options.clock();
     if (now - peer.swept >= 250) {
       peer.swept = now;
-      for (const [at, k] of peer.keys) if (k.until <= now) forget(peer, at + 1);
+      for (const [at, k] of peer.keys) if (k.until <= now) dropKeysBefore(peer, at + 1);
     }
     const { at, key } = await keyFor(peer, Number(kid));
     if (!key.lanes.has(lane)) {
-      key.lanes.set(lane, laneOf(key.raw, lane).then(async (base) => {
+      key.lanes.set(lane, laneKey(key.raw, lane).then(async (base) => {
         const opener = new Opener();
         await opener.add(kid, base);
         return opener;
@@ -374,37 +427,47 @@ export class GroupKeys {
     const plain = await (await /** @type {Promise<Opener>} */ (key.lanes.get(lane))).open(frame, metadata);
     if (at > peer.newest) {
       peer.newest = at;
-      for (const [older, k] of peer.keys) if (older < at) k.until = Math.min(k.until, now + this.#o.keepMs);
+      for (const [older, k] of peer.keys) if (older < at) k.until = Math.min(k.until, now + this.#options.keepMs);
     }
     return plain;
   }
 }
 
-/** The key that a frame's header names, stepped to from the nearest one before it. @param {Peer} peer @param {number} kid */
+/**
+ * Returns the key with a frame's key ID, ratcheting forward from the nearest earlier key.
+ * @param {Peer} peer @param {number} kid
+ */
 async function keyFor(peer, kid) {
-  const step = Math.floor(kid / DRAWN);
+  const step = Math.floor(kid / GENERATIONS);
   let at = -1;
-  for (const known of peer.keys.keys()) if (drawnOf(known) % DRAWN === kid % DRAWN && known % STEPS <= step) at = Math.max(at, known);
+  for (const known of peer.keys.keys()) if (generationOf(known) % GENERATIONS === kid % GENERATIONS && known % STEPS <= step) at = Math.max(at, known);
   let key = peer.keys.get(at);
   if (!key) throw new Refused('unknown_key');
   while (at % STEPS < step) {
     /** @type {TheirKey} */
-    const next = { raw: await stepped(key.raw), lanes: new Map(), until: drawnOf(at) < drawnOf(peer.newest) ? key.until : Infinity };
-    key = peer.keys.get(++at) ?? next; // a box may have brought it meanwhile
+    const next = { raw: await ratchet(key.raw), lanes: new Map(), until: generationOf(at) < generationOf(peer.newest) ? key.until : Infinity };
+    at++;
+    key = peer.keys.get(at) ?? next; // a box may have delivered it meanwhile
     if (at < peer.floor) throw new Refused('unknown_key');
     peer.keys.set(at, key);
   }
   return { at, key };
 }
 
-/** Drops a page's keys before floor, for good. @param {Peer} peer @param {number} floor */
-function forget(peer, floor) {
+/**
+ * Permanently drops a peer's keys with an index below floor.
+ * @param {Peer} peer @param {number} floor
+ */
+function dropKeysBefore(peer, floor) {
   peer.floor = Math.max(peer.floor, floor);
   for (const at of peer.keys.keys()) if (at < peer.floor) peer.keys.delete(at);
 }
 
-/** Waits for a page's next key, ms at most. @param {Peer} peer @param {number} ms @returns {Promise<void>} */
-function news(peer, ms) {
+/**
+ * Waits at most ms for a peer's next key.
+ * @param {Peer} peer @param {number} ms @returns {Promise<void>}
+ */
+function waitForKey(peer, ms) {
   return new Promise((resolve) => {
     const wake = () => {
       clearTimeout(timer);

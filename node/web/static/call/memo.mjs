@@ -1,11 +1,11 @@
 // @ts-check
-// What is offered where no link carries a voice.
+// The voice note button that is offered when no link can carry a call.
 import { t } from '../lib/i18n.mjs';
 import { button } from '../ui/parts.mjs';
 
 /**
- * A key that begins a voice memo in the open conversation, which is the one that was
- * called; null where the composer has none, as when a policy forbids files.
+ * Returns a button that starts a voice note in the open conversation with peer. Returns null if
+ * that composer cannot record, for example because a policy forbids files.
  * @param {string} peer the person's id
  * @param {() => void} pressed
  */

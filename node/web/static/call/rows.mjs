@@ -1,6 +1,6 @@
 // @ts-check
-// Conferences before one is in them: their rows in a conversation, and the bar
-// that rings. What it takes to be in one is fetched at the first press.
+// Conferences that the user has not joined: the Join button in a conversation, and the ringing bar.
+// The code for taking part (conference.mjs) is loaded at the first press.
 import { h, replace } from '../lib/dom.mjs';
 import { icon } from '../lib/icons.mjs';
 import { isRoom } from '../lib/conversation.mjs';
@@ -11,76 +11,89 @@ import { announce, button, nameText, screenModules, styles } from '../ui/parts.m
 /** @typedef {import('./seat.mjs').Invitation} Invitation */
 
 const RING_MS = 45000;
-const FRESH_S = 120; // by the sender's clock, for an invitation to ring
-const OPEN_S = 12 * 3600; // for one without an end to be offered
+const MAX_RING_AGE_S = 120; // by the sender's clock
+const MAX_JOIN_AGE_S = 12 * 3600; // for a conference whose end was never announced
 
 export const prepare = () => Promise.all([
   addWords(async (/** @type {string} */ code) => (await import(`./lang/${code}.mjs`)).default),
   styles('conference-styles', new URL('./conference.css', import.meta.url).pathname),
-  screenModules(), // they bring the words that calls of two share
+  screenModules(), // they load the translations shared with one-to-one calls
 ]);
 
-/** @type {Map<string, Invitation | null>} by the conference's id; null: it is over */
-const known = new Map();
+/**
+ * By conference ID. null marks a conference that has ended.
+ * @type {Map<string, Invitation | null>}
+ */
+const invitations = new Map();
 /** @type {Invitation[]} */
 let ringing = [];
 const bar = h('div', { class: 'call-bar ringing', id: 'conference-ring', role: 'region' });
 
-const inside = () => import('./conference.mjs');
+const loadConference = () => import('./conference.mjs');
 const failed = () => announce(t('error.unreachable'));
 
 /** @param {Invitation} m @param {boolean} [video] */
 function join(m, video = false) {
-  quiet(m.call.id);
-  inside().then((c) => c.join(m, video), failed);
+  stopRinging(m.call.id);
+  loadConference().then((c) => c.join(m, video), failed);
 }
 
-/** Offers the ways to call a conversation. @param {string} to */
+/**
+ * Shows the dialog for calling a conversation.
+ * @param {string} to
+ */
 export function choose(to) {
-  const running = [...known.values()].findLast((m) => m?.in === to && -until(m.sent) < OPEN_S);
-  return inside().then((c) => c.choose(to, running ?? null), failed);
+  const running = [...invitations.values()].findLast((m) => m?.in === to && -until(m.sent) < MAX_JOIN_AGE_S);
+  return loadConference().then((c) => c.choose(to, running ?? null), failed);
 }
 
 /** @param {Invitation} m */
-function note(m) {
+function trackStatus(m) {
   if (m.call.status === 'starting') {
-    if (known.get(m.call.id) !== null) known.set(m.call.id, m);
+    if (invitations.get(m.call.id) !== null) invitations.set(m.call.id, m);
     return;
   }
-  quiet(m.call.id);
+  stopRinging(m.call.id);
   if (m.call.status === 'missed' && !isRoom(m.in)) return; // the others may still be in it
-  known.set(m.call.id, null);
-  for (const key of document.querySelectorAll(`[data-conference="${CSS.escape(m.call.id)}"]`)) key.remove();
+  invitations.set(m.call.id, null);
+  for (const joinButton of document.querySelectorAll(`[data-conference="${CSS.escape(m.call.id)}"]`)) joinButton.remove();
 }
 
-/** Gives the row of a start its key. @param {HTMLElement} el @param {Invitation} m */
+/**
+ * Adds a Join button to the row of a message that started a conference, if the conference is still
+ * open.
+ * @param {HTMLElement} el @param {Invitation} m
+ */
 export function row(el, m) {
-  note(m);
-  if (m.call.status !== 'starting' || !known.get(m.call.id) || -until(m.sent) > OPEN_S || !state.calls) return;
+  trackStatus(m);
+  if (m.call.status !== 'starting' || !invitations.get(m.call.id) || -until(m.sent) > MAX_JOIN_AGE_S || !state.calls) return;
   el.append(button(t(m.call.broadcast && !isOwn(m) ? 'conf.listen' : 'conf.join'), () => join(m), /** @type {any} */ ({ kind: 'primary', 'data-conference': m.call.id })));
 }
 
-/** Takes a message about a conference that has just come. @param {Invitation} m */
+/**
+ * Handles a newly received conference message, and rings for a recent invitation.
+ * @param {Invitation} m
+ */
 export function heard(m) {
-  note(m);
-  if (m.call.status !== 'starting' || !known.get(m.call.id) || isOwn(m) || -until(m.sent) > FRESH_S || !state.calls) return;
+  trackStatus(m);
+  if (m.call.status !== 'starting' || !invitations.get(m.call.id) || isOwn(m) || -until(m.sent) > MAX_RING_AGE_S || !state.calls) return;
   if (/** @type {any} */ (conversationIn(m.in))?.muted) return;
   ringing = [...ringing.filter((r) => r.call.id !== m.call.id), m];
-  setTimeout(() => quiet(m.call.id), RING_MS);
+  setTimeout(() => stopRinging(m.call.id), RING_MS);
   paint();
 }
 
 /** @param {string} id */
-function quiet(id) {
+function stopRinging(id) {
   if (!ringing.some((m) => m.call.id === id)) return;
   ringing = ringing.filter((m) => m.call.id !== id);
   paint();
 }
 
-listen((type, data) => { if (type === 'conference' && data.seated) quiet(data.id); });
+listen((type, data) => { if (type === 'conference' && data.seated) stopRinging(data.id); });
 on('session', () => {
   if (state.me) return;
-  known.clear();
+  invitations.clear();
   ringing = [];
   paint();
 });
@@ -99,7 +112,7 @@ function paint() {
   replace(bar, h('p', { class: 'call-words' }, icon('call'), h('span', words)), h('div', { class: 'call-actions' },
     button(t(m.call.broadcast ? 'conf.listen' : 'conf.join'), () => join(m), /** @type {any} */ ({ kind: 'primary', iconName: 'call', id: 'conference-accept' })),
     m.call.video && !m.call.broadcast ? button(t('conf.join.video'), () => join(m, true), /** @type {any} */ ({ id: 'conference-accept-video' })) : null,
-    button(t('conf.later'), () => quiet(m.call.id), /** @type {any} */ ({ id: 'conference-later' }))));
+    button(t('conf.later'), () => stopRinging(m.call.id), /** @type {any} */ ({ id: 'conference-later' }))));
   document.getElementById('call')?.after(bar);
   announce(words);
 }

@@ -1,24 +1,26 @@
 // @ts-check
-// This page's seat in a conference: what the node tells of the others, what it is
-// told, and the worker and the connection that follow from it. It shows nothing.
+// A Seat is this page's participation in a conference. It long-polls the node for the other
+// participants, reports the local state, and owns the encryption worker and the WebRTC connection.
+// It has no UI.
 import { call } from '../lib/api.mjs';
 import { Microphone } from '../voice/microphone.mjs';
 import { cameras, captureVideo, nextCamera } from './camera.mjs';
 import { Connection } from './connection.mjs';
 import { fromText, toText } from './keys.mjs';
 
-const AGAIN_MS = 500;
-const LOST_MS = 60000; // of questions that fail
-// Speech can outlive a change of address, while requests hang on the old one.
-const NEWS_MS = 10000; // the node answers within 8 s
-const KEY_MS = 1000; // for the news that bring a key which was asked for
-const POST_MS = 2500;
-const CROWD = 8; // who joins so many comes in muted
+const RETRY_MS = 500;
+const LOST_MS = 60000; // the seat is lost once requests have failed for this long
+// Media can survive an address change while HTTP requests hang on the old address, so requests have
+// timeouts.
+const POLL_TIMEOUT_MS = 10000; // the node answers within 8 s
+const KEY_POLL_TIMEOUT_MS = 1000; // for the poll that should deliver a requested key
+const POST_TIMEOUT_MS = 2500;
+const CROWD = 8; // with more speakers than this, a participant joins muted
 
 /**
  * @typedef {{muted?: boolean, hand?: boolean, camera?: boolean, screen?: boolean}} Doing
  * @typedef {Doing & {seat: number, id: string, name: string, key: string, speaks: boolean, moderator?: boolean, hushed?: boolean, away?: boolean}} Person
- * @typedef {{id: string, in: string, from: {id: string, name?: string}, sent: string, call: {id: string, status: string, began: string, broadcast?: boolean, video?: boolean}}} Invitation the message that lets one join
+ * @typedef {{id: string, in: string, from: {id: string, name?: string}, sent: string, call: {id: string, status: string, began: string, broadcast?: boolean, video?: boolean}}} Invitation the message that invites to a conference
  */
 
 export class Seat {
@@ -31,27 +33,30 @@ export class Seat {
   noVideo = false;
   muted = false;
   hand = false;
-  /** Why it is over, as the node says it, or 'unsealed' or 'old'. */
+  /** Why the seat ended: the node's reason, 'unsealed' or 'old'. Empty while it is active. */
   over = '';
   /** @type {Connection | null} */
   connection = null;
-  /** @type {MediaDeviceInfo[]} known once one has been opened */
+  /**
+   * Known once a camera has been opened.
+   * @type {MediaDeviceInfo[]}
+   */
   cameras = [];
   /** @type {Microphone} */
   microphone = new Microphone(() => {
     const { track } = this.microphone;
     if (this.connection?.tracks.microphone !== track) this.connection?.send('microphone', track);
-    this.#tell();
+    this.#reportState();
   });
   #worker = new Worker(new URL('./groupworker.mjs', import.meta.url), { type: 'module' });
   #code = { of: 0, asked: 0, digits: '' };
-  #speakers = 1; // counts their changes
+  #speakersVersion = 1; // incremented when the set of speakers changes
   #tcp = false;
   #hidden = false;
-  #round = 0;
+  #pollGeneration = 0;
   #poll = new AbortController();
-  #told = '';
-  #telling = false;
+  #reportedState = '';
+  #reporting = false;
   #stage = '';
   #key;
   #user;
@@ -65,7 +70,7 @@ export class Seat {
     /** @type {Promise<Uint8Array>} */
     const key = new Promise((resolve, reject) => {
       this.#worker.onerror = () => reject(new Error('call: the worker did not start'));
-      this.#worker.onmessage = ({ data }) => (data.key ? resolve(data.key) : this.#worked(data));
+      this.#worker.onmessage = ({ data }) => (data.key ? resolve(data.key) : this.#onWorkerMessage(data));
     });
     this.#key = key;
   }
@@ -76,81 +81,91 @@ export class Seat {
   get #path() { return `/conferences/${this.invitation.call.id}/seats`; }
 
   /** @param {string} method @param {string} path @param {unknown} [body] @param {AbortSignal} [signal] */
-  #ask(method, path, body, signal) { return call(method, `${this.#path}/${this.number}${path}`, { body, signal }); }
+  #request(method, path, body, signal) { return call(method, `${this.#path}/${this.number}${path}`, { body, signal }); }
 
-  /** Gives up the question for news that is open now, unless it is answered in time. @param {number} ms */
-  #expectNews(ms) {
+  /**
+   * Aborts the current poll unless it is answered within ms.
+   * @param {number} ms
+   */
+  #abortPollAfter(ms) {
     const poll = this.#poll;
     setTimeout(() => poll.abort(), ms);
   }
 
-  /** Takes the seat, or takes it again with the same key. */
+  /** Joins the conference, or rejoins it with the same public key. */
   async join() {
     const joined = await call('POST', this.#path, { body: { message: this.invitation.id, key: toText(await this.#key), muted: true } });
     Object.assign(this, { number: joined.seat, speaks: joined.speaks, noVideo: joined.no_video === true });
     if (this.over) {
-      this.#ask('DELETE', '').catch(() => {});
+      this.#request('DELETE', '').catch(() => {});
       return;
     }
     this.#tcp = joined.tcp_only === true;
-    this.#told = '';
+    this.#reportedState = '';
     this.#worker.postMessage({ seated: { seat: joined.seat, context: fromText(joined.context), user: this.#user, speaks: joined.speaks } });
     this.connection ??= new Connection({
-      worker: this.#worker, speaks: joined.speaks, exchange: async (sdp) => (await this.#ask('POST', '/media', { sdp })).sdp, changed: () => this.#connected(),
+      worker: this.#worker, speaks: joined.speaks, exchange: async (sdp) => (await this.#request('POST', '/media', { sdp })).sdp, changed: () => this.#onConnectionChange(),
     });
     this.connection.again();
-    this.#follow();
+    this.#pollUpdates();
   }
 
-  /** Asks for news until there is no seat. A newer round takes the place of this one, whose question may hang on an address that is gone. */
-  async #follow() {
-    const round = ++this.#round;
+  /**
+   * Long-polls the node until the seat ends. A later call supersedes this one, whose request may be
+   * hanging on an old address.
+   */
+  async #pollUpdates() {
+    this.#pollGeneration++;
+    const round = this.#pollGeneration;
     this.#poll.abort();
-    for (let after = 0, failing = Infinity; round === this.#round;) {
+    for (let after = 0, failingSince = Infinity; round === this.#pollGeneration;) {
       try {
         this.#poll = new AbortController();
-        this.#expectNews(NEWS_MS);
-        const news = await this.#ask('GET', `?after=${after}`, undefined, this.#poll.signal);
-        if (round !== this.#round) return;
-        [after, failing] = [news.n, Infinity];
-        if (news.over === 'lost') await this.join();
-        else if (news.over) this.end(news.over);
-        else this.#take(news);
+        this.#abortPollAfter(POLL_TIMEOUT_MS);
+        const update = await this.#request('GET', `?after=${after}`, undefined, this.#poll.signal);
+        if (round !== this.#pollGeneration) return;
+        after = update.n;
+        failingSince = Infinity;
+        if (update.over === 'lost') await this.join();
+        else if (update.over) this.end(update.over);
+        else this.#applyUpdate(update);
       } catch (/** @type {any} */ e) {
-        if (round !== this.#round) return;
-        failing = Math.min(failing, performance.now()); // not since the last answer: the page may have slept
+        if (round !== this.#pollGeneration) return;
+        // Count from the first failure, not from the last answer: the page may have been suspended.
+        failingSince = Math.min(failingSince, performance.now());
         if (e.status === 404) await this.join().catch((again) => again.status && this.end('lost'));
-        else if (performance.now() - failing > LOST_MS || e.status === 401) this.end('lost');
-        await new Promise((resolve) => { setTimeout(resolve, AGAIN_MS); });
+        else if (performance.now() - failingSince > LOST_MS || e.status === 401) this.end('lost');
+        await new Promise((resolve) => { setTimeout(resolve, RETRY_MS); });
       }
     }
   }
 
-  /** @param {any} news */
-  #take(news) {
+  /** @param {any} update */
+  #applyUpdate(update) {
     const first = this.people.size === 0;
-    const seats = (/** @type {(p: Person) => boolean} */ which) => [...this.people.values()].filter(which).map((p) => p.id + p.key).sort().join();
-    const before = [seats(() => true), seats((p) => p.speaks)];
-    if (news.whole) this.people.clear();
-    for (const seat of news.gone ?? []) this.people.delete(seat);
-    for (const p of news.people ?? []) this.people.set(p.seat, p);
-    if (before[0] !== seats(() => true)) this.#worker.postMessage({ members: [...this.people.values()].map((p) => ({ id: String(p.seat), user: p.id, key: fromText(p.key), speaks: p.speaks })) });
-    if (before[1] !== seats((p) => p.speaks)) this.#speakers++;
-    if (news.boxes) this.#worker.postMessage({ boxes: news.boxes.map((/** @type {any} */ b) => ({ from: String(b.seat), box: fromText(b.data) })) });
-    Object.assign(this, { listeners: news.listeners ?? 0, thin: news.thin === true, noVideo: news.no_video === true });
-    if (this.#tcp !== (news.tcp_only === true)) {
+    const fingerprint = (/** @type {(p: Person) => boolean} */ which) => [...this.people.values()].filter(which).map((p) => p.id + p.key).sort().join();
+    const before = [fingerprint(() => true), fingerprint((p) => p.speaks)];
+    if (update.whole) this.people.clear();
+    for (const seat of update.gone ?? []) this.people.delete(seat);
+    for (const p of update.people ?? []) this.people.set(p.seat, p);
+    if (before[0] !== fingerprint(() => true)) this.#worker.postMessage({ members: [...this.people.values()].map((p) => ({ id: String(p.seat), user: p.id, key: fromText(p.key), speaks: p.speaks })) });
+    if (before[1] !== fingerprint((p) => p.speaks)) this.#speakersVersion++;
+    if (update.boxes) this.#worker.postMessage({ boxes: update.boxes.map((/** @type {any} */ b) => ({ from: String(b.seat), box: fromText(b.data) })) });
+    Object.assign(this, { listeners: update.listeners ?? 0, thin: update.thin === true, noVideo: update.no_video === true });
+    if (this.#tcp !== (update.tcp_only === true)) {
       this.#tcp = !this.#tcp;
       this.connection?.again();
     }
     if (this.noVideo) for (const source of /** @type {const} */ (['camera', 'screen'])) this.connection?.send(source, null);
-    if (this.self?.hushed || (first && this.people.size - this.listeners > CROWD)) this.muted = true; // and stays so when the moderator lets go
-    this.#tell();
+    // The participant stays muted after a moderator lifts the mute.
+    if (this.self?.hushed || (first && this.people.size - this.listeners > CROWD)) this.muted = true;
+    this.#reportState();
   }
 
   /** @param {any} data */
-  #worked(data) {
+  #onWorkerMessage(data) {
     if (data.report) this.connection?.counted(data.report, data.asked);
-    if (data.posts) this.#post(data.posts);
+    if (data.posts) this.#postBoxes(data.posts);
     if (data.code) {
       Object.assign(this.#code, { of: data.of, digits: data.code });
       this.#changed();
@@ -158,46 +173,50 @@ export class Seat {
   }
 
   /** @param {import('./group.mjs').Post[]} posts */
-  #post(posts) {
+  #postBoxes(posts) {
     const boxes = posts.map((p) => ({ seat: Number(p.to), data: toText(p.box) }));
-    this.#ask('POST', '/boxes', { boxes }, AbortSignal.timeout(POST_MS)).catch(() => {}); // who lacks a key asks
-    if (posts.some((p) => p.box.length === 1)) this.#expectNews(KEY_MS);
+    // A participant who misses a key requests it.
+    this.#request('POST', '/boxes', { boxes }, AbortSignal.timeout(POST_TIMEOUT_MS)).catch(() => {});
+    if (posts.some((p) => p.box.length === 1)) this.#abortPollAfter(KEY_POLL_TIMEOUT_MS);
   }
 
-  #connected() {
+  #onConnectionChange() {
     const stage = this.connection?.stage ?? '';
     if (stage === 'unsealed' || stage === 'old') this.leave(stage);
     if (stage !== this.#stage && !this.over) {
-      if (this.#stage === 'again' && stage === 'connected') this.#follow();
-      this.#told = '';
+      if (this.#stage === 'again' && stage === 'connected') this.#pollUpdates();
+      this.#reportedState = '';
       this.#stage = stage;
-      this.#tell();
+      this.#reportState();
     }
     this.#changed();
   }
 
-  /** Tells the node and the connection what this page does now. */
-  async #tell() {
+  /** Reports the local state (muted, hand, video) to the node and the connection. */
+  async #reportState() {
     const tracks = this.connection?.tracks ?? {};
     const muted = this.muted || !tracks.microphone;
     this.connection?.silence(muted);
     this.#changed();
     const now = { muted, hand: this.hand, camera: Boolean(tracks.camera), screen: Boolean(tracks.screen), hidden: this.#hidden };
-    if (this.#telling || this.over || this.number < 0 || JSON.stringify(now) === this.#told) return;
-    this.#telling = true;
-    this.#told = JSON.stringify(now);
-    await this.#ask('PUT', '', now).catch(() => new Promise((resolve) => {
-      this.#told = '';
-      setTimeout(resolve, AGAIN_MS);
+    if (this.#reporting || this.over || this.number < 0 || JSON.stringify(now) === this.#reportedState) return;
+    this.#reporting = true;
+    this.#reportedState = JSON.stringify(now);
+    await this.#request('PUT', '', now).catch(() => new Promise((resolve) => {
+      this.#reportedState = '';
+      setTimeout(resolve, RETRY_MS);
     }));
-    this.#telling = false;
-    this.#tell();
+    this.#reporting = false;
+    this.#reportState();
   }
 
-  /** The digits to read aloud; empty while they are made. */
+  /** The verification code to read aloud. It is empty while the worker computes it. */
   get code() {
-    if (this.#code.asked !== this.#speakers) this.#worker.postMessage({ code: this.#code.asked = this.#speakers });
-    return this.#code.of === this.#speakers ? this.#code.digits : '';
+    if (this.#code.asked !== this.#speakersVersion) {
+      this.#code.asked = this.#speakersVersion;
+      this.#worker.postMessage({ code: this.#speakersVersion });
+    }
+    return this.#code.of === this.#speakersVersion ? this.#code.digits : '';
   }
 
   /**
@@ -216,13 +235,13 @@ export class Seat {
       const track = await captureVideo(source, camera);
       track.addEventListener('ended', () => {
         if (this.connection?.tracks[source] === track) this.connection.send(source, null);
-        this.#tell();
+        this.#reportState();
       });
       if (this.connection && !this.noVideo) this.connection.send(source, track);
       else track.stop();
       cameras().then((all) => { this.cameras = all; this.#changed(); });
     }
-    this.#tell();
+    this.#reportState();
   }
 
   async switchCamera() {
@@ -235,23 +254,27 @@ export class Seat {
   /** @param {boolean} up */
   raise(up) {
     this.hand = up;
-    this.#tell();
+    this.#reportState();
   }
 
-  /** While nobody looks, the node sends no pictures. @param {boolean} hidden */
+  /**
+   * Sets whether video is hidden. While it is, the node sends none.
+   * @param {boolean} hidden
+   */
   hide(hidden) {
     this.#hidden = hidden;
-    this.#tell();
+    this.#reportState();
   }
 
   /** @param {'mute' | 'unmute' | 'remove' | 'end'} verb @param {string} [user] */
-  order(verb, user) { return this.#ask('POST', '/orders', { verb, user }); }
+  order(verb, user) { return this.#request('POST', '/orders', { verb, user }); }
 
   /** @param {string} to */
-  invite(to) { return this.#ask('POST', '/invitations', { to }); }
+  invite(to) { return this.#request('POST', '/invitations', { to }); }
 
   leave(why = 'left') {
-    if (!this.over && this.number >= 0) call('DELETE', `${this.#path}/${this.number}`, { last: true, quiet: true }).catch(() => {}); // it ends by its own time
+    // If the request fails, the seat times out on the node.
+    if (!this.over && this.number >= 0) call('DELETE', `${this.#path}/${this.number}`, { last: true, quiet: true }).catch(() => {});
     this.end(why);
   }
 
@@ -259,7 +282,7 @@ export class Seat {
   end(why) {
     if (this.over) return;
     this.over = why;
-    this.#round++;
+    this.#pollGeneration++;
     this.connection?.close();
     this.microphone.close();
     this.#worker.terminate();

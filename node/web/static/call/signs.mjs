@@ -1,5 +1,5 @@
 // @ts-check
-// The signs of a conference, drawn as lib/icons.mjs draws its own, and keys that carry them.
+// Conference icons, in the style of lib/icons.mjs, and buttons that show them.
 import { h, svg } from '../lib/dom.mjs';
 
 const MICROPHONE = 'M12 15a3 3 0 0 0 3-3V6a3 3 0 0 0-6 0v6a3 3 0 0 0 3 3zM5.5 11.5a6.5 6.5 0 0 0 13 0M12 18v3';
@@ -22,12 +22,19 @@ const PATHS = {
   invite: 'M10 11a3.5 3.5 0 1 0 0-7 3.5 3.5 0 0 0 0 7zM3.5 20c.5-4 3-6 6.5-6s6 2 6.5 6M19 8v6M16 11h6',
 };
 
-/** @param {string} name @param {string} [label] without one it is decoration */
+/**
+ * Returns a conference icon.
+ * @param {string} name
+ * @param {string} [label] the accessible name; without it, screen readers skip the icon
+ */
 export function glyph(name, label) {
   return svg('svg', { class: `icon sign-${name}`, viewBox: '0 0 24 24', focusable: 'false', ...(label ? { role: 'img', 'aria-label': label } : { 'aria-hidden': 'true' }) }, svg('path', { d: PATHS[name] }));
 }
 
-/** @param {string} label @param {() => unknown} onclick @param {{sign?: string, kind?: string} & Record<string, unknown>} [how] */
+/**
+ * Returns a button with an optional icon (sign) and extra class (kind).
+ * @param {string} label @param {() => unknown} onclick @param {{sign?: string, kind?: string} & Record<string, unknown>} [how]
+ */
 export function key(label, onclick, { sign, kind = '', ...attributes } = {}) {
   return h('button', { type: 'button', class: `button ${kind}`.trim(), onclick, ...attributes }, sign ? glyph(sign) : null, h('span', label));
 }

@@ -1,6 +1,6 @@
 // @ts-check
-// The people of a conference, each in a tile, with the keys below them. It is a
-// dialog over the page: closing it leaves the conference running in its bar.
+// The conference view (Stage): a tile for each participant, with the call controls below. It is a
+// dialog over the page. Closing it leaves the conference running in the call bar.
 import { h, reconcile, replace } from '../lib/dom.mjs';
 import { icon } from '../lib/icons.mjs';
 import { isRoom } from '../lib/conversation.mjs';
@@ -25,7 +25,10 @@ export function titleOf(seat) {
   return isRoom(m.in) || speakers(seat).length <= 2 ? nameText(conversationIn(m.in)?.with ?? m.from) : t('conf.title');
 }
 
-/** What stands in the way, or else how many are in. @param {Seat} seat */
+/**
+ * Returns the status line: the current problem, or else the number of participants.
+ * @param {Seat} seat
+ */
 export function statusOf(seat) {
   if (seat.microphone.lost) return t('call.microphone_lost');
   const stage = seat.connection?.stage ?? 'connecting';
@@ -35,10 +38,13 @@ export function statusOf(seat) {
   return n <= 1 ? t('conf.alone') : t('conf.people', { n });
 }
 
-/** @param {Seat} seat @param {string} id @param {(wanted: boolean) => void} turn */
-export function microphoneKey(seat, id, turn) {
+/**
+ * Returns the mute button.
+ * @param {Seat} seat @param {string} id @param {(wanted: boolean) => void} onToggle
+ */
+export function microphoneKey(seat, id, onToggle) {
   const off = seat.muted || !seat.connection?.tracks.microphone;
-  return key(t(off ? 'conf.unmute' : 'call.mute'), () => turn(off), { sign: off ? 'microphone_off' : 'microphone', kind: off ? 'off' : '', id, disabled: seat.self?.hushed === true });
+  return key(t(off ? 'conf.unmute' : 'call.mute'), () => onToggle(off), { sign: off ? 'microphone_off' : 'microphone', kind: off ? 'off' : '', id, disabled: seat.self?.hushed === true });
 }
 
 export class Stage {
@@ -46,27 +52,27 @@ export class Stage {
   #status = h('p', { class: 'conf-status', id: 'conference-status', role: 'status' });
   #notice = h('p', { class: 'notice', id: 'conference-notice', role: 'status', hidden: true });
   #tiles = h('ul', { class: 'conf-tiles', id: 'conference-people', tabindex: '0', 'aria-label': t('nav.people') });
-  #keys = h('div', { class: 'conf-keys' });
-  #mirror = h('video', { class: 'mirror', autoplay: true, playsinline: true });
-  #trouble = '';
+  #controls = h('div', { class: 'conf-keys' });
+  #selfVideo = h('video', { class: 'mirror', autoplay: true, playsinline: true });
+  #deviceError = '';
   #painted = '';
   /** @type {Set<number>} */
-  #hands = new Set();
+  #raisedHands = new Set();
   /** @type {{paint?: () => void, close: () => void} | null} */
   #sheet = null;
   #seat;
   #dialog;
 
-  /** @param {Seat} seat @param {() => void} closed */
-  constructor(seat, closed) {
+  /** @param {Seat} seat @param {() => void} onClose */
+  constructor(seat, onClose) {
     this.#seat = seat;
-    this.#mirror.muted = true;
-    this.#dialog = dialog(titleOf(seat), { cls: 'conf-stage', onclose: () => { this.open = false; closed(); } });
+    this.#selfVideo.muted = true;
+    this.#dialog = dialog(titleOf(seat), { cls: 'conf-stage', onclose: () => { this.open = false; onClose(); } });
     const close = this.#dialog.el.querySelector('.close');
-    close.replaceWith(iconButton('shield', t('conf.code'), () => this.#code(), { id: 'conference-code' }),
+    close.replaceWith(iconButton('shield', t('conf.code'), () => this.#showVerificationCode(), { id: 'conference-code' }),
       iconButton('down_small', t('conf.fold'), () => this.close(), { id: 'conference-fold', class: 'icon-button close' }));
     this.#dialog.el.querySelector('h2').after(this.#status);
-    replace(this.#dialog.body, this.#notice, this.#tiles, this.#keys);
+    replace(this.#dialog.body, this.#notice, this.#tiles, this.#controls);
     this.#tiles.focus({ focusVisible: false });
     this.paint();
   }
@@ -76,33 +82,38 @@ export class Stage {
     this.#dialog.close();
   }
 
-  /** @param {Source} source @param {boolean} on @param {boolean} [muted] the microphone is only made ready */
+  /**
+   * Turns a source on or off, and shows a notice if the browser refuses.
+   * @param {Source} source
+   * @param {boolean} on
+   * @param {boolean} [muted] open the microphone but keep it muted
+   */
   async use(source, on, muted = false) {
-    this.#trouble = '';
+    this.#deviceError = '';
     const using = this.#seat.use(source, on);
     if (muted) this.#seat.use(source, false);
     await using.catch((e) => {
-      if (source !== 'screen' || e.name !== 'NotAllowedError') this.#trouble = t(source === 'microphone' ? 'call.no_microphone' : `conf.no_${source}`);
+      if (source !== 'screen' || e.name !== 'NotAllowedError') this.#deviceError = t(source === 'microphone' ? 'call.no_microphone' : `conf.no_${source}`);
     });
     this.paint();
   }
 
   async #switchCamera() {
-    this.#trouble = await this.#seat.switchCamera().then(() => '', () => t('conf.no_camera'));
+    this.#deviceError = await this.#seat.switchCamera().then(() => '', () => t('conf.no_camera'));
     this.paint();
   }
 
   paint() {
     const seat = this.#seat;
     if (!this.open || seat.over) return;
-    put(this.#dialog.el.querySelector('h2'), titleOf(seat));
-    put(this.#status, statusOf(seat));
+    setText(this.#dialog.el.querySelector('h2'), titleOf(seat));
+    setText(this.#status, statusOf(seat));
     this.#status.classList.toggle('lost', seat.microphone.lost);
-    const notice = this.#trouble || noticeOf(seat);
-    put(this.#notice, notice);
+    const notice = this.#deviceError || noticeOf(seat);
+    setText(this.#notice, notice);
     this.#notice.hidden = notice === '';
     this.#paintTiles();
-    this.#paintKeys();
+    this.#paintControls();
     this.#sheet?.paint?.();
   }
 
@@ -112,16 +123,16 @@ export class Stage {
       const own = person.seat === seat.number;
       const video = (/** @type {Source} */ source) => (own ? undefined : seat.connection?.picture(person.seat, source));
       /** @type {Tile[]} */
-      const out = [{ person, source: 'camera', video: own ? this.#own() : person.camera ? video('camera') : undefined }];
+      const out = [{ person, source: 'camera', video: own ? this.#selfView() : person.camera ? video('camera') : undefined }];
       if (person.screen && video('screen')) out.push({ person, source: 'screen', video: video('screen') });
       return out;
     });
     const rank = (/** @type {Tile} */ x) => (x.source === 'screen' ? 0 : x.person.seat === seat.number ? 4 : x.video ? 1 : x.person.hand ? 2 : 3);
     tiles.sort((a, b) => rank(a) - rank(b) || a.person.name.localeCompare(b.person.name));
-    const closed = seat.connection?.report.closed ?? [];
+    const undecryptable = seat.connection?.report.closed ?? [];
     const slot = (/** @type {Tile} */ x) => x.video && seat.connection?.pictures.findIndex((p) => p.el === x.video);
     reconcile(this.#tiles, tiles, (/** @type {Tile} */ x) => `${x.person.seat} ${x.source}`,
-      (/** @type {Tile} */ x) => JSON.stringify([x.person, slot(x), closed.includes(x.person.seat), seat.self?.moderator, seat.cameras.length > 1]), (/** @type {Tile} */ x) => this.#tile(x, closed.includes(x.person.seat)));
+      (/** @type {Tile} */ x) => JSON.stringify([x.person, slot(x), undecryptable.includes(x.person.seat), seat.self?.moderator, seat.cameras.length > 1]), (/** @type {Tile} */ x) => this.#tile(x, undecryptable.includes(x.person.seat)));
     this.#tiles.className = `conf-tiles ${tiles[0]?.source === 'screen' ? 'shared' : `of-${[1, 2, 4, 9].find((n) => tiles.length <= n) ?? 'many'}`}`;
     const speaking = [...seat.connection?.speaking() ?? [], seat.connection?.audible ? seat.number : -1];
     for (const [i, x] of tiles.entries()) {
@@ -129,78 +140,82 @@ export class Stage {
       if (x.video?.paused) x.video.play().catch(() => {});
     }
     const hands = speakers(seat).filter((p) => p.hand);
-    for (const p of hands) if (!this.#hands.has(p.seat)) announce(t('conf.raised', { name: nameText(p) }));
-    this.#hands = new Set(hands.map((p) => p.seat));
+    for (const p of hands) if (!this.#raisedHands.has(p.seat)) announce(t('conf.raised', { name: nameText(p) }));
+    this.#raisedHands = new Set(hands.map((p) => p.seat));
   }
 
-  /** The own camera. One that faces the user is mirrored. */
-  #own() {
+  /** Returns the local camera's video element, if the camera is on. A front camera is mirrored. */
+  #selfView() {
     const track = this.#seat.connection?.tracks.camera;
-    if (track !== this.#mirror.srcObject?.getTracks()[0]) this.#mirror.srcObject = track ? new MediaStream([track]) : null;
-    this.#mirror.classList.toggle('mirror', track?.getSettings().facingMode !== 'environment');
-    return track ? this.#mirror : undefined;
+    if (track !== this.#selfVideo.srcObject?.getTracks()[0]) this.#selfVideo.srcObject = track ? new MediaStream([track]) : null;
+    this.#selfVideo.classList.toggle('mirror', track?.getSettings().facingMode !== 'environment');
+    return track ? this.#selfVideo : undefined;
   }
 
-  /** @param {Tile} tile @param {boolean} closed its frames do not open */
-  #tile({ person: p, source, video }, closed) {
+  /** @param {Tile} tile @param {boolean} undecryptable the participant's frames cannot be decrypted */
+  #tile({ person: p, source, video }, undecryptable) {
     const seat = this.#seat;
     const own = p.seat === seat.number;
     const name = own ? t('conf.you') : nameText(p);
-    const trouble = p.away ? 'conf.away' : closed ? 'conf.no_key' : p.hushed ? 'conf.hushed' : own && p.screen ? 'conf.sharing' : '';
+    const problemKey = p.away ? 'conf.away' : undecryptable ? 'conf.no_key' : p.hushed ? 'conf.hushed' : own && p.screen ? 'conf.sharing' : '';
     const initials = nameText(p).split(/\s+/).slice(0, 2).map((/** @type {string} */ w) => [...w][0] ?? '').join('').toUpperCase();
     return h('li', { class: `conf-tile ${source}${video ? ' pictured' : ''}`, 'data-peer': p.id },
       video ?? h('span', { class: `avatar ${tone(p.id)}`, 'aria-hidden': 'true' }, initials),
       source === 'camera' && p.hand ? h('span', { class: 'conf-hand' }, glyph('hand', t('conf.hand'))) : null,
       h('p', { class: 'conf-name' },
         source === 'screen' ? glyph('screen', t('conf.screen')) : p.muted || p.hushed ? glyph('microphone_off', t('conf.muted')) : glyph('voice'),
-        h('bdi', name), trouble && source === 'camera' ? h('span', { class: 'conf-trouble' }, t(trouble)) : null),
+        h('bdi', name), problemKey && source === 'camera' ? h('span', { class: 'conf-trouble' }, t(problemKey)) : null),
       own && video && seat.cameras.length > 1 ? h('button', { type: 'button', class: 'icon-button', id: 'conference-flip', 'data-focus': 'flip', title: t('conf.switch_camera'), onclick: () => this.#switchCamera() }, glyph('flip', t('conf.switch_camera'))) : null,
       source === 'screen' && document.fullscreenEnabled ? iconButton('fit', t('conf.large'), () => video?.requestFullscreen().catch(() => {}), { 'data-focus': 'large' }) : null,
       source === 'camera' && seat.self?.moderator && (!own || p.hushed) ? iconButton('more', t('conf.moderate', { name }), () => this.#moderate(p), { 'data-focus': 'moderate' }) : null);
   }
 
-  #paintKeys() {
+  #paintControls() {
     const seat = this.#seat;
     const tracks = seat.connection?.tracks ?? {};
-    const invites = !isRoom(seat.invitation.in) && seat.invitation.from.id === state.me?.id;
+    const mayInvite = !isRoom(seat.invitation.in) && seat.invitation.from.id === state.me?.id;
     const signature = JSON.stringify([seat.speaks, seat.muted, seat.hand, seat.noVideo, seat.self?.hushed, Object.entries(tracks).map(([k, v]) => v && k)]);
     if (signature === this.#painted) return;
     this.#painted = signature;
-    const focus = this.#keys.contains(document.activeElement) ? document.activeElement?.id : '';
+    const focus = this.#controls.contains(document.activeElement) ? document.activeElement?.id : '';
     /** @type {(source: 'camera' | 'screen', sign: string) => HTMLElement} */
     const toggle = (source, sign) => key(t(`conf.${source}`), () => this.use(source, !tracks[source]), { sign, id: `conference-${source}`, 'aria-pressed': String(Boolean(tracks[source])) });
-    replace(this.#keys, seat.speaks ? [
+    replace(this.#controls, seat.speaks ? [
       microphoneKey(seat, 'conference-mute', (wanted) => this.use('microphone', wanted)),
       seat.noVideo ? null : toggle('camera', tracks.camera ? 'camera' : 'camera_off'),
       seat.noVideo || !('getDisplayMedia' in navigator.mediaDevices) ? null : toggle('screen', 'screen'),
       key(t('conf.hand'), () => seat.raise(!seat.hand), { sign: 'hand', id: 'conference-hand', 'aria-pressed': String(seat.hand) }),
-      invites ? key(t('conf.invite'), () => this.#invite(), { sign: 'invite', id: 'conference-invite' }) : null] : null,
+      mayInvite ? key(t('conf.invite'), () => this.#invite(), { sign: 'invite', id: 'conference-invite' }) : null] : null,
     key(t('conf.leave'), () => this.#leave(), { sign: 'leave', kind: 'danger', id: 'conference-leave' }));
     if (focus) document.getElementById(focus)?.focus();
   }
 
-  /** A sheet over the stage, whose keys close it once their work is done. @param {string} title */
-  #over(title) {
+  /**
+   * Opens a dialog over the stage. act wraps a click handler so that it closes the dialog on
+   * success and shows the error otherwise.
+   * @param {string} title
+   */
+  #openSheet(title) {
     const sheet = dialog(title, { cls: 'sheet', onclose: () => { if (this.#sheet === sheet) this.#sheet = null; } });
     const error = h('p', { class: 'error', role: 'alert' });
     this.#sheet = sheet;
-    const act = (/** @type {() => unknown} */ work) => async () => {
+    const closeAfter = (/** @type {() => unknown} */ work) => async () => {
       try {
         await work();
         sheet.close();
       } catch (e) {
-        put(error, errorText(e));
+        setText(error, errorText(e));
       }
     };
-    return { sheet, error, act };
+    return { sheet, error, act: closeAfter };
   }
 
   /** @param {Person} p */
   #moderate(p) {
-    const { sheet, error, act } = this.#over(nameText(p));
+    const { sheet, error, act: closeAfter } = this.#openSheet(nameText(p));
     replace(sheet.body, h('p', { class: 'quiet' }, t('conf.moderate.what')), error, h('div', { class: 'actions' },
-      key(t(p.hushed ? 'conf.lift' : 'conf.hush'), act(() => this.#seat.order(p.hushed ? 'unmute' : 'mute', p.id)), { sign: p.hushed ? 'microphone' : 'microphone_off', id: 'conference-hush' }),
-      p.moderator ? null : key(t('conf.remove'), act(() => this.#seat.order('remove', p.id)), { kind: 'danger', id: 'conference-remove' })));
+      key(t(p.hushed ? 'conf.lift' : 'conf.hush'), closeAfter(() => this.#seat.order(p.hushed ? 'unmute' : 'mute', p.id)), { sign: p.hushed ? 'microphone' : 'microphone_off', id: 'conference-hush' }),
+      p.moderator ? null : key(t('conf.remove'), closeAfter(() => this.#seat.order('remove', p.id)), { kind: 'danger', id: 'conference-remove' })));
   }
 
   #leave() {
@@ -209,29 +224,30 @@ export class Stage {
       seat.leave();
       return;
     }
-    const { sheet, error, act } = this.#over(t('conf.leave'));
+    const { sheet, error, act: closeAfter } = this.#openSheet(t('conf.leave'));
     replace(sheet.body, error, h('div', { class: 'actions' },
-      key(t('conf.leave.alone'), act(() => seat.leave()), { kind: 'primary', id: 'conference-leave-alone' }),
-      key(t('conf.leave.all'), act(() => seat.order('end')), { kind: 'danger', id: 'conference-end' })));
+      key(t('conf.leave.alone'), closeAfter(() => seat.leave()), { kind: 'primary', id: 'conference-leave-alone' }),
+      key(t('conf.leave.all'), closeAfter(() => seat.order('end')), { kind: 'danger', id: 'conference-end' })));
   }
 
   #invite() {
     const seat = this.#seat;
-    const { sheet, error, act } = this.#over(t('conf.invite'));
-    const inside = new Set([...seat.people.values()].map((p) => p.id));
+    const { sheet, error, act: closeAfter } = this.#openSheet(t('conf.invite'));
+    const memberIds = new Set([...seat.people.values()].map((p) => p.id));
     const list = h('ul', { class: 'conf-ways' });
-    const find = h('input', { type: 'search', 'aria-label': t('conf.find'), placeholder: t('conf.find'), oninput: () => fill() });
-    const fill = () => replace(list, (state.users ?? []).filter((/** @type {any} */ u) => !inside.has(u.id) && u.has_keys !== false && text.sameness(u.name).includes(text.sameness(find.value))).slice(0, 50)
-      .map((/** @type {any} */ u) => h('li', h('button', { type: 'button', class: 'conf-way', 'data-peer': u.id, onclick: act(() => seat.invite(u.id)) }, glyph('invite'), h('bdi', nameText(u))))));
+    const search = h('input', { type: 'search', 'aria-label': t('conf.find'), placeholder: t('conf.find'), oninput: () => fill() });
+    const fill = () => replace(list, (state.users ?? []).filter((/** @type {any} */ u) => !memberIds.has(u.id) && u.has_keys !== false && text.sameness(u.name).includes(text.sameness(search.value))).slice(0, 50)
+      .map((/** @type {any} */ u) => h('li', h('button', { type: 'button', class: 'conf-way', 'data-peer': u.id, onclick: closeAfter(() => seat.invite(u.id)) }, glyph('invite'), h('bdi', nameText(u))))));
     fill();
-    replace(sheet.body, find, error, list);
+    replace(sheet.body, search, error, list);
   }
 
-  #code() {
-    const { sheet } = this.#over(t('conf.code'));
+  #showVerificationCode() {
+    const { sheet } = this.#openSheet(t('conf.code'));
     const digits = h('code', { class: 'conf-digits', id: 'conference-digits' });
     replace(sheet.body, h('p', { class: 'call-code' }, icon('shield'), t('conf.sealed')), digits, h('p', { class: 'quiet' }, t('conf.code.what')));
-    Object.assign(sheet, { paint: () => put(digits, this.#seat.code || '…') }).paint();
+    const panel = Object.assign(sheet, { paint: () => setText(digits, this.#seat.code || '…') });
+    panel.paint();
   }
 }
 
@@ -243,7 +259,10 @@ function noticeOf(seat) {
   return seat.thin ? t('conf.thin') : '';
 }
 
-/** Changes words only when they differ: a screen reader says each change. @param {HTMLElement} el @param {string} words */
-function put(el, words) {
+/**
+ * Sets an element's text only if it differs, because a screen reader announces every change.
+ * @param {HTMLElement} el @param {string} words
+ */
+function setText(el, words) {
   if (el.textContent !== words) el.textContent = words;
 }

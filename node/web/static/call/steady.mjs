@@ -1,58 +1,62 @@
 // @ts-check
-// Keeps all frames of a call at one size and one pace. A sealed frame still
-// shows its length, and with a codec that saves where little is said lengths
-// tell pauses, and even phrases, to whoever sees the packets.
+// Keeps a call's audio frames at a constant size and rate. Encryption does not hide a frame's
+// length, and with a variable bit rate the lengths reveal pauses, and even phrases, to anyone who
+// sees the packets.
 //
-// The codec is told to use a constant rate, a little below the size: browsers
-// take it more or less exactly, Firefox only after half a second. Each frame is
-// then filled up to the size, or not sent at all.
+// The codec is asked for a constant bit rate, slightly below the frame size. Browsers follow that
+// only approximately, and Firefox only after half a second. Each frame is therefore padded to the
+// exact size, or dropped if it is larger.
 
-/** Bytes of each frame before it is sealed; there are 50 in a second. */
+/** The size of each audio frame before encryption, in bytes. There are 50 frames a second. */
 export const FRAME = 80;
 
-const OPUS = 'minptime=10;useinbandfec=1;cbr=1;maxaveragebitrate=28000'; // 70 bytes
-const LOOSE = /^(b=|a=(fmtp|extmap|rtcp-fb|ptime|maxptime):)/; // what else moves size or pace, or tells how loud it is
-const NEEDED = /^a=extmap:.*:(sdes:mid|ssrc-audio-level)$/; // not the count of packets, with which a browser shares a rate between speech and pictures
+const OPUS_PARAMETERS = 'minptime=10;useinbandfec=1;cbr=1;maxaveragebitrate=28000'; // 70 bytes
+// SDP lines that could vary the frame size or rate, or reveal the audio level.
+const STRIPPED_LINES = /^(b=|a=(fmtp|extmap|rtcp-fb|ptime|maxptime):)/;
+// Transport-wide sequence numbers are left out: with them, a browser divides one bit rate between
+// audio and video.
+const CONFERENCE_EXTENSIONS = /^a=extmap:.*:(sdes:mid|ssrc-audio-level)$/;
 
 /**
- * A node's answer with Opus alone, at a constant rate, whatever else it asks for.
+ * Rewrites the node's SDP answer to allow only Opus at a constant bit rate, whatever it asked for.
  * @param {string} answer
- * @param {boolean} [many] of a conference: it has pictures too, and its node picks voices by how loud they say they are
+ * @param {boolean} [conference] keep the video sections, and the audio levels by which the node selects speakers
  */
-export function steady(answer, many = false) {
+export function steady(answer, conference = false) {
   const [session, ...sections] = answer.split(/^(?=m=)/m);
   return session + sections.map((section) => {
-    if (many && !section.startsWith('m=audio')) return section;
+    if (conference && !section.startsWith('m=audio')) return section;
     const type = /^a=rtpmap:(\d+) opus\/48000/im.exec(section)?.[1];
     if (!type) throw new Error('call: an answer without Opus');
     const [media, ...lines] = section.split('\r\n');
-    const kept = lines.filter((line) => (!LOOSE.test(line) || (many && NEEDED.test(line))) && (!line.startsWith('a=rtpmap:') || line.startsWith(`a=rtpmap:${type} `)));
-    return [[...media.split(' ').slice(0, 3), type].join(' '), ...kept.slice(0, -1), `a=fmtp:${type} ${OPUS}`, ''].join('\r\n');
+    const kept = lines.filter((line) => (!STRIPPED_LINES.test(line) || (conference && CONFERENCE_EXTENSIONS.test(line))) && (!line.startsWith('a=rtpmap:') || line.startsWith(`a=rtpmap:${type} `)));
+    return [[...media.split(' ').slice(0, 3), type].join(' '), ...kept.slice(0, -1), `a=fmtp:${type} ${OPUS_PARAMETERS}`, ''].join('\r\n');
   }).join('');
 }
 
 /**
- * An Opus packet filled up to size with Opus' own padding (RFC 6716, section
- * 3.2.5), which every decoder skips; null when it is longer.
+ * Pads an Opus packet to size with Opus padding (RFC 6716, section 3.2.5), which every decoder
+ * skips. Returns null if the packet is too long or invalid.
  * @param {Uint8Array} packet
  */
 export function fit(packet, size = FRAME) {
   if (packet.length === size) return packet;
   if (packet.length === 0 || packet.length > size) return null;
-  // Padding exists in the form with a byte that counts frames; the others are
-  // written as that one: one frame, two of one length, two of any.
+  // Only code 3 packets, which have a frame count byte, can be padded. Codes 0 to 2 (one frame, two
+  // equal frames, two unequal frames) are rewritten as code 3.
   let count = [1, 2, 0x80 | 2, packet[1]][packet[0] & 3];
   let begin = (packet[0] & 3) === 3 ? 2 : 1;
   let end = packet.length;
   if (count & 0x40) { // it has padding already
     for (let more = true; more;) {
-      const n = packet[begin++];
+      const n = packet[begin];
+      begin++;
       more = n === 255;
       end -= more ? 254 : n;
     }
     count &= ~0x40;
   }
-  if (!(begin <= end)) return null; // no packet of Opus
+  if (!(begin <= end)) return null; // not a valid Opus packet
   const rest = size - 2 - (end - begin);
   const out = new Uint8Array(size);
   out[0] = packet[0] | 3;
@@ -61,7 +65,8 @@ export function fit(packet, size = FRAME) {
   if (rest > 0) {
     out[1] |= 0x40;
     for (let left = rest - 1; ; left -= 255) { // a byte 255 stands for 254 more bytes and itself
-      out[at++] = Math.min(left, 255);
+      out[at] = Math.min(left, 255);
+      at++;
       if (left < 255) break;
     }
   }

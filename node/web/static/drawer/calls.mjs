@@ -1,5 +1,5 @@
 // @ts-check
-// The calls of a drawer, and their types.
+// API calls and types for a conversation's saved files, which the API calls its drawer.
 import { ApiError, call, headersFor, refusal } from '../lib/api.mjs';
 
 /**
@@ -14,9 +14,13 @@ export const list = (to) => call('GET', `/drawer?${new URLSearchParams({ in: to 
 /** @type {(verb: 'save' | 'move' | 'remove' | 'folder' | 'keep', body: object) => Promise<any>} */
 export const change = (verb, body) => call('POST', `/drawer/${verb}`, { body });
 
+/** Returns the download URL of a saved entry. */
 export const address = (/** @type {Entry} */ e) => `/v1/drawer/files/${encodeURIComponent(e.id)}?${new URLSearchParams({ in: e.in })}`;
 
-/** Takes as long as the file needs. @type {(to: string, folder: string, file: File, once: string) => Promise<void>} */
+/**
+ * Uploads a file into a folder, without a timeout. once is the idempotency key.
+ * @type {(to: string, folder: string, file: File, once: string) => Promise<void>}
+ */
 export async function put(to, folder, file, once) {
   const response = await fetch(`/v1/drawer/files?${new URLSearchParams({ in: to, folder, name: file.name })}`, {
     method: 'POST', body: file, redirect: 'error', headers: { ...headersFor(''), 'Idempotency-Key': once },

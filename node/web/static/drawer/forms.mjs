@@ -1,5 +1,6 @@
 // @ts-check
-// The small dialogs of a drawer: one entry, a folder, the rule, and saving a message.
+// The small dialogs for a conversation's saved files: edit an entry or a folder, set the retention
+// period, and save a message.
 import { h, replace } from '../lib/dom.mjs';
 import { t } from '../lib/i18n.mjs';
 import * as text from '../lib/text.mjs';
@@ -15,14 +16,19 @@ const input = (id, value, more = {}) => h('input', { type: 'text', id: `drawer-$
 /** @type {(words: string, field: HTMLElement) => HTMLElement} */
 const labelled = (words, field) => h('label', h('span', words), field);
 
-/** A field for a path that offers the folders there are. @type {(value: string, folders: string[]) => [HTMLInputElement, HTMLElement[]]} */
+/**
+ * Builds a path input that suggests the existing folders. Returns the input and the elements to
+ * insert.
+ * @type {(value: string, folders: string[]) => [HTMLInputElement, HTMLElement[]]}
+ */
 function folderField(value, folders) {
   const field = input('folder', value, { list: 'drawer-folders' });
   return [field, [labelled(t('drawer.folder'), field), h('datalist', { id: 'drawer-folders' }, folders.map((f) => h('option', { value: f })))]];
 }
 
 /**
- * A dialog that closes when the node has done what was asked. Removing takes a second press.
+ * Opens a dialog that closes once the node has carried out the request. Removing needs a second
+ * press to confirm.
  * @param {string} title
  * @param {unknown[]} fields
  * @param {{save?: () => Promise<unknown>, remove?: () => Promise<unknown>}} can
@@ -30,55 +36,55 @@ function folderField(value, folders) {
 function form(title, fields, { save, remove }) {
   const { body, close } = dialog(title, { cls: 'sheet' });
   const error = h('p', { class: 'error', role: 'alert' });
-  const doing = (/** @type {() => Promise<unknown>} */ work) => pressed(error, async () => { await work(); close(); });
-  const first = remove && h('button', { type: 'button', class: 'button', id: 'drawer-remove', onclick: () => {
-    const sure = h('button', { type: 'button', class: 'button danger', id: 'drawer-remove-sure', onclick: doing(remove) }, t('drawer.remove.sure'));
-    first.replaceWith(sure);
-    sure.focus();
+  const closeAfter = (/** @type {() => Promise<unknown>} */ work) => pressed(error, async () => { await work(); close(); });
+  const removeButton = remove && h('button', { type: 'button', class: 'button', id: 'drawer-remove', onclick: () => {
+    const confirmButton = h('button', { type: 'button', class: 'button danger', id: 'drawer-remove-sure', onclick: closeAfter(remove) }, t('drawer.remove.sure'));
+    removeButton.replaceWith(confirmButton);
+    confirmButton.focus();
   } }, t('drawer.remove'));
   replace(body, h('form', { class: 'drawer-form', onsubmit: (/** @type {Event} */ e) => e.preventDefault() }, fields, error,
-    h('div', { class: 'actions' }, first, save && h('button', { type: 'submit', class: 'button primary', id: 'drawer-ok', onclick: doing(save) }, t('drawer.ok')))));
+    h('div', { class: 'actions' }, removeButton, save && h('button', { type: 'submit', class: 'button primary', id: 'drawer-ok', onclick: closeAfter(save) }, t('drawer.ok')))));
 }
 
 /** @type {(d: Drawer, e: import('./calls.mjs').Entry) => void} */
-export function entryForm(d, e) {
-  const [name, [folder, place]] = [input('name', e.name), folderField(e.folder, d.folders)];
+export function entryForm(drawer, e) {
+  const [name, [folder, folderElements]] = [input('name', e.name), folderField(e.folder, drawer.folders)];
   form(text.label(e.name, 120), [
     e.text ? h('p', { class: 'drawer-text', dir: 'auto', tabindex: '0' }, text.plain(e.text)) : null,
     !e.file || e.file.complete ? h('a', { class: 'button', id: 'drawer-get', href: address(e), download: text.fileName(e.name) }, t('drawer.get')) : null,
-    d.may_change ? [labelled(t('drawer.name'), name), place] : null,
-  ], d.may_change ? {
-    save: async () => (name.value === e.name && folder.value === e.folder) || change('move', { in: d.in, id: e.id, folder: folder.value, name: name.value }),
-    remove: () => change('remove', { in: d.in, id: e.id }),
+    drawer.may_change ? [labelled(t('drawer.name'), name), folderElements] : null,
+  ], drawer.may_change ? {
+    save: async () => (name.value === e.name && folder.value === e.folder) || change('move', { in: drawer.in, id: e.id, folder: folder.value, name: name.value }),
+    remove: () => change('remove', { in: drawer.in, id: e.id }),
   } : {});
 }
 
 /** @type {(d: Drawer, within: string) => void} */
-export function newFolderForm(d, within) {
+export function newFolderForm(drawer, parentPath) {
   const name = input('name', '', { autofocus: true });
-  form(t('drawer.new_folder'), [labelled(t('drawer.name'), name)], { save: () => change('folder', { in: d.in, folder: `${within}/${name.value}` }) });
+  form(t('drawer.new_folder'), [labelled(t('drawer.name'), name)], { save: () => change('folder', { in: drawer.in, folder: `${parentPath}/${name.value}` }) });
 }
 
 /** @type {(d: Drawer, was: string) => void} */
-export function folderForm(d, was) {
-  const [folder, place] = folderField(was, []);
-  const empty = !d.entries.some((e) => `${e.folder}/`.startsWith(`${was}/`));
-  form(t('drawer.this_folder'), place, {
-    save: async () => folder.value === was || change('folder', { in: d.in, was, folder: folder.value }),
-    remove: empty ? () => change('folder', { in: d.in, was }) : undefined,
+export function folderForm(drawer, oldPath) {
+  const [folder, folderElements] = folderField(oldPath, []);
+  const empty = !drawer.entries.some((e) => `${e.folder}/`.startsWith(`${oldPath}/`));
+  form(t('drawer.this_folder'), folderElements, {
+    save: async () => folder.value === oldPath || change('folder', { in: drawer.in, was: oldPath, folder: folder.value }),
+    remove: empty ? () => change('folder', { in: drawer.in, was: oldPath }) : undefined,
   });
 }
 
-/** @param {Drawer} d */
-export function ruleForm(d) {
-  const days = input('days', d.keep_days, { type: 'number', min: 0, max: 3650 });
-  form(t('drawer.rule'), [labelled(t('drawer.rule.days'), days)], { save: () => change('keep', { in: d.in, days: Number(days.value) }) });
+/** @param {Drawer} drawer */
+export function ruleForm(drawer) {
+  const days = input('days', drawer.keep_days, { type: 'number', min: 0, max: 3650 });
+  form(t('drawer.rule'), [labelled(t('drawer.rule.days'), days)], { save: () => change('keep', { in: drawer.in, days: Number(days.value) }) });
 }
 
 /** @param {{id: string, in: string}} m */
 export async function saveForm(m) {
-  const d = await list(m.in).catch(() => null); // saving then says what is wrong
-  const [folder, place] = folderField('', d?.folders ?? []);
-  if (d && !d.may_change) form(t('talk.drawer'), [h('p', t('drawer.fixed'))], {});
-  else form(t('talk.drawer'), place, { save: async () => announce(t('drawer.saved', { name: text.label((await change('save', { message: m.id, folder: folder.value })).name, 80) })) });
+  const drawer = await list(m.in).catch(() => null); // on failure, saving reports the error
+  const [folder, folderElements] = folderField('', drawer?.folders ?? []);
+  if (drawer && !drawer.may_change) form(t('talk.drawer'), [h('p', t('drawer.fixed'))], {});
+  else form(t('talk.drawer'), folderElements, { save: async () => announce(t('drawer.saved', { name: text.label((await change('save', { message: m.id, folder: folder.value })).name, 80) })) });
 }

@@ -1,5 +1,6 @@
 // @ts-check
-// Folders in a conversation: choosing one, its bubble, and what is in it.
+// Folders sent as messages: the composer's folder picker, the folder's bubble, and its list of
+// contents.
 import * as api from '../lib/api.mjs';
 import { h, replace } from '../lib/dom.mjs';
 import { isFolder, saving, shownName } from '../lib/folder.mjs';
@@ -12,31 +13,31 @@ import { MAX_ENTRIES, pack } from './pack.mjs';
 /** @typedef {{path: string, kind: string, size?: number, time: string, target?: string}} Entry */
 
 /**
- * Gives a composer its key for folders.
- * @param {import('../ui/composer.mjs').Composer} c
+ * Adds the folder button to a composer, if the browser can pick folders.
+ * @param {import('../ui/composer.mjs').Composer} composer
  */
-export function chooser(c) {
-  const pick = h('input', { type: 'file', webkitdirectory: true, class: 'vh', tabindex: '-1', 'aria-hidden': 'true', id: 'compose-folders' });
-  if (!('webkitdirectory' in pick)) return;
-  pick.addEventListener('change', () => {
-    const files = [...pick.files];
-    pick.value = '';
-    if (!files.length) c.say(t('folder.empty'));
-    else if (!files[0].webkitRelativePath) c.attach(files); // a browser that offers only files
+export function chooser(composer) {
+  const input = h('input', { type: 'file', webkitdirectory: true, class: 'vh', tabindex: '-1', 'aria-hidden': 'true', id: 'compose-folders' });
+  if (!('webkitdirectory' in input)) return;
+  input.addEventListener('change', () => {
+    const files = [...input.files];
+    input.value = '';
+    if (!files.length) composer.say(t('folder.empty'));
+    else if (!files[0].webkitRelativePath) composer.attach(files); // a browser that offers only files
     else {
       const packed = pack(files);
-      if (packed) c.attach([packed]);
-      else c.say(t('folder.too_large', { n: MAX_ENTRIES }));
+      if (packed) composer.attach([packed]);
+      else composer.say(t('folder.too_large', { n: MAX_ENTRIES }));
     }
   });
-  c.el.append(pick);
-  c.tools.querySelector('#compose-attach')?.after(h('button', { type: 'button', class: 'button', id: 'compose-folder', 'data-needs': 'files', onclick: () => pick.click() }, icon('folder'), h('span', t('folder.folder'))));
+  composer.el.append(input);
+  composer.tools.querySelector('#compose-attach')?.after(h('button', { type: 'button', class: 'button', id: 'compose-folder', 'data-needs': 'files', onclick: () => input.click() }, icon('folder'), h('span', t('folder.folder'))));
 }
 
 /**
- * The content of a folder's bubble, null for another file.
+ * Returns the content of a folder's bubble, or null if the message's file is not a folder.
  * @param {any} m
- * @param {() => Node} card that of a file, which tells how much is here
+ * @param {() => Node} card builds the ordinary file card, which shows the transfer's progress
  */
 export function folder(m, card) {
   if (!isFolder(m.file)) return null;
@@ -46,7 +47,7 @@ export function folder(m, card) {
   replace(el.querySelector('.file-head'), icon('folder', 'file-icon'), h('div', h('bdi', { class: 'file-name' }, name), h('span', { class: 'file-size' }, `${t('folder.folder')} · ${bytes(Number(m.file.size))}`)));
   const actions = el.querySelector('.file-actions');
   if (actions) {
-    replace(actions, h('button', { type: 'button', class: 'button', 'data-focus': 'contents', onclick: () => contents(m, name) }, t('folder.contents')),
+    replace(actions, h('button', { type: 'button', class: 'button', 'data-focus': 'contents', onclick: () => showContents(m, name) }, t('folder.contents')),
       h('a', { class: 'button', ...saving(m), 'data-focus': 'download', 'aria-label': `${t('folder.save')}: ${name}` }, icon('download'), h('span', t('folder.save'))));
   }
   return el;
@@ -56,7 +57,7 @@ export function folder(m, card) {
  * @param {any} m
  * @param {string} name
  */
-async function contents(m, name) {
+async function showContents(m, name) {
   const { body } = dialog(name, { cls: 'folder-contents' });
   replace(body, h('p', { class: 'quiet', role: 'status' }, t('chats.loading')));
   try {

@@ -1,6 +1,7 @@
 // @ts-check
-// The page that was opened while the node is away. It has no key, so it shows no name
-// and no mail. It offers the offline copy, or else encrypts a message for the chat that its address names.
+// The page as it loads while the node is unreachable. It has no decryption key, so it shows no
+// names or messages. It offers to unlock the offline copy if there is one. Otherwise the user can
+// write messages to the chat named in the URL, which are stored encrypted until the next login.
 import { newKey } from '../lib/api.mjs';
 import { h } from '../lib/dom.mjs';
 import { icon } from '../lib/icons.mjs';
@@ -13,22 +14,22 @@ import * as recent from './recent.mjs';
 import { slot } from './shelf.mjs';
 
 /**
- * Adds to the card that says that the node is away.
+ * Adds the offline options to the card that reports the unreachable node.
  * @param {HTMLElement} card
  * @param {(copy: recent.Copy) => void} show
  */
 export async function away(card, show) {
-  const [last, stored] = await Promise.all([slot(), recent.stored(), prepare()]);
+  const [lastUser, stored] = await Promise.all([slot(), recent.stored(), prepare()]);
   if (stored) {
     card.append(h('p', { class: 'away-kept' }, icon('lock'), h('span', t('keep.away.copy'))),
       passwordForm('offline', t('keep.away.open'), (password) => recent.unlock(password).then((copy) => copy && card.isConnected && show(copy))));
     return;
   }
-  if (!last) return;
-  if (last.count) card.append(h('p', { class: 'away-kept', id: 'away-kept' }, icon('lock'), h('span', t('keep.away.kept', { n: last.count }))));
+  if (!lastUser) return;
+  if (lastUser.count) card.append(h('p', { class: 'away-kept', id: 'away-kept' }, icon('lock'), h('span', t('keep.away.kept', { n: lastUser.count }))));
   const to = /^#\/chats\/([cu]\/[\w-]+)/.exec(location.hash)?.[1];
   if (!to) return;
-  const draft = newKey();
+  const draftId = newKey();
   const began = Date.now();
   let at = began;
   const list = h('ol', { class: 'waiting', 'aria-live': 'polite' });
@@ -37,12 +38,12 @@ export async function away(card, show) {
     e.preventDefault();
     if (!input.value.trim()) return;
     at = Math.max(Date.now(), at + 1);
-    last.change([[newKey(), { kind: 'text', to, at, text: input.value }], [draft, null]]);
+    lastUser.change([[newKey(), { kind: 'text', to, at, text: input.value }], [draftId, null]]);
     list.append(h('li', { class: 'waits away' }, h('div', { class: 'waits-bubble' }, h('p', { class: 'text', dir: 'auto' }, text.plain(input.value)),
       h('p', { class: 'waits-words' }, icon('queued'), h('span', t('keep.waits'))))));
     input.value = '';
   };
-  input.addEventListener('input', () => last.change([[draft, input.value ? { kind: 'draft', to, at: began, text: input.value } : null]]));
+  input.addEventListener('input', () => lastUser.change([[draftId, input.value ? { kind: 'draft', to, at: began, text: input.value } : null]]));
   sendOnEnter(input, () => input.form.requestSubmit());
   card.append(list, h('form', { class: 'away-form', novalidate: true, onsubmit: send },
     h('div', { class: 'field' }, h('label', { for: 'away-text' }, t('keep.away.write')), input),

@@ -1,19 +1,22 @@
 // @ts-check
-// Keeps the model's drafts and the shelf's the same.
+// Synchronises the model's drafts with the shelf, the encrypted browser storage (shelf.mjs).
 import { newKey } from '../lib/api.mjs';
 import { blankDraft, changed, draftFor, on, state } from '../model.mjs';
 import * as shelf from './shelf.mjs';
 
-/** @type {Map<string, string>} each draft as both had it last */
-const agreed = new Map();
+/**
+ * By conversation, the serialised draft as of the last synchronisation.
+ * @type {Map<string, string>}
+ */
+const synced = new Map();
 
-const form = (/** @type {any} */ d) => JSON.stringify({ text: d.text, precedence: d.precedence, ttl: d.ttl, more: Object.values(d.more ?? {}).some(Boolean) ? d.more : null });
-const BLANK = form(blankDraft());
+const serialise = (/** @type {any} */ d) => JSON.stringify({ text: d.text, precedence: d.precedence, ttl: d.ttl, more: Object.values(d.more ?? {}).some(Boolean) ? d.more : null });
+const BLANK = serialise(blankDraft());
 
-const mine = () => state.me?.id === shelf.holder.user;
+const isShelfOwner = () => state.me?.id === shelf.holder.user;
 
-/** The drafts on the shelf by conversation, the oldest first. */
-function shelved() {
+/** Returns the stored drafts by conversation, oldest first. */
+function storedDrafts() {
   /** @type {Map<string, [string, shelf.Entry][]>} */
   const all = new Map();
   for (const [id, e] of [...shelf.entries].sort(([a, x], [b, y]) => x.at - y.at || (a < b ? -1 : 1))) {
@@ -22,16 +25,19 @@ function shelved() {
   return all;
 }
 
-/** What the shelf must change to have the model's drafts. The caller does it. */
+/**
+ * Returns the shelf changes that store the model's drafts, and marks them as synchronised. The
+ * caller must apply them.
+ */
 export function unsaved() {
   /** @type {[string, shelf.Entry | null][]} */
   const list = [];
-  for (const [to, d] of mine() ? state.drafts : []) {
-    const now = form(d);
-    if (now === (agreed.get(to) ?? BLANK)) continue;
-    const [id, old] = (agreed.has(to) && shelved().get(to)?.[0]) || [newKey(), null];
-    agreed.set(to, now);
-    list.push([id, now === BLANK ? null : { kind: 'draft', to, at: old?.at ?? Date.now(), ...JSON.parse(now) }]);
+  for (const [to, d] of isShelfOwner() ? state.drafts : []) {
+    const current = serialise(d);
+    if (current === (synced.get(to) ?? BLANK)) continue;
+    const [id, old] = (synced.has(to) && storedDrafts().get(to)?.[0]) || [newKey(), null];
+    synced.set(to, current);
+    list.push([id, current === BLANK ? null : { kind: 'draft', to, at: old?.at ?? Date.now(), ...JSON.parse(current) }]);
   }
   return list;
 }
@@ -41,30 +47,33 @@ export function save() {
   if (list.length) shelf.change(list);
 }
 
-/** Takes the shelf's drafts. Two for one conversation, begun apart, become one with both texts. */
+/**
+ * Loads the stored drafts into the model. Several drafts for one conversation are merged into one
+ * with all their texts.
+ */
 export function restore() {
-  if (!mine()) return;
+  if (!isShelfOwner()) return;
   save();
-  const all = shelved();
-  for (const to of new Set([...agreed.keys(), ...all.keys()])) {
+  const all = storedDrafts();
+  for (const to of new Set([...synced.keys(), ...all.keys()])) {
     const found = all.get(to) ?? [];
     const d = { ...blankDraft(), ...found[0]?.[1], text: found.map(([, e]) => e.text).filter(Boolean).join('\n') };
     if (found.length > 1) shelf.change(found.map(([id], i) => [id, i === 0 ? /** @type {shelf.Entry} */ (d) : null]));
-    if (form(d) === agreed.get(to)) continue;
-    agreed.set(to, form(d));
-    Object.assign(draftFor(to), JSON.parse(form(d)));
+    if (serialise(d) === synced.get(to)) continue;
+    synced.set(to, serialise(d));
+    Object.assign(draftFor(to), JSON.parse(serialise(d)));
     changed('drafts');
   }
 }
 
-/** Forgets what the shelf gives back after the next login. */
+/** Clears the drafts from memory. The shelf restores them after the next login. */
 export function forget() {
-  agreed.clear();
+  synced.clear();
   state.drafts.clear();
 }
 
-/** Another user's drafts are gone from the model already. */
-export const reset = () => agreed.clear();
+/** Resets the synchronisation for a new user. The model has already dropped the previous user's drafts. */
+export const reset = () => synced.clear();
 
 on(['drafts', 'typed'], save);
 addEventListener('pagehide', save);

@@ -1,32 +1,38 @@
 // @ts-check
-// The bytes of photos and voice notes that were shown lately, in memory only.
+// An in-memory LRU cache of the photos and voice notes that were shown recently.
 import { fileBlob } from '../lib/api.mjs';
 import { on } from '../model.mjs';
 import { held } from '../model/threads.mjs';
 
-const MOST = 24 << 20; // bytes
+const MAX_CACHE_BYTES = 24 << 20;
 
-/** @type {Map<string, {size: number, blob: Promise<Blob>}>} the one used last is last */
-const recent = new Map();
+/**
+ * By message ID, least recently used first.
+ * @type {Map<string, {size: number, blob: Promise<Blob>}>}
+ */
+const cache = new Map();
 
-/** @param {import('../model/state.mjs').Message} m with a complete file */
+/**
+ * Returns a message's file, from the cache if possible.
+ * @param {import('../model/state.mjs').Message} m a message whose file is complete
+ */
 export function fetched(m) {
   const size = Number(m.file.size);
-  const one = recent.get(m.id) ?? { size, blob: fileBlob(m.id, size) };
-  one.blob.catch(() => recent.delete(m.id));
-  recent.delete(m.id);
-  recent.set(m.id, one);
-  let total = [...recent.values()].reduce((n, x) => n + x.size, 0);
-  for (const [id, x] of recent) {
-    if (total <= MOST) break;
+  const entry = cache.get(m.id) ?? { size, blob: fileBlob(m.id, size) };
+  entry.blob.catch(() => cache.delete(m.id));
+  cache.delete(m.id);
+  cache.set(m.id, entry);
+  let total = [...cache.values()].reduce((n, x) => n + x.size, 0);
+  for (const [id, x] of cache) {
+    if (total <= MAX_CACHE_BYTES) break;
     total -= x.size;
-    recent.delete(id);
+    cache.delete(id);
   }
-  return one.blob;
+  return entry.blob;
 }
 
 // A message that is burned, recalled, expired or deleted has no file any more.
 on('thread', () => {
-  for (const id of recent.keys()) if (!held(id)?.file) recent.delete(id);
+  for (const id of cache.keys()) if (!held(id)?.file) cache.delete(id);
 });
-on('forgotten', () => recent.clear());
+on('forgotten', () => cache.clear());

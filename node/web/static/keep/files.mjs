@@ -1,37 +1,40 @@
 // @ts-check
-// The bytes of files that wait. A browser forgets a chosen file with its tab, so each
-// is copied to the shelf, sealed in parts.
+// The contents of files in the outbox. A browser loses access to a picked file when its tab closes,
+// so each file is copied in encrypted parts to the shelf, the browser storage of shelf.mjs.
 import { changed } from '../model.mjs';
 import * as shelf from './shelf.mjs';
 
-export const PART = 512 << 10; // bytes; a multiple of the node's pieces
-const MOST_KEPT = 256 << 20; // bytes of one file
+export const PART = 512 << 10; // bytes; a multiple of the node's piece size
+const MAX_STORED_BYTES = 256 << 20; // larger files are not copied
 
-/** @type {Map<string, {blob: Blob, copy?: Promise<void>, kept?: boolean}>} those that were chosen in this tab */
-const chosen = new Map();
+/**
+ * The files picked in this tab, by entry ID.
+ * @type {Map<string, {blob: Blob, copy?: Promise<void>, kept?: boolean}>}
+ */
+const picked = new Map();
 
-/** The file is neither in this tab nor on the shelf. */
+/** Thrown when a file is neither in this tab nor on the shelf. */
 export class Missing extends Error {}
 
 /**
- * Takes the file of an entry, and resolves when it is copied or cannot be.
+ * Registers an outbox entry's file. The result resolves when the copy has finished or failed.
  * @param {string} id
  * @param {Blob} blob
  */
 export function take(id, blob) {
-  chosen.set(id, { blob });
+  picked.set(id, { blob });
   tidy();
-  return chosen.get(id)?.copy;
+  return picked.get(id)?.copy;
 }
 
-/** Lets go of files that are sent, and copies those that are not copied yet. */
+/** Releases the files whose entries are gone, and starts copying those that are not copied yet. */
 export function tidy() {
-  for (const [id, c] of chosen) {
+  for (const [id, file] of picked) {
     const parts = shelf.partsOf(id);
-    if (!shelf.entries.has(id) && shelf.isOpen()) chosen.delete(id);
+    if (!shelf.entries.has(id) && shelf.isOpen()) picked.delete(id);
     else if (parts && shelf.entries.has(id)) {
-      c.copy ??= copy(id, c.blob, parts).then((kept) => {
-        c.kept = kept;
+      file.copy ??= copy(id, file.blob, parts).then((kept) => {
+        file.kept = kept;
         changed('waiting');
       });
     }
@@ -44,50 +47,54 @@ export function tidy() {
  * @param {NonNullable<ReturnType<typeof shelf.partsOf>>} parts
  */
 async function copy(id, blob, parts) {
-  if (blob.size > MOST_KEPT) return false;
-  for (let n = 0; n * PART < blob.size && chosen.has(id); n++) {
-    const bytes = await slice(blob, n * PART, (n + 1) * PART);
+  if (blob.size > MAX_STORED_BYTES) return false;
+  for (let n = 0; n * PART < blob.size && picked.has(id); n++) {
+    const bytes = await readRange(blob, n * PART, (n + 1) * PART);
     if (!bytes || !await parts.put(n, bytes)) {
-      await parts.drop(); // the room is better spent on texts
+      await parts.drop(); // leave the storage space for texts
       return false;
     }
   }
   return true;
 }
 
-/** Null when the file has changed or is gone since it was chosen. */
-const slice = (/** @type {Blob} */ blob, /** @type {number} */ from, /** @type {number} */ to) => blob.slice(from, to).arrayBuffer().then((b) => new Uint8Array(b), () => null);
+/** Reads a range of a file. Resolves to null if the file has changed or vanished since it was picked. */
+const readRange = (/** @type {Blob} */ blob, /** @type {number} */ from, /** @type {number} */ to) => blob.slice(from, to).arrayBuffer().then((b) => new Uint8Array(b), () => null);
 
-/** Whether the file lives through a reload; undefined while it is being copied. */
-export const isKept = (/** @type {string} */ id) => (chosen.has(id) ? chosen.get(id)?.kept : true);
+/** Reports whether the file survives a reload. Returns undefined while it is being copied. */
+export const isKept = (/** @type {string} */ id) => (picked.has(id) ? picked.get(id)?.kept : true);
 
-export const atRisk = () => [...chosen.values()].some((c) => !c.kept);
+/** Reports whether closing this tab would lose a file. */
+export const atRisk = () => [...picked.values()].some((file) => !file.kept);
 
-/** At a lock only what would be lost stays in memory; for another user, nothing. */
+/**
+ * Releases the files that are safely stored, for when the page locks. With all, for a change of
+ * user, it releases every file.
+ */
 export function forget(/** @type {boolean} */ all) {
-  for (const [id, c] of chosen) if (all || c.kept) chosen.delete(id);
+  for (const [id, file] of picked) if (all || file.kept) picked.delete(id);
 }
 
 /**
- * The bytes from an offset to the end of its part.
+ * Returns a file's bytes from offset at to the end of that part.
  * @param {string} id
  * @param {number} at
  */
 export async function partAt(id, at) {
-  const [n, blob] = [Math.floor(at / PART), chosen.get(id)?.blob];
-  const bytes = (blob && await slice(blob, at, (n + 1) * PART)) || (await shelf.partsOf(id)?.get(n))?.subarray(at % PART);
+  const [n, blob] = [Math.floor(at / PART), picked.get(id)?.blob];
+  const bytes = (blob && await readRange(blob, at, (n + 1) * PART)) || (await shelf.partsOf(id)?.get(n))?.subarray(at % PART);
   if (!bytes) throw new Missing();
   return bytes;
 }
 
 /**
- * The whole file.
+ * Returns the whole file.
  * @param {string} id
  * @param {number} size
  */
 export async function whole(id, size) {
-  const blob = chosen.get(id)?.blob;
-  if (blob && await slice(blob, 0, 1)) return blob;
+  const blob = picked.get(id)?.blob;
+  if (blob && await readRange(blob, 0, 1)) return blob;
   const parts = [];
   for (let at = 0; at < size; at += PART) parts.push(await partAt(id, at));
   return new Blob(parts);

@@ -1,6 +1,8 @@
 // @ts-check
-// Nothing typed or chosen is lost. Fetched after the login, with photos and voice notes,
-// so that all of it is here when the node is not.
+// Entry point of keep/, which ensures that nothing typed or attached is lost: it stores drafts and
+// unsent messages encrypted in the browser, and installs the service worker. It is loaded after the
+// login, together with the photo and voice note modules, so that all of them work while the node is
+// unreachable.
 import * as api from '../lib/api.mjs';
 import { h } from '../lib/dom.mjs';
 import { currentLanguage, t } from '../lib/i18n.mjs';
@@ -25,23 +27,24 @@ export { prepare } from './looks.mjs';
 export { recent };
 export { addText } from './outbox.mjs';
 
-const AGAIN_MS = 3000;
-const WORKER_AFTER_MS = 2000; // the first screen has the link to itself
+const RETRY_MS = 3000;
+const WORKER_AFTER_MS = 2000; // let the first screen load without competition
 const WORKER_LONGEST_PAUSE_MS = 600e3;
 
-let turn = 0; // counts logins and locks
-let listening = false; // push-to-talk went on behind the lock
+let sessionCount = 0; // incremented at each login and lock
+let listenedWhileLocked = false; // push-to-talk stayed on in watch mode
 
 /**
- * Opens what the browser keeps for the user who has logged in, and sends what waits.
+ * Opens the browser's stored data for the user who has logged in, and starts the outbox.
  * @param {string} user
  * @param {{password?: string, keys?: recent.Keys}} [how] the password of a login, or the keys from the offline copy
  */
 export async function open(user, { password, keys } = {}) {
-  const mine = ++turn;
+  sessionCount++;
+  const session = sessionCount;
   if (shelf.holder.user && shelf.holder.user !== user) {
     pauseNets();
-    listening = false;
+    listenedWhileLocked = false;
     files.forget(true);
     drafts.reset();
   }
@@ -51,37 +54,38 @@ export async function open(user, { password, keys } = {}) {
   installAfter(WORKER_AFTER_MS);
   recent.begin(password);
   if (keys) await shelf.open(keys);
-  while (mine === turn) {
-    const given = await api.call('GET', '/keep', { user }).catch(() => null);
-    if (mine !== turn) return;
-    if (given) await shelf.open(given);
-    if (mine === turn) outbox.start(); // without a key too: it is then kept in memory
-    if (given && mine === turn && listening) saveNets(true); // what was heard meanwhile
-    if (given && mine === turn) resumeNets();
-    if (given) return;
-    await new Promise((resolve) => { setTimeout(resolve, AGAIN_MS); });
+  while (session === sessionCount) {
+    const storageKey = await api.call('GET', '/keep', { user }).catch(() => null);
+    if (session !== sessionCount) return;
+    if (storageKey) await shelf.open(storageKey);
+    if (session === sessionCount) outbox.start(); // Start even without a key: entries then stay in memory.
+    // store what was received meanwhile
+    if (storageKey && session === sessionCount && listenedWhileLocked) saveNets(true);
+    if (storageKey && session === sessionCount) resumeNets();
+    if (storageKey) return;
+    await new Promise((resolve) => { setTimeout(resolve, RETRY_MS); });
   }
 }
 
-/** The session is over: nothing goes until the next login. On watch, push-to-talk stays on. */
+/** Stops sending until the next login. In watch mode (onWatch), push-to-talk keeps listening. */
 export function pause(onWatch = false) {
-  turn++;
+  sessionCount++;
   endRecording();
-  listening = onWatch && kept.on.length > 0;
-  if (!listening) pauseNets();
+  listenedWhileLocked = onWatch && kept.on.length > 0;
+  if (!listenedWhileLocked) pauseNets();
   recent.pause();
   drafts.save();
   outbox.pause();
 }
 
-/** The page is locked: what is sealed leaves the memory, and so does its key. */
+/** For when the page locks: drops the key, and everything that is stored encrypted, from memory. */
 export function lock() {
   if (shelf.isOpen()) drafts.forget();
   shelf.close();
   files.forget(false);
 }
 
-/** What is kept stays sealed for the user's next login. */
+/** Ends the session. Stored entries stay encrypted for the user's next login. */
 export function logout() {
   pause();
   return Promise.all([shelf.leave(), recent.logout()]);
@@ -90,23 +94,23 @@ export function logout() {
 let installTimer = 0;
 
 /**
- * Has the browser keep the page's own files, which it does on https and on the node itself.
- * One failed request ends an installation. The next keeps the files that it has, and waits
- * twice as long in case the cause is lasting, such as full storage.
- * @param {number} ms the pause before it begins
+ * Installs the service worker that caches the page's files, which browsers allow on HTTPS and on
+ * localhost. One failed request aborts an installation. The retry keeps the files cached so far,
+ * and waits twice as long in case the cause persists, such as full storage.
+ * @param {number} ms the delay before installing
  */
 function installAfter(ms) {
-  const again = () => installAfter(Math.min(2 * ms, WORKER_LONGEST_PAUSE_MS));
+  const retry = () => installAfter(Math.min(2 * ms, WORKER_LONGEST_PAUSE_MS));
   clearTimeout(installTimer);
   installTimer = setTimeout(() => {
     navigator.serviceWorker?.register(`/sw.js?lang=${currentLanguage()}`).then(({ installing, waiting, active }) => {
       if (installing) {
         installing.onstatechange = () => {
           installing.onstatechange = null;
-          if (installing.state === 'redundant') again();
+          if (installing.state === 'redundant') retry();
         };
-      } else if (!waiting && !active) again(); // it joined an installation that had failed already
-    }, (error) => { if (error instanceof TypeError) again(); }); // other errors mean that the browser allows no worker
+      } else if (!waiting && !active) retry(); // it joined an installation that had failed already
+    }, (error) => { if (error instanceof TypeError) retry(); }); // other errors mean that the browser allows no worker
   }, ms);
 }
 
@@ -117,7 +121,7 @@ navigator.serviceWorker?.addEventListener('message', (e) => { if (String(e.data?
 addEventListener('beforeunload', (e) => { if (shelf.atRisk() || files.atRisk()) e.preventDefault(); });
 
 /**
- * Sends files; photos are asked about first.
+ * Queues files for sending. Photos are held until the user has answered the photo dialog.
  * @param {string} to
  * @param {File[]} list
  * @param {object} options
@@ -132,17 +136,18 @@ export function addFiles(to, list, options) {
 }
 
 /**
- * Gives a composer its waiting rows, photos and voice notes. Returns what ends that.
- * @param {import('../ui/composer.mjs').Composer} c
+ * Adds the outbox rows and the photo, folder, voice note and push-to-talk controls to a composer.
+ * Returns a cleanup function.
+ * @param {import('../ui/composer.mjs').Composer} composer
  */
-export function equip(c) {
-  const pick = h('input', { type: 'file', accept: 'image/*', multiple: true, class: 'vh', tabindex: '-1', 'aria-hidden': 'true', id: 'compose-photos' });
-  pick.addEventListener('change', () => { c.attach([...pick.files]); pick.value = ''; });
-  c.el.append(pick);
-  c.tools.prepend(h('button', { type: 'button', class: 'button', id: 'compose-photo', 'data-needs': 'files', onclick: () => pick.click() }, glyph('photo'), h('span', t('photo.photo'))));
-  chooser(c);
-  const ready = () => c.el.toggleAttribute('data-kept', shelf.isOpen() && state.me?.id === shelf.holder.user);
-  const stops = [rows(c), recorder(c), netKey(c), on('waiting', ready)];
+export function equip(composer) {
+  const input = h('input', { type: 'file', accept: 'image/*', multiple: true, class: 'vh', tabindex: '-1', 'aria-hidden': 'true', id: 'compose-photos' });
+  input.addEventListener('change', () => { composer.attach([...input.files]); input.value = ''; });
+  composer.el.append(input);
+  composer.tools.prepend(h('button', { type: 'button', class: 'button', id: 'compose-photo', 'data-needs': 'files', onclick: () => input.click() }, glyph('photo'), h('span', t('photo.photo'))));
+  chooser(composer);
+  const ready = () => composer.el.toggleAttribute('data-kept', shelf.isOpen() && state.me?.id === shelf.holder.user);
+  const stops = [rows(composer), recorder(composer), netKey(composer), on('waiting', ready)];
   ready();
   return () => stops.forEach((stop) => stop());
 }

@@ -1,5 +1,5 @@
 // @ts-check
-// Words, styles and icons of keep/, photo/ and voice/.
+// Translations, styles and icons of keep/, photo/ and voice/.
 import { svg } from '../lib/dom.mjs';
 import { addWords } from '../lib/i18n.mjs';
 import { styles } from '../ui/parts.mjs';

@@ -1,9 +1,10 @@
 // @ts-check
-// What was sent here and is not at the node yet. It goes by itself and in order: texts
-// and small files in one lane, large files in another.
+// The outbox: messages that the user has sent but the node has not accepted yet. They are sent
+// automatically and in order, in two independent lanes: one for texts and small files, one for
+// large files. The entries are stored on the shelf, the encrypted browser storage of shelf.mjs.
 //
-// An entry's id is its Idempotency-Key, so two tabs that both send it do no harm. A tab
-// that sends says so, and the others leave it to that one.
+// An entry's ID is its Idempotency-Key, so it is harmless if two tabs send it. A sending tab
+// broadcasts a heartbeat, and the other tabs then leave that entry alone.
 import * as api from '../lib/api.mjs';
 import { withPerson } from '../lib/conversation.mjs';
 import { blankDraft, changed, on, sent, state } from '../model.mjs';
@@ -13,14 +14,16 @@ import * as shelf from './shelf.mjs';
 import { hear, tell } from './store.mjs';
 import { discard, isLarge, upload } from './upload.mjs';
 
-const AGAIN_MS = 3000; // after a failure, and after another tab's last word
-const BUSY_MS = 700; // between such words
-const OLDEST_MS = 24 * 3600e3; // an older one would pass for news, so its writer is asked
+const RETRY_MS = 3000; // after a failure, or after another tab's last heartbeat
+const HEARTBEAT_MS = 700;
+// An older message could be mistaken for a current one, so the user is asked before it is sent.
+const MAX_AGE_MS = 24 * 3600e3;
 const URGENT = ['flash', 'immediate'];
 
 /** @typedef {shelf.Entry} Entry */
 /**
- * What only this tab knows of an entry. back takes a refused text, if it can.
+ * The state of an entry that only this tab knows. back returns a refused text to the composer, and
+ * reports whether it could.
  * @typedef {{sent?: number, stop?: AbortController, elsewhere?: number, waits?: boolean, missing?: boolean, hidden?: boolean,
  *   back?: (error: any) => boolean}} Local
  */
@@ -32,28 +35,29 @@ let running = false;
 const busyLanes = new Set();
 let timer = 0;
 
+/** Returns this tab's state of an entry, creating it if needed. */
 export function local(/** @type {string} */ id) {
   if (!locals.has(id)) locals.set(id, {});
   return /** @type {Local} */ (locals.get(id));
 }
 
-/** All that waits, in the order in which it was written. */
+/** Returns the outbox entries, oldest first. */
 export const all = () => [...shelf.entries].filter(([, e]) => e.kind !== 'draft' && !e.unproven).sort(([, a], [, b]) => a.at - b.at);
 
-const stamp = () => Math.max(Date.now(), (all().at(-1)?.[1].at ?? 0) + 1);
+const nextTimestamp = () => Math.max(Date.now(), (all().at(-1)?.[1].at ?? 0) + 1);
 
 /** @param {[string, Entry | null][]} list */
 function change(list) {
   const stored = shelf.change(list);
-  settle();
+  onEntriesChanged();
   return stored;
 }
 
-/** Follows a change of the entries. */
-function settle() {
-  for (const [id, l] of locals) {
+/** Aborts and forgets removed entries, updates the unsent counts, and resumes sending. */
+function onEntriesChanged() {
+  for (const [id, tabState] of locals) {
     if (shelf.entries.has(id)) continue;
-    l.stop?.abort();
+    tabState.stop?.abort();
     locals.delete(id);
   }
   files.tidy();
@@ -61,11 +65,11 @@ function settle() {
   for (const [, e] of all()) unsent.set(e.to, (unsent.get(e.to) ?? 0) + 1);
   state.unsent = unsent;
   changed('waiting');
-  pump();
+  startLanes();
 }
 
 /**
- * Takes a text. The draft that it came from ends in the same write.
+ * Queues a text. Its draft is removed in the same write.
  * @param {string} to
  * @param {string} text
  * @param {object} options further fields of the request
@@ -74,12 +78,12 @@ function settle() {
 export function addText(to, text, options, back) {
   const id = api.newKey();
   local(id).back = back;
-  change([...drafts.unsaved(), [id, { kind: 'text', to, at: stamp(), text, options }]]);
+  change([...drafts.unsaved(), [id, { kind: 'text', to, at: nextTimestamp(), text, options }]]);
 }
 
 /**
- * Takes a file. With held it waits for a word of the user. The entry that it replaces
- * ends once this one is safe.
+ * Queues a file and returns the entry's ID. With held, the entry waits until the user releases it.
+ * The entry named by replaces is removed once the copy of this file has finished.
  * @param {string} to
  * @param {File} file
  * @param {{options: object, held?: string, hidden?: boolean, replaces?: string, caption?: Entry['caption']}} how
@@ -87,17 +91,17 @@ export function addText(to, text, options, back) {
 export function addFile(to, file, { options, held, hidden, replaces, caption }) {
   const id = api.newKey();
   local(id).hidden = hidden;
-  shelf.change([[id, { kind: 'file', to, at: stamp(), name: file.name, size: file.size, type: file.type, modified: file.lastModified, options, held, caption }]]);
+  shelf.change([[id, { kind: 'file', to, at: nextTimestamp(), name: file.name, size: file.size, type: file.type, modified: file.lastModified, options, held, caption }]]);
   const copied = files.take(id, file);
   if (replaces) {
     local(replaces).hidden = true;
     Promise.resolve(copied).then(() => remove(replaces));
   }
-  settle();
+  onEntriesChanged();
   return id;
 }
 
-/** Ends an entry without sending it. */
+/** Removes an entry without sending it. */
 export function remove(/** @type {string} */ id) {
   const e = shelf.entries.get(id);
   if (!e) return;
@@ -105,47 +109,50 @@ export function remove(/** @type {string} */ id) {
   if (e.tried) discard(id, e, shelf.holder.user);
 }
 
-/** Lets one go that was held or refused. */
+/** Lets a held or refused entry be sent. */
 export function release(/** @type {string} */ id) {
   const e = shelf.entries.get(id);
   local(id).missing = false;
   if (e) change([[id, { ...e, held: undefined, error: undefined, released: Date.now() }]]);
 }
 
-/** Shows or hides a row. */
+/** Hides or shows an entry's row. */
 export function hide(/** @type {string} */ id, /** @type {boolean} */ hidden) {
   if (shelf.entries.has(id)) local(id).hidden = hidden;
   changed('waiting');
 }
 
-/** Whether an earlier text to the same people was refused: what follows may build on it. */
+/**
+ * Reports whether an entry must wait because an earlier text in its conversation was refused, which
+ * it may depend on. Urgent entries never wait.
+ */
 export const isBehind = (/** @type {Entry} */ e) => !URGENT.includes(e.options.precedence) && [...shelf.entries.values()].some((x) => x.error && x.kind === 'text' && x.to === e.to && x.at < e.at);
 
 /** @param {boolean} large */
-const next = (large) => all().find(([id, e]) => isLarge(e) === large && !e.held && !e.error && !local(id).missing && !isBehind(e));
+const nextToSend = (large) => all().find(([id, e]) => isLarge(e) === large && !e.held && !e.error && !local(id).missing && !isBehind(e));
 
-function later() {
+function scheduleRetry() {
   clearTimeout(timer);
-  timer = setTimeout(pump, AGAIN_MS);
+  timer = setTimeout(startLanes, RETRY_MS);
 }
 
 const mayRun = () => running && state.me?.id === shelf.holder.user;
 
-function pump() {
+function startLanes() {
   for (const large of [false, true]) {
-    if (busyLanes.has(large) || !mayRun() || !next(large)) continue;
+    if (busyLanes.has(large) || !mayRun() || !nextToSend(large)) continue;
     busyLanes.add(large);
-    queueMicrotask(() => lane(large));
+    queueMicrotask(() => runLane(large));
   }
 }
 
-async function lane(/** @type {boolean} */ large) {
+async function runLane(/** @type {boolean} */ large) {
   try {
-    for (let found = next(large); found && mayRun(); found = next(large)) {
+    for (let found = nextToSend(large); found && mayRun(); found = nextToSend(large)) {
       const [id, e] = found;
-      if (Date.now() - (e.released ?? e.at) > Math.min(OLDEST_MS, (e.options.ttl_s ?? Infinity) * 1000)) change([[id, { ...e, held: 'old' }]]);
+      if (Date.now() - (e.released ?? e.at) > Math.min(MAX_AGE_MS, (e.options.ttl_s ?? Infinity) * 1000)) change([[id, { ...e, held: 'old' }]]);
       else if (state.connection === 'down' || performance.now() < (local(id).elsewhere ?? 0) || !await attempt(id, e)) {
-        later();
+        scheduleRetry();
         return;
       }
     }
@@ -155,9 +162,9 @@ async function lane(/** @type {boolean} */ large) {
 }
 
 /**
- * The text that takes a sent file's place in the queue.
+ * Returns the entry for a sent file's caption, which takes the file's place in the queue.
  * @param {Entry} e
- * @param {string} file the id of its message
+ * @param {string} file the ID of the file's message
  * @returns {[string, Entry][]}
  */
 function captionOf({ caption, to, at, options }, file) {
@@ -165,60 +172,64 @@ function captionOf({ caption, to, at, options }, file) {
 }
 
 /**
- * Tells whether the lane goes on.
+ * Tries to send an entry. Returns false if the lane must pause and retry later.
  * @param {string} id
  * @param {Entry} e
  */
 async function attempt(id, e) {
-  const [l, stop, { user }] = [local(id), new AbortController(), shelf.holder];
-  const beat = setInterval(() => tell({ busy: id, sent: l.sent }), BUSY_MS);
+  const [tabState, stop, { user }] = [local(id), new AbortController(), shelf.holder];
+  const heartbeat = setInterval(() => tell({ busy: id, sent: tabState.sent }), HEARTBEAT_MS);
   const progress = (/** @type {number} */ n) => {
-    Object.assign(l, { sent: n, waits: false });
+    Object.assign(tabState, { sent: n, waits: false });
     changed('waiting');
   };
-  l.stop = stop;
+  tabState.stop = stop;
   if (!e.tried) shelf.change([[id, { ...e, tried: true }]]);
   try {
     const m = await (e.kind === 'text' ? api.call('POST', '/messages', { body: { in: e.to, text: e.text, ...e.options }, once: id, user }) : upload(id, e, { user, signal: stop.signal, progress }));
     if (mayRun() && user === shelf.holder.user) sent(m);
-    if (shelf.entries.has(id)) change([[id, null], ...captionOf(e, m.id)]).then(() => discard(id, e, user)); // until then it can be repeated
+    // Discard the node's upload only after the entry's removal is stored: until then the send may
+    // be repeated.
+    if (shelf.entries.has(id)) change([[id, null], ...captionOf(e, m.id)]).then(() => discard(id, e, user));
     return true;
   } catch (error) {
-    return stop.signal.aborted || failed(id, e, error);
+    return stop.signal.aborted || handleFailure(id, e, error);
   } finally {
-    clearInterval(beat);
-    l.stop = undefined;
+    clearInterval(heartbeat);
+    tabState.stop = undefined;
     changed('waiting');
   }
 }
 
 /**
+ * Records a failed attempt. Returns false if the failure is temporary and the lane must retry.
  * @param {string} id
  * @param {Entry} e
  * @param {any} error
  */
-function failed(id, e, error) {
-  const l = local(id);
+function handleFailure(id, e, error) {
+  const tabState = local(id);
   if (error instanceof files.Missing) {
-    l.missing = true;
+    tabState.missing = true;
     return true;
   }
   const { status, code, message, hint, body } = error;
   const answered = code !== 'unreachable' && code !== 'wrong_offset' && ![401, 502, 503, 504].includes(status);
-  if (answered && all().findLast(([, x]) => x.to === e.to)?.[0] === id && l.back?.(error)) change([...drafts.unsaved(), [id, null]]);
+  if (answered && all().findLast(([, x]) => x.to === e.to)?.[0] === id && tabState.back?.(error)) change([...drafts.unsaved(), [id, null]]);
   else if (answered && status !== 408 && status !== 429) change([[id, { ...e, error: { status, code, message, hint, body } }]]);
   else {
-    Object.assign(l, { waits: true, back: undefined });
+    Object.assign(tabState, { waits: true, back: undefined });
     return false;
   }
   return true;
 }
 
 /**
- * Takes in what was written without a login. It goes by itself only if the session of
- * then still stands: whoever held the device could have sent it anyway.
+ * Accepts the entries that were written without a login. They are sent automatically only if the
+ * session of that time is still valid, because whoever held the device could then have sent them
+ * anyway. Otherwise they are held for the user to confirm.
  */
-function adopt() {
+function adoptUnproven() {
   if (!mayRun() || !state.conversations) return;
   for (const [id, e] of [...shelf.entries]) {
     if (!e.unproven) continue;
@@ -230,31 +241,31 @@ function adopt() {
   }
 }
 
-/** @param {string[]} fresh */
-function reread(fresh) {
-  for (const id of fresh) local(id).elsewhere = performance.now() + AGAIN_MS;
-  adopt();
+/** @param {string[]} addedIds */
+function onShelfRead(addedIds) {
+  for (const id of addedIds) local(id).elsewhere = performance.now() + RETRY_MS;
+  adoptUnproven();
   drafts.restore();
-  settle();
+  onEntriesChanged();
 }
 
 export function start() {
   running = true;
-  settle();
+  onEntriesChanged();
 }
 
 export function pause() {
   running = false;
-  for (const l of locals.values()) l.stop?.abort();
+  for (const tabState of locals.values()) tabState.stop?.abort();
 }
 
-shelf.onRead(reread);
-on('conversations', () => { if ([...shelf.entries.values()].some((e) => e.unproven)) reread([]); });
-on('connection', () => { changed('waiting'); pump(); });
-addEventListener('online', pump);
+shelf.onRead(onShelfRead);
+on('conversations', () => { if ([...shelf.entries.values()].some((e) => e.unproven)) onShelfRead([]); });
+on('connection', () => { changed('waiting'); startLanes(); });
+addEventListener('online', startLanes);
 hear(({ busy, sent: n }) => {
   if (!busy || !shelf.entries.has(busy) || local(busy).stop) return;
-  Object.assign(local(busy), { elsewhere: performance.now() + AGAIN_MS, sent: n, missing: false });
+  Object.assign(local(busy), { elsewhere: performance.now() + RETRY_MS, sent: n, missing: false });
   changed('waiting');
-  later();
+  scheduleRetry();
 });

@@ -1,48 +1,52 @@
 // @ts-check
-// The records of the user who is logged in: open in memory, sealed in the browser's
-// storage, and the same in all tabs.
+// The shelf: the logged-in user's drafts and unsent messages. They are decrypted in memory,
+// encrypted in the browser's storage, and synchronised between tabs.
 //
-// Keys in the storage: OWNER/r/ID is a record, OWNER/p/ID/N a part of its file, and
-// "last" says whom one may write for without a login. OWNER is a public key.
+// Storage keys, where OWNER is the user's public key: OWNER/r/ID is an entry, OWNER/p/ID/N is part
+// N of its file, and OWNER/n/NAME is a note. "last" names the user for whom entries may be written
+// without a login.
 import { ownerKeys, sealerFor } from './seal.mjs';
 import * as store from './store.mjs';
 
 /**
- * A draft, or something that waits to be sent. unproven: it was sealed without the
- * secret, so anybody who held this device may have written it.
+ * A draft or an unsent message. unproven marks an entry that was encrypted without the user's
+ * secret, so anyone who held this device may have written it.
  * @typedef {{kind: string, to: string, at: number, unproven?: boolean} & Record<string, any>} Entry
  */
 
 /** @type {Map<string, Entry>} */
 export const entries = new Map();
 
-/** Whose the entries are, and the stamp of the session. */
+/** The user who owns the entries, and the stamp that identifies the session. */
 export const holder = { user: '', stamp: '' };
 
 /** @type {ReturnType<typeof ownerKeys> | null} */
 let keys = null;
-/** @type {Set<string>} made before the key came */
+/**
+ * IDs of entries that were created before the key arrived, and exist only in memory.
+ * @type {Set<string>}
+ */
 const unsealed = new Set();
 /** @type {((fresh: string[]) => void)[]} */
 const observers = [];
-let changes = 0; // counts those of this tab
+let localChanges = 0; // counts the changes made in this tab
 let loaded = false;
 
 const encode = (/** @type {Entry} */ e) => new TextEncoder().encode(JSON.stringify(e));
 
 /**
- * Calls fn when the storage has been read, with the entries that another tab has added.
+ * Calls fn after each read of the storage, with the IDs of the entries that other tabs have added.
  * @param {(fresh: string[]) => void} fn
  */
 export const onRead = (fn) => observers.push(fn);
 
-/** Whether what an earlier visit left has been read. */
+/** Reports whether the stored entries have been loaded. */
 export const isOpen = () => loaded;
 
-/** Whether an entry would go with this tab. */
+/** Reports whether closing this tab would lose an entry. */
 export const atRisk = () => unsealed.size > 0 || store.failing();
 
-/** Begins to hold the entries of a user. */
+/** Sets the user. Another user's entries are dropped from memory. */
 export function begin(/** @type {string} */ user) {
   if (holder.user !== user) {
     unsealed.clear();
@@ -52,8 +56,8 @@ export function begin(/** @type {string} */ user) {
 }
 
 /**
- * Takes the key and reads what is kept.
- * @param {{secret: string, stamp: string}} given by the node
+ * Sets the key, stores the entries that were waiting for it, and loads the stored entries.
+ * @param {{secret: string, stamp: string}} credentials from the node
  */
 export async function open({ secret, stamp }) {
   keys = ownerKeys(secret);
@@ -66,23 +70,23 @@ export async function open({ secret, stamp }) {
   await read();
 }
 
-/** Drops the key, and all that is sealed under it. */
+/** Drops the key and the stored entries from memory. Entries that were never stored remain. */
 export function close() {
   keys = null;
   loaded = false;
   for (const id of entries.keys()) if (!unsealed.has(id)) entries.delete(id);
 }
 
-/** After a logout nobody writes in the user's name. */
+/** Prevents writing in the user's name without a login. Call it at logout. */
 export const leave = () => store.write([{ key: 'last', value: null }]);
 
 /**
- * Sets entries, or removes them with null: all or none. One that another tab has
- * removed meanwhile stays removed, unless it is a draft.
+ * Atomically sets entries, or removes those given as null. An entry that another tab has removed
+ * meanwhile stays removed, unless it is a draft.
  * @param {[string, Entry | null][]} list
  */
 export function change(list) {
-  changes++;
+  localChanges++;
   /** @type {store.Change[]} */
   const writes = [];
   for (const [id, entry] of list) {
@@ -96,24 +100,24 @@ export function change(list) {
   return writes.length ? store.write(writes).then(() => store.tell({ changed: true })) : Promise.resolve();
 }
 
-/** Makes the entries what the storage has. */
+/** Reloads the entries from the storage. */
 export async function read() {
-  const [mine, before] = [keys, changes];
-  if (!mine) return;
-  const { whole, values: found } = await store.list(`${mine.owner}/r/`);
-  if (keys !== mine) return;
-  if (changes !== before) {
+  const [ownerKey, changesAtStart] = [keys, localChanges];
+  if (!ownerKey) return;
+  const { whole, values: found } = await store.list(`${ownerKey.owner}/r/`);
+  if (keys !== ownerKey) return;
+  if (localChanges !== changesAtStart) {
     await read();
     return;
   }
-  const fresh = loaded ? [...found.keys()].filter((id) => !entries.has(id)) : [];
+  const addedIds = loaded ? [...found.keys()].filter((id) => !entries.has(id)) : [];
   if (whole) entries.clear();
   for (const [id, sealed] of found) {
-    const entry = parse(mine.open(id, sealed));
+    const entry = parse(ownerKey.open(id, sealed));
     if (entry) entries.set(id, { ...entry, unproven: sealed.from ? true : undefined });
   }
   loaded = true;
-  observers.forEach((fn) => fn(fresh));
+  observers.forEach((fn) => fn(addedIds));
 }
 
 function parse(/** @type {Uint8Array | null} */ plain) {
@@ -124,35 +128,43 @@ function parse(/** @type {Uint8Array | null} */ plain) {
   }
 }
 
-store.hear((news) => { if (news.changed) read(); });
-document.addEventListener('visibilitychange', () => { if (!document.hidden) read(); }); // a tab that slept has heard nothing
+store.hear((message) => { if (message.changed) read(); });
+// a suspended tab misses broadcasts
+document.addEventListener('visibilitychange', () => { if (!document.hidden) read(); });
 
 /**
- * The parts of an entry's file, or null without the key. They serve on when the page locks.
+ * Returns accessors for the parts of an entry's file, or null without the key. They keep working
+ * after the page locks.
  * @param {string} id
  */
 export function partsOf(id) {
-  const mine = keys;
-  return mine && {
-    put: (/** @type {number} */ n, /** @type {Uint8Array} */ bytes) => store.tryWrite([{ key: `${mine.owner}/p/${id}/${n}`, value: mine.seal(`${id}/${n}`, bytes), needs: `${mine.owner}/r/${id}` }]),
+  const ownerKey = keys;
+  return ownerKey && {
+    put: (/** @type {number} */ n, /** @type {Uint8Array} */ bytes) => store.tryWrite([{ key: `${ownerKey.owner}/p/${id}/${n}`, value: ownerKey.seal(`${id}/${n}`, bytes), needs: `${ownerKey.owner}/r/${id}` }]),
     async get(/** @type {number} */ n) {
-      const sealed = await store.read(`${mine.owner}/p/${id}/${n}`);
-      return sealed && !sealed.from ? mine.open(`${id}/${n}`, sealed) : null;
+      const sealed = await store.read(`${ownerKey.owner}/p/${id}/${n}`);
+      return sealed && !sealed.from ? ownerKey.open(`${id}/${n}`, sealed) : null;
     },
-    drop: () => store.tryWrite([{ key: `${mine.owner}/p/${id}/`, value: null }]),
+    drop: () => store.tryWrite([{ key: `${ownerKey.owner}/p/${id}/`, value: null }]),
   };
 }
 
-/** Reads a note of the user's, which is no entry; null without one, or without the key. */
+/**
+ * Reads a note: a named, encrypted value of the user's that is not an entry. Returns null if it is
+ * missing or there is no key.
+ */
 export async function readNote(/** @type {string} */ name) {
-  const mine = keys;
-  const sealed = mine && await store.read(`${mine.owner}/n/${name}`);
-  return sealed && !sealed.from ? parse(mine.open(name, sealed)) : null;
+  const ownerKey = keys;
+  const sealed = ownerKey && await store.read(`${ownerKey.owner}/n/${name}`);
+  return sealed && !sealed.from ? parse(ownerKey.open(name, sealed)) : null;
 }
 
 export const writeNote = (/** @type {string} */ name, /** @type {any} */ note) => keys && store.tryWrite([{ key: `${keys.owner}/n/${name}`, value: keys.seal(name, encode(note)) }]);
 
-/** What a page without a login can do for the last user: count, and add. Null when there is none. */
+/**
+ * Returns the limited access that a page without a login has to the last user's shelf: the number
+ * of entries, and a function that writes entries. Returns null if there is no such user.
+ */
 export async function slot() {
   const last = await store.read('last');
   if (!last) return null;

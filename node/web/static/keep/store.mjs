@@ -1,31 +1,40 @@
 // @ts-check
-// The browser's storage, shared by all tabs. It sees sealed values only. What it
-// refuses (a private window, a full phone) stays in this tab's memory.
+// The IndexedDB key-value store that all tabs share. Callers encrypt their records before they
+// store them. Writes that the browser refuses (private window, full storage) stay in this tab's
+// memory.
 
 const TABLE = 'sealed';
-const END = '\uffff';
+const PREFIX_END = '\uffff';
 
-/** @type {Map<string, any>} null: removed */
-const refused = new Map();
+/**
+ * Values that are being written or were refused. null marks a removal.
+ * @type {Map<string, any>}
+ */
+const unwritten = new Map();
 
 /** @type {Promise<IDBDatabase> | null} */
-let opened = null;
+let connection = null;
 
 function database() {
-  opened ??= new Promise((resolve, reject) => {
-    const r = indexedDB.open('outrider', 1);
-    r.onupgradeneeded = () => r.result.createObjectStore(TABLE);
-    r.onerror = () => reject(r.error);
-    r.onsuccess = () => {
-      r.result.onclose = r.result.onversionchange = () => { r.result.close(); opened = null; };
-      resolve(r.result);
+  connection ??= new Promise((resolve, reject) => {
+    const request = indexedDB.open('outrider', 1);
+    request.onupgradeneeded = () => request.result.createObjectStore(TABLE);
+    request.onerror = () => reject(request.error);
+    request.onsuccess = () => {
+      const onLost = () => {
+        request.result.close();
+        connection = null;
+      };
+      request.result.onversionchange = onLost;
+      request.result.onclose = onLost;
+      resolve(request.result);
     };
   });
-  return opened;
+  return connection;
 }
 
 /**
- * Runs one transaction. They take effect in the order of the calls.
+ * Runs one transaction. Transactions take effect in call order.
  * @template T
  * @param {IDBTransactionMode} mode
  * @param {(table: IDBObjectStore) => T} work
@@ -40,22 +49,23 @@ async function transact(mode, work) {
   });
 }
 
-const from = (/** @type {string} */ prefix) => IDBKeyRange.bound(prefix, prefix + END);
+const prefixRange = (/** @type {string} */ prefix) => IDBKeyRange.bound(prefix, prefix + PREFIX_END);
 
 /**
- * One change: a value for a key, or with null the end of all whose keys begin so.
- * With needs it is made only while that key is there.
+ * Sets key to value. A null value deletes every key that begins with key. With needs, the value is
+ * set only if that other key exists.
  * @typedef {{key: string, value: any, needs?: string}} Change
  */
 
 /**
- * Makes the changes in one go. False: the storage has refused all. Null: a needed key is not there.
+ * Applies the changes in one transaction. Resolves to true on success, false if the storage refused
+ * them all, and null if a needed key was missing.
  * @param {Change[]} changes
  */
 export const tryWrite = (changes) => transact('readwrite', (table) => {
   const outcome = { done: /** @type {true | null} */ (true) };
   for (const { key, value, needs } of changes) {
-    if (value === null) table.delete(from(key));
+    if (value === null) table.delete(prefixRange(key));
     else if (!needs) table.put(value, key);
     else {
       const needed = table.getKey(needs);
@@ -69,44 +79,48 @@ export const tryWrite = (changes) => transact('readwrite', (table) => {
 }).then((outcome) => outcome.done, () => false);
 
 /**
- * Makes the changes, in memory if it must.
+ * Applies the changes, and keeps them in memory if the storage refuses them.
  * @param {Change[]} changes
  */
 export async function write(changes) {
-  const made = changes.map((c) => (refused.has(c.key) ? { ...c, needs: undefined } : c));
-  for (const c of changes) refused.set(c.key, c.value);
-  writing++;
-  const done = await tryWrite(made);
-  writing--;
-  if (done !== false) for (const c of changes) if (refused.get(c.key) === c.value) refused.delete(c.key);
+  const adjusted = changes.map((c) => (unwritten.has(c.key) ? { ...c, needs: undefined } : c));
+  for (const c of changes) unwritten.set(c.key, c.value);
+  pendingWrites++;
+  const done = await tryWrite(adjusted);
+  pendingWrites--;
+  if (done !== false) for (const c of changes) if (unwritten.get(c.key) === c.value) unwritten.delete(c.key);
 }
 
-let writing = 0;
+let pendingWrites = 0;
 
-/** Whether something would go with this tab. */
-export const failing = () => writing === 0 && [...refused].some(([key, value]) => value !== null && key.includes('/'));
+/** Reports whether the storage has refused a record, which closing this tab would lose. */
+export const failing = () => pendingWrites === 0 && [...unwritten].some(([key, value]) => value !== null && key.includes('/'));
 
 /** @param {string} key */
-export const read = async (key) => (refused.has(key) ? refused.get(key) : (await transact('readonly', (table) => table.get(key)).catch(() => null))?.result);
+export const read = async (key) => (unwritten.has(key) ? unwritten.get(key) : (await transact('readonly', (table) => table.get(key)).catch(() => null))?.result);
 
 /**
- * All values whose keys begin with prefix, by the rest of their keys. whole: the storage has answered.
+ * Returns the values whose keys begin with prefix, keyed by the rest of the key. whole is false if
+ * the storage could not be read.
  * @param {string} prefix
  */
 export async function list(prefix) {
-  const found = await transact('readonly', (table) => [table.getAllKeys(from(prefix)), table.getAll(from(prefix))]).catch(() => null);
+  const found = await transact('readonly', (table) => [table.getAllKeys(prefixRange(prefix)), table.getAll(prefixRange(prefix))]).catch(() => null);
   const all = new Map(found?.[0].result.map((key, i) => [String(key), found[1].result[i]]));
-  for (const [key, value] of refused) all.set(key, value);
+  for (const [key, value] of unwritten) all.set(key, value);
   return { whole: found !== null, values: new Map([...all].filter(([key, value]) => value !== null && key.startsWith(prefix)).map(([key, value]) => [key.slice(prefix.length), value])) };
 }
 
 const channel = new BroadcastChannel('outrider');
 
 /**
- * Tells the other tabs. It carries random names and numbers, never a text.
- * @param {{changed?: true, busy?: string, sent?: number}} news
+ * Broadcasts to the other tabs. The message holds only random IDs and numbers, never text.
+ * @param {{changed?: true, busy?: string, sent?: number}} message
  */
-export const tell = (news) => channel.postMessage(news);
+export const tell = (message) => channel.postMessage(message);
 
-/** @param {(news: {changed?: true, busy?: string, sent?: number}) => void} fn */
+/**
+ * Subscribes to the other tabs' broadcasts.
+ * @param {(news: {changed?: true, busy?: string, sent?: number}) => void} fn
+ */
 export const hear = (fn) => channel.addEventListener('message', (e) => fn(e.data));

@@ -1,23 +1,27 @@
 // @ts-check
-// The service worker. It holds the document and the files of one version of the page,
-// and lets every other request pass: it never sees an answer of the API. The node
-// fills in the tree and its files, see serviceworker.go.
+// The service worker. It caches the HTML document and the static files of one version of the web
+// app. All other requests pass through, so it never sees an API response. The node fills in the
+// asset prefix and the file list; see serviceworker.go.
 const TREE = '@assets/';
 const FILES = ['@files'];
-const SEALS = '/v/tweetnacl-1.0.3.js'; // as in seal.mjs; the map's libraries come when it is opened
-const PATIENCE_MS = 4000; // for the document: out of reach, a request fails only after minutes
+// As in seal.mjs. The map's libraries are fetched when the map is opened.
+const NACL_LIBRARY = '/v/tweetnacl-1.0.3.js';
+const DOCUMENT_TIMEOUT_MS = 4000; // without it, an unreachable node takes minutes to fail
 
 const worker = /** @type {any} */ (globalThis);
 const language = new URLSearchParams(location.search).get('lang');
 
-/** Other languages are kept once they are used. */
-const wanted = (/** @type {string} */ name) => [undefined, 'en', language].includes(/(?:^|\/)lang\/([\w-]+)\.mjs$/.exec(name)?.[1]);
+/** Only English and the current language are precached. Other languages are cached on first use. */
+const shouldPrecache = (/** @type {string} */ name) => [undefined, 'en', language].includes(/(?:^|\/)lang\/([\w-]+)\.mjs$/.exec(name)?.[1]);
 
-/** Two at a time, since the page is in use meanwhile. The document comes last, and only its own. */
+/**
+ * Caches the files two at a time, because the page is in use meanwhile. The document is cached
+ * last, and only if it belongs to this version.
+ */
 async function install() {
   const cache = await caches.open(TREE);
   const cached = new Set((await cache.keys()).map(({ url }) => new URL(url).pathname)); // by an interrupted installation
-  const paths = [SEALS, ...FILES.filter(wanted).map((name) => TREE + name)].values();
+  const paths = [NACL_LIBRARY, ...FILES.filter(shouldPrecache).map((name) => TREE + name)].values();
   const fetchAll = async () => { for (const path of paths) if (!cached.has(path)) await cache.add(path); };
   await Promise.all([fetchAll(), fetchAll()]);
   const page = await fetch('/', { cache: 'no-cache' });
@@ -31,26 +35,30 @@ async function activate() {
   await worker.clients.claim();
 }
 
-const held = (/** @type {string} */ path) => caches.match(path, { cacheName: TREE, ignoreVary: true });
+const fromCache = (/** @type {string} */ path) => caches.match(path, { cacheName: TREE, ignoreVary: true });
 
-/** The node's document whenever it answers. A page from here asks whether it is still the node's, see app.mjs. */
+/**
+ * Returns the node's document if it arrives in time, and otherwise the cached one. A cached page
+ * checks that its version is still current; see app.mjs.
+ */
 async function documentFor(/** @type {Request} */ request) {
-  const asked = fetch(request);
-  const late = new Promise((resolve) => { setTimeout(resolve, PATIENCE_MS); });
-  return await Promise.race([asked.catch(() => null), late]) ?? await held('/') ?? asked;
+  const fromNetwork = fetch(request);
+  const timeout = new Promise((resolve) => { setTimeout(resolve, DOCUMENT_TIMEOUT_MS); });
+  return await Promise.race([fromNetwork.catch(() => null), timeout]) ?? await fromCache('/') ?? fromNetwork;
 }
 
 async function fileFor(/** @type {Request} */ request) {
-  const have = await held(request.url);
-  if (have) return have;
-  const answer = await fetch(request);
-  const copy = answer.clone();
-  if (answer.status === 200) caches.open(TREE).then((cache) => cache.put(request.url, copy)).catch(() => {}); // without room it is asked for again
-  return answer;
+  const hit = await fromCache(request.url);
+  if (hit) return hit;
+  const response = await fetch(request);
+  const copy = response.clone();
+  // If the cache is full, the file is fetched again next time.
+  if (response.status === 200) caches.open(TREE).then((cache) => cache.put(request.url, copy)).catch(() => {});
+  return response;
 }
 
-/** Brings the page to the front, at the place that the notification names. */
-async function show(/** @type {string} */ hash) {
+/** Focuses or opens the page at the URL fragment of a clicked notification. */
+async function focusPage(/** @type {string} */ hash) {
   const [page] = (await worker.clients.matchAll({ type: 'window', includeUncontrolled: true })).filter((/** @type {{url: string}} */ c) => new URL(c.url).pathname === '/');
   page?.postMessage({ hash });
   await (page ? page.focus() : worker.clients.openWindow(`/${hash}`));
@@ -62,10 +70,10 @@ worker.addEventListener('fetch', (/** @type {any} */ e) => {
   const { origin, pathname } = new URL(e.request.url);
   if (e.request.method !== 'GET' || origin !== location.origin) return;
   if (e.request.mode === 'navigate' && pathname === '/') e.respondWith(documentFor(e.request));
-  else if (pathname.startsWith(TREE) || pathname === SEALS) e.respondWith(fileFor(e.request));
+  else if (pathname.startsWith(TREE) || pathname === NACL_LIBRARY) e.respondWith(fileFor(e.request));
 });
 worker.addEventListener('notificationclick', (/** @type {any} */ e) => {
   const hash = String(e.notification.data?.hash);
   e.notification.close();
-  e.waitUntil(show(hash.startsWith('#/') ? hash : ''));
+  e.waitUntil(focusPage(hash.startsWith('#/') ? hash : ''));
 });

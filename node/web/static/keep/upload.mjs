@@ -1,12 +1,12 @@
 // @ts-check
-// Hands a file to the node: a small one in one request, a large one in parts, from
-// where the node says that it stopped.
+// Uploads a file to the node: a small one in one request, a large one in parts that resume at the
+// offset that the node reports.
 import * as api from '../lib/api.mjs';
 import { PART, partAt, whole } from './files.mjs';
 
-const SILENCE_MS = 45000; // without progress: the connection is taken for dead
-const SEALED_PER_MS = 500; // bytes that the smallest board turns into a message
-const MOST_SETBACKS = 3;
+const STALL_MS = 45000; // without progress for this long, the connection counts as dead
+const ENCRYPTED_BYTES_PER_MS = 500; // the speed of the slowest supported board
+const MAX_OFFSET_RETRIES = 3;
 
 /** @typedef {import('./shelf.mjs').Entry} Entry */
 /** @typedef {{user: string, signal: AbortSignal, progress: (sent: number) => void}} Run */
@@ -16,26 +16,26 @@ export const isLarge = (/** @type {Entry} */ e) => e.kind === 'file' && e.size >
 const pathOf = (/** @type {string} */ id, /** @type {Entry} */ e) => `/uploads/${id}?size=${e.size}`;
 
 /**
- * Sends the file of an entry and resolves with the message.
+ * Uploads an outbox entry's file and resolves with the resulting message.
  * @param {string} id
  * @param {Entry} e
  * @param {Run} run
  */
 export async function upload(id, e, run) {
-  const send = `/files${api.query({ in: e.to, name: e.name, ...e.options })}`;
+  const sendPath = `/files${api.query({ in: e.to, name: e.name, ...e.options })}`;
   const headers = { 'Idempotency-Key': id, 'Content-Type': /^[\w.+-]+\/[\w.+-]+$/.test(e.type) ? e.type : 'application/octet-stream' };
-  const patience = SILENCE_MS + e.size / SEALED_PER_MS;
-  for (let setbacks = 0; isLarge(e); setbacks++) {
+  const responseTimeout = STALL_MS + e.size / ENCRYPTED_BYTES_PER_MS;
+  for (let retries = 0; isLarge(e); retries++) {
     try {
-      await parts(id, e, run);
-      return await post(`${send}&upload=${id}&size=${e.size}`, null, headers, run, patience);
+      await uploadParts(id, e, run);
+      return await post(`${sendPath}&upload=${id}&size=${e.size}`, null, headers, run, responseTimeout);
     } catch (/** @type {any} */ error) {
       if (error.code === 'no_room_for_upload') break;
-      if (error.code !== 'wrong_offset' || setbacks === MOST_SETBACKS) throw error;
+      if (error.code !== 'wrong_offset' || retries === MAX_OFFSET_RETRIES) throw error;
     }
   }
   await discard(id, e, run.user);
-  return post(send, await whole(id, e.size), headers, run, patience);
+  return post(sendPath, await whole(id, e.size), headers, run, responseTimeout);
 }
 
 /**
@@ -43,19 +43,20 @@ export async function upload(id, e, run) {
  * @param {Entry} e
  * @param {Run} run
  */
-async function parts(id, e, run) {
+async function uploadParts(id, e, run) {
   let { have } = await api.call('GET', pathOf(id, e), { user: run.user });
   while (have < e.size) {
     const at = have;
     run.progress(at);
-    ({ have } = await post(`${pathOf(id, e)}&at=${at}`, await partAt(id, at), {}, { ...run, progress: (n) => run.progress(at + n) }, SILENCE_MS));
+    ({ have } = await post(`${pathOf(id, e)}&at=${at}`, await partAt(id, at), {}, { ...run, progress: (n) => run.progress(at + n) }, STALL_MS));
     if (!(have > at)) throw new api.ApiError(0, 'unreachable');
   }
   run.progress(e.size);
 }
 
 /**
- * Frees the node's disk. What it does not hear of ends by itself.
+ * Deletes a partial upload to free the node's disk. If the request fails, the upload expires by
+ * itself.
  * @param {string} id
  * @param {Entry} e
  * @param {string} user
@@ -65,25 +66,25 @@ export async function discard(id, e, user) {
 }
 
 /**
- * XMLHttpRequest, because fetch tells nothing of an upload's progress.
+ * Sends a POST with XMLHttpRequest, because fetch does not report upload progress.
  * @param {string} path
  * @param {XMLHttpRequestBodyInit | null} body
  * @param {Record<string, string>} headers
  * @param {Run} run
- * @param {number} patience ms that the answer may take
+ * @param {number} responseTimeout how long the response may take, in ms
  * @returns {Promise<any>}
  */
-function post(path, body, headers, run, patience) {
+function post(path, body, headers, run, responseTimeout) {
   return new Promise((resolve, reject) => {
     run.signal.throwIfAborted();
     const xhr = new XMLHttpRequest();
     const stop = () => xhr.abort();
-    let timer = setTimeout(stop, body ? SILENCE_MS : patience);
+    let timer = setTimeout(stop, body ? STALL_MS : responseTimeout);
     xhr.open('POST', `/v1${path}`);
     for (const [name, value] of Object.entries({ ...api.headersFor(run.user), ...headers })) xhr.setRequestHeader(name, value);
     xhr.upload.onprogress = (e) => {
       clearTimeout(timer);
-      timer = setTimeout(stop, e.loaded < e.total ? SILENCE_MS : patience);
+      timer = setTimeout(stop, e.loaded < e.total ? STALL_MS : responseTimeout);
       run.progress(e.loaded);
     };
     xhr.onloadend = () => {

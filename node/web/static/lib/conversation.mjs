@@ -1,16 +1,17 @@
 // @ts-check
-// What one writes to, as the API's field in has it: a kind, a colon and an id.
+// Conversation addresses, as in the API's "in" field: a kind, a colon and an ID. Also links to
+// messages.
 
 const DIRECT = 'dm:'; // a conversation with one person, whose id follows
 
 /**
- * The conversation with one person.
+ * Returns the address of the direct chat with a user.
  * @param {string} user the person's id
  */
 export const withPerson = (user) => DIRECT + user;
 
 /**
- * The id of the person whom a conversation is with, '' for a group.
+ * Returns the other user's ID for a direct chat, and '' for any other conversation.
  * @param {string} to
  */
 export const personIn = (to) => (to.startsWith(DIRECT) ? to.slice(DIRECT.length) : '');
@@ -22,13 +23,13 @@ export const personIn = (to) => (to.startsWith(DIRECT) ? to.slice(DIRECT.length)
 export const isRoom = (to) => String(to).startsWith('room:');
 
 /**
- * The address that opens a conversation at a message.
+ * Returns the URL fragment that opens a conversation at a message.
  * @param {{conversation: string, id: string}} m
  */
 export const messageLink = (m) => `#/chats/c/${encodeURIComponent(m.conversation)}/${encodeURIComponent(m.id)}`;
 
 /**
- * The message that an address names; id is '' when it names none.
+ * Parses a URL fragment from messageLink. Both fields are '' if it names no message.
  * @param {string} hash
  */
 export function messageIn(hash) {

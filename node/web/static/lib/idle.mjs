@@ -1,24 +1,27 @@
 // @ts-check
-// How long nobody has touched this page, which the node is told with each request.
-let last = Date.now();
-let told = last;
+// Tracks the time since the user's last input, which each request reports to the node.
+let lastInput = Date.now();
+let lastReportedInput = lastInput;
 
-/** Counts as input: a key, a finger, and a call that goes on. */
-export const touched = () => { last = Date.now(); };
+/** Records user activity. Input events call it, and so do long activities such as a call. */
+export const touched = () => { lastInput = Date.now(); };
 for (const kind of ['pointerdown', 'keydown', 'wheel', 'touchstart']) addEventListener(kind, touched, { passive: true, capture: true });
 
-/** Milliseconds since the last input. A clock that was set back begins anew. */
+/**
+ * Returns the milliseconds since the last input. If the clock was set back before that input, the
+ * count restarts.
+ */
 export function idle() {
-  last = Math.min(last, Date.now());
-  return Date.now() - last;
+  lastInput = Math.min(lastInput, Date.now());
+  return Date.now() - lastInput;
 }
 
-/** The same in seconds, for the node. */
+/** Returns the idle time in seconds for a request, and notes that the node has been told. */
 export function idleSeconds() {
   const ms = idle();
-  told = last;
+  lastReportedInput = lastInput;
   return Math.floor(ms / 1000);
 }
 
-/** Whether the node has heard of the last input. */
-export const isTold = () => told === last;
+/** Reports whether the last input has been reported to the node. */
+export const isTold = () => lastReportedInput === lastInput;

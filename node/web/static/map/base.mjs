@@ -1,6 +1,6 @@
 // @ts-check
-// What lies under the grid: map files, drawn by MapLibre. It takes no input and
-// knows nobody's position; it follows the frame that it is given.
+// The base map under the grid: map files rendered by MapLibre. It handles no input and knows no
+// user's position. It only follows the frame (centre, zoom and size) that it is given.
 import { h } from '../lib/dom.mjs';
 import { currentLanguage } from '../lib/i18n.mjs';
 import { renderer } from './libraries.mjs';
@@ -12,29 +12,33 @@ import { boxOf } from './mercator.mjs';
  * @typedef {import('./mercator.mjs').Frame} Frame
  */
 
-const MOST_FILES = 4; // drawn at once: each has some seventy layers
+const MAX_DRAWN_FILES = 4; // each file has about seventy layers
 
 /** @type {boolean | undefined} */
-let capable;
+let webGL2Supported;
 
 export function hasWebGL2() {
-  if (capable === undefined) {
+  if (webGL2Supported === undefined) {
     const gl = h('canvas').getContext('webgl2');
     gl?.getExtension('WEBGL_lose_context')?.loseContext();
-    capable = Boolean(gl);
+    webGL2Supported = Boolean(gl);
   }
-  return capable;
+  return webGL2Supported;
 }
 
 export const theme = () => ['day', 'red'].find((name) => name === document.documentElement.dataset.theme) ?? 'night';
 
-/** The files in view, the largest lowest; of too many, those nearest in size to the view. @type {(files: MapFile[], f: Frame) => MapFile[]} */
-function inView(files, f) {
-  const b = boxOf(f);
+/**
+ * Returns the files in view in drawing order, largest first. If there are too many, it keeps those
+ * closest in size to the view.
+ * @type {(files: MapFile[], f: Frame) => MapFile[]}
+ */
+function inView(files, frame) {
+  const b = boxOf(frame);
   const size = (/** @type {MapFile} */ { bounds: [w, s, e, n] }) => (e - w) * (n - s);
-  const misfit = (/** @type {MapFile} */ m) => Math.abs(Math.log(size(m) / ((b.east - b.west) * (b.north - b.south))));
-  return files.filter(({ bounds: [w, s, e, n] }) => s < b.north && n > b.south && [-360, 0, 360].some((turn) => w + turn < b.east && e + turn > b.west))
-    .sort((x, y) => misfit(x) - misfit(y)).slice(0, MOST_FILES)
+  const sizeMismatch = (/** @type {MapFile} */ m) => Math.abs(Math.log(size(m) / ((b.east - b.west) * (b.north - b.south))));
+  return files.filter(({ bounds: [w, s, e, n] }) => s < b.north && n > b.south && [-360, 0, 360].some((lonOffset) => w + lonOffset < b.east && e + lonOffset > b.west))
+    .sort((x, y) => sizeMismatch(x) - sizeMismatch(y)).slice(0, MAX_DRAWN_FILES)
     .sort((x, y) => size(y) - size(x) || y.kind.localeCompare(x.kind) || x.name.localeCompare(y.name));
 }
 
@@ -43,7 +47,7 @@ export class Base {
   el = h('div', { class: 'map-base', 'aria-hidden': 'true' });
   /** @type {'' | 'loading' | 'ready' | 'failed' | 'left'} */
   state = '';
-  /** Whether a part of a file did not come, or could not be read. */
+  /** Whether part of a file failed to load or could not be read. */
   gaps = false;
   /** @type {MapFile[]} */
   shown = [];
@@ -51,8 +55,8 @@ export class Base {
   #libraries = null;
   /** @type {any} */
   #map = null;
-  #look = '';
-  #view = '';
+  #styleKey = '';
+  #viewKey = '';
   #changed;
 
   /** @param {() => void} changed is called when state or gaps have changed */
@@ -60,9 +64,9 @@ export class Base {
     this.#changed = changed;
   }
 
-  /** Fetches the libraries, or draws anew what has failed. */
+  /** Loads the libraries. Call it again to retry after a failure. */
   async start() {
-    this.#drop();
+    this.#destroyMap();
     this.state = 'loading';
     this.#libraries = await renderer().catch(() => null);
     if (this.state !== 'loading') return;
@@ -70,35 +74,38 @@ export class Base {
     this.#changed();
   }
 
-  /** @type {(f: Frame | null, files: MapFile[]) => void} */
-  follow(f, files) {
-    const drawable = f?.zoom !== undefined && this.state === 'ready';
-    this.shown = drawable ? inView(files, f) : [];
+  /**
+   * Moves the map to the frame, and shows the files that are in view.
+   * @type {(f: Frame | null, files: MapFile[]) => void}
+   */
+  follow(frame, files) {
+    const drawable = frame?.zoom !== undefined && this.state === 'ready';
+    this.shown = drawable ? inView(files, frame) : [];
     this.el.classList.toggle('off', !drawable);
     if (!drawable) return;
-    const look = JSON.stringify([theme(), currentLanguage(), this.shown.map((m) => [m.name, m.tag])]);
-    const view = JSON.stringify([f.center, f.zoom, f.width, f.height]);
-    if (look === this.#look && view === this.#view) return;
+    const styleKey = JSON.stringify([theme(), currentLanguage(), this.shown.map((m) => [m.name, m.tag])]);
+    const viewKey = JSON.stringify([frame.center, frame.zoom, frame.width, frame.height]);
+    if (styleKey === this.#styleKey && viewKey === this.#viewKey) return;
     this.el.dataset.state = 'drawing';
-    const camera = { center: [f.center.lon, f.center.lat], zoom: f.zoom };
+    const camera = { center: [frame.center.lon, frame.center.lat], zoom: frame.zoom };
     const style = () => styleOf(this.#libraries.basemaps, this.shown, theme(), currentLanguage());
-    if (!this.#map) this.#make({ ...camera, style: style() });
+    if (!this.#map) this.#createMap({ ...camera, style: style() });
     else {
-      if (look !== this.#look) {
+      if (styleKey !== this.#styleKey) {
         this.gaps = false;
         this.#map.setStyle(style());
       }
       const canvas = this.#map.getCanvas();
-      if (canvas.clientWidth !== f.width || canvas.clientHeight !== f.height) this.#map.resize();
+      if (canvas.clientWidth !== frame.width || canvas.clientHeight !== frame.height) this.#map.resize();
       this.#map.jumpTo(camera);
     }
-    [this.#look, this.#view] = [look, view];
+    [this.#styleKey, this.#viewKey] = [styleKey, viewKey];
   }
 
   /** @param {object} options */
-  #make(options) {
+  #createMap(options) {
     const { maplibre, pmtiles } = this.#libraries;
-    maplibre.addProtocol('pmtiles', new pmtiles.Protocol().tile); // a new one, which remembers no failed request
+    maplibre.addProtocol('pmtiles', new pmtiles.Protocol().tile); // a new instance forgets failed requests
     try {
       this.#map = new maplibre.Map({
         ...options, container: this.el, interactive: false, attributionControl: false, trackResize: false, fadeDuration: 0, validateStyle: false,
@@ -118,14 +125,14 @@ export class Base {
     });
   }
 
-  #drop() {
+  #destroyMap() {
     this.#map?.remove();
-    [this.#map, this.#look, this.gaps] = [null, '', false];
+    [this.#map, this.#styleKey, this.gaps] = [null, '', false];
     delete this.el.dataset.state;
   }
 
   leave() {
-    this.#drop();
+    this.#destroyMap();
     this.state = 'left';
   }
 }

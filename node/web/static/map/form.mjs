@@ -1,6 +1,6 @@
 // @ts-check
-// Making, changing and deleting shared objects. All that a finger does on the map
-// can be typed here.
+// The dialogs that create, edit and delete shared map objects. Everything that can be done by touch
+// on the map can also be typed here.
 import * as api from '../lib/api.mjs';
 import { h, replace, svg } from '../lib/dom.mjs';
 import { currentLanguage, now, t } from '../lib/i18n.mjs';
@@ -15,14 +15,17 @@ import { fewest, MOST_POINTS } from './sketch.mjs';
 import { waiting } from './symbols.mjs';
 import { isSpot, KINDS, look, pointsOf } from './things.mjs';
 
-const LISTED = 7; // chats to choose from at once
-const MOST_RADIUS = 1000000; // metres
+const MAX_LISTED_CHATS = 7;
+const MAX_RADIUS_M = 1000000;
 const EVERYBODY = 'everybody';
 const NINE_LINE = 'b-r-f-h-c';
-/** What a new one asks for, under the names of TAK clients. The node reads these lines of its remarks. */
+/** The initial remarks of a 9-line, with the field names of TAK clients. The node parses these lines. */
 const NINE_LINE_FIELDS = ['freq', 'urgent', 'priority', 'routine', 'litter', 'ambulatory'].map((name) => `${name}: \n`).join('');
 
-/** The CoT types under which TAK clients show the kinds. @type {Record<string, string>} */
+/**
+ * The Cursor-on-Target (CoT) type of each kind, which TAK clients display.
+ * @type {Record<string, string>}
+ */
 const TYPES = { marker: 'b-m-p-s-m', line: 'u-d-f', area: 'u-d-f', circle: 'u-d-c-c', route: 'b-m-r', emergency: 'b-a-o-tbl' };
 /** @type {Record<string, string>} */
 export const SIDES = { f: 'friend', h: 'hostile', n: 'neutral', u: 'unknown' };
@@ -30,32 +33,45 @@ export const SIDES = { f: 'friend', h: 'hostile', n: 'neutral', u: 'unknown' };
 export const ROLES = { G: 'ground', 'G-U-C-I': 'infantry', 'G-U-C-A': 'armour', 'G-U-C-F': 'artillery', 'G-E-V': 'vehicle', 'G-U-S-M': 'medical', 'G-I': 'site', A: 'air', 'A-M-F-Q': 'drone', S: 'sea' };
 const COLOURS = { red: '#e5484d', orange: '#f08c1a', yellow: '#e6c619', green: '#30a46c', blue: '#3b8eea', violet: '#a565e0' };
 
-/** Writes an edited text back only if it was touched: a field changes line ends. @type {(input: HTMLInputElement, was?: string) => string} */
-const typed = (input, was = '') => (input.dataset.touched ? input.value.trim() : was);
-const touch = (/** @type {any} */ e) => { e.target.dataset.touched = '1'; };
+/**
+ * Returns the input's value if the user edited it, and otherwise the original text, because an
+ * input field changes line endings.
+ * @type {(input: HTMLInputElement, was?: string) => string}
+ */
+const editedValue = (input, was = '') => (input.dataset.touched ? input.value.trim() : was);
+const markTouched = (/** @type {any} */ e) => { e.target.dataset.touched = '1'; };
 const pathOf = (/** @type {string} */ id) => `/objects/${encodeURIComponent(id)}`;
 const uuid = () => api.newKey().replace(/^(.{8})(.{4}).(.{3}).(.{3})/, '$1-$2-4$3-8$4-');
 
-/** Sends an object, and returns it as the node has it. One that exists stays with its readers. @param {any} o @param {object} [more] */
+/**
+ * Saves an object and returns the node's copy. An existing object keeps its recipients.
+ * @param {any} o @param {object} [more]
+ */
 export function save(o, more) {
   const { kind, type, label, remarks, colour, fill, points, to } = o;
   const body = { kind, type, label, remarks, colour, fill, points, radius_m: o.radius_m || undefined, stale: Date.parse(o.stale) > now() ? o.stale : undefined, in: to, ...more };
   return api.call('PUT', pathOf(o.id), /** @type {any} */ ({ body }));
 }
 
-/** @type {(o: any, name: string, taken: (o: any) => void) => void} */
-export function remove(o, name, taken) {
-  const alarm = o.kind === 'emergency';
+/**
+ * Asks for confirmation, then deletes an object or ends an emergency.
+ * @type {(o: any, name: string, taken: (o: any) => void) => void}
+ */
+export function remove(o, name, onRemoved) {
+  const isEmergency = o.kind === 'emergency';
   confirm({
-    title: t(alarm ? 'map.end_alarm' : 'map.delete'), words: t('map.delete_sure', { name }), yes: t(alarm ? 'map.end_alarm' : 'map.delete'), kind: 'danger',
-    act: () => api.call('DELETE', pathOf(o.id)).then(() => taken({ ...o, deleted: true })),
+    title: t(isEmergency ? 'map.end_alarm' : 'map.delete'), words: t('map.delete_sure', { name }), yes: t(isEmergency ? 'map.end_alarm' : 'map.delete'), kind: 'danger',
+    act: () => api.call('DELETE', pathOf(o.id)).then(() => onRemoved({ ...o, deleted: true })),
   });
 }
 
-/** Asks what is to be added. @param {(kind: string) => void} chosen */
-export function chooseKind(chosen) {
-  const d = dialog(t('map.add_title'), { cls: 'map-dialog' });
-  replace(d.body, h('div', { class: 'map-kinds' }, KINDS.map((kind) => key(kind, t(`map.kind.${kind}`), () => { d.close(); chosen(kind); }, { 'data-kind': kind, class: kind === 'emergency' ? 'button danger' : 'button' }))));
+/**
+ * Asks which kind of object to add.
+ * @param {(kind: string) => void} onChosen
+ */
+export function chooseKind(onChosen) {
+  const sheet = dialog(t('map.add_title'), { cls: 'map-dialog' });
+  replace(sheet.body, h('div', { class: 'map-kinds' }, KINDS.map((kind) => key(kind, t(`map.kind.${kind}`), () => { sheet.close(); onChosen(kind); }, { 'data-kind': kind, class: kind === 'emergency' ? 'button danger' : 'button' }))));
 }
 
 /** @type {(id: string, words: string, input: HTMLElement, help?: string) => HTMLElement} */
@@ -65,42 +81,49 @@ function field(id, words, input, help) {
   return h('div', { class: 'field' }, h('label', { for: id }, words), input, help ? h('p', { class: 'quiet', id: `${id}-help` }, help) : null);
 }
 
-/** Side and role of a marker, or its colour. A type that is not offered stays until another is chosen. @param {any} o @param {() => void} nineLine */
-function appearance(o, nineLine) {
+/**
+ * Builds the fields for a marker's affiliation and role, or an object's colour. A CoT type that the
+ * form does not offer is kept until the user chooses another.
+ * @param {any} o @param {() => void} onNineLine
+ */
+function appearance(o, onNineLine) {
   const colours = choice(t('map.colour'), 'object-colour', Object.entries(COLOURS).map(([name, value]) => ({
     value, label: [svg('svg', { class: 'swatch', viewBox: '0 0 2 2', 'aria-hidden': 'true' }, svg('circle', { cx: 1, cy: 1, r: 1, fill: value })), t(`map.colour.${name}`)],
   })), o.colour, (/** @type {string} */ colour) => Object.assign(o, { colour, fill: o.fill ? `${colour}33` : o.fill }));
   if (o.kind !== 'marker') return { el: o.kind === 'emergency' ? null : colours, paint: () => {} };
   let [, side = '', role = 'G'] = /^a-(.)-(.+)$/.exec(o.type) ?? [];
-  let plain = o.type === NINE_LINE ? NINE_LINE : TYPES.marker;
+  let plainType = o.type === NINE_LINE ? NINE_LINE : TYPES.marker;
   /** @type {Map<SVGElement, () => string>} */
-  const faces = new Map();
-  const face = (/** @type {() => string} */ type, /** @type {string} */ words) => {
+  const previews = new Map();
+  const preview = (/** @type {() => string} */ type, /** @type {string} */ words) => {
     const el = svg('svg', { class: 'sign', viewBox: '-24 -24 48 48', 'aria-hidden': 'true' });
-    faces.set(el, type);
+    previews.set(el, type);
     return [el, words];
   };
   const paint = () => {
-    faces.forEach((type, el) => replace(el, signOf({ kind: 'marker', type: type() })));
+    previews.forEach((type, el) => replace(el, signOf({ kind: 'marker', type: type() })));
     [roles.hidden, colours.hidden] = [!side, Boolean(side)];
   };
   const pick = () => {
-    o.type = side ? `a-${side}-${role}` : plain;
-    if (o.type === NINE_LINE) nineLine();
+    o.type = side ? `a-${side}-${role}` : plainType;
+    if (o.type === NINE_LINE) onNineLine();
     paint();
   };
-  const sides = choice(t('map.symbol'), 'object-side', [{ value: '', label: face(() => '', t('map.side.none')) }, ...Object.entries(SIDES).map(([value, name]) => ({ value, label: face(() => `a-${value}-G`, t(`map.side.${name}`)) })),
-    { value: NINE_LINE, label: face(() => '', 'CASEVAC') }], plain === NINE_LINE ? plain : side, (/** @type {string} */ v) => {
-    [side, plain] = v === NINE_LINE ? ['', v] : [v, TYPES.marker];
+  const sides = choice(t('map.symbol'), 'object-side', [{ value: '', label: preview(() => '', t('map.side.none')) }, ...Object.entries(SIDES).map(([value, name]) => ({ value, label: preview(() => `a-${value}-G`, t(`map.side.${name}`)) })),
+    { value: NINE_LINE, label: preview(() => '', 'CASEVAC') }], plainType === NINE_LINE ? plainType : side, (/** @type {string} */ v) => {
+    [side, plainType] = v === NINE_LINE ? ['', v] : [v, TYPES.marker];
     pick();
   });
-  const roles = choice(t('map.role'), 'object-role', Object.entries(ROLES).map(([value, name]) => ({ value, label: face(() => `a-${side}-${value}`, t(`map.role.${name}`)) })), role, (/** @type {string} */ v) => { role = v; pick(); });
+  const roles = choice(t('map.role'), 'object-role', Object.entries(ROLES).map(([value, name]) => ({ value, label: preview(() => `a-${side}-${value}`, t(`map.role.${name}`)) })), role, (/** @type {string} */ v) => { role = v; pick(); });
   paint();
   return { el: h('div', { class: 'map-signs' }, sides, roles, h('div', { class: 'map-colours' }, colours)), paint };
 }
 
-/** Who gets a new object; the key that sends it says so too. @type {(o: any, submit: HTMLElement) => HTMLElement[]} */
-function readers(o, submit) {
+/**
+ * Builds the choice of a new object's recipients. The submit button's label names them too.
+ * @type {(o: any, submit: HTMLElement) => HTMLElement[]}
+ */
+function recipientFields(o, submit) {
   const chats = /** @type {any[]} */ (state.conversations ?? []).filter((c) => c.in && c.with?.name);
   const choose = (/** @type {string} */ to) => {
     const chat = chats.find((c) => c.in === to);
@@ -108,77 +131,80 @@ function readers(o, submit) {
     replace(submit, h('span', t(o.kind === 'emergency' ? 'map.raise' : 'map.share_object', { name: chat ? nameText(chat.with) : t('map.everybody') })));
   };
   choose(o.to ?? (o.kind === 'emergency' ? EVERYBODY : look.to));
-  const keys = h('div');
+  const choices = h('div');
   const paint = () => {
-    const like = chats.filter((c) => text.sameness(c.with.name).includes(text.sameness(find.value))).slice(0, LISTED);
-    const offered = [...new Set([...chats.filter((c) => c.in === o.to), ...like])]; // who gets it is always in sight
-    replace(keys, choice(t('map.for_whom'), 'object-to', [{ value: EVERYBODY, label: t('map.everybody') }, ...offered.map((c) => ({ value: c.in, label: h('bdi', nameText(c.with)) }))], o.to, choose));
+    const matching = chats.filter((c) => text.sameness(c.with.name).includes(text.sameness(find.value))).slice(0, MAX_LISTED_CHATS);
+    // the selected chat is always listed
+    const offered = [...new Set([...chats.filter((c) => c.in === o.to), ...matching])];
+    replace(choices, choice(t('map.for_whom'), 'object-to', [{ value: EVERYBODY, label: t('map.everybody') }, ...offered.map((c) => ({ value: c.in, label: h('bdi', nameText(c.with)) }))], o.to, choose));
   };
-  const find = h('input', { type: 'search', 'aria-label': t('map.find_chat'), placeholder: t('map.find_chat'), autocomplete: 'off', maxlength: 100, hidden: chats.length <= LISTED, oninput: paint });
+  const find = h('input', { type: 'search', 'aria-label': t('map.find_chat'), placeholder: t('map.find_chat'), autocomplete: 'off', maxlength: 100, hidden: chats.length <= MAX_LISTED_CHATS, oninput: paint });
   paint();
-  return [keys, find];
+  return [choices, find];
 }
 
 /**
- * The points as references, one a line. A line that is left alone keeps its exact place.
+ * Builds the field for an object's points, one MGRS reference per line. An unchanged line keeps its
+ * exact coordinates. read stores the points in o and returns an error text or ''.
  * @param {any} o
  */
 function pointsField(o) {
-  const one = isSpot(o.kind) || o.kind === 'circle';
+  const singlePoint = isSpot(o.kind) || o.kind === 'circle';
   const known = pointsOf(o).map((p) => ({ ...p, words: toMGRS(p.lat, p.lon) }));
-  const input = h(one ? 'input' : 'textarea', { ...(one ? { type: 'text' } : { rows: 4 }), value: known.map((p) => p.words).join('\n'), dir: 'ltr', autocomplete: 'off', autocapitalize: 'characters', spellcheck: 'false' });
+  const input = h(singlePoint ? 'input' : 'textarea', { ...(singlePoint ? { type: 'text' } : { rows: 4 }), value: known.map((p) => p.words).join('\n'), dir: 'ltr', autocomplete: 'off', autocapitalize: 'characters', spellcheck: 'false' });
   const read = () => {
     const lines = String(input.value).split('\n').map((line) => line.trim()).filter(Boolean);
-    const [least, most] = [one ? 1 : fewest(o.kind), one ? 1 : MOST_POINTS];
-    if (lines.length < least || lines.length > most) return one ? t('position.bad.none') : t('map.bad_count', { least, most });
+    const [least, most] = [singlePoint ? 1 : fewest(o.kind), singlePoint ? 1 : MOST_POINTS];
+    if (lines.length < least || lines.length > most) return singlePoint ? t('position.bad.none') : t('map.bad_count', { least, most });
     const places = /** @type {any[]} */ (lines.map((line) => known.find((p) => p.words === line) ?? readPosition(line, currentLanguage() === 'de')));
     const bad = places.findIndex((p) => p.error);
-    if (bad >= 0) return `${one ? '' : `${t('map.bad_line', { n: bad + 1 })} `}${t(`position.bad.${places[bad].error}`)}`;
+    if (bad >= 0) return `${singlePoint ? '' : `${t('map.bad_line', { n: bad + 1 })} `}${t(`position.bad.${places[bad].error}`)}`;
     o.points = places.map((p) => [p.lat, p.lon]);
     return '';
   };
-  return { input, read, el: field('object-points', t(one ? 'position.input' : 'map.points'), input, one ? '' : t('map.points_help')) };
+  return { input, read, el: field('object-points', t(singlePoint ? 'position.input' : 'map.points'), input, singlePoint ? '' : t('map.points_help')) };
 }
 
 /**
- * Opens the form of an object. One without an id is new, and leaves in kept what was typed.
+ * Opens the form for an object. An object without an ID is new. On close, the typed values are
+ * copied to kept, from which a later call can restore them.
  * @type {(from: any, saved: (o: any) => void, kept?: object) => void}
  */
-export function objectForm(from, saved, kept = {}) {
-  const alarm = from.kind === 'emergency';
-  const filled = from.kind === 'area' || from.kind === 'circle';
-  const o = from.id ? { ...from } : { id: uuid(), type: TYPES[from.kind], colour: alarm ? '' : COLOURS.blue, fill: filled ? `${COLOURS.blue}33` : '', ...kept, ...from };
-  const [looks, where, error] = [appearance(o, () => Object.assign(remarks, { rows: 8, value: remarks.value || NINE_LINE_FIELDS })), pointsField(o), errorLine()];
-  const d = dialog(t(`map.kind.${o.kind}`), { cls: 'map-dialog', onclose: () => {
-    waiting.delete(looks.paint);
-    Object.assign(kept, o, { label: label.value, remarks: remarks.value });
+export function objectForm(initial, onSaved, draft = {}) {
+  const isEmergency = initial.kind === 'emergency';
+  const filled = initial.kind === 'area' || initial.kind === 'circle';
+  const o = initial.id ? { ...initial } : { id: uuid(), type: TYPES[initial.kind], colour: isEmergency ? '' : COLOURS.blue, fill: filled ? `${COLOURS.blue}33` : '', ...draft, ...initial };
+  const [appearanceFields, position, error] = [appearance(o, () => Object.assign(remarks, { rows: 8, value: remarks.value || NINE_LINE_FIELDS })), pointsField(o), errorLine()];
+  const sheet = dialog(t(`map.kind.${o.kind}`), { cls: 'map-dialog', onclose: () => {
+    waiting.delete(appearanceFields.paint);
+    Object.assign(draft, o, { label: label.value, remarks: remarks.value });
   } });
-  waiting.add(looks.paint);
-  const label = h('input', { type: 'text', value: o.label ?? '', maxlength: 80, oninput: touch, dir: 'auto', autocomplete: 'off' });
-  const remarks = h('textarea', { rows: 2, value: o.remarks ?? '', maxlength: 5000, oninput: touch, dir: 'auto' });
+  waiting.add(appearanceFields.paint);
+  const label = h('input', { type: 'text', value: o.label ?? '', maxlength: 80, oninput: markTouched, dir: 'auto', autocomplete: 'off' });
+  const remarks = h('textarea', { rows: 2, value: o.remarks ?? '', maxlength: 5000, oninput: markTouched, dir: 'auto' });
   const radius = h('input', { type: 'text', inputmode: 'numeric', value: String(Math.round(o.radius_m) || ''), maxlength: 7, autocomplete: 'off' });
   const submit = h('button', { type: 'submit', id: 'object-save', class: 'button primary wide' }, h('span', t('map.save')));
-  const refuse = (/** @type {string} */ words, /** @type {HTMLElement} */ el) => { say(error, words); el.focus(); };
+  const showError = (/** @type {string} */ words, /** @type {HTMLElement} */ el) => { say(error, words); el.focus(); };
   const send = async () => {
-    const [wrong, metres] = [where.read(), Number(radius.value)];
-    if (wrong) return refuse(wrong, where.input);
-    if (o.kind === 'circle' && !(metres >= 1 && metres <= MOST_RADIUS)) return refuse(t('map.bad_radius', { most: MOST_RADIUS }), radius);
+    const [problem, metres] = [position.read(), Number(radius.value)];
+    if (problem) return showError(problem, position.input);
+    if (o.kind === 'circle' && !(metres >= 1 && metres <= MAX_RADIUS_M)) return showError(t('map.bad_radius', { most: MAX_RADIUS_M }), radius);
     submit.disabled = true;
     try {
-      const atMe = from.fix_time && !from.id && String(o.points) === String(from.points); // the user may have moved since the form opened
-      const answer = await save({ ...o, label: typed(label, o.label), remarks: typed(remarks, o.remarks), radius_m: o.kind === 'circle' ? metres : 0 }, atMe ? here() : {});
-      if (atMe) follow(answer);
-      if (o.to && !alarm) look.to = o.to;
-      d.close();
-      return saved(answer);
+      const atOwnPosition = initial.fix_time && !initial.id && String(o.points) === String(initial.points); // the user may have moved since the form opened
+      const answer = await save({ ...o, label: editedValue(label, o.label), remarks: editedValue(remarks, o.remarks), radius_m: o.kind === 'circle' ? metres : 0 }, atOwnPosition ? here() : {});
+      if (atOwnPosition) follow(answer);
+      if (o.to && !isEmergency) look.to = o.to;
+      sheet.close();
+      return onSaved(answer);
     } catch (e) {
       submit.disabled = false;
-      return refuse(errorText(e), submit);
+      return showError(errorText(e), submit);
     }
   };
-  replace(d.body, h('form', { novalidate: true, onsubmit: (/** @type {Event} */ e) => { e.preventDefault(); send(); } },
-    alarm && !from.id ? h('p', { class: 'notice' }, t('map.raise_help')) : null,
-    field('object-label', t('map.name'), label), o.kind === 'marker' ? looks.el : h('div', { class: 'map-colours' }, looks.el), where.el,
+  replace(sheet.body, h('form', { novalidate: true, onsubmit: (/** @type {Event} */ e) => { e.preventDefault(); send(); } },
+    isEmergency && !initial.id ? h('p', { class: 'notice' }, t('map.raise_help')) : null,
+    field('object-label', t('map.name'), label), o.kind === 'marker' ? appearanceFields.el : h('div', { class: 'map-colours' }, appearanceFields.el), position.el,
     o.kind === 'circle' ? field('object-radius', t('map.radius'), radius) : null,
-    field('object-remarks', t('map.remarks'), remarks), from.id ? null : readers(o, submit), h('div', { class: 'map-submit' }, error, submit)));
+    field('object-remarks', t('map.remarks'), remarks), initial.id ? null : recipientFields(o, submit), h('div', { class: 'map-submit' }, error, submit)));
 }

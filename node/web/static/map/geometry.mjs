@@ -1,21 +1,27 @@
 // @ts-check
-// Lengths, areas and ways on the ground.
+// Distances, bearings and areas on the Earth's surface.
 import { number } from '../lib/i18n.mjs';
 import { between } from '../lib/position.mjs';
 import { bearingText, metresText } from './grid.mjs';
 
 /** @typedef {{lat: number, lon: number}} Place */
 
-const EARTH = 6371008.8; // metres
+const EARTH_RADIUS_M = 6371008.8;
 export const RAD = Math.PI / 180;
 
-/** A longitude, or a difference of two, from -180 to 180. @param {number} lon */
+/**
+ * Normalises a longitude, or a difference of longitudes, to the range -180 to 180.
+ * @param {number} lon
+ */
 export const wrap = (lon) => lon - 360 * Math.round(lon / 360);
 
 /** @param {any} p */
 export const isPlace = (p) => typeof p?.lat === 'number' && typeof p.lon === 'number' && Math.abs(p.lat) <= 90 && Math.abs(p.lon) <= 180;
 
-/** @type {(from: Place, to: Place) => {metres: number, bearing: number}} */
+/**
+ * Returns the distance and bearing from one place to another.
+ * @type {(from: Place, to: Place) => {metres: number, bearing: number}}
+ */
 export const way = (from, to) => between(from.lat, from.lon, to.lat, to.lon);
 
 /** @type {(from: Place, to: Place) => string} */
@@ -24,38 +30,56 @@ export function wayText(from, to) {
   return `${metresText(metres)} · ${bearingText(bearing)}`;
 }
 
-/** Where one gets to. @type {(from: Place, bearing: number, metres: number) => Place} */
+/**
+ * Returns the place that lies at a bearing and distance from a start.
+ * @type {(from: Place, bearing: number, metres: number) => Place}
+ */
 export function ahead(from, bearing, metres) {
-  const [lat, b, d] = [from.lat * RAD, bearing * RAD, metres / EARTH];
+  const [lat, b, d] = [from.lat * RAD, bearing * RAD, metres / EARTH_RADIUS_M];
   const sin = Math.sin(lat) * Math.cos(d) + Math.cos(lat) * Math.sin(d) * Math.cos(b);
   return { lat: Math.asin(sin) / RAD, lon: wrap(from.lon + Math.atan2(Math.sin(b) * Math.sin(d) * Math.cos(lat), Math.cos(d) - Math.sin(lat) * sin) / RAD) };
 }
 
-/** @type {(centre: Place, metres: number) => Place[]} */
+/**
+ * Approximates a circle with 90 points.
+ * @type {(centre: Place, metres: number) => Place[]}
+ */
 export const ring = (centre, metres) => Array.from({ length: 90 }, (_, i) => ahead(centre, i * 4, metres));
 
-/** The same figure, moved as from one place to another. @type {(points: Place[], from: Place, to: Place) => Place[]} */
+/**
+ * Moves a shape so that the place from ends up at to.
+ * @type {(points: Place[], from: Place, to: Place) => Place[]}
+ */
 export const shifted = (points, from, to) => points.map((p) => {
   const { metres, bearing } = way(from, p);
   return ahead(to, bearing, metres);
 });
 
-/** @param {Place[]} points */
+/**
+ * Returns the length of a path in metres.
+ * @param {Place[]} points
+ */
 export const length = (points) => points.slice(1).reduce((sum, p, i) => sum + way(points[i], p).metres, 0);
 
-/** Square metres inside a ring of places. @param {Place[]} points */
+/**
+ * Returns a polygon's area in square metres.
+ * @param {Place[]} points
+ */
 export function area(points) {
   const twice = points.reduce((sum, p, i) => {
     const q = points[(i + 1) % points.length];
     return sum + wrap(q.lon - p.lon) * RAD * (Math.sin(p.lat * RAD) + Math.sin(q.lat * RAD));
   }, 0);
-  return (Math.abs(twice) * EARTH ** 2) / 2;
+  return (Math.abs(twice) * EARTH_RADIUS_M ** 2) / 2;
 }
 
 /** @param {number} m2 */
 export const areaText = (m2) => (m2 < 1e5 ? `${number(m2, { maximumSignificantDigits: 3 })}\u00a0m²` : `${number(m2 / 1e6, { maximumSignificantDigits: 3 })}\u00a0km²`);
 
-/** The middle of the box around places. @param {Place[]} points */
+/**
+ * Returns the centre of the points' bounding box.
+ * @param {Place[]} points
+ */
 export function middle(points) {
   const [lats, lons] = [points.map((p) => p.lat), points.map((p) => wrap(p.lon - points[0].lon))];
   return { lat: (Math.min(...lats) + Math.max(...lats)) / 2, lon: wrap(points[0].lon + (Math.min(...lons) + Math.max(...lons)) / 2) };

@@ -1,5 +1,5 @@
 // @ts-check
-// The map's own icons, its keys, and its questions.
+// The map's icons, buttons, error lines and confirmation dialog.
 import { h, replace, svg } from '../lib/dom.mjs';
 import { icon } from '../lib/icons.mjs';
 import { t } from '../lib/i18n.mjs';
@@ -28,28 +28,37 @@ const PATHS = {
 /** @param {string} name */
 export const mapIcon = (name) => (PATHS[name] ? svg('svg', { class: 'icon', viewBox: '0 0 24 24', 'aria-hidden': 'true' }, svg('path', { d: PATHS[name] })) : icon(name));
 
-/** @type {(name: string, words: string, onclick: () => unknown, attributes?: Record<string, unknown>) => HTMLButtonElement} */
+/**
+ * Returns a button with the icon name and the label words.
+ * @type {(name: string, words: string, onclick: () => unknown, attributes?: Record<string, unknown>) => HTMLButtonElement}
+ */
 export const key = (name, words, onclick, attributes = {}) => h('button', { type: 'button', class: 'button', onclick, ...attributes }, mapIcon(name), h('span', words));
 
-/** A place for what went wrong. */
+/** Returns an empty element for an error message. */
 export const errorLine = () => h('p', { class: 'error', role: 'alert' });
 
-/** @type {(el: HTMLElement, words: string) => void} */
+/**
+ * Shows an error message in el.
+ * @type {(el: HTMLElement, words: string) => void}
+ */
 export const say = (el, words) => { replace(el, icon('warn'), h('span', words)); };
 
-/** Shows why something did not work. @type {(title: string, words: string) => void} */
+/**
+ * Shows an error in a dialog.
+ * @type {(title: string, words: string) => void}
+ */
 export const refuse = (title, words) => say(dialog(title, { cls: 'map-dialog' }).body.appendChild(errorLine()), words);
 
 /**
- * Asks before something is done, and stays open with the reason if it fails.
+ * Asks for confirmation and then runs act. If act fails, the dialog stays open and shows why.
  * @param {{title: string, words: string, yes: string, kind: string, act: () => Promise<unknown>, why?: (e: any) => string}} question
  */
 export function confirm({ title, words, yes, kind, act, why = errorText }) {
-  const [d, error] = [dialog(title, { cls: 'map-dialog' }), errorLine()];
-  const go = key('done', yes, async () => {
-    go.disabled = true;
-    await act().then(d.close, (e) => say(error, why(e)));
-    go.disabled = false;
+  const [sheet, error] = [dialog(title, { cls: 'map-dialog' }), errorLine()];
+  const confirmButton = key('done', yes, async () => {
+    confirmButton.disabled = true;
+    await act().then(sheet.close, (e) => say(error, why(e)));
+    confirmButton.disabled = false;
   }, { class: `button ${kind}`, id: 'map-yes' });
-  replace(d.body, h('p', words), error, h('div', { class: 'map-pair' }, key('close', t('map.cancel'), d.close), go));
+  replace(sheet.body, h('p', words), error, h('div', { class: 'map-pair' }, key('close', t('map.cancel'), sheet.close), confirmButton));
 }

@@ -1,5 +1,5 @@
 // @ts-check
-// The libraries of others (vendor/LIST). Each is fetched when it is needed first.
+// Loaders for the map's third-party libraries (vendor/LIST). Each is fetched on first use.
 import { h } from '../lib/dom.mjs';
 
 const MAPLIBRE = '/v/maplibre-gl-6.22.0.mjs';
@@ -10,39 +10,43 @@ const MILSYMBOL = '/v/milsymbol-3.0.4.js';
 const WORLD = '/v/world-atlas-2.0.2.json';
 
 /**
- * Runs a classic script, and returns what it has named.
+ * Loads a classic script and resolves with the global variable name that it defines.
  * @param {string} src
  * @param {string} name
  * @returns {Promise<any>}
  */
-const script = (src, name) => new Promise((resolve, reject) => {
+const loadScript = (src, name) => new Promise((resolve, reject) => {
   const el = h('script', { src, onload: () => resolve(Reflect.get(window, name)), onerror: () => { el.remove(); reject(new Error('no library')); } });
   document.head.append(el);
 });
 
 /**
- * Loads once. After a failure load gets a query, since a browser remembers under
- * its address that a module did not come.
+ * Returns a function that calls load once and caches the result. After a failure, the next call
+ * passes a new query string, because browsers remember a failed module import by its URL.
  * @param {(again: string) => Promise<any>} load
  */
-function once(load) {
+function loadOnce(load) {
   /** @type {Promise<any> | null} */
   let loading = null;
-  let again = '';
-  return () => loading ??= load(again).catch((e) => {
-    [loading, again] = [null, `?${Date.now()}`];
-    throw e;
-  });
+  let retryQuery = '';
+  return () => {
+    loading ??= load(retryQuery).catch((e) => {
+      loading = null;
+      retryQuery = `?${Date.now()}`;
+      throw e;
+    });
+    return loading;
+  };
 }
 
-/** {maplibre, basemaps, pmtiles} */
-export const renderer = once(async (again) => {
-  const [maplibre, basemaps, pmtiles] = await Promise.all([import(MAPLIBRE + again), import(BASEMAPS + again), script(PMTILES, 'pmtiles'),
-    fetch(WORKER).then((r) => r.arrayBuffer())]); // into the cache now, not after the others
+/** Loads the base map's libraries, and resolves with {maplibre, basemaps, pmtiles}. */
+export const renderer = loadOnce(async (retryQuery) => {
+  const [maplibre, basemaps, pmtiles] = await Promise.all([import(MAPLIBRE + retryQuery), import(BASEMAPS + retryQuery), loadScript(PMTILES, 'pmtiles'),
+    fetch(WORKER).then((r) => r.arrayBuffer())]); // prefetch the worker in parallel
   maplibre.setWorkerUrl(new URL(WORKER, location.href).href);
   return { maplibre, basemaps, pmtiles };
 });
 
-export const milsymbol = once(() => script(MILSYMBOL, 'ms'));
+export const milsymbol = loadOnce(() => loadScript(MILSYMBOL, 'ms'));
 
-export const worldAtlas = once(async () => (await fetch(WORLD)).json());
+export const worldAtlas = loadOnce(async () => (await fetch(WORLD)).json());

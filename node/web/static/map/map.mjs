@@ -1,6 +1,6 @@
 // @ts-check
-// The map's screen: the picture, the keys below it, and the list. It fills any box
-// that it is put into.
+// Entry point of the map screen: the map view, the toolbar below it, and the list of people and
+// objects. The screen fills whichever container it is put into.
 import { h, reconcile, replace } from '../lib/dom.mjs';
 import { addWords, currentLanguage, now, t } from '../lib/i18n.mjs';
 import { icon } from '../lib/icons.mjs';
@@ -29,105 +29,131 @@ import { forgetLook, look, objectThing, ownThing, personKey, Things } from './th
  * @typedef {import('./files.mjs').MapFile} MapFile
  */
 
-const LISTED = 50; // cards of a list at first, and more with each press
-const SEARCHED = 8; // from so many on there is a search
+const PAGE_SIZE = 50; // cards per list at first, and added by each press of More
+const MIN_CARDS_FOR_SEARCH = 8;
 
-/** Loads what the map says in the user's language, and how it looks. */
+/** Loads the map's translations and style sheets. */
 export const prepare = () => Promise.all([placeModules(), addWords(async (/** @type {string} */ code) => (await import(`./lang/${code}.mjs`)).default), styles('map-styles', new URL('./map.css', import.meta.url).pathname)]);
 
 /** @type {Screen | null} */
 let mounted = null;
-/** What the next screen does first. @type {((screen: Screen) => void) | null} */
-let errand = null;
+/**
+ * An action to run once the map screen has opened.
+ * @type {((screen: Screen) => void) | null}
+ */
+let pendingAction = null;
 
-model.on('forgotten', () => { forgetLook(); errand = null; });
+model.on('forgotten', () => { forgetLook(); pendingAction = null; });
 
-/** Does something on the map that is in sight, else opens the map for it. @param {(screen: Screen) => void} act */
-function onMap(act) {
-  if (mounted?.el.getClientRects().length) act(mounted);
-  else [errand, location.hash] = [act, '#/map'];
+/**
+ * Runs an action on the map screen if it is visible. Otherwise it opens the map and runs the action
+ * then.
+ * @param {(screen: Screen) => void} action
+ */
+function onMap(action) {
+  if (mounted?.el.getClientRects().length) action(mounted);
+  else {
+    pendingAction = action;
+    location.hash = '#/map';
+  }
 }
 
-/** Shows the position of a message. @param {any} m */
+/**
+ * Shows a message's position on the map.
+ * @param {any} m
+ */
 export const showMessage = (m) => onMap((screen) => screen.showMessage(m));
 
 /** Shows a shared object. @param {any} o */
 export const showObject = (o) => onMap((screen) => screen.showObject(o));
 
-/** Makes the file of a message a map of the node, and shows it. @param {any} m */
+/**
+ * Asks whether to add a message's file to the node's maps, and shows it once added.
+ * @param {any} m
+ */
 export const useAsMap = (m) => askToUse(m, (file) => onMap((screen) => screen.showFile(file)));
 
 /** Shows the file of a message as a layer, to this user only. @param {any} m */
 export const showLayer = (m) => openMessage(m).then((file) => onMap((screen) => screen.showFile(file)), (e) => refuse(text.label(m.file.name, 60), why(e)));
 
-/** Shows a grid of a text. @param {import('../place/grids.mjs').Grid} grid */
+/**
+ * Shows a grid reference that was found in a message's text.
+ * @param {import('../place/grids.mjs').Grid} grid
+ */
 export const showGrid = (grid) => onMap((screen) => screen.showGrid(grid));
 
-/** The screen. Beside another one, its heading is one level lower. */
+/**
+ * Creates the map screen. With beside, it stands next to another screen, and its headings are one
+ * level lower.
+ */
 export function mapView({ beside = false } = {}) {
-  const screen = mounted = new Screen(beside);
-  errand?.(screen);
-  errand = null;
+  const screen = new Screen(beside);
+  mounted = screen;
+  pendingAction?.(screen);
+  pendingAction = null;
   return { el: screen.el, focus: () => screen.ground.canvas.focus(), leave: () => { screen.leave(); if (mounted === screen) mounted = null; } };
 }
 
 class Screen {
-  #listed = LISTED;
-  #due = 0;
-  #scroll = false;
+  #cardLimit = PAGE_SIZE;
+  #paintTimer = 0;
+  #scrollToChosen = false;
   #bar = h('div', { class: 'map-bar' });
   #hint = h('p', { class: 'sketch-words', role: 'status' });
-  #trouble = h('div', { class: 'map-trouble', role: 'status' });
+  #failureNotice = h('div', { class: 'map-trouble', role: 'status' });
   #own = h('div', { class: 'map-own' });
   #note = h('div', { class: 'map-note' });
-  #find = h('input', { type: 'search', id: 'map-find', 'aria-label': t('map.find'), placeholder: t('map.find'), autocomplete: 'off', maxlength: 100, hidden: true, oninput: () => this.paint() });
-  #more = key('down_small', t('map.more'), () => { this.#listed += LISTED; this.paint(); }, { hidden: true });
+  #search = h('input', { type: 'search', id: 'map-find', 'aria-label': t('map.find'), placeholder: t('map.find'), autocomplete: 'off', maxlength: 100, hidden: true, oninput: () => this.paint() });
+  #more = key('down_small', t('map.more'), () => { this.#cardLimit += PAGE_SIZE; this.paint(); }, { hidden: true });
   #lists;
   #sheet;
-  /** The grid that was tapped in a text. @type {Thing | null} */
+  /**
+   * The grid reference that was tapped in a message, as a temporary marker.
+   * @type {Thing | null}
+   */
   #grid = null;
-  #leaves;
+  #cleanups;
 
   /** @param {boolean} beside */
   constructor(beside) {
-    const soon = () => { this.#due ||= setTimeout(() => this.paint(), 0); };
-    this.things = new Things(soon);
+    const schedulePaint = () => { this.#paintTimer ||= setTimeout(() => this.paint(), 0); };
+    this.things = new Things(schedulePaint);
     this.ground = new Ground({
-      changed: soon, nowhere: () => this.#locate(),
-      tap: (at, mark) => (look.sketch ? this.#change((s) => s.put(at)) : this.#choose(mark === look.chosen ? '' : mark)),
-      pull: (handle, at) => this.#change((s) => s.pull(handle, at)),
+      changed: schedulePaint, nowhere: () => this.#locate(),
+      tap: (at, mark) => (look.sketch ? this.#editSketch((s) => s.put(at)) : this.#choose(mark === look.chosen ? '' : mark)),
+      pull: (handle, at) => this.#editSketch((s) => s.pull(handle, at)),
     });
     const list = (/** @type {string} */ id, /** @type {string} */ words) => h('div', { class: 'map-group', hidden: true }, h(beside ? 'h3' : 'h2', words), h('ul', { class: 'map-cards', id }));
     this.#lists = [list('map-alarms', t('map.alarms')), list('map-list', t('map.people')), list('map-objects', t('map.objects')), list('map-shapes', t('map.shapes'))];
     this.el = h('section', { class: 'page map', 'aria-label': t('map.title'), onkeydown: (/** @type {KeyboardEvent} */ e) => {
       if (e.key !== 'Escape' || !look.sketch) return;
       e.stopPropagation();
-      this.#begin(null);
+      this.#setSketch(null);
     } }, h(beside ? 'h2' : 'h1', { class: 'vh' }, t('map.title')),
     h('div', { class: 'map-split' }, this.ground.el, this.#bar,
-      h('div', { class: 'map-side' }, this.#lists[0], this.#trouble, this.#find, this.#lists[1], this.#own, this.#note, this.#lists.slice(2), this.#more)));
+      h('div', { class: 'map-side' }, this.#lists[0], this.#failureNotice, this.#search, this.#lists[1], this.#own, this.#note, this.#lists.slice(2), this.#more)));
     this.#sheet = new Sheet(this.el, this.#bar);
     const themes = new MutationObserver(() => this.paint());
     themes.observe(document.documentElement, { attributeFilter: ['data-theme'] });
-    waiting.add(soon);
-    const back = model.listen((/** @type {string} */ type) => { if (type === 'reset') this.#retry(); });
-    this.#leaves = [back, model.on('own', soon), keepCurrent(), addTalkButton(this.ground.el), () => themes.disconnect(), () => waiting.delete(soon), () => clearTimeout(this.#due), () => this.things.leave(), () => this.ground.leave()];
+    waiting.add(schedulePaint);
+    const unsubscribe = model.listen((/** @type {string} */ type) => { if (type === 'reset') this.#retry(); });
+    this.#cleanups = [unsubscribe, model.on('own', schedulePaint), keepCurrent(), addTalkButton(this.ground.el), () => themes.disconnect(), () => waiting.delete(schedulePaint), () => clearTimeout(this.#paintTimer), () => this.things.leave(), () => this.ground.leave()];
     this.#paintBar();
-    soon();
+    schedulePaint();
   }
 
-  get #broken() {
+  get #baseMapFailed() {
     return this.ground.base.state === 'failed' || this.ground.base.gaps;
   }
 
   #retry() {
-    if (this.#broken) this.ground.base.start();
+    if (this.#baseMapFailed) this.ground.base.start();
     retryLayers();
     this.paint();
   }
 
   leave() {
-    this.#leaves.forEach((leave) => leave());
+    this.#cleanups.forEach((leave) => leave());
   }
 
   /** @param {any} m */
@@ -151,7 +177,11 @@ class Screen {
     this.things.askFiles();
   }
 
-  /** A short grid is taken to be near the user, else near the others or the map file. @param {import('../place/grids.mjs').Grid} grid */
+  /**
+   * Shows a grid reference. A short one is completed from a nearby position: the user's, or else
+   * that of another person, an object or a map file.
+   * @param {import('../place/grids.mjs').Grid} grid
+   */
   async showGrid({ text: words, place }) {
     if (!place) await this.things.loading;
     const near = ownThing() ?? this.things.people()[0] ?? this.things.objects().find((m) => !m.unplaced) ?? this.things.files.filter((m) => !m.problem).flatMap(cornersOf)[0];
@@ -168,11 +198,15 @@ class Screen {
   /** @param {string} id */
   #choose(id) {
     if (id) this.#sheet.open(true);
-    [look.chosen, this.#scroll] = [id, true];
+    [look.chosen, this.#scrollToChosen] = [id, true];
     this.paint();
   }
 
-  /** Chooses a thing, and brings it into view: a person with the way there. @param {Thing} m */
+  /**
+   * Selects a thing and brings it into view. For a point, the view includes the user's position
+   * too.
+   * @param {Thing} m
+   */
   #show(m) {
     const own = ownThing();
     this.#choose(m.id);
@@ -182,36 +216,40 @@ class Screen {
   // ---- drawing -----------------------------------------------------------------
 
   /** @param {Sketch | null} sketch */
-  #begin(sketch) {
-    const was = look.sketch;
+  #setSketch(sketch) {
+    const previous = look.sketch;
     look.sketch = sketch;
     if (sketch) this.ground.hold();
     this.#paintBar();
     this.paint();
-    if (sketch || was) this.ground.canvas.focus({ preventScroll: true });
+    if (sketch || previous) this.ground.canvas.focus({ preventScroll: true });
   }
 
-  /** @param {(sketch: Sketch) => void} how */
-  #change(how) {
+  /** @param {(sketch: Sketch) => void} edit */
+  #editSketch(edit) {
     if (!look.sketch) return;
-    how(look.sketch);
+    edit(look.sketch);
     replace(this.#hint, look.sketch.words);
     this.ground.draw();
   }
 
   /** @param {any} o */
-  #saved = (o) => {
+  #onSaved = (o) => {
     this.things.take(o);
-    this.#begin(null);
+    this.#setSketch(null);
     this.#choose(`object ${o.id}`);
     announce(t('map.saved'));
   };
 
-  /** An emergency is where one is, if that is known. With no ground to point at, the place is typed. @param {string} kind */
+  /**
+   * Starts adding an object. An emergency is placed at the user's position, if that is known. If
+   * the map is zoomed out too far to point at, the position is typed.
+   * @param {string} kind
+   */
   #add(kind) {
-    if (kind === 'emergency' && rescuePlace()) objectForm({ kind, ...here() }, this.#saved);
-    else if (!this.ground.frame || this.ground.frame.scale > WIDEST) objectForm({ kind, points: [] }, this.#saved);
-    else this.#begin(new Sketch(kind));
+    if (kind === 'emergency' && rescuePlace()) objectForm({ kind, ...here() }, this.#onSaved);
+    else if (!this.ground.frame || this.ground.frame.scale > WIDEST) objectForm({ kind, points: [] }, this.#onSaved);
+    else this.#setSketch(new Sketch(kind));
   }
 
   #paintBar() {
@@ -219,82 +257,89 @@ class Screen {
     this.el.classList.toggle('sketching', s !== null);
     if (!s) {
       replace(this.#bar, h('div', { class: 'map-keys' }, this.#sheet.handle, key('pin', t('map.add'), () => chooseKind((kind) => this.#add(kind)), { id: 'map-add' }),
-        key('measure', t('map.measure'), () => this.#begin(new Sketch('measure')), { id: 'map-measure' }),
+        key('measure', t('map.measure'), () => this.#setSketch(new Sketch('measure')), { id: 'map-measure' }),
         key('layers', t('map.layers'), () => layersDialog(this.things, { paint: () => this.paint(), show: (file) => this.showFile(file) }), { id: 'map-layers' }),
         key('live', t('map.share'), shareDialog, { id: 'share-live', class: 'button primary' })));
       for (const button of this.#bar.querySelectorAll('.button')) button.title = button.textContent;
       return;
     }
     const error = errorLine();
-    const cross = () => this.#change(() => { if (this.ground.frame) s.put(this.ground.frame.center); });
+    const addPointAtCrosshair = () => this.#editSketch(() => { if (this.ground.frame) s.put(this.ground.frame.center); });
     const done = () => {
-      if (!s.whole) cross();
+      if (!s.whole) addPointAtCrosshair();
       if (!s.whole) return;
-      if (s.object) save({ ...this.things.objects().find((m) => m.object.id === s.object.id)?.object ?? s.object, ...s.shape }).then(this.#saved, (e) => say(error, errorText(e)));
-      else objectForm(s.shape, this.#saved, s.typed);
+      if (s.object) save({ ...this.things.objects().find((m) => m.object.id === s.object.id)?.object ?? s.object, ...s.shape }).then(this.#onSaved, (e) => say(error, errorText(e)));
+      else objectForm(s.shape, this.#onSaved, s.typed);
     };
     replace(this.#hint, s.object ? t('map.hint_move') : s.words);
-    replace(this.#bar, this.#hint, error, s.keys({ cancel: () => this.#begin(null), undo: () => this.#change(() => s.undo()), here: cross, done }));
+    replace(this.#bar, this.#hint, error, s.keys({ cancel: () => this.#setSketch(null), undo: () => this.#editSketch(() => s.undo()), here: addPointAtCrosshair, done }));
   }
 
   // ---- the list ----------------------------------------------------------------
 
   /** @type {import('./cards.mjs').Acts} */
-  #acts = {
+  #cardActions = {
     show: (m) => (m.id === look.chosen ? this.#choose('') : this.#show(m)),
-    edit: (m) => objectForm(m.object, this.#saved),
-    move: (m) => this.#begin(new Sketch(m.kind, m.object)),
+    edit: (m) => objectForm(m.object, this.#onSaved),
+    move: (m) => this.#setSketch(new Sketch(m.kind, m.object)),
     remove: (m) => remove(m.object, m.name, (o) => this.things.take(o)),
   };
 
   paint() {
-    clearTimeout(this.#due);
-    this.#due = 0;
+    clearTimeout(this.#paintTimer);
+    this.#paintTimer = 0;
     const [own, people, objects] = [ownThing(), this.things.people(), this.things.objects()];
     const layers = shownLayers(this.things.files, now(), () => mounted?.paint());
     const shapes = [this.#grid ?? [], ...layers.map((l) => l.things)].flat();
-    const [count, failed] = [people.length + objects.length + shapes.length, this.#broken || layers.some((l) => l.failed)];
+    const [count, failed] = [people.length + objects.length + shapes.length, this.#baseMapFailed || layers.some((l) => l.failed)];
     const groups = [objects.filter((m) => m.kind === 'emergency'), people, objects.filter((m) => m.kind !== 'emergency'), shapes];
     this.ground.draw({ own, things: groups.flat().filter((m) => !m.unplaced), tracks: this.things.tracks, files: this.things.files.filter((m) => !m.problem && m.kind !== 'layer' && !look.hidden.has(m.name)), sketch: look.sketch, loaded: this.things.loaded });
     this.#paintNotes(count, failed);
     this.#sheet.summarise(count, groups[0].length > 0 || failed || this.things.unreachable);
     this.el.classList.toggle('sharing', mine.shares.length > 0);
-    const wanted = text.sameness(this.#find.value);
-    this.#find.hidden = count < SEARCHED && !this.#find.value;
+    const query = text.sameness(this.#search.value);
+    this.#search.hidden = count < MIN_CARDS_FOR_SEARCH && !this.#search.value;
     this.#more.hidden = true;
     groups.forEach((all, i) => {
-      const found = all.filter((m) => m.id === look.chosen || i === 0 || !wanted || text.sameness(m.name).includes(wanted));
-      const shown = found.filter((m, n) => n < this.#listed || m.id === look.chosen);
+      const found = all.filter((m) => m.id === look.chosen || i === 0 || !query || text.sameness(m.name).includes(query));
+      const shown = found.filter((m, n) => n < this.#cardLimit || m.id === look.chosen);
       this.#more.hidden &&= shown.length === found.length;
       this.#lists[i].hidden = shown.length === 0;
       reconcile(this.#lists[i].lastChild, shown, (/** @type {Thing} */ m) => m.id,
         (/** @type {Thing} */ m) => JSON.stringify([m.object?.layer ? [m.name, m.lat, m.lon] : m.message ?? m.object, m.old, m.status, m.course, m.id === look.chosen, own?.lat.toFixed(4), own?.lon.toFixed(4), currentLanguage(), m.type && symbolsLook()]),
-        (/** @type {Thing} */ m) => card(m, own, m.id === look.chosen, this.#acts));
+        (/** @type {Thing} */ m) => card(m, own, m.id === look.chosen, this.#cardActions));
     });
-    if (this.#scroll && this.el.isConnected && this.things.places) {
-      this.#scroll = false;
+    if (this.#scrollToChosen && this.el.isConnected && this.things.places) {
+      this.#scrollToChosen = false;
       this.el.querySelector('.card.chosen')?.scrollIntoView({ block: 'nearest' });
     }
   }
 
-  /** One's own card, and what is missing. @param {number} count @param {boolean} failed */
+  /**
+   * Paints the user's own card, and the loading, failure and empty notices.
+   * @param {number} count @param {boolean} failed
+   */
   #paintNotes(count, failed) {
-    steady(this.#own, [ownCard(() => this.paint()), sharesCard()]);
-    steady(this.#trouble, failed ? [h('p', { class: 'notice' }, t('map.base_failed')), key('undo', t('map.again'), () => this.#retry(), { id: 'map-again' })] : []);
-    if (this.things.unreachable) steady(this.#note, [h('p', { class: 'error', role: 'alert' }, icon('warn'), h('span', t('map.unreachable')))]);
-    else if (this.things.places === null) steady(this.#note, [h('p', { class: 'empty' }, t('chats.loading'))]);
-    else steady(this.#note, count ? [] : [emptyState('map', t('map.empty_title'), t('map.empty'))]);
+    replaceIfChanged(this.#own, [ownCard(() => this.paint()), sharesCard()]);
+    replaceIfChanged(this.#failureNotice, failed ? [h('p', { class: 'notice' }, t('map.base_failed')), key('undo', t('map.again'), () => this.#retry(), { id: 'map-again' })] : []);
+    if (this.things.unreachable) replaceIfChanged(this.#note, [h('p', { class: 'error', role: 'alert' }, icon('warn'), h('span', t('map.unreachable')))]);
+    else if (this.things.places === null) replaceIfChanged(this.#note, [h('p', { class: 'empty' }, t('chats.loading'))]);
+    else replaceIfChanged(this.#note, count ? [] : [emptyState('map', t('map.empty_title'), t('map.empty'))]);
   }
 }
 
 /** @type {WeakMap<HTMLElement, string>} */
-const said = new WeakMap();
+const renderedText = new WeakMap();
 
-/** Replaces children only when their words differ: a key that is made anew loses a press and the focus. @type {(el: HTMLElement, children: HTMLElement[]) => void} */
-function steady(el, children) {
+/**
+ * Replaces an element's children only if their text differs, because a replaced button loses a
+ * press and the focus.
+ * @type {(el: HTMLElement, children: HTMLElement[]) => void}
+ */
+function replaceIfChanged(el, children) {
   const words = children.map((c) => c.textContent).join();
-  if (said.get(el) === words || el.matches(':active')) return;
-  said.set(el, words);
+  if (renderedText.get(el) === words || el.matches(':active')) return;
+  renderedText.set(el, words);
   const focused = el.contains(document.activeElement) ? document.activeElement?.id : '';
   replace(el, children);
   if (focused) document.getElementById(focused)?.focus({ preventScroll: true });

@@ -1,6 +1,6 @@
 // @ts-check
-// What is being drawn, moved or measured: its points, their handles on the map,
-// and the keys below it.
+// A Sketch is a shape that the user is drawing, moving or measuring: its points, their drag handles
+// on the map, and its toolbar.
 import { h, svg } from '../lib/dom.mjs';
 import { t } from '../lib/i18n.mjs';
 import { toMGRS } from '../lib/position.mjs';
@@ -15,12 +15,18 @@ import { isSpot, pointsOf } from './things.mjs';
  * @typedef {import('./mercator.mjs').Frame} Frame
  */
 
-export const MOST_POINTS = 1000; // the node takes no more
+export const MOST_POINTS = 1000; // the node's limit
 
-/** How many points a kind needs. @param {string} kind */
+/**
+ * Returns the minimum number of points for a kind.
+ * @param {string} kind
+ */
 export const fewest = (kind) => (isSpot(kind) ? 1 : kind === 'area' ? 3 : 2);
 
-/** The size of a figure in words. @type {(kind: string, points: Place[], radius: number) => string} */
+/**
+ * Describes a shape's size in words.
+ * @type {(kind: string, points: Place[], radius: number) => string}
+ */
 export function sizeText(kind, points, radius) {
   if (isSpot(kind)) return '';
   if (kind === 'circle') return t('map.radius_is', { length: metresText(radius) });
@@ -29,17 +35,20 @@ export function sizeText(kind, points, radius) {
 }
 
 export class Sketch {
-  /** Of a circle: its middle, and one on its rim. @type {Place[]} */
+  /**
+   * For a circle: its centre, and a point on its rim.
+   * @type {Place[]}
+   */
   points = [];
-  /** What its form held when that was closed. */
+  /** The values typed into the object's form when that was last closed. */
   typed = {};
   /** @type {Place[][]} */
-  #before = [];
-  #pulled = '';
+  #undoStack = [];
+  #draggedHandle = '';
 
   /**
-   * @param {string} kind of an object, or "measure"
-   * @param {any} object what is being moved; null for something new
+   * @param {string} kind an object kind, or "measure"
+   * @param {any} object the object that is being moved; null for a new one
    */
   constructor(kind, object = null) {
     this.kind = kind;
@@ -52,11 +61,12 @@ export class Sketch {
     return this.kind === 'circle' && this.points.length > 1 ? way(this.points[0], this.points[1]).metres : 0;
   }
 
+  /** Whether the shape has enough points. */
   get whole() {
     return this.points.length >= fewest(this.kind);
   }
 
-  /** The object's fields that tell where it is. */
+  /** The object's geometry fields. */
   get shape() {
     return { kind: this.kind, points: (this.kind === 'circle' ? this.points.slice(0, 1) : this.points).map((p) => [p.lat, p.lon]), radius_m: Math.round(this.radius) };
   }
@@ -65,34 +75,44 @@ export class Sketch {
     return this.kind === 'circle' ? this.points[0] : middle(this.points);
   }
 
-  /** A tap, or the cross: the next point of something new, the new place of what exists. @param {Place} p */
+  /**
+   * Handles a tap or the crosshair button: adds a point to a new shape, or moves an existing object
+   * there.
+   * @param {Place} p
+   */
   put(p) {
     if (!this.object && this.points.length >= MOST_POINTS) return;
-    this.#before.push(this.points);
-    this.#pulled = '';
+    this.#undoStack.push(this.points);
+    this.#draggedHandle = '';
     if (isSpot(this.kind)) this.points = [p];
     else if (this.object) this.points = shifted(this.points, this.#middle, p);
     else this.points = [...(this.kind === 'circle' ? this.points.slice(0, 1) : this.points), p];
   }
 
-  /** @type {(handle: string, p: Place) => void} */
+  /**
+   * Drags a handle to p. A handle is a point's index, or 'all' for the whole shape.
+   * @type {(handle: string, p: Place) => void}
+   */
   pull(handle, p) {
-    if (handle !== this.#pulled) this.#before.push(this.points);
-    this.#pulled = handle;
+    if (handle !== this.#draggedHandle) this.#undoStack.push(this.points);
+    this.#draggedHandle = handle;
     const all = handle === 'all' || (this.kind === 'circle' && handle === '0');
     this.points = all ? shifted(this.points, this.#middle, p) : this.points.map((q, i) => (String(i) === handle ? p : q));
   }
 
   undo() {
-    this.points = this.#before.pop() ?? this.points;
-    this.#pulled = '';
+    this.points = this.#undoStack.pop() ?? this.points;
+    this.#draggedHandle = '';
   }
 
-  /** @param {Frame} f */
+  /**
+   * Draws the shape and its handles.
+   * @param {Frame} f
+   */
   picture(f) {
     const { kind, points } = this;
-    const handle = (/** @type {Place} */ p, /** @type {string} */ name, /** @type {any} */ face) => svg('g', { class: 'handle', 'data-handle': name, transform: `translate(${f.place(p.lat, p.lon).join(' ')})` },
-      svg('circle', { class: 'mark-target', r: 28 }), face);
+    const handle = (/** @type {Place} */ p, /** @type {string} */ name, /** @type {any} */ knob) => svg('g', { class: 'handle', 'data-handle': name, transform: `translate(${f.place(p.lat, p.lon).join(' ')})` },
+      svg('circle', { class: 'mark-target', r: 28 }), knob);
     const outline = kind === 'circle' && this.whole ? ring(points[0], this.radius) : points;
     return svg('g', { class: 'sketch' },
       kind === 'measure' ? points.slice(1).map((p, i) => wayLine(f, points[i], p)) : drawing(f, { id: '', kind, old: false, outline, object: this.object }, 'none'),
@@ -100,7 +120,7 @@ export class Sketch {
       points.map((p, i) => handle(p, String(i), isSpot(kind) ? [svg('circle', { class: 'mark-ring', r: 26 }), signOf({ kind, type: this.object?.type, object: this.object })] : svg('circle', { class: 'handle-knob', r: 7 }))));
   }
 
-  /** What to do next, or how large it is. */
+  /** The hint to show: what to do next, or the shape's size. */
   get words() {
     const { kind, points } = this;
     if (!this.whole) return t(kind === 'circle' && points.length ? 'map.hint_rim' : isSpot(kind) || kind === 'circle' ? 'map.hint_place' : 'map.hint_points');
@@ -108,11 +128,14 @@ export class Sketch {
     return sizeText(kind, points, this.radius) || toMGRS(points[0].lat, points[0].lon);
   }
 
-  /** @param {{cancel: () => void, undo: () => void, here: () => void, done: () => void}} on */
-  keys(on) {
-    const small = (/** @type {string} */ name, /** @type {string} */ words, /** @type {() => void} */ onclick) => h('button', { type: 'button', class: 'button', id: `sketch-${name}`, 'aria-label': words, title: words, onclick }, mapIcon(name));
-    return h('div', { class: 'sketch-keys' }, this.kind === 'measure' ? null : small('close', t('map.cancel'), on.cancel), small('undo', t('map.undo'), on.undo),
-      key('cross', t('map.here'), on.here, { id: 'sketch-here', title: t('map.here_help') }),
-      key('done', t('map.done'), this.kind === 'measure' ? on.cancel : on.done, { id: 'sketch-done', class: 'button primary' }));
+  /**
+   * Builds the toolbar.
+   * @param {{cancel: () => void, undo: () => void, here: () => void, done: () => void}} handlers
+   */
+  keys(handlers) {
+    const iconOnlyButton = (/** @type {string} */ name, /** @type {string} */ words, /** @type {() => void} */ onclick) => h('button', { type: 'button', class: 'button', id: `sketch-${name}`, 'aria-label': words, title: words, onclick }, mapIcon(name));
+    return h('div', { class: 'sketch-keys' }, this.kind === 'measure' ? null : iconOnlyButton('close', t('map.cancel'), handlers.cancel), iconOnlyButton('undo', t('map.undo'), handlers.undo),
+      key('cross', t('map.here'), handlers.here, { id: 'sketch-here', title: t('map.here_help') }),
+      key('done', t('map.done'), this.kind === 'measure' ? handlers.cancel : handlers.done, { id: 'sketch-done', class: 'button primary' }));
   }
 }

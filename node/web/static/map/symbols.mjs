@@ -1,78 +1,81 @@
 // @ts-check
-// Symbols of MIL-STD-2525 for CoT types. milsymbol says what to draw, and the
-// elements are built here as all others are.
+// MIL-STD-2525 symbols for Cursor-on-Target (CoT) types. The milsymbol library supplies drawing
+// instructions, from which this module builds SVG elements.
 import { svg } from '../lib/dom.mjs';
 import { theme } from './base.mjs';
 import { milsymbol } from './libraries.mjs';
 
-const SIZE = 26; // pixels of a frame's height
-const KEPT = 500; // symbols
-const AGAIN_MS = 15000;
+const SIZE = 26; // the height of a symbol's frame, in pixels
+const MAX_CACHED = 500;
+const RETRY_MS = 15000;
 
 /** @type {any} */
 let library = null;
-let asked = -Infinity;
+let loadStartedAt = -Infinity;
 /** @type {Map<string, SVGElement>} */
-const drawn = new Map();
-/** Is called when symbols can be drawn. */
+const cache = new Map();
+/** Callbacks to run once the library has loaded. */
 export const waiting = new Set();
 
 /**
- * The code of 2525C for a CoT type, '' when it has none: a-f-G-U-C-I is SFGPUCI--------.
+ * Returns the 2525C symbol code of a CoT type, or '' if it has none: a-f-G-U-C-I is
+ * SFGPUCI--------.
  * @param {string} type
  */
 export function codeOf(type) {
-  const [, side, where, what] = /^a-([puafnshjko])-([PAGSUFX])((?:-[A-Z0-9](?=-|$))*)/.exec(type) ?? [];
-  if (!side) return '';
-  const role = what.replaceAll('-', '').slice(0, 6);
-  return `S${side.toUpperCase()}${where}P${role.padEnd(6, '-')}${where === 'G' && role[0] === 'I' ? 'H' : '-'}----`;
+  const [, affiliation, dimension, functionCode] = /^a-([puafnshjko])-([PAGSUFX])((?:-[A-Z0-9](?=-|$))*)/.exec(type) ?? [];
+  if (!affiliation) return '';
+  const role = functionCode.replaceAll('-', '').slice(0, 6);
+  return `S${affiliation.toUpperCase()}${dimension}P${role.padEnd(6, '-')}${dimension === 'G' && role[0] === 'I' ? 'H' : '-'}----`;
 }
 
 /** @type {(step: any, outer: any) => any} */
-function element(step, outer) {
-  if (Array.isArray(step)) return step.map((s) => element(s, outer));
+function toSVG(instruction, options) {
+  if (Array.isArray(instruction)) return instruction.map((s) => toSVG(s, options));
   const paint = {
-    fill: step.fill === false ? 'none' : step.fill, 'fill-opacity': step.fillopacity, stroke: step.stroke === false ? 'none' : step.stroke,
-    'stroke-width': step.stroke === undefined ? null : (step.non_scaling_stroke || 1) * (step.strokewidth || outer.strokeWidth), 'stroke-dasharray': step.strokedasharray, 'stroke-linejoin': step.linecap,
+    fill: instruction.fill === false ? 'none' : instruction.fill, 'fill-opacity': instruction.fillopacity, stroke: instruction.stroke === false ? 'none' : instruction.stroke,
+    'stroke-width': instruction.stroke === undefined ? null : (instruction.non_scaling_stroke || 1) * (instruction.strokewidth || options.strokeWidth), 'stroke-dasharray': instruction.strokedasharray, 'stroke-linejoin': instruction.linecap,
   };
-  const group = (/** @type {string} */ transform) => svg('g', { ...paint, transform }, element(step.draw, outer));
-  switch (step.type) {
-    case 'path': return svg('path', { ...paint, d: step.d });
-    case 'circle': return svg('circle', { ...paint, cx: step.cx, cy: step.cy, r: step.r });
-    case 'text': return svg('text', { ...paint, class: 'symbol-text', x: step.x, y: step.y, 'text-anchor': step.textanchor, 'font-size': step.fontsize, 'font-weight': step.fontweight, 'dominant-baseline': step.alignmentBaseline }, step.text);
-    case 'translate': return group(`translate(${step.x} ${step.y})`);
-    case 'rotate': return group(`rotate(${step.degree} ${step.x} ${step.y})`);
-    case 'scale': return group(`scale(${step.factor})`);
+  const group = (/** @type {string} */ transform) => svg('g', { ...paint, transform }, toSVG(instruction.draw, options));
+  switch (instruction.type) {
+    case 'path': return svg('path', { ...paint, d: instruction.d });
+    case 'circle': return svg('circle', { ...paint, cx: instruction.cx, cy: instruction.cy, r: instruction.r });
+    case 'text': return svg('text', { ...paint, class: 'symbol-text', x: instruction.x, y: instruction.y, 'text-anchor': instruction.textanchor, 'font-size': instruction.fontsize, 'font-weight': instruction.fontweight, 'dominant-baseline': instruction.alignmentBaseline }, instruction.text);
+    case 'translate': return group(`translate(${instruction.x} ${instruction.y})`);
+    case 'rotate': return group(`rotate(${instruction.degree} ${instruction.x} ${instruction.y})`);
+    case 'scale': return group(`scale(${instruction.factor})`);
     default: return null;
   }
 }
 
 /** @param {string} code */
-function make(code) {
-  // In red light the frame's shape alone tells the side.
+function drawSymbol(code) {
+  // In the red theme, only the frame's shape shows the affiliation.
   const options = theme() === 'red' ? { monoColor: '#ff0000', outlineColor: '#000000', outlineWidth: 8, strokeWidth: 6 } : { outlineColor: '#ffffff', outlineWidth: 3, strokeWidth: 5 };
   let symbol = new library.Symbol(code, options);
-  for (let n = 9; n >= 4 && !symbol.isValid(); n--) symbol = new library.Symbol(code.slice(0, n).padEnd(10, '-') + code.slice(10), options); // the nearest kind that is known
-  return svg('g', { class: 'symbol', 'data-code': code, transform: `scale(${SIZE / 100}) translate(-100 -100)` }, element(symbol.drawInstructions, options));
+  // Shorten the code until it names a symbol that the library knows.
+  for (let n = 9; n >= 4 && !symbol.isValid(); n--) symbol = new library.Symbol(code.slice(0, n).padEnd(10, '-') + code.slice(10), options);
+  return svg('g', { class: 'symbol', 'data-code': code, transform: `scale(${SIZE / 100}) translate(-100 -100)` }, toSVG(symbol.drawInstructions, options));
 }
 
 /**
- * The symbol of a CoT type around 0, 0. It is null when the type has none, and
- * while the library is on its way.
+ * Returns a CoT type's symbol, centred on (0, 0). Returns null if the type has none or the library
+ * is still loading.
  * @param {string} type
  */
 export function symbolOf(type) {
   const code = codeOf(type);
-  if (code && !library && performance.now() - asked > AGAIN_MS) {
-    asked = performance.now();
-    milsymbol().then((ms) => { library = ms; waiting.forEach((fn) => fn()); }, () => {}); // plain marks stay
+  if (code && !library && performance.now() - loadStartedAt > RETRY_MS) {
+    loadStartedAt = performance.now();
+    // on failure, the plain marks remain
+    milsymbol().then((ms) => { library = ms; waiting.forEach((fn) => fn()); }, () => {});
   }
   if (!code || !library) return null;
   const key = code + theme();
-  if (drawn.size >= KEPT) drawn.clear();
-  if (!drawn.has(key)) drawn.set(key, make(code));
-  return drawn.get(key)?.cloneNode(true) ?? null;
+  if (cache.size >= MAX_CACHED) cache.clear();
+  if (!cache.has(key)) cache.set(key, drawSymbol(code));
+  return cache.get(key)?.cloneNode(true) ?? null;
 }
 
-/** Changes when symbols look different. */
+/** Returns a value that changes whenever symbols must be redrawn. */
 export const symbolsLook = () => Boolean(library) && theme();

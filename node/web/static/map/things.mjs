@@ -1,6 +1,6 @@
 // @ts-check
-// What there is on the map, and how that is kept true: people's positions and
-// tracks, shared objects, map files.
+// The map's data, and how it is kept up to date: people's positions and tracks, shared objects and
+// map files. A Thing is a person or object, prepared for drawing and listing.
 import * as api from '../lib/api.mjs';
 import { now, t } from '../lib/i18n.mjs';
 import * as text from '../lib/text.mjs';
@@ -14,39 +14,42 @@ import { isPlace, middle, ring, way } from './geometry.mjs';
  * @typedef {import('./geometry.mjs').Place} Place
  * @typedef {object} Thing
  * @property {string} id
- * @property {string} kind own, live or once for people, else the object's
+ * @property {string} kind own, live or once for people; otherwise the object's kind
  * @property {string} name
  * @property {number} lat
  * @property {number} lon
  * @property {string} time
  * @property {boolean} old
- * @property {string} [type] of CoT
+ * @property {string} [type] the Cursor-on-Target (CoT) type
  * @property {number} [accuracy]
  * @property {number} [course] degrees from true north
- * @property {string} [status] see freshness
+ * @property {string} [status] see freshness in place/age.mjs
  * @property {boolean} [unplaced] an emergency without a position: listed, not drawn
- * @property {Place[]} [outline] of a drawing
+ * @property {Place[]} [outline] set for drawings
  * @property {number} [reach] metres from lat, lon to the farthest point of the outline
- * @property {any} [message] of a person
- * @property {any} [object] as the node has it
+ * @property {any} [message] for a person, the location message
+ * @property {any} [object] for an object, the node's record
  */
 
 const TICK_MS = 15000;
-const SLOW = 8; // ticks, for what no event tells and seldom changes
-const GATHER_MS = 250; // events of so long cost one question
-const MOVED_M = 10; // less is a receiver's noise, and no course
+const SLOW_TICKS = 8; // ticks between reloads of data that has no event and rarely changes
+const DEBOUNCE_MS = 250; // events within this time cause one request
+const MIN_MOVE_M = 10; // a smaller move is GPS noise and gives no course
 export const KINDS = ['marker', 'line', 'area', 'circle', 'route', 'emergency'];
 
-/** What the user has chosen stays while the page is open. */
-const unchosen = () => ({ view: /** @type {{center: Place, scale: number} | null} */ (null), chosen: '', grid: true, trackHours: 1, hidden: new Set(), to: '', listed: false,
+const defaultViewState = () => ({ view: /** @type {{center: Place, scale: number} | null} */ (null), chosen: '', grid: true, trackHours: 1, hidden: new Set(), to: '', listed: false,
   sketch: /** @type {import('./sketch.mjs').Sketch | null} */ (null) });
-export const look = unchosen();
-export const forgetLook = () => Object.assign(look, unchosen());
+/** The user's view state (position, selection, layer options). It lasts while the page is open. */
+export const look = defaultViewState();
+export const forgetLook = () => Object.assign(look, defaultViewState());
 
 /** @param {any} o */
 export const pointsOf = (o) => /** @type {Place[]} */ ((Array.isArray(o.points) ? o.points : []).map((/** @type {number[]} */ p) => ({ lat: p?.[0], lon: p?.[1] })).filter(isPlace));
 
-/** @param {string} kind */
+/**
+ * Reports whether objects of a kind are a single point.
+ * @param {string} kind
+ */
 export const isSpot = (kind) => kind === 'marker' || kind === 'emergency';
 
 /** @type {(o: any) => Thing | null} */
@@ -60,16 +63,23 @@ export function objectThing(o) {
   return { id: `object ${o.id}`, object: o, kind, ...at, reach, outline: isSpot(kind) ? undefined : outline, type: String(o.type ?? ''), name: text.label(o.label, 80) || t(`map.kind.${kind}`), time: o.fix_time ?? o.changed, old: false, unplaced: isUnplaced(o) };
 }
 
-/** The course of the last step, for who does not tell theirs. @type {(m: any, tracks: any[]) => number | undefined} */
+/**
+ * Derives a course from the last movement, for a device that reports none.
+ * @type {(m: any, tracks: any[]) => number | undefined}
+ */
 function courseOf(m, tracks) {
   const gap = (/** @type {any} */ track) => way(track.points.at(-1), m.location).metres;
-  const [track] = tracks.filter((x) => x.user_id === m.from?.id && x.points.length).sort((a, b) => gap(a) - gap(b)); // of that device
+  // the nearest track is this device's
+  const [track] = tracks.filter((x) => x.user_id === m.from?.id && x.points.length).sort((a, b) => gap(a) - gap(b));
   const before = track?.points.at(gap(track) < 0.1 ? -2 : -1);
   const step = before && way(before, m.location);
-  return step?.metres >= MOVED_M ? step.bearing : undefined;
+  return step?.metres >= MIN_MOVE_M ? step.bearing : undefined;
 }
 
-/** A device is one mark, through all its updates and in however many chats it shares. @param {any} m */
+/**
+ * Identifies a sharing device, so that it is one mark across all its updates and chats.
+ * @param {any} m
+ */
 export const personKey = (m) => (m.location?.device ? `${m.from?.id} ${m.location.device}` : String(m.id));
 
 /** @type {(m: any, tracks: any[]) => Thing} */
@@ -82,35 +92,50 @@ function personThing(m, tracks) {
   return { id: personKey(m), message: m, kind: l.live === true ? 'live' : 'once', name: nameText(m.from) + (l.callsign && l.callsign !== m.from?.name ? ` (${text.label(l.callsign, 30)})` : ''), lat: l.lat, lon: l.lon, accuracy: Number(l.accuracy_m) || 0, type: String(l.type ?? ''), time, status, old, course };
 }
 
-/** One's own place, null when nobody knows. @returns {Thing | null} */
+/**
+ * Returns the user's own position, or null if it is unknown.
+ * @returns {Thing | null}
+ */
 export function ownThing() {
   const p = ownPlace();
   return p && isPlace(p) ? { id: 'own', kind: 'own', name: t('map.me'), lat: p.lat, lon: p.lon, accuracy: p.accuracy ?? 0, time: p.time, old: p.old, course: p.old ? undefined : p.course } : null;
 }
 
 export class Things {
-  /** null until the node has answered. @type {any[] | null} */
+  /**
+   * The newest location messages. null until the node has answered.
+   * @type {any[] | null}
+   */
   places = null;
-  /** A message that was asked for from its chat, however old. @type {any} */
+  /**
+   * A message opened from its chat, which is shown however old it is.
+   * @type {any}
+   */
   pinned = null;
   /** @type {any[]} */
   tracks = [];
   /** @type {import('./files.mjs').MapFile[]} */
   files = [];
-  /** @type {{name: string, size: number, have: number} | null} the user's upload that has stopped */
+  /**
+   * The user's interrupted map upload.
+   * @type {{name: string, size: number, have: number} | null}
+   */
   begun = null;
   unreachable = false;
   loaded = false;
   /** @type {Map<string, Thing>} */
   #objects = new Map();
-  /** Events that came while the list of objects was on its way. @type {any[] | null} */
-  #meanwhile = null;
+  /**
+   * Object events that arrive while the object list is loading.
+   * @type {any[] | null}
+   */
+  #queuedEvents = null;
   #objectsKnown = false;
   /** @type {Map<string, number>} */
-  #taken = new Map();
-  #asked = 0;
-  #gather = 0;
-  #tracksDue = 0;
+  #lastApplied = new Map();
+  #requestCount = 0;
+  #placesTimer = 0;
+  #tracksTimer = 0;
   #changed;
   #stop;
 
@@ -118,21 +143,25 @@ export class Things {
   constructor(changed) {
     this.#changed = changed;
     let ticks = 0;
-    const timer = setInterval(() => { if (!document.hidden) this.#tick(++ticks % SLOW === 0); }, TICK_MS);
-    const deaf = model.listen((/** @type {string} */ type, /** @type {any} */ data) => this.#heard(type, data));
-    this.#stop = () => { clearInterval(timer); deaf(); };
+    const timer = setInterval(() => {
+      if (document.hidden) return;
+      ticks++;
+      this.#tick(ticks % SLOW_TICKS === 0);
+    }, TICK_MS);
+    const unsubscribe = model.listen((/** @type {string} */ type, /** @type {any} */ data) => this.#onEvent(type, data));
+    this.#stop = () => { clearInterval(timer); unsubscribe(); };
     this.loading = this.ask().then(() => { this.loaded = true; this.#changed(); });
   }
 
   leave() {
     this.#stop();
-    clearTimeout(this.#gather);
-    clearTimeout(this.#tracksDue);
+    clearTimeout(this.#placesTimer);
+    clearTimeout(this.#tracksTimer);
     this.#changed = () => {};
   }
 
   /** @type {(type: string, data: any) => void} */
-  #heard(type, data) {
+  #onEvent(type, data) {
     const m = data?.message ?? data;
     if (this.pinned && (m?.id === this.pinned.id || data?.deleted === this.pinned.id)) this.pinned = m.location ? m : null;
     if (this.pinned && m?.location && personKey(m) === personKey(this.pinned) && m.sent > this.pinned.sent) this.pinned = m;
@@ -141,69 +170,78 @@ export class Things {
       this.#objectsKnown = false;
       this.ask();
     } else if (type === 'marks' || m?.type === 'location' || this.places?.some((p) => p.id === m?.id)) {
-      this.#gather ||= setTimeout(() => { this.#gather = 0; this.#askPlaces(); }, GATHER_MS);
-      const points = this.tracks.reduce((n, x) => n + x.points.length, 0); // the more there are, the less often they are fetched
-      this.#tracksDue ||= setTimeout(() => { this.#tracksDue = 0; this.askTracks(); }, Math.min(60000, 1000 + 20 * points));
+      this.#placesTimer ||= setTimeout(() => { this.#placesTimer = 0; this.#loadPlaces(); }, DEBOUNCE_MS);
+      // larger tracks are fetched less often
+      const points = this.tracks.reduce((n, x) => n + x.points.length, 0);
+      this.#tracksTimer ||= setTimeout(() => { this.#tracksTimer = 0; this.askTracks(); }, Math.min(60000, 1000 + 20 * points));
     }
   }
 
-  /** Ages move on. While events come, a map where nothing happens asks next to nothing. @param {boolean} slow */
+  /**
+   * Updates ages and polls. While the event stream works, an idle map makes very few requests.
+   * @param {boolean} slow
+   */
   #tick(slow) {
     if (this.unreachable || model.state.connection !== 'live') this.ask();
-    else if (slow || own.receiver?.state !== 'off' || own.shares.length > 0) this.#askShares();
+    else if (slow || own.receiver?.state !== 'off' || own.shares.length > 0) this.#loadShares();
     if (slow) this.askFiles();
-    if (slow && !this.#objectsKnown) this.#askObjects();
-    if (slow && this.places?.length) this.#askPlaces(); // a day ends without an event
+    if (slow && !this.#objectsKnown) this.#loadObjects();
+    if (slow && this.places?.length) this.#loadPlaces(); // positions age out without an event
     if (slow && this.tracks.length) this.askTracks();
     this.#changed();
   }
 
-  #askShares() {
+  #loadShares() {
     return Promise.all([refreshReceiver(), refreshShares()]);
   }
 
-  /** Asks, and drops an answer that a later question has overtaken. @type {(what: string, question: Promise<any>, use: (answer: any) => void) => Promise<void>} */
-  async #get(what, question, use) {
-    const mine = ++this.#asked;
-    const answer = await question.catch(() => null);
-    if (mine < (this.#taken.get(what) ?? 0)) return;
-    if (what === 'places') this.unreachable = !answer;
+  /**
+   * Applies a request's response, unless a later response for the same resource has been applied.
+   * @type {(what: string, question: Promise<any>, use: (answer: any) => void) => Promise<void>}
+   */
+  async #load(resource, request, use) {
+    this.#requestCount++;
+    const requestNumber = this.#requestCount;
+    const answer = await request.catch(() => null);
+    if (requestNumber < (this.#lastApplied.get(resource) ?? 0)) return;
+    if (resource === 'places') this.unreachable = !answer;
     if (answer) {
-      this.#taken.set(what, mine);
+      this.#lastApplied.set(resource, requestNumber);
       use(answer);
     }
     this.#changed();
   }
 
-  #askPlaces() {
-    return this.#get('places', api.places(), (places) => { this.places = places; });
+  #loadPlaces() {
+    return this.#load('places', api.places(), (places) => { this.places = places; });
   }
 
   askFiles() {
-    return this.#get('files', api.call('GET', '/maps'), ({ maps, begun }) => { [this.files, this.begun] = [maps ?? [], begun ?? null]; });
+    return this.#load('files', api.call('GET', '/maps'), ({ maps, begun }) => { [this.files, this.begun] = [maps ?? [], begun ?? null]; });
   }
 
   askTracks() {
     const since = new Date(now() - look.trackHours * 3600000).toISOString();
-    return this.#get('tracks', look.trackHours ? api.call('GET', `/tracks?since=${since}`) : Promise.resolve({}), ({ tracks }) => {
+    return this.#load('tracks', look.trackHours ? api.call('GET', `/tracks?since=${since}`) : Promise.resolve({}), ({ tracks }) => {
       this.tracks = (tracks ?? []).map((/** @type {any} */ x) => ({ ...x, points: (x.points ?? []).filter(isPlace) }));
     });
   }
 
-  async #askObjects() {
-    if (this.#meanwhile) return;
-    const meanwhile = this.#meanwhile = /** @type {any[]} */ ([]);
-    await this.#get('objects', api.call('GET', '/objects'), ({ objects }) => {
+  async #loadObjects() {
+    if (this.#queuedEvents) return;
+    const queuedEvents = /** @type {any[]} */ ([]);
+    this.#queuedEvents = queuedEvents;
+    await this.#load('objects', api.call('GET', '/objects'), ({ objects }) => {
       this.#objects.clear();
-      [...objects ?? [], ...meanwhile].forEach((o) => this.#put(o));
+      [...objects ?? [], ...queuedEvents].forEach((o) => this.#put(o));
       this.#objectsKnown = true;
     });
-    this.#meanwhile = null;
+    this.#queuedEvents = null;
   }
 
   ask() {
     const objects = !this.#objectsKnown || model.state.connection !== 'live';
-    return Promise.all([this.#askPlaces(), this.askFiles(), this.askTracks(), this.#askShares(), objects && this.#askObjects()]);
+    return Promise.all([this.#loadPlaces(), this.askFiles(), this.askTracks(), this.#loadShares(), objects && this.#loadObjects()]);
   }
 
   /** @param {any} o */
@@ -213,24 +251,27 @@ export class Things {
     else this.#objects.delete(o.id);
   }
 
-  /** Takes an object that is new, changed or deleted. @param {any} o */
+  /**
+   * Applies a new, changed or deleted object.
+   * @param {any} o
+   */
   take(o) {
-    this.#meanwhile?.push(o);
+    this.#queuedEvents?.push(o);
     this.#put(o);
     this.#changed();
   }
 
-  /** The fresh ones first, then the newest. */
+  /** Returns one thing per sharing device: fresh ones first, then newest first. */
   people() {
     const pinned = this.pinned && !this.places?.some((m) => personKey(m) === personKey(this.pinned)) ? [this.pinned] : [];
     const seen = new Set();
-    return [...pinned, ...this.places ?? []].filter((m) => isPlace(m.location)).map((m) => personThing(m, this.tracks)).sort(byNews).filter((m) => !seen.has(m.id) && seen.add(m.id));
+    return [...pinned, ...this.places ?? []].filter((m) => isPlace(m.location)).map((m) => personThing(m, this.tracks)).sort(byFreshness).filter((m) => !seen.has(m.id) && seen.add(m.id));
   }
 
   objects() {
-    return [...this.#objects.values()].map((x) => ({ ...x, old: Date.parse(x.object.stale) <= now(), status: hasOldFix(x.object, now()) ? 'lost' : undefined })).sort(byNews);
+    return [...this.#objects.values()].map((x) => ({ ...x, old: Date.parse(x.object.stale) <= now(), status: hasOldFix(x.object, now()) ? 'lost' : undefined })).sort(byFreshness);
   }
 }
 
 /** @type {(a: Thing, b: Thing) => number} */
-const byNews = (a, b) => Number(a.old) - Number(b.old) || Date.parse(b.time) - Date.parse(a.time) || a.id.localeCompare(b.id);
+const byFreshness = (a, b) => Number(a.old) - Number(b.old) || Date.parse(b.time) - Date.parse(a.time) || a.id.localeCompare(b.id);

@@ -1,6 +1,6 @@
 // @ts-check
-// A message that is new, changed or gone, in all places that show it: its thread,
-// its conversation's row, the failures and the files. No list is fetched for it.
+// Applies a new, changed or deleted message everywhere that shows it, without fetching any list:
+// its thread, its conversation's row, the failures list and the files list.
 import * as api from '../lib/api.mjs';
 import { soon } from './refresh.mjs';
 import { conversationIn, putRow } from './rows.mjs';
@@ -10,16 +10,16 @@ import { held, put, remove, requote, threadOf } from './threads.mjs';
 /** @typedef {import('./state.mjs').Message} Message */
 /** @typedef {import('./state.mjs').Row} Row */
 
-const HALTED = ['failed', 'expired', 'waiting-for-keys'];
+const HALTED_STATES = ['failed', 'expired', 'waiting-for-keys'];
 
 /** @param {Message} m */
-const halted = (m) => isOwn(m) && HALTED.includes(m.state) && !m.dismissed;
+const isHalted = (m) => isOwn(m) && HALTED_STATES.includes(m.state) && !m.dismissed;
 
-/** The messages that do not go on now and were not put aside. */
-export const stuck = () => state.failures.filter(halted);
+/** Returns the user's messages that failed, expired or wait for keys, and are not dismissed. */
+export const stuck = () => state.failures.filter(isHalted);
 
 /**
- * Shows a message as a call has answered it.
+ * Applies a message from an API response or an event.
  * @param {Message} m
  */
 export function take(m) {
@@ -29,22 +29,23 @@ export function take(m) {
     requote(m.id, m.unread && m.burn_s ? '' : m.text ?? m.file?.name);
     const row = conversationIn(m.in);
     if (row?.last?.id === m.id) putRow({ ...row, last: m });
-    if (list(state.failures, m, halted(m), state.failures.length)) changed('failures');
-    if (state.files && list(state.files.messages, m, m.type === 'file' && Boolean(m.file), placeAmongFiles(m))) changed('files');
+    if (updateList(state.failures, m, isHalted(m), state.failures.length)) changed('failures');
+    if (state.files && updateList(state.files.messages, m, m.type === 'file' && Boolean(m.file), placeAmongFiles(m))) changed('files');
   });
 }
 
 /**
- * Replaces a message in a list, takes it out, or adds it at a place that is not -1. Returns whether it did any.
+ * Replaces a message in a list, or removes it if it does not belong. A new message is inserted at
+ * index, unless that is -1. Returns true if the message was in the list or belongs there.
  * @param {Message[]} messages
  * @param {Message} m
  * @param {boolean} belongs
- * @param {number} place
+ * @param {number} index
  */
-function list(messages, m, belongs, place) {
+function updateList(messages, m, belongs, index) {
   const i = messages.findIndex((x) => x.id === m.id);
   if (i >= 0) messages.splice(i, 1, ...(belongs ? [m] : []));
-  else if (belongs && place >= 0) messages.splice(place, 0, m);
+  else if (belongs && index >= 0) messages.splice(index, 0, m);
   return i >= 0 || belongs;
 }
 
@@ -56,9 +57,9 @@ function placeAmongFiles(m) {
 }
 
 /**
- * Takes the row that came with an event or an answer; without one the list is asked for.
+ * Applies the conversation row from an event or a response. Without a row, it reloads the list.
  * @param {Row | undefined} row
- * @param {{newest?: boolean, told?: boolean}} [how] newest: see putRow. told: it is of an answer, and the stream tells the same in its order
+ * @param {{newest?: boolean, told?: boolean}} [how] newest: see putRow. told: the row is from a response, and is ignored while the event stream delivers the same in order
  */
 export function takeRow(row, { newest = false, told = false } = {}) {
   if (told && state.connection === 'live') return;
@@ -67,7 +68,7 @@ export function takeRow(row, { newest = false, told = false } = {}) {
 }
 
 /**
- * Takes the event of a message. It has its conversation's row if that may have changed.
+ * Handles a message event. The event includes the conversation's row if that may have changed.
  * @param {string} type
  * @param {Message} data
  */
@@ -78,7 +79,7 @@ export function onMessage(type, { row, is_last: last, ...rest }) {
 }
 
 /**
- * Shows at once what a call has sent. What events told of it meanwhile is newer.
+ * Shows a message that was just sent, unless an event has already delivered a newer version.
  * @param {Message} m
  */
 export function sent(m) {
@@ -91,13 +92,13 @@ export function sent(m) {
 
 /**
  * Forgets messages that the user has deleted.
- * @param {(m: Message) => boolean} gone
+ * @param {(m: Message) => boolean} isGone
  */
-export function drop(gone) {
+export function drop(isGone) {
   happen(() => {
-    remove(gone);
-    state.failures = state.failures.filter((m) => !gone(m));
-    if (state.files) state.files.messages = state.files.messages.filter((/** @type {Message} */ m) => !gone(m));
+    remove(isGone);
+    state.failures = state.failures.filter((m) => !isGone(m));
+    if (state.files) state.files.messages = state.files.messages.filter((/** @type {Message} */ m) => !isGone(m));
     changed('failures', 'files');
   });
 }
@@ -109,13 +110,13 @@ export function dropMessage(id) {
 }
 
 /**
- * Retries, recalls or dismisses.
+ * Retries, recalls or dismisses a message.
  * @param {'retry' | 'recall' | 'dismiss'} action
  * @param {string} id
  */
 export async function act(action, id) {
   const before = held(id);
   const m = await api[action](id);
-  if (held(id) === before) take(m); // else an event was faster, and may be newer
+  if (held(id) === before) take(m); // otherwise an event came first, and may be newer
   return m;
 }

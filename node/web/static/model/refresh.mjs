@@ -1,30 +1,33 @@
 // @ts-check
-// The snapshot: each part of what the page knows, as the node answers it.
+// Loads the page's state from the node. The state consists of parts (conversations, users and so
+// on), each of which can be refreshed separately.
 import * as api from '../lib/api.mjs';
 import { rename } from './rows.mjs';
 import { answered, changed, state } from './state.mjs';
 import { reload } from './threads.mjs';
 
-const FILES = 50; // asked for at once
-const MOST_FILES = 200; // in one answer
-const KEPT_FILES = 2000;
-const SOON_MS = 200;
+const FILES_PAGE_SIZE = 50;
+const MAX_FILES_PER_REQUEST = 200;
+const MAX_HELD_FILES = 2000;
+const DEBOUNCE_MS = 200;
 
 /**
- * Makes what asks for a part and takes the answer, unless one to a later question is here already.
+ * Returns a function that requests one part and applies the response, unless the response to a
+ * later request has been applied already.
  * @param {string} name
- * @param {() => Promise<any>} ask
- * @param {(answer: any) => void} [take]
+ * @param {() => Promise<any>} request
+ * @param {(answer: any) => void} [apply]
  */
-function part(name, ask, take = (answer) => { state[name] = answer; }) {
-  let asked = 0;
-  let taken = 0;
+function newRefresher(name, request, apply = (answer) => { state[name] = answer; }) {
+  let requestCount = 0;
+  let lastApplied = 0;
   return () => {
-    const mine = ++asked;
-    return answered(ask, (answer) => {
-      if (mine < taken) return;
-      taken = mine;
-      take(answer);
+    requestCount++;
+    const requestNumber = requestCount;
+    return answered(request, (answer) => {
+      if (requestNumber < lastApplied) return;
+      lastApplied = requestNumber;
+      apply(answer);
       changed(name);
     });
   };
@@ -32,43 +35,43 @@ function part(name, ask, take = (answer) => { state[name] = answer; }) {
 
 /** @type {Record<string, () => Promise<void>>} */
 export const refreshers = {
-  conversations: part('conversations', api.conversations),
-  users: part('users', api.users, (users) => { state.users = users; rename(); }),
-  calls: part('calls', api.calls),
-  nodes: part('nodes', async () => join(await api.peers(), await api.links())),
-  contacts: part('contacts', api.contacts),
-  files: part('files', () => api.files(undefined, Math.max(FILES, Math.min(MOST_FILES, state.files?.messages.length ?? 0)))),
-  failures: part('failures', api.failures),
-  status: part('status', api.status, takeStatus),
-  policy: part('policy', api.policy),
-  archive: part('archive', api.archive),
+  conversations: newRefresher('conversations', api.conversations),
+  users: newRefresher('users', api.users, (users) => { state.users = users; rename(); }),
+  calls: newRefresher('calls', api.calls),
+  nodes: newRefresher('nodes', async () => mergePeersAndLinks(await api.peers(), await api.links())),
+  contacts: newRefresher('contacts', api.contacts),
+  files: newRefresher('files', () => api.files(undefined, Math.max(FILES_PAGE_SIZE, Math.min(MAX_FILES_PER_REQUEST, state.files?.messages.length ?? 0)))),
+  failures: newRefresher('failures', api.failures),
+  status: newRefresher('status', api.status, applyStatus),
+  policy: newRefresher('policy', api.policy),
+  archive: newRefresher('archive', api.archive),
   thread: reload,
 };
 
 /** @param {{version?: string, banner?: object}} s */
-function takeStatus(s) {
+function applyStatus(s) {
   state.outdated = state.version !== null && s.version !== undefined && s.version !== state.version;
   state.version ??= s.version ?? null;
   state.status = s;
   if (s.banner) state.banner = s.banner;
 }
 
-const due = new Set();
+const scheduled = new Set();
 
 /**
  * Refreshes a part shortly; a burst of events becomes one request.
  * @param {string} name
  */
 export function soon(name) {
-  if (due.has(name)) return;
-  due.add(name);
+  if (scheduled.has(name)) return;
+  scheduled.add(name);
   setTimeout(() => {
-    due.delete(name);
-    refreshers[name]().catch(() => {}); // the stream or the poll says when the node is away
-  }, SOON_MS);
+    scheduled.delete(name);
+    refreshers[name]().catch(() => {}); // the event stream or poll reports an unreachable node
+  }, DEBOUNCE_MS);
 }
 
-/** Takes the whole snapshot again. Rejects when the node cannot be reached. */
+/** Reloads all parts that are in use. Rejects if the node is unreachable. */
 export async function refresh() {
   if (!state.me) return;
   const parts = ['conversations', 'users', 'failures', 'status', 'thread', 'calls', 'policy', 'archive', ...['nodes', 'contacts', 'files'].filter((p) => state[p])];
@@ -78,11 +81,11 @@ export async function refresh() {
 }
 
 /**
- * A neighbour as the mesh screen shows it: what is known of the node, and its link.
+ * Merges each peer with its newest link, for the mesh screen.
  * @param {any[]} peers
  * @param {any[]} links
  */
-function join(peers, links) {
+function mergePeersAndLinks(peers, links) {
   const all = new Map();
   for (const p of peers) if (p?.id) all.set(p.id, { ...p, addrs: p.addrs ?? [] });
   for (const l of links) {
@@ -95,14 +98,14 @@ function join(peers, links) {
   return [...all.values()];
 }
 
-/** Files older than those on the screen. */
+/** Appends the next page of older files to the files list. */
 export async function loadOlderFiles() {
   /** @type {{id: string}[]} */
   const held = state.files?.messages ?? [];
   if (!held.length) return;
-  const { messages, more } = await api.files(held.at(-1)?.id, FILES);
+  const { messages, more } = await api.files(held.at(-1)?.id, FILES_PAGE_SIZE);
   const known = new Set(held.map((m) => m.id));
   const fresh = messages.filter((m) => !known.has(m.id));
-  state.files = { messages: [...held, ...fresh].slice(0, KEPT_FILES), more: more && fresh.length > 0 };
+  state.files = { messages: [...held, ...fresh].slice(0, MAX_HELD_FILES), more: more && fresh.length > 0 };
   changed('files');
 }

@@ -1,5 +1,5 @@
 // @ts-check
-// The list of conversations. Events bring its rows one by one.
+// The list of conversations. Events update it one row at a time.
 import { changed, state } from './state.mjs';
 
 /** @typedef {import('./state.mjs').Row} Row */
@@ -8,9 +8,9 @@ import { changed, state } from './state.mjs';
 const time = (c) => Date.parse(c.last?.sent ?? '') || 0;
 
 /**
- * Puts a row where it belongs: pinned ones first, then the newest.
+ * Inserts or updates a row, keeping the order: pinned rows first, then newest first.
  * @param {Row} row
- * @param {boolean} [newest] a message has just come, whatever its sender's clock says
+ * @param {boolean} [newest] a message has just arrived, so the row goes first whatever its sender's clock says
  */
 export function putRow(row, newest = false) {
   const rows = state.conversations;
@@ -25,7 +25,7 @@ export function putRow(row, newest = false) {
   changed('conversations');
 }
 
-/** Gives the rows the names that people have now. */
+/** Updates the rows with the users' current names. */
 export function rename() {
   const names = new Map((state.users ?? []).map((/** @type {import('./state.mjs').Person} */ u) => [u.id, u.name]));
   state.conversations?.forEach((c, i, rows) => {
@@ -36,13 +36,15 @@ export function rename() {
 }
 
 /**
- * The conversation that a draft to "to" goes to, null before its first message.
+ * Returns the conversation with an address (see lib/conversation.mjs), or null before its first
+ * message.
  * @param {string} to
  */
 export const conversationIn = (to) => state.conversations?.find((c) => c.in === to) ?? null;
 
 /**
- * The unread messages of a conversation that call for attention. One that is marked as unread counts as one.
+ * Counts a conversation's unread messages that call for attention. A conversation that is marked as
+ * unread counts as at least one.
  * @param {Row} c
  */
 export const loud = (c) => Number(c.muted ? c.loud : c.unread) || Number(c.marked_unread === true);

@@ -1,10 +1,10 @@
 // @ts-check
-// Drafts. What keeps and sends them is in keep/, which is fetched after the login.
+// Message drafts. keep/, which is loaded after the login, stores and sends them.
 import * as api from '../lib/api.mjs';
 import { sent } from './messages.mjs';
 import { changed, state } from './state.mjs';
 
-/** more has further fields of the request, such as what is answered. */
+/** Returns an empty draft. more holds extra request fields, such as the message replied to. */
 export const blankDraft = () => ({ text: '', precedence: 'ROUTINE', ttl: 0, more: null });
 
 export function draftFor(/** @type {string} */ to) {
@@ -12,36 +12,39 @@ export function draftFor(/** @type {string} */ to) {
   return state.drafts.get(to);
 }
 
-/** Precedence and timers of a draft as fields of a request. */
-export const optionsOf = (/** @type {any} */ d) => ({ precedence: d.precedence === 'ROUTINE' ? undefined : d.precedence.toLowerCase(), ttl_s: d.ttl || undefined, burn_s: d.more?.burn_s });
+/** Returns a draft's precedence and timers as request fields. */
+export const optionsOf = (/** @type {any} */ draft) => ({ precedence: draft.precedence === 'ROUTINE' ? undefined : draft.precedence.toLowerCase(), ttl_s: draft.ttl || undefined, burn_s: draft.more?.burn_s });
 
-/** The same, once: what is sent next is ordinary again, unless it is already typed. */
+/** Returns a draft's options and resets them for the next message, unless the draft still has text. */
 export function takeOptions(/** @type {string} */ to) {
-  const d = draftFor(to);
-  const options = optionsOf(d);
-  if (!d.text) Object.assign(d, { precedence: 'ROUTINE', ttl: 0, more: d.more && { ...d.more, burn_s: undefined } });
+  const draft = draftFor(to);
+  const options = optionsOf(draft);
+  if (!draft.text) Object.assign(draft, { precedence: 'ROUTINE', ttl: 0, more: draft.more && { ...draft.more, burn_s: undefined } });
   changed('drafts');
   return options;
 }
 
-/** Puts what was not sent back into the draft, in front of what was typed since. */
+/** Puts an unsent text back into the draft, before anything typed since. */
 export function putBack(/** @type {string} */ to, /** @type {string} */ text, /** @type {any} */ { precedence = 'routine', ttl_s: ttl = 0, ...more }) {
-  const d = draftFor(to);
-  Object.assign(d, { text: d.text ? `${text}\n${d.text}` : text, precedence: precedence.toUpperCase(), ttl, more: Object.keys(more).length ? more : null });
+  const draft = draftFor(to);
+  Object.assign(draft, { text: draft.text ? `${text}\n${draft.text}` : text, precedence: precedence.toUpperCase(), ttl, more: Object.keys(more).length ? more : null });
   changed('drafts');
 }
 
-/** Shares a position; once names the act, see api.newKey. It does not wait for the node: later it would be untrue. */
+/**
+ * Sends a position. once is the idempotency key (api.newKey). The position is not queued if the
+ * node is unreachable, because it would be out of date later.
+ */
 export async function sendPosition(/** @type {string} */ to, /** @type {object} */ position, /** @type {string} */ once) {
   const m = sent(await api.sendLocation({ in: to, ...position, ...optionsOf(draftFor(to)) }, once));
   takeOptions(to);
   return m;
 }
 
-/** Puts the text of a message that ended into the draft to the same conversation. */
+/** Appends an undelivered message's text to the draft of its conversation. */
 export function writeAgain(/** @type {any} */ m) {
-  const d = draftFor(m.in);
-  d.text = d.text ? `${d.text}\n${m.text}` : m.text;
-  d.precedence = String(m.precedence ?? 'routine').toUpperCase();
+  const draft = draftFor(m.in);
+  draft.text = draft.text ? `${draft.text}\n${m.text}` : m.text;
+  draft.precedence = String(m.precedence ?? 'routine').toUpperCase();
   changed('drafts');
 }

@@ -1,27 +1,27 @@
 // @ts-check
-// What the page knows, and who is told when it changes. All of it lives in memory.
+// The page's in-memory state, and the observers that are notified of changes by topic.
 
 /** @typedef {{id: string, name?: string}} Person */
 /**
- * A message as API.md has it. It is never changed: another takes its place.
+ * A message, as in API.md. It is immutable: an update replaces it.
  * @typedef {{id: string, in: string, conversation: string, type: string, state: string, from: Person, outgoing: boolean,
  *   sent: string, place?: string, text?: string, unread?: boolean} & Record<string, any>} Message
  */
 /**
- * A conversation in the list. It is never changed either.
+ * A conversation's row in the list. It is immutable too.
  * @typedef {{id: string, in: string, with: Person, last: Message | null, unread: number, loud?: number, muted?: boolean,
  *   pinned?: boolean, marked_unread?: boolean}} Row
  */
 /**
- * The part of a conversation that is held: messages without a gap, in the node's order.
+ * The loaded window of a conversation: consecutive messages in the node's order.
  * @typedef {object} Thread
  * @property {Message[]} messages
- * @property {boolean} more there are earlier ones
- * @property {boolean} newer there are later ones
- * @property {boolean} fresh the node has been asked
- * @property {string} sight the message that the reader is at, '' at the end
- * @property {number} turn counts the moves
- * @property {Promise<unknown>} [moving] the one that is on its way
+ * @property {boolean} more earlier messages exist
+ * @property {boolean} newer later messages exist
+ * @property {boolean} fresh the window has been loaded
+ * @property {string} sight the ID of the message that the user is reading; '' at the end
+ * @property {number} turn counts the moves of the window, so that stale responses can be dropped
+ * @property {Promise<unknown>} [moving] the move that is in progress
  */
 /**
  * @typedef {{me: Person | null, conversations: Row[] | null, failures: Message[], threads: Map<string, Thread>, open: string | null,
@@ -31,13 +31,14 @@
 /** @returns {State} */
 export const blank = () => ({
   me: null, status: null, banner: null, silentWatch: false, version: null, outdated: false,
-  connection: 'connecting', // live, polling, down
+  connection: 'connecting', // or 'live', 'polling', 'down'
   conversations: null, users: null, calls: null, nodes: null, contacts: null, files: null, failures: [], policy: null, archive: null,
   threads: new Map(), // by the conversation's id
-  drafts: new Map(), // by what is written to, see lib/conversation.mjs
-  unsent: new Map(), // the same: how many messages and files are not at the node yet
+  drafts: new Map(), // by conversation address; see lib/conversation.mjs
+  unsent: new Map(), // by address: the number of messages and files in the outbox
   open: null, // the conversation on the screen
-  recent: null, copiedAt: null, // gives a chat's messages from the offline copy; that copy's time, if the page was opened from it
+  recent: null, // a function that returns a chat's messages from the offline copy
+  copiedAt: null, // the offline copy's time, if the page was opened from it
 });
 
 export const state = blank();
@@ -45,10 +46,10 @@ export const state = blank();
 /** @type {Map<string, Set<(topic: string) => void>>} */
 const observers = new Map();
 /** @type {Set<string>} */
-const pending = new Set();
+const changedTopics = new Set();
 
 /**
- * Calls fn after one of the topics changed. Returns a function that ends it.
+ * Calls fn after any of the topics has changed. Returns a function that unsubscribes.
  * @param {string | string[]} topics
  * @param {(topic: string) => void} fn
  */
@@ -59,17 +60,17 @@ export function on(topics, fn) {
 }
 
 /**
- * Tells the observers of topics that something changed.
+ * Notifies the topics' observers. Notifications are batched and run in a later task.
  * @param {string[]} topics
  */
 export function changed(...topics) {
-  if (pending.size === 0) setTimeout(flush, 0);
-  topics.forEach((x) => pending.add(x));
+  if (changedTopics.size === 0) setTimeout(flush, 0);
+  topics.forEach((x) => changedTopics.add(x));
 }
 
 function flush() {
-  const topics = [...pending];
-  pending.clear();
+  const topics = [...changedTopics];
+  changedTopics.clear();
   const called = new Set();
   for (const topic of topics) {
     for (const fn of observers.get(topic) ?? []) {
@@ -87,11 +88,14 @@ function flush() {
  */
 export const isOwn = (m) => m.outgoing ?? m.from?.id === state.me?.id;
 
-/** @type {Set<(() => void)[]>} */
+/**
+ * For each request in flight, the changes that events have made since it was sent.
+ * @type {Set<(() => void)[]>}
+ */
 const journals = new Set();
 
 /**
- * Makes the change that an event tells of. It must do no harm when made twice, see answered.
+ * Applies a change from an event. The change must be idempotent, because answered replays it.
  * @param {() => void} change
  */
 export function happen(change) {
@@ -100,19 +104,20 @@ export function happen(change) {
 }
 
 /**
- * Asks the node and takes its answer, unless somebody else has logged in since. What
- * events told meanwhile may be newer than the answer, so it happens once more.
+ * Sends a request and applies its response, unless the logged-in user has changed meanwhile. Events
+ * that arrived during the request may be newer than the response, so their changes are then
+ * replayed.
  * @template T
- * @param {() => Promise<T>} ask
- * @param {(answer: T) => void} take
+ * @param {() => Promise<T>} request
+ * @param {(answer: T) => void} apply
  */
-export async function answered(ask, take) {
+export async function answered(request, apply) {
   const { me } = state;
   /** @type {(() => void)[]} */
   const journal = [];
   journals.add(journal);
-  const answer = await ask().finally(() => journals.delete(journal));
+  const answer = await request().finally(() => journals.delete(journal));
   if (!me || state.me !== me) return;
-  take(answer);
+  apply(answer);
   journal.forEach((change) => change());
 }

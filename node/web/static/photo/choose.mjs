@@ -1,5 +1,5 @@
 // @ts-check
-// Asks in which size photos go, and says what each size costs.
+// The dialog that asks at which size to send photos, and shows each size's bytes and transfer time.
 import * as api from '../lib/api.mjs';
 import { h, replace } from '../lib/dom.mjs';
 import { icon } from '../lib/icons.mjs';
@@ -12,50 +12,51 @@ import { entries } from '../keep/shelf.mjs';
 import { captionField, takeCaption } from './caption.mjs';
 import { formsOf } from './shrink.mjs';
 
-const MOST_BYTES = 64 << 20; // of a photo that is opened here
+const MAX_DECODED_BYTES = 64 << 20; // larger photos are not opened
 const SIZES = /** @type {const} */ (['small', 'medium', 'full']);
 
-/** The node knows a link's class and not its speed: these are the slow ends of the classes, in kb/s. */
+/** In kb/s. The node knows only a link's class, not its speed, so these are the low end of each class. */
 const RATES = { radio: 9.6, wifi: 200, lan: 10000 };
 
 /** @typedef {import('./shrink.mjs').Forms} Forms */
 
 export const isPhoto = (/** @type {File} */ file) => /^image\/(?!svg)/.test(file.type) || /\.(jpe?g|png|webp|hei[cf]|avif|dng)$/i.test(file.name);
 
-/** The class of the slowest link that is up; '' without one. */
+/** Returns the class of the slowest link that is up, or '' if none is. */
 async function slowestLink() {
   const links = await api.links().catch(() => []);
   return /** @type {(keyof typeof RATES)[]} */ (Object.keys(RATES)).find((c) => links.some((/** @type {any} */ l) => l.up && l.class === c)) ?? '';
 }
 
 /**
- * Asks about held entries of the outbox. Closed without an answer, they stay as rows.
+ * Shows the dialog for held outbox entries. If it is closed without an answer, the entries stay in
+ * the outbox as rows.
  * @param {string[]} ids
  */
 export async function choose(ids) {
   /** @type {string[]} */
   const urls = [];
-  let left = ids;
+  let unanswered = ids;
   ids.forEach((id) => outbox.hide(id, true));
-  const d = dialog(t('photo.title', { n: ids.length }), { cls: 'photo-choose', onclose: () => {
+  const sheet = dialog(t('photo.title', { n: ids.length }), { cls: 'photo-choose', onclose: () => {
     urls.forEach((url) => URL.revokeObjectURL(url));
-    left.forEach((id) => outbox.hide(id, false));
+    unanswered.forEach((id) => outbox.hide(id, false));
   } });
-  replace(d.body, h('p', { class: 'empty', role: 'status' }, t('photo.preparing')));
+  replace(sheet.body, h('p', { class: 'empty', role: 'status' }, t('photo.preparing')));
   const link = slowestLink();
   /** @type {Map<string, Forms>} */
   const photos = new Map();
   for (const id of ids) {
-    const forms = await load(id).catch(() => null);
+    const forms = await loadForms(id).catch(() => null);
     if (forms) photos.set(id, forms);
     else outbox.local(id).missing = true;
   }
-  if (!photos.size) d.close();
-  if (!d.el.open) return;
-  const end = (/** @type {(id: string, forms: Forms) => void} */ each) => {
-    left = ids.filter((id) => !photos.has(id));
+  if (!photos.size) sheet.close();
+  if (!sheet.el.open) return;
+  const finish = (/** @type {(id: string, forms: Forms) => void} */ each) => {
+    unanswered = ids.filter((id) => !photos.has(id));
     photos.forEach((forms, id) => each(id, forms));
-    d.close();
+    sheet.close();
   };
   const all = [...photos.values()];
   const strip = h('div', { class: 'photo-strip' }, all.map((f) => {
@@ -65,67 +66,67 @@ export async function choose(ids) {
     return h('img', { src: urls.at(-1), alt: name });
   }));
   const last = [...photos.keys()].at(-1) ?? '';
-  replace(d.body, strip, captionField(entries.get(last)?.to ?? ''), question(all, link, () => end((id) => outbox.remove(id)), (size) => end((id, forms) => {
+  replace(sheet.body, strip, captionField(entries.get(last)?.to ?? ''), sizeChooser(all, link, () => finish((id) => outbox.remove(id)), (size) => finish((id, forms) => {
     const e = entries.get(id);
     if (e) outbox.addFile(e.to, /** @type {File} */ (forms[size]), { options: e.options, replaces: id, caption: id === last ? takeCaption(e.to) : undefined });
   })));
-  d.body.querySelector('#photo-send:enabled')?.focus();
+  sheet.body.querySelector('#photo-send:enabled')?.focus();
 }
 
 /** @returns {Promise<Forms | null>} */
-async function load(/** @type {string} */ id) {
+async function loadForms(/** @type {string} */ id) {
   const e = entries.get(id);
   if (!e) return null;
   const original = new File([await whole(id, e.size)], e.name, { type: e.type });
-  return e.size > MOST_BYTES ? { original, small: null, medium: null, full: null, place: false, shown: false } : formsOf(original);
+  return e.size > MAX_DECODED_BYTES ? { original, small: null, medium: null, full: null, place: false, shown: false } : formsOf(original);
 }
 
 /**
  * @param {Forms[]} all
- * @param {Promise<keyof typeof RATES | ''>} asked the link; nothing waits for a node that is away
+ * @param {Promise<keyof typeof RATES | ''>} linkClass the slowest link's class; the dialog does not wait for it, because the node may be unreachable
  * @param {() => void} discard
  * @param {(size: typeof SIZES[number] | 'original') => void} send
  */
-function question(all, asked, discard, send) {
+function sizeChooser(all, linkClass, discard, send) {
   let rate = RATES.radio;
-  const can = (/** @type {typeof SIZES[number]} */ size) => all.every((f) => f[size]);
+  const available = (/** @type {typeof SIZES[number]} */ size) => all.every((f) => f[size]);
   const cost = (/** @type {typeof SIZES[number] | 'original'} */ size) => {
     const n = all.reduce((sum, f) => sum + (f[size]?.size ?? 0), 0);
     return [h('span', bytes(n)), h('span', t('photo.about', { span: span(Math.max(1, n * 8 / 1000 / rate)) }))];
   };
-  let size = /** @type {const} */ (['medium', 'small', 'full']).find(can);
-  const keep = h('input', { type: 'checkbox', id: 'photo-keep' });
-  const keys = h('div', { class: 'photo-sizes' });
+  let size = /** @type {const} */ (['medium', 'small', 'full']).find(available);
+  const keepOriginal = h('input', { type: 'checkbox', id: 'photo-keep' });
+  const sizeOptions = h('div', { class: 'photo-sizes' });
   const note = h('p', { role: 'status' });
-  const go = button(t('compose.send'), () => send(keep.checked || !size ? 'original' : size), /** @type {any} */ ({ kind: 'primary', iconName: 'send', id: 'photo-send' }));
+  const sendButton = button(t('compose.send'), () => send(keepOriginal.checked || !size ? 'original' : size), /** @type {any} */ ({ kind: 'primary', iconName: 'send', id: 'photo-send' }));
   const paint = () => {
-    const place = all.some((f) => f.place);
-    replace(keys, SIZES.map((s) => {
-      const usable = keep.checked ? s === 'full' : can(s);
+    const hasPosition = all.some((f) => f.place);
+    replace(sizeOptions, SIZES.map((s) => {
+      const usable = keepOriginal.checked ? s === 'full' : available(s);
       return h('label', { class: 'choice-key' },
-        h('input', { type: 'radio', name: 'photo-size', value: s, disabled: !usable, checked: keep.checked ? usable : s === size, onchange: () => { size = s; } }),
-        h('span', { class: 'choice-face' }, h('strong', t(`photo.size.${s}`)), usable ? cost(keep.checked ? 'original' : s) : null));
+        h('input', { type: 'radio', name: 'photo-size', value: s, disabled: !usable, checked: keepOriginal.checked ? usable : s === size, onchange: () => { size = s; } }),
+        h('span', { class: 'choice-face' }, h('strong', t(`photo.size.${s}`)), usable ? cost(keepOriginal.checked ? 'original' : s) : null));
     }));
-    const warns = keep.checked || !size;
+    const warns = keepOriginal.checked || !size;
     note.className = warns ? 'notice' : 'photo-note';
-    replace(note, icon(warns ? 'warn' : 'shield'), h('span', t(keep.checked ? (place ? 'photo.kept_place' : 'photo.kept') : !size ? 'photo.cannot_clean' : place ? 'photo.cleaned_place' : 'photo.cleaned')));
-    go.disabled = !size && !keep.checked;
+    replace(note, icon(warns ? 'warn' : 'shield'), h('span', t(keepOriginal.checked ? (hasPosition ? 'photo.kept_place' : 'photo.kept') : !size ? 'photo.cannot_clean' : hasPosition ? 'photo.cleaned_place' : 'photo.cleaned')));
+    sendButton.disabled = !size && !keepOriginal.checked;
   };
-  const over = h('p', { class: 'quiet' }, t('photo.link.none', { rate }));
-  keep.addEventListener('change', paint);
+  const linkNote = h('p', { class: 'quiet' }, t('photo.link.none', { rate }));
+  keepOriginal.addEventListener('change', paint);
   paint();
-  asked.then((link) => {
+  linkClass.then((link) => {
     if (!link) return;
-    const focused = keys.contains(document.activeElement);
+    const focused = sizeOptions.contains(document.activeElement);
     rate = RATES[link];
-    replace(over, t(`photo.link.${link}`, { rate }));
+    replace(linkNote, t(`photo.link.${link}`, { rate }));
     paint();
-    if (focused) keys.querySelector(':checked')?.focus();
+    if (focused) sizeOptions.querySelector(':checked')?.focus();
   });
   return [
-    h('fieldset', { class: 'choice' }, h('legend', { class: 'vh' }, t('photo.size')), keys),
-    over, note,
-    h('label', { class: 'check', for: 'photo-keep' }, keep, h('span', t('photo.keep'))),
-    h('div', { class: 'actions' }, button(t('photo.discard'), discard), go),
+    h('fieldset', { class: 'choice' }, h('legend', { class: 'vh' }, t('photo.size')), sizeOptions),
+    linkNote, note,
+    h('label', { class: 'check', for: 'photo-keep' }, keepOriginal, h('span', t('photo.keep'))),
+    h('div', { class: 'actions' }, button(t('photo.discard'), discard), sendButton),
   ];
 }

@@ -1,5 +1,5 @@
 // @ts-check
-// Runs on the thread of sound, and hands the page the microphone's samples in frames.
+// An audio worklet that passes the microphone's samples to the page, one frame at a time.
 
 const FRAME_SAMPLES = 2880; // as in ogg.mjs: not every browser lets a worklet import
 
@@ -16,7 +16,8 @@ registerProcessor('capture', class extends AudioWorkletProcessor {
     if (!samples) return !this.begun; // not connected yet, or no longer
     this.begun = true;
     for (const sample of samples) {
-      this.frame[this.filled++] = sample;
+      this.frame[this.filled] = sample;
+      this.filled++;
       if (this.filled < FRAME_SAMPLES) continue;
       this.port.postMessage(this.frame);
       this.filled = 0;

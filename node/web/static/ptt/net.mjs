@@ -1,5 +1,7 @@
 // @ts-check
-// A page's place on one net: its socket to the node, the keys, and who is there.
+// A Net is this page's connection to one group's push-to-talk channel: the WebSocket to the node,
+// the group keys, the members and listeners, and the incoming audio. A spurt is one transmission,
+// from press to release.
 import * as api from '../lib/api.mjs';
 import { now } from '../lib/i18n.mjs';
 import { changed, conversationIn, state } from '../model.mjs';
@@ -11,14 +13,18 @@ import { PRECEDENCES, precedenceOf } from '../ui/parts.mjs';
 import * as ogg from './ogg.mjs';
 import { Player } from './player.mjs';
 
-const FIRST_PAUSE_MS = 250;
-const LAST_PAUSE_MS = 4000;
-const SILENCE_MS = 15000; // three of the node's beats
+const MIN_RETRY_MS = 250;
+const MAX_RETRY_MS = 4000;
+const SILENCE_MS = 15000; // three of the node's heartbeats
 const KEY_WAIT_MS = 10000;
-const OLD_KEYS_MS = 90000; // a spurt that is repaired late still opens
-const FRESH_MS = 10 * 60e3; // an older voice note would pass for news: it waits in the chat
-const MOST_NOTE_BYTES = 64 << 10;
-/** @type {Record<number, string>} why the node has closed the socket */
+const OLD_KEYS_MS = 90000; // so that a spurt that is repaired late still decrypts
+// An older voice note could be mistaken for live speech, so it only appears in the chat.
+const MAX_NOTE_AGE_MS = 10 * 60e3;
+const MAX_NOTE_BYTES = 64 << 10;
+/**
+ * Refusal reasons by WebSocket close code.
+ * @type {Record<number, string>}
+ */
 const REFUSALS = { 4000: 'invalid', 4001: 'locked', 4002: 'outside', 4003: 'policy', 4004: 'full' };
 
 /** @typedef {{user: string, name: string, speaks: boolean, barred?: boolean}} Member */
@@ -29,7 +35,11 @@ const toText = (/** @type {Uint8Array} */ b) => btoa(String.fromCharCode(...b));
 const toBytes = (/** @type {string} */ s) => Uint8Array.from(atob(s), (c) => c.charCodeAt(0));
 export const hex = (/** @type {Uint8Array} */ b) => Array.from(b, (v) => v.toString(16).padStart(2, '0')).join('');
 
-/** What a packet is sealed with, so that no node can move it. @param {string} spurt @param {number} precedence @param {number} seq */
+/**
+ * Returns a packet's associated data, which prevents a node from moving it to another spurt,
+ * precedence or position.
+ * @param {string} spurt @param {number} precedence @param {number} seq
+ */
 export const placeOf = (spurt, precedence, seq) => new TextEncoder().encode(`${spurt} ${precedence} ${seq}`);
 
 export class Net {
@@ -38,11 +48,17 @@ export class Net {
   members = [];
   /** @type {Listener[]} */
   listeners = [];
-  /** @type {{user?: string, precedence?: number}} who has the floor */
+  /**
+   * The current speaker.
+   * @type {{user?: string, precedence?: number}}
+   */
   floor = {};
   connected = false;
   refusal = '';
-  /** @type {Map<string, (event: any) => void>} who waits for events of own spurts */
+  /**
+   * Event handlers for this page's own spurts, by spurt ID.
+   * @type {Map<string, (event: any) => void>}
+   */
   spoken = new Map();
   /** @type {GroupKeys | null} */
   keys = null;
@@ -51,12 +67,12 @@ export class Net {
   /** @type {Map<string, Incoming>} */
   #incoming = new Map();
   /** @type {Set<string>} */
-  #notes = new Set();
-  #pause = FIRST_PAUSE_MS;
+  #seenNotes = new Set();
+  #retryDelay = MIN_RETRY_MS;
   #timer = 0;
   #closed = false;
 
-  /** @param {string} to the group @param {string} user */
+  /** @param {string} to the group's address @param {string} user */
   constructor(to, user) {
     this.to = to;
     this.user = user;
@@ -71,17 +87,20 @@ export class Net {
 
   close() {
     this.#closed = true;
-    this.#drop();
+    this.#disconnect();
     this.player.close();
     this.keys?.close();
   }
 
-  /** Sends an order or a packet, if the node is there. @param {object | Uint8Array<ArrayBuffer>} what */
-  say(what) {
-    if (this.#socket?.readyState === WebSocket.OPEN) this.#socket.send(what instanceof Uint8Array ? what : JSON.stringify(what));
+  /**
+   * Sends a JSON command or an audio packet, if the socket is open.
+   * @param {object | Uint8Array<ArrayBuffer>} payload
+   */
+  say(payload) {
+    if (this.#socket?.readyState === WebSocket.OPEN) this.#socket.send(payload instanceof Uint8Array ? payload : JSON.stringify(payload));
   }
 
-  /** Connects now, unless that is done. */
+  /** Opens the socket, unless there is one. */
   connect() {
     const { keys } = this;
     if (this.#closed || this.#socket || !keys) return;
@@ -89,51 +108,51 @@ export class Net {
     this.#socket = socket;
     socket.binaryType = 'arraybuffer';
     socket.onopen = () => this.say({ type: 'listen', user: this.user, key: toText(keys.key) });
-    socket.onclose = (e) => this.#lost(REFUSALS[e.code] ?? '');
+    socket.onclose = (e) => this.#onSocketLost(REFUSALS[e.code] ?? '');
     socket.onmessage = (e) => {
-      this.#expect();
-      if (typeof e.data === 'string') this.#event(JSON.parse(e.data), keys);
-      else this.#packet(new Uint8Array(e.data), keys);
+      this.#resetSilenceTimer();
+      if (typeof e.data === 'string') this.#onEvent(JSON.parse(e.data), keys);
+      else this.#onPacket(new Uint8Array(e.data), keys);
     };
-    this.#expect();
+    this.#resetSilenceTimer();
   }
 
-  #expect() {
+  #resetSilenceTimer() {
     clearTimeout(this.#timer);
-    this.#timer = setTimeout(() => this.#lost(''), SILENCE_MS);
+    this.#timer = setTimeout(() => this.#onSocketLost(''), SILENCE_MS);
   }
 
-  #drop() {
+  #disconnect() {
     clearTimeout(this.#timer);
     if (this.#socket) Object.assign(this.#socket, { onopen: null, onclose: null, onmessage: null }).close();
     Object.assign(this, { connected: false, listeners: [], floor: {} });
     this.#socket = null;
-    for (const tell of this.spoken.values()) tell({ type: 'away' });
+    for (const handler of this.spoken.values()) handler({ type: 'away' });
   }
 
   /** @param {string} refusal */
-  #lost(refusal) {
-    this.#drop();
+  #onSocketLost(refusal) {
+    this.#disconnect();
     this.refusal = refusal;
-    if (!refusal) this.#timer = setTimeout(() => this.connect(), this.#pause);
-    this.#pause = Math.min(2 * this.#pause, LAST_PAUSE_MS);
+    if (!refusal) this.#timer = setTimeout(() => this.connect(), this.#retryDelay);
+    this.#retryDelay = Math.min(2 * this.#retryDelay, MAX_RETRY_MS);
     changed('nets');
   }
 
   /** @param {any} e @param {GroupKeys} keys */
-  #event(e, keys) {
+  #onEvent(e, keys) {
     switch (e.type) {
       case 'people':
         Object.assign(this, { members: e.members, listeners: e.listeners, connected: true, refusal: '' });
         keys.members(this.listeners.map((l) => ({ id: l.page, user: l.user, key: toBytes(l.key), speaks: this.member(l.user)?.speaks })));
-        this.#pause = FIRST_PAUSE_MS;
-        for (const tell of this.spoken.values()) tell(e);
+        this.#retryDelay = MIN_RETRY_MS;
+        for (const handler of this.spoken.values()) handler(e);
         break;
       case 'floor': this.floor = e; break;
       case 'beat': this.say(e); return;
       case 'box': keys.receive(e.page, toBytes(e.box)); return;
-      case 'start': this.#start(e); return;
-      case 'end': this.#end(e); return;
+      case 'start': this.#onSpurtStart(e); return;
+      case 'end': this.#onSpurtEnd(e); return;
       default: this.spoken.get(e.spurt)?.(e);
     }
     changed('nets');
@@ -144,67 +163,71 @@ export class Net {
   listens(/** @type {string} */ user) { return this.listeners.some((l) => l.user === user); }
 
   /** @param {{spurt: string, page: string, user: string, precedence?: number, lead_ms: number}} e */
-  #start(e) {
-    if (e.user === this.user) return; // at another device
+  #onSpurtStart(e) {
+    if (e.user === this.user) return; // the user is speaking on another device
     const spurt = this.player.spurt(e.user, e.spurt, e.precedence ?? 0);
     Object.assign(spurt, { live: !spurt.noted, lead: e.lead_ms / 1000 });
-    const known = this.#incoming.get(e.spurt); // on a new socket it comes from its start again
-    const from = known?.spurt === spurt ? known : { spurt, page: e.page, next: 0, opened: 0, broken: false, turn: Promise.resolve() };
-    from.next = 0;
-    from.turn = from.turn.then(() => { from.broken = false; });
-    this.#incoming.set(e.spurt, from);
+    const known = this.#incoming.get(e.spurt); // a new socket repeats the spurt from its start
+    const incoming = known?.spurt === spurt ? known : { spurt, page: e.page, next: 0, opened: 0, broken: false, turn: Promise.resolve() };
+    incoming.next = 0;
+    incoming.turn = incoming.turn.then(() => { incoming.broken = false; });
+    this.#incoming.set(e.spurt, incoming);
     for (const old of [...this.#incoming.keys()].slice(0, -64)) this.#incoming.delete(old);
   }
 
   /** @param {Uint8Array} message @param {GroupKeys} keys */
-  #packet(message, keys) {
-    const from = this.#incoming.get(hex(message.subarray(0, 8)));
-    if (!from) return;
-    const { spurt } = from;
-    const seq = from.next++;
-    from.turn = from.turn.then(async () => {
-      if (from.broken || seq < from.opened || !spurt.live) return;
-      const plain = await keys.open(from.page, message.subarray(8), { metadata: placeOf(spurt.id, spurt.precedence, seq), waitMs: KEY_WAIT_MS }).catch(() => null);
-      from.broken = !plain || plain.length % ogg.FRAME_BYTES !== 0; // the rest comes as a voice note
-      if (!plain || from.broken || !spurt.live) return;
-      from.opened++;
+  #onPacket(message, keys) {
+    const incoming = this.#incoming.get(hex(message.subarray(0, 8)));
+    if (!incoming) return;
+    const { spurt } = incoming;
+    const seq = incoming.next;
+    incoming.next++;
+    incoming.turn = incoming.turn.then(async () => {
+      if (incoming.broken || seq < incoming.opened || !spurt.live) return;
+      const plain = await keys.open(incoming.page, message.subarray(8), { metadata: placeOf(spurt.id, spurt.precedence, seq), waitMs: KEY_WAIT_MS }).catch(() => null);
+      incoming.broken = !plain || plain.length % ogg.FRAME_BYTES !== 0; // the rest comes as a voice note
+      if (!plain || incoming.broken || !spurt.live) return;
+      incoming.opened++;
       for (let at = 0; at < plain.length; at += ogg.FRAME_BYTES) spurt.frames.push(plain.subarray(at, at + ogg.FRAME_BYTES));
       this.player.grown(spurt);
     });
   }
 
   /** @param {{spurt: string, whole?: boolean}} e */
-  #end(e) {
-    const from = this.#incoming.get(e.spurt);
+  #onSpurtEnd(e) {
+    const incoming = this.#incoming.get(e.spurt);
     this.#incoming.delete(e.spurt);
-    from?.turn.then(() => {
-      if (e.whole && !from.broken) from.spurt.whenHeard.push(() => this.say({ type: 'heard', spurt: e.spurt }));
-      from.spurt.live = false;
-      this.player.grown(from.spurt);
+    incoming?.turn.then(() => {
+      if (e.whole && !incoming.broken) incoming.spurt.whenHeard.push(() => this.say({ type: 'heard', spurt: e.spurt }));
+      incoming.spurt.live = false;
+      this.player.grown(incoming.spurt);
     });
   }
 
-  /** Plays what a voice note has beyond what was heard live. @param {import('../model/state.mjs').Message} m */
+  /**
+   * Plays the part of a spurt's voice note that was not heard live.
+   * @param {import('../model/state.mjs').Message} m
+   */
   async takeNote(m) {
-    const id = m.type === 'file' && m.file?.complete && m.file.size <= MOST_NOTE_BYTES && spurtOf(m.file.name);
-    if (!id || m.from.id === this.user || m.burn_s || this.refusal || this.#notes.has(m.id)) return;
-    this.#notes = new Set([...this.#notes, m.id].slice(-256));
-    const read = () => { api.read(m.id).catch(() => {}); }; // it then stays unread
+    const id = m.type === 'file' && m.file?.complete && m.file.size <= MAX_NOTE_BYTES && spurtOf(m.file.name);
+    if (!id || m.from.id === this.user || m.burn_s || this.refusal || this.#seenNotes.has(m.id)) return;
+    this.#seenNotes = new Set([...this.#seenNotes, m.id].slice(-256));
+    const markRead = () => { api.read(m.id).catch(() => {}); }; // on failure, it stays unread
     if (heardOf(m.from.id, id) === ALL) {
-      read();
+      markRead();
       return;
     }
-    if (now() - Date.parse(m.sent) > FRESH_MS) return;
-    const frames = await fetched(m).then(async (blob) => ogg.read(new Uint8Array(await blob.arrayBuffer())), () => { this.#notes.delete(m.id); });
+    if (now() - Date.parse(m.sent) > MAX_NOTE_AGE_MS) return;
+    const frames = await fetched(m).then(async (blob) => ogg.read(new Uint8Array(await blob.arrayBuffer())), () => { this.#seenNotes.delete(m.id); });
     if (!frames || this.#closed) return;
     const spurt = this.player.spurt(m.from.id, id, PRECEDENCES.indexOf(precedenceOf(m)));
     spurt.frames.splice(0, Infinity, ...frames);
     Object.assign(spurt, { live: false, noted: true });
-    spurt.whenHeard.push(read);
+    spurt.whenHeard.push(markRead);
     this.player.grown(spurt);
   }
 
-  /** Looks for voice notes that came while the page was cut off from its node. */
+  /** Plays the voice notes that arrived while the page was disconnected from its node. */
   async catchUp() {
     const row = conversationIn(this.to);
     const page = row && state.me && await api.messages(row.id, '', 30).catch(() => null);

@@ -1,5 +1,6 @@
 // @ts-check
-// The nets that are on, and the one press that there is at a time.
+// The push-to-talk channels ("nets") that are switched on, and the press of the talk button, of
+// which there is one at a time.
 import { changed, listen, on, state } from '../model.mjs';
 import { jobReporter } from '../voice/job.mjs';
 import { kept, save } from '../voice/nets.mjs';
@@ -10,24 +11,34 @@ import { settleAll, Turn } from './speak.mjs';
 export const MOST_NETS = 8;
 const FLASH = 3;
 
-/** @type {Map<string, Net>} by group */
+/**
+ * By group address.
+ * @type {Map<string, Net>}
+ */
 export const nets = new Map();
-/** @type {Map<string, () => void>} frees a net for other tabs */
+/**
+ * Functions that release a channel's Web Lock to other tabs.
+ * @type {Map<string, () => void>}
+ */
 const unlocks = new Map();
 
 export const now = {
-  /** @type {Turn | null} the newest press */
+  /**
+   * The latest press.
+   * @type {Turn | null}
+   */
   turn: null,
-  /** The group that keys and headset speak to. */
+  /** The group to which the keyboard and headset transmit. */
   chosen: '',
-  /** The next press is an alert. */
+  /** Whether the next press is an alert. */
   alert: false,
 };
 
 /**
- * Listens to a group's net. Only one tab of a browser does, or it would sound twice.
+ * Starts listening to a group's channel. Only one tab per browser does, or the audio would play
+ * twice.
  * @param {string} to
- * @param {boolean} steal takes it from another tab
+ * @param {boolean} steal take the channel over from another tab
  */
 export function open(to, steal) {
   const user = state.me?.id;
@@ -60,7 +71,10 @@ export function close(to) {
   changed('nets');
 }
 
-/** Switches a net on or off, also for the next visit. @param {string} to @param {boolean} wanted */
+/**
+ * Switches a channel on or off, and remembers that for the next visit.
+ * @param {string} to @param {boolean} wanted
+ */
 export function choose(to, wanted) {
   kept.on = [...kept.on.filter((x) => x !== to), ...(wanted ? [to] : [])];
   save(true);
@@ -75,30 +89,33 @@ export function closeAll() {
 
 export const maySpeak = (/** @type {Net} */ net) => !net.refusal && net.member(net.user)?.speaks !== false;
 
-/** The key goes down. @param {string} [to] */
+/**
+ * Handles a press of the talk button.
+ * @param {string} [to]
+ */
 export function press(to = now.chosen) {
   const net = nets.get(to);
   if (!net || !maySpeak(net)) return;
   if (now.turn?.busy) {
     if (now.turn.speaking && now.turn.net === net) now.turn.hold();
-    else if (!now.turn.held) pending = to;
+    else if (!now.turn.held) pendingPress = to;
     return;
   }
   Object.assign(now, { turn: new Turn(net, now.alert ? FLASH : 0), chosen: to, alert: false });
   changed('nets');
 }
 
-let pending = ''; // the net of a press that waits for the last one's end
+let pendingPress = ''; // the channel of a press that waits for the previous one to end
 
 export function release() {
-  pending = '';
+  pendingPress = '';
   now.turn?.release();
 }
 
 on('nets', () => {
-  if (!pending || now.turn?.busy) return;
-  press(pending);
-  pending = '';
+  if (!pendingPress || now.turn?.busy) return;
+  press(pendingPress);
+  pendingPress = '';
 });
 
 const report = jobReporter('ptt');
@@ -108,7 +125,7 @@ listen((type, data) => {
   if (type === 'message' || type === 'file') nets.get(data.in)?.takeNote(data);
   if (!['reset', 'room', 'policy'].includes(type)) return;
   for (const net of nets.values()) {
-    net.connect(); // what was refused may be allowed now
+    net.connect(); // a refused channel may be allowed now
     if (type === 'reset') net.catchUp();
   }
 });

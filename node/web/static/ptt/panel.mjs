@@ -1,5 +1,6 @@
 // @ts-check
-// What is seen of the nets: the panel in a group's chat, its sheet, and a bar for the other nets.
+// The push-to-talk UI: the panel in a group's chat, its settings dialog, and a bar for the channels
+// ("nets") of other chats.
 import { h, reconcile, replace, svg } from '../lib/dom.mjs';
 import { icon } from '../lib/icons.mjs';
 import { clock, t } from '../lib/i18n.mjs';
@@ -16,13 +17,19 @@ import * as sound from './sound.mjs';
 /** @typedef {import('./net.mjs').Net} Net */
 /** @typedef {Net['player']['history'][number]} Played */
 
-const ENDS = ['heard', 'noted', 'failed'];
+const END_STATES = ['heard', 'noted', 'failed'];
 const RESULT_MS = 6000;
 
-/** @type {WeakMap<object, number>} when the end of a press was first shown */
-const shown = new WeakMap();
+/**
+ * When the result of each press was first shown.
+ * @type {WeakMap<object, number>}
+ */
+const resultShownAt = new WeakMap();
 
-/** How a net is, as a kind for the styles and in words. @param {Net} net @returns {[string, string]} */
+/**
+ * Returns a channel's status as a style name and a text.
+ * @param {Net} net @returns {[string, string]}
+ */
 function stateOf(net) {
   const turn = now.turn?.net === net ? now.turn : null;
   const { user, precedence = 0 } = net.player.playing ?? net.floor;
@@ -36,12 +43,12 @@ function stateOf(net) {
   }
   if (sound.microphoneLost()) return ['bad', t('voice.no_microphone')];
   if (turn?.interrupted && net.connected) return ['bad', t('net.interrupted')];
-  if (turn && ENDS.includes(turn.state)) {
-    if (!shown.has(turn)) {
-      shown.set(turn, performance.now());
+  if (turn && END_STATES.includes(turn.state)) {
+    if (!resultShownAt.has(turn)) {
+      resultShownAt.set(turn, performance.now());
       setTimeout(() => changed('nets'), RESULT_MS + 50);
     }
-    if (performance.now() - Number(shown.get(turn)) < RESULT_MS) {
+    if (performance.now() - Number(resultShownAt.get(turn)) < RESULT_MS) {
       return turn.state === 'failed' ? ['bad', t(turn.why === 'NotAllowedError' ? 'voice.denied' : 'voice.no_microphone')] : [turn.state, t(`net.end.${turn.state}`)];
     }
   }
@@ -52,44 +59,52 @@ function stateOf(net) {
 
 /** @type {Record<string, string>} */
 const ICONS = { bad: 'warn', alert: 'FLASH', other: 'live', own: 'live', heard: 'delivered', noted: 'queued', note: 'queued' };
-const markOf = (/** @type {string} */ kind) => (ICONS[kind] ? icon(ICONS[kind]) : glyph('radio'));
+const iconFor = (/** @type {string} */ kind) => (ICONS[kind] ? icon(ICONS[kind]) : glyph('radio'));
 
-/** Fills a net's place in its chat, and returns what keeps it true. @param {HTMLElement} place @param {Net} net */
-export function panel(place, net) {
-  const words = h('p', { class: 'net-state', id: 'net-state' });
+/**
+ * Builds a channel's panel in a container, and returns a function that updates it.
+ * @param {HTMLElement} container @param {Net} net
+ */
+export function panel(container, net) {
+  const statusLine = h('p', { class: 'net-state', id: 'net-state' });
   const label = h('span');
   const talk = h('button', { type: 'button', class: 'button net-talk', id: 'net-talk', 'aria-describedby': 'net-state' }, glyph('microphone'), label);
   const alert = h('button', { type: 'button', class: 'button net-side', id: 'net-alert', onclick: () => { now.alert = !now.alert; changed('nets'); } }, icon('FLASH'), h('span', t('net.alert')));
-  const again = h('button', { type: 'button', class: 'button net-side', id: 'net-again', onclick: () => net.player.again() },
+  const replayButton = h('button', { type: 'button', class: 'button net-side', id: 'net-again', onclick: () => net.player.again() },
     svg('svg', { class: 'icon', viewBox: '0 0 24 24', 'aria-hidden': 'true' }, svg('path', { d: 'M4 4v5h5M4.500 9A8 8 0 1 1 4 13' })), h('span', t('net.again')));
   holdable(talk, net.to);
-  for (const key of [alert, again]) key.addEventListener('click', (/** @type {MouseEvent} */ e) => { if (e.detail > 0) talk.focus(); }); // the space bar speaks next
-  replace(place,
-    h('div', { class: 'net-head' }, words, iconButton('settings', t('net.sheet'), () => sheet(net), { id: 'net-sheet' }), iconButton('close', t('net.off'), () => choose(net.to, false), { id: 'net-off' })),
-    h('div', { class: 'net-keys' }, alert, talk, again));
+  // Refocus the talk button, so that the space bar transmits.
+  for (const sideButton of [alert, replayButton]) sideButton.addEventListener('click', (/** @type {MouseEvent} */ e) => { if (e.detail > 0) talk.focus(); });
+  replace(container,
+    h('div', { class: 'net-head' }, statusLine, iconButton('settings', t('net.sheet'), () => showSettings(net), { id: 'net-sheet' }), iconButton('close', t('net.off'), () => choose(net.to, false), { id: 'net-off' })),
+    h('div', { class: 'net-keys' }, alert, talk, replayButton));
   return () => {
-    const [kind, said] = stateOf(net);
-    if (place.dataset.state !== kind || words.textContent !== said) replace(words, markOf(kind), h('span', said));
-    place.dataset.state = kind;
+    const [kind, statusText] = stateOf(net);
+    if (container.dataset.state !== kind || statusLine.textContent !== statusText) replace(statusLine, iconFor(kind), h('span', statusText));
+    container.dataset.state = kind;
     const action = !maySpeak(net) ? t('net.listen_only') : now.turn?.held ? t('net.let_go') : t(now.alert ? 'net.hold_alert' : 'net.hold');
     if (label.textContent !== action) replace(label, action);
-    talk.disabled = alert.disabled = !maySpeak(net) && !now.turn?.speaking;
+    alert.disabled = !maySpeak(net) && !now.turn?.speaking;
+    talk.disabled = alert.disabled;
     talk.classList.toggle('primary', !now.alert);
     talk.setAttribute('aria-pressed', String(now.turn?.held === true));
     alert.setAttribute('aria-pressed', String(now.alert));
-    again.disabled = net.player.history.length === 0;
+    replayButton.disabled = net.player.history.length === 0;
   };
 }
 
-/** Who listens, a volume for each, the headset, and replays. @param {Net} net */
-function sheet(net) {
+/**
+ * Opens the dialog with the members and their volumes, the headset setting and the replays.
+ * @param {Net} net
+ */
+function showSettings(net) {
   const list = h('ul', { class: 'net-people', id: 'net-people' });
   const replays = h('ul', { class: 'menu', id: 'net-history' });
   const recent = h('section', h('h3', t('net.history')), replays);
   const paint = () => {
     reconcile(list, net.members.filter((m) => m.user !== net.user), (/** @type {any} */ m) => m.user,
-      (/** @type {any} */ m) => `${net.listens(m.user)} ${m.name}`, (/** @type {any} */ m) => person(m, net.listens(m.user)));
-    reconcile(replays, net.player.history, (/** @type {Played} */ x) => x.spurt.user + x.spurt.id, (/** @type {Played} */ x) => x.spurt.frames.length, (/** @type {Played} */ x) => replay(net, x));
+      (/** @type {any} */ m) => `${net.listens(m.user)} ${m.name}`, (/** @type {any} */ m) => memberRow(m, net.listens(m.user)));
+    reconcile(replays, net.player.history, (/** @type {Played} */ x) => x.spurt.user + x.spurt.id, (/** @type {Played} */ x) => x.spurt.frames.length, (/** @type {Played} */ x) => replayRow(net, x));
     recent.hidden = net.player.history.length === 0;
   };
   const { body } = dialog(t('voice.net'), { onclose: on('nets', paint) });
@@ -104,18 +119,18 @@ function sheet(net) {
 }
 
 /** @param {Net} net @param {Played} played */
-function replay(net, { spurt, at }) {
+function replayRow(net, { spurt, at }) {
   return h('li', h('button', { type: 'button', class: 'menu-item', 'data-focus': 'replay', onclick: () => net.player.again(spurt) },
     glyph('play'), name({ id: spurt.user, name: net.member(spurt.user)?.name }, 'row-name'),
     h('span', { class: 'quiet' }, minutes(spurt.frames.length * FRAME_S)), h('span', { class: 'row-time' }, clock(new Date(at).toISOString()))));
 }
 
 /** @param {import('./net.mjs').Member} m @param {boolean} listens */
-function person(m, listens) {
+function memberRow(m, listens) {
   const who = { id: m.user, name: m.name };
   const percent = h('span', { class: 'quiet' }, percentText(sound.volumeOf(m.user)));
   const volume = h('input', { type: 'range', min: 20, max: 200, step: 20, value: sound.volumeOf(m.user), 'aria-label': t('net.volume', { name: nameText(who) }), 'data-focus': 'volume' });
-  volume.addEventListener('input', () => { // never nothing: the speaker is told that it was heard
+  volume.addEventListener('input', () => { // never zero: the speaker is told that this user heard
     kept.volumes[m.user] = Number(volume.value);
     sound.outputOf(m.user);
     replace(percent, percentText(Number(volume.value)));
@@ -126,7 +141,7 @@ function person(m, listens) {
 
 const bar = h('nav', { class: 'net-bar', id: 'nets' });
 
-/** Shows the nets whose chat is not open. */
+/** Shows the channels whose chat is not open. */
 export function paintBar() {
   const others = [...nets.values()].filter((net) => net.to !== state.netPlace?.to);
   const bars = document.querySelector('#shell .bars');
@@ -135,9 +150,9 @@ export function paintBar() {
   bar.setAttribute('aria-label', t('voice.net'));
   const title = (/** @type {Net} */ net) => nameText(conversationIn(net.to)?.with);
   reconcile(bar, others, (/** @type {Net} */ net) => net.to, (/** @type {Net} */ net) => [title(net), stateOf(net), net.to === now.chosen].join(), (/** @type {Net} */ net) => {
-    const [kind, said] = stateOf(net);
+    const [kind, statusText] = stateOf(net);
     const row = conversationIn(net.to);
-    const parts = [markOf(kind), h('bdi', { class: 'name' }, title(net)), h('span', { class: 'net-said' }, said), net.to === now.chosen && nets.size > 1 ? glyph('microphone') : null];
+    const parts = [iconFor(kind), h('bdi', { class: 'name' }, title(net)), h('span', { class: 'net-said' }, statusText), net.to === now.chosen && nets.size > 1 ? glyph('microphone') : null];
     return row ? h('a', { href: `#/chats/c/${encodeURIComponent(row.id)}`, 'data-state': kind }, parts)
       : h('button', { type: 'button', 'data-state': kind, title: t('net.off'), onclick: () => choose(net.to, false) }, parts, icon('close')); // its chat is gone
   });

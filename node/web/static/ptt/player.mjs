@@ -1,46 +1,49 @@
 // @ts-check
-// Plays a net's spurts one after the other. It never skips: what is heard of a spurt is
-// its first so many frames, whether they came live or in a voice note. So no word is
-// missed, and none is played twice.
+// Plays a push-to-talk channel's spurts (transmissions) one after another. It never skips: the
+// played part of a spurt is always its first n frames, whether they arrived live or in a voice
+// note. No word is therefore missed or played twice.
 import { changed } from '../model.mjs';
 import { ALL, FRAME_S, heardOf, noteHeard } from '../voice/nets.mjs';
 import { RATE } from './ogg.mjs';
 import { Decoder } from './opus.mjs';
 import * as sound from './sound.mjs';
 
-export const ALERT = 2; // the least precedence of one
+export const ALERT = 2; // the lowest precedence of an alert
 
-const AHEAD = 32; // frames that are decoded before their time
-const BUNDLE = 5; // frames in a packet at most
-const NEAR_S = 0.03;
-const MOST_EXTRA_S = 0.6;
-const STALL_MS = 1500; // then another spurt may go first
+const DECODE_AHEAD = 32; // frames
+const MAX_PACKET_FRAMES = 5;
+const MIN_LEAD_S = 0.03;
+const MAX_EXTRA_LEAD_S = 0.6;
+const STALL_MS = 1500; // after this long without frames, another spurt may go first
 const KEPT_MS = 10 * 60e3;
-const MOST_KEPT = 100;
-const REPLAY_MS = 3600e3; // played is not heard: the phone may have been turned down
-const MOST_REPLAYS = 500;
+const MAX_SPURTS = 100;
+const REPLAY_MS = 3600e3; // played does not mean heard: the volume may have been down
+const MAX_REPLAYS = 500;
 
 /**
  * @typedef {object} Spurt
  * @property {string} id
  * @property {string} user
  * @property {number} precedence
- * @property {Uint8Array[]} frames from the first on
- * @property {number} played
+ * @property {Uint8Array[]} frames from the start of the spurt
+ * @property {number} played the number of frames played
  * @property {boolean} live more frames are expected now
- * @property {number} lead seconds between a live frame's arrival and its sound
- * @property {number} news when it last grew
- * @property {(() => void)[]} whenHeard not empty: it has all its frames
- * @property {boolean} [noted] its frames are those of its voice note
- * @property {boolean} [again] it is played at the user's wish
+ * @property {number} lead seconds between a live frame's arrival and its playback
+ * @property {number} news when frames were last added
+ * @property {(() => void)[]} whenHeard callbacks for the end of playback; present only once all frames are here
+ * @property {boolean} [noted] its frames come from its voice note
+ * @property {boolean} [again] it is a replay that the user asked for
  */
-/** @typedef {{spurt: Spurt, decoder: Decoder, fed: number, at: number, begun: boolean, sources: Map<AudioBufferSourceNode, number>}} Run sources: with the time of their end */
+/** @typedef {{spurt: Spurt, decoder: Decoder, fed: number, at: number, begun: boolean, sources: Map<AudioBufferSourceNode, number>}} Run the playback of one spurt; sources maps to end times */
 
 /** @type {Set<Player>} */
 const players = new Set();
 
-/** Notes that one more frame has sounded. @param {Spurt} s */
-function count(s) {
+/**
+ * Records that one more frame has been played.
+ * @param {Spurt} s
+ */
+function countPlayedFrame(s) {
   if (s.played === ALL) return;
   s.played++;
   if (!s.again) noteHeard(s.user, s.id, s.played);
@@ -51,11 +54,14 @@ export class Player {
   #spurts = [];
   /** @type {Run | null} */
   #run = null;
-  /** @type {{spurt: Spurt, at: number}[]} what can be replayed, the newest first */
+  /**
+   * The spurts that can be replayed, newest first.
+   * @type {{spurt: Spurt, at: number}[]}
+   */
   history = [];
-  /** The least precedence that is played now. */
+  /** The lowest precedence that may play now. */
   least = 0;
-  #extra = 0; // seconds of lead that late frames have shown to be needed
+  #extraLead = 0; // seconds of extra buffering, added after late frames
   #timer = 0;
 
   constructor() { players.add(this); }
@@ -69,17 +75,23 @@ export class Player {
 
   get playing() { return this.#run?.spurt ?? null; }
 
-  /** The spurt of that name; a new one begins where its hearer was. @param {string} user @param {string} id @param {number} precedence */
+  /**
+   * Finds or creates a spurt. A new one starts after the frames that the user has already heard.
+   * @param {string} user @param {string} id @param {number} precedence
+   */
   spurt(user, id, precedence) {
     let s = this.#spurts.find((x) => x.id === id && x.user === user && !x.again);
     if (!s) {
       s = { id, user, precedence, frames: [], played: heardOf(user, id), live: false, lead: 0, news: performance.now(), whenHeard: [] };
-      this.#spurts = [...this.#spurts, s].slice(-MOST_KEPT);
+      this.#spurts = [...this.#spurts, s].slice(-MAX_SPURTS);
     }
     return s;
   }
 
-  /** Plays a spurt of the history from its start. @param {Spurt} [spurt] */
+  /**
+   * Replays a spurt from the history, by default the newest.
+   * @param {Spurt} [spurt]
+   */
   again(spurt = this.history[0]?.spurt) {
     if (!spurt) return;
     this.#stop();
@@ -87,23 +99,30 @@ export class Player {
     go();
   }
 
-  /** Follows a change of a spurt. @param {Spurt} s */
+  /**
+   * Call after a spurt has gained frames or ended.
+   * @param {Spurt} s
+   */
   grown(s) {
     s.news = performance.now();
     go();
   }
 
-  /** Whether an alert waits or sounds. */
+  /** Whether an alert is waiting or playing. */
   get alerting() { return this.#spurts.some((s) => s.precedence >= Math.max(ALERT, this.least) && !s.again && this.#isDue(s)); }
 
-  /** Plays what is due. @param {number} least */
-  step(least) {
+  /**
+   * Selects the spurt to play among those of at least minPrecedence, and schedules its frames.
+   * @param {number} minPrecedence
+   */
+  step(minPrecedence) {
     const now = performance.now();
     for (const s of this.#spurts) {
-      if (!s.again && heardOf(s.user, s.id) === ALL) s.played = ALL; // by its key in the chat
+      // it was played from its bubble in the chat
+      if (!s.again && heardOf(s.user, s.id) === ALL) s.played = ALL;
       if (s.played >= s.frames.length && s.whenHeard.length > 0) {
         noteHeard(s.user, s.id, ALL);
-        s.whenHeard.splice(0).forEach((tell) => tell());
+        s.whenHeard.splice(0).forEach((callback) => callback());
       }
     }
     this.#spurts = this.#spurts.filter((s) => now - s.news < KEPT_MS || (s.again && this.#isDue(s)));
@@ -112,7 +131,7 @@ export class Player {
       changed('nets');
     }
     const rank = (/** @type {Spurt} */ s) => (s.precedence >= ALERT && !s.again ? 2 * s.precedence : 2 * Number(s.again === true)) + Number(s === this.playing);
-    const [next] = this.#spurts.filter((s) => s.precedence >= Math.max(least, this.least) && this.#isDue(s)).sort((a, b) => rank(b) - rank(a));
+    const [next] = this.#spurts.filter((s) => s.precedence >= Math.max(minPrecedence, this.least) && this.#isDue(s)).sort((a, b) => rank(b) - rank(a));
     if (next !== this.#run?.spurt) {
       this.#stop();
       if (next) this.#begin(next);
@@ -131,16 +150,16 @@ export class Player {
   #begin(spurt) {
     const at = spurt.precedence >= ALERT && spurt.played === 0 && !spurt.again ? sound.context().currentTime + sound.tone('alert') : 0;
     this.#run = { spurt, decoder: new Decoder(), fed: spurt.played, at, begun: false, sources: new Map() };
-    this.#extra /= 2;
-    if (!spurt.again) this.history = [{ spurt, at: Date.now() }, ...this.history.filter((x) => x.spurt !== spurt)].slice(0, MOST_REPLAYS);
+    this.#extraLead /= 2;
+    if (!spurt.again) this.history = [{ spurt, at: Date.now() }, ...this.history.filter((x) => x.spurt !== spurt)].slice(0, MAX_REPLAYS);
     changed('nets');
   }
 
   #feed() {
     const run = this.#run;
-    for (; run && run.fed < Math.min(run.spurt.frames.length, run.spurt.played + AHEAD); run.fed++) {
+    for (; run && run.fed < Math.min(run.spurt.frames.length, run.spurt.played + DECODE_AHEAD); run.fed++) {
       const samples = run.decoder.decode(run.spurt.frames[run.fed]);
-      if (!samples) { // it is not confirmed as heard, so its voice note stays in the chat
+      if (!samples) { // undecodable: not confirmed as heard, so its voice note stays in the chat
         this.#spurts = this.#spurts.filter((s) => s !== run.spurt);
         queueMicrotask(go);
         return;
@@ -156,17 +175,17 @@ export class Player {
     const buffer = new AudioBuffer({ length: samples.length, sampleRate: RATE });
     buffer.copyToChannel(samples, 0);
     if (!run.begun || run.at < context.currentTime) {
-      if (run.begun) this.#extra = Math.min(this.#extra + FRAME_S, MOST_EXTRA_S);
-      const inHand = Math.max(0, spurt.frames.length - spurt.played - BUNDLE) * FRAME_S; // beyond one packet
-      run.at = Math.max(run.at, context.currentTime + Math.max(NEAR_S, spurt.live ? spurt.lead + this.#extra - inHand : 0));
-      run.at = Math.round(run.at * RATE) / RATE; // between two samples the frames would not join
+      if (run.begun) this.#extraLead = Math.min(this.#extraLead + FRAME_S, MAX_EXTRA_LEAD_S);
+      const buffered = Math.max(0, spurt.frames.length - spurt.played - MAX_PACKET_FRAMES) * FRAME_S; // beyond one packet
+      run.at = Math.max(run.at, context.currentTime + Math.max(MIN_LEAD_S, spurt.live ? spurt.lead + this.#extraLead - buffered : 0));
+      run.at = Math.round(run.at * RATE) / RATE; // align to a sample, so that frames join without a click
       run.begun = true;
     }
     const source = new AudioBufferSourceNode(context, { buffer });
     source.connect(sound.outputOf(spurt.user));
     source.onended = () => {
       run.sources.delete(source);
-      count(spurt);
+      countPlayedFrame(spurt);
       go();
     };
     source.start(run.at);
@@ -177,7 +196,8 @@ export class Player {
   #stop() {
     if (!this.#run) return;
     for (const [source, end] of this.#run.sources) {
-      if (end <= source.context.currentTime) count(this.#run.spurt); // a busy page is told of it late
+      // a busy page gets the ended event late
+      if (end <= source.context.currentTime) countPlayedFrame(this.#run.spurt);
       source.onended = null;
       source.stop();
     }
@@ -187,15 +207,15 @@ export class Player {
   }
 }
 
-/** Lets all nets sound at once; during an alert all else waits. */
+/** Advances all players. Channels play simultaneously, but during an alert everything else waits. */
 export function go() {
-  const least = [...players].some((p) => p.alerting) ? ALERT : 0;
-  for (const p of players) p.step(least);
+  const minPrecedence = [...players].some((p) => p.alerting) ? ALERT : 0;
+  for (const p of players) p.step(minPrecedence);
 }
 
 /**
- * Holds sound back while the user speaks on a net, or it would be sent with the words. An
- * alert of that net is played. null ends it.
+ * Pauses playback while the user transmits, so that the microphone does not pick it up. Only alerts
+ * on the speaking channel still play. null resumes playback.
  * @param {Player | null} speaking
  */
 export function hush(speaking) {

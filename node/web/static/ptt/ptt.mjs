@@ -1,5 +1,6 @@
 // @ts-check
-// Push-to-talk. Fetched when the first net is switched on; media/ptt/DESIGN.md says how it works.
+// Entry point of push-to-talk, loaded when the first channel ("net") is switched on. See
+// media/ptt/DESIGN.md.
 import { replace } from '../lib/dom.mjs';
 import { addWords, t } from '../lib/i18n.mjs';
 import { changed, on, state } from '../model.mjs';
@@ -17,11 +18,15 @@ export const prepare = () => Promise.all([
   loadCodec(),
 ]);
 
-/** @param {string} to @param {(words: string) => void} say why not */
-export function switchOn(to, say) {
-  const why = !isSecureContext ? t('voice.insecure') : !canSound() ? t('net.old_browser') : nets.size >= MOST_NETS ? t('net.refused.full') : '';
-  say(why);
-  if (!why) choose(to, true);
+/**
+ * Switches a group's channel on, if the browser can play it.
+ * @param {string} to
+ * @param {(words: string) => void} showError gets the reason for a refusal, or ''
+ */
+export function switchOn(to, showError) {
+  const problem = !isSecureContext ? t('voice.insecure') : !canSound() ? t('net.old_browser') : nets.size >= MOST_NETS ? t('net.refused.full') : '';
+  showError(problem);
+  if (!problem) choose(to, true);
 }
 
 export const resume = () => { if (canSound()) kept.on.slice(-MOST_NETS).forEach((to) => open(to, false)); };
@@ -53,4 +58,5 @@ function paint() {
 }
 
 on(['nets', 'conversations'], paint);
-on('route', () => { if (nets.size > 0) pttModules().then(() => changed('nets'), () => {}); }); // the language may be another
+// the language may have changed
+on('route', () => { if (nets.size > 0) pttModules().then(() => changed('nets'), () => {}); });

@@ -1,5 +1,5 @@
 // @ts-check
-// Loudspeaker, tones and microphone, which all nets share.
+// Audio output, tones and the microphone, shared by all push-to-talk channels.
 import { claimAudio } from '../lib/audiosession.mjs';
 import { changed } from '../model.mjs';
 import { Microphone } from '../voice/microphone.mjs';
@@ -7,9 +7,10 @@ import { kept } from '../voice/nets.mjs';
 import { RATE } from './ogg.mjs';
 import { codecLoaded } from './opus.mjs';
 
-const MICROPHONE_MS = 60000; // stays open after a spurt, so that the answer loses no syllable
+// The microphone stays open after a transmission, so that a reply loses no syllable.
+const MICROPHONE_LINGER_MS = 60000;
 const TONE_S = 0.06;
-/** Pitches in hertz, and the buzz in milliseconds. */
+/** pitches in Hz, and the vibration pattern in ms. */
 const TONES = { go: { pitches: [1100], buzz: [30] }, busy: { pitches: [420, 330, 420, 330], buzz: [80, 60, 80] }, alert: { pitches: [1320, 990, 1320], buzz: [300] } };
 
 /** @type {{context: AudioContext, out: AudioNode, volumes: Map<string, GainNode>, worklet?: Promise<void>} | null} */
@@ -17,20 +18,21 @@ let audio = null;
 
 export const canSound = () => isSecureContext && 'AudioWorkletNode' in globalThis && codecLoaded();
 
-function opened() {
+function ensureAudio() {
   if (audio) return audio;
   claimAudio();
   const context = new AudioContext({ sampleRate: RATE, latencyHint: 'interactive' });
-  const out = new DynamicsCompressorNode(context, { threshold: -6, knee: 3, ratio: 12 }); // for loud speakers, and several at once
+  // prevents clipping when speakers are loud or overlap
+  const out = new DynamicsCompressorNode(context, { threshold: -6, knee: 3, ratio: 12 });
   out.connect(context.destination);
   context.addEventListener('statechange', () => changed('nets'));
   audio = { context, out, volumes: new Map() };
-  worklet(audio).catch(() => {}); // now, so that the first press need not wait for it
+  loadWorklet(audio).catch(() => {}); // load it now, so that the first press need not wait
   return audio;
 }
 
 /** @param {NonNullable<typeof audio>} a */
-function worklet(a) {
+function loadWorklet(a) {
   a.worklet ??= a.context.audioWorklet.addModule(new URL('./capture.mjs', import.meta.url)).catch((e) => {
     a.worklet = undefined;
     throw e;
@@ -38,15 +40,15 @@ function worklet(a) {
   return a.worklet;
 }
 
-export const context = () => opened().context;
+export const context = () => ensureAudio().context;
 
-/** Whether the browser waits for a touch before it gives sound. */
+/** Reports whether audio is not running, as when the browser waits for a user gesture. */
 export const withheld = () => audio?.context.state !== 'running';
 
 export const wake = () => { if (audio && withheld()) audio.context.resume().catch(() => {}); };
 for (const kind of ['pointerdown', 'pointerup', 'keydown']) addEventListener(kind, wake, { capture: true, passive: true });
 
-/** Frees loudspeaker and microphone. */
+/** Releases the audio output and the microphone. */
 export function close() {
   closeMicrophone();
   audio?.context.close().catch(() => {});
@@ -55,24 +57,33 @@ export function close() {
 
 export const volumeOf = (/** @type {string} */ user) => kept.volumes[user] ?? 100;
 
-/** Where a speaker's sound goes, at the volume that is chosen now. @param {string} user */
+/**
+ * Returns the gain node for a speaker's audio, set to that speaker's current volume.
+ * @param {string} user
+ */
 export function outputOf(user) {
-  const a = opened();
+  const a = ensureAudio();
   const gain = a.volumes.get(user) ?? new GainNode(a.context);
-  if (!a.volumes.has(user)) a.volumes.set(user, gain).get(user)?.connect(a.out);
+  if (!a.volumes.has(user)) {
+    a.volumes.set(user, gain);
+    gain.connect(a.out);
+  }
   gain.gain.value = volumeOf(user) / 100;
   return gain;
 }
 
-/** Gives a tone, and returns its seconds. @param {keyof typeof TONES} name */
+/**
+ * Plays a tone and returns its length in seconds.
+ * @param {keyof typeof TONES} name
+ */
 export function tone(name) {
   const { pitches, buzz } = TONES[name];
-  const a = opened();
+  const a = ensureAudio();
   const [begin, length] = [a.context.currentTime, pitches.length * TONE_S];
-  const [wave, edge] = [new OscillatorNode(a.context), new GainNode(a.context, { gain: 0 })];
+  const [wave, envelope] = [new OscillatorNode(a.context), new GainNode(a.context, { gain: 0 })];
   pitches.forEach((pitch, i) => wave.frequency.setValueAtTime(pitch, begin + i * TONE_S));
-  edge.gain.setTargetAtTime(0.15, begin, 0.003).setTargetAtTime(0, begin + length - 0.015, 0.003);
-  wave.connect(edge).connect(a.out);
+  envelope.gain.setTargetAtTime(0.15, begin, 0.003).setTargetAtTime(0, begin + length - 0.015, 0.003);
+  wave.connect(envelope).connect(a.out);
   wave.start(begin);
   wave.stop(begin + length);
   if (navigator.userActivation?.hasBeenActive) navigator.vibrate?.(buzz);
@@ -81,43 +92,45 @@ export function tone(name) {
 
 /** @type {Microphone | null} */
 let microphone = null;
-let closing = 0;
+let closeTimer = 0;
 let checkCapture = () => {};
 
 export const microphoneLost = () => microphone?.lost === true;
 
 function closeMicrophone() {
-  clearTimeout(closing);
+  clearTimeout(closeTimer);
   microphone?.close();
   microphone = null;
   claimAudio();
 }
 
 function closeMicrophoneLater() {
-  clearTimeout(closing);
-  closing = setTimeout(() => (microphoneLost() ? closeMicrophoneLater() : closeMicrophone()), MICROPHONE_MS); // a lost one keeps trying
+  clearTimeout(closeTimer);
+  // A lost microphone stays open, so that it keeps trying to recover.
+  closeTimer = setTimeout(() => (microphoneLost() ? closeMicrophoneLater() : closeMicrophone()), MICROPHONE_LINGER_MS);
 }
 
 /**
- * Hands frames of the microphone to take, and calls gone if it is taken away. Resolves to what ends that.
- * @param {(samples: Float32Array<ArrayBuffer>) => void} take
- * @param {() => void} gone
+ * Passes microphone frames to onFrame, and calls onLost if the microphone is taken away. Resolves
+ * to a function that stops the capture.
+ * @param {(samples: Float32Array<ArrayBuffer>) => void} onFrame
+ * @param {() => void} onLost
  */
-export async function capture(take, gone) {
-  const a = opened();
-  clearTimeout(closing);
-  if (microphone?.track?.muted) closeMicrophone(); // asking again takes it back from another app
+export async function capture(onFrame, onLost) {
+  const a = ensureAudio();
+  clearTimeout(closeTimer);
+  if (microphone?.track?.muted) closeMicrophone(); // reopening reclaims it from another app
   microphone ??= new Microphone(() => { checkCapture(); changed('nets'); });
-  const [track] = await Promise.all([microphone.open(), worklet(a)]).finally(closeMicrophoneLater);
+  const [track] = await Promise.all([microphone.open(), loadWorklet(a)]).finally(closeMicrophoneLater);
   if (a !== audio) throw new DOMException('the nets are off', 'AbortError');
   if (track.muted) throw new DOMException('the system has muted the microphone', 'NotReadableError');
   track.enabled = true;
   const source = a.context.createMediaStreamSource(new MediaStream([track]));
   const frames = new AudioWorkletNode(a.context, 'capture', { numberOfOutputs: 0, channelCount: 1, channelCountMode: 'explicit' });
-  const check = () => { if (microphone?.track !== track || track.muted) gone(); };
+  const check = () => { if (microphone?.track !== track || track.muted) onLost(); };
   frames.port.onmessage = (e) => {
     closeMicrophoneLater();
-    take(e.data);
+    onFrame(e.data);
   };
   checkCapture = check;
   source.connect(frames);

@@ -1,7 +1,7 @@
 // @ts-check
-// One press: the microphone's sound is encoded, sealed and sent while the page has the
-// floor, and kept whatever happens. Unless all say that they have heard it, it goes to
-// the group as a voice note.
+// A Turn is one press of the talk button. The audio is encoded, and is encrypted and sent live
+// while this page has the floor (the right to speak). It is always recorded too: unless every
+// member confirms having heard it, it is sent to the group as a voice note.
 import { touched } from '../lib/idle.mjs';
 import { changed, state } from '../model.mjs';
 import * as outbox from '../keep/outbox.mjs';
@@ -15,28 +15,34 @@ import { Encoder } from './opus.mjs';
 import { hush } from './player.mjs';
 import * as sound from './sound.mjs';
 
-const TAIL_MS = 180; // a finger is quicker than the last syllable, and a glove bounces
+// Recording continues this long after release: users let go before the last syllable, and gloves
+// bounce.
+const TAIL_MS = 180;
 const ANSWER_MS = 1500;
-const HEARD_MS = 10000; // a listener may have other words to hear first
-const LEAST_FRAMES = 7; // fewer are a slip of the finger
-const KEEP_EVERY = 50; // frames
+const CONFIRM_TIMEOUT_MS = 10000; // a listener may have other transmissions to play first
+const MIN_FRAMES = 7; // fewer frames are an accidental press
+const SAVE_EVERY = 50; // frames
 
-/** @type {Set<Turn>} those whose voice note is not decided yet */
+/**
+ * Turns that may still become voice notes.
+ * @type {Set<Turn>}
+ */
 const undecided = new Set();
 
-/** Sends what is undecided: the page is about to lock or close. */
+/** Sends all undecided turns as voice notes, because the page is about to lock or close. */
 export const settleAll = () => undecided.forEach((turn) => turn.cutOff());
 addEventListener('pagehide', settleAll);
 
 export class Turn {
   id = hex(crypto.getRandomValues(new Uint8Array(8)));
   /**
-   * opening: the microphone; asking: for the floor; live; note: recording only; waiting: for
-   * who has heard. The ends are heard, noted, nothing and failed.
+   * opening: waiting for the microphone. asking: waiting for the floor. live: transmitting. note:
+   * only recording. waiting: waiting for the listeners' confirmations. The final states are heard,
+   * noted (sent as a voice note), nothing and failed.
    * @type {'opening' | 'asking' | 'live' | 'note' | 'waiting' | 'heard' | 'noted' | 'nothing' | 'failed'}
    */
   state = 'opening';
-  /** Why it is no longer live: busy, lost or away; after failed, the name of the error. */
+  /** Why the turn is not live: busy, lost or away. In the state failed, the error's name. */
   why = '';
   held = true;
   /** Recording ended while the user spoke: the microphone or encoder failed, or the time was up. */
@@ -45,14 +51,14 @@ export class Turn {
   frames = [];
   #sent = 0; // frames
   #packets = 0;
-  #bundle = 1;
+  #framesPerPacket = 1;
   /** @type {Promise<unknown>} */
   #sending = Promise.resolve();
   /** @type {Set<string>} */
-  #heard = new Set();
-  #entry = ''; // of the outbox
-  #kept = 0; // frames in it
-  #tail = 0;
+  #heardBy = new Set();
+  #outboxId = '';
+  #savedFrames = 0;
+  #tailTimer = 0;
   #timer = 0;
   /** @type {(() => void) | null} */
   #stopCapture = null;
@@ -69,14 +75,14 @@ export class Turn {
     });
   }
 
-  /** Whether the microphone is taken. */
+  /** Whether the turn is using the microphone. */
   get speaking() { return this.state === 'opening' || this.#stopCapture !== null; }
 
-  /** Whether it has the floor, or is about to free it. */
+  /** Whether the turn is recording, or has or has requested the floor. */
   get busy() { return this.speaking || this.state === 'asking' || this.state === 'live'; }
 
   async #open() {
-    const stop = await sound.capture((samples) => this.#frame(encoder.encode(samples)), () => this.#interrupt());
+    const stop = await sound.capture((samples) => this.#onFrame(encoder.encode(samples)), () => this.#interrupt());
     if (this.state !== 'opening') {
       stop();
       return;
@@ -86,43 +92,43 @@ export class Turn {
       stop();
       encoder.close();
     };
-    this.#set('asking');
+    this.#setState('asking');
     stopPlaying();
     hush(this.net.player);
-    this.net.spoken.set(this.id, (e) => this.#event(e));
+    this.net.spoken.set(this.id, (e) => this.#onEvent(e));
     this.net.say({ type: 'press', spurt: this.id, precedence: this.precedence });
-    this.#timer = setTimeout(() => this.#event({ type: 'away' }), this.net.connected ? ANSWER_MS : 0);
+    this.#timer = setTimeout(() => this.#onEvent({ type: 'away' }), this.net.connected ? ANSWER_MS : 0);
   }
 
-  /** The key is let go. */
+  /** Call when the talk button is released. */
   release() {
     if (!this.held) return;
     this.held = false;
     if (this.state === 'opening') this.#done('nothing');
-    else this.#tail = setTimeout(() => this.#finish(), TAIL_MS);
+    else this.#tailTimer = setTimeout(() => this.#finish(), TAIL_MS);
   }
 
-  /** The key is down again before the tail is over. */
+  /** Call when the button is pressed again within TAIL_MS of its release. */
   hold() {
     this.held = true;
-    clearTimeout(this.#tail);
+    clearTimeout(this.#tailTimer);
   }
 
-  /** Ends it at once, as a voice note. */
+  /** Ends the turn at once and sends it as a voice note. */
   cutOff() {
     if (this.state === 'asking' || this.state === 'live') this.net.say({ type: 'release' });
     if (this.state === 'live') this.net.keys?.release();
-    this.#note();
+    this.#sendAsVoiceNote();
   }
 
   /** @param {Turn['state']} next */
-  #set(next) {
+  #setState(next) {
     this.state = next;
     clearTimeout(this.#timer);
     changed('nets');
   }
 
-  /** Sends what was recorded, and tells the speaker that the rest was not. */
+  /** Ends the turn with what was recorded, and warns the speaker with a tone. */
   #interrupt() {
     this.interrupted = true;
     sound.tone('busy');
@@ -130,63 +136,70 @@ export class Turn {
   }
 
   /** @param {Uint8Array | null} frame */
-  #frame(frame) {
+  #onFrame(frame) {
     if (!frame) {
       this.#interrupt();
       return;
     }
     this.frames.push(frame);
     touched();
-    this.#send(this.#bundle);
+    this.#send(this.#framesPerPacket);
     if (this.frames.length === ogg.MOST_FRAMES) this.#interrupt();
-    else if (this.frames.length % KEEP_EVERY === 0) this.#keep();
+    else if (this.frames.length % SAVE_EVERY === 0) this.#saveToOutbox();
   }
 
-  /** Sends packets while so many frames wait. @param {number} least */
-  #send(least) {
+  /**
+   * Sends packets as long as at least minFrames frames are waiting.
+   * @param {number} minFrames
+   */
+  #send(minFrames) {
     const { keys } = this.net;
-    while (keys && this.state === 'live' && this.frames.length - this.#sent >= least) {
-      const part = this.frames.slice(this.#sent, this.#sent + this.#bundle);
-      const metadata = placeOf(this.id, this.precedence, this.#packets++);
+    while (keys && this.state === 'live' && this.frames.length - this.#sent >= minFrames) {
+      const part = this.frames.slice(this.#sent, this.#sent + this.#framesPerPacket);
+      const metadata = placeOf(this.id, this.precedence, this.#packets);
+      this.#packets++;
       this.#sent += part.length;
       this.#sending = this.#sending.then(async () => {
         const packet = await keys.seal(Uint8Array.from(part.flatMap((f) => [...f])), { metadata });
         if (this.state === 'live') this.net.say(packet);
-      }).catch(() => this.#event({ type: 'away' }));
+      }).catch(() => this.#onEvent({ type: 'away' }));
     }
   }
 
   /** @param {{type: string, bundle?: number, users?: string[]}} e */
-  #event(e) {
+  #onEvent(e) {
     if (e.type === 'granted') {
-      this.#bundle = e.bundle ?? 1;
+      this.#framesPerPacket = e.bundle ?? 1;
       if (this.state !== 'asking') return;
-      this.#set('live');
+      this.#setState('live');
       this.#sending = this.net.keys?.hold().catch(() => {}) ?? this.#sending;
       sound.tone('go');
-      this.#send(this.#bundle);
+      this.#send(this.#framesPerPacket);
     } else if (this.state === 'waiting') {
-      e.users?.forEach((user) => this.#heard.add(user));
-      if (this.#all((user) => this.#heard.has(user))) this.#done('heard');
-      else if (!this.#all((user) => this.#heard.has(user) || this.net.listens(user))) this.#note();
+      e.users?.forEach((user) => this.#heardBy.add(user));
+      if (this.#allOthers((user) => this.#heardBy.has(user))) this.#done('heard');
+      else if (!this.#allOthers((user) => this.#heardBy.has(user) || this.net.listens(user))) this.#sendAsVoiceNote();
     } else if (e.type !== 'people' && (this.state === 'asking' || this.state === 'live')) {
       if (e.type === 'away') this.net.say({ type: 'release' });
       if (this.state === 'live') this.net.keys?.release();
       this.why = e.type;
-      this.#set('note');
+      this.#setState('note');
       sound.tone('busy');
     }
   }
 
-  /** @param {(user: string) => boolean} holds of every other member */
-  #all(holds) { return this.net.members.every((m) => m.user === this.net.user || holds(m.user)); }
+  /**
+   * Reports whether predicate holds for every other member.
+   * @param {(user: string) => boolean} predicate
+   */
+  #allOthers(predicate) { return this.net.members.every((m) => m.user === this.net.user || predicate(m.user)); }
 
   #freeMicrophone() {
     if (!this.#stopCapture) return false;
     this.#stopCapture();
     this.#stopCapture = null;
     this.held = false;
-    clearTimeout(this.#tail);
+    clearTimeout(this.#tailTimer);
     hush(null);
     changed('nets');
     return true;
@@ -197,47 +210,51 @@ export class Turn {
     this.#send(1);
     await this.#sending;
     if (!undecided.has(this)) return;
-    // An archive gets messages only.
-    const whole = this.state === 'live' && this.#all((user) => this.net.listens(user)) && !(state.archive?.readers?.length > 0);
+    // An archive receives only messages, so with an archive a voice note is always sent.
+    const whole = this.state === 'live' && this.#allOthers((user) => this.net.listens(user)) && !(state.archive?.readers?.length > 0);
     if (this.state !== 'note') this.net.say({ type: 'release', whole });
     if (this.state === 'live') this.net.keys?.release();
     if (!whole) {
-      this.#note();
-    } else if (this.#all(() => false)) {
+      this.#sendAsVoiceNote();
+    } else if (this.#allOthers(() => false)) {
       this.#done('nothing'); // nobody else is in the group
     } else {
-      this.#set('waiting');
-      this.#keep();
-      this.#timer = setTimeout(() => this.#note(), HEARD_MS);
+      this.#setState('waiting');
+      this.#saveToOutbox();
+      this.#timer = setTimeout(() => this.#sendAsVoiceNote(), CONFIRM_TIMEOUT_MS);
     }
   }
 
-  /** Puts the words so far where a reload finds them. @param {object} [how] */
-  #keep(how = { held: 'voice', hidden: true }) {
-    if (this.frames.length < LEAST_FRAMES) return;
+  /**
+   * Stores the recording so far in the outbox, where it survives a reload. By default the entry is
+   * held and hidden.
+   * @param {object} [how]
+   */
+  #saveToOutbox(how = { held: 'voice', hidden: true }) {
+    if (this.frames.length < MIN_FRAMES) return;
     const file = noteOf(ogg.write(this.frames), 'audio/ogg', this.frames.length * FRAME_S, this.id);
     const options = { precedence: this.precedence > 0 ? PRECEDENCES[this.precedence].toLowerCase() : undefined };
-    this.#entry = outbox.addFile(this.net.to, file, { options, ...how, replaces: this.#entry });
-    this.#kept = this.frames.length;
+    this.#outboxId = outbox.addFile(this.net.to, file, { options, ...how, replaces: this.#outboxId });
+    this.#savedFrames = this.frames.length;
   }
 
-  #note() {
-    if (this.#entry && this.#kept === this.frames.length) {
-      outbox.release(this.#entry);
-      outbox.hide(this.#entry, false);
+  #sendAsVoiceNote() {
+    if (this.#outboxId && this.#savedFrames === this.frames.length) {
+      outbox.release(this.#outboxId);
+      outbox.hide(this.#outboxId, false);
     } else {
-      this.#keep({});
+      this.#saveToOutbox({});
     }
-    this.#done(this.#entry ? 'noted' : 'nothing');
+    this.#done(this.#outboxId ? 'noted' : 'nothing');
   }
 
   /** @param {Turn['state']} end */
   #done(end) {
     if (!undecided.delete(this)) return;
     this.#freeMicrophone();
-    if (end !== 'noted') outbox.remove(this.#entry);
+    if (end !== 'noted') outbox.remove(this.#outboxId);
     this.net.spoken.delete(this.id);
     this.frames = [];
-    this.#set(end);
+    this.#setState(end);
   }
 }

@@ -1,19 +1,19 @@
 // @ts-check
-// A key's fingerprint as a QR code: one shows it, the other's camera compares it.
+// Key verification by QR code: one user shows a fingerprint, and the other scans and compares it.
 import { h, replace } from '../lib/dom.mjs';
 import { t } from '../lib/i18n.mjs';
 import { drawCode } from './draw.mjs';
 import { rowsOf } from './library.mjs';
 import { scan } from './scan.mjs';
 
-const HEAD = 'OUTRIDER KEY '; // no address, so that a camera app has nothing to open
+const PREFIX = 'OUTRIDER KEY '; // not a URL, so a camera app has nothing to open
 
 /** @typedef {{fingerprint?: string}} Holder */
 
-const codeOf = (/** @type {Holder} */ user) => HEAD + String(user.fingerprint).replaceAll(' ', '');
+const codeOf = (/** @type {Holder} */ user) => PREFIX + String(user.fingerprint).replaceAll(' ', '');
 
 /**
- * The own code. It is bright, so it shows when it is asked for.
+ * Returns an element with the user's own code. The code is bright, so show it only on request.
  * @param {Holder} self
  */
 export function ownCode(self) {
@@ -25,10 +25,10 @@ export function ownCode(self) {
 }
 
 /**
- * Scans a code and tells whether it is that of the user's key; null when none was scanned.
+ * Scans a code and reports whether it matches the user's key. Returns null if nothing was scanned.
  * @param {Holder} user
  */
 export async function scanKey(user) {
-  const found = await scan(new RegExp(`^${HEAD}\\d{30}$`));
+  const found = await scan(new RegExp(`^${PREFIX}\\d{30}$`));
   return found ? found === codeOf(user) : null;
 }

@@ -1,21 +1,24 @@
 // @ts-check
-// The library that draws and reads QR codes. Each half is fetched when it is needed first.
+// Wraps the QR code library. Its encoder and decoder are each fetched on first use.
 
 const WRITER = '/v/qr-0.7.2/index.js';
 const READER = '/v/qr-0.7.2/decode.js';
 
 /**
- * A text as the rows of its code: 1 is dark.
- * @param {string} words
+ * Encodes text as the rows of a QR code, in which 1 is a dark module.
+ * @param {string} text
  * @returns {Promise<string[]>}
  */
-export async function rowsOf(words) {
+export async function rowsOf(text) {
   /** @type {boolean[][]} */
-  const rows = (await import(WRITER)).encodeQR(words, 'raw', { ecc: 'medium', border: 1 });
+  const rows = (await import(WRITER)).encodeQR(text, 'raw', { ecc: 'medium', border: 1 });
   return rows.slice(1, -1).map((row) => row.slice(1, -1).map(Number).join(''));
 }
 
-/** Gives a function that returns the text of the code in a picture, or ''. It tries for at most ms. */
+/**
+ * Returns a function that decodes the QR code in an image within ms. That function returns '' if it
+ * finds none.
+ */
 export async function reader() {
   const { decodeQR } = await import(READER);
   return (/** @type {ImageData} */ picture, /** @type {number} */ ms) => {

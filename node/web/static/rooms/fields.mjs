@@ -1,5 +1,5 @@
 // @ts-check
-// The fields of the forms that make and change a room.
+// Form fields for creating and editing a group or room.
 import { h, replace } from '../lib/dom.mjs';
 import { icon } from '../lib/icons.mjs';
 import * as api from '../lib/api.mjs';
@@ -10,29 +10,29 @@ import { choice, errorText, hasTwin, name, shortID } from '../ui/parts.mjs';
 
 /** @typedef {import('./rooms.mjs').Settings} Settings */
 
-const MOST_PEOPLE = 500; // chat.MaxInRoom
-const MOST_TITLE = 128; // bytes
-const MOST_DESCRIPTION = 1024;
+const MAX_MEMBERS = 500; // chat.MaxInRoom
+const MAX_TITLE_BYTES = 128;
+const MAX_DESCRIPTION_BYTES = 1024;
 const TTLS = [0, 3600, 86400, 7 * 86400]; // seconds
 const BURNS = [0, 30, 600, 3600];
 
-/** What the user must mend before anything is asked of the node. */
+/** A validation error: input that the user must correct before anything is sent to the node. */
 export class Mistake extends Error {}
 
 /** @param {string} s */
-const size = (s) => new TextEncoder().encode(s).length;
+const byteLength = (s) => new TextEncoder().encode(s).length;
 
 /**
- * A list to choose people from, with a search.
- * @param {string[]} inside the ids of who is in already
+ * Builds a searchable checklist of users, followed by one of security groups.
+ * @param {string[]} memberIds the current members, who are not offered
  */
-export function peopleField(inside) {
+export function peopleField(memberIds) {
   /** @type {Set<string>} */
   const chosen = new Set();
   /** @type {import('./rooms.mjs').Person[]} */
   const known = state.users ?? [];
   const readers = /** @type {{readers?: {user: {id: string}}[]}} */ (state.archive ?? {}).readers ?? [];
-  const people = known.filter((u) => !inside.includes(u.id) && !readers.some((r) => r.user.id === u.id))
+  const people = known.filter((u) => !memberIds.includes(u.id) && !readers.some((r) => r.user.id === u.id))
     .sort((a, b) => String(a.name).localeCompare(String(b.name), currentLanguage()));
   const rows = people.map((u) => h('label', { class: 'check' },
     h('input', { type: 'checkbox', value: u.id, onchange: () => chosen.delete(u.id) || chosen.add(u.id) }), name(u), hasTwin(u) ? h('code', shortID(u.id)) : null));
@@ -44,13 +44,13 @@ export function peopleField(inside) {
   return {
     el: [h('fieldset', { class: 'choice', id: 'room-people' }, h('legend', t('room.people')), search, rows.length ? rows : h('p', { class: 'quiet' }, t('room.nobody'))), groups.el],
     read() {
-      if (inside.length + chosen.size > MOST_PEOPLE) throw new Mistake(t('room.too_many', { n: MOST_PEOPLE }));
+      if (memberIds.length + chosen.size > MAX_MEMBERS) throw new Mistake(t('room.too_many', { n: MAX_MEMBERS }));
       return { members: [...chosen], security_groups: [...groups.chosen] };
     },
   };
 }
 
-/** The security groups to choose from. It stays hidden in a network that has none. */
+/** Builds the checklist of security groups. It stays hidden if the network has none. */
 function groupsField() {
   /** @type {Set<string>} */
   const chosen = new Set();
@@ -60,23 +60,24 @@ function groupsField() {
     replace(el, h('legend', t('room.security_groups')), groups.map((g) => h('label', { class: 'check' },
       h('input', { type: 'checkbox', value: g.name, onchange: () => chosen.delete(g.name) || chosen.add(g.name) }), t('room.security_group', { name: g.name, n: g.people }))));
     el.hidden = groups.length === 0;
-  }, () => {}); // people can be chosen one by one
+  }, () => {}); // on failure, users can still be chosen one by one
   return { el, chosen };
 }
 
 /**
- * Title, description, and in el.rules what only a room has. read gives what differs from now.
- * @param {Settings} now
+ * Builds the fields for title and description and, in the element rules, the settings that only
+ * rooms have. read returns the values that differ from current.
+ * @param {Settings} current
  */
-export function settingsFields(now) {
-  const title = h('input', { type: 'text', id: 'room-title', dir: 'auto', autocomplete: 'off', value: now.title ?? '' });
-  const description = h('textarea', { id: 'room-description', dir: 'auto', rows: 2, value: now.description ?? '' });
-  const only = h('input', { type: 'checkbox', id: 'room-only', checked: now.moderators_only === true });
-  const timers = { ttl_s: now.ttl_s ?? 0, burn_s: now.burn_s ?? 0 };
+export function settingsFields(current) {
+  const title = h('input', { type: 'text', id: 'room-title', dir: 'auto', autocomplete: 'off', value: current.title ?? '' });
+  const description = h('textarea', { id: 'room-description', dir: 'auto', rows: 2, value: current.description ?? '' });
+  const moderatorsOnly = h('input', { type: 'checkbox', id: 'room-only', checked: current.moderators_only === true });
+  const timers = { ttl_s: current.ttl_s ?? 0, burn_s: current.burn_s ?? 0 };
   const timer = (/** @type {string} */ legend, /** @type {'ttl_s' | 'burn_s'} */ key, /** @type {number[]} */ offered) => h('div', { class: 'field' },
     choice(legend, key, [...new Set([...offered, timers[key]])].sort((a, b) => a - b).map((s) => ({ value: s, label: s ? span(s) : t('room.timer_off') })),
       timers[key], (/** @type {number} */ s) => { timers[key] = s; }));
-  const rules = h('div', timer(t('room.ttl'), 'ttl_s', TTLS), timer(t('room.burn'), 'burn_s', BURNS), h('p', { class: 'quiet' }, t('room.burn.copies')), h('label', { class: 'check' }, only, t('room.moderators_only')));
+  const rules = h('div', timer(t('room.ttl'), 'ttl_s', TTLS), timer(t('room.burn'), 'burn_s', BURNS), h('p', { class: 'quiet' }, t('room.burn.copies')), h('label', { class: 'check' }, moderatorsOnly, t('room.moderators_only')));
   return {
     rules,
     el: [h('div', { class: 'field' }, h('label', { for: 'room-title' }, t('room.title')), title),
@@ -84,34 +85,34 @@ export function settingsFields(now) {
     /** @returns {Settings} */
     read() {
       if (!title.value.trim()) throw new Mistake(t('room.title_needed'));
-      if (size(title.value.trim()) > MOST_TITLE) throw new Mistake(t('room.title_long'));
-      if (size(description.value.trim()) > MOST_DESCRIPTION) throw new Mistake(t('room.description_long'));
-      const set = { title: title.value.trim(), description: description.value.trim(), ...(rules.hidden ? {} : { ...timers, moderators_only: only.checked }) };
-      return Object.fromEntries(Object.entries(set).filter(([key, value]) => (value || undefined) !== (now[/** @type {keyof Settings} */ (key)] || undefined)));
+      if (byteLength(title.value.trim()) > MAX_TITLE_BYTES) throw new Mistake(t('room.title_long'));
+      if (byteLength(description.value.trim()) > MAX_DESCRIPTION_BYTES) throw new Mistake(t('room.description_long'));
+      const values = { title: title.value.trim(), description: description.value.trim(), ...(rules.hidden ? {} : { ...timers, moderators_only: moderatorsOnly.checked }) };
+      return Object.fromEntries(Object.entries(values).filter(([key, value]) => (value || undefined) !== (current[/** @type {keyof Settings} */ (key)] || undefined)));
     },
   };
 }
 
 /**
- * A form that does one thing, and says why when it cannot.
+ * Builds a form with one submit button, which shows the error if onSubmit fails.
  * @param {unknown} fields
  * @param {string} label of its button
- * @param {() => Promise<unknown>} act
- * @param {unknown} [beside] other buttons
+ * @param {() => Promise<unknown>} onSubmit
+ * @param {unknown} [otherButtons]
  */
-export function form(fields, label, act, beside) {
+export function form(fields, label, onSubmit, otherButtons) {
   const error = h('p', { class: 'error', role: 'alert' });
-  const go = h('button', { type: 'submit', class: 'button primary' }, h('span', label));
+  const submit = h('button', { type: 'submit', class: 'button primary' }, h('span', label));
   const onsubmit = async (/** @type {Event} */ e) => {
     e.preventDefault();
-    go.disabled = true;
+    submit.disabled = true;
     replace(error);
     try {
-      await act();
-    } catch (why) {
-      replace(error, icon('warn'), h('span', why instanceof Mistake ? why.message : errorText(why)));
+      await onSubmit();
+    } catch (cause) {
+      replace(error, icon('warn'), h('span', cause instanceof Mistake ? cause.message : errorText(cause)));
     }
-    go.disabled = false;
+    submit.disabled = false;
   };
-  return h('form', { novalidate: true, onsubmit, oninput: () => replace(error) }, fields, error, h('div', { class: 'actions' }, go, beside));
+  return h('form', { novalidate: true, onsubmit, oninput: () => replace(error) }, fields, error, h('div', { class: 'actions' }, submit, otherButtons));
 }

@@ -1,5 +1,6 @@
 // @ts-check
-// Links of a room: inviting, asking to join, and asking an admin for a new owner.
+// Fields for a room's links: invite links, and the links with which members ask an admin for a new
+// owner.
 import { h } from '../lib/dom.mjs';
 import * as api from '../lib/api.mjs';
 import { fullTime, span, t } from '../lib/i18n.mjs';
@@ -10,10 +11,10 @@ import { Mistake } from './fields.mjs';
 
 /** @typedef {import('./rooms.mjs').Link} Link */
 
-const LIVES = [3600, 86400, 7 * 86400, 30 * 86400]; // seconds
+const LIFETIMES = [3600, 86400, 7 * 86400, 30 * 86400]; // seconds
 
 /**
- * A field to paste or scan a link into.
+ * Builds a field into which a link is pasted or scanned.
  * @param {string} label
  */
 export function linkField(label) {
@@ -21,7 +22,7 @@ export function linkField(label) {
   const fill = async () => { input.value = await scan(/^outrider:/i) || input.value; };
   return {
     el: h('div', { class: 'field' }, h('label', { for: 'room-link' }, label), input, button(t('room.link.scan'), fill, /** @type {object} */ ({ iconName: 'qr' }))),
-    /** Gives the link to a call, and returns the room. */
+    /** Sends the link to an endpoint of the rooms API, and returns the room. */
     async give(/** @type {string} */ call) {
       if (!/outrider:/i.test(input.value)) throw new Mistake(t('room.link.needed'));
       return api.rooms('POST', call, '', { link: input.value }).catch((e) => {
@@ -31,22 +32,23 @@ export function linkField(label) {
   };
 }
 
-/** How long a new link holds. */
+/** Builds the choice of a new link's lifetime. */
 export function lifeField() {
-  let life = LIVES[2];
-  const el = choice(t('room.link.life'), 'link-life', LIVES.map((s) => ({ value: s, label: span(s) })), life, (/** @type {number} */ s) => { life = s; });
-  return { el, read: () => ({ ttl_s: life }) };
+  let lifetime = LIFETIMES[2];
+  const el = choice(t('room.link.life'), 'link-life', LIFETIMES.map((s) => ({ value: s, label: span(s) })), lifetime, (/** @type {number} */ s) => { lifetime = s; });
+  return { el, read: () => ({ ttl_s: lifetime }) };
 }
 
 /**
- * A link to be handed on, as text and as a code if it has one.
+ * Shows a link for sharing: as text, and as a QR code if it has one.
  * @param {{link: string, qr?: string[]}} l
  */
 export function handOut({ link, qr }) {
   const text = h('textarea', { id: 'room-link-out', rows: 3, readonly: true, 'aria-label': t('room.link'), value: link, onfocus: () => text.select() });
   const copy = () => {
     text.select();
-    navigator.clipboard?.writeText(link).catch(() => {}); // it is selected, to be copied by hand
+    // on failure, the selected text can be copied by hand
+    navigator.clipboard?.writeText(link).catch(() => {});
   };
   return [qr ? drawCode(qr, t('room.link.code'), 'room-qr') : null, h('div', { class: 'field' }, text), h('p', button(t('room.link.copy'), copy))];
 }

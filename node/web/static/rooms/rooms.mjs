@@ -1,5 +1,6 @@
 // @ts-check
-// Groups and rooms: what an open conversation needs of one. Fetched with the first.
+// Entry point of rooms/: what an open conversation needs to know about its group or room. It is
+// loaded when the first one is opened.
 import * as api from '../lib/api.mjs';
 import * as text from '../lib/text.mjs';
 import { h } from '../lib/dom.mjs';
@@ -19,34 +20,39 @@ export { membersDialog } from './members.mjs';
 /** @typedef {{of: Person[], known: number, unaware: Person[]}} Removal */
 /** @typedef {{id: string, link: string, ends: string, qr?: string[]}} Link */
 /** @typedef {Person & {via: Person, time: string}} Asker */
-/** @typedef {{deleted?: boolean, links?: Link[], asking?: Asker[], request?: string}} Door */
+/**
+ * A room's links, join requests and deletion state.
+ * @typedef {{deleted?: boolean, links?: Link[], asking?: Asker[], request?: string}} Door
+ */
 /** @typedef {Settings & {in: string, conversation: string, group: boolean, role: string, may_write: boolean, members: Member[], steps?: Step[], removal?: Removal, default?: Default} & Door} Room */
 
-/** Loads the words in the user's language. */
+/** Loads this module's translations. */
 export const prepare = () => addWords(async (/** @type {string} */ code) => (await import(`./lang/${code}.mjs`)).default);
 
 /**
- * Gives a room to take, now and whenever it may have changed. Returns what ends that.
+ * Calls onRoom with the room, now and whenever it may have changed. Returns a function that stops
+ * it.
  * @param {string} to
- * @param {(room: Room) => void} take
+ * @param {(room: Room) => void} onRoom
  */
-export function follow(to, take) {
-  let asked = 0;
-  const ask = async () => {
-    const mine = ++asked;
-    const room = await api.rooms('GET', to).catch(() => null); // the banner says when the node is away
-    if (room && mine === asked) take(room);
+export function follow(to, onRoom) {
+  let latestRequest = 0;
+  const load = async () => {
+    latestRequest++;
+    const request = latestRequest;
+    const room = await api.rooms('GET', to).catch(() => null); // the banner reports an unreachable node
+    if (room && request === latestRequest) onRoom(room);
   };
-  const stop = on(['rooms', 'users'], ask); // users: after each gap in the events too
-  ask();
+  const stop = on(['rooms', 'users'], load); // 'users' also fires after each gap in the events
+  load();
   return () => {
-    asked++;
+    latestRequest++;
     stop();
   };
 }
 
 /**
- * Why the user cannot write in a room, or ''.
+ * Returns the reason why the user cannot write in a room, or ''.
  * @param {Room} room
  */
 export function silence(room) {
@@ -59,7 +65,7 @@ export function silence(room) {
 }
 
 /**
- * Keeps a warning above the composer while outsiders can read a room.
+ * Shows a warning above the composer while outsiders can read the room.
  * @param {Room} room
  * @param {HTMLElement} composer
  */
@@ -70,13 +76,14 @@ export function warn(room, composer) {
 }
 
 /**
- * The changes of a room as lines for its conversation, then what holds now.
+ * Returns the notice lines for a room's conversation: its change history, then its open join
+ * requests and warnings.
  * @param {Room} room
  */
 export function lines(room) {
   const now = new Date().toISOString();
   return [
-    ...steps(room),
+    ...historyLines(room),
     ...(room.asking ?? []).map((a) => ({ sent: a.time, line: t('room.asks', { name: nameText(a), via: nameText(a.via) }) })),
     ...room.members.filter((m) => m.key_changed).map((m) => ({ sent: now, line: t('room.key_changed', { name: nameText(m) }) })),
     ...(room.default ? [{ sent: now, line: t('room.default.newcomers') }] : []),
@@ -84,12 +91,12 @@ export function lines(room) {
 }
 
 /** @param {Room} room */
-function steps(room) {
+function historyLines(room) {
   return (room.steps ?? []).filter((s) => !room.group || s.kind !== 'role' || s.admin).map((s) => {
-    const said = t(`room.step.${s.kind === 'settings' && s.title ? 'title' : s.kind}`, {
+    const description = t(`room.step.${s.kind === 'settings' && s.title ? 'title' : s.kind}`, {
       by: s.admin ? t('room.admin') : nameText(s.by), people: (s.people ?? []).map(nameText).join(', '), title: text.label(s.title, 60), role: s.role ? t(`room.role.${s.role}`) : '',
     });
-    if (s.void) return { sent: s.time, line: t('room.step_void', { step: said }) };
-    return { sent: s.time, line: s.kind === 'add' ? t('room.step_newcomers', { step: said }) : said };
+    if (s.void) return { sent: s.time, line: t('room.step_void', { step: description }) };
+    return { sent: s.time, line: s.kind === 'add' ? t('room.step_newcomers', { step: description }) : description };
   });
 }

@@ -1,16 +1,20 @@
 // @ts-check
-// Web addresses in a message. Neither a reader's page nor its node contacts them, and the page opens
-// nothing outside itself: it shows an address as a browser reads it, to be copied.
+// Web addresses in a message. Neither the reader's page nor its node contacts them, and the page
+// never opens one. It shows the address as a browser parses it, for copying.
 import { h, replace } from '../lib/dom.mjs';
 import { t } from '../lib/i18n.mjs';
 import * as text from '../lib/text.mjs';
 import { forbidden } from '../model.mjs';
 import { button, dialog, ruled } from '../ui/parts.mjs';
 
-const MOST = 3;
+const MAX_ADDRESSES = 3;
 const ADDRESS = /\bhttps?:\/\/[^\s<>"]{1,2000}/giu;
 
-/** @returns {URL[]} none with a user's name in it, which only serves to pass for another host */
+/**
+ * Returns the first distinct web addresses in a text. Addresses with a user name or password are
+ * skipped, because those only serve to imitate another host.
+ * @returns {URL[]}
+ */
 export function addresses(/** @type {string} */ words) {
   const found = new Map();
   for (const [typed] of words.matchAll(ADDRESS)) {
@@ -18,25 +22,25 @@ export function addresses(/** @type {string} */ words) {
     try {
       const url = new URL(bare);
       if (!url.username && !url.password) found.set(url.href, url);
-    } catch { /* it is text */ }
-    if (found.size === MOST) break;
+    } catch { /* not a valid URL */ }
+    if (found.size === MAX_ADDRESSES) break;
   }
   return [...found.values()];
 }
 
-/** The keys below a text, each with the host that it leads to as the browser reads it. */
+/** Returns a button for each address in a message, labelled with the parsed host. */
 export function links(/** @type {{text?: string}} */ m) {
   const found = addresses(String(m.text ?? ''));
-  return found.length ? h('p', { class: 'links' }, found.map((url) => button(url.host, () => ask(url)))) : null;
+  return found.length ? h('p', { class: 'links' }, found.map((url) => button(url.host, () => showAddress(url)))) : null;
 }
 
-function ask(/** @type {URL} */ url) {
+function showAddress(/** @type {URL} */ url) {
   const { body } = dialog(t('rules.link'));
-  const what = h('p', { role: 'status' }, t('rules.link.what'));
+  const status = h('p', { role: 'status' }, t('rules.link.what'));
   const copy = async () => {
-    if (forbidden('links')) return replace(what, ruled('rules.link.off', forbidden('links')));
-    return replace(what, await navigator.clipboard?.writeText(url.href).then(() => t('position.copied'), () => null) ?? t('position.copy_failed'));
+    if (forbidden('links')) return replace(status, ruled('rules.link.off', forbidden('links')));
+    return replace(status, await navigator.clipboard?.writeText(url.href).then(() => t('position.copied'), () => null) ?? t('position.copy_failed'));
   };
-  replace(body, h('p', { class: 'address' }, h('code', text.label(url.href, 8000))), what,
+  replace(body, h('p', { class: 'address' }, h('code', text.label(url.href, 8000))), status,
     h('div', { class: 'actions' }, button(t('rules.link.copy'), copy, /** @type {object} */ ({ kind: 'primary', id: 'link-copy' }))));
 }

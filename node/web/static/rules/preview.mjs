@@ -1,5 +1,6 @@
 // @ts-check
-// The key that puts the title of a web page below the text. Only the writer's node asks the page.
+// The composer button that appends a web page's title to the text. Only the sender's node fetches
+// the page.
 import * as api from '../lib/api.mjs';
 import { h } from '../lib/dom.mjs';
 import { t } from '../lib/i18n.mjs';
@@ -8,36 +9,36 @@ import { button, errorText } from '../ui/parts.mjs';
 import { addresses } from './links.mjs';
 import { setting } from './setting.mjs';
 
-/** Returns what ends it. */
-export function linkPreview(/** @type {import('../ui/composer.mjs').Composer} */ c) {
-  let done = ''; // the address whose preview is in the field
-  const first = () => addresses(c.input.value)[0]?.href ?? '';
+/** Adds the button to a composer. Returns a cleanup function. */
+export function linkPreview(/** @type {import('../ui/composer.mjs').Composer} */ composer) {
+  let previewedURL = '';
+  const firstURL = () => addresses(composer.input.value)[0]?.href ?? '';
   const add = async () => {
-    const asked = first();
-    key.disabled = true;
-    c.say('');
+    const url = firstURL();
+    previewButton.disabled = true;
+    composer.say('');
     try {
-      const { text } = await api.call('POST', '/link-preview', { body: { text: asked } });
-      if (first() !== asked) return; // the text has gone meanwhile
-      done = asked;
-      c.input.value = `${c.input.value.trimEnd()}\n${text}`;
-      c.input.dispatchEvent(new Event('input'));
-      c.focus();
+      const { text } = await api.call('POST', '/link-preview', { body: { text: url } });
+      if (firstURL() !== url) return; // the text has changed meanwhile
+      previewedURL = url;
+      composer.input.value = `${composer.input.value.trimEnd()}\n${text}`;
+      composer.input.dispatchEvent(new Event('input'));
+      composer.focus();
     } catch (e) {
-      c.say(errorText(e));
+      composer.say(errorText(e));
     } finally {
-      key.disabled = false;
+      previewButton.disabled = false;
     }
   };
-  const key = button(t('rules.preview'), add, /** @type {object} */ ({ id: 'compose-preview' }));
-  const row = h('div', { class: 'preview-key' }, key);
+  const previewButton = button(t('rules.preview'), add, /** @type {object} */ ({ id: 'compose-preview' }));
+  const row = h('div', { class: 'preview-key' }, previewButton);
   const paint = () => {
-    const now = setting('link-previews').value && !forbidden('links') ? first() : '';
-    done = now && done;
-    row.hidden = now === done;
+    const current = setting('link-previews').value && !forbidden('links') ? firstURL() : '';
+    previewedURL = current && previewedURL;
+    row.hidden = current === previewedURL;
   };
-  c.form.before(row);
-  c.input.addEventListener('input', paint);
+  composer.form.before(row);
+  composer.input.addEventListener('input', paint);
   paint();
   return on(['policy', 'drafts'], paint);
 }

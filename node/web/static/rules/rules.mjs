@@ -1,6 +1,6 @@
 // @ts-check
-// What policies put on the page: tags, quick answers, limits, web addresses and who is typing.
-// Fetched with talk/.
+// Entry point of rules/, the features that policies control: security tags, quick answers, limits,
+// web addresses and typing indicators. It is loaded with talk/.
 import { addWords } from '../lib/i18n.mjs';
 import { forbidden, on } from '../model.mjs';
 import { styles } from '../ui/parts.mjs';
@@ -16,22 +16,22 @@ export const prepare = () => Promise.all([
   styles('rules-styles', new URL('./rules.css', import.meta.url).pathname),
 ]);
 
-/** Keeps the page's frame true to the policy. Returns what ends that. */
+/** Keeps the page's shell in line with the policy. Returns a function that stops it. */
 export function watch(/** @type {HTMLElement} */ shell) {
   const paint = () => {
     for (const name of ['map', 'links']) document.body.classList.toggle(`no-${name}`, forbidden(name) !== '');
     banners(shell);
   };
-  const everybody = () => document.querySelectorAll('.standing').forEach(paintStanding);
-  const seen = () => document.querySelectorAll(':is(.chat-who, .person) .standing').forEach(paintStanding);
-  const stops = [on(['policy', 'dialogs'], paint), on('users', everybody), on('conversations', seen)];
+  const paintAllTags = () => document.querySelectorAll('.standing').forEach(paintStanding);
+  const paintLastSeen = () => document.querySelectorAll(':is(.chat-who, .person) .standing').forEach(paintStanding);
+  const stops = [on(['policy', 'dialogs'], paint), on('users', paintAllTags), on('conversations', paintLastSeen)];
   paint();
-  everybody();
+  paintAllTags();
   return () => stops.forEach((stop) => stop());
 }
 
-/** Gives a composer its part. Returns what ends that. */
-export function equip(/** @type {import('../ui/composer.mjs').Composer} */ c) {
-  const stops = [quickAnswers(c), limits(c), typing(c), linkPreview(c)];
+/** Adds the policy features to a composer. Returns a cleanup function. */
+export function equip(/** @type {import('../ui/composer.mjs').Composer} */ composer) {
+  const stops = [quickAnswers(composer), limits(composer), typing(composer), linkPreview(composer)];
   return () => stops.forEach((stop) => stop());
 }

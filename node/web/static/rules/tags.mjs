@@ -1,5 +1,5 @@
 // @ts-check
-// Security tags: the user's own above every screen, and everybody's under their name.
+// Security tags: the user's own as a banner above every screen, and each user's below their name.
 import { h, replace } from '../lib/dom.mjs';
 import { ago, t } from '../lib/i18n.mjs';
 import * as text from '../lib/text.mjs';
@@ -19,7 +19,7 @@ function tag(value, cls) {
   return h('bdi', { class: `${cls} tag-${COLOURS.includes(colour) ? colour : 'grey'}` }, text.label(name.join(':'), 40));
 }
 
-/** Puts the tag on top of the frame, and of each dialog, which may cover it. */
+/** Puts the user's tag at the top of the shell, and of each open dialog, which may cover the shell. */
 export function banners(/** @type {HTMLElement} */ shell) {
   const { value } = setting('tag');
   for (const place of [shell.querySelector('.top'), ...document.querySelectorAll('dialog[open]')]) {
@@ -28,7 +28,10 @@ export function banners(/** @type {HTMLElement} */ shell) {
   }
 }
 
-/** Fills the place that standing() of ui/parts.mjs has made under somebody's name. */
+/**
+ * Fills the element that standing() in ui/parts.mjs creates below a name: the user's tag, guest or
+ * bot label, and last-seen time.
+ */
 export function paintStanding(/** @type {any} */ el) {
   const u = /** @type {any[]} */ (state.users ?? []).find((x) => x.id === el.of) ?? {};
   replace(el, u.tag ? tag(String(u.tag), 'tag') : null, ['guest', 'bot'].filter((what) => u[what]).map((what) => h('span', { class: 'tag kind' }, t(`rules.${what}`))));
@@ -36,7 +39,10 @@ export function paintStanding(/** @type {any} */ el) {
   el.hidden = !el.firstChild;
 }
 
-/** Events keep a chat's row current, so it may know more than the list of people. */
+/**
+ * Returns the last-seen label. Events keep a chat's row current, so the row may be newer than the
+ * user list.
+ */
 function lastSeen(/** @type {{id: string, last_seen?: string}} */ u) {
   const time = [u.last_seen, /** @type {any} */ (conversationIn(withPerson(u.id)))?.last_seen].filter(Boolean).sort().at(-1);
   return time ? [h('span', { class: 'last-seen' }, aged(time, () => t('rules.last_seen', { ago: ago(time) })))] : [];

@@ -1,5 +1,5 @@
 // @ts-check
-// The settings of alerts on this device, with what its browser withholds.
+// The settings card for this device's alerts, including what the browser does not allow.
 import { h, replace } from '../lib/dom.mjs';
 import { icon } from '../lib/icons.mjs';
 import { t } from '../lib/i18n.mjs';
@@ -10,20 +10,21 @@ import { signal } from '../alerts/signal.mjs';
 import { button, choice, ruled } from '../ui/parts.mjs';
 
 export function alertingCard() {
-  const keys = (/** @type {keyof typeof CHOICES} */ what) => choice(t(`alerting.${what}`), what, CHOICES[what].map((value) => ({ value, label: t(`alerting.${what}.${value}`) })), chosen(what),
-    (/** @type {string} */ value) => { choose(what, value); changed('sound'); });
+  const preferenceChoice = (/** @type {keyof typeof CHOICES} */ name) => choice(t(`alerting.${name}`), name, CHOICES[name].map((value) => ({ value, label: t(`alerting.${name}.${value}`) })), chosen(name),
+    (/** @type {string} */ value) => { choose(name, value); changed('sound'); });
   const device = h('div', { class: 'stack', id: 'notifications' });
   const paint = () => {
-    const [may, group] = [permission(), previewForbidden()];
-    replace(device, h('p', { class: may === 'granted' ? 'quiet' : 'notice' }, may === 'granted' ? null : icon('warn'), h('span', t(`alerting.notify.${may}`))),
-      may === 'default' ? button(t('alerting.ask'), () => Notification.requestPermission().then(paint)) : null,
-      may === 'granted' ? [keys('preview'), group ? h('p', { class: 'quiet' }, ruled('alerting.no_previews', group)) : null] : null);
+    const [status, group] = [permission(), previewForbidden()];
+    replace(device, h('p', { class: status === 'granted' ? 'quiet' : 'notice' }, status === 'granted' ? null : icon('warn'), h('span', t(`alerting.notify.${status}`))),
+      status === 'default' ? button(t('alerting.ask'), () => Notification.requestPermission().then(paint)) : null,
+      status === 'granted' ? [preferenceChoice('preview'), group ? h('p', { class: 'quiet' }, ruled('alerting.no_previews', group)) : null] : null);
   };
   paint();
-  navigator.permissions?.query({ name: 'notifications' }).then((p) => { p.onchange = paint; }, () => {}); // it may be given in the browser's own settings
+  // The permission may be granted in the browser's own settings.
+  navigator.permissions?.query({ name: 'notifications' }).then((p) => { p.onchange = paint; }, () => {});
   const limits = ['sleep', 'lock', 'touch', ...('vibrate' in navigator ? [] : ['vibration'])];
   const el = h('section', { class: 'card', id: 'alerting' }, h('h2', t('alerting.title')), h('p', { class: 'quiet' }, t('alerting.what')),
-    keys('signal'), button(t('alerting.try'), () => signal('FLASH'), /** @type {object} */ ({ iconName: 'FLASH' })), device,
+    preferenceChoice('signal'), button(t('alerting.try'), () => signal('FLASH'), /** @type {object} */ ({ iconName: 'FLASH' })), device,
     h('h3', t('alerting.limits')), h('ul', { class: 'why-facts' }, limits.map((x) => h('li', t(`alerting.limit.${x}`)))));
   return { el, leave: on('policy', paint) };
 }

@@ -1,5 +1,5 @@
 // @ts-check
-// The way to the screens that few need often.
+// The More screen, which links to the less used screens and dialogs.
 import { h } from '../lib/dom.mjs';
 import { icon } from '../lib/icons.mjs';
 import { t } from '../lib/i18n.mjs';
@@ -37,7 +37,7 @@ export function moreView({ onlogout }) {
 }
 
 /**
- * The head of a screen that More leads to.
+ * Returns the header, with a back link, of a screen that is reached from More.
  * @param {string} title
  */
 export const headBelowMore = (title) => h('header', { class: 'pane-head below' },

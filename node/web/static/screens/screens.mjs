@@ -1,6 +1,6 @@
 // @ts-check
-// The screens beside the chats. They are fetched right after the first one stands, so that
-// they are here when the node is away.
+// Entry point of the screens other than the chats. They are loaded right after the first screen
+// appears, so that they are available when the node is unreachable.
 import { addWords } from '../lib/i18n.mjs';
 import { styles } from '../ui/parts.mjs';
 
@@ -12,7 +12,7 @@ export { settingsView as settings } from '../ui/settings.mjs';
 export { statusView as status } from '../ui/status.mjs';
 export { moreView as more } from './more.mjs';
 
-/** Loads the words in the user's language, and the looks. */
+/** Loads this module's translations and style sheet. */
 export const prepare = () => Promise.all([
   addWords(async (/** @type {string} */ code) => (await import(`./lang/${code}.mjs`)).default),
   styles('screens-styles', new URL('./screens.css', import.meta.url).pathname),

@@ -1,37 +1,40 @@
 // @ts-check
-// The message that a draft answers. The window of the chat may have moved away from it.
+// Tracks the message that a draft replies to, which may lie outside the chat's loaded window.
 import * as api from '../lib/api.mjs';
 import { held, listen } from '../model.mjs';
 
 /** @typedef {import('../model/state.mjs').Message} Message */
 
 /**
- * Keeps one message true, wherever it stands.
- * @param {() => void} changed
+ * Returns a tracker for one message. get(id) returns the message if it is known, and otherwise
+ * fetches it and then calls onChange. Events keep it up to date until leave is called.
+ * @param {() => void} onChange
  */
-export function answered(changed) {
+export function answered(onChange) {
   let id = '';
   /** @type {Message | null} */
   let m = null;
-  const ask = async () => {
-    const asked = id;
-    const got = await api.message(asked).catch((e) => (e.status === 404 ? null : m));
-    if (asked !== id) return;
+  const load = async () => {
+    const requestedId = id;
+    const got = await api.message(requestedId).catch((e) => (e.status === 404 ? null : m));
+    if (requestedId !== id) return;
     m = got;
-    changed();
+    onChange();
   };
   const leave = listen((type, data) => {
-    if (id && (data.id === id || data.deleted === id || data.emptied || type === 'reset')) ask();
+    if (id && (data.id === id || data.deleted === id || data.emptied || type === 'reset')) load();
   });
   return {
     /** @param {string} wanted */
     get(wanted = '') {
-      const here = held(wanted);
-      if (id !== (id = wanted)) {
+      const loaded = held(wanted);
+      if (id !== wanted) {
+        id = wanted;
         m = null;
-        if (id && !here) ask();
+        if (id && !loaded) load();
       }
-      return m = here ?? m;
+      m = loaded ?? m;
+      return m;
     },
     leave,
   };

@@ -1,5 +1,6 @@
 // @ts-check
-// What stands in a message's bubble above and below its content.
+// The parts of a message's bubble above and below its content: quote, mention, reactions, status
+// chips and acknowledgements.
 import { h } from '../lib/dom.mjs';
 import { icon } from '../lib/icons.mjs';
 import { messageLink } from '../lib/conversation.mjs';
@@ -18,7 +19,7 @@ import { radioQuestion } from './radio.mjs';
 export const isMe = (p) => p.id === /** @type {{id?: string}} */ (state.me ?? {}).id;
 
 /**
- * What a reply answers. Its words go when the original's time is over.
+ * Renders the quote in a reply. The quoted text disappears when the original expires.
  * @param {import('./calls.mjs').Quote} q
  */
 export function quote(q) {
@@ -26,17 +27,17 @@ export function quote(q) {
     if (q.gone || until(q.expires) <= 0) return t('talk.quote.text');
     return text.snippet(q.text, 200) || t(`talk.quote.${['file', 'location', 'call'].includes(q.type ?? '') ? q.type : 'text'}`);
   };
-  const said = aged(q.expires, words);
-  said.removeAttribute('title');
-  return h('blockquote', { class: 'quote reply' }, q.from ? name(q.from, 'author') : null, h('bdi', said));
+  const quotedText = aged(q.expires, words);
+  quotedText.removeAttribute('title');
+  return h('blockquote', { class: 'quote reply' }, q.from ? name(q.from, 'author') : null, h('bdi', quotedText));
 }
 
 /**
- * Lets a touch on a quote lead to its original. For keys the details have a link.
+ * Makes a tap on a quote jump to the original. Keyboard users have a link in the details dialog.
  * @param {HTMLElement} el
  * @param {Message} m
  */
-function leading(el, { conversation, reply_to: q }) {
+function linkToOriginal(el, { conversation, reply_to: q }) {
   const id = q?.gone ? '' : q?.id;
   if (!id) return el;
   el.addEventListener('click', (e) => {
@@ -49,7 +50,7 @@ function leading(el, { conversation, reply_to: q }) {
 /** @param {Message} m */
 export const above = (m) => [
   m.mentions?.some(isMe) ? h('p', { class: 'said' }, h('span', { class: 'chip mention' }, t('talk.mentioned'))) : null,
-  m.reply_to ? leading(quote(m.reply_to), m) : null,
+  m.reply_to ? linkToOriginal(quote(m.reply_to), m) : null,
 ];
 
 /** @param {Message} m */
@@ -64,7 +65,10 @@ export function below(m) {
   return [links(m), chips.length ? h('p', { class: 'said' }, chips) : null, acknowledgement(m), unopened(m), radioQuestion(m)];
 }
 
-/** @param {string} reaction */
+/**
+ * Returns a reaction's text for display.
+ * @param {string} reaction
+ */
 export const sign = (reaction) => text.plain(reaction);
 
 /** @param {Message} m */

@@ -1,5 +1,5 @@
 // @ts-check
-// The calls of these modules, and their types.
+// API calls and types that the modules of talk/ share.
 import { replace } from '../lib/dom.mjs';
 import { call } from '../lib/api.mjs';
 import { conversationIn, take, takeRow } from '../model.mjs';
@@ -33,11 +33,14 @@ import { errorText } from '../ui/parts.mjs';
  * @property {boolean} [starred]
  */
 
-/** @type {(method: string, path: string, options?: {body?: object, once?: string}) => Promise<any>} */
+/**
+ * The API's call function, with types.
+ * @type {(method: string, path: string, options?: {body?: object, once?: string}) => Promise<any>}
+ */
 export const ask = call;
 
 /**
- * Does something with a message, and shows it as it is then.
+ * Posts an action on a message, and applies the updated message.
  * @param {Message} m
  * @param {string} verb
  * @param {object} [body]
@@ -45,7 +48,7 @@ export const ask = call;
 export const change = async (m, verb, body) => take(await ask('POST', `/messages/${encodeURIComponent(m.id)}/${verb}`, { body }));
 
 /**
- * Sets marks of a conversation.
+ * Sets a conversation's marks, such as muted or pinned.
  * @param {string} to
  * @param {Marks} marks
  */
@@ -55,24 +58,25 @@ export async function mark(to, marks) {
 }
 
 /**
- * Clears the unread messages of a conversation, as far as the page knows of them.
+ * Marks a conversation as read, up to the last message that the page knows.
  * @param {string} to
  */
 export const readAll = async (to) => takeRow((await ask('POST', '/read', { body: { in: to, up_to: conversationIn(to)?.last?.id } })).row, { told: true });
 
-/** This device's time zone as the node takes it: minutes east of UTC. */
+/** Returns this device's time zone in the API's form: minutes east of UTC. */
 export const zone = () => String(-new Date().getTimezoneOffset());
 
 /**
- * Makes what a button does: it rests meanwhile, and a refusal is written into error.
+ * Returns a click handler that runs work. Clicks are ignored while it runs, and a failure is shown
+ * in error.
  * @param {HTMLElement} error
  * @param {() => Promise<unknown>} work
  */
 export const pressed = (error, work) => async (/** @type {Event} */ e) => {
-  const b = /** @type {HTMLButtonElement} */ (e.currentTarget);
-  if (b.ariaBusy) return;
-  b.ariaBusy = 'true';
+  const target = /** @type {HTMLButtonElement} */ (e.currentTarget);
+  if (target.ariaBusy) return;
+  target.ariaBusy = 'true';
   replace(error);
-  await work().catch((why) => replace(error, errorText(why)));
-  b.ariaBusy = null;
+  await work().catch((cause) => replace(error, errorText(cause)));
+  target.ariaBusy = null;
 };

@@ -1,5 +1,5 @@
 // @ts-check
-// Deleting messages, and emptying a conversation. Both ask first.
+// The confirmation dialogs for deleting messages and emptying a conversation.
 import { h, replace } from '../lib/dom.mjs';
 import { t } from '../lib/i18n.mjs';
 import { dropMessage } from '../model.mjs';
@@ -8,19 +8,19 @@ import { ask, pressed } from './calls.mjs';
 
 /**
  * @param {{title: string, what: string, yes: string}} words
- * @param {() => Promise<string>} work returns what was left undone, '' for nothing
+ * @param {() => Promise<string>} work returns a notice of what was not deleted, or ''
  */
 function confirm({ title, what, yes }, work) {
   const { body, close } = dialog(title, { cls: 'sheet' });
   const error = h('p', { class: 'error', role: 'alert' });
   const run = async () => {
-    const rest = await work();
-    if (!rest) {
+    const leftover = await work();
+    if (!leftover) {
       close();
       announce(t('talk.delete.done'));
       return;
     }
-    replace(body, h('p', { class: 'notice', role: 'alert' }, rest), h('div', { class: 'actions' }, button(t('close'), close)));
+    replace(body, h('p', { class: 'notice', role: 'alert' }, leftover), h('div', { class: 'actions' }, button(t('close'), close)));
     body.querySelector('button')?.focus();
   };
   replace(body, h('p', what), error, h('div', { class: 'actions' }, button(yes, pressed(error, run), { kind: 'danger' }), button(t('details.keep'), close)));

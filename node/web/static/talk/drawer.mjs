@@ -1,5 +1,5 @@
 // @ts-check
-// The ways into drawer/, which is fetched when one is taken.
+// Opens the dialogs for saved files (drawer/), and loads that code on first use.
 import { t } from '../lib/i18n.mjs';
 import { announce, onDemand } from '../ui/parts.mjs';
 

@@ -1,5 +1,5 @@
 // @ts-check
-// The icons that only these modules need, drawn as those of lib/icons.mjs.
+// The icons that only talk/ needs, in the style of lib/icons.mjs.
 import { svg } from '../lib/dom.mjs';
 import { icon as common } from '../lib/icons.mjs';
 

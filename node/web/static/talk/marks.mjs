@@ -1,5 +1,5 @@
 // @ts-check
-// What a user keeps apart: notes, starred messages, hidden conversations.
+// The dialog for the user's notes to self, starred messages and hidden conversations.
 import { h, replace } from '../lib/dom.mjs';
 import { t } from '../lib/i18n.mjs';
 import { messageLink, withPerson } from '../lib/conversation.mjs';
@@ -11,7 +11,7 @@ import { ask, mark, pressed } from './calls.mjs';
 
 /** @typedef {import('./calls.mjs').Marks & {in: string, with: import('./calls.mjs').Person}} Marked */
 
-/** Messages with a star, and the conversations that are hidden. */
+/** Opens the dialog. */
 export function markedDialog() {
   const { body, close } = dialog(t('chats.marked'), { cls: 'sheet' });
   const error = h('p', { class: 'error', role: 'alert' });

@@ -1,5 +1,5 @@
 // @ts-check
-// What can be done with a conversation as a whole.
+// The menu of actions on a whole conversation, and its export dialog.
 import { h, replace } from '../lib/dom.mjs';
 import { isRoom } from '../lib/conversation.mjs';
 import { currentLanguage, t } from '../lib/i18n.mjs';
@@ -21,7 +21,7 @@ const FORMATS = ['html', 'txt', 'json'];
  * @param {string} words
  * @param {string} [hint]
  */
-const face = (name, words, hint) => [icon(name), h('span', { class: 'row-main' }, h('span', { class: 'strong' }, words), hint ? h('span', { class: 'quiet' }, hint) : null)];
+const itemContent = (name, words, hint) => [icon(name), h('span', { class: 'row-main' }, h('span', { class: 'strong' }, words), hint ? h('span', { class: 'quiet' }, hint) : null)];
 
 /**
  * @param {string} to
@@ -30,37 +30,40 @@ const face = (name, words, hint) => [icon(name), h('span', { class: 'row-main' }
 export async function menuDialog(to, person) {
   const { body, close } = dialog(title({ in: to, with: person }), { cls: 'sheet' });
   const row = conversationIn(to);
-  /** @type {import('./calls.mjs').Marks | undefined} a conversation that is hidden or has no message has no row */
+  /**
+   * A conversation that is hidden or has no messages has no row, so its marks are fetched.
+   * @type {import('./calls.mjs').Marks | undefined}
+   */
   const marks = row ?? await ask('GET', '/marks').then((all) => all.marks.find((/** @type {{in: string}} */ c) => c.in === to), () => undefined);
   const error = h('p', { class: 'error', role: 'alert' });
-  const item = (/** @type {string} */ id, /** @type {unknown[]} */ looks, /** @type {(e: Event) => unknown} */ onclick, cls = '') => h('li', h('button', { type: 'button', class: `menu-item ${cls}`, id: `menu-${id}`, onclick }, looks));
-  const then = (/** @type {() => void} */ next) => () => { close(); next(); };
-  const call = (/** @type {() => Promise<unknown>} */ work, leaves = false) => pressed(error, async () => {
+  const item = (/** @type {string} */ id, /** @type {unknown[]} */ content, /** @type {(e: Event) => unknown} */ onclick, cls = '') => h('li', h('button', { type: 'button', class: `menu-item ${cls}`, id: `menu-${id}`, onclick }, content));
+  const closeThen = (/** @type {() => void} */ next) => () => { close(); next(); };
+  const runThenClose = (/** @type {() => Promise<unknown>} */ work, leaves = false) => pressed(error, async () => {
     await work();
     close();
     if (leaves) location.hash = '#/chats';
   });
   const toggle = (/** @type {'pinned' | 'muted' | 'blocked' | 'declined'} */ what, /** @type {string} */ name, hides = false) => {
-    const set = Boolean(marks?.[what]);
-    return item(what, face(name, t(`talk.mark.${what}${set ? '.off' : ''}`), what === 'pinned' || set ? '' : t(`talk.mark.${what}.what`)), call(() => mark(to, { [what]: !set }), hides && !set), hides && !set ? 'danger' : '');
+    const isSet = Boolean(marks?.[what]);
+    return item(what, itemContent(name, t(`talk.mark.${what}${isSet ? '.off' : ''}`), what === 'pinned' || isSet ? '' : t(`talk.mark.${what}.what`)), runThenClose(() => mark(to, { [what]: !isSet }), hides && !isSet), hides && !isSet ? 'danger' : '');
   };
   const self = person.id === state.me?.id;
   const group = (/** @type {unknown[]} */ ...items) => (items.some(Boolean) ? h('ul', { class: 'menu' }, items) : null);
   replace(body, error,
     group(
-      item('drawer', face('files', t('talk.drawer')), then(() => drawerDialog(to))),
-      state.calls && !self && !isRoom(to) ? item('video', face('camera', t('call.many')), then(() => conferenceRows().then((/** @type {any} */ c) => c.choose(to)))) : null),
+      item('drawer', itemContent('files', t('talk.drawer')), closeThen(() => drawerDialog(to))),
+      state.calls && !self && !isRoom(to) ? item('video', itemContent('camera', t('call.many')), closeThen(() => conferenceRows().then((/** @type {any} */ c) => c.choose(to)))) : null),
     row?.last ? group(
-      item('search', face('search', t('talk.search.here')), then(() => searchDialog(to))),
-      item('days', face('calendar', t('talk.days')), then(() => daysDialog(row))),
-      item('select', face('select', t('talk.select')), then(select))) : null,
+      item('search', itemContent('search', t('talk.search.here')), closeThen(() => searchDialog(to))),
+      item('days', itemContent('calendar', t('talk.days')), closeThen(() => daysDialog(row))),
+      item('select', itemContent('select', t('talk.select')), closeThen(select))) : null,
     group(
-      row?.unread ? item('read', face('read', t('talk.read_all'), t('talk.read_all.what')), call(() => readAll(to))) : null,
-      row && !row.unread ? item('unread', face('unread', t('talk.mark.unread')), call(() => mark(to, { unread: true }), true)) : null,
+      row?.unread ? item('read', itemContent('read', t('talk.read_all'), t('talk.read_all.what')), runThenClose(() => readAll(to))) : null,
+      row && !row.unread ? item('unread', itemContent('unread', t('talk.mark.unread')), runThenClose(() => mark(to, { unread: true }), true)) : null,
       toggle('pinned', 'pinned'), self ? null : toggle('muted', 'muted')),
     group(
-      row?.last ? item('export', face('download', t('talk.export')), then(() => exportDialog(to))) : null,
-      row?.last ? item('empty', face('bin', t('talk.empty')), then(() => emptyDialog(to)), 'danger') : null,
+      row?.last ? item('export', itemContent('download', t('talk.export')), closeThen(() => exportDialog(to))) : null,
+      row?.last ? item('empty', itemContent('bin', t('talk.empty')), closeThen(() => emptyDialog(to)), 'danger') : null,
       self ? null : toggle(isRoom(to) ? 'declined' : 'blocked', 'blocked', true)));
 }
 
@@ -69,5 +72,5 @@ function exportDialog(to) {
   const { body } = dialog(t('talk.export'), { cls: 'sheet' });
   replace(body, h('p', { class: 'notice' }, icon('warn'), h('span', t('talk.export.what'))),
     h('ul', { class: 'menu' }, FORMATS.map((format) => h('li', h('a', { class: 'menu-item', id: `export-${format}`, href: `/v1/export?${new URLSearchParams({ in: to, format, tz: zone(), lang: currentLanguage() })}`, download: '' },
-      face('download', t(`talk.export.${format}`), t(`talk.export.${format}.what`)))))));
+      itemContent('download', t(`talk.export.${format}`), t(`talk.export.${format}.what`)))))));
 }

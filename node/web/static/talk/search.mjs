@@ -1,5 +1,6 @@
 // @ts-check
-// Search in messages. The node searches; the page shows the words in their place and leads to them.
+// Message search. The node searches; the page shows an excerpt of each hit and links to the
+// message.
 import { h, reconcile, replace } from '../lib/dom.mjs';
 import { icon } from '../lib/icons.mjs';
 import { isRoom, messageLink } from '../lib/conversation.mjs';
@@ -12,23 +13,24 @@ import { ask } from './calls.mjs';
 
 /** @typedef {import('../model/state.mjs').Message} Message */
 
-const PAUSE_MS = 200; // in typing, before the node is asked
-const PAGE = 30;
-const MOST = 600; // hits in the document
-const MOST_BYTES = 200; // of the words, as the node takes them
-const BEFORE = 24; // characters shown before the first hit
-const LENGTH = 140;
-const GRID_DIGITS = 6; // the node ignores spaces inside a word with so many
+const DEBOUNCE_MS = 200;
+const PAGE_SIZE = 30;
+const MAX_HITS = 600;
+const MAX_QUERY_BYTES = 200; // the node's limit
+const CONTEXT_CHARS = 24; // characters shown before the first hit
+const EXCERPT_CHARS = 140;
+const GRID_DIGITS = 6; // in a word with this many digits, the node ignores spaces
 
 /**
- * The part of a text around the first of the words, with each of them marked.
+ * Returns the part of a text around the first match, with all matches highlighted.
  * @param {string} text
- * @param {string[]} words folded
+ * @param {string[]} words the search words, already folded
  */
 export function excerpt(text, words) {
   const chars = [...text];
   const folded = chars.map(fold);
-  const origin = folded.flatMap((f, i) => Array(f.length).fill(i)); // the character that each unit of the folded text comes from
+  // For each code unit of the folded text, the index of the character that it comes from.
+  const origin = folded.flatMap((f, i) => Array(f.length).fill(i));
   const whole = folded.join('');
   const hit = new Set();
   let first = chars.length;
@@ -39,69 +41,70 @@ export function excerpt(text, words) {
       for (let i = origin[at]; i <= origin[at + found.length - 1] || folded[i] === ''; i++) hit.add(i);
     }
   }
-  const from = first === chars.length || first <= 2 * BEFORE ? 0 : first - BEFORE;
-  const end = Math.min(chars.length, from + LENGTH);
+  const from = first === chars.length || first <= 2 * CONTEXT_CHARS ? 0 : first - CONTEXT_CHARS;
+  const end = Math.min(chars.length, from + EXCERPT_CHARS);
   /** @type {(string | HTMLElement)[]} */
   const parts = from ? ['…'] : [];
   for (let i = from, j = from; i < end; i = j) {
     while (j < end && hit.has(j) === hit.has(i)) j++;
-    const piece = snippet(chars.slice(i, j).join(''), 8 * LENGTH);
+    const piece = snippet(chars.slice(i, j).join(''), 8 * EXCERPT_CHARS);
     parts.push(hit.has(i) ? h('mark', piece) : piece);
   }
   return end < chars.length ? [...parts, '…'] : parts;
 }
 
 /**
- * The hits for what is given to find.
+ * Builds a list of search results. Call find with the query, and leave when done.
  * @param {string} to the conversation to search in, '' for all
- * @param {() => void} [chosen] is called when a hit is opened
+ * @param {() => void} [onOpen] is called when a hit is opened
  */
-export function hits(to, chosen) {
+export function hits(to, onOpen) {
   const list = h('ul', { class: 'rows hits' });
   const note = h('p', { class: 'empty', role: 'status' });
   const more = button(t('talk.search.more'), () => load(), { kind: 'quiet' });
   const el = h('section', { class: 'found', id: to ? 'found-here' : 'found', hidden: true }, to ? null : h('h2', t('talk.search.messages')), list, note, more);
   /** @type {Message[]} */
   let found = [];
-  let [words, next] = ['', ''];
-  let [timer, turn] = [0, 0];
+  let [query, cursor] = ['', ''];
+  let [timer, latestRequest] = [0, 0];
 
   /** @param {Message} m */
   function row(m) {
     const author = isOwn(m) ? t('talk.you') : nameText(m.from);
     const where = to ? author : title(conversationIn(m.in) ?? { in: m.in, with: isOwn(m) || isRoom(m.in) ? m.to : m.from });
-    return h('li', h('a', { class: 'row', href: messageLink(m), onclick: chosen },
+    return h('li', h('a', { class: 'row', href: messageLink(m), onclick: onOpen },
       h('span', { class: 'row-main' },
         h('span', { class: 'row-top' }, !to && isRoom(m.in) ? icon('people') : null, h('bdi', { class: 'row-name' }, where), h('span', { class: 'row-time' }, shortTime(m.sent))),
         h('span', { class: 'hit' }, !to && (isOwn(m) || isRoom(m.in)) ? [h('bdi', author), ': '] : null,
-          h('bdi', excerpt(m.text ?? m.file?.name ?? m.location?.note ?? '', fold(words).split(/\s+/)))))));
+          h('bdi', excerpt(m.text ?? m.file?.name ?? m.location?.note ?? '', fold(query).split(/\s+/)))))));
   }
 
-  /** @param {string} said */
-  function paint(said) {
-    reconcile(list, found, (/** @type {Message} */ m) => m.id, (/** @type {Message} */ m) => `${words}\n${m.edited}`, row);
-    replace(note, said);
-    note.hidden = said === '';
-    more.hidden = next === '' || found.length >= MOST;
+  /** @param {string} notice */
+  function paint(notice) {
+    reconcile(list, found, (/** @type {Message} */ m) => m.id, (/** @type {Message} */ m) => `${query}\n${m.edited}`, row);
+    replace(note, notice);
+    note.hidden = notice === '';
+    more.hidden = cursor === '' || found.length >= MAX_HITS;
   }
 
-  async function load(anew = false) {
-    const mine = ++turn;
+  async function load(restart = false) {
+    latestRequest++;
+    const request = latestRequest;
     try {
-      const answer = await ask('GET', `/search?${new URLSearchParams({ q: words, limit: String(PAGE), ...to && { in: to }, ...!anew && { before: next } })}`);
-      if (mine !== turn) return;
-      found = [...anew ? [] : found, ...answer.messages];
-      next = answer.next ?? '';
-      paint(!found.length ? t('talk.search.none') : next && found.length >= MOST ? t('talk.search.many') : '');
+      const answer = await ask('GET', `/search?${new URLSearchParams({ q: query, limit: String(PAGE_SIZE), ...to && { in: to }, ...!restart && { before: cursor } })}`);
+      if (request !== latestRequest) return;
+      found = [...restart ? [] : found, ...answer.messages];
+      cursor = answer.next ?? '';
+      paint(!found.length ? t('talk.search.none') : cursor && found.length >= MAX_HITS ? t('talk.search.many') : '');
     } catch (e) {
-      if (mine !== turn) return;
-      if (anew) [found, next] = [[], ''];
+      if (request !== latestRequest) return;
+      if (restart) [found, cursor] = [[], ''];
       paint(errorText(e));
     }
   }
 
-  // No hit outlives its message's words.
-  const deaf = listen((type, data) => {
+  // Drop a hit when its message is edited or deleted.
+  const unsubscribe = listen((type, data) => {
     if (el.hidden) return;
     const stale = (/** @type {Message} */ m) => m.id === data.deleted || (m.id === data.id && (m.text !== data.text || !m.file !== !data.file || !m.location !== !data.location));
     if (type === 'reset' || type === 'policy' || (type === 'marks' && !data.deleted)) load(true);
@@ -115,18 +118,19 @@ export function hits(to, chosen) {
     el,
     /** @param {string} typed */
     find(typed) {
-      if (words === (words = typed.trim())) return;
+      if (query === typed.trim()) return;
+      query = typed.trim();
       clearTimeout(timer);
-      turn++;
-      el.hidden = fold(words).length < 2;
-      const long = new TextEncoder().encode(words).length > MOST_BYTES;
-      if (el.hidden || long) [found, next] = [[], ''];
-      else timer = setTimeout(() => load(true), PAUSE_MS);
-      if (!found.length) paint(t(long ? 'talk.search.long' : 'talk.search.busy'));
+      latestRequest++;
+      el.hidden = fold(query).length < 2;
+      const tooLong = new TextEncoder().encode(query).length > MAX_QUERY_BYTES;
+      if (el.hidden || tooLong) [found, cursor] = [[], ''];
+      else timer = setTimeout(() => load(true), DEBOUNCE_MS);
+      if (!found.length) paint(t(tooLong ? 'talk.search.long' : 'talk.search.busy'));
     },
     leave() {
       clearTimeout(timer);
-      deaf();
+      unsubscribe();
     },
   };
 }

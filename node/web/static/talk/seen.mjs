@@ -1,28 +1,32 @@
 // @ts-check
-// Read is what stood on the screen: most of it, for a moment, in a window that had
-// the user's attention and with no sheet over it.
+// Decides when a message has been read, and tells the node. A message is read once most of it has
+// stayed in view for a moment, while the window had the focus and no modal dialog was open.
 import { takeRow } from '../model.mjs';
 import { ask } from './calls.mjs';
 
-const LOOK_MS = 250; // what is in view at two looks in a row has stood there; what flies past has not
-const SHARE = 0.6; // of the message, or of the view if that is smaller
-const AT_ONCE = 200;
-const AGAIN_MS = 3000;
+// A message must be visible at two consecutive checks, so one that scrolls past does not count.
+const CHECK_MS = 250;
+const MIN_VISIBLE_SHARE = 0.6; // of the message, or of the view if that is smaller
+const BATCH_SIZE = 200;
+const RETRY_MS = 3000;
 
 /**
- * How much of a message must be in view for it to stand there, in px.
+ * Returns the height, in pixels, of a message that must be in view for it to count as visible.
  * @param {DOMRect} box
  * @param {DOMRect} view
  */
-export const enough = (box, view) => SHARE * Math.min(box.height, view.height);
-
-/** @type {(a: DOMRect, b: DOMRect) => number} the area that two boxes have in common */
-const shared = (a, b) => Math.max(0, Math.min(a.bottom, b.bottom) - Math.max(a.top, b.top)) * Math.max(0, Math.min(a.right, b.right) - Math.max(a.left, b.left));
-
-const attended = () => document.visibilityState === 'visible' && document.hasFocus() && !document.querySelector('dialog:modal');
+export const enough = (box, view) => MIN_VISIBLE_SHARE * Math.min(box.height, view.height);
 
 /**
- * Tells the node which of the watched messages were seen in scroller.
+ * Returns the area that two boxes share.
+ * @type {(a: DOMRect, b: DOMRect) => number}
+ */
+const overlapArea = (a, b) => Math.max(0, Math.min(a.bottom, b.bottom) - Math.max(a.top, b.top)) * Math.max(0, Math.min(a.right, b.right) - Math.max(a.left, b.left));
+
+const userIsLooking = () => document.visibilityState === 'visible' && document.hasFocus() && !document.querySelector('dialog:modal');
+
+/**
+ * Reports to the node which of the watched messages the user has read in scroller.
  * @param {HTMLElement} scroller
  * @param {string} to
  */
@@ -30,58 +34,59 @@ export function reading(scroller, to) {
   /** @type {Set<HTMLElement>} */
   let watched = new Set();
   /** @type {Set<HTMLElement>} */
-  const near = new Set(); // of those, the ones that touch the view
+  const intersecting = new Set(); // the watched elements that are at least partly in view
   /** @type {Set<string>} */
-  let glimpsed = new Set();
+  let visibleBefore = new Set();
   /** @type {Set<string>} */
   const seen = new Set();
   /** @type {Set<string>} */
-  const untold = new Set();
+  const unreported = new Set();
   let timer = 0;
-  let telling = false;
-  let left = false;
+  let reporting = false;
+  let stopped = false;
 
   const observer = new IntersectionObserver((entries) => {
     for (const e of entries) {
       const el = /** @type {HTMLElement} */ (e.target);
-      if (e.isIntersecting && watched.has(el)) near.add(el);
-      else near.delete(el);
+      if (e.isIntersecting && watched.has(el)) intersecting.add(el);
+      else intersecting.delete(el);
     }
-    timer ||= setTimeout(look, 0);
+    timer ||= setTimeout(check, 0);
   }, { root: scroller });
 
-  function look() {
+  function check() {
     const view = scroller.getBoundingClientRect();
-    const keys = [...scroller.parentElement?.querySelectorAll('.jump') ?? []].map((el) => el.getBoundingClientRect()); // they lie over the messages
-    const stands = (/** @type {HTMLElement} */ el) => {
+    // these buttons cover messages
+    const overlays = [...scroller.parentElement?.querySelectorAll('.jump') ?? []].map((el) => el.getBoundingClientRect());
+    const isVisible = (/** @type {HTMLElement} */ el) => {
       const r = (el.lastElementChild ?? el).getBoundingClientRect();
-      const open = keys.reduce((area, key) => area - shared(r, key), shared(r, view));
-      return open > 0 && open >= enough(r, view) * r.width;
+      const visibleArea = overlays.reduce((area, overlay) => area - overlapArea(r, overlay), overlapArea(r, view));
+      return visibleArea > 0 && visibleArea >= enough(r, view) * r.width;
     };
-    const now = new Set(attended() ? [...near].filter(stands).map((el) => el.dataset.id ?? '') : []);
-    for (const id of now) {
-      if (!glimpsed.has(id) || seen.has(id)) continue;
+    const visibleNow = new Set(userIsLooking() ? [...intersecting].filter(isVisible).map((el) => el.dataset.id ?? '') : []);
+    for (const id of visibleNow) {
+      if (!visibleBefore.has(id) || seen.has(id)) continue;
       seen.add(id);
-      untold.add(id);
+      unreported.add(id);
     }
-    glimpsed = now;
-    timer = near.size ? setTimeout(look, LOOK_MS) : 0;
-    tell();
+    visibleBefore = visibleNow;
+    timer = intersecting.size ? setTimeout(check, CHECK_MS) : 0;
+    report();
   }
 
-  async function tell() {
-    if (telling || !untold.size) return;
-    telling = true;
-    const ids = [...untold].slice(0, AT_ONCE);
+  async function report() {
+    if (reporting || !unreported.size) return;
+    reporting = true;
+    const ids = [...unreported].slice(0, BATCH_SIZE);
     try {
       takeRow((await ask('POST', '/read', { body: { in: to, ids } })).row, { told: true });
-      ids.forEach((id) => untold.delete(id));
+      ids.forEach((id) => unreported.delete(id));
     } catch {
-      await new Promise((resolve) => { setTimeout(resolve, AGAIN_MS); });
-      if (left) return; // they stay unread, which misleads nobody
+      await new Promise((resolve) => { setTimeout(resolve, RETRY_MS); });
+      if (stopped) return; // the messages stay unread, which is the safe error
     }
-    telling = false;
-    tell();
+    reporting = false;
+    report();
   }
 
   return {
@@ -91,15 +96,15 @@ export function reading(scroller, to) {
       for (const el of watched) {
         if (next.has(el)) continue;
         observer.unobserve(el);
-        near.delete(el);
+        intersecting.delete(el);
       }
       for (const el of next) if (!watched.has(el)) observer.observe(el);
       watched = next;
       const ids = new Set(elements.map((el) => el.dataset.id));
-      for (const id of seen) if (!ids.has(id) && !untold.has(id)) seen.delete(id);
+      for (const id of seen) if (!ids.has(id) && !unreported.has(id)) seen.delete(id);
     },
     leave() {
-      left = true;
+      stopped = true;
       observer.disconnect();
       clearTimeout(timer);
     },

@@ -1,5 +1,5 @@
 // @ts-check
-// Several messages at once: forward, copy, delete.
+// Selecting several messages to forward, copy or delete them.
 import { h, replace } from '../lib/dom.mjs';
 import * as api from '../lib/api.mjs';
 import { fullTime, t } from '../lib/i18n.mjs';
@@ -14,21 +14,25 @@ import { icon } from './icons.mjs';
 
 /** @typedef {import('../model/state.mjs').Message} Message */
 
-const MOST = 100;
-
-/** @type {((m?: Message) => void) | null} */
-let begin = null;
+const MAX_SELECTED = 100;
 
 /**
- * Begins to select in the open conversation.
- * @param {Message} [m] the first one
+ * Starts selecting in the open conversation. null if none is open.
+ * @type {((m?: Message) => void) | null}
  */
-export const select = (m) => begin?.(m);
-
-export const canSelect = () => begin !== null;
+let activeStart = null;
 
 /**
- * One message as it is copied: its own words alone, or among others with time and author.
+ * Starts selecting messages in the open conversation.
+ * @param {Message} [m] a message to select first
+ */
+export const select = (m) => activeStart?.(m);
+
+export const canSelect = () => activeStart !== null;
+
+/**
+ * Returns a message's text for the clipboard. Unless it is copied alone, it has its time and author
+ * in front.
  * @param {Message} m
  * @param {boolean} alone
  */
@@ -38,31 +42,32 @@ export function asText(m, alone) {
 }
 
 /**
- * Makes the messages of list selectable. It holds no content: a message may end while it is selected.
+ * Makes the messages in list selectable. The selection holds IDs and no content, because a selected
+ * message may expire or be deleted.
  * @param {HTMLElement} list
  * @param {() => void} repaint
  */
 export function selection(list, repaint) {
   /** @type {Map<string, string>} */
-  const chosen = new Map(); // id -> place
+  const chosen = new Map(); // message ID to its place in the order
   const ids = () => [...chosen].sort(([, a], [, b]) => (a < b ? -1 : 1)).map(([id]) => id);
   const count = h('p', { class: 'strong', role: 'status' });
-  const said = h('p', { class: 'select-said', role: 'alert' });
-  const key = (/** @type {string} */ name, /** @type {string} */ label, /** @type {(e: Event) => void} */ onclick) => h('button', { type: 'button', class: 'select-key', id: `selected-${name}`, onclick }, icon(name), h('span', label));
-  const keys = [
-    key('forward', t('talk.forward'), () => forwardDialog(ids(), end)),
-    key('copy', t('talk.copy'), pressed(said, async () => {
+  const status = h('p', { class: 'select-said', role: 'alert' });
+  const actionButton = (/** @type {string} */ name, /** @type {string} */ label, /** @type {(e: Event) => void} */ onclick) => h('button', { type: 'button', class: 'select-key', id: `selected-${name}`, onclick }, icon(name), h('span', label));
+  const buttons = [
+    actionButton('forward', t('talk.forward'), () => forwardDialog(ids(), end)),
+    actionButton('copy', t('talk.copy'), pressed(status, async () => {
       const messages = await Promise.all(ids().map((id) => held(id) ?? api.message(id)));
-      replace(said, t(await copy(messages.map((m) => asText(m, messages.length === 1)).join('\n')) ? 'talk.copied' : 'talk.copy_failed'));
+      replace(status, t(await copy(messages.map((m) => asText(m, messages.length === 1)).join('\n')) ? 'talk.copied' : 'talk.copy_failed'));
     })),
-    key('bin', t('talk.delete.short'), () => deleteDialog(ids(), end)),
+    actionButton('bin', t('talk.delete.short'), () => deleteDialog(ids(), end)),
   ];
   const close = iconButton('close', t('talk.select.end'), end, { id: 'selected-end' });
-  const bar = h('div', { class: 'select-bar', id: 'selected', role: 'group', 'aria-label': t('talk.select'), hidden: true }, close, count, keys, said);
+  const bar = h('div', { class: 'select-bar', id: 'selected', role: 'group', 'aria-label': t('talk.select'), hidden: true }, close, count, buttons, status);
 
   function paint() {
     replace(count, t('talk.select.count', { n: chosen.size }));
-    for (const k of keys) k.disabled = chosen.size === 0;
+    for (const k of buttons) k.disabled = chosen.size === 0;
     list.classList.toggle('selecting', !bar.hidden);
     repaint();
   }
@@ -70,7 +75,7 @@ export function selection(list, repaint) {
   function end() {
     bar.hidden = true;
     chosen.clear();
-    replace(said);
+    replace(status);
     paint();
     list.parentElement?.focus({ preventScroll: true });
   }
@@ -82,50 +87,51 @@ export function selection(list, repaint) {
     if (!m) return;
     e.stopPropagation();
     if (!target.matches('.pick input')) e.preventDefault();
-    const full = !chosen.has(m.id) && chosen.size >= MOST;
-    replace(said, full ? t('talk.select.most', { n: MOST }) : null);
-    if (!chosen.delete(m.id) && !full) chosen.set(m.id, m.place ?? '');
+    const full = !chosen.has(m.id) && chosen.size >= MAX_SELECTED;
+    replace(status, full ? t('talk.select.most', { n: MAX_SELECTED }) : null);
+    const wasSelected = chosen.delete(m.id);
+    if (!wasSelected && !full) chosen.set(m.id, m.place ?? '');
     paint();
   }
 
   /** @param {KeyboardEvent} e */
-  function escape(e) {
+  function onEscape(e) {
     if (e.key !== 'Escape' || bar.hidden || document.querySelector('dialog[open]')) return;
     e.preventDefault();
     end();
   }
 
-  const mine = (/** @type {Message} */ m = /** @type {any} */ (null)) => {
+  const start = (/** @type {Message} */ m = /** @type {any} */ (null)) => {
     bar.hidden = false;
     if (m) chosen.set(m.id, m.place ?? '');
     paint();
     close.focus();
   };
-  begin = mine;
+  activeStart = start;
   list.addEventListener('click', toggle, { capture: true });
-  document.addEventListener('keydown', escape, { capture: true });
-  const deaf = listen((type, data) => { if (type === 'marks' && chosen.delete(data.deleted)) paint(); });
+  document.addEventListener('keydown', onEscape, { capture: true });
+  const unsubscribe = listen((type, data) => { if (type === 'marks' && chosen.delete(data.deleted)) paint(); });
 
   return {
     bar,
     /**
-     * Gives a message's line its box while messages are selected.
+     * Adds, updates or removes a message's checkbox to match the selection.
      * @param {HTMLElement} el
      * @param {Message} m
      */
     dress(el, m) {
-      const has = el.firstElementChild?.matches('.pick');
+      const hasCheckbox = el.firstElementChild?.matches('.pick');
       if (bar.hidden) {
-        if (has) el.firstElementChild?.remove();
+        if (hasCheckbox) el.firstElementChild?.remove();
         return;
       }
-      if (!has) el.prepend(h('label', { class: 'pick' }, h('input', { type: 'checkbox', 'aria-label': `${nameText(m.from)}: ${preview(m)}` })));
+      if (!hasCheckbox) el.prepend(h('label', { class: 'pick' }, h('input', { type: 'checkbox', 'aria-label': `${nameText(m.from)}: ${preview(m)}` })));
       /** @type {HTMLInputElement} */ (el.querySelector('.pick input')).checked = chosen.has(m.id);
     },
     leave() {
-      if (begin === mine) begin = null;
-      deaf();
-      document.removeEventListener('keydown', escape, { capture: true });
+      if (activeStart === start) activeStart = null;
+      unsubscribe();
+      document.removeEventListener('keydown', onEscape, { capture: true });
     },
   };
 }

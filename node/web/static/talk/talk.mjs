@@ -1,6 +1,6 @@
 // @ts-check
-// The messages of a conversation, and what people do with them.
-// Fetched with the first conversation that is opened.
+// Entry point of talk/: a conversation's messages and the actions on them. It is loaded when the
+// first conversation is opened.
 import { addWords } from '../lib/i18n.mjs';
 import { styles } from '../ui/parts.mjs';
 import * as rules from '../rules/rules.mjs';
@@ -16,7 +16,7 @@ export { newChatDialog } from './newchat.mjs';
 export { hits } from './search.mjs';
 export { Timeline } from './timeline.mjs';
 
-/** Loads the words in the user's language, and the looks. */
+/** Loads this module's translations and style sheet. */
 export const prepare = () => Promise.all([
   addWords(async (/** @type {string} */ code) => (await import(`./lang/${code}.mjs`)).default),
   styles('talk-styles', new URL('./talk.css', import.meta.url).pathname),

@@ -1,6 +1,7 @@
 // @ts-check
-// The messages of an open conversation. The document holds a window of them, which
-// moves as the reader scrolls; whatever comes or goes, what is being read stays put.
+// The Timeline is the scrolling list of an open conversation's messages. The DOM holds a window of
+// the messages, which moves as the user scrolls. The message being read stays in place when others
+// are added or removed.
 import { h, reconcile, replace } from '../lib/dom.mjs';
 import { icon } from '../lib/icons.mjs';
 import { messageIn } from '../lib/conversation.mjs';
@@ -19,24 +20,24 @@ import { selection } from './select.mjs';
  * @typedef {object} Chat
  * @property {string} to
  * @property {() => string} name of the person or group
- * @property {() => string} empty what stands there without messages
+ * @property {() => string} empty the text to show if there are no messages
  * @property {() => import('./entries.mjs').Change[]} changes
- * @property {boolean} watched it was opened before its first message, so the reader is at its end
- * @property {HTMLElement} [waiting] what is not at the node yet, to stand last
+ * @property {boolean} watched the chat was open before its first message arrived, so the user is at its end
+ * @property {HTMLElement} [waiting] the list of unsent messages, shown last
  */
 
-const NEAR_END = 40; // px; nearer than this and new messages scroll the view
-const AHEAD = 1200; // px; nearer than this to an end of the window and more is asked for
-const NONE = { messages: [], more: false, newer: false, fresh: false, sight: '', turn: 0 };
+const NEAR_END_PX = 40; // within this distance of the end, new messages scroll the view
+const PRELOAD_PX = 1200; // within this distance of the window's edge, more is loaded
+const EMPTY_THREAD = { messages: [], more: false, newer: false, fresh: false, sight: '', turn: 0 };
 
 export class Timeline {
   #chat;
-  #id = ''; // of the conversation, which comes to exist with its first message
+  #id = ''; // the conversation's ID; empty until its first message
   #atEnd = true;
-  #top = 0; // where the view was last
+  #lastScrollTop = 0;
   #firstNew = '';
-  #sought = '';
-  #moves = 0; // that are on their way
+  #highlighted = '';
+  #pendingJumps = 0;
   #loading = false;
   #left = false;
   /** @type {unknown} */
@@ -48,10 +49,10 @@ export class Timeline {
   #list = h('ol', { class: 'messages', id: 'messages' });
   #note = h('div', { class: 'chat-note', hidden: true });
   #edges = { before: h('div', { class: 'edge' }), after: h('div', { class: 'edge' }) };
-  #down = h('button', { type: 'button', class: 'button jump new-below', id: 'to-end', hidden: true, onclick: () => this.#onward() });
-  #upWords = h('span');
-  #up = h('div', { class: 'jump new-above', id: 'unread-above', hidden: true },
-    h('button', { type: 'button', class: 'button', onclick: () => this.jump({ around: 'unread' }) }, icon('up'), this.#upWords),
+  #downButton = h('button', { type: 'button', class: 'button jump new-below', id: 'to-end', hidden: true, onclick: () => this.#scrollDown() });
+  #upLabel = h('span');
+  #upButtons = h('div', { class: 'jump new-above', id: 'unread-above', hidden: true },
+    h('button', { type: 'button', class: 'button', onclick: () => this.jump({ around: 'unread' }) }, icon('up'), this.#upLabel),
     h('button', { type: 'button', class: 'button', 'aria-label': t('talk.read_all'), title: t('talk.read_all'), onclick: () => readAll(this.#chat.to).catch((e) => announce(errorText(e))) }, icon('read')));
   #scroller;
   #reading;
@@ -62,44 +63,48 @@ export class Timeline {
     this.#chat = chat;
     this.#scroller = h('div', { class: 'scroller', tabindex: '0', role: 'region', 'aria-label': t('chat.messages', { name: chat.name() }) },
       this.#edges.before, this.#note, this.#list, this.#edges.after, chat.waiting);
-    this.#scroller.addEventListener('scroll', () => { this.#track(); this.#look(); }, { passive: true });
-    this.el = h('div', { class: 'chat-body' }, this.#scroller, this.#up, this.#down);
+    this.#scroller.addEventListener('scroll', () => { this.#updateAtEnd(); this.#onViewChange(); }, { passive: true });
+    this.el = h('div', { class: 'chat-body' }, this.#scroller, this.#upButtons, this.#downButton);
     this.el.addEventListener('pointerdown', () => {
       this.el.querySelector('.told')?.remove();
-      this.#mark('');
+      this.#highlight('');
     });
     this.selection = selection(this.#list, () => this.paint());
     gestures(this.#list);
     this.#reading = reading(this.#scroller, chat.to);
-    const sizes = new ResizeObserver(() => { // a banner, the keyboard or a picture takes room, not the newest message
+    // keep the newest message in view when a banner, keyboard or image takes space
+    const resizeObserver = new ResizeObserver(() => {
       if (this.#atEnd) this.#scrollTo(Infinity);
-      else if (this.#scroller.clientHeight) this.#track(); // a view that grows can reach the end without a scroll event
-      this.#look();
+      else if (this.#scroller.clientHeight) this.#updateAtEnd(); // a view that grows can reach the end without a scroll event
+      this.#onViewChange();
     });
-    for (const el of [this.#scroller, this.#list, chat.waiting]) if (el) sizes.observe(el);
-    const linked = () => this.#linked();
-    addEventListener('hashchange', linked);
+    for (const el of [this.#scroller, this.#list, chat.waiting]) if (el) resizeObserver.observe(el);
+    const onHashChange = () => this.#followMessageLink();
+    addEventListener('hashchange', onHashChange);
     this.#stops = [
       on('thread', () => this.paint()),
-      on('conversations', () => { this.open(); this.#look(); }),
+      on('conversations', () => { this.open(); this.#onViewChange(); }),
       on('connection', () => { this.#error = null; this.paint(); }),
       listen((type, m) => {
         if (type === 'message' && m.in === chat.to && !isOwn(m) && !m.muted) announce(t('chat.announce', { name: nameText(m.from) }));
       }),
-      () => { sizes.disconnect(); removeEventListener('hashchange', linked); },
+      () => { resizeObserver.disconnect(); removeEventListener('hashchange', onHashChange); },
       this.#reading.leave, this.selection.leave, foldAll,
     ];
   }
 
-  /** Shows the conversation as soon as there is one: at the message of the address, else at the first unread one, else at its end. */
+  /**
+   * Shows the conversation once it exists: at the message that the URL names, or else at the first
+   * unread one, or else at the end.
+   */
   open() {
     if (this.#id) return;
     const row = conversationIn(this.#chat.to);
     this.#id = row?.id ?? '';
     if (row) {
       state.open = row.id;
-      if (row.marked_unread) mark(row.in, { unread: false }).catch(() => {}); // the mark stays
-      if (!this.#linked()) this.jump(row.unread && !this.#chat.watched ? { around: 'unread' } : {});
+      if (row.marked_unread) mark(row.in, { unread: false }).catch(() => {}); // on failure, the mark stays
+      if (!this.#followMessageLink()) this.jump(row.unread && !this.#chat.watched ? { around: 'unread' } : {});
     }
     this.paint();
   }
@@ -112,7 +117,7 @@ export class Timeline {
 
   last() { return this.#thread().messages.at(-1)?.id ?? null; }
 
-  /** Goes to the newest message, where nothing is new any more. */
+  /** Scrolls to the newest message and removes the unread marker. */
   toEnd() {
     this.#firstNew = '';
     this.paint();
@@ -121,53 +126,56 @@ export class Timeline {
   }
 
   /**
-   * Moves the view, see moveTo of the model.
+   * Moves the view. For where, see moveTo in model/threads.mjs.
    * @param {Record<string, string>} where
    */
   async jump(where) {
-    this.#moves++;
+    this.#pendingJumps++;
     this.#error = null;
-    const near = this.#thread().messages.some((m) => m.id === where.around) ? where.around : null;
+    const loadedTarget = this.#thread().messages.some((m) => m.id === where.around) ? where.around : null;
     const at = await moveTo(this.#id, where).catch((e) => {
       this.#error = e;
-      return near;
+      return loadedTarget;
     });
-    this.#moves--;
+    this.#pendingJumps--;
     if (this.#left) return;
     if (at !== null && where.around === 'unread') this.#firstNew = at;
     if (at !== null) this.#atEnd = at === '';
     this.#draw();
     if (at === '') this.#scrollTo(Infinity);
     else if (at !== null) this.#show(at, where.around !== 'unread');
-    this.#look();
+    this.#onViewChange();
     if (where.around && /** @type {any} */ (this.#error)?.status === 404) {
       await this.jump({});
-      this.#tell(t('talk.link.gone'));
-    } else if (this.#error && at === null && where.around) this.#tell(errorText(this.#error));
+      this.#showNotice(t('talk.link.gone'));
+    } else if (this.#error && at === null && where.around) this.#showNotice(errorText(this.#error));
   }
 
-  /** Draws what has changed, and keeps the reader's place. */
+  /** Redraws the changes and preserves the scroll position. */
   paint() {
-    this.#track();
-    const places = this.#atEnd ? [] : this.#inView().map((el) => ({ id: el.dataset.id, top: el.getBoundingClientRect().top }));
+    this.#updateAtEnd();
+    const anchors = this.#atEnd ? [] : this.#inView().map((el) => ({ id: el.dataset.id, top: el.getBoundingClientRect().top }));
     this.#draw();
     if (this.#atEnd) this.#scrollTo(Infinity);
-    for (const { id, top } of places) {
+    for (const { id, top } of anchors) {
       const el = this.#items.find((x) => x.dataset.id === id);
       if (!el) continue;
       const moved = el.getBoundingClientRect().top - top;
       if (Math.abs(moved) >= 1) this.#scrollTo(this.#scroller.scrollTop + moved);
       break;
     }
-    this.#top = this.#scroller.scrollTop;
-    this.#look();
+    this.#lastScrollTop = this.#scroller.scrollTop;
+    this.#onViewChange();
   }
 
   /** @returns {import('../model/state.mjs').Thread} */
-  #thread() { return state.threads.get(this.#id) ?? NONE; }
+  #thread() { return state.threads.get(this.#id) ?? EMPTY_THREAD; }
 
-  /** Follows an address that names a message, and takes that out of it: the same link works twice. */
-  #linked() {
+  /**
+   * Jumps to the message that the URL names, and removes it from the URL so that the same link
+   * works again. Returns whether there was one.
+   */
+  #followMessageLink() {
     const { conversation, id } = messageIn(location.hash);
     if (!id || conversation !== this.#id) return false;
     history.replaceState(history.state, '', `#/chats/c/${encodeURIComponent(conversation)}`);
@@ -188,26 +196,26 @@ export class Timeline {
       el.classList.toggle('caption', caption === true);
       el.classList.toggle('captioned', lines[i + 1]?.caption === true);
       el.classList.toggle('leads', leads === true);
-      el.classList.toggle('sought', m.id === this.#sought);
+      el.classList.toggle('sought', m.id === this.#highlighted);
       this.selection.dress(el, m);
       this.#items.push(el);
       if (m.unread) this.#unread.push(el);
     });
     this.#reading.watch(this.#unread);
-    this.#edge('before', thread.more);
-    this.#edge('after', thread.newer);
-    const bare = this.#items.length === 0 && !thread.more && !thread.newer;
-    const words = !bare ? '' : this.#error ? errorText(this.#error) : this.#id && !thread.fresh ? t('chats.loading') : this.#chat.empty();
-    this.#note.hidden = !bare;
+    this.#paintEdge('before', thread.more);
+    this.#paintEdge('after', thread.newer);
+    const empty = this.#items.length === 0 && !thread.more && !thread.newer;
+    const words = !empty ? '' : this.#error ? errorText(this.#error) : this.#id && !thread.fresh ? t('chats.loading') : this.#chat.empty();
+    this.#note.hidden = !empty;
     if (this.#note.textContent !== words) replace(this.#note, h('p', { class: 'empty' }, words));
   }
 
   /**
-   * What stands at an end of the window: that more comes, or why it does not.
+   * Paints one edge of the window: a loading notice, or the error with a retry button.
    * @param {'before' | 'after'} side
    * @param {boolean} open
    */
-  #edge(side, open) {
+  #paintEdge(side, open) {
     const el = this.#edges[side];
     const words = !open ? '' : this.#error ? errorText(this.#error) : t('chats.loading');
     el.hidden = !open;
@@ -217,7 +225,7 @@ export class Timeline {
   }
 
   /** @param {string} words */
-  #tell(words) {
+  #showNotice(words) {
     const el = h('p', { class: 'notice jump told', role: 'status' }, words);
     this.el.querySelector('.told')?.remove();
     this.el.append(el);
@@ -227,36 +235,37 @@ export class Timeline {
   /** @param {number} top */
   #scrollTo(top) {
     this.#scroller.scrollTop = Math.min(top, this.#scroller.scrollHeight);
-    this.#track();
+    this.#updateAtEnd();
   }
 
   /**
+   * Scrolls to a message.
    * @param {string} id
-   * @param {boolean} sought it is marked; else it is the first of several to read
+   * @param {boolean} highlight centre and highlight it; otherwise put it near the top, as the first to read
    */
-  #show(id, sought) {
+  #show(id, highlight) {
     const el = this.#items.find((x) => x.dataset.id === id);
     if (!el) return;
     const [view, r] = [this.#scroller.getBoundingClientRect(), el.getBoundingClientRect()];
-    const above = sought ? Math.max(8, (view.height - r.height) / 2) : Math.min(96, view.height / 4);
+    const above = highlight ? Math.max(8, (view.height - r.height) / 2) : Math.min(96, view.height / 4);
     this.#scrollTo(this.#scroller.scrollTop + r.top - view.top - above);
-    this.#mark(sought ? id : '');
-    if (sought) /** @type {HTMLElement | null} */ (el.querySelector('.bubble'))?.focus({ preventScroll: true });
+    this.#highlight(highlight ? id : '');
+    if (highlight) /** @type {HTMLElement | null} */ (el.querySelector('.bubble'))?.focus({ preventScroll: true });
   }
 
   /** @param {string} id */
-  #mark(id) {
-    this.#sought = id;
+  #highlight(id) {
+    this.#highlighted = id;
     for (const el of this.#items) el.classList.toggle('sought', el.dataset.id === id);
   }
 
-  /** Only scrolling up leaves the end: what grows below the view does not. */
-  #track() {
+  /** Updates atEnd. Only scrolling up leaves the end; content that grows below the view does not. */
+  #updateAtEnd() {
     const { scrollTop, scrollHeight, clientHeight } = this.#scroller;
     if (this.#thread().newer) this.#atEnd = false;
-    else if (scrollHeight - scrollTop - clientHeight < NEAR_END) this.#atEnd = true;
-    else if (scrollTop < this.#top) this.#atEnd = false;
-    this.#top = scrollTop;
+    else if (scrollHeight - scrollTop - clientHeight < NEAR_END_PX) this.#atEnd = true;
+    else if (scrollTop < this.#lastScrollTop) this.#atEnd = false;
+    this.#lastScrollTop = scrollTop;
   }
 
   #inView() {
@@ -264,16 +273,16 @@ export class Timeline {
     return this.#items.slice(firstOf(this.#items, (r) => r.bottom > top), firstOf(this.#items, (r) => r.top >= bottom));
   }
 
-  /** Does what follows from where the view is: the keys that lead on, and the next messages. */
-  #look() {
-    if (this.#left || this.#moves > 0) return;
+  /** Reacts to the scroll position: updates the jump buttons, and loads more messages near an edge. */
+  #onViewChange() {
+    if (this.#left || this.#pendingJumps > 0) return;
     const thread = this.#thread();
     if (thread.fresh) thread.sight = this.#atEnd ? '' : this.#inView()[0]?.dataset.id ?? thread.sight;
-    this.#keys(thread);
+    this.#paintJumpButtons(thread);
     const { scrollTop, scrollHeight, clientHeight } = this.#scroller;
     if (this.#loading || this.#error || !clientHeight) return;
-    if (thread.newer && scrollHeight - scrollTop - clientHeight < AHEAD) this.#extend('after');
-    else if (thread.more && scrollTop < AHEAD) this.#extend('before');
+    if (thread.newer && scrollHeight - scrollTop - clientHeight < PRELOAD_PX) this.#extend('after');
+    else if (thread.more && scrollTop < PRELOAD_PX) this.#extend('before');
   }
 
   /** @param {'before' | 'after'} side */
@@ -284,31 +293,35 @@ export class Timeline {
     if (!this.#left) this.paint();
   }
 
-  /** The unread messages of the window that begin below the view. */
-  #below() {
+  /** Returns the loaded unread messages that lie below the view. */
+  #unreadBelow() {
     const view = this.#scroller.getBoundingClientRect();
     return this.#unread.slice(firstOf(this.#unread, (r) => r.top + enough(r, view) > view.bottom));
   }
 
   /** @param {import('../model/state.mjs').Thread} thread */
-  #keys(thread) {
+  #paintJumpButtons(thread) {
     const outside = Math.max(0, (conversationIn(this.#chat.to)?.unread ?? 0) - this.#unread.length);
     const view = this.#scroller.getBoundingClientRect();
     const above = firstOf(this.#unread, (r) => r.bottom - enough(r, view) >= view.top) + (thread.more ? outside : 0);
-    const below = this.#below().length + (thread.newer ? outside : 0);
-    this.#up.hidden = !this.#atEnd || above === 0;
-    const upWords = this.#up.hidden ? '' : t('talk.unread_above', { n: above });
-    if (this.#upWords.textContent !== upWords) replace(this.#upWords, upWords);
-    this.#down.hidden = this.#atEnd;
-    if (this.#down.dataset.n === String(below)) return; // what is made anew under a finger is not pressed
-    this.#down.dataset.n = String(below);
-    this.#down.classList.toggle('primary', below > 0);
-    replace(this.#down, icon('down'), h('span', { class: below ? null : 'vh' }, below ? t('chat.new_below', { n: below }) : t('talk.to_end')));
+    const below = this.#unreadBelow().length + (thread.newer ? outside : 0);
+    this.#upButtons.hidden = !this.#atEnd || above === 0;
+    const upWords = this.#upButtons.hidden ? '' : t('talk.unread_above', { n: above });
+    if (this.#upLabel.textContent !== upWords) replace(this.#upLabel, upWords);
+    this.#downButton.hidden = this.#atEnd;
+    // a button that is redrawn during a press loses the click
+    if (this.#downButton.dataset.n === String(below)) return;
+    this.#downButton.dataset.n = String(below);
+    this.#downButton.classList.toggle('primary', below > 0);
+    replace(this.#downButton, icon('down'), h('span', { class: below ? null : 'vh' }, below ? t('chat.new_below', { n: below }) : t('talk.to_end')));
   }
 
-  /** The key below: to what has come while the reader was further up, else to the end. */
-  #onward() {
-    const [first] = this.#below();
+  /**
+   * Handles the down button: goes to the first message that arrived while the user was scrolled up,
+   * or else to the end.
+   */
+  #scrollDown() {
+    const [first] = this.#unreadBelow();
     const reached = this.#unread[0] !== first || this.#inView().at(-1)?.nextElementSibling === first;
     if (first && !reached && !this.#thread().newer) this.#show(first.dataset.id ?? '', false);
     else this.toEnd();
@@ -316,15 +329,16 @@ export class Timeline {
 }
 
 /**
- * The index of the first of elements, which stand one below the other, whose box is so.
+ * Binary search over vertically stacked elements. Returns the index of the first whose box
+ * satisfies predicate.
  * @param {HTMLElement[]} elements
- * @param {(box: DOMRect) => boolean} so
+ * @param {(box: DOMRect) => boolean} predicate
  */
-function firstOf(elements, so) {
+function firstOf(elements, predicate) {
   let [low, high] = [0, elements.length];
   while (low < high) {
     const middle = (low + high) >> 1;
-    if (so(elements[middle].getBoundingClientRect())) high = middle;
+    if (predicate(elements[middle].getBoundingClientRect())) high = middle;
     else low = middle + 1;
   }
   return low;

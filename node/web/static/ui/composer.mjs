@@ -1,6 +1,6 @@
 // @ts-check
-// Writing: a field, a key that sends, and behind "+" files, positions, precedence and
-// expiry. keep/ adds photos, voice notes and the rows of what waits.
+// The composer: the text field, the send button and, behind "+", files, positions, precedence and
+// expiry. keep/ adds photos, voice notes and the rows of unsent messages.
 import * as api from '../lib/api.mjs';
 import { h, replace } from '../lib/dom.mjs';
 import { icon } from '../lib/icons.mjs';
@@ -14,13 +14,14 @@ import { choice, errorText, iconButton, nameText, PRECEDENCES, ruled } from './p
 import { sharePosition } from './place.mjs';
 
 export const MAX_TEXT = 32 << 10; // bytes of UTF-8; the network's limit
-const TTLS = [0, 3600, 6 * 3600, 86400, 3 * 86400, 7 * 86400]; // seconds; 0 is the network's own
+const TTLS = [0, 3600, 6 * 3600, 86400, 3 * 86400, 7 * 86400]; // seconds; 0 is the network's default
 const BURNS = [0, 30, 300, 3600]; // seconds after reading
 const MAX_ROWS = 8;
-const TELL_MS = 300; // the list of chats follows the typing so late
+const DRAFT_NOTIFY_MS = 300; // the delay before the chat list shows typed text
 
 /**
- * waiting belongs behind the conversation's last message. say shows an error, or none.
+ * A composer's elements and methods. The caller places waiting after the conversation's last
+ * message. say shows an error, or clears it for ''.
  * @typedef {{to: string, person: () => any, onsent: () => void, el: HTMLElement, form: HTMLElement, input: HTMLTextAreaElement,
  *   send: HTMLButtonElement, plus: HTMLElement, options: HTMLElement, tools: HTMLElement, choices: HTMLElement, chips: HTMLElement,
  *   error: HTMLElement, archived: HTMLElement, waiting: HTMLElement, over: boolean, unsure?: {of: string, once: string},
@@ -37,7 +38,7 @@ const TELL_MS = 300; // the list of chats follows the typing so late
 export function composer(to, person, onsent) {
   const c = /** @type {Composer} */ ({ to, person, onsent });
   build(c);
-  const stop = [model.on(['drafts', 'session'], () => show(c)), model.on('policy', () => paintPolicy(c)), model.on('archive', () => paintArchive(c))];
+  const stop = [model.on(['drafts', 'session'], () => showDraft(c)), model.on('policy', () => paintPolicy(c)), model.on('archive', () => paintArchive(c))];
   let left = false;
   c.leave = () => {
     left = true;
@@ -55,49 +56,49 @@ export function composer(to, person, onsent) {
     if (left) return;
     stop.push(k.equip(c));
     paintPolicy(c);
-  }, () => {}); // texts are then sent directly
-  show(c);
+  }, () => {}); // without keep/, texts are sent directly
+  showDraft(c);
   paintPolicy(c);
   paintArchive(c);
   return c;
 }
 
-/** Who archives is said before the next message, and what was not let in. */
+/** Shows, before the user writes, who archives messages and which incoming messages were refused. */
 function paintArchive(/** @type {Composer} */ c) {
   const { readers = [], refused = [] } = model.state.archive ?? {};
-  const said = readers.map((/** @type {any} */ r) => (r.self ? t('archive.self') : t(r.network ? 'archive.by_partner' : r.has_keys ? 'archive.by' : 'archive.by_no_keys', { name: text.label(r.user?.name, 64), network: r.network })));
+  const notices = readers.map((/** @type {any} */ r) => (r.self ? t('archive.self') : t(r.network ? 'archive.by_partner' : r.has_keys ? 'archive.by' : 'archive.by_no_keys', { name: text.label(r.user?.name, 64), network: r.network })));
   let release = null;
   for (const r of refused) {
     for (const p of r.from ?? []) {
       if (r.in ? r.in !== c.to : p.id !== personIn(c.to)) continue;
-      said.push(t(`archive.${r.code}`, { name: text.label(p.name, 64) }));
+      notices.push(t(`archive.${r.code}`, { name: text.label(p.name, 64) }));
       if (r.code === 'old_key') release = h('button', { type: 'button', class: 'button', id: 'release', onclick: () => api.release(p.id).then((v) => c.say(v.left ? t('archive.left') : ''), (e) => c.say(errorText(e))) }, t('archive.release'));
     }
   }
-  c.archived.hidden = said.length === 0;
-  replace(c.archived, said.length ? [icon('lock'), h('span', said.join(' ')), release] : []);
+  c.archived.hidden = notices.length === 0;
+  replace(c.archived, notices.length ? [icon('lock'), h('span', notices.join(' ')), release] : []);
 }
 
-/** What a policy forbids cannot be pressed, and says why. */
+/** Disables the buttons that a policy forbids, and explains why. */
 function paintPolicy(/** @type {Composer} */ c) {
-  const said = new Set();
+  const notices = new Set();
   for (const b of /** @type {NodeListOf<HTMLButtonElement>} */ (c.el.querySelectorAll('[data-needs]'))) {
     const group = model.forbidden(b.dataset.needs);
     b.disabled = group !== '';
     b.title = group && ruled(`policy.no_${b.dataset.needs}`, group);
-    if (group) said.add(b.title);
+    if (group) notices.add(b.title);
   }
   c.options.querySelector('#compose-forbidden')?.remove();
-  if (said.size) c.tools.after(h('p', { class: 'quiet', id: 'compose-forbidden' }, [...said].join(' ')));
+  if (notices.size) c.tools.after(h('p', { class: 'quiet', id: 'compose-forbidden' }, [...notices].join(' ')));
 }
 
 function build(/** @type {Composer} */ c) {
   c.input = h('textarea', { id: 'compose', rows: 1, class: 'compose-input', placeholder: t('compose.placeholder'), 'aria-label': t('compose.label', { name: nameText(c.person()) }), dir: 'auto', 'aria-describedby': 'compose-error' });
-  let telling = 0;
+  let notifyTimer = 0;
   c.input.addEventListener('input', () => {
     model.draftFor(c.to).text = c.input.value;
     model.changed('typed');
-    telling ||= setTimeout(() => { telling = 0; model.changed('drafts'); }, TELL_MS);
+    notifyTimer ||= setTimeout(() => { notifyTimer = 0; model.changed('drafts'); }, DRAFT_NOTIFY_MS);
     paintField(c);
   });
   sendOnEnter(c.input, () => send(c));
@@ -113,10 +114,10 @@ function build(/** @type {Composer} */ c) {
   const pick = h('input', { type: 'file', multiple: true, class: 'vh', tabindex: '-1', 'aria-hidden': 'true', id: 'compose-files', onchange: () => { attach(c, [...pick.files]); pick.value = ''; } });
   const tool = (/** @type {string} */ name, /** @type {string} */ needs, /** @type {() => void} */ onclick) => h('button', { type: 'button', class: 'button', id: `compose-${name}`, 'data-needs': needs, onclick }, icon(name), h('span', t(`compose.${name}`)));
   c.tools = h('div', { class: 'compose-tools' }, tool('attach', 'files', () => pick.click()),
-    tool('position', 'location', () => (model.draftFor(c.to).more?.burn_s ? c.say(t('compose.burn_position')) : sharePosition(c.to, nameText(c.person()), () => { unfold(c, false); c.focus(); c.onsent(); }))));
+    tool('position', 'location', () => (model.draftFor(c.to).more?.burn_s ? c.say(t('compose.burn_position')) : sharePosition(c.to, nameText(c.person()), () => { setOptionsOpen(c, false); c.focus(); c.onsent(); }))));
   c.choices = h('div', { class: 'compose-choices' });
   c.options = h('div', { class: 'compose-options', id: 'compose-options', hidden: true }, c.tools, c.choices);
-  c.plus = iconButton('plus', t('compose.options'), () => unfold(c, Boolean(c.options.hidden)), { id: 'compose-plus', 'aria-expanded': 'false', 'aria-controls': 'compose-options' });
+  c.plus = iconButton('plus', t('compose.options'), () => setOptionsOpen(c, Boolean(c.options.hidden)), { id: 'compose-plus', 'aria-expanded': 'false', 'aria-controls': 'compose-options' });
   c.send = h('button', { type: 'submit', class: 'button primary send', 'aria-label': t('compose.send'), title: t('compose.send') }, icon('send'));
   c.form = h('form', { class: 'compose-row', novalidate: true, onsubmit: (/** @type {Event} */ e) => { e.preventDefault(); send(c); c.focus(); } }, c.plus, c.input, c.send);
   c.chips = h('p', { class: 'compose-chips', hidden: true });
@@ -127,7 +128,7 @@ function build(/** @type {Composer} */ c) {
   c.el.addEventListener('keydown', (e) => {
     if (e.key !== 'Escape' || c.options.hidden) return;
     e.stopPropagation();
-    unfold(c, false);
+    setOptionsOpen(c, false);
   });
 }
 
@@ -138,37 +139,41 @@ function build(/** @type {Composer} */ c) {
 function dropTarget(c, el) {
   const hint = h('p', { class: 'drop-hint', hidden: true }, icon('attach'), h('span', t('compose.drop')));
   el.append(hint);
-  const carries = (/** @type {DragEvent} */ e) => [...(e.dataTransfer?.types ?? [])].includes('Files');
+  const hasFiles = (/** @type {DragEvent} */ e) => [...(e.dataTransfer?.types ?? [])].includes('Files');
   el.addEventListener('dragover', (e) => {
-    if (!carries(e)) return;
+    if (!hasFiles(e)) return;
     e.preventDefault();
     hint.hidden = c.el.hidden;
   });
   el.addEventListener('dragleave', (e) => { if (!el.contains(/** @type {Node | null} */ (e.relatedTarget))) hint.hidden = true; });
   el.addEventListener('drop', (e) => {
     hint.hidden = true;
-    if (!carries(e)) return;
+    if (!hasFiles(e)) return;
     e.preventDefault();
     if (!c.el.hidden) attach(c, [...e.dataTransfer?.files ?? []]);
   });
 }
 
-/** Shows the draft as it is. */
-function show(/** @type {Composer} */ c) {
+/** Updates the composer from the draft. */
+function showDraft(/** @type {Composer} */ c) {
   const d = model.draftFor(c.to);
   if (c.input.value !== d.text) c.input.value = d.text;
   paintField(c);
   paintOptions(c);
 }
 
-/** As many rows as the text needs, up to MAX_ROWS, and a word when it is too long. */
+/** Sizes the field to its text, up to MAX_ROWS, and shows an error if the text is too long. */
 function paintField(/** @type {Composer} */ c) {
   let rows = 1;
   c.input.rows = rows;
-  while (rows < MAX_ROWS && c.input.scrollHeight > c.input.clientHeight + 1) c.input.rows = ++rows;
+  while (rows < MAX_ROWS && c.input.scrollHeight > c.input.clientHeight + 1) {
+    rows++;
+    c.input.rows = rows;
+  }
   const over = new TextEncoder().encode(c.input.value).length - MAX_TEXT;
   if (over > 0 || c.over) c.say(over > 0 ? t('compose.too_long', { n: over }) : '');
-  c.send.disabled = c.over = over > 0;
+  c.over = over > 0;
+  c.send.disabled = c.over;
   c.el.classList.toggle('blank', c.input.value === '');
 }
 
@@ -179,30 +184,31 @@ function send(/** @type {Composer} */ c) {
   Object.assign(d, model.blankDraft());
   model.changed('drafts');
   c.say('');
-  unfold(c, false);
-  show(c); // the field is empty before the next key
-  const back = (/** @type {any} */ e) => {
+  setOptionsOpen(c, false);
+  showDraft(c); // clear the field before the next keystroke
+  const restoreDraft = (/** @type {any} */ e) => {
     model.putBack(c.to, words, options);
     c.say(errorText(e));
     return true;
   };
-  const add = (/** @type {import('./keeping.mjs').Keep} */ k) => k.addText(c.to, words, options, (e) => c.el.isConnected && back(e));
+  const add = (/** @type {import('./keeping.mjs').Keep} */ k) => k.addText(c.to, words, options, (e) => c.el.isConnected && restoreDraft(e));
   if (keep) add(keep);
-  else keepModules().then(add, () => direct(c, { in: c.to, text: words, ...options }).catch(back));
+  else keepModules().then(add, () => sendDirectly(c, { in: c.to, text: words, ...options }).catch(restoreDraft));
   c.onsent();
 }
 
 /**
- * Sends from a page that could not fetch keep/. Sent again unchanged after a failure, it is the same act.
+ * Sends without the outbox, for a page that could not load keep/. Resending the same body after a
+ * failure reuses the idempotency key.
  * @param {Composer} c
  * @param {object} body
  */
-async function direct(c, body) {
+async function sendDirectly(c, body) {
   if (c.unsure?.of !== JSON.stringify(body)) c.unsure = { of: JSON.stringify(body), once: api.newKey() };
-  const act = c.unsure;
+  const attempt = c.unsure;
   c.unsure = undefined;
-  model.sent(await api.send(body, act.once).catch((e) => {
-    c.unsure = act;
+  model.sent(await api.send(body, attempt.once).catch((e) => {
+    c.unsure = attempt;
     throw e;
   }));
 }
@@ -213,11 +219,11 @@ async function direct(c, body) {
  */
 function attach(c, files) {
   if (!files.length) return;
-  const group = model.forbidden('files'); // they may be dropped or pasted
-  const why = group ? ruled('policy.no_files', group) : c.refusal?.(files) ?? '';
-  c.say(why);
-  if (why) return;
-  unfold(c, false);
+  const group = model.forbidden('files'); // files may be dropped or pasted despite the disabled button
+  const refusal = group ? ruled('policy.no_files', group) : c.refusal?.(files) ?? '';
+  c.say(refusal);
+  if (refusal) return;
+  setOptionsOpen(c, false);
   keepModules().then((k) => {
     k.addFiles(c.to, files, model.takeOptions(c.to));
     c.onsent();
@@ -230,7 +236,7 @@ function attach(c, files) {
  * @param {Composer} c
  * @param {boolean} open
  */
-function unfold(c, open) {
+function setOptionsOpen(c, open) {
   if (!open && c.options.contains(document.activeElement)) c.plus.focus();
   c.options.hidden = !open;
   c.plus.setAttribute('aria-expanded', String(open));

@@ -1,13 +1,19 @@
 // @ts-check
-// The way to keep/, which is fetched right after the login.
+// Loads keep/, the outbox and browser storage, which is fetched right after the login.
 import { onDemand } from './parts.mjs';
 
 /** @typedef {typeof import('../keep/keep.mjs')} Keep */
 
-/** @type {Keep | null} once it is here */
+/**
+ * The module, once it has loaded.
+ * @type {Keep | null}
+ */
 export let keep = null;
 
 const load = onDemand('../keep/keep.mjs');
 
 /** @returns {Promise<Keep>} */
-export const keepModules = async () => (keep = await load());
+export const keepModules = async () => {
+  keep = await load();
+  return keep;
+};

@@ -1,5 +1,5 @@
 // @ts-check
-// A message in one line: for lists, quotations and the record of a call.
+// One-line summaries of messages, for lists, quotes and call records.
 import * as text from '../lib/text.mjs';
 import { shownName } from '../lib/folder.mjs';
 import { span, t } from '../lib/i18n.mjs';
@@ -7,7 +7,7 @@ import { isOwn } from '../model.mjs';
 import { lengthOf, minutes } from '../voice/note.mjs';
 
 /**
- * What of a message, as the node's interface has it, shows in a line.
+ * The fields of an API message that a summary uses.
  * @typedef {object} Message
  * @property {string} type
  * @property {string} state
@@ -18,7 +18,7 @@ import { lengthOf, minutes } from '../voice/note.mjs';
  */
 
 /**
- * One line that stands for a message.
+ * Returns a one-line summary of a message.
  * @param {Message | null | undefined} m
  * @returns {string}
  */
@@ -36,13 +36,13 @@ export function preview(m) {
 const OUTCOMES = ['starting', 'completed', 'missed', 'cancelled', 'declined'];
 
 /**
- * How a call went, in words of whoever reads it.
+ * Describes a call's outcome from the reader's side.
  * @param {Message} m
  * @returns {string}
  */
 export function callText(m) {
-  const told = m.call?.status ?? '';
-  const status = OUTCOMES.includes(told) ? told : 'completed';
+  const reported = m.call?.status ?? '';
+  const status = OUTCOMES.includes(reported) ? reported : 'completed';
   if (status === 'completed') return t('call.log.completed', { span: span(Number(m.call?.duration_s) || 0) });
   return t(!isOwn(m) && status === 'cancelled' ? 'call.log.missed' : `call.log.${status}`);
 }

@@ -1,10 +1,10 @@
 // @ts-check
-// Places in a message's bubble that modules fill which are fetched on demand.
+// Hooks with which modules that are loaded on demand render parts of a message's bubble.
 
 /** @typedef {import('../model/state.mjs').Message} Message */
 
 /**
- * file makes the content of a file's bubble, and card what stands there without it.
+ * file renders the content of a file's bubble. Its argument card builds the default content.
  * @type {{file?: (m: Message, card: () => Node) => Node}}
  */
 export const slots = {};

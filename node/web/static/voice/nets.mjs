@@ -1,6 +1,7 @@
 // @ts-check
-// The way to push-to-talk, which is fetched when a net is switched on, and what the
-// browser keeps of it, sealed: the nets, the volumes, and how much of each spurt was heard.
+// Loads push-to-talk (ptt/) when a channel ("net") is switched on, and keeps its settings in the
+// encrypted browser storage: the active channels, the volumes, and how much of each spurt
+// (transmission) was heard.
 import { isRoom } from '../lib/conversation.mjs';
 import { h } from '../lib/dom.mjs';
 import { t } from '../lib/i18n.mjs';
@@ -10,9 +11,9 @@ import { glyph } from '../keep/looks.mjs';
 import * as shelf from '../keep/shelf.mjs';
 
 export const FRAME_S = 0.06;
-/** In the place of a count of frames. */
+/** A frame count that stands for a spurt that was heard completely. */
 export const ALL = 1e6;
-const MOST_HEARD = 1000; // spurts
+const MAX_HEARD = 1000; // spurts
 const SAVE_MS = 300;
 
 const blank = () => ({
@@ -28,33 +29,40 @@ export const kept = blank();
 const load = onDemand('../ptt/ptt.mjs');
 /** @type {typeof import('../ptt/ptt.mjs') | null} */
 let ptt = null;
-export const pttModules = async () => (ptt = await load());
+export const pttModules = async () => {
+  ptt = await load();
+  return ptt;
+};
 
-let saving = 0;
-let turn = 0; // counts logins and locks
+let saveTimer = 0;
+let sessionCount = 0; // incremented at each login and lock
 
 function saveNow() {
-  if (saving) shelf.writeNote('nets', kept);
-  clearTimeout(saving);
-  saving = 0;
+  if (saveTimer) shelf.writeNote('nets', kept);
+  clearTimeout(saveTimer);
+  saveTimer = 0;
 }
 
-/** Keeps what has changed, soon or at once: a page that closes may not get to it. */
+/** Saves the settings shortly, or at once: a closing page may not run the timer. */
 export function save(atOnce = false) {
-  saving ||= setTimeout(saveNow, SAVE_MS);
+  saveTimer ||= setTimeout(saveNow, SAVE_MS);
   if (atOnce) saveNow();
 }
 
 addEventListener('pagehide', saveNow);
 
+/** Returns how many frames of a spurt were heard. */
 export const heardOf = (/** @type {string} */ user, /** @type {string} */ spurt) => kept.heard[`${user}/${spurt}`] ?? 0;
 
-/** @param {string} user @param {string} spurt @param {number} frames */
+/**
+ * Records that a spurt was heard up to a frame count.
+ * @param {string} user @param {string} spurt @param {number} frames
+ */
 export function noteHeard(user, spurt, frames) {
   const before = heardOf(user, spurt);
   if (frames <= before) return;
   kept.heard[`${user}/${spurt}`] = frames;
-  if (before === 0) for (const old of Object.keys(kept.heard).slice(0, -MOST_HEARD)) delete kept.heard[old];
+  if (before === 0) for (const old of Object.keys(kept.heard).slice(0, -MAX_HEARD)) delete kept.heard[old];
   if (frames === ALL) changed('heard');
   save(frames === ALL);
 }
@@ -62,43 +70,52 @@ export function noteHeard(user, spurt, frames) {
 /** @type {WeakMap<Element, () => void>} */
 const painters = new WeakMap();
 
-/** Calls paint when a spurt was heard, while the player el is on the screen. @param {Element} el @param {() => void} paint */
+/**
+ * Calls paint whenever a spurt has been heard, while the player el is in the document.
+ * @param {Element} el @param {() => void} paint
+ */
 export const onHeard = (el, paint) => painters.set(el, paint);
 
 on('heard', () => document.querySelectorAll('.voice').forEach((el) => painters.get(el)?.()));
 
-/** Listens again to the nets that were on. */
+/** Loads the settings, and resumes the channels that were on. */
 export async function resumeNets() {
-  const mine = ++turn;
+  sessionCount++;
+  const session = sessionCount;
   const note = await shelf.readNote('nets');
-  if (mine !== turn) return;
+  if (session !== sessionCount) return;
   Object.assign(kept, note);
   changed('heard');
-  const modules = kept.on.length > 0 && await pttModules().catch(() => null); // its key tries again
-  if (modules && mine === turn) modules.resume();
+  // on failure, the channel's button retries
+  const modules = kept.on.length > 0 && await pttModules().catch(() => null);
+  if (modules && session === sessionCount) modules.resume();
 }
 
-/** Nothing is heard or spoken behind the login. */
+/**
+ * Stops all channels and clears the settings from memory, because nothing may be heard or spoken
+ * without a login.
+ */
 export function pauseNets() {
-  turn++;
+  sessionCount++;
   ptt?.pause();
   saveNow();
   Object.assign(kept, blank());
 }
 
 /**
- * Gives the composer of a group its keys for the net, and the place above it. Returns what ends that.
- * @param {import('../ui/composer.mjs').Composer} c
+ * Adds the push-to-talk buttons to a group's composer, and the panel's container above it. Returns
+ * a cleanup function.
+ * @param {import('../ui/composer.mjs').Composer} composer
  */
-export function netKey(c) {
-  if (!isRoom(c.to)) return () => {};
-  const listen = () => pttModules().then((m) => m.switchOn(c.to, c.say), () => c.say(t('error.unreachable')));
-  const key = (/** @type {string} */ id) => h('button', { type: 'button', class: 'button', id, onclick: listen }, glyph('radio'), h('span', t('voice.net')));
-  const place = h('section', { class: 'net', id: 'net', 'aria-label': t('voice.net') }, key('net-on'));
-  c.el.before(place);
-  c.send.before(h('button', { type: 'button', class: 'icon-button net-key', id: 'net-key', 'aria-label': t('voice.net'), title: t('voice.net'), onclick: listen }, glyph('radio')));
-  c.tools.append(key('compose-net'));
-  const here = { to: c.to, place };
+export function netKey(composer) {
+  if (!isRoom(composer.to)) return () => {};
+  const listen = () => pttModules().then((m) => m.switchOn(composer.to, composer.say), () => composer.say(t('error.unreachable')));
+  const channelButton = (/** @type {string} */ id) => h('button', { type: 'button', class: 'button', id, onclick: listen }, glyph('radio'), h('span', t('voice.net')));
+  const place = h('section', { class: 'net', id: 'net', 'aria-label': t('voice.net') }, channelButton('net-on'));
+  composer.el.before(place);
+  composer.send.before(h('button', { type: 'button', class: 'icon-button net-key', id: 'net-key', 'aria-label': t('voice.net'), title: t('voice.net'), onclick: listen }, glyph('radio')));
+  composer.tools.append(channelButton('compose-net'));
+  const here = { to: composer.to, place };
   state.netPlace = here;
   changed('nets');
   return () => {

@@ -1,6 +1,6 @@
 // @ts-check
-// Recording a voice note: one press begins, one sends. What is spoken is kept every few
-// seconds, so a recording that something ends stands in the chat as not sent.
+// Records a voice note: one press starts, and another sends. The recording is stored every few
+// seconds, so an interrupted one remains in the chat as an unsent message.
 import { recordAudio } from '../lib/audiosession.mjs';
 import { h, replace } from '../lib/dom.mjs';
 import { icon } from '../lib/icons.mjs';
@@ -16,15 +16,19 @@ import { stopPlaying } from './play.mjs';
 const BITS_PER_SECOND = 12000; // speech in Opus; 10 s are about 15 kB
 const FORMATS = ['audio/webm;codecs=opus', 'audio/ogg;codecs=opus', 'audio/mp4']; // the last for a Safari without Opus
 const SLICE_MS = 500;
-const BOUNCE_MS = 600; // these keys take each other's place, and a glove presses twice
-const KEEP_EVERY = 4; // slices
+// The record and send buttons replace each other, and a gloved press may register twice.
+const BOUNCE_MS = 600;
+const SAVE_EVERY = 4; // slices
 
 /** @typedef {import('../ui/composer.mjs').Composer} Composer */
 
-/** @type {((how: 'send' | 'hold' | 'discard') => void) | null} ends the recording that runs */
+/**
+ * Ends the current recording. null if there is none.
+ * @type {((how: 'send' | 'hold' | 'discard') => void) | null}
+ */
 let finish = null;
 
-/** Frees microphone and loudspeaker. */
+/** Holds any current recording as an unsent message, and stops playback. */
 export function endRecording() {
   finish?.('hold');
   stopPlaying();
@@ -37,53 +41,53 @@ addEventListener('outrider:job', (e) => {
 });
 
 /**
- * Gives a composer its key for voice notes. Returns what ends that.
- * @param {Composer} c
+ * Adds the record button to a composer. Returns a cleanup function.
+ * @param {Composer} composer
  */
-export function recorder(c) {
-  const key = h('button', { type: 'button', class: 'button primary send', id: 'compose-voice', 'data-needs': 'files', 'aria-label': t('voice.record') }, glyph('microphone'));
-  let asking = false;
-  let pressed = -Infinity;
-  c.send.addEventListener('click', () => { pressed = performance.now(); });
-  key.addEventListener('click', async () => {
-    if (asking || finish || performance.now() - pressed < BOUNCE_MS) return;
-    asking = true;
-    c.say('');
-    await begin(c, key).catch((e) => c.say(t(e.name === 'NotAllowedError' ? 'voice.denied' : 'voice.no_microphone')));
-    asking = false;
+export function recorder(composer) {
+  const recordButton = h('button', { type: 'button', class: 'button primary send', id: 'compose-voice', 'data-needs': 'files', 'aria-label': t('voice.record') }, glyph('microphone'));
+  let opening = false;
+  let sentAt = -Infinity;
+  composer.send.addEventListener('click', () => { sentAt = performance.now(); });
+  recordButton.addEventListener('click', async () => {
+    if (opening || finish || performance.now() - sentAt < BOUNCE_MS) return;
+    opening = true;
+    composer.say('');
+    await begin(composer, recordButton).catch((e) => composer.say(t(e.name === 'NotAllowedError' ? 'voice.denied' : 'voice.no_microphone')));
+    opening = false;
   });
-  c.send.after(key);
+  composer.send.after(recordButton);
   return endRecording;
 }
 
 /**
- * @param {Composer} c
- * @param {HTMLElement} key
+ * @param {Composer} composer
+ * @param {HTMLElement} recordButton
  */
-async function begin(c, key) {
+async function begin(composer, recordButton) {
   const format = globalThis.MediaRecorder && FORMATS.find((f) => MediaRecorder.isTypeSupported(f));
   if (!isSecureContext || !format) {
-    c.say(t(isSecureContext ? 'voice.no_recorder' : 'voice.insecure'));
+    composer.say(t(isSecureContext ? 'voice.no_recorder' : 'voice.insecure'));
     return;
   }
   stopPlaying();
   const stream = await recordAudio({ channelCount: 1, noiseSuppression: true, autoGainControl: true });
-  const free = () => stream.getTracks().forEach((track) => track.stop());
+  const releaseMicrophone = () => stream.getTracks().forEach((track) => track.stop());
   try {
-    if (c.el.checkVisibility?.() ?? c.el.isConnected) record(c, key, new MediaRecorder(stream, { mimeType: format, audioBitsPerSecond: BITS_PER_SECOND }), format, free);
+    if (composer.el.checkVisibility?.() ?? composer.el.isConnected) record(composer, recordButton, new MediaRecorder(stream, { mimeType: format, audioBitsPerSecond: BITS_PER_SECOND }), format, releaseMicrophone);
   } finally {
-    if (!finish) free();
+    if (!finish) releaseMicrophone();
   }
 }
 
 /**
- * @param {Composer} c
- * @param {HTMLElement} key
- * @param {MediaRecorder} tape
+ * @param {Composer} composer
+ * @param {HTMLElement} recordButton
+ * @param {MediaRecorder} mediaRecorder
  * @param {string} format
- * @param {() => void} free
+ * @param {() => void} releaseMicrophone
  */
-function record(c, key, tape, format, free) {
+function record(composer, recordButton, mediaRecorder, format, releaseMicrophone) {
   /** @type {Blob[]} */
   const parts = [];
   const began = performance.now();
@@ -93,39 +97,40 @@ function record(c, key, tape, format, free) {
   const bar = h('div', { class: 'recording', role: 'group', 'aria-label': t('voice.recording') },
     h('button', { type: 'button', class: 'icon-button', id: 'voice-discard', 'aria-label': t('voice.discard'), onclick: () => finish?.('discard') }, glyph('bin')),
     h('p', { class: 'recording-state' }, h('span', { class: 'recording-dot' }), time, size), send);
-  let kept = ''; // the entry of what is spoken so far
-  let sends = false;
-  const keep = (/** @type {{options: object, held?: string, hidden?: boolean}} */ how) => {
-    if (parts.length) kept = outbox.addFile(c.to, noteOf(parts, format, seconds()), { ...how, replaces: kept });
+  let outboxId = ''; // the outbox entry of the recording so far
+  let shouldSend = false;
+  const saveToOutbox = (/** @type {{options: object, held?: string, hidden?: boolean}} */ how) => {
+    if (parts.length) outboxId = outbox.addFile(composer.to, noteOf(parts, format, seconds()), { ...how, replaces: outboxId });
   };
-  tape.start(SLICE_MS);
+  mediaRecorder.start(SLICE_MS);
   finish = (how) => {
     finish = null;
-    sends = how === 'send';
-    if (how === 'discard') outbox.remove(kept);
-    if (how === 'hold') keep({ options: {}, held: 'voice' }); // now, while the key is there
-    if (tape.state !== 'inactive') tape.stop();
-    free();
+    shouldSend = how === 'send';
+    if (how === 'discard') outbox.remove(outboxId);
+    // Store it now, while the encryption key is still available.
+    if (how === 'hold') saveToOutbox({ options: {}, held: 'voice' });
+    if (mediaRecorder.state !== 'inactive') mediaRecorder.stop();
+    releaseMicrophone();
     const focused = bar.contains(document.activeElement);
     bar.remove();
-    if (focused) key.focus();
+    if (focused) recordButton.focus();
   };
-  tape.addEventListener('dataavailable', (e) => {
+  mediaRecorder.addEventListener('dataavailable', (e) => {
     if (e.data.size) parts.push(e.data);
     if (!bar.isConnected) return;
     touched();
     replace(time, minutes(seconds()));
     replace(size, bytes(parts.reduce((n, p) => n + p.size, 0)));
     if (seconds() >= MOST_SECONDS) finish?.('hold');
-    else if (parts.length % KEEP_EVERY === 0) keep({ options: {}, held: 'voice', hidden: true });
+    else if (parts.length % SAVE_EVERY === 0) saveToOutbox({ options: {}, held: 'voice', hidden: true });
   });
-  tape.addEventListener('stop', () => {
+  mediaRecorder.addEventListener('stop', () => {
     if (bar.isConnected) finish?.('hold'); // the microphone was taken away
-    if (!sends) return;
-    keep({ options: takeOptions(c.to) });
-    c.onsent();
+    if (!shouldSend) return;
+    saveToOutbox({ options: takeOptions(composer.to) });
+    composer.onsent();
   });
-  c.form.before(bar);
+  composer.form.before(bar);
   send.focus();
   announce(t('voice.recording'));
 }
