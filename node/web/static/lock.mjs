@@ -22,9 +22,11 @@ let toAccount = false; // the account screen is another document, and needs the 
 export function watch({ lock_in_s: seconds }, onover) {
   unwatch();
   if (seconds === undefined) return;
-  const limit = seconds * 1000; // loading the page counts as input, so the full time remains
+  // Loading the page counts as input, so the full time remains.
+  const limit = seconds * 1000;
   const interval = Math.min(MAX_INTERVAL_MS, Math.max(MIN_INTERVAL_MS, limit / 10));
-  let activeUntil = 0; // until then, another window keeps the session open
+  // The time until which another window keeps the session open.
+  let activeUntil = 0;
   checkIdle = async () => {
     clearTimeout(timer);
     if (!isTold() || (idle() >= limit && Date.now() >= activeUntil)) {

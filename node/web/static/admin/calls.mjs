@@ -4,7 +4,7 @@
 import { learnClock } from '../lib/i18n.mjs';
 import { idleSeconds } from '../lib/idle.mjs';
 
-// Half of the session token is kept in this tab's sessionStorage, so that a reload needs no
+// Half of the session token is kept in this tab's session storage, so that a reload needs no
 // password. That half is useless without the other, a cookie that scripts cannot read.
 const TOKEN_KEY = 'outrider.admin';
 const TIMEOUT_MS = 120000; // A small board takes seconds to encrypt, and other requests may be queued ahead.

@@ -42,7 +42,8 @@ const summary = (c) => [c.group === DEFAULT_GROUP ? null : chip(t('admin.group.c
 function differences(a, b, options) {
   const namesOnlyIn = (/** @type {Config} */ x, /** @type {Config} */ y) => (x.members ?? []).filter((m) => !y.members?.some((o) => o.user_id === m.user_id)).map((m) => label(m.name)).join(', ');
   const value = (/** @type {Config} */ c, /** @type {Switch} */ s) => c.settings?.[s.name] ?? s.default;
-  const [added, removed] = [namesOnlyIn(b, a), namesOnlyIn(a, b)];
+  const added = namesOnlyIn(b, a);
+  const removed = namesOnlyIn(a, b);
   return points([added && t('admin.group.come', { names: added }), removed && t('admin.group.go', { names: removed }),
     ...options.filter((s) => value(a, s) !== value(b, s)).map((s) => `${setting([s.name, value(a, s)])} → ${valueText(value(b, s))}`)].filter(Boolean));
 }

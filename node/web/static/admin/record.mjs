@@ -26,7 +26,7 @@ const entry = (a) => h('li', h('time', { class: 'quiet', datetime: a.at }, clock
 /**
  * Renders one page of the log, grouped by day, with a button that is replaced by the next older
  * page.
- * @type {(stretch: Stretch) => unknown}
+ * @type {(page: Stretch) => unknown}
  */
 function renderLogPage({ acts, damaged, before, incomplete }) {
   /** @type {[string, Act[]][]} */

@@ -1,5 +1,5 @@
 // @ts-check
-// This device's alert preferences. They are kept in localStorage, because they describe the device
+// This device's alert preferences. They are kept in local storage, because they describe the device
 // and reveal nothing about the user.
 
 const KEY = 'outrider.alerts';

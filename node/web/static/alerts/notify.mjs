@@ -57,7 +57,8 @@ workerNotifications().then((all) => all.forEach((n) => shownTags.add(n.tag)), ()
 /** @param {Note} note */
 export async function notify({ tag, what, who, text, hash, kind }) {
   if (permission() !== 'granted' || (document.visibilityState === 'visible' && document.hasFocus())) return;
-  const [preview, signalChoice] = [chosen('preview'), chosen('signal')];
+  const preview = chosen('preview');
+  const signalChoice = chosen('signal');
   const title = preview === 'nothing' || !who ? what : `${what} · ${who}`;
   const options = {
     tag, body: preview === 'text' && !previewForbidden() ? text : '', data: { hash }, renotify: true, requireInteraction: Boolean(kind),

@@ -1,5 +1,5 @@
- // Tracks the alerts that the user has not opened yet: unread urgent messages and active emergencies.
-// What must be noticed and has not been opened: urgent messages that are unread, and emergencies that stand.
+// @ts-check
+// Tracks the alerts that the user has not opened yet: unread urgent messages and active emergencies.
 import { call } from '../lib/api.mjs';
 import { until } from '../lib/i18n.mjs';
 import { listen, on, state } from '../model.mjs';

@@ -59,7 +59,8 @@ export function signal(kind) {
   if (signalChoice !== 'tone' || !audio || !allowed) return;
   claimAudio();
   audio.resume().catch(() => {});
-  const [tone, level] = [new OscillatorNode(audio, { type: 'triangle' }), new GainNode(audio, { gain: 0 })];
+  const tone = new OscillatorNode(audio, { type: 'triangle' });
+  const level = new GainNode(audio, { gain: 0 });
   let at = audio.currentTime + RAMP_S;
   rhythm.forEach((ms, i) => {
     if (i % 2 === 0) tone.frequency.setValueAtTime(pitches[(i / 2) % pitches.length], at);

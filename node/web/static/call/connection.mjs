@@ -116,7 +116,8 @@ export class Connection {
       }
       this.#play();
       await pc.setLocalDescription();
-      const answer = await within(ANSWER_TIMEOUT_MS * Math.min(4, ++this.#tries + (n === 1 ? 3 : 0)), this.#options.exchange(pc.localDescription?.sdp ?? ''));
+      this.#tries++;
+      const answer = await within(ANSWER_TIMEOUT_MS * Math.min(4, this.#tries + (n === 1 ? 3 : 0)), this.#options.exchange(pc.localDescription?.sdp ?? ''));
       if (watch !== this.#watch) return;
       this.#peerConnections.splice(0, this.#peerConnections.length - 1).forEach((old) => old.close());
       await pc.setRemoteDescription({ type: 'answer', sdp: steady(answer, true) });

@@ -275,7 +275,7 @@ export class GroupKeys {
     this.#everSeen.clear();
   }
 
-  // ---- sender key - -----------------------------------------------------------
+  // ---- sender key ------------------------------------------------------------
 
   #idle() { return this.#options.clock() - this.#last.sealed > IDLE_MS; }
 
@@ -397,7 +397,7 @@ export class GroupKeys {
     await this.prepare();
   }
 
-  // ---- received keys --- ------------------------------------------------------
+  // ---- received keys ---------------------------------------------------------
 
   /** @param {Peer} peer */
   #requestKey(peer) {

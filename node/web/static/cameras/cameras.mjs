@@ -79,12 +79,17 @@ async function showCamera({ name, audio, video: codec }) {
   }, { 'aria-pressed': 'false' });
   const status = h('p', { id: 'camera-status', role: 'status' });
   body.append(unencryptedWarning(), video, status, ...(audio ? [sound] : []));
-  let [bytes, frames, silentPolls, framelessPolls] = [0, 0, 0, 0];
+  let bytes = 0;
+  let frames = 0;
+  let silentPolls = 0;
+  let framelessPolls = 0;
 
   const connect = async () => {
     pc?.close();
     pc = new RTCPeerConnection({ bundlePolicy: 'max-bundle' });
-    [bytes, frames, silentPolls] = [0, 0, MAX_SILENT_POLLS];
+    bytes = 0;
+    frames = 0;
+    silentPolls = MAX_SILENT_POLLS;
     video.srcObject = new MediaStream(['audio', 'video'].map((kind) => /** @type {RTCPeerConnection} */ (pc).addTransceiver(kind, { direction: 'recvonly' }).receiver.track));
     await pc.setLocalDescription();
     const { sdp } = await call('POST', `/cameras/${encodeURIComponent(name)}/watch`, { body: { sdp: pc.localDescription?.sdp } });

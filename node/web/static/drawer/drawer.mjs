@@ -40,7 +40,9 @@ const row = (r) => h('li', h('button', { type: 'button', class: 'menu-item', onc
 export function open(to) {
   /** @type {import('./calls.mjs').Drawer} */
   let drawer = { in: to, folders: [], entries: [], keep_days: 0, policy_days: 0, may_change: false };
-  let [currentFolder, latestRequest, timer] = ['', 0, 0];
+  let currentFolder = '';
+  let latestRequest = 0;
+  let timer = 0;
   const scheduleLoad = () => { timer ||= setTimeout(load, DEBOUNCE_MS); };
   const stops = [
     listen((/** @type {string} */ type, /** @type {any} */ data) => { if (type === 'reset' || type === 'policy' || ((type === 'drawer' || type === 'room') && data.in === to)) scheduleLoad(); }),
@@ -49,11 +51,14 @@ export function open(to) {
   ];
   const { body } = dialog(t('talk.drawer'), { cls: 'sheet tall drawer', onclose: () => { stops.forEach((stop) => stop()); clearTimeout(timer); } });
   const search = h('input', { type: 'search', id: 'drawer-search', class: 'search-input', placeholder: t('drawer.search'), 'aria-label': t('drawer.search'), autocomplete: 'off', maxlength: 100, oninput: paint });
-  const [pathLine, rows] = [h('p', { class: 'drawer-path quiet', dir: 'auto' }), h('ul', { class: 'menu', id: 'drawer-rows' })];
-  const [status, error] = [h('p', { class: 'quiet', role: 'status' }), h('p', { class: 'error', role: 'alert' })];
+  const pathLine = h('p', { class: 'drawer-path quiet', dir: 'auto' });
+  const rows = h('ul', { class: 'menu', id: 'drawer-rows' });
+  const status = h('p', { class: 'quiet', role: 'status' });
+  const error = h('p', { class: 'error', role: 'alert' });
   const fileInput = h('input', { type: 'file', id: 'drawer-files', multiple: true, hidden: true, onchange: uploadPicked });
   const actionButton = (/** @type {string} */ id, /** @type {string} */ words, /** @type {() => void} */ onclick) => h('button', { type: 'button', class: 'button', id: `drawer-${id}`, onclick }, words);
-  const [rule, folder] = [actionButton('rule', t('drawer.rule'), () => ruleForm(drawer)), actionButton('this', t('drawer.this_folder'), () => folderForm(drawer, currentFolder))];
+  const rule = actionButton('rule', t('drawer.rule'), () => ruleForm(drawer));
+  const folder = actionButton('this', t('drawer.this_folder'), () => folderForm(drawer, currentFolder));
   const buttons = h('div', { class: 'actions', hidden: true }, actionButton('add', t('drawer.add'), () => fileInput.click()), actionButton('new', t('drawer.new_folder'), () => newFolderForm(drawer, currentFolder)), rule, folder);
 
   async function load() {
@@ -71,7 +76,8 @@ export function open(to) {
   }
 
   async function uploadPicked() {
-    const [files, into] = [[...fileInput.files], currentFolder];
+    const files = [...fileInput.files];
+    const into = currentFolder;
     fileInput.value = '';
     replace(error);
     try {
@@ -102,11 +108,14 @@ export function open(to) {
 
   function paint() {
     while (currentFolder && !drawer.folders.includes(currentFolder)) currentFolder = parent(currentFolder);
-    const [all, days] = [visibleRows(), Math.min(drawer.keep_days || drawer.policy_days, drawer.policy_days || drawer.keep_days)];
+    const all = visibleRows();
+    const days = Math.min(drawer.keep_days || drawer.policy_days, drawer.policy_days || drawer.keep_days);
     reconcile(rows, all, (/** @type {Row} */ r) => r.key, (/** @type {Row} */ r) => r.words + r.hint, row);
     replace(pathLine, all.length ? (search.value ? '' : text.label(currentFolder, 500)) : t(search.value ? 'drawer.none' : 'drawer.empty'));
     replace(status, days ? t('drawer.keeps', { n: days }) : null);
-    [buttons.hidden, rule.hidden, folder.hidden] = [!drawer.may_change, currentFolder !== '', currentFolder === ''];
+    buttons.hidden = !drawer.may_change;
+    rule.hidden = currentFolder !== '';
+    folder.hidden = currentFolder === '';
   }
 
   replace(body, h('div', { class: 'search' }, icon('search'), search), pathLine, rows, h('div', { class: 'sheet-foot' }, error, status, buttons, fileInput));

@@ -31,7 +31,7 @@ function folderField(value, folders) {
  * press to confirm.
  * @param {string} title
  * @param {unknown[]} fields
- * @param {{save?: () => Promise<unknown>, remove?: () => Promise<unknown>}} can
+ * @param {{save?: () => Promise<unknown>, remove?: () => Promise<unknown>}} handlers
  */
 function form(title, fields, { save, remove }) {
   const { body, close } = dialog(title, { cls: 'sheet' });
@@ -48,7 +48,8 @@ function form(title, fields, { save, remove }) {
 
 /** @type {(d: Drawer, e: import('./calls.mjs').Entry) => void} */
 export function entryForm(drawer, e) {
-  const [name, [folder, folderElements]] = [input('name', e.name), folderField(e.folder, drawer.folders)];
+  const name = input('name', e.name);
+  const [folder, folderElements] = folderField(e.folder, drawer.folders);
   form(text.label(e.name, 120), [
     e.text ? h('p', { class: 'drawer-text', dir: 'auto', tabindex: '0' }, text.plain(e.text)) : null,
     !e.file || e.file.complete ? h('a', { class: 'button', id: 'drawer-get', href: address(e), download: text.fileName(e.name) }, t('drawer.get')) : null,

@@ -81,7 +81,8 @@ export function forget(/** @type {boolean} */ all) {
  * @param {number} at
  */
 export async function partAt(id, at) {
-  const [n, blob] = [Math.floor(at / PART), picked.get(id)?.blob];
+  const n = Math.floor(at / PART);
+  const blob = picked.get(id)?.blob;
   const bytes = (blob && await readRange(blob, at, (n + 1) * PART)) || (await shelf.partsOf(id)?.get(n))?.subarray(at % PART);
   if (!bytes) throw new Missing();
   return bytes;

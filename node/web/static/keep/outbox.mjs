@@ -177,7 +177,9 @@ function captionOf({ caption, to, at, options }, file) {
  * @param {Entry} e
  */
 async function attempt(id, e) {
-  const [tabState, stop, { user }] = [local(id), new AbortController(), shelf.holder];
+  const tabState = local(id);
+  const stop = new AbortController();
+  const { user } = shelf.holder;
   const heartbeat = setInterval(() => tell({ busy: id, sent: tabState.sent }), HEARTBEAT_MS);
   const progress = (/** @type {number} */ n) => {
     Object.assign(tabState, { sent: n, waits: false });

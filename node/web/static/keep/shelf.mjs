@@ -102,7 +102,8 @@ export function change(list) {
 
 /** Reloads the entries from the storage. */
 export async function read() {
-  const [ownerKey, changesAtStart] = [keys, localChanges];
+  const ownerKey = keys;
+  const changesAtStart = localChanges;
   if (!ownerKey) return;
   const { whole, values: found } = await store.list(`${ownerKey.owner}/r/`);
   if (keys !== ownerKey) return;

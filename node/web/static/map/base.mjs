@@ -99,7 +99,8 @@ export class Base {
       if (canvas.clientWidth !== frame.width || canvas.clientHeight !== frame.height) this.#map.resize();
       this.#map.jumpTo(camera);
     }
-    [this.#styleKey, this.#viewKey] = [styleKey, viewKey];
+    this.#styleKey = styleKey;
+    this.#viewKey = viewKey;
   }
 
   /** @param {object} options */
@@ -127,7 +128,9 @@ export class Base {
 
   #destroyMap() {
     this.#map?.remove();
-    [this.#map, this.#styleKey, this.gaps] = [null, '', false];
+    this.#map = null;
+    this.#styleKey = '';
+    this.gaps = false;
     delete this.el.dataset.state;
   }
 

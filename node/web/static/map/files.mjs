@@ -34,7 +34,8 @@ export function askToUse(m, added) {
 
 /** @type {(m: MapFile, acts: {show: () => void, toggle: () => void, remove: () => void}) => HTMLElement} */
 function row(m, actions) {
-  const [name, skipped] = [titleOf(m), layerOf(m)?.skipped];
+  const name = titleOf(m);
+  const skipped = layerOf(m)?.skipped;
   const facts = [t(`map.file.${m.message ? 'private' : m.kind}`), bytes(m.size), skipped && t('map.skipped', { n: skipped })].filter(Boolean).join(' · ');
   const smallButton = (/** @type {string} */ sign, /** @type {string} */ words, /** @type {() => void} */ onclick) => h('button', { type: 'button', class: 'icon-button', 'data-act': sign, 'aria-label': words, title: words, onclick }, mapIcon(sign));
   return h('li', { class: 'map-file' },
@@ -50,7 +51,9 @@ function row(m, actions) {
 export function layersDialog(things, map) {
   let open = true;
   const sheet = dialog(t('map.layers'), { cls: 'map-dialog', onclose: () => { open = false; upload.error = null; unsubscribe(); } });
-  const [list, error, uploadPanel] = [h('ul', { class: 'map-files', id: 'map-files' }), errorLine(), h('div', { class: 'map-going' })];
+  const list = h('ul', { class: 'map-files', id: 'map-files' });
+  const error = errorLine();
+  const uploadPanel = h('div', { class: 'map-going' });
   const files = () => [...chatLayers(), ...things.files];
   const close = (/** @type {string} */ message) => { closeLayer(message); paint(); map.paint(); };
   /** @type {() => void} */
@@ -71,7 +74,8 @@ export function layersDialog(things, map) {
   }, { id: 'map-upload-stop' });
   const paintUpload = () => {
     const transfer = upload.going ?? things.begun;
-    [uploadPanel.hidden, addButton.hidden] = [!transfer, Boolean(upload.going)];
+    uploadPanel.hidden = !transfer;
+    addButton.hidden = Boolean(upload.going);
     if (upload.error) say(error, why(upload.error));
     else replace(error);
     if (!transfer) return;

@@ -55,7 +55,7 @@ export function save(o, more) {
 
 /**
  * Asks for confirmation, then deletes an object or ends an emergency.
- * @type {(o: any, name: string, taken: (o: any) => void) => void}
+ * @type {(o: any, name: string, onRemoved: (o: any) => void) => void}
  */
 export function remove(o, name, onRemoved) {
   const isEmergency = o.kind === 'emergency';
@@ -102,7 +102,8 @@ function appearance(o, onNineLine) {
   };
   const paint = () => {
     previews.forEach((type, el) => replace(el, signOf({ kind: 'marker', type: type() })));
-    [roles.hidden, colours.hidden] = [!side, Boolean(side)];
+    roles.hidden = !side;
+    colours.hidden = Boolean(side);
   };
   const pick = () => {
     o.type = side ? `a-${side}-${role}` : plainType;
@@ -154,7 +155,8 @@ function pointsField(o) {
   const input = h(singlePoint ? 'input' : 'textarea', { ...(singlePoint ? { type: 'text' } : { rows: 4 }), value: known.map((p) => p.words).join('\n'), dir: 'ltr', autocomplete: 'off', autocapitalize: 'characters', spellcheck: 'false' });
   const read = () => {
     const lines = String(input.value).split('\n').map((line) => line.trim()).filter(Boolean);
-    const [least, most] = [singlePoint ? 1 : fewest(o.kind), singlePoint ? 1 : MOST_POINTS];
+    const least = singlePoint ? 1 : fewest(o.kind);
+    const most = singlePoint ? 1 : MOST_POINTS;
     if (lines.length < least || lines.length > most) return singlePoint ? t('position.bad.none') : t('map.bad_count', { least, most });
     const places = /** @type {any[]} */ (lines.map((line) => known.find((p) => p.words === line) ?? readPosition(line, currentLanguage() === 'de')));
     const bad = places.findIndex((p) => p.error);
@@ -167,14 +169,16 @@ function pointsField(o) {
 
 /**
  * Opens the form for an object. An object without an ID is new. On close, the typed values are
- * copied to kept, from which a later call can restore them.
- * @type {(from: any, saved: (o: any) => void, kept?: object) => void}
+ * copied to draft, from which a later call can restore them.
+ * @type {(initial: any, onSaved: (o: any) => void, draft?: object) => void}
  */
 export function objectForm(initial, onSaved, draft = {}) {
   const isEmergency = initial.kind === 'emergency';
   const filled = initial.kind === 'area' || initial.kind === 'circle';
   const o = initial.id ? { ...initial } : { id: uuid(), type: TYPES[initial.kind], colour: isEmergency ? '' : COLOURS.blue, fill: filled ? `${COLOURS.blue}33` : '', ...draft, ...initial };
-  const [appearanceFields, position, error] = [appearance(o, () => Object.assign(remarks, { rows: 8, value: remarks.value || NINE_LINE_FIELDS })), pointsField(o), errorLine()];
+  const appearanceFields = appearance(o, () => Object.assign(remarks, { rows: 8, value: remarks.value || NINE_LINE_FIELDS }));
+  const position = pointsField(o);
+  const error = errorLine();
   const sheet = dialog(t(`map.kind.${o.kind}`), { cls: 'map-dialog', onclose: () => {
     waiting.delete(appearanceFields.paint);
     Object.assign(draft, o, { label: label.value, remarks: remarks.value });
@@ -186,7 +190,8 @@ export function objectForm(initial, onSaved, draft = {}) {
   const submit = h('button', { type: 'submit', id: 'object-save', class: 'button primary wide' }, h('span', t('map.save')));
   const showError = (/** @type {string} */ words, /** @type {HTMLElement} */ el) => { say(error, words); el.focus(); };
   const send = async () => {
-    const [problem, metres] = [position.read(), Number(radius.value)];
+    const problem = position.read();
+    const metres = Number(radius.value);
     if (problem) return showError(problem, position.input);
     if (o.kind === 'circle' && !(metres >= 1 && metres <= MAX_RADIUS_M)) return showError(t('map.bad_radius', { most: MAX_RADIUS_M }), radius);
     submit.disabled = true;

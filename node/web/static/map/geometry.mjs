@@ -35,7 +35,9 @@ export function wayText(from, to) {
  * @type {(from: Place, bearing: number, metres: number) => Place}
  */
 export function ahead(from, bearing, metres) {
-  const [lat, b, d] = [from.lat * RAD, bearing * RAD, metres / EARTH_RADIUS_M];
+  const lat = from.lat * RAD;
+  const b = bearing * RAD;
+  const d = metres / EARTH_RADIUS_M;
   const sin = Math.sin(lat) * Math.cos(d) + Math.cos(lat) * Math.sin(d) * Math.cos(b);
   return { lat: Math.asin(sin) / RAD, lon: wrap(from.lon + Math.atan2(Math.sin(b) * Math.sin(d) * Math.cos(lat), Math.cos(d) - Math.sin(lat) * sin) / RAD) };
 }

@@ -32,7 +32,8 @@ export function gestures(el, handlers) {
     el.setPointerCapture(e.pointerId); // a redraw may replace the element under the finger
   });
   el.addEventListener('pointermove', (e) => {
-    const [last, now] = [pointers.get(e.pointerId), pointOf(e)];
+    const last = pointers.get(e.pointerId);
+    const now = pointOf(e);
     if (!last || (!press.moved && Math.hypot(now[0] - last[0], now[1] - last[1]) < TAP_TOLERANCE_PX)) return;
     press.moved = true;
     const before = measurePointers();

@@ -116,7 +116,9 @@ export class Ground {
    * @param {Place[] | null} places
    */
   show(places) {
-    [this.#placesToFit, this.#followScale, look.view] = [places, 0, null];
+    this.#placesToFit = places;
+    this.#followScale = 0;
+    look.view = null;
     this.draw();
   }
 
@@ -207,7 +209,8 @@ export class Ground {
     const chosen = things.find((m) => m.id === look.chosen);
     const shown = [...new Set([...(chosen ? [chosen] : []), ...(own ? [own] : []), ...things])].filter((m) => !m.object || m.object.id !== sketch?.object?.id);
     const measured = chosen && own && !sketch;
-    const [drawings, marks] = [drawingsOf(f, shown, look.chosen), marksOf(f, shown, look.chosen, measured ? wayRoom(f, own, chosen) : [])];
+    const drawings = drawingsOf(f, shown, look.chosen);
+    const marks = marksOf(f, shown, look.chosen, measured ? wayRoom(f, own, chosen) : []);
     replace(this.#things, drawings.drawn, tracksOf(f, tracks), measured && wayLine(f, own, chosen), marks.drawn, sketch?.picture(f));
     replace(this.#truncationNote, Math.max(drawings.of, marks.of) > MOST_MARKS && t('map.cut'));
     this.#svgRoot.setAttribute('aria-label', t('map.picture', { n: things.length }));

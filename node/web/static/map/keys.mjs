@@ -54,7 +54,8 @@ export const refuse = (title, words) => say(dialog(title, { cls: 'map-dialog' })
  * @param {{title: string, words: string, yes: string, kind: string, act: () => Promise<unknown>, why?: (e: any) => string}} question
  */
 export function confirm({ title, words, yes, kind, act, why = errorText }) {
-  const [sheet, error] = [dialog(title, { cls: 'map-dialog' }), errorLine()];
+  const sheet = dialog(title, { cls: 'map-dialog' });
+  const error = errorLine();
   const confirmButton = key('done', yes, async () => {
     confirmButton.disabled = true;
     await act().then(sheet.close, (e) => say(error, why(e)));

@@ -71,7 +71,8 @@ export function styleOf(basemaps, files, theme, lang) {
     tiles: [`pmtiles://${location.origin}/v1/maps/${encodeURIComponent(m.name)}?${m.tag}/{z}/{x}/{y}`],
   }]);
   const layers = files.flatMap((m, i) => {
-    const [source, names] = [String(sources[i][0]), m.layers ?? []];
+    const source = String(sources[i][0]);
+    const names = m.layers ?? [];
     if (m.kind === 'raster') return [{ id: source, source, type: 'raster', paint: { 'raster-fade-duration': 0, ...RASTER_PAINT[theme] } }];
     return names.length === 0 || names.includes('earth') ? protomapsLayers(basemaps, source, palette, lang) : genericVectorLayers(names, source, palette);
   });

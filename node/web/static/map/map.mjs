@@ -198,7 +198,8 @@ class Screen {
   /** @param {string} id */
   #choose(id) {
     if (id) this.#sheet.open(true);
-    [look.chosen, this.#scrollToChosen] = [id, true];
+    look.chosen = id;
+    this.#scrollToChosen = true;
     this.paint();
   }
 
@@ -288,10 +289,13 @@ class Screen {
   paint() {
     clearTimeout(this.#paintTimer);
     this.#paintTimer = 0;
-    const [own, people, objects] = [ownThing(), this.things.people(), this.things.objects()];
+    const own = ownThing();
+    const people = this.things.people();
+    const objects = this.things.objects();
     const layers = shownLayers(this.things.files, now(), () => mounted?.paint());
     const shapes = [this.#grid ?? [], ...layers.map((l) => l.things)].flat();
-    const [count, failed] = [people.length + objects.length + shapes.length, this.#baseMapFailed || layers.some((l) => l.failed)];
+    const count = people.length + objects.length + shapes.length;
+    const failed = this.#baseMapFailed || layers.some((l) => l.failed);
     const groups = [objects.filter((m) => m.kind === 'emergency'), people, objects.filter((m) => m.kind !== 'emergency'), shapes];
     this.ground.draw({ own, things: groups.flat().filter((m) => !m.unplaced), tracks: this.things.tracks, files: this.things.files.filter((m) => !m.problem && m.kind !== 'layer' && !look.hidden.has(m.name)), sketch: look.sketch, loaded: this.things.loaded });
     this.#paintNotes(count, failed);

@@ -63,7 +63,7 @@ function labelOf(m) {
 /**
  * Places a label on a free side of its mark, or returns null. With force, it may overlap other
  * labels.
- * @type {(f: Frame, m: Thing, x: number, y: number, gap: number, taken: Room[], must: boolean) => any}
+ * @type {(f: Frame, m: Thing, x: number, y: number, gap: number, occupied: Room[], force: boolean) => any}
  */
 function placeLabel(frame, m, x, y, gap, occupied, force) {
   if (m.object?.layer && !m.object.label) return null;
@@ -87,7 +87,7 @@ function placeLabel(frame, m, x, y, gap, occupied, force) {
  */
 const angleBetween = (a, b) => (Math.atan2(b[0] - a[0], a[1] - b[1]) / RAD).toFixed(1);
 
-/** @type {(f: Frame, m: Thing, at: number[], chosen: string, taken: Room[]) => any} */
+/** @type {(f: Frame, m: Thing, at: number[], chosen: string, occupied: Room[]) => any} */
 function drawMark(frame, m, [x, y], chosen, occupied) {
   const r = (m.accuracy ?? 0) / frame.scale;
   const sign = m.outline ? null : signOf(m);
@@ -105,10 +105,12 @@ function drawMark(frame, m, [x, y], chosen, occupied) {
 
 /**
  * Draws an arrow at the edge of the view that points to something outside it.
- * @type {(f: Frame, m: Thing, at: number[], chosen: string, taken: Room[]) => any}
+ * @type {(f: Frame, m: Thing, at: number[], chosen: string, occupied: Room[]) => any}
  */
 function drawEdgeArrow(frame, m, [x, y], chosen, occupied) {
-  const [cx, cy, inset] = [frame.width / 2, frame.height / 2, 30];
+  const cx = frame.width / 2;
+  const cy = frame.height / 2;
+  const inset = 30;
   const k = Math.min(Math.abs((cx - inset) / (x - cx || 1e-9)), Math.abs((cy - inset) / (y - cy || 1e-9)));
   const py = Math.max(60, cy + (y - cy) * k);
   const px = Math.min(cx + (x - cx) * k, py < BUTTON_AREA.h ? frame.width - BUTTON_AREA.w - 14 : frame.width);
@@ -144,7 +146,8 @@ function toPixelLine(frame, points) {
   /** @type {number[][]} */
   const line = [];
   for (const p of points) {
-    const [at, last] = [frame.place(p.lat, p.lon), line.at(-1)];
+    const at = frame.place(p.lat, p.lon);
+    const last = line.at(-1);
     if (!last || Math.abs(at[0] - last[0]) + Math.abs(at[1] - last[1]) >= 1) line.push(at);
   }
   const offScreen = line.every(([x]) => x < 0) || line.every(([x]) => x > frame.width) || line.every(([, y]) => y < 0) || line.every(([, y]) => y > frame.height);
@@ -166,7 +169,9 @@ export function drawing(frame, m, chosen) {
   const line = toPixelLine(frame, m.outline ?? []);
   if (!line.length) return null;
   const closed = m.kind === 'area' || m.kind === 'circle';
-  const [d, colour, fill] = [pathOf(line) + (closed ? 'z' : ''), colourOf(m.object?.colour)?.slice(0, 7) ?? 'currentColor', closed ? colourOf(m.object?.fill) : null];
+  const d = pathOf(line) + (closed ? 'z' : '');
+  const colour = colourOf(m.object?.colour)?.slice(0, 7) ?? 'currentColor';
+  const fill = closed ? colourOf(m.object?.fill) : null;
   const legs = m.kind === 'route' ? line.slice(1).map((b, i) => [line[i], b]).filter(([a, b]) => Math.hypot(b[0] - a[0], b[1] - a[1]) > 40) : [];
   return svg('g', { class: `drawing is-${m.kind}${m.old ? ' old' : ''}${m.id === chosen ? ' chosen' : ''}`, 'data-mark': m.id },
     fill ? svg('path', { class: 'drawing-fill', d, fill: fill.slice(0, 7), 'fill-opacity': fill.length > 7 ? Math.min(0.5, parseInt(fill.slice(7), 16) / 255) : 0.2 }) : null,
@@ -209,7 +214,9 @@ export const tracksOf = (frame, tracks) => tracks.map(({ points }) => toPixelLin
  * @type {(f: Frame, from: Place, to: Place) => Room[]}
  */
 export function wayRoom(frame, from, to) {
-  const [a, b, w] = [frame.place(from.lat, from.lon), frame.place(to.lat, to.lon), textWidth(wayText(from, to)) + 8];
+  const a = frame.place(from.lat, from.lon);
+  const b = frame.place(to.lat, to.lon);
+  const w = textWidth(wayText(from, to)) + 8;
   if (Math.abs(b[0] - a[0]) < w + 40 && Math.abs(b[1] - a[1]) < 64) return [];
   return [{ x: Math.min(frame.width - w - 4, Math.max(4, (a[0] + b[0] - w) / 2)), y: Math.min(frame.height - 76, Math.max(48, (a[1] + b[1]) / 2 - 12)), w, h: 24 }];
 }

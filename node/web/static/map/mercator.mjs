@@ -55,7 +55,9 @@ function zones(box) {
   for (let band = -80; band <= 72; band += 8) {
     const [south, north] = [Math.max(band, box.south), Math.min(band === 72 ? 84 : band + 8, box.north)];
     for (let lon = Math.floor(box.west / 3) * 3; south < north && lon < box.east; lon += 3) {
-      const [zone, east, last] = [zoneOf(band + 1, wrap(lon + 1)), Math.min(lon + 3, box.east), cells.at(-1)];
+      const zone = zoneOf(band + 1, wrap(lon + 1));
+      const east = Math.min(lon + 3, box.east);
+      const last = cells.at(-1);
       if (last?.zone === zone && last.south === south) last.east = east;
       else cells.push({ zone, south, north, west: Math.max(lon, box.west), east });
     }
@@ -83,7 +85,10 @@ function crossing(line, axis, at) {
 /** @type {(f: Frame, cell: Box) => any} */
 function zoneGrid(frame, cell) {
   const [[left, top], [right, bottom]] = [frame.place(cell.north, cell.west), frame.place(cell.south, cell.east)];
-  const [w, cellHeight, lat, lon] = [right - left, bottom - top, (cell.south + cell.north) / 2, (cell.west + cell.east) / 2];
+  const w = right - left;
+  const cellHeight = bottom - top;
+  const lat = (cell.south + cell.north) / 2;
+  const lon = (cell.west + cell.east) / 2;
   if (!(w >= 1 && cellHeight >= 1)) return null;
   const border = svg('path', { class: 'grid-zone', d: `${right < frame.width - 1 ? `M${right} ${top}v${cellHeight}` : 'M0 0'}${top > 1 ? `M${left} ${top}h${w}` : ''}` });
   if (SQUARE_M / frame.scale < 60) return [border, w > 60 && cellHeight > 40 ? svg('text', { class: 'grid-square', x: left + w / 2, y: top + cellHeight / 2, 'text-anchor': 'middle' }, toMGRS(lat, wrap(lon), 0).split(' ')[0]) : null];

@@ -84,7 +84,9 @@ async function checkHeader(file) {
   if (!/\.(mbtiles|gpkg)$/i.test(file.name)) return;
   if (start !== 'SQLite format 3' || file.size < 100) throw new api.ApiError(0, 'format');
   const head = new DataView(await file.slice(0, 100).arrayBuffer());
-  const [pageSize, pages, pageCountValid] = [head.getUint16(16, true) * 256, head.getUint32(28), head.getUint32(24) === head.getUint32(92)];
+  const pageSize = head.getUint16(16, true) * 256;
+  const pages = head.getUint32(28);
+  const pageCountValid = head.getUint32(24) === head.getUint32(92);
   if (pageCountValid && pages * pageSize > file.size) throw new api.ApiError(0, 'short');
 }
 
@@ -96,7 +98,8 @@ async function checkHeader(file) {
  */
 export async function addFile(file) {
   const current = { name: file.name, size: file.size, have: 0, waits: false, stop: new AbortController() };
-  const [user, { signal }] = [state.me?.id ?? '', current.stop];
+  const user = state.me?.id ?? '';
+  const { signal } = current.stop;
   const update = (/** @type {Partial<typeof current>} */ changes) => { Object.assign(current, changes); changed('map-upload'); };
   Object.assign(upload, { going: current, error: null });
   update({});

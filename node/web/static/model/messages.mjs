@@ -117,6 +117,7 @@ export function dropMessage(id) {
 export async function act(action, id) {
   const before = held(id);
   const m = await api[action](id);
-  if (held(id) === before) take(m); // otherwise an event came first, and may be newer
+  // Otherwise an event came first, and may be newer.
+  if (held(id) === before) take(m);
   return m;
 }

@@ -67,7 +67,8 @@ export function soon(name) {
   scheduled.add(name);
   setTimeout(() => {
     scheduled.delete(name);
-    refreshers[name]().catch(() => {}); // the event stream or poll reports an unreachable node
+    // The event stream or poll reports an unreachable node.
+    refreshers[name]().catch(() => {});
   }, DEBOUNCE_MS);
 }
 

@@ -69,7 +69,8 @@ export async function reload() {
   const { open } = state;
   const thread = state.threads.get(open ?? '');
   if (!open || !thread) return;
-  while (thread.moving) await thread.moving; // do not override the user's jump
+  // Do not override the user's jump.
+  while (thread.moving) await thread.moving;
   if (!thread.sight) await moveTo(open);
   else await moveTo(open, { around: thread.sight }, 2 * PAGE_SIZE).catch((e) => (e.status === 404 ? moveTo(open) : Promise.reject(e)));
 }
@@ -85,7 +86,8 @@ export async function extend(conversation, side) {
   const from = edge();
   if (!from) return void await moveTo(conversation);
   return answered(() => fetchPage(conversation, { [side]: from }, PAGE_SIZE), (p) => {
-    if (edge() !== from) return; // the window has moved: these would leave a gap
+    // The window has moved: these would leave a gap.
+    if (edge() !== from) return;
     const known = new Set(thread.messages.map((m) => m.id));
     const added = (p.messages ?? []).filter((m) => !known.has(m.id));
     if (side === 'before') Object.assign(thread, { messages: [...added, ...thread.messages], more: p.more === true && added.length > 0 });

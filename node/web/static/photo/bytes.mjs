@@ -61,7 +61,8 @@ function pngChunks(b) {
   if (ascii(b, 0, 8) !== '\x89PNG\r\n\x1a\n') return null;
   const out = [];
   for (let at = 8; out.length < MAX_PARTS;) {
-    const [end, name] = [at + 12 + readUint(b, at, 4), ascii(b, at + 4, 4)];
+    const end = at + 12 + readUint(b, at, 4);
+    const name = ascii(b, at + 4, 4);
     if (!(end <= b.length)) return null;
     out.push({ name, all: b.subarray(at, end), body: b.subarray(at + 8, end - 4) });
     if (name === 'IEND') return out;

@@ -36,7 +36,8 @@ export async function formsOf(original) {
   const reencode = async (/** @type {number} */ area, /** @type {number} */ quality) => bitmap && encodeJPEG(bitmap, area, quality, original.name);
   const full = clean ? new File(clean, original.name, { type: original.type }) : await reencode(Infinity, 0.9);
   const smallerOrFull = (/** @type {File | null} */ file) => (file && (!full || file.size < full.size) ? file : full);
-  const [small, medium] = [smallerOrFull(await reencode(AREAS.small, 0.6)), smallerOrFull(await reencode(AREAS.medium, 0.72))];
+  const small = smallerOrFull(await reencode(AREAS.small, 0.6));
+  const medium = smallerOrFull(await reencode(AREAS.medium, 0.72));
   bitmap?.close();
   return { original, small, medium, full, place: hasPlace(bytes), shown: Boolean(bitmap) };
 }

@@ -79,8 +79,10 @@ export function outputOf(user) {
 export function tone(name) {
   const { pitches, buzz } = TONES[name];
   const a = ensureAudio();
-  const [begin, length] = [a.context.currentTime, pitches.length * TONE_S];
-  const [wave, envelope] = [new OscillatorNode(a.context), new GainNode(a.context, { gain: 0 })];
+  const begin = a.context.currentTime;
+  const length = pitches.length * TONE_S;
+  const wave = new OscillatorNode(a.context);
+  const envelope = new GainNode(a.context, { gain: 0 });
   pitches.forEach((pitch, i) => wave.frequency.setValueAtTime(pitch, begin + i * TONE_S));
   envelope.gain.setTargetAtTime(0.15, begin, 0.003).setTargetAtTime(0, begin + length - 0.015, 0.003);
   wave.connect(envelope).connect(a.out);

@@ -95,7 +95,8 @@ function showOverview(view) {
  * @param {import('./rooms.mjs').Asker} a
  */
 function joinRequestRow(view, a) {
-  const [members, who] = [[a.id], { name: nameText(a), via: nameText(a.via) }];
+  const members = [a.id];
+  const who = { name: nameText(a), via: nameText(a.via) };
   const answer = () => showForm(view, [h('p', t('room.asks', who)), h('p', { class: 'quiet' }, t('room.add.what'))], t('room.approve'), 'add', () => ({ members }),
     button(t('room.refuse'), () => showConfirmation(view, t('room.refuse.ask', who), t('room.refuse'), 'refuse', { members })));
   return h('li', { class: 'person' },
@@ -218,7 +219,8 @@ function showSettingsForm(view) {
  */
 function showMemberActions(view, m) {
   const { room } = view;
-  const [members, who] = [[m.id], { name: nameText(m) }];
+  const members = [m.id];
+  const who = { name: nameText(m) };
   const remove = () => showConfirmation(view, t('room.remove.ask', who), t('room.remove'), 'remove', { members });
   if (room.group) {
     remove();

@@ -14,7 +14,8 @@ export function alertingCard() {
     (/** @type {string} */ value) => { choose(name, value); changed('sound'); });
   const device = h('div', { class: 'stack', id: 'notifications' });
   const paint = () => {
-    const [status, group] = [permission(), previewForbidden()];
+    const status = permission();
+    const group = previewForbidden();
     replace(device, h('p', { class: status === 'granted' ? 'quiet' : 'notice' }, status === 'granted' ? null : icon('warn'), h('span', t(`alerting.notify.${status}`))),
       status === 'default' ? button(t('alerting.ask'), () => Notification.requestPermission().then(paint)) : null,
       status === 'granted' ? [preferenceChoice('preview'), group ? h('p', { class: 'quiet' }, ruled('alerting.no_previews', group)) : null] : null);

@@ -6,9 +6,11 @@ import { t } from '../lib/i18n.mjs';
 import { on } from '../model.mjs';
 import { button, announce, onDemand, warned } from '../ui/parts.mjs';
 
-const [tak, cameras] = [onDemand('../tak/tak.mjs'), onDemand('../cameras/cameras.mjs')];
+const tak = onDemand('../tak/tak.mjs');
+const cameras = onDemand('../cameras/cameras.mjs');
 const credentials = onDemand('../credentials/credentials.mjs');
-const [watch, apps] = [onDemand('../watch/dialog.mjs'), onDemand('../watch/apps.mjs')];
+const watch = onDemand('../watch/dialog.mjs');
+const apps = onDemand('../watch/apps.mjs');
 const linking = onDemand('../linking/linking.mjs');
 /** @type {(id: string, module: () => Promise<any>, iconName: string, name: string, words: string, logout?: () => void) => HTMLElement} */
 const dialogRow = (id, module, iconName, name, words, logout) => h('li', h('a', { class: 'row', id, href: '#/more', 'aria-haspopup': 'dialog', onclick: () => module().then((/** @type {{open: (logout?: () => void) => void}} */ m) => m.open(logout), () => announce(t('error.unreachable'))) },

@@ -16,7 +16,9 @@ export async function daysDialog(row) {
     const f = new Intl.DateTimeFormat(currentLanguage(), { ...options, timeZone: 'UTC' });
     return (/** @type {Day} */ d) => f.format(Date.parse(d.day) || 0);
   };
-  const [month, weekday, date] = [format({ month: 'long', year: 'numeric' }), format({ weekday: 'short' }), format({ day: 'numeric' })];
+  const month = format({ month: 'long', year: 'numeric' });
+  const weekday = format({ weekday: 'short' });
+  const date = format({ day: 'numeric' });
   const dayLink = (/** @type {Day} */ d) => h('li', h('a', { class: 'day-key', href: messageLink({ conversation: row.id, id: d.first }), 'data-day': d.day, onclick: close },
     h('span', { class: 'quiet' }, weekday(d)), ' ', h('strong', date(d)), ' ',
     h('span', { class: 'quiet', 'aria-hidden': 'true' }, number(d.count)), h('span', { class: 'vh' }, t('talk.days.count', { n: d.count }))));

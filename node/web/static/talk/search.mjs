@@ -65,8 +65,10 @@ export function hits(to, onOpen) {
   const el = h('section', { class: 'found', id: to ? 'found-here' : 'found', hidden: true }, to ? null : h('h2', t('talk.search.messages')), list, note, more);
   /** @type {Message[]} */
   let found = [];
-  let [query, cursor] = ['', ''];
-  let [timer, latestRequest] = [0, 0];
+  let query = '';
+  let cursor = '';
+  let timer = 0;
+  let latestRequest = 0;
 
   /** @param {Message} m */
   function row(m) {

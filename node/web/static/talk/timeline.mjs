@@ -246,7 +246,8 @@ export class Timeline {
   #show(id, highlight) {
     const el = this.#items.find((x) => x.dataset.id === id);
     if (!el) return;
-    const [view, r] = [this.#scroller.getBoundingClientRect(), el.getBoundingClientRect()];
+    const view = this.#scroller.getBoundingClientRect();
+    const r = el.getBoundingClientRect();
     const above = highlight ? Math.max(8, (view.height - r.height) / 2) : Math.min(96, view.height / 4);
     this.#scrollTo(this.#scroller.scrollTop + r.top - view.top - above);
     this.#highlight(highlight ? id : '');
@@ -335,7 +336,8 @@ export class Timeline {
  * @param {(box: DOMRect) => boolean} predicate
  */
 function firstOf(elements, predicate) {
-  let [low, high] = [0, elements.length];
+  let low = 0;
+  let high = elements.length;
   while (low < high) {
     const middle = (low + high) >> 1;
     if (predicate(elements[middle].getBoundingClientRect())) high = middle;

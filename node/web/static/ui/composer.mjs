@@ -180,7 +180,8 @@ function paintField(/** @type {Composer} */ c) {
 function send(/** @type {Composer} */ c) {
   const d = model.draftFor(c.to);
   if (c.over || !d.text.trim()) return;
-  const [words, options] = [d.text, { ...model.optionsOf(d), ...d.more }];
+  const words = d.text;
+  const options = { ...model.optionsOf(d), ...d.more };
   Object.assign(d, model.blankDraft());
   model.changed('drafts');
   c.say('');

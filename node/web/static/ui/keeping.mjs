@@ -14,6 +14,7 @@ const load = onDemand('../keep/keep.mjs');
 
 /** @returns {Promise<Keep>} */
 export const keepModules = async () => {
-  keep = await load();
-  return keep;
+  const module = await load();
+  keep = module;
+  return module;
 };

@@ -92,7 +92,8 @@ function record(composer, recordButton, mediaRecorder, format, releaseMicrophone
   const parts = [];
   const began = performance.now();
   const seconds = () => (performance.now() - began) / 1000;
-  const [time, size] = [h('span', { class: 'voice-time' }, minutes(0)), h('span', { class: 'quiet' })];
+  const time = h('span', { class: 'voice-time' }, minutes(0));
+  const size = h('span', { class: 'quiet' });
   const send = h('button', { type: 'button', class: 'button primary send', id: 'voice-send', 'aria-label': t('voice.send'), onclick: () => { if (seconds() * 1000 > BOUNCE_MS) finish?.('send'); } }, icon('send'));
   const bar = h('div', { class: 'recording', role: 'group', 'aria-label': t('voice.recording') },
     h('button', { type: 'button', class: 'icon-button', id: 'voice-discard', 'aria-label': t('voice.discard'), onclick: () => finish?.('discard') }, glyph('bin')),
