@@ -231,7 +231,7 @@ func (s *Service) look(ctx context.Context) <-chan time.Time {
 	gateways := otherGateways(s.notes, s.self)
 	own, near := status{State: stateRetired}, []*record(nil)
 	if s.backhaul != nil {
-		own, near = s.backhaul.Link().status(s.d.Now()), s.inTouch(gateways, s.withoutSilent(linked, gateways, now), now)
+		own, near = s.backhaul.Link().status(s.d.Now()), s.withoutSilent(s.inTouch(gateways, linked, now), linked, now)
 		own.Hears = namesOf(near)
 	}
 	serving := chosen(gateways, now, own.Synced > 0 && time.Duration(own.Synced)*time.Second < recentFor)

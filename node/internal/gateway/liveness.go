@@ -22,25 +22,29 @@ type lastHeard struct {
 	at time.Time
 }
 
-// withoutSilent returns the linked neighbours, except those that lead to a gateway and have
-// stopped answering. It pings no radio, where that would cost too much airtime.
-func (s *Service) withoutSilent(linked []identity.NodeID, gateways []*record, now time.Time) []identity.NodeID {
+// hop returns the neighbour that leads to the gateway of a status. A link to the gateway itself
+// comes first: a status may have come through a neighbour that the gateway has left as well.
+func (r *record) hop(linked []identity.NodeID) identity.NodeID {
+	if slices.Contains(linked, r.signer) {
+		return r.signer
+	}
+	return r.via
+}
+
+// withoutSilent removes from near the gateways whose hop has stopped answering. It pings no
+// radio, where that would cost too much airtime.
+func (s *Service) withoutSilent(near []*record, linked []identity.NodeID, now time.Time) []*record {
 	var hops []identity.NodeID
-	for _, r := range s.inTouch(gateways, linked, now) {
-		switch {
-		case r.Status.State != stateUp:
-		case slices.Contains(linked, r.signer):
-			hops = append(hops, r.signer)
-		default:
-			hops = append(hops, r.via)
+	for _, r := range near {
+		if r.Status.State == stateUp {
+			hops = append(hops, r.hop(linked))
 		}
 	}
 	before := s.heard
 	s.heard = map[mesh.LinkID]lastHeard{}
 	if len(hops) == 0 {
-		return linked
+		return near
 	}
-	answering := slices.Clone(linked)
 	for _, n := range s.d.Agent.Neighbours() {
 		if n.Class == cla.Radio || !slices.Contains(hops, n.Peer) {
 			continue
@@ -54,8 +58,8 @@ func (s *Service) withoutSilent(linked []identity.NodeID, gateways []*record, no
 			s.d.Agent.Ping(n.Peer)
 		}
 		if now.Sub(last.at) >= silentAfter {
-			answering = slices.DeleteFunc(answering, func(id identity.NodeID) bool { return id == n.Peer })
+			near = slices.DeleteFunc(near, func(r *record) bool { return r.hop(linked) == n.Peer })
 		}
 	}
-	return answering
+	return near
 }
