@@ -33,9 +33,14 @@ var siteFaults = []pastFault{
 	{"archive in the middle", "node/chat/delivery/files.go", "agent.Carries(root)", "false", "late:"},
 	{"core rolled back", "node/uplink/verify.go", "!st.Up", "true", "late:"},
 	{"core emptied", "offline/coresync/service.go", "!errors.Is(err, errStreamReplaced)", "true", "late:"},
+	{"core damaged", "offline/coresync/servicefiles.go", "err == nil && q.Again", "false", "(late|unarchived):"},
+	{"gateways parted", "node/internal/gateway/liveness.go", "len(hops) == 0", "true", "late:"},
 	{"full disk", "mesh/internal/files/space.go", "!st.refused && !quotaUsed", "true", "(overclaimed|unexplained):"},
 	{"deaf to multicast", "mesh/internal/broadcast/confirm.go", "e.redundant.Missing || len(e.redundant.To) > 0", "false", "late:"},
 }
+
+// scriptOnly are the faults that only their script finds, because its deadline is tighter than those of random scripts.
+var scriptOnly = map[string]bool{"gateways parted": true}
 
 // One build has all faults, and the environment switches one on.
 const faultSwitch = `package %s
@@ -100,6 +105,9 @@ func findFaults(t *testing.T, test string, faults []pastFault) {
 				t.Errorf("the script does not find it:\n%s", out)
 			}
 		})
+		if scriptOnly[f.name] {
+			continue
+		}
 		t.Run("seeds/"+f.name, func(t *testing.T) {
 			t.Parallel()
 			play := func(mutant string, first any, seeds int) (string, error) {

@@ -13,17 +13,19 @@ func TestModelSites(t *testing.T) { playScripts(t, chooseScripts(t, siteFaults, 
 
 // siteFaults are scripts that once failed.
 var siteFaults = map[string]string{
-	"distant archive":          "archive A - 0s; split C D 0s; core A C 70s; send C D 2s; photo D C 2s",
-	"core rolled back":         "send A C 2s; split C D 0s; core A C 20s; snapshot A core 10s; cut C core 0s; flash A C 10s; rollback A core 0s; mend A - 60s; expect A - 0s",
-	"core emptied":             "split C D 0s; core A C 20s; wipe A core 0s; send B D 0s",
-	"gateways parted":          "silent A - 0s; core A C 30s; split C D 0s; send A C 0s; send C A 45s; expect A - 0s",
-	"gateways on packet radio": "packet D A 0s; core D B 20s; split D - 200s; photo D C 0s; photo C D 0s; photo D B 0s; photo A D 5m; expect A - 0s",
-	"archive in the middle":    "archive A - 0s; link A E 0s; split D E 20s; logout D - 0s; photo A D 60s; login D - 5m; expect A - 0s",
-	"damaged file":             "link A C 0s; send A B 2s; split A - 0s; cut A link 0s; photo A B 0s; corrupt A - 0s; mend A - 10s",
-	"full disk":                "fill B - 0s; photo A B 0s",
-	"restart with a full disk": "split B - 0s; core B D 20s; fill B - 0s; photo D B 20s; restart B - 20s; mend A - 0s",
-	"deaf to multicast":        "split A - 0s; split B - 0s; split C - 0s; channel A BC 70s; send A B 20s; deaf B - 0s; flash A B 10s; expect A - 0s",
-	"no multicast":             "split A - 0s; split B - 0s; split C - 0s; channel A BC 70s; send A B 20s; deaf A all 0s; flash A B 10s; expect A - 0s",
+	"distant archive":             "archive A - 0s; split C D 0s; core A C 70s; send C D 2s; photo D C 2s",
+	"core rolled back":            "send A C 2s; split C D 0s; core A C 20s; snapshot A core 10s; cut C core 0s; flash A C 10s; rollback A core 0s; mend A - 60s; expect A - 0s",
+	"core emptied":                "split C D 0s; core A C 20s; wipe A core 0s; send B D 0s",
+	"core damaged":                "room C - 2s; archive B - 0s; silent A - 0s; core E C 0s; core A D 0s; split E - 0s; split D - 0s; cut E core 0s; say B - 1s; photo A D 5s; corrupt E core 0s",
+	"core damages a waiting file": "split C D 0s; core A C 20s; cut C core 0s; photo A C 10s; corrupt A core 0s; mend A - 60s; expect A - 0s",
+	"gateways parted":             "silent A - 0s; core A C 30s; split C D 0s; send A C 0s; send C A 15s; expect A - 0s",
+	"gateways on packet radio":    "packet D A 0s; core D B 20s; split D - 200s; photo D C 0s; photo C D 0s; photo D B 0s; photo A D 5m; expect A - 0s",
+	"archive in the middle":       "archive A - 0s; link A E 0s; split D E 20s; logout D - 0s; photo A D 60s; login D - 5m; expect A - 0s",
+	"damaged file":                "link A C 0s; send A B 2s; split A - 0s; cut A link 0s; photo A B 0s; corrupt A - 0s; mend A - 10s",
+	"full disk":                   "fill B - 0s; photo A B 0s",
+	"restart with a full disk":    "split B - 0s; core B D 20s; fill B - 0s; photo D B 20s; restart B - 20s; mend A - 0s",
+	"deaf to multicast":           "split A - 0s; split B - 0s; split C - 0s; channel A BC 70s; send A B 20s; deaf B - 0s; flash A B 10s; expect A - 0s",
+	"no multicast":                "split A - 0s; split B - 0s; split C - 0s; channel A BC 70s; send A B 20s; deaf A all 0s; flash A B 10s; expect A - 0s",
 }
 
 // A siteDraft is a script while it is drawn.
@@ -139,7 +141,7 @@ func (d *siteDraft) drawFault(traffic func(), archived bool) {
 	case byChannel:
 		faults = append(faults, "deaf", "deaf", "deaf")
 	case byCore:
-		faults = append(faults, "rollback", "rollback", "rollback", "wipe", "wipe", "wipe", "fill")
+		faults = append(faults, "rollback", "rollback", "rollback", "wipe", "wipe", "corrupt", "fill")
 	case byUSB:
 		faults = append(faults, "rollback", "wipe", "corrupt")
 	}

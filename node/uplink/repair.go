@@ -294,7 +294,7 @@ func (f *coreFiles) lost(ctx context.Context, d blob.Descriptor) (groups []int, 
 	}
 	othersCount := file.wanted || f.foreign != nil && f.foreign(d.Root)
 	f.mu.Unlock()
-	holders, err := f.edge.Have(ctx, d)
+	holders, err := f.edge.Verify(ctx, d)
 	if err != nil {
 		return nil, err
 	}

@@ -24,6 +24,10 @@ func (c *deletingCore) Have(context.Context, blob.Descriptor) ([]coresync.Holdin
 	return c.holders, nil
 }
 
+func (c *deletingCore) Verify(ctx context.Context, d blob.Descriptor) ([]coresync.Holding, error) {
+	return c.Have(ctx, d)
+}
+
 func TestFileSentAgainAfterTheCoreDeletedIt(t *testing.T) {
 	own := func(chunks ...int) coresync.Holding { return coresync.Holding{Own: true, Chunks: chunks} }
 	others := coresync.Holding{Chunks: []int{0, 1, 2}}

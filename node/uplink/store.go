@@ -28,6 +28,7 @@ const corePuts = 256
 type coreEdge interface {
 	coresync.Core
 	PutManifest(ctx context.Context, d blob.Descriptor) error
+	Verify(ctx context.Context, d blob.Descriptor) ([]coresync.Holding, error)
 }
 
 // coreStore gives an agent the core for a store: what the agent commits is

@@ -87,3 +87,7 @@ func TestCoreFlashPassesAFullQueue(t *testing.T) {
 		}
 	})
 }
+
+func (*stuckEdge) Verify(context.Context, blob.Descriptor) ([]coresync.Holding, error) {
+	return nil, nil
+}

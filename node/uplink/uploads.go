@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"sync"
 
 	"outrider/mesh"
@@ -73,7 +74,11 @@ func (f *coreFiles) open(d blob.Descriptor) (*blob.Bitmap, error) {
 		return nil, f.ctx.Err()
 	}
 	defer func() { <-f.looks }()
-	list, err := f.edge.Have(f.ctx, d)
+	ask := f.edge.Verify // a chunk that counts now is not uploaded
+	if lacks, _ := f.down.lacks(d.Root); len(lacks) > 0 {
+		ask = f.edge.Have // the download finds damage
+	}
+	list, err := ask(f.ctx, d)
 	if err != nil {
 		return nil, err
 	}
@@ -99,13 +104,20 @@ func (f *coreFiles) open(d blob.Descriptor) (*blob.Bitmap, error) {
 	return have, nil
 }
 
-// idle says that no file is on its way up.
+// idle says that no file is on its way up. A chunk that the node's disk has lost is not.
 func (f *coreFiles) idle() bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	for _, file := range f.byRoot {
-		if len(file.own) < file.desc.Geometry().Groups() && !file.wanted {
-			return false
+	for root, file := range f.byRoot {
+		groups := file.desc.Geometry().Groups()
+		if file.wanted || len(file.own) == groups {
+			continue
+		}
+		lacks, _ := f.down.lacks(root)
+		for g := range groups {
+			if _, lost := slices.BinarySearch(lacks, g); !lost && !file.own[g] {
+				return false
+			}
 		}
 	}
 	return true

@@ -98,6 +98,28 @@ func TestCoreChunkGoesAgain(t *testing.T) {
 	})
 }
 
+func (e *deafEdge) Verify(ctx context.Context, d blob.Descriptor) ([]coresync.Holding, error) {
+	return e.Have(ctx, d)
+}
+
+func TestFileThatTheDiskHasLostDoesNotKeepASyncOpen(t *testing.T) {
+	var lacks []int
+	down := newDownloads(nil, func(blob.Root) ([]int, bool) { return lacks, true }, nil)
+	files := newCoreFiles(t.Context(), &deletingCore{holders: []coresync.Holding{{Own: true, Chunks: []int{0}}}}, down)
+	if _, err := files.open(blob.Descriptor{Root: blob.Root{1}, Length: 3 * blob.GroupLeaves * blob.LeafSize}); err != nil {
+		t.Fatal(err)
+	}
+	for _, c := range []struct {
+		lacks []int
+		want  bool
+	}{{nil, false}, {[]int{1}, false}, {[]int{1, 2}, true}} {
+		lacks = c.lacks
+		if got := files.idle(); got != c.want {
+			t.Errorf("idle with chunk 0 at the core and %v lost = %v, want %v", lacks, got, c.want)
+		}
+	}
+}
+
 // After a start all files are looked for. Few questions are on their way at a time,
 // or a message would wait behind thousands.
 func TestCoreIsAskedForFewFilesAtOnce(t *testing.T) {

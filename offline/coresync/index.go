@@ -48,7 +48,7 @@ type indexed struct {
 	itemKey
 	class     class
 	purgeable bool
-	renamed   bool // a bundle under a random name
+	renamed   bool // on a random or spare subject
 	hidden    bool // not delivered: dead, or the purge record of a replaced position
 	tag       identity.Tag
 	at        mark
@@ -87,6 +87,8 @@ type storedMessage struct {
 	at      mark
 	origin  string
 	urgent  bool
+
+	replacesDamaged bool // the indexed copy of the same item cannot be read
 }
 
 // add takes the stream's next message. One that is not what its subject says is left to
@@ -105,7 +107,7 @@ func (x *index) add(m storedMessage) {
 	left := it.lifeLeft()
 	e := &indexed{
 		itemKey: itemKey{p.ID, p.Purge != nil}, class: it.class(), purgeable: purgeable(h), tag: h.Tag, at: m.at,
-		ends: time.Unix(0, m.at.stored).Add(left).Unix(), size: len(m.data), renamed: p.Bundle != nil && m.subject != boxSubject(h.Tag, p.ID),
+		ends: time.Unix(0, m.at.stored).Add(left).Unix(), size: len(m.data), renamed: m.subject != it.subject(),
 	}
 	if p.Bundle != nil && h.Kind == bundle.KindBlob {
 		if d, err := blob.ParseDescriptor(p.Bundle.Payload); err == nil {
@@ -115,7 +117,7 @@ func (x *index) add(m storedMessage) {
 	// Of two copies the longer-lived stays: anybody can file one with a false age.
 	if twin := x.byKey[e.itemKey]; twin != nil {
 		// A subject takes one message, so a second on the same subject means that the first was lost.
-		replacesLost := !twin.renamed && !e.renamed && left > 0
+		replacesLost := (m.replacesDamaged || !twin.renamed && !e.renamed) && left > 0
 		if twin.ends >= e.ends && !replacesLost {
 			x.dead = append(x.dead, e)
 			return
@@ -275,9 +277,6 @@ func (x *index) find(k itemKey) *indexed {
 	defer x.mu.Unlock()
 	return x.byKey[k]
 }
-
-// present reports whether uploading an item would add nothing.
-func (x *index) present(n Name) bool { return x.covering(n) != nil }
 
 // covering returns the entry of an item, or that of a purge record which deletes it, or nil.
 func (x *index) covering(n Name) *indexed {

@@ -41,13 +41,13 @@ func pieces(length int) int { return (length + pieceSize - 1) / pieceSize }
 // putPieces puts a chunk piece by piece, and then the table that says that all are there. A
 // table without its pieces would block the chunk's subject for good, and the core may be restored
 // during any cut. So the table goes only over the connection on which the pieces were counted.
-func (e *Edge) putPieces(ctx context.Context, c Chunk, data []byte) (Fate, error) {
+func (e *Edge) putPieces(ctx context.Context, c storedChunk, data []byte) (Fate, error) {
 	for {
 		counted, err := e.putMissingPieces(ctx, c, data)
 		if err != nil {
 			return 0, err
 		}
-		table := e.chunkMessage(ctx, c, appendTable(nil, len(data)))
+		table := chunkMessage(ctx, c, appendTable(nil, len(data)))
 		table.only = counted
 		fate, err := e.putSure(ctx, table)
 		if !errors.Is(err, errReconnected) {
@@ -57,11 +57,11 @@ func (e *Edge) putPieces(ctx context.Context, c Chunk, data []byte) (Fate, error
 }
 
 // putMissingPieces puts the pieces that the core lacks, and returns the connection on which it asked.
-func (e *Edge) putMissingPieces(ctx context.Context, c Chunk, data []byte) (counted *session, err error) {
+func (e *Edge) putMissingPieces(ctx context.Context, c storedChunk, data []byte) (counted *session, err error) {
 	var there []byte
 	look := func(s *session) error {
 		counted = s
-		a, err := s.ask(ctx, question{Ask: askPieces, Root: c.Blob.Root[:], Index: uint32(c.Index)})
+		a, err := s.ask(ctx, question{Ask: askPieces, Root: c.root[:], Index: uint32(c.number)})
 		there = a.Data
 		return err
 	}
@@ -78,9 +78,9 @@ func (e *Edge) putMissingPieces(ctx context.Context, c Chunk, data []byte) (coun
 		}
 		all.Go(func() {
 			_, errs[i] = e.putSure(ctx, message{
-				stream: streamFiles, subject: pieceSubject(e.seed.Node, c.Blob.Root, c.Index, i), bulk: true, size: len(piece), data: func() []byte { return piece },
+				stream: streamFiles, subject: pieceSubject(c.node, c.root, c.number, i), bulk: true, size: len(piece), data: func() []byte { return piece },
 				there: func(s *session) (bool, error) {
-					a, err := s.ask(ctx, question{Ask: askPieces, Root: c.Blob.Root[:], Index: uint32(c.Index)})
+					a, err := s.ask(ctx, question{Ask: askPieces, Root: c.root[:], Index: uint32(c.number)})
 					return hasChunk(a.Data, i), err
 				},
 			})

@@ -30,8 +30,31 @@ func (e *Edge) Put(ctx context.Context, it Item) (Fate, error) {
 	if it.Bundle != nil {
 		return e.putBundle(ctx, *it.Bundle, m)
 	}
-	m.there = boxed(ctx, m.subject)
-	return e.stored(e.putSure(ctx, m))
+	return e.stored(e.putCopy(func(spare int) (Fate, error) {
+		m.subject = sparePurgeSubject(*it.Purge, spare)
+		m.there = boxed(ctx, m.subject)
+		return e.putSure(ctx, m)
+	}))
+}
+
+// putCopy puts a chunk or purge record on the first of its subjects that holds no damaged message.
+func (e *Edge) putCopy(put func(spare int) (Fate, error)) (fate Fate, err error) {
+	for spare := range maxCopies {
+		fate, err = put(spare)
+		if !errors.Is(err, errForged) {
+			break
+		}
+		e.log.Warn("the core cannot read its copy of a chunk or purge record; using another name")
+	}
+	return fate, err
+}
+
+// unlessForged turns the verdict "forged" into errForged.
+func unlessForged(a answer, err error) (answer, error) {
+	if err == nil && a.Verdict == verdictForged {
+		err = errForged
+	}
+	return a, err
 }
 
 func aged(h bundle.Hop, age func() uint32) bundle.Hop {
@@ -41,7 +64,7 @@ func aged(h bundle.Hop, age func() uint32) bundle.Hop {
 	return h
 }
 
-// errForged: something else lies under a bundle's name.
+// errForged: an item's subject holds other data, or a damaged message.
 var errForged = errors.New("coresync: something else lies there")
 
 // putBundle puts a bundle under its own subject, and under another when
@@ -49,10 +72,7 @@ var errForged = errors.New("coresync: something else lies there")
 func (e *Edge) putBundle(ctx context.Context, b bundle.Bundle, m message) (Fate, error) {
 	id := b.ID()
 	m.there = func(s *session) (bool, error) {
-		a, err := s.ask(ctx, question{Ask: askCheck, Tag: b.Header.Tag[:], ID: id[:]})
-		if err == nil && a.Verdict == verdictForged {
-			err = errForged
-		}
+		a, err := unlessForged(s.ask(ctx, question{Ask: askCheck, Tag: b.Header.Tag[:], ID: id[:]}))
 		return a.Verdict == verdictOK, err
 	}
 	fate, err := e.putSure(ctx, m)
@@ -73,7 +93,7 @@ func boxed(ctx context.Context, subject string) func(*session) (bool, error) {
 		if err != nil {
 			return false, err
 		}
-		a, err := s.ask(ctx, question{Ask: askBox, Name: n.pack()})
+		a, err := unlessForged(s.ask(ctx, question{Ask: askBox, Name: n.pack(), Again: true}))
 		return a.Verdict == verdictOK, err
 	}
 }
@@ -82,7 +102,13 @@ func boxed(ctx context.Context, subject string) func(*session) (bool, error) {
 // chunk after the other.
 func (e *Edge) putChunk(ctx context.Context, c Chunk) (Fate, error) {
 	data := c.append(nil)
-	whole := func() (Fate, error) { return e.stored(e.putSure(ctx, e.chunkMessage(ctx, c, data))) }
+	return e.stored(e.putCopy(func(spare int) (Fate, error) {
+		return e.putStoredChunk(ctx, storedChunk{e.seed.Node, c.Blob.Root, chunkNumber(c.Index, spare)}, data)
+	}))
+}
+
+func (e *Edge) putStoredChunk(ctx context.Context, c storedChunk, data []byte) (Fate, error) {
+	whole := func() (Fate, error) { return e.putSure(ctx, chunkMessage(ctx, c, data)) }
 	if e.up.room() >= len(data) {
 		return whole()
 	}
@@ -98,16 +124,16 @@ func (e *Edge) putChunk(ctx context.Context, c Chunk) (Fate, error) {
 	if errors.Is(err, errOldService) {
 		return whole()
 	}
-	return e.stored(fate, err)
+	return fate, err
 }
 
 // chunkMessage puts data under a chunk's own name: the chunk, or how long it is.
-func (e *Edge) chunkMessage(ctx context.Context, c Chunk, data []byte) message {
+func chunkMessage(ctx context.Context, c storedChunk, data []byte) message {
 	return message{
-		stream: streamFiles, subject: chunkSubject(e.seed.Node, c.Blob.Root, c.Index), bulk: true, size: len(data), data: func() []byte { return data },
+		stream: streamFiles, subject: c.subject(), bulk: true, size: len(data), data: func() []byte { return data },
 		there: func(s *session) (bool, error) {
-			a, err := s.ask(ctx, question{Ask: askHave, Root: c.Blob.Root[:]})
-			return slices.ContainsFunc(a.Holders, func(h holder) bool { return h.Node == e.seed.Node && hasChunk(h.Chunks, c.Index) }), err
+			a, err := unlessForged(s.ask(ctx, question{Ask: askHave, Root: c.root[:], Node: c.node, Index: uint32(c.number)}))
+			return slices.ContainsFunc(a.Holders, func(h holder) bool { return h.Node == c.node && hasChunk(h.Chunks, c.index()) }), err
 		},
 	}
 }
@@ -305,8 +331,19 @@ func release(window chan struct{}) { <-window }
 
 // Have implements Core.
 func (e *Edge) Have(ctx context.Context, d blob.Descriptor) (list []Holding, err error) {
+	return e.have(ctx, d, false)
+}
+
+// Verify is Have without the chunks that the core cannot read back. It costs the core more, and
+// of a large file it checks only a sample and the chunks whose download has failed. A core of an
+// earlier release checks none.
+func (e *Edge) Verify(ctx context.Context, d blob.Descriptor) ([]Holding, error) {
+	return e.have(ctx, d, true)
+}
+
+func (e *Edge) have(ctx context.Context, d blob.Descriptor, verify bool) (list []Holding, err error) {
 	err = e.again(ctx, func(s *session) error {
-		a, err := s.ask(ctx, question{Ask: askHave, Root: d.Root[:]})
+		a, err := s.ask(ctx, question{Ask: askHave, Root: d.Root[:], Again: verify})
 		if err != nil {
 			return err
 		}

@@ -25,7 +25,7 @@ func openParcel(subject string, data []byte) (p Parcel, err error) {
 	}
 	p.ID = n.id
 	got, err := readItem(data, n.purge)
-	if err != nil || got.ID != n.id || got.Tag() != n.tag || n.purge && purgeSubject(*got.Purge) != subject {
+	if err != nil || got.ID != n.id || got.Tag() != n.tag || n.purge && !isPurgeSubject(subject, *got.Purge) {
 		return p, fmt.Errorf("coresync: a bundle or purge record is not what it was filed as: %w", ErrMalformed)
 	}
 	return got, nil
@@ -119,7 +119,7 @@ type question struct {
 	Root   []byte `cbor:"7,keyasint,omitempty"`
 	Node   string `cbor:"8,keyasint,omitempty"`
 	Index  uint32 `cbor:"9,keyasint,omitempty"`
-	Again  bool   `cbor:"10,keyasint,omitempty"`
+	Again  bool   `cbor:"10,keyasint,omitempty"` // with have and box: look for damage; otherwise, the connection is new
 
 	From  uint32 `cbor:"11,keyasint,omitempty"` // bytes before the part...
 	Size  uint32 `cbor:"12,keyasint,omitempty"` // ...and in it
@@ -150,7 +150,7 @@ func (q question) wait() time.Duration { return min(time.Duration(q.Wait)*time.S
 const (
 	verdictOK     = 1
 	verdictAbsent = 2
-	verdictForged = 3 // something else lies there
+	verdictForged = 3 // something else lies there, or a damaged message
 	verdictBad    = 4 // the question is malformed or beyond a limit
 	verdictFailed = 5 // try again
 )
@@ -199,7 +199,7 @@ func parseQuestion(data []byte) (q question, err error) {
 	case askChange:
 		ok = tags(MaxTags, q.Tags, q.Purges, q.Left, q.LeftP) && len(q.Was) == digestBytes
 	case askPieces:
-		ok = len(q.Root) == blob.HashSize && q.Index < maxChunks
+		ok = len(q.Root) == blob.HashSize && validChunkNumber(q.Index)
 	case askPart:
 		ok = len(q.Root) == blob.HashSize && validNode(q.Node) && q.Index < maxChunks && q.From < maxChunk && q.Size > 0 && q.Size <= maxChunk
 	case askUrgent:
@@ -213,7 +213,7 @@ func parseQuestion(data []byte) (q question, err error) {
 	case askCheck:
 		ok = len(q.Tag) == tagBytes && len(q.ID) == len(bundle.ID{})
 	case askHave:
-		ok = len(q.Root) == blob.HashSize
+		ok = len(q.Root) == blob.HashSize && (q.Node == "" || validNode(q.Node) && validChunkNumber(q.Index))
 	case askChunk:
 		ok = len(q.Root) == blob.HashSize && validNode(q.Node) && q.Index < maxChunks
 	case askFollow:

@@ -66,6 +66,7 @@ type MailboxService struct {
 	ended chan error            // why the library has given the connection up
 	read  recentChunks
 
+	suspects   suspectSet
 	streamGone chan struct{} // 1 deep: the servers do not know one of the streams
 
 	instance  [4]byte // begins the handles of this instance's feeds
@@ -319,11 +320,11 @@ func (d *MailboxService) answer(ctx context.Context, node string, q question) (a
 	case askList:
 		return d.list(ctx, q)
 	case askBox:
-		return d.box(ctx, q.Name)
+		return d.box(ctx, q)
 	case askCheck:
 		return d.check(ctx, identity.Tag(q.Tag), bundle.ID(q.ID))
 	case askHave:
-		return d.have(ctx, node, blob.Root(q.Root))
+		return d.have(ctx, node, q)
 	case askPieces:
 		return d.pieces(ctx, node, blob.Root(q.Root), int(q.Index))
 	case askUrgent:
@@ -363,14 +364,14 @@ func (d *MailboxService) list(ctx context.Context, q question) (a answer, err er
 }
 
 // box is one thing of a list.
-func (d *MailboxService) box(ctx context.Context, name []byte) (answer, error) {
-	subject, _, _, err := unpackName(name)
+func (d *MailboxService) box(ctx context.Context, q question) (answer, error) {
+	subject, _, _, err := unpackName(q.Name)
 	if err != nil {
 		return answer{Verdict: verdictBad}, nil
 	}
-	m, err := d.last(ctx, streamBox, subject)
+	m, damaged, err := d.readBack(ctx, streamBox, subject)
 	if err != nil || m == nil {
-		return answer{Verdict: verdictAbsent}, err
+		return missing(damaged && q.Again), err
 	}
 	return answer{Data: m.Data, Stored: m.Time.UnixNano()}, nil
 }
@@ -378,9 +379,9 @@ func (d *MailboxService) box(ctx context.Context, name []byte) (answer, error) {
 // check says whether what lies under a bundle's name is that bundle.
 func (d *MailboxService) check(ctx context.Context, tag identity.Tag, id bundle.ID) (answer, error) {
 	subject := boxSubject(tag, id)
-	m, err := d.last(ctx, streamBox, subject)
+	m, damaged, err := d.readBack(ctx, streamBox, subject)
 	if err != nil || m == nil {
-		return answer{Verdict: verdictAbsent}, err
+		return missing(damaged), err
 	}
 	if _, err := openParcel(subject, m.Data); err != nil {
 		return answer{Verdict: verdictForged}, nil

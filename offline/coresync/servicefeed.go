@@ -133,16 +133,29 @@ func (d *MailboxService) store(ctx context.Context, q question) (answer, error) 
 			places[msg.Reply] = i
 		}
 	}
+	var duplicates []Name
+	var duplicateAt []int // their places in the batch
 	for range places {
 		select {
 		case <-ctx.Done():
 		case ack := <-acks:
 			i := places[ack.Subject]
 			p := parcels[i]
-			// A duplicate may be a forgery or an uncommitted proposal. The index has neither.
-			if present, err := readPubAck(ack.Data); err == nil && (!present || d.index.present(Name{Tag: p.Tag(), ID: p.ID, Purge: p.Purge != nil})) {
-				fates[i] = byte(fateOf(present))
+			switch present, err := readPubAck(ack.Data); {
+			case err != nil:
+			case present:
+				duplicates = append(duplicates, Name{Tag: p.Tag(), ID: p.ID, Purge: p.Purge != nil})
+				duplicateAt = append(duplicateAt, i)
+			default:
+				fates[i] = byte(Stored)
 			}
+		}
+	}
+	// A duplicate may be a forgery, an uncommitted proposal or a damaged message.
+	stored, _ := d.readable(ctx, duplicates) // after an error the node publishes them itself
+	for k, ok := range stored {
+		if ok {
+			fates[duplicateAt[k]] = byte(Present)
 		}
 	}
 	return answer{Data: fates}, nil

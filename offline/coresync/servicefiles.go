@@ -16,24 +16,41 @@ import (
 
 // have says who has put which chunks of a file. However many have, it names
 // the node that asks: what that has put counts for what it still sends.
-func (d *MailboxService) have(ctx context.Context, asks string, root blob.Root) (answer, error) {
+func (d *MailboxService) have(ctx context.Context, asks string, q question) (answer, error) {
+	root := blob.Root(q.Root)
+	if q.Node != "" {
+		return d.checkChunk(ctx, storedChunk{q.Node, root, int(q.Index)})
+	}
 	st, err := d.stream(ctx, streamFiles)
 	if err != nil {
 		return answer{}, err
 	}
-	info, err := st.Info(ctx, jetstream.WithSubjectFilter("or.f.*."+root.String()+".*"))
+	list, err := listChunks(ctx, st, root)
+	if err == nil && q.Again {
+		list, err = d.withoutDamaged(ctx, list)
+	}
 	if err != nil {
 		return answer{}, err
 	}
 	chunks := map[string][]byte{}
-	for subject := range info.State.Subjects {
-		node, index, ok := parseChunkSubject(subject, root)
-		if !ok || index < 0 {
-			continue
-		}
-		chunks[node] = setChunk(chunks[node], index)
+	for _, c := range list {
+		chunks[c.node] = setChunk(chunks[c.node], c.index())
 	}
 	return answer{Holders: holders(chunks, asks)}, nil
+}
+
+// listChunks returns the chunks of a file whose subjects are occupied, also by damaged messages.
+func listChunks(ctx context.Context, files jetstream.Stream, root blob.Root) (list []storedChunk, err error) {
+	info, err := files.Info(ctx, jetstream.WithSubjectFilter("or.f.*."+root.String()+".*"))
+	if err != nil {
+		return nil, err
+	}
+	for subject := range info.State.Subjects {
+		if node, number, ok := parseChunkSubject(subject, root); ok && number >= 0 {
+			list = append(list, storedChunk{node, root, number})
+		}
+	}
+	return list, nil
 }
 
 // holders are at most so many as an answer takes, in a fixed order.
@@ -53,15 +70,11 @@ func (d *MailboxService) chunk(ctx context.Context, q question) (a answer, err e
 	subject := chunkSubject(q.Node, blob.Root(q.Root), int(q.Index))
 	data := d.read.get(subject)
 	if data == nil {
-		m, err := d.last(ctx, streamFiles, subject)
-		if err != nil || m == nil {
-			return answer{Verdict: verdictAbsent}, err
+		for spare := 0; spare < maxCopies && data == nil && err == nil; spare++ {
+			data, err = d.readChunk(ctx, storedChunk{q.Node, blob.Root(q.Root), chunkNumber(int(q.Index), spare)})
 		}
-		data = m.Data
-		if length, ok := readTable(data); ok {
-			if data, err = d.join(ctx, q, length); err != nil || data == nil {
-				return answer{Verdict: verdictAbsent}, err
-			}
+		if data == nil {
+			return answer{Verdict: verdictAbsent}, err
 		}
 		d.read.add(subject, data)
 	}
@@ -72,11 +85,32 @@ func (d *MailboxService) chunk(ctx context.Context, q question) (a answer, err e
 	return answer{Data: data[from:min(from+int(q.Size), len(data))], Size: uint32(len(data))}, nil
 }
 
-// join puts a chunk together from its pieces; nil if one is missing.
-func (d *MailboxService) join(ctx context.Context, q question, length int) ([]byte, error) {
+// readChunk reads one copy of a chunk from the stream. It returns nil if that is absent or damaged.
+func (d *MailboxService) readChunk(ctx context.Context, c storedChunk) ([]byte, error) {
+	m, err := d.last(ctx, streamFiles, c.subject())
+	if err != nil {
+		return nil, err
+	}
+	data, err := d.assemble(ctx, c, m)
+	if err == nil {
+		d.suspects.set(c, data == nil)
+	}
+	return data, err
+}
+
+// assemble returns a chunk, given the message on its subject: the chunk itself or the table of
+// its pieces. It returns nil if m is nil or a piece is missing.
+func (d *MailboxService) assemble(ctx context.Context, c storedChunk, m *jetstream.RawStreamMsg) ([]byte, error) {
+	if m == nil {
+		return nil, nil
+	}
+	length, ok := readTable(m.Data)
+	if !ok {
+		return m.Data, nil
+	}
 	data := make([]byte, 0, length)
 	for i := range pieces(length) {
-		m, err := d.last(ctx, streamFiles, pieceSubject(q.Node, blob.Root(q.Root), int(q.Index), i))
+		m, err := d.last(ctx, streamFiles, pieceSubject(c.node, c.root, c.number, i))
 		if err != nil || m == nil || len(m.Data) != min(pieceSize, length-len(data)) {
 			return nil, err
 		}

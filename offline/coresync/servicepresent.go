@@ -13,6 +13,17 @@ func (d *MailboxService) present(ctx context.Context, q question) (a answer, err
 	if err != nil {
 		return answer{Verdict: verdictBad}, nil
 	}
+	stored, err := d.readable(ctx, names)
+	for i := range stored {
+		if stored[i] {
+			a.Data = setChunk(a.Data, i)
+		}
+	}
+	return a, err
+}
+
+// readable reports for each item whether it, or a purge record that deletes it, can be read from the stream.
+func (d *MailboxService) readable(ctx context.Context, names []Name) ([]bool, error) {
 	stored := make([]bool, len(names))
 	g, ctx := errgroup.WithContext(ctx)
 	g.SetLimit(loadWork)
@@ -25,12 +36,7 @@ func (d *MailboxService) present(ctx context.Context, q question) (a answer, err
 		}
 	}
 	if err := g.Wait(); err != nil {
-		return a, err
+		return nil, err
 	}
-	for i := range names {
-		if stored[i] {
-			a.Data = setChunk(a.Data, i)
-		}
-	}
-	return a, nil
+	return stored, nil
 }

@@ -134,10 +134,23 @@ func (d *MailboxService) deleteFile(ctx context.Context, file blob.Descriptor) e
 	if err != nil || st.CachedInfo().Config.DenyPurge {
 		return err
 	}
-	for chunk := -1; chunk < file.Geometry().Groups() && !d.index.needsFile(file.Root); chunk++ {
-		subjects := fmt.Sprintf("or.f.*.%s-%d.*", file.Root, chunk)
-		if chunk < 0 {
-			subjects = fmt.Sprintf("or.f.*.%s.*", file.Root)
+	stored, err := listChunks(ctx, st, file.Root)
+	if err != nil {
+		return err
+	}
+	piecesOf := func(number int) string { return fmt.Sprintf("or.f.*.%s-%d.*", file.Root, number) }
+	patterns := []string{fmt.Sprintf("or.f.*.%s.*", file.Root)}
+	for _, c := range stored {
+		if c.number >= spareStride {
+			patterns = append(patterns, piecesOf(c.number))
+		}
+	}
+	for index := range file.Geometry().Groups() {
+		patterns = append(patterns, piecesOf(index))
+	}
+	for _, subjects := range patterns {
+		if d.index.needsFile(file.Root) {
+			break
 		}
 		info, err := st.Info(ctx, jetstream.WithSubjectFilter(subjects))
 		if err == nil && len(info.State.Subjects) > 0 {

@@ -99,9 +99,13 @@ func (d *MailboxService) tailOnce(ctx context.Context, patience time.Duration, c
 			}
 			continue
 		}
+		replaces, err := d.replacesDamaged(ctx, msg.Subject)
+		if err != nil {
+			return err
+		}
 		d.index.add(storedMessage{
 			subject: msg.Subject, data: msg.Data, at: mark{meta.Sequence.Stream, meta.Timestamp.UnixNano()},
-			origin: msg.Header.Get(headerOrigin), urgent: msg.Header.Get(headerUrgent) != "",
+			origin: msg.Header.Get(headerOrigin), urgent: msg.Header.Get(headerUrgent) != "", replacesDamaged: replaces,
 		})
 	}
 }

@@ -63,9 +63,9 @@ func (d *MailboxService) urgent(ctx context.Context, q question) (answer, error)
 		present, err := d.publish(ctx, subject, q.Data, boxHeader(q.Origin, it.urgentControl()))
 		switch {
 		case present:
-			m, err := d.last(ctx, streamBox, subject)
-			if err != nil {
-				return answer{}, err
+			m, damaged, err := d.readBack(ctx, streamBox, subject)
+			if err != nil || damaged {
+				return missing(damaged), err
 			}
 			if m != nil {
 				if _, err := openParcel(subject, m.Data); err != nil {

@@ -26,10 +26,38 @@ func retrySubject(tag identity.Tag, id bundle.ID, random uint64) string {
 
 // purgeSubject names the key by its hash: who does not know the key cannot
 // occupy the subject of the record that has it.
-func purgeSubject(r bundle.PurgeRecord) string {
-	sum := sha256.Sum256(append([]byte("outrider/v1/core-purge\x00"), r.Key[:]...))
+func purgeSubject(r bundle.PurgeRecord) string { return sparePurgeSubject(r, 0) }
+
+// A chunk or purge record has maxCopies subjects. The first has number 0, and each spare one is
+// used only if the core's disk has damaged the message on the one before.
+const (
+	maxCopies   = 4
+	spareStride = 100_000_000 // above any chunk's index
+)
+
+func sparePurgeSubject(r bundle.PurgeRecord, spare int) string {
+	input := append([]byte("outrider/v1/core-purge\x00"), r.Key[:]...)
+	if spare > 0 {
+		input = append(input, byte(spare))
+	}
+	sum := sha256.Sum256(input)
 	return boxSubject(r.Header.Tag, r.ID()) + ".p." + hex.EncodeToString(sum[:8])
 }
+
+func isPurgeSubject(subject string, r bundle.PurgeRecord) bool {
+	for spare := range maxCopies {
+		if subject == sparePurgeSubject(r, spare) {
+			return true
+		}
+	}
+	return false
+}
+
+// chunkNumber stands for one copy of a chunk in subjects and requests. The first copy's is the
+// chunk's index.
+func chunkNumber(index, spare int) int { return index + spare*spareStride }
+
+func validChunkNumber(n uint32) bool { return n%spareStride < maxChunks && n/spareStride < maxCopies }
 
 func chunkSubject(node string, root blob.Root, index int) string {
 	return "or.f." + node + "." + root.String() + "." + strconv.Itoa(index)
@@ -131,7 +159,7 @@ func parseBox(subject string) (n boxName, err error) {
 	return n, nil
 }
 
-// parseChunkSubject reads who put a chunk, and which; index -1 is the manifest.
+// parseChunkSubject reads who put a chunk, and its chunkNumber; -1 is the manifest.
 func parseChunkSubject(subject string, root blob.Root) (node string, index int, ok bool) {
 	parts := strings.Split(subject, ".")
 	if len(parts) != 5 || parts[0] != "or" || parts[1] != "f" || parts[3] != root.String() || !validNode(parts[2]) {
@@ -141,7 +169,7 @@ func parseChunkSubject(subject string, root blob.Root) (node string, index int, 
 		return parts[2], -1, true
 	}
 	index, err := strconv.Atoi(parts[4])
-	if err != nil || index < 0 || strconv.Itoa(index) != parts[4] || index >= maxChunks {
+	if err != nil || index < 0 || strconv.Itoa(index) != parts[4] || index >= maxCopies*spareStride || !validChunkNumber(uint32(index)) {
 		return "", 0, false
 	}
 	return parts[2], index, true
