@@ -17,7 +17,6 @@ import (
 
 	"outrider/node/api"
 	"outrider/node/internal/httpd"
-	"outrider/node/internal/openapi"
 )
 
 // An apiSpec is the description that a node serves, as an independent validator reads it.
@@ -60,7 +59,7 @@ func (s *apiSpec) validate(t *testing.T, pattern string, w *httptest.ResponseRec
 func (s *apiSpec) check(t *testing.T, pattern string, w *httptest.ResponseRecorder) {
 	t.Helper()
 	if err := s.validate(t, pattern, w); err != nil {
-		t.Errorf("%s: response %d does not match its line in internal/openapi/operations.go: %.300s", pattern, w.Code, err)
+		t.Errorf("%s: response %d does not match the route's httpd.Doc: %.300s", pattern, w.Code, err)
 	}
 }
 
@@ -87,12 +86,10 @@ func (s *apiSpec) checkRequest(t *testing.T, pattern string, r *http.Request, bo
 func TestOpenAPIDescribesEveryRoute(t *testing.T) {
 	t.Parallel()
 	_, server := upWithAPI(t, onLoopback(t))
-	undescribed, unserved := openapi.Mismatches(server.Routes())
-	for _, pattern := range undescribed {
-		t.Errorf(`add to internal/openapi/operations.go: %q: {summary: "…", in: wire.Request{}, out: wire.Response{}},`, pattern)
-	}
-	if len(unserved) > 0 {
-		t.Errorf("internal/openapi/operations.go has lines without a route: %q", unserved)
+	for _, route := range server.Routes() {
+		if route.Doc == nil || route.Doc.Summary == "" {
+			t.Errorf(`%s has no description: append .Describe(httpd.Doc{Summary: "…"}) to its Handle`, route.Pattern)
+		}
 	}
 	page := logInAs(t, server, persona{kind: httpd.Loopback}).must(t, "GET /v1/docs", nil, nil).Body.String()
 	if n := strings.Count(page, "<code>curl "); n != len(server.Routes()) || !contains(page, `href="#Message"`) || !contains(page, `id="Message"`) {

@@ -14,10 +14,11 @@ import (
 	"outrider/node/api"
 	"outrider/node/config"
 	"outrider/node/internal/httpd"
+	"outrider/node/internal/openapi"
 	"outrider/offline/policy"
 )
 
-var updateRoutes = flag.Bool("update", false, "rewrite the tables in api/ROUTES.md")
+var updateRoutes = flag.Bool("update", false, "rewrite the generated parts of api/ROUTES.md and api/API.md")
 
 // upWithAPI also returns the node's API server.
 func upWithAPI(t *testing.T, c config.Config) (r *running, server *api.Server) {
@@ -63,6 +64,24 @@ func TestRoutesAreDocumented(t *testing.T) {
 			t.Fatal(err)
 		}
 	} else if documented != tables.String() {
+		t.Errorf("%s is out of date: run .ci/test -run %s ./node -update, and review the difference", file, t.Name())
+	}
+}
+
+// The endpoints in API.md are generated from the routes' descriptions.
+func TestEndpointsAreDocumented(t *testing.T) {
+	const file = "api/API.md"
+	_, server := upWithAPI(t, onLoopback(t))
+	documented := string(readFile(t, file))
+	generated, err := openapi.UpdateReference(documented, server.Routes())
+	if err != nil {
+		t.Fatalf("%s: %v", file, err)
+	}
+	if *updateRoutes {
+		if err := os.WriteFile(file, []byte(generated), 0o644); err != nil {
+			t.Fatal(err)
+		}
+	} else if documented != generated {
 		t.Errorf("%s is out of date: run .ci/test -run %s ./node -update, and review the difference", file, t.Name())
 	}
 }

@@ -92,12 +92,45 @@ const (
 // AccountRoutes returns the routes for setup codes, passwords and recovery.
 func AccountRoutes(a AccountService) (t httpd.Table) {
 	r := accountRoutes{a}
-	t.Handle("POST /v1/codes", httpd.Admins, r.newCode)
-	t.Handle("POST /v1/codes/check", httpd.Public, r.checkCode)
-	t.Handle("POST /v1/codes/redeem", httpd.Public, r.redeem)
-	t.Handle("POST /v1/password", httpd.Users, r.changePassword)
-	t.Handle("POST /v1/recovery", httpd.Users, r.sheet)
-	t.Handle("POST /v1/recovery/restore", httpd.Public, r.restore)
+	t.Handle("POST /v1/codes", httpd.Admins, r.newCode).Describe(httpd.Doc{
+		Summary: "Create a setup code", Request: wire.NewCode{}, Response: wire.Code{}, Status: 201,
+		Text: "Takes `name` and `admin_password`, or a join link from an admin's node as `link` and `link_password`, and " +
+			"optionally `ttl_s`. An unknown name becomes a new user of this node. A user who is already on this node gets a " +
+			"code that creates a new key.\n\n" +
+			"Returns `code` (such as `7KQ2M-W0XRT`), `name`, `new_key`, `expires`, `url` and `local_url`. The URLs end in " +
+			"`/c/#CODE-7KQ2M-W0XRT`. `url` is empty if no other machine can reach the web app, and `local_url` if it is not " +
+			"served in plain HTTP on this machine. If both are empty, the web app is off.\n\n" +
+			"`409 exists` for a user of another node, or a name whose join link is unused. After `409 ambiguous`, give an id " +
+			"as `name`. `403 not_admin` on a node without the admin key.",
+	})
+	t.Handle("POST /v1/codes/check", httpd.Public, r.checkCode).Describe(httpd.Doc{
+		Summary: "Check a setup code", Request: wire.GivenCode{}, Response: wire.CodeInfo{},
+		Text: "Takes `code`, and does not use it up. Returns `name`, `network`, `new_key`, `expires`, and a suggested password " +
+			"in `words`. Case, spaces and hyphens in a code do not matter; O stands for 0, and I and L for 1.",
+	})
+	t.Handle("POST /v1/codes/redeem", httpd.Public, r.redeem).Describe(httpd.Doc{
+		Summary: "Set a password with a setup code", Request: wire.RedeemedCode{}, Response: wire.Session{}, Status: 201,
+		Text: "Takes `code`, `password` and `new_key`. From then on `password` unlocks the user's keys. The user's earlier " +
+			"sessions end, and the response is that of a login. If the code has `new_key`, the request must have it too: " +
+			"**contacts see that the key has changed, and what the old key encrypted stays encrypted** on the node. The code " +
+			"is used up once the keys are durable. A rejected request leaves it valid.",
+	})
+	t.Handle("POST /v1/password", httpd.Users, r.changePassword).Describe(httpd.Doc{
+		Summary: "Change your password", Request: wire.NewPassword{},
+		Text: "Takes `old` and `password`. The user's other sessions end, and the user's vault gets a new key. With " +
+			"`end_sheet`, the user's recovery phrase no longer unlocks anything on this node.",
+	})
+	t.Handle("POST /v1/recovery", httpd.Users, r.sheet).Describe(httpd.Doc{
+		Summary: "Create your recovery phrase", Request: wire.Password{}, Response: wire.Sheet{},
+		Text: "Takes `password`. Returns `user_id`, `name`, `network` and `words`, the 24 words of a recovery phrase that " +
+			"encodes the user's key. The node also keeps a copy of the keystore that only the phrase opens.",
+	})
+	t.Handle("POST /v1/recovery/restore", httpd.Public, r.restore).Describe(httpd.Doc{
+		Summary: "Restore an account by recovery phrase", Request: wire.Restore{}, Response: wire.Session{}, Status: 201,
+		Text: "Takes `words` and `password`, and works as `POST /v1/codes/redeem` but keeps the user's key. On the node where " +
+			"the phrase was created, all stored content is readable again. On another node of the network, the user gets an " +
+			"account there too. Each word may be cut to four letters.",
+	})
 	return t
 }
 

@@ -103,13 +103,51 @@ type Acceptance struct {
 type adminRoutes struct{ admin Admin }
 
 func (a adminRoutes) add(t *httpd.Table) {
-	t.Handle("POST /v1/network/revocations", httpd.Admins, a.revoke)
-	t.Handle("GET /v1/network/enrolments", httpd.Monitors, a.enrolments)
-	t.Handle("POST /v1/network/enrolments/accept", httpd.Admins, a.accept)
-	t.Handle("POST /v1/network/enrolments/refuse", httpd.Admins, a.refuse)
-	t.Handle("POST /v1/network/renew", httpd.Admins, a.renew)
-	t.Handle("POST /v1/network/admin/unlock", httpd.Operator, a.unlock)
-	t.Handle("POST /v1/network/admin/lock", httpd.Operator, a.lock)
+	t.Handle("POST /v1/network/revocations", httpd.Admins, a.revoke).Describe(httpd.Doc{
+		Summary: "Revoke a user or node", Request: wire.AdminCall{}, Response: wire.Revoked{}, Status: 201,
+		Text: "Takes `kind` (`user` or `node`), `who` (a name or id) and `admin_password`. An unused join link is revoked in " +
+			"the same way. Returns `kind`, `id`, `name` and the `generation` of the new network secret, once this node " +
+			"enforces the revocation. Other nodes do so as soon as they hear of it.\n\n" +
+			"`404` for an unknown name. `409 wrong_state` if it is already revoked, if the name is not unique, or if its join " +
+			"link was used more than once, so that it is unknown what else depends on that link.",
+	})
+	t.Handle("GET /v1/network/enrolments", httpd.Monitors, a.enrolments).Describe(httpd.Doc{
+		Summary: "List pending enrolments", Response: wire.Enrolments{},
+		Text: "`enrolments` lists join links, each with `id`, `name`, `state`, `ends`, `users` and `nodes`. `state` is " +
+			"`unused`, `waiting` or `conflict` (used more than once: its users neither send nor receive). `users` and `nodes` " +
+			"have the `id` of each user key and node that is not confirmed yet; `here` marks those of this node. The admin's " +
+			"node confirms them automatically after an hour, except in a conflict.\n\n" +
+			"`endings` lists the certificates that expire within 30 days or have expired, earliest first, each with `kind` " +
+			"(`user`, `node`, `compliance` or `device`), the user's or node's `id`, `name`, `ends`, `why` and `hint`. `hint` " +
+			"says what to do. `why` says why it is not renewed automatically: `guest` (it ends on the day that was set), " +
+			"`conflict`, `no_renewer` (the admin password was not typed on this version), `away` (the admin's node was not " +
+			"met) or `login` (the user has not logged in for two months).",
+	})
+	t.Handle("POST /v1/network/enrolments/accept", httpd.Admins, a.accept).Describe(httpd.Doc{
+		Summary: "Accept enrolments", Request: wire.AdminCall{}, Response: wire.Admitted{}, Status: 201,
+		Text: "Takes `who`, `user_key`, `node` and `admin_password`. Issues the final certificates, which closes the link, and " +
+			"returns their numbers as `users` and `nodes`. `user_key` and `node` are needed only if there are several " +
+			"(`409 wrong_state`).",
+	})
+	t.Handle("POST /v1/network/enrolments/refuse", httpd.Admins, a.refuse).Describe(httpd.Doc{
+		Summary: "Refuse an enrolment", Request: wire.AdminCall{}, Response: wire.Revoked{}, Status: 201,
+		Text: "Takes `who` and `admin_password`. Revokes the link and everything created with it, and responds as a revocation " +
+			"does.",
+	})
+	t.Handle("POST /v1/network/renew", httpd.Admins, a.renew).Describe(httpd.Doc{
+		Summary: "Renew certificates", Request: wire.AdminCall{}, Response: wire.Admitted{}, Status: 201,
+		Text: "Takes `admin_password`. Confirms all enrolments without a conflict, and reissues the certificates of users and " +
+			"nodes that expire within 60 days or have expired. Returns the counts `users` and `nodes`.",
+	})
+	t.Handle("POST /v1/network/admin/unlock", httpd.Operator, a.unlock).Describe(httpd.Doc{
+		Summary: "Unlock the admin key", Request: wire.AdminCall{}, Response: wire.AdminKey{},
+		Text: "Takes `admin_password`, and keeps the admin key in memory until it is locked or the node stops. Meanwhile the " +
+			"node confirms and renews automatically, and the endpoints that add, revoke, accept, refuse and renew need no " +
+			"password. Returns `unlocked`.",
+	})
+	t.Handle("POST /v1/network/admin/lock", httpd.Operator, a.lock).Describe(httpd.Doc{
+		Summary: "Lock the admin key", Request: wire.AdminCall{}, Response: wire.AdminKey{},
+	})
 }
 
 // maxWho is the longest name or id in a request, in bytes.
@@ -256,6 +294,14 @@ func LossRoutes(revoke func(context.Context, wire.Loss) (wire.LossReport, error)
 			httpd.WriteJSON(w, http.StatusOK, out)
 		}
 		return err
+	}).Describe(httpd.Doc{
+		Summary: "Revoke a lost node or device", Request: wire.Loss{}, Response: wire.LossReport{},
+		Text: "Takes `node`, `keep_user`, `users`, `devices`, `dry_run` and `admin_password`. One revocation covers a node, up " +
+			"to 256 users and devices, or both. The user whose join link created the node is included unless `keep_user` is " +
+			"set. A user's last device cannot be revoked alone (`409`). `dry_run` needs no password and changes nothing.\n\n" +
+			"Returns `node`, `node_id`, `names`, `devices`, `generation` and `consequences`, each with `code`, `text` and " +
+			"`next`, a command that deals with it. The codes are `archive`, `own_user`, `other_devices`, `rooms`, `user`, " +
+			"`held_back`, `device`, `admin`, `renewals`, `agreement`, `node`, `kept_device` and `unplaced`.",
 	})
 	return t
 }

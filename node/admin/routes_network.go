@@ -77,9 +77,30 @@ type Joined struct {
 // NetworkRoutes returns the routes for the network and its users.
 func NetworkRoutes(p Provision) (t httpd.Table) {
 	r := networkRoutes{p}
-	t.Handle("GET /v1/network", httpd.Monitors, r.network)
-	t.Handle("POST /v1/network/users", httpd.Admins, r.addUser)
-	t.Handle("POST /v1/network/join", httpd.Operator, r.join)
+	t.Handle("GET /v1/network", httpd.Monitors, r.network).Describe(httpd.Doc{
+		Summary: "Get the network", Response: wire.Network{},
+		Text: "Returns `id`, `name`, `preset`, a `fingerprint` of six words, and whether this node has an `admin` key. " +
+			"`409 no_network` before the node has a network.",
+	})
+	t.Handle("POST /v1/network/users", httpd.Admins, r.addUser).Describe(httpd.Doc{
+		Summary: "Add a user", Request: wire.NewUser{}, Response: wire.AddedUser{}, Status: 201,
+		Text: "`name` has 1 to 256 bytes, and is given once, ignoring case: `409 exists` while a user or a usable link has it. " +
+			"`roles` has at most 8 entries, by default `user`. With `here`, the user's keys are created on this node under " +
+			"`password`, and the response has `name` and `user_id`.\n\n" +
+			"Otherwise the response has `name`, the join `link` (`outrider://c/#…`), `page_link`, `expires`, `addrs` and the " +
+			"link's `password`, which should be sent separately. `ttl_s` is the link's lifetime: 60 to 2,592,000 (30 days), " +
+			"by default 604,800 (7 days), rounded up to a whole minute. `addrs` has at most 3 addresses for the link, best " +
+			"first, by default the node's own. Unspecified and multicast addresses are refused, and loopback is for trials on " +
+			"one machine.\n\n" +
+			"With `again`, the link is for an existing user, by name or id, and replaces that user's unused link. It gives " +
+			"the user new keys after a forgotten password, a lost node or a lost link. Contacts see `key_changed`.",
+	})
+	t.Handle("POST /v1/network/join", httpd.Operator, r.join).Describe(httpd.Doc{
+		Summary: "Join a network", Request: wire.Join{}, Response: wire.Joined{}, Status: 201,
+		Text: "Takes `link`, its `password`, and `user_password`, the new password for the user's keys on this node. Returns " +
+			"`network` (`id`, `name`), `user_id`, `name`, `reached` and `hint`. Joining succeeds even if no node is " +
+			"reachable. `reached` says whether a node of the network answered, and `hint` what to check.",
+	})
 	adminRoutes{p}.add(&t)
 	return t
 }
@@ -207,6 +228,10 @@ func BatchRoutes(invite func(context.Context, wire.NewUsers) (wire.AddedUsers, e
 			httpd.WriteJSON(w, http.StatusCreated, out)
 		}
 		return err
+	}).Describe(httpd.Doc{
+		Summary: "Invite several users", Request: wire.NewUsers{}, Response: wire.AddedUsers{}, Status: 201,
+		Text: "Takes `people` (each with `name` and `guest`), `ttl_s`, `addrs` and `admin_password`. Issues join links for all " +
+			"of up to 100 new users, or for none. Returns `names` and `users`, each as from `POST /v1/network/users`.",
 	})
 	return t
 }

@@ -22,7 +22,19 @@ const maxWaitSeconds = 60
 func ServeArrivals(unlocked func(identity.UserID) (*users.Session, bool)) Feature {
 	return func(m *router) {
 		a := arrivalRoutes{unlocked, m.streams}
-		m.Handle("GET /v1/events/messages", httpd.Users, httpd.Compressed(a.list), httpd.PerItem("files"), httpd.PerItem("location"))
+		m.Handle("GET /v1/events/messages", httpd.Users, httpd.Compressed(a.list), httpd.PerItem("files"), httpd.PerItem("location")).Describe(httpd.Doc{
+			Summary: "List received messages by durable cursor", Query: "after limit wait_s", Response: wire.Arrivals{},
+			Text: "Returns `cursor` and the received `messages` of all conversations, including rooms, in order of arrival. Pass " +
+				"`cursor` as the next `after`. Unlike an event id, it stays valid across logouts and restarts, and the node keeps " +
+				"nothing per client.\n\n" +
+				"`after=now` skips what has arrived. Without `after`, the list starts at the oldest message. `limit` is 1 to 200, " +
+				"default 50. `wait_s` waits up to that long for a message: 0 to 60, default 0. A waiting request counts as an " +
+				"event stream.\n\n" +
+				"Messages appear as they are now, and not at all once erased. A file may still be in transit. A message that a " +
+				"policy withheld appears again when it is released. `reset` means that the list has started over, because the " +
+				"cursor is from another device or newer than a restored backup. Edits, reactions, receipts and live positions are " +
+				"only in `GET /v1/events`.",
+		})
 	}
 }
 

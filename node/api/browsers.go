@@ -37,11 +37,19 @@ func newBrowsers(t *apiTokens, guard *access.Guard, log *slog.Logger) *browsers 
 }
 
 func (b *browsers) add(m *router) {
-	m.Handle("POST /v1/session/remember", httpd.Active, httpd.JSON(b.remember), httpd.PerItem("remember-browsers"))
+	m.Handle("POST /v1/session/remember", httpd.Active, httpd.JSON(b.remember), httpd.PerItem("remember-browsers")).Describe(httpd.Doc{
+		Summary: "Keep a browser's session across restarts", Request: wire.Password{},
+		Text: "Takes `password`, in a browser's session. The session then has `remembered`, and its cookie works after a " +
+			"restart, with the same expiry and lock. Anything else that ends the session also erases its file. " +
+			"`409 wrong_state` if the user has 8 such sessions.",
+	})
 	m.Handle("DELETE /v1/session/remember", httpd.Users, httpd.JSON(func(r *httpd.Request) (any, error) {
 		b.forget(sessionOf(r))
 		return nil, nil
-	}))
+	})).Describe(httpd.Doc{
+		Summary: "Forget this browser",
+		Text:    "Makes the session an ordinary one again. So does a password change.",
+	})
 }
 
 // forbiddenBy returns a security group, or "".

@@ -17,12 +17,32 @@ import (
 func ServeCredentials(others credentials.Source, find func(who string) (identity.UserID, error)) Feature {
 	return func(m *router) {
 		c := credentialRoutes{others, find, m.logins}
-		m.Handle("GET /v1/credentials", httpd.Users, c.with(listCredentials))
-		m.Handle("DELETE /v1/credentials", httpd.Users, c.with(c.signOut))
-		m.Handle("DELETE /v1/credentials/{id}", httpd.Users, c.with(endCredential))
-		m.Handle("GET /v1/accounts/{who}/credentials", httpd.Admins, c.with(listCredentials))
-		m.Handle("DELETE /v1/accounts/{who}/credentials", httpd.Operator, c.with(c.signOut))
-		m.Handle("DELETE /v1/accounts/{who}/credentials/{id}", httpd.Operator, c.with(endCredential))
+		m.Handle("GET /v1/credentials", httpd.Users, c.with(listCredentials)).Describe(httpd.Doc{
+			Summary: "List your credentials", Response: wire.Credentials{},
+			Text: "Returns `credentials`: the user's credentials on this node, and the user's devices on all nodes. Each has `id`, " +
+				"`kind`, `current`, `from`, `since`, `used` and `expires`. `current` marks the caller's session and this node's " +
+				"device. `from` is the address that logged in.",
+		})
+		m.Handle("DELETE /v1/credentials", httpd.Users, c.with(c.signOut)).Describe(httpd.Doc{
+			Summary: "Sign out on this node", Response: wire.Credentials{},
+			Text: "Returns the `credentials` that it ended.",
+		})
+		m.Handle("DELETE /v1/credentials/{id}", httpd.Users, c.with(endCredential)).Describe(httpd.Doc{
+			Summary: "End a credential, such as an API token", Response: wire.Credentials{},
+			Text: "Returns the `credentials` that it ended.",
+		})
+		m.Handle("GET /v1/accounts/{who}/credentials", httpd.Admins, c.with(listCredentials)).Describe(httpd.Doc{
+			Summary: "List a user's credentials", Response: wire.Credentials{},
+			Text: "As `GET /v1/credentials`, for any user by name or id.",
+		})
+		m.Handle("DELETE /v1/accounts/{who}/credentials", httpd.Operator, c.with(c.signOut)).Describe(httpd.Doc{
+			Summary: "Sign a user out on this node", Response: wire.Credentials{},
+			Text: "As `DELETE /v1/credentials`, for any user by name or id.",
+		})
+		m.Handle("DELETE /v1/accounts/{who}/credentials/{id}", httpd.Operator, c.with(endCredential)).Describe(httpd.Doc{
+			Summary: "End a user's credential", Response: wire.Credentials{},
+			Text: "As `DELETE /v1/credentials/{id}`, for any user by name or id.",
+		})
 	}
 }
 

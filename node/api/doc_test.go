@@ -37,11 +37,8 @@ func TestDocumentIsComplete(t *testing.T) {
 	doc := textOf(t, "API.md")
 	b := newBench(t)
 	for _, p := range b.patterns() {
-		method, path, _ := strings.Cut(p, " ")
-		path = strings.NewReplacer("/v1/messages/{id}", "/v1/messages/{id}", "/v1/files/{id}", "/v1/files/{message id}").Replace(path)
-		parts := strings.Split(path, "/")
-		if !strings.Contains(doc, path) && !strings.Contains(doc, "/"+parts[len(parts)-1]) {
-			t.Errorf("%s %s is missing", method, path)
+		if !strings.Contains(doc, "| `"+p+"` |") {
+			t.Errorf("%s has no row in the endpoint tables", p)
 		}
 	}
 	var code string

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"outrider/node/api/drawers"
+	"outrider/node/api/wire"
 	"outrider/node/internal/httpd"
 )
 
@@ -18,7 +19,10 @@ func drawerRoutes(m *router) {
 		return m.files.receiveUpload(w, r, func(body io.Reader) (any, error) {
 			return drawers.Upload(r, mediaType(r), body)
 		})
-	}, httpd.SavedFiles, httpd.PerItem("max-file"))
+	}, httpd.SavedFiles, httpd.PerItem("max-file")).Describe(httpd.Doc{
+		Summary: "Upload a saved file", Query: "to in folder name", Request: httpd.Binary, Response: wire.Entry{}, Status: 201,
+		Text: "The body is a file that was not sent as a message. Returns the entry.",
+	})
 	m.Handle("GET /v1/drawer/files/{id}", httpd.Users, func(w http.ResponseWriter, r *httpd.Request) error {
 		defer r.Session.Hold()()
 		file, body, err := drawers.Download(r)
@@ -36,7 +40,10 @@ func drawerRoutes(m *router) {
 			panic(http.ErrAbortHandler) // Content-Length is already sent, so only an abort shows the truncation
 		}
 		return nil
-	}, httpd.PerItem("files"), httpd.PerItem("max-file"))
+	}, httpd.PerItem("files"), httpd.PerItem("max-file")).Describe(httpd.Doc{
+		Summary: "Download a saved file", Query: "to in", Response: httpd.Binary,
+		Text: "Returns the entry's content as `GET /v1/files/{id}` returns a file.",
+	})
 }
 
 // receiveUpload passes the request body to call, limited in size and with a deadline for each

@@ -29,7 +29,11 @@ func newStreams(hub *Hub, who callers, times listen.Timeouts) *streams {
 }
 
 func (s *streams) add(m *router) {
-	m.HandlePersonal("GET /v1/events", httpd.Operator|httpd.Users, s.events)
+	m.HandlePersonal("GET /v1/events", httpd.Operator|httpd.Users, s.events).Describe(httpd.Doc{
+		Summary: "Stream live events", Response: httpd.EventStream,
+		Text: "A stream of server-sent events (WHATWG HTML 9.2). On the socket without a session, it carries only the node's " +
+			"own events, `banner` and `link`.",
+	})
 }
 
 // A stream writes server-sent events (WHATWG HTML, section 9.2). Every write

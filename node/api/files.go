@@ -32,9 +32,37 @@ type fileRoutes struct {
 
 func (f fileRoutes) add(m *router) {
 	f.sessions, m.files = m.sessions, &f
-	m.Handle("GET /v1/files", httpd.Users, f.list, httpd.PerItem("files"), httpd.PerItem("max-file"))
-	m.Handle("POST /v1/files", httpd.Active, f.send, httpd.Files, httpd.PerItem("max-file"))
-	m.Handle("GET /v1/files/{id}", httpd.Users, f.get, httpd.PerItem("files"), httpd.PerItem("max-file"))
+	m.Handle("GET /v1/files", httpd.Users, f.list, httpd.PerItem("files"), httpd.PerItem("max-file")).Describe(httpd.Doc{
+		Summary: "List messages with files", Query: "before limit", Response: wire.MessagePage{},
+		Text: "Returns `messages` and `more`: the newest `limit` (default 50, at most 200) messages with a file, of all " +
+			"conversations and newest first, or those before the message `before`. `file.have` and `file.total` say how much " +
+			"is here. Files whose content was erased are left out.",
+	})
+	m.Handle("POST /v1/files", httpd.Active, f.send, httpd.Files, httpd.PerItem("max-file")).Describe(httpd.Doc{
+		Summary: "Send a file", Query: "to in name precedence ttl_s burn_s whole screenshot way hours upload size", Request: httpd.Binary,
+		Response: httpd.Fields{"": wire.Message{}, "folder": folder.Report{}}, Status: 201, Idempotent: true,
+		Text: "The body is the file, of any length up to the limit. It is streamed: compressed if that helps, encrypted, and " +
+			"written in pieces of 16 KiB as it arrives. No plaintext reaches the disk. `Content-Type` becomes the file's " +
+			"media type. If the body ends early or stalls, nothing is sent. A request that is repeated under its " +
+			"`Idempotency-Key` is read to its end, to check that the file is the same, and the file is sent once.\n\n" +
+			"`screenshot=1` sets `file.screenshot` for recipients and the archive. `way` and `hours` set the transfer " +
+			"schedule. With `upload` and `size` and no body, it sends a resumable upload; while bytes of that are missing, " +
+			"the response is `409 wrong_offset`.",
+	})
+	m.Handle("GET /v1/files/{id}", httpd.Users, f.get, httpd.PerItem("files"), httpd.PerItem("max-file")).Describe(httpd.Doc{
+		Summary: "Download a file", Query: "as wait", Response: httpd.AnyMedia,
+		Text: "`id` is the message's. The bytes are streamed as `application/octet-stream`, with " +
+			"`Content-Disposition: attachment` and a name without folders, control characters or direction characters. " +
+			"`409 not_complete` until the whole file is here. Discard a response that ends before its `Content-Length`.\n\n" +
+			"With `wait=1`, a file in transit is streamed as it arrives, with pauses of any length. The last byte follows " +
+			"once the whole file is checked. The response breaks off if the file is bad, or its message or the session ends. " +
+			"A request without `wait` then gives the reason; for a bad file, once all of it is here. Waiting does not keep " +
+			"the web app from locking.\n\n" +
+			"A folder is returned as its sender's tar archive, unchecked. `as=zip` returns its harmless entries as a zip, " +
+			"without a length, and with names that every system accepts. `as=list` describes that zip: `files`, `bytes`, " +
+			"`entries` (`path`, `kind`, `size`, `time`, `executable`, `target`), `renamed` (`path`, `as`) and `left_out`. " +
+			"Each list has at most 1,000 items; `more` says that one was cut. For any other file, `as` is `409 not_a_folder`.",
+	})
 }
 
 // send is POST /v1/files: the body is the file, streamed; the rest stands

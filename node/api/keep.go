@@ -32,10 +32,27 @@ func ServeKeep(key func(identity.UserID) ([32]byte, error), dir string, floor in
 	return func(m *router) {
 		k := &keepRoutes{key: key, folder: uploads.In(dir, floor), maxSize: m.files.most}
 		m.files.uploads, m.sessions.tidy = k, func() { k.folder.Sweep(time.Now()) }
-		m.Handle("GET /v1/keep", httpd.Users, k.browserKey)
-		m.Handle("GET /v1/uploads/{name}", httpd.Active, k.upload, httpd.Files, httpd.PerItem("max-file"))
-		m.Handle("POST /v1/uploads/{name}", httpd.Active, k.upload, httpd.Files, httpd.PerItem("max-file"))
-		m.Handle("DELETE /v1/uploads/{name}", httpd.Users, k.upload)
+		m.Handle("GET /v1/keep", httpd.Users, k.browserKey).Describe(httpd.Doc{
+			Summary: "Get the key for browser storage", Response: wire.Keep{},
+			Text: "Returns `secret` and `stamp`, both in hex. `secret` is an X25519 key of this user on this node, with which the " +
+				"web app encrypts drafts and unsent messages. It stays the same across logins and password changes. `stamp` " +
+				"differs for each session, and is not secret.",
+		})
+		m.Handle("GET /v1/uploads/{name}", httpd.Active, k.upload, httpd.Files, httpd.PerItem("max-file")).Describe(httpd.Doc{
+			Summary: "Get an upload's progress", Query: "size at", Response: wire.Upload{},
+			Text: "Returns `have`, which is 0 for an upload that the node does not have.",
+		})
+		m.Handle("POST /v1/uploads/{name}", httpd.Active, k.upload, httpd.Files, httpd.PerItem("max-file")).Describe(httpd.Doc{
+			Summary: "Append to an upload", Query: "size at", Request: httpd.Binary, Response: wire.Upload{},
+			Text: "Appends the body at byte `at`, and returns how many bytes the node has in `have`. The node keeps whole pieces of " +
+				"64 KiB and the end of the file, even if the body breaks off. An `at` other than `have` is `409 wrong_offset`, " +
+				"with `error.have`.",
+		})
+		m.Handle("DELETE /v1/uploads/{name}", httpd.Users, k.upload).Describe(httpd.Doc{
+			Summary: "Cancel an upload", Query: "size",
+			Text: "Until an upload is removed, sending it can be repeated. The node also removes a sent upload when its message " +
+				"ends, its user is locked, or the node restarts.",
+		})
 	}
 }
 

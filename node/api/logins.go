@@ -55,16 +55,44 @@ func newLogins(cfg Config) *logins {
 }
 
 func (l *logins) add(m *router) {
-	m.Handle("POST /v1/session", httpd.Public, l.login)
-	m.Handle("GET /v1/session", httpd.Users, l.session)
-	m.Handle("DELETE /v1/session", httpd.Users, l.logout)
-	m.Handle("POST /v1/lock", httpd.Users, l.lockOwn)
-	m.Handle("POST /v1/lock/all", httpd.Operator, l.lockAll)
+	m.Handle("POST /v1/session", httpd.Public, l.login).Describe(httpd.Doc{
+		Summary: "Log in", Request: wire.Login{}, Response: wire.Session{}, Status: 201,
+		Text: "`user` is the name or id of a user of this node. Here and wherever a name is taken, case and Unicode form do not " +
+			"matter. Among users with the same name, `password` decides; `409 ambiguous` if that is the same too.\n\n" +
+			"The response has `user_id`, `name`, `expires` and `token`. A browser (a request with `Origin`) gets a cookie in " +
+			"place of `token`. `revoked` is the time at which the user's certificates were revoked, if they were: the user " +
+			"can read what is on this node, but no node accepts the user's messages.",
+	})
+	m.Handle("GET /v1/session", httpd.Users, l.session).Describe(httpd.Doc{
+		Summary: "Get your session", Response: wire.Session{},
+		Text: "Returns the same as a login, without `token`.",
+	})
+	m.Handle("DELETE /v1/session", httpd.Users, l.logout).Describe(httpd.Doc{
+		Summary: "Log out",
+		Text:    "When a user's last session ends, the node locks the user's keys.",
+	})
+	m.Handle("POST /v1/lock", httpd.Users, l.lockOwn).Describe(httpd.Doc{
+		Summary: "Lock your keys", Response: wire.Locked{},
+		Text: "Ends all sessions of the user and locks the user's keys. TAK clients are locked out too, until the next login or " +
+			"the node's next start. Returns `locked`, a list of `id` and `name`.",
+	})
+	m.Handle("POST /v1/lock/all", httpd.Operator, l.lockAll).Describe(httpd.Doc{
+		Summary: "Lock the keys of all users", Response: wire.Locked{},
+		Text: "Does the same as `POST /v1/lock` for all users of the node.",
+	})
 	if l.guard != nil {
-		m.Handle("POST /v1/session/lock", httpd.Users, l.sessions.lockPage)
+		m.Handle("POST /v1/session/lock", httpd.Users, l.sessions.lockPage).Describe(httpd.Doc{
+			Summary: "Lock a browser's session",
+			Text: "Locks the session as inactivity does. The web app calls it whenever the user leaves it, if the session has " +
+				"`reauthenticate`.",
+		})
 	}
 	if l.tokens != nil {
-		m.Handle("POST /v1/tokens", httpd.Member, l.tokens.create)
+		m.Handle("POST /v1/tokens", httpd.Member, l.tokens.create).Describe(httpd.Doc{
+			Summary: "Create an API token", Request: wire.NewAPIToken{}, Response: wire.APIToken{}, Status: 201,
+			Text: "Takes `label`, `scope` (such as `read send`) and `password`. Returns the credential with its `token`, which is " +
+				"shown only once. `409 wrong_state` if the label is taken or the user has 8 tokens.",
+		})
 		l.browsers.add(m)
 	}
 }

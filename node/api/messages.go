@@ -28,16 +28,67 @@ const defaultPage = 50
 type messageRoutes struct{}
 
 func (c messageRoutes) add(m *router) {
-	m.Handle("GET /v1/conversations", httpd.Users, c.conversations, httpd.PerItem("files"), httpd.PerItem("location"))
-	m.Handle("GET /v1/conversations/{id}/messages", httpd.Users, c.conversation, httpd.PerItem("files"), httpd.PerItem("location"))
-	m.Handle("POST /v1/messages", httpd.Active, c.send, httpd.PerItem("guests"), httpd.PerItem("other-networks"), httpd.PerItem("max-lifetime"))
-	m.Handle("GET /v1/messages/{id}", httpd.Users, c.message, httpd.PerItem("files"), httpd.PerItem("location"))
-	m.Handle("GET /v1/messages/{id}/why", httpd.Users, c.why)
-	m.Handle("POST /v1/messages/{id}/retry", httpd.Active, action(Mail.Retry), httpd.PerItem("files"), httpd.PerItem("location"))
-	m.Handle("POST /v1/messages/{id}/recall", httpd.Users, action(Mail.Recall))
-	m.Handle("POST /v1/messages/{id}/read", httpd.Users, action(Mail.Read), httpd.PerItem("read-receipts"))
-	m.Handle("POST /v1/messages/{id}/dismiss", httpd.Users, action(Mail.Dismiss))
-	m.Handle("GET /v1/failures", httpd.Users, c.failures)
+	m.Handle("GET /v1/conversations", httpd.Users, c.conversations, httpd.PerItem("files"), httpd.PerItem("location")).Describe(httpd.Doc{
+		Summary: "List conversations", Response: wire.Conversations{},
+		Text: "Returns `conversations`, newest first, each with `id`, `kind`, `in`, `with`, `last` and the count `unread`. " +
+			"`last` is a whole message, or `null`. A direct chat may have `last_seen`, as in `GET /v1/users`.",
+	})
+	m.Handle("GET /v1/conversations/{id}/messages", httpd.Users, c.conversation, httpd.PerItem("files"), httpd.PerItem("location")).Describe(httpd.Doc{
+		Summary: "List a conversation's messages", Query: "before after around at limit", Response: wire.Window{},
+		Text: "Returns up to `limit` (default 50) `messages`, newest last, ordered by `place` and then `id`, both compared as " +
+			"text. `more` says that there may be earlier ones, and `newer` that there are later ones.\n\n" +
+			"By default these are the newest messages. At most one parameter selects others. `before` and `after` name a " +
+			"message. `around` puts a message in the middle; `unread` stands for the first unread one. `at` puts in the " +
+			"middle the first message sent at that time or later. The response names the middle message in `at`. If there is " +
+			"none, it has the newest messages.",
+	})
+	m.Handle("POST /v1/messages", httpd.Active, c.send, httpd.PerItem("guests"), httpd.PerItem("other-networks"), httpd.PerItem("max-lifetime")).Describe(httpd.Doc{
+		Summary: "Send a text", Request: wire.NewText{}, Response: wire.Message{}, Status: 201, Idempotent: true,
+		Text: "`to` is a user's id, or a display name that exactly one known person has, or else the name of a person whose " +
+			"join link is open. `in` names a conversation of any kind in its place. `text` has 1 byte to 32 KiB. `precedence` " +
+			"defaults to `routine`. `ttl_s` is the lifetime from now, by default the network's ceiling. `burn_s` erases the " +
+			"message that long after it is read; the default 0 does not. `reply_to` is the id of a message of the same " +
+			"conversation. `ask_ack` asks each recipient to acknowledge the message.\n\n" +
+			"The response has the message and `Location`. The message is then durable: it survives a power cut and is sent " +
+			"automatically. Without the recipient's keys its state is `waiting-for-keys`, which is not an error.",
+	})
+	m.Handle("GET /v1/messages/{id}", httpd.Users, c.message, httpd.PerItem("files"), httpd.PerItem("location")).Describe(httpd.Doc{
+		Summary: "Get a message", Response: wire.Message{},
+	})
+	m.Handle("GET /v1/messages/{id}/why", httpd.Users, c.why).Describe(httpd.Doc{
+		Summary: "Explain a message's state", Response: wire.Why{},
+		Text: "Says where the message is and what it waits for. `summary`, `facts`, `next` and `todo` are in English. The " +
+			"fields that end in `_said` have the same sentences as codes with arguments, for translation.",
+	})
+	m.Handle("POST /v1/messages/{id}/retry", httpd.Active, action(Mail.Retry), httpd.PerItem("files"), httpd.PerItem("location")).Describe(httpd.Doc{
+		Summary: "Retry a message", Response: wire.Message{},
+		Text: "Tries now what the node would try later. Any part of the same encrypted bundle that the mesh does not hold yet " +
+			"is handed over; there is never a second copy. Relays, gateways and the core that have taken it are asked whether " +
+			"they still have it.\n\n" +
+			"It applies to a message that has failed, or whose text or file is not delivered yet. Otherwise the response is " +
+			"`409 wrong_state`: a message that waits for keys is sent automatically.",
+	})
+	m.Handle("POST /v1/messages/{id}/recall", httpd.Users, action(Mail.Recall)).Describe(httpd.Doc{
+		Summary: "Recall a message", Response: wire.Message{},
+		Text: "Erases the content of an outgoing message here at once, tells carriers to delete it, and asks recipients who " +
+			"have opened it to erase it. A node that stays unreachable, or is dishonest, keeps its copy. It does not apply in " +
+			"the states `expired` and `recalled`.",
+	})
+	m.Handle("POST /v1/messages/{id}/read", httpd.Users, action(Mail.Read), httpd.PerItem("read-receipts")).Describe(httpd.Doc{
+		Summary: "Mark a message as read", Response: wire.Message{},
+		Text: "Marks a received message as read, tells the sender, and starts `burn_s`. Repeating it is not an error.",
+	})
+	m.Handle("POST /v1/messages/{id}/dismiss", httpd.Users, action(Mail.Dismiss)).Describe(httpd.Doc{
+		Summary: "Dismiss a delivery failure", Response: wire.Message{},
+		Text: "Removes the message from `GET /v1/failures`, also across restarts, and changes nothing else. It is listed again " +
+			"if its state changes. It applies in the states `failed`, `expired` and `waiting-for-keys`; otherwise " +
+			"`409 wrong_state`.",
+	})
+	m.Handle("GET /v1/failures", httpd.Users, c.failures).Describe(httpd.Doc{
+		Summary: "List undeliverable messages", Response: wire.Messages{},
+		Text: "Returns all outgoing `messages` that are `failed`, `expired` or waiting for keys, and not dismissed. They are " +
+			"oldest first, each with its reason and hint. Retry, recall or dismiss each.",
+	})
 	m.Include(talk.Routes())
 	m.Include(find.Routes())
 	m.Include(drawers.Routes())

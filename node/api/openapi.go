@@ -20,7 +20,13 @@ func ServeOpenAPI() Feature {
 	}
 	return func(m *router) {
 		const readers = httpd.Monitors | httpd.Users | httpd.Loopback
-		m.Handle("GET /v1/openapi.json", readers, serve("application/json", func() []byte { return httpd.Encode(openapi.Document(m.Table, httpd.Version)) }))
-		m.Handle("GET /v1/docs", readers, serve("text/html", func() []byte { return openapi.Page(m.Table) }))
+		m.Handle("GET /v1/openapi.json", readers, serve("application/json", func() []byte { return httpd.Encode(openapi.Document(m.Table, httpd.Version)) })).Describe(httpd.Doc{
+			Summary: "Get the OpenAPI description", Response: map[string]any{},
+			Text: "The description is OpenAPI 3.0, and needs no internet connection.",
+		})
+		m.Handle("GET /v1/docs", readers, serve("text/html", func() []byte { return openapi.Page(m.Table) })).Describe(httpd.Doc{
+			Summary: "Read this reference", Response: httpd.MediaType("text/html"),
+			Text: "Returns the OpenAPI description as a web page, with a curl command for each endpoint.",
+		})
 	}
 }

@@ -14,9 +14,27 @@ import (
 type peopleRoutes struct{}
 
 func (p peopleRoutes) add(m *router) {
-	m.Handle("GET /v1/users", httpd.Users, p.users, httpd.PerItem("guests"))
-	m.Handle("POST /v1/users/{id}/key", httpd.Active, p.trustKey)
-	m.Handle("POST /v1/users/{id}/release", httpd.Active, release)
+	m.Handle("GET /v1/users", httpd.Users, p.users, httpd.PerItem("guests")).Describe(httpd.Doc{
+		Summary: "List users", Response: wire.Users{},
+		Text: "`here` says that the user's keys are on this node, and `has_keys` that a message could be encrypted to the user " +
+			"now. `last_seen` is when one of the user's clients was last known to be active; it is absent if unknown or " +
+			"forbidden by policy. `guest`, `bot` and `tag` (`COLOUR:NAME`) are present where they apply.\n\n" +
+			"`fingerprint` is six groups of five digits from a hash of the user's id and key, to be compared by voice or in " +
+			"person. `verified` says that the caller has done so. The first key seen for a person is trusted. When another " +
+			"replaces it, as after a new enrolment or an impersonation, `key_changed` is true until the caller takes note. " +
+			"`frozen` says that the user's join link was used twice: the user's messages are not accepted until an admin " +
+			"resolves the conflict.",
+	})
+	m.Handle("POST /v1/users/{id}/key", httpd.Active, p.trustKey).Describe(httpd.Doc{
+		Summary: "Verify a user's key", Request: wire.Trust{}, Response: wire.User{},
+		Text: "Takes `fingerprint` and `verified`. `true` says that the fingerprint was compared. `false` takes note of this " +
+			"key, or withdraws the verification. `409 other_key` if the fingerprint is no longer that of the person's key.",
+	})
+	m.Handle("POST /v1/users/{id}/release", httpd.Active, release).Describe(httpd.Doc{
+		Summary: "Release a user's held messages", Response: wire.Released{},
+		Text: "Returns the counts `opened` and `left`. From a revoked or expired key, texts, files and single positions are " +
+			"opened with the reason `unverified`. From a key that was only replaced, everything takes effect.",
+	})
 }
 
 func (peopleRoutes) users(w http.ResponseWriter, r *httpd.Request) error {

@@ -48,5 +48,14 @@ func photoRoutes(m *router) {
 			})
 			return wire.SentPhoto{Message: messageView(sent), Notes: append([]string{}, notes...)}, err
 		})
-	}, httpd.Files, httpd.PerItem("max-file"))
+	}, httpd.Files, httpd.PerItem("max-file")).Describe(httpd.Doc{
+		Summary: "Send a photo or video", Query: "to in name precedence ttl_s burn_s size preview screenshot", Request: httpd.Binary,
+		Response: wire.SentPhoto{}, Status: 201, Idempotent: true,
+		Text: "The body is a JPEG, PNG, HEIC, AVIF or WebP of at most 64 MiB, or an MP4 or MOV of at most 128 MiB (80 on a node " +
+			"capped at 256 MB). The node removes location, time and camera metadata, in memory and one file at a time. It " +
+			"returns `message` and `notes`. `notes` are sentences for the sender, such as that a video has no preview because " +
+			"the machine has no ffmpeg. `screenshot=1` works as for files.\n\n" +
+			"The message's `file` has `preview`, a JPEG in base64, as soon as the message arrives. A client should check its " +
+			"size in pixels before decoding it.",
+	})
 }

@@ -21,22 +21,80 @@ import (
 type roomRoutes struct{}
 
 func (c roomRoutes) add(m *router) {
-	m.Handle("GET /v1/rooms", httpd.Users, c.list)
-	m.Handle("POST /v1/rooms", httpd.Active, c.create)
-	m.Handle("GET /v1/rooms/security-groups", httpd.Member, c.securityGroups)
-	m.Handle("GET /v1/rooms/{in}", httpd.Users, inRoom(oneRoom))
-	m.Handle("POST /v1/rooms/{in}/settings", httpd.Active, changeHandler(envelope.OpSetPolicy))
-	m.Handle("POST /v1/rooms/{in}/add", httpd.Active, changeHandler(envelope.OpAdd))
-	m.Handle("POST /v1/rooms/{in}/remove", httpd.Active, changeHandler(envelope.OpRemove))
-	m.Handle("POST /v1/rooms/{in}/role", httpd.Active, changeHandler(envelope.OpSetRole))
-	m.Handle("POST /v1/rooms/{in}/leave", httpd.Users, changeHandler(envelope.OpLeave))
-	m.Handle("POST /v1/rooms/{in}/delete", httpd.Active, inRoom(deleteRoom))
-	m.Handle("POST /v1/rooms/{in}/link", httpd.Active, createInviteLink)
-	m.Handle("POST /v1/rooms/{in}/revoke", httpd.Users, inRoom(revokeLink))
-	m.Handle("POST /v1/rooms/{in}/refuse", httpd.Active, inRoom(refuseJoinRequests))
-	m.Handle("POST /v1/rooms/{in}/petition", httpd.Active, petition)
-	m.Handle("POST /v1/rooms/join", httpd.Active, byLink(chat.RoomAccess.Join))
-	m.Handle("POST /v1/rooms/accept", httpd.Active, byLink(chat.RoomAccess.Accept))
+	m.Handle("GET /v1/rooms", httpd.Users, c.list).Describe(httpd.Doc{
+		Summary: "List groups and rooms", Response: wire.Rooms{},
+		Text: "Returns `rooms` by title, without `steps` and `removal`. A room that the user has left stays listed for twice " +
+			"the network's longest time to live, plus a week.",
+	})
+	m.Handle("POST /v1/rooms", httpd.Active, c.create).Describe(httpd.Doc{
+		Summary: "Create a group or room", Request: wire.NewRoom{}, Response: wire.Room{}, Status: 201, Idempotent: true,
+		Text: "Takes `title` (at most 128 bytes), and optionally `description` (1,024 bytes), `group`, `members` (names or " +
+			"ids), `security_groups`, `ttl_s`, `burn_s` and `moderators_only`. A group takes none of the last three. " +
+			"`security_groups` adds the current members of those groups. The room is durable when the response arrives. A " +
+			"user has at most 1,024 groups and rooms, and any one other person can add the user to 128.",
+	})
+	m.Handle("GET /v1/rooms/security-groups", httpd.Member, c.securityGroups).Describe(httpd.Doc{
+		Summary: "List security groups", Response: wire.SecurityGroups{},
+		Text: "Returns `security_groups`, each with its `name` and the count `people`.",
+	})
+	m.Handle("GET /v1/rooms/{in}", httpd.Users, inRoom(oneRoom)).Describe(httpd.Doc{
+		Summary: "Get a room", Response: wire.Room{},
+		Text: "Includes `steps` and `removal`.",
+	})
+	m.Handle("POST /v1/rooms/{in}/settings", httpd.Active, changeHandler(envelope.OpSetPolicy)).Describe(httpd.Doc{
+		Summary: "Change a room's settings", Request: wire.RoomSettings{}, Response: wire.Room{},
+		Text: "Takes the fields to be set. `0` turns a timer off.",
+	})
+	m.Handle("POST /v1/rooms/{in}/add", httpd.Active, changeHandler(envelope.OpAdd)).Describe(httpd.Doc{
+		Summary: "Add members", Request: wire.RoomPeople{}, Response: wire.Room{},
+		Text: "Takes `members` (names or ids) or `security_groups`, and optionally the `role` `member` or `moderator`. Adding a " +
+			"member again changes nothing. It also approves a request to join.",
+	})
+	m.Handle("POST /v1/rooms/{in}/remove", httpd.Active, changeHandler(envelope.OpRemove)).Describe(httpd.Doc{
+		Summary: "Remove members", Request: wire.RoomPeople{}, Response: wire.Room{},
+		Text: "Takes `members` (names or ids), and no `role`.",
+	})
+	m.Handle("POST /v1/rooms/{in}/role", httpd.Active, changeHandler(envelope.OpSetRole)).Describe(httpd.Doc{
+		Summary: "Set members' roles", Request: wire.RoomPeople{}, Response: wire.Room{},
+		Text: "Takes `members` (names or ids) and the `role` `member`, `moderator` or `owner`.",
+	})
+	m.Handle("POST /v1/rooms/{in}/leave", httpd.Users, changeHandler(envelope.OpLeave)).Describe(httpd.Doc{
+		Summary: "Leave a room", Response: wire.Room{},
+		Text: "The owner of a room must hand it over first. If the only member leaves, the room is deleted.",
+	})
+	m.Handle("POST /v1/rooms/{in}/delete", httpd.Active, inRoom(deleteRoom)).Describe(httpd.Doc{
+		Summary: "Delete a room", Response: wire.Room{},
+		Text: "The owner ends the room for all members. It then has `deleted`, the role `outside`, no members, and a step of " +
+			"kind `delete`. Its messages stay until they expire.",
+	})
+	m.Handle("POST /v1/rooms/{in}/link", httpd.Active, createInviteLink).Describe(httpd.Doc{
+		Summary: "Create a room link", Request: wire.NewRoomLink{}, Response: wire.RoomLink{}, Status: 201,
+		Text: "`ttl_s` is 60 s to 30 days, by default 7 days. Returns `id`, `link`, `ends` and `qr`, the rows of the QR code " +
+			"with `1` for dark. A room's `links` lists the links that the user has created on this node, at most 16.",
+	})
+	m.Handle("POST /v1/rooms/{in}/revoke", httpd.Users, inRoom(revokeLink)).Describe(httpd.Doc{
+		Summary: "Revoke a room link", Request: wire.RevokedRoomLink{}, Response: wire.Room{},
+		Text: "Revokes the link `id`, or all links with `{}`.",
+	})
+	m.Handle("POST /v1/rooms/{in}/refuse", httpd.Active, inRoom(refuseJoinRequests)).Describe(httpd.Doc{
+		Summary: "Refuse requests to join", Request: wire.RoomPeople{}, Response: wire.Room{},
+		Text: "Takes `members`.",
+	})
+	m.Handle("POST /v1/rooms/{in}/petition", httpd.Active, petition).Describe(httpd.Doc{
+		Summary: "Ask an admin to name the room's owner", Request: wire.RoomPeople{}, Response: wire.GivenRoomLink{},
+		Text: "`members` names the new owner. Returns the `link` that an admin must sign.",
+	})
+	m.Handle("POST /v1/rooms/join", httpd.Active, byLink(chat.RoomAccess.Join)).Describe(httpd.Doc{
+		Summary: "Join a room by link", Request: wire.GivenRoomLink{}, Response: wire.Room{},
+		Text: "`link` is an invite link, or a text that contains one. Returns the room as the link names it. Its `request` is " +
+			"`waiting`, then `refused` or `link_ended`, and disappears once the user is a member. A user has at most 64 " +
+			"requests. Members who may add people see the requests in `asking`, each with `id`, `name`, `via` and `time`.",
+	})
+	m.Handle("POST /v1/rooms/accept", httpd.Active, byLink(chat.RoomAccess.Accept)).Describe(httpd.Doc{
+		Summary: "Apply an admin's approval to a room", Request: wire.GivenRoomLink{}, Response: wire.Room{},
+		Text: "Takes the `link` that the admin has signed, and returns the room. The resulting step has `admin`, and an empty " +
+			"`by`.",
+	})
 }
 
 // shown removes from ms the messages of conversations that are hidden from the client of r.

@@ -39,6 +39,10 @@ func ServeVerification(send VerifyFunc) Feature {
 				httpd.WriteJSON(w, http.StatusCreated, messageView(sent))
 			}
 			return err
+		}).Describe(httpd.Doc{
+			Summary: "Send a step of key verification", Request: wire.VerifyStep{}, Response: wire.Message{}, Status: 201, Idempotent: true,
+			Text: "Sends a text message whose field `verify` is `step`: `request`, `respond`, `accept`, `reject` or `later`. " +
+				"`fingerprint` is the other user's. `accept` marks that key as verified, and `reject` clears the mark.",
 		})
 	}
 }

@@ -37,7 +37,12 @@ var refusedTexts = map[string][2]string{
 
 // NoticeRoutes returns the route that tells users who archives their messages.
 func NoticeRoutes() (t httpd.Table) {
-	t.Handle("GET /v1/archive", httpd.Users, notice)
+	t.Handle("GET /v1/archive", httpd.Users, notice).Describe(httpd.Doc{
+		Summary: "Get the state of archiving", Response: wire.Archive{},
+		Text: "`readers` lists the archive users, each with `user`, `since` and `has_keys`. `since` is the full minute at which " +
+			"archiving begins, so it is in the future right after a push. `self` is true for the archive user. `refused` " +
+			"lists the incoming messages that were not accepted, by `code`, with `count`, `from`, `text` and `hint`.",
+	})
 	return t
 }
 
@@ -73,8 +78,25 @@ func notice(w http.ResponseWriter, r *httpd.Request) error {
 // QueueRoutes returns the routes for writing the archive.
 func QueueRoutes(records RecordsFunc, sign SignFunc) (t httpd.Table) {
 	a := queueRoutes{records, sign}
-	t.Handle("GET /v1/archive/queue", httpd.Users, a.queue)
-	t.Handle("POST /v1/archive/done", httpd.Users, a.done)
+	t.Handle("GET /v1/archive/queue", httpd.Users, a.queue).Describe(httpd.Doc{
+		Summary: "List records to archive", Query: "limit folder", Response: wire.ArchiveQueue{},
+		Text: "For the logged-in archive user, returns up to `limit` (0 to 100) `entries` that are ready, oldest first. A file " +
+			"in transit does not hold up other entries. If it never arrives, its entry is returned without `file` when its " +
+			"message ends. `folder`, where the archiver writes, is remembered for `outrider doctor`.\n\n" +
+			"An entry's `records` are the archive's lines without number, chain and `localfilename`. There is one, or for a " +
+			"finished call its start and then its end. `at` and `file` belong to the last record, and `GET /v1/files/{id}` " +
+			"has the file's bytes. An entry's `events` are the audit log records that its records refer to, each once per " +
+			"response.",
+	})
+	t.Handle("POST /v1/archive/done", httpd.Users, a.done).Describe(httpd.Doc{
+		Summary: "Confirm archived records", Request: wire.ArchiveDone{}, Response: wire.Signature{}, OtherStatus: 204,
+		Text: "Confirms that the entries `ids` are on the archive's disk, and returns 204. Their content is erased here. `head` " +
+			"(`n`, `hash`), the new end of the archive, is remembered. Entries that were confirmed before are skipped.\n\n" +
+			"With `sign` (`n`, `hash`, `from`, `marks`), the archive user's key signs the same end. The response is then 200 " +
+			"with `signature`, a line for the file beside the journal. `marks` has 8 bytes in base64 for each record from " +
+			"number `from` on. `removed`, `before` and `held` say what retention removes. `401 locked` if no login has " +
+			"created the signing key.",
+	})
 	return t
 }
 
@@ -214,6 +236,14 @@ func LogbookRoutes(l LogbookService) (t httpd.Table) {
 			httpd.WriteJSON(w, http.StatusOK, out)
 		}
 		return err
+	}).Describe(httpd.Doc{
+		Summary: "List network events to archive", Query: "network", Response: wire.Logbook{},
+		Text: "For a user who is or was an archive user; others get `409 wrong_state`. `reads` has about 500 records of who has " +
+			"read which message, oldest first. They are queued separately from messages.\n\n" +
+			"With `network=1`, a current archive user also gets `network`, a record of the current state of each person, " +
+			"policy, node and gap, and `epochs`, the epochs for which every gap is listed. An event of kind `node` has the " +
+			"fact `runs`: the periods for which all of that node's messages have left the queue. Each is given as series " +
+			"(hexadecimal), first number, number after the last, start and end (Unix seconds).",
 	})
 	t.Handle("POST /v1/archive/logbook", httpd.Users, func(w http.ResponseWriter, r *httpd.Request) error {
 		var in wire.LogbookDone
@@ -225,6 +255,10 @@ func LogbookRoutes(l LogbookService) (t httpd.Table) {
 			httpd.WriteJSON(w, http.StatusOK, out)
 		}
 		return err
+	}).Describe(httpd.Doc{
+		Summary: "Confirm archived network events", Request: wire.LogbookDone{}, Response: wire.Signature{}, OtherStatus: 204,
+		Text: "Confirms that the records `ids` are on the archive's disk. With `sign`, a statement that names its `book`, the " +
+			"response has the archive user's `signature`.",
 	})
 	return t
 }

@@ -22,10 +22,31 @@ func Routes(f Federation) (t httpd.Table) {
 	t.Handle("GET /v1/federation", httpd.Admins, func(w http.ResponseWriter, r *httpd.Request) error {
 		httpd.WriteJSON(w, http.StatusOK, f.Agreements(r.Context()))
 		return nil
+	}).Describe(httpd.Doc{
+		Summary: "List federation agreements", Response: wire.Agreements{},
+		Text: "Returns in `agreements` the newest agreement with each network: `name`, `state`, `code`, `until`, `ours`, " +
+			"`theirs` and `border_here`. Each side has `network`, `name`, `groups`, `people`, `archived`, `border`, " +
+			"`addresses` and `until`. `state` is `in_force`; over: `ended`, `parted`, `they_parted`, `signer_removed`, " +
+			"`border_revoked`; or suspended: `archive_changed`, `archive_outdated`, `too_many`, `policies_lost`. The " +
+			"federation gateway adds `contact`, `last_contact`, `sent_bytes`, `received_bytes`, `port_busy`, and `untold` " +
+			"while the other gateway has not confirmed the end of the agreement.",
 	})
-	t.Handle("POST /v1/federation/offer", httpd.Admins, onTerms(f.Offer))
-	t.Handle("POST /v1/federation/accept", httpd.Admins, onTerms(f.Accept))
-	t.Handle("POST /v1/federation/part", httpd.Admins, onTerms(f.Part))
+	t.Handle("POST /v1/federation/offer", httpd.Admins, onTerms(f.Offer)).Describe(httpd.Doc{
+		Summary: "Offer federation", Request: wire.AgreementTerms{}, Response: wire.AgreementPaper{},
+		Text: "Takes `admin_password`, `groups`, `for_s` and optionally `addresses`. Returns `ours`, the signed offer as " +
+			"`paper`, and its verification code as `paper_code`.",
+	})
+	t.Handle("POST /v1/federation/accept", httpd.Admins, onTerms(f.Accept)).Describe(httpd.Doc{
+		Summary: "Accept a federation offer", Request: wire.AgreementTerms{}, Response: wire.AgreementPaper{},
+		Text: "Takes `admin_password`, an offer or answer as `paper`, its `code`, and optionally a `name` for the other " +
+			"network. With an offer it also takes the fields of `POST /v1/federation/offer`. Returns `name`, `ours`, `theirs` " +
+			"and `code`. For an offer it adds `answers`, and the `paper` to send back. `dry_run` needs neither code nor " +
+			"password, and signs nothing.",
+	})
+	t.Handle("POST /v1/federation/part", httpd.Admins, onTerms(f.Part)).Describe(httpd.Doc{
+		Summary: "End a federation agreement", Request: wire.AgreementTerms{}, Response: wire.Agreement{},
+		Text: "Takes `admin_password` and `name`, and returns the agreement.",
+	})
 	return t
 }
 

@@ -84,12 +84,44 @@ func HTTPError(err error) error {
 // Routes returns the routes for calls between two users.
 func Routes(c Service) (t httpd.Table) {
 	r := callRoutes{c}
-	t.Handle("GET /v1/calls", httpd.Users, r.list)
-	t.Handle("POST /v1/calls", httpd.Active, r.start, httpd.Audio)
-	t.Handle("POST /v1/calls/{id}/answer", httpd.Active, r.answer, httpd.PerItem("audio"))
-	t.Handle("POST /v1/calls/{id}/key", httpd.Active, r.reveal, httpd.PerItem("audio"))
-	t.Handle("POST /v1/calls/{id}/media", httpd.Active, r.media, httpd.PerItem("audio"), httpd.PerItem("video"), httpd.PerItem("tcp-only"))
-	t.Handle("POST /v1/calls/{id}/end", httpd.Users, r.end)
+	t.Handle("GET /v1/calls", httpd.Users, r.list).Describe(httpd.Doc{
+		Summary: "List your calls", Response: wire.Calls{},
+		Text: "Returns the user's `calls` that are not over.",
+	})
+	t.Handle("POST /v1/calls", httpd.Active, r.start, httpd.Audio).Describe(httpd.Doc{
+		Summary: "Call a user", Request: wire.NewCall{}, Response: wire.Call{}, Status: 201,
+		Text: "Takes `to`, `id`, `commit` and `random`. The caller chooses `id`, 16 random bytes in base32. `commit` is " +
+			"`SHA-256(\"outrider/v1/call-commit\\0\" ‖ id ‖ key)` in base64url without padding. `random` is 32 random bytes that " +
+			"both ends mix into the keys. A client that sends none gets none, and neither end mixes any in. The errors are " +
+			"`409` with `no_link`, `elsewhere`, `in_call`, `one_person` (`in` names a group) or `wrong_state` (the callee's " +
+			"keys are not here yet).",
+	})
+	t.Handle("POST /v1/calls/{id}/answer", httpd.Active, r.answer, httpd.PerItem("audio")).Describe(httpd.Doc{
+		Summary: "Answer a call", Request: wire.CallAnswer{}, Response: wire.Call{},
+		Text: "For the callee, while the call rings. Takes `key` (an uncompressed point of 65 bytes, in base64url) and " +
+			"`random`. The first of the user's windows to answer wins, and the others get `409 wrong_state`.",
+	})
+	t.Handle("POST /v1/calls/{id}/key", httpd.Active, r.reveal, httpd.PerItem("audio")).Describe(httpd.Doc{
+		Summary: "Reveal the caller's key", Request: wire.CallKey{}, Response: wire.Call{},
+		Text: "For the caller, once it has the callee's key. `key` is an uncompressed point of 65 bytes, in base64url. The " +
+			"callee compares it with the commitment, and ends the call with the reason `keys` if they differ. The callee " +
+			"keeps the commitment and random bytes that it had when the call rang, and accepts no later ones.",
+	})
+	t.Handle("POST /v1/calls/{id}/media", httpd.Active, r.media, httpd.PerItem("audio"), httpd.PerItem("video"), httpd.PerItem("tcp-only")).Describe(httpd.Doc{
+		Summary: "Connect a call's media", Request: wire.MediaOffer{}, Response: wire.MediaAnswer{},
+		Text: "For an accepted call. `sdp` is a WebRTC offer with two audio sections, one sendonly and one recvonly, sent " +
+			"without waiting for candidates. `transport` is `tcp` or absent. The response's `sdp` is the node's ICE-lite " +
+			"answer with all its candidates.\n\n" +
+			"A repeated request replaces the connection, and the frame counters continue. After a connection breaks, the node " +
+			"notices within 10 s, and the client then has 20 s to send the next offer. All frames must have the same length, " +
+			"or their lengths reveal the speech to the node. The web app uses Opus at a constant rate, and pads packets to 80 " +
+			"bytes before it encrypts them.",
+	})
+	t.Handle("POST /v1/calls/{id}/end", httpd.Users, r.end).Describe(httpd.Doc{
+		Summary: "End a call", Request: wire.CallEnd{}, Response: wire.Call{},
+		Text: "Takes `{}`, or the `reason` `lost` or `keys`. A ringing call counts as declined if the callee ends it, and as " +
+			"cancelled if the caller does. The caller's node then adds a message of type `call` to the conversation.",
+	})
 	return t
 }
 

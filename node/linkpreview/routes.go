@@ -30,6 +30,12 @@ func Routes(hosts func(identity.UserID) string) (t httpd.Table) {
 		}
 		httpd.WriteJSON(w, http.StatusOK, wire.LinkPreview{Text: p.Lines()})
 		return nil
-	}, httpd.PerItem("links"), httpd.PerItem("link-previews"))
+	}, httpd.PerItem("links"), httpd.PerItem("link-previews")).Describe(httpd.Doc{
+		Summary: "Preview a web link", Request: wire.LinkPreview{}, Response: wire.LinkPreview{},
+		Text: "The node fetches the first web address in `text`. It returns as `text` two lines to put below the message: " +
+			"`> Title (host)` and `> Description`. No message is sent. `403 preview_off` if the policy option `link-previews` " +
+			"does not name the host. `409 no_preview` if the site gives no title within 10 s and 512 KiB, or two previews are " +
+			"already being made.",
+	})
 	return t
 }

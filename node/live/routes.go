@@ -44,17 +44,59 @@ type placeRoutes struct{ own Position }
 // Routes returns the routes for positions. own may be nil.
 func Routes(own Position) (t httpd.Table) {
 	p := placeRoutes{own}
-	t.Handle("POST /v1/locations", httpd.Active, p.send, httpd.Location)
-	t.Handle("GET /v1/locations", httpd.Users, p.places, httpd.PerItem("location"))
+	t.Handle("POST /v1/locations", httpd.Active, p.send, httpd.Location).Describe(httpd.Doc{
+		Summary: "Send a position", Request: wire.NewLocation{}, Response: wire.Message{}, Status: 201, Idempotent: true,
+		Text: "Takes `to` or `in`, `lat` and `lon`, and optionally `accuracy_m`, `note`, `live`, and `precedence` and `ttl_s` " +
+			"as for texts. `time` is the time of the fix, by the node's clock. Positions are kept to 1e-7 degrees. With " +
+			"`live`, the position replaces the sender's earlier live positions in that conversation, here and at the " +
+			"recipient.\n\n" +
+			"`here` in place of `lat`, `lon` and `accuracy_m` sends the node's own position: `409 no_fix` if it has no fresh " +
+			"one, `409 no_receiver` if no receiver is set. A retry is idempotent even if the node has moved.",
+	})
+	t.Handle("GET /v1/locations", httpd.Users, p.places, httpd.PerItem("location")).Describe(httpd.Doc{
+		Summary: "List the positions of others", Response: wire.Messages{},
+		Text: "Returns as `messages` the positions that others sent in the last day, and of live ones only the newest. At most " +
+			"200, newest first.",
+	})
 	t.Include(picture.Routes())
 	if p.own == nil {
 		return t
 	}
-	t.Handle("GET /v1/position", httpd.Insiders, p.position, httpd.Location)
-	t.Handle("GET /v1/locations/live", httpd.Users, p.shares)
-	t.Handle("POST /v1/locations/live", httpd.Active, p.share, httpd.Location)
-	t.Handle("DELETE /v1/locations/live", httpd.Users, p.stop)
-	t.Handle("PUT /v1/locations/live/position", httpd.Active, p.moved, httpd.Location)
+	t.Handle("GET /v1/position", httpd.Insiders, p.position, httpd.Location).Describe(httpd.Doc{
+		Summary: "Get the node's position", Response: wire.Position{},
+		Text: "`state` is `off` (no receiver is set), `unreachable`, `searching` or `fix` (at most 30 s old). `fix` is the " +
+			"newest fix, or `null` before the first. It has `lat`, `lon`, `mgrs`, `time` and `age_s`, and where known " +
+			"`accuracy_m` (at 95 % confidence), `altitude_m` (above the ellipsoid), `course_deg` and `speed_ms`.",
+	})
+	t.Handle("GET /v1/locations/live", httpd.Users, p.shares).Describe(httpd.Doc{
+		Summary: "List your live shares", Response: wire.Shares{},
+		Text: "Returns the `shares` that have not ended.",
+	})
+	t.Handle("POST /v1/locations/live", httpd.Active, p.share, httpd.Location).Describe(httpd.Doc{
+		Summary: "Share your live position", Request: wire.NewShare{}, Response: wire.Share{}, Status: 201,
+		Text: "Takes `to` or `in` (a group, or `everybody`), `for_s` (10 to 86400), `every_s` (10 to 3600, default 60) and " +
+			"`source`. Returns `in`, `to`, `until`, `every_s` and `source`. The share replaces an earlier one in that " +
+			"conversation. A user has at most 16.\n\n" +
+			"The `source` `receiver` (default) is the node's receiver; `409 no_receiver` without one. `device` is the user's " +
+			"device, which reports with `PUT /v1/locations/live/position`; a fix of the last two minutes is sent. `entered` " +
+			"is the `lat`, `lon` and `accuracy_m` of this request, sent once and valid until the end.\n\n" +
+			"Positions are sent while there is a fresh one and the user's keys are unlocked; after a restart, from the next " +
+			"login. Each replaces the one before. Updates of a position that was read arrive as read. If a share is ended " +
+			"early, the last position is sent once more, with an end in the past.",
+	})
+	t.Handle("DELETE /v1/locations/live", httpd.Users, p.stop).Describe(httpd.Doc{
+		Summary: "Stop sharing your position", Query: "to in", Response: wire.Stopped{},
+		Text: "Ends the share with `to` or `in`, or all shares, and returns the count `stopped`. `404` if the named share does " +
+			"not exist. After the response, no further position is sent. The recipient is told that the share has ended " +
+			"(`live_until` is past), even if the node restarts.",
+	})
+	t.Handle("PUT /v1/locations/live/position", httpd.Active, p.moved, httpd.Location).Describe(httpd.Doc{
+		Summary: "Update your live position", Request: wire.Moved{},
+		Text: "Takes `lat` and `lon`, and optionally `accuracy_m`, `altitude_m`, `course_deg`, `speed_ms` and the fix's `age_s` " +
+			"(0 to 86400). The fix feeds live shares with the source `device`. It is kept only in memory, and replaces an " +
+			"older one. `emergency` is the id of an emergency of the user that has a `fix_time` or no position. That " +
+			"emergency then follows the newest fix of the user's devices.",
+	})
 	return t
 }
 

@@ -45,8 +45,17 @@ type RawArrived struct {
 // Routes returns the routes for programs that send their own payloads.
 func Routes(b Bundles, log *slog.Logger) (t httpd.Table) {
 	r := bundleRoutes{b, log}
-	t.Handle("POST /v1/bundles", httpd.Operator, r.submit)
-	t.Handle("GET /v1/bundles/arrived", httpd.Operator, r.arrived)
+	t.Handle("POST /v1/bundles", httpd.Operator, r.submit).Describe(httpd.Doc{
+		Summary: "Submit a raw bundle", Query: "tag precedence lifetime_min", Request: httpd.Binary, Response: wire.BundleID{}, Status: 201,
+		Text: "The body is the payload. **The node does not encrypt it.** `tag` is 8 bytes as 13 characters of lower-case " +
+			"base32. `lifetime_min` defaults to 1,440. Returns the bundle's `id`, 32 hexadecimal digits, once it is durable.",
+	})
+	t.Handle("GET /v1/bundles/arrived", httpd.Operator, r.arrived).Describe(httpd.Doc{
+		Summary: "Stream the raw bundles of a tag", Query: "tag", Response: httpd.EventStream,
+		Text: "Watches `tag` while the stream is open. Each bundle is an event `bundle`, starting with those already here. The " +
+			"event's id is the bundle's, and its data has `id`, `size` and the payload's `sha256` as 64 hexadecimal digits. A " +
+			"bundle counts as consumed once its event is written.",
+	})
 	return t
 }
 

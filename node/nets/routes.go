@@ -26,6 +26,9 @@ func Routes(n *Nets) (t httpd.Table) {
 		}
 		n.Serve(w, r.Request, Caller{User: r.User, In: in, Ended: r.Session.Ended(), Alive: r.Session.Alive})
 		return nil
-	}, httpd.PerItem("audio"), httpd.PerItem("guests"))
+	}, httpd.PerItem("audio"), httpd.PerItem("guests")).Describe(httpd.Doc{
+		Summary: "Open the push-to-talk WebSocket", Status: 101,
+		Text: "Without the WebSocket upgrade, the response is `426 upgrade`. With a cookie, the request needs `Origin`.",
+	})
 	return t
 }

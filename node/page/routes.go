@@ -55,9 +55,23 @@ const MaxCAFor = 24 * time.Hour
 // Routes returns the routes for the web app's addresses and certificates.
 func Routes(d Service) (t httpd.Table) {
 	r := pageRoutes{d}
-	t.Handle("GET /v1/page", httpd.Operator, r.page)
-	t.Handle("POST /v1/page/ca", httpd.Operator, r.openCA)
-	t.Handle("POST /v1/page/network-ca", httpd.Operator, r.useNetworkCA)
+	t.Handle("GET /v1/page", httpd.Operator, r.page).Describe(httpd.Doc{
+		Summary: "Get the web app's addresses", Response: wire.Page{},
+		Text: "`urls` are the web app's addresses, best first. `name` is its name on the LAN, such as `outrider-abcdef.local`, " +
+			"or empty if nothing answers to one. `ca` is this node's own CA, with `name`, `sha256`, `sha1` (which Windows " +
+			"shows), `urls` and `until`. `uncovered` lists the node's addresses that the CA does not cover.\n\n" +
+			"`network_ca`, if present, is the CA that all nodes of the network share. Its `urls` are the web app's addresses " +
+			"that use it. `ends` says that its use ends automatically once no device needs it.",
+	})
+	t.Handle("POST /v1/page/ca", httpd.Operator, r.openCA).Describe(httpd.Doc{
+		Summary: "Offer the web app's CA for download", Request: wire.OpenCA{}, Response: wire.Page{},
+		Text: "Serves the CA in plain HTTP for `for_s` seconds, at `ca.urls`. 0 ends that. `409 exists` if the web app is only " +
+			"on loopback, or the port is taken.",
+	})
+	t.Handle("POST /v1/page/network-ca", httpd.Operator, r.useNetworkCA).Describe(httpd.Doc{
+		Summary: "Use the network's CA", Request: wire.UseNetworkCA{}, Response: wire.Page{},
+		Text: "`on` begins or ends the use of the CA that all nodes share.",
+	})
 	return t
 }
 

@@ -20,6 +20,10 @@ func Routes(ping func(context.Context, identity.NodeID) wire.Ping) (t httpd.Tabl
 		r.RenewDeadlines(w) // a slow link may have used up the time for the response
 		httpd.WriteJSON(w, http.StatusOK, result)
 		return nil
+	}).Describe(httpd.Doc{
+		Summary: "Ping a peer", Response: wire.Ping{},
+		Text: "Opens a new authenticated connection to the node and sends one request, which is not relayed. Returns `node`, " +
+			"`name`, `blocked`, `reached` and `time_us`. `time_us` includes the handshake, and is 0 unless `reached`.",
 	})
 	return t
 }

@@ -195,12 +195,48 @@ func openedView(c OpenedConfig) wire.OpenedConfig {
 // Routes returns the routes for policies.
 func Routes(c Configs) (t httpd.Table) {
 	r := configRoutes{c}
-	t.HandlePersonal("GET /v1/policy", httpd.Monitors|httpd.Users, r.policy)
-	t.Handle("GET /v1/configs", httpd.Admins, r.issued)
-	t.Handle("POST /v1/configs", httpd.Admins, r.issue)
-	t.Handle("GET /v1/configs/switches", httpd.Admins, switchTable)
-	t.Handle("POST /v1/configs/read", httpd.Admins, r.given(c.ReadConfig))
-	t.Handle("POST /v1/configs/apply", httpd.Operator, r.given(c.ApplyConfig))
+	t.HandlePersonal("GET /v1/policy", httpd.Monitors|httpd.Users, r.policy).Describe(httpd.Doc{
+		Summary: "Get the policy in force", Response: wire.Policy{},
+		Text: "With a session, returns the rules for that user. On the socket without one, returns all security groups with " +
+			"their members.",
+	})
+	t.Handle("GET /v1/configs", httpd.Admins, r.issued).Describe(httpd.Doc{
+		Summary: "List issued policies", Response: wire.IssuedConfigs{},
+		Text: "Returns in `issued` the policies of all admins, each with `pushed`, `withdrawn`, `link`, `needs_password` and " +
+			"`live`. Only links created on this node are included.",
+	})
+	t.Handle("POST /v1/configs", httpd.Admins, r.issue).Describe(httpd.Doc{
+		Summary: "Issue a policy", Request: wire.NewConfig{}, Response: wire.IssuedConfig{}, Status: 201, OtherStatus: 200,
+		Text: "Issues the next version of a security group's policy, on the node that holds the admin key. Only `group` and " +
+			"`admin_password` are needed. Omitted fields keep their values from the previous version. The rules are `members` " +
+			"(names or ids), `files`, `location`, `read_receipts`, `previews`, `keep_days`, `atak`, `rooms`, `network_rooms`, " +
+			"`compliance` (empty for no archive user), `ttl_min` and `max_age_min`. `settings` sets any policy option, such " +
+			"as `audio` to `off` or `max-file` to `20MB`, with the name and value of its flag in `outrider policy set GROUP`. " +
+			"`add` and `remove` name members and leave the others. `back` starts from that version in place of the newest, " +
+			"and 0 from the one before the newest.\n\n" +
+			"`push` distributes the policy through the mesh, and `withdraw` takes it back the same way. Otherwise the " +
+			"response has a `link`, and a generated `password` unless the request has `password` or `open` (for nodes of this " +
+			"network only). `again` returns the newest link once more, without its password. `dry_run` returns 200, needs no " +
+			"password and changes nothing.\n\n" +
+			"Each response has `changes`, sentences that name the affected users; `new` if the group had no policy; and " +
+			"`like`, a group that the new name may be a typo for.",
+	})
+	t.Handle("GET /v1/configs/switches", httpd.Admins, switchTable).Describe(httpd.Doc{
+		Summary: "List policy options", Response: wire.SwitchTable{},
+		Text: "Returns `switches`, each with `name`, `kind`, `help` and `default`. `kind` is `on_off`, `number`, `text` or " +
+			"`lines`, a list with one entry per line.",
+	})
+	t.Handle("POST /v1/configs/read", httpd.Admins, r.given(c.ReadConfig)).Describe(httpd.Doc{
+		Summary: "Preview a policy link", Request: wire.GivenConfig{}, Response: wire.OpenedConfig{},
+		Text: "Verifies a policy and changes nothing. Takes `link` (a link, or the bare frame as text), `password`, and `file` " +
+			"if the policy came as one. Returns the policy with `network`, `network_name`, `issuer`, `in_force`, `changed` " +
+			"and `changes` (sentences). The errors are `422 bad_config`, `422 bad_link` for a wrong password, and " +
+			"`400 link_damaged`.",
+	})
+	t.Handle("POST /v1/configs/apply", httpd.Operator, r.given(c.ApplyConfig)).Describe(httpd.Doc{
+		Summary: "Apply a policy link", Request: wire.GivenConfig{}, Response: wire.OpenedConfig{},
+		Text: "As `POST /v1/configs/read`, but applies the policy.",
+	})
 	if p, ok := c.(Peopled); ok {
 		t.Handle("GET /v1/network/people", httpd.Monitors, func(w http.ResponseWriter, r *httpd.Request) error {
 			out, err := p.People(r.Context())
@@ -208,6 +244,11 @@ func Routes(c Configs) (t httpd.Table) {
 				httpd.WriteJSON(w, http.StatusOK, out)
 			}
 			return err
+		}).Describe(httpd.Doc{
+			Summary: "List the network's users", Response: wire.Roll{},
+			Text: "Returns `people` by name, each with `user_id`, `name`, `state`, `guest`, `groups` and `suspended`. `state` is " +
+				"`joined`, `invited` (has a link, and this node has not heard that it was used) or `ended` (the certificate waits " +
+				"for renewal).",
 		})
 	}
 	return t
@@ -359,7 +400,15 @@ func PetitionRoutes(p Petitions) (t httpd.Table) {
 			return err
 		}
 	}
-	t.Handle("POST /v1/petitions/read", httpd.Admins, answer(p.ReadPetition))
-	t.Handle("POST /v1/petitions/sign", httpd.Admins, answer(p.SignPetition))
+	t.Handle("POST /v1/petitions/read", httpd.Admins, answer(p.ReadPetition)).Describe(httpd.Doc{
+		Summary: "Preview a request to name a room's owner", Request: wire.GivenPetition{}, Response: wire.Petition{},
+		Text: "Takes `link`, on the node that holds the admin key, and needs no password. Returns `in`, the room's original " +
+			"`title`, and `owner` with `user_id` and `name`.",
+	})
+	t.Handle("POST /v1/petitions/sign", httpd.Admins, answer(p.SignPetition)).Describe(httpd.Doc{
+		Summary: "Approve a request to name a room's owner", Request: wire.GivenPetition{}, Response: wire.Petition{},
+		Text: "Takes `link` and `admin_password`. Returns the same as `POST /v1/petitions/read`, with the `link` for " +
+			"`POST /v1/rooms/accept`.",
+	})
 	return t
 }

@@ -65,10 +65,28 @@ func ReadCarryTerms(t wire.CarryTerms) (out CarryTerms, err error) {
 // Routes returns the routes for syncing with a USB drive.
 func Routes(c Carrier, self func(context.Context) identity.NodeID, log *slog.Logger) (t httpd.Table) {
 	r := carryRoutes{c, self, log}
-	t.Handle("GET /v1/carry", httpd.Operator, r.terms)
-	t.Handle("POST /v1/carry", httpd.Operator, r.carry)
-	t.Handle("POST /v1/carry/root", httpd.Operator, r.takeRoot)
-	t.Handle("POST /v1/carry/result", httpd.Operator, r.result)
+	t.Handle("GET /v1/carry", httpd.Operator, r.terms).Describe(httpd.Doc{
+		Summary: "Get the parameters for a USB drive", Response: wire.CarryTerms{},
+		Text: "Returns what the drive's agent needs: `node`, `network`, `root`, `salt`, `generation`, `opsec`, `ceiling_s` and " +
+			"`clock_trusted`. `root` is missing while the node has joined a network but has met none of its nodes.",
+	})
+	t.Handle("POST /v1/carry", httpd.Operator, r.carry).Describe(httpd.Doc{
+		Summary: "Upgrade to a link with a USB drive", Status: 101,
+		Text: "Needs `Connection: Upgrade`, `Upgrade: outrider-carry/1`, and `Outrider-Medium` with the id in the drive's " +
+			"label. The connection then becomes a link of the mesh: frames of mesh/PROTOCOL.md, each preceded by its length " +
+			"as a uvarint. Without the upgrade the response is `426 upgrade`, and with an invalid id `400 bad_medium`.",
+	})
+	t.Handle("POST /v1/carry/root", httpd.Operator, r.takeRoot).Describe(httpd.Doc{
+		Summary: "Supply the network's root record", Request: httpd.Binary,
+		Text: "The body is the network's root record, with which a node that lacks it can enrol. It has at most 8 KiB " +
+			"(`too_large`). A record of another network is `bad_request`.",
+	})
+	t.Handle("POST /v1/carry/result", httpd.Operator, r.result).Describe(httpd.Doc{
+		Summary: "Report the result of a USB sync", Request: wire.CarryResult{},
+		Text: "Sent after a contact that was not cut short. `full` says that some data did not fit on the drive, and `damaged` " +
+			"that part of its content could not be read. `GET /v1/health` shows this as `carry`, with `ended`, until the next " +
+			"contact or until the node stops.",
+	})
 	return t
 }
 

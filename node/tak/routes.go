@@ -59,9 +59,24 @@ func (c TAKClient) Wire() wire.TAKClient {
 // Routes returns the routes for TAK clients.
 func Routes(a ATAK) (t httpd.Table) {
 	r := atakRoutes{a}
-	t.Handle("GET /v1/atak/clients", httpd.Operator, r.clients)
-	t.Handle("POST /v1/atak/clients", httpd.Operator, r.enroll)
-	t.Handle("DELETE /v1/atak/clients/{id}", httpd.Operator, r.withdraw)
+	t.Handle("GET /v1/atak/clients", httpd.Operator, r.clients).Describe(httpd.Doc{
+		Summary: "List TAK certificates", Response: wire.TAKClients{},
+		Text: "Returns `clients`, each with `id` (32 hexadecimal digits), `user_id`, `name` and `since`.",
+	})
+	t.Handle("POST /v1/atak/clients", httpd.Operator, r.enroll).Describe(httpd.Doc{
+		Summary: "Create a TAK connection package", Request: wire.NewTAKClient{}, Response: httpd.MediaType("application/zip"), Status: 201,
+		Text: "Takes `name` (a user of this node, by name or id), that user's `password`, `layout` (`atak` by default, `itak` " +
+			"or `pem`) and `host`. `host` is where clients reach the node: an IPv4 address or a host name without a port, by " +
+			"default the node's best such address. Anything else is `400`, including IPv6, which clients' settings cannot " +
+			"hold. Other errors are `401 bad_password` and `404 not_found`.\n\n" +
+			"The package contains the key, and the node keeps no copy. Whoever has it can connect as that user. " +
+			"`X-Outrider-Client` is the certificate's id, `X-Outrider-Host` the address in the package, and " +
+			"`X-Outrider-Other-Hosts` lists the node's other addresses.",
+	})
+	t.Handle("DELETE /v1/atak/clients/{id}", httpd.Operator, r.withdraw).Describe(httpd.Doc{
+		Summary: "Revoke a TAK certificate",
+		Text:    "Closes the connections of the certificate's user. The user's other clients then reconnect.",
+	})
 	if b, ok := a.(devices.Bridge); ok {
 		t.Include(devices.Routes(b, attemptTAK).MapErrors(atakError))
 	}

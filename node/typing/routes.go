@@ -24,6 +24,11 @@ func Routes(types func(user identity.UserID, in identity.Conversation) error) (t
 			w.WriteHeader(http.StatusNoContent)
 		}
 		return err
-	}, httpd.Typing)
+	}, httpd.Typing).Describe(httpd.Doc{
+		Summary: "Send a typing indicator", Request: wire.Types{},
+		Text: "`in` is the conversation in which the user is typing. Repeat the request every 3 s. Members get the event " +
+			"`typing` on this node, and on nodes within 1 s and 200 kb/s on which somebody has typed in the last 30 minutes. " +
+			"Nothing is queued. `403 policy` if typing indicators are off; otherwise the user's `switches` have `typing`.",
+	})
 	return t
 }

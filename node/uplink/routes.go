@@ -53,8 +53,32 @@ const maxSync = 10 * time.Minute
 // Routes returns the routes for syncing with the core.
 func Routes(c Core) (t httpd.Table) {
 	r := coreRoutes{c}
-	t.Handle("GET /v1/core", httpd.Insiders, r.status)
-	t.Handle("POST /v1/core/sync", httpd.Operator, r.sync)
+	t.Handle("GET /v1/core", httpd.Insiders, r.status).Describe(httpd.Doc{
+		Summary: "Get the state of the core connection", Response: wire.Core{},
+		Text: "Returns `configured`, `up`, `last_reached` (or `null`), `clock_skew_s`, `mailboxes`, `full`, and `node`, this " +
+			"node's name at the core. While the connection is down, it has `error`, `down_since` and a `code`: `pin` (the " +
+			"core's key is not a pinned one), `credentials`, `refused`, `opsec`, `no_proxy` (a policy demands a proxy), " +
+			"`service` (a server answers, but the mailbox service fails) or `unreachable`. `waiting` counts what is to be " +
+			"uploaded, and `arriving` what was downloaded but is not on disk yet. `in_sync` says that both are 0.\n\n" +
+			"The counters run from the node's start: messages `stored`, already `present` (also a success), `resent` and " +
+			"`pulled`; names found occupied by other content (`squatted`); and parcels that did not match their name " +
+			"(`malformed`). `checked` counts acknowledged items that were verified at the core, and `lost` the items and " +
+			"chunks that it then lacked. `unique_bytes` is the size of the distinct bundles and purge records that have " +
+			"crossed this node's link, without files.\n\n" +
+			"Where they apply, there are also `route` (`direct` or the proxy in use), `pending` (at most this many items wait " +
+			"at the core), today's `used_bytes` and `budget_bytes` of the link, and `min_precedence` (a metered link now " +
+			"holds back messages below it).\n\n" +
+			"`gateways` lists the other nodes whose backhaul serves this one, best first, as of their last reports: `node`, " +
+			"`name`, `up`, `last_heard`, `last_sync` (or `null`) and `waiting`. `silent` marks an overdue report, `limited` a " +
+			"metered link or a full core, `service_fails` a working backhaul to a core whose mailbox service fails, and " +
+			"`sharing` a gateway that does part of this one's work. `gateway` in `GET /v1/status` has the same form, and " +
+			"names the best gateway, which may be this node.",
+	})
+	t.Handle("POST /v1/core/sync", httpd.Operator, r.sync).Describe(httpd.Doc{
+		Summary: "Sync with the core", Request: wire.CoreSync{}, Response: wire.Core{},
+		Text: "Contacts the core at once, and verifies what it has acknowledged. Waits up to `wait_s` (1 to 600), and responds " +
+			"as `GET /v1/core` once everything has crossed or progress has stopped. `409 no_core` if no core is configured.",
+	})
 	return t
 }
 

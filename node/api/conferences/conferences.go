@@ -35,15 +35,52 @@ type Service interface {
 // Routes returns the endpoints of this package.
 func Routes(d Service) (t httpd.Table) {
 	c := handlers{d}
-	t.Handle("POST /v1/conferences", httpd.Active, httpd.Compressed(c.start), httpd.Audio)
-	t.Handle("POST /v1/conferences/{id}/seats", httpd.Active, httpd.Compressed(c.join), httpd.Audio)
-	t.Handle("GET /v1/conferences/{id}/seats/{seat}", httpd.Users, c.withSeat(c.news))
-	t.Handle("PUT /v1/conferences/{id}/seats/{seat}", httpd.Active, c.withSeat(set), httpd.PerItem("audio"))
-	t.Handle("DELETE /v1/conferences/{id}/seats/{seat}", httpd.Users, c.withSeat(leave))
-	t.Handle("POST /v1/conferences/{id}/seats/{seat}/media", httpd.Active, c.withSeat(connect), httpd.PerItem("audio"), httpd.PerItem("video"), httpd.PerItem("tcp-only"))
-	t.Handle("POST /v1/conferences/{id}/seats/{seat}/boxes", httpd.Active, c.withSeat(post), httpd.PerItem("audio"))
-	t.Handle("POST /v1/conferences/{id}/seats/{seat}/orders", httpd.Active, c.withSeat(order), httpd.PerItem("audio"))
-	t.Handle("POST /v1/conferences/{id}/seats/{seat}/invitations", httpd.Active, c.withSeat(c.invite), httpd.Audio)
+	t.Handle("POST /v1/conferences", httpd.Active, httpd.Compressed(c.start), httpd.Audio).Describe(httpd.Doc{
+		Summary: "Start a conference", Request: httpd.Fields{"to": "", "in": "", "broadcast": false, "video": false}, Response: wire.Message{},
+		Text: "Takes `in`, or `to` for a conference by invitation, and `broadcast` and `video`. Returns the message. In a " +
+			"`broadcast`, only the host and moderators speak. `video` tells the people who are rung that it begins with a " +
+			"camera. The errors are `409` with `no_link`, `elsewhere` or `in_call`, and `403` if a policy forbids it.",
+	})
+	t.Handle("POST /v1/conferences/{id}/seats", httpd.Active, httpd.Compressed(c.join), httpd.Audio).Describe(httpd.Doc{
+		Summary: "Join a conference", Request: httpd.Fields{"": Doing{}, "message": "", "key": ""}, Response: Joined{},
+		Text: "`id` is the message's `call.id`. Takes `message`, `key` (65 bytes in base64url) and `muted`. Returns the number " +
+			"`seat`, `context` (32 bytes for the keys), `speaks`, and the policy's `no_video` and `tcp_only`. The seat " +
+			"replaces any other seat of the user. The errors are `409 conference_full`, `409 in_call` and `403 not_invited`.",
+	})
+	t.Handle("GET /v1/conferences/{id}/seats/{seat}", httpd.Users, c.withSeat(c.news)).Describe(httpd.Doc{
+		Summary: "Wait for conference updates", Query: "after", Response: News{},
+		Text: "Waits up to 8 s for a change after the update numbered `after`. Any number other than the last is answered at " +
+			"once, with `whole`. A seat that has not asked for 20 s is removed.",
+	})
+	t.Handle("PUT /v1/conferences/{id}/seats/{seat}", httpd.Active, c.withSeat(set), httpd.PerItem("audio")).Describe(httpd.Doc{
+		Summary: "Set your state in a conference", Request: httpd.Fields{"": Doing{}, "hidden": false},
+		Text: "Takes `muted`, `hand`, `camera`, `screen`, and `hidden`, which stops video to this client while nobody looks at " +
+			"it.",
+	})
+	t.Handle("DELETE /v1/conferences/{id}/seats/{seat}", httpd.Users, c.withSeat(leave)).Describe(httpd.Doc{
+		Summary: "Leave a conference",
+		Text:    "The node of the last speaker to leave writes the record of the conference's end.",
+	})
+	t.Handle("POST /v1/conferences/{id}/seats/{seat}/media", httpd.Active, c.withSeat(connect), httpd.PerItem("audio"), httpd.PerItem("video"), httpd.PerItem("tcp-only")).Describe(httpd.Doc{
+		Summary: "Connect a conference's media", Request: wire.MediaOffer{}, Response: wire.MediaAnswer{},
+		Text: "As `POST /v1/calls/{id}/media`, with an offer of up to 128 kB. Each section either sends or receives. The " +
+			"sending ones are the microphone, the camera with one or two layers, and the screen. The receiving ones are up to " +
+			"3 slots for the loudest voices and 9 for video. The node sends something twice a second; after 1.5 s of nothing, " +
+			"send a new offer.",
+	})
+	t.Handle("POST /v1/conferences/{id}/seats/{seat}/boxes", httpd.Active, c.withSeat(post), httpd.PerItem("audio")).Describe(httpd.Doc{
+		Summary: "Send keys to participants", Request: httpd.Fields{"boxes": []Box{}},
+		Text: "Takes up to 600 `boxes`, each with the recipient's `seat` and up to 64 bytes of `data`. A box may be lost.",
+	})
+	t.Handle("POST /v1/conferences/{id}/seats/{seat}/orders", httpd.Active, c.withSeat(order), httpd.PerItem("audio")).Describe(httpd.Doc{
+		Summary: "Moderate a conference", Request: httpd.Fields{"verb": "", "user": ""},
+		Text: "`verb` is `mute`, `unmute` or `remove`, with the id of a `user`, or `end`. It is for the host and the room's " +
+			"moderators, and in a group for all members. Others get `403 not_moderator`.",
+	})
+	t.Handle("POST /v1/conferences/{id}/seats/{seat}/invitations", httpd.Active, c.withSeat(c.invite), httpd.Audio).Describe(httpd.Doc{
+		Summary: "Invite to a conference", Request: httpd.Fields{"to": ""},
+		Text: "Takes `to`, from the host of a conference without a room. Others get `403 not_moderator`.",
+	})
 	return t
 }
 

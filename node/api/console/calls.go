@@ -24,27 +24,92 @@ func (c *Console) Routes() httpd.Table { return append(c.sessionRoutes(), c.admi
 
 // sessionRoutes check the admin's password or session themselves.
 func (c *Console) sessionRoutes() (t httpd.Table) {
-	t.Handle("POST "+sessionPath, httpd.Public, c.login)
-	t.Handle("GET "+sessionPath, httpd.Public, c.current)
-	t.Handle("DELETE "+sessionPath, httpd.Public, c.logout)
+	t.Handle("POST "+sessionPath, httpd.Public, c.login).Describe(httpd.Doc{
+		Summary: "Log in to the admin page", Request: wire.AdminAct{}, Response: wire.AdminSession{},
+		Text: "Takes `admin_password`, over TLS or loopback, with `Origin` and `X-Outrider: 1`. It ends the previous session, " +
+			"sets a cookie, and returns `token`, `key`, `roles`, `network` and `lock_in_s`. `roles` lists some of `issue`, " +
+			"`revoke`, `config` and `federate`.",
+	})
+	t.Handle("GET "+sessionPath, httpd.Public, c.current).Describe(httpd.Doc{
+		Summary: "Get the admin's session", Response: wire.AdminSession{},
+	})
+	t.Handle("DELETE "+sessionPath, httpd.Public, c.logout).Describe(httpd.Doc{
+		Summary: "Log out of the admin page",
+		Text:    "On the socket, it ends any current session.",
+	})
 	return t
 }
 
 func (c *Console) adminRoutes() (t httpd.Table) {
-	t.Handle("GET /v1/admin/record", httpd.Monitors, httpd.JSON(c.auditLog))
-	t.Handle("GET /v1/admin/second", httpd.Admins, httpd.JSON(c.secondFactor))
-	t.Handle("POST /v1/admin/second/begin", httpd.Admins, c.withKey(needsTypedPassword, c.beginSecond))
-	t.Handle("POST /v1/admin/second/confirm", httpd.Admins, c.withKey(sessionSuffices, c.confirmSecond))
-	t.Handle("POST /v1/admin/second/end", httpd.Admins, c.withKey(needsTypedPassword, func(wire.AdminAct, home.Signer) (any, error) { return nil, c.warden.EndSecond() }))
-	t.Handle("GET /v1/admin/locks", httpd.Admins, httpd.JSON(func(*httpd.Request) (any, error) { return c.lockouts.list(c.Now()), nil }))
-	t.Handle("POST /v1/admin/locks/end", httpd.Admins, c.withKey(sessionSuffices, func(wire.AdminAct, home.Signer) (any, error) { c.lockouts.reset(); return nil, nil }))
-	t.Handle("GET /v1/admin/tokens", httpd.Admins, httpd.JSON(c.tokens))
-	t.Handle("POST /v1/admin/tokens", httpd.Admins, c.withKey(sessionSuffices, c.newToken))
-	t.Handle("POST /v1/admin/tokens/revoke", httpd.Admins, c.withKey(sessionSuffices, c.revokeToken))
-	t.Handle("POST /v1/admin/signout", httpd.Admins, httpd.JSON(c.signOut))
-	t.Handle("POST /v1/admin/revocations", httpd.Admins, httpd.JSON(c.revokeMany))
-	t.Handle("POST /v1/admin/qr", httpd.Admins, httpd.JSON(c.drawLink))
-	t.Handle("POST /v1/admin/list", httpd.Admins, httpd.JSON(c.previewPeopleList))
+	t.Handle("GET /v1/admin/record", httpd.Monitors, httpd.JSON(c.auditLog)).Describe(httpd.Doc{
+		Summary: "Read the audit log", Query: "before limit", Response: wire.AdminRecord{},
+		Text: "Returns `damaged`, `before`, and `limit` (1 to 500) `acts`, newest first. Pass `before` to get older ones. Each " +
+			"has `at`, `via` (`page`, `command` or `token`), `from`, `act`, `about`, `changes` and `refused`. `act` is the " +
+			"request's path without `/v1/`, or the command if no node was running. `refused` is an error's code. Dry runs and " +
+			"malformed requests are not logged, and at most 30 failed logins in a row.\n\n" +
+			"Another admin's action also has `admin` and `node`. `incomplete` means that another admin's node has not been " +
+			"heard, or has entries that are not here yet.",
+	})
+	t.Handle("GET /v1/admin/second", httpd.Admins, httpd.JSON(c.secondFactor)).Describe(httpd.Doc{
+		Summary: "Get the state of 2FA", Response: wire.SecondFactor{},
+		Text: "Returns `on`, `paper_left` (unused backup codes) and `paper_only`.",
+	})
+	t.Handle("POST /v1/admin/second/begin", httpd.Admins, c.withKey(needsTypedPassword, c.beginSecond)).Describe(httpd.Doc{
+		Summary: "Start setting up 2FA", Request: wire.AdminAct{}, Response: wire.NewSecond{},
+		Text: "Takes the typed `admin_password`; a session cannot stand in for it. Returns `secret` and `link` for an " +
+			"authenticator app.",
+	})
+	t.Handle("POST /v1/admin/second/confirm", httpd.Admins, c.withKey(sessionSuffices, c.confirmSecond)).Describe(httpd.Doc{
+		Summary: "Turn 2FA on", Request: wire.AdminAct{}, Response: wire.NewSecond{},
+		Text: "Takes `admin_password` and `code`, and `time` if the app's clock differs from the node's. Returns ten backup " +
+			"codes in `paper`.",
+	})
+	t.Handle("POST /v1/admin/second/end", httpd.Admins, c.withKey(needsTypedPassword, func(wire.AdminAct, home.Signer) (any, error) { return nil, c.warden.EndSecond() })).Describe(httpd.Doc{
+		Summary: "Turn 2FA off", Request: wire.AdminAct{},
+		Text: "Takes the typed `admin_password`; a session cannot stand in for it.",
+	})
+	t.Handle("GET /v1/admin/locks", httpd.Admins, httpd.JSON(func(*httpd.Request) (any, error) { return c.lockouts.list(c.Now()), nil })).Describe(httpd.Doc{
+		Summary: "List addresses locked out of the admin page", Response: wire.AdminLocks{},
+		Text: "Returns `locks`, each with `from`, `attempts` and `locked`. `afar` says that all other machines are locked out. " +
+			"The socket is never locked, and a login with a backup code passes a lockout.",
+	})
+	t.Handle("POST /v1/admin/locks/end", httpd.Admins, c.withKey(sessionSuffices, func(wire.AdminAct, home.Signer) (any, error) { c.lockouts.reset(); return nil, nil })).Describe(httpd.Doc{
+		Summary: "End all lockouts", Request: wire.AdminAct{},
+		Text: "Takes `admin_password`.",
+	})
+	t.Handle("GET /v1/admin/tokens", httpd.Admins, httpd.JSON(c.tokens)).Describe(httpd.Doc{
+		Summary: "List admin tokens", Response: wire.AdminTokens{},
+		Text: "Returns `tokens`, each with `label` and `made`.",
+	})
+	t.Handle("POST /v1/admin/tokens", httpd.Admins, c.withKey(sessionSuffices, c.newToken)).Describe(httpd.Doc{
+		Summary: "Create an admin token", Request: wire.AdminAct{}, Response: wire.AdminToken{},
+		Text: "Takes `label`, `admin_password` and optionally `scope`, a list separated by spaces. A token with scopes needs " +
+			"the typed password. Returns `label` and `token`.",
+	})
+	t.Handle("POST /v1/admin/tokens/revoke", httpd.Admins, c.withKey(sessionSuffices, c.revokeToken)).Describe(httpd.Doc{
+		Summary: "Revoke an admin token", Request: wire.AdminAct{},
+		Text: "Takes `label` and `admin_password`.",
+	})
+	t.Handle("POST /v1/admin/signout", httpd.Admins, httpd.JSON(c.signOut)).Describe(httpd.Doc{
+		Summary: "Sign a user out on every node", Request: wire.AdminAct{}, Response: wire.SignedOut{},
+		Text: "Takes `who` and `admin_password`, sends a signed command to all nodes, and returns the user's `id` and `name`.",
+	})
+	t.Handle("POST /v1/admin/revocations", httpd.Admins, httpd.JSON(c.revokeMany)).Describe(httpd.Doc{
+		Summary: "Revoke several users or nodes", Request: wire.AdminAct{}, Response: wire.RevokedMany{},
+		Text: "Takes `kind`, `names`, `for_ever` (which must be true) and `admin_password`. Revokes all of up to 2,048 users or " +
+			"nodes, or none. Returns `names`, `already` and `generation`. With `dry_run` it only reports who would be " +
+			"revoked.",
+	})
+	t.Handle("POST /v1/admin/qr", httpd.Admins, httpd.JSON(c.drawLink)).Describe(httpd.Doc{
+		Summary: "Draw a link as a QR code", Request: wire.AdminAct{}, Response: wire.DrawnLink{},
+		Text: "Takes `link`. Returns `rows`: the QR code that the command line prints, as a text of `0` and `1` for each row.",
+	})
+	t.Handle("POST /v1/admin/list", httpd.Admins, httpd.JSON(c.previewPeopleList)).Describe(httpd.Doc{
+		Summary: "Preview a list of people", Request: wire.AdminAct{}, Response: wire.ReadList{},
+		Text: "`file` is a spreadsheet of up to 190 kB, in base64. Returns `rows`, each with `line`, `name`, `groups`, `guest` " +
+			"and `known`, the existing users with that name. `columns` (`letter`, `heading`, `use`) and `notes` say how the " +
+			"file was read.",
+	})
 	return t
 }
 

@@ -43,15 +43,46 @@ func Routes(b Bridge, attempt Attempt) (t httpd.Table) {
 		own, err := b.Devices(r.Context(), r.User)
 		own.CanEnable = own.CanEnable && r.Require(httpd.Insiders, httpd.ATAK) == nil
 		return own, err
-	}))
-	t.Handle("DELETE /v1/atak/devices/{id}", httpd.Users, httpd.JSON(func(r *httpd.Request) (any, error) { return nil, b.Forget(r.Context(), r.User, r.PathValue("id")) }))
-	t.Handle("GET /v1/atak/devices/trust", httpd.Active, serveTrust(b), httpd.ATAK)
-	t.Handle("POST /v1/atak/devices", httpd.Active, withPassword(b, attempt, Bridge.Package), httpd.ATAK)
-	t.Handle("POST /v1/atak/devices/invite", httpd.Active, withPassword(b, attempt, invite), httpd.ATAK)
-	t.Handle("POST /v1/atak/invitations", httpd.Operator, withPassword(b, attempt, invite))
-	t.Handle("PUT /v1/atak/gateway", httpd.Operator, withPassword(b, attempt, Bridge.Gateway))
+	})).Describe(httpd.Doc{
+		Summary: "List your TAK certificates", Response: wire.TAKDevices{},
+		Text: "Returns `enabled` and the user's own `clients`, also while the bridge is off. `can_enable` means that the bridge " +
+			"is off and this user may turn it on.",
+	})
+	t.Handle("DELETE /v1/atak/devices/{id}", httpd.Users, httpd.JSON(func(r *httpd.Request) (any, error) { return nil, b.Forget(r.Context(), r.User, r.PathValue("id")) })).Describe(httpd.Doc{
+		Summary: "Revoke your TAK certificate",
+	})
+	t.Handle("GET /v1/atak/devices/trust", httpd.Active, serveTrust(b), httpd.ATAK).Describe(httpd.Doc{
+		Summary: "Download the TAK trust package", Query: "layout", Response: httpd.MediaType("application/zip"),
+	})
+	t.Handle("POST /v1/atak/devices", httpd.Active, withPassword(b, attempt, Bridge.Package), httpd.ATAK).Describe(httpd.Doc{
+		Summary: "Create your TAK connection package", Request: wire.NewTAKClient{}, Response: wire.TAKPackage{},
+		Text: "Takes `password`, `layout` and `host`. Wrong passwords count as for a login. The default host is the IPv4 " +
+			"address at which the web app was reached. Returns `id`, `host`, and the connection `package` in base64.",
+	})
+	t.Handle("POST /v1/atak/devices/invite", httpd.Active, withPassword(b, attempt, invite), httpd.ATAK).Describe(httpd.Doc{
+		Summary: "Create your TAK enrolment password", Request: wire.NewTAKClient{}, Response: wire.TAKInvitation{},
+		Text: "Takes the body of `POST /v1/atak/devices`, and responds as `POST /v1/atak/invitations`.",
+	})
+	t.Handle("POST /v1/atak/invitations", httpd.Operator, withPassword(b, attempt, invite)).Describe(httpd.Doc{
+		Summary: "Create a TAK enrolment password", Request: wire.NewTAKClient{}, Response: wire.TAKInvitation{},
+		Text: "Takes the body of `POST /v1/atak/clients`. Returns `name` and a one-time password, `token`, that is valid until " +
+			"`expires` or until the user gets a newer one. `id` is the certificate's id once the client has enrolled at " +
+			"`host` and `port`. `trust` is the package to import first, in base64. `link` is for ATAK and `itak` for iTAK; " +
+			"`qr` and `itak_qr` are their QR codes, as rows of `0` and `1`. `other_hosts` lists the node's other addresses. " +
+			"`409 wrong_state` if the port is taken.",
+	})
+	t.Handle("PUT /v1/atak/gateway", httpd.Operator, withPassword(b, attempt, Bridge.Gateway)).Describe(httpd.Doc{
+		Summary: "Set the user of TAK feeds", Request: wire.NewTAKClient{}, Response: wire.TAKClient{},
+		Text: "Takes the `name` and `password` of the user as whom feeds send, and replaces the previous one. Returns the " +
+			"client, which has `gateway` in lists.",
+	})
 	if s, ok := b.(Switch); ok {
-		t.Handle("PUT /v1/atak/bridge", httpd.Insiders, setEnabled(s), httpd.ATAK)
+		t.Handle("PUT /v1/atak/bridge", httpd.Insiders, setEnabled(s), httpd.ATAK).Describe(httpd.Doc{
+			Summary: "Turn the TAK bridge on or off", Request: wire.TAKBridge{}, Response: wire.TAKBridge{},
+			Text: "Saves `enabled` as the setting `atak.enabled`, and applies it without a restart. The response comes once the " +
+				"ports are open or closed. A member can only turn the bridge on, and gets `409 atak_off` if the operator or an " +
+				"admin has set it to `false`. `409 wrong_state` if a port is taken or the setting cannot be saved.",
+		})
 	}
 	return t
 }

@@ -18,13 +18,37 @@ import (
 
 // Routes returns the endpoints that transfer no file.
 func Routes() (t httpd.Table) {
-	t.Handle("GET /v1/drawer", httpd.Users, httpd.Compressed(list))
-	t.Handle("GET /v1/drawer/search", httpd.Users, httpd.Compressed(search))
-	t.Handle("POST /v1/drawer/save", httpd.Active, httpd.Compressed(save), httpd.PerItem("files"))
-	t.Handle("POST /v1/drawer/move", httpd.Active, changeHandler(move))
-	t.Handle("POST /v1/drawer/remove", httpd.Active, changeHandler(remove))
-	t.Handle("POST /v1/drawer/folder", httpd.Active, changeHandler(moveFolder))
-	t.Handle("POST /v1/drawer/keep", httpd.Active, changeHandler(setRetention))
+	t.Handle("GET /v1/drawer", httpd.Users, httpd.Compressed(list)).Describe(httpd.Doc{
+		Summary: "List saved files", Query: "to in", Response: wire.Drawer{},
+		Text: "Returns `in`, `folders`, `entries`, `may_change`, and two retention periods: the conversation's `keep_days` and " +
+			"the policy's `policy_days`. The shorter applies, and 0 is unlimited.",
+	})
+	t.Handle("GET /v1/drawer/search", httpd.Users, httpd.Compressed(search)).Describe(httpd.Doc{
+		Summary: "Search saved files", Query: "q to in", Response: wire.Entries{},
+		Text: "Returns the `entries` whose path contains all words of `q`, from all conversations unless one is named.",
+	})
+	t.Handle("POST /v1/drawer/save", httpd.Active, httpd.Compressed(save), httpd.PerItem("files")).Describe(httpd.Doc{
+		Summary: "Save a message's text or file", Request: wire.DrawerChange{}, Response: wire.Entry{},
+		Text: "Takes `message`, `folder` and `name`. Saves a text or a complete file that does not burn, and returns the entry. " +
+			"A message is saved only once.",
+	})
+	t.Handle("POST /v1/drawer/move", httpd.Active, changeHandler(move)).Describe(httpd.Doc{
+		Summary: "Move a saved file", Request: wire.DrawerChange{}, Response: wire.Entry{},
+		Text: "Moves the entry `id` to `folder` and `name`, and returns it. Without `name` it keeps its name.",
+	})
+	t.Handle("POST /v1/drawer/remove", httpd.Active, changeHandler(remove)).Describe(httpd.Doc{
+		Summary: "Remove a saved file", Request: wire.DrawerChange{},
+		Text: "Erases the entry `id` for all members.",
+	})
+	t.Handle("POST /v1/drawer/folder", httpd.Active, changeHandler(moveFolder)).Describe(httpd.Doc{
+		Summary: "Move a folder of saved files", Request: wire.DrawerChange{},
+		Text: "Moves the folder `was` to `folder`. Without `was` it creates a folder. Without `folder` it removes one that has " +
+			"no entries.",
+	})
+	t.Handle("POST /v1/drawer/keep", httpd.Active, changeHandler(setRetention)).Describe(httpd.Doc{
+		Summary: "Set how long saved files are kept", Request: wire.DrawerChange{},
+		Text: "Entries are erased `days` after they were saved, at most 3,650. With 0 they are never erased.",
+	})
 	return t
 }
 

@@ -21,13 +21,56 @@ import (
 
 // Routes returns the endpoints of this package.
 func Routes() (t httpd.Table) {
-	t.Handle("GET /v1/search", httpd.Users, httpd.Compressed(search), httpd.PerItem("files"), httpd.PerItem("location"))
-	t.Handle("GET /v1/days", httpd.Users, httpd.Compressed(days))
-	t.Handle("GET /v1/alerts", httpd.Users, httpd.Compressed(alerts), httpd.PerItem("files"), httpd.PerItem("location"))
-	t.Handle("POST /v1/read", httpd.Users, httpd.Compressed(markRead), httpd.PerItem("read-receipts"))
-	t.Handle("POST /v1/empty", httpd.Users, httpd.Compressed(empty))
-	t.Handle("POST /v1/messages/{id}/forward", httpd.Active, forward, httpd.PerItem("files"), httpd.PerItem("location"))
-	t.Handle("GET /v1/export", httpd.Users, export, httpd.PerItem("files"), httpd.PerItem("location"))
+	t.Handle("GET /v1/search", httpd.Users, httpd.Compressed(search), httpd.PerItem("files"), httpd.PerItem("location")).Describe(httpd.Doc{
+		Summary: "Search messages", Query: "q in to limit before", Response: wire.Found{},
+		Text: "Returns the `messages` that contain all words of `q` (at most 200 bytes), newest first. `in` or `to` restricts " +
+			"the search to one conversation. If there are older results, pass `next` as `before`.\n\n" +
+			"A word may be anywhere in a text, a file's name or a position's note. Case, accents and character width are " +
+			"ignored. A word with six or more digits also matches with spaces in it: `8457048840` finds `84570 48840`. An " +
+			"edited message is found only by its new text. Expired, withheld and blocked messages are never found. A message " +
+			"that burns is found from when it is read until it burns.\n\n" +
+			"The node keeps up to 32 MiB of words in memory for all unlocked users. It reads the rest from disk, which is " +
+			"slower.",
+	})
+	t.Handle("GET /v1/days", httpd.Users, httpd.Compressed(days)).Describe(httpd.Doc{
+		Summary: "List the days that have messages", Query: "in to tz", Response: wire.Days{},
+		Text: "Returns the `days` on which a conversation has messages, oldest first, each with `day` (such as `2026-03-04`), " +
+			"`count` and the id of its `first` message. `tz` is minutes east of UTC (default 0), or a name like " +
+			"`Europe/Berlin` if the node's system has time zones.",
+	})
+	t.Handle("GET /v1/alerts", httpd.Users, httpd.Compressed(alerts), httpd.PerItem("files"), httpd.PerItem("location")).Describe(httpd.Doc{
+		Summary: "List unread urgent messages", Response: wire.Messages{},
+		Text: "Returns at most 200 unread `flash` and `immediate` `messages` of all conversations: `flash` first, then newest " +
+			"first. Withheld messages are left out.",
+	})
+	t.Handle("POST /v1/read", httpd.Users, httpd.Compressed(markRead), httpd.PerItem("read-receipts")).Describe(httpd.Doc{
+		Summary: "Mark messages as read", Request: wire.Reading{}, Response: wire.Changed{},
+		Text: "Takes `in`, and either `ids` or `up_to`. Returns the conversation in `row`.\n\n" +
+			"`ids` names up to 200 messages that were displayed. Their senders are told, and `burn_s` starts. Messages that " +
+			"are gone are skipped.\n\n" +
+			"`up_to` clears one message and all before it, on all of the user's devices. They were not displayed, so senders " +
+			"are not told. `flash`, `immediate` and messages that burn stay unread.",
+	})
+	t.Handle("POST /v1/empty", httpd.Users, httpd.Compressed(empty)).Describe(httpd.Doc{
+		Summary: "Clear a conversation", Request: wire.Whom{}, Response: wire.Emptied{},
+		Text: "Erases the messages of the conversation `in` or `to` on this node. Other people and the user's other devices " +
+			"keep theirs. Returns the counts `removed` and `kept`, and `row`. Outgoing messages that have not reached all " +
+			"recipients are kept.",
+	})
+	t.Handle("POST /v1/messages/{id}/forward", httpd.Active, forward, httpd.PerItem("files"), httpd.PerItem("location")).Describe(httpd.Doc{
+		Summary: "Forward a message", Request: wire.Forwarding{}, Response: wire.Message{}, Status: 201, Idempotent: true,
+		Text: "Sends a text, file or position to `to` or `in` as a new message of the user, with `precedence` if it is not " +
+			"routine. The copy gets the original's `ttl_s` and does not name the original's sender. A position is sent as a " +
+			"chosen place. A message that burns or has expired is `409 wrong_state`. Policies apply as for sending.",
+	})
+	t.Handle("GET /v1/export", httpd.Users, export, httpd.PerItem("files"), httpd.PerItem("location")).Describe(httpd.Doc{
+		Summary: "Export a conversation", Query: "in to tz format lang", Response: httpd.AnyMedia,
+		Text: "`format` is `txt` (default), `html` or `json` (with `in`, `with` and `messages`). `tz` is as for `GET /v1/days`. " +
+			"`lang` is the language of the node's own remarks: `en` (default), `de`, `es`, `fr` or `uk`. Files are named but " +
+			"not included. The content of messages that burn or are withheld is left out, and so is the text of quotes. " +
+			"Nothing is marked as read. If the export fails half-way, the connection is aborted. **The download is not " +
+			"encrypted.**",
+	})
 	return t
 }
 

@@ -29,10 +29,36 @@ type Mail interface {
 
 // Routes returns the endpoints of this package.
 func Routes(folder *maps.Folder) (t httpd.Table) {
-	t.HandlePersonal("GET /v1/maps", httpd.Operator|httpd.Active, serve(folder, library.list), httpd.Map, httpd.Objects)
-	t.HandlePersonal("GET /v1/maps/{name}", httpd.Operator|httpd.Active, serve(folder, library.get), httpd.Map, httpd.Objects)
-	t.HandlePersonal("POST /v1/maps/{name}", httpd.Insiders, serve(folder, library.add), httpd.Map, httpd.Objects, httpd.Files)
-	t.HandlePersonal("DELETE /v1/maps/{name}", httpd.Insiders, serve(folder, library.remove))
+	t.HandlePersonal("GET /v1/maps", httpd.Operator|httpd.Active, serve(folder, library.list), httpd.Map, httpd.Objects).Describe(httpd.Doc{
+		Summary: "List map files", Response: wire.Maps{},
+		Text: "Returns `maps` by name. Each has `name`, `size`, `tag` (changes with the file), `kind` (`vector`, `raster` or " +
+			"`layer`), `min_zoom`, `max_zoom`, `bounds` (west, south, east, north), `attribution` (plain text), `layers` and " +
+			"`removable`. `problem` says why a file cannot be shown. `begun` is the caller's unfinished upload: `name`, " +
+			"`size`, `have`.",
+	})
+	t.HandlePersonal("GET /v1/maps/{name}", httpd.Operator|httpd.Active, serve(folder, library.get), httpd.Map, httpd.Objects).Describe(httpd.Doc{
+		Summary: "Download a map file", Query: "message", Response: httpd.Binary, OtherStatus: 206,
+		Text: "Supports `Range` and `ETag`, and is never gzipped. With `message`, it returns that message's file as a layer, " +
+			"whatever the name, and stores nothing. A layer's `skipped` counts the images and links that were left out.",
+	})
+	t.HandlePersonal("POST /v1/maps/{name}", httpd.Insiders, serve(folder, library.add), httpd.Map, httpd.Objects, httpd.Files).Describe(httpd.Doc{
+		Summary: "Add a map file", Query: "fits upload message size at", Request: httpd.Binary,
+		Response: wire.Map{}, Status: 201, OtherStatus: 204, Progress: wire.MapUpload{},
+		Text: "Adds the body as a map, or the file of the user's `message` unless that burns after reading. With `fits`, a size " +
+			"in bytes, it only checks whether the map would be accepted, and returns 204.\n\n" +
+			"With `upload`, a name that the client chooses, and `size`, the bytes that have arrived are kept if the " +
+			"connection breaks. `fits` then returns 200 with `have`. The body is the rest of the file, from `at`; any other " +
+			"offset gives `wrong_offset`. A user has one such upload. It ends with the user's next one, when it is deleted, " +
+			"or after a day.\n\n" +
+			"The name has at most 100 bytes, and the extension of a supported format. A name that is taken gives `exists`, " +
+			"and a file that is no map `bad_request`. A map has at most 16 GiB (`too_large`). A node holds 32 maps, and " +
+			"leaves 64 MiB more than `store.free_floor_mb` free (`store_full`). It adds one at a time (`busy`).",
+	})
+	t.HandlePersonal("DELETE /v1/maps/{name}", httpd.Insiders, serve(folder, library.remove)).Describe(httpd.Doc{
+		Summary: "Remove a map file", Query: "upload",
+		Text: "Only the user who added the map and the operator may remove it; others get `not_allowed`. With `upload`, it " +
+			"deletes the caller's unfinished upload instead.",
+	})
 	return t
 }
 

@@ -56,19 +56,65 @@ func Routes(f Fleet) (t httpd.Table) {
 		program, err := f.HandIn(r.Context(), deadlineReader{r.Body, http.NewResponseController(w), r.Pause})
 		return httpd.Respond(w, program, err)
 	}
-	t.Handle("GET /v1/nodes", httpd.Monitors, httpd.JSON(func(r *httpd.Request) (any, error) { return f.List(r.Context()), nil }))
-	t.Handle("GET /v1/nodes/pulse", httpd.Admins, httpd.JSON(func(*httpd.Request) (any, error) { return f.Pulse(), nil }))
-	t.Handle("POST /v1/nodes/ask", httpd.Admins, order(f.Ask))
-	t.Handle("POST /v1/nodes/name", httpd.Admins, order(f.Name))
-	t.Handle("POST /v1/nodes/settings", httpd.Admins, order(f.Push))
-	t.Handle("POST /v1/updates", httpd.Admins, order(f.Offer))
-	t.Handle("POST /v1/updates/start", httpd.Admins, order(f.Start))
-	t.Handle("POST /v1/updates/stop", httpd.Admins, order(f.Stop))
-	t.Handle("POST /v1/updates/programs", httpd.Admins, upload)
+	t.Handle("GET /v1/nodes", httpd.Monitors, httpd.JSON(func(r *httpd.Request) (any, error) { return f.List(r.Context()), nil })).Describe(httpd.Doc{
+		Summary: "List all nodes", Response: wire.Nodes{},
+		Text: "The request transmits nothing to other nodes. `report` is missing until a node has reported. `ends` is the " +
+			"expiry of its certificate. `named` says that an admin chose its name. `power` is `mains`, `battery`, " +
+			"`undervoltage` or `unknown`. A finding has `sentence` and `cure` if its node alone was asked. A report's " +
+			"`neighbours` are the ids of up to six nodes that it had heard in the previous five minutes; earlier releases " +
+			"report none.",
+	})
+	t.Handle("GET /v1/nodes/pulse", httpd.Admins, httpd.JSON(func(*httpd.Request) (any, error) { return f.Pulse(), nil })).Describe(httpd.Doc{
+		Summary: "Check this node's liveness", Response: wire.Pulse{},
+		Text: "The installed program reads this from a new version during its trial period. It has `version` and `contact`, " +
+			"which counts a node or the core but not a USB drive. On trial, `contact` means that the test message was " +
+			"acknowledged, and `not_stored` is true until that message is stored.",
+	})
+	t.Handle("POST /v1/nodes/ask", httpd.Admins, order(f.Ask)).Describe(httpd.Doc{
+		Summary: "Ask nodes to report", Request: wire.NodesCall{}, Response: wire.Nodes{},
+		Text: "Asks all nodes, or only `node`.",
+	})
+	t.Handle("POST /v1/nodes/name", httpd.Admins, order(f.Name)).Describe(httpd.Doc{
+		Summary: "Name a node", Request: wire.NodesCall{}, Response: wire.Nodes{},
+		Text: "Takes `node` and `name`, at most 64 bytes. An empty name removes it.",
+	})
+	t.Handle("POST /v1/nodes/settings", httpd.Admins, order(f.Push)).Describe(httpd.Doc{
+		Summary: "Push settings to nodes", Request: wire.NodesCall{}, Response: wire.Nodes{},
+		Text: "Takes `node`, `set` (keys from `pushable`, with values as text) and `reset` (keys for which the node's own file " +
+			"applies again). `watch_s` is how long the node must keep answering afterwards, and `within_s` how soon it must " +
+			"have a neighbour. Both are at most a day.",
+	})
+	t.Handle("POST /v1/updates", httpd.Admins, order(f.Offer)).Describe(httpd.Doc{
+		Summary: "Offer an update", Request: wire.NodesCall{}, Response: wire.Nodes{},
+		Text: "Signs and distributes uploaded binaries. Takes `version`, `way`, and in `programs` the SHA-256 of one binary for " +
+			"each architecture. A file that is not a complete Outrider binary of `version` is refused with 400.",
+	})
+	t.Handle("POST /v1/updates/start", httpd.Admins, order(f.Start)).Describe(httpd.Doc{
+		Summary: "Start a rollout", Request: wire.NodesCall{}, Response: wire.Nodes{},
+		Text: "Takes `version`, and optionally `nodes` (at most 64), `watch_s` and `within_s`.",
+	})
+	t.Handle("POST /v1/updates/stop", httpd.Admins, order(f.Stop)).Describe(httpd.Doc{
+		Summary: "Stop a rollout", Request: wire.NodesCall{}, Response: wire.Nodes{},
+	})
+	t.Handle("POST /v1/updates/programs", httpd.Admins, upload).Describe(httpd.Doc{
+		Summary: "Upload a binary", Request: httpd.Binary, Response: wire.Program{},
+		Text: "The body is one binary of at most 256 MiB. No password is needed. Returns the program as `GET /v1/nodes` lists " +
+			"it. The node keeps the last 8 until it stops.",
+	})
 	if s, ok := f.(safeguards); ok {
-		t.Handle("POST /v1/updates/undo", httpd.Admins, order(s.Undo))
-		t.Handle("POST /v1/updates/approve", httpd.Admins, order(s.Approve))
-		t.Handle("POST /v1/updates/signatures", httpd.Admins, order(s.RequireSignatures))
+		t.Handle("POST /v1/updates/undo", httpd.Admins, order(s.Undo)).Describe(httpd.Doc{
+			Summary: "Roll back an update", Request: wire.NodesCall{}, Response: wire.Nodes{},
+			Text: "Takes the fields of `POST /v1/updates/start`, and rolls nodes back from `version`.",
+		})
+		t.Handle("POST /v1/updates/approve", httpd.Admins, order(s.Approve)).Describe(httpd.Doc{
+			Summary: "Add a second signature", Request: wire.NodesCall{}, Response: wire.Nodes{},
+			Text: "Takes `version` and the hashes of all `programs`.",
+		})
+		t.Handle("POST /v1/updates/signatures", httpd.Admins, order(s.RequireSignatures)).Describe(httpd.Doc{
+			Summary: "Set how many signatures an update needs", Request: wire.NodesCall{}, Response: wire.Nodes{},
+			Text: "`signatures` 2 requires a second admin for packages. 1 ends that, once two admins have sent it. Meanwhile the " +
+				"list has `second_signature`, and starting a rollout is `409` until another admin has approved the package.",
+		})
 	}
 	return t
 }

@@ -24,9 +24,21 @@ import (
 
 // Routes returns the endpoints of this package.
 func Routes() (t httpd.Table) {
-	t.Handle("GET /v1/objects", httpd.Users, httpd.JSON(list), httpd.PerItem("location"), httpd.PerItem("map"))
-	t.Handle("PUT /v1/objects/{id}", httpd.Active, httpd.JSON(put), httpd.Objects, httpd.PerItem("map"))
-	t.Handle("DELETE /v1/objects/{id}", httpd.Active, httpd.JSON(remove), httpd.Objects, httpd.PerItem("map"))
+	t.Handle("GET /v1/objects", httpd.Users, httpd.JSON(list), httpd.PerItem("location"), httpd.PerItem("map")).Describe(httpd.Doc{
+		Summary: "List map objects", Query: "kind", Response: wire.Objects{},
+		Text: "Returns `objects`, newest last. `kind`, such as `emergency`, selects one kind.",
+	})
+	t.Handle("PUT /v1/objects/{id}", httpd.Active, httpd.JSON(put), httpd.Objects, httpd.PerItem("map")).Describe(httpd.Doc{
+		Summary: "Create or change a map object", Request: wire.Object{}, Response: wire.Object{},
+		Text: "Returns the object once it is durable. `to` or `in` names the recipients as for a text, and `in` may be " +
+			"`everybody`. With neither, a new object goes to everybody, and an existing one keeps its conversation. Any " +
+			"details that a TAK client has added beyond the API's fields are kept. An id has up to 512 bytes and does not " +
+			"begin with `OUTRIDER`.",
+	})
+	t.Handle("DELETE /v1/objects/{id}", httpd.Active, httpd.JSON(remove), httpd.Objects, httpd.PerItem("map")).Describe(httpd.Doc{
+		Summary: "Remove a map object",
+		Text:    "The deletion is durable when the response arrives.",
+	})
 	return t
 }
 

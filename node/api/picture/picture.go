@@ -21,8 +21,18 @@ import (
 
 // Routes returns the endpoints of this package.
 func Routes() (t httpd.Table) {
-	t.Handle("GET /v1/picture", httpd.Users, withLayers(layers.export), httpd.Location, httpd.PerItem("map"))
-	t.Handle("GET /v1/tracks", httpd.Users, withLayers(layers.serveTracks), httpd.Location)
+	t.Handle("GET /v1/picture", httpd.Users, withLayers(layers.export), httpd.Location, httpd.PerItem("map")).Describe(httpd.Doc{
+		Summary: "Export the shared map", Query: "format since until", Response: httpd.AnyMedia,
+		Text: "Returns positions, tracks and map objects in the `format` `kml` or `geojson`. `since` does not exclude map " +
+			"objects that still exist.",
+	})
+	t.Handle("GET /v1/tracks", httpd.Users, withLayers(layers.serveTracks), httpd.Location).Describe(httpd.Doc{
+		Summary: "List tracks", Query: "since until", Response: Tracks{},
+		Text: "Returns `tracks`, each with `user_id`, `name`, `device` and `points` (`lat`, `lon`, `time`). There is one for " +
+			"each device whose live position the user has, including the user's own. A track has 1 to 200 points, oldest " +
+			"first. If a policy keeps tracks, it has up to 2,000 more, and outlives its position. `since` and `until` are " +
+			"optional RFC 3339 times.",
+	})
 	return t
 }
 

@@ -15,15 +15,48 @@ import (
 
 // Routes returns the endpoints of this package.
 func Routes() (t httpd.Table) {
-	t.Handle("POST /v1/messages/{id}/edit", httpd.Active, onMessage(edit))
-	t.Handle("POST /v1/messages/{id}/react", httpd.Active, onMessage(react))
-	t.Handle("POST /v1/messages/{id}/acknowledge", httpd.Active, onMessage(acknowledge))
-	t.Handle("POST /v1/messages/{id}/star", httpd.Users, onMessage(star))
-	t.Handle("POST /v1/messages/{id}/again", httpd.Active, httpd.Compressed(askAgain))
-	t.Handle("DELETE /v1/messages/{id}", httpd.Users, httpd.Compressed(remove))
-	t.Handle("GET /v1/starred", httpd.Users, httpd.Compressed(starred), httpd.PerItem("files"), httpd.PerItem("location"))
-	t.Handle("GET /v1/marks", httpd.Users, httpd.Compressed(listMarks))
-	t.Handle("POST /v1/marks", httpd.Users, httpd.Compressed(setMarks))
+	t.Handle("POST /v1/messages/{id}/edit", httpd.Active, onMessage(edit)).Describe(httpd.Doc{
+		Summary: "Edit a message", Request: wire.NewWords{}, Response: wire.Message{},
+		Text: "Replaces the `text` of the user's own text message, unless that asks for acknowledgement. Any of the user's " +
+			"devices may do so. The edit reaches the recipients who got the text and are still members.",
+	})
+	t.Handle("POST /v1/messages/{id}/react", httpd.Active, onMessage(react)).Describe(httpd.Doc{
+		Summary: "React to a message", Request: wire.NewReaction{}, Response: wire.Message{},
+		Text: "`reaction` is a symbol or a word without spaces, such as `+1`. Each person has one reaction per message. An " +
+			"empty one withdraws it.",
+	})
+	t.Handle("POST /v1/messages/{id}/acknowledge", httpd.Active, onMessage(acknowledge)).Describe(httpd.Doc{
+		Summary: "Acknowledge a message", Response: wire.Message{},
+		Text: "The acknowledgement goes only to the sender, even from a room in which only moderators may write. It also marks " +
+			"the message as read.",
+	})
+	t.Handle("POST /v1/messages/{id}/star", httpd.Users, onMessage(star)).Describe(httpd.Doc{
+		Summary: "Star a message", Request: wire.NewStar{}, Response: wire.Message{},
+		Text: "Sets `starred` on all of the user's devices.",
+	})
+	t.Handle("POST /v1/messages/{id}/again", httpd.Active, httpd.Compressed(askAgain)).Describe(httpd.Doc{
+		Summary: "Ask again for acknowledgements", Response: wire.Messages{}, Idempotent: true,
+		Text: "Sends the user's own message with `ask_ack` as a direct message to each member who has not acknowledged it. An " +
+			"optional body with `precedence` raises the precedence. Returns the `messages` that were sent. An acknowledgement " +
+			"of either message counts for both. It works on the device that sent the original.",
+	})
+	t.Handle("DELETE /v1/messages/{id}", httpd.Users, httpd.Compressed(remove)).Describe(httpd.Doc{
+		Summary: "Delete a message on all of your devices",
+		Text:    "Other users keep the message. An outgoing message that has not reached all recipients is `409 wrong_state`.",
+	})
+	t.Handle("GET /v1/starred", httpd.Users, httpd.Compressed(starred), httpd.PerItem("files"), httpd.PerItem("location")).Describe(httpd.Doc{
+		Summary: "List starred messages", Response: wire.Messages{},
+		Text: "Returns the newest 200 starred `messages`.",
+	})
+	t.Handle("GET /v1/marks", httpd.Users, httpd.Compressed(listMarks)).Describe(httpd.Doc{
+		Summary: "List conversation flags", Response: wire.AllMarked{},
+		Text: "Returns `marks`: every conversation that has a flag, in the form that `POST /v1/marks` returns.",
+	})
+	t.Handle("POST /v1/marks", httpd.Users, httpd.Compressed(setMarks)).Describe(httpd.Doc{
+		Summary: "Change a conversation's flags", Request: wire.MarkChange{}, Response: wire.Marked{},
+		Text: "Sets flags of the conversation `to` or `in`, on all of the user's devices. Returns `in`, `with` and the flags " +
+			"that are on.",
+	})
 	return t
 }
 

@@ -17,8 +17,18 @@ import (
 
 // Routes returns the endpoints of this package.
 func Routes() (t httpd.Table) {
-	t.Handle("GET /v1/files/{id}/transfer", httpd.Users, httpd.Compressed(show))
-	t.Handle("POST /v1/files/{id}/transfer", httpd.Users, httpd.Compressed(change))
+	t.Handle("GET /v1/files/{id}/transfer", httpd.Users, httpd.Compressed(show)).Describe(httpd.Doc{
+		Summary: "Get a transfer's schedule", Response: wire.Transfer{},
+	})
+	t.Handle("POST /v1/files/{id}/transfer", httpd.Users, httpd.Compressed(change)).Describe(httpd.Doc{
+		Summary: "Change a transfer's schedule", Request: wire.Steering{}, Response: wire.Transfer{},
+		Text: "Takes any of `state` (`going`, `paused`, `cancelled`), `way` (`any`, `not-over-radio`, `only-by-stick`), `hours` " +
+			"and `radio`. `hours` is `always`, or a range like `22:00-06:00` followed by `Z` or `+02:00`; without that it is " +
+			"in the node's time zone.\n\n" +
+			"`cancelled` recalls an outgoing file. For a received file it deletes the parts that are here, and `going` " +
+			"fetches them again. `radio` allows packet radios for an outgoing file, or withdraws that; for a recipient it is " +
+			"`409`. So is any change after the file has arrived.",
+	})
 	return t
 }
 

@@ -25,20 +25,53 @@ const sdpType = "application/sdp"
 // Routes returns the WHIP and WHEP endpoints. They need no session: each checks the camera's
 // token itself.
 func Routes(c *cameras.Cameras) (t httpd.Table) {
-	for end, as := range map[string]cameras.Right{"whip": cameras.Send, "whep": cameras.Watch} {
-		t.Handle("POST /v1/cameras/{name}/"+end, httpd.Public, func(w http.ResponseWriter, r *httpd.Request) error { return connect(c, as, w, r) })
-		t.Handle("GET /v1/cameras/{name}/"+end, httpd.Public, func(w http.ResponseWriter, r *httpd.Request) error {
+	offer := func(as cameras.Right) httpd.Handler {
+		return func(w http.ResponseWriter, r *httpd.Request) error { return connect(c, as, w, r) }
+	}
+	checkToken := func(as cameras.Right) httpd.Handler {
+		return func(w http.ResponseWriter, r *httpd.Request) error {
 			return finish(w, http.StatusNoContent, c.Admit(r.PathValue("name"), bearerToken(r), as))
-		})
-		t.Handle("OPTIONS /v1/cameras/{name}/"+end, httpd.Public, func(w http.ResponseWriter, _ *httpd.Request) error {
-			w.Header().Set("Accept-Post", sdpType)
-			return nil
-		})
+		}
 	}
-	for _, method := range []string{http.MethodGet, http.MethodPatch, http.MethodDelete} {
-		t.Handle(method+" /v1/cameras/{name}/sessions/{id}", httpd.Public, func(w http.ResponseWriter, r *httpd.Request) error { return serveSession(c, w, r) })
+	offerOptions := func(w http.ResponseWriter, _ *httpd.Request) error {
+		w.Header().Set("Accept-Post", sdpType)
+		return nil
 	}
-	t.Handle("OPTIONS /v1/cameras/{name}/sessions/{id}", httpd.Public, func(http.ResponseWriter, *httpd.Request) error { return nil })
+	session := func(w http.ResponseWriter, r *httpd.Request) error { return serveSession(c, w, r) }
+	t.Handle("POST /v1/cameras/{name}/whip", httpd.Public, offer(cameras.Send)).Describe(httpd.Doc{
+		Summary: "Publish by WHIP", Request: httpd.SDP, Response: httpd.SDP, Status: 201,
+		Text: "A new publisher replaces the old one.",
+	})
+	t.Handle("GET /v1/cameras/{name}/whip", httpd.Public, checkToken(cameras.Send)).Describe(httpd.Doc{
+		Summary: "Check a publishing token",
+	})
+	t.Handle("OPTIONS /v1/cameras/{name}/whip", httpd.Public, offerOptions).Describe(httpd.Doc{
+		Summary: "CORS preflight", Status: 200,
+	})
+	t.Handle("POST /v1/cameras/{name}/whep", httpd.Public, offer(cameras.Watch)).Describe(httpd.Doc{
+		Summary: "Play by WHEP", Request: httpd.SDP, Response: httpd.SDP, Status: 201,
+		Text: "A viewer gets `wrong_state` while nobody publishes, and `too_many_calls` beyond 500. It is disconnected when the " +
+			"publisher leaves.",
+	})
+	t.Handle("GET /v1/cameras/{name}/whep", httpd.Public, checkToken(cameras.Watch)).Describe(httpd.Doc{
+		Summary: "Check a viewing token",
+	})
+	t.Handle("OPTIONS /v1/cameras/{name}/whep", httpd.Public, offerOptions).Describe(httpd.Doc{
+		Summary: "CORS preflight", Status: 200,
+	})
+	t.Handle("GET /v1/cameras/{name}/sessions/{id}", httpd.Public, session).Describe(httpd.Doc{
+		Summary: "Check a camera session",
+	})
+	t.Handle("PATCH /v1/cameras/{name}/sessions/{id}", httpd.Public, session).Describe(httpd.Doc{
+		Summary: "Send ICE candidates", Request: httpd.MediaType("application/trickle-ice-sdpfrag"),
+		Text: "Accepts trickled candidates. An ICE restart gets 422: send a new offer.",
+	})
+	t.Handle("DELETE /v1/cameras/{name}/sessions/{id}", httpd.Public, session).Describe(httpd.Doc{
+		Summary: "End a camera session", Status: 200,
+	})
+	t.Handle("OPTIONS /v1/cameras/{name}/sessions/{id}", httpd.Public, func(http.ResponseWriter, *httpd.Request) error { return nil }).Describe(httpd.Doc{
+		Summary: "CORS preflight", Status: 200,
+	})
 	return t
 }
 

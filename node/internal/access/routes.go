@@ -14,10 +14,23 @@ import (
 // Routes returns the routes for suspension and the login screen's content.
 func Routes(g *Guard, suspend func(ctx context.Context, q wire.Suspension, suspended bool) (wire.Suspended, error)) (t httpd.Table) {
 	a := accessRoutes{g, suspend}
-	t.Handle("GET /v1/login", httpd.Public, httpd.JSON(a.screen))
-	t.Handle("GET /v1/login/logo", httpd.Public, a.logo)
-	t.Handle("POST /v1/admin/suspend", httpd.Admins, a.order(true))
-	t.Handle("POST /v1/admin/resume", httpd.Admins, a.order(false))
+	t.Handle("GET /v1/login", httpd.Public, httpd.JSON(a.screen)).Describe(httpd.Doc{
+		Summary: "Get the content of the login screen", Response: wire.LoginScreen{},
+		Text: "Returns `text` (the paragraphs of the login screen), `logo` (whether there is a PNG logo) and `sso` (whether " +
+			"there is single sign-on).",
+	})
+	t.Handle("GET /v1/login/logo", httpd.Public, a.logo).Describe(httpd.Doc{
+		Summary: "Get the logo of the login screen", Response: httpd.MediaType("image/png"),
+	})
+	t.Handle("POST /v1/admin/suspend", httpd.Admins, a.order(true)).Describe(httpd.Doc{
+		Summary: "Suspend users", Request: wire.Suspension{}, Response: wire.Suspended{},
+		Text: "Takes `names` (or ids), `dry_run` and `admin_password`, and returns `names`. If a name is unknown, nothing " +
+			"changes.",
+	})
+	t.Handle("POST /v1/admin/resume", httpd.Admins, a.order(false)).Describe(httpd.Doc{
+		Summary: "End suspensions and lockouts", Request: wire.Suspension{}, Response: wire.Suspended{},
+		Text: "Takes and returns the same as `POST /v1/admin/suspend`.",
+	})
 	return t
 }
 

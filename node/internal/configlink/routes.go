@@ -16,10 +16,29 @@ func Routes(links Service) (t httpd.Table) {
 	c := configLinkRoutes{links}
 	t.Handle("GET /v1/admin/links", httpd.Admins, httpd.JSON(func(*httpd.Request) (any, error) {
 		return wire.ConfigLinks{Links: append([]wire.ConfigLink{}, links.List()...)}, nil
-	}))
-	t.Handle("POST /v1/admin/links", httpd.Admins, c.create)
-	t.Handle("POST /v1/config-links/read", httpd.Public, c.open(false))
-	t.Handle("POST /v1/config-links/apply", httpd.Public, c.open(true))
+	})).Describe(httpd.Doc{
+		Summary: "List config links", Response: wire.ConfigLinks{},
+		Text: "Returns the last 16 as `links`.",
+	})
+	t.Handle("POST /v1/admin/links", httpd.Admins, c.create).Describe(httpd.Doc{
+		Summary: "Create a config link", Request: wire.NewConfigLink{}, Response: wire.ConfigLink{}, Status: 201,
+		Text: "Takes `kind`, `admin_password`, optionally `ttl_s`, and the fields of that kind. Returns `id`, `kind`, `name`, " +
+			"`link`, `made`, `expires`, `expired`, `changes` and `nodes`. Each node has `id`, `name`, `why` and a `state`: " +
+			"`unconfirmed`, `trying`, `done`, `back`, `refused` or `superseded`.",
+	})
+	t.Handle("POST /v1/config-links/read", httpd.Public, c.open(false)).Describe(httpd.Doc{
+		Summary: "Preview a config link", Request: wire.GivenConfig{}, Response: wire.OpenedLink{},
+		Text: "Needs no session. Takes `link`, and for an exported policy `password` and `file`. Returns `kind`, `name`, " +
+			"`network`, `signer`, `signer_key`, `expires`, `changes` (each with `field`, `from`, `to`), `known` (the node had " +
+			"it before) and `local` (an exported policy, which does not spread).\n\n" +
+			"A refusal is 422 with `link_expired`, `link_foreign`, `link_superseded`, `link_truncated`, `link_altered`, " +
+			"`link_signer` (the admin was removed), `link_early` (not verifiable yet), `link_other` (not a config link) or " +
+			"`link_password` (one is needed). Wrong passwords are rate-limited.",
+	})
+	t.Handle("POST /v1/config-links/apply", httpd.Public, c.open(true)).Describe(httpd.Doc{
+		Summary: "Apply a config link", Request: wire.GivenConfig{}, Response: wire.OpenedLink{},
+		Text: "As `POST /v1/config-links/read`, but applies the link.",
+	})
 	return t
 }
 
@@ -86,6 +105,11 @@ func CardRoutes(self identity.NodeID, card func(context.Context, identity.NodeID
 			return nil, httpd.BadRequest("the path needs a node's id, or self")
 		}
 		return card(r.Context(), id), nil
-	}))
+	})).Describe(httpd.Doc{
+		Summary: "Get the card that a node has reported", Response: wire.ReportedCard{},
+		Text: "For a node's id or `self`, returns `card` with `urls`, `fingerprint`, `wifi` and `wifi_password`. Another node's " +
+			"card is absent until that node has answered a `POST /v1/nodes/ask` that names it. `at` is the time of that " +
+			"answer.",
+	})
 	return t
 }

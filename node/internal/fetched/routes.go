@@ -35,6 +35,10 @@ func Routes(unlocked func(identity.UserID) (*users.Session, bool)) (t httpd.Tabl
 		}
 		w.WriteHeader(http.StatusNoContent)
 		return nil
+	}).Describe(httpd.Doc{
+		Summary: "Confirm that this client holds messages", Request: wire.Fetched{},
+		Text: "`ids` has the `fetch_id` of up to 200 messages or emergencies that this client holds. Their senders then see " +
+			"`fetched`. Nothing is marked as read or starts to burn. Unknown and repeated ids are skipped.",
 	})
 	return t
 }

@@ -3,7 +3,8 @@
 // A service lists its routes in a [Table]. Each route names its [Audience] and the
 // policy options ([Switch]) that it needs. The [Router] checks both before the handler
 // runs, and refuses every kind of caller that the route does not name. The table is
-// plain data, from which node/api/ROUTES.md is generated.
+// plain data, from which node/api/ROUTES.md is generated, and with each route's [Doc]
+// the OpenAPI description and the endpoints of API.md.
 //
 // The package holds no sessions and knows no service, so any service can import it.
 package httpd

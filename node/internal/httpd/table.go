@@ -5,7 +5,7 @@ import "net/http"
 // A Handler writes a response, or returns an error for the router to write.
 type Handler func(http.ResponseWriter, *Request) error
 
-// A Route is an endpoint with its access rules.
+// A Route is an endpoint with its access rules and its description.
 type Route struct {
 	Pattern  string // as for http.ServeMux
 	Audience Audience
@@ -14,19 +14,24 @@ type Route struct {
 	// Others ignore it, so that a monitoring script keeps nobody logged in.
 	Personal bool
 	Handler  Handler
+	Doc      *Doc // nil until Describe is called
 }
 
 // A Table lists routes.
 type Table []Route
 
-// Handle adds a route.
-func (t *Table) Handle(pattern string, audience Audience, h Handler, switches ...Switch) {
+// Handle adds a route. It returns the route for [Route.Describe]; the pointer is valid until
+// the table grows again.
+func (t *Table) Handle(pattern string, audience Audience, h Handler, switches ...Switch) *Route {
 	*t = append(*t, Route{Pattern: pattern, Audience: audience, Switches: switches, Handler: h})
+	return &(*t)[len(*t)-1]
 }
 
-// HandlePersonal adds a route with [Route.Personal] set.
-func (t *Table) HandlePersonal(pattern string, audience Audience, h Handler, switches ...Switch) {
-	*t = append(*t, Route{Pattern: pattern, Audience: audience, Switches: switches, Handler: h, Personal: true})
+// HandlePersonal is like Handle, with [Route.Personal] set.
+func (t *Table) HandlePersonal(pattern string, audience Audience, h Handler, switches ...Switch) *Route {
+	route := t.Handle(pattern, audience, h, switches...)
+	route.Personal = true
+	return route
 }
 
 // Include adds the routes of another table.

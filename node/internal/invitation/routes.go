@@ -6,6 +6,7 @@ import (
 
 	"outrider/mesh/identity"
 	"outrider/node/api/listen"
+	"outrider/node/api/wire"
 	"outrider/node/internal/httpd"
 )
 
@@ -31,6 +32,13 @@ func Routes(accept func(context.Context, Request) (identity.UserID, error)) (t h
 			return err
 		}
 		return r.Logins.Enter(w, r, user, q.Password)
+	}).Describe(httpd.Doc{
+		Summary: "Accept an invitation", Request: Request{}, Response: wire.Session{}, Status: 201,
+		Text: "Takes `link`, `link_password` and `password`, without a session. Creates the invited user's keys on this node, " +
+			"and responds as a login does. A team link also needs `name`. If the user has keys here, `new_key` must be true. " +
+			"Attempts are rate-limited like logins. A refusal changes nothing, and is `422` with the code " +
+			"`invitation_password`, `invitation_expired`, `invitation_foreign`, `invitation_used` (also if cancelled) or " +
+			"`invitation_team`.",
 	})
 	return t
 }

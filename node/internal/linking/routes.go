@@ -15,8 +15,18 @@ func Routes(l *Service) (t httpd.Table) {
 			return nil, err
 		}
 		return l.NewCode(r.User)
-	}))
-	t.Handle("GET /v1/linking", httpd.Users, httpd.JSON(func(r *httpd.Request) (any, error) { return l.Status(r.User), nil }))
+	})).Describe(httpd.Doc{
+		Summary: "Create a code to link another node", Response: wire.LinkCode{},
+		Text: "Returns `code` and `expires`, and ends the user's previous code. The code is listed as a credential of kind " +
+			"`link_code`.",
+	})
+	t.Handle("GET /v1/linking", httpd.Users, httpd.JSON(func(r *httpd.Request) (any, error) { return l.Status(r.User), nil })).Describe(httpd.Doc{
+		Summary: "Get the progress of linking", Response: wire.LinkStatus{},
+		Text: "Returns `outgoing`, `incoming`, `copied`, `skipped_files` and `tak`. The first two are `waiting`, `copying`, " +
+			"`done`, `failed` or absent. `tak` says that the user has a TAK client at the old node. Copied messages raise no " +
+			"`message` events; a `policy` event tells clients to reload. Each node then lists the other's device as a " +
+			"credential with `linked`, and deleting that credential ends the link.",
+	})
 	t.Handle("POST /v1/linking/redeem", httpd.Public, func(w http.ResponseWriter, r *httpd.Request) (err error) {
 		var in wire.LinkRequest
 		if err := httpd.SecretBody(r, &in); err != nil {
@@ -29,6 +39,12 @@ func Routes(l *Service) (t httpd.Table) {
 			err = l.Redeem(r.Context(), in.Code, []byte(in.Password), func(user identity.UserID) error { return r.Logins.Enter(w, r, user, in.Password) })
 		})
 		return err
+	}).Describe(httpd.Doc{
+		Summary: "Link an account to this node", Request: wire.LinkRequest{}, Response: wire.Session{}, Status: 201,
+		Text: "Takes `code` and `password` on the other node, without a session. Responds as a login does, within about 90 s. " +
+			"The errors are `bad_code`, `bad_password`, `not_found` (no node answers: the code has expired or its node is " +
+			"unreachable), `exists` (the account is here under another password), `wrong_state` (this node does not know the " +
+			"user yet) and `busy`.",
 	})
 	return t
 }

@@ -1,7 +1,8 @@
-// Package openapi describes a route table as OpenAPI 3.0, and as a page for people.
+// Package openapi describes a route table in three forms: OpenAPI 3.0 ([Document]), a web page
+// ([Page]), and the endpoints of API.md ([UpdateReference]).
 //
-// Paths, audiences, policy options and scopes come from the table, and schemas from the Go types
-// of the bodies. To describe a new route, add its line to operations.go.
+// Everything comes from the routes: paths, audiences, policy options and scopes, the text of
+// each [httpd.Doc], and schemas from the Go types of its bodies.
 package openapi
 
 import (
@@ -17,7 +18,7 @@ import (
 )
 
 const introduction = "The HTTP API of an Outrider node, on its web addresses and its Unix socket. " +
-	"Ignore response fields that you do not know. API.md, installed with the node, explains the fields and error codes."
+	"Ignore response fields that you do not know. API.md, installed with the node, explains the shared objects and error codes."
 
 // Document returns the description of the routes, to be encoded as JSON.
 func Document(routes httpd.Table, version string) any {
@@ -43,19 +44,12 @@ func Document(routes httpd.Table, version string) any {
 	}
 }
 
-// Mismatches returns the patterns that are only in the table or only in operations.go.
-func Mismatches(routes httpd.Table) (undescribed, unserved []string) {
-	for _, route := range routes {
-		if operations[route.Pattern].summary == "" {
-			undescribed = append(undescribed, route.Pattern)
-		}
+// docOf returns the route's Doc, which is empty if the route was not described.
+func docOf(route httpd.Route) httpd.Doc {
+	if route.Doc == nil {
+		return httpd.Doc{}
 	}
-	for pattern := range operations {
-		if !slices.ContainsFunc(routes, func(r httpd.Route) bool { return r.Pattern == pattern }) {
-			unserved = append(unserved, pattern)
-		}
-	}
-	return undescribed, unserved
+	return *route.Doc
 }
 
 var (
@@ -64,18 +58,18 @@ var (
 )
 
 func describe(route httpd.Route, components object) object {
-	op := operations[route.Pattern]
+	doc := docOf(route)
 	words := slices.Delete(word.FindAllString(strings.ToLower(route.Pattern), -1), 1, 2) // without v1
 	security := []object{{"bearer": []string{}}}
 	if route.Audience.Has(httpd.Public) {
 		security = append(security, object{})
 	}
 	out := object{
-		"operationId": strings.Join(words, "_"), "tags": words[1:2], "summary": op.summary, "description": access(route),
-		"security": security, "parameters": parameters(route, op), "responses": op.responses(schemas{components: components}),
+		"operationId": strings.Join(words, "_"), "tags": words[1:2], "summary": doc.Summary, "description": strings.TrimSpace(doc.Text + "\n\n" + access(route)),
+		"security": security, "parameters": parameters(route, doc), "responses": responses(doc, schemas{components: components}),
 	}
-	if op.in != nil {
-		out["requestBody"] = object{"content": schemas{components, true}.content(op.in)}
+	if doc.Request != nil {
+		out["requestBody"] = object{"content": schemas{components, true}.content(doc.Request)}
 	}
 	return out
 }
@@ -96,7 +90,7 @@ func access(route httpd.Route) string {
 	return text
 }
 
-func parameters(route httpd.Route, op operation) []object {
+func parameters(route httpd.Route, doc httpd.Doc) []object {
 	list, text, one := []object{}, object{"type": "string"}, object{"type": "string", "enum": []string{"1"}}
 	header := func(name, description string, schema object) {
 		list = append(list, object{"name": name, "in": "header", "description": description, "schema": schema})
@@ -104,10 +98,10 @@ func parameters(route httpd.Route, op operation) []object {
 	for _, m := range wildcard.FindAllStringSubmatch(route.Pattern, -1) {
 		list = append(list, object{"name": m[1], "in": "path", "required": true, "schema": text})
 	}
-	for name := range strings.FieldsSeq(op.query) {
+	for name := range strings.FieldsSeq(doc.Query) {
 		list = append(list, object{"name": name, "in": "query", "schema": text})
 	}
-	if op.once {
+	if doc.Idempotent {
 		header("Idempotency-Key", "Makes the request safe to repeat", text)
 	}
 	if !strings.HasPrefix(route.Pattern, "GET ") {
@@ -118,14 +112,14 @@ func parameters(route httpd.Route, op operation) []object {
 	return list
 }
 
-func (op operation) success() int {
-	if op.out == nil {
-		return cmp.Or(op.status, http.StatusNoContent)
+func successStatus(doc httpd.Doc) int {
+	if doc.Response == nil {
+		return cmp.Or(doc.Status, http.StatusNoContent)
 	}
-	return cmp.Or(op.status, http.StatusOK)
+	return cmp.Or(doc.Status, http.StatusOK)
 }
 
-func (op operation) responses(s schemas) object {
+func responses(doc httpd.Doc, s schemas) object {
 	failure := object{"$ref": "#/components/responses/Error"}
 	all := object{"4XX": failure, "5XX": failure}
 	add := func(status int, body any) {
@@ -135,12 +129,12 @@ func (op operation) responses(s schemas) object {
 		}
 		all[strconv.Itoa(status)] = response
 	}
-	add(op.success(), op.out)
-	if op.also != 0 {
-		add(op.also, op.out)
+	add(successStatus(doc), doc.Response)
+	if doc.OtherStatus != 0 {
+		add(doc.OtherStatus, doc.Response)
 	}
-	if op.partial != nil {
-		add(http.StatusOK, op.partial)
+	if doc.Progress != nil {
+		add(http.StatusOK, doc.Progress)
 	}
 	return all
 }

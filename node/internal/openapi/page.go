@@ -6,6 +6,7 @@ import (
 	"html"
 	"maps"
 	"path"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -18,14 +19,11 @@ func Page(routes httpd.Table) []byte {
 		`<title>Outrider API</title><h1>Outrider API</h1><p>` + introduction + ` Tools read <a href="openapi.json">openapi.json</a>.` +
 		`<p>In the commands, NODE is an address such as http://127.0.0.1:7480.<h2>Endpoints</h2>`)
 	components := object{}
-	byPath := func(a, b httpd.Route) int {
-		return cmp.Compare(strings.Fields(a.Pattern)[1], strings.Fields(b.Pattern)[1])
-	}
-	for _, route := range slices.SortedStableFunc(slices.Values(routes), byPath) {
-		op := operations[route.Pattern]
-		page = fmt.Appendf(page, "\n<details><summary><code>%s</code> — %s</summary><p>%s<ul><li>Query: %s<li>Request: %s<li>Response %d: %s</ul><p><code>%s</code></details>",
-			route.Pattern, html.EscapeString(op.summary), html.EscapeString(access(route)), cmp.Or(op.query, "none"),
-			bodyHTML(schemas{components, true}, op.in), op.success(), bodyHTML(schemas{components, false}, op.out), html.EscapeString(curl(route, op)))
+	for _, route := range sortedByPath(routes) {
+		doc := docOf(route)
+		page = fmt.Appendf(page, "\n<details><summary><code>%s</code> — %s</summary>%s<p>%s<ul><li>Query: %s<li>Request: %s<li>Response %d: %s</ul><p><code>%s</code></details>",
+			route.Pattern, html.EscapeString(doc.Summary), textHTML(doc.Text), html.EscapeString(access(route)), cmp.Or(doc.Query, "none"),
+			bodyHTML(schemas{components, true}, doc.Request), successStatus(doc), bodyHTML(schemas{components, false}, doc.Response), html.EscapeString(curl(route, doc)))
 	}
 	page = append(page, "<h2>Types</h2>"...)
 	for _, name := range slices.Sorted(maps.Keys(components)) {
@@ -34,11 +32,26 @@ func Page(routes httpd.Table) []byte {
 	return page
 }
 
+var (
+	codeSpan = regexp.MustCompile("`([^`]+)`")
+	boldSpan = regexp.MustCompile(`\*\*([^*]+)\*\*`)
+)
+
+// textHTML converts the Markdown of httpd.Doc.Text.
+func textHTML(text string) string {
+	if text == "" {
+		return ""
+	}
+	text = codeSpan.ReplaceAllString(html.EscapeString(text), "<code>$1</code>")
+	text = boldSpan.ReplaceAllString(text, "<b>$1</b>")
+	return "<p>" + strings.ReplaceAll(text, "\n\n", "<p>")
+}
+
 func bodyHTML(s schemas, body any) string {
 	switch body := body.(type) {
 	case nil:
 		return "no body"
-	case media:
+	case httpd.MediaType:
 		return string(body)
 	}
 	return schemaHTML(s.content(body)["application/json"].(object)["schema"].(object))
@@ -65,7 +78,7 @@ func schemaHTML(schema object) string {
 	return "<ul>" + list.String() + "</ul>"
 }
 
-func curl(route httpd.Route, op operation) string {
+func curl(route httpd.Route, doc httpd.Doc) string {
 	method, target, _ := strings.Cut(route.Pattern, " ")
 	target = wildcard.ReplaceAllStringFunc(target, func(name string) string { return "$" + strings.ToUpper(name) })
 	command := `curl "$NODE` + target + `" -H "Authorization: Bearer $TOKEN"`
@@ -75,9 +88,9 @@ func curl(route httpd.Route, op operation) string {
 	if method != "GET" {
 		command += " -X " + method + " -H 'X-Outrider: 1'"
 	}
-	if kind, ok := op.in.(media); ok {
+	if kind, ok := doc.Request.(httpd.MediaType); ok {
 		command += " -H 'Content-Type: " + string(kind) + "' --data-binary @FILE"
-	} else if op.in != nil {
+	} else if doc.Request != nil {
 		command += " --json @request.json"
 	}
 	return command

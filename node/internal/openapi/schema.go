@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"outrider/node/api/wire"
+	"outrider/node/internal/httpd"
 )
 
 type object = map[string]any
@@ -21,13 +22,13 @@ type schemas struct {
 	request    bool
 }
 
-// content describes the in or out of an operation.
+// content describes the Request or Response of an httpd.Doc.
 func (s schemas) content(body any) object {
 	var schema object
 	switch body := body.(type) {
-	case media:
+	case httpd.MediaType:
 		return object{string(body): object{"schema": object{"type": "string", "format": "binary"}}}
-	case fields:
+	case httpd.Fields:
 		schema = s.structure(cmp.Or(reflect.TypeOf(body[""]), reflect.TypeFor[struct{}]()))
 		for name, value := range body {
 			if name != "" {
@@ -83,8 +84,13 @@ func (s schemas) orNull(t reflect.Type) object {
 	return schema
 }
 
+// schemaName returns the name of a type, with its package unless that is wire.
+func schemaName(t reflect.Type) string {
+	return strings.TrimPrefix(path.Base(t.PkgPath())+"."+t.Name(), "wire.")
+}
+
 func (s schemas) reference(t reflect.Type) object {
-	name := strings.TrimPrefix(path.Base(t.PkgPath())+"."+t.Name(), "wire.")
+	name := schemaName(t)
 	if s.request {
 		name += "Input"
 	}

@@ -54,15 +54,48 @@ func (s *Service) Update(user identity.UserID, u chat.Update) { s.alerts.update(
 // Routes returns the endpoints of this package.
 func (s *Service) Routes() (t httpd.Table) {
 	apps, location := httpd.PerItem("phone-apps"), httpd.PerItem("location")
-	t.Handle("PUT /v1/watch", httpd.Active, httpd.JSON(s.watch), httpd.PerItem("watch"))
-	t.Handle("DELETE /v1/watch", httpd.Users, httpd.JSON(endWatch))
-	t.Handle("PUT /v1/watch/emergency/{id}", httpd.Active, httpd.JSON(raise), httpd.Objects, httpd.PerItem("map"))
-	t.Handle("POST /v1/apps", httpd.Member, s.connect, apps, location)
-	t.Handle("GET /v1/ntfy/{topics}/auth", httpd.Public, httpd.JSON(s.ntfyAuth), apps)
-	t.Handle("GET /v1/ntfy/{topics}/json", httpd.Public, s.ntfyJSON, apps)
-	t.Handle("GET /v1/ntfy/{topics}/ws", httpd.Public, s.ntfySocket, apps)
-	t.Handle("POST /v1/owntracks/{token}", httpd.Public, s.track("owntracks", parseOwnTracks), apps, location)
-	t.Handle("POST /v1/traccar/{token}", httpd.Public, s.track("traccar", parseTraccar), apps, location)
+	t.Handle("PUT /v1/watch", httpd.Active, httpd.JSON(s.watch), httpd.PerItem("watch")).Describe(httpd.Doc{
+		Summary: "Stay on watch, and list alerts without content", Response: wire.Watch{},
+		Text: "Puts the session on watch for an hour. Returns `locked` and `alerts`, each with `id` and `kind`. A `kind` is " +
+			"`EMERGENCY`, `FLASH`, `IMMEDIATE`, `CALL`, or `MESSAGE` for the newest ordinary message while it is unread. Ids " +
+			"change when the node restarts. A locked web app on watch can still use the endpoints under `/v1/watch`, " +
+			"`GET /v1/rooms/{in}/net` and `PUT /v1/locations/live/position`.",
+	})
+	t.Handle("DELETE /v1/watch", httpd.Users, httpd.JSON(endWatch)).Describe(httpd.Doc{
+		Summary: "End the watch",
+	})
+	t.Handle("PUT /v1/watch/emergency/{id}", httpd.Active, httpd.JSON(raise), httpd.Objects, httpd.PerItem("map")).Describe(httpd.Doc{
+		Summary: "Raise an emergency, also from a locked page on watch", Request: wire.NewEmergency{},
+		Text: "Takes `lat`, `lon` and `fix_time`, or `{}` if the position is unknown. The emergency goes to everybody, labelled " +
+			"with SOS and the user's name. The id is 32 random hexadecimal digits. If it is already in use, the request " +
+			"succeeds and changes nothing.",
+	})
+	t.Handle("POST /v1/apps", httpd.Member, s.connect, apps, location).Describe(httpd.Doc{
+		Summary: "Create the token of a phone app", Request: wire.NewApp{}, Response: wire.APIToken{}, Status: 201,
+		Text: "Takes `password` and `app`: `owntracks` or `traccar` with `in` (such as `everybody`), or `ntfy` with `lang`. The " +
+			"response and the token's lifetime are as for `POST /v1/tokens`. A user can have 4. The token works only in its " +
+			"app's paths, on loopback or over TLS.",
+	})
+	t.Handle("GET /v1/ntfy/{topics}/auth", httpd.Public, httpd.JSON(s.ntfyAuth), apps).Describe(httpd.Doc{
+		Summary: "Check an ntfy topic", Response: httpd.Fields{"success": true},
+	})
+	t.Handle("GET /v1/ntfy/{topics}/json", httpd.Public, s.ntfyJSON, apps).Describe(httpd.Doc{
+		Summary: "Stream alerts to ntfy", Query: "poll since", Response: httpd.MediaType("application/x-ndjson"),
+		Text: "ntfy's subscription protocol, with up to 8 tokens as topics. The stream begins with the alerts that still wait, " +
+			"after the id in `since`; `poll=1` ends it there. A third stream of one token ends the first.",
+	})
+	t.Handle("GET /v1/ntfy/{topics}/ws", httpd.Public, s.ntfySocket, apps).Describe(httpd.Doc{
+		Summary: "Stream alerts to ntfy by WebSocket", Query: "poll since", Status: 101,
+		Text: "As `GET /v1/ntfy/{topics}/json`, over a WebSocket.",
+	})
+	t.Handle("POST /v1/owntracks/{token}", httpd.Public, s.track("owntracks", parseOwnTracks), apps, location).Describe(httpd.Doc{
+		Summary: "Report a position from OwnTracks", Request: httpd.AnyMedia, Response: []string{},
+		Text: "OwnTracks' HTTP mode. Types other than `location` are ignored.",
+	})
+	t.Handle("POST /v1/traccar/{token}", httpd.Public, s.track("traccar", parseTraccar), apps, location).Describe(httpd.Doc{
+		Summary: "Report a position from Traccar Client", Request: httpd.AnyMedia, Response: []string{},
+		Text: "The OsmAnd protocol, as JSON, form or query.",
+	})
 	return t
 }
 

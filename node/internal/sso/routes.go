@@ -19,9 +19,22 @@ type enroller interface {
 // Routes returns the routes for single sign-on. confirm starts a user's offline grace period.
 func Routes(c *Client, e enroller, confirm func(identity.UserID)) (t httpd.Table) {
 	s := ssoRoutes{c, e, confirm}
-	t.Handle("POST /v1/sso/begin", httpd.Public, httpd.JSON(s.begin))
-	t.Handle("POST /v1/sso/check", httpd.Public, httpd.JSON(s.check))
-	t.Handle("POST /v1/sso/finish", httpd.Public, s.finish)
+	t.Handle("POST /v1/sso/begin", httpd.Public, httpd.JSON(s.begin)).Describe(httpd.Doc{
+		Summary: "Start a single sign-on", Request: httpd.Fields{}, Response: wire.SignOn{},
+		Text: "Takes `{}`, and returns `id`, `url` and `code`. The person confirms `code` at `url`. A sign-on lasts 10 minutes. " +
+			"A node holds 128 of them, and 4 for one address.\n\n" +
+			"The errors of single sign-on are `sso_off`, `sso_unreachable`, `sso_refused`, `sso_closed` (no admin key is " +
+			"unlocked) and `sso_elsewhere` (the account is on another node).",
+	})
+	t.Handle("POST /v1/sso/check", httpd.Public, httpd.JSON(s.check)).Describe(httpd.Doc{
+		Summary: "Ask whom the identity provider has confirmed", Request: wire.SignOnStep{}, Response: wire.SignedOn{},
+		Text: "Takes `id`, and returns `name` and `new`. Until the person has confirmed, the error is `sso_pending`.",
+	})
+	t.Handle("POST /v1/sso/finish", httpd.Public, s.finish).Describe(httpd.Doc{
+		Summary: "Enrol or log in after a single sign-on", Request: wire.SignOnStep{}, Response: wire.Session{}, Status: 201,
+		Text: "Takes `id` and `password`. Creates the account if it is new, starts the grace period, and responds as a login " +
+			"does.",
+	})
 	return t
 }
 

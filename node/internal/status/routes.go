@@ -23,12 +23,46 @@ type nodeRoutes struct {
 // unblock a link. old is api.Config.OldDevice, and may be nil.
 func Routes(node Node, chat httpd.Chat, old func(*http.Request) bool) (t httpd.Table) {
 	n := nodeRoutes{node, chat, old}
-	t.Handle("GET /v1/status", httpd.Monitors|httpd.Users|httpd.Loopback, n.status)
-	t.Handle("GET /v1/peers", httpd.Monitors|httpd.Member, n.peers)
-	t.Handle("GET /v1/links", httpd.Insiders, n.links)
-	t.Handle("GET /v1/contacts", httpd.Insiders, n.contacts)
-	t.Handle("POST /v1/links/{node}/up", httpd.Operator, n.setLink(true))
-	t.Handle("POST /v1/links/{node}/down", httpd.Operator, n.setLink(false))
+	t.Handle("GET /v1/status", httpd.Monitors|httpd.Users|httpd.Loopback, n.status).Describe(httpd.Doc{
+		Summary: "Get the node's status", Response: wire.Status{},
+		Text: "`network` is `null` before the node has one. `banner.state` is `alone`, `contact` or `core`. `banner.core_last` " +
+			"is when the core was last reachable, or `null` for never. `store.bytes` and `limit_bytes` are as in " +
+			"`GET /v1/health`. `store.syncs` counts how often the store has waited for the disk since the start. `users`, " +
+			"only on the socket, lists the users hosted here; `waiting` counts the bundles that wait for a user to log in.\n\n" +
+			"`failing_dials` lists the nodes (`node`, `name`) that are heard, although dials to them have failed for three " +
+			"minutes. `channels` has one entry for each interface that is used as a shared radio channel. Both are absent " +
+			"when empty. They and `warnings` need the socket or a session.",
+	})
+	t.Handle("GET /v1/peers", httpd.Monitors|httpd.Member, n.peers).Describe(httpd.Doc{
+		Summary: "List known peers", Response: wire.Peers{},
+		Text: "Returns `peers`, each with `id`, `name`, `addrs`, `up`, `blocked`, `last_heard` and `in_reach`. A node keeps " +
+			"only a few links (`up`). `in_reach` also covers the peers that it links with as soon as it has data for them. " +
+			"`last_heard` is now while the link is up, and otherwise when gossip or a link last had the peer.\n\n" +
+			"`refused` lists the clients that were rejected most since the start, at most 8 for each listener, with " +
+			"`listener`, `addr`, `refused` and `last`. `addr` is an address, or a text like `uid 1000` for a local account at " +
+			"`socket`, `metrics` or the web app on loopback. `GET /v1/status` has the totals.",
+	})
+	t.Handle("GET /v1/links", httpd.Insiders, n.links).Describe(httpd.Doc{
+		Summary: "List links to other nodes", Response: wire.Links{},
+		Text: "Returns `links`, as in `GET /v1/status`.",
+	})
+	t.Handle("GET /v1/contacts", httpd.Insiders, n.contacts).Describe(httpd.Doc{
+		Summary: "List contacts with other nodes", Response: wire.Contacts{},
+		Text: "Returns `hours` and at most 1,000 `contacts` of that period, newest first. Each has `node`, `name`, `class`, " +
+			"`start`, `end`, `tx_bytes`, `rx_bytes` and `times`. `end` is `null` while the contact lasts. An interruption of " +
+			"less than a minute does not end a contact; `times` counts how often the link came up. The list survives " +
+			"restarts. After a node was killed, its open contacts end at the time when it last wrote them, at most a minute " +
+			"earlier.",
+	})
+	t.Handle("POST /v1/links/{node}/up", httpd.Operator, n.setLink(true)).Describe(httpd.Doc{
+		Summary: "Unblock a node", Response: wire.Gate{},
+		Text: "Durably undoes `POST /v1/links/{node}/down`.",
+	})
+	t.Handle("POST /v1/links/{node}/down", httpd.Operator, n.setLink(false)).Describe(httpd.Doc{
+		Summary: "Block a node", Response: wire.Gate{},
+		Text: "Blocks the node in this node's listener, dialler and gossip. The change is durable, and an open link is closed " +
+			"at once. Returns `node` and `blocked`.",
+	})
 	return t
 }
 
@@ -187,6 +221,9 @@ func HealthRoutes(health func(context.Context) wire.Health) (t httpd.Table) {
 	t.Handle("GET /v1/health", httpd.Monitors, func(w http.ResponseWriter, r *httpd.Request) error {
 		httpd.WriteJSON(w, http.StatusOK, health(r.Context()))
 		return nil
+	}).Describe(httpd.Doc{
+		Summary: "Get the node's health", Response: wire.Health{},
+		Text: "Metrics for monitoring programs. They name no node, and no user except archive users.",
 	})
 	return t
 }

@@ -21,6 +21,10 @@ func Routes(confirm func(ctx context.Context, now time.Time) error) (t httpd.Tab
 		}
 		httpd.WriteJSON(w, http.StatusOK, in)
 		return nil
+	}).Describe(httpd.Doc{
+		Summary: "Confirm the node's clock", Request: wire.ClockConfirmation{}, Response: wire.ClockConfirmation{},
+		Text: "`now` confirms the clock, whatever dates the node has seen before. It works on any node. `409 wrong_state` if " +
+			"the clock is more than an hour from `now`.",
 	})
 	return t
 }
