@@ -3,7 +3,6 @@ package warden
 import (
 	"bufio"
 	"bytes"
-	"encoding/base64"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -16,11 +15,11 @@ import (
 	"time"
 
 	"outrider/mesh/identity"
+	"outrider/node/internal/sealedlog"
 )
 
-// auditLogFile has one line for each entry: JSON, padded to a multiple of 64 bytes, encrypted,
-// and encoded in base64. Each line begins with its line feed, so that a line torn by a power
-// cut does not damage the next one.
+// auditLogFile is in the format of package sealedlog. Each record is an Entry in JSON, padded to
+// a multiple of 64 bytes.
 const auditLogFile = "admin/record"
 
 // Limits of the audit log.
@@ -79,7 +78,7 @@ func (w Warden) Note(e Entry) error {
 	if e.Refused != "" {
 		about, changes = about[:min(len(about), 4)], nil
 	}
-	var lines []byte
+	var records [][]byte
 	for more := true; more; more = len(about)+len(changes) > 0 {
 		a, c := min(len(about), maxListed), min(len(changes), maxListed)
 		e.About = about[:a]
@@ -91,15 +90,10 @@ func (w Warden) Note(e Entry) error {
 			return err
 		}
 		plain = append(plain, bytes.Repeat([]byte{' '}, -len(plain)&63)...)
-		sealed := identity.Seal(w.key(identity.LabelAdminRecord), plain, identity.LabelAdminRecord.Prefix())
-		lines = base64.RawStdEncoding.AppendEncode(append(lines, '\n'), sealed)
+		records = append(records, plain)
 	}
-	f, err := os.OpenFile(w.home.Place(auditLogFile), os.O_WRONLY|os.O_APPEND|os.O_CREATE, 0o600)
-	if err != nil {
-		return fmt.Errorf("write the audit log: %w", err)
-	}
-	_, err = f.Write(lines)
-	if err = errors.Join(err, f.Sync(), f.Close()); err != nil {
+	key := w.key(identity.LabelAdminRecord)
+	if err := sealedlog.Append(w.home.Place(auditLogFile), key, identity.LabelAdminRecord, records...); err != nil {
 		return fmt.Errorf("write the audit log: %w", err)
 	}
 	return nil
@@ -150,10 +144,7 @@ func readLines(key [32]byte, raw []byte, whole bool, limit int) (p Page) {
 			break
 		}
 		var e Entry
-		plain, err := base64.RawStdEncoding.AppendDecode(nil, raw[at+1:])
-		if err == nil {
-			plain, err = identity.Open(key, plain, identity.LabelAdminRecord.Prefix())
-		}
+		plain, err := sealedlog.Open(raw[at+1:], key, identity.LabelAdminRecord)
 		if err == nil && json.Unmarshal(plain, &e) == nil {
 			p.Entries = append(p.Entries, e)
 		} else {

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"cmp"
 	"crypto/sha256"
-	"encoding/base64"
 	"encoding/binary"
 	"errors"
 	"io/fs"
@@ -13,6 +12,7 @@ import (
 
 	"outrider/mesh/identity"
 	"outrider/node/home"
+	"outrider/node/internal/sealedlog"
 	"outrider/node/internal/space"
 	"outrider/node/warden"
 )
@@ -28,7 +28,7 @@ const (
 
 var errFull = errors.New("audit: one admin's log has reached its limit")
 
-// A line of the file is encrypted, in base64, and begins with its line feed.
+// A line is one record of the file, which is in the format of package sealedlog.
 type line struct {
 	Segment []byte `cbor:"1,keyasint"`
 	Epoch   uint64 `cbor:"2,keyasint,omitempty"` // only of a segment made here
@@ -68,10 +68,7 @@ func openStore(h *home.Home, budget space.Budget) (*store, error) {
 	var lines []line
 	for text := range bytes.FieldsSeq(raw) {
 		var l line
-		plain, err := base64.RawStdEncoding.AppendDecode(nil, text)
-		if err == nil {
-			plain, err = identity.Open(s.key(), plain, identity.LabelAuditFile.Prefix())
-		}
+		plain, err := sealedlog.Open(text, s.key(), identity.LabelAuditFile)
 		if err != nil || identity.UnmarshalOpen(plain, &l) != nil {
 			s.epoch++
 			continue
@@ -93,12 +90,7 @@ func (s *store) write(l line) error {
 	if err = cmp.Or(err, s.budget.Ask(int64(2*len(plain)))); err != nil {
 		return err
 	}
-	f, err := os.OpenFile(s.home.Place(fileName), os.O_WRONLY|os.O_APPEND|os.O_CREATE, 0o600)
-	if err != nil {
-		return err
-	}
-	_, err = f.Write(base64.RawStdEncoding.AppendEncode([]byte("\n"), identity.Seal(s.key(), plain, identity.LabelAuditFile.Prefix())))
-	return errors.Join(err, f.Sync(), f.Close())
+	return sealedlog.Append(s.home.Place(fileName), s.key(), identity.LabelAuditFile, plain)
 }
 
 // add takes a segment that is genuine and new, if commit succeeds, and returns its policies.
