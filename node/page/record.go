@@ -2,8 +2,6 @@ package page
 
 import (
 	"bytes"
-	"crypto/aes"
-	"crypto/cipher"
 	"crypto/rand"
 	"errors"
 	"fmt"
@@ -20,11 +18,6 @@ import (
 const FileName = "page-ca"
 
 const fileMagic = "outrider page-ca 1\n"
-
-const (
-	nonceBytes = 12
-	tagBytes   = 16
-)
 
 // The values of record.Shared: whether and why a node uses the network CA.
 const (
@@ -50,36 +43,22 @@ func newRecord() record {
 	return record{Seed: seed}
 }
 
-func box(node identity.PrivateKey) (cipher.AEAD, error) {
-	key := identity.Derive(node.Seed(), labelSeal)
-	block, err := aes.NewCipher(key[:])
-	if err != nil {
-		return nil, err
-	}
-	return cipher.NewGCMWithRandomNonce(block)
-}
+// recordKey derives the key that encrypts the record.
+func recordKey(node identity.PrivateKey) [32]byte { return identity.Derive(node.Seed(), labelSeal) }
 
 func (r record) seal(node identity.PrivateKey) ([]byte, error) {
 	raw, err := identity.Marshal(r)
 	if err != nil {
 		return nil, err
 	}
-	b, err := box(node)
-	if err != nil {
-		return nil, err
-	}
-	return b.Seal([]byte(fileMagic), nil, raw, []byte(fileMagic)), nil
+	return identity.AppendSeal([]byte(fileMagic), recordKey(node), raw, []byte(fileMagic)), nil
 }
 
 func openRecord(raw []byte, node identity.PrivateKey) (r record, err error) {
 	if err := Check(raw); err != nil {
 		return r, err
 	}
-	b, err := box(node)
-	if err != nil {
-		return r, err
-	}
-	plain, err := b.Open(nil, nil, raw[len(fileMagic):], []byte(fileMagic))
+	plain, err := identity.Open(recordKey(node), raw[len(fileMagic):], []byte(fileMagic))
 	if err != nil {
 		return r, errors.New("encrypted by another node")
 	}
@@ -94,7 +73,7 @@ func openRecord(raw []byte, node identity.PrivateKey) (r record, err error) {
 
 // Check returns an error if raw is not in the format of FileName.
 func Check(raw []byte) error {
-	if !bytes.HasPrefix(raw, []byte(fileMagic)) || len(raw) < len(fileMagic)+nonceBytes+tagBytes {
+	if !bytes.HasPrefix(raw, []byte(fileMagic)) || len(raw) < len(fileMagic)+identity.SealOverhead {
 		return errors.New("no key of a page")
 	}
 	return nil
