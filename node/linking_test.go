@@ -120,7 +120,7 @@ func TestAFailedLoginRevealsNoNames(t *testing.T) {
 func TestRoomsOutliveTheDeviceThatMadeThem(t *testing.T) {
 	t.Parallel()
 	s, a, b := linkingNodes(t)
-	a.awaitState(a.send(template.bob.User, "keys").ID, "delivered")
+	a.awaitState(a.send(templateBob.User, "keys").ID, "delivered")
 	a.must(a.ask("POST", "/v1/rooms", map[string]any{"title": "Ops", "members": []string{bobName}}, nil))
 	a.must(a.ask("POST", "/v1/rooms", map[string]any{"title": "Alone"}, nil))
 	b.must(b.link(a.linkCode(), alicePassword))

@@ -6,21 +6,19 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
-	"sync"
 	"testing"
 	"time"
 
 	"outrider/mesh/identity"
 	"outrider/node/home"
+	"outrider/node/internal/hometest"
 	"outrider/offline/deeplink"
 )
 
 func TestMain(m *testing.M) {
 	home.SealAtFloor()
 	code := m.Run()
-	if template.dir != "" {
-		_ = os.RemoveAll(template.dir)
-	}
+	template.Remove()
 	os.Exit(code)
 }
 
@@ -46,53 +44,34 @@ func newHome(t *testing.T) *home.Home {
 	return h
 }
 
-// template is the folder of a node that founded a network, hosts alice, and
-// has issued a link for bob. It is made once: every password costs a
-// derivation.
-var template struct {
-	once  sync.Once
-	dir   string
-	alice identity.UserID
-	bob   UserLink
-	err   error
-}
+// template is the data directory of a node that founded a network, hosts alice, and has issued
+// a link for bob. Preparing it sets templateAlice and templateBob.
+var (
+	template      = hometest.Template{Init: home.Init, Prepare: prepareTemplate}
+	templateAlice identity.UserID
+	templateBob   UserLink
+)
 
-func makeTemplate() {
-	dir, err := os.MkdirTemp("", "outrider-node-test-")
-	if err != nil {
-		template.err = err
-		return
-	}
-	template.dir = dir
-	h, err := home.Init(filepath.Join(dir, "admin"))
-	if err != nil {
-		template.err = err
-		return
-	}
-	defer h.Close()
+func prepareTemplate(h *home.Home) error {
 	ctx, keys := context.Background(), Keys{Home: h}
-	if _, err = keys.CreateNetwork(ctx, networkName, identity.PresetLean, []byte(adminPassword)); err == nil {
-		template.alice, err = keys.HostUser(ctx, UserRequest{Name: aliceName, AdminPassword: []byte(adminPassword)}, []byte(alicePassword))
+	_, err := keys.CreateNetwork(ctx, networkName, identity.PresetLean, []byte(adminPassword))
+	if err != nil {
+		return err
 	}
-	if err == nil {
-		template.bob, err = keys.InviteUser(ctx, UserRequest{Name: bobName, AdminPassword: []byte(adminPassword), Addrs: []string{"127.0.0.1:9"}})
+	templateAlice, err = keys.HostUser(ctx, UserRequest{Name: aliceName, AdminPassword: []byte(adminPassword)}, []byte(alicePassword))
+	if err != nil {
+		return err
 	}
-	template.err = err
+	templateBob, err = keys.InviteUser(ctx, UserRequest{Name: bobName, AdminPassword: []byte(adminPassword), Addrs: []string{"127.0.0.1:9"}})
+	return err
 }
 
 // founded returns a node that founded a network and hosts alice, in a folder
 // of its own, and the link it has issued for bob.
 func founded(t *testing.T) (h *home.Home, alice identity.UserID, bob UserLink) {
 	t.Helper()
-	template.once.Do(makeTemplate)
-	if template.err != nil {
-		t.Fatal(template.err)
-	}
-	dir := filepath.Join(t.TempDir(), "admin")
-	if err := os.CopyFS(dir, os.DirFS(filepath.Join(template.dir, "admin"))); err != nil {
-		t.Fatal(err)
-	}
-	return reopen(t, dir), template.alice, template.bob
+	dir := template.Copy(t)
+	return reopen(t, dir), templateAlice, templateBob
 }
 
 func reopen(t *testing.T, dir string) *home.Home {
