@@ -34,6 +34,7 @@ import (
 	"outrider/node/internal/monitor"
 	"outrider/node/internal/packetradio"
 	"outrider/node/internal/pocket"
+	"outrider/node/internal/sleep"
 	"outrider/node/internal/textbridge"
 	"outrider/node/internal/timekeeper"
 	"outrider/node/internal/trust"
@@ -186,7 +187,7 @@ func stopCause(ctx context.Context, first, agent error) error {
 // releaseStartupMemory waits for start-up to finish and then returns freed memory to the
 // operating system. An idle node would otherwise keep it.
 func releaseStartupMemory(ctx context.Context) error {
-	sleep(ctx, startupDuration)
+	sleep.For(ctx, startupDuration)
 	if ctx.Err() == nil {
 		debug.FreeOSMemory()
 	}
@@ -194,13 +195,3 @@ func releaseStartupMemory(ctx context.Context) error {
 }
 
 const startupDuration = 5 * time.Second
-
-// sleep waits for d, or until ctx ends.
-func sleep(ctx context.Context, d time.Duration) {
-	t := time.NewTimer(d)
-	defer t.Stop()
-	select {
-	case <-ctx.Done():
-	case <-t.C:
-	}
-}

@@ -14,6 +14,7 @@ import (
 	"strings"
 	"time"
 
+	"outrider/node/internal/sleep"
 	"outrider/offline/backup"
 )
 
@@ -102,10 +103,8 @@ func snapshot(ctx context.Context, dir string) (*dirScan, error) {
 		if err != nil {
 			return nil, err
 		}
-		select {
-		case <-ctx.Done():
+		if !sleep.For(ctx, snapshotRetryDelay) {
 			return nil, ctx.Err()
-		case <-time.After(snapshotRetryDelay):
 		}
 	}
 }

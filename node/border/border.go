@@ -19,6 +19,7 @@ import (
 	"outrider/node/chat"
 	"outrider/node/config"
 	"outrider/node/home"
+	"outrider/node/internal/sleep"
 	"outrider/offline/federation"
 	"outrider/offline/roster"
 	"outrider/store"
@@ -112,7 +113,7 @@ func (b *Border) Run(ctx context.Context) error {
 		case <-recheck:
 		}
 		if len(v.links) > 0 {
-			sleep(ctx, batchDelay)
+			sleep.For(ctx, batchDelay)
 		}
 	}
 }
@@ -121,12 +122,3 @@ const (
 	recheckInterval = 30 * time.Second
 	batchDelay      = 100 * time.Millisecond // so that a burst of changes is handled at once
 )
-
-func sleep(ctx context.Context, d time.Duration) {
-	t := time.NewTimer(d)
-	defer t.Stop()
-	select {
-	case <-ctx.Done():
-	case <-t.C:
-	}
-}

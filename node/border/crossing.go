@@ -17,6 +17,7 @@ import (
 	"outrider/mesh/blob"
 	"outrider/mesh/bundle"
 	"outrider/mesh/identity"
+	"outrider/node/internal/sleep"
 	"outrider/offline/federation"
 	"outrider/store"
 )
@@ -117,7 +118,7 @@ func (c *connection) offerLoop(ctx context.Context) error {
 				}
 			}
 		}
-		sleep(ctx, 3*batchDelay)
+		sleep.For(ctx, 3*batchDelay)
 	}
 }
 

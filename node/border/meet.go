@@ -17,6 +17,7 @@ import (
 
 	"outrider/mesh/egress"
 	"outrider/mesh/identity"
+	"outrider/node/internal/sleep"
 )
 
 const (
@@ -118,7 +119,7 @@ func (p *gateway) handshake(ctx context.Context, raw net.Conn, dialled bool) (*t
 // dial connects to the other gateway whenever a connection is needed and there is none.
 func (g *gate) dial(ctx context.Context) {
 	var called *link
-	for pause := time.Second; ctx.Err() == nil; sleep(ctx, pause) {
+	for pause := time.Second; ctx.Err() == nil; sleep.For(ctx, pause) {
 		l := g.b.currentView().with(g.network)
 		pause = min(2*pause, maxPause)
 		if l == nil || !g.open(l) {
@@ -188,7 +189,7 @@ func (p *gateway) accept(ctx context.Context, ln net.Listener) {
 		if errors.Is(err, net.ErrClosed) {
 			return
 		} else if err != nil {
-			sleep(ctx, time.Second)
+			sleep.For(ctx, time.Second)
 			continue
 		}
 		mu.Lock()

@@ -11,6 +11,7 @@ import (
 	"slices"
 	"time"
 
+	"outrider/node/internal/sleep"
 	"outrider/offline/roster"
 	"outrider/store"
 	"outrider/store/keep"
@@ -107,7 +108,7 @@ func (k *Replicator) keepCopy(ctx context.Context) {
 	var last [sha256.Size]byte
 	for ctx.Err() == nil {
 		changed := k.d.Roster.Changed()
-		pause(ctx, copySettleDelay)
+		sleep.For(ctx, copySettleDelay)
 		objects, err := k.Stored()
 		if raw := joinKnown(objects, k.inherited); err == nil && sha256.Sum256(raw) != last {
 			if err = keep.Write(k.d.Copy, raw); err == nil {
@@ -118,22 +119,12 @@ func (k *Replicator) keepCopy(ctx context.Context) {
 			k.d.Log.Warn("cannot write the roster's backup copy", "err", err)
 		}
 		if ctx.Err() == nil {
-			pause(ctx, copyMinInterval)
+			sleep.For(ctx, copyMinInterval)
 		}
 		select {
 		case <-changed:
 		case <-ctx.Done():
 		}
-	}
-}
-
-// pause waits for d, or until ctx ends.
-func pause(ctx context.Context, d time.Duration) {
-	t := time.NewTimer(d)
-	defer t.Stop()
-	select {
-	case <-ctx.Done():
-	case <-t.C:
 	}
 }
 

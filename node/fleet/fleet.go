@@ -33,6 +33,7 @@ import (
 	"outrider/node/fleet/boot"
 	"outrider/node/fleet/note"
 	"outrider/node/home"
+	"outrider/node/internal/sleep"
 	"outrider/offline/roster"
 	"outrider/store"
 )
@@ -123,7 +124,7 @@ func (m *Manager) Run(ctx context.Context, events *mesh.Subscription) error {
 			changed := m.env.Roster.Changed()
 			m.receiver.watchTags(ctx)
 			pause := m.updater.step(ctx)
-			sleep(ctx, busyStep) // let a burst of notes accumulate
+			sleep.For(ctx, busyStep) // let a burst of notes accumulate
 			select {
 			case <-ctx.Done():
 			case <-changed:
@@ -134,13 +135,6 @@ func (m *Manager) Run(ctx context.Context, events *mesh.Subscription) error {
 		return nil
 	})
 	return g.Wait()
-}
-
-func sleep(ctx context.Context, d time.Duration) {
-	select {
-	case <-ctx.Done():
-	case <-time.After(d):
-	}
 }
 
 // Cloned reports whether another machine has reported as this node since the start.

@@ -15,6 +15,7 @@ import (
 	"outrider/node/config"
 	"outrider/node/fleet/boot"
 	"outrider/node/fleet/note"
+	"outrider/node/internal/sleep"
 )
 
 // Every node carries every report. So the more nodes there are, the less often each reports,
@@ -122,7 +123,7 @@ func (rp *reporter) sendIfDue(ctx context.Context, now news, s boot.State) (left
 	}
 	if err := rp.send(ctx, r, now); err != nil && ctx.Err() == nil {
 		rp.env.Log.Warn("this node's report is delayed", "err", err)
-		sleep(ctx, idleStep)
+		sleep.For(ctx, idleStep)
 	}
 	return false
 }

@@ -13,6 +13,7 @@ import (
 	"outrider/node/config"
 	"outrider/node/fleet/boot"
 	"outrider/node/fleet/note"
+	"outrider/node/internal/sleep"
 )
 
 const (
@@ -61,7 +62,7 @@ func (u *updater) step(ctx context.Context) time.Duration {
 	// Save first: an order that is carried out must still outrank its predecessors after a restart.
 	if err := u.ledger.saveOrders(); err != nil {
 		u.env.Log.Warn("admin commands are delayed: cannot save them", "err", err)
-		sleep(ctx, idleStep)
+		sleep.For(ctx, idleStep)
 		return busyStep
 	}
 	u.ledger.saveReports(10 * time.Minute)
@@ -91,7 +92,7 @@ func (u *updater) step(ctx context.Context) time.Duration {
 		s.Begin(*trial)
 		if err := s.Save(u.env.Home.Place()); err != nil {
 			u.env.Log.Warn("the trial period is delayed: cannot save the boot state", "err", err)
-			sleep(ctx, idleStep)
+			sleep.For(ctx, idleStep)
 			return busyStep
 		}
 		update = u.reporter.lastNews().Update
@@ -138,7 +139,7 @@ func (u *updater) restart(ctx context.Context, now news, s boot.State) {
 	r := u.reporter.build(ctx, now, s, findingsAge)
 	stripTexts(r.Findings)
 	if u.reporter.send(ctx, r, now) == nil {
-		sleep(ctx, reportFlushDelay)
+		sleep.For(ctx, reportFlushDelay)
 	}
 	u.env.Restart()
 	<-ctx.Done()

@@ -20,6 +20,7 @@ import (
 	"time"
 
 	"outrider/mesh/egress"
+	"outrider/node/internal/sleep"
 )
 
 // FreshFor is how long a fix counts as the node's position. Receivers report every second.
@@ -135,9 +136,7 @@ func (s *Source) Run(ctx context.Context) error {
 			s.o.Log.Warn("position: cannot read the receiver; retrying", "err", err)
 			told = true
 		}
-		select {
-		case <-time.After(pause):
-		case <-ctx.Done():
+		if !sleep.For(ctx, pause) {
 			return nil
 		}
 	}

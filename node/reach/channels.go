@@ -12,6 +12,7 @@ import (
 	"outrider/mesh/cla/p2p"
 	"outrider/mesh/identity"
 	"outrider/node/internal/radio"
+	"outrider/node/internal/sleep"
 )
 
 // A Broadcaster runs the broadcast link, as mesh.Shell does.
@@ -87,10 +88,7 @@ func (c *channels) follow(ctx context.Context, wanted []*radio.Channel) {
 			served.Go(func() {
 				for pause := retryFirst; ctx.Err() == nil; pause = min(2*pause, retryMost) {
 					c.serve(ctx, ch)
-					select {
-					case <-time.After(pause):
-					case <-ctx.Done():
-					}
+					sleep.For(ctx, pause)
 				}
 			})
 			c.running[ch] = func() { cancel(); served.Wait() }

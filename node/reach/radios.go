@@ -14,6 +14,7 @@ import (
 	"outrider/mesh/identity"
 	"outrider/node/config"
 	"outrider/node/internal/radio"
+	"outrider/node/internal/sleep"
 )
 
 // Measure opens the interfaces for probes and broadcast, and returns what serves
@@ -76,10 +77,7 @@ func (n *Near) awaitMeasurement(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, time.Second)
 	defer cancel()
 	for ctx.Err() == nil && n.anyInterface(func(s radio.Status) bool { return s.Mode == radio.Measuring }) {
-		select {
-		case <-time.After(20 * time.Millisecond):
-		case <-ctx.Done():
-		}
+		sleep.For(ctx, 20*time.Millisecond)
 	}
 }
 

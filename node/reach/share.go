@@ -7,6 +7,7 @@ import (
 
 	"outrider/mesh/cla"
 	"outrider/node/internal/radio"
+	"outrider/node/internal/sleep"
 )
 
 const (
@@ -62,10 +63,8 @@ func (l *sharedLink) wait(ctx context.Context) error {
 	if d <= 0 {
 		return nil
 	}
-	select {
-	case <-time.After(d):
-		return nil
-	case <-ctx.Done():
+	if !sleep.For(ctx, d) {
 		return ctx.Err()
 	}
+	return nil
 }

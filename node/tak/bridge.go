@@ -29,6 +29,7 @@ import (
 	"outrider/node/chat/users"
 	"outrider/node/config"
 	"outrider/node/home"
+	"outrider/node/internal/sleep"
 	"outrider/node/internal/space"
 	"outrider/node/maps"
 	"outrider/offline/policy"
@@ -163,9 +164,7 @@ func (b *Bridge) Run(ctx context.Context) error {
 			return nil
 		}
 		b.node.Log.Error("the TAK bridge has failed; retrying", "err", config.PortHint(err))
-		select {
-		case <-time.After(pause):
-		case <-ctx.Done():
+		if !sleep.For(ctx, pause) {
 			return nil
 		}
 	}

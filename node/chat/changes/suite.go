@@ -10,6 +10,7 @@ import (
 	"outrider/mesh/identity"
 	"outrider/node/chat/history"
 	"outrider/node/chat/internal/chat"
+	"outrider/node/internal/sleep"
 )
 
 // convertPause follows a conversion that has failed, for instance on a full disk.
@@ -63,10 +64,7 @@ func (c *Changes) FitSuite(r *history.Record, epoch envelope.EpochID) bool {
 		c.converting[id] = c.around.Run(func(ctx context.Context) {
 			if err := c.convert(ctx, id, f); err != nil && !history.Quiet(err) {
 				c.Cfg.Log.Warn("chat: a file stays queued until it can be converted to AES; check the free space", "err", err)
-				select {
-				case <-time.After(convertPause):
-				case <-ctx.Done():
-				}
+				sleep.For(ctx, convertPause)
 			}
 			c.Locked(func() { delete(c.converting, id) })
 		})

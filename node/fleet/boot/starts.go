@@ -14,6 +14,7 @@ import (
 
 	"outrider/node/config"
 	"outrider/node/fleet/note"
+	"outrider/node/internal/sleep"
 	"outrider/store/keep"
 )
 
@@ -72,14 +73,14 @@ func (g *Guard) runCounted(ctx context.Context, run func(context.Context) error)
 	var observer sync.WaitGroup
 	observer.Go(func() {
 		for !answered {
-			if !pause(running, pollInterval) {
+			if !sleep.For(running, pollInterval) {
 				return
 			}
 			_, err := g.ask(running, nil)
 			answered = err == nil
 		}
 		g.saveStarts(starts{Count: count, AnsweredIn: bootID()})
-		if pause(running, stableAfter) {
+		if sleep.For(running, stableAfter) {
 			g.saveStarts(starts{})
 		}
 	})
@@ -93,15 +94,6 @@ func (g *Guard) runCounted(ctx context.Context, run func(context.Context) error)
 		g.saveStarts(starts{Count: count}) // still a failure after a reboot
 	}
 	return err
-}
-
-func pause(ctx context.Context, d time.Duration) (elapsed bool) {
-	select {
-	case <-ctx.Done():
-		return false
-	case <-time.After(d):
-		return true
-	}
 }
 
 // fallBack tries earlier setups, and keeps the first that works. If none does, the cause

@@ -17,6 +17,7 @@ import (
 	"outrider/node/api/wire"
 	"outrider/node/chat"
 	"outrider/node/home"
+	"outrider/node/internal/sleep"
 	"outrider/node/internal/sso"
 	"outrider/offline/policy"
 	"outrider/offline/roster"
@@ -153,10 +154,7 @@ func (g *Guard) Run(ctx context.Context) error {
 		case <-policies:
 		case <-time.After(recheck):
 		}
-		select {
-		case <-ctx.Done():
-		case <-time.After(settle):
-		}
+		sleep.For(ctx, settle)
 	}
 	return nil
 }

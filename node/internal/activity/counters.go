@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"outrider/node/chat"
+	"outrider/node/internal/sleep"
 	"outrider/store/keep"
 )
 
@@ -118,11 +119,7 @@ func (c *Counters) snapshot() counts {
 // Run saves the counts every hour and at the end.
 func (c *Counters) Run(ctx context.Context) error {
 	for running := c != nil; running; {
-		select {
-		case <-ctx.Done():
-			running = false
-		case <-time.After(time.Hour):
-		}
+		running = sleep.For(ctx, time.Hour)
 		if err := c.save(); err != nil {
 			c.d.Log.Info("usage statistics are not saved", "err", err)
 		}

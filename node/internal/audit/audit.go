@@ -18,6 +18,7 @@ import (
 	"outrider/mesh/bundle"
 	"outrider/mesh/identity"
 	"outrider/node/home"
+	"outrider/node/internal/sleep"
 	"outrider/node/internal/space"
 	"outrider/offline/roster"
 )
@@ -100,10 +101,7 @@ func (s *Service) Run(ctx context.Context) error {
 			case <-changed:
 			}
 		}
-		select {
-		case <-ctx.Done():
-		case <-time.After(s.d.Interval):
-		}
+		sleep.For(ctx, s.d.Interval)
 	}
 	return nil
 }

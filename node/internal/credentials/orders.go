@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"time"
 
+	"outrider/node/internal/sleep"
 	"outrider/offline/roster"
 	"outrider/store/keep"
 )
@@ -60,10 +61,7 @@ func (o *Orders) Run(ctx context.Context) error {
 		case <-changed:
 		case <-again:
 		}
-		select {
-		case <-ctx.Done():
-		case <-time.After(settle):
-		}
+		sleep.For(ctx, settle)
 	}
 	return nil
 }

@@ -7,6 +7,7 @@ import (
 
 	"outrider/media/cascade"
 	"outrider/mesh/identity"
+	"outrider/node/internal/sleep"
 )
 
 const (
@@ -118,10 +119,8 @@ func (c *client) call(ctx context.Context, m message) (result []byte, err error)
 		if err != nil {
 			return nil, err
 		}
-		select {
-		case <-time.After(time.Duration(8*len(reply.Data))*time.Second/time.Duration(min(rate/4+1, maxRate)) - time.Since(began)):
-		case <-ctx.Done():
-		}
+		interval := time.Duration(8*len(reply.Data)) * time.Second / time.Duration(min(rate/4+1, maxRate))
+		sleep.For(ctx, interval-time.Since(began))
 		result = append(result, reply.Data...)
 		if uint32(len(result)) >= reply.Size {
 			return result, nil

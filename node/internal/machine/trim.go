@@ -5,6 +5,8 @@ import (
 	"runtime/debug"
 	"runtime/metrics"
 	"time"
+
+	"outrider/node/internal/sleep"
 )
 
 const (
@@ -18,10 +20,8 @@ func Trim(ctx context.Context) {
 	defer time.AfterFunc(settled, releaseProgram).Stop()
 	allocated := []metrics.Sample{{Name: "/gc/heap/allocs:bytes"}}
 	for before, first := uint64(0), true; ; before, first = allocated[0].Value.Uint64(), false {
-		select {
-		case <-ctx.Done():
+		if !sleep.For(ctx, time.Minute) {
 			return
-		case <-time.After(time.Minute):
 		}
 		metrics.Read(allocated)
 		if first || allocated[0].Value.Uint64()-before < idleBytes {

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"outrider/mesh/sim/air"
+	"outrider/node/internal/sleep"
 )
 
 const (
@@ -35,10 +36,7 @@ func (m *Modem) Run(ctx context.Context) {
 		if m.fail(err).Code == "missing" {
 			pause = min(pause, 4*time.Second) // looking for a file disturbs nobody
 		}
-		select {
-		case <-ctx.Done():
-		case <-time.After(pause):
-		}
+		sleep.For(ctx, pause)
 	}
 	m.mu.Lock()
 	refund := m.account.prepaid > 0

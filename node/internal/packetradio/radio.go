@@ -11,6 +11,7 @@ import (
 	"outrider/mesh/steer"
 	"outrider/node/api/wire"
 	"outrider/node/internal/modem"
+	"outrider/node/internal/sleep"
 )
 
 // A radio is a driver with the operator's rules for it.
@@ -30,10 +31,7 @@ func (r *radio) start(ctx context.Context, serve func(context.Context)) {
 	running.Go(func() {
 		for ctx.Err() == nil {
 			serve(ctx)
-			select {
-			case <-time.After(time.Minute):
-			case <-ctx.Done():
-			}
+			sleep.For(ctx, time.Minute)
 		}
 	})
 	r.stop = func() { cancel(); running.Wait() }

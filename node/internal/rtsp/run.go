@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"outrider/node/config"
+	"outrider/node/internal/sleep"
 )
 
 // Run serves until ctx ends. A failure of video must not stop the node, so it is retried.
@@ -13,9 +14,7 @@ func Run(ctx context.Context, cfg Config) error {
 		if err := Serve(ctx, cfg); err != nil {
 			cfg.Log.Error("the RTSP server has failed; retrying", "err", config.PortHint(err))
 		}
-		select {
-		case <-time.After(pause):
-		case <-ctx.Done():
+		if !sleep.For(ctx, pause) {
 			return nil
 		}
 	}

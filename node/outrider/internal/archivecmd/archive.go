@@ -22,6 +22,7 @@ import (
 
 	"outrider/node/api/wire"
 	"outrider/node/chat"
+	"outrider/node/internal/sleep"
 	"outrider/node/outrider/internal/cli"
 	"outrider/node/outrider/internal/datadir"
 	"outrider/offline/compliance"
@@ -330,10 +331,7 @@ func (r *archiver) run(ctx context.Context, once bool) error {
 		default:
 			pause = archivePause
 		}
-		select {
-		case <-ctx.Done():
-		case <-time.After(pause):
-		}
+		sleep.For(ctx, pause)
 	}
 	return nil
 }

@@ -4,6 +4,8 @@ import (
 	"context"
 	"slices"
 	"time"
+
+	"outrider/node/internal/sleep"
 )
 
 const (
@@ -47,14 +49,14 @@ func Serve(ctx context.Context, dataDir string, run func(context.Context, Archiv
 			running[a] = func() { cancel(); <-done }
 			go func() { defer close(done); supervise(ctx, a, run, tell) }()
 		}
-		if !pause(ctx, pollEvery) {
+		if !sleep.For(ctx, pollEvery) {
 			return nil
 		}
 	}
 }
 
 func supervise(ctx context.Context, a Archiver, run func(context.Context, Archiver) (bool, error), tell func(Event)) {
-	for again := true; again; again = pause(ctx, retryAfter) {
+	for again := true; again; again = sleep.For(ctx, retryAfter) {
 		tell(Event{Archiver: a.Name, Event: "starting"})
 		retry, err := run(ctx, a)
 		if ctx.Err() != nil || err == nil {
@@ -67,13 +69,4 @@ func supervise(ctx context.Context, a Archiver, run func(context.Context, Archiv
 		tell(Event{a.Name, "failed", err.Error()})
 	}
 	tell(Event{Archiver: a.Name, Event: "stopped"})
-}
-
-func pause(ctx context.Context, d time.Duration) bool {
-	select {
-	case <-ctx.Done():
-		return false
-	case <-time.After(d):
-		return true
-	}
 }

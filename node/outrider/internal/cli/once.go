@@ -5,6 +5,8 @@ import (
 	"crypto/rand"
 	"encoding/hex"
 	"time"
+
+	"outrider/node/internal/sleep"
 )
 
 const (
@@ -29,9 +31,7 @@ func (c *Client) SendOnce(ctx context.Context, once string, send func() error) e
 	err := send()
 	pause := sendPause
 	for try := 1; HasCode(err, "no_answer") && try < SendTries; try++ {
-		select {
-		case <-time.After(pause):
-		case <-ctx.Done():
+		if !sleep.For(ctx, pause) {
 			return Unsure(once)
 		}
 		pause *= 2

@@ -12,6 +12,7 @@ import (
 
 	"outrider/node/doctor"
 	"outrider/node/internal/machine"
+	"outrider/node/internal/sleep"
 )
 
 // swapCheckInterval is how often swap is checked, since it can be enabled at any time.
@@ -40,10 +41,8 @@ func watchSwap(ctx context.Context, log *slog.Logger) {
 		if doctor.Locked("/proc", "self") {
 			machine.UnlockFiles() // including files that the store has mapped since the last check
 		}
-		select {
-		case <-ctx.Done():
+		if !sleep.For(ctx, swapCheckInterval) {
 			return
-		case <-time.After(swapCheckInterval):
 		}
 	}
 }

@@ -15,6 +15,7 @@ import (
 
 	"outrider/node/fleet/boot"
 	"outrider/node/home"
+	"outrider/node/internal/sleep"
 	"outrider/node/outrider/internal/cli"
 )
 
@@ -58,9 +59,7 @@ func down(ctx context.Context, a *cli.App) error {
 	ctx, cancel := context.WithTimeout(ctx, stopTimeout)
 	defer cancel()
 	for home.Locked(c.Dir) || supervisor(c.Dir) != 0 {
-		select {
-		case <-time.After(50 * time.Millisecond):
-		case <-ctx.Done():
+		if !sleep.For(ctx, 50*time.Millisecond) {
 			return &cli.Failure{Exit: cli.ExitBusy, Code: "busy", Message: "the node was told to stop but is still running", Next: "outrider logs"}
 		}
 	}

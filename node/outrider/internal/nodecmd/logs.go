@@ -9,6 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"outrider/node/internal/sleep"
 	"outrider/node/outrider/internal/cli"
 	"outrider/node/report"
 )
@@ -46,10 +47,8 @@ func printLog(ctx context.Context, a *cli.App, last uint, follow bool) error {
 	}
 	printLogLines(a, seen[len(seen)-int(min(last, uint(len(seen)))):])
 	for follow && a.WriteErr == nil {
-		select {
-		case <-ctx.Done():
+		if !sleep.For(ctx, 500*time.Millisecond) {
 			return nil
-		case <-time.After(500 * time.Millisecond):
 		}
 		lines, err := readLog(dir)
 		if err != nil {

@@ -13,6 +13,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"outrider/node/api/wire"
+	"outrider/node/internal/sleep"
 	"outrider/node/outrider/internal/cli"
 )
 
@@ -87,10 +88,8 @@ func topPlain(ctx context.Context, a *cli.App, pause time.Duration, once bool) e
 		return err
 	}
 	for {
-		select {
-		case <-ctx.Done():
+		if !sleep.For(ctx, pause) {
 			return nil
-		case <-time.After(pause):
 		}
 		now, err := sampleTop(ctx, a)
 		if err != nil {
