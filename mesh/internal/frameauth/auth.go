@@ -377,9 +377,9 @@ func (e *Endpoint) askWho(now time.Duration, f frame) {
 // verify checks counter and signature, and bounds the work that false ones can cause.
 func (e *Endpoint) verify(now time.Duration, s *session, f frame) bool {
 	if f.signature == nil {
-		return s.replays.fresh(f.counter)
+		return s.replays.Fresh(f.counter)
 	}
-	if !s.replays.fresh(f.counter) || now < e.forgeries.Ready(time.Second) || now < s.frames.Ready(time.Second) {
+	if !s.replays.Fresh(f.counter) || now < e.forgeries.Ready(time.Second) || now < s.frames.Ready(time.Second) {
 		return false
 	}
 	if !s.node.PublicKey().Verify(identity.DomainBroadcast, f.signed(), f.signature) {
@@ -387,7 +387,7 @@ func (e *Endpoint) verify(now time.Duration, s *session, f frame) bool {
 		return false
 	}
 	s.frames.Charge(now, time.Millisecond)
-	s.replays.note(f.counter)
+	s.replays.Record(f.counter)
 	s.heard = now
 	return true
 }

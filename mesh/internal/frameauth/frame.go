@@ -138,21 +138,6 @@ func (f frame) cutSignature() (frame, bool) {
 	return f, true
 }
 
-// A window rejects counters that were seen, or are more than 63 behind (RFC 4303).
-type window struct {
-	top  uint32
-	seen uint64
-}
-
-func (w *window) fresh(n uint32) bool { return n > w.top || w.top-n < 64 && w.seen>>(w.top-n)&1 == 0 }
-
-func (w *window) note(n uint32) {
-	if n > w.top {
-		w.top, w.seen = n, w.seen<<(n-w.top)
-	}
-	w.seen |= 1 << (w.top - n)
-}
-
 // Messages other than data travel in fragments: 2 bytes of the message's hash, index,
 // count, bytes. Fragments of repetitions combine.
 const (

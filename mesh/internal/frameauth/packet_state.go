@@ -7,6 +7,7 @@ import (
 	"maps"
 	"slices"
 
+	"outrider/mesh/cla"
 	"outrider/mesh/identity"
 )
 
@@ -24,7 +25,7 @@ func (t sessions) marshal() []byte {
 	for _, s := range slices.SortedFunc(maps.Values(t), func(a, b *session) int { return cmp.Compare(b.heard, a.heard) }) {
 		if s.admitted && !saved[s.node] && len(saved) < maxSaved {
 			saved[s.node] = true
-			state = binary.BigEndian.AppendUint32(append(state, s.claim[:]...), s.replays.top)
+			state = binary.BigEndian.AppendUint32(append(state, s.claim[:]...), s.replays.Highest())
 			state = append(binary.BigEndian.AppendUint16(state, uint16(len(s.hello))), s.hello...)
 		}
 	}
@@ -42,7 +43,7 @@ func (t sessions) restore(state []byte) {
 			return
 		}
 		s := &session{id: sessionOf(b[:claimSize]).short(), node: identity.NodeID(b), claim: [claimSize]byte(b), hello: b[stateHead:end]}
-		s.replays = window{top: binary.BigEndian.Uint32(b[claimSize:]), seen: 1<<64 - 1}
+		s.replays = cla.ReplayWindowAfter(binary.BigEndian.Uint32(b[claimSize:]))
 		t[s.id.name()], b = s, b[end:]
 	}
 }

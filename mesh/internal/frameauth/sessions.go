@@ -3,6 +3,7 @@ package frameauth
 import (
 	"time"
 
+	"outrider/mesh/cla"
 	"outrider/mesh/identity"
 	"outrider/mesh/internal/limit"
 )
@@ -22,7 +23,7 @@ type session struct {
 	judged   time.Duration
 	since    time.Duration
 	heard    time.Duration
-	replays  window
+	replays  cla.ReplayWindow
 	message  assembly
 	claim    [claimSize]byte
 	chain    assembly // on a packet radio

@@ -3,6 +3,8 @@ package radio
 import (
 	"net/netip"
 	"time"
+
+	"outrider/mesh/cla"
 )
 
 const (
@@ -12,8 +14,8 @@ const (
 
 // A peer is one session of another node on an interface.
 type peer struct {
-	header   // of its latest packet
-	window   window
+	header                    // of its latest packet
+	replays  cla.ReplayWindow // packets are reordered: unicast overtakes multicast
 	addr     netip.Addr
 	meshPort uint16
 	key      []byte
@@ -39,30 +41,15 @@ func (ps peers) accept(h header, from netip.Addr, now time.Time) *peer {
 		p = &peer{header: h, addr: from}
 		ps[h.Session] = p
 	}
-	if p.addr != from || !p.window.accept(h.Seq) {
+	if p.addr != from || !p.replays.Fresh(h.Seq) {
 		return nil
 	}
+	p.replays.Record(h.Seq)
 	if h.Seq > p.Seq {
 		p.header = h
 	}
 	p.heard, p.misses = now, 0
 	return p
-}
-
-// A window detects replays and allows reordering: unicast overtakes multicast.
-type window struct {
-	top  uint32
-	seen uint64
-}
-
-func (w *window) accept(seq uint32) bool {
-	if seq > w.top {
-		w.top, w.seen = seq, w.seen<<(seq-w.top)
-	}
-	bit := uint64(1) << (w.top - seq)
-	fresh := bit != 0 && w.seen&bit == 0
-	w.seen |= bit
-	return fresh
 }
 
 func (ps peers) best(fits func(*peer) bool, better func(a, b *peer) bool) (best *peer) {
