@@ -1,7 +1,6 @@
 package broadcast
 
 import (
-	"container/heap"
 	"crypto/sha256"
 	"encoding/binary"
 	"hash"
@@ -29,8 +28,6 @@ type world struct {
 	t       testing.TB
 	rand    *rand.Rand
 	now     Time
-	events  events
-	order   int
 	all     []*station
 	apart   func(a, b int) bool
 	deaf    func(from, to int) bool // only redundant frames pass
@@ -38,7 +35,7 @@ type world struct {
 	turn    int
 	bodies  map[Key][]byte
 	keys    map[string]Key // by the start of the body
-	channel *air.Channel   // of packet radios
+	channel *air.Channel   // schedules all events; only packet radios transmit on it
 
 	air, longestWait time.Duration
 	bytes            [kinds]int
@@ -46,25 +43,6 @@ type world struct {
 	flashes          map[Key]bool // the items with Confirm
 	redundant        []Time       // when such frames were sent
 	log              hash.Hash
-}
-
-type event struct {
-	at    Time
-	order int
-	do    func()
-}
-
-type events []event
-
-func (e events) Len() int      { return len(e) }
-func (e events) Swap(i, j int) { e[i], e[j] = e[j], e[i] }
-func (e events) Less(i, j int) bool {
-	return e[i].at < e[j].at || e[i].at == e[j].at && e[i].order < e[j].order
-}
-func (e *events) Push(x any) { *e = append(*e, x.(event)) }
-func (e *events) Pop() (x any) {
-	x, *e = (*e)[len(*e)-1], (*e)[:len(*e)-1]
-	return x
 }
 
 // A station is an engine with a host in memory.
@@ -95,6 +73,7 @@ func newWorld(t testing.TB, r radio, seed uint64) *world {
 		r.frame = 1318
 	}
 	w := &world{radio: r, t: t, rand: rand.New(rand.NewPCG(seed, 0)), bodies: map[Key][]byte{}, keys: map[string]Key{}, flashes: map[Key]bool{}, log: sha256.New()}
+	w.channel = air.New(air.Config{})
 	for i := range r.nodes {
 		s := &station{w: w, index: i, alarm: never, got: map[Key]Time{}, purged: map[Key]bool{}, carried: map[Key][]Name{}}
 		s.Engine = New(0, Config{Self: Name(w.rand.Uint32() | 1), FrameSize: r.frame, Overhead: testOverhead, Rate: int64(r.bps / 8), Rand: rand.NewPCG(seed, uint64(i+1)), Host: s})
@@ -105,25 +84,15 @@ func newWorld(t testing.TB, r radio, seed uint64) *world {
 }
 
 func (w *world) after(d time.Duration, do func()) {
-	if w.channel != nil {
-		w.channel.After(d, func() { w.now = w.channel.Now(); do() })
-		return
-	}
-	w.order++
-	heap.Push(&w.events, event{w.now + d, w.order, do})
+	w.channel.After(d, func() {
+		w.now = w.channel.Now()
+		do()
+	})
 }
 
 func (w *world) run(d time.Duration) {
 	end := w.now + d
-	if w.channel != nil {
-		w.events = nil
-		w.channel.Run(end)
-	}
-	for len(w.events) > 0 && w.events[0].at <= end {
-		e := heap.Pop(&w.events).(event)
-		w.now = e.at
-		e.do()
-	}
+	w.channel.Run(end)
 	w.now = end
 }
 
