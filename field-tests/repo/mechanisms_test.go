@@ -64,6 +64,14 @@ var mechanisms = []mechanism{{
 		"offline/coresync/dev":    "a core for development",
 	},
 }, {
+	use:      "node/internal/sleep",
+	patterns: compileAll(`func (sleep|pause)\(ctx context\.Context, \w+ time\.Duration\)`),
+	examples: []string{`func sleep(ctx context.Context, d time.Duration) {`},
+	allowed: map[string]string{
+		"mesh/cla/p2p/": "cannot import a package of the node",
+		"field-tests/":  "cannot import a package in node/internal",
+	},
+}, {
 	use:      "offline/table, which reads what spreadsheets save",
 	patterns: compileAll(`csv\.NewReader\(`, `"sep="`, `"xl/`),
 	examples: []string{`csv.NewReader(f)`, `zip.Open("xl/workbook.xml")`},

@@ -9,6 +9,7 @@ import (
 	"outrider/mesh"
 	"outrider/mesh/bundle"
 	"outrider/mesh/identity"
+	"outrider/node/internal/sleep"
 	"outrider/offline/coresync"
 )
 
@@ -40,7 +41,8 @@ func (c *session) audit() audit {
 
 func (a audit) run(ctx context.Context) {
 	for listed := 0; ; {
-		if sleep(ctx, max(auditEvery, time.Duration(listed)*auditPerName)); ctx.Err() != nil {
+		sleep.For(ctx, max(auditEvery, time.Duration(listed)*auditPerName))
+		if ctx.Err() != nil {
 			return
 		}
 		if a.allowed() {
@@ -62,7 +64,7 @@ func (a audit) checkOthers(ctx context.Context) (listed int) {
 	names := a.list(ctx, a.theirs())
 	listed = len(names)
 	for before := listed + 1; len(names) > 0 && len(names) < before; { // as long as it works off a backlog
-		sleep(ctx, auditGrace)
+		sleep.For(ctx, auditGrace)
 		before = len(names)
 		names = slices.DeleteFunc(names, func(n coresync.Name) bool { return a.has(n) || needless(a.node, n) })
 	}

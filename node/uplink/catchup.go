@@ -10,6 +10,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"outrider/mesh/identity"
+	"outrider/node/internal/sleep"
 	"outrider/offline/coresync"
 )
 
@@ -108,7 +109,7 @@ func (c *session) catchOne(ctx context.Context, m coresync.Mailboxes, asOf int) 
 			continue
 		}
 		for c.store.spooling() >= catchSpool && gctx.Err() == nil {
-			sleep(gctx, coreTick)
+			sleep.For(gctx, coreTick)
 		}
 		g.Go(func() error {
 			there, err := c.fetch(gctx, n)

@@ -7,6 +7,7 @@ import (
 
 	"outrider/mesh/bundle"
 	"outrider/node/internal/gateway"
+	"outrider/node/internal/sleep"
 	"outrider/offline/coresync"
 )
 
@@ -22,7 +23,7 @@ func (c *session) download(ctx context.Context) {
 			return
 		default:
 			c.u.node.Log.Warn("cannot download from the core; retrying", "err", err)
-			sleep(ctx, wait)
+			sleep.For(ctx, wait)
 		}
 	}
 }
@@ -69,7 +70,7 @@ func (r feedReader) Wants(names []coresync.Name) []bool {
 
 func (r feedReader) Take(ctx context.Context, p coresync.Parcel) error {
 	for r.store.spooling() >= catchSpool && ctx.Err() == nil {
-		sleep(ctx, coreTick)
+		sleep.For(ctx, coreTick)
 	}
 	if ctx.Err() != nil {
 		return ctx.Err()

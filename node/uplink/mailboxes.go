@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"outrider/mesh/identity"
+	"outrider/node/internal/sleep"
 	"outrider/offline/coresync"
 )
 
@@ -15,7 +16,7 @@ import (
 func (c *session) read(ctx context.Context) {
 	told := c.tell(ctx, nil)
 	for told == nil && ctx.Err() == nil {
-		sleep(ctx, coreBoxes)
+		sleep.For(ctx, coreBoxes)
 		told = c.tell(ctx, nil)
 	}
 	ctx, end := context.WithCancel(ctx)
@@ -32,9 +33,9 @@ func (c *session) read(ctx context.Context) {
 	for ctx.Err() == nil { // tags come and go
 		before := told
 		if told = c.tell(ctx, told); told != before && told != nil {
-			sleep(ctx, changePause(*told))
+			sleep.For(ctx, changePause(*told))
 		}
-		sleep(ctx, coreBoxes)
+		sleep.For(ctx, coreBoxes)
 	}
 }
 
@@ -50,7 +51,7 @@ func (c *session) tell(ctx context.Context, told *coresync.Mailboxes) *coresync.
 	told, err := c.watch(ctx, told)
 	if err != nil && ctx.Err() == nil {
 		c.u.node.Log.Warn("cannot register this node's mailboxes with the core; retrying", "err", err)
-		sleep(ctx, changePause(c.reads()))
+		sleep.For(ctx, changePause(c.reads()))
 	}
 	return told
 }

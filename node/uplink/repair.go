@@ -13,6 +13,7 @@ import (
 	"outrider/mesh"
 	"outrider/mesh/blob"
 	"outrider/mesh/bundle"
+	"outrider/node/internal/sleep"
 	"outrider/offline/coresync"
 )
 
@@ -154,7 +155,7 @@ func (r *repairer) repairItems(ctx context.Context, names []coresync.Name) (lost
 	if len(names) == 0 {
 		return false, nil
 	}
-	sleep(ctx, indexLag)
+	sleep.For(ctx, indexLag)
 	there, err := r.present(ctx, names)
 	if err != nil {
 		return false, err

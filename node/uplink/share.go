@@ -11,6 +11,7 @@ import (
 	"outrider/mesh/blob"
 	"outrider/mesh/bundle"
 	"outrider/mesh/identity"
+	"outrider/node/internal/sleep"
 	"outrider/offline/coresync"
 )
 
@@ -150,7 +151,7 @@ func (s *share) run(ctx context.Context) {
 	for ctx.Err() == nil {
 		batch := s.due()
 		if len(batch) == 0 {
-			sleep(ctx, shareTick)
+			sleep.For(ctx, shareTick)
 			continue
 		}
 		names := make([]coresync.Name, len(batch))

@@ -12,6 +12,7 @@ import (
 	"outrider/mesh/bundle"
 	"outrider/mesh/identity"
 	"outrider/node/internal/gateway"
+	"outrider/node/internal/sleep"
 	"outrider/offline/coresync"
 )
 
@@ -128,7 +129,7 @@ func (s *unitStore) upload(d *deferred, done func()) {
 func (s *unitStore) OpenBlob(ctx context.Context, d blob.Descriptor) (*blob.Bitmap, error) {
 	var ids []bundle.ID
 	looked, before := time.Now(), [2]int{-1}
-	for ; s.ctx.Err() == nil; sleep(s.ctx, coreBoxes) {
+	for ; s.ctx.Err() == nil; sleep.For(s.ctx, coreBoxes) {
 		var ours bool
 		if ids, ours = s.naming(d.Root, ids); ours {
 			break

@@ -28,6 +28,7 @@ import (
 	"outrider/mesh/identity"
 	"outrider/node/config"
 	"outrider/node/internal/gateway"
+	"outrider/node/internal/sleep"
 	"outrider/offline/coresync"
 	"outrider/offline/coresync/way"
 	"outrider/store/keep"
@@ -365,19 +366,9 @@ func (c *session) contact(ctx, up context.Context) {
 	parts.Go(func() { defer end(); c.link(ctx) })
 	parts.Go(func() { defer end(); c.download(ctx) })
 	for ctx.Err() == nil && !c.roomAgain() {
-		sleep(ctx, coreBoxes)
+		sleep.For(ctx, coreBoxes)
 	}
 	end()
-}
-
-// sleep waits, or until ctx ends.
-func sleep(ctx context.Context, d time.Duration) {
-	t := time.NewTimer(d)
-	defer t.Stop()
-	select {
-	case <-ctx.Done():
-	case <-t.C:
-	}
 }
 
 // link joins the two agents.
@@ -400,7 +391,7 @@ func (c *session) link(ctx context.Context) {
 			c.u.node.Log.Debug("link to the core's agent ended", "err", err)
 		}
 		ends.Wait()
-		sleep(ctx, coreTick)
+		sleep.For(ctx, coreTick)
 	}
 }
 

@@ -12,6 +12,7 @@ import (
 
 	"outrider/mesh"
 	"outrider/mesh/bundle"
+	"outrider/node/internal/sleep"
 	"outrider/offline/coresync"
 )
 
@@ -182,7 +183,7 @@ func (v *verifier) run(ctx context.Context) {
 			v.probe(probeAfterReset)
 		}
 		if !st.Up || time.Since(st.Since) < verifyDelay || !v.checkNext(ctx, st) {
-			sleep(ctx, verifyTick)
+			sleep.For(ctx, verifyTick)
 		}
 	}
 }
@@ -205,7 +206,7 @@ func (v *verifier) checkNext(ctx context.Context, before coresync.Status) bool {
 	}
 	lost, err := v.items.repair(ctx, batch)
 	for wait := verifyRetry; err != nil && ctx.Err() == nil; wait = min(2*wait, catchMax) {
-		sleep(ctx, wait)
+		sleep.For(ctx, wait)
 		var more bool
 		more, err = v.items.repair(ctx, batch)
 		lost = lost || more

@@ -19,6 +19,7 @@ import (
 	"outrider/mesh"
 	"outrider/mesh/bundle"
 	"outrider/mesh/identity"
+	"outrider/node/internal/sleep"
 )
 
 const (
@@ -133,10 +134,8 @@ func (s *Service) Run(ctx context.Context, backhaul Backhaul) error {
 		case <-s.post.news:
 		case <-next:
 		}
-		select {
-		case <-ctx.Done():
+		if !sleep.For(ctx, gather) {
 			return nil
-		case <-time.After(gather):
 		}
 		s.listen()
 		for _, e := range s.post.drain() {
