@@ -26,6 +26,8 @@ var siteFaults = map[string]string{
 	"restart with a full disk":    "split B - 0s; core B D 20s; fill B - 0s; photo D B 20s; restart B - 20s; mend A - 0s",
 	"deaf to multicast":           "split A - 0s; split B - 0s; split C - 0s; channel A BC 70s; send A B 20s; deaf B - 0s; flash A B 10s; expect A - 0s",
 	"no multicast":                "split A - 0s; split B - 0s; split C - 0s; channel A BC 70s; send A B 20s; deaf A all 0s; flash A B 10s; expect A - 0s",
+	"deaf after an absence":       "split D - 0s; split C - 0s; channel D BC 70s; cut D channel 10m; mend A - 0s; deaf D - 0s; send D A 1s",
+	"deaf to a restarted node":    "split D - 0s; channel D B 70s; cut B channel 0s; restart B - 25s; mend A - 0s; deaf D - 0s; send D A 1s",
 }
 
 // A siteDraft is a script while it is drawn.

@@ -12,6 +12,8 @@ const (
 	beaconSize = 100 // typical, for timers
 	firstHello = 180 * time.Millisecond
 	slowHello  = time.Minute
+	// patientHellos is the number of unanswered requests for an echo after which both methods are tried again.
+	patientHellos = 6
 )
 
 // beacons is when a station broadcasts, and what it knows about broadcast here.
@@ -109,6 +111,9 @@ func (s *station) sendBeacon(key []byte, asks bool, now time.Time) {
 	}
 	// Until multicast is known to work, both ways are tried.
 	all := s.addresses(s.methods)
+	if asks && b.hellos >= patientHellos { // hearing multicast does not prove that ours is heard
+		all = s.addresses(byBroadcast)
+	}
 	to := all[len(all)-1]
 	b.sent++
 	if to != group && (b.sent%4 == 1 || !b.subnet && b.sent%2 == 1) {

@@ -200,6 +200,7 @@ func (s *station) endRound(r *route, now time.Time) {
 		s.endCheck(r, now)
 		return
 	}
+	recheck, returned := !c.running, c.silent > 0
 	c.silent = 0
 	c.failures = 0
 	c.mutual = false
@@ -214,7 +215,14 @@ func (s *station) endRound(r *route, now time.Time) {
 		c.running, c.due = true, now
 		return
 	}
+	// A lost node that answers pings and still has no contact may broadcast by a method that does
+	// not arrive here. The next recheck asks it to test that direction.
+	unheard := recheck && !r.lost.IsZero() && !r.unicastOnly()
+	if unheard && returned {
+		c.pause = 0
+	}
 	s.endCheck(r, now)
+	c.mutual = unheard
 }
 
 func (s *station) endCheck(r *route, now time.Time) {
