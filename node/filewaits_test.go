@@ -89,6 +89,9 @@ func TestDamagedUnsentFileFailsAtBothEnds(t *testing.T) {
 	e.alice.awaitWarning("files_repaired", true)
 	received := bob.awaitFile("file_lost")
 	wantCode(t, bob.ask("GET", "/v1/files/"+received.ID, nil, nil), "file_lost")
+	bob.awaitWarning(wire.FileFailed, true)
+	bob.must(bob.ask("DELETE", "/v1/messages/"+received.ID, nil, nil))
+	bob.awaitWarning(wire.FileFailed, false)
 }
 
 func TestDamagedReceivedFileIsNamedAndRepaired(t *testing.T) {

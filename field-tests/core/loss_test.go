@@ -152,6 +152,16 @@ func TestEmptiedCoreHealsByItself(t *testing.T) {
 	for _, b := range []*scenario.Box{c.Alpha, c.Bravo} {
 		c.await(b, "to report the service", func(s wire.Core) bool { return !s.Up && s.Code == "service" })
 	}
+	waiting := c.send(c.Alpha, "bob", "routine", "during the failure")
+	for path, want := range map[string]string{"/v1/messages/" + waiting + "/why": `"gateway_service"`, "/v1/status": `"service_fails":true`} {
+		poll(t, c.ctx, path+" to name the service", func() (bool, error) {
+			var got json.RawMessage
+			if err := c.Alpha.API.Do(c.ctx, "GET", path, nil, &got); err != nil || !strings.Contains(string(got), want) {
+				return false, fmt.Errorf("got %s (%v), want %s", got, err, want)
+			}
+			return true, nil
+		})
+	}
 	if out, _ := c.Bravo.CLI(c.ctx, "", "doctor", "--json"); !strings.Contains(out, `"core-service"`) || strings.Contains(out, `"core-unreachable"`) {
 		t.Errorf("doctor = %s, want core-service and not core-unreachable", out)
 	}

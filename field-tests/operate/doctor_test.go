@@ -272,7 +272,7 @@ var inside = []string{"clock-hidden", "clock-disputed", "clock-unset", "clock-un
 	"channel-full", "channel-loss", "channel-unicast-nodes", "broadcast-blocked", "multicast-lost", "subnet-broadcast-lost", "broadcast-lost", "dials-failing", "mtu-black-hole",
 	"radio-down", "radio-setup", "radio-budget", "radio-garbled", "radio-alone", "radio-silence", "radio-silence-unsure", // node/doctor/packetradio_test.go, field-tests/radios
 	"core-pin", "core-gateway", "core-service", "core-refused", "core-full", "core-clock", "policy-past-date", "policy-conflict", "policy-merged", "policy-behind",
-	"files-wait-disk", "files-wait-limit", "files-wait-elsewhere", // their warnings: node/filewaits_test.go
+	"files-wait-disk", "files-wait-limit", "files-wait-elsewhere", "file-failed", // their warnings: node/filewaits_test.go
 	"carry-full", "carry-damaged", // made by field-tests/carry as well
 	"archive-unpinned", "archive-ignored", "audience-ignored", "archive-keys", "archive-behind", "archive-folder", "archive-full", "archive-broken"}
 

@@ -232,6 +232,9 @@ func (m *model) checkClaims() {
 
 // checkFileClaims: no cause is given that did not occur, and no estimate without progress.
 func (m *model) checkFileClaims(l *mail) {
+	if l.last.State == "at-core" && m.explains(l.by, l, "file_unconfirmed") {
+		m.fail("false alarm: %s is at the core, and is said to wait for a faster link", l.mark)
+	}
 	ends := append([]*user{l.by}, l.to...)
 	var arrived uint64
 	for _, u := range l.to {

@@ -21,8 +21,8 @@ func checkStore(_ context.Context, e Env) (out []Finding) {
 	return out
 }
 
-// checkFileSpace reports file transfers that wait for space. It names no user, because findings
-// go into support reports.
+// checkFileSpace reports file transfers that wait for space or have failed. It names no user,
+// because findings go into support reports.
 func checkFileSpace(_ context.Context, e Env) (out []Finding) {
 	for _, w := range e.Running.Warnings {
 		missing := formatBytes(w.Bytes + 999_999)
@@ -31,6 +31,8 @@ func checkFileSpace(_ context.Context, e Env) (out []Finding) {
 			out = append(out, found("files-wait-disk", "missing", missing, "dir", e.Dir))
 		case wire.FilesWaitLimit:
 			out = append(out, found("files-wait-limit", "missing", missing))
+		case wire.FileFailed:
+			out = append(out, found("file-failed"))
 		case wire.FilesWaitElsewhere:
 			out = append(out, found("files-wait-elsewhere", "missing", missing))
 		}

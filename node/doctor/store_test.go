@@ -34,6 +34,7 @@ func TestFilesThatWaitForSpace(t *testing.T) {
 		wire.FilesWaitDisk:      "Files wait for 40 MB of space on the disk of ",
 		wire.FilesWaitLimit:     "Files wait for 40 MB of space on this node, whose limit for files is reached.",
 		wire.FilesWaitElsewhere: "A file from this node waits for 40 MB of space on its recipient's node.",
+		wire.FileFailed:         "A file for a user of this node has failed",
 	} {
 		e := quiet(t)
 		e.Running.Warnings = []wire.Warning{{Code: "clock_unconfirmed"}, wire.FilesWait(code, 39_200_000, "Bravo")}

@@ -53,6 +53,7 @@ var Kinds = []Kind{
 	{"files-wait-disk", Warning, "Files wait for {missing} of space on the disk of {dir}.", "Free {missing} on it, or lower store.free_floor_mb. The transfers resume automatically."},
 	{"files-wait-limit", Warning, "Files wait for {missing} of space on this node, whose limit for files is reached.", "Raise store.files_limit_mb by twice as much, and restart the node."},
 	{"files-wait-elsewhere", Warning, "A file from this node waits for {missing} of space on its recipient's node.", "`outrider status` says whose node that is. Have space freed there; the transfer resumes automatically."},
+	{"file-failed", Warning, "A file for a user of this node has failed: it is damaged on its sender's node.", "`outrider file list` shows which. Ask its sender to send it again, and delete the failed message."},
 	{"disk-volatile", Fault, "{dir} is in memory ({kind}): everything is lost on power-off.", "Move the data directory to persistent storage and name it with --dir."},
 	{"disk-slow", Warning, "The disk of {dir} takes {time} to make {bytes} durable.", "Each message waits that long. Use a better card or a disk; see whether another program writes much (`iotop`)."},
 	{"port-busy", Fault, "{port} ({use}) is taken by {owner}.", "Stop that program, or change {key}."},

@@ -41,11 +41,17 @@ func (c Access) withGateways(st CoreStatus) CoreStatus {
 func (c Access) Best() (best chat.Gateway) {
 	if others := c.Gateways.Plan().Gateways; len(others) > 0 {
 		g := others[0]
-		best = chat.Gateway{Node: g.Node, Up: g.Up, Silent: g.Silent, Heard: g.Heard.Truncate(time.Second), Synced: g.Synced.Truncate(time.Second), Waiting: g.Waiting}
+		best = chat.Gateway{
+			Node: g.Node, Up: g.Up, Silent: g.Silent, ServiceFails: g.ServiceFails, Limited: g.Up && g.Limited,
+			Heard: g.Heard.Truncate(time.Second), Synced: g.Synced.Truncate(time.Second), Waiting: g.Waiting,
+		}
 	}
 	if own := c.Own.Backhaul(); own != nil {
 		if l := own.Link(); l.Up || !best.Up {
-			best = chat.Gateway{Node: c.Self, Up: l.Up, Synced: l.Reached.Truncate(time.Second), Waiting: own.Waiting()}
+			best = chat.Gateway{
+				Node: c.Self, Up: l.Up, ServiceFails: l.ServiceFails, Limited: l.Up && l.Limited,
+				Synced: l.Reached.Truncate(time.Second), Waiting: own.Waiting(),
+			}
 		}
 	}
 	return best

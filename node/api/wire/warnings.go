@@ -18,6 +18,7 @@ var knownWarnings = []struct{ Code, Message, Hint string }{
 	{"device_ends", "a user's device certificate expires within 30 days", "the user logs in on this node once"},
 	{"disk_failing", "this node cannot write to its disk: no message can be sent, received or marked here", "check the disk (dmesg, df, mount), then restart the node; outrider doctor tells more"},
 	{"disk_full", "the disk of this node is nearly full: what is here can be read, but new messages and files are refused", "free space on the disk; the node resumes automatically"},
+	{FileFailed, "a file for a user of this node has failed: it is damaged on its sender's node", "ask its sender to send it again, and delete the failed message; outrider file list shows which"},
 	{"files_repaired", "files of this node were corrupt on disk, and were repaired as far as possible", "outrider doctor tells which; check the disk, and remove the note with outrider doctor --repair --forget"},
 	{FilesWaitDisk, "files wait for {size} of space on this node's disk", "free that much; the transfers resume automatically"},
 	{FilesWaitLimit, "files wait for {size} of space on this node, whose limit for files is reached", "raise store.files_limit_mb by twice as much, and restart the node"},
@@ -70,3 +71,6 @@ func FilesWait(code string, bytes uint64, name string) Warning {
 	w.Message = strings.NewReplacer("{size}", fmt.Sprintf("%d MB", (bytes+999_999)/1_000_000), "{name}", name).Replace(w.Message)
 	return w
 }
+
+// FileFailed is the code of the warning about an incoming file that its sender's disk has lost.
+const FileFailed = "file_failed"

@@ -23,7 +23,8 @@ const (
 )
 
 // FileWaits finds out why files do not move, tells the other end of each transfer, and fails
-// a file that its sender cannot complete. The session's lock guards it, except for Shortages.
+// a file that its sender cannot complete. The session's lock guards it, except for Shortages
+// and HasFailed.
 type FileWaits struct {
 	history.Owner
 	hist        *history.History
@@ -38,6 +39,7 @@ type FileWaits struct {
 
 	mu        sync.Mutex
 	shortages map[chat.MessageID]chat.RemoteShortage
+	failed    map[chat.MessageID]bool // incoming files that their senders have lost
 }
 
 // reviews are the files that FileWaits is to look at. There is at most one for each row.
@@ -157,6 +159,24 @@ func (fw *FileWaits) noteShortage(id chat.MessageID, w chat.FileWait) {
 	fw.shortages[id] = chat.RemoteShortage{Sender: fw.User, Recipient: epochs.NameOf(fw.Cfg.Roster, w.User), Bytes: w.Bytes}
 }
 
+// HasFailed reports whether the sender of an incoming file has lost it, as of the latest
+// reviews. It needs no lock.
+func (fw *FileWaits) HasFailed() bool {
+	fw.mu.Lock()
+	defer fw.mu.Unlock()
+	return len(fw.failed) > 0
+}
+
+func (fw *FileWaits) noteFailure(id chat.MessageID, failed bool) {
+	fw.mu.Lock()
+	defer fw.mu.Unlock()
+	if failed {
+		fw.failed[id] = true
+	} else {
+		delete(fw.failed, id)
+	}
+}
+
 // Review looks at the files that are due. The session calls it every second.
 func (fw *FileWaits) Review(ctx context.Context) {
 	for id, rv := range fw.files.reviews {
@@ -172,6 +192,7 @@ func (fw *FileWaits) Review(ctx context.Context) {
 		if !again && err == nil {
 			delete(fw.files.reviews, id)
 			fw.noteShortage(id, chat.FileWait{})
+			fw.noteFailure(id, false)
 		}
 	}
 }
@@ -185,7 +206,9 @@ func (fw *FileWaits) review(ctx context.Context, id chat.MessageID, rv *review) 
 	o := fw.obstacle(r)
 	if !r.WrittenHere() {
 		wait := fw.atRecipient(r, o)
-		return wait.Cause != content.WaitNone, fw.report(ctx, r, wait, rv)
+		failed := r.File.LostAtSender() && !r.Out && !r.File.Bad && !r.File.Done
+		fw.noteFailure(id, failed)
+		return wait.Cause != content.WaitNone || failed, fw.report(ctx, r, wait, rv)
 	}
 	var wait content.Wait
 	var remote chat.FileWait

@@ -179,6 +179,7 @@ func (u *Parts) buildSending(own history.Owner) {
 	u.FileWaits = &FileWaits{
 		Owner: own, hist: u.Hist, people: u.People, epochs: u.Epochs, marks: u.Marks, rules: u.Rules, screens: u.Screens,
 		undelivered: u.Undelivered, files: u.Files, outbox: u.Outbox, shortages: map[chat.MessageID]chat.RemoteShortage{},
+		failed: map[chat.MessageID]bool{},
 	}
 	u.Shares = &shares{
 		Owner: own, hist: u.Hist, recs: u.Recs, people: u.People, arch: u.Arch, rooms: u.Rooms, rules: u.Rules,

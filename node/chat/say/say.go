@@ -163,11 +163,13 @@ var sayEN = map[string]template{
 	"catching_up_next": all("It is sent when they answer, or after a day (FLASH: two minutes). Retry sends it now, to the members known here."),
 	"move_closer":      all("Move closer to another node, or check the links."),
 
-	"gateway_up":     all("The gateway {node} connects this node to the core."),
-	"gateway_down":   all("The gateway {node} cannot reach the core."),
-	"gateway_silent": all("The gateway {node} has not been heard for {age_s}."),
-	"gateway_synced": all("Its last known sync was {age_s} ago. Items waiting there: {n}."),
-	"gateway_never":  all("It has never synced. Items waiting there: {n}."),
+	"gateway_up":      all("The gateway {node} connects this node to the core."),
+	"gateway_down":    all("The gateway {node} cannot reach the core."),
+	"gateway_limited": all("The gateway {node} reaches the core, but some messages wait: the core is full, or the link has a data limit."),
+	"gateway_service": all("The gateway {node} reaches the core, but the service there is failing. Messages wait until it is repaired."),
+	"gateway_silent":  all("The gateway {node} has not been heard for {age_s}."),
+	"gateway_synced":  all("Its last known sync was {age_s} ago. Items waiting there: {n}."),
+	"gateway_never":   all("It has never synced. Items waiting there: {n}."),
 
 	"channel":         all("Radio channel: {kbps} kb/s, load {load} %, frame loss {loss} %."),
 	"channel_airtime": all("Airtime: messages {messages} %, files {files} %, positions {positions} %, keys, receipts and overhead {rest} %."),
@@ -180,6 +182,7 @@ var sayEN = map[string]template{
 
 	"file_due":          all("The file should be there in {left_s}, if the link stays as it is."),
 	"file_unconfirmed":  all("The file waits for a faster link. If you confirm it, it goes by radio in about {left_s}."),
+	"file_by_core":      all("The file goes through the core. If a recipient cannot reach the core, confirm it, and it goes by radio in about {left_s}."),
 	"radio_silence":     all("This node keeps radio silence for another {left_s}. Nothing goes out on its silent links."),
 	"file_due_contacts": {"The file should be there in {left_s}, with 1 more contact, if contacts come as in the last day.", "The file should be there in {left_s}, with {n} more contacts, if contacts come as in the last day."},
 	"file_too_late":     all("The file would be there in {left_s}, but expires before then. Carry it by USB drive."),

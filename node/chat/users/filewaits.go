@@ -75,3 +75,13 @@ func (s *Service) RemoteShortages() (list []chat.RemoteShortage) {
 	}
 	return list
 }
+
+// HasFailedFiles reports whether a user who is logged in awaits a file that its sender has lost.
+func (s *Service) HasFailedFiles() bool {
+	for _, u := range s.unlocked() {
+		if u.parts.FileWaits.HasFailed() {
+			return true
+		}
+	}
+	return false
+}

@@ -185,6 +185,8 @@ func (vw *views) transfer(ctx context.Context, helm chat.Helm, r *history.Record
 		t.Due = told("file_cancelled")
 	case held:
 		t.Due = obstacle
+	case t.ByRadio > 0 && !t.Confirmed && t.Rule.Way.Takes(steer.Cable) && vw.goesByCore(r):
+		t.Due = toldWith("file_by_core", args{"left_s": int64(t.ByRadio / time.Second)})
 	case t.ByRadio > 0 && !t.Confirmed:
 		left := args{"left_s": int64(t.ByRadio / time.Second)}
 		t.Due = toldWith("file_unconfirmed", left)

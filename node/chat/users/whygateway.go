@@ -3,6 +3,7 @@ package users
 import (
 	"time"
 
+	"outrider/node/chat/history"
 	"outrider/node/chat/internal/chat"
 )
 
@@ -18,6 +19,10 @@ func (vw *views) gatewayFacts(w *chat.Why) {
 	case g.Silent:
 		about["age_s"] = ago(g.Heard)
 		fact(w, "gateway_silent", about)
+	case g.ServiceFails:
+		fact(w, "gateway_service", about)
+	case g.Limited:
+		fact(w, "gateway_limited", about)
 	case g.Up:
 		fact(w, "gateway_up", about)
 	default:
@@ -28,4 +33,10 @@ func (vw *views) gatewayFacts(w *chat.Why) {
 	} else {
 		fact(w, "gateway_synced", args{"age_s": ago(g.Synced), "n": g.Waiting})
 	}
+}
+
+// goesByCore reports whether an own message is at the core, or this node can upload it now.
+func (vw *views) goesByCore(r *history.Record) bool {
+	c := vw.Cfg.Agent.Contacts()
+	return c.Core && !c.Gateway.Limited || vw.baseView(r).State == chat.StateAtCore
 }

@@ -97,6 +97,9 @@ func (n *Member) Status(context.Context) status.Status {
 	}
 	s.Warnings, s.Missing = append(n.warnings(), n.Disk.Warnings()...), n.Disk.Missing()
 	s.LacksDisk, s.LacksQuota, s.RemoteShortages = st.LacksDisk, st.LacksQuota, n.Chat.RemoteShortages()
+	if n.Chat.HasFailedFiles() {
+		s.Warnings = append(s.Warnings, wire.FileFailed)
+	}
 	for _, h := range n.Chat.Hosted() {
 		s.Locked = s.Locked && !h.Unlocked
 	}

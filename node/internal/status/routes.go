@@ -126,7 +126,10 @@ func gatewayView(g chat.Gateway) *wire.Gateway {
 	if g == (chat.Gateway{}) {
 		return nil
 	}
-	return &wire.Gateway{Node: g.Node.String(), Name: g.Name, Up: g.Up, Silent: g.Silent, Heard: wire.At(g.Heard), Synced: wire.AtOrNull(g.Synced), Waiting: g.Waiting}
+	return &wire.Gateway{
+		Node: g.Node.String(), Name: g.Name, Up: g.Up, Silent: g.Silent, ServiceFails: g.ServiceFails, Limited: g.Limited,
+		Heard: wire.At(g.Heard), Synced: wire.AtOrNull(g.Synced), Waiting: g.Waiting,
+	}
 }
 
 func (n nodeRoutes) peers(w http.ResponseWriter, r *httpd.Request) error {

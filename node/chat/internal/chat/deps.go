@@ -84,6 +84,9 @@ type Gateway struct {
 	Heard   time.Time // zero for this node itself
 	Synced  time.Time // zero = never
 	Waiting int
+
+	ServiceFails bool // not Up, because the core's mailbox service fails although the backhaul works
+	Limited      bool // Up, but the core is full or the backhaul is metered
 }
 
 // An Event is something the agent tells: one of the types below.

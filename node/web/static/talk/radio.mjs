@@ -20,7 +20,8 @@ export function radioChoice(radio, send) {
   if (!radio) return null;
   const error = h('p', { class: 'error', role: 'alert' });
   const time = { span: span(radio.in_s) };
-  const [words, label] = radio.confirmed ? [t('talk.radio.going', time), t('talk.radio.stop')] : [t('talk.radio.ask', time), t('talk.radio.send')];
+  const waiting = /** @type {{state?: string}} */ (state.banner ?? {}).state === 'core' ? t('talk.radio.core', time) : t('talk.radio.ask', time);
+  const [words, label] = radio.confirmed ? [t('talk.radio.going', time), t('talk.radio.stop')] : [waiting, t('talk.radio.send')];
   return h('div', { class: 'ask by-radio' }, h('p', words),
     button(label, pressed(error, () => send({ radio: !radio.confirmed })), /** @type {object} */ ({ 'data-focus': 'radio' })), error);
 }

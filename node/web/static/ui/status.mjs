@@ -63,11 +63,17 @@ function core(b) {
   return b?.core_last ? aged(b.core_last, ago) : t('status.core_never');
 }
 
+function backhaul(g) {
+  if (g.silent) return t('status.gateway_silent');
+  if (g.service_fails) return t('status.gateway_service');
+  if (!g.up) return t('status.gateway_down');
+  return g.limited ? t('status.gateway_limited') : t('status.gateway_up');
+}
+
 function gateway(g) {
   if (!g) return [];
-  const link = g.silent ? t('status.gateway_silent') : g.up ? t('status.gateway_up') : t('status.gateway_down');
   return [
-    [t('status.gateway'), h('span', { id: 'gateway' }, h('bdi', text.label(g.name, 60)), ' · ', link)],
+    [t('status.gateway'), h('span', { id: 'gateway' }, h('bdi', text.label(g.name, 60)), ' · ', backhaul(g))],
     [t('status.gateway_sync'), g.last_sync ? aged(g.last_sync, ago) : t('status.core_never')],
     [t('status.gateway_waiting'), number(g.waiting)],
   ];

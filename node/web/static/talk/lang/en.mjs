@@ -10,6 +10,7 @@ export default {
   'talk.steer.any': 'Any link',
   'talk.steer.not_over_radio': 'Not over radio',
   'talk.radio.ask': 'Waiting for a faster link. By radio this file takes about {span}.',
+  'talk.radio.core': 'It goes through the core. By radio this file takes about {span}.',
   'talk.radio.going': 'Going by radio, which takes about {span}.',
   'talk.radio.send': 'Send by radio',
   'talk.radio.stop': 'Wait for a faster link',
