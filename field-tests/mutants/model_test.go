@@ -33,7 +33,7 @@ var siteFaults = []pastFault{
 	{"archive in the middle", "node/chat/delivery/files.go", "agent.Carries(root)", "false", "late:"},
 	{"core rolled back", "node/uplink/verify.go", "!st.Up", "true", "late:"},
 	{"core emptied", "offline/coresync/service.go", "!errors.Is(err, errStreamReplaced)", "true", "late:"},
-	{"core damaged", "offline/coresync/servicefiles.go", "err == nil && q.Again", "false", "(late|unarchived):"},
+	{"core damages a waiting file", "offline/coresync/servicefiles.go", "err == nil && q.Again", "false", "(late|unarchived):"},
 	{"gateways parted", "node/internal/gateway/liveness.go", "len(hops) == 0", "true", "late:"},
 	{"full disk", "mesh/internal/files/space.go", "!st.refused && !quotaUsed", "true", "(overclaimed|unexplained):"},
 	{"deaf to multicast", "mesh/internal/broadcast/confirm.go", "e.redundant.Missing || len(e.redundant.To) > 0", "false", "late:"},

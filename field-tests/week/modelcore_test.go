@@ -215,8 +215,10 @@ func corruptStreams(dir string, r *rand.Rand) error {
 			if size < header+checksum || at+size > len(raw) {
 				break
 			}
+			subjectEnd := at + header + int(binary.LittleEndian.Uint16(raw[at+header-2:]))
+			manifest := strings.HasSuffix(string(raw[at:min(subjectEnd, at+size)]), ".m") // nothing reads it
 			at += size
-			if size > header+checksum {
+			if size > header+checksum && !manifest {
 				lastBytes = append(lastBytes, at-checksum-1)
 			}
 		}
