@@ -17,7 +17,7 @@ type Backhaul struct {
 
 	listeners []net.Listener
 	gate      gate
-	up, down  throttle
+	up, down  linkDirection
 	delay     atomic.Int64 // one way, in nanoseconds
 
 	mu          sync.Mutex
@@ -124,7 +124,7 @@ func (b *Backhaul) relay(down net.Conn, to string) {
 	}
 	defer up.Close()
 	done := make(chan struct{}, 2)
-	copyGated := func(dst, src net.Conn, line *throttle, count bool) {
+	copyGated := func(dst, src net.Conn, line *linkDirection, count bool) {
 		defer func() { done <- struct{}{} }()
 		late := delayLine{to: dst}
 		buf := make([]byte, 16<<10)
@@ -175,40 +175,40 @@ func (l *delayLine) write(data []byte, after time.Duration) error {
 	return nil
 }
 
-// A throttle limits the rate of one direction and counts its bytes.
-type throttle struct {
+// A linkDirection limits the rate of one direction and counts its bytes.
+type linkDirection struct {
 	mu    sync.Mutex
 	rate  int64     // bytes a second; 0 for no limit
 	until time.Time // when the bytes so far will have been transmitted
 	bytes int64
 }
 
-// throttledReadSize is the read size under a rate limit. It is small so that data flows evenly.
-const throttledReadSize = 1 << 10
+// limitedReadSize is the read size under a rate limit. It is small so that data flows evenly.
+const limitedReadSize = 1 << 10
 
-func (l *throttle) setRate(rate int64) {
+func (l *linkDirection) setRate(rate int64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.rate = rate
 }
 
-func (l *throttle) readSize(n int) int {
+func (l *linkDirection) readSize(n int) int {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.rate > 0 {
-		return throttledReadSize
+		return limitedReadSize
 	}
 	return n
 }
 
-func (l *throttle) passed() int64 {
+func (l *linkDirection) passed() int64 {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.bytes
 }
 
 // pass counts n bytes and sleeps until they would have been transmitted.
-func (l *throttle) pass(n int) {
+func (l *linkDirection) pass(n int) {
 	l.mu.Lock()
 	l.bytes += int64(n)
 	now := time.Now()
