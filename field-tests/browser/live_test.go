@@ -237,3 +237,27 @@ func TestResetLoadsEverythingAnew(t *testing.T) {
 	st.must(st.WaitMessage("in the gap"))
 	stillTyping(st)
 }
+
+// A request that was made while the stream was broken may fail only after the stream has reopened.
+func TestLateFailureDoesNotHideTheReopenedStream(t *testing.T) {
+	t.Parallel()
+	st, c := withCharlie(t, PageOptions{})
+	eval[bool](st, called(`window.model = `+module("model.mjs")+`; return true`))
+	st.must(st.Wait("the stream", `model.state.connection === 'live'`))
+	eval[bool](st, `(() => {
+		const real = window.fetch;
+		window.fetch = (url, options) => {
+			if (window.failLate || model.state.connection === 'live' || !String(url).endsWith('/v1/users')) return real(url, options);
+			return new Promise((_, reject) => { window.failLate = () => reject(new TypeError('Failed to fetch')); });
+		};
+		return true;
+	})()`)
+	st.s.CutStreams()
+	st.must(st.Wait("the next stream", `!!window.failLate && model.state.connection === 'live'`))
+	eval[bool](st, `(failLate(), true)`)
+	st.s.Receive(c, "after the failure", nil)
+	st.must(st.WaitMessage("after the failure"))
+	if got := eval[string](st, `model.state.connection`); got != "live" {
+		t.Errorf("connection = %q, want live", got)
+	}
+}

@@ -98,7 +98,7 @@ function onDown() {
   if (state.connection === 'live') setConnection('connecting');
   if (poll) return;
   const tick = () => refresh().then(() => { if (poll) setConnection('polling'); }, (e) => {
-    if (e.code === 'unreachable') setConnection('down');
+    if (poll && e.code === 'unreachable') setConnection('down'); // without poll, the stream has reopened since
   });
   poll = setInterval(tick, POLL_MS);
   tick();
