@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	"outrider/field-tests/tier"
 	"outrider/mesh"
 	"outrider/mesh/bundle"
 	"outrider/mesh/cla"
@@ -12,6 +13,7 @@ import (
 // A neighbour asks for more at once than waits for a link. What did not fit follows
 // at once, whichever side looks for the difference.
 func TestLongBacklogFlowsOn(t *testing.T) {
+	tier.Slow(t)
 	const backlog = 24_000
 	for _, id := range []byte{1, 3} {
 		r := newRig(t)

@@ -9,6 +9,7 @@ import (
 
 	"go.uber.org/goleak"
 
+	"outrider/field-tests/tier"
 	"outrider/field-tests/wait"
 	"outrider/media"
 	"outrider/mesh/identity"
@@ -150,6 +151,7 @@ func TestC08LoggingOutHangsUp(t *testing.T) {
 
 // C01: a call that cannot be is refused in words that say so.
 func TestC01CallsThatCannotBe(t *testing.T) {
+	tier.Slow(t)
 	home, alice, link := founded(t)
 	ca, cb := onLoopback(t), onLoopback(t)
 	cb.Gossip.Seeds, cb.Calls.Enabled = []string{ca.Gossip.Listen}, false

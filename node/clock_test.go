@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"outrider/field-tests/tier"
 	"outrider/field-tests/wait"
 	"outrider/mesh/identity"
 	"outrider/node/admin"
@@ -83,6 +84,7 @@ func (c *couple) talk(text string) {
 // An admin pushes a policy by a clock that is two years ahead, and the admin's node
 // renews all certificates by that date.
 func TestOneFastClockMovesNoOther(t *testing.T) {
+	tier.Slow(t)
 	t.Parallel()
 	c := newCouple(t)
 	c.admin.confirmClock(0) // downtime counts only from a trusted date
@@ -121,6 +123,7 @@ func TestOneFastClockMovesNoOther(t *testing.T) {
 
 // Both nodes have believed a wrong date, and have expired every device and prekey by it.
 func TestAWronglyConfirmedDateIsTakenBack(t *testing.T) {
+	tier.Slow(t)
 	t.Parallel()
 	c := newCouple(t)
 	c.admin.confirmClock(0) // downtime counts only from a trusted date
@@ -141,6 +144,7 @@ func TestAWronglyConfirmedDateIsTakenBack(t *testing.T) {
 
 // Earlier releases wrote a wrong date into every node's floor.
 func TestANetworkWithAWrongFloorRecovers(t *testing.T) {
+	tier.Slow(t)
 	t.Parallel()
 	c := newCouple(t)
 	hit := func(n *Node) {

@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"outrider/field-tests/tier"
 	"outrider/field-tests/wait"
 	"outrider/mesh/identity"
 	"outrider/node/page"
@@ -287,6 +288,7 @@ func TestCodeNeedsTheAdmin(t *testing.T) {
 // TestRecoverySheetOnAnotherNode: the user's identity without the messages,
 // and nobody sees a changed key.
 func TestRecoverySheetOnAnotherNode(t *testing.T) {
+	tier.Slow(t)
 	t.Parallel()
 	adminHome, alice, link := founded(t)
 	ca, cb := onLoopback(t), onLoopback(t)

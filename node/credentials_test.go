@@ -13,6 +13,7 @@ import (
 	"strings"
 	"testing"
 
+	"outrider/field-tests/tier"
 	"outrider/field-tests/wait"
 	"outrider/mesh/identity"
 	"outrider/node/api/wire"
@@ -121,6 +122,7 @@ func enrolWith(t *testing.T, inv wire.TAKInvitation) int {
 }
 
 func TestAnAdminsSignOutEndsTAKCertificatesOnce(t *testing.T) {
+	tier.Slow(t)
 	t.Parallel()
 	s, link := newSquad(t)
 	h, bob, cfg := s.join(joinRequest(link).Link, link.Password), link.User, withBridge(t)

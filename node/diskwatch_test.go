@@ -14,6 +14,7 @@ import (
 
 	"go.uber.org/goleak"
 
+	"outrider/field-tests/tier"
 	"outrider/mesh/identity"
 	"outrider/node/home"
 	"outrider/store"
@@ -80,6 +81,7 @@ func TestNearlyFullDisk(t *testing.T) {
 // TestFolderReplaced puts a copy in the place of a running node's folder, as who
 // restores one by hand may do. Nothing is written into the copy, and the node ends.
 func TestFolderReplaced(t *testing.T) {
+	tier.Slow(t)
 	h, alice, bob := founded(t)
 	files := func() (out []string) {
 		err := filepath.WalkDir(h.Dir(), func(path string, d fs.DirEntry, err error) error {

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"testing"
 
+	"outrider/field-tests/tier"
 	"outrider/field-tests/wait"
 	"outrider/mesh/identity"
 	"outrider/node/api/wire"
@@ -95,6 +96,7 @@ func TestDamagedUnsentFileFailsAtBothEnds(t *testing.T) {
 }
 
 func TestDamagedReceivedFileIsNamedAndRepaired(t *testing.T) {
+	tier.Slow(t)
 	t.Parallel()
 	e := newFileEnds(t)
 	bob, data := e.startBob(), randomBytes(300<<10)
@@ -112,6 +114,7 @@ func TestDamagedReceivedFileIsNamedAndRepaired(t *testing.T) {
 }
 
 func TestFileOverTheLimitSaysSoAtBothEnds(t *testing.T) {
+	tier.Slow(t)
 	t.Parallel()
 	e := newFileEnds(t)
 	e.bobCfg.Store.FilesLimitMB = 2

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"testing"
 
+	"outrider/field-tests/tier"
 	"outrider/field-tests/wait"
 	"outrider/node/api/wire"
 )
@@ -43,6 +44,7 @@ func linkingNodes(t *testing.T) (s *squad, a, b *running) {
 }
 
 func TestALinkedDeviceIsListedAndEnded(t *testing.T) {
+	tier.Slow(t)
 	t.Parallel()
 	s, a, b := linkingNodes(t)
 	bob := b.token

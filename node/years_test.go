@@ -11,6 +11,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"outrider/field-tests/tier"
 	"outrider/field-tests/wait"
 	"outrider/mesh/identity"
 	"outrider/node/admin"
@@ -108,6 +109,7 @@ func socketPair(t *testing.T) (a, b *net.UnixConn) {
 // TestRenewalByStick: a node that ended while it was away, and that nobody can
 // reach, comes back by what a stick brings.
 func TestRenewalByStick(t *testing.T) {
+	tier.Slow(t)
 	t.Parallel()
 	s, link := newSquad(t)
 	bob := s.join(joinRequest(link).Link, link.Password)

@@ -310,6 +310,7 @@ func folderBytes(t *testing.T, dir string) (sum uint64) {
 
 // Readers see whole payloads while their segments are tidied away.
 func TestReadWhileTidying(t *testing.T) {
+	tier.Slow(t)
 	s := open(t, t.TempDir(), store.Options{SegmentBytes: 256 << 10})
 	var keep []store.PutBundle
 	for range 10 {

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"testing"
 
+	"outrider/field-tests/tier"
 	"outrider/mesh/envelope/prekey"
 	"outrider/mesh/identity"
 )
@@ -265,6 +266,7 @@ func TestAttackIndexJump(t *testing.T) {
 }
 
 func TestAttackGapsInTotalAreBounded(t *testing.T) {
+	tier.Slow(t)
 	w := newWorld(t)
 	bob := w.node('b', 1)
 	var es []EpochID

@@ -11,6 +11,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"outrider/field-tests/tier"
 	"outrider/mesh/cla"
 	"outrider/mesh/cla/memcla"
 	"outrider/mesh/cla/p2p"
@@ -235,6 +236,7 @@ func TestFewLinksHoldTogether(t *testing.T) {
 // A third has lost its power, and gossip takes its time to notice. The others find new
 // neighbours at once, and do not take the wire for one on which not all hear each other.
 func TestTheDeadMakeNoCrowd(t *testing.T) {
+	tier.Slow(t)
 	synctest.Test(t, func(t *testing.T) {
 		s := newStreet(50)
 		s.listed = 2 * time.Minute
@@ -295,6 +297,7 @@ func TestWantedLink(t *testing.T) {
 
 // Who did not answer once is not given up for ever.
 func TestWantedAgain(t *testing.T) {
+	tier.Slow(t)
 	synctest.Test(t, func(t *testing.T) {
 		s := newStreet(25)
 		s.during(t, func() {
@@ -328,6 +331,7 @@ func TestWantedAgain(t *testing.T) {
 
 // Links that were wanted at one moment are no longer wanted at one moment, too.
 func TestWantedLinksEndTogether(t *testing.T) {
+	tier.Slow(t)
 	synctest.Test(t, func(t *testing.T) {
 		s := newStreet(maxWanted + 10)
 		s.during(t, func() {
@@ -376,6 +380,7 @@ func TestOldNodesAmongNewOnes(t *testing.T) {
 // On a radio not everybody hears everybody. Two groups that only one pair joins become
 // one network, though each of the two has many neighbours and knows nothing of it.
 func TestTheOnlyPairThatHearsEachOther(t *testing.T) {
+	tier.Slow(t)
 	for k := range 4 {
 		synctest.Test(t, func(t *testing.T) {
 			s := newStreet(24)

@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"outrider/field-tests/tier"
 	"outrider/mesh/bundle"
 	"outrider/mesh/envelope/content"
 	"outrider/mesh/identity"
@@ -235,6 +236,7 @@ func TestAnItemWaitsForADeviceThatUnderstandsIt(t *testing.T) {
 }
 
 func TestItemsAreBoundedAndListedBySpace(t *testing.T) {
+	tier.Slow(t)
 	inNetwork(t, 2, func(t *testing.T, q *squad) {
 		a, big := q.one("A"), noise(content.MaxItemBody)
 		if _, err := a.tryItem(chat.ItemDraft{Key: "x", Body: append(big, 0)}); !errors.Is(err, chat.ErrInvalid) {

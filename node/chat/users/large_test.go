@@ -125,6 +125,7 @@ func TestRemovalThroughDirectConversations(t *testing.T) {
 }
 
 func TestTallies(t *testing.T) {
+	tier.Slow(t)
 	inSquad(t, 20, func(t *testing.T, q *squad) {
 		q.create(false, "BCDEFGHIJKLMNOPQRST")
 		second := q.join(q.one("B").user)
@@ -198,6 +199,7 @@ func TestLockedNeighbourOpensALargeEpochLater(t *testing.T) {
 }
 
 func TestAwayWhileManyEpochsBegin(t *testing.T) {
+	tier.Slow(t)
 	inSquad(t, 11, func(t *testing.T, q *squad) {
 		q.create(false, ten)
 		q.settle()

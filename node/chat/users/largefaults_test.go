@@ -24,6 +24,7 @@ func (q *squad) epochsAt(who string) (n int) {
 }
 
 func TestRestoreInALargeRoomStartsFewEpochs(t *testing.T) {
+	tier.Slow(t)
 	inSquad(t, 14, func(t *testing.T, q *squad) {
 		q.create(false, ten+"KLMN")
 		q.says("A", "one")

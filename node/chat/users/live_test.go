@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"outrider/field-tests/tier"
 	"outrider/mesh/identity"
 	"outrider/node/chat/delivery"
 	"outrider/node/chat/internal/chat"
@@ -88,6 +89,7 @@ func TestL01TypedLiveShare(t *testing.T) {
 // L01: a map gets the newest live position of another and those of the last
 // day, not what the user has sent, nor what is old.
 func TestL01Places(t *testing.T) {
+	tier.Slow(t)
 	scene(t, func(t *testing.T, p *pair) {
 		send := func(s *Session, to identity.UserID, lat float64, live bool) {
 			t.Helper()

@@ -4,12 +4,14 @@ import (
 	"slices"
 	"testing"
 
+	"outrider/field-tests/tier"
 	"outrider/node/chat/internal/chat"
 )
 
 // A position stays on the map however many messages follow it, and what arrives
 // after the first look is there without another search.
 func TestPlacesOutlastABusyChat(t *testing.T) {
+	tier.Slow(t)
 	scene(t, func(t *testing.T, p *pair) {
 		a, b := p.da.session(), p.db.session()
 		send := func(lat float64, live bool) {

@@ -180,6 +180,7 @@ func (q *squad) floods(n uint64, orphans bool) {
 }
 
 func TestOperationsWithoutParentsHoldUpTheirSenderOnly(t *testing.T) {
+	tier.Slow(t)
 	inSquad(t, 3, func(t *testing.T, q *squad) {
 		q.create(true, "BC")
 		q.settle()
@@ -195,6 +196,7 @@ func TestOperationsWithoutParentsHoldUpTheirSenderOnly(t *testing.T) {
 
 // ROOM_FLOOD asks for more operations, as 100000.
 func TestFloodOfAMember(t *testing.T) {
+	tier.Slow(t)
 	inSquad(t, 3, func(t *testing.T, q *squad) {
 		q.create(false, "BC")
 		q.settle()

@@ -13,6 +13,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"outrider/field-tests/tier"
 	"outrider/mesh/bundle"
 	"outrider/mesh/envelope"
 	"outrider/mesh/envelope/content"
@@ -610,6 +611,7 @@ func TestLeftRoomIsForgotten(t *testing.T) {
 
 // More people write than one receipt names, in a room with a device that knows no tallies.
 func TestReceiptsOfALargeRoom(t *testing.T) {
+	tier.Slow(t)
 	const n = content.MaxChains + 2
 	inSquad(t, n, func(t *testing.T, q *squad) {
 		var others []identity.UserID
@@ -649,6 +651,7 @@ func TestReceiptsOfALargeRoom(t *testing.T) {
 // A change is cut off after each of its durable steps, at its maker and at a member. One
 // that was confirmed holds everywhere; any other holds everywhere or nowhere.
 func TestChangeOfARoomSurvivesCrashes(t *testing.T) {
+	tier.Slow(t)
 	for _, crashes := range []string{"A", "B"} {
 		for step, cut := 1, true; cut; step++ {
 			inSquad(t, 3, func(t *testing.T, q *squad) {

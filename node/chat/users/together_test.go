@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"outrider/field-tests/tier"
 	"outrider/mesh/bundle"
 	"outrider/mesh/envelope"
 	"outrider/mesh/envelope/content"
@@ -94,6 +95,7 @@ func TestUnknownSignerHoldsUpNobody(t *testing.T) {
 }
 
 func TestTalliesOfANodeSurviveCrashes(t *testing.T) {
+	tier.Slow(t)
 	inHut(t, func(t *testing.T, q *squad) {
 		for step, cut := 1, true; cut; step++ {
 			m := q.says("A", "report")

@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"outrider/field-tests/tier"
 	"outrider/node/chat/history"
 	"outrider/node/chat/internal/chat"
 )
@@ -22,6 +23,7 @@ func (d *device) stretches(t *testing.T) (ids []chat.MessageID) {
 }
 
 func TestAPolicyKeepsTracksLongerThanTheirPositions(t *testing.T) {
+	tier.Slow(t)
 	scene(t, func(t *testing.T, p *pair) {
 		var all time.Time
 		keep := func(d time.Duration) {

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"outrider/field-tests/tier"
 	"outrider/mesh/bundle"
 	"outrider/mesh/envelope"
 	"outrider/mesh/envelope/room"
@@ -16,6 +17,7 @@ import (
 // C is removed while cut off, and goes on. B gets that before the removal or after it. A gets
 // it with B's receipt before or after the messages themselves.
 func TestMembersAgreeOnARemovedMembersChanges(t *testing.T) {
+	tier.Slow(t)
 	for _, kind := range []string{"group", "room", "large"} {
 		for _, order := range []string{"removal first", "messages first", "receipt first"} {
 			t.Run(kind+"/"+order, func(t *testing.T) {
