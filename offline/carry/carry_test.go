@@ -310,6 +310,10 @@ func TestLimits(t *testing.T) {
 	if len(s.values) != MaxValues {
 		t.Errorf("%d values, want %d", len(s.values), MaxValues)
 	}
+	s.apply(opLocation{}, Op{Kind: KindValue, Key: []byte("0"), Data: []byte("new")})
+	if got := string(s.values["0"]); got != "new" {
+		t.Errorf("value replaced at the limit = %q, want new", got)
+	}
 	for i := range MaxLeaves/blob.MaxLeaves + 1 {
 		d := blob.Descriptor{Root: blob.Root{byte(i), byte(i >> 8), 1}, Length: blob.MaxLength}
 		raw, err := d.MarshalBinary()

@@ -93,7 +93,7 @@ func (s *state) apply(at opLocation, op Op) {
 	case KindValue:
 		if len(op.Data) == 0 {
 			delete(s.values, string(op.Key))
-		} else if len(s.values) < MaxValues {
+		} else if len(s.values) < MaxValues || s.values[string(op.Key)] != nil {
 			s.values[string(op.Key)] = slices.Clone(op.Data)
 		}
 	case kindSnapshot:
