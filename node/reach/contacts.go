@@ -320,6 +320,11 @@ func (c *contacts) save(ctx context.Context) {
 	for _, n := range written {
 		n.dirty = true
 	}
+	for _, op := range ops {
+		if deletion, ok := op.(store.DeleteKV); ok {
+			c.deleted = append(c.deleted, deletion.Key)
+		}
+	}
 }
 
 // pending returns the store operations for all unsaved changes, and marks the entries as saved.

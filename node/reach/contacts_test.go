@@ -146,6 +146,17 @@ func TestContactsAreWrittenAgain(t *testing.T) {
 	}
 }
 
+func TestContactsAreDeletedAfterAFailedWrite(t *testing.T) {
+	c, s := openContacts(t, t.TempDir())
+	closeStore(t, s)
+	c.deleted = []string{"expired"}
+	c.dirty = true
+	c.save(t.Context())
+	if len(c.deleted) != 1 {
+		t.Errorf("deletions left after a failed write = %q, want the expired entry", c.deleted)
+	}
+}
+
 func FuzzNearness(f *testing.F) {
 	f.Add(historyKey(madeUpNode(1), time.UnixMilli(5)), []byte{0xa1, 0x03, 0x05})
 	f.Add("", []byte{})
