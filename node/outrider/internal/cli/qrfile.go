@@ -41,7 +41,7 @@ func WriteQR(path, link string) error {
 		return fmt.Errorf("QR code: %w", err)
 	}
 	if err := os.WriteFile(path, b.Bytes(), 0o600); err != nil {
-		return &Failure{Exit: ExitSetup, Code: "no_file", Message: "the policy is issued, but its QR code was not written: " + err.Error()}
+		return &Failure{Exit: ExitSetup, Code: "no_file", Message: "the link is issued, but its QR code was not written: " + err.Error()}
 	}
 	return nil
 }
