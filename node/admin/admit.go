@@ -14,8 +14,9 @@ import (
 	"outrider/offline/typed"
 )
 
-// finalCertificates issues the certificates with which an admin confirms an enrolment. Nodes
-// come before their user, so that a confirmed user always has a confirmed node.
+// finalCertificates issues the certificates with which an admin confirms an enrolment (the use
+// of a join link). The nodes' certificates come first, so that a confirmed user always has a
+// confirmed node.
 func (o *Office) finalCertificates(a home.Signer, e roster.Enrolment, users, nodes []identity.Certificate) (out []roster.Object, err error) {
 	now := o.Clock.Now()
 	for _, c := range slices.Concat(nodes, users) {
@@ -32,8 +33,8 @@ func (o *Office) finalCertificates(a home.Signer, e roster.Enrolment, users, nod
 }
 
 // Enrolments lists the join links that are unused or await an admin's decision. It works on any
-// node. The node on which a link was used marks its own keys with Here, so that the user can
-// read them out to the admin.
+// node. On the node where a link was used, the field Here marks that node's own keys, so that
+// the user can read them out to the admin.
 func (o *Office) Enrolments(context.Context) ([]Enrolment, error) {
 	keys := o.Home.HostedKeys()
 	var out []Enrolment
@@ -62,8 +63,8 @@ func keyName(k identity.PublicKey) string {
 	return hex.EncodeToString(id[:])
 }
 
-// Accept confirms an enrolment by issuing its final certificates. They close the join link: a
-// later use is refused, and does not freeze the confirmed user.
+// Accept confirms an enrolment by issuing its final certificates. This closes the join link. A
+// later use of the link is refused, and causes no conflict that would block the confirmed user.
 func (o *Office) Accept(ctx context.Context, q Acceptance) (Admitted, error) {
 	e, err := o.findEnrolment(q.Who)
 	if err != nil {
@@ -80,8 +81,8 @@ func (o *Office) Accept(ctx context.Context, q Acceptance) (Admitted, error) {
 	return o.confirm(a, e, users, nodes)
 }
 
-// findEnrolment returns the used enrolment that a user's name or id refers to. If the user has
-// used several links, it returns the newest, which outranks the others.
+// findEnrolment returns the enrolment of the user with the given name or id. It ignores unused
+// links. If the user has used several links, it returns the newest, which outranks the others.
 func (o *Office) findEnrolment(who string) (found roster.Enrolment, err error) {
 	matches := func(e roster.Enrolment) bool {
 		return identity.UserID(e.Subject).String() == who || typed.SameName(e.Name, who)
@@ -133,8 +134,8 @@ func (o *Office) undecidedEnrolments() (out []roster.Enrolment) {
 	return out
 }
 
-// chooseCertificates selects the user and node certificates that q confirms. If the link made
-// more than one user key or node, q must name the right one.
+// chooseCertificates selects the user and node certificates to confirm. If more than one user
+// key or node was made with the link, the request must name the right one.
 func chooseCertificates(e roster.Enrolment, q Acceptance) (users, nodes []identity.Certificate, err error) {
 	for _, c := range e.Users {
 		if q.UserKey == "" || keyName(c.Key) == q.UserKey {

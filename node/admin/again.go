@@ -8,8 +8,8 @@ import (
 	"outrider/node/chat"
 )
 
-// AddUser creates a user on this node, or issues a join link. With u.Again, the link gives an
-// existing user new keys. It is part of [Provision].
+// AddUser creates a user on this node, or issues a join link. If u.Again is set, the link gives
+// an existing user new keys. AddUser is part of [Provision].
 func (o *Office) AddUser(ctx context.Context, u NewUser) (out AddedUser, err error) {
 	q := UserRequest{Roster: o.Roster}
 	if u.Again {

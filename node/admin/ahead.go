@@ -8,9 +8,9 @@ import (
 	"outrider/offline/roster"
 )
 
-// The lifetime and schedule of an admin's certificates. Consecutive certificates overlap for
-// longer than anything that an admin issues is valid, so an issued certificate never outlasts
-// its issuer's.
+// The lifetime and schedule of an admin's certificates. Consecutive certificates overlap, and
+// the overlap is longer than the lifetime of any certificate that an admin issues. So an issued
+// certificate never outlasts the certificate of its issuer.
 const (
 	// Lease is how long one certificate of an admin is valid.
 	Lease = 5 * 365 * 24 * time.Hour
@@ -23,8 +23,9 @@ const (
 	Backdate = time.Hour
 )
 
-// Ahead holds certificates that the root key signed in advance, so that the root key can stay
-// on paper. None of them is secret. Each is published when its validity begins.
+// Ahead holds certificates that the root key signed in advance, so that the root key can be
+// erased from the node and kept only on paper. The certificates are not secret. Each is
+// published when its validity begins.
 type Ahead struct {
 	Admin   []identity.Certificate // for the admin key
 	Renewer []identity.Certificate // for the key of the admin's node, which renews certificates
@@ -38,18 +39,19 @@ func SignAhead(network identity.NetworkID, root identity.RootKey, admin, renewer
 		identity.Certificate{Key: renewer, Roles: identity.RoleIssue, Generation: roster.SignedAhead}, now, now)
 }
 
-// Appoint is SignAhead for an additional admin and that admin's node. The certificates admin
-// and node are templates that give the key, roles and generation. The first certificates begin
-// at the network's creation, so that the new admin can re-sign earlier decisions of another
-// admin.
+// Appoint is like SignAhead, but for an additional admin and that admin's node. The two
+// certificate arguments are templates that give the key, roles and generation. The first
+// certificates begin at the network's creation, so that the new admin can sign another admin's
+// earlier decisions again.
 func Appoint(network *identity.RootRecord, root identity.RootKey, admin, node identity.Certificate, now time.Time) (Ahead, error) {
 	return signSeries(network.ID(), root, admin, node, network.Created(), now)
 }
 
-// signSeries signs both series from their templates. The first certificates begin at first; all
-// other dates are counted from now.
-func signSeries(network identity.NetworkID, root identity.RootKey, admin, node identity.Certificate, first, now time.Time) (a Ahead, err error) {
-	from := first.Add(-Backdate)
+// signSeries signs the admin's and the node's series of certificates from their templates. The
+// first certificate of each series begins at firstStart. All other dates count from the
+// present.
+func signSeries(network identity.NetworkID, root identity.RootKey, admin, node identity.Certificate, firstStart, now time.Time) (a Ahead, err error) {
+	from := firstStart.Add(-Backdate)
 	for begin := now.Add(-Backdate); begin.Before(now.Add(signAheadSpan)); begin, from = begin.Add(leaseStep), begin.Add(leaseStep) {
 		for to, c := range map[*[]identity.Certificate]identity.Certificate{&a.Admin: admin, &a.Renewer: node} {
 			c.NotBefore, c.NotAfter = from, begin.Add(Lease)
@@ -62,8 +64,8 @@ func signSeries(network identity.NetworkID, root identity.RootKey, admin, node i
 	return a, nil
 }
 
-// Lasts reports whether a certifies these two keys, and does so for at least half of the span
-// for which the root key signs in advance.
+// Lasts reports whether the certificates are for these two keys, and still cover at least half
+// of signAheadSpan.
 func (a Ahead) Lasts(admin, renewer identity.PublicKey, now time.Time) bool {
 	if len(a.Admin) == 0 || len(a.Renewer) == 0 || a.Admin[0].Key != admin || a.Renewer[0].Key != renewer {
 		return false
@@ -71,8 +73,8 @@ func (a Ahead) Lasts(admin, renewer identity.PublicKey, now time.Time) bool {
 	return a.Renewer[len(a.Renewer)-1].NotAfter.After(now.Add(signAheadSpan / 2))
 }
 
-// currentCertificate returns the last certificate in list that is valid at now, or the zero
-// certificate.
+// currentCertificate returns the last certificate in the list that is valid at the given time,
+// or the zero certificate.
 func currentCertificate(list []identity.Certificate, now time.Time) (best identity.Certificate) {
 	for _, c := range list {
 		if !c.NotBefore.After(now) && now.Before(c.NotAfter) {
@@ -82,7 +84,7 @@ func currentCertificate(list []identity.Certificate, now time.Time) (best identi
 	return best
 }
 
-// AdminNow returns the admin's certificate that is valid at now. Its class is 0 if there is none.
+// AdminNow returns the admin's certificate that is valid at the given time, or the zero certificate.
 func (a Ahead) AdminNow(now time.Time) identity.Certificate { return currentCertificate(a.Admin, now) }
 
 // aheadWire is the stored form of Ahead.
@@ -91,7 +93,7 @@ type aheadWire struct {
 	Renewer [][]byte `cbor:"2,keyasint"`
 }
 
-// Encode returns the stored form of a.
+// Encode returns the stored form of the certificates.
 func (a Ahead) Encode() ([]byte, error) {
 	w := aheadWire{Admin: [][]byte{}, Renewer: [][]byte{}}
 	for _, c := range a.Admin {

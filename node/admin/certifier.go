@@ -8,10 +8,10 @@
 // setup codes, passwords and recovery phrases, and [Devices] renews their device certificates.
 //
 // The admin password decrypts the admin key, which has full authority. While the root key is
-// available, it certifies the node's own key for renewals and signs the certificates of the
-// coming years ([SignAhead]). From then on the node renews without a password.
-// mesh/identity/IDENTITY.md, section 10, says what an attacker gains by capturing the node's
-// key.
+// available, it certifies the node's own key as a renewal key, and signs the certificates of
+// the coming years ([SignAhead]). From then on the node renews members' certificates without a
+// password. mesh/identity/IDENTITY.md, section 10, says what an attacker gains by capturing the
+// node's key.
 //
 // A join link contains a ticket: a delegate certificate and its key, with which the new user
 // and node issue provisional certificates to themselves. An admin confirms that enrolment by
@@ -19,14 +19,15 @@
 //
 // Invariants:
 //
-//   - A revocation and the next network secret are one write of the state file. The node acts
-//     on the revocation before it answers. Any other user or node that depends on the same join
-//     link gets a final certificate first.
-//   - An enrolment has no request message other than its provisional certificates. In a
-//     conflict, the admin compares them with what `outrider admit list` marks on the real node.
-//   - Only the root key adds or removes an admin. It is on the recovery sheet, and Council
-//     holds it for one call only.
-//   - Names are unique, checked against the roster and the links that this node has issued. Two
+//   - A revocation and the next network secret are saved in one write of the state file. The
+//     node enforces the revocation before it answers the admin. Any other user or node that
+//     depends on the same join link gets a final certificate first.
+//   - The provisional certificates are an enrolment's only request for admission. If a link was
+//     used twice, the admin compares them with the keys that `outrider admit list` marks on the
+//     genuine node.
+//   - Only the root key adds or removes an admin. The key is printed on the recovery sheet, and
+//     Council holds it for one call only.
+//   - A new name is checked against the roster and the links that this node has issued. Two
 //     partitioned nodes can still issue the same name; the password then decides which user
 //     logs in.
 package admin
@@ -53,10 +54,12 @@ const (
 	publishBatchSize = 256
 )
 
-// An untrusted clock may be wrong by years. Certificates issued by it would be unusable, yet
-// outrank the correct ones. With such a clock the node renews automatically only if another
-// key's newest certificate or prekey is younger than recentSignatureAge, or if the clock has
-// run for steadyClockPeriod without a jump of more than maxClockJump.
+// An untrusted clock may be wrong by years. Certificates dated by such a clock would be
+// unusable, yet would outrank the correct ones. So the node then renews automatically in only
+// two cases:
+//   - The newest certificate or prekey signed by another key is younger than
+//     recentSignatureAge.
+//   - The clock has run for steadyClockPeriod without a jump of more than maxClockJump.
 const (
 	recentSignatureAge = 60 * 24 * time.Hour
 	maxClockJump       = 24 * time.Hour
@@ -82,12 +85,12 @@ type Certifier struct {
 	deps CertifierDeps
 
 	mu        sync.Mutex
-	issued    map[string]bool          // certificates published or replaced in this run; the roster learns of them later
-	firstSeen map[string]time.Duration // Elapsed when each provisional certificate was first seen
+	issued    map[string]bool          // certificates published or replaced in this run, which the roster may not know yet
+	firstSeen map[string]time.Duration // uptime when each provisional certificate was first seen
 
-	lastDate    time.Time     // Now at the last clock check
-	lastElapsed time.Duration // Elapsed at the last clock check
-	lastJump    time.Duration // Elapsed at the clock's last jump
+	lastDate    time.Time     // the result of deps.Now at the last clock check
+	lastElapsed time.Duration // uptime at the last clock check
+	lastJump    time.Duration // uptime at the clock's last jump
 }
 
 // NewCertifier returns a Certifier.
@@ -95,9 +98,10 @@ func NewCertifier(d CertifierDeps) *Certifier {
 	return &Certifier{deps: d, issued: map[string]bool{}, firstSeen: map[string]time.Duration{}}
 }
 
-// Serve issues all certificates that are due, with the unlocked admin key s. It confirms every
-// join link that was used once, and renews certificates that expire soon or have expired. A
-// full admin also certifies inherited keys, so that every node accepts them.
+// Serve signs all certificates that are due with the unlocked admin key. It confirms every join
+// link that was used exactly once, and renews certificates that expire soon or have expired. A
+// full admin also certifies the keys that other nodes may refuse until then (see
+// [roster.Place.Inherited]).
 func (d *Certifier) Serve(s home.Signer) (Done, error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -107,8 +111,9 @@ func (d *Certifier) Serve(s home.Signer) (Done, error) {
 	})
 }
 
-// Renew is like Serve, but signs with the node's own key and so needs no password. It gives an
-// admin time to decide on an enrolment first, and does nothing while the date may be wrong.
+// Renew is like Serve, but signs with the node's own key and so needs no password. It confirms
+// an enrolment only after an admin has had time to decide. It does nothing while the date may
+// be wrong.
 func (d *Certifier) Renew(node identity.PrivateKey, a Ahead) (Done, error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -144,8 +149,8 @@ func (d *Certifier) publishAhead(list ...identity.Certificate) error {
 	return d.deps.Publish(objects)
 }
 
-// dueAutomatically reports whether Renew should certify p. A provisional certificate is due
-// after autoConfirmDelay, or once its join link has expired.
+// dueAutomatically reports whether Renew should certify a user or node. A provisional
+// certificate is due after autoConfirmDelay, or when its join link has expired.
 func (d *Certifier) dueAutomatically(p roster.Place, now time.Time) bool {
 	if !p.Provisional {
 		return p.Ends.Before(now.Add(RenewAhead))
@@ -159,8 +164,8 @@ func (d *Certifier) dueAutomatically(p roster.Place, now time.Time) bool {
 	return linkEnded || d.deps.Elapsed()-since >= autoConfirmDelay
 }
 
-// clockPlausible reports whether now is credible enough to date certificates with. Certificates
-// dated by this node's own clock are no evidence for it.
+// clockPlausible reports whether the clock's reading is credible enough to date certificates
+// with. Certificates that were dated by this same clock do not count as evidence.
 func (d *Certifier) clockPlausible(now time.Time, self identity.KeyID) bool {
 	uptime := d.deps.Elapsed()
 	if skew := now.Sub(d.lastDate) - (uptime - d.lastElapsed); skew.Abs() > maxClockJump {
@@ -177,9 +182,9 @@ func (d *Certifier) clockPlausible(now time.Time, self identity.KeyID) bool {
 	return now.Sub(d.deps.Roster.Latest(self, here)) < recentSignatureAge
 }
 
-// serve certifies the users and nodes for which due returns true. It skips conflicts, which an
-// admin must resolve, and guests, whose end date is fixed.
-func (d *Certifier) serve(s home.Signer, due func(roster.Place, time.Time) bool) (done Done, err error) {
+// serve certifies the users and nodes that isDue selects. It skips conflicts, which an admin
+// must resolve, and guests, whose end date is fixed.
+func (d *Certifier) serve(s home.Signer, isDue func(roster.Place, time.Time) bool) (done Done, err error) {
 	now := d.deps.Now()
 	var objects []roster.Object
 	var replaced []string
@@ -187,7 +192,7 @@ func (d *Certifier) serve(s home.Signer, due func(roster.Place, time.Time) bool)
 		if p.Cert.Class == identity.ClassCompliance && s.Cert.Roles == identity.RoleIssue && !s.Cert.Renews() {
 			continue // an admin who may only invite does not renew archive users
 		}
-		if p.Conflict || p.Guest || d.issued[string(p.Cert.Raw())] || !due(p, now) || !d.deps.Roster.MayCertify(s.Cert, p.Cert) {
+		if p.Conflict || p.Guest || d.issued[string(p.Cert.Raw())] || !isDue(p, now) || !d.deps.Roster.MayCertify(s.Cert, p.Cert) {
 			continue
 		}
 		o, err := d.Certify(s, p, now)
@@ -218,8 +223,8 @@ func (d *Certifier) serve(s home.Signer, due func(roster.Place, time.Time) bool)
 	return done, nil
 }
 
-// Certify issues the next certificate for p, with the same key, subject, roles and generation
-// as the last one.
+// Certify issues the next certificate of a user or node, with the same key, subject, roles and
+// generation as the last one.
 func (d *Certifier) Certify(s home.Signer, p roster.Place, now time.Time) (roster.Object, error) {
 	old := p.Cert
 	begin := now.Add(-Backdate)

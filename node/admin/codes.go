@@ -27,7 +27,7 @@ const codeAlphabet = "0123456789ABCDEFGHJKMNPQRSTVWXYZ"
 
 const (
 	codeLength = 10 // characters; 50 bits cannot be guessed in a day at the limited rate
-	maxCodes   = 16 // unused codes at one time
+	maxCodes   = 16 // the most unused codes that may exist at one time
 )
 
 // Accounts implements [AccountService]: setup codes, password changes and recovery phrases for
@@ -46,7 +46,7 @@ type Doors struct {
 	Links    identity.Clock             // decides whether a join link has expired
 	Page     Page                       // the web app, where codes are entered
 	Lock     func(user identity.UserID) // locks a user's keys
-	NewVault func(user identity.UserID) // called after a password change, so that what unlocks keys without the password can reopen them
+	NewVault func(user identity.UserID) // called after a password change, so that services that unlock keys without the password can reopen them
 
 	// DeviceHere returns a user's device on this node, or zero if that is not known. It may be nil.
 	DeviceHere func(user identity.UserID) identity.DeviceID
@@ -269,8 +269,8 @@ func (a *Accounts) prepareRekey(u home.NewUser) *setupCode {
 	}}
 }
 
-// withPassword returns a copy of u with the password set. The code's own copy must stay without
-// it, because a code whose redeeming failed remains in memory.
+// withPassword returns a copy of the new user with the password set. The original must not hold
+// the password, because it stays in memory with the setup code if redeeming fails.
 func withPassword(u home.NewUser, password []byte) home.NewUser {
 	u.Password = password
 	return u
@@ -319,10 +319,10 @@ func (a *Accounts) prepareByAdmin(ctx context.Context, q NewCode) (*setupCode, e
 	}}, nil
 }
 
-// findLocalUser returns the user of this node with the given name or id. If the name is free,
-// here is false. A user of another node is an error, so that the name does not get a second
-// identity here.
-func (a *Accounts) findLocalUser(name string) (u roster.User, here bool, err error) {
+// findLocalUser returns the user of this node with the given name or id. If nobody has the
+// name, exists is false. If the user belongs to another node, it returns an error, so that the
+// name does not get a second identity on this node.
+func (a *Accounts) findLocalUser(name string) (u roster.User, exists bool, err error) {
 	o := a.office
 	found := o.Roster.ByName(name)
 	if id, err := identity.ParseUserID(name); err == nil {

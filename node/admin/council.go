@@ -16,8 +16,8 @@ import (
 	"outrider/offline/roster"
 )
 
-// A Council lists, adds and removes the network's admins. Changes need the root key, which it
-// derives from the recovery phrase and holds for one call only.
+// A Council lists, adds and removes the network's admins. Changes need the root key. The
+// Council derives that key from the recovery phrase, and holds it for one call only.
 type Council struct{ *Office }
 
 var _ Admins = Council{}
@@ -77,50 +77,53 @@ func (c Council) Add(ctx context.Context, q wire.NewAdmin) (wire.Admin, error) {
 	return c.view(roster.Admin{Cert: a.Cert, Boards: []identity.NodeID{c.Home.ID()}}), nil
 }
 
-func (c Council) add(ctx context.Context, q wire.NewAdmin) (a home.Signer, err error) {
+func (c Council) add(ctx context.Context, q wire.NewAdmin) (admin home.Signer, err error) {
 	defer c.Home.Act()()
 	role, known := roles[cmp.Or(q.Role, "full")]
 	nodeCert, _ := c.Roster.Admin(c.Home.Key().Public())
 	switch {
 	case !known:
-		return a, &chat.Plain{Text: "the role must be full, invite, policy or read", Is: chat.ErrInvalid}
+		return admin, &chat.Plain{Text: "the role must be full, invite, policy or read", Is: chat.ErrInvalid}
 	case c.Home.IsAdmin() && !c.Roster.Removed(nodeCert) && !q.Replace:
-		return a, &chat.Plain{Text: "this node has an admin already; after a forgotten password, or for another role, give --replace and then remove the former one", Is: apierr.ErrConflict}
+		return admin, &chat.Plain{Text: "this node has an admin already; after a forgotten password, or for another role, give --replace and then remove the former one", Is: apierr.ErrConflict}
 	case nodeCert.Turn() == identity.MaxTurns:
-		return a, &chat.Plain{Text: fmt.Sprintf("a node can get an admin key at most %d times; use another node", identity.MaxTurns), Is: chat.ErrState}
+		return admin, &chat.Plain{Text: fmt.Sprintf("a node can get an admin key at most %d times; use another node", identity.MaxTurns), Is: chat.ErrState}
 	}
 	root, err := c.keys.rootFromPhrase(q.Words)
 	if err == nil {
 		err = deeplink.CheckPassword([]byte(q.AdminPassword), c.Roster.Root().Name())
 	}
 	if err == nil {
-		a.Key, err = identity.NewPrivateKey()
+		admin.Key, err = identity.NewPrivateKey()
 	}
 	if err != nil {
-		return a, err
+		return admin, err
 	}
-	next := identity.Certificate{Key: c.Home.Key().Public(), Generation: identity.BoardGeneration(a.Key.Public(), nodeCert.Turn()+1)}
+	next := identity.Certificate{Key: c.Home.Key().Public(), Generation: identity.BoardGeneration(admin.Key.Public(), nodeCert.Turn()+1)}
 	if role == identity.RoleAdmin || nodeCert.Renews() { // certificates that the node has renewed must stay valid
 		next.Roles = identity.RoleIssue
 	}
-	ahead, err := Appoint(c.Roster.Root(), root, identity.Certificate{Key: a.Key.Public(), Roles: role, Generation: identity.Appointed}, next, c.Clock.Now())
+	ahead, err := Appoint(c.Roster.Root(), root, identity.Certificate{Key: admin.Key.Public(), Roles: role, Generation: identity.Appointed}, next, c.Clock.Now())
 	if err != nil {
-		return a, err
+		return admin, err
 	}
-	a.Cert = ahead.Admin[0]
+	admin.Cert = ahead.Admin[0]
 	objects, err := c.announceObjects(ahead)
 	if err == nil {
-		err = c.keys.install(ctx, []byte(q.AdminPassword), a, ahead)
+		err = c.keys.install(ctx, []byte(q.AdminPassword), admin, ahead)
 	}
 	if err != nil {
-		return a, err
+		return admin, err
 	}
-	return a, cmp.Or(c.LockAdmin(ctx), c.publish(objects...))
+	return admin, cmp.Or(c.LockAdmin(ctx), c.publish(objects...))
 }
 
-// announceObjects returns the control objects that announce a new admin. If the admin's node
-// may renew, it also certifies itself. Its handshake certificate then depends on the root key
-// alone, whatever a stolen admin key has revoked.
+// announceObjects returns the certificates that announce a new admin to the network.
+//
+// If the admin's node is allowed to renew members' certificates, the result also has a new
+// certificate for that node, signed with the node's own key. The node presents this certificate
+// when it connects to a peer. Its chain leads to the root key without any admin key. So the
+// node can still connect after a thief has used a stolen admin key to revoke others.
 func (c Council) announceObjects(ahead Ahead) ([]roster.Object, error) {
 	objects := []roster.Object{roster.Certificate(ahead.Admin[:1]), roster.Certificate(ahead.Renewer[:1])}
 	hello, err := identity.ParseChain(c.Roster.Hello())
@@ -131,8 +134,8 @@ func (c Council) announceObjects(ahead Ahead) ([]roster.Object, error) {
 	return append(objects, own), err
 }
 
-// install stores an appointed admin's key and pre-signed certificates in the data directory,
-// and clears the former admin's 2FA and tokens.
+// install stores an appointed admin's key and pre-signed certificates in the data directory. It
+// also deletes the former admin's two-factor settings and API tokens.
 func (k Keys) install(ctx context.Context, password []byte, a home.Signer, ahead Ahead) error {
 	raw, err := ahead.Encode()
 	if err == nil {

@@ -15,8 +15,8 @@ import (
 // deviceRenewAhead is how long before its expiry a device certificate is renewed.
 const deviceRenewAhead = 30 * 24 * time.Hour
 
-// Devices renews device certificates. They are signed with the user's own key, which is
-// available only while the user's password is being checked at login.
+// Devices renews device certificates. These certificates are signed with the user's own key,
+// which is available only while the user's password is being checked at login.
 //
 // A device can also need renewal later in a session: the keys may stay unlocked for months, as
 // an archive user's do, or the user's own certificate may be renewed only after the login. So
@@ -36,9 +36,10 @@ type signedAhead struct {
 
 var _ chat.Renewer = (*Devices)(nil)
 
-// RenewDevice renews a device certificate that expires within 30 days, or that depends on a
-// provisional user certificate although the user now has a final one. It does nothing if the
-// new certificate would last no longer, as when the user's own certificate is about to expire.
+// RenewDevice renews a device certificate in two cases: the certificate expires within 30 days,
+// or it depends on a provisional user certificate although the user now has a final one.
+// RenewDevice does nothing if the new certificate would not outlast the old one, as when the
+// user's own certificate is about to expire.
 func (d *Devices) RenewDevice(ctx context.Context, user identity.UserID, password []byte, keys chat.Keys) (chat.Keys, error) {
 	if len(keys.Chain) == 0 || d.Clock.Suspect() {
 		return keys, nil
@@ -46,7 +47,7 @@ func (d *Devices) RenewDevice(ctx context.Context, user identity.UserID, passwor
 	leaf := keys.Chain.Leaf()
 	now := d.Clock.Now()
 	begin := d.deviceBegin(keys.Chain.Leaf())
-	next := d.signAhead(d.Roster.Root().ID(), user, keys, begin.Add(time.Minute), now) // they begin after the one issued below
+	next := d.signAhead(d.Roster.Root().ID(), user, keys, begin.Add(time.Minute), now) // these future certificates begin after the one issued below
 	parents := d.Roster.UserChain(user, keys.User.Public())
 	if parents == nil { // renewUnlocked renews the device once the user is renewed
 		if len(next) > 0 {
@@ -88,10 +89,10 @@ func (d *Devices) RenewDevice(ctx context.Context, user identity.UserID, passwor
 	return fresh, nil
 }
 
-// deviceBegin returns the start of a device's next certificate: one minute after the start of
-// its last one, whatever the clock shows. Of two certificates the one that begins later wins,
-// in whole minutes, and one that a fast clock dated in the future would lock the device out
-// until then.
+// deviceBegin returns the start time of a device's next certificate: one minute after the start
+// of its last certificate. Of two certificates, the one that begins in a later minute wins. The
+// clock is not used, because a fast clock would date the certificate in the future and lock the
+// device out until then.
 func (d *Devices) deviceBegin(last identity.Certificate) time.Time {
 	if c, known := d.Roster.DeviceCertificate(last.DeviceID()); known && c.NotBefore.After(last.NotBefore) {
 		last = c
@@ -100,8 +101,8 @@ func (d *Devices) deviceBegin(last identity.Certificate) time.Time {
 }
 
 // reportUser publishes a user's expired certificate from the keystore if the roster no longer
-// knows the user, as after years without running. An admin's node then learns of the user and
-// can renew the certificate.
+// knows the user. That happens after the node has been off for years. An admin's node then
+// learns of the user and can renew the certificate.
 func (d *Devices) reportUser(user identity.UserID, chain identity.Chain) error {
 	if _, known := d.Roster.User(user); known || d.Roster.Revoked(user) {
 		return nil
@@ -141,10 +142,10 @@ func (d *Devices) signAhead(network identity.NetworkID, user identity.UserID, ke
 	return next.certs
 }
 
-// dueCertificates returns, for each unlocked user, the pre-signed certificate to use at the
-// given time. It forgets the certificates of locked users, unless their login may still be in
-// progress; opening reports that case.
-func (d *Devices) dueCertificates(at time.Time) (out []identity.Certificate, opening bool) {
+// dueCertificates returns, for each user whose keys are unlocked, the pre-signed certificate to
+// use at the given time. It forgets the certificates of locked users, unless their login may
+// still be in progress. In that case loginPending is true.
+func (d *Devices) dueCertificates(at time.Time) (out []identity.Certificate, loginPending bool) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	for user, next := range d.next {
@@ -152,7 +153,7 @@ func (d *Devices) dueCertificates(at time.Time) (out []identity.Certificate, ope
 			if at.Sub(next.at) > maxLoginTime {
 				delete(d.next, user)
 			} else {
-				opening = true
+				loginPending = true
 			}
 			continue
 		}
@@ -163,11 +164,12 @@ func (d *Devices) dueCertificates(at time.Time) (out []identity.Certificate, ope
 			}
 		}
 	}
-	return out, opening
+	return out, loginPending
 }
 
-// KeepRenewed renews a device for as long as its keys stay open, as after a login. It is
-// for keys that were opened without the password, so it leaves the keystore as it is.
+// KeepRenewed keeps a device's certificate renewed for as long as the user's keys stay
+// unlocked, just as a login does. It is for keys that were unlocked without the password, so it
+// does not update the keystore.
 func (d *Devices) KeepRenewed(user identity.UserID, keys chat.Keys) {
 	if len(keys.Chain) > 0 && !d.Clock.Suspect() {
 		d.signAhead(d.Roster.Root().ID(), user, keys, d.deviceBegin(keys.Chain.Leaf()), d.Clock.Now())
@@ -175,8 +177,9 @@ func (d *Devices) KeepRenewed(user identity.UserID, keys chat.Keys) {
 	}
 }
 
-// renewUnlocked renews the devices of unlocked users if they expire soon or have expired. It
-// returns true if it should be called again soon, because a login is in progress.
+// renewUnlocked renews the device certificates of unlocked users that expire soon or have
+// expired. It returns true if a login is in progress, in which case the caller should call
+// again soon.
 func (d *Devices) renewUnlocked() (soon bool) {
 	now := d.Clock.Now()
 	certs, soon := d.dueCertificates(now)

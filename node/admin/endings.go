@@ -9,8 +9,8 @@ import (
 	"outrider/offline/roster"
 )
 
-// Warned is how long before its expiry an unrenewed certificate is reported. By then its
-// renewal is a month overdue.
+// Warned is the warning period: a certificate is reported when it has less than this time left.
+// By then its renewal is a month overdue.
 const Warned = 30 * 24 * time.Hour
 
 // A Why is the reason that a certificate is not renewed automatically.
@@ -20,8 +20,8 @@ type Why string
 const (
 	WhyGuest     Why = "guest"      // a guest's end date is fixed
 	WhyConflict  Why = "conflict"   // its join link was used more than once, so an admin must decide
-	WhyNoRenewer Why = "no_renewer" // no node may renew yet; entering the admin password enables one
-	WhyAway      Why = "away"       // the renewing node has not been met lately, or does not trust its clock
+	WhyNoRenewer Why = "no_renewer" // no node may renew certificates yet; entering the admin password allows the admin's node to
+	WhyAway      Why = "away"       // the node that renews certificates has been out of contact, or does not trust its clock
 	WhyLogin     Why = "login"      // the user has not logged in for two months
 )
 
@@ -40,8 +40,8 @@ func Troubles(r *roster.Roster, now time.Time) []Ending {
 	return slices.DeleteFunc(Endings(r, now), func(e Ending) bool { return e.Why == WhyGuest || e.Why == WhyLogin })
 }
 
-// Endings lists the certificates that expire within Warned or have expired, earliest first,
-// each with the reason that it was not renewed.
+// Endings lists the certificates that have expired or expire within the period [Warned],
+// earliest first. Each entry has the reason that the certificate was not renewed.
 func Endings(r *roster.Roster, now time.Time) (out []Ending) {
 	soon, renewers := now.Add(Warned), r.Renewers()
 	for _, p := range r.Places() {

@@ -34,7 +34,7 @@ var ErrLoopback = errors.New("this node is reachable from this machine only, so 
 type UserRequest struct {
 	Name          string
 	AdminPassword []byte
-	TTL           time.Duration // of the link; 0 is 7 days
+	TTL           time.Duration // the link's lifetime; 0 means 7 days
 	Addrs         []string      // for the link, best first; at most 3
 	Guest         bool
 
@@ -70,7 +70,8 @@ func (k Keys) CanInvite() error {
 }
 
 // AddUser creates a user on this node if u.Here is set, and otherwise issues a join link for
-// another node. It fills in q from u. The caller sets q.User for an existing user.
+// another node. It copies the name, admin password, lifetime, addresses and role from u into q.
+// For an existing user, the caller sets q.User.
 func (k Keys) AddUser(ctx context.Context, c config.Config, u NewUser, q UserRequest) (AddedUser, error) {
 	k.Roster, u.Name = cmp.Or(k.Roster, q.Roster), typed.Name(u.Name)
 	q.Name = u.Name
@@ -156,15 +157,15 @@ func (k Keys) InviteUser(ctx context.Context, q UserRequest) (UserLink, error) {
 	return UserLink{User: q.User, Name: q.Name, Frame: frame, Password: words, Expires: join.Expiry, Addrs: q.Addrs}, nil
 }
 
-// sealTicket encrypts join under a generated password, and returns the link's frame and the
-// password. The frame includes the user's name if there is room.
+// sealTicket encrypts a join link's content under a generated password, and returns the
+// encrypted frame and the password. The frame includes the user's name if there is room.
 func sealTicket(ctx context.Context, join *deeplink.Join, name string, by identity.PrivateKey, cost kdf.Params) (frame []byte, words string, err error) {
 	if len(name) <= deeplink.MaxUser {
 		join.User = name
 	}
 	content, err := deeplink.NewJoin(*join)
 	if errors.Is(err, deeplink.ErrTooLarge) && join.User != "" {
-		join.User = "" // addresses matter more; the network tells the name later
+		join.User = "" // the addresses matter more; the node learns the name from the network later
 		content, err = deeplink.NewJoin(*join)
 	}
 	if err != nil {
@@ -200,8 +201,8 @@ func roundUpToMinute(t time.Time) time.Time {
 	return t.Add(time.Minute - 1).Truncate(time.Minute)
 }
 
-// newTicket returns the content of a join link. Its delegate key may certify one node and this
-// user, once.
+// newTicket returns the content of a join link. The link's delegate key may certify one node
+// and one key of the invited user.
 func newTicket(m *home.Membership, a home.Signer, q UserRequest, now, expiry time.Time) (deeplink.Join, error) {
 	key, err := identity.NewPrivateKey()
 	if err != nil {

@@ -199,9 +199,9 @@ func (k Keys) unseal(ctx context.Context, password []byte) (s keyFileContent, er
 	return s, identity.Unmarshal(plain, &s)
 }
 
-// signAhead has the root key sign the coming years' certificates for the admin key and the
-// node's renewal key, unless they exist. After that, keeping members in the network never needs
-// the admin password again.
+// signAhead uses the root key to sign the coming years' certificates for the admin key and the
+// node's renewal key, unless those certificates exist. From then on the node renews members'
+// certificates without the admin password.
 func (k Keys) signAhead(s keyFileContent, now time.Time) (Ahead, error) {
 	admin, node := identity.PrivateKeyFromSeed(s.AdminSeed).Public(), k.Home.Key().Public()
 	a, err := k.Ahead()

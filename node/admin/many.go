@@ -13,26 +13,26 @@ import (
 )
 
 // RevokeMany revokes a list of users or nodes with one revocation and one new network secret.
-// Nodes keep only a few secrets, so one secret for each name would cut off nodes that are away.
-// A list with a mistake changes nothing.
+// Nodes keep only the last few secrets, so a new secret for each name would cut off nodes that
+// are out of contact. If any entry is invalid, nothing is revoked.
 func (o *Office) RevokeMany(ctx context.Context, q wire.AdminAct) (out wire.RevokedMany, err error) {
 	var all roster.Keys
 	out.Names = []string{}
 	seen := map[string]bool{}
 	for _, who := range q.Names {
-		one, keys, err := o.findRevocationTarget(NewRevocation{Kind: q.Kind, Who: who})
-		name := cmp.Or(one.Name, who)
-		if id, bad := identity.ParseUserID(one.ID); bad == nil && one.Name == "" { // invited, or revoked before
+		target, keys, err := o.findRevocationTarget(NewRevocation{Kind: q.Kind, Who: who})
+		name := cmp.Or(target.Name, who)
+		if id, parseErr := identity.ParseUserID(target.ID); parseErr == nil && target.Name == "" { // invited, or revoked before
 			heard, _ := o.Roster.Heard(id)
 			name = cmp.Or(heard, who)
 		}
 		switch {
-		case err != nil && o.isRevoked(one):
+		case err != nil && o.isRevoked(target):
 			out.Already = append(out.Already, name)
 		case err != nil:
 			return out, fmt.Errorf("%.64q: %w", who, err)
-		case !seen[one.ID]:
-			seen[one.ID] = true
+		case !seen[target.ID]:
+			seen[target.ID] = true
 			out.Names = append(out.Names, name)
 			all.Own = append(all.Own, keys.Own...)
 			all.Tickets = append(all.Tickets, keys.Tickets...)
@@ -58,7 +58,8 @@ func (o *Office) isRevoked(r Revoked) bool {
 	return err == nil && o.Roster.Met(id) && len(keys.Own)+len(keys.Tickets) == 0
 }
 
-// knownUser returns the one user with the given name or id that this node has heard of.
+// knownUser returns the user with the given name or id. It fails unless exactly one user known
+// to this node matches.
 func (o *Office) knownUser(who string) (out identity.UserID, err error) {
 	found, err := o.Roster.FindUser(who)
 	found = slices.DeleteFunc(found, func(id identity.UserID) bool { return !o.Roster.Met(id) })
@@ -71,8 +72,8 @@ func (o *Office) knownUser(who string) (out identity.UserID, err error) {
 	return found[0], nil
 }
 
-// SignOut publishes an order to sign a user out. Each node that receives it ends the user's
-// credentials and locks the user's keys.
+// SignOut publishes an order to sign a user out. Each node that receives the order invalidates
+// the user's credentials and locks the user's keys.
 func (o *Office) SignOut(ctx context.Context, who string, password []byte) (out wire.SignedOut, err error) {
 	user, err := o.knownUser(who)
 	if err != nil {

@@ -132,8 +132,9 @@ func (o *Office) LockAdmin(context.Context) error {
 	return nil
 }
 
-// Renew does once what an unlocked node does automatically: it confirms every enrolment that
-// has no conflict, and renews certificates that expire soon or have expired.
+// Renew runs one round of the work that a node does automatically while its admin key is
+// unlocked. It confirms every enrolment (use of a join link) that has no conflict, and renews
+// certificates that expire soon or have expired.
 func (o *Office) Renew(ctx context.Context, password []byte) (Admitted, error) {
 	a, err := o.KeyFor(ctx, password, identity.RoleIssue)
 	if err == nil && o.Clock.Suspect() {
@@ -152,8 +153,8 @@ func (o *Office) Renew(ctx context.Context, password []byte) (Admitted, error) {
 func (o *Office) Run(ctx context.Context) error {
 	for {
 		changed := o.Roster.Changed()
-		// Check the clock before the work: if it becomes trusted meanwhile, the next round must
-		// follow soon.
+		// Check the clock before the round. If the clock becomes trusted during the round, the
+		// next round must still follow soon.
 		soon := !o.Clock.Trusted()
 		soon = o.Devices.renewUnlocked() || soon
 		done, err := o.certifyDue(ctx)
@@ -214,8 +215,8 @@ func (o *Office) Endings(context.Context) (out []Expiry, err error) {
 	return out, nil
 }
 
-// NetworkWarnings returns warning codes about the certificates of all members, on an admin's
-// node only. It is costly: it examines every member and reads from disk.
+// NetworkWarnings returns warning codes about the certificates of all members. It returns nil
+// unless this is an admin's node. It is costly: it examines every member and reads from disk.
 func (o *Office) NetworkWarnings() (codes []string) {
 	if !o.Home.IsAdmin() {
 		return nil
@@ -255,12 +256,13 @@ func (o *Office) Warnings() (codes []string) {
 }
 
 // secretLife is the age at which the network secret is rotated. Gossip encrypts every packet
-// under a key derived from it, with a random nonce. NIST allows 2^32 such nonces (SP 800-38D,
-// 8.3), and 500 idle nodes on one LAN use that many in four months.
+// with a random nonce, under a key derived from that secret. NIST allows 2^32 such nonces for
+// one key (SP 800-38D, 8.3), and 500 idle nodes on one LAN use that many in four months.
 const secretLife = 90 * 24 * time.Hour
 
-// refreshSecret rotates the network secret if the newest one is old or stale. It needs the
-// admin key, so it runs only when that has been decrypted.
+// refreshSecret rotates the network secret if it is older than secretLife or may be known to a
+// revoked party. Rotation needs the admin key, so refreshSecret runs only when that key has
+// been decrypted.
 func (o *Office) refreshSecret(a home.Signer) {
 	if !o.rotating.TryLock() {
 		return // another rotation is in progress
@@ -269,11 +271,11 @@ func (o *Office) refreshSecret(a home.Signer) {
 	now := o.Clock.Now()
 	v, err := identity.ParseVoucher(o.Home.Network().Secrets[0].Voucher)
 	if err != nil || o.Clock.Suspect() || now.Sub(v.At) < secretLife && !o.Roster.SecretStale() || a.Cert.Roles&identity.RoleConfig == 0 {
-		return // a secret from a join link has no voucher until a neighbour supplies it
+		return // a secret from a join link has no voucher (signed date) until a neighbour supplies one
 	}
-	// A node must not pass the secret on before it has this admin's revocations.
-	heard := roster.Object{Number: o.Roster.RevokedBy(a.Key.Public())}
-	next, err := o.Home.StartGeneration(a, heard, nil, o.Roster, now)
+	// Other nodes must not pass the new secret on before they have received this admin's revocations.
+	required := roster.Object{Number: o.Roster.RevokedBy(a.Key.Public())}
+	next, err := o.Home.StartGeneration(a, required, nil, o.Roster, now)
 	if err != nil {
 		o.Log.Warn("the network secret is old and was not replaced", "err", err)
 		return

@@ -22,11 +22,11 @@ func (a *Accounts) ChangePassword(ctx context.Context, user identity.UserID, old
 	return a.setPassword(ctx, user, keys, old, password)
 }
 
-// setPassword encrypts a user's keys under a new password. old is nil if the user gave a
-// recovery phrase instead. The caller holds the lock of Home.Act.
-func (a *Accounts) setPassword(ctx context.Context, user identity.UserID, keys chat.Keys, old, password []byte) error {
+// setPassword encrypts a user's keys under a new password. oldPassword is nil if the user gave
+// a recovery phrase instead. The caller holds the lock of Home.Act.
+func (a *Accounts) setPassword(ctx context.Context, user identity.UserID, keys chat.Keys, oldPassword, password []byte) error {
 	known, _ := a.office.Roster.User(user)
-	err := a.office.Home.Accounts.Lock(ctx, user, known.Name, keys, old, password)
+	err := a.office.Home.Accounts.Lock(ctx, user, known.Name, keys, oldPassword, password)
 	if errors.Is(err, home.ErrLater) {
 		a.office.Log.Warn("a password was changed; the vault keeps its key until the next login", "err", err)
 		err = nil
@@ -37,8 +37,8 @@ func (a *Accounts) setPassword(ctx context.Context, user identity.UserID, keys c
 	return err
 }
 
-// EndSheet is part of [AccountService]. The recovery phrase still restores the user's key on
-// other nodes.
+// EndSheet is part of [AccountService]. It destroys the copy of the keystore that the user's
+// recovery phrase decrypts. The phrase still restores the user's key on other nodes.
 func (a *Accounts) EndSheet(_ context.Context, user identity.UserID) error {
 	defer a.office.Home.Act()()
 	return a.office.Home.Accounts.EndRecovery(user)
@@ -64,8 +64,9 @@ func (a *Accounts) RecoverySheet(ctx context.Context, user identity.UserID, pass
 	return Sheet{User: user, Name: known.Name, NetworkName: h.Network().Name, Words: deeplink.SheetFrom(keys.User.Seed())}, nil
 }
 
-// Restore is part of [AccountService]. On the node where the recovery sheet was made, it
-// restores all keys and so the messages. On another node it restores only the user's identity.
+// Restore is part of [AccountService]. On the node where the recovery phrase was made, it
+// restores all of the user's keys, which makes the stored messages readable again. On another
+// node it restores only the user's identity.
 func (a *Accounts) Restore(ctx context.Context, words string, password []byte) (Restored, error) {
 	seed, err := deeplink.ReadSheet(words)
 	if err != nil {

@@ -18,8 +18,8 @@ import (
 	"outrider/offline/typed"
 )
 
-// Remove permanently removes an admin. The admin's decisions stay in force, as far as this node
-// has received them. After an interruption, the same call finishes the work.
+// Remove permanently removes an admin. Those of the admin's decisions that this node has
+// received stay in force. If Remove is interrupted, repeating the call finishes the work.
 func (c Council) Remove(ctx context.Context, q wire.AdminRemoval) (wire.RemovedAdmin, error) {
 	out, err := c.remove(ctx, q)
 	return out, Sorted(err)
@@ -86,19 +86,19 @@ func (c Council) findAdmin(who string) (roster.Admin, error) {
 	return roster.Admin{}, &chat.Plain{Text: fmt.Sprintf("%d admins have that name, give the id (outrider admin list)", len(found)), Is: chat.ErrState}
 }
 
-// splitDecisions divides an admin's decisions into those that the removal keeps and those that
-// without names, which it drops.
-func (c Council) splitDecisions(target roster.Admin, without []string) (kept roster.Estate, out wire.RemovedAdmin, err error) {
+// splitDecisions divides an admin's decisions into those that stay in force after the removal
+// and those that are dropped. A decision is dropped if its id, kind or name is in dropList.
+func (c Council) splitDecisions(target roster.Admin, dropList []string) (kept roster.Estate, out wire.RemovedAdmin, err error) {
 	const maxWithout = 256
-	if len(without) > maxWithout {
+	if len(dropList) > maxWithout {
 		return kept, out, &chat.Plain{Text: fmt.Sprintf("at most %d things can be left out", maxWithout), Is: chat.ErrInvalid}
 	}
 	kept = c.Roster.Estate(target.Cert)
 	out = wire.RemovedAdmin{Admin: c.view(target), Kept: []wire.Decision{}, Dropped: []wire.Decision{}}
-	matched, listed := make([]bool, len(without)), map[wire.Decision]bool{}
-	kept.Items = slices.DeleteFunc(kept.Items, func(it roster.Item) (drop bool) {
-		d := c.describeDecision(it)
-		for i, w := range without {
+	matched, listed := make([]bool, len(dropList)), map[wire.Decision]bool{}
+	kept.Items = slices.DeleteFunc(kept.Items, func(item roster.Item) (drop bool) {
+		d := c.describeDecision(item)
+		for i, w := range dropList {
 			if w != "" && (w == d.ID || w == d.Kind || typed.SameName(w, d.Name)) {
 				matched[i], drop = true, true
 			}
@@ -126,36 +126,36 @@ func (c Council) splitDecisions(target roster.Admin, without []string) (kept ros
 }
 
 // describeDecision converts an item for display. Kind is empty if the item is not worth listing.
-func (c Council) describeDecision(it roster.Item) wire.Decision {
-	d := wire.Decision{ID: it.User.String(), Name: it.Name}
-	if it.Node != (identity.NodeID{}) {
-		d.ID = it.Node.String()
+func (c Council) describeDecision(item roster.Item) wire.Decision {
+	d := wire.Decision{ID: item.User.String(), Name: item.Name}
+	if item.Node != (identity.NodeID{}) {
+		d.ID = item.Node.String()
 	}
-	switch _, joined := c.Roster.User(it.User); {
-	case it.Kind == roster.KindUser, it.Kind == roster.KindCompliance, it.Kind == roster.KindDelegate && joined:
+	switch _, joined := c.Roster.User(item.User); {
+	case item.Kind == roster.KindUser, item.Kind == roster.KindCompliance, item.Kind == roster.KindDelegate && joined:
 		d.Kind = "users"
-	case it.Kind == roster.KindDelegate && !c.Roster.Revoked(it.User):
+	case item.Kind == roster.KindDelegate && !c.Roster.Revoked(item.User):
 		d.Kind = "links"
-	case it.Kind == roster.KindNode:
+	case item.Kind == roster.KindNode:
 		d.Kind = "nodes"
-	case it.Kind == roster.KindConfig:
-		d = wire.Decision{Kind: "groups", ID: it.Config.Scope, Name: it.Config.Scope}
-	case it.Kind == roster.KindRevocation:
+	case item.Kind == roster.KindConfig:
+		d = wire.Decision{Kind: "groups", ID: item.Config.Scope, Name: item.Config.Scope}
+	case item.Kind == roster.KindRevocation:
 		d.Kind = "revocations"
-		if it.User.IsZero() && it.Node == (identity.NodeID{}) {
-			d.ID = hex.EncodeToString(it.Revoked[:])
+		if item.User.IsZero() && item.Node == (identity.NodeID{}) {
+			d.ID = hex.EncodeToString(item.Revoked[:])
 		}
 	}
 	return d
 }
 
-// takeOver re-signs with a the decisions that a removal keeps, revokes the removed admin in the
-// form that release 1 understands, and starts a network secret that the removed admin does not
-// receive.
-func (c Council) takeOver(a home.Signer, target roster.Admin, e roster.Estate) (generation uint32, err error) {
+// takeOver completes the removal of an admin, using this node's admin key. It signs the kept
+// decisions again. It revokes the removed admin in the form that nodes of release 1 understand.
+// Finally it starts a network secret that the removed admin does not receive.
+func (c Council) takeOver(signer home.Signer, target roster.Admin, e roster.Estate) (generation uint32, err error) {
 	c.rotating.Lock()
 	defer c.rotating.Unlock()
-	objects, err := c.resignedObjects(a, target, e)
+	objects, err := c.resignedObjects(signer, target, e)
 	if err != nil {
 		return 0, err
 	}
@@ -165,11 +165,11 @@ func (c Council) takeOver(a home.Signer, target roster.Admin, e roster.Estate) (
 		}
 	}
 	now := c.Clock.Now()
-	revocation, err := c.Roster.RevokeRemoved(a.Key, now)
+	revocation, err := c.Roster.RevokeRemoved(signer.Key, now)
 	if err != nil {
 		return 0, err
 	}
-	next, err := c.Home.StartGeneration(a, revocation, []roster.Object{revocation}, c.Roster, now)
+	next, err := c.Home.StartGeneration(signer, revocation, []roster.Object{revocation}, c.Roster, now)
 	if err != nil {
 		return 0, err
 	}
@@ -178,27 +178,28 @@ func (c Council) takeOver(a home.Signer, target roster.Admin, e roster.Estate) (
 	return next.Secret.Generation, nil
 }
 
-// resignedObjects returns the target's certificates, user names and policies, signed by a.
-func (c Council) resignedObjects(a home.Signer, target roster.Admin, e roster.Estate) (objects []roster.Object, err error) {
+// resignedObjects returns the certificates, user names and policies that the removed admin
+// issued, signed again with the signer's key.
+func (c Council) resignedObjects(signer home.Signer, target roster.Admin, e roster.Estate) (objects []roster.Object, err error) {
 	now, network := c.Clock.Now(), c.Roster.Root().ID()
 	for _, p := range c.Roster.Places() {
 		byTargetNode := slices.ContainsFunc(target.Boards, func(id identity.NodeID) bool { return id.PublicKey().ID() == p.By })
 		if !byTargetNode && p.Origin[len(p.Origin)-1].Issuer != target.Cert.Key.ID() || p.Conflict || p.Guest && !p.Cert.NotAfter.After(now) {
 			continue
 		}
-		o, err := c.certifier.Certify(a, p, now)
+		o, err := c.certifier.Certify(signer, p, now)
 		if err != nil {
 			return nil, err
 		}
 		objects = append(objects, o)
 	}
 	newest := map[string]identity.SignedConfig{}
-	for _, it := range e.Items {
-		if it.Kind == roster.KindConfig && it.Config.Sequence > newest[it.Config.Scope].Sequence {
-			newest[it.Config.Scope] = it.Config
+	for _, item := range e.Items {
+		if item.Kind == roster.KindConfig && item.Config.Sequence > newest[item.Config.Scope].Sequence {
+			newest[item.Config.Scope] = item.Config
 		}
-		if it.Kind == roster.KindProfile && it.Name != "" {
-			o, err := roster.Profile(network, it.User, it.Name, uint64(now.Unix()), a.Key)
+		if item.Kind == roster.KindProfile && item.Name != "" {
+			o, err := roster.Profile(network, item.User, item.Name, uint64(now.Unix()), signer.Key)
 			if err != nil {
 				return nil, err
 			}
@@ -211,11 +212,11 @@ func (c Council) resignedObjects(a home.Signer, target roster.Admin, e roster.Es
 		}
 	}
 	for _, config := range newest {
-		if config.NotBefore.After(now) { // a wrong date must not become this admin's claim
+		if config.NotBefore.After(now) { // the signer must not endorse a date in the future
 			config.NotBefore = now.Truncate(time.Minute)
 		}
-		if config, err = c.reissue(config, a, c.Home.Restored()); errors.Is(err, policy.ErrMalformed) {
-			continue // it is in force nowhere, or cannot be expressed as one version
+		if config, err = c.reissue(config, signer, c.Home.Restored()); errors.Is(err, policy.ErrMalformed) {
+			continue // no node applies this policy, or it cannot be expressed as one version
 		} else if err != nil {
 			return nil, err
 		}
@@ -225,9 +226,10 @@ func (c Council) resignedObjects(a home.Signer, target roster.Admin, e roster.Es
 }
 
 // reissue signs the policy that is in force, under the sequence number of the removed admin's
-// version. A plain copy of that version would replace a's own concurrent changes, and would
-// give effect to an archive user whom a limited admin has named.
-func (c Council) reissue(kept identity.SignedConfig, a home.Signer, restored time.Time) (identity.SignedConfig, error) {
+// version. Copying that version instead would do harm in two ways. It would overwrite the
+// signer's own concurrent changes. It would also activate an archive user who was named by an
+// admin without the authority to do so.
+func (c Council) reissue(kept identity.SignedConfig, signer home.Signer, restored time.Time) (identity.SignedConfig, error) {
 	var known []policy.Version
 	for _, o := range c.Roster.Configs() {
 		if v, err := policy.Read(o.Config); err == nil && v.Group == kept.Scope {
@@ -238,6 +240,6 @@ func (c Council) reissue(kept identity.SignedConfig, a home.Signer, restored tim
 	next := base.Config
 	next.Sequence, next.NotBefore = kept.Sequence, kept.NotBefore
 	next.Members = slices.DeleteFunc(slices.Clone(next.Members), func(id identity.UserID) bool { return slices.Contains(base.Disputed, id) })
-	next.Follow(known, a.Key.Public().ID(), restored)
-	return next.Sign(c.Roster.Root().ID(), a.Key)
+	next.Follow(known, signer.Key.Public().ID(), restored)
+	return next.Sign(c.Roster.Root().ID(), signer.Key)
 }

@@ -35,8 +35,8 @@ func (o *Office) Revoke(ctx context.Context, q NewRevocation) (Revoked, error) {
 	return out, Sorted(err)
 }
 
-// RevokeForLink is Revoke with a decrypted admin key, for making a config link. It also returns
-// the control objects, the revocation last.
+// RevokeForLink is like Revoke, but takes a decrypted admin key. It also returns the published
+// control objects, with the revocation last, so that the caller can put them in a config link.
 func (o *Office) RevokeForLink(ctx context.Context, q NewRevocation, a home.Signer) (out Revoked, objects []roster.Object, err error) {
 	out, keys, err := o.findRevocationTarget(q)
 	if err != nil {
@@ -94,7 +94,8 @@ func (o *Office) findUser(who string) (id identity.UserID, err error) {
 	return list[0], nil
 }
 
-// findNode resolves a node's id or name, or the name of the user it was issued for.
+// findNode finds a node by its id, by its name, or by the name of the user whose join link
+// created it.
 func (o *Office) findNode(who string) (id identity.NodeID, err error) {
 	if id, err := identity.ParseNodeID(who); err == nil {
 		return id, nil
@@ -120,15 +121,17 @@ func (o *Office) findNode(who string) (id identity.NodeID, err error) {
 	return found[0], nil
 }
 
-// revokeKeys publishes a revocation of k, preceded by the certificates that must survive it,
-// and rotates the network secret. All of this is one write of the state file, so after a crash
-// it is either not done at all or finished at the next start.
+// revokeKeys publishes a revocation of the given keys, and rotates the network secret. It first
+// publishes new certificates for the members that would otherwise lose theirs. All of this is
+// one write of the state file, so after a crash it is either not done at all or finished at the
+// next start.
 func (o *Office) revokeKeys(ctx context.Context, a home.Signer, k roster.Keys) (generation uint32, err error) {
 	generation, _, err = o.publishRevocation(ctx, a, k)
 	return generation, err
 }
 
-// publishRevocation is revokeKeys that also returns the published objects, the revocation last.
+// publishRevocation does the work of revokeKeys. It also returns the published objects, with
+// the revocation last.
 func (o *Office) publishRevocation(ctx context.Context, a home.Signer, k roster.Keys) (generation uint32, objects []roster.Object, err error) {
 	if err := May(a, identity.RoleRevoke); err != nil {
 		return 0, nil, err
@@ -161,8 +164,8 @@ func (o *Office) publishRevocation(ctx context.Context, a home.Signer, k roster.
 }
 
 // prepareRevocation returns the certificates to publish before the revocation, and the keys to
-// revoke. Users and nodes that depend on a revoked ticket or renewal key, but are not revoked
-// themselves, need new certificates.
+// revoke. A user or node that is not revoked needs a new certificate if its current one was
+// signed by a revoked key, either a join link's key or a node's renewal key.
 func (o *Office) prepareRevocation(a home.Signer, k roster.Keys) (objects []roster.Object, revoked []identity.PublicKey, err error) {
 	revoked = k.Own
 	isRevoked := map[identity.PublicKey]bool{}
@@ -217,7 +220,7 @@ func (o *Office) reissueRenewals(a home.Signer, revoked map[identity.PublicKey]b
 	return objects, nil
 }
 
-// awaitRevoked waits until this node's roster has all of keys as revoked.
+// awaitRevoked waits until this node's roster lists all of the given keys as revoked.
 func (o *Office) awaitRevoked(ctx context.Context, keys []identity.PublicKey) error {
 	for {
 		changed := o.Roster.Changed()

@@ -136,10 +136,11 @@ func AccountRoutes(a AccountService) (t httpd.Table) {
 
 type accountRoutes struct{ AccountService }
 
-// limitAttempts runs attempt under the login rate limit. The limit is kept for each kind of
-// secret and source address, so that an unauthenticated peer who guesses delays nobody else.
-func (a accountRoutes) limitAttempts(r *httpd.Request, what string, attempt func() error) error {
-	return r.Logins.Attempt(r, what+" from "+listen.Source(r.Request), "too many attempts", attempt)
+// limitAttempts calls the function attempt under the login rate limit. There is a separate
+// limit for each combination of secretKind and source address, so that a peer who guesses
+// delays nobody else.
+func (a accountRoutes) limitAttempts(r *httpd.Request, secretKind string, attempt func() error) error {
+	return r.Logins.Attempt(r, secretKind+" from "+listen.Source(r.Request), "too many attempts", attempt)
 }
 
 // newCode is POST /v1/codes.

@@ -11,7 +11,7 @@ import (
 )
 
 // Admin is the service that admits, renews and revokes members. [Office] implements it. Calls
-// that need the admin key take its password, unless UnlockAdmin was called before.
+// that need the admin key take the admin password, which may be empty after UnlockAdmin.
 type Admin interface {
 	// Revoke permanently revokes a user or a node.
 	Revoke(ctx context.Context, r NewRevocation) (Revoked, error)
@@ -57,7 +57,7 @@ type (
 
 // An Enrolment is a join link with the user keys and nodes that were made with it.
 type Enrolment struct {
-	Subject string // the user's id, or the ticket's
+	Subject string // the id of the user, or of the join link's ticket
 	Name    string
 	State   string    // EnrolmentUnused, EnrolmentWaiting or EnrolmentConflict
 	Ends    time.Time // when the provisional certificates expire, unless they are confirmed
@@ -91,8 +91,8 @@ var endingHints = map[string]string{
 	"login":      "the user has not logged in for two months; the next login renews it",
 }
 
-// An Acceptance is a request to confirm an enrolment. In a conflict, UserKey and Node select
-// the genuine ones.
+// An Acceptance is a request to confirm an enrolment. If the join link was used more than once,
+// UserKey and Node select the genuine user key and node.
 type Acceptance struct {
 	Who           string // name or id of the user
 	UserKey       string

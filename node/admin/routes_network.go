@@ -36,13 +36,13 @@ type Network struct {
 // encrypted under Password. Otherwise a join link for another node is issued.
 type NewUser struct {
 	Name          string
-	TTL           time.Duration // of the join link; 0: 7 days
+	TTL           time.Duration // the join link's lifetime; 0 means 7 days
 	Roles         []string
 	Here          bool
 	Again         bool // issue a link that gives an existing user new keys
 	Password      []byte
 	AdminPassword []byte
-	Addrs         []string // to put into the link, best first; none: the node's own
+	Addrs         []string // addresses for the link, best first; if empty, the node's own are used
 }
 
 // AddedUser is the outcome of AddUser.
@@ -51,7 +51,7 @@ type AddedUser struct {
 	Name     string
 	Link     string // outrider://c/#…
 	PageLink string // https://<node>:7443/c/#…
-	Password string // of the link; send it by another channel than the link
+	Password string // the link's password; send it by another channel than the link
 	Expires  time.Time
 	Addrs    []string // reachable addresses inside the link
 }
@@ -60,7 +60,7 @@ type AddedUser struct {
 // under UserPassword.
 type NewJoin struct {
 	Link         string
-	Password     []byte // of the link
+	Password     []byte // the link's password
 	UserPassword []byte
 }
 
@@ -71,7 +71,7 @@ type Joined struct {
 	User        identity.UserID
 	Name        string
 	Reached     bool   // a node of the network has answered already
-	Hint        string // what to check if none has
+	Hint        string // what to check if no node has answered
 }
 
 // NetworkRoutes returns the routes for the network and its users.

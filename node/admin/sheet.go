@@ -16,8 +16,8 @@ import (
 	"outrider/store/keep"
 )
 
-// rootlessFile exists if the key file holds no root key. The doctor needs this marker because
-// it has no password to decrypt the key file.
+// rootlessFile is a marker file that exists if the key file holds no root key. `outrider
+// doctor` needs the marker because it has no password to decrypt the key file.
 var rootlessFile = filepath.Join("admin", "rootless")
 
 // ErrRootGone means that the recovery phrase cannot be shown, because the root key is not on
@@ -40,7 +40,7 @@ func (k Keys) markRootless() error {
 // Sheet returns the root key as a 24-word recovery phrase, or ErrRootGone if the key is not on
 // this node.
 func (k Keys) Sheet(ctx context.Context, password []byte) (string, error) {
-	if err := warden.Typed(password); err != nil { // an admin session that was left open must not reveal it
+	if err := warden.Typed(password); err != nil { // an admin session that was left open must not reveal the phrase
 		return "", err
 	}
 	defer k.Home.Act()()
@@ -54,8 +54,8 @@ func (k Keys) Sheet(ctx context.Context, password []byte) (string, error) {
 	return deeplink.SheetFrom(s.RootSeed), nil
 }
 
-// ConfirmSheet erases the root key from this node if words are the network's recovery phrase.
-// If the key is already erased, it only checks the phrase.
+// ConfirmSheet erases the root key from this node if the given words are the network's recovery
+// phrase. If the key is already erased, ConfirmSheet only checks the phrase.
 func (k Keys) ConfirmSheet(ctx context.Context, password []byte, words string) error {
 	defer k.Home.Act()()
 	if _, err := k.rootFromPhrase(words); err != nil {
@@ -77,7 +77,8 @@ func (k Keys) ConfirmSheet(ctx context.Context, password []byte, words string) e
 	return k.markRootless()
 }
 
-// rootFromPhrase returns the root key that a recovery phrase encodes, if it is this network's.
+// rootFromPhrase returns the root key that a recovery phrase encodes. It fails if the key is
+// not this network's root key.
 func (k Keys) rootFromPhrase(words string) (key identity.RootKey, err error) {
 	m := k.Home.Network()
 	if m == nil {

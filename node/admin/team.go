@@ -14,8 +14,9 @@ import (
 	"outrider/offline/typed"
 )
 
-// InviteTeam issues one join link that holds a ticket for each of several people. The number of
-// tickets limits the link's uses, so no reachable node has to count them.
+// InviteTeam issues one join link that holds a ticket for each of several people. A ticket lets
+// one user and one node join. The number of tickets limits the link's uses, so no node has to
+// be reachable to count them.
 func (c Council) InviteTeam(ctx context.Context, q wire.NewTeam) (wire.TeamLink, error) {
 	out, err := c.inviteTeam(ctx, q)
 	return out, Sorted(err)
@@ -30,8 +31,8 @@ func (c Council) inviteTeam(ctx context.Context, q wire.NewTeam) (out wire.TeamL
 		return out, err
 	}
 	m := c.Home.Network()
-	one := UserRequest{Name: out.Names[0], TTL: time.Duration(min(max(q.TTLS, -1), 1<<32)) * time.Second, Addrs: out.Addrs, Guest: q.Guest, Generation: 1}
-	ttl, err := checkInvite(m, one)
+	request := UserRequest{Name: out.Names[0], TTL: time.Duration(min(max(q.TTLS, -1), 1<<32)) * time.Second, Addrs: out.Addrs, Guest: q.Guest, Generation: 1}
+	ttl, err := checkInvite(m, request)
 	if err != nil {
 		return out, err
 	}
@@ -42,8 +43,8 @@ func (c Council) inviteTeam(ctx context.Context, q wire.NewTeam) (out wire.TeamL
 	m, now := c.Home.Network(), time.Now() // decrypting the admin key may have rotated the network secret
 	joins := make([]deeplink.Join, len(out.Names))
 	for i, name := range out.Names {
-		one.User = newUserID()
-		if joins[i], err = newTicket(m, a, one, now, roundUpToMinute(now.Add(ttl))); err != nil {
+		request.User = newUserID()
+		if joins[i], err = newTicket(m, a, request, now, roundUpToMinute(now.Add(ttl))); err != nil {
 			return out, err
 		}
 		joins[i].User = name

@@ -1,15 +1,25 @@
 // Package clocks decides whether the node's clock is trusted, and measures the node's downtime.
-// Start with [Clock], which adds the kernel's synchronisation status to [roster.Clock]. [Set]
-// is the more lenient clock for the expiry of links.
+// Start with [Clock], which adds the kernel's synchronisation status to [roster.Clock]. The
+// type [Set] is a more lenient clock, which decides whether a join link has expired.
+//
+// The package uses three terms:
+//
+//   - A clock is suspect if it shows a time before its floor. The floor is the latest time that
+//     is known to have passed.
+//   - A clock is trusted if NTP, GPS, the operator or a time signed by an admin supports it.
+//   - A clock is corroborated if it is trusted on evidence that cannot have come from the clock
+//     itself. This is stricter, because an admin's node may have signed a time that it read
+//     from this same clock.
 //
 // Invariants:
 //
-//   - Downtime counts once the clock is corroborated, and only from a date that a trusted clock
-//     has written. Otherwise a clock that read 1970 would expire all messages when it is set.
-//     The cost is that some bundles live longer.
-//   - A join under an untrusted clock is checked again when the clock is right. If the link had
-//     expired, the join is void: the node connects to no peer until it has a new join link, and
-//     keeps its data. An admin's confirmation makes the join final.
+//   - Downtime is counted only when the clock is corroborated, and only from a date that was
+//     saved under a trusted clock. Otherwise, correcting a clock that read 1970 would expire
+//     all messages. The cost is that some messages are stored longer.
+//   - If the node joins a network under an untrusted clock, the join link is checked again when
+//     the clock is right. If the link had expired, the join is void: the node keeps its data,
+//     but connects to no peer until it has a new join link. An admin's confirmation makes the
+//     join final.
 package clocks
 
 import (
@@ -23,12 +33,12 @@ import (
 	"outrider/offline/roster"
 )
 
-// Look is how often a node checks whether its clock can be trusted.
+// Look is the interval at which a node checks whether its clock can be trusted.
 const Look = 10 * time.Second
 
-// A Clock is the clock of a running node. It becomes trusted when the kernel reports that NTP
-// or GPS disciplines it, when an admin has signed a time that agrees with it, or when the
-// operator confirms it.
+// A Clock is the clock of a running node. The clock becomes trusted in any of three cases: the
+// kernel reports that it is synchronised by NTP or GPS, an admin has signed a time that agrees
+// with it, or the operator confirms it.
 type Clock struct {
 	*roster.Clock
 	started      time.Time
@@ -39,10 +49,10 @@ type Clock struct {
 	saved time.Time // when the node was last up; zero if no downtime remains to be counted
 }
 
-// New returns the clock of a node that starts now. synced reports whether the system clock is
-// disciplined, and Await polls it at the interval look.
-func New(c *roster.Clock, synced func() bool, look time.Duration) *Clock {
-	return &Clock{Clock: c, started: time.Now(), synced: synced, pollInterval: look}
+// New returns the clock of a node that starts now. The function synced reports whether the
+// system clock is synchronised. Await calls that function every pollInterval.
+func New(c *roster.Clock, synced func() bool, pollInterval time.Duration) *Clock {
+	return &Clock{Clock: c, started: time.Now(), synced: synced, pollInterval: pollInterval}
 }
 
 // checkKernel marks the clock as trusted if the kernel reports it synchronised.
@@ -52,15 +62,15 @@ func (c *Clock) checkKernel() {
 	}
 }
 
-// VouchedBy returns the best evidence for the clock. It checks the kernel first, because NTP
-// may have found its servers after an admin's signed time made the clock trusted.
+// VouchedBy returns the best evidence that the clock is right. It checks the kernel first,
+// because NTP is better evidence than an admin's signed time and may have synchronised later.
 func (c *Clock) VouchedBy() roster.Voucher {
 	c.checkKernel()
 	return c.Clock.VouchedBy()
 }
 
-// Receive takes the time of the node's GPS receiver, unless the kernel or an earlier
-// reading has confirmed the clock.
+// Receive passes a time from the node's GPS receiver to the underlying clock. It does nothing
+// if the kernel or an earlier GPS reading has already made the clock trusted.
 func (c *Clock) Receive(t time.Time) {
 	if c.VouchedBy() != roster.VouchedTime {
 		c.Clock.Receive(t)
@@ -77,78 +87,81 @@ func (c *Clock) Disputed() (signer identity.KeyID, date time.Time) {
 	return c.Clock.Disputed()
 }
 
-// TimeOff returns the node's downtime since saved, by the wall clock. certain is true if the
-// clock is corroborated and not below its floor. Otherwise TimeOff remembers saved for
-// Uncounted.
-func (c *Clock) TimeOff(saved time.Time) (off time.Duration, certain bool) {
+// TimeOff returns the node's downtime: the wall time since lastUp, when the node last ran. The
+// result is certain only if the clock is corroborated, is not suspect and is not before lastUp.
+// If the clock is suspect or not corroborated, TimeOff remembers lastUp, so that
+// [Clock.Uncounted] can return the downtime later.
+func (c *Clock) TimeOff(lastUp time.Time) (off time.Duration, certain bool) {
 	c.checkKernel()
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.Suspect() || !c.Corroborated() {
-		c.saved = saved
+		c.saved = lastUp
 		return 0, false
 	}
-	off = c.Now().Sub(saved)
+	off = c.Now().Sub(lastUp)
 	return off, off >= 0
 }
 
-// Await returns true once the clock is trusted, or false when ctx ends. changed returns a
-// channel that is closed when an admin's signed time may have arrived.
+// Await returns true when the clock is trusted, or false when ctx ends. The function changed
+// must return a channel that is closed when an admin's signed time may have arrived.
 func (c *Clock) Await(ctx context.Context, changed func() <-chan struct{}) bool {
 	return c.await(ctx, changed, c.Trusted)
 }
 
-// AwaitCorroborated is like Await, but waits until the clock is also corroborated.
+// AwaitCorroborated is like Await, but waits until the clock is corroborated: trusted on
+// evidence that cannot have come from the clock itself.
 func (c *Clock) AwaitCorroborated(ctx context.Context, changed func() <-chan struct{}) bool {
 	return c.await(ctx, changed, c.Corroborated)
 }
 
-func (c *Clock) await(ctx context.Context, changed func() <-chan struct{}, good func() bool) bool {
+func (c *Clock) await(ctx context.Context, changed func() <-chan struct{}, isReady func() bool) bool {
 	tick := time.NewTicker(c.pollInterval)
 	defer tick.Stop()
 	for {
-		news := changed()
+		rosterChanged := changed()
 		c.checkKernel()
-		if good() && !c.Suspect() {
+		if isReady() && !c.Suspect() {
 			return true
 		}
 		select {
 		case <-ctx.Done():
 			return false
-		case <-news:
+		case <-rosterChanged:
 		case <-tick.C:
 		}
 	}
 }
 
-// Uncounted returns the node's downtime. some is true only if TimeOff could not determine it at
-// the start.
-func (c *Clock) Uncounted() (off time.Duration, some bool) {
+// Uncounted returns the downtime that TimeOff could not determine when the node started. If
+// TimeOff left no downtime uncounted, ok is false and the duration is meaningless.
+func (c *Clock) Uncounted() (off time.Duration, ok bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.Now().Sub(c.saved) - time.Since(c.started), !c.saved.IsZero()
 }
 
-// Ran returns the node's uptime. stepped reports whether the clock was set since the start,
-// which shows as a difference between wall time and monotonic time.
+// Ran returns the node's uptime, and reports whether the clock was stepped (set to another
+// time) since the start. A step shows as a difference between wall time and monotonic time.
 func (c *Clock) Ran() (ran time.Duration, stepped bool) {
 	ran = time.Since(c.started)
 	return ran, (time.Now().Round(0).Sub(c.started.Round(0)) - ran).Abs() > time.Minute
 }
 
-// Set is the clock that decides whether a link has expired. It trusts any clock that has been
-// set, confirmed or not. Only a clock below its floor, as on a machine without a clock battery,
-// lets an expired link pass. Neighbours still check the link's certificate against their own
-// clocks.
+// Set is the lenient clock that decides whether a join link has expired. It is named for its
+// rule: it trusts any system clock that has been set, even without evidence that the time is
+// right. It distrusts only a clock that is before its floor, as on a machine without a clock
+// battery. Such a machine accepts an expired link, but its neighbours still check the link's
+// certificate against their own clocks.
 type Set struct{ *roster.Clock }
 
 var _ identity.Clock = Set{}
 
-// Trusted reports whether the clock is not below its floor.
+// Trusted reports whether the clock has reached its floor, the latest time known to have passed.
 func (c Set) Trusted() bool { return !c.Suspect() }
 
-// Certain reports whether the time is confirmed by more than the machine's battery clock. If it
-// is not, links accepted under this clock are marked and checked again later.
+// Certain reports whether the clock is trusted in the stricter sense of [Clock]. If it is not,
+// a join link that is accepted now is marked, and is checked again later.
 func (c Set) Certain() bool { return c.Clock.Trusted() || KernelSynced() }
 
 // KernelSynced reports whether NTP or a GPS daemon disciplines the kernel's clock (adjtimex(2)).

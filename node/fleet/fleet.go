@@ -1,9 +1,10 @@
 // Package fleet lets admins manage a network's nodes remotely: the node list, names, settings
 // and update rollouts. FLEET.md has the formats and the reasons.
 //
-// Admins sign orders, which FLEET.md calls commands, and nodes sign reports. Both are notes
-// (package note), which flood the mesh. A node tries each update or change of settings for a
-// trial period, under the supervisor of package boot.
+// Admins sign orders, which FLEET.md calls commands, and nodes sign reports. Orders and reports
+// are both called notes (package note), and are flooded to every node. A node runs each update
+// or change of settings for a trial period, and the supervisor of package boot rolls it back if
+// the trial fails.
 //
 // Start with [Manager], which connects the components. The issuer signs an admin's orders. The
 // receiver passes orders and reports from the mesh to the ledger, which keeps the newest. The
@@ -13,10 +14,10 @@
 // Invariants:
 //
 //   - Fleet management causes no traffic until an admin issues an order.
-//   - Every node reads all notes, so that any node can become an admin's.
+//   - Every node reads all notes, so that any node can become an admin's node.
 //   - A node's actions depend only on the newest orders and its boot state, so notes may arrive
 //     twice, late and in any order.
-//   - Notes are never marked as consumed, so the agent reports them again at each start.
+//   - Notes are never marked as consumed, so the mesh agent delivers them again at each start.
 package fleet
 
 import (
@@ -38,8 +39,9 @@ import (
 	"outrider/store"
 )
 
-// A Box holds the hooks that only the program running the node can provide. With the zero
-// value, the node reports no doctor findings and carries out no order that needs a restart.
+// A Box holds the hooks that only the program running the node can provide. With the zero Box,
+// the node's reports have no findings of `outrider doctor`, and the node carries out no order
+// that needs a restart.
 type Box struct {
 	Examine func(context.Context) []note.Finding // runs the doctor's checks
 	File    func() (config.Config, error)        // reads the settings file, without remote settings
@@ -57,10 +59,10 @@ type Deps struct {
 	Clock    identity.Clock
 	Settings config.Config
 	Version  string
-	Core     identity.NodeID // the neighbour id that stands for the core
+	Core     identity.NodeID // the pseudo node id under which the core, the optional central server, appears as a neighbour
 	Log      *slog.Logger
 
-	Wake   func()      // called when a new bundle may need a link
+	Wake   func()      // called after a note is queued, so that the node connects to its neighbours
 	Stick  func() bool // reports whether a USB drive is being synced
 	Health func(context.Context) wire.Health
 	Heard  func(context.Context) map[identity.NodeID]time.Time // when each neighbour and the core was last heard
@@ -75,9 +77,9 @@ const (
 	// while something is in progress.
 	idleStep = time.Minute
 	busyStep = 250 * time.Millisecond
-	// reportLife is the lifetime of a report: the lowest limit on lifetimes in any preset.
+	// reportLife is how long the mesh carries a report. Every network preset allows this lifetime.
 	reportLife = 3 * 24 * time.Hour
-	// maxEarly bounds the reports that wait for their node's certificate.
+	// maxEarly is the most reports that are held because their node's certificate has not arrived.
 	maxEarly = 4096
 )
 
@@ -114,7 +116,8 @@ func Open(d Deps) *Manager {
 	}
 }
 
-// Run serves until ctx ends. events must have been subscribed before the agent started.
+// Run receives notes and carries out orders until ctx ends. The caller must create the
+// subscription before the mesh agent starts.
 func (m *Manager) Run(ctx context.Context, events *mesh.Subscription) error {
 	g, ctx := errgroup.WithContext(ctx)
 	g.Go(func() error { return m.receiver.run(ctx, events) })
@@ -137,5 +140,6 @@ func (m *Manager) Run(ctx context.Context, events *mesh.Subscription) error {
 	return g.Wait()
 }
 
-// Cloned reports whether another machine has reported as this node since the start.
+// Cloned reports whether, since this node started, another machine has sent a report under this
+// node's identity.
 func (m *Manager) Cloned() bool { return m.receiver.cloned.Load() }

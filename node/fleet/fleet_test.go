@@ -42,7 +42,7 @@ func reportsADay(nodes int, changing bool) float64 {
 	const span = 120 * 24 * time.Hour
 	count, last := 0, time.Duration(0)
 	for now := time.Duration(0); now < span; now += leastPace / 4 {
-		if unaskedDue(nodes, now-last, func() bool { return changing }) {
+		if needsPeriodicReport(nodes, now-last, func() bool { return changing }) {
 			count, last = count+1, now
 		}
 	}

@@ -54,14 +54,14 @@ type issuer struct {
 	env    *env
 	ledger *ledger
 
-	imported atomic.Uint64 // number of the last settings order for this node that came by a config link opened here
+	imported atomic.Uint64 // the number of the last settings order that was imported on this node from a config link
 
 	mu     sync.Mutex // serialises orders; taken before the ledger's lock
-	drafts []draft    // uploaded, not signed yet
+	drafts []draft    // programs that were uploaded and are not signed yet
 }
 
-// issue signs an order and sends it. fill completes the order, after the admin's role has been
-// checked.
+// issue signs an order and sends it. After checking the admin's role, it calls fill to set the
+// fields that are specific to the kind of order.
 func (is *issuer) issue(ctx context.Context, q wire.NodesCall, kind note.Kind, fill func(*note.Order) error) error {
 	o := note.Order{Kind: kind, WatchS: q.WatchS, WithinS: q.WithinS}
 	if time.Duration(max(q.WatchS, q.WithinS))*time.Second > note.MaxTrial {
@@ -190,7 +190,7 @@ func settingChanges(q wire.NodesCall) (map[string]string, error) {
 	return set, nil
 }
 
-// Offer signs uploaded programs (see HandIn) as a package, and distributes them.
+// Offer signs uploaded programs (see HandIn) as an update package, and distributes them.
 func (is *issuer) Offer(ctx context.Context, q wire.NodesCall) error {
 	way, err := steer.ParseWay(q.Way)
 	if err != nil {

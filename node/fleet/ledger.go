@@ -18,11 +18,12 @@ import (
 const maxOrders = 2000
 
 var (
-	errEarly    = errors.New("its node is not known yet")
+	errEarly    = errors.New("its node is not known yet") // a report arrived before its node's certificate
 	errNotValid = errors.New("its admin is no longer authorised")
 )
 
-// A slot is the key under which the ledger keeps one order: a newer one replaces it.
+// A slot is the key under which the ledger keeps one order. A newer order replaces the order in
+// its slot.
 type slot struct {
 	kind note.Kind
 	node string // empty for an order to all nodes
@@ -30,8 +31,9 @@ type slot struct {
 
 func slotOf(kind note.Kind, node []byte) slot { return slot{kind, string(node)} }
 
-// slotFor returns an order's slot. Each request for a receipt has a slot of its own, and so do
-// each admin's approval and waiver.
+// slotFor returns an order's slot. Most orders have one slot for each kind and target node. An
+// order that asks for a receipt has a slot of its own. Approvals and waivers of an update
+// package have one slot for each admin.
 func slotFor(o note.Order) slot {
 	if o.Confirms() {
 		return slotOf(o.Kind, o.ID())
@@ -42,14 +44,16 @@ func slotFor(o note.Order) slot {
 	return slotOf(o.Kind, o.Node)
 }
 
-// A datedReport is a node's newest report, and when it was made by this node's clock.
+// A datedReport is a node's newest report with the time of its creation. That time is measured
+// on the local clock, not on the reporting node's.
 type datedReport struct {
 	note.Report
 	at time.Time
 }
 
 // A ledger holds the newest order of each slot and the newest report of each node. It calls no
-// other component. Methods that need the caller to hold the lock are for the ledger's own use.
+// other component. Other components must not call the methods that say "The caller holds the
+// lock".
 type ledger struct {
 	env     *env
 	changed func() // must not block
@@ -64,7 +68,8 @@ type ledger struct {
 	reportsSaved                  time.Time
 }
 
-// order returns the order in a slot, if it is still to be followed. The caller holds the lock.
+// order returns the order in a slot, unless that order is stale or its admin is no longer
+// authorised. The caller holds the lock.
 func (lg *ledger) order(kind note.Kind, node []byte) (note.Order, bool) {
 	o, ok := lg.orders[slotOf(kind, node)]
 	switch {
@@ -87,12 +92,12 @@ func (lg *ledger) addOrder(raw []byte) error {
 	}
 	lg.mu.Lock()
 	defer lg.mu.Unlock()
-	at := slotFor(o)
-	old, known := lg.orders[at]
-	if known && lg.env.holdsSlot(old) && !o.Outranks(old) || !known && at.node != "" && !lg.makeRoom(o.Kind) {
+	orderSlot := slotFor(o)
+	old, known := lg.orders[orderSlot]
+	if known && lg.env.holdsSlot(old) && !o.Outranks(old) || !known && orderSlot.node != "" && !lg.makeRoom(o.Kind) {
 		return nil
 	}
-	lg.orders[at], lg.ordersChanged = o, true
+	lg.orders[orderSlot], lg.ordersChanged = o, true
 	lg.changed()
 	return nil
 }
@@ -100,18 +105,18 @@ func (lg *ledger) addOrder(raw []byte) error {
 // makeRoom reports whether there is room for another order of a kind. At the limit, it evicts
 // one that is stale or no longer authorised. The caller holds the lock.
 func (lg *ledger) makeRoom(kind note.Kind) bool {
-	var held []slot
-	for at := range lg.orders {
-		if at.kind == kind {
-			held = append(held, at)
+	var sameKind []slot
+	for orderSlot := range lg.orders {
+		if orderSlot.kind == kind {
+			sameKind = append(sameKind, orderSlot)
 		}
 	}
-	if len(held) < maxOrders {
+	if len(sameKind) < maxOrders {
 		return true
 	}
-	for _, at := range held {
-		if o := lg.orders[at]; !lg.env.trusted(o) || kind != note.Name && lg.env.stale(o) {
-			delete(lg.orders, at)
+	for _, orderSlot := range sameKind {
+		if o := lg.orders[orderSlot]; !lg.env.trusted(o) || kind != note.Name && lg.env.stale(o) {
+			delete(lg.orders, orderSlot)
 			return true
 		}
 	}
@@ -174,9 +179,9 @@ func (lg *ledger) saveOrders() error {
 	return err
 }
 
-// saveReports writes the reports, unless they were written within minInterval. Only an admin's
-// node does so. Other nodes spare their flash, and know only the reports that are still in the
-// mesh.
+// saveReports writes the reports to disk, unless they were written within minInterval. Only an
+// admin's node saves reports. Other nodes avoid the wear on their flash storage, so after a
+// restart they know only the reports that the mesh still carries.
 func (lg *ledger) saveReports(minInterval time.Duration) {
 	lg.mu.Lock()
 	defer lg.mu.Unlock()
@@ -200,7 +205,7 @@ func (lg *ledger) latest(kind note.Kind) note.Order {
 	return lg.orders[slot{kind: kind}]
 }
 
-// reportsWanted reports whether an admin's request to all nodes is in force.
+// reportsWanted reports whether an admin's request that all nodes send reports is in force.
 func (lg *ledger) reportsWanted() bool {
 	lg.mu.Lock()
 	defer lg.mu.Unlock()
@@ -214,13 +219,14 @@ func (lg *ledger) ownReportNumber() uint64 {
 	return lg.reports[lg.env.self].Number
 }
 
-// orders holds the orders that this node is to follow. A missing one has number 0.
+// orders holds the orders that this node must follow. An order that is absent has the Number 0.
 type orders struct {
 	askAll, askMe, name, settings, pack, rollout, undo note.Order
 }
 
-// includeUnconfirmed adds the previous order's settings to o, which replaces it, unless the
-// node has already reported on them.
+// includeUnconfirmed copies the settings of the previous order into the new order, because the
+// new order replaces it. Nothing is copied if the target node has already reported the outcome
+// of the previous order.
 func (lg *ledger) includeUnconfirmed(o *note.Order) {
 	lg.mu.Lock()
 	defer lg.mu.Unlock()
@@ -248,7 +254,8 @@ func (lg *ledger) packageOf(version string) (pack note.Order, approved bool, err
 	return pack, lg.approved(pack), nil
 }
 
-// nextNumber returns a number with which an order outranks those that it replaces.
+// nextNumber returns the sequence number for a new order. It is higher than the numbers of the
+// orders that the new one replaces.
 func (lg *ledger) nextNumber(o note.Order) uint64 {
 	lg.mu.Lock()
 	defer lg.mu.Unlock()
@@ -265,7 +272,7 @@ func (lg *ledger) nextNumber(o note.Order) uint64 {
 			o.Number = max(o.Number, old.Number+1)
 		}
 	}
-	for _, l := range lg.links { // they may have been applied elsewhere
+	for _, l := range lg.links { // a config link made here may have been applied on another node
 		if slotFor(l.Order) == rivals[0] || l.Order.Confirms() && o.Confirms() {
 			o.Number = max(o.Number, l.Order.Number+1)
 		}
@@ -274,7 +281,7 @@ func (lg *ledger) nextNumber(o note.Order) uint64 {
 }
 
 // ownOrders returns the orders for this node, and whether the ledger has any order at all.
-func (lg *ledger) ownOrders() (o orders, some bool) {
+func (lg *ledger) ownOrders() (o orders, hasOrders bool) {
 	lg.mu.Lock()
 	defer lg.mu.Unlock()
 	o.askAll, _ = lg.order(note.Ask, nil)

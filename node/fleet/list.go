@@ -46,15 +46,15 @@ func (lg *ledger) nameOf(id identity.NodeID) (name string, named bool) {
 // List returns what is known of all nodes. It sends nothing.
 func (m *Manager) List(ctx context.Context) wire.Nodes {
 	s, _ := boot.Load(m.env.Home.Place())
-	now := news{Settings: s.Settings, Update: m.updater.outcome()}
-	own := datedReport{m.reporter.build(ctx, now, s, findingsAge), m.env.Clock.Now()}
+	current := news{Settings: s.Settings, Update: m.updater.outcome()}
+	own := datedReport{m.reporter.build(ctx, current, s, findingsAge), m.env.Clock.Now()}
 	own.Node = m.env.self
 	return m.ledger.list(own, m.env.Heard(ctx))
 }
 
-// list builds the node list. own is this node's current report, and linked says when each
-// neighbour last had a link.
-func (lg *ledger) list(own datedReport, linked map[identity.NodeID]time.Time) wire.Nodes {
+// list builds the node list. ownReport is this node's current report. lastLinked has the time
+// at which each neighbour was last connected.
+func (lg *ledger) list(ownReport datedReport, lastLinked map[identity.NodeID]time.Time) wire.Nodes {
 	lg.mu.Lock()
 	defer lg.mu.Unlock()
 	out := wire.Nodes{Pushable: config.Pushable(), SecondSignature: lg.signaturesRequired() > 1}
@@ -63,33 +63,33 @@ func (lg *ledger) list(own datedReport, linked map[identity.NodeID]time.Time) wi
 	}
 	pack, _ := lg.order(note.Package, nil)
 	rollout, _ := lg.order(note.Word, nil)
-	undo, undone := rollout.Undoes() && rollout.Number > pack.Number, true
+	undo, allUndone := rollout.Undoes() && rollout.Number > pack.Number, true
 	members := lg.env.members()
 	ids := slices.Collect(maps.Keys(members))
 	for id, ends := range members {
-		n := wire.ListedNode{ID: id.String(), Self: id == lg.env.self, LastSeen: wire.At(linked[id]), Ends: wire.At(ends), Ended: lg.env.Clock.Now().After(ends)}
+		n := wire.ListedNode{ID: id.String(), Self: id == lg.env.self, LastSeen: wire.At(lastLinked[id]), Ends: wire.At(ends), Ended: lg.env.Clock.Now().After(ends)}
 		n.Name, n.Named = lg.nameOf(id)
-		h, reported := lg.reports[id]
+		report, reported := lg.reports[id]
 		if n.Self {
-			h, reported = own, true
+			report, reported = ownReport, true
 		}
 		if reported {
-			n.Report = reportView(h)
-			if h.at.After(linked[id]) {
-				n.LastSeen = wire.At(h.at)
+			n.Report = reportView(report)
+			if report.at.After(lastLinked[id]) {
+				n.LastSeen = wire.At(report.at)
 			}
-			n.Report.Neighbours = unpackNeighbours(h.Neighbours, ids)
+			n.Report.Neighbours = unpackNeighbours(report.Neighbours, ids)
 		}
-		if o, ok := lg.orders[slotOf(note.Settings, id[:])]; ok && h.Settings.Order != o.Number {
+		if o, ok := lg.orders[slotOf(note.Settings, id[:])]; ok && report.Settings.Order != o.Number {
 			n.Settings = &wire.Progress{State: sent}
-		} else if h.Settings.Order != 0 {
-			n.Settings = &wire.Progress{State: h.Settings.State, Why: h.Settings.Why}
+		} else if report.Settings.Order != 0 {
+			n.Settings = &wire.Progress{State: report.Settings.State, Why: report.Settings.Why}
 		}
 		if pack.Number != 0 {
-			n.Update = progress(h.Report, pack, rollout)
+			n.Update = progress(report.Report, pack, rollout)
 		}
-		if p := undoProgress(h.Report, rollout); undo && p != nil {
-			n.Update, undone = p, undone && p.State == note.Back
+		if p := undoProgress(report.Report, rollout); undo && p != nil {
+			n.Update, allUndone = p, allUndone && p.State == note.Back
 		}
 		out.Nodes = append(out.Nodes, n)
 	}
@@ -100,7 +100,7 @@ func (lg *ledger) list(own datedReport, linked map[identity.NodeID]time.Time) wi
 		out.Update = updateView(pack, rollout, out.Nodes)
 		undo = undo && rollout.Version == pack.Version
 		switch {
-		case undo && !undone:
+		case undo && !allUndone:
 			out.Update.State = "undoing"
 		case undo && len(rollout.Nodes) == 0:
 			out.Update.State = "undone"
@@ -111,8 +111,8 @@ func (lg *ledger) list(own datedReport, linked map[identity.NodeID]time.Time) wi
 	return out
 }
 
-// progress returns a node's progress with a package. What the node reported for an earlier
-// rollout of the package only shows that it has the package.
+// progress returns a node's progress with an update package. If the node's report is about an
+// earlier rollout of that package, the report shows only that the node has downloaded it.
 func progress(r note.Report, pack, rollout note.Order) *wire.Progress {
 	o := r.Update
 	switch {
@@ -129,22 +129,22 @@ func updateView(pack, rollout note.Order, nodes []wire.ListedNode) *wire.Update 
 	for _, p := range pack.Programs {
 		u.Programs = append(u.Programs, programView(p))
 	}
-	var back, open, openMeant bool
+	var rolledBack, unfinished, targetUnfinished bool
 	for _, n := range nodes {
 		id, _ := identity.ParseNodeID(n.ID) // list has just formatted it
 		if n.Update.State != note.Done && n.Update.Why != note.NotNewer {
-			open, openMeant = true, openMeant || rollout.Means(id)
+			unfinished, targetUnfinished = true, targetUnfinished || rollout.Means(id)
 		}
-		back = back || n.Update.State == note.Back && rollout.Means(id)
+		rolledBack = rolledBack || n.Update.State == note.Back && rollout.Means(id)
 	}
 	switch {
-	case !open:
+	case !unfinished:
 		u.State = "done"
 	case rollout.Number > pack.Number && rollout.Package == nil:
 		u.State = "stopped"
-	case !bytes.Equal(rollout.Package, pack.ID()), !openMeant:
+	case !bytes.Equal(rollout.Package, pack.ID()), !targetUnfinished:
 		u.State = "waiting"
-	case back:
+	case rolledBack:
 		u.State = "halted"
 	default:
 		u.State = "running"
@@ -197,7 +197,7 @@ func (lg *ledger) find(who string) (id identity.NodeID, err error) {
 	defer lg.mu.Unlock()
 	for id := range lg.env.members() {
 		switch name, _ := lg.nameOf(id); {
-		case who != "" && strings.EqualFold(lg.givenName(id), who): // an admin's name takes precedence over a reported one
+		case who != "" && strings.EqualFold(lg.givenName(id), who): // a name given by an admin takes precedence over a name in a report
 			given = append(given, id)
 		case strings.EqualFold(name, who), len(who) >= 8 && strings.HasPrefix(id.String(), who):
 			others = append(others, id)

@@ -41,14 +41,14 @@ type draft struct {
 	version string
 }
 
-// spool copies an upload to a file within the disk budget.
-func (is *issuer) spool(to *os.File, from io.Reader) (size int64, err error) {
-	const piece = 1 << 20
+// spool copies an upload to a file. It fails if the disk would have too little free space left.
+func (is *issuer) spool(dst *os.File, src io.Reader) (size int64, err error) {
+	const chunkSize = 1 << 20
 	for budget := space.On(is.env.Home.Place(), is.env.Settings.FreeFloor()); ; {
-		if err := budget.Ask(piece); err != nil {
+		if err := budget.Ask(chunkSize); err != nil {
 			return 0, fmt.Errorf("%w: %v", store.ErrFull, err)
 		}
-		n, err := io.CopyN(to, from, piece)
+		n, err := io.CopyN(dst, src, chunkSize)
 		size += n
 		switch {
 		case size > note.MaxProgram:
@@ -61,11 +61,11 @@ func (is *issuer) spool(to *os.File, from io.Reader) (size int64, err error) {
 	}
 }
 
-// HandIn checks, compresses and encrypts an uploaded program. It is not sent anywhere until an
-// admin signs it, and if none does, it is deleted at the next start.
+// HandIn checks, compresses and encrypts an uploaded program. The program is not sent anywhere
+// until an admin signs it. An unsigned program is deleted at the node's next start.
 func (is *issuer) HandIn(ctx context.Context, from io.Reader) (wire.Program, error) {
 	in := bufio.NewReader(io.LimitReader(from, note.MaxProgram+1))
-	head, _ := in.Peek(20) // a short one has no architecture
+	head, _ := in.Peek(20) // a shorter file is refused below
 	arch := archOf(head)
 	if arch == "" {
 		return wire.Program{}, invalid("this is not a program for Linux: give the binary of a release, not its .deb")
@@ -136,8 +136,9 @@ func (is *issuer) drafted(hashes []string, version string) (list []note.Program,
 	return list, nil
 }
 
-// blobBundle returns the bundle that distributes a program, and its purge key, which only this
-// node can derive.
+// blobBundle returns the bundle (the mesh's unit of delivery) that distributes a program. It
+// also returns the purge key, which deletes that bundle from the mesh and which only this node
+// can derive.
 func (is *issuer) blobBundle(p note.Program) (bundle.Bundle, bundle.PurgeKey, error) {
 	secret := identity.Derive(is.env.Home.Key().Seed(), identity.LabelFleetPurge, p.Root[:])
 	key := bundle.PurgeKey(secret[:16])

@@ -17,20 +17,26 @@ import (
 )
 
 const (
+	// defaultWatch is how long a node must keep answering in a trial, unless the order sets a time.
 	defaultWatch = 2 * time.Minute
-	// reportFlushDelay gives the report of a trial time to leave before the node restarts.
+	// reportFlushDelay is the pause before a restart, in which the report that announces the
+	// trial can be transmitted.
 	reportFlushDelay = 500 * time.Millisecond
-	// maxUSBWait is how long a trial waits for a USB sync. A sync command that hangs must not
-	// keep a node from its orders.
+	// maxUSBWait is the longest time that a trial waits for a USB sync to end. A sync command
+	// that hangs must not prevent a node from carrying out its orders.
 	maxUSBWait = 15 * time.Minute
 )
 
-// byClass has two times for each link class. within is how long a node may take to find a
-// neighbour after a change. lately is how recently the node must have had a neighbour for an
-// update's trial to require one, so that a vehicle that drives off does not halt the rollout.
-// Settings are likelier to cut a node off, so their trial requires a neighbour if there was one
-// in the last day.
-var byClass = map[cla.Class]struct{ within, lately time.Duration }{
+// byClass has the timing of trials for each link class. In a trial, the node runs a new program
+// or new settings, and rolls back if they fail.
+//
+// The trial of an update requires contact with a neighbour only if the node had one recently.
+// Otherwise a vehicle that drives away would halt the rollout. Settings are likelier to cut a
+// node off, so their trial requires contact if the node had a neighbour in the last day.
+var byClass = map[cla.Class]struct {
+	within time.Duration // how long the node may take to find a neighbour in a trial
+	lately time.Duration // the age up to which a contact with a neighbour counts as recent
+}{
 	cla.LAN:   {5 * time.Minute, 15 * time.Second},
 	cla.WiFi:  {15 * time.Minute, time.Minute},
 	cla.Radio: {45 * time.Minute, 20 * time.Minute},
@@ -42,21 +48,21 @@ type updater struct {
 	ledger   *ledger
 	reporter *reporter
 	probe    *probe
-	imported func() uint64 // see issuer.imported
+	imported func() uint64 // returns the number of the last settings order imported from a config link
 
 	download download
 	queue    queue
 	held     time.Time // when a trial began to wait for a USB sync
-	repeated time.Time // when the requirement of two signatures was last sent again
+	repeated time.Time // when the order that requires two signatures on updates was last resent
 
 	mu    sync.Mutex
 	shown note.Outcome // the update's progress as of the last step
 }
 
-// step does what is due, and returns how soon to step again.
+// step carries out the orders that are due, and returns the time until the next step.
 func (u *updater) step(ctx context.Context) time.Duration {
-	o, some := u.ledger.ownOrders()
-	if !some && !u.probe.isWanted() {
+	o, hasOrders := u.ledger.ownOrders()
+	if !hasOrders && !u.probe.isWanted() {
 		return idleStep
 	}
 	// Save first: an order that is carried out must still outrank its predecessors after a restart.
@@ -103,15 +109,15 @@ func (u *updater) step(ctx context.Context) time.Duration {
 	u.mu.Lock()
 	u.shown = update
 	u.mu.Unlock()
-	now := news{AskedAll: o.askAll.Number, AskedMe: o.askMe.Number, Name: o.name.Name, Settings: s.Settings, Update: update, Receipts: u.ledger.receipts()}
+	current := news{AskedAll: o.askAll.Number, AskedMe: o.askMe.Number, Name: o.name.Name, Settings: s.Settings, Update: update, Receipts: u.ledger.receipts()}
 	if trial != nil {
-		u.restart(ctx, now, s)
+		u.restart(ctx, current, s)
 		return idleStep
 	}
-	if left := u.reporter.sendIfDue(ctx, now, s); left || s.Trial != nil {
+	if delayed := u.reporter.sendIfDue(ctx, current, s); delayed || s.Trial != nil {
 		return busyStep
 	}
-	if update.State == note.Ready { // reports trigger a step; this one is for the queue's timeouts
+	if update.State == note.Ready { // other nodes' reports trigger steps; this timer only checks the queue's timeouts
 		watch, _ := trialTimes(o.rollout, u.env.Settings.LinkClass())
 		return min(watch/10, idleStep)
 	}
@@ -133,20 +139,20 @@ func (u *updater) waitsForDrive(due bool) bool {
 }
 
 // restart reports that a trial begins, and stops the node.
-func (u *updater) restart(ctx context.Context, now news, s boot.State) {
+func (u *updater) restart(ctx context.Context, current news, s boot.State) {
 	u.env.Log.Info("restarting the node for a trial period", "update", s.Trial.Update)
-	now.AskedMe = u.reporter.lastNews().AskedMe // answer that request after the restart, with the findings' texts
-	r := u.reporter.build(ctx, now, s, findingsAge)
+	current.AskedMe = u.reporter.lastNews().AskedMe // answer that request after the restart, with the findings' texts
+	r := u.reporter.build(ctx, current, s, findingsAge)
 	stripTexts(r.Findings)
-	if u.reporter.send(ctx, r, now) == nil {
+	if u.reporter.send(ctx, r, current) == nil {
 		sleep.For(ctx, reportFlushDelay)
 	}
 	u.env.Restart()
 	<-ctx.Done()
 }
 
-// trialTimes returns how long the node must keep answering in o's trial, and how long it may
-// take to find a neighbour.
+// trialTimes returns two durations for an order's trial: how long the node must keep answering,
+// and how long the node may take to find a neighbour.
 func trialTimes(o note.Order, class cla.Class) (watch, within time.Duration) {
 	return cmp.Or(time.Duration(o.WatchS)*time.Second, defaultWatch), cmp.Or(time.Duration(o.WithinS)*time.Second, byClass[class].within)
 }
@@ -180,7 +186,8 @@ func (u *updater) settingsTrial(ctx context.Context, o note.Order, s *boot.State
 		setup.Settings, err = merge(file, setup.Settings, set)
 	}
 	if err == nil {
-		// Without a neighbour, the web app is where a link could undo the change.
+		// A node without a neighbour must keep its web app, because only a config link opened
+		// there could undo the change.
 		if t := u.trial(ctx, o, setup); t.Contact || !u.closesWebApp(file, setup.Settings) {
 			return t
 		}
@@ -194,29 +201,31 @@ func (u *updater) settingsTrial(ctx context.Context, o note.Order, s *boot.State
 	return nil
 }
 
-// merge applies set to the remote settings before, which override file, and validates the result.
-func merge(file config.Config, before []config.Pushed, set map[string]string) (after []config.Pushed, err error) {
-	_, after = file.With(before)
-	after = slices.DeleteFunc(after, func(p config.Pushed) bool { _, changes := set[p.Key]; return changes })
-	for _, key := range slices.Sorted(maps.Keys(set)) {
-		if set[key] != "" {
-			after = append(after, config.Pushed{Key: key, Value: set[key], Over: file.Value(key)})
+// merge applies changes to the previous remote settings, and returns the new remote settings.
+// An empty value removes a setting. Remote settings override those of the settings file, and
+// merge validates the combination.
+func merge(file config.Config, previous []config.Pushed, changes map[string]string) (merged []config.Pushed, err error) {
+	_, merged = file.With(previous)
+	merged = slices.DeleteFunc(merged, func(p config.Pushed) bool { _, changed := changes[p.Key]; return changed })
+	for _, key := range slices.Sorted(maps.Keys(changes)) {
+		if changes[key] != "" {
+			merged = append(merged, config.Pushed{Key: key, Value: changes[key], Over: file.Value(key)})
 		}
 	}
-	for _, p := range after {
+	for _, p := range merged {
 		if file, err = file.Override(p.Key, p.Value); err != nil {
 			return nil, err
 		}
 	}
-	return after, file.Validate()
+	return merged, file.Validate()
 }
 
-// update returns this node's progress with the newest package, and the trial if it is this
-// node's turn.
+// update returns this node's progress with the newest update package. If it is this node's turn
+// to install the package or to roll it back, update also returns the trial to begin.
 func (u *updater) update(ctx context.Context, o orders, s boot.State) (note.Outcome, *boot.Trial) {
 	newer := note.Newer(o.pack.Version, u.env.Version)
-	here, why := u.fetch(o.pack, newer, s)
-	at := note.Outcome{Order: cmp.Or(o.rollout.Number, o.pack.Number)}
+	downloaded, why := u.fetch(o.pack, newer, s)
+	outcome := note.Outcome{Order: cmp.Or(o.rollout.Number, o.pack.Number)}
 	undo := o.undo.Number != 0 && o.undo.Version == u.env.Version && o.undo.Number != s.Update.Order
 	switch {
 	case undo && s.Proven.Package != nil:
@@ -225,25 +234,25 @@ func (u *updater) update(ctx context.Context, o orders, s boot.State) (note.Outc
 		return note.Outcome{Order: o.undo.Number, State: note.Refused, Why: note.Installed}, nil
 	case o.undo.Number > o.pack.Number && o.undo.Number == s.Update.Order:
 		return s.Update, nil
-	case o.pack.Number == 0, at.Order == s.Update.Order, o.rollout.Number == 0 && s.Update.Order > o.pack.Number && s.Update.State == note.Back:
+	case o.pack.Number == 0, outcome.Order == s.Update.Order, o.rollout.Number == 0 && s.Update.Order > o.pack.Number && s.Update.State == note.Back:
 		return s.Update, nil
 	case o.pack.Version == u.env.Version:
-		at.State = note.Done
+		outcome.State = note.Done
 	case !newer:
-		at.State, at.Why = note.Refused, note.NotNewer
+		outcome.State, outcome.Why = note.Refused, note.NotNewer
 	case why != "":
-		at.State, at.Why = note.Refused, why
-	case !here:
+		outcome.State, outcome.Why = note.Refused, why
+	case !downloaded:
 		return u.reporter.lastNews().Update, nil // nothing new to report
 	case o.rollout.Number == 0:
-		at.State = note.Waiting
+		outcome.State = note.Waiting
 	default:
-		at.State = note.Ready
-		if u.reporter.lastNews().Update == at && u.myTurn(o.rollout) {
-			return at, u.trial(ctx, o.rollout, boot.Setup{Package: o.pack.Raw, Root: u.env.Roster.Root().Raw(), Settings: s.Proven.Settings})
+		outcome.State = note.Ready
+		if u.reporter.lastNews().Update == outcome && u.myTurn(o.rollout) {
+			return outcome, u.trial(ctx, o.rollout, boot.Setup{Package: o.pack.Raw, Root: u.env.Roster.Root().Raw(), Settings: s.Proven.Settings})
 		}
 	}
-	return at, nil
+	return outcome, nil
 }
 
 func (u *updater) myTurn(rollout note.Order) bool {

@@ -24,16 +24,17 @@ func (c *Clock) Now() time.Time       { return Start.Add(time.Duration(c.ahead.L
 func (c *Clock) Trusted() bool        { return true }
 func (c *Clock) Pass(d time.Duration) { c.ahead.Add(int64(d)) }
 
-// A Network is a test network as its federation gateway sees it.
+// A Network is a test network as its federation gateway sees it. The gateway is the node that
+// connects the network to another network.
 type Network struct {
 	T       testing.TB
 	Root    *identity.RootRecord
 	Admin   Admin
-	Border  identity.PrivateKey
+	Border  identity.PrivateKey // the gateway's node key
 	Clock   *Clock
 	Roster  *roster.Roster
-	Book    *federation.Book
-	Objects [][]byte // the accepted control objects, encrypted
+	Book    *federation.Book // the network's federation agreements
+	Objects [][]byte         // the accepted control objects, encrypted
 
 	rootKey identity.RootKey
 }
@@ -65,6 +66,7 @@ func New(t testing.TB, name string) *Network {
 	return n
 }
 
+// lasting returns the certificate with generation 1 and a validity of two months from Start.
 func lasting(c identity.Certificate) identity.Certificate {
 	c.Generation = 1
 	c.NotBefore = Start
@@ -80,12 +82,13 @@ func (n *Network) NewAdmin(roles identity.Role) Admin {
 	return a
 }
 
-// Remove removes an admin by the root key, and keeps nothing that they signed.
+// Remove uses the root key to remove an admin. Nothing that the admin signed stays in force.
 func (n *Network) Remove(a Admin) {
 	n.Accept(Must(n.Roster.Remove(n.rootKey, roster.Estate{Admin: a.Cert}, n.Clock.Now()))...)
 }
 
-// Give judges an object, and applies it if it is accepted.
+// Give has the roster validate a control object, and returns the verdict. An accepted object is
+// also applied.
 func (n *Network) Give(o roster.Object) roster.Verdict {
 	payload := Must(n.Roster.Seal(o))
 	v := n.Roster.Judge(payload)
@@ -118,11 +121,12 @@ func (n *Network) Enrol(name string, id identity.UserID) {
 		roster.Prekey(prekey, Must(identity.SignKinds(network, device, prekey, content.Understood))))
 }
 
-// Half returns an offer for the group default that lasts a day or, if answers is not zero, the
-// answer to that offer.
-func (n *Network) Half(answers federation.Sum) federation.Half {
+// Half returns this network's signed half of a federation agreement. The half covers the group
+// named "default" and is valid for one day. If offerSum is zero, the half is an offer.
+// Otherwise it is the answer to the other network's offer, whose hash is offerSum.
+func (n *Network) Half(offerSum federation.Sum) federation.Half {
 	return Must(federation.Half{
-		Root: n.Root, Groups: []string{"default"}, Border: n.Border.Public().NodeID(), Until: n.Clock.Now().AddDate(0, 0, 1), Answers: answers,
+		Root: n.Root, Groups: []string{"default"}, Border: n.Border.Public().NodeID(), Until: n.Clock.Now().AddDate(0, 0, 1), Answers: offerSum,
 	}.Sign(n.Admin.Key, n.Admin.Cert))
 }
 
@@ -132,16 +136,17 @@ func (n *Network) Standing(a federation.Agreement, by Admin) federation.Word {
 	return Must(federation.Standing(n.Root.ID(), a, theirs.Root.Name(), n.Clock.Now(), by.Key, by.Cert))
 }
 
-// Agree puts an agreement in force in both networks.
-func Agree(offers, answers *Network) (a federation.Agreement) {
-	a.Offer = offers.Half(federation.Sum{})
-	a.Answer = answers.Half(a.Offer.Sum())
-	offers.Accept(offers.Standing(a, offers.Admin).Object())
-	answers.Accept(answers.Standing(a, answers.Admin).Object())
+// Agree makes an agreement between two networks, and puts it in force in both.
+func Agree(offerer, answerer *Network) (a federation.Agreement) {
+	a.Offer = offerer.Half(federation.Sum{})
+	a.Answer = answerer.Half(a.Offer.Sum())
+	offerer.Accept(offerer.Standing(a, offerer.Admin).Object())
+	answerer.Accept(answerer.Standing(a, answerer.Admin).Object())
 	return a
 }
 
-// Words returns the statements that the network's gateway would send if all its users took part.
+// Words returns the signed statements that the network's gateway would send to the other
+// network, if all of this network's users took part in the agreement.
 func (n *Network) Words(a federation.Agreement) []federation.Word {
 	words := []federation.Word{Must(federation.Roll(n.Root.ID(), a.Sum(), n.Clock.Now(), n.Roster.Everybody(), n.Border))}
 	for _, payload := range n.Objects {
@@ -152,7 +157,7 @@ func (n *Network) Words(a federation.Agreement) []federation.Word {
 	return words
 }
 
-// Hear is Accept for statements.
+// Hear applies another network's statements, and fails the test unless all are accepted.
 func (n *Network) Hear(words []federation.Word) {
 	n.T.Helper()
 	for _, w := range words {
