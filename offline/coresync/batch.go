@@ -48,7 +48,8 @@ type batcher struct {
 func (c *batcher) add(it Item, linger time.Duration, room int, send func(*batch) ([]byte, error)) (b *batch, place int) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if b = c.open; b == nil {
+	b = c.open
+	if b == nil {
 		b = &batch{done: make(chan struct{}), due: time.Now().Add(linger)}
 		b.timer = time.AfterFunc(linger, func() {
 			c.close(b)
@@ -57,7 +58,8 @@ func (c *batcher) add(it Item, linger time.Duration, room int, send func(*batch)
 		})
 		c.open = b
 	}
-	b.items, b.size = append(b.items, it), b.size+it.payloadSize()+itemOverhead
+	b.items = append(b.items, it)
+	b.size = b.size + it.payloadSize() + itemOverhead
 	if len(b.items) == batchItems || b.size >= room {
 		c.open, linger = nil, 0
 	}
@@ -121,11 +123,11 @@ func (s *session) answeredAfter(d time.Duration) {
 // putBatched puts an item as part of a batch, or returns errUnbatched.
 func (e *Edge) putBatched(ctx context.Context, it Item) (fate Fate, err error) {
 	// On an idle link FLASH takes the open batch along.
-	if it.urgentControl() || it.class() == classFlash && e.up.busy() || it.payloadSize() > batchPayload {
+	if it.urgentControl() || it.class() == classFlash && e.uploads.busy() || it.payloadSize() > batchPayload {
 		return 0, errUnbatched
 	}
 	sent := false
-	err = e.again(ctx, func(s *session) error {
+	err = e.retry(ctx, func(s *session) error {
 		if s.feeds.Load() && e.outdated(it) {
 			fate = Present
 			return nil
@@ -133,7 +135,7 @@ func (e *Edge) putBatched(ctx context.Context, it Item) (fate Fate, err error) {
 		if !s.feeds.Load() || !e.TakesMail() {
 			return errUnbatched
 		}
-		b, place := s.batches.add(it, it.linger(s.roundTrip()), e.up.room()/4, func(b *batch) ([]byte, error) { return e.sendBatch(s, b) })
+		b, place := s.batches.add(it, it.linger(s.roundTrip()), e.uploads.size()/4, func(b *batch) ([]byte, error) { return e.sendBatch(s, b) })
 		select {
 		case <-ctx.Done():
 			return ctx.Err()
@@ -141,19 +143,20 @@ func (e *Edge) putBatched(ctx context.Context, it Item) (fate Fate, err error) {
 		}
 		if !errors.Is(b.err, errUnsent) {
 			if sent {
-				e.count(func(st *Status) { st.Resent++ })
+				e.updateStatus(func(st *Status) { st.Resent++ })
 			}
 			sent = true
 		}
 		if errors.Is(b.err, errCut) {
 			return b.err
 		}
-		if fate = Fate(b.fates[place]); fate != Stored && fate != Present {
+		fate = Fate(b.fates[place])
+		if fate != Stored && fate != Present {
 			return errUnbatched
 		}
 		return nil
 	})
-	return e.stored(fate, err)
+	return e.countUpload(fate, err)
 }
 
 // outdated reports a position, or its purge record, that the core would give to nobody.
@@ -164,15 +167,15 @@ func (e *Edge) outdated(it Item) bool {
 
 // sendBatch returns a fate for each item, 0 for those that are not stored.
 func (e *Edge) sendBatch(s *session, b *batch) (fates []byte, err error) {
-	p := &passage{waits: true, size: b.size, more: len(b.items) - 1}
+	p := &windowSlot{mustWait: true, size: b.size, extraItems: len(b.items) - 1}
 	for _, it := range b.items {
-		p.urgent, p.waits = max(p.urgent, it.Precedence()), p.waits && it.class() != classFlash
+		p.precedence, p.mustWait = max(p.precedence, it.Precedence()), p.mustWait && it.class() != classFlash
 	}
-	if e.up.enter(s.ctx, p) != nil {
+	if e.uploads.acquire(s.ctx, p) != nil {
 		return nil, errUnsent
 	}
 	var a answer
-	defer func() { e.up.leave(p, a.Verdict == verdictOK) }()
+	defer func() { e.uploads.release(p, a.Verdict == verdictOK) }()
 	if s.ctx.Err() != nil {
 		return nil, errUnsent
 	}
@@ -182,7 +185,8 @@ func (e *Edge) sendBatch(s *session, b *batch) (fates []byte, err error) {
 		if e.outdated(it) {
 			fates[i] = byte(Present)
 		} else if it.class().passes(e.meter.minimum()) && e.TakesMail() {
-			q.Data, places = appendItem(q.Data, it), append(places, i)
+			q.Data = appendItem(q.Data, it)
+			places = append(places, i)
 		}
 	}
 	if len(places) == 0 {
@@ -201,7 +205,7 @@ func (e *Edge) sendBatch(s *session, b *batch) (fates []byte, err error) {
 func (e *Edge) Present(ctx context.Context, names []Name) (there []bool, err error) {
 	for part := range slices.Chunk(names, maxListed) {
 		var a answer
-		err := e.again(ctx, func(s *session) (err error) {
+		err := e.retry(ctx, func(s *session) (err error) {
 			a, err = s.ask(ctx, question{Ask: askPresent, Data: packShortNames(part)})
 			return err
 		})

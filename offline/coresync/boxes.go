@@ -14,14 +14,18 @@ import (
 	"outrider/mesh/identity"
 )
 
-// Which mailboxes a node reads. Only what changes crosses the line: the servers
-// know the rest, and a digest shows that they mean the same.
+// This file tells the core which mailboxes a node reads. A mailbox holds the bundles and purge
+// records (proofs that a bundle may be deleted) of one tag. The servers keep each node's list
+// as the subject filters of its JetStream consumer. So the node sends only the changes, with a
+// digest of the list to which they apply.
 
 const digestBytes = 8
 
-// Watch tells the core which mailboxes this node reads. The core delivers what
-// came into one after it was told of it, but nothing from before since, by its
-// own clock: if that is another time than at the last Watch, there is a gap.
+// Watch tells the core which mailboxes this node reads. For each mailbox, the core delivers the
+// items that arrive after it was told of that mailbox.
+//
+// since is when the core began to deliver to this node, by the core's clock. If it differs from
+// the result of the last Watch, deliveries were missed, and the caller must List the mailboxes.
 func (e *Edge) Watch(ctx context.Context, m Mailboxes) (since time.Time, err error) {
 	m.Purges = without(m.Purges, m.Tags)
 	if len(m.Tags)+len(m.Purges) > MaxWatched {
@@ -32,16 +36,18 @@ func (e *Edge) Watch(ctx context.Context, m Mailboxes) (since time.Time, err err
 		return since, err
 	}
 	e.mu.Lock()
-	told := e.told
+	told := e.watched
 	e.mu.Unlock()
 	a := answer{Verdict: verdictAbsent}
-	// The core may have m already: from a run before this one, or its answer was lost.
+	// Send the difference from the last confirmed list. Failing that, see whether the core
+	// already has m: from an earlier run of this node, or because its answer was lost.
 	for _, was := range []*Mailboxes{told, &m} {
 		if was != nil && err == nil && a.Verdict == verdictAbsent {
-			a, err = s.ask(ctx, change(*was, m))
+			a, err = s.ask(ctx, changeRequest(*was, m))
 		}
 	}
-	// A core that has neither was restored, and has not delivered from mailboxes that were added since.
+	// A core that has neither list was restored from a backup. It has not delivered from the
+	// mailboxes that were added after the backup.
 	restored := told != nil && err == nil && a.Verdict == verdictAbsent
 	if errors.Is(err, errOldService) || err == nil && a.Verdict == verdictAbsent {
 		a, err = s.ask(ctx, question{Ask: askBoxes, Tags: packTags(slices.Clone(m.Tags)), Purges: packTags(slices.Clone(m.Purges)), Again: m.Again})
@@ -51,15 +57,16 @@ func (e *Edge) Watch(ctx context.Context, m Mailboxes) (since time.Time, err err
 	}
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	e.told = &Mailboxes{Tags: slices.Clone(m.Tags), Purges: m.Purges}
+	e.watched = &Mailboxes{Tags: slices.Clone(m.Tags), Purges: m.Purges}
 	if restored {
 		return time.Now(), nil
 	}
 	return time.Unix(0, a.Since), nil
 }
 
-// change asks for m, if the core has was.
-func change(was, m Mailboxes) question {
+// changeRequest returns the request that replaces the list was by m. The core applies it only
+// if its list equals was.
+func changeRequest(was, m Mailboxes) question {
 	return question{
 		Ask: askChange, Was: digest(filters(was.Tags, was.Purges)), Again: m.Again,
 		Tags: packTags(without(m.Tags, was.Tags)), Purges: packTags(without(m.Purges, was.Purges)),
@@ -67,7 +74,7 @@ func change(was, m Mailboxes) question {
 	}
 }
 
-// without are the tags that others do not have.
+// without returns the tags that are not in others.
 func without(tags, others []identity.Tag) (left []identity.Tag) {
 	set := make(map[identity.Tag]bool, len(others))
 	for _, t := range others {
@@ -81,8 +88,8 @@ func without(tags, others []identity.Tag) (left []identity.Tag) {
 	return left
 }
 
-// filters are the subjects of a list of mailboxes; there is always one, as
-// none at all would stand for everything.
+// filters returns the sorted subject filters for a list of mailboxes. The result is never
+// empty, because a consumer without a filter would receive everybody's mail.
 func filters(tags, purges []identity.Tag) (list []string) {
 	for _, t := range tags {
 		list = append(list, boxFilters(t))
@@ -97,7 +104,7 @@ func filters(tags, purges []identity.Tag) (list []string) {
 	return slices.Compact(list)
 }
 
-// readFilters is the way back.
+// readFilters is the inverse of filters.
 func readFilters(list []string) (tags, purges []identity.Tag) {
 	for _, f := range list {
 		name, rest, _ := strings.Cut(strings.TrimPrefix(f, "or.b."), ".")
@@ -113,16 +120,17 @@ func readFilters(list []string) (tags, purges []identity.Tag) {
 	return tags, purges
 }
 
-// digest is of filters in order, each with a line's end.
+// digest returns a truncated SHA-256 of sorted filters, each followed by a newline.
 func digest(filters []string) []byte {
 	sum := sha256.Sum256([]byte(strings.Join(filters, "\n") + "\n"))
 	return sum[:digestBytes]
 }
 
-// boxes changes what a node's consumer delivers. It delivers what comes from now
-// on; what lies there already the node finds in a list. The answer tells when the
-// consumer was made.
-func (d *MailboxService) boxes(ctx context.Context, node string, q question) (a answer, err error) {
+// updateConsumer handles askBoxes and askChange: it sets the mailboxes from which a node's
+// consumer delivers. The consumer delivers only new items; the node finds older ones with
+// askList. The answer has the consumer's creation time, or verdictAbsent if a change does not
+// apply to the consumer's current list.
+func (d *MailboxService) updateConsumer(ctx context.Context, node string, q question) (a answer, err error) {
 	tags, purges := unpackTags(q.Tags), unpackTags(q.Purges)
 	var c jetstream.Consumer
 	if q.Ask == askChange {
@@ -137,17 +145,18 @@ func (d *MailboxService) boxes(ctx context.Context, node string, q question) (a 
 		if group := c.CachedInfo().Cluster; c.CachedInfo().Config.Replicas > 1 && (group == nil || group.Leader == "") {
 			return a, errors.New("the node's consumer has no leader yet")
 		}
-		now := c.CachedInfo().Config
-		if now.FilterSubject != "" {
-			now.FilterSubjects = []string{now.FilterSubject}
+		current := c.CachedInfo().Config
+		if current.FilterSubject != "" {
+			current.FilterSubjects = []string{current.FilterSubject}
 		}
-		slices.Sort(now.FilterSubjects)
-		if string(digest(now.FilterSubjects)) != string(q.Was) {
+		slices.Sort(current.FilterSubjects)
+		if string(digest(current.FilterSubjects)) != string(q.Was) {
 			return answer{Verdict: verdictAbsent}, nil
 		}
-		t, p := readFilters(now.FilterSubjects)
-		tags, purges = append(without(t, unpackTags(q.Left)), tags...), append(without(p, unpackTags(q.LeftP)), purges...)
-		if now.InactiveThreshold != forgetNode || !slices.Equal(filters(tags, purges), now.FilterSubjects) {
+		t, p := readFilters(current.FilterSubjects)
+		tags = append(without(t, unpackTags(q.Left)), tags...)
+		purges = append(without(p, unpackTags(q.LeftP)), purges...)
+		if current.InactiveThreshold != consumerIdleLimit || !slices.Equal(filters(tags, purges), current.FilterSubjects) {
 			c = nil
 		}
 	}
@@ -158,13 +167,14 @@ func (d *MailboxService) boxes(ctx context.Context, node string, q question) (a 
 		if c, err = d.js.CreateOrUpdateConsumer(ctx, streamBox, jetstream.ConsumerConfig{
 			Durable: consumerOf(node), FilterSubjects: filters(tags, purges), DeliverPolicy: jetstream.DeliverNewPolicy,
 			AckPolicy: jetstream.AckExplicitPolicy, AckWait: ackWait, MaxAckPending: pullWindow, MaxDeliver: -1, Replicas: d.cfg.Replicas,
-			InactiveThreshold: forgetNode,
+			InactiveThreshold: consumerIdleLimit,
 		}); err != nil {
 			return a, err
 		}
 	}
 	if q.Again && c.CachedInfo().NumAckPending > 0 {
-		// What a cut has swallowed would come again after ackWait only.
+		// Items that were lost with the last connection would otherwise be redelivered only
+		// after ackWait.
 		if _, err := d.js.ResetConsumer(ctx, streamBox, consumerOf(node)); err != nil {
 			d.log.Warn("what a node had not acknowledged comes again later", "after", ackWait, "err", err)
 		}

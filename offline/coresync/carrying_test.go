@@ -62,8 +62,8 @@ func TestCoreFlashForTheDeskOnAThinLine(t *testing.T) {
 		defer nc.Close()
 		ctx, cancel := context.WithCancelCause(t.Context())
 		defer cancel(nil)
-		s := &session{nc: nc, pulse: &pulse{since: time.Now()}, ctx: ctx, cancel: cancel, under: map[uint64]*publish{}}
-		go s.watch()
+		s := &session{nc: nc, monitor: &connMonitor{opened: time.Now()}, ctx: ctx, cancel: cancel, inFlight: map[uint64]*pendingPublish{}}
+		go s.watchPublishes()
 		time.AfterFunc(15*time.Second, func() {
 			if s.sendingTime() < 3*time.Second {
 				t.Errorf("what is being sent gets %v", s.sendingTime())
@@ -74,8 +74,8 @@ func TestCoreFlashForTheDeskOnAThinLine(t *testing.T) {
 		if err != nil || a.Verdict != verdictOK {
 			t.Errorf("after %v: verdict %d, %v", time.Since(began), a.Verdict, err)
 		}
-		if len(s.under) != 0 {
-			t.Errorf("%d are under way", len(s.under))
+		if len(s.inFlight) != 0 {
+			t.Errorf("%d are under way", len(s.inFlight))
 		}
 	})
 }

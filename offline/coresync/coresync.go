@@ -13,9 +13,15 @@
 //   - The core sees tags and ciphertext. It can lose and delay, not read.
 //   - A server that does not show a pinned key gets nothing, ever.
 //
-// An Edge is the node's client. A MailboxService runs beside the core's
-// servers. It lets each node read only the mailboxes that it names, in order of precedence
-// (see Feed), and deletes what is purged or has expired.
+// An [Edge] is the node's client: start with [New], [Edge.Run] and [Edge.Put]. A
+// [MailboxService] runs beside the core's servers. It lets each node read only the mailboxes
+// that the node names, in order of precedence (see [Feed]), and deletes purged and expired
+// items. [Provision] writes the files of a production core, and [MakeDev] those of a core on
+// one machine.
+//
+// A bundle is the encrypted unit that nodes store and forward, and a purge record proves that a
+// bundle may be deleted. A mailbox holds both for one tag, an opaque 8-byte address. Files are
+// stored as chunks.
 package coresync
 
 import (
@@ -30,140 +36,160 @@ import (
 	"outrider/mesh/identity"
 )
 
-// What the protocol fixes; a change breaks other nodes and cores.
+// Constants of the protocol. Changing one breaks compatibility with other nodes and cores.
 const (
-	streamBox   = "BOX"
-	streamFiles = "FILES"
+	streamBox   = "BOX"   // JetStream stream of bundles and purge records
+	streamFiles = "FILES" // JetStream stream of file chunks
 
 	chunkLeaves = blob.GroupLeaves // leaves of one FILES message
 	maxChunk    = 2 + blob.MaxProof + chunkLeaves*blob.LeafSize
 	maxParcel   = bundle.MaxPayload + bundle.MaxHeader + bundle.MaxHop + 16
 
-	// MaxTags is how many tags of a kind a mailbox service takes from a node.
+	// MaxTags is the most tags that a mailbox service accepts from a node in each of the two
+	// lists of [Mailboxes].
 	MaxTags  = 4096
 	tagBytes = 8
 )
 
-// MaxWatched is how many mailboxes a node has the core deliver from, of both kinds
-// together. The servers compare each with each other. What is beyond can be
-// listed.
+// MaxWatched is the most mailboxes that [Edge.Watch] accepts, Tags and Purges together. The
+// limit exists because the servers compare every filter with every other. Further mailboxes can
+// be read with [Edge.List].
 const MaxWatched = 4096
 
-// What we chose; other nodes may choose otherwise.
+// Tuning of this implementation. Other nodes may use other values.
 const (
-	windowParcels = 256 // publishes under way
-	pullWindow    = 256 // delivered and not acknowledged
-	pingEvery     = 3 * time.Second
-	pingsOut      = 2
-	pingMax       = time.Minute // on a backhaul where a single message takes longer than two pings
-	retryWait     = 500 * time.Millisecond
-	retryJitter   = 500 * time.Millisecond
-	dialTimeout   = 10 * time.Second // TCP, TLS and the server's greeting
-	askTimeout    = 20 * time.Second // for an answer of the mailbox service, and again while bytes come in...
-	askLeast      = 4 << 10          // ...at least so many...
-	askMost       = 16 * maxChunk    // ...and together no more
-	stallMost     = 30 * time.Second // for 16 KiB to leave, and so for a node to stop
-	sendingMost   = 30 * time.Second // of silence allowed for what is being sent, beyond that of pings
-	lostAfter     = 12 * time.Second // a publish that later ones have overtaken; a cut is noticed before
-	quietAfter    = 12 * time.Second // without any answer, and without a cut
-	quietRate     = 16 << 10         // bytes per second, below which an answer may take longer
-	quietMax      = 10 * time.Minute
-	fullFirst     = 10 * time.Second // before the first try at a core that has no room...
-	fullLast      = 5 * time.Minute  // ...and at most
-	fullRow       = 16               // stored one by one, after which there is room again
-	fullTick      = time.Second
-	fullWaiting   = 64                       // that wait for room...
-	fullBytes     = 1 << 20                  // ...and their size; the others are given back
-	flowFirst     = 32 << 10                 // bytes under way on a line of which nothing is known,
-	flowLeast     = 2 * pieceSize            // on the thinnest,
-	flowMost      = windowParcels * 64 << 10 // and on the widest
-	flowQuick     = time.Second              // for an answer, after which no more goes at once...
-	flowSlow      = 3 * time.Second          // ...and less
-	askOverhead   = 400                      // bytes of subjects and TLS records around a request and its answer
-	serviceGrace  = 5 * time.Second          // of failing requests before the status says so; an election is shorter
-	askBefore     = 4 << 10                  // bytes from which on a question is cheaper than to send again
-	surePause     = 100 * time.Millisecond   // between two looks for what is said to be present, doubled each time...
-	sureLast      = 16 * surePause           // ...up to this; then it is sent again
+	maxItemsInFlight = 256 // most items in flight in one direction
+	pullWindow       = 256 // most items delivered and not yet acknowledged
+
+	// Connection and keepalive.
+	pingEvery      = 3 * time.Second
+	pingsOut       = 2           // unanswered pings that a connection survives
+	pingMax        = time.Minute // longest ping interval, for links on which one message outlasts two pings
+	retryWait      = 500 * time.Millisecond
+	retryJitter    = 500 * time.Millisecond
+	dialTimeout    = 10 * time.Second // for TCP, TLS and the server's greeting
+	maxWriteStall  = 30 * time.Second // longest write of 16 KiB; also bounds the node's shutdown
+	maxSendingTime = 30 * time.Second // most extra silence allowed while messages are being sent
+
+	// A request to the mailbox service times out after askTimeout. It gets another period
+	// whenever minProgressBytes arrived in the last one, up to maxProgressBytes in total.
+	askTimeout       = 20 * time.Second
+	minProgressBytes = 4 << 10
+	maxProgressBytes = 16 * maxChunk
+
+	// Detection of publishes that are lost although the connection is alive.
+	lostAfter  = 12 * time.Second // after a later publish was answered; a disconnect is noticed sooner
+	quietAfter = 12 * time.Second // without an answer to any publish
+	quietRate  = 16 << 10         // bytes per second assumed when extending timeouts for large messages
+	quietMax   = 10 * time.Minute // limit of the backoff of quietAfter
+
+	// Uploads to a full stream; see spaceGate.
+	fullRetryMin   = 10 * time.Second // first pause between attempts
+	fullRetryMax   = 5 * time.Minute  // longest pause
+	fullClearAfter = 16               // consecutive successes after which the stream counts as not full
+	fullTick       = time.Second      // shortest timer of a waiting upload
+	fullMaxWaiters = 64               // most uploads of mail that wait; the others fail with ErrFull
+	fullMaxBytes   = 1 << 20          // their total size
+
+	// Bytes in flight; see flowWindow.
+	windowInitial = 32 << 10
+	windowMin     = 2 * pieceSize
+	windowMax     = maxItemsInFlight * 64 << 10
+	fastAnswer    = time.Second     // a faster answer grows the window
+	slowAnswer    = 3 * time.Second // a slower answer shrinks it
+
+	askOverhead       = 400             // bytes of subjects and TLS records around a request and its answer
+	serviceGrace      = 5 * time.Second // how long requests fail before Status reports it; an election is shorter
+	checkBeforeResend = 4 << 10         // from this size, asking whether a message arrived is cheaper than resending
+
+	// A message that the servers reject as a duplicate is looked up, with pauses that double
+	// from confirmPauseMin to confirmPauseMax. If it is not found, it is sent again.
+	confirmPauseMin = 100 * time.Millisecond
+	confirmPauseMax = 16 * confirmPauseMin
 )
 
 // Errors that callers distinguish.
 var (
-	// ErrNoProxy: a policy forbids the direct way, and the node has no other.
+	// ErrNoProxy means that a policy forbids direct connections and no proxy is configured.
 	ErrNoProxy = errors.New("coresync: a policy allows the core only through a proxy: name one in core.via")
-	// ErrPin: the server's key is none of those configured.
+	// ErrPin means that the server's public key matches no configured pin.
 	ErrPin = errors.New("coresync: the server shows a key that is not pinned")
-	// ErrCredentials: the seed or certificate files cannot be used.
+	// ErrCredentials means that the seed or certificate files cannot be used.
 	ErrCredentials = errors.New("coresync: credentials cannot be used")
-	// ErrRefused: the core knows us and does not permit it.
+	// ErrRefused means that the core rejects this node's key or request.
 	ErrRefused = errors.New("coresync: refused by the core")
-	// ErrService: a server of the core answers, but the mailbox service behind it does not work.
+	// ErrService means that a server of the core answers, but its mailbox service does not work.
 	ErrService = errors.New("coresync: the core answers, but its mailbox service fails")
-	// ErrFull: the core has no room for it.
+	// ErrFull means that the core has no space for the item.
 	ErrFull = errors.New("coresync: the core is full")
-	// ErrAbsent: the core has no such chunk that verifies.
+	// ErrAbsent means that the core does not have the item, or no copy of the chunk that verifies.
 	ErrAbsent = errors.New("coresync: not at the core")
-	// ErrMalformed: what came from the core does not parse or is not what it
-	// was filed as.
+	// ErrMalformed means that data from the core does not parse, or does not match the subject
+	// under which it was stored.
 	ErrMalformed = errors.New("coresync: malformed")
-	// ErrTooMany: more than 4,096 mailboxes.
+	// ErrTooMany means that the number of mailboxes exceeds the limit, such as MaxWatched.
 	ErrTooMany = errors.New("coresync: too many tags")
-	// ErrMetered: the item is below the link's minimum precedence, or the day's budget is spent.
+	// ErrMetered means that the item is below the link's minimum precedence, or that the day's
+	// byte budget is spent.
 	ErrMetered = errors.New("coresync: held back on a metered link")
-	// ErrNoFeed: the mailbox service is of an earlier release.
+	// ErrNoFeed means that the mailbox service is of an earlier release, which has no feeds.
 	ErrNoFeed = errors.New("coresync: the core service has no feeds; upgrade it")
 )
 
-// A Core is a place far away where bundles are left and found. An Edge
-// reaches it through NATS; a folder or another broker could be one.
+// A Core is a remote store through which nodes exchange bundles and files. [Edge] implements it
+// over NATS; a directory or another broker could implement it too.
 type Core interface {
-	// Put leaves something, and returns nil when it is durably there. It
-	// waits through cuts, until ctx ends. ErrFull is for what need not wait:
-	// the core has no room, and much that is more urgent waits for that.
+	// Put uploads an item and returns nil once it is durably stored. It retries across
+	// disconnects until ctx ends. It returns ErrFull only if the core has no space and many
+	// uploads of higher priority are already waiting.
 	Put(ctx context.Context, it Item) (Fate, error)
-	// Have tells which chunks of a file are there, by who put them.
+	// Have returns the chunks of a file that the core has, grouped by uploading node.
 	Have(ctx context.Context, d blob.Descriptor) ([]Holding, error)
 	// Get returns one chunk that verifies, from any of the holders.
 	Get(ctx context.Context, d blob.Descriptor, group int, from []Holding) (Chunk, error)
-	// Pull calls take for whatever lies in the mailboxes of Watch, until ctx
-	// or the connection ends.
+	// Pull calls take for each item that arrives in the mailboxes given to [Edge.Watch], until
+	// ctx or the connection ends.
 	Pull(ctx context.Context, take func(Parcel) error) error
-	// List names what lies in mailboxes, Fetch takes one thing of that: for
-	// what lay there before this node read them, which Pull does not bring.
+	// List returns the names of the items in mailboxes. It finds those that were stored before
+	// this node watched the mailboxes, which Pull does not deliver.
 	List(ctx context.Context, m Mailboxes) ([]Name, error)
+	// Fetch downloads one item that List has named.
 	Fetch(ctx context.Context, n Name) (Parcel, error)
-	// Ack says that a parcel need not be delivered again. Until then it takes
-	// one of few places, so what is not taken is acknowledged too, and found in
-	// a list later.
+	// Ack tells the core not to deliver a parcel again. Only a few parcels may be
+	// unacknowledged at a time, so the caller also acknowledges those that it cannot accept,
+	// and finds them later with List.
 	Ack(p Parcel)
-	// Hold says that a parcel is still being taken; it is delivered again a
-	// minute after the last word of it.
+	// Hold tells the core that a parcel is still being processed. An unacknowledged parcel is
+	// redelivered a minute after its delivery or last Hold.
 	Hold(p Parcel)
 }
 
 var _ Core = (*Edge)(nil)
 
-// A Fate is what became of a Put.
+// A Fate is the outcome of a successful Put.
 type Fate uint8
 
-// The fates.
+// The outcomes of Put.
 const (
-	Stored  Fate = iota + 1 // by this sending
-	Present                 // it was there already
+	Stored  Fate = iota + 1 // this call stored the item
+	Present                 // the core already had the item
 )
 
-// An Item is one thing to put: exactly one of its fields.
+// An Item is one unit of upload. Exactly one of Bundle, Purge and Chunk is set.
 type Item struct {
 	Bundle *bundle.Bundle
 	Purge  *bundle.PurgeRecord
 	Chunk  *Chunk
-	// Aged, unless nil, is asked for the age of bundle or purge record right
-	// before each sending, in seconds.
+	// Aged, unless nil, returns the current age of the bundle or purge record in seconds. It is
+	// called just before each transmission.
 	Aged func() uint32
-	// Urgent makes a control object go as FLASH. Its header does not tell a revocation from a prekey.
+	// Urgent gives a control object FLASH precedence. The caller must decide, because the
+	// header does not distinguish a revocation from a prekey.
 	Urgent bool
 }
 
-// ID is that of the bundle, also of a purge record.
+// ID returns the id of the bundle, or of the bundle that the purge record deletes. It is zero
+// for a chunk.
 func (it Item) ID() (id bundle.ID) {
 	switch {
 	case it.Purge != nil:
@@ -174,8 +200,9 @@ func (it Item) ID() (id bundle.ID) {
 	return id
 }
 
-// Precedence is how urgent it is here. Files go when nothing else does. The start of
-// an epoch goes as FLASH: without it no FLASH message of the epoch can be read.
+// Precedence returns the item's upload priority. Chunks have the lowest. A bundle that starts
+// an epoch (a sender's new key) counts as FLASH, because no FLASH message of that epoch can be
+// read without it.
 func (it Item) Precedence() bundle.Precedence {
 	h, _ := it.head()
 	if h.Kind == bundle.KindEpoch || it.urgentControl() {
@@ -184,7 +211,8 @@ func (it Item) Precedence() bundle.Precedence {
 	return h.Precedence
 }
 
-// A Chunk is a group of leaves with its proof. Index is the group.
+// A Chunk is a part of a file: one group of leaves of its Merkle tree, with the proof that
+// verifies them. Index is the number of the group.
 type Chunk struct {
 	Blob   blob.Descriptor
 	Index  int
@@ -192,23 +220,23 @@ type Chunk struct {
 	Leaves [][]byte
 }
 
-// A Holding is what one node has put of a file.
+// A Holding lists the chunks of a file that one node has uploaded.
 type Holding struct {
-	Node   string
-	Own    bool // by these credentials
-	Chunks []int
+	Node   string // the uploader's public nkey
+	Own    bool   // the uploader is this node
+	Chunks []int  // indexes, ascending
 }
 
-// A Parcel is what came out of a mailbox: a bundle or a purge record, already
-// verified to be what it was filed as, with its age now.
+// A Parcel is an item downloaded from a mailbox: a bundle or a purge record. It has been
+// verified against its subject, and its age includes the time spent at the core.
 type Parcel struct {
 	ID     bundle.ID
 	Bundle *bundle.Bundle
 	Purge  *bundle.PurgeRecord
-	msg    *nats.Msg
+	msg    *nats.Msg // to acknowledge; nil unless Pull delivered the parcel
 }
 
-// Tag is that of the mailbox.
+// Tag returns the tag of the parcel's mailbox.
 func (p Parcel) Tag() identity.Tag {
 	if p.Purge != nil {
 		return p.Purge.Header.Tag
@@ -216,17 +244,17 @@ func (p Parcel) Tag() identity.Tag {
 	return p.Bundle.Header.Tag
 }
 
-// Mailboxes is what a node reads at the core.
+// Mailboxes lists the mailboxes that a node reads at the core.
 type Mailboxes struct {
-	Tags   []identity.Tag // whose bundles are for it
-	Purges []identity.Tag // of bundles it has put, whose purge records it waits for
-	Again  bool           // on a new connection: deliver now what the last one had not acknowledged
+	Tags   []identity.Tag // mailboxes of which it wants bundles and purge records
+	Purges []identity.Tag // mailboxes to which it has uploaded, of which it wants only purge records
+	Again  bool           // the connection is new: redeliver unacknowledged items now
 }
 
-// A Name names a parcel at the core.
+// A Name identifies a parcel at the core. List returns it, and Fetch takes it.
 type Name struct {
 	Tag   identity.Tag
 	ID    bundle.ID
 	Purge bool
-	raw   string
+	raw   string // wire form; see boxName.pack
 }

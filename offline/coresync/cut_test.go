@@ -86,7 +86,7 @@ func TestCoreCutsLoseAndDoubleNothing(t *testing.T) {
 	// A busy machine ends connections of its own accord. What the core calls present
 	// and does not show for seconds goes once more.
 	_, _, connections := way.Passed()
-	if st.Resent == 0 || st.Resent > uint64(connections-1)*windowParcels+st.Present {
+	if st.Resent == 0 || st.Resent > uint64(connections-1)*maxItemsInFlight+st.Present {
 		t.Errorf("%d resent over %d connections", st.Resent, connections)
 	}
 	if st.Stored+st.Present != uint64(len(list)) {
@@ -144,7 +144,7 @@ func TestCoreServerKilledInTheMiddle(t *testing.T) {
 		putAll(t, e, list)
 	}()
 	until(t, "some are stored", func() bool { return e.Status().Stored > 200 })
-	pid, ok := cluster(t).running(0)
+	pid, ok := cluster(t).runningPID(0)
 	if !ok {
 		t.Fatal("server 1 does not run")
 	}
@@ -157,7 +157,7 @@ func TestCoreServerKilledInTheMiddle(t *testing.T) {
 	}
 	t.Logf("%+v", e.Status())
 	until(t, "the server to be back", func() bool {
-		now, ok := cluster(t).running(0)
+		now, ok := cluster(t).runningPID(0)
 		return ok && now != pid
 	})
 }
@@ -165,32 +165,32 @@ func TestCoreServerKilledInTheMiddle(t *testing.T) {
 // A message whose answer is lost with the server that should have sent it is
 // given up when later ones were answered, or when nothing comes at all.
 func TestCoreLostAnswers(t *testing.T) {
-	s := &session{under: map[uint64]*publish{}, pulse: &pulse{since: time.Now()}}
+	s := &session{inFlight: map[uint64]*pendingPublish{}, monitor: &connMonitor{opened: time.Now()}}
 	gone := map[uint64]error{}
 	start := time.Now()
 	for num := uint64(1); num <= 3; num++ {
-		s.under[num] = &publish{size: 1000, sent: start, fail: func(err error) { gone[num] = err }}
+		s.inFlight[num] = &pendingPublish{size: 1000, sent: start, fail: func(err error) { gone[num] = err }}
 	}
 	s.seq = 3
-	s.leave(2, true)
-	s.last = start.Add(5 * time.Second)
-	s.sweep(start.Add(time.Second))
-	s.sweep(start.Add(time.Second + lostAfter/2))
+	s.untrack(2, true)
+	s.lastAnswer = start.Add(5 * time.Second)
+	s.failLost(start.Add(time.Second))
+	s.failLost(start.Add(time.Second + lostAfter/2))
 	if len(gone) != 0 {
 		t.Fatalf("given up too early: %v", gone)
 	}
-	s.sweep(start.Add(time.Second + lostAfter + time.Millisecond))
+	s.failLost(start.Add(time.Second + lostAfter + time.Millisecond))
 	if gone[1] == nil || gone[3] != nil {
 		t.Fatalf("overtaken: %v", gone)
 	}
-	s.leave(1, false)
-	s.sweep(start.Add(quietAfter + 6*time.Second))
+	s.untrack(1, false)
+	s.failLost(start.Add(quietAfter + 6*time.Second))
 	if !errors.Is(gone[3], errLost) {
 		t.Fatalf("quiet: %v", gone)
 	}
 	delete(gone, 3)
-	s.under[3].sent = start.Add(quietAfter + 6*time.Second)
-	s.sweep(start.Add(2*quietAfter + 7*time.Second))
+	s.inFlight[3].sent = start.Add(quietAfter + 6*time.Second)
+	s.failLost(start.Add(2*quietAfter + 7*time.Second))
 	if gone[3] != nil {
 		t.Error("the second quiet time is no longer than the first")
 	}
@@ -208,7 +208,7 @@ func BenchmarkUp(b *testing.B) {
 	b.ResetTimer()
 	work := make(chan bundle.Bundle)
 	var workers sync.WaitGroup
-	for range windowParcels {
+	for range maxItemsInFlight {
 		workers.Go(func() {
 			for m := range work {
 				if _, err := e.Put(context.Background(), Item{Bundle: &m}); err != nil {

@@ -18,27 +18,28 @@ import (
 	"time"
 )
 
-// What a development core's mailbox service lets its streams take.
+// Size limits of a development core's streams, in bytes.
 const (
 	devBoxBytes   = 10 << 30
 	devFilesBytes = 100 << 30
 )
 
 const (
-	devRestart = time.Second      // before a server that died is started again
-	devStop    = 10 * time.Second // for a server to end when told to
-	devUp      = 30 * time.Second // for all of them to listen
+	devRestartDelay = time.Second      // before a server that died is started again
+	devStopTimeout  = 10 * time.Second // for a server to exit after SIGTERM
+	devStartTimeout = 30 * time.Second // for all servers to listen
 )
 
-// ErrNoServer: there is no nats-server to start.
+// ErrNoServer means that no nats-server executable was found.
 var ErrNoServer = errors.New("coresync: there is no nats-server on the PATH nor beside this program; " +
 	"install the package outrider-core, build it with `make bin/nats-server`, or name one of version 2.14 or later with --nats-server")
 
 // packagedServer is where the package outrider-core puts the server program.
 const packagedServer = "/usr/lib/outrider/nats-server"
 
-// FindServer looks for the server program: the one named, on the PATH, that of the
-// package, beside this program.
+// FindServer returns the path of the nats-server executable. If named is not empty, only that
+// is tried. Otherwise it searches the PATH, the location of the package outrider-core, and this
+// program's directory.
 func FindServer(named string) (string, error) {
 	if named != "" {
 		path, err := exec.LookPath(named)
@@ -61,20 +62,21 @@ func FindServer(named string) (string, error) {
 	return "", ErrNoServer
 }
 
-// Run starts three servers and the mailbox service, calls ready when nodes are served,
-// and ends them all with ctx. A server that dies is started again.
+// Run runs the development core until ctx ends: three processes of the nats-server executable
+// at the path server, and the mailbox service. It calls ready once nodes are served. A server
+// that dies is restarted.
 func (d *Dev) Run(ctx context.Context, server string, log *slog.Logger, ready func()) error {
-	if err := d.alone(); err != nil {
+	if err := d.checkNotRunning(); err != nil {
 		return err
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	var servers sync.WaitGroup
 	for i := range devServers {
-		servers.Go(func() { d.keep(ctx, server, i, log) })
+		servers.Go(func() { d.supervise(ctx, server, i, log) })
 	}
 	defer servers.Wait()
 	defer cancel()
-	if err := d.await(ctx); err != nil || ctx.Err() != nil {
+	if err := d.awaitListening(ctx); err != nil || ctx.Err() != nil {
 		return err
 	}
 	service, err := d.service(log)
@@ -92,19 +94,19 @@ func (d *Dev) service(log *slog.Logger) (*MailboxService, error) {
 	return NewMailboxService(MailboxConfig{Config: c, Replicas: devServers, BoxBytes: devBoxBytes, FilesBytes: devFilesBytes}, log)
 }
 
-// alone fails while this folder's servers run already.
-func (d *Dev) alone() error {
+// checkNotRunning returns an error if a server of this directory is already running.
+func (d *Dev) checkNotRunning() error {
 	for i := range devServers {
-		if pid, ok := d.running(i); ok {
+		if pid, ok := d.runningPID(i); ok {
 			return fmt.Errorf("coresync: the core in %s runs already (process %d)", d.dir, pid)
 		}
 	}
 	return nil
 }
 
-// running is the process of a server of this folder, told by the file it was
-// started with.
-func (d *Dev) running(i int) (pid int, ok bool) {
+// runningPID returns the process id of server i, if it runs. The process's command line must
+// name the server's configuration file, because the pid file may be stale.
+func (d *Dev) runningPID(i int) (pid int, ok bool) {
 	raw, err := os.ReadFile(d.pidFile(i))
 	if err != nil {
 		return 0, false
@@ -116,10 +118,10 @@ func (d *Dev) running(i int) (pid int, ok bool) {
 	return pid, err == nil && bytes.Contains(args, []byte(d.confFile(i)))
 }
 
-// reload tells the servers that run of new nodes.
+// reload makes the running servers reread their configuration, so that they accept new nodes.
 func (d *Dev) reload() error {
 	for i := range devServers {
-		if pid, ok := d.running(i); ok {
+		if pid, ok := d.runningPID(i); ok {
 			if err := syscall.Kill(pid, syscall.SIGHUP); err != nil {
 				return fmt.Errorf("coresync: tell server %d: %w", i+1, err)
 			}
@@ -128,23 +130,24 @@ func (d *Dev) reload() error {
 	return nil
 }
 
-// keep runs one server again and again.
-func (d *Dev) keep(ctx context.Context, server string, i int, log *slog.Logger) {
-	// The servers end with the thread that started them, should this program
-	// be killed.
+// supervise runs server i, and restarts it whenever it exits, until ctx ends.
+func (d *Dev) supervise(ctx context.Context, server string, i int, log *slog.Logger) {
+	// Pdeathsig stops the server if this program is killed. It fires when the starting thread
+	// exits, so that thread must stay.
 	runtime.LockOSThread()
 	defer runtime.UnlockOSThread()
 	for ctx.Err() == nil {
-		err := d.serve(ctx, server, i)
+		err := d.runServer(ctx, server, i)
 		if ctx.Err() != nil {
 			return
 		}
 		log.Warn("a server ended; it is started again", "server", i+1, "err", err)
-		pause(ctx, context.Background(), devRestart)
+		pause(ctx, context.Background(), devRestartDelay)
 	}
 }
 
-func (d *Dev) serve(ctx context.Context, server string, i int) error {
+// runServer runs server i once, and appends its output to its log file.
+func (d *Dev) runServer(ctx context.Context, server string, i int) error {
 	out, err := os.OpenFile(d.path(fmt.Sprintf("core-n%d.log", i+1)), os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600)
 	if err != nil {
 		return err
@@ -153,14 +156,14 @@ func (d *Dev) serve(ctx context.Context, server string, i int) error {
 	cmd := exec.CommandContext(ctx, server, "-c", d.confFile(i))
 	cmd.Stdout, cmd.Stderr = out, out
 	cmd.Cancel = func() error { return cmd.Process.Signal(syscall.SIGTERM) }
-	cmd.WaitDelay = devStop
+	cmd.WaitDelay = devStopTimeout
 	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGTERM, Setpgid: true}
 	return cmd.Run()
 }
 
-// await waits until all three listen.
-func (d *Dev) await(ctx context.Context) error {
-	ctx, cancel := context.WithTimeoutCause(ctx, devUp, errors.New("coresync: the servers did not start; see core-n1.log in "+d.dir))
+// awaitListening waits until all servers accept connections. It returns nil if ctx is cancelled.
+func (d *Dev) awaitListening(ctx context.Context) error {
+	ctx, cancel := context.WithTimeoutCause(ctx, devStartTimeout, errors.New("coresync: the servers did not start; see core-n1.log in "+d.dir))
 	defer cancel()
 	for _, addr := range d.Servers() {
 		for {
@@ -181,8 +184,8 @@ func (d *Dev) await(ctx context.Context) error {
 	return nil
 }
 
-// Count tells how many messages the core has on subjects, which may be a
-// pattern: for tests, and for whoever tries the core out.
+// Count returns the number of messages that the core has on subjects, which may contain
+// wildcards. It is meant for tests and experiments.
 func (d *Dev) Count(ctx context.Context, subjects string) (int, error) {
 	c, err := d.nodeConfig("desk")
 	if err != nil {

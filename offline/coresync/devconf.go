@@ -7,10 +7,10 @@ import (
 	"strings"
 )
 
-// The configuration of a development core's servers. provisionconf.go has that of
-// real ones, with the reasons.
+// This file writes the nats-server configuration of a development core, and the accounts file
+// that production cores share. provisionconf.go gives the reasons for the server settings.
 
-// serverConf is one server's. Each gives its own name, ports and folder.
+// serverConf returns the configuration of server i. The servers differ only in name, ports and paths.
 func (d *Dev) serverConf(i int) string {
 	var routes []string
 	for _, p := range d.state.Route {
@@ -54,8 +54,9 @@ func (d *Dev) pidFile(i int) string { return d.path(fmt.Sprintf("core-n%d.pid", 
 
 func (d *Dev) confFile(i int) string { return d.path(fmt.Sprintf("core-n%d.conf", i+1)) }
 
-// accountsConf says who may do what: one mailbox service, and nodes by their nkeys. The head
-// says who has written it.
+// accountsConf returns accounts.conf, which holds the permissions of the mailbox service and of
+// each node. service is the service's public nkey, and nodes maps names to public nkeys. head
+// becomes the file's opening comment.
 func accountsConf(head, service string, nodes map[string]string) string {
 	var users []string
 	if service != "" {
@@ -69,9 +70,9 @@ func accountsConf(head, service string, nodes map[string]string) string {
 		strings.Join(users, "\n") + "\n    ]\n  }\n}\n"
 }
 
-// publishAllowed is all that a node may send: bundles and purge records into
-// any mailbox, chunks under its own name, questions of its own, and what it
-// takes to drain its own consumer.
+// publishAllowed returns the subjects on which a node may publish: bundles and purge records to
+// any mailbox, file chunks under its own nkey, its own requests to the mailbox service, and the
+// JetStream calls that read its own consumer.
 func publishAllowed(node string) []string {
 	c := consumerOf(node)
 	return []string{
@@ -80,6 +81,7 @@ func publishAllowed(node string) []string {
 	}
 }
 
+// userConf returns one user's entry in accounts.conf.
 func userConf(name, nkey string, publish, subscribe []string) string {
 	quoted := func(list []string) string {
 		var out []string

@@ -12,45 +12,46 @@ import (
 	"strings"
 )
 
-// A development core lies in one folder:
-//
-//	dev.json               ports and nodes
-//	ca.crt ca.key          of this core alone
-//	server.crt server.key  shared by the three servers; backup.pin is the pin of backup.key
-//	core-n1.conf ...       the servers' settings; accounts.conf is included
-//	n1/ ...                what each server keeps
-//	desk.*                 credentials of the mailbox service
-//	nodes/NAME.*           credentials of nodes
+// Limits of a development core.
 const (
 	devServers = 3
 	devNodeMax = 64
 )
 
-// ErrNodeName: a node's name is 1 to 32 lower-case letters, digits and -.
+// ErrNodeName means that a node's name is not 1 to 32 lower-case letters, digits and hyphens.
 var ErrNodeName = errors.New("coresync: a node's name is 1 to 32 lower-case letters, digits and -")
 
 func validName(name string) bool {
 	return name != "" && len(name) <= 32 && strings.Trim(name, "abcdefghijklmnopqrstuvwxyz0123456789-") == "" && name[0] != '-'
 }
 
-// ErrNoDev: there is no development core in the folder.
+// ErrNoDev means that the directory holds no development core.
 var ErrNoDev = errors.New("coresync: there is no development core in this directory")
 
-// devState is dev.json.
+// devState is the content of dev.json.
 type devState struct {
 	Client []int             `json:"client_ports"`
 	Route  []int             `json:"route_ports"`
-	Desk   string            `json:"desk"`
+	Desk   string            `json:"desk"`  // the mailbox service's public nkey
 	Nodes  map[string]string `json:"nodes"` // name to nkey
 }
 
-// A Dev is the folder of a development core.
+// A Dev is a development core: three nats-server processes and a mailbox service on the
+// loopback interface. All of its state is in one directory:
+//
+//	dev.json               ports and nodes
+//	ca.crt ca.key          this core's own CA
+//	server.crt server.key  shared by the three servers; backup.pin is the pin of backup.key
+//	core-n1.conf ...       the servers' settings, which include accounts.conf
+//	n1/ ...                each server's data
+//	desk.*                 credentials of the mailbox service
+//	nodes/NAME.*           credentials of nodes
 type Dev struct {
 	keyDir
 	state devState
 }
 
-// OpenDev opens the folder of a development core that was made before.
+// OpenDev opens an existing development core.
 func OpenDev(dir string) (*Dev, error) {
 	dir, err := filepath.Abs(dir)
 	if err != nil {
@@ -73,8 +74,9 @@ func OpenDev(dir string) (*Dev, error) {
 	return d, nil
 }
 
-// MakeDev opens the folder, and makes it what it must be. The six ports from
-// port on are used; 0 picks free ones. An existing core keeps its own.
+// MakeDev creates a development core in dir, or opens the existing one and rewrites its server
+// configuration. A new core uses six consecutive ports starting at port, or free ones if port
+// is 0. An existing core keeps its ports.
 func MakeDev(dir string, port int) (*Dev, error) {
 	d, err := OpenDev(dir)
 	if err == nil {
@@ -99,7 +101,7 @@ func MakeDev(dir string, port int) (*Dev, error) {
 	if err := d.writeConf(); err != nil {
 		return nil, err
 	}
-	return d, d.save() // last: without it the folder counts as none
+	return d, d.save() // last: a directory without dev.json counts as holding no core
 }
 
 func (d *Dev) save() error {
@@ -157,8 +159,8 @@ func (d *Dev) makeKeys() (err error) {
 	return err
 }
 
-// Add makes a node's credentials, or finds those it has, and lets the servers
-// that run know. It returns the node's settings.
+// Add returns the settings with which the named node connects. For a new name it first creates
+// credentials and makes the running servers accept them.
 func (d *Dev) Add(name string) (Config, error) {
 	if !validName(name) {
 		return Config{}, ErrNodeName
@@ -186,6 +188,7 @@ func (d *Dev) Add(name string) (Config, error) {
 	return d.nodeConfig(filepath.Join("nodes", name))
 }
 
+// nodeConfig returns the settings for the credentials file.seed, file.crt and file.key.
 func (d *Dev) nodeConfig(file string) (Config, error) {
 	server, err := d.readCert("server.crt")
 	if err != nil {
@@ -201,7 +204,7 @@ func (d *Dev) nodeConfig(file string) (Config, error) {
 	}, nil
 }
 
-// Servers are the addresses for nodes.
+// Servers returns the addresses to which nodes connect.
 func (d *Dev) Servers() (list []string) {
 	for _, p := range d.state.Client {
 		list = append(list, fmt.Sprintf("127.0.0.1:%d", p))
@@ -209,7 +212,7 @@ func (d *Dev) Servers() (list []string) {
 	return list
 }
 
-// Nodes are the names of the nodes it knows.
+// Nodes returns the sorted names of the nodes that were added.
 func (d *Dev) Nodes() []string {
 	var names []string
 	for n := range d.state.Nodes {

@@ -22,23 +22,24 @@ import (
 	"outrider/offline/coresync/way"
 )
 
-// Config is how a node reaches its core. At least one of Pins and CAFile must
-// be set; both are checked when both are.
+// Config holds the addresses and credentials with which a node connects to its core. At least
+// one of Pins and CAFile must be set; both are checked when both are.
 type Config struct {
 	Servers  []string // host:port or tls://host:port, tried in random order
-	SeedFile string   // the node's nkey
+	SeedFile string   // holds the node's nkey, the Ed25519 key with which NATS authenticates it
 	CertFile string   // client certificate, with KeyFile; both empty: none
 	KeyFile  string
 	CAFile   string
 	Pins     []string // current and backup: SHA-256 of the server key's SPKI, base64
 
-	Ways []way.Way // tried in this order; none: direct
-	// ProxyOnly tells whether direct connections are forbidden now; nil: never.
+	Ways []way.Way // routes (direct or through a proxy), tried in this order; empty means direct
+	// ProxyOnly reports whether direct connections are currently forbidden. Nil means never.
 	ProxyOnly func() bool
-	// Policy returns what a signed policy adds now: further pins, and ways to try before Ways. It may be nil.
+	// Policy returns the further pins, and the routes to try before Ways, that the current
+	// signed policy names. It may be nil.
 	Policy func() (pins []string, ways []way.Way)
 
-	Metering Metering
+	Metering Metering // limits for a link that is billed by volume
 
 	// Dial replaces the network, with its proxies and name resolution, for tests in virtual time. It may be nil.
 	Dial func(ctx context.Context, addr string) (net.Conn, error)
@@ -59,7 +60,7 @@ const (
 	maxSeedFile = 4 << 10
 )
 
-// ParsePin reads a pin, with or without "sha256/" before it.
+// ParsePin decodes a pin, the base64 SHA-256 of a public key, with or without the prefix "sha256/".
 func ParsePin(s string) (pin [32]byte, err error) {
 	raw, err := base64.StdEncoding.DecodeString(strings.TrimPrefix(s, "sha256/"))
 	if err != nil || len(raw) != len(pin) {
@@ -68,19 +69,19 @@ func ParsePin(s string) (pin [32]byte, err error) {
 	return [32]byte(raw), nil
 }
 
-// PinOf is the pin of a certificate's key.
+// PinOf returns the pin of a certificate's public key.
 func PinOf(cert *x509.Certificate) string {
 	sum := sha256.Sum256(cert.RawSubjectPublicKeyInfo)
 	return base64.StdEncoding.EncodeToString(sum[:])
 }
 
-// Seed is a node's nkey: its name at the core, and how it proves it.
+// Seed is a node's nkey, the key pair with which it authenticates to NATS.
 type Seed struct {
-	Node string
+	Node string // the public key, which is the node's name at the core
 	pair nkeys.KeyPair
 }
 
-// ReadSeed reads a seed file; others of the machine must not be able to.
+// ReadSeed reads a seed file. It refuses one that the group or other users can access.
 func ReadSeed(path string) (Seed, error) {
 	info, err := os.Stat(path)
 	switch {
@@ -109,18 +110,18 @@ func ReadSeed(path string) (Seed, error) {
 	return Seed{Node: node, pair: pair}, nil
 }
 
-// A pinned connection keeps what the last handshake found wrong, since the
-// library's own errors do not say.
-type trust struct {
-	pins   [][32]byte
-	policy func() ([]string, []way.Way)
-	tls    *tls.Config
-	fail   func(error)
+// serverTrust holds the TLS settings for connections to the core, and verifies the server's key
+// against the pins.
+type serverTrust struct {
+	pins          [][32]byte
+	policy        func() ([]string, []way.Way) // supplies further pins
+	tls           *tls.Config
+	onPinMismatch func(error) // is told of a pin mismatch, which the NATS client's errors do not show
 }
 
-// newTrust reads the certificates.
-func newTrust(c Config, fail func(error)) (*trust, error) {
-	t := &trust{fail: fail, policy: c.policy, tls: &tls.Config{MinVersion: tls.VersionTLS13}}
+// newServerTrust parses the pins and loads the CA and client certificates.
+func newServerTrust(c Config, fail func(error)) (*serverTrust, error) {
+	t := &serverTrust{onPinMismatch: fail, policy: c.policy, tls: &tls.Config{MinVersion: tls.VersionTLS13}}
 	for _, s := range c.Pins {
 		pin, err := ParsePin(s)
 		if err != nil {
@@ -141,7 +142,7 @@ func newTrust(c Config, fail func(error)) (*trust, error) {
 	case len(t.pins) == 0:
 		return nil, fmt.Errorf("%w: neither a CA nor a pin says which server is ours", ErrCredentials)
 	default:
-		t.tls.InsecureSkipVerify = true // the pin alone vouches: see check
+		t.tls.InsecureSkipVerify = true // the pin alone authenticates the server: see checkPin
 	}
 	if c.CertFile != "" || c.KeyFile != "" {
 		pair, err := tls.LoadX509KeyPair(c.CertFile, c.KeyFile)
@@ -150,12 +151,13 @@ func newTrust(c Config, fail func(error)) (*trust, error) {
 		}
 		t.tls.Certificates = []tls.Certificate{pair}
 	}
-	t.tls.VerifyConnection = t.check
+	t.tls.VerifyConnection = t.checkPin
 	return t, nil
 }
 
-// check compares the server's key with the pins, in addition to the chain.
-func (t *trust) check(s tls.ConnectionState) error {
+// checkPin compares the server's key with the configured pins and those of the policy. Without
+// configured pins, only the CA's chain is verified.
+func (t *serverTrust) checkPin(s tls.ConnectionState) error {
 	if len(t.pins) == 0 {
 		return nil
 	}
@@ -168,15 +170,15 @@ func (t *trust) check(s tls.ConnectionState) error {
 		return nil
 	}
 	err := fmt.Errorf("%w: it shows %s", ErrPin, PinOf(leaf))
-	t.fail(err)
+	t.onPinMismatch(err)
 	return err
 }
 
-// dial makes one connection. It ends for good with the first cut: the next
-// session begins with a connection of its own.
-func dial(c Config, by way.Way, seed Seed, t *trust, m *meter, ping time.Duration, onError func(error), onClosed func()) (*nats.Conn, *pulse, error) {
-	p := &pulse{way: by, dial: c.Dial, meter: m, since: time.Now(), stall: min((pingsOut+1)*ping, stallMost)} // a write that is stuck counts as silence, too
-	skipLookup := by.Proxied() || egress.Restricted() || c.Dial != nil
+// dial opens one NATS connection over the route by. The connection never reconnects: each
+// session has its own.
+func dial(c Config, route way.Way, seed Seed, t *serverTrust, m *meter, ping time.Duration, onError func(error), onClosed func()) (*nats.Conn, *connMonitor, error) {
+	p := &connMonitor{way: route, dial: c.Dial, meter: m, opened: time.Now(), writeTimeout: min((pingsOut+1)*ping, maxWriteStall)} // a stuck write counts as silence, too
+	skipLookup := route.Proxied() || egress.Restricted() || c.Dial != nil
 	nc, err := nats.Connect(strings.Join(serverURLs(c.Servers), ","),
 		nats.Nkey(seed.Node, seed.pair.Sign),
 		nats.Secure(t.tls),
@@ -189,16 +191,16 @@ func dial(c Config, by way.Way, seed Seed, t *trust, m *meter, ping time.Duratio
 		nats.ErrorHandler(func(_ *nats.Conn, _ *nats.Subscription, err error) { onError(err) }),
 		nats.ClosedHandler(func(*nats.Conn) { onClosed() }),
 	)
-	if err != nil && p.refused != nil && p.conn.Load() == nil {
-		return nil, nil, fmt.Errorf("coresync: connect: %v", p.refused)
+	if err != nil && p.proxyErr != nil && p.conn.Load() == nil {
+		return nil, nil, fmt.Errorf("coresync: connect: %v", p.proxyErr)
 	}
 	if err != nil {
-		return nil, nil, translate(err)
+		return nil, nil, translateError(err)
 	}
 	return nc, p, nil
 }
 
-// dialFunc adapts Config.Dial to the library.
+// dialFunc adapts Config.Dial to the NATS client.
 type dialFunc func(ctx context.Context, addr string) (net.Conn, error)
 
 // Dial implements nats.CustomDialer.
@@ -216,8 +218,8 @@ func (c Config) dialOption(o *nats.Options) error {
 	return nil
 }
 
-// translate puts the library's errors into our words.
-func translate(err error) error {
+// translateError converts an error of the NATS client or of TLS into one that an operator can act on.
+func translateError(err error) error {
 	switch {
 	case errors.Is(err, nats.ErrAuthorization), errors.Is(err, nats.ErrAuthExpired):
 		return fmt.Errorf("%w: it does not know this node's key", ErrRefused)

@@ -14,67 +14,69 @@ import (
 	"outrider/offline/coresync/way"
 )
 
-// Status is how the way to the core stands.
+// Status is a snapshot of the state and counters of an Edge's connection to the core.
 type Status struct {
-	Up      bool
-	Core    [16]byte // zero before it was ever reached
-	Since   time.Time
-	Reached time.Time // when it was up last; now, while it is
-	Error   error     // why it is not; while it is up, ErrService or nil
-	Tried   int       // attempts since it was up last
+	Up      bool      // the core is connected
+	Core    [16]byte  // the core's id; zero until it is first reached
+	Since   time.Time // when Up last changed, or when the mailbox service began to fail
+	Reached time.Time // when it was last up; now, while it is
+	Error   error     // why it is down; while it is up, ErrService or nil
+	Tried   int       // failures since it was last up
 
-	Stored, Present uint64    // messages: stored by us, and found there already
-	Resent          uint64    // sendings beyond the first
-	Pulled          uint64    // parcels taken out of mailboxes
-	Squatted        uint64    // bundles whose subject held something else
-	Malformed       uint64    // parcels that were not what they were filed as
-	Full            bool      // the core has no room
-	Clock           time.Time // what the core's clock says, while it is up
+	Stored, Present uint64    // uploads that were stored, and that the core already had
+	Resent          uint64    // retransmissions
+	Pulled          uint64    // parcels downloaded from mailboxes
+	Squatted        uint64    // bundles whose subject was occupied by other data
+	Malformed       uint64    // downloads that failed verification
+	Full            bool      // the core has no space for mail or for files
+	Clock           time.Time // the core's time, while it is up
 
-	Route        string            // by which it is up
-	Pending      int               // items that wait at the core for this node's feed, at most
+	Route        string            // the proxy or direct route in use
+	Pending      int               // upper bound of the items that wait at the core for this node's feed
 	Limited      bool              // the link is metered, and some mail is held back
-	Minimum      bundle.Precedence // the lowest that crosses now
+	Minimum      bundle.Precedence // the lowest precedence that is currently transferred
 	Used, Budget int64             // bytes today; Budget is 0 without a limit
 
-	Bytes       int64  // of the link since the start, in both directions
-	LookupBytes int64  // of those, about, for Present, List and Have
-	LostFeeds   uint64 // how often the mailbox service had ended or started over
+	Bytes       int64  // sent and received since the start
+	LookupBytes int64  // the approximate part of Bytes spent on Present, List and Have
+	LostFeeds   uint64 // feeds lost because the mailbox service stopped or started over
 }
 
-// An Edge is a node's way to its core.
+// An Edge is a node's client of the core, the remote servers that relay bundles between sites.
+// [Edge.Run] keeps it connected, and requests wait for a connection. It is safe for concurrent
+// use.
 type Edge struct {
 	cfg   Config
 	log   *slog.Logger
 	seed  Seed
-	trust *trust
+	trust *serverTrust
 	meter *meter
 
 	origin [originBytes]byte // random; marks the uploads of this run
 	series seriesSeen
 
-	up, fetch *flow             // of the line: what is put, and parts of files that are asked for
-	queues    map[string]*queue // of each stream
-	inPieces  chan struct{}     // 1 deep: a chunk goes in pieces
+	uploads, downloads *flowWindow           // bound the bytes in flight of uploads, and of file downloads
+	gates              map[string]*spaceGate // by stream name; hold uploads back while the stream is full
+	inPieces           chan struct{}         // semaphore: one chunk at a time is uploaded in pieces
 
-	mu      sync.Mutex
-	live    *session
-	told    *Mailboxes    // that the core delivers from, as far as is known
-	changed chan struct{} // closed and replaced when live changes
-	status  Status
-	ping    time.Duration
-	poke    chan struct{} // 1 deep: try now
-	unheard error         // what the handshake found wrong
+	mu           sync.Mutex
+	live         *session      // nil while disconnected
+	watched      *Mailboxes    // the list that the core last confirmed to Watch
+	changed      chan struct{} // closed and replaced when live changes
+	status       Status
+	ping         time.Duration // ping interval; see adaptPing
+	poke         chan struct{} // capacity 1; ends the pause before the next connection attempt
+	handshakeErr error         // the pin mismatch of the current attempt, if any
 }
 
-// New makes an edge. Nothing is opened but the credentials' files.
+// New returns an Edge. It reads the credential files, but does not connect.
 func New(c Config, log *slog.Logger) (*Edge, error) {
 	e := &Edge{
-		cfg: c, log: log, up: newFlow(), fetch: newFlow(), inPieces: make(chan struct{}, 1),
-		queues:  map[string]*queue{streamBox: newQueue(true), streamFiles: newQueue(false)},
+		cfg: c, log: log, uploads: newFlowWindow(), downloads: newFlowWindow(), inPieces: make(chan struct{}, 1),
+		gates:   map[string]*spaceGate{streamBox: newSpaceGate(true), streamFiles: newSpaceGate(false)},
 		changed: make(chan struct{}), poke: make(chan struct{}, 1), ping: pingEvery, meter: newMeter(c.Metering),
 	}
-	e.up.fit, e.fetch.fit = e.meter.fit, e.meter.fit
+	e.uploads.fit, e.downloads.fit = e.meter.fit, e.meter.fit
 	_, _ = crand.Read(e.origin[:])
 	if len(c.Servers) == 0 || len(c.Servers) > maxServers || len(c.Pins) > maxPins {
 		return nil, fmt.Errorf("%w: 1 to %d servers and at most %d pins", ErrCredentials, maxServers, maxPins)
@@ -86,23 +88,23 @@ func New(c Config, log *slog.Logger) (*Edge, error) {
 	if e.seed, err = ReadSeed(c.SeedFile); err != nil {
 		return nil, err
 	}
-	if e.trust, err = newTrust(c, e.wrong); err != nil {
+	if e.trust, err = newServerTrust(c, e.setHandshakeErr); err != nil {
 		return nil, err
 	}
 	return e, nil
 }
 
-// Node is this node's name at the core.
+// Node returns this node's name at the core, its public nkey.
 func (e *Edge) Node() string { return e.seed.Node }
 
-func (e *Edge) wrong(err error) {
+func (e *Edge) setHandshakeErr(err error) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	e.unheard = err
+	e.handshakeErr = err
 }
 
-// Run keeps a connection until ctx ends. It never gives up: a backhaul that
-// was away for nine days is there again on the tenth.
+// Run connects and reconnects until ctx ends. It never gives up, because a backhaul may return
+// after many days.
 func (e *Edge) Run(ctx context.Context) error {
 	var saving sync.WaitGroup
 	defer saving.Wait()
@@ -110,17 +112,17 @@ func (e *Edge) Run(ctx context.Context) error {
 		e.meter.run(ctx, func(err error) { e.log.Warn("cannot save the link's byte count", "err", err) })
 	})
 	for refused := 0; ctx.Err() == nil; {
-		rest, before := retryWait, e.meter.add(0)
-		s, err := e.reach(ctx)
+		delay, before := retryWait, e.meter.add(0)
+		s, err := e.connect(ctx)
 		if err == nil {
 			e.serve(s)
 			err, refused = errCut, 0
 		} else if e.meter.DailyBytes > 0 && e.meter.add(0) != before { // refused handshakes would use up the budget
-			rest = min(retryWait<<min(refused, 10), fullLast)
+			delay = min(retryWait<<min(refused, 10), fullRetryMax)
 			refused++
 		}
-		e.down(err)
-		wait := time.NewTimer(rest + rand.N(retryJitter))
+		e.markDown(err)
+		wait := time.NewTimer(delay + rand.N(retryJitter))
 		select {
 		case <-ctx.Done():
 		case <-wait.C:
@@ -131,7 +133,7 @@ func (e *Edge) Run(ctx context.Context) error {
 	return nil
 }
 
-// Poke tries now what would be tried in a moment, and sends what waits for a batch.
+// Poke makes a disconnected Edge try to connect at once, and a connected one send its pending batch.
 func (e *Edge) Poke() {
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -144,34 +146,36 @@ func (e *Edge) Poke() {
 	}
 }
 
-// open connects and learns which core it is.
-func (e *Edge) open(ctx context.Context, by way.Way, ways []way.Way) (*session, error) {
+// open connects over route and fetches the core's id and time. ways is the list from which
+// route was taken.
+func (e *Edge) open(ctx context.Context, route way.Way, ways []way.Way) (*session, error) {
 	sctx, cancel := context.WithCancelCause(ctx)
-	s := &session{ways: ways, quickest: flowQuick, node: e.seed.Node, ctx: sctx, cancel: cancel, under: map[uint64]*publish{}}
-	e.wrong(nil)
-	nc, pulse, err := dial(e.cfg, by, e.seed, e.trust, e.meter, e.pingTime(), s.heard, func() { cancel(errCut) })
+	s := &session{ways: ways, quickest: fastAnswer, node: e.seed.Node, ctx: sctx, cancel: cancel, inFlight: map[uint64]*pendingPublish{}}
+	e.setHandshakeErr(nil)
+	nc, pulse, err := dial(e.cfg, route, e.seed, e.trust, e.meter, e.pingTime(), s.onAsyncError, func() { cancel(errCut) })
 	if err != nil {
 		cancel(err)
-		return nil, e.better(err)
+		return nil, e.preferHandshakeErr(err)
 	}
-	s.nc, s.pulse = nc, pulse
+	s.nc, s.monitor = nc, pulse
 	began := time.Now()
 	if err := s.hello(); err != nil {
 		cancel(err)
 		nc.Close()
 		return nil, err
 	}
-	e.up.idle(time.Since(began))
-	e.fetch.idle(time.Since(began))
+	e.uploads.setIdleRTT(time.Since(began))
+	e.downloads.setIdleRTT(time.Since(began))
 	return s, nil
 }
 
-// better prefers what the handshake said to the library's summary.
-func (e *Edge) better(err error) error {
+// preferHandshakeErr returns the recorded pin mismatch if there is one, and otherwise err, the
+// NATS client's less specific error.
+func (e *Edge) preferHandshakeErr(err error) error {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	if e.unheard != nil {
-		return e.unheard
+	if e.handshakeErr != nil {
+		return e.handshakeErr
 	}
 	return err
 }
@@ -185,38 +189,43 @@ func (e *Edge) pingTime() time.Duration {
 	return e.ping
 }
 
-// serve makes a session usable until it ends.
+// serve makes s the live session, and runs its background checks until it ends.
 func (e *Edge) serve(s *session) {
 	defer s.nc.Close()
 	var watcher sync.WaitGroup
-	watcher.Go(s.watch)
+	watcher.Go(s.watchPublishes)
 	watcher.Go(func() { s.keepAlive(e.pingTime()) })
-	watcher.Go(func() { e.heedPolicy(s) })
+	watcher.Go(func() { e.enforcePolicy(s) })
 	defer watcher.Wait()
 	e.mu.Lock()
 	e.live = s
-	e.status.Up, e.status.Core, e.status.Since, e.status.Error, e.status.Tried = true, s.core, time.Now(), nil, 0
-	e.turn()
+	e.status.Up = true
+	e.status.Core = s.core
+	e.status.Since = time.Now()
+	e.status.Error = nil
+	e.status.Tried = 0
+	e.notifyChanged()
 	e.mu.Unlock()
 	e.log.Info("core reached")
 	<-s.ctx.Done()
 }
 
-// turn wakes whoever waits for the connection to come or go. e.mu is held.
-func (e *Edge) turn() {
+// notifyChanged wakes the goroutines that wait for a connect or disconnect. e.mu must be held.
+func (e *Edge) notifyChanged() {
 	close(e.changed)
 	e.changed = make(chan struct{})
 }
 
-func (e *Edge) down(err error) {
+// markDown records a lost connection or a failed attempt.
+func (e *Edge) markDown(err error) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	if s := e.live; s != nil {
 		e.log.Info("core unreachable")
 		e.status.Since, e.status.Reached = time.Now(), time.Now()
-		e.repace(s)
+		e.adaptPing(s)
 		e.live = nil
-		e.turn()
+		e.notifyChanged()
 	}
 	if e.status.Error == nil && !errors.Is(err, errCut) && e.status.Tried == 0 {
 		e.log.Warn("core cannot be reached; retrying", "err", err)
@@ -225,34 +234,37 @@ func (e *Edge) down(err error) {
 	e.status.Tried++
 }
 
-// repace gives a thin backhaul longer for a ping: one that waits behind what is
-// sent, for longer than any silence may last, would end every connection.
-// e.mu is held.
-func (e *Edge) repace(s *session) {
+// adaptPing adjusts the ping interval after session s has ended. On a slow link a ping can
+// queue behind an upload for longer than the keepalive allows, which would end every
+// connection. So the interval doubles if s published without ever getting an answer, and halves
+// if it got one. e.mu must be held.
+func (e *Edge) adaptPing(s *session) {
 	s.mu.Lock()
-	waiting := s.seq > 0
+	published := s.seq > 0
 	s.mu.Unlock()
 	switch {
 	case s.acked.Load() > 0:
 		e.ping = max(pingEvery, e.ping/2)
-	case waiting:
+	case published:
 		e.ping = min(pingMax, e.ping*2)
 	}
 }
 
-// Status tells how the way stands.
+// Status returns the current state and counters.
 func (e *Edge) Status() Status {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	st := e.status
-	st.Minimum, st.Used, st.Budget = e.meter.minimum(), e.meter.add(0).Bytes, e.meter.DailyBytes
+	st.Minimum = e.meter.minimum()
+	st.Used = e.meter.add(0).Bytes
+	st.Budget = e.meter.DailyBytes
 	st.Bytes, st.LookupBytes = e.meter.total.Load(), e.meter.lookups.Load()
 	st.Limited = st.Minimum > bundle.Routine
-	st.Full = e.queues[streamBox].isFull() || e.queues[streamFiles].isFull()
+	st.Full = e.gates[streamBox].isFull() || e.gates[streamFiles].isFull()
 	if st.Up {
 		st.Reached = time.Now()
 		if e.live != nil {
-			st.Clock, st.Route = e.live.coreTime(), e.live.pulse.way.String()
+			st.Clock, st.Route = e.live.coreTime(), e.live.monitor.way.String()
 			if f := e.live.failure.Load(); f != nil && f.last.Sub(f.first) >= serviceGrace {
 				st.Error, st.Since = f.err, f.first
 			}
@@ -261,18 +273,18 @@ func (e *Edge) Status() Status {
 	return st
 }
 
-// TakesMail says that the core has room for mail, as far as is known.
-func (e *Edge) TakesMail() bool { return !e.queues[streamBox].isFull() }
+// TakesMail reports whether the core has space for mail, as far as the last uploads showed.
+func (e *Edge) TakesMail() bool { return !e.gates[streamBox].isFull() }
 
-// count changes a figure of the status.
-func (e *Edge) count(f func(*Status)) {
+// updateStatus calls f on the status with e.mu held.
+func (e *Edge) updateStatus(f func(*Status)) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	f(&e.status)
 }
 
-// Up waits until the core is reached and returns a context that ends with the
-// connection, and which core it is.
+// Up waits until the core is connected. It returns a context that ends with the connection, and
+// the core's id.
 func (e *Edge) Up(ctx context.Context) (context.Context, [16]byte, error) {
 	s, err := e.session(ctx)
 	if err != nil {
@@ -281,13 +293,14 @@ func (e *Edge) Up(ctx context.Context) (context.Context, [16]byte, error) {
 	return s.ctx, s.core, nil
 }
 
-// Changed returns a channel that is closed when the core comes or goes.
+// Changed returns a channel that is closed at the next connect or disconnect.
 func (e *Edge) Changed() <-chan struct{} {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	return e.changed
 }
 
+// session waits for a live session and returns it.
 func (e *Edge) session(ctx context.Context) (*session, error) {
 	for {
 		e.mu.Lock()
@@ -304,9 +317,10 @@ func (e *Edge) session(ctx context.Context) (*session, error) {
 	}
 }
 
-// again repeats what a cut or a lost answer has ended. It waits a moment
-// after an answer that was lost, so that nothing spins.
-func (e *Edge) again(ctx context.Context, do func(*session) error) error {
+// retry calls do with a live session until it succeeds, fails permanently, or ctx ends. A
+// disconnect, a lost answer and a full stream (except errCrowded) are retried after a short
+// pause, which prevents a busy loop.
+func (e *Edge) retry(ctx context.Context, do func(*session) error) error {
 	for {
 		s, err := e.session(ctx)
 		if err != nil {
@@ -319,7 +333,7 @@ func (e *Edge) again(ctx context.Context, do func(*session) error) error {
 		case ctx.Err() != nil:
 			return ctx.Err()
 		case errors.Is(err, errCut):
-			// The end of a connection may be seen here first.
+			// The session may not have noticed the disconnect yet.
 			if !pause(ctx, s.ctx, retryWait) {
 				return ctx.Err()
 			}
@@ -335,7 +349,7 @@ func (e *Edge) again(ctx context.Context, do func(*session) error) error {
 	}
 }
 
-// pause waits, but not past a cut; false when ctx has ended.
+// pause waits for d, or until ctx or cut ends. It returns false if ctx ended the wait.
 func pause(ctx, cut context.Context, d time.Duration) bool {
 	t := time.NewTimer(d)
 	defer t.Stop()

@@ -97,7 +97,8 @@ func (f *Feed) Purges() (tags []identity.Tag) {
 
 // save writes the checkpoint. f.mu is held.
 func (f *Feed) save() {
-	if f.saved = time.Now(); f.file != "" && replaceFile(f.file, f.done.encode(f.core)) != nil {
+	f.saved = time.Now()
+	if f.file != "" && replaceFile(f.file, f.done.encode(f.core)) != nil {
 		_ = os.Remove(f.file)
 	}
 }
@@ -129,16 +130,18 @@ func (f *Feed) download(ctx context.Context, s *session) error {
 	if err := f.follow(ctx, s); err != nil {
 		return err
 	}
-	for size, again, backlog := pollFirst, true, false; ; again = false {
+	size := pollFirst
+	backlog := false
+	for again := true; ; again = false {
 		q := f.nextPoll(size, again)
-		began, queued := time.Now(), f.edge.up.busy()
+		began, queued := time.Now(), f.edge.uploads.busy()
 		a, err := f.poll(ctx, s, q)
 		if err != nil {
 			return err
 		}
 		// Only an answer that waited neither for news nor behind uploads shows the link's rate.
 		if got := len(a.Data) + len(a.Offers); backlog && !queued && got > size/8 {
-			busy := max(time.Since(began)-f.edge.fetch.roundTrip(), time.Millisecond)
+			busy := max(time.Since(began)-f.edge.downloads.roundTrip(), time.Millisecond)
 			size = int(min(max(int64(got)*int64(pollSpan)/int64(busy), pollLeast), 2*int64(size), maxPoll))
 		}
 		backlog = a.Pending > 0
@@ -197,7 +200,7 @@ func (f *Feed) take(ctx context.Context, q question, a answer) error {
 	parcels, err := readItems(a.Data)
 	offers, namesErr := readShortNames(a.Offers)
 	if err != nil || namesErr != nil {
-		f.edge.count(func(st *Status) { st.Malformed++ })
+		f.edge.updateStatus(func(st *Status) { st.Malformed++ })
 		return errList
 	}
 	for _, p := range parcels {
@@ -206,7 +209,7 @@ func (f *Feed) take(ctx context.Context, q question, a answer) error {
 		}
 		h, _ := p.item().head()
 		f.edge.series.note(h)
-		f.edge.count(func(st *Status) { st.Pulled++ })
+		f.edge.updateStatus(func(st *Status) { st.Pulled++ })
 		if err := f.reader.Take(ctx, p); err != nil {
 			return err
 		}
@@ -223,7 +226,7 @@ func (f *Feed) take(ctx context.Context, q question, a answer) error {
 	if len(a.Mark) > 0 && f.turn == q.Turn { // else the mark may predate a mailbox
 		f.reached = a.Mark
 	}
-	f.edge.count(func(st *Status) { st.Pending = max(pending, 0) })
+	f.edge.updateStatus(func(st *Status) { st.Pending = max(pending, 0) })
 	return nil
 }
 
@@ -233,7 +236,9 @@ func (f *Feed) checkpoint(age time.Duration) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if settled {
-		f.done, f.reached, f.unsaved = checkpoint{readMark(f.reached), maps.Clone(f.told)}, nil, true
+		f.done = checkpoint{readMark(f.reached), maps.Clone(f.told)}
+		f.reached = nil
+		f.unsaved = true
 		for tag := range f.retry {
 			delete(f.done.boxes, tag)
 		}
@@ -259,13 +264,15 @@ func interests(m Mailboxes) map[identity.Tag]interest {
 
 // follow opens the feed if necessary, and tells the core how the mailboxes have changed.
 func (f *Feed) follow(ctx context.Context, s *session) error {
-	if f.looked = time.Now(); f.handle == nil {
+	f.looked = time.Now()
+	if f.handle == nil {
 		f.told, f.reached = map[identity.Tag]interest{}, nil
 	}
 	want := interests(f.reader.Mailboxes())
 	left, resumed, fresh, from := f.changes(want)
 	if len(fresh) > 0 && len(left)+len(fresh) <= MaxTags { // saves a round trip
-		left, fresh = append(left, fresh...), nil
+		left = append(left, fresh...)
+		fresh = nil
 	}
 	for _, group := range []struct {
 		tags []identity.Tag
@@ -334,11 +341,12 @@ func (f *Feed) change(ctx context.Context, s *session, tags []identity.Tag, want
 	case f.handle == nil:
 		f.handle = a.Data
 		if f.lost { // counted only now, when the new instance answers
-			f.edge.count(func(st *Status) { st.LostFeeds++ })
+			f.edge.updateStatus(func(st *Status) { st.LostFeeds++ })
 		}
 	}
 	for _, tag := range tags {
-		if f.told[tag] = want[tag]; want[tag] == followNone {
+		f.told[tag] = want[tag]
+		if want[tag] == followNone {
 			delete(f.told, tag)
 		}
 	}

@@ -192,7 +192,7 @@ func TestCoreMeteredLink(t *testing.T) {
 // instance runs a mailbox service that deletes files at once.
 func (c *ownCore) instance(recreate bool) (service *MailboxService, stop func()) {
 	c.t.Helper()
-	if err := c.await(patiently(c.t)); err != nil {
+	if err := c.awaitListening(patiently(c.t)); err != nil {
 		c.t.Fatal(err)
 	}
 	service, err := c.service(slog.New(slog.DiscardHandler))

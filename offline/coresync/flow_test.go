@@ -23,12 +23,12 @@ func TestFlowFollowsTheLine(t *testing.T) {
 		{1_250_000, 5000, 2500 * time.Millisecond},
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			f := newFlow()
-			f.idle(50 * time.Millisecond)
+			f := newFlowWindow()
+			f.setIdleRTT(50 * time.Millisecond)
 			var mu sync.Mutex
 			busy := time.Now()
-			send := func(p *passage) {
-				if err := f.enter(t.Context(), p); err != nil {
+			send := func(p *windowSlot) {
+				if err := f.acquire(t.Context(), p); err != nil {
 					t.Error(err)
 					return
 				}
@@ -40,17 +40,17 @@ func TestFlowFollowsTheLine(t *testing.T) {
 				wait := time.Until(busy)
 				mu.Unlock()
 				time.Sleep(wait + 50*time.Millisecond)
-				f.leave(p, true)
+				f.release(p, true)
 			}
 			began := time.Now()
 			ideal := time.Duration(line.pieces) * pieceSize * time.Second / time.Duration(line.rate)
 			var all sync.WaitGroup
 			for range line.pieces {
-				all.Go(func() { send(&passage{bulk: true, size: pieceSize}) })
+				all.Go(func() { send(&windowSlot{bulk: true, size: pieceSize}) })
 			}
 			time.Sleep(ideal / 2)
 			flash := time.Now()
-			send(&passage{urgent: bundle.Flash, size: 500})
+			send(&windowSlot{precedence: bundle.Flash, size: 500})
 			if took := time.Since(flash); took > line.flash {
 				t.Errorf("%d B/s: FLASH takes %v", line.rate, took)
 			}
@@ -58,8 +58,8 @@ func TestFlowFollowsTheLine(t *testing.T) {
 			if took := time.Since(began); took > ideal*12/10+time.Second {
 				t.Errorf("%d B/s: %v for what takes %v", line.rate, took, ideal)
 			}
-			if f.used != 0 || f.under != 0 {
-				t.Errorf("%d bytes of %d messages are left", f.used, f.under)
+			if f.bytesInFlight != 0 || f.itemsInFlight != 0 {
+				t.Errorf("%d bytes of %d messages are left", f.bytesInFlight, f.itemsInFlight)
 			}
 		})
 	}
@@ -68,19 +68,19 @@ func TestFlowFollowsTheLine(t *testing.T) {
 // Who waits goes by urgency, files last; who gives up is in nobody's way.
 func TestFlowOrder(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		f := newFlow()
-		first := &passage{size: flowMost}
-		if err := f.enter(t.Context(), first); err != nil {
+		f := newFlowWindow()
+		first := &windowSlot{size: windowMax}
+		if err := f.acquire(t.Context(), first); err != nil {
 			t.Fatal(err)
 		}
 		var went []string
 		add := func(name string, urgent bundle.Precedence, bulk bool) {
 			go func() {
-				p := &passage{urgent: urgent, bulk: bulk, size: flowMost}
-				if f.enter(t.Context(), p) == nil {
+				p := &windowSlot{precedence: urgent, bulk: bulk, size: windowMax}
+				if f.acquire(t.Context(), p) == nil {
 					went = append(went, name)
 					time.Sleep(time.Second)
-					f.leave(p, false)
+					f.release(p, false)
 				}
 			}()
 			synctest.Wait()
@@ -90,7 +90,7 @@ func TestFlowOrder(t *testing.T) {
 		add("text 2", bundle.Routine, false)
 		add("immediate", bundle.Immediate, false)
 		add("flash", bundle.Flash, false)
-		f.leave(first, false)
+		f.release(first, false)
 		time.Sleep(time.Minute)
 		synctest.Wait()
 		want := []string{"flash", "immediate", "text", "text 2", "piece"}
@@ -106,19 +106,19 @@ func TestFlowOrder(t *testing.T) {
 // stand behind all that.
 func TestFlashPassesStartsOfEpochs(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		f := newFlow()
+		f := newFlowWindow()
 		ctx, cancel := context.WithCancel(t.Context())
 		var all sync.WaitGroup
 		for range 500 {
-			all.Go(func() { _ = f.enter(ctx, &passage{urgent: bundle.Flash, waits: true, size: 2000}) })
+			all.Go(func() { _ = f.acquire(ctx, &windowSlot{precedence: bundle.Flash, mustWait: true, size: 2000}) })
 		}
 		synctest.Wait()
-		if f.used == 0 || f.used > flowFirst {
-			t.Errorf("%d bytes are under way", f.used)
+		if f.bytesInFlight == 0 || f.bytesInFlight > windowInitial {
+			t.Errorf("%d bytes are under way", f.bytesInFlight)
 		}
 		cancelled, end := context.WithCancel(ctx)
 		end()
-		if err := f.enter(cancelled, &passage{urgent: bundle.Flash, size: 500}); err != nil {
+		if err := f.acquire(cancelled, &windowSlot{precedence: bundle.Flash, size: 500}); err != nil {
 			t.Error("FLASH waits")
 		}
 		cancel()

@@ -11,48 +11,48 @@ import (
 	"outrider/mesh/bundle"
 )
 
-// A queue lets everything go to a stream that has room. When it has none, one
-// message at a time tries, the most urgent and then the smallest first, after
-// pauses that grow: each costs its whole length for nothing. Of mail few wait for
-// that, and the rest is given back, so that it is in nobody's way.
-type queue struct {
-	few bool // may wait
+// A spaceGate holds back uploads to a JetStream stream that is full, because each rejected
+// upload wastes its whole size on the link. While the stream has space, everything passes.
+// While it is full, one upload at a time is tried, with exponential backoff: the highest
+// precedence first, and then the smallest.
+type spaceGate struct {
+	bounded bool // limit the waiters and fail the rest with errCrowded, so that they block no other mail
 
-	mu      sync.Mutex
-	full    bool
-	trying  bool
-	next    time.Time     // before which nobody tries
-	pause   time.Duration // after the last refusal
-	row     int           // stored since
-	waiting []*waiting    // in their order
-	turned  chan struct{} // closed and replaced when any of this changes
+	mu        sync.Mutex
+	full      bool
+	trying    bool           // an upload is being tried on the full stream
+	nextTry   time.Time      // earliest time of the next attempt
+	backoff   time.Duration  // current backoff
+	successes int            // uploads stored since the last rejection
+	waiting   []*spaceWaiter // in the order in which they are tried
+	changed   chan struct{}  // closed and replaced to wake the waiters
 }
 
-func newQueue(few bool) *queue { return &queue{few: few, turned: make(chan struct{})} }
+func newSpaceGate(few bool) *spaceGate { return &spaceGate{bounded: few, changed: make(chan struct{})} }
 
-// A waiting message.
-type waiting struct {
-	urgent bundle.Precedence
-	size   int
+// A spaceWaiter is an upload that waits at a spaceGate.
+type spaceWaiter struct {
+	precedence bundle.Precedence
+	size       int
 }
 
-func (w *waiting) before(v *waiting) bool {
-	return w.urgent > v.urgent || w.urgent == v.urgent && w.size < v.size
+func (w *spaceWaiter) before(v *spaceWaiter) bool {
+	return w.precedence > v.precedence || w.precedence == v.precedence && w.size < v.size
 }
 
-// errCrowded is for what is not even tried while a stream has no room: enough
-// else waits for that.
+// errCrowded is returned for an upload that is not even tried, because the stream is full and
+// enough others are waiting.
 var errCrowded = fmt.Errorf("%w, and many other uploads are waiting for space", ErrFull)
 
-func (q *queue) isFull() bool {
+func (q *spaceGate) isFull() bool {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	return q.full
 }
 
-// turn waits until a message may be sent, and done must be told what came of
-// it.
-func (q *queue) turn(ctx context.Context, w *waiting) error {
+// wait blocks until the upload may be sent. If it returns nil, the caller must pass the
+// upload's result to done.
+func (q *spaceGate) wait(ctx context.Context, w *spaceWaiter) error {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	if !q.full {
@@ -63,25 +63,25 @@ func (q *queue) turn(ctx context.Context, w *waiting) error {
 		at = len(q.waiting)
 	}
 	q.waiting = slices.Insert(q.waiting, at, w)
-	if q.few {
-		q.crowd()
+	if q.bounded {
+		q.evictExcess()
 	}
-	defer q.leave(w)
+	defer q.remove(w)
 	for q.full {
 		if !slices.Contains(q.waiting, w) {
 			return errCrowded
 		}
-		if !q.trying && !time.Now().Before(q.next) && q.waiting[0] == w {
+		if !q.trying && !time.Now().Before(q.nextTry) && q.waiting[0] == w {
 			break
 		}
-		turned, rest := q.turned, time.NewTimer(max(time.Until(q.next), fullTick))
+		changed, timer := q.changed, time.NewTimer(max(time.Until(q.nextTry), fullTick))
 		q.mu.Unlock()
 		select {
 		case <-ctx.Done():
-		case <-turned:
-		case <-rest.C:
+		case <-changed:
+		case <-timer.C:
 		}
-		rest.Stop()
+		timer.Stop()
 		q.mu.Lock()
 		if ctx.Err() != nil {
 			return ctx.Err()
@@ -91,11 +91,13 @@ func (q *queue) turn(ctx context.Context, w *waiting) error {
 	return nil
 }
 
-// crowd gives back the last ones while too much waits.
-func (q *queue) crowd() {
+// evictExcess removes the last waiters while their number or total size is over the limit. The
+// first always stays. q.mu must be held.
+func (q *spaceGate) evictExcess() {
 	bytes, keep := 0, 0
 	for _, w := range q.waiting {
-		if bytes += w.size; keep > 0 && (keep >= fullWaiting || bytes > fullBytes) {
+		bytes += w.size
+		if keep > 0 && (keep >= fullMaxWaiters || bytes > fullMaxBytes) {
 			break
 		}
 		keep++
@@ -106,31 +108,34 @@ func (q *queue) crowd() {
 	}
 }
 
-func (q *queue) leave(w *waiting) {
-	q.waiting = slices.DeleteFunc(q.waiting, func(v *waiting) bool { return v == w })
+func (q *spaceGate) remove(w *spaceWaiter) {
+	q.waiting = slices.DeleteFunc(q.waiting, func(v *spaceWaiter) bool { return v == w })
 }
 
-func (q *queue) wake() {
-	close(q.turned)
-	q.turned = make(chan struct{})
+func (q *spaceGate) wake() {
+	close(q.changed)
+	q.changed = make(chan struct{})
 }
 
-// done takes the servers' answer to a message, or an error that says nothing
-// of their room.
-func (q *queue) done(err error) {
+// done records the result of an upload. ErrFull closes the gate, and successes reopen it. Other
+// errors say nothing about free space.
+func (q *spaceGate) done(err error) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	switch {
 	case errors.Is(err, ErrFull):
-		if !q.full || q.trying { // not one more of those that were under way
-			q.pause = min(max(2*q.pause, fullFirst), fullLast)
+		if !q.full || q.trying { // uploads that were already in flight do not increase the backoff
+			q.backoff = min(max(2*q.backoff, fullRetryMin), fullRetryMax)
 		}
-		q.full, q.row, q.next = true, 0, time.Now().Add(q.pause)
+		q.full = true
+		q.successes = 0
+		q.nextTry = time.Now().Add(q.backoff)
 	case !q.full:
 		return
 	case err == nil:
-		if q.row++; q.row >= fullRow || len(q.waiting) == 0 {
-			q.full, q.pause = false, 0
+		q.successes++
+		if q.successes >= fullClearAfter || len(q.waiting) == 0 {
+			q.full, q.backoff = false, 0
 		}
 	}
 	q.trying = false

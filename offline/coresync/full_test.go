@@ -15,19 +15,19 @@ import (
 // most urgent first, then the smallest.
 func TestCoreFullCostsLittle(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		q, full := newQueue(true), true
+		q, full := newSpaceGate(true), true
 		var mu sync.Mutex
-		var stored []waiting
+		var stored []spaceWaiter
 		vain, back := 0, 0
 		var all sync.WaitGroup
 		for i := range 256 {
-			w := waiting{size: 1000 + (i*37)%256}
+			w := spaceWaiter{size: 1000 + (i*37)%256}
 			if i == 100 {
-				w.urgent = bundle.Flash
+				w.precedence = bundle.Flash
 			}
 			all.Go(func() {
 				for {
-					if err := q.turn(t.Context(), &w); errors.Is(err, ErrFull) {
+					if err := q.wait(t.Context(), &w); errors.Is(err, ErrFull) {
 						mu.Lock()
 						back++
 						mu.Unlock()
@@ -56,19 +56,19 @@ func TestCoreFullCostsLittle(t *testing.T) {
 		time.Sleep(24 * time.Hour)
 		mu.Lock()
 		full = false
-		if most := 256 + int(24*time.Hour/fullLast) + 10; vain > most || vain < 256+200 {
+		if most := 256 + int(24*time.Hour/fullRetryMax) + 10; vain > most || vain < 256+200 {
 			t.Errorf("%d sent in vain, at most %d are expected", vain, most)
 		}
-		if back != 256-fullWaiting {
+		if back != 256-fullMaxWaiters {
 			t.Errorf("%d were given back", back)
 		}
 		mu.Unlock()
 		began := time.Now()
 		all.Wait()
-		if took := time.Since(began); took > fullLast+3*time.Minute {
+		if took := time.Since(began); took > fullRetryMax+3*time.Minute {
 			t.Errorf("with room again it takes %v", took)
 		}
-		if stored[0].urgent != bundle.Flash || stored[1].size > stored[2].size || stored[2].size > stored[3].size {
+		if stored[0].precedence != bundle.Flash || stored[1].size > stored[2].size || stored[2].size > stored[3].size {
 			t.Errorf("first went %v", stored[:4])
 		}
 	})

@@ -110,8 +110,8 @@ func TestCoreSquattedFlash(t *testing.T) {
 	if _, err := s.publish(ctx, streamBox, boxSubject(tag, flash.ID()), other.Append(nil)); err != nil {
 		t.Fatal(err)
 	}
-	q := a.queues[streamBox]
-	if err := q.turn(ctx, &waiting{}); err != nil {
+	q := a.gates[streamBox]
+	if err := q.wait(ctx, &spaceWaiter{}); err != nil {
 		t.Fatal(err)
 	}
 	q.done(ErrFull)
@@ -226,7 +226,7 @@ func TestCoreAgeGrowsAtCore(t *testing.T) {
 		t.Errorf("the core's clock is %v off ours, on one machine", skew)
 	}
 	// By a clock that may be behind by as long as the core's answer took.
-	behind := s.began.Sub(begun)
+	behind := s.helloAt.Sub(begun)
 	until(t, "three seconds to pass", func() bool { return time.Since(lay) > 3*time.Second+behind })
 	names, err := b.List(ctx, Mailboxes{Tags: []identity.Tag{tag}})
 	if err != nil || len(names) != 1 {
@@ -240,13 +240,13 @@ func TestCoreAgeGrowsAtCore(t *testing.T) {
 		t.Errorf("its age is %d, and must not be above %d", age, most)
 	}
 	p := Parcel{Bundle: &m}
-	p.grow(-time.Hour)
+	p.addAge(-time.Hour)
 	if m.Hop.Age != 100 {
 		t.Errorf("a core whose clock runs back made it %d old", m.Hop.Age)
 	}
 	r := bundle.NewPurgeRecord(m, aKey)
 	p = Parcel{Purge: &r}
-	p.grow(time.Hour)
+	p.addAge(time.Hour)
 	if r.Hop.Age < 3600 {
 		t.Errorf("a purge record of an hour is %d old", r.Hop.Age)
 	}

@@ -158,10 +158,13 @@ func (x *index) retire(e *indexed) {
 	delete(x.byKey, e.itemKey)
 	removeFrom(x.byTag, e.tag, e)
 	heap.Remove(&x.expiry, e.heapAt)
-	e.hidden, e.data, e.ends = true, nil, x.now.Unix()
+	e.hidden = true
+	e.data = nil
+	e.ends = x.now.Unix()
 	if p := e.position; p != nil {
 		p.series.current = slices.DeleteFunc(p.series.current, func(o *indexed) bool { return o == e })
-		if p.series.members--; p.series.members == 0 {
+		p.series.members--
+		if p.series.members == 0 {
 			delete(x.series, p.series.id)
 		}
 	}
@@ -169,7 +172,8 @@ func (x *index) retire(e *indexed) {
 		x.dead = append(x.dead, e)
 		return
 	}
-	if x.files[e.file.Root]--; x.files[e.file.Root] == 0 {
+	x.files[e.file.Root]--
+	if x.files[e.file.Root] == 0 {
 		delete(x.files, e.file.Root)
 	}
 	x.deadFiles = append(x.deadFiles, e)
@@ -193,13 +197,16 @@ func (x *index) joinSeries(e *indexed, h bundle.Header) {
 	case h.Serial.Number < s.newest.Number:
 		outdated = []*indexed{e}
 	case h.Serial.Number > s.newest.Number:
-		outdated, s.newest, s.current = s.current, h.Serial, []*indexed{e}
+		outdated = s.current
+		s.newest = h.Serial
+		s.current = []*indexed{e}
 	default:
 		s.current = append(s.current, e)
 	}
 	for _, old := range outdated {
 		key, ok := releasedKey(s.newest, old.position.header)
-		if old.hidden = ok; ok && !old.purge {
+		old.hidden = ok
+		if ok && !old.purge {
 			old.position.key = &key
 			x.retire(old)
 		}
@@ -207,7 +214,8 @@ func (x *index) joinSeries(e *indexed, h bundle.Header) {
 }
 
 func (x *index) cache(e *indexed, data []byte) {
-	e.data, x.cached = data, append(x.cached, e)
+	e.data = data
+	x.cached = append(x.cached, e)
 	for x.cachedSize += e.size; x.cachedSize > cacheBytes; x.cached = x.cached[1:] {
 		x.cachedSize -= x.cached[0].size
 		x.cached[0].data = nil
@@ -307,7 +315,8 @@ func addTo[V comparable](sets map[identity.Tag]map[V]struct{}, tag identity.Tag,
 }
 
 func removeFrom[V comparable](sets map[identity.Tag]map[V]struct{}, tag identity.Tag, v V) {
-	if delete(sets[tag], v); len(sets[tag]) == 0 {
+	delete(sets[tag], v)
+	if len(sets[tag]) == 0 {
 		delete(sets, tag)
 	}
 }
@@ -324,7 +333,8 @@ func (h expiryHeap) Swap(i, j int) {
 
 func (h *expiryHeap) Push(v any) {
 	e := v.(*indexed)
-	e.heapAt, *h = len(*h), append(*h, e)
+	e.heapAt = len(*h)
+	*h = append(*h, e)
 }
 
 func (h *expiryHeap) Pop() any {

@@ -77,7 +77,8 @@ func (f *feedState) offer(list []*indexed) {
 	var changed [classes]bool
 	for _, e := range list {
 		if !gone(e) {
-			f.toOffer[e.class], changed[e.class] = append(f.toOffer[e.class], e), true
+			f.toOffer[e.class] = append(f.toOffer[e.class], e)
+			changed[e.class] = true
 		}
 	}
 	for c := range classes {
@@ -200,8 +201,13 @@ func (x *index) beginPoll(node string, q question) <-chan struct{} {
 		clear(queues)
 	}
 	signal(f.wake) // ends an earlier poll
-	f.offered, f.sent, f.wake = nil, nil, make(chan struct{}, 1)
-	f.pollTurn, f.polled, f.minimum, f.unasked = q.Turn, time.Now(), bundle.Precedence(q.Minimum), !q.Shared
+	f.offered = nil
+	f.sent = nil
+	f.wake = make(chan struct{}, 1)
+	f.pollTurn = q.Turn
+	f.polled = time.Now()
+	f.minimum = bundle.Precedence(q.Minimum)
+	f.unasked = !q.Shared
 	return f.wake
 }
 
@@ -233,7 +239,8 @@ func (x *index) next(node string, q question) (d delivery, ok bool) {
 	for c := range classes {
 		d.pending += len(f.toOffer[c]) + len(f.toSend[c])
 	}
-	if d.pending += len(f.offered); d.pending == 0 {
+	d.pending += len(f.offered)
+	if d.pending == 0 {
 		d.mark = x.last.pack()
 	}
 	return d, true
@@ -252,7 +259,8 @@ func (f *feedState) fill(size int) {
 		}
 		for ; len(f.toSend[c]) > 0 && len(f.offered) == 0 && len(f.sent) < maxListed; f.toSend[c] = f.toSend[c][1:] {
 			if e := f.toSend[c][0]; !e.hidden {
-				if size -= e.size; size < 0 && len(f.sent) > 0 {
+				size -= e.size
+				if size < 0 && len(f.sent) > 0 {
 					break
 				}
 				f.sent = append(f.sent, e)

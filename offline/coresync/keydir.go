@@ -23,12 +23,13 @@ import (
 // certYears is how long certificates of a core are valid.
 const certYears = 10
 
-// A keyDir is a folder with keys and certificates.
+// A keyDir is a directory that holds a core's keys and certificates. Its methods take file
+// names relative to it.
 type keyDir struct{ dir string }
 
 func (d keyDir) path(name string) string { return filepath.Join(d.dir, name) }
 
-// write puts a file into place whole.
+// write replaces a file atomically.
 func (d keyDir) write(name string, data []byte, mode fs.FileMode) error {
 	if err := keep.ReplaceMode(d.path(name), data, mode); err != nil {
 		return fmt.Errorf("coresync: %w", err)
@@ -36,7 +37,7 @@ func (d keyDir) write(name string, data []byte, mode fs.FileMode) error {
 	return nil
 }
 
-// mkdir durably makes a folder below d, with its parents.
+// mkdir durably creates a directory below d, with its parents.
 func (d keyDir) mkdir(name string) error {
 	err := os.MkdirAll(d.path(name), 0o700)
 	for ; err == nil && name != filepath.Dir(name); name = filepath.Dir(name) {
@@ -56,13 +57,13 @@ func newKey() (*ecdsa.PrivateKey, error) {
 	return k, nil
 }
 
-// certTemplate is for a holder that can be reached under hosts, names or
-// addresses.
+// certTemplate returns the template of a client and server certificate that is valid for hosts,
+// which are DNS names or IP addresses.
 func certTemplate(name string, hosts ...string) *x509.Certificate {
 	serial, _ := rand.Int(rand.Reader, new(big.Int).Lsh(big.NewInt(1), 120))
 	c := &x509.Certificate{
 		SerialNumber: serial, Subject: pkix.Name{CommonName: name},
-		// From long ago, for boards whose clock was never set.
+		// Valid from long ago, for computers whose clock was never set.
 		NotBefore: time.Date(2020, 1, 1, 0, 0, 0, 0, time.UTC), NotAfter: time.Now().AddDate(certYears, 0, 0),
 		KeyUsage: x509.KeyUsageDigitalSignature, ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth},
 	}
@@ -76,14 +77,16 @@ func certTemplate(name string, hosts ...string) *x509.Certificate {
 	return c
 }
 
-// makeCA makes a CA, as ca.crt and ca.key.
+// makeCA creates a self-signed CA with the common name name, in the files ca+".crt" and ca+".key".
 func (d keyDir) makeCA(ca, name string) error {
 	key, err := newKey()
 	if err != nil {
 		return err
 	}
 	tmpl := certTemplate(name)
-	tmpl.IsCA, tmpl.BasicConstraintsValid, tmpl.KeyUsage = true, true, x509.KeyUsageCertSign
+	tmpl.IsCA = true
+	tmpl.BasicConstraintsValid = true
+	tmpl.KeyUsage = x509.KeyUsageCertSign
 	raw, err := x509.CreateCertificate(rand.Reader, tmpl, tmpl, &key.PublicKey, key)
 	if err != nil {
 		return fmt.Errorf("coresync: make the CA: %v", err)
@@ -91,7 +94,7 @@ func (d keyDir) makeCA(ca, name string) error {
 	return d.writePair(ca, raw, key)
 }
 
-// certify makes a key and a certificate of a CA's.
+// certify creates a key and a certificate signed by the CA ca, in file+".key" and file+".crt".
 func (d keyDir) certify(ca, file, name string, hosts ...string) error {
 	cert, caKey, err := d.readCA(ca)
 	if err != nil {
@@ -108,7 +111,8 @@ func (d keyDir) certify(ca, file, name string, hosts ...string) error {
 	return d.writePair(file, raw, key)
 }
 
-// makeBackup makes a key for a server to come, and returns its pin.
+// makeBackup writes a spare key for a future server and returns its pin. Nodes pin it in
+// advance, so that a server's key can be replaced.
 func (d keyDir) makeBackup(file string) (pin string, err error) {
 	key, err := newKey()
 	if err != nil {
@@ -173,6 +177,7 @@ func (d keyDir) writeKey(name string, key *ecdsa.PrivateKey) error {
 	return d.write(name, pem.EncodeToMemory(&pem.Block{Type: "EC PRIVATE KEY", Bytes: raw}), 0o600)
 }
 
+// writeSeed creates a NATS user nkey, writes its private seed, and returns its public key.
 func (d keyDir) writeSeed(name string) (public string, err error) {
 	pair, err := nkeys.CreateUser()
 	if err != nil {

@@ -210,14 +210,14 @@ func fullCore(t *testing.T, c *ownCore, service *MailboxService, conf Config) {
 // holdQueue takes the first place in the queue for a full core until release is
 // called. A message that is stored meanwhile has not waited for its turn.
 func holdQueue(e *Edge) (release func()) {
-	q, first := e.queues[streamBox], &waiting{urgent: bundle.Flash}
+	q, first := e.gates[streamBox], &spaceWaiter{precedence: bundle.Flash}
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	q.waiting = slices.Insert(q.waiting, 0, first)
 	return func() {
 		q.mu.Lock()
 		defer q.mu.Unlock()
-		q.leave(first)
+		q.remove(first)
 		q.wake()
 	}
 }
@@ -338,7 +338,7 @@ func TestCoreLaggingServer(t *testing.T) {
 	}
 	defer nc.Close()
 	service.js = behindServer{service.js}
-	hello, err := service.answer(ctx, a.Node(), question{Ask: askHello})
+	hello, err := service.dispatch(ctx, a.Node(), question{Ask: askHello})
 	if ahead := time.Until(time.Unix(0, hello.Now)); err != nil || ahead < 23*time.Hour {
 		t.Errorf("the core's clock is not that which stamps its messages: %v ahead, %v", ahead, err)
 	}
@@ -360,7 +360,7 @@ func TestCoreLaggingServer(t *testing.T) {
 		{"a bundle that is nowhere", question{Ask: askCheck, Tag: other.Header.Tag[:], ID: no[:]}, verdictAbsent},
 		{"a chunk that is nowhere", question{Ask: askChunk, Root: d.Root[:], Node: a.Node(), Index: 1}, verdictAbsent},
 	} {
-		if got, err := service.answer(ctx, a.Node(), c.q); err != nil || got.Verdict != c.want || (c.want == 0 && c.q.Ask != askCheck) != (len(got.Data) > 0) {
+		if got, err := service.dispatch(ctx, a.Node(), c.q); err != nil || got.Verdict != c.want || (c.want == 0 && c.q.Ask != askCheck) != (len(got.Data) > 0) {
 			t.Errorf("%s: verdict %d, %d bytes, %v", c.what, got.Verdict, len(got.Data), err)
 		}
 	}
@@ -394,16 +394,16 @@ func TestDeskAsksAgainAfterAnElection(t *testing.T) {
 	service.js = &electingServer{JetStream: service.js}
 	ctx, cancel := context.WithTimeout(t.Context(), serviceTimeout)
 	defer cancel()
-	if hello, err := service.answer(ctx, edge(t, "election").Node(), question{Ask: askHello}); err != nil || hello.Now == 0 {
+	if hello, err := service.dispatch(ctx, edge(t, "election").Node(), question{Ask: askHello}); err != nil || hello.Now == 0 {
 		t.Errorf("a question that the servers dropped is not answered: %v", err)
 	}
 }
 
 func TestQuestionToLeaderlessServersIsRepeated(t *testing.T) {
 	t.Parallel()
-	says := []error{nats.ErrNoResponders, &jetstream.APIError{Code: 503, ErrorCode: errClusterAway}, jetstream.ErrStreamNotFound, nil}
+	says := []error{nats.ErrNoResponders, &jetstream.APIError{Code: 503, ErrorCode: codeClusterUnavailable}, jetstream.ErrStreamNotFound, nil}
 	asked := 0
-	_, err := answered(t.Context(), func(context.Context) (int, error) {
+	_, err := retryUntilAnswered(t.Context(), func(context.Context) (int, error) {
 		asked++
 		return 0, says[asked-1]
 	})

@@ -16,39 +16,39 @@ import (
 	"sync"
 )
 
-// ledgerRows is how many entries one of a ledger's two files has: together
-// they cover what an agent can know.
+// ledgerRows is the capacity of each of a ledger's two files, in entries. Together they cover
+// all the items that a node can know.
 const ledgerRows = 150_000
 
 const (
 	uploadRank = 1 << 31 // added to the rank of an upload
-	ledgerRow  = 16
+	ledgerRow  = 16      // bytes of an entry
 	ledgerHead = "outrider core ledger 1\n"
 )
 
-// A Ledger remembers what is at the core, so that it is not sent there again.
-// It is a help and no more: what it has lost is sent once more and refused by
-// the core as present. So it is not synced, and damage costs nothing. Its user
-// verifies entries at the core, and removes those that the core has lost.
+// A Ledger is a persistent set of the items that are known to be at the core, so that a node
+// does not upload them again. It is only a cache: an item whose entry is lost is uploaded once
+// more, and the core rejects the duplicate. So the files are not synced, and damage is
+// tolerated. The caller verifies entries at the core, and removes those that the core has lost.
 //
-// It has two files of 16-byte entries; when the newer one is full it takes the
-// place of the older one.
+// The 16-byte entries are in two files. When the newer file is full, it replaces the older one.
+// A Ledger is safe for concurrent use.
 type Ledger struct {
 	dir  string
-	core string
+	core string // the core's id in hex
 
 	mu       sync.Mutex
-	old, cur entries
-	added    uint32 // entries since it was opened
-	file     *os.File
-	rows     int // of a file; smaller in tests
+	old, cur ledgerEntries
+	added    uint32   // entries read or added since it was opened
+	file     *os.File // the newer file; nil if closed or not writable
+	rows     int      // capacity of each file; smaller in tests
 }
 
-// entries are those of one file, with their ranks.
-type entries map[[16]byte]uint32
+// ledgerEntries maps the entries of one file to their ranks; see Ledger.Rank.
+type ledgerEntries map[[16]byte]uint32
 
-// encode returns the file, which has the entries in the order of their ranks.
-func (set entries) encode() []byte {
+// encode returns the file's content: the header, then the entries by ascending rank.
+func (set ledgerEntries) encode() []byte {
 	keys := slices.SortedFunc(maps.Keys(set), func(a, b [16]byte) int { return cmp.Compare(set[a], set[b]) })
 	out := append(make([]byte, 0, len(ledgerHead)+len(keys)*ledgerRow), ledgerHead...)
 	for _, key := range keys {
@@ -80,9 +80,10 @@ func (l *Ledger) path(which string) string {
 	return filepath.Join(l.dir, "ledger-"+l.core[:16]+"-"+which)
 }
 
-// read reads what can be read of a file.
-func (l *Ledger) read(which string) (set entries, err error) {
-	set = entries{}
+// read loads the file "old" or "new". A missing or damaged file yields the entries that can be
+// read, and no error.
+func (l *Ledger) read(which string) (set ledgerEntries, err error) {
+	set = ledgerEntries{}
 	f, err := os.Open(l.path(which))
 	if errors.Is(err, fs.ErrNotExist) {
 		return set, nil
@@ -99,14 +100,14 @@ func (l *Ledger) read(which string) (set entries, err error) {
 	for {
 		var row [ledgerRow]byte
 		if _, err := io.ReadFull(r, row[:]); err != nil {
-			return set, nil // the end, or half a row of a power cut
+			return set, nil // the end, or a row that a power failure truncated
 		}
 		l.added++
 		set[row] = uploadRank + l.added
 	}
 }
 
-// rewrite begins the newer file with what is in it.
+// rewrite writes l.cur to the newer file, and keeps that open for appending.
 func (l *Ledger) rewrite() error {
 	f, err := os.OpenFile(l.path("new"), os.O_CREATE|os.O_TRUNC|os.O_WRONLY, 0o600)
 	if err != nil {
@@ -131,18 +132,18 @@ func (l *Ledger) Rank(key [16]byte) uint32 {
 	return max(l.cur[key], l.old[key])
 }
 
-// Len is how many entries there are.
+// Len returns the number of entries.
 func (l *Ledger) Len() int {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return len(l.cur) + len(l.old)
 }
 
-// Add remembers an entry. On a full disk it is remembered until the next
-// start.
+// Add records an uploaded item. If the disk is full, the entry lasts only until the next start.
 func (l *Ledger) Add(key [16]byte) { l.add(key, uploadRank) }
 
-// AddDownloaded is Add for an item that came from the core, where it may have been for long.
+// AddDownloaded is Add for an item that was downloaded. It ranks below uploads, because it may
+// have been at the core for a long time.
 func (l *Ledger) AddDownloaded(key [16]byte) { l.add(key, 0) }
 
 func (l *Ledger) add(key [16]byte, base uint32) {
@@ -152,7 +153,7 @@ func (l *Ledger) add(key [16]byte, base uint32) {
 		return
 	}
 	if len(l.cur) >= l.rows {
-		l.turn()
+		l.rotate()
 	}
 	l.added++
 	l.cur[key] = base + l.added
@@ -180,10 +181,11 @@ func (l *Ledger) Remove(keys ...[16]byte) {
 	}
 }
 
-func (l *Ledger) turn() {
+// rotate makes the newer file the older one, and starts an empty newer file.
+func (l *Ledger) rotate() {
 	_ = l.closeFile()
 	_ = os.Rename(l.path("new"), l.path("old"))
-	l.old, l.cur = l.cur, entries{}
+	l.old, l.cur = l.cur, ledgerEntries{}
 	_ = l.rewrite()
 }
 

@@ -95,7 +95,8 @@ func packShortNames(names []Name) (out []byte) {
 		} else {
 			out = append(append(out, flags|shortTag), n.Tag[:]...)
 		}
-		out, tag = append(out, n.ID[:]...), n.Tag
+		out = append(out, n.ID[:]...)
+		tag = n.Tag
 	}
 	return out
 }
@@ -104,7 +105,8 @@ func readShortNames(data []byte) (names []Name, err error) {
 	var n Name
 	for len(data) > 0 {
 		flags := data[0]
-		if data = data[1:]; flags&shortTag != 0 {
+		data = data[1:]
+		if flags&shortTag != 0 {
 			data = data[copy(n.Tag[:], data):]
 		}
 		if flags > shortPurge|shortTag || len(data) < len(n.ID) || len(names) == maxListed {

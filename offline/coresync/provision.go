@@ -15,40 +15,42 @@ import (
 	"outrider/store/keep"
 )
 
-// A provisioned core lies in one folder until its parts are carried away:
+// Provision writes all the files of a production core into one directory, from which the
+// operator copies them to the machines:
 //
-//	home/         core.json, both CAs with their keys, a backup key: stays
-//	server1/ ...  all that a server and its mailbox service need
+//	home/         core.json, both CAs with their keys, a backup key; stays with the operator
+//	server1/ ...  all that one server and its mailbox service need
 //	nodes/NAME/   core.toml, and core/ with the node's credentials
 
 const (
-	clusterAbove   = 2000 // the servers' own port lies so far above that of nodes: 4222 and 6222
-	defaultPort    = 4222
-	provisionNodes = 1000
+	clusterPortOffset   = 2000 // a server's cluster port is its client port plus this: 4222 and 6222
+	defaultPort         = 4222
+	maxProvisionedNodes = 1000 // most nodes of one core
 )
 
-// Errors of Provision.
+// Errors of Provision and AddNode: the target already exists, the Plan is invalid, and the
+// directory holds no core.
 var (
 	ErrInTheWay = errors.New("coresync: the directory exists and is not empty; nothing is overwritten")
 	ErrPlan     = errors.New("coresync: this cannot be a core")
 	ErrNoCore   = errors.New("coresync: there is no provisioned core in this directory")
 )
 
-// A Plan is a core to provision.
+// A Plan describes the core that Provision creates.
 type Plan struct {
-	Servers []string // where nodes reach them: host or host:port; one or three
-	Nodes   []string
-	BoxGB   int // for mail...
-	FilesGB int // ...and for files
+	Servers []string // host or host:port at which nodes reach each server; one or three
+	Nodes   []string // names of the nodes that get credentials
+	BoxGB   int      // storage limit for mail, in GB
+	FilesGB int      // storage limit for files, in GB
 }
 
-// provisionState is core.json.
+// provisionState is the content of core.json.
 type provisionState struct {
 	Servers []provisionServer `json:"servers"`
 	BoxGB   int               `json:"box_gb"`
 	FilesGB int               `json:"files_gb"`
 	Pins    []string          `json:"pins"`
-	Desk    string            `json:"desk"`
+	Desk    string            `json:"desk"`  // the mailbox service's public nkey
 	Nodes   map[string]string `json:"nodes"` // name to nkey
 }
 
@@ -58,15 +60,15 @@ type provisionServer struct {
 	Port int    `json:"port"`
 }
 
-// Provisioned is a core whose files are written.
+// Provisioned is a directory with the keys and configuration of a production core and its nodes.
 type Provisioned struct {
 	keyDir
 	state provisionState
 }
 
-// Provision writes a core's files into a new folder, all or nothing.
+// Provision writes a core's files into dir, which must be absent or empty. It writes all or nothing.
 func Provision(dir string, plan Plan) (*Provisioned, error) {
-	p, err := planned(plan)
+	p, err := parsePlan(plan)
 	if err != nil {
 		return nil, err
 	}
@@ -80,7 +82,7 @@ func Provision(dir string, plan Plan) (*Provisioned, error) {
 		return nil, fmt.Errorf("coresync: %w", err)
 	}
 	defer os.RemoveAll(p.dir)
-	if err := p.fill(plan.Nodes); err != nil {
+	if err := p.writeAll(plan.Nodes); err != nil {
 		return nil, err
 	}
 	if err := keep.Rename(p.dir, dir); err != nil {
@@ -89,7 +91,8 @@ func Provision(dir string, plan Plan) (*Provisioned, error) {
 	return &Provisioned{keyDir{dir}, p.state}, nil
 }
 
-func (p *Provisioned) fill(nodes []string) error {
+// writeAll writes the CAs, and the files of the servers, the mailbox service and the nodes.
+func (p *Provisioned) writeAll(nodes []string) error {
 	if err := p.mkdir("home"); err != nil {
 		return err
 	}
@@ -117,13 +120,13 @@ func (p *Provisioned) fill(nodes []string) error {
 	return errors.Join(p.writeAccounts(), p.write("README.txt", []byte(p.readme()), 0o644), p.save())
 }
 
-// planned reads a plan; nothing is written.
-func planned(plan Plan) (*Provisioned, error) {
+// parsePlan validates a plan and converts it. It writes nothing.
+func parsePlan(plan Plan) (*Provisioned, error) {
 	if len(plan.Servers) != 1 && len(plan.Servers) != 3 {
 		return nil, fmt.Errorf("%w: it has one server or three", ErrPlan)
 	}
-	if len(plan.Nodes) > provisionNodes {
-		return nil, fmt.Errorf("%w: it has %d nodes at most", ErrPlan, provisionNodes)
+	if len(plan.Nodes) > maxProvisionedNodes {
+		return nil, fmt.Errorf("%w: it has %d nodes at most", ErrPlan, maxProvisionedNodes)
 	}
 	if plan.BoxGB < 1 || plan.FilesGB < 1 {
 		return nil, fmt.Errorf("%w: messages and files need 1 GB each at least", ErrPlan)
@@ -140,7 +143,7 @@ func planned(plan Plan) (*Provisioned, error) {
 		if err != nil {
 			return nil, err
 		}
-		for _, at := range []int{port, port + clusterAbove} {
+		for _, at := range []int{port, port + clusterPortOffset} {
 			if addr := net.JoinHostPort(host, strconv.Itoa(at)); taken[addr] {
 				return nil, fmt.Errorf("%w: two servers use %s", ErrPlan, addr)
 			} else {
@@ -152,12 +155,12 @@ func planned(plan Plan) (*Provisioned, error) {
 	return p, nil
 }
 
-// splitServer reads a server's address as people type it.
+// splitServer parses host or host:port, where host is a DNS name or an IP address.
 func splitServer(s string) (host string, port int, err error) {
 	host, port = strings.TrimSpace(s), defaultPort
 	if h, p, err := net.SplitHostPort(host); err == nil {
-		if port, err = strconv.Atoi(p); err != nil || port < 1 || port > 65535-clusterAbove {
-			return "", 0, fmt.Errorf("%w: %q: the port must be 1 to %d", ErrPlan, s, 65535-clusterAbove)
+		if port, err = strconv.Atoi(p); err != nil || port < 1 || port > 65535-clusterPortOffset {
+			return "", 0, fmt.Errorf("%w: %q: the port must be 1 to %d", ErrPlan, s, 65535-clusterPortOffset)
 		}
 		host = h
 	}
@@ -199,8 +202,8 @@ func (p *Provisioned) copy(from, to string) error {
 	return p.write(to, raw, 0o600)
 }
 
-// makeService makes one mailbox service's credentials, which all servers get: they share the
-// work, and any of them may be away.
+// makeService creates the mailbox service's credentials and settings, and copies them to every
+// server. The instances share the requests, so any of them may be down.
 func (p *Provisioned) makeService() (err error) {
 	if p.state.Desk, err = p.writeSeed("home/desk.seed"); err != nil {
 		return err
@@ -221,7 +224,8 @@ func (p *Provisioned) makeService() (err error) {
 	return err
 }
 
-// serviceFile is desk.json: how a mailbox service beside a provisioned server is started.
+// serviceFile is the content of desk.json, the settings of the mailbox service beside a
+// provisioned server.
 type serviceFile struct {
 	Servers  []string `json:"servers"`
 	Pins     []string `json:"pins"`
@@ -249,7 +253,7 @@ func ReadMailboxConfig(dir string) (c MailboxConfig, err error) {
 	}, nil
 }
 
-// makeNode makes a node's credentials and the lines for its settings.
+// makeNode writes a node's credentials, and the [core] section for its settings.
 func (p *Provisioned) makeNode(name string) error {
 	to := filepath.Join("nodes", name, "core")
 	if err := p.mkdir(to); err != nil {
@@ -295,7 +299,8 @@ func (p *Provisioned) save() error {
 	return p.write("home/core.json", append(raw, '\n'), 0o600)
 }
 
-// AddNode makes the credentials of one more node of a provisioned core.
+// AddNode creates the credentials of one more node in a provisioned core's directory, and
+// updates each server's accounts.conf there.
 func AddNode(dir, name string) (*Provisioned, error) {
 	dir, err := filepath.Abs(dir)
 	if err != nil {
@@ -318,17 +323,19 @@ func AddNode(dir, name string) (*Provisioned, error) {
 	if !validName(name) {
 		return nil, ErrNodeName
 	}
-	if len(p.state.Nodes) >= provisionNodes {
-		return nil, fmt.Errorf("coresync: at most %d nodes", provisionNodes)
+	if len(p.state.Nodes) >= maxProvisionedNodes {
+		return nil, fmt.Errorf("coresync: at most %d nodes", maxProvisionedNodes)
 	}
 	return p, errors.Join(p.makeNode(name), p.writeAccounts(), p.save())
 }
 
-// Dir, Servers and Nodes are what was provisioned.
-func (p *Provisioned) Dir() string       { return p.dir }
+// Dir returns the directory that holds the core's files.
+func (p *Provisioned) Dir() string { return p.dir }
+
+// Servers returns the addresses to which nodes connect.
 func (p *Provisioned) Servers() []string { return p.addrs() }
 
-// Nodes are the names of its nodes.
+// Nodes returns the sorted names of the core's nodes.
 func (p *Provisioned) Nodes() (names []string) {
 	for n := range p.state.Nodes {
 		names = append(names, n)
@@ -337,12 +344,12 @@ func (p *Provisioned) Nodes() (names []string) {
 	return names
 }
 
-// Next says what the operator does with the folder.
+// Next returns the operator's instructions for installing the files.
 func (p *Provisioned) Next() (steps []string) {
 	for _, s := range p.state.Servers {
 		ports := fmt.Sprintf("port %d", s.Port)
 		if len(p.state.Servers) > 1 {
-			ports += fmt.Sprintf(" to nodes, %d to the other servers only", s.Port+clusterAbove)
+			ports += fmt.Sprintf(" to nodes, %d to the other servers only", s.Port+clusterPortOffset)
 		}
 		steps = append(steps, fmt.Sprintf("On %s: install the package outrider-core, copy the files of %s into /var/lib/outrider-core, open %s.", s.Host, s.Name, ports))
 	}

@@ -6,7 +6,8 @@ import (
 	"strings"
 )
 
-// serverConf is the configuration of a real server, to be started in its folder.
+// serverConf returns the nats-server.conf of production server i. Its paths are relative to the
+// server's directory.
 func (p *Provisioned) serverConf(i int) string {
 	s := p.state.Servers[i]
 	conf := fmt.Sprintf(`# A server of an Outrider core, written by "outrider core provision".
@@ -56,7 +57,7 @@ include "accounts.conf"
 	}
 	var routes []string
 	for _, other := range p.state.Servers {
-		routes = append(routes, fmt.Sprintf("    \"tls://%s\"", net.JoinHostPort(other.Host, fmt.Sprint(other.Port+clusterAbove))))
+		routes = append(routes, fmt.Sprintf("    \"tls://%s\"", net.JoinHostPort(other.Host, fmt.Sprint(other.Port+clusterPortOffset))))
 	}
 	return conf + fmt.Sprintf(`
 # The servers among themselves. This port is for them alone. It has a CA of its
@@ -77,11 +78,11 @@ cluster {
     timeout: 10
   }
 }
-`, listenOn(s.Host, s.Port+clusterAbove), strings.Join(routes, "\n"))
+`, listenOn(s.Host, s.Port+clusterPortOffset), strings.Join(routes, "\n"))
 }
 
-// listenOn is all interfaces, unless others reach the server by loopback, as when
-// a core is tried on one machine.
+// listenOn returns the listen address of a server that is reached at host: all interfaces,
+// unless host is a loopback address, as when a core is tried on one machine.
 func listenOn(host string, port int) string {
 	if ip := net.ParseIP(host); ip == nil || !ip.IsLoopback() {
 		host = "0.0.0.0"
@@ -92,12 +93,13 @@ func listenOn(host string, port int) string {
 	return net.JoinHostPort(host, fmt.Sprint(port))
 }
 
+// accountsHead is the opening comment of a production core's accounts.conf.
 const accountsHead = `Who may do what, written by "outrider core provision". The same file is on all
 servers. After a change: systemctl reload outrider-core, or nats-server --signal reload.
 A node may put mail into any mailbox, and read those that the core service gives it. No
 wildcards, no streams, no other node's files.`
 
-// readme tells whoever carries the folder what to do.
+// readme returns README.txt, the operator's installation instructions.
 func (p *Provisioned) readme() string {
 	var b strings.Builder
 	b.WriteString("An Outrider core\n\n")

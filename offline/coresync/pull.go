@@ -12,94 +12,96 @@ import (
 	"outrider/mesh/identity"
 )
 
-func has(list []int, v int) bool {
+// containsSorted reports whether the ascending list contains v.
+func containsSorted(list []int, v int) bool {
 	_, ok := slices.BinarySearch(list, v)
 	return ok
 }
 
-// A request for mail stands for pullTime, and the servers say every pullBeat that it does.
+// Parameters of a JetStream pull request. It stays open for pullTime, and the servers confirm
+// that with a heartbeat every pullBeat.
 const (
 	pullTime  = time.Minute
 	pullBeat  = 5 * time.Second
-	pullBatch = 1 << 20 // no limit: the consumer waits after pullWindow
+	pullBatch = 1 << 20 // effectively unlimited: the consumer pauses at pullWindow unacknowledged items
 )
 
-// Pull implements Core. It makes the requests itself: the library would first read the
-// consumer's settings, at each connection, and they list all mailboxes. 4,096 take a
-// quarter of a minute at 64 kbit/s.
+// Pull implements Core. It sends the JetStream pull requests itself, because the NATS client
+// would first download the consumer's configuration on every connection. That lists all
+// mailboxes, and 4,096 of them take 15 s at 64 kbit/s.
 func (e *Edge) Pull(ctx context.Context, take func(Parcel) error) error {
 	s, err := e.session(ctx)
 	if err != nil {
 		return err
 	}
-	inbox, in := s.nc.NewInbox(), make(chan *nats.Msg, 4*pullWindow) // what does not fit is delivered again
+	inbox, in := s.nc.NewInbox(), make(chan *nats.Msg, 4*pullWindow) // a message that overflows the channel is redelivered
 	sub, err := s.nc.ChanSubscribe(inbox+".*", in)
 	if err != nil {
 		return nil // the connection has ended
 	}
 	defer func() { _ = sub.Unsubscribe() }()
-	next := "$JS.API.CONSUMER.MSG.NEXT." + streamBox + "." + consumerOf(e.seed.Node)
+	pullSubject := "$JS.API.CONSUMER.MSG.NEXT." + streamBox + "." + consumerOf(e.seed.Node)
 	request := fmt.Appendf(nil, `{"batch":%d,"expires":%d,"idle_heartbeat":%d}`, pullBatch, pullTime, pullBeat)
-	again := time.NewTimer(0)
-	defer again.Stop()
-	for n, standing := 0, ""; ; {
+	renew := time.NewTimer(0)
+	defer renew.Stop()
+	for n, openRequest := 0, ""; ; {
 		select {
 		case <-ctx.Done():
 			return nil
 		case <-s.ctx.Done():
 			return nil
-		case <-again.C:
+		case <-renew.C:
 			n++
-			standing = fmt.Sprint(inbox, ".", n)
-			_ = s.nc.PublishRequest(next, standing, request) // else no beat comes
-			again.Reset(2 * pullBeat)
+			openRequest = fmt.Sprint(inbox, ".", n)
+			_ = s.nc.PublishRequest(pullSubject, openRequest, request) // after a failure no heartbeat comes, and the timer fires
+			renew.Reset(2 * pullBeat)
 		case msg := <-in:
 			switch status := msg.Header.Get("Status"); {
-			case msg.Reply != "":
+			case msg.Reply != "": // an item
 				if err := e.receive(s, msg, take); err != nil {
 					return err
 				}
-				if standing != "" {
-					again.Reset(2 * pullBeat)
+				if openRequest != "" {
+					renew.Reset(2 * pullBeat)
 				}
-			case msg.Subject != standing:
-			case status == "100":
-				again.Reset(2 * pullBeat)
-			default: // its time is over, the consumer has a new leader, or the mailbox service is making it
-				standing = ""
-				again.Reset(retryWait)
+			case msg.Subject != openRequest: // the status of an earlier request
+			case status == "100": // heartbeat
+				renew.Reset(2 * pullBeat)
+			default: // the request expired, the consumer has a new leader, or the mailbox service is creating it
+				openRequest = ""
+				renew.Reset(retryWait)
 			}
 		}
 	}
 }
 
-// receive opens one message. What is not what it was filed as is dropped for
-// good: it will not become better.
+// receive verifies one delivered message and passes it to take. A message that does not match
+// its subject is dropped permanently, because redelivery cannot repair it.
 func (e *Edge) receive(s *session, msg *nats.Msg, take func(Parcel) error) error {
 	meta, err := msg.Metadata()
 	if err != nil {
-		return nil // no consumer has sent it
+		return nil // not a consumer's delivery
 	}
 	p, err := openParcel(msg.Subject, msg.Data)
 	if err != nil {
-		e.count(func(st *Status) { st.Malformed++ })
+		e.updateStatus(func(st *Status) { st.Malformed++ })
 		_ = msg.Term()
 		return nil
 	}
 	p.msg = msg
-	p.grow(s.coreTime().Sub(meta.Timestamp))
-	e.count(func(st *Status) { st.Pulled++ })
+	p.addAge(s.coreTime().Sub(meta.Timestamp))
+	e.updateStatus(func(st *Status) { st.Pulled++ })
 	return take(p)
 }
 
-// grow adds the time that a parcel lay at the core, by the core's own clock.
-// A core that lies can make it die early, as it can lose it, and never makes
-// it younger than it was when it came there.
-func (p *Parcel) grow(lay time.Duration) {
-	if lay <= 0 {
+// addAge adds the time that a parcel spent at the core, by the core's clock. A lying core can
+// make a parcel expire early, just as it can drop it, but cannot make it younger than it was at
+// upload.
+func (p *Parcel) addAge(stay time.Duration) {
+	if stay <= 0 {
 		return
 	}
-	older := func(h bundle.Hop) bundle.Hop { return h.Older(lay) }
+	older := func(h bundle.Hop) bundle.Hop { return h.Older(stay) }
 	if p.Bundle != nil {
 		p.Bundle.Hop = older(p.Bundle.Hop)
 	} else {
@@ -107,8 +109,8 @@ func (p *Parcel) grow(lay time.Duration) {
 	}
 }
 
-// Ack implements Core. An acknowledgement that gets lost costs a second
-// delivery. What was fetched from a list has none.
+// Ack implements Core. A lost acknowledgement only causes a second delivery. A parcel from
+// Fetch needs none.
 func (e *Edge) Ack(p Parcel) {
 	if p.msg != nil {
 		_ = p.msg.Ack()
@@ -127,7 +129,7 @@ func (e *Edge) List(ctx context.Context, m Mailboxes) (names []Name, err error) 
 	for _, q := range listQuestions(m) {
 		for more := true; more; {
 			var page []Name
-			err := e.again(ctx, func(s *session) error {
+			err := e.retry(ctx, func(s *session) error {
 				a, err := s.ask(ctx, q)
 				if err == nil {
 					page, err = readNames(a.Data)
@@ -138,7 +140,8 @@ func (e *Edge) List(ctx context.Context, m Mailboxes) (names []Name, err error) 
 			if err != nil {
 				return nil, err
 			}
-			if names = append(names, page...); more {
+			names = append(names, page...)
+			if more {
 				q.Name = []byte(page[len(page)-1].raw)
 			}
 		}
@@ -146,6 +149,7 @@ func (e *Edge) List(ctx context.Context, m Mailboxes) (names []Name, err error) 
 	return names, nil
 }
 
+// readNames decodes one page of an answer to askList.
 func readNames(data []byte) (names []Name, err error) {
 	for raw := range slices.Chunk(data, nameBytes) {
 		_, id, purge, err := unpackName(raw)
@@ -157,7 +161,7 @@ func readNames(data []byte) (names []Name, err error) {
 	return names, nil
 }
 
-// listQuestions asks for so many mailboxes at a time.
+// listQuestions returns the askList requests for m, each with at most listTags mailboxes.
 func listQuestions(m Mailboxes) (list []question) {
 	for tags := range slices.Chunk(m.Tags, listTags) {
 		list = append(list, question{Ask: askList, Tags: packTags(slices.Clone(tags))})
@@ -174,7 +178,7 @@ func (e *Edge) Fetch(ctx context.Context, n Name) (p Parcel, err error) {
 	if err != nil {
 		return p, err
 	}
-	err = e.again(ctx, func(s *session) error {
+	err = e.retry(ctx, func(s *session) error {
 		a, err := s.ask(ctx, question{Ask: askBox, Name: []byte(n.raw)})
 		if err != nil {
 			return err
@@ -183,11 +187,11 @@ func (e *Edge) Fetch(ctx context.Context, n Name) (p Parcel, err error) {
 			return ErrAbsent
 		}
 		if p, err = openParcel(subject, a.Data); err != nil {
-			e.count(func(st *Status) { st.Malformed++ })
+			e.updateStatus(func(st *Status) { st.Malformed++ })
 			return err
 		}
-		p.grow(s.coreTime().Sub(time.Unix(0, a.Stored)))
-		e.count(func(st *Status) { st.Pulled++ })
+		p.addAge(s.coreTime().Sub(time.Unix(0, a.Stored)))
+		e.updateStatus(func(st *Status) { st.Pulled++ })
 		return nil
 	})
 	return p, err

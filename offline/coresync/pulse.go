@@ -9,24 +9,24 @@ import (
 	"outrider/offline/coresync/way"
 )
 
-// A pulse counts what comes in on a connection. On a thin backhaul the answer
-// to a ping waits behind a message for longer than any silence may last, but
-// bytes of that message keep coming.
-type pulse struct {
-	in    atomic.Int64
-	at    atomic.Int64  // when the last of it came, in ns since...
-	since time.Time     // ...the connection's beginning
-	stall time.Duration // for one record to leave
-	conn  atomic.Pointer[pulsing]
+// A connMonitor dials one connection to the core and tracks the bytes received on it, which the
+// keepalive takes as signs of life. Ping replies alone are not enough: on a slow link a reply
+// can queue behind a large message for longer than the keepalive allows.
+type connMonitor struct {
+	received     atomic.Int64  // total
+	lastRead     atomic.Int64  // time of the last read, in ns after opened
+	opened       time.Time     // when the monitor was created
+	writeTimeout time.Duration // timeout for writing one TLS record
+	conn         atomic.Pointer[monitoredConn]
 
-	meter   *meter
-	way     way.Way
-	dial    dialFunc // replaces way; may be nil
-	refused error    // by a proxy, which the library would sum up as "no servers"
+	meter    *meter
+	way      way.Way  // the route: direct or through a proxy
+	dial     dialFunc // replaces way; may be nil
+	proxyErr error    // a proxy's error, which the NATS client would report only as "no servers"
 }
 
-// Dial makes the library's connections.
-func (p *pulse) Dial(network, addr string) (net.Conn, error) {
+// Dial implements nats.CustomDialer.
+func (p *connMonitor) Dial(network, addr string) (net.Conn, error) {
 	dial := p.dial
 	if dial == nil {
 		dial = p.way.Dial
@@ -34,61 +34,67 @@ func (p *pulse) Dial(network, addr string) (net.Conn, error) {
 	c, err := dial.Dial(network, addr)
 	if err != nil {
 		if p.way.Proxied() {
-			p.refused = err
+			p.proxyErr = err
 		}
 		return nil, err
 	}
-	live := &pulsing{Conn: c, pulse: p}
+	live := &monitoredConn{Conn: c, monitor: p}
 	p.conn.Store(live)
 	return live, nil
 }
 
-// cut ends the connection, also while the library waits to write.
-func (p *pulse) cut() { _ = p.conn.Load().Conn.Close() }
+// cut closes the connection, even while the NATS client is blocked in a write.
+func (p *connMonitor) cut() { _ = p.conn.Load().Conn.Close() }
 
-type pulsing struct {
+// A monitoredConn is a connection that reports its traffic to a connMonitor and times out stuck
+// writes.
+type monitoredConn struct {
 	net.Conn
-	pulse *pulse
-	until atomic.Pointer[time.Time] // a deadline from outside, as a goodbye has one
+	monitor  *connMonitor
+	deadline atomic.Pointer[time.Time] // set by SetWriteDeadline, such as for the TLS close alert
 }
 
-func (c *pulsing) Read(b []byte) (int, error) {
+func (c *monitoredConn) Read(b []byte) (int, error) {
 	n, err := c.Conn.Read(b)
 	if n > 0 {
-		c.pulse.in.Add(int64(n))
-		c.pulse.meter.add(n)
-		c.pulse.at.Store(int64(time.Since(c.pulse.since)))
+		c.monitor.received.Add(int64(n))
+		c.monitor.meter.add(n)
+		c.monitor.lastRead.Store(int64(time.Since(c.monitor.opened)))
 	}
 	return n, err
 }
 
-// silence is for how long nothing has come in.
-func (p *pulse) silence() time.Duration { return time.Since(p.since) - time.Duration(p.at.Load()) }
+// silence returns the time since bytes were last received.
+func (p *connMonitor) silence() time.Duration {
+	return time.Since(p.opened) - time.Duration(p.lastRead.Load())
+}
 
-// Write gives each record its own time, however many of them a message has.
-func (c *pulsing) Write(b []byte) (int, error) {
-	end := time.Now().Add(c.pulse.stall)
-	if until := c.until.Load(); until != nil && !until.IsZero() && until.Before(end) {
+// Write sets a new deadline for each TLS record, so that a long message does not time out while
+// it makes progress.
+func (c *monitoredConn) Write(b []byte) (int, error) {
+	end := time.Now().Add(c.monitor.writeTimeout)
+	if until := c.deadline.Load(); until != nil && !until.IsZero() && until.Before(end) {
 		end = *until
 	}
 	if err := c.Conn.SetWriteDeadline(end); err != nil {
 		return 0, err
 	}
 	n, err := c.Conn.Write(b)
-	c.pulse.meter.add(n)
+	c.monitor.meter.add(n)
 	return n, err
 }
 
-func (c *pulsing) SetWriteDeadline(t time.Time) error {
-	c.until.Store(&t)
+func (c *monitoredConn) SetWriteDeadline(t time.Time) error {
+	c.deadline.Store(&t)
 	return c.Conn.SetWriteDeadline(t)
 }
 
-// expecting is for an answer of the mailbox service. It ends when too little comes in for
-// too long, or so much that the answer must have been lost. The mailbox service may hold it for wait.
-func (s *session) expecting(ctx context.Context, wait time.Duration) (context.Context, context.CancelFunc) {
+// answerContext returns the context in which to await an answer of the mailbox service. It is
+// cancelled when too few bytes arrive in one period, or so many in total that the answer must
+// have been lost. wait is how long the service may delay the answer of a long poll.
+func (s *session) answerContext(ctx context.Context, wait time.Duration) (context.Context, context.CancelFunc) {
 	ctx, cancel := context.WithCancel(ctx)
-	began := s.pulse.in.Load()
+	began := s.monitor.received.Load()
 	go func() {
 		defer cancel()
 		tick := time.NewTicker(max(askTimeout, wait+askTimeout/2))
@@ -99,8 +105,8 @@ func (s *session) expecting(ctx context.Context, wait time.Duration) (context.Co
 				return
 			case <-tick.C:
 			}
-			in := s.pulse.in.Load()
-			if in-last < askLeast || in-began > askMost {
+			in := s.monitor.received.Load()
+			if in-last < minProgressBytes || in-began > maxProgressBytes {
 				return
 			}
 			last = in
@@ -109,8 +115,8 @@ func (s *session) expecting(ctx context.Context, wait time.Duration) (context.Co
 	return ctx, cancel
 }
 
-// keepAlive ends a connection on which nothing comes in although it is asked
-// for a sign of life again and again. What is being sent gets time to arrive.
+// keepAlive pings the server when the connection is silent, and closes the connection if it
+// stays silent for more than pingsOut+1 intervals. Messages in flight extend that time.
 func (s *session) keepAlive(ping time.Duration) {
 	tick := time.NewTicker(ping)
 	defer tick.Stop()
@@ -121,31 +127,31 @@ func (s *session) keepAlive(ping time.Duration) {
 			return
 		case <-tick.C:
 		}
-		sending, silence := s.sendingTime(), s.pulse.silence()
+		sending, silence := s.sendingTime(), s.monitor.silence()
 		if silence > (pingsOut+1)*ping+sending {
-			s.pulse.cut()
+			s.monitor.cut()
 			return
 		}
 		if silence >= ping/2 && asking.CompareAndSwap(false, true) {
 			go func() {
 				defer asking.Store(false)
-				_ = s.nc.FlushTimeout(pingMax) // its answer is what comes in
+				_ = s.nc.FlushTimeout(pingMax) // a ping; the reply ends the silence
 			}()
 		}
 	}
 }
 
-// sendingTime is how long what is under way may take, by the best that was seen
-// since the connection began.
+// sendingTime estimates how long the messages in flight need, from the best throughput seen on
+// this connection. It also ends the current throughput sample.
 func (s *session) sendingTime() time.Duration {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.rate = max(s.rate, int64(float64(s.moved)/max(1, s.last.Sub(s.burst).Seconds())))
-	s.burst = time.Time{}
+	s.bestRate = max(s.bestRate, int64(float64(s.sampleBytes)/max(1, s.lastAnswer.Sub(s.sampleStart).Seconds())))
+	s.sampleStart = time.Time{}
 	bytes := 0
-	for _, p := range s.under {
+	for _, p := range s.inFlight {
 		bytes += p.size
 	}
-	// Lines get slower, too: a quarter of the best is expected.
-	return min(time.Duration(bytes)*time.Second/time.Duration(max(quietRate, s.rate/4)), sendingMost)
+	// A link can slow down, so assume a quarter of the best rate.
+	return min(time.Duration(bytes)*time.Second/time.Duration(max(quietRate, s.bestRate/4)), maxSendingTime)
 }

@@ -25,19 +25,20 @@ func (e *Edge) Put(ctx context.Context, it Item) (Fate, error) {
 	}
 	h, _ := it.head()
 	m := message{
-		stream: streamBox, subject: it.subject(), item: it, urgent: it.Precedence(), waits: h.Precedence < bundle.Flash, size: it.payloadSize(), data: it.content,
+		stream: streamBox, subject: it.subject(), item: it, precedence: it.Precedence(), mustWait: h.Precedence < bundle.Flash, size: it.payloadSize(), data: it.content,
 	}
 	if it.Bundle != nil {
 		return e.putBundle(ctx, *it.Bundle, m)
 	}
-	return e.stored(e.putCopy(func(spare int) (Fate, error) {
+	return e.countUpload(e.putCopy(func(spare int) (Fate, error) {
 		m.subject = sparePurgeSubject(*it.Purge, spare)
-		m.there = boxed(ctx, m.subject)
-		return e.putSure(ctx, m)
+		m.isStored = storedCheck(ctx, m.subject)
+		return e.putConfirmed(ctx, m)
 	}))
 }
 
-// putCopy puts a chunk or purge record on the first of its subjects that holds no damaged message.
+// putCopy uploads a chunk or purge record to the first of its alternative subjects that holds
+// no damaged message. It calls put with the number of each subject in turn.
 func (e *Edge) putCopy(put func(spare int) (Fate, error)) (fate Fate, err error) {
 	for spare := range maxCopies {
 		fate, err = put(spare)
@@ -49,7 +50,7 @@ func (e *Edge) putCopy(put func(spare int) (Fate, error)) (fate Fate, err error)
 	return fate, err
 }
 
-// unlessForged turns the verdict "forged" into errForged.
+// unlessForged turns verdictForged into errForged.
 func unlessForged(a answer, err error) (answer, error) {
 	if err == nil && a.Verdict == verdictForged {
 		err = errForged
@@ -57,6 +58,7 @@ func unlessForged(a answer, err error) (answer, error) {
 	return a, err
 }
 
+// aged returns h with its age raised to age(), if age is not nil.
 func aged(h bundle.Hop, age func() uint32) bundle.Hop {
 	if age != nil {
 		h.Age = max(h.Age, age())
@@ -64,30 +66,30 @@ func aged(h bundle.Hop, age func() uint32) bundle.Hop {
 	return h
 }
 
-// errForged: an item's subject holds other data, or a damaged message.
+// errForged means that an item's subject holds other data, or a damaged message.
 var errForged = errors.New("coresync: something else lies there")
 
-// putBundle puts a bundle under its own subject, and under another when
-// somebody has filed something else there.
+// putBundle uploads a bundle to its own subject, or to a random one if other data occupies that.
 func (e *Edge) putBundle(ctx context.Context, b bundle.Bundle, m message) (Fate, error) {
 	id := b.ID()
-	m.there = func(s *session) (bool, error) {
+	m.isStored = func(s *session) (bool, error) {
 		a, err := unlessForged(s.ask(ctx, question{Ask: askCheck, Tag: b.Header.Tag[:], ID: id[:]}))
 		return a.Verdict == verdictOK, err
 	}
-	fate, err := e.putSure(ctx, m)
+	fate, err := e.putConfirmed(ctx, m)
 	if !errors.Is(err, errForged) {
-		return e.stored(fate, err)
+		return e.countUpload(fate, err)
 	}
-	e.count(func(st *Status) { st.Squatted++ })
+	e.updateStatus(func(st *Status) { st.Squatted++ })
 	e.log.Warn("the core holds other data under a bundle's name; using another name", "bundle", id)
 	m.subject = retrySubject(b.Header.Tag, id, rand.Uint64())
-	m.there = boxed(ctx, m.subject)
-	return e.stored(e.putSure(ctx, m))
+	m.isStored = storedCheck(ctx, m.subject)
+	return e.countUpload(e.putConfirmed(ctx, m))
 }
 
-// boxed asks whether anything lies on a subject that nobody else can occupy.
-func boxed(ctx context.Context, subject string) func(*session) (bool, error) {
+// storedCheck returns a function that asks the mailbox service whether subject holds a message.
+// The content is not verified, so subject must be one that no other node can guess.
+func storedCheck(ctx context.Context, subject string) func(*session) (bool, error) {
 	return func(s *session) (bool, error) {
 		n, err := parseBox(subject)
 		if err != nil {
@@ -98,28 +100,30 @@ func boxed(ctx context.Context, subject string) func(*session) (bool, error) {
 	}
 }
 
-// putChunk puts a chunk whole where it takes a moment, otherwise in pieces, one
-// chunk after the other.
+// putChunk uploads a chunk of a file.
 func (e *Edge) putChunk(ctx context.Context, c Chunk) (Fate, error) {
 	data := c.append(nil)
-	return e.stored(e.putCopy(func(spare int) (Fate, error) {
+	return e.countUpload(e.putCopy(func(spare int) (Fate, error) {
 		return e.putStoredChunk(ctx, storedChunk{e.seed.Node, c.Blob.Root, chunkNumber(c.Index, spare)}, data)
 	}))
 }
 
+// putStoredChunk uploads one copy of a chunk: whole if it fits the upload window, and otherwise
+// in pieces. Only one chunk at a time goes in pieces. An old mailbox service gets the chunk
+// whole.
 func (e *Edge) putStoredChunk(ctx context.Context, c storedChunk, data []byte) (Fate, error) {
-	whole := func() (Fate, error) { return e.putSure(ctx, chunkMessage(ctx, c, data)) }
-	if e.up.room() >= len(data) {
+	whole := func() (Fate, error) { return e.putConfirmed(ctx, chunkMessage(ctx, c, data)) }
+	if e.uploads.size() >= len(data) {
 		return whole()
 	}
-	if err := take(ctx, e.inPieces); err != nil {
+	if err := acquireToken(ctx, e.inPieces); err != nil {
 		return 0, err
 	}
-	if e.up.room() >= len(data) {
-		release(e.inPieces)
+	if e.uploads.size() >= len(data) {
+		releaseToken(e.inPieces)
 		return whole()
 	}
-	defer release(e.inPieces)
+	defer releaseToken(e.inPieces)
 	fate, err := e.putPieces(ctx, c, data)
 	if errors.Is(err, errOldService) {
 		return whole()
@@ -127,58 +131,59 @@ func (e *Edge) putStoredChunk(ctx context.Context, c storedChunk, data []byte) (
 	return fate, err
 }
 
-// chunkMessage puts data under a chunk's own name: the chunk, or how long it is.
+// chunkMessage returns the upload to a chunk's own subject. data is the chunk or, if that went
+// in pieces, the table with its length.
 func chunkMessage(ctx context.Context, c storedChunk, data []byte) message {
 	return message{
 		stream: streamFiles, subject: c.subject(), bulk: true, size: len(data), data: func() []byte { return data },
-		there: func(s *session) (bool, error) {
+		isStored: func(s *session) (bool, error) {
 			a, err := unlessForged(s.ask(ctx, question{Ask: askHave, Root: c.root[:], Node: c.node, Index: uint32(c.number)}))
 			return slices.ContainsFunc(a.Holders, func(h holder) bool { return h.Node == c.node && hasChunk(h.Chunks, c.index()) }), err
 		},
 	}
 }
 
-// A message is what is put on a subject of a stream.
+// A message is one upload to a subject of a JetStream stream.
 type message struct {
 	stream, subject string
-	item            Item // of a message for BOX
-	urgent          bundle.Precedence
+	item            Item // set for the stream BOX only
+	precedence      bundle.Precedence
 	bulk            bool                         // a part of a file
-	waits           bool                         // is no FLASH itself, though as urgent if it starts an epoch
-	size            int                          // about
-	data            func() []byte                // its bytes now
-	there           func(*session) (bool, error) // asks the mailbox service whether it is stored
-	only            *session                     // if set, another connection makes putSure return errReconnected
+	mustWait        bool                         // waits for the upload window even if it ranks as FLASH, as the start of an epoch does
+	size            int                          // approximate bytes
+	data            func() []byte                // encodes the message, with its current age
+	isStored        func(*session) (bool, error) // asks the mailbox service whether it is stored
+	onlySession     *session                     // if set, putConfirmed returns errReconnected on any other session
 }
 
 var errReconnected = errors.New("coresync: the connection is a new one")
 
-// putSure puts a message until it is stored. The servers refuse as present what
-// is only proposed, too, and a proposal can die with their leader: so what they
-// call present has to be there, by the mailbox service's word. And when they are full they
-// say so of what they have already.
-func (e *Edge) putSure(ctx context.Context, m message) (fate Fate, err error) {
-	sent, refused := false, false // refused as present: a question costs less than the message
-	err = e.again(ctx, func(s *session) error {
-		if m.only != nil && m.only != s {
+// putConfirmed uploads m until it is known to be stored. Two answers of the servers are checked
+// with the mailbox service. They reject as a duplicate even a message that is only proposed for
+// replication, and the proposal can die with their leader. And when they are full, they say so
+// even of a message that they already have.
+func (e *Edge) putConfirmed(ctx context.Context, m message) (fate Fate, err error) {
+	sent, duplicate := false, false // rejected as a duplicate: look it up, which is cheaper than resending
+	err = e.retry(ctx, func(s *session) error {
+		if m.onlySession != nil && m.onlySession != s {
 			return errReconnected
 		}
-		if !refused {
-			if sent && m.size >= askBefore { // the answer may have been lost, not the message
-				if ok, err := m.there(s); ok || err != nil {
+		if !duplicate {
+			if sent && m.size >= checkBeforeResend { // the answer may have been lost, not the message
+				if ok, err := m.isStored(s); ok || err != nil {
 					return err
 				}
 			}
 			present, err := e.push(ctx, s, m)
 			if !errors.Is(err, errUnsent) {
 				if sent {
-					e.count(func(st *Status) { st.Resent++ })
+					e.updateStatus(func(st *Status) { st.Resent++ })
 				}
 				sent = true
 			}
 			fate = fateOf(present)
 			if errors.Is(err, ErrFull) {
-				if ok, _ := m.there(s); ok {
+				if ok, _ := m.isStored(s); ok {
 					fate = Present
 					return nil
 				}
@@ -186,10 +191,10 @@ func (e *Edge) putSure(ctx context.Context, m message) (fate Fate, err error) {
 			if err != nil || !present {
 				return err
 			}
-			refused = true
+			duplicate = true
 		}
-		for wait := surePause; wait <= sureLast; wait *= 2 {
-			ok, err := m.there(s)
+		for wait := confirmPauseMin; wait <= confirmPauseMax; wait *= 2 {
+			ok, err := m.isStored(s)
 			if ok || err != nil {
 				return err
 			}
@@ -197,16 +202,17 @@ func (e *Edge) putSure(ctx context.Context, m message) (fate Fate, err error) {
 				return ctx.Err()
 			}
 		}
-		refused = false
+		duplicate = false
 		return errLost
 	})
 	return fate, err
 }
 
-// push sends a message when its stream has room, as far as is known, and the
-// line too.
+// push sends m once, after waiting for space in its stream and in the upload window. present
+// reports that the servers rejected it as a duplicate. If the stream is full, FLASH items,
+// epoch starts and purge records are tried through pushUrgent.
 func (e *Edge) push(ctx context.Context, s *session, m message) (present bool, err error) {
-	q := e.queues[m.stream]
+	q := e.gates[m.stream]
 	h, _ := m.item.head()
 	flash := h.Precedence == bundle.Flash || h.Kind == bundle.KindEpoch || s.feeds.Load() && (m.item.Purge != nil || m.item.urgentControl())
 	if flash && q.isFull() {
@@ -214,16 +220,16 @@ func (e *Edge) push(ctx context.Context, s *session, m message) (present bool, e
 			return false, err
 		}
 	}
-	if err := q.turn(ctx, &waiting{urgent: m.urgent, size: m.size}); err != nil {
+	if err := q.wait(ctx, &spaceWaiter{precedence: m.precedence, size: m.size}); err != nil {
 		return false, err
 	}
-	p := &passage{urgent: m.urgent, bulk: m.bulk, waits: m.waits, size: m.size}
-	if err := e.enterUp(ctx, m, p); err != nil {
+	p := &windowSlot{precedence: m.precedence, bulk: m.bulk, mustWait: m.mustWait, size: m.size}
+	if err := e.acquireUpload(ctx, m, p); err != nil {
 		q.done(err)
 		return false, err
 	}
 	if s.ctx.Err() != nil {
-		e.up.leave(p, false)
+		e.uploads.release(p, false)
 		q.done(errUnsent)
 		return false, errUnsent
 	}
@@ -233,7 +239,7 @@ func (e *Edge) push(ctx context.Context, s *session, m message) (present bool, e
 		present, err = s.publish(ctx, m.stream, m.subject, m.data())
 	}
 	full := errors.Is(err, ErrFull)
-	e.up.leave(p, err == nil || full)
+	e.uploads.release(p, err == nil || full)
 	q.done(err)
 	if flash && full {
 		if stored, uerr := e.pushUrgent(ctx, s, m); stored || uerr != nil {
@@ -243,28 +249,29 @@ func (e *Edge) push(ctx context.Context, s *session, m message) (present bool, e
 	return present, err
 }
 
-// enterUp waits for the link. The budget may run out meanwhile.
-func (e *Edge) enterUp(ctx context.Context, m message, p *passage) error {
+// acquireUpload acquires a slot of the upload window. A metered link's budget may run out
+// during the wait, so it is checked afterwards.
+func (e *Edge) acquireUpload(ctx context.Context, m message, p *windowSlot) error {
 	if m.bulk {
-		return e.enterBulk(ctx, e.up, p)
+		return e.acquireBulk(ctx, e.uploads, p)
 	}
-	err := e.up.enter(ctx, p)
+	err := e.uploads.acquire(ctx, p)
 	if err == nil && m.stream == streamBox && !m.item.class().passes(e.meter.minimum()) {
-		e.up.leave(p, false)
+		e.uploads.release(p, false)
 		return ErrMetered
 	}
 	return err
 }
 
-// pushUrgent has the mailbox service store a FLASH message in a full core, in the room that
-// is kept for that. It may have none left, or be of an earlier version.
+// pushUrgent asks the mailbox service to store m in the reserve that a full core keeps for
+// FLASH. stored is false if the reserve is used up, or the service is too old to have one.
 func (e *Edge) pushUrgent(ctx context.Context, s *session, m message) (stored bool, err error) {
 	n, err := parseBox(m.subject)
 	if err != nil {
 		return false, err
 	}
-	p := &passage{urgent: m.urgent, waits: m.waits, size: m.size}
-	if err := e.up.enter(ctx, p); err != nil {
+	p := &windowSlot{precedence: m.precedence, mustWait: m.mustWait, size: m.size}
+	if err := e.uploads.acquire(ctx, p); err != nil {
 		return false, err
 	}
 	q := question{Ask: askUrgent, Name: n.pack(), Data: m.data()}
@@ -272,7 +279,7 @@ func (e *Edge) pushUrgent(ctx context.Context, s *session, m message) (stored bo
 		q.Origin = e.origin[:]
 	}
 	a, err := s.ask(ctx, q)
-	e.up.leave(p, false) // how long the mailbox service takes says nothing of the line
+	e.uploads.release(p, false) // the service's processing time says nothing about the link
 	switch {
 	case errors.Is(err, ErrNoFeed):
 		return false, errLost
@@ -284,14 +291,14 @@ func (e *Edge) pushUrgent(ctx context.Context, s *session, m message) (stored bo
 	return a.Verdict == verdictOK, err
 }
 
-// PutManifest says what a file is whose chunks are all there: its size and
-// its root. It is for operators; no node decides by it.
+// PutManifest stores the size and Merkle root of a file whose chunks are all uploaded. The
+// manifest is for operators; no node reads it.
 func (e *Edge) PutManifest(ctx context.Context, d blob.Descriptor) error {
 	raw, err := d.MarshalBinary()
 	if err != nil {
 		return err
 	}
-	return e.again(ctx, func(s *session) error {
+	return e.retry(ctx, func(s *session) error {
 		_, err := e.push(ctx, s, message{stream: streamFiles, subject: manifestSubject(e.seed.Node, d.Root), data: func() []byte { return raw }})
 		return err
 	})
@@ -304,11 +311,12 @@ func fateOf(present bool) Fate {
 	return Stored
 }
 
-func (e *Edge) stored(f Fate, err error) (Fate, error) {
+// countUpload counts a successful upload in the status, and passes its result on.
+func (e *Edge) countUpload(f Fate, err error) (Fate, error) {
 	if err != nil {
 		return 0, err
 	}
-	e.count(func(st *Status) {
+	e.updateStatus(func(st *Status) {
 		if f == Stored {
 			st.Stored++
 		} else {
@@ -318,16 +326,17 @@ func (e *Edge) stored(f Fate, err error) (Fate, error) {
 	return f, nil
 }
 
-func take(ctx context.Context, window chan struct{}) error {
+// acquireToken waits for a place in a channel that serves as a semaphore.
+func acquireToken(ctx context.Context, semaphore chan struct{}) error {
 	select {
-	case window <- struct{}{}:
+	case semaphore <- struct{}{}:
 		return nil
 	case <-ctx.Done():
 		return ctx.Err()
 	}
 }
 
-func release(window chan struct{}) { <-window }
+func releaseToken(semaphore chan struct{}) { <-semaphore }
 
 // Have implements Core.
 func (e *Edge) Have(ctx context.Context, d blob.Descriptor) (list []Holding, err error) {
@@ -342,7 +351,7 @@ func (e *Edge) Verify(ctx context.Context, d blob.Descriptor) ([]Holding, error)
 }
 
 func (e *Edge) have(ctx context.Context, d blob.Descriptor, verify bool) (list []Holding, err error) {
-	err = e.again(ctx, func(s *session) error {
+	err = e.retry(ctx, func(s *session) error {
 		a, err := s.ask(ctx, question{Ask: askHave, Root: d.Root[:], Again: verify})
 		if err != nil {
 			return err
@@ -356,16 +365,15 @@ func (e *Edge) have(ctx context.Context, d blob.Descriptor, verify bool) (list [
 	return list, err
 }
 
-// Get implements Core. What one holder has put wrongly another may have
-// right.
+// Get implements Core. If one holder's copy does not verify, it tries the next holder.
 func (e *Edge) Get(ctx context.Context, d blob.Descriptor, group int, from []Holding) (c Chunk, err error) {
 	for _, h := range from {
-		if !has(h.Chunks, group) {
+		if !containsSorted(h.Chunks, group) {
 			continue
 		}
 		data, err := e.getPieces(ctx, d, h.Node, group)
 		if errors.Is(err, errOldService) {
-			err = e.again(ctx, func(s *session) error {
+			err = e.retry(ctx, func(s *session) error {
 				a, err := s.ask(ctx, question{Ask: askChunk, Root: d.Root[:], Node: h.Node, Index: uint32(group)})
 				data = a.Data
 				return err
@@ -377,7 +385,7 @@ func (e *Edge) Get(ctx context.Context, d blob.Descriptor, group int, from []Hol
 		if c, err = openChunk(d, group, data); err == nil {
 			return c, nil
 		}
-		e.count(func(st *Status) { st.Malformed++ })
+		e.updateStatus(func(st *Status) { st.Malformed++ })
 	}
 	return c, ErrAbsent
 }

@@ -12,9 +12,11 @@ import (
 	"outrider/mesh/identity"
 )
 
-// Wire forms. CORE.md, sections 3 and 4.
+// This file has the wire formats of stored items, and of requests to the mailbox service and
+// its answers. CORE.md specifies them in sections 3 and 4.
 
-// openParcel reads a BOX message: it must be what its subject says.
+// openParcel decodes a bundle or purge record from the stream BOX, and verifies that it matches
+// its subject.
 func openParcel(subject string, data []byte) (p Parcel, err error) {
 	n, err := parseBox(subject)
 	if err != nil {
@@ -31,7 +33,7 @@ func openParcel(subject string, data []byte) (p Parcel, err error) {
 	return got, nil
 }
 
-// appendChunk encodes a chunk: length of the proof (2 B), proof, leaves.
+// append appends the encoded chunk to dst: the proof's length (2 bytes), the proof, and the leaves.
 func (c Chunk) append(dst []byte) []byte {
 	dst = binary.BigEndian.AppendUint16(dst, uint16(len(c.Proof)))
 	dst = append(dst, c.Proof...)
@@ -65,7 +67,8 @@ func openChunk(d blob.Descriptor, index int, data []byte) (c Chunk, err error) {
 		if len(rest) < size || proof.CheckLeaf(i-first, rest[:size]) != nil {
 			return bad("a leaf does not fit the file")
 		}
-		c.Leaves, rest = append(c.Leaves, rest[:size]), rest[size:]
+		c.Leaves = append(c.Leaves, rest[:size])
+		rest = rest[size:]
 	}
 	if len(rest) > 0 {
 		return bad("bytes behind the last leaf")
@@ -73,20 +76,20 @@ func openChunk(d blob.Descriptor, index int, data []byte) (c Chunk, err error) {
 	return c, nil
 }
 
-// What is asked of the mailbox service.
+// Request types, the values of question.Ask.
 const (
-	askHello = 1
-	askBoxes = 2 // read these mailboxes from now on
-	askCheck = 3 // is what lies on a bundle's subject that bundle?
-	askHave  = 4 // which chunks of a file are there?
-	askChunk = 5
-	askList  = 6 // what lies in these mailboxes?
-	askBox   = 7 // one thing of the list
+	askHello = 1 // return the core's id, time and protocol version
+	askBoxes = 2 // set the mailboxes that the node reads
+	askCheck = 3 // does a bundle's subject hold that bundle?
+	askHave  = 4 // which chunks of a file are stored?
+	askChunk = 5 // download a whole chunk
+	askList  = 6 // list the items in these mailboxes
+	askBox   = 7 // download one listed item
 
-	// Those that the first version does not know.
-	askPart   = 8  // a part of a chunk
-	askPieces = 9  // which pieces of a chunk has the asking node put?
-	askChange = 10 // read other mailboxes than until now
+	// The first release of the mailbox service does not know the following.
+	askPart   = 8  // download a byte range of a chunk
+	askPieces = 9  // which pieces of a chunk has this node uploaded?
+	askChange = 10 // add and remove mailboxes that the node reads
 	askUrgent = 11 // store this FLASH message although the core is full
 
 	// Protocol version 2.
@@ -99,91 +102,95 @@ const (
 // Limits of protocol version 2.
 const (
 	feedVersion = 2
-	handleBytes = 8
-	originBytes = 8
-	maxFollowed = 1 << 16 // mailboxes of a feed
-	maxListed   = 1024    // items or short names in a list
-	maxPoll     = 256 << 10
+	handleBytes = 8         // of a feed's handle
+	originBytes = 8         // of question.Origin
+	maxFollowed = 1 << 16   // mailboxes of a feed
+	maxListed   = 1024      // items or short names in a list
+	maxPoll     = 256 << 10 // most bytes that one poll may request
 	maxPollWait = 2 * time.Minute
 )
 
-// A question to the mailbox service. Lists of tags are one byte string, so that they
-// cost 8 B each.
+// A question is a node's request to the mailbox service. Ask is its type, and decides which
+// other fields are used. A list of tags (mailbox addresses) is one byte string, so that each
+// costs 8 bytes.
 type question struct {
 	Ask    uint8  `cbor:"1,keyasint"`
-	Tags   []byte `cbor:"2,keyasint,omitempty"`
-	Purges []byte `cbor:"3,keyasint,omitempty"`
-	Name   []byte `cbor:"4,keyasint,omitempty"` // of a thing in a list: after it, or itself
-	Tag    []byte `cbor:"5,keyasint,omitempty"`
-	ID     []byte `cbor:"6,keyasint,omitempty"`
-	Root   []byte `cbor:"7,keyasint,omitempty"`
-	Node   string `cbor:"8,keyasint,omitempty"`
-	Index  uint32 `cbor:"9,keyasint,omitempty"`
-	Again  bool   `cbor:"10,keyasint,omitempty"` // with have and box: look for damage; otherwise, the connection is new
+	Tags   []byte `cbor:"2,keyasint,omitempty"`  // mailboxes of which the node wants all items
+	Purges []byte `cbor:"3,keyasint,omitempty"`  // mailboxes of which it wants only purge records
+	Name   []byte `cbor:"4,keyasint,omitempty"`  // an item's packed name; askList continues after it
+	Tag    []byte `cbor:"5,keyasint,omitempty"`  // askCheck: the bundle's mailbox
+	ID     []byte `cbor:"6,keyasint,omitempty"`  // askCheck: the bundle's id
+	Root   []byte `cbor:"7,keyasint,omitempty"`  // a file's Merkle root
+	Node   string `cbor:"8,keyasint,omitempty"`  // a chunk's uploader
+	Index  uint32 `cbor:"9,keyasint,omitempty"`  // a chunk's index or chunkNumber
+	Again  bool   `cbor:"10,keyasint,omitempty"` // askHave and askBox: check for damage; otherwise: the connection is new
 
-	From  uint32 `cbor:"11,keyasint,omitempty"` // bytes before the part...
-	Size  uint32 `cbor:"12,keyasint,omitempty"` // ...and in it
+	From  uint32 `cbor:"11,keyasint,omitempty"` // askPart: offset in the chunk
+	Size  uint32 `cbor:"12,keyasint,omitempty"` // bytes wanted
 	Data  []byte `cbor:"13,keyasint,omitempty"`
-	Was   []byte `cbor:"14,keyasint,omitempty"` // digest of the mailboxes until now
-	Left  []byte `cbor:"15,keyasint,omitempty"` // tags that are not read any more
-	LeftP []byte `cbor:"16,keyasint,omitempty"` // the same of purge records
+	Was   []byte `cbor:"14,keyasint,omitempty"` // askChange: digest of the previous list of mailboxes
+	Left  []byte `cbor:"15,keyasint,omitempty"` // tags to remove from the list
+	LeftP []byte `cbor:"16,keyasint,omitempty"` // likewise, of Purges
 
-	Feed    []byte `cbor:"17,keyasint,omitempty"` // its handle
-	Turn    uint32 `cbor:"18,keyasint,omitempty"` // counts the requests of a feed
-	Seen    uint32 `cbor:"19,keyasint,omitempty"` // the turn of the last poll whose answer was taken
+	Feed    []byte `cbor:"17,keyasint,omitempty"` // the feed's handle
+	Turn    uint32 `cbor:"18,keyasint,omitempty"` // sequence number of the feed's requests
+	Seen    uint32 `cbor:"19,keyasint,omitempty"` // Turn of the last poll whose answer was processed
 	Wanted  []byte `cbor:"20,keyasint,omitempty"` // bitmap of that answer's offers
-	Wait    uint8  `cbor:"21,keyasint,omitempty"` // seconds
+	Wait    uint8  `cbor:"21,keyasint,omitempty"` // seconds for which a poll may wait for items
 	Origin  []byte `cbor:"22,keyasint,omitempty"` // marks a node's uploads, so that they are not sent back
-	Shared  bool   `cbor:"23,keyasint,omitempty"`
-	Minimum uint8  `cbor:"24,keyasint,omitempty"` // precedence
-	Mark    []byte `cbor:"25,keyasint,omitempty"` // up to which the node has these mailboxes
+	Shared  bool   `cbor:"23,keyasint,omitempty"` // items may also reach the node otherwise, so offer them before sending
+	Minimum uint8  `cbor:"24,keyasint,omitempty"` // lowest precedence to deliver
+	Mark    []byte `cbor:"25,keyasint,omitempty"` // stream position up to which the node has these mailboxes
 }
 
-// needsFeeds is true of a request that only version 2 understands.
+// needsFeeds reports whether the request needs protocol version 2.
 func (q question) needsFeeds() bool {
 	return q.Ask >= askFollow && q.Ask <= askPresent || len(q.Origin) > 0
 }
 
 func (q question) wait() time.Duration { return min(time.Duration(q.Wait)*time.Second, maxPollWait) }
 
-// The mailbox service's verdicts.
+// Status codes, the values of answer.Verdict.
 const (
 	verdictOK     = 1
 	verdictAbsent = 2
-	verdictForged = 3 // something else lies there, or a damaged message
+	verdictForged = 3 // the subject holds other data, or a damaged message
 	verdictBad    = 4 // the question is malformed or beyond a limit
 	verdictFailed = 5 // try again
 )
 
+// An answer is the mailbox service's response to a question.
 type answer struct {
 	Verdict uint8    `cbor:"1,keyasint"`
-	Core    []byte   `cbor:"2,keyasint,omitempty"` // 16 B, drawn when the streams were made
+	Core    []byte   `cbor:"2,keyasint,omitempty"` // the core's id: 16 random bytes, chosen when the streams were created
 	Now     int64    `cbor:"3,keyasint,omitempty"` // the core's clock, in ns
 	Holders []holder `cbor:"4,keyasint,omitempty"`
 	Data    []byte   `cbor:"5,keyasint,omitempty"`
 	Stored  int64    `cbor:"6,keyasint,omitempty"` // when a parcel came to the core, by its clock, in ns
-	More    bool     `cbor:"7,keyasint,omitempty"` // the list goes on
+	More    bool     `cbor:"7,keyasint,omitempty"` // the list has another page
 	Since   int64    `cbor:"8,keyasint,omitempty"` // when the core began to deliver to the node, by its clock, in ns
 	Size    uint32   `cbor:"9,keyasint,omitempty"` // of the whole chunk
 
-	Offers  []byte `cbor:"10,keyasint,omitempty"` // short names
+	Offers  []byte `cbor:"10,keyasint,omitempty"` // short names of items that the node may request
 	Pending uint32 `cbor:"11,keyasint,omitempty"` // items that the feed has not delivered
-	Mark    []byte `cbor:"12,keyasint,omitempty"` // up to which it has delivered everything
+	Mark    []byte `cbor:"12,keyasint,omitempty"` // stream position up to which the feed has delivered everything
 }
 
-// A holder's chunks are a bitmap, lowest bit first.
+// A holder names the chunks of a file that one node has uploaded. Chunks is a bitmap, lowest
+// bit first.
 type holder struct {
 	Node   string `cbor:"1,keyasint"`
 	Chunks []byte `cbor:"2,keyasint"`
 }
 
 const (
-	maxHolders = 64 // named for one file
+	maxHolders = 64 // most holders in one answer
 	maxChunks  = (blob.MaxLeaves + chunkLeaves - 1) / chunkLeaves
-	listTags   = 256  // asked for in one list
-	listNames  = 8192 // named in one answer
+	listTags   = 256  // most mailboxes in one askList
+	listNames  = 8192 // most names in one answer
 )
 
+// parseQuestion decodes a request and checks the bounds of the fields that its type uses.
 func parseQuestion(data []byte) (q question, err error) {
 	if err := identity.Unmarshal(data, &q); err != nil {
 		return q, fmt.Errorf("coresync: a question does not parse: %w", ErrMalformed)
@@ -243,6 +250,7 @@ func parseAnswer(data []byte) (a answer, err error) {
 	return a, nil
 }
 
+// packTags encodes tags in ascending order, without duplicates. It modifies its argument.
 func packTags(tags []identity.Tag) []byte {
 	slices.SortFunc(tags, func(a, b identity.Tag) int { return bytes.Compare(a[:], b[:]) })
 	var out []byte

@@ -21,65 +21,65 @@ import (
 	"outrider/mesh/identity"
 )
 
-// What the mailbox service chose for its streams.
+// Settings of the mailbox service.
 const (
-	boxAge         = 30 * 24 * time.Hour // the longest lifetime of a bundle
-	forgetNode     = 60 * 24 * time.Hour // without a word of a node, after which its consumer goes: one that returns begins with lists
-	serviceQueue   = "desk"
-	serviceWork    = 32 // questions answered at once
-	ackWait        = time.Minute
-	metaCore       = "outrider-core"
-	serviceTimeout = 15 * time.Second // for the servers; less than askTimeout, so that who asks hears of it
-	streamWait     = 30 * time.Second // for the servers to choose a leader
-	serviceNearly  = 80               // percent of the room, from which on the operator is told...
-	serviceLook    = 10 * time.Minute // ...so often
-	serverMajor    = 2                // nats-server 2.14 can reset a consumer
-	serverMinor    = 14
+	boxAge            = 30 * 24 * time.Hour // the longest lifetime of a bundle
+	consumerIdleLimit = 60 * 24 * time.Hour // of inactivity, after which a node's consumer is deleted; a node that returns lists its mailboxes
+	serviceQueue      = "desk"              // NATS queue group of all instances
+	serviceWorkers    = 32                  // requests handled concurrently
+	ackWait           = time.Minute         // before an unacknowledged item is redelivered
+	metaCore          = "outrider-core"     // key of the core's id in the metadata of the stream BOX
+	serviceTimeout    = 15 * time.Second    // for the servers; below askTimeout, so that the node gets the failure
+	streamWait        = 30 * time.Second    // for the servers to elect a leader
+	nearlyFullPercent = 80                  // the operator is warned when a stream is fuller than this
+	spaceCheckEvery   = 10 * time.Minute    // interval of that check
+	serverMajor       = 2                   // oldest supported nats-server: 2.14 can reset a consumer
+	serverMinor       = 14
 )
 
-// MailboxConfig is how the mailbox service reaches its servers, and how much they keep.
+// MailboxConfig holds the mailbox service's connection settings and storage limits.
 type MailboxConfig struct {
 	Config
-	Replicas   int
-	BoxBytes   int64
-	FilesBytes int64
+	Replicas   int   // number of servers that store each message
+	BoxBytes   int64 // size limit of the stream of mail
+	FilesBytes int64 // size limit of the stream of files
 	// Recreate replaces streams of an earlier release, which forbid deletion, by empty ones.
 	Recreate bool
 }
 
-// A MailboxService is the core's own service. It makes the streams, gives each node the
-// mailboxes it names, and tells what is there of a file. It stores nothing outside
-// the streams: several may run, and each question is answered by one of them.
+// A MailboxService answers the requests of nodes at the core. It creates the JetStream streams
+// (BOX for mail, FILES for file chunks), lets each node read the mailboxes that it names, and
+// serves files. It stores nothing outside the streams, so several instances may run; each
+// request is answered by one of them.
 //
-// It stands between the nodes and JetStream's own interface because that
-// knows wildcards: a node that may set the filter of its consumer, or ask for
-// a message by subject, can ask for everybody's.
+// Nodes cannot be given JetStream's own API, because that accepts wildcards: a node that may
+// set its consumer's filter, or get a message by subject, could read all mailboxes.
 type MailboxService struct {
-	cfg   MailboxConfig
-	seed  Seed
-	trust *trust
-	log   *slog.Logger
-	core  [16]byte
-	js    jetstream.JetStream
-	first nats.JetStreamContext // asks the streams' leaders for messages, which js does not
-	nodes keyed                 // a node's consumers change one after the other
-	ended chan error            // why the library has given the connection up
-	read  recentChunks
+	cfg        MailboxConfig
+	seed       Seed
+	trust      *serverTrust
+	log        *slog.Logger
+	core       [16]byte // the core's id
+	js         jetstream.JetStream
+	leaderJS   nats.JetStreamContext // reads messages from a stream's leader, which js does not
+	nodeLocks  keyedMutex            // serializes the changes to each node's consumer
+	ended      chan error            // receives the reason when the NATS client closes the connection for good
+	chunkCache recentChunks
 
-	suspects   suspectSet
-	streamGone chan struct{} // 1 deep: the servers do not know one of the streams
+	suspects   suspectSet    // chunks whose last read failed
+	streamGone chan struct{} // capacity 1; signals that one of the streams no longer exists
 
-	instance  [4]byte // begins the handles of this instance's feeds
+	instance  [4]byte // random id; prefix of the handles of this instance's feeds
 	index     *index
 	current   atomic.Bool // the index has reached the end of BOX, and follows it
-	polling   nodeCounts
+	polling   nodeCounts  // each node's feed requests in progress
 	fileGrace time.Duration
 }
 
 // errServiceCut ends a mailbox service whose connection will not come back by itself.
 var errServiceCut = errors.New("coresync: core service: the connection to the servers is closed; restart outrider core desk")
 
-// errOldServer: the mailbox service needs what older servers do not have.
+// errOldServer means that the nats-server lacks features that the mailbox service needs.
 var errOldServer = fmt.Errorf("coresync: core service: the nats-server is too old; a core needs %d.%d or later (`make bin/nats-server` builds one)", serverMajor, serverMinor)
 
 // NewMailboxService makes a mailbox service; Run starts it.
@@ -91,16 +91,16 @@ func NewMailboxService(c MailboxConfig, log *slog.Logger) (*MailboxService, erro
 	if d.seed, err = ReadSeed(c.SeedFile); err != nil {
 		return nil, err
 	}
-	d.trust, err = newTrust(c.Config, func(error) {})
+	d.trust, err = newServerTrust(c.Config, func(error) {})
 	return d, err
 }
 
-// Run serves until ctx ends, the streams cannot be made, or the connection is
-// given up. It calls ready, unless nil, when questions are first answered. If the servers
-// lose their data or are restored from a backup, it starts over by itself.
+// Run serves requests until ctx ends, the streams cannot be created, or the connection closes
+// for good. It calls ready, unless nil, when it first accepts requests. If the servers lose
+// their data or are restored from a backup, it starts over by itself.
 func (d *MailboxService) Run(ctx context.Context, ready func()) error {
 	nc, err := d.connect()
-	for end := time.Now().Add(servicePatience); errors.Is(err, errNotListening) && time.Now().Before(end) && pause(ctx, ctx, retryWait/4); {
+	for end := time.Now().Add(serverStartWait); errors.Is(err, errNotListening) && time.Now().Before(end) && pause(ctx, ctx, retryWait/4); {
 		nc, err = d.connect()
 	}
 	if err != nil {
@@ -134,7 +134,9 @@ func (d *MailboxService) Run(ctx context.Context, ready func()) error {
 // startOver forgets all that was derived from the streams, and makes those that are missing.
 // The new instance id ends all feeds. It returns false if ctx has ended.
 func (d *MailboxService) startOver(ctx context.Context) bool {
-	d.core, d.index, d.read = [16]byte{}, newIndex(), recentChunks{}
+	d.core = [16]byte{}
+	d.index = newIndex()
+	d.chunkCache = recentChunks{}
 	_, _ = rand.Read(d.instance[:])
 	for pause(ctx, context.Background(), retryWait) {
 		err := d.makeStreams(ctx)
@@ -168,17 +170,17 @@ func (d *MailboxService) serve(ctx context.Context, nc *nats.Conn, ready func())
 			return errors.Join(errServiceCut, err)
 		case <-built:
 		}
-		questions := make(chan *nats.Msg, 4096) // the library drops what is more; it is asked again
+		questions := make(chan *nats.Msg, 4096) // the NATS client drops any overflow, and the node asks again
 		if err := d.subscribe(ctx, nc, questions, &workers); err != nil {
 			return fmt.Errorf("coresync: core service: %v", err)
 		}
 		if ready != nil {
 			ready()
 		}
-		for range serviceWork {
+		for range serviceWorkers {
 			workers.Go(func() { d.work(ctx, questions, &workers) })
 		}
-		workers.Go(func() { d.watchRoom(ctx) })
+		workers.Go(func() { d.watchSpace(ctx) })
 		workers.Go(func() { d.sweep(ctx) })
 		workers.Go(func() { d.sweepFiles(ctx) })
 	}
@@ -201,8 +203,8 @@ func (d *MailboxService) subscribe(ctx context.Context, nc *nats.Conn, questions
 	return nc.FlushTimeout(askTimeout)
 }
 
-// newEnough reads a server's version; development versions have more behind
-// the numbers.
+// newEnough reports whether a nats-server version is supported. It ignores the text after the
+// minor number.
 func newEnough(version string) bool {
 	var major, minor int
 	_, err := fmt.Sscanf(version, "%d.%d", &major, &minor)
@@ -210,7 +212,7 @@ func newEnough(version string) bool {
 }
 
 // servicePatience is how long a mailbox service waits for a server that starts together with it.
-const servicePatience = 15 * time.Second
+const serverStartWait = 15 * time.Second
 
 var errNotListening = errors.New("coresync: core service: no server listens")
 
@@ -223,22 +225,24 @@ func (d *MailboxService) connect() (*nats.Conn, error) {
 		nats.IgnoreAuthErrorAbort(), // its key may be missing for a moment while the operator edits the accounts
 		nats.ClosedHandler(func(nc *nats.Conn) { ended <- nc.LastError() }))
 	if errors.Is(err, nats.ErrNoServers) || errors.Is(err, syscall.ECONNREFUSED) {
-		return nil, fmt.Errorf("%w: %w", errNotListening, translate(err))
+		return nil, fmt.Errorf("%w: %w", errNotListening, translateError(err))
 	}
 	if err != nil {
-		return nil, translate(err)
+		return nil, translateError(err)
 	}
 	if d.js, err = jetstream.New(nc); err != nil {
 		nc.Close()
 		return nil, fmt.Errorf("coresync: core service: %v", err)
 	}
-	if d.first, err = nc.JetStream(); err != nil {
+	if d.leaderJS, err = nc.JetStream(); err != nil {
 		nc.Close()
 		return nil, fmt.Errorf("coresync: core service: %v", err)
 	}
 	return nc, nil
 }
 
+// work is the loop of one request worker. Feed requests run in goroutines of their own, which
+// are added to polls.
 func (d *MailboxService) work(ctx context.Context, questions <-chan *nats.Msg, polls *sync.WaitGroup) {
 	for {
 		select {
@@ -255,7 +259,7 @@ func (d *MailboxService) work(ctx context.Context, questions <-chan *nats.Msg, p
 				d.respond(m, answer{Verdict: verdictBad})
 			case q.Ask != askPoll && q.Ask != askFollow:
 				d.respond(m, d.reply(ctx, node, q))
-			case d.polling.add(node, 1): // waiting for news or another instance must not occupy a worker
+			case d.polling.add(node, 1): // waiting for new items or another instance must not occupy a worker
 				polls.Go(func() {
 					defer d.polling.add(node, -1)
 					d.respond(m, d.reply(ctx, node, q))
@@ -267,8 +271,9 @@ func (d *MailboxService) work(ctx context.Context, questions <-chan *nats.Msg, p
 	}
 }
 
-// sender returns the node of a request. The service may write where nodes may not, so
-// the answer must go to that node, or to the instance that forwarded the request.
+// sender returns the node that sent a request. The service may publish where nodes may not, so
+// ok is true only if the reply subject belongs to that node, or to the instance that forwarded
+// the request.
 func (d *MailboxService) sender(m *nats.Msg) (node string, ok bool) {
 	node, direct := strings.CutPrefix(m.Subject, serviceSubject(""))
 	asker := node
@@ -288,10 +293,11 @@ func (d *MailboxService) respond(m *nats.Msg, a answer) {
 	}
 }
 
+// reply handles a request with a timeout, and turns an error into verdictFailed.
 func (d *MailboxService) reply(ctx context.Context, node string, q question) answer {
 	ctx, cancel := context.WithTimeout(ctx, serviceTimeout+q.wait())
 	defer cancel()
-	a, err := d.answer(ctx, node, q)
+	a, err := d.dispatch(ctx, node, q)
 	if err != nil {
 		d.log.Warn("the core service could not answer", "question", q.Ask, "err", err)
 		return answer{Verdict: verdictFailed}
@@ -302,7 +308,8 @@ func (d *MailboxService) reply(ctx context.Context, node string, q question) ans
 	return a
 }
 
-func (d *MailboxService) answer(ctx context.Context, node string, q question) (answer, error) {
+// dispatch calls the handler of the request's type. A zero verdict means success.
+func (d *MailboxService) dispatch(ctx context.Context, node string, q question) (answer, error) {
 	switch q.Ask {
 	case askHello:
 		now, err := d.coreTime(ctx)
@@ -314,13 +321,13 @@ func (d *MailboxService) answer(ctx context.Context, node string, q question) (a
 	case askPresent:
 		return d.present(ctx, q)
 	case askBoxes, askChange:
-		unlock := d.nodes.lock(node)
+		unlock := d.nodeLocks.lock(node)
 		defer unlock()
-		return d.boxes(ctx, node, q)
+		return d.updateConsumer(ctx, node, q)
 	case askList:
 		return d.list(ctx, q)
 	case askBox:
-		return d.box(ctx, q)
+		return d.fetchItem(ctx, q)
 	case askCheck:
 		return d.check(ctx, identity.Tag(q.Tag), bundle.ID(q.ID))
 	case askHave:
@@ -334,7 +341,8 @@ func (d *MailboxService) answer(ctx context.Context, node string, q question) (a
 	}
 }
 
-// list names what lies in mailboxes, in a fixed order, from a name on.
+// list handles askList. It returns one page of the sorted names of the items in mailboxes,
+// starting after q.Name.
 func (d *MailboxService) list(ctx context.Context, q question) (a answer, err error) {
 	st, err := d.stream(ctx, streamBox)
 	if err != nil {
@@ -363,8 +371,8 @@ func (d *MailboxService) list(ctx context.Context, q question) (a answer, err er
 	return a, nil
 }
 
-// box is one thing of a list.
-func (d *MailboxService) box(ctx context.Context, q question) (answer, error) {
+// fetchItem handles askBox. It returns the item named q.Name, and when it was stored.
+func (d *MailboxService) fetchItem(ctx context.Context, q question) (answer, error) {
 	subject, _, _, err := unpackName(q.Name)
 	if err != nil {
 		return answer{Verdict: verdictBad}, nil
@@ -376,7 +384,7 @@ func (d *MailboxService) box(ctx context.Context, q question) (answer, error) {
 	return answer{Data: m.Data, Stored: m.Time.UnixNano()}, nil
 }
 
-// check says whether what lies under a bundle's name is that bundle.
+// check handles askCheck. It reports whether a bundle's subject holds that bundle.
 func (d *MailboxService) check(ctx context.Context, tag identity.Tag, id bundle.ID) (answer, error) {
 	subject := boxSubject(tag, id)
 	m, damaged, err := d.readBack(ctx, streamBox, subject)
@@ -389,25 +397,25 @@ func (d *MailboxService) check(ctx context.Context, tag identity.Tag, id bundle.
 	return answer{}, nil
 }
 
-// keyed is a lock for each name.
-type keyed struct {
+// keyedMutex is a set of mutexes, one for each name in use. The zero value is ready to use.
+type keyedMutex struct {
 	mu    sync.Mutex
-	locks map[string]*entry
+	locks map[string]*countedMutex
 }
 
-type entry struct {
+type countedMutex struct {
 	sync.Mutex
-	users int
+	users int // goroutines that hold or await the mutex
 }
 
-func (k *keyed) lock(name string) (unlock func()) {
+func (k *keyedMutex) lock(name string) (unlock func()) {
 	k.mu.Lock()
 	if k.locks == nil {
-		k.locks = map[string]*entry{}
+		k.locks = map[string]*countedMutex{}
 	}
 	e := k.locks[name]
 	if e == nil {
-		e = &entry{}
+		e = &countedMutex{}
 		k.locks[name] = e
 	}
 	e.users++
@@ -417,7 +425,8 @@ func (k *keyed) lock(name string) (unlock func()) {
 		e.Unlock()
 		k.mu.Lock()
 		defer k.mu.Unlock()
-		if e.users--; e.users == 0 {
+		e.users--
+		if e.users == 0 {
 			delete(k.locks, name)
 		}
 	}

@@ -25,7 +25,7 @@ const (
 
 // readBack returns the message on a subject. It is nil if there is none, or if it is damaged.
 func (d *MailboxService) readBack(ctx context.Context, stream, subject string) (m *jetstream.RawStreamMsg, damaged bool, err error) {
-	m, err = d.last(ctx, stream, subject)
+	m, err = d.readSubject(ctx, stream, subject)
 	if m != nil || err != nil {
 		return m, false, err
 	}
@@ -37,7 +37,7 @@ func (d *MailboxService) readBack(ctx context.Context, stream, subject string) (
 	if err != nil || len(info.State.Subjects) == 0 {
 		return nil, false, err
 	}
-	m, err = d.last(ctx, stream, subject) // it may have been stored after the first read
+	m, err = d.readSubject(ctx, stream, subject) // it may have been stored after the first read
 	return m, m == nil && err == nil, err
 }
 

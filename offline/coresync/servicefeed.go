@@ -102,7 +102,7 @@ func (d *MailboxService) loadAll(ctx context.Context, next delivery) ([]byte, er
 				p, found, err = d.load(ctx, &e)
 			}
 			if found {
-				p.grow(next.now.Sub(time.Unix(0, e.at.stored)))
+				p.addAge(next.now.Sub(time.Unix(0, e.at.stored)))
 				parts[i] = appendItem(nil, p.item())
 			}
 			return err
@@ -194,7 +194,8 @@ func (c *nodeCounts) add(node string, delta int) bool {
 	if c.n[node]+delta > feedRequests {
 		return false
 	}
-	if c.n[node] += delta; c.n[node] == 0 {
+	c.n[node] += delta
+	if c.n[node] == 0 {
 		delete(c.n, node)
 	}
 	return true

@@ -12,11 +12,12 @@ import (
 	"outrider/mesh/blob"
 )
 
-// What the mailbox service tells of files.
+// This file has the mailbox service's handlers for requests about files.
 
-// have says who has put which chunks of a file. However many have, it names
-// the node that asks: what that has put counts for what it still sends.
-func (d *MailboxService) have(ctx context.Context, asks string, q question) (answer, error) {
+// have handles askHave. It returns which nodes have uploaded which chunks of a file or, if
+// q.Node is set, checks one chunk. Truncating the list never drops the requester, which needs
+// its own entry to know which chunks it must still upload.
+func (d *MailboxService) have(ctx context.Context, requester string, q question) (answer, error) {
 	root := blob.Root(q.Root)
 	if q.Node != "" {
 		return d.checkChunk(ctx, storedChunk{q.Node, root, int(q.Index)})
@@ -36,7 +37,7 @@ func (d *MailboxService) have(ctx context.Context, asks string, q question) (ans
 	for _, c := range list {
 		chunks[c.node] = setChunk(chunks[c.node], c.index())
 	}
-	return answer{Holders: holders(chunks, asks)}, nil
+	return answer{Holders: holders(chunks, requester)}, nil
 }
 
 // listChunks returns the chunks of a file whose subjects are occupied, also by damaged messages.
@@ -53,10 +54,11 @@ func listChunks(ctx context.Context, files jetstream.Stream, root blob.Root) (li
 	return list, nil
 }
 
-// holders are at most so many as an answer takes, in a fixed order.
-func holders(chunks map[string][]byte, asks string) (list []holder) {
+// holders converts a map from node to chunk bitmap into at most maxHolders entries: the
+// requester first, then the others by name.
+func holders(chunks map[string][]byte, requester string) (list []holder) {
 	for _, node := range slices.Sorted(maps.Keys(chunks)) {
-		if node == asks {
+		if node == requester {
 			list = slices.Insert(list, 0, holder{Node: node, Chunks: chunks[node]})
 		} else {
 			list = append(list, holder{Node: node, Chunks: chunks[node]})
@@ -65,10 +67,11 @@ func holders(chunks map[string][]byte, asks string) (list []holder) {
 	return list[:min(len(list), maxHolders)]
 }
 
-// chunk gives a chunk or a part of it, whichever way it was put.
+// chunk handles askChunk and askPart. It returns a chunk or a byte range of it, whether the
+// chunk was uploaded whole or in pieces.
 func (d *MailboxService) chunk(ctx context.Context, q question) (a answer, err error) {
 	subject := chunkSubject(q.Node, blob.Root(q.Root), int(q.Index))
-	data := d.read.get(subject)
+	data := d.chunkCache.get(subject)
 	if data == nil {
 		for spare := 0; spare < maxCopies && data == nil && err == nil; spare++ {
 			data, err = d.readChunk(ctx, storedChunk{q.Node, blob.Root(q.Root), chunkNumber(int(q.Index), spare)})
@@ -76,7 +79,7 @@ func (d *MailboxService) chunk(ctx context.Context, q question) (a answer, err e
 		if data == nil {
 			return answer{Verdict: verdictAbsent}, err
 		}
-		d.read.add(subject, data)
+		d.chunkCache.add(subject, data)
 	}
 	if q.Ask == askChunk {
 		return answer{Data: data}, nil
@@ -87,7 +90,7 @@ func (d *MailboxService) chunk(ctx context.Context, q question) (a answer, err e
 
 // readChunk reads one copy of a chunk from the stream. It returns nil if that is absent or damaged.
 func (d *MailboxService) readChunk(ctx context.Context, c storedChunk) ([]byte, error) {
-	m, err := d.last(ctx, streamFiles, c.subject())
+	m, err := d.readSubject(ctx, streamFiles, c.subject())
 	if err != nil {
 		return nil, err
 	}
@@ -109,8 +112,8 @@ func (d *MailboxService) assemble(ctx context.Context, c storedChunk, m *jetstre
 		return m.Data, nil
 	}
 	data := make([]byte, 0, length)
-	for i := range pieces(length) {
-		m, err := d.last(ctx, streamFiles, pieceSubject(c.node, c.root, c.number, i))
+	for i := range pieceCount(length) {
+		m, err := d.readSubject(ctx, streamFiles, pieceSubject(c.node, c.root, c.number, i))
 		if err != nil || m == nil || len(m.Data) != min(pieceSize, length-len(data)) {
 			return nil, err
 		}
@@ -119,7 +122,7 @@ func (d *MailboxService) assemble(ctx context.Context, c storedChunk, m *jetstre
 	return data, nil
 }
 
-// pieces says which pieces of a chunk the asking node has put, as a bitmap.
+// pieces handles askPieces. It returns a bitmap of the pieces of a chunk that node has uploaded.
 func (d *MailboxService) pieces(ctx context.Context, node string, root blob.Root, index int) (a answer, err error) {
 	st, err := d.stream(ctx, streamFiles)
 	if err != nil {
@@ -130,7 +133,7 @@ func (d *MailboxService) pieces(ctx context.Context, node string, root blob.Root
 	if err != nil {
 		return a, err
 	}
-	for i := range pieces(maxChunk) {
+	for i := range pieceCount(maxChunk) {
 		if info.State.Subjects[pieceSubject(node, root, index, i)] > 0 {
 			a.Data = setChunk(a.Data, i)
 		}
@@ -138,11 +141,11 @@ func (d *MailboxService) pieces(ctx context.Context, node string, root blob.Root
 	return a, nil
 }
 
-// recentChunks are chunks that were read last: who asks for a part asks for the
-// next one soon.
+// recentChunks is an LRU cache of chunks, by subject. A node that requests one part of a chunk
+// soon requests the next.
 type recentChunks struct {
 	mu   sync.Mutex
-	list []recentChunk
+	list []recentChunk // most recently used last
 }
 
 type recentChunk struct {
@@ -150,7 +153,8 @@ type recentChunk struct {
 	data    []byte
 }
 
-const serviceChunks = 32
+// chunkCacheSize is the capacity of recentChunks.
+const chunkCacheSize = 32
 
 func (r *recentChunks) get(subject string) []byte {
 	r.mu.Lock()
@@ -167,7 +171,7 @@ func (r *recentChunks) get(subject string) []byte {
 func (r *recentChunks) add(subject string, data []byte) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if len(r.list) >= serviceChunks {
+	if len(r.list) >= chunkCacheSize {
 		r.list = slices.Delete(r.list, 0, 1)
 	}
 	r.list = append(r.list, recentChunk{subject, data})

@@ -63,7 +63,7 @@ func (d *MailboxService) delete(ctx context.Context, st jetstream.Stream, e *ind
 		return err
 	}
 	if replaced != nil { // earlier releases know no series; without the record their copy expires
-		p.grow(st.CachedInfo().TimeStamp.Sub(time.Unix(0, e.at.stored)))
+		p.addAge(st.CachedInfo().TimeStamp.Sub(time.Unix(0, e.at.stored)))
 		r := bundle.NewPurgeRecord(*p.Bundle, *replaced)
 		_, _ = d.publish(ctx, purgeSubject(r), r.Append(nil), nil)
 	}
@@ -85,7 +85,7 @@ func (d *MailboxService) load(ctx context.Context, e *indexed) (p Parcel, found 
 		Subject string
 		Data    []byte
 	}
-	m, err := answered(ctx, func(ctx context.Context) (stored, error) {
+	m, err := retryUntilAnswered(ctx, func(ctx context.Context) (stored, error) {
 		var a struct {
 			Message stored
 			Error   *jetstream.APIError

@@ -29,9 +29,9 @@ var errStreamReplaced = errors.New("coresync: core service: a stream was removed
 // tail feeds the index until ctx ends or the stream is replaced. It calls current
 // whenever the index has reached the stream's end.
 func (d *MailboxService) tail(ctx context.Context, current func()) error {
-	for patience := askAgain; ; patience = min(patience+time.Second, streamWait) {
+	for patience := firstTryTimeout; ; patience = min(patience+time.Second, streamWait) {
 		err := d.tailOnce(ctx, patience, func() {
-			patience = askAgain
+			patience = firstTryTimeout
 			current()
 		})
 		d.current.Store(false)
@@ -61,7 +61,10 @@ func (d *MailboxService) tailOnce(ctx context.Context, patience time.Duration, c
 	request := fmt.Appendf(nil, `{"batch":%d,"expires":%d}`, tailBatch, tailExpiry)
 	silence := time.NewTimer(patience)
 	defer silence.Stop()
-	for delivered, pending, asked := uint64(0), c.NumPending, 0; ; {
+	delivered := uint64(0)
+	pending := c.NumPending
+	asked := 0
+	for {
 		if pending == 0 {
 			d.current.Store(true)
 			current()
@@ -89,7 +92,8 @@ func (d *MailboxService) tailOnce(ctx context.Context, patience time.Duration, c
 			continue
 		}
 		meta, err := msg.Metadata()
-		if delivered++; err != nil || meta.Sequence.Consumer != delivered {
+		delivered++
+		if err != nil || meta.Sequence.Consumer != delivered {
 			return errLost
 		}
 		asked, pending = asked-1, meta.NumPending

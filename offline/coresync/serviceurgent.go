@@ -12,37 +12,41 @@ import (
 	"outrider/mesh/bundle"
 )
 
-// Room for FLASH in a full core. The stream of mail grows for each such message
-// alone, by up to a hundredth of what the operator gave it, and shrinks again when
-// older mail has gone.
+// This file lets a full core accept FLASH messages, the highest precedence. The mailbox service
+// raises the size limit of the mail stream for each such message, by just its size and within a
+// reserve. It restores the limit once older mail is gone.
 
 const (
-	metaRoom     = "outrider-room" // bytes that the operator gave the stream
-	urgentShare  = 100             // what FLASH may take beyond it: a hundredth...
-	urgentLeast  = 16 << 20        // ...or this
-	urgentRecord = 1 << 10         // what the servers count besides a message's bytes, at most
-	urgentTries  = 20              // others may be quicker to take the room
-	urgentPause  = 50 * time.Millisecond
+	metaRoom       = "outrider-room" // stream metadata key of the limit that the operator configured, in bytes
+	reserveDivisor = 100             // the reserve is the configured limit divided by this
+	minReserve     = 16 << 20        // but at least this many bytes
+	recordOverhead = 1 << 10         // upper bound of the servers' overhead for one message, in bytes
+	urgentTries    = 20              // another upload may take the new space first
+	urgentPause    = 50 * time.Millisecond
 )
 
-func roomOf(c jetstream.StreamConfig) int64 {
+// configuredLimit returns the size limit that the operator gave a stream, without the reserve.
+func configuredLimit(c jetstream.StreamConfig) int64 {
 	if n, err := strconv.ParseInt(c.Metadata[metaRoom], 10, 64); err == nil {
 		return n
 	}
 	return c.MaxBytes
 }
 
-func resized(c jetstream.StreamConfig, most, room int64) jetstream.StreamConfig {
-	c.MaxBytes, c.Metadata = most, maps.Clone(c.Metadata)
+// resized returns c with the size limit limit, and with configured recorded as the operator's limit.
+func resized(c jetstream.StreamConfig, limit, configured int64) jetstream.StreamConfig {
+	c.MaxBytes, c.Metadata = limit, maps.Clone(c.Metadata)
 	if c.Metadata == nil {
 		c.Metadata = map[string]string{}
 	}
-	c.Metadata[metaRoom] = strconv.FormatInt(room, 10)
+	c.Metadata[metaRoom] = strconv.FormatInt(configured, 10)
 	return c
 }
 
-// urgent stores a FLASH message, an urgent control object, or a purge record in place of its
-// bundle: otherwise a full core could never delete. It is absent when there is no room for it either.
+// urgent handles askUrgent. It stores a FLASH message or an urgent control object in the
+// reserve. It stores a purge record in the space of the bundle that the record deletes:
+// otherwise a full core could never delete. It answers verdictAbsent if there is still no
+// space.
 func (d *MailboxService) urgent(ctx context.Context, q question) (answer, error) {
 	subject, _, _, err := unpackName(q.Name)
 	if err != nil {
@@ -80,7 +84,7 @@ func (d *MailboxService) urgent(ctx context.Context, q question) (answer, error)
 		case !flash:
 			return answer{Verdict: verdictAbsent}, nil
 		default:
-			if more, err := d.moreRoom(ctx, len(q.Data)); !more {
+			if more, err := d.growForFlash(ctx, len(q.Data)); !more {
 				return answer{Verdict: verdictAbsent}, err
 			}
 		}
@@ -102,28 +106,29 @@ func (d *MailboxService) makeRoom(ctx context.Context, id bundle.ID) error {
 	return d.delete(ctx, st, e)
 }
 
-// moreRoom lets the stream of mail grow by one message.
-func (d *MailboxService) moreRoom(ctx context.Context, size int) (more bool, err error) {
+// growForFlash raises the mail stream's limit by one message of size bytes. It returns false if
+// the reserve is used up.
+func (d *MailboxService) growForFlash(ctx context.Context, size int) (grown bool, err error) {
 	st, err := d.stream(ctx, streamBox)
 	if err != nil {
 		return false, err
 	}
 	c := st.CachedInfo().Config
-	room := roomOf(c)
-	most := max(c.MaxBytes, int64(st.CachedInfo().State.Bytes)) + int64(size) + urgentRecord
-	if most > room+max(room/urgentShare, urgentLeast) {
+	configured := configuredLimit(c)
+	limit := max(c.MaxBytes, int64(st.CachedInfo().State.Bytes)) + int64(size) + recordOverhead
+	if limit > configured+max(configured/reserveDivisor, minReserve) {
 		return false, nil
 	}
-	_, err = d.js.UpdateStream(ctx, resized(c, most, room))
+	_, err = d.js.UpdateStream(ctx, resized(c, limit, configured))
 	return err == nil, err
 }
 
-// shrink takes back what FLASH has needed, once older mail has gone.
+// shrink restores the configured limit once the stream's content fits it again.
 func (d *MailboxService) shrink(ctx context.Context, st *jetstream.StreamInfo) error {
-	room := roomOf(st.Config)
-	if st.Config.MaxBytes <= room || st.State.Bytes > uint64(room) {
+	configured := configuredLimit(st.Config)
+	if st.Config.MaxBytes <= configured || st.State.Bytes > uint64(configured) {
 		return nil
 	}
-	_, err := d.js.UpdateStream(ctx, resized(st.Config, room, room))
+	_, err := d.js.UpdateStream(ctx, resized(st.Config, configured, configured))
 	return err
 }

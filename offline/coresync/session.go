@@ -17,85 +17,90 @@ import (
 	"outrider/offline/coresync/way"
 )
 
-// errLost ends a publish of which no answer will come any more, errCut one
-// whose connection has ended. Both are tried again.
 var (
+	// errLost means that no answer will come although the connection is alive. It is retried.
 	errLost = errors.New("coresync: no answer came")
-	errCut  = errors.New("coresync: the connection was cut")
-	// errUnsent: it was cut before a message went.
+	// errCut means that the connection has ended. It is retried.
+	errCut = errors.New("coresync: the connection was cut")
+	// errUnsent means that the connection ended before the message was sent.
 	errUnsent = fmt.Errorf("%w before", errCut)
-	// errServiceStorage: the mailbox service has answered that it failed. The request is tried again.
-	errServiceStorage = retried{fmt.Errorf("%w: it cannot use the servers' storage; see its log", ErrService)}
-	// errOldService: a mailbox service of the first version does not know the question.
+	// errServiceStorage means that the mailbox service has answered with a failure. It is retried.
+	errServiceStorage = retryableError{fmt.Errorf("%w: it cannot use the servers' storage; see its log", ErrService)}
+	// errOldService means that the mailbox service is of the first release and does not know
+	// the request.
 	errOldService = fmt.Errorf("%w: the core service is older than this program", ErrRefused)
 )
 
-// retried is an error that also counts as errLost.
-type retried struct{ error }
+// retryableError wraps an error so that it also matches errLost.
+type retryableError struct{ error }
 
-func (r retried) Unwrap() []error { return []error{r.error, errLost} }
+func (r retryableError) Unwrap() []error { return []error{r.error, errLost} }
 
-// A session is one connection, from its greeting to its cut.
+// A session is one NATS connection from a node to the core. It publishes messages, sends
+// requests to the mailbox service, and detects lost answers. It never reconnects.
 type session struct {
-	nc    *nats.Conn
-	pulse *pulse
-	ways  []way.Way // in force when it was opened
-	node  string
-	core  [16]byte
-	began time.Time // of our clock, when the core's said...
-	now   int64     // ...this, in ns
+	nc            *nats.Conn
+	monitor       *connMonitor
+	ways          []way.Way // the routes (direct or proxied) in force when it was opened
+	node          string    // this node's public nkey
+	core          [16]byte  // the core's id
+	helloAt       time.Time // local time of the answer to askHello
+	helloCoreTime int64     // the core's time in that answer, in Unix ns
 
-	ctx    context.Context // ends with the connection
-	cancel context.CancelCauseFunc
-	acked  atomic.Uint64 // publishes answered
-	old    atomic.Bool   // the mailbox service does not know the questions beyond askBox
-	feeds  atomic.Bool   // it speaks protocol version 2
+	ctx        context.Context // ends with the connection
+	cancel     context.CancelCauseFunc
+	acked      atomic.Uint64 // publishes answered
+	oldService atomic.Bool   // the mailbox service does not know the questions beyond askBox
+	feeds      atomic.Bool   // the mailbox service speaks protocol version 2
 
 	failure atomic.Pointer[serviceFailure] // nil while the mailbox service works
 	batches batcher
 
-	mu       sync.Mutex
-	quickest time.Duration // of the mailbox service's answers
-	seq      uint64
-	under    map[uint64]*publish
-	top      uint64    // highest number that was answered
-	last     time.Time // when the last answer came
-	patient  int       // quiet times in a row: each is twice as long
-	burst    time.Time // the first answer since keepAlive looked
-	moved    int       // bytes that were answered after it
-	rate     int64     // the most of them in a second
+	mu          sync.Mutex
+	quickest    time.Duration              // shortest response time of the mailbox service
+	seq         uint64                     // number of the latest publish
+	inFlight    map[uint64]*pendingPublish // unanswered publishes, by number
+	maxAnswered uint64                     // highest number that was answered
+	lastAnswer  time.Time                  // when the last answer came
+	timeouts    int                        // consecutive timeouts without any answer; each doubles the next
+	sampleStart time.Time                  // first answer of the current throughput sample; zero if none yet
+	sampleBytes int                        // bytes answered since sampleStart
+	bestRate    int64                      // best throughput seen, in bytes per second
 }
 
-// A publish is one message that waits for its answer.
-type publish struct {
+// A pendingPublish is a sent message that awaits its answer.
+type pendingPublish struct {
 	subject   string
 	size      int
 	sent      time.Time
-	overtaken time.Time // when a later one was answered
+	overtaken time.Time // when a later publish was first seen to be answered
 	fail      context.CancelCauseFunc
 }
 
-// coreTime is what the core's clock says now.
-func (s *session) coreTime() time.Time { return time.Unix(0, s.now).Add(time.Since(s.began)) }
+// coreTime estimates the current time on the core's clock.
+func (s *session) coreTime() time.Time {
+	return time.Unix(0, s.helloCoreTime).Add(time.Since(s.helloAt))
+}
 
-// heard is the library's error handler. What is not permitted is told there
-// and nowhere else: the publish itself just gets no answer.
-func (s *session) heard(err error) {
+// onAsyncError is the NATS client's error handler. It fails the publishes that the server
+// forbids. A permission violation is reported only here: the publish itself just gets no
+// answer.
+func (s *session) onAsyncError(err error) {
 	if !errors.Is(err, nats.ErrPermissionViolation) {
 		return
 	}
 	text := err.Error()
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	for _, p := range s.under {
+	for _, p := range s.inFlight {
 		if strings.Contains(text, `"`+p.subject+`"`) {
 			p.fail(fmt.Errorf("%w: not permitted: %s", ErrRefused, p.subject))
 		}
 	}
 }
 
-// publish sends one message to a stream and waits until it is stored there.
-// present says that it was already.
+// publish sends one message to a stream and waits until it is stored. present reports that the
+// servers rejected it as a duplicate.
 func (s *session) publish(ctx context.Context, stream, subject string, data []byte) (present bool, err error) {
 	return s.publishWith(ctx, nats.Header{"Nats-Expected-Stream": {stream}}, subject, data)
 }
@@ -105,26 +110,26 @@ func (s *session) publishWith(ctx context.Context, h nats.Header, subject string
 	defer fail(nil)
 	stop := context.AfterFunc(s.ctx, func() { fail(errCut) })
 	defer stop()
-	num := s.enter(subject, len(data), fail)
+	num := s.track(subject, len(data), fail)
 	msg := &nats.Msg{Subject: subject, Data: data, Header: h}
 	reply, err := s.nc.RequestMsgWithContext(ctx, msg)
-	s.leave(num, err == nil)
+	s.untrack(num, err == nil)
 	if err != nil {
 		if cause := context.Cause(ctx); cause != nil {
 			return false, cause
 		}
-		return false, s.sending(err)
+		return false, s.classifySendError(err)
 	}
 	return readPubAck(reply.Data)
 }
 
-// sending judges an error of the library's: all but a refusal is worth
-// another try. The library tells of a cut only after it has failed what was under
-// way, so the session ends here: else all that waits would be sent into the cut.
-func (s *session) sending(err error) error {
+// classifySendError converts an error of the NATS client; all but a refusal can be retried. The
+// client reports a disconnect only after it has failed the requests in flight. So the session
+// is ended here, or all waiting messages would be sent on the dead connection.
+func (s *session) classifySendError(err error) error {
 	switch {
 	case errors.Is(err, nats.ErrMaxPayload), errors.Is(err, nats.ErrPermissionViolation):
-		return translate(err)
+		return translateError(err)
 	case errors.Is(err, nats.ErrNoResponders): // while the servers choose a leader
 		return errLost
 	}
@@ -132,8 +137,9 @@ func (s *session) sending(err error) error {
 	return errCut
 }
 
-// readPubAck reads JetStream's answer to a publish. All that a stream's limits refuse
-// has one code there, so the words decide. TestCoreInTrouble holds them against real servers.
+// readPubAck decodes JetStream's answer to a publish. All violations of a stream's limits share
+// one error code, so the description decides. TestCoreInTrouble checks the texts against real
+// servers.
 func readPubAck(data []byte) (present bool, err error) {
 	var ack struct {
 		Stream    string `json:"stream"`
@@ -162,32 +168,36 @@ func readPubAck(data []byte) (present bool, err error) {
 	return false, fmt.Errorf("%w: %s", ErrRefused, ack.Error.Description)
 }
 
-func (s *session) enter(subject string, size int, fail context.CancelCauseFunc) uint64 {
+// track registers a publish in flight and returns its number. Calling fail aborts the publish.
+func (s *session) track(subject string, size int, fail context.CancelCauseFunc) uint64 {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.seq++
-	s.under[s.seq] = &publish{subject: subject, size: size, sent: time.Now(), fail: fail}
+	s.inFlight[s.seq] = &pendingPublish{subject: subject, size: size, sent: time.Now(), fail: fail}
 	return s.seq
 }
 
-func (s *session) leave(num uint64, answered bool) {
+// untrack removes a publish, and updates the timeout and throughput state if it was answered.
+func (s *session) untrack(num uint64, answered bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	p := s.under[num]
-	delete(s.under, num)
+	p := s.inFlight[num]
+	delete(s.inFlight, num)
 	if answered {
-		s.top, s.last, s.patient = max(s.top, num), time.Now(), 0
-		if s.moved += p.size; s.burst.IsZero() {
-			s.burst, s.moved = s.last, 0
+		s.maxAnswered = max(s.maxAnswered, num)
+		s.lastAnswer = time.Now()
+		s.timeouts = 0
+		s.sampleBytes += p.size
+		if s.sampleStart.IsZero() {
+			s.sampleStart, s.sampleBytes = s.lastAnswer, 0
 		}
 		s.acked.Add(1)
 	}
 }
 
-// watch gives up publishes whose answer will not come, although the
-// connection lives: a server that dies takes with it what it had not passed
-// on.
-func (s *session) watch() {
+// watchPublishes fails publishes whose answer will never come although the connection is alive.
+// That happens when a server dies with messages that it had not passed on.
+func (s *session) watchPublishes() {
 	tick := time.NewTicker(time.Second)
 	defer tick.Stop()
 	for {
@@ -195,24 +205,26 @@ func (s *session) watch() {
 		case <-s.ctx.Done():
 			return
 		case <-tick.C:
-			s.sweep(time.Now())
+			s.failLost(time.Now())
 		}
 	}
 }
 
-func (s *session) sweep(now time.Time) {
+// failLost fails each publish that was overtaken more than lostAfter ago, and all of them if no
+// answer has come for too long.
+func (s *session) failLost(now time.Time) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.pulse.silence() > pingsOut*pingEvery {
-		return // nothing comes in at all: all is being sent, or keepAlive ends the connection
+	if s.monitor.silence() > pingsOut*pingEvery {
+		return // nothing arrives at all: either an upload is in progress, or keepAlive will end the connection
 	}
 	largest, oldest := 0, now
-	for num, p := range s.under {
+	for num, p := range s.inFlight {
 		largest = max(largest, p.size)
 		if p.sent.Before(oldest) {
 			oldest = p.sent
 		}
-		if num < s.top && p.overtaken.IsZero() {
+		if num < s.maxAnswered && p.overtaken.IsZero() {
 			p.overtaken = now
 		}
 		if !p.overtaken.IsZero() && now.Sub(p.overtaken) > lostAfter {
@@ -220,12 +232,12 @@ func (s *session) sweep(now time.Time) {
 		}
 	}
 	quiet := quietAfter + time.Duration(largest)*time.Second/quietRate
-	quiet = min(quiet<<min(s.patient, 8), quietMax)
-	if len(s.under) == 0 || now.Sub(later(oldest, s.last)) < quiet {
+	quiet = min(quiet<<min(s.timeouts, 8), quietMax)
+	if len(s.inFlight) == 0 || now.Sub(later(oldest, s.lastAnswer)) < quiet {
 		return
 	}
-	s.patient++
-	for _, p := range s.under {
+	s.timeouts++
+	for _, p := range s.inFlight {
 		p.fail(errLost)
 	}
 }
@@ -237,12 +249,13 @@ func later(a, b time.Time) time.Time {
 	return a
 }
 
-// ask asks the mailbox service.
+// ask sends one request to the mailbox service and waits for the answer. It returns ErrNoFeed
+// or errOldService if the service is too old for the request.
 func (s *session) ask(ctx context.Context, q question) (a answer, err error) {
 	if q.needsFeeds() && !s.feeds.Load() {
 		return a, ErrNoFeed
 	}
-	if q.Ask > askBox && s.old.Load() {
+	if q.Ask > askBox && s.oldService.Load() {
 		return a, errOldService
 	}
 	raw, err := identity.Marshal(q)
@@ -255,9 +268,9 @@ func (s *session) ask(ctx context.Context, q question) (a answer, err error) {
 	defer stop()
 	var end func()
 	if len(q.Data) > 0 {
-		ctx, end = s.carrying(ctx, len(raw))
+		ctx, end = s.uploadContext(ctx, len(raw))
 	} else {
-		ctx, end = s.expecting(ctx, q.wait())
+		ctx, end = s.answerContext(ctx, q.wait())
 	}
 	defer end()
 	began := time.Now()
@@ -266,14 +279,14 @@ func (s *session) ask(ctx context.Context, q question) (a answer, err error) {
 	case errors.Is(err, nats.ErrNoResponders):
 		return a, s.serviceFailed(fmt.Errorf("%w: it is not running; start outrider core desk there", ErrService))
 	case s.ctx.Err() != nil, err != nil && s.nc.IsClosed():
-		s.cancel(errCut) // as in sending
+		s.cancel(errCut) // for the reason given at classifySendError
 		return a, errCut
 	case err != nil:
 		return a, fmt.Errorf("coresync: the core service does not answer: %w", errLost)
 	}
 	s.answeredAfter(time.Since(began))
 	if q.Ask == askPresent || q.Ask == askList || q.Ask == askHave {
-		s.pulse.meter.lookups.Add(int64(len(raw) + len(reply.Data) + askOverhead))
+		s.monitor.meter.lookups.Add(int64(len(raw) + len(reply.Data) + askOverhead))
 	}
 	if a, err = parseAnswer(reply.Data); err != nil {
 		return a, err
@@ -285,7 +298,7 @@ func (s *session) ask(ctx context.Context, q question) (a answer, err error) {
 			return a, ErrNoFeed
 		}
 		if q.Ask > askBox {
-			s.old.Store(true)
+			s.oldService.Store(true)
 			return a, errOldService
 		}
 		return a, fmt.Errorf("%w: the core service does not support request %d", ErrRefused, q.Ask)
@@ -298,7 +311,7 @@ func (s *session) ask(ctx context.Context, q question) (a answer, err error) {
 
 // A serviceFailure is a series of requests that the mailbox service has failed.
 type serviceFailure struct {
-	err         error // of the last
+	err         error // of the latest request
 	first, last time.Time
 }
 
@@ -312,19 +325,19 @@ func (s *session) serviceFailed(err error) error {
 	return err
 }
 
-// carrying is for a question that has a message in it. It has as long as a message
-// has, and counts as one of those that are being sent, or on a thin line the
-// connection would end first, each time.
-func (s *session) carrying(ctx context.Context, size int) (context.Context, func()) {
+// uploadContext returns the context for a request that contains an upload, and the function
+// that ends it. The request is tracked like a publish, so it gets the same timeouts and extends
+// the keepalive. Otherwise a slow link would disconnect before every such request completes.
+func (s *session) uploadContext(ctx context.Context, size int) (context.Context, func()) {
 	ctx, fail := context.WithCancelCause(ctx)
-	num := s.enter(serviceSubject(s.node), size, fail)
+	num := s.track(serviceSubject(s.node), size, fail)
 	return ctx, func() {
-		s.leave(num, ctx.Err() == nil)
+		s.untrack(num, ctx.Err() == nil)
 		fail(nil)
 	}
 }
 
-// hello learns which core this is and what its clock says.
+// hello fetches the core's id, time and protocol version.
 func (s *session) hello() error {
 	a, err := s.ask(s.ctx, question{Ask: askHello})
 	if errors.Is(err, errLost) && !errors.Is(err, ErrService) && s.nc.FlushTimeout(dialTimeout) == nil {
@@ -336,12 +349,14 @@ func (s *session) hello() error {
 	if len(a.Core) != len(s.core) {
 		return fmt.Errorf("coresync: the core service does not say which core this is: %w", ErrMalformed)
 	}
-	s.core, s.began, s.now = [16]byte(a.Core), time.Now(), a.Now
+	s.core = [16]byte(a.Core)
+	s.helloAt = time.Now()
+	s.helloCoreTime = a.Now
 	s.feeds.Store(len(a.Data) > 0 && a.Data[0] >= feedVersion)
 	return nil
 }
 
-// hasChunk reads a bitmap of chunks.
+// hasChunk reports whether bit i of a bitmap is set, counting from the lowest bit.
 func hasChunk(bits []byte, i int) bool { return i/8 < len(bits) && bits[i/8]>>(i%8)&1 == 1 }
 
 func setChunk(bits []byte, i int) []byte {
@@ -352,6 +367,7 @@ func setChunk(bits []byte, i int) []byte {
 	return bits
 }
 
+// chunksOf returns the indexes of the set bits below total.
 func chunksOf(bits []byte, total int) (list []int) {
 	for i := range min(total, 8*len(bits)) {
 		if hasChunk(bits, i) {

@@ -14,18 +14,19 @@ import (
 	"github.com/nats-io/nats.go/jetstream"
 )
 
-// The mailbox service's streams: made, kept large enough, and read.
+// This file creates, monitors and reads the mailbox service's two JetStream streams: BOX for
+// mail and FILES for file chunks.
 
-// askAgain is how long an answer of the servers is waited for at first.
-const askAgain = 2 * time.Second
+// firstTryTimeout is the timeout of the first attempt of a request to the servers.
+const firstTryTimeout = 2 * time.Second
 
-// answered asks until the servers answer, for streamWait at most. While they choose a
-// leader they drop a question, or say that nobody is there for it. Each try waits longer,
-// for servers that are only slow.
-func answered[T any](ctx context.Context, ask func(context.Context) (T, error)) (T, error) {
+// retryUntilAnswered calls ask until the servers answer, for at most streamWait. During a
+// leader election they drop requests or report that there is no responder. The timeout doubles
+// whenever it expires, in case the servers are only slow.
+func retryUntilAnswered[T any](ctx context.Context, ask func(context.Context) (T, error)) (T, error) {
 	ctx, cancel := context.WithTimeout(ctx, streamWait)
 	defer cancel()
-	for wait := askAgain; ; {
+	for wait := firstTryTimeout; ; {
 		try, done := context.WithTimeout(ctx, wait)
 		answer, err := ask(try)
 		done()
@@ -38,23 +39,24 @@ func answered[T any](ctx context.Context, ask func(context.Context) (T, error)) 
 }
 
 // errClusterAway is the servers' code for "JetStream system temporarily unavailable".
-const errClusterAway jetstream.ErrorCode = 10008
+const codeClusterUnavailable jetstream.ErrorCode = 10008
 
+// leaderless reports whether err means that the cluster currently has no leader.
 func leaderless(err error) bool {
 	api, ok := errors.AsType[*jetstream.APIError](err)
-	return errors.Is(err, nats.ErrNoResponders) || ok && api.ErrorCode == errClusterAway
+	return errors.Is(err, nats.ErrNoResponders) || ok && api.ErrorCode == codeClusterUnavailable
 }
 
 // stream looks a stream up. If it does not exist, the service starts over.
 func (d *MailboxService) stream(ctx context.Context, name string) (jetstream.Stream, error) {
-	st, err := answered(ctx, func(ctx context.Context) (jetstream.Stream, error) { return d.js.Stream(ctx, name) })
+	st, err := retryUntilAnswered(ctx, func(ctx context.Context) (jetstream.Stream, error) { return d.js.Stream(ctx, name) })
 	if errors.Is(err, jetstream.ErrStreamNotFound) {
 		signal(d.streamGone)
 	}
 	return st, err
 }
 
-// makeStreams makes what is missing and learns which core this is.
+// makeStreams creates the missing streams and reads the core's id from the metadata of BOX.
 func (d *MailboxService) makeStreams(ctx context.Context) error {
 	var id [16]byte
 	_, _ = rand.Read(id[:])
@@ -64,9 +66,13 @@ func (d *MailboxService) makeStreams(ctx context.Context) error {
 	}
 	files := jetstream.StreamConfig{Name: streamFiles, Subjects: []string{"or.f.>"}, MaxAge: boxAge, MaxBytes: d.cfg.FilesBytes, MaxMsgSize: maxChunk}
 	for _, c := range []jetstream.StreamConfig{files, box} { // BOX last: its new id makes nodes upload again
-		c.Storage, c.Replicas, c.Retention = jetstream.FileStorage, d.cfg.Replicas, jetstream.LimitsPolicy
-		c.Discard, c.DiscardNewPerSubject, c.MaxMsgsPerSubject = jetstream.DiscardNew, true, 1
-		c.Duplicates = time.Second // ids are subjects; the library's window of message ids is not used
+		c.Storage = jetstream.FileStorage
+		c.Replicas = d.cfg.Replicas
+		c.Retention = jetstream.LimitsPolicy
+		c.Discard = jetstream.DiscardNew
+		c.DiscardNewPerSubject = true
+		c.MaxMsgsPerSubject = 1
+		c.Duplicates = time.Second // subjects prevent duplicates; JetStream's window of message ids is not used
 		c.AllowDirect = true
 		if err := d.makeStream(ctx, c); err != nil {
 			return err
@@ -89,13 +95,14 @@ func (d *MailboxService) makeStreams(ctx context.Context) error {
 	return nil
 }
 
-// makeStream makes a stream unless it is there, and gives one that is there more
-// room if the operator says so now. The servers may still be choosing a leader.
+// makeStream creates a stream if it is missing, and raises the size limit of an existing one to
+// that of c. With cfg.Recreate, it replaces a stream that forbids deletion. It retries, because
+// the servers may still be electing a leader.
 func (d *MailboxService) makeStream(ctx context.Context, c jetstream.StreamConfig) error {
 	ctx, cancel := context.WithTimeout(ctx, streamWait)
 	defer cancel()
 	for {
-		try, done := context.WithTimeout(ctx, askAgain)
+		try, done := context.WithTimeout(ctx, firstTryTimeout)
 		st, err := d.js.Stream(try, c.Name)
 		switch {
 		case errors.Is(err, jetstream.ErrStreamNotFound):
@@ -117,8 +124,9 @@ func (d *MailboxService) makeStream(ctx context.Context, c jetstream.StreamConfi
 	}
 }
 
-// watchRoom tells the operator before the core is full.
-func (d *MailboxService) watchRoom(ctx context.Context) {
+// watchSpace periodically warns the operator of a nearly full stream, and gives back the extra
+// space that FLASH messages have used.
+func (d *MailboxService) watchSpace(ctx context.Context) {
 	for ctx.Err() == nil {
 		for _, name := range []string{streamBox, streamFiles} {
 			st, err := d.js.Stream(ctx, name)
@@ -130,16 +138,16 @@ func (d *MailboxService) watchRoom(ctx context.Context) {
 					d.log.Warn("cannot reclaim the space reserved for FLASH", "err", err)
 				}
 			}
-			if used, all := st.CachedInfo().State.Bytes, st.CachedInfo().Config.MaxBytes; all > 0 && used > uint64(all)/100*serviceNearly {
+			if used, all := st.CachedInfo().State.Bytes, st.CachedInfo().Config.MaxBytes; all > 0 && used > uint64(all)/100*nearlyFullPercent {
 				d.log.Warn("the core is nearly full: restart the core service with higher storage limits", "stream", name, "percent", used/(uint64(all)/100), "limit_gb", all/1e9)
 			}
 		}
-		pause(ctx, context.Background(), serviceLook)
+		pause(ctx, context.Background(), spaceCheckEvery)
 	}
 }
 
-// coreTime is the clock by which messages are stamped: that of the leader's
-// machine, not of the mailbox service's.
+// coreTime returns the time on the stream leader's machine, whose clock stamps the messages.
+// The mailbox service's own clock may differ.
 func (d *MailboxService) coreTime(ctx context.Context) (time.Time, error) {
 	st, err := d.stream(ctx, streamBox)
 	if err != nil {
@@ -148,10 +156,10 @@ func (d *MailboxService) coreTime(ctx context.Context) (time.Time, error) {
 	return st.CachedInfo().TimeStamp, nil
 }
 
-// last is the one message of a subject, nil if there is none. Any server may
-// give it, which spares the leader; one that lags behind does not have it yet, so
-// that there is none is the leader's to say.
-func (d *MailboxService) last(ctx context.Context, stream, subject string) (*jetstream.RawStreamMsg, error) {
+// readSubject returns the one message on a subject, or nil if there is none. It first asks any
+// server, which spares the leader. A lagging server may not have the message yet, so only the
+// leader's "not found" is trusted.
+func (d *MailboxService) readSubject(ctx context.Context, stream, subject string) (*jetstream.RawStreamMsg, error) {
 	st, err := d.stream(ctx, stream)
 	if err != nil {
 		return nil, err
@@ -160,18 +168,18 @@ func (d *MailboxService) last(ctx context.Context, stream, subject string) (*jet
 	if !errors.Is(err, jetstream.ErrMsgNotFound) {
 		return m, err
 	}
-	sure, err := d.first.GetLastMsg(stream, subject, nats.Context(ctx))
+	fromLeader, err := d.leaderJS.GetLastMsg(stream, subject, nats.Context(ctx))
 	if errors.Is(err, nats.ErrMsgNotFound) {
 		return nil, nil
 	}
 	if err != nil {
 		return nil, err
 	}
-	return &jetstream.RawStreamMsg{Data: sure.Data, Time: sure.Time}, nil
+	return &jetstream.RawStreamMsg{Data: fromLeader.Data, Time: fromLeader.Time}, nil
 }
 
-// count tells how many messages lie on subjects; pieces of chunks count with their
-// chunk.
+// count connects and returns the number of messages on subjects. A chunk that was uploaded in
+// pieces counts once.
 func (d *MailboxService) count(ctx context.Context, subjects string) (n int, err error) {
 	nc, err := d.connect()
 	if err != nil {
@@ -186,7 +194,7 @@ func (d *MailboxService) count(ctx context.Context, subjects string) (n int, err
 	if err != nil {
 		return 0, fmt.Errorf("coresync: count: %v", err)
 	}
-	info, err := answered(ctx, func(ctx context.Context) (*jetstream.StreamInfo, error) {
+	info, err := retryUntilAnswered(ctx, func(ctx context.Context) (*jetstream.StreamInfo, error) {
 		return st.Info(ctx, jetstream.WithSubjectFilter(subjects))
 	})
 	if err != nil {

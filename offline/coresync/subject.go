@@ -12,20 +12,22 @@ import (
 	"outrider/mesh/identity"
 )
 
-// Subjects. CORE.md, section 2.
+// This file builds and parses the NATS subjects of the core. Each subject holds at most one
+// message. CORE.md specifies them in section 2.
 
+// boxSubject returns the subject of a bundle in the mailbox with the given tag.
 func boxSubject(tag identity.Tag, id bundle.ID) string {
 	return "or.b." + hex.EncodeToString(tag[:]) + "." + id.String()
 }
 
-// retrySubject is where a bundle goes whose own subject somebody has occupied
-// with something else. Nobody can occupy what cannot be guessed.
+// retrySubject returns the subject for a bundle whose own subject is occupied by other data.
+// The random suffix keeps an attacker from occupying this one too.
 func retrySubject(tag identity.Tag, id bundle.ID, random uint64) string {
 	return fmt.Sprintf("%s.r.%016x", boxSubject(tag, id), random)
 }
 
-// purgeSubject names the key by its hash: who does not know the key cannot
-// occupy the subject of the record that has it.
+// purgeSubject returns the subject of a purge record, the proof that a bundle may be deleted.
+// It contains a hash of the record's key, so that only a holder of the key can occupy it.
 func purgeSubject(r bundle.PurgeRecord) string { return sparePurgeSubject(r, 0) }
 
 // A chunk or purge record has maxCopies subjects. The first has number 0, and each spare one is
@@ -53,8 +55,8 @@ func isPurgeSubject(subject string, r bundle.PurgeRecord) bool {
 	return false
 }
 
-// chunkNumber stands for one copy of a chunk in subjects and requests. The first copy's is the
-// chunk's index.
+// chunkNumber returns the number that identifies one copy of a chunk in subjects and requests.
+// For the first copy, it is the chunk's index.
 func chunkNumber(index, spare int) int { return index + spare*spareStride }
 
 func validChunkNumber(n uint32) bool { return n%spareStride < maxChunks && n/spareStride < maxCopies }
@@ -63,8 +65,9 @@ func chunkSubject(node string, root blob.Root, index int) string {
 	return "or.f." + node + "." + root.String() + "." + strconv.Itoa(index)
 }
 
-// pieceSubject is where a piece of a chunk lies. No question for chunks finds it:
-// the chunk's own subject says that all pieces are there.
+// pieceSubject returns the subject of one piece of a chunk that is uploaded in pieces. Filters
+// for chunks do not match it, so the chunk is listed only when its own subject is written,
+// after all pieces.
 func pieceSubject(node string, root blob.Root, index, piece int) string {
 	return fmt.Sprintf("or.f.%s.%s-%d.%d", node, root, index, piece)
 }
@@ -73,29 +76,31 @@ func manifestSubject(node string, root blob.Root) string {
 	return "or.f." + node + "." + root.String() + ".m"
 }
 
+// serviceSubject returns the subject of a node's requests to the mailbox service.
 func serviceSubject(node string) string { return "or.desk." + node }
 
 func inboxPrefix(node string) string { return "_INBOX_" + node }
 
-// consumerOf is the consumer that delivers a node's mail.
+// consumerOf returns the name of the JetStream consumer that delivers a node's mail.
 func consumerOf(node string) string { return node }
 
-// boxFilters are the subjects of bundles and purge records of a tag.
+// boxFilters matches all items of a mailbox, and purgeFilters only its purge records.
 func boxFilters(tag identity.Tag) string   { return "or.b." + hex.EncodeToString(tag[:]) + ".>" }
 func purgeFilters(tag identity.Tag) string { return "or.b." + hex.EncodeToString(tag[:]) + ".*.p.*" }
 
-// A boxName is what the subject of a BOX message says.
+// A boxName is the parsed subject of a bundle or purge record in the stream BOX.
 type boxName struct {
 	tag    identity.Tag
 	id     bundle.ID
 	purge  bool
-	suffix string // of a purge record or of a name drawn in place of a squatted one
+	suffix string // 16 hex digits in a purgeSubject or retrySubject; otherwise empty
 }
 
 // nameBytes is the size of a name in a list: kind, tag, id, suffix.
 const nameBytes = 1 + tagBytes + len(bundle.ID{}) + 8
 
-// pack encodes a name for a list. A suffix is 8 bytes of hex.
+// pack encodes a name for a list, in nameBytes bytes. The kind is 0 for a bundle, 'r' for one
+// on a retrySubject, and 'p' for a purge record.
 func (n boxName) pack() []byte {
 	kind := byte(0)
 	suffix := make([]byte, 8)
@@ -104,13 +109,13 @@ func (n boxName) pack() []byte {
 		if n.purge {
 			kind = 'p'
 		}
-		_, _ = hex.Decode(suffix, []byte(n.suffix)) // parseBox has looked at it
+		_, _ = hex.Decode(suffix, []byte(n.suffix)) // parseBox has validated it
 	}
 	out := append([]byte{kind}, n.tag[:]...)
 	return append(append(out, n.id[:]...), suffix...)
 }
 
-// unpackName reads what pack wrote, as the subject it stands for.
+// unpackName decodes the result of pack, and returns the subject that it stands for.
 func unpackName(raw []byte) (subject string, id bundle.ID, purge bool, err error) {
 	if len(raw) != nameBytes {
 		return "", id, false, fmt.Errorf("coresync: a name of %d bytes: %w", len(raw), ErrMalformed)
@@ -127,6 +132,7 @@ func unpackName(raw []byte) (subject string, id bundle.ID, purge bool, err error
 	return "", id, false, fmt.Errorf("coresync: a name of unknown kind: %w", ErrMalformed)
 }
 
+// parseBox parses a subject of the stream BOX. It accepts only the canonical, lower-case form.
 func parseBox(subject string) (n boxName, err error) {
 	parts := strings.Split(subject, ".")
 	if len(parts) != 4 && len(parts) != 6 || parts[0] != "or" || parts[1] != "b" || len(parts[2]) != 2*tagBytes {
@@ -159,7 +165,8 @@ func parseBox(subject string) (n boxName, err error) {
 	return n, nil
 }
 
-// parseChunkSubject reads who put a chunk, and its chunkNumber; -1 is the manifest.
+// parseChunkSubject returns the uploader and the chunkNumber in the subject of a chunk of the
+// file root. The number is -1 for the file's manifest.
 func parseChunkSubject(subject string, root blob.Root) (node string, index int, ok bool) {
 	parts := strings.Split(subject, ".")
 	if len(parts) != 5 || parts[0] != "or" || parts[1] != "f" || parts[3] != root.String() || !validNode(parts[2]) {

@@ -10,10 +10,11 @@ import (
 	"outrider/offline/coresync/way"
 )
 
-// policyEvery is how soon a connection follows a new policy.
+// policyEvery is how often a connection is checked against the current policy.
 const policyEvery = time.Second
 
-// loadWays returns the ways with their logins; the direct one if there is none.
+// loadWays returns the configured routes to the core (a way.Way is a proxy or the direct route)
+// with their proxy logins loaded. If none is configured, it returns the direct route.
 func loadWays(named []way.Way) ([]way.Way, error) {
 	if len(named) == 0 {
 		return []way.Way{{}}, nil
@@ -27,8 +28,9 @@ func loadWays(named []way.Way) ([]way.Way, error) {
 	return ways, nil
 }
 
-// ways are those of the policy, then the node's other ones: a wrong policy must not cut
-// off the node that needs the next. A policy holds no logins; the node's settings do.
+// ways returns the routes to try: those of the signed policy, then the node's other ones. The
+// node's own routes stay, so that a wrong policy cannot keep it from receiving the correction.
+// A policy holds no logins, so a route that is in both lists is taken from the node's settings.
 func (e *Edge) ways() (list []way.Way) {
 	_, first := e.cfg.policy()
 	rest := slices.Clone(e.cfg.Ways)
@@ -42,38 +44,40 @@ func (e *Edge) ways() (list []way.Way) {
 	return append(list, rest...)
 }
 
-// reach takes the first way on which the core itself answers: what blocks a way often
-// lets the connection begin. The error is the last way's, unless a wrong key was shown.
-func (e *Edge) reach(ctx context.Context) (*session, error) {
-	why, ways := ErrNoProxy, e.ways()
-	for _, by := range ways {
-		if !by.Proxied() && e.cfg.proxyOnly() {
+// connect tries the routes in order, and returns a session on the first over which the core
+// itself answers: a firewall often lets a connection open and blocks it later. If all fail, it
+// returns a pin mismatch if there was one, and otherwise the last route's error.
+func (e *Edge) connect(ctx context.Context) (*session, error) {
+	failure, ways := ErrNoProxy, e.ways()
+	for _, route := range ways {
+		if !route.Proxied() && e.cfg.proxyOnly() {
 			continue
 		}
-		s, err := e.open(ctx, by, ways)
+		s, err := e.open(ctx, route, ways)
 		if err == nil || ctx.Err() != nil {
 			return s, err
 		}
-		if by.Proxied() {
-			err = fmt.Errorf("%w (through %v)", err, by)
+		if route.Proxied() {
+			err = fmt.Errorf("%w (through %v)", err, route)
 		}
-		if !errors.Is(why, ErrPin) {
-			why = err
+		if !errors.Is(failure, ErrPin) {
+			failure = err
 		}
 	}
-	return nil, why
+	return nil, failure
 }
 
-// heedPolicy ends a connection when it is forbidden, or the order of ways changes.
-func (e *Edge) heedPolicy(s *session) {
+// enforcePolicy closes the connection of s when it is direct and a policy forbids that, or when
+// the list of routes changes.
+func (e *Edge) enforcePolicy(s *session) {
 	tick := time.NewTicker(policyEvery)
 	defer tick.Stop()
-	for (s.pulse.way.Proxied() || !e.cfg.proxyOnly()) && slices.Equal(s.ways, e.ways()) {
+	for (s.monitor.way.Proxied() || !e.cfg.proxyOnly()) && slices.Equal(s.ways, e.ways()) {
 		select {
 		case <-s.ctx.Done():
 			return
 		case <-tick.C:
 		}
 	}
-	s.pulse.cut()
+	s.monitor.cut()
 }

@@ -1,6 +1,9 @@
-// Package way opens connections to a core: straight, or through a proxy. SOCKS5 is
-// also how pluggable transports such as obfs4 take connections, so any of them can
-// disguise the path. TLS runs inside, and pins hold as without a proxy.
+// Package way opens TCP connections to a core, the remote servers that relay messages between
+// sites. A [Way] is one route to them: direct, or through a SOCKS5 or HTTP proxy. Start with
+// [Parse], then call [Way.Load] and [Way.Dial].
+//
+// Pluggable transports such as obfs4 also accept SOCKS5, so any of them can disguise the
+// traffic. TLS runs inside the connection, and key pins apply as without a proxy.
 package way
 
 import (
@@ -25,28 +28,29 @@ import (
 	"outrider/mesh/egress"
 )
 
-// Direct names the way without a proxy.
+// Direct is the name of the route without a proxy.
 const Direct = "direct"
 
 const (
-	// Most is how many ways a node may have.
+	// Most is the maximum number of routes in a node's settings.
 	Most = 4
 
-	maxEntry  = 1024
-	maxPart   = 255     // of a name or a password, RFC 1929
-	maxAnswer = 8 << 10 // of an HTTP proxy
+	maxEntry      = 1024    // bytes of a route's setting, and of a login file
+	maxLoginField = 255     // bytes of a user name or password (RFC 1929)
+	maxAnswer     = 8 << 10 // bytes of an HTTP proxy's response
 )
 
-// A Way leads to a core. The zero one is direct.
+// A Way is a route to a core: direct, or through one proxy. The zero value is direct.
 type Way struct {
 	LoginFile string // holds NAME:PASSWORD for the proxy, or a transport's arguments; empty: none
 
-	scheme, addr string
-	login        string
+	scheme, addr string // of the proxy; empty for a direct route
+	login        string // the content of LoginFile, after Load
 }
 
-// Parse reads "direct", or socks5://HOST:PORT or http://HOST:PORT with an optional
-// file behind a blank. Its errors do not repeat the entry, which may hold a password.
+// Parse parses "direct", socks5://HOST:PORT or http://HOST:PORT. A proxy may be followed by a
+// space and the path of its login file. Errors do not quote the entry, which may hold a
+// password.
 func Parse(entry string) (Way, error) {
 	if len(entry) > maxEntry || strings.ContainsFunc(entry, unicode.IsControl) {
 		return Way{}, fmt.Errorf("the proxy address must be one line of at most %d bytes", maxEntry)
@@ -71,9 +75,10 @@ func Parse(entry string) (Way, error) {
 	return Way{scheme: u.Scheme, addr: u.Host, LoginFile: strings.TrimSpace(file)}, nil
 }
 
-// Proxied reports whether the way leads through a proxy.
+// Proxied reports whether the route uses a proxy.
 func (w Way) Proxied() bool { return w.addr != "" }
 
+// String returns "direct" or the proxy's URL, without the login.
 func (w Way) String() string {
 	if !w.Proxied() {
 		return Direct
@@ -81,7 +86,8 @@ func (w Way) String() string {
 	return w.scheme + "://" + w.addr
 }
 
-// Load reads the login, which others of the machine must not be able to.
+// Load reads and validates LoginFile, if it is set. It refuses a file that the group or other
+// users can access.
 func (w *Way) Load() error {
 	if w.LoginFile == "" {
 		return nil
@@ -100,27 +106,29 @@ func (w *Way) Load() error {
 		return err
 	}
 	w.login = strings.TrimSpace(strings.TrimPrefix(string(raw), "\ufeff"))
-	if a := w.auth(); a == nil || a.User == "" || max(len(a.User), len(a.Password)) > maxPart || strings.ContainsFunc(w.login, unicode.IsControl) {
-		return fmt.Errorf("%s must hold one line of UTF-8: NAME:PASSWORD of %d bytes each at most, or a transport's arguments", w.LoginFile, maxPart)
+	if a := w.auth(); a == nil || a.User == "" || max(len(a.User), len(a.Password)) > maxLoginField || strings.ContainsFunc(w.login, unicode.IsControl) {
+		return fmt.Errorf("%s must hold one line of UTF-8: NAME:PASSWORD of %d bytes each at most, or a transport's arguments", w.LoginFile, maxLoginField)
 	}
 	return nil
 }
 
-// auth parts the login. A transport joins both parts to its arguments, and takes
-// a password of one zero byte for none (pt-spec, section 3.5).
+// auth splits the login into a SOCKS5 user name and password. A pluggable transport
+// concatenates the two to get its arguments, and treats a password of one zero byte as empty
+// (pt-spec, section 3.5).
 func (w Way) auth() *proxy.Auth {
 	if w.login == "" {
 		return nil
 	}
 	name, password, both := strings.Cut(w.login, ":")
 	if !both || strings.Contains(name, "=") {
-		n := min(len(w.login), maxPart)
+		n := min(len(w.login), maxLoginField)
 		name, password = w.login[:n], cmp.Or(w.login[n:], "\x00")
 	}
 	return &proxy.Auth{User: name, Password: password}
 }
 
-// Dial connects to host:port. A proxy gets the name as it is, so nobody else is asked for it.
+// Dial connects to the address to, a host:port. A proxy gets the host name unresolved, so no
+// DNS query reveals it.
 func (w Way) Dial(ctx context.Context, to string) (net.Conn, error) {
 	toProxy := egress.ProxyDialer()
 	switch w.scheme {
@@ -145,21 +153,21 @@ func (w Way) Dial(ctx context.Context, to string) (net.Conn, error) {
 	if err != nil {
 		return nil, errors.Join(err, c.Close())
 	}
-	return &ahead{c, rest}, nil
+	return &prefixedConn{c, rest}, nil
 }
 
-// tunnel asks for a CONNECT (RFC 9110, 9.3.6). It returns what came behind the answer:
-// a core speaks first.
+// tunnel sends an HTTP CONNECT request (RFC 9110, 9.3.6). It returns the bytes that were read
+// beyond the response, because the core's server sends its greeting first.
 func (w Way) tunnel(c io.ReadWriter, to string) (rest []byte, err error) {
-	ask := &http.Request{Method: http.MethodConnect, URL: &url.URL{Opaque: to}, Host: to, Header: http.Header{"User-Agent": {""}}}
+	request := &http.Request{Method: http.MethodConnect, URL: &url.URL{Opaque: to}, Host: to, Header: http.Header{"User-Agent": {""}}}
 	if w.login != "" {
-		ask.Header.Set("Proxy-Authorization", "Basic "+base64.StdEncoding.EncodeToString([]byte(w.login)))
+		request.Header.Set("Proxy-Authorization", "Basic "+base64.StdEncoding.EncodeToString([]byte(w.login)))
 	}
-	if err := ask.Write(c); err != nil {
+	if err := request.Write(c); err != nil {
 		return nil, err
 	}
 	r := bufio.NewReader(io.LimitReader(c, maxAnswer))
-	answer, err := http.ReadResponse(r, ask)
+	answer, err := http.ReadResponse(r, request)
 	switch {
 	case err != nil:
 		return nil, errors.New("it does not answer as an HTTP proxy")
@@ -171,13 +179,14 @@ func (w Way) tunnel(c io.ReadWriter, to string) (rest []byte, err error) {
 	return r.Peek(r.Buffered())
 }
 
-// ahead is a connection of which something has been read already.
-type ahead struct {
+// prefixedConn is a connection whose Read first returns rest, the bytes that were already read
+// from it.
+type prefixedConn struct {
 	net.Conn
 	rest []byte
 }
 
-func (c *ahead) Read(b []byte) (int, error) {
+func (c *prefixedConn) Read(b []byte) (int, error) {
 	if len(c.rest) == 0 {
 		return c.Conn.Read(b)
 	}
