@@ -22,7 +22,7 @@ const (
 // An audit fetches the mail that would otherwise stay at the core: what another gateway has
 // undertaken to fetch and has not, and what this one fetched and then evicted for lack of space.
 type audit struct {
-	core    lists
+	core    mailboxClient
 	node    *mesh.Shell
 	has     func(coresync.Name) bool // this gateway has moved it
 	take    func(context.Context, coresync.Parcel) error
@@ -33,7 +33,7 @@ type audit struct {
 func (c *session) audit() audit {
 	d := c.u.node
 	return audit{
-		core: c.lists, node: d.Agent, has: c.store.has, take: c.take,
+		core: c.client, node: d.Agent, has: c.store.has, take: c.take,
 		theirs:  func() []identity.Tag { _, tags := d.Unit.Plan().Mailboxes(d.Agent.Served()); return tags },
 		allowed: func() bool { l := backhaul{c.u}.Link(); return l.Up && !l.Limited },
 	}

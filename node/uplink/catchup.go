@@ -14,83 +14,86 @@ import (
 	"outrider/offline/coresync"
 )
 
-// What is delivered from a mailbox is what comes after the node began to read
-// it. A key can come later than the first bundle for it, and a node may have
-// lost its store; so what lies in a mailbox already is listed, and what the
-// node does not have is fetched. The cursor names the mailboxes that are done.
+// A mailbox holds the parcels (bundles and purge records) that the core stores under one
+// recipient tag. The core pushes only the parcels that arrive after the node began to watch the
+// mailbox. But a key can arrive later than the first bundle for it, and a node may have lost
+// its store. To catch up, the node lists each mailbox and fetches the parcels that it lacks.
+// The cursor records the mailboxes that are caught up.
 const (
-	catchMin   = time.Second
-	catchMax   = 5 * time.Minute
-	catchOnce  = 16  // fetched at once
-	catchSpool = 256 // parcels that wait for the node, at which nothing more is fetched
+	catchUpMin = time.Second     // first delay before a mailbox is listed again
+	catchUpMax = 5 * time.Minute // limit of that delay
+	maxFetches = 16              // concurrent fetches
+	maxSpooled = 256             // fetching pauses while this many parcels wait for the node to store them
 )
 
-// lists are what a core tells of its mailboxes, and is told of what came.
-type lists interface {
+// mailboxClient is the part of the core client that lists mailboxes, fetches parcels,
+// acknowledges them, and postpones their redelivery (Hold).
+type mailboxClient interface {
 	Ack(coresync.Parcel)
 	Hold(coresync.Parcel)
 	List(context.Context, coresync.Mailboxes) ([]coresync.Name, error)
 	Fetch(context.Context, coresync.Name) (coresync.Parcel, error)
 }
 
-// catchUp works until ctx ends: what the node could not take is asked for
-// again after a while, and then less and less often.
+// catchUp lists mailboxes and fetches missing parcels until ctx ends. Mailboxes that stay
+// incomplete are listed again with exponential backoff.
 func (c *session) catchUp(ctx context.Context) {
-	wait := catchMin
+	wait := catchUpMin
 	for ctx.Err() == nil {
-		m, asOf := c.cursor.Behind(c.reads())
-		m, rest := c.follows.Due(m)
+		m, asOf := c.cursor.Behind(c.lastMailboxes())
+		m, untilDue := c.selector.Due(m)
 		if len(m.Tags)+len(m.Purges) == 0 {
-			wait = catchMin
-			c.sleepCatch(ctx, rest)
+			wait = catchUpMin
+			c.waitForMailboxes(ctx, untilDue)
 			continue
 		}
-		again, err := c.catchOne(ctx, m, asOf)
+		again, err := c.catchUpOnce(ctx, m, asOf)
 		if err != nil {
 			if ctx.Err() == nil {
 				c.u.node.Log.Warn("cannot list what the core holds; retrying", "err", err)
 			}
-			again = catchMin
+			again = catchUpMin
 		}
 		if again == 0 {
 			continue
 		}
-		if c.sleepCatch(ctx, max(again, wait)) {
-			wait = catchMin // there are new mailboxes
+		if c.waitForMailboxes(ctx, max(again, wait)) {
+			wait = catchUpMin // there are new mailboxes
 		} else {
-			wait = min(2*wait, catchMax)
+			wait = min(2*wait, catchUpMax)
 		}
 	}
 }
 
-// sleepCatch waits so long, with 0 for ever, or until mailboxes may need a list.
-func (c *session) sleepCatch(ctx context.Context, d time.Duration) (boxes bool) {
-	var over <-chan time.Time
+// waitForMailboxes waits for d, or without limit if d is 0. It returns true early when it is
+// signalled that a mailbox may need listing.
+func (c *session) waitForMailboxes(ctx context.Context, d time.Duration) (signalled bool) {
+	var timeout <-chan time.Time
 	if d > 0 {
 		t := time.NewTimer(d)
 		defer t.Stop()
-		over = t.C
+		timeout = t.C
 	}
 	select {
 	case <-ctx.Done():
-	case <-over:
-	case <-c.boxes:
+	case <-timeout:
+	case <-c.relist:
 		return true
 	}
 	return false
 }
 
-// catchOne lists mailboxes and fetches what is missing. Done are those of
-// which the node had everything already that there is; again tells after how
-// long the others are worth a list, 0 if there are none.
-func (c *session) catchOne(ctx context.Context, m coresync.Mailboxes, asOf int) (again time.Duration, err error) {
-	names, err := c.lists.List(ctx, m)
+// catchUpOnce lists the mailboxes m and fetches the missing parcels. It marks a mailbox as
+// caught up only if the node already had all of its parcels. again is the delay before the
+// other mailboxes should be listed again, or 0 if there are none.
+func (c *session) catchUpOnce(ctx context.Context, m coresync.Mailboxes, asOf int) (again time.Duration, err error) {
+	names, err := c.client.List(ctx, m)
 	if err != nil {
 		return 0, err
 	}
 	var mu sync.Mutex
 	missing := map[identity.Tag]bool{}
-	lacks := func(t identity.Tag, wait time.Duration) {
+	markIncomplete := func(t identity.Tag, wait time.Duration) {
 		mu.Lock()
 		defer mu.Unlock()
 		missing[t] = true
@@ -99,22 +102,22 @@ func (c *session) catchOne(ctx context.Context, m coresync.Mailboxes, asOf int) 
 		}
 	}
 	g, gctx := errgroup.WithContext(ctx)
-	g.SetLimit(catchOnce)
+	g.SetLimit(maxFetches)
 	for _, n := range names {
 		if c.store.has(n) {
 			continue
 		}
-		if wait := c.store.putOff.Left(parcelKey{ID: n.ID, Purge: n.Purge}); wait > 0 {
-			lacks(n.Tag, wait)
+		if wait := c.store.backoffs.Left(parcelKey{ID: n.ID, Purge: n.Purge}); wait > 0 {
+			markIncomplete(n.Tag, wait)
 			continue
 		}
-		for c.store.spooling() >= catchSpool && gctx.Err() == nil {
+		for c.store.spoolLen() >= maxSpooled && gctx.Err() == nil {
 			sleep.For(gctx, coreTick)
 		}
 		g.Go(func() error {
-			there, err := c.fetch(gctx, n)
-			if there {
-				lacks(n.Tag, catchMin)
+			relist, err := c.fetch(gctx, n)
+			if relist {
+				markIncomplete(n.Tag, catchUpMin)
 			}
 			return err
 		})
@@ -122,17 +125,17 @@ func (c *session) catchOne(ctx context.Context, m coresync.Mailboxes, asOf int) 
 	if err := g.Wait(); err != nil {
 		return 0, err
 	}
-	left := func(t identity.Tag) bool { return missing[t] }
-	c.cursor.Add(c.follows.Listed(coresync.Mailboxes{Tags: slices.DeleteFunc(m.Tags, left), Purges: slices.DeleteFunc(m.Purges, left)}), asOf)
+	incomplete := func(t identity.Tag) bool { return missing[t] }
+	c.cursor.Add(c.selector.Listed(coresync.Mailboxes{Tags: slices.DeleteFunc(m.Tags, incomplete), Purges: slices.DeleteFunc(m.Purges, incomplete)}), asOf)
 	return again, nil
 }
 
-// fetch takes what a list names; there tells whether the mailbox has to be
-// listed again. A malformed thing is no reason: it will not become better, and
-// whoever filed it is to blame. An absent one is: a server that lags behind does
-// not have it yet, and if it has died since, the next list does not name it.
-func (c *session) fetch(ctx context.Context, n coresync.Name) (there bool, err error) {
-	p, err := c.lists.Fetch(ctx, n)
+// fetch downloads a listed parcel and hands it to the node. relist reports whether the mailbox
+// must be listed again. A malformed parcel does not require that, because it will stay
+// malformed. An absent parcel does: a lagging server may not have it yet, and if it has
+// expired, the next listing omits it.
+func (c *session) fetch(ctx context.Context, n coresync.Name) (relist bool, err error) {
+	p, err := c.client.Fetch(ctx, n)
 	switch {
 	case errors.Is(err, coresync.ErrMalformed):
 		return false, nil

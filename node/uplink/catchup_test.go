@@ -55,23 +55,23 @@ func TestCoreMalformedIsListedOnce(t *testing.T) {
 		{Tag: identity.Tag{2}, ID: bundle.ID{2}}:                   coresync.ErrAbsent,
 		{Tag: identity.Tag{3, 'p'}, ID: bundle.ID{3}, Purge: true}: fmt.Errorf("wrapped: %w", coresync.ErrMalformed),
 	}
-	c := &session{lists: core, cursor: done, store: newCoreStore(t.Context(), nil, ledger, nil, noDownloads())}
+	c := &session{client: core, cursor: done, store: newCoreStore(t.Context(), nil, ledger, nil, noDownloads())}
 	core[coresync.Name{Tag: identity.Tag{4}}] = io.ErrUnexpectedEOF
-	if _, err := c.catchOne(t.Context(), boxes(1, 2, 3, 4), 0); !errors.Is(err, io.ErrUnexpectedEOF) {
+	if _, err := c.catchUpOnce(t.Context(), boxes(1, 2, 3, 4), 0); !errors.Is(err, io.ErrUnexpectedEOF) {
 		t.Errorf("a broken connection: %v", err)
 	}
 	if m, _ := done.Behind(boxes(1, 2, 3, 4)); len(m.Tags) != 4 {
 		t.Errorf("after a broken connection only %v are listed again", m.Tags)
 	}
 	delete(core, coresync.Name{Tag: identity.Tag{4}})
-	if again, err := c.catchOne(t.Context(), boxes(1, 2, 3, 4), 0); again != catchMin || err != nil {
+	if again, err := c.catchUpOnce(t.Context(), boxes(1, 2, 3, 4), 0); again != catchUpMin || err != nil {
 		t.Errorf("one is absent: %v, %v", again, err)
 	}
 	if m, _ := done.Behind(boxes(1, 2, 3, 4)); !slices.Equal(m.Tags, []identity.Tag{{2}}) || len(m.Purges) != 0 {
 		t.Errorf("one is absent: listed again are %v", m)
 	}
 	delete(core, coresync.Name{Tag: identity.Tag{2}, ID: bundle.ID{2}})
-	if again, err := c.catchOne(t.Context(), boxes(2), 0); again != 0 || err != nil {
+	if again, err := c.catchUpOnce(t.Context(), boxes(2), 0); again != 0 || err != nil {
 		t.Errorf("nothing to take: %v, %v", again, err)
 	}
 	if m, _ := done.Behind(boxes(1, 2, 3, 4)); len(m.Tags)+len(m.Purges) != 0 {
@@ -118,7 +118,7 @@ func TestCorePurgesLinger(t *testing.T) {
 		}
 		defer ledger.Close()
 		s := newCoreStore(t.Context(), nil, ledger, nil, noDownloads())
-		s.purgesRead([]identity.Tag{{9}})
+		s.resumePurges([]identity.Tag{{9}})
 		put := func(n byte) {
 			rec := mesh.Record{ID: bundle.ID{n}, Header: bundle.Header{Tag: identity.Tag{n}}}
 			s.item(mesh.PutBundle{Record: rec}, time.Now())
@@ -224,7 +224,7 @@ func TestCoreRefusedIsGivenBack(t *testing.T) {
 			t.Fatal(err)
 		}
 		core := &fullCore{b: &b}
-		c := &session{lists: core, cursor: done, store: newCoreStore(t.Context(), nil, ledger, nil, noDownloads()), boxes: make(chan struct{}, 1)}
+		c := &session{client: core, cursor: done, store: newCoreStore(t.Context(), nil, ledger, nil, noDownloads()), relist: make(chan struct{}, 1)}
 		refuse := func() {
 			t.Helper()
 			c.store.take(coresync.Parcel{ID: b.ID(), Bundle: &b})
@@ -232,8 +232,8 @@ func TestCoreRefusedIsGivenBack(t *testing.T) {
 			c.settleOne(waiting[0], mesh.Standing{State: mesh.StateRefused}, mesh.Standing{})
 		}
 		refuse()
-		if core.acked != 1 || c.store.spooling() != 0 || len(c.boxes) != 1 {
-			t.Errorf("acknowledged %d, %d wait here, to be looked at: %d", core.acked, c.store.spooling(), len(c.boxes))
+		if core.acked != 1 || c.store.spoolLen() != 0 || len(c.relist) != 1 {
+			t.Errorf("acknowledged %d, %d wait here, to be looked at: %d", core.acked, c.store.spoolLen(), len(c.relist))
 		}
 		again, err := openCursor(path, [16]byte{1}, write)
 		if err != nil {
@@ -245,20 +245,20 @@ func TestCoreRefusedIsGivenBack(t *testing.T) {
 		look := func(fetched int, want time.Duration) {
 			t.Helper()
 			m, asOf := c.cursor.Behind(boxes(1, 2))
-			again, err := c.catchOne(t.Context(), m, asOf)
+			again, err := c.catchUpOnce(t.Context(), m, asOf)
 			if err != nil || len(m.Tags) != 1 || core.fetched != fetched || again != want {
 				t.Errorf("listed %v, fetched %d, again in %v, %v; want %d and %v", m.Tags, core.fetched, again, err, fetched, want)
 			}
 		}
-		look(0, restMin)
-		time.Sleep(restMin)
-		look(1, catchMin)
+		look(0, backoffMin)
+		time.Sleep(backoffMin)
+		look(1, catchUpMin)
 		refuse()
-		look(1, 2*restMin)
+		look(1, 2*backoffMin)
 		for range 9 {
 			refuse()
 		}
-		look(1, restMax)
+		look(1, backoffMax)
 	})
 }
 
@@ -271,10 +271,10 @@ func TestCorePatienceEnds(t *testing.T) {
 			t.Fatal(err)
 		}
 		core := &fullCore{}
-		c := &session{lists: core, cursor: done, store: newCoreStore(t.Context(), nil, nil, nil, noDownloads()), boxes: make(chan struct{}, 1)}
+		c := &session{client: core, cursor: done, store: newCoreStore(t.Context(), nil, nil, nil, noDownloads()), relist: make(chan struct{}, 1)}
 		p := coresync.Parcel{ID: bundle.ID{1}, Purge: &bundle.PurgeRecord{}}
 		c.store.take(p)
-		for s := 0; s <= int(corePatient/time.Second); s++ {
+		for s := 0; s <= int(parcelTimeout/time.Second); s++ {
 			if s == 50 {
 				c.store.take(p)
 			}
@@ -290,8 +290,8 @@ func TestCorePatienceEnds(t *testing.T) {
 		}
 		_, waiting := c.store.waiting()
 		c.settleOne(waiting[0], mesh.Standing{State: mesh.StateWriting}, mesh.Standing{})
-		if core.acked != 1 || c.store.spooling() != 0 {
-			t.Errorf("after %v it is acknowledged %d times, %d wait", corePatient, core.acked, c.store.spooling())
+		if core.acked != 1 || c.store.spoolLen() != 0 {
+			t.Errorf("after %v it is acknowledged %d times, %d wait", parcelTimeout, core.acked, c.store.spoolLen())
 		}
 	})
 }

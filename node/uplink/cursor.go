@@ -17,49 +17,55 @@ import (
 	"outrider/offline/coresync"
 )
 
-// A cursor is how far a node has read: the mailboxes that need no list, because
-// it has all that lay in them, and the core has delivered from them without a gap
-// since. One that is not read any more leaves the set before the core is told, and
-// on disk: what comes into it meanwhile is not delivered, and the next reading
-// begins with a list. So do all if the core has begun to deliver anew.
+// A cursor is the persistent set of mailboxes that are caught up and need no listing. A mailbox
+// holds the bundles and purge records that the core stores under one recipient tag. It is
+// caught up if the node has everything that was in it, and the core has pushed its new contents
+// without a gap since.
+//
+// A mailbox that the node stops reading is removed from the set, also on disk, before the core
+// is told. The core does not push what arrives meanwhile, so reading must resume with a
+// listing. All mailboxes need a listing when the core restarts delivery.
 type cursor struct {
 	path    string
-	head    []byte // what the file begins with
+	header  []byte // file header: format and core ID
 	replace func(path string, data []byte) error
 
-	mu      sync.Mutex
-	since   time.Time // when the core began to deliver
-	set     map[mailbox]bool
-	turn    int             // counts changes; a list is as of the turn at which it began
-	dropped int             // the turn at which something left last
-	from    map[mailbox]int // the turn since which the core delivers from each; nil before it is told
+	mu          sync.Mutex
+	since       time.Time        // when the core began to deliver
+	caughtUp    map[mailbox]bool // the mailboxes that are caught up
+	version     int              // counts changes; a listing is stamped with the version at which it began
+	invalidated int              // the version at which listings in progress were last invalidated
+	watchedFrom map[mailbox]int  // the version since which the core pushes from each mailbox; nil before the first Keep
 }
 
-// notYet is the turn of a mailbox of which the core has not said that it delivers from
-// it. A list proves nothing then: what comes just after it would never be fetched.
-const notYet = math.MaxInt
+// notWatched is the watchedFrom value of a mailbox from which the core has not yet confirmed
+// delivery. Listing such a mailbox proves nothing: a parcel that arrives just after the listing
+// would never be fetched.
+const notWatched = math.MaxInt
 
-// drop makes the lists void that are under way.
-func (c *cursor) drop() {
-	c.turn++
-	c.dropped = c.turn
+// invalidateListings makes Add ignore the listings that are in progress. c.mu must be held.
+func (c *cursor) invalidateListings() {
+	c.version++
+	c.invalidated = c.version
 }
 
-// A mailbox is what is filed under a tag, or only the purge records of it.
+// A mailbox identifies everything that the core stores under a tag or, if Purges is set, only
+// the tag's purge records.
 type mailbox struct {
 	Purges bool
 	Tag    identity.Tag
 }
 
 const (
-	cursorRow  = 1 + len(identity.Tag{})
-	cursorTime = 8
+	cursorRow  = 1 + len(identity.Tag{}) // bytes for each mailbox in the file: kind and tag
+	cursorTime = 8                       // bytes of the timestamp
 )
 
-// openCursor reads the cursor of one core; replace writes a file whole or not at
-// all. What cannot be read is listed again.
+// openCursor loads the cursor for one core. replace must write a file atomically. A missing or
+// corrupt file, or that of another core, yields an empty cursor, so that every mailbox is
+// listed again.
 func openCursor(path string, core [16]byte, replace func(path string, data []byte) error) (*cursor, error) {
-	c := &cursor{path: path, replace: replace, head: append([]byte("outrider core mailboxes 1\n"), core[:]...), set: map[mailbox]bool{}}
+	c := &cursor{path: path, replace: replace, header: append([]byte("outrider core mailboxes 1\n"), core[:]...), caughtUp: map[mailbox]bool{}}
 	raw, err := os.ReadFile(path)
 	if errors.Is(err, fs.ErrNotExist) {
 		return c, nil
@@ -67,34 +73,35 @@ func openCursor(path string, core [16]byte, replace func(path string, data []byt
 	if err != nil {
 		return nil, fmt.Errorf("uplink: %w", err)
 	}
-	body, ok := bytes.CutPrefix(raw, c.head)
+	body, ok := bytes.CutPrefix(raw, c.header)
 	end := len(body) - sha256.Size
 	if !ok || end < cursorTime || (end-cursorTime)%cursorRow != 0 || sha256.Sum256(body[:end]) != [sha256.Size]byte(body[end:]) {
 		return c, nil
 	}
 	c.since = time.Unix(0, int64(binary.BigEndian.Uint64(body)))
 	for row := range slices.Chunk(body[cursorTime:end], cursorRow) {
-		c.set[mailbox{row[0] == 'p', identity.Tag(row[1:])}] = true
+		c.caughtUp[mailbox{row[0] == 'p', identity.Tag(row[1:])}] = true
 	}
 	return c, nil
 }
 
-// write replaces the file. One that cannot be written must not stay either.
+// write saves the cursor. If that fails, it removes the outdated file, and returns an error
+// only if the removal fails too.
 func (c *cursor) write() error {
-	out := binary.BigEndian.AppendUint64(bytes.Clone(c.head), uint64(c.since.UnixNano()))
-	for b := range c.set {
+	out := binary.BigEndian.AppendUint64(bytes.Clone(c.header), uint64(c.since.UnixNano()))
+	for b := range c.caughtUp {
 		kind := byte('b')
 		if b.Purges {
 			kind = 'p'
 		}
 		out = append(append(out, kind), b.Tag[:]...)
 	}
-	sum := sha256.Sum256(out[len(c.head):])
+	sum := sha256.Sum256(out[len(c.header):])
 	err := c.replace(c.path, append(out, sum[:]...))
 	if err == nil {
 		return nil
 	}
-	if gone := os.Remove(c.path); gone != nil && !errors.Is(gone, fs.ErrNotExist) {
+	if removeErr := os.Remove(c.path); removeErr != nil && !errors.Is(removeErr, fs.ErrNotExist) {
 		return err
 	}
 	return nil // without a file everything is listed at the next start
@@ -111,119 +118,122 @@ func mailboxesOf(m coresync.Mailboxes) map[mailbox]bool {
 	return set
 }
 
-// Keep drops all mailboxes but these. The core may be told of these only once
-// it has returned nil.
+// Keep removes all mailboxes except m from the cursor. The caller may ask the core to watch m
+// only after Keep has returned nil.
 func (c *cursor) Keep(m coresync.Mailboxes) error {
 	read := mailboxesOf(m)
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	before := c.from
-	c.from = make(map[mailbox]int, len(read))
+	before := c.watchedFrom
+	c.watchedFrom = make(map[mailbox]int, len(read))
 	for b := range read {
-		turn, told := before[b]
-		if !told && !c.set[b] {
-			turn = notYet
+		version, known := before[b]
+		if !known && !c.caughtUp[b] {
+			version = notWatched
 		}
-		c.from[b] = turn
+		c.watchedFrom[b] = version
 	}
-	left := false
-	for b := range c.set {
+	removed := false
+	for b := range c.caughtUp {
 		if !read[b] {
-			delete(c.set, b)
-			left = true
+			delete(c.caughtUp, b)
+			removed = true
 		}
 	}
-	if !left {
+	if !removed {
 		return nil
 	}
-	c.drop()
+	c.invalidateListings()
 	return c.write()
 }
 
-// Lacks drops the mailboxes of a tag, of which something was given back: the
-// core does not deliver it again, so a list has to find it. left tells whether
-// there was any to drop. Only once it has returned nil may the thing be given back.
-func (c *cursor) Lacks(tag identity.Tag) (left bool, err error) {
+// Lacks removes the mailboxes of tag, because the node has declined one of their parcels. The
+// core does not push that parcel again, so a listing has to find it. removed reports whether
+// the cursor held any of them. The caller may acknowledge the parcel only if err is nil.
+func (c *cursor) Lacks(tag identity.Tag) (removed bool, err error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.drop() // a list that is under way has seen it here
+	c.invalidateListings() // a listing in progress may have counted the parcel as received
 	for _, b := range []mailbox{{false, tag}, {true, tag}} {
-		left = left || c.set[b]
-		delete(c.set, b)
+		removed = removed || c.caughtUp[b]
+		delete(c.caughtUp, b)
 	}
-	if !left {
+	if !removed {
 		return false, nil
 	}
 	return true, c.write()
 }
 
-// Delivered tells that the core delivers from all that were kept, and since when it
-// delivers at all. If that has changed, all mailboxes need a list.
+// Delivered records that the core now pushes from all mailboxes passed to Keep. since is when
+// the core began to deliver to this node. If that time has changed, all mailboxes need a
+// listing.
 func (c *cursor) Delivered(since time.Time) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.turn++
-	for b, turn := range c.from {
-		c.from[b] = min(turn, c.turn)
+	c.version++
+	for b, turn := range c.watchedFrom {
+		c.watchedFrom[b] = min(turn, c.version)
 	}
 	if c.since.Equal(since) {
 		return nil
 	}
 	c.since = since
-	clear(c.set)
-	c.drop()
+	clear(c.caughtUp)
+	c.invalidateListings()
 	return c.write()
 }
 
-// Relist has all mailboxes listed again, as the core may not have delivered from them.
+// Relist marks all mailboxes as needing a listing, in case the core has failed to push from them.
 func (c *cursor) Relist() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	clear(c.set)
-	c.drop()
+	clear(c.caughtUp)
+	c.invalidateListings()
 }
 
-// Behind are those of the mailboxes that need a list; asOf is for Add.
+// Behind returns the mailboxes in m that need a listing, and the cursor's version, which the
+// caller passes to Add afterwards.
 func (c *cursor) Behind(m coresync.Mailboxes) (out coresync.Mailboxes, asOf int) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for _, t := range m.Tags {
-		if b := (mailbox{false, t}); !c.set[b] && c.from[b] != notYet {
+		if b := (mailbox{false, t}); !c.caughtUp[b] && c.watchedFrom[b] != notWatched {
 			out.Tags = append(out.Tags, t)
 		}
 	}
 	for _, t := range m.Purges {
-		if b := (mailbox{true, t}); !c.set[b] && c.from[b] != notYet {
+		if b := (mailbox{true, t}); !c.caughtUp[b] && c.watchedFrom[b] != notWatched {
 			out.Purges = append(out.Purges, t)
 		}
 	}
-	return out, c.turn
+	return out, c.version
 }
 
-// Add notes mailboxes of which everything is here, unless some have left since
-// asOf: then these may be among them.
+// Add marks the mailboxes m as caught up by a listing that began at version asOf. It does
+// nothing if listings were invalidated since then, and skips mailboxes that were not yet
+// watched.
 func (c *cursor) Add(m coresync.Mailboxes, asOf int) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.dropped > asOf {
+	if c.invalidated > asOf {
 		return
 	}
-	before := len(c.set)
+	before := len(c.caughtUp)
 	for b := range mailboxesOf(m) {
-		if turn, told := c.from[b]; c.from == nil || told && turn <= asOf {
-			c.set[b] = true
+		if turn, told := c.watchedFrom[b]; c.watchedFrom == nil || told && turn <= asOf {
+			c.caughtUp[b] = true
 		}
 	}
-	if len(c.set) != before {
-		_ = c.write() // without it there is one list more
+	if len(c.caughtUp) != before {
+		_ = c.write() // a failure only costs another listing
 	}
 }
 
-// Purges are the mailboxes of purge records among them.
+// Purges returns the tags whose purge-record mailboxes are caught up.
 func (c *cursor) Purges() (tags []identity.Tag) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	for b := range c.set {
+	for b := range c.caughtUp {
 		if b.Purges {
 			tags = append(tags, b.Tag)
 		}

@@ -10,57 +10,59 @@ import (
 	"outrider/offline/coresync"
 )
 
-// What downloads wait for, and keep.
+// Limits and intervals of file downloads. A poll asks the core which chunks of a file it has.
 const (
-	chunksEach = 3 // of a file, on their way or waiting for the node...
-	chunksKept = 8 // ...and of all files
-	roundPause = 250 * time.Millisecond
-	lookMin    = time.Second // between two looks for more of a file that is not whole there
-	lookMax    = 10 * time.Second
-	lookVain   = 60 // in vain, after which they become rare
-	lookRare   = 2 * time.Minute
-	looksMost  = 2 // at once: a thin line has more to do
+	maxChunksPerFile = 3 // chunks of one file that are downloading or waiting for the node
+	maxChunks        = 8 // the same, for all files together
+	roundPause       = 250 * time.Millisecond
+	pollMin          = time.Second // shortest interval between polls for a file that is incomplete at the core
+	pollMax          = 10 * time.Second
+	maxEmptyPolls    = 60 // polls without progress, after which the interval is pollSlow
+	pollSlow         = 2 * time.Minute
+	maxPolls         = 2 // concurrent polls; few, to leave room on a slow link
 )
 
-// A source has files in chunks: the core.
-type source interface {
+// A chunkSource lists and serves the chunks of files. The core client implements it.
+type chunkSource interface {
 	Have(ctx context.Context, d blob.Descriptor) ([]coresync.Holding, error)
 	Get(ctx context.Context, d blob.Descriptor, group int, from []coresync.Holding) (coresync.Chunk, error)
 }
 
-// downloads get from the core what the node lacks of files. A chunk is offered to
-// the node once it is here, so that nothing else waits for a thin line, and kept
-// until the node has it on disk.
+// downloads fetches from the core the file chunks that the node lacks. A chunk is one group of
+// a file's Merkle tree leaves. It is offered to the node only after it has been downloaded, so
+// that other traffic does not wait for a slow link. It stays in memory until the node has it on
+// disk.
 type downloads struct {
-	core  source
-	lacks func(blob.Root) (groups []int, known bool) // of the node
-	here  func(root blob.Root, leaves []int)         // can be read now
+	core     chunkSource
+	lacks    func(blob.Root) (groups []int, known bool) // returns the chunks that the node lacks, and whether it knows the file
+	announce func(root blob.Root, leaves []int)         // announces leaves that the node can now read
 
-	mu    sync.Mutex
-	files []*download // in the order in which they came
-	kept  int
-	looks int           // under way
-	news  chan struct{} // 1 deep
+	mu         sync.Mutex
+	files      []*download   // oldest first
+	chunkCount int           // chunks that are downloading or in memory
+	polls      int           // polls in progress
+	wakeup     chan struct{} // wakes Run; capacity 1
 }
 
+// A download is the state of one file's download.
 type download struct {
-	desc    blob.Descriptor
-	holders []coresync.Holding
-	chunks  map[int]*coresync.Chunk    // nil: on its way
-	stop    map[int]context.CancelFunc // of those on their way
-	known   time.Time                  // when the node knew the file last, or it was wanted
-	rest    time.Time                  // until then there is nothing to do
-	offered time.Time                  // when the node was told last what is here
-	idle    bool                       // nothing that is known to be there is lacking
-	next    time.Time                  // to look what is there
-	wait    time.Duration
-	vain    int
-	failed  bool // what somebody has put did not verify
+	desc         blob.Descriptor
+	holders      []coresync.Holding         // the chunks at the core, by uploader, as of the last poll
+	chunks       map[int]*coresync.Chunk    // by group; a nil value is still downloading, and a nil map means dropped
+	stop         map[int]context.CancelFunc // cancels the chunks that are downloading
+	lastKnown    time.Time                  // when the node last knew the file, or Want was last called
+	pausedUntil  time.Time                  // there is nothing to do before this time
+	offered      time.Time                  // when downloaded chunks were last offered to the node
+	idle         bool                       // the node lacks no chunk that the core is known to have
+	nextPoll     time.Time                  // when to poll next
+	pollInterval time.Duration              // current interval between polls
+	emptyPolls   int                        // consecutive polls without progress
+	failed       bool                       // the last chunk could not be fetched or did not verify
 }
 
-// newDownloads makes them; Run gets.
-func newDownloads(core source, lacks func(blob.Root) ([]int, bool), here func(blob.Root, []int)) *downloads {
-	return &downloads{core: core, lacks: lacks, here: here, news: make(chan struct{}, 1)}
+// newDownloads returns an empty download manager. Run does the downloading.
+func newDownloads(core chunkSource, lacks func(blob.Root) ([]int, bool), here func(blob.Root, []int)) *downloads {
+	return &downloads{core: core, lacks: lacks, announce: here, wakeup: make(chan struct{}, 1)}
 }
 
 func (d *downloads) file(root blob.Root) *download {
@@ -72,16 +74,16 @@ func (d *downloads) file(root blob.Root) *download {
 	return nil
 }
 
-// Want begins to get a file.
+// Want starts or resumes the download of a file.
 func (d *downloads) Want(desc blob.Descriptor) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	f := d.file(desc.Root)
 	if f == nil {
-		f = &download{desc: desc, chunks: map[int]*coresync.Chunk{}, stop: map[int]context.CancelFunc{}, wait: lookMin}
+		f = &download{desc: desc, chunks: map[int]*coresync.Chunk{}, stop: map[int]context.CancelFunc{}, pollInterval: pollMin}
 		d.files = append(d.files, f)
 	}
-	f.known, f.rest = time.Now(), time.Time{}
+	f.lastKnown, f.pausedUntil = time.Now(), time.Time{}
 	d.wake()
 }
 
@@ -97,15 +99,15 @@ func (d *downloads) Wants(desc blob.Descriptor) bool {
 	return d.file(desc.Root) != nil
 }
 
-// There tells whether somebody has put a chunk of a file that is being got.
+// There reports whether the file is being downloaded and the core is known to have the given chunk.
 func (d *downloads) There(root blob.Root, group int) bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	f := d.file(root)
-	return f != nil && f.there(group)
+	return f != nil && f.atCore(group)
 }
 
-// Drop gives a file up.
+// Drop cancels the download of a file.
 func (d *downloads) Drop(root blob.Root) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -122,17 +124,17 @@ func (d *downloads) drop(root blob.Root) {
 	}
 }
 
-// forget gives a chunk up, also one on its way: on a thin line it takes a minute.
+// forget releases a chunk. It cancels a download in progress, which can take a minute on a slow link.
 func (d *downloads) forget(f *download, group int) {
 	if stop := f.stop[group]; stop != nil {
 		stop()
 	}
 	delete(f.stop, group)
 	delete(f.chunks, group)
-	d.kept--
+	d.chunkCount--
 }
 
-// Chunk returns a chunk that is here.
+// Chunk returns a chunk that has been downloaded and is still in memory.
 func (d *downloads) Chunk(root blob.Root, group int) (c coresync.Chunk, ok bool) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -144,74 +146,74 @@ func (d *downloads) Chunk(root blob.Root, group int) (c coresync.Chunk, ok bool)
 
 func (d *downloads) wake() {
 	select {
-	case d.news <- struct{}{}:
+	case d.wakeup <- struct{}{}:
 	default:
 	}
 }
 
-// Run gets files until ctx ends.
+// Run downloads files until ctx ends.
 func (d *downloads) Run(ctx context.Context) {
 	var work sync.WaitGroup
 	defer work.Wait()
 	tick := time.NewTicker(roundPause)
 	defer tick.Stop()
 	for ctx.Err() == nil {
-		files, some := d.due()
+		files, active := d.due()
 		for _, f := range files {
 			groups, known := d.lacks(f.desc.Root)
-			d.offer(f.desc, d.round(ctx, &work, f, groups, known))
+			d.offer(f.desc, d.advance(ctx, &work, f, groups, known))
 		}
-		d.lookNext(ctx, &work)
-		if !some {
+		d.startPolls(ctx, &work)
+		if !active {
 			select {
 			case <-ctx.Done():
-			case <-d.news:
+			case <-d.wakeup:
 			}
 			continue
 		}
 		select {
 		case <-ctx.Done():
-		case <-d.news:
+		case <-d.wakeup:
 		case <-tick.C:
 		}
 	}
 }
 
-// due are the files for which there may be something to do; some tells whether
-// there are any at all.
-func (d *downloads) due() (files []*download, some bool) {
+// due returns the files that may need work now. active reports whether any file is being downloaded.
+func (d *downloads) due() (files []*download, active bool) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	now := time.Now()
 	for _, f := range d.files {
-		if len(f.chunks) > 0 || d.kept < chunksKept && !now.Before(f.rest) {
+		if len(f.chunks) > 0 || d.chunkCount < maxChunks && !now.Before(f.pausedUntil) {
 			files = append(files, f)
 		}
 	}
 	return files, len(d.files) > 0
 }
 
-// round forgets what the node has, and begins to get what it lacks. It returns
-// what is here and should be offered again.
-func (d *downloads) round(ctx context.Context, work *sync.WaitGroup, f *download, groups []int, known bool) (again []int) {
+// advance releases the chunks of f that the node has stored, and starts to download those that
+// it lacks, which groups lists in order. known is whether the node knows the file. advance
+// returns the chunks in memory that should be offered to the node again.
+func (d *downloads) advance(ctx context.Context, work *sync.WaitGroup, f *download, groups []int, known bool) (again []int) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	now := time.Now()
 	switch {
 	case f.chunks == nil:
-		return nil // given up meanwhile
+		return nil // dropped meanwhile
 	case !known:
-		d.unknown(f, now)
+		d.pauseUnknown(f, now)
 		return nil
 	case len(groups) == 0:
 		d.drop(f.desc.Root)
 		return nil
 	}
-	f.known = now
+	f.lastKnown = now
 	for group, c := range f.chunks {
 		if _, lacks := slices.BinarySearch(groups, group); !lacks {
 			d.forget(f, group)
-		} else if c != nil && now.Sub(f.offered) >= lookMax {
+		} else if c != nil && now.Sub(f.offered) >= pollMax {
 			again = append(again, group)
 		}
 	}
@@ -220,76 +222,77 @@ func (d *downloads) round(ctx context.Context, work *sync.WaitGroup, f *download
 	}
 	f.idle = len(f.chunks) == 0
 	for _, group := range groups {
-		if d.kept >= chunksKept || len(f.chunks) >= chunksEach {
+		if d.chunkCount >= maxChunks || len(f.chunks) >= maxChunksPerFile {
 			f.idle = false
 			return again
 		}
-		if _, busy := f.chunks[group]; !busy && f.there(group) {
+		if _, busy := f.chunks[group]; !busy && f.atCore(group) {
 			holders := f.holders
 			ctx, stop := context.WithCancel(ctx)
 			f.chunks[group], f.stop[group] = nil, stop
-			d.kept++
+			d.chunkCount++
 			f.idle = false
 			work.Go(func() { d.get(ctx, f, group, holders) })
 		}
 	}
 	if f.idle {
-		f.rest = now.Add(lookMax) // or until more is known
+		f.pausedUntil = now.Add(pollMax) // a finished poll ends the pause early
 	}
 	return again
 }
 
-// unknown is for a file of which the node knows nothing: its bundle is not there
-// yet, or the node wants none of it. Nothing more of it is got. The longer that is so,
-// the more rarely the node is asked, and what is here makes room.
-func (d *downloads) unknown(f *download, now time.Time) {
-	long := now.Sub(f.known)
-	f.idle, f.rest = false, now.Add(min(long/4, lookRare))
+// pauseUnknown pauses the download of a file that the node does not know: the file's bundle has
+// not arrived yet, or the node does not want the file. The longer that lasts, the less often
+// the node is asked. After pollSlow, the chunks in memory are released too.
+func (d *downloads) pauseUnknown(f *download, now time.Time) {
+	elapsed := now.Sub(f.lastKnown)
+	f.idle, f.pausedUntil = false, now.Add(min(elapsed/4, pollSlow))
 	for group, c := range f.chunks {
-		if c == nil || long >= lookRare {
+		if c == nil || elapsed >= pollSlow {
 			d.forget(f, group)
 		}
 	}
 }
 
-// offer tells of chunks that are here, by way of the core's agent. That passes over
-// files it has not opened yet, so it is told again until the node has them.
+// offer announces downloaded chunks to the node through the core's agent. That agent ignores
+// files that it has not opened yet, so advance repeats the offer until the node has the chunks.
 func (d *downloads) offer(desc blob.Descriptor, groups []int) {
 	for _, group := range groups {
 		var leaves []int
 		for first, end := desc.Geometry().GroupRange(group); first < end; first++ {
 			leaves = append(leaves, first)
 		}
-		d.here(desc.Root, leaves)
+		d.announce(desc.Root, leaves)
 	}
 }
 
-// lookNext looks for more of the file that has waited longest for that.
-func (d *downloads) lookNext(ctx context.Context, work *sync.WaitGroup) {
+// startPolls polls for the idle files that are due, the most overdue first, up to maxPolls at once.
+func (d *downloads) startPolls(ctx context.Context, work *sync.WaitGroup) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	for now := time.Now(); d.looks < looksMost; d.looks++ {
+	for now := time.Now(); d.polls < maxPolls; d.polls++ {
 		var first *download
 		for _, f := range d.files {
-			if f.idle && !now.Before(f.next) && (first == nil || f.next.Before(first.next)) {
+			if f.idle && !now.Before(f.nextPoll) && (first == nil || f.nextPoll.Before(first.nextPoll)) {
 				first = f
 			}
 		}
 		if first == nil {
 			return
 		}
-		first.idle, first.next = false, now.Add(lookRare) // until it is answered
-		work.Go(func() { d.look(ctx, first) })
+		first.idle, first.nextPoll = false, now.Add(pollSlow) // poll sets the real time when it ends
+		work.Go(func() { d.poll(ctx, first) })
 	}
 }
 
-func (f *download) there(group int) bool {
+// atCore reports whether the last poll found the chunk at the core.
+func (f *download) atCore(group int) bool {
 	return slices.ContainsFunc(f.holders, func(h coresync.Holding) bool { return slices.Contains(h.Chunks, group) })
 }
 
-// look asks what has come to the core: often while the rest is likely on its way
-// up, rarely when nothing has come for long.
-func (d *downloads) look(ctx context.Context, f *download) {
+// poll asks the core which chunks of f it has, and schedules the next poll: soon while chunks
+// keep arriving there, and later when none has arrived for long.
+func (d *downloads) poll(ctx context.Context, f *download) {
 	list, err := d.core.Have(ctx, f.desc)
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -299,40 +302,46 @@ func (d *downloads) look(ctx context.Context, f *download) {
 		}
 		return n
 	}
-	switch f.vain++; {
+	f.emptyPolls++
+	switch {
 	case err == nil && count(list) > count(f.holders) && !f.failed:
-		f.wait, f.vain = lookMin, 0
-	case f.vain > lookVain:
-		f.wait = lookRare
+		f.pollInterval, f.emptyPolls = pollMin, 0
+	case f.emptyPolls > maxEmptyPolls:
+		f.pollInterval = pollSlow
 	default:
-		f.wait = min(f.wait*3/2, lookMax)
+		f.pollInterval = min(f.pollInterval*3/2, pollMax)
 	}
 	if err == nil {
 		f.holders = list
 	}
-	f.next, f.rest = time.Now().Add(f.wait), time.Time{}
-	d.looks--
+	f.nextPoll, f.pausedUntil = time.Now().Add(f.pollInterval), time.Time{}
+	d.polls--
 	d.wake()
 }
 
-// get gets a chunk. If nobody has one that verifies, all are looked for anew.
+// get downloads one chunk and offers it to the node. If that fails, for example because no
+// uploader's copy verifies, it discards the list of holders, so that the core is polled again.
 func (d *downloads) get(ctx context.Context, f *download, group int, from []coresync.Holding) {
 	c, err := d.core.Get(ctx, f.desc, group, from)
 	d.mu.Lock()
-	if ctx.Err() != nil { // given up meanwhile
+	if ctx.Err() != nil { // cancelled meanwhile
 		d.mu.Unlock()
 		return
 	}
 	if err != nil {
 		d.forget(f, group)
-		f.holders, f.failed, f.next = nil, true, time.Now().Add(f.wait)
-		f.wait = min(2*f.wait, lookRare)
+		f.holders = nil
+		f.failed = true
+		f.nextPoll = time.Now().Add(f.pollInterval)
+		f.pollInterval = min(2*f.pollInterval, pollSlow)
 		d.mu.Unlock()
 		return
 	}
 	f.stop[group]()
 	delete(f.stop, group)
-	f.chunks[group], f.failed, f.offered = &c, false, time.Now()
+	f.chunks[group] = &c
+	f.failed = false
+	f.offered = time.Now()
 	d.mu.Unlock()
 	d.offer(f.desc, []int{group})
 }

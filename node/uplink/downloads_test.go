@@ -86,8 +86,8 @@ func TestDownloadsGetWhatIsLacking(t *testing.T) {
 			t.Errorf("got %v, looked %d times", core.got, core.looks)
 		}
 		core.mu.Unlock()
-		if _, ok := downs.Chunk(d.Root, 9); ok || downs.kept != 0 || len(downs.files) != 0 {
-			t.Errorf("%d chunks of %d files are kept", downs.kept, len(downs.files))
+		if _, ok := downs.Chunk(d.Root, 9); ok || downs.chunkCount != 0 || len(downs.files) != 0 {
+			t.Errorf("%d chunks of %d files are kept", downs.chunkCount, len(downs.files))
 		}
 		cancel()
 		<-done
@@ -197,7 +197,7 @@ func TestDownloadsLookInTurn(t *testing.T) {
 		_, end := running(d, 100)
 		time.Sleep(time.Minute)
 		end()
-		if len(core.seen) != 100 || core.most > looksMost {
+		if len(core.seen) != 100 || core.most > maxPolls {
 			t.Errorf("%d were looked for, %d at once", len(core.seen), core.most)
 		}
 	})

@@ -14,7 +14,7 @@ import (
 // download takes what comes down until the connection ends: by precedence from a feed, or
 // in the order of arrival from a core of an earlier release.
 func (c *session) download(ctx context.Context) {
-	for wait := catchMin; ; wait = min(2*wait, feedRetryMax) {
+	for wait := catchUpMin; ; wait = min(2*wait, feedRetryMax) {
 		switch err := c.feed.Run(ctx); {
 		case err == nil:
 			return
@@ -28,7 +28,7 @@ func (c *session) download(ctx context.Context) {
 	}
 }
 
-const feedRetryMax = 8 * catchMin
+const feedRetryMax = 8 * catchUpMin
 
 // feedReader is a session as the feed sees it.
 type feedReader struct{ *session }
@@ -37,7 +37,7 @@ func (r feedReader) Mailboxes() coresync.Mailboxes {
 	m := r.mailboxes()
 	r.u.mu.Lock()
 	defer r.u.mu.Unlock()
-	r.u.boxes = len(m.Tags)
+	r.u.mailboxCount = len(m.Tags)
 	return m
 }
 
@@ -46,7 +46,7 @@ func (r feedReader) Shared() bool {
 	return slices.ContainsFunc(r.u.node.Unit.Plan().Gateways, func(g gateway.Gateway) bool { return g.Up && !g.Sharing })
 }
 
-func (r feedReader) Settled() bool { return r.store.spooling() == 0 }
+func (r feedReader) Settled() bool { return r.store.spoolLen() == 0 }
 
 // Wants declines what the node has, however it got it, and what it had no room for lately.
 func (r feedReader) Wants(names []coresync.Name) []bool {
@@ -59,7 +59,7 @@ func (r feedReader) Wants(names []coresync.Name) []bool {
 		if r.store.has(n) || i < len(here) && (here[i].Gone() || !n.Purge && here[i].Settled()) {
 			continue
 		}
-		if wait := r.store.putOff.Left(parcelKey{ID: n.ID, Purge: n.Purge}); wait > 0 {
+		if wait := r.store.backoffs.Left(parcelKey{ID: n.ID, Purge: n.Purge}); wait > 0 {
 			r.feed.Retry(n.Tag, wait)
 			continue
 		}
@@ -69,7 +69,7 @@ func (r feedReader) Wants(names []coresync.Name) []bool {
 }
 
 func (r feedReader) Take(ctx context.Context, p coresync.Parcel) error {
-	for r.store.spooling() >= catchSpool && ctx.Err() == nil {
+	for r.store.spoolLen() >= maxSpooled && ctx.Err() == nil {
 		sleep.For(ctx, coreTick)
 	}
 	if ctx.Err() != nil {

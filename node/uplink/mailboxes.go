@@ -11,13 +11,14 @@ import (
 	"outrider/offline/coresync"
 )
 
-// read takes what comes down, once the core knows which mailboxes this node
-// reads.
+// read downloads from a core that has no feed, until ctx ends or the download fails. It
+// registers the node's mailboxes (the core's queues for recipient tags), then receives the
+// parcels that the core pushes, catches up on older ones, and keeps the registration current.
 func (c *session) read(ctx context.Context) {
-	told := c.tell(ctx, nil)
-	for told == nil && ctx.Err() == nil {
-		sleep.For(ctx, coreBoxes)
-		told = c.tell(ctx, nil)
+	registered := c.tryWatch(ctx, nil)
+	for registered == nil && ctx.Err() == nil {
+		sleep.For(ctx, mailboxInterval)
+		registered = c.tryWatch(ctx, nil)
 	}
 	ctx, end := context.WithCancel(ctx)
 	var parts sync.WaitGroup
@@ -30,34 +31,36 @@ func (c *session) read(ctx context.Context) {
 			c.u.node.Log.Warn("cannot download from the core", "err", err)
 		}
 	})
-	for ctx.Err() == nil { // tags come and go
-		before := told
-		if told = c.tell(ctx, told); told != before && told != nil {
-			sleep.For(ctx, changePause(*told))
+	for ctx.Err() == nil { // the set of tags changes over time
+		before := registered
+		registered = c.tryWatch(ctx, registered)
+		if registered != before && registered != nil {
+			sleep.For(ctx, changePause(*registered))
 		}
-		sleep.For(ctx, coreBoxes)
+		sleep.For(ctx, mailboxInterval)
 	}
 }
 
-// changePause is how long mailboxes stay as they are after a change: the servers
-// compare each with each other, which costs them seconds if there are thousands.
+// changePause returns the minimum time between two changes of the registered mailboxes. The
+// servers compare every pair of mailboxes, which takes seconds if there are thousands.
 func changePause(m coresync.Mailboxes) time.Duration {
 	thousands := float64(len(m.Tags)+len(m.Purges)) / 1000
 	return time.Duration(thousands * thousands * float64(time.Second))
 }
 
-// tell is watch, and says what is wrong.
-func (c *session) tell(ctx context.Context, told *coresync.Mailboxes) *coresync.Mailboxes {
-	told, err := c.watch(ctx, told)
+// tryWatch calls watch. After a failure, it logs the error, pauses and returns nil.
+func (c *session) tryWatch(ctx context.Context, registered *coresync.Mailboxes) *coresync.Mailboxes {
+	registered, err := c.watch(ctx, registered)
 	if err != nil && ctx.Err() == nil {
 		c.u.node.Log.Warn("cannot register this node's mailboxes with the core; retrying", "err", err)
-		sleep.For(ctx, changePause(c.reads()))
+		sleep.For(ctx, changePause(c.lastMailboxes()))
 	}
-	return told
+	return registered
 }
 
-// mailboxes are what this node reads now: its share of the tags of its unit,
-// and the purge records of what it has put.
+// mailboxes returns the mailboxes that this node should read now: its share of the tags of its
+// unit (the nodes that it serves as a gateway), and the purge records of the tags to which it
+// has uploaded.
 func (c *session) mailboxes() coresync.Mailboxes {
 	plan := c.u.node.Unit.Plan()
 	ours, _ := plan.Mailboxes(c.u.node.Agent.Served())
@@ -65,35 +68,36 @@ func (c *session) mailboxes() coresync.Mailboxes {
 	return coresync.Mailboxes{Tags: ours, Purges: purges}
 }
 
-// reads is what this node read when it looked last.
-func (c *session) reads() coresync.Mailboxes {
+// lastMailboxes returns the result of mailboxes at the last call of watch.
+func (c *session) lastMailboxes() coresync.Mailboxes {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.all
 }
 
-// watch tells the core from which mailboxes it is to deliver, unless that is
-// what it was told on this connection. After an error nobody knows what it has.
-func (c *session) watch(ctx context.Context, told *coresync.Mailboxes) (*coresync.Mailboxes, error) {
+// watch registers with the core the mailboxes from which it is to push, unless they equal
+// registered, the last registration on this connection. It returns the current registration, or
+// nil after an error, when the core's state is unknown.
+func (c *session) watch(ctx context.Context, registered *coresync.Mailboxes) (*coresync.Mailboxes, error) {
 	all := c.mailboxes()
-	m := c.follows.Choose(all)
-	same := told != nil && slices.Equal(told.Tags, m.Tags) && slices.Equal(told.Purges, m.Purges)
+	m := c.selector.Choose(all)
+	same := registered != nil && slices.Equal(registered.Tags, m.Tags) && slices.Equal(registered.Purges, m.Purges)
 	if !same {
 		if err := c.cursor.Keep(m); err != nil {
 			return nil, err
 		}
 	}
 	c.mu.Lock()
-	more := len(all.Tags) != len(c.all.Tags) || len(all.Purges) != len(c.all.Purges)
+	resized := len(all.Tags) != len(c.all.Tags) || len(all.Purges) != len(c.all.Purges)
 	c.all = all
 	c.mu.Unlock()
 	if same {
-		if more {
-			c.lookAgain()
+		if resized {
+			c.wakeCatchUp()
 		}
-		return told, nil
+		return registered, nil
 	}
-	m.Again = told == nil
+	m.Again = registered == nil
 	since, err := c.u.edge.Watch(ctx, m)
 	if err == nil {
 		err = c.cursor.Delivered(since)
@@ -102,8 +106,8 @@ func (c *session) watch(ctx context.Context, told *coresync.Mailboxes) (*coresyn
 		return nil, err
 	}
 	c.u.mu.Lock()
-	c.u.boxes = len(all.Tags)
+	c.u.mailboxCount = len(all.Tags)
 	c.u.mu.Unlock()
-	c.lookAgain()
+	c.wakeCatchUp()
 	return &m, nil
 }

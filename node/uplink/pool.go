@@ -6,29 +6,30 @@ import (
 	"outrider/mesh/bundle"
 )
 
-// A pool does what goes to the core: some at once, the most urgent first, and
-// what is equally urgent in its order. FLASH is done at once.
+// A pool is a worker pool for uploads to the core. It runs a limited number of jobs at once,
+// highest precedence first, and in submission order within a precedence. FLASH jobs bypass the
+// limit and start immediately.
 type pool struct {
-	most int
+	limit int
 
 	mu      sync.Mutex
 	running int
-	waiting [bundle.Flash][]func()
+	waiting [bundle.Flash][]func() // one queue for each precedence below FLASH
 }
 
-// newPool makes one that does so many things at once besides FLASH.
-func newPool(most int) *pool { return &pool{most: most} }
+// newPool returns a pool that runs at most limit jobs at once, not counting FLASH jobs.
+func newPool(limit int) *pool { return &pool{limit: limit} }
 
-// Go does something when its turn comes, and returns at once.
-func (p *pool) Go(urgent bundle.Precedence, do func()) {
-	if urgent >= bundle.Flash {
-		go do()
+// Go queues a job and returns without waiting for it.
+func (p *pool) Go(precedence bundle.Precedence, job func()) {
+	if precedence >= bundle.Flash {
+		go job()
 		return
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.waiting[urgent] = append(p.waiting[urgent], do)
-	if p.running < p.most {
+	p.waiting[precedence] = append(p.waiting[precedence], job)
+	if p.running < p.limit {
 		p.running++
 		go p.work()
 	}
@@ -40,6 +41,8 @@ func (p *pool) work() {
 	}
 }
 
+// next dequeues the most urgent job. If there is none, it returns nil and counts the calling
+// worker as stopped.
 func (p *pool) next() (do func()) {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -77,7 +77,8 @@ func (r *repairer) newest(n int, below uint32) (list []check, last uint32) {
 }
 
 func (r *repairer) probe(n int) (list []check) {
-	bundles, purges, files := n, n, probeFiles
+	bundles, purges := n, n
+	files := probeFiles
 	for _, c := range r.ranked(math.MaxUint32) {
 		left := &bundles
 		if c.Purge {

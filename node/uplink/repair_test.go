@@ -60,7 +60,7 @@ func TestFileSentAgainAfterTheCoreDeletedIt(t *testing.T) {
 			b := bundle.Bundle{Header: bundle.Header{Kind: bundle.KindBlob}}
 			b.Payload, _ = d.MarshalBinary()
 			for range 2 { // the second must not queue the chunks again
-				if err := s.putting(coresync.Item{Bundle: &b}, b.ID())(); err != nil {
+				if err := s.prepareUpload(coresync.Item{Bundle: &b}, b.ID())(); err != nil {
 					t.Fatal(err)
 				}
 			}

@@ -10,44 +10,48 @@ import (
 	"outrider/node/internal/httpd"
 )
 
-// Core is the node's connection to the core server, if it has one.
+// Core is the node's connection to the core, the optional servers that relay bundles between
+// sites. The HTTP routes of [Routes] call it.
 type Core interface {
+	// Core returns the state of the connection.
 	Core() CoreStatus
-	// Sync tries the core now and returns when nothing moves any more, or
-	// when ctx ends.
+	// Sync contacts the core now. It returns when transfers have finished or stalled, or when
+	// ctx ends.
 	Sync(ctx context.Context) (CoreStatus, error)
 }
 
-// CoreStatus is the state of that connection.
+// CoreStatus is the state of a node's connection to the core.
 type CoreStatus struct {
 	Configured bool
 	Up         bool
 	Node       string    // this node's name at the core
-	Reached    time.Time // when it was up last, by the node's clock; zero = never
+	Reached    time.Time // when the connection was last up, by the node's clock; zero means never
 	Code       string    // why it is not up: pin, credentials, refused, opsec, no_proxy, service, unreachable
-	Error      string    // the same in words
-	ErrorSince time.Time // since when it is not up
-	SkewS      int64     // the core's clock less this node's, in seconds; while it is up
-	Mailboxes  int
-	Waiting    int  // bundles that are to go up
-	Arriving   int  // parcels from the core that are not on disk here yet
-	InSync     bool // nothing waits on either side
-	Full       bool // the core has no room
+	Error      string    // the same reason as a sentence
+	ErrorSince time.Time // when the connection went down
+	SkewS      int64     // the core's clock minus this node's, in seconds; set while the connection is up
+	Mailboxes  int       // number of recipient tags that this node reads
+	Waiting    int       // bundles that wait to be uploaded
+	Arriving   int       // downloaded bundles and purge records that are not on disk yet
+	InSync     bool      // nothing waits on either side
+	Full       bool      // the core has no room
 
 	Route                  string // direct, or the proxy in use
 	Pending                int    // items that wait at the core
-	MinPrecedence          string // below which a metered link holds mail back now; empty: none
-	UsedBytes, BudgetBytes int64  // of the link today; a budget of 0 is none
+	MinPrecedence          string // a metered link now holds back messages below this precedence; empty if none
+	UsedBytes, BudgetBytes int64  // today's usage and budget of the link; a budget of 0 is unlimited
 
+	// Counters since the node started: items uploaded, found already present, sent again and
+	// downloaded; names occupied by other content; and parcels that did not match their name.
 	Stored, Present, Resent, Pulled, Squatted, Malformed uint64
 
 	Checked, Lost uint64 // acknowledged items that were verified at the core; items and chunks that were missing
 
-	UniqueBytes int64
+	UniqueBytes int64          // size of the distinct bundles and purge records transferred, without files
 	Gateways    *wire.Gateways // other nodes that serve this one
 }
 
-// maxSync bounds a call to sync.
+// maxSync is the longest wait that POST /v1/core/sync accepts.
 const maxSync = 10 * time.Minute
 
 // Routes returns the routes for syncing with the core.

@@ -185,7 +185,8 @@ func (s *share) due() (batch []*deferred) {
 	if !since.Equal(s.since) {
 		s.since, s.next = since, now
 		for _, d := range s.items {
-			if d.ours = p.Handles(d.name.Tag); d.ours {
+			d.ours = p.Handles(d.name.Tag)
+			if d.ours {
 				d.due = now
 			}
 		}

@@ -99,7 +99,7 @@ func TestAGatewayUploadsWhatAnotherDoesNot(t *testing.T) {
 
 // heldBundles is a core with one bundle under each tag.
 type heldBundles struct {
-	lists
+	mailboxClient
 	byTag map[identity.Tag]bundle.Bundle
 }
 

@@ -11,36 +11,50 @@ import (
 
 var _ Core = (*Uplink)(nil)
 
-// What outrider core sync waits for.
+// Timing of Sync, which implements `outrider core sync`.
 const (
-	coreWatch = 100 * time.Millisecond
-	coreQuiet = 1500 * time.Millisecond // nothing waits and nothing moves, and the agents have compared: done
-	coreStuck = 5 * time.Second         // nothing moves although not everything is there
+	syncPoll    = 100 * time.Millisecond  // between two checks of the status
+	syncQuiet   = 1500 * time.Millisecond // Sync ends after this long in sync and without progress; the agents have reconciled by then
+	syncStalled = 5 * time.Second         // Sync ends after this long without progress, even if not in sync
 )
 
-// Core tells how the way to the core stands.
+// Core returns the state of the connection to the core. It returns the zero status if u is nil.
 func (u *Uplink) Core() (out CoreStatus) {
 	if u == nil {
 		return out
 	}
 	out.Configured, out.Reached = true, u.reached
 	if u.broken != nil {
-		out.Code, out.Error, out.ErrorSince = coreCode(u.broken), apierr.Sentence(u.broken), u.node.Started
+		out.Code = coreCode(u.broken)
+		out.Error = apierr.Sentence(u.broken)
+		out.ErrorSince = u.node.Started
 		return out
 	}
 	st := u.edge.Status()
 	out.Up, out.Reached = u.Standing()
 	out.Node, out.Full = u.edge.Node(), st.Full
-	out.Stored, out.Present, out.Resent, out.Pulled, out.Squatted, out.Malformed = st.Stored, st.Present, st.Resent, st.Pulled, st.Squatted, st.Malformed
+	out.Stored = st.Stored
+	out.Present = st.Present
+	out.Resent = st.Resent
+	out.Pulled = st.Pulled
+	out.Squatted = st.Squatted
+	out.Malformed = st.Malformed
 	if st.Error != nil {
-		out.Code, out.Error, out.ErrorSince = coreCode(st.Error), apierr.Sentence(st.Error), u.node.Now().Add(-time.Since(st.Since))
+		out.Code = coreCode(st.Error)
+		out.Error = apierr.Sentence(st.Error)
+		out.ErrorSince = u.node.Now().Add(-time.Since(st.Since))
 	}
 	if st.Up && !st.Clock.IsZero() {
 		out.SkewS = int64(st.Clock.Sub(u.node.Now()) / time.Second)
 	}
-	out.UniqueBytes, out.Checked, out.Lost = u.unique.Load(), u.repairs.checked.Load(), u.repairs.lost.Load()
+	out.UniqueBytes = u.unique.Load()
+	out.Checked = u.repairs.checked.Load()
+	out.Lost = u.repairs.lost.Load()
 	u.backlog(&out)
-	out.Route, out.Pending, out.UsedBytes, out.BudgetBytes = st.Route, st.Pending, st.Used, st.Budget
+	out.Route = st.Route
+	out.Pending = st.Pending
+	out.UsedBytes = st.Used
+	out.BudgetBytes = st.Budget
 	if st.Limited {
 		out.MinPrecedence = st.Minimum.String()
 	} else if st.Pending > 0 {
@@ -49,7 +63,7 @@ func (u *Uplink) Core() (out CoreStatus) {
 	return out
 }
 
-// coreCode names a cause for programs.
+// coreCode returns the machine-readable CoreStatus.Code for a connection error.
 func coreCode(err error) string {
 	switch {
 	case errors.Is(err, coresync.ErrPin):
@@ -68,11 +82,13 @@ func coreCode(err error) string {
 	return "unreachable"
 }
 
-// backlog tells what is on its way.
+// backlog sets Mailboxes, Waiting, Arriving and InSync in out. out.Up must already be set.
 func (u *Uplink) backlog(out *CoreStatus) {
 	u.mu.Lock()
-	c, agent, store := u.session, u.agent, u.store
-	out.Mailboxes = u.boxes
+	c := u.session
+	agent := u.agent
+	store := u.store
+	out.Mailboxes = u.mailboxCount
 	u.mu.Unlock()
 	if !out.Up {
 		out.Waiting = u.unsent(store)
@@ -90,7 +106,8 @@ func (u *Uplink) backlog(out *CoreStatus) {
 	}
 }
 
-// Sync tries the core now, verifies all that it has acknowledged, and waits until everything is there.
+// Sync contacts the core now and verifies the items that the core has acknowledged. It returns
+// the status when both sides are in sync, when progress has stopped, or when ctx ends.
 func (u *Uplink) Sync(ctx context.Context) (CoreStatus, error) {
 	if u == nil || u.broken != nil {
 		return u.Core(), nil
@@ -101,13 +118,13 @@ func (u *Uplink) Sync(ctx context.Context) (CoreStatus, error) {
 	if c != nil {
 		c.verifier.sweepNow()
 		c.cursor.Relist() // a feed needs no lists, and its cursor is empty
-		c.lookAgain()
+		c.wakeCatchUp()
 	}
 	u.edge.Poke()
 	if _, _, err := u.edge.Up(ctx); err != nil {
-		return u.Core(), nil // it tells why
+		return u.Core(), nil // the status carries the reason
 	}
-	tick := time.NewTicker(coreWatch)
+	tick := time.NewTicker(syncPoll)
 	defer tick.Stop()
 	moved, last := time.Now(), CoreStatus{}
 	for {
@@ -120,10 +137,11 @@ func (u *Uplink) Sync(ctx context.Context) (CoreStatus, error) {
 		if st.Stored+st.Present+st.Pulled+st.Resent+st.Checked != last.Stored+last.Present+last.Pulled+last.Resent+last.Checked || st.Waiting != last.Waiting {
 			moved = time.Now()
 		}
-		if last = st; st.Up && time.Since(moved) >= coreQuiet {
-			u.edge.Poke() // receipts would wait for company
+		last = st
+		if st.Up && time.Since(moved) >= syncQuiet {
+			u.edge.Poke() // send receipts now; they would otherwise wait to be batched
 		}
-		if quiet := time.Since(moved); st.InSync && quiet >= coreQuiet || quiet >= coreStuck {
+		if quiet := time.Since(moved); st.InSync && quiet >= syncQuiet || quiet >= syncStalled {
 			return st, nil
 		}
 	}

@@ -20,62 +20,63 @@ import (
 	"outrider/offline/coresync"
 )
 
-// corePuts are the things on their way to the core at once; more would be slower
-// and wait in memory. A full core keeps fewer waiting.
-const corePuts = 256
+// maxConcurrentPuts limits concurrent uploads to the core. More would be slower and would wait
+// in memory. A full core keeps fewer than this waiting.
+const maxConcurrentPuts = 256
 
-// coreEdge is what the core's agent needs of the way there.
+// coreEdge is the part of the core client that coreStore uses.
 type coreEdge interface {
 	coresync.Core
 	PutManifest(ctx context.Context, d blob.Descriptor) error
 	Verify(ctx context.Context, d blob.Descriptor) ([]coresync.Holding, error)
 }
 
-// coreStore gives an agent the core for a store: what the agent commits is
-// put there, and counts as written when the core has it. What came from there
-// is kept in memory until the node has it on disk, and no longer.
+// coreStore is a mesh store backed by the core. It belongs to the core's agent, the in-process
+// mesh agent that represents the core as a neighbour of the node. A commit uploads bundles and
+// purge records, and completes when the core has them. Downloaded ones, called parcels, stay in
+// an in-memory spool until the node has them on disk.
 //
-// After a restart of the node it is empty, and the node hands everything over
-// once more; the ledger knows what need not be sent.
+// The store is empty after a restart, so the node offers all its bundles again. The ledger, a
+// persistent set of the items known to be at the core, prevents repeated uploads.
 type coreStore struct {
-	ctx    context.Context // the agent's life: a commit waits through cuts, but not past it
-	edge   coreEdge
-	ledger *coresync.Ledger
-	epoch  [8]byte
-	put    func([]bundle.ID)         // bundles that are at the core now
-	urgent func(control []byte) bool // may be nil
-	files  coreFiles
-	work   *pool
-	putOff rests       // what the node did not take
-	left   atomic.Bool // the core had no room for something, which was given back
+	ctx         context.Context // the agent's lifetime: a commit waits through disconnections until it ends
+	edge        coreEdge
+	ledger      *coresync.Ledger
+	epoch       [8]byte
+	onAtCore    func([]bundle.ID)         // called with bundles that are now at the core
+	urgent      func(control []byte) bool // reports whether a control object goes before all messages; may be nil
+	files       coreFiles
+	work        *pool
+	backoffs    parcelBackoffs // parcels that the node declined
+	refusedFull atomic.Bool    // an upload was refused because the core is full
 
-	unique    *atomic.Int64            // bytes of the distinct items that have crossed
-	withholds func(coresync.Item) bool // takes over what is not to be put now; may be nil
-	uploaded  func(bundle.Bundle)      // hears of each bundle that was put; may be nil
+	unique    *atomic.Int64            // total size of the distinct items transferred
+	withholds func(coresync.Item) bool // reports whether it has taken over an item to upload later; may be nil
+	uploaded  func(bundle.Bundle)      // called with each uploaded bundle; may be nil
 
-	mu     sync.Mutex
-	spool  map[parcelKey]*spooled
-	mine   map[bundle.ID]identity.Tag // bundles put from here, until they are purged or die
-	sentTo map[identity.Tag]time.Time // when something went there last
-	values map[string][]byte
-	way    map[bundle.ID]chan struct{} // closed when what goes there for a bundle is there
+	mu       sync.Mutex
+	spool    map[parcelKey]*spooled
+	mine     map[bundle.ID]identity.Tag // tags of the bundles uploaded from here, until they are purged or expire
+	sentTo   map[identity.Tag]time.Time // when a bundle was last committed for each tag
+	values   map[string][]byte
+	inFlight map[bundle.ID]chan struct{} // closed when the latest upload for a bundle ID has ended
 }
 
 func keyOf(p coresync.Parcel) parcelKey { return parcelKey{ID: p.ID, Purge: p.Purge != nil} }
 
-// A spooled parcel waits for the node.
+// spooled is a downloaded parcel that waits for the node to store it.
 type spooled struct {
 	coresync.Parcel
-	at   time.Time
-	held time.Time // when the core was told last that it is being taken; settle's own
+	at   time.Time // when it first arrived
+	held time.Time // when its redelivery was last postponed; only session.settle uses it
 }
 
 var _ mesh.FarStore = (*coreStore)(nil)
 
 func newCoreStore(ctx context.Context, edge coreEdge, ledger *coresync.Ledger, put func([]bundle.ID), down *downloads) *coreStore {
 	s := &coreStore{
-		ctx: ctx, edge: edge, ledger: ledger, put: put, spool: map[parcelKey]*spooled{}, mine: map[bundle.ID]identity.Tag{}, sentTo: map[identity.Tag]time.Time{}, values: map[string][]byte{}, way: map[bundle.ID]chan struct{}{},
-		work: newPool(corePuts), unique: new(atomic.Int64),
+		ctx: ctx, edge: edge, ledger: ledger, onAtCore: put, spool: map[parcelKey]*spooled{}, mine: map[bundle.ID]identity.Tag{}, sentTo: map[identity.Tag]time.Time{}, values: map[string][]byte{}, inFlight: map[bundle.ID]chan struct{}{},
+		work: newPool(maxConcurrentPuts), unique: new(atomic.Int64),
 	}
 	_, _ = rand.Read(s.epoch[:])
 	s.files = newCoreFiles(ctx, edge, down)
@@ -84,7 +85,7 @@ func newCoreStore(ctx context.Context, edge coreEdge, ledger *coresync.Ledger, p
 
 func (s *coreStore) Epoch() [8]byte { return s.epoch }
 
-// known says that the node has had a parcel already.
+// known reports whether the ledger lists the parcel, which means that the node has had it.
 func (s *coreStore) known(p coresync.Parcel) bool {
 	if p.Purge != nil {
 		return s.ledger.Has(purgeKey(p.ID))
@@ -92,7 +93,7 @@ func (s *coreStore) known(p coresync.Parcel) bool {
 	return s.ledger.Has(p.ID)
 }
 
-// has says that what a list names is here or on its way to the node's disk.
+// has reports whether the named parcel is in the spool or in the ledger.
 func (s *coreStore) has(n coresync.Name) bool {
 	s.mu.Lock()
 	_, here := s.spool[parcelKey{ID: n.ID, Purge: n.Purge}]
@@ -103,15 +104,15 @@ func (s *coreStore) has(n coresync.Name) bool {
 	return here || s.ledger.Has(n.ID)
 }
 
-// spooling is how many parcels wait for the node.
-func (s *coreStore) spooling() int {
+// spoolLen returns the number of parcels that wait for the node.
+func (s *coreStore) spoolLen() int {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return len(s.spool)
 }
 
-// take keeps a parcel until forget. One that is delivered again has waited since
-// it came first.
+// take spools a parcel until forget is called, and starts the download of the file that it
+// describes, if any. A redelivered parcel keeps its first arrival time.
 func (s *coreStore) take(p coresync.Parcel) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -127,7 +128,7 @@ func (s *coreStore) take(p coresync.Parcel) {
 	}
 }
 
-// waiting lists what the node does not have yet, for all anybody knows.
+// waiting returns the spooled parcels and their IDs, in matching order.
 func (s *coreStore) waiting() (ids []bundle.ID, parcels []*spooled) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -137,18 +138,19 @@ func (s *coreStore) waiting() (ids []bundle.ID, parcels []*spooled) {
 	return ids, parcels
 }
 
-// forget drops a parcel that the node has, or that is to come again.
-func (s *coreStore) forget(p *spooled, known bool) {
+// forget removes a parcel from the spool. If accepted is true, the parcel is recorded in the
+// ledger and is not downloaded again.
+func (s *coreStore) forget(p *spooled, accepted bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if key := keyOf(p.Parcel); s.spool[key] == p {
 		delete(s.spool, key)
 	}
-	if !known {
+	if !accepted {
 		return
 	}
 	s.unique.Add(itemSize(p.Bundle, p.Purge))
-	s.putOff.Done(keyOf(p.Parcel))
+	s.backoffs.Done(keyOf(p.Parcel))
 	if p.Purge != nil {
 		s.ledger.AddDownloaded(purgeKey(p.ID))
 	} else {
@@ -156,7 +158,7 @@ func (s *coreStore) forget(p *spooled, known bool) {
 	}
 }
 
-// itemSize is that of a bundle or purge record, without its hop part.
+// itemSize returns the size in bytes of r, or of b if r is nil, without the per-hop fields.
 func itemSize(b *bundle.Bundle, r *bundle.PurgeRecord) int64 {
 	if r != nil {
 		return int64(len(r.Header.Raw()) + len(r.PayloadHash) + len(r.Key))
@@ -164,23 +166,22 @@ func itemSize(b *bundle.Bundle, r *bundle.PurgeRecord) int64 {
 	return int64(len(b.Header.Raw()) + len(b.Payload))
 }
 
-// drop is forget for what was taken just now.
-func (s *coreStore) drop(p coresync.Parcel, known bool) {
+// drop calls forget for the spool entry of p, if there is one.
+func (s *coreStore) drop(p coresync.Parcel, accepted bool) {
 	s.mu.Lock()
 	w := s.spool[keyOf(p)]
 	s.mu.Unlock()
 	if w != nil {
-		s.forget(w, known)
+		s.forget(w, accepted)
 	}
 }
 
-// purgesLinger is how long the purge records of a tag are still read after the
-// last bundle that went there: conversations go on, and each new reading costs a
-// list of all that lies there.
+// purgesLinger is how long the purge records of a tag are still read after the last upload to
+// that tag. Conversations tend to continue, and resuming costs a listing of the whole mailbox.
 const purgesLinger = 24 * time.Hour
 
-// purgesRead notes tags whose purge records were read before a restart.
-func (s *coreStore) purgesRead(tags []identity.Tag) {
+// resumePurges restores the tags whose purge records were being read before a restart.
+func (s *coreStore) resumePurges(tags []identity.Tag) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, t := range tags {
@@ -188,30 +189,30 @@ func (s *coreStore) purgesRead(tags []identity.Tag) {
 	}
 }
 
-// purgeTags are the tags whose purge records are waited for, at most so many:
-// of bundles that were put from here and live, and of those to whom something
-// went lately.
-func (s *coreStore) purgeTags(most int) (tags []identity.Tag) {
+// purgeTags returns at most limit tags whose purge records the node should read: first the tags
+// of live bundles uploaded from here, then the other tags used within purgesLinger, newest
+// first.
+func (s *coreStore) purgeTags(limit int) (tags []identity.Tag) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	live := map[identity.Tag]bool{}
 	for _, t := range s.mine {
 		live[t] = true
 	}
-	lately := slices.Collect(maps.Keys(s.sentTo))
-	slices.SortFunc(lately, func(a, b identity.Tag) int { return s.sentTo[b].Compare(s.sentTo[a]) })
-	for _, t := range lately {
+	recent := slices.Collect(maps.Keys(s.sentTo))
+	slices.SortFunc(recent, func(a, b identity.Tag) int { return s.sentTo[b].Compare(s.sentTo[a]) })
+	for _, t := range recent {
 		if !live[t] && time.Since(s.sentTo[t]) > purgesLinger {
 			delete(s.sentTo, t)
 		}
 	}
 	tags = slices.Collect(maps.Keys(live))
-	for _, t := range lately {
+	for _, t := range recent {
 		if _, ok := s.sentTo[t]; ok && !live[t] {
 			tags = append(tags, t)
 		}
 	}
-	return tags[:min(len(tags), most)]
+	return tags[:min(len(tags), limit)]
 }
 
 // purgeKey is the ledger's entry of a bundle's purge record.
@@ -220,26 +221,28 @@ func purgeKey(id bundle.ID) [16]byte {
 	return [16]byte(sum[:16])
 }
 
-// CommitLater puts what is new, and says that it is written when the core has it.
-// A purge record is not written before its bundle.
+// CommitLater uploads the new bundles and purge records in ops, and calls done when the core
+// has them or an upload has failed. A purge record's commit does not complete before its
+// bundle's.
 func (s *coreStore) CommitLater(ops []mesh.Op, done func(error)) {
 	began := time.Now()
 	var puts []func() error
-	urgent := bundle.Precedence(0)
+	precedence := bundle.Precedence(0)
 	for _, op := range ops {
 		it, key, id := s.item(op, began)
 		if id != nil {
-			s.put([]bundle.ID{*id})
+			s.onAtCore([]bundle.ID{*id})
 		}
 		if it != nil && (s.withholds == nil || !s.withholds(*it)) {
-			puts, urgent = append(puts, s.putting(*it, key)), max(urgent, it.Precedence())
+			puts = append(puts, s.prepareUpload(*it, key))
+			precedence = max(precedence, it.Precedence())
 		}
 	}
 	if len(puts) == 0 {
 		done(nil)
 		return
 	}
-	s.work.Go(urgent, func() {
+	s.work.Go(precedence, func() {
 		var err error
 		for _, put := range puts {
 			err = errors.Join(err, put())
@@ -248,29 +251,31 @@ func (s *coreStore) CommitLater(ops []mesh.Op, done func(error)) {
 	})
 }
 
-// putting notes that a thing is on its way, in the order of the calls.
-func (s *coreStore) putting(it coresync.Item, key [16]byte) (put func() error) {
+// prepareUpload returns a function that uploads an item and records key in the ledger. The
+// functions for one bundle ID complete in the order of the calls to prepareUpload.
+func (s *coreStore) prepareUpload(it coresync.Item, key [16]byte) (put func() error) {
 	id := it.ID()
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	before, mine := s.way[id], make(chan struct{})
-	s.way[id] = mine
+	previous, finished := s.inFlight[id], make(chan struct{})
+	s.inFlight[id] = finished
 	return func() error {
 		fate, err := s.edge.Put(s.ctx, it)
 		if err == nil && fate == coresync.Stored {
 			s.unique.Add(itemSize(it.Bundle, it.Purge))
 		}
-		if before != nil {
-			<-before
+		if previous != nil {
+			<-previous
 		}
 		s.mu.Lock()
-		if close(mine); s.way[id] == mine {
-			delete(s.way, id)
+		close(finished)
+		if s.inFlight[id] == finished {
+			delete(s.inFlight, id)
 		}
 		s.mu.Unlock()
 		switch {
 		case errors.Is(err, coresync.ErrFull):
-			s.left.Store(true)
+			s.refusedFull.Store(true)
 			return mesh.ErrStoreFull
 		case errors.Is(err, coresync.ErrMetered):
 			return mesh.ErrStoreFull
@@ -279,7 +284,7 @@ func (s *coreStore) putting(it coresync.Item, key [16]byte) (put func() error) {
 		}
 		s.ledger.Add(key)
 		if it.Bundle != nil {
-			s.put([]bundle.ID{id})
+			s.onAtCore([]bundle.ID{id})
 			if s.uploaded != nil {
 				s.uploaded(*it.Bundle)
 			}
@@ -288,7 +293,7 @@ func (s *coreStore) putting(it coresync.Item, key [16]byte) (put func() error) {
 	}
 }
 
-// CommitEach is CommitLater for who waits.
+// CommitEach commits each transaction with CommitLater and waits for all results.
 func (s *coreStore) CommitEach(_ context.Context, txns [][]mesh.Op) []error {
 	errs := make([]error, len(txns))
 	var all sync.WaitGroup
@@ -303,8 +308,8 @@ func (s *coreStore) CommitEach(_ context.Context, txns [][]mesh.Op) []error {
 	return errs
 }
 
-// item is what an operation puts to the core, nil if nothing; id is a bundle
-// that is there already.
+// item applies op to the in-memory state. It returns the item to upload, or nil if there is
+// none, and its ledger key. id is set if op stores a bundle that the core already has.
 func (s *coreStore) item(op mesh.Op, began time.Time) (it *coresync.Item, key [16]byte, id *bundle.ID) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -340,12 +345,13 @@ func (s *coreStore) item(op mesh.Op, began time.Time) (it *coresync.Item, key [1
 	return nil, key, nil
 }
 
-// ageing counts the time that a bundle waits for the core into its age.
+// ageing returns a function that computes a bundle's current age: age plus the time since
+// began, during which it has waited for upload.
 func ageing(age uint32, began time.Time) func() uint32 {
 	return func() uint32 { return bundle.Hop{Age: age}.Older(time.Since(began)).Age }
 }
 
-// Records and Tombstones are none: see coreStore.
+// Records yields nothing, like Tombstones, because the store starts empty.
 func (s *coreStore) Records() iter.Seq2[mesh.Record, error] {
 	return func(func(mesh.Record, error) bool) {}
 }
@@ -354,8 +360,7 @@ func (s *coreStore) Tombstones() iter.Seq2[mesh.Tombstone, error] {
 	return func(func(mesh.Tombstone, error) bool) {}
 }
 
-// Load returns what came from the core. What went there is not asked back:
-// the node has it.
+// Load returns a bundle from the spool. Uploaded bundles cannot be loaded; the node has them already.
 func (s *coreStore) Load(_ context.Context, id bundle.ID) (mesh.Record, []byte, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -77,7 +77,7 @@ func TestCoreFlashPassesAFullQueue(t *testing.T) {
 		}
 		commit(1000, bundle.Flash)
 		synctest.Wait()
-		if done.Load() != 2 || edge.stored.Load() != 2 || told != 1 || back.Load() != 1000-64 || !s.left.Load() {
+		if done.Load() != 2 || edge.stored.Load() != 2 || told != 1 || back.Load() != 1000-64 || !s.refusedFull.Load() {
 			t.Errorf("FLASH: %d of 2 done, told of %d; %d given back", done.Load(), told, back.Load())
 		}
 		cancel()

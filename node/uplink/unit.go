@@ -82,7 +82,8 @@ func (s *unitStore) noteBlob(op mesh.PutBundle) {
 
 // found records an item that another gateway has uploaded.
 func (s *unitStore) found(n coresync.Name) {
-	if s.ledger.Add(ledgerKey(n)); n.Purge {
+	s.ledger.Add(ledgerKey(n))
+	if n.Purge {
 		return
 	}
 	s.filesMu.Lock()
@@ -91,7 +92,7 @@ func (s *unitStore) found(n coresync.Name) {
 	if file {
 		s.ledger.Add(foreignKey(b.root))
 	}
-	s.put([]bundle.ID{n.ID})
+	s.onAtCore([]bundle.ID{n.ID})
 }
 
 func ledgerKey(n coresync.Name) [16]byte {
@@ -120,7 +121,7 @@ func (s *unitStore) upload(d *deferred, done func()) {
 			return // purged or expired meanwhile
 		}
 		// What a full core refuses is handed over again when it has room.
-		_ = s.putting(it, ledgerKey(d.name))()
+		_ = s.prepareUpload(it, ledgerKey(d.name))()
 	})
 }
 
@@ -129,9 +130,10 @@ func (s *unitStore) upload(d *deferred, done func()) {
 func (s *unitStore) OpenBlob(ctx context.Context, d blob.Descriptor) (*blob.Bitmap, error) {
 	var ids []bundle.ID
 	looked, before := time.Now(), [2]int{-1}
-	for ; s.ctx.Err() == nil; sleep.For(s.ctx, coreBoxes) {
+	for ; s.ctx.Err() == nil; sleep.For(s.ctx, mailboxInterval) {
 		var ours bool
-		if ids, ours = s.naming(d.Root, ids); ours {
+		ids, ours = s.naming(d.Root, ids)
+		if ours {
 			break
 		}
 		if len(ids) == 0 {
@@ -154,7 +156,8 @@ func (s *unitStore) naming(root blob.Root, ids []bundle.ID) (_ []bundle.ID, ours
 	s.filesMu.Lock()
 	defer s.filesMu.Unlock()
 	other := func(id bundle.ID) bool { return s.blobs[id].root != root }
-	if ids = slices.DeleteFunc(ids, other); len(ids) == 0 {
+	ids = slices.DeleteFunc(ids, other)
+	if len(ids) == 0 {
 		ids = slices.Clone(slices.DeleteFunc(slices.Collect(maps.Keys(s.blobs)), other))
 	}
 	return ids, slices.ContainsFunc(ids, func(id bundle.ID) bool {

@@ -1,7 +1,14 @@
-// Package uplink syncs a node with the core. As with a USB drive (package carry), a
-// second agent in this process uses the core as its store, and is linked to the
-// node's agent while the core is reachable. Uploads and downloads are thus scheduled,
-// accounted and verified as with any neighbour.
+// Package uplink syncs a node with the core, the optional servers that relay encrypted bundles
+// between sites. A second mesh agent in this process, the core's agent, uses the core as its
+// store, and is linked to the node's agent while the core is reachable. Uploads and downloads
+// are thus scheduled, accounted and verified as with any neighbour. Package carry treats a USB
+// drive in the same way.
+//
+// The core files bundles and purge records in mailboxes, one for each recipient tag. A
+// downloaded bundle or purge record is called a parcel.
+//
+// Start with [New] and [Uplink.Run]. [Uplink.Core] reports the state of the connection, and
+// [Routes] serves it over HTTP.
 package uplink
 
 import (
@@ -34,69 +41,70 @@ import (
 	"outrider/store/keep"
 )
 
-// CoreNode is the neighbour that stands for the core. It is no key's name, so
-// nobody can be admitted under it.
+// CoreNode is the node ID under which the core appears as a neighbour. It is not derived from a
+// key, so no real node can be admitted under it.
 var CoreNode = identity.NodeID([]byte("outrider/v1 the core's own agent"))
 
-// What the way to the core waits for.
+// File names, intervals and limits of the uplink.
 const (
-	coreFolder  = "core"                 // in the node's
-	reachedFile = "reached"              // when the core was, in a run before
-	coreTick    = 100 * time.Millisecond // between two looks for what the node has on disk now
-	corePatient = 2 * time.Minute        // for the node to take a parcel, then it is put off
-	coreHold    = 20 * time.Second       // between two words that a parcel is still being taken
-	coreBoxes   = time.Second            // between two looks whether the mailboxes have changed
-	coreBytes   = 1 << 40                // no limit: the core has its own
+	coreFolder      = "core"                 // subdirectory of the node's data directory
+	reachedFile     = "reached"              // holds the time of the last contact with the core
+	coreTick        = 100 * time.Millisecond // between two checks of which parcels the node has stored
+	parcelTimeout   = 2 * time.Minute        // a parcel that the node has not stored after this long is postponed
+	holdInterval    = 20 * time.Second       // between two requests to the core not to redeliver a parcel yet
+	mailboxInterval = time.Second            // between two checks for changed mailboxes
+	coreBytes       = 1 << 40                // effectively unlimited: the core enforces its own limit
 )
 
-// Deps are what the way to the core needs of the node.
+// Deps holds the settings and node services that an [Uplink] needs.
 type Deps struct {
 	Settings config.Core // the table [core]
-	Folder   string      // the node's, where files are whose settings name no other
+	Folder   string      // the node's data directory; relative paths in Settings start here
 	Self     identity.NodeID
 	Preset   identity.Preset
 	Started  time.Time
-	Agent    *mesh.Shell                   // the node's own
-	Unit     *gateway.Service              // nil: it serves this node alone
-	Secret   func() identity.NetworkSecret // the newest
-	Now      func() time.Time              // by the node's clock
-	AtCore   func(bundle.ID)               // hears of bundles submitted here that are at the core
-	Changed  func()                        // hears that the core came or went, and each minute
+	Agent    *mesh.Shell                   // the node's own mesh agent
+	Unit     *gateway.Service              // divides the work between gateways; if nil, the uplink serves only this node
+	Secret   func() identity.NetworkSecret // returns the newest network secret
+	Now      func() time.Time              // the node's clock
+	AtCore   func(bundle.ID)               // called when a bundle submitted on this node is at the core
+	Changed  func()                        // called when the connection's state changes, and every minute
 	Log      *slog.Logger
 
-	ProxyOnly func() bool                            // whether a policy forbids the direct way; may be nil
-	Policy    func() (pins []string, ways []way.Way) // what a policy adds to the settings; may be nil
-	Urgent    func(payload []byte) bool              // whether a control object goes before all mail; may be nil
+	ProxyOnly func() bool                            // whether a policy forbids direct connections; may be nil
+	Policy    func() (pins []string, ways []way.Way) // the pins and proxies that policies add to the settings; may be nil
+	Urgent    func(payload []byte) bool              // whether a control object goes before all messages; may be nil
 
 	// Dial and StreamPair replace the sockets to the core and to its agent, for tests in virtual time. They may be nil.
 	Dial       func(ctx context.Context, addr string) (net.Conn, error)
 	StreamPair func() (a, b pipe.Conn, err error)
 }
 
-// Uplink is a node's way to its core. A nil one is that of a node without.
+// Uplink is a node's connection to its core. A nil *Uplink is valid, and means that no core is
+// configured.
 type Uplink struct {
 	node Deps
 	edge *coresync.Edge
 
-	broken  error // why it cannot run
-	waiting recentCount
-	unique  atomic.Int64 // see coreStore
+	broken  error        // why the uplink cannot run, or nil
+	waiting recentCount  // cached count of the items that wait to be transferred
+	unique  atomic.Int64 // total size of the distinct items transferred
 	repairs repairCounts
 
-	mu      sync.Mutex
-	reached time.Time // in a run before this one
-	agent   *mesh.Shell
-	store   *unitStore
-	session *session // of agent and store
-	boxes   int
+	mu           sync.Mutex
+	reached      time.Time   // last contact before this process started
+	agent        *mesh.Shell // the core's agent
+	store        *unitStore
+	session      *session // owns agent and store; all three are nil between sessions
+	mailboxCount int      // number of tags that the node reads
 }
 
-// errOpsec: in an opsec network nobody is told who reads what.
+// errOpsec disables the uplink under the opsec preset, because the core would learn which tags
+// the node reads.
 var errOpsec = errors.New("uplink: the network's preset is opsec: it tells nobody which tags it reads, so no core is used")
 
-// New makes the way to the core that the settings name; nil when they name none.
-// A node without its core is still a node: what is wrong is told by status and
-// doctor.
+// New returns the uplink to the core that the settings name, or nil if they name none. It never
+// fails, because a node must run without its core; status and doctor report any setup error.
 func New(d Deps) *Uplink {
 	if len(d.Settings.Servers) == 0 {
 		return nil
@@ -107,18 +115,22 @@ func New(d Deps) *Uplink {
 	u := &Uplink{node: d}
 	u.reached = u.readReached()
 	c := Edge(d.Settings, d.Folder)
-	c.ProxyOnly, c.Policy, c.Dial = d.ProxyOnly, d.Policy, d.Dial
+	c.ProxyOnly = d.ProxyOnly
+	c.Policy = d.Policy
+	c.Dial = d.Dial
 	c.Metering = coresync.Metering{DailyBytes: int64(d.Settings.DailyMB) * 1e6, File: d.file("usage")}
 	c.Metering.Minimum, _ = bundle.ParsePrecedence(d.Settings.MinPrecedence) // validated; empty is routine
-	if u.edge, u.broken = coresync.New(c, d.Log); u.broken == nil && d.Preset == identity.PresetOpsec {
+	u.edge, u.broken = coresync.New(c, d.Log)
+	if u.broken == nil && d.Preset == identity.PresetOpsec {
 		u.broken = errOpsec
 	}
 	return u
 }
 
-// Edge says how the core is reached by the settings of a node in a folder.
+// Edge converts a node's [core] settings to the configuration of a core client. Relative paths
+// are resolved against folder.
 func Edge(c config.Core, folder string) coresync.Config {
-	at := func(path string) string {
+	resolve := func(path string) string {
 		if path == "" || filepath.IsAbs(path) {
 			return path
 		}
@@ -126,17 +138,18 @@ func Edge(c config.Core, folder string) coresync.Config {
 	}
 	ways := c.Ways()
 	for i := range ways {
-		ways[i].LoginFile = at(ways[i].LoginFile)
+		ways[i].LoginFile = resolve(ways[i].LoginFile)
 	}
 	return coresync.Config{
-		Servers: c.Servers, SeedFile: at(c.SeedFile), CertFile: at(c.CertFile), KeyFile: at(c.KeyFile), CAFile: at(c.CAFile), Pins: c.Pins, Ways: ways,
+		Servers: c.Servers, SeedFile: resolve(c.SeedFile), CertFile: resolve(c.CertFile), KeyFile: resolve(c.KeyFile), CAFile: resolve(c.CAFile), Pins: c.Pins, Ways: ways,
 	}
 }
 
 // file is the path of one of the uplink's own files.
 func (d Deps) file(name string) string { return filepath.Join(d.Folder, coreFolder, name) }
 
-// Run serves until ctx ends.
+// Run keeps the node in sync with the core until ctx ends. It returns at once if the uplink is
+// nil or cannot run.
 func (u *Uplink) Run(ctx context.Context) error {
 	if u == nil {
 		return nil
@@ -149,7 +162,7 @@ func (u *Uplink) Run(ctx context.Context) error {
 	u.node.Unit.Await(ctx)
 	g, ctx := errgroup.WithContext(ctx)
 	g.Go(func() error { return u.edge.Run(ctx) })
-	g.Go(func() error { return u.tell(ctx) })
+	g.Go(func() error { return u.reportStatus(ctx) })
 	g.Go(func() error {
 		if core, ok := u.lastCore(); ok {
 			if err := u.runAgent(ctx, core); err != nil {
@@ -169,8 +182,9 @@ func (u *Uplink) Run(ctx context.Context) error {
 	return unlessEnded(ctx, g.Wait())
 }
 
-// tell keeps screens and the note of when the core was reached up to date.
-func (u *Uplink) tell(ctx context.Context) error {
+// reportStatus calls Deps.Changed at each change of the connection and every minute. While the
+// core is reachable, it also saves the time of the last contact.
+func (u *Uplink) reportStatus(ctx context.Context) error {
 	minute := time.NewTicker(time.Minute)
 	defer minute.Stop()
 	for {
@@ -205,7 +219,8 @@ func (u *Uplink) readReached() (t time.Time) {
 func (u *Uplink) writeReached() {
 	raw, err := u.node.Now().UTC().Truncate(time.Second).MarshalText()
 	if err == nil {
-		if err = os.MkdirAll(u.node.file(""), 0o700); err == nil {
+		err = os.MkdirAll(u.node.file(""), 0o700)
+		if err == nil {
 			err = os.WriteFile(u.node.file(reachedFile), raw, 0o600) // only a hint, not worth two syncs a minute
 		}
 	}
@@ -214,7 +229,7 @@ func (u *Uplink) writeReached() {
 	}
 }
 
-// Standing is whether the core is in reach, and when it was last.
+// Standing reports whether the core is reachable, and when it was last reached, by the node's clock.
 func (u *Uplink) Standing() (up bool, last time.Time) {
 	if u == nil {
 		return false, time.Time{}
@@ -230,8 +245,8 @@ func (u *Uplink) Standing() (up bool, last time.Time) {
 	return up, u.node.Now().Add(-time.Since(st.Reached))
 }
 
-// runAgent runs the agent of one core, until ctx ends or another core is
-// reached instead.
+// runAgent runs one session with the given core. It returns when ctx ends, when a different
+// core answers, or when refused uploads can be retried; Run then starts a new session.
 func (u *Uplink) runAgent(ctx context.Context, core [16]byte) (err error) {
 	ledger, err := coresync.OpenLedger(u.node.file(""), core)
 	if err != nil {
@@ -239,18 +254,19 @@ func (u *Uplink) runAgent(ctx context.Context, core [16]byte) (err error) {
 	}
 	defer func() { err = errors.Join(err, ledger.Close()) }()
 	_ = keep.Replace(u.node.file(idFile), core[:]) // see lastCore
-	done, err := openCursor(u.node.file("mailboxes"), core, keep.Replace)
+	caughtUp, err := openCursor(u.node.file("mailboxes"), core, keep.Replace)
 	if err != nil {
 		return err
 	}
 	ctx, end := context.WithCancel(ctx)
 	defer end()
-	c := &session{u: u, lists: u.edge, core: core, ledger: ledger, cursor: done, arrived: make(chan struct{}, 1), boxes: make(chan struct{}, 1)}
+	c := &session{u: u, client: u.edge, core: core, ledger: ledger, cursor: caughtUp, arrived: make(chan struct{}, 1), relist: make(chan struct{}, 1)}
 	down := newDownloads(u.edge, u.node.Agent.Lacks, func(root blob.Root, leaves []int) { c.agent.LeavesHere(root, leaves) })
-	c.store = newCoreStore(ctx, u.edge, ledger, c.isThere, down)
-	c.store.purgesRead(done.Purges())
-	c.store.urgent, c.feed = u.node.Urgent, u.edge.NewFeed(core, u.node.file("checkpoint"), feedReader{c})
-	c.store.purgesRead(c.feed.Purges())
+	c.store = newCoreStore(ctx, u.edge, ledger, c.notifyAtCore, down)
+	c.store.resumePurges(caughtUp.Purges())
+	c.store.urgent = u.node.Urgent
+	c.feed = u.edge.NewFeed(core, u.node.file("checkpoint"), feedReader{c})
+	c.store.resumePurges(c.feed.Purges())
 	defer c.store.files.close()
 	c.store.unique = &u.unique
 	unit := newUnitStore(c.store, u.edge, u.node)
@@ -283,7 +299,7 @@ func (u *Uplink) runAgent(ctx context.Context, core [16]byte) (err error) {
 	})
 	g.Go(func() error {
 		defer end()
-		return c.contacts(ctx)
+		return c.serveConnections(ctx)
 	})
 	return unlessEnded(ctx, g.Wait())
 }
@@ -291,34 +307,35 @@ func (u *Uplink) runAgent(ctx context.Context, core [16]byte) (err error) {
 func (u *Uplink) set(c *session, a *mesh.Shell, s *unitStore) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
-	u.session, u.agent, u.store = c, a, s
+	u.session = c
+	u.agent = a
+	u.store = s
 }
 
-// A session is the life of one core's agent.
+// A session is the state of one run of the core's agent. It spans reconnections to the same core.
 type session struct {
 	u          *Uplink
-	lists      lists
+	client     mailboxClient
 	feed       *coresync.Feed
-	core       [16]byte
-	ledger     *coresync.Ledger
+	core       [16]byte         // the core's ID
+	ledger     *coresync.Ledger // the items known to be at the core
 	agent      *mesh.Shell
 	store      *coreStore
 	verifier   *verifier
 	repairer   *repairer
-	generation uint32
-	overBudget bool // the link's daily budget has run out in this session
+	generation uint32 // of the network secret that the agent uses
+	overBudget bool   // the link's daily budget has run out in this session
 	cursor     *cursor
-	follows    followed
-	arrived    chan struct{} // 1 deep: a parcel waits for the node
-	boxes      chan struct{} // 1 deep: mailboxes may need a list
+	selector   watchSelector
+	arrived    chan struct{} // capacity 1; signals that a parcel waits for the node
+	relist     chan struct{} // capacity 1; signals that mailboxes may need listing
 
 	mu  sync.Mutex
-	all coresync.Mailboxes // that this node reads
+	all coresync.Mailboxes // all that this node reads, watched or not
 }
 
-// isThere tells the users of bundles that are at the core. Theirs are those
-// that were submitted here.
-func (c *session) isThere(ids []bundle.ID) {
+// notifyAtCore calls Deps.AtCore for those of the bundles that were submitted on this node.
+func (c *session) notifyAtCore(ids []bundle.ID) {
 	for i, st := range c.u.node.Agent.Standings(ids) {
 		if st.Own {
 			c.u.node.AtCore(ids[i])
@@ -326,9 +343,9 @@ func (c *session) isThere(ids []bundle.ID) {
 	}
 }
 
-// contacts is a contact with the core after the other, until another core
-// answers.
-func (c *session) contacts(ctx context.Context) error {
+// serveConnections serves one connection to the core after another. It returns when the session
+// must end: ctx has ended, a different core answers, or refused uploads can be retried.
+func (c *session) serveConnections(ctx context.Context) error {
 	for {
 		up, core, err := c.u.edge.Up(ctx)
 		if err != nil {
@@ -338,8 +355,8 @@ func (c *session) contacts(ctx context.Context) error {
 			c.u.node.Log.Warn("the core's identity has changed; uploading everything again")
 			return nil
 		}
-		c.contact(ctx, up)
-		if c.roomAgain() {
+		c.serveConnection(ctx, up)
+		if c.canRetryUploads() {
 			c.u.node.Log.Info("uploading what the core had no space or budget for")
 			return nil
 		}
@@ -347,31 +364,38 @@ func (c *session) contacts(ctx context.Context) error {
 	}
 }
 
-// roomAgain tells whether the core takes what it had no room for, or the link no budget.
-func (c *session) roomAgain() bool {
+// canRetryUploads reports whether uploads that were refused, because the core was full or the
+// link's daily budget was used up, would now be accepted.
+func (c *session) canRetryUploads() bool {
 	st := c.u.edge.Status()
 	c.overBudget = c.overBudget || st.Budget > 0 && st.Used >= st.Budget
-	return c.store.left.Load() && c.u.edge.TakesMail() || c.overBudget && st.Used < st.Budget
+	return c.store.refusedFull.Load() && c.u.edge.TakesMail() || c.overBudget && st.Used < st.Budget
 }
 
-// contact lasts as long as the connection. What goes up does not wait for what
-// comes down.
-func (c *session) contact(ctx, up context.Context) {
+// serveConnection runs uploads and downloads independently of each other until up, the context
+// of the connection, ends, or until refused uploads can be retried.
+func (c *session) serveConnection(ctx, up context.Context) {
 	ctx, end := context.WithCancel(ctx)
 	defer end()
 	stop := context.AfterFunc(up, end)
 	defer stop()
 	var parts sync.WaitGroup
 	defer parts.Wait()
-	parts.Go(func() { defer end(); c.link(ctx) })
-	parts.Go(func() { defer end(); c.download(ctx) })
-	for ctx.Err() == nil && !c.roomAgain() {
-		sleep.For(ctx, coreBoxes)
+	parts.Go(func() {
+		defer end()
+		c.link(ctx)
+	})
+	parts.Go(func() {
+		defer end()
+		c.download(ctx)
+	})
+	for ctx.Err() == nil && !c.canRetryUploads() {
+		sleep.For(ctx, mailboxInterval)
 	}
 	end()
 }
 
-// link joins the two agents.
+// link connects the node's agent to the core's agent, and reconnects them until ctx ends.
 func (c *session) link(ctx context.Context) {
 	for ctx.Err() == nil {
 		if s := c.u.node.Secret(); s.Generation != c.generation {
@@ -395,7 +419,7 @@ func (c *session) link(ctx context.Context) {
 	}
 }
 
-// streamPair is a stream inside the process.
+// streamPair returns the two ends of a Unix socket pair.
 func streamPair() (a, b pipe.Conn, err error) {
 	fds, err := unix.Socketpair(unix.AF_UNIX, unix.SOCK_STREAM|unix.SOCK_CLOEXEC|unix.SOCK_NONBLOCK, 0)
 	if err != nil {
@@ -404,7 +428,7 @@ func streamPair() (a, b pipe.Conn, err error) {
 	var conns [2]*net.UnixConn
 	for i, fd := range fds {
 		f := os.NewFile(uintptr(fd), "core")
-		c, err := net.FileConn(f) // has a descriptor of its own
+		c, err := net.FileConn(f) // duplicates the descriptor
 		f.Close()
 		if err != nil {
 			return nil, nil, fmt.Errorf("uplink: %w", err)
@@ -416,8 +440,8 @@ func streamPair() (a, b pipe.Conn, err error) {
 
 // take hands a parcel to the core's agent, which offers it to the node.
 func (c *session) take(ctx context.Context, p coresync.Parcel) error {
-	c.follows.Came(p)
-	if c.store.known(p) { // such as what was put from here into a mailbox that is read here too
+	c.selector.Came(p)
+	if c.store.known(p) { // for example, this node's own upload to a mailbox that it also reads
 		c.u.edge.Ack(p)
 		return nil
 	}
@@ -432,13 +456,13 @@ func (c *session) take(ctx context.Context, p coresync.Parcel) error {
 	case ctx.Err() != nil:
 		return ctx.Err()
 	case errors.Is(err, mesh.ErrLifetime):
-		c.store.drop(p, true) // it died at the core
+		c.store.drop(p, true) // it expired at the core
 		c.u.edge.Ack(p)
 		return nil
 	case err != nil && !errors.Is(err, mesh.ErrExists):
 		c.u.node.Log.Warn("cannot accept a delivery from the core; it is delivered again later", "bundle", p.ID, "err", err)
 		c.store.drop(p, false)
-		c.putOff(p)
+		c.postpone(p)
 		return nil
 	}
 	select {
@@ -448,8 +472,8 @@ func (c *session) take(ctx context.Context, p coresync.Parcel) error {
 	return nil
 }
 
-// settle acknowledges what the node has on disk, and puts off what it does
-// not take.
+// settle runs until ctx ends. It acknowledges to the core the parcels that the node has stored,
+// and postpones those that the node declines.
 func (c *session) settle(ctx context.Context) error {
 	tick := time.NewTicker(coreTick)
 	defer tick.Stop()
@@ -463,10 +487,10 @@ func (c *session) settle(ctx context.Context) error {
 			}
 			continue
 		}
-		here, there := c.u.node.Agent.Standings(ids), c.agent.Standings(ids)
+		atNode, atAgent := c.u.node.Agent.Standings(ids), c.agent.Standings(ids)
 		for i, p := range parcels {
-			if i < len(here) && i < len(there) {
-				c.settleOne(p, here[i], there[i])
+			if i < len(atNode) && i < len(atAgent) {
+				c.settleOne(p, atNode[i], atAgent[i])
 			}
 		}
 		select {
@@ -477,52 +501,54 @@ func (c *session) settle(ctx context.Context) error {
 	}
 }
 
-func (c *session) settleOne(p *spooled, here, there mesh.Standing) {
-	done := here.Settled()
+// settleOne acknowledges, postpones or keeps waiting for one parcel, given its state in the
+// node's agent and in the core's agent.
+func (c *session) settleOne(p *spooled, atNode, atAgent mesh.Standing) {
+	done := atNode.Settled()
 	if p.Purge != nil {
-		done = here.Gone()
+		done = atNode.Gone()
 	}
 	switch {
-	case done, p.Purge == nil && there.State == mesh.StateSuperseded: // the latter: the node has judged it and wants none of it
+	case done, p.Purge == nil && atAgent.State == mesh.StateSuperseded: // superseded: the node has examined the bundle and does not want it
 		c.store.forget(p, true)
 		c.u.edge.Ack(p.Parcel)
-	case here.Refused(), time.Since(p.at) > corePatient:
+	case atNode.Refused(), time.Since(p.at) > parcelTimeout:
 		c.store.forget(p, false)
-		c.putOff(p.Parcel)
-	case time.Since(p.held) > coreHold:
+		c.postpone(p.Parcel)
+	case time.Since(p.held) > holdInterval:
 		p.held = time.Now()
-		c.lists.Hold(p.Parcel)
+		c.client.Hold(p.Parcel)
 	}
 }
 
-// putOff gives back what the node does not take now. The core waits for few
-// acknowledgements at a time, and then delivers nothing more, however urgent:
-// so this is acknowledged too, and a list of its mailbox finds it again.
-func (c *session) putOff(p coresync.Parcel) {
-	c.store.putOff.Add(keyOf(p))
+// postpone schedules a later download of a parcel that the node does not accept now. The core
+// allows only a few unacknowledged parcels, and then delivers nothing more, however urgent. So
+// this parcel is acknowledged too, and a later listing of its mailbox finds it again.
+func (c *session) postpone(p coresync.Parcel) {
+	c.store.backoffs.Add(keyOf(p))
 	if c.feed != nil {
-		c.feed.Retry(p.Tag(), max(c.store.putOff.Left(keyOf(p)), restMin))
+		c.feed.Retry(p.Tag(), max(c.store.backoffs.Left(keyOf(p)), backoffMin))
 	}
-	left, err := c.cursor.Lacks(p.Tag())
+	removed, err := c.cursor.Lacks(p.Tag())
 	if err != nil {
 		c.u.node.Log.Warn("cannot save which mailboxes need listing; the core delivers again", "err", err)
 		return
 	}
-	c.lists.Ack(p)
-	if left {
-		c.lookAgain()
+	c.client.Ack(p)
+	if removed {
+		c.wakeCatchUp()
 	}
 }
 
-// lookAgain has the mailboxes looked at that need a list.
-func (c *session) lookAgain() {
+// wakeCatchUp signals catchUp that mailboxes may need listing.
+func (c *session) wakeCatchUp() {
 	select {
-	case c.boxes <- struct{}{}:
+	case c.relist <- struct{}{}:
 	default:
 	}
 }
 
-// unlessEnded is an error, but that of a ctx that has ended.
+// unlessEnded returns err, or nil if ctx has ended.
 func unlessEnded(ctx context.Context, err error) error {
 	if ctx.Err() != nil {
 		return nil

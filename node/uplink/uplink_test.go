@@ -120,7 +120,7 @@ func TestCursorOnAFullDisk(t *testing.T) {
 // listed from time to time; one in which something came is among the first.
 func TestManyMailboxes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		var f followed
+		var f watchSelector
 		var m coresync.Mailboxes
 		tag := func(i int) identity.Tag { return identity.Tag{byte(i >> 8), byte(i)} }
 		for i := range coresync.MaxWatched + 50 {
@@ -145,7 +145,7 @@ func TestManyMailboxes(t *testing.T) {
 			t.Errorf("%d need no list any more", len(done.Tags))
 		}
 		time.Sleep(time.Minute)
-		if due, wait = f.Due(all()); len(due.Tags) != coresync.MaxWatched || wait != followRest-time.Minute {
+		if due, wait = f.Due(all()); len(due.Tags) != coresync.MaxWatched || wait != unwatchedInterval-time.Minute {
 			t.Errorf("a minute later %d may be listed, wait %v", len(due.Tags), wait)
 		}
 		time.Sleep(wait)
@@ -158,8 +158,8 @@ func TestManyMailboxes(t *testing.T) {
 			t.Error("a lively mailbox is not delivered from")
 		}
 		m.Tags = m.Tags[:10]
-		if few := f.Choose(m); len(few.Tags) != 10 || len(f.rest) != 0 {
-			t.Errorf("%d followed, %d not", len(few.Tags), len(f.rest))
+		if few := f.Choose(m); len(few.Tags) != 10 || len(f.unwatched) != 0 {
+			t.Errorf("%d followed, %d not", len(few.Tags), len(f.unwatched))
 		}
 	})
 }

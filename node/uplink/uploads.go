@@ -14,66 +14,68 @@ import (
 )
 
 const (
-	coreUploads = 16 // chunks of 512 KiB that are being put
-	coreLooks   = 8  // files that the core is asked about at once: on a thin line all that is sent later waits behind the questions
+	maxChunkUploads = 16 // concurrent uploads of 512 KiB chunks
+	maxFileQueries  = 8  // concurrent queries about files; on a slow link, all later traffic waits behind them
 )
 
-// coreFiles are the files' leaves on their way up: leaves of a group gather until
-// the chunk is whole and can be put.
+// coreFiles uploads files to the core. The mesh agent writes a file as Merkle tree leaves.
+// coreFiles buffers the leaves of each group until the group is complete, and uploads it as one
+// chunk.
 type coreFiles struct {
 	ctx     context.Context
 	edge    coreEdge
 	foreign func(blob.Root) bool // whether another gateway is known to upload a file; may be nil
 
-	window  chan struct{} // of uploads
-	looks   chan struct{} // of questions what is there
-	mu      *sync.Mutex
-	byRoot  map[blob.Root]*coreFile
-	down    *downloads // what the node lacks
-	uploads *sync.WaitGroup
-	failed  *error // of an upload since the last sync
+	uploadSlots chan struct{} // semaphore for uploads
+	querySlots  chan struct{} // semaphore for queries
+	mu          *sync.Mutex
+	byRoot      map[blob.Root]*coreFile
+	down        *downloads // downloads of the files that the node lacks
+	uploads     *sync.WaitGroup
+	failed      *error // upload errors since the last sync
 }
 
-// A coreFile is one file.
+// A coreFile is the upload state of one file.
 type coreFile struct {
-	desc   blob.Descriptor
-	own    map[int]bool // chunks that are there by this node
-	groups map[int]*coreGroup
-	wanted bool // the node lacks it, or did
-	told   bool // the manifest was put
+	desc         blob.Descriptor
+	own          map[int]bool // chunks at the core that need no upload; see open
+	groups       map[int]*coreGroup
+	wanted       bool // the node lacks part of the file, or did
+	manifestSent bool // the manifest was uploaded
 
 	repairing bool // chunks that the core has lost are being uploaded again
 }
 
-// A coreGroup is a chunk that is not there.
+// A coreGroup buffers a chunk that is not at the core yet.
 type coreGroup struct {
-	raw    []byte
-	proof  blob.GroupProof
-	leaves [][]byte
-	have   int
-	going  bool // whole, and being put
+	raw       []byte // the encoded proof
+	proof     blob.GroupProof
+	leaves    [][]byte
+	have      int  // number of leaves received
+	uploading bool // complete, and being uploaded
 }
 
 func newCoreFiles(ctx context.Context, edge coreEdge, down *downloads) coreFiles {
 	return coreFiles{
-		ctx: ctx, edge: edge, window: make(chan struct{}, coreUploads), looks: make(chan struct{}, coreLooks), mu: &sync.Mutex{}, byRoot: map[blob.Root]*coreFile{},
+		ctx: ctx, edge: edge, uploadSlots: make(chan struct{}, maxChunkUploads), querySlots: make(chan struct{}, maxFileQueries), mu: &sync.Mutex{}, byRoot: map[blob.Root]*coreFile{},
 		down: down, uploads: &sync.WaitGroup{}, failed: new(error),
 	}
 }
 
-// close waits until nothing is on its way up any more; ctx has ended.
+// close waits for the uploads in progress. f.ctx must have ended.
 func (f *coreFiles) close() { f.uploads.Wait() }
 
-// open asks what is there. Unless the file is another gateway's, only what this node has put
-// counts: what others claim to have put may be anything. Of a file that the node lacks
-// nothing counts until it is here.
+// open asks the core which chunks of a file it has, and returns the leaves that need no upload.
+// Only chunks that this node uploaded count, because those of other nodes may be invalid,
+// unless another gateway is responsible for the file. For a file that the node is downloading,
+// open returns no leaves: they count only once they have been downloaded.
 func (f *coreFiles) open(d blob.Descriptor) (*blob.Bitmap, error) {
 	select {
-	case f.looks <- struct{}{}:
+	case f.querySlots <- struct{}{}:
 	case <-f.ctx.Done():
 		return nil, f.ctx.Err()
 	}
-	defer func() { <-f.looks }()
+	defer func() { <-f.querySlots }()
 	ask := f.edge.Verify // a chunk that counts now is not uploaded
 	if lacks, _ := f.down.lacks(d.Root); len(lacks) > 0 {
 		ask = f.edge.Have // the download finds damage
@@ -104,7 +106,8 @@ func (f *coreFiles) open(d blob.Descriptor) (*blob.Bitmap, error) {
 	return have, nil
 }
 
-// idle says that no file is on its way up. A chunk that the node's disk has lost is not.
+// idle reports whether no file has chunks left to upload. Chunks that the node's own disk has
+// lost do not count.
 func (f *coreFiles) idle() bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -150,13 +153,13 @@ func (f *coreFiles) writeProof(root blob.Root, group int, raw []byte) error {
 	return nil
 }
 
-// writeLeaf takes a leaf, and puts the chunk with its last one. It waits
-// while too many are being put.
+// writeLeaf verifies and buffers a leaf, and starts the upload of its chunk once that is
+// complete. It blocks while maxChunkUploads uploads are in progress.
 func (f *coreFiles) writeLeaf(root blob.Root, leaf int, data []byte) error {
 	group, at := leaf/blob.GroupLeaves, leaf%blob.GroupLeaves
 	f.mu.Lock()
 	file := f.byRoot[root]
-	if file != nil && file.own[group] { // it is there
+	if file != nil && file.own[group] { // already at the core
 		f.mu.Unlock()
 		return nil
 	}
@@ -173,37 +176,38 @@ func (f *coreFiles) writeLeaf(root blob.Root, leaf int, data []byte) error {
 		g.leaves[at] = bytes.Clone(data)
 		g.have++
 	}
-	if g.have < len(g.leaves) || g.going {
+	if g.have < len(g.leaves) || g.uploading {
 		f.mu.Unlock()
-		return nil // more is to come
+		return nil // incomplete, or already uploading
 	}
 	if f.down.There(root, group) {
 		delete(file.groups, group)
 		f.mu.Unlock()
 		return nil
 	}
-	g.going = true
+	g.uploading = true
 	f.mu.Unlock()
 	select {
-	case f.window <- struct{}{}:
+	case f.uploadSlots <- struct{}{}:
 	case <-f.ctx.Done():
 		return f.ctx.Err()
 	}
 	f.uploads.Go(func() {
-		defer func() { <-f.window }()
+		defer func() { <-f.uploadSlots }()
 		f.upload(file, group, g)
 	})
 	return nil
 }
 
-// upload puts a chunk. One that could not be put stays: its last leaf counts as
-// not written, so it comes again after a while, and the chunk goes again.
+// upload uploads a chunk. After a failure the chunk stays buffered and sync returns the error.
+// Its last leaf then counts as not written, so the agent writes it again later, which retries
+// the upload.
 func (f *coreFiles) upload(file *coreFile, group int, g *coreGroup) {
 	_, err := f.edge.Put(f.ctx, coresync.Item{Chunk: &coresync.Chunk{Blob: file.desc, Index: group, Proof: g.raw, Leaves: g.leaves}})
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if err != nil {
-		g.going = false
+		g.uploading = false
 		*f.failed = errors.Join(*f.failed, err)
 		return
 	}
@@ -211,8 +215,9 @@ func (f *coreFiles) upload(file *coreFile, group int, g *coreGroup) {
 	delete(file.groups, group)
 }
 
-// sync waits for the chunks that are being put. Leaves of a chunk that is not
-// whole count as had too: they are asked for again if this process ends.
+// sync waits for the uploads in progress, uploads the manifests of the files in roots that are
+// now complete, and returns all errors since the last call. The buffered leaves of an
+// incomplete chunk count as written too: they are requested again if this process ends.
 func (f *coreFiles) sync(roots []blob.Root) error {
 	f.uploads.Wait()
 	f.mu.Lock()
@@ -220,8 +225,8 @@ func (f *coreFiles) sync(roots []blob.Root) error {
 	*f.failed = nil
 	var whole []*coreFile
 	for _, root := range roots {
-		if file := f.byRoot[root]; file != nil && !file.told && len(file.own) == file.desc.Geometry().Groups() {
-			file.told = true
+		if file := f.byRoot[root]; file != nil && !file.manifestSent && len(file.own) == file.desc.Geometry().Groups() {
+			file.manifestSent = true
 			whole = append(whole, file)
 		}
 	}

@@ -135,7 +135,7 @@ func TestCoreIsAskedForFewFilesAtOnce(t *testing.T) {
 			})
 		}
 		all.Wait()
-		if edge.asked != 100 || edge.most > coreLooks {
+		if edge.asked != 100 || edge.most > maxFileQueries {
 			t.Errorf("%d questions, %d at once", edge.asked, edge.most)
 		}
 	})

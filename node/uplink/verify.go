@@ -20,7 +20,7 @@ const (
 	verifyTick  = 500 * time.Millisecond
 	verifyBatch = 128             // names in one request: 0.4 s of a 64 kb/s link
 	verifyDelay = 2 * time.Second // after a reconnection, so that waiting mail goes first
-	verifyRetry = 5 * time.Second // after an error, doubled up to catchMax
+	verifyRetry = 5 * time.Second // after an error, doubled up to catchUpMax
 	maxChecks   = 65_536          // in one queue; a sweep finds the others
 
 	// Routine checks are paid from a credit, which grows with the link's other traffic.
@@ -205,7 +205,7 @@ func (v *verifier) checkNext(ctx context.Context, before coresync.Status) bool {
 		return false
 	}
 	lost, err := v.items.repair(ctx, batch)
-	for wait := verifyRetry; err != nil && ctx.Err() == nil; wait = min(2*wait, catchMax) {
+	for wait := verifyRetry; err != nil && ctx.Err() == nil; wait = min(2*wait, catchUpMax) {
 		sleep.For(ctx, wait)
 		var more bool
 		more, err = v.items.repair(ctx, batch)
