@@ -2,6 +2,10 @@
 // themselves, the other nodes subscribe to their tags, and gateways that hear each other divide
 // the tags. It runs on every node, and sends nothing until there is a gateway. PROTOCOL.md has
 // the formats and the reasons; package uplink moves the bundles.
+//
+// A unit is all the nodes that a gateway reaches through the mesh, and a tag is the address of a
+// bundle's recipients. Start with [New] and [Service.Run]. [Service.Plan] returns the current
+// division of the tags.
 package gateway
 
 import (
@@ -226,7 +230,9 @@ func (s *Service) look(ctx context.Context) <-chan time.Time {
 	if s.backhaul == nil && len(s.notes) == 0 && len(s.serving) == 0 {
 		return nil
 	}
-	now, secrets, linked := time.Now(), s.d.Secrets(), s.d.Agent.Linked()
+	now := time.Now()
+	secrets := s.d.Secrets()
+	linked := s.d.Agent.Linked()
 	gateways := otherGateways(s.notes, s.self)
 	own, near := status{State: stateRetired}, []*record(nil)
 	if s.backhaul != nil {
@@ -235,7 +241,8 @@ func (s *Service) look(ctx context.Context) <-chan time.Time {
 	}
 	serving := chosen(gateways, now, own.Synced > 0 && time.Duration(own.Synced)*time.Second < recentFor)
 	moved := !slices.Equal(serving, s.serving)
-	if s.serving = serving; changed || moved {
+	s.serving = serving
+	if changed || moved {
 		s.subscribeSoon()
 	}
 	maps.DeleteFunc(s.lost, func(_ identity.NodeID, at time.Time) bool { return now.Sub(at) > recentFor })
@@ -295,7 +302,8 @@ func (s *Service) replan(workers []name, secrets []identity.NetworkSecret, other
 func (s *Service) route(linked []identity.NodeID) {
 	var hops []identity.NodeID
 	for _, r := range s.serving {
-		if hops = append(hops, r.signer); !slices.Contains(linked, r.signer) {
+		hops = append(hops, r.signer)
+		if !slices.Contains(linked, r.signer) {
 			hops = append(hops, r.via)
 		}
 	}
@@ -311,7 +319,8 @@ func (s *Service) announce(ctx context.Context, st status, to address, heartbeat
 	last := &status{State: stateRetired}
 	for _, r := range s.notes {
 		if r.signer == s.self && r.Status != nil {
-			if own = append(own, r); r.Status.Number > last.Number {
+			own = append(own, r)
+			if r.Status.Number > last.Number {
 				last = r.Status
 			}
 		}
@@ -324,13 +333,16 @@ func (s *Service) announce(ctx context.Context, st status, to address, heartbeat
 	case !s.post.open() || !a.due(now, st, heartbeats, s.backhaul.Waiting):
 		return
 	default:
-		if st.Waiting = uint32(s.backhaul.Waiting()); last.State != stateRetired {
+		st.Waiting = uint32(s.backhaul.Waiting())
+		if last.State != stateRetired {
 			life = statusLife(own, to, now, life)
 		}
 	}
 	st.Number = max(last.Number+1, a.last.Number+1, s.d.Now().UnixMilli())
 	if s.post.send(ctx, outgoing{note{Status: &st}, to, bundle.Immediate, life}) {
-		a.last, a.sent, a.unheard = st, now, false
+		a.last = st
+		a.sent = now
+		a.unheard = false
 	}
 }
 

@@ -141,7 +141,9 @@ func (p *post) read(ctx context.Context, id bundle.ID) *record {
 		return nil
 	}
 	if r.tag != unitTag(r.secret) { // it may have come through the core
-		r.Status, r.Subscription, r.Recheck = nil, nil, nil
+		r.Status = nil
+		r.Subscription = nil
+		r.Recheck = nil
 	}
 	age := time.Duration(b.Hop.Age) * time.Second
 	if r.Status != nil && p.d.Agent.Unaged(id) { // this node does not know how long it was off
@@ -191,7 +193,8 @@ func (p *post) send(ctx context.Context, notes ...outgoing) bool {
 			return false
 		}
 		if err := p.submit(ctx, o); err != nil {
-			if p.paused = time.Now().Add(sendRetry); ctx.Err() == nil {
+			p.paused = time.Now().Add(sendRetry)
+			if ctx.Err() == nil {
 				p.d.Log.Warn("cannot store a gateway note; retrying", "err", err)
 			}
 			return false

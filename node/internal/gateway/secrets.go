@@ -85,11 +85,14 @@ func (h *handover) request(notes []*record, secrets []identity.NetworkSecret, no
 		if !ok {
 			next = retry{now.Add(requestDelay), retryFirst}
 		}
-		if open[r.Offer.Secret], signers[r.signer] = next, true; !now.Before(next.at) {
+		open[r.Offer.Secret] = next
+		signers[r.signer] = true
+		if !now.Before(next.at) {
 			due = append(due, r)
 		}
 	}
-	if h.asked = open; len(open) == 0 {
+	h.asked = open
+	if len(open) == 0 {
 		h.key = nil
 	}
 	if len(due) == 0 {

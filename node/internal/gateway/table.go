@@ -77,7 +77,8 @@ func (t *table) remove(id bundle.ID) {
 	delete(t.records, id)
 	t.total -= r.cost
 	t.version++
-	if t.charged[r.signer] -= r.cost; t.charged[r.signer] == 0 {
+	t.charged[r.signer] -= r.cost
+	if t.charged[r.signer] == 0 {
 		delete(t.charged, r.signer)
 	}
 }

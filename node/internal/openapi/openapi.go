@@ -91,7 +91,9 @@ func access(route httpd.Route) string {
 }
 
 func parameters(route httpd.Route, doc httpd.Doc) []object {
-	list, text, one := []object{}, object{"type": "string"}, object{"type": "string", "enum": []string{"1"}}
+	list := []object{}
+	text := object{"type": "string"}
+	one := object{"type": "string", "enum": []string{"1"}}
 	header := func(name, description string, schema object) {
 		list = append(list, object{"name": name, "in": "header", "description": description, "schema": schema})
 	}
