@@ -211,7 +211,7 @@ func newEnough(version string) bool {
 	return err == nil && (major > serverMajor || major == serverMajor && minor >= serverMinor)
 }
 
-// servicePatience is how long a mailbox service waits for a server that starts together with it.
+// serverStartWait is how long a mailbox service waits for a server that starts together with it.
 const serverStartWait = 15 * time.Second
 
 var errNotListening = errors.New("coresync: core service: no server listens")

@@ -38,7 +38,7 @@ func retryUntilAnswered[T any](ctx context.Context, ask func(context.Context) (T
 	}
 }
 
-// errClusterAway is the servers' code for "JetStream system temporarily unavailable".
+// codeClusterUnavailable is the servers' code for "JetStream system temporarily unavailable".
 const codeClusterUnavailable jetstream.ErrorCode = 10008
 
 // leaderless reports whether err means that the cluster currently has no leader.
