@@ -28,6 +28,10 @@ const (
 	maxCredit      = 16 << 10 // bytes; checks of FLASH and IMMEDIATE may overdraw it by as much
 	requestCost    = 450      // bytes, about
 	nameCost       = 25
+	// A quiet link earns little credit, and urgent checks may have spent it. So that a few open
+	// bundles are still checked, up to freeChecks go without credit once in freeEvery.
+	freeChecks = 16
+	freeEvery  = 10 * time.Minute
 	// receiptTime is the age before which the lack of a receipt is no reason for a check.
 	receiptTime = 30 * time.Second
 
@@ -79,6 +83,7 @@ type verifier struct {
 	credit    int64 // bytes
 	earned    int64 // Status.Bytes up to which credit was given
 	lostFeeds uint64
+	lastFree  time.Time // of the last due checks that went without credit
 
 	mu       sync.Mutex
 	now      checkQueue // probes and forced checks, which need no credit
@@ -128,6 +133,7 @@ func newVerifier(items acknowledged, status func() coresync.Status, marker strin
 	if _, err := os.Stat(marker); err == nil {
 		v.sweepNow()
 	}
+	v.lastFree = time.Now()
 	v.probe(probeAtStart)
 	return v
 }
@@ -262,6 +268,9 @@ func (v *verifier) next() (batch []check, source batchSource) {
 		return batch, fromUrgentSweep
 	case waiting > 0 && v.affords(min(waiting, verifyBatch)):
 		return v.takeDue(verifyBatch), fromDue
+	case waiting > 0 && waiting <= freeChecks && time.Since(v.lastFree) >= freeEvery:
+		v.lastFree = time.Now()
+		return v.takeDue(waiting), fromNow
 	case !time.Now().Before(v.sweep.start) && v.affords(verifyBatch):
 		return v.takeSweep(), fromSweep
 	}

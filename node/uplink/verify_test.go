@@ -154,6 +154,23 @@ func TestUrgentAndForcedChecksNeedNoCredit(t *testing.T) {
 	})
 }
 
+func TestFewRoutineChecksAreMadeOnAQuietLink(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCountedCore(1000)
+		v, _ := c.verify(t, t.TempDir())
+		for range 60 {
+			v.recheck(dueCheck(bundle.Flash, 2, 2)) // spends all credit
+			v.recheck(dueCheck(bundle.Routine, 1, 1))
+			time.Sleep(time.Minute)
+		}
+		c.change(func() {
+			if got := c.asked[1]; got < 5 || got > 6 {
+				t.Errorf("checks of a ROUTINE bundle in an hour = %d, want one in %v", got, freeEvery)
+			}
+		})
+	})
+}
+
 func TestOneMissingItemHasEverythingChecked(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c, dir := newCountedCore(10_000), t.TempDir()
