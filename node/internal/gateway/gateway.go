@@ -236,7 +236,9 @@ func (s *Service) look(ctx context.Context) <-chan time.Time {
 	gateways := otherGateways(s.notes, s.self)
 	own, near := status{State: stateRetired}, []*record(nil)
 	if s.backhaul != nil {
-		own, near = s.backhaul.Link().status(s.d.Now()), s.withoutSilent(s.inTouch(gateways, linked, now), linked, now)
+		overIP := s.withoutPacketRadios(linked)
+		own = s.backhaul.Link().status(s.d.Now())
+		near = s.withoutSilent(s.inTouch(gateways, overIP, now), overIP, now)
 		own.Hears = namesOf(near)
 	}
 	serving := chosen(gateways, now, own.Synced > 0 && time.Duration(own.Synced)*time.Second < recentFor)

@@ -31,6 +31,25 @@ func (r *record) hop(linked []identity.NodeID) identity.NodeID {
 	return r.via
 }
 
+// withoutPacketRadios returns the neighbours that something other than a packet radio reaches.
+// Gateways share no work over such a radio: it is slower than their backhauls, and takes
+// many minutes to notice that a neighbour has left.
+func (s *Service) withoutPacketRadios(linked []identity.NodeID) (overIP []identity.NodeID) {
+	channels := s.d.Agent.Channels()
+	if !slices.ContainsFunc(channels, func(c mesh.ChannelStatus) bool { return c.Packet }) {
+		return linked
+	}
+	for _, c := range channels {
+		if !c.Packet {
+			overIP = append(overIP, c.Neighbours...)
+		}
+	}
+	for _, n := range s.d.Agent.Neighbours() {
+		overIP = append(overIP, n.Peer)
+	}
+	return overIP
+}
+
 // withoutSilent removes from near the gateways whose hop has stopped answering. It pings no
 // radio, where that would cost too much airtime.
 func (s *Service) withoutSilent(near []*record, linked []identity.NodeID, now time.Time) []*record {
