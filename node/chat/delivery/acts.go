@@ -12,26 +12,26 @@ import (
 	"outrider/node/chat/internal/chat"
 )
 
-var errOnce = fmt.Errorf("chat: an idempotency key has at most %d bytes: %w", chat.MaxOnce, chat.ErrInvalid)
+var errKeyTooLong = fmt.Errorf("chat: an idempotency key has at most %d bytes: %w", chat.MaxOnce, chat.ErrInvalid)
 
 // An Act identifies one send request by its idempotency key. A client that loses the response
-// repeats the request with the same key, and the message is created only once: the message's
-// row stores a keyed hash of the key and a hash of the request. Row and key are committed
-// together, so this holds across crashes, and a key is remembered only as long as its row
-// exists.
+// repeats the request with the same key, and the message is created only once. To detect the
+// repeat, the stored message (its "row") holds a keyed hash of the idempotency key and a hash
+// of the request. These are committed with the row, so they survive a crash, and they are
+// forgotten when the row is erased.
 type Act struct {
-	once string   // the client's idempotency key; empty means that no call is a repeat
-	sum  [16]byte // hash of the request
+	key string   // the client's idempotency key; empty means that no call is a repeat
+	sum [16]byte // hash of the request
 }
 
-// NewAct returns the Act for the idempotency key once. It hashes the request field by field, so
-// that reuse of the key for a different request is detected.
-func NewAct(once string, t chat.Type, to Address, fields ...[]byte) (Act, error) {
-	if once == "" {
+// NewAct returns the Act for a request with the given idempotency key. It hashes the request
+// field by field, so that reuse of the key for a different request is detected.
+func NewAct(key string, t chat.Type, to Address, fields ...[]byte) (Act, error) {
+	if key == "" {
 		return Act{}, nil
 	}
-	if len(once) > chat.MaxOnce {
-		return Act{}, errOnce
+	if len(key) > chat.MaxOnce {
+		return Act{}, errKeyTooLong
 	}
 	h := sha256.New()
 	hashField(h, []byte(t))
@@ -44,7 +44,7 @@ func NewAct(once string, t chat.Type, to Address, fields ...[]byte) (Act, error)
 	for _, f := range fields {
 		hashField(h, f)
 	}
-	return Act{once: once, sum: [16]byte(h.Sum(nil))}, nil
+	return Act{key: key, sum: [16]byte(h.Sum(nil))}, nil
 }
 
 // hashField writes b with a length prefix, so that different field lists hash differently.
@@ -83,10 +83,10 @@ func hashFix(f *chat.Fix) []byte {
 // findRepeat returns the message that an earlier request with the same key created, or nil if
 // the key is new. It returns ErrRepeat if the key was used for a different request.
 func (ob *outbox) findRepeat(a Act) (*history.Record, error) {
-	if a.once == "" {
+	if a.key == "" {
 		return nil, nil
 	}
-	r, err := ob.hist.FindOrNil(history.NameAct, []byte(a.once))
+	r, err := ob.hist.FindOrNil(history.NameAct, []byte(a.key))
 	if err != nil || r == nil {
 		return nil, err
 	}
@@ -98,24 +98,24 @@ func (ob *outbox) findRepeat(a Act) (*history.Record, error) {
 
 // recordAct stores the idempotency key and request hash in a new row.
 func (ob *outbox) recordAct(r *history.Record, a Act) {
-	if a.once != "" {
-		r.Act = &history.ActRecord{Name: ob.hist.Name(history.NameAct, []byte(a.once)), Sum: a.sum}
+	if a.key != "" {
+		r.Act = &history.ActRecord{Name: ob.hist.Name(history.NameAct, []byte(a.key)), Sum: a.sum}
 	}
 }
 
 // KnownAct reports whether an idempotency key was used for any request.
-func (ob *outbox) KnownAct(once string) (bool, error) {
-	if once == "" {
+func (ob *outbox) KnownAct(key string) (bool, error) {
+	if key == "" {
 		return false, nil
 	}
-	if len(once) > chat.MaxOnce {
-		return false, errOnce
+	if len(key) > chat.MaxOnce {
+		return false, errKeyTooLong
 	}
-	r, err := ob.hist.FindOrNil(history.NameAct, []byte(once))
+	r, err := ob.hist.FindOrNil(history.NameAct, []byte(key))
 	return r != nil, err
 }
 
-// FileAct returns the Act for sending a file. content holds the hash of the file's bytes.
+// FileAct returns the Act for sending a file. The hash argument must have consumed the file's bytes.
 func FileAct(d chat.FileDraft, a Address, content hash.Hash) (Act, error) {
 	fields := [][]byte{[]byte(d.Name), []byte(d.MediaType), content.Sum(nil)}
 	if d.Burn > 0 { // omitted when zero, so the hash matches that of releases without Burn

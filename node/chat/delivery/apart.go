@@ -11,23 +11,24 @@ import (
 	"outrider/node/chat/internal/chat"
 )
 
-// Policies can keep messages from guests and bots. The sender's node does not encrypt for them.
-// If such a message arrives anyway, the reader's node leaves it unprocessed, so that it appears
-// in no client, search result or receipt.
+// A policy can forbid guests and bots to read a message. The sender's node then does not
+// encrypt the message for them. If such a message arrives anyway, the reader's node leaves it
+// unprocessed, so that it appears in no client, search result or receipt.
 
-// separatingGroup returns the security group whose policy separates this user from other, or "".
+// separatingGroup returns the security group whose policy forbids contact between this user and
+// the other user, or "".
 func (ru *Rules) separatingGroup(other identity.UserID) string {
 	return chat.Apart(ru.Cfg.Policies, ru.Cfg.Roster, ru.User, other)
 }
 
-// keptFrom returns the policy error that keeps author's message r from reader, or nil if reader
-// may read it.
+// keptFrom returns a policy error if the reader may not read the author's message r, and nil
+// otherwise.
 func (ru *Rules) keptFrom(r *history.Record, author, reader identity.UserID) *chat.PolicyError {
 	if g := chat.Apart(ru.Cfg.Policies, ru.Cfg.Roster, author, reader); g != "" {
 		return &chat.PolicyError{Group: g, Type: r.Type, Switch: "guests"}
 	}
 	g := ru.Cfg.Policies.Policy(reader).Bot
-	if g == "" || author == reader || r.Kind == identity.Direct || r.Type == chat.TypeEdit || // an edit goes to the readers of its message
+	if g == "" || author == reader || r.Kind == identity.Direct || r.Type == chat.TypeEdit || // an edit goes to the readers of the edited message
 		slices.Contains(r.Talk.Mentions, reader) || ru.Cfg.Policies.Policy(author).BotsRead {
 		return nil
 	}
@@ -39,8 +40,8 @@ func (ru *Rules) readers(r *history.Record) []identity.UserID {
 	return slices.DeleteFunc(ru.people.Others(r.To()), func(u identity.UserID) bool { return ru.keptFrom(r, ru.User, u) != nil })
 }
 
-// refusal returns why this user may not send r, or nil: policy forbids its type or size, or
-// keeps it from all of its readers.
+// refusal returns the reason why this user may not send r, or nil. A policy may forbid the
+// message's type or size, or forbid all of its recipients to read it.
 func (ru *Rules) refusal(r *history.Record) (why *chat.PolicyError) {
 	why = ru.Cfg.Policies.Policy(ru.User).Refuses(parcelOf(r))
 	if why != nil {
@@ -61,19 +62,19 @@ func (ru *Rules) mayReach(in identity.Conversation) error {
 	return nil
 }
 
-// deferForPolicy reports whether m must stay unprocessed until a policy changes, and if so sets
-// policyWaits.
+// deferForPolicy reports whether message m must stay unprocessed until a policy changes. If so,
+// it also sets ib.policyWaits.
 func (ib *inbox) deferForPolicy(m *envelope.Opened) bool {
 	if !isVisible(m.Inner.Type) {
 		return false
 	}
 	r := history.Record{Kind: ib.epochs.OfEpoch(m.Epoch).Kind}
 	if ib.Cfg.Policies.Policy(ib.User).Bot != "" && r.FillContent(m.Inner) != nil {
-		return false // it is dropped as malformed
+		return false // the message is dropped later, as malformed
 	}
-	left := ib.rules.keptFrom(&r, m.User, ib.User) != nil
-	ib.policyWaits = ib.policyWaits || left
-	return left
+	forbidden := ib.rules.keptFrom(&r, m.User, ib.User) != nil
+	ib.policyWaits = ib.policyWaits || forbidden
+	return forbidden
 }
 
 // parcelOf returns the properties of a stored message that policies judge.
@@ -86,7 +87,7 @@ func parcelOf(r *history.Record) chat.Parcel {
 	return p
 }
 
-// parcelIn is parcelOf for a message that has no row yet.
+// parcelIn is like parcelOf, for a decrypted message that is not stored yet.
 func parcelIn(m *envelope.Opened) chat.Parcel {
 	var r history.Record
 	if typesOf[m.Inner.Type] == "" || r.FillContent(m.Inner) != nil {
@@ -95,10 +96,11 @@ func parcelIn(m *envelope.Opened) chat.Parcel {
 	return parcelOf(&r)
 }
 
-// maxLifetime returns the longest lifetime that this user may give a message to a. The policy
-// limit does not apply to items and saved files, which have their own rules.
-func (ru *Rules) maxLifetime(a *Address) time.Duration {
-	if most := ru.Cfg.Policies.Policy(ru.User).MaxLifetime; most > 0 && !a.Stays {
+// maxLifetime returns the longest lifetime that this user may give a message with the given
+// address. The policy's limit does not apply to items (such as map objects) and saved files,
+// which have their own rules.
+func (ru *Rules) maxLifetime(addr *Address) time.Duration {
+	if most := ru.Cfg.Policies.Policy(ru.User).MaxLifetime; most > 0 && !addr.Stays {
 		return min(max(most, chat.MinTTL), ru.Cfg.MaxTTL)
 	}
 	return ru.Cfg.MaxTTL

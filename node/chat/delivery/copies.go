@@ -22,9 +22,9 @@ import (
 
 // A node's data directory can be restored from a copy: by outrider restore, with cp, or from a
 // disk image. The device has then forgotten everything sent and received since the copy, but
-// its partners have not. It starts over with new keys (envelope.StartOver) and asks all of its
-// partners to resend the messages that it lacks. Partners that it has forgotten learn of the
-// restore from its prekeys, and contact it first.
+// its conversation partners have not. The device starts over with new keys (envelope.StartOver)
+// and asks all partners to resend the messages that it lacks. Partners that the device has
+// forgotten learn of the restore from its published prekeys, and make the first contact.
 //
 // A machine that was thought lost may reappear. Of two machines with the same device, the one
 // restored last continues. The other also learns this from the prekeys, and retires: its
@@ -45,8 +45,8 @@ func (c *copies) Open() error {
 }
 
 // startOver resets the keyring after a restore at the given time, so that no message key is
-// used twice. folder is Config.Restored in Unix milliseconds, or 0 if the restore was detected
-// otherwise.
+// used twice. The folder argument is Config.Restored in Unix milliseconds, or 0 if the restore
+// was detected in another way.
 func (c *copies) startOver(at time.Time, folder int64) error {
 	seen := uint32(0)
 	if d, ok := c.Cfg.Roster.Device(c.Device); ok {
@@ -63,13 +63,15 @@ func (c *copies) startOver(at time.Time, folder int64) error {
 	})
 }
 
-// handleRollback starts over on evidence that this device has forgotten messages that it
-// encrypted. If own is set, the evidence is an unknown message from this device itself. That
-// counts only before a first restore: afterwards such a message comes from the old machine.
-// Otherwise the evidence is another device's claim, which costs nothing to make and is believed
-// once a day.
-func (c *copies) handleRollback(ctx context.Context, own bool) {
-	if c.board.Back.Retired > 0 || own && c.board.Back.At > 0 || !own && !c.epochs.RekeyDue("startover") {
+// handleRollback starts over when there is evidence that this device has forgotten messages
+// that it encrypted.
+//
+// If ownMessage is set, the evidence is an unknown message from this device itself. Such a
+// message counts only if the device was never restored, because after a restore it comes from
+// the old machine. Otherwise the evidence is another device's claim. A claim costs nothing to
+// make, so it is believed at most once a day.
+func (c *copies) handleRollback(ctx context.Context, ownMessage bool) {
+	if c.board.Back.Retired > 0 || ownMessage && c.board.Back.At > 0 || !ownMessage && !c.epochs.RekeyDue("startover") {
 		return
 	}
 	if err := c.startOver(c.Cfg.Clock.Now(), 0); err != nil {
@@ -87,8 +89,9 @@ func newestNumber(d chat.Device) (n uint32) {
 	return n
 }
 
-// isLaterRestore reports whether the restore number at belongs to a later restore than before.
-// A difference of one does not count, because a year of prekeys also raises the number by one.
+// isLaterRestore reports whether the first restore number belongs to a later restore than the
+// second. Restore numbers are derived from prekey numbers. A difference of one does not count,
+// because a year of ordinary prekeys also raises the number by one.
 func isLaterRestore(at, before uint32) bool { return at > before+1 }
 
 // Look does the pending recovery work for restores of this device and of other devices. Call it
@@ -187,8 +190,8 @@ func (c *copies) requestAllMissing(ctx context.Context) error {
 	return nil
 }
 
-// recAskedAmong + conversation is the record that holds restoreSum(conversation) as of this
-// device's last resend request.
+// recAskedAmong, followed by a conversation's name, names the record that holds the
+// conversation's restoreSum at the time of this device's last resend request.
 const recAskedAmong = "back/among/"
 
 // requestLost reports whether another member's device was restored while this device's resend
@@ -239,8 +242,8 @@ func (c *copies) putRecord(name string, at uint32) error {
 	return c.recs.PutRecord(name, b)
 }
 
-// contactRestored tells restored devices that they share a conversation with this user, which
-// they may have forgotten.
+// contactRestored contacts the restored devices of other users, because they may have forgotten
+// their conversations with this user.
 func (c *copies) contactRestored(ctx context.Context) error {
 	for _, v := range c.hist.Convs {
 		in := v.To()
@@ -282,8 +285,8 @@ func (c *copies) contactIfRestored(ctx context.Context, in identity.Conversation
 }
 
 // mustContact reports whether this user is responsible for contacting a restored device. In a
-// large room only two members are, because each contact starts an epoch whose key is wrapped
-// for every member.
+// large room only two members are responsible, because each contact starts an epoch whose key
+// must be encrypted for every member.
 func (c *copies) mustContact(in identity.Conversation) bool {
 	few := c.people.Removers(in)
 	return !c.epochs.InLarge(in) || slices.Contains(few[:min(2, len(few))], c.User)
@@ -346,8 +349,8 @@ func (c *copies) resendMissing(ctx context.Context, in identity.Conversation, de
 	return c.resend(ctx, device, again)
 }
 
-// resend re-encrypts messages for all of their devices. It first clears the receipts of device,
-// which has lost the messages.
+// resend re-encrypts messages for all of their devices. It first clears the receipts of the
+// given device, which has lost the messages.
 func (c *copies) resend(ctx context.Context, device identity.DeviceID, again []*history.Record) error {
 	for _, r := range again {
 		for i, d := range r.Devices {
@@ -411,9 +414,9 @@ func refsOf(r *history.Record) (refs []envelope.Ref) {
 	return refs
 }
 
-// diffWithDevice compares this device's messages in a conversation with the ranges that device
-// has. It returns the messages that device lacks (again) and those that it has but must erase
-// (gone), oldest first.
+// diffWithDevice compares this device's messages in a conversation with the ranges that another
+// device holds. The first result lists the messages that the other device lacks. The second
+// lists those that it holds but must erase. Both are sorted oldest first.
 func (c *copies) diffWithDevice(in identity.Conversation, device identity.DeviceID, have []envelope.ChainRanges) (again, gone []*history.Record, err error) {
 	for r, err := range c.hist.Newest(c.hist.RemarksOf(in), c.hist.ConvOf(in)) {
 		if err != nil {
@@ -479,8 +482,8 @@ func (c *copies) tellAllReused(ctx context.Context) error {
 	return nil
 }
 
-// retire takes this machine out of service, because another was restored from its backup. at is
-// the number of that restore.
+// retire takes this machine out of service, because another machine was restored from its
+// backup. The argument is the number of that restore.
 func (c *copies) retire(ctx context.Context, at uint32) error {
 	if c.board.Back.Retired >= at {
 		return nil
@@ -509,9 +512,10 @@ func (c *copies) retire(ctx context.Context, at uint32) error {
 	return err
 }
 
-// handOver asks the authors in a conversation to resend, for the restored machine, the messages
-// that this machine decrypted after since: the authors believe them delivered. It also asks for
-// the messages of epochs started after since, which the restored machine does not know.
+// handOver asks the authors in a conversation to resend messages for the restored machine. It
+// asks for the messages that this machine decrypted after the time of the restore, because
+// their authors believe them delivered. It also asks for the messages of epochs started after
+// that time, because the restored machine does not know those epochs.
 func (c *copies) handOver(ctx context.Context, with identity.Conversation, since time.Time) error {
 	n := content.NeedRekey{Reason: content.RekeyCloned}
 	var in envelope.EpochID

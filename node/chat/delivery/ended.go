@@ -12,10 +12,10 @@ import (
 )
 
 // A sender may consider a message unexpired after its reader has erased it, because the
-// sender's machine does not know how long it was switched off. If the sender then re-encrypts
-// the message, for a device that was restored or lost its keys, it must not be shown a second
-// time. So a message that was read leaves a tombstone when its row is erased. The tombstone is
-// kept for the maximum message lifetime.
+// sender's machine does not know how long it was switched off. The sender may then re-encrypt
+// the message for a device that was restored or lost its keys. The message must not be shown a
+// second time, so a message that was read leaves a tombstone when its row is erased. The
+// tombstone is kept for the maximum message lifetime.
 
 // endedDay is the resolution of a tombstone's time, in seconds. It is coarse so that a captured
 // machine reveals only the day.

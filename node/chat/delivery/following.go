@@ -13,8 +13,9 @@ import (
 	"outrider/node/chat/internal/chat"
 )
 
-// followPollInterval is how soon a follower notices that its message or session has ended, or
-// that policy now withholds the file. Arriving leaves wake it at once.
+// followPollInterval is how soon a follower (a reader of a file that is still arriving) notices
+// that its message or session has ended, or that policy now withholds the file. New chunks of
+// the file wake the follower at once.
 const followPollInterval = time.Second
 
 // followers is the set of readers that are streaming files while the files still arrive. It is
@@ -22,10 +23,10 @@ const followPollInterval = time.Second
 type followers struct {
 	mu   sync.Mutex
 	all  map[*follower]bool
-	news chan struct{} // see next
+	news chan struct{} // created by the next method, closed by the wake method
 }
 
-// next returns a channel that the next wake closes.
+// next returns a channel that is closed at the next call of wake.
 func (s *followers) next() <-chan struct{} {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -76,8 +77,8 @@ func (s *followers) wake() {
 	}
 }
 
-// opened returns how many bytes of a file a follower has already decrypted. They need no second
-// check.
+// opened returns how many bytes of a file a follower has already decrypted. Those bytes need
+// not be verified again.
 func (s *followers) opened(id chat.MessageID, seal fileseal.Seal) (n uint64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -104,8 +105,8 @@ type follower struct {
 }
 
 // FollowFile is like OpenFile for a file that may still be arriving. Bytes can be read as they
-// arrive, except the last, which is released once the whole file is verified. locked runs its
-// argument under the session's lock, which the caller must not hold.
+// arrive, but the last byte is held back until the whole file is verified. The callback must
+// run its argument under the session's lock. The caller must not hold that lock.
 func (fs *Files) FollowFile(ctx context.Context, id chat.MessageID, locked func(func() error) error) (chat.File, io.ReadCloser, error) {
 	f := &follower{fs: fs, id: id, locked: locked, news: make(chan struct{}, 1), ctx: ctx}
 	defer fs.followers.add(f)()
@@ -121,8 +122,8 @@ func (fs *Files) FollowFile(ctx context.Context, id chat.MessageID, locked func(
 	return view, newPlainFile(ctx, f.seal.Packed, f.copy), nil
 }
 
-// refresh reads the file's current state under the session's lock. An incomplete file is no
-// error, but one that was resent with another seal is.
+// refresh reads the file's current state under the session's lock. An incomplete file is not an
+// error. It is an error if the file was resent with different encryption (another seal).
 func (f *follower) refresh() (view chat.File, err error) {
 	var seal fileseal.Seal
 	err = f.locked(func() (err error) {
@@ -177,8 +178,8 @@ func (f *follower) copy(ctx context.Context, w io.Writer) error {
 
 func (f *follower) ReadLeaf(i int) ([]byte, error) { return f.AppendProven(nil, i) }
 
-// AppendProven appends leaf i to dst, waiting until it arrives. The blob's root is verified by
-// the check of the whole file, for which the last byte waits.
+// AppendProven appends leaf i to dst, and waits for the leaf if necessary. It does not verify
+// the blob's root. The check of the whole file does that, before the last byte is released.
 func (f *follower) AppendProven(dst []byte, i int) ([]byte, error) {
 	for {
 		b, err := f.appendLeaf(dst, i)

@@ -14,7 +14,7 @@ import (
 	"outrider/node/chat/receipts"
 )
 
-// recHeld + bundle ID is the record that stores a HeldReceipt.
+// recHeld, followed by a bundle ID, names the record that stores a HeldReceipt.
 const recHeld = "held/"
 
 // MaxHeld limits the receipts held back for one user. Further messages are still withheld, but
@@ -37,14 +37,14 @@ type HeldReceipt struct {
 	Index  uint32           `cbor:"4,keyasint"`
 	From   identity.UserID  `cbor:"5,keyasint"`
 	Type   chat.Type        `cbor:"6,keyasint"`
-	Barred bool             `cbor:"7,keyasint,omitempty"` // the sender was not allowed to send it
-	Sole   bool             `cbor:"8,keyasint,omitempty"` // the receipt is a purge of the bundle
+	Barred bool             `cbor:"7,keyasint,omitempty"` // the sender was not allowed to send the message
+	Sole   bool             `cbor:"8,keyasint,omitempty"` // this device is the sole reader, so purging the bundle serves as the receipt
 	Ends   int64            `cbor:"9,keyasint"`           // seconds of Clock.Elapsed; no receipt is sent after this
 
 	Size     uint64 `cbor:"10,keyasint,omitempty"` // Size and Personal are as in chat.Parcel
 	Personal bool   `cbor:"11,keyasint,omitempty"`
 
-	Unverified bool `cbor:"12,keyasint,omitempty"` // never sent: other members would take the receipt as proof that the message came in time
+	Unverified bool `cbor:"12,keyasint,omitempty"` // the receipt is never sent, because other members would take it as proof that the message came in time
 }
 
 var typesOf = map[envelope.Type]chat.Type{content.TypeFile: chat.TypeFile, content.TypeLocation: chat.TypeLocation, content.TypeItem: chat.TypeItem, content.TypeSaved: chat.TypeSaved}
@@ -130,11 +130,11 @@ func (ib *inbox) Free(ctx context.Context) {
 	if len(shown) == 0 {
 		return
 	}
-	ib.acknowledge(ctx, o) // before the commit, so that a crash repeats it
+	ib.acknowledge(ctx, o) // before the commit, so that the acknowledgement is repeated after a crash
 	if ib.hist.Closed() {
 		return
 	}
-	for _, key := range shown { // a client's cursor may have passed them while they were withheld
+	for _, key := range shown { // a client's cursor may have passed these messages while they were withheld
 		if r, err := ib.hist.At(o.T, key); err == nil && r != nil && r.Arrival != 0 && !r.Gone {
 			ib.recs.NoteArrival(o.T, r)
 			ib.hist.Change(o.T, r)

@@ -48,8 +48,8 @@ type Opening struct {
 	keyless     identity.DeviceID // the device whose unknown key the current bundle waits for
 	preview     rooms.Preview     // set if the current bundle is a room update that is held back
 	unverified  bool              // the current bundle is opened only at the user's request
-	unopened    int
-	heldChanged bool
+	unopened    int               // running count for oldKeys.noteUnopened, limited by maxUnopened
+	heldChanged bool              // this batch has changed the set of held-back bundles
 }
 
 // A pendingPurge is an arrived bundle with the purge record that acknowledges it.
@@ -93,13 +93,14 @@ type inbox struct {
 
 	pending     map[bundle.ID]chat.Arrived // arrived, cannot be opened yet
 	policyWaits bool                       // a pending bundle waits for a policy change
-	// stepWaits is set when a pending epoch start depends on another epoch, or on this device's
-	// share of one. epochCame is set when the current batch opened an epoch.
+	// stepWaits is set when a pending epoch start (a bundle with a new key) depends on another
+	// epoch, or on this device's share of another epoch. epochCame is set when the current
+	// batch opened an epoch.
 	stepWaits, epochCame bool
 }
 
-// OpenBatch processes arrived bundles, and then the pending bundles that waited for an epoch or
-// a room update among them.
+// OpenBatch processes arrived bundles. If they bring a new epoch or a room update, it then
+// retries the pending bundles that may have waited for it.
 func (ib *inbox) OpenBatch(ctx context.Context, batch []chat.Arrived) {
 	ib.epochCame = false
 	ib.openBatch(ctx, batch)
@@ -151,8 +152,8 @@ func (ib *inbox) openBatch(ctx context.Context, batch []chat.Arrived) {
 	}
 }
 
-// addPending keeps a bundle for a retry. The mesh agent holds it anyway, so a bundle beyond
-// MaxPending is delivered again at the next unlock.
+// addPending keeps a bundle for a retry, unless MaxPending bundles already wait. A bundle that
+// is not kept is not lost: the mesh agent delivers it again at the next unlock.
 func (ib *inbox) addPending(ev chat.Arrived) {
 	if !ib.hist.Closed() && len(ib.pending) < chat.MaxPending {
 		ib.pending[ev.ID] = ev
@@ -256,9 +257,9 @@ func (ib *inbox) openMessage(ctx context.Context, o *Opening, ev chat.Arrived, b
 	}
 }
 
-// handleRepeatedIndex handles a message whose chain index was already used. If a different
-// message used it, the author's device was rolled back to a backup and its new messages would
-// be lost, so the author is told.
+// handleRepeatedIndex handles a message whose chain index (its number in the author's sequence)
+// was already used. If a different message used that index, the author's device was rolled back
+// to a backup. Its new messages would be lost, so the author is told.
 func (ib *inbox) handleRepeatedIndex(o *Opening, ev chat.Arrived, at envelope.Ref) {
 	if _, ok := ib.hist.PurgeFor(ev.ID); ok { // accepted just before a crash
 		ib.ackDuplicate(o, ev)
@@ -295,14 +296,14 @@ func (ib *inbox) ackDuplicate(o *Opening, ev chat.Arrived) {
 	o.done = append(o.done, ev)
 }
 
-// openEpoch opens the start of an epoch.
+// openEpoch decrypts an epoch start, which is the bundle that carries the key of a new epoch.
 func (ib *inbox) openEpoch(ctx context.Context, o *Opening, ev chat.Arrived, b bundle.Bundle) {
 	info, sealed, err := ib.epochs.OpenWrap(b)
 	var wrong *envelope.WrongSecret
 	switch {
 	case err == nil:
 		ib.epochOpened(ctx, o, info)
-		if !info.Opening { // an opening stays unconsumed, because other users of this node may need it
+		if !info.Opening { // if Opening is set, the bundle is for many users and stays, as others on this node may need it
 			ib.owePurge(o, ev, b, bundle.PurgeKey(info.PurgeKey))
 			if sealed.Header.Precedence != b.Header.Precedence { // the original, lower-precedence bundle is no longer needed
 				o.purges = append(o.purges, pendingPurge{ev, bundle.NewPurgeRecord(sealed, bundle.PurgeKey(info.PurgeKey))})
@@ -310,8 +311,9 @@ func (ib *inbox) openEpoch(ctx context.Context, o *Opening, ev chat.Arrived, b b
 		}
 	case errors.Is(err, envelope.ErrNotForUs): // the tag is watched no more
 	case errors.Is(err, envelope.ErrNoPrekey):
-		// Either the start was opened before a crash with a one-time prekey, or its prekey was
-		// destroyed on schedule. No request is needed: current prekeys are always published.
+		// The prekey for this epoch start is gone. Either it was a one-time prekey and the
+		// start was opened before a crash, or it was destroyed on schedule. There is no need to
+		// request a new key, because current prekeys are always published.
 		ib.ackDuplicate(o, ev)
 	case errors.As(err, &wrong):
 		ib.oneSecret.Keep(o.T, wrong)
@@ -329,7 +331,7 @@ func (ib *inbox) openEpoch(ctx context.Context, o *Opening, ev chat.Arrived, b b
 
 // epochOpened records a newly opened epoch and starts watching its tags.
 func (ib *inbox) epochOpened(ctx context.Context, o *Opening, info envelope.EpochInfo) {
-	ib.oneSecret.PassOn(ctx, info) // before the epoch is committed, so that a crash repeats it
+	ib.oneSecret.PassOn(ctx, info) // before the epoch is committed, so that this step is repeated after a crash
 	ib.arch.LetIn(info.Issuer)
 	o.epochs, ib.epochCame = true, true
 	if !info.Known || !ib.recs.Has(history.RecTags+info.ID.String()) {
@@ -354,7 +356,7 @@ func (ib *inbox) watch(ctx context.Context) {
 	}
 }
 
-// deferEpochStart keeps an epoch start for a retry. why is the error from opening it.
+// deferEpochStart keeps an epoch start for a retry. It is given the error from opening the start.
 func (ib *inbox) deferEpochStart(o *Opening, ev chat.Arrived, why error) {
 	ib.oldKeys.noteUnknown(o, why)
 	o.later = append(o.later, ev)
@@ -455,13 +457,13 @@ func (ib *inbox) SweepPurges(ctx context.Context) {
 	}
 }
 
-// MaxBatch is how many arrivals one commit serves: it bounds the memory for
+// MaxBatch is the most arrived bundles that are stored in one commit. It limits the memory for
 // their payloads to 2 MiB.
 const MaxBatch = 32
 
 // Release processes the held-back bundles of a sender whose key was revoked, as far as the
-// key's standing allows. It returns how many were opened and how many remain.
-func (ib *inbox) Release(ctx context.Context, from identity.UserID) (opened, left int) {
+// rules for that key allow. It returns how many bundles were opened and how many remain.
+func (ib *inbox) Release(ctx context.Context, from identity.UserID) (opened, remaining int) {
 	held := func() (all []chat.Arrived) {
 		for _, id := range ib.oldKeys.heldFrom(from) {
 			if ev, waits := ib.pending[id]; waits {
@@ -479,6 +481,6 @@ func (ib *inbox) Release(ctx context.Context, from identity.UserID) (opened, lef
 		}
 	}
 	ib.FollowRooms(ctx)
-	left = len(held())
-	return max(0, len(before)-left), left
+	remaining = len(held())
+	return max(0, len(before)-remaining), remaining
 }

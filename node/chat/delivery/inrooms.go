@@ -12,8 +12,8 @@ import (
 	"outrider/node/chat/internal/chat"
 )
 
-// maySayIn is like mayWriteIn for messages that people read. It is stricter, because a room
-// member who may not post must still be able to request keys.
+// maySayIn is like mayWriteIn, but for messages that people read. The two are separate because
+// a room member who may not post must still be able to request keys.
 func (ob *outbox) maySayIn(c identity.Conversation) error {
 	if c.Kind == chat.KindRoom {
 		return cmp.Or(ob.mayWrite(), ob.rooms.MayWrite(c), ob.rules.mayReach(c))
@@ -24,8 +24,8 @@ func (ob *outbox) maySayIn(c identity.Conversation) error {
 	return cmp.Or(ob.mayWriteIn(c), ob.rules.mayReach(c))
 }
 
-// applyRoom fixes the recipients of a new room message and applies the room's lifetime and burn
-// timers.
+// applyRoom records the recipients of a new room message and applies the room's lifetime and
+// burn timers.
 func (ob *outbox) applyRoom(r *history.Record) {
 	if r.Kind != chat.KindRoom {
 		return
@@ -43,9 +43,9 @@ func (ob *outbox) applyRoom(r *history.Record) {
 	}
 }
 
-// addressees returns the other users for whom r is to be encrypted now. In a room, they were
-// members when r was written and still are: a new member never reads earlier messages, however
-// often those are re-encrypted.
+// addressees returns the other users for whom r is to be encrypted now. In a room, these are
+// the users who were members when r was written and are members still. So a new member never
+// reads earlier messages, even if they are re-encrypted.
 func (ob *outbox) addressees(r *history.Record) []identity.UserID {
 	others := ob.people.Others(r.To())
 	if r.Kind != chat.KindRoom {
@@ -66,8 +66,8 @@ func (ob *outbox) awaitsMembers(r *history.Record) bool {
 	return ob.rooms.CatchingUp(r.To()) && (r.Prec < bundle.Flash || ob.Elapsed()-(r.Ends-r.TTL) < flashWaitSeconds)
 }
 
-// dropDepartedReaders stops a room message from waiting for receipts from users who have left.
-// It fails the message if its sender turns out to have been removed.
+// dropDepartedReaders makes a room message stop waiting for receipts from users who have left
+// the room. If the sender turns out to have been removed, it marks the message as failed.
 func (pr *progress) dropDepartedReaders(ctx context.Context, r *history.Record) error {
 	if r.Kind != chat.KindRoom || !r.Out || r.Synced || r.Gone || r.Sealed == nil {
 		return nil
@@ -80,11 +80,11 @@ func (pr *progress) dropDepartedReaders(ctx context.Context, r *history.Record) 
 		still[u] = true
 	}
 	gone := func(d history.DeviceRecord) bool { return !d.Own && !still[d.User] && states[d.User] == "" }
-	left := slices.DeleteFunc(slices.Clone(r.Devices), gone)
-	if len(still) == 0 || len(left) == len(r.Devices) || r.Sole && gone(r.Devices[0]) { // with a sole reader, a purge is the receipt of Devices[0]
+	remaining := slices.DeleteFunc(slices.Clone(r.Devices), gone)
+	if len(still) == 0 || len(remaining) == len(r.Devices) || r.Sole && gone(r.Devices[0]) { // with a sole reader, a purge is the receipt of Devices[0]
 		return nil
 	}
-	r.Devices = left
+	r.Devices = remaining
 	t := pr.hist.Begin()
 	pr.delivered(t, r)
 	if err := pr.hist.Commit(ctx, t); err != nil {

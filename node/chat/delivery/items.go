@@ -40,8 +40,8 @@ func (ob *outbox) giveItem(ctx context.Context, r *history.Record, to []identity
 }
 
 // endItem erases the content of an expired item version. The row stays as a tombstone while an
-// older version can still arrive, but for at most 100 times its TTL, because short-lived items
-// are numerous.
+// older version can still arrive. Because short-lived items are numerous, the tombstone lasts
+// at most 100 times the item's TTL.
 func (lt *Lifetimes) endItem(t *history.Tx, r *history.Record) {
 	was := *r
 	t.Add(chat.DeleteKV{Bucket: history.BucketChat, Key: lt.hist.ExpiryKey(r)})

@@ -29,7 +29,7 @@ func (j *Jobs) End() {
 	j.running.Wait()
 }
 
-// run starts do in a goroutine. It returns false, without running do, outside Begin and End.
+// run starts a job in a goroutine. Before Begin and after End, it starts nothing and returns false.
 func (j *Jobs) run(do func(ctx context.Context)) bool {
 	j.mu.Lock()
 	ctx := j.ctx

@@ -9,9 +9,9 @@ import (
 	"outrider/node/chat/internal/chat"
 )
 
-// JudgeOutgoing fails undelivered messages whose sender or recipient was revoked, because they
-// would never be decrypted. It queues them again if the recipient has returned with new
-// certificates.
+// JudgeOutgoing marks undelivered messages as failed if their sender or recipient was revoked,
+// because they would never be decrypted. It queues them again if the recipient has returned
+// with new certificates.
 func (pr *progress) JudgeOutgoing(ctx context.Context) {
 	_, self := pr.people.Revoked()
 	for id := range pr.undelivered.Ids {
@@ -98,8 +98,9 @@ func (pr *progress) stranded(r *history.Record) bool {
 	}) && pr.epochs.Reachable(r.To())
 }
 
-// hasDevice reports whether r was encrypted for a device that user u still has. entry is the
-// User value of u's devices in r.Devices, which is zero in a direct chat.
+// hasDevice reports whether r was encrypted for a device that user u still has. In r.Devices,
+// the devices of u are those whose User field equals the entry argument. That value is zero in
+// a direct chat.
 func (pr *progress) hasDevice(r *history.Record, entry, u identity.UserID) bool {
 	devices := pr.Cfg.Roster.Devices(u)
 	return slices.ContainsFunc(r.Devices, func(d history.DeviceRecord) bool {
@@ -107,7 +108,8 @@ func (pr *progress) hasDevice(r *history.Record, entry, u identity.UserID) bool 
 	})
 }
 
-// FailUnarchived fails undelivered messages that were encrypted without a required archive user.
+// FailUnarchived marks undelivered messages as failed if they were encrypted without a required
+// archive user.
 func (pr *progress) FailUnarchived(ctx context.Context) {
 	for id := range pr.undelivered.Ids {
 		r, err := pr.hist.Get(id)

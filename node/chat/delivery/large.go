@@ -11,14 +11,15 @@ import (
 	"outrider/node/chat/internal/chat"
 )
 
-// takeStart takes a message that starts an epoch of a large room.
+// takeStart processes a message that starts an epoch of a large room, that is, a message that
+// carries the room's new key.
 func (ib *inbox) takeStart(ctx context.Context, o *Opening, ev chat.Arrived, b bundle.Bundle, m *envelope.Opened) {
 	ib.epochs.Standing.Start = true
 	switch info, err := ib.epochs.Ring.OpenStart(m); {
 	case err == nil:
 		ib.epochOpened(ctx, o, info)
 	case errors.Is(err, envelope.ErrNotForUs), errors.Is(err, envelope.ErrForged), errors.Is(err, envelope.ErrMalformed):
-	case errors.Is(err, envelope.ErrKeyGone), errors.Is(err, envelope.ErrTooFarAhead): // these concern the direct conversation that carries the start
+	case errors.Is(err, envelope.ErrKeyGone), errors.Is(err, envelope.ErrTooFarAhead): // these errors concern the direct conversation that carries the message
 		o.T.Finally(func(ctx context.Context) { ib.epochs.AskRekey(ctx, ev.Tag, content.RekeyKeyGone) })
 	default:
 		ib.epochs.Ring.Refuse(m)

@@ -54,7 +54,7 @@ func (lt *Lifetimes) expire(t *history.Tx, r *history.Record) {
 		lt.eraseContent(t, r, r.State)
 		t.Then(func() { lt.screens.Changed(r) })
 	case endsUndelivered:
-		t.Add(lt.undelivered.outboxDrops(r)...) // it stays in the outgoing index, for the list of failures
+		t.Add(lt.undelivered.outboxDrops(r)...) // the message stays in the outgoing index, for the list of failures
 		lt.noteExpired(t, r)
 		t.Then(func() { lt.undelivered.track(r.Msg, false) })
 	case endsUnread:
@@ -70,8 +70,8 @@ func (lt *Lifetimes) expire(t *history.Tx, r *history.Record) {
 	}
 }
 
-// noteExpired erases the content of an expired row and keeps the row as a placeholder for
-// history.ExpiredNote.
+// noteExpired erases the content of an expired row. It keeps the row as a placeholder for the
+// duration history.ExpiredNote.
 func (lt *Lifetimes) noteExpired(t *history.Tx, r *history.Record) {
 	t.Add(chat.DeleteKV{Bucket: history.BucketChat, Key: lt.hist.ExpiryKey(r)})
 	r.BurnEnds = 0
@@ -145,16 +145,16 @@ func (lt *Lifetimes) forgetKeys(r *history.Record) {
 // maxSweep is the number of rows that a sweep handles in one transaction.
 const maxSweep = 200
 
-// Sweep removes up to maxSweep expired rows. With all set, as at unlock, it checks every row,
-// and also removes those whose key never became durable.
-func (lt *Lifetimes) Sweep(ctx context.Context, all bool) error {
+// Sweep removes up to maxSweep expired rows. At unlock the caller sets checkAll. Sweep then
+// checks every row, and also removes the rows whose key never became durable.
+func (lt *Lifetimes) Sweep(ctx context.Context, checkAll bool) error {
 	if err := lt.stamps.CountNaps(ctx); lt.hist.Closed() {
 		return chat.ErrLocked
 	} else if err != nil && !history.Quiet(err) {
 		lt.Cfg.Log.Warn("chat: messages from before the node was off stay longer", "err", err)
 	}
 	var kept map[chat.MessageID]bool
-	if all {
+	if checkAll {
 		var err error
 		if kept, err = lt.repairLiveRows(ctx); err != nil {
 			return err
@@ -171,8 +171,8 @@ func (lt *Lifetimes) Sweep(ctx context.Context, all bool) error {
 			return fmt.Errorf("chat: sweep: %w", history.ErrShape)
 		}
 		due := int64(minute)*60 <= now
-		if !due && !all {
-			break // the rest is later
+		if !due && !checkAll {
+			break // the remaining rows expire later
 		}
 		if !due && kept[id] {
 			continue
@@ -186,7 +186,7 @@ func (lt *Lifetimes) Sweep(ctx context.Context, all bool) error {
 				return err
 			}
 			t = lt.hist.Begin()
-			if !all {
+			if !checkAll {
 				break
 			}
 		}

@@ -15,12 +15,12 @@ import (
 // time with this key, which is destroyed when the last share ends.
 var LiveID = identity.Hash(identity.LabelKeystoreVault, []byte("live"))
 
-// sealedShare is the first byte of a share encrypted with that key. Shares of earlier versions
-// are a CBOR map, which starts with another byte.
+// sealedShare is the first byte of a share that is encrypted with the key under LiveID. Shares
+// of earlier versions are a CBOR map, which starts with another byte.
 const sealedShare = 0
 
-// liveKey returns the key of the shares. If create is set and there is none, it creates and
-// commits one.
+// liveKey returns the key of the shares. If there is none and the create flag is set, it
+// creates and commits a key.
 func (sh *shares) liveKey(create bool) (key [32]byte, err error) {
 	b, err := sh.hist.Vault.Get([16]byte(LiveID[:16]))
 	switch {
@@ -70,8 +70,8 @@ func (sh *shares) OpenShare(name string, value []byte) *liveRecord {
 	return r
 }
 
-// dropLiveKey destroys the key when no share is left; the next commit of the vault
-// makes that durable.
+// dropLiveKey destroys the key if no share remains. The next commit of the vault (the user's
+// key store) makes that durable.
 func (sh *shares) dropLiveKey() {
 	for range sh.recs.Records(RecLive) {
 		return

@@ -16,12 +16,12 @@ import (
 )
 
 // Damage to the store can destroy messages that were acknowledged long ago. The keyring still
-// knows which chain indexes of each conversation were decrypted, so the authors can be asked to
-// resend those that have no row. Damage is detected by a change of the store's generation
-// number (chat.Numbered).
+// knows which chain indexes (the authors' message numbers) were decrypted in each conversation.
+// So the authors can be asked to resend the messages that are no longer stored. Damage is
+// detected by a change of the store's generation number (chat.Numbered).
 
-// recStoreAsked + conversation is the record of the store generation for which the conversation
-// was last asked to resend.
+// recStoreAsked, followed by a conversation's name, names a record. The record holds the store
+// generation for which the conversation's members were last asked to resend.
 const recStoreAsked = "store/asked/"
 
 // storeSeen names the vault entry that holds the store's generation from before any damage. It
@@ -34,13 +34,13 @@ func (l *lostRows) Open() error {
 	if !ok {
 		return nil
 	}
-	now := n.Epoch()
+	generation := n.Epoch()
 	seen, err := l.hist.Vault.Get([16]byte(storeSeen[:16]))
 	if errors.Is(err, secret.ErrNone) {
-		return errors.Join(l.hist.Vault.Put([16]byte(storeSeen[:16]), now[:]), l.hist.Vault.Commit())
+		return errors.Join(l.hist.Vault.Put([16]byte(storeSeen[:16]), generation[:]), l.hist.Vault.Commit())
 	}
-	if err == nil && !bytes.Equal(seen, now[:]) {
-		l.generation = now[:]
+	if err == nil && !bytes.Equal(seen, generation[:]) {
+		l.generation = generation[:]
 		l.progress.lookAgain()
 	}
 	return err
@@ -74,8 +74,9 @@ func (l *lostRows) askAll(ctx context.Context) error {
 	return nil
 }
 
-// missing returns the chain indexes of a conversation that were decrypted but have no row. They
-// include receipts and other control messages, which their author skips.
+// missing returns the chain indexes of a conversation that were decrypted but have no row. The
+// result includes the indexes of receipts and other control messages, which the authors do not
+// resend.
 func (l *lostRows) missing(in identity.Conversation) (out []envelope.ChainRanges, err error) {
 	for _, e := range l.epochs.Ring.Epochs(l.epochs.SealedAs(in)) {
 		for _, c := range l.epochs.Ring.Received(e) {
@@ -93,7 +94,7 @@ func (l *lostRows) missing(in identity.Conversation) (out []envelope.ChainRanges
 	return out, nil
 }
 
-// appendMissing appends to lost the indexes in r that have no row.
+// appendMissing appends the indexes in range r that have no row to the given list.
 func (l *lostRows) appendMissing(c envelope.ChainRanges, r envelope.Range, lost []envelope.Range) ([]envelope.Range, error) {
 	for i := uint64(r.From); i <= uint64(r.To); i++ {
 		row, err := l.hist.At(l.hist.Begin(), l.hist.PlaceKey(c.Epoch, c.Slot, uint32(i)))

@@ -10,12 +10,14 @@ import (
 	"outrider/node/chat/internal/chat"
 )
 
-// A note is a message from a user to themselves. Its reader is the device that wrote it, so it is
-// read at once. The user's other devices and the archive get their copy as of any message.
+// A note is a message from a user to themselves. Its reader is the device that wrote it, so it
+// counts as read at once. The user's other devices and the archive get a copy, as they do for
+// any message.
 
 func (ob *outbox) isNote(r *history.Record) bool { return r.To() == identity.With(ob.User) }
 
-// withWriter appends this device, as having read r, to others if r is a note.
+// withWriter returns the given devices. If r is a note, it appends this device, marked as
+// having read r.
 func (ob *outbox) withWriter(r *history.Record, others []history.DeviceRecord) []history.DeviceRecord {
 	if !ob.isNote(r) {
 		return others
@@ -28,7 +30,7 @@ func (ob *outbox) alone() bool {
 	return len(ob.arch.State.Readers) == 0 && !slices.ContainsFunc(ob.Cfg.Roster.Devices(ob.User), func(d chat.Device) bool { return d.ID != ob.Device })
 }
 
-// epochAmong returns the epoch in which to encrypt r for the users others.
+// epochAmong returns the epoch (the period of one key) in which to encrypt r for the given users.
 func (ob *outbox) epochAmong(ctx context.Context, r *history.Record, others []identity.UserID) (envelope.EpochID, error) {
 	if ob.isNote(r) {
 		return ob.marks.NotesEpoch(ctx)

@@ -57,7 +57,7 @@ type Address struct {
 	To   identity.Conversation
 	Prec bundle.Precedence
 	Ttl  time.Duration
-	Ack  bool // the message is an acknowledgement, which may go to a blocked user
+	Ack  bool // the message is an acknowledgement, which may be sent even to a blocked user
 	// Stays is set for content that later members also receive (items and saved files). Such
 	// content may be sent to a room that has no other member yet.
 	Stays bool
@@ -83,20 +83,22 @@ type outbox struct {
 	lifetimes   *Lifetimes
 }
 
-// Send creates and sends a message, whose content fill sets. It commits the row as queued, then
-// commits the encrypted bundle, then hands the bundle to the mesh agent. After a crash, sending
-// resumes from the last commit. If by repeats an earlier request, Send returns that message in
-// its current state, and fresh is false.
-func (ob *outbox) Send(ctx context.Context, a Address, by Act, fill func(r *history.Record, t *history.Tx) error) (r *history.Record, fresh bool, err error) {
-	if r, err := ob.findRepeat(by); err != nil || r != nil {
+// Send creates and sends a message. The fill callback sets the content. Send commits the row as
+// queued, then commits the encrypted bundle, then hands the bundle to the mesh agent. After a
+// crash, sending resumes from the last commit.
+//
+// If the Act repeats an earlier request, Send returns that request's message in its current
+// state, and fresh is false.
+func (ob *outbox) Send(ctx context.Context, a Address, act Act, fill func(r *history.Record, t *history.Tx) error) (r *history.Record, fresh bool, err error) {
+	if r, err := ob.findRepeat(act); err != nil || r != nil {
 		return r, false, err
 	}
 	if err := ob.CheckAddress(&a); err != nil {
 		return nil, false, err
 	}
-	ctx = context.WithoutCancel(ctx) // a client disconnect must not stop it half-way
+	ctx = context.WithoutCancel(ctx) // a client's disconnection must not stop the send half-way
 	r = ob.newOutgoing(a)
-	ob.recordAct(r, by)
+	ob.recordAct(r, act)
 	t := ob.hist.Begin()
 	if err := fill(r, t); err != nil {
 		return nil, false, err
@@ -110,7 +112,7 @@ func (ob *outbox) Send(ctx context.Context, a Address, by Act, fill func(r *hist
 	if err := ob.advance(ctx, r); errors.Is(err, chat.ErrFull) && !r.Taken() {
 		return nil, false, ob.withdraw(ctx, r, err) // a full node refuses new messages rather than lose accepted ones
 	} else if err != nil && !history.Quiet(err) {
-		ob.Cfg.Log.Warn("chat: a message stays queued", "err", err) // it is durable, and is retried automatically
+		ob.Cfg.Log.Warn("chat: a message stays queued", "err", err) // the message is durable, and is retried automatically
 	}
 	if ob.hist.Closed() {
 		return nil, false, chat.ErrLocked
@@ -118,27 +120,27 @@ func (ob *outbox) Send(ctx context.Context, a Address, by Act, fill func(r *hist
 	return r, true, nil
 }
 
-// CheckAddress returns an error if the user cannot send to a now. It sets a.Ttl to the maximum
-// if it is zero or too long.
-func (ob *outbox) CheckAddress(a *Address) error {
-	limit := ob.rules.maxLifetime(a)
-	if a.Ttl == 0 || a.Ttl > limit {
-		a.Ttl = limit
+// CheckAddress returns an error if the user cannot send to the address now. If the address's
+// Ttl is zero or too long, CheckAddress sets it to the maximum.
+func (ob *outbox) CheckAddress(addr *Address) error {
+	limit := ob.rules.maxLifetime(addr)
+	if addr.Ttl == 0 || addr.Ttl > limit {
+		addr.Ttl = limit
 	}
 	switch {
 	case ob.arch.Archives():
 		return chat.ErrReceiveOnly
-	case a.Prec > bundle.Flash:
+	case addr.Prec > bundle.Flash:
 		return fmt.Errorf("chat: unknown precedence: %w", chat.ErrInvalid)
-	case a.Ttl < chat.MinTTL:
+	case addr.Ttl < chat.MinTTL:
 		return fmt.Errorf("chat: time to live is at least %v: %w", chat.MinTTL, chat.ErrInvalid)
 	case len(ob.undelivered.Ids) >= chat.MaxOutstanding:
 		return chat.ErrTooMany
 	}
-	if err := ob.marks.MayWriteTo(a.To); err != nil && !a.Ack {
+	if err := ob.marks.MayWriteTo(addr.To); err != nil && !addr.Ack {
 		return err
 	}
-	if err := ob.maySayIn(a.To); err != nil && !(a.Stays && rooms.Alone(ob.rooms, a.To)) {
+	if err := ob.maySayIn(addr.To); err != nil && !(addr.Stays && rooms.Alone(ob.rooms, addr.To)) {
 		return err
 	}
 	return ob.mayWrite()
@@ -192,7 +194,7 @@ func (ob *outbox) advance(ctx context.Context, r *history.Record) error {
 		if _, ok := ob.undelivered.Ids[r.Msg]; ok {
 			ob.undelivered.track(r.Msg, r.Unsent())
 		}
-		if old := r.Replaces; old != nil { // the agent makes no purge record if r has replaced it
+		if old := r.Replaces; old != nil { // if r has replaced the old bundle, the agent makes no purge record
 			r.Replaces = nil
 			ob.PurgeOwn(ctx, *old)
 		}
@@ -201,7 +203,7 @@ func (ob *outbox) advance(ctx context.Context, r *history.Record) error {
 		return nil
 	}
 	if r.State != chat.StateRecalled && ob.rules.Stopped(r) != "" {
-		return nil // it waits for a policy change, or expires
+		return nil // the message waits for a policy change, or expires
 	}
 	if r.State == chat.StateRecalled {
 		return ob.tellRecall(ctx, r)
@@ -233,8 +235,8 @@ func (ob *outbox) hostedHere(u identity.UserID) bool {
 	return err == nil && slices.Contains(hosted, u)
 }
 
-// sealMessage seals a message and makes the sealed bundles durable. ok is
-// false when it has to wait.
+// sealMessage encrypts a message and makes its bundles durable. It returns false if the message
+// has to wait.
 func (ob *outbox) sealMessage(ctx context.Context, r *history.Record) (ok bool, err error) {
 	if ob.Elapsed() >= r.Ends {
 		return false, nil // it will expire
@@ -333,7 +335,7 @@ func (ob *outbox) readers(e envelope.EpochID, r *history.Record) (out []history.
 	if r.Kind == identity.Direct {
 		return out
 	}
-	for _, u := range ob.addressees(r) { // it is sealed again once their keys are here: see stranded
+	for _, u := range ob.addressees(r) { // the message is encrypted again when their keys arrive; see progress.stranded
 		if !sealedFor[u] {
 			out = append(out, history.DeviceRecord{User: u})
 		}
@@ -400,8 +402,9 @@ func (ob *outbox) mayWrite() error {
 	return ob.board.MayWrite()
 }
 
-// Retry tries again to send a queued or failed message. For a message that waits for a restored
-// room's members it ends the wait, and for an unconfirmed one it checks again.
+// Retry tries again to send a queued or failed message. If the message waits for a restored
+// node to learn a room's members, Retry ends that wait. If the message is unconfirmed, Retry
+// checks its delivery again.
 func (ob *outbox) Retry(ctx context.Context, r *history.Record) error {
 	st := ob.lifetimes.StateOf(r)
 	switch {
@@ -444,9 +447,9 @@ func (ob *outbox) raise(ctx context.Context, r *history.Record, st chat.State) e
 var Rank = map[chat.State]int{chat.StateWaiting: 0, chat.StateFailed: 0, chat.StateQueued: 1, chat.StateCarried: 2, chat.StateAtCore: 3, chat.StateAtNode: 4}
 
 // blobBundle makes the bundle that tells relays which file chunks (leaves) to carry. It is
-// routed like the message, whose header is of. Its purge key is derived from the file's key, so
-// only the author and the readers have it.
-func (ob *outbox) blobBundle(r *history.Record, of bundle.Header) (epochs.SealedBundle, error) {
+// routed like the message, whose header is given. The bundle's purge key is derived from the
+// file's key, so only the author and the readers have it.
+func (ob *outbox) blobBundle(r *history.Record, msgHeader bundle.Header) (epochs.SealedBundle, error) {
 	f, err := content.ParseFile(r.File.Body)
 	if err != nil {
 		return epochs.SealedBundle{}, fmt.Errorf("chat: stored manifest: %w", err)
@@ -456,7 +459,7 @@ func (ob *outbox) blobBundle(r *history.Record, of bundle.Header) (epochs.Sealed
 		return epochs.SealedBundle{}, fmt.Errorf("chat: announce file: %w", err)
 	}
 	key := purgeKeyOf(r, f)
-	h, err := ob.epochs.Header(of.Tag, of.Precedence, of.Lifetime, key, bundle.KindBlob, of.Flags)
+	h, err := ob.epochs.Header(msgHeader.Tag, msgHeader.Precedence, msgHeader.Lifetime, key, bundle.KindBlob, msgHeader.Flags)
 	if err != nil {
 		return epochs.SealedBundle{}, err
 	}

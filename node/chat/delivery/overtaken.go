@@ -12,11 +12,12 @@ import (
 	"outrider/node/chat/receipts"
 )
 
-// A device that missed the start of an epoch cannot know that it did, so authors watch for two
-// signs. The device sends receipts in a later epoch without confirming the message; or the
-// epoch's issuer was revoked, so that the device can never open the start.
+// An epoch's key reaches a device in a bundle called the epoch start. A device that missed that
+// bundle cannot know that it did, so authors watch for two signs. First, the device sends
+// receipts in a later epoch without confirming the message. Second, the device that started the
+// epoch was revoked, so that its epoch start can never be opened.
 
-// maxMissedEpochReseals limits how often a message is re-encrypted for that reason.
+// maxMissedEpochReseals limits how often a message is re-encrypted because a reader missed its epoch.
 const maxMissedEpochReseals = 3
 
 // A deviceInConversation is the key of progress.heard.

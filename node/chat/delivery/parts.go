@@ -90,7 +90,8 @@ type Deps struct {
 	// View and Row render a message and its conversation for an event.
 	View func(*history.Record) chat.Message
 	Row  func(chat.Update) *chat.Conversation
-	// Locked runs do under the session's lock, unless the user has been locked. Background jobs return through it.
+	// Locked runs a function under the session's lock, unless the user's keys have been locked.
+	// Background jobs use it to apply their results.
 	Locked func(do func())
 }
 
@@ -105,7 +106,8 @@ func Build(own history.Owner, below epochs.Parts, d Deps) Parts {
 }
 
 // buildLower makes the components of other packages. They get callbacks to show, send and erase
-// rows. The cycle is inherent: recalling a message recalls its edits.
+// rows. This dependency cycle cannot be avoided: for example, recalling a message also recalls
+// its edits.
 func (u *Parts) buildLower(own history.Owner, d Deps) {
 	tell := func(up chat.Update) { u.Screens.Tell(up) }
 	u.Rules = &Rules{Owner: own, people: u.People}

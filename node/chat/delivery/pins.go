@@ -10,7 +10,7 @@ import (
 	"outrider/node/chat/internal/chat"
 )
 
-// PinKey returns the store key that records that message msg needs the blob root.
+// PinKey returns the store key which records that a message needs the blob with the given root hash.
 func PinKey(root blob.Root, msg chat.MessageID) string { return string(root[:]) + string(msg[:]) }
 
 // Pins records which blobs (encrypted files) are needed by which messages, for all users of
@@ -87,8 +87,8 @@ func (p *Pins) Unpin(root blob.Root, msg chat.MessageID) bool {
 	return true
 }
 
-// Load reads the stored pins, once. Call it before Unpin, which could otherwise report a blob
-// as unpinned while stored pins remain.
+// Load reads the stored pins, unless it has already done so. Call it before Unpin, which could
+// otherwise report a blob as unpinned while stored pins remain.
 func (p *Pins) Load() error {
 	p.loading.Lock()
 	defer p.loading.Unlock()

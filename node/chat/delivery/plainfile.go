@@ -12,7 +12,7 @@ import (
 // A provingStore is a chat.Blobs that has verified every leaf (chunk of a blob) against the
 // blob's Merkle root.
 type provingStore interface {
-	// Holds reports whether a blob is here with that length.
+	// Holds reports whether the store has the blob, with the length in the descriptor.
 	Holds(blob.Descriptor) bool
 	// AppendLeaf appends to dst what ReadLeaf returns.
 	AppendLeaf(ctx context.Context, dst []byte, root blob.Root, leaf int) ([]byte, error)
@@ -54,8 +54,8 @@ func readMemory(packed bool) int64 {
 	return decryptMemory
 }
 
-// Checks of complete files must not wait for the memory budget: followers hold it until
-// their file is checked.
+// Checks of complete files have their own slots, and must not wait for the memory budget.
+// Readers of files that are still arriving hold that budget until their file is checked.
 var plainChecks, packedChecks = make(memory.Slots, 2), make(memory.Slots, 1)
 
 func checkSlots(s fileseal.Seal) memory.Slots {
@@ -74,8 +74,8 @@ type plainFile struct {
 	w     *io.PipeWriter
 }
 
-// newPlainFile returns a plainFile whose content write produces. The context of write is
-// cancelled when the reader closes the file or fails.
+// newPlainFile returns a plainFile whose content comes from the given function. The function's
+// context is cancelled when the reader closes the file or fails.
 func newPlainFile(ctx context.Context, packed bool, write func(context.Context, io.Writer) error) *plainFile {
 	ctx, stop := context.WithCancel(ctx)
 	f := &plainFile{stop: stop, write: func(w io.Writer) error {

@@ -32,10 +32,11 @@ type progress struct {
 
 	heard map[deviceInConversation]uint64 // start time (Unix ms) of the newest epoch in which each device sent a tally
 
-	Regrouped bool // devices may have changed since the last search for stranded messages
+	Regrouped bool // devices may have changed since the last search for messages that must be re-encrypted
 }
 
-// lookAgain schedules a search for stranded messages and restored devices.
+// lookAgain schedules a search for restored devices, and for messages that a recipient's
+// current devices cannot decrypt.
 func (pr *progress) lookAgain() { pr.Regrouped = true }
 
 // Carried updates a message's state when a peer or the core has taken a copy of its bundle.
@@ -70,9 +71,9 @@ func (pr *progress) raiseBy(ctx context.Context, r *history.Record, st chat.Stat
 	return pr.hist.Save(ctx, r)
 }
 
-// wrapCarried handles a peer taking an epoch's start bundle. If the peer hosts the recipient,
-// it is recorded as a home of the epoch, and the epoch's messages that it took earlier advance
-// to StateAtNode.
+// wrapCarried handles the event that a peer has taken the bundle with an epoch's key. If the
+// peer hosts the recipient, the peer is recorded as a "home" of the epoch. The epoch's messages
+// that the peer took earlier then advance to StateAtNode.
 func (pr *progress) wrapCarried(ctx context.Context, ev chat.Carried) error {
 	w := pr.epochs.Wraps[ev.ID]
 	if !ev.AtReader || w.Own || pr.epochs.Crosses(w.Epoch) || len(w.Homes) >= epochs.MaxHomes || slices.Contains(w.Homes, ev.Peer) {
@@ -128,8 +129,8 @@ func (pr *progress) purgedRecord(ctx context.Context, r *history.Record, id bund
 	case part == nil || part.ID != id || !r.Sole || r.Settled():
 		return nil
 	case key != nil && *key != part.Key:
-		// Somebody found another key that fits the commitment: 2^64 work
-		// to kill one bundle. It goes out again under a new id.
+		// Somebody found another purge key that fits the bundle's commitment. That takes 2^64
+		// work and deletes only one bundle. The message is sent again under a new bundle ID.
 		return pr.outbox.reseal(ctx, r)
 	case part == r.Sealed:
 		r.Devices[0].Got = true
@@ -161,7 +162,7 @@ func (pr *progress) Damaged(ctx context.Context, ev chat.Damaged) error {
 }
 
 // replaceable reports whether a message is still needed and may be encrypted once more. The
-// limit stops a disk that damages every copy.
+// limit of maxPast ends the attempts if a disk damages every copy.
 func (pr *progress) replaceable(r *history.Record) bool {
 	return pr.outbox.canReseal(r) && !r.Settled() && !r.SealedInVain() && !r.Unreceipted() && len(r.Past) < maxPast
 }
@@ -214,7 +215,7 @@ func (pr *progress) ResumeOne(ctx context.Context, id chat.MessageID) {
 	}
 }
 
-// ResumeUnsent goes on with messages that could not be handed over before.
+// ResumeUnsent continues sending the messages that could not be handed to the mesh agent earlier.
 func (pr *progress) ResumeUnsent(ctx context.Context) {
 	for id, unsent := range pr.undelivered.Ids {
 		if pr.hist.Closed() || ctx.Err() != nil {
@@ -246,10 +247,11 @@ func (pr *progress) delivered(t *history.Tx, r *history.Record) {
 	}
 }
 
-// maxCarriers is how many nodes that took a copy a row remembers.
+// maxCarriers limits a row's list of the nodes that took a copy of the message.
 const maxCarriers = 16
 
-// Merged appends to list the nodes of more that it lacks, up to maxCarriers in total.
+// Merged appends to the first list those nodes of the second list that it lacks, up to
+// maxCarriers in total.
 func Merged(list, more []identity.NodeID) []identity.NodeID {
 	for _, id := range more {
 		if len(list) < maxCarriers && !slices.Contains(list, id) {

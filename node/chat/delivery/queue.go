@@ -45,7 +45,8 @@ type queue struct {
 	marksSwept uint32                    // the day on which ForgetCopies ran
 }
 
-// recArchived is the record of the archive's head, as the archiver last reported it.
+// recArchived names the record that stores the archive's head (its last written entry), as the
+// archiver last reported it.
 const recArchived = "archived"
 
 // archiveKeep is how long a row may wait to be archived. Message lifetimes do not apply to the
@@ -143,7 +144,8 @@ func (qu *queue) placeArchive(o *Opening, r *history.Record) {
 }
 
 // archiveRecall queues the entry for a recall. A message may have been encrypted several times,
-// and rec lists the newest first. The entry refers to the oldest that is stored here.
+// and the recall lists the newest encryption first. The entry refers to the oldest encryption
+// that is stored here.
 func (qu *queue) archiveRecall(o *Opening, m *envelope.Opened, r *history.Record, rec content.Recall) error {
 	for _, ref := range rec.Messages {
 		info, ok := qu.epochs.Ring.Info(ref.Epoch)
@@ -169,11 +171,11 @@ func (qu *queue) archiveRecall(o *Opening, m *envelope.Opened, r *history.Record
 	return nil
 }
 
-// recShare + conversation and device is the record that stores a shareRecord.
+// recShare, followed by a conversation and a device, names the record that stores a shareRecord.
 const recShare = "share/"
 
-// shareIdle is how long after its last position a share without a known end is
-// over.
+// shareIdle applies to a live-location share without a known end. Such a share counts as ended
+// this long after its last position.
 const shareIdle = time.Hour
 
 // A shareRecord groups a device's live positions into one share for the archive.
@@ -209,7 +211,8 @@ func (qu *queue) joinShare(o *Opening, r *history.Record) {
 	qu.recs.Set(o.T, name, *share)
 }
 
-// Next returns up to n entries that are ready to archive, oldest first. They stay queued until Done.
+// Next returns up to n entries that are ready to archive, oldest first. They stay queued until
+// they are passed to Done.
 func (qu *queue) Next(n int) ([]chat.ArchiveEntry, error) {
 	if n < 1 || n > chat.MaxArchiveBatch {
 		return nil, fmt.Errorf("chat: 1 to %d entries at a time: %w", chat.MaxArchiveBatch, chat.ErrInvalid)
@@ -228,7 +231,8 @@ func (qu *queue) Next(n int) ([]chat.ArchiveEntry, error) {
 	return out, err
 }
 
-// eachQueued calls do for up to maxArchiveScan queued rows, oldest first, until do returns false.
+// eachQueued calls a function for up to maxArchiveScan queued rows, oldest first. It stops when
+// the function returns false.
 func (qu *queue) eachQueued(do func(r *history.Record) bool) error {
 	left := maxArchiveScan
 	for p, err := range qu.Cfg.Store.List(history.BucketChat, qu.hist.Key(history.KindArchive)) {

@@ -15,23 +15,25 @@ import (
 	"outrider/node/chat/rooms"
 )
 
-// The archive records a room's states, not its operations. An operation that was valid can
-// become void when a partition heals, and the members at each moment must follow from the
-// archive's records alone.
+// The archive records a room's states (settings and members), not the operations that change
+// them. An operation that was valid can become void when a network partition heals, and the
+// archive's records alone must show who was a member at each moment.
 
-// A roomBatch holds the room entries that one transaction has queued. It is discarded with the
-// transaction, so a failed one has no effect.
+// A roomBatch holds the room entries that one transaction has queued for the archive. It is
+// discarded with the transaction, so a failed transaction has no effect.
 type roomBatch struct {
 	tx     *history.Tx
 	states map[identity.Conversation]*chat.RoomState // each room's state in its newest entry
 	taken  map[identity.Conversation]int             // operations covered per room; see roomTakenName
 }
 
-// roomTakenName names the record that counts the operations of a room that its entries cover.
+// roomTakenName names the record that stores how many of a room's operations the archive
+// entries cover.
 func roomTakenName(in identity.Conversation) string { return fmt.Sprintf("entered/%x", in.ID[:]) }
 
-// archiveRoom queues entries for a room update. After a partition one update can hold many
-// changes, within which a user may have joined and left, so each change gets an entry.
+// archiveRoom queues entries for a room update. After a partition, one update can hold many
+// changes, and a user may have joined and left again within them. So each change gets its own
+// entry.
 func (qu *queue) archiveRoom(ctx context.Context, o *Opening, m *envelope.Opened, r *history.Record) error {
 	news, err := content.ParseRoomNews(m.Inner.Body)
 	if err != nil {
@@ -54,21 +56,21 @@ func (qu *queue) archiveRoom(ctx context.Context, o *Opening, m *envelope.Opened
 	r.Arch.To = in.ID
 	r.Arch.Kind = in.Kind
 	r.Arch.Conv = qu.epochs.SealedAs(in)
-	if now := rooms.Taken(qu.rooms, in); now != taken {
+	if takenNow := rooms.Taken(qu.rooms, in); takenNow != taken {
 		for _, p := range rooms.Since(qu.rooms, in, taken, news) {
 			qu.enterRoom(o, in, intermediateEntry(r, p))
 		}
-		qu.batch.taken[in] = now
-		qu.recs.Set(o.T, roomTakenName(in), now)
+		qu.batch.taken[in] = takenNow
+		qu.recs.Set(o.T, roomTakenName(in), takenNow)
 	}
 	r.Arch.Room, r.Arch.From = qu.rooms.State(in)
 	qu.enterRoom(o, in, r)
 	return nil
 }
 
-// intermediateEntry returns the entry for one intermediate change, modelled on the entry of the
-// update that brought it. It is identified by the operation and has no device, so that it is
-// not mistaken for a message.
+// intermediateEntry returns the entry for one of the changes within a room update. It starts
+// from a copy of the update's own entry. The result is identified by the operation and names no
+// device, so that it is not mistaken for a message.
 func intermediateEntry(news *history.Record, p rooms.Passed) *history.Record {
 	r := *news
 	arch := *news.Arch
@@ -94,11 +96,11 @@ func (qu *queue) enterRoom(o *Opening, in identity.Conversation, r *history.Reco
 	qu.batch.states[in] = state
 	delete(qu.queued, in)
 	o.T.Finally(func(context.Context) { qu.queued[in] = state })
-	if state.Default { // it was sent ahead of its messages
+	if state.Default { // a default room's state was sent ahead of the room's messages, so queue it at once
 		qu.placeArchive(o, r)
 		return
 	}
-	// After the rows of the batch so far, whatever the clocks of their authors say.
+	// Queue the entry after the batch's rows so far, regardless of their authors' timestamps.
 	o.deferred = append(o.deferred, func() error {
 		qu.placeArchive(o, r)
 		return nil

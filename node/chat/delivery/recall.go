@@ -22,7 +22,7 @@ func (ob *outbox) Recall(ctx context.Context, r *history.Record) error {
 	if !r.Out || r.Synced || r.Gone || r.State == chat.StateRecalled || ob.lifetimes.StateOf(r) == chat.StateExpired {
 		return fmt.Errorf("chat: this message cannot be recalled: %w", chat.ErrState)
 	}
-	if err := ob.remarks.Withdraw(ctx, r); err != nil { // first: after a crash, nothing would find the message's edits
+	if err := ob.remarks.Withdraw(ctx, r); err != nil { // this comes first, because after a crash nothing would find the message's edits
 		return err
 	}
 	var fileBlob *history.SealedRecord
@@ -56,8 +56,8 @@ func (ob *outbox) Recall(ctx context.Context, r *history.Record) error {
 	return nil
 }
 
-// tellRecall purges a recalled message from the mesh and asks its readers to erase it. It is
-// retried until it succeeds and clears r.Owed.
+// tellRecall purges a recalled message from the mesh and asks its readers to erase it. On
+// success it clears r.Owed. While r.Owed is set, the call is retried.
 func (ob *outbox) tellRecall(ctx context.Context, r *history.Record) error {
 	if !r.Owed {
 		return nil
@@ -112,14 +112,15 @@ func (ob *outbox) sendRecall(ctx context.Context, r *history.Record, refs []enve
 	return ob.repeatRecall(ctx, r, epoch, body, max(left, time.Minute))
 }
 
-// linkedSince reports whether a user has one device that is a member of an epoch and another
-// that is not.
+// linkedSince reports whether a user has linked a device since an epoch began: one of the
+// user's devices is a member of the epoch, and another is not.
 func linkedSince(roster chat.Roster, info envelope.EpochInfo, user identity.UserID) bool {
 	return slices.ContainsFunc(info.Members, func(m envelope.Member) bool { return m.User == user }) &&
 		slices.ContainsFunc(roster.Devices(user), func(d chat.Device) bool { return !epochs.IsMember(info, d.ID) })
 }
 
-// repeatRecall also sends a room's recall in the current epoch, if a reader has linked a device since.
+// repeatRecall sends the recall of a room message a second time, in the current epoch. It does
+// so only if a reader has linked a device since the epoch of the first recall began.
 func (ob *outbox) repeatRecall(ctx context.Context, r *history.Record, sent envelope.EpochID, body []byte, ttl time.Duration) error {
 	info, _ := ob.epochs.Ring.Info(sent)
 	linked := func(m envelope.Member) bool { return linkedSince(ob.Cfg.Roster, info, m.User) }

@@ -15,8 +15,9 @@ import (
 // maxResealed limits how many messages one rekey request can cause to be resent.
 const maxResealed = 500
 
-// rekey answers a device that cannot decrypt. It renews the conversation's epoch and
-// re-encrypts the messages that the device has not acknowledged.
+// rekey answers a device that cannot decrypt this device's messages. It starts a new epoch (a
+// new key) for the conversation and re-encrypts the messages that the device has not
+// acknowledged.
 func (ob *outbox) rekey(ctx context.Context, c identity.Conversation, device identity.DeviceID, n content.NeedRekey) error {
 	ob.epochs.Offered[device] = n.Prekeys // untrusted: their signatures are checked on use
 	if err := ob.epochs.Renew(c); err != nil {
@@ -41,8 +42,9 @@ func (ob *outbox) rekey(ctx context.Context, c identity.Conversation, device ide
 	return nil
 }
 
-// unacknowledged lists our messages in a conversation that a device has not confirmed
-// and that were sealed in one of the epochs, oldest first.
+// unacknowledged lists this device's messages in a conversation that the given device has not
+// confirmed, oldest first. It lists only messages that were encrypted in one of the given
+// epochs.
 func (ob *outbox) unacknowledged(c identity.Conversation, device identity.DeviceID, in map[envelope.EpochID]bool) ([]*history.Record, error) {
 	var out []*history.Record
 	before := uint64(math.MaxUint64)
@@ -61,7 +63,7 @@ func (ob *outbox) unacknowledged(c identity.Conversation, device identity.Device
 	return Reversed(out), nil
 }
 
-// Reversed returns a reversed copy of in.
+// Reversed returns a reversed copy of a slice.
 func Reversed[T any](in []T) []T {
 	out := make([]T, len(in))
 	for i, v := range in {

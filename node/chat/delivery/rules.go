@@ -11,8 +11,8 @@ import (
 	"outrider/node/chat/internal/chat"
 )
 
-// Rules applies the network's policies to one user's messages: which the user may send, and
-// which are withheld from the user or from recipients.
+// Rules applies the network's policies to one user's messages. It decides which messages the
+// user may send, and which are withheld from the user or from recipients.
 type Rules struct {
 	history.Owner
 	people *epochs.People
@@ -38,8 +38,8 @@ func (ru *Rules) MayShare(t chat.Type) error {
 	return nil
 }
 
-// Withheld returns the group whose policy keeps the content of a received
-// message from the user, or "".
+// Withheld returns the security group whose policy hides the content of a received message from
+// the user, or "".
 func (ru *Rules) Withheld(r *history.Record) string {
 	if r.Out && !r.Synced || r.Gone || r.Arch != nil {
 		return ""
@@ -57,7 +57,7 @@ func (ru *Rules) readUntold(r *history.Record) bool {
 	return r.Out && r.Burn == 0 && (off(ru.User) || r.Kind == identity.Direct && off(r.In) || r.Kind != identity.Direct && slices.ContainsFunc(r.People(), off))
 }
 
-// Stopped returns the group whose policy keeps an outgoing message from being sent, or "". A
+// Stopped returns the security group whose policy forbids sending an outgoing message, or "". A
 // message already submitted to the mesh cannot be stopped here; the recipient's node withholds
 // it.
 func (ru *Rules) Stopped(r *history.Record) string {
@@ -67,8 +67,8 @@ func (ru *Rules) Stopped(r *history.Record) string {
 	return groupOf(ru.refusal(r))
 }
 
-// WithheldThere returns the group whose policy keeps an outgoing message from
-// all its recipients, as far as this node knows the policies, or "".
+// WithheldThere returns the security group whose policy hides an outgoing message from all of
+// its recipients, or "". It judges by the policies that this node knows.
 func (ru *Rules) WithheldThere(r *history.Record) (group string) {
 	p := parcelOf(r)
 	forbidden := func(u identity.UserID) bool {
@@ -86,7 +86,7 @@ func (ru *Rules) barred(m *envelope.Opened) bool {
 	return ru.forbiddingGroup(m.User, parcelIn(m)) != ""
 }
 
-// stillWithheld reports whether the message of a held receipt is withheld now.
+// stillWithheld reports whether a message whose delivery receipt was held back is still withheld.
 func (ru *Rules) stillWithheld(h HeldReceipt) bool {
 	p := chat.Parcel{Type: h.Type, Size: h.Size, Personal: h.Personal}
 	return h.Unverified || ru.forbiddingGroup(ru.User, p) != "" || h.Barred && ru.forbiddingGroup(h.From, p) != ""

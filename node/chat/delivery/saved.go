@@ -60,19 +60,20 @@ func (lt *Lifetimes) stopSendingSaved(t *history.Tx, r *history.Record) {
 	}
 }
 
-// rowsOf returns the user's rows that refer to a blob, such as a message and the entry that
-// saves its file.
+// rowsOf returns the user's rows that refer to a blob (an encrypted file). For example, a
+// message and the saved copy of its file share one blob.
 func (fs *Files) rowsOf(root blob.Root) (out []*history.Record) {
 	for _, id := range fs.pins.holders(root) {
-		if r, err := fs.hist.Get(id); err == nil && r.File != nil && r.File.Root == root { // else it is another user's
+		if r, err := fs.hist.Get(id); err == nil && r.File != nil && r.File.Root == root { // otherwise the row belongs to another user
 			out = append(out, r)
 		}
 	}
 	return out
 }
 
-// purgeKeyOf returns the key that purges a row's blob bundle. Each saved row has its own,
-// because the original message's key may already be public.
+// purgeKeyOf returns the key that purges a row's blob bundle, which is the bundle that
+// announces its file. Each saved file has its own purge key, because the original message's
+// purge key may already be public.
 func purgeKeyOf(r *history.Record, f content.File) bundle.PurgeKey {
 	if r.Type != chat.TypeSaved {
 		return blobPurgeKey(f.Seal.Key)

@@ -24,7 +24,8 @@ func (sc *screens) Tell(u chat.Update) {
 	sc.Cfg.Notify(sc.User, u)
 }
 
-// show sends an update about r. For an edit or reaction, it sends the message that r changes.
+// show notifies the clients about row r. If r is an edit or reaction, the update carries the
+// changed message instead.
 func (sc *screens) show(kind chat.UpdateKind, r *history.Record) {
 	if r.Type == chat.TypeItem || r.Type == chat.TypeSaved {
 		if kind == chat.UpdateMessage {

@@ -17,7 +17,8 @@ import (
 	"outrider/node/chat/rooms"
 )
 
-// RecLive + conversation is the record that stores a live share of this user's position.
+// RecLive, followed by a conversation's name, names the record that stores a live share of this
+// user's position.
 const RecLive = "live/"
 
 // A liveRecord is a stored live-location share. It ends by wall clock or by elapsed time,
@@ -77,7 +78,7 @@ func (sh *shares) Start(ctx context.Context, d chat.LiveDraft) (chat.LiveShare, 
 		Source: d.Source, Place: place, ID: history.NewID(),
 	}
 	if old != nil {
-		r.Last = old.Last // readers see it until the new share's first position
+		r.Last = old.Last // readers see this position until the new share sends its first
 	}
 	t := sh.hist.Begin()
 	sh.LiveOp(t, to, &r)
@@ -133,8 +134,8 @@ func (sh *shares) Stop(ctx context.Context, to identity.Conversation) (int, erro
 	return n, nil
 }
 
-// endOp adds the end of a share to t. It deletes the share, or marks it Over if its readers
-// must be told. Like a deletion, the mark can be committed to a full store.
+// endOp adds the end of a share to transaction t. It deletes the share, or sets its Over flag
+// if its readers must be told. Either change can be committed even if the store is full.
 func (sh *shares) endOp(t *history.Tx, to identity.Conversation, r liveRecord) {
 	if sh.finalPosition(r.Last) == nil {
 		sh.LiveOp(t, to, nil)
@@ -143,8 +144,8 @@ func (sh *shares) endOp(t *history.Tx, to identity.Conversation, r liveRecord) {
 	sh.LiveOp(t, to, &liveRecord{EveryS: r.EveryS, Last: r.Last, Over: true})
 }
 
-// finalPosition returns the position last with its validity cut to end now. It returns nil if
-// readers already know that the position has ended.
+// finalPosition returns a copy of the last position sent, changed to expire now. It returns nil
+// if readers already know that the position has expired.
 func (sh *shares) finalPosition(last []byte) []byte {
 	w, err := content.ParseLocation(last)
 	if err != nil {
@@ -181,8 +182,8 @@ func (sh *shares) TellEnds(ctx context.Context) {
 	}
 }
 
-// tellEnd sends the end of one share, and forgets the share once that message
-// is durable with its key.
+// tellEnd sends the message that ends one share. It deletes the share after that message and
+// its key are durable.
 func (sh *shares) tellEnd(ctx context.Context, to identity.Conversation, l liveRecord) error {
 	body, err := sh.endToTell(to, l)
 	if err != nil {
@@ -223,7 +224,7 @@ func (sh *shares) endToTell(to identity.Conversation, l liveRecord) ([]byte, err
 	return sh.finalPosition(l.Last), nil
 }
 
-// LiveOp writes a share, or removes it.
+// LiveOp adds the write of a share to transaction t. If r is nil, it deletes the share.
 func (sh *shares) LiveOp(t *history.Tx, to identity.Conversation, r *liveRecord) {
 	name := RecLive + history.RecordName(to)
 	var value []byte
@@ -266,8 +267,8 @@ func (sh *shares) liveEnded(r liveRecord) bool {
 	return sh.NowMS() >= r.UntilMS || sh.Elapsed() >= r.Ends
 }
 
-// forgetEnded ends the shares whose time is over. Their readers already know, unless a clock
-// was set back or the share replaced a longer one.
+// forgetEnded ends the shares whose time is over. Their readers already know of the end, unless
+// a clock was set back or the share replaced a longer one.
 func (sh *shares) forgetEnded(ctx context.Context) error {
 	t := sh.hist.Begin()
 	for to, r := range sh.LiveRecords() {

@@ -54,7 +54,7 @@ func (ib *inbox) processMessage(ctx context.Context, o *Opening, ev chat.Arrived
 		return
 	case errors.Is(err, envelope.ErrMalformed):
 		ib.Cfg.Log.Debug("chat: dropped content that is malformed", "bundle", ev.ID)
-		ib.epochs.Ring.Refuse(m) // otherwise a receipt for other messages would cover it too
+		ib.epochs.Ring.Refuse(m) // otherwise a receipt for other messages would also cover this message
 		o.done = append(o.done, ev)
 		return
 	case err != nil:
@@ -147,8 +147,8 @@ func (ib *inbox) admit(m *envelope.Opened) error {
 	return nil
 }
 
-// refuse handles a message that admit rejected. It drops one from an archive user, and keeps
-// any other for a retry.
+// refuse handles a message that the admit method rejected. A message from an archive user is
+// dropped, and any other message is kept for a retry.
 func (ib *inbox) refuse(o *Opening, ev chat.Arrived, m *envelope.Opened, why error) {
 	if errors.Is(why, epochs.ErrReaderSends) {
 		ib.Cfg.Log.Warn("chat: dropped a message of an archive user, who may not send", "bundle", ev.ID)

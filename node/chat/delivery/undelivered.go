@@ -31,12 +31,13 @@ func (un *undelivered) Load() error {
 	return nil
 }
 
-// track lists a message. unsent says that the agent does not have all of it yet.
+// track adds a message to Ids. Set unsent if the mesh agent does not have all of the message's
+// bundles yet.
 func (un *undelivered) track(id chat.MessageID, unsent bool) { un.Ids[id] = unsent }
 
 func (un *undelivered) forget(id chat.MessageID) { delete(un.Ids, id) }
 
-// finish adds to a tx that a message is no longer tracked.
+// finish adds to transaction t the changes that stop tracking a message.
 func (un *undelivered) finish(t *history.Tx, r *history.Record) {
 	t.Add(un.openDrops(r)...)
 	t.Then(func() { un.forget(r.Msg) })
@@ -66,7 +67,8 @@ func (un *undelivered) openOp(r *history.Record, state byte) chat.Op {
 	return chat.PutKV{Bucket: history.BucketChat, Key: un.hist.Key(history.KindOpen, r.Msg[:]), Value: []byte{state}}
 }
 
-// openDrops returns the deletions that remove r from that index and from the outbox.
+// openDrops returns the deletions that remove r from the index of undelivered messages and from
+// the outbox.
 func (un *undelivered) openDrops(r *history.Record) []chat.Op {
 	return append(un.outboxDrops(r), chat.DeleteKV{Bucket: history.BucketChat, Key: un.hist.Key(history.KindOpen, r.Msg[:])})
 }

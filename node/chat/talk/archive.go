@@ -11,11 +11,11 @@ import (
 	"outrider/node/chat/internal/chat"
 )
 
-// archivedMarks are the marks that the archive's format has records for.
+// archivedMarks maps each kind of mark (a user's private flag) that is archived to its type of entry.
 var archivedMarks = map[content.MarkKind]chat.Type{content.MarkPin: chat.TypePin, content.MarkStar: chat.TypeStar, content.MarkDelete: chat.TypeDelete, content.MarkCompared: chat.TypeCompared}
 
-// Archive fills r, a row of the archive queue, from the mark in from. It returns false if marks
-// of that kind are not archived.
+// Archive fills r, a row of the archive queue, from the mark in a decrypted message. It returns
+// false if marks of that kind are not archived.
 func (mk *Marks) Archive(r *history.Record, from *envelope.Opened) (bool, error) {
 	m, err := content.ParseMark(from.Inner.Body)
 	if err != nil || archivedMarks[m.Kind] == "" {
@@ -39,8 +39,8 @@ func (mk *Marks) Archive(r *history.Record, from *envelope.Opened) (bool, error)
 // originalWait is how long an archive entry waits for the message that it refers to.
 const originalWait = time.Hour
 
-// original returns the archived message that entry r refers to by the name of. It returns nil
-// if that is missing, or if r may not refer to it.
+// original returns the archive's reference to the message with the given name, which entry r
+// refers to. It returns nil if that message is missing, or if r may not refer to it.
 func (rm *Remarks) original(r *history.Record, of content.MessageName) *chat.Ref {
 	o, _ := rm.hist.Named(nil, of) // an unreadable message counts as missing
 	switch {

@@ -13,7 +13,7 @@ import (
 )
 
 // Messages in hidden (blocked or declined) conversations are stored and acknowledged like any
-// others. So a sender cannot detect a block, and all messages appear when it is lifted.
+// others. So a sender cannot detect a block, and all messages appear when the block is lifted.
 
 // A membership records how the user joined a room.
 type membership struct {
@@ -24,7 +24,7 @@ type membership struct {
 
 func (mk *Marks) membership(in identity.Conversation) membership {
 	e, known := mk.memberships[in]
-	if known && e.inside == mk.rooms.Inside(in) { // otherwise the current batch has changed it
+	if known && e.inside == mk.rooms.Inside(in) { // otherwise the current batch has changed the membership
 		return e
 	}
 	e = membership{inside: mk.rooms.Inside(in)}
@@ -65,8 +65,8 @@ func (mk *Marks) addedByBlocked(in identity.Conversation) bool {
 	return block.Value > 0 && !slices.Contains(block.Kept, in.ID)
 }
 
-// blocksAnyone reports whether the user has blocked anybody. For most users it saves examining
-// their rooms.
+// blocksAnyone reports whether the user has blocked anybody. Most users have not, and their
+// rooms then need not be examined.
 func (mk *Marks) blocksAnyone() bool {
 	if mk.blocking == nil {
 		mk.blocking = new(len(mk.All(content.MarkBlock)) > 0)
@@ -74,7 +74,8 @@ func (mk *Marks) blocksAnyone() bool {
 	return *mk.blocking
 }
 
-// MayWriteTo returns an error for a blocked person, whose reply would not be shown.
+// MayWriteTo returns an error if the conversation is with a blocked person, whose reply would
+// not be shown.
 func (mk *Marks) MayWriteTo(in identity.Conversation) error {
 	if in.Kind == identity.Direct && !in.IsZero() && mk.Hides(in) {
 		return &chat.Plain{Text: "you have blocked this person; unblock them first", Is: chat.ErrState}
@@ -117,7 +118,7 @@ func (mk *Marks) joinedRooms() (out []identity.Conversation) {
 	return out
 }
 
-// FollowRooms must be called when rooms have changed. It declines those to which a blocked
+// FollowRooms must be called when rooms have changed. It declines the rooms to which a blocked
 // person has added the user.
 func (mk *Marks) FollowRooms(ctx context.Context) {
 	clear(mk.memberships)

@@ -15,15 +15,15 @@ import (
 	"outrider/node/chat/internal/chat"
 )
 
-// An archive user decrypts read receipts as well as messages. They wait in a separate queue for
-// the logbook, because an archiver need not support them.
+// An archive user decrypts read receipts as well as messages. The receipts wait in a queue of
+// their own, which chat.Logbook exposes, because an archiver need not support them.
 
-// readsInRow is the most messages that one row of that queue lists, and about how many entries
-// Reads returns.
+// readsInRow is the most messages that one row of the receipt queue lists. It is also roughly
+// the most entries that Reads returns.
 const readsInRow = 500
 
-// TakeReads queues the messages that receipt or tally m newly reports as read. The new rows are
-// copies of r.
+// TakeReads queues the messages that m newly reports as read. m is a read receipt or a tally (a
+// summary of receipts). The new rows are copies of r.
 func (rm *Remarks) TakeReads(t *history.Tx, m *envelope.Opened, r *history.Record) error {
 	chains, err := readRanges(m)
 	if err != nil {
@@ -86,8 +86,8 @@ func (rm *Remarks) readKey(r *history.Record) string {
 	return rm.hist.Key(history.KindRead, history.Uint64Bytes(r.Order))
 }
 
-// readRow returns a row of the queue, or nil if its key never became durable. Its bundle is
-// then delivered again.
+// readRow returns a row of the queue, or nil if the row's key never became durable. In that
+// case the mesh agent delivers the receipt's bundle again.
 func (rm *Remarks) readRow(id chat.MessageID) (*history.Record, error) {
 	r, err := rm.hist.Get(id)
 	switch {

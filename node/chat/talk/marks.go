@@ -25,7 +25,7 @@ type Marks struct {
 	blocking    *bool                                // cached result of blocksAnyone; nil if unknown
 }
 
-// recMark + kind and subject is the record that stores a markRecord.
+// recMark, followed by a mark's kind and subject, names the record that stores a markRecord.
 const recMark = "mark/"
 
 type markRecord struct {
@@ -67,7 +67,7 @@ func (mk *Marks) Deleted(in identity.Conversation, of content.MessageName) bool 
 	return mk.get(content.MarkDelete, in, &of).Value > 0
 }
 
-// All lists the marks of some kinds that are on.
+// All lists the marks of the given kinds that are currently set.
 func (mk *Marks) All(kinds ...content.MarkKind) (out []content.Mark) {
 	for _, k := range kinds {
 		for name := range mk.recs.Records(kindName(k)) {
@@ -105,8 +105,8 @@ func (mk *Marks) Set(ctx context.Context, m content.Mark) error {
 	return mk.apply(ctx, m)
 }
 
-// NextTurn returns the sequence number that supersedes turn. It saturates at the maximum, where
-// other fields break the tie.
+// NextTurn returns the sequence number that follows the given one. It stops at the maximum, and
+// other fields then decide which of two changes wins.
 func NextTurn(turn uint32) uint32 { return min(turn, math.MaxUint32-1) + 1 }
 
 func (mk *Marks) fits(m content.Mark) bool {
@@ -185,7 +185,8 @@ func (mk *Marks) apply(ctx context.Context, m content.Mark) error {
 	return nil
 }
 
-// erase destroys a deleted message, and its edits, which also contain its text.
+// erase destroys a deleted message. It also destroys the message's edits, because they contain
+// its text.
 func (mk *Marks) erase(ctx context.Context, m content.Mark, r *history.Record) error {
 	t := mk.hist.Begin()
 	mk.EraseEdits(t, m.In, *m.Of)

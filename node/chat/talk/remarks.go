@@ -21,17 +21,17 @@ type Remarks struct {
 // Take applies a received remark, or stores it until its message arrives. Call it after the
 // messages of the same batch were added to t.
 func (rm *Remarks) Take(t *history.Tx, r *history.Record) error {
-	of, err := rm.hist.Named(t, *r.Talk.About)
+	target, err := rm.hist.Named(t, *r.Talk.About)
 	switch {
 	case err != nil:
 		return err
-	case of != nil && rm.Fold(of, r):
-		rm.hist.Change(t, of)
+	case target != nil && rm.Fold(target, r):
+		rm.hist.Change(t, target)
 		t.Finally(func(context.Context) {
-			rm.rows.Show(of)
-			rm.ShowRepetitions(of)
+			rm.rows.Show(target)
+			rm.ShowRepetitions(target)
 		})
-	case (of == nil || r.Type == chat.TypeAck && !of.Talk.Ask) && !rm.marks.Deleted(r.To(), *r.Talk.About):
+	case (target == nil || r.Type == chat.TypeAck && !target.Talk.Ask) && !rm.marks.Deleted(r.To(), *r.Talk.About):
 		rm.hist.Put(t, r)
 		t.Add(rm.hist.NameOps(r)...)
 	}
@@ -45,61 +45,62 @@ func (rm *Remarks) Mend(t *history.Tx, r *history.Record) {
 	if !r.Remark() || r.Talk.About == nil {
 		return
 	}
-	if of, _ := rm.hist.Named(t, *r.Talk.About); of != nil && rm.Elapsed() < of.Ends && rm.Fold(of, r) { // the sweep reports unreadable rows
-		rm.hist.Change(t, of)
+	if target, _ := rm.hist.Named(t, *r.Talk.About); target != nil && rm.Elapsed() < target.Ends && rm.Fold(target, r) { // the sweep reports unreadable rows
+		rm.hist.Change(t, target)
 	}
 }
 
 // Adopt applies to a newly arrived message the remarks that were waiting for it.
-func (rm *Remarks) Adopt(t *history.Tx, of *history.Record) error {
-	waiting, err := rm.hist.About(of.Name())
+func (rm *Remarks) Adopt(t *history.Tx, target *history.Record) error {
+	waiting, err := rm.hist.About(target.Name())
 	for _, r := range waiting {
 		if !r.Remark() {
 			continue
 		}
-		rm.Fold(of, r)
-		if !r.Out || r.Synced { // our own are still to be delivered
+		rm.Fold(target, r)
+		if !r.Out || r.Synced { // a remark sent from this device is kept, because it still has to be delivered
 			t.Finally(func(ctx context.Context) { rm.drop(ctx, r) })
 		}
 	}
 	return err
 }
 
-// drop erases an applied remark. Call it only once its message is durable, or a crash would
-// lose the remark.
+// drop erases an applied remark. Call it only after the remark's message is durable, or a crash
+// would lose the remark.
 func (rm *Remarks) drop(ctx context.Context, r *history.Record) {
 	t := rm.hist.Begin()
 	rm.rows.Erase(t, r)
 	if err := rm.hist.Commit(ctx, t); err != nil && !history.Quiet(err) {
-		rm.Cfg.Log.Warn("chat: cannot erase the record of an edit or reaction", "err", err) // it then expires with its message
+		rm.Cfg.Log.Warn("chat: cannot erase the record of an edit or reaction", "err", err) // the row then expires with its message
 	}
 }
 
-// Fold applies remark r to the message of, if r is valid and not superseded. It reports whether
-// of changed.
-func (rm *Remarks) Fold(of, r *history.Record) bool {
+// Fold applies remark r to the target message, if r is valid and not superseded. It reports
+// whether the target changed.
+func (rm *Remarks) Fold(target, r *history.Record) bool {
 	s := history.Said{By: rm.Author(r), Turn: r.Talk.Turn, AtMS: r.SentMS - r.Ahead, Text: r.Text, Late: r.Late}
 	switch {
-	case r.Gone || of.Arch != nil || of.State == chat.StateRecalled:
+	case r.Gone || target.Arch != nil || target.State == chat.StateRecalled:
 		return false
 	case r.Type == chat.TypeAck:
-		return of.Talk.Ask && rm.isValidAck(of, r) && putRemark(&of.Talk.Acks, s, func(old history.Said) bool { return old.After(s) })
-	case of.Gone || of.Live() || of.To() != r.To():
+		return target.Talk.Ask && rm.isValidAck(target, r) && putRemark(&target.Talk.Acks, s, func(old history.Said) bool { return old.After(s) })
+	case target.Gone || target.Live() || target.To() != r.To():
 		return false
 	case r.Type == chat.TypeReaction:
-		return putRemark(&of.Talk.Reactions, s, s.After)
-	case s.By != rm.Author(of) || of.Type != chat.TypeText || of.Talk.Ask || of.Talk.Edit != nil && !s.After(*of.Talk.Edit):
+		return putRemark(&target.Talk.Reactions, s, s.After)
+	case s.By != rm.Author(target) || target.Type != chat.TypeText || target.Talk.Ask || target.Talk.Edit != nil && !s.After(*target.Talk.Edit):
 		return false
 	}
-	of.Talk.Edit, of.Talk.EditRow = &s, chat.MessageID{}
+	target.Talk.Edit, target.Talk.EditRow = &s, chat.MessageID{}
 	if r.Out && !r.Synced {
-		of.Talk.EditRow = r.Msg
+		target.Talk.EditRow = r.Msg
 	}
 	return true
 }
 
-// putRemark inserts s into a list sorted by user, or overwrites that user's entry if replaces
-// allows it. It reports whether the list changed.
+// putRemark inserts s into a list sorted by user. If the user already has an entry, s
+// overwrites it only if the callback returns true for that entry. putRemark reports whether the
+// list changed.
 func putRemark(list *[]history.Said, s history.Said, replaces func(old history.Said) bool) bool {
 	switch i, found := history.SaidBy(*list, s.By); {
 	case !found && len(*list) < envelope.MaxMembers:
@@ -113,11 +114,11 @@ func putRemark(list *[]history.Said, s history.Said, replaces func(old history.S
 }
 
 // isValidAck reports whether an acknowledgement goes from a recipient of a message to its author.
-func (rm *Remarks) isValidAck(of, ack *history.Record) bool {
-	if of.Out {
-		return !ack.Out && ack.Kind == identity.Direct && slices.Contains(rm.Readers(of), ack.By())
+func (rm *Remarks) isValidAck(target, ack *history.Record) bool {
+	if target.Out {
+		return !ack.Out && ack.Kind == identity.Direct && slices.Contains(rm.Readers(target), ack.By())
 	}
-	return ack.Out && ack.To() == identity.With(of.By())
+	return ack.Out && ack.To() == identity.With(target.By())
 }
 
 // Readers returns the recipients of a message that this user sent.
@@ -137,8 +138,9 @@ func (rm *Remarks) Readers(r *history.Record) (out []identity.UserID) {
 	return out
 }
 
-// Asked returns the message that an acknowledgement of r refers to: r itself or, if r is a
-// repetition, the original.
+// Asked returns the name of the message that an acknowledgement of r refers to. That is r
+// itself, unless r is a repetition (a copy resent to ask again for an acknowledgement). Then it
+// is the original.
 func Asked(r *history.Record) content.MessageName {
 	if r.Again() {
 		return *r.Talk.About
@@ -171,8 +173,8 @@ func (rm *Remarks) Acks(r *history.Record) ([]history.Said, error) {
 
 // FailedAck returns this device's acknowledgement of a message if sending it has failed,
 // otherwise nil.
-func (rm *Remarks) FailedAck(of *history.Record) *history.Record {
-	rows, _ := rm.hist.About(Asked(of)) // an unreadable row cannot be retried
+func (rm *Remarks) FailedAck(target *history.Record) *history.Record {
+	rows, _ := rm.hist.About(Asked(target)) // an unreadable row cannot be retried
 	for _, r := range rows {
 		if r.Type == chat.TypeAck && r.State == chat.StateFailed {
 			return r
@@ -183,11 +185,11 @@ func (rm *Remarks) FailedAck(of *history.Record) *history.Record {
 
 // Withdraw recalls the other messages from this device that contain a message's text: edits,
 // repetitions, and plain-text corrections for older releases.
-func (rm *Remarks) Withdraw(ctx context.Context, of *history.Record) error {
-	if !of.Out || of.Remark() {
+func (rm *Remarks) Withdraw(ctx context.Context, target *history.Record) error {
+	if !target.Out || target.Remark() {
 		return nil
 	}
-	rows, err := rm.hist.About(of.Name())
+	rows, err := rm.hist.About(target.Name())
 	for _, r := range rows {
 		if !r.Out || r.Synced || r.Gone || rm.Elapsed() >= r.Ends || r.Type != chat.TypeEdit && r.Type != chat.TypeText {
 			continue
@@ -199,10 +201,12 @@ func (rm *Remarks) Withdraw(ctx context.Context, of *history.Record) error {
 	return err
 }
 
-// Holds records in r.Talk.Old the readers whose release does not support remark r. It reports
-// whether that is all of them, in which case r must wait. Otherwise r is encrypted for all
-// readers, because leaving some out of a room's epoch would cost a new wrap for each of the
-// others. It is sent again when Updated reports an upgrade.
+// Holds reports whether remark r must wait because no reader's release supports it. It records
+// the readers without support in r.Talk.Old.
+//
+// If some readers support r, it is encrypted for all of them: leaving readers out would need a
+// new room key, encrypted separately for each remaining member. The remark is sent again when
+// Updated reports that a reader has upgraded.
 func (rm *Remarks) Holds(r *history.Record, readers []identity.UserID) bool {
 	if !r.Remark() {
 		return false
@@ -216,23 +220,23 @@ func (rm *Remarks) Holds(r *history.Record, readers []identity.UserID) bool {
 	return len(r.Talk.Old) == len(readers)
 }
 
-// Updated reports whether a reader who did not support remark r when it was encrypted does so
-// now. r must then be resent, because an old device keeps only the first few messages that it
-// cannot read.
+// Updated reports whether a reader who did not support remark r when it was encrypted supports
+// it now. The remark must then be resent, because an old device keeps only the first few
+// messages that it cannot read.
 func (rm *Remarks) Updated(r *history.Record) bool {
 	return r.Sealed != nil && !r.Gone && rm.Elapsed() < r.Ends && slices.ContainsFunc(r.Talk.Old, func(u identity.UserID) bool {
 		return rm.Cfg.Roster.Understands(u, uint64(history.RemarkKinds[r.Type]))
 	})
 }
 
-// Outdated reports whether place, a History.PlaceKey, belongs to an earlier encryption of
-// remark r. A receipt for it may come from a device that dropped the remark.
+// Outdated reports whether the given History.PlaceKey belongs to an earlier encryption of
+// remark r. A receipt for that encryption may come from a device that dropped the remark.
 func (rm *Remarks) Outdated(r *history.Record, place string) bool {
 	return r.Remark() && (r.Sealed == nil || place != rm.hist.PlaceKey(r.Sealed.Epoch, r.Sealed.Slot, r.Sealed.Index))
 }
 
-// Shown returns the message to send to clients when row r changes, or nil for none. For a fully
-// delivered edit that is the edited message.
+// Shown returns the message to send to clients when row r changes, or nil if there is none. If
+// r is an edit that has reached all readers, the result is the edited message.
 func (rm *Remarks) Shown(r *history.Record) *history.Record {
 	if r.Remark() {
 		if r.Type != chat.TypeEdit || !r.AllGot() || r.Talk.About == nil {
@@ -273,11 +277,11 @@ func (rm *Remarks) Lacking(c identity.Conversation, device identity.DeviceID, n 
 }
 
 // ShowRepetitions notifies clients of the repetitions of a message, which share its acknowledgements.
-func (rm *Remarks) ShowRepetitions(of *history.Record) {
-	if !of.Talk.Ask || rm.hist.Closed() {
+func (rm *Remarks) ShowRepetitions(target *history.Record) {
+	if !target.Talk.Ask || rm.hist.Closed() {
 		return
 	}
-	rows, _ := rm.hist.About(of.Name()) // on an error, clients catch up when they reload
+	rows, _ := rm.hist.About(target.Name()) // on an error, clients catch up when they reload
 	for _, r := range rows {
 		if r.Again() {
 			rm.rows.Show(r)

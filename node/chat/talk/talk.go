@@ -45,7 +45,8 @@ func New(own history.Owner, below epochs.Parts, rs *rooms.Rooms, rows *Rows) (*R
 	return &Remarks{base: b, marks: marks}, marks
 }
 
-// Old reports whether u can be written to but has a device that does not support a content type.
+// Old reports whether user u can be written to, but has a device that does not support the
+// given content type.
 func (b base) Old(u identity.UserID, kind envelope.Type) bool {
 	return !b.Cfg.Roster.Understands(u, uint64(kind)) && b.epochs.Reachable(identity.With(u))
 }

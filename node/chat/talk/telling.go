@@ -13,9 +13,9 @@ import (
 	"outrider/node/chat/history"
 )
 
-// TellOwed sends the marks that the user's other devices and the archive do not have yet, and
-// forgets the marks of expired messages. The session calls it every minute, which retries
-// failures.
+// TellOwed sends the marks (private flags such as mute or star) that the user's other devices
+// and the archive do not have yet. It also forgets the marks of expired messages. The session
+// calls TellOwed every minute, so a failed send is retried.
 func (mk *Marks) TellOwed(ctx context.Context) {
 	for name := range mk.recs.Records(recMark) {
 		var err error
@@ -67,8 +67,8 @@ func (mk *Marks) recipients() (to []envelope.Recipient, err error) {
 	return to, mk.board.MayWrite()
 }
 
-// OwnEpoch returns the epoch for messages to the user's other devices, or epochs.ErrNoKeys if
-// there are none.
+// OwnEpoch returns the epoch (the period of one encryption key) for messages to the user's
+// other devices. It returns epochs.ErrNoKeys if the user has no other device.
 func (mk *Marks) OwnEpoch(ctx context.Context) (envelope.EpochID, error) {
 	to, err := mk.recipients()
 	if err == nil && !slices.ContainsFunc(to, func(r envelope.Recipient) bool { return r.User == mk.User }) {
@@ -80,9 +80,9 @@ func (mk *Marks) OwnEpoch(ctx context.Context) (envelope.EpochID, error) {
 	return mk.ownEpoch(ctx, to)
 }
 
-// NotesEpoch returns the epoch for notes to oneself. It returns epochs.ErrNoKeys until another
-// device of the user or the archive can be written to, and all of the user's devices support
-// notes.
+// NotesEpoch returns the epoch for notes to oneself. It returns epochs.ErrNoKeys unless two
+// conditions hold: another device of the user or the archive can be written to, and all of the
+// user's devices support notes.
 func (mk *Marks) NotesEpoch(ctx context.Context) (envelope.EpochID, error) {
 	to, err := mk.recipients()
 	if err == nil && (len(to) == 0 || !mk.Cfg.Roster.Understands(mk.User, uint64(content.KindNotes))) {
@@ -94,11 +94,14 @@ func (mk *Marks) NotesEpoch(ctx context.Context) (envelope.EpochID, error) {
 	return mk.ownEpoch(ctx, to)
 }
 
-// ownEpochLife is how long an epoch among the user's own devices is used. Its start is not
-// tracked for confirmation, and marks must not long outlive the start that decrypts them.
+// ownEpochLife is how long an epoch among the user's own devices is used. The epoch's key
+// travels in bundles that are sent once, and nothing checks that they arrive. After those
+// bundles expire, a device that missed them cannot decrypt the epoch's marks. The epoch is
+// replaced daily, so that a mark expires at most a day later than the bundles with its key.
 const ownEpochLife = 24 * time.Hour
 
-// ownEpoch returns an epoch of the direct conversation of the user with themselves.
+// ownEpoch returns an epoch of the user's conversation with themselves, shared with the given
+// recipients. It starts a new epoch if there is none or the current one is too old.
 func (mk *Marks) ownEpoch(ctx context.Context, to []envelope.Recipient) (envelope.EpochID, error) {
 	members := []envelope.Member{{User: mk.User, Device: mk.Device}}
 	for _, r := range to {
@@ -127,6 +130,8 @@ func (mk *Marks) ownEpoch(ctx context.Context, to []envelope.Recipient) (envelop
 	return id, submit(ctx, mk.hist, wraps)
 }
 
+// submit hands the mesh agent one bundle for each wrap, which is an encrypted copy of a new
+// epoch's key.
 func submit(ctx context.Context, h *history.History, wraps []envelope.Wrap) error {
 	for _, w := range wraps {
 		head, err := bundle.ParseHeader(w.Header)

@@ -5,8 +5,9 @@ import (
 	"outrider/node/chat/history"
 )
 
-// recUnread + conversation is the record that marks a conversation as unread. It is not
-// synchronised, because an older device would keep a mark of an unknown kind pending.
+// recUnread, followed by a conversation's name, names the record that marks the conversation as
+// unread. The record is not sent to the user's other devices, because an older release would
+// keep a mark of an unknown kind pending.
 const recUnread = "unread/"
 
 func (mk *Marks) markedUnread(in identity.Conversation) bool {

@@ -10,8 +10,8 @@ import (
 )
 
 // An Archive reports the network's archive users ("readers"), whom the signed policy names to
-// receive a compliance copy of every message. A reader is a visible member of every epoch, and
-// sends nothing.
+// receive a compliance copy of every message. Every message is also encrypted for each reader,
+// and the other users can see that. A reader sends nothing.
 type Archive interface {
 	// Readers returns the current archive users, sorted by ID.
 	Readers() []ArchiveReader
@@ -32,10 +32,10 @@ type ArchiveReader struct {
 type Archived struct {
 	By    Person
 	Since time.Time
-	Keys  bool // its keys are known; without them no message is sent
+	Keys  bool // the archive user's keys are known; without them no message is sent
 	Self  bool // the asking user is this archive user
-	// Partner is the label of the archive user's network, if that is a federated one. It then
-	// gets only the conversations with that network's users.
+	// Partner is the label of the archive user's network, if that is a federated network. Such
+	// an archive user gets only the conversations with that network's users.
 	Partner string
 }
 
@@ -77,8 +77,9 @@ const RefusedOldKey = "old_key"
 // ten minutes. From is empty.
 const RefusedUnknownKey = "unknown_key"
 
-// RefusedRemoval means that a revoked, replaced or expired key removed the users From from the
-// room In. They stay members until a moderator repeats the removal.
+// RefusedRemoval means that a removal of room members was signed with a revoked, replaced or
+// expired key. Refused.From lists the users to be removed, and Refused.In is the room. The
+// users stay members until a moderator repeats the removal.
 const RefusedRemoval = "old_key_removal"
 
 // RefusedUnsent counts the user's own messages that had not been sent to every recipient when
@@ -112,7 +113,7 @@ type ArchiveEntry struct {
 	Room         *RoomEntry
 	Talk         ArchiveTalk
 	Item         *Item // only Space, Key and Body are set
-	About        *Ref  // the message that a recall, remark or mark refers to; for a live position, the share's first
+	About        *Ref  // the message that a recall, remark or mark refers to; for a live position, the first position of its share
 	Sent         time.Time
 	Received     time.Time
 	Age          time.Duration // the bundle's age on arrival
@@ -121,8 +122,8 @@ type ArchiveEntry struct {
 	Bundle       bundle.ID
 	Hops         int
 	Audience     []identity.UserID // in a group, the users it was encrypted for, if still known
-	// OldKey is set if the sender's key was revoked or expired when the message was decrypted,
-	// and LateKey if it already was on arrival.
+	// OldKey is set if the sender's key was revoked or expired when the message was decrypted.
+	// LateKey is set if the key was already revoked or expired when the message arrived.
 	OldKey, LateKey bool
 }
 

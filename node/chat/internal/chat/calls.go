@@ -20,7 +20,7 @@ type Call struct {
 	Began    time.Time
 	Duration time.Duration // from the answer to the end
 
-	Conference *content.Conference // nil: a call of two
+	Conference *content.Conference // nil for a call between two users
 	Address    netip.AddrPort      // see content.CallRecord; not for sending
 }
 

@@ -11,10 +11,10 @@ import (
 type Group interface {
 	// Name returns a conversation's display name.
 	Name(identity.Conversation) string
-	// Members returns a conversation's current members, including the asking user, or none if
-	// it is unknown here. A message that is re-encrypted goes to all of them, so members who
-	// joined since can then read it. A former member can still write to the others in earlier
-	// epochs.
+	// Members returns a conversation's current members, including the asking user. It returns
+	// none if the conversation is unknown here. A message that is re-encrypted goes to all
+	// current members, so members who joined after it was written can then read it. A former
+	// member can still write to the others with the keys of earlier epochs.
 	Members(identity.Conversation) []identity.UserID
 }
 
@@ -25,5 +25,5 @@ var ErrKind = fmt.Errorf("chat: unknown kind of conversation: %w", ErrInvalid)
 type Reader struct {
 	Person
 	State   State
-	Fetched bool // one of the recipient's clients has fetched it
+	Fetched bool // one of the recipient's clients has fetched the message
 }

@@ -18,7 +18,7 @@ const (
 	MaxKeepDays   = 3650
 )
 
-// A Keeper is a Talk that also offers saved files.
+// A Keeper is an implementation of the Talk interface that also offers saved files.
 type Keeper interface{ Drawers() Drawers }
 
 // Drawers manages a user's saved files. Each conversation has a drawer of files and texts in
@@ -29,8 +29,9 @@ type Drawers interface {
 	List(ctx context.Context, in identity.Conversation) (Drawer, error)
 	// Search finds the entries of all drawers whose path has all the words.
 	Search(ctx context.Context, words string) ([]Entry, error)
-	// Save keeps the text or file of a message in its conversation's drawer. Without a
-	// name the entry has that of the file, or the text's first words. A message is saved once.
+	// Save keeps the text or file of a message in its conversation's drawer. If name is empty,
+	// the entry is named after the file or the text's first words. Each message is saved at
+	// most once.
 	Save(ctx context.Context, id MessageID, folder, name string) (Entry, error)
 	// Put adds a file directly, without a message.
 	Put(ctx context.Context, d FileDraft, folder string, r io.Reader) (Entry, error)
@@ -39,10 +40,11 @@ type Drawers interface {
 	Move(ctx context.Context, in identity.Conversation, id, folder, name string) (Entry, error)
 	// Remove erases an entry for all members.
 	Remove(ctx context.Context, in identity.Conversation, id string) error
-	// MoveFolder moves a folder with its contents. If from is "" it creates a folder, and if to
-	// is "" it removes an empty one.
+	// MoveFolder moves a folder with its contents. An empty source path creates the destination
+	// folder. An empty destination path removes the source folder, which must be empty.
 	MoveFolder(ctx context.Context, in identity.Conversation, from, to string) error
-	// Keep sets for how many days after saving entries are kept. Zero means until they are removed.
+	// Keep sets the number of days for which an entry is kept after it was saved. Zero keeps
+	// entries until they are removed.
 	Keep(ctx context.Context, in identity.Conversation, days int) error
 }
 
@@ -60,12 +62,12 @@ type Drawer struct {
 type Entry struct {
 	ID     string
 	In     identity.Conversation
-	With   Person // of a group only the name
+	With   Person // the other user; for a group, only the name is set
 	Folder string
 	Name   string // unique in its folder: the second map.pdf is "map (2).pdf"
 	File   *File
 	Text   string
-	By     Person // who saved it, according to the member who last sent it
+	By     Person // who saved the entry, according to the member who last sent it
 	Saved  time.Time
-	Ends   time.Time // zero: never
+	Ends   time.Time // when the entry expires; zero if it never does
 }

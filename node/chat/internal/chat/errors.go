@@ -8,8 +8,8 @@ import (
 	"outrider/offline/policy"
 )
 
-// A Plain is an error whose text is a complete explanation for the user. It wraps Is, a
-// sentinel error that classifies it.
+// A Plain is an error whose text is a complete explanation for the user. Its field Is holds the
+// wrapped sentinel error, which classifies it.
 type Plain struct {
 	Text string
 	Is   error
@@ -73,7 +73,7 @@ func (e *PolicyError) Error() string {
 	return fmt.Sprintf("the policy of group %s forbids %s", e.Group, what)
 }
 
-// Is makes it an ErrPolicy.
+// Is reports whether target is ErrPolicy.
 func (e *PolicyError) Is(target error) bool { return target == ErrPolicy }
 
 // Hint says what can be done.

@@ -19,21 +19,22 @@ type Finder interface {
 	Search(ctx context.Context, s Search) (found []Message, next string, err error)
 	// Days lists the days that have messages, the oldest first.
 	Days(ctx context.Context, c identity.Conversation, zone *time.Location) ([]Day, error)
-	// Alerts lists the unread FLASH and IMMEDIATE messages, FLASH first, then the newest first; at most MaxPage.
+	// Alerts lists at most MaxPage unread FLASH and IMMEDIATE messages. FLASH messages come
+	// first, and within each precedence the newest comes first.
 	Alerts(ctx context.Context) ([]Message, error)
 
 	// Read records that messages were displayed, and sends read receipts. It skips messages
 	// that no longer exist.
 	Read(ctx context.Context, c identity.Conversation, ids []MessageID) error
-	// Skip marks a message and all before it as read on the user's own devices. The user has
-	// not seen them, so no read receipts are sent, and alerts and burn-after-reading messages
-	// stay unread.
+	// Skip marks a message and all earlier ones as read on the user's own devices. The user has
+	// not seen them, so no read receipts are sent. Alerts and burn-after-reading messages stay
+	// unread.
 	Skip(ctx context.Context, c identity.Conversation, upTo MessageID) error
 	// Empty erases a conversation's messages on this device, except the user's undelivered ones.
 	Empty(ctx context.Context, c identity.Conversation) (removed, kept int, err error)
-	// Forward sends the text, file or position of a message as a new message. once is an
-	// idempotency key.
-	Forward(ctx context.Context, id MessageID, to identity.Conversation, p bundle.Precedence, once string) (Message, error)
+	// Forward sends the text, file or position of a message as a new message. Calls with the
+	// same idempotencyKey send only one message.
+	Forward(ctx context.Context, id MessageID, to identity.Conversation, p bundle.Precedence, idempotencyKey string) (Message, error)
 }
 
 // Where selects a part of a conversation. At most one field besides Limit is set. With none, it
@@ -41,16 +42,16 @@ type Finder interface {
 type Where struct {
 	Limit                 int
 	Before, After, Around MessageID
-	At                    time.Time // around the first message that was sent then or later
-	Unread                bool      // around the first unread one
-	Start                 bool
+	At                    time.Time // selects the messages around the first one sent at or after this time
+	Unread                bool      // selects the messages around the first unread one
+	Start                 bool      // selects the oldest messages
 }
 
 // A Window is a run of consecutive messages of a conversation, oldest first.
 type Window struct {
 	Messages     []Message
-	Older, Newer bool      // there are more on that side
-	At           MessageID // the message that it is centred on, if any
+	Older, Newer bool      // the conversation has more messages in that direction
+	At           MessageID // the message on which the window is centred, if any
 }
 
 // A Search is a request to search messages.
@@ -58,7 +59,7 @@ type Search struct {
 	Query  string
 	In     identity.Conversation            // zero: everywhere
 	Except func(identity.Conversation) bool // conversations to leave out; may be nil
-	Before string                           // the next value of the previous page
+	Before string                           // for paging: the "next" result of the previous call of Finder.Search
 	Limit  int
 }
 

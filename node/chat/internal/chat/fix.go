@@ -12,14 +12,14 @@ import (
 
 // A Fix holds the details of a position beyond its coordinates, such as time, altitude and speed.
 type Fix struct {
-	At        time.Time     // of the fix; zero: of sending
-	Holds     time.Duration // how long it stays valid, 0 if unknown; sent rounded up to one of content.HoldSteps
-	Until     time.Time     // of a live share: when it ends, zero unknown
-	AltitudeM float64       // above the WGS 84 ellipsoid, NaN unknown
-	CourseDeg float64       // from true north, NaN unknown
-	SpeedMS   float64       // metres per second, NaN unknown
+	At        time.Time     // when the position was measured; if zero, the time of sending is used
+	Holds     time.Duration // how long the position stays valid, or 0 if unknown; sent rounded up to one of content.HoldSteps
+	Until     time.Time     // when the live share ends; zero if unknown
+	AltitudeM float64       // metres above the WGS 84 ellipsoid; NaN if unknown
+	CourseDeg float64       // degrees from true north; NaN if unknown
+	SpeedMS   float64       // metres per second; NaN if unknown
 	Source    Source
-	Callsign  string // what the device calls itself, in one line
+	Callsign  string // the name that the device gives itself, a single line
 }
 
 // A Source is the origin of a position, such as GPS or manual entry.
@@ -50,8 +50,8 @@ func (f *Fix) encodeInto(w *content.Location) error {
 	}
 	w.Source = f.Source
 	w.Holds = content.HoldStep(uint32(min(max(0, (f.Holds+time.Second-1)/time.Second), math.MaxUint32)))
-	if goes := f.Until.Sub(w.When()); !f.Until.IsZero() {
-		w.Valid = uint32(min(max(1, goes/time.Second), math.MaxUint32))
+	if validFor := f.Until.Sub(w.When()); !f.Until.IsZero() {
+		w.Valid = uint32(min(max(1, validFor/time.Second), math.MaxUint32))
 	}
 	if v := f.AltitudeM * 100; math.Abs(v) < math.MaxInt32 { // false for NaN
 		w.Altitude = int32(math.Round(v))

@@ -16,7 +16,7 @@ const TypeItem Type = "item"
 // Limits of items. Deleted and expired items do not count.
 const (
 	MaxItemBody  = content.MaxItemBody
-	MaxItems     = 2000    // live items last written by one user
+	MaxItems     = 2000    // current items whose latest version one user wrote
 	MaxItemBytes = 8 << 20 // their total size
 )
 
@@ -26,9 +26,9 @@ type Items interface {
 	// Put writes or deletes an item, durably. It sends nothing if the user has already written
 	// the same content and more than half of its lifetime remains.
 	Put(ctx context.Context, d ItemDraft) (Item, error)
-	// List returns the items of a space and of those below it ("a" has "a/b") in all
-	// conversations, deleted ones too, by rising Version. With a key, only the items of
-	// exactly that space and key.
+	// List returns the items of a space and of its subspaces, in all conversations: listing "a"
+	// includes "a/b". The result includes deleted items and is sorted by ascending Version. If
+	// key is not empty, List returns only the items with exactly that space and key.
 	List(ctx context.Context, space, key string) ([]Item, error)
 	// Everybody returns the room that all people of the network are in.
 	Everybody(ctx context.Context) (identity.Conversation, error)
@@ -39,12 +39,12 @@ type ItemDraft struct {
 	To         identity.Conversation // zero: everybody
 	Space, Key string
 	Body       []byte // empty deletes the item
-	Personal   bool   // it is the user's own item of that name: nobody else changes it
+	Personal   bool   // the item belongs to this user, and nobody else can change it
 	Precedence bundle.Precedence
-	// TTL is how long it lives, 0 for as long as the network allows. No version ends
-	// before the one that it replaces.
+	// TTL is the item's lifetime; 0 means as long as the network allows. A version never
+	// expires before the version that it replaces.
 	TTL       time.Duration
-	IfVersion uint64 // if not 0, it replaces only this version
+	IfVersion uint64 // if not 0, the draft is accepted only as a replacement for this version
 }
 
 // An Item is the current version of a replicated value.
@@ -67,10 +67,10 @@ type Item struct {
 	Readers int
 	Reached []Person
 	Failed  bool
-	Fetched []Person // those of Reached who have a personal item on a client
+	Fetched []Person // for a personal item, the users in Reached whose client has fetched it
 
-	// FetchID is the ID with which a client confirms a received personal item. It is zero once
-	// one has.
+	// FetchID is the ID with which a client confirms that it has fetched a received personal
+	// item. FetchID is zero after a client has done so.
 	FetchID MessageID
 }
 

@@ -40,7 +40,7 @@ type LiveDraft struct {
 type LiveShare struct {
 	ID     MessageID // a later share to the same conversation gets a new ID
 	In     identity.Conversation
-	To     Person // of a group only the name
+	To     Person // the other user; for a group, only the name is set
 	Until  time.Time
 	Every  time.Duration
 	Source LiveSource

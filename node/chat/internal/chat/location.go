@@ -9,8 +9,8 @@ import (
 	"outrider/mesh/envelope/content"
 )
 
-// EncodeLocation validates l and returns it as a message body. now is its time, unless its Fix
-// has one.
+// EncodeLocation validates a position and returns it as a message body. The position's time is
+// l.Fix.At if that is set, and otherwise the given current time.
 func EncodeLocation(l Location, now time.Time) ([]byte, error) {
 	if !(math.Abs(l.Lat) <= 90 && math.Abs(l.Lon) <= 180) {
 		return nil, fmt.Errorf("chat: position is not on Earth: %w", ErrInvalid)

@@ -8,8 +8,8 @@ import (
 
 // Further types of archive entries that are not messages.
 const (
-	TypeCompared Type = "compared" // From verified the key of To; Text is that key in hex
-	TypeRead     Type = "read"     // From has read the message About
+	TypeCompared Type = "compared" // the entry's sender (From) verified the key of its To; Text is that key in hex
+	TypeRead     Type = "read"     // the entry's sender (From) has read the message that About refers to
 )
 
 // A Logbook gives an archive user the records other than messages: read receipts, and gaps in
@@ -20,7 +20,8 @@ type Logbook interface {
 	Reads(ctx context.Context) ([]ArchiveEntry, error)
 	// Done removes read receipts from the queue once the archive has them on disk.
 	Done(ctx context.Context, ids []MessageID) error
-	// Gaps returns the gaps in all epochs that the keyring still holds, and those epochs.
+	// Gaps returns the gaps in all epochs (periods of one encryption key) that the keyring
+	// still holds. It also returns the IDs of those epochs.
 	Gaps() ([]ArchiveGap, []envelope.EpochID, error)
 	// Reader reports whether the user is an archive user now, and whether they ever were.
 	Reader(ctx context.Context) (now, ever bool, err error)

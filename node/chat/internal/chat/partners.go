@@ -19,8 +19,8 @@ type Partners interface {
 	All() []*Partner
 	// Of returns a user's network, or nil if the user is local or unknown.
 	Of(user identity.UserID) *Partner
-	// Cross asks the federation gateway to forward a tag's bundles to p. The request is durable
-	// if it returns nil.
+	// Cross asks the federation gateway to forward the bundles with the given routing tag to
+	// partner p. If Cross returns nil, the request is durable.
 	Cross(ctx context.Context, p *Partner, tag identity.Tag) error
 }
 
@@ -34,7 +34,7 @@ type Partner struct {
 	Signed  time.Time
 	Changed time.Time // when Ours or Theirs may last have changed
 	// The remaining lists are sorted by ID, and empty while the agreement is not in force.
-	Ours, Theirs []identity.UserID // each network's users who may write to the other's
+	Ours, Theirs []identity.UserID // the users of this network and of the partner who may write to the other network
 	OurReaders   []identity.UserID // this network's archive users
 	Readers      []identity.UserID // the partner's archive users
 }
@@ -52,7 +52,7 @@ func among(users []identity.UserID, u identity.UserID) bool {
 	return found
 }
 
-// ErrAbroad means that no agreement lets a user write with somebody of another network.
+// ErrAbroad means that no agreement lets a user exchange messages with a user of another network.
 var ErrAbroad = errors.New("chat: no agreement between the networks covers both")
 
 // NoPartners implements Partners for a network without federation agreements.

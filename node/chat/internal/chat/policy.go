@@ -15,8 +15,8 @@ import (
 // it, unless it has expired by then.
 
 // A Policy holds the restrictions that apply to one user. Each No… field names the security
-// group that forbids the feature, and is empty if it is allowed. The name is UnknownGroup while
-// the node's policies are lost to disk damage.
+// group that forbids the feature, and is empty if the feature is allowed. The name is
+// UnknownGroup while the node's policies are lost to disk damage.
 type Policy struct {
 	NoFiles    string
 	NoLocation string
@@ -29,27 +29,30 @@ type Policy struct {
 	// KeepTracks is how long other users keep the track of this user's live positions.
 	KeepTracks time.Duration
 
-	// NoAudio: the user is in no call, and neither speaks nor listens by push-to-talk.
-	// NoVideo: no camera and no screen, sent or seen. TCPOnly: calls do not use UDP.
+	// NoAudio: the user may not take part in calls or push-to-talk. NoVideo: the user may
+	// neither send nor see camera or screen video. TCPOnly: calls do not use UDP.
 	NoAudio, NoVideo, TCPOnly string
 	// NoOtherNetworks: no message to or from another network, whatever admins have agreed.
 	NoOtherNetworks string
-	// NoGuests: see Apart. NoMap: only personal items are allowed.
+	// NoGuests: no messages or calls with guests; see the function Apart. NoMap: no shared map
+	// objects, only personal items.
 	NoGuests, NoMap string
 	// NoTyping: the user neither sends nor sees typing indicators.
 	NoTyping string
-	// NoLastSeen: nobody is shown when the user was last active, and the user is shown nobody's time.
+	// NoLastSeen: others do not see when the user was last active, and the user does not see
+	// when they were.
 	NoLastSeen string
 	// Bot names the group that makes the user a bot. In a room, a bot gets only messages that
 	// mention it or whose author has BotsRead.
 	Bot      string
 	BotsRead bool
-	// Compact treats the user as behind a packet radio. NoCompact keeps the user's conversations in the standard form.
+	// Compact treats the user as reachable only by packet radio, so messages take their compact
+	// form. NoCompact keeps the user's conversations in the standard form.
 	Compact, NoCompact bool
 
 	MaxFile      uint64        // bytes; 0: no limit
 	MaxFileBy    string        // the group that sets MaxFile
-	MaxLifetime  time.Duration // of a message; 0: the network's
+	MaxLifetime  time.Duration // the longest lifetime of a message; 0 means the network's maximum
 	PreviewTypes string        // see policy.ShowsInline
 	Tag          string        // see policy.ReadTag
 }
@@ -60,12 +63,12 @@ const UnknownGroup = "?"
 // A SecurityGroup is the set of users to whom one policy applies.
 type SecurityGroup struct {
 	Name    string
-	Members []identity.UserID // by id
-	// Rest is set for the group of all users who are in no other. Its members are everybody but
-	// Except.
+	Members []identity.UserID // sorted by ID
+	// Rest is set for the group of all users who are in no other group. Its members are all
+	// users but those listed in Except.
 	Rest   bool
-	Except []identity.UserID // by id
-	Issued time.Time         // of the newest policy that defines its members, to the minute
+	Except []identity.UserID // sorted by ID
+	Issued time.Time         // when the newest policy that defines the members was issued, to the minute
 
 	// Rooms and NetworkRooms are the titles of the default rooms for the group's members and
 	// for all users.

@@ -6,8 +6,8 @@ import (
 	"outrider/mesh/identity"
 )
 
-// recoveryKey derives the key of a keystore's recovery copy from the seed of the user key,
-// which the recovery sheet holds.
+// recoveryKey derives the key that encrypts the recovery copy of a user's keystore. It is
+// derived from the seed of the user key, which is written on the recovery sheet.
 func recoveryKey(user identity.UserID, seed [32]byte) [32]byte {
 	return identity.Derive(seed, identity.LabelRecovery, user[:])
 }

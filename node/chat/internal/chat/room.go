@@ -39,15 +39,15 @@ var (
 type Room struct {
 	In           identity.Conversation
 	Conversation ConversationID
-	Group        bool // all members are equal, and each chooses the timers of what they write
+	Group        bool // a group, not a room: all members are equal, and each sets the lifetime and burn time of their own messages
 	room.Settings
-	Role     room.Role // the user's; Outside after leaving or removal
+	Role     room.Role // the user's role; Outside after leaving or removal
 	MayWrite bool
-	Members  []RoomMember // by name
-	Steps    []RoomStep   // the oldest first
-	Removal  *Removal     // the last one
-	Default  *DefaultRoom // nil unless a policy names it
-	Deleted  bool         // by its owner, for all
+	Members  []RoomMember // sorted by name
+	Steps    []RoomStep   // the room's changes, oldest first
+	Removal  *Removal     // the latest removal of members
+	Default  *DefaultRoom // nil unless a policy defines the room
+	Deleted  bool         // the owner has deleted the room for all members
 
 	Links   []RoomLink   // the valid invite links that this device has made
 	Asking  []RoomAsker  // join requests that the user may approve or refuse
@@ -71,21 +71,22 @@ type RoomLink struct {
 // A RoomAsker is somebody who asks to join.
 type RoomAsker struct {
 	Person
-	Via Person // whose link it was
+	Via Person // the member whose invite link was used
 	At  time.Time
 }
 
 // A RequestState is the status of the user's request to join a room.
 type RequestState string
 
-// The states. A request that was approved is gone: the user is a member.
+// The values of RequestState. There is none for an approved request, because the user is then a
+// member.
 const (
 	RequestWaits     RequestState = "waiting"
 	RequestRefused   RequestState = "refused"
 	RequestLinkEnded RequestState = "link_ended"
 )
 
-// A DefaultRoom describes a room that a policy defines, and no user created.
+// A DefaultRoom describes a room that is defined by a policy instead of being created by a user.
 type DefaultRoom struct {
 	Group  string // the security group; empty: everybody of the network
 	Frozen bool   // read-only, because no policy names it any more or Crowd is set
@@ -98,7 +99,7 @@ type RoomMember struct {
 	Person
 	Role    room.Role
 	AddedBy Person
-	Old     bool // a device of theirs needs an update to show rooms
+	Old     bool // one of the member's devices needs a software update to show rooms
 }
 
 // A RoomStep is one change of a room.
@@ -114,9 +115,9 @@ type RoomStep struct {
 // A RoomDraft is a request to create a group or room. Its creator becomes the owner.
 type RoomDraft struct {
 	Group   bool
-	Edit    room.Edit // with a title
+	Edit    room.Edit // the initial settings, which must include a title
 	Members []identity.UserID
-	Once    string // as in Draft
+	Once    string // an idempotency key, as in Draft
 }
 
 // RoomAccess manages how users get into rooms: invite links, join requests and appointments by
@@ -128,11 +129,12 @@ type RoomAccess interface {
 	// ID, or all if id is "".
 	MakeLink(ctx context.Context, c identity.Conversation, life time.Duration) (RoomLink, error)
 	RevokeLink(ctx context.Context, c identity.Conversation, id string) (Room, error)
-	// Join sends a join request for the invite link in text. Adding the user to the room approves it.
+	// Join sends a join request for the invite link in text. The request is approved by adding
+	// the user to the room.
 	Join(ctx context.Context, text string) (Room, error)
 	Refuse(ctx context.Context, c identity.Conversation, users []identity.UserID) (Room, error)
-	// Petition returns the link by which an admin is asked to make a member the owner.
-	// Accept takes the admin's answer.
+	// Petition returns a link that asks an admin to make the given member the room's owner.
+	// Accept applies the admin's answer.
 	Petition(ctx context.Context, c identity.Conversation, owner identity.UserID) (string, error)
 	Accept(ctx context.Context, text string) (Room, error)
 }
@@ -144,7 +146,7 @@ type RoomState struct {
 	Lifetime    uint32            `cbor:"4,keyasint,omitempty"`
 	Burn        uint32            `cbor:"5,keyasint,omitempty"`
 	Members     []identity.UserID `cbor:"6,keyasint"`
-	Moderators  []identity.UserID `cbor:"7,keyasint,omitempty"` // with the owner
+	Moderators  []identity.UserID `cbor:"7,keyasint,omitempty"` // includes the owner
 	Default     bool              `cbor:"8,keyasint,omitempty"` // a policy names it and its members
 	Deleted     bool              `cbor:"9,keyasint,omitempty"`
 }
@@ -153,5 +155,5 @@ type RoomState struct {
 type RoomEntry struct {
 	Before *RoomState // nil: the archive has nothing of the room yet
 	After  RoomState
-	Names  map[identity.UserID]string // of the members in both
+	Names  map[identity.UserID]string // the names of the members of Before and of After
 }

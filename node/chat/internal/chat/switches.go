@@ -9,8 +9,8 @@ import (
 // A Parcel holds the properties of a message that policies judge.
 type Parcel struct {
 	Type     Type
-	Size     uint64 // of its file
-	Personal bool   // an item that is its author's alone, as an alert is
+	Size     uint64 // bytes of the message's file
+	Personal bool   // the message is an item that only its author can change, such as an alert
 }
 
 // Refuses returns why the user may neither send nor receive content x, or nil if it is allowed.
@@ -27,7 +27,8 @@ func (p Policy) Refuses(x Parcel) *PolicyError {
 }
 
 // Apart returns the security group that forbids messages and calls between two users, or "".
-// They are forbidden if one is a guest and either one's policy disables guests.
+// These are forbidden if one of the users is a guest and the policy of either user disables
+// guests.
 func Apart(rules Policies, people Roster, a, b identity.UserID) string {
 	g := cmp.Or(rules.Policy(a).NoGuests, rules.Policy(b).NoGuests)
 	guest := func(id identity.UserID) bool { u, _ := people.User(id); return u.Guest }

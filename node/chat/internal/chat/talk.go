@@ -27,7 +27,7 @@ const (
 // Limits of quotes and marks.
 const (
 	MaxQuote = 200    // characters of a message that a reply shows
-	MaxMarks = 10_000 // of one user: stars, deleted messages, and marks of conversations
+	MaxMarks = 10_000 // marks per user: stars, deleted messages, and marks of conversations
 )
 
 // Talk offers a user's actions on existing messages and conversations. Each change is durable
@@ -37,14 +37,14 @@ type Talk interface {
 	Items() Items
 	// Edit replaces the text of the user's own message, for all its recipients.
 	Edit(ctx context.Context, id MessageID, text string) (Message, error)
-	// React sets the user's reaction to a message; "" takes it back.
+	// React sets the user's reaction to a message. An empty sign removes the reaction.
 	React(ctx context.Context, id MessageID, sign string) (Message, error)
-	// Acknowledge answers a message that asks for it.
+	// Acknowledge confirms a message whose author asked for an acknowledgement.
 	Acknowledge(ctx context.Context, id MessageID) (Message, error)
-	// AskAgain resends the user's own message, as a direct message with at least precedence p,
-	// to each recipient who has not acknowledged it. A call counts as a repeat only if it has
-	// the same idempotency key once.
-	AskAgain(ctx context.Context, id MessageID, p bundle.Precedence, once string) ([]Message, error)
+	// AskAgain resends the user's own message to each recipient who has not acknowledged it.
+	// Each copy is a direct message with at least precedence p. Unlike the other methods,
+	// AskAgain sends again on every call, unless the call repeats an earlier idempotencyKey.
+	AskAgain(ctx context.Context, id MessageID, p bundle.Precedence, idempotencyKey string) ([]Message, error)
 	Star(ctx context.Context, id MessageID, on bool) (Message, error)
 	// Starred lists the messages with a star, the newest first.
 	Starred(ctx context.Context) ([]Message, error)
@@ -60,24 +60,24 @@ type Talk interface {
 // Said holds a message's annotations: its quote, mentions, edits, reactions, acknowledgements
 // and marks.
 type Said struct {
-	Quote       *Quote // of a reply
+	Quote       *Quote // for a reply, the message that it answers
 	Mentions    []Person
-	Edited      time.Time // zero: never
-	EditPending bool      // of an own edit: not all readers have it yet
+	Edited      time.Time // when the message was last edited; zero if never
+	EditPending bool      // the user's own edit has not reached all readers yet
 	Reactions   []Reaction
-	Ask         bool     // readers are asked to acknowledge it
-	Again       bool     // it repeats one that was not acknowledged
-	Answers     []Answer // with Ask: each recipient's for a sent message, otherwise the user's own
+	Ask         bool     // readers are asked to acknowledge the message
+	Again       bool     // the message repeats an earlier one that was not acknowledged
+	Answers     []Answer // only with Ask: a sent message has one per recipient, a received one only the user's own
 	Starred     bool
-	Muted       bool   // it should not call for the user's attention
+	Muted       bool   // the message should not trigger a notification
 	ClientID    string // see Draft
-	Public      bool   // its author's node knew that outsiders can read the room
+	Public      bool   // the author's node knew that outsiders can read the room
 	Verify      content.VerifyStep
 }
 
-// A Quote is the message that a reply answers, as it is here now.
+// A Quote describes the message that a reply answers, in its current state on this device.
 type Quote struct {
-	ID      MessageID // zero if it is not here
+	ID      MessageID // zero if this device does not have the message
 	From    Person
 	Type    Type
 	Text    string // the start of its text, or the name of its file
@@ -94,22 +94,22 @@ type Reaction struct {
 // An Answer says whether somebody has acknowledged a message.
 type Answer struct {
 	Person
-	At  time.Time // by their clock; zero: not yet
-	Old bool      // their node needs an update for it
+	At  time.Time // when the person acknowledged, by their own clock; zero if they have not
+	Old bool      // the person's node needs a software update before it can send acknowledgements
 }
 
 // Marks are a user's private flags on a conversation.
 type Marks struct {
 	Muted, Pinned bool
-	Blocked       bool // of a direct one
-	Declined      bool // of a group or room
-	MarkedUnread  bool // on this device
+	Blocked       bool // only for a direct conversation
+	Declined      bool // only for a group or room
+	MarkedUnread  bool // applies to this device only
 }
 
 // Marked is a conversation with its marks.
 type Marked struct {
 	In   identity.Conversation
-	With Person // of a group only the name
+	With Person // the other user; for a group, only the name is set
 	Marks
 }
 
@@ -121,9 +121,9 @@ type ArchiveTalk struct {
 	Reply    *Ref
 	Mentions []Person
 	Ask      bool
-	On       bool // of a pin or a star
+	On       bool // for a pin or star: true if it was set, false if it was removed
 	Verify   content.Verification
-	// Missing is set if the archive lacks the message that the entry refers to. About is then
-	// built from the sender's own reference.
+	// Missing is set if the archive lacks the message that the entry refers to.
+	// ArchiveEntry.About is then built from the sender's own reference.
 	Missing bool
 }

@@ -16,8 +16,9 @@ const MaxKeptPoints = 2000
 
 // A Tracker returns the tracks of live positions.
 type Tracker interface {
-	// Tracks returns one track for each device whose live position the user has or keeps,
-	// the user's own among them, with its points from since to until. A zero time is no limit.
+	// Tracks returns one track for each device whose live positions the user has, including the
+	// user's own devices. Each track holds only the points in the given period. A zero time
+	// leaves that end of the period open.
 	Tracks(ctx context.Context, since, until time.Time) ([]Track, error)
 }
 

@@ -20,27 +20,27 @@ type Transfers interface {
 // A Transfer is the status of a file's transfer.
 type Transfer struct {
 	Course
-	Done     bool       // it is complete here or, for a sent file, at all recipients
-	Due      Sentence   // when it will arrive; zero if unknown
-	Facts    []Sentence // what delays it
+	Done     bool       // the file is complete here or, for a sent file, at all recipients
+	Due      Sentence   // when the file will arrive; zero if unknown
+	Facts    []Sentence // the causes of delay
 	NodeName func(identity.NodeID) string
 }
 
 // A Course is the mesh agent's view of a file's transfer.
 type Course struct {
 	Rule     steer.Rule        // the transfer schedule
-	Left     uint64            // encrypted bytes left; for a sent file, for the recipient that lacks most
-	Forecast *steer.Forecast   // for the last of the readers; nil if there is none
+	Left     uint64            // encrypted bytes still to transfer; for a sent file, to the recipient that lacks the most
+	Forecast *steer.Forecast   // the estimate for the reader who gets the file last; nil if there is no estimate
 	Holding  []identity.NodeID // nodes whose schedule holds the file back
 	Liars    []identity.NodeID // nodes that sent a corrupt chunk
 
-	Stalled time.Duration // without progress, though the other end was in contact; else 0
+	Stalled time.Duration // time without progress although the other end was in contact; otherwise 0
 
 	ByRadio   time.Duration // time that a sent file needs by packet radio, if that is the only link to a recipient
-	Confirmed bool          // its sender has allowed that
+	Confirmed bool          // the sender has allowed the file to go by packet radio
 }
 
-// PassRule copies the transfer schedule of blob from to the blob to, which replaces it.
+// PassRule copies the transfer schedule of a blob (an encrypted file) to the blob that replaces it.
 func PassRule(ctx context.Context, a Agent, from, to blob.Root) error {
 	if helm, ok := a.(Helm); ok {
 		if r := helm.Coming(ctx, blob.Descriptor{Root: from}, nil).Rule; r != (steer.Rule{}) {
@@ -52,15 +52,16 @@ func PassRule(ctx context.Context, a Agent, from, to blob.Root) error {
 
 // A FileCarrier is an Agent that may still need a file for other recipients.
 type FileCarrier interface {
-	// Carries reports whether the agent has the whole blob and offers it to other nodes.
-	// It then deletes the blob itself, once no bundle names it and no message pins it.
+	// Carries reports whether the agent has the whole blob and offers it to other nodes. In
+	// that case the agent is responsible for deleting the blob, when no bundle names it and no
+	// message pins it any more.
 	Carries(root blob.Root) bool
 }
 
 // An EarlySender is an Agent that can send a large file while it is being written.
 type EarlySender interface {
-	// SendEarly wraps the file's writer. Once the file is large, it asks readers for tags that
-	// the readers' nodes serve.
+	// SendEarly wraps the file's writer. When the file has grown large, the writer calls the
+	// readers function. That function returns routing tags that the recipients' nodes serve.
 	SendEarly(w BlobWriter, readers func() []identity.Tag) BlobWriter
 }
 
@@ -82,11 +83,11 @@ type Inspector interface {
 // An Obstacle is the cause of a stalled file transfer, as far as this node and its neighbours know.
 type Obstacle struct {
 	Here       content.Wait
-	Neighbours map[identity.NodeID]content.Wait // those in contact that lack space for it
+	Neighbours map[identity.NodeID]content.Wait // the neighbours in contact that lack space for the file
 	Offered    bool                             // a neighbour in contact has parts that are missing here
 }
 
-// A FileWait is the reason why a file's transfer is stalled, and the user on whose node it is.
+// A FileWait is the reason why a file's transfer is stalled, and the user whose node has the problem.
 type FileWait struct {
 	content.Wait
 	User identity.UserID
