@@ -115,7 +115,8 @@ func (ob *outbox) KnownAct(key string) (bool, error) {
 	return r != nil, err
 }
 
-// FileAct returns the Act for sending a file. The hash argument must have consumed the file's bytes.
+// FileAct returns the Act for sending a file. The caller must already have written the file's
+// bytes to the given hash.
 func FileAct(d chat.FileDraft, a Address, content hash.Hash) (Act, error) {
 	fields := [][]byte{[]byte(d.Name), []byte(d.MediaType), content.Sum(nil)}
 	if d.Burn > 0 { // omitted when zero, so the hash matches that of releases without Burn

@@ -21,8 +21,8 @@ func (ru *Rules) separatingGroup(other identity.UserID) string {
 	return chat.Apart(ru.Cfg.Policies, ru.Cfg.Roster, ru.User, other)
 }
 
-// keptFrom returns a policy error if the reader may not read the author's message r, and nil
-// otherwise.
+// keptFrom returns a policy error if the reader may not read the author's stored message r, and
+// nil otherwise.
 func (ru *Rules) keptFrom(r *history.Record, author, reader identity.UserID) *chat.PolicyError {
 	if g := chat.Apart(ru.Cfg.Policies, ru.Cfg.Roster, author, reader); g != "" {
 		return &chat.PolicyError{Group: g, Type: r.Type, Switch: "guests"}
@@ -107,8 +107,8 @@ func (ru *Rules) maxLifetime(addr *Address) time.Duration {
 }
 
 // capLifetime limits a received message's lifetime to the policy maximums of its author and of
-// this user. The limits count from now, so that a slow message is not lost to a rule that its
-// sender did not know.
+// this user. The limits count from the message's arrival, not from its sending. Otherwise a
+// message that was long in transit could be lost to a rule that its sender did not know.
 func (ru *Rules) capLifetime(r *history.Record, author identity.UserID) {
 	if r.Item != nil {
 		return
@@ -121,8 +121,8 @@ func (ru *Rules) capLifetime(r *history.Record, author identity.UserID) {
 	}
 }
 
-// A limited reader fails with a policy error once more bytes have been read than the user may
-// send as a file.
+// limited is a reader that fails with a policy error once more bytes have been read than the
+// user may send as a file.
 type limited struct {
 	CtxReader
 	rule chat.Policy

@@ -24,12 +24,14 @@ import (
 // disk image. The device has then forgotten everything sent and received since the copy, but
 // its conversation partners have not. The device starts over with new keys (envelope.StartOver)
 // and asks all partners to resend the messages that it lacks. Partners that the device has
-// forgotten learn of the restore from its published prekeys, and make the first contact.
+// forgotten learn of the restore from its prekeys (the published keys with which others encrypt
+// to it), and make the first contact. The progress of this recovery is stored in board.Back.
 //
-// A machine that was thought lost may reappear. Of two machines with the same device, the one
-// restored last continues. The other also learns this from the prekeys, and retires: its
-// messages stay readable, it sends and decrypts nothing more, and it asks the authors to resend
-// the messages that it decrypted since the restore, for the new machine.
+// A machine that was thought lost may reappear. If two machines run the same device, the one
+// restored last continues. The other machine learns of the restore from the prekeys too, and
+// retires. A retired machine keeps its messages readable, but sends and decrypts nothing more.
+// It asks the authors to send the new machine the messages that the retired one decrypted since
+// the restore.
 
 // Open checks whether the data directory was restored since the user was last unlocked, and
 // starts over if so.
@@ -90,8 +92,9 @@ func newestNumber(d chat.Device) (n uint32) {
 }
 
 // isLaterRestore reports whether the first restore number belongs to a later restore than the
-// second. Restore numbers are derived from prekey numbers. A difference of one does not count,
-// because a year of ordinary prekeys also raises the number by one.
+// second. A restore number identifies one restore, and is derived from the device's prekey
+// numbers. A difference of one does not count, because a year of ordinary prekeys also raises
+// the number by one.
 func isLaterRestore(at, before uint32) bool { return at > before+1 }
 
 // Look does the pending recovery work for restores of this device and of other devices. Call it
@@ -147,9 +150,9 @@ func (c *copies) noteOldMachineRetired() error {
 	return nil
 }
 
-// resealUndelivered re-encrypts the undelivered messages from epochs before the restore. This
-// device cannot tell which of them have arrived, and which were encrypted with keys that were
-// already used.
+// resealUndelivered re-encrypts the undelivered messages from epochs (periods of one sender
+// key) before the restore. This device cannot tell which of them have arrived, and which were
+// encrypted with keys that were already used.
 func (c *copies) resealUndelivered(ctx context.Context) error {
 	if !c.board.Back.Redo {
 		return nil
@@ -325,7 +328,7 @@ func (c *copies) handleRequest(ctx context.Context, m *envelope.Opened, n conten
 }
 
 // resendMissing re-encrypts the messages that a device could not read because another message
-// had already used the same chain index.
+// had already used the same chain index (the message's number in its sender's key chain).
 func (c *copies) resendMissing(ctx context.Context, in identity.Conversation, device identity.DeviceID, n content.NeedRekey) error {
 	var again []*history.Record
 	for _, chain := range n.Missing {
@@ -384,19 +387,19 @@ func (c *copies) resendToRestored(ctx context.Context, in identity.Conversation,
 	if err := c.epochs.Renew(in); err != nil {
 		return err
 	}
-	again, gone, err := c.diffWithDevice(in, device, n.Have)
+	lacking, toErase, err := c.diffWithDevice(in, device, n.Have)
 	if err != nil {
 		return err
 	}
-	for _, r := range gone {
+	for _, r := range toErase {
 		if err := c.outbox.sendRecall(ctx, r, refsOf(r)); err != nil {
 			return err
 		}
 	}
-	if err := c.resend(ctx, device, again); err != nil {
+	if err := c.resend(ctx, device, lacking); err != nil {
 		return err
 	}
-	if len(gone)+len(again) > 0 || !c.epochs.InLarge(in) {
+	if len(toErase)+len(lacking) > 0 || !c.epochs.InLarge(in) {
 		if err := c.epochs.SendRekey(ctx, content.NeedRekey{Reason: content.RekeyCloned}, in); err != nil { // marks the end of the answer
 			return err
 		}
@@ -417,7 +420,7 @@ func refsOf(r *history.Record) (refs []envelope.Ref) {
 // diffWithDevice compares this device's messages in a conversation with the ranges that another
 // device holds. The first result lists the messages that the other device lacks. The second
 // lists those that it holds but must erase. Both are sorted oldest first.
-func (c *copies) diffWithDevice(in identity.Conversation, device identity.DeviceID, have []envelope.ChainRanges) (again, gone []*history.Record, err error) {
+func (c *copies) diffWithDevice(in identity.Conversation, device identity.DeviceID, have []envelope.ChainRanges) (lacking, toErase []*history.Record, err error) {
 	for r, err := range c.hist.Newest(c.hist.RemarksOf(in), c.hist.ConvOf(in)) {
 		if err != nil {
 			return nil, nil, err
@@ -425,16 +428,16 @@ func (c *copies) diffWithDevice(in identity.Conversation, device identity.Device
 		if !r.Out || r.Synced || c.Elapsed() >= r.Ends || !c.outbox.wasFor(r, device) {
 			continue
 		}
-		there := slices.ContainsFunc(r.Sealings(), func(b history.SealedRecord) bool { return rangesContain(have, b) })
+		held := slices.ContainsFunc(r.Sealings(), func(b history.SealedRecord) bool { return rangesContain(have, b) })
 		burned := r.BurnedOn(device)
 		switch {
-		case there && (burned || r.State == chat.StateRecalled):
-			gone = append(gone, r)
-		case !there && !burned && c.outbox.canReseal(r):
-			again = append(again, r)
+		case held && (burned || r.State == chat.StateRecalled):
+			toErase = append(toErase, r)
+		case !held && !burned && c.outbox.canReseal(r):
+			lacking = append(lacking, r)
 		}
 	}
-	return Reversed(again), Reversed(gone), nil
+	return Reversed(lacking), Reversed(toErase), nil
 }
 
 // rangesContain reports whether have includes the chain index of b.
@@ -453,14 +456,14 @@ const reusedPause = time.Minute
 func (c *copies) tellReused(ctx context.Context, e envelope.EpochID) error {
 	now := c.Cfg.Clock.Elapsed()
 	missing := c.receipts.Noted(epochs.RecReused, e)
-	if last, ok := c.told[e]; len(missing) == 0 || ok && now-last < reusedPause {
+	if last, ok := c.lastReuseReport[e]; len(missing) == 0 || ok && now-last < reusedPause {
 		return nil
 	}
 	in := c.epochs.OfEpoch(e)
 	if in.IsZero() || c.epochs.IsArchive(e) {
 		return c.recs.PutRecord(epochs.RecReused+e.String(), nil)
 	}
-	c.told[e] = now
+	c.lastReuseReport[e] = now
 	n := content.NeedRekey{Reason: content.RekeyCloned, Missing: missing, Have: epochs.Trim(c.epochs.Ring.Received(e))}
 	if err := c.epochs.SendRekey(ctx, n, in); err != nil {
 		return err
@@ -518,13 +521,13 @@ func (c *copies) retire(ctx context.Context, at uint32) error {
 // that time, because the restored machine does not know those epochs.
 func (c *copies) handOver(ctx context.Context, with identity.Conversation, since time.Time) error {
 	n := content.NeedRekey{Reason: content.RekeyCloned}
-	var in envelope.EpochID
+	var newest envelope.EpochID
 	for _, e := range c.epochs.Ring.Epochs(c.epochs.SealedAs(with)) {
 		if info, _ := c.epochs.Ring.Info(e); int64(info.Sent) >= since.UnixMilli() && len(n.Epochs) < content.MaxRekeys {
 			n.Epochs = append(n.Epochs, e)
 		}
 		if !c.epochs.Ring.Spent(e) {
-			in = e // the newest
+			newest = e // the last match is the newest
 		}
 	}
 	for before, more := uint64(math.MaxUint64), true; more; {
@@ -540,13 +543,13 @@ func (c *copies) handOver(ctx context.Context, with identity.Conversation, since
 			}
 		}
 	}
-	if len(n.Missing)+len(n.Epochs) == 0 || in.IsZero() {
+	if len(n.Missing)+len(n.Epochs) == 0 || newest.IsZero() {
 		return nil
 	}
 	n.Missing = epochs.Trim(n.Missing)
 	body, err := n.Encode()
 	if err == nil {
-		_, err = c.epochs.SendControl(ctx, in, content.TypeNeedRekey, body, bundle.Priority, epochs.ReceiptLife)
+		_, err = c.epochs.SendControl(ctx, newest, content.TypeNeedRekey, body, bundle.Priority, epochs.ReceiptLife)
 	}
 	return err
 }
@@ -568,5 +571,5 @@ type copies struct {
 	progress    *progress
 	lostRows    *lostRows
 
-	told map[envelope.EpochID]time.Duration // per epoch, Clock.Elapsed at the last report of reused indexes
+	lastReuseReport map[envelope.EpochID]time.Duration // per epoch, Clock.Elapsed at the last report of reused indexes
 }

@@ -14,8 +14,8 @@ import (
 // A sender may consider a message unexpired after its reader has erased it, because the
 // sender's machine does not know how long it was switched off. The sender may then re-encrypt
 // the message for a device that was restored or lost its keys. The message must not be shown a
-// second time, so a message that was read leaves a tombstone when its row is erased. The
-// tombstone is kept for the maximum message lifetime.
+// second time, so a message that was read leaves a tombstone when its row (the stored message)
+// is erased. The tombstone is kept for the maximum message lifetime.
 
 // endedDay is the resolution of a tombstone's time, in seconds. It is coarse so that a captured
 // machine reveals only the day.
@@ -43,7 +43,7 @@ func (lt *Lifetimes) hasEnded(r *history.Record) (bool, error) {
 // most once a day.
 func (lt *Lifetimes) ForgetEnded(ctx context.Context) error {
 	today := lt.Elapsed()/endedDay + 1
-	if lt.forgot == today {
+	if lt.lastForgetDay == today {
 		return nil
 	}
 	t := lt.hist.Begin()
@@ -61,6 +61,6 @@ func (lt *Lifetimes) ForgetEnded(ctx context.Context) error {
 	if err := lt.hist.CommitRows(ctx, t); err != nil {
 		return err
 	}
-	lt.forgot = today
+	lt.lastForgetDay = today
 	return nil
 }

@@ -77,8 +77,8 @@ func (s *followers) wake() {
 	}
 }
 
-// opened returns how many bytes of a file a follower has already decrypted. Those bytes need
-// not be verified again.
+// opened returns how many bytes of a file a follower has already decrypted with the given seal
+// (the file's key and blob descriptor). Those bytes need not be verified again.
 func (s *followers) opened(id chat.MessageID, seal fileseal.Seal) (n uint64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -99,7 +99,7 @@ type follower struct {
 	news   chan struct{}            // signalled when leaves arrive
 
 	ctx      context.Context
-	seal     fileseal.Seal // fixed before the first byte is written
+	seal     fileseal.Seal // the file's key and blob descriptor; fixed before the first byte is written
 	complete bool          // the file is complete and verified
 	passed   atomic.Uint64 // bytes of the file written so far
 }
@@ -111,7 +111,7 @@ func (fs *Files) FollowFile(ctx context.Context, id chat.MessageID, locked func(
 	f := &follower{fs: fs, id: id, locked: locked, news: make(chan struct{}, 1), ctx: ctx}
 	defer fs.followers.add(f)()
 	view, err := f.refresh()
-	for err == nil && !f.complete && f.seal.Size == 0 { // a delta or an empty file, which has no last byte to hold back
+	for err == nil && !f.complete && f.seal.Size == 0 { // an empty file, or a delta (changes to an earlier file): there is no last byte to hold back
 		if err = f.wait(); err == nil {
 			view, err = f.refresh()
 		}
@@ -151,6 +151,7 @@ func (f *follower) wait() error {
 	return f.ctx.Err()
 }
 
+// next waits for more leaves or for the poll interval, and then reads the file's state again.
 func (f *follower) next() error {
 	err := f.wait()
 	if err == nil {
@@ -159,6 +160,7 @@ func (f *follower) next() error {
 	return err
 }
 
+// copy decrypts the file into w. It writes the last byte only after the whole file is verified.
 func (f *follower) copy(ctx context.Context, w io.Writer) error {
 	f.ctx = ctx
 	if f.complete {
@@ -179,7 +181,8 @@ func (f *follower) copy(ctx context.Context, w io.Writer) error {
 func (f *follower) ReadLeaf(i int) ([]byte, error) { return f.AppendProven(nil, i) }
 
 // AppendProven appends leaf i to dst, and waits for the leaf if necessary. It does not verify
-// the blob's root. The check of the whole file does that, before the last byte is released.
+// the leaf against the blob's Merkle root. The check of the whole file does that, before the
+// last byte is released.
 func (f *follower) AppendProven(dst []byte, i int) ([]byte, error) {
 	for {
 		b, err := f.appendLeaf(dst, i)

@@ -32,7 +32,7 @@ type heldReceipts struct {
 // withheld.
 type HeldReceipt struct {
 	Bundle bundle.ID        `cbor:"1,keyasint"`
-	Epoch  envelope.EpochID `cbor:"2,keyasint"`
+	Epoch  envelope.EpochID `cbor:"2,keyasint"` // Epoch, Slot and Index identify the message: key period, sender and number
 	Slot   uint16           `cbor:"3,keyasint"`
 	Index  uint32           `cbor:"4,keyasint"`
 	From   identity.UserID  `cbor:"5,keyasint"`
@@ -44,7 +44,10 @@ type HeldReceipt struct {
 	Size     uint64 `cbor:"10,keyasint,omitempty"` // Size and Personal are as in chat.Parcel
 	Personal bool   `cbor:"11,keyasint,omitempty"`
 
-	Unverified bool `cbor:"12,keyasint,omitempty"` // the receipt is never sent, because other members would take it as proof that the message came in time
+	// Unverified marks a message that was opened only at the user's request. Its receipt is
+	// never sent, because other members would take the receipt as proof that the message came
+	// in time.
+	Unverified bool `cbor:"12,keyasint,omitempty"`
 }
 
 var typesOf = map[envelope.Type]chat.Type{content.TypeFile: chat.TypeFile, content.TypeLocation: chat.TypeLocation, content.TypeItem: chat.TypeItem, content.TypeSaved: chat.TypeSaved}

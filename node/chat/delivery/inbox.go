@@ -19,16 +19,17 @@ import (
 	"outrider/node/chat/talk"
 )
 
-// An Opening is a batch of arrived bundles that are being decrypted and stored. It is written
-// in this order:
-//   - the rows, with the purge records that may be released later;
+// An Opening is a batch of arrived bundles that are being decrypted and stored. The batch is
+// written in three steps:
+//   - the rows (stored messages), with the purge records that will delete the bundles from the
+//     mesh and so acknowledge them;
 //   - in one commit of the vault (the user's key store), the rows' keys and the keyring's
 //     acceptance of the messages;
 //   - the purges, and the calls that tell the mesh agent that bundles are consumed.
 //
-// A crash after the first step leaves unreadable rows, and the bundles are decrypted again.
-// After a crash after the second, the keyring reports the bundles as duplicates, and the third
-// step is done then.
+// A crash between the first two steps leaves unreadable rows, and the bundles are decrypted
+// again. After a crash between the last two steps, the keyring reports the bundles as
+// duplicates, and the third step is done then.
 type Opening struct {
 	T        *history.Tx
 	msgs     []*envelope.Opened        // messages for the keyring to accept
@@ -44,7 +45,7 @@ type Opening struct {
 	shares   map[string]*shareRecord   // archived live-location shares, as updated by this batch
 	seen     map[identity.UserID]int64 // the recLastSeen records that this batch writes
 
-	lateOf      identity.UserID   // sender of the current bundle, if it is user-visible and under a revoked or expired key
+	lateOf      identity.UserID   // sender of the current bundle, if it holds visible content signed with a revoked or expired key
 	keyless     identity.DeviceID // the device whose unknown key the current bundle waits for
 	preview     rooms.Preview     // set if the current bundle is a room update that is held back
 	unverified  bool              // the current bundle is opened only at the user's request
@@ -93,19 +94,20 @@ type inbox struct {
 
 	pending     map[bundle.ID]chat.Arrived // arrived, cannot be opened yet
 	policyWaits bool                       // a pending bundle waits for a policy change
-	// stepWaits is set when a pending epoch start (a bundle with a new key) depends on another
-	// epoch, or on this device's share of another epoch. epochCame is set when the current
-	// batch opened an epoch.
-	stepWaits, epochCame bool
+	// An epoch is the period of one sender key, and an epoch start is the bundle that carries
+	// that key. startNeedsEpoch is set when a pending epoch start depends on another epoch, or
+	// on this device's share of another epoch. epochArrived is set when the current batch
+	// opened an epoch.
+	startNeedsEpoch, epochArrived bool
 }
 
 // OpenBatch processes arrived bundles. If they bring a new epoch or a room update, it then
 // retries the pending bundles that may have waited for it.
 func (ib *inbox) OpenBatch(ctx context.Context, batch []chat.Arrived) {
-	ib.epochCame = false
+	ib.epochArrived = false
 	ib.openBatch(ctx, batch)
-	if ib.stepWaits && ib.epochCame && !ib.hist.Closed() {
-		ib.stepWaits = false
+	if ib.startNeedsEpoch && ib.epochArrived && !ib.hist.Closed() {
+		ib.startNeedsEpoch = false
 		ib.retry(ctx)
 	}
 	ib.FollowRooms(ctx)
@@ -126,7 +128,7 @@ func (ib *inbox) FollowRooms(ctx context.Context) {
 
 func (ib *inbox) openBatch(ctx context.Context, batch []chat.Arrived) {
 	if ib.board.MayWrite() != nil {
-		return // this machine has retired, and must not acknowledge its successor's bundles
+		return // a restored copy has replaced this machine, which must not acknowledge the copy's bundles
 	}
 	o := &Opening{T: ib.hist.Begin()}
 	opened := make(map[bundle.ID]bool, len(batch))
@@ -303,23 +305,23 @@ func (ib *inbox) openEpoch(ctx context.Context, o *Opening, ev chat.Arrived, b b
 	switch {
 	case err == nil:
 		ib.epochOpened(ctx, o, info)
-		if !info.Opening { // if Opening is set, the bundle is for many users and stays, as others on this node may need it
+		if !info.Opening { // if info.Opening is set, the bundle is for many users; it is kept, as others on this node may need it
 			ib.owePurge(o, ev, b, bundle.PurgeKey(info.PurgeKey))
 			if sealed.Header.Precedence != b.Header.Precedence { // the original, lower-precedence bundle is no longer needed
 				o.purges = append(o.purges, pendingPurge{ev, bundle.NewPurgeRecord(sealed, bundle.PurgeKey(info.PurgeKey))})
 			}
 		}
-	case errors.Is(err, envelope.ErrNotForUs): // the tag is watched no more
+	case errors.Is(err, envelope.ErrNotForUs): // this user no longer watches the bundle's tag (its address)
 	case errors.Is(err, envelope.ErrNoPrekey):
-		// The prekey for this epoch start is gone. Either it was a one-time prekey and the
-		// start was opened before a crash, or it was destroyed on schedule. There is no need to
-		// request a new key, because current prekeys are always published.
+		// The prekey that decrypts this epoch start is gone. Either it was a one-time prekey
+		// and the epoch start was opened before a crash, or it was destroyed on schedule. There
+		// is no need to request a new key, because current prekeys are always published.
 		ib.ackDuplicate(o, ev)
 	case errors.As(err, &wrong):
 		ib.oneSecret.Keep(o.T, wrong)
 		o.done = append(o.done, ev)
 	case errors.Is(err, epochs.ErrReaderSends):
-		ib.Cfg.Log.Info("chat: an epoch waits that has an archive user as a member", "bundle", ev.ID) // the designation may have ended
+		ib.Cfg.Log.Info("chat: an epoch waits that has an archive user as a member", "bundle", ev.ID) // that user may no longer be an archive user
 		o.later = append(o.later, ev)
 	case errors.Is(err, envelope.ErrForged), errors.Is(err, envelope.ErrMalformed):
 		ib.Cfg.Log.Debug("chat: dropped an epoch start that cannot be decrypted", "bundle", ev.ID, "err", err)
@@ -333,7 +335,7 @@ func (ib *inbox) openEpoch(ctx context.Context, o *Opening, ev chat.Arrived, b b
 func (ib *inbox) epochOpened(ctx context.Context, o *Opening, info envelope.EpochInfo) {
 	ib.oneSecret.PassOn(ctx, info) // before the epoch is committed, so that this step is repeated after a crash
 	ib.arch.LetIn(info.Issuer)
-	o.epochs, ib.epochCame = true, true
+	o.epochs, ib.epochArrived = true, true
 	if !info.Known || !ib.recs.Has(history.RecTags+info.ID.String()) {
 		ib.epochs.NoteTags(o.T, info.ID)
 		o.T.Finally(ib.watch)
@@ -356,13 +358,13 @@ func (ib *inbox) watch(ctx context.Context) {
 	}
 }
 
-// deferEpochStart keeps an epoch start for a retry. It is given the error from opening the start.
+// deferEpochStart keeps an epoch start for a retry. The error says why it could not be opened.
 func (ib *inbox) deferEpochStart(o *Opening, ev chat.Arrived, why error) {
 	ib.oldKeys.noteUnknown(o, why)
 	o.later = append(o.later, ev)
 	switch {
 	case errors.Is(why, envelope.ErrUnknownEpoch):
-		ib.stepWaits = true
+		ib.startNeedsEpoch = true
 	case errors.Is(why, envelope.ErrOpening):
 		o.T.Finally(ib.watch)
 	case errors.Is(why, epochs.ErrUnarchived), errors.Is(why, epochs.ErrUnknownReader):

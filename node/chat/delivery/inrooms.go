@@ -12,8 +12,9 @@ import (
 	"outrider/node/chat/internal/chat"
 )
 
-// maySayIn is like mayWriteIn, but for messages that people read. The two are separate because
-// a room member who may not post must still be able to request keys.
+// maySayIn returns an error if the user may not send a message that people read to a
+// conversation. It is stricter than mayWriteIn, which covers control messages, because a room
+// member who may not post must still be able to request keys.
 func (ob *outbox) maySayIn(c identity.Conversation) error {
 	if c.Kind == chat.KindRoom {
 		return cmp.Or(ob.mayWrite(), ob.rooms.MayWrite(c), ob.rules.mayReach(c))
@@ -61,7 +62,8 @@ func (ob *outbox) addressees(r *history.Record) []identity.UserID {
 // flashWaitSeconds is how long a FLASH message waits for a restored node to learn its room's members.
 const flashWaitSeconds = 60
 
-// awaitsMembers tells whether a message waits until a restored node knows who is in its room.
+// awaitsMembers reports whether a message must wait because this node was restored from a
+// backup and does not know the room's current members yet.
 func (ob *outbox) awaitsMembers(r *history.Record) bool {
 	return ob.rooms.CatchingUp(r.To()) && (r.Prec < bundle.Flash || ob.Elapsed()-(r.Ends-r.TTL) < flashWaitSeconds)
 }
@@ -100,8 +102,9 @@ func (ob *outbox) wasFor(r *history.Record, device identity.DeviceID) bool {
 	return r.Kind != chat.KindRoom || d.User == ob.User || slices.Contains(r.People(), d.User)
 }
 
-// recallEpoch returns the epoch in which to encrypt the recall of r. In a room it prefers the
-// message's own epoch, because the author or some readers may have left since.
+// recallEpoch returns the epoch (the period of one key) in which to encrypt the recall of r. In
+// a room it prefers the message's own epoch, because the author or some readers may have left
+// since.
 func (ob *outbox) recallEpoch(ctx context.Context, r *history.Record) (envelope.EpochID, error) {
 	if r.Kind == chat.KindRoom && r.Sealed != nil {
 		if _, held := ob.epochs.Ring.Info(r.Sealed.Epoch); held && !ob.epochs.Ring.Spent(r.Sealed.Epoch) {

@@ -9,8 +9,8 @@ import (
 	"outrider/node/chat/internal/chat"
 )
 
-// dropItems erases rows of items (replicated values, such as map objects) and purges their
-// undelivered bundles.
+// dropItems erases the rows (stored messages) of items, which are replicated values such as map
+// objects. It also purges their undelivered bundles from the mesh.
 func (ob *outbox) dropItems(ctx context.Context, rows []*history.Record) error {
 	t := ob.hist.Begin()
 	for _, r := range rows {

@@ -13,7 +13,7 @@ import (
 // because they would never be decrypted. It queues them again if the recipient has returned
 // with new certificates.
 func (pr *progress) JudgeOutgoing(ctx context.Context) {
-	_, self := pr.people.Revoked()
+	_, selfRevoked := pr.people.Revoked()
 	for id := range pr.undelivered.Ids {
 		if pr.hist.Closed() || ctx.Err() != nil {
 			return
@@ -24,7 +24,7 @@ func (pr *progress) JudgeOutgoing(ctx context.Context) {
 		}
 		state, fail := chat.StateFailed, ""
 		switch {
-		case self:
+		case selfRevoked:
 			fail = history.FailSelfRevoked
 		case pr.people.RevokedThere(r.To()):
 			fail = history.FailRevoked
@@ -89,7 +89,7 @@ func (pr *progress) stranded(r *history.Record) bool {
 		return !pr.hasDevice(r, identity.UserID{}, r.In) && pr.epochs.Reachable(r.To())
 	}
 	if r.Unreceipted() && pr.Cfg.OnThinChannel() && r.Location().Fix.Source != chat.SourceEntered {
-		return false // the next position follows anyway, and all sharing users would start an epoch at once
+		return false // the next position follows anyway, and all users who share positions would send new keys at once
 	}
 	states := r.States()
 	return slices.ContainsFunc(pr.outbox.addressees(r), func(u identity.UserID) bool {
@@ -99,12 +99,12 @@ func (pr *progress) stranded(r *history.Record) bool {
 }
 
 // hasDevice reports whether r was encrypted for a device that user u still has. In r.Devices,
-// the devices of u are those whose User field equals the entry argument. That value is zero in
-// a direct chat.
-func (pr *progress) hasDevice(r *history.Record, entry, u identity.UserID) bool {
+// the entries of u are those whose User field equals storedAs. The caller passes u for a group
+// or room, and zero for a direct chat, whose entries name no user.
+func (pr *progress) hasDevice(r *history.Record, storedAs, u identity.UserID) bool {
 	devices := pr.Cfg.Roster.Devices(u)
 	return slices.ContainsFunc(r.Devices, func(d history.DeviceRecord) bool {
-		return !d.Own && d.User == entry && slices.ContainsFunc(devices, func(of chat.Device) bool { return of.ID == d.ID })
+		return !d.Own && d.User == storedAs && slices.ContainsFunc(devices, func(of chat.Device) bool { return of.ID == d.ID })
 	})
 }
 
@@ -129,5 +129,5 @@ func (pr *progress) unarchived(r *history.Record) bool {
 		return false
 	}
 	info, ok := pr.epochs.Ring.Info(r.Sealed.Epoch)
-	return ok && pr.arch.LacksReader(info.Members, max(r.SentMS, int64(min(info.Sent, 1<<62)))) // either time may be the later, and recipients check both
+	return ok && pr.arch.LacksReader(info.Members, max(r.SentMS, int64(min(info.Sent, 1<<62)))) // recipients check the dates of both the message and its key, so use the later
 }

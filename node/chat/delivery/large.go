@@ -11,8 +11,8 @@ import (
 	"outrider/node/chat/internal/chat"
 )
 
-// takeStart processes a message that starts an epoch of a large room, that is, a message that
-// carries the room's new key.
+// takeStart processes a message that carries a large room's new key, and so starts an epoch
+// (the period in which that key is used).
 func (ib *inbox) takeStart(ctx context.Context, o *Opening, ev chat.Arrived, b bundle.Bundle, m *envelope.Opened) {
 	ib.epochs.Standing.Start = true
 	switch info, err := ib.epochs.Ring.OpenStart(m); {

@@ -18,18 +18,19 @@ import (
 type Lifetimes struct {
 	history.Owner
 	*visibility
-	hist        *history.History
-	stamps      *history.Stamps
-	epochs      *epochs.Epochs
-	remarks     *talk.Remarks
-	items       *items.Shelf
-	screens     *screens
-	undelivered *undelivered
-	files       *Files
-	forgot      int64 // the day on which ForgetEnded last ran, counted from 1
+	hist          *history.History
+	stamps        *history.Stamps
+	epochs        *epochs.Epochs
+	remarks       *talk.Remarks
+	items         *items.Shelf
+	screens       *screens
+	undelivered   *undelivered
+	files         *Files
+	lastForgetDay int64 // the day on which ForgetEnded last ran, counted from 1
 }
 
-// MarkRead notes that a message was shown and starts its burn time. The caller sends the receipts.
+// MarkRead records that a message was shown, and starts its burn-after-reading timer. The
+// caller sends the receipts.
 func (lt *Lifetimes) MarkRead(t *history.Tx, r *history.Record) {
 	lt.hist.CountRead(t, r)
 	r.Read = true
@@ -43,8 +44,8 @@ func (lt *Lifetimes) MarkRead(t *history.Tx, r *history.Record) {
 	lt.hist.Change(t, r)
 }
 
-// expire handles a row whose lifetime is over. An undelivered or unread message leaves a
-// placeholder without content, so that the user learns of it.
+// expire handles a row (a stored message) whose lifetime is over. An undelivered or unread
+// message leaves a placeholder without content, so that the user learns of it.
 func (lt *Lifetimes) expire(t *history.Tx, r *history.Record) {
 	if r.Saved() && lt.Elapsed() >= r.Ends {
 		lt.stopSendingSaved(t, r)
@@ -84,7 +85,7 @@ func (lt *Lifetimes) noteExpired(t *history.Tx, r *history.Record) {
 }
 
 // erase adds the deletion of a row to t. The row's key is destroyed when the caller commits t
-// with History.Commit, which also commits the vault.
+// with History.Commit, which also commits the vault (the user's key store).
 func (lt *Lifetimes) erase(t *history.Tx, r *history.Record) {
 	t.Add(chat.DeleteRow{User: lt.User, Msg: r.Msg}, chat.DeleteKV{Bucket: history.BucketChat, Key: lt.hist.ExpiryKey(r)})
 	t.Add(lt.hist.NameDrops(r)...)
@@ -145,8 +146,9 @@ func (lt *Lifetimes) forgetKeys(r *history.Record) {
 // maxSweep is the number of rows that a sweep handles in one transaction.
 const maxSweep = 200
 
-// Sweep removes up to maxSweep expired rows. At unlock the caller sets checkAll. Sweep then
-// checks every row, and also removes the rows whose key never became durable.
+// Sweep removes up to maxSweep expired rows. When the user's keys are unlocked at login, the
+// caller sets checkAll. Sweep then checks every row, and also removes the rows whose key never
+// became durable.
 func (lt *Lifetimes) Sweep(ctx context.Context, checkAll bool) error {
 	if err := lt.stamps.CountNaps(ctx); lt.hist.Closed() {
 		return chat.ErrLocked

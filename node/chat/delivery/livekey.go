@@ -10,9 +10,10 @@ import (
 	"outrider/node/chat/internal/chat"
 )
 
-// LiveID names the vault entry that holds the key of the live-location shares. Shares contain
-// positions, and a disk keeps remnants of deleted records. So shares are encrypted a second
-// time with this key, which is destroyed when the last share ends.
+// LiveID names the entry in the vault (the user's key store) that holds the key of the
+// live-location shares. Shares contain positions, and a disk keeps remnants of deleted records.
+// So shares are encrypted a second time with this key, which is destroyed when the last share
+// ends.
 var LiveID = identity.Hash(identity.LabelKeystoreVault, []byte("live"))
 
 // sealedShare is the first byte of a share that is encrypted with the key under LiveID. Shares
@@ -70,8 +71,7 @@ func (sh *shares) OpenShare(name string, value []byte) *liveRecord {
 	return r
 }
 
-// dropLiveKey destroys the key if no share remains. The next commit of the vault (the user's
-// key store) makes that durable.
+// dropLiveKey destroys the key if no share remains. The next commit of the vault makes that durable.
 func (sh *shares) dropLiveKey() {
 	for range sh.recs.Records(RecLive) {
 		return

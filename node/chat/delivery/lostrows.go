@@ -24,8 +24,9 @@ import (
 // generation for which the conversation's members were last asked to resend.
 const recStoreAsked = "store/asked/"
 
-// storeSeen names the vault entry that holds the store's generation from before any damage. It
-// is in the vault so that it is not lost together with the rows.
+// storeSeen names the entry in the vault (the user's key store) that holds the store's
+// generation from before any damage. The entry is in the vault so that it is not lost together
+// with the rows (the stored messages).
 var storeSeen = identity.Hash(identity.LabelKeystoreVault, []byte("store"))
 
 // Open checks whether the store's generation has changed, and if so schedules resend requests.

@@ -83,9 +83,9 @@ type outbox struct {
 	lifetimes   *Lifetimes
 }
 
-// Send creates and sends a message. The fill callback sets the content. Send commits the row as
-// queued, then commits the encrypted bundle, then hands the bundle to the mesh agent. After a
-// crash, sending resumes from the last commit.
+// Send creates and sends a message. The fill callback sets the content. Send commits the row
+// (the stored message) as queued, then commits the encrypted bundle, then hands the bundle to
+// the mesh agent. After a crash, sending resumes from the last commit.
 //
 // If the Act repeats an earlier request, Send returns that request's message in its current
 // state, and fresh is false.
@@ -194,7 +194,7 @@ func (ob *outbox) advance(ctx context.Context, r *history.Record) error {
 		if _, ok := ob.undelivered.Ids[r.Msg]; ok {
 			ob.undelivered.track(r.Msg, r.Unsent())
 		}
-		if old := r.Replaces; old != nil { // if r has replaced the old bundle, the agent makes no purge record
+		if old := r.Replaces; old != nil { // if r's bundle has already replaced the old one, the agent makes no purge record
 			r.Replaces = nil
 			ob.PurgeOwn(ctx, *old)
 		}
@@ -313,8 +313,8 @@ func (ob *outbox) storeSealed(ctx context.Context, r *history.Record, b epochs.S
 	return ob.hist.Commit(ctx, t)
 }
 
-// readers returns the devices that are to read r in epoch e. It keeps their receipts from an
-// earlier encryption.
+// readers returns the devices that are to read r in epoch e (the period of one key). It keeps
+// their receipts from an earlier encryption.
 func (ob *outbox) readers(e envelope.EpochID, r *history.Record) (out []history.DeviceRecord) {
 	info, _ := ob.epochs.Ring.Info(e)
 	known, sealedFor := map[identity.DeviceID]history.DeviceRecord{}, map[identity.UserID]bool{}
@@ -393,8 +393,8 @@ func (ob *outbox) setState(ctx context.Context, r *history.Record, st chat.State
 	return nil
 }
 
-// mayWrite returns an error if the user is revoked or this machine has retired, because no
-// recipient would accept the message.
+// mayWrite returns an error if the user is revoked, or if a node restored from a backup has
+// replaced this machine. No recipient would accept a message then.
 func (ob *outbox) mayWrite() error {
 	if since, is := ob.people.Revoked(); is {
 		return &chat.RevokedError{Since: since}

@@ -12,15 +12,16 @@ import (
 	"outrider/node/chat/receipts"
 )
 
-// An epoch's key reaches a device in a bundle called the epoch start. A device that missed that
-// bundle cannot know that it did, so authors watch for two signs. First, the device sends
-// receipts in a later epoch without confirming the message. Second, the device that started the
-// epoch was revoked, so that its epoch start can never be opened.
+// An epoch is the period for which a sender uses one key. That key reaches a device in a bundle
+// called the epoch start. A device that missed the bundle cannot know that it did, so the
+// author of a message watches for two signs. First, the device sends receipts in a later epoch
+// without confirming the message. Second, the device that started the epoch was revoked, so
+// that its epoch start can never be opened.
 
 // maxMissedEpochReseals limits how often a message is re-encrypted because a reader missed its epoch.
 const maxMissedEpochReseals = 3
 
-// A deviceInConversation is the key of progress.heard.
+// A deviceInConversation identifies one device in one conversation. It is the key of progress.heard.
 type deviceInConversation struct {
 	device identity.DeviceID
 	in     envelope.ConversationID

@@ -28,6 +28,7 @@ func (fs *Files) proven(ctx context.Context, d blob.Descriptor) fileseal.LeafRea
 	return leaves
 }
 
+// provenLeaves reads the leaves of a blob that the store has already verified.
 type provenLeaves struct {
 	leafReader
 	store provingStore
@@ -54,8 +55,10 @@ func readMemory(packed bool) int64 {
 	return decryptMemory
 }
 
-// Checks of complete files have their own slots, and must not wait for the memory budget.
-// Readers of files that are still arriving hold that budget until their file is checked.
+// plainChecks and packedChecks limit how many complete files are verified at once, for
+// uncompressed and compressed ("packed") files. These checks must not wait for the node's
+// memory budget. Readers of files that are still arriving hold that budget until their file is
+// checked, so the two would deadlock.
 var plainChecks, packedChecks = make(memory.Slots, 2), make(memory.Slots, 1)
 
 func checkSlots(s fileseal.Seal) memory.Slots {

@@ -30,7 +30,9 @@ type progress struct {
 	undelivered *undelivered
 	outbox      *outbox
 
-	heard map[deviceInConversation]uint64 // start time (Unix ms) of the newest epoch in which each device sent a tally
+	// heard holds, for each device, the start time (Unix ms) of the newest epoch in which the
+	// device sent a summary of receipts. An epoch is the period of one sender key.
+	heard map[deviceInConversation]uint64
 
 	Regrouped bool // devices may have changed since the last search for messages that must be re-encrypted
 }
@@ -100,14 +102,14 @@ func (pr *progress) wrapCarried(ctx context.Context, ev chat.Carried) error {
 	return nil
 }
 
-// onlyRecipientReads reports whether only the recipient's devices read r. Otherwise a node that
-// watches r's tag may host another device of the sender, or the archive user.
+// onlyRecipientReads reports whether only the recipient's devices read r. If not, a node that
+// announces a reader of r may merely host another device of the sender, or the archive user.
 func (pr *progress) onlyRecipientReads(r *history.Record) bool {
 	return r.Kind == identity.Direct && !pr.epochs.Crosses(r.Sealed.Epoch) && !slices.ContainsFunc(r.Devices, func(d history.DeviceRecord) bool { return d.Own }) && pr.epochs.ArchiveFlags(r.Sealed.Epoch) == 0
 }
 
-// Purged handles the purge of a bundle. For a message with a single reading device, the purge
-// is the delivery receipt.
+// Purged handles the purge of a bundle, which is its deletion from all nodes. For a message
+// with a single reading device, the purge is the delivery receipt.
 func (pr *progress) Purged(ctx context.Context, ev chat.Purged) error {
 	pr.epochs.WithdrawCopies(ctx, ev)
 	if pr.epochs.ConfirmWrap(ev.ID) {
@@ -149,7 +151,8 @@ func (pr *progress) purgedRecord(ctx context.Context, r *history.Record, id bund
 	return nil
 }
 
-// Damaged encrypts a message again from its row when the disk has damaged its bundle.
+// Damaged encrypts a message again from its row (the stored copy) when the disk has damaged its
+// bundle.
 func (pr *progress) Damaged(ctx context.Context, ev chat.Damaged) error {
 	r, err := pr.hist.FindOrNil(history.NameBundle, ev.ID[:])
 	if err != nil || r == nil || !pr.replaceable(r) {
@@ -167,7 +170,8 @@ func (pr *progress) replaceable(r *history.Record) bool {
 	return pr.outbox.canReseal(r) && !r.Settled() && !r.SealedInVain() && !r.Unreceipted() && len(r.Past) < maxPast
 }
 
-// catchUp learns what happened to a message while the user was locked.
+// catchUp asks the mesh agent what happened to a message while the user was logged out, and
+// updates the message's state.
 func (pr *progress) catchUp(ctx context.Context, r *history.Record) error {
 	if !r.Out || r.Synced || r.Gone || r.Sealed == nil || !r.Sealed.Taken {
 		return nil

@@ -41,16 +41,16 @@ type queue struct {
 	queued map[identity.Conversation]*chat.RoomState // each room's state in the newest entry of this session
 	batch  roomBatch
 
-	carried    map[bundle.ID]carriedCopy // while OpenCopies runs
-	marksSwept uint32                    // the day on which ForgetCopies ran
+	carried    map[bundle.ID]carriedCopy // the archive copies that OpenCopies is processing; set only while it runs
+	marksSwept uint32                    // the day on which ForgetCopies last ran
 }
 
 // recArchived names the record that stores the archive's head (its last written entry), as the
 // archiver last reported it.
 const recArchived = "archived"
 
-// archiveKeep is how long a row may wait to be archived. Message lifetimes do not apply to the
-// archive.
+// archiveKeep is how long a row (a stored message) may wait to be archived. Message lifetimes
+// do not apply to the archive.
 const archiveKeep = 50 * 365 * 24 * time.Hour
 
 // maxArchiveScan is how many entries of the queue one call looks at.
@@ -110,8 +110,8 @@ func (qu *queue) takeArchive(ctx context.Context, o *Opening, ev chat.Arrived, b
 	return nil
 }
 
-// takeCopy processes a message that this device received as the archive user. It corresponds to
-// inbox.processMessage.
+// takeCopy processes a message that this device received as the archive user. It is the
+// archive's counterpart of inbox.processMessage.
 func (qu *queue) takeCopy(ctx context.Context, o *Opening, ev chat.Arrived, b bundle.Bundle, m *envelope.Opened) {
 	err := qu.takeArchive(ctx, o, ev, b, m)
 	switch {

@@ -24,7 +24,7 @@ import (
 type roomBatch struct {
 	tx     *history.Tx
 	states map[identity.Conversation]*chat.RoomState // each room's state in its newest entry
-	taken  map[identity.Conversation]int             // operations covered per room; see roomTakenName
+	taken  map[identity.Conversation]int             // per room, how many operations the queued entries cover
 }
 
 // roomTakenName names the record that stores how many of a room's operations the archive
@@ -69,8 +69,8 @@ func (qu *queue) archiveRoom(ctx context.Context, o *Opening, m *envelope.Opened
 }
 
 // intermediateEntry returns the entry for one of the changes within a room update. It starts
-// from a copy of the update's own entry. The result is identified by the operation and names no
-// device, so that it is not mistaken for a message.
+// from a copy of the update's own entry. The result is identified by the operation's hash and
+// names no device, so that it is not mistaken for a message.
 func intermediateEntry(news *history.Record, p rooms.Passed) *history.Record {
 	r := *news
 	arch := *news.Arch

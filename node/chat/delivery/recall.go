@@ -56,8 +56,9 @@ func (ob *outbox) Recall(ctx context.Context, r *history.Record) error {
 	return nil
 }
 
-// tellRecall purges a recalled message from the mesh and asks its readers to erase it. On
-// success it clears r.Owed. While r.Owed is set, the call is retried.
+// tellRecall purges a recalled message from the mesh and asks its readers to erase it. r.Owed
+// marks that this is still to do: tellRecall clears the flag on success, and is retried while
+// the flag is set.
 func (ob *outbox) tellRecall(ctx context.Context, r *history.Record) error {
 	if !r.Owed {
 		return nil
@@ -112,8 +113,8 @@ func (ob *outbox) sendRecall(ctx context.Context, r *history.Record, refs []enve
 	return ob.repeatRecall(ctx, r, epoch, body, max(left, time.Minute))
 }
 
-// linkedSince reports whether a user has linked a device since an epoch began: one of the
-// user's devices is a member of the epoch, and another is not.
+// linkedSince reports whether a user has linked a device since an epoch (the period of one key)
+// began: one of the user's devices is a member of the epoch, and another is not.
 func linkedSince(roster chat.Roster, info envelope.EpochInfo, user identity.UserID) bool {
 	return slices.ContainsFunc(info.Members, func(m envelope.Member) bool { return m.User == user }) &&
 		slices.ContainsFunc(roster.Devices(user), func(d chat.Device) bool { return !epochs.IsMember(info, d.ID) })

@@ -45,7 +45,7 @@ func (ob *outbox) rekey(ctx context.Context, c identity.Conversation, device ide
 // unacknowledged lists this device's messages in a conversation that the given device has not
 // confirmed, oldest first. It lists only messages that were encrypted in one of the given
 // epochs.
-func (ob *outbox) unacknowledged(c identity.Conversation, device identity.DeviceID, in map[envelope.EpochID]bool) ([]*history.Record, error) {
+func (ob *outbox) unacknowledged(c identity.Conversation, device identity.DeviceID, inEpochs map[envelope.EpochID]bool) ([]*history.Record, error) {
 	var out []*history.Record
 	before := uint64(math.MaxUint64)
 	for pages := 0; pages < 50 && len(out) < maxResealed; pages++ {
@@ -55,7 +55,7 @@ func (ob *outbox) unacknowledged(c identity.Conversation, device identity.Device
 		}
 		for _, row := range rows {
 			before = row.Order
-			if r, err := ob.hist.Read(row); err == nil && r.Wanted(device, in) && ob.Elapsed() < r.Ends {
+			if r, err := ob.hist.Read(row); err == nil && r.Wanted(device, inEpochs) && ob.Elapsed() < r.Ends {
 				out = append(out, r)
 			}
 		}
@@ -72,7 +72,7 @@ func Reversed[T any](in []T) []T {
 	return out
 }
 
-// maxPast is how many earlier encryptions of a message its row remembers.
+// maxPast is how many earlier encryptions a stored message remembers.
 const maxPast = 8
 
 // reseal re-encrypts a message in the current epoch and submits it. The old bundle is purged if
@@ -106,7 +106,7 @@ func (ob *outbox) reseal(ctx context.Context, r *history.Record) error {
 	if sole && r.Taken() {
 		ob.PurgeOwn(ctx, old)
 	}
-	if (sole || changes) && r.Taken() && oldBlob != nil { // the whole file has replaced the delta
+	if (sole || changes) && r.Taken() && oldBlob != nil { // the whole file has replaced the delta (changes to an earlier file)
 		ob.PurgeOwn(ctx, *oldBlob)
 	}
 	ob.screens.Changed(r)

@@ -18,7 +18,8 @@ type Rules struct {
 	people *epochs.People
 }
 
-// forbiddingGroup returns the security group whose policy forbids content p to user u, or "".
+// forbiddingGroup returns the security group whose policy does not allow user u the kind of
+// content that p describes, or "".
 func (ru *Rules) forbiddingGroup(u identity.UserID, p chat.Parcel) string {
 	return groupOf(ru.Cfg.Policies.Policy(u).Refuses(p))
 }
@@ -81,7 +82,7 @@ func (ru *Rules) WithheldThere(r *history.Record) (group string) {
 	return ru.forbiddingGroup(ru.User, p)
 }
 
-// barred tells whether the author of a message may not send its type.
+// barred reports whether a policy forbids the author of m to send such content.
 func (ru *Rules) barred(m *envelope.Opened) bool {
 	return ru.forbiddingGroup(m.User, parcelIn(m)) != ""
 }

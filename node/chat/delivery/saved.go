@@ -51,8 +51,8 @@ func newDrawers(own history.Owner, u *Parts) *drawer.Drawers {
 	})
 }
 
-// stopSendingSaved stops tracking the delivery and expiry of a saved file's row. Package drawer
-// decides when the row is erased.
+// stopSendingSaved stops tracking the delivery and expiry of a saved file's row (its stored
+// message). Package drawer decides when the row is erased.
 func (lt *Lifetimes) stopSendingSaved(t *history.Tx, r *history.Record) {
 	t.Add(chat.DeleteKV{Bucket: history.BucketChat, Key: lt.hist.ExpiryKey(r)})
 	if r.Out {
@@ -71,9 +71,9 @@ func (fs *Files) rowsOf(root blob.Root) (out []*history.Record) {
 	return out
 }
 
-// purgeKeyOf returns the key that purges a row's blob bundle, which is the bundle that
-// announces its file. Each saved file has its own purge key, because the original message's
-// purge key may already be public.
+// purgeKeyOf returns the key that deletes a row's blob bundle from the mesh. The blob bundle is
+// the one that announces the row's file. Each saved file has its own purge key, because the
+// original message's purge key may already be public.
 func purgeKeyOf(r *history.Record, f content.File) bundle.PurgeKey {
 	if r.Type != chat.TypeSaved {
 		return blobPurgeKey(f.Seal.Key)

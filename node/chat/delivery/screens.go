@@ -24,8 +24,8 @@ func (sc *screens) Tell(u chat.Update) {
 	sc.Cfg.Notify(sc.User, u)
 }
 
-// show notifies the clients about row r. If r is an edit or reaction, the update carries the
-// changed message instead.
+// show notifies the clients about the stored message r. If r is an edit or reaction, the update
+// carries the changed message instead.
 func (sc *screens) show(kind chat.UpdateKind, r *history.Record) {
 	if r.Type == chat.TypeItem || r.Type == chat.TypeSaved {
 		if kind == chat.UpdateMessage {

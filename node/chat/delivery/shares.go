@@ -114,7 +114,8 @@ func (sh *shares) List(ctx context.Context) ([]chat.LiveShare, error) {
 	return out, nil
 }
 
-// Stop ends the share to a conversation, or all shares if to is zero, and returns how many it ended.
+// Stop ends the share to the given conversation, or all shares if the conversation is zero. It
+// returns how many shares it ended.
 func (sh *shares) Stop(ctx context.Context, to identity.Conversation) (int, error) {
 	t, n := sh.hist.Begin(), 0
 	for id, r := range sh.LiveShares() {
@@ -267,8 +268,9 @@ func (sh *shares) liveEnded(r liveRecord) bool {
 	return sh.NowMS() >= r.UntilMS || sh.Elapsed() >= r.Ends
 }
 
-// forgetEnded ends the shares whose time is over. Their readers already know of the end, unless
-// a clock was set back or the share replaced a longer one.
+// forgetEnded ends the shares whose time is over. Their readers usually know of the end
+// already. They need to be told only if a clock was set back, or if the share replaced a longer
+// one.
 func (sh *shares) forgetEnded(ctx context.Context) error {
 	t := sh.hist.Begin()
 	for to, r := range sh.LiveRecords() {

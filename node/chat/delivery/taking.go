@@ -75,7 +75,7 @@ func (ib *inbox) processMessage(ctx context.Context, o *Opening, ev chat.Arrived
 		if !held {
 			return
 		}
-		o.purges = o.purges[:len(o.purges)-1] // the purge record is stored, but not released
+		o.purges = o.purges[:len(o.purges)-1] // the purge would acknowledge the message, so its record is stored but not released
 	}
 	o.done = append(o.done, ev)
 	if visible && !held {
@@ -103,8 +103,8 @@ func (ib *inbox) takeContent(ctx context.Context, o *Opening, ev chat.Arrived, b
 		return ib.confirmations.takeTally(o, m)
 	case t == content.TypeRecall:
 		return ib.recalls.takeRecall(o, m)
-	case (t == content.TypeNeedRekey || t == content.TypeWhole || t == content.TypeCall) && ib.oldKeys.oldKey(m):
-		return nil // nothing can be sent to that device any more
+	case (t == content.TypeNeedRekey || t == content.TypeWhole || t == content.TypeCall) && ib.oldKeys.oldKey(m): // the sender's key is revoked or expired
+		return nil // no answer can be sent to that device any more
 	case t == content.TypeNeedRekey:
 		return ib.takeNeedRekey(o, m)
 	case t == content.TypeWhole:
@@ -128,7 +128,8 @@ func (ib *inbox) takeContent(ctx context.Context, o *Opening, ev chat.Arrived, b
 // errLate means that a message had expired when it arrived.
 var errLate = errors.New("chat: message expired before it arrived")
 
-// errTooManyItems means that an author has reached the limit of items stored here.
+// errTooManyItems means that an author has reached the limit of items (replicated values, such
+// as map objects) stored here.
 var errTooManyItems = errors.New("chat: too many items of one author")
 
 // admit applies the archive rules to a decrypted message: an archive user may not send, and

@@ -14,7 +14,7 @@ type undelivered struct {
 	history.Owner
 	hist *history.History
 
-	Ids map[chat.MessageID]bool // true if a bundle still has to be submitted
+	Ids map[chat.MessageID]bool // per message, true if a bundle still has to be submitted
 }
 
 // Load reads the stored index of undelivered messages, and marks each for a submission attempt.

@@ -16,8 +16,9 @@ import (
 // ErrElsewhere is the error for content that belongs in a room but arrived in another conversation.
 var ErrElsewhere = fmt.Errorf("chat: not in a room: %w", envelope.ErrMalformed)
 
-// An outsiderEpoch records an epoch that was opened although its issuer is not known to be a
-// member. Such an epoch may carry the room's first operations, or the last messages of a former
+// An outsiderEpoch records an epoch (the period of one sender key in a conversation) that this
+// device accepted although the epoch's issuer is not known to be a room member. Such an epoch
+// may carry the room's first operations (signed changes), or the last messages of a former
 // member.
 type outsiderEpoch struct {
 	By   identity.UserID         `cbor:"1,keyasint"`
@@ -34,9 +35,10 @@ func (rs *Rooms) isMember(id envelope.ConversationID, u identity.UserID) bool {
 	return r != nil && r.current.Role(u) != room.Outside || rs.defaults.isMember(id, u)
 }
 
-// JudgeEpoch implements epochs.Rooms. It considers only the issuer. The epoch's other members do
-// not matter, because this device sends only in an epoch whose members match the room as it knows
-// it.
+// JudgeEpoch implements epochs.Rooms. It returns ErrBehind if a new epoch must wait, because
+// its issuer is not a member and maxOutsiderEpochs is reached. The epoch's other members do not
+// matter, because this device sends only in an epoch whose members match this device's copy of
+// the room.
 func (rs *Rooms) JudgeEpoch(c identity.Conversation, issuer identity.UserID) error {
 	if rs.isMember(c.ID, issuer) || rs.arch.Archives() { // withholding operations must not hide messages from the archive
 		return nil
@@ -71,9 +73,9 @@ func (rs *Rooms) NoteEpoch(t *history.Tx, e envelope.EpochInfo) {
 	rs.recs.Set(t, recGuests, rs.outsiderEpochs)
 }
 
-// outsiderEpochExpired reports whether g no longer counts against the limit. An epoch of a room
-// that never arrived counts for ever, because the keyring keeps the last epoch of every
-// conversation.
+// outsiderEpochExpired reports whether g no longer counts against the limit. If this device
+// never received the epoch's room, the epoch counts for ever, because the keyring keeps the
+// last epoch of every conversation.
 func (rs *Rooms) outsiderEpochExpired(g outsiderEpoch) bool {
 	return rs.isMember(g.Room, g.By) || rs.replicas[g.Room] != nil && rs.Elapsed()-g.At > rs.maxTTLSeconds()
 }
@@ -81,10 +83,13 @@ func (rs *Rooms) outsiderEpochExpired(g outsiderEpoch) bool {
 // maxTTLSeconds returns the longest message lifetime, after which nothing is still in transit.
 func (rs *Rooms) maxTTLSeconds() int64 { return int64(rs.Cfg.MaxTTL / time.Second) }
 
-// Admit decides whether a message may be accepted in its room, and accepts any message that is not
-// in a room. The argument visible is false for control messages such as receipts. The result late
-// marks a message whose author has lost the right to write, but which is dated before that or has a
-// witness. ErrBehind means that the message must wait.
+// Admit decides whether a message may be accepted in its room. It accepts any message that is
+// not in a room. The argument visible is false for control messages such as receipts. ErrBehind
+// means that the message must wait.
+//
+// The result late is true if the message is accepted although its author has lost the right to
+// write. Such a message must be dated before that loss, or have a witness: another member whose
+// receipt confirms the message.
 func (rs *Rooms) Admit(m *envelope.Opened, visible bool) (late bool, err error) {
 	c := rs.epochs.OfEpoch(m.Epoch)
 	if c.Kind != chat.KindRoom || m.Inner.Type == content.TypeRoom {
@@ -101,8 +106,8 @@ func (rs *Rooms) Admit(m *envelope.Opened, visible bool) (late bool, err error) 
 	if visible && !rs.inside(r) && r.current.Role(m.User) != room.Outside {
 		rs.remind(r, m)
 	}
-	// The inbox passes on a revoked user's message only if it arrived before the revocation, here
-	// or at a witness, or if the user asks for it.
+	// The inbox calls Admit for a revoked user's message only if the message reached this
+	// device or a witness before the revocation, or if this device's user asks to open it.
 	if r.current.MayWrite(m.User) || r.current.CouldWrite(m.User) || !visible && r.current.Role(m.User) != room.Outside {
 		return false, nil
 	}
@@ -120,8 +125,8 @@ func (rs *Rooms) Admit(m *envelope.Opened, visible bool) (late bool, err error) 
 	return false, ErrBehind
 }
 
-// silencingStep returns the newest step that took away a user's right to write. It returns nil if
-// there is none, or if the user was never a member.
+// silencingStep returns the newest step (change in the room's history) that took away a user's
+// right to write. It returns nil if there is none, or if the user was never a member.
 func (r *replica) silencingStep(u identity.UserID) *room.Step {
 	if r.joiningStep(u) == nil {
 		return nil
@@ -163,10 +168,12 @@ func (r *replica) joiningStep(u identity.UserID) *room.Step {
 	return nil
 }
 
-// maxClockSkewMS is how long before its author was added a message may be dated.
+// maxClockSkewMS allows for clock differences: a message may be dated up to this long before
+// the step that added its author.
 const maxClockSkewMS = uint64(time.Hour / time.Millisecond)
 
-// wroteInTime reports whether m is dated between its author's joining and the step end.
+// wroteInTime reports whether m is dated between its author's joining and the given step, which
+// took away the author's right to write.
 func (r *replica) wroteInTime(m *envelope.Opened, end *room.Step) bool {
 	began, at := r.joiningStep(m.User).Sent, m.Inner.Written()
 	return began <= end.Sent && at <= end.Sent && at >= began-min(began, maxClockSkewMS)

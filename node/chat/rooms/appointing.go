@@ -11,9 +11,9 @@ import (
 	"outrider/offline/deeplink"
 )
 
-// An admin can appoint a new owner, but is not a member of the room and may be unreachable. So a
-// member gives the admin a link with the data to sign (a petition), and brings the signed operation
-// back into the room.
+// An admin can appoint a new owner, but is not a member of the room and may be unreachable. So
+// a member gives the admin a link with the data to sign (a petition). The admin answers with a
+// link that holds the signed operation, and the member applies that operation to the room.
 
 // Petition returns the link that asks an admin to make a member the only owner.
 func Petition(rs *Rooms, c identity.Conversation, owner identity.UserID) (string, error) {
@@ -62,8 +62,9 @@ func Accept(ctx context.Context, rs *Rooms, text string) (c identity.Conversatio
 	if err := commit(ctx, rs, r, op); err != nil {
 		return c, err
 	}
-	// A merge confirms the operation, so that it outlasts the admin's certificate. If this user
-	// cannot merge now, periodic maintenance does it later.
+	// A merge is an operation that only builds on earlier ones. It confirms the appointment,
+	// which then stays valid after the admin's certificate ends. If this user cannot merge now,
+	// periodic maintenance does it later.
 	if _, err := r.current.Draft(rs.User, room.Change{Kind: envelope.OpMerge}); err == nil {
 		if err := rs.change(ctx, r, room.Change{Kind: envelope.OpMerge}); err != nil {
 			return c, err

@@ -16,9 +16,9 @@ import (
 	"outrider/node/chat/internal/chat"
 )
 
-// Create creates a group or a room. It is durable on return, and is sent to the members as soon as
-// their keys are known. If a room was already created with the same d.Once, Create returns that
-// room and fresh is false.
+// Create creates a group or a room. The room is durable on return, and is sent to the members
+// as soon as their keys are known. If a room was already created with the same idempotency key
+// (d.Once), Create returns that room and false.
 func (rs *Rooms) Create(ctx context.Context, d chat.RoomDraft) (c identity.Conversation, fresh bool, err error) {
 	if err := rs.mayAct(); err != nil {
 		return c, false, err
@@ -119,18 +119,19 @@ func (rs *Rooms) Change(ctx context.Context, c identity.Conversation, change roo
 	return added, nil
 }
 
-// splitChange splits a change into parts that each fit one operation. If there are several and any
-// is not allowed, it returns an error and no parts.
-func splitChange(now *room.Room, by identity.UserID, c room.Change) (parts []room.Change, err error) {
+// splitChange splits a change into parts that each fit into one signed operation. If the change
+// needs several parts and one of them is not allowed, splitChange returns an error and no
+// parts.
+func splitChange(current *room.Room, author identity.UserID, c room.Change) (parts []room.Change, err error) {
 	users := distinct(c.Users)
 	if len(users) <= room.MaxNamed {
 		return []room.Change{c}, nil
 	}
-	if i := slices.Index(users, by); i >= 0 { // the user goes last, as that part may remove the right to make the others
-		users = append(slices.Delete(users, i, i+1), by)
+	if i := slices.Index(users, author); i >= 0 { // the author goes last, because that part may remove the author's right to make the other parts
+		users = append(slices.Delete(users, i, i+1), author)
 	}
 	for c.Users = range slices.Chunk(users, room.MaxNamed) {
-		if _, err := now.Draft(by, c); err != nil {
+		if _, err := current.Draft(author, c); err != nil {
 			return nil, userError(err)
 		}
 		parts = append(parts, c)
@@ -180,8 +181,8 @@ func commit(ctx context.Context, rs *Rooms, r *replica, op envelope.SignedOp) er
 	return nil
 }
 
-// undo removes the newest operation after it could not be stored. A log cannot remove operations,
-// so the replica is rebuilt.
+// undo removes the newest operation after it could not be stored. A log cannot remove
+// operations, so the replica (this device's copy of the room) is rebuilt.
 func (rs *Rooms) undo(r *replica) {
 	ops, rebuilt := r.ops[:len(r.ops)-1], rs.newReplica(r.id)
 	rebuilt.signers = r.signers

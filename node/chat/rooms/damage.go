@@ -9,11 +9,12 @@ import (
 	"outrider/node/chat/internal/chat"
 )
 
-// A loss describes operations of a room that are missing from the disk. One of them could be a
-// removal, so nothing is sent to the room until a member has supplied them again.
+// A loss describes operations (signed changes) of a room that are missing from the disk. One of
+// them could remove a member, so nothing is sent to the room until a member has supplied them
+// again.
 type loss struct {
-	missing []room.Hash // parents of stored operations
-	had     int         // number of operations sent to others, if that is more than are stored
+	missing []room.Hash // hashes that stored operations name as parents, but that are not stored
+	had     int         // how many operations other devices were sent, if that exceeds the number stored; else 0
 }
 
 // lossOf detects lost operations in a room that was just loaded with the given number of
@@ -35,8 +36,8 @@ func (r *replica) damaged() bool {
 
 var errDamaged = &chat.Plain{Text: "a change to it was lost from this node's disk; try again after a contact with a member", Is: chat.ErrRoomState}
 
-// requestLostOps makes Ask request the lost operations immediately, and from a different member
-// each hour.
+// requestLostOps makes the next call of Rooms.Ask request the lost operations, without the
+// usual delay. It chooses a different member to ask each hour.
 func requestLostOps(rs *Rooms, r *replica) {
 	var others []identity.UserID
 	for _, s := range r.current.Members {

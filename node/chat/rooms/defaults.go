@@ -17,9 +17,10 @@ import (
 	"outrider/node/chat/internal/chat"
 )
 
-// defaults holds the default rooms, which policies define. They have no operations: their IDs and
-// members follow from the policies and the roster, which every node has. They are stored only to
-// remember what the current policies no longer say, such as former members.
+// defaults holds the default rooms, which policies define. Unlike other rooms, they have no log
+// of signed operations. Their IDs and members follow from the policies and the roster (the
+// directory of users and devices), which every node has. Default rooms are stored only to
+// remember facts that the current policies no longer contain, such as former members.
 type defaults struct {
 	history.Owner
 	hist *history.History
@@ -43,16 +44,15 @@ type defaultRoom struct {
 	Out     int64                         `cbor:"8,keyasint,omitempty"` // since when this user cannot write, s of Clock.Elapsed
 	Until   int64                         `cbor:"9,keyasint,omitempty"` // latest time until which a non-member could have written, Unix ms
 
-	archivedIn envelope.EpochID // the epoch in which the archive was last told of the room
+	archivedIn envelope.EpochID // the epoch (sender key period) in which the archive was last told of the room
 	dirty      bool             // not stored yet
-	public     bool             // according to the current policies
+	public     bool             // a current policy lets non-members read the room's texts
 }
 
 // A departure records when a user left the room's security group.
-// XX
 type departure struct {
 	Until  int64 `cbor:"1,keyasint"` // the user could write until then, Unix ms
-	Learnt int64 `cbor:"2,keyasint"` // s of Clock.Elapsed
+	Learnt int64 `cbor:"2,keyasint"` // when this device learnt of the departure, s of Clock.Elapsed
 }
 
 // recDefault, followed by the room's ID, names the record of a defaultRoom.
@@ -161,26 +161,26 @@ func (ds *defaults) applyPolicies() {
 	}
 }
 
-// update sets a room's members and records departures. The argument named says whether a policy
-// still names the room. While this user cannot write in the room, members are only removed, never
-// added.
-func (ds *defaults) update(d *defaultRoom, people []identity.UserID, named bool, until int64) {
+// update sets a room's members and records departures. The flag inPolicy says whether a policy
+// still names the room. Users who have left could write up to untilMS, in Unix milliseconds.
+// While this user cannot write in the room, members are only removed, never added.
+func (ds *defaults) update(d *defaultRoom, people []identity.UserID, inPolicy bool, untilMS int64) {
 	crowd := 0
-	if named && len(people) > chat.MaxInRoom {
+	if inPolicy && len(people) > chat.MaxInRoom {
 		crowd = len(people)
 	}
-	frozen := !named || crowd > 0
+	frozen := !inPolicy || crowd > 0
 	live := !frozen && (ds.arch.Archives() || containsSorted(people, ds.User))
 	if !live {
 		people = slices.DeleteFunc(slices.Clone(d.Members), func(u identity.UserID) bool { return !containsSorted(people, u) })
 	}
-	if slices.Equal(people, d.Members) && frozen == d.Frozen && crowd == d.Crowd && live == (d.Out == 0) && (!live || until == d.Until) {
+	if slices.Equal(people, d.Members) && frozen == d.Frozen && crowd == d.Crowd && live == (d.Out == 0) && (!live || untilMS == d.Until) {
 		return
 	}
 	gone := map[identity.UserID]departure{}
 	for _, u := range d.Members {
 		if !containsSorted(people, u) {
-			gone[u] = departure{until, ds.Elapsed()}
+			gone[u] = departure{untilMS, ds.Elapsed()}
 		}
 	}
 	for _, u := range slices.SortedFunc(maps.Keys(d.Gone), func(a, b identity.UserID) int { return cmp.Compare(d.Gone[b].Learnt, d.Gone[a].Learnt) }) {
@@ -194,7 +194,7 @@ func (ds *defaults) update(d *defaultRoom, people []identity.UserID, named bool,
 	d.Crowd = crowd
 	d.dirty = true
 	if live {
-		d.Out, d.Until = 0, until
+		d.Out, d.Until = 0, untilMS
 	} else if d.Out == 0 {
 		d.Out = max(1, ds.Elapsed())
 	}
@@ -241,7 +241,7 @@ func (rs *Rooms) admitInDefault(d *defaultRoom, m *envelope.Opened, visible bool
 		return false, nil
 	}
 	end, known := d.Gone[m.User]
-	if !known { // this device missed the membership, but a member who began the epoch saw it
+	if !known { // this device never saw the author as a member; accept that if a current member began the epoch
 		info, _ := rs.epochs.Ring.Info(m.Epoch)
 		end = departure{d.Until, rs.Elapsed()}
 		known = slices.ContainsFunc(info.Members, func(o envelope.Member) bool { return o.Device == info.Issuer && containsSorted(d.Members, o.User) })
@@ -255,8 +255,9 @@ func (rs *Rooms) admitInDefault(d *defaultRoom, m *envelope.Opened, visible bool
 	return false, ErrBehind
 }
 
-// precedeInDefault sends empty news before the first message of an archived epoch. The archive user
-// then records the room's current state.
+// precedeInDefault sends an empty room update (content.RoomNews) before the first message of an
+// epoch that includes an archive user. The update makes the archive user record the room's
+// current state.
 func (rs *Rooms) precedeInDefault(ctx context.Context, c identity.Conversation, e envelope.EpochID) error {
 	d := rs.defaults.of(c)
 	if d == nil || d.archivedIn == e {

@@ -17,8 +17,9 @@ import (
 	"outrider/node/chat/internal/chat"
 )
 
-// newsBytes is the size of operations and chains at which a news message counts as full. One more
-// of each still fits into envelope.MaxBody.
+// newsBytes limits a news message, which is the control message that carries a room's
+// operations (signed changes) and their issuers' certificate chains. A message counts as full
+// at this size. One more operation and one more chain still fit into envelope.MaxBody.
 const newsBytes = 48 << 10
 
 // deliver sends the operations, departure notices and answers that this device owes to others.
@@ -49,7 +50,8 @@ func (rs *Rooms) sendPendingOps(ctx context.Context, r *replica) error {
 	return rs.sendOpsInEpoch(ctx, r, e, bundle.Routine)
 }
 
-// Removers implements epochs.Rooms: the owner and the moderators.
+// Removers implements epochs.Rooms. It returns the users who may remove members: the owner and
+// the moderators.
 func (rs *Rooms) Removers(c identity.Conversation) (out []identity.UserID) {
 	if r := rs.of(c); r != nil {
 		for _, s := range r.current.Members {
@@ -62,9 +64,9 @@ func (rs *Rooms) Removers(c identity.Conversation) (out []identity.UserID) {
 }
 
 // mustUpdateDevice reports whether operations are missing on a device for which this user is
-// responsible: one of the user's own, or one of a member whom the user added. The owner takes over
-// from members who have left. If every member were responsible for every device, all would send the
-// same operations.
+// responsible. A user is responsible for their own devices and for those of the members whom
+// they added. When a member leaves, the owner takes over that member's responsibility. If every
+// member were responsible for every device, all would send the same operations.
 func (rs *Rooms) mustUpdateDevice(r *replica) bool {
 	if !rs.inside(r) {
 		return false
@@ -83,9 +85,9 @@ func (rs *Rooms) mustUpdateDevice(r *replica) bool {
 	})
 }
 
-// mustStandIn reports whether it is this member's turn to send the room to a device that has been
-// sent nothing. That happens to an owner with new keys, or if the responsible member is away or has
-// lost the room too.
+// mustStandIn reports whether it is this member's turn to send the room's operations to a
+// device that has been sent none. A device is left without them if it belongs to an owner with
+// new keys, or if the responsible member is away or has lost the room too.
 func (rs *Rooms) mustStandIn(r *replica) bool {
 	unserved := func(d chat.Device) bool {
 		return d.ID != rs.Device && r.Given[d.ID] == 0 && rs.epochs.PrekeyOf(d) != nil
@@ -98,8 +100,8 @@ func (rs *Rooms) mustStandIn(r *replica) bool {
 	return rs.Elapsed()-r.unservedSince >= 60*int64(1+rs.turn(r))
 }
 
-// Precede sends the operations that the members of epoch e need in order to accept a message. Call
-// it before sending the message.
+// Precede sends the operations that the members of epoch e (the period of one sender key) need
+// in order to accept a message. Call it before sending the message.
 func (rs *Rooms) Precede(ctx context.Context, c identity.Conversation, e envelope.EpochID) error {
 	return rs.PrecedeAt(ctx, c, e, bundle.Routine)
 }
@@ -113,7 +115,8 @@ func (rs *Rooms) PrecedeAt(ctx context.Context, c identity.Conversation, e envel
 }
 
 // sendOpsInEpoch sends the operations that some device of an epoch has not been sent. In a new
-// epoch it sends at least the tips, from which a device can detect missing operations.
+// epoch it sends at least the tips, which are the hashes of the operations that no other
+// operation builds on yet. From the tips a device can detect missing operations.
 func (rs *Rooms) sendOpsInEpoch(ctx context.Context, r *replica, e envelope.EpochID, p bundle.Precedence) error {
 	if r.damaged() {
 		return epochs.ErrNoKeys // makes the message wait
@@ -147,12 +150,12 @@ func (rs *Rooms) sendOpsInEpoch(ctx context.Context, r *replica, e envelope.Epoc
 	return rs.save(ctx, r)
 }
 
-// directBytes is the approximate cost of starting a direct conversation.
+// directBytes is the approximate cost, in bytes, of starting a direct conversation.
 const directBytes = 2000
 
-// catchUp sends the history of a large room to the members who are furthest behind, at most an
-// eighth of the devices, in direct conversations. Sent in the room, it would travel to every
-// member.
+// catchUp sends the missing operations of a large room to the members who are furthest behind,
+// who have at most an eighth of the devices. It uses direct conversations, because operations
+// that are sent in the room travel to every member.
 func (rs *Rooms) catchUp(ctx context.Context, r *replica, readers []envelope.Member, p bundle.Precedence) error {
 	given := make([]int, len(readers))
 	for i, m := range readers {
@@ -203,7 +206,8 @@ func (rs *Rooms) reachesAll(r *replica, readers []envelope.Member) bool {
 	return !slices.ContainsFunc(rs.people.Others(r.in()), func(u identity.UserID) bool { return !in[u] && rs.epochs.Reachable(identity.With(u)) })
 }
 
-// trimGiven forgets the devices that are not in keep, once r.Given has grown too large.
+// trimGiven limits r.Given, which counts the operations sent to each device. When that map has
+// grown too large, only the entries of the given members are kept.
 func (rs *Rooms) trimGiven(r *replica, keep []envelope.Member) {
 	if len(r.Given) > envelope.MaxMembers {
 		maps.DeleteFunc(r.Given, func(d identity.DeviceID, _ int) bool {
@@ -299,7 +303,8 @@ func (rs *Rooms) answer(ctx context.Context, r *replica, m *envelope.Opened, tip
 	return rs.answerMember(ctx, r, m.User, tips)
 }
 
-// answerWaiting answers the requests that arrived before their sender's prekeys.
+// answerWaiting answers the requests that arrived before their sender's prekeys, without which
+// no answer could be encrypted.
 func (rs *Rooms) answerWaiting(ctx context.Context, r *replica) (err error) {
 	for _, u := range slices.Collect(maps.Keys(r.questions)) {
 		if tips, waits := r.questions[u]; r.current.Role(u) == room.Outside {

@@ -23,8 +23,9 @@ import (
 )
 
 // invites holds the invite links that this device has created for one room, and the room's join
-// requests. An outsider sends a request to the link's creator, whose device forwards it to the
-// room. Neither changes the membership; only an add operation does.
+// requests. A non-member sends a request to the link's creator, whose device forwards it to the
+// room. Neither a link nor a request changes the membership; a member must still add the
+// requester.
 type invites struct {
 	Links    []link    `cbor:"1,keyasint,omitempty"`
 	Requests []request `cbor:"2,keyasint,omitempty"` // one for each user and link
@@ -44,7 +45,7 @@ func (l link) name() string { return hex.EncodeToString(l.Token[:4]) }
 type request struct {
 	content.RoomRequest
 	Via    identity.UserID `cbor:"10,keyasint"`           // the member who forwarded it
-	Learnt int64           `cbor:"11,keyasint"`           // s of Clock.Elapsed
+	Learnt int64           `cbor:"11,keyasint"`           // when this device received the request, s of Clock.Elapsed
 	Pass   bool            `cbor:"12,keyasint,omitempty"` // must still be forwarded to the room
 	Tell   bool            `cbor:"13,keyasint,omitempty"` // the answer must still be sent to the requester
 }
@@ -220,7 +221,8 @@ func (rs *Rooms) showInvites(r *replica, v *chat.Room) {
 	}
 }
 
-// takeJoinNews processes news about join requests. Its effects are durable when it returns nil.
+// takeJoinNews processes a room control message ("news") that carries join requests or answers
+// to them. Its effects are durable when it returns nil.
 func (rs *Rooms) takeJoinNews(ctx context.Context, m *envelope.Opened, news content.RoomNews, inRoom bool) error {
 	r := rs.replicas[news.Room]
 	switch {
@@ -291,8 +293,9 @@ func (rs *Rooms) takeForwardedRequests(r *replica, from identity.UserID, request
 	return rs.writeInvites(r, d)
 }
 
-// findOrAdd returns the request of a user with a link, adding it if necessary. If the list is full,
-// it evicts the oldest answered request, or returns nil if all are open.
+// findOrAdd returns the request that user u made with the given link, and adds one if there is
+// none. If the list is full, it evicts the oldest answered request, or returns nil if all are
+// open.
 func (d *invites) findOrAdd(u identity.UserID, link [8]byte) (q *request, fresh bool) {
 	if i := slices.IndexFunc(d.Requests, func(q request) bool { return q.User == u && q.Link == link }); i >= 0 {
 		return &d.Requests[i], false

@@ -15,19 +15,21 @@ func Keeps(rs *Rooms, c identity.Conversation, u identity.UserID) bool {
 	return r == nil || r.current.Group || r.current.Role(u) >= room.Moderator
 }
 
-// Kept is like Keeps, for the time at which the message at was sent. It also accepts an author who
-// was revoked while being a moderator, or who lost that role after a witness had received the
-// message.
-func Kept(rs *Rooms, c identity.Conversation, u identity.UserID, at envelope.Ref) bool {
+// Kept is like Keeps, but judges the author u at the time when the given message was sent.
+// Besides the users whom Keeps accepts, it accepts two kinds of former moderator:
+//   - an author who was still a moderator when their certificate was revoked;
+//   - an author who has lost the role, if another member's receipt confirms the message (see
+//     Witnessed).
+func Kept(rs *Rooms, c identity.Conversation, u identity.UserID, msg envelope.Ref) bool {
 	if Keeps(rs, c, u) {
 		return true
 	}
 	ever, last := rs.of(c).moderated(u)
-	return last && rs.Cfg.Roster.Revoked(u) || ever && Witnessed(rs, at, u)
+	return last && rs.Cfg.Roster.Revoked(u) || ever && Witnessed(rs, msg, u)
 }
 
-// moderated reports whether a user was ever a moderator, and whether the last step about that user
-// left them one.
+// moderated reports whether a user was ever a moderator, and whether the user was still a
+// moderator after the last room change that concerned them.
 func (r *replica) moderated(u identity.UserID) (ever, last bool) {
 	for _, s := range r.current.Steps {
 		switch named := slices.Contains(s.Users, u); {
@@ -41,7 +43,7 @@ func (r *replica) moderated(u identity.UserID) (ever, last bool) {
 	return ever, last
 }
 
-// Added returns the members whom the user has added to a room.
+// Added returns the members whom this device's user has added to a room.
 func Added(rs *Rooms, c identity.Conversation) map[identity.UserID]bool {
 	out := map[identity.UserID]bool{}
 	if r := rs.of(c); r != nil {

@@ -14,8 +14,9 @@ import (
 )
 
 // A removed member can still read the messages of members who have not heard of the removal. So
-// each device reports the latest removal that it knows in a tally (content.TypeTally), and every
-// member can see who is still unaware.
+// each device reports the latest removal that it knows of. The report travels in a tally
+// (content.TypeTally), which is a summary of receipts. Every member can then see who is still
+// unaware of the removal.
 
 // recKnown, followed by a room and a shard, names a record of the removals that devices have
 // reported. A shard holds the devices whose IDs begin with the same hex digit, so that each report
@@ -82,7 +83,7 @@ func (r *replica) hasOpWithPrefix(prefix [8]byte) bool {
 	return slices.ContainsFunc(r.ops, func(o heldOp) bool { return [8]byte(o.Hash[:]) == prefix })
 }
 
-// Announce calls tell for each room whose latest removal this device has not reported yet.
+// Announce calls the callback for each room whose latest removal this device has not reported yet.
 func (rs *Rooms) Announce(t *history.Tx, tell func(t *history.Tx, c identity.Conversation, members int, removal [8]byte)) {
 	for _, r := range rs.replicas {
 		last := r.lastRemoval()

@@ -15,14 +15,18 @@ import (
 	"outrider/node/chat/epochs"
 )
 
-// A former member receives no more news in the room, and so would not learn of the departure. The
-// operations that show it are therefore sent in a direct conversation.
+// A former member no longer receives the messages of the room, and so would not learn of their
+// own removal. The room's operations (signed changes) that show the removal are therefore sent
+// in a direct conversation. That message is an "exit notice", and a repeated exit notice is a
+// "reminder".
 
 // An exit records that a user is no longer a member: the user was removed, left, or was added by an
 // operation that is void.
 type exit struct {
-	Ops   int `cbor:"1,keyasint"` // operations held when the exit was noticed; for an exit that this device did not see, those up to it
-	Added int `cbor:"2,keyasint"` // how many of them add the user
+	// Ops is the number of operations that this device held when it noticed the exit. If this
+	// device never saw the user as a member, Ops counts only the operations up to the exit.
+	Ops   int `cbor:"1,keyasint"`
+	Added int `cbor:"2,keyasint"` // number of operations that add the user
 	// Answered is the date of the user's newest message that was answered with a reminder.
 	Answered uint64 `cbor:"3,keyasint,omitempty"`
 }
@@ -68,9 +72,9 @@ func (rs *Rooms) queueExitNotice(r *replica, u identity.UserID) {
 	}
 }
 
-// remind queues an exit notice for the author of m, who does not know that either they or this user
-// have left the room. An earlier notice may have been lost. The same notice is sent at most once an
-// hour.
+// remind queues an exit notice for the author of m. Either that author or this user has left
+// the room, and the author does not know it, perhaps because an earlier notice was lost. The
+// same notice is sent at most once an hour.
 func (rs *Rooms) remind(r *replica, m *envelope.Opened) {
 	rs.repeatReminders(r)
 	if n := rs.exitOps(r, m.User); n > 0 && !rs.crossedNotice(m, r.ops[n-1]) && rs.allowReply(replyKey{r.id, m.User, false}, n, m.Epoch) {
@@ -93,8 +97,8 @@ func (rs *Rooms) repeatReminders(r *replica) {
 	}
 }
 
-// queueFullExitNotice queues an exit notice with all operations that led to the exit. If lostKeys
-// is set, it is sent in a new epoch.
+// queueFullExitNotice queues an exit notice with all operations that led to the exit. If
+// lostKeys is set, the notice is sent in a new epoch, that is, under a new key.
 func (rs *Rooms) queueFullExitNotice(r *replica, u identity.UserID, lostKeys bool) {
 	if lostKeys && !rs.hist.Closed() {
 		if err := rs.epochs.Renew(identity.With(u)); err != nil {
@@ -108,18 +112,19 @@ func (rs *Rooms) queueFullExitNotice(r *replica, u identity.UserID, lostKeys boo
 	rs.changed = true // so that Look sends it now
 }
 
-// crossedNotice reports whether, on a slow channel, m was written while the exit notice may still
-// have been in transit to its author. No reminder is sent then, because each costs a key wrap and
-// the room's history.
+// crossedNotice reports whether, on a slow channel, m was written while the exit notice may
+// still have been in transit to m's author. No reminder is sent then, because each reminder
+// costs the airtime of an encrypted epoch key and of the room's history.
 func (rs *Rooms) crossedNotice(m *envelope.Opened, exit heldOp) bool {
 	age := max(0, rs.NowMS()-int64(min(m.Inner.Written(), 1<<62))) / 1000
 	return rs.Cfg.OnThinChannel() && rs.Elapsed()-age-exit.learnt < int64(firstAskDelay/time.Second)
 }
 
-// remindOutsider is remind for a former member's message in the room, which waits and is retried
-// every minute. All members receive that message, so only the owner and the first two members in
-// its epoch answer. A recipient who is also a former member answers too, because the author may
-// know none of the current members.
+// remindOutsider calls remind for a message that a former member sent in the room. Such a
+// message is not accepted, and is retried every minute. All members receive it, so only the
+// owner and the first two current members in the message's epoch send a reminder. If this user
+// is a former member too, this device also sends one, because the author may know none of the
+// current members.
 func (rs *Rooms) remindOutsider(r *replica, m *envelope.Opened) {
 	e := r.Exits[m.User]
 	if m.Inner.Sent <= e.Answered {
@@ -176,7 +181,7 @@ func (rs *Rooms) sendExitNotice(ctx context.Context, r *replica, u identity.User
 	for _, d := range rs.Cfg.Roster.Devices(u) {
 		least = min(least, r.Given[d.ID])
 	}
-	var tips []room.Hash // the tips among the last operations before n
+	var tips []room.Hash // among the last operations sent, those that no other builds on
 	for _, o := range r.ops[max(0, n-content.MaxRoomTips):n] {
 		tips = append(slices.DeleteFunc(tips, r.log.Known([]room.Hash{o.Hash})), o.Hash)
 	}
@@ -195,7 +200,7 @@ type replyKey struct {
 type lastReply struct {
 	since       int64            // when it was sent, s of Clock.Elapsed
 	ops         int              // number of operations at that time
-	incarnation uint32           // the recipient's; see epochs.People.Incarnation
+	incarnation uint32           // changes when the recipient gets a new device or is restored; see epochs.People.Incarnation
 	epoch       envelope.EpochID // of the message that was answered
 }
 
@@ -212,9 +217,10 @@ func (rs *Rooms) allowReply(p replyKey, ops int, e envelope.EpochID) bool {
 	return true
 }
 
-// answeredElsewhere reports whether a request is rate-limited by an answer to a request in another
-// epoch. The request then waits instead of being dropped, because it may have overtaken the prekeys
-// that reveal its sender's restore.
+// answeredElsewhere reports whether request m is rate-limited because its sender's earlier
+// request, made in another epoch, was already answered. The sender may have been restored from
+// a backup since, and m may have overtaken the new prekeys that would reveal the restore. So m
+// waits instead of being dropped.
 func (rs *Rooms) answeredElsewhere(id envelope.ConversationID, m *envelope.Opened) bool {
 	was, ok := rs.replies[replyKey{id, m.User, true}]
 	r := rs.replicas[id]

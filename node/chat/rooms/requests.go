@@ -61,8 +61,9 @@ func (qs *requests) of(c identity.Conversation) (q ownRequest, ok bool) {
 	return q, ok && c.Kind == chat.KindRoom
 }
 
-// Join requests to join the room of the invite link in text. The request is durable on return, and
-// the next Look sends it. If the user is already a member, Join only returns the room.
+// Join asks to join the room of the invite link that the given text contains. The request is
+// durable on return, and the next call of Rooms.Look sends it. If the user is already a member,
+// Join only returns the room.
 func (rs *Rooms) Join(ctx context.Context, text string) (c identity.Conversation, err error) {
 	qs := &rs.requests
 	if err := rs.mayAct(); err != nil {
@@ -110,8 +111,9 @@ func (rs *Rooms) putOwnRequest(ctx context.Context, q ownRequest) error {
 	return nil
 }
 
-// ownRequestAnswered processes a refusal. The requester cannot tell who the moderators are, so a
-// refusal is accepted from anyone who knows the link. It does not prevent a later add.
+// ownRequestAnswered processes a refusal of this user's request. The requester cannot tell who
+// the moderators are, so a refusal is accepted from anyone who knows the link. A member can
+// still add the user after a refusal.
 func (rs *Rooms) ownRequestAnswered(ctx context.Context, id envelope.ConversationID, told content.RoomRequest) error {
 	q, ok := rs.requests.all()[id]
 	if !ok || told.User != rs.User || told.Link != [8]byte(q.Token[:]) || told.Answer == content.RoomWaits || requestStates[told.Answer] == "" {

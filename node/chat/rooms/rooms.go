@@ -77,21 +77,21 @@ func Build(own history.Owner, below epochs.Parts, notify func(chat.Update)) *Roo
 type replica struct {
 	id      envelope.ConversationID
 	log     *room.Log
-	ops     []heldOp // in order of arrival; the counts in Given refer to this order
-	signers map[identity.DeviceID]identity.Chain
+	ops     []heldOp                             // in order of arrival; state.Given counts the operations sent to a device in this order
+	signers map[identity.DeviceID]identity.Chain // certificate chains of the devices that issued operations
 	offered map[identity.DeviceID]identity.Chain // chains included in the news that is being processed
 	state
 
-	current       *room.Room       // the evaluated room; nil until the create operation has arrived
-	facts         room.Facts       // the facts with which current was evaluated
-	stored        int              // number of ops that are on disk
-	knownRemovals [16]removalShard // loaded on demand; see known.go
-	lost          loss
-	asked         map[identity.UserID]uint32 // members asked after a restore, with their incarnation at that time
+	current       *room.Room                 // the evaluated room; nil until the create operation has arrived
+	facts         room.Facts                 // the facts with which current was evaluated
+	stored        int                        // number of ops that are on disk
+	knownRemovals [16]removalShard           // loaded on demand; see known.go
+	lost          loss                       // operations that are missing from the disk
+	asked         map[identity.UserID]uint32 // members asked for operations after a restore, with their epochs.People.Incarnation at that time
 
 	questions     map[identity.UserID][]room.Hash // tips of the members whose requests could not be answered yet
 	unservedSince int64                           // since when a member's device has been sent no operations, s of Clock.Elapsed
-	lastChange    int64                           // s of Clock.Elapsed
+	lastChange    int64                           // when current was last evaluated, s of Clock.Elapsed
 }
 
 // A heldOp is an operation with the circumstances of its arrival at this device.
@@ -150,7 +150,8 @@ func (rs *Rooms) of(c identity.Conversation) *replica {
 	return rs.replicas[c.ID]
 }
 
-// Inside reports whether the user is a member of a room that is neither deleted nor frozen.
+// Inside reports whether the user is a member of a room that is neither deleted nor frozen. A
+// default room is frozen when no policy names it or it has too many people.
 func (rs *Rooms) Inside(c identity.Conversation) bool {
 	if d := rs.defaults.of(c); d != nil {
 		return d.isOpenTo(rs.User)
@@ -161,8 +162,8 @@ func (rs *Rooms) Inside(c identity.Conversation) bool {
 
 func (rs *Rooms) inside(r *replica) bool { return r.current.Role(rs.User) != room.Outside }
 
-// evaluate recomputes r.current if the room has new operations or the revocations have changed. It
-// reports whether that produced a room.
+// evaluate recomputes r.current if the room has new operations or the revocations have changed.
+// It reports whether it recomputed r.current and the result is not nil.
 func (rs *Rooms) evaluate(r *replica) bool {
 	fresh := r.log.After(len(r.ops))
 	for _, o := range fresh {
@@ -236,7 +237,8 @@ func (rs *Rooms) Changed() (changed bool) {
 	return changed
 }
 
-// Name implements chat.Group.
+// Name implements chat.Group. It returns the room's title, or the conversation's ID if the room
+// is unknown.
 func (rs *Rooms) Name(c identity.Conversation) string {
 	if r := rs.of(c); r != nil {
 		return r.current.Title
@@ -250,8 +252,8 @@ func (rs *Rooms) Name(c identity.Conversation) string {
 	return c.String()
 }
 
-// Members implements chat.Group. For a user who is no longer a member it returns nobody, once that
-// user's last change has been sent to the others.
+// Members implements chat.Group. It returns the room's members. If this user has left the room,
+// it returns them only until this user's last change has been sent, and nil afterwards.
 func (rs *Rooms) Members(c identity.Conversation) (out []identity.UserID) {
 	if d := rs.defaults.of(c); d != nil && d.isOpenTo(rs.User) {
 		return slices.Clone(d.Members)

@@ -41,8 +41,8 @@ func inGroup(p chat.Policies, name string, u identity.UserID) bool {
 	})
 }
 
-// listed reports whether a policy names a user. Such an ID is not a typing error, even if nothing
-// else about the user has arrived here.
+// listed reports whether a policy names a user. An ID that a policy names is not a typing
+// error, even if nothing else about the user has arrived here.
 func listed(p chat.Policies, u identity.UserID) bool {
 	return slices.ContainsFunc(p.Groups(), func(g chat.SecurityGroup) bool { return containsSorted(g.Members, u) })
 }

@@ -13,19 +13,19 @@ import (
 	"outrider/node/chat/internal/chat"
 )
 
-// state is the stored data of a room other than its operations.
+// state is the stored data of a room other than its operations (the signed changes in its log).
 type state struct {
 	// Given counts the operations that each device has been sent, by this or another device.
 	Given map[identity.DeviceID]int `cbor:"1,keyasint,omitempty"`
 	Owed  bool                      `cbor:"2,keyasint,omitempty"` // this device's newest change has not been sent to all members
-	Epoch envelope.EpochID          `cbor:"3,keyasint,omitzero"`  // the epoch in which tips were last sent
+	Epoch envelope.EpochID          `cbor:"3,keyasint,omitzero"`  // the epoch (sender key period) in which the log's newest hashes were last sent
 	From  identity.UserID           `cbor:"4,keyasint,omitzero"`  // the user from whom this device received the room
-	Once  [16]byte                  `cbor:"5,keyasint,omitzero"`  // keyed hash of the RoomDraft.Once that created the room
-	Tell  []identity.UserID         `cbor:"6,keyasint,omitempty"` // users with a pending exit notice
+	Once  [16]byte                  `cbor:"5,keyasint,omitzero"`  // keyed hash of the idempotency key (RoomDraft.Once) that created the room
+	Tell  []identity.UserID         `cbor:"6,keyasint,omitempty"` // users who must still be told that they or this user left the room
 	Out   int64                     `cbor:"7,keyasint,omitempty"` // since when this user is not a member, s of Clock.Elapsed
-	Exits map[identity.UserID]exit  `cbor:"8,keyasint,omitempty"`
+	Exits map[identity.UserID]exit  `cbor:"8,keyasint,omitempty"` // former members
 
-	Recovery recovery `cbor:"9,keyasint,omitzero"`
+	Recovery recovery `cbor:"9,keyasint,omitzero"` // progress of catching up after a restore from a backup
 }
 
 func (s state) clone() state {
@@ -42,10 +42,10 @@ type storedValue struct {
 	Room   envelope.ConversationID `cbor:"1,keyasint"`
 	State  *state                  `cbor:"2,keyasint,omitempty"`
 	Op     []byte                  `cbor:"3,keyasint,omitempty"`
-	Number int                     `cbor:"4,keyasint,omitempty"`
-	Learnt int64                   `cbor:"5,keyasint,omitempty"`
+	Number int                     `cbor:"4,keyasint,omitempty"` // the operation's position in order of arrival
+	Learnt int64                   `cbor:"5,keyasint,omitempty"` // the operation's arrival time, s of Clock.Elapsed
 	Chain  []byte                  `cbor:"6,keyasint,omitempty"`
-	Timely bool                    `cbor:"7,keyasint,omitempty"`
+	Timely bool                    `cbor:"7,keyasint,omitempty"` // the operation arrived while its issuer's key was valid
 }
 
 // recGuests names the record of Rooms.outsiderEpochs.
@@ -74,7 +74,7 @@ func (rs *Rooms) Load(chain identity.Chain) error {
 	return nil
 }
 
-// loadReplica rebuilds a replica from its stored values.
+// loadReplica rebuilds this device's copy of a room from its stored values.
 func (rs *Rooms) loadReplica(id envelope.ConversationID, vs []storedValue) *replica {
 	r := rs.newReplica(id)
 	slices.SortFunc(vs, func(a, b storedValue) int { return a.Number - b.Number })

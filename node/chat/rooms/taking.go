@@ -14,15 +14,17 @@ import (
 	"outrider/node/chat/internal/chat"
 )
 
-// ErrBehind means that the operations on this device do not admit a message, or are not enough to
-// decide. The message is kept, because more operations may arrive.
+// ErrBehind means that the room operations (signed changes) on this device do not allow a
+// message, or are not enough to decide. The message is kept, because more operations may
+// arrive.
 var ErrBehind = errors.New("chat: a message waits for news of its room")
 
 // maxArriving limits the rooms held in memory whose operations do not name this user yet.
 const maxArriving = 8
 
-// maxTried limits the operations per sender and minute that are checked in news that has to wait.
-// Such news is retried repeatedly, and each attempt verifies signatures.
+// maxTried limits the work caused by news, the control messages that carry operations. News
+// that cannot be applied yet is retried repeatedly, and each attempt verifies signatures. So at
+// most this many of its operations are checked per sender and minute.
 const maxTried = 4096
 
 // Take processes a news message (content.TypeRoom). Its operations are durable when Take returns
@@ -68,7 +70,7 @@ func (rs *Rooms) Take(ctx context.Context, t *history.Tx, m *envelope.Opened) (c
 	r := rs.replicaFor(news.Room)
 	whole := rs.addOps(r, news)
 	changed := rs.evaluate(r)
-	floods := r.current != nil && slices.Contains(r.current.Flooders, m.User) // a flooder's further operations never count, so do not wait for them
+	floods := r.current != nil && slices.Contains(r.current.Flooders, m.User) // a flooder has exceeded the quota of operations; further ones never count, so do not wait for them
 	if !whole && !floods || rs.replicas[r.id] == nil {
 		rs.triedOps[m.User] += len(news.Ops)
 	}
@@ -88,7 +90,7 @@ func (rs *Rooms) Take(ctx context.Context, t *history.Tx, m *envelope.Opened) (c
 			}
 		})
 	}
-	if whole && !inRoom && len(news.Tips) > 0 { // news in the room may be older than the backup
+	if whole && !inRoom && len(news.Tips) > 0 { // only a direct answer is known to be newer than a restored backup
 		rs.noteAnswer(r, m.User)
 	}
 	if changed {
@@ -116,8 +118,8 @@ func (rs *Rooms) answerAfterCommit(t *history.Tx, m *envelope.Opened, news conte
 	})
 }
 
-// replicaFor returns the replica of a room. For an unknown room it creates one in rs.arriving,
-// evicting the oldest if necessary.
+// replicaFor returns this device's copy of a room. For an unknown room it creates a copy in
+// rs.arriving, evicting the oldest if necessary.
 func (rs *Rooms) replicaFor(id envelope.ConversationID) *replica {
 	if r := rs.replicas[id]; r != nil {
 		return r
@@ -130,8 +132,9 @@ func (rs *Rooms) replicaFor(id envelope.ConversationID) *replica {
 	return r
 }
 
-// addOps adds the operations in news to the log. It reports whether all of them could be validated,
-// and whether the log now has them and the sender's tips.
+// addOps adds the operations in news to the log. It returns true if none of them has to wait
+// for validation, and the log now has them and the sender's tips (the hashes of the sender's
+// newest operations).
 func (rs *Rooms) addOps(r *replica, news content.RoomNews) (whole bool) {
 	r.offered = map[identity.DeviceID]identity.Chain{}
 	defer func() { r.offered = nil }()
@@ -175,9 +178,9 @@ func (rs *Rooms) adopt(r *replica, from identity.UserID) bool {
 	return true
 }
 
-// noteGiven records that the devices of an epoch have been sent the operations up to the tips in a
-// member's news. If that is untrue, those devices notice from later tips and request what they
-// lack.
+// noteGiven records that the devices of an epoch have been sent the operations up to the tips
+// in a member's news. If the member did not really send them all, those devices notice the gap
+// from later tips and request the missing operations.
 func (rs *Rooms) noteGiven(r *replica, in envelope.EpochInfo, news content.RoomNews) {
 	if len(news.Tips) == 0 {
 		return

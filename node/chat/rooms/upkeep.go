@@ -17,7 +17,8 @@ import (
 	"outrider/node/chat/internal/chat"
 )
 
-// Look applies changes of the roster and the policies to all rooms, and sends all pending news.
+// Look applies changes of the roster (the directory of users and devices) and of the policies
+// to all rooms. It also sends all pending room control messages.
 func (rs *Rooms) Look(ctx context.Context) {
 	rs.maintainDefaults(ctx)
 	rs.maintainOwnRequests(ctx)
@@ -76,8 +77,9 @@ func retentionSeconds(maxTTL time.Duration) int64 {
 	return int64((2*maxTTL + history.ExpiredNote) / time.Second)
 }
 
-// maintain does one room's periodic work: it requests lost operations, confirms other members'
-// changes, and eventually deletes a room that the user has left.
+// maintain does one room's periodic work: it requests lost operations (the signed changes in
+// the room's log), confirms other members' changes, and eventually deletes a room that the user
+// has left.
 func (rs *Rooms) maintain(ctx context.Context, r *replica) error {
 	if r.damaged() {
 		requestLostOps(rs, r)
@@ -115,9 +117,10 @@ func forgetWithInvites(ctx context.Context, rs *Rooms, r *replica) error {
 	return rs.forget(ctx, r)
 }
 
-// confirm adds a merge to confirm other members' changes, and repeats removals that are unsettled;
-// see room.View. Members take turns of turnSeconds each, so that the first one online does it for
-// all.
+// confirm makes other members' changes final, by adding a merge: an operation that only builds
+// on the earlier ones. It also repeats a removal or demotion that is unsettled, which means
+// that its author was losing their own role at the same time; see room.View. Members take turns
+// of turnSeconds each, so that the first one online does this work for all.
 func (rs *Rooms) confirm(ctx context.Context, r *replica) error {
 	unconfirmed := len(r.current.Fragile) > 0 || slices.ContainsFunc(r.current.Unconfirmed, func(u identity.UserID) bool { return u != rs.User })
 	if !unconfirmed && len(r.current.Unsettled) == 0 || rs.mayAct() != nil || rs.Elapsed()-r.lastChange < rs.turnSeconds()*int64(1+rs.turn(r)) {
@@ -148,9 +151,10 @@ func (rs *Rooms) confirm(ctx context.Context, r *replica) error {
 	return nil
 }
 
-// confirmFragile adds a merge after the operations that arrived here before their key became
-// invalid, so that they also stand for members who received them too late. Those members never
-// opened that news, so the operations are sent to them again.
+// confirmFragile adds a merge after the fragile operations. An operation is fragile if it is
+// valid here only because it arrived before its issuer's key became invalid. The merge makes it
+// valid for the members who received it too late. Those members never decrypted the message
+// that carried it, so the operation is sent to them again.
 func (rs *Rooms) confirmFragile(ctx context.Context, r *replica) error {
 	merge := room.Change{Kind: envelope.OpMerge}
 	if len(r.current.Fragile) == 0 || rs.mayAct() != nil {
@@ -181,17 +185,17 @@ func (rs *Rooms) turnSeconds() int64 {
 	return 60
 }
 
-// turn returns this user's rank among the members, from 0. The order is pseudorandom, and changes
-// with the room's tip.
+// turn returns this user's rank among the members, from 0. The order is pseudorandom, and
+// changes with the room's newest operation.
 func (rs *Rooms) turn(r *replica) (n int) {
 	tip := r.log.Tips(1)[0]
-	lot := func(u identity.UserID) []byte {
+	sortKey := func(u identity.UserID) []byte {
 		sum := sha256.Sum256(append(tip[:], u[:]...))
 		return sum[:]
 	}
-	mine := lot(rs.User)
+	mine := sortKey(rs.User)
 	for _, s := range r.current.Members {
-		if bytes.Compare(lot(s.User), mine) < 0 {
+		if bytes.Compare(sortKey(s.User), mine) < 0 {
 			n++
 		}
 	}
@@ -202,7 +206,7 @@ func (rs *Rooms) turn(r *replica) (n int) {
 // of that room.
 type missingKey struct {
 	room envelope.ConversationID
-	of   identity.UserID
+	of   identity.UserID // the user to ask for the operations
 }
 
 // firstAskDelay is how long missing operations may be in transit before they are requested. The
@@ -211,7 +215,7 @@ const firstAskDelay, maxDoubled = 10 * time.Minute, 7
 
 // A missingState holds the timing of the requests for a missingKey.
 type missingState struct {
-	since, last int64 // start of the current delay, and the last evidence; s of Clock.Elapsed
+	since, last int64 // start of the current delay, and when a message last needed the operations; s of Clock.Elapsed
 	doubled     int   // how often the delay has doubled
 }
 
@@ -249,7 +253,8 @@ func (rs *Rooms) Ask(ctx context.Context) {
 	}
 }
 
-// ask sends this device's tips to a user, as a request for the operations beyond them.
+// ask sends a user the hashes of this device's newest operations (its tips), as a request for
+// the operations that follow them.
 func (rs *Rooms) ask(ctx context.Context, w missingKey) error {
 	news := content.RoomNews{Room: w.room, Ask: true}
 	if r := rs.replicas[w.room]; r != nil {

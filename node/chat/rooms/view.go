@@ -13,7 +13,8 @@ import (
 	"outrider/node/chat/internal/chat"
 )
 
-// List returns the user's groups and rooms, sorted by title and without their steps.
+// List returns the user's groups and rooms, sorted by title and without their steps (the
+// history of changes).
 func (rs *Rooms) List() (out []chat.Room) {
 	if rs.arch.Archives() {
 		return nil
@@ -131,7 +132,8 @@ func (rs *Rooms) State(c identity.Conversation) (*chat.RoomState, identity.UserI
 	return r.forArchive()
 }
 
-// A Passed is a room's state just after one change, with that change's author, time and operation.
+// A Passed is a past state of a room: the state just after one change, with that change's
+// author, time and operation hash.
 type Passed struct {
 	State *chat.RoomState
 	By    identity.UserID
@@ -145,7 +147,7 @@ const (
 	maxReplayed = 1024
 )
 
-// Taken returns the number of a room's operations on this device.
+// Taken returns the number of operations (signed changes) in this device's log of a room.
 func Taken(rs *Rooms, c identity.Conversation) int {
 	if r := rs.of(c); r != nil {
 		return len(r.ops)
@@ -153,10 +155,12 @@ func Taken(rs *Rooms, c identity.Conversation) int {
 	return 0
 }
 
-// Since returns the room's state after each change that follows the first n operations, up to the
-// last maxPassed. If n is 0, the first state is the one after the operations in news. It returns
-// nil if there are fewer than two changes, because State then suffices, or if the room has more
-// than maxReplayed operations.
+// Since returns the room's state after each change that follows the first n operations. It
+// returns at most the last maxPassed states. If n is 0, the first state is the one after the
+// operations in the given room update.
+//
+// Since returns nil if there are fewer than two changes, because Rooms.State then suffices. It
+// also returns nil if the room has more than maxReplayed operations.
 func Since(rs *Rooms, c identity.Conversation, n int, news content.RoomNews) (out []Passed) {
 	r := rs.of(c)
 	if r == nil || len(r.ops) > maxReplayed {
