@@ -1,6 +1,6 @@
 // @ts-check
-// Locks the page when the user is idle. The node decides, because another window of the same
-// session may be in use. The page decides alone only when the node is unreachable.
+// Locks the page when the user is idle. The node decides when to lock, because another window of
+// the same session may be in use. The page decides alone only when the node is unreachable.
 import * as api from './lib/api.mjs';
 import { idle, isTold } from './lib/idle.mjs';
 
@@ -14,8 +14,9 @@ let onVisibilityChange = () => {};
 let toAccount = false; // the account screen is another document, and needs the session
 
 /**
- * Starts watching a session for idleness, and calls onover when it has ended. left is true if the
- * node could not be asked, so the session may still be open there.
+ * Starts watching a session for idleness, and calls onover() when the session has ended. In that
+ * call, `left` is true if the node could not be asked, so the session may have been left open
+ * there.
  * @param {{lock_in_s?: number}} session the node's response; without lock_in_s the session never locks
  * @param {(how: {left: boolean}) => void} onover
  */
@@ -70,5 +71,5 @@ export function unwatch() {
 
 document.addEventListener('click', (e) => { toAccount = e.target instanceof Element && e.target.closest('a[href$="#account"]') !== null; });
 document.addEventListener('visibilitychange', () => onVisibilityChange());
-// Timers are late after the device has slept, so check at once.
+// Timers fire late after the device has slept, so check as soon as the page is visible again.
 document.addEventListener('visibilitychange', () => { if (!document.hidden) checkIdle(); });

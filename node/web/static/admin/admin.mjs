@@ -23,8 +23,8 @@ const SESSION_CHECK_MS = 20000;
 const TOAST_MS = 6000;
 
 /**
- * On a phone, the first PHONE_TABS screens have a tab each and the rest are listed under More. sign
- * is an icon name; make builds the screen from the fragment's second segment.
+ * On a phone, the first PHONE_TABS screens have a tab each and the rest are listed under More.
+ * `sign` is an icon name. `make` builds the screen from the URL fragment's second segment.
  * @type {{ id: string, sign: string, make: (below: string) => HTMLElement }[]}
  */
 const SCREENS = [
@@ -77,8 +77,8 @@ function showShell({ network, roles }) {
 }
 
 /**
- * Clears the session's token, dialogs and print content, and shows the login form. why is an
- * optional notice.
+ * Clears the session's token, dialogs and print content, and shows the login form. `why` is an
+ * optional notice to show above the form.
  */
 function showLogin(why = '') {
   keep('');
@@ -108,8 +108,8 @@ addEventListener('admin:done', (e) => {
 });
 addEventListener('hashchange', route);
 session.ended = () => showLogin(t('error.no_admin_session'));
-// Notice an expired session. Errors are ignored here, because the screens report an unreachable
-// node.
+// Poll the session, so that the login form appears once the session has expired. Errors are ignored
+// here, because the screens report an unreachable node.
 setInterval(() => session.token && get('/admin/session').catch(() => {}), SESSION_CHECK_MS);
 
 await setLanguage(preferredLanguage(location.search, navigator.languages ?? []));

@@ -25,7 +25,11 @@ function showAddAdmin() {
   sheet(t('admin.admins.add')).show(role.el, h('p', t('admin.admins.add.about')), command);
 }
 
-/** @param {Admin} a */
+/**
+ * Asks for the root key's recovery phrase and removes an admin. A dry run first lists what the
+ * admin has issued that would stay valid, so that entries can be deselected.
+ * @param {Admin} a
+ */
 async function confirmRemoveAdmin(a) {
   /** @type {{ kept: { kind: string, id: string, name?: string }[] }} */
   const { kept } = await rehearse('/network/admins/remove', { who: a.id });

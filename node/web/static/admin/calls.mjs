@@ -4,12 +4,13 @@
 import { learnClock } from '../lib/i18n.mjs';
 import { idleSeconds } from '../lib/idle.mjs';
 
-// Half of the session token is kept in this tab's session storage, so that a reload needs no
-// password. That half is useless without the other, a cookie that scripts cannot read.
+// The session token has two halves. One is kept in this tab's session storage, so that a reload
+// needs no password. That half is useless without the other, which is a cookie that scripts cannot
+// read.
 const TOKEN_KEY = 'outrider.admin';
 const TIMEOUT_MS = 120000; // A small board takes seconds to encrypt, and other requests may be queued ahead.
 
-/** The error of a failed API call. code is the API's error code, or 'unreachable'. */
+/** The error of a failed API call. Its `code` is the API's error code, or 'unreachable'. */
 export class Refusal extends Error {
   /**
    * @param {string} code
@@ -24,7 +25,7 @@ export class Refusal extends Error {
 }
 
 /**
- * Reports whether cause is a Refusal with one of the codes.
+ * Reports whether the error `cause` is a Refusal with one of the codes.
  * @type {(cause: unknown, ...codes: string[]) => boolean}
  */
 export const is = (cause, ...codes) => cause instanceof Refusal && codes.includes(cause.code);
@@ -101,8 +102,8 @@ export const get = (/** @type {string} */ path) => call('GET', path);
 export const rehearse = (/** @type {string} */ path, /** @type {object} */ body) => call('POST', path, { ...body, dry_run: true });
 
 /**
- * Sends a POST that needs the admin password. Without proof, the session stands in for the
- * password.
+ * Sends a POST that needs the admin password. If `proof` is omitted, the request asks the node to
+ * accept the session in place of the password.
  * @param {string} path
  * @param {object} body
  * @param {Proof} [proof]

@@ -1,6 +1,7 @@
 // @ts-check
-// The screens for security groups and their policies. Each change is previewed with a dry run
-// before it is applied.
+// The screens for security groups (the users to whom one policy applies) and their policies. Each
+// change is previewed with a dry run before it is applied. The API calls a policy a "config", and a
+// policy option a "switch".
 import { h } from '../lib/dom.mjs';
 import { currentLanguage, fullTime, has, t } from '../lib/i18n.mjs';
 import { fold, label } from '../lib/text.mjs';
@@ -35,8 +36,8 @@ const setting = (/** @type {[string, string]} */ [name, value]) => `${switchName
 const summary = (c) => [c.group === DEFAULT_GROUP ? null : chip(t('admin.group.count', { n: c.members?.length ?? 0 })), Object.entries(c.settings ?? {}).map((s) => chip(setting(s), 'wait'))];
 
 /**
- * Lists the changes from policy version a to b. The node describes changes only in English, so for
- * other languages the page compares the versions itself.
+ * Lists the changes from policy version `a` to version `b`. The node describes changes only in
+ * English, so for other languages the page compares the versions itself.
  * @type {(a: Config, b: Config, table: Switch[]) => unknown}
  */
 function differences(a, b, options) {
@@ -158,12 +159,12 @@ function groupScreen(group) {
     reference ??= await Promise.all([get('/network/people'), get('/configs/switches')]);
     const [policy, issued] = await Promise.all([get('/policy'), get('/configs')]);
     const ofGroup = (/** @type {Config[]} */ list) => list.filter((c) => c.group === group);
-    // A new group starts with the options of default, except its tag.
+    // A new group starts with the options of the group named "default", except for the tag option.
     const inherited = Object.entries(policy.configs.find((/** @type {Config} */ c) => c.group === DEFAULT_GROUP)?.settings ?? {}).filter(([name]) => name !== 'tag');
     /** @type {Config} */
     const current = ofGroup(policy.configs)[0] ?? { group, sequence: 0, settings: Object.fromEntries(inherited) };
-    // The next version builds on one that was issued as a config link but is not applied here yet,
-    // so the editor shows that version.
+    // A version may have been issued as a config link but not yet applied on this node. The next
+    // version builds on that pending version, so the editor shows it.
     const versions = ofGroup(issued.issued);
     const pending = versions[0]?.pushed && !versions[0].withdrawn && versions[0].sequence > current.sequence;
     return { now: pending ? { ...versions[0], pending } : current, versions };

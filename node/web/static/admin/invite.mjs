@@ -19,7 +19,10 @@ const BATCH_SIZE = 50; // join links per request
 const DAY_S = 86400;
 const MAX_LIST_BYTES = 190000; // the most that fits into one request
 
-/** Builds the fields for a join link's lifetime and addresses. issue sends a request with their values. */
+/**
+ * Builds the fields for a join link's lifetime and addresses. The returned function `issue` sends a
+ * request that includes the fields' values.
+ */
 function linkOptions() {
   const days = choice('invite-ttl', t('admin.invite.ttl'), [2, 7, 30].map((n) => [String(n * DAY_S), span(n * DAY_S)]), String(7 * DAY_S));
   const address = line('invite-address');
@@ -92,7 +95,11 @@ export function inviteAgain(p) {
     async () => showLink(dialog, await link.issue('/network/users', { name: p.state === 'invited' ? p.name : p.user_id, roles: p.guest ? ['guest'] : [], again: true }))));
 }
 
-/** A setup code for a user of this node, and otherwise an invitation that their node accepts. @param {import('./people.mjs').Person} p */
+/**
+ * Shows the dialog that resets a user's password. A user of this node gets a setup code. A guest,
+ * or a user of another node, gets a join link for that user's node to accept.
+ * @param {import('./people.mjs').Person} p
+ */
 export function resetPassword(p) {
   const dialog = sheet(t('admin.reset'));
   const link = linkOptions();
@@ -137,7 +144,8 @@ export function inviteList() {
 }
 
 /**
- * Maps each security group to the rows that name it and are not members yet.
+ * Maps each security group to the spreadsheet rows that name the group and whose users are not its
+ * members yet.
  * @param {Row[]} list
  */
 function membershipsToAdd(list) {

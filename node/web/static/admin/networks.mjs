@@ -1,9 +1,9 @@
 // @ts-check
 // The Networks screen: federation agreements with other networks.
 //
-// An offer or an answer is a text document (a "paper" in the API) that may travel over any channel.
-// Its verification code is passed by voice, so this page never shows the code of a document that it
-// received.
+// Two networks make an agreement by exchanging an offer and an answer. Each is a text document (a
+// "paper" in the API) that may travel over any channel. The admins pass a document's verification
+// code by voice, so this page never shows the code of a document that it received.
 import { h } from '../lib/dom.mjs';
 import { ago, fullTime, span, t } from '../lib/i18n.mjs';
 import { label } from '../lib/text.mjs';
@@ -61,9 +61,9 @@ async function showOfferDialog() {
 }
 
 /**
- * Reads an offer or answer with a dry run. The node reads an answer without any of our groups, but
- * an offer only with a group that could accept it. Any such group will do, so each is tried in
- * turn.
+ * Has the node parse an offer or an answer, by accepting it in a dry run. For an answer, the
+ * request needs no security group. For an offer, it must name one of this network's groups that
+ * could accept the offer. Any such group will do, so each group is tried in turn.
  * @param {string} paper
  * @returns {Promise<{ theirs: Side, ours: Side, answers?: boolean }>}
  */

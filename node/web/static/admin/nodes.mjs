@@ -71,12 +71,13 @@ function showRename(n) {
 /** @type {(n: ListedNode, keys: string[]) => void} */
 function showSettings(n, keys) {
   const lines = keys.map((key, i) => {
-    // The report has the value in TOML syntax, with quotes. It is sent as typed, without them.
+    // The node reports the value in TOML syntax, with quotes. The form shows and sends it without
+    // them.
     const was = (n.report?.pushed[key] ?? '').replace(/^"(.*)"$/, '$1');
     return { key, was, input: line(`setting-${i}`, { name: key, value: was }) };
   });
   const headingOf = (/** @type {string} */ key) => key.slice(0, Math.max(0, key.indexOf('.')));
-  // grouped by section, as in outrider.toml
+  // Group the settings by section, as in outrider.toml.
   const sections = [...new Set(keys.map(headingOf))].map((heading) => {
     const sectionLines = lines.filter((l) => headingOf(l.key) === heading);
     const fields = sectionLines.map((l) => field(english(l.key), l.input));
@@ -113,6 +114,7 @@ export function showNode(first, keys) {
 export const askAll = (kind = 'primary') => form('ask', t('admin.node.ask'), [quiet(t('admin.node.ask.about'))], () => act('/nodes/ask').then(() => done(t('admin.sent'))), kind);
 
 export const nodesScreen = () => screen(t('admin.nav.nodes'), askAll(),
-  // the minute forces a repaint, which updates the ages
+  // Including the current minute in the result forces a repaint each minute, which updates the
+  // ages.
   live(async () => ({ ...await get('/nodes'), minute: new Date().getMinutes() }),
     (/** @type {{ nodes: ListedNode[], pushable: string[] }} */ all) => rows(all.nodes.map((n) => row(`node-${n.id}`, named(n.name), statusChips(n), () => showNode(n, all.pushable), 'node')))).el);

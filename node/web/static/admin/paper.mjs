@@ -17,7 +17,7 @@ export const clearPaper = () => replace(printArea);
 
 /**
  * Draws text as a QR code, or returns null if the text is too long for one. Outrider links are
- * encoded by the node, whose codes have larger modules than the QR library's.
+ * encoded by the node, because its codes have larger modules (squares) than the QR library's.
  */
 export async function qr(/** @type {string} */ text) {
   const rows = await (/^outrider:|\/c\/#J5JD/.test(text) ? call('POST', '/admin/qr', { link: text }).then((code) => code.rows) : rowsOf(text)).catch(() => null);

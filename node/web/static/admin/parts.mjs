@@ -19,7 +19,10 @@ export const named = (/** @type {string} */ text) => h('bdi', label(text, 80));
 /** Renders text that the node provides only in English. */
 export const english = (/** @type {string} */ text) => h('span', { lang: 'en' }, label(text, 2000));
 
-/** Translates a code from the node. A code without a translation is shown as it is. */
+/**
+ * Returns the translation with the key `trigger`. If there is none, returns `code`, the node's
+ * untranslated value.
+ */
 export const word = (/** @type {string} */ trigger, /** @type {string} */ code) => (has(trigger) ? t(trigger) : label(code, 80));
 
 /** @type {(text: string, onclick: () => unknown, attributes?: Attributes & { kind?: string, sign?: string }) => HTMLButtonElement} */
@@ -67,7 +70,7 @@ export function check(id, text, checked = false) {
 }
 
 /**
- * A radio group. The first option is selected unless current names another.
+ * A radio group. The option whose value is `current` is selected, by default the first one.
  * @param {string} name
  * @param {string} legend
  * @param {[string, string][]} options pairs of value and label
@@ -81,7 +84,8 @@ export function choice(name, legend, options, current = options[0]?.[0]) {
 }
 
 /**
- * A button that opens the file picker and shows the errors of onChosen.
+ * A button that opens the file picker and passes the files to `onChosen`. If that fails, the error
+ * is shown with the button.
  * @param {string} id
  * @param {string} text
  * @param {(files: File[]) => Promise<unknown>} onChosen
@@ -100,7 +104,7 @@ export function chooser(id, text, onChosen, attributes = {}) {
 }
 
 /**
- * A list row. open is a click handler or a link target; sign is an icon name or an element.
+ * A list row. `open` is a click handler or a link target; `sign` is an icon name or an element.
  * @type {(id: string, title: unknown, below: unknown, open: (() => unknown) | string, sign: string | HTMLElement) => HTMLElement}
  */
 export function row(id, title, subtitle, open, sign) {
@@ -190,15 +194,18 @@ export function sheet(title) {
 
 export const closeSheets = () => document.querySelectorAll('dialog').forEach((d) => d.close());
 
-/** Reports success: closes all dialogs, shows words as a toast, and makes live elements reload. */
+/**
+ * Reports success: closes all dialogs, shows `words` as a toast, and makes the elements that live()
+ * has created reload.
+ */
 export function done(/** @type {string} */ words) {
   closeSheets();
   dispatchEvent(new CustomEvent('admin:done', { detail: words }));
 }
 
 /**
- * Asks for confirmation before an action. With final, which marks an irreversible action, the admin
- * must also tick a checkbox.
+ * Asks for confirmation before an action. If `final` is true, the action is irreversible and the
+ * admin must also tick a checkbox.
  * @param {string} title
  * @param {unknown[]} parts
  * @param {() => Promise<string>} action returns the success message, or nothing if it shows its own result
@@ -264,8 +271,9 @@ export async function act(path, body = {}) {
 const POLL_MS = 3000;
 
 /**
- * Returns an element that renders the result of load, and polls load while the element is in the
- * document. It repaints only when the result has changed or repaint() is called.
+ * Returns an element that shows the result of load(), rendered by paint(). It polls load() while
+ * the element is in the document, and repaints only when the result has changed or repaint() is
+ * called.
  * @template T
  * @param {() => Promise<T>} load
  * @param {(value: T) => unknown} paint

@@ -1,6 +1,6 @@
 // @ts-check
-// The People screen: the network's users, enrolments that await a decision, and the admin's actions
-// on both.
+// The People screen: the network's users, the enrolments (uses of a join link) that await an
+// admin's decision, and the admin's actions on both.
 import { h } from '../lib/dom.mjs';
 import { fullTime, t } from '../lib/i18n.mjs';
 import { fold, label } from '../lib/text.mjs';
@@ -86,8 +86,8 @@ function pendingCard(enrolments, endings) {
     h('span', { id: `waits-${e.id}` }, h('span', { class: 'strong' }, named(e.name)), ' ', chip(t(`admin.state.${e.state}`), e.state === 'conflict' ? 'bad' : 'wait')),
     actions(may('issue') ? button(t('admin.admit'), () => admit(e), { id: `admit-${e.id}`, 'aria-describedby': `waits-${e.id}` }) : null,
       may('revoke') ? button(t('admin.refuse'), () => refuse(e), { id: `refuse-${e.id}`, kind: 'danger', 'aria-describedby': `waits-${e.id}` }) : null))));
-  // Ordinary enrolments are folded when there are many, so that they do not bury a link that was
-  // used twice, or the list below.
+  // When there are many ordinary enrolments, they are collapsed. Otherwise they would distract from
+  // a join link that was used twice, and push the list of people out of view.
   const uncontested = undecided.filter((e) => e.state !== 'conflict');
   const unfolded = document.querySelector('#waiting details[open]') !== null;
   return card(t('admin.waiting'), h('div', { id: 'waiting' }, uncontested.length > 0 ? quiet(t('admin.waiting.about')) : null, decisionList(undecided.filter((e) => e.state === 'conflict')),

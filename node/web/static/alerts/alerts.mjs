@@ -36,8 +36,8 @@ const firstSignalled = new Map();
 const silenced = new Set();
 
 /**
- * Starts showing alerts in bar. hint shows a notice while the browser blocks sound. Returns a
- * function that stops both.
+ * Starts showing alerts in the element `bar`. The element `hint` shows a notice while the browser
+ * blocks sound. Returns a function that stops both.
  * @param {HTMLElement} bar
  * @param {HTMLElement} hint
  */
@@ -50,7 +50,8 @@ export function watch(bar, hint) {
     // Repaint only on change: a button that is replaced during a press loses the click.
     if (signature !== painted) paint(bar, list);
     painted = signature;
-    // A modal dialog hides and disables everything outside it, so the bar moves into the top one.
+    // A modal dialog hides and disables everything outside it, so the bar moves into the topmost
+    // dialog.
     const parent = (list.length && [...document.querySelectorAll('dialog[open]')].at(-1)) || defaultParent;
     if (bar.parentElement !== parent) parent?.prepend(bar);
     signalAlerts(list);
@@ -130,8 +131,9 @@ function paint(bar, list) {
 }
 
 /**
- * Signals and notifies new alerts and calls, repeats the signal of the most urgent one, withdraws
- * obsolete notifications, and sets state.alarm for the window title.
+ * Plays a signal (tone or vibration) and shows a notification for a new alert or call. Also repeats
+ * the most urgent signal, withdraws obsolete notifications, and sets state.alarm for the window
+ * title.
  * @param {Alert[]} list
  */
 function signalAlerts(list) {

@@ -15,7 +15,7 @@ import { rhythmOf } from './signal.mjs';
  * @property {import('./signal.mjs').Kind} [kind] set for urgent notifications
  */
 
-/** The tag of watch mode's single notification. */
+/** The tag of the single notification that watch mode shows. */
 export const WATCH_TAG = 'watch';
 
 /**
@@ -51,7 +51,7 @@ const activeRegistration = () => navigator.serviceWorker?.getRegistration().then
 const withLock = (job) => navigator.locks?.request('notifications', job) ?? job();
 const workerNotifications = () => withLock(async () => await (await activeRegistration())?.getNotifications?.() ?? []);
 
-// notifications survive a reload
+// Notifications survive a reload, so collect the tags of those that are already shown.
 workerNotifications().then((all) => all.forEach((n) => shownTags.add(n.tag)), () => {});
 
 /** @param {Note} note */
@@ -94,7 +94,7 @@ export async function followPolicy() {
 }
 
 /**
- * Closes every notification whose tag keep rejects.
+ * Closes every notification for whose tag keep(tag) returns false.
  * @param {(tag: string) => boolean} keep
  */
 export async function withdraw(keep) {

@@ -22,14 +22,15 @@ const DEBOUNCE_MS = 200;
 /** @type {Map<string, Alert>} */
 const alerts = new Map();
 /**
- * Keys of the alerts opened on this page. The node learns that a message is read only once it has
- * been on screen.
+ * Keys of the alerts that the user has opened on this page. They are tracked here because the node
+ * learns that a message is read only once the message has been on screen.
  * @type {Set<string>}
  */
 const opened = new Set();
 
 /**
- * The kinds ('message', 'thing') that have been loaded from the node.
+ * The kinds of alert that have been loaded from the node: 'message', and 'thing' for emergencies,
+ * which are map objects.
  * @type {Set<string>}
  */
 const loadedKinds = new Set();
@@ -74,8 +75,8 @@ function applyMapObject(o) {
 }
 
 /**
- * Loads one kind of alert from the node, replacing the known ones. In the result, soon schedules a
- * reload and stop cancels loading.
+ * Loads one kind of alert from the node, replacing the known alerts of that kind. Returns two
+ * functions: soon() schedules a reload, and stop() cancels loading.
  * @param {'message' | 'thing'} kind
  * @param {() => Promise<any[]>} fetchItems
  * @param {(item: any) => void} apply
@@ -105,7 +106,7 @@ export function follow() {
   const emergencies = startLoader('thing', async () => (await call('GET', '/objects?kind=emergency')).objects, applyMapObject);
   const reloadAll = () => { messages.soon(); emergencies.soon(); };
   const stops = [messages.stop, emergencies.stop, confirmFetched(pending),
-    // polling delivers no events
+    // While the page polls, it receives no events, so reload whenever the conversations change.
     on('conversations', () => { if (state.connection === 'polling') reloadAll(); }),
     listen((type, data) => {
       if (type === 'reset' || type === 'policy' || type === 'marks') reloadAll();

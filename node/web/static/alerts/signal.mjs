@@ -8,8 +8,8 @@ import { chosen } from './choices.mjs';
 /** @typedef {keyof typeof SIGNALS} Kind */
 
 /**
- * rhythm: alternating on and off times in ms. pitches: the tones' frequencies in Hz, cycled. every:
- * the repeat interval in ms.
+ * `rhythm` holds alternating on and off times in ms. `pitches` holds the tones' frequencies in Hz,
+ * which are used in rotation. `every` is the repeat interval in ms.
  */
 const SIGNALS = {
   EMERGENCY: { rhythm: [400, 30, 400, 30, 400, 30, 400], pitches: [960, 720], every: 10000 },

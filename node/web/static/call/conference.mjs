@@ -1,6 +1,7 @@
 // @ts-check
-// Starts, joins and ends conferences, and shows the call bar that stays visible over chats and the
-// map. seat.mjs holds the participation itself, and stage.mjs shows the participants.
+// Starts, joins and ends conferences (group calls), and shows the call bar that stays visible over
+// chats and the map. A Seat (seat.mjs) is this page's participation in a conference. The Stage
+// (stage.mjs) is the dialog that shows the participants.
 import { h, replace } from '../lib/dom.mjs';
 import { icon } from '../lib/icons.mjs';
 import { isRoom, personIn } from '../lib/conversation.mjs';
@@ -45,8 +46,8 @@ addEventListener('pagehide', () => active?.seat.leave());
 document.addEventListener('visibilitychange', () => syncVisibility());
 
 /**
- * Shows the dialog that offers a voice, video or broadcast call to a conversation, or joining the
- * running one.
+ * Shows the dialog that offers to start a voice, video or broadcast call in the conversation `to`.
+ * If a conference is running there, the dialog also offers to join it.
  * @param {string} to @param {Invitation | null} running
  */
 export function choose(to, running) {
@@ -121,7 +122,10 @@ function openStage() {
   syncVisibility();
 }
 
-/** Prevents the idle lock, and tells the seat whether video is visible. */
+/**
+ * Counts as user activity, so that the page does not lock during a call, and tells the Seat whether
+ * video is visible.
+ */
 function syncVisibility() {
   const current = active;
   if (!current) return;

@@ -29,6 +29,10 @@ const ENCODINGS = {
 };
 
 /**
+ * A Source is an outgoing track. Stage is the connection's state: 'again' means reconnecting,
+ * 'blocked' that the first attempt timed out, 'unsealed' that frames bypass the encryption worker,
+ * and 'old' that the browser's audio frames are too large to pad. A Report holds the worker's frame
+ * counts for connection number `n`. A Slot plays one incoming track.
  * @typedef {typeof LANES[number]} Source
  * @typedef {'connecting' | 'connected' | 'again' | 'blocked' | 'alone' | 'unsealed' | 'old'} Stage the last two are final
  * @typedef {{n: number, counts: Record<string, import('./groupworker.mjs').Count>, long: number, now: number, closed: number[]}} Report
@@ -57,6 +61,9 @@ export class Connection {
   #bypassCount = 0;
   #silent = true;
   #closed = false;
+  // The watchdog's record of the current connection: when it was begun, when the node answered, the
+  // byte count and when that last changed, and the number of consecutive checks that found frames
+  // bypassing the worker.
   #watch = { begun: 0, answered: Infinity, bytes: 0, moved: 0, looks: 0 };
   #onReport = () => {};
   #timer = 0;
@@ -173,7 +180,7 @@ export class Connection {
 
   /**
    * Reports whether any track has frames although the worker has seen none of them. Also updates
-   * figures.
+   * `this.figures`.
    * @param {RTCStatsReport} stats
    */
   #bypassed(stats) {
@@ -244,7 +251,7 @@ export class Connection {
   /** Whether the local microphone is unmuted and picks up sound. */
   get audible() { return !this.#silent && this.figures.level > AUDIBLE; }
 
-  /** Returns the seat numbers of the participants who are speaking. */
+  /** Returns the seat numbers (participant numbers) of those who are speaking. */
   speaking() {
     return this.voices.flatMap(({ name }) => this.#recentCount(name, VOICE_MS)?.seat ?? []);
   }

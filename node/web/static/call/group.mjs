@@ -2,13 +2,14 @@
 // Sender keys for end-to-end encrypted conferences and push-to-talk, independent of the transport.
 // media/DESIGN.md states the guarantees and their limits.
 //
-// Each participating page has an ECDH key pair for as long as it takes part. A speaker generates a
-// random sender key and sends it to every other page in a "box": the key, encrypted under the two
-// pages' shared secret. When a member joins, the sender key is ratcheted one step, which the
-// existing members follow without any message. When a member leaves, a new key is generated. A
-// silent page distributes no keys.
+// Each participating page (a browser tab, also called a member) has an ECDH key pair for as long as
+// it takes part. A speaker generates a random sender key and sends it to every other page in a
+// "box": the key, encrypted under the two pages' shared secret. When a member joins, the sender key
+// is ratcheted one step, which the existing members follow without any message. When a member
+// leaves, a new key is generated, which starts a new generation. A silent page distributes no keys.
 //
-// A key's index, called at, is generation * STEPS + step. A lane is one of a sender's streams.
+// A key's index, named `at` in the code, is generation * STEPS + step. A lane is one of a sender's
+// streams. To seal a frame is to encrypt it, and to open it is to decrypt it.
 import { Opener, Refused, Sealer, parseHeader } from './sframe.mjs';
 
 /** The size in bytes of a box that holds a key. A one-byte box is a request for the key. */
@@ -18,8 +19,8 @@ export const MAX_MEMBERS = 1024;
 
 const STEPS = 256; // ratchet steps per generated key
 const GENERATIONS = 8; // key generations that a frame header can distinguish
-// Per lane. The limit keeps a receiver that got no frames for a long time within the counter jump
-// that SFrame accepts.
+// The most frames that one lane encrypts before the key is ratcheted. A receiver may get no frames
+// for a long time, and this limit keeps the jump in its frame counter within what SFrame accepts.
 const MAX_FRAMES_PER_STEP = 1n << 15n;
 const IDLE_MS = 2000; // a page that seals no frame for this long is silent
 const STEP_MS = 200; // minimum time between steps, so that a burst of joins shares one
@@ -107,7 +108,7 @@ export class GroupKeys {
    */
   #next = null;
   /**
-   * Between hold and release, the keys that joiners receive.
+   * Between the calls of hold() and release(), the keys that joining members receive.
    * @type {OwnKey[] | null}
    */
   #held = null;
@@ -115,9 +116,11 @@ export class GroupKeys {
   #queue = Promise.resolve();
   /** @type {ReturnType<typeof setTimeout> | undefined} */
   #timer;
+  // When a frame was last encrypted, a key last generated (`drawn`), and the key last ratcheted.
   #last = { sealed: -Infinity, drawn: -Infinity, step: -Infinity };
   #generation = 0;
   #switchAt = 0;
+  // Whether the sender key may still have to be adapted to the current members.
   #unsettled = true;
   #stepExhausted = false;
   #closed = false;
@@ -164,14 +167,17 @@ export class GroupKeys {
   }
 
   /**
-   * Distributes the sender key now instead of at the first seal. Call it when the user is about to
-   * speak.
+   * Distributes the sender key now instead of at the first seal(). Call it when the user is about
+   * to speak.
    */
   prepare() {
     return this.#enqueue(() => this.#reconcileKey());
   }
 
-  /** Until release, lets every joiner decrypt all frames sealed since this call, but no earlier ones. */
+  /**
+   * Until release() is called, lets every member who joins decrypt all frames encrypted since this
+   * call, but no earlier ones.
+   */
   hold() {
     return this.#enqueue(async () => {
       this.#held = null;
@@ -207,8 +213,8 @@ export class GroupKeys {
   }
 
   /**
-   * Decrypts a frame from the member with the ID from, or rejects with Refused. A missing key is
-   * requested.
+   * Decrypts a frame from the member whose ID is `from`, or rejects with a Refused error. If the
+   * key is missing, it is requested from that member.
    * @param {string} from @param {Uint8Array} frame @param {{lane?: number, metadata?: Bytes, waitMs?: number}} [how] waitMs: how long to wait for a missing key
    * @returns {Promise<Bytes>}
    */
@@ -233,7 +239,7 @@ export class GroupKeys {
   }
 
   /**
-   * Handles a box from the member with the ID from. An invalid box is ignored.
+   * Handles a box from the member whose ID is `from`. An invalid box is ignored.
    * @param {string} from @param {Bytes} box
    */
   async receive(from, box) {
@@ -455,7 +461,7 @@ async function keyFor(peer, kid) {
 }
 
 /**
- * Permanently drops a peer's keys with an index below floor.
+ * Permanently drops a peer's keys with an index below `floor`. Such keys are not accepted again.
  * @param {Peer} peer @param {number} floor
  */
 function dropKeysBefore(peer, floor) {
@@ -464,7 +470,7 @@ function dropKeysBefore(peer, floor) {
 }
 
 /**
- * Waits at most ms for a peer's next key.
+ * Waits at most `ms` milliseconds for a peer's next key.
  * @param {Peer} peer @param {number} ms @returns {Promise<void>}
  */
 function waitForKey(peer, ms) {

@@ -11,7 +11,8 @@ import { GroupKeys, newPair } from './group.mjs';
 import { fit } from './steady.mjs';
 
 const [SPEECH, CAMERA, SCREEN] = [0, 1, 2];
-// How long a video frame waits for its key. Dropping the frame would cost a key frame.
+// How long a video frame waits for its decryption key. If the frame were dropped, the sender would
+// have to send a new key frame (a complete picture).
 const KEY_WAIT_MS = 1000;
 // The node forwards no voice that has been 70 dB under the loudest for 2 s (media/rtc/speakers.go).
 const AUDIBLE = 10 ** (-69.5 / 20);
@@ -122,7 +123,8 @@ function attachTransform(track, readable, writable, askKeyFrame) {
         needsKeyFrame = track.side === 'receive' && track.lane !== SPEECH;
       });
       if (!result) return; // never pass on plaintext or an undecrypted frame
-      // It was still encrypted above, which keeps the key ready for when speech resumes.
+      // A frame of a pause is encrypted before it is dropped, which keeps the key ready for when
+      // speech resumes.
       if (paused(frame)) return;
       if (needsKeyFrame) askKeyFrame?.().catch(() => {});
       needsKeyFrame = false;

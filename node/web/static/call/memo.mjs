@@ -4,8 +4,9 @@ import { t } from '../lib/i18n.mjs';
 import { button } from '../ui/parts.mjs';
 
 /**
- * Returns a button that starts a voice note in the open conversation with peer. Returns null if
- * that composer cannot record, for example because a policy forbids files.
+ * Returns a button that starts a voice note in the open conversation with `peer`. Returns null if
+ * that conversation is not open or its composer cannot record, for example because a policy forbids
+ * files. The button calls pressed() first.
  * @param {string} peer the person's id
  * @param {() => void} pressed
  */

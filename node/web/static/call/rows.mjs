@@ -21,7 +21,7 @@ export const prepare = () => Promise.all([
 ]);
 
 /**
- * By conference ID. null marks a conference that has ended.
+ * The invitations by conference ID. null marks a conference that has ended.
  * @type {Map<string, Invitation | null>}
  */
 const invitations = new Map();

@@ -26,6 +26,7 @@ const CROWD = 8; // with more speakers than this, a participant joins muted
 export class Seat {
   /** @type {Map<number, Person>} */
   people = new Map();
+  // This participant's seat number, or -1 before joining.
   number = -1;
   speaks = false;
   listeners = 0;
@@ -49,6 +50,8 @@ export class Seat {
     this.#reportState();
   });
   #worker = new Worker(new URL('./groupworker.mjs', import.meta.url), { type: 'module' });
+  // The verification code: its digits, the #speakersVersion that they belong to (`of`), and the
+  // version that was last requested from the worker (`asked`).
   #code = { of: 0, asked: 0, digits: '' };
   #speakersVersion = 1; // incremented when the set of speakers changes
   #tcp = false;
@@ -84,7 +87,7 @@ export class Seat {
   #request(method, path, body, signal) { return call(method, `${this.#path}/${this.number}${path}`, { body, signal }); }
 
   /**
-   * Aborts the current poll unless it is answered within ms.
+   * Aborts the current poll unless it is answered within `ms` milliseconds.
    * @param {number} ms
    */
   #abortPollAfter(ms) {
@@ -157,7 +160,8 @@ export class Seat {
       this.connection?.again();
     }
     if (this.noVideo) for (const source of /** @type {const} */ (['camera', 'screen'])) this.connection?.send(source, null);
-    // The participant stays muted after a moderator lifts the mute.
+    // A moderator's mute (`hushed`) also sets the participant's own mute, which stays on after the
+    // moderator lifts theirs.
     if (this.self?.hushed || (first && this.people.size - this.listeners > CROWD)) this.muted = true;
     this.#reportState();
   }
@@ -172,7 +176,11 @@ export class Seat {
     }
   }
 
-  /** @param {import('./group.mjs').Post[]} posts */
+  /**
+   * Sends boxes (encrypted sender keys, or one-byte requests for a key) to other participants
+   * through the node.
+   * @param {import('./group.mjs').Post[]} posts
+   */
   #postBoxes(posts) {
     const boxes = posts.map((p) => ({ seat: Number(p.to), data: toText(p.box) }));
     // A participant who misses a key requests it.
@@ -266,7 +274,10 @@ export class Seat {
     this.#reportState();
   }
 
-  /** @param {'mute' | 'unmute' | 'remove' | 'end'} verb @param {string} [user] */
+  /**
+   * Sends a moderator's command.
+   * @param {'mute' | 'unmute' | 'remove' | 'end'} verb @param {string} [user]
+   */
   order(verb, user) { return this.#request('POST', '/orders', { verb, user }); }
 
   /** @param {string} to */

@@ -32,7 +32,7 @@ export function glyph(name, label) {
 }
 
 /**
- * Returns a button with an optional icon (sign) and extra class (kind).
+ * Returns a button. The option `sign` names an icon, and `kind` is an extra CSS class.
  * @param {string} label @param {() => unknown} onclick @param {{sign?: string, kind?: string} & Record<string, unknown>} [how]
  */
 export function key(label, onclick, { sign, kind = '', ...attributes } = {}) {

@@ -1,6 +1,7 @@
 // @ts-check
 // The conference view (Stage): a tile for each participant, with the call controls below. It is a
-// dialog over the page. Closing it leaves the conference running in the call bar.
+// dialog over the page. Closing it leaves the conference running in the call bar. A Seat is this
+// page's participation in the conference.
 import { h, reconcile, replace } from '../lib/dom.mjs';
 import { icon } from '../lib/icons.mjs';
 import { isRoom } from '../lib/conversation.mjs';
@@ -191,8 +192,8 @@ export class Stage {
   }
 
   /**
-   * Opens a dialog over the stage. act wraps a click handler so that it closes the dialog on
-   * success and shows the error otherwise.
+   * Opens a dialog over the stage. The returned function `act` wraps a click handler, so that the
+   * dialog closes if the handler succeeds and shows the error if it fails.
    * @param {string} title
    */
   #openSheet(title) {

@@ -18,7 +18,8 @@ const STRIPPED_LINES = /^(b=|a=(fmtp|extmap|rtcp-fb|ptime|maxptime):)/;
 const CONFERENCE_EXTENSIONS = /^a=extmap:.*:(sdes:mid|ssrc-audio-level)$/;
 
 /**
- * Rewrites the node's SDP answer to allow only Opus at a constant bit rate, whatever it asked for.
+ * Rewrites the node's SDP answer to allow only Opus at a constant bit rate, whatever the answer
+ * asked for.
  * @param {string} answer
  * @param {boolean} [conference] keep the video sections, and the audio levels by which the node selects speakers
  */
@@ -35,8 +36,8 @@ export function steady(answer, conference = false) {
 }
 
 /**
- * Pads an Opus packet to size with Opus padding (RFC 6716, section 3.2.5), which every decoder
- * skips. Returns null if the packet is too long or invalid.
+ * Pads an Opus packet to `size` bytes with Opus padding (RFC 6716, section 3.2.5), which every
+ * decoder skips. Returns null if the packet is too long or invalid.
  * @param {Uint8Array} packet
  */
 export function fit(packet, size = FRAME) {

@@ -28,7 +28,8 @@ export const prepare = () => Promise.all([
 const unencryptedWarning = () => h('p', { class: 'cameras-unsealed' }, icon('warn'), t('cameras.unsealed'));
 
 /**
- * Runs step every POLL_MS while a dialog is open, and shows its result or error in status.
+ * Calls step() every POLL_MS while the dialog `el` is open, and shows its result or error in the
+ * element `status`.
  * @param {HTMLDialogElement} el
  * @param {HTMLElement} status
  * @param {() => Promise<string>} step

@@ -18,7 +18,7 @@ export const change = (verb, body) => call('POST', `/drawer/${verb}`, { body });
 export const address = (/** @type {Entry} */ e) => `/v1/drawer/files/${encodeURIComponent(e.id)}?${new URLSearchParams({ in: e.in })}`;
 
 /**
- * Uploads a file into a folder, without a timeout. once is the idempotency key.
+ * Uploads a file into a folder, without a timeout. `once` is the request's idempotency key.
  * @type {(to: string, folder: string, file: File, once: string) => Promise<void>}
  */
 export async function put(to, folder, file, once) {

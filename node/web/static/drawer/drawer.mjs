@@ -1,6 +1,6 @@
 // @ts-check
-// The dialog that browses a conversation's saved files (its "drawer" in the API) by folder. It is
-// opened from talk/ and shares that directory's styles.
+// The dialog that browses a conversation's saved files (its "drawer" in the API) by folder. The
+// dialog is opened from talk/ and shares that directory's styles.
 import { newKey } from '../lib/api.mjs';
 import { h, reconcile, replace, svg } from '../lib/dom.mjs';
 import { addWords, bytes, shortTime, t } from '../lib/i18n.mjs';
@@ -46,7 +46,7 @@ export function open(to) {
   const scheduleLoad = () => { timer ||= setTimeout(load, DEBOUNCE_MS); };
   const stops = [
     listen((/** @type {string} */ type, /** @type {any} */ data) => { if (type === 'reset' || type === 'policy' || ((type === 'drawer' || type === 'room') && data.in === to)) scheduleLoad(); }),
-    // polling delivers no events
+    // While the page polls, it receives no events, so reload whenever the conversations change.
     on('conversations', () => { if (state.connection === 'polling') scheduleLoad(); }),
   ];
   const { body } = dialog(t('talk.drawer'), { cls: 'sheet tall drawer', onclose: () => { stops.forEach((stop) => stop()); clearTimeout(timer); } });

@@ -1,7 +1,8 @@
 // @ts-check
-// The page as it loads while the node is unreachable. It has no decryption key, so it shows no
-// names or messages. It offers to unlock the offline copy if there is one. Otherwise the user can
-// write messages to the chat named in the URL, which are stored encrypted until the next login.
+// What the page shows if it loads while the node is unreachable. The page then lacks the key to the
+// browser's stored data, so it shows no names or messages. If the browser has an offline copy of
+// recent chats, the page offers to unlock that with the password. Otherwise the user can write
+// messages to the chat named in the URL, which are stored encrypted until the next login.
 import { newKey } from '../lib/api.mjs';
 import { h } from '../lib/dom.mjs';
 import { icon } from '../lib/icons.mjs';

@@ -26,8 +26,8 @@ function storedDrafts() {
 }
 
 /**
- * Returns the shelf changes that store the model's drafts, and marks them as synchronised. The
- * caller must apply them.
+ * Returns the shelf changes that would store the model's changed drafts, and marks those drafts as
+ * synchronised. The caller must apply the changes.
  */
 export function unsaved() {
   /** @type {[string, shelf.Entry | null][]} */

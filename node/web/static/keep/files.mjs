@@ -17,7 +17,8 @@ const picked = new Map();
 export class Missing extends Error {}
 
 /**
- * Registers an outbox entry's file. The result resolves when the copy has finished or failed.
+ * Registers an outbox entry's file and starts copying it to the shelf. The result resolves when the
+ * copy has finished or failed.
  * @param {string} id
  * @param {Blob} blob
  */
@@ -68,15 +69,15 @@ export const isKept = (/** @type {string} */ id) => (picked.has(id) ? picked.get
 export const atRisk = () => [...picked.values()].some((file) => !file.kept);
 
 /**
- * Releases the files that are safely stored, for when the page locks. With all, for a change of
- * user, it releases every file.
+ * Releases the files that are safely stored, for when the page locks. If `all` is true, as for a
+ * change of user, it releases every file.
  */
 export function forget(/** @type {boolean} */ all) {
   for (const [id, file] of picked) if (all || file.kept) picked.delete(id);
 }
 
 /**
- * Returns a file's bytes from offset at to the end of that part.
+ * Returns a file's bytes from the offset `at` to the end of the part that contains that offset.
  * @param {string} id
  * @param {number} at
  */

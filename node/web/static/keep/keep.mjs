@@ -2,7 +2,8 @@
 // Entry point of keep/, which ensures that nothing typed or attached is lost: it stores drafts and
 // unsent messages encrypted in the browser, and installs the service worker. It is loaded after the
 // login, together with the photo and voice note modules, so that all of them work while the node is
-// unreachable.
+// unreachable. The "shelf" (shelf.mjs) is that encrypted storage, and a "net" is a push-to-talk
+// channel.
 import * as api from '../lib/api.mjs';
 import { h } from '../lib/dom.mjs';
 import { currentLanguage, t } from '../lib/i18n.mjs';
@@ -59,7 +60,7 @@ export async function open(user, { password, keys } = {}) {
     if (session !== sessionCount) return;
     if (storageKey) await shelf.open(storageKey);
     if (session === sessionCount) outbox.start(); // Start even without a key: entries then stay in memory.
-    // store what was received meanwhile
+    // Store the record of the push-to-talk audio that was heard while the page was locked.
     if (storageKey && session === sessionCount && listenedWhileLocked) saveNets(true);
     if (storageKey && session === sessionCount) resumeNets();
     if (storageKey) return;
@@ -95,8 +96,8 @@ let installTimer = 0;
 
 /**
  * Installs the service worker that caches the page's files, which browsers allow on HTTPS and on
- * localhost. One failed request aborts an installation. The retry keeps the files cached so far,
- * and waits twice as long in case the cause persists, such as full storage.
+ * localhost. One failed request aborts an installation. The retry keeps the files cached so far.
+ * Each retry waits twice as long as the last, in case the cause persists, such as full storage.
  * @param {number} ms the delay before installing
  */
 function installAfter(ms) {
@@ -121,7 +122,8 @@ navigator.serviceWorker?.addEventListener('message', (e) => { if (String(e.data?
 addEventListener('beforeunload', (e) => { if (shelf.atRisk() || files.atRisk()) e.preventDefault(); });
 
 /**
- * Queues files for sending. Photos are held until the user has answered the photo dialog.
+ * Queues files for sending. Photos are held back in the outbox until the user has chosen their size
+ * in a dialog.
  * @param {string} to
  * @param {File[]} list
  * @param {object} options

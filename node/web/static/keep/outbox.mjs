@@ -16,14 +16,16 @@ import { discard, isLarge, upload } from './upload.mjs';
 
 const RETRY_MS = 3000; // after a failure, or after another tab's last heartbeat
 const HEARTBEAT_MS = 700;
-// An older message could be mistaken for a current one, so the user is asked before it is sent.
+// A message that has waited longer than this could be mistaken for a current one, so the user is
+// asked before it is sent.
 const MAX_AGE_MS = 24 * 3600e3;
 const URGENT = ['flash', 'immediate'];
 
 /** @typedef {shelf.Entry} Entry */
 /**
- * The state of an entry that only this tab knows. back returns a refused text to the composer, and
- * reports whether it could.
+ * The state of an entry that only this tab knows. `sent` counts the uploaded bytes. `elsewhere` is
+ * the time until which the entry is left to another tab. `waits` is set after a temporary failure.
+ * back() returns a refused text to the composer, and reports whether it could.
  * @typedef {{sent?: number, stop?: AbortController, elsewhere?: number, waits?: boolean, missing?: boolean, hidden?: boolean,
  *   back?: (error: any) => boolean}} Local
  */
@@ -31,7 +33,10 @@ const URGENT = ['flash', 'immediate'];
 /** @type {Map<string, Local>} */
 const locals = new Map();
 let running = false;
-/** @type {Set<boolean>} */
+/**
+ * The lanes that are sending: true stands for the lane of large files, false for the other.
+ * @type {Set<boolean>}
+ */
 const busyLanes = new Set();
 let timer = 0;
 
@@ -82,8 +87,9 @@ export function addText(to, text, options, back) {
 }
 
 /**
- * Queues a file and returns the entry's ID. With held, the entry waits until the user releases it.
- * The entry named by replaces is removed once the copy of this file has finished.
+ * Queues a file and returns the entry's ID. If `held` gives a reason, the entry waits until the
+ * user releases it. `replaces` is the ID of another entry, which is removed once this file has been
+ * copied to the shelf.
  * @param {string} to
  * @param {File} file
  * @param {{options: object, held?: string, hidden?: boolean, replaces?: string, caption?: Entry['caption']}} how
@@ -123,8 +129,8 @@ export function hide(/** @type {string} */ id, /** @type {boolean} */ hidden) {
 }
 
 /**
- * Reports whether an entry must wait because an earlier text in its conversation was refused, which
- * it may depend on. Urgent entries never wait.
+ * Reports whether an entry must wait because the node refused an earlier text in its conversation.
+ * The entry might not make sense without that text. Urgent entries never wait.
  */
 export const isBehind = (/** @type {Entry} */ e) => !URGENT.includes(e.options.precedence) && [...shelf.entries.values()].some((x) => x.error && x.kind === 'text' && x.to === e.to && x.at < e.at);
 
@@ -227,9 +233,10 @@ function handleFailure(id, e, error) {
 }
 
 /**
- * Accepts the entries that were written without a login. They are sent automatically only if the
- * session of that time is still valid, because whoever held the device could then have sent them
- * anyway. Otherwise they are held for the user to confirm.
+ * Accepts the "unproven" entries: those written without a login, so that anyone who held the device
+ * may be their author. They are sent automatically only if the session of that time is still valid,
+ * because their author could then have sent messages anyway. Otherwise they are held for the user
+ * to confirm.
  */
 function adoptUnproven() {
   if (!mayRun() || !state.conversations) return;

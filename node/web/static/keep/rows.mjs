@@ -67,7 +67,8 @@ function row(composer, id, e) {
       replace(statusLine, status);
     }
     el.classList.toggle('away', Boolean(offline));
-    // Most texts are sent before their status could be read.
+    // Most texts are sent before the user could read their status, so a new text's row is marked as
+    // brief.
     el.classList.toggle('brief', e.kind === 'text' && !needsUser && !offline && Date.now() - e.at < 1000);
     notStoredWarning.hidden = files.isKept(id) !== false;
     el.toggleAttribute('data-kept', files.isKept(id) === true);
@@ -101,7 +102,8 @@ function resumeButton(composer, id, e) {
     const input = h('input', { type: 'file', class: 'vh', tabindex: '-1', 'aria-hidden': 'true' });
     input.addEventListener('change', () => {
       const [file] = input.files;
-      // a different file must not be mixed with the old bytes
+      // If the user picks a different file, start again, so that its bytes are not mixed with those
+      // already uploaded.
       if (file.name !== e.name || file.size !== e.size || file.lastModified !== e.modified) {
         dropFile(id, e);
         composer.attach([file]);

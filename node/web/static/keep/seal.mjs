@@ -7,8 +7,8 @@ await import(LIBRARY);
 const { nacl } = /** @type {any} */ (globalThis);
 
 /**
- * An encrypted value. from is the public key of a writer without a login; it is absent if the owner
- * encrypted the value.
+ * An encrypted value. `from` is the public key of a writer who was not logged in. It is absent if
+ * the owner encrypted the value.
  * @typedef {{nonce: Uint8Array, box: Uint8Array, from?: Uint8Array}} Sealed
  */
 
@@ -25,7 +25,8 @@ const sealer = (/** @type {Uint8Array} */ shared, /** @type {{from?: Uint8Array}
 };
 
 /**
- * Returns a logged-in user's public key (owner) and functions that encrypt and decrypt.
+ * Returns a logged-in user's public key (`owner`) and functions that encrypt (seal) and decrypt
+ * (open).
  * @param {string} secret in hex, from the node
  */
 export function ownerKeys(secret) {

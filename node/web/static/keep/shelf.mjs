@@ -9,15 +9,19 @@ import { ownerKeys, sealerFor } from './seal.mjs';
 import * as store from './store.mjs';
 
 /**
- * A draft or an unsent message. unproven marks an entry that was encrypted without the user's
- * secret, so anyone who held this device may have written it.
+ * A draft or an unsent message. `to` is its conversation and `at` its creation time in ms.
+ * `unproven` marks an entry that was encrypted without the user's secret, so anyone who held this
+ * device may have written it.
  * @typedef {{kind: string, to: string, at: number, unproven?: boolean} & Record<string, any>} Entry
  */
 
 /** @type {Map<string, Entry>} */
 export const entries = new Map();
 
-/** The user who owns the entries, and the stamp that identifies the session. */
+/**
+ * The user who owns the entries, and the `stamp`: a value from the node that identifies the login
+ * session.
+ */
 export const holder = { user: '', stamp: '' };
 
 /** @type {ReturnType<typeof ownerKeys> | null} */
@@ -130,7 +134,7 @@ function parse(/** @type {Uint8Array | null} */ plain) {
 }
 
 store.hear((message) => { if (message.changed) read(); });
-// a suspended tab misses broadcasts
+// A suspended tab misses the other tabs' broadcasts, so reload when it is shown again.
 document.addEventListener('visibilitychange', () => { if (!document.hidden) read(); });
 
 /**

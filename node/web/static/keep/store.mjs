@@ -52,8 +52,8 @@ async function transact(mode, work) {
 const prefixRange = (/** @type {string} */ prefix) => IDBKeyRange.bound(prefix, prefix + PREFIX_END);
 
 /**
- * Sets key to value. A null value deletes every key that begins with key. With needs, the value is
- * set only if that other key exists.
+ * Sets `key` to `value`. A null value deletes every key that begins with `key`. If `needs` names
+ * another key, the value is set only if that key exists.
  * @typedef {{key: string, value: any, needs?: string}} Change
  */
 
@@ -100,8 +100,8 @@ export const failing = () => pendingWrites === 0 && [...unwritten].some(([key, v
 export const read = async (key) => (unwritten.has(key) ? unwritten.get(key) : (await transact('readonly', (table) => table.get(key)).catch(() => null))?.result);
 
 /**
- * Returns the values whose keys begin with prefix, keyed by the rest of the key. whole is false if
- * the storage could not be read.
+ * Returns the values whose keys begin with `prefix`, keyed by the rest of the key. In the result,
+ * `whole` is false if the storage could not be read.
  * @param {string} prefix
  */
 export async function list(prefix) {

@@ -4,7 +4,8 @@
 // asset prefix and the file list; see serviceworker.go.
 const TREE = '@assets/';
 const FILES = ['@files'];
-// As in seal.mjs. The map's libraries are fetched when the map is opened.
+// The encryption library that seal.mjs loads. It is the only library cached here; the map's
+// libraries are fetched when the map is opened.
 const NACL_LIBRARY = '/v/tweetnacl-1.0.3.js';
 const DOCUMENT_TIMEOUT_MS = 4000; // without it, an unreachable node takes minutes to fail
 

@@ -1,6 +1,6 @@
 // @ts-check
-// Uploads a file to the node: a small one in one request, a large one in parts that resume at the
-// offset that the node reports.
+// Uploads a file to the node. A small file takes one request. A large file is sent in parts, and an
+// interrupted upload resumes at the offset that the node reports.
 import * as api from '../lib/api.mjs';
 import { PART, partAt, whole } from './files.mjs';
 

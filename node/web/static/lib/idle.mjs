@@ -8,15 +8,18 @@ export const touched = () => { lastInput = Date.now(); };
 for (const kind of ['pointerdown', 'keydown', 'wheel', 'touchstart']) addEventListener(kind, touched, { passive: true, capture: true });
 
 /**
- * Returns the milliseconds since the last input. If the clock was set back before that input, the
- * count restarts.
+ * Returns the milliseconds since the last input. If the clock has been set back to a time before
+ * that input, the count restarts.
  */
 export function idle() {
   lastInput = Math.min(lastInput, Date.now());
   return Date.now() - lastInput;
 }
 
-/** Returns the idle time in seconds for a request, and notes that the node has been told. */
+/**
+ * Returns the idle time in seconds for a request to carry, and records that the last input has been
+ * reported to the node.
+ */
 export function idleSeconds() {
   const ms = idle();
   lastReportedInput = lastInput;

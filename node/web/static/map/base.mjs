@@ -1,6 +1,6 @@
 // @ts-check
-// The base map under the grid: map files rendered by MapLibre. It handles no input and knows no
-// user's position. It only follows the frame (centre, zoom and size) that it is given.
+// The base map under the grid: map files rendered by MapLibre. It handles no input and is not told
+// any user's position. It only shows the frame (centre, zoom and size) that it is given.
 import { h } from '../lib/dom.mjs';
 import { currentLanguage } from '../lib/i18n.mjs';
 import { renderer } from './libraries.mjs';
@@ -29,8 +29,8 @@ export function hasWebGL2() {
 export const theme = () => ['day', 'red'].find((name) => name === document.documentElement.dataset.theme) ?? 'night';
 
 /**
- * Returns the files in view in drawing order, largest first. If there are too many, it keeps those
- * closest in size to the view.
+ * Returns the map files that are in view, in drawing order: largest area first. If there are too
+ * many, it keeps those whose area is closest to the view's.
  * @type {(files: MapFile[], f: Frame) => MapFile[]}
  */
 function inView(files, frame) {
@@ -43,7 +43,9 @@ function inView(files, frame) {
 }
 
 export class Base {
-  /** data-state is "drawn" when all that is in view has been drawn. */
+  /**
+   * The map's element. Its data-state attribute is "drawn" once everything in view has been drawn.
+   */
   el = h('div', { class: 'map-base', 'aria-hidden': 'true' });
   /** @type {'' | 'loading' | 'ready' | 'failed' | 'left'} */
   state = '';

@@ -1,6 +1,6 @@
 // @ts-check
-// The cards in the list beside the map. They give everything on the map as text, and work with the
-// keyboard.
+// The cards in the list beside the map. They describe everything on the map in text, and work with
+// the keyboard. A Thing is a person or a shared object on the map.
 import { h, svg } from '../lib/dom.mjs';
 import { ago, clock, number, t } from '../lib/i18n.mjs';
 import { icon } from '../lib/icons.mjs';
@@ -93,7 +93,7 @@ export function card(thing, own, selected, actions) {
 
 /**
  * Describes how far an object has been delivered. An emergency counts as delivered only once it is
- * on the recipient's phone. For other objects, only nodes confirm delivery.
+ * on the recipient's phone. Any other object counts as delivered once the recipient's node has it.
  */
 function deliveryText(/** @type {any} */ o) {
   const [nodes, phones, all] = [o.reached, o.fetched, o.readers].map((n) => Number(n) || 0);

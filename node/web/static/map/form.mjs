@@ -19,7 +19,10 @@ const MAX_LISTED_CHATS = 7;
 const MAX_RADIUS_M = 1000000;
 const EVERYBODY = 'everybody';
 const NINE_LINE = 'b-r-f-h-c';
-/** The initial remarks of a 9-line, with the field names of TAK clients. The node parses these lines. */
+/**
+ * The initial remarks of a 9-line (a medical evacuation request), with the field names that TAK
+ * clients use. The node parses these lines.
+ */
 const NINE_LINE_FIELDS = ['freq', 'urgent', 'priority', 'routine', 'litter', 'ambulatory'].map((name) => `${name}: \n`).join('');
 
 /**
@@ -34,8 +37,8 @@ export const ROLES = { G: 'ground', 'G-U-C-I': 'infantry', 'G-U-C-A': 'armour', 
 const COLOURS = { red: '#e5484d', orange: '#f08c1a', yellow: '#e6c619', green: '#30a46c', blue: '#3b8eea', violet: '#a565e0' };
 
 /**
- * Returns the input's value if the user edited it, and otherwise the original text, because an
- * input field changes line endings.
+ * Returns the input's value if the user edited it, and otherwise the original text `was`. Reading
+ * an unedited text back from the input could change its line endings.
  * @type {(input: HTMLInputElement, was?: string) => string}
  */
 const editedValue = (input, was = '') => (input.dataset.touched ? input.value.trim() : was);
@@ -146,7 +149,8 @@ function recipientFields(o, submit) {
 
 /**
  * Builds the field for an object's points, one MGRS reference per line. An unchanged line keeps its
- * exact coordinates. read stores the points in o and returns an error text or ''.
+ * exact coordinates. The returned function read() stores the points in `o` and returns an error
+ * text or ''.
  * @param {any} o
  */
 function pointsField(o) {
@@ -169,7 +173,7 @@ function pointsField(o) {
 
 /**
  * Opens the form for an object. An object without an ID is new. On close, the typed values are
- * copied to draft, from which a later call can restore them.
+ * copied into the `draft` argument, so that a later call with the same draft restores them.
  * @type {(initial: any, onSaved: (o: any) => void, draft?: object) => void}
  */
 export function objectForm(initial, onSaved, draft = {}) {

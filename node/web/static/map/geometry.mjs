@@ -49,7 +49,7 @@ export function ahead(from, bearing, metres) {
 export const ring = (centre, metres) => Array.from({ length: 90 }, (_, i) => ahead(centre, i * 4, metres));
 
 /**
- * Moves a shape so that the place from ends up at to.
+ * Moves a shape's points by the offset that takes the place `from` to the place `to`.
  * @type {(points: Place[], from: Place, to: Place) => Place[]}
  */
 export const shifted = (points, from, to) => points.map((p) => {

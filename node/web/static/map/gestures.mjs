@@ -3,9 +3,9 @@
 
 /**
  * @typedef {object} Handlers The gesture callbacks. Points are in pixels of the map element.
- * @property {(from: number[], to: number[], by: number) => void} carry pans the ground at from to to, and multiplies the scale by by
- * @property {(at: number[], mark: string) => void} tap mark is the ID of the tapped mark, or ''
- * @property {(handle: string, at: number[]) => void} pull drags a handle to at
+ * @property {(from: number[], to: number[], by: number) => void} carry pans the map so that the spot at `from` moves to `to`, and multiplies the scale by the factor `by`
+ * @property {(at: number[], mark: string) => void} tap reports a tap; `mark` is the ID of the tapped map symbol, or ''
+ * @property {(handle: string, at: number[]) => void} pull drags a handle to the point `at`
  */
 
 const TAP_TOLERANCE_PX = 8; // how far a gloved tap may move

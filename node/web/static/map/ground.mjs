@@ -1,6 +1,7 @@
 // @ts-check
 // The map view (Ground): which area is visible, and everything drawn on it. Map files form the base
-// layer. All else is SVG on top, and is the same with or without map files.
+// layer. All else is SVG on top, and is the same with or without map files. A Frame is the
+// projection of the visible area, and a Thing is a person or a shared object on the map.
 import { h, replace, svg } from '../lib/dom.mjs';
 import { t } from '../lib/i18n.mjs';
 import { toMGRS } from '../lib/position.mjs';
@@ -29,8 +30,9 @@ const MAX_LIVE_THINGS = 60; // with more in view, redrawing at each pointer move
 const SETTLE_MS = 150;
 
 /**
- * Returns the places that bring a map file into view. widest limits the scale, because tiles are
- * not drawn below the file's minimum zoom.
+ * Returns the places that bring a map file into view: its centre and corners. The centre's field
+ * `widest` limits how far the view zooms out, because tiles are not drawn below the file's minimum
+ * zoom.
  * @param {MapFile} file
  */
 export function cornersOf({ bounds: [west, south, east, north], kind, min_zoom: zoom }) {
@@ -39,7 +41,10 @@ export function cornersOf({ bounds: [west, south, east, north], kind, min_zoom: 
 }
 
 export class Ground {
-  /** null until it has a size. @type {Frame | null} */
+  /**
+   * The projection of the visible area, or null until the view has a size.
+   * @type {Frame | null}
+   */
   frame = null;
   /** @type {Scene} */
   #scene = { own: null, things: [], tracks: [], files: [], sketch: null };
@@ -149,7 +154,7 @@ export class Ground {
     const k = Math.min(this.#maxScale(f.center.lat), Math.max(NEAREST, f.scale * by)) / f.scale;
     const center = f.ground(from[0] + (f.width / 2 - to[0]) * k, from[1] + (f.height / 2 - to[1]) * k);
     if (f.scale > WIDEST) center.lat = Math.max(1 - POLAR, Math.min(POLAR - 1, center.lat));
-    // keeps the tile zoom constant across latitudes
+    // Adjust the scale to the new latitude, so that the tiles' zoom level stays the same.
     const stretch = f.zoom === undefined ? 1 : Math.cos(center.lat * RAD) / Math.cos(f.center.lat * RAD);
     this.#setView(center, f.scale * k * stretch, gesture);
   }
@@ -217,7 +222,10 @@ export class Ground {
     if (drawings.of + marks.of + tracks.length > MAX_LIVE_THINGS) this.#crowdedFrame = f;
   }
 
-  /** Follows a gesture. A crowded map is only transformed, and is redrawn once the gesture pauses. */
+  /**
+   * Updates the view during a gesture. On a crowded map, the things already drawn are only shifted
+   * and scaled, and are redrawn once the gesture pauses.
+   */
   #slide() {
     const drawnFrame = this.#crowdedFrame;
     const f = drawnFrame && this.#drawGround();

@@ -29,7 +29,7 @@ const PATHS = {
 export const mapIcon = (name) => (PATHS[name] ? svg('svg', { class: 'icon', viewBox: '0 0 24 24', 'aria-hidden': 'true' }, svg('path', { d: PATHS[name] })) : icon(name));
 
 /**
- * Returns a button with the icon name and the label words.
+ * Returns a button. `name` is its icon and `words` its label.
  * @type {(name: string, words: string, onclick: () => unknown, attributes?: Record<string, unknown>) => HTMLButtonElement}
  */
 export const key = (name, words, onclick, attributes = {}) => h('button', { type: 'button', class: 'button', onclick, ...attributes }, mapIcon(name), h('span', words));
@@ -38,7 +38,7 @@ export const key = (name, words, onclick, attributes = {}) => h('button', { type
 export const errorLine = () => h('p', { class: 'error', role: 'alert' });
 
 /**
- * Shows an error message in el.
+ * Shows an error message in the element `el`.
  * @type {(el: HTMLElement, words: string) => void}
  */
 export const say = (el, words) => { replace(el, icon('warn'), h('span', words)); };
@@ -50,7 +50,8 @@ export const say = (el, words) => { replace(el, icon('warn'), h('span', words));
 export const refuse = (title, words) => say(dialog(title, { cls: 'map-dialog' }).body.appendChild(errorLine()), words);
 
 /**
- * Asks for confirmation and then runs act. If act fails, the dialog stays open and shows why.
+ * Asks for confirmation and then calls act(). If that fails, the dialog stays open and shows the
+ * error.
  * @param {{title: string, words: string, yes: string, kind: string, act: () => Promise<unknown>, why?: (e: any) => string}} question
  */
 export function confirm({ title, words, yes, kind, act, why = errorText }) {

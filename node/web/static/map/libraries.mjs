@@ -10,7 +10,8 @@ const MILSYMBOL = '/v/milsymbol-3.0.4.js';
 const WORLD = '/v/world-atlas-2.0.2.json';
 
 /**
- * Loads a classic script and resolves with the global variable name that it defines.
+ * Loads a classic script, and resolves with the value of the global variable `name` that the script
+ * defines.
  * @param {string} src
  * @param {string} name
  * @returns {Promise<any>}
@@ -21,8 +22,9 @@ const loadScript = (src, name) => new Promise((resolve, reject) => {
 });
 
 /**
- * Returns a function that calls load once and caches the result. After a failure, the next call
- * passes a new query string, because browsers remember a failed module import by its URL.
+ * Returns a function that calls load() the first time and caches the result. After a failure, the
+ * next call passes a new query string to load(), because browsers remember a failed module import
+ * by its URL.
  * @param {(again: string) => Promise<any>} load
  */
 function loadOnce(load) {

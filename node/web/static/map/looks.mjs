@@ -61,7 +61,7 @@ function genericVectorLayers(names, source, palette) {
 const RASTER_PAINT = { day: {}, night: { 'raster-brightness-max': 0.55, 'raster-saturation': -0.3 }, red: { 'raster-brightness-max': 0.35, 'raster-saturation': -1 } };
 
 /**
- * Returns the style for files, which are given bottom layer first.
+ * Returns the style that draws the map files. `files` lists the bottom layer first.
  * @type {(basemaps: any, files: MapFile[], theme: string, lang: string) => object}
  */
 export function styleOf(basemaps, files, theme, lang) {

@@ -1,6 +1,7 @@
 // @ts-check
 // Entry point of the map screen: the map view, the toolbar below it, and the list of people and
-// objects. The screen fills whichever container it is put into.
+// objects. The screen fills whichever container it is put into. A Thing is a person or a shared
+// object on the map.
 import { h, reconcile, replace } from '../lib/dom.mjs';
 import { addWords, currentLanguage, now, t } from '../lib/i18n.mjs';
 import { icon } from '../lib/icons.mjs';
@@ -83,8 +84,8 @@ export const showLayer = (m) => openMessage(m).then((file) => onMap((screen) => 
 export const showGrid = (grid) => onMap((screen) => screen.showGrid(grid));
 
 /**
- * Creates the map screen. With beside, it stands next to another screen, and its headings are one
- * level lower.
+ * Creates the map screen. If `beside` is true, the map stands next to another screen, and its
+ * headings are one level lower.
  */
 export function mapView({ beside = false } = {}) {
   const screen = new Screen(beside);
@@ -178,8 +179,8 @@ class Screen {
   }
 
   /**
-   * Shows a grid reference. A short one is completed from a nearby position: the user's, or else
-   * that of another person, an object or a map file.
+   * Shows a grid reference. A short reference is completed from a nearby position: the user's, or
+   * else that of another person, an object or a map file.
    * @param {import('../place/grids.mjs').Grid} grid
    */
   async showGrid({ text: words, place }) {
@@ -244,7 +245,7 @@ class Screen {
 
   /**
    * Starts adding an object. An emergency is placed at the user's position, if that is known. If
-   * the map is zoomed out too far to point at, the position is typed.
+   * the map is zoomed out too far to tap an exact spot, the user types the position instead.
    * @param {string} kind
    */
   #add(kind) {
@@ -336,8 +337,8 @@ class Screen {
 const renderedText = new WeakMap();
 
 /**
- * Replaces an element's children only if their text differs, because a replaced button loses a
- * press and the focus.
+ * Replaces an element's children only if their text differs, because replacing a button drops its
+ * focus and any click in progress.
  * @type {(el: HTMLElement, children: HTMLElement[]) => void}
  */
 function replaceIfChanged(el, children) {

@@ -1,6 +1,7 @@
 // @ts-check
 // Draws people, objects and tracks as SVG. Each kind has its own shape, so that no information
-// depends on colour alone.
+// depends on colour alone. A Thing is a person or an object. A mark is the symbol of a thing at one
+// point, and a drawing is a line, area, circle or route.
 import { svg } from '../lib/dom.mjs';
 import { now, span } from '../lib/i18n.mjs';
 import * as text from '../lib/text.mjs';
@@ -27,7 +28,8 @@ const textWidth = (/** @type {string} */ words) => 8 + [...words].length * 7.6;
 const disjoint = (a, b) => a.x + a.w < b.x || b.x + b.w < a.x || a.y + a.h < b.y || b.y + b.h < a.y;
 
 /**
- * Returns a colour from a peer if it is a valid hex colour, and otherwise null.
+ * Validates a colour that another user has sent: returns it if it is a hex colour, and otherwise
+ * null.
  * @param {unknown} v
  */
 export const colourOf = (v) => (typeof v === 'string' && /^#[0-9a-f]{6}([0-9a-f]{2})?$/i.test(v) ? v : null);
@@ -61,8 +63,8 @@ function labelOf(m) {
 }
 
 /**
- * Places a label on a free side of its mark, or returns null. With force, it may overlap other
- * labels.
+ * Places a label on a free side of its mark, or returns null if no side is free. If `force` is
+ * true, the label may overlap other labels.
  * @type {(f: Frame, m: Thing, x: number, y: number, gap: number, occupied: Room[], force: boolean) => any}
  */
 function placeLabel(frame, m, x, y, gap, occupied, force) {
@@ -82,7 +84,7 @@ function placeLabel(frame, m, x, y, gap, occupied, force) {
 }
 
 /**
- * Returns the direction from pixel a to b, in degrees clockwise from up.
+ * Returns the direction from pixel `a` to pixel `b`, in degrees clockwise from up.
  * @type {(a: number[], b: number[]) => string}
  */
 const angleBetween = (a, b) => (Math.atan2(b[0] - a[0], a[1] - b[1]) / RAD).toFixed(1);
@@ -155,8 +157,8 @@ function toPixelLine(frame, points) {
 }
 
 /**
- * Returns the class that turns dashes off for a very long line. Dashing one takes a phone seconds,
- * even for the parts out of view.
+ * Returns the CSS class that turns dashes off if a line is very long. A phone takes seconds to draw
+ * such a line dashed, because it also computes the dashes that are out of view.
  * @param {number[][]} line
  */
 const undashed = (line) => (line.some(([x, y]) => Math.abs(x) + Math.abs(y) > 10000) ? ' undashed' : '');
@@ -180,7 +182,7 @@ export function drawing(frame, m, chosen) {
 }
 
 /**
- * Reduces a line to about most points by keeping every nth point and the last.
+ * Reduces a line to about `most` points by keeping every nth point and the last.
  * @type {(points: Place[], most: number) => Place[]}
  */
 export function thinned(points, most) {
@@ -209,8 +211,8 @@ export function drawingsOf(frame, things, chosen) {
 export const tracksOf = (frame, tracks) => tracks.map(({ points }) => toPixelLine(frame, points)).filter((line) => line.length).map((line) => svg('path', { class: `track${undashed(line)}`, d: pathOf(line) }));
 
 /**
- * Returns the rectangle for the distance label between two places, or [] if the label would cover
- * both ends.
+ * Returns the rectangle for the distance label between two places, or [] if the places are so close
+ * on screen that the label would cover them.
  * @type {(f: Frame, from: Place, to: Place) => Room[]}
  */
 export function wayRoom(frame, from, to) {

@@ -72,8 +72,8 @@ function zones(box) {
 export const pathOf = (points) => `M${points.map(([x, y]) => `${x.toFixed(1)} ${y.toFixed(1)}`).join('L')}`;
 
 /**
- * Returns the other coordinate of the point where a line crosses the value at on an axis (0 is x, 1
- * is y).
+ * Finds where a line reaches the coordinate `at` on an axis (0 is x, 1 is y), and returns that
+ * point's coordinate on the other axis.
  * @type {(line: number[][], axis: number, at: number) => number}
  */
 function crossing(line, axis, at) {
@@ -101,7 +101,7 @@ function zoneGrid(frame, cell) {
     const p = utm.from(x, y);
     return frame.place(p.lat, p.lon);
   };
-  // zoomed in, grid lines are straight
+  // When the map is zoomed in, grid lines look straight, so their two ends are enough.
   const fractions = frame.scale < 30 ? [0, 1] : [0, 0.125, 0.25, 0.375, 0.5, 0.625, 0.75, 0.875, 1];
   const s = spacing(frame.scale);
   const verticals = steps(x0, x1, s).map((v) => ({ v, line: fractions.map((k) => at(v, y0 + k * (y1 - y0))) }));

@@ -90,7 +90,7 @@ export class Sketch {
   }
 
   /**
-   * Drags a handle to p. A handle is a point's index, or 'all' for the whole shape.
+   * Drags a handle to the place `p`. A handle is a point's index, or 'all' for the whole shape.
    * @type {(handle: string, p: Place) => void}
    */
   pull(handle, p) {

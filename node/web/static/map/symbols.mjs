@@ -67,7 +67,7 @@ export function symbolOf(type) {
   const code = codeOf(type);
   if (code && !library && performance.now() - loadStartedAt > RETRY_MS) {
     loadStartedAt = performance.now();
-    // on failure, the plain marks remain
+    // If the library fails to load, the map keeps its plain marks.
     milsymbol().then((ms) => { library = ms; waiting.forEach((fn) => fn()); }, () => {});
   }
   if (!code || !library) return null;

@@ -14,7 +14,7 @@ import { isPlace, middle, ring, way } from './geometry.mjs';
  * @typedef {import('./geometry.mjs').Place} Place
  * @typedef {object} Thing
  * @property {string} id
- * @property {string} kind own, live or once for people; otherwise the object's kind
+ * @property {string} kind for a person, 'own' (the user), 'live' (a live position) or 'once' (a one-off position); otherwise the object's kind
  * @property {string} name
  * @property {number} lat
  * @property {number} lon
@@ -23,7 +23,7 @@ import { isPlace, middle, ring, way } from './geometry.mjs';
  * @property {string} [type] the Cursor-on-Target (CoT) type
  * @property {number} [accuracy]
  * @property {number} [course] degrees from true north
- * @property {string} [status] see freshness in place/age.mjs
+ * @property {string} [status] the result of freshness() in place/age.mjs
  * @property {boolean} [unplaced] an emergency without a position: listed, not drawn
  * @property {Place[]} [outline] set for drawings
  * @property {number} [reach] metres from lat, lon to the farthest point of the outline
@@ -69,7 +69,7 @@ export function objectThing(o) {
  */
 function courseOf(m, tracks) {
   const gap = (/** @type {any} */ track) => way(track.points.at(-1), m.location).metres;
-  // the nearest track is this device's
+  // A user may have several tracks. Take the nearest one as this device's.
   const [track] = tracks.filter((x) => x.user_id === m.from?.id && x.points.length).sort((a, b) => gap(a) - gap(b));
   const before = track?.points.at(gap(track) < 0.1 ? -2 : -1);
   const step = before && way(before, m.location);
@@ -77,7 +77,8 @@ function courseOf(m, tracks) {
 }
 
 /**
- * Identifies a sharing device, so that it is one mark across all its updates and chats.
+ * Returns a key for the device that shares a position, so that the device has one mark on the map
+ * across all its updates and chats.
  * @param {any} m
  */
 export const personKey = (m) => (m.location?.device ? `${m.from?.id} ${m.location.device}` : String(m.id));
@@ -171,14 +172,15 @@ export class Things {
       this.ask();
     } else if (type === 'marks' || m?.type === 'location' || this.places?.some((p) => p.id === m?.id)) {
       this.#placesTimer ||= setTimeout(() => { this.#placesTimer = 0; this.#loadPlaces(); }, DEBOUNCE_MS);
-      // larger tracks are fetched less often
+      // The more points the tracks have, the less often they are fetched.
       const points = this.tracks.reduce((n, x) => n + x.points.length, 0);
       this.#tracksTimer ||= setTimeout(() => { this.#tracksTimer = 0; this.askTracks(); }, Math.min(60000, 1000 + 20 * points));
     }
   }
 
   /**
-   * Updates ages and polls. While the event stream works, an idle map makes very few requests.
+   * Updates the displayed ages, and polls the node. While the event stream works, an idle map makes
+   * very few requests.
    * @param {boolean} slow
    */
   #tick(slow) {

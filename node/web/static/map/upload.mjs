@@ -74,8 +74,8 @@ async function fingerprintOf(file) {
 }
 
 /**
- * Rejects a file whose header shows the wrong format or truncation. A browser would not see the
- * node's refusal until the upload had finished.
+ * Rejects a file whose header shows that it has the wrong format or is truncated. The page checks
+ * this itself, because a browser would not see the node's refusal until the upload had finished.
  * @param {File} file
  */
 async function checkHeader(file) {
@@ -113,7 +113,8 @@ export async function addFile(file) {
         return await post(`${path}&size=${file.size}&at=${have}`, { body: file.slice(have), user, signal, progress: (n) => update({ have: have + n }) });
       } catch (/** @type {any} */ e) {
         if (signal.aborted) break;
-        // only the response was lost
+        // If the whole file was sent and the map exists, the upload succeeded and only its response
+        // was lost.
         if (e.code === 'exists' && current.have === file.size) return await findUploaded(file, e);
         if (!TEMPORARY_ERRORS.includes(e.code)) throw e;
         update({ waits: true });
@@ -130,7 +131,8 @@ export async function addFile(file) {
 }
 
 /**
- * Returns the node's map that results from file, or rejects with refusal.
+ * Finds the map that the node has made from an uploaded file. If there is none, rejects with the
+ * error `refusal`.
  * @type {(file: File, refusal: unknown) => Promise<MapFile>}
  */
 async function findUploaded(file, refusal) {

@@ -1,6 +1,8 @@
 // @ts-check
-// Applies a new, changed or deleted message everywhere that shows it, without fetching any list:
-// its thread, its conversation's row, the failures list and the files list.
+// Applies a new, changed or deleted message everywhere that shows it, without fetching any list: in
+// its thread (the conversation's loaded messages), in its row of the conversation list, and in the
+// lists of failures and files. A change that is wrapped in happen() is applied now, and again after
+// each response that is still awaited, so that an older response cannot undo the change.
 import * as api from '../lib/api.mjs';
 import { soon } from './refresh.mjs';
 import { conversationIn, putRow } from './rows.mjs';
@@ -12,7 +14,10 @@ import { held, put, remove, requote, threadOf } from './threads.mjs';
 
 const HALTED_STATES = ['failed', 'expired', 'waiting-for-keys'];
 
-/** @param {Message} m */
+/**
+ * Reports whether a message belongs in the failures list.
+ * @param {Message} m
+ */
 const isHalted = (m) => isOwn(m) && HALTED_STATES.includes(m.state) && !m.dismissed;
 
 /** Returns the user's messages that failed, expired or wait for keys, and are not dismissed. */
@@ -35,8 +40,8 @@ export function take(m) {
 }
 
 /**
- * Replaces a message in a list, or removes it if it does not belong. A new message is inserted at
- * index, unless that is -1. Returns true if the message was in the list or belongs there.
+ * Replaces a message in a list, or removes it if `belongs` is false. A new message is inserted at
+ * `index`, unless that is -1. Returns true if the message was in the list or belongs there.
  * @param {Message[]} messages
  * @param {Message} m
  * @param {boolean} belongs
@@ -49,7 +54,11 @@ function updateList(messages, m, belongs, index) {
   return i >= 0 || belongs;
 }
 
-/** @param {Message} m */
+/**
+ * Returns the index for a message in the files list, which is sorted newest first. Returns -1 if
+ * the message is older than all loaded files and the node has more.
+ * @param {Message} m
+ */
 function placeAmongFiles(m) {
   const { messages, more } = /** @type {{messages: Message[], more: boolean}} */ (state.files);
   const i = messages.findIndex((x) => Date.parse(x.sent) <= Date.parse(m.sent));
@@ -58,8 +67,12 @@ function placeAmongFiles(m) {
 
 /**
  * Applies the conversation row from an event or a response. Without a row, it reloads the list.
+ *
+ * `newest` moves the row to the top, because a message has just arrived. `told` says that the row
+ * comes from a response. Such a row is ignored while the event stream is live, because the stream
+ * delivers the same change in the right order.
  * @param {Row | undefined} row
- * @param {{newest?: boolean, told?: boolean}} [how] newest: see putRow. told: the row is from a response, and is ignored while the event stream delivers the same in order
+ * @param {{newest?: boolean, told?: boolean}} [how]
  */
 export function takeRow(row, { newest = false, told = false } = {}) {
   if (told && state.connection === 'live') return;
@@ -68,7 +81,8 @@ export function takeRow(row, { newest = false, told = false } = {}) {
 }
 
 /**
- * Handles a message event. The event includes the conversation's row if that may have changed.
+ * Handles a message event. The event includes the conversation's row if the row may have changed.
+ * `is_last` says that the message is the conversation's last one.
  * @param {string} type
  * @param {Message} data
  */
@@ -103,7 +117,10 @@ export function drop(isGone) {
   });
 }
 
-/** @param {string} id */
+/**
+ * Forgets a deleted message, and blanks the quotes of it in replies.
+ * @param {string} id
+ */
 export function dropMessage(id) {
   drop((m) => m.id === id);
   happen(() => requote(id, ''));
@@ -117,7 +134,8 @@ export function dropMessage(id) {
 export async function act(action, id) {
   const before = held(id);
   const m = await api[action](id);
-  // Otherwise an event came first, and may be newer.
+  // If the loaded message was replaced during the request, an event did that. The event's version
+  // may be newer than the response, so it stays.
   if (held(id) === before) take(m);
   return m;
 }

@@ -33,7 +33,10 @@ function newRefresher(name, request, apply = (answer) => { state[name] = answer;
   };
 }
 
-/** @type {Record<string, () => Promise<void>>} */
+/**
+ * The function that reloads each part, by the part's name.
+ * @type {Record<string, () => Promise<void>>}
+ */
 export const refreshers = {
   conversations: newRefresher('conversations', api.conversations),
   users: newRefresher('users', api.users, (users) => { state.users = users; rename(); }),
@@ -48,7 +51,11 @@ export const refreshers = {
   thread: reload,
 };
 
-/** @param {{version?: string, banner?: object}} s */
+/**
+ * Stores the node's status. The page is outdated if the node's version has changed since the page
+ * first saw it.
+ * @param {{version?: string, banner?: object}} s
+ */
 function applyStatus(s) {
   state.outdated = state.version !== null && s.version !== undefined && s.version !== state.version;
   state.version ??= s.version ?? null;
@@ -59,7 +66,7 @@ function applyStatus(s) {
 const scheduled = new Set();
 
 /**
- * Refreshes a part shortly; a burst of events becomes one request.
+ * Schedules a refresh of the named part, so that a burst of events causes only one request.
  * @param {string} name
  */
 export function soon(name) {
@@ -67,7 +74,7 @@ export function soon(name) {
   scheduled.add(name);
   setTimeout(() => {
     scheduled.delete(name);
-    // The event stream or poll reports an unreachable node.
+    // A failure is ignored here: the event stream or the poll reports an unreachable node.
     refreshers[name]().catch(() => {});
   }, DEBOUNCE_MS);
 }

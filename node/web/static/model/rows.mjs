@@ -1,5 +1,5 @@
 // @ts-check
-// The list of conversations. Events update it one row at a time.
+// The list of conversations, with one row for each. Events update the list one row at a time.
 import { changed, state } from './state.mjs';
 
 /** @typedef {import('./state.mjs').Row} Row */
@@ -36,15 +36,16 @@ export function rename() {
 }
 
 /**
- * Returns the conversation with an address (see lib/conversation.mjs), or null before its first
- * message.
+ * Returns the row of the conversation whose address is `to`, or null if the conversation has no
+ * message yet. An address names a direct chat or a room; see lib/conversation.mjs.
  * @param {string} to
  */
 export const conversationIn = (to) => state.conversations?.find((c) => c.in === to) ?? null;
 
 /**
- * Counts a conversation's unread messages that call for attention. A conversation that is marked as
- * unread counts as at least one.
+ * Counts a conversation's unread messages that call for attention. That is all of them, except in a
+ * muted conversation, for which the node supplies the count (`c.loud`). A conversation that the
+ * user has marked as unread counts as at least one.
  * @param {Row} c
  */
 export const loud = (c) => Number(c.muted ? c.loud : c.unread) || Number(c.marked_unread === true);

@@ -1,10 +1,14 @@
 // @ts-check
-// Message drafts. keep/, which is loaded after the login, stores and sends them.
+// Message drafts, one for each conversation. The parameter `to` is always a conversation's address.
+// The modules in keep/, which are loaded after the login, store the drafts and send them.
 import * as api from '../lib/api.mjs';
 import { sent } from './messages.mjs';
 import { changed, state } from './state.mjs';
 
-/** Returns an empty draft. more holds extra request fields, such as the message replied to. */
+/**
+ * Returns an empty draft. Its field `more` holds extra request fields, such as the message replied
+ * to.
+ */
 export const blankDraft = () => ({ text: '', precedence: 'ROUTINE', ttl: 0, more: null });
 
 export function draftFor(/** @type {string} */ to) {
@@ -32,8 +36,8 @@ export function putBack(/** @type {string} */ to, /** @type {string} */ text, /*
 }
 
 /**
- * Sends a position. once is the idempotency key (api.newKey). The position is not queued if the
- * node is unreachable, because it would be out of date later.
+ * Sends a position. `once` is the request's idempotency key, from api.newKey. The position is not
+ * queued if the node is unreachable, because it would be out of date later.
  */
 export async function sendPosition(/** @type {string} */ to, /** @type {object} */ position, /** @type {string} */ once) {
   const m = sent(await api.sendLocation({ in: to, ...position, ...optionsOf(draftFor(to)) }, once));

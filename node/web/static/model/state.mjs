@@ -1,5 +1,9 @@
 // @ts-check
-// The page's in-memory state, and the observers that are notified of changes by topic.
+// The page's in-memory state, and the observers that are notified when it changes. Observers
+// subscribe to topics. A topic is a name for a part of the state, such as 'conversations'.
+//
+// The state is updated both by responses to requests and by events that the node pushes. happen()
+// and answered() keep a slow response from undoing a newer event.
 
 /** @typedef {{id: string, name?: string}} Person */
 /**
@@ -8,7 +12,8 @@
  *   sent: string, place?: string, text?: string, unread?: boolean} & Record<string, any>} Message
  */
 /**
- * A conversation's row in the list. It is immutable too.
+ * A conversation's row in the conversation list. Like a Message, it is immutable. In a muted
+ * conversation, `loud` counts the unread messages that still call for attention.
  * @typedef {{id: string, in: string, with: Person, last: Message | null, unread: number, loud?: number, muted?: boolean,
  *   pinned?: boolean, marked_unread?: boolean}} Row
  */
@@ -19,8 +24,8 @@
  * @property {boolean} more earlier messages exist
  * @property {boolean} newer later messages exist
  * @property {boolean} fresh the window has been loaded
- * @property {string} sight the ID of the message that the user is reading; '' at the end
- * @property {number} turn counts the moves of the window, so that stale responses can be dropped
+ * @property {string} sight the ID of the message that the user is reading, or '' if the user is at the conversation's end
+ * @property {number} turn counts the window's moves (jumps to another position), so that the response to an earlier move can be dropped
  * @property {Promise<unknown>} [moving] the move that is in progress
  */
 /**
@@ -28,7 +33,10 @@
  *   drafts: Map<string, any>, unsent: Map<string, number>} & Record<string, any>} State
  */
 
-/** @returns {State} */
+/**
+ * Returns the initial state, in which nobody is logged in and nothing is loaded.
+ * @returns {State}
+ */
 export const blank = () => ({
   me: null, status: null, banner: null, silentWatch: false, version: null, outdated: false,
   connection: 'connecting', // or 'live', 'polling', 'down'
@@ -89,13 +97,16 @@ function flush() {
 export const isOwn = (m) => m.outgoing ?? m.from?.id === state.me?.id;
 
 /**
- * For each request in flight, the changes that events have made since it was sent.
+ * One journal for each request in flight. A journal lists the changes that events have made since
+ * its request was sent.
  * @type {Set<(() => void)[]>}
  */
 const journals = new Set();
 
 /**
- * Applies a change from an event. The change must be idempotent, because answered replays it.
+ * Applies a change that comes from an event, and records the change in the journal of every request
+ * in flight. The change must be idempotent, because the function answered() runs it again after
+ * applying each of those requests' responses.
  * @param {() => void} change
  */
 export function happen(change) {
@@ -104,9 +115,9 @@ export function happen(change) {
 }
 
 /**
- * Sends a request and applies its response, unless the logged-in user has changed meanwhile. Events
- * that arrived during the request may be newer than the response, so their changes are then
- * replayed.
+ * Sends a request and passes its response to `apply`, unless the logged-in user has changed
+ * meanwhile. Events that arrived during the request may be newer than the response, so the changes
+ * that happen() has recorded for them are then applied again.
  * @template T
  * @param {() => Promise<T>} request
  * @param {(answer: T) => void} apply

@@ -14,6 +14,8 @@ const SLACK = 50; // extra messages allowed before the window is trimmed
 const MAX_THREADS = 20;
 
 /**
+ * Requests one page of messages. If the node is unreachable, it may return the messages of the
+ * browser's offline copy instead.
  * @param {string} conversation
  * @param {Record<string, string>} where
  * @param {number} limit
@@ -39,9 +41,9 @@ export function threadOf(conversation) {
 }
 
 /**
- * Moves the window to the newest messages, to {around: a message ID or 'unread'}, or to {at: a
- * time}. Returns the ID of the message that it moved to ('' for the end), or null if a later move
- * superseded this one.
+ * Moves the window. `where` is {} for the newest messages, {around: a message ID or 'unread'} or
+ * {at: a time}. Returns the ID of the message that the window moved to ('' for the conversation's
+ * end), or null if a later move superseded this one.
  * @param {string} conversation
  * @param {Record<string, string>} [where]
  */
@@ -62,14 +64,14 @@ export async function moveTo(conversation, where = {}, limit = PAGE_SIZE) {
 }
 
 /**
- * Reloads the open conversation at the reading position. After a gap in the events, any of its
- * messages may have changed.
+ * Reloads the open conversation at the reading position (`thread.sight`). This is needed after the
+ * page has missed events, because any of the messages may have changed.
  */
 export async function reload() {
   const { open } = state;
   const thread = state.threads.get(open ?? '');
   if (!open || !thread) return;
-  // Do not override the user's jump.
+  // Wait for a move that is in progress, so that the reload does not override the user's jump.
   while (thread.moving) await thread.moving;
   if (!thread.sight) await moveTo(open);
   else await moveTo(open, { around: thread.sight }, 2 * PAGE_SIZE).catch((e) => (e.status === 404 ? moveTo(open) : Promise.reject(e)));
@@ -86,7 +88,7 @@ export async function extend(conversation, side) {
   const from = edge();
   if (!from) return void await moveTo(conversation);
   return answered(() => fetchPage(conversation, { [side]: from }, PAGE_SIZE), (p) => {
-    // The window has moved: these would leave a gap.
+    // If the window has moved during the request, adding these messages would leave a gap.
     if (edge() !== from) return;
     const known = new Set(thread.messages.map((m) => m.id));
     const added = (p.messages ?? []).filter((m) => !known.has(m.id));
@@ -116,7 +118,8 @@ function trimWindow(thread) {
 }
 
 /**
- * Reports whether a follows b in the node's order: by place, then by ID.
+ * Reports whether message `a` follows message `b` in the node's order: by `place`, the sort key
+ * that the node assigns, and then by ID.
  * @param {Message} a
  * @param {Message} b
  */
@@ -129,7 +132,8 @@ const sortsAfter = (a, b) => (a.place === b.place ? Boolean(a.place) && a.id > b
 const liveKey = (m) => (m.location?.live ? `${m.in} ${m.from?.id} ${m.location.device}` : '');
 
 /**
- * Inserts or replaces a message in the node's order, if it falls within the window.
+ * Inserts or replaces a message in the node's order, if it falls within the window. An update of a
+ * live position replaces the previous update.
  * @param {Message} m
  */
 export function put(m) {
@@ -166,7 +170,10 @@ export function requote(id, text) {
   }
 }
 
-/** @param {(m: Message) => boolean} isGone */
+/**
+ * Removes the matching messages from all threads.
+ * @param {(m: Message) => boolean} isGone
+ */
 export function remove(isGone) {
   for (const thread of state.threads.values()) thread.messages = thread.messages.filter((m) => !isGone(m));
   changed('thread');

@@ -15,7 +15,10 @@ import { formsOf } from './shrink.mjs';
 const MAX_DECODED_BYTES = 64 << 20; // larger photos are not opened
 const SIZES = /** @type {const} */ (['small', 'medium', 'full']);
 
-/** In kb/s. The node knows only a link's class, not its speed, so these are the low end of each class. */
+/**
+ * Assumed link speeds in kb/s. The node knows only a link's class, not its speed, so these are the
+ * low end of each class.
+ */
 const RATES = { radio: 9.6, wifi: 200, lan: 10000 };
 
 /** @typedef {import('./shrink.mjs').Forms} Forms */
@@ -29,8 +32,8 @@ async function slowestLink() {
 }
 
 /**
- * Shows the dialog for held outbox entries. If it is closed without an answer, the entries stay in
- * the outbox as rows.
+ * Shows the dialog for photos that are held back in the outbox, given their entry IDs. If the
+ * dialog is closed without an answer, the photos stay in the chat as unsent messages.
  * @param {string[]} ids
  */
 export async function choose(ids) {

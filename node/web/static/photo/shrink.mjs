@@ -5,11 +5,14 @@ import { h } from '../lib/dom.mjs';
 import { hasPlace, stripped } from './bytes.mjs';
 import { strippedHEIF } from './heif.mjs';
 
-/** In pixels. A limit on the longer side would make a long screenshot unreadable. */
+/**
+ * The area of each version, in pixels. Limiting the longer side instead would make a long
+ * screenshot unreadable.
+ */
 const AREAS = { small: 640 * 480, medium: 1280 * 960 };
 
 /**
- * Returns the width and height of an image that is scaled down to at most area pixels.
+ * Returns the width and height of an image that is scaled down to at most `area` pixels.
  * @param {{width: number, height: number}} image @param {number} area
  */
 export function scaled({ width, height }, area) {
@@ -18,9 +21,9 @@ export function scaled({ width, height }, area) {
 }
 
 /**
- * The versions of a photo. Only original has its metadata. The others are null if the browser can
- * neither decode nor clean the file. place: the original has a GPS position. shown: the browser
- * decoded it.
+ * The versions of a photo. Only `original` has its metadata. The others are null if the browser can
+ * neither decode the file nor strip its metadata. `place` says that the original has a GPS
+ * position, and `shown` that the browser could decode it.
  * @typedef {{original: File, small: File | null, medium: File | null, full: File | null, place: boolean, shown: boolean}} Forms
  */
 

@@ -16,13 +16,14 @@ function releaseInput() {
 }
 
 /**
- * For inputs that report clicks but not holding: one click starts talking and the next stops.
+ * Handles an input that reports clicks but not holding: one click starts talking and the next
+ * stops.
  * @param {string} [to]
  */
 const toggle = (to) => (now.turn?.held ? release() : press(to));
 
 /**
- * Makes a button transmit to the group to while it is held.
+ * Makes a button transmit while it is held. `to` is the group's address.
  * @param {HTMLElement} talkButton @param {string} to
  */
 export function holdable(talkButton, to) {
@@ -37,7 +38,7 @@ export function holdable(talkButton, to) {
   talkButton.addEventListener('touchstart', (e) => { if (e.cancelable) e.preventDefault(); }, { passive: false });
   talkButton.addEventListener('lostpointercapture', releaseInput);
   talkButton.addEventListener('contextmenu', (e) => e.preventDefault());
-  // from a screen reader or switch access
+  // A click without a pointer comes from a screen reader or switch access.
   talkButton.addEventListener('click', (e) => { if (e.detail === 0) toggle(to); });
 }
 
@@ -63,7 +64,7 @@ addEventListener('keyup', (e) => {
   releaseInput();
 }, true);
 
-// the button may have been removed
+// Listen on the window, because the button may have been removed while it was held.
 addEventListener('pointerup', () => { if (heldInput === 'pointer') releaseInput(); }, true);
 addEventListener('blur', releaseInput); // the release would go to another window
 
@@ -80,8 +81,8 @@ function silentWavURL() {
 }
 
 /**
- * Claims or releases the headset's button as the setting requires. Browsers send that button to the
- * page that is playing audio, so the page loops silence.
+ * Claims or releases the headset's button as the setting requires. Browsers report that button's
+ * presses to the page that is playing audio, so this page plays silence in a loop.
  */
 export function followHeadset() {
   const wanted = kept.headset && nets.size > 0 && 'mediaSession' in navigator;

@@ -36,8 +36,8 @@ const toBytes = (/** @type {string} */ s) => Uint8Array.from(atob(s), (c) => c.c
 export const hex = (/** @type {Uint8Array} */ b) => Array.from(b, (v) => v.toString(16).padStart(2, '0')).join('');
 
 /**
- * Returns a packet's associated data, which prevents a node from moving it to another spurt,
- * precedence or position.
+ * Returns the associated data that is authenticated with an encrypted audio packet. It prevents a
+ * node from moving the packet to another spurt, precedence or sequence number.
  * @param {string} spurt @param {number} precedence @param {number} seq
  */
 export const placeOf = (spurt, precedence, seq) => new TextEncoder().encode(`${spurt} ${precedence} ${seq}`);

@@ -1,6 +1,6 @@
 // @ts-check
-// The push-to-talk channels ("nets") that are switched on, and the press of the talk button, of
-// which there is one at a time.
+// Keeps the push-to-talk channels ("nets") that are switched on, and handles the talk button. A
+// Turn is one press of that button, and only one is active at a time.
 import { changed, listen, on, state } from '../model.mjs';
 import { jobReporter } from '../voice/job.mjs';
 import { kept, save } from '../voice/nets.mjs';
@@ -12,7 +12,7 @@ export const MOST_NETS = 8;
 const FLASH = 3;
 
 /**
- * By group address.
+ * The channels that are switched on, by group address.
  * @type {Map<string, Net>}
  */
 export const nets = new Map();
@@ -35,8 +35,8 @@ export const now = {
 };
 
 /**
- * Starts listening to a group's channel. Only one tab per browser does, or the audio would play
- * twice.
+ * Starts listening to a group's channel. Only one tab per browser listens to it, because otherwise
+ * the audio would play twice.
  * @param {string} to
  * @param {boolean} steal take the channel over from another tab
  */

@@ -32,7 +32,7 @@ function page(packets, number, samples, flags) {
 }
 
 /**
- * Returns the Ogg pages of a file that holds frames.
+ * Returns the Ogg pages of a file that holds the given Opus frames.
  * @param {Uint8Array[]} frames
  */
 export function write(frames) {
@@ -48,7 +48,7 @@ export function write(frames) {
 }
 
 /**
- * Returns the frames of a file made by write, or null for any other file.
+ * Returns the frames of a file that write() has made, or null for any other file.
  * @param {Uint8Array} file
  */
 export function read(file) {

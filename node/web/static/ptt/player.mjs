@@ -1,7 +1,7 @@
 // @ts-check
-// Plays a push-to-talk channel's spurts (transmissions) one after another. It never skips: the
-// played part of a spurt is always its first n frames, whether they arrived live or in a voice
-// note. No word is therefore missed or played twice.
+// Plays a push-to-talk channel's spurts (transmissions) one after another. The player never skips
+// frames: the played part of a spurt is always its first n frames, whether they arrived live or
+// later in the spurt's voice note. So no word is missed or played twice.
 import { changed } from '../model.mjs';
 import { ALL, FRAME_S, heardOf, noteHeard } from '../voice/nets.mjs';
 import { RATE } from './ogg.mjs';
@@ -76,7 +76,8 @@ export class Player {
   get playing() { return this.#run?.spurt ?? null; }
 
   /**
-   * Finds or creates a spurt. A new one starts after the frames that the user has already heard.
+   * Finds or creates a spurt. Playback of a new spurt starts after the frames that the user has
+   * already heard.
    * @param {string} user @param {string} id @param {number} precedence
    */
   spurt(user, id, precedence) {
@@ -118,7 +119,7 @@ export class Player {
   step(minPrecedence) {
     const now = performance.now();
     for (const s of this.#spurts) {
-      // it was played from its bubble in the chat
+      // The user may have played the spurt's voice note in the chat meanwhile.
       if (!s.again && heardOf(s.user, s.id) === ALL) s.played = ALL;
       if (s.played >= s.frames.length && s.whenHeard.length > 0) {
         noteHeard(s.user, s.id, ALL);
@@ -196,7 +197,8 @@ export class Player {
   #stop() {
     if (!this.#run) return;
     for (const [source, end] of this.#run.sources) {
-      // a busy page gets the ended event late
+      // Count the frames that have finished, because a busy page receives their 'ended' events
+      // late.
       if (end <= source.context.currentTime) countPlayedFrame(this.#run.spurt);
       source.onended = null;
       source.stop();
@@ -215,7 +217,7 @@ export function go() {
 
 /**
  * Pauses playback while the user transmits, so that the microphone does not pick it up. Only alerts
- * on the speaking channel still play. null resumes playback.
+ * on the channel `speaking`, where the user transmits, still play. Passing null resumes playback.
  * @param {Player | null} speaking
  */
 export function hush(speaking) {

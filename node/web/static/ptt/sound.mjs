@@ -10,7 +10,7 @@ import { codecLoaded } from './opus.mjs';
 // The microphone stays open after a transmission, so that a reply loses no syllable.
 const MICROPHONE_LINGER_MS = 60000;
 const TONE_S = 0.06;
-/** pitches in Hz, and the vibration pattern in ms. */
+/** For each tone, its pitches in Hz and its vibration pattern (`buzz`) in ms. */
 const TONES = { go: { pitches: [1100], buzz: [30] }, busy: { pitches: [420, 330, 420, 330], buzz: [80, 60, 80] }, alert: { pitches: [1320, 990, 1320], buzz: [300] } };
 
 /** @type {{context: AudioContext, out: AudioNode, volumes: Map<string, GainNode>, worklet?: Promise<void>} | null} */

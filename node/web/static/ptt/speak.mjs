@@ -1,7 +1,7 @@
 // @ts-check
 // A Turn is one press of the talk button. The audio is encoded, and is encrypted and sent live
-// while this page has the floor (the right to speak). It is always recorded too: unless every
-// member confirms having heard it, it is sent to the group as a voice note.
+// while this page has the floor (the right to speak). The audio is always recorded too: unless
+// every member confirms having heard it, the recording is sent to the group as a voice note.
 import { touched } from '../lib/idle.mjs';
 import { changed, state } from '../model.mjs';
 import * as outbox from '../keep/outbox.mjs';
@@ -15,8 +15,8 @@ import { Encoder } from './opus.mjs';
 import { hush } from './player.mjs';
 import * as sound from './sound.mjs';
 
-// Recording continues this long after release: users let go before the last syllable, and gloves
-// bounce.
+// Recording continues this long after the button is released, because users let go before the last
+// syllable, and a gloved finger can slip off briefly.
 const TAIL_MS = 180;
 const ANSWER_MS = 1500;
 const CONFIRM_TIMEOUT_MS = 10000; // a listener may have other transmissions to play first
@@ -36,13 +36,16 @@ addEventListener('pagehide', settleAll);
 export class Turn {
   id = hex(crypto.getRandomValues(new Uint8Array(8)));
   /**
-   * opening: waiting for the microphone. asking: waiting for the floor. live: transmitting. note:
-   * only recording. waiting: waiting for the listeners' confirmations. The final states are heard,
-   * noted (sent as a voice note), nothing and failed.
+   * The turn's state. In 'opening' it waits for the microphone, and in 'asking' for the floor. In
+   * 'live' it transmits, and in 'note' it only records. In 'waiting' it waits for the listeners'
+   * confirmations. The final states are 'heard', 'noted' (sent as a voice note), 'nothing' and
+   * 'failed'.
    * @type {'opening' | 'asking' | 'live' | 'note' | 'waiting' | 'heard' | 'noted' | 'nothing' | 'failed'}
    */
   state = 'opening';
-  /** Why the turn is not live: busy, lost or away. In the state failed, the error's name. */
+  /**
+   * Why the turn is not live: 'busy', 'lost' or 'away'. In the state 'failed', the error's name.
+   */
   why = '';
   held = true;
   /** Recording ended while the user spoke: the microphone or encoder failed, or the time was up. */
@@ -78,7 +81,7 @@ export class Turn {
   /** Whether the turn is using the microphone. */
   get speaking() { return this.state === 'opening' || this.#stopCapture !== null; }
 
-  /** Whether the turn is recording, or has or has requested the floor. */
+  /** Whether the turn is recording, holds the floor or is asking for it. */
   get busy() { return this.speaking || this.state === 'asking' || this.state === 'live'; }
 
   async #open() {
@@ -210,7 +213,8 @@ export class Turn {
     this.#send(1);
     await this.#sending;
     if (!undecided.has(this)) return;
-    // An archive receives only messages, so with an archive a voice note is always sent.
+    // A compliance archive receives only messages, not live audio. So if there is an archive, a
+    // voice note is always sent.
     const whole = this.state === 'live' && this.#allOthers((user) => this.net.listens(user)) && !(state.archive?.readers?.length > 0);
     if (this.state !== 'note') this.net.say({ type: 'release', whole });
     if (this.state === 'live') this.net.keys?.release();

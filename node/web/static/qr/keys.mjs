@@ -13,7 +13,8 @@ const PREFIX = 'OUTRIDER KEY '; // not a URL, so a camera app has nothing to ope
 const codeOf = (/** @type {Holder} */ user) => PREFIX + String(user.fingerprint).replaceAll(' ', '');
 
 /**
- * Returns an element with the user's own code. The code is bright, so show it only on request.
+ * Returns an element with the user's own QR code. Its light background brightens the screen, so
+ * show it only on request.
  * @param {Holder} self
  */
 export function ownCode(self) {

@@ -16,8 +16,8 @@ export async function rowsOf(text) {
 }
 
 /**
- * Returns a function that decodes the QR code in an image within ms. That function returns '' if it
- * finds none.
+ * Returns a function that decodes the QR code in an image, within a time limit in milliseconds.
+ * That function returns '' if it finds no code.
  */
 export async function reader() {
   const { decodeQR } = await import(READER);

@@ -28,8 +28,8 @@ function pixels(source, width, height) {
 }
 
 /**
- * Opens the scanner. Resolves to the text of the first code that matches pattern, or to '' if the
- * user closes it.
+ * Opens the scanner. Resolves to the text of the first code that matches `pattern`, or to '' if the
+ * user closes the scanner.
  * @param {RegExp} pattern
  * @returns {Promise<string>}
  */
@@ -66,7 +66,8 @@ export const scan = (pattern) => new Promise((resolve) => {
 });
 
 /**
- * Shows the camera and passes each frame's decoded text to onCode until stop is aborted.
+ * Shows the camera, and passes each frame's decoded text to onCode() until the signal `stop` is
+ * aborted.
  * @param {HTMLVideoElement} video
  * @param {AbortSignal} stop
  * @param {(found: string) => void} onCode

@@ -65,8 +65,8 @@ function groupsField() {
 }
 
 /**
- * Builds the fields for title and description and, in the element rules, the settings that only
- * rooms have. read returns the values that differ from current.
+ * Builds the fields for title and description. The returned element `rules` holds the settings that
+ * only rooms have. The returned function read() gives the values that differ from `current`.
  * @param {Settings} current
  */
 export function settingsFields(current) {

@@ -50,7 +50,10 @@ function kindDescription(room) {
   return room.default.security_group ? t('room.default.group', { name: room.default.security_group }) : t('room.default.all');
 }
 
-/** Members who have not confirmed a removal are listed without a tap if there are at most this many. */
+/**
+ * The members who have not confirmed a removal are listed in full up to this number. A longer list
+ * is collapsed.
+ */
 const MAX_UNFOLDED = 20;
 
 /** @param {Room} room */
@@ -167,8 +170,8 @@ function memberRow(view, m) {
 }
 
 /**
- * Shows a form in place of the member list. On submit, it posts the result of body to an endpoint
- * of the rooms API, unless that result is an empty object.
+ * Shows a form in place of the member list. On submit, it calls body() and posts the result to an
+ * endpoint of the rooms API, unless that result is an empty object.
  * @param {View} view
  * @param {unknown} fields
  * @param {string} label

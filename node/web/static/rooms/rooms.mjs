@@ -1,6 +1,6 @@
 // @ts-check
-// Entry point of rooms/: what an open conversation needs to know about its group or room. It is
-// loaded when the first one is opened.
+// Entry point of rooms/, which gives an open conversation the state of its group or room. The
+// module is loaded when the user first opens a group or room.
 import * as api from '../lib/api.mjs';
 import * as text from '../lib/text.mjs';
 import { h } from '../lib/dom.mjs';
@@ -30,8 +30,8 @@ export { membersDialog } from './members.mjs';
 export const prepare = () => addWords(async (/** @type {string} */ code) => (await import(`./lang/${code}.mjs`)).default);
 
 /**
- * Calls onRoom with the room, now and whenever it may have changed. Returns a function that stops
- * it.
+ * Calls onRoom() with the room, now and whenever the room may have changed. Returns a function that
+ * stops the calls.
  * @param {string} to
  * @param {(room: Room) => void} onRoom
  */

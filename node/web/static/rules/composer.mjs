@@ -11,8 +11,8 @@ import { limit, setting } from './setting.mjs';
 /** @typedef {import('../ui/composer.mjs').Composer} Composer */
 
 /**
- * Adds a row of buttons that each send a preset text. The row is hidden while the field has text,
- * which a tap would replace. Returns a cleanup function.
+ * Adds a row of buttons that each send a preset text. The row is hidden while the input field has
+ * text, because a tap would replace that text. Returns a cleanup function.
  */
 export function quickAnswers(/** @type {Composer} */ composer) {
   const row = h('div', { class: 'quick', id: 'compose-quick', role: 'group', 'aria-label': t('rules.quick') });

@@ -1,6 +1,7 @@
 // @ts-check
-// Web addresses in a message. Neither the reader's page nor its node contacts them, and the page
-// never opens one. It shows the address as a browser parses it, for copying.
+// Web addresses in a message. Neither the reader's page nor the reader's node contacts these
+// addresses, and the page never opens one. The page shows each address as a browser parses it, so
+// that the user can copy it.
 import { h, replace } from '../lib/dom.mjs';
 import { t } from '../lib/i18n.mjs';
 import * as text from '../lib/text.mjs';

@@ -1,5 +1,6 @@
 // @ts-check
-// Security tags: the user's own as a banner above every screen, and each user's below their name.
+// Security tags, the coloured labels that a policy gives to users. The user's own tag is a banner
+// above every screen, and other users' tags appear below their names.
 import { h, replace } from '../lib/dom.mjs';
 import { ago, t } from '../lib/i18n.mjs';
 import * as text from '../lib/text.mjs';
@@ -40,8 +41,8 @@ export function paintStanding(/** @type {any} */ el) {
 }
 
 /**
- * Returns the last-seen label. Events keep a chat's row current, so the row may be newer than the
- * user list.
+ * Returns the label that says when a user was last seen. It also consults the user's row in the
+ * conversation list: events keep that row current, so it may be newer than the user list.
  */
 function lastSeen(/** @type {{id: string, last_seen?: string}} */ u) {
   const time = [u.last_seen, /** @type {any} */ (conversationIn(withPerson(u.id)))?.last_seen].filter(Boolean).sort().at(-1);

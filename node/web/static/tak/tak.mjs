@@ -47,8 +47,8 @@ export async function open() {
     }
   };
   /**
-   * Starts the TAK bridge if necessary, then posts the password. The call is quiet, so that a wrong
-   * password does not end the session.
+   * Starts the TAK bridge if necessary, then posts the password. The call uses the option `quiet`,
+   * so that the refusal of a wrong password does not end the session.
    */
   const postWithPassword = async (/** @type {string} */ path) => {
     if (!bridgeOffNotice.hidden) await call('PUT', '/atak/bridge', { body: { enabled: true } });

@@ -6,8 +6,9 @@ import { held, listen } from '../model.mjs';
 /** @typedef {import('../model/state.mjs').Message} Message */
 
 /**
- * Returns a tracker for one message. get(id) returns the message if it is known, and otherwise
- * fetches it and then calls onChange. Events keep it up to date until leave is called.
+ * Returns a tracker for one message. Its get(id) returns the message if it is known. Otherwise get
+ * returns null, fetches the message and calls onChange(). Events keep the message up to date until
+ * the tracker's leave() is called.
  * @param {() => void} onChange
  */
 export function answered(onChange) {

@@ -67,8 +67,8 @@ export const readAll = async (to) => takeRow((await ask('POST', '/read', { body:
 export const zone = () => String(-new Date().getTimezoneOffset());
 
 /**
- * Returns a click handler that runs work. Clicks are ignored while it runs, and a failure is shown
- * in error.
+ * Returns a click handler that calls work(). Clicks are ignored while that runs, and a failure is
+ * shown in the element `error`.
  * @param {HTMLElement} error
  * @param {() => Promise<unknown>} work
  */

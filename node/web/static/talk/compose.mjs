@@ -12,7 +12,7 @@ import { isMe, quote } from './bubble.mjs';
 
 const MAX_SUGGESTIONS = 4;
 
-/** Whether a message still has content to answer, forward or save. */
+/** Whether a message still has content that can be replied to, forwarded or saved. */
 export const hasContent = (/** @type {import('./calls.mjs').Message} */ m) => Boolean(m.text || m.file || (m.location && !m.location.live));
 
 export const canReply = (/** @type {import('./calls.mjs').Message} */ m) => hasContent(m) && state.open === m.conversation && document.querySelector('.composer:not([hidden])') !== null;

@@ -31,6 +31,7 @@ export async function menuDialog(to, person) {
   const { body, close } = dialog(title({ in: to, with: person }), { cls: 'sheet' });
   const row = conversationIn(to);
   /**
+   * The conversation's marks (muted, pinned and so on) come from its row in the conversation list.
    * A conversation that is hidden or has no messages has no row, so its marks are fetched.
    * @type {import('./calls.mjs').Marks | undefined}
    */

@@ -54,7 +54,8 @@ export function excerpt(text, words) {
 }
 
 /**
- * Builds a list of search results. Call find with the query, and leave when done.
+ * Builds a list of search results. Call the result's find() with the query, and its leave() when
+ * done.
  * @param {string} to the conversation to search in, '' for all
  * @param {() => void} [onOpen] is called when a hit is opened
  */

@@ -26,7 +26,7 @@ const overlapArea = (a, b) => Math.max(0, Math.min(a.bottom, b.bottom) - Math.ma
 const userIsLooking = () => document.visibilityState === 'visible' && document.hasFocus() && !document.querySelector('dialog:modal');
 
 /**
- * Reports to the node which of the watched messages the user has read in scroller.
+ * Reports to the node which of the watched messages the user has read in the element `scroller`.
  * @param {HTMLElement} scroller
  * @param {string} to
  */

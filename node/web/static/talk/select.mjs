@@ -17,7 +17,7 @@ import { icon } from './icons.mjs';
 const MAX_SELECTED = 100;
 
 /**
- * Starts selecting in the open conversation. null if none is open.
+ * The function that starts a selection in the open conversation, or null if none is open.
  * @type {((m?: Message) => void) | null}
  */
 let activeStart = null;
@@ -31,8 +31,8 @@ export const select = (m) => activeStart?.(m);
 export const canSelect = () => activeStart !== null;
 
 /**
- * Returns a message's text for the clipboard. Unless it is copied alone, it has its time and author
- * in front.
+ * Returns a message's text for the clipboard. If several messages are copied together, each text is
+ * preceded by its time and author.
  * @param {Message} m
  * @param {boolean} alone
  */
@@ -42,8 +42,8 @@ export function asText(m, alone) {
 }
 
 /**
- * Makes the messages in list selectable. The selection holds IDs and no content, because a selected
- * message may expire or be deleted.
+ * Makes the messages in the element `list` selectable. The selection holds IDs and no content,
+ * because a selected message may expire or be deleted.
  * @param {HTMLElement} list
  * @param {() => void} repaint
  */

@@ -126,7 +126,7 @@ export class Timeline {
   }
 
   /**
-   * Moves the view. For where, see moveTo in model/threads.mjs.
+   * Moves the view. The argument `where` is as for moveTo() in model/threads.mjs.
    * @param {Record<string, string>} where
    */
   async jump(where) {
@@ -172,8 +172,8 @@ export class Timeline {
   #thread() { return state.threads.get(this.#id) ?? EMPTY_THREAD; }
 
   /**
-   * Jumps to the message that the URL names, and removes it from the URL so that the same link
-   * works again. Returns whether there was one.
+   * Jumps to the message that the URL names, and removes the message's ID from the URL so that the
+   * same link works again. Returns whether the URL named a message.
    */
   #followMessageLink() {
     const { conversation, id } = messageIn(location.hash);
@@ -211,7 +211,8 @@ export class Timeline {
   }
 
   /**
-   * Paints one edge of the window: a loading notice, or the error with a retry button.
+   * Paints one edge of the window: a loading notice, or the error with a retry button. The edge is
+   * hidden unless `open` is true.
    * @param {'before' | 'after'} side
    * @param {boolean} open
    */
@@ -260,7 +261,10 @@ export class Timeline {
     for (const el of this.#items) el.classList.toggle('sought', el.dataset.id === id);
   }
 
-  /** Updates atEnd. Only scrolling up leaves the end; content that grows below the view does not. */
+  /**
+   * Updates #atEnd, which says whether the user is at the conversation's end. Scrolling up clears
+   * it, but content that grows below the view does not.
+   */
   #updateAtEnd() {
     const { scrollTop, scrollHeight, clientHeight } = this.#scroller;
     if (this.#thread().newer) this.#atEnd = false;
@@ -330,8 +334,8 @@ export class Timeline {
 }
 
 /**
- * Binary search over vertically stacked elements. Returns the index of the first whose box
- * satisfies predicate.
+ * Binary search over vertically stacked elements. Returns the index of the first element whose
+ * bounding box satisfies the predicate.
  * @param {HTMLElement[]} elements
  * @param {(box: DOMRect) => boolean} predicate
  */

@@ -1,6 +1,7 @@
 // @ts-check
-// The composer: the text field, the send button and, behind "+", files, positions, precedence and
-// expiry. keep/ adds photos, voice notes and the rows of unsent messages.
+// The composer: the text field, the send button, and a "+" button that opens the controls for
+// files, positions, precedence and expiry. keep/ adds photos, voice notes and the rows of unsent
+// messages.
 import * as api from '../lib/api.mjs';
 import { h, replace } from '../lib/dom.mjs';
 import { icon } from '../lib/icons.mjs';
@@ -20,8 +21,8 @@ const MAX_ROWS = 8;
 const DRAFT_NOTIFY_MS = 300; // the delay before the chat list shows typed text
 
 /**
- * A composer's elements and methods. The caller places waiting after the conversation's last
- * message. say shows an error, or clears it for ''.
+ * A composer's elements and methods. `waiting` is the list of unsent messages, which the caller
+ * places after the conversation's last message. say() shows an error, or clears it if given ''.
  * @typedef {{to: string, person: () => any, onsent: () => void, el: HTMLElement, form: HTMLElement, input: HTMLTextAreaElement,
  *   send: HTMLButtonElement, plus: HTMLElement, options: HTMLElement, tools: HTMLElement, choices: HTMLElement, chips: HTMLElement,
  *   error: HTMLElement, archived: HTMLElement, waiting: HTMLElement, over: boolean, unsure?: {of: string, once: string},

@@ -4,7 +4,8 @@
 /** @typedef {import('../model/state.mjs').Message} Message */
 
 /**
- * file renders the content of a file's bubble. Its argument card builds the default content.
+ * The hook `file` renders the content of a file's bubble. Its argument `card` is a function that
+ * builds the default content.
  * @type {{file?: (m: Message, card: () => Node) => Node}}
  */
 export const slots = {};

@@ -43,7 +43,10 @@ function saveNow() {
   saveTimer = 0;
 }
 
-/** Saves the settings shortly, or at once: a closing page may not run the timer. */
+/**
+ * Saves the settings after a short delay, or immediately if `atOnce` is true. A closing page needs
+ * the latter, because its timer may never fire.
+ */
 export function save(atOnce = false) {
   saveTimer ||= setTimeout(saveNow, SAVE_MS);
   if (atOnce) saveNow();
@@ -71,7 +74,8 @@ export function noteHeard(user, spurt, frames) {
 const painters = new WeakMap();
 
 /**
- * Calls paint whenever a spurt has been heard, while the player el is in the document.
+ * Calls paint() whenever a spurt has been heard, for as long as the player element `el` is in the
+ * document.
  * @param {Element} el @param {() => void} paint
  */
 export const onHeard = (el, paint) => painters.set(el, paint);
@@ -86,7 +90,7 @@ export async function resumeNets() {
   if (session !== sessionCount) return;
   Object.assign(kept, note);
   changed('heard');
-  // on failure, the channel's button retries
+  // If loading fails, the channel's button tries again when it is pressed.
   const modules = kept.on.length > 0 && await pttModules().catch(() => null);
   if (modules && session === sessionCount) modules.resume();
 }

@@ -1,7 +1,8 @@
 // @ts-check
 // A voice note is an audio file whose name gives its length: voice-12s.webm. Policies therefore
-// treat it as a file, and every node version and ATAK accept it as one. A note that was spoken on a
-// push-to-talk channel also names its spurt (transmission): voice-12s-0123456789abcdef.ogg.
+// treat it as a file, and every node version and ATAK accept it as a file. The name of a note that
+// was spoken on a push-to-talk channel also has the ID of its spurt (transmission):
+// voice-12s-0123456789abcdef.ogg.
 
 export const MOST_SECONDS = 300;
 
