@@ -184,8 +184,8 @@ func removeAdmin(ctx context.Context, a *cli.App, q wire.AdminRemoval, wordsFile
 	})
 }
 
-// showDecisions prints one line for each kind of decision, prefixed with label. list must be
-// sorted by kind.
+// showDecisions prints one line for each kind of decision that an admin has signed, such as
+// policies or revocations. Each line begins with label. The list must be sorted by kind.
 func showDecisions(a *cli.App, label string, list []wire.Decision) {
 	var names []string
 	for i, d := range list {

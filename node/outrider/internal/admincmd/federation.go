@@ -35,19 +35,22 @@ NAME@NETWORK and share a room. All other users stay invisible.`,
 	return c
 }
 
-// termsFlags holds the flags that "federation offer" and "federation accept" share.
+// termsFlags holds the flags that "federation offer" and "federation accept" share. One admin
+// signs an offer, the other signs an answer to it, and the two make an agreement. The API calls
+// the text of an offer or answer a paper, and a network's gateway node its border.
 type termsFlags struct {
 	wire.AgreementTerms
-	// span is the text of --for, out the output file, and adminFile the admin password's file.
+	// span is the text of --for. out is the path of the output file, and adminFile is the path
+	// of the file that holds the admin password.
 	span, out, adminFile string
 }
 
-// add registers the flags on c. out is the default output file.
-func (f *termsFlags) add(c *cobra.Command, out string) {
+// add registers the flags on c, with defaultOut as the default of --out.
+func (f *termsFlags) add(c *cobra.Command, defaultOut string) {
 	c.Flags().StringSliceVar(&f.Groups, "group", nil, "a security `GROUP` that takes part; the group default is everyone in no other")
 	c.Flags().StringVar(&f.span, "for", "", "the `TIME` for which it is valid, such as 12h or 3d; at most 366d")
 	c.Flags().StringSliceVar(&f.Addresses, "address", nil, "an `ADDRESS` at which the other gateway reaches this node (default: its own)")
-	c.Flags().StringVar(&f.out, "out", out, "the new `FILE` for the other admin")
+	c.Flags().StringVar(&f.out, "out", defaultOut, "the new `FILE` for the other admin")
 	cli.PasswordFlag(c, &f.adminFile, "admin-password-file", "the admin password")
 }
 
@@ -64,10 +67,10 @@ func (f *termsFlags) readSpan() error {
 	return nil
 }
 
-// sign asks for the admin password and posts the terms to path, where the node signs them. If
-// writes is set, it saves the resulting offer or answer to the output file.
-func (f *termsFlags) sign(ctx context.Context, a *cli.App, path string, writes bool, show func(wire.AgreementPaper)) error {
-	if _, err := os.Lstat(f.out); writes && err == nil { // check before anything is signed
+// sign asks for the admin password and posts the terms to the API path, where the node signs
+// them. If saveFile is set, sign saves the resulting offer or answer to the output file.
+func (f *termsFlags) sign(ctx context.Context, a *cli.App, path string, saveFile bool, show func(wire.AgreementPaper)) error {
+	if _, err := os.Lstat(f.out); saveFile && err == nil { // check before anything is signed
 		return &cli.Failure{Exit: cli.ExitConflict, Code: "exists", Message: cli.Clean(f.out) + " already exists", Hint: "name a new file with --out"}
 	}
 	password, err := a.Password(ctx, f.adminFile, "Admin password")
@@ -81,7 +84,7 @@ func (f *termsFlags) sign(ctx context.Context, a *cli.App, path string, writes b
 	}
 	var v wire.AgreementPaper
 	raw, err := c.Call(ctx, http.MethodPost, path, f.AgreementTerms, &v)
-	if err == nil && writes {
+	if err == nil && saveFile {
 		err = cli.NewFile(f.out, func(w io.Writer) error { _, err := io.WriteString(w, v.Paper); return err })
 	}
 	if err != nil {
@@ -213,11 +216,11 @@ func acceptPaper(ctx context.Context, a *cli.App, path string, f *termsFlags) (e
 	})
 }
 
-// sideText describes one network's side of an agreement. If counted is set, it includes the
-// number of users.
-func sideText(who string, s wire.AgreementSide, counted bool) string {
-	text := fmt.Sprintf("%-5s %s (%.8s), until %s\n      groups %s", who, cli.Clean(s.Name), s.Network, cli.When(s.Until.Time), cli.Clean(strings.Join(s.Groups, ", ")))
-	if counted {
+// sideText describes one network's side of an agreement. If withUserCount is set, the text
+// includes the number of users.
+func sideText(label string, s wire.AgreementSide, withUserCount bool) string {
+	text := fmt.Sprintf("%-5s %s (%.8s), until %s\n      groups %s", label, cli.Clean(s.Name), s.Network, cli.When(s.Until.Time), cli.Clean(strings.Join(s.Groups, ", ")))
+	if withUserCount {
 		text += fmt.Sprintf(": %d can write now", s.People)
 	}
 	text += fmt.Sprintf("\n      gateway %.8s at %s\n", s.Border, cli.Clean(cmp.Or(strings.Join(s.Addresses, ", "), "no address: outgoing connections only")))

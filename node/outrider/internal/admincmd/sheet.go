@@ -85,13 +85,14 @@ type networkSheet struct {
 	Erased bool   `json:"erased"`
 }
 
-// call posts words to path on the running node. If no node runs, it calls offline on the data
-// directory instead. It returns the phrase in the response, if any.
-func (s *networkSheet) call(ctx context.Context, path, words string, offline func(admin.Keys) (string, error)) (string, error) {
+// call posts the recovery phrase and the admin password to path on the running node. If no node
+// runs, it calls the function withoutNode with the data directory's keys instead. It returns
+// the phrase in the response, if any.
+func (s *networkSheet) call(ctx context.Context, path, words string, withoutNode func(admin.Keys) (string, error)) (string, error) {
 	var out wire.NetworkSheet
 	if !cli.Running(ctx, s.dir) {
 		err := provision.WithHome(s.dir, func(h *home.Home) (err error) {
-			out.Words, err = offline(admin.Of(h))
+			out.Words, err = withoutNode(admin.Of(h))
 			return err
 		})
 		return out.Words, err
@@ -124,15 +125,15 @@ func (s *networkSheet) say(format string, args ...any) {
 	}
 }
 
-// show prints the sheet. If ask is set, it then has the user confirm the phrase.
-func (s *networkSheet) show(ctx context.Context, ask bool) error {
+// show prints the sheet. If confirmNow is set, it then has the user type the phrase back.
+func (s *networkSheet) show(ctx context.Context, confirmNow bool) error {
 	words, page, err := s.fetchPage(ctx)
 	if err != nil {
 		return err
 	}
 	s.Words = words
 	s.say("\n%s\n", page)
-	if !ask {
+	if !confirmNow {
 		s.say("The root key is erased from this node once you type the words back: %s\n", s.a.InDir("outrider admin sheet --confirm"))
 		return nil
 	}
@@ -155,6 +156,7 @@ func (s *networkSheet) confirm(ctx context.Context, file string) error {
 	return err
 }
 
+// save writes the sheet to a new file, and then has the node erase the root key.
 func (s *networkSheet) save(ctx context.Context, file string) error {
 	f, err := newSheetFile(file)
 	if err != nil {
@@ -196,8 +198,8 @@ func (s *networkSheet) saveTo(ctx context.Context, f *os.File) error {
 	return s.confirm(ctx, filepath.Clean(s.File))
 }
 
-// sheetOfNewNetwork is the last step of "network create". It saves the sheet to file if that is
-// not nil, and otherwise shows it, but only on a terminal. It never prompts.
+// sheetOfNewNetwork is the last step of "network create". If file is not nil, it saves the
+// sheet there. Otherwise it shows the sheet, but only on a terminal. It never prompts.
 func sheetOfNewNetwork(ctx context.Context, a *cli.App, dir string, password []byte, file *os.File) error {
 	s := networkSheet{a: a, dir: dir, password: password}
 	if file != nil {

@@ -57,7 +57,7 @@ run on the archive.`,
 type archiveRun struct {
 	name, passwordFile, credential string
 	password                       []byte // if nil, it is read from passwordFile or a prompt
-	once, fresh                    bool
+	once, fresh                    bool   // the flags --once and --fresh
 	keepDays                       uint
 	compliance.Options
 }
@@ -181,7 +181,7 @@ func archiveError(err error) error {
 }
 
 // An archiver moves message copies from the node's queue to the archive's journal, a
-// hash-chained log file.
+// hash-chained log file. It runs as the archive user, whom the API calls the reader.
 type archiver struct {
 	a            *cli.App
 	c            *cli.Client
@@ -199,8 +199,8 @@ type archiver struct {
 	retryAt      time.Time // earliest time of the next attempt to sign
 }
 
-// recordsOf parses the one or more records of a queue entry. The entry's file, if any, belongs
-// to the last record.
+// recordsOf parses the records of a queue entry, which has at least one. The entry's file, if
+// any, belongs to the last record.
 func recordsOf(e wire.ArchiveEntry) (out []*compliance.Record, err error) {
 	bad := func(why string) error { return &cli.Failure{Exit: cli.ExitFailed, Code: "bad_answer", Message: why} }
 	if out, err = parseRecords(e.Records); err != nil {
@@ -261,8 +261,8 @@ func (r *archiver) queue(ctx context.Context, n int) (q wire.ArchiveQueue, err e
 	return q, err
 }
 
-// begin logs in and, unless fresh is set, checks that the directory holds the archive that the
-// node knows of.
+// begin logs in and checks that the directory holds the archive that the node knows of. With
+// --fresh it skips that check.
 func (r *archiver) begin(ctx context.Context, fresh bool) error {
 	if err := r.login(ctx); err != nil {
 		return err
@@ -300,8 +300,8 @@ const (
 	archiveBackoff = 30 * time.Second // longest wait between retries
 )
 
-// run drains the queue until ctx ends or, if once is set, until it is empty. It retries after
-// temporary faults, such as a node restart or a full disk.
+// run drains the queue until ctx ends or, with --once, until the queue is empty. It retries
+// after temporary faults, such as a node restart or a full disk.
 func (r *archiver) run(ctx context.Context, once bool) error {
 	pause := archivePause
 	for ctx.Err() == nil {
@@ -437,7 +437,7 @@ func (r *archiver) acknowledge(ctx context.Context, ids []string) error {
 	return err
 }
 
-// printProgress reports that n entries were archived, of which files had an attachment.
+// printProgress reports that n entries were archived, and how many of them had an attachment.
 func (r *archiver) printProgress(n, files int) error {
 	if r.a.JSON {
 		return r.a.Emit(map[string]any{"archived": n, "files": files, "records": r.j.Head().N})

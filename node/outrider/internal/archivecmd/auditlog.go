@@ -22,14 +22,15 @@ import (
 // An action is an operation on an archive, such as a search or an export, to be recorded in the
 // audit log.
 type action struct {
-	// kind is one of the compliance.Act constants, subject is the user or conversation
-	// concerned, and words is a readable description.
+	// kind is one of the compliance.Act constants. subject is the user or conversation
+	// concerned. The field words describes the action for people.
 	kind, subject, words string
 	facts                map[string]string // further details, by name
 }
 
-// An auditLog is the open journal of actions in an archive's audit log. No other command can
-// write to that journal until it is closed.
+// An auditLog is the open journal of actions, one of the append-only files of an archive's
+// audit log. No other command can write to that journal until it is closed. The archive user,
+// called the reader in code, signs the journal.
 type auditLog struct {
 	j        *compliance.Journal
 	c        *cli.Client

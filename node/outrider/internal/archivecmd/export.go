@@ -28,7 +28,7 @@ import (
 type archiveExport struct {
 	compliance.Options
 	queryFlags
-	to, format string
+	to, format string // to is the output path; if it is empty, the export goes to standard output
 	all, bom   bool
 }
 
@@ -91,10 +91,10 @@ FILE.participants.json maps them to users.`,
 // writesDirectory reports whether the format produces a directory and not a single file.
 func (o archiveExport) writesDirectory() bool { return o.format == "eml" || o.format == "html" }
 
-// parseDay parses a date such as 2026-01-02. It returns none for an empty string.
-func parseDay(s string, none time.Time) (time.Time, error) {
+// parseDay parses a date such as 2026-01-02. It returns fallback for an empty string.
+func parseDay(s string, fallback time.Time) (time.Time, error) {
 	if s == "" {
-		return none, nil
+		return fallback, nil
 	}
 	t, err := time.Parse(time.DateOnly, s)
 	if err != nil {
@@ -187,12 +187,12 @@ type exporter struct {
 	count int               // records written
 }
 
-// each calls each for every record that passed verification or, with --all, for every record.
-func (x *exporter) each(each func([]byte, *compliance.Record) error) error {
+// each calls visit for every record that passed verification or, with --all, for every record.
+func (x *exporter) each(visit func([]byte, *compliance.Record) error) error {
 	if x.all {
-		return x.Options.Each(each)
+		return x.Options.Each(visit)
 	}
-	return x.rep.Each(x.Options, each)
+	return x.rep.Each(x.Options, visit)
 }
 
 // fits estimates the export's size and checks it against the disk budget, before anything is written.
@@ -213,7 +213,7 @@ func (x *exporter) fits(disk space.Budget) error {
 		if !x.writesDirectory() || r.File == nil {
 			return nil
 		}
-		if attached, err := x.OpenCopy(r); err == nil { // the export reports a missing one
+		if attached, err := x.OpenCopy(r); err == nil { // a missing attachment is reported later, by the export itself
 			defer attached.Close()
 			n, _ := attached.Seek(0, io.SeekEnd)
 			size += n + n/2 // as base64

@@ -17,8 +17,9 @@ import (
 // records from pruning.
 type archiveHold struct {
 	compliance.Options
-	// of names the user or conversation, and why the matter that the hold is for.
-	of, why string
+	// target names the user or conversation to hold. reason names the matter, such as an
+	// inquiry, that the hold is for.
+	target, reason string
 }
 
 func archiveHoldCmd(a *cli.App) *cobra.Command {
@@ -48,16 +49,17 @@ the release and must be logged in on this node.`,
 	})
 }
 
-// holdCmd completes c as a command that changes the legal holds and then lists them. change
-// returns the action to record, or nil if nothing is to change.
+// holdCmd completes c as a command that changes the legal holds and then lists them. The
+// function passed as change returns the action to record in the audit log, or nil if the holds
+// stay as they are.
 func holdCmd(a *cli.App, change func(context.Context, *auditLog, archiveHold, []inquiry.Hold) (*action, error), c *cobra.Command) *cobra.Command {
 	var o archiveHold
 	c.Annotations = cli.Exits(cli.ExitNotRunning, cli.ExitLogin, cli.ExitMissing, cli.ExitConflict, cli.ExitBusy, cli.ExitSetup, cli.ExitFault)
 	c.RunE = func(cmd *cobra.Command, args []string) error {
 		o.Dir = args[0]
 		if len(args) == 2 {
-			o.of = strings.TrimSpace(args[1])
-			if typed.NameKey(o.of) == "" {
+			o.target = strings.TrimSpace(args[1])
+			if typed.NameKey(o.target) == "" {
 				return cli.UsageError("NAME is empty")
 			}
 		}
@@ -78,13 +80,14 @@ func holdCmd(a *cli.App, change func(context.Context, *auditLog, archiveHold, []
 		a.TableOr("no legal holds", []string{"HELD", "WHY", "SINCE (UTC)", "BY"}, rows)
 		return a.WriteErr
 	}
-	c.Flags().StringVar(&o.why, "why", "", "the matter that the hold is for")
+	c.Flags().StringVar(&o.reason, "why", "", "the matter that the hold is for")
 	archiveFlags(c, &o.Options)
 	return c
 }
 
-// changeHolds records the action that change returns, if o names a user or conversation, and
-// returns the holds in force. Holds are stored as signed actions in the audit log.
+// changeHolds returns the holds in force. If o names a user or conversation, it first calls the
+// function change and records the resulting action. Holds are stored as signed actions in the
+// audit log.
 func changeHolds(ctx context.Context, a *cli.App, o archiveHold, change func(context.Context, *auditLog, archiveHold, []inquiry.Hold) (*action, error)) ([]inquiry.Hold, error) {
 	c, err := a.Client()
 	if err != nil {
@@ -103,7 +106,7 @@ func changeHolds(ctx context.Context, a *cli.App, o archiveHold, change func(con
 		return nil, err
 	}
 	holds, err := inquiry.Holds(o.Options, proof.By)
-	if err != nil || o.of == "" {
+	if err != nil || o.target == "" {
 		return holds, err
 	}
 	what, err := change(ctx, acts, o, holds)
@@ -118,36 +121,36 @@ func changeHolds(ctx context.Context, a *cli.App, o archiveHold, change func(con
 
 // newAction returns the audit log entry for placing or releasing this hold.
 func (o archiveHold) newAction(kind, verb string) *action {
-	words := verb + " " + o.of
-	if o.why != "" {
-		words += ": " + o.why
+	words := verb + " " + o.target
+	if o.reason != "" {
+		words += ": " + o.reason
 	}
-	return &action{kind: kind, subject: o.of, words: words, facts: map[string]string{"why": o.why}}
+	return &action{kind: kind, subject: o.target, words: words, facts: map[string]string{"why": o.reason}}
 }
 
 // placeHold returns the action that places a hold, or nil if the hold exists already.
 func placeHold(ctx context.Context, acts *auditLog, o archiveHold, holds []inquiry.Hold) (*action, error) {
-	if slices.ContainsFunc(holds, func(h inquiry.Hold) bool { return h.EndsBy(o.of, o.why) }) {
+	if slices.ContainsFunc(holds, func(h inquiry.Hold) bool { return h.EndsBy(o.target, o.reason) }) {
 		return nil, nil
 	}
-	return o.newAction(compliance.ActHold, "held"), checkNamesKnown(ctx, acts.c, o.Options, []string{o.of}, "no hold was placed")
+	return o.newAction(compliance.ActHold, "held"), checkNamesKnown(ctx, acts.c, o.Options, []string{o.target}, "no hold was placed")
 }
 
 // releaseHold returns the action that releases the one hold that o identifies.
 func releaseHold(_ context.Context, _ *auditLog, o archiveHold, holds []inquiry.Hold) (*action, error) {
-	matching := slices.DeleteFunc(slices.Clone(holds), func(h inquiry.Hold) bool { return !typed.SameName(h.Of, o.of) })
-	if i := slices.IndexFunc(matching, func(h inquiry.Hold) bool { return h.EndsBy(o.of, o.why) }); i >= 0 {
+	matching := slices.DeleteFunc(slices.Clone(holds), func(h inquiry.Hold) bool { return !typed.SameName(h.Of, o.target) })
+	if i := slices.IndexFunc(matching, func(h inquiry.Hold) bool { return h.EndsBy(o.target, o.reason) }); i >= 0 {
 		matching = matching[i : i+1]
-	} else if o.why != "" {
+	} else if o.reason != "" {
 		matching = nil
 	}
 	list := "outrider archive hold " + cli.OneWord(o.Dir)
 	switch len(matching) {
 	case 0:
-		return nil, &cli.Failure{Exit: cli.ExitMissing, Code: "not_found", Message: "there is no such hold of " + cli.Shorten(o.of), Next: list}
+		return nil, &cli.Failure{Exit: cli.ExitMissing, Code: "not_found", Message: "there is no such hold of " + cli.Shorten(o.target), Next: list}
 	case 1:
-		o.why = matching[0].Why
+		o.reason = matching[0].Why
 		return o.newAction(compliance.ActRelease, "released"), nil
 	}
-	return nil, &cli.Failure{Exit: cli.ExitConflict, Code: "ambiguous", Message: cli.Shorten(o.of) + " is held for several matters; name one with --why", Next: list}
+	return nil, &cli.Failure{Exit: cli.ExitConflict, Code: "ambiguous", Message: cli.Shorten(o.target) + " is held for several matters; name one with --why", Next: list}
 }

@@ -21,12 +21,12 @@ import (
 // archivePrune holds the options for removing old records from an archive.
 type archivePrune struct {
 	compliance.Options
-	before          time.Time // records of earlier messages are removed
+	before          time.Time // the cutoff: records of earlier messages are removed
 	hold            []string  // users and conversations to keep, besides those on legal hold
 	holdFile        string
 	dryRun          bool
 	ignoreLogFaults bool // prune even if the audit log fails verification
-	byClock         bool // before was derived from this machine's clock, which must therefore be trusted
+	byClock         bool // the cutoff was derived from this machine's clock, which must therefore be trusted
 }
 
 func archivePruneCmd(a *cli.App) *cobra.Command {
@@ -130,9 +130,10 @@ func pruneArchive(ctx context.Context, a *cli.App, o archivePrune) error {
 	return a.WriteErr
 }
 
-// prune removes old records from the journals of messages and of read receipts. It keeps the
-// journal of actions locked throughout, so that no hold can be confirmed that is too late to
-// protect its records.
+// prune removes old records from two journals (append-only log files): that of messages and
+// that of read receipts. Legal holds are recorded in a third, the journal of actions, which
+// prune keeps locked throughout. Otherwise a hold could be confirmed during the removal, too
+// late to protect its records.
 func (o archivePrune) prune(ctx context.Context, c *cli.Client, messages, reads *compliance.Journal) (done compliance.Pruned, err error) {
 	acts, err := openAuditLog(ctx, c, o.Options)
 	if err != nil {

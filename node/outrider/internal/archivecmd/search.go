@@ -84,13 +84,13 @@ func checkIsArchive(o compliance.Options) error {
 	return nil
 }
 
-// beginQuery records an access in the audit log, described by words, updates the search index,
-// and returns the archive's users and conversations.
-func beginQuery(ctx context.Context, a *cli.App, o compliance.Options, words string) (*inquiry.Cast, error) {
+// beginQuery records an access in the audit log with the given description, updates the search
+// index, and returns the archive's users and conversations.
+func beginQuery(ctx context.Context, a *cli.App, o compliance.Options, description string) (*inquiry.Cast, error) {
 	if err := checkIsArchive(o); err != nil {
 		return nil, err
 	}
-	if err := logAccess(ctx, a, o, action{kind: compliance.ActLook, words: words}); err != nil {
+	if err := logAccess(ctx, a, o, action{kind: compliance.ActLook, words: description}); err != nil {
 		return nil, err
 	}
 	if o.HasLogbook() { // an archive without an audit log is never modified
@@ -105,8 +105,8 @@ func beginQuery(ctx context.Context, a *cli.App, o compliance.Options, words str
 	return cast, nil
 }
 
-// inquiryCmd completes c as a command whose first argument is an archive directory. run
-// receives the remaining arguments.
+// inquiryCmd completes c as a command whose first argument is an archive directory. The command
+// calls the function run with the remaining arguments.
 func inquiryCmd(c *cobra.Command, run func(ctx context.Context, o compliance.Options, args []string) error) *cobra.Command {
 	var o compliance.Options
 	if c.Args == nil {
@@ -153,7 +153,7 @@ const maxTableRows = 1000
 // A recordList prints records: unchanged with --json, and otherwise as rows of a table.
 type recordList struct {
 	a    *cli.App
-	head []string
+	head []string // the table's column headings
 	rows [][]string
 }
 
@@ -283,7 +283,7 @@ It takes the filters of "search". With --json the records are printed unchanged.
 	return c
 }
 
-// showAuditLog lists the matching records of the given parts of the audit log.
+// showAuditLog lists the matching records of the given books, which are the parts of the audit log.
 func showAuditLog(ctx context.Context, a *cli.App, o compliance.Options, q queryFlags, books []compliance.Book) error {
 	cast, err := beginQuery(ctx, a, o, fmt.Sprintf("looked in the logbook %v for %v", books, q))
 	if err != nil {

@@ -16,17 +16,18 @@ import (
 // signRetryDelay is how long the archiver waits after a failed attempt to sign.
 const signRetryDelay = time.Minute
 
-// signIfDue has the archive user's key sign the end of the archive: once in each hour, when a
-// journal has as many unsigned records as one signature can cover, and on exit (last is true).
-// A failure is reported once and retried, and does not stop archiving.
-func (r *archiver) signIfDue(ctx context.Context, last bool) {
+// signIfDue has the archive user's key sign the end of each journal (log file) of the archive.
+// Signing is due once in each hour, when a journal has as many unsigned records as one
+// signature can cover, and when the archiver is exiting. A failure is reported once and
+// retried, and does not stop archiving.
+func (r *archiver) signIfDue(ctx context.Context, exiting bool) {
 	now, signed := time.Now(), r.lastSigned
 	if signed.IsZero() {
 		signed = r.j.Signed()
 	}
-	due := !now.Truncate(time.Hour).Equal(signed.Truncate(time.Hour)) || last && (r.j.Waiting() > 0 || r.log != nil) ||
+	due := !now.Truncate(time.Hour).Equal(signed.Truncate(time.Hour)) || exiting && (r.j.Waiting() > 0 || r.log != nil) ||
 		slices.ContainsFunc(r.journals(), (*compliance.Journal).Full)
-	if !due || !last && now.Before(r.retryAt) {
+	if !due || !exiting && now.Before(r.retryAt) {
 		return
 	}
 	ctx, end := context.WithTimeout(context.WithoutCancel(ctx), 30*time.Second)
@@ -54,7 +55,7 @@ func (r *archiver) signIfDue(ctx context.Context, last bool) {
 	}
 }
 
-// journals returns the journals that the archiver writes, with that of messages last.
+// journals returns the journals that the archiver writes. The journal of messages comes last.
 func (r *archiver) journals() []*compliance.Journal {
 	if r.log == nil {
 		return []*compliance.Journal{r.j}
@@ -62,8 +63,8 @@ func (r *archiver) journals() []*compliance.Journal {
 	return []*compliance.Journal{r.log.network, r.log.reads, r.j}
 }
 
-// signAll signs the audit log's journals that have new records, and then the journal of
-// messages, whose signature also covers the ends of the audit log.
+// signAll signs those journals of the audit log that have new records, and then the journal of
+// messages. That last signature also covers the last record of each audit log journal.
 func (r *archiver) signAll(ctx context.Context) error {
 	for _, j := range r.journals() {
 		s := j.Unsigned()

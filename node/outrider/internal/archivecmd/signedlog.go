@@ -70,8 +70,9 @@ func (l *archiveLog) open(o compliance.Options) (err error) {
 	})
 }
 
-// remember records r as the latest event for its subject. Audience events and closed gaps are
-// not kept.
+// remember stores r as the latest event for its kind and subject. Two kinds of event are not
+// kept: an audience event, which lists a room message's recipients, and the event that closes a
+// gap in sequence numbers.
 func (l *archiveLog) remember(r *compliance.Record) {
 	e := r.Event()
 	if key := [2]string{e.Kind, e.Subject}; e.Kind == compliance.EventAudience || e.Facts["missing"] == "0" {
@@ -120,9 +121,9 @@ func (l *archiveLog) batch(ctx context.Context, c *cli.Client) (int, error) {
 	return len(got.IDs), err
 }
 
-// finish records the network's state after the last message was written, since only then does
-// the node report the completeness proofs that depend on it. It reports whether the node has
-// decrypted more messages meanwhile.
+// finish records the network's state once more, after the last message was written. The node
+// reports a proof that the archive is complete only after the messages that the proof covers
+// have been archived. finish reports whether the node has decrypted more messages meanwhile.
 func (r *archiver) finish(ctx context.Context) (more bool, err error) {
 	if r.log == nil {
 		return false, nil

@@ -151,19 +151,19 @@ func archiveVerify(ctx context.Context, a *cli.App, o compliance.Options) error 
 	return err
 }
 
-// showFaults prints the findings of a verification with say.
-func showFaults(say func(string, ...any), rep compliance.Report) {
+// showFaults prints the findings of a verification by calling printf.
+func showFaults(printf func(string, ...any), rep compliance.Report) {
 	for _, f := range rep.Findings {
-		say("%s:%d: %s: %s\n", cli.Clean(f.File), f.Line, f.Code, cli.Clean(f.Text))
+		printf("%s:%d: %s: %s\n", cli.Clean(f.File), f.Line, f.Code, cli.Clean(f.Text))
 	}
 	if rep.More > 0 {
-		say("%d more like these\n", rep.More)
+		printf("%d more like these\n", rep.More)
 	}
 }
 
-// showProof prints the evidence that no records are missing at the archive's end. named is set
-// if the user gave --key.
-func showProof(ctx context.Context, a *cli.App, rep compliance.Report, named bool) {
+// showProof prints the evidence that no records are missing at the archive's end. keyGiven is
+// set if the user gave --key.
+func showProof(ctx context.Context, a *cli.App, rep compliance.Report, keyGiven bool) {
 	switch p := rep.Proof; {
 	case rep.Records == 0:
 	case rep.EndKnown:
@@ -178,7 +178,7 @@ func showProof(ctx context.Context, a *cli.App, rep compliance.Report, named boo
 		}
 		if name := keyOwner(ctx, a, p.By); name != "" {
 			a.Printf("that is the key of %s\n", cli.Clean(name))
-		} else if !named {
+		} else if !keyGiven {
 			a.Printf("compare the fingerprint with that from `outrider user key NAME` on a node of the network\n")
 		}
 	}

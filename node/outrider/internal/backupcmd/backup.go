@@ -126,26 +126,26 @@ func writeBackup(ctx context.Context, a *cli.App, to string, f backupFlags) erro
 	return a.WriteErr
 }
 
-// backupFile returns the absolute path of the backup: to itself or, if to is a directory, a
-// file in it named after the network, the node and the time.
-func backupFile(to, network, id string, now time.Time) (string, error) {
-	to, err := filepath.Abs(to)
+// backupFile returns the absolute path of the backup. That is dest itself or, if dest is a
+// directory, a file in it named after the network, the node and the time.
+func backupFile(dest, network, id string, now time.Time) (string, error) {
+	dest, err := filepath.Abs(dest)
 	if err != nil {
 		return "", err
 	}
-	st, err := os.Stat(to)
+	st, err := os.Stat(dest)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
-		return to, nil
+		return dest, nil
 	case err != nil:
-		return "", backupFailure(to, err)
+		return "", backupFailure(dest, err)
 	case !st.IsDir():
-		return to, nil
+		return dest, nil
 	}
 	if network == "" {
 		network = "node"
 	}
-	return filepath.Join(to, fmt.Sprintf("outrider-%s-%s-%s.backup", safeFileName(network), cli.ShortID(id), now.UTC().Format("20060102-150405"))), nil
+	return filepath.Join(dest, fmt.Sprintf("outrider-%s-%s-%s.backup", safeFileName(network), cli.ShortID(id), now.UTC().Format("20060102-150405"))), nil
 }
 
 // safeFileName replaces spaces, dots and apostrophes, so that a network's name is valid on any
@@ -213,24 +213,24 @@ var backupFailures = []struct {
 	{fs.ErrNotExist, cli.ExitMissing, "no_file", "check the path, and that the drive is mounted"},
 }
 
-// backupFailure converts a known error to a cli.Failure about the file or directory what.
-func backupFailure(what string, err error) error {
+// backupFailure converts a known error to a cli.Failure about the file or directory at path.
+func backupFailure(path string, err error) error {
 	for _, f := range backupFailures {
 		if errors.Is(err, f.is) {
-			return &cli.Failure{Exit: f.exit, Code: f.code, Message: what + ": " + backupText(err, f.is), Hint: f.hint}
+			return &cli.Failure{Exit: f.exit, Code: f.code, Message: path + ": " + backupText(err, f.is), Hint: f.hint}
 		}
 	}
 	return err
 }
 
-// backupText returns the message for err, which matched the sentinel is. Our own sentinels are
-// complete sentences and stand alone; a system error keeps its context.
-func backupText(err, is error) string {
+// backupText returns the message for err, which matches the given sentinel error. Outrider's
+// own sentinels are complete sentences and are shown alone; a system error keeps its context.
+func backupText(err, sentinel error) string {
 	if errors.Is(err, board.ErrNodeKeyLost) {
-		return is.Error() + "; " + board.ErrNodeKeyLost.Error()
+		return sentinel.Error() + "; " + board.ErrNodeKeyLost.Error()
 	}
-	if _, system := is.(syscall.Errno); system || errors.Is(is, fs.ErrPermission) || errors.Is(is, fs.ErrNotExist) {
+	if _, system := sentinel.(syscall.Errno); system || errors.Is(sentinel, fs.ErrPermission) || errors.Is(sentinel, fs.ErrNotExist) {
 		return err.Error()
 	}
-	return is.Error()
+	return sentinel.Error()
 }

@@ -98,8 +98,8 @@ type syncResult struct {
 
 // syncDrive exchanges bundles (the mesh's encrypted units) between the node and the drive at
 // folder, and prints the result. With onlyKnown, it skips a drive that this network has not
-// used. local permits a directory on this machine's own disk.
-func syncDrive(ctx context.Context, a *cli.App, folder string, onlyKnown, local bool) error {
+// used. With allowOwnDisk, folder may be on this machine's own disk.
+func syncDrive(ctx context.Context, a *cli.App, folder string, onlyKnown, allowOwnDisk bool) error {
 	c, err := a.Client()
 	if err != nil {
 		return err
@@ -120,7 +120,7 @@ func syncDrive(ctx context.Context, a *cli.App, folder string, onlyKnown, local 
 			return errNoRoot
 		}
 	}
-	ownDisk, err := cli.CheckDrive(folder, c.Dir, local)
+	ownDisk, err := cli.CheckDrive(folder, c.Dir, allowOwnDisk)
 	if err != nil {
 		return err
 	}
@@ -247,9 +247,10 @@ func carryTerms(ctx context.Context, c *cli.Client) (t api.CarryTerms, err error
 var errNoRoot error = &cli.Failure{Exit: cli.ExitConflict, Code: "no_root", Message: "the node has not contacted its network yet, and the drive has no record of it",
 	Hint: "use a drive that was synced at another node of the network, or connect to such a node"}
 
-// exchangeRoot copies the network's root record from the node to the drive. If the node has
-// joined but has met no peer, and so lacks the record, it copies the record from the drive
-// instead, waits for the node to start with it, and returns the updated terms.
+// exchangeRoot copies the network's root record, which holds its public root key, from the node
+// to the drive. A node that has joined but has met no peer lacks the record. In that case
+// exchangeRoot copies the record from the drive to the node, waits for the node to start with
+// it, and returns the updated network parameters.
 func exchangeRoot(ctx context.Context, c *cli.Client, m *carry.Medium, t api.CarryTerms) (api.CarryTerms, error) {
 	if t.Root != nil {
 		return t, m.SetRoot(t.Root)

@@ -16,7 +16,7 @@ import (
 // isFolder reports whether an attachment is a packed folder.
 func isFolder(f *wire.File) bool { return f != nil && f.MediaType == folder.MediaType }
 
-// shownName returns an attachment's display name. That of a folder ends with a slash.
+// shownName returns an attachment's display name. A folder's name ends with a slash.
 func shownName(f wire.File) string {
 	if isFolder(&f) {
 		return folder.Name(f.Name) + "/"
@@ -45,8 +45,8 @@ func folderReadFailure(err error) error {
 	return &cli.Failure{Exit: cli.ExitFailed, Code: "read", Message: "cannot read the whole folder: " + err.Error(), Hint: "nothing was sent; fix that and try again"}
 }
 
-// sendFolder packs a folder and streams it to send. If packing fails, the request body ends
-// early and the node sends nothing.
+// sendFolder packs a folder and passes the stream to the function send as a request body. If
+// packing fails, the body ends early and the node sends nothing.
 func sendFolder(plan *folder.Plan, send func(kind string, body io.Reader, size int64) error) error {
 	r, w := io.Pipe()
 	packed := make(chan error, 1)
@@ -63,8 +63,8 @@ func sendFolder(plan *folder.Plan, send func(kind string, body io.Reader, size i
 	return err
 }
 
-// withReport adds the report on packing a folder, which the node never sees, to the node's JSON
-// response.
+// withReport adds the report on packing a folder to the node's JSON response, raw. The node
+// itself never sees that report.
 func withReport(raw []byte, report folder.Report) ([]byte, error) {
 	var answer map[string]json.RawMessage
 	err := cli.DecodeRaw(raw, &answer)
@@ -77,19 +77,19 @@ func withReport(raw []byte, report folder.Report) ([]byte, error) {
 	return json.Marshal(answer)
 }
 
-// writeFolder unpacks a folder from r to got.Path, and records the result in got.
-func writeFolder(got *written, r io.Reader, force bool) error {
-	got.Path = filepath.Clean(got.Path)
-	report, kept, err := folder.Unpack(r, got.Path, force)
+// writeFolder unpacks a folder from r to result.Path, and fills in the rest of result.
+func writeFolder(result *written, r io.Reader, force bool) error {
+	result.Path = filepath.Clean(result.Path)
+	report, kept, err := folder.Unpack(r, result.Path, force)
 	if why, ok := errors.AsType[folder.Refusal](err); ok {
 		return &cli.Failure{Exit: cli.ExitFailed, Code: "bad_folder", Message: why.Error(), Hint: "nothing was written; ask its sender for it again"}
 	}
 	if err != nil {
-		return cli.CannotWrite(got.Path, err)
+		return cli.CannotWrite(result.Path, err)
 	}
-	got.Folder = &report
-	got.Bytes = report.Bytes
-	got.Kept = kept
+	result.Folder = &report
+	result.Bytes = report.Bytes
+	result.Kept = kept
 	return nil
 }
 

@@ -27,15 +27,16 @@ again. With --undo and its id it is listed again, but you do not rejoin.`, func(
 	}
 }
 
-// markCmd returns a command that sets one flag, or clears it with --undo. set selects the flag.
-func markCmd(a *cli.App, use, example, short, long string, set func(*wire.MarkChange, *bool)) *cobra.Command {
+// markCmd returns a command that sets one flag of a conversation, or clears it with --undo. The
+// function setField stores the new value in that flag's field of the request.
+func markCmd(a *cli.App, use, example, short, long string, setField func(*wire.MarkChange, *bool)) *cobra.Command {
 	var undo bool
 	c := &cobra.Command{Use: use, Short: short, Long: long, Args: cobra.ExactArgs(1), Annotations: cli.Exits(cli.ExitNotRunning, cli.ExitLogin, cli.ExitRefused, cli.ExitMissing, cli.ExitConflict, cli.ExitBusy)}
 	c.Example = "  outrider inbox " + c.Name() + " " + example
 	c.RunE = func(cmd *cobra.Command, args []string) error {
 		var in wire.MarkChange
 		in.To, in.In = cli.Recipient(args[0])
-		set(&in, new(!undo))
+		setField(&in, new(!undo))
 		var m wire.Marked
 		return a.Do(cmd.Context(), http.MethodPost, "/v1/marks", in, &m, func() {
 			if marks := marksText(m.Marks); marks != "" {

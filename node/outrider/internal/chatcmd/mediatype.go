@@ -17,8 +17,8 @@ var typesByExtension = map[string]string{
 	".mp3": "audio/mpeg", ".ogg": "audio/ogg", ".opus": "audio/ogg", ".mp4": "video/mp4", ".webm": "video/webm",
 }
 
-// mediaTypeOf returns a file's media type. It recognises an image by head, the file's first
-// bytes, whatever the name. For other files the extension decides.
+// mediaTypeOf returns a file's media type, given its name and its first bytes (head). An image
+// is recognised by those bytes, whatever its name. For other files the extension decides.
 func mediaTypeOf(name string, head []byte) string {
 	found, _, _ := mime.ParseMediaType(http.DetectContentType(head)) // the detected type always parses
 	if strings.HasPrefix(found, "image/") {

@@ -21,9 +21,9 @@ func messageActionCmds(a *cli.App) []*cobra.Command {
 	return []*cobra.Command{messageReplyCmd(a), messageForwardCmd(a), messageEditCmd(a), messageReactCmd(a), messageAcknowledgeCmd(a), messageAgainCmd(a), messageStarCmd(a), messageStarredCmd(a), a.WithDryRun(dryMessage, messageRemoveCmd(a))}
 }
 
-// messageAction completes c as a command whose first argument is a message. run receives the
-// message's API path and the remaining arguments. Each example is the text that follows the
-// message ID.
+// messageAction completes c as a command whose first argument is a message. The command calls
+// the function run with the message's API path and the remaining arguments. Each example is the
+// text that follows the message ID in the help.
 func messageAction(a *cli.App, c *cobra.Command, run func(ctx context.Context, path string, args []string) error, examples ...string) *cobra.Command {
 	for i, e := range examples {
 		examples[i] = strings.TrimRight("  outrider message "+c.Name()+" "+exampleMessageID+" "+e, " ")
@@ -138,10 +138,10 @@ those recipients.`,
 	return c
 }
 
-// showMessageLines prints one line for each message, or none if the list is empty.
-func showMessageLines(a *cli.App, list wire.Messages, none string) {
+// showMessageLines prints one line for each message, or emptyText if there are no messages.
+func showMessageLines(a *cli.App, list wire.Messages, emptyText string) {
 	if len(list.Messages) == 0 {
-		a.Printf("%s\n", none)
+		a.Printf("%s\n", emptyText)
 	}
 	for _, m := range list.Messages {
 		showLine(a, m)
@@ -229,33 +229,34 @@ func saidText(m wire.Message) (s string) {
 	return s
 }
 
-// saidRows calls row for the same details, for "outrider message show".
-func saidRows(m wire.Message, row func(name, value string)) {
+// saidRows passes a message's quote, mentions, edit time, reactions, acknowledgements and star
+// to addRow, as rows for "outrider message show".
+func saidRows(m wire.Message, addRow func(name, value string)) {
 	if m.ReplyTo != nil {
-		row("reply to", quoteText(*m.ReplyTo))
+		addRow("reply to", quoteText(*m.ReplyTo))
 	}
-	row("mentions", joinLabels(m.Mentions))
+	addRow("mentions", joinLabels(m.Mentions))
 	edited := cli.When(m.Edited.Time)
 	if m.EditPending {
 		edited += "; not all recipients have the edit yet"
 	}
-	row("edited", edited)
+	addRow("edited", edited)
 	for _, r := range m.Reactions {
-		row("reaction", r.Reaction+" "+joinLabels(r.By))
+		addRow("reaction", r.Reaction+" "+joinLabels(r.By))
 	}
 	for _, a := range m.Acks {
 		switch {
 		case !a.Time.IsZero():
-			row("answered", a.Label()+", "+cli.When(a.Time.Time))
+			addRow("answered", a.Label()+", "+cli.When(a.Time.Time))
 		case !m.Outgoing:
-			row("to do", "outrider message acknowledge "+m.ID)
+			addRow("to do", "outrider message acknowledge "+m.ID)
 		case a.Outdated:
-			row("no answer", a.Label()+", whose node needs an update for it")
+			addRow("no answer", a.Label()+", whose node needs an update for it")
 		default:
-			row("no answer", a.Label())
+			addRow("no answer", a.Label())
 		}
 	}
 	if m.Starred {
-		row("starred", "yes")
+		addRow("starred", "yes")
 	}
 }

@@ -32,14 +32,14 @@ func (r reading) seen(a *cli.App) (bool, error) {
 }
 
 // tell marks received messages as read, which notifies their senders and starts their
-// burn-after-reading timers. Unless whole is set, a message whose text was truncated on screen
-// stays unread.
-func (r reading) tell(ctx context.Context, a *cli.App, c *cli.Client, ms []wire.Message, whole bool) error {
+// burn-after-reading timers. Unless shownInFull is set, a message whose text was truncated on
+// screen stays unread.
+func (r reading) tell(ctx context.Context, a *cli.App, c *cli.Client, ms []wire.Message, shownInFull bool) error {
 	truncated := 0
 	for _, m := range ms {
 		switch {
 		case m.Outgoing || !m.Unread || m.Withheld != "":
-		case !whole && !a.JSON && cli.Shorten(m.Words()) != m.Words():
+		case !shownInFull && !a.JSON && cli.Shorten(m.Words()) != m.Words():
 			truncated++
 		default:
 			if _, err := c.Call(ctx, http.MethodPost, "/v1/messages/"+m.ID+"/read", nil, nil); err != nil {

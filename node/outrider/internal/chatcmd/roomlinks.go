@@ -52,9 +52,9 @@ reach the others only while you are logged in on this node.`,
 	return c
 }
 
-// showLink prints the text what, followed by a link and its QR code.
-func (v roomCommands) showLink(what, link string) {
-	v.a.Printf("%s\n\n%s\n\n", what, cli.Clean(link))
+// showLink prints a caption, followed by a link and its QR code.
+func (v roomCommands) showLink(caption, link string) {
+	v.a.Printf("%s\n\n%s\n\n", caption, cli.Clean(link))
 	v.a.ShowQR(link)
 }
 

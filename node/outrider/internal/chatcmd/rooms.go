@@ -17,9 +17,9 @@ import (
 	"outrider/node/outrider/internal/cli"
 )
 
-// roomCommands builds the subcommands of "outrider group" and "outrider room", one in each
-// method. The two differ in what "create" creates, and in the roles and settings that only
-// rooms have.
+// roomCommands builds the subcommands of "outrider group" and "outrider room"; most of its
+// methods return one subcommand. The two commands differ in the kind of conversation that
+// "create" creates, and in the roles and settings that only rooms have.
 type roomCommands struct {
 	a    *cli.App
 	kind string // "group" or "room"
@@ -100,19 +100,18 @@ func securityGroupFlag(c *cobra.Command, groups *[]string) {
 	c.Flags().StringSliceVar(groups, "security-group", nil, "add everybody who is in this security group now")
 }
 
-// createRoom creates a group or room and prints it. once is the idempotency key; a random one
-// is used if it is empty.
-func (v roomCommands) createRoom(ctx context.Context, in wire.NewRoom, once string) error {
+// createRoom creates a group or room and prints it. If idempotencyKey is empty, a random key is used.
+func (v roomCommands) createRoom(ctx context.Context, in wire.NewRoom, idempotencyKey string) error {
 	c, err := v.a.Client()
 	if err != nil {
 		return err
 	}
-	if once == "" {
-		once = cli.NewOnce()
+	if idempotencyKey == "" {
+		idempotencyKey = cli.NewOnce()
 	}
 	var r wire.Room
 	var raw json.RawMessage
-	err = c.SendOnce(ctx, once, func() (err error) {
+	err = c.SendOnce(ctx, idempotencyKey, func() (err error) {
 		raw, err = c.Call(ctx, http.MethodPost, "/v1/rooms", in, &r)
 		return err
 	})
@@ -167,13 +166,13 @@ func (v roomCommands) show() *cobra.Command {
 	}
 }
 
-// changeCommand completes c as a command that changes the room named by its first argument. It
-// posts the result of body, which receives the other arguments, to the route named after the
-// command.
-func (v roomCommands) changeCommand(c *cobra.Command, body func(args []string) (any, error)) *cobra.Command {
+// changeCommand completes c as a command that changes the room named by its first argument. The
+// command passes its other arguments to makeBody, and posts the result to the route that is
+// named after the command.
+func (v roomCommands) changeCommand(c *cobra.Command, makeBody func(args []string) (any, error)) *cobra.Command {
 	c.Annotations = cli.Exits(roomExits...)
 	c.RunE = func(cmd *cobra.Command, args []string) error {
-		in, err := body(args[1:])
+		in, err := makeBody(args[1:])
 		if err != nil {
 			return err
 		}
@@ -325,13 +324,13 @@ func parseTimer(flag, value string, least time.Duration) (*uint32, error) {
 	return new(uint32(d / time.Second)), nil
 }
 
-// roomPath returns the API path of a room, followed by call. name is the room's ID, or its
+// roomPath returns the API path of a room, followed by suffix. name is the room's ID, or its
 // title with or without the prefix "room:".
-func roomPath(name, call string) string {
+func roomPath(name, suffix string) string {
 	if _, ok := wire.RoomTitle(name); !ok {
 		name = "room:" + name
 	}
-	return "/v1/rooms/" + url.PathEscape(name) + call
+	return "/v1/rooms/" + url.PathEscape(name) + suffix
 }
 
 func roomKind(r wire.Room) string {

@@ -162,21 +162,21 @@ type savedTarget struct {
 	folders []string // all folders of the conversation
 }
 
-// findSaved resolves what, a path or an ID, among the saved files of the conversation with.
-func findSaved(ctx context.Context, a *cli.App, with, what string) (savedTarget, error) {
+// findSaved looks up an entry or folder, given by its path or ID, among a conversation's saved files.
+func findSaved(ctx context.Context, a *cli.App, conversation, pathOrID string) (savedTarget, error) {
 	c, err := a.Client()
 	var d wire.Drawer
 	if err == nil {
-		_, err = c.Call(ctx, http.MethodGet, "/v1/drawer?"+recipientQuery(with).Encode(), nil, &d)
+		_, err = c.Call(ctx, http.MethodGet, "/v1/drawer?"+recipientQuery(conversation).Encode(), nil, &d)
 	}
-	what = strings.Trim(what, "/")
-	if i := slices.IndexFunc(d.Entries, func(e wire.Entry) bool { return entryPath(e) == what || e.ID == what }); i >= 0 {
+	pathOrID = strings.Trim(pathOrID, "/")
+	if i := slices.IndexFunc(d.Entries, func(e wire.Entry) bool { return entryPath(e) == pathOrID || e.ID == pathOrID }); i >= 0 {
 		return savedTarget{d.Entries[i], d.Folders}, nil
 	}
-	if err == nil && !slices.Contains(d.Folders, what) {
-		err = &cli.Failure{Exit: cli.ExitMissing, Code: "not_found", Message: "there is no saved file " + cli.Clean(what), Next: "outrider saved list " + with}
+	if err == nil && !slices.Contains(d.Folders, pathOrID) {
+		err = &cli.Failure{Exit: cli.ExitMissing, Code: "not_found", Message: "there is no saved file " + cli.Clean(pathOrID), Next: "outrider saved list " + conversation}
 	}
-	return savedTarget{wire.Entry{In: d.In, Folder: what}, d.Folders}, err
+	return savedTarget{wire.Entry{In: d.In, Folder: pathOrID}, d.Folders}, err
 }
 
 func savedGetCmd(a *cli.App) *cobra.Command {
@@ -206,14 +206,14 @@ standard output. An existing file is kept unless --force is given.`,
 	return c
 }
 
-// fetchSaved downloads the entry at the API path from to output. packed is set if the entry is
-// a packed folder.
-func fetchSaved(ctx context.Context, a *cli.App, from, output string, packed, force bool) error {
+// fetchSaved downloads the entry at apiPath to output, which is a local path or "-" for
+// standard output. The flag packed says that the entry is a whole folder packed into one file.
+func fetchSaved(ctx context.Context, a *cli.App, apiPath, output string, packed, force bool) error {
 	c, err := a.Client()
 	if err != nil {
 		return err
 	}
-	resp, err := c.Request(ctx, http.MethodGet, from, "", nil, 0)
+	resp, err := c.Request(ctx, http.MethodGet, apiPath, "", nil, 0)
 	if err != nil {
 		return err
 	}
@@ -240,10 +240,11 @@ func fetchSaved(ctx context.Context, a *cli.App, from, output string, packed, fo
 	return nil
 }
 
-// changeSaved posts a change of the saved files to the route call, and prints done.
-func changeSaved(ctx context.Context, a *cli.App, call, with string, c wire.DrawerChange, done string) error {
-	c.To, c.In = cli.Recipient(with)
-	return a.Do(ctx, http.MethodPost, "/v1/drawer/"+call, c, nil, func() { a.Printf("%s\n", cli.Clean(done)) })
+// changeSaved posts a change of a conversation's saved files to the given route below
+// /v1/drawer/. On success it prints successText.
+func changeSaved(ctx context.Context, a *cli.App, route, conversation string, c wire.DrawerChange, successText string) error {
+	c.To, c.In = cli.Recipient(conversation)
+	return a.Do(ctx, http.MethodPost, "/v1/drawer/"+route, c, nil, func() { a.Printf("%s\n", cli.Clean(successText)) })
 }
 
 func savedFolderCmd(a *cli.App) *cobra.Command {

@@ -19,7 +19,7 @@ import (
 // scheduleFlags holds the flags of a transfer schedule: which links a file may use, and at what
 // hours.
 type scheduleFlags struct {
-	notRadio, stick, anyWay bool
+	notRadio, stick, anyWay bool // --not-over-radio, --only-by-stick (USB drive) and --any-way (all links)
 	hours                   string
 }
 
@@ -29,7 +29,8 @@ func (f *scheduleFlags) add(c *cobra.Command) {
 	c.Flags().StringVar(&f.hours, "hours", "", "time of day for the transfer, such as 22:00-06:00 (append Z for UTC), or always")
 }
 
-// parse converts the flags to the API's form. Fields whose flags were not given stay nil.
+// parse converts the flags to wire.Steering, the API's form of a transfer schedule. Fields
+// whose flags were not given stay nil.
 func (f scheduleFlags) parse() (s wire.Steering, err error) {
 	for way, on := range []bool{steer.AnyWay: f.anyWay, steer.NotOverRadio: f.notRadio, steer.OnlyByStick: f.stick} {
 		if on && s.Way != nil {
@@ -111,10 +112,10 @@ received chunks and stops the download; the message stays.`, setState("cancelled
 	}
 }
 
-// scheduleFile applies s to the transfer of the message named by word, and prints the
-// transfer's state. An empty s changes nothing.
-func scheduleFile(ctx context.Context, a *cli.App, word string, s wire.Steering) error {
-	id, err := messageID(ctx, a, word)
+// scheduleFile applies s to the transfer of the message that the command-line argument arg
+// names, and prints the transfer's state. An empty s changes nothing.
+func scheduleFile(ctx context.Context, a *cli.App, arg string, s wire.Steering) error {
+	id, err := messageID(ctx, a, arg)
 	if err != nil {
 		return err
 	}

@@ -19,16 +19,17 @@ import (
 // under 1 kB.
 const linkMax = 64 << 10
 
-// ReadLink reads a join link from the argument, standard input, a file or a prompt. alone is
-// set if the caller will not read a password from standard input afterwards.
-func (a *App) ReadLink(ctx context.Context, args []string, file string, alone bool) (found deeplink.Found, err error) {
+// ReadLink reads a join link from the argument, standard input, a file or a prompt. The caller
+// sets seekPassword if it has no password file; the link's password may then follow the link on
+// standard input.
+func (a *App) ReadLink(ctx context.Context, args []string, file string, seekPassword bool) (found deeplink.Found, err error) {
 	switch {
 	case len(args) == 1 && file != "":
 		return found, UsageError("give the link or --file, not both")
 	case len(args) == 1 && args[0] != "-":
 		found, err = deeplink.Find(args[0])
 	case len(args) == 1:
-		found, err = a.LinkFromInput(linkMax, alone)
+		found, err = a.LinkFromInput(linkMax, seekPassword)
 	case file != "":
 		found, _, err = LinkFromFile(file, linkMax)
 	default:
@@ -50,9 +51,9 @@ func (a *App) LinkPassword(ctx context.Context, found deeplink.Found, file, prom
 	return a.Password(ctx, file, prompt)
 }
 
-// BadLink converts an error from searching for a link to a Failure with a hint. file is set if
-// the input was a file. It returns nil and existing Failures unchanged.
-func BadLink(file bool, err error) error {
+// BadLink converts an error from searching for a link to a Failure with a hint. fromFile says
+// that the input was a file. If err is nil or already a Failure, BadLink returns it unchanged.
+func BadLink(fromFile bool, err error) error {
 	if _, ok := errors.AsType[*Failure](err); ok || err == nil {
 		return err
 	}
@@ -62,7 +63,7 @@ func BadLink(file bool, err error) error {
 		f.Hint = ""
 	case errors.Is(err, deeplink.ErrVersion):
 		f.Code, f.Hint = "link_version", ""
-	case errors.Is(err, deeplink.ErrNoLink) && file:
+	case errors.Is(err, deeplink.ErrNoLink) && fromFile:
 		f.Message, f.Hint = "this file is neither a join link nor a policy", "ask for it again, as a file or as a QR code"
 	case !errors.Is(err, deeplink.ErrNoLink):
 		f.Hint = "ask for it again, as a file or as a QR code"
@@ -70,18 +71,18 @@ func BadLink(file bool, err error) error {
 	return f
 }
 
-// LinkFromFile finds the link in a file of at most most bytes, or in the QR code of a picture,
-// which pictured reports.
-func LinkFromFile(path string, most int64) (found deeplink.Found, pictured bool, err error) {
-	raw, pictured, err := ReadLinkFile(path, most)
+// LinkFromFile finds the link in a file of at most maxBytes. If the file is a picture, it reads
+// the link from the picture's QR code and sets isImage.
+func LinkFromFile(path string, maxBytes int64) (found deeplink.Found, isImage bool, err error) {
+	raw, isImage, err := ReadLinkFile(path, maxBytes)
 	if err != nil {
-		return found, pictured, err
+		return found, isImage, err
 	}
-	if int64(len(raw)) > most {
-		return found, pictured, UsageError("%s is larger than any link or policy (%d KiB)", Shorten(path), most>>10)
+	if int64(len(raw)) > maxBytes {
+		return found, isImage, UsageError("%s is larger than any link or policy (%d KiB)", Shorten(path), maxBytes>>10)
 	}
 	found, err = findLink(raw)
-	return found, pictured, err
+	return found, isImage, err
 }
 
 // findLink finds the link in a file's bytes, which are either a binary link (magic "OR1") or
@@ -96,17 +97,17 @@ func findLink(raw []byte) (deeplink.Found, error) {
 // linkContinues matches base32 text, which shows that a wrapped link continues on the next line.
 var linkContinues = regexp.MustCompile(`^[A-Z2-7]{8}`)
 
-// LinkFromInput finds the link in at most most bytes of standard input. It stops reading at the
-// end of the link, so that passwords can follow. If alone is set and the input is not a
+// LinkFromInput finds the link in at most maxBytes of standard input. It stops reading at the
+// end of the link, so that passwords can follow. If seekPassword is set and the input is not a
 // terminal, it reads on until it finds the link's own password.
-func (a *App) LinkFromInput(most int, alone bool) (found deeplink.Found, err error) {
+func (a *App) LinkFromInput(maxBytes int, seekPassword bool) (found deeplink.Found, err error) {
 	in, ok := a.In.(*os.File)
-	alone = alone && !(ok && term.IsTerminal(int(in.Fd())))
+	seekPassword = seekPassword && !(ok && term.IsTerminal(int(in.Fd())))
 	lines := a.Lines()
 	if head, _ := lines.Peek(3); string(head) == "OR1" {
-		raw, err := io.ReadAll(io.LimitReader(lines, int64(most)+1))
-		if err == nil && len(raw) > most {
-			err = UsageError("standard input is longer than any link or policy (%d KiB)", most>>10)
+		raw, err := io.ReadAll(io.LimitReader(lines, int64(maxBytes)+1))
+		if err == nil && len(raw) > maxBytes {
+			err = UsageError("standard input is longer than any link or policy (%d KiB)", maxBytes>>10)
 		}
 		if err != nil {
 			return found, err
@@ -115,12 +116,12 @@ func (a *App) LinkFromInput(most int, alone bool) (found deeplink.Found, err err
 	}
 	var text strings.Builder
 	for prevLen := 0; ; {
-		line, lerr := lines.Next(most)
+		line, lerr := lines.Next(maxBytes)
 		if errors.Is(lerr, io.EOF) {
 			return deeplink.Find(text.String())
 		}
-		if errors.Is(lerr, typed.ErrLong) || text.Len() > most {
-			return found, UsageError("standard input is longer than any link or policy (%d KiB)", most>>10)
+		if errors.Is(lerr, typed.ErrLong) || text.Len() > maxBytes {
+			return found, UsageError("standard input is longer than any link or policy (%d KiB)", maxBytes>>10)
 		}
 		if lerr != nil {
 			return found, lerr
@@ -134,7 +135,7 @@ func (a *App) LinkFromInput(most int, alone bool) (found deeplink.Found, err err
 		if next, _ := lines.Peek(8); err == nil && len(words) == prevLen && linkContinues.Match(next) {
 			err = deeplink.ErrDamaged // the checksum matched by chance
 		}
-		if err == nil && (!alone || found.Password != "") || errors.Is(err, deeplink.ErrTwoLinks) {
+		if err == nil && (!seekPassword || found.Password != "") || errors.Is(err, deeplink.ErrTwoLinks) {
 			return found, err
 		}
 		prevLen = len(words)

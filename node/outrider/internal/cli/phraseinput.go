@@ -55,16 +55,16 @@ func (a *App) SheetWords(ctx context.Context, file string) (string, error) {
 	}
 }
 
-// ReadWhole reads a file, and fails if it is larger than most bytes.
-func ReadWhole(file string, most int64) ([]byte, error) {
+// ReadWhole reads a file, and fails if it is larger than maxBytes.
+func ReadWhole(file string, maxBytes int64) ([]byte, error) {
 	f, err := os.Open(file)
 	if err != nil {
 		return nil, &Failure{Exit: ExitMissing, Code: "no_file", Message: err.Error()}
 	}
 	defer f.Close()
-	raw, err := io.ReadAll(io.LimitReader(f, most+1))
-	if err == nil && int64(len(raw)) > most {
-		err = UsageError("%s is larger than %d KiB", Shorten(file), most>>10)
+	raw, err := io.ReadAll(io.LimitReader(f, maxBytes+1))
+	if err == nil && int64(len(raw)) > maxBytes {
+		err = UsageError("%s is larger than %d KiB", Shorten(file), maxBytes>>10)
 	}
 	return raw, err
 }

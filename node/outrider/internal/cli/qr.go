@@ -9,8 +9,8 @@ import (
 	"outrider/offline/deeplink"
 )
 
-// quietZone is the width of the blank margin that a QR scanner needs, in modules (ISO/IEC
-// 18004, 6.3.8).
+// quietZone is the width of the blank margin that a QR scanner needs, in modules, which are the
+// code's small squares (ISO/IEC 18004, 6.3.8).
 const quietZone = 4
 
 // ShowQR draws a link's QR code if the output is a terminal. If the link is too long or the

@@ -15,8 +15,8 @@ import (
 	"outrider/offline/invite"
 )
 
-// qrPixels is the side of one module in a PNG, in pixels. At 300 dpi a version 20 code is then
-// 71 mm wide.
+// qrPixels is the side of one module (small square) of a QR code in a PNG, in pixels. At 300
+// dpi a version 20 code is then 71 mm wide.
 const qrPixels = 8
 
 // QrWriter returns the encoder for a file name's extension, .png or .svg, or nil for any other.

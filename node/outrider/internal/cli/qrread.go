@@ -66,9 +66,10 @@ func readQR(r io.Reader) (text string, err error) {
 	return "", errNoQR
 }
 
-// ReadLinkFile returns up to most+1 bytes of a file, so that the caller can detect an oversized
-// one. If the file is a picture, it returns the text of its QR code instead, and sets pictured.
-func ReadLinkFile(path string, most int64) (raw []byte, pictured bool, err error) {
+// ReadLinkFile returns up to maxBytes+1 bytes of a file, so that the caller can detect an
+// oversized one. If the file is a picture, it returns the text of its QR code instead, and sets
+// isImage.
+func ReadLinkFile(path string, maxBytes int64) (raw []byte, isImage bool, err error) {
 	f, err := os.Open(path)
 	if err != nil {
 		return nil, false, &Failure{Exit: ExitMissing, Code: "no_file", Message: err.Error(), Hint: "give a link in quotes, a file, or - for standard input"}
@@ -76,7 +77,7 @@ func ReadLinkFile(path string, most int64) (raw []byte, pictured bool, err error
 	defer f.Close()
 	b := bufio.NewReader(f)
 	if head, _ := b.Peek(6); !isPicture(head) {
-		raw, err = io.ReadAll(io.LimitReader(b, most+1))
+		raw, err = io.ReadAll(io.LimitReader(b, maxBytes+1))
 		return raw, false, err
 	}
 	text, err := readQR(b)

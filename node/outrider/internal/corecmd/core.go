@@ -94,7 +94,8 @@ func showCore(a *cli.App, s wire.Core) {
 	}
 }
 
-// showCoreLink prints the backhaul's backlog, route and data budget.
+// showCoreLink prints the backlog, route and data budget of the backhaul, the long-range link
+// to the core.
 func showCoreLink(a *cli.App, s wire.Core) {
 	if s.Pending > 0 {
 		a.Printf("pending  %s at the core\n", cli.Plural(s.Pending, "item", "items"))
@@ -135,13 +136,13 @@ and short connection windows.`,
 	return c
 }
 
-// coreSync syncs with the core, and fails unless the sync completes within wait.
-func coreSync(ctx context.Context, a *cli.App, wait time.Duration) error {
-	if wait < time.Second || wait > 10*time.Minute {
+// coreSync syncs with the core, and fails unless the sync completes within timeout.
+func coreSync(ctx context.Context, a *cli.App, timeout time.Duration) error {
+	if timeout < time.Second || timeout > 10*time.Minute {
 		return cli.UsageError("--wait must be 1s to 10m")
 	}
 	var s wire.Core
-	if err := a.Do(ctx, http.MethodPost, "/v1/core/sync", wire.CoreSync{WaitS: int64(wait / time.Second)}, &s, func() { showCore(a, s) }); err != nil {
+	if err := a.Do(ctx, http.MethodPost, "/v1/core/sync", wire.CoreSync{WaitS: int64(timeout / time.Second)}, &s, func() { showCore(a, s) }); err != nil {
 		return err
 	}
 	if s.Code == "service" {
@@ -149,7 +150,7 @@ func coreSync(ctx context.Context, a *cli.App, wait time.Duration) error {
 			Hint: "everything is kept, and uploaded when the core's operator has repaired the service", Next: "outrider core status"}
 	}
 	if !s.Up {
-		return &cli.Failure{Exit: cli.ExitBusy, Code: "unreachable", Message: fmt.Sprintf("the core was not reached in %s: %s", wait, s.Error),
+		return &cli.Failure{Exit: cli.ExitBusy, Code: "unreachable", Message: fmt.Sprintf("the core was not reached in %s: %s", timeout, s.Error),
 			Hint: "everything is kept and uploaded automatically when the backhaul returns", Next: "outrider core status"}
 	}
 	if !s.InSync {

@@ -15,7 +15,8 @@ import (
 	"outrider/offline/coresync"
 )
 
-// devPort is the default first of the six ports of a development core, which runs three NATS
+// devPort is the default for the first of the six ports of a development core. A core is a
+// cluster of NATS servers that relays messages between sites; a development core runs three
 // servers on loopback.
 const devPort = 7431
 

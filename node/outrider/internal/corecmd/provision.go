@@ -12,7 +12,7 @@ import (
 )
 
 // coreProvisionCmd returns "core provision", which generates the settings and credentials of a
-// production core.
+// production core: the cluster of NATS servers that relays messages between sites.
 func coreProvisionCmd(a *cli.App) *cobra.Command {
 	plan := coresync.Plan{BoxGB: 10, FilesGB: 100}
 	c := &cobra.Command{

@@ -18,7 +18,8 @@ import (
 	"outrider/store/keep"
 )
 
-// Limits on the directory of credentials that a core's operator gives to a node.
+// Limits on the directory of credentials that a node gets from the operator of a core (the
+// optional relay servers).
 const (
 	maxCoreFileBytes = 64 << 10 // per file
 	maxCoreFiles     = 8
@@ -41,14 +42,14 @@ standard input.`,
 	}
 }
 
-// coreUse installs a core's credentials and settings in the data directory. from is the
-// directory with them, or "-" for settings on standard input.
-func coreUse(a *cli.App, from string) error {
+// coreUse installs a core's credentials and settings in the data directory. srcDir is the
+// directory that holds them, or "-" for settings on standard input.
+func coreUse(a *cli.App, srcDir string) error {
 	dir, err := a.Dir()
 	if err != nil {
 		return err
 	}
-	lines, files, err := readCoreDir(a.In, from)
+	lines, files, err := readCoreDir(a.In, srcDir)
 	if err != nil {
 		return &cli.Failure{Exit: cli.ExitMissing, Code: "no_core", Message: err.Error(), Hint: "name the directory nodes/NAME that outrider core provision has written"}
 	}
@@ -84,25 +85,26 @@ func coreUse(a *cli.App, from string) error {
 	return a.WriteErr
 }
 
-// readCoreDir reads the [core] settings in from, and the credential files that they name.
-func readCoreDir(in io.Reader, from string) (lines []byte, files map[string][]byte, err error) {
-	if from == "-" {
-		lines, err = io.ReadAll(io.LimitReader(in, maxCoreFileBytes))
+// readCoreDir reads the [core] settings and the credential files in srcDir. If srcDir is "-",
+// it reads only the settings, from stdin.
+func readCoreDir(stdin io.Reader, srcDir string) (lines []byte, files map[string][]byte, err error) {
+	if srcDir == "-" {
+		lines, err = io.ReadAll(io.LimitReader(stdin, maxCoreFileBytes))
 		return lines, nil, err
 	}
-	if lines, err = readSmall(filepath.Join(from, "core.toml")); err != nil {
+	if lines, err = readSmall(filepath.Join(srcDir, "core.toml")); err != nil {
 		return nil, nil, err
 	}
-	list, err := os.ReadDir(filepath.Join(from, "core"))
+	list, err := os.ReadDir(filepath.Join(srcDir, "core"))
 	if err != nil {
 		return nil, nil, err
 	}
 	if len(list) > maxCoreFiles {
-		return nil, nil, fmt.Errorf("%s has %d files, more than a core needs", filepath.Join(from, "core"), len(list))
+		return nil, nil, fmt.Errorf("%s has %d files, more than a core needs", filepath.Join(srcDir, "core"), len(list))
 	}
 	files = map[string][]byte{}
 	for _, f := range list {
-		if files[f.Name()], err = readSmall(filepath.Join(from, "core", f.Name())); err != nil {
+		if files[f.Name()], err = readSmall(filepath.Join(srcDir, "core", f.Name())); err != nil {
 			return nil, nil, err
 		}
 	}
@@ -142,19 +144,19 @@ var (
 	coreServer = regexp.MustCompile(`(?m)^[ \t]*servers[ \t]*=[ \t]*\[[ \t]*["']`)
 )
 
-// withCore inserts lines, a [core] table, into the TOML text settings, merging it with an
-// existing table. It fails if that table already names another core.
-func withCore(settings, lines string) (string, error) {
-	lines = strings.TrimSpace(strings.ReplaceAll(lines, "\r\n", "\n"))
-	if !strings.HasPrefix(lines, "[core]") {
+// withCore inserts newTable, the text of a [core] table, into a node's TOML settings, merging
+// it with an existing [core] table. It fails if the existing table already names another core.
+func withCore(settings, newTable string) (string, error) {
+	newTable = strings.TrimSpace(strings.ReplaceAll(newTable, "\r\n", "\n"))
+	if !strings.HasPrefix(newTable, "[core]") {
 		return "", errors.New("these are not core settings: they must begin with [core]")
 	}
-	if strings.Contains(settings, lines) {
+	if strings.Contains(settings, newTable) {
 		return settings, nil
 	}
 	at := coreTable.FindStringIndex(settings)
 	if at == nil {
-		return strings.TrimRight(settings, "\n") + "\n\n" + lines + "\n", nil
+		return strings.TrimRight(settings, "\n") + "\n\n" + newTable + "\n", nil
 	}
 	table := settings[at[1]:]
 	if next := anyTable.FindStringIndex(table); next != nil {
@@ -163,5 +165,5 @@ func withCore(settings, lines string) (string, error) {
 	if coreServer.MatchString(table) {
 		return "", errors.New("this node uses another core; first run: outrider config unset core")
 	}
-	return settings[:at[0]] + lines + settings[at[1]:], nil
+	return settings[:at[0]] + newTable + settings[at[1]:], nil
 }

@@ -47,9 +47,10 @@ func watchSwap(ctx context.Context, log *slog.Logger) {
 	}
 }
 
-// enoughLocked is a limit on locked memory, in bytes, that a node never approaches. The limit
-// counts address space, of which Go reserves several gigabytes, and a locked process that
-// exceeds it can allocate nothing.
+// enoughLocked is the smallest limit on locked memory, in bytes, under which the process locks
+// its memory. A node never approaches it. It must be this high because the limit counts address
+// space, of which Go reserves several gigabytes, and a locked process that exceeds the limit
+// can allocate nothing.
 const enoughLocked = 64 << 30
 
 // lockMemory locks each page of this process into RAM from its first use, and reports whether

@@ -73,9 +73,9 @@ nodes. A node that is asked individually also sends doctor's full findings.`,
 	return c
 }
 
-// showNode prints the last report of each node that has the name who, or whose ID starts with
-// those 8 or more characters.
-func showNode(ctx context.Context, a *cli.App, who string) error {
+// showNode prints the last report of each node that matches nameOrID: a node's name, or at
+// least the first 8 characters of its ID.
+func showNode(ctx context.Context, a *cli.App, nameOrID string) error {
 	c, err := a.Client()
 	if err != nil {
 		return err
@@ -87,7 +87,7 @@ func showNode(ctx context.Context, a *cli.App, who string) error {
 	err = &cli.Failure{Exit: cli.ExitMissing, Code: "not_found", Message: "no node has that name or id", Next: "outrider node list"}
 	for _, n := range all.Nodes {
 		switch {
-		case !strings.EqualFold(n.Name, who) && (len(who) < 8 || !strings.HasPrefix(n.ID, who)):
+		case !strings.EqualFold(n.Name, nameOrID) && (len(nameOrID) < 8 || !strings.HasPrefix(n.ID, nameOrID)):
 		case a.JSON:
 			err = a.Emit(n)
 		default:
@@ -227,16 +227,16 @@ func uploadProgram(ctx context.Context, a *cli.App, file string) (p wire.Program
 	return p, json.NewDecoder(resp.Body).Decode(&p)
 }
 
-// adminOrderCmd completes c as a command that has an admin sign an order to nodes. fill builds
-// the request, which is posted to path with the admin password. On success the command prints
-// done, and suggests the command next.
-func adminOrderCmd(a *cli.App, path, done, next string, c *cobra.Command, fill func(context.Context, *wire.NodesCall, []string) error) *cobra.Command {
+// adminOrderCmd completes c as a command that has an admin sign an order to nodes. The command
+// builds its request with fillRequest, and posts it to path with the admin password. On success
+// it prints successText and suggests nextCommand.
+func adminOrderCmd(a *cli.App, path, successText, nextCommand string, c *cobra.Command, fillRequest func(context.Context, *wire.NodesCall, []string) error) *cobra.Command {
 	var file string
 	c.Annotations = cli.Exits(cli.ExitNotRunning, cli.ExitRefused, cli.ExitMissing, cli.ExitConflict, cli.ExitBusy)
 	c.RunE = func(cmd *cobra.Command, args []string) error {
 		var in wire.NodesCall
 		var admin wire.AdminCall
-		if err := fill(cmd.Context(), &in, args); err != nil {
+		if err := fillRequest(cmd.Context(), &in, args); err != nil {
 			return err
 		}
 		if err := a.AdminPassword(cmd.Context(), &admin, file); err != nil {
@@ -244,16 +244,17 @@ func adminOrderCmd(a *cli.App, path, done, next string, c *cobra.Command, fill f
 		}
 		in.AdminPassword = admin.AdminPassword
 		return a.Do(cmd.Context(), http.MethodPost, path, in, nil, func() {
-			a.Printf("%s\n", done)
-			a.Next("%s", next)
+			a.Printf("%s\n", successText)
+			a.Next("%s", nextCommand)
 		})
 	}
 	cli.PasswordFlag(c, &file, "admin-password-file", "the admin password")
 	return c
 }
 
-// trialTimes holds the deadlines after which a node keeps or rolls back a change. It must
-// respond for watch, and must have a neighbour again before within has passed.
+// trialTimes holds the two deadlines by which a node decides whether to keep a change or roll
+// it back. The node must keep responding for the time given by --watch, and must have a
+// neighbour again within the time given by --within.
 type trialTimes struct{ watch, within time.Duration }
 
 func (t *trialTimes) flags(c *cobra.Command) {

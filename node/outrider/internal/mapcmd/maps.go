@@ -86,17 +86,17 @@ func showMaps(a *cli.App, list []wire.Map, none string) {
 	a.Table([]string{"NAME", "SIZE", "KIND", "ZOOM", "AREA"}, rows)
 }
 
-// mapFiles returns from if it is a file. For a directory, it returns the map files in it and in
-// its subdirectory "maps", and sets folder.
-func mapFiles(from string) (files []string, folder bool, err error) {
-	info, err := os.Stat(from)
+// mapFiles returns the map files at source. If source is a file, that is the only one. For a
+// directory, it returns the map files in it and in its subdirectory "maps", and sets isDir.
+func mapFiles(source string) (files []string, isDir bool, err error) {
+	info, err := os.Stat(source)
 	if errors.Is(err, fs.ErrNotExist) {
-		return nil, false, &cli.Failure{Exit: cli.ExitMissing, Code: "not_found", Message: "there is no file or directory " + from}
+		return nil, false, &cli.Failure{Exit: cli.ExitMissing, Code: "not_found", Message: "there is no file or directory " + source}
 	}
 	if err != nil || !info.IsDir() {
-		return []string{from}, false, err
+		return []string{source}, false, err
 	}
-	for _, dir := range []string{from, filepath.Join(from, "maps")} {
+	for _, dir := range []string{source, filepath.Join(source, "maps")} {
 		entries, _ := os.ReadDir(dir) // an unreadable directory counts as empty
 		for _, e := range entries {
 			if maps.IsTiles(e.Name()) && e.Name()[0] != '.' && !e.IsDir() {
@@ -105,14 +105,15 @@ func mapFiles(from string) (files []string, folder bool, err error) {
 		}
 	}
 	if len(files) == 0 {
-		err = &cli.Failure{Exit: cli.ExitMissing, Code: "not_found", Message: "no .pmtiles file, MBTiles or GeoPackage can be read in " + from, Next: "outrider help maps"}
+		err = &cli.Failure{Exit: cli.ExitMissing, Code: "not_found", Message: "no .pmtiles file, MBTiles or GeoPackage can be read in " + source, Next: "outrider help maps"}
 	}
 	return files, true, err
 }
 
-// addMaps uploads the map files at from, and returns the first error after trying them all.
-func addMaps(ctx context.Context, a *cli.App, from string) error {
-	files, folder, err := mapFiles(from)
+// addMaps uploads the map files at source, a file or directory. It tries them all, and returns
+// the first error.
+func addMaps(ctx context.Context, a *cli.App, source string) error {
+	files, isDir, err := mapFiles(source)
 	if err != nil {
 		return err
 	}
@@ -128,10 +129,10 @@ func addMaps(ctx context.Context, a *cli.App, from string) error {
 		switch {
 		case err == nil:
 			added.Maps = append(added.Maps, m)
-		case refused && folder && f.Code == "exists":
+		case refused && isDir && f.Code == "exists":
 		case first == nil:
 			first = err
-			if refused && folder {
+			if refused && isDir {
 				f.Message = filepath.Base(file) + ": " + f.Message
 			}
 		}

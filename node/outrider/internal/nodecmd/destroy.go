@@ -47,9 +47,9 @@ type destroyResult struct {
 	Node    string   `json:"node,omitempty"`
 	KeysMS  int64    `json:"keys_ms"` // milliseconds until all keys were erased
 	Backups []string `json:"backups_destroyed,omitempty"`
-	Away    []string `json:"backups_out_of_reach,omitempty"`
-	Archive []string `json:"archive_folders,omitempty"` // unencrypted archives, which are not erased
-	Core    []string `json:"core,omitempty"`            // core servers that may still hold encrypted messages
+	Away    []string `json:"backups_out_of_reach,omitempty"` // backups on drives that are not connected
+	Archive []string `json:"archive_folders,omitempty"`      // unencrypted archives, which are not erased
+	Core    []string `json:"core,omitempty"`                 // core servers that may still hold encrypted messages
 	Left    []string `json:"not_destroyed,omitempty"`
 	Others  []string `json:"other_files,omitempty"` // files in the data directory that are not the node's
 }
@@ -124,8 +124,8 @@ func holdsNode(dir string) bool {
 	return err == nil
 }
 
-// coreKeys returns the paths of the node's credentials for the core, which may be outside the
-// data directory.
+// coreKeys returns the paths of the node's credentials for the core (the optional relay
+// servers). These files may be outside the data directory.
 func coreKeys(dir string, c config.Core) (out []string) {
 	names := []string{c.SeedFile, c.KeyFile}
 	for _, w := range c.Ways() {

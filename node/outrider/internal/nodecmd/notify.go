@@ -32,8 +32,8 @@ func newNotifier(env func(string) string) notifier {
 	return n
 }
 
-// tell sends the given KEY=VALUE lines. Package net handles the leading @ of an abstract
-// socket's name.
+// tell sends the given KEY=VALUE lines to systemd. Package net handles the leading @ of an
+// abstract socket's name.
 func (n notifier) tell(state ...string) error {
 	if n.socket == "" {
 		return nil
@@ -52,18 +52,19 @@ func (n notifier) tell(state ...string) error {
 	return nil
 }
 
-// watch pings systemd's watchdog until ctx ends, each time only after alive has succeeded. If
-// the node hangs, the pings stop and systemd restarts it.
-func (n notifier) watch(ctx context.Context, pid int, alive func(context.Context) error, log *slog.Logger) {
+// watch pings systemd's watchdog until ctx ends. It calls checkAlive before each ping, and
+// skips the ping if that fails. If the node hangs, the pings therefore stop and systemd
+// restarts it.
+func (n notifier) watch(ctx context.Context, pid int, checkAlive func(context.Context) error, log *slog.Logger) {
 	if n.socket == "" || n.period == 0 || n.pid != "" && n.pid != strconv.Itoa(pid) {
 		return
 	}
 	tick := time.NewTicker(n.period / 4)
 	defer tick.Stop()
 	for {
-		once, done := context.WithTimeout(ctx, n.period/2)
-		err := alive(once)
-		done()
+		checkCtx, cancel := context.WithTimeout(ctx, n.period/2)
+		err := checkAlive(checkCtx)
+		cancel()
 		if err == nil {
 			err = n.tell("WATCHDOG=1")
 		}
@@ -81,9 +82,9 @@ func (n notifier) watch(ctx context.Context, pid int, alive func(context.Context
 	}
 }
 
-// alive returns a function that requests the status of the node on dir through its
-// socket. A response shows that the API works and, once the node has fully started, that the
-// mesh agent does too.
+// alive returns a liveness check, which requests the node's status through the socket in the
+// data directory dir. A response shows that the API works and, once the node has fully started,
+// that the mesh agent does too.
 func alive(dir string) func(context.Context) error {
 	c := cli.NewClient(dir)
 	return func(ctx context.Context) error {

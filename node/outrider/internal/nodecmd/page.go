@@ -75,8 +75,8 @@ func describeWebApp(ctx context.Context, a *cli.App, caFor, networkCA string) er
 	return a.Do(ctx, http.MethodPost, "/v1/page/ca", wire.OpenCA{ForS: &seconds}, &info, show)
 }
 
-// showPage prints the web app's addresses and CAs, and a QR code of the CA download if that is
-// open, or else of the web app.
+// showPage prints the web app's addresses and CAs, and a QR code. The code leads to the CA
+// download while the node offers one, and otherwise to the web app.
 func showPage(a *cli.App, p wire.Page) {
 	for _, u := range p.URLs {
 		a.Printf("web app      %s\n", cli.Clean(u))
@@ -122,9 +122,10 @@ func showPage(a *cli.App, p wire.Page) {
 	a.ShowQR(qrURL + "#") // our QR encoder splits a link at its "#"
 }
 
-// showAuthority prints a CA, labelled what, with its fingerprints in the forms that devices display.
-func showAuthority(a *cli.App, what string, ca wire.Authority) {
-	a.Printf("%-12s %s\n", what, cli.Clean(ca.Name))
+// showAuthority prints a CA under the given label, with its fingerprints in the forms that
+// devices display.
+func showAuthority(a *cli.App, label string, ca wire.Authority) {
+	a.Printf("%-12s %s\n", label, cli.Clean(ca.Name))
 	pairs := strings.Split(ca.SHA256, ":")
 	for len(pairs) > 8 {
 		a.Printf("SHA-256      %s\n", cli.Clean(strings.Join(pairs[:8], ":")))

@@ -50,21 +50,21 @@ node need not be running. Review the file before sharing it.`,
 	return c
 }
 
-// writeReport writes the report to a new file in the directory to, and returns its path.
-func writeReport(ctx context.Context, a *cli.App, to string, addresses bool) (string, error) {
+// writeReport writes the report to a new file in outDir, and returns the file's path.
+func writeReport(ctx context.Context, a *cli.App, outDir string, keepAddresses bool) (string, error) {
 	dir, err := a.Dir()
 	if err != nil {
 		return "", err
 	}
-	if st, err := os.Stat(to); err != nil || !st.IsDir() {
-		return "", &cli.Failure{Exit: cli.ExitMissing, Code: "no_folder", Message: "there is no folder " + to, Hint: "is the drive mounted?"}
+	if st, err := os.Stat(outDir); err != nil || !st.IsDir() {
+		return "", &cli.Failure{Exit: cli.ExitMissing, Code: "no_folder", Message: "there is no folder " + outDir, Hint: "is the drive mounted?"}
 	}
 	now := time.Now()
-	parts, err := reportParts(ctx, a, dir, now, addresses)
+	parts, err := reportParts(ctx, a, dir, now, keepAddresses)
 	if err != nil {
 		return "", err
 	}
-	path := filepath.Join(to, "outrider-report-"+now.UTC().Format("20060102-150405")+".zip")
+	path := filepath.Join(outDir, "outrider-report-"+now.UTC().Format("20060102-150405")+".zip")
 	f, err := os.OpenFile(path, os.O_CREATE|os.O_EXCL|os.O_WRONLY, 0o600)
 	if err != nil {
 		return "", &cli.Failure{Exit: cli.ExitSetup, Code: "not_written", Message: "report: " + err.Error()}
@@ -77,12 +77,12 @@ func writeReport(ctx context.Context, a *cli.App, to string, addresses bool) (st
 }
 
 // reportParts gathers the report's files. A part that cannot be read contains the error instead.
-func reportParts(ctx context.Context, a *cli.App, dir string, now time.Time, addresses bool) ([]report.Part, error) {
+func reportParts(ctx context.Context, a *cli.App, dir string, now time.Time, keepAddresses bool) ([]report.Part, error) {
 	e, err := doctorEnv(ctx, a)
 	if err != nil {
 		return nil, err
 	}
-	red := newRedactor(ctx, a, e, addresses)
+	red := newRedactor(ctx, a, e, keepAddresses)
 	lines, err := report.Lines(dir)
 	if err != nil {
 		lines = append(lines, err.Error()...)

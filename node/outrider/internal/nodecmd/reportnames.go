@@ -18,9 +18,9 @@ import (
 
 // newRedactor returns a redactor for all the names that could appear in a report: those from
 // the settings and the machine, and those that the node reveals without a password. Host names
-// and addresses are kept if addresses is set.
-func newRedactor(ctx context.Context, a *cli.App, e doctor.Env, addresses bool) *report.Redactor {
-	r := &report.Redactor{Addresses: addresses}
+// and addresses are kept if keepAddresses is set.
+func newRedactor(ctx context.Context, a *cli.App, e doctor.Env, keepAddresses bool) *report.Redactor {
+	r := &report.Redactor{Addresses: keepAddresses}
 	r.Hide("folder", e.Dir)
 	r.Hide("node", e.Running.Radio.FailingDials...)
 	for _, radio := range e.Running.Radio.Packet {
@@ -46,7 +46,7 @@ func newRedactor(ctx context.Context, a *cli.App, e doctor.Env, addresses bool) 
 		r.Hide("user", u.Username, u.Name)
 	}
 	hidePeople(ctx, a, r)
-	if !addresses {
+	if !keepAddresses {
 		hideHosts(r, e)
 	}
 	return r

@@ -26,37 +26,37 @@ func (s *screen) paint(lines []string, width, height int) string {
 		s.height = height
 	}
 	for i := range max(len(lines), len(s.lines)) {
-		var was, now string
+		var oldText, newText string
 		if i < len(s.lines) {
-			was = s.lines[i]
+			oldText = s.lines[i]
 		}
 		if i < len(lines) {
-			now = lines[i]
+			newText = lines[i]
 		}
-		writeRowDiff(&b, i+1, []rune(was), []rune(now))
+		writeRowDiff(&b, i+1, []rune(oldText), []rune(newText))
 	}
 	s.lines = append(s.lines[:0:0], lines...)
 	return b.String()
 }
 
-// writeRowDiff writes the output that changes a row from was to now: the span that differs, and
-// an erase sequence if the row has become shorter.
-func writeRowDiff(b *strings.Builder, row int, was, now []rune) {
+// writeRowDiff writes the output that changes a row from oldText to newText: the span that
+// differs, and an erase sequence if the row has become shorter.
+func writeRowDiff(b *strings.Builder, row int, oldText, newText []rune) {
 	first := 0
-	for first < len(was) && first < len(now) && was[first] == now[first] {
+	for first < len(oldText) && first < len(newText) && oldText[first] == newText[first] {
 		first++
 	}
-	if first == len(was) && first == len(now) {
+	if first == len(oldText) && first == len(newText) {
 		return
 	}
-	last := len(now)
-	if len(was) == len(now) {
-		for last > first && was[last-1] == now[last-1] {
+	last := len(newText)
+	if len(oldText) == len(newText) {
+		for last > first && oldText[last-1] == newText[last-1] {
 			last--
 		}
 	}
-	fmt.Fprintf(b, "\x1b[%d;%dH%s", row, first+1, string(now[first:last]))
-	if len(was) > len(now) {
+	fmt.Fprintf(b, "\x1b[%d;%dH%s", row, first+1, string(newText[first:last]))
+	if len(oldText) > len(newText) {
 		b.WriteString("\x1b[K")
 	}
 }

@@ -20,18 +20,19 @@ import (
 	"outrider/node/outrider/internal/provision"
 )
 
-// newSupervisor returns the supervisor of the node on dir, which runs updates on trial and
-// rolls them back. The caller supplies the function that runs the node in this process. file is
-// the settings file, if one was given.
-func newSupervisor(a *cli.App, dir, file string, log *slog.Logger) *boot.Guard {
+// newSupervisor returns the supervisor of the node whose data directory is dir. The supervisor
+// runs each update for a trial period, and rolls it back if it fails. The caller must still
+// supply the function that runs the node in this process. settingsFile is empty unless one was
+// given.
+func newSupervisor(a *cli.App, dir, settingsFile string, log *slog.Logger) *boot.Guard {
 	g := &boot.Guard{
 		Dir: dir, Version: a.Version, Args: []string{"up", "--dir", dir}, Env: os.Environ(), Out: a.Out, Err: a.Err, Log: log,
 		Busy:    func() bool { return home.Locked(dir) },
 		Network: func() (identity.NetworkID, bool) { return home.NetworkOf(dir) },
 	}
 	g.Program, _ = os.Executable() // on failure, a trial reports that it cannot start
-	if file != "" {
-		g.Args = append(g.Args, "--config", file)
+	if settingsFile != "" {
+		g.Args = append(g.Args, "--config", settingsFile)
 	}
 	if a.JSON {
 		g.Args = append(g.Args, "--json")
@@ -45,18 +46,19 @@ func newSupervisor(a *cli.App, dir, file string, log *slog.Logger) *boot.Guard {
 	return g
 }
 
-// expectedVersion returns the version that the node on dir should run: that of an installed
-// update if it is newer than version.
-func expectedVersion(dir, version string) string {
+// expectedVersion returns the version that the node in dir should run: that of an installed
+// update, if it is newer than ownVersion, and otherwise ownVersion.
+func expectedVersion(dir, ownVersion string) string {
 	s, _ := boot.Load(dir)
-	if updated := s.Setup().Version(); note.Newer(updated, version) {
+	if updated := s.Setup().Version(); note.Newer(updated, ownVersion) {
 		return updated
 	}
-	return version
+	return ownVersion
 }
 
-// newBox returns the hooks through which the node restarts, reads and edits its settings, and
-// runs doctor, in order to report to admins and follow their orders.
+// newBox returns the hooks (a fleet.Box) through which the node restarts, reads and edits its
+// settings, and runs the checks of "outrider doctor". The node needs them to report to admins
+// and to follow their orders.
 func newBox(a *cli.App, dir, file string, c config.Config, restart func()) fleet.Box {
 	return fleet.Box{
 		Restart: restart, Editor: provision.NewSettingsEditor(a, dir, file),

@@ -174,9 +174,9 @@ func waitForQuit(ctx context.Context, in *os.File, until time.Time) bool {
 }
 
 // renderTop formats the display as lines of at most width-1 characters, with rates measured
-// from before to now. If height is not 0, it omits the neighbours that do not fit.
+// between the two samples. If height is not 0, it omits the neighbours that do not fit.
 func renderTop(before, now topSample, width, height int) []string {
-	h, took := now.health, now.at.Sub(before.at).Seconds()
+	h, elapsedS := now.health, now.at.Sub(before.at).Seconds()
 	lines := []string{
 		fmt.Sprintf("%s  up %s  outrider %s", contactText(h), duration(h.UptimeS), cli.Clean(h.Version)),
 		fmt.Sprintf("clock %s%s  memory %s  users %d/%d", h.Clock.Source, floorText(h), cli.BytesText(int64(h.Memory.ResidentBytes)), h.UsersUnlocked, h.UsersUnlocked+h.UsersLocked),
@@ -193,11 +193,11 @@ func renderTop(before, now topSample, width, height int) []string {
 		if i < len(before.health.Links) {
 			was = before.health.Links[i]
 		}
-		lines = append(lines, fmt.Sprintf("%-5s %4d %6d %9s %9s", l.Class, l.Contacts, l.Waiting, rate(l.Received, was.Received, took), rate(l.Sent, was.Sent, took)))
+		lines = append(lines, fmt.Sprintf("%-5s %4d %6d %9s %9s", l.Class, l.Contacts, l.Waiting, rate(l.Received, was.Received, elapsedS), rate(l.Sent, was.Sent, elapsedS)))
 	}
 	lines = append(lines, "", fmt.Sprintf("%-14s %-4s %9s %9s  %s", "NEIGHBOUR", "", "in/s", "out/s", "address"))
 	foot := fmt.Sprintf("q quits  refused %d  foreign %d  again %d", h.Refused+h.Crowded, h.Foreign, h.Counters.Duplicates)
-	rows := neighbourRows(before, now, took)
+	rows := neighbourRows(before, now, elapsedS)
 	if height > 0 && height < spacedHeight {
 		lines = slices.DeleteFunc(lines, func(l string) bool { return l == "" })
 	}
@@ -214,9 +214,9 @@ func renderTop(before, now topSample, width, height int) []string {
 	return lines
 }
 
-// neighbourRows returns one row for each neighbour, those in contact first. took is the seconds
-// between the samples.
-func neighbourRows(before, now topSample, took float64) (rows []string) {
+// neighbourRows returns one row for each neighbour, those in contact first. elapsedS is the
+// time between the two samples, in seconds.
+func neighbourRows(before, now topSample, elapsedS float64) (rows []string) {
 	was := map[string]wire.Link{}
 	for _, l := range before.links {
 		was[l.Node] = l
@@ -228,7 +228,7 @@ func neighbourRows(before, now topSample, took float64) (rows []string) {
 			name = cli.ShortID(l.Node)
 		}
 		row := fmt.Sprintf("%-14s %-4s %9s %9s  %s", clip(cli.Clean(name), 14), cli.LinkState(l.Up, l.Blocked),
-			rate(l.RxBytes, was[l.Node].RxBytes, took), rate(l.TxBytes, was[l.Node].TxBytes, took), cli.Clean(l.Addr))
+			rate(l.RxBytes, was[l.Node].RxBytes, elapsedS), rate(l.TxBytes, was[l.Node].TxBytes, elapsedS), cli.Clean(l.Addr))
 		if l.Up {
 			up = append(up, row)
 		} else {
@@ -281,9 +281,10 @@ func duration(s int64) string {
 	return fmt.Sprintf("%d d", s/86400)
 }
 
-func clip(s string, most int) string {
-	if r := []rune(s); len(r) > most {
-		return string(r[:max(0, most)])
+// clip cuts s to at most the given number of characters.
+func clip(s string, maxRunes int) string {
+	if r := []rune(s); len(r) > maxRunes {
+		return string(r[:max(0, maxRunes)])
 	}
 	return s
 }

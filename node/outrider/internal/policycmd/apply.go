@@ -42,10 +42,10 @@ those of one kind, the highest version applies.`,
 	return c
 }
 
-// submitPolicyLink reads an exported policy from arg, posts it to the API route path, and
-// prints the result with show. It works whether or not the node is running. A config link (an
-// admin's signed change of another kind) is passed to openConfigLink.
-func submitPolicyLink(ctx context.Context, a *cli.App, arg string, f linkInputFlags, path string, show func(wire.OpenedConfig)) error {
+// submitPolicyLink reads an exported policy from arg, posts it to the API route at path, and
+// passes the result to printResult. It works whether or not the node is running. If the link
+// holds an admin's signed change other than a policy, openConfigLink handles it instead.
+func submitPolicyLink(ctx context.Context, a *cli.App, arg string, f linkInputFlags, path string, printResult func(wire.OpenedConfig)) error {
 	given, file, err := readConfig(a, arg, f.passwordFile == "")
 	if err != nil {
 		return err
@@ -75,20 +75,20 @@ func submitPolicyLink(ctx context.Context, a *cli.App, arg string, f linkInputFl
 	if err != nil {
 		return err
 	}
-	return a.Answer(raw, func() { show(v) })
+	return a.Answer(raw, func() { printResult(v) })
 }
 
 // readConfig reads an exported policy from arg: a link, "-" for standard input, or the name of
-// a file or picture. file reports whether it came as a file, which outranks a link. alone is
-// set if no password file was given.
-func readConfig(a *cli.App, arg string, alone bool) (found deeplink.Found, file bool, err error) {
+// a file or picture. isFile reports whether the policy came as a file, which overrides a policy
+// from a link. The caller sets seekPassword if no password file was given.
+func readConfig(a *cli.App, arg string, seekPassword bool) (found deeplink.Found, isFile bool, err error) {
 	switch {
 	case arg == "-":
-		found, err = a.LinkFromInput(policyFileMax, alone)
+		found, err = a.LinkFromInput(policyFileMax, seekPassword)
 	case !strings.Contains(arg, "#"):
 		var pictured bool
 		found, pictured, err = cli.LinkFromFile(arg, policyFileMax)
-		file = !pictured // a QR code holds a link
+		isFile = !pictured // a QR code holds a link
 	default:
 		found, err = deeplink.Find(arg)
 	}
@@ -96,7 +96,7 @@ func readConfig(a *cli.App, arg string, alone bool) (found deeplink.Found, file 
 	if f, ok := errors.AsType[*cli.Failure](err); ok && f.Message == api.Sentence(deeplink.ErrDamaged) {
 		f.Message = "this policy is damaged or incomplete"
 	}
-	return found, file, err
+	return found, isFile, err
 }
 
 // showOpened prints a verified policy, and what applying it would change.

@@ -56,9 +56,9 @@ whose policy has --guests off and is sent over the mesh like any other.`,
 	return c
 }
 
-// guestCommand returns a command that issues a new policy for blockedGuests. change edits the
-// request, given the guest's user ID.
-func guestCommand(a *cli.App, name, short, long string, change func(q *wire.NewConfig, id string)) *cobra.Command {
+// guestCommand returns a command that issues a new policy for blockedGuests. The command calls
+// editRequest with the request and the guest's user ID.
+func guestCommand(a *cli.App, name, short, long string, editRequest func(q *wire.NewConfig, id string)) *cobra.Command {
 	f := policyFlags{isNew: true}
 	c := &cobra.Command{
 		Use: name + " GUEST", Short: short, Long: long,
@@ -77,7 +77,7 @@ func guestCommand(a *cli.App, name, short, long string, change func(q *wire.NewC
 				return &cli.Failure{Exit: cli.ExitMissing, Code: "not_found", Message: fmt.Sprintf("%d guests are called %q here; give the name or id of one", len(found), cli.Shorten(args[0])), Next: "outrider policy guests --json"}
 			}
 			q := wire.NewConfig{Group: blockedGuests, Push: true}
-			change(&q, found[0].UserID)
+			editRequest(&q, found[0].UserID)
 			return policyIssue(cmd.Context(), a, q, f)
 		},
 	}

@@ -26,7 +26,7 @@ const policyFileMax = 128 << 10
 // policyFlags holds the flags of the commands that issue a policy.
 type policyFlags struct {
 	members, add, remove    []string
-	clear                   []string // --in-the-clear
+	inTheClear              []string // --in-the-clear
 	rooms, networkRooms     []string
 	compliance, ttl, maxAge string
 	adminFile, passwordFile string
@@ -155,7 +155,7 @@ func issueFlags(c *cobra.Command, f *policyFlags) {
 	optionFlags(c)
 	fl.StringArrayVar(&f.rooms, "room", nil, "title of a room for all members (repeatable); rooms not listed are frozen; none for no room")
 	fl.StringArrayVar(&f.networkRooms, "network-room", nil, "like --room, for everyone in the network")
-	fl.StringArrayVar(&f.clear, "in-the-clear", nil, "title of such a room that feeds may forward unencrypted (repeatable); replaces the list; none for no room")
+	fl.StringArrayVar(&f.inTheClear, "in-the-clear", nil, "title of such a room that feeds may forward unencrypted (repeatable); replaces the list; none for no room")
 	fl.StringVar(&f.compliance, "compliance", "", "the archive user, by name or id; none for no archive")
 	fl.StringVar(&f.ttl, "ttl", "", "how long it can be applied, such as 36h or 5d (default 7d; 24h with an archive user; unlimited over the mesh)")
 	fl.StringVar(&f.maxAge, "max-age", "", "reject it once older than this by any admin-signed time, regardless of the node's clock")
@@ -164,7 +164,7 @@ func issueFlags(c *cobra.Command, f *policyFlags) {
 
 // request converts the flags to the API request for a group's next policy version.
 func (f policyFlags) request(cmd *cobra.Command, group string) (q wire.NewConfig, err error) {
-	q = wire.NewConfig{Group: group, Members: f.members, Add: f.add, Remove: f.remove, Open: f.open, Again: f.again, Rooms: orNone(f.rooms), NetworkRooms: orNone(f.networkRooms), Clear: orNone(f.clear)}
+	q = wire.NewConfig{Group: group, Members: f.members, Add: f.add, Remove: f.remove, Open: f.open, Again: f.again, Rooms: orNone(f.rooms), NetworkRooms: orNone(f.networkRooms), Clear: orNone(f.inTheClear)}
 	if q.Settings, err = givenOptions(cmd); err != nil {
 		return q, err
 	}
@@ -191,8 +191,8 @@ func (f policyFlags) request(cmd *cobra.Command, group string) (q wire.NewConfig
 	return q, nil
 }
 
-// orNone converts the single value "none" to an empty list, which clears the previous value. A
-// nil list keeps it.
+// orNone converts a flag's single value "none" to an empty list. In a request, an empty list
+// clears the previous value, and a nil list keeps it.
 func orNone(titles []string) []string {
 	if len(titles) == 1 && titles[0] == "none" {
 		return []string{}

@@ -152,9 +152,9 @@ func simFiles(a *cli.App, f simFlags) (t *trace.Trace, load []trace.Message, err
 	return t, load, err
 }
 
-// readFile calls read on a file, or on standard input if path is "-". A parse error is prefixed
-// with path.
-func readFile(a *cli.App, path string, read func(io.Reader) error) error {
+// readFile passes a file, or standard input if path is "-", to the function parse. A parse
+// error is prefixed with path.
+func readFile(a *cli.App, path string, parse func(io.Reader) error) error {
 	in := io.NopCloser(a.In)
 	if path != "-" {
 		f, err := os.Open(path)
@@ -166,14 +166,14 @@ func readFile(a *cli.App, path string, read func(io.Reader) error) error {
 		}
 		in = f
 	}
-	if err := errors.Join(read(in), in.Close()); err != nil {
+	if err := errors.Join(parse(in), in.Close()); err != nil {
 		return &cli.Failure{Exit: cli.ExitUsage, Code: "bad_file", Message: path + ": " + err.Error(), Next: "outrider sim --help"}
 	}
 	return nil
 }
 
-// parseWindow returns the span of the trace to replay. from and until are each empty, an offset
-// from the trace's start, or a time in the trace's own format.
+// parseWindow returns the span of the trace to replay, given the values of --from and --until.
+// Each value is empty, an offset from the trace's start, or a time in the trace's own format.
 func parseWindow(t *trace.Trace, from, until string) (first, last time.Duration, err error) {
 	first, last = t.Span()
 	begin := first

@@ -46,9 +46,9 @@ receives.`,
 	return c
 }
 
-// atakEnrolment holds the flags of "atak enroll" and "atak invite". to is the output file, and
-// layout the kind of client (--for).
-type atakEnrolment struct{ to, address, layout, passwordFile string }
+// atakEnrolment holds the flags of "atak enroll" and "atak invite". outFile is the value of
+// --to or --trust, and layout is the kind of client (--for).
+type atakEnrolment struct{ outFile, address, layout, passwordFile string }
 
 func (e *atakEnrolment) flags(c *cobra.Command) {
 	c.Flags().StringVar(&e.address, "address", "", "IPv4 address or host name at which the client reaches this node (default its Wi-Fi, or a network without other nodes)")
@@ -75,12 +75,12 @@ import, and withdraw it if the device is lost.`,
 			return atakEnroll(cmd.Context(), a, args[0], e)
 		},
 	}
-	c.Flags().StringVar(&e.to, "to", "", "write the package to this file (default outrider-NAME.zip here)")
+	c.Flags().StringVar(&e.outFile, "to", "", "write the package to this file (default outrider-NAME.zip here)")
 	e.flags(c)
 	return c
 }
 
-// atakEnroll writes a connection package for the user name to a new file, which it removes on
+// atakEnroll writes a connection package for the named user to a new file, which it removes on
 // failure.
 func atakEnroll(ctx context.Context, a *cli.App, name string, e atakEnrolment) error {
 	c, err := a.Client()
@@ -90,19 +90,19 @@ func atakEnroll(ctx context.Context, a *cli.App, name string, e atakEnrolment) e
 	if !cli.Running(ctx, c.Dir) { // before asking for a password
 		return c.TransportError(ctx, fs.ErrNotExist)
 	}
-	if e.to == "" {
-		e.to = "outrider-" + filepath.Base(filepath.Clean("/"+name)) + ".zip"
+	if e.outFile == "" {
+		e.outFile = "outrider-" + filepath.Base(filepath.Clean("/"+name)) + ".zip"
 	}
-	f, err := os.OpenFile(e.to, os.O_CREATE|os.O_EXCL|os.O_WRONLY, 0o600) // fail before a certificate is issued
+	f, err := os.OpenFile(e.outFile, os.O_CREATE|os.O_EXCL|os.O_WRONLY, 0o600) // fail before a certificate is issued
 	if errors.Is(err, fs.ErrExist) {
-		return &cli.Failure{Exit: cli.ExitConflict, Code: "exists", Message: e.to + " already exists and was not touched", Hint: "choose another file with --to"}
+		return &cli.Failure{Exit: cli.ExitConflict, Code: "exists", Message: e.outFile + " already exists and was not touched", Hint: "choose another file with --to"}
 	}
 	if err != nil {
 		return &cli.Failure{Exit: cli.ExitUsage, Code: "no_file", Message: "write package: " + err.Error()}
 	}
 	header, err := writeATAKPackage(ctx, a, c, f, name, e)
 	if err = errors.Join(err, f.Close()); err != nil {
-		if rerr := os.Remove(e.to); rerr != nil {
+		if rerr := os.Remove(e.outFile); rerr != nil {
 			err = errors.Join(err, rerr)
 		}
 		var known *cli.Failure
@@ -115,10 +115,10 @@ func atakEnroll(ctx context.Context, a *cli.App, name string, e atakEnrolment) e
 	host := header.Get("X-Outrider-Host")
 	others := strings.Fields(header.Get("X-Outrider-Other-Hosts"))
 	if a.JSON {
-		return a.Emit(map[string]string{"id": id, "file": e.to, "address": host, "other_addresses": strings.Join(others, " ")})
+		return a.Emit(map[string]string{"id": id, "file": e.outFile, "address": host, "other_addresses": strings.Join(others, " ")})
 	}
 	how := cmp.Or(map[string]string{"itak": "Import it in iTAK as a server package", "pem": "Unpack it for the program"}[e.layout], "Import it in ATAK (Import Manager, Local SD)")
-	a.Printf("%s is %s's client %s. %s, then delete it.\n", cli.Clean(e.to), cli.Clean(name), cli.Clean(id[:min(8, len(id))]), how)
+	a.Printf("%s is %s's client %s. %s, then delete it.\n", cli.Clean(e.outFile), cli.Clean(name), cli.Clean(id[:min(8, len(id))]), how)
 	if host != "" { // older nodes do not send it
 		a.Printf("The client connects to %s.\n", cli.Clean(host))
 	}

@@ -49,16 +49,16 @@ also do this themselves in the web app, under More.`,
 		Annotations: cli.Exits(cli.ExitNotRunning, cli.ExitMissing, cli.ExitRefused, cli.ExitConflict, cli.ExitBusy),
 		RunE:        func(cmd *cobra.Command, args []string) error { return atakInvite(cmd.Context(), a, args[0], e) },
 	}
-	c.Flags().StringVar(&e.to, "trust", "", "write the trust package to this new file")
+	c.Flags().StringVar(&e.outFile, "trust", "", "write the trust package to this new file")
 	e.flags(c)
 	return c
 }
 
-// atakInvite creates a one-time enrolment password for the user name, prints it with its link
+// atakInvite creates a one-time enrolment password for the named user, prints it with its link
 // and QR code, and writes the trust package if one was requested.
 func atakInvite(ctx context.Context, a *cli.App, name string, e atakEnrolment) error {
-	if _, err := os.Lstat(e.to); err == nil {
-		return &cli.Failure{Exit: cli.ExitConflict, Code: "exists", Message: e.to + " already exists and was not touched", Hint: "choose another file with --trust"}
+	if _, err := os.Lstat(e.outFile); err == nil {
+		return &cli.Failure{Exit: cli.ExitConflict, Code: "exists", Message: e.outFile + " already exists and was not touched", Hint: "choose another file with --trust"}
 	}
 	password, err := takPassword(ctx, a, name, e.passwordFile)
 	if err != nil {
@@ -76,10 +76,10 @@ func atakInvite(ctx context.Context, a *cli.App, name string, e atakEnrolment) e
 		a.Printf("%s\n\nserver    %s, enrolment on port %d\nname      %s\npassword  %s (once, for 15 minutes)\n", cli.Clean(link), cli.Clean(inv.Host), inv.Port, cli.Clean(inv.Name), cli.Clean(inv.Token))
 		printOtherHosts(a, inv.OtherHosts)
 	})
-	if err != nil || e.to == "" {
+	if err != nil || e.outFile == "" {
 		return err
 	}
-	if err := os.WriteFile(e.to, inv.Trust, 0o600); err != nil {
+	if err := os.WriteFile(e.outFile, inv.Trust, 0o600); err != nil {
 		return &cli.Failure{Exit: cli.ExitUsage, Code: "no_file", Message: "write trust package: " + err.Error()}
 	}
 	return nil

@@ -272,17 +272,17 @@ func (v *inviter) makeLinks(ctx context.Context, ttl time.Duration) (err error) 
 	})
 }
 
-// withBatches calls do with a function that issues join links: through the running node, or
-// directly on the data directory if no node runs.
-func withBatches(ctx context.Context, a *cli.App, dir string, do func(provision.IssueBatch) error) error {
+// withBatches passes a function that issues join links to the callback fn. The links are issued
+// through the running node, or directly on the data directory if no node runs.
+func withBatches(ctx context.Context, a *cli.App, dir string, fn func(provision.IssueBatch) error) error {
 	if !cli.Running(ctx, dir) {
-		return provision.LocalBatches(dir, do)
+		return provision.LocalBatches(dir, fn)
 	}
 	c, err := a.Client()
 	if err != nil {
 		return err
 	}
-	return do(func(ctx context.Context, q wire.NewUsers) (out wire.AddedUsers, err error) {
+	return fn(func(ctx context.Context, q wire.NewUsers) (out wire.AddedUsers, err error) {
 		_, err = c.Call(ctx, http.MethodPost, "/v1/network/users/batch", q, &out)
 		return out, err
 	})
@@ -315,8 +315,8 @@ func (v *inviter) recordMembership(i int, group string) {
 	p.Groups = append(slices.DeleteFunc(p.Groups, func(g string) bool { return g == "default" }), group)
 }
 
-// show prints the result. printed is set if the output file has invitations.
-func (v *inviter) show(printed bool) error {
+// show prints the result. hasInvitations says that the output file holds invitations to print.
+func (v *inviter) show(hasInvitations bool) error {
 	groups := v.missing() // not empty only in a dry run
 	for _, g := range slices.Sorted(maps.Keys(groups)) {
 		for _, i := range groups[g] {
@@ -332,7 +332,7 @@ func (v *inviter) show(printed bool) error {
 	for _, c := range v.list.Columns {
 		out.Columns = append(out.Columns, wire.ListColumn(c))
 	}
-	if printed {
+	if hasInvitations {
 		out.Sheets = v.out
 	}
 	if v.a.JSON {
@@ -342,7 +342,7 @@ func (v *inviter) show(printed bool) error {
 	for _, g := range slices.Sorted(maps.Keys(groups)) {
 		v.a.Printf("%s would be added to group %s\n", cli.Plural(len(groups[g]), "person", "people"), g)
 	}
-	if !printed {
+	if !hasInvitations {
 		if v.adminPassword == "" {
 			v.a.Printf("nothing was changed\n")
 		}

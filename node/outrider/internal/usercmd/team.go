@@ -65,10 +65,11 @@ share it as a file, or print invitations with "outrider user invite".`,
 	return c
 }
 
-// ownLink returns the binary join link of one user. For a team link, which bundles one link for
-// each name, that is the link for the name as. Any other link is returned unchanged.
-func ownLink(ctx context.Context, frame, password []byte, as string) ([]byte, error) {
-	if as == "" && !deeplink.MayBeTeam(frame) {
+// ownLink returns the binary join link of one user, given a binary link (frame). A team link
+// contains one link for each of several names, and ownLink returns the one for userName. Any
+// other link is returned unchanged.
+func ownLink(ctx context.Context, frame, password []byte, userName string) ([]byte, error) {
+	if userName == "" && !deeplink.MayBeTeam(frame) {
 		return frame, nil
 	}
 	f, err := deeplink.Open(ctx, frame, password)
@@ -76,7 +77,7 @@ func ownLink(ctx context.Context, frame, password []byte, as string) ([]byte, er
 		return nil, provision.Explain(err)
 	}
 	seats, err := f.Seats()
-	if errors.Is(err, deeplink.ErrNoTeam) && as == "" {
+	if errors.Is(err, deeplink.ErrNoTeam) && userName == "" {
 		return frame, nil
 	}
 	if err != nil {
@@ -84,7 +85,7 @@ func ownLink(ctx context.Context, frame, password []byte, as string) ([]byte, er
 	}
 	var names []string
 	for _, s := range seats {
-		if typed.SameName(s.Name, as) {
+		if typed.SameName(s.Name, userName) {
 			return s.Frame, nil
 		}
 		names = append(names, s.Name)
