@@ -27,7 +27,7 @@ type Around struct {
 	Listen func(socket string) (net.Listener, error) // opens the API socket
 	Now    func() time.Time                          // the wall clock
 	Synced func() bool                               // reports whether that clock is synchronised
-	Disk   store.FS                                  // the file system of the store and the vaults
+	Disk   store.FS                                  // the file system of the store and of the users' encrypted stores (vaults)
 	Apart  func(func())                              // passed on as store.Options.Apart
 	Bus    func(*cascade.Bus)                        // called with the bus of live media frames once all components exist
 
@@ -45,8 +45,9 @@ type Around struct {
 	ListenGateway func(addr string) (net.Listener, error)
 	DialGateway   func(ctx context.Context, addr string) (net.Conn, error)
 
-	// DialCore connects to a core server. StreamPair returns both ends of the stream between
-	// the node's mesh agent and the local agent that represents the core.
+	// DialCore connects to a server of the core, the optional relay cluster. StreamPair returns
+	// both ends of the stream between the node's mesh agent and the local agent that represents
+	// the core.
 	DialCore   func(ctx context.Context, addr string) (net.Conn, error)
 	StreamPair func() (a, b pipe.Conn, err error)
 

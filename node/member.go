@@ -51,16 +51,16 @@ import (
 	"outrider/store"
 )
 
-// A member is a node that knows its network's root record, and so can authenticate peers. It
-// holds the running components and has no state of its own.
+// A member is a node that knows its network's root record, which holds the public root key, and
+// so can authenticate peers. It holds the running components and has no state of its own.
 type member struct {
 	*Node
 
 	root    *identity.RootRecord
 	store   *store.Store
-	roster  *roster.Roster
-	agent   *mesh.Shell  // the mesh agent: custody and forwarding
-	reach   *reach.Reach // known peers and dialling
+	roster  *roster.Roster // the known certificates and revocations
+	agent   *mesh.Shell    // the mesh agent, which stores and forwards encrypted messages
+	reach   *reach.Reach   // known peers and dialling
 	radios  *packetradio.Service
 	texts   *textbridge.Service
 	chat    *users.Service
@@ -76,8 +76,8 @@ type member struct {
 	feed    *archivefeed.Service
 	seals   *archive.Notaries // sign archives
 	bridge  *tak.Service      // turns the TAK bridge on and off
-	core    *uplink.Uplink    // the connection to the core; nil if none is configured
-	unit    *gateway.Service  // shares a backhaul with the nodes of the unit
+	core    *uplink.Uplink    // the connection to the core (optional relay servers); nil if none is configured
+	unit    *gateway.Service  // shares one node's connection to the core with the other nodes of its mesh
 	bus     *cascade.Bus      // carries live media frames between nodes
 	typing  *typing.Signs     // typing indicators
 	nets    *nets.Nets        // push-to-talk
@@ -176,7 +176,8 @@ func (n *member) run(ctx context.Context, m *home.Membership, ready func(Ready))
 
 // stopCause returns the error that stopped the components, given the first error of any
 // component and the mesh agent's error. Cancellation reaches nested contexts one at a time, so
-// the first error may only say that the agent had already stopped.
+// the agent may stop first, and another component may then fail with mesh.ErrClosed before the
+// agent has returned. That error is only a symptom, and the agent's error replaces it.
 func stopCause(ctx context.Context, first, agent error) error {
 	if errors.Is(first, mesh.ErrClosed) && (agent != nil || ctx.Err() != nil) {
 		return agent

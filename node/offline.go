@@ -40,8 +40,9 @@ func AddUser(ctx context.Context, h *Home, c config.Config, u admin.NewUser) (ad
 	return out, errors.Join(err, st.Close())
 }
 
-// Inviter returns admin keys with a loaded roster, for adding users in batches. The caller must
-// call close, which closes the store.
+// Inviter returns admin keys for adding users in batches, with the roster (the known
+// certificates and revocations) loaded. The caller must call the returned function, which
+// closes the store.
 func Inviter(h *Home, c config.Config) (keys admin.Keys, close func() error, err error) {
 	if err := admin.Of(h).CanInvite(); err != nil {
 		return keys, nil, err
@@ -54,7 +55,7 @@ func Inviter(h *Home, c config.Config) (keys admin.Keys, close func() error, err
 }
 
 // OfflineConfigs opens the policy service of a node that is not running. The caller must call
-// close, which closes the store.
+// the returned function, which closes the store.
 func OfflineConfigs(h *Home, c config.Config, log *slog.Logger) (service rules.Configs, close func() error, err error) {
 	m := h.Network()
 	if m == nil {

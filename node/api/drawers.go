@@ -46,15 +46,15 @@ func drawerRoutes(m *router) {
 	})
 }
 
-// receiveUpload passes the request body to call, limited in size and with a deadline for each
-// read, and responds 201 with the result of call.
-func (f fileRoutes) receiveUpload(w http.ResponseWriter, r *httpd.Request, call func(io.Reader) (any, error)) error {
+// receiveUpload passes the request body to the function consume, limited in size and with a
+// deadline for each read. It responds 201 with that function's result.
+func (f fileRoutes) receiveUpload(w http.ResponseWriter, r *httpd.Request, consume func(io.Reader) (any, error)) error {
 	defer r.Session.Hold()()
 	if r.ContentLength > f.most {
 		return fileTooLarge(f.most)
 	}
 	body := &progressReader{r: &limitedBody{r: r.Body, left: f.most}, rc: http.NewResponseController(w), timeout: f.progress}
-	out, err := call(body)
+	out, err := consume(body)
 	_ = body.rc.SetWriteDeadline(time.Now().Add(f.progress))
 	switch {
 	case errors.Is(err, errFileTooLarge):

@@ -13,8 +13,8 @@ import (
 	"outrider/node/internal/httpd"
 )
 
-// uploadPartGrace is how long after one part of an upload the web app is still kept from
-// locking itself, so that the next part can follow.
+// uploadPartGrace is how long the web app's inactivity lock stays suspended after one part of
+// an upload, so that the next part can follow.
 const uploadPartGrace = 5 * time.Second
 
 // keepRoutes serves the endpoints for content that is not sent yet: the key with which a
@@ -26,11 +26,11 @@ type keepRoutes struct {
 }
 
 // ServeKeep adds GET /v1/keep, which gives a browser the key for its drafts, and the endpoints
-// for resumable uploads. key returns the key of an unlocked user. Uploads are stored in dir,
-// and leave at least floor bytes of its disk free.
-func ServeKeep(key func(identity.UserID) ([32]byte, error), dir string, floor int64) Feature {
+// for resumable uploads. The function key returns the key of an unlocked user. Uploads are
+// stored in dir, and leave at least minFree bytes of its disk free.
+func ServeKeep(key func(identity.UserID) ([32]byte, error), dir string, minFree int64) Feature {
 	return func(m *router) {
-		k := &keepRoutes{key: key, folder: uploads.In(dir, floor), maxSize: m.files.most}
+		k := &keepRoutes{key: key, folder: uploads.In(dir, minFree), maxSize: m.files.most}
 		m.files.uploads, m.sessions.tidy = k, func() { k.folder.Sweep(time.Now()) }
 		m.Handle("GET /v1/keep", httpd.Users, k.browserKey).Describe(httpd.Doc{
 			Summary: "Get the key for browser storage", Response: wire.Keep{},

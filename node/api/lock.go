@@ -37,8 +37,8 @@ func (t *sessions) idle(s *session, now time.Time) bool {
 	return s.page && (s.left || t.lock > 0 && s.files == 0 && now.Sub(s.input) >= t.lock)
 }
 
-// transfer suspends the inactivity lock of s until done is called. A large file on a slow link
-// can take hours, during which the user gives no input.
+// transfer suspends the inactivity lock of s until the returned function is called. A large
+// file on a slow link can take hours, during which the user gives no input.
 func (t *sessions) transfer(s *session) (done func()) {
 	add := func(n int) {
 		t.mu.Lock()
@@ -84,8 +84,8 @@ func (t *sessions) timeUntilLock(s *session) (left time.Duration, ok bool) {
 	return t.lock - t.now().Sub(s.input), s.page && t.lock > 0
 }
 
-// noteInput updates the time of the last input of the browser session of r from idleHeader.
-// Without that header, every request but GET and HEAD counts as input.
+// noteInput reads idleHeader from r, and updates the time of the last input in r's browser
+// session. Without that header, every request but GET and HEAD counts as input.
 func (t *sessions) noteInput(r *http.Request) {
 	token, byCookie := tokenOf(r)
 	if !byCookie || !t.heldBy(token, holderOf(r)) {

@@ -25,10 +25,10 @@ type logins struct {
 	hub      *Hub
 	sessions *sessions
 	callers  callers
-	shut     func(identity.UserID) // Config.Shut
+	shut     func(identity.UserID) // Config.Shut: drops a user's keys where something else, such as a TAK client, has them open
 
 	tokens   *apiTokens    // nil without Config.Tokens
-	browsers *browsers     // nil without Config.Tokens
+	browsers *browsers     // remembered browser sessions; nil without Config.Tokens
 	guard    *access.Guard // nil without Config.Guard
 }
 
@@ -126,12 +126,12 @@ func (l *logins) login(w http.ResponseWriter, r *httpd.Request) error {
 // attempts applies the rate limit for wrong passwords and codes.
 type attempts struct{ guesses *listen.Guesses }
 
-// Attempt runs guess, which checks a password or code, under the rate limit. what names the
-// account or secret that is being guessed. If the limit is reached, guess is not run, and the
-// error is a 429 with the message tooMany.
-func (a attempts) Attempt(r *httpd.Request, what, tooMany string, guess func() error) (err error) {
-	wait := a.guesses.Try(r.Request, what, func() listen.Outcome {
-		err = guess()
+// Attempt calls check, which verifies a password or code, under the rate limit. The target
+// names the account or secret that is being guessed. If the limit is reached, Attempt does not
+// call check, and returns a 429 error with limitMessage.
+func (a attempts) Attempt(r *httpd.Request, target, limitMessage string, check func() error) (err error) {
+	wait := a.guesses.Try(r.Request, target, func() listen.Outcome {
+		err = check()
 		switch {
 		case err == nil:
 			return listen.Right
@@ -141,7 +141,7 @@ func (a attempts) Attempt(r *httpd.Request, what, tooMany string, guess func() e
 		return listen.Unjudged
 	})
 	if wait > 0 {
-		f := httpd.Fail(http.StatusTooManyRequests, "too_many_attempts", tooMany, "wait as long as Retry-After says")
+		f := httpd.Fail(http.StatusTooManyRequests, "too_many_attempts", limitMessage, "wait as long as Retry-After says")
 		f.RetryAfter = wait
 		return f
 	}
@@ -170,7 +170,7 @@ func (l *logins) Start(w http.ResponseWriter, r *httpd.Request, u User) {
 		out.Revoked = wire.At(at)
 	}
 	if browser {
-		// A browser needs no token: scripts then never see one.
+		// A browser gets only a cookie, so that its scripts never see the token.
 		http.SetCookie(w, sessionCookie(r.Request, token, int(l.sessions.limit/time.Second)))
 	} else {
 		out.Token = token
@@ -234,12 +234,12 @@ func (l *logins) lockUser(id identity.UserID) {
 // who were unlocked.
 func (l *logins) lock(only ...identity.UserID) []wire.Person { return l.lockFor(errLocked, only...) }
 
-// lockFor is like lock. why is the error for later requests with one of the ended sessions.
-func (l *logins) lockFor(why error, only ...identity.UserID) []wire.Person {
+// lockFor is like lock, but later requests with one of the ended sessions fail with the error reason.
+func (l *logins) lockFor(reason error, only ...identity.UserID) []wire.Person {
 	selected := func(id identity.UserID) bool { return len(only) == 0 || slices.Contains(only, id) }
 	all := l.sessions.all(func(s *session) bool {
 		if selected(s.id) {
-			l.sessions.remember(s, why)
+			l.sessions.remember(s, reason)
 		}
 		return selected(s.id)
 	})

@@ -115,15 +115,15 @@ func (roomRoutes) list(w http.ResponseWriter, r *httpd.Request) error {
 	return nil
 }
 
-// inRoom returns a handler that resolves the room in the path, calls do, and responds with the
-// room that do returns.
-func inRoom(do func(*httpd.Request, User, identity.Conversation) (chat.Room, error)) httpd.Handler {
+// inRoom returns a handler that resolves the room in the path, calls action, and responds with
+// the resulting room.
+func inRoom(action func(*httpd.Request, User, identity.Conversation) (chat.Room, error)) httpd.Handler {
 	return func(w http.ResponseWriter, r *httpd.Request) error {
 		c, err := namedConversation(r.Context(), r.Session, r.PathValue("in"))
 		if err != nil {
 			return err
 		}
-		v, err := do(r, r.Session, c)
+		v, err := action(r, r.Session, c)
 		if err != nil {
 			return err
 		}
@@ -294,14 +294,14 @@ func (roomRoutes) securityGroups(w http.ResponseWriter, r *httpd.Request) error 
 	return nil
 }
 
-// namedConversation resolves in, which is KIND:ID, "group:TITLE" or "room:TITLE". Among rooms
-// with the same title, those of which u is a member are preferred.
-func namedConversation(ctx context.Context, u Rooms, in string) (identity.Conversation, error) {
-	c, err := identity.ParseConversation(in)
+// namedConversation resolves a conversation's name, which is KIND:ID, "group:TITLE" or
+// "room:TITLE". Among rooms with the same title, those of which u is a member are preferred.
+func namedConversation(ctx context.Context, u Rooms, name string) (identity.Conversation, error) {
+	c, err := identity.ParseConversation(name)
 	if err == nil && c.Kind != "group" {
 		return c, nil
 	}
-	title, ok := wire.RoomTitle(in)
+	title, ok := wire.RoomTitle(name)
 	if !ok {
 		return c, httpd.BadRequest("in must be what GET /v1/conversations gives as in, KIND:ID, or room:TITLE")
 	}
@@ -353,7 +353,8 @@ func removalView(r chat.Room) *wire.RoomRemoval {
 }
 
 // roomFor returns the room as the caller may see it. A blocked or revoked user sees no other
-// people in it, because a default room can list the whole network.
+// people in it, because a default room (one that a policy defines) can list all users of the
+// network.
 func roomFor(r *httpd.Request, v chat.Room) wire.Room {
 	out := roomView(v)
 	if !r.Kind.Has(httpd.Active) {

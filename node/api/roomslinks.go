@@ -51,8 +51,8 @@ func revokeLink(r *httpd.Request, u User, c identity.Conversation) (chat.Room, e
 	return u.RoomDesk().RevokeLink(r.Context(), c, in.ID)
 }
 
-// refuseJoinRequests serves POST /v1/rooms/{in}/refuse. Its body has the same form as that of a
-// removal.
+// refuseJoinRequests serves POST /v1/rooms/{in}/refuse. The request body has the same form as
+// one that removes members.
 func refuseJoinRequests(r *httpd.Request, u User, c identity.Conversation) (chat.Room, error) {
 	named, err := decodeRoomChange(r, envelope.OpRemove)
 	if err != nil {
@@ -62,7 +62,8 @@ func refuseJoinRequests(r *httpd.Request, u User, c identity.Conversation) (chat
 }
 
 // petition serves POST /v1/rooms/{in}/petition. It returns a link that asks an admin to make
-// the named user the room's owner. Its body has the same form as that of a removal.
+// the named user the room's owner. The request body has the same form as one that removes
+// members.
 func petition(w http.ResponseWriter, r *httpd.Request) error {
 	c, err := namedConversation(r.Context(), r.Session, r.PathValue("in"))
 	if err != nil {

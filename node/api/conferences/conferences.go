@@ -19,9 +19,10 @@ import (
 
 // A Service provides the conference operations behind the endpoints.
 type Service interface {
-	// Start begins a conference, and returns the message that announces it.
+	// Start begins a conference in the given conversation, and returns the message that announces it.
 	Start(ctx context.Context, user identity.UserID, in identity.Conversation, broadcast, video bool) (chat.Message, error)
-	// Join adds the user's browser to the conference that a message announces or invites to.
+	// Join adds the user's browser to a conference. The given message is the conference's
+	// announcement, or an invitation to it.
 	Join(ctx context.Context, user identity.UserID, id media.CallID, message chat.MessageID, key []byte, flags conference.Flags) (conference.Joined, error)
 	// Invite invites a user to a conference that has no room.
 	Invite(ctx context.Context, at conference.Seat, guest identity.UserID) error
@@ -52,7 +53,7 @@ func Routes(d Service) (t httpd.Table) {
 		Text: "Waits up to 8 s for a change after the update numbered `after`. Any number other than the last is answered at " +
 			"once, with `whole`. A seat that has not asked for 20 s is removed.",
 	})
-	t.Handle("PUT /v1/conferences/{id}/seats/{seat}", httpd.Active, c.withSeat(set), httpd.PerItem("audio")).Describe(httpd.Doc{
+	t.Handle("PUT /v1/conferences/{id}/seats/{seat}", httpd.Active, c.withSeat(setState), httpd.PerItem("audio")).Describe(httpd.Doc{
 		Summary: "Set your state in a conference", Request: httpd.Fields{"": Doing{}, "hidden": false},
 		Text: "Takes `muted`, `hand`, `camera`, `screen`, and `hidden`, which stops video to this client while nobody looks at " +
 			"it.",
@@ -68,11 +69,11 @@ func Routes(d Service) (t httpd.Table) {
 			"3 slots for the loudest voices and 9 for video. The node sends something twice a second; after 1.5 s of nothing, " +
 			"send a new offer.",
 	})
-	t.Handle("POST /v1/conferences/{id}/seats/{seat}/boxes", httpd.Active, c.withSeat(post), httpd.PerItem("audio")).Describe(httpd.Doc{
+	t.Handle("POST /v1/conferences/{id}/seats/{seat}/boxes", httpd.Active, c.withSeat(postBoxes), httpd.PerItem("audio")).Describe(httpd.Doc{
 		Summary: "Send keys to participants", Request: httpd.Fields{"boxes": []Box{}},
 		Text: "Takes up to 600 `boxes`, each with the recipient's `seat` and up to 64 bytes of `data`. A box may be lost.",
 	})
-	t.Handle("POST /v1/conferences/{id}/seats/{seat}/orders", httpd.Active, c.withSeat(order), httpd.PerItem("audio")).Describe(httpd.Doc{
+	t.Handle("POST /v1/conferences/{id}/seats/{seat}/orders", httpd.Active, c.withSeat(moderate), httpd.PerItem("audio")).Describe(httpd.Doc{
 		Summary: "Moderate a conference", Request: httpd.Fields{"verb": "", "user": ""},
 		Text: "`verb` is `mute`, `unmute` or `remove`, with the id of a `user`, or `end`. It is for the host and the room's " +
 			"moderators, and in a group for all members. Others get `403 not_moderator`.",
@@ -161,6 +162,7 @@ func (c handlers) join(r *httpd.Request) (any, error) {
 	return Joined{Seat: uint32(j.Seat), Context: base64url.EncodeToString(j.Context[:]), Speaks: j.Speaks, Rules: rulesOf(j.Policy)}, err
 }
 
+// news long-polls for the conference's changes since the update whose number is in the query.
 func (c handlers) news(r *httpd.Request, p participant) (any, error) {
 	query, err := r.Query("after")
 	if err != nil {
@@ -175,7 +177,8 @@ func (c handlers) news(r *httpd.Request, p participant) (any, error) {
 	return newsOf(n, c.service.Name), err
 }
 
-func set(r *httpd.Request, p participant) (any, error) {
+// setState sets the participant's mute, raised-hand, camera and screen state.
+func setState(r *httpd.Request, p participant) (any, error) {
 	var in struct {
 		Doing
 		Hidden bool `json:"hidden"`
@@ -188,6 +191,7 @@ func set(r *httpd.Request, p participant) (any, error) {
 
 func leave(_ *httpd.Request, p participant) (any, error) { return nil, p.seats.Leave(p.seat) }
 
+// connect answers the participant's WebRTC offer.
 func connect(r *httpd.Request, p participant) (any, error) {
 	var in wire.MediaOffer
 	if err := r.Decode(&in); err != nil {
@@ -200,7 +204,8 @@ func connect(r *httpd.Request, p participant) (any, error) {
 	return wire.MediaAnswer{SDP: answer.SDP}, err
 }
 
-func post(r *httpd.Request, p participant) (any, error) {
+// postBoxes forwards boxes, small opaque messages that carry keys, to other participants.
+func postBoxes(r *httpd.Request, p participant) (any, error) {
 	var in struct {
 		Boxes []Box `json:"boxes"`
 	}
@@ -220,7 +225,8 @@ func post(r *httpd.Request, p participant) (any, error) {
 
 var verbs = map[string]conference.Verb{"mute": conference.Hush, "unmute": conference.Lift, "remove": conference.Remove, "end": conference.End}
 
-func order(r *httpd.Request, p participant) (_ any, err error) {
+// moderate carries out a moderator's command: mute, unmute or remove a user, or end the conference.
+func moderate(r *httpd.Request, p participant) (_ any, err error) {
 	var in struct {
 		Verb string `json:"verb"`
 		User string `json:"user"`

@@ -36,7 +36,7 @@ func rulesOf(p conference.Policy) Rules { return Rules{p.NoVideo, p.TCPOnly} }
 
 // Joined is the response to a browser that has joined a conference.
 type Joined struct {
-	Seat    uint32 `json:"seat"`
+	Seat    uint32 `json:"seat"` // the participant's number in the conference
 	Context string `json:"context"`
 	Speaks  bool   `json:"speaks"`
 	Rules
@@ -57,13 +57,13 @@ type Person struct {
 	Key       string `json:"key"`
 	Speaks    bool   `json:"speaks"`
 	Moderator bool   `json:"moderator,omitempty"`
-	Hushed    bool   `json:"hushed,omitempty"`
+	Hushed    bool   `json:"hushed,omitempty"` // muted by a moderator
 	Away      bool   `json:"away,omitempty"`
 	Doing
 }
 
-// A Box is an opaque message to or from one participant. Seat is the recipient in a request, and
-// the sender in News.
+// A Box is an opaque message to or from one participant. Seat is the number of the recipient in
+// a request, and that of the sender in News.
 type Box struct {
 	Seat uint32 `json:"seat"`
 	Data string `json:"data"`

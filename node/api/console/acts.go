@@ -25,10 +25,10 @@ var unauditedPaths = []string{"/v1/admin/list", "/v1/admin/qr", "/v1/configs/rea
 // None of them holds a secret.
 var auditedFields = []string{"name", "group", "label", "scope", "who", "node", "names", "groups", "version"}
 
-// serveAudited passes a request of the operator or admin to next. If the request is an admin
-// action, the response is held back until e, completed from the request and the response, is in
-// the audit log. pass is the credential with which an admin session opens the admin key, or
-// nil.
+// serveAudited passes a request of the operator or admin to the next handler. If the request is
+// an admin action, serveAudited completes the audit entry e from the request and the response,
+// and holds the response back until e is in the audit log. The parameter pass is the credential
+// with which an admin session opens the admin key; it is nil without a session.
 func (c *Console) serveAudited(w http.ResponseWriter, r *http.Request, next http.Handler, e warden.Entry, pass *warden.Pass) {
 	path := r.URL.Path
 	e.Act = strings.TrimPrefix(path, "/v1/")
@@ -87,12 +87,12 @@ func (h *bufferedResponse) Write(b []byte) (int, error) { return h.body.Write(b)
 func (h *bufferedResponse) Unwrap() http.ResponseWriter { return h.ResponseWriter }
 
 // completeEntry fills in e from the request and response bodies, and reports whether e is to be
-// logged. opened says that the handler opened the admin key. Of failed requests, only those are
-// logged that were denied (401, 403) or may have taken partial effect (500).
-func completeEntry(e warden.Entry, requestBody []byte, opened bool, status int, responseBody []byte) (_ warden.Entry, noted bool) {
+// logged. keyOpened says that the handler opened the admin key. A failed request is logged only
+// if it was denied (401, 403) or may have taken partial effect (500).
+func completeEntry(e warden.Entry, requestBody []byte, keyOpened bool, status int, responseBody []byte) (_ warden.Entry, shouldLog bool) {
 	in, out := jsonFields(requestBody), jsonFields(responseBody)
 	// A request that opened the key or got 201 is logged even if it claims to be a dry run.
-	if string(in["dry_run"]) == "true" && !opened && status != http.StatusCreated {
+	if string(in["dry_run"]) == "true" && !keyOpened && status != http.StatusCreated {
 		return e, false
 	}
 	if status >= http.StatusBadRequest {

@@ -22,7 +22,8 @@ import (
 // Routes returns the endpoints of this package.
 func (c *Console) Routes() httpd.Table { return append(c.sessionRoutes(), c.adminRoutes()...) }
 
-// sessionRoutes check the admin's password or session themselves.
+// sessionRoutes returns the routes that log the admin in and out. They are public, because
+// their handlers check the admin's password or session themselves.
 func (c *Console) sessionRoutes() (t httpd.Table) {
 	t.Handle("POST "+sessionPath, httpd.Public, c.login).Describe(httpd.Doc{
 		Summary: "Log in to the admin page", Request: wire.AdminAct{}, Response: wire.AdminSession{},
@@ -133,17 +134,18 @@ func (c *Console) decodeBody(r *httpd.Request) (in wire.AdminAct, err error) {
 	return in, nil
 }
 
-// Arguments for withKey. Starting the setup of 2FA, or ending 2FA, needs the typed password, so that an
-// unattended admin page cannot change how the admin logs in.
+// Arguments for withKey. Starting the setup of two-factor authentication (2FA), or ending 2FA,
+// needs the typed password, so that an unattended admin page cannot change how the admin logs
+// in.
 const (
 	sessionSuffices    = false
 	needsTypedPassword = true
 )
 
 // withKey returns a handler that opens the admin key with the request's admin_password and then
-// calls do. A key that was left unlocked is not enough. With needTyped, an admin session cannot
-// stand in for the password.
-func (c *Console) withKey(needTyped bool, do func(wire.AdminAct, home.Signer) (any, error)) httpd.Handler {
+// calls action. A key that was left unlocked is not enough. With needTyped, an admin session
+// cannot stand in for the password.
+func (c *Console) withKey(needTyped bool, action func(wire.AdminAct, home.Signer) (any, error)) httpd.Handler {
 	return httpd.JSON(func(r *httpd.Request) (any, error) {
 		in, err := c.decodeBody(r)
 		password := []byte(in.AdminPassword)
@@ -159,7 +161,7 @@ func (c *Console) withKey(needTyped bool, do func(wire.AdminAct, home.Signer) (a
 		if err != nil {
 			return nil, err
 		}
-		return do(in, key)
+		return action(in, key)
 	})
 }
 
@@ -200,11 +202,13 @@ func (c *Console) secondFactor(*httpd.Request) (any, error) {
 	return wire.SecondFactor{On: s.On, PaperLeft: s.Paper, PaperOnly: s.PaperOnly}, err
 }
 
+// beginSecond starts the setup of 2FA, and returns the secret for the authenticator app.
 func (c *Console) beginSecond(wire.AdminAct, home.Signer) (any, error) {
 	secret, link, err := c.warden.BeginSecond(c.Home.Network().Name)
 	return wire.NewSecond{Secret: secret, Link: link}, err
 }
 
+// confirmSecond turns 2FA on if the app's code is right, and returns the backup codes.
 func (c *Console) confirmSecond(in wire.AdminAct, _ home.Signer) (any, error) {
 	paper, err := c.warden.ConfirmSecond(in.Code, in.Time.Time)
 	if errors.Is(err, warden.ErrNotBegun) {

@@ -37,8 +37,8 @@ import (
 type Office interface {
 	// Key opens the admin's key.
 	Key(ctx context.Context, password []byte) (home.Signer, error)
-	// SignOut orders all nodes to end the sessions of the user with the name or id who.
-	SignOut(ctx context.Context, who string, password []byte) (wire.SignedOut, error)
+	// SignOut orders all nodes to end the sessions of one user, given by name or ID.
+	SignOut(ctx context.Context, nameOrID string, password []byte) (wire.SignedOut, error)
 	// RevokeMany revokes all users or nodes in q.Names at once, or none of them.
 	RevokeMany(ctx context.Context, q wire.AdminAct) (wire.RevokedMany, error)
 }
@@ -80,7 +80,7 @@ type Door struct {
 type Console struct {
 	Deps
 	server          Door
-	warden          warden.Warden
+	warden          warden.Warden // stores the audit log, 2FA state and admin tokens
 	slot            sessionSlot
 	lockouts        lockouts
 	appliedSignOuts map[identity.UserID]uint64 // last Roster.SignOuts value applied for each user; used only by Run
@@ -95,8 +95,8 @@ func New(d Deps, door Door) *Console {
 }
 
 // Run applies admins' sign-out orders to the users' sessions on this node until ctx ends. It
-// then ends the admin's session. Orders from before New are skipped, because their sessions are
-// already over.
+// then ends the admin's session. Orders that the node had before [New] was called are skipped,
+// because the sessions that they concern are already over.
 func (c *Console) Run(ctx context.Context) error {
 	defer c.slot.end(nil)
 	for {
@@ -157,8 +157,9 @@ func requirePrivateTransport(r *http.Request) error {
 	return nil
 }
 
-// requireOwnPage refuses a changing request that the node's own admin page did not send, and
-// any request over an insecure transport. listen.Gate has already checked the value of Origin.
+// requireOwnPage refuses a state-changing request that the node's own admin page did not send,
+// and any request over an insecure transport. listen.Gate has already checked the value of
+// Origin.
 func requireOwnPage(r *http.Request) error {
 	if !isReadOnly(r) && (r.Header.Get("X-Outrider") != "1" || r.Header.Get("Origin") == "") {
 		return errMissingHeader
@@ -189,7 +190,8 @@ func (c *Console) Authenticate(w http.ResponseWriter, r *http.Request, next http
 	return nil
 }
 
-// serveToken treats a token as the admin page within its scopes, and as read-only elsewhere.
+// serveToken serves a request that carries an admin token. Within its scopes the token has the
+// rights of the admin page; elsewhere it is read-only.
 func (c *Console) serveToken(w http.ResponseWriter, r *http.Request, next http.Handler, secret string) error {
 	if err := requirePrivateTransport(r); err != nil {
 		return err

@@ -53,12 +53,12 @@ func (l *lockouts) pruneAndCountRemote(now time.Time) (n int) {
 // begin reports whether an address may try to log in. It counts the attempt as failed in
 // advance, so that parallel attempts cannot exceed the limit; finish corrects the count. An
 // attempt with a valid backup code is always allowed.
-func (l *lockouts) begin(from string, home bool, now time.Time, hasBackupCode bool) bool {
+func (l *lockouts) begin(addr string, isLocal bool, now time.Time, hasBackupCode bool) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	remoteFailures := l.pruneAndCountRemote(now)
-	g := cmp.Or(l.byAddress[from], &loginFailures{local: home})
-	if !hasBackupCode && (g.count >= maxAddressFailures || !home && remoteFailures >= maxRemoteFailures) {
+	g := cmp.Or(l.byAddress[addr], &loginFailures{local: isLocal})
+	if !hasBackupCode && (g.count >= maxAddressFailures || !isLocal && remoteFailures >= maxRemoteFailures) {
 		return false
 	}
 	if l.byAddress == nil {
@@ -66,12 +66,12 @@ func (l *lockouts) begin(from string, home bool, now time.Time, hasBackupCode bo
 	}
 	g.count++
 	g.last = now
-	l.byAddress[from] = g
+	l.byAddress[addr] = g
 	return true
 }
 
-// finish uncounts an attempt that was not wrong. A successful login clears all failures of its
-// address.
+// finish takes back the failure that begin counted in advance, unless the credentials were
+// wrong. A successful login clears all failures of its address.
 func (l *lockouts) finish(from string, verdict listen.Outcome) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

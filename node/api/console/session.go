@@ -68,8 +68,9 @@ func (t *sessionSlot) endLocked() {
 	}
 }
 
-// find returns the session with this token and the time until it expires, or nil. idle is the
-// age of the last input as the admin page reports it; newer input extends the session.
+// find returns the session with this token and the time until it expires, or nil. The parameter
+// idle is the time since the admin's last input, as the admin page reports it. If that input is
+// newer than the recorded one, it extends the session.
 func (t *sessionSlot) find(token [32]byte, now time.Time, idle time.Duration) (s *session, left time.Duration) {
 	t.mu.Lock()
 	defer t.mu.Unlock()

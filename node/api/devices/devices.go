@@ -33,8 +33,8 @@ type Switch interface {
 	SetEnabled(ctx context.Context, on, operator bool) error
 }
 
-// An Attempt decodes a request body that has a password, and calls try with it under the rate
-// limit for wrong passwords.
+// An Attempt decodes a request body that has a password, and passes the body to the given
+// function. That call counts against the rate limit for wrong passwords.
 type Attempt func(r *httpd.Request, try func(wire.NewTAKClient) (any, error)) (any, error)
 
 // Routes returns the endpoints of this package.
@@ -110,15 +110,16 @@ func invite(b Bridge, ctx context.Context, c wire.NewTAKClient) (wire.TAKInvitat
 	return inv, err
 }
 
-// withPassword returns a handler that calls do through attempt. If the request names no host,
-// it uses the address at which the caller reached the node.
-func withPassword[T any](b Bridge, attempt Attempt, do func(Bridge, context.Context, wire.NewTAKClient) (T, error)) httpd.Handler {
+// withPassword returns a handler that runs action under the rate limit for wrong passwords (see
+// Attempt). If the request names no host, it uses the address at which the caller reached the
+// node.
+func withPassword[T any](b Bridge, attempt Attempt, action func(Bridge, context.Context, wire.NewTAKClient) (T, error)) httpd.Handler {
 	return httpd.JSON(func(r *httpd.Request) (any, error) {
 		return attempt(r, func(c wire.NewTAKClient) (any, error) {
 			if c.Host == "" {
 				c.Host = reachedAt(r.Request)
 			}
-			return do(b, r.Context(), c)
+			return action(b, r.Context(), c)
 		})
 	})
 }

@@ -78,10 +78,10 @@ func views(list []chat.Entry) []wire.Entry {
 	return out
 }
 
-// parseConversationQuery parses a query that names a conversation by "to" or "in". more lists
-// the other parameters that are allowed.
-func parseConversationQuery(r *httpd.Request, more ...string) (in identity.Conversation, q map[string]string, err error) {
-	if q, err = r.Query(append(more, "to", "in")...); err == nil {
+// parseConversationQuery parses a query that names a conversation by "to" or "in". otherParams
+// lists the other parameters that are allowed.
+func parseConversationQuery(r *httpd.Request, otherParams ...string) (in identity.Conversation, q map[string]string, err error) {
+	if q, err = r.Query(append(otherParams, "to", "in")...); err == nil {
 		in, err = r.Conversation(q["to"], q["in"])
 	}
 	return in, q, err
@@ -126,8 +126,8 @@ func save(r *httpd.Request) (any, error) {
 }
 
 // changeHandler returns a handler that decodes a wire.DrawerChange, resolves its conversation
-// and calls do.
-func changeHandler(do func(*httpd.Request, identity.Conversation, wire.DrawerChange) (any, error)) httpd.Handler {
+// and passes both to apply.
+func changeHandler(apply func(*httpd.Request, identity.Conversation, wire.DrawerChange) (any, error)) httpd.Handler {
 	return httpd.Compressed(func(r *httpd.Request) (any, error) {
 		var c wire.DrawerChange
 		if err := r.Decode(&c); err != nil {
@@ -137,7 +137,7 @@ func changeHandler(do func(*httpd.Request, identity.Conversation, wire.DrawerCha
 		if err != nil {
 			return nil, err
 		}
-		return do(r, in, c)
+		return apply(r, in, c)
 	})
 }
 

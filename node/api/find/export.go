@@ -21,8 +21,8 @@ import (
 // A format is a file format in which a conversation can be exported.
 type format struct {
 	media        string // media type
-	head         func(b *bytes.Buffer, c wire.Conversation, to locale)
-	message      func(b *bytes.Buffer, m wire.Message, to locale)
+	head         func(b *bytes.Buffer, c wire.Conversation, loc locale)
+	message      func(b *bytes.Buffer, m wire.Message, loc locale)
 	between, end string // written between two messages, and after the last
 }
 
@@ -72,8 +72,8 @@ func export(w http.ResponseWriter, r *httpd.Request) error {
 	w.Header().Set("Content-Disposition", `attachment; filename="chat-`+row.ID.String()[:8]+"."+kind+`"`)
 	rc := http.NewResponseController(w)
 	var b bytes.Buffer
-	to := locale{zone, lang.Of(code)}
-	f.head(&b, r.Session.ConversationView(row), to)
+	loc := locale{zone, lang.Of(code)}
+	f.head(&b, r.Session.ConversationView(row), loc)
 	between := ""
 	for page := (chat.Window{Newer: true}); page.Newer; b.Reset() {
 		if page, err = nextPage(r, row.ID, page.Messages); err != nil {
@@ -81,7 +81,7 @@ func export(w http.ResponseWriter, r *httpd.Request) error {
 		}
 		for _, m := range page.Messages {
 			b.WriteString(between)
-			f.message(&b, redactForExport(r.Session.MessageView(m)), to)
+			f.message(&b, redactForExport(r.Session.MessageView(m)), loc)
 			between = f.between
 		}
 		if !page.Newer {
@@ -127,38 +127,38 @@ func redactForExport(m wire.Message) wire.Message {
 
 // textAndRemark returns the text that the sender wrote, and a translated remark for a message
 // that is not a plain text or has no content left.
-func textAndRemark(m wire.Message, to locale) (text, remark string) {
+func textAndRemark(m wire.Message, loc locale) (text, remark string) {
 	switch {
 	case m.State == string(chat.StateRecalled):
-		return "", to.Export.Plain("recalled")
+		return "", loc.Export.Plain("recalled")
 	case m.BurnS > 0:
-		return "", to.Export.Plain("burns")
+		return "", loc.Export.Plain("burns")
 	case m.Withheld != "":
-		return "", to.Export.Plain("withheld")
+		return "", loc.Export.Plain("withheld")
 	case m.File != nil:
-		return m.File.Name, to.Count(to.Export["file"], int64(m.File.Size))
+		return m.File.Name, loc.Count(loc.Export["file"], int64(m.File.Size))
 	case m.Location != nil:
-		return m.Location.Note, to.translate("position", strings.TrimSpace(fmt.Sprintf("%.6f, %.6f %s", m.Location.Lat, m.Location.Lon, m.Location.MGRS)))
+		return m.Location.Note, loc.translate("position", strings.TrimSpace(fmt.Sprintf("%.6f, %.6f %s", m.Location.Lat, m.Location.Lon, m.Location.MGRS)))
 	case m.Call != nil:
-		return "", to.Export.Plain("call")
+		return "", loc.Export.Plain("call")
 	case m.Words() == "":
-		return "", to.Export.Plain("expired")
+		return "", loc.Export.Plain("expired")
 	}
 	return m.Words(), ""
 }
 
-// headerLine returns the line above a message: its time, precedence, whether it is a reply or
-// edited, and remark.
-func headerLine(m wire.Message, to locale, remark string) string {
-	all := []string{m.Sent.In(to.zone).Format("2006-01-02 15:04:05 Z07:00")}
+// headerLine returns the line above a message: its time, its precedence, whether it is a reply
+// or was edited, and the remark from textAndRemark.
+func headerLine(m wire.Message, loc locale, remark string) string {
+	all := []string{m.Sent.In(loc.zone).Format("2006-01-02 15:04:05 Z07:00")}
 	if m.Precedence != "routine" {
 		all = append(all, strings.ToUpper(m.Precedence))
 	}
 	if m.ReplyTo != nil {
-		all = append(all, to.Export.Plain("reply"))
+		all = append(all, loc.Export.Plain("reply"))
 	}
 	if !m.Edited.IsZero() {
-		all = append(all, to.Export.Plain("edited"))
+		all = append(all, loc.Export.Plain("edited"))
 	}
 	if remark != "" {
 		all = append(all, remark)
@@ -167,8 +167,8 @@ func headerLine(m wire.Message, to locale, remark string) string {
 }
 
 // sanitize replaces control and bidirectional formatting characters, which a terminal or editor
-// would act on, and replaces each line break with newline.
-func sanitize(s, newline string) string {
+// would act on, and writes lineBreak in place of each line break.
+func sanitize(s, lineBreak string) string {
 	s = strings.Map(func(r rune) rune {
 		switch {
 		case r == '\n' || r == '\u2028' || r == '\u2029':
@@ -178,19 +178,19 @@ func sanitize(s, newline string) string {
 		}
 		return r
 	}, strings.ReplaceAll(s, "\r\n", "\n"))
-	return strings.ReplaceAll(s, "\n", newline)
+	return strings.ReplaceAll(s, "\n", lineBreak)
 }
 
-func textHead(b *bytes.Buffer, c wire.Conversation, to locale) {
-	fmt.Fprintln(b, to.translate("chat", sanitize(c.With.Name, " ")))
+func textHead(b *bytes.Buffer, c wire.Conversation, loc locale) {
+	fmt.Fprintln(b, loc.translate("chat", sanitize(c.With.Name, " ")))
 }
 
 // textMessage writes m as plain text. It indents every line of the content, so that none can
 // pass for the header of another message.
-func textMessage(b *bytes.Buffer, m wire.Message, to locale) {
+func textMessage(b *bytes.Buffer, m wire.Message, loc locale) {
 	const indent = "\n    "
-	text, remark := textAndRemark(m, to)
-	fmt.Fprintf(b, "\n%s · %s", headerLine(m, to, remark), sanitize(m.From.Name, " "))
+	text, remark := textAndRemark(m, loc)
+	fmt.Fprintf(b, "\n%s · %s", headerLine(m, loc, remark), sanitize(m.From.Name, " "))
 	if text != "" {
 		b.WriteString(indent + sanitize(text, indent))
 	}
@@ -199,7 +199,7 @@ func textMessage(b *bytes.Buffer, m wire.Message, to locale) {
 
 func escaped(s string) string { return html.EscapeString(sanitize(s, "\n")) }
 
-func htmlHead(b *bytes.Buffer, c wire.Conversation, to locale) {
+func htmlHead(b *bytes.Buffer, c wire.Conversation, loc locale) {
 	fmt.Fprintf(b, `<!doctype html>
 <html lang="%[2]s"><head><meta charset="utf-8"><meta name="viewport" content="width=device-width">
 <meta http-equiv="Content-Security-Policy" content="default-src 'none'; style-src 'unsafe-inline'">
@@ -208,20 +208,20 @@ func htmlHead(b *bytes.Buffer, c wire.Conversation, to locale) {
 article{margin:.5rem 15%% .5rem 0;padding:.5rem .75rem;border-radius:.75rem;background:#8882;break-inside:avoid}
 .own{margin:.5rem 0 .5rem 15%%;background:#48f3}p{margin:.25rem 0 0;white-space:pre-wrap;overflow-wrap:anywhere}
 </style></head><body><main><h1 dir="auto">%[1]s</h1>
-`, escaped(c.With.Name), to.Code)
+`, escaped(c.With.Name), loc.Code)
 }
 
-func htmlMessage(b *bytes.Buffer, m wire.Message, to locale) {
-	text, remark := textAndRemark(m, to)
+func htmlMessage(b *bytes.Buffer, m wire.Message, loc locale) {
+	text, remark := textAndRemark(m, loc)
 	own, answers := "", ""
 	if m.Outgoing {
 		own = ` class="own"`
 	}
 	if m.ReplyTo != nil && m.ReplyTo.ID != "" {
-		answers = ` <a href="#` + m.ReplyTo.ID + `">` + escaped(to.Export.Plain("original")) + "</a>"
+		answers = ` <a href="#` + m.ReplyTo.ID + `">` + escaped(loc.Export.Plain("original")) + "</a>"
 	}
 	fmt.Fprintf(b, `<article id="%s"%s><b><bdi>%s</bdi></b> <small>%s%s</small><p dir="auto">%s</p></article>`+"\n",
-		m.ID, own, escaped(m.From.Name), escaped(headerLine(m, to, remark)), answers, escaped(text))
+		m.ID, own, escaped(m.From.Name), escaped(headerLine(m, loc, remark)), answers, escaped(text))
 }
 
 func jsonHead(b *bytes.Buffer, c wire.Conversation, _ locale) {

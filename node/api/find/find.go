@@ -96,8 +96,8 @@ func views(r *httpd.Request, ms []chat.Message) []wire.Message {
 	return out
 }
 
-// Where parses the query parameters that select a page of a conversation: limit, and at most
-// one of before, after, around and at.
+// Where parses the query parameters that select a page of a conversation: "limit", and at most
+// one of "before", "after", "around" and "at".
 func Where(q map[string]string) (w chat.Where, err error) {
 	if w.Limit, err = parseLimit(q["limit"]); err != nil {
 		return w, err
@@ -225,6 +225,7 @@ func markRead(r *httpd.Request) (any, error) {
 	return currentRow(r, c)
 }
 
+// empty serves POST /v1/empty, which erases a conversation's messages on this node.
 func empty(r *httpd.Request) (any, error) {
 	var in wire.Whom
 	if err := r.Decode(&in); err != nil {
@@ -253,6 +254,7 @@ func forward(w http.ResponseWriter, r *httpd.Request) error {
 	return nil
 }
 
+// sendCopy sends a copy of the message in the path to the conversation in the body.
 func sendCopy(r *httpd.Request) (m chat.Message, err error) {
 	var in wire.Forwarding
 	id, err := chat.ParseMessageID(r.PathValue("id"))

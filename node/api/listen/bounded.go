@@ -12,14 +12,14 @@ import (
 	"outrider/mesh/crowd"
 )
 
-// Limits depend on the kind of client. A stranger is a client on another machine whose address
-// has presented no session within the last hour; an address that has is known. On this machine,
+// Limits depend on the kind of client. A client on another machine is "known" if its address
+// has presented a session within the last hour, and a "stranger" otherwise. On this machine,
 // each Unix account has its own limits.
 const (
 	maxAccountConns = MaxConns * 3 / 4 // connections of one account to the Unix socket
-	maxSubmissions  = 16               // bundles that one account submits at once
+	maxSubmissions  = 16               // bundles (raw mesh messages) that one account submits at once
 	silentGrace     = time.Second      // a connection without a request for this long may be evicted
-	busyGrace       = 5 * time.Second  // so may a stranger's connection whose request has run this long
+	busyGrace       = 5 * time.Second  // a stranger's connection may be evicted once its request has run this long
 )
 
 // connLimits are the rate limits for new connections. A TLS handshake costs a node about a
@@ -161,9 +161,10 @@ func (l *boundedListener) register(b *boundedConn) bool {
 	return true
 }
 
-// pickVictim returns the connection to evict in favour of b: the one that has been idle longest
-// within the limit that b would exceed. victim is nil if there is room. ok is false if b must
-// be refused. The caller holds l.mu.
+// pickVictim returns the connection to evict in favour of the new connection b. It finds the
+// limit that b would exceed and, among the connections that count against that limit, picks the
+// one that has been idle longest. victim is nil if there is room. ok is false if b must be
+// refused. The caller holds l.mu.
 func (l *boundedListener) pickVictim(b *boundedConn) (victim *boundedConn, ok bool) {
 	sameSource, strangers := 0, 0
 	for o := range l.open {

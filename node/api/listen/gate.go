@@ -15,14 +15,15 @@ func IsCall(path string) bool { return path == "/v1" || strings.HasPrefix(path, 
 // A Gate checks the Host and Origin of requests, against DNS rebinding and cross-site request
 // forgery.
 type Gate struct {
-	hosts map[string]bool
-	also  func(host string) bool // asked for names that hosts does not have; nil means no
+	hosts     map[string]bool
+	allowHost func(host string) bool // decides on names that are not in hosts; if nil, they are refused
 }
 
-// NewGate returns a Gate that allows the given hosts, whose ports are ignored, and any host for
-// which also returns true. also may be nil. localhost, 127.0.0.1 and ::1 are always allowed.
-func NewGate(hosts []string, also func(string) bool) Gate {
-	g := Gate{hosts: make(map[string]bool), also: also}
+// NewGate returns a Gate that allows the given hosts, whose ports are ignored, and any host
+// that the optional function allowHost accepts. The hosts localhost, 127.0.0.1 and ::1 are
+// always allowed.
+func NewGate(hosts []string, allowHost func(string) bool) Gate {
+	g := Gate{hosts: make(map[string]bool), allowHost: allowHost}
 	for _, h := range hosts {
 		g.hosts[strings.ToLower(hostOnly(h))] = true
 	}
@@ -89,7 +90,7 @@ func (g Gate) allows(hostport string) bool {
 	case "localhost", "127.0.0.1", "::1":
 		return true
 	}
-	return g.hosts[host] || g.also != nil && g.also(host)
+	return g.hosts[host] || g.allowHost != nil && g.allowHost(host)
 }
 
 func hostOnly(hostport string) string {

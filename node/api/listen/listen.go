@@ -52,8 +52,8 @@ func (t Timeouts) WithDefaults() Timeouts {
 	return t
 }
 
-// A Page is one listener for browsers. Listener is plain TCP, and is wrapped in TLS if TLS is
-// set. Without TLS, the API accepts passwords from loopback only.
+// A Page is one listener for browsers. Its Listener is plain TCP; if the field TLS is set,
+// connections are served over TLS. Without TLS, the API accepts passwords from loopback only.
 type Page struct {
 	Listener net.Listener
 	TLS      *tls.Config

@@ -65,8 +65,9 @@ func (v Visitor) Strange() bool {
 	return v.conn != nil && !v.Home && !v.conn.l.guests.conns.Known(v.conn.addr)
 }
 
-// Submit waits until the visitor's local account may submit another bundle, and returns the
-// function to call when the submission is done. Remote visitors never wait.
+// Submit waits until the visitor's local account may submit another bundle (a raw mesh
+// message), and returns the function to call when the submission is done. Remote visitors never
+// wait.
 func (v Visitor) Submit(ctx context.Context) (leave func(), err error) {
 	if v.conn == nil || !v.Home {
 		return func() {}, nil
@@ -142,10 +143,11 @@ func noteState(c net.Conn, s http.ConnState) {
 	}
 }
 
-// Bound sets the initial read and write deadlines of a request. A request without a body gets
-// no read deadline, because net/http would cancel its context at that deadline, in the middle
-// of a long response. For the same reason a read deadline that the listener has set is not set
-// again: the body may have been read by now.
+// Bound sets the initial read and write deadlines of a request. When a read deadline passes
+// after the body has been read, net/http cancels the request's context, even in the middle of a
+// long response. A request without a body therefore gets no read deadline. For the same reason,
+// Bound does not set the read deadline again if the listener has already set it: the body may
+// have been read by now.
 func (t Timeouts) Bound(w http.ResponseWriter, r *http.Request) {
 	rc := http.NewResponseController(w)
 	if r.ContentLength != 0 && r.Context().Value(boundKey{}) == nil {

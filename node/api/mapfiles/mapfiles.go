@@ -207,7 +207,8 @@ func (l library) add(w http.ResponseWriter, r *httpd.Request) (int, any, error) 
 }
 
 // checkFits tells a client in advance whether a map would be accepted, and how much of a
-// resumable upload has arrived. A client that is still sending a body would not read a refusal.
+// resumable upload has arrived. The check is a separate request because a client that is still
+// sending a body would not read a refusal.
 func (l library) checkFits(r *httpd.Request) (int, any, error) {
 	u, err := l.parseUpload(r, "fits")
 	if err != nil {

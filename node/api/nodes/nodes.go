@@ -28,8 +28,9 @@ type Fleet interface {
 	Stop(context.Context, wire.NodesCall) error  // stops its rollout
 }
 
-// safeguards are optional methods of a Fleet, for rollback and second signatures. Adding them
-// to the released interface would break its other implementations.
+// safeguards are optional methods of a Fleet, for rollback and second signatures. They are not
+// part of Fleet because that interface is already released, and new methods would break other
+// implementations of it.
 type safeguards interface {
 	Undo(context.Context, wire.NodesCall) error
 	Approve(context.Context, wire.NodesCall) error
@@ -134,7 +135,7 @@ func (p deadlineReader) Read(b []byte) (int, error) {
 	_ = p.rc.SetReadDeadline(time.Now().Add(p.pause)) // fails only without a network connection
 	_ = p.rc.SetWriteDeadline(time.Now().Add(2 * p.pause))
 	n, err := p.from.Read(b)
-	if err == io.EOF { // a slow board takes minutes to pack the binary
+	if err == io.EOF { // a slow machine takes minutes to compress the binary
 		_ = p.rc.SetReadDeadline(time.Now().Add(packTime))
 		_ = p.rc.SetWriteDeadline(time.Now().Add(packTime))
 	}

@@ -143,10 +143,10 @@ func invalid(text string) error { return &chat.Plain{Text: text, Is: chat.ErrInv
 
 var errOthersAlert = &chat.Plain{Text: "only the user who raised an alert can change or cancel it", Is: chat.ErrState}
 
-// decodeAndLookUp decodes the request body into body, and returns the existing versions of the
-// object in the path.
-func decodeAndLookUp(r *httpd.Request, body any) ([]mapObject, error) {
-	if err := r.Decode(body); err != nil {
+// decodeAndLookUp decodes the request body into v, and returns the existing versions of the
+// object whose id is in the path.
+func decodeAndLookUp(r *httpd.Request, v any) ([]mapObject, error) {
+	if err := r.Decode(v); err != nil {
 		return nil, err
 	}
 	items, err := r.Session.Talk().Items().List(r.Context(), object.Space, r.PathValue("id"))

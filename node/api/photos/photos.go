@@ -28,7 +28,7 @@ const MaxBytes = 128 << 20
 // convertTimeout limits how long one request occupies the Converter.
 const convertTimeout = 15 * time.Minute
 
-// A Converter converts one photo or video at a time, because a small board has no memory for
+// A Converter converts one photo or video at a time, because a small machine has no memory for
 // more. It is a semaphore with one slot.
 type Converter chan struct{}
 
@@ -42,7 +42,7 @@ type Call struct {
 	Body          io.Reader
 	Length        int64 // of Body in bytes; -1 if unknown
 	Send          func(context.Context, chat.FileDraft, io.Reader) (chat.Message, error)
-	// Patiently runs work without the request's usual deadline.
+	// Patiently runs the given function without the request's usual deadline.
 	Patiently func(work func())
 }
 
@@ -55,8 +55,9 @@ func tooLarge() error {
 	return invalid(fmt.Sprintf("the node removes location metadata from files of %d MiB at most: send a larger video with outrider photo", maxUpload()>>20))
 }
 
-// Send converts the photo or video of c and sends it. A file with the size wire.PhotoReady is
-// sent unchanged. notes are remarks for the sender, such as that a video got no preview.
+// Send converts the photo or video of c and sends it. If c.Size is wire.PhotoReady, the client
+// has already converted the file, and it is sent unchanged. The returned notes are remarks for
+// the sender, such as that a video got no preview.
 func (d Converter) Send(ctx context.Context, c Call) (m chat.Message, notes []string, err error) {
 	if c.Size == wire.PhotoReady {
 		preview, err := base64.RawURLEncoding.DecodeString(c.Preview)

@@ -171,7 +171,7 @@ func (ls layers) features(r *httpd.Request) (out []geo.Feature, err error) {
 		return nil, err
 	}
 	for _, e := range events {
-		if s.until.IsZero() || !e.Time.After(s.until) { // since does not apply: an object is current until it is deleted
+		if s.until.IsZero() || !e.Time.After(s.until) { // the start of the span does not apply: an object is current until it is deleted
 			out = append(out, geo.Of(e))
 		}
 	}

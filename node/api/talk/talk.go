@@ -62,19 +62,20 @@ func Routes() (t httpd.Table) {
 
 func invalid(text string) error { return &chat.Plain{Text: text, Is: chat.ErrInvalid} }
 
-// parseRequest returns the message id in the path, and decodes the request body into body. A
-// nil body means that the request must have none.
-func parseRequest(r *httpd.Request, body any) (chat.MessageID, error) {
+// parseRequest returns the message id in the path, and decodes the request body into v. If v is
+// nil, the request must have no body.
+func parseRequest(r *httpd.Request, v any) (chat.MessageID, error) {
 	id, err := chat.ParseMessageID(r.PathValue("id"))
 	if err != nil {
 		return id, err
 	}
-	return id, r.Decode(body)
+	return id, r.Decode(v)
 }
 
-func onMessage(do func(*httpd.Request) (chat.Message, error)) httpd.Handler {
+// onMessage returns a handler that calls action and responds with the resulting message.
+func onMessage(action func(*httpd.Request) (chat.Message, error)) httpd.Handler {
 	return httpd.Compressed(func(r *httpd.Request) (any, error) {
-		m, err := do(r)
+		m, err := action(r)
 		return r.Session.MessageView(m), err
 	})
 }

@@ -5,7 +5,8 @@ import (
 	"outrider/node/chat"
 )
 
-// Person converts p to its API form. A group in the place of a person has only a name.
+// Person converts p to its API form. Where p stands for a group, as the recipient of a group
+// message, it has a name but no ID.
 func Person(p chat.Person) wire.Person {
 	if p.ID.IsZero() {
 		return wire.Person{Name: p.Name}

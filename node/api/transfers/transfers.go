@@ -36,7 +36,8 @@ var states = []string{steer.Going: "going", steer.Paused: "paused", steer.Cancel
 
 func invalid(text string) error { return &chat.Plain{Text: text, Is: chat.ErrInvalid} }
 
-// Rule returns the transfer schedule of a new file from the query parameters "way" and "hours".
+// Rule returns the transfer schedule of a new file from the query parameters "way" (the links
+// that the file may use) and "hours".
 func Rule(query map[string]string) (steer.Rule, error) {
 	c, err := parse(wire.Steering{Way: new(query["way"]), Hours: new(query["hours"])})
 	return c.On(steer.Rule{}), err

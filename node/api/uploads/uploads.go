@@ -34,8 +34,8 @@ const (
 	Piece    = 64 << 10       // plaintext bytes that are encrypted and stored as a unit
 	MaxName  = 128            // bytes of an upload's name
 	MaxUser  = 16             // uploads of one user
-	Reserve  = space.Reserve  // bytes of the disk, above its floor, that uploads leave free for messages
-	Lifetime = 24 * time.Hour // after the last piece
+	Reserve  = space.Reserve  // bytes that uploads leave free for messages, on top of the disk's minimum of free space
+	Lifetime = 24 * time.Hour // how long an upload is kept after its last piece
 )
 
 const (
@@ -52,11 +52,11 @@ type Folder struct {
 	// client. A client that reconnects therefore need not wait for its old connection to time
 	// out.
 	mu   sync.Mutex
-	sent map[string]sending // by path
+	sent map[string]sending // uploads that have been sent as messages, by path
 }
 
-// In returns the Folder for dir. floor is the number of bytes that must stay free on the disk.
-func In(dir string, floor int64) *Folder { return &Folder{dir: dir, disk: space.On(dir, floor)} }
+// In returns the Folder for dir. At least minFree bytes must stay free on its disk.
+func In(dir string, minFree int64) *Folder { return &Folder{dir: dir, disk: space.On(dir, minFree)} }
 
 // Sweep removes the uploads that have expired, and the sent ones whose message is gone.
 func (f *Folder) Sweep(now time.Time) {
@@ -128,10 +128,11 @@ func (u *Upload) Have() int64 {
 	return info.Size() / sealedPieceSize * Piece
 }
 
-// Append stores the bytes of r from the decimal offset at, which must equal Have. Every piece
-// that arrives completely is kept, even if r then fails or ends early.
-func (u *Upload) Append(at string, r io.Reader) error {
-	have, err := strconv.ParseInt(at, 10, 64)
+// Append stores the bytes of r at the given offset, a decimal number that must equal
+// [Upload.Have]. Every piece that arrives completely is kept, even if r then fails or ends
+// early.
+func (u *Upload) Append(offset string, r io.Reader) error {
+	have, err := strconv.ParseInt(offset, 10, 64)
 	if err != nil {
 		return badRequest("at must be the number of bytes that the node has")
 	}
@@ -159,33 +160,33 @@ func (u *Upload) Append(at string, r io.Reader) error {
 	return nil
 }
 
-func (u *Upload) write(at int64, piece []byte) error {
-	out := u.suite.Cipher(u.key).AppendSeal(nil, piece, pieceIndex(at))
+func (u *Upload) write(offset int64, piece []byte) error {
+	out := u.suite.Cipher(u.key).AppendSeal(nil, piece, pieceIndex(offset))
 
 	u.folder.mu.Lock()
 	defer u.folder.mu.Unlock()
-	if n := u.Have(); n != at { // another connection has written this piece, or removed the upload
+	if n := u.Have(); n != offset { // another connection has written this piece, or removed the upload
 		return u.wrongOffset(n)
 	}
-	if err := u.checkRoom(at); err != nil {
+	if err := u.checkRoom(offset); err != nil {
 		return err
 	}
 	file, err := os.OpenFile(u.path, os.O_WRONLY|os.O_CREATE, 0o600)
 	if err != nil {
 		return err
 	}
-	_, err = file.WriteAt(out, at/Piece*sealedPieceSize)
+	_, err = file.WriteAt(out, offset/Piece*sealedPieceSize)
 	return errors.Join(err, file.Close())
 }
 
 // pieceIndex returns the additional data for the piece at a plaintext offset.
-func pieceIndex(at int64) []byte { return binary.BigEndian.AppendUint64(nil, uint64(at/Piece)) }
+func pieceIndex(offset int64) []byte { return binary.BigEndian.AppendUint64(nil, uint64(offset/Piece)) }
 
 // checkRoom checks that the disk has space for the rest of the upload and for the message that
 // it will become. For the first piece it also creates the directory and applies MaxUser.
-func (u *Upload) checkRoom(at int64) error {
+func (u *Upload) checkRoom(offset int64) error {
 	f := u.folder
-	if at == 0 {
+	if offset == 0 {
 		if err := os.Mkdir(f.dir, 0o700); err != nil && !errors.Is(err, fs.ErrExist) {
 			return err
 		}
@@ -203,7 +204,7 @@ func (u *Upload) checkRoom(at int64) error {
 			return noRoom(fmt.Sprintf("you have %d uploads already", MaxUser))
 		}
 	}
-	err := f.disk.Ask(2*u.Size - at)
+	err := f.disk.Ask(2*u.Size - offset)
 	if errors.Is(err, syscall.ENOSPC) {
 		err = noRoom("the disk has no space for this file twice")
 	}

@@ -30,7 +30,7 @@ type Refused struct {
 	From  []Person `json:"from"`
 	Text  string   `json:"text"`
 	Hint  string   `json:"hint"`
-	// Proofs is for envelope.CheckWrongSecret.
+	// Proofs holds evidence that envelope.CheckWrongSecret can verify.
 	Proofs [][]byte `json:"proofs,omitempty"`
 	// In and Title name the room, if a removal of members is held back.
 	In    string `json:"in,omitempty"`
@@ -48,7 +48,7 @@ type ArchiveQueue struct {
 	Entries []ArchiveEntry `json:"entries"`
 	Head    ArchiveHead    `json:"head"`
 	Oldest  TimeOrNull     `json:"oldest"`
-	Reader  bool           `json:"reader"`
+	Reader  bool           `json:"reader"` // the caller is an archive user
 	Waiting int            `json:"waiting"`
 	Files   int            `json:"waiting_files"`
 }
@@ -82,8 +82,9 @@ type ArchiveEnd struct {
 	Hash string `json:"hash"`
 }
 
-// An ArchiveDone is the body of POST /v1/archive/done. It confirms that the entries IDs are on
-// the archive's disk. With Sign, the node signs that statement with the archive user's key.
+// An ArchiveDone is the body of POST /v1/archive/done. It confirms that the entries listed in
+// IDs are on the archive's disk. If Sign is set, the node signs that statement with the archive
+// user's key.
 type ArchiveDone struct {
 	IDs  []string              `json:"ids"`
 	Head ArchiveEnd            `json:"head"`
@@ -100,13 +101,13 @@ type Logbook struct {
 	Node    string            `json:"node"`
 	IDs     []string          `json:"ids"`               // of the entries that Reads come from
 	Reads   []json.RawMessage `json:"reads"`             // records of which user has read which message
-	Network []json.RawMessage `json:"network,omitempty"` // records of the current state of users, policies and gaps
-	Epochs  []string          `json:"epochs,omitempty"`  // the epochs for which Network lists every gap
+	Network []json.RawMessage `json:"network,omitempty"` // records of the current state of users, policies and gaps in sequence numbers
+	Epochs  []string          `json:"epochs,omitempty"`  // the epochs (periods of one sender key) for which Network lists every gap
 }
 
-// A LogbookDone is the body of POST /v1/archive/logbook. It confirms that the entries IDs are
-// in the audit log on the archive's disk. With Sign, the node signs that statement of the log's
-// end with the archive user's key.
+// A LogbookDone is the body of POST /v1/archive/logbook. It confirms that the entries listed in
+// IDs are in the audit log on the archive's disk. Sign, if set, is a statement that identifies
+// the log's last record, and the node signs it with the archive user's key.
 type LogbookDone struct {
 	IDs  []string              `json:"ids,omitempty"`
 	Sign *compliance.Statement `json:"sign,omitempty"`

@@ -3,8 +3,8 @@ package wire
 // CarryProtocol is the Upgrade protocol of POST /v1/carry: mesh frames, each preceded by its length.
 const CarryProtocol = "outrider-carry/1"
 
-// CarryTerms is the response of GET /v1/carry: the parameters that the process for a USB drive
-// needs to exchange bundles with the node.
+// CarryTerms is the response of GET /v1/carry: the parameters that `outrider carry` needs to
+// exchange bundles (encrypted messages) between a USB drive and the node.
 type CarryTerms struct {
 	Node         string `json:"node"`
 	Network      string `json:"network"`

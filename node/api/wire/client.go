@@ -98,10 +98,10 @@ func (c *Client) Send(ctx context.Context, r Request) (*http.Response, error) {
 	return nil, ReadError(resp)
 }
 
-// Do sends in as JSON and decodes the response into out. A nil in sends no body, and a nil out
-// discards the response.
-func (c *Client) Do(ctx context.Context, method, path string, in, out any) error {
-	r, err := JSON(method, path, in)
+// Do sends a request with reqBody as JSON, and decodes the response into result. A nil reqBody
+// sends no body, and a nil result discards the response.
+func (c *Client) Do(ctx context.Context, method, path string, reqBody, result any) error {
+	r, err := JSON(method, path, reqBody)
 	if err != nil {
 		return err
 	}
@@ -110,11 +110,11 @@ func (c *Client) Do(ctx context.Context, method, path string, in, out any) error
 		return err
 	}
 	defer resp.Body.Close()
-	if out == nil {
+	if result == nil {
 		_, err = io.Copy(io.Discard, resp.Body)
 		return err
 	}
-	return json.NewDecoder(resp.Body).Decode(out)
+	return json.NewDecoder(resp.Body).Decode(result)
 }
 
 // maxError is the size limit in bytes for the body of an error response.

@@ -15,12 +15,12 @@ const (
 type AdminAct struct {
 	AdminPassword string   `json:"admin_password,omitempty"`
 	Code          string   `json:"code,omitempty"` // two-factor code
-	Time          Time     `json:"time,omitzero"`  // by the clock of the authenticator app
+	Time          Time     `json:"time,omitzero"`  // the current time by the clock of the authenticator app
 	Label         string   `json:"label,omitempty"`
 	Scope         string   `json:"scope,omitempty"`
 	Kind          string   `json:"kind,omitempty"`     // user or node
 	Who           string   `json:"who,omitempty"`      // a user's name or id
-	Names         []string `json:"names,omitempty"`    // or ids
+	Names         []string `json:"names,omitempty"`    // names or ids of users or nodes
 	ForEver       bool     `json:"for_ever,omitempty"` // confirms that a revocation is permanent
 	DryRun        bool     `json:"dry_run,omitempty"`
 	Link          string   `json:"link,omitempty"`

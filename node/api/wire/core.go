@@ -1,8 +1,8 @@
 package wire
 
 // A Core is the response of GET /v1/core and POST /v1/core/sync: the state of the node's
-// connection to the core, the optional servers that relay bundles between sites. The counters
-// run from the node's start.
+// connection to the core, the optional servers that relay bundles (encrypted messages) between
+// sites. The counters run from the node's start.
 type Core struct {
 	Configured bool       `json:"configured"`
 	Up         bool       `json:"up"`
@@ -21,7 +21,7 @@ type Core struct {
 	Present    uint64     `json:"present"` // uploads that the core already had
 	Resent     uint64     `json:"resent"`
 	Pulled     uint64     `json:"pulled"`    // downloads
-	Squatted   uint64     `json:"squatted"`  // names at the core that held other content
+	Squatted   uint64     `json:"squatted"`  // uploads whose name at the core was already taken by other content
 	Malformed  uint64     `json:"malformed"` // downloads that did not match their name
 
 	Route         string `json:"route,omitempty"`          // direct, or the proxy in use
@@ -31,14 +31,14 @@ type Core struct {
 	BudgetBytes   int64  `json:"budget_bytes,omitempty"`
 
 	Checked uint64 `json:"checked,omitempty"` // acknowledged items that were verified at the core
-	Lost    uint64 `json:"lost,omitempty"`    // items and chunks that the core had lost, and is sent again
+	Lost    uint64 `json:"lost,omitempty"`    // items and chunks that the core had lost, and that are sent again
 
 	UniqueBytes int64     `json:"unique_bytes,omitempty"` // size of the distinct items transferred, without files
 	Gateways    *Gateways `json:"gateways,omitempty"`     // other nodes that connect this one to the core
 }
 
-// Gateways is a list of gateways. Core holds it by pointer, so that Core stays comparable as it
-// was released.
+// Gateways is a list of gateways. Core holds it by pointer, because a slice field would stop
+// Core values from being comparable, which they were in earlier releases.
 type Gateways []Gateway
 
 // List returns the gateways. g may be nil.

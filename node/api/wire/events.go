@@ -19,10 +19,10 @@ type Event struct {
 // ErrEventSize means that an event is longer than MaxEvent.
 var ErrEventSize = errors.New("an event of more than 1 MiB")
 
-// ReadEvents parses an event stream and calls each for every event, until each returns false or
-// an error. A node's stream does not end by itself, so the end of r is reported as
+// ReadEvents parses an event stream and passes every event to handle, until handle returns
+// false or an error. A node's stream does not end by itself, so the end of r is reported as
 // io.ErrUnexpectedEOF.
-func ReadEvents(r io.Reader, each func(Event) (more bool, err error)) error {
+func ReadEvents(r io.Reader, handle func(Event) (more bool, err error)) error {
 	sc := bufio.NewScanner(r)
 	sc.Buffer(nil, MaxEvent)
 	var e Event
@@ -35,7 +35,7 @@ func ReadEvents(r io.Reader, each func(Event) (more bool, err error)) error {
 				if e.Name == "" {
 					e.Name = "message"
 				}
-				if more, err := each(e); err != nil || !more {
+				if more, err := handle(e); err != nil || !more {
 					return err
 				}
 			}

@@ -46,8 +46,8 @@ type Agreement struct {
 	Ours   AgreementSide `json:"ours"`
 	Theirs AgreementSide `json:"theirs"`
 
-	// BorderHere says that this node is the federation gateway. Only then are the other fields
-	// set. They count from the node's start.
+	// BorderHere says that this node is the federation gateway. Only then are the fields below
+	// set. The byte counts run from the node's start.
 	BorderHere    bool   `json:"border_here"`
 	Contact       bool   `json:"contact,omitempty"`
 	LastContact   Time   `json:"last_contact,omitzero"`

@@ -56,7 +56,7 @@ type Emptied struct {
 	Changed
 }
 
-// MessageChanged is the data of the events message, state and file.
+// MessageChanged is the data of the events "message", "state" and "file".
 type MessageChanged struct {
 	Message
 	Changed

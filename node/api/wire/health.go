@@ -56,7 +56,7 @@ type HealthCarry struct {
 	CarryResult
 }
 
-// HealthQueue describes the stored bundles of one precedence.
+// HealthQueue describes the stored bundles (encrypted messages) of one precedence, or priority level.
 type HealthQueue struct {
 	Precedence string `json:"precedence"`
 	Bundles    int    `json:"bundles"`
@@ -144,7 +144,7 @@ type HealthCounts struct {
 	Stalls     uint64            `json:"stalls"`
 	Duplicates uint64            `json:"duplicates"`
 	Dropped    map[string]uint64 `json:"dropped"` // by reason, without those at 0
-	Delay      []uint64          `json:"delay"`   // histogram of bundles' ages on arrival; DelayBound has the buckets
+	Delay      []uint64          `json:"delay"`   // histogram of bundles' ages on arrival; DelayBound has the bounds of its bins
 	DelayBound []uint32          `json:"delay_bounds_s"`
 	DelaySum   uint64            `json:"delay_sum_s"`
 }

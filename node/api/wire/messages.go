@@ -113,7 +113,7 @@ type Location struct {
 	Battery   uint8    `json:"battery,omitempty"`
 }
 
-// Delivered says that N of M devices have a message.
+// Delivered counts the devices that have a message (N) out of all that it was sent to (M).
 type Delivered struct {
 	N int `json:"n"`
 	M int `json:"m"`
@@ -126,7 +126,8 @@ type Reader struct {
 	Fetched bool   `json:"fetched,omitempty"`
 }
 
-// Fetched is the body of POST /v1/fetched: the fetch_id of each message or emergency that a client holds.
+// Fetched is the body of POST /v1/fetched: the fetch_id of each message or emergency alert that
+// a client has received.
 type Fetched struct {
 	IDs []string `json:"ids"`
 }
@@ -163,8 +164,8 @@ type Conversations struct {
 }
 
 // Why is the response of GET /v1/messages/{id}/why. It explains in English where a message is
-// and what it waits for. The fields that end in Said have the same sentences in translatable
-// form.
+// and what it waits for. The fields whose names end in "Said" have the same sentences in
+// translatable form.
 type Why struct {
 	Message Message  `json:"message"`
 	State   string   `json:"state"`
@@ -179,8 +180,8 @@ type Why struct {
 	TodoSaid    *Sentence  `json:"todo_said,omitempty"`
 }
 
-// A Sentence is a sentence as code and arguments, for clients that say it in the
-// user's language.
+// A Sentence is a translatable sentence: a code and its arguments, from which a client builds
+// the text in the user's language.
 type Sentence struct {
 	Code string         `json:"code"`
 	Args map[string]any `json:"args,omitempty"`

@@ -9,8 +9,8 @@ type Network struct {
 	Preset      string `json:"preset"`
 }
 
-// A NewUser is the body of POST /v1/network/users. With Here the user's keys are
-// made on the node, under Password; otherwise a join link is issued.
+// A NewUser is the body of POST /v1/network/users. If the field Here is set, the user's keys
+// are created on the node and protected by Password. Otherwise a join link is issued.
 type NewUser struct {
 	Name     string   `json:"name"`
 	TTLS     *int64   `json:"ttl_s,omitempty"` // of the join link
@@ -91,7 +91,7 @@ type Enrolled struct {
 }
 
 // An Ending is a certificate that expires soon, or has expired, and is not renewed
-// automatically. Why has the reason's code, and Hint the remedy.
+// automatically. The field Why has the reason's code, and Hint has the remedy.
 type Ending struct {
 	Ends Time   `json:"ends"`
 	Hint string `json:"hint"`

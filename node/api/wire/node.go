@@ -31,7 +31,7 @@ type NetworkName struct {
 	Name string `json:"name"`
 }
 
-// Store summarises the node's bundle store.
+// Store summarises the node's store of bundles, the encrypted units that nodes forward.
 type Store struct {
 	Bundles    int    `json:"bundles"`
 	Bytes      int64  `json:"bytes"`

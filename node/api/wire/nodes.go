@@ -20,8 +20,8 @@ type ListedNode struct {
 	Ends     Time        `json:"ends,omitzero"`      // expiry of its certificate
 	Ended    bool        `json:"ended"`
 	Report   *NodeReport `json:"report,omitempty"`
-	Settings *Progress   `json:"settings,omitempty"` // with the last settings that were pushed
-	Update   *Progress   `json:"update,omitempty"`   // with the newest update package
+	Settings *Progress   `json:"settings,omitempty"` // progress of the last settings that were pushed to it
+	Update   *Progress   `json:"update,omitempty"`   // its progress with the newest update package
 }
 
 // A NodeReport is the state that a node has reported about itself.
@@ -53,7 +53,7 @@ type NodeFinding struct {
 // Progress is the state of pushed settings or of an update on one node.
 type Progress struct {
 	State string `json:"state"`         // sent, waiting, ready, trying, done, back, refused
-	Why   string `json:"why,omitempty"` // reason for the states back (rolled back) and refused
+	Why   string `json:"why,omitempty"` // reason for the states "back" (rolled back) and "refused"
 }
 
 // An Update is a signed update package, and the state of its rollout.

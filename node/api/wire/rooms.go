@@ -155,7 +155,7 @@ type Rooms struct {
 	Rooms []Room `json:"rooms"`
 }
 
-// RoomChanged is the data of the event room.
+// RoomChanged is the data of the "room" event.
 type RoomChanged struct {
 	In string `json:"in"`
 	Changed

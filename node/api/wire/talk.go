@@ -72,7 +72,7 @@ type MarkChange struct {
 	Unread   *bool  `json:"unread,omitempty"`
 }
 
-// MarksChanged is the data of the event marks.
+// MarksChanged is the data of the "marks" event.
 type MarksChanged struct {
 	In      string `json:"in"`
 	Deleted string `json:"deleted,omitempty"` // id of a message that the user has deleted

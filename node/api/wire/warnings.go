@@ -36,9 +36,9 @@ var knownWarnings = []struct{ Code, Message, Hint string }{
 	{"user_ends", "the certificate of a user of this node expires within 30 days", "it is renewed automatically once the admin's node is up; then meet any node, or bring a USB drive from one"},
 }
 
-// Warned returns the warnings with the given codes, and skips unknown codes. missing is the
-// number of bytes to free on the disk, for "disk_full".
-func Warned(codes []string, missing uint64) []Warning {
+// Warned returns the warnings with the given codes, and skips unknown codes. For "disk_full",
+// missingBytes is how much space must be freed.
+func Warned(codes []string, missingBytes uint64) []Warning {
 	out := []Warning{}
 	for _, w := range knownWarnings {
 		for _, c := range codes {
@@ -46,9 +46,9 @@ func Warned(codes []string, missing uint64) []Warning {
 				continue
 			}
 			v := Warning{Code: w.Code, Message: w.Message, Hint: w.Hint}
-			if c == "disk_full" && missing > 0 {
-				v.Bytes = missing
-				v.Hint = fmt.Sprintf("free %d MB on the disk; the node resumes automatically", (missing+999_999)/1_000_000)
+			if c == "disk_full" && missingBytes > 0 {
+				v.Bytes = missingBytes
+				v.Hint = fmt.Sprintf("free %d MB on the disk; the node resumes automatically", (missingBytes+999_999)/1_000_000)
 			}
 			out = append(out, v)
 		}
@@ -63,14 +63,15 @@ const (
 	FilesWaitElsewhere = "files_wait_elsewhere"
 )
 
-// FilesWait returns the warning with one of the FilesWait codes, for bytes of lacking space.
-// With FilesWaitElsewhere, name is the user on whose node the space is lacking.
-func FilesWait(code string, bytes uint64, name string) Warning {
+// FilesWait returns the warning with one of the FilesWait codes, given the number of bytes that
+// are lacking. With FilesWaitElsewhere, userName is the user on whose node the space is
+// lacking.
+func FilesWait(code string, bytes uint64, userName string) Warning {
 	w := Warned([]string{code}, 0)[0]
-	w.Bytes, w.Name = bytes, name
-	w.Message = strings.NewReplacer("{size}", fmt.Sprintf("%d MB", (bytes+999_999)/1_000_000), "{name}", name).Replace(w.Message)
+	w.Bytes, w.Name = bytes, userName
+	w.Message = strings.NewReplacer("{size}", fmt.Sprintf("%d MB", (bytes+999_999)/1_000_000), "{name}", userName).Replace(w.Message)
 	return w
 }
 
-// FileFailed is the code of the warning about an incoming file that its sender's disk has lost.
+// FileFailed is the code of the warning about an incoming file that is damaged on its sender's node.
 const FileFailed = "file_failed"

@@ -20,9 +20,10 @@ type GatewayRules struct {
 	Roster *roster.Roster
 }
 
-// Readers returns the archive users, omitting any whose key differs from the key that the
-// policy pins. The omission suspends the federation agreements that name that user, which is
-// necessary because other networks do not know the pin.
+// Readers returns the archive users, who receive a copy of every message. A policy can pin an
+// archive user's key, and Readers omits a user whose key differs from the pinned one. That
+// suspends the federation agreements that name the user. The suspension is necessary because
+// the other networks do not know which key is pinned.
 func (r GatewayRules) Readers() []chat.ArchiveReader {
 	return slices.DeleteFunc(archive.Named{Rules: r.Rules}.Readers(), func(a chat.ArchiveReader) bool {
 		u, ok := r.Roster.User(a.User)
@@ -33,11 +34,11 @@ func (r GatewayRules) Readers() []chat.ArchiveReader {
 // Lost reports whether the stored policies were lost to corruption.
 func (r GatewayRules) Lost() bool { return r.State().Lost }
 
-// Federated is a user directory that extends People with the users of federated networks. It
-// finds those only by ID.
+// Federated is a user directory that extends People with the users of federated networks. A
+// federated user can be found only by ID.
 type Federated struct {
 	People
-	Border *border.Border
+	Border *border.Border // the federation gateway, which knows the other networks' users
 	NameOf func(identity.NodeID) string
 }
 

@@ -47,7 +47,8 @@ func joinHint(seeds []string) string {
 	return probeHint(seeds, probeAddrs(seeds))
 }
 
-// probeHint builds that message from the results of probeAddrs.
+// probeHint builds the message of joinHint from the link's addresses (seeds) and the results of
+// probeAddrs.
 func probeHint(seeds []string, errs []error) string {
 	if slices.Contains(errs, nil) {
 		return "a node answers at " + seeds[slices.Index(errs, nil)]

@@ -6,9 +6,9 @@ import (
 	"sync"
 )
 
-// A handlerSwitch is an http.Handler whose underlying handler can be replaced. Requests that
-// arrive between two handlers wait instead of failing. The node uses it to go from enrolling to
-// being a member of its network.
+// A handlerSwitch is an http.Handler whose underlying handler can be replaced. A request that
+// arrives while no handler is installed waits instead of failing. The node replaces the handler
+// when it has finished enrolling and becomes a member of its network.
 type handlerSwitch struct {
 	mu      sync.Mutex
 	current *activeHandler // nil between handlers

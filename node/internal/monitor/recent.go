@@ -10,8 +10,9 @@ import (
 const cacheTimeFactor = 20
 
 // recent caches a value for a time proportional to the cost of computing it. That matters for
-// the mesh agent's statistics, which scan every bundle and stall the agent for milliseconds at
-// 300,000 bundles. The zero value is ready for use, and is safe for concurrent use.
+// the mesh agent's statistics, which scan every stored bundle (encrypted message) and stall the
+// agent for milliseconds at 300,000 bundles. The zero value is ready for use, and is safe for
+// concurrent use.
 type recent[T any] struct {
 	mu    sync.Mutex
 	until time.Time

@@ -14,15 +14,16 @@ import (
 
 // nodeRoutes has the handlers that report on the node, its peers and its links.
 type nodeRoutes struct {
-	node Node
-	chat httpd.Chat
-	old  func(*http.Request) bool
+	node        Node
+	chat        httpd.Chat
+	isOldDevice func(*http.Request) bool
 }
 
 // Routes returns the routes that report on the node, its peers and its links, and that block or
-// unblock a link. old is api.Config.OldDevice, and may be nil.
-func Routes(node Node, chat httpd.Chat, old func(*http.Request) bool) (t httpd.Table) {
-	n := nodeRoutes{node, chat, old}
+// unblock a link. isOldDevice is api.Config.OldDevice, and may be nil. A user for whose request
+// it returns true gets the warning "page_shared".
+func Routes(node Node, chat httpd.Chat, isOldDevice func(*http.Request) bool) (t httpd.Table) {
+	n := nodeRoutes{node, chat, isOldDevice}
 	t.Handle("GET /v1/status", httpd.Monitors|httpd.Users|httpd.Loopback, n.status).Describe(httpd.Doc{
 		Summary: "Get the node's status", Response: wire.Status{},
 		Text: "`network` is `null` before the node has one. `banner.state` is `alone`, `contact` or `core`. `banner.core_last` " +
@@ -83,7 +84,7 @@ func (n nodeRoutes) status(w http.ResponseWriter, r *httpd.Request) error {
 		out.Users = hostedViews(n.chat.Hosted())
 	}
 	if operator || user { // any user may be the person who can fix a warning
-		if !operator && n.old != nil && n.old(r.Request) {
+		if !operator && n.isOldDevice != nil && n.isOldDevice(r.Request) {
 			st.Warnings = append(st.Warnings, "page_shared")
 		}
 		out.Warnings = append(wire.Warned(st.Warnings, st.Missing), spaceWarnings(st, r)...)

@@ -16,12 +16,14 @@ import (
 	"outrider/node/reach"
 )
 
-// gossipGrace is how long a replaced network secret still decrypts gossip datagrams, so that
-// neighbours that missed the rotation are still discovered. It no longer encrypts any.
+// gossipGrace is how long a replaced network secret still decrypts gossip (peer discovery)
+// datagrams, so that neighbours that missed the rotation are still discovered. The replaced
+// secret no longer encrypts any.
 const gossipGrace = 7 * 24 * time.Hour
 
-// A Rotation switches the node's components to each new network secret, the shared key that
-// protects discovery and control objects.
+// A Rotation switches the node's components to each new network secret. That is the key, shared
+// by all nodes, that protects discovery and control objects (signed certificates, revocations
+// and policies).
 type Rotation struct {
 	Secrets *Secrets
 	Home    *home.Home
@@ -87,8 +89,8 @@ func (r *Rotation) useSecrets(ctx context.Context) error {
 // new secret a moment later would be taken for failed.
 const gossipSwitchDelay = 3 * time.Second
 
-// rekeyGossip makes gossip accept all of keys at once, and encrypt with the newest after
-// gossipSwitchDelay.
+// rekeyGossip makes gossip accept all the given keys immediately, and encrypt with the newest
+// one after gossipSwitchDelay.
 func (r *Rotation) rekeyGossip(keys reach.Keys) error {
 	isCurrent := func(k []byte) bool { return bytes.Equal(k, r.sendKey) }
 	at := slices.IndexFunc(keys.Now, isCurrent)
@@ -104,8 +106,8 @@ func (r *Rotation) rekeyGossip(keys reach.Keys) error {
 	return r.Reach.SetKeys(keys)
 }
 
-// GossipKeys returns the gossip keys, newest first: in Now those within gossipGrace, and in All
-// those of every known secret.
+// GossipKeys returns the gossip keys, newest first. keys.Now has those of the current secret
+// and of secrets replaced within gossipGrace. keys.All has those of every known secret.
 func GossipKeys(m *home.Membership, now time.Time) (keys reach.Keys) {
 	for _, s := range m.Live(now, gossipGrace) {
 		k := s.GossipKey()
