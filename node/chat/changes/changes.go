@@ -22,18 +22,19 @@ import (
 type Around struct {
 	// Write encrypts a file into the blob store. It needs no lock.
 	Write func(ctx context.Context, d chat.FileDraft, r io.Reader) (body []byte, root blob.Root, err error)
-	// Pin protects the blob of a row's File.Root from deletion, and Unpin releases it.
+	// Pin protects the blob (encrypted file) that a stored message's File.Root names from
+	// deletion, and Unpin releases it.
 	Pin, Unpin func(t *history.Tx, r *history.Record)
 	// Check starts verifying a message's file, and Checked records the result.
 	Check   func(id chat.MessageID)
 	Checked func(ctx context.Context, id chat.MessageID, fault error)
-	// Withheld names the group whose policy keeps a row from its user.
+	// Withheld returns the security group whose policy hides a stored message from its user, or "".
 	Withheld func(r *history.Record) string
 	// Reseal re-encrypts a message and sends it.
 	Reseal func(ctx context.Context, r *history.Record) error
 	// Advance continues sending a message that was waiting.
 	Advance func(ctx context.Context, r *history.Record) error
-	// Run runs do in the background, without the lock. It returns false if it cannot now.
+	// Run runs a function in the background, without the lock. It returns false if it cannot now.
 	Run func(do func(ctx context.Context)) bool
 	// Locked lets background work take the session's lock; see Changes.Locked.
 	Locked func(do func())
@@ -51,9 +52,9 @@ type Changes struct {
 	around Around
 
 	building   map[chat.MessageID]bool // messages whose delta is being applied
-	converting map[chat.MessageID]bool // see FitSuite
+	converting map[chat.MessageID]bool // messages whose file is being converted to another cipher; see FitSuite
 	converter  chan struct{}           // held by the conversion that runs
-	// Locked runs do under the session's lock, unless the user has been locked.
+	// Locked runs a function under the session's lock, unless the user has been locked.
 	Locked func(do func())
 }
 
@@ -100,7 +101,8 @@ func View(v chat.File, r *history.Record) chat.File {
 	return v
 }
 
-// pinTarget returns a stand-in for r that makes Pin and Unpin act on the blob root.
+// pinTarget returns a stand-in for r that makes Pin and Unpin act on the blob with the given
+// root hash.
 func pinTarget(r *history.Record, root blob.Root) *history.Record {
 	return &history.Record{Msg: r.Msg, File: &history.FileRecord{Root: root}}
 }

@@ -13,9 +13,9 @@ import (
 	"math/rand/v2"
 )
 
-// A delta is a list of steps. Each begins with the varint n<<1|copy. If copy is 0, n literal
-// bytes follow. If it is 1, a varint follows: the offset in the earlier version from which n
-// bytes are copied. A zero ends the list, and the SHA-256 of the result follows.
+// A delta is a list of steps. Each begins with the varint n<<1|flag. If the flag is 0, n
+// literal bytes follow. If it is 1, a varint follows: the offset in the earlier version from
+// which n bytes are copied. A zero ends the list, and the SHA-256 of the result follows.
 
 // minCopyBytes is the shortest copy. It limits the number of reads that a delta can cause.
 const minCopyBytes = 256
@@ -99,8 +99,8 @@ type version struct {
 	write func(io.Writer) error
 }
 
-// eachChunk calls each for every chunk of v, with the chunk sizes chosen for a file of the
-// given size.
+// eachChunk calls the function for every chunk of v, with the chunk sizes chosen for a file of
+// the given size.
 func (v version) eachChunk(size uint64, each func([]byte) error) error {
 	c := newChunker(size, each)
 	if err := v.write(c); err != nil {
@@ -120,15 +120,15 @@ type encoder struct {
 	copyBudget, literalBudget uint64 // remaining budgets, in bytes
 }
 
-// diff writes the delta that turns before into now. It returns errTooMuch if more than three
-// quarters are new.
-func diff(w io.Writer, before, now version) error {
+// diff writes the delta that turns the earlier version into the newer one. It returns
+// errTooMuch if more than three quarters of the newer version are not in the earlier one.
+func diff(w io.Writer, earlier, newer version) error {
 	e := &encoder{
 		out: bufio.NewWriterSize(w, 64<<10), sum: sha256.New(), seed: maphash.MakeSeed(), have: map[uint64]uint64{},
-		copyBudget: before.size, literalBudget: now.size / 4 * 3,
+		copyBudget: earlier.size, literalBudget: newer.size / 4 * 3,
 	}
 	var at uint64
-	err := before.eachChunk(before.size, func(chunk []byte) error {
+	err := earlier.eachChunk(earlier.size, func(chunk []byte) error {
 		e.have[maphash.Bytes(e.seed, chunk)] = at
 		at += uint64(len(chunk))
 		return nil
@@ -136,7 +136,7 @@ func diff(w io.Writer, before, now version) error {
 	if err != nil {
 		return err
 	}
-	if err := now.eachChunk(before.size, e.take); err != nil {
+	if err := newer.eachChunk(earlier.size, e.take); err != nil {
 		return err
 	}
 	e.endRun()
@@ -176,8 +176,9 @@ func (e *encoder) endRun() {
 
 func (e *encoder) number(n uint64) { e.out.Write(binary.AppendUvarint(e.out.AvailableBuffer(), n)) }
 
-// patch applies a delta to the earlier version and writes the result, of size bytes. All copies
-// together may not exceed that version's length. The output is valid only if patch returns nil.
+// patch applies a delta to the earlier version and writes the result, which must have the given
+// size. All copies together may not exceed the earlier version's length. The output is valid
+// only if patch returns nil.
 func patch(w io.Writer, delta io.Reader, before *io.SectionReader, size uint64) error {
 	in := bufio.NewReaderSize(delta, 64<<10)
 	sum := sha256.New()

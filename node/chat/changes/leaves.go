@@ -39,8 +39,9 @@ func (s storedFile) write(w io.Writer) error { return fileseal.Decrypt(s.seal, s
 
 func (s storedFile) version() version { return version{s.seal.Size, s.write} }
 
-// withRandomAccess calls use with a random-access reader of the plaintext. A compressed file is
-// first unpacked into a temporary blob, under a key that exists only in memory.
+// withRandomAccess calls the function with a random-access reader of the plaintext. A
+// compressed file is first unpacked into a temporary blob, under a key that exists only in
+// memory.
 func (s storedFile) withRandomAccess(use func(*io.SectionReader) error) error {
 	open := s.seal.OpenLeaf
 	if s.seal.Packed {
@@ -122,7 +123,8 @@ func (p *leafReaderAt) ReadAt(b []byte, at int64) (n int, err error) {
 	return n, nil
 }
 
-// piped connects write to use through a pipe, and returns when both have finished.
+// piped runs a producer and a consumer that are connected by a pipe, and returns when both have
+// finished.
 func piped(write func(io.Writer) error, use func(io.Reader) error) error {
 	r, w := io.Pipe()
 	ended := make(chan struct{})
@@ -141,8 +143,9 @@ const rewriteMemory = 20 << 20
 
 var rewrites = make(memory.Slots, 1)
 
-// rewrite is like piped, but runs one at a time and reserves memory on a small machine.
-// Otherwise many concurrent deltas could take the memory that each needs to encrypt its result.
+// rewrite is like piped, but only one call runs at a time, and on a small machine it reserves
+// memory. Otherwise many concurrent deltas could take the memory that each needs to encrypt its
+// result.
 func rewrite(ctx context.Context, write func(io.Writer) error, use func(io.Reader) error) error {
 	return rewrites.Do(ctx, func() error {
 		if memory.Small() {
@@ -156,19 +159,19 @@ func rewrite(ctx context.Context, write func(io.Writer) error, use func(io.Reade
 	})
 }
 
-// seal encrypts and stores the output of write. It returns a copy of like that describes the
-// new blob.
-func (c *Changes) seal(ctx context.Context, like content.File, suite identity.Suite, write func(io.Writer) error) (content.File, error) {
+// seal encrypts and stores the output of the given function. It returns a copy of the template
+// that describes the new blob.
+func (c *Changes) seal(ctx context.Context, template content.File, suite identity.Suite, write func(io.Writer) error) (content.File, error) {
 	err := rewrite(ctx, write, func(r io.Reader) error {
-		body, _, err := c.around.Write(ctx, chat.FileDraft{Name: like.Name, MediaType: like.Type, Suite: suite}, r)
+		body, _, err := c.around.Write(ctx, chat.FileDraft{Name: template.Name, MediaType: template.Type, Suite: suite}, r)
 		if err != nil {
 			return err
 		}
 		f, err := content.ParseFile(body)
-		like.Seal, like.Changes = f.Seal, nil
+		template.Seal, template.Changes = f.Seal, nil
 		return err
 	})
-	return like, err
+	return template, err
 }
 
 // dropBlob deletes a blob that no row refers to.

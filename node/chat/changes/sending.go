@@ -35,9 +35,9 @@ func (c *Changes) versionsOf(to identity.Conversation, name string) [][]byte {
 	return [][]byte{conv[:], []byte(name)}
 }
 
-// EarlyReaders returns the inbox tags of the devices to which a file may be sent while it is
-// still being written. It returns none if the transfer is restricted or a delta may replace the
-// file. It takes the lock itself.
+// EarlyReaders returns the inbox tags (addresses) of the devices to which a file may be sent
+// while it is still being written. It returns none if the transfer is restricted or a delta may
+// replace the file. It takes the session's lock itself.
 func (c *Changes) EarlyReaders(d chat.FileDraft) (tags []identity.Tag) {
 	if d.Rule != (steer.Rule{}) {
 		return nil
@@ -56,9 +56,9 @@ func (c *Changes) EarlyReaders(d chat.FileDraft) (tags []identity.Tag) {
 }
 
 // Prepare returns the record of a file that was just encrypted. It uses a delta instead of the
-// whole file if that saves at least a quarter. It takes the lock itself, and releases it while
-// reading. If the caller does not store the record, it must drop the blobs of root and of the
-// record's Root.
+// whole file if that saves at least a quarter. It takes the session's lock itself, and releases
+// it while reading. If the caller does not store the record, the caller must delete two blobs:
+// the one that the root argument names, and the one that the record's Root names.
 func (c *Changes) Prepare(ctx context.Context, d chat.FileDraft, body []byte, root blob.Root) *history.FileRecord {
 	plain := &history.FileRecord{Body: body, Root: root, Done: true}
 	whole, err := content.ParseFile(body)
@@ -89,8 +89,10 @@ func (c *Changes) Prepare(ctx context.Context, d chat.FileDraft, body []byte, ro
 	return &history.FileRecord{Body: changed, Root: f.Seal.Blob.Root, Done: true, Of: root, Whole: body, WholeRoot: root}
 }
 
-// chooseBase returns the newest version of the file that all its readers have, and will keep
-// for at least half of the new one's lifetime (or of its own, if that is shorter).
+// chooseBase returns the earlier version of the file on which a delta can be based. That is the
+// newest version that all its readers have and will keep long enough. Its remaining lifetime
+// must be at least half of the new file's lifetime, or half of its own total lifetime if that
+// is shorter.
 func (c *Changes) chooseBase(d chat.FileDraft) (*history.Record, content.File) {
 	life := int64(min(cmp.Or(d.TTL, c.Cfg.MaxTTL), c.Cfg.MaxTTL) / time.Second)
 	b, _ := c.hist.FindOrNil(history.NameVersion, c.versionsOf(d.To, d.Name)...)
@@ -106,8 +108,8 @@ func (c *Changes) chooseBase(d chat.FileDraft) (*history.Record, content.File) {
 	return nil, content.File{}
 }
 
-// mayAcceptDelta avoids computing a delta for a direct recipient whose release lacks them. Fit
-// makes the final decision.
+// mayAcceptDelta reports false if the recipient of a direct message runs a release without
+// deltas, so that none is computed in vain. Fit makes the final decision.
 func (c *Changes) mayAcceptDelta(b *history.Record) bool {
 	return b.Kind != identity.Direct || c.Cfg.Roster.Understands(b.In, uint64(content.TypeWhole))
 }
@@ -121,9 +123,9 @@ func (c *Changes) Keep(t *history.Tx, r *history.Record) {
 	t.Add(c.hist.NameOp(r.Msg, history.NameVersion, name...))
 }
 
-// Fit replaces r's delta by the whole file, unless every reader of the epoch has confirmed the
-// base version. A re-encrypted message is always whole, because a reader has lost data or is
-// new.
+// Fit replaces r's delta by the whole file, unless every reader of the epoch (the period of one
+// key) has confirmed the base version. A re-encrypted message always has the whole file,
+// because it is re-encrypted for a reader who has lost data or is new.
 func (c *Changes) Fit(ctx context.Context, r *history.Record, epoch envelope.EpochID) error {
 	if !r.File.IsChanges() || len(r.Past) == 0 && r.Burn == 0 && c.allHave(r, epoch) {
 		return nil

@@ -15,8 +15,9 @@ import (
 	"outrider/node/chat/internal/chat"
 )
 
-// Admit rejects a delta or a ChaCha20 file in an archived epoch, because the archive could not
-// tell what the recipients saw. It also rejects a delta in anything but a file message.
+// Admit rejects a received delta or ChaCha20-encrypted file if the archive gets a copy of the
+// message, because the archive could not tell what the recipients saw. It also rejects a delta
+// in anything but a file message.
 func (c *Changes) Admit(r *history.Record, epoch envelope.EpochID) error {
 	if r.File.IsChanges() && (r.Type != chat.TypeFile || c.epochs.ArchiveFlags(epoch) != 0) {
 		return fmt.Errorf("chat: changes where only a whole file may be: %w", envelope.ErrMalformed)
@@ -91,42 +92,43 @@ func (c *Changes) finishBuild(ctx context.Context, id chat.MessageID, whole cont
 	return true
 }
 
-// Again handles message r that duplicates first. stored is false if first is new in the same
-// batch. If r has the whole file where first had a delta, or has it converted to AES, first
-// switches to r's file.
-func (c *Changes) Again(t *history.Tx, first, r *history.Record, stored bool) {
-	if row := t.Rows[first.Msg]; row != nil { // as this batch has left it
-		first = row
+// Again handles message r, which duplicates an earlier message. The earlier message switches to
+// r's file if r has the whole file instead of a delta, or has the file converted to AES. The
+// last argument is false if the earlier message arrived in the same batch and is not stored
+// yet.
+func (c *Changes) Again(t *history.Tx, earlier, r *history.Record, stored bool) {
+	if row := t.Rows[earlier.Msg]; row != nil { // as this batch has left it
+		earlier = row
 	}
-	if r.File == nil || r.File.IsChanges() || !first.File.IsChanges() && (!inChaCha(first.File) || inChaCha(r.File)) {
+	if r.File == nil || r.File.IsChanges() || !earlier.File.IsChanges() && (!inChaCha(earlier.File) || inChaCha(r.File)) {
 		return
 	}
-	was := *first.File
+	was := *earlier.File
 	if was.Done && was.Whole == nil {
 		was.Whole, was.WholeRoot = was.Body, was.Root
 	}
-	if was.Whole != nil && !first.Sole && !r.Sole {
-		return // already rebuilt and confirmed; only a sole reader needs the new blob, to purge it as its receipt
+	if was.Whole != nil && !earlier.Sole && !r.Sole {
+		return // already rebuilt and confirmed; only a sole reader needs the new blob, because it confirms delivery by purging that blob's bundle
 	}
-	first.File, first.Sole = r.File, r.Sole
+	earlier.File, earlier.Sole = r.File, r.Sole
 	if !stored {
 		return
 	}
-	first.File.Whole = was.Whole
-	first.File.WholeRoot = was.WholeRoot
-	first.File.Done = was.Whole != nil
+	earlier.File.Whole = was.Whole
+	earlier.File.WholeRoot = was.WholeRoot
+	earlier.File.Done = was.Whole != nil
 	if was.Root != was.WholeRoot {
-		c.around.Unpin(t, pinTarget(first, was.Root))
+		c.around.Unpin(t, pinTarget(earlier, was.Root))
 	}
-	c.around.Pin(t, first)
-	c.recs.Set(t, askName(first.Msg), nil)
-	t.Add(c.hist.NameOps(first)...)
-	c.hist.Change(t, first)
+	c.around.Pin(t, earlier)
+	c.recs.Set(t, askName(earlier.Msg), nil)
+	t.Add(c.hist.NameOps(earlier)...)
+	c.hist.Change(t, earlier)
 	t.Finally(func(ctx context.Context) {
 		if err := chat.PassRule(ctx, c.Cfg.Agent, was.Root, r.File.Root); err != nil {
 			c.Cfg.Log.Warn("chat: a file that is resent in full has lost its transfer schedule", "err", err)
 		}
-		c.around.Check(first.Msg)
+		c.around.Check(earlier.Msg)
 	})
 }
 

@@ -34,7 +34,8 @@ func (d *Drawers) toChange(in identity.Conversation) (state, error) {
 	return d.state(in)
 }
 
-// write sends a new version of an item. A nil body deletes the item.
+// write sends a new version of an item, which is a value that is replicated to the
+// conversation's members. A nil body deletes the item.
 func (d *Drawers) write(ctx context.Context, in identity.Conversation, space, key string, b *itemBody, file *history.FileRecord) error {
 	var raw bytes.Buffer
 	if b != nil {
@@ -92,22 +93,22 @@ func (d *Drawers) add(ctx context.Context, in identity.Conversation, id string, 
 	return e, err
 }
 
-// Save adds a readable message to its conversation's drawer. A file keeps its blob, so members
-// who have it do not receive it again.
-func (d *Drawers) Save(ctx context.Context, of *history.Record, folder, name string) (chat.Entry, error) {
-	b := itemBody{Folder: folder, Name: cmp.Or(name, nameOfText(of.Words())), Text: of.Words()}
+// Save adds a readable message to its conversation's drawer. A file keeps its blob (its
+// encrypted bytes), so members who have the file do not receive it again.
+func (d *Drawers) Save(ctx context.Context, msg *history.Record, folder, name string) (chat.Entry, error) {
+	b := itemBody{Folder: folder, Name: cmp.Or(name, nameOfText(msg.Words())), Text: msg.Words()}
 	var file *history.FileRecord
 	switch {
-	case of.File != nil:
-		f, err := content.ParseFile(of.File.Readable())
-		if err != nil || f.Changes != nil || !d.rows.File(of).Complete {
+	case msg.File != nil:
+		f, err := content.ParseFile(msg.File.Readable())
+		if err != nil || f.Changes != nil || !d.rows.File(msg).Complete {
 			return chat.Entry{}, &chat.Plain{Text: "the file is not all here yet: save it when it is", Is: chat.ErrState}
 		}
-		b.Name, file = cmp.Or(name, f.Name), &history.FileRecord{Body: of.File.Readable(), Root: f.Seal.Blob.Root}
-	case of.Type != chat.TypeText:
+		b.Name, file = cmp.Or(name, f.Name), &history.FileRecord{Body: msg.File.Readable(), Root: f.Seal.Blob.Root}
+	case msg.Type != chat.TypeText:
 		return chat.Entry{}, &chat.Plain{Text: "only texts and files are saved", Is: chat.ErrState}
 	}
-	return d.add(ctx, of.To(), idOf(new(of.Name()).Bytes()), b, file)
+	return d.add(ctx, msg.To(), idOf(new(msg.Name()).Bytes()), b, file)
 }
 
 // Put adds a file that is already encrypted and stored. A repeat with the same idempotency key
@@ -121,7 +122,8 @@ func (d *Drawers) Put(ctx context.Context, f chat.FileDraft, folder string, file
 	return d.add(ctx, f.To, idOf(idSource), itemBody{Folder: folder, Name: f.Name}, file)
 }
 
-// Move is chat.Drawers.Move.
+// Move implements chat.Drawers.Move. It changes an entry's folder and, unless the new name is
+// empty, its name.
 func (d *Drawers) Move(ctx context.Context, in identity.Conversation, id, folder, name string) (e chat.Entry, err error) {
 	e, _, err = d.entryToChange(in, id)
 	if err == nil {
@@ -136,7 +138,7 @@ func (d *Drawers) Move(ctx context.Context, in identity.Conversation, id, folder
 	return e, err
 }
 
-// Remove is chat.Drawers.Remove.
+// Remove implements chat.Drawers.Remove. It deletes an entry for all members.
 func (d *Drawers) Remove(ctx context.Context, in identity.Conversation, id string) error {
 	_, h, err := d.entryToChange(in, id)
 	if err == nil {
@@ -207,7 +209,8 @@ func (d *Drawers) moveAll(ctx context.Context, s state, moved []chat.Entry, from
 	return nil
 }
 
-// Keep is chat.Drawers.Keep.
+// Keep implements chat.Drawers.Keep. It sets for how many days entries are kept; 0 means until
+// they are removed.
 func (d *Drawers) Keep(ctx context.Context, in identity.Conversation, days int) error {
 	if days < 0 || days > chat.MaxKeepDays {
 		return &chat.Plain{Text: fmt.Sprintf("saved files are kept for 1 to %d days, or with 0 until they are removed", chat.MaxKeepDays), Is: chat.ErrInvalid}

@@ -3,8 +3,8 @@
 // version on every device. Start with [Drawers].
 //
 // An entry's content and its path are two items. So a move sends no file again, and never
-// undoes a removal. A folder is a path that entries name: no partition can create a cycle
-// of folders or leave an entry without one.
+// undoes a removal. A folder is only a path that entries name. So concurrent changes during a
+// network partition cannot create a cycle of folders, or leave an entry without a folder.
 //
 // mesh/envelope/SAVED.md has the format and the rules.
 package drawer
@@ -94,10 +94,11 @@ func New(own history.Owner, below epochs.Parts, rs *rooms.Rooms, shelf *items.Sh
 	return d
 }
 
-// drawerRows holds a drawer's winning rows, by space and key.
+// drawerRows holds the stored messages ("rows") with the current version of each item of a
+// drawer, by space and key.
 type drawerRows map[string]map[string]*history.Record
 
-// load reads one drawer, or all if in is zero.
+// load reads the drawer of one conversation, or all drawers if the conversation is zero.
 func (d *Drawers) load(in identity.Conversation) (map[identity.Conversation]drawerRows, error) {
 	rows, err := d.shelf.Saved(in)
 	all := map[identity.Conversation]drawerRows{}
@@ -110,8 +111,8 @@ func (d *Drawers) load(in identity.Conversation) (map[identity.Conversation]draw
 	return all, err
 }
 
-// loadItem adds to h the rows needed to show one item: its own, for an entry both content and
-// path, and the drawer's retention rule.
+// loadItem adds to h the rows needed to show one item. These are the item's own row and the
+// drawer's retention rule. For an entry they include both its content and its path.
 func (d *Drawers) loadItem(h drawerRows, at items.Ref) error {
 	want := map[string]string{rules: ruleKeep, at.Space: at.Key}
 	if at.Space == entries || at.Space == places {
@@ -137,7 +138,7 @@ func (h drawerRows) add(r *history.Record) {
 }
 
 // shown returns an entry's body with its current path. It returns false if the entry is deleted
-// or expired. own and policy are as retentionDays returns them.
+// or expired. The last two arguments are the results of retentionDays.
 func (d *Drawers) shown(h drawerRows, id string, own, policy int) (itemBody, bool) {
 	b, ok := h.body(entries, id)
 	if !ok || !isID(id) {
@@ -191,7 +192,7 @@ func (d *Drawers) state(in identity.Conversation) (state, error) {
 	return state{d.view(in, all[in]), all[in]}, err
 }
 
-// List is chat.Drawers.List.
+// List implements chat.Drawers.List. It returns a conversation's entries and folders.
 func (d *Drawers) List(in identity.Conversation) (chat.Drawer, error) {
 	s, err := d.state(in)
 	s.MayChange = err == nil && d.May(in) == nil
@@ -283,7 +284,8 @@ func numbered(name string, n int) string {
 	return fmt.Sprintf("%s (%d)%s", strings.TrimSuffix(name, ext), n, ext)
 }
 
-// Search is chat.Drawers.Search.
+// Search implements chat.Drawers.Search. It returns the entries of all drawers whose paths
+// contain the words.
 func (d *Drawers) Search(words string) (found []chat.Entry, err error) {
 	q, err := search.Parse(words)
 	if err != nil {

@@ -47,7 +47,7 @@ func checkFolder(p string) (string, error) {
 	return p, nil
 }
 
-// within reports whether p is folder or lies below it.
+// within reports whether path p is the given folder or lies below it.
 func within(p, folder string) bool { return strings.HasPrefix(p+"/", folder+"/") }
 
 // nameOfText makes a file name from the first words of a text.

@@ -20,8 +20,8 @@ const (
 	retryAfter   = 60   // seconds
 )
 
-// Tend erases expired saved items, and resends those that a member lacks. It returns at once if
-// there is nothing to do.
+// Tend erases expired saved items (the replicated values that make up a conversation's saved
+// files), and resends those that a member lacks. It returns at once if there is nothing to do.
 func (d *Drawers) Tend(ctx context.Context) {
 	all, err := d.toTend()
 	budget := maxRepeated
@@ -65,15 +65,15 @@ func (d *Drawers) toTend() (map[identity.Conversation]drawerRows, error) {
 	return some, nil
 }
 
-// canSend reports whether the blob in which a row's file is sent is complete here. That blob
-// may differ from the readable copy.
+// canSend reports whether the encrypted blob in which r's file is sent is complete here. That
+// blob may differ from the copy that this device reads.
 func (d *Drawers) canSend(r *history.Record) bool {
 	have, total, err := d.Cfg.Blobs.Progress(r.File.Root)
 	return err == nil && have >= total && d.rows.File(r).Complete
 }
 
-// FileArrived schedules another Tend if the last could not resend an entry because its file was
-// incomplete.
+// FileArrived schedules another Tend if the last call could not resend an entry because its
+// file was incomplete.
 func (d *Drawers) FileArrived() {
 	if d.lacksFile {
 		d.due = 0
@@ -103,11 +103,11 @@ func (d *Drawers) tend(ctx context.Context, in identity.Conversation, h drawerRo
 	}
 	others, added := d.people.Others(in), rooms.Added(d.rooms, in)
 	others = slices.DeleteFunc(others, func(u identity.UserID) bool { return !d.epochs.Reachable(identity.With(u)) })
-	keeps, keys := rooms.Keeps(d.rooms, in, d.User), d.newKeys(others)
+	mayChange, keys := rooms.Keeps(d.rooms, in, d.User), d.newKeys(others)
 	for _, r := range stay {
 		plan, lacking := d.shelf.Repeat(r), d.owedToKeys(r, others, keys)
 		owed := len(lacking) > 0 || d.isOwed(r, others, added)
-		if !keeps {
+		if !mayChange {
 			plan, owed = plan.For(lacking), len(lacking) > 0 && items.Copied(r)
 		}
 		if *budget == 0 || !owed || r.Item.Copy {
@@ -128,8 +128,8 @@ func (d *Drawers) tend(ctx context.Context, in identity.Conversation, h drawerRo
 // transitOver reports whether the lifetime of the message that carried r is over.
 func (d *Drawers) transitOver(r *history.Record) bool { return d.Elapsed() >= r.Ends }
 
-// isOver reports whether r is due to be erased. For an entry that expires later, it moves d.due
-// forward to that time.
+// isOver reports whether r is due to be erased. For an entry that expires later, it makes sure
+// that d.due is no later than that time.
 func (d *Drawers) isOver(h drawerRows, r *history.Record, own, policy int) bool {
 	switch {
 	case len(r.Item.Body) == 0:

@@ -57,9 +57,9 @@ func Directory(cfg *chat.Config, user identity.UserID) []chat.User {
 	return users
 }
 
-// JudgeBorder is the keyring's callback that checks an epoch's members against the federation
-// agreements. A refused epoch is retried, because the agreement or an update to it may still
-// arrive.
+// JudgeBorder is the keyring's callback that checks the members of an epoch (the period of one
+// conversation key) against the federation agreements. A refused epoch is retried, because the
+// agreement or an update to it may still arrive.
 func (pp *People) JudgeBorder(border identity.NetworkID, group identity.Conversation, members []envelope.Member) error {
 	want := pp.PartnerIn(group)
 	for _, m := range members {
@@ -77,7 +77,8 @@ func (pp *People) JudgeBorder(border identity.NetworkID, group identity.Conversa
 	return nil
 }
 
-// Recipient returns device d as the recipient of an epoch. ok is false if it has no usable prekey.
+// Recipient returns device d as the recipient of an epoch. It returns false if the device has
+// no usable prekey (a published key to encrypt to).
 func (ep *Epochs) Recipient(d chat.Device, flags envelope.MemberFlags) (r envelope.Recipient, ok bool) {
 	r = envelope.Recipient{User: d.User, Device: d.ID, DeviceKey: d.Key, Prekey: ep.PrekeyOf(d), Flags: flags}
 	if p := ep.Cfg.Partners.Of(d.User); p != nil {
@@ -86,8 +87,8 @@ func (ep *Epochs) Recipient(d chat.Device, flags envelope.MemberFlags) (r envelo
 	return r, r.Prekey != nil
 }
 
-// addFederatedArchive adds the archive users of the recipients' federated network. ok is false
-// if one of them has no usable prekey, because that network would then refuse the epoch.
+// addFederatedArchive adds the archive users of the recipients' federated network. It returns
+// false if one of them has no usable prekey, because that network would then refuse the epoch.
 func (ep *Epochs) addFederatedArchive(to []envelope.Recipient) (_ []envelope.Recipient, ok bool) {
 	i := slices.IndexFunc(to, func(r envelope.Recipient) bool { return !r.Abroad.Network.IsZero() })
 	if i < 0 {
@@ -117,8 +118,8 @@ func (ar *Archive) isFederatedArchive(u identity.UserID) bool {
 	return p != nil && slices.Contains(p.Readers, u)
 }
 
-// Crosses reports whether an epoch includes a federated network. The federation gateway watches
-// such an epoch's tags, although it hosts no reader.
+// Crosses reports whether an epoch includes a federated network. The federation gateway then
+// subscribes to the epoch's tags (its bundles' addresses), although it hosts no reader.
 func (ep *Epochs) Crosses(e envelope.EpochID) bool {
 	if len(ep.Cfg.Partners.All()) == 0 {
 		return false

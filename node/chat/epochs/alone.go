@@ -8,8 +8,8 @@ import (
 	"outrider/mesh/identity"
 )
 
-// EpochAlone starts an epoch in a room that has no other member: for this user's other
-// devices, and for the archive.
+// EpochAlone starts an epoch (the period of one key) in a room that has no other member. The
+// epoch's readers are this user's other devices and the archive.
 func (ep *Epochs) EpochAlone(ctx context.Context, c identity.Conversation) (envelope.EpochID, error) {
 	own, _ := ep.recipients(nil)
 	to, ok := ep.ReaderRecipients(own)

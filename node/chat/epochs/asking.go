@@ -11,11 +11,12 @@ import (
 	"outrider/node/chat/history"
 )
 
-// rekeyPause is the minimum interval between rekey requests to, or answered for, one party.
+// rekeyPause is the minimum interval between two rekey requests that this device sends to one
+// party, and between two that it answers for one party. A rekey request asks for a new key.
 const rekeyPause = 24 * time.Hour
 
 // RekeyDue is a persistent rate limit. It returns true at most once per rekeyPause for each
-// value of who.
+// value of its argument.
 func (ep *Epochs) RekeyDue(who string) bool {
 	name := history.RecAsked + who
 	var last int64
@@ -29,8 +30,9 @@ func (ep *Epochs) RekeyDue(who string) bool {
 	return err == nil
 }
 
-// AskRekey asks the authors of the epoch with tag t to start a new epoch, and to resend the
-// messages that this device can no longer decrypt.
+// AskRekey asks the authors of an epoch (the period of one key) to start a new epoch, and to
+// resend the messages that this device can no longer decrypt. The tag t, a bundle's address,
+// identifies the epoch.
 func (ep *Epochs) AskRekey(ctx context.Context, t identity.Tag, why content.RekeyReason) {
 	old, ok := ep.EpochOf(t)
 	if !ok || ep.IsArchive(old) { // an archive user never sends

@@ -10,8 +10,8 @@ import (
 )
 
 // A Board holds the restore state of the machine that this device runs on. It decides whether
-// the device may still send, which it may not once another machine was restored from its
-// backup.
+// the device may still send. Sending stops for good when another machine has been restored from
+// this machine's backup.
 type Board struct {
 	history.Owner
 	recs *history.Records
@@ -26,21 +26,22 @@ type BackRecord struct {
 	Retired uint32 `cbor:"3,keyasint,omitempty"` // number of the restore that replaced this machine; 0 if none
 	Redo    bool   `cbor:"4,keyasint,omitempty"` // undelivered messages have yet to be re-encrypted
 	Old     int64  `cbor:"5,keyasint,omitempty"` // when the machine that this one replaced reappeared, in Unix ms
-	Began   int64  `cbor:"6,keyasint,omitempty"` // when this device last started over, in Unix ms
+	Began   int64  `cbor:"6,keyasint,omitempty"` // when this device last reset its keys after a restore, in Unix ms
 	Elapsed int64  `cbor:"7,keyasint,omitempty"` // the same in seconds of Clock.Elapsed
 }
 
 // Names and name prefixes of the records about restores.
 const (
 	RecBack      = "back/self"    // the BackRecord
-	RecBackAsked = "back/asked/"  // + conversation: our restore for which it was asked to resend
-	recBackHeard = "back/heard/"  // + conversation (and user, in groups): our restore for which resending is complete
-	RecBackGiven = "back/given/"  // + device (and group): its last restore that we have answered
-	RecBackSeen  = "back/seen/"   // + device (and group): its last restore that we have noticed
+	RecBackAsked = "back/asked/"  // + conversation: the number of this device's restore for which resending was requested
+	recBackHeard = "back/heard/"  // + conversation (and user, in groups): the number of this device's restore for which resending is complete
+	RecBackGiven = "back/given/"  // + device (and group): that device's last restore that this device has answered
+	RecBackSeen  = "back/seen/"   // + device (and group): that device's last restore that this device has noticed
 	RecReused    = "back/reused/" // + epoch: reused chain indexes that have yet to be reported
 )
 
-// Save applies change to a copy of Back, stores the copy, and on success makes it current.
+// Save applies the given function to a copy of Back, stores the copy, and on success makes it
+// current.
 func (bd *Board) Save(change func(*BackRecord)) error {
 	next := bd.Back
 	change(&next)
@@ -75,10 +76,13 @@ func (bd *Board) MayWrite() error {
 // from its author.
 const doubtTimeout = 24 * time.Hour
 
-// Doubts reports whether r must stay hidden because it may have burned since the backup was
-// made: it burns after reading, and was unread in the backup. It is shown once its author has
-// answered the resend request without recalling it. An author whose machine is gone or runs
-// release 1 never answers, so it is also shown after a day, since it may never have been read.
+// Doubts reports whether message r must stay hidden after a restore. That applies to a
+// burn-after-reading message that was unread in the backup, because it may have been read and
+// erased since. The message is shown when its author has answered the resend request without
+// recalling it.
+//
+// An author whose machine is gone or runs release 1 never answers. The message may never have
+// been read, so after a day it is shown even without an answer.
 func (bd *Board) Doubts(r *history.Record) bool {
 	if bd.Back.Began == 0 || r.Out || r.Read || r.Gone || r.Burn == 0 || r.GotMS >= bd.Back.Began {
 		return false

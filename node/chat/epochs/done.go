@@ -13,17 +13,19 @@ import (
 	"outrider/node/chat/internal/chat"
 )
 
-// The mesh agent redelivers a bundle for several users of one node to all of them, until the
-// last has processed it. Each user must recognise such a redelivery. Otherwise the repeated
-// chain index would look like proof that the author was restored from a backup.
+// If a bundle is for several users of one node, the mesh agent redelivers it to all of them
+// until the last has processed it. Each user must recognise such a redelivery. Otherwise the
+// repeated chain index (the message's number in its author's sequence) would look like proof
+// that the author was restored from a backup.
 
 // bucketDone maps such a bundle's ID to the IDs of the users who have processed it. It is not
 // encrypted.
 const bucketDone = "chat-done"
 
 // Finished records that a user has processed bundles, and reports to the mesh agent those that
-// no other user here still needs. A user may not watch a tag yet because the epoch is still
-// unknown to them, so others must return all users of this node that a tag's bundles are for.
+// no other user here still needs. The callback must return all users of this node whom the
+// bundles with a given tag (address) are for. The watched tags do not show that, because a user
+// who has not received the epoch's key yet does not watch its tags.
 func (w *Watched) Finished(ctx context.Context, user identity.UserID, evs []chat.Arrived, others func(identity.Tag) []identity.UserID) error {
 	var ids []bundle.ID
 	readers := map[identity.Tag][]identity.UserID{}

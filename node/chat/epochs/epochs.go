@@ -29,9 +29,9 @@ import (
 // ErrNoKeys means that no device of the recipient has a usable prekey here.
 var ErrNoKeys = errors.New("chat: no keys of the recipient")
 
-// wrapPatience is how long an epoch stays in use while its start is unacknowledged. The start
-// expires after the network's maximum lifetime, so messages written much later would outlive
-// the key that decrypts them.
+// wrapPatience is how long an epoch stays in use while one of its wraps is unacknowledged. A
+// wrap expires after the network's maximum lifetime, so messages written much later would
+// outlive the wrap that carries their key.
 const wrapPatience = 24 * time.Hour
 
 // A wrapRecord is a wrap that this device sent and that its recipient has not confirmed. A wrap
@@ -40,9 +40,10 @@ type wrapRecord struct {
 	Epoch envelope.EpochID `cbor:"1,keyasint"`
 	At    int64            `cbor:"2,keyasint"`           // s of Clock.Elapsed
 	Own   bool             `cbor:"3,keyasint,omitempty"` // it is for another device of this user
-	// Homes are up to MaxHomes nodes that host the recipient and have taken the wrap. A locked
-	// user's node cannot watch the epoch's own tags yet, so any other bundle of the epoch that
-	// these nodes take counts as being at the recipient's node.
+	// Homes are up to MaxHomes nodes that host the recipient and have taken the wrap. While the
+	// recipient is logged out, their node does not know the epoch's tags (bundle addresses),
+	// and cannot report that a message has reached its reader's node. So any bundle of the
+	// epoch that one of these nodes takes counts as being at the recipient's node.
 	Homes []identity.NodeID `cbor:"4,keyasint,omitempty"`
 }
 
@@ -75,8 +76,8 @@ func (ep *Epochs) LoadWraps() error {
 
 // Recipients lists the devices for which a conversation's messages are encrypted: those of the
 // other members, this user's other devices, and those of the archive users. Devices without a
-// usable prekey are left out. ok is false if that leaves no other member, or leaves an archive
-// user without a device.
+// usable prekey are left out. It returns false if that leaves no other member, or leaves an
+// archive user without a device.
 func (ep *Epochs) Recipients(c identity.Conversation) (out []envelope.Recipient, ok bool) {
 	return ep.recipients(ep.people.Others(c))
 }
@@ -223,8 +224,9 @@ func (ep *Epochs) noteWraps(ctx context.Context, id envelope.EpochID, wraps []en
 	return bundles, ep.hist.Commit(ctx, t)
 }
 
-// noteWeak marks a large epoch as lacking forward secrecy if its secret is sent under a
-// last-resort prekey, or within an epoch that lacks it.
+// noteWeak marks a large room's epoch as lacking forward secrecy. That is so if its secret is
+// sent under a last-resort (long-lived) prekey, or within another epoch that lacks forward
+// secrecy.
 func (ep *Epochs) noteWeak(t *history.Tx, s envelope.Start, direct map[identity.DeviceID]envelope.EpochID) {
 	pairs := s.Transport == envelope.TransportPairs
 	if s.Step != nil && !pairs && ep.IsWeak(s.In) || pairs && slices.ContainsFunc(slices.Collect(maps.Values(direct)), ep.IsWeak) ||
@@ -417,7 +419,7 @@ func (ep *Epochs) PrekeyOf(d chat.Device) *identity.PrekeyBundle {
 		}
 	}
 	known := append(slices.Clone(ep.Offered[d.ID]), d.Prekeys...)
-	// A restored device may have lost its earlier prekeys, however well their dates fit.
+	// A restored device may have lost its earlier prekeys, even those that are valid by date.
 	restored := lastRestore(known)
 	known = slices.DeleteFunc(known, func(p identity.PrekeyBundle) bool { return p.Number != 0 && prekey.RestoredAt(p.Number)+1 < restored })
 	p := prekey.Choose(known, ep.Cfg.Clock.Now(), ep.Cfg.MaxDelay, !ep.Cfg.NoLastResort)
@@ -474,8 +476,9 @@ func (ep *Epochs) OtherThan(e envelope.EpochID, u identity.UserID) ([16]byte, id
 }
 
 // LookupSigner is the keyring's lookup of a signing device. It also finds revoked and expired
-// devices, so the inbox must check each message's standing. Epoch starts are checked here,
-// because the keyring keeps every epoch that it opens.
+// devices, so the inbox must decide for each message whether to accept such a signer. For the
+// bundles that start an epoch, that decision is made here, because the keyring keeps every
+// epoch that it opens.
 func (ep *Epochs) LookupSigner(id identity.DeviceID) (envelope.Device, bool) {
 	if d, ok := ep.LookupDevice(id); ok {
 		return d, true

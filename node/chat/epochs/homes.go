@@ -12,7 +12,8 @@ import (
 // as many node certificates as devices, or a node has delivered a device's bundle directly, as
 // its origin. A wrong guess delays delivery by some seconds; see mesh/internal/router.
 
-// Readers lists the nodes of all devices that read in an epoch, nil if one is not known.
+// Readers lists the nodes of all devices that read the messages of an epoch (the period of one
+// key). It returns nil if one of those nodes is not known.
 func (ep *Epochs) Readers(id envelope.EpochID) (nodes []identity.NodeID) {
 	info, ok := ep.Ring.Info(id)
 	if !ok {
@@ -42,7 +43,7 @@ func (ep *Epochs) Readers(id envelope.EpochID) (nodes []identity.NodeID) {
 	return nodes
 }
 
-// nodesOf returns the nodes of which one hosts the device, or nil if they are unknown.
+// nodesOf returns the nodes that may host the device, or nil if they are unknown.
 func (ep *Epochs) nodesOf(user identity.UserID, device identity.DeviceID) []identity.NodeID {
 	if nodes := ep.Cfg.Roster.NodesOf(user); len(nodes) > 0 && len(nodes) == len(ep.Cfg.Roster.Devices(user)) {
 		return nodes

@@ -13,9 +13,9 @@ import (
 )
 
 const (
-	// smallRoom is the most devices for which a room's epochs work as in a direct chat, with
-	// one wrap per device and immediate receipts. Larger rooms use the cheaper large-group
-	// epochs.
+	// smallRoom is the most devices for which a room's epochs (the periods of one key) work as
+	// in a direct chat. Each device then gets the key in its own bundle, called a wrap, and
+	// sends receipts at once. Larger rooms use the cheaper large-group epochs.
 	smallRoom = 8
 	// thinRoom replaces smallRoom on a slow channel, where each wrap can take seconds.
 	thinRoom = 3
@@ -67,7 +67,7 @@ func (ep *Epochs) directEpochs(to []envelope.Recipient) map[identity.DeviceID]en
 
 // startLarge is startEpoch for a large room.
 func (ep *Epochs) startLarge(ctx context.Context, to []envelope.Recipient, opts envelope.EpochOptions, p bundle.Precedence) (envelope.EpochID, error) {
-	if err := ep.HandOver(ctx); err != nil { // only one start's bundles can be stored at a time
+	if err := ep.HandOver(ctx); err != nil { // the store has room for the bundles of only one epoch start at a time
 		return envelope.EpochID{}, err
 	}
 	direct := ep.directEpochs(to)
@@ -99,9 +99,9 @@ func (ep *Epochs) startLarge(ctx context.Context, to []envelope.Recipient, opts 
 	return s.ID, nil
 }
 
-// sealStart builds the bundles that start a large epoch. Its wraps are not tracked for
-// confirmation, because in a large room some member is always away. delivery/overtaken.go
-// handles devices that miss a start.
+// sealStart builds the bundles that start a large epoch by carrying its secret. Their delivery
+// is not tracked, because in a large room some member is always away. delivery/overtaken.go
+// handles devices that miss these bundles.
 func (ep *Epochs) sealStart(s envelope.Start, direct map[identity.DeviceID]envelope.EpochID, p bundle.Precedence) (out []parcel, err error) {
 	message := func(e envelope.EpochID, body []byte, p bundle.Precedence) {
 		b, failed := ep.sealControl(e, envelope.TypeStart, body, p, ep.Cfg.MaxTTL)
@@ -142,8 +142,8 @@ func (ep *Epochs) sealStart(s envelope.Start, direct map[identity.DeviceID]envel
 }
 
 // Renew makes a conversation's next message start a new epoch, at a device's request. It does
-// nothing in a large room, where every member would otherwise start one, and the requester has
-// already done so.
+// nothing in a large room. There the requester has already started a new epoch, and every
+// member would otherwise start another.
 func (ep *Epochs) Renew(c identity.Conversation) error {
 	if ep.InLarge(c) {
 		return nil

@@ -12,10 +12,11 @@ import (
 	"outrider/node/chat/internal/chat"
 )
 
-// All members of an epoch, including the archive user, must hold the same secret. A modified
-// client could give the archive user a different secret, or none. A different one is proven by
-// the start that its device signed. As a defence against both, every member forwards the secret
-// to the archive user.
+// An epoch is the period for which a conversation uses one secret, and an epoch start is the
+// signed message that distributes the secret. All members of an epoch, including the archive
+// user, must hold the same secret. A modified client could give the archive user a different
+// secret, or none. If it gives a different secret, its signed epoch start proves that. As a
+// defence against both attacks, every member forwards the secret to the archive user.
 
 // recWrong + device is the record that stores a wrongRecord.
 const recWrong = "wrong/"
@@ -32,8 +33,8 @@ type wrongRecord struct {
 }
 
 // PassOn forwards to the archive users the secret of an epoch that another device started and
-// this one has just opened. A failure is only logged, because the archive user normally has its
-// own wrap.
+// this device has just opened. A failure is only logged, because the archive user normally gets
+// its own wrap (the bundle that carries the secret to one device).
 func (x *OneSecret) PassOn(ctx context.Context, info envelope.EpochInfo) {
 	if info.Secret == nil {
 		return
@@ -74,7 +75,8 @@ func (x *OneSecret) Submit(ctx context.Context, w envelope.Wrap) error {
 	return x.Cfg.Agent.Submit(ctx, b, nil)
 }
 
-// Keep stores the proof that a device sent this one a different secret from the other members'.
+// Keep stores the proof that a device sent this device a different secret than it sent the
+// other members.
 func (x *OneSecret) Keep(t *history.Tx, wrong *envelope.WrongSecret) {
 	x.Cfg.Log.Warn("chat: a conversation was begun with another secret for this device than for the others; the proof is kept")
 	name := recWrong + wrong.Issuer.String()
@@ -98,8 +100,8 @@ func (x *OneSecret) Keep(t *history.Tx, wrong *envelope.WrongSecret) {
 	x.recs.Set(t, name, rec)
 }
 
-// proofVerifies reports whether a third party could verify proof. A start that did not decrypt
-// at all is known to be wrong only here.
+// proofVerifies reports whether a third party could verify the proof. If an epoch start did not
+// decrypt at all, only this device can know that it was wrong.
 func (x *OneSecret) proofVerifies(device string, proof []byte) bool {
 	id, err := identity.ParseDeviceID(device)
 	if err != nil {

@@ -11,11 +11,12 @@ import (
 	"outrider/node/chat/internal/chat"
 )
 
-// Members write in an epoch as soon as they hold it, so a start that has reached some members
-// must reach all. The bundles of a large epoch's start are therefore stored first, and
-// submitted until the mesh agent has accepted every one.
+// An epoch (the period of one conversation key) is started by bundles that carry its key.
+// Members write in an epoch as soon as they hold the key, so a key that has reached some
+// members must reach all. The bundles that start a large room's epoch are therefore stored
+// first, and submitted until the mesh agent has accepted every one.
 
-// A parcel is a stored bundle of an epoch's start, with the nodes of its readers.
+// A parcel is one such stored bundle, with the nodes of its readers.
 type parcel struct {
 	Bundle []byte            `cbor:"1,keyasint"`
 	To     []identity.NodeID `cbor:"2,keyasint,omitempty"`
@@ -33,7 +34,7 @@ func (ep *Epochs) storeParcels(ctx context.Context, parcels []parcel) error {
 	return ep.hist.CommitRows(ctx, t)
 }
 
-// parcelKey returns the store key of parcel i. Every start uses the same keys, and so
+// parcelKey returns the store key of parcel i. Every epoch start uses the same keys, and so
 // overwrites any parcels left by a crash.
 func (ep *Epochs) parcelKey(i int) string {
 	return ep.hist.Key(history.KindParcel, binary.BigEndian.AppendUint16(nil, uint16(i)))
@@ -51,7 +52,7 @@ func (ep *Epochs) HandOver(ctx context.Context) error {
 		t.Add(chat.DeleteKV{Bucket: history.BucketChat, Key: ep.parcelKey(i)})
 		var p parcel
 		if ep.hist.GetValue(ep.parcelKey(i), &p) != nil {
-			continue // lost on disk: recover as from a loss in the mesh
+			continue // lost on disk; the readers recover as if the mesh had lost it
 		}
 		b, err := bundle.Parse(p.Bundle)
 		if err == nil && b.Header.Flags&bundle.FlagArchive != 0 {

@@ -32,7 +32,8 @@ type People struct {
 // separately. Package rooms implements it.
 type Rooms interface {
 	chat.Group
-	// JudgeEpoch says whether an epoch may be opened. It must not call the keyring.
+	// JudgeEpoch returns an error if a room's new epoch (period of one key) must not be
+	// accepted. It must not call the keyring.
 	JudgeEpoch(c identity.Conversation, issuer identity.UserID) error
 	// Removers returns the members who are likely to remove others.
 	Removers(c identity.Conversation) []identity.UserID
@@ -179,9 +180,9 @@ func (pp *People) Revoked() (since time.Time, is bool) {
 	return since, true
 }
 
-// maxUsersToAskAll is the largest network in which a restored device also sends requests to
-// users it has never written to. That is how releases that cannot detect a restore learn its
-// new keys.
+// maxUsersToAskAll is the largest network in which a restored device also sends resend requests
+// to users it has never written to. Nodes of releases that cannot detect a restore learn the
+// device's new keys from those requests.
 const maxUsersToAskAll = 64
 
 // Acquainted lists the user's conversations and, in a small network, a direct chat with every
@@ -217,7 +218,7 @@ func (pp *People) Others(c identity.Conversation) []identity.UserID {
 	return slices.DeleteFunc(slices.Clone(g.Members(c)), func(u identity.UserID) bool { return u == pp.User || pp.arch.Reader(u) != nil })
 }
 
-// All reports whether a conversation has other members and holds is true for each.
+// All reports whether a conversation has other members and the given function returns true for each.
 func (pp *People) All(c identity.Conversation, holds func(identity.UserID) bool) bool {
 	others := pp.Others(c)
 	return len(others) > 0 && !slices.ContainsFunc(others, func(u identity.UserID) bool { return !holds(u) })

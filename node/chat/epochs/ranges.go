@@ -9,8 +9,9 @@ import (
 	"outrider/node/chat/history"
 )
 
-// Trim cuts chains to the size limits of a receipt, modifying them in place. It drops the
-// ranges of live positions first, then the oldest, which earlier receipts have covered.
+// Trim cuts lists of message index ranges to the size limits of a receipt, modifying them in
+// place. It drops the ranges of live positions first, then the oldest, which earlier receipts
+// have covered.
 func Trim(chains []envelope.ChainRanges) []envelope.ChainRanges {
 	chains = chains[max(0, len(chains)-content.MaxChains):]
 	for i, c := range chains {
@@ -68,7 +69,7 @@ func WithoutIndex(rs []envelope.Range, n uint32) (out []envelope.Range) {
 // MaxNews bounds the work that one receipt can cause.
 const MaxNews = 4096
 
-// News yields up to MaxNews indexes that are in told but not in seen.
+// News yields up to MaxNews indexes that are in the first list of ranges but not in the second.
 func News(told, seen []envelope.Range) func(yield func(uint32) bool) {
 	return func(yield func(uint32) bool) {
 		left := MaxNews
@@ -87,7 +88,7 @@ func News(told, seen []envelope.Range) func(yield func(uint32) bool) {
 	}
 }
 
-// AddPlace adds the chain index of bundle b to chains.
+// AddPlace adds the chain index (the message number) of bundle b to the given ranges.
 func AddPlace(chains []envelope.ChainRanges, b history.SealedRecord) []envelope.ChainRanges {
 	i := slices.IndexFunc(chains, func(c envelope.ChainRanges) bool { return c.Epoch == b.Epoch && c.Slot == b.Slot })
 	if i < 0 {

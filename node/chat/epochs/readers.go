@@ -21,7 +21,7 @@ type Archive struct {
 	recs *history.Records
 
 	State      archiveState
-	refusing   []identity.UserID     // the other members of the most recently refused epoch
+	refusing   []identity.UserID     // the other members of the most recently refused epoch (period of one key)
 	TurnedAway map[bundle.ID]refusal // bundles refused under the archive rules
 }
 
@@ -116,15 +116,17 @@ func (ar *Archive) Reader(u identity.UserID) *readerRecord {
 // Archives reports whether this session's user is an archive user.
 func (ar *Archive) Archives() bool { return ar.Reader(ar.User) != nil }
 
-// LacksReader reports whether members lacks an archive user who was already designated at sentMS.
+// LacksReader reports whether the given members lack an archive user who was already designated
+// at sentMS.
 func (ar *Archive) LacksReader(members []envelope.Member, sentMS int64) bool {
 	return slices.ContainsFunc(ar.State.Readers, func(r readerRecord) bool {
 		return sentMS >= r.Since && !ar.hasReader(members, r.User)
 	})
 }
 
-// hasReader reports whether members includes a device of the archive user, flagged as such. The
-// device must be known to belong to that user, so that an invented one does not count.
+// hasReader reports whether the given members include a device of the archive user, flagged as
+// such. The device must be known to belong to that user, so that an invented one does not
+// count.
 func (ar *Archive) hasReader(members []envelope.Member, reader identity.UserID) bool {
 	return slices.ContainsFunc(members, func(m envelope.Member) bool {
 		if m.User != reader || m.Flags&envelope.MemberCompliance == 0 {
@@ -139,9 +141,10 @@ func (ar *Archive) hasReader(members []envelope.Member, reader identity.UserID) 
 }
 
 // Permit checks the members of an epoch that another device started against the archive rules.
-// sent is the start time by the issuer's clock. An epoch may lack an archive user if it began
-// before the designation. That claim is believed only for Config.MaxDelay, the time for which
-// honest bundles can be in transit.
+// The time argument is the epoch's start by the issuer's clock. An epoch may lack an archive
+// user if it began before that user was designated. The issuer could lie about the start, so
+// such an epoch is accepted only for Config.MaxDelay, the time for which honest bundles can be
+// in transit.
 func (ar *Archive) Permit(members []envelope.Member, sent uint64) error {
 	sentMS := int64(min(sent, 1<<62))
 	for _, r := range ar.State.Readers {
@@ -169,7 +172,8 @@ type refusal struct {
 	From []identity.UserID // the other members of its epoch
 }
 
-// Refused remembers the other users among members for the next NoteRefused, and returns err.
+// Refused remembers the given members, other than this user, for the next NoteRefused, and
+// returns err.
 func (ar *Archive) Refused(err error, members []envelope.Member) error {
 	ar.refusing = nil
 	for _, m := range members {
@@ -187,8 +191,8 @@ func (ar *Archive) NoteRefused(id bundle.ID, why error) {
 	}
 }
 
-// LetIn forgets the refusals that involve the user of issuer, who has now started a valid
-// epoch. Messages that still matter are resent in that.
+// LetIn forgets the refusals that involve the issuer's user, who has now started a valid epoch.
+// Messages that still matter are resent in the new epoch.
 func (ar *Archive) LetIn(issuer identity.DeviceID) {
 	d, ok := ar.Cfg.Roster.Device(issuer)
 	if !ok {

@@ -13,9 +13,11 @@ import (
 	"outrider/node/chat/internal/chat"
 )
 
-// A reply key is a one-time key that a device offers for the start of the next epoch. An epoch
-// started with reply keys leaves no secret that could decrypt a recording of its start, so
-// erased messages are unrecoverable at once.
+// An epoch is the period for which a conversation uses one key. That key is usually sent
+// encrypted to a prekey, which a device publishes in advance. A reply key is instead a one-time
+// key that a device offers for the next epoch. An epoch started with reply keys leaves no
+// secret that could decrypt a recording of its key's transfer, so erased messages become
+// unrecoverable at once.
 //
 // On fast links, conversations move to such epochs automatically. A device that opens an epoch
 // started with a prekey sends the issuer a reply key, and the issuer starts a new epoch. The
@@ -39,8 +41,8 @@ type offerCount struct {
 	count int
 }
 
-// Offer schedules a reply key for a device that has sent in epoch e, to go out once t is
-// durable. most is the daily limit for that device.
+// Offer schedules a reply key for a device that has sent in epoch e. The key goes out when t is
+// durable. The last argument is the daily limit for that device.
 func (rk *ReplyKeys) Offer(t *history.Tx, e envelope.EpochID, to identity.DeviceID, most int) {
 	if !rk.epochs.usesReplyKeys() || rk.arch.Archives() || !rk.epochs.Ring.Wanting(e) || rk.epochs.EpochByRadio(e) {
 		return
@@ -104,8 +106,9 @@ func (rk *ReplyKeys) Take(t *history.Tx, m *envelope.Opened) error {
 	return nil
 }
 
-// startWithReplyKeys starts an epoch with reply keys if that improves on the current one. It
-// sends an empty receipt in it, because the keyring reuses an epoch only after a first message.
+// startWithReplyKeys starts an epoch with reply keys if that improves on the current epoch. It
+// sends an empty receipt in the new epoch, because the keyring reuses an epoch only after a
+// first message.
 func (rk *ReplyKeys) startWithReplyKeys(ctx context.Context, c identity.Conversation) error {
 	ids := rk.epochs.Ring.Epochs(rk.epochs.SealedAs(c))
 	if len(ids) == 0 || !rk.epochs.Ring.Outdone(ids[len(ids)-1]) {

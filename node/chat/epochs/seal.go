@@ -18,17 +18,18 @@ import (
 type SealedBundle struct {
 	Bundle bundle.Bundle
 	Rec    history.SealedRecord
-	Sole   bool // it has one reading device, whose purge is the receipt
+	Sole   bool // it has one reading device, which confirms delivery by purging the bundle from the mesh
 	Form   envelope.Form
 }
 
-// Seal encrypts and signs one message in epoch e. live is set for a live position.
+// Seal encrypts and signs one message in epoch e (the period of one key). The last argument is
+// true for a live position.
 func (ep *Epochs) Seal(e envelope.EpochID, p bundle.Precedence, life time.Duration, in envelope.Inner, live bool) (SealedBundle, error) {
 	return ep.SealAfter(bundle.ID{}, e, p, life, in, live)
 }
 
-// SealAfter is like Seal. For a live position, before is the bundle of the previous position,
-// which this one replaces in the mesh.
+// SealAfter is like Seal. For a live position, the first argument is the bundle of the previous
+// position, which the new bundle replaces in the mesh.
 func (ep *Epochs) SealAfter(before bundle.ID, e envelope.EpochID, p bundle.Precedence, life time.Duration, in envelope.Inner, live bool) (SealedBundle, error) {
 	if ep.arch.Archives() {
 		return SealedBundle{}, fmt.Errorf("chat: seal: %w", envelope.ErrReceiveOnly)
@@ -98,7 +99,8 @@ func (ep *Epochs) header(h bundle.Header, key bundle.PurgeKey) (bundle.Header, e
 	return h, nil
 }
 
-// Made builds a bundle from its header and encrypted payload. key is its purge key.
+// Made builds a bundle from its header, its encrypted payload and its purge key, which later
+// deletes the bundle from the mesh.
 func (ep *Epochs) Made(h bundle.Header, payload []byte, key bundle.PurgeKey) (SealedBundle, error) {
 	b, err := bundle.New(h, payload, 0)
 	if err != nil {

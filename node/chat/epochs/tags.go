@@ -56,8 +56,9 @@ func (ep *Epochs) Watch(ctx context.Context) error {
 	return nil
 }
 
-// NoteTags adds the tags of a new epoch to t. They must be durable before the epoch is used,
-// because EpochOf needs them to request a resend of an undecryptable bundle.
+// NoteTags adds the tags of a new epoch (the period of one key) to t. They must be durable
+// before the epoch is used, because EpochOf needs them to request a resend of an undecryptable
+// bundle.
 func (ep *Epochs) NoteTags(t *history.Tx, id envelope.EpochID) {
 	name, tags := history.RecTags+id.String(), []byte{}
 	for _, tag := range ep.Ring.EpochTags(id) {
@@ -85,7 +86,7 @@ func (ep *Epochs) laterTags() (tags []identity.Tag) {
 
 // EpochOf finds the epoch a tag belongs to.
 func (ep *Epochs) EpochOf(t identity.Tag) (id envelope.EpochID, ok bool) {
-	for name, tags := range ep.recs.Vals { // no need of their order
+	for name, tags := range ep.recs.Vals { // the order does not matter
 		if len(name) != len(history.RecTags)+16 || name[:len(history.RecTags)] != history.RecTags {
 			continue
 		}

@@ -11,7 +11,7 @@ import (
 	"outrider/node/chat/internal/chat"
 )
 
-// allAtOnce is how many rows All decrypts in one batch.
+// allAtOnce is how many rows (stored messages) All decrypts in one batch.
 const allAtOnce = 1000
 
 // All yields the readable rows of all conversations, without remarks (edits, reactions and the

@@ -11,10 +11,12 @@ import (
 // sent message with such a file.
 const NameVersion = 'v'
 
-// IsChanges reports whether Body and Root describe a delta against an earlier file. f may be nil.
+// IsChanges reports whether Body and Root describe a delta against an earlier file. The
+// receiver may be nil.
 func (f *FileRecord) IsChanges() bool { return f != nil && f.Of != blob.Root{} }
 
-// Unbuilt reports whether f is a delta from which the whole file has not been rebuilt. f may be nil.
+// Unbuilt reports whether f is a delta from which the whole file has not been rebuilt. The
+// receiver may be nil.
 func (f *FileRecord) Unbuilt() bool { return f.IsChanges() && f.Whole == nil }
 
 // Readable returns the encoded content.File that decrypts the whole file, once f is Done.
@@ -25,8 +27,8 @@ func (f *FileRecord) Readable() []byte {
 	return f.Body
 }
 
-// originalRoot returns the root that identifies the file, whether it was sent as a delta,
-// whole, or converted to another cipher.
+// originalRoot returns the Merkle root that identifies the file, whether it was sent as a
+// delta, whole, or converted to another cipher.
 func (f *FileRecord) originalRoot() blob.Root {
 	file, _ := content.ParseFile(f.Body) // the body was validated on arrival
 	return cmp.Or(f.Of, file.Original, f.Root)

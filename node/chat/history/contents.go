@@ -94,10 +94,10 @@ func (r *Record) Same(o *Record) bool {
 		(r.File == nil || r.File.SameAs(o.File)) && r.Item.same(o.Item)
 }
 
-// Repeats reports whether r duplicates o, which has the same sender and send time. It does if
-// conversation and content match, or o's content was erased. Archived rows keep a hash of their
-// content, which is compared too, so that a sender cannot evade the archive by reusing a
-// timestamp.
+// Repeats reports whether r duplicates o, which has the same sender and send time. That is so
+// if their conversations match, and either their contents match or o's content was erased.
+// Archived messages keep a hash of their content, which is compared too, so that a sender
+// cannot evade the archive by reusing a timestamp.
 func (r *Record) Repeats(o *Record) bool {
 	if r.Arch != nil && o.Arch != nil && o.Arch.Sum != [16]byte{} && r.Arch.Sum != o.Arch.Sum {
 		return false

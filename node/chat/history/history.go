@@ -61,7 +61,7 @@ func (o Owner) NowMS() int64 { return o.Cfg.Clock.Now().UnixMilli() }
 // nothing.
 type History struct {
 	Owner
-	Naps *Naps
+	Naps *Naps // periods for which the node was switched off
 
 	Vault      chat.Vault
 	Master     [32]byte // encrypts values, and rows without content
@@ -74,7 +74,7 @@ type History struct {
 	Watch      Watcher
 	// OnSaved, if set, is called after each committed change or deletion of a saved item's row.
 	OnSaved func(*Record)
-	ways    waySweep
+	ways    waySweep // when the expired parts of kept tracks are next erased
 
 	// Positions is the set of rows that may appear on a map, or nil until first requested. It
 	// is kept only in memory, because the store must not reveal which rows are positions.
@@ -117,7 +117,8 @@ func (h *History) LoadKeys() error {
 	return nil
 }
 
-// The vault IDs of Master and Names. Singleton secrets have fixed IDs; those of row keys are random.
+// The vault IDs of Master and Names. Secrets that exist once per user have fixed IDs, whereas
+// the IDs of row keys are random.
 var (
 	masterID = identity.Hash(identity.LabelKeystoreVault, []byte("master"))
 	namesID  = identity.Hash(identity.LabelKeystoreVault, []byte("names"))
@@ -146,7 +147,7 @@ func (h *History) loadConvsOf(kind byte) error {
 // Closed reports whether Shut was called. It needs no lock.
 func (h *History) Closed() bool { return h.closed.Load() }
 
-// OnShut registers drop, which must erase a component's keys or plaintext. Shut calls the
+// OnShut registers a function that erases a component's keys or plaintext. Shut calls the
 // functions in order of registration.
 func (h *History) OnShut(drop func()) {
 	earlier := h.Drop
@@ -176,7 +177,7 @@ func (h *History) Shut() {
 }
 
 // Broken shuts the history after a vault error, because it is then unknown which writes are
-// durable. The next login finds out. It returns err wrapped in ErrLocked.
+// durable. The next login reads the durable state. Broken returns err wrapped in ErrLocked.
 func (h *History) Broken(err error) error {
 	h.Cfg.Log.Error("chat: a user's vault failed; the user must log in again", "err", err)
 	h.Shut()
@@ -258,8 +259,8 @@ func (h *History) Known(from identity.DeviceID, sentMS uint64) (*Record, error) 
 	return h.FindOrNil(nameSender, from[:], Uint64Bytes(sentMS))
 }
 
-// RowKey returns the key of a row. kind is the row's first byte; a row without content uses the
-// master key.
+// RowKey returns the key of a row, given the row's first byte and its ID. A row without content
+// uses the master key.
 func (h *History) RowKey(kind byte, id chat.MessageID) ([32]byte, error) {
 	if kind == rowNote {
 		return h.Master, nil

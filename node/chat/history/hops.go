@@ -8,9 +8,9 @@ import (
 
 // Each node that forwards a bundle increments its hop count. If counts started at zero, the
 // first neighbour could tell who wrote the bundle. So a count starts at a secret offset. The
-// offset is the same for all bundles to one tag, because otherwise the minimum over many
-// bundles would reveal it. It travels inside the encrypted message, and the reader subtracts
-// it.
+// offset is the same for all bundles with one tag (address), because otherwise the minimum over
+// many bundles would reveal it. The offset travels inside the encrypted message, and the reader
+// subtracts it.
 
 // MaxFirstHops is the highest initial hop count.
 const MaxFirstHops = 3

@@ -21,19 +21,22 @@ const kindItem = 'j'
 // of their own.
 const nameItem = 'j'
 
-// An ItemRecord is the item data in a row. When a version expires, only Place and Lead remain,
-// so that an older version that arrives late is recognised as older.
+// An ItemRecord is the item data in a row (a stored message). When a version expires, only
+// Place and Lead remain, so that an older version that arrives late is recognised as older.
 type ItemRecord struct {
 	content.Item
-	// Place is the ItemPlace, made of three keyed hashes: of the space up to its first slash,
-	// of space and key, and of the conversation (with the author, for a personal item).
+	// Place is the item's opaque index name (see ItemPlace). It consists of three keyed hashes:
+	// of the space (the item's namespace) up to its first slash, of space and key, and of the
+	// conversation (with the author, for a personal item).
 	Place []byte `cbor:"20,keyasint,omitempty"`
 
 	// The remaining fields are only for saved files and texts.
 	Lasting content.Lasting `cbor:"21,keyasint,omitzero"`
-	Met     [][4]byte       `cbor:"22,keyasint,omitempty"` // the room's other members when the row was made, or the new key of one who has changed keys; see Short
-	// Copy is set if a member without the right to change saved files sent this version for
-	// this user's new key. Any other version takes precedence, and a copy is not passed on.
+	// Met lists the room's other members at the time when the row was made, in the form that
+	// Short returns. For a member who has changed keys, it also lists the new key.
+	Met [][4]byte `cbor:"22,keyasint,omitempty"`
+	// Copy is set if the version was resent to this user's new key by a member who may not
+	// change saved files. Any other version takes precedence, and a copy is not passed on.
 	Copy bool `cbor:"23,keyasint,omitempty"`
 }
 

@@ -7,17 +7,18 @@ import (
 	"outrider/mesh/identity"
 )
 
-// A lane orders one device's messages that have no usable moment (a position in the
-// conversation, see order.go), such as those from release 1. The device's newest message goes
-// to the end of the conversation, and one that arrives late is placed by its SentMS.
+// A lane orders one device's messages that have no usable moment, such as those from release 1.
+// A moment is the logical timestamp by which a conversation is sorted; see order.go. The
+// device's newest message goes to the end of the conversation, and one that arrives late is
+// placed by its SentMS.
 type lane struct {
 	From    identity.DeviceID `cbor:"1,keyasint"`
 	Newest  int64             `cbor:"2,keyasint"` // SentMS of the newest message received
 	Anchors []anchor          `cbor:"3,keyasint"` // ascending in both Sent and Moment
 }
 
-// An anchor maps one message's SentMS to its moment. Later messages keep their distance in
-// SentMS from it.
+// An anchor maps one message's SentMS to its moment. A later message's moment is the anchor's
+// moment plus the difference in SentMS.
 type anchor struct {
 	_      struct{} `cbor:",toarray"`
 	Sent   int64

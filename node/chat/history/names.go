@@ -11,8 +11,9 @@ import (
 	"outrider/node/chat/internal/chat"
 )
 
-// BucketChat is the store bucket for all of a user's data other than rows. A key is the user
-// ID, a kind byte, and a random name or keyed hash. Values are encrypted unless noted.
+// BucketChat is the store bucket for all of a user's data other than rows (stored messages). A
+// key is the user ID, a kind byte, and a random name or keyed hash. Values are encrypted unless
+// noted.
 const BucketChat = "chat"
 
 // The kinds of keys in BucketChat. Each comment gives the rest of the key, then the value.
@@ -24,14 +25,14 @@ const (
 	KindExpiry  = 'x' // minute of Elapsed (4 B), message: empty; in the clear
 	KindOutbox  = 'o' // message, part: a sealed bundle the agent does not have yet
 	KindOpen    = 'w' // message: OpenUnsent or OpenSent, in the clear; an outgoing message that has not arrived
-	KindUnsent  = 'u' // how many were OpenUnsent when the user's keys were replaced; in the clear
+	KindUnsent  = 'u' // nothing: how many messages were OpenUnsent when the user's keys were replaced; in the clear
 	KindPurge   = 'd' // keyed bundle id: purge record to release when the bundle is consumed
 	KindReceipt = 'q' // epoch: empty; receipts are owed in it
 	KindEnded   = 'e' // keyed name: day of Elapsed (4 B, in the clear) on which a message that was read ended
 	KindRoom    = 'r' // keyed name: an operation of a room, or the room's state; see package rooms
-	KindParcel  = 'p' // number (2 B): a bundle of an epoch's start that the agent may not have yet
+	KindParcel  = 'p' // number (2 B): a bundle with a large room's new key, which the agent may not have yet
 	kindWay     = 'y' // keyed name: an hour of a track that a policy keeps; see ways.go
-	kindAbout   = 'm' // keyed name of a message, another message: the other's id; see About
+	kindAbout   = 'm' // keyed name of a message, ID of a message that refers to it: that ID; see About
 )
 
 // Values of KindOpen. They are unencrypted, so they can be counted after the user's keys are
@@ -292,8 +293,9 @@ func (h *History) ExpiryKey(r *Record) string {
 	return h.Key(KindExpiry, Uint32Bytes(minuteAfter(r.Over())), r.Msg[:])
 }
 
-// ExpiryOp enters a row in the expiry index. The value is Record.Run, which shows, even without
-// the row's key, which downtimes (see Nap) the row has not accounted for.
+// ExpiryOp enters a row in the expiry index. The value is Record.Run. It shows which downtimes
+// of the node (see Nap) have not been subtracted from the row's lifetime yet, and is readable
+// without the row's key.
 func (h *History) ExpiryOp(r *Record) chat.Op {
 	return chat.PutKV{Bucket: BucketChat, Key: h.ExpiryKey(r), Value: Uint64Bytes(uint64(r.Run))}
 }

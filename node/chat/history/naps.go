@@ -12,11 +12,12 @@ import (
 	"outrider/node/chat/internal/chat"
 )
 
-// bucketNaps stores the naps, unencrypted. The key is Nap.began and the value Nap.off, 8 bytes each.
+// bucketNaps stores the naps (periods of downtime, see Nap), unencrypted. The key is Nap.began
+// and the value Nap.off, 8 bytes each.
 const bucketNaps = "chat-naps"
 
-// maxNaps is how many naps are kept. If a user has not logged in for more, that user's content
-// outlives its lifetime by the dropped ones.
+// maxNaps is how many naps are kept. If more naps pass between two logins of a user, that
+// user's content outlives its lifetime by the length of the dropped naps.
 const maxNaps = 4096
 
 // recNaps is the record of Nap.began of the last nap applied to a user's rows.
@@ -24,9 +25,10 @@ const recNaps = "naps"
 
 // A Nap is a period for which the node was switched off and that Clock.Elapsed does not
 // include, because its length became known only during the following run of the program. Rows
-// written before that run are older by this period than Clock.Elapsed suggests.
+// (stored messages) written before that run are older by this period than Clock.Elapsed
+// suggests.
 type Nap struct {
-	began int64 // ms of Clock.Elapsed at which the run began
+	began int64 // start of the run that followed the nap, in ms of Clock.Elapsed
 	off   int64 // length in seconds
 }
 

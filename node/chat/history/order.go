@@ -10,11 +10,13 @@ import (
 // moment: a logical timestamp in milliseconds. It is the time of writing, or later if necessary
 // to follow every message that the author has. So a reply follows its question whatever the
 // clocks say, and messages written during a partition are interleaved by time. A message
-// without a plausible moment gets one from its device's lane (lanes.go).
+// without a plausible moment gets one from its device's lane, which maps that device's send
+// times to moments (lanes.go).
 
 const (
-	// A row's Order consists of the flag byMoment, the moment, and a slot that orders the rows
-	// of one moment. Rows from earlier versions lack the flag, and sort first.
+	// The Order of a row (a stored message) consists of the flag byMoment, the moment, and a
+	// slot that orders the rows of one moment. Rows from earlier versions lack the flag, and
+	// sort first.
 	byMoment  = uint64(1) << 63
 	slotBits  = 18
 	firstSlot = 1 << (slotBits - 1)
@@ -115,12 +117,12 @@ func (h *History) rowAt(t *Tx, r *Record, order uint64) *Record {
 	return first
 }
 
-// breakTie returns the Order of r when the row first has the same moment. It compares their
-// hashes, so every node gets the same sequence. The first row's Order contains no hash, because
-// Order is stored unencrypted and a hash would reveal the author.
-func breakTie(order uint64, r, first *Record) uint64 {
+// breakTie returns the Order of r when an existing row has the same moment. It compares the two
+// rows' hashes, so every node gets the same sequence. The existing row's Order contains no
+// hash, because Order is stored unencrypted and a hash would reveal the author.
+func breakTie(order uint64, r, existing *Record) uint64 {
 	mine := r.tieHash()
-	if mine < first.tieHash() {
+	if mine < existing.tieHash() {
 		return order - firstSlot + mine
 	}
 	return order + max(1, mine)

@@ -44,8 +44,8 @@ type Record struct {
 	Past     []SealedRecord      `cbor:"25,keyasint,omitempty"` // earlier bundles, newest first
 	Owed     bool                `cbor:"26,keyasint,omitempty"` // the recall has not been sent yet
 	Weak     bool                `cbor:"27,keyasint,omitempty"` // sealed without forward secrecy
-	Clone    bool                `cbor:"28,keyasint,omitempty"` // another message had its identity
-	Sole     bool                `cbor:"29,keyasint,omitempty"` // one reader device: its purge is the receipt
+	Clone    bool                `cbor:"28,keyasint,omitempty"` // a different message had the same sender and sequence number
+	Sole     bool                `cbor:"29,keyasint,omitempty"` // one reading device, which confirms delivery by purging the bundle from the mesh
 	Synced   bool                `cbor:"30,keyasint,omitempty"` // sent by another device of this user
 	Act      *ActRecord          `cbor:"31,keyasint,omitempty"` // the idempotency key of the request that created it
 	Aside    chat.State          `cbor:"32,keyasint,omitempty"` // the user dismissed it in this state
@@ -57,7 +57,7 @@ type Record struct {
 	Note     int64               `cbor:"42,keyasint,omitempty"` // seconds by which the placeholder outlasts the message's own expiry
 	Unsure   bool                `cbor:"44,keyasint,omitempty"` // outgoing: the clock was not trusted at sending
 	At       int64               `cbor:"43,keyasint,omitempty"` // ms of Clock.Elapsed when the row was made
-	Run      int64               `cbor:"45,keyasint,omitempty"` // start of the program run that wrote it, or of the last Nap applied
+	Run      int64               `cbor:"45,keyasint,omitempty"` // start of the program run that wrote it, or that followed the last downtime (Nap) applied to it
 
 	// The next four fields are only for groups and rooms. Release 1 takes such a row for a
 	// message from an unknown user: it keeps the row but lists no conversation for it.
@@ -90,8 +90,8 @@ type Record struct {
 	Replaces *SealedRecord `cbor:"-"` // the user's previous live position, until this one is first sent
 }
 
-// A Doubt records that a device has used a later epoch without confirming a message, and so may
-// have missed the message's epoch.
+// A Doubt records that a device has used a later epoch (period of one key) without confirming a
+// message, and so may have missed the key of the message's epoch.
 type Doubt struct {
 	Device identity.DeviceID `cbor:"1,keyasint"`
 	Since  int64             `cbor:"2,keyasint"` // s of Clock.Elapsed
@@ -107,7 +107,7 @@ type FileRecord struct {
 	Arrived bool          `cbor:"6,keyasint,omitempty"` // outgoing: the recipient has all of it
 
 	// For a file that is sent as a delta, or was converted to AES; see package changes.
-	Of        blob.Root      `cbor:"20,keyasint,omitzero"`  // the sender's root of the whole
+	Of        blob.Root      `cbor:"20,keyasint,omitzero"`  // the Merkle root of the whole file at the sender
 	Whole     []byte         `cbor:"21,keyasint,omitempty"` // content.File of the whole file as stored here
 	WholeRoot blob.Root      `cbor:"22,keyasint,omitzero"`  // root of Whole
 	Lacks     bool           `cbor:"23,keyasint,omitempty"` // the delta could not be applied, and the whole file is requested
@@ -125,10 +125,10 @@ type SealedRecord struct {
 	ID     bundle.ID        `cbor:"1,keyasint"`
 	Header []byte           `cbor:"2,keyasint"`
 	Sum    [32]byte         `cbor:"3,keyasint"` // SHA-256 of the payload
-	Key    bundle.PurgeKey  `cbor:"4,keyasint"` // kept to recall, and to release when all receipts are in
+	Key    bundle.PurgeKey  `cbor:"4,keyasint"` // deletes the bundle from the mesh, at a recall or when all receipts are in
 	Epoch  envelope.EpochID `cbor:"5,keyasint"`
-	Slot   uint16           `cbor:"6,keyasint,omitempty"`
-	Index  uint32           `cbor:"7,keyasint,omitempty"`
+	Slot   uint16           `cbor:"6,keyasint,omitempty"` // the sender's position in the epoch's member list
+	Index  uint32           `cbor:"7,keyasint,omitempty"` // the message's number among those of its sender in the epoch
 	Taken  bool             `cbor:"8,keyasint,omitempty"` // the agent has custody
 	At     int64            `cbor:"9,keyasint,omitempty"` // s of Clock.Elapsed when it was made
 }
@@ -327,7 +327,8 @@ func (r *Record) completeOn(d DeviceRecord) bool {
 	return d.Got && (r.File == nil || d.File || r.Sole && r.File.Arrived)
 }
 
-// Device returns a new entry for r.Devices. self is the sending user.
+// Device returns a new entry of r.Devices for a device of user u. The last argument is the
+// sending user.
 func (r *Record) Device(u identity.UserID, id identity.DeviceID, self identity.UserID) DeviceRecord {
 	d := DeviceRecord{ID: id, Own: u == self}
 	if r.Kind != identity.Direct {
@@ -355,8 +356,8 @@ func (r *Record) Unsent() bool {
 	return r.Sealed == nil || !r.Sealed.Taken || r.File != nil && (b == nil || !b.Taken)
 }
 
-// Wanted reports whether r was sent from here in one of the given epochs, and device has not
-// confirmed it.
+// Wanted reports whether r was sent from here in one of the given epochs, and the given device
+// has not confirmed it.
 func (r *Record) Wanted(device identity.DeviceID, in map[envelope.EpochID]bool) bool {
 	if !r.Out || r.Synced || r.Gone || r.Sealed == nil || !in[r.Sealed.Epoch] {
 		return false
@@ -411,7 +412,7 @@ func (r *Record) Blob() *SealedRecord {
 // Taken reports whether the mesh agent has custody of the message's bundle.
 func (r *Record) Taken() bool { return r.Sealed != nil && r.Sealed.Taken }
 
-// Left returns the message's remaining lifetime at elapsed seconds of Clock.Elapsed.
+// Left returns the message's remaining lifetime at the given time, in seconds of Clock.Elapsed.
 func (r *Record) Left(elapsed int64) time.Duration {
 	return time.Duration(max(0, r.Ends-elapsed)) * time.Second
 }
@@ -501,7 +502,7 @@ type ArchRecord struct {
 	Conv  envelope.ConversationID `cbor:"2,keyasint"`
 	From  identity.UserID         `cbor:"3,keyasint"`
 	To    [16]byte                `cbor:"4,keyasint"`           // the other user's id, or a group's
-	About *chat.Ref               `cbor:"5,keyasint,omitempty"` // for a recall, the recalled message; for a live position, the share's first
+	About *chat.Ref               `cbor:"5,keyasint,omitempty"` // for a recall, the recalled message; for a live position, the first position of its share
 	AgeMS int64                   `cbor:"6,keyasint,omitempty"`
 	Due   int64                   `cbor:"8,keyasint,omitempty"` // when to stop waiting for the file, in seconds of Clock.Elapsed
 	Clock chat.ClockSource        `cbor:"9,keyasint,omitempty"` // the clock's source on arrival; field 7 said only whether it was trusted

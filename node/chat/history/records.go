@@ -44,7 +44,8 @@ func (r *Records) Put(t *Tx, name string, value []byte) {
 	t.Then(func() { r.Note(name, value) })
 }
 
-// PutRecord is part of secret.Records: durable when it returns nil.
+// PutRecord implements secret.Records. It stores a value, which is durable when PutRecord
+// returns nil. A nil value deletes the record.
 func (r *Records) PutRecord(name string, value []byte) error {
 	op, err := r.op(name, value)
 	if err != nil {
@@ -57,8 +58,7 @@ func (r *Records) PutRecord(name string, value []byte) error {
 	return nil
 }
 
-// op makes the change for a commit together with other things; the caller
-// calls Note when it is durable.
+// op returns the store operation that changes a record. The caller commits it, and then calls Note.
 func (r *Records) op(name string, value []byte) (chat.Op, error) {
 	n := r.hist.Name(nameRecord, []byte(name))
 	key := r.hist.Key(KindRecord, n[:])
@@ -77,7 +77,8 @@ func (r *Records) Note(name string, value []byte) {
 	r.Vals[name] = slices.Clone(value)
 }
 
-// Records is part of secret.Records.
+// Records implements secret.Records. It yields the records whose names start with prefix,
+// sorted by name.
 func (r *Records) Records(prefix string) iter.Seq2[string, []byte] {
 	return func(yield func(string, []byte) bool) {
 		for _, name := range slices.Sorted(maps.Keys(r.Vals)) {
@@ -88,12 +89,13 @@ func (r *Records) Records(prefix string) iter.Seq2[string, []byte] {
 	}
 }
 
-// Names and name prefixes of records.
+// Names and name prefixes of records. Each comment gives what follows the prefix, then the
+// value. An epoch is the period for which a conversation uses one key.
 const (
 	recSent    = "sent"     // SentMS of the newest message sent
-	RecWrap    = "wrap/"    // + bundle id: wrapRecord
-	RecTags    = "tags/"    // + epoch: its tags
-	RecAsked   = "asked/"   // + device: when it was last asked to rekey, or asked us
+	RecWrap    = "wrap/"    // + bundle id: an unconfirmed bundle that carries an epoch's key
+	RecTags    = "tags/"    // + epoch: its tags (bundle addresses)
+	RecAsked   = "asked/"   // + device: when a rekey request was last sent to it or answered for it
 	RecAcked   = "acked/"   // + epoch, kind, slot, device: ranges that were acted on
 	RecShown   = "shown/"   // + epoch: the messages read here
 	RecSeen    = "seen/"    // + epoch: the same, while read receipts were off

@@ -10,9 +10,10 @@ import (
 	"outrider/node/chat/internal/chat"
 )
 
-// Put adds a new row to t, with its position in the conversation and its expiry entry. The
-// caller adds NameOps. The row's key enters the vault only after t is durable, and a row
-// without a key counts as nonexistent.
+// Put adds a new row (stored message) to t, with its position in the conversation and its
+// expiry entry. The caller adds the index entries, with NameOps. The row's key enters the vault
+// (the user's key store) only after t is durable, and a row without a key counts as
+// nonexistent.
 func (h *History) Put(t *Tx, r *Record) {
 	if r.Remark() {
 		h.placeRemark(r)
@@ -105,9 +106,9 @@ type ConvRecord struct {
 	Last   chat.MessageID `cbor:"3,keyasint"` // the newest message
 	Unread int            `cbor:"4,keyasint"`
 	AtMS   int64          `cbor:"5,keyasint"`           // when a row was written last
-	Lanes  []lane         `cbor:"6,keyasint,omitempty"` // of the devices that sent most recently; at most maxLanes
+	Lanes  []lane         `cbor:"6,keyasint,omitempty"` // ordering state of the devices that sent most recently; at most maxLanes
 	At     int64          `cbor:"7,keyasint,omitempty"` // AtMS in ms of Clock.Elapsed; 0: an earlier version wrote it
 
 	Kind identity.ConversationKind `cbor:"8,keyasint,omitempty"`
-	Loud int                       `cbor:"20,keyasint,omitempty"` // how many of Unread have Record.Loud set
+	Loud int                       `cbor:"20,keyasint,omitempty"` // how many of Unread are urgent or mention the user (Record.Loud)
 }

@@ -8,11 +8,11 @@ import (
 	"outrider/mesh/identity"
 )
 
-// A wrong clock leaves wrong times in rows: in GotMS, and in SentMS, which never decreases
-// because it orders a device's messages. Displayed times are corrected in two ways. If the
-// clock is set while the user is logged in, earlier timestamps are shifted by the same amount.
-// And a timestamp is capped at the current time minus the time that has elapsed on this node
-// since.
+// A wrong clock leaves wrong times in stored messages (rows): in GotMS, and in SentMS, which
+// never decreases because it orders a device's messages. Displayed times are corrected in two
+// ways. First, if the clock is set while the user is logged in, earlier timestamps are shifted
+// by the same amount. Second, a timestamp is capped at the current time minus the event's age,
+// as Clock.Elapsed measures it.
 
 // stampSlack is the error tolerated before a timestamp is corrected. Rows count time in whole
 // seconds.
@@ -64,11 +64,11 @@ func (st *Stamps) Look() {
 	}
 }
 
-// adjusted returns a local timestamp corrected by all later clock adjustments. at is when it
-// was taken, in ms of Clock.Elapsed.
-func (c *clockLog) adjusted(stampMS, at int64) time.Time {
+// adjusted returns a local timestamp corrected by all later clock adjustments. takenAt is when
+// the timestamp was taken, in ms of Clock.Elapsed.
+func (c *clockLog) adjusted(stampMS, takenAt int64) time.Time {
 	for _, x := range c.Settings {
-		if at != 0 && x.At >= at {
+		if takenAt != 0 && x.At >= takenAt {
 			stampMS += x.By
 		}
 	}
@@ -124,9 +124,10 @@ func (st *Stamps) Next() int64 {
 // KeepCount adds the logical clock's current value to t.
 func (st *Stamps) KeepCount(t *Tx) { t.AddErr(st.recs.op(recSent, Uint64Bytes(uint64(st.lastSent)))) }
 
-// Stamp returns the timestamp for a message sent now. Timestamps strictly increase, because
-// they order and identify this device's messages. If the clock was ahead earlier, ahead is the
-// number of milliseconds by which sent exceeds the current time.
+// Stamp returns the timestamp for a message sent now, in Unix milliseconds. Timestamps strictly
+// increase, because they order and identify this device's messages. So if the clock was fast
+// earlier, the timestamp can exceed the current time. The second result is that excess in
+// milliseconds.
 func (st *Stamps) Stamp() (sent, ahead int64) {
 	st.Look()
 	now := st.NowMS()

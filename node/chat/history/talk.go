@@ -14,8 +14,9 @@ import (
 	"outrider/node/chat/internal/chat"
 )
 
-// Talk holds a row's references to other messages, and the remarks on it: edits, reactions and
-// acknowledgements. It is encrypted under the row's key, and so is erased with the message.
+// Talk holds the references of a row (a stored message) to other messages, and the remarks on
+// the row: edits, reactions and acknowledgements. Talk is encrypted under the row's key, and so
+// is erased with the message.
 type Talk struct {
 	Reply    *content.MessageName `cbor:"1,keyasint,omitempty"`
 	Mentions []identity.UserID    `cbor:"2,keyasint,omitempty"`
@@ -34,7 +35,7 @@ type Talk struct {
 	Turn  uint32               `cbor:"9,keyasint,omitempty"`  // sequence number among one user's remarks on that message
 	For   []identity.UserID    `cbor:"10,keyasint,omitempty"` // recipients: of an edit in a room, those of the message; of a saved copy, those who lack it
 	Old   []identity.UserID    `cbor:"11,keyasint,omitempty"` // readers whose release did not support the remark when it was encrypted
-	On    bool                 `cbor:"12,keyasint,omitempty"` // the value of a mark, in the archive queue
+	On    bool                 `cbor:"12,keyasint,omitempty"` // in the archive queue, the new value of a mark such as a star or block
 }
 
 // Said is one user's edit, reaction or acknowledgement, as stored in the row of its message.
@@ -43,7 +44,7 @@ type Said struct {
 	Turn uint32          `cbor:"2,keyasint,omitempty"`
 	AtMS int64           `cbor:"3,keyasint"`
 	Text string          `cbor:"4,keyasint,omitempty"`
-	Late bool            `cbor:"5,keyasint,omitempty"` // as Record.Late
+	Late bool            `cbor:"5,keyasint,omitempty"` // it arrived after its author lost the right to post
 }
 
 // After reports whether s supersedes the same user's remark o. The order is the same on every device.
@@ -207,7 +208,8 @@ func (h *History) Named(t *Tx, n content.MessageName) (*Record, error) {
 	return r, nil
 }
 
-// GiveName adds the index entry for Named to a sent message from a version that predates replies.
+// GiveName adds the index entry by which Named finds a sent message, if the entry is missing.
+// Versions that predate replies did not write it.
 func (h *History) GiveName(t *Tx, r *Record) {
 	if !r.Out || r.Synced {
 		return

@@ -10,8 +10,9 @@ import (
 )
 
 // A Trail is the encoded list of positions that preceded a live position. It is stored in that
-// position's row, so it is encrypted, withheld and erased with it. Each step, newest first, is
-// four varints: the differences between its Step fields and the previous step's.
+// position's row (its stored message), so it is encrypted, withheld and erased with that
+// position. Each step, newest first, is four varints: the differences between its Step fields
+// and the previous step's.
 type Trail []byte
 
 // A Step is an earlier position. Its times are relative to its row's, so that a correction of
@@ -59,9 +60,10 @@ func stepAt(l content.Location) Step {
 	return Step{Lat: int64(math.Round(float64(l.Latitude) / 100)), Lon: int64(math.Round(float64(l.Longitude) / 100))}
 }
 
-// Follow sets the trail of live position r to the position old that it replaces, followed by
-// old's trail. Steps that have expired at elapsed are dropped. The position that ends a share
-// gets no trail, so stopping a share also withdraws its history.
+// Follow sets the trail of live position r, which replaces the previous position. The new trail
+// is the previous position, followed by that position's trail. Steps that have expired by the
+// given Clock.Elapsed time, in seconds, are dropped. The position that ends a share gets no
+// trail, so stopping a share also withdraws its history.
 func (r *Record) Follow(old *Record, sentMS, elapsed int64) {
 	now, err1 := content.ParseLocation(r.Loc)
 	was, err2 := content.ParseLocation(old.Loc)
@@ -101,8 +103,9 @@ func thin(steps []Step) []Step {
 	return steps
 }
 
-// weight is the error caused by dropping b: its distance from the position interpolated between
-// a and c, times the time between them. So turns and halts are kept.
+// weight is the error caused by dropping the middle one of three steps. It is that step's
+// distance from the position interpolated between the other two, times the time between those
+// two. So turns and halts are kept.
 func weight(a, b, c Step) float64 {
 	span := float64(max(1, c.Before-a.Before))
 	part := float64(b.Before-a.Before) / span

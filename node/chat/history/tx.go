@@ -12,6 +12,8 @@ import (
 )
 
 // A Tx collects store operations that are committed together, and callbacks to run afterwards.
+// Each row (stored message) is encrypted under its own key. Those keys are in the vault, the
+// user's key store, which is committed after the store.
 type Tx struct {
 	Ops    []chat.Op
 	after  []func()
@@ -19,7 +21,7 @@ type Tx struct {
 	convs  map[chat.ConversationID]*ConvRecord // changed copies
 	Rows   map[chat.MessageID]*Record          // rows written, as this tx leaves them
 	places map[string]*Record                  // new rows by PlaceKey
-	shreds []chat.MessageID                    // keys to be shredded once the rows are durable
+	shreds []chat.MessageID                    // row keys to destroy once the rows are durable
 	Err    error                               // errors while building the Tx; if set, nothing is committed
 }
 
@@ -40,11 +42,11 @@ func (t *Tx) AddErr(op chat.Op, err error) {
 	t.Ops = append(t.Ops, op)
 }
 
-// Then runs do when the tx is durable.
+// Then registers a callback that runs when the transaction is durable.
 func (t *Tx) Then(do func()) { t.after = append(t.after, do) }
 
-// Finally runs do once the keys of the new rows are durable too. Only the inbox runs these
-// callbacks, so do never runs in any other transaction.
+// Finally registers a callback that runs when the keys of the new rows are durable too. Only
+// the inbox runs these callbacks, so in any other transaction they never run.
 func (t *Tx) Finally(do func(ctx context.Context)) { t.Last = append(t.Last, do) }
 
 // Conv returns t's copy of a conversation's record, creating it if necessary. Changes to it are
@@ -62,7 +64,7 @@ func (h *History) Conv(t *Tx, to identity.Conversation) (chat.ConversationID, *C
 	return id, c
 }
 
-// DropConv takes a conversation without rows from the list.
+// DropConv removes a conversation that has no rows from the conversation list.
 func (h *History) DropConv(t *Tx, to identity.Conversation) {
 	id := h.ConvOf(to)
 	t.Add(chat.DeleteKV{Bucket: BucketChat, Key: h.convKey(id, &ConvRecord{Kind: to.Kind})})
@@ -145,8 +147,8 @@ func (h *History) Commit(ctx context.Context, t *Tx) error {
 }
 
 // CommitWith is like Commit for a caller that has its own secrets to commit with the row keys.
-// last must commit the vault. It is called if more is set or the vault has changes.
-func (h *History) CommitWith(ctx context.Context, t *Tx, more bool, last func() error) error {
+// commitVault must commit the vault. It is called if force is set or the vault has changes.
+func (h *History) CommitWith(ctx context.Context, t *Tx, force bool, commitVault func() error) error {
 	if err := h.CommitRows(ctx, t); err != nil {
 		clear(h.Fresh)
 		return err
@@ -154,13 +156,13 @@ func (h *History) CommitWith(ctx context.Context, t *Tx, more bool, last func() 
 	if h.Closed() {
 		return chat.ErrLocked
 	}
-	if !more && len(h.Fresh) == 0 && !h.vaultDirty {
+	if !force && len(h.Fresh) == 0 && !h.vaultDirty {
 		return nil
 	}
 	if err := h.putKeys(); err != nil {
 		return h.Broken(err)
 	}
-	if err := last(); err != nil {
+	if err := commitVault(); err != nil {
 		return h.Broken(fmt.Errorf("chat: commit vault: %w", err))
 	}
 	h.vaultDirty = false

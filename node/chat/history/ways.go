@@ -14,9 +14,9 @@ import (
 )
 
 // A policy can keep its members' tracks for longer than their positions live. Such a track is
-// called a way, and is stored apart from the rows, one value per hour. A value is the ID of a
-// key in the vault, followed by a trackHour encrypted under that key, so each hour can be
-// erased separately.
+// called a way. It is stored apart from the messages, as one value per hour. A value is the ID
+// of a key in the vault (the user's key store), followed by a trackHour encrypted under that
+// key, so each hour can be erased separately.
 
 // minPointSeconds is the minimum time between two kept points, so that an hour's points fit in
 // a Trail.
@@ -39,7 +39,7 @@ func (w Way) To() identity.Conversation { return identity.Conversation{Kind: w.K
 // time of the fix in Unix seconds, and Sooner is the send time in seconds of Clock.Elapsed.
 type trackHour struct {
 	Way    Way   `cbor:"1,keyasint"`
-	Run    int64 `cbor:"2,keyasint"` // see Nap
+	Run    int64 `cbor:"2,keyasint"` // start of the program run that wrote it, to account for later downtime; see Nap
 	Points Trail `cbor:"3,keyasint"`
 }
 
@@ -117,8 +117,8 @@ func (h *History) openTrackHour(at string, value []byte) (s trackHour, err error
 	return s, nil
 }
 
-// eachTrackHour calls do for every stored hour, with the points that policy still keeps. An
-// unreadable hour has none.
+// eachTrackHour calls the function for every stored hour, with the points that policy still
+// keeps. An unreadable hour has none.
 func (h *History) eachTrackHour(ctx context.Context, do func(at string, value []byte, w Way, kept []Step)) error {
 	naps, err := h.Naps.After(0)
 	if err != nil {
@@ -139,7 +139,7 @@ func (h *History) eachTrackHour(ctx context.Context, do func(at string, value []
 	return nil
 }
 
-// Ways returns the kept tracks between since and until, oldest point first. A zero time is no
+// Ways returns the kept tracks within the given period, oldest point first. A zero time is no
 // limit. A track with more than chat.MaxKeptPoints is thinned evenly.
 func (h *History) Ways(ctx context.Context, since, until time.Time) (map[Way][]chat.TrackPoint, error) {
 	type part struct {

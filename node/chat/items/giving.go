@@ -13,20 +13,20 @@ import (
 const maxGiven = 200
 
 // Give sends new room members the items, including deletions, whose current version this device
-// wrote. Only the author can do so, because no other member could prove authorship. It returns
-// false if work remains.
+// wrote. Only the author can send an item, because no other member could prove who wrote it.
+// Give returns false if work remains.
 func (sh *Shelf) Give(ctx context.Context) (done bool) {
-	sh.noRescanNeeded = false // package drawer does the same for saved items
+	sh.noRescanNeeded = false // makes package drawer look for new members too, for saved items
 	if sh.membersServed == nil && !sh.findRooms() {
 		return false
 	}
-	left := maxGiven
+	budget := maxGiven
 	for in, had := range sh.membersServed {
 		members := slices.DeleteFunc(sh.people.Others(in), func(u identity.UserID) bool { return !sh.epochs.Reachable(identity.With(u)) })
 		if slices.Equal(members, had) || sh.rooms.MayWrite(in) != nil {
 			continue
 		}
-		if !sh.giveIn(ctx, in, members, &left) {
+		if !sh.giveIn(ctx, in, members, &budget) {
 			return false
 		}
 		sh.membersServed[in] = members
@@ -49,8 +49,8 @@ func (sh *Shelf) findRooms() bool {
 	return true
 }
 
-// giveIn does Give's work for one room, and counts each item against *left.
-func (sh *Shelf) giveIn(ctx context.Context, in identity.Conversation, members []identity.UserID, left *int) bool {
+// giveIn does Give's work for one room, and subtracts each item from the budget.
+func (sh *Shelf) giveIn(ctx context.Context, in identity.Conversation, members []identity.UserID, budget *int) bool {
 	for r, err := range sh.hist.Newest(sh.hist.RemarksOf(in)) {
 		if err != nil {
 			return false
@@ -63,8 +63,8 @@ func (sh *Shelf) giveIn(ctx context.Context, in identity.Conversation, members [
 		if len(lacking) == 0 {
 			continue
 		}
-		*left--
-		if *left < 0 {
+		*budget--
+		if *budget < 0 {
 			return false
 		}
 		if err := sh.rows.Give(ctx, r, lacking); err != nil || sh.hist.Closed() {

@@ -1,6 +1,7 @@
 // Package items implements replicated values, such as map objects, that a conversation's
-// members share. Each version is a hidden row that is sent and expires like a text. The same
-// version wins on every device, in any order of arrival, and the others are erased.
+// members share. Each version is a hidden stored message (a "row") that is sent and expires
+// like a text. The same version wins on every device, in any order of arrival, and the others
+// are erased.
 //
 // Start with [Shelf]. mesh/envelope/ENVELOPE.md, section 15, has the rules.
 package items
@@ -25,10 +26,10 @@ import (
 // Rows holds callbacks into package delivery, which imports this package.
 type Rows struct {
 	Withheld func(*history.Record) string     // the group whose policy withholds a row, or ""
-	Hidden   func(identity.Conversation) bool // whether the user has blocked or declined it
+	Hidden   func(identity.Conversation) bool // whether the user has blocked or declined the conversation
 	// Drop erases rows, and purges from the mesh those that this device sent.
 	Drop func(context.Context, []*history.Record) error
-	// Give sends a row of this device again, for more people.
+	// Give sends a row that this device wrote again, to additional users.
 	Give func(context.Context, *history.Record, []identity.UserID) error
 }
 
@@ -46,8 +47,8 @@ type Shelf struct {
 	usage          map[account]usage
 	counted        int64                                       // when usage was counted, in seconds of Clock.Elapsed
 	membersServed  map[identity.Conversation][]identity.UserID // per room, the members at the last Give
-	noRescanNeeded bool                                        // the inverse of Stirred's next result
-	written        []Ref                                       // see Written
+	noRescanNeeded bool                                        // false if a change requires all saved items to be examined; see Stirred
+	written        []Ref                                       // saved items with a new version; see Written
 }
 
 // New returns the shelf of a user.
@@ -99,7 +100,8 @@ func (sh *Shelf) current(prefix []byte) (out []*history.Record, err error) {
 	return out, nil
 }
 
-// List is chat.Items.List.
+// List implements chat.Items.List. It returns the winning versions of the items in a space
+// (namespace) or, if key is not empty, of those with that key.
 func (sh *Shelf) List(space, key string) (out []chat.Item, err error) {
 	rows, err := sh.current(sh.hist.ItemPrefix(space, key))
 	slices.SortFunc(rows, compare)
@@ -185,7 +187,7 @@ func (sh *Shelf) Take(t *history.Tx, r *history.Record) {
 func (sh *Shelf) Settle(ctx context.Context, r *history.Record) {
 	var all, lost []*history.Record
 	for o, err := range sh.hist.Items(r.Item.Place) {
-		if err == nil { // an unreadable version loses once it can be read
+		if err == nil { // an unreadable version is compared by a later call that can read it
 			all = append(all, o)
 		}
 	}

@@ -37,8 +37,8 @@ func (a account) limit() usage {
 	return usage{chat.MaxItems, chat.MaxItemBytes}
 }
 
-// mayAdd returns an error if a draft exceeds the user's quota, or the lower one of a recipient
-// on release 2.
+// mayAdd returns an error if a draft exceeds the user's quota, or the lower quota of a
+// recipient on release 2.
 func (sh *Shelf) mayAdd(d chat.ItemDraft, more usage) error {
 	by := account{sh.User, content.IsSavedSpace(d.Space)}
 	limit, advice := by.limit(), "delete some"
@@ -64,15 +64,15 @@ func (sh *Shelf) addUsage(r *history.Record, sign int) {
 	}
 }
 
-// fits reports whether an account stays within limit after adding more. Expiry does not reduce
-// the cached usage, so it recounts before it refuses, unless it did so in the last patience
-// seconds.
-func (sh *Shelf) fits(by account, more, limit usage, patience int64) bool {
+// fits reports whether an account stays within the limit after the given increase. Expired
+// items are not subtracted from the cached usage. So fits counts the items again before it
+// refuses, unless the last count is at most maxCacheAge seconds old.
+func (sh *Shelf) fits(by account, more, limit usage, maxCacheAge int64) bool {
 	within := func() bool {
 		u := sh.usage[by]
 		return more.bytes <= 0 && more.items <= 0 || u.items+more.items <= limit.items && u.bytes+more.bytes <= limit.bytes
 	}
-	if sh.usage == nil || !within() && sh.Elapsed()-sh.counted > patience {
+	if sh.usage == nil || !within() && sh.Elapsed()-sh.counted > maxCacheAge {
 		sh.usage, sh.counted = map[account]usage{}, sh.Elapsed()
 		for r, err := range sh.hist.Items(nil) {
 			if err == nil { // unreadable items are not listed either

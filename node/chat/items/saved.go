@@ -55,15 +55,15 @@ func (sh *Shelf) Shred(ctx context.Context, rows []*history.Record) error {
 }
 
 // Repeat plans the resending of a saved version. The copy replaces that version but no later
-// one, so it does not undo a change made on the other side of a partition.
-func (sh *Shelf) Repeat(of *history.Record) Plan {
-	p := Plan{TTL: sh.Cfg.MaxTTL, item: history.ItemRecord{Item: of.Item.Item, Place: of.Item.Place}}
-	p.item.Lead, p.item.Lasting = 0, content.Lasting{Repeats: of.Version(), Age: uint32(min(of.Age(sh.Elapsed())+1, 1<<32-1))}
+// one, so it does not undo a change made on the other side of a network partition.
+func (sh *Shelf) Repeat(version *history.Record) Plan {
+	p := Plan{TTL: sh.Cfg.MaxTTL, item: history.ItemRecord{Item: version.Item.Item, Place: version.Item.Place}}
+	p.item.Lead, p.item.Lasting = 0, content.Lasting{Repeats: version.Version(), Age: uint32(min(version.Age(sh.Elapsed())+1, 1<<32-1))}
 	return p
 }
 
-// noteSavedVersion lists a new saved version for Written, and records the conversation's
-// current members in r.Item.Met.
+// noteSavedVersion lists a new saved version for Written. It also records the conversation's
+// current members in r.Item.Met, so that members who join later can be sent the version.
 func (sh *Shelf) noteSavedVersion(r *history.Record) {
 	if len(sh.written) < maxWritten {
 		sh.written = append(sh.written, Ref{r.To(), r.Item.Space, r.Item.Key})

@@ -16,11 +16,13 @@ import (
 
 // A receipt travels to all members, so in a large room the receipts for one text would cost as
 // much as a text from every member. A tally is a batched receipt: it confirms everything since
-// the previous one. It is delayed until the messages that it confirms have cost as much as one
-// tally from every member, but for at most Patience, and not at all for an urgent message.
+// the previous tally. A tally is delayed until the messages that it confirms have cost as many
+// bytes as one tally from every member. The delay is at most Patience, and there is none for an
+// urgent message.
 
 // Patience returns the longest delay of a tally in a room with that many devices. Like the cost
-// of tallies, it grows with the square: 17 s for 10, 11 minutes for 64, 12 hours for 500.
+// of tallies, it grows with the square of that number: 17 s for 10, 11 minutes for 64, 12 hours
+// for 500.
 func Patience(devices int) time.Duration {
 	return min(time.Duration(devices*devices)*time.Second/6, 12*time.Hour)
 }
@@ -51,8 +53,8 @@ type tallies struct {
 	cost     *cost
 	activity *activity
 
-	due map[identity.Conversation]time.Duration
-	// staged are the records as the transaction tx leaves them.
+	due map[identity.Conversation]time.Duration // per room, when its pending tally is due, by Clock.Elapsed
+	// staged holds the pending tallies with the uncommitted changes of the transaction in tx.
 	staged map[identity.Conversation]pendingTally
 	tx     *history.Tx
 }
@@ -76,8 +78,9 @@ type Note struct {
 	Size int64 // the message's size in bytes
 }
 
-// usedIn reports whether an epoch's messages are confirmed by tallies. On a slow channel small
-// rooms use them too, because one short tally covers all kinds of receipt and all epochs.
+// usedIn reports whether the messages of an epoch (the period of one key) are confirmed by
+// tallies. Large rooms always use tallies. On a slow channel small rooms use them too, because
+// one short tally covers all kinds of receipt and all epochs.
 func (ts *tallies) usedIn(info envelope.EpochInfo) bool {
 	old := func(m envelope.Member) bool { return !ts.Cfg.Roster.Understands(m.User, uint64(content.TypeTally)) }
 	return info.Large || info.Group.Kind == chat.KindRoom && info.Border.IsZero() &&
@@ -102,7 +105,7 @@ func (ts *tallies) note(t *history.Tx, n Note) bool {
 		wait = max(wait, rideTime(ts.Cfg, n.Prec))
 	}
 	least := ts.Cfg.ReceiptDelay
-	if n.Prec >= bundle.Immediate && ts.Cfg.OnThinChannel() { // the author's channel waits for it, and pacing batches anyway
+	if n.Prec >= bundle.Immediate && ts.Cfg.OnThinChannel() { // the author's node waits for this receipt, and the channel's pacing batches receipts anyway
 		least = 0
 	}
 	ts.change(t, info.Group, len(info.Members), least, wait, n.Size, func(tally *content.Tally) { add(tally, n.Kind, n.At) })
@@ -123,10 +126,11 @@ func (rc *Receipts) NoteRemoval(t *history.Tx, c identity.Conversation, members 
 	rc.tallies.change(t, c, members, rc.Cfg.ReceiptDelay, Patience(members), 0, func(tally *content.Tally) { tally.Removal = removal })
 }
 
-// updateTick applies change to the ranges of one kind of receipt in t, for the message at.
+// updateTick applies a function to the index ranges of one kind of receipt in the tally. The
+// reference selects the sender's ranges, and supplies the index.
 func updateTick(t *content.Tally, kind envelope.Type, at envelope.Ref, change func([]envelope.Range, uint32) []envelope.Range) {
 	m := content.Tick{Kind: kind, ChainRanges: envelope.ChainRanges{Epoch: at.Epoch, Slot: at.Slot}}
-	if t.Ranges() >= content.MaxTallied { // the tally is full: none could be sent for a long time
+	if t.Ranges() >= content.MaxTallied { // the tally is full, because no tally could be sent for a long time
 		return
 	}
 	i, found := slices.BinarySearchFunc(t.Ticks, m, content.Tick.Compare)
@@ -139,10 +143,10 @@ func updateTick(t *content.Tally, kind envelope.Type, at envelope.Ref, change fu
 	}
 }
 
-// change applies do to a room's pending tally within t. It makes the tally due after wait at
-// the latest, but never brings it forward to less than least from now. earned is the size of
-// the newly confirmed message.
-func (ts *tallies) change(t *history.Tx, c identity.Conversation, devices int, least, wait time.Duration, earned int64, do func(*content.Tally)) {
+// change applies a function to a room's pending tally within t. It makes the tally due after
+// maxDelay at the latest, but never brings it forward to less than minDelay from now.
+// messageBytes is the size of the newly confirmed message.
+func (ts *tallies) change(t *history.Tx, c identity.Conversation, devices int, minDelay, maxDelay time.Duration, messageBytes int64, do func(*content.Tally)) {
 	if ts.tx != t {
 		ts.tx, ts.staged = t, map[identity.Conversation]pendingTally{}
 	}
@@ -150,11 +154,11 @@ func (ts *tallies) change(t *history.Tx, c identity.Conversation, devices int, l
 	begun = begun || ts.below.Recs.Read(owedName(c), &o)
 	tally, _ := content.ParseTally(o.Body) // start empty if there is none, or it is from a later version
 	do(&tally)
-	o.Room, o.Earned = c.ID, o.Earned+earned
+	o.Room, o.Earned = c.ID, o.Earned+messageBytes
 	if ranges := tally.Ranges(); o.Earned >= int64(devices*(tallyBytes+ranges*rangeBytes)) || ranges > manyRanges {
-		wait = 0
+		maxDelay = 0
 	}
-	if due := (ts.Cfg.Clock.Elapsed() + max(wait, least)).Milliseconds(); !begun || due < o.Due {
+	if due := (ts.Cfg.Clock.Elapsed() + max(maxDelay, minDelay)).Milliseconds(); !begun || due < o.Due {
 		o.Due = due
 	}
 	var err error

@@ -20,8 +20,8 @@ import (
 // are sent with it in one joint message. Each user signs their own, and keeps it pending until
 // the mesh agent has the bundle.
 
-// maxJoint is the largest size of body and signatures, in bytes, at which a joint message is
-// still flooded.
+// maxJoint is the largest size of body and signatures, in bytes, at which the mesh still floods
+// a joint message to all nodes.
 const maxJoint = 3800
 
 // A User runs a function with one user's Receipts, under that session's lock. It does nothing
@@ -30,15 +30,15 @@ type User func(func(*Receipts))
 
 // A round is one attempt to send one user's tally.
 type round struct {
-	user User
-	body []byte // the pending tally at the start of the attempt
-	err  error
-	left int // parts that the mesh agent does not have yet
+	user        User
+	body        []byte // the pending tally at the start of the attempt
+	err         error
+	unsentParts int // parts that the mesh agent does not have yet
 }
 
-// A part is the signed share of a user's tally for one epoch.
+// A part is the signed share of a user's tally for one epoch (the period of one key).
 type part struct {
-	of        *round
+	round     *round
 	tally     content.Tally
 	signature envelope.Signature
 }
@@ -76,8 +76,8 @@ func SendTallies(ctx context.Context, users []User) {
 	}
 }
 
-// sign splits the user's pending tally by epoch. It adds the shares for joint messages to
-// parts, and sends the others at once.
+// sign splits the user's pending tally by epoch. It adds the shares for joint messages to the
+// given map, and sends the other shares at once.
 func (ts *tallies) sign(ctx context.Context, c identity.Conversation, r *round, parts map[envelope.EpochID][]part) error {
 	var o pendingTally
 	ts.below.Recs.Read(owedName(c), &o)
@@ -87,15 +87,15 @@ func (ts *tallies) sign(ctx context.Context, c identity.Conversation, r *round, 
 		if ts.below.Hist.Closed() {
 			return chat.ErrLocked
 		}
-		if err := ts.signIn(ctx, c, e, part{of: r, tally: tally}, parts); err != nil && !errors.Is(err, epochs.ErrNoKeys) && !errors.Is(err, envelope.ErrUnknownEpoch) { // those errors mean that no recipient is left
+		if err := ts.signIn(ctx, c, e, part{round: r, tally: tally}, parts); err != nil && !errors.Is(err, epochs.ErrNoKeys) && !errors.Is(err, envelope.ErrUnknownEpoch) { // those errors mean that no recipient is left
 			return err
 		}
 	}
 	return nil
 }
 
-// signIn signs or sends the share for epoch e. It starts a new epoch only if e is spent,
-// because every member would do the same.
+// signIn signs or sends the share for epoch e. It starts a new epoch only if this device can no
+// longer send in e, because otherwise every member would start one.
 func (ts *tallies) signIn(ctx context.Context, c identity.Conversation, e envelope.EpochID, p part, parts map[envelope.EpochID][]part) error {
 	ep := ts.below.Epochs
 	if ep.Ring.Spent(e) {
@@ -121,7 +121,7 @@ func (ts *tallies) signIn(ctx context.Context, c identity.Conversation, e envelo
 		return ts.sendAlone(ctx, e, body)
 	}
 	p.signature = signer.Sign(body)
-	p.of.left++
+	p.round.unsentParts++
 	parts[e] = append(parts[e], p)
 	return nil
 }
@@ -134,7 +134,7 @@ func sendJoint(ctx context.Context, e envelope.EpochID, parts []part) {
 	for i, p := range parts {
 		tallies = append(tallies, p.tally)
 		signatures = append(signatures, p.signature)
-		twice = twice || i > 0 && parts[i-1].of == p.of
+		twice = twice || i > 0 && parts[i-1].round == p.round
 	}
 	body, err := content.JoinTallies(tallies)
 	if n := len(parts); n > 1 && (err != nil || twice || len(body)+n*len(envelope.Signature{}) > maxJoint) {
@@ -144,16 +144,16 @@ func sendJoint(ctx context.Context, e envelope.EpochID, parts []part) {
 	}
 	if err == nil {
 		err = chat.ErrLocked
-		parts[0].of.user(func(rc *Receipts) {
+		parts[0].round.user(func(rc *Receipts) {
 			err = rc.epochs.SendJoint(ctx, e, content.TypeTally, body, signatures, bundle.Routine, rc.Cfg.MaxTTL)
 			rc.cost.add(len(body) + (len(signatures)-1)*len(envelope.Signature{}))
 		})
 	}
 	for _, p := range parts {
 		if err == nil {
-			p.of.left--
+			p.round.unsentParts--
 		} else if !errors.Is(err, chat.ErrLocked) { // on ErrLocked, another user sends it at the next tick
-			p.of.err = err
+			p.round.err = err
 		}
 	}
 }
@@ -163,7 +163,7 @@ func sendJoint(ctx context.Context, e envelope.EpochID, parts []part) {
 func (ts *tallies) settle(c identity.Conversation, r *round) {
 	var o pendingTally
 	ts.below.Recs.Read(owedName(c), &o)
-	if r.err == nil && r.left == 0 && bytes.Equal(o.Body, r.body) {
+	if r.err == nil && r.unsentParts == 0 && bytes.Equal(o.Body, r.body) {
 		r.err = ts.below.Recs.PutRecord(owedName(c), nil)
 		if r.err == nil {
 			delete(ts.due, c)
@@ -177,9 +177,10 @@ func (ts *tallies) settle(c identity.Conversation, r *round) {
 	}
 }
 
-// TakeJoint calls take for each tally in a joint message, as a message from its signer. A tally
-// waits for a retry if take returns false, or if its signer is unknown or revoked; that does
-// not delay the others. waits reports whether any does.
+// TakeJoint calls the callback for each tally in a joint message, as a message from that
+// tally's signer. A tally waits for a retry if the callback returns false, or if its signer is
+// unknown or revoked. That does not delay the other tallies. The first result reports whether
+// any tally waits.
 func (rc *Receipts) TakeJoint(t *history.Tx, id bundle.ID, j *envelope.Joint, take func(*envelope.Opened) bool) (waits bool, err error) {
 	if j.Type != content.TypeTally {
 		return true, nil // of a later version

@@ -22,7 +22,8 @@ type Sentence struct {
 }
 
 // A template is the English text of a sentence; package lang has the other languages. Arguments
-// are named in braces. one, if set, is used when n is 1.
+// are named in braces. The first field is the singular form, which is used if it is set and the
+// argument n is 1.
 type template struct{ one, other string }
 
 // Languages lists the codes of the languages that In supports.

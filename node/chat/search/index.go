@@ -1,8 +1,8 @@
 // Package search is an in-memory index of one unlocked user's messages, by order and by
 // word. It is never written to disk.
 //
-// Start with [Index] and [Parse]. The index returns candidates only: the caller reads each row
-// to confirm the match.
+// Start with [Index] and [Parse]. The index returns candidates only: the caller reads each
+// stored message to confirm the match.
 package search
 
 import (

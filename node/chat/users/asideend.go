@@ -11,49 +11,52 @@ import (
 	"outrider/node/chat/internal/chat"
 )
 
-// asideEvery is how often set-aside content is checked for expiry. Content is set aside when a
-// user's keys are replaced (see setAside). Nobody reads it, so an hour's delay does no harm.
+// asideEvery is how often set-aside content is checked for expiry. When a user's keys are
+// replaced, the content encrypted under the old keys is moved to a separate ID, or "set aside"
+// (see setAside). Nobody reads that content, so an hour's delay does no harm.
 const asideEvery = time.Hour
 
-// endAside deletes the set-aside messages that have expired, and with a user's last one all
-// other set-aside values. Lifetimes apply even though only the old password could decrypt this
-// content.
+// endAside deletes the set-aside messages that have expired. When a user's last such message is
+// gone, it deletes that user's other set-aside values too. Lifetimes apply even though only the
+// old password could decrypt this content.
 func (s *Service) endAside(ctx context.Context) error {
 	if s.cfg.Aside == nil {
 		return nil
 	}
-	naps, err := s.naps.After(0)
+	downtimes, err := s.naps.After(0)
 	if err != nil {
 		return err
 	}
 	for _, id := range s.cfg.Aside() {
-		if err := s.endOneAside(ctx, id, naps); err != nil {
+		if err := s.endOneAside(ctx, id, downtimes); err != nil {
 			return fmt.Errorf("chat: end what was set aside: %w", err)
 		}
 	}
 	return nil
 }
 
-func (s *Service) endOneAside(ctx context.Context, aside identity.UserID, naps []history.Nap) error {
+// endOneAside does the work of endAside for one set-aside ID. The node's downtimes count
+// towards the messages' age.
+func (s *Service) endOneAside(ctx context.Context, asideID identity.UserID, downtimes []history.Nap) error {
 	now, unexpired := int64(s.cfg.Clock.Elapsed()/time.Second), false
 	var ops []chat.Op
-	for p, err := range s.cfg.Store.List(history.BucketChat, string(aside[:])+string(rune(history.KindExpiry))) {
+	for p, err := range s.cfg.Store.List(history.BucketChat, string(asideID[:])+string(rune(history.KindExpiry))) {
 		if err != nil {
 			return err
 		}
-		minute, msg, ok := history.ParseExpiry(p.Key[len(aside)+1:])
+		minute, msg, ok := history.ParseExpiry(p.Key[len(asideID)+1:])
 		if !ok {
 			return history.ErrShape
 		}
 		ends := int64(minute) * 60
-		if ends-history.Lacking(naps, p.Value) > now {
+		if ends-history.Lacking(downtimes, p.Value) > now {
 			unexpired = true
-			if ends-history.Lacking(naps, nil) > now {
+			if ends-history.Lacking(downtimes, nil) > now {
 				break // all later entries are unexpired too
 			}
 			continue
 		}
-		ops = append(ops, chat.DeleteRow{User: aside, Msg: msg}, chat.DeleteKV{Bucket: history.BucketChat, Key: p.Key})
+		ops = append(ops, chat.DeleteRow{User: asideID, Msg: msg}, chat.DeleteKV{Bucket: history.BucketChat, Key: p.Key})
 		ops = append(ops, s.unpinAll(ctx, msg)...)
 	}
 	for part := range history.Commits(ops) {
@@ -64,7 +67,7 @@ func (s *Service) endOneAside(ctx context.Context, aside identity.UserID, naps [
 	if unexpired {
 		return nil
 	}
-	return s.move(ctx, string(aside[:]), func(p chat.Pair) ([]chat.Op, error) {
+	return s.move(ctx, string(asideID[:]), func(p chat.Pair) ([]chat.Op, error) {
 		return []chat.Op{chat.DeleteKV{Bucket: history.BucketChat, Key: p.Key}}, nil
 	})
 }

@@ -38,8 +38,9 @@ func (c Caller) Vouch(statement []byte) (proof []byte, err error) {
 	return slices.Concat(c.Device[:], sig[:]), nil
 }
 
-// Voucher verifies a proof from Vouch and returns the signing device's user. ok is false unless
-// the signature is correct, the device is valid now and its user may send. It takes no lock.
+// Voucher verifies a proof from Vouch and returns the signing device's user. It returns false
+// unless the signature is correct, the device is valid now and its user may send. It takes no
+// lock.
 func (c Caller) Voucher(statement, proof []byte) (user identity.UserID, ok bool) {
 	if user, ok = c.Owner(proof); !ok {
 		return user, false

@@ -20,8 +20,8 @@ import (
 	"outrider/node/chat/talk"
 )
 
-// Limits on the work done in one hold of the session's lock. Each takes a few milliseconds on a
-// small board.
+// Limits on the work done while the session's lock is held without a break. Each batch takes a
+// few milliseconds on a small computer.
 const (
 	entriesAtOnce = 4096
 	rowsAtOnce    = 64
@@ -76,8 +76,8 @@ func (f *finder) shown(id chat.MessageID) (*history.Record, error) {
 	return r, err
 }
 
-// eachEntry calls do for a conversation's index entries in order. It releases the lock between
-// batches.
+// eachEntry calls the function for a conversation's index entries in order. It releases the
+// lock between batches.
 func (f *finder) eachEntry(ctx context.Context, conv chat.ConversationID, do func(*search.Entry)) (err error) {
 	var at search.Place
 	for more := true; more && err == nil; {
@@ -106,8 +106,8 @@ func (f *finder) idsOf(ctx context.Context, conv chat.ConversationID, keep func(
 
 func every(*search.Entry) bool { return true }
 
-// eachRow calls do under the lock for batches of the messages in ids. It skips missing and
-// hidden ones.
+// eachRow calls the function under the lock for batches of the given messages. It skips missing
+// and hidden ones.
 func (f *finder) eachRow(ctx context.Context, ids []chat.MessageID, do func([]*history.Record) error) error {
 	for some := range slices.Chunk(ids, rowsAtOnce) {
 		err := f.step(ctx, func() error {
@@ -136,7 +136,7 @@ func (f *finder) redate(ctx context.Context, conv chat.ConversationID) error {
 	clockWasSet := false
 	err := f.step(ctx, func() error {
 		f.stamps.Look()
-		clockWasSet = base.Sub(cmp.Or(ix.dated[conv], ix.loaded)).Abs() > time.Minute
+		clockWasSet = base.Sub(cmp.Or(ix.dated[conv], ix.loadedBase)).Abs() > time.Minute
 		return nil
 	})
 	if err != nil || !clockWasSet {
@@ -261,7 +261,7 @@ func (f *finder) splitIndex(conv chat.ConversationID, l search.List, w chat.Wher
 	return i, nil
 }
 
-// walk reads up to n messages from index i, in the direction step (1 or -1). It also returns
+// walk reads up to n messages from index i, moving by step, which is 1 or -1. It also returns
 // the next index.
 func (f *finder) walk(l search.List, i, step, n int) (out []chat.Message, next int, err error) {
 	for ; i >= 0 && i < len(l) && len(out) < n; i += step {

@@ -11,43 +11,46 @@ import (
 	"outrider/node/chat/internal/chat"
 )
 
-func (f *finder) Forward(ctx context.Context, id chat.MessageID, to identity.Conversation, p bundle.Precedence, once string) (chat.Message, error) {
+// Forward sends the content of an existing text, file or position to a conversation, as a new
+// message. A repeated request with the same idempotency key creates no second message.
+func (f *finder) Forward(ctx context.Context, id chat.MessageID, to identity.Conversation, p bundle.Precedence, idempotencyKey string) (chat.Message, error) {
 	a := delivery.Address{To: to, Prec: p}
-	by, err := delivery.NewAct(once, "forward", a, id[:])
+	act, err := delivery.NewAct(idempotencyKey, "forward", a, id[:])
 	if err != nil {
 		return chat.Message{}, err
 	}
-	var of *history.Record
+	var original *history.Record
 	err = f.step(ctx, func() error {
-		if known, err := f.outbox.KnownAct(once); known || err != nil {
+		if known, err := f.outbox.KnownAct(idempotencyKey); known || err != nil {
 			return err
 		}
-		if of, err = f.forwardable(id); err != nil {
+		if original, err = f.forwardable(id); err != nil {
 			return err
 		}
-		a.Ttl = max(time.Duration(of.TTL)*time.Second, chat.MinTTL)
+		a.Ttl = max(time.Duration(original.TTL)*time.Second, chat.MinTTL)
 		return f.outbox.CheckAddress(&a)
 	})
 	switch {
 	case err != nil:
 		return chat.Message{}, err
-	case of == nil: // a repeated request, which does not need the original
-		return f.sender.post(ctx, a, by, func(*history.Record, *history.Tx) error { return errEnded })
-	case of.File != nil:
-		return f.forwardFile(ctx, id, a, by)
+	case original == nil: // a repeated request, which does not need the original
+		return f.sender.post(ctx, a, act, func(*history.Record, *history.Tx) error { return errEnded })
+	case original.File != nil:
+		return f.forwardFile(ctx, id, a, act)
 	}
-	return f.sender.post(ctx, a, by, func(r *history.Record, _ *history.Tx) error {
-		of, err := f.forwardable(id) // check again: the lock was released
+	return f.sender.post(ctx, a, act, func(r *history.Record, _ *history.Tx) error {
+		original, err := f.forwardable(id) // check again: the lock was released
 		if err != nil {
 			return err
 		}
-		r.Type = of.Type
-		if of.Loc == nil {
-			r.Text = of.Words()
+		r.Type = original.Type
+		if original.Loc == nil {
+			r.Text = original.Words()
 			return nil
 		}
-		// Send only the coordinates. With its fix, the position would claim that this user was there.
-		l := chat.LocationView(of.Loc)
+		// Send only the coordinates. With its fix (the time and source of the measurement), the
+		// position would claim that this user was there.
+		l := chat.LocationView(original.Loc)
 		r.Loc, err = chat.EncodeLocation(chat.Location{Lat: l.Lat, Lon: l.Lon, AccuracyM: l.AccuracyM, Note: l.Note}, f.Cfg.Clock.Now())
 		return err
 	})
@@ -78,12 +81,12 @@ func (f *finder) forwardable(id chat.MessageID) (*history.Record, error) {
 
 // forwardFile encrypts a file again under a new key. With the old key, the original's readers
 // could trace the copy and purge it.
-func (f *finder) forwardFile(ctx context.Context, id chat.MessageID, a delivery.Address, by delivery.Act) (chat.Message, error) {
+func (f *finder) forwardFile(ctx context.Context, id chat.MessageID, a delivery.Address, act delivery.Act) (chat.Message, error) {
 	file, plain, err := f.messages.OpenFile(ctx, id)
 	if err != nil {
 		return chat.Message{}, err
 	}
 	defer plain.Close()
 	d := chat.FileDraft{To: a.To, Name: file.Name, MediaType: file.MediaType, Preview: file.Preview, Screenshot: file.Screenshot, Precedence: a.Prec, TTL: a.Ttl}
-	return f.sender.postFile(ctx, d, a, plain, func() (delivery.Act, error) { return by, nil })
+	return f.sender.postFile(ctx, d, a, plain, func() (delivery.Act, error) { return act, nil })
 }

@@ -15,15 +15,16 @@ import (
 type index struct {
 	*search.Index
 	stamps *history.Stamps
-	// dated holds, per conversation, the clockBase at which its entries' times were computed.
-	// For a conversation that is not in dated, that value is loaded.
-	dated  map[chat.ConversationID]time.Time
-	loaded time.Time
+	// dated holds, per conversation, the clockBase at which its entries' times were computed. A
+	// conversation that is not in this map uses loadedBase, the clockBase when the index was
+	// built.
+	dated      map[chat.ConversationID]time.Time
+	loadedBase time.Time
 }
 
 func placeOf(r *history.Record) search.Place { return search.Place{Order: r.Order, ID: r.Msg} }
 
-// Stored is part of history.Watcher.
+// Stored implements history.Watcher. It adds or updates the entry of a stored message.
 func (ix *index) Stored(r *history.Record) {
 	if r.Arch != nil || r.Remark() {
 		return
@@ -34,7 +35,7 @@ func (ix *index) Stored(r *history.Record) {
 	ix.Put(r.Conv, e, searchText(r))
 }
 
-// Erased is part of history.Watcher.
+// Erased implements history.Watcher. It removes the entry of a message.
 func (ix *index) Erased(r *history.Record) { ix.Drop(r.Conv, placeOf(r)) }
 
 // load finishes building the index. If the login sweep did not complete, it reads all rows itself.
@@ -48,7 +49,7 @@ func (ix *index) load(h *history.History, swept bool) error {
 		}
 	}
 	ix.Sort()
-	ix.dated, ix.loaded = map[chat.ConversationID]time.Time{}, clockBase(h.Cfg.Clock)
+	ix.dated, ix.loadedBase = map[chat.ConversationID]time.Time{}, clockBase(h.Cfg.Clock)
 	return nil
 }
 

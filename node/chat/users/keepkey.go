@@ -5,8 +5,9 @@ import (
 	"outrider/node/chat/internal/chat"
 )
 
-// KeepKey returns the key for a user's unsent content that is stored outside the vault, such as
-// drafts in a browser and parts of an upload. It returns ErrLocked unless the user is unlocked.
+// KeepKey returns the key for a user's unsent content that is stored outside the message
+// history, such as drafts in a browser and parts of an upload. It returns ErrLocked unless the
+// user is unlocked.
 func (s *Service) KeepKey(user identity.UserID) ([32]byte, error) {
 	u, ok := s.Session(user)
 	if !ok {

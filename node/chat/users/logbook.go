@@ -48,6 +48,7 @@ func (l *logbook) Gaps() ([]chat.ArchiveGap, []envelope.EpochID, error) {
 	return append(gaps, l.oldKeys.Unopened()...), epochs, nil
 }
 
+// Reader reports whether the user is an archive user now, and whether the user ever was one.
 func (l *logbook) Reader(context.Context) (now, ever bool, err error) {
 	if err := l.lock(); err != nil {
 		return false, false, err

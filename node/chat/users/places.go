@@ -56,8 +56,8 @@ func (tl *timeline) Places(ctx context.Context) ([]chat.Message, error) {
 	return out[:min(len(out), maxPlaces)], nil
 }
 
-// positions adds to found the positions that others sent to a conversation, reading back as far
-// as since. Only the latest live position of each device is stored anyway.
+// positions adds to the given set the positions that others sent to a conversation. It reads
+// back as far as the given time. Of a device's live positions, only the latest is stored.
 func (vw *views) positions(ctx context.Context, conv chat.ConversationID, since time.Time, found map[chat.MessageID]bool) error {
 	for before := uint64(math.MaxUint64); ctx.Err() == nil; {
 		rows, err := vw.lifetimes.Page(conv, before, placesPage)

@@ -9,10 +9,12 @@ import (
 	"outrider/node/chat/rooms"
 )
 
-// RoomDesk returns the user's [chat.RoomAccess]. The released interface api.Rooms fixes its name.
+// RoomDesk returns the user's [chat.RoomAccess]. The method keeps its name because the released
+// interface api.Rooms requires it.
 func (s *Session) RoomDesk() chat.RoomAccess { return s.roomAccess }
 
-// roomAccess implements chat.RoomAccess.
+// roomAccess implements chat.RoomAccess: invite links, join requests, and an admin's
+// appointment of a new owner.
 type roomAccess struct {
 	base
 	rooms       *rooms.Rooms
@@ -67,7 +69,8 @@ func (ra *roomAccess) Accept(ctx context.Context, text string) (chat.Room, error
 	})
 }
 
-// change runs do on a room, sends the messages that result, and returns the updated room.
+// change runs the function on the user's rooms, sends the messages that result, and returns the
+// updated room.
 func (ra *roomAccess) change(ctx context.Context, do func(context.Context, *rooms.Rooms) (identity.Conversation, error)) (chat.Room, error) {
 	if err := ra.lock(); err != nil {
 		return chat.Room{}, err
@@ -81,4 +84,5 @@ func (ra *roomAccess) change(ctx context.Context, do func(context.Context, *room
 	return ra.memberships.roomChanged(ctx, c, nil)
 }
 
+// Groups returns no security groups, because this stand-in for the policies restricts nothing.
 func (everything) Groups() []chat.SecurityGroup { return nil }

@@ -41,8 +41,9 @@ func (vw *views) view(r *history.Record) chat.Message {
 	return m
 }
 
-// readable reports whether a row's content exists, has not expired, and is not in doubt after a
-// restore.
+// readable reports whether a stored message's content exists and has not expired. After a
+// restore from a backup, it is also false for a message that may have been burned since; see
+// epochs.Board.Doubts.
 func (vw *views) readable(r *history.Record) bool {
 	return !r.Gone && vw.lifetimes.Ending(r) == delivery.EndsLater && !vw.board.Doubts(r)
 }
@@ -54,14 +55,14 @@ func (vw *views) clampRemarkTime(m chat.Message, ms int64) time.Time {
 }
 
 // quote returns the excerpt of the message that r replies to. It reads the original each time,
-// so that no copy of its text outlives it.
+// so that no copy of the text outlives the original.
 func (vw *views) quote(r *history.Record) *chat.Quote {
-	of, _ := vw.hist.Named(nil, *r.Talk.Reply) // an unreadable original counts as gone
-	if of == nil || of.To() != r.To() || vw.lifetimes.Over(of) {
+	original, _ := vw.hist.Named(nil, *r.Talk.Reply) // an unreadable original counts as gone
+	if original == nil || original.To() != r.To() || vw.lifetimes.Over(original) {
 		return &chat.Quote{Gone: true}
 	}
-	m := vw.baseView(of)
-	q := &chat.Quote{ID: m.ID, From: m.From, Type: m.Type, Gone: !vw.readable(of), Expires: m.Expires}
+	m := vw.baseView(original)
+	q := &chat.Quote{ID: m.ID, From: m.From, Type: m.Type, Gone: !vw.readable(original), Expires: m.Expires}
 	if m.File != nil {
 		m.Text = m.File.Name
 	}

@@ -57,7 +57,7 @@ type Session struct {
 // schedule records when a session's periodic work last ran or is next due, by Clock.Elapsed.
 type schedule struct {
 	minute, hour time.Duration // last run of the work done each minute and each hour
-	regroup      backoff
+	regroup      backoff       // paces the checks that follow a change of devices
 	drawers      time.Duration // earliest next upkeep of the saved files
 }
 
@@ -135,8 +135,9 @@ func (s *Session) close() {
 	s.parts.Hist.Shut()
 }
 
-// resume continues the work that the last lock or crash interrupted. It sends queued messages,
-// updates their delivery states, and has the bundles that waited at the node delivered.
+// resume continues the work that the last logout or crash interrupted. It sends queued messages
+// and updates their delivery states. It also makes the mesh agent deliver the bundles that
+// waited at the node.
 func (s *Session) resume(ctx context.Context) {
 	if s.lock() != nil {
 		return
@@ -157,8 +158,8 @@ func (s *Session) resume(ctx context.Context) {
 	})
 }
 
-// runSteps runs the steps in order. It stops once the session is closed, which any step can
-// cause by finding that the vault has failed.
+// runSteps runs the steps in order. It stops when the session is closed. Any step can close the
+// session, if it finds that the vault (the user's key store) has failed.
 func (s *Session) runSteps(ctx context.Context, do ...func(context.Context)) {
 	for _, step := range do {
 		if s.parts.Hist.Closed() {
@@ -262,7 +263,8 @@ func (s *Session) receive(ctx context.Context, batch []chat.Arrived) {
 	s.parts.Inbox.OpenBatch(ctx, batch)
 }
 
-// regroup checks for restored devices and stranded messages, if the set of devices may have changed.
+// regroup runs if the set of devices may have changed. It checks for restored devices, and for
+// messages that their recipients' current devices cannot decrypt.
 func (s *Session) regroup(ctx context.Context) {
 	if !s.parts.Progress.Regrouped {
 		return

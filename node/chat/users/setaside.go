@@ -12,8 +12,8 @@ import (
 	"outrider/node/chat/internal/chat"
 )
 
-// asideBatch limits how many values one commit moves. A row has up to 32 KiB, and an
-// unsubmitted bundle up to 64 KiB.
+// asideBatch limits how many values one commit of setAside moves. A stored message has up to 32
+// KiB, and an unsubmitted bundle up to 64 KiB.
 const asideBatch = 64
 
 // setAside runs after a user's keys were replaced. It moves the content encrypted under the old
@@ -28,17 +28,17 @@ func (s *Service) setAside(ctx context.Context, user identity.UserID) error {
 	if err != nil || done == nil {
 		return err
 	}
-	aside := chat.AsideID(user, number)
-	if err := s.moveRows(ctx, user, aside); err != nil {
+	asideID := chat.AsideID(user, number)
+	if err := s.moveRows(ctx, user, asideID); err != nil {
 		return fmt.Errorf("chat: set content aside: %w", err)
 	}
-	if err := s.moveValues(ctx, user, aside); err != nil {
+	if err := s.moveValues(ctx, user, asideID); err != nil {
 		return fmt.Errorf("chat: set content aside: %w", err)
 	}
 	if err := s.unwatch(ctx, user); err != nil {
 		return fmt.Errorf("chat: set content aside: %w", err)
 	}
-	if err := s.countUnsent(ctx, user, aside); err != nil {
+	if err := s.countUnsent(ctx, user, asideID); err != nil {
 		return fmt.Errorf("chat: count unsent messages: %w", err)
 	}
 	return done()
@@ -46,13 +46,13 @@ func (s *Service) setAside(ctx context.Context, user identity.UserID) error {
 
 // moveRows moves messages together with their entries in the expiry index,
 // by which they are found.
-func (s *Service) moveRows(ctx context.Context, user, aside identity.UserID) error {
+func (s *Service) moveRows(ctx context.Context, user, asideID identity.UserID) error {
 	return s.move(ctx, string(user[:])+string(rune(history.KindExpiry)), func(p chat.Pair) ([]chat.Op, error) {
 		_, id, ok := history.ParseExpiry(p.Key[len(user)+1:])
 		if !ok {
 			return nil, history.ErrShape
 		}
-		ops := rename(p, aside)
+		ops := rename(p, asideID)
 		row, err := s.cfg.Store.Row(user, id)
 		if errors.Is(err, chat.ErrNotFound) {
 			return ops, nil
@@ -60,13 +60,13 @@ func (s *Service) moveRows(ctx context.Context, user, aside identity.UserID) err
 		if err != nil {
 			return nil, err
 		}
-		row.User = aside
+		row.User = asideID
 		return append(ops, chat.PutRow{Row: row}, chat.DeleteRow{User: user, Msg: id}), nil
 	})
 }
 
-func (s *Service) moveValues(ctx context.Context, user, aside identity.UserID) error {
-	return s.move(ctx, string(user[:]), func(p chat.Pair) ([]chat.Op, error) { return rename(p, aside), nil })
+func (s *Service) moveValues(ctx context.Context, user, asideID identity.UserID) error {
+	return s.move(ctx, string(user[:]), func(p chat.Pair) ([]chat.Op, error) { return rename(p, asideID), nil })
 }
 
 // rename returns the operations that move a value of BucketChat to another user ID.
@@ -75,8 +75,8 @@ func rename(p chat.Pair, to identity.UserID) []chat.Op {
 	return []chat.Op{chat.PutKV{Bucket: history.BucketChat, Key: key, Value: slices.Clone(p.Value)}, chat.DeleteKV{Bucket: history.BucketChat, Key: p.Key}}
 }
 
-// move calls each for every value under prefix and commits the returned operations in batches.
-// The operations must remove the value: move repeats until none is left.
+// move calls the function for every value under prefix and commits the returned operations in
+// batches. The operations must remove the value, because move repeats until none is left.
 func (s *Service) move(ctx context.Context, prefix string, each func(chat.Pair) ([]chat.Op, error)) error {
 	for {
 		var ops []chat.Op
@@ -106,7 +106,8 @@ func (s *Service) move(ctx context.Context, prefix string, each func(chat.Pair) 
 	}
 }
 
-// unwatch stops watching the tags of a user's old keys, whose bundles can no longer be decrypted.
+// unwatch stops watching the tags (bundle addresses) of a user's old keys, whose bundles can no
+// longer be decrypted.
 func (s *Service) unwatch(ctx context.Context, user identity.UserID) error {
 	var tags []identity.Tag
 	var ops []chat.Op

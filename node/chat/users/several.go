@@ -12,6 +12,7 @@ import (
 	"outrider/node/chat/search"
 )
 
+// Read marks the given messages of a conversation as read, and schedules their read receipts.
 func (f *finder) Read(ctx context.Context, c identity.Conversation, ids []chat.MessageID) error {
 	if len(ids) > chat.MaxPage {
 		return &chat.Plain{Text: fmt.Sprintf("name at most %d messages at a time", chat.MaxPage), Is: chat.ErrInvalid}
@@ -34,6 +35,8 @@ func (f *finder) Read(ctx context.Context, c identity.Conversation, ids []chat.M
 // unread reports whether r is a received message that is visible and not yet read.
 func (f *finder) unread(r *history.Record) bool { return !r.Out && !r.Read && f.contentVisible(r) }
 
+// Skip marks a conversation's unread messages up to the given one as read. It leaves out urgent
+// messages and those that burn after reading.
 func (f *finder) Skip(ctx context.Context, c identity.Conversation, upTo chat.MessageID) error {
 	conv, err := f.convOf(ctx, c)
 	if err != nil {
@@ -75,6 +78,8 @@ func (f *finder) finish(ctx context.Context, u chat.Update, failed error) error 
 	})
 }
 
+// Empty erases a conversation's messages on this device. It keeps those that are still being
+// delivered, and returns both counts.
 func (f *finder) Empty(ctx context.Context, c identity.Conversation) (removed, kept int, err error) {
 	conv, err := f.convOf(ctx, c)
 	if err != nil {
@@ -99,8 +104,9 @@ func (f *finder) Empty(ctx context.Context, c identity.Conversation) (removed, k
 	return removed, kept, f.finish(ctx, chat.Update{Kind: chat.UpdateMarks, Room: c, Emptied: true}, err)
 }
 
-// change applies do to each row, in few transactions. Each transaction fits in one store
-// commit, so that the rows and the unread count stay consistent after a power cut.
+// change applies the function to each stored message, in few transactions. Each transaction
+// fits in one store commit, so that the messages and the unread count stay consistent after a
+// power cut.
 func (f *finder) change(ctx context.Context, rows []*history.Record, do func(*history.Tx, *history.Record)) error {
 	h := f.hist
 	for len(rows) > 0 {

@@ -47,9 +47,9 @@ func checkText(text string) error {
 }
 
 // remarkAddress returns the address for a remark (edit, reaction or acknowledgement) about the
-// message of. The remark expires with that message.
-func (b base) remarkAddress(of *history.Record, to identity.Conversation, p bundle.Precedence) delivery.Address {
-	return delivery.Address{To: to, Prec: p, Ttl: max(of.Left(b.Elapsed()), chat.MinTTL)}
+// target message. The remark expires with that message.
+func (b base) remarkAddress(target *history.Record, to identity.Conversation, p bundle.Precedence) delivery.Address {
+	return delivery.Address{To: to, Prec: p, Ttl: max(target.Left(b.Elapsed()), chat.MinTTL)}
 }
 
 // A responder sends edits, reactions and acknowledgements.
@@ -65,9 +65,9 @@ type responder struct {
 	messages      *messages
 }
 
-// remark sends a remark with the type, text and timers of draft, and then applies it to the
-// message of. After a crash between the two steps, the next login applies it.
-func (rp *responder) remark(ctx context.Context, a delivery.Address, of *history.Record, draft history.Record) error {
+// remark sends a remark with the draft's type, text and timers, and then applies the remark to
+// the target message. After a crash between the two steps, the next login applies it.
+func (rp *responder) remark(ctx context.Context, a delivery.Address, target *history.Record, draft history.Record) error {
 	if draft.Type != chat.TypeAck && rp.remarks.OldArchive(history.RemarkKinds[draft.Type]) {
 		return notNow("the archive's node needs an update before it can record that; nothing was sent")
 	}
@@ -76,16 +76,16 @@ func (rp *responder) remark(ctx context.Context, a delivery.Address, of *history
 		r.Text = draft.Text
 		r.Talk = draft.Talk
 		r.Burn = draft.Burn
-		r.Ends = min(r.Ends, of.Ends)
+		r.Ends = min(r.Ends, target.Ends)
 		return nil
 	})
-	if err != nil || !rp.remarks.Fold(of, r) {
+	if err != nil || !rp.remarks.Fold(target, r) {
 		return err
 	}
-	if err := rp.hist.Save(ctx, of); err != nil {
+	if err := rp.hist.Save(ctx, target); err != nil {
 		return err
 	}
-	rp.screens.Changed(of)
+	rp.screens.Changed(target)
 	return nil
 }
 
@@ -173,7 +173,9 @@ func (rp *responder) Acknowledge(ctx context.Context, id chat.MessageID) (chat.M
 	})
 }
 
-func (rp *responder) AskAgain(ctx context.Context, id chat.MessageID, prec bundle.Precedence, once string) (sent []chat.Message, err error) {
+// AskAgain resends a message that asks for acknowledgement, in a direct chat, to each reader
+// who has not acknowledged it.
+func (rp *responder) AskAgain(ctx context.Context, id chat.MessageID, prec bundle.Precedence, key string) (sent []chat.Message, err error) {
 	_, err = rp.messages.act(ctx, id, func(ctx context.Context, r *history.Record) error {
 		switch err := rp.messages.alive(r); {
 		case err != nil:
@@ -191,11 +193,11 @@ func (rp *responder) AskAgain(ctx context.Context, id chat.MessageID, prec bundl
 			if _, answered := history.SaidBy(acks, u); answered || rp.marks.MayWriteTo(identity.With(u)) != nil {
 				continue
 			}
-			by, err := againAct(once, id, u, prec)
+			act, err := againAct(key, id, u, prec)
 			if err != nil {
 				return err
 			}
-			m, err := rp.fallback.direct(ctx, r, u, max(prec, r.Prec), by, r.Text, true)
+			m, err := rp.fallback.direct(ctx, r, u, max(prec, r.Prec), act, r.Text, true)
 			if err != nil {
 				return err
 			}
@@ -208,9 +210,9 @@ func (rp *responder) AskAgain(ctx context.Context, id chat.MessageID, prec bundl
 
 // againAct derives the idempotency key for one recipient's message from the key of an AskAgain
 // request.
-func againAct(once string, id chat.MessageID, to identity.UserID, p bundle.Precedence) (delivery.Act, error) {
-	if once != "" {
-		once = fmt.Sprintf("again/%x/%v", sha256.Sum256([]byte(once)), to)
+func againAct(key string, id chat.MessageID, to identity.UserID, p bundle.Precedence) (delivery.Act, error) {
+	if key != "" {
+		key = fmt.Sprintf("again/%x/%v", sha256.Sum256([]byte(key)), to)
 	}
-	return delivery.NewAct(once, chat.TypeText, delivery.Address{To: identity.With(to), Prec: p}, id[:])
+	return delivery.NewAct(key, chat.TypeText, delivery.Address{To: identity.With(to), Prec: p}, id[:])
 }

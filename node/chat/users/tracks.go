@@ -68,8 +68,8 @@ func (tr *tracker) Tracks(ctx context.Context, since, until time.Time) ([]chat.T
 }
 
 // mergeTrackPoints extends the points kept by policy with the earlier and later points of a
-// live position's trail. The two sources' times for the same point differ by less than two
-// seconds.
+// live position's trail, which is the list of preceding positions stored with it. The two
+// sources' times for the same point differ by less than two seconds.
 func mergeTrackPoints(kept, live []chat.TrackPoint) []chat.TrackPoint {
 	if len(kept) == 0 || len(live) == 0 {
 		return slices.Concat(kept, live)
@@ -89,7 +89,7 @@ func compareTracks(a, b chat.Track) int {
 	return cmp.Or(cmp.Compare(end(a), end(b)), cmp.Compare(len(a.Points), len(b.Points)))
 }
 
-// eachLive calls do for the live positions among a conversation's newest 1000 messages.
+// eachLive calls the function for the live positions among a conversation's newest 1000 messages.
 func (vw *views) eachLive(conv chat.ConversationID, do func(*history.Record)) error {
 	const scan, page = 1000, 100
 	before := uint64(math.MaxUint64)

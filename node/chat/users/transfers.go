@@ -17,7 +17,7 @@ import (
 	"outrider/node/chat/say"
 )
 
-// transfers implements chat.Transfers.
+// transfers implements chat.Transfers: it reports and changes the schedules of file transfers.
 type transfers struct {
 	base
 	screens  *delivery.Screens
@@ -33,20 +33,21 @@ func setInitialSchedule(ctx context.Context, agent chat.Agent, f *history.FileRe
 	if r == (steer.Rule{}) {
 		return nil
 	}
-	helm, ok := agent.(chat.Helm)
+	scheduler, ok := agent.(chat.Helm)
 	if !ok {
 		return errNoSchedules
 	}
-	return scheduleFileAndWhole(ctx, helm, f, r.Change())
+	return scheduleFileAndWhole(ctx, scheduler, f, r.Change())
 }
 
-// scheduleFileAndWhole changes a file's transfer schedule. If the file is sent as a delta, it
-// also changes that of the whole file, which may replace the delta.
-func scheduleFileAndWhole(ctx context.Context, helm chat.Helm, f *history.FileRecord, c steer.Change) error {
-	err := helm.Steer(ctx, f.Root, c)
+// scheduleFileAndWhole changes a file's transfer schedule. If the file is sent as a delta (the
+// differences from an earlier version), it also changes the schedule of the whole file, which
+// may replace the delta.
+func scheduleFileAndWhole(ctx context.Context, scheduler chat.Helm, f *history.FileRecord, c steer.Change) error {
+	err := scheduler.Steer(ctx, f.Root, c)
 	if err == nil && f.Done && !f.WholeRoot.IsZero() {
 		c.Radio = nil // the sender approved radio time only for the delta
-		err = helm.Steer(ctx, f.WholeRoot, c)
+		err = scheduler.Steer(ctx, f.WholeRoot, c)
 	}
 	return err
 }
@@ -55,9 +56,10 @@ func (tr *transfers) Transfer(ctx context.Context, id chat.MessageID) (chat.Tran
 	return tr.withFile(ctx, id, func(context.Context, chat.Helm, *history.Record) error { return nil })
 }
 
-// withFile runs do on a message that has a file, and returns the transfer's resulting status.
+// withFile runs the function on a message that has a file, and returns the transfer's resulting
+// status.
 func (tr *transfers) withFile(ctx context.Context, id chat.MessageID, do func(context.Context, chat.Helm, *history.Record) error) (t chat.Transfer, err error) {
-	helm, ok := tr.Cfg.Agent.(chat.Helm)
+	scheduler, ok := tr.Cfg.Agent.(chat.Helm)
 	if !ok {
 		return t, errNoSchedules
 	}
@@ -68,19 +70,19 @@ func (tr *transfers) withFile(ctx context.Context, id chat.MessageID, do func(co
 		if r.File == nil {
 			return &chat.Plain{Text: "that message has no file", Is: chat.ErrNotFound}
 		}
-		if err := do(ctx, helm, r); err != nil {
+		if err := do(ctx, scheduler, r); err != nil {
 			return err
 		}
-		t = tr.views.transfer(ctx, helm, r)
+		t = tr.views.transfer(ctx, scheduler, r)
 		return nil
 	})
 	return t, err
 }
 
 func (tr *transfers) Steer(ctx context.Context, id chat.MessageID, c steer.Change) (chat.Transfer, error) {
-	return tr.withFile(ctx, id, func(ctx context.Context, helm chat.Helm, r *history.Record) error {
+	return tr.withFile(ctx, id, func(ctx context.Context, scheduler chat.Helm, r *history.Record) error {
 		cancel := c.State != nil && *c.State == steer.Cancelled
-		if tr.views.transfer(ctx, helm, r).Done {
+		if tr.views.transfer(ctx, scheduler, r).Done {
 			return notNow("the file has arrived; there is nothing left to schedule")
 		}
 		if c.Radio != nil && !sentHere(r) {
@@ -90,7 +92,7 @@ func (tr *transfers) Steer(ctx context.Context, id chat.MessageID, c steer.Chang
 			return tr.outbox.Recall(ctx, r)
 		}
 		root := r.File.Root
-		if err := scheduleFileAndWhole(ctx, helm, r.File, c); err != nil {
+		if err := scheduleFileAndWhole(ctx, scheduler, r.File, c); err != nil {
 			return err
 		}
 		defer tr.screens.Changed(r)
@@ -99,7 +101,7 @@ func (tr *transfers) Steer(ctx context.Context, id chat.MessageID, c steer.Chang
 		case !cancel:
 			return nil
 		case tr.views.blobComplete(root): // it has just completed, and another user may need it
-			return helm.Steer(ctx, root, steer.Change{State: new(steer.Going)})
+			return scheduler.Steer(ctx, root, steer.Change{State: new(steer.Going)})
 		}
 		return tr.Cfg.Blobs.Drop(ctx, root)
 	})
@@ -130,7 +132,7 @@ func (vw *views) nodesLackingFile(r *history.Record) (nodes [][]identity.NodeID)
 }
 
 // transfer returns the status of a file's transfer, with the sentences that explain it.
-func (vw *views) transfer(ctx context.Context, helm chat.Helm, r *history.Record) chat.Transfer {
+func (vw *views) transfer(ctx context.Context, scheduler chat.Helm, r *history.Record) chat.Transfer {
 	t := chat.Transfer{NodeName: vw.Cfg.Roster.NodeName}
 	if r.File == nil { // recalled
 		t.Rule.State = steer.Cancelled
@@ -139,13 +141,13 @@ func (vw *views) transfer(ctx context.Context, helm chat.Helm, r *history.Record
 	f, _ := content.ParseFile(r.File.Body) // it parsed when it was stored
 	if sentHere(r) {
 		to := vw.nodesLackingFile(r)
-		t.Course, t.Done = helm.Going(ctx, f.Seal.Blob, to), len(to) == 0
+		t.Course, t.Done = scheduler.Going(ctx, f.Seal.Blob, to), len(to) == 0
 	} else {
 		author := r.By()
 		if r.Synced {
 			author = vw.User
 		}
-		t.Course, t.Done = helm.Coming(ctx, f.Seal.Blob, vw.Cfg.Roster.NodesOf(author)), vw.blobComplete(r.File.Root) && !r.File.Lacks
+		t.Course, t.Done = scheduler.Coming(ctx, f.Seal.Blob, vw.Cfg.Roster.NodesOf(author)), vw.blobComplete(r.File.Root) && !r.File.Lacks
 	}
 	nodes := func(code string, ids []identity.NodeID) {
 		var names []string
@@ -224,11 +226,11 @@ func (vw *views) fileFacts(ctx context.Context, w *chat.Why, r *history.Record) 
 	if w.Message.State == chat.StateAtNode && (held || w.Message.Reason.Code == "file_underway") {
 		w.Summary = told("file_announced")
 	}
-	helm, ok := vw.Cfg.Agent.(chat.Helm)
+	scheduler, ok := vw.Cfg.Agent.(chat.Helm)
 	if !ok || r.File == nil || w.Message.File == nil || r.State == chat.StateFailed {
 		return
 	}
-	t := vw.transfer(ctx, helm, r)
+	t := vw.transfer(ctx, scheduler, r)
 	w.Facts = append(w.Facts, t.Facts...)
 	switch {
 	case t.Due.Code != "":

@@ -10,9 +10,10 @@ import (
 	"outrider/node/chat/talk"
 )
 
-// Sign returns a user's typing indicator for a conversation. Indicators are never stored. It
-// returns nil if a member of the current epoch must not see it, and before the first message,
-// because no keys are exchanged just for an indicator.
+// Sign returns a user's encoded typing indicator for a conversation. Indicators are never
+// stored. Sign returns nil if someone who holds the conversation's current key must not see the
+// indicator. It also returns nil before the first message, because no keys are exchanged just
+// for an indicator.
 func (s *Service) Sign(user identity.UserID, in identity.Conversation) ([]byte, error) {
 	u, ok := s.Session(user)
 	if !ok {
@@ -50,8 +51,8 @@ func (tp *typing) sign(in identity.Conversation) ([]byte, error) {
 	return sign, nil
 }
 
-// Hear decodes a typing indicator. For each unlocked user that it is for, it calls tell with
-// the conversation and the user who is typing.
+// Hear decodes a typing indicator. For each unlocked user that the indicator is for, it calls
+// the callback with the conversation and the user who is typing.
 func (s *Service) Hear(sign []byte, tell func(user identity.UserID, in identity.Conversation, who identity.UserID)) {
 	for _, u := range s.unlocked() {
 		if in, who, ok := u.typing.whoTypes(sign); ok {
@@ -74,7 +75,8 @@ func (tp *typing) whoTypes(sign []byte) (in identity.Conversation, who identity.
 	return in, m.User, allowed && tp.typesWith(in, tp.people.Others(in), m.User)
 }
 
-// typesWith reports whether the user and other may still exchange messages in a conversation.
+// typesWith reports whether this user and the other user may still exchange messages in a
+// conversation.
 func (tp *typing) typesWith(in identity.Conversation, others []identity.UserID, other identity.UserID) bool {
 	return slices.Contains(others, other) && !tp.marks.Hides(in) && !tp.Cfg.Roster.Revoked(other) &&
 		chat.Apart(tp.Cfg.Policies, tp.Cfg.Roster, tp.User, other) == ""

@@ -15,7 +15,8 @@ import (
 	"outrider/node/chat/talk"
 )
 
-// baseView converts a row to a message, without reactions, quotes or flags. view adds those.
+// baseView converts a row (a stored message) to the message that clients see, without
+// reactions, quotes or flags. The view method adds those.
 func (vw *views) baseView(r *history.Record) chat.Message {
 	now, elapsed := vw.Cfg.Clock.Now(), vw.Elapsed()
 	m := chat.Message{
@@ -193,22 +194,23 @@ func failReason(code, name string) chat.Reason {
 	return chat.Reason{Code: code, Text: "it cannot go on", Hint: "retry, or recall it"}
 }
 
-// unlisted reports whether a conversation is left out of the user's list: it is hidden, or it
-// is the conversation with oneself and has no notes, as for an archive user's queue.
+// unlisted reports whether a conversation is left out of the user's list. That applies to a
+// hidden conversation, and to the conversation with oneself while it has no notes. An archive
+// user's queue is stored in that conversation, and is not listed either.
 func (vw *views) unlisted(c *history.ConvRecord) bool {
 	return c.To() == identity.With(vw.User) && len(vw.index.Of(vw.hist.ConvOf(c.To()))) == 0 || vw.marks.Hides(c.To())
 }
 
-// row returns a conversation's entry in the conversation list. If atHand is its last message,
-// that is not read again.
-func (vw *views) row(id chat.ConversationID, atHand *chat.Message) (chat.Conversation, error) {
+// row returns a conversation's entry in the conversation list. If the given message is the
+// conversation's last, it is not read from the store again.
+func (vw *views) row(id chat.ConversationID, loaded *chat.Message) (chat.Conversation, error) {
 	c := vw.hist.Convs[id]
 	conv := chat.Conversation{ID: id, To: c.To(), With: vw.people.Partner(c.To()), Unread: c.Unread, Loud: min(c.Loud, c.Unread), Marks: vw.marks.Of(c.To())}
 	if c.Kind == identity.Direct {
 		conv.With.LastSeen = vw.presence.LastSeen(c.In)
 	}
-	if atHand != nil && atHand.ID == c.Last {
-		conv.Last = atHand
+	if loaded != nil && loaded.ID == c.Last {
+		conv.Last = loaded
 		return conv, nil
 	}
 	last, err := vw.newest(id, c)
